@@ -166,7 +166,7 @@ func TestProtocolPages(t *testing.T) {
 func TestPagesAreComplete(t *testing.T) {
 	dir := root(t)
 	for _, c := range []struct{ page, contract, rules string }{
-		{"aep.md", "aep.md", "[RW]"},
+		{"aep.md aep-http.md aep-delivery.md", "aep.md", "[RW]"},
 		{"sync.md", "sync-relay.md", "S"},
 		{"firehose.md", "subscribe-repos.md", "F"},
 		{"aep-ws-binding.md", "aep-ws-binding.md", "B"},
@@ -176,14 +176,16 @@ func TestPagesAreComplete(t *testing.T) {
 		if err != nil {
 			t.Skipf("the contract is not next to the checkout: %v", err)
 		}
-		page, err := os.ReadFile(filepath.Join(dir, "docs", "protocols", c.page))
-		if err != nil {
-			t.Fatal(err)
-		}
 		rule := regexp.MustCompile(`\*\*(` + c.rules + `[0-9]+a?)\b`)
 		rows := map[string]int{}
-		for _, row := range rowsOf(string(page)) {
-			rows[row.subject]++
+		for name := range strings.FieldsSeq(c.page) {
+			page, err := os.ReadFile(filepath.Join(dir, "docs", "protocols", name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, row := range rowsOf(string(page)) {
+				rows[row.subject]++
+			}
 		}
 		for _, m := range rule.FindAllStringSubmatch(string(contract), -1) {
 			if rows[m[1]] != 1 {
