@@ -4,28 +4,14 @@ import (
 	"context"
 	"errors"
 	"os"
-	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
 )
 
-const (
-	// slowestTold is how many of the slowest consumers are told.
-	slowestTold = 50
-	// readyTurn is how long a loop may not have turned in a ready relay;
-	// beatInterval is how often loops are rung for that.
-	readyTurn    = time.Second
-	beatInterval = 200 * time.Millisecond
-)
-
-var (
-	errDraining = errors.New("draining")
-	errIngest   = errors.New("ingest has no room: a loop is behind")
-	errBudget   = errors.New("ingest has no memory left for bodies")
-	errLoop     = errors.New("a loop does not turn")
-)
+// slowestTold is how many of the slowest consumers are told.
+const slowestTold = 50
 
 // loopReport is what one loop tells for a snapshot.
 type loopReport struct {
@@ -57,24 +43,6 @@ func (r *Relay) Snapshot(ctx context.Context) (*admin.Snapshot, error) {
 		}
 	}
 	return s, nil
-}
-
-// Ready implements admin.Source.
-func (r *Relay) Ready() error {
-	switch {
-	case r.draining.Load():
-		return errDraining
-	case !r.surface.Ready():
-		return errIngest
-	case r.budget.UsedBytes() >= heldBytes:
-		return errBudget
-	}
-	for _, w := range r.workers {
-		if last := w.Loop().LastTurn(); !last.IsZero() && time.Since(last) > readyTurn {
-			return errLoop
-		}
-	}
-	return nil
 }
 
 // report gathers one loop's numbers. Loop only.
