@@ -2,12 +2,13 @@
 // hold, how many events it may publish, and which address that is behind a
 // proxy.
 //
-// It owns three small states and no I/O:
+// It owns four small states and no I/O:
 //
 //   - [Addresses] counts what each address holds, against a cap.
 //   - [Rate] is a token bucket for each address.
 //   - [Proxies] finds the client's address in X-Forwarded-For, and believes
 //     only proxies that it was told of.
+//   - [Log] limits the log lines that all clients together can cause.
 //
 // An IPv4 address is counted by itself, also when it comes in IPv6 clothes;
 // an IPv6 address by its /64, since a host may take any address of that. A

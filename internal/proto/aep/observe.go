@@ -78,7 +78,7 @@ func (s *Surface) cut(p *serve.Peer, kind, why string) {
 	if why == cutShutdown {
 		return
 	}
-	skipped, ok := s.lines.allow(p.Now())
+	skipped, ok := s.lines.Allow(p.Now())
 	if !ok {
 		return
 	}

@@ -59,7 +59,7 @@ type Surface struct {
 	cuts          cutCounters
 	dropped       atomic.Int64 // bytes owed to connections that were ended
 
-	lines lineLimit
+	lines limit.Log
 }
 
 // worker is what the surface has per loop. Owned by that loop.
