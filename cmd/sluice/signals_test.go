@@ -152,7 +152,7 @@ func TestSignalsAreReleased(t *testing.T) {
 }
 
 // C101, in a process of its own: a token is rotated without a restart. Streams
-// stay, the old token ends, and a file that is wrong changes nothing.
+// end with their token, others stay, and a file that is wrong changes nothing.
 func TestC101RotateToken(t *testing.T) {
 	path := tokenFile(t, "old\n")
 	p := startProcess(t, "", "AEP_TOKEN_FILE="+path)
@@ -183,7 +183,7 @@ func TestC101RotateToken(t *testing.T) {
 			}
 		}
 	}
-	stream, err := relaytest.OpenStream(p.addr, "/stream?access_token=old", relaytest.StreamOptions{})
+	revoked, err := relaytest.OpenStream(p.addr, "/stream?access_token=old", relaytest.StreamOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,11 +191,24 @@ func TestC101RotateToken(t *testing.T) {
 		t.Fatal("the token file is not in force from the start")
 	}
 	reload("old\nnew\n", map[string]int{"old": http.StatusOK, "new": http.StatusOK})
+	stream, err := relaytest.OpenStream(p.addr, "/stream?access_token=new", relaytest.StreamOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
 	reload("new\n", map[string]int{"old": http.StatusUnauthorized, "new": http.StatusOK})
 	for _, wrong := range []string{"", "# new\n", "new\nb c\n"} {
 		reload(wrong, map[string]int{"new": http.StatusOK, "": http.StatusUnauthorized})
 	}
-	reload("last\n", map[string]int{"last": http.StatusOK, "new": http.StatusUnauthorized})
+	reload("last\nnew\n", map[string]int{"last": http.StatusOK, "old": http.StatusUnauthorized})
+	for {
+		b, err := revoked.Next(patience)
+		if err != nil || strings.Contains(fmt.Sprint(b), "ping") {
+			t.Fatalf("the stream of the revoked token: %v, %v", b, err)
+		}
+		if strings.Contains(fmt.Sprint(b), "token-revoked") {
+			break
+		}
+	}
 
 	event := relaytest.Padded("s1", 0, "info", 300).JSON()
 	req, err := http.NewRequest(http.MethodPost, "http://"+p.addr+"/events", strings.NewReader(event))

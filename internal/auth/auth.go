@@ -1,9 +1,12 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"slices"
+	"sync"
 	"sync/atomic"
 )
 
@@ -23,8 +26,23 @@ var ErrNoToken = errors.New("no token: a running relay does not give up its auth
 // several at once, so that a token can be rotated. The zero value has none
 // and allows everything. Any goroutine; not to be copied.
 type Auth struct {
-	// atomic
-	valid atomic.Pointer[digests] // nil without a token
+	mu sync.Mutex
+	// Guarded by mu.
+	last Credential // the latest one given out
+
+	// Atomic; written under mu.
+	valid atomic.Pointer[tokenSet] // nil without a token
+}
+
+// Credential identifies the token that a request presented, so that its
+// connection can be ended when the token is revoked. The zero value stands for
+// no token and is never revoked.
+type Credential uint32
+
+// tokenSet is the valid tokens. Immutable.
+type tokenSet struct {
+	digests     digests
+	credentials []Credential // of digests[i], ascending
 }
 
 // digest is the SHA-256 of a token in four words: comparing words takes 2 to
@@ -32,7 +50,7 @@ type Auth struct {
 // would make the most expensive part of a request.
 type digest [sha256.Size / 8]uint64
 
-// digests has the digest of each valid token; the tokens are not kept.
+// digests has the digest of each valid token, once; the tokens are not kept.
 // Immutable.
 type digests []digest
 
@@ -40,9 +58,7 @@ type digests []digest
 // all means no authentication (R40): the result allows every request.
 func New(tokens ...string) *Auth {
 	a := &Auth{}
-	if set := digestAll(tokens); len(set) > 0 {
-		a.valid.Store(&set)
-	}
+	_ = a.Set(tokens) // a has no token to lose
 	return a
 }
 
@@ -51,28 +67,41 @@ func New(tokens ...string) *Auth {
 // refuses a set without one with ErrNoToken and keeps what it has. tokens is
 // borrowed until return.
 func (a *Auth) Set(tokens []string) error {
-	set := digestAll(tokens)
-	if len(set) > 0 {
-		a.valid.Store(&set)
+	added := make(map[digest]bool, len(tokens))
+	for _, token := range tokens {
+		if token != "" {
+			added[digestOf([]byte(token))] = true
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	old := a.valid.Load()
+	if len(added) == 0 {
+		if old != nil {
+			return ErrNoToken
+		}
 		return nil
 	}
-	// Nothing is stored here, so that no order of concurrent calls can end
-	// without a token.
-	if a.Enabled() {
-		return ErrNoToken
+	set := &tokenSet{}
+	if old != nil {
+		for i, d := range old.digests {
+			if added[d] { // it keeps its credential
+				delete(added, d)
+				set.add(d, old.credentials[i])
+			}
+		}
 	}
+	for d := range added {
+		a.last++
+		set.add(d, a.last)
+	}
+	a.valid.Store(set)
 	return nil
 }
 
-// digestAll returns the digests of the tokens that are not empty.
-func digestAll(tokens []string) digests {
-	var set digests
-	for _, token := range tokens {
-		if token != "" {
-			set = append(set, digestOf([]byte(token)))
-		}
-	}
-	return set
+func (s *tokenSet) add(d digest, c Credential) {
+	s.digests = append(s.digests, d)
+	s.credentials = append(s.credentials, c)
 }
 
 func digestOf(token []byte) (d digest) {
@@ -98,31 +127,51 @@ func (a *Auth) Enabled() bool { return a.valid.Load() != nil }
 // its length (R42). authorization is borrowed until return. Does not
 // allocate, unless the query value is longer than any sensible token.
 func (a *Auth) Allow(authorization []byte, query string) bool {
+	_, ok := a.Check(authorization, query)
+	return ok
+}
+
+// Check is [Auth.Allow] that also returns the credential of the token that
+// matched: the header's if both do.
+func (a *Auth) Check(authorization []byte, query string) (Credential, bool) {
 	valid := a.valid.Load()
 	if valid == nil {
-		return true
+		return 0, true
 	}
-	var ok uint64
+	var inHeader, inQuery uint64
 	if presented, found := bearerToken(authorization); found {
-		ok |= valid.match(digestOf(presented))
+		inHeader = valid.digests.match(digestOf(presented))
 	}
 	if query != "" {
 		var buf [queryStackBytes]byte
-		ok |= valid.match(digestOf(append(buf[:0], query...)))
+		inQuery = valid.digests.match(digestOf(append(buf[:0], query...)))
 	}
-	return ok == 1
+	if n := cmp.Or(inHeader, inQuery); n > 0 {
+		return valid.credentials[n-1], true
+	}
+	return 0, false
 }
 
-// match returns 1 if a digest is that of a valid token, 0 if not. It looks at
-// all of them, also after a match, and never branches on one.
-func (d digests) match(presented digest) (ok uint64) {
+// Revoked reports whether the token behind a credential from [Auth.Check] has
+// been removed since. It stays revoked if the token is added again.
+func (a *Auth) Revoked(c Credential) bool {
+	if c == 0 {
+		return false
+	}
+	_, valid := slices.BinarySearch(a.valid.Load().credentials, c)
+	return !valid
+}
+
+// match returns the place of a digest, counting from 1, or 0 if it is not
+// there. It looks at all of them, also after a match, and never branches on one.
+func (d digests) match(presented digest) (place uint64) {
 	for i := range d {
 		differing := (presented[0] ^ d[i][0]) | (presented[1] ^ d[i][1]) |
 			(presented[2] ^ d[i][2]) | (presented[3] ^ d[i][3])
 		// The top bit of x|-x is set for every x but 0.
-		ok |= 1 ^ (differing|-differing)>>63
+		place |= uint64(i+1) & ((differing|-differing)>>63 - 1)
 	}
-	return ok
+	return place
 }
 
 // bearerToken returns what follows "Bearer " in an Authorization value. A

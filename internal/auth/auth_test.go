@@ -99,8 +99,8 @@ func TestMatchLooksAtEveryBit(t *testing.T) {
 		if got := (digests{other, other}).match(presented); got != 0 {
 			t.Errorf("bit %d: matches", bit)
 		}
-		if got := (digests{other, presented, other}).match(presented); got != 1 {
-			t.Errorf("bit %d: %d beside the match, want 1", bit, got)
+		if got := (digests{other, presented, other}).match(presented); got != 2 {
+			t.Errorf("bit %d: %d beside the match, want 2", bit, got)
 		}
 	}
 }
@@ -205,4 +205,21 @@ func FuzzAllow(f *testing.F) {
 			t.Errorf("Allow(%q, %q) = %v, want %v", authorization, query, got, want)
 		}
 	})
+}
+
+func TestRevoked(t *testing.T) {
+	a := New("a", "b")
+	first, _ := a.Check([]byte("Bearer a"), "b") // the header counts
+	second, _ := a.Check([]byte("Bearer wrong"), "b")
+	f := func(wantFirst, wantSecond bool, tokens ...string) {
+		t.Helper()
+		_ = a.Set(tokens) // an empty set is refused and revokes nothing
+		if a.Revoked(first) != wantFirst || a.Revoked(second) != wantSecond || a.Revoked(0) {
+			t.Errorf("%q: revoked a %v, b %v, none %v", tokens, a.Revoked(first), a.Revoked(second), a.Revoked(0))
+		}
+	}
+	f(false, false, "c", "b", "a", "b")
+	f(false, false)
+	f(true, false, "b")
+	f(true, true, "a")
 }

@@ -11,7 +11,8 @@
 // and the form of the file that tokens come from ([ReadTokenFile]). Several
 // tokens are valid at once and are replaced while the relay runs, so that a
 // token can be rotated: add the new one, move the clients, take the old one
-// out. What can never happen at run time is that authentication ends.
+// out. A connection keeps its [Credential], so that it can be ended when its
+// token is revoked. Authentication itself never ends at run time.
 //
 // It never reads a request, never writes an answer, never logs, and keeps no
 // token: [Auth] holds digests only (R15). What a refusal looks like on the

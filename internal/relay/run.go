@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/config"
 )
@@ -27,7 +28,8 @@ type Control struct {
 	Hurry <-chan struct{}
 }
 
-// reload reads the token file again. On an error the tokens stay as they are.
+// reload reads the token file again and ends the connections whose token is
+// gone. On an error the tokens stay as they are.
 func (r *Relay) reload() {
 	tokens, err := r.cfg.Tokens()
 	if err == nil {
@@ -37,6 +39,7 @@ func (r *Relay) reload() {
 		r.log.Error("reload failed, the tokens stay as they are", "error", err)
 		return
 	}
+	r.post((*serve.Worker).EndRevoked)
 	r.log.Info("reloaded", "tokens", len(tokens))
 }
 

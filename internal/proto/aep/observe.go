@@ -20,12 +20,13 @@ const (
 	cutBinary   = "binary-unsupported"
 	cutBigHello = "hello-too-large"
 	cutOverload = "overload" // no memory for its input (R46)
+	cutRevoked  = "token-revoked"
 	cutShutdown = "shutdown"
 )
 
 var cutReasons = [...]string{
 	cutHard, cutOverrun, cutStalled, cutPanic, cutSilent, cutNoHello, cutVersion, cutBinary, cutBigHello, cutOverload,
-	cutShutdown,
+	cutRevoked, cutShutdown,
 }
 
 // cutCounters counts by reason. Any goroutine.

@@ -10,10 +10,11 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // post implements POST /events as far as the head decides (R70 checks 2 to 4).
-func (s *Surface) post(x *serve.Exchange) {
+func (s *Surface) post(x *serve.Exchange, cred auth.Credential) {
 	h := x.Head
 	if h.HeaderCount("AEP-Version") != 1 || string(h.Header("AEP-Version")) != "0.1" {
 		respond(x, 426, jsonFields, aep.AppendVersions(nil))
@@ -28,7 +29,7 @@ func (s *Surface) post(x *serve.Exchange) {
 		s.tooLarge(x)
 		return
 	}
-	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), ndjson: ndjson, declared: h.ContentLength})
+	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), cred: cred, ndjson: ndjson, declared: h.ContentLength})
 }
 
 // mediaType tells whether a Content-Type is one of the two that are taken: the
@@ -56,6 +57,7 @@ func (s *Surface) tooLarge(x *serve.Exchange) {
 type body struct {
 	s        *Surface
 	w        *worker
+	cred     auth.Credential
 	ndjson   bool
 	declared int64
 
@@ -232,6 +234,8 @@ func (b *body) End(x *serve.Exchange) {
 		}
 	}
 	switch {
+	case b.s.cfg.Auth.Revoked(b.cred): // while the body arrived
+		respond(x, 401, unauthorizedFields, nil)
 	case b.verdict(x) || b.overRate(x):
 	case b.s.shut.Load():
 		busy(x)

@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 var (
@@ -33,30 +34,31 @@ var (
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := string(h.Method), string(h.Path)
+	cred, authorized := s.authorized(h)
 	switch {
 	case method == "GET" && path == "/healthz":
-		s.healthz(x)
+		s.healthz(x, authorized)
 	case method == "OPTIONS" && (path == "/stream" || path == "/connections"):
 		respond(x, 204, preflightFields, nil)
-	case !s.authorized(h):
+	case !authorized:
 		// An upgrade that is refused ends its connection (R300).
 		x.Respond(&http1.Response{Status: 401, Fields: unauthorizedFields, KeepAlive: !h.IsWebSocketUpgrade()})
 	case path == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
-			s.upgrade(x)
+			s.upgrade(x, cred)
 		}
 	case method == "GET":
-		s.get(x, path)
+		s.get(x, path, cred)
 	case method == "POST" && path == "/events":
 		if s.guarded(x) {
-			s.post(x)
+			s.post(x, cred)
 		}
 	default:
 		respond(x, 404, nil, nil)
 	}
 }
 
-func (s *Surface) get(x *serve.Exchange, path string) {
+func (s *Surface) get(x *serve.Exchange, path string, cred auth.Credential) {
 	switch path {
 	case "/events", "/.well-known/aep":
 		respond(x, 200, jsonFields, s.discovery)
@@ -66,7 +68,7 @@ func (s *Surface) get(x *serve.Exchange, path string) {
 		}
 	case "/stream":
 		if s.guarded(x) {
-			s.stream(x)
+			s.stream(x, cred)
 		}
 	default:
 		respond(x, 404, nil, nil)
@@ -78,12 +80,12 @@ func respond(x *serve.Exchange, status int, fields []http1.Field, body []byte) {
 }
 
 // authorized implements R40. The query value of a repeated name counts first.
-func (s *Surface) authorized(h *http1.Head) bool {
+func (s *Surface) authorized(h *http1.Head) (auth.Credential, bool) {
 	if !s.cfg.Auth.Enabled() {
-		return true
+		return 0, true
 	}
 	token, _ := http1.QueryValue(h.RawQuery, "access_token")
-	return s.cfg.Auth.Allow(h.Header("Authorization"), token)
+	return s.cfg.Auth.Check(h.Header("Authorization"), token)
 }
 
 // guarded lets a request pass the guard of a relay without a token, or answers
@@ -101,9 +103,9 @@ func (s *Surface) guarded(x *serve.Exchange) bool {
 }
 
 // healthz implements R50: counts are for those who pass the token check.
-func (s *Surface) healthz(x *serve.Exchange) {
+func (s *Surface) healthz(x *serve.Exchange, authorized bool) {
 	body := []byte(`{"ok":true`)
-	if s.authorized(x.Head) {
+	if authorized {
 		body = append(body, ',')
 		body = appendCounts(body, s.Counts())
 	}

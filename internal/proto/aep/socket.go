@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
@@ -60,24 +61,25 @@ type socket struct {
 	s    *Surface
 	w    *worker
 	peer *serve.Peer
+	cred auth.Credential
 
 	// Owned by the loop.
+	filterBytes int32         // of all subscriptions
 	subs        *subscription // the latest one first; mostly there is one
 	claimed     *claimed      // nil while it has claimed nothing
-	filterBytes int32         // of all subscriptions
 	ending      bool
-
-	// Guarded by the registry's lock.
-	prev, next *socket
 
 	// Atomic.
 	subscriptions atomic.Int32
 	greeting      atomic.Pointer[aep.Hello] // nil before hello; shared by equal ones
+
+	// Guarded by the registry's lock.
+	prev, next *socket
 }
 
 // upgrade implements GET /socket.
-func (s *Surface) upgrade(x *serve.Exchange) {
-	k := &socket{s: s, w: s.worker(x.Worker())}
+func (s *Surface) upgrade(x *serve.Exchange, cred auth.Credential) {
+	k := &socket{s: s, w: s.worker(x.Worker()), cred: cred}
 	s.open.Add(1) // before the 101: whoever has read it is counted
 	if k.peer = x.Upgrade(k); k.peer == nil {
 		s.open.Add(-1)

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
@@ -44,7 +45,7 @@ type streamRequest struct {
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
-func (s *Surface) stream(x *serve.Exchange) {
+func (s *Surface) stream(x *serve.Exchange, cred auth.Credential) {
 	req, refusal := s.parseStream(s.worker(x.Worker()), x.Head)
 	if refusal != "" {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
@@ -54,7 +55,7 @@ func (s *Surface) stream(x *serve.Exchange) {
 	if x.HTTP10() {
 		fields = streamFields10
 	}
-	st := &eventStream{s: s, live: req.live}
+	st := &eventStream{s: s, cred: cred, live: req.live}
 	x.Stream(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
 }
 
@@ -127,6 +128,7 @@ func extraSessions(wanted []string, positions []aep.Position) (extra []string) {
 type eventStream struct {
 	s      *Surface
 	peer   *serve.Peer
+	cred   auth.Credential
 	live   bool
 	ending bool // shutting down: the timer is the end of patience
 }

@@ -1,0 +1,33 @@
+package aep
+
+import (
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/serve"
+)
+
+// EndIfRevoked implements serve.RevocableHandler. Queued events are dropped;
+// the closing frame says where to resume with another token.
+func (k *socket) EndIfRevoked() {
+	if !k.s.cfg.Auth.Revoked(k.cred) {
+		return
+	}
+	k.s.cut(k.peer, "websocket", cutRevoked)
+	k.peer.Member().StopLive()
+	closing := k.closingFrame(cutRevoked)
+	k.peer.DropUnsent()
+	k.peer.Send(text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: "the token was revoked"})))
+	k.peer.Send(closing)
+	k.peer.CloseSocket(1008, cutRevoked, serve.CloseTimeout)
+}
+
+// EndIfRevoked implements serve.RevocableHandler. Queued events are dropped.
+func (st *eventStream) EndIfRevoked() {
+	if !st.s.cfg.Auth.Revoked(st.cred) {
+		return
+	}
+	st.s.cut(st.peer, "sse", cutRevoked)
+	st.peer.Member().StopLive()
+	st.peer.DropUnsent()
+	st.peer.Send(st.comment(cutRevoked))
+	st.peer.EndStream()
+}
