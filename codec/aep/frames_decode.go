@@ -43,8 +43,12 @@ type (
 		Instance json.RawMessage `json:"instance"`
 	}
 	capabilitiesWire struct {
-		Control json.RawMessage `json:"control"`
-		Emits   json.RawMessage `json:"emits"`
+		Control      json.RawMessage `json:"control"`
+		Emits        json.RawMessage `json:"emits"`
+		Experimental json.RawMessage `json:"experimental"`
+	}
+	experimentalWire struct {
+		Sessions json.RawMessage `json:"sessions"`
 	}
 	controlWire struct {
 		Accepts json.RawMessage `json:"accepts"`
@@ -64,6 +68,7 @@ func init() {
 		helloWire{},
 		identityWire{},
 		capabilitiesWire{},
+		experimentalWire{},
 		controlWire{},
 		subscribeWire{},
 	} {
@@ -86,6 +91,10 @@ type Hello struct {
 	// (R395).
 	Accepts         []string
 	AcceptsDeclared bool
+
+	// Sessions are the non-empty strings of capabilities.experimental.sessions:
+	// the sessions that the client claims without publishing (R145).
+	Sessions []string
 }
 
 // DecodeHello reads a hello frame, which Scanner.Scan has accepted. Members of
@@ -122,6 +131,7 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	if decodeObject(raw, &capabilities) != nil {
 		return nil // not an object: none are declared
 	}
+	h.Sessions = claimedSessions(capabilities.Experimental)
 	h.Control = orAbsent(capabilities.Control)
 	h.Emits = orAbsent(capabilities.Emits)
 	if len(h.Control) > maxDeclaredBytes || len(h.Emits) > maxDeclaredBytes {
@@ -145,6 +155,19 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	}
 	h.Accepts = list
 	return nil
+}
+
+func claimedSessions(experimental []byte) (sessions []string) {
+	var wire experimentalWire
+	if decodeObject(experimental, &wire) != nil || kindOf(wire.Sessions) != '[' {
+		return nil
+	}
+	for e := elementsOf(wire.Sessions); e.next(); {
+		if name := stringOf(e.value); name != "" {
+			sessions = append(sessions, name)
+		}
+	}
+	return sessions
 }
 
 // Subscribe holds the members of a subscribe frame as raw JSON, nil where

@@ -6,7 +6,12 @@ import (
 	"sync/atomic"
 )
 
-const claimShards = 64
+const (
+	claimShards = 64
+	// maxProbes bounds the pings that one claim or command causes. Silent
+	// claimants leave the list, so later probes reach those behind them.
+	maxProbes = 8
+)
 
 // claims says which sockets claim a session (R141 to R147): one lock-sharded
 // map keyed by session. Any goroutine.
@@ -28,8 +33,8 @@ func (c *claims) shard(session string) *claimShard {
 	return &c.shards[maphash.String(c.seed, session)%claimShards]
 }
 
-// add makes a claim.
-func (c *claims) add(session string, k *socket) {
+// add makes a claim and returns how many the session has.
+func (c *claims) add(session string, k *socket) int {
 	sh := c.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
@@ -38,6 +43,23 @@ func (c *claims) add(session string, k *socket) {
 	}
 	sh.sessions[session] = append(sh.sessions[session], k)
 	c.count.Add(1)
+	return len(sh.sessions[session])
+}
+
+// startProbes marks and returns the claimants of a session that are not being
+// probed yet, leaving out one socket.
+func (c *claims) startProbes(session string, except *socket) (started []*socket) {
+	sh := c.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	list := sh.sessions[session]
+	for _, k := range list[:min(len(list), maxProbes)] {
+		// k.claimed does not change while k is in the map.
+		if k != except && k.claimed.probing.CompareAndSwap(false, true) {
+			started = append(started, k)
+		}
+	}
+	return started
 }
 
 // remove releases a claim.

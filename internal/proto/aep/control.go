@@ -19,6 +19,7 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte) {
 		k.refuseCommand(ev.ID(), aep.CodeNoRoute, "no connection claims this session")
 		return
 	case count > 1:
+		k.s.probeClaimants(ev.Session(), k)
 		k.refuseCommand(ev.ID(), aep.CodeAmbiguous, "more than one connection claims this session")
 		return
 	}

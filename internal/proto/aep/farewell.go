@@ -114,11 +114,7 @@ func (k *socket) shutDown() {
 func (k *socket) OnClose() {
 	k.s.sockets.remove(k)
 	k.countSubscriptions(-k.subscriptions.Load())
-	if k.claimed != nil {
-		for session := range k.claimed.sessions {
-			k.s.claims.remove(session, k)
-		}
-	}
-	k.claimed, k.subs = nil, nil
+	k.releaseClaims()
+	k.subs = nil
 	k.s.open.Add(-1)
 }

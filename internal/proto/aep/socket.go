@@ -2,7 +2,6 @@ package aep
 
 import (
 	"bytes"
-	"container/list"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -49,13 +48,7 @@ type subscription struct {
 	next        *subscription // of the same socket
 }
 
-// claimed is the sessions that a socket claims.
-type claimed struct {
-	sessions map[string]*list.Element
-	recent   list.List // of their names, the one with the latest event first
-}
-
-// socket is one WebSocket of the AEP surface. It implements serve.SocketHandler.
+// socket is one WebSocket of the AEP surface. It implements serve.ControlHandler.
 type socket struct {
 	// Immutable after construction.
 	s    *Surface
@@ -111,6 +104,7 @@ func (k *socket) OnText(msg []byte) {
 	if k.ending {
 		return
 	}
+	k.heard()
 	sc := &k.w.scanner
 	if err := sc.Scan(msg); err != nil {
 		k.refuse(&aep.ErrorFrame{Code: aep.CodeBadJSON, Detail: err.Error()})
@@ -161,6 +155,9 @@ func (k *socket) onHello(msg []byte) {
 	}
 	k.greeting.Store(h)
 	k.s.sockets.add(k)
+	for _, session := range h.Sessions {
+		k.claim(session)
+	}
 	k.peer.SetLimit(max(k.s.cfg.MaxBodyBytes, leastLimitBytes))
 	k.peer.Reply(k.s.hello)
 	k.peer.SetTimer(pingInterval)
@@ -251,29 +248,4 @@ func (k *socket) take(ev *aep.Event) (taken bool) {
 		}
 	})
 	return false
-}
-
-// claim makes or refreshes a claim (R145). Consumers have none. Past maxClaims
-// the one longest without an event goes (R146).
-func (k *socket) claim(session string) {
-	if k.greeting.Load().Role == aep.RoleConsumer {
-		return
-	}
-	if k.claimed == nil {
-		k.claimed = &claimed{sessions: make(map[string]*list.Element)}
-	}
-	c := k.claimed
-	if el := c.sessions[session]; el != nil {
-		c.recent.MoveToFront(el)
-		return
-	}
-	if len(c.sessions) >= maxClaims {
-		last := c.recent.Remove(c.recent.Back()).(string)
-		delete(c.sessions, last)
-		k.s.claims.remove(last, k)
-	}
-	// The name lies in the event's text; a claim must not keep that alive.
-	name := string(append([]byte(nil), session...))
-	c.sessions[name] = c.recent.PushFront(name)
-	k.s.claims.add(name, k)
 }

@@ -1,0 +1,142 @@
+package aep
+
+import (
+	"container/list"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/loop"
+)
+
+// probeTimeout is how long a socket that shares a session with another may
+// leave a ping unanswered before its claims are suspended (R392).
+const probeTimeout = 5 * time.Second
+
+// claimed is the sessions that a socket claims.
+//
+// After a half-open drop, an agent's dead connection and its new one both claim
+// its sessions. The relay cannot tell them apart by their identity, so it
+// probes: it sends a ping, and takes the claims of a socket that stays silent
+// out of the shared map until that socket is heard again.
+type claimed struct {
+	// Owned by the loop.
+	sessions  map[string]*list.Element
+	recent    list.List // of their names, the one with the latest event first
+	heardAt   time.Time // Peer.LastHeard at the unanswered ping; else zero
+	deadline  loop.Timer
+	suspended bool
+
+	// Atomic: a probe is on its way to the loop, or unanswered.
+	probing atomic.Bool
+}
+
+// claim makes or refreshes a claim (R145). Consumers have none. Past maxClaims
+// the one longest without an event goes (R146).
+func (k *socket) claim(session string) {
+	if k.greeting.Load().Role == aep.RoleConsumer {
+		return
+	}
+	if k.claimed == nil {
+		k.claimed = &claimed{sessions: make(map[string]*list.Element)}
+		k.claimed.deadline.Fire = k.onProbeTimeout
+	}
+	c := k.claimed
+	if el := c.sessions[session]; el != nil {
+		c.recent.MoveToFront(el)
+		return
+	}
+	if len(c.sessions) >= maxClaims {
+		last := c.recent.Remove(c.recent.Back()).(string)
+		delete(c.sessions, last)
+		k.s.claims.remove(last, k)
+	}
+	// The name lies in the event's text; a claim must not keep that alive.
+	name := strings.Clone(session)
+	c.sessions[name] = c.recent.PushFront(name)
+	k.enterClaim(name)
+}
+
+// enterClaim adds a claim to the shared map and probes the other claimants.
+func (k *socket) enterClaim(session string) {
+	if k.s.claims.add(session, k) > 1 {
+		k.s.probeClaimants(session, k)
+	}
+}
+
+// probeClaimants pings the claimants of a session, except one that is known to
+// be alive.
+func (s *Surface) probeClaimants(session string, alive *socket) {
+	for _, k := range s.claims.startProbes(session, alive) {
+		if l := k.w.Loop(); l.Post(k.probe) != nil {
+			l.Later(k.probe) // at most one waits for each socket
+		}
+	}
+}
+
+func (k *socket) probe() {
+	c := k.claimed
+	if c == nil { // closed meanwhile
+		return
+	}
+	c.heardAt = k.peer.LastHeard()
+	k.w.Loop().Schedule(&c.deadline, k.peer.Now().Add(probeTimeout))
+	k.peer.Urgent(wsframe.AppendPing(nil, nil))
+}
+
+func (k *socket) onProbeTimeout() {
+	c := k.claimed
+	if k.peer.LastHeard().After(c.heardAt) { // part of a message, for example
+		k.heard()
+		return
+	}
+	c.suspended = true
+	k.withdrawClaims()
+	if skipped, ok := k.s.lines.Allow(k.peer.Now()); ok {
+		k.s.cfg.Log.Info("claims of a silent connection are suspended",
+			"client", k.peer.ClientAddr().String(), "sessions", len(c.sessions), "lines_left_out", skipped)
+	}
+}
+
+// heard ends a probe and restores suspended claims.
+func (k *socket) heard() {
+	c := k.claimed
+	if c == nil || c.heardAt.IsZero() {
+		return
+	}
+	k.w.Loop().Cancel(&c.deadline)
+	c.heardAt = time.Time{}
+	c.probing.Store(false)
+	if c.suspended {
+		c.suspended = false
+		for session := range c.sessions {
+			k.enterClaim(session)
+		}
+	}
+}
+
+func (k *socket) withdrawClaims() {
+	for session := range k.claimed.sessions {
+		k.s.claims.remove(session, k)
+	}
+}
+
+// releaseClaims forgets the claims of a socket that has closed.
+func (k *socket) releaseClaims() {
+	if k.claimed != nil {
+		k.w.Loop().Cancel(&k.claimed.deadline)
+		k.withdrawClaims()
+		k.claimed = nil
+	}
+}
+
+// OnPong implements serve.ControlHandler.
+func (k *socket) OnPong() { k.heard() }
+
+// OnPeerClose implements serve.ControlHandler.
+func (k *socket) OnPeerClose(int) {}
+
+// OnFault implements serve.ControlHandler.
+func (k *socket) OnFault(*wsframe.Error) []byte { return nil }
