@@ -1,9 +1,19 @@
-// Package client is what the commands share that speak to a relay: where it is
-// and how it is asked. Its sub-packages follow a relay and publish to it.
+// Package client is what all clients of a relay share. Its sub-packages follow
+// a relay and publish to it.
 //
-// It follows the same contract as the relay (AEP 0.1) from the other side, and
-// shares no code with it but the codec, so that a fault of the one is not
-// repeated by the other.
+//   - Relay says where a relay is and makes requests. Dial opens a WebSocket,
+//     through a forward proxy with CONNECT.
+//   - AnswerError sorts an unexpected answer into Busy, which is retried, and
+//     Refusal, which is final. Both carry the relay's reason.
+//   - Backoff chooses the wait between attempts. Reconnector also reports
+//     outages.
+//   - ReadFile, WriteFile and CursorFile keep positions between runs.
+//   - Clean makes a peer's text safe for a terminal.
 //
-// Thread rule: a Relay is immutable; any goroutine may use it.
+// It follows the relay's contracts from the other side, and shares only the
+// codecs with the relay's surfaces, so that one does not hide a fault of the
+// other.
+//
+// Thread rule: a Relay is immutable and any goroutine may use it. A Backoff,
+// Reconnector or CursorFile belongs to one goroutine.
 package client

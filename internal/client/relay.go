@@ -129,3 +129,12 @@ func (r *Relay) authorize(h http.Header) {
 		h.Set("Authorization", "Bearer "+r.Token)
 	}
 }
+
+// WithoutRedirects returns the same relay with a client that follows no
+// redirect. It shares r's connections.
+func (r *Relay) WithoutRedirects() *Relay {
+	relay, h := *r, *r.HTTP
+	h.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	relay.HTTP = &h
+	return &relay
+}

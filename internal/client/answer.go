@@ -1,0 +1,123 @@
+package client
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// MaxAnswerBytes is how much of an answer's body is read.
+const MaxAnswerBytes = 64 << 10
+
+// Refusal is an answer that every further attempt would get too. Its texts are
+// safe for a terminal.
+type Refusal struct {
+	Status int    // HTTP status, 0 for an error frame
+	Name   string // the relay's error code, if any
+	Text   string // the relay's reason, then advice
+}
+
+// Error implements error.
+func (r *Refusal) Error() string {
+	text := "the relay refuses"
+	if r.Status > 0 {
+		text += " with " + statusLine(r.Status)
+	}
+	return Join(text, Join(r.Name, r.Text))
+}
+
+// Refused reports whether err is a *Refusal.
+func Refused(err error) bool {
+	_, ok := errors.AsType[*Refusal](err)
+	return ok
+}
+
+// Busy is an answer that a later attempt may not get.
+type Busy struct {
+	Status int
+	Text   string        // the relay's reason, safe for a terminal
+	After  time.Duration // from Retry-After, 0 if there is none
+}
+
+// Error implements error.
+func (b *Busy) Error() string {
+	text := "the relay answers " + statusLine(b.Status)
+	if b.Text != "" {
+		text += " (" + b.Text + ")"
+	}
+	return text
+}
+
+// AskedWait returns how long the answer behind err asks the client to wait.
+func AskedWait(err error) time.Duration {
+	if busy, ok := errors.AsType[*Busy](err); ok {
+		return busy.After
+	}
+	return 0
+}
+
+// Advice explains HTTP statuses whose meaning depends on the request.
+type Advice map[int]string
+
+// AEPAdvice returns the advice for the AEP routes. The map is the caller's.
+func (r *Relay) AEPAdvice() Advice {
+	token := "a token"
+	if r.Token != "" {
+		token = "another token"
+	}
+	return Advice{
+		http.StatusUnauthorized:    "it wants " + token + ": set AEP_TOKEN or --token-file",
+		http.StatusNotFound:        "is there a relay at this address?",
+		http.StatusUpgradeRequired: "it does not speak AEP 0.1",
+	}
+}
+
+// ReadAnswer returns the start of an answer's body. A read error is ignored,
+// since the status stands without the body.
+func ReadAnswer(resp *http.Response) []byte {
+	body, _ := io.ReadAll(io.LimitReader(resp.Body, MaxAnswerBytes))
+	return body
+}
+
+// AnswerError returns the error for an unexpected answer with the given body: a
+// *Busy or a *Refusal.
+func AnswerError(resp *http.Response, body []byte, advice Advice) error {
+	name, reason := readReason(body)
+	status := resp.StatusCode
+	hint := advice[status]
+	switch {
+	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status == http.StatusTooEarly, status >= 500:
+		return &Busy{Status: status, Text: Join(name, reason), After: RetryAfter(resp.Header.Get("Retry-After"), time.Now())}
+	case hint != "":
+	case status < 300:
+		hint = "unexpected answer: is this a relay?"
+	case status < 400:
+		hint = "redirected to " + Clean(resp.Header.Get("Location")) + ", which is not followed"
+	}
+	return &Refusal{Status: status, Name: name, Text: Join(reason, hint)}
+}
+
+// readReason reads the error code and reason in the error body of any surface.
+// Of other text it returns the first line, and of HTML nothing.
+func readReason(body []byte) (name, reason string) {
+	var flat struct{ Error, Message, Detail string }
+	var nested struct {
+		Error struct{ Code, Message string }
+	}
+	// A member of another type counts as absent.
+	_, _ = json.Unmarshal(body, &flat), json.Unmarshal(body, &nested)
+	name, reason = cmp.Or(flat.Error, nested.Error.Code), cmp.Or(flat.Message, flat.Detail, nested.Error.Message)
+	if text := strings.TrimSpace(string(body)); name+reason == "" && !strings.HasPrefix(text, "<") {
+		reason, _, _ = strings.Cut(text, "\n")
+	}
+	return Clean(name), Clean(reason)
+}
+
+func statusLine(status int) string {
+	return strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
+}

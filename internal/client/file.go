@@ -1,0 +1,112 @@
+package client
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// SaveEvery is the shortest time between two writes of a cursor or state file.
+const SaveEvery = time.Second
+
+// ReadFile passes a cursor or state file of at most limit bytes to parse, unless
+// the file is missing. Any other fault is an error, because starting over would
+// silently lose or repeat events.
+func ReadFile(path string, limit int, parse func([]byte) error) error {
+	f, err := os.Open(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // only read from
+	text, err := io.ReadAll(io.LimitReader(f, int64(limit)+1))
+	switch {
+	case err != nil:
+		return err
+	case len(text) > limit:
+		err = fmt.Errorf("larger than %d bytes (fixed limit)", limit)
+	default:
+		err = parse(text)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w; move it away to begin anew", path, err)
+	}
+	return nil
+}
+
+// WriteFile replaces a cursor or state file by a rename, so that a crash leaves
+// the old or the new content.
+func WriteFile(path string, text []byte) error {
+	dir := filepath.Dir(path)
+	f, err := os.CreateTemp(dir, filepath.Base(path)+".*.new")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
+		return err
+	}
+	// Syncing the directory makes the rename survive a power failure. Some file
+	// systems cannot do that; the file is written all the same.
+	if d, err := os.Open(dir); err == nil {
+		_, _ = d.Sync(), d.Close()
+	}
+	return nil
+}
+
+// ErrCursorFile marks a cursor file that cannot be used or written.
+var ErrCursorFile = errors.New("cursor file")
+
+// CursorFile keeps a cursor from one run to the next. One goroutine uses it.
+type CursorFile struct {
+	Path string // "" keeps nothing
+	// Flushed is the cursor to save: that of the last event whose output was
+	// flushed, "" for none.
+	Flushed string
+
+	saved string
+	tried time.Time
+}
+
+// Load passes the saved cursor, if there is one, to use.
+func (c *CursorFile) Load(use func(cursor string) error) error {
+	if c.Path == "" {
+		return nil
+	}
+	const maxBytes = 256 // a cursor and white space
+	err := ReadFile(c.Path, maxBytes, func(text []byte) error {
+		c.saved = strings.TrimSpace(string(text))
+		return use(c.saved)
+	})
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrCursorFile, err)
+	}
+	return nil
+}
+
+// Due reports whether SaveEvery has passed since the last Save.
+func (c *CursorFile) Due() bool { return c.Path != "" && time.Since(c.tried) >= SaveEvery }
+
+// Save writes Flushed, unless the file has it.
+func (c *CursorFile) Save() error {
+	c.tried = time.Now()
+	if c.Path == "" || c.Flushed == "" || c.Flushed == c.saved {
+		return nil
+	}
+	if err := WriteFile(c.Path, []byte(c.Flushed+"\n")); err != nil {
+		return fmt.Errorf("%w: %w", ErrCursorFile, err)
+	}
+	c.saved = c.Flushed
+	return nil
+}

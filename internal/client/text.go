@@ -1,0 +1,49 @@
+package client
+
+import (
+	"errors"
+	"math/bits"
+	"net/url"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+// MaxCleanBytes is how much of a peer's text Clean keeps.
+const MaxCleanBytes = 500
+
+// Clean returns a peer's text shortened, on one line and safe for a terminal.
+func Clean(text string) string { return render.Escape(Shorten(strings.TrimSpace(text), MaxCleanBytes)) }
+
+// Shorten cuts text to at most limit bytes, between two characters, and marks
+// the cut.
+func Shorten(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	for limit > 0 && !utf8.RuneStart(text[limit]) {
+		limit--
+	}
+	return text[:limit] + "..."
+}
+
+// Join joins two texts with a colon, unless one is empty.
+func Join(a, b string) string {
+	if a != "" && b != "" {
+		return a + ": " + b
+	}
+	return a + b
+}
+
+// WithoutURL strips the URL that package http adds to a transport error.
+func WithoutURL(err error) error {
+	if u, ok := errors.AsType[*url.Error](err); ok {
+		return u.Err
+	}
+	return err
+}
+
+// ShouldReport reports whether the n-th problem of one kind gets a notice: the
+// first 20 do, then those whose count is a power of two.
+func ShouldReport(n int64) bool { return n <= 20 || bits.OnesCount64(uint64(n)) == 1 }
