@@ -20,11 +20,15 @@ type Refusal struct {
 	Status int    // HTTP status, 0 for an error frame
 	Name   string // the relay's error code, if any
 	Text   string // the relay's reason, then advice
+	Proxy  bool   // a forward proxy refused, not the relay
 }
 
 // Error implements error.
 func (r *Refusal) Error() string {
 	text := "the relay refuses"
+	if r.Proxy {
+		text = "the proxy refuses"
+	}
 	if r.Status > 0 {
 		text += " with " + statusLine(r.Status)
 	}
@@ -91,7 +95,7 @@ func AnswerError(resp *http.Response, body []byte, advice Advice) error {
 	status := resp.StatusCode
 	hint := advice[status]
 	switch {
-	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status == http.StatusTooEarly, status >= 500:
+	case temporary(status):
 		return &Busy{Status: status, Text: Join(name, reason), After: RetryAfter(resp.Header.Get("Retry-After"), time.Now())}
 	case hint != "":
 	case status < 300:
@@ -120,4 +124,9 @@ func readReason(body []byte) (name, reason string) {
 
 func statusLine(status int) string {
 	return strings.TrimSpace(strconv.Itoa(status) + " " + http.StatusText(status))
+}
+
+// temporary reports whether a later attempt may get another status.
+func temporary(status int) bool {
+	return status == http.StatusTooManyRequests || status == http.StatusRequestTimeout || status == http.StatusTooEarly || status >= 500
 }

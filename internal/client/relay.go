@@ -62,7 +62,7 @@ func New(address, token string) (*Relay, error) {
 	u.Path = strings.TrimRight(u.Path, "/")
 	r.Base = u
 	dialer := &net.Dialer{Timeout: 10 * time.Second, KeepAlive: 30 * time.Second}
-	r.HTTP = &http.Client{Transport: &http.Transport{
+	r.HTTP = &http.Client{Transport: TunnelWebSockets(&http.Transport{
 		Proxy:                 http.ProxyFromEnvironment,
 		TLSHandshakeTimeout:   10 * time.Second,
 		ResponseHeaderTimeout: 30 * time.Second,
@@ -74,7 +74,7 @@ func New(address, token string) (*Relay, error) {
 			}
 			return dialer.DialContext(ctx, network, addr)
 		},
-	}}
+	})}
 	return r, nil
 }
 
