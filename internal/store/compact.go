@@ -2,7 +2,6 @@ package store
 
 import (
 	"database/sql"
-	"time"
 )
 
 // compaction walks the stream index in order and deletes every event that is
@@ -22,6 +21,7 @@ type compaction struct {
 // walk is where a compaction stands.
 type walk struct {
 	owner, stream, event string
+	readCount            int // rows read so far
 	Reclaimed
 }
 
@@ -40,15 +40,31 @@ const (
 		ORDER BY stream_id, event_id LIMIT ?`
 )
 
+// judgeRows is how many rows are read at once. A slice ends only between two
+// reads, so that it judges all that it has read.
+const judgeRows = 50
+
 // step is one slice. more is false when the walk has reached its end.
 func (c *compaction) step(w *writer) (more bool, err error) {
-	began := time.Now()
+	began := w.now()
 	c.ahead = c.at
+	credits := make(map[string]*credit)
+	for {
+		if more, err = c.judge(w, credits); err != nil {
+			return false, err
+		}
+		if !more || c.ahead.readCount-c.at.readCount >= sliceRows || w.now().Sub(began) >= sliceTime {
+			return more, w.give(credits)
+		}
+	}
+}
+
+// judge reads the next rows and deletes those that are superseded.
+func (c *compaction) judge(w *writer, credits map[string]*credit) (more bool, err error) {
 	rows, err := c.read(w)
 	if err != nil {
 		return false, err
 	}
-	credits := make(map[string]*credit)
 	for i := 0; i+1 < len(rows); i++ {
 		r, after := &rows[i], &rows[i+1]
 		if r.owner == after.owner && r.stream == after.stream {
@@ -57,26 +73,24 @@ func (c *compaction) step(w *writer) (more bool, err error) {
 			}
 		}
 		c.ahead.owner, c.ahead.stream, c.ahead.event = r.owner, r.stream, r.event
-		if i%32 == 31 && time.Since(began) >= sliceTime {
-			return true, w.give(credits)
-		}
 	}
-	// The last row read is judged with the next slice, unless it is the last.
-	return len(rows) == sliceRows, w.give(credits)
+	// The last row read is judged with the next ones, unless it is the last.
+	return len(rows) == judgeRows, nil
 }
 
 func (c *compaction) read(w *writer) ([]streamRow, error) {
-	query, first := selectStreamsAll, c.at.owner
+	query, first := selectStreamsAll, c.ahead.owner
 	if c.only != "" {
 		query, first = selectStreamsOwner, c.only
 	}
-	rows := make([]streamRow, 0, sliceRows)
-	err := w.db.Rows(query, []any{first, c.at.stream, c.at.event, sliceRows}, func(s *sql.Rows) error {
+	rows := make([]streamRow, 0, judgeRows)
+	err := w.db.Rows(query, []any{first, c.ahead.stream, c.ahead.event, judgeRows}, func(s *sql.Rows) error {
 		var r streamRow
 		err := s.Scan(&r.seq, &r.owner, &r.stream, &r.event)
 		rows = append(rows, r)
 		return err
 	})
+	c.ahead.readCount += len(rows)
 	return rows, err
 }
 

@@ -266,3 +266,24 @@ func (s *Store) readMeta(key string) (n int64, err error) {
 	err = s.readers.db.QueryRow("SELECT value FROM relay_meta WHERE key = ?", key).Scan(&n)
 	return n, err
 }
+
+// S38: where each slice runs out of time at once, as on a slow disk, a
+// compaction still reads each row about once.
+func TestSlowCompactionReadsRowsOnce(t *testing.T) {
+	const rows = 1000
+	clock := newClock()
+	s := open(t, func(c *Config) {
+		c.Now = func() time.Time { clock.advance(sliceTime); return clock.now() }
+	})
+	push(t, s, alice, rows, 0, ids("e", rows, "s")...)
+	var c compaction
+	slices := 0
+	for more := true; more; slices++ {
+		step := func(w *writer) (err error) { more, err = c.step(w); return err }
+		wantErr(t, "slice", <-enqueue(t, s, &scripted{do: step, after: c.land, done: make(chan error, 1)}), nil)
+	}
+	if c.at.DeletedEvents != rows-1 || slices < 10 || c.at.readCount > rows*11/10 {
+		t.Errorf("%d slices read %d rows and deleted %d of %d", slices, c.at.readCount, c.at.DeletedEvents, rows)
+	}
+	check(t, s)
+}

@@ -39,7 +39,6 @@ func newStreamsRequest(auth Auth, streams []string, done func(Reclaimed, error))
 func (r *streamsRequest) bytes() int64 { return int64(len(r.streams)) * 40 }
 
 func (r *streamsRequest) apply(w *writer) (more bool, err error) {
-	began := time.Now()
 	r.ahead = r.at
 	s := &r.ahead
 	if _, err := w.known(r.auth); err != nil {
@@ -51,7 +50,7 @@ func (r *streamsRequest) apply(w *writer) (more bool, err error) {
 	if !s.started {
 		s.started, s.until = true, w.cur.last
 	}
-	rows := int64(0)
+	began, rows := time.Now(), int64(0)
 	for s.index < len(r.streams) {
 		if rows >= sliceRows || time.Since(began) >= sliceTime {
 			return true, nil
