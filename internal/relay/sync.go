@@ -54,6 +54,14 @@ func makeRoom() {
 	}
 }
 
+// syncReady returns why the sync store cannot be written, or nil.
+func (r *Relay) syncReady() error {
+	if r.syncStore == nil {
+		return nil
+	}
+	return r.syncStore.Ready()
+}
+
 // closeSync closes the store, if there is one. Requests are over by then.
 func (r *Relay) closeSync() error {
 	if r.syncStore == nil {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
@@ -21,10 +22,11 @@ type Lazy struct {
 	cfg     Config
 	onStore func()
 
-	opened atomic.Pointer[Store]
-	mu     sync.Mutex // held while opening and closing
-	failed atomic.Pointer[error]
-	closed bool // guarded by mu
+	opened   atomic.Pointer[Store]
+	mu       sync.Mutex // held while opening and closing
+	failed   atomic.Pointer[error]
+	retrying atomic.Bool
+	closed   bool // guarded by mu
 }
 
 // OpenLazily opens the database of cfg if there is one, as Open does, and
@@ -93,59 +95,88 @@ func (l *Lazy) Close() error {
 	return nil
 }
 
-// write runs f on the store, made if it is not there: then on a goroutine of its
-// own, since that blocks. There are as many of them as writes that come
-// meanwhile, whose bodies others bound.
-func (l *Lazy) write(f func(*Store), fail func(error)) {
+// find returns the store if its database exists, which another relay may have
+// created since the start, and ErrUnknownOwner if not. It blocks.
+func (l *Lazy) find() (*Store, error) {
+	if s := l.opened.Load(); s != nil {
+		return s, nil
+	}
+	if _, err := os.Stat(l.cfg.Path); err != nil {
+		return nil, ErrUnknownOwner
+	}
+	return l.open()
+}
+
+// async runs f on the store. If that is not open, get runs on a goroutine of
+// its own, since it blocks. There are as many of those as requests that come
+// meanwhile, which others bound.
+func async[T any](l *Lazy, get func() (*Store, error), done func(T, error), f func(*Store)) {
 	if s := l.opened.Load(); s != nil {
 		f(s)
 		return
 	}
 	go func() {
-		s, err := l.open()
+		s, err := get()
 		if err != nil {
-			fail(err)
+			var none T
+			done(none, err)
 			return
 		}
 		f(s)
 	}()
 }
 
+// unlessMissing drops the error that find returns when there is no database.
+func unlessMissing(err error) error {
+	if errors.Is(err, ErrUnknownOwner) {
+		return nil
+	}
+	return err
+}
+
 // PushAsync is Store.PushAsync.
 func (l *Lazy) PushAsync(p Push, done func(PushResult, error)) {
-	l.write(func(s *Store) { s.PushAsync(p, done) }, func(err error) { done(PushResult{}, err) })
+	async(l, l.open, done, func(s *Store) { s.PushAsync(p, done) })
 }
 
 // PutBlobAsync is Store.PutBlobAsync.
 func (l *Lazy) PutBlobAsync(auth Auth, hash string, body []byte, done func(bool, error)) {
-	l.write(func(s *Store) { s.PutBlobAsync(auth, hash, body, done) }, func(err error) { done(false, err) })
+	async(l, l.open, done, func(s *Store) { s.PutBlobAsync(auth, hash, body, done) })
 }
 
 // CompactStreamsAsync is Store.CompactStreamsAsync.
 func (l *Lazy) CompactStreamsAsync(auth Auth, streams []string, done func(Reclaimed, error)) {
-	if s := l.opened.Load(); s != nil {
-		s.CompactStreamsAsync(auth, streams, done)
-		return
-	}
-	done(Reclaimed{}, ErrUnknownOwner)
+	async(l, l.find, done, func(s *Store) { s.CompactStreamsAsync(auth, streams, done) })
 }
 
 // CloseOwnerAsync is Store.CloseOwnerAsync.
 func (l *Lazy) CloseOwnerAsync(auth Auth, done func(Closed, error)) {
-	if s := l.opened.Load(); s != nil {
-		s.CloseOwnerAsync(auth, done)
-		return
-	}
-	done(Closed{}, ErrUnknownOwner)
+	async(l, l.find, done, func(s *Store) { s.CloseOwnerAsync(auth, done) })
 }
 
 // CompactAllAsync is Store.CompactAllAsync.
 func (l *Lazy) CompactAllAsync(done func(Reclaimed, error)) {
+	failed := func(r Reclaimed, err error) { done(r, unlessMissing(err)) }
+	async(l, l.find, failed, func(s *Store) { s.CompactAllAsync(done) })
+}
+
+// Ready is Store.Ready. If the last attempt to create the database failed, it
+// returns why and starts another in the background.
+func (l *Lazy) Ready() error {
 	if s := l.opened.Load(); s != nil {
-		s.CompactAllAsync(done)
-		return
+		return s.Ready()
 	}
-	done(Reclaimed{}, nil)
+	err := l.failed.Load()
+	if err == nil {
+		return nil
+	}
+	if l.retrying.CompareAndSwap(false, true) {
+		time.AfterFunc(watchInterval, func() {
+			defer l.retrying.Store(false)
+			_, _ = l.open() // the next call reports the result
+		})
+	}
+	return *err
 }
 
 // Ping is Store.Ping. Where the last attempt to make the database failed it
@@ -162,58 +193,65 @@ func (l *Lazy) Ping() error {
 
 // Admit is Store.Admit.
 func (l *Lazy) Admit(auth Auth) error {
-	if s := l.opened.Load(); s != nil {
-		return s.Admit(auth)
+	s, err := l.find()
+	if err != nil {
+		return unlessMissing(err)
 	}
-	return nil
+	return s.Admit(auth)
 }
 
 // Authorize is Store.Authorize.
 func (l *Lazy) Authorize(auth Auth) error {
-	if s := l.opened.Load(); s != nil {
-		return s.Authorize(auth)
+	s, err := l.find()
+	if err != nil {
+		return err
 	}
-	return ErrUnknownOwner
+	return s.Authorize(auth)
 }
 
 // AdmitBlob is Store.AdmitBlob.
 func (l *Lazy) AdmitBlob(auth Auth, hash string) (duplicate bool, err error) {
-	if s := l.opened.Load(); s != nil {
-		return s.AdmitBlob(auth, hash)
+	s, err := l.find()
+	if err != nil {
+		return false, unlessMissing(err)
 	}
-	return false, nil
+	return s.AdmitBlob(auth, hash)
 }
 
 // Pull is Store.Pull.
 func (l *Lazy) Pull(q Pull, add func(envelope []byte)) (Page, error) {
-	if s := l.opened.Load(); s != nil {
-		return s.Pull(q, add)
+	s, err := l.find()
+	if err != nil {
+		return Page{}, err
 	}
-	return Page{}, ErrUnknownOwner
+	return s.Pull(q, add)
 }
 
 // Status is Store.Status.
 func (l *Lazy) Status(auth Auth) (Status, error) {
-	if s := l.opened.Load(); s != nil {
-		return s.Status(auth)
+	s, err := l.find()
+	if err != nil {
+		return Status{}, err
 	}
-	return Status{}, ErrUnknownOwner
+	return s.Status(auth)
 }
 
 // Blob is Store.Blob.
 func (l *Lazy) Blob(auth Auth, hash string) ([]byte, error) {
-	if s := l.opened.Load(); s != nil {
-		return s.Blob(auth, hash)
+	s, err := l.find()
+	if err != nil {
+		return nil, err
 	}
-	return nil, ErrUnknownOwner
+	return s.Blob(auth, hash)
 }
 
 // BlobSize is Store.BlobSize.
 func (l *Lazy) BlobSize(auth Auth, hash string) (int64, error) {
-	if s := l.opened.Load(); s != nil {
-		return s.BlobSize(auth, hash)
+	s, err := l.find()
+	if err != nil {
+		return 0, err
 	}
-	return 0, ErrUnknownOwner
+	return s.BlobSize(auth, hash)
 }
 
 // Stats is Store.Stats, zero as long as nothing was stored.

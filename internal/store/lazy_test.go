@@ -42,11 +42,8 @@ func TestLazyMakesTheDatabaseWithTheFirstWrite(t *testing.T) {
 	if err := errors.Join(l.Admit(auth), l.Ping()); err != nil {
 		t.Errorf("S13: anybody may register: %v", err)
 	}
-	l.CloseOwnerAsync(auth, func(_ Closed, err error) {
-		if !errors.Is(err, ErrUnknownOwner) {
-			t.Errorf("S42: close of nobody: %v", err)
-		}
-	})
+	_, err := wait(func(done func(Closed, error)) { l.CloseOwnerAsync(auth, done) })
+	wantErr(t, "S42: close of nobody", err, ErrUnknownOwner)
 	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Fatalf("reading made the data directory: %v", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
@@ -27,7 +28,8 @@ type Store struct {
 	closed  error
 
 	// atomic
-	stats counts
+	stats      counts
+	unwritable atomic.Pointer[error]
 }
 
 // Open opens or makes the database, brings its schema up to date, and starts

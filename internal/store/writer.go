@@ -38,6 +38,8 @@ type writer struct {
 	saved, cur counters
 	// dataVersion tells whether another process has written.
 	dataVersion int64
+	// suspect: the database has failed, and no probe has succeeded since.
+	suspect bool
 	// stamp is the time of the open transaction in S9's form.
 	stamp string
 
@@ -74,6 +76,8 @@ func (w *writer) now() time.Time { return w.s.cfg.Now() }
 // run is the writer's goroutine: groups and slices take turns.
 func (w *writer) run() {
 	defer close(w.s.done)
+	watch := time.NewTicker(watchInterval)
+	defer watch.Stop()
 	for {
 		waiting, stopped := w.queue.State()
 		if stopped {
@@ -81,8 +85,17 @@ func (w *writer) run() {
 			return
 		}
 		if waiting == 0 && len(w.background) == 0 {
-			<-w.queue.Ready()
+			select {
+			case <-w.queue.Ready():
+			case <-watch.C:
+				w.watch()
+			}
 			continue
+		}
+		select {
+		case <-watch.C:
+			w.watch()
+		default:
 		}
 		if waiting > 0 {
 			w.runGroup(waiting)
@@ -253,20 +266,6 @@ func (w *writer) begin() error {
 	return err
 }
 
-// refresh reads the counters again when another process has written since the
-// last transaction: an operator's shell, or a second relay by mistake.
-func (w *writer) refresh() error {
-	version, err := w.db.Int("PRAGMA data_version")
-	if err != nil || version == w.dataVersion {
-		return err
-	}
-	if err := w.load(); err != nil {
-		return err
-	}
-	w.dataVersion = version
-	return nil
-}
-
 // load reads the counters. An epoch that this run has open is left when the
 // numbers went on without it (S30).
 func (w *writer) load() error {
@@ -342,6 +341,7 @@ func (w *writer) settle(o outcome) {
 
 func (w *writer) finish(r request, err error) {
 	w.s.stats.failure(err)
+	w.suspect = w.suspect || sqldb.FromSQLite(err)
 	if _, internal := r.(internalRequest); !internal {
 		w.queue.Release(r.bytes())
 	}
