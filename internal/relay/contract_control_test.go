@@ -68,8 +68,9 @@ func TestR391Routing(t *testing.T) {
 	f.post(t, relaytest.Event{Session: "history"}.JSON())
 	one := f.target(t, "one", `{"control":{"accepts":["control.cancel","x.acme.control.zap"]}}`)
 	free := f.target(t, "free", `{}`)
+	older := f.target(t, "both", `{}`)
 	f.target(t, "both", `{}`)
-	f.target(t, "both", `{}`)
+	older.barrier() // it is heard, so its claim is not suspended
 	sender := f.socket(t, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
 	watcher := f.socket(t, "")
 	watcher.subscribe(`{"type":"subscribe","id":"q","filter":{"severity":"info"}}`)
