@@ -82,7 +82,10 @@ func (r *deviceRun) secret(ctx context.Context) (string, error) {
 	case file != "":
 		return device.ReadCredential(file, r.stdin(ctx))
 	}
-	if text := r.variable(envDevicePhrase); text != "" {
+	switch text, err := cleanPhrase(r.variable(envDevicePhrase)); {
+	case err != nil:
+		return "", r.usage("%s: %s", envDevicePhrase, err)
+	case text != "":
 		return device.TrimCredential(text)
 	}
 	f, ok := r.cmd.Root().Reader.(*os.File)

@@ -93,8 +93,11 @@ func (a *app) compactOffline(ctx context.Context, cmd *cli.Command) (reclaimed, 
 }
 
 func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed, err error) {
-	token, timeout := a.variable(config.EnvSyncAdmin), cmd.Duration(flagSyncTimeout)
+	timeout := cmd.Duration(flagSyncTimeout)
+	token, err := a.tokenVariable(config.EnvSyncAdmin)
 	switch {
+	case err != nil:
+		return r, cmdline.UsageError{Err: err}
 	case cmd.IsSet(flagSyncData):
 		return r, cmdline.UsageError{Err: fmt.Errorf("--%s goes with --%s only: the relay knows its own", flagSyncData, flagSyncOffline)}
 	case timeout <= 0:
@@ -102,8 +105,6 @@ func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed,
 	case token == "":
 		return r, cmdline.UsageError{Err: fmt.Errorf("%s is not set: give it to the relay and to this command, "+
 			"or stop the relay and use --%s: see %s --help", config.EnvSyncAdmin, flagSyncOffline, cmd.FullName())}
-	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
-		return r, cmdline.UsageError{Err: fmt.Errorf("%s: %w", config.EnvSyncAdmin, errToken)}
 	}
 	address := cmd.String(flagURL)
 	if !cmd.IsSet(flagURL) {

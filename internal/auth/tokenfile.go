@@ -2,13 +2,13 @@ package auth
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -24,10 +24,10 @@ const (
 // Causes of a [TokenFileError].
 var (
 	ErrTokenFileKind  = errors.New("not a regular file, so it could not be read again")
-	ErrTokenFileSize  = fmt.Errorf("longer than %d bytes", maxTokenFileBytes)
+	ErrTokenFileSize  = fmt.Errorf("longer than %d bytes (fixed limit)", maxTokenFileBytes)
 	ErrTokenFileEmpty = errors.New("holds no token")
-	ErrTokenFileCount = fmt.Errorf("more than %d tokens", MaxFileTokens)
-	ErrTokenLength    = fmt.Errorf("the token is longer than %d bytes", MaxFileTokenBytes)
+	ErrTokenFileCount = fmt.Errorf("more than %d tokens (fixed limit)", MaxFileTokens)
+	ErrTokenLength    = fmt.Errorf("the token is longer than %d bytes (fixed limit)", MaxFileTokenBytes)
 	ErrTokenText      = errors.New("the token is not visible ASCII without spaces")
 	ErrTokenFileMode  = errors.New("the file's mode lets other users read or change it")
 )
@@ -51,8 +51,8 @@ func (e *TokenFileError) Error() string {
 // Unwrap returns the cause.
 func (e *TokenFileError) Unwrap() error { return e.Err }
 
-// ReadTokenFile returns the tokens of a file: one a line, without the white
-// space around it. Blank lines and lines that start with # do not count. A
+// ReadTokenFile returns the tokens of a file: one a line, trimmed as by
+// [CleanSecret]. Blank lines and lines that start with # do not count. A
 // file without a token is an error, since it would turn authentication off
 // unseen, and so is anything but a regular file: a pipe could not be read a
 // second time and might never end. The error is a [*TokenFileError]. Reads a
@@ -107,26 +107,26 @@ func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 	limited := &io.LimitedReader{R: r, N: maxTokenFileBytes + 1}
 	lines := bufio.NewReader(limited)
 	for line = 1; err == nil; line++ {
-		var text []byte
-		text, err = lines.ReadBytes('\n')
+		var text string
+		text, err = lines.ReadString('\n')
 		if err != nil && err != io.EOF {
 			return nil, 0, err
 		}
 		if limited.N == 0 {
 			return nil, 0, ErrTokenFileSize
 		}
-		token := bytes.TrimSpace(text)
+		token := trimSecret(text)
 		switch {
 		case len(token) == 0 || token[0] == '#':
 			continue
 		case len(token) > MaxFileTokenBytes:
 			return nil, line, ErrTokenLength
-		case bytes.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
+		case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 			return nil, line, ErrTokenText
 		case len(tokens) == MaxFileTokens:
 			return nil, line, ErrTokenFileCount
 		}
-		tokens = append(tokens, string(token))
+		tokens = append(tokens, token)
 	}
 	if len(tokens) == 0 {
 		return nil, 0, ErrTokenFileEmpty

@@ -75,7 +75,7 @@ func TestTokenFileErrors(t *testing.T) {
 	text("carriage return inside", secret+"\rb\n", 1, ErrTokenText)
 	text("not ASCII", secret+"\u00e9\n", 1, ErrTokenText)
 	text("not UTF-8", secret+"\xff\n", 1, ErrTokenText)
-	text("byte order mark", "\ufeff"+secret+"\n", 1, ErrTokenText)
+	text("UTF-16", "\xff\xfea\x00", 1, ErrTokenText)
 	text("no-break space around", "\u00a0"+secret+" x\n", 1, ErrTokenText)
 	text("too long", "a\n"+secret+strings.Repeat("k", MaxFileTokenBytes)+"\n", 2, ErrTokenLength)
 	text("too many", strings.Repeat(secret+"\n", MaxFileTokens+1), MaxFileTokens+1, ErrTokenFileCount)

@@ -16,6 +16,8 @@
 // Rules:
 //
 //   - A set but empty variable counts as unset (R11).
+//   - A variable whose name ends in _TOKEN is trimmed. White space alone, or a
+//     control character inside, is an error (R11).
 //   - A number is plain decimal: digits only. Anything else, a value below
 //     the least one or one over 63 bits is an error of one line that names
 //     the variable (R11). Other values have such errors too.

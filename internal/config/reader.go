@@ -56,12 +56,20 @@ func (r *reader) fail(env string, err error) {
 }
 
 // text returns the value of a variable, or the preset's when it is unset or
-// empty, which are the same (R11).
+// empty, which are the same (R11). Every token is cleaned here.
 func (r *reader) text(env string) string {
-	if s, _ := r.lookup(env); s != "" {
+	s, _ := r.lookup(env)
+	switch {
+	case strings.HasSuffix(env, "_TOKEN"):
+		secret, err := auth.CleanSecret(s)
+		if err != nil {
+			r.fail(env, err)
+		}
+		return secret
+	case s != "":
 		return s
 	}
-	s := r.preset[env]
+	s = r.preset[env]
 	if s != "" && !slices.Contains(r.given, env) {
 		r.given = append(r.given, env)
 	}
@@ -171,7 +179,7 @@ const (
 func unusablePath(path string, mostBytes int) string {
 	switch {
 	case len(path) > mostBytes:
-		return fmt.Sprintf("longer than %d bytes", mostBytes)
+		return fmt.Sprintf("longer than %d bytes (fixed limit)", mostBytes)
 	case !utf8.ValidString(path) || strings.ContainsFunc(path, unicode.IsControl):
 		return "it holds control characters or is not UTF-8"
 	}

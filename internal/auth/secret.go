@@ -1,0 +1,34 @@
+package auth
+
+import (
+	"errors"
+	"strings"
+	"unicode"
+)
+
+// byteOrderMark is what some editors write at the start of a UTF-8 file.
+const byteOrderMark = "\uFEFF"
+
+// Errors of [CleanSecret]. They never contain the secret.
+var (
+	ErrSecretBlank   = errors.New("the value is only white space")
+	ErrSecretControl = errors.New("the value contains a control character, such as a line break")
+)
+
+// CleanSecret returns a secret without a byte order mark and surrounding white
+// space. An empty text means "unset" and stays empty. White space alone is an
+// error, because treating it as unset would silently turn authentication off.
+func CleanSecret(text string) (string, error) {
+	secret := trimSecret(text)
+	switch {
+	case secret == "" && text != "":
+		return "", ErrSecretBlank
+	case strings.ContainsFunc(secret, unicode.IsControl):
+		return "", ErrSecretControl
+	}
+	return secret, nil
+}
+
+func trimSecret(text string) string {
+	return strings.TrimSpace(strings.TrimPrefix(text, byteOrderMark))
+}
