@@ -9,6 +9,7 @@
 //     failure.
 //   - Script: a program for Node that uses them, in a process of its own, and what
 //     it writes as lines of JSON.
+//   - OpenPage: a page in headless Chromium, which reaches loopback only.
 //   - Proxy: stands between a client and a relay, notes how clients come, and takes
 //     their connections away, in mid-frame too.
 //

@@ -1,0 +1,64 @@
+package nodetest
+
+import (
+	"os"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// clientsVariable is set by "make test-clients".
+const clientsVariable = "SLUICE_CLIENTS"
+
+// Chromium returns the path of the browser. It skips the test if the browser is
+// not installed, or outside "make test-clients".
+func Chromium(t testing.TB) string {
+	t.Helper()
+	if os.Getenv(clientsVariable) == "" {
+		t.Skipf("%s is not set: run make test-clients", clientsVariable)
+	}
+	for _, name := range []string{"chromium", "chromium-browser"} {
+		if path, err := exec.LookPath(name); err == nil {
+			return path
+		}
+	}
+	t.Skip("chromium is not installed")
+	return ""
+}
+
+// OpenPage opens a URL in a new headless Chromium, which is killed with its
+// child processes when the test ends. The browser reaches 127.0.0.1 only: names
+// under .example resolve to it, and no other name resolves. It accepts the
+// self-signed certificates of test servers.
+func OpenPage(t testing.TB, url string) {
+	t.Helper()
+	path := Chromium(t)
+	dir, err := os.MkdirTemp("", "sluice-browser")
+	if err != nil {
+		t.Fatal(err)
+	}
+	args := []string{
+		"--headless", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run",
+		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-proxy-server",
+		"--host-resolver-rules=MAP *.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+		"--ignore-certificate-errors", "--user-data-dir=" + dir,
+	}
+	if os.Geteuid() == 0 { // Chromium does not start as root with its sandbox
+		args = append(args, "--no-sandbox")
+	}
+	cmd := exec.Command(path, append(args, url)...)
+	cmd.Env = append(os.Environ(), "TMPDIR="+dir) // a killed browser leaves files there
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+		_ = cmd.Wait() // it was killed
+		// Its children end a moment later and may write until then.
+		for deadline := time.Now().Add(5 * time.Second); os.RemoveAll(dir) != nil && time.Now().Before(deadline); {
+			time.Sleep(20 * time.Millisecond)
+		}
+	})
+}
