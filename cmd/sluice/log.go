@@ -8,6 +8,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/config"
 )
 
+// relayLogger returns the relay's logger and a function to call before the exit.
+func (a *app) relayLogger(cfg config.Config) (log *slog.Logger, flush func()) {
+	direct := newLogger(a.stderr, cfg)
+	if !a.exits {
+		return direct, func() {} // a queued write must not outlive app.main
+	}
+	w := &logWriter{out: a.stderr, onDrop: func(lines int) {
+		direct.Warn("log lines were dropped because stderr was not being read", "lines", lines)
+	}}
+	return newLogger(w, cfg), func() { w.flush(logExitWait) }
+}
+
 // newLogger returns the log handler that the configuration asks for.
 func newLogger(w io.Writer, cfg config.Config) *slog.Logger {
 	options := &slog.HandlerOptions{Level: cfg.LogLevel}

@@ -22,6 +22,7 @@ const (
 )
 
 func main() {
+	cmdline.ProtectStderr()
 	a := app{
 		lookup: os.LookupEnv,
 		stdout: os.Stdout,

@@ -111,7 +111,9 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 		_, err := fmt.Fprint(a.stdout, cfg)
 		return err
 	}
-	log := newLogger(a.stderr, cfg)
+	a.surviveClosedStdout()
+	log, flush := a.relayLogger(cfg)
+	defer flush()
 	warn(log, cfg)
 	err = a.serve(ctx, cfg, log, a.stdout, ctl)
 	if wrong, ok := errors.AsType[*config.VariableError](err); ok { // found out only when it was to be served

@@ -66,10 +66,16 @@ func catchSignals(parent context.Context) (ctx context.Context, ctl relay.Contro
 // In the program itself a write to a pipe whose reader is gone is then an error,
 // not the end.
 func (a *app) untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
-	if a.exits {
-		signal.Ignore(syscall.SIGPIPE)
-	}
+	a.surviveClosedStdout()
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	return ctx, stop
+}
+
+// surviveClosedStdout makes a write to a closed standard output fail with EPIPE
+// instead of ending the process.
+func (a *app) surviveClosedStdout() {
+	if a.exits {
+		signal.Ignore(syscall.SIGPIPE)
+	}
 }

@@ -72,6 +72,7 @@ func (a *app) runEcho(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	s.Start()
+	signal.Ignore(syscall.SIGPIPE) // a server outlives the reader of its output
 	fmt.Fprintf(a.stdout, "sluicebench echo listening on %s\n", s.Addr())
 	select {
 	case <-ctx.Done():

@@ -19,6 +19,7 @@ const (
 )
 
 func main() {
+	cmdline.ProtectStderr()
 	a := app{stdout: os.Stdout, stderr: os.Stderr}
 	os.Exit(a.main(context.Background(), os.Args))
 }

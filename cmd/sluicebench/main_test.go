@@ -237,3 +237,21 @@ func (p *process) exit(t *testing.T) int {
 	}
 	return p.cmd.ProcessState.ExitCode()
 }
+
+func TestClosedStderrKeepsTheExitCode(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.Close()
+	_ = r.Close()
+	cmd := exec.Command(self, "no-such-command")
+	cmd.Env, cmd.Stderr = append(os.Environ(), asProgram+"=1"), w
+	if err := cmd.Run(); cmd.ProcessState.ExitCode() != exitUsage {
+		t.Errorf("%v, want exit code %d", err, exitUsage)
+	}
+}

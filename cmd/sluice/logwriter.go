@@ -1,0 +1,89 @@
+package main
+
+import (
+	"io"
+	"sync"
+	"time"
+)
+
+const (
+	// logWait is how long a log call waits for its line to be written. It is far
+	// below the second after which a blocked loop makes the relay unready.
+	logWait = 50 * time.Millisecond
+	// logExitWait is how long the relay waits for queued lines before it exits.
+	logExitWait = time.Second
+	// logQueueBytes bounds the lines that wait for a stalled reader.
+	logQueueBytes = 1 << 20
+)
+
+// logWriter keeps a stalled log reader from blocking the event loops, which log.
+// Normally Write returns when the line is out, so a crash loses nothing. Once a
+// write takes longer than logWait, lines are queued without waiting until the
+// reader has caught up. Any goroutine.
+type logWriter struct {
+	// Immutable after construction.
+	out    io.Writer
+	onDrop func(lines int) // called between two writes to out
+
+	// Guarded by mu.
+	mu      sync.Mutex
+	queue   []byte
+	dropped int
+	stalled bool
+	drained chan struct{} // closed when drain returns; nil while it does not run
+}
+
+// Write implements io.Writer for one whole line. It never fails.
+func (w *logWriter) Write(line []byte) (int, error) {
+	w.mu.Lock()
+	if len(w.queue)+len(line) > logQueueBytes {
+		w.dropped++
+	} else {
+		w.queue = append(w.queue, line...)
+	}
+	if w.drained == nil {
+		w.drained = make(chan struct{})
+		go w.drain()
+	}
+	stalled := w.stalled
+	w.mu.Unlock()
+	if !stalled {
+		w.flush(logWait)
+	}
+	return len(line), nil
+}
+
+// flush waits until the queue is written or the timeout is over.
+func (w *logWriter) flush(timeout time.Duration) {
+	w.mu.Lock()
+	drained := w.drained
+	w.mu.Unlock()
+	if drained == nil {
+		return
+	}
+	select {
+	case <-drained:
+	case <-time.After(timeout):
+		w.mu.Lock()
+		w.stalled = w.drained != nil
+		w.mu.Unlock()
+	}
+}
+
+// drain writes until the queue is empty.
+func (w *logWriter) drain() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.queue) > 0 || w.dropped > 0 {
+		lines, dropped := w.queue, w.dropped
+		w.queue, w.dropped = nil, 0
+		w.mu.Unlock()
+		_, _ = w.out.Write(lines) // there is nowhere to report a failure
+		if dropped > 0 {
+			w.onDrop(dropped)
+		}
+		w.mu.Lock()
+	}
+	close(w.drained)
+	w.drained, w.stalled = nil, false
+}

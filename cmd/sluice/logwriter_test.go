@@ -1,0 +1,47 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// gatedWriter blocks until open is closed.
+type gatedWriter struct {
+	bytes.Buffer
+	open chan struct{}
+}
+
+func (w *gatedWriter) Write(p []byte) (int, error) {
+	<-w.open
+	return w.Buffer.Write(p)
+}
+
+func TestLogWriterQueuesThenDropsForStalledReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lineBytes = 1 << 10
+		out := &gatedWriter{open: make(chan struct{})}
+		w := &logWriter{out: out, onDrop: func(n int) { fmt.Fprintf(out, "dropped %d\n", n) }}
+		var want bytes.Buffer
+		began := time.Now()
+		for i := range 1 + logQueueBytes/lineBytes { // the first one blocks in out
+			fmt.Fprintf(io.MultiWriter(w, &want), "%*d\n", lineBytes-1, i)
+		}
+		for range 3 {
+			fmt.Fprintln(w, "no room")
+		}
+		if waited := time.Since(began); waited != logWait {
+			t.Errorf("the callers waited %v in all, want %v", waited, logWait)
+		}
+		close(out.open)
+		w.flush(logExitWait)
+		fmt.Fprintln(w, "written before Write returns")
+		want.WriteString("dropped 3\nwritten before Write returns\n")
+		if got := out.String(); got != want.String() {
+			t.Errorf("got %d bytes that end in %q, want %d", len(got), got[max(0, len(got)-60):], want.Len())
+		}
+	})
+}
