@@ -35,6 +35,7 @@ const (
 type firehoseParts struct {
 	surface  *firehose.Surface
 	producer *firehose.Producer
+	numbers  *firehose.Numbers
 	ring     *stream.Ring
 	store    *firehosestore.Store
 	upstream *upstream.Manager // nil when no host is followed
@@ -54,12 +55,12 @@ func (r *Relay) openFirehose() error {
 		return err
 	}
 	f.store = db
-	numbers, err := firehose.OpenNumbers(db, firehose.NumbersConfig{Mode: c.FloorMode, Floor: c.Floor, Block: c.Reserve})
+	f.numbers, err = firehose.OpenNumbers(db, firehose.NumbersConfig{Mode: c.FloorMode, Floor: c.Floor, Block: c.Reserve})
 	if err != nil {
 		return errors.Join(err, db.Close())
 	}
 	f.producer = firehose.NewProducer(firehose.Config{
-		Ring: f.ring, Numbers: numbers,
+		Ring: f.ring, Numbers: f.numbers,
 		SyncInterval: c.SyncInterval, HeldBytes: c.ReplayBytes, MaxFrameBytes: c.MaxFrameBytes,
 		Published: func() { f.surface.Ring() },
 		Failed:    func(err error) { r.log.Error("firehose", "error", err) },
@@ -99,19 +100,35 @@ func (r *Relay) startFirehose() error {
 			return err
 		}
 	}
-	go func() {
-		tick := time.NewTicker(tickInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-tick.C:
-				f.surface.Tick()
-			case <-r.served:
-				return
-			}
-		}
-	}()
+	go r.tickFirehose(f.surface.Tick)
+	go r.tickFirehose(func() { // on its own, because it may wait for the disk
+		_ = f.numbers.Refresh() // Probe reports a store that cannot be read
+		f.store.Probe()
+	})
 	return nil
+}
+
+// tickFirehose calls step every tickInterval until the relay has stopped.
+func (r *Relay) tickFirehose(step func()) {
+	tick := time.NewTicker(tickInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			step()
+		case <-r.served:
+			return
+		}
+	}
+}
+
+// firehoseReady returns why the firehose's store cannot be written, or nil. It
+// never blocks.
+func (r *Relay) firehoseReady() error {
+	if r.firehose == nil {
+		return nil
+	}
+	return r.firehose.store.Ready()
 }
 
 // stopFirehose takes no more frames, publishes what is held and stores the end

@@ -21,9 +21,11 @@ import (
 // marks is the record of the numbers in memory.
 type marks struct{ state proto.State }
 
-func (m *marks) Load() (proto.State, error)               { return m.state, nil }
-func (m *marks) Reserve(upTo int64) error                 { m.state.Reserved = upTo; return nil }
-func (m *marks) EraseClean() error                        { m.state.Clean = false; return nil }
+func (m *marks) Load() (proto.State, error) { return m.state, nil }
+func (m *marks) Reserve(upTo, _ int64) (proto.Reservation, error) {
+	return proto.Reservation{UpTo: upTo}, nil
+}
+func (m *marks) Foreign() (int64, error)                  { return 0, nil }
 func (m *marks) StoreClean(int64, int64, time.Time) error { return nil }
 
 // producer is the real one, with a ring of the default bounds.

@@ -59,7 +59,7 @@ func (d *disk) write(change func(*State)) error {
 	return nil
 }
 
-func (d *disk) Reserve(upTo int64) error {
+func (d *disk) Reserve(upTo, _ int64) (Reservation, error) {
 	if d.gate != nil {
 		d.mu.Lock()
 		d.inside = true
@@ -69,15 +69,15 @@ func (d *disk) Reserve(upTo int64) error {
 		d.inside = false
 		d.mu.Unlock()
 	}
-	return d.write(func(s *State) {
+	return Reservation{UpTo: upTo}, d.write(func(s *State) {
 		if upTo < s.Reserved {
 			d.t.Errorf("reserved %d after %d", upTo, s.Reserved)
 		}
-		s.Reserved = upTo
+		s.Reserved, s.Clean = upTo, false
 	})
 }
 
-func (d *disk) EraseClean() error { return d.write(func(s *State) { s.Clean = false }) }
+func (d *disk) Foreign() (int64, error) { return 0, nil }
 
 func (d *disk) StoreClean(last, outdated int64, at time.Time) error {
 	return d.write(func(s *State) { s.Clean, s.Last, s.Outdated, s.At = true, last, outdated, at })

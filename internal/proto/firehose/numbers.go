@@ -41,13 +41,25 @@ type State struct {
 	At       time.Time
 }
 
-// Marks keeps a State durably. Each method has synced when it returns nil, and
-// has changed all or nothing. Calls do not overlap.
+// Marks keeps a State durably, and other relays may share it. Each method has
+// synced when it returns nil, and has changed all or nothing. Calls do not
+// overlap.
 type Marks interface {
 	Load() (State, error)
-	Reserve(upTo int64) error
-	EraseClean() error
+	// Foreign returns the highest number that other relays may use, or 0 if they
+	// have reserved none since the last Load, Foreign or Reserve.
+	Foreign() (int64, error)
+	// Reserve erases the clean mark and reserves the numbers through upTo. If
+	// other relays have reserved numbers, it reserves at least count above them.
+	Reserve(upTo, count int64) (Reservation, error)
+	// StoreClean stores the clean mark, unless Foreign has something to report.
 	StoreClean(last, outdated int64, at time.Time) error
+}
+
+// Reservation gives its caller the numbers n with Foreign < n <= UpTo.
+type Reservation struct {
+	Foreign int64 // as Marks.Foreign returns it
+	UpTo    int64
 }
 
 // FloorMode is where numbers start (F26).
@@ -78,6 +90,10 @@ type Numbers struct {
 
 	recorded int64 // what the last run had reserved: records never go back
 
+	// skipped is called under mu with the new L when another relay's numbers
+	// were skipped. NewProducer sets it before the first use.
+	skipped func(last int64)
+
 	// Guarded by mu, which is never held during I/O.
 	mu       sync.Mutex
 	idle     sync.Cond // signalled when busy becomes false
@@ -87,7 +103,6 @@ type Numbers struct {
 	ahead    int64     // what to reserve up to at least, after a raise
 	issued   int64
 	unraised bool // small numbers in auto mode, to be raised to the floor
-	clean    bool // a clean mark stands
 	stopped  bool
 }
 
@@ -112,7 +127,7 @@ func OpenNumbers(marks Marks, cfg NumbersConfig) (*Numbers, error) {
 	if s.Reserved < 0 || s.Reserved > MaxNumber || s.Clean && (s.Last < 0 || s.Last > MaxNumber) {
 		return nil, fmt.Errorf("%w: reserved %d, last %d", ErrState, s.Reserved, s.Last)
 	}
-	n := &Numbers{marks: marks, cfg: cfg, started: cfg.Now(), clean: s.Clean, recorded: s.Reserved}
+	n := &Numbers{marks: marks, cfg: cfg, started: cfg.Now(), recorded: s.Reserved}
 	n.idle.L = &n.mu
 	n.decide(s)
 	return n, nil
@@ -170,7 +185,7 @@ func (n *Numbers) Use(publish func(seq int64) error) (int64, error) {
 		if n.next > MaxNumber {
 			return 0, ErrExhausted
 		}
-		if n.next <= n.durable && !n.clean {
+		if n.next <= n.durable {
 			break
 		}
 		if n.busy {
@@ -224,7 +239,7 @@ func (n *Numbers) Raise(cursor int64, skip func(last int64)) bool {
 // A failure is met again by the publisher that needs the number.
 func (n *Numbers) reserveAheadLocked() {
 	if n.busy || n.stopped || n.next > MaxNumber || n.durable == MaxNumber ||
-		!n.clean && n.durable-n.next+1 > n.cfg.Block/2 {
+		n.durable-n.next+1 > n.cfg.Block/2 {
 		return
 	}
 	n.busy = true
@@ -241,32 +256,55 @@ func (n *Numbers) reserveAheadLocked() {
 }
 
 // reserveLocked erases a clean mark and records the next block as taken. It
-// lets go of mu during both.
+// releases mu meanwhile.
 func (n *Numbers) reserveLocked() error {
 	upTo := min(max(n.next-1, n.durable, n.ahead-n.cfg.Block)+n.cfg.Block, MaxNumber)
 	upTo = max(upTo, n.recorded) // after a clean stop it may be higher
-	clean := n.clean
 	n.busy = true
 	n.mu.Unlock()
-	var err error
-	if clean {
-		err = n.marks.EraseClean()
-	}
-	erased := clean && err == nil
-	if err == nil {
-		err = n.marks.Reserve(upTo)
-	}
+	got, err := n.marks.Reserve(upTo, n.cfg.Block+1) // skipLocked leaves one out
 	n.mu.Lock()
 	n.busy = false
 	n.idle.Broadcast()
-	if erased {
-		n.clean = false
-	}
 	if err != nil {
 		return fmt.Errorf("firehose: reserve numbers: %w", err)
 	}
-	n.durable = max(n.durable, upTo)
+	n.skipLocked(got.Foreign)
+	n.durable = max(n.durable, got.UpTo)
 	return nil
+}
+
+// Refresh skips the numbers that other relays have reserved, so that their
+// cursors are not in the future here. It reads the store.
+func (n *Numbers) Refresh() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.busy || n.stopped { // a reservation finds out the same
+		return nil
+	}
+	n.busy = true
+	n.mu.Unlock()
+	foreign, err := n.marks.Foreign()
+	n.mu.Lock()
+	n.busy = false
+	n.idle.Broadcast()
+	if err != nil {
+		return fmt.Errorf("firehose: read reserved numbers: %w", err)
+	}
+	n.skipLocked(foreign)
+	return nil
+}
+
+// skipLocked moves past another relay's numbers and one more: a cursor equal
+// to L would count as having missed nothing.
+func (n *Numbers) skipLocked(foreign int64) {
+	if foreign == 0 {
+		return
+	}
+	n.next = max(n.next, min(foreign+2, MaxNumber+1))
+	if n.skipped != nil {
+		n.skipped(n.next - 1)
+	}
 }
 
 // Stop ends the giving of numbers, waits for a reservation under way, and

@@ -147,8 +147,19 @@ func NewProducer(cfg Config) *Producer {
 	}
 	cfg.Ring.Start(cfg.Numbers.Start())
 	p := &Producer{cfg: cfg, wake: make(chan struct{}, 1), closing: make(chan struct{}), done: make(chan struct{})}
+	cfg.Numbers.skipped = p.skipForeign
 	go p.background()
 	return p
+}
+
+// skipForeign tells the ring that another relay has numbers below last. Before
+// the first frame that is like a later start: every older cursor is outdated.
+func (p *Producer) skipForeign(last int64) {
+	if p.cfg.Ring.Next() == 1 {
+		p.cfg.Ring.Start(last, 0)
+		return
+	}
+	p.cfg.Ring.Skip(last)
 }
 
 // Phase returns where the producer is. Any goroutine; it takes no lock.

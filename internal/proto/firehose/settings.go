@@ -25,6 +25,7 @@ type Settings struct {
 	Upstreams       []string      // FIREHOSE_UPSTREAMS
 	PersistInterval time.Duration // FIREHOSE_CURSOR_PERSIST_MS (F63)
 	Verify          string        // FIREHOSE_VERIFY: off or structure (F66)
+	WaitForProducer bool          // FIREHOSE_WAIT_FOR_PRODUCER (F40)
 }
 
 // Values of Settings.Verify.

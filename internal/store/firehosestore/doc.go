@@ -11,7 +11,7 @@
 // and F71.
 //
 // Thread rule: every method of Store may be called by any goroutine that may
-// block; a loop calls them in jobs only. Writes take turns on one connection,
+// block; a loop may call only Ready. Writes take turns on one connection,
 // reads on another: a read waits for no write. Lock order: Store.mu, then
 // database.mu.
 //
@@ -20,8 +20,7 @@
 //   - K1: a write that returns nil is on the medium; one that returns an error
 //     has changed nothing (F25, F28, F63).
 //   - K2: the reserved number never goes down, and no clean mark stands beside a
-//     later reservation. What another relay has reserved is never given out: then
-//     ErrTwoRelays.
+//     later reservation. Relays that share the file never get the same number.
 //   - K3: a host's cursor and the repositories up to it are stored together
 //     (F63, F64).
 //   - K4: a file that is there and cannot be read stops the start, since numbers

@@ -106,7 +106,7 @@ func killChild(t *testing.T, path string) {
 		}
 	}()
 	for n := st.Reserved + 1; ; n++ {
-		if err := s.Reserve(n); err != nil {
+		if err := s.reserveTo(n); err != nil {
 			fmt.Println("failed", err)
 			os.Exit(1)
 		}
@@ -139,11 +139,11 @@ func TestFullFileSystem(t *testing.T) {
 	}
 	fill()
 	s := reopen(t, filepath.Join(dir, "data", "firehose.db"))
-	if s.Reserve(1) == nil || s.Ping() == nil {
+	if s.reserveTo(1) == nil || s.Ping() == nil {
 		t.Fatal("stored without room")
 	}
 	wantErr(t, "room", os.Remove(ballast), nil)
-	wantErr(t, "reserve", s.Reserve(1), nil)
+	wantErr(t, "reserve", s.reserveTo(1), nil)
 	id := saved(t, s, host("a.example"))
 	fill()
 	var err error
@@ -168,6 +168,6 @@ func TestFullFileSystem(t *testing.T) {
 	full(s)
 	wantErr(t, "room", os.Remove(ballast), nil)
 	full(s)
-	wantErr(t, "reserve", s.Reserve(2), nil)
+	wantErr(t, "reserve", s.reserveTo(2), nil)
 	wantErr(t, "apply", s.Apply(state.Batch{Repos: many(0, 50, id), Cursors: []state.HostCursor{{ID: id, LastSeq: 5000}}}), nil)
 }

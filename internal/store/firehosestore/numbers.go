@@ -17,9 +17,7 @@ func (s *Store) Load() (firehose.State, error) {
 	if err != nil {
 		return firehose.State{}, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.taken = max(s.taken, st.Reserved)
+	s.known.Store(&st)
 	return st, nil
 }
 
@@ -31,50 +29,69 @@ func (s *Store) load() (st firehose.State, err error) {
 	return st, err
 }
 
-// Reserve is of firehose.Marks (F25). In the same transaction a clean mark goes:
-// it would be wrong beside numbers that were taken after it (K2). It fails with
-// ErrInvalid, ErrTwoRelays and the errors of a write.
-func (s *Store) Reserve(upTo int64) error {
-	if upTo < 1 || upTo > firehose.MaxNumber {
-		return fmt.Errorf("%w: reserve up to %d", ErrInvalid, upTo)
-	}
-	return s.write(func(c *sqldb.Conn) error {
-		stored, err := s.ownLocked(c)
+// Foreign implements firehose.Marks. It opens a database that another relay has
+// created since the start.
+func (s *Store) Foreign() (int64, error) {
+	if s.opened.Load() == nil && sqldb.Size(s.cfg.Path) != 0 {
+		s.mu.Lock()
+		_, err := s.openLocked()
+		s.mu.Unlock()
 		if err != nil {
-			return err
+			return 0, err
 		}
-		if err := eraseClean(c); err != nil {
-			return err
-		}
-		upTo := max(upTo, stored)
-		if err := schema.SetNumber(c, keyReserved, upTo); err != nil {
-			return err
-		}
-		s.taken = max(s.taken, upTo) // a commit that fails may still be found
-		return nil
-	})
-}
-
-// ownLocked reads the reserved number. It fails if it is one that this process
-// has neither read nor written.
-func (s *Store) ownLocked(c *sqldb.Conn) (reserved int64, err error) {
-	st, err := readState(c)
+	}
+	st, err := s.load()
 	if err != nil {
 		return 0, err
 	}
-	if st.Reserved > s.taken {
-		return 0, fmt.Errorf("%w: up to %d, known are %d", ErrTwoRelays, st.Reserved, s.taken)
+	foreign := s.foreign(st)
+	if foreign != 0 {
+		s.known.Store(&st)
 	}
-	return st.Reserved, nil
+	return foreign, nil
 }
 
-// EraseClean is of firehose.Marks (F25). Where nothing was stored there is none
-// to erase.
-func (s *Store) EraseClean() error {
-	if s.opened.Load() == nil {
-		return nil
+// foreign returns the highest number that other relays may use according to st,
+// or 0 if this process knows of all reservations. The numbers between a clean
+// mark and the reserved number are free only while that mark stands.
+func (s *Store) foreign(st firehose.State) int64 {
+	known := s.known.Load()
+	if st.Reserved > known.Reserved || known.Clean && (!st.Clean || st.Last != known.Last) {
+		return max(st.Reserved, st.Last)
 	}
-	return s.write(eraseClean)
+	return 0
+}
+
+// Reserve implements firehose.Marks (F25, K2). It fails with ErrInvalid and the
+// errors of a write.
+func (s *Store) Reserve(upTo, count int64) (firehose.Reservation, error) {
+	if min(upTo, count) < 1 || max(upTo, count) > firehose.MaxNumber {
+		return firehose.Reservation{}, fmt.Errorf("%w: reserve %d numbers, up to %d", ErrInvalid, count, upTo)
+	}
+	var got firehose.Reservation
+	err := s.write(func(c *sqldb.Conn) error {
+		st, err := readState(c)
+		if err != nil {
+			return err
+		}
+		got = firehose.Reservation{Foreign: s.foreign(st), UpTo: max(upTo, st.Reserved)}
+		switch {
+		case got.Foreign != 0:
+			got.UpTo = max(got.UpTo, got.Foreign+count)
+		case st.Clean: // other relays notice a reservation by a higher number
+			got.UpTo = max(got.UpTo, st.Reserved+1)
+		}
+		got.UpTo = min(got.UpTo, firehose.MaxNumber)
+		if err := eraseClean(c); err != nil {
+			return err
+		}
+		return schema.SetNumber(c, keyReserved, got.UpTo)
+	})
+	if err != nil {
+		return firehose.Reservation{}, err
+	}
+	s.known.Store(&firehose.State{Reserved: got.UpTo})
+	return got, nil
 }
 
 func eraseClean(c *sqldb.Conn) error {
@@ -83,8 +100,8 @@ func eraseClean(c *sqldb.Conn) error {
 
 // StoreClean is of firehose.Marks (F25, F48); at is kept in milliseconds. Where
 // nothing was stored no number was used, and it stores nothing: the next start
-// is that of a fresh state. It fails with ErrInvalid, ErrTwoRelays and the errors
-// of a write.
+// is that of a fresh state. Nor does it store a mark that would hide another
+// relay's reservation. It fails with ErrInvalid and the errors of a write.
 func (s *Store) StoreClean(last, outdated int64, at time.Time) error {
 	if last < 0 || last > firehose.MaxNumber || outdated < 0 || outdated > firehose.MaxNumber {
 		return fmt.Errorf("%w: clean stop at %d, outdated %d", ErrInvalid, last, outdated)
@@ -93,7 +110,7 @@ func (s *Store) StoreClean(last, outdated int64, at time.Time) error {
 		return nil
 	}
 	return s.write(func(c *sqldb.Conn) error {
-		if _, err := s.ownLocked(c); err != nil {
+		if st, err := readState(c); err != nil || s.foreign(st) != 0 {
 			return err
 		}
 		for _, f := range []struct {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -22,8 +23,13 @@ type step struct {
 	want firehose.State
 }
 
+func (s *Store) reserveTo(upTo int64) error {
+	_, err := s.Reserve(upTo, 1)
+	return err
+}
+
 func reserve(upTo int64) func(*Store) error {
-	return func(s *Store) error { return s.Reserve(upTo) }
+	return func(s *Store) error { return s.reserveTo(upTo) }
 }
 
 func storeClean(last, outdated int64) func(*Store) error {
@@ -41,8 +47,6 @@ var runs = []step{
 	{"first block", reserve(10), unclean(10)},
 	{"next block", reserve(20), unclean(20)},
 	{"clean stop", storeClean(15, 3), clean(20, 15, 3)},
-	{"erased", (*Store).EraseClean, unclean(20)},
-	{"erased twice", (*Store).EraseClean, unclean(20)},
 	{"reserved after", reserve(30), unclean(30)},
 	{"clean stop", storeClean(29, 4), clean(30, 29, 4)},
 	{"clean stop without a number", storeClean(29, 5), clean(30, 29, 5)},
@@ -152,9 +156,9 @@ func TestMarksCutLog(t *testing.T) {
 
 func TestMarksInvalid(t *testing.T) {
 	s := fresh(t)
-	wantErr(t, "reserve", s.Reserve(7), nil)
+	wantErr(t, "reserve", s.reserveTo(7), nil)
 	for _, n := range []int64{math.MinInt64, -1, 0, firehose.MaxNumber + 1, math.MaxInt64} {
-		wantErr(t, fmt.Sprint("reserve ", n), s.Reserve(n), ErrInvalid)
+		wantErr(t, fmt.Sprint("reserve ", n), s.reserveTo(n), ErrInvalid)
 		if n != 0 {
 			wantErr(t, fmt.Sprint("last ", n), s.StoreClean(n, 0, at), ErrInvalid)
 			wantErr(t, fmt.Sprint("outdated ", n), s.StoreClean(1, n, at), ErrInvalid)
@@ -163,27 +167,68 @@ func TestMarksInvalid(t *testing.T) {
 	wantState(t, "after", s, unclean(7))
 }
 
-// K2: two relays on one database by mistake: what one reserved, the other does
-// not give out, and no clean stop of one hides it.
+// K2: relays that share a database take turns at starting, numbering, reading
+// the others' reservations and stopping. No number comes twice.
 func TestTwoRelays(t *testing.T) {
-	a := fresh(t)
-	wantErr(t, "reserve", a.Reserve(100), nil)
-	wantErr(t, "clean", a.StoreClean(50, 0, at), nil)
-	b := reopen(t, a.cfg.Path)
-	wantState(t, "b", b, clean(100, 50, 0))
-	wantErr(t, "a goes on", a.Reserve(200), nil)
-	wantErr(t, "b", b.EraseClean(), nil)
-	wantErr(t, "b", b.Reserve(150), ErrTwoRelays)
-	wantErr(t, "b", b.StoreClean(50, 0, at), ErrTwoRelays)
-	wantState(t, "b sees a's", b, unclean(200))
-	wantErr(t, "b knows now", b.Reserve(300), nil)
-	wantErr(t, "a", a.Reserve(250), ErrTwoRelays)
-	// A database that appears at the path of a relay that found none.
-	c := fresh(t)
-	wantState(t, "c", c, firehose.State{})
-	wantErr(t, "directory", os.MkdirAll(filepath.Dir(c.cfg.Path), 0o700), nil)
-	copyDatabase(t, a.cfg.Path, c.cfg.Path, -1)
-	wantErr(t, "c", c.Reserve(1), ErrTwoRelays)
+	path := fresh(t).cfg.Path
+	random := rand.New(rand.NewPCG(1, 2))
+	var relays [3]struct {
+		store   *Store
+		numbers *firehose.Numbers
+		last    int64
+	}
+	for i := range relays { // none of them finds a database
+		relays[i].store = reopen(t, path, func(c *Config) { c.BusyTimeout = time.Minute })
+	}
+	used := map[int64]bool{}
+	for range 600 {
+		r := &relays[random.IntN(len(relays))]
+		var err error
+		switch step := random.IntN(8); {
+		case r.numbers == nil:
+			r.numbers, err = firehose.OpenNumbers(r.store, firehose.NumbersConfig{Mode: firehose.FloorNumber, Floor: 1, Block: 1 << random.IntN(6)})
+		case step < 3:
+			err, r.numbers = r.numbers.Stop(0, step > 0), nil
+		case step == 3:
+			err = r.numbers.Refresh()
+		default:
+			_, err = r.numbers.Use(func(seq int64) error {
+				if used[seq] || seq <= r.last {
+					t.Errorf("number %d after %d, used before: %t", seq, r.last, used[seq])
+				}
+				used[seq], r.last = true, seq
+				return nil
+			})
+		}
+		wantErr(t, "step", err, nil)
+	}
+	for _, r := range relays {
+		if r.numbers != nil {
+			wantErr(t, "stop", r.numbers.Stop(0, true), nil)
+		}
+	}
+}
+
+// Ready follows the store without traffic, and Probe creates no file.
+func TestReadyRecoversWithoutTraffic(t *testing.T) {
+	s := fresh(t)
+	s.Probe()
+	if s.Ready() != nil || s.Stats().Opened {
+		t.Fatalf("unused store: %v, %+v", s.Ready(), s.Stats())
+	}
+	wantErr(t, "reserve", s.reserveTo(1), nil)
+	lock := other(t, s.cfg.Path)
+	defer lock.Close()
+	wantErr(t, "lock", lock.Exec("BEGIN IMMEDIATE"), nil)
+	wantErr(t, "reserve", s.reserveTo(2), ErrBusy)
+	s.Probe()
+	wantErr(t, "locked", s.Ready(), ErrBusy)
+	wantErr(t, "unlock", lock.Exec("ROLLBACK"), nil)
+	s.Probe()
+	wantErr(t, "unlocked", s.Ready(), nil)
+	wantErr(t, "remove", os.Remove(s.cfg.Path), nil)
+	s.Probe()
+	wantErr(t, "removed", s.Ready(), ErrTakenAway)
 }
 
 // F28: a lock held by another process fails the publisher and uses no number;
@@ -257,7 +302,7 @@ func TestNumbersOverRestarts(t *testing.T) {
 // it goes on.
 func TestDiskFull(t *testing.T) {
 	s := fresh(t)
-	wantErr(t, "reserve", s.Reserve(10), nil)
+	wantErr(t, "reserve", s.reserveTo(10), nil)
 	limit := func(room int64) {
 		t.Helper()
 		s.mu.Lock()
@@ -278,7 +323,7 @@ func TestDiskFull(t *testing.T) {
 	if h, err := s.Hosts(); err != nil || h[0].LastSeq != -1 {
 		t.Errorf("%+v, %v", h, err)
 	}
-	wantErr(t, "a small write fits", s.Reserve(11), nil)
+	wantErr(t, "a small write fits", s.reserveTo(11), nil)
 	limit(1 << 20)
 	wantErr(t, "apply", s.Apply(state.Batch{Repos: many(0, 2000, id)}), nil)
 	if st := s.Stats(); st.Failed != 1 {
@@ -289,9 +334,9 @@ func TestDiskFull(t *testing.T) {
 // A broken table found while running fails the call, and takes no number.
 func TestSpoiledWhileRunning(t *testing.T) {
 	s := fresh(t)
-	wantErr(t, "reserve", s.Reserve(10), nil)
+	wantErr(t, "reserve", s.reserveTo(10), nil)
 	outside(t, s.cfg.Path, "UPDATE firehose_meta SET value = 'x' WHERE key = 'reserved'")
-	wantErr(t, "reserve", s.Reserve(20), ErrUnreadable)
+	wantErr(t, "reserve", s.reserveTo(20), ErrUnreadable)
 	wantErr(t, "ping", s.Ping(), ErrUnreadable)
 	_, err := s.Load()
 	wantErr(t, "load", err, ErrUnreadable)
@@ -300,11 +345,11 @@ func TestSpoiledWhileRunning(t *testing.T) {
 // A transaction that something left open is ended, not joined.
 func TestLeftOpen(t *testing.T) {
 	s := fresh(t)
-	wantErr(t, "reserve", s.Reserve(10), nil)
+	wantErr(t, "reserve", s.reserveTo(10), nil)
 	w := s.opened.Load().writer
 	wantErr(t, "begin", w.Exec("BEGIN IMMEDIATE"), nil)
 	wantErr(t, "write", schema.SetNumber(w, keyReserved, 3), nil)
-	wantErr(t, "reserve", s.Reserve(11), nil)
+	wantErr(t, "reserve", s.reserveTo(11), nil)
 	wantState(t, "after", s, unclean(11))
 	errOwn := errors.New("own")
 	wantErr(t, "own", s.write(func(c *sqldb.Conn) error {
@@ -316,7 +361,7 @@ func TestLeftOpen(t *testing.T) {
 // at in other zones is the same moment.
 func TestCleanTime(t *testing.T) {
 	s := fresh(t)
-	wantErr(t, "reserve", s.Reserve(1), nil)
+	wantErr(t, "reserve", s.reserveTo(1), nil)
 	zone := at.In(time.FixedZone("far", 3*3600))
 	wantErr(t, "clean", s.StoreClean(1, 0, zone.Add(999*time.Microsecond)), nil)
 	wantState(t, "clean", s, clean(1, 1, 0))

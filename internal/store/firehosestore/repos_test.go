@@ -259,7 +259,7 @@ func TestConcurrent(t *testing.T) {
 	}
 	work.Go(func() {
 		for n := range int64(200) {
-			if err := s.Reserve(n + 1); err != nil {
+			if err := s.reserveTo(n + 1); err != nil {
 				t.Error(err)
 			}
 			if _, err := s.SaveHost(host("b.example")); err != nil {
@@ -309,7 +309,7 @@ func BenchmarkReserve(b *testing.B) {
 	s := fresh(b)
 	b.ReportAllocs()
 	for i := int64(1); b.Loop(); i++ {
-		wantErr(b, "reserve", s.Reserve(i), nil)
+		wantErr(b, "reserve", s.reserveTo(i), nil)
 	}
 }
 

@@ -36,6 +36,7 @@ CREATE TABLE repos (
 // Keys of firehose_meta, besides the schema's version. The last three are those
 // of a clean stop (F25): all there, or none.
 const (
+	keyProbed        = "probed" // written by Probe, never read
 	keyReserved      = "reserved"
 	keyCleanLast     = "clean_last"
 	keyCleanOutdated = "clean_outdated"
@@ -49,18 +50,17 @@ func isoTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 
 // prepare takes a file that is empty or ours, and brings its tables up to date.
 func prepare(c *sqldb.Conn) error {
+	// Count first: another relay may create the tables between the two reads.
+	tables, err := c.Int("SELECT count(*) FROM sqlite_schema")
+	if err != nil {
+		return err
+	}
 	version, err := schema.Version(c)
 	if err != nil {
 		return err
 	}
-	if version == 0 {
-		others, err := c.Int("SELECT count(*) FROM sqlite_schema")
-		if err != nil {
-			return err
-		}
-		if others != 0 {
-			return fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
-		}
+	if version == 0 && tables != 0 {
+		return fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
 	}
 	var mode string
 	if err := c.Row("PRAGMA journal_mode = WAL", nil, &mode); err != nil {

@@ -29,9 +29,6 @@ var (
 	// ErrUnreadable stops a start: the file is there, and what is in it is not
 	// what this package wrote (K4).
 	ErrUnreadable = errors.New("firehose store: the state cannot be read")
-	// ErrTwoRelays: another process has reserved numbers in this database since
-	// this one read it (K2).
-	ErrTwoRelays = errors.New("firehose store: another relay takes numbers from this database")
 	// ErrInvalid is of values that no row can have. Nothing was stored.
 	ErrInvalid = errors.New("firehose store: invalid value")
 	// ErrUnknownHost is of a batch that names a host without a row. Nothing was
@@ -65,13 +62,14 @@ type Store struct {
 	cfg Config
 
 	// Atomic.
-	opened atomic.Pointer[database]
-	failed atomic.Pointer[error] // why the database could not be made
-	stats  counts
+	opened     atomic.Pointer[database]
+	failed     atomic.Pointer[error]          // why the database could not be made
+	unwritable atomic.Pointer[error]          // what Ready returns
+	known      atomic.Pointer[firehose.State] // the reservations that the numbers know of (K2)
+	stats      counts
 
 	// Guarded by mu, which is held during writes, opening and closing.
 	mu       sync.Mutex
-	taken    int64 // what this process knows as reserved (K2)
 	closed   bool
 	closeErr error
 }
@@ -96,7 +94,9 @@ func Open(cfg Config) (*Store, error) {
 		cfg.OnStore = func() {}
 	}
 	s := &Store{cfg: cfg}
-	if sqldb.Size(cfg.Path) == 0 && sqldb.Size(cfg.Path+"-wal") != 0 {
+	s.known.Store(&firehose.State{})
+	// The log first: another relay may be creating both.
+	if sqldb.Size(cfg.Path+"-wal") != 0 && sqldb.Size(cfg.Path) == 0 {
 		// SQLite would throw the log away, and what was reserved in it.
 		return nil, fmt.Errorf("%w: %s-wal has no database: put it beside the log, or move the log away",
 			ErrUnreadable, cfg.Path)
@@ -116,7 +116,7 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.closeLocked())
 	}
-	s.taken = st.Reserved
+	s.known.Store(&st)
 	return s, nil
 }
 
@@ -159,8 +159,12 @@ func (s *Store) writeLocked(f func(*sqldb.Conn) error) error {
 		var took time.Duration
 		if took, err = d.transaction(f); err == nil {
 			s.stats.committed(took)
+			s.unwritable.Store(nil)
 			return nil
 		}
+	}
+	if !errors.Is(err, ErrUnknownHost) { // that is the caller's fault
+		s.unwritable.Store(&err)
 	}
 	s.stats.failure(err)
 	return err
@@ -192,6 +196,29 @@ func (s *Store) Ping() error {
 	}
 	_, err := s.load()
 	return err
+}
+
+// Ready returns why the store cannot be written, as of the last write or Probe.
+// It never blocks.
+func (s *Store) Ready() error {
+	if err := s.unwritable.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Probe keeps Ready current without traffic: after a failed write, or if Ping
+// fails, it tries a small write. A healthy store is only read.
+func (s *Store) Probe() {
+	if s.Ready() == nil && s.Ping() == nil {
+		return
+	}
+	_ = s.write(func(c *sqldb.Conn) error { // Ready has the result
+		if _, err := readState(c); err != nil {
+			return err
+		}
+		return schema.SetNumber(c, keyProbed, s.cfg.Now().UnixNano())
+	})
 }
 
 // Close waits for the write under way and closes the database, if it was made.

@@ -88,7 +88,7 @@ func saved(t testing.TB, s *Store, h state.Host) int64 {
 // used; each kind of write makes the directory and the file.
 func TestLazy(t *testing.T) {
 	for name, write := range map[string]func(*Store) error{
-		"Reserve":  func(s *Store) error { return s.Reserve(1) },
+		"Reserve":  func(s *Store) error { return s.reserveTo(1) },
 		"SaveHost": func(s *Store) error { _, err := s.SaveHost(host("a.example")); return err },
 		"Apply":    func(s *Store) error { return s.Apply(state.Batch{Repos: []state.Repo{{DID: "did:web:a"}}}) },
 	} {
@@ -98,11 +98,11 @@ func TestLazy(t *testing.T) {
 		st, err := s.Load()
 		hosts, hostsErr := s.Hosts()
 		_, found, repoErr := s.Repo("did:web:a")
-		wantErr(t, "reads", errors.Join(err, hostsErr, repoErr, s.Ping(), s.EraseClean(), s.StoreClean(7, 0, at), s.Apply(state.Batch{})), nil)
+		wantErr(t, "reads", errors.Join(err, hostsErr, repoErr, s.Ping(), s.StoreClean(7, 0, at), s.Apply(state.Batch{})), nil)
 		if st.Clean || st.Reserved != 0 || len(hosts) != 0 || found || s.Stats() != (Stats{}) || opened != 0 {
 			t.Errorf("%s: a fresh store has %+v %v %t %+v", name, st, hosts, found, s.Stats())
 		}
-		wantErr(t, "invalid", errors.Join(s.Reserve(0)), ErrInvalid)
+		wantErr(t, "invalid", errors.Join(s.reserveTo(0)), ErrInvalid)
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 			t.Fatalf("%s: the directory was made: %v", name, err)
 		}
@@ -122,24 +122,24 @@ func TestLazyTriesAgain(t *testing.T) {
 	s := fresh(t)
 	dir := filepath.Dir(s.cfg.Path)
 	wantErr(t, "obstacle", os.WriteFile(dir, nil, 0o600), nil)
-	if err := s.Reserve(1); err == nil || s.Ping() == nil || s.Stats().Failed != 1 {
+	if err := s.reserveTo(1); err == nil || s.Ping() == nil || s.Stats().Failed != 1 {
 		t.Fatalf("%v, ping %v, %+v", err, s.Ping(), s.Stats())
 	}
 	wantErr(t, "remove", os.Remove(dir), nil)
-	wantErr(t, "reserve", s.Reserve(1), nil)
+	wantErr(t, "reserve", s.reserveTo(1), nil)
 	wantErr(t, "ping", s.Ping(), nil)
 }
 
 func TestOpensWhatIsThere(t *testing.T) {
 	s := fresh(t)
-	wantErr(t, "reserve", s.Reserve(5), nil)
+	wantErr(t, "reserve", s.reserveTo(5), nil)
 	wantErr(t, "close", s.Close(), nil)
 	opened := 0
 	c := reopen(t, s.cfg.Path, func(c *Config) { c.OnStore = func() { opened++ } })
 	if opened != 1 || !c.Stats().Opened {
 		t.Error("a database that is there was not opened")
 	}
-	wantErr(t, "a write before Load", c.Reserve(6), nil)
+	wantErr(t, "a write before Load", c.reserveTo(6), nil)
 }
 
 // An empty file holds no state: a first write without room leaves one.
@@ -151,7 +151,7 @@ func TestEmptyFile(t *testing.T) {
 	if sqldb.Size(path) != 0 || s.Stats().Opened {
 		t.Error("reading made the database")
 	}
-	wantErr(t, "reserve", s.Reserve(3), nil)
+	wantErr(t, "reserve", s.reserveTo(3), nil)
 	wantState(t, "after", s, unclean(3))
 }
 
@@ -159,12 +159,12 @@ func TestAfterClose(t *testing.T) {
 	for _, used := range []bool{false, true} {
 		s := fresh(t)
 		if used {
-			wantErr(t, "reserve", s.Reserve(1), nil)
+			wantErr(t, "reserve", s.reserveTo(1), nil)
 		}
 		for range 2 {
 			wantErr(t, "close", s.Close(), nil)
 		}
-		wantErr(t, "reserve", s.Reserve(2), ErrStopped)
+		wantErr(t, "reserve", s.reserveTo(2), ErrStopped)
 		_, err := s.SaveHost(host("a.example"))
 		wantErr(t, "host", err, ErrStopped)
 		wantErr(t, "apply", s.Apply(state.Batch{Repos: []state.Repo{{DID: "did:web:a"}}}), ErrStopped)
@@ -180,7 +180,7 @@ func TestAfterClose(t *testing.T) {
 // F71: the tables and columns as the contract names them; WAL, and synced.
 func TestTables(t *testing.T) {
 	s := fresh(t)
-	wantErr(t, "reserve", s.Reserve(5), nil)
+	wantErr(t, "reserve", s.reserveTo(5), nil)
 	for table, want := range map[string][]string{
 		"firehose_meta": {"key", "value"},
 		"hosts": {
@@ -281,7 +281,7 @@ func TestRefusedFiles(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			s := fresh(t)
 			path := s.cfg.Path
-			wantErr(t, "reserve", s.Reserve(1000), nil)
+			wantErr(t, "reserve", s.reserveTo(1000), nil)
 			id := saved(t, s, host("a.example"))
 			repos := make([]state.Repo, 500)
 			for i := range repos {
@@ -319,24 +319,23 @@ func TestTakenAway(t *testing.T) {
 	for _, file := range []string{"", "-wal"} {
 		for _, replace := range []bool{false, true} {
 			s := fresh(t)
-			wantErr(t, "reserve", s.Reserve(1), nil)
+			wantErr(t, "reserve", s.reserveTo(1), nil)
 			path := s.cfg.Path + file
 			wantErr(t, "rename", os.Rename(path, path+".away"), nil)
 			if replace {
 				wantErr(t, "replace", os.WriteFile(path, nil, 0o600), nil)
 			}
-			wantErr(t, "reserve", s.Reserve(2), ErrTakenAway)
-			wantErr(t, "erase", s.EraseClean(), ErrTakenAway)
+			wantErr(t, "reserve", s.reserveTo(2), ErrTakenAway)
 			wantErr(t, "store", s.StoreClean(1, 0, at), ErrTakenAway)
 			_, err := s.SaveHost(host("a.example"))
 			wantErr(t, "host", err, ErrTakenAway)
 			wantErr(t, "apply", s.Apply(state.Batch{Repos: []state.Repo{{DID: "did:web:a"}}}), ErrTakenAway)
 			wantErr(t, "ping", s.Ping(), ErrTakenAway)
-			if n := s.Stats().Failed; n != 5 {
+			if n := s.Stats().Failed; n != 4 {
 				t.Errorf("%d failures counted", n)
 			}
 			wantErr(t, "rename", os.Rename(path+".away", path), nil)
-			wantErr(t, "reserve", s.Reserve(2), nil)
+			wantErr(t, "reserve", s.reserveTo(2), nil)
 			wantErr(t, "ping", s.Ping(), nil)
 		}
 	}

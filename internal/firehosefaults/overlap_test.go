@@ -1,0 +1,75 @@
+package firehosefaults
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/faults"
+)
+
+// F25: two relays on one directory both publish and stay ready, and neither
+// they nor their successor use a number twice.
+func TestOverlapNeverRepeatsANumber(t *testing.T) {
+	dir, book := t.TempDir(), newLedger()
+	settings := []string{"FIREHOSE_SEQ_FLOOR=1", "FIREHOSE_SEQ_RESERVE=8"}
+	// The first pair finds no database, the second what the first has left.
+	for round := range 2 {
+		before := book.top()
+		pair := []*faults.Process{start(t, dir, settings...), start(t, dir, settings...)}
+		var crowds []*crowd
+		for i, p := range pair {
+			pub := newPublisher(p.Addr)
+			defer pub.close()
+			if seq := pub.must(t, book, newRepo(0).identity()); seq <= before {
+				t.Errorf("round %d begins with %d after %d", round, seq, before)
+			}
+			crowds = append(crowds, startCrowd(pub, book, 2, 2*round+i))
+		}
+		for i, p := range pair {
+			from := crowds[i].soFar()
+			await(t, "several blocks of numbers", func() bool { return crowds[i].soFar() > from+40 })
+			if status, text := readiness(t, p); strings.Contains(text, "firehose") { // a busy machine may delay a loop
+				t.Errorf("readiness: %d %s", status, text)
+			}
+			healthy(t, p)
+			if err := p.Stop(); err != nil {
+				t.Fatal(err)
+			}
+			crowds[i].wait(t)
+		}
+	}
+}
+
+// F25: a cursor from the other relay is outdated here, not in the future, which
+// would stop its consumer for good.
+func TestOverlapKnowsTheOthersCursors(t *testing.T) {
+	dir := t.TempDir()
+	old, next := start(t, dir), start(t, dir)
+	pub := newPublisher(old.Addr)
+	defer pub.close()
+	seq := pub.must(t, newLedger(), newRepo(0).identity())
+	await(t, "the other's numbers", func() bool { return metric(t, next, "sluice_firehose_last_seq") > float64(seq) })
+	f := follow(t, next.Addr, seq)
+	await(t, "an answer", func() bool { return f.count() > 0 })
+	if got := f.got()[0]; !got.isInfo() {
+		t.Errorf("got %v, want OutdatedCursor", got)
+	}
+}
+
+// readiness returns the answer of /readyz.
+func readiness(t *testing.T, p *faults.Process) (status int, text string) {
+	t.Helper()
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	res, err := client.Get("http://" + p.Admin + "/readyz")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = res.Body.Close() }()
+	body, err := io.ReadAll(res.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return res.StatusCode, string(body)
+}
