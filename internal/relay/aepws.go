@@ -46,10 +46,12 @@ func (r *Relay) openAEPWS() error {
 	}
 	p := &aepwsParts{}
 	path := filepath.Join(c.Data, AEPWSFile)
-	log, err := eventlog.Open(eventlog.Config{
+	log, err := eventlog.New(eventlog.Config{
 		Path: path, OnStore: makeRoom,
 		MaxEvents: c.AEPWS.RetentionEvents, MaxAge: c.AEPWS.RetentionAge, MaxBytes: c.AEPWS.RetentionBytes,
-		Committed: func(batch []eventlog.Stored) { p.surface.Committed(batch) },
+		Committed:         func(batch []eventlog.Stored) { p.surface.Committed(batch) },
+		Skipped:           func(last int64) { p.surface.Skipped(last) },
+		ForeignDeadLetter: func(d eventlog.DeadLetter) { p.surface.ForeignDeadLetter(d) },
 	})
 	if err != nil {
 		return err
@@ -64,6 +66,15 @@ func (r *Relay) openAEPWS() error {
 	}
 	r.aepws = p
 	return nil
+}
+
+// aepwsReady returns why the binding's log cannot be written, or nil. It does not
+// block.
+func (r *Relay) aepwsReady() error {
+	if r.aepws == nil {
+		return nil
+	}
+	return r.aepws.log.Failure()
 }
 
 // sealAEPWS ends publishing. Its answers, and the farewells of the sessions, are

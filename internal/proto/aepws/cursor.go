@@ -55,6 +55,11 @@ func (h *hub) gapStart(evicted int64, reason string) (s start, known bool) {
 // readStart is startOf with the log's help. It blocks. What it finds comes with
 // its first page, since retention may take it before it is read again.
 func (h *hub) readStart(id string, n int64) (start, error) {
+	if n >= h.tail.next() {
+		if err := h.store.Refresh(); err != nil {
+			return start{}, err
+		}
+	}
 	for range oldestTries {
 		s, known := h.startOf(id, n)
 		if known {

@@ -255,6 +255,9 @@ func (m *memoryLog) evictAll() {
 	m.events = nil
 }
 
+// Refresh has nothing to read: no other relay shares this log.
+func (m *memoryLog) Refresh() error { return nil }
+
 func (m *memoryLog) State() eventlog.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()

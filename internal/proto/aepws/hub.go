@@ -11,10 +11,11 @@ import (
 )
 
 // store is the log, as deliveries need it: an *eventlog.Log. Any goroutine;
-// Page blocks.
+// Page and Refresh block.
 type store interface {
 	State() eventlog.State
 	Page(after int64, maxEvents int, maxBytes int64, dst []eventlog.Stored) ([]eventlog.Stored, error)
+	Refresh() error
 	DeadLetter(d eventlog.DeadLetter, done func(error))
 }
 
@@ -71,6 +72,18 @@ func newHub(cfg hubSettings, s store, j jobs) *hub {
 // eventlog.Config.Committed calls, on the log's goroutine.
 func (h *hub) committed(batch []eventlog.Stored) {
 	h.tail.append(batch)
+	h.ring()
+}
+
+// skipped moves the tail past events that left the log before this relay read
+// them. The loops then end the subscriptions that were waiting for them. It runs
+// on the log's goroutine.
+func (h *hub) skipped(last int64) {
+	h.tail.begin(last)
+	h.ring()
+}
+
+func (h *hub) ring() {
 	for _, f := range h.feeds {
 		f.w.Loop().Ring()
 	}
@@ -96,6 +109,12 @@ var errNoEvents = errors.New("the log has no events where some must be")
 func (h *hub) page(after int64, events int) ([]*entry, error) {
 	h.counts.pages.Add(1)
 	rows, err := h.store.Page(after, events, pageBytes, nil)
+	if errors.Is(err, eventlog.ErrEvicted) && h.evicted() <= after {
+		// Another relay has evicted them. Callers resume from h.evicted.
+		if err := h.store.Refresh(); err != nil {
+			return nil, err
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -120,10 +139,15 @@ func (h *hub) keepLetter(d eventlog.DeadLetter) {
 			return
 		}
 		h.counts.letters.Add(1)
-		for _, f := range h.feeds {
-			if f.w.Loop().Post(func() { f.hearLetter(d.Tenant, frame) }) != nil {
-				h.counts.unheard.Add(1)
-			}
-		}
+		h.announceLetter(d.Tenant, frame)
 	})
+}
+
+// announceLetter hands the frame of a stored dead letter to all loops.
+func (h *hub) announceLetter(tenant string, frame []byte) {
+	for _, f := range h.feeds {
+		if f.w.Loop().Post(func() { f.hearLetter(tenant, frame) }) != nil {
+			h.counts.unheard.Add(1)
+		}
+	}
 }

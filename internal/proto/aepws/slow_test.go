@@ -289,3 +289,17 @@ func TestLateLoopAndFailingLog(t *testing.T) {
 	r.passTime(3 * readRetry)
 	n.want("then all", numbers(1, 100)...)
 }
+
+// B60: events that another relay stored and evicted unseen are no silent gap.
+func TestSkippedEventsEndSubscriptions(t *testing.T) {
+	r := newFeedRig(t, feedConfig{})
+	n := r.open().subscribed(all)
+	r.publish(eventOf{})
+	r.run()
+	r.log.committed = nil
+	r.publishMany(3, eventOf{})
+	r.log.evictAll()
+	r.hub.skipped(4)
+	r.run()
+	n.want("B60", "1", "expired sub_1 subscription_error consumer_too_slow e1:1")
+}

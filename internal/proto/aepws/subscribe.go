@@ -68,6 +68,9 @@ func (f *feed) answer(k outlet, r *request) (done bool) {
 		f.create(k, r, nil)
 		return true
 	}
+	if r.number >= f.h.tail.next() {
+		return false // another relay may just have given this number
+	}
 	st, known := f.h.startOf(r.id, r.number)
 	if known {
 		f.create(k, r, &st)

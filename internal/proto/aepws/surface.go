@@ -19,7 +19,7 @@ const DefaultName = "sluice"
 // Parts is what a Surface works with beside its settings.
 type Parts struct {
 	Log    *slog.Logger
-	Events *eventlog.Log // whose Config.Committed calls Surface.Committed
+	Events *eventlog.Log // its callbacks call the Surface's methods; Attach starts it
 	Guard  *auth.Guard   // of a relay without a token (B8); nil lets everybody in
 	Token  string        // AEPWS_TOKEN (B7); empty asks for none
 	Name   string        // empty is DefaultName
@@ -98,11 +98,20 @@ func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 		}
 		s.lanes[w.Loop().ID] = newLane(s, w)
 	}
+	s.parts.Events.Start()
 }
 
 // Committed takes the events of a commit, in order of their numbers: it is what
 // eventlog.Config.Committed calls.
 func (s *Surface) Committed(batch []eventlog.Stored) { s.hub.committed(batch) }
+
+// Skipped implements eventlog.Config.Skipped.
+func (s *Surface) Skipped(last int64) { s.hub.skipped(last) }
+
+// ForeignDeadLetter implements eventlog.Config.ForeignDeadLetter.
+func (s *Surface) ForeignDeadLetter(d eventlog.DeadLetter) {
+	s.hub.announceLetter(d.Tenant, textFrame(d.Text))
+}
 
 // Seal ends publishing: what comes from now on is rejected as retryable. Answers
 // to what came before still go out.

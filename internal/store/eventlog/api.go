@@ -24,9 +24,6 @@ var (
 	// ErrUnreadable stops a start: the file is there, and what is in it is not
 	// what this package wrote (E7).
 	ErrUnreadable = errors.New("event log: the file cannot be read")
-	// ErrTwoRelays: another process has given numbers in this database since this
-	// one read it. Nothing is stored any more.
-	ErrTwoRelays = errors.New("event log: another relay writes to this database")
 	// ErrDuplicateID: the log has an event of the same tenant, source and id whose
 	// type or payload is another (B56). Nothing was stored.
 	ErrDuplicateID = errors.New("event log: the id is taken by another event")
@@ -126,13 +123,14 @@ type State struct {
 
 // Retention's defaults (AEPWS_RETENTION_*), and those of the queue.
 const (
-	DefaultMaxEvents   = 1_000_000
-	DefaultMaxAge      = 24 * time.Hour
-	DefaultMaxBytes    = 1 << 30
-	DefaultQueueCount  = 8192
-	DefaultQueueBytes  = 64 << 20
-	DefaultGroupCount  = 256
-	DefaultBusyTimeout = 5 * time.Second
+	DefaultMaxEvents    = 1_000_000
+	DefaultMaxAge       = 24 * time.Hour
+	DefaultMaxBytes     = 1 << 30
+	DefaultQueueCount   = 8192
+	DefaultQueueBytes   = 64 << 20
+	DefaultGroupCount   = 256
+	DefaultBusyTimeout  = 5 * time.Second
+	DefaultPollInterval = 100 * time.Millisecond
 )
 
 // Config is what a Log needs. A zero field but Path takes its default; none may
@@ -156,6 +154,8 @@ type Config struct {
 	GroupCount int
 	// BusyTimeout is how long a lock of another process is waited for.
 	BusyTimeout time.Duration
+	// PollInterval is how often an idle log looks for other relays' commits.
+	PollInterval time.Duration
 	// OnStore, if set, is called once, when the database is opened: by Open if it
 	// is there, or on the writer's goroutine before the first commit.
 	OnStore func()
@@ -163,8 +163,14 @@ type Config struct {
 	Now func() time.Time
 	// Committed, if set, gets the new events of each commit, after it and before
 	// its answers, with State up to date (E3). The slice is borrowed until the
-	// return, the events in it are not. They may have left the log already.
+	// return, the events in it are not. They may have left the log already. It
+	// also gets the events that other relays commit.
 	Committed func(batch []Stored)
+	// Skipped, if set, is told that Committed will not get the numbers up to last:
+	// another relay stored and evicted these events before this one read them.
+	Skipped func(last int64)
+	// ForeignDeadLetter, if set, gets each dead letter that another relay stores.
+	ForeignDeadLetter func(DeadLetter)
 }
 
 func (c Config) withDefaults() (Config, error) {
@@ -172,7 +178,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("event log: no path")
 	}
 	if c.MaxEvents < 0 || c.MaxAge < 0 || c.MaxBytes < 0 || c.QueueCount < 0 || c.QueueBytes < 0 ||
-		c.GroupCount < 0 || c.BusyTimeout < 0 {
+		c.GroupCount < 0 || c.BusyTimeout < 0 || c.PollInterval < 0 {
 		return c, fmt.Errorf("event log: %s: a bound is negative", c.Path)
 	}
 	fill(&c.MaxEvents, DefaultMaxEvents)
@@ -182,6 +188,7 @@ func (c Config) withDefaults() (Config, error) {
 	fill(&c.QueueBytes, DefaultQueueBytes)
 	fill(&c.GroupCount, DefaultGroupCount)
 	fill(&c.BusyTimeout, DefaultBusyTimeout)
+	fill(&c.PollInterval, DefaultPollInterval)
 	if c.Now == nil {
 		c.Now = time.Now
 	}
@@ -190,6 +197,12 @@ func (c Config) withDefaults() (Config, error) {
 	}
 	if c.Committed == nil {
 		c.Committed = func([]Stored) {}
+	}
+	if c.Skipped == nil {
+		c.Skipped = func(int64) {}
+	}
+	if c.ForeignDeadLetter == nil {
+		c.ForeignDeadLetter = func(DeadLetter) {}
 	}
 	return c, nil
 }

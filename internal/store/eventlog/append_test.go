@@ -381,7 +381,7 @@ func TestTakenAway(t *testing.T) {
 			_, err := try(l, ev("2"))
 			wantErr(t, "append", err, ErrTakenAway)
 			wantErr(t, "dead letter", bury(l, dead("2")), ErrTakenAway)
-			wantErr(t, "ping", l.Ping(), ErrTakenAway)
+			wantErr(t, "failure", l.Failure(), ErrTakenAway)
 			if n := l.Stats().Failed; n != 2 {
 				t.Errorf("%d failures counted", n)
 			}
@@ -389,7 +389,7 @@ func TestTakenAway(t *testing.T) {
 			if n := add(t, l, ev("2")); n != 2 {
 				t.Errorf("number %d", n)
 			}
-			wantErr(t, "ping", l.Ping(), nil)
+			wantErr(t, "failure", l.Failure(), nil)
 		}
 	}
 }

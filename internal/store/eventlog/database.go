@@ -35,7 +35,8 @@ type database struct {
 	stopped chan struct{}    // closed by close
 
 	// Owned by the writer's goroutine, and after its end by close.
-	writer *sqldb.Conn
+	writer    *sqldb.Conn
+	turnstile turnstile
 
 	// open is held for reading while a state is, after its connection was got.
 	open sync.RWMutex
@@ -51,8 +52,9 @@ func openDatabase(path string, busy time.Duration) (*database, counters, error) 
 		return nil, counters{}, explain(err)
 	}
 	d := &database{writer: w, readers: make(chan *sqldb.Conn, readerCount), stopped: make(chan struct{})}
+	d.turnstile = openTurnstile(path)
 	var n counters
-	if err = prepare(w); err == nil {
+	if err = d.turnstile.pass(func() error { return prepare(w, busy) }); err == nil {
 		n, err = examine(w)
 	}
 	for err == nil && d.count < readerCount {
@@ -80,7 +82,7 @@ func (d *database) close() error {
 	for range d.count {
 		errs = append(errs, (<-d.readers).Close())
 	}
-	return errors.Join(append(errs, d.writer.Close())...)
+	return errors.Join(append(errs, d.writer.Close(), d.turnstile.close())...)
 }
 
 // read runs f on one state of the database. It waits for a connection.

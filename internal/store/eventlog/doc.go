@@ -16,10 +16,14 @@
 // transaction, a few rows for each new one, and in short transactions of its
 // own where that is not enough.
 //
+// Several relays on one host may share the file. Their writers take turns, and
+// each reads the others' rows at the start of every transaction and at every
+// poll interval.
+//
 // Specification: the binding's contract, rules B51, B55, B56, B58 and B60 to
 // B62.
 //
-// Thread rule: Append, DeadLetter, State and Stats may be called by any
+// Thread rule: Append, DeadLetter, State, Stats and Failure may be called by any
 // goroutine, loops included: they take a short lock or none. All others block.
 // Callbacks run on the writer's goroutine and must neither block nor wait for
 // the log. Lock order: none of the package's locks is held with another.
@@ -32,7 +36,8 @@
 //     stored in the transaction that gives it, so neither a crash nor the
 //     eviction of all events lowers it (B51).
 //   - E3: Config.Committed gets each event once, in order of the numbers, before
-//     any answer of its group (B55).
+//     any answer of its group (B55). That includes other relays' events, except
+//     those reported to Config.Skipped.
 //   - E4: what was evicted is all below what is kept: evicted < oldest <= newest
 //     (B62).
 //   - E5: a page has every event that followed its start, or the error

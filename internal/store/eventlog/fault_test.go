@@ -303,7 +303,7 @@ func TestFullFileSystem(t *testing.T) {
 	}
 	fill()
 	l := reopen(t, filepath.Join(dir, "data", "aepws.db"))
-	if _, err := try(l, ev("first")); err == nil || l.Ping() == nil {
+	if _, err := try(l, ev("first")); err == nil || l.Failure() == nil {
 		t.Fatal("stored without room")
 	}
 	wantErr(t, "room", os.Remove(ballast), nil)
@@ -337,7 +337,7 @@ func TestLockedFromOutside(t *testing.T) {
 	wantErr(t, "append", err, ErrBusy)
 	wantErr(t, "dead letter", bury(l, dead("2")), ErrBusy)
 	wantSeqs(t, "locked", l, 1, 1)
-	wantErr(t, "ping", l.Ping(), nil)
+	wantErr(t, "failure", l.Failure(), ErrBusy)
 	if n := l.Stats().Busy; n != 2 {
 		t.Errorf("%d busy", n)
 	}
@@ -348,40 +348,6 @@ func TestLockedFromOutside(t *testing.T) {
 	})
 	wantErr(t, "append", err, nil)
 	wantSeqs(t, "after", l, 1, 2)
-}
-
-// Two relays on one database: the second to give a number stores nothing more,
-// since its consumers know nothing of the first one's events.
-func TestTwoRelays(t *testing.T) {
-	a := fresh(t)
-	late := reopen(t, a.cfg.Path) // before the file is made
-	add(t, a, ev("1"))
-	early := reopen(t, a.cfg.Path)
-	if early.Newest() != 1 {
-		t.Errorf("newest is %d", early.Newest())
-	}
-	add(t, a, ev("2"))
-	for name, l := range map[string]*Log{"late": late, "early": early} {
-		for range 2 {
-			_, err := try(l, ev("of "+name))
-			wantErr(t, name, err, ErrTwoRelays)
-			wantErr(t, name, bury(l, dead(name)), ErrTwoRelays)
-		}
-		if n := l.Stats().Failed; n != 4 {
-			t.Errorf("%s: %d failures", name, n)
-		}
-	}
-	if n := add(t, a, ev("3")); n != 3 {
-		t.Errorf("number %d", n)
-	}
-	// A restart takes over.
-	wantErr(t, "close", a.Close(), nil)
-	wantErr(t, "close", early.Close(), nil)
-	early = reopen(t, a.cfg.Path)
-	if n := add(t, early, ev("4")); n != 4 {
-		t.Errorf("number %d", n)
-	}
-	wantSeqs(t, "after", early, 1, 4)
 }
 
 // A page that is broken on the medium is an error, and no hole.

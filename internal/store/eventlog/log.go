@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
@@ -16,13 +17,15 @@ import (
 // block.
 type Log struct {
 	// Immutable after construction.
-	cfg   Config
-	queue *queue
-	done  chan struct{} // closed when the writer has ended
+	cfg       Config
+	queue     *queue
+	done      chan struct{}   // closed when the writer has ended
+	refreshes chan chan error // calls of Refresh
+	start     func()          // starts the writer, once
 
 	// Atomic.
 	opened atomic.Pointer[database]
-	failed atomic.Pointer[error] // why the database could not be made
+	failed atomic.Pointer[error] // why the database cannot be written
 	state  atomic.Pointer[State]
 	stats  counts
 
@@ -31,16 +34,25 @@ type Log struct {
 	closed  error
 }
 
-// Open opens the database if it is there, and otherwise waits for the first
-// append. It starts the writer's goroutine. Errors: ErrUnreadable,
-// ErrNewerSchema, ErrBusy, and those of the file system; the file is left as it
-// is.
+// Open is New followed by Start.
 func Open(cfg Config) (*Log, error) {
+	l, err := New(cfg)
+	if err == nil {
+		l.Start()
+	}
+	return l, err
+}
+
+// New opens the database if it is there, and otherwise waits for the first
+// append. Errors: ErrUnreadable, ErrNewerSchema, ErrBusy, and those of the file
+// system; the file is left as it is.
+func New(cfg Config) (*Log, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	l := &Log{cfg: cfg, queue: sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped), done: make(chan struct{})}
+	l.refreshes = make(chan chan error)
 	l.state.Store(&State{})
 	w := newWriter(l)
 	there, err := exists(cfg.Path)
@@ -50,20 +62,27 @@ func Open(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	go w.run()
+	l.start = sync.OnceFunc(func() { go w.run() })
 	return l, nil
 }
 
+// Start starts the writer's goroutine. Until then State does not change and no
+// event is passed to a callback. Further calls do nothing.
+func (l *Log) Start() { l.start() }
+
 // exists tells whether there is a database to open. An empty file is none: a
-// disk without room leaves one.
+// disk without room leaves one. Nor is there one in a directory that cannot be
+// entered; the first write reports that.
 func exists(path string) (bool, error) {
-	if sqldb.Size(path) == 0 && sqldb.Size(path+"-wal") != 0 {
+	// In this order, because another relay may be creating both files.
+	if sqldb.Size(path+"-wal") != 0 && sqldb.Size(path) == 0 {
 		// SQLite would throw the log away, and the numbers given in it.
 		return false, fmt.Errorf("%w: %s-wal has no database: put it beside the log, or move the log away",
 			ErrUnreadable, path)
 	}
 	switch info, err := os.Stat(path); {
-	case errors.Is(err, fs.ErrNotExist), err == nil && info.Mode().IsRegular() && info.Size() == 0:
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ENOTDIR),
+		err == nil && info.Mode().IsRegular() && info.Size() == 0:
 		return false, nil
 	case err != nil:
 		return false, fmt.Errorf("event log: opening %s: %w", path, err)
@@ -74,7 +93,7 @@ func exists(path string) (bool, error) {
 // Append stores the event, or finds it stored (B56), and calls done once: on the
 // writer's goroutine after the commit (E1), or before Append returns when it is
 // refused at once, with ErrBusy, ErrStopped or ErrInvalid. Later errors are
-// ErrDuplicateID, ErrDiskFull, ErrBusy, ErrTakenAway, ErrTwoRelays, ErrStopped
+// ErrDuplicateID, ErrDiskFull, ErrBusy, ErrTakenAway, ErrStopped
 // and those of the file system. It takes a short lock only. The event's text is
 // the log's from now on, unless it was refused at once.
 func (l *Log) Append(e Event, done func(Result, error)) {
@@ -117,25 +136,6 @@ func (l *Log) Oldest() int64 { return l.state.Load().Oldest }
 // Newest is State's, B51's H.
 func (l *Log) Newest() int64 { return l.state.Load().Newest }
 
-// Ping reads one row of a database that is still at its place. Where the last
-// attempt to make it failed, it returns why.
-func (l *Log) Ping() error {
-	d := l.opened.Load()
-	if d == nil {
-		if err := l.failed.Load(); err != nil {
-			return *err
-		}
-		return nil
-	}
-	if err := d.files.Check(); err != nil {
-		return err
-	}
-	return d.read(func(c *sqldb.Conn) error {
-		_, err := load(c)
-		return err
-	})
-}
-
 // Close waits for the commit under way, answers all that waits with ErrStopped,
 // and closes the database, if it was made, when the reads under way have ended.
 // Later calls fail with ErrStopped. It may be called more than once, and not by
@@ -143,6 +143,7 @@ func (l *Log) Ping() error {
 func (l *Log) Close() error {
 	l.closing.Do(func() {
 		l.queue.Stop()
+		l.Start() // the writer answers what waits
 		<-l.done
 		if d := l.opened.Load(); d != nil {
 			l.closed = d.close()

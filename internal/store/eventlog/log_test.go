@@ -30,7 +30,7 @@ func fresh(t testing.TB, change ...func(*Config)) *Log {
 
 func reopen(t testing.TB, path string, change ...func(*Config)) *Log {
 	t.Helper()
-	cfg := Config{Path: path, BusyTimeout: 20 * time.Millisecond, Now: func() time.Time { return at }}
+	cfg := Config{Path: path, BusyTimeout: 20 * time.Millisecond, PollInterval: time.Hour, Now: func() time.Time { return at }}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -232,7 +232,7 @@ func TestLazy(t *testing.T) {
 		page, err := l.Page(0, 10, 100, nil)
 		_, found, atErr := l.At(1)
 		letters, deadErr := l.DeadLetters(10)
-		wantErr(t, "reads", errors.Join(err, atErr, deadErr, l.Ping()), nil)
+		wantErr(t, "reads", errors.Join(err, atErr, deadErr, l.Failure()), nil)
 		if len(page) != 0 || found || len(letters) != 0 || l.Stats() != (Stats{}) || l.State() != (State{}) || opened.Load() != 0 {
 			t.Errorf("%s: a fresh log has %v %v %+v", name, page, letters, l.Stats())
 		}
@@ -247,24 +247,24 @@ func TestLazy(t *testing.T) {
 		if st := l.Stats(); opened.Load() != 1 || !st.Opened || st.FileBytes == 0 || st.WALBytes == 0 || st.Groups != 2 || st.Requests != 2 {
 			t.Errorf("%s: opened %d times, %+v", name, opened.Load(), st)
 		}
-		wantErr(t, "ping", l.Ping(), nil)
+		wantErr(t, "failure", l.Failure(), nil)
 	}
 }
 
-// A database that cannot be made is told with each write and by Ping, and tried
+// A database that cannot be made is told with each write and by Failure, and tried
 // again.
 func TestLazyTriesAgain(t *testing.T) {
 	l := fresh(t)
 	dir := filepath.Dir(l.cfg.Path)
 	wantErr(t, "obstacle", os.WriteFile(dir, nil, 0o600), nil)
-	if _, err := try(l, ev("evt_1")); err == nil || l.Ping() == nil || l.Stats().Failed != 1 {
-		t.Fatalf("%v, ping %v, %+v", err, l.Ping(), l.Stats())
+	if _, err := try(l, ev("evt_1")); err == nil || l.Failure() == nil || l.Stats().Failed != 1 {
+		t.Fatalf("%v, failure %v, %+v", err, l.Failure(), l.Stats())
 	}
 	wantErr(t, "remove", os.Remove(dir), nil)
 	if n := add(t, l, ev("evt_1")); n != 1 {
 		t.Errorf("number %d", n)
 	}
-	wantErr(t, "ping", l.Ping(), nil)
+	wantErr(t, "failure", l.Failure(), nil)
 }
 
 // An empty file holds no state: a first write without room leaves one.

@@ -10,12 +10,13 @@ import (
 )
 
 const (
-	columns       = "seq, stored_at, expires_at, mode, digest, tenant, source, event_id, type, text"
-	selectPage    = "SELECT " + columns + " FROM events WHERE seq > ? ORDER BY seq LIMIT ?"
-	selectOne     = "SELECT " + columns + " FROM events WHERE seq = ?"
-	selectEvicted = "SELECT evicted FROM sums WHERE id = 1"
-	selectDead    = `SELECT number, stored_at, tenant, event_id, original_id, original_seq, subscription, text
-		FROM dead_letters ORDER BY number DESC LIMIT ?`
+	columns         = "seq, stored_at, expires_at, mode, digest, tenant, source, event_id, type, text"
+	selectPage      = "SELECT " + columns + " FROM events WHERE seq > ? ORDER BY seq LIMIT ?"
+	selectOne       = "SELECT " + columns + " FROM events WHERE seq = ?"
+	selectEvicted   = "SELECT evicted FROM sums WHERE id = 1"
+	deadColumns     = "number, stored_at, tenant, event_id, original_id, original_seq, subscription, text"
+	selectDead      = "SELECT " + deadColumns + " FROM dead_letters ORDER BY number DESC LIMIT ?"
+	selectDeadAfter = "SELECT " + deadColumns + " FROM dead_letters WHERE number > ? ORDER BY number"
 )
 
 // maxDeadRead bounds the texts that DeadLetters returns.
@@ -40,24 +41,10 @@ func (l *Log) Page(after int64, maxEvents int, maxBytes int64, dst []Stored) ([]
 		return dst, nil
 	}
 	after = max(after, 0)
-	got, size := dst, int64(0)
-	err := d.read(func(c *sqldb.Conn) error {
-		if err := kept(c, after+1); err != nil {
-			return err
-		}
-		err := c.Rows(selectPage, []any{after, maxEvents}, func(r *sql.Rows) error {
-			s, err := scan(r)
-			if err != nil {
-				return err
-			}
-			if size += int64(len(s.Text)); size > maxBytes && len(got) > len(dst) {
-				return errEnough
-			}
-			got = append(got, s)
-			return nil
-		})
-		if errors.Is(err, errEnough) {
-			return nil
+	var got []Stored
+	err := d.read(func(c *sqldb.Conn) (err error) {
+		if err = kept(c, after+1); err == nil {
+			got, err = readPage(c, after, maxEvents, maxBytes, dst)
 		}
 		return err
 	})
@@ -66,6 +53,26 @@ func (l *Log) Page(after int64, maxEvents int, maxBytes int64, dst []Stored) ([]
 		return dst, fmt.Errorf("page after %d: %w", after, err)
 	}
 	return got, nil
+}
+
+// readPage is Page inside a transaction, without the check for evictions.
+func readPage(c *sqldb.Conn, after int64, maxEvents int, maxBytes int64, dst []Stored) ([]Stored, error) {
+	got, size := dst, int64(0)
+	err := c.Rows(selectPage, []any{after, maxEvents}, func(r *sql.Rows) error {
+		s, err := scan(r)
+		if err != nil {
+			return err
+		}
+		if size += int64(len(s.Text)); size > maxBytes && len(got) > len(dst) {
+			return errEnough
+		}
+		got = append(got, s)
+		return nil
+	})
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	return got, err
 }
 
 // At returns the event with the number seq, and false if there is none: the
@@ -135,18 +142,13 @@ func (l *Log) DeadLetters(limit int) ([]StoredDeadLetter, error) {
 	size := 0
 	err := d.read(func(c *sqldb.Conn) error {
 		err := c.Rows(selectDead, []any{limit}, func(r *sql.Rows) error {
-			var s StoredDeadLetter
-			var at int64
-			var tenant, id, original, subscription sql.RawBytes
-			err := r.Scan(&s.Number, &at, &tenant, &id, &original, &s.OriginalSeq, &subscription, &s.Text)
+			s, err := scanDead(r)
 			if err != nil {
 				return err
 			}
 			if size += len(s.Text); size > maxDeadRead && len(got) > 0 {
 				return errEnough
 			}
-			s.StoredAt = time.UnixMilli(at).UTC()
-			s.Tenant, s.ID, s.Original, s.Subscription = string(tenant), string(id), string(original), string(subscription)
 			got = append(got, s)
 			return nil
 		})
@@ -160,4 +162,12 @@ func (l *Log) DeadLetters(limit int) ([]StoredDeadLetter, error) {
 		return nil, fmt.Errorf("dead letters: %w", err)
 	}
 	return got, nil
+}
+
+// scanDead reads the columns of one dead letter. The row's bytes are copied.
+func scanDead(r *sql.Rows) (s StoredDeadLetter, err error) {
+	var at int64
+	err = r.Scan(&s.Number, &at, &s.Tenant, &s.ID, &s.Original, &s.OriginalSeq, &s.Subscription, &s.Text)
+	s.StoredAt = time.UnixMilli(at).UTC()
+	return s, err
 }

@@ -67,6 +67,7 @@ func (w *writer) slice() {
 	}
 	if err != nil {
 		w.l.stats.failure(err)
+		w.noteFailure(err, 0)
 		w.retryAt = time.Now().Add(minSleep)
 		return
 	}

@@ -4,6 +4,7 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
@@ -97,33 +98,57 @@ func (c *counters) save(db *sqldb.Conn) error {
 }
 
 // prepare takes a file that is empty or ours, and brings its tables up to date.
-func prepare(c *sqldb.Conn) error {
-	version, err := schema.Version(c)
+func prepare(c *sqldb.Conn, busy time.Duration) error {
+	version, err := versionOf(c)
 	if err != nil {
 		return err
 	}
-	if version == 0 {
-		others, err := c.Int("SELECT count(*) FROM sqlite_schema")
-		if err != nil {
-			return err
-		}
-		if others != 0 {
-			return fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
-		}
-	}
-	var mode string
-	if err := c.Row("PRAGMA journal_mode = WAL", nil, &mode); err != nil {
+	if err := enableWAL(c, busy); err != nil {
 		return err
 	}
-	if mode != "wal" {
-		return fmt.Errorf("event log: no write-ahead log on this file system: journal mode is %s", mode)
+	err = schema.Migrate(c, func(int) error { return nil })
+	if version == len(schema.Scripts) && errors.Is(err, ErrBusy) {
+		return nil // another relay is writing, and there is nothing to migrate
 	}
-	return schema.Migrate(c, func(int) error { return nil })
+	return err
+}
+
+// versionOf returns the schema version of a file that is empty or ours.
+func versionOf(c *sqldb.Conn) (int, error) {
+	// In this order, because another relay may be creating the tables.
+	tables, err := c.Int("SELECT count(*) FROM sqlite_schema")
+	if err != nil {
+		return 0, err
+	}
+	version, err := schema.Version(c)
+	if err == nil && version == 0 && tables != 0 {
+		err = fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
+	}
+	return version, err
+}
+
+// enableWAL turns the write-ahead log on. It retries, because SQLite does not
+// wait for another process that does the same.
+func enableWAL(c *sqldb.Conn, busy time.Duration) error {
+	for end := time.Now().Add(busy); ; time.Sleep(time.Millisecond) {
+		var mode string
+		err := c.Row("PRAGMA journal_mode = WAL", nil, &mode)
+		if err == nil && mode != "wal" {
+			return fmt.Errorf("event log: no write-ahead log on this file system: journal mode is %s", mode)
+		}
+		if !errors.Is(err, ErrBusy) || time.Now().After(end) {
+			return err
+		}
+	}
 }
 
 // examine looks at what numbers depend on: the small tables as a whole, of the
 // events the first and the last.
 func examine(c *sqldb.Conn) (counters, error) {
+	if err := c.Exec("BEGIN"); err != nil { // one snapshot: another relay may be writing
+		return counters{}, err
+	}
+	defer c.Rollback()
 	for _, table := range []string{schema.Meta, "sums"} {
 		var found string
 		if err := c.Row("PRAGMA quick_check("+table+")", nil, &found); err != nil {

@@ -44,6 +44,10 @@ type writer struct {
 	lastCommit            time.Duration
 	leastGroup            time.Duration // minGroupTime
 
+	// pollAt is when watch runs next. probeAt is when it next tests a log that
+	// has failed, with a write of failedBytes.
+	pollAt, probeAt time.Time
+	failedBytes     int64
 	// retryAt is when retention is tried again, after a failure.
 	retryAt time.Time
 	// walPages went into the write-ahead log since it was moved, pages into the
@@ -64,6 +68,7 @@ func newWriter(l *Log) *writer {
 		l: l, queue: l.queue, timer: time.NewTimer(time.Hour), crowded: crowdedPages,
 		maxGroup: l.cfg.GroupCount, leastGroup: minGroupTime,
 		maxDead: MaxDeadLetters, maxDeadBytes: MaxDeadLetterBytes,
+		dataVersion: -1, pollAt: time.Now().Add(l.cfg.PollInterval),
 	}
 }
 
@@ -77,12 +82,9 @@ func (w *writer) open() error {
 		d, n, err = openDatabase(w.l.cfg.Path, w.l.cfg.BusyTimeout)
 	}
 	if err != nil {
-		err = fmt.Errorf("event log: opening %s: %w", w.l.cfg.Path, err)
-		w.l.failed.Store(&err)
-		return err
+		return fmt.Errorf("event log: opening %s: %w", w.l.cfg.Path, err)
 	}
 	w.db, w.saved, w.cur = d, n, n
-	w.l.failed.Store(nil)
 	w.l.state.Store(n.state())
 	w.l.stats.publish(&n)
 	w.l.opened.Store(d)
@@ -90,7 +92,8 @@ func (w *writer) open() error {
 	return nil
 }
 
-// run is the writer's goroutine: groups and slices of retention take turns.
+// run is the writer's goroutine: groups, slices of retention and polls take
+// turns.
 func (w *writer) run() {
 	defer close(w.l.done)
 	defer w.timer.Stop()
@@ -100,20 +103,25 @@ func (w *writer) run() {
 			w.refuse(w.l.cfg.QueueCount, ErrStopped)
 			return
 		}
-		due := w.due()
-		if waiting == 0 && due > 0 {
-			w.timer.Reset(due)
+		if sleep := min(w.due(), time.Until(w.pollAt)); waiting == 0 && sleep > 0 {
+			w.timer.Reset(sleep)
 			select {
 			case <-w.queue.Ready():
 			case <-w.timer.C:
+			case result := <-w.l.refreshes:
+				result <- w.poll()
 			}
 			continue
 		}
+		w.serveRefreshes()
 		if waiting > 0 {
 			w.runGroup(waiting)
 		}
 		if w.due() == 0 {
 			w.slice()
+		}
+		if !time.Now().Before(w.pollAt) {
+			w.watch()
 		}
 		if w.walPages >= checkpointPages {
 			w.checkpoint()
@@ -178,6 +186,7 @@ func (w *writer) settle() {
 
 func (w *writer) finish(o outcome) {
 	w.l.stats.failure(o.err)
+	w.noteFailure(o.err, o.r.bytes())
 	w.queue.Release(o.r.bytes())
 	o.r.answer(o.err)
 }
@@ -212,46 +221,15 @@ func (w *writer) begin() error {
 	if err := w.db.files.Check(); err != nil {
 		return err
 	}
-	if err := w.db.writer.Begin(); err != nil {
+	if err := w.db.turnstile.pass(w.db.writer.Begin); err != nil {
 		return fmt.Errorf("event log: begin: %w", err)
 	}
-	if err := w.refresh(); err != nil {
+	if err := w.catchUp(); err != nil {
 		w.rollback()
 		return err
 	}
 	w.cur, w.pages, w.fresh, w.duplicates = w.saved, 0, w.fresh[:0], 0
 	w.now = w.l.cfg.Now().UnixMilli()
-	return nil
-}
-
-// openLate opens the database that was not there when the log was opened. That
-// it has events by now means that somebody else made it.
-func (w *writer) openLate() error {
-	if err := w.open(); err != nil {
-		return err
-	}
-	w.dataVersion = -1
-	w.saved = counters{}
-	return nil
-}
-
-// refresh reads the counters again when another process has written since the
-// last transaction. What an operator has deleted is no longer counted; numbers
-// that somebody else has given end the writing: their events have reached no
-// consumer of this process, and their cursors would be wrong.
-func (w *writer) refresh() error {
-	version, err := w.db.writer.Int("PRAGMA data_version")
-	if err != nil || version == w.dataVersion {
-		return err
-	}
-	n, err := load(w.db.writer)
-	if err != nil {
-		return err
-	}
-	if n.last != w.saved.last {
-		return fmt.Errorf("%w: its last number is %d, known is %d", ErrTwoRelays, n.last, w.saved.last)
-	}
-	w.saved, w.dataVersion = n, version
 	return nil
 }
 
@@ -293,6 +271,7 @@ func (w *writer) landed() {
 	w.walPages += w.pages
 	w.l.state.Store(w.saved.state())
 	if len(w.fresh) > 0 {
+		w.clearFailure()
 		w.l.cfg.Committed(w.fresh)
 		clear(w.fresh) // their texts are not this goroutine's to keep
 		w.fresh = w.fresh[:0]
