@@ -93,7 +93,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		"FIREHOSE_SEQ_RESERVE=5", "FIREHOSE_MAX_CONSUMERS=6", "FIREHOSE_WRITE_TIMEOUT_MS=7", "FIREHOSE_PING_MS=8",
 		"FIREHOSE_MAX_FRAME_BYTES=1024", "FIREHOSE_SERVER_HEADER=x", "FIREHOSE_PUBLISH_TOKEN=p",
 		"FIREHOSE_UPSTREAMS=a.example, ws://localhost:2583", "FIREHOSE_CURSOR_PERSIST_MS=9", "FIREHOSE_VERIFY=OFF",
-		"FIREHOSE_ADMIN_TOKEN=a",
+		"FIREHOSE_ADMIN_TOKEN=a", "FIREHOSE_WAIT_FOR_PRODUCER=1",
 		"AEPWS_PATH=/a/b", "AEPWS_TOKEN=w", "AEPWS_ALLOW_OPEN=1", "AEPWS_MAX_MESSAGE_BYTES=1024", "AEPWS_HEARTBEAT_MS=0",
 		"AEPWS_OPEN_TIMEOUT_MS=1", "AEPWS_MAX_CONNECTIONS=2", "AEPWS_RETENTION_EVENTS=3", "AEPWS_RETENTION_MS=4",
 		"AEPWS_RETENTION_BYTES=5", "AEPWS_ACK_TIMEOUT_MS=6", "AEPWS_MAX_ATTEMPTS=7", "AEPWS_BACKOFF_MS=8",
@@ -134,7 +134,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 			ReplayFrames: 1, ReplayBytes: 2, SyncInterval: 3 * time.Millisecond, FloorMode: firehose.FloorNumber, Floor: 4,
 			Reserve: 5, MaxConsumers: 6, WriteTimeout: 7 * time.Millisecond, PingInterval: 8 * time.Millisecond,
 			MaxFrameBytes: 1024, Server: "x", Upstreams: []string{"a.example", "ws://localhost:2583"},
-			PersistInterval: 9 * time.Millisecond, Verify: "off",
+			PersistInterval: 9 * time.Millisecond, Verify: "off", WaitForProducer: true,
 		},
 		AEPWS: aepws.Settings{
 			Path: "/a/b", AllowOpen: true, MaxMessageBytes: 1024, OpenTimeout: time.Millisecond, MaxConnections: 2,

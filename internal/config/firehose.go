@@ -26,6 +26,7 @@ const (
 var (
 	errServerField = errors.New("is not a header value")
 	errToken       = errors.New("is not up to 512 visible ASCII characters")
+	errNoProducer  = errors.New("needs " + EnvPublishToken + ": without it no producer can open the stream")
 	errUpstreams   = errors.New("names more than 1,000 hosts")
 )
 
@@ -56,7 +57,12 @@ func (r *reader) firehose() (c proto.Settings, publish, admin Secret) {
 	c.Upstreams = r.upstreams(EnvUpstreams)
 	c.PersistInterval = millis(EnvCursorPersist, c.PersistInterval)
 	c.Verify = r.choice(EnvVerify, proto.VerifyStructure, proto.VerifyOff)
-	return c, r.bearer(EnvPublishToken), r.bearer(EnvFirehoseAdmin)
+	publish = r.bearer(EnvPublishToken)
+	c.WaitForProducer = r.choice(EnvWaitForProducer, "0", "1") == "1"
+	if c.WaitForProducer && publish.Reveal() == "" {
+		r.fail(EnvWaitForProducer, errNoProducer)
+	}
+	return c, publish, r.bearer(EnvFirehoseAdmin)
 }
 
 // bearer reads a token that can stand in an Authorization field.
@@ -121,5 +127,6 @@ func (c Config) firehoseValues() []string {
 		millis(s.PersistInterval),
 		s.Verify,
 		c.FirehoseAdminToken.String(),
+		map[bool]string{false: "0", true: "1"}[s.WaitForProducer],
 	}
 }

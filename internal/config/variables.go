@@ -76,6 +76,8 @@ const (
 	EnvCursorPersist = "FIREHOSE_CURSOR_PERSIST_MS"
 	EnvVerify        = "FIREHOSE_VERIFY"
 	EnvFirehoseAdmin = "FIREHOSE_ADMIN_TOKEN" // the name of the variable, not a token
+
+	EnvWaitForProducer = "FIREHOSE_WAIT_FOR_PRODUCER"
 )
 
 // Names of the aep-0.1 binding's variables, as its contract defines them (section
@@ -159,7 +161,7 @@ func Variables() []Variable {
 		{EnvSyncAdmin, "", "none", "sync: bearer token of POST /v1/admin/compact; without one there is no such route"},
 		{EnvReplayFrames, "firehose-replay-frames", "65536", "firehose: frames held for consumers that come back"},
 		{EnvReplayBytes, "firehose-replay-bytes", "134217728", "firehose: bytes of these; twice as much may be in use"},
-		{EnvSyncInterval, "firehose-sync-interval-ms", "100", "firehose: milliseconds that a commit of a producer in the same program may be held"},
+		{EnvSyncInterval, "firehose-sync-interval-ms", "100", "firehose: no effect on a producer that publishes over HTTP"},
 		{EnvFirehoseFloor, "firehose-seq-floor", "auto", "firehose: auto, clock, or the least number of a frame"},
 		{EnvSeqReserve, "firehose-seq-reserve", "65536", "firehose: numbers reserved with one durable write"},
 		{EnvMaxConsumers, "firehose-max-consumers", "1000", "firehose: consumers connected at once"},
@@ -170,8 +172,9 @@ func Variables() []Variable {
 		{EnvPublishToken, "", "none", "firehose: bearer token of POST /firehose/publish; without one there is no such route"},
 		{EnvUpstreams, "firehose-upstreams", "none", "firehose: comma list of the hosts that are followed: host, wss://host or ws://localhost:port"},
 		{EnvCursorPersist, "firehose-cursor-persist-ms", "4000", "firehose: milliseconds between two writes of the cursors at these hosts"},
-		{EnvVerify, "firehose-verify", "structure", "firehose: structure or off, how frames of these hosts are checked"},
+		{EnvVerify, "firehose-verify", "structure", "firehose: structure or off, how the blocks of published and followed commits are checked"},
 		{EnvFirehoseAdmin, "", "none", "firehose: bearer token of /admin/firehose; without one there are no such routes"},
+		{EnvWaitForProducer, "firehose-wait-for-producer", "0", "firehose: 1 refuses consumers until the producer calls POST /firehose/listening"},
 		{EnvAEPWSPath, "aepws-path", "/aep", "aepws: path of the WebSocket"},
 		{EnvAEPWSToken, "", "none", "aepws: bearer token of its sessions; without one it is served on loopback only"},
 		{EnvAEPWSOpen, "aepws-allow-open", "0", "aepws: 1 serves it without a token beyond loopback too"},
