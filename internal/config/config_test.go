@@ -98,7 +98,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		"AEPWS_OPEN_TIMEOUT_MS=1", "AEPWS_MAX_CONNECTIONS=2", "AEPWS_RETENTION_EVENTS=3", "AEPWS_RETENTION_MS=4",
 		"AEPWS_RETENTION_BYTES=5", "AEPWS_ACK_TIMEOUT_MS=6", "AEPWS_MAX_ATTEMPTS=7", "AEPWS_BACKOFF_MS=8",
 		"AEPWS_BACKOFF_MULTIPLIER=1.5", "AEPWS_BACKOFF_MAX_MS=9", "AEPWS_STRICT_TYPES=1", "AEPWS_EXTRA_TYPES=a.b, c.d",
-		"AEPWS_FRAGMENTS=Accept",
+		"AEPWS_FRAGMENTS=Refuse",
 	)
 	if got.AEPWSToken.Reveal() != "w" {
 		t.Error("AEPWS_TOKEN lost")
@@ -141,7 +141,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 			MaxSubscriptions: 64, RetentionEvents: 3, RetentionAge: 4 * time.Millisecond, RetentionBytes: 5,
 			SendQueueEvents: 1024, WriteTimeout: 10 * time.Second, AckTimeout: 6 * time.Millisecond, MaxAttempts: 7,
 			Backoff: 8 * time.Millisecond, BackoffMultiplier: 1.5, MaxBackoff: 9 * time.Millisecond, MaxUnacked: 1000,
-			StrictTypes: true, ExtraTypes: []string{"a.b", "c.d"}, AcceptFragments: true,
+			StrictTypes: true, ExtraTypes: []string{"a.b", "c.d"}, AcceptFragments: false,
 		},
 	}
 	if !reflect.DeepEqual(got, want) {

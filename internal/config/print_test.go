@@ -146,7 +146,7 @@ AEPWS_BACKOFF_MULTIPLIER=2.5
 AEPWS_BACKOFF_MAX_MS=30000
 AEPWS_STRICT_TYPES=0
 AEPWS_EXTRA_TYPES=a.b,c.d
-AEPWS_FRAGMENTS=refuse
+AEPWS_FRAGMENTS=accept
 `
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -176,8 +176,8 @@ func Variables() []Variable {
 		{EnvFirehoseAdmin, "", "none", "firehose: bearer token of /admin/firehose; without one there are no such routes"},
 		{EnvWaitForProducer, "firehose-wait-for-producer", "0", "firehose: 1 refuses consumers until the producer calls POST /firehose/listening"},
 		{EnvAEPWSPath, "aepws-path", "/aep", "aepws: path of the WebSocket"},
-		{EnvAEPWSToken, "", "none", "aepws: bearer token of its sessions; without one it is served on loopback only"},
-		{EnvAEPWSOpen, "aepws-allow-open", "0", "aepws: 1 serves it without a token beyond loopback too"},
+		{EnvAEPWSToken, "", "none", "aepws: its own bearer token; if unset, it takes the relay's tokens"},
+		{EnvAEPWSOpen, "aepws-allow-open", "0", "aepws: 1 serves it without any token, also beyond loopback"},
 		{EnvAEPWSMessage, "aepws-max-message-bytes", "1048576", "aepws: bytes of one message, 1024 to 4194304"},
 		{EnvAEPWSHeartbeat, "aepws-heartbeat-ms", "30000", "aepws: milliseconds between pings and heartbeats, 1000 to 300000; 0 sends none"},
 		{EnvAEPWSOpenTimeout, "aepws-open-timeout-ms", "10000", "aepws: milliseconds that a socket may take to open its session"},
@@ -192,6 +192,6 @@ func Variables() []Variable {
 		{EnvMaxBackoff, "aepws-backoff-max-ms", "30000", "aepws: milliseconds of the longest such wait"},
 		{EnvStrictTypes, "aepws-strict-types", "0", "aepws: 1 takes registered event types only"},
 		{EnvExtraTypes, "aepws-extra-types", "none", "aepws: comma list of types that are registered besides"},
-		{EnvFragments, "aepws-fragments", "refuse", "aepws: refuse or accept, of messages in fragments"},
+		{EnvFragments, "aepws-fragments", "accept", "aepws: accept or refuse fragmented messages"},
 	}
 }
