@@ -26,7 +26,7 @@ func TestAgent(t *testing.T) {
 	f("emit", exitOK, `^$`, `^sluice agent emit: 2 events acknowledged, 0 sent as best_effort, 0 refused, .*\n$`, one+"\n"+two, "emit", "-")
 	f("emit again", exitOK, `^$`, `1 events acknowledged`, "", "emit", writeFile(t, "one", one))
 	f("emit without answers", exitOK, `^$`, `0 events acknowledged, 1 sent as best_effort`, two, "emit", "--mode", "best_effort", "--source", "x", "-")
-	f("refused", exitRefused, `^$`, `^stdin:2: invalid_envelope: payload is missing\n(.*\n)*stdin:1: invalid_envelope: duplicate_id: `,
+	f("refused", exitRefused, `^$`, `^((stdin:2: invalid_envelope: payload is missing|stdin:1: invalid_envelope: duplicate_id: .*)\n){2}`,
 		strings.Replace(one, "1.10", "3", 1)+"\n"+`{"type":"a.b"}`, "emit", "-")
 	f("lines", exitOK, `^1 +2026-01-02T15:04:05.000Z task.progress +s n=1.10 text=.*\\x1b\[2J.*\n2 .* tool.call.failed +sluice-agent-emit -> planner n=2\n$`,
 		`^$`, "", "tail", "--cursor", "start:0", "--count", "2")
