@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/agent"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
@@ -154,7 +155,7 @@ func agentMode(cmd *cli.Command) (aepws.Mode, error) {
 
 // agentError is the error of a command, with what to do about it.
 func agentError(cmd *cli.Command, what string, err error) error {
-	if r, ok := errors.AsType[*agent.Refusal](err); ok && r.Status == 401 {
+	if r, ok := errors.AsType[*client.Refusal](err); ok && r.Status == 401 {
 		return fmt.Errorf("%s: %w; see --%s in %s --help", what, err, flagTokenFile, cmd.FullName())
 	}
 	return fmt.Errorf("%s: %w", what, err)

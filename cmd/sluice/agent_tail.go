@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/agent"
 	"github.com/sluice-relay/sluice/internal/client/repos"
 	"github.com/sluice-relay/sluice/internal/cmdline"
@@ -137,7 +138,7 @@ func (a *app) runAgentTail(ctx context.Context, cmd *cli.Command) error {
 		fmt.Fprintf(a.stderr, "sluice agent tail: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			stats.Gaps, stats.Dropped, stats.Malformed)
 	}
-	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, agent.ErrCursorFile) {
+	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
 	return agentError(cmd, "agent tail", err)

@@ -7,7 +7,6 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/repos"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
@@ -58,7 +57,7 @@ func (a *app) firehoseRelay(cmd *cli.Command, token string) (*client.Relay, erro
 	if !cmd.IsSet(flagURL) {
 		address = a.variable(envURL)
 	}
-	r, err := client.New(repos.Address(address), token)
+	r, err := client.New(client.HTTPAddress(address), token)
 	if err != nil {
 		return nil, cmdline.UsageError{Err: err}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/repos"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
@@ -103,7 +104,7 @@ func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command) error {
 		fmt.Fprintf(a.stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
 			stats.Malformed, stats.NotRising)
 	}
-	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, repos.ErrCursorFile) {
+	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
 	return fmt.Errorf("firehose tail: %w", err)

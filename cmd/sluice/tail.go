@@ -13,6 +13,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/follow"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
@@ -125,7 +126,7 @@ func (a *app) runTail(ctx context.Context, cmd *cli.Command) error {
 	ctx, stop := a.untilSignal(ctx)
 	defer stop()
 	err = follow.Follow(ctx, o, a.tailSink(cmd))
-	refusal, refused := errors.AsType[*follow.Refusal](err)
+	refusal, refused := errors.AsType[*client.Refusal](err)
 	switch {
 	case err == nil, errors.Is(err, syscall.EPIPE) && !errors.Is(err, follow.ErrGaveUp):
 		return nil

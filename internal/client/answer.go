@@ -107,7 +107,7 @@ func AnswerError(resp *http.Response, body []byte, advice Advice) error {
 }
 
 // readReason reads the error code and reason in the error body of any surface.
-// Of other text it returns the first line, and of HTML nothing.
+// Of plain text it returns the first line, and of HTML nothing.
 func readReason(body []byte) (name, reason string) {
 	var flat struct{ Error, Message, Detail string }
 	var nested struct {
@@ -116,7 +116,7 @@ func readReason(body []byte) (name, reason string) {
 	// A member of another type counts as absent.
 	_, _ = json.Unmarshal(body, &flat), json.Unmarshal(body, &nested)
 	name, reason = cmp.Or(flat.Error, nested.Error.Code), cmp.Or(flat.Message, flat.Detail, nested.Error.Message)
-	if text := strings.TrimSpace(string(body)); name+reason == "" && !strings.HasPrefix(text, "<") {
+	if text := strings.TrimSpace(string(body)); !json.Valid(body) && !strings.HasPrefix(text, "<") {
 		reason, _, _ = strings.Cut(text, "\n")
 	}
 	return Clean(name), Clean(reason)

@@ -22,7 +22,7 @@ func TestAnswerErrorShowsTheReason(t *testing.T) {
 	f(503, `{"error":{"code":"full","message":"why"}}`, "answers 503 Service Unavailable (full: why)")
 	f(400, `{"error":"Bad","message":"why"}`, "refuses with 400 Bad Request: Bad: why")
 	f(400, `{"error":"bad","line":3,"detail":"why"}`, "refuses with 400 Bad Request: bad: why")
-	f(400, `{"other":1}`, `refuses with 400 Bad Request: {"other":1}`)
+	f(400, `{"other":1}`, `refuses with 400 Bad Request`)
 	f(404, "no\x1b[2J\nmore", `refuses with 404 Not Found: no\x1b[2J: look elsewhere`)
 	f(308, "", "refuses with 308 Permanent Redirect: redirected to /new, which is not followed")
 }

@@ -44,6 +44,9 @@ func WithoutURL(err error) error {
 	return err
 }
 
+// MaxReports is how many problems of one kind are reported one by one.
+const MaxReports = 20
+
 // ShouldReport reports whether the n-th problem of one kind gets a notice: the
-// first 20 do, then those whose count is a power of two.
-func ShouldReport(n int64) bool { return n <= 20 || bits.OnesCount64(uint64(n)) == 1 }
+// first MaxReports do, then those whose count is a power of two.
+func ShouldReport(n int64) bool { return n <= MaxReports || bits.OnesCount64(uint64(n)) == 1 }

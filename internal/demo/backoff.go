@@ -4,39 +4,20 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/demo/fleet"
-
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/demo/fleet"
 )
 
-// Bounds of the pause before another try. The longest is short, for a
-// demonstration should go on soon after its relay is back.
-const (
-	firstPause = 250 * time.Millisecond
-	maxPause   = 5 * time.Second
-)
+// backoff is copied by each sender. Its longest wait is short, so that a
+// demonstration goes on soon after its relay is back.
+var backoff = client.Backoff{First: 250 * time.Millisecond, Longest: 5 * time.Second}
 
-// backoff is the pause before the next try. The zero value is ready.
-type backoff struct{ tries int }
-
-func (b *backoff) reset() { b.tries = 0 }
-
-// wait pauses, for atLeast if that is longer, or until ctx ends or cut is closed.
-func (b *backoff) wait(ctx context.Context, atLeast time.Duration, cut <-chan struct{}) {
-	pause := client.Jitter(b.tries, firstPause, maxPause)
-	b.tries++
-	timer := time.NewTimer(max(pause, atLeast))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-cut:
-	case <-ctx.Done():
-	}
-}
+// maxRetry bounds what a Retry-After can ask for.
+const maxRetry = 30 * time.Second
 
 // pause waits before another try after err. It returns false if that is of no
 // use: nothing listens, and only the last events remain.
-func (p *player) pause(ctx context.Context, b *backoff, err error, atLeast time.Duration) bool {
+func (p *player) pause(ctx context.Context, b *client.Backoff, err error) bool {
 	var cut <-chan struct{}
 	if gone(err) {
 		select {
@@ -46,7 +27,11 @@ func (p *player) pause(ctx context.Context, b *backoff, err error, atLeast time.
 			cut = p.ending // it may have come back, so that it is tried once more
 		}
 	}
-	b.wait(ctx, atLeast, cut)
+	select {
+	case <-time.After(b.Next(min(client.AskedWait(err), maxRetry))):
+	case <-cut:
+	case <-ctx.Done():
+	}
 	return true
 }
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
@@ -153,7 +154,7 @@ func TestPlain(t *testing.T) {
 		{fmt.Errorf("failed to get reader: %w", websocket.CloseError{Code: 1013, Reason: "slow"}), "the relay closed the connection: slow"},
 		{&url.Error{Op: "Post", URL: "http://x", Err: io.EOF}, "the connection was lost"},
 		{&net.OpError{Op: "write", Err: os.NewSyscallError("write", syscall.EPIPE)}, "the connection was lost"},
-		{fmt.Errorf("%w: 404", ErrRefused), "the relay refuses: 404"},
+		{&client.Refusal{Text: "404"}, "the relay refuses: 404"},
 		{errors.New("invalid: no source"), "invalid: no source"},
 	} {
 		if got := plain(c.err); got != c.want {

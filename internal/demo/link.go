@@ -5,13 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"sync"
 	"time"
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/demo/fleet"
 )
 
@@ -42,7 +42,7 @@ type links struct{ all []*link }
 func newLinks(p *player) *links {
 	s := &links{}
 	for i := range p.opts.Fleet.Agents {
-		s.all = append(s.all, &link{player: p, agent: i, in: make(chan fleet.Event, queueCount)})
+		s.all = append(s.all, &link{player: p, agent: i, pause: backoff, in: make(chan fleet.Event, queueCount)})
 	}
 	return s
 }
@@ -74,7 +74,7 @@ type link struct {
 	count  int64        // sent so far
 	next   *fleet.Event // taken from in and to be sent on another connection
 	closed bool         // in is
-	pause  backoff
+	pause  client.Backoff
 }
 
 // sent is an event that was written.
@@ -91,7 +91,7 @@ func (l *link) run(ctx context.Context) {
 		switch {
 		case errors.Is(err, errDone), ctx.Err() != nil:
 			return
-		case errors.Is(err, ErrRefused):
+		case client.Refused(err):
 			l.player.refuse(err)
 			return
 		case errors.Is(err, errFresh):
@@ -99,7 +99,7 @@ func (l *link) run(ctx context.Context) {
 		}
 		counts.reconnects.Add(1)
 		counts.problem(err)
-		if !l.player.pause(ctx, &l.pause, err, 0) {
+		if !l.player.pause(ctx, &l.pause, err) {
 			drop(ctx, l.in)
 			return
 		}
@@ -125,22 +125,13 @@ func (l *link) connect(ctx context.Context) error {
 	return l.write(ctx, conn, r)
 }
 
-// dial opens the WebSocket and exchanges hellos. A refusal is ErrRefused.
+// dial opens the WebSocket and exchanges hellos.
 func (l *link) dial(ctx context.Context) (*websocket.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	relay := l.player.opts.Relay
-	conn, response, err := websocket.Dial(ctx, relay.URL("/socket", nil), &websocket.DialOptions{
-		HTTPClient: relay.HTTP, HTTPHeader: relay.Header(),
-	})
+	conn, err := l.player.opts.Relay.DialSocket(ctx)
 	if err != nil {
-		switch {
-		case response == nil, response.StatusCode == http.StatusSwitchingProtocols:
-			return nil, err
-		case final(response.StatusCode):
-			return nil, fmt.Errorf("%w: %w", ErrRefused, explain(response, relay.Token != ""))
-		}
-		return nil, explain(response, relay.Token != "")
+		return nil, err
 	}
 	conn.SetReadLimit(readLimit)
 	if err := l.hello(ctx, conn); err != nil {
@@ -273,7 +264,7 @@ func (w *writer) confirm(p pong) {
 	if l.closed {
 		w.due = true
 	}
-	l.pause.reset()
+	l.pause.Reset()
 }
 
 func send(ctx context.Context, conn *websocket.Conn, text []byte) error {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // gone tells that nothing listens where the relay should: its port is closed, or
@@ -26,7 +28,7 @@ func plain(err error) string {
 	errno := syscall.Errno(0)
 	request := (*url.Error)(nil)
 	switch {
-	case errors.Is(err, ErrRefused), errors.Is(err, errSilent):
+	case client.Refused(err), errors.Is(err, errSilent):
 		return err.Error()
 	case errors.As(err, &closed) && closed.Reason != "":
 		return "the relay closed the connection: " + closed.Reason

@@ -3,15 +3,11 @@ package demo
 import (
 	"bytes"
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"net/http"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/demo/fleet"
-
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/demo/fleet"
 )
 
 // A batch is sent when it has so many events, or so long after its first.
@@ -19,7 +15,6 @@ const (
 	batchEvents = 200
 	batchWait   = 100 * time.Millisecond
 	postTimeout = 30 * time.Second
-	maxRetry    = 30 * time.Second // bound on Retry-After
 )
 
 // poster is a sender that posts the events of all agents, one request at a
@@ -27,10 +22,12 @@ const (
 type poster struct {
 	player *player
 	in     chan fleet.Event
-	pause  backoff
+	pause  client.Backoff
 }
 
-func newPoster(p *player) *poster { return &poster{player: p, in: make(chan fleet.Event, queueCount)} }
+func newPoster(p *player) *poster {
+	return &poster{player: p, pause: backoff, in: make(chan fleet.Event, queueCount)}
+}
 
 func (s *poster) queue(int) chan<- fleet.Event { return s.in }
 func (s *poster) close()                       { close(s.in) }
@@ -42,7 +39,7 @@ func (s *poster) run(ctx context.Context) {
 			return
 		}
 		if err := s.deliver(ctx, body); err != nil {
-			if errors.Is(err, ErrRefused) {
+			if client.Refused(err) {
 				s.player.refuse(err)
 			} else {
 				drop(ctx, s.in)
@@ -83,48 +80,44 @@ func (s *poster) collect(ctx context.Context) []byte {
 func (s *poster) deliver(ctx context.Context, body []byte) error {
 	counts := &s.player.counts
 	for {
-		wait, err := s.post(ctx, body)
+		err := s.post(ctx, body)
 		switch {
 		case err == nil:
 			counts.connected.Store(1)
 			counts.accepted.Add(int64(bytes.Count(body, []byte{'\n'})))
-			s.pause.reset()
+			s.pause.Reset()
 			return nil
-		case errors.Is(err, ErrRefused), ctx.Err() != nil:
+		case client.Refused(err), ctx.Err() != nil:
 			return err
 		}
 		if counts.connected.Swap(0) == 1 {
 			counts.reconnects.Add(1)
 		}
 		counts.problem(err)
-		if !s.player.pause(ctx, &s.pause, err, wait) {
+		if !s.player.pause(ctx, &s.pause, err) {
 			return err
 		}
 	}
 }
 
-// post tries once. It returns how long to wait at least after an error.
-func (s *poster) post(ctx context.Context, body []byte) (time.Duration, error) {
+// post tries once.
+func (s *poster) post(ctx context.Context, body []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, postTimeout)
 	defer cancel()
 	relay := s.player.opts.Relay
 	request, err := relay.Request(ctx, http.MethodPost, "/events", nil, bytes.NewReader(body))
 	if err != nil {
-		return 0, err
+		return err
 	}
 	request.Header.Set("Content-Type", "application/x-ndjson")
 	response, err := relay.HTTP.Do(request)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	switch {
-	case response.StatusCode == http.StatusAccepted:
-		_, _ = io.Copy(io.Discard, io.LimitReader(response.Body, 1024))
-		return 0, nil
-	case final(response.StatusCode):
-		return 0, fmt.Errorf("%w: %w", ErrRefused, explain(response, relay.Token != ""))
+	answer := client.ReadAnswer(response)
+	if response.StatusCode == http.StatusAccepted {
+		return nil
 	}
-	wait := min(client.RetryAfter(response.Header.Get("Retry-After"), time.Now()), maxRetry)
-	return wait, explain(response, relay.Token != "")
+	return client.AnswerError(response, answer, relay.AEPAdvice())
 }

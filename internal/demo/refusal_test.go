@@ -12,6 +12,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/demo/fleet"
 )
 
@@ -29,7 +30,7 @@ func TestRefusalIsFinal(t *testing.T) {
 			wait, _ := play(t, Options{
 				Relay: newClient(t, c.addr, c.token), Fleet: fleet.Config{Agents: 3, Rate: 100}, HTTP: http,
 			})
-			if err := wait(); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want) {
+			if err := wait(); !client.Refused(err) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s, HTTP %v: %v, want %s", c.name, http, err, c.want)
 			}
 		}
@@ -97,7 +98,7 @@ func TestEndsWhateverTheRelayDoes(t *testing.T) {
 					Duration: 500 * time.Millisecond, HTTP: http, Status: status, Interval: 50 * time.Millisecond, last: time.Second,
 				})
 				begin := time.Now()
-				if err := wait(); !errors.Is(err, ErrRefused) && !errors.Is(err, ErrNothing) {
+				if err := wait(); !client.Refused(err) && !errors.Is(err, ErrNothing) {
 					t.Errorf("%v, though no event got in", err)
 				}
 				// Without a bound of the end it is that of a write, 10 s, or longer.

@@ -31,10 +31,6 @@ const (
 	statusInterval = 5 * time.Second
 )
 
-// ErrRefused tells that the relay does not let this client publish, and that
-// trying again is of no use.
-var ErrRefused = errors.New("the relay refuses")
-
 // ErrNothing tells that the relay took none of the events.
 var ErrNothing = errors.New("no event got in")
 
@@ -86,7 +82,7 @@ type counts struct {
 
 // problem keeps the last thing that went wrong, for the status line.
 func (c *counts) problem(err error) {
-	text := clean(plain(err))
+	text := client.Clean(plain(err))
 	c.lastError.Store(&text)
 	c.why.Store(&text)
 }
@@ -107,7 +103,7 @@ type sender interface {
 }
 
 // Run plays the fleet until ctx ends or the duration is over, ends all sessions
-// and returns nil; or it returns ErrRefused, ErrNothing, or an error of the
+// and returns nil; or it returns a *client.Refusal, ErrNothing, or an error of the
 // configuration.
 func Run(ctx context.Context, o Options) error {
 	if o.Interval <= 0 {
@@ -173,7 +169,7 @@ func (p *player) run(ctx context.Context) error {
 	}
 }
 
-// refuse ends the run with ErrRefused.
+// refuse ends the run with a *client.Refusal.
 func (p *player) refuse(err error) {
 	select {
 	case p.fatal <- err:

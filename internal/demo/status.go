@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
 // greet tells what is played, and how to watch it.
@@ -59,15 +57,4 @@ func (p *player) say(format string, args ...any) {
 	if p.opts.Status != nil {
 		_, _ = fmt.Fprintf(p.opts.Status, "sluice demo: "+format+"\n", args...)
 	}
-}
-
-// maxProblem is how much of a text from outside a status line shows.
-const maxProblem = 200
-
-// clean makes a text from outside fit for a terminal, and short.
-func clean(text string) string {
-	if len(text) > maxProblem {
-		text = strings.ToValidUTF8(text[:maxProblem], "") + "…"
-	}
-	return render.Escape(text)
 }

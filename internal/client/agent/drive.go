@@ -133,7 +133,7 @@ func (p *publisher) accept(l line, open bool) {
 	}
 	text, id, marks, err := p.filler.fill(l.text, time.Now())
 	if err != nil {
-		p.refuse(&flight{line: l.number}, clean(err.Error()))
+		p.refuse(&flight{line: l.number}, client.Clean(err.Error()))
 		return
 	}
 	p.queue = append(p.queue, &flight{line: l.number, id: id, text: text, marks: marks})
@@ -149,7 +149,8 @@ func (p *publisher) settle(at int) *flight {
 	f := p.out[at]
 	p.out = slices.Delete(p.out, at, at+1)
 	p.bytes -= len(f.text)
-	p.heard, p.outage.useful = time.Now(), true
+	p.heard = time.Now()
+	p.link.Reset()
 	return f
 }
 
@@ -196,7 +197,7 @@ func (p *publisher) rejected(a *answer) {
 	if at < 0 {
 		number, known := p.recent[a.Acknowledged]
 		if !known {
-			p.o.Notice(Notice{Kind: Told, Text: joined(clean(a.Acknowledged), reason)})
+			p.o.Notice(Notice{Kind: Told, Text: client.Join(client.Clean(a.Acknowledged), reason)})
 			return
 		}
 		delete(p.recent, a.Acknowledged)

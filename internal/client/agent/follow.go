@@ -4,15 +4,13 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
-const (
-	// saveEvery is how often the cursor file is written at most.
-	saveEvery = time.Second
-	// maxExpiries is how often a subscription may expire without an event in
-	// between before that counts as a failure of the connection.
-	maxExpiries = 3
-)
+// maxExpiries is how often a subscription may expire without an event in
+// between before that counts as a failure of the connection.
+const maxExpiries = 3
 
 // Options say what to follow and from where. Immutable while Follow runs.
 type Options struct {
@@ -27,25 +25,15 @@ type Options struct {
 	Count      int64 // after how many events Follow ends, 0 for never
 }
 
-// errDone ends a connection because all that was wanted has come.
-var errDone = errors.New("done")
-
-// sinkError is an error of the sink.
-type sinkError struct{ error }
-
-func (e sinkError) Unwrap() error { return e.error }
-
 // follower is a Follow under way. One goroutine uses it.
 type follower struct {
-	o      Options
-	sink   Sink
-	stats  Stats
-	outage outage
+	o     Options
+	sink  Sink
+	stats Stats
+	link  *client.Reconnector
 
-	cursor  string // of the last event handed on, or what to begin behind
-	flushed string // the cursor at the last flush (G1)
-	saved   string // what the cursor file has
-	tried   time.Time
+	cursor string            // of the last event handed on, or what to begin behind
+	file   client.CursorFile // gets the cursor at each flush (G1)
 
 	// Of the session.
 	s        *session
@@ -60,46 +48,25 @@ type follower struct {
 
 // Follow hands the events of a subscription to the sink until ctx ends, Count
 // is reached or the relay refuses. It connects again for ever after everything
-// else. The error is nil at the end of ctx or count, a *Refusal, ErrReplaced,
-// an ErrCursorFile or that of the sink. What was flushed is in the cursor file
+// else. The error is nil at the end of ctx or count, a *client.Refusal, ErrReplaced,
+// an client.ErrCursorFile or that of the sink. What was flushed is in the cursor file
 // when it returns.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	o.Peer = o.withDefaults()
-	f := &follower{o: o, sink: sink, cursor: o.Cursor}
-	f.outage = outage{notice: sink.Notice, pause: o.pause}
-	if o.CursorFile != "" {
-		cursor, err := readCursor(o.CursorFile)
-		if err != nil {
-			return f.stats, err
-		}
-		if cursor != "" {
-			f.cursor, f.saved = cursor, cursor
-		}
+	f := &follower{o: o, sink: sink, cursor: o.Cursor, link: newReconnector(o.pause, sink.Notice)}
+	f.file.Path = o.CursorFile
+	err := f.file.Load(func(cursor string) error {
+		f.cursor = cursor
+		return CheckCursor(cursor)
+	})
+	if err != nil {
+		return f.stats, err
 	}
-	err := f.run(ctx)
-	if saveErr := f.save(); saveErr != nil {
+	err = f.link.Run(ctx, f.attend, final)
+	if saveErr := f.file.Save(); saveErr != nil {
 		err = errors.Join(err, saveErr)
 	}
 	return f.stats, err
-}
-
-// run makes one connection after the other.
-func (f *follower) run(ctx context.Context) error {
-	for {
-		err := f.attend(ctx)
-		_, broken := errors.AsType[sinkError](err)
-		switch {
-		case errors.Is(err, errDone):
-			return nil
-		case broken, final(err):
-			return err
-		case ctx.Err() != nil:
-			return nil
-		}
-		if f.outage.wait(ctx, err) != nil {
-			return nil
-		}
-	}
 }
 
 // attend makes one connection and hands on what comes until it ends. What was
@@ -115,20 +82,21 @@ func (f *follower) attend(ctx context.Context) error {
 	if f.cursor == "" {
 		from = "without a cursor to resume from: events may be missing"
 	}
-	f.outage.over(from)
+	if f.link.Connected() {
+		f.sink.Notice(Notice{Kind: Connected, Text: from})
+	}
 	f.s, f.last, f.expiries, f.cut, f.acks = s, numberOf(f.cursor), 0, "", nil
 	err = f.subscribe()
 	if err == nil {
 		err = f.listen(ctx)
 	}
-	_, broken := errors.AsType[sinkError](err)
-	if broken {
+	if client.SinkFailed(err) {
 		return err
 	}
 	if flushErr := f.flush(); flushErr != nil {
 		return flushErr
 	}
-	if errors.Is(err, errDone) || ctx.Err() != nil {
+	if errors.Is(err, client.ErrDone) || ctx.Err() != nil {
 		s.hurry()
 		if f.acknowledge() == nil {
 			s.farewell(func(message) {}) // it comes again
@@ -139,7 +107,7 @@ func (f *follower) attend(ctx context.Context) error {
 
 // listen takes what comes until the connection ends.
 func (f *follower) listen(ctx context.Context) error {
-	save := time.NewTicker(saveEvery)
+	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
 	for {
 		select {
@@ -193,32 +161,19 @@ func (f *follower) acknowledge() error {
 // flush flushes the sink.
 func (f *follower) flush() error {
 	if err := f.sink.Flush(); err != nil {
-		return sinkError{err}
+		return client.SinkError{Err: err}
 	}
-	f.flushed = f.cursor
+	f.file.Flushed = f.cursor
 	return nil
 }
 
 // saveSoon writes the cursor file if that was not done lately. An error is told:
 // the next time the file may be written.
 func (f *follower) saveSoon() {
-	if f.o.CursorFile == "" || time.Since(f.tried) < saveEvery {
+	if !f.file.Due() {
 		return
 	}
-	f.tried = time.Now()
-	if err := f.save(); err != nil {
-		f.sink.Notice(Notice{Kind: Unsaved, Text: clean(err.Error())})
+	if err := f.file.Save(); err != nil {
+		f.sink.Notice(Notice{Kind: Unsaved, Text: client.Clean(err.Error())})
 	}
-}
-
-// save writes the cursor file up to the last flush (G1).
-func (f *follower) save() error {
-	if f.o.CursorFile == "" || f.flushed == "" || f.flushed == f.saved {
-		return nil
-	}
-	if err := writeCursor(f.o.CursorFile, f.flushed); err != nil {
-		return err
-	}
-	f.saved = f.flushed
-	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -310,7 +311,7 @@ func TestBadMessagesAreToldRarely(t *testing.T) {
 	if err := r.wait(t); err != nil {
 		t.Error(err)
 	}
-	if n := strings.Count(c.lines(), "#"); r.got.Malformed != 500 || n != maxTold+4 {
+	if n := strings.Count(c.lines(), "#"); r.got.Malformed != 500 || n != client.MaxReports+4 {
 		t.Errorf("%d told of %d", n, r.got.Malformed)
 	}
 }

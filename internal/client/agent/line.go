@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
@@ -32,7 +33,7 @@ func Line(dst []byte, e *Event, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
 	put := func(style render.Style, text string) {
 		if text != "" {
-			p.Word(style, shorten(text, maxWord))
+			p.Word(style, client.Shorten(text, maxWord))
 		}
 	}
 	column := func(style render.Style, text string, columns int) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // source is the sender of the control events of this program.
@@ -86,7 +87,7 @@ type errorBody struct {
 
 // words returns what an error object says, fit for a terminal.
 func (b *errorBody) words() string {
-	return clean(joined(joined(b.Code, b.Details.Reason), b.Message))
+	return client.Clean(client.Join(client.Join(b.Code, b.Details.Reason), b.Message))
 }
 
 // answer is what is read of the payload of a relay's control event.

@@ -1,11 +1,13 @@
 package agent
 
 import (
+	"context"
 	"fmt"
-	"math/bits"
 	"strconv"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // Event is one event as the relay delivered it.
@@ -131,9 +133,13 @@ type Stats struct {
 	Connected   int64 // sessions that were opened
 }
 
-// maxTold is how many things of one kind are told one by one. Of more, those
-// are told whose count is a power of two.
-const maxTold = 20
-
-// told reports whether the n-th thing of its kind is told.
-func told(n int64) bool { return n <= maxTold || bits.OnesCount64(uint64(n)) == 1 }
+// newReconnector returns a Reconnector that reports outages as notices.
+func newReconnector(pause func(context.Context, time.Duration) error, notice func(Notice)) *client.Reconnector {
+	return client.NewReconnector(pause, func(lost bool, reason string) {
+		n := Notice{Kind: Unreachable, Text: reason}
+		if lost {
+			n.Kind = Lost
+		}
+		notice(n)
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -78,7 +79,7 @@ type flight struct {
 type publisher struct {
 	o      PublishOptions
 	stats  PublishStats
-	outage outage
+	link   *client.Reconnector
 	filler filler
 
 	lines   <-chan line
@@ -102,7 +103,7 @@ type publisher struct {
 }
 
 // Publish sends each line of r, and returns when all that get an acknowledgement
-// have it or are refused. It ends early with a *Refusal, ErrReplaced, an
+// have it or are refused. It ends early with a *client.Refusal, ErrReplaced, an
 // ErrInput or the error of ctx. The stats are right in any case.
 //
 // r is read by a goroutine of its own. If Publish ends early and r blocks in a
@@ -119,7 +120,7 @@ func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, 
 	defer cancel()
 	lines := make(chan line)
 	go readLines(reading, r, lines)
-	p := &publisher{o: o, lines: lines, outage: outage{notice: o.Notice, pause: o.pause}}
+	p := &publisher{o: o, lines: lines, link: newReconnector(o.pause, o.Notice)}
 	p.filler = filler{source: o.Source, mode: o.Mode, ids: aepws.NewIDs()}
 	for first := true; ; first = false {
 		if !first && !p.await(ctx) {
@@ -134,7 +135,7 @@ func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, 
 		case final(err):
 			return p.stats, err
 		}
-		if err := p.outage.wait(ctx, err); err != nil {
+		if err := p.link.Wait(ctx, err); err != nil {
 			return p.stats, err
 		}
 	}
@@ -197,7 +198,9 @@ func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 		return false, err
 	}
 	defer s.end()
-	p.outage.over("")
+	if p.link.Connected() {
+		p.o.Notice(Notice{Kind: Connected})
+	}
 	p.s, p.heard, p.unsure = s, time.Now(), 0
 	p.recent, p.order = map[string]int64{}, nil
 	p.requeue()
@@ -212,7 +215,7 @@ func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 		p.stats.Unsure += p.unsure
 		p.o.Notice(Notice{Kind: Unsure, Count: p.unsure})
 	}
-	if closed, ok := errors.AsType[*closedError](err); ok && closed.code == websocket.StatusMessageTooBig {
+	if closed, ok := errors.AsType[*client.Closed](err); ok && closed.Code == websocket.StatusMessageTooBig {
 		p.tooBig()
 	}
 	return done, err

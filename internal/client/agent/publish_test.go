@@ -15,6 +15,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // published is what a Publish has told.
@@ -251,7 +252,7 @@ func TestRetryableRefusal(t *testing.T) {
 	if err != nil || stats.Acknowledged != 2 || stats.Retries != 3 || sent[1] != 4 || sent[2] != 1 {
 		t.Errorf("%+v, %v, %v, %v", stats, err, p, sent)
 	}
-	x := &publisher{o: PublishOptions{Refused: func(int64, string) {}}}
+	x := &publisher{link: new(client.Reconnector), o: PublishOptions{Refused: func(int64, string) {}}}
 	for n := 1; n <= lineTries; n++ {
 		x.out = []*flight{{id: "e", line: 1, tries: n - 1}}
 		x.queue = nil
@@ -328,7 +329,7 @@ func TestBestEffort(t *testing.T) {
 
 // The lines that a refusal may be about are remembered up to a bound.
 func TestRememberBound(t *testing.T) {
-	p := &publisher{recent: map[string]int64{}}
+	p := &publisher{link: new(client.Reconnector), recent: map[string]int64{}}
 	for i := range int64(3 * recentLines) {
 		p.remember(&flight{id: fmt.Sprint(i), line: i})
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // What a relay says within a session that would come again ends Follow, all
@@ -96,7 +97,7 @@ func TestRefusedHandshake(t *testing.T) {
 		}))
 		defer s.Close()
 		_, err := Follow(t.Context(), Options{Peer: at(t, s.URL)}, newCollector())
-		if r, ok := errors.AsType[*Refusal](err); !ok || err.Error() != want || r.Status != status {
+		if r, ok := errors.AsType[*client.Refusal](err); !ok || err.Error() != want || r.Status != status {
 			t.Errorf("%d: %v, want %s", status, err, want)
 		}
 	}
@@ -106,8 +107,8 @@ func TestRefusedHandshake(t *testing.T) {
 		"the relay refuses with 401 Unauthorized: unauthorized: bad token: the relay wants its token")
 	f(403, "no\x1b[2J\nmore", `the relay refuses with 403 Forbidden: no\x1b[2J: a relay without a token is only for clients on its own machine`)
 	f(404, "<html>", "the relay refuses with 404 Not Found: there is no agents' WebSocket at this address")
-	f(426, "", "the relay refuses with 426 Upgrade Required: the request for a WebSocket did not reach the relay: does a proxy take it out?")
-	f(200, "", "the relay refuses with 200 OK: the answer is of something else: is this a relay?")
+	f(426, "", "the relay refuses with 426 Upgrade Required: does a proxy drop the Upgrade header?")
+	f(200, "", "the relay refuses with 200 OK: unexpected answer: is this a relay?")
 	f(301, "", `the relay refuses with 301 Moved Permanently: redirected to http://elsewhere.example/, which is not followed`)
 
 	var asked atomic.Int64
@@ -146,7 +147,7 @@ func TestOtherServer(t *testing.T) {
 	}))
 	defer s.Close()
 	_, err := Follow(t.Context(), Options{Peer: at(t, s.URL)}, newCollector())
-	if _, ok := errors.AsType[*Refusal](err); !ok || !strings.Contains(err.Error(), "does not speak aep-0.1") {
+	if _, ok := errors.AsType[*client.Refusal](err); !ok || !strings.Contains(err.Error(), "does not speak aep-0.1") {
 		t.Error(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
@@ -83,12 +84,12 @@ func TestPublishToARelay(t *testing.T) {
 	p := real(t, url)
 	p.Relay.Token = "wrong"
 	_, err := Publish(t.Context(), strings.NewReader(input(1)), PublishOptions{Peer: p})
-	if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.Status != 401 {
+	if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Status != 401 {
 		t.Errorf("B7: %v", err)
 	}
 	p.Relay.Token = ""
 	_, err = Publish(t.Context(), strings.NewReader(input(1)), PublishOptions{Peer: p})
-	if _, ok := errors.AsType[*Refusal](err); !ok || !strings.Contains(err.Error(), "unauthorized") {
+	if _, ok := errors.AsType[*client.Refusal](err); !ok || !strings.Contains(err.Error(), "unauthorized") {
 		t.Errorf("B31: %v", err)
 	}
 }
@@ -262,7 +263,7 @@ func TestFollowOneRelay(t *testing.T) {
 	} {
 		o.Peer = real(t, url)
 		_, err := Follow(t.Context(), o, newCollector())
-		if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.Name != "subscription_rejected" {
+		if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Name != "subscription_rejected" {
 			t.Errorf("%+v: %v", o.Filter, err)
 		}
 	}

@@ -3,8 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"net/http"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,13 +17,12 @@ const (
 	// DefaultPath is where a relay has the binding (AEPWS_PATH).
 	DefaultPath = "/aep"
 
-	// handshakeTimeout bounds the handshake, openTimeout the wait for
-	// session.ready, writeTimeout the writing of one message, closeTimeout the
-	// wait for the relay's close frame, which is due within a second (B41).
-	handshakeTimeout = 30 * time.Second
-	openTimeout      = 30 * time.Second
-	writeTimeout     = time.Minute
-	closeTimeout     = 2 * time.Second
+	// openTimeout bounds the wait for session.ready, writeTimeout the writing of
+	// one message, closeTimeout the wait for the relay's close frame, which is
+	// due within a second (B41).
+	openTimeout  = 30 * time.Second
+	writeTimeout = time.Minute
+	closeTimeout = 2 * time.Second
 	// heartbeat is the interval that is asked for (B36), and how long nothing
 	// is heard before a ping where the relay sends no heartbeats.
 	heartbeat = 20 * time.Second
@@ -39,13 +36,7 @@ const (
 // URL (unix:/path). An address without a path gets DefaultPath. The error is
 // client.ErrURL.
 func NewRelay(address, token string) (*client.Relay, error) {
-	for from, to := range map[string]string{"ws://": "http://", "wss://": "https://"} {
-		if len(address) >= len(from) && strings.EqualFold(address[:len(from)], from) {
-			address = to + address[len(from):]
-			break
-		}
-	}
-	r, err := client.New(address, token)
+	r, err := client.New(client.HTTPAddress(address), token)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +99,7 @@ type session struct {
 	steps atomic.Int64
 }
 
-// begin opens a connection and its session. The error is a Refusal, a busyError
+// begin opens a connection and its session. The error is a Refusal, a client.Busy
 // or one of the connection.
 func (p *Peer) begin(ctx context.Context) (*session, error) {
 	s := &session{peer: p, box: newInbox(), ids: aepws.NewIDs()}
@@ -130,32 +121,26 @@ func (p *Peer) begin(ctx context.Context) (*session, error) {
 
 // dial makes the connection (B1).
 func (s *session) dial(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	relay := s.peer.Relay
-	h := *relay.HTTP
-	h.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	conn, resp, err := websocket.Dial(ctx, relay.URL("", nil), &websocket.DialOptions{
-		HTTPClient: &h, HTTPHeader: relay.Header(), Subprotocols: []string{aepws.Subprotocol},
+	relay := s.peer.Relay.WithoutRedirects()
+	conn, upgraded, err := client.Dial(ctx, relay.URL("", nil), &websocket.DialOptions{
+		HTTPClient: relay.HTTP, HTTPHeader: relay.Header(), Subprotocols: []string{aepws.Subprotocol},
 		OnPingReceived: func(context.Context, []byte) bool {
 			s.steps.Add(2)
 			return true
 		},
-	})
+	}, advice)
 	switch {
 	case err == nil && conn.Subprotocol() != aepws.Subprotocol:
 		_ = conn.CloseNow()
-		return &Refusal{Text: "what is at this address does not speak " + aepws.Subprotocol}
+		return &client.Refusal{Text: "what is at this address does not speak " + aepws.Subprotocol}
 	case err == nil:
 		conn.SetReadLimit(maxMessageBytes)
 		s.conn = conn
 		return nil
-	case resp == nil:
-		return plain(err)
-	case resp.StatusCode == http.StatusSwitchingProtocols:
-		return &Refusal{Text: clean(err.Error())}
+	case upgraded != nil:
+		return &client.Refusal{Text: client.Clean(err.Error())}
 	}
-	return judge(resp, time.Now())
+	return err
 }
 
 // open names the session and waits until it is ready (B31 to B36). It returns
@@ -203,7 +188,7 @@ func (s *session) open(ctx context.Context) (beat time.Duration, err error) {
 				if a.Error.Retryable {
 					return 0, errors.New("the relay says " + a.Error.words())
 				}
-				return 0, &Refusal{Text: a.Error.words()}
+				return 0, &client.Refusal{Text: a.Error.words()}
 			}
 			if err := ending(s.env.Kind, &a); err != nil {
 				return 0, err
@@ -223,7 +208,7 @@ func ending(kind aepws.Kind, a *answer) error {
 		if a.Reason == "replaced" {
 			return ErrReplaced
 		}
-		return errors.New("the relay has closed the session: " + clean(a.Reason))
+		return errors.New("the relay has closed the session: " + client.Clean(a.Reason))
 	case aepws.KindSessionError:
 		return sessionError(&a.Error)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // take reads one message and acts on it.
@@ -21,7 +22,7 @@ func (f *follower) take(m message) error {
 	if err := f.s.scanner.Scan(m.text, e); err != nil {
 		// The library gives a message out as whole if the connection is cut in
 		// it. Which it was is seen when another one comes, or none.
-		f.cut = clean(err.Error())
+		f.cut = client.Clean(err.Error())
 		return nil
 	}
 	switch {
@@ -41,12 +42,12 @@ func (f *follower) domain(text []byte, e *aepws.Envelope) error {
 	}
 	d, err := deliveryOf(text, e)
 	if err != nil {
-		f.malformed(clean(err.Error()))
+		f.malformed(client.Clean(err.Error()))
 		return nil
 	}
 	if d.Dropped > 0 {
 		f.stats.Dropped += d.Dropped
-		if f.drops++; told(f.drops) {
+		if f.drops++; client.ShouldReport(f.drops) {
 			f.sink.Notice(Notice{Kind: Dropped, Count: d.Dropped})
 		}
 	}
@@ -54,23 +55,24 @@ func (f *follower) domain(text []byte, e *aepws.Envelope) error {
 		f.acks = append(f.acks, acknowledgement{EventID: string(e.ID), Cursor: d.Cursor, SubscriptionID: d.SubscriptionID})
 	}
 	if d.Sequence <= f.last {
-		if f.stats.NotRising++; d.Attempt < 2 && told(f.stats.NotRising) {
-			f.sink.Notice(Notice{Kind: NotRising, Text: clean(fmt.Sprintf("%s, which came after number %d", d.Cursor, f.last))})
+		if f.stats.NotRising++; d.Attempt < 2 && client.ShouldReport(f.stats.NotRising) {
+			f.sink.Notice(Notice{Kind: NotRising, Text: client.Clean(fmt.Sprintf("%s, which came after number %d", d.Cursor, f.last))})
 		}
 		return nil
 	}
 	// Before the sink may end it all: the event is with it either way.
-	f.last, f.cursor, f.expiries, f.outage.useful = d.Sequence, d.Cursor, 0, true
+	f.last, f.cursor, f.expiries = d.Sequence, d.Cursor, 0
+	f.link.Reset()
 	return f.hand(&Event{Text: text, Envelope: e, Delivery: d})
 }
 
 // hand hands an event on.
 func (f *follower) hand(e *Event) error {
 	if err := f.sink.Event(e); err != nil {
-		return sinkError{err}
+		return client.SinkError{Err: err}
 	}
 	if f.stats.Events++; f.stats.Events == f.o.Count {
-		return errDone
+		return client.ErrDone
 	}
 	return nil
 }
@@ -102,11 +104,11 @@ func (f *follower) control(e *aepws.Envelope) error {
 	case aepws.KindEventReplayed:
 		f.sink.Notice(Notice{Kind: Replayed, Count: a.Replayed})
 	case aepws.KindEventRedelivered:
-		if f.stats.Redelivered++; told(f.stats.Redelivered) {
-			f.sink.Notice(Notice{Kind: Redelivered, Text: clean(fmt.Sprintf("%s, attempt %d", a.Original, a.Attempt))})
+		if f.stats.Redelivered++; client.ShouldReport(f.stats.Redelivered) {
+			f.sink.Notice(Notice{Kind: Redelivered, Text: client.Clean(fmt.Sprintf("%s, attempt %d", a.Original, a.Attempt))})
 		}
 	case aepws.KindUnknownControl:
-		f.sink.Notice(Notice{Kind: Told, Text: clean(string(e.Type))})
+		f.sink.Notice(Notice{Kind: Told, Text: client.Clean(string(e.Type))})
 	}
 	return nil
 }
@@ -116,7 +118,7 @@ func refused(a *answer) error {
 	if a.Error.Retryable {
 		return errors.New("the relay says " + a.Error.words())
 	}
-	return &Refusal{Name: clean(joined(a.Error.Code, a.Error.Details.Reason)), Text: clean(a.Error.Message)}
+	return &client.Refusal{Name: client.Clean(client.Join(a.Error.Code, a.Error.Details.Reason)), Text: client.Clean(a.Error.Message)}
 }
 
 // created takes what a cursor has got (B51). A log that does not know the cursor
@@ -128,12 +130,12 @@ func (f *follower) created(a *answer) {
 	f.stats.Gaps++
 	text := a.Replay.Reason
 	if a.Replay.OldestCursor != "" {
-		text = joined(text, "the oldest held is "+a.Replay.OldestCursor)
+		text = client.Join(text, "the oldest held is "+a.Replay.OldestCursor)
 	}
 	if text == "" {
 		text = "they are not held any more"
 	}
-	f.sink.Notice(Notice{Kind: Gap, Text: clean(text)})
+	f.sink.Notice(Notice{Kind: Gap, Text: client.Clean(text)})
 	switch a.Replay.Reason {
 	case aepws.ReasonCursorUnknown, aepws.ReasonCursorInFuture:
 		f.last = 0
@@ -159,7 +161,7 @@ func (f *follower) expired(a *answer) error {
 }
 
 func (f *follower) malformed(text string) {
-	if f.stats.Malformed++; told(f.stats.Malformed) {
+	if f.stats.Malformed++; client.ShouldReport(f.stats.Malformed) {
 		f.sink.Notice(Notice{Kind: Malformed, Text: text})
 	}
 }

@@ -83,10 +83,10 @@ func TestInboxBounds(t *testing.T) {
 		if err := b.put(t.Context(), message{faulty: "after"}); err != nil {
 			t.Error(err)
 		}
-		b.end(errEnded)
+		b.end(client.ErrEnded)
 		for _, n := range []int{1, 0, 0} {
 			<-b.more
-			if list, ended, err := b.take(); len(list) != n || !ended || !errors.Is(err, errEnded) {
+			if list, ended, err := b.take(); len(list) != n || !ended || !errors.Is(err, client.ErrEnded) {
 				t.Errorf("%d bytes: then %v, %v, %v", size, list, ended, err)
 			}
 		}
@@ -332,11 +332,11 @@ func TestBadCursorFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, err := Follow(t.Context(), Options{Peer: at(t, s.URL), CursorFile: path}, newCollector())
-		if !errors.Is(err, ErrCursorFile) || cursorIn(t, path) != text {
+		if !errors.Is(err, client.ErrCursorFile) || cursorIn(t, path) != text {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	if _, err := Follow(t.Context(), Options{Peer: at(t, s.URL), CursorFile: t.TempDir()}, newCollector()); !errors.Is(err, ErrCursorFile) {
+	if _, err := Follow(t.Context(), Options{Peer: at(t, s.URL), CursorFile: t.TempDir()}, newCollector()); !errors.Is(err, client.ErrCursorFile) {
 		t.Errorf("a directory: %v", err)
 	}
 }
@@ -352,7 +352,7 @@ func TestCursorFileThatCannotBeWritten(t *testing.T) {
 	c := newCollector()
 	r := startFollow(t, Options{Peer: at(t, s.URL), CursorFile: path}, c)
 	c.await(t, "# the cursor cannot be saved: cursor file: ")
-	if err := r.end(t); !errors.Is(err, ErrCursorFile) {
+	if err := r.end(t); !errors.Is(err, client.ErrCursorFile) {
 		t.Error(err)
 	}
 }

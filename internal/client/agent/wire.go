@@ -12,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // say sends a control event.
@@ -82,8 +83,8 @@ func (s *session) farewell(hear func(message)) (orderly bool) {
 			hear(m)
 		}
 		if ended {
-			closed, ok := errors.AsType[*closedError](err)
-			return ok && closed.code == websocket.StatusNormalClosure
+			closed, ok := errors.AsType[*client.Closed](err)
+			return ok && closed.Code == websocket.StatusNormalClosure
 		}
 	}
 }

@@ -8,15 +8,13 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
-const (
-	// saveEvery is how often the state file is written at most.
-	saveEvery = time.Second
-	// registered is how long after the answer's head a subscription is there
-	// even if the relay has not said a word.
-	registered = time.Second
-)
+// registered is how long after the answer's head a subscription is there
+// even if the relay has not said a word.
+const registered = time.Second
 
 // attempt is one connection: the live one, and the replays beside it, which
 // begin once the live subscription is there, so that nothing falls between.
@@ -61,12 +59,12 @@ func (f *follower) attend(parent context.Context) (err error) {
 		if parent.Err() != nil && f.o.State != "" {
 			f.leave()
 		}
-		if _, broken := errors.AsType[sinkError](err); !broken {
+		if !client.SinkFailed(err) {
 			err = errors.Join(f.releaseLoose(), err)
 		}
 		f.searching, f.loose = false, false
 	}()
-	save := time.NewTicker(saveEvery)
+	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
 	var quiet <-chan time.Time // the relay has said nothing yet
 	for {
@@ -189,9 +187,9 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 		case isShed:
 			f.notice(Notice{Kind: Shed, Count: it.n})
 		case isClosing:
-			f.notice(Notice{Kind: Closing, Text: clean(it.text)})
+			f.notice(Notice{Kind: Closing, Text: client.Clean(it.text)})
 		case isRetry:
-			f.backoff.retry = time.Duration(min(it.n, maxAsked.Milliseconds())) * time.Millisecond
+			f.link.Retry = time.Duration(min(it.n, client.MaxRetryAfter.Milliseconds())) * time.Millisecond
 		case isIncomplete:
 			f.complete = f.blank
 			f.notice(Notice{Kind: Incomplete})
@@ -211,10 +209,10 @@ func (f *follower) takes(r *request, session string) bool {
 
 // accepted takes note that there is a connection.
 func (f *follower) accepted() {
-	if f.down {
+	if f.link.Connected() {
 		f.notice(Notice{Kind: Connected})
 	}
-	f.up, f.down, f.why, f.resumed = true, false, "", true
+	f.up, f.resumed = true, true
 }
 
 // booted compares the relay's boot id with the last one (R55). It reports
@@ -227,9 +225,8 @@ func (f *follower) booted(boot string) (another bool) {
 		return false
 	}
 	if f.boot != "" {
-		if f.down { // over a socket the boot id comes before the request is accepted
+		if f.link.Connected() { // over a socket the boot id comes before the request is accepted
 			f.notice(Notice{Kind: Connected})
-			f.down = false
 		}
 		n := Notice{Kind: Restarted}
 		if recalled {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // maxTries is how often in a row a replay that is to end may bring nothing.
@@ -25,7 +26,7 @@ type follower struct {
 
 	tracks    *tracks
 	memory    *memory
-	backoff   backoff
+	link      *client.Reconnector
 	scan      aep.Scanner
 	buf       []byte
 	fromLimit int
@@ -54,32 +55,25 @@ type follower struct {
 	loose     bool // too much has waited: live events do not any more
 
 	up            bool // the relay has accepted the present request
-	down          bool // and there was an attempt before that it did not
-	why           string
 	progress      bool
 	unflushed     bool
 	dirty         bool // the state file is not what it should be
 	saidForgotten bool
 }
 
-// sinkError is an error of the sink.
-type sinkError struct{ error }
-
-func (e sinkError) Unwrap() error { return e.error }
-
 // guard wraps the sink so that its errors are told from others.
 type guard struct{ Sink }
 
 func (g guard) Event(text []byte) error {
 	if err := g.Sink.Event(text); err != nil {
-		return sinkError{err}
+		return client.SinkError{Err: err}
 	}
 	return nil
 }
 
 func (g guard) Flush() error {
 	if err := g.Sink.Flush(); err != nil {
-		return sinkError{err}
+		return client.SinkError{Err: err}
 	}
 	return nil
 }
@@ -87,7 +81,7 @@ func (g guard) Flush() error {
 // Follow hands the events of a relay to sink until ctx ends, or with Once until
 // the replay has ended, and then returns nil. Connections that are lost, and
 // relays that cannot be reached, are tried again for ever. Errors: of the sink,
-// as they are; ErrOptions; ErrState; ErrTooLong; a *Refusal; with Once
+// as they are; ErrOptions; ErrState; ErrTooLong; a *client.Refusal; with Once
 // ErrGaveUp.
 func Follow(ctx context.Context, o Options, sink Sink) error {
 	filter, err := o.resolve()
@@ -102,14 +96,14 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	f := &follower{
 		o: o, sink: guard{sink}, now: time.Now, named: filter.Sessions(), hides: hides,
 		tracks: newTracks(window, memory.put), memory: memory, fromLimit: maxFrom,
-		heard: time.Now(),
+		heard: time.Now(), link: newReconnector(o.pause, sink.Notice),
 	}
 	if err := f.begin(); err != nil {
 		return err
 	}
 	err = f.run(ctx)
-	if wrapped, ok := errors.AsType[sinkError](err); ok {
-		return wrapped.error // what was not taken must come again
+	if wrapped, ok := errors.AsType[client.SinkError](err); ok {
+		return wrapped.Err // what was not taken must come again
 	}
 	return errors.Join(err, f.end())
 }
@@ -139,8 +133,8 @@ func (f *follower) end() error {
 	if err == nil {
 		err = f.save()
 	}
-	if wrapped, ok := errors.AsType[sinkError](err); ok {
-		return wrapped.error
+	if wrapped, ok := errors.AsType[client.SinkError](err); ok {
+		return wrapped.Err
 	}
 	return err
 }
@@ -150,17 +144,15 @@ func (f *follower) run(ctx context.Context) error {
 	again := false // the last attempt was to a relay that is another now
 	for tries := 0; ; {
 		f.up, f.progress = false, false
-		began := f.now()
 		err := f.attend(ctx)
 		if f.up && f.lostAt.IsZero() {
 			f.lostAt = f.heard
 		}
-		_, broken := errors.AsType[sinkError](err)
-		_, refused := errors.AsType[*Refusal](err)
+		broken := client.SinkFailed(err)
 		switch {
 		case ctx.Err() != nil && !broken, err == nil:
 			return nil
-		case broken || refused, errors.Is(err, ErrTooLong), errors.Is(err, ErrOptions):
+		case broken, client.Refused(err), errors.Is(err, ErrTooLong), errors.Is(err, ErrOptions):
 			return err
 		case errors.Is(err, errTooMany):
 			continue // with fewer
@@ -178,33 +170,13 @@ func (f *follower) run(ctx context.Context) error {
 			}
 			return gaveUp(err)
 		}
-		if f.up {
-			f.backoff.lasted(f.now().Sub(began))
-		}
-		f.lost(err)
 		if err := f.saveSoon(); err != nil {
 			return err
 		}
-		var after time.Duration
-		if busy, ok := errors.AsType[*busyError](err); ok {
-			after = busy.after
-		}
-		if f.o.pause(ctx, f.backoff.next(after)) != nil {
+		if f.link.Wait(ctx, err) != nil {
 			return nil
 		}
 	}
-}
-
-// lost tells that there is no connection.
-func (f *follower) lost(err error) {
-	why := clean(err.Error())
-	switch {
-	case f.up:
-		f.notice(Notice{Kind: Lost, Text: why})
-	case why != f.why:
-		f.notice(Notice{Kind: Unreachable, Text: why})
-	}
-	f.down, f.why = true, why
 }
 
 func (f *follower) notice(n Notice) { f.sink.Notice(n) }
@@ -226,7 +198,7 @@ func (f *follower) saveSoon() error {
 	}
 	err := f.save()
 	if errors.Is(err, ErrState) {
-		f.notice(Notice{Kind: Unsaved, Text: clean(err.Error())})
+		f.notice(Notice{Kind: Unsaved, Text: client.Clean(err.Error())})
 		return nil
 	}
 	return err

@@ -18,6 +18,7 @@ import (
 
 	"github.com/coder/websocket"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
@@ -188,7 +189,7 @@ func TestSocketNotices(t *testing.T) {
 		"# the relay left out 12 events of severity debug or info: reading is too slow",
 		"b",
 		"# the relay ends the connection: backpressure",
-		"# connection lost: the relay has closed the socket with 1013 backpressure; connecting again",
+		"# connection lost: the relay has closed the connection with 1013 backpressure; connecting again",
 		"# connected",
 		"# the relay was restarted: events that it had and that were not read before are lost",
 		"c",
@@ -214,14 +215,14 @@ func TestRefusals(t *testing.T) {
 			}
 			o.Relay = at(t, strings.TrimPrefix(s.URL, "http://"))
 			err := startFollow(t, o, newCollector()).wait(t)
-			refusal, ok := errors.AsType[*Refusal](err)
+			refusal, ok := errors.AsType[*client.Refusal](err)
 			if !ok || refusal.Status != status || !strings.Contains(err.Error(), want) {
 				t.Errorf("%d %s: %v, want %q", status, body, err, want)
 			}
 		}
 	}
 	f(400, "text/plain", "bad filter JSON\n", "400 Bad Request: bad filter JSON")
-	f(401, "", "", "401 Unauthorized: its token is wanted")
+	f(401, "", "", "401 Unauthorized: it wants a token")
 	f(403, "text/plain", "set \x1b[1mAEP_ORIGINS", `403 Forbidden: set \x1b[1mAEP_ORIGINS`)
 	f(404, "text/plain", "", "404 Not Found")
 	f(200, "text/html", "<p>hello", "is this a relay?")
@@ -242,7 +243,7 @@ func TestSocketRefusal(t *testing.T) {
 	}))
 	defer s.Close()
 	err := startFollow(t, Options{Relay: at(t, strings.TrimPrefix(s.URL, "http://")), Socket: true}, newCollector()).wait(t)
-	if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.Text != "invalid-filter: no such thing" {
+	if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Text != "invalid-filter: no such thing" {
 		t.Error(err)
 	}
 }

@@ -2,9 +2,12 @@ package follow
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"strconv"
-	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // Sink takes what Follow has to tell. Its methods are called by one goroutine.
@@ -97,16 +100,13 @@ func (n Notice) String() string {
 	return "notice " + strconv.Itoa(int(n.Kind))
 }
 
-// maxClean bounds what is repeated of a text from elsewhere.
-const maxClean = 300
-
-// clean returns a text from elsewhere on one line without anything that a
-// terminal would act on.
-func clean(text string) string {
-	text = strings.TrimSpace(text)
-	if len(text) > maxClean {
-		text = strings.ToValidUTF8(text[:maxClean], "") + "..."
-	}
-	quoted := strconv.Quote(strings.Join(strings.Fields(text), " "))
-	return strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`)
+// newReconnector returns a Reconnector that reports outages as notices.
+func newReconnector(pause func(context.Context, time.Duration) error, notice func(Notice)) *client.Reconnector {
+	return client.NewReconnector(pause, func(lost bool, reason string) {
+		n := Notice{Kind: Unreachable, Text: reason}
+		if lost {
+			n.Kind = Lost
+		}
+		notice(n)
+	})
 }

@@ -7,16 +7,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"slices"
 	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// socketTimeout bounds the handshake, and each message that is sent.
+// socketTimeout bounds each message that is sent.
 const socketTimeout = 30 * time.Second
 
 // subscription is the id of the one subscription.
@@ -43,7 +43,7 @@ type frame struct {
 func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c, err := f.dial(ctx, len(r.from))
+	c, err := f.o.Relay.DialSocket(ctx)
 	if err != nil {
 		return err
 	}
@@ -61,26 +61,6 @@ func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 			return socketError(err)
 		}
 	}
-}
-
-// dial opens the socket.
-func (f *follower) dial(ctx context.Context, sent int) (*websocket.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
-	defer cancel()
-	c, resp, err := websocket.Dial(ctx, f.o.Relay.URL("/socket", nil), &websocket.DialOptions{
-		HTTPClient: f.o.Relay.HTTP, HTTPHeader: f.o.Relay.Header(),
-	})
-	switch {
-	case err == nil:
-		return c, nil
-	case resp == nil:
-		return nil, plain(err)
-	case resp.StatusCode == http.StatusSwitchingProtocols:
-		return nil, err
-	case resp.StatusCode < 300:
-		return nil, &Refusal{Status: resp.StatusCode, Text: "the answer is no WebSocket: is this a relay?"}
-	}
-	return nil, f.refused(resp, sent)
 }
 
 // subscribe returns the subscribe frame (section 12.4).
@@ -193,7 +173,7 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 		if m.Code == "limit-exceeded" && len(s.req.from) > 0 {
 			return errTooMany
 		}
-		return &Refusal{Text: clean(m.Code + ": " + m.Detail)}
+		return &client.Refusal{Text: client.Clean(m.Code + ": " + m.Detail)}
 	}
 	b.add(it)
 	return nil
@@ -204,11 +184,5 @@ func socketError(err error) error {
 	if errors.Is(err, websocket.ErrMessageTooBig) {
 		return fmt.Errorf("%w: %w", ErrTooLong, err)
 	}
-	if closed, ok := errors.AsType[websocket.CloseError](err); ok {
-		return fmt.Errorf("the relay has closed the socket with %d %s", closed.Code, clean(closed.Reason))
-	}
-	if errors.Is(err, io.EOF) {
-		return errEnded
-	}
-	return err
+	return client.SocketError(err)
 }

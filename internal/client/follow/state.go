@@ -4,11 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // stateFormat is the version of the state file.
@@ -48,32 +46,19 @@ type stateSeen struct {
 	ID    []byte `json:"id"`
 }
 
-// readState reads a state file. One that is not there is found = false; any
-// other fault is an error, since to begin anew would repeat or lose events
-// without a word.
+// readState reads a state file and reports whether there is a state.
 func readState(path string) (s state, found bool, err error) {
-	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, false, nil
-	}
+	err = client.ReadFile(path, maxStateBytes, func(text []byte) error {
+		found = true
+		if err := json.Unmarshal(text, &s); err != nil {
+			return err
+		}
+		return s.check()
+	})
 	if err != nil {
 		return s, false, fmt.Errorf("%w: %w", ErrState, err)
 	}
-	defer func() { _ = f.Close() }() // only read from
-	text, err := io.ReadAll(io.LimitReader(f, maxStateBytes+1))
-	if err == nil && len(text) > maxStateBytes {
-		err = fmt.Errorf("longer than %d bytes", maxStateBytes)
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &s)
-	}
-	if err == nil {
-		err = s.check()
-	}
-	if err != nil {
-		return s, false, fmt.Errorf("%w %s: %w; move it away to begin anew", ErrState, path, err)
-	}
-	return s, true, nil
+	return s, found, nil
 }
 
 // check checks what the types do not.
@@ -102,41 +87,11 @@ func (s *state) check() error {
 	return nil
 }
 
-// write replaces the state file whole, so that a crash leaves the old or the
-// new one.
 func (s *state) write(path string) error {
-	dir, name := filepath.Split(path)
-	if dir == "" {
-		dir = "."
-	}
-	f, err := os.CreateTemp(dir, name+".*.new")
-	if err != nil {
+	if err := client.WriteFile(path, append(encode(s), '\n')); err != nil {
 		return fmt.Errorf("%w: %w", ErrState, err)
 	}
-	_, err = f.Write(append(encode(s), '\n'))
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return fmt.Errorf("%w: %w", ErrState, err)
-	}
-	return syncDir(dir)
-}
-
-// syncDir makes a rename in dir survive a power failure. Some file systems
-// cannot do that and say so; the file is written all the same.
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return nil // a directory that may be written, not read
-	}
-	_ = d.Sync()
-	return d.Close()
+	return nil
 }
 
 // load takes over what a state file knows.

@@ -7,11 +7,11 @@ import (
 	"io"
 	"mime"
 	"net/http"
-	"net/url"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // readBytes is the size of one read of a stream.
@@ -61,14 +61,14 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	setHeaders(req.Header, lastEventID)
 	resp, err := f.o.Relay.HTTP.Do(req)
 	if err != nil {
-		return plain(err)
+		return client.WithoutURL(err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
 		return f.refused(resp, len(r.from))
 	}
 	if kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); kind != "text/event-stream" {
-		return &Refusal{Status: resp.StatusCode, Text: "the answer is " + clean(kind) + ", not an event stream: is this a relay?"}
+		return &client.Refusal{Status: resp.StatusCode, Text: "the answer is " + client.Clean(kind) + ", not an event stream: is this a relay?"}
 	}
 	up := &batch{req: r}
 	up.add(item{what: isUp})
@@ -114,7 +114,7 @@ func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter
 		case errors.Is(err, io.EOF):
 			return errEnded
 		case err != nil:
-			return plain(err)
+			return client.WithoutURL(err)
 		}
 	}
 }
@@ -125,12 +125,3 @@ var errSearch = errors.New("too much to search")
 // partial reports whether a search for sessions has read enough. What the
 // reader asked for has no bound.
 func (f *follower) partial(read int64) bool { return !f.o.All && read > f.o.searchBytes }
-
-// plain takes the URL out of an error of the HTTP client: what was asked is
-// long, and known.
-func plain(err error) error {
-	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		return wrapped.Err
-	}
-	return err
-}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -259,5 +260,5 @@ func (f *follower) gap(it *item) {
 }
 
 func (f *follower) malformed(text []byte) {
-	f.notice(Notice{Kind: Malformed, Text: clean(string(text[:min(len(text), maxClean)]))})
+	f.notice(Notice{Kind: Malformed, Text: client.Clean(string(text[:min(len(text), client.MaxCleanBytes)]))})
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -135,35 +134,6 @@ func TestMemoryRecent(t *testing.T) {
 	}
 }
 
-func TestBackoff(t *testing.T) {
-	f := func(name string, attempt int, retry, after, least, most time.Duration) {
-		t.Helper()
-		for range 200 {
-			b := backoff{attempt: attempt, retry: retry}
-			if d := b.next(after); d < least || d > most || b.attempt != attempt+1 {
-				t.Fatalf("%s: %v, want %v to %v", name, d, least, most)
-			}
-		}
-	}
-	const s = time.Second
-	f("first", 0, 0, 0, s/2, s)
-	f("second", 1, 0, 0, s, 2*s)
-	f("fifth", 4, 0, 0, 8*s, 16*s)
-	f("later", 5, 0, 0, 15*s, 30*s)
-	f("much later", 1000, 0, 0, 15*s, 30*s)
-	f("R274 retry", 0, 5*s, 0, 5*s, 6*s)
-	f("retry and later", 5, 5*s, 0, 15*s, 30*s)
-	f("Retry-After", 0, s, 40*s, 40*s, 41*s)
-	f("asked for too much", 0, 24*time.Hour, 0, maxAsked, maxAsked+s)
-	b := backoff{attempt: 4}
-	if b.lasted(59 * s); b.attempt != 4 {
-		t.Error("an unstable connection resets")
-	}
-	if b.lasted(time.Minute); b.attempt != 0 {
-		t.Error("a stable minute does not reset")
-	}
-}
-
 // R274, R424a.
 func TestComment(t *testing.T) {
 	f := func(text string, want item) {
@@ -276,19 +246,6 @@ func TestQuery(t *testing.T) {
 	f("s", -1, true, "", `[{"session":"s","epoch":1,"seq":-1}]`)
 	f("ü", 4, true, "", `[{"session":"ü","epoch":1,"seq":4}]`)
 	f(" s", 4, true, "", `[{"session":" s","epoch":1,"seq":4}]`)
-}
-
-func TestClean(t *testing.T) {
-	f := func(text, want string) {
-		t.Helper()
-		if got := clean(text); got != want {
-			t.Errorf("%q: %q, want %q", text, got, want)
-		}
-	}
-	f(" a\r\n b\tc ", "a b c")
-	f(`say "x"`, `say "x"`)
-	f("\x1b[31mred\u202e", `\x1b[31mred\u202e`)
-	f(strings.Repeat("ü", 400), strings.Repeat("ü", 150)+"...")
 }
 
 func TestRetryAfter(t *testing.T) {

@@ -152,13 +152,12 @@ func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) 
 		return Result{}, fmt.Errorf("%w: %w", ErrFinal, err)
 	}
 	c := &command{
-		relay: relay, order: o, text: text, result: Result{ID: o.ID},
-		window: time.NewTimer(o.Window), outage: outage{timeout: o.Window, notice: o.Notice},
+		relay: relay.WithoutRedirects(), order: o, text: text, result: Result{ID: o.ID},
+		window: time.NewTimer(o.Window), outage: newOutage(o.Window, o.Notice),
 	}
 	defer c.window.Stop()
 	for {
 		done, err := c.connection(ctx)
-		var later *laterError
 		switch {
 		case done:
 			return c.result, nil
@@ -168,11 +167,7 @@ func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) 
 			errors.Is(err, ErrGaveUp):
 			return c.result, err
 		}
-		var atLeast time.Duration
-		if errors.As(err, &later) {
-			atLeast = later.after
-		}
-		if err := c.outage.wait(ctx, err, atLeast); err != nil {
+		if err := c.outage.wait(ctx, err); err != nil {
 			if errors.Is(err, ErrGaveUp) && c.sent {
 				return c.result, nil
 			}
@@ -240,8 +235,7 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 				return done, err
 			}
 		case err := <-broken:
-			text, _ := closeReason(err)
-			return false, errors.New(text)
+			return false, client.SocketError(err)
 		case <-again.C:
 			if c.ack == nil && t.open {
 				err = conn.write(ctx, c.text)
@@ -260,8 +254,7 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 			return false, ctx.Err()
 		}
 		if err != nil {
-			text, _ := closeReason(err)
-			return false, errors.New(text)
+			return false, client.SocketError(err)
 		}
 	}
 }
@@ -387,7 +380,7 @@ func (t *talk) acknowledged(ctx context.Context, m *message) (done bool, err err
 		var why struct{ Reason, Detail string }
 		_ = json.Unmarshal(m.Data, &why) // its reason may be down-leveled away
 		t.result.Decision = Rejected
-		t.result.Reason = strings.TrimSuffix(printable(why.Reason)+": "+printable(why.Detail), ": ")
+		t.result.Reason = strings.TrimSuffix(client.Clean(why.Reason)+": "+client.Clean(why.Detail), ": ")
 		t.order.Decided(t.result)
 		return true, nil
 	}

@@ -20,13 +20,17 @@ type outage struct {
 	timeout time.Duration // 0 is never
 	notice  func(string)
 
-	begun time.Time // zero while there is none
-	tries int
+	begun   time.Time // zero while there is none
+	backoff client.Backoff
+}
+
+func newOutage(timeout time.Duration, notice func(string)) outage {
+	return outage{timeout: timeout, notice: notice, backoff: client.Backoff{First: firstWait, Longest: maxWait}}
 }
 
 // wait waits before the next try after a failure, at least for the time that
 // the relay asked for. The error is ErrGaveUp, or that of ctx.
-func (o *outage) wait(ctx context.Context, failure error, atLeast time.Duration) error {
+func (o *outage) wait(ctx context.Context, failure error) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -35,8 +39,8 @@ func (o *outage) wait(ctx context.Context, failure error, atLeast time.Duration)
 		o.begun = now
 		o.notice(fmt.Sprintf("%v; trying again", failure))
 	}
-	d := max(client.Jitter(o.tries, firstWait, maxWait), atLeast)
-	o.tries++
+	atLeast := client.AskedWait(failure)
+	d := o.backoff.Next(atLeast)
 	if o.timeout > 0 {
 		left := o.timeout - now.Sub(o.begun)
 		if left <= 0 || atLeast > left {
@@ -52,5 +56,6 @@ func (o *outage) over() {
 	if !o.begun.IsZero() {
 		o.notice(fmt.Sprintf("the relay takes events again, after %v", time.Since(o.begun).Round(time.Millisecond)))
 	}
-	o.begun, o.tries = time.Time{}, 0
+	o.begun = time.Time{}
+	o.backoff.Reset()
 }

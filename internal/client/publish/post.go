@@ -7,18 +7,15 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
-const (
-	// attemptTimeout bounds one request. A batch that is sent at 40 kB/s still
-	// gets through.
-	attemptTimeout = 2 * time.Minute
-	// maxAnswerBytes is how much of an answer's body is read.
-	maxAnswerBytes = 64 << 10
-)
+// attemptTimeout bounds one request. A batch that is sent at 40 kB/s still
+// gets through.
+const attemptTimeout = 2 * time.Minute
 
 // span is some lines of a batch, from to to-1.
 type span struct{ from, to int }
@@ -26,7 +23,6 @@ type span struct{ from, to int }
 // poster sends batches by HTTP.
 type poster struct {
 	*sender
-	http *http.Client
 
 	// What the relay said it takes at once; 0 is not known.
 	maxLines int
@@ -35,9 +31,7 @@ type poster struct {
 
 // byPost sends the input by HTTP.
 func (s *sender) byPost(ctx context.Context) (Stats, error) {
-	h := *s.relay.HTTP
-	h.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	p := &poster{sender: s, http: &h}
+	p := &poster{sender: s}
 	for {
 		b, err := s.feed.next()
 		if b == nil {
@@ -127,18 +121,14 @@ func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error
 		switch {
 		case ctx.Err() != nil:
 			return a, ctx.Err()
-		case err != nil && isFinal(err):
-			return a, fmt.Errorf("%w: %w", ErrFinal, err)
-		case err == nil && a.verdict == never:
-			return a, fmt.Errorf("%w: %s", ErrFinal, a.reason)
-		case err == nil && a.verdict != later:
+		case errors.Is(err, ErrFinal):
+			return a, err
+		case err == nil:
 			p.outage.over()
 			p.learn(a)
 			return a, nil
-		case err == nil:
-			err = errors.New(a.reason)
 		}
-		if err := p.outage.wait(ctx, err, a.after); err != nil {
+		if err := p.outage.wait(ctx, err); err != nil {
 			return a, err
 		}
 	}
@@ -167,14 +157,13 @@ func (p *poster) post(ctx context.Context, body []byte, n int) (answer, error) {
 	req.ContentLength = int64(len(body))
 	req.GetBody = func() (io.ReadCloser, error) { return lent.reader(), nil }
 	req.Header.Set("Content-Type", "application/x-ndjson")
-	res, err := p.http.Do(req)
+	res, err := p.relay.HTTP.Do(req)
 	if err != nil {
-		return answer{}, fmt.Errorf("no answer from the relay: %w", withoutURL(err))
+		return answer{}, attemptError(err)
 	}
 	defer func() { _ = res.Body.Close() }()
-	// What is said besides the status is of use only.
-	said, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswerBytes))
-	return judge(res.StatusCode, res.Header, said, n, time.Now()), nil
+	a, err := judge(res, client.ReadAnswer(res), n, p.relay.AEPAdvice())
+	return a, attemptError(err)
 }
 
 // loan is a body that is lent to a request: package http may go on reading when
@@ -215,18 +204,23 @@ func (r *loanReader) Read(p []byte) (int, error) {
 
 func (r *loanReader) Close() error { return nil }
 
-// withoutURL takes away what package http puts around a transport's error.
-func withoutURL(err error) error {
-	if u, ok := errors.AsType[*url.Error](err); ok {
-		return u.Err
-	}
-	return err
-}
+// finalError is an ErrFinal with the text of its cause.
+type finalError struct{ error }
 
-// isFinal reports whether trying again would not help: the server is not who it
-// should be, or does not speak TLS.
-func isFinal(err error) bool {
+func (e finalError) Unwrap() []error { return []error{ErrFinal, e.error} }
+
+// attemptError returns the error of a request or handshake. It is an ErrFinal if
+// the relay refuses, is not who it should be, or does not speak TLS.
+func attemptError(err error) error {
+	err = client.WithoutURL(err)
+	_, busy := errors.AsType[*client.Busy](err)
 	_, wrong := errors.AsType[*tls.CertificateVerificationError](err)
 	_, plain := errors.AsType[tls.RecordHeaderError](err)
-	return wrong || plain || errors.Is(err, http.ErrSchemeMismatch)
+	switch {
+	case err == nil, busy:
+		return err
+	case client.Refused(err), wrong, plain, errors.Is(err, http.ErrSchemeMismatch):
+		return finalError{err}
+	}
+	return fmt.Errorf("no answer from the relay: %w", err)
 }

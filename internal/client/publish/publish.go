@@ -129,7 +129,7 @@ func Run(ctx context.Context, relay *client.Relay, r io.Reader, o Options) (Stat
 		}()
 	}
 	go f.read(r)
-	s := sender{relay: relay, o: o, feed: f, outage: outage{timeout: o.Timeout, notice: o.Notice}}
+	s := sender{relay: relay.WithoutRedirects(), o: o, feed: f, outage: newOutage(o.Timeout, o.Notice)}
 	if o.Socket != nil {
 		return s.overSocket(ctx)
 	}

@@ -3,10 +3,7 @@ package publish
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"time"
 
 	"github.com/coder/websocket"
@@ -61,11 +58,7 @@ func (m *message) cause() string { return stringOf(m.Cause) }
 
 // why is what an error frame says.
 func (m *message) why() string {
-	text := printable(m.Code)
-	if m.Detail != "" {
-		text += ": " + printable(m.Detail)
-	}
-	return text
+	return client.Clean(client.Join(m.Code, m.Detail))
 }
 
 // stringOf returns a JSON string's value, "" for another value.
@@ -109,13 +102,9 @@ type socketConn struct{ ws *websocket.Conn }
 func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
-	httpClient := *relay.HTTP
-	httpClient.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	ws, res, err := websocket.Dial(ctx, relay.URL("/socket", nil), &websocket.DialOptions{
-		HTTPClient: &httpClient, HTTPHeader: relay.Header(),
-	})
+	ws, err := relay.DialSocket(ctx)
 	if err != nil {
-		return nil, handshakeError(res, err)
+		return nil, attemptError(err)
 	}
 	ws.SetReadLimit(maxMessageBytes)
 	c := &socketConn{ws: ws}
@@ -125,33 +114,6 @@ func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error
 	}
 	return c, nil
 }
-
-// handshakeError says why there is no socket.
-func handshakeError(res *http.Response, err error) error {
-	if res == nil || res.StatusCode == http.StatusSwitchingProtocols {
-		if isFinal(err) {
-			return fmt.Errorf("%w: %w", ErrFinal, withoutURL(err))
-		}
-		return fmt.Errorf("no answer from the relay: %w", withoutURL(err))
-	}
-	said, _ := io.ReadAll(io.LimitReader(res.Body, maxAnswerBytes))
-	a := judge(res.StatusCode, res.Header, said, 0, time.Now())
-	switch {
-	case a.verdict == later:
-		return &laterError{after: a.after, reason: a.reason}
-	case a.reason == "":
-		a.reason = statusText(res.StatusCode, said)
-	}
-	return fmt.Errorf("%w: %s", ErrFinal, a.reason)
-}
-
-// laterError is an answer that asks to come again.
-type laterError struct {
-	after  time.Duration
-	reason string
-}
-
-func (e *laterError) Error() string { return e.reason }
 
 // greet exchanges the hellos. Errors before the relay's are final (R306).
 func (c *socketConn) greet(ctx context.Context, h hello) error {
@@ -219,16 +181,3 @@ func (c *socketConn) close() { _ = c.ws.Close(websocket.StatusNormalClosure, "")
 
 // abandon ends it at once.
 func (c *socketConn) abandon() { _ = c.ws.CloseNow() }
-
-// closeReason says why a connection ended, and whether a message was too long
-// for the relay (R332).
-func closeReason(err error) (text string, tooBig bool) {
-	if e, ok := errors.AsType[websocket.CloseError](err); ok {
-		text = fmt.Sprintf("the relay closed the connection, %d", int(e.Code))
-		if e.Reason != "" {
-			text += " " + printable(e.Reason)
-		}
-		return text, e.Code == websocket.StatusMessageTooBig
-	}
-	return "the connection to the relay broke: " + withoutURL(err).Error(), false
-}

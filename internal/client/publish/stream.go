@@ -12,6 +12,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -78,7 +79,6 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 	}()
 	for first := true; ; first = false {
 		done, err := st.connection(ctx, first)
-		var later *laterError
 		switch {
 		case done && st.ending != nil:
 			return s.stats, st.ending
@@ -89,11 +89,7 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 		case errors.Is(err, ErrFinal), errors.Is(err, ErrRefusedLine):
 			return s.stats, err
 		}
-		var atLeast time.Duration
-		if errors.As(err, &later) {
-			atLeast = later.after
-		}
-		if err := s.outage.wait(ctx, err, atLeast); err != nil {
+		if err := s.outage.wait(ctx, err); err != nil {
 			return s.stats, err
 		}
 	}
@@ -255,7 +251,7 @@ func (s *stream) screen(b *batch) {
 // not to send it.
 func (s *stream) inspect(text []byte) (session, reason string) {
 	if err := s.scanner.Scan(text); err != nil {
-		return "", printable("invalid-json: " + err.Error())
+		return "", client.Clean("invalid-json: " + err.Error())
 	}
 	typ, ok := s.scanner.Type()
 	if !ok || !strings.Contains(string(typ), ".") {
@@ -338,7 +334,7 @@ func (s *stream) count(f flight, errs []*message) error {
 		} else if cause := m.cause(); cause != "" {
 			// A command that could not be handed on (R397), of a batch whose
 			// lines are counted.
-			r.Reason += " (id " + printable(cause) + ")"
+			r.Reason += " (id " + client.Clean(cause) + ")"
 			s.stats.Events--
 		}
 		s.refuse(r)
@@ -392,9 +388,10 @@ func (s *stream) broken(in *inbox, err error) error {
 			return err
 		}
 	}
-	text, tooBig := closeReason(err)
-	if !tooBig {
-		return errors.New(text)
+	err = client.SocketError(err)
+	closed, ok := errors.AsType[*client.Closed](err)
+	if !ok || closed.Code != websocket.StatusMessageTooBig {
+		return err
 	}
 	s.careful = true
 	if f := s.sent; len(f) == 1 && !f[0].claim && f[0].to-f[0].from == 1 {
@@ -408,5 +405,5 @@ func (s *stream) broken(in *inbox, err error) error {
 			return err
 		}
 	}
-	return errors.New(text)
+	return err
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // F3, F15: digits only, and within a stream's numbers.
@@ -101,17 +102,17 @@ func TestCursorIsNotAheadOfTheOutput(t *testing.T) {
 // A file that cannot be used is an error before anything is asked, and stays.
 func TestBadCursorFiles(t *testing.T) {
 	s := startScript(t, func(_ int64, w *wire) { t.Error("a connection was made") })
-	for _, text := range []string{"", "x", "-1\n", "1 2", strings.Repeat(" ", 100) + "1"} {
+	for _, text := range []string{"", "x", "-1\n", "1 2", strings.Repeat(" ", 300) + "1"} {
 		path := filepath.Join(t.TempDir(), "cursor")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 		_, err := Follow(t.Context(), Options{Relay: at(t, s.URL), CursorFile: path}, newCollector())
-		if !errors.Is(err, ErrCursorFile) || cursorIn(t, path) != text {
+		if !errors.Is(err, client.ErrCursorFile) || cursorIn(t, path) != text {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
-	if _, err := Follow(t.Context(), Options{Relay: at(t, s.URL), CursorFile: t.TempDir()}, newCollector()); !errors.Is(err, ErrCursorFile) {
+	if _, err := Follow(t.Context(), Options{Relay: at(t, s.URL), CursorFile: t.TempDir()}, newCollector()); !errors.Is(err, client.ErrCursorFile) {
 		t.Errorf("a directory: %v", err)
 	}
 }
@@ -126,7 +127,7 @@ func TestCursorFileThatCannotBeWritten(t *testing.T) {
 	c := newCollector()
 	r := startFollow(t, Options{Relay: at(t, s.URL), CursorFile: path}, c)
 	c.await(t, "# the cursor cannot be saved: cursor file: ")
-	if err := r.end(t); !errors.Is(err, ErrCursorFile) {
+	if err := r.end(t); !errors.Is(err, client.ErrCursorFile) {
 		t.Error(err)
 	}
 }

@@ -3,22 +3,12 @@ package repos
 import (
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
-)
-
-const (
-	// The first wait is 0.5 to 1 s, the longest 15 to 30 s.
-	minDelay = time.Second
-	maxDelay = 30 * time.Second
-	// stable is how long a connection without a frame must have lasted for its
-	// end to be a first failure again.
-	stable = time.Minute
-	// saveEvery is how often the cursor file is written at most.
-	saveEvery = time.Second
 )
 
 // Options say what to follow and from where. Immutable while Follow runs.
@@ -44,14 +34,6 @@ type Options struct {
 	ping  time.Duration
 }
 
-// errDone ends a connection because all that was wanted has come.
-var errDone = errors.New("done")
-
-// sinkError is an error of the sink.
-type sinkError struct{ error }
-
-func (e sinkError) Unwrap() error { return e.error }
-
 // follower is a Follow under way. One goroutine uses it.
 type follower struct {
 	o       Options
@@ -62,24 +44,19 @@ type follower struct {
 
 	cursor    int64 // of the last frame handed on
 	hasCursor bool
-	flushed   int64 // the cursor at the last flush; -1 for none (T1)
-	saved     int64 // what the cursor file has; -1 for nothing
-	tried     time.Time
+	file      client.CursorFile // gets the cursor at each flush (T1)
+	link      *client.Reconnector
 
 	// Of the connection.
-	last     int64 // number that the next one must exceed
-	begun    bool  // a frame with a number has come
-	cut      string
-	up       bool
-	failures int
-	down     bool   // it was told that there is no connection
-	why      string // what was told about that
+	last  int64 // number that the next one must exceed
+	begun bool  // a frame with a number has come
+	cut   string
 }
 
 // Follow hands the frames of a stream to the sink until ctx ends, Count is
 // reached or the relay refuses. It connects again for ever after everything
-// else. The error is nil at the end of ctx or count, a *Refusal, an
-// ErrCursorFile or that of the sink. What was flushed is in the cursor file
+// else. The error is nil at the end of ctx or count, a *client.Refusal, an
+// client.ErrCursorFile or that of the sink. What was flushed is in the cursor file
 // when it returns.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	if o.MaxFrameBytes == 0 {
@@ -91,91 +68,44 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	if o.ping == 0 {
 		o.ping = pingEvery
 	}
-	f := &follower{o: o, sink: sink, cursor: o.Cursor, hasCursor: o.HasCursor, flushed: -1, saved: -1}
+	f := &follower{o: o, sink: sink, cursor: o.Cursor, hasCursor: o.HasCursor, link: newReconnector(o.pause, sink.Notice)}
 	f.scanner.MaxFrameBytes = o.MaxFrameBytes
-	if o.CursorFile != "" {
-		n, found, err := readCursor(o.CursorFile)
-		if err != nil {
-			return f.stats, err
-		}
-		if found {
-			f.cursor, f.hasCursor, f.saved = n, true, n
-		}
+	f.file.Path = o.CursorFile
+	err := f.file.Load(func(cursor string) (err error) {
+		f.cursor, err = ParseCursor(cursor)
+		f.hasCursor = true
+		return err
+	})
+	if err != nil {
+		return f.stats, err
 	}
-	err := f.run(ctx)
-	if _, broken := errors.AsType[sinkError](err); !broken {
+	err = f.link.Run(ctx, f.attend, client.Refused)
+	if !client.SinkFailed(err) {
 		err = errors.Join(err, f.flush())
 	}
-	if saveErr := f.save(); saveErr != nil {
+	if saveErr := f.file.Save(); saveErr != nil {
 		err = errors.Join(err, saveErr)
 	}
 	return f.stats, err
 }
 
-// run makes one connection after the other.
-func (f *follower) run(ctx context.Context) error {
-	for {
-		begun := time.Now()
-		err := f.attend(ctx)
-		_, refused := errors.AsType[*Refusal](err)
-		_, broken := errors.AsType[sinkError](err)
-		switch {
-		case errors.Is(err, errDone):
-			return nil
-		case refused || broken:
-			return err
-		case ctx.Err() != nil:
-			return nil
-		}
-		if f.begun || f.up && time.Since(begun) >= stable {
-			f.failures = 0
-		}
-		f.tellDown(err)
-		wait := client.Jitter(f.failures, minDelay, maxDelay)
-		f.failures++
-		if busy, ok := errors.AsType[*busyError](err); ok && busy.after > 0 {
-			// Not earlier than asked, and not all at the same moment.
-			wait = busy.after + client.Jitter(0, min(busy.after, minDelay), minDelay)/2
-		}
-		if f.o.pause(ctx, wait) != nil {
-			return nil
-		}
-	}
-}
-
-// tellDown tells why there is no connection, unless that was told already.
-func (f *follower) tellDown(err error) {
-	event := Unreachable
-	if f.up {
-		event = Lost
-	}
-	text := clean(err.Error())
-	if !f.up && f.down && text == f.why {
-		return
-	}
-	f.down, f.why = true, text
-	f.sink.Notice(Notice{Event: event, Text: text})
-}
-
 // attend makes one connection and hands on what comes until it ends.
 func (f *follower) attend(parent context.Context) error {
-	f.up, f.begun, f.cut, f.last = false, false, "", 0
+	f.begun, f.cut, f.last = false, "", 0
 	conn, err := f.dial(parent)
 	if err != nil {
 		return err
 	}
-	f.up = true
 	f.stats.Connected++
 	if f.hasCursor {
 		f.last = f.cursor
 	}
-	if f.down {
+	if f.link.Connected() {
 		n := Notice{Event: Connected, Seq: -1}
 		if f.hasCursor {
 			n.Seq = f.cursor
 		}
 		f.sink.Notice(n)
-		f.down, f.why = false, ""
 	}
 	ctx, cancel := context.WithCancelCause(parent)
 	var wg sync.WaitGroup
@@ -183,11 +113,14 @@ func (f *follower) attend(parent context.Context) error {
 		cancel(nil)
 		_ = conn.CloseNow() // nothing is owed to the relay
 		wg.Wait()
+		if f.begun {
+			f.link.Reset()
+		}
 	}()
 	r := &reader{conn: conn, box: newInbox(), most: f.o.MaxFrameBytes}
 	wg.Go(func() { r.box.end(r.run(ctx)) })
 	wg.Go(func() { r.watch(ctx, f.o.ping, cancel) })
-	save := time.NewTicker(saveEvery)
+	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
 	for {
 		select {
@@ -212,10 +145,10 @@ func (f *follower) attend(parent context.Context) error {
 // flush flushes the sink.
 func (f *follower) flush() error {
 	if err := f.sink.Flush(); err != nil {
-		return sinkError{err}
+		return client.SinkError{Err: err}
 	}
 	if f.hasCursor {
-		f.flushed = f.cursor
+		f.file.Flushed = strconv.FormatInt(f.cursor, 10)
 	}
 	return nil
 }
@@ -223,27 +156,14 @@ func (f *follower) flush() error {
 // saveSoon writes the cursor file if that was not done lately. Only an error of
 // the sink is returned: the next time the file may be written.
 func (f *follower) saveSoon() error {
-	if f.o.CursorFile == "" || time.Since(f.tried) < saveEvery {
+	if !f.file.Due() {
 		return nil
 	}
 	if err := f.flush(); err != nil {
 		return err
 	}
-	f.tried = time.Now()
-	if err := f.save(); err != nil {
-		f.sink.Notice(Notice{Event: Unsaved, Text: clean(err.Error())})
+	if err := f.file.Save(); err != nil {
+		f.sink.Notice(Notice{Event: Unsaved, Text: client.Clean(err.Error())})
 	}
-	return nil
-}
-
-// save writes the cursor file up to the last flush (T1).
-func (f *follower) save() error {
-	if f.o.CursorFile == "" || f.flushed < 0 || f.flushed == f.saved {
-		return nil
-	}
-	if err := writeCursor(f.o.CursorFile, f.flushed); err != nil {
-		return err
-	}
-	f.saved = f.flushed
 	return nil
 }

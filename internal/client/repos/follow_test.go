@@ -14,6 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -126,7 +127,7 @@ func TestFutureCursor(t *testing.T) {
 	c := newCollector()
 	r := startFollow(t, Options{Relay: at(t, s.URL), Cursor: 99, HasCursor: true}, c)
 	err := r.wait(t)
-	refusal, ok := errors.AsType[*Refusal](err)
+	refusal, ok := errors.AsType[*client.Refusal](err)
 	if !ok || refusal.Name != firehose.FutureCursor || strings.ContainsRune(err.Error(), '\x1b') || s.connections.Load() != 1 {
 		t.Errorf("%v, %d connections", err, s.connections.Load())
 	}
@@ -184,7 +185,7 @@ func TestAnswersBeforeTheUpgrade(t *testing.T) {
 			return ctx.Err()
 		}
 		_, err := Follow(ctx, Options{Relay: at(t, s.URL), pause: pause}, c)
-		refusal, refused := errors.AsType[*Refusal](err)
+		refusal, refused := errors.AsType[*client.Refusal](err)
 		if final {
 			if !refused || refusal.Status != status || !strings.Contains(err.Error(), wantText) || asked != 1 || len(waited) > 0 {
 				t.Errorf("%d: %v, asked %d times", status, err, asked)
@@ -200,8 +201,8 @@ func TestAnswersBeforeTheUpgrade(t *testing.T) {
 	f(401, ``, `401 Unauthorized`, true, 0)
 	f(404, `<html>`, `404 Not Found: there is no repository stream`, true, 0)
 	f(405, `{"error":"InvalidRequest","message":""}`, `405 Method Not Allowed: InvalidRequest`, true, 0)
-	f(426, `{"error":"InvalidRequest","message":"a WebSocket"}`, `426 Upgrade Required: InvalidRequest: a WebSocket: the request for a WebSocket`, true, 0)
-	f(200, `hello`, `200 OK: hello: the answer is of something else`, true, 0)
+	f(426, `{"error":"InvalidRequest","message":"a WebSocket"}`, `426 Upgrade Required: InvalidRequest: a WebSocket: does a proxy drop`, true, 0)
+	f(200, `hello`, `200 OK: hello: unexpected answer`, true, 0)
 	f(429, `{"error":"TooManyConsumers","message":"full"}`, `the relay answers 429 Too Many Requests (TooManyConsumers: full)`, false, 7*time.Second)
 	f(503, `{"error":"NotListening","message":"booting"}`, `the relay answers 503 Service Unavailable (NotListening: booting)`, false, 7*time.Second)
 	f(502, "bad gateway\nmore", `the relay answers 502 Bad Gateway (bad gateway)`, false, 7*time.Second)
@@ -222,7 +223,7 @@ func TestBackoff(t *testing.T) {
 		}
 		return ctx.Err()
 	}}, c)
-	if err != nil || waits[0] > time.Second || waits[11] < maxDelay/2 || waits[11] > maxDelay {
+	if err != nil || waits[0] > time.Second || waits[11] < 30*time.Second/2 || waits[11] > 30*time.Second {
 		t.Errorf("%v, waits %v", err, waits)
 	}
 	if lines := strings.Split(c.lines(), "\n"); len(lines) != 1 || !strings.Contains(lines[0], "connection refused") {
@@ -242,7 +243,7 @@ func TestProgressResetsBackoff(t *testing.T) {
 		}
 		return ctx.Err()
 	}}, newCollector())
-	if err != nil || waits[7] > minDelay {
+	if err != nil || waits[7] > time.Second {
 		t.Errorf("%v, waits %v", err, waits)
 	}
 }
@@ -316,7 +317,7 @@ func TestBadMessagesAreToldBounded(t *testing.T) {
 	if err := r.wait(t); err != nil {
 		t.Error(err)
 	}
-	if n := strings.Count(c.lines(), "\n") + 1; n > 2*(maxTold+12) || r.got.Malformed != bad || r.got.NotRising != bad {
+	if n := strings.Count(c.lines(), "\n") + 1; n > 2*(client.MaxReports+12) || r.got.Malformed != bad || r.got.NotRising != bad {
 		t.Errorf("%d lines, %+v", n, r.got)
 	}
 }
@@ -395,7 +396,7 @@ func TestAddress(t *testing.T) {
 	for in, want := range map[string]string{
 		"ws://h:1": "http://h:1", "wss://h/p": "https://h/p", "WSS://h": "https://h", "http://h": "http://h", "h": "h", "": "", "unix:/ws://": "unix:/ws://",
 	} {
-		if got := Address(in); got != want {
+		if got := client.HTTPAddress(in); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)
 		}
 	}

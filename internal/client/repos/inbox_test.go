@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // What waits for the sink is bounded by bytes and by messages, and comes out as
@@ -32,9 +34,9 @@ func TestInboxBounds(t *testing.T) {
 		if err := b.put(t.Context(), text, "after"); err != nil {
 			t.Error(err)
 		}
-		b.end(errEnded)
+		b.end(client.ErrEnded)
 		got, ended, err := b.take()
-		if len(got.list) != 1 || got.list[0] != (message{size, "after"}) || !ended || !errors.Is(err, errEnded) {
+		if len(got.list) != 1 || got.list[0] != (message{size, "after"}) || !ended || !errors.Is(err, client.ErrEnded) {
 			t.Errorf("%d bytes: then %+v, %v, %v", size, got.list, ended, err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
@@ -34,7 +35,7 @@ const (
 // a terminal (T3). Any goroutine that has f.
 func Line(dst []byte, f *firehose.Frame, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
-	put := func(style render.Style, text string) { p.Word(style, shorten(text, maxWord)) }
+	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }
 	column := func(style render.Style, text string, columns int) {
 		start := p.Columns()
 		if start > 0 {
@@ -106,9 +107,9 @@ func putOps(put func(render.Style, string), f *firehose.Frame) {
 		}
 		mark := opMarks[op.Action]
 		if mark == "" {
-			mark = shorten(op.Action, maxPath) + ":"
+			mark = client.Shorten(op.Action, maxPath) + ":"
 		}
-		put(render.Plain, mark+shorten(op.Path, maxPath))
+		put(render.Plain, mark+client.Shorten(op.Path, maxPath))
 	}
 }
 

@@ -15,12 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/relaytest"
-
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
@@ -127,7 +126,7 @@ func startScript(tb testing.TB, live func(n int64, w *wire)) *script {
 // at returns the host at a URL.
 func at(tb testing.TB, url string) *client.Relay {
 	tb.Helper()
-	r, err := client.New(Address(url), "")
+	r, err := client.New(client.HTTPAddress(url), "")
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -1,13 +1,13 @@
 package repos
 
 import (
+	"context"
 	"fmt"
 	"strconv"
-	"strings"
-	"unicode/utf8"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // Sink takes what Follow has to tell. Its methods are called by one goroutine.
@@ -90,20 +90,13 @@ type Stats struct {
 	Connected int64 // connections that were made
 }
 
-// maxClean bounds what is repeated of a text from elsewhere, in bytes.
-const maxClean = 300
-
-// clean returns a text from elsewhere on one line, shortened and without
-// anything that a terminal would act on (T3).
-func clean(text string) string { return render.Escape(shorten(strings.TrimSpace(text), maxClean)) }
-
-// shorten cuts a text between two characters and marks the cut.
-func shorten(text string, most int) string {
-	if len(text) <= most {
-		return text
-	}
-	for most > 0 && !utf8.RuneStart(text[most]) {
-		most--
-	}
-	return text[:most] + "..."
+// newReconnector returns a Reconnector that reports outages as notices.
+func newReconnector(pause func(context.Context, time.Duration) error, notice func(Notice)) *client.Reconnector {
+	return client.NewReconnector(pause, func(lost bool, reason string) {
+		n := Notice{Event: Unreachable, Text: reason}
+		if lost {
+			n.Event = Lost
+		}
+		notice(n)
+	})
 }

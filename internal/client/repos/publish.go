@@ -31,7 +31,7 @@ const (
 )
 
 // publishAdvice says what statuses of a publish mean (F52).
-var publishAdvice = map[int]string{
+var publishAdvice = client.Advice{
 	http.StatusUnauthorized: "the relay wants its publish token",
 	http.StatusNotFound:     "nothing can be published here: has the relay a publish token set?",
 }
@@ -79,14 +79,13 @@ type read struct {
 // Publish posts the frames of an input one by one, and ends at the first that
 // is not taken, or with ctx. A frame that is under way when ctx ends is
 // finished. An error has the frame's place: it is an InputError whose fault may
-// be a *Refusal.
+// be a *client.Refusal.
 func Publish(ctx context.Context, in Frames, o PublishOptions) (PublishStats, error) {
 	if o.pause == nil {
 		o.pause = client.Pause
 	}
-	h := *o.Relay.HTTP
-	h.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	p := &publisher{o: o, http: &h}
+	o.Relay = o.Relay.WithoutRedirects()
+	p := &publisher{o: o}
 
 	// To read may wait for ever, so it is not done here; a frame is read when
 	// the one before it was taken.
@@ -135,12 +134,12 @@ func Publish(ctx context.Context, in Frames, o PublishOptions) (PublishStats, er
 // publisher is a Publish under way. One goroutine uses it.
 type publisher struct {
 	o     PublishOptions
-	http  *http.Client
 	stats PublishStats
 }
 
 // deliver posts a frame until it is taken or refused.
 func (p *publisher) deliver(ctx context.Context, r read) error {
+	backoff := client.Backoff{First: firstWait, Longest: maxWait}
 	for try := 0; ; try++ {
 		seq, err := p.post(ctx, r.frame)
 		if err == nil {
@@ -152,10 +151,10 @@ func (p *publisher) deliver(ctx context.Context, r read) error {
 			p.stats.Last = seq
 			return p.o.Published(seq)
 		}
-		busy, isBusy := errors.AsType[*busyError](err)
-		again := isBusy && (busy.status == http.StatusServiceUnavailable || busy.status == http.StatusTooManyRequests)
+		busy, isBusy := errors.AsType[*client.Busy](err)
+		again := isBusy && (busy.Status == http.StatusServiceUnavailable || busy.Status == http.StatusTooManyRequests)
 		if !again && !undelivered(err) {
-			if _, refused := errors.AsType[*Refusal](err); !refused {
+			if !client.Refused(err) {
 				err = fmt.Errorf("%w: the relay may have taken the frame or not", err)
 			}
 			return &InputError{Place: r.place, Err: err}
@@ -164,14 +163,10 @@ func (p *publisher) deliver(ctx context.Context, r read) error {
 			return &InputError{Place: r.place, Err: fmt.Errorf("gave up after %d tries: %w", publishTries, err)}
 		}
 		if try == 0 {
-			p.o.Notice(clean(err.Error()) + "; trying again")
-		}
-		wait := client.Jitter(try, firstWait, maxWait)
-		if isBusy {
-			wait = max(wait, min(busy.after, maxAsked))
+			p.o.Notice(client.Clean(err.Error()) + "; trying again")
 		}
 		p.stats.Retries++
-		if err := p.o.pause(ctx, wait); err != nil {
+		if err := p.o.pause(ctx, backoff.Next(min(client.AskedWait(err), maxAsked))); err != nil {
 			return err
 		}
 	}
@@ -196,23 +191,23 @@ func (p *publisher) post(ctx context.Context, frame []byte) (int64, error) {
 	}
 	req.Header = relay.Header()
 	req.Header.Set("Content-Type", "application/vnd.ipld.dag-cbor")
-	resp, err := p.http.Do(req)
+	resp, err := relay.HTTP.Do(req)
 	if err != nil {
-		return 0, fmt.Errorf("no answer from the relay: %w", plain(err))
+		return 0, fmt.Errorf("no answer from the relay: %w", client.WithoutURL(err))
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.StatusCode != http.StatusOK {
-		return 0, judge(resp, publishAdvice, time.Now())
+		return 0, client.AnswerError(resp, client.ReadAnswer(resp), publishAdvice)
 	}
 	var answer struct {
 		Seq int64 `json:"seq"`
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, client.MaxAnswerBytes))
 	if err != nil {
 		return 0, fmt.Errorf("the relay's answer: %w", err)
 	}
 	if json.Unmarshal(body, &answer) != nil || answer.Seq < 1 || answer.Seq > firehose.MaxSeq {
-		return 0, &Refusal{Status: resp.StatusCode, Text: "the answer has no number: is this a relay?"}
+		return 0, &client.Refusal{Status: resp.StatusCode, Text: "the answer has no number: is this a relay?"}
 	}
 	return answer.Seq, nil
 }

@@ -101,7 +101,7 @@ func TestPublishRefused(t *testing.T) {
 		s := startTaker(t, func(n int64, w http.ResponseWriter) bool { return n == 3 && refuse(w, status, name, message) })
 		var p published
 		stats, err := Publish(t.Context(), NewSplitter(bytes.NewReader(bytes.Repeat(one, 5))), p.options(t, s.URL))
-		refusal, ok := errors.AsType[*Refusal](err)
+		refusal, ok := errors.AsType[*client.Refusal](err)
 		if !ok || refusal.Status != status || refusal.Name != name || s.asked.Load() != 3 || stats.Frames != 2 || !slices.Equal(p.seqs, []int64{101, 102}) {
 			t.Errorf("%d: %v, asked %d times, %+v", status, err, s.asked.Load(), stats)
 			return
@@ -135,7 +135,7 @@ func TestPublishAgain(t *testing.T) {
 	if err != nil || !bytes.Equal(bytes.Join(s.taken, nil), input) || stats.Retries != 3 || !slices.Equal(p.seqs, []int64{101, 102, 103}) {
 		t.Errorf("%v, %+v, numbers %v", err, stats, p.seqs)
 	}
-	if len(p.waits) != 3 || p.waits[0] != 3*time.Second || p.waits[1] != 3*time.Second || p.waits[2] > firstWait {
+	if len(p.waits) != 3 || p.waits[0].Truncate(time.Second) != 3*time.Second || p.waits[1].Truncate(time.Second) != 3*time.Second || p.waits[2] > firstWait {
 		t.Errorf("waited %v", p.waits)
 	}
 	want := []string{
@@ -153,7 +153,7 @@ func TestPublishAgain(t *testing.T) {
 	p = published{}
 	_, err = Publish(t.Context(), NewSplitter(bytes.NewReader(input)), p.options(t, s.URL))
 	if err == nil || !strings.Contains(err.Error(), "frame 1 at byte 0: gave up after 12 tries: the relay answers 503") ||
-		s.asked.Load() != publishTries || len(p.waits) != publishTries-1 || slices.Max(p.waits) > maxAsked {
+		s.asked.Load() != publishTries || len(p.waits) != publishTries-1 || slices.Max(p.waits) > maxAsked+firstWait {
 		t.Errorf("%v, asked %d times, waited %v", err, s.asked.Load(), p.waits)
 	}
 

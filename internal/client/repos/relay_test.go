@@ -28,7 +28,7 @@ func settings(tb testing.TB) (url string, list []string) {
 func publishTo(tb testing.TB, url string, frames ...[]byte) []int64 {
 	tb.Helper()
 	var p published
-	o := p.options(tb, Address(url))
+	o := p.options(tb, client.HTTPAddress(url))
 	o.pause = client.Pause // a relay that starts is waited for
 	if _, err := Publish(tb.Context(), NewSplitter(bytes.NewReader(bytes.Join(frames, nil))), o); err != nil {
 		tb.Fatal(err)
@@ -83,12 +83,12 @@ func TestThroughARelay(t *testing.T) {
 
 	c = newCollector()
 	err := startFollow(t, Options{Relay: at(t, url), HasCursor: true, Cursor: 99}, c).wait(t)
-	if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.Name != firehose.FutureCursor {
+	if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Name != firehose.FutureCursor {
 		t.Errorf("hard case 5: %v", err)
 	}
 	var p published
-	_, err = Publish(t.Context(), NewSplitter(strings.NewReader("\xa0\xa0")), p.options(t, Address(url)))
-	if refusal, ok := errors.AsType[*Refusal](err); !ok || refusal.Status != 400 || refusal.Name != "InvalidRequest" {
+	_, err = Publish(t.Context(), NewSplitter(strings.NewReader("\xa0\xa0")), p.options(t, client.HTTPAddress(url)))
+	if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Status != 400 || refusal.Name != "InvalidRequest" {
 		t.Errorf("F52: %v", err)
 	}
 }

@@ -8,18 +8,17 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
 	subscribePath = "/xrpc/com.atproto.sync.subscribeRepos"
 
-	// handshakeTimeout bounds the handshake.
-	handshakeTimeout = 30 * time.Second
 	// pingEvery is how long nothing is heard before a ping, and how long its
 	// answer is waited for.
 	pingEvery = 20 * time.Second
@@ -28,28 +27,16 @@ const (
 	skipBytes = 64 << 20
 )
 
-// Address turns the address of a WebSocket (ws, wss) into that of its server
-// (http, https). Others come back as they are.
-func Address(address string) string {
-	for from, to := range map[string]string{"ws://": "http://", "wss://": "https://"} {
-		if len(address) >= len(from) && strings.EqualFold(address[:len(from)], from) {
-			return to + address[len(from):]
-		}
-	}
-	return address
-}
+var errSilent = errors.New("the relay answers no ping")
 
 // subscribeAdvice says what statuses before the upgrade mean (F2).
-var subscribeAdvice = map[int]string{
-	http.StatusNotFound:        "there is no repository stream at this address",
-	http.StatusUpgradeRequired: "the request for a WebSocket did not reach the relay: does a proxy take it out?",
+var subscribeAdvice = client.Advice{
+	http.StatusNotFound: "there is no repository stream at this address",
 }
 
-// dial opens the stream behind the cursor. The error is a Refusal, a busyError
+// dial opens the stream behind the cursor. The error is a Refusal, a client.Busy
 // or that of the network.
 func (f *follower) dial(ctx context.Context) (*websocket.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
 	query := url.Values{}
 	if f.hasCursor {
 		query.Set("cursor", strconv.FormatInt(f.cursor, 10))
@@ -57,19 +44,11 @@ func (f *follower) dial(ctx context.Context) (*websocket.Conn, error) {
 	if len(f.o.Exclude) > 0 {
 		query["exclude"] = f.o.Exclude
 	}
-	c, resp, err := websocket.Dial(ctx, f.o.Relay.URL(subscribePath, query), &websocket.DialOptions{
-		HTTPClient: f.o.Relay.HTTP, HTTPHeader: f.o.Relay.Header(),
-	})
-	switch {
-	case err == nil:
+	c, err := f.o.Relay.Dial(ctx, subscribePath, query, subscribeAdvice)
+	if err == nil {
 		c.SetReadLimit(skipBytes)
-		return c, nil
-	case resp == nil:
-		return nil, plain(err)
-	case resp.StatusCode == http.StatusSwitchingProtocols:
-		return nil, err
 	}
-	return nil, judge(resp, subscribeAdvice, time.Now())
+	return c, err
 }
 
 // reader reads one connection.
@@ -171,11 +150,5 @@ func endOf(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause
 	}
-	if closed, ok := errors.AsType[websocket.CloseError](err); ok {
-		return fmt.Errorf("the relay has closed the connection with %d %s", closed.Code, clean(closed.Reason))
-	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errEnded
-	}
-	return err
+	return client.SocketError(err)
 }

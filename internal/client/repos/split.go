@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // Faults of an input.
@@ -219,7 +220,7 @@ func (l *Lines) next() ([]byte, error) {
 		l.place.Frame++
 		n, err := hex.Decode(line, line) // in place: it writes behind what it reads
 		if err != nil {
-			return nil, errors.New("not hexadecimal: " + clean(err.Error()))
+			return nil, errors.New("not hexadecimal: " + client.Clean(err.Error()))
 		}
 		frame := line[:n]
 		end, err := frameLength(&l.scan, frame)

@@ -2,15 +2,11 @@ package repos
 
 import (
 	"errors"
-	"math/bits"
 
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 )
-
-// maxTold is how many bad frames of each kind are told one by one. Of more,
-// those are told whose count is a power of two.
-const maxTold = 20
 
 // takeBatch takes some messages, and flushes.
 func (f *follower) takeBatch(b *batch) error {
@@ -65,7 +61,7 @@ func (f *follower) take(text []byte) error {
 		return f.hand(text)
 	}
 	if frame.Seq <= f.last {
-		if f.stats.NotRising++; told(f.stats.NotRising) {
+		if f.stats.NotRising++; client.ShouldReport(f.stats.NotRising) {
 			f.sink.Notice(Notice{Event: NotRising, Seq: frame.Seq, Last: f.last})
 		}
 		return nil
@@ -77,7 +73,7 @@ func (f *follower) take(text []byte) error {
 	f.cursor, f.hasCursor = frame.Seq, true
 	if frame.Kind() != firehose.KindUnknown {
 		if f.stats.Frames++; f.stats.Frames == f.o.Count {
-			return errDone
+			return client.ErrDone
 		}
 	}
 	return nil
@@ -85,35 +81,35 @@ func (f *follower) take(text []byte) error {
 
 func (f *follower) hand(text []byte) error {
 	if err := f.sink.Frame(text, &f.frame); err != nil {
-		return sinkError{err}
+		return client.SinkError{Err: err}
 	}
 	return nil
 }
 
 // info takes an #info (F20, F22).
 func (f *follower) info(text []byte) error {
-	name, message := string(f.frame.Name), clean(string(f.frame.Message))
+	name, message := string(f.frame.Name), client.Clean(string(f.frame.Message))
 	if name == firehose.OutdatedCursor {
-		f.sink.Notice(Notice{Event: Outdated, Text: joined(name, message)})
+		f.sink.Notice(Notice{Event: Outdated, Text: client.Join(name, message)})
 		if !f.begun {
 			f.last = 0 // a relay that lost its state may have begun anew (F26)
 		}
 	} else {
-		f.sink.Notice(Notice{Event: Told, Text: joined(clean(name), message)})
+		f.sink.Notice(Notice{Event: Told, Text: client.Join(client.Clean(name), message)})
 	}
 	return f.hand(text)
 }
 
 // failed takes an error frame, which is the end of the connection (F49).
 func (f *follower) failed(text []byte) error {
-	e := &streamError{name: string(f.frame.Name), message: string(f.frame.Message)}
+	name, message := client.Clean(string(f.frame.Name)), client.Clean(string(f.frame.Message))
 	if err := f.hand(text); err != nil {
 		return err
 	}
-	if e.name == firehose.FutureCursor {
-		return &Refusal{Name: e.name, Text: joined(clean(e.message), "the cursor is of another stream, or of one that lost its state")}
+	if name == firehose.FutureCursor {
+		return &client.Refusal{Name: name, Text: client.Join(message, "the cursor is of another stream, or of one that lost its state")}
 	}
-	return e
+	return errors.New("the relay says " + client.Join(name, message)) // retried (F32)
 }
 
 // reason is a scanner's error without its reaction, which is not followed here:
@@ -122,14 +118,11 @@ func reason(err error) string {
 	if scan, ok := errors.AsType[*firehose.ScanError](err); ok {
 		err = scan.Err
 	}
-	return clean(err.Error())
+	return client.Clean(err.Error())
 }
 
 func (f *follower) malformed(text string) {
-	if f.stats.Malformed++; told(f.stats.Malformed) {
+	if f.stats.Malformed++; client.ShouldReport(f.stats.Malformed) {
 		f.sink.Notice(Notice{Event: Malformed, Text: text})
 	}
 }
-
-// told reports whether the n-th bad frame of its kind is told.
-func told(n int64) bool { return n <= maxTold || bits.OnesCount64(uint64(n)) == 1 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
 // silence is how long a replay may pause: a relay paces it by what the
@@ -27,10 +26,9 @@ const silence = time.Minute
 // default (AEP_MAX_BODY).
 const maxLineBytes = 256 << 20
 
-// What Fetch fails with, besides errors of the network.
+// What Fetch fails with, besides a *client.Refusal, a *client.Busy and errors
+// of the network.
 var (
-	// ErrRefused: the relay answered with another status than 200.
-	ErrRefused = errors.New("the relay refused")
 	// ErrCut: the replay ended before its end was said (R274).
 	ErrCut = errors.New("the replay was cut off before its end")
 	// ErrUnreachable: there is no relay at that address.
@@ -66,7 +64,7 @@ func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return refusal(answer)
+		return client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
 	}
 	done, err := b.stream(answer.Body, func() { watch.Reset(b.silence) })
 	switch {
@@ -87,10 +85,7 @@ func because(ctx context.Context, err error) error {
 	if refused, ok := errors.AsType[*os.SyscallError](err); ok && refused.Syscall == "connect" {
 		return fmt.Errorf("%w: %w", ErrUnreachable, refused.Err)
 	}
-	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		return wrapped.Err
-	}
-	return err
+	return client.WithoutURL(err)
 }
 
 // stream adds the events of a stream up to its end, and reports whether it
@@ -139,17 +134,4 @@ func (b *Builder) comment(text []byte) {
 	if ok && err1 == nil && err2 == nil {
 		b.Gap(epoch, seq)
 	}
-}
-
-// refusal makes an error of an answer, with what the relay says about it.
-func refusal(answer *http.Response) error {
-	text, _ := io.ReadAll(io.LimitReader(answer.Body, 300))
-	said := render.Escape(strings.TrimSpace(string(text)))
-	if answer.StatusCode == http.StatusUnauthorized && said == "" {
-		said = "it wants a token: set AEP_TOKEN, or give --token-file"
-	}
-	if said != "" {
-		said = ": " + said
-	}
-	return fmt.Errorf("%w: %d %s%s", ErrRefused, answer.StatusCode, http.StatusText(answer.StatusCode), said)
 }

@@ -62,7 +62,7 @@ func TestFetchRelay(t *testing.T) {
 	if text := string(b.Timeline().AppendText(nil, TextOptions{})); !strings.Contains(text, "begins at seq 2") {
 		t.Error(text)
 	}
-	if _, err := fetch(t, url, "wrong"); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "AEP_TOKEN") {
+	if _, err := fetch(t, url, "wrong"); !client.Refused(err) || !strings.Contains(err.Error(), "AEP_TOKEN") {
 		t.Errorf("wrong token: %v", err)
 	}
 }
@@ -104,11 +104,11 @@ func TestFetchRefused(t *testing.T) {
 		http.Error(w, "no \x1b[31m"+strings.Repeat("x", 1000), http.StatusForbidden)
 	}))
 	_, err := fetch(t, server.URL, "")
-	if !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), `403 Forbidden: no \x1b[31mxxx`) || len(err.Error()) > 400 {
+	if !client.Refused(err) || !strings.Contains(err.Error(), `403 Forbidden: no \x1b[31mxxx`) || len(err.Error()) > client.MaxCleanBytes+100 {
 		t.Errorf("%v", err)
 	}
 	server.Close()
-	if _, err := fetch(t, server.URL, ""); err == nil || errors.Is(err, ErrRefused) {
+	if _, err := fetch(t, server.URL, ""); err == nil || client.Refused(err) {
 		t.Errorf("closed: %v", err)
 	}
 }
