@@ -21,10 +21,10 @@ var (
 	ErrFloatSize     = errors.New("float that is not 64 bits wide")
 	ErrFloatValue    = errors.New("NaN or infinity")
 	ErrUTF8          = errors.New("text is not UTF-8")
-	ErrDepth         = errors.New("nested too deep")
+	ErrDepth         = fmt.Errorf("nested too deep: more than %d levels (fixed limit)", MaxDepth)
 	ErrTrailing      = errors.New("bytes after the value")
 	ErrNotMap        = errors.New("not a map")
-	ErrTooManyFields = errors.New("map has too many fields")
+	ErrTooManyFields = fmt.Errorf("map has more than %d fields (fixed limit)", MaxFields)
 	ErrLink          = errors.New("link is not a byte string that begins with 00")
 )
 

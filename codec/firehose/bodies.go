@@ -1,6 +1,10 @@
 package firehose
 
-import "github.com/sluice-relay/sluice/codec/dagcbor"
+import (
+	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/codec/dagcbor"
+)
 
 // Sync is the body of a #sync (F14).
 type Sync struct {
@@ -82,7 +86,8 @@ func (i *Identity) Append(dst []byte, seq int64) ([]byte, error) {
 	return appendOptional(dst, "handle", i.Handle), nil
 }
 
-// Statuses of an account that is not active (F14).
+// Known statuses of an account; the list is open (F14). The first four are for
+// inactive accounts only.
 const (
 	StatusTakendown      = "takendown"
 	StatusSuspended      = "suspended"
@@ -97,7 +102,7 @@ type Account struct {
 	DID    string
 	Time   string // a datetime
 	Active bool
-	Status string // one of the statuses if not active; "" is left out
+	Status string // UTF-8, known or not; "" is left out
 }
 
 // Kind is KindAccount.
@@ -176,12 +181,12 @@ func checkAbout(did, time string) error {
 
 func checkStatus(active bool, status string) error {
 	switch status {
-	case "":
-	case StatusTakendown, StatusSuspended, StatusDeleted, StatusDeactivated, StatusDesynchronized, StatusThrottled:
+	case StatusTakendown, StatusSuspended, StatusDeleted, StatusDeactivated:
 		if active {
 			return bad("status", ErrStatusWith)
 		}
-	default:
+	}
+	if !utf8.ValidString(status) {
 		return bad("status", ErrStatus)
 	}
 	return nil

@@ -23,7 +23,8 @@
 //     #sync; active of #account; name of #info; error of an error. repo, did
 //     and rev are held to their syntax. Other missing fields, times and names
 //     are passed on as they came: the consumer decides.
-//   - Null is a wrong type but where F14 allows it. Unknown fields have any
+//   - An optional field that is null counts as absent, and is passed on. Of the
+//     required ones only since and ops.cid may be null. Unknown fields have any
 //     value.
 //   - rebase and tooBig may be true, and blobs may have links, when a producer
 //     hands in such a frame: they are deprecated and legal.

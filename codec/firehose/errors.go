@@ -32,10 +32,10 @@ var (
 	ErrAction     = errors.New("action is not create, update or delete")
 	ErrDeleteCID  = errors.New("delete has a CID")
 	ErrCreatePrev = errors.New("create has a previous CID")
-	ErrStatus     = errors.New("status is not known")
-	ErrStatusWith = errors.New("status on an active account")
-	ErrTooManyOps = errors.New("more than 200 operations")
-	ErrBlocksSize = errors.New("blocks are too large")
+	ErrStatus     = errors.New("status is empty or not UTF-8")
+	ErrStatusWith = errors.New("status contradicts active: true")
+	ErrTooManyOps = errors.New("more than 200 operations (fixed limit)")
+	ErrBlocksSize = fmt.Errorf("blocks are larger than %d bytes in a #commit or %d in a #sync (fixed limit)", MaxCommitBlockBytes, MaxSyncBlockBytes)
 )
 
 // ErrKind is returned for a frame of a kind that the call is not for.
@@ -76,7 +76,9 @@ func bad(field string, err error) error { return &FieldError{Field: field, Err: 
 // Reaction is what is to be done about a message that is refused.
 type Reaction uint8
 
-// The reactions of F58 and F59. Each is counted by the caller.
+// The reactions: SkipFrame is for a bad field or an unknown type, DropConnection
+// for bad framing or CBOR. A reader that resumes by cursor should skip both,
+// because it would get the same frame again (F58).
 const (
 	Accept Reaction = iota
 	SkipFrame

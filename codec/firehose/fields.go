@@ -93,9 +93,7 @@ func (f *Frame) readCommit(field *dagcbor.Field) (name string, err error) {
 	case "blobs":
 		err = checkBlobs(value)
 	case "since":
-		if !dagcbor.IsNull(value) {
-			err = readText(&f.Since, value)
-		}
+		err = readNullableText(&f.Since, value)
 	case "blocks":
 		err = readBytes(&f.Blocks, value)
 	case "commit":
@@ -104,7 +102,9 @@ func (f *Frame) readCommit(field *dagcbor.Field) (name string, err error) {
 		var v bool
 		err = readBool(&v, value)
 	case "prevData":
-		err = readLink(&f.PrevData, value)
+		if !dagcbor.IsNull(value) {
+			err = readLink(&f.PrevData, value)
+		}
 	}
 	return "", err
 }
@@ -128,14 +128,14 @@ func (f *Frame) readAbout(field *dagcbor.Field) error {
 		}
 	case KindIdentity:
 		if string(field.Key) == "handle" {
-			return readText(&f.Handle, value)
+			return readNullableText(&f.Handle, value)
 		}
 	case KindAccount:
 		switch string(field.Key) {
 		case "active":
 			return readBool(&f.Active, value)
 		case "status":
-			return readText(&f.Status, value)
+			return readNullableText(&f.Status, value)
 		}
 	}
 	return nil
@@ -145,7 +145,7 @@ func (f *Frame) readAbout(field *dagcbor.Field) error {
 func (f *Frame) readNotice(field *dagcbor.Field) error {
 	switch key := string(field.Key); {
 	case key == "message":
-		return readText(&f.Message, field.Value)
+		return readNullableText(&f.Message, field.Value)
 	case key == "name" && f.kind == KindInfo, key == "error" && f.kind == KindError:
 		return readText(&f.Name, field.Value)
 	}
@@ -180,7 +180,7 @@ func wrongOpField(key, value []byte) string {
 			return "ops.cid"
 		}
 	case "prev":
-		if _, ok := dagcbor.Link(value); !ok {
+		if _, ok := dagcbor.Link(value); !ok && !dagcbor.IsNull(value) {
 			return "ops.prev"
 		}
 	case "path":
@@ -208,6 +208,13 @@ func checkBlobs(value []byte) error {
 }
 
 func readText(into *[]byte, value []byte) error { return note(into, value, dagcbor.TextOf) }
+
+func readNullableText(into *[]byte, value []byte) error {
+	if dagcbor.IsNull(value) {
+		return nil
+	}
+	return readText(into, value)
+}
 
 func readBytes(into *[]byte, value []byte) error { return note(into, value, dagcbor.BytesOf) }
 

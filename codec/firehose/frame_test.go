@@ -151,7 +151,7 @@ func TestSetAccount(t *testing.T) {
 	if err := frame.SetAccount(true, StatusDeleted); !errors.Is(err, ErrStatusWith) || !frame.Active {
 		t.Errorf("status of an active account: %v", err)
 	}
-	if err := frame.SetAccount(false, "gone"); !errors.Is(err, ErrStatus) || !frame.Active {
+	if err := frame.SetAccount(false, "\xff"); !errors.Is(err, ErrStatus) || !frame.Active {
 		t.Errorf("unknown status: %v", err)
 	}
 	if err := s.Scan(message(t, KindIdentity, about()), &frame); err != nil {
@@ -159,5 +159,26 @@ func TestSetAccount(t *testing.T) {
 	}
 	if err := frame.SetAccount(false, ""); !errors.Is(err, ErrKind) {
 		t.Errorf("identity: %v", err)
+	}
+}
+
+// F59, F61: an optional field that is null counts as absent and is passed on.
+func TestNullOptionalFields(t *testing.T) {
+	op := "81a4" + text("cid") + link(dataCID) + text("path") + text("a/b") + text("prev") + "f6" + text("action") + text(ActionCreate)
+	var s Scanner
+	for _, in := range [][]byte{
+		message(t, KindCommit, commitFields(t, "prevData", "f6", "ops", op)),
+		message(t, KindIdentity, about("handle", "f6")),
+		message(t, KindAccount, about("active", "f5", "status", "f6")),
+	} {
+		for _, scan := range []func([]byte, *Frame) error{s.Scan, s.ScanPublished} {
+			var f Frame
+			if err := scan(in, &f); err != nil || f.PrevData != nil || f.Handle != nil || f.Status != nil {
+				t.Fatalf("%x: %v, %+v", in, err, f)
+			}
+			if out, err := f.Append(nil, 5); err != nil || string(out) != string(in) {
+				t.Errorf("%x became %x, %v", in, out, err)
+			}
+		}
 	}
 }

@@ -96,11 +96,15 @@ func TestCheck(t *testing.T) {
 	}
 	checkFault(t, account(true, ""), "", nil)
 	checkFault(t, account(false, ""), "", nil)
-	for _, status := range []string{"takendown", "suspended", "deleted", "deactivated", "desynchronized", "throttled"} {
+	for _, status := range []string{"takendown", "suspended", "deleted", "deactivated"} {
 		checkFault(t, account(false, status), "", nil)
 		checkFault(t, account(true, status), "status", ErrStatusWith)
 	}
-	checkFault(t, account(false, "gone"), "status", ErrStatus)
+	for _, status := range []string{"desynchronized", "throttled", "not yet invented"} {
+		checkFault(t, account(false, status), "", nil)
+		checkFault(t, account(true, status), "", nil)
+	}
+	checkFault(t, account(false, "\xff"), "status", ErrStatus)
 	checkFault(t, (&Account{DID: "", Time: when}).Check(), "did", ErrDID)
 	checkFault(t, (&Account{DID: did, Time: ""}).Check(), "time", ErrDatetime)
 }
@@ -126,7 +130,7 @@ func TestScanPublished(t *testing.T) {
 	f(KindCommit, commitFields(t, "since", "f6"), "", nil)
 	f(KindCommit, commitFields(t, "since", "60"), "since", ErrTID)
 	f(KindCommit, commitFields(t, "time", text("today")), "time", ErrDatetime)
-	f(KindCommit, commitFields(t, "prevData", "f6"), "prevData", ErrType)
+	f(KindCommit, commitFields(t, "prevData", "f6"), "", nil)
 	path, action, cid := text("path")+text("a/b"), text("action"), text("cid")
 	f(KindCommit, commitFields(t, "ops", "81a2"+path+action+text(ActionDelete)), "ops[0].cid", ErrMissing)
 	f(KindCommit, commitFields(t, "ops", "81a2"+cid+"f6"+action+text(ActionDelete)), "ops[0].path", ErrMissing)

@@ -149,7 +149,7 @@ func TestScanFieldTypes(t *testing.T) {
 	}
 	for key, allowed := range map[string][]string{
 		"ops": {array}, "rev": {word}, "seq": {number}, "repo": {word}, "time": {word}, "blobs": {array}, "since": {word, null},
-		"blocks": {"40"}, "commit": {links}, "rebase": {"f4"}, "tooBig": {"f4"}, "prevData": {links},
+		"blocks": {"40"}, "commit": {links}, "rebase": {"f4"}, "tooBig": {"f4"}, "prevData": {links, null},
 	} {
 		for _, value := range others(allowed...) {
 			f(KindCommit, commitFields(t), key, value, key)
@@ -161,7 +161,7 @@ func TestScanFieldTypes(t *testing.T) {
 		f(KindCommit, commitFields(t), "ops", "81"+value, map[bool]string{false: "ops"}[value == "a0"])
 		inOp := func(key string) string { return "82a0a1" + text(key) + value }
 		f(KindCommit, commitFields(t), "ops", inOp("cid"), map[bool]string{false: "ops.cid"}[value == links || value == null])
-		f(KindCommit, commitFields(t), "ops", inOp("prev"), map[bool]string{false: "ops.prev"}[value == links])
+		f(KindCommit, commitFields(t), "ops", inOp("prev"), map[bool]string{false: "ops.prev"}[value == links || value == null])
 		f(KindCommit, commitFields(t), "ops", inOp("path"), map[bool]string{false: "ops.path"}[value == word])
 		f(KindCommit, commitFields(t), "ops", inOp("action"), map[bool]string{false: "ops.action"}[value == word])
 		f(KindCommit, commitFields(t), "ops", inOp("unknown"), "")
@@ -170,12 +170,12 @@ func TestScanFieldTypes(t *testing.T) {
 		f(KindSync, about("rev", text(rev)), "rev", value, "rev")
 		f(KindSync, about("rev", text(rev)), "did", value, "did")
 		f(KindSync, about("rev", text(rev)), "time", value, "time")
-		f(KindIdentity, about(), "handle", value, "handle")
+		f(KindIdentity, about(), "handle", value, map[bool]string{false: "handle"}[value == null])
 		f(KindIdentity, about(), "status", value, "")
-		f(KindAccount, about("active", "f5"), "status", value, "status")
+		f(KindAccount, about("active", "f5"), "status", value, map[bool]string{false: "status"}[value == null])
 		f(KindAccount, about("active", "f5"), "handle", value, "")
 		f(KindInfo, map[string]string{"name": word}, "name", value, "name")
-		f(KindInfo, map[string]string{"name": word}, "message", value, "message")
+		f(KindInfo, map[string]string{"name": word}, "message", value, map[bool]string{false: "message"}[value == null])
 		f(KindError, map[string]string{"error": word}, "error", value, "error")
 		f(KindError, map[string]string{"error": word}, "name", value, "")
 	}
