@@ -59,8 +59,9 @@ func (m *Manager) Account(did, action string) error {
 func (m *Manager) Takedown(did string) error { return m.setOwn(did, firehose.StatusTakendown) }
 
 // Restore takes a takedown back: the account has the status that its host gave
-// it last. It is as Takedown, but an account that is not known is
-// ErrUnknownAccount.
+// it last. An account that is not taken down becomes active whatever its hosts
+// said, and moves to the host of its next commit. It is as Takedown, but an
+// account that is not known is ErrUnknownAccount.
 func (m *Manager) Restore(did string) error { return m.setOwn(did, "") }
 
 // setOwn sets the relay's own status of an account.
@@ -81,37 +82,13 @@ func (m *Manager) setOwn(did, status string) error {
 	if !known && status == "" {
 		return fmt.Errorf("%w: %s", ErrUnknownAccount, did)
 	}
-	repo.DID, repo.Status = did, status
-	if err := m.storeOwn(repo); err != nil {
+	d := state.Decision{DID: did, Status: status, Reset: status == "" && repo.Status == ""}
+	d.Apply(&repo)
+	if err := m.decide(d); err != nil {
 		return fmt.Errorf("upstream: storing the status of %s: %w", did, err)
 	}
 	if err := m.announce(repo); err != nil {
 		return fmt.Errorf("upstream: the status of %s is stored, and not announced: %w", did, err)
-	}
-	return nil
-}
-
-// storeOwn stores the status at once, and nothing else that is younger than
-// what is stored: the rest waits for its batch. The caller holds the stripe.
-func (m *Manager) storeOwn(repo state.Repo) error {
-	m.writing.Lock()
-	defer m.writing.Unlock()
-	row, _, err := m.cfg.Store.Repo(repo.DID)
-	if err != nil {
-		return err
-	}
-	row.DID, row.Status = repo.DID, repo.Status
-	err = m.cfg.Store.Apply(state.Batch{Repos: []state.Repo{row}})
-	if err != nil {
-		return err
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if e := m.repos.entries[repo.DID]; e != nil {
-		e.repo.Status = repo.Status
-		if e.pendingAt >= 0 {
-			m.pending.Repos[e.pendingAt].Status = repo.Status
-		}
 	}
 	return nil
 }

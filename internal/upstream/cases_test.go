@@ -5,13 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/relaytest"
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
@@ -34,7 +37,7 @@ func TestUnsortedKeys(t *testing.T) {
 	}
 }
 
-// Hard case 30 (F58, F59): each breach has its reaction.
+// Hard case 30 (F58, F59): an invalid frame is skipped, and the next one read.
 func TestInvalidFrames(t *testing.T) {
 	for _, vector := range readVectors(t).Invalid {
 		t.Run(vector.Name, func(t *testing.T) {
@@ -42,28 +45,10 @@ func TestInvalidFrames(t *testing.T) {
 			r := newRig(t, newMemory(t), []string{o.url()}, nil)
 			p := o.next()
 			p.send(identity(t, 1, did('a')), unhex(t, vector.Hex))
-			switch vector.OurDecoder {
-			case "skip-frame":
-				p.send(identity(t, 2, did('a')))
-				r.want("skipped", "identity 1", "identity 2")
-				if h := r.of(o.name); total(h.Dropped) != 1 || total(h.Failures) != 0 || !h.Connected {
-					t.Errorf("%+v", h)
-				}
-			case "drop-connection":
-				p.dropped("dropped")
-				r.until("a failure", o.name, func(h HostStats) bool { return total(h.Failures) == 1 })
-				if h := r.of(o.name); h.LastSeq != 1 || h.Failures[failLost] != 0 {
-					t.Errorf("%+v", h)
-				}
-				r.clock.end(t, time.Second)
-				again := o.next()
-				if again.cursor != "1" {
-					t.Errorf("F54: cursor %q", again.cursor)
-				}
-				again.send(identity(t, 2, did('a')))
-				r.want("reconnected", "identity 1", "identity 2")
-			default:
-				t.Fatalf("reaction %s", vector.OurDecoder)
+			p.send(identity(t, 2, did('a')))
+			r.until("the next frame, or a failure", o.name, func(h HostStats) bool { return h.LastSeq == 2 || total(h.Failures) > 0 })
+			if h := r.of(o.name); total(h.Dropped) != 1 || h.Published != 2 || !h.Connected {
+				t.Errorf("%+v", h)
 			}
 		})
 	}
@@ -351,36 +336,25 @@ func TestTakedownWins(t *testing.T) {
 	}
 }
 
-// Hard case 40 (F55, F58): a frame that is too large, over and over.
+// Hard case 40 (F58): a frame that is too large is skipped, counted and logged.
 func TestFrameTooBig(t *testing.T) {
-	o := newOrigin(t, nil)
-	store := newMemory(t)
-	r := newRig(t, store, nil, func(c *Config) { c.MaxFrameBytes = 5000 })
-	if err := r.Connect(o.url()); err != nil {
-		t.Fatal(err)
+	o, log := newOrigin(t, nil), &relaytest.LogBuffer{}
+	r := newRig(t, newMemory(t), []string{o.url()}, func(c *Config) {
+		c.MaxFrameBytes, c.Log = 5000, slog.New(slog.NewTextHandler(log, nil))
+	})
+	p := o.next()
+	const count = 50
+	for i := range count {
+		p.send(make([]byte, 5001+1000*i))
 	}
-	large := make([]byte, 5001)
-	for n := 1; n <= maxFailures; n++ {
-		p := o.next()
-		if n == 1 {
-			p.send(identity(t, 9, did('a')))
-		} else if p.cursor != "9" {
-			t.Errorf("attempt %d: cursor %q", n, p.cursor)
-		}
-		// It may be dropped before the last of it is written.
-		_ = p.ws.Write(context.Background(), websocket.MessageBinary, large)
-		p.dropped("F58")
-		if n < maxFailures {
-			r.clock.end(t, r.pauseAfter(n))
-		}
+	p.send(identity(t, 9, did('a')))
+	r.want("F58", "identity 9")
+	if h := r.of(o.name); h.Dropped["frame_too_big"] != count || total(h.Failures) != 0 {
+		t.Errorf("%+v", h)
 	}
-	r.until("offline", o.name, func(h HostStats) bool { return h.Status == state.Offline && h.Failures["frame_too_big"] == maxFailures })
-	await(t, "the stored status", func() bool { return store.host(o.name).Status == state.Offline })
-	r.kill()
-
-	r2 := newRig(t, store.clone(), nil, nil) // F55: until a restart
-	o.next().send(identity(t, 10, did('a')))
-	r2.want("F55", "identity 10")
+	if n := strings.Count(log.String(), "frame is larger than 5000 bytes (FIREHOSE_MAX_FRAME_BYTES)"); n == 0 || n == count {
+		t.Errorf("%d lines, want a limited number: %s", n, log.String())
+	}
 }
 
 // pauseAfter is the pause of F55 without jitter.
@@ -388,7 +362,7 @@ func (r *rig) pauseAfter(failures int) time.Duration {
 	return min(time.Minute, time.Second<<min(failures-1, 6))
 }
 
-// F58: text drops the connection.
+// F58: a text message is skipped.
 func TestTextMessage(t *testing.T) {
 	o := newOrigin(t, nil)
 	r := newRig(t, newMemory(t), []string{o.url()}, nil)
@@ -396,24 +370,34 @@ func TestTextMessage(t *testing.T) {
 	if err := p.ws.Write(context.Background(), websocket.MessageText, identity(t, 1, did('a'))); err != nil {
 		t.Fatal(err)
 	}
-	p.dropped("F58")
-	r.until("a failure", o.name, func(h HostStats) bool { return h.Failures[failText] == 1 })
-	r.want("F58")
+	p.send(identity(t, 2, did('a')))
+	r.want("F58", "identity 2")
+	if h := r.of(o.name); h.Dropped["text"] != 1 {
+		t.Errorf("%+v", h)
+	}
 }
 
-// F58: a message that does not end is dropped at the bound, before it ends.
-func TestEndlessMessage(t *testing.T) {
-	o := newOrigin(t, nil)
-	r := newRig(t, newMemory(t), []string{o.url()}, func(c *Config) { c.MaxFrameBytes = 5000 })
-	p := o.next()
-	w, err := p.ws.Writer(context.Background(), websocket.MessageBinary)
-	if err != nil {
-		t.Fatal(err)
+// F58: a connection that is lost inside a frame leaves the cursor before it.
+func TestLostInsideAFrame(t *testing.T) {
+	for _, limit := range []int{1000, 100_000} {
+		o := newOrigin(t, nil)
+		r := newRig(t, newMemory(t), []string{o.url()}, func(c *Config) { c.MaxFrameBytes = limit })
+		p := o.next()
+		w, err := p.ws.Writer(t.Context(), websocket.MessageBinary)
+		if err == nil {
+			c := commitOf(did('a'), "", rev(1))
+			c.Blocks = make([]byte, 9000)
+			_, err = w.Write(frame(t, c, 5)[:9000]) // more than the writer buffers
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		p.close()
+		r.until("a failure", o.name, func(h HostStats) bool { return h.Failures[failLost] == 1 })
+		if h := r.of(o.name); h.LastSeq != state.NoSeq {
+			t.Errorf("limit %d: %+v", limit, h)
+		}
 	}
-	// More than is buffered. It may be dropped in the middle of it.
-	_, _ = w.Write(make([]byte, 9000))
-	p.dropped("F58")
-	r.until("a failure", o.name, func(h HostStats) bool { return h.Failures["frame_too_big"] == 1 })
 }
 
 // F17: a frame that our number makes too large is dropped, not tried for ever.

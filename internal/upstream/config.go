@@ -12,7 +12,7 @@ import (
 
 // Store keeps the rows durably. Each method has synced when it returns nil, and
 // has changed all or nothing. They may block. Calls that write do not overlap;
-// Repo may be called beside them.
+// reads may run beside them.
 type Store interface {
 	// Hosts returns all hosts.
 	Hosts() ([]state.Host, error)
@@ -23,6 +23,11 @@ type Store interface {
 	// Apply stores a batch in one transaction. The batch is borrowed until
 	// return, what its rows point to is shared and immutable.
 	Apply(batch state.Batch) error
+	// Decide records a decision and applies it to the row of its account, if it
+	// names one.
+	Decide(d state.Decision) error
+	// Decisions returns the recent decisions with a higher ID, oldest first.
+	Decisions(after int64) ([]state.Decision, error)
 }
 
 // Ways to look at frames (FIREHOSE_VERIFY, F66).

@@ -3,14 +3,13 @@ package upstream
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
 
 	"github.com/coder/websocket"
 
-	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -63,23 +62,21 @@ func (h *host) dial(ctx context.Context) (ws *websocket.Conn, cursor int64, err 
 	if cursor > 0 {
 		url += "?cursor=" + strconv.FormatInt(cursor, 10)
 	}
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-	defer cancel()
-	ws, response, err := websocket.Dial(ctx, url, &websocket.DialOptions{
+	ws, header, err := client.Dial(ctx, url, &websocket.DialOptions{
 		HTTPClient:      h.m.client,
 		HTTPHeader:      http.Header{"User-Agent": {userAgent}},
 		CompressionMode: websocket.CompressionDisabled,
-	})
-	switch {
-	case err != nil && response != nil && response.StatusCode != http.StatusSwitchingProtocols:
-		return nil, 0, failed(failRefused, fmt.Errorf("answer is %d", response.StatusCode))
+	}, nil)
+	switch _, busy := errors.AsType[*client.Busy](err); {
+	case busy, client.Refused(err):
+		return nil, 0, failed(failRefused, err)
 	case err != nil:
 		return nil, 0, failed(failDial, err)
-	case !h.listed && strings.Contains(strings.Join(response.Header.Values("Server"), ","), relayMark):
+	case !h.listed && strings.Contains(strings.Join(header.Values("Server"), ","), relayMark):
 		_ = ws.CloseNow()
 		return nil, 0, failed(failLoop, errors.New("the host is a relay"))
 	}
-	ws.SetReadLimit(int64(h.m.cfg.MaxFrameBytes))
+	ws.SetReadLimit(-1) // connection.read bounds the memory and keeps the connection
 	return ws, cursor, nil
 }
 
@@ -127,6 +124,3 @@ func (c *connection) pinged(ctx context.Context) (bool, error) {
 		return <-answered == nil, ctx.Err()
 	}
 }
-
-// reactionFailure turns a refusal of the scanner into the end of a connection.
-func reactionFailure(err error) error { return failed(firehose.Reason(err), err) }

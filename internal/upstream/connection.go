@@ -10,10 +10,14 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // keptBytes is what a buffer for messages may keep between two of them.
 const keptBytes = 1 << 20
+
+// discardBytes is how much of an oversized message is discarded with one read.
+const discardBytes = 64 << 10
 
 // connection reads one connection. It belongs to the goroutine of its host, but
 // for what is atomic.
@@ -28,13 +32,14 @@ type connection struct {
 	scanner    firehose.Scanner
 	frame      firehose.Frame // borrows message
 	message    []byte
-	last       int64 // number of the last frame that was not below one before (F60)
+	limited    io.LimitedReader // of the current message; a field saves an allocation
+	last       int64            // number of the last frame that was not below one before (F60)
 	progressed bool
 	told       bool // an #info was logged
 
 	// Atomic.
 	busy     atomic.Bool  // the reader is at work on a message
-	received atomic.Int64 // messages
+	received atomic.Int64 // messages, and discarded pieces of one
 	silent   atomic.Bool  // given up by keepAlive
 }
 
@@ -50,12 +55,24 @@ func newConnection(h *host, ws *websocket.Conn) *connection {
 // error is never nil.
 func (c *connection) readAll(ctx context.Context) error {
 	for {
-		if err := c.read(); err != nil {
-			return err
+		kind, err := c.read()
+		switch {
+		case err != nil && c.silent.Load():
+			return failed(failSilent, err)
+		case err != nil:
+			return failed(failLost, err)
 		}
 		c.busy.Store(true)
 		c.received.Add(1)
-		err := c.handle(ctx)
+		c.h.counts.frames.Add(1)
+		switch {
+		case kind != websocket.MessageBinary:
+			c.skip(0, failed(dropText, errors.New("message is not binary")))
+		case len(c.message) > c.m.cfg.MaxFrameBytes:
+			c.skip(0, c.tooBig(firehose.Reason(firehose.ErrFrameTooBig)))
+		default:
+			err = c.handle(ctx)
+		}
 		c.busy.Store(false)
 		if err != nil {
 			return err
@@ -63,30 +80,32 @@ func (c *connection) readAll(ctx context.Context) error {
 	}
 }
 
-// read reads the next message.
-func (c *connection) read() error {
+// read reads the next message. Of one that is too large it discards the
+// content, and leaves a message of one byte more than the limit.
+//
+// The library may report a connection lost inside a message as the message's
+// end. That is bad CBOR, which never moves the cursor, so the frame comes again.
+func (c *connection) read() (websocket.MessageType, error) {
 	kind, r, err := c.ws.Reader(context.Background())
-	switch {
-	case err != nil && c.silent.Load():
-		return failed(failSilent, err)
-	case err != nil:
-		return failed(failLost, err)
-	case kind != websocket.MessageBinary:
-		return failed(failText, errors.New("message is not binary"))
+	if err != nil {
+		return kind, err
 	}
 	if cap(c.message) > keptBytes {
 		c.message = nil
 	}
-	c.message, err = appendAll(c.message[:0], r)
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, websocket.ErrMessageTooBig):
-		return reactionFailure(firehose.ErrFrameTooBig)
-	case c.silent.Load():
-		return failed(failSilent, err)
+	c.limited = io.LimitedReader{R: r, N: int64(c.m.cfg.MaxFrameBytes) + 1}
+	if c.message, err = appendAll(c.message[:0], &c.limited); err != nil || c.limited.N > 0 {
+		return kind, err
 	}
-	return failed(failLost, err)
+	for {
+		switch _, err := r.Read(c.message[:min(len(c.message), discardBytes)]); {
+		case errors.Is(err, io.EOF):
+			return kind, nil
+		case err != nil:
+			return kind, err
+		}
+		c.received.Add(1) // no pong can arrive in the middle of a frame
+	}
 }
 
 // appendAll appends what r has. The reader of a message has a limit.
@@ -110,13 +129,8 @@ func appendAll(dst []byte, r io.Reader) ([]byte, error) {
 // connection.
 func (c *connection) handle(ctx context.Context) error {
 	f := &c.frame
-	c.h.counts.frames.Add(1)
-	err := c.scanner.Scan(c.message, f)
-	switch firehose.ReactionTo(err) {
-	case firehose.DropConnection:
-		return reactionFailure(err)
-	case firehose.SkipFrame:
-		c.h.counts.drop(firehose.Reason(err))
+	if err := c.scanner.Scan(c.message, f); err != nil {
+		c.skip(f.Seq, refusal(err))
 		c.pass(f.Seq)
 		return nil
 	}
@@ -125,7 +139,7 @@ func (c *connection) handle(ctx context.Context) error {
 		c.h.counts.infos.Add(1)
 		if !c.told {
 			c.told = true
-			c.m.cfg.Log.Info("upstream tells", "host", c.h.name, "name", clip(string(f.Name)), "message", clip(string(f.Message)))
+			c.m.cfg.Log.Info("upstream tells", "host", c.h.name, "name", client.Clean(string(f.Name)), "message", client.Clean(string(f.Message)))
 		}
 		return nil
 	case firehose.KindError:
@@ -140,6 +154,29 @@ func (c *connection) handle(ctx context.Context) error {
 		return nil
 	}
 	return c.take(ctx)
+}
+
+// skip counts and logs a refused frame; seq is 0 if it could not be read. The
+// connection goes on, because a new one would get the same frame again (F58).
+func (c *connection) skip(seq int64, why error) {
+	reason := reasonOf(why)
+	c.h.counts.drop(reason)
+	if unlogged, ok := c.h.skips.Allow(c.m.cfg.Now()); ok {
+		c.m.cfg.Log.Warn("upstream frame skipped", "host", c.h.name, "seq", seq, "after", c.last,
+			"reason", reason, "error", client.Clean(errors.Unwrap(why).Error()), "skipped_lines", unlogged)
+	}
+}
+
+// refusal turns an error of the codec into a failure.
+func refusal(err error) error {
+	if scan, ok := errors.AsType[*firehose.ScanError](err); ok {
+		err = scan.Err
+	}
+	return failed(firehose.Reason(err), err)
+}
+
+func (c *connection) tooBig(reason string) error {
+	return failed(reason, fmt.Errorf("frame is larger than %d bytes (FIREHOSE_MAX_FRAME_BYTES)", c.m.cfg.MaxFrameBytes))
 }
 
 // pass goes past a frame that is dropped, if its number could be read.

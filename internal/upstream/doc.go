@@ -20,6 +20,10 @@
 //     that the operator lists is connected at each start, whatever its row says.
 //   - A host that answered FutureCursor keeps its cursor until connect, so that
 //     a restart alone cannot pass over what it has not sent.
+//   - A refused frame is skipped, whatever is wrong with it. If its number cannot
+//     be read, the cursor passes it with the next frame.
+//   - Relays that share a store each follow all hosts. They read each other's
+//     operator decisions before every periodic write.
 //   - Redirects are not followed: the operator named another host.
 //   - A frame that our longer number makes larger than FIREHOSE_MAX_FRAME_BYTES
 //     is dropped (F17).

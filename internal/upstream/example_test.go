@@ -12,10 +12,12 @@ import (
 // forgetful is a Store that keeps nothing.
 type forgetful struct{}
 
-func (forgetful) Hosts() ([]state.Host, error)          { return nil, nil }
-func (forgetful) SaveHost(state.Host) (int64, error)    { return 1, nil }
-func (forgetful) Repo(string) (state.Repo, bool, error) { return state.Repo{}, false, nil }
-func (forgetful) Apply(state.Batch) error               { return nil }
+func (forgetful) Hosts() ([]state.Host, error)              { return nil, nil }
+func (forgetful) SaveHost(state.Host) (int64, error)        { return 1, nil }
+func (forgetful) Repo(string) (state.Repo, bool, error)     { return state.Repo{}, false, nil }
+func (forgetful) Apply(state.Batch) error                   { return nil }
+func (forgetful) Decide(state.Decision) error               { return nil }
+func (forgetful) Decisions(int64) ([]state.Decision, error) { return nil, nil }
 
 func Example() {
 	m, err := upstream.New(upstream.Config{

@@ -39,7 +39,7 @@ func FuzzHandle(f *testing.F) {
 			err := c.handle(context.Background())
 			var got firehose.Frame
 			scanned := s.Scan(message, &got)
-			if (firehose.ReactionTo(scanned) == firehose.DropConnection || got.Kind() == firehose.KindError && scanned == nil) != (err != nil) {
+			if (got.Kind() == firehose.KindError && scanned == nil) != (err != nil) {
 				t.Errorf("%v, %v", err, scanned)
 			}
 			if h.lastSeq != before && (h.lastSeq != got.Seq || got.Seq < 1 || h.lastSeq < before) {
@@ -50,7 +50,7 @@ func FuzzHandle(f *testing.F) {
 			}
 		}
 		published.lines(t)
-		if n := int64(len(published.frames)); h.counts.published.Load() != n || n > h.counts.frames.Load() {
+		if n := int64(len(published.frames)); h.counts.published.Load() != n || n > 2 {
 			t.Errorf("%d published", n)
 		}
 	})

@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
@@ -19,6 +21,7 @@ type host struct {
 	listed bool // the operator lists it; immutable after Start
 
 	counts    counts
+	skips     limit.Log // lines about skipped frames
 	connected atomic.Bool
 
 	// Written under the Manager's writing and mu, read under either.
@@ -44,6 +47,7 @@ func newHost(m *Manager, row state.Host) *host {
 	h := &host{
 		m: m, name: row.Hostname, kick: make(chan struct{}, 1),
 		row: row, lastSeq: row.LastSeq, accounts: row.AccountCount,
+		skips: limit.Log{Count: 10, Interval: time.Minute},
 	}
 	h.counts.dropped, h.counts.misfits, h.counts.failures = map[string]int64{}, map[string]int64{}, map[string]int64{}
 	return h
@@ -79,8 +83,8 @@ func (h *host) run(ctx context.Context, l, before *life) {
 			h.giveUp(l, state.Offline, err)
 			return
 		}
-		pause := h.pause(failures)
-		h.m.cfg.Log.Info("upstream lost", "host", h.name, "reason", reason, "error", clip(err.Error()), "failures", failures, "retry_in", pause)
+		pause := max(h.pause(failures), min(client.AskedWait(err), client.MaxRetryAfter))
+		h.m.cfg.Log.Info("upstream lost", "host", h.name, "reason", reason, "error", client.Clean(err.Error()), "failures", failures, "retry_in", pause)
 		select {
 		case <-h.m.cfg.After(pause):
 		case <-h.kick:
@@ -110,7 +114,7 @@ func (h *host) giveUp(l *life, status string, why error) {
 	h.running = false
 	h.row.Status, h.unsaved = status, true
 	m.mu.Unlock()
-	m.cfg.Log.Warn("upstream given up", "host", h.name, "status", status, "error", clip(why.Error()))
+	m.cfg.Log.Warn("upstream given up", "host", h.name, "status", status, "error", client.Clean(why.Error()))
 	m.noteWrite(m.saveHostsWriting())
 }
 
@@ -174,13 +178,4 @@ func (m *Manager) saveHostsWriting() error {
 		}
 	}
 	return last
-}
-
-// clip bounds text of a stranger in the log.
-func clip(text string) string {
-	const most = 200
-	if len(text) > most {
-		return text[:most]
-	}
-	return text
 }

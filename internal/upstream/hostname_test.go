@@ -89,7 +89,7 @@ func TestJudge(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		v := judge(&f, verified, repo, 2)
+		v := judge(&f, verified, repo, 1)
 		if v.drop != wantDrop || !slices.Equal(v.misfits, wantMisfits) {
 			t.Errorf("%s: dropped %q, misfits %q", rule, v.drop, v.misfits)
 		}
@@ -97,11 +97,7 @@ func TestJudge(t *testing.T) {
 			return
 		}
 		clear(message) // the state shares nothing with it
-		wantHost := int64(2)
-		if f.Kind() == firehose.KindAccount && repo.HostID != 0 {
-			wantHost = repo.HostID
-		}
-		if v.repo.DID != did('a') || v.repo.Rev != rev(wantRev) || v.repo.UpstreamStatus != wantUpstream || v.repo.Status != repo.Status || v.repo.HostID != wantHost {
+		if v.repo.DID != did('a') || v.repo.Rev != rev(wantRev) || v.repo.UpstreamStatus != wantUpstream || v.repo.Status != repo.Status || v.repo.HostID != 1 {
 			t.Errorf("%s: %+v", rule, v.repo)
 		}
 		if f.Kind() <= firehose.KindSync && string(v.repo.Data) != string(dataOf(rev(wantRev))) {
@@ -122,7 +118,10 @@ func TestJudge(t *testing.T) {
 	f("F64 prevData", next(), odd, "", []string{misfitPrevData}, 3, "")
 	odd.Data = nil
 	f("F64 stored data not known", next(), odd, "", nil, 3, "")
-	f("F64 sync goes back", syncFrame(t, 5, did('a'), 3), at(9, "", ""), "", nil, 3, "")
+	f("F64 older sync", syncFrame(t, 5, did('a'), 3), at(9, "", ""), dropOldRev, nil, 0, "")
+	f("F64 sync of the known rev", syncFrame(t, 5, did('a'), 3), at(3, "", ""), "", nil, 3, "")
+	f("F67 active with a status", account(t, 5, did('a'), true, "throttled"), at(2, "", ""), "", nil, 2, "")
+	f("F67 unknown status", account(t, 5, did('a'), false, "paused"), at(2, "", ""), "", nil, 2, "paused")
 	f("F67 taken down", next(), at(2, "takendown", ""), dropInactive, nil, 0, "")
 	f("F67 not active", next(), at(2, "", "deactivated"), dropInactive, nil, 0, "")
 	f("F67 sync of not active", syncFrame(t, 5, did('a'), 3), at(2, "", state.Inactive), dropInactive, nil, 0, "")

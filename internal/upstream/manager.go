@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/maphash"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
@@ -40,6 +42,7 @@ type Manager struct {
 	ping    time.Duration // between pings
 	answer  time.Duration // for the answer to one
 	seed    maphash.Seed
+	run     int64         // marks this relay's decisions
 	closing chan struct{} // closed by Stop
 	done    chan struct{} // closed when the state is no longer written by the ticker
 
@@ -68,7 +71,8 @@ type Manager struct {
 	waits                 int64 // readers that met the bound of U4
 
 	// Atomic.
-	publishFailing  atomic.Bool // to log changes alone
+	decided         atomic.Int64 // ID of the last decision that is in effect here
+	publishFailing  atomic.Bool  // to log changes alone
 	publishFailures atomic.Int64
 }
 
@@ -84,17 +88,17 @@ func New(cfg Config) (*Manager, error) {
 		return nil, err
 	}
 	m := &Manager{
-		cfg: cfg, ping: pingInterval, answer: answerTimeout, seed: maphash.MakeSeed(),
+		cfg: cfg, ping: pingInterval, answer: answerTimeout, seed: maphash.MakeSeed(), run: rand.Int64(),
 		closing: make(chan struct{}), done: make(chan struct{}),
 		hosts: map[string]*host{}, byID: map[int64]*host{},
 		repos: newCache(cfg.RepoCount, cfg.DirtyCount),
 		client: &http.Client{
-			Transport: &http.Transport{
+			Transport: client.TunnelWebSockets(&http.Transport{
 				Proxy:               http.ProxyFromEnvironment,
 				DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 				TLSHandshakeTimeout: dialTimeout,
 				DisableKeepAlives:   true, // a refused upgrade leaves nothing open
-			},
+			}),
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		},
 	}
@@ -123,6 +127,13 @@ func (m *Manager) Start() error {
 	defer m.admin.Unlock()
 	if m.phaseNow() != phaseNew {
 		return ErrState
+	}
+	past, err := m.cfg.Store.Decisions(0) // the rows read from here on reflect them
+	if err != nil {
+		return fmt.Errorf("upstream: reading decisions: %w", err)
+	}
+	if len(past) > 0 {
+		m.decided.Store(past[len(past)-1].ID)
 	}
 	rows, err := m.cfg.Store.Hosts()
 	if err != nil {

@@ -130,14 +130,14 @@ func (m *Manager) operate(hostname string, makes bool, do func(h *host, noSSL bo
 	case !makes:
 		return fmt.Errorf("%w: %s", ErrUnknownHost, name)
 	case count >= maxHostCount:
-		return fmt.Errorf("%w: %d", ErrTooManyHosts, count)
+		return ErrTooManyHosts
 	default:
 		h = newHost(m, state.Host{Hostname: name, NoSSL: noSSL, LastSeq: state.NoSeq, CreatedAt: m.cfg.Now()})
 	}
 	if err := do(h, noSSL); err != nil {
 		return fmt.Errorf("upstream: %s: %w", name, err)
 	}
-	return nil
+	return m.decide(state.Decision{Hostname: name})
 }
 
 // settleStatus stores a status in which a host is not connected, then ends its

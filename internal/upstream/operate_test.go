@@ -66,6 +66,14 @@ func TestConnectOtherScheme(t *testing.T) {
 	}
 }
 
+// F55: a busy host is left alone for as long as it asks.
+func TestRetryAfter(t *testing.T) {
+	o := newOrigin(t, func(o *origin) { o.refuse, o.retryAfter = http.StatusTooManyRequests, "7" })
+	r := newRig(t, newMemory(t), []string{o.url()}, nil)
+	r.clock.end(t, 7*time.Second)
+	r.until("the second attempt", o.name, func(h HostStats) bool { return h.Failures[failRefused] == 2 })
+}
+
 // F55: up to half of a pause is added by chance.
 func TestJitter(t *testing.T) {
 	chance := 0.0
@@ -376,7 +384,7 @@ func TestAccount(t *testing.T) {
 	}
 	store.setFail(nil)
 	status(did('c'), RepoStatus{DID: did('c'), Active: true, Rev: rev(3)}, true)
-	want := []string{"account 1 false takendown", "account 1 true", "account 1 false"}
+	want := []string{"account 1 false takendown", "account 1 true", "account 1 true"}
 	if got := r.stream.lines(t); !slices.Equal(got, want) {
 		t.Errorf("%q", got)
 	}

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/sluice-relay/sluice/internal/upstream/state"
@@ -23,9 +24,10 @@ func (m *Manager) persist() {
 // tick is one step of persist. A batch that could not be written is tried again
 // at the next tick, and nothing is noted until then (F63).
 func (m *Manager) tick() {
+	err := m.followDecisions()
 	m.writing.Lock()
 	defer m.writing.Unlock()
-	err := m.saveHostsWriting()
+	err = errors.Join(err, m.saveHostsWriting())
 	if !m.inGrace() {
 		if applied := m.applyWriting(); applied != nil {
 			err = applied

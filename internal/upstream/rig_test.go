@@ -101,6 +101,7 @@ type memory struct {
 	hosts   map[int64]state.Host
 	repos   map[string]state.Repo
 	batches []state.Batch
+	decided []state.Decision
 	writing bool
 	fail    error // of everything
 	gate    chan struct{}
@@ -380,8 +381,9 @@ type origin struct {
 	deaf   bool   // never reads
 	refuse int    // status instead of an upgrade
 
-	location string // of a redirect
-	tls      bool
+	location   string // of a redirect
+	retryAfter string
+	tls        bool
 }
 
 // peer is one connection to an origin.
@@ -426,6 +428,7 @@ func (o *origin) serve(w http.ResponseWriter, r *http.Request) {
 		if o.location != "" {
 			w.Header().Set("Location", o.location+r.URL.Path)
 		}
+		w.Header().Set("Retry-After", o.retryAfter)
 		w.WriteHeader(o.refuse)
 		return
 	}

@@ -15,9 +15,9 @@ import (
 // ended, and then the frame is not done.
 func (c *connection) take(ctx context.Context) error {
 	f := &c.frame
-	verified, reason := c.check()
-	if reason != "" {
-		c.h.counts.drop(reason)
+	verified, err := c.check()
+	if err != nil {
+		c.skip(f.Seq, err)
 		c.pass(f.Seq)
 		return nil
 	}
@@ -36,7 +36,7 @@ func (c *connection) take(ctx context.Context) error {
 		}
 		if f.Kind() == firehose.KindAccount { // the last try may have set its status
 			if err := c.scanner.Scan(c.message, f); err != nil {
-				return reactionFailure(err)
+				return refusal(err)
 			}
 		}
 	}
@@ -45,26 +45,25 @@ func (c *connection) take(ctx context.Context) error {
 // check looks at what needs no state: structure (F66), a rev of the future
 // (F64), and the size with our number (F17). It returns why the frame is
 // dropped.
-func (c *connection) check() (verified firehose.State, reason string) {
+func (c *connection) check() (verified firehose.State, err error) {
 	f := &c.frame
 	if f.SizeBytes() > c.m.cfg.MaxFrameBytes {
-		return firehose.State{}, dropTooBig
+		return firehose.State{}, c.tooBig(dropTooBig)
 	}
 	if f.Kind() != firehose.KindCommit && f.Kind() != firehose.KindSync {
-		return firehose.State{}, ""
+		return firehose.State{}, nil
 	}
 	if c.m.cfg.Verify == VerifyStructure {
-		var err error
 		if verified, err = c.scanner.Verify(f); err != nil {
-			return firehose.State{}, firehose.Reason(err)
+			return firehose.State{}, refusal(err)
 		}
 	} else {
 		verified.Commit = f.Commit
 	}
 	if at, _ := firehose.TIDTime(f.Rev); at.After(c.m.cfg.Now().Add(futureRevs)) {
-		return firehose.State{}, dropFuture
+		return firehose.State{}, failed(dropFuture, fmt.Errorf("rev is more than %v in the future (fixed limit)", futureRevs))
 	}
-	return verified, ""
+	return verified, nil
 }
 
 // settle does one try: under the lock of the DID it looks at the state,
@@ -98,7 +97,7 @@ func (c *connection) settle(verified firehose.State) error {
 			return err
 		}
 		if f.SizeBytes() > m.cfg.MaxFrameBytes { // F17: it would be refused for ever
-			c.h.counts.drop(dropTooBig)
+			c.skip(f.Seq, c.tooBig(dropTooBig))
 			m.note(c.h, f.Seq, &v.repo)
 			return nil
 		}
@@ -128,17 +127,18 @@ func judge(f *firehose.Frame, verified firehose.State, repo state.Repo, host int
 		repo.DID = string(f.DID)
 	}
 	if f.Kind() == firehose.KindAccount {
-		repo.UpstreamStatus = upstreamStatus(f)
-		if repo.HostID == 0 {
-			repo.HostID = host
-		}
-		return verdict{repo: repo}
+		return judgeAccount(f, repo, host)
+	}
+	// A host that prepares a move creates the account deactivated. If nothing
+	// else is known of it, that must not silence the host that it still lives on.
+	if !hasHome(repo) && repo.HostID != host && repo.UpstreamStatus == firehose.StatusDeactivated {
+		repo.UpstreamStatus = ""
 	}
 	v := verdict{}
 	switch {
 	case repo.Status != "" || repo.UpstreamStatus != "":
 		return verdict{drop: dropInactive}
-	case f.Kind() == firehose.KindSync || repo.Rev == "":
+	case repo.Rev == "", f.Kind() == firehose.KindSync && string(f.Rev) >= repo.Rev:
 	case string(f.Rev) <= repo.Rev:
 		return verdict{drop: dropOldRev}
 	default:
@@ -149,12 +149,29 @@ func judge(f *firehose.Frame, verified firehose.State, repo state.Repo, host int
 			v.misfits = append(v.misfits, misfitPrevData)
 		}
 	}
-	repo.HostID = host
+	if !repo.Announced && string(f.Rev) > repo.Rev {
+		repo.HostID = host
+	}
 	repo.Rev = string(f.Rev)
 	repo.Commit, repo.Data = cloneBoth(verified.Commit, verified.Data)
 	v.repo = repo
 	return v
 }
+
+// judgeAccount decides on an #account. An account lives on the host that last
+// announced it active, else on the one with its newest accepted commit, and no
+// other host can make it inactive (F67).
+func judgeAccount(f *firehose.Frame, repo state.Repo, host int64) verdict {
+	if !f.Active && hasHome(repo) && repo.HostID != host {
+		return verdict{drop: dropOtherHost}
+	}
+	repo.HostID, repo.Announced = host, repo.Announced || f.Active
+	repo.UpstreamStatus = upstreamStatus(f)
+	return verdict{repo: repo}
+}
+
+// hasHome reports whether an account is known to live on the host in its row.
+func hasHome(repo state.Repo) bool { return repo.HostID != 0 && (repo.Announced || repo.Rev != "") }
 
 // cloneBoth copies two CIDs in one allocation. What is empty becomes nil.
 func cloneBoth(x, y []byte) (x2, y2 []byte) {

@@ -1,6 +1,6 @@
 // Package firehosestore keeps what the firehose must not forget, in one SQLite
 // database: which sequence numbers are taken, the other hosts with how far they
-// were read, and the state of each repository.
+// were read, the state of each repository, and operators' recent decisions.
 //
 // It decides nothing about frames: who calls it has checked them, and gives what
 // is to be kept. It knows no HTTP and starts no goroutine. A relay whose

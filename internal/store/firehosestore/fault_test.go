@@ -39,7 +39,7 @@ func TestKill(t *testing.T) {
 		}
 		for _, r := range many(0, killRows, 0) {
 			got, found, err := s.Repo(r.DID)
-			if err != nil || !found || got.Rev != strconv.FormatInt(hosts[0].LastSeq, 10) {
+			if err != nil || !found || got.Rev != fmt.Sprintf("%013d", hosts[0].LastSeq) {
 				t.Fatalf("%+v, %t, %v beside cursor %d", got, found, err, hosts[0].LastSeq)
 			}
 		}
@@ -90,7 +90,7 @@ func killChild(t *testing.T, path string) {
 	apply := func(n int64) {
 		b := state.Batch{Cursors: []state.HostCursor{{ID: id, LastSeq: n}}}
 		for _, r := range many(0, killRows, id) {
-			r.Rev = strconv.FormatInt(n, 10)
+			r.Rev = fmt.Sprintf("%013d", n)
 			b.Repos = append(b.Repos, r)
 		}
 		if err := s.Apply(b); err != nil {

@@ -57,13 +57,15 @@ func checkBatch(b *state.Batch) error {
 }
 
 const (
-	selectRepo = `SELECT coalesce(host_id, 0), rev, commit_cid, data_cid, status, upstream_status
-		FROM repos WHERE did = ?`
-	upsertRepo = `INSERT INTO repos (did, host_id, rev, commit_cid, data_cid, status, upstream_status)
-		VALUES (?, ?, ?, ?, ?, ?, ?)
+	selectRepo = `SELECT coalesce(host_id, 0), rev, commit_cid, data_cid, status, upstream_status,
+		coalesce(announced_by = host_id, 0) FROM repos WHERE did = ?`
+	// Another relay's takedown or newer revision survives a batch.
+	upsertRepo = `INSERT INTO repos (did, host_id, rev, commit_cid, data_cid, status, upstream_status, announced_by)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (did) DO UPDATE SET host_id = excluded.host_id, rev = excluded.rev,
 		commit_cid = excluded.commit_cid, data_cid = excluded.data_cid,
-		status = excluded.status, upstream_status = excluded.upstream_status`
+		upstream_status = excluded.upstream_status, announced_by = excluded.announced_by
+		WHERE excluded.rev >= rev`
 	updateCursor = "UPDATE hosts SET last_seq = ?, account_count = ?, updated_at = ? WHERE id = ?"
 )
 
@@ -71,7 +73,7 @@ const (
 // caller's.
 func (s *Store) Repo(did string) (r state.Repo, found bool, err error) {
 	err = s.read(func(c *sqldb.Conn) error {
-		err := c.Row(selectRepo, []any{did}, &r.HostID, &r.Rev, &r.Commit, &r.Data, &r.Status, &r.UpstreamStatus)
+		err := c.Row(selectRepo, []any{did}, &r.HostID, &r.Rev, &r.Commit, &r.Data, &r.Status, &r.UpstreamStatus, &r.Announced)
 		if errors.Is(err, sql.ErrNoRows) {
 			return nil
 		}
@@ -127,11 +129,14 @@ func (s *Store) Apply(b state.Batch) error {
 }
 
 func saveRepo(c *sqldb.Conn, r *state.Repo) error {
-	var host any
+	var host, announcedBy any
 	if r.HostID != 0 {
 		host = r.HostID
 	}
-	err := c.Exec(upsertRepo, r.DID, host, r.Rev, orNull(r.Commit), orNull(r.Data), r.Status, r.UpstreamStatus)
+	if r.Announced {
+		announcedBy = host
+	}
+	err := c.Exec(upsertRepo, r.DID, host, r.Rev, orNull(r.Commit), orNull(r.Data), r.Status, r.UpstreamStatus, announcedBy)
 	if sqldb.BrokenReference(err) {
 		return fmt.Errorf("%w: %d of %s", ErrUnknownHost, r.HostID, r.DID)
 	}

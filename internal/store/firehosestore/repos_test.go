@@ -99,12 +99,12 @@ func TestRepos(t *testing.T) {
 	id := saved(t, s, host("a.example"))
 	for _, r := range []state.Repo{
 		{DID: "did:plc:a", HostID: id, Rev: "3k", Commit: []byte{1, 2}, Data: []byte{3}, Status: "active", UpstreamStatus: "deactivated"},
-		{DID: "did:plc:a", HostID: id, Rev: "3l", Commit: []byte{4}, Data: []byte{0}, Status: "takendown", UpstreamStatus: "active"},
-		{DID: "did:plc:a", Status: "takendown"},
-		{DID: "did:plc:a", HostID: id},
+		{DID: "did:plc:c", HostID: id, Announced: true, Rev: "3l", Commit: []byte{4}, Data: []byte{0}, Status: "takendown", UpstreamStatus: "active"},
+		{DID: "did:plc:d", Status: "takendown"},
+		{DID: "did:plc:e", HostID: id},
 		{DID: strings.Repeat("d", 2048), Rev: strings.Repeat("r", 64), Commit: bytes.Repeat([]byte{9}, 128)},
 	} {
-		wantErr(t, "apply", s.Apply(state.Batch{Repos: []state.Repo{{DID: r.DID, Rev: "before", Data: []byte("x")}, r}}), nil)
+		wantErr(t, "apply", s.Apply(state.Batch{Repos: []state.Repo{{DID: r.DID, Status: r.Status, Data: []byte("x")}, r}}), nil)
 		wantRepo(t, s, r)
 	}
 	if _, found, err := s.Repo("did:plc:b"); found || err != nil {
@@ -172,7 +172,7 @@ func TestApplyCutLog(t *testing.T) {
 	for n := range batches {
 		b := state.Batch{Cursors: []state.HostCursor{{ID: id, LastSeq: int64(n), AccountCount: int64(n)}}}
 		for _, r := range dids {
-			r.Rev = fmt.Sprint(n)
+			r.Rev = fmt.Sprintf("%013d", n)
 			b.Repos = append(b.Repos, r)
 		}
 		wantErr(t, "apply", s.Apply(b), nil)
@@ -191,7 +191,7 @@ func TestApplyCutLog(t *testing.T) {
 		seen[last] = true
 		for _, r := range dids {
 			got, found, err := c.Repo(r.DID)
-			if err != nil || found != (last >= 0) || found && got.Rev != fmt.Sprint(last) {
+			if err != nil || found != (last >= 0) || found && got.Rev != fmt.Sprintf("%013d", last) {
 				t.Fatalf("cut at %d: %+v, %t, %v beside cursor %d", cut, got, found, err, last)
 			}
 		}

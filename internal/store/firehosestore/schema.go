@@ -70,11 +70,31 @@ func prepare(c *sqldb.Conn) error {
 		return fmt.Errorf("firehose store: no write-ahead log on this file system: journal mode is %s", mode)
 	}
 	return schema.Migrate(c, func(from int) error {
-		if from != 0 {
-			return nil
+		if err := extend(c); err != nil || from != 0 {
+			return err
 		}
 		return schema.SetNumber(c, keyReserved, 0)
 	})
+}
+
+// extend adds what older programs can ignore. It leaves the schema's version
+// alone, so that they still open the file in a rolling update or a rollback.
+// announced_by counts only while it equals host_id, which they may change.
+func extend(c *sqldb.Conn) error {
+	done, err := c.Int("SELECT count(*) FROM sqlite_schema WHERE name = 'decisions'")
+	if err != nil || done != 0 {
+		return err
+	}
+	return c.Script(`
+ALTER TABLE repos ADD COLUMN announced_by INTEGER;
+CREATE TABLE decisions (
+	id INTEGER PRIMARY KEY,
+	relay INTEGER NOT NULL,
+	hostname TEXT NOT NULL,
+	did TEXT NOT NULL,
+	status TEXT NOT NULL,
+	reset INTEGER NOT NULL
+);`)
 }
 
 // examine looks at the tables that a start needs, as a whole: both are small. Of

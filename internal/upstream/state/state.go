@@ -30,8 +30,9 @@ type Host struct {
 
 // Repo is the row of a repository (F64, F67).
 type Repo struct {
-	DID    string
-	HostID int64 // the host that its last commit came from; 0 for none
+	DID       string
+	HostID    int64 // the host that the account lives on; 0 for none
+	Announced bool  // that host announced it active: commits do not move it
 
 	Rev    string // a TID; "" if no commit was seen
 	Commit []byte // CID of the commit; nil if not known
@@ -54,8 +55,29 @@ type HostCursor struct {
 
 // Batch is what is written in one transaction: cursors, and the repositories
 // that changed up to them (F63, F64). Each host and each repository is in it
-// once.
+// once. It never lowers a stored Rev or changes a stored Status.
 type Batch struct {
 	Repos   []Repo
 	Cursors []HostCursor
+}
+
+// Decision records what an operator did about one account or host, so that
+// other relays on the same store follow (F70).
+type Decision struct {
+	ID    int64 // ascending, given by the store
+	Relay int64 // random, identifies the run that was asked
+
+	Hostname string // of a host whose row has changed; "" for an account
+
+	DID    string
+	Status string // the account's new Repo.Status
+	Reset  bool   // what its hosts said about its status is forgotten
+}
+
+// Apply changes the row of the decision's account.
+func (d *Decision) Apply(r *Repo) {
+	r.DID, r.Status = d.DID, d.Status
+	if d.Reset {
+		r.UpstreamStatus, r.Announced = "", false
+	}
 }

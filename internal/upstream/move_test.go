@@ -1,0 +1,89 @@
+package upstream
+
+import "testing"
+
+// pair is a relay that follows the old and the new host of one account.
+type pair struct {
+	*rig
+	origins [2]*origin
+	peers   [2]*peer
+}
+
+const former, latter = 0, 1
+
+func newPair(t *testing.T) *pair {
+	p := &pair{origins: [2]*origin{newOrigin(t, nil), newOrigin(t, nil)}}
+	p.start(t, newMemory(t))
+	return p
+}
+
+func (p *pair) start(t *testing.T, store *memory) {
+	p.rig = newRig(t, store, []string{p.origins[0].url(), p.origins[1].url()}, nil)
+	p.peers = [2]*peer{p.origins[0].next(), p.origins[1].next()}
+}
+
+// from sends frames from a host and waits for the last one, numbered seq.
+func (p *pair) from(host int, seq int64, frames ...[]byte) {
+	p.t.Helper()
+	p.peers[host].send(frames...)
+	p.at(p.origins[host].name, seq)
+}
+
+// F67: only the host that an account lives on can deactivate it.
+func TestAccountMoves(t *testing.T) {
+	a := did('a')
+	active := func(seq int64) []byte { return account(t, seq, a, true, "") }
+	deactivated := func(seq int64) []byte { return account(t, seq, a, false, "deactivated") }
+
+	t.Run("announced", func(t *testing.T) {
+		p := newPair(t)
+		p.from(former, 2, active(1), commit(t, 2, a, 1))
+		p.from(latter, 4, deactivated(3), active(4))
+		p.from(former, 5, deactivated(5))
+		p.from(latter, 8, commit(t, 6, a, 2), deactivated(7), commit(t, 8, a, 3))
+		p.want("F67", "account 1 true", "commit 2", "account 4 true", "commit 6", "account 7 false deactivated")
+		if x, y := p.of(p.origins[0].name), p.of(p.origins[1].name); x.Dropped["other_host"] != 1 || x.AccountCount != 0 || y.AccountCount != 1 {
+			t.Errorf("%+v, %+v", x, y)
+		}
+	})
+	t.Run("by its newest commit", func(t *testing.T) {
+		p := newPair(t)
+		p.from(former, 1, commit(t, 1, a, 1))
+		p.from(latter, 2, commit(t, 2, a, 2))
+		p.from(former, 4, syncFrame(t, 3, a, 2), deactivated(4))
+		p.from(latter, 5, commit(t, 5, a, 3))
+		p.want("F67", "commit 1", "commit 2", "sync 3", "commit 5")
+	})
+	t.Run("the old host lags over a restart", func(t *testing.T) {
+		p := newPair(t)
+		p.from(latter, 1, active(1))
+		if err := p.Stop(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		p.start(t, p.store.clone())
+		p.from(former, 3, commit(t, 2, a, 1), deactivated(3))
+		p.from(latter, 4, commit(t, 4, a, 2))
+		p.want("F67", "commit 2", "commit 4")
+	})
+	t.Run("prepared and never completed", func(t *testing.T) {
+		p := newPair(t)
+		p.from(latter, 2, deactivated(1), commit(t, 2, a, 1))
+		p.from(former, 4, commit(t, 3, a, 1), commit(t, 4, a, 2))
+		p.want("F67", "account 1 false deactivated", "commit 3", "commit 4")
+	})
+	t.Run("restore mends a wrong state", func(t *testing.T) {
+		p := newPair(t)
+		p.from(former, 2, active(1), deactivated(2))
+		p.tick() // the wrong state is in the next batch
+		if err := p.Restore(a); err != nil {
+			t.Fatal(err)
+		}
+		p.tick()
+		if got := p.store.repo(a); got.UpstreamStatus != "" {
+			t.Fatalf("stored: %+v", got)
+		}
+		p.from(latter, 3, commit(t, 3, a, 1))
+		p.from(former, 4, deactivated(4))
+		p.want("F70", "account 1 true", "account 2 false deactivated", "account 1 true", "commit 3")
+	})
+}
