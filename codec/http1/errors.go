@@ -1,5 +1,7 @@
 package http1
 
+import "fmt"
+
 // Error is one broken rule of the wire. It is answered with Status, after which
 // the connection has to be closed: where the next request begins is unknown.
 // Values are shared and immutable; compare with ==.
@@ -14,15 +16,19 @@ type Error struct {
 // Error returns the reason with the package's name in front.
 func (e *Error) Error() string { return "http1: " + e.Reason }
 
+func overLimit(status int, format string, limit int) *Error {
+	return &Error{status, fmt.Sprintf(format, limit) + " (fixed limit)"}
+}
+
 // Errors of the request line and of the head as a whole.
 var (
 	// ErrBlankLines is more than maxBlankLines empty lines before a request
 	// (RFC 9112 section 2.2 asks to tolerate at least one).
-	ErrBlankLines = &Error{400, "too many empty lines before the request line"}
+	ErrBlankLines = overLimit(400, "more than %d empty lines before the request line", maxBlankLines)
 	// ErrBareLF is an LF without CR (RFC 9112 section 2.2).
 	ErrBareLF = &Error{400, "line ends with a bare LF"}
 	// ErrHeadTooLarge is a head that does not end within HeadBytes (R47).
-	ErrHeadTooLarge = &Error{431, "request head too large"}
+	ErrHeadTooLarge = overLimit(431, "request head is larger than %d bytes", HeadBytes)
 	// ErrRequestLine is a line that is not method SP target SP version (RFC
 	// 9112 section 3).
 	ErrRequestLine = &Error{400, "malformed request line"}
@@ -85,13 +91,13 @@ var (
 	// ErrChunkExtension is a control character in a chunk extension.
 	ErrChunkExtension = &Error{400, "malformed chunk extension"}
 	// ErrChunkLine is a size line of more than ChunkLineBytes.
-	ErrChunkLine = &Error{400, "chunk size line too long"}
+	ErrChunkLine = overLimit(400, "chunk size line is longer than %d bytes", ChunkLineBytes)
 	// ErrChunkOverhead is a body which is mostly size lines.
-	ErrChunkOverhead = &Error{400, "too much chunk overhead"}
+	ErrChunkOverhead = overLimit(400, "chunk overhead is larger than %d bytes", maxOverheadBytes)
 	// ErrChunkEnd is chunk data not followed by CRLF.
 	ErrChunkEnd = &Error{400, "chunk data not followed by CRLF"}
 	// ErrTrailer is a malformed trailer field.
 	ErrTrailer = &Error{400, "malformed trailer"}
 	// ErrTrailerTooLarge is a trailer section of more than TrailerBytes.
-	ErrTrailerTooLarge = &Error{400, "trailers too large"}
+	ErrTrailerTooLarge = overLimit(400, "trailers are larger than %d bytes", TrailerBytes)
 )

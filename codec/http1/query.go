@@ -26,6 +26,24 @@ func QueryValue(rawQuery []byte, name string) (value string, ok bool) {
 	return "", false
 }
 
+// RepeatedQuery returns the first of names that occurs more than once in a query
+// string, or "". Names are decoded as by QueryValue. Empty values count, because
+// an empty first value hides the second. Any goroutine.
+func RepeatedQuery(rawQuery []byte, names ...string) string {
+	for _, name := range names {
+		seen := false
+		for pair := range bytes.SplitSeq(rawQuery, []byte("&")) {
+			if rawName, _, _ := bytes.Cut(pair, []byte("=")); formEqual(rawName, name) {
+				if seen {
+					return name
+				}
+				seen = true
+			}
+		}
+	}
+	return ""
+}
+
 // formEqual tells whether raw decodes to name.
 func formEqual(raw []byte, name string) bool {
 	if len(raw) < len(name) || len(raw) > 3*len(name) {
