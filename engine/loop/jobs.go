@@ -55,6 +55,9 @@ func (j *Jobs) Submit(l *Loop, work func() (completion func())) error {
 	}
 }
 
+// MaxWaiting returns how many jobs may wait.
+func (j *Jobs) MaxWaiting() int { return cap(j.queue) }
+
 // Close takes no more work and waits for what was taken.
 func (j *Jobs) Close() {
 	j.mu.Lock()

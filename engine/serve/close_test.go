@@ -65,8 +65,8 @@ func TestR333ProtocolErrors(t *testing.T) {
 		{"close code 1005", closeFrame(1005), "close:1002"},
 		{"bad utf-8", textFrame("\xff"), "close:1007"},
 		{"bad utf-8 reason", frame(wsframe.OpClose, true, "\x03\xe8\xff"), "close:1007"},
-		{"declared 2^34", "\x81\xff\x00\x00\x00\x04\x00\x00\x00\x00", "close:1009"},
-		{"declared 2^63-1", "\x81\xff\x7f\xff\xff\xff\xff\xff\xff\xff", "close:1009"},
+		{"declared 2^34", "\x81\xff\x00\x00\x00\x04\x00\x00\x00\x00", "close:1009 message is larger than 65536 bytes (fixed limit)"},
+		{"declared 2^63-1", "\x81\xff\x7f\xff\xff\xff\xff\xff\xff\xff", "close:1009 message is larger than 65536 bytes (fixed limit)"},
 		{"declared 2^63", "\x81\xff\x80\x00\x00\x00\x00\x00\x00\x00", "close:1002"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"time"
@@ -16,7 +17,7 @@ const (
 	dueHead                 // head not complete
 	dueBody                 // look at the rate of the body
 	dueStall                // look at the progress of the output
-	dueClose                // end of patience with a connection that closes
+	dueClose                // end of patience with a connection that closes or is over the cap
 	dueOwner                // the peer's own timer
 	dueKinds
 )
@@ -93,13 +94,17 @@ func (c *Conn) onDue(k dueKind) {
 		c.endIdle()
 	case dueHead:
 		c.w.stats.HeadTimeouts++
-		c.refuse(408, "request head took too long")
+		c.refuseSlow(fmt.Sprintf("request head took longer than %v", HeadTimeout))
 	case dueBody:
 		c.checkBodyRate()
 	case dueStall:
 		c.checkStall()
 	case dueClose:
-		c.endPatience()
+		if c.phase == phaseHTTP {
+			c.refuseSilent()
+		} else {
+			c.endPatience()
+		}
 	case dueOwner:
 		if c.peer != nil {
 			c.peer.handler.OnTimer()
@@ -114,7 +119,7 @@ func (c *Conn) endIdle() {
 	switch {
 	case c.phase != phaseHTTP || c.x != nil:
 	case c.out.OwedBytes() > 0:
-		c.setDeadline(dueIdle, IdleTimeout)
+		c.setDeadline(dueIdle, c.w.cfg.IdleTimeout)
 	default:
 		c.w.stats.IdleTimeouts++
 		c.close()
@@ -231,7 +236,7 @@ func (c *Conn) checkBodyRate() {
 	}
 	if n := c.x.windowBytes; n < c.x.leastBytes && (!c.w.stopping || n == 0) {
 		c.w.stats.BodyTimeouts++
-		c.refuse(408, "request body took too long")
+		c.refuseSlow(fmt.Sprintf("request body is slower than %d bytes in %v", c.x.leastBytes, c.x.window))
 		return
 	}
 	c.x.windowBytes = 0

@@ -10,8 +10,8 @@ import (
 const tick = 100 * time.Millisecond
 
 const (
-	headTimeout = "Request Timeout request head took too long\n (close)|"
-	bodyTimeout = "Request Timeout request body took too long\n (close)|"
+	headTimeout = "Request Timeout request head took longer than 10s (fixed limit)\n (close)|"
+	bodyTimeout = "Request Timeout request body is slower than 4096 bytes in 10s (fixed limit)\n (close)|"
 )
 
 // TestR47HeadDeadline: a head has 10 s from its first octet, however many

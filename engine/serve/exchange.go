@@ -37,6 +37,8 @@ type Exchange struct {
 	body      Body
 	length    int64 // of the body, -1 chunked
 	http10    bool
+	isHead    bool // the answer has no body
+	proxied   bool // see http1.Head.Proxied
 	keepAlive bool
 	expects   bool // the client waits for 100 Continue
 	reading   bool // ReadBody was called
@@ -65,7 +67,8 @@ func (x *Exchange) HTTP10() bool { return x.http10 }
 func (x *Exchange) Alive() bool { return x.conn != nil && x.conn.x == x && !x.responded }
 
 // ReadBody asks for the body. It is called inside Handler.Serve, at most once.
-// A client that waits for 100 Continue gets it now.
+// A client that waits for 100 Continue gets it now. With Config.DecodeBodies it
+// may refuse the request and call b.Done before it returns.
 func (x *Exchange) ReadBody(b Body) {
 	if !x.Alive() {
 		return
@@ -77,8 +80,12 @@ func (x *Exchange) ReadBody(b Body) {
 // AwaitBody is ReadBody for a request that may yet be refused by its head: a
 // client that waits for 100 Continue goes on waiting until Continue.
 func (x *Exchange) AwaitBody(b Body) {
-	if x.Alive() {
-		x.body, x.reading = b, true
+	if !x.Alive() {
+		return
+	}
+	x.body, x.reading = b, true
+	if x.conn.w.cfg.DecodeBodies && string(x.Head.Method) == "POST" {
+		x.decodeBody()
 	}
 }
 
@@ -152,10 +159,10 @@ func (x *Exchange) fail() {
 
 // Respond answers the request. r is borrowed until return. The connection is
 // closed afterwards if r says so, if the client asked for it, or if too much of
-// the body is still to come.
+// the body is still to come. The answer to HEAD is sent without its body.
 func (x *Exchange) Respond(r *http1.Response) {
 	if x.Alive() {
-		x.respond(r, r.NoBody)
+		x.respond(r, r.NoBody || x.isHead)
 		x.settle()
 	}
 }
@@ -170,7 +177,7 @@ func (x *Exchange) Lend(r *http1.Response, release func()) {
 	}
 	c := x.conn
 	x.respond(r, true)
-	if !r.NoBody {
+	if !r.NoBody && !x.isHead {
 		c.out.Send(r.Body)
 	}
 	if owed := c.out.OwedBytes(); owed == 0 {
@@ -191,6 +198,9 @@ func (x *Exchange) respond(r *http1.Response, headOnly bool) {
 	x.keepAlive = keep
 	res := *r
 	res.KeepAlive, res.HTTP10, res.NoBody = keep, x.http10, headOnly
+	if res.Status == 426 {
+		res.Fields = x.upgradeFields(res.Fields)
+	}
 	c.w.buf = http1.AppendResponse(c.w.buf[:0], &res, c.w.date())
 	c.out.SendBorrowed(c.w.buf)
 	x.logAccess(r.Status, len(r.Body))
@@ -267,9 +277,17 @@ func (x *Exchange) lost() {
 // begin is called before anything is written, so that whoever has seen the head
 // is registered (R192); what it returns goes out with the head. It returns nil
 // when the answer is no longer wanted, and when the relay goes down, in which
-// case it has answered 503.
+// case it has refused the request. HEAD gets the head alone: begin is not called
+// and the result is nil.
 func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, begin func(*Peer) []byte) *Peer {
 	if !x.Alive() || x.refuseStopping() {
+		return nil
+	}
+	if x.isHead {
+		x.Respond(&http1.Response{
+			Status: 200, Fields: withoutField(fields, "Connection"),
+			Stream: true, Chunked: true, KeepAlive: !x.http10,
+		})
 		return nil
 	}
 	c := x.conn
@@ -306,7 +324,7 @@ func (x *Exchange) refuseStopping() bool {
 	if !x.conn.w.stopping {
 		return false
 	}
-	x.refuse(503, "shutting down")
+	x.refuseBusy(503, stoppingReason)
 	return true
 }
 

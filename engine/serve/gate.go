@@ -2,6 +2,7 @@ package serve
 
 import (
 	"net/netip"
+	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 )
@@ -20,10 +21,21 @@ type Gate interface {
 	Client(peer netip.Addr, forwarded [][]byte) (addr netip.Addr, ok bool)
 }
 
-const tooMany = "too many connections from this address"
+// overCapWait is how long a connection that the Gate refuses has to send its
+// request head.
+const overCapWait = time.Second
 
-// admit counts a new connection, or answers it at once. One that comes from a
-// trusted proxy is counted with its first request.
+func (w *Worker) gateReason() string {
+	const tooMany = "too many connections from this address"
+	if w.cfg.GateLimit == "" {
+		return tooMany
+	}
+	return tooMany + ": " + w.cfg.GateLimit
+}
+
+// admit counts a new connection. One from a trusted proxy is counted with its
+// first request. So is one over the cap, because the refusal depends on the
+// request.
 func (c *Conn) admit() {
 	g := c.w.cfg.Gate
 	peer := c.tr.RemoteAddr().Addr()
@@ -35,13 +47,16 @@ func (c *Conn) admit() {
 		return
 	}
 	if !g.Acquire(addr) {
-		c.w.stats.PerAddress++
-		c.sendRefusal(c.w.refusalOf(nil), 429, tooMany)
-		c.closeAfterFlush()
-		c.afterWrite()
+		c.setDeadline(dueClose, overCapWait)
 		return
 	}
 	c.count(addr)
+}
+
+// refuseSilent refuses a connection over the cap that sent no request in time.
+func (c *Conn) refuseSilent() {
+	c.w.stats.PerAddress++
+	c.refuse(429, c.w.gateReason())
 }
 
 // recount counts the connection for the client that the request names, where a
@@ -72,23 +87,29 @@ func (c *Conn) recount(h *http1.Head) bool {
 // count makes addr, already acquired, the one that the connection is counted
 // for. Mostly that is the peer, whose address the transport has.
 func (c *Conn) count(addr netip.Addr) {
-	c.counted = addr.IsValid()
-	if c.counted && addr != c.tr.RemoteAddr().Addr() {
-		c.client = &addr
+	switch {
+	case !addr.IsValid():
+	case addr == c.tr.RemoteAddr().Addr():
+		c.client = peerItself
+	default:
+		c.client = new(addr)
 	}
 }
+
+// peerItself stands for the transport's address in Conn.client.
+var peerItself = new(netip.Addr)
 
 // countNobody releases whom the connection is counted for.
 func (c *Conn) countNobody() {
 	if addr := c.countedAs(); addr.IsValid() {
 		c.w.cfg.Gate.Release(addr)
 	}
-	c.counted, c.client = false, nil
+	c.client = nil
 }
 
 // countedAs returns whom the Gate has counted, the zero value for nobody.
 func (c *Conn) countedAs() netip.Addr {
-	if !c.counted {
+	if c.client == nil {
 		return netip.Addr{}
 	}
 	return c.clientAddr()
@@ -102,7 +123,7 @@ func (x *Exchange) ClientAddr() netip.Addr { return x.conn.clientAddr() }
 func (p *Peer) ClientAddr() netip.Addr { return p.c.clientAddr() }
 
 func (c *Conn) clientAddr() netip.Addr {
-	if c.client != nil {
+	if c.client != nil && c.client != peerItself {
 		return *c.client
 	}
 	return c.tr.RemoteAddr().Addr()

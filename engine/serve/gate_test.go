@@ -35,11 +35,12 @@ func (g oneEach) Client(peer netip.Addr, forwarded [][]byte) (netip.Addr, bool) 
 }
 
 // TestC54AtAccept: a peer that is no proxy is counted when it connects, and gets
-// 429 before it asks for anything.
+// 429 even if it asks for nothing.
 func TestC54AtAccept(t *testing.T) {
 	g := oneEach{}
 	r := newRigConfig(t, Config{Handler: &app{}, Budget: NewBudget(1 << 20), Gate: g})
 	first, second := r.dial(), r.dial()
+	r.pass(overCapWait)
 	second.wantAnswers("Too Many Requests too many connections from this address\n (close)|")
 	second.wantState("fin")
 	first.send(get("/now"))

@@ -91,7 +91,7 @@ func (c *Conn) watchInput() {
 		}
 	case c.x == nil && c.due[dueIdle] == 0:
 		c.clearDeadline(dueHead)
-		c.setDeadline(dueIdle, IdleTimeout)
+		c.setDeadline(dueIdle, c.w.cfg.IdleTimeout)
 	}
 }
 
@@ -100,21 +100,24 @@ func (c *Conn) begin(h *http1.Head) {
 	c.w.stats.Requests++
 	c.clearDeadline(dueIdle)
 	c.clearDeadline(dueHead)
+	c.clearDeadline(dueClose) // see admit
+	c.requested = true
 	x := c.w.exchanges.get()
 	x.conn, x.Head = c, h
 	x.http10 = h.Minor == 0
+	x.isHead, x.proxied = string(h.Method) == "HEAD", h.Proxied()
 	x.keepAlive = h.KeepAlive && !c.w.stopping
 	x.expects = h.ExpectContinue
 	x.length = h.ContentLength
 	x.window, x.leastBytes = BodyWindow, BodyWindowBytes
-	x.refusal = c.w.refusalOf(h.Path)
+	x.refusal = c.w.cfg.refusalOf(h.Path)
 	c.x = x
 	if h.ContentLength != 0 {
 		c.setDeadline(dueBody, BodyWindow)
 	}
 	defer c.contain()
 	if !c.recount(h) {
-		x.refuse(429, tooMany)
+		x.refuseBusy(429, c.w.gateReason())
 		return
 	}
 	x.note(h)

@@ -226,7 +226,7 @@ func TestBodyRate(t *testing.T) {
 	r.pass(seconds(59))
 	s.wantAnswers("")
 	r.pass(seconds(2))
-	s.wantAnswers("Request Timeout request body took too long\n (close)|")
+	s.wantAnswers("Request Timeout request body is slower than 4096 bytes in 1m0s (fixed limit)\n (close)|")
 }
 
 // TestRefusals: whoever serves a path says how its requests are refused, and
@@ -248,8 +248,8 @@ func TestRefusals(t *testing.T) {
 	}})
 	for _, c := range []struct{ request, want string }{
 		{"no http\r\n\r\n", "Bad Request nobody: "},
-		{"POST /mine HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n", "Request Timeout me: request body took too long (close)|"},
-		{"POST /other HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n", "Request Timeout request body took too long\n (close)|"},
+		{"POST /mine HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n", "Request Timeout me: request body is slower than 4096 bytes in 10s (fixed limit) (close)|"},
+		{"POST /other HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n", "Request Timeout request body is slower than 4096 bytes in 10s (fixed limit)\n (close)|"},
 		{"POST /mine HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nz\r\n", "Bad Request me: "},
 	} {
 		s := r.dial()

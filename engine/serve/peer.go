@@ -59,6 +59,13 @@ type ControlHandler interface {
 	OnFault(err *wsframe.Error) (last []byte)
 }
 
+// LimitHandler is a SocketHandler whose message limit comes from a setting.
+type LimitHandler interface {
+	// LimitSetting returns the name of the setting behind the current
+	// Peer.SetLimit, "" for a fixed limit. The reason of close 1009 names it.
+	LimitSetting() string
+}
+
 // Peer is the protocol's view of a connection that receives events: an SSE
 // stream or a WebSocket. Loop only. After the handler's OnClose its methods do
 // nothing.
@@ -244,7 +251,7 @@ func (p *Peer) EndStream() {
 		return
 	}
 	c.phase = phaseHTTP
-	c.setDeadline(dueIdle, IdleTimeout)
+	c.setDeadline(dueIdle, c.w.cfg.IdleTimeout)
 	c.afterWrite()
 }
 

@@ -22,7 +22,7 @@ type Handler interface {
 const (
 	HeadTimeout  = 10 * time.Second // from the first octet of a head (R47)
 	FirstTimeout = 30 * time.Second // without any request
-	IdleTimeout  = 75 * time.Second // between requests
+	IdleTimeout  = 75 * time.Second // between requests, unless Config sets it
 	// BodyWindow and BodyWindowBytes are the least rate of a body: so many
 	// bytes arrive in each window, or the request is cut.
 	BodyWindow      = 10 * time.Second
@@ -95,9 +95,23 @@ type Config struct {
 	Log     *slog.Logger
 	Gate    Gate // may be nil
 	// Refusals says how requests for a path are refused by this package itself;
-	// path is nil when that is not known. It is called on the loops. A nil
-	// function, or one that returns nil, is a line of text.
+	// path is nil when that is not known. It is called on the loops and by
+	// Unavailable. A nil function, or one that returns nil, is a line of text.
 	Refusals func(path []byte) Refusal
+	// Busy may replace the 429 or 503 of a request that meets a connection cap
+	// or a shutdown. It is called like Refusals. Nil, or a nil result, keeps the
+	// refusal.
+	Busy func(h *http1.Head, reason string) *http1.Response
+	// GateLimit is appended to the reason of the Gate's refusals. It names the
+	// limit and its setting.
+	GateLimit string
+	// IdleTimeout is how long a connection may wait between requests, 0 for the
+	// constant IdleTimeout.
+	IdleTimeout time.Duration
+	// DecodeBodies makes ReadBody inflate the gzip body of a POST and refuse
+	// other content codings with 415. Each Body must then limit the bytes it
+	// takes: Head.ContentLength is the compressed size.
+	DecodeBodies bool
 	// AccessLog writes one line a request: never a query (R15).
 	AccessLog bool
 }
@@ -157,6 +171,9 @@ type Stats struct {
 func NewWorker(cfg Config, l *loop.Loop, set *fanout.Set) *Worker {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
+	}
+	if cfg.IdleTimeout <= 0 {
+		cfg.IdleTimeout = IdleTimeout
 	}
 	return &Worker{cfg: cfg, loop: l, set: set, began: l.Now(), heads: http1.NewScratch()}
 }
@@ -255,6 +272,16 @@ func (w *Worker) RequestsLeft() (left int) {
 		}
 	}
 	return left
+}
+
+// NewConns returns how many connections have not sent their first request yet.
+func (w *Worker) NewConns() (n int) {
+	for c := w.first; c != nil; c = c.next {
+		if c.phase == phaseHTTP && !c.requested {
+			n++
+		}
+	}
+	return n
 }
 
 // PeersLeft returns how many peers were not told yet.

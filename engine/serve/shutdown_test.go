@@ -35,7 +35,7 @@ func TestShutdown(t *testing.T) {
 		{
 			name: "head that does not come", in: "GET /n", room: -1, state: "open",
 			then: func(_ *app, s *sock) { s.r.pass(stoppingHead + tick) },
-			want: headTimeout, end: "fin",
+			want: "Request Timeout shutting down\n (close)|", end: "fin",
 		},
 		{
 			name: "body half read", in: halfBody, room: -1, state: "open",

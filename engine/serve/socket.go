@@ -1,7 +1,9 @@
 package serve
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/wsframe"
@@ -206,7 +208,7 @@ func (c *Conn) chargeSocket() {
 		if c.peer != nil {
 			c.peer.socketHandler().Overloaded()
 		} else {
-			c.closeWith(1013, "")
+			c.closeWith(1013, c.w.BudgetReason())
 		}
 		return
 	}
@@ -345,7 +347,10 @@ func (c *Conn) tellFault(err *wsframe.Error) (last []byte) {
 // (R333).
 func (c *Conn) failSocket(err error) {
 	c.w.stats.ProtocolErrors++
-	code := 1002
+	code, reason := 1002, ""
+	if errors.Is(err, wsframe.ErrMessageTooBig) {
+		reason = c.tooBigReason()
+	}
 	var last []byte
 	var e *wsframe.Error
 	if errors.As(err, &e) {
@@ -354,7 +359,18 @@ func (c *Conn) failSocket(err error) {
 			return
 		}
 	}
-	c.closeSaying(last, code, "")
+	c.closeSaying(last, code, reason)
+}
+
+func (c *Conn) tooBigReason() string {
+	setting := ""
+	if c.peer != nil {
+		if h, ok := c.peer.handler.(LimitHandler); ok {
+			setting = h.LimitSetting()
+		}
+	}
+	return fmt.Sprintf("message is larger than %d bytes (%s)",
+		cmp.Or(c.socket.limit, wsframe.DefaultLimit), cmp.Or(setting, "fixed limit"))
 }
 
 // closeWith sends a Close frame and closes without waiting for an answer.

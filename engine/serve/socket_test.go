@@ -199,11 +199,11 @@ func TestR332Limit(t *testing.T) {
 	s.send(textFrame("0123456789"))
 	s.wantFrames("")
 	s.send(textFrame("0123456789A"))
-	s.wantFrames("close:1009")
+	s.wantFrames("close:1009 message is larger than 10 bytes (fixed limit)")
 
 	s, _ = openSocket(r, a)
 	s.send(textFrame(big)[:14]) // the header alone decides
-	s.wantFrames("close:1009")
+	s.wantFrames("close:1009 message is larger than 65536 bytes (fixed limit)")
 	s.wantState("fin")
 }
 

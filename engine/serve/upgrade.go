@@ -12,6 +12,26 @@ import (
 // begin is then not known (RFC 9110 section 7.8).
 var errUpgradeBody = errors.New("upgrade with a request body")
 
+// UpgradeRequired is the reason to give in the 426 of a WebSocket route.
+const UpgradeRequired = "this route is a WebSocket, but the request asks for no upgrade; " +
+	"a proxy in front must forward the Upgrade and Connection headers"
+
+// upgradeFields adapts the fields of a 426. Upgrade applies to one hop, so
+// Connection must name it (RFC 9110 section 7.8). Behind a proxy it is omitted:
+// nginx forwards it, which makes an HTTP/2 response malformed (RFC 9113 section
+// 8.2.2).
+func (x *Exchange) upgradeFields(fields []http1.Field) []http1.Field {
+	switch {
+	case x.proxied || fieldIndex(fields, "Upgrade") < 0:
+		return withoutField(fields, "Upgrade")
+	case !x.keepAlive:
+		return withField(fields, "Connection", "Upgrade, close")
+	case x.http10:
+		return withField(fields, "Connection", "Upgrade, keep-alive")
+	}
+	return withField(fields, "Connection", "Upgrade")
+}
+
 // Upgrade finishes the WebSocket handshake (R300 to R302) and returns the peer,
 // or answers with the handshake error, or 503 when the relay goes down, and
 // returns nil. It is called inside Handler.Serve.
