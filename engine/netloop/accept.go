@@ -85,7 +85,7 @@ func (s *Server) acceptFrom(ln net.Listener) {
 			s.log.Warn("accept failed", "error", err, "conns", s.Conns())
 		}
 		if exhausted(err) {
-			s.refused.descriptors.Add(s.spare.refuseWaiting(ln))
+			s.refused.descriptors.Add(s.spare.refuseWaiting(ln, &s.lingers.refuser))
 		}
 		if !s.pause(wait) {
 			return

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// refusal is the answer to a connection over the cap: a whole response, since
-// nothing was read (RFC 9110, 15.6.4 and 10.2.3).
+// refusal is the answer to a connection over the cap unless SetRefusal was
+// called (RFC 9110, 15.6.4 and 10.2.3).
 const refusal = "HTTP/1.1 503 Service Unavailable\r\n" +
 	"Retry-After: 1\r\n" +
 	"Connection: close\r\n" +
@@ -30,19 +30,29 @@ const (
 	refuseBurst = 64
 )
 
-// answerRefusal writes the refusal and a FIN. It does not block: the send
-// buffer of a new socket is empty.
-func answerRefusal(fd int) {
-	_, _ = writeSocket(fd, []byte(refusal))
+// sendLast writes a short response and a FIN. It does not block: the send buffer
+// of a new socket is empty.
+func sendLast(fd int, response []byte) {
+	_, _ = writeSocket(fd, response)
 	shutdownWrite(fd)
+}
+
+// withDescriptor calls f with the descriptor of nc, unless nc is closed.
+func withDescriptor(nc net.Conn, f func(fd int)) {
+	if sc, ok := nc.(syscall.Conn); ok {
+		if rc, err := sc.SyscallConn(); err == nil {
+			_ = rc.Control(func(fd uintptr) { f(int(fd)) })
+		}
+	}
 }
 
 // lingerers are sockets whose connection is over but whose peer still sends.
 // At most cap(slots) linger, each for lingerTime and lingerBytes at most; more
 // are closed at once.
 type lingerers struct {
-	slots chan struct{}
-	wait  sync.WaitGroup
+	slots   chan struct{}
+	wait    sync.WaitGroup
+	refuser refuser
 
 	// Guarded by mu.
 	mu      sync.Mutex
@@ -54,23 +64,23 @@ func newLingerers(slots int) *lingerers {
 	return &lingerers{slots: make(chan struct{}, slots), conns: map[net.Conn]struct{}{}}
 }
 
-// refuse answers nc with 503 and closes it such that the peer can read that.
-// It takes nc over and does not block.
+// refuse answers nc and closes it such that the peer can read the answer. It
+// takes nc over and blocks for acceptorWait at most.
 func (l *lingerers) refuse(nc net.Conn) {
-	finished := true
-	if sc, ok := nc.(syscall.Conn); ok {
-		if rc, err := sc.SyscallConn(); err == nil {
-			_ = rc.Control(func(fd uintptr) {
-				answerRefusal(int(fd))
-				_, finished = discardInput(int(fd), make([]byte, 4<<10), arrivedBytes)
-			})
-		}
+	if l.refuser.respond != nil && l.take() {
+		l.linger(nc, l.refuser.answerParked)
+		return
 	}
+	finished := true
+	withDescriptor(nc, func(fd int) {
+		l.refuser.answer(fd, true)
+		_, finished = discardInput(fd, make([]byte, 4<<10), arrivedBytes)
+	})
 	if finished || !l.take() {
 		_ = nc.Close()
 		return
 	}
-	l.linger(nc)
+	l.linger(nc, nil)
 }
 
 // adopt lets the socket fd linger, which it takes over. It does not block.
@@ -86,7 +96,7 @@ func (l *lingerers) adopt(fd int) {
 		<-l.slots
 		return
 	}
-	l.linger(nc)
+	l.linger(nc, nil)
 }
 
 func (l *lingerers) take() bool {
@@ -98,8 +108,9 @@ func (l *lingerers) take() bool {
 	}
 }
 
-// linger discards what nc receives until its end, then gives the slot back.
-func (l *lingerers) linger(nc net.Conn) {
+// linger calls answer unless it is nil, discards what nc receives until its end,
+// then gives the slot back.
+func (l *lingerers) linger(nc net.Conn, answer func(net.Conn)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.stopped {
@@ -108,8 +119,11 @@ func (l *lingerers) linger(nc net.Conn) {
 		return
 	}
 	l.conns[nc] = struct{}{}
-	_ = nc.SetReadDeadline(time.Now().Add(lingerTime))
 	l.wait.Go(func() {
+		if answer != nil {
+			answer(nc)
+		}
+		_ = nc.SetReadDeadline(time.Now().Add(lingerTime))
 		_, _ = io.Copy(io.Discard, io.LimitReader(nc, lingerBytes))
 		_ = nc.Close()
 		l.mu.Lock()
@@ -184,7 +198,7 @@ func (p *spare) emptyLocked() {
 
 // refuseWaiting accepts and refuses connections that wait in ln and returns how
 // many.
-func (p *spare) refuseWaiting(ln net.Listener) (n int64) {
+func (p *spare) refuseWaiting(ln net.Listener, r *refuser) (n int64) {
 	sc, ok := ln.(syscall.Conn)
 	if !ok {
 		return 0
@@ -203,7 +217,7 @@ func (p *spare) refuseWaiting(ln net.Listener) (n int64) {
 			if err != nil {
 				return
 			}
-			answerRefusal(fd)
+			r.answer(fd, false)
 			discardInput(fd, scratch, arrivedBytes)
 			closeDescriptor(fd)
 			n++

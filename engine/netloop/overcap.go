@@ -1,0 +1,116 @@
+package netloop
+
+import (
+	"bytes"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// requestWait is how long a refused connection has to send its request
+	// head, and requestBytes how much of it is read: more than the longest head
+	// that is served.
+	requestWait  = time.Second
+	requestBytes = 144 << 10
+	// acceptorWait is how long the accept goroutines may wait for request heads
+	// in each second, in total. They wait when no descriptor is left to park a
+	// connection on; new connections queue in the kernel meanwhile.
+	acceptorWait = 500 * time.Millisecond
+)
+
+// RefusalFunc returns the whole response to a connection that is not served.
+// input is what the client sent in time, normally a request head. atCap is true
+// at the connection cap and false when the process is out of descriptors. It is
+// called on any goroutine.
+type RefusalFunc func(input []byte, atCap bool) []byte
+
+// SetRefusal makes the server read the request head of a connection that it
+// refuses, and answer with f's response. Without it the server sends an empty
+// 503 at once. It must be called before Serve.
+func (s *Server) SetRefusal(f RefusalFunc) { s.lingers.refuser.respond = f }
+
+// refuser answers connections that are not served.
+type refuser struct {
+	// Immutable once the server serves.
+	respond RefusalFunc // nil for the fixed refusal
+
+	// Guarded by mu: the use of acceptorWait.
+	mu     sync.Mutex
+	since  time.Time
+	waited time.Duration
+}
+
+// answerParked sends the refusal and a FIN, on a goroutine of nc's own.
+func (r *refuser) answerParked(nc net.Conn) {
+	_ = nc.SetReadDeadline(time.Now().Add(requestWait))
+	input := readHead(nc.Read)
+	withDescriptor(nc, func(fd int) {
+		if len(input) == 0 { // a stalled process misses the deadline with input waiting
+			input = readHeadUntil(fd, time.Time{})
+		}
+		sendLast(fd, r.respond(input, true))
+	})
+}
+
+// answer sends the refusal and a FIN, on an accept goroutine.
+func (r *refuser) answer(fd int, atCap bool) {
+	if r.respond == nil {
+		sendLast(fd, []byte(refusal))
+		return
+	}
+	start := time.Now()
+	input := readHeadUntil(fd, start.Add(r.spend(start, 0)))
+	r.spend(start, time.Since(start))
+	// Without input the client may be an EventSource whose request is on its
+	// way. It retries after a closed connection, but never after a 503.
+	if len(input) > 0 {
+		sendLast(fd, r.respond(input, atCap))
+	}
+}
+
+// spend counts d against acceptorWait and returns what is left of it.
+func (r *refuser) spend(now time.Time, d time.Duration) time.Duration {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now.Sub(r.since) >= time.Second {
+		r.since, r.waited = now, 0
+	}
+	r.waited += d
+	return acceptorWait - r.waited
+}
+
+// readHead reads up to an empty line, an error or about requestBytes.
+func readHead(read func([]byte) (int, error)) (input []byte) {
+	const end, step = "\r\n\r\n", 4 << 10
+	for len(input) < requestBytes {
+		at := len(input)
+		input = slices.Grow(input, step)
+		n, err := read(input[at : at+step])
+		input = input[:at+n]
+		if err != nil || bytes.Contains(input[max(at-len(end), 0):], []byte(end)) {
+			break
+		}
+	}
+	return input
+}
+
+// readHeadUntil is readHead for a non-blocking descriptor. After the deadline it
+// still reads what has arrived.
+func readHeadUntil(fd int, deadline time.Time) []byte {
+	return readHead(func(p []byte) (int, error) {
+		n, err := unix.Read(fd, p)
+		switch left := time.Until(deadline); {
+		case n > 0:
+			return n, nil
+		case err == unix.EAGAIN && left > 0:
+			_, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, int(left.Milliseconds())+1)
+			return 0, nil
+		}
+		return 0, io.EOF
+	})
+}
