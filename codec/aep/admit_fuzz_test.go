@@ -61,7 +61,7 @@ func FuzzScan(f *testing.F) {
 			t.Fatal("input modified")
 		}
 		var broken *SyntaxError
-		if errors.As(err, &broken) && broken.Reason == "nested too deep" {
+		if errors.As(err, &broken) && broken.Reason == tooDeep {
 			return
 		}
 		if want := json.Valid(text) && utf8.Valid(text); (err == nil) != want {

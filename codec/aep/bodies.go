@@ -4,12 +4,16 @@ import "strconv"
 
 // AppendCapabilities appends the `capabilities` object of the discovery
 // document and of the relay's hello (R55, R56). Buffer is the number of events
-// kept for each session, boot the id drawn at start.
+// kept for each session, boot the id drawn at start, "" to omit it.
 func AppendCapabilities(dst []byte, buffer int, boot string) []byte {
 	dst = append(dst, `{"filters":["attr-match"],"replay":{"buffer":`...)
 	dst = strconv.AppendInt(dst, int64(buffer), 10)
 	dst = append(dst, `,"all":true},"capture":["none","metadata","redacted",`+
-		`"full"],"control":{"accepts":[]},"roster":{},"experimental":{"boot":`...)
+		`"full"],"control":{"accepts":[]},"roster":{}`...)
+	if boot == "" {
+		return append(dst, '}')
+	}
+	dst = append(dst, `,"experimental":{"boot":`...)
 	dst = appendQuoted(dst, boot)
 	return append(dst, "}}"...)
 }
@@ -51,6 +55,7 @@ func AppendControlRefused(dst []byte, line int, detail string) []byte {
 func AppendTooLarge(dst []byte, maxBytes int64) []byte {
 	dst = append(dst, `{"error":"payload-too-large","max_bytes":`...)
 	dst = strconv.AppendInt(dst, maxBytes, 10)
+	dst = appendStringMember(dst, "detail", TooLargeReason(maxBytes))
 	return append(dst, '}')
 }
 
@@ -61,7 +66,23 @@ func AppendTooMany(dst []byte, limit, count int) []byte {
 	dst = strconv.AppendInt(dst, int64(limit), 10)
 	dst = append(dst, `,"count":`...)
 	dst = strconv.AppendInt(dst, int64(count), 10)
+	dst = appendStringMember(dst, "detail", TooManyReason(limit))
 	return append(dst, '}')
+}
+
+// TooLargeReason is the detail of AppendTooLarge.
+func TooLargeReason(maxBytes int64) string {
+	return "request body is larger than " + strconv.FormatInt(maxBytes, 10) + " bytes (AEP_MAX_BODY)"
+}
+
+// TooManyReason is the detail of AppendTooMany.
+func TooManyReason(limit int) string {
+	return "batch has more than " + strconv.Itoa(limit) + " events (AEP_MAX_BATCH)"
+}
+
+// FromTooLargeReason is what to tell a client for ErrFromTooLarge.
+func FromTooLargeReason(limit int) string {
+	return "from has more than " + strconv.Itoa(limit) + " positions (AEP_MAX_FROM)"
 }
 
 func appendLineError(dst []byte, name string, line int, detail string) []byte {

@@ -2,6 +2,8 @@ package aep
 
 import (
 	_ "embed"
+	"maps"
+	"slices"
 	"strings"
 )
 
@@ -11,6 +13,11 @@ var categoriesText string
 // categories is the closed set of core categories, read once from
 // categories.txt, so that a category added later is one line there (R116).
 var categories = parseCategories(categoriesText)
+
+// typeHelp explains the grammar of event types to a publisher.
+var typeHelp = "use CATEGORY.NAME with one of the categories " +
+	strings.Join(slices.Sorted(maps.Keys(categories)), ", ") +
+	", or x.VENDOR.CATEGORY.NAME; names consist of a-z, 0-9 and _"
 
 func parseCategories(text string) map[string]struct{} {
 	set := make(map[string]struct{})

@@ -21,11 +21,11 @@ const (
 // EnvelopeError says that a JSON text is not an event: it breaks a rule of the
 // envelope. On the wire it is invalid-event (contract, section 5).
 type EnvelopeError struct {
-	Rule   string // the broken rule, such as "R102"
+	Rule   string // the broken rule, such as "R102"; not for users
 	Detail string // free text, repeats little of the input
 }
 
-func (e *EnvelopeError) Error() string { return e.Detail + " (" + e.Rule + ")" }
+func (e *EnvelopeError) Error() string { return e.Detail }
 
 func refuse(rule, detail string) *EnvelopeError {
 	return &EnvelopeError{Rule: rule, Detail: detail}
@@ -96,13 +96,12 @@ func (s *Scanner) admitCore(m *member, c core) *EnvelopeError {
 	}
 	switch {
 	case c == coreType && !validType(value):
-		return refuse("R103", "type "+quote(value)+
-			" does not fit the grammar of event types")
+		return refuse("R103", "type "+quote(value)+" is not valid: "+typeHelp)
 	case c == coreType:
 		e.class = ClassOf(viewString(value))
 		e.core[c] = p
 	case c == coreSession && len(value) > maxSessionBytes:
-		return refuse("R109", "session is longer than 1024 bytes")
+		return refuse("R109", "session is longer than 1024 bytes (fixed limit)")
 	case c < coreEpoch:
 		e.core[c] = p
 	}

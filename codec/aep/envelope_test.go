@@ -63,10 +63,10 @@ func checkRule(t testing.TB, err error, rule string) {
 	if !errors.As(err, &broken) {
 		t.Fatalf("got %v, want a refusal under %s", err, rule)
 	}
-	if broken.Rule != rule || err.Error() != broken.Detail+" ("+rule+")" {
+	if broken.Rule != rule || err.Error() != broken.Detail {
 		t.Fatalf("got %v, want %s", err, rule)
 	}
-	if len(broken.Detail) > 200 || broken.Detail == "" {
+	if len(broken.Detail) > 200+len(typeHelp) || broken.Detail == "" {
 		t.Fatalf("detail of %d bytes: %q", len(broken.Detail), broken.Detail)
 	}
 }

@@ -14,7 +14,7 @@ var ErrFrame = errors.New("frame is not a JSON object")
 // ErrHelloTooLarge is returned for a hello whose capabilities.control or
 // capabilities.emits has more than 4 KiB of JSON text (R312).
 var ErrHelloTooLarge = errors.New(
-	"capabilities.control and capabilities.emits may have 4096 bytes each")
+	"capabilities.control and capabilities.emits may have 4096 bytes each (fixed limit)")
 
 const maxDeclaredBytes = 4 << 10
 

@@ -13,6 +13,8 @@ const (
 	keepBytes   = 64 << 10
 )
 
+var tooDeep = fmt.Sprintf("nested too deep: more than %d levels (fixed limit)", maxDepth)
+
 // Scanner checks JSON texts and makes events of them. It holds reusable
 // scratch: one Scanner per loop, never two goroutines at once. The zero
 // Scanner is ready.
@@ -68,7 +70,7 @@ func (s *Scanner) Scan(text []byte) error {
 	s.reset()
 	i := -1
 	if len(text) > maxTextBytes {
-		s.fail(0, "text is too long")
+		s.fail(0, fmt.Sprintf("text is longer than %d bytes (fixed limit)", maxTextBytes))
 	} else {
 		s.text = text
 		i = s.scanText()
@@ -178,7 +180,7 @@ func (s *Scanner) scanValue(i, outer int) int {
 		if i < len(b) && (b[i] == '{' || b[i] == '[') {
 			bracket := b[i]
 			if depth == maxDepth {
-				return s.fail(i, "nested too deep")
+				return s.fail(i, tooDeep)
 			}
 			s.setOpen(depth, bracket == '{')
 			depth++

@@ -4,6 +4,7 @@ package aep
 
 import (
 	"errors"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -23,7 +24,7 @@ func TestScanTooLong(t *testing.T) {
 	}()
 	var s Scanner
 	var broken *SyntaxError
-	if err := s.Scan(text); !errors.As(err, &broken) || broken.Reason != "text is too long" {
+	if err := s.Scan(text); !errors.As(err, &broken) || !strings.HasPrefix(broken.Reason, "text is longer than ") {
 		t.Errorf("got %v", err)
 	}
 }

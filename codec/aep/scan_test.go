@@ -133,7 +133,7 @@ func TestScanDepth(t *testing.T) {
 		}
 		var broken *SyntaxError
 		err := scanText(f(1001))
-		if !errors.As(err, &broken) || broken.Reason != "nested too deep" {
+		if !errors.As(err, &broken) || broken.Reason != tooDeep {
 			t.Errorf("%.20s: %v", f(1001), err)
 		}
 		if scanText(f(1_000_000)) == nil {

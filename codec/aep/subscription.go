@@ -9,7 +9,7 @@ import (
 // ErrSubscriptionID is returned for an id that is neither a string nor a
 // number, or has more than 256 bytes (R321, R323).
 var ErrSubscriptionID = errors.New(
-	"id must be a string or a number of at most 256 bytes")
+	"id must be a string or a number of at most 256 bytes (fixed limit)")
 
 // ErrCeiling is returned for a ceiling that is no capture level (R240).
 var ErrCeiling = errors.New(
