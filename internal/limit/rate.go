@@ -1,6 +1,7 @@
 package limit
 
 import (
+	"fmt"
 	"hash/maphash"
 	"net/netip"
 	"sync"
@@ -31,10 +32,11 @@ const (
 // burst - (full-now) * rate events.
 type Rate struct {
 	// immutable after construction
-	start    time.Time
-	perEvent float64       // nanoseconds in which a bucket gains one event
-	refill   time.Duration // in which an empty bucket becomes full
-	seed     maphash.Seed
+	rate, burst int
+	start       time.Time
+	perEvent    float64       // nanoseconds in which a bucket gains one event
+	refill      time.Duration // in which an empty bucket becomes full
+	seed        maphash.Seed
 
 	shards [shardCount]shard
 }
@@ -53,11 +55,13 @@ func newRate(rate, burst int, start time.Time, buckets int) *Rate {
 		return nil
 	}
 	r := &Rate{
+		rate:     min(rate, MaxRate),
+		burst:    min(max(burst, 1), MaxBurst),
 		start:    start,
 		perEvent: float64(time.Second) / float64(min(rate, MaxRate)),
 		seed:     maphash.MakeSeed(),
 	}
-	r.refill = r.cost(min(max(burst, 1), MaxBurst))
+	r.refill = r.cost(r.burst)
 	for i := range r.shards {
 		r.shards[i].init(buckets)
 	}
@@ -100,6 +104,12 @@ func (r *Rate) Allow(addr netip.Addr, n int, now time.Time) (ok bool, retryAfter
 	}
 	b.full = at + owed + cost
 	return true, 0
+}
+
+// Reason returns what to tell a client that Allow has refused.
+func (r *Rate) Reason() string {
+	return fmt.Sprintf("too many events from this address: the limit is %d per second (SLUICE_INGEST_RATE) "+
+		"after a burst of %d (SLUICE_INGEST_BURST)", r.rate, r.burst)
 }
 
 // Len returns the number of addresses that are remembered.

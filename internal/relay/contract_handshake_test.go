@@ -46,7 +46,7 @@ func TestR300Handshake(t *testing.T) {
 		{"R301 long key", "GET", "/socket", without(key, "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZSBhbmQgbW9yZQ=="), []int{400}},
 		{"R301 version 8", "GET", "/socket", without(version, "Sec-WebSocket-Version: 8"), []int{400}},
 		{"R301 no version", "GET", "/socket", without(version), []int{400}},
-		{"R31 no upgrade", "GET", "/socket", without(upgrade), []int{404}},
+		{"R31 no upgrade", "GET", "/socket", without(upgrade), []int{426}},
 		{"R31 upgrade to something else", "GET", "/socket", without(upgrade, "Upgrade: h2c"), []int{400, 404, 426}},
 	} {
 		r := f.do(t, c.method, f.request(c.method, c.target, c.headers...))

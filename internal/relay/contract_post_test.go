@@ -36,7 +36,7 @@ func (c postCase) run(t *testing.T, f *fixture) *relaytest.Response {
 		t.Errorf("%s: status %d %q, want %d", c.name, r.Status, r.Body, c.status)
 		return r
 	}
-	wantCORS(t, c.name, r, c.status == 401)
+	wantCORS(t, c.name, r, c.status != 202)
 	if c.answer == "" {
 		if len(r.Body) != 0 {
 			t.Errorf("%s: body %q, want none", c.name, r.Body)

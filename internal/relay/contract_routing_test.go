@@ -29,12 +29,12 @@ func TestR31RouteTable(t *testing.T) {
 		{"R36", open, "OPTIONS", "/stream", 204, true, ""},
 		{"R36", open, "OPTIONS", "/stream?x=1", 204, true, ""},
 		{"R36", open, "OPTIONS", "/connections", 204, true, ""},
-		{"R30 only two preflights", open, "OPTIONS", "/events", 401, true, ""},
-		{"R30 only two preflights", authed, "OPTIONS", "/events", 404, false, ""},
-		{"R30 only two preflights", authed, "OPTIONS", "/healthz", 404, false, ""},
-		{"R30 only two preflights", open, "OPTIONS", "/socket", 401, true, ""},
+		{"R36", open, "OPTIONS", "/events", 204, true, ""},
+		{"R36", authed, "OPTIONS", "/events", 204, true, ""},
+		{"R30 no preflight", authed, "OPTIONS", "/healthz", 404, true, ""},
+		{"R30 no preflight", open, "OPTIONS", "/socket", 401, true, ""},
 		{"R30 401 before 404", open, "GET", "/nope", 401, true, ""},
-		{"R30 401 before 404", open, "HEAD", "/healthz", 401, true, ""},
+		{"R30 401 before 404", open, "HEAD", "/stream", 401, true, ""},
 		{"R30 401 before 404", open, "POST", "/healthz", 401, true, ""},
 		{"R30 401 before 404", open, "GET", "/healthz/", 401, true, ""},
 		{"R41", open, "GET", "/", 401, true, ""},
@@ -45,24 +45,24 @@ func TestR31RouteTable(t *testing.T) {
 		{"R41", open, "GET", "/stream", 401, true, ""},
 		{"R41", open, "GET", "/socket", 401, true, ""},
 		{"R31", authed, "GET", "/connections", 200, true, jsonType},
-		{"R31", authed, "GET", "/events", 200, false, jsonType},
-		{"R31", authed, "GET", "/.well-known/aep", 200, false, jsonType},
-		{"R31", authed, "GET", "/", 404, false, ""},
-		{"R31", authed, "GET", "/nope", 404, false, ""},
-		{"R31 HEAD", authed, "HEAD", "/healthz", 404, false, ""},
-		{"R31 HEAD", authed, "HEAD", "/stream", 404, false, ""},
-		{"R31 HEAD", authed, "HEAD", "/events", 404, false, ""},
-		{"R31 method", authed, "POST", "/stream", 404, false, ""},
-		{"R31 method", authed, "POST", "/healthz", 404, false, ""},
-		{"R31 method", authed, "DELETE", "/events", 404, false, ""},
-		{"R31 method", authed, "PUT", "/events", 404, false, ""},
-		{"R31 method", authed, "get", "/events", 404, false, ""},
-		{"R31 slash", authed, "GET", "/healthz/", 404, false, ""},
-		{"R31 slash", authed, "GET", "/stream/", 404, false, ""},
-		{"R31 slash", authed, "GET", "/events/", 404, false, ""},
-		{"R31 no upgrade", authed, "GET", "/socket", 404, false, ""},
-		{"R32 escapes stay", authed, "GET", "/%65vents", 404, false, ""},
-		{"R32 case counts", authed, "GET", "/Events", 404, false, ""},
+		{"R31", authed, "GET", "/events", 200, true, jsonType},
+		{"R31", authed, "GET", "/.well-known/aep", 200, true, jsonType},
+		{"R31", authed, "GET", "/", 404, true, ""},
+		{"R31", authed, "GET", "/nope", 404, true, ""},
+		{"R31 HEAD", open, "HEAD", "/healthz", 200, false, ""},
+		{"R31 HEAD", authed, "HEAD", "/stream", 200, true, ""},
+		{"R31 HEAD", authed, "HEAD", "/events", 200, true, ""},
+		{"R31 method", authed, "POST", "/stream", 404, true, ""},
+		{"R31 method", authed, "POST", "/healthz", 404, true, ""},
+		{"R31 method", authed, "DELETE", "/events", 404, true, ""},
+		{"R31 method", authed, "PUT", "/events", 404, true, ""},
+		{"R31 method", authed, "get", "/events", 404, true, ""},
+		{"R31 slash", authed, "GET", "/healthz/", 404, true, ""},
+		{"R31 slash", authed, "GET", "/stream/", 404, true, ""},
+		{"R31 slash", authed, "GET", "/events/", 404, true, ""},
+		{"R31 no upgrade", authed, "GET", "/socket", 426, true, "text/plain; charset=utf-8"},
+		{"R32 escapes stay", authed, "GET", "/%65vents", 404, true, ""},
+		{"R32 case counts", authed, "GET", "/Events", 404, true, ""},
 	}
 	for _, c := range cases {
 		var headers []string
@@ -101,7 +101,7 @@ func wantCORS(t *testing.T, name string, r *relaytest.Response, want bool) {
 func TestR36Preflight(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, nil)
-	for _, path := range []string{"/stream", "/connections"} {
+	for _, path := range []string{"/stream", "/connections", "/events", "/.well-known/aep"} {
 		r := f.do(t, "OPTIONS", f.request("OPTIONS", path, "Origin: https://elsewhere.example",
 			"Access-Control-Request-Headers: authorization,last-event-id,cache-control,aep-version"))
 		for name, want := range map[string]string{
@@ -147,8 +147,6 @@ func TestR40Authentication(t *testing.T) {
 		{"R40 right header, wrong query", "tok", "access_token=no", header("Bearer tok"), true},
 		{"R40 foreign scheme, right query", "tok", "access_token=tok", header("Basic dG9r"), true},
 		{"R40 both wrong", "tok", "access_token=no", header("Bearer no"), false},
-		{"R40 first value counts", "tok", "access_token=tok&access_token=no", nil, true},
-		{"R40 first value counts", "tok", "access_token=no&access_token=tok", nil, false},
 		{"R40 nothing", "tok", "", nil, false},
 		{"R34 empty is absent", "tok", "access_token=", nil, false},
 		{"R40 longer", "tok", "", header("Bearer tokk"), false},
@@ -309,7 +307,7 @@ func TestR38WebPageGuards(t *testing.T) {
 			if r.Status != 403 || len(r.Body) == 0 {
 				t.Errorf("%s: status %d, body %q, want 403 with a text", name, r.Status, r.Body)
 			}
-			wantCORS(t, name, r, false)
+			wantCORS(t, name, r, true)
 		}
 	}
 	if got := loopback.held(t); len(got) != 7 {

@@ -3,8 +3,6 @@ package aep
 import (
 	"bytes"
 	"errors"
-	"strconv"
-	"time"
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -17,19 +15,25 @@ import (
 func (s *Surface) post(x *serve.Exchange, cred auth.Credential) {
 	h := x.Head
 	if h.HeaderCount("AEP-Version") != 1 || string(h.Header("AEP-Version")) != "0.1" {
-		respond(x, 426, jsonFields, aep.AppendVersions(nil))
+		s.logPost(x, sender{}, "AEP-Version must be 0.1")
+		respond(x, 426, jsonCORSFields, aep.AppendVersions(nil))
 		return
 	}
 	ndjson, ok := mediaType(h.Header("Content-Type"))
 	if !ok {
-		respond(x, 415, nil, nil)
+		s.logPost(x, sender{}, "Content-Type must be application/json or application/x-ndjson")
+		respond(x, 415, corsFields, nil)
 		return
 	}
 	if h.ContentLength > s.cfg.MaxBodyBytes {
-		s.tooLarge(x)
+		s.tooLarge(x, sender{})
 		return
 	}
-	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), cred: cred, ndjson: ndjson, declared: h.ContentLength})
+	declared := h.ContentLength
+	if h.Header("Content-Encoding") != nil {
+		declared = -1
+	}
+	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), cred: cred, ndjson: ndjson, declared: declared})
 }
 
 // mediaType tells whether a Content-Type is one of the two that are taken: the
@@ -47,8 +51,14 @@ func mediaType(v []byte) (ndjson, ok bool) {
 }
 
 // tooLarge answers 413 and closes; the client can still read it (R76).
-func (s *Surface) tooLarge(x *serve.Exchange) {
-	x.Respond(&http1.Response{Status: 413, Fields: jsonFields, Body: aep.AppendTooLarge(nil, s.cfg.MaxBodyBytes)})
+func (s *Surface) tooLarge(x *serve.Exchange, from sender) {
+	s.logPost(x, from, aep.TooLargeReason(s.cfg.MaxBodyBytes))
+	x.Respond(&http1.Response{Status: 413, Fields: jsonCORSFields, Body: aep.AppendTooLarge(nil, s.cfg.MaxBodyBytes)})
+}
+
+// logPost logs the refusal of a request. It is called before the answer.
+func (s *Surface) logPost(x *serve.Exchange, from sender, reason string) {
+	s.logRefusalOf(from, "http", x.ClientAddr(), x.Now(), reason)
 }
 
 // body admits a request body line by line while it arrives. It keeps verdicts
@@ -59,7 +69,7 @@ type body struct {
 	w        *worker
 	cred     auth.Credential
 	ndjson   bool
-	declared int64
+	declared int64 // size after decoding, -1 if unknown
 
 	size     int64
 	line     []byte // an incomplete line
@@ -70,6 +80,7 @@ type body struct {
 	notJSON  fault
 	notEvent fault
 	command  fault
+	from     sender // for the log, once events are dropped
 }
 
 // fault is the first line that breaks one check.
@@ -88,7 +99,7 @@ func (f *fault) record(line int, detail string) {
 // Data implements serve.Body.
 func (b *body) Data(x *serve.Exchange, p []byte) {
 	if b.size += int64(len(p)); b.size > b.s.cfg.MaxBodyBytes {
-		b.s.tooLarge(x)
+		b.s.tooLarge(x, b.sender())
 		return
 	}
 	if !b.ndjson {
@@ -155,7 +166,8 @@ func (b *body) dropLine() {
 // take reserves memory or answers 503 (R46).
 func (b *body) take(x *serve.Exchange, n int64) bool {
 	if !x.TakeBudget(n) {
-		busy(x)
+		b.s.logPost(x, b.sender(), b.w.BudgetReason())
+		unavailable(x, b.w.BudgetReason())
 		return false
 	}
 	b.taken += n
@@ -193,7 +205,7 @@ func (b *body) admit(x *serve.Exchange, text []byte) bool {
 			b.notUTF8.record(line, "body is not UTF-8")
 		}
 		b.notJSON.record(line, err.Error())
-		b.dropEvents()
+		b.dropEvents(b.sender())
 		return true
 	}
 	if b.notEvent.set {
@@ -204,11 +216,11 @@ func (b *body) admit(x *serve.Exchange, text []byte) bool {
 	switch {
 	case errors.As(err, &refused):
 		b.notEvent.record(line, refused.Error())
-		b.dropEvents()
+		b.dropEvents(senderOf(&b.w.scanner))
 	case b.command.set:
 	case ev.Class() == aep.ClassCommand:
 		b.command.record(line, "commands travel on a WebSocket only")
-		b.dropEvents()
+		b.dropEvents(senderOf(&b.w.scanner))
 	default:
 		if !b.take(x, int64(ev.SizeBytes())) {
 			return false
@@ -219,7 +231,16 @@ func (b *body) admit(x *serve.Exchange, text []byte) bool {
 }
 
 // dropEvents forgets what was admitted: the request will be refused.
-func (b *body) dropEvents() { b.events = nil }
+func (b *body) dropEvents(from sender) { b.events, b.from = nil, from }
+
+// sender returns the sender of the refused event, or else of the first one.
+func (b *body) sender() sender {
+	if len(b.events) == 0 {
+		return b.from
+	}
+	ev := b.events[0]
+	return sender{ev.Source(), ev.Agent(), ev.Session()}.clipped()
+}
 
 // End implements serve.Body.
 func (b *body) End(x *serve.Exchange) {
@@ -238,7 +259,7 @@ func (b *body) End(x *serve.Exchange) {
 		respond(x, 401, unauthorizedFields, nil)
 	case b.verdict(x) || b.overRate(x):
 	case b.s.shut.Load():
-		busy(x)
+		unavailable(x, "shutting down")
 	default:
 		b.ingest(x)
 	}
@@ -246,23 +267,30 @@ func (b *body) End(x *serve.Exchange) {
 
 // verdict answers a request that fails a check, the first one first.
 func (b *body) verdict(x *serve.Exchange) (refused bool) {
+	var f fault
 	status, answer := 400, []byte(nil)
-	switch {
+	switch most := b.s.cfg.MaxBatchEvents; {
 	case b.notUTF8.set:
-		answer = aep.AppendInvalidJSON(nil, b.jsonLine(b.notUTF8), b.notUTF8.detail)
-	case b.ndjson && b.lines > b.s.cfg.MaxBatchEvents:
-		status, answer = 413, aep.AppendTooMany(nil, b.s.cfg.MaxBatchEvents, b.lines)
+		f = b.notUTF8
+		answer = aep.AppendInvalidJSON(nil, b.jsonLine(f), f.detail)
+	case b.ndjson && b.lines > most:
+		f.detail = aep.TooManyReason(most)
+		status, answer = 413, aep.AppendTooMany(nil, most, b.lines)
 	case b.notJSON.set:
-		answer = aep.AppendInvalidJSON(nil, b.jsonLine(b.notJSON), b.notJSON.detail)
+		f = b.notJSON
+		answer = aep.AppendInvalidJSON(nil, b.jsonLine(f), f.detail)
 	case b.notEvent.set:
-		answer = aep.AppendInvalidEvent(nil, b.notEvent.line, b.notEvent.detail)
+		f = b.notEvent
+		answer = aep.AppendInvalidEvent(nil, f.line, f.detail)
 	case b.command.set:
-		status, answer = 403, aep.AppendControlRefused(nil, b.command.line, b.command.detail)
+		f = b.command
+		status, answer = 403, aep.AppendControlRefused(nil, f.line, f.detail)
 	default:
 		return false
 	}
 	b.s.refused.Add(1)
-	respond(x, status, jsonFields, answer)
+	b.s.logPost(x, b.sender(), f.detail)
+	respond(x, status, jsonCORSFields, answer)
 	return true
 }
 
@@ -274,8 +302,9 @@ func (b *body) overRate(x *serve.Exchange) bool {
 		return false
 	}
 	b.s.overRate.Add(1)
-	seconds := strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)
-	respond(x, 429, []http1.Field{{Name: "Retry-After", Value: seconds}, textType}, []byte("too many events from this address\n"))
+	reason := b.s.cfg.Rate.Reason()
+	b.s.logPost(x, b.sender(), reason)
+	respond(x, 429, retryFields(wait), []byte(reason+"\n"))
 	return true
 }
 
@@ -294,9 +323,9 @@ func (b *body) ingest(x *serve.Exchange) {
 	in.done = func(ok bool) {
 		switch {
 		case !ok:
-			respond(x, 500, textFields, []byte("internal error\n"))
+			respond(x, 500, textCORSFields, []byte("internal error\n"))
 		case b.s.shut.Load(): // perhaps too late for the streams; it is sent again
-			busy(x)
+			unavailable(x, "shutting down")
 		default:
 			respond(x, 202, nil, nil)
 		}

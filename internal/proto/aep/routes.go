@@ -25,7 +25,8 @@ var (
 	unauthorizedFields = []http1.Field{corsField, {Name: "WWW-Authenticate", Value: "Bearer"}}
 	jsonFields         = []http1.Field{jsonType}
 	jsonCORSFields     = []http1.Field{jsonType, corsField}
-	textFields         = []http1.Field{textType}
+	corsFields         = []http1.Field{corsField}
+	upgradeFields      = []http1.Field{textType, corsField, {Name: "Upgrade", Value: "websocket"}}
 	textCORSFields     = []http1.Field{textType, corsField}
 )
 
@@ -33,13 +34,14 @@ var (
 // table of R31.
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
-	method, path := string(h.Method), string(h.Path)
+	method, path := h.RouteMethod(), string(h.Path)
 	cred, authorized := s.authorized(h)
 	switch {
 	case method == "GET" && path == "/healthz":
 		s.healthz(x, authorized)
-	case method == "OPTIONS" && (path == "/stream" || path == "/connections"):
+	case isPreflight(h):
 		respond(x, 204, preflightFields, nil)
+	case refuseRepeated(x, "access_token"):
 	case !authorized:
 		// An upgrade that is refused ends its connection (R300).
 		x.Respond(&http1.Response{Status: 401, Fields: unauthorizedFields, KeepAlive: !h.IsWebSocketUpgrade()})
@@ -54,24 +56,26 @@ func (s *Surface) Serve(x *serve.Exchange) {
 			s.post(x, cred)
 		}
 	default:
-		respond(x, 404, nil, nil)
+		respond(x, 404, corsFields, nil)
 	}
 }
 
 func (s *Surface) get(x *serve.Exchange, path string, cred auth.Credential) {
 	switch path {
 	case "/events", "/.well-known/aep":
-		respond(x, 200, jsonFields, s.discovery)
+		s.discover(x)
+	case "/socket":
+		respond(x, 426, upgradeFields, []byte(serve.UpgradeRequired+"\n"))
 	case "/connections":
 		if s.guarded(x) {
 			s.connections(x)
 		}
 	case "/stream":
-		if s.guarded(x) {
+		if s.guarded(x) && !refuseRepeated(x, "filter", "capture") {
 			s.stream(x, cred)
 		}
 	default:
-		respond(x, 404, nil, nil)
+		respond(x, 404, corsFields, nil)
 	}
 }
 
@@ -79,27 +83,65 @@ func respond(x *serve.Exchange, status int, fields []http1.Field, body []byte) {
 	x.Respond(&http1.Response{Status: status, Fields: fields, Body: body, KeepAlive: true})
 }
 
-// authorized implements R40. The query value of a repeated name counts first.
+// isPreflight reports whether h is OPTIONS on a route that web pages may read.
+func isPreflight(h *http1.Head) bool {
+	switch string(h.Path) {
+	case "/stream", "/connections", "/events", "/.well-known/aep":
+		return string(h.Method) == "OPTIONS"
+	}
+	return false
+}
+
+// refuseRepeated answers 400 if one of names is repeated in the query, and
+// reports whether it did. A proxy that appends such a parameter to restrict a
+// client must not be overruled by the client's own.
+func refuseRepeated(x *serve.Exchange, names ...string) bool {
+	name := http1.RepeatedQuery(x.Head.RawQuery, names...)
+	if name != "" {
+		respond(x, 400, textCORSFields, []byte("the query parameter "+name+" is repeated\n"))
+	}
+	return name != ""
+}
+
+// authorized checks the token of a request (R40).
 func (s *Surface) authorized(h *http1.Head) (auth.Credential, bool) {
 	if !s.cfg.Auth.Enabled() {
 		return 0, true
 	}
+	header, ok := h.Authorization()
+	if !ok || http1.RepeatedQuery(h.RawQuery, "access_token") != "" {
+		return 0, false
+	}
 	token, _ := http1.QueryValue(h.RawQuery, "access_token")
-	return s.cfg.Auth.Check(h.Header("Authorization"), token)
+	return s.cfg.Auth.Check(header, token)
 }
 
 // guarded lets a request pass the guard of a relay without a token, or answers
 // 403 with what to set (R38).
 func (s *Surface) guarded(x *serve.Exchange) bool {
-	if s.cfg.Auth.Enabled() || s.cfg.Guard == nil {
-		return true
+	err := s.checkGuard(x.Head)
+	if err != nil {
+		respond(x, 403, textCORSFields, []byte(err.Error()+"\n"))
 	}
-	origin := x.Head.Header("Origin")
-	if err := s.cfg.Guard.Check(origin, origin != nil, x.Head.Host, x.Head.HasHost); err != nil {
-		respond(x, 403, textFields, []byte(err.Error()+"\n"))
-		return false
+	return err == nil
+}
+
+func (s *Surface) checkGuard(h *http1.Head) error {
+	if s.cfg.Auth.Enabled() {
+		return nil
 	}
-	return true
+	origin := h.Header("Origin")
+	return s.cfg.Guard.Check(origin, origin != nil, h.Host, h.HasHost)
+}
+
+// discover serves the discovery document (R55). A page that the guard refuses
+// gets it without the boot id, by which any site could recognise the visitor.
+func (s *Surface) discover(x *serve.Exchange) {
+	document := s.discovery
+	if x.Head.Header("Origin") != nil && s.checkGuard(x.Head) != nil {
+		document = aep.AppendDiscovery(nil, s.cfg.BufferEvents, "")
+	}
+	respond(x, 200, jsonCORSFields, document)
 }
 
 // healthz implements R50: counts are for those who pass the token check.
@@ -137,14 +179,8 @@ func (s *Surface) connections(x *serve.Exchange) {
 		}
 	})
 	if err != nil {
-		busy(x)
+		unavailable(x, x.Worker().JobsReason(err))
 	}
-}
-
-// busy answers a request for which there is no room now, and closes: a body that
-// is still to come must not keep what was taken for it (R46).
-func busy(x *serve.Exchange) {
-	x.Respond(&http1.Response{Status: 503, Fields: []http1.Field{{Name: "Retry-After", Value: "1"}}})
 }
 
 type connectionJSON struct {

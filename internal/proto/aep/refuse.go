@@ -1,0 +1,92 @@
+package aep
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/engine/serve"
+)
+
+// Busy implements serve.Config.Busy. EventSource never reconnects after a status
+// other than 200, so it gets an empty stream that says when to retry. A
+// preflight succeeds, or the page could not read the refusal that follows.
+// Neither answer reveals more than a refusal, so neither needs a token. Any
+// goroutine.
+func Busy(h *http1.Head, reason string) *http1.Response {
+	switch {
+	case isPreflight(h) && h.Header("Access-Control-Request-Method") != nil:
+		return &http1.Response{Status: 204, Fields: preflightFields}
+	case isEventSource(h):
+		body := fmt.Appendf(nil, "retry: %d\n", retryMinMillis+rand.IntN(retryMaxMillis-retryMinMillis+1))
+		return &http1.Response{Status: 200, Fields: streamFields10, Body: sse.AppendComment(body, reason)}
+	}
+	return nil
+}
+
+// isEventSource reports whether h asks for a live stream as a browser does. A
+// client with live=0 would mistake an empty stream for an empty replay.
+func isEventSource(h *http1.Head) bool {
+	live, _ := http1.QueryValue(h.RawQuery, "live")
+	return string(h.Method) == "GET" && string(h.Path) == "/stream" && live != "0" &&
+		h.Lists("Accept", "text/event-stream") && h.Lists("Cache-Control", "no-cache")
+}
+
+// unavailable answers 503 and closes: a body that is still to come must not keep
+// its part of the budget (R46).
+func unavailable(x *serve.Exchange, reason string) {
+	x.Respond(&http1.Response{Status: 503, Fields: retryFields(time.Second), Body: []byte(reason + "\n")})
+}
+
+// retryFields are the fields of a refusal that the client may retry after wait.
+func retryFields(wait time.Duration) []http1.Field {
+	return []http1.Field{
+		textType, corsField,
+		{Name: "Retry-After", Value: strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)},
+		{Name: "Access-Control-Expose-Headers", Value: "Retry-After"},
+	}
+}
+
+// sender is who an event says it is from. The values are unchecked client input.
+type sender struct{ source, agent, session string }
+
+// senderOf returns the sender of the text that sc scanned last. sc may be nil.
+func senderOf(sc *aep.Scanner) (from sender) {
+	if sc != nil && sc.IsObject() {
+		from.source, _ = sc.StringMember("source")
+		from.agent, _ = sc.StringMember("agent")
+		from.session, _ = sc.StringMember("session")
+	}
+	return from.clipped()
+}
+
+// clipped shortens the values to what a log line shows.
+func (from sender) clipped() sender {
+	const maxBytes = 128
+	clip := func(s string) string {
+		if len(s) <= maxBytes {
+			return s
+		}
+		return strings.ToValidUTF8(s[:maxBytes], "") + "..."
+	}
+	return sender{clip(from.source), clip(from.agent), clip(from.session)}
+}
+
+// logRefusal logs, at a limited rate, that the event which sc scanned last is
+// dropped. sc is nil if the text was not JSON.
+func (s *Surface) logRefusal(sc *aep.Scanner, transport string, client netip.Addr, now time.Time, reason string) {
+	s.logRefusalOf(senderOf(sc), transport, client, now, reason)
+}
+
+func (s *Surface) logRefusalOf(from sender, transport string, client netip.Addr, now time.Time, reason string) {
+	if skipped, ok := s.lines.Allow(now); ok {
+		s.cfg.Log.Warn("events refused", "reason", reason, "source", from.source, "agent", from.agent,
+			"session", from.session, "transport", transport, "client", client.String(), "lines_left_out", skipped)
+	}
+}

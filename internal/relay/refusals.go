@@ -1,0 +1,29 @@
+package relay
+
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/proto/aep"
+)
+
+// setCapRefusals sets what clients are told at the connection caps. cfg is the
+// workers' configuration, which must not change afterwards.
+func (r *Relay) setCapRefusals(cfg *serve.Config) {
+	if r.cfg.Serves(config.SurfaceAEP) {
+		cfg.Busy = aep.Busy
+	}
+	cfg.GateLimit = fmt.Sprintf("the limit is %d (SLUICE_MAX_CONNS_PER_IP)", r.cfg.MaxConnsPerIP)
+
+	limits, setting := r.server.Limits(), "SLUICE_MAX_CONNS"
+	if r.cfg.MaxConns == 0 {
+		setting += ", derived from ulimit -n"
+	}
+	r.server.SetRefusal(func(input []byte, atCap bool) []byte {
+		if atCap {
+			return cfg.Unavailable(input, fmt.Sprintf("too many connections: the limit is %d (%s)", limits.Conns, setting))
+		}
+		return cfg.Unavailable(input, fmt.Sprintf("too many open files: the limit is %d (ulimit -n)", limits.Descriptors))
+	})
+}
