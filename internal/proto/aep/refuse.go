@@ -2,6 +2,7 @@ package aep
 
 import (
 	"fmt"
+	"hash/crc32"
 	"math/rand/v2"
 	"net/netip"
 	"strconv"
@@ -12,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/limit"
 )
 
 // Busy implements serve.Config.Busy. EventSource never reconnects after a status
@@ -76,6 +78,22 @@ func (from sender) clipped() sender {
 		return strings.ToValidUTF8(s[:maxBytes], "") + "..."
 	}
 	return sender{clip(from.source), clip(from.agent), clip(from.session)}
+}
+
+// refusalLimits limits the log lines about refused events. Sources are spread
+// over its elements, so that one noisy source does not hide all others.
+type refusalLimits [16]limit.Log
+
+func newRefusalLimits() *refusalLimits {
+	l := new(refusalLimits)
+	for i := range l {
+		l[i].Count, l[i].Interval = 5, 10*time.Second
+	}
+	return l
+}
+
+func (l *refusalLimits) of(source string) *limit.Log {
+	return &l[crc32.ChecksumIEEE([]byte(source))%uint32(len(l))]
 }
 
 // logRefusal logs, at a limited rate, that the event which sc scanned last is
