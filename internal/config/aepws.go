@@ -31,11 +31,11 @@ var (
 
 // ErrExposed tells of a binding that may not be served: without a token the relay
 // has to be bound to loopback, unless AEPWS_ALLOW_OPEN says otherwise.
-var ErrExposed = errors.New("without it the relay must be bound to loopback, or AEPWS_ALLOW_OPEN be 1")
+var ErrExposed = errors.New("without it or AEP_TOKEN the relay must be bound to loopback, or AEPWS_ALLOW_OPEN be 1")
 
 // otherPaths are those of the other surfaces, which the binding's must not be.
 var otherPaths = []string{
-	"/events", "/stream", "/socket", "/connections", "/healthz", "/.well-known",
+	"/events", "/stream", "/socket", "/connections", "/healthz", "/readyz", "/.well-known",
 	"/xrpc", "/firehose", "/admin", "/v1", "/health",
 }
 
@@ -111,7 +111,7 @@ func (r *reader) extraTypes(env string) (list []string) {
 // CheckAEPWS returns ErrExposed, as the error of a variable, when the binding may
 // not be served as configured.
 func (c Config) CheckAEPWS() error {
-	if c.AEPWSToken.IsSet() || c.Loopback() || c.AEPWS.AllowOpen {
+	if c.AEPWSToken.IsSet() || c.HasToken() || c.Loopback() || c.AEPWS.AllowOpen {
 		return nil
 	}
 	return &VariableError{Env: EnvAEPWSToken, Err: ErrExposed}

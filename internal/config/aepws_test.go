@@ -17,7 +17,7 @@ func TestAEPWSErrors(t *testing.T) {
 		}
 	}
 	for _, path := range []string{
-		"aep", "/", "/a?b", "/a#b", "/a b", "/\u00e4", "/v1", "/v1/x", "/events", "/xrpc/y", "/admin", "/health",
+		"aep", "/", "/a?b", "/a#b", "/a b", "/\u00e4", "/v1", "/v1/x", "/events", "/xrpc/y", "/admin", "/health", "/readyz",
 		"/" + strings.Repeat("x", 200),
 	} {
 		f("AEPWS_PATH=" + path)
@@ -68,9 +68,9 @@ func TestAEPWSExposed(t *testing.T) {
 	f(false)
 	f(false, "AEP_HOST=unix:/run/s")
 	f(false, "AEP_HOST=127.0.0.1", "AEP_TOKEN=t")
-	f(true, "AEP_TOKEN=t")
+	f(false, "AEP_TOKEN=t")
 	f(true, "AEP_HOST=0.0.0.0")
-	f(true, "AEP_HOST=relay.lan", "AEP_TOKEN_FILE=/run/tokens")
+	f(false, "AEP_HOST=relay.lan", "AEP_TOKEN_FILE=/run/tokens")
 	f(false, "AEP_HOST=0.0.0.0", "AEPWS_TOKEN=w")
 	f(false, "AEP_HOST=0.0.0.0", "AEPWS_ALLOW_OPEN=1")
 }

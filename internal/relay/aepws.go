@@ -36,14 +36,11 @@ func (r *Relay) openAEPWS() error {
 		r.log.Warn("the aep-0.1 binding is not served", "reason", err)
 		return nil
 	}
-	parts := aepws.Parts{Log: r.log, Token: c.AEPWSToken.Reveal()}
-	if parts.Token == "" {
-		guard, err := auth.NewGuard(c.Origins, c.AnyOrigin, true)
-		if err != nil {
-			return err
-		}
-		parts.Guard = guard
+	tokens, guard, err := r.aepwsAccess()
+	if err != nil {
+		return err
 	}
+	parts := aepws.Parts{Log: r.log, Tokens: tokens, Guard: guard}
 	p := &aepwsParts{}
 	path := filepath.Join(c.Data, AEPWSFile)
 	log, err := eventlog.New(eventlog.Config{
@@ -66,6 +63,22 @@ func (r *Relay) openAEPWS() error {
 	}
 	r.aepws = p
 	return nil
+}
+
+// aepwsAccess returns the tokens that the binding accepts or, if it asks for none,
+// its Host and Origin guard (B7, B8).
+func (r *Relay) aepwsAccess() (*auth.Auth, *auth.Guard, error) {
+	c := &r.cfg
+	switch {
+	case c.AEPWSToken.IsSet():
+		return auth.New(c.AEPWSToken.Reveal()), nil, nil
+	case c.HasToken() && !c.AEPWS.AllowOpen:
+		return r.auth, nil, nil
+	case c.HasToken() || !c.Loopback():
+		r.log.Warn("the aep-0.1 binding is open without a token", "path", c.AEPWS.Path, "setting", config.EnvAEPWSOpen)
+	}
+	guard, err := auth.NewGuard(c.Origins, c.AnyOrigin, c.HostCheck())
+	return nil, guard, err
 }
 
 // aepwsReady returns why the binding's log cannot be written, or nil. It does not

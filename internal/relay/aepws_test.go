@@ -223,7 +223,7 @@ func TestAEPWSReplaced(t *testing.T) {
 // Section 1: without a token, and off loopback, the binding is left out with a
 // line in the log, and stops the start where it was named.
 func TestAEPWSExposed(t *testing.T) {
-	env := map[string]string{"AEP_HOST": "0.0.0.0", "SLUICE_SURFACES": "", "AEP_TOKEN": testToken}
+	env := map[string]string{"AEP_HOST": "0.0.0.0", "SLUICE_SURFACES": ""}
 	f := startRelay(t, env)
 	f.addr = "127.0.0.1" + f.addr // of every interface
 	if r := f.get(t, "/aep"); r.Status != http.StatusNotFound {
@@ -236,7 +236,7 @@ func TestAEPWSExposed(t *testing.T) {
 	if _, err := relay.New(testConfig(t, env), slog.New(slog.DiscardHandler), "test"); !errors.Is(err, config.ErrExposed) {
 		t.Errorf("named: %v", err)
 	}
-	for name, value := range map[string]string{"AEPWS_TOKEN": testToken, "AEPWS_ALLOW_OPEN": "1"} {
+	for name, value := range map[string]string{"AEPWS_TOKEN": testToken, "AEP_TOKEN": testToken, "AEPWS_ALLOW_OPEN": "1"} {
 		allowed := map[string]string{name: value}
 		for k, v := range env {
 			allowed[k] = v

@@ -81,9 +81,8 @@
 //   - An acknowledgement with the event's own cursor is for that number alone,
 //     one without is for the oldest event of that id: ids are unique for one
 //     source only (B56).
-//   - A handshake is held to B8 only if it has an Origin: browsers always send
-//     one. Of header and query each credential that is shown must be right; a
-//     header of another scheme is passed over beside a token in the query.
+//   - Each token in the header or the query must be valid. A header with another
+//     scheme is ignored if the query has a token.
 //   - A session_id in the query that is against B32 refuses the handshake: 400.
 //   - A session that ends, by session.closed or at a stop, waits for the answers
 //     to what it published for half a second at most; its subscriptions end at

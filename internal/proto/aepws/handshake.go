@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // Fields of answers to handshakes.
@@ -21,14 +22,11 @@ var (
 // be here at all is told so first.
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
-	if origin := h.Header("Origin"); origin != nil {
-		if s.parts.Guard.Check(origin, true, h.Host, h.HasHost) != nil {
-			s.refuse(x, refusedOrigin, 403, aepws.Unauthorized,
-				"a relay without a token takes pages of loopback and of AEP_ORIGINS only")
-			return
-		}
+	if err := s.checkOrigin(h); err != nil {
+		s.refuse(x, refusedOrigin, 403, aepws.Unauthorized, err.Error())
+		return
 	}
-	shown := s.proofOf(h)
+	shown, token := s.proofOf(h)
 	switch {
 	case string(h.Method) != "GET":
 		s.refuse(x, refusedRequest, 405, aepws.ProtocolError, "the method is not GET", allowField)
@@ -42,7 +40,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		s.refuse(x, refusedSubprotocol, 400, aepws.UnsupportedVersion,
 			"the subprotocol "+aepws.Subprotocol+" is not offered", subprotocolField)
 	default:
-		s.upgrade(x, shown)
+		s.upgrade(x, shown, token)
 	}
 }
 
@@ -53,28 +51,6 @@ func (s *Surface) refuse(x *serve.Exchange, reason, status int, code aepws.Code,
 	res.KeepAlive = true
 	res.NoBody = string(x.Head.Method) == "HEAD"
 	x.Respond(&res)
-}
-
-// proofOf judges the credentials of a handshake (B7): each that is shown must be
-// right. A header of another scheme than Bearer is no credential beside a token
-// in the query, and a wrong one alone.
-func (s *Surface) proofOf(h *http1.Head) proof {
-	if !s.tokens.Enabled() {
-		return proofNone
-	}
-	header := h.Header("Authorization")
-	query, inQuery := http1.QueryValue(h.RawQuery, "access_token")
-	scheme, _, _ := bytes.Cut(header, []byte(" "))
-	if header != nil && (!inQuery || bytes.EqualFold(scheme, []byte("bearer"))) && !s.tokens.Allow(header, "") {
-		return proofWrong
-	}
-	if inQuery && !s.tokens.Allow(nil, query) {
-		return proofWrong
-	}
-	if header == nil && !inQuery {
-		return proofNone
-	}
-	return proofRight
 }
 
 // offers tells whether a handshake offers a subprotocol: anywhere in its lists,
@@ -91,7 +67,7 @@ func offers(h *http1.Head, protocol string) bool {
 }
 
 // upgrade opens the socket, and the session if the query names it (B1, B6, B9).
-func (s *Surface) upgrade(x *serve.Exchange, shown proof) {
+func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential) {
 	session, _ := http1.QueryValue(x.Head.RawQuery, "session_id")
 	if session != "" && !aepws.ValidSessionID(session) {
 		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "session_id is not 1 to 128 visible ASCII characters")
@@ -102,7 +78,7 @@ func (s *Surface) upgrade(x *serve.Exchange, shown proof) {
 		s.refuse(x, refusedConnections, 503, aepws.InternalError, "too many connections", retryField)
 		return
 	}
-	k := &socket{s: s, l: s.lanes[x.Loop().ID]}
+	k := &socket{s: s, l: s.lanes[x.Loop().ID], token: token}
 	k.machine.settings = &s.sessions
 	k.conn = x.UpgradeWith(k, serve.UpgradeOptions{
 		Protocol: func([]byte) string { return aepws.Subprotocol },
@@ -119,12 +95,4 @@ func (s *Surface) upgrade(x *serve.Exchange, shown proof) {
 	k.conn.SetLimit(s.cfg.MaxMessageBytes)
 	k.conn.SetStallTimeout(s.cfg.WriteTimeout)
 	k.step(&input{kind: inUpgraded, session: session, proof: shown, credential: credentialOf(shown)})
-}
-
-// credentialOf tells the one token from none.
-func credentialOf(p proof) credential {
-	if p == proofRight {
-		return 1
-	}
-	return 0
 }

@@ -88,9 +88,9 @@ func TestNoHandshake(t *testing.T) {
 	}
 	f("plain", "GET /aep HTTP/1.1\r\nHost: localhost\r\n\r\n", 426, "Upgrade: websocket")
 	f("HTTP/1.0", "GET /aep HTTP/1.0\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n", 426, "Upgrade: websocket")
-	f("Connection without it", "GET /aep HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\n\r\n", 426, "Upgrade: websocket")
-	f("to something else", "GET /aep HTTP/1.1\r\nHost: x\r\nUpgrade: h2c\r\nConnection: upgrade\r\n\r\n", 426, "Upgrade: websocket")
-	f("POST", "POST /aep HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n", 405, "Allow: GET")
+	f("Connection without it", "GET /aep HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\n\r\n", 426, "Upgrade: websocket")
+	f("to something else", "GET /aep HTTP/1.1\r\nHost: localhost\r\nUpgrade: h2c\r\nConnection: upgrade\r\n\r\n", 426, "Upgrade: websocket")
+	f("POST", "POST /aep HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n", 405, "Allow: GET")
 	f("DELETE and an upgrade", strings.Replace(handshake(""), "GET", "DELETE", 1), 405, "Allow: GET")
 	f("version 8", strings.Replace(handshake(""), "Version: 13", "Version: 8", 1), 426, "Sec-WebSocket-Version: 13")
 	f("no version", strings.Replace(handshake(""), "Sec-WebSocket-Version: 13\r\n", "", 1), 426, "Sec-WebSocket-Version: 13")
@@ -100,7 +100,7 @@ func TestNoHandshake(t *testing.T) {
 	f("long session", handshake("session_id="+strings.Repeat("x", 129)), 400)
 
 	w := r.dial(0)
-	w.say("HEAD /aep HTTP/1.1\r\nHost: x\r\n\r\n")
+	w.say("HEAD /aep HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	if got := string(w.Received()); !strings.HasPrefix(got, "HTTP/1.1 405 ") || !strings.HasSuffix(got, "\r\n\r\n") {
 		t.Errorf("HEAD: %q", got)
 	}
@@ -186,7 +186,7 @@ func TestOrigins(t *testing.T) {
 		w.refused("case 42: "+host+" "+origin, 403, "unauthorized")
 	}
 	f("localhost:8787", "", true)
-	f("relay.example", "", true) // no web page
+	f("relay.example", "", false) // through a proxy
 	f("localhost:8787", "http://localhost:3000", true)
 	f("127.0.0.1:8787", "http://[::1]", true)
 	f("127.0.0.1:8787", "https://dash.example", true)

@@ -35,7 +35,7 @@ func testSettings(tokenRequired bool) *sessionSettings {
 var inputNames = [inputCount]string{
 	inNone: "none", inUpgraded: "upgraded", inPeerClose: "peerclose", inLost: "lost",
 	inMessageFault: "fault", inPong: "pong", inTick: "tick", inRegistered: "registered",
-	inReplaced: "replaced", inShutdown: "shutdown", inInternalFault: "internal",
+	inReplaced: "replaced", inRevoked: "revoked", inShutdown: "shutdown", inInternalFault: "internal",
 	inOpen: "open", inReady: "ready", inHeartbeat: "heartbeat", inClosed: "closed",
 	inClientError: "error", inCapabilities: "capabilities", inSubscribe: "subscribe",
 	inCancel: "cancel", inAcknowledge: "ack", inReject: "reject", inDomain: "domain",

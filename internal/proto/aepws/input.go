@@ -19,6 +19,7 @@ const (
 	// Of the relay.
 	inRegistered    // the answer to actRegister: verdict, session
 	inReplaced      // another connection has taken the session over (B44)
+	inRevoked       // its token is no longer valid (B7)
 	inShutdown      // the relay goes down (B43)
 	inInternalFault // the relay failed this connection (B43)
 

@@ -19,6 +19,7 @@ var matrix = [inputCount]struct{ opened, ready string }{
 
 	inRegistered:    {"OPENED: ", "READY: "},
 	inReplaced:      {"OPENED: ", "CLOSED: end stop record:replaced closed:replaced close:1000"},
+	inRevoked:       {"ERROR: stop record:unauthorized error:unauthorized close:1008", "ERROR: end unregister:s1:x stop record:unauthorized error:unauthorized close:1008"},
 	inShutdown:      {"CLOSED: stop record:shutdown closed:peer_disconnected close:1001", "CLOSED: end unregister:s1:x stop record:shutdown closed:peer_disconnected close:1001"},
 	inInternalFault: {"ERROR: stop record:internal_fault error:internal_error close:1011", "ERROR: end unregister:s1:x stop record:internal_fault error:internal_error close:1011"},
 

@@ -77,7 +77,7 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 	if r.log, err = eventlog.Open(cfg.log); err != nil {
 		t.Fatal(err)
 	}
-	parts := Parts{Log: slog.New(slog.DiscardHandler), Events: r.log, Token: cfg.token}
+	parts := Parts{Log: slog.New(slog.DiscardHandler), Events: r.log, Tokens: auth.New(cfg.token)}
 	if cfg.token == "" {
 		if parts.Guard, err = auth.NewGuard([]string{"https://dash.example"}, false, true); err != nil {
 			t.Fatal(err)

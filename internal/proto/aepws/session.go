@@ -121,6 +121,9 @@ func (s *session) stepEvent(in *input, do []action) []action {
 		return s.faulted(in.fault, do)
 	case inReplaced:
 		return s.replaced(do)
+	case inRevoked:
+		do = s.leave(stateError, recordUnauthorized, do)
+		return fault(do, codeUnauthorized, "the token was revoked", closeUnauthorized)
 	case inShutdown:
 		do = s.leave(stateClosed, recordShutdown, do)
 		return farewell(do, reasonPeerDisconnected, closeGoingAway)

@@ -6,6 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 const (
@@ -31,8 +32,9 @@ type socket struct {
 
 	// Owned by the loop.
 	machine      session
-	subscribed   subscriptions // the feed's
-	unacked      *budget       // nil until the feed asks for it
+	token        auth.Credential // the valid token presented last
+	subscribed   subscriptions   // the feed's
+	unacked      *budget         // nil until the feed asks for it
 	answers      []*publication
 	pending      int   // appends without an answer
 	pendingBytes int64 // of these
@@ -147,8 +149,8 @@ func (k *socket) openInput(e *aepws.Envelope) input {
 	}
 	if k.s.tokens.Enabled() && r.Token != nil {
 		in.proof = proofWrong
-		if k.s.tokens.Allow(nil, string(r.Token)) {
-			in.proof = proofRight
+		if token, ok := k.s.tokens.Check(nil, string(r.Token)); ok {
+			in.proof, k.token = proofRight, token
 		}
 		in.credential = credentialOf(in.proof)
 	}

@@ -1,6 +1,7 @@
 package aepws
 
 import (
+	"cmp"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -21,7 +22,7 @@ type Parts struct {
 	Log    *slog.Logger
 	Events *eventlog.Log // its callbacks call the Surface's methods; Attach starts it
 	Guard  *auth.Guard   // of a relay without a token (B8); nil lets everybody in
-	Token  string        // AEPWS_TOKEN (B7); empty asks for none
+	Tokens *auth.Auth    // the valid tokens (B7); nil asks for none
 	Name   string        // empty is DefaultName
 }
 
@@ -72,7 +73,7 @@ func New(cfg Settings, parts Parts) (*Surface, error) {
 	}
 	s := &Surface{
 		cfg: cfg, parts: parts, types: types, plan: plan,
-		tokens:  auth.New(parts.Token),
+		tokens:  cmp.Or(parts.Tokens, auth.New()),
 		holders: newDirectory[*socket](cfg.MaxConnections),
 	}
 	s.sessions = sessionSettings{
