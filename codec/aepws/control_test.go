@@ -137,7 +137,7 @@ func TestOddPayloads(t *testing.T) {
 	if fault := s.ReadAck(e, &r); fault != nil || string(r.EventID) != "e1" {
 		t.Errorf("%+v, %v", r, fault)
 	}
-	f := filterOf(t, `{ "types" : [ "a.b" , "c.*" ] , "source" : "s" , "empty" : [ ] , "none" : { } }`)
+	f := filterOf(t, `{ "types" : [ "a.b" , "c.*" ] , "source" : "s" , "subscription_id" : { "empty" : [ ] , "none" : { } } }`)
 	if !f.Match(&Attributes{Type: "c.d", Source: "s"}) || f.Match(&Attributes{Type: "d.e", Source: "s"}) {
 		t.Error(f.Canonical())
 	}

@@ -1,6 +1,9 @@
 package aepws
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // FilterRequest is the payload of subscription.requested (B47). The zero value
 // is ready for ReadFilter.
@@ -21,6 +24,7 @@ type FilterRequest struct {
 
 // ReadFilter reads the filter in the payload of an admitted
 // subscription.requested, for a session of a tenant (B46, B47, B49, B51, B54).
+// from_cursor, types and delivery_mode may also stand beside the payload.
 // now is what expires_at has to be after. It returns nil, or the first fault,
 // to be answered with subscription.rejected; r.Raw is set in either case.
 func (s *Scanner) ReadFilter(e *Envelope, tenant string, now time.Time, r *FilterRequest) *Fault {
@@ -30,6 +34,9 @@ func (s *Scanner) ReadFilter(e *Envelope, tenant string, now time.Time, r *Filte
 		if fault := reader.member(s.unescaped(m.name), m.value); fault != nil {
 			return fault
 		}
+	}
+	if fault := reader.besidePayload(e); fault != nil {
+		return fault
 	}
 	if !reader.selective && !r.HasCursor {
 		return refuse("one of types, source, target, topic or from_cursor is required")
@@ -63,7 +70,31 @@ const (
 
 func refuse(text string) *Fault { return &Fault{Code: SubscriptionRejected, Text: text} }
 
-// member reads one member; unknown ones are ignored.
+// envelopeFilterMembers are the filter members that mean nothing else in an
+// envelope.
+var envelopeFilterMembers = map[string]attribute{"from_cursor": seenCursor, "types": seenTypes, "delivery_mode": seenMode}
+
+// besidePayload reads filter members from the envelope, unless they are null or
+// the payload has them too.
+func (x *filterReader) besidePayload(e *Envelope) *Fault {
+	if e.text == nil { // the caller has filled the envelope in
+		return nil
+	}
+	for m := membersOf(e.text[e.start:]); m.next(); {
+		name := x.s.unescaped(m.name)
+		bit, ok := envelopeFilterMembers[string(name)]
+		if !ok || x.seen&(1<<bit) != 0 || m.value[0] == 'n' {
+			continue
+		}
+		if fault := x.member(name, m.value); fault != nil {
+			return fault
+		}
+	}
+	return nil
+}
+
+// member reads one member. An unknown one is refused: ignoring it would deliver
+// other events than the client asked for.
 func (x *filterReader) member(name, raw []byte) *Fault {
 	bit := attribute(0)
 	for bit < attrCount && attrNames[bit] != string(name) {
@@ -79,8 +110,11 @@ func (x *filterReader) member(name, raw []byte) *Fault {
 			bit = seenMode
 		case "expires_at":
 			bit = seenExpiry
-		default:
+		case "subscription_id": // the relay assigns it (B50)
 			return nil
+		default:
+			return refuse(fmt.Sprintf("unknown filter member %.64q: use types, source, target, topic, session_id, "+
+				"conversation_id, task_id, from_cursor, delivery_mode or expires_at", name))
 		}
 	}
 	if x.seen&(1<<bit) != 0 {

@@ -48,7 +48,7 @@ func TestFilterFaults(t *testing.T) {
 	}
 	for _, name := range []string{"types", "source", "target", "topic", "session_id", "conversation_id", "task_id"} {
 		for _, v := range []string{`1`, `null`, `{}`, `[1]`, `["a.b",null]`, `[]`, `[["a.b"]]`} {
-			f("B47", `{"topic2":1,"from_cursor":"x:1","`+name+`":`+v+`}`, "")
+			f("B47", `{"from_cursor":"x:1","`+name+`":`+v+`}`, "")
 		}
 		f("B47", `{"from_cursor":"x:1","`+name+`":"a.b","`+name+`":"a.b"}`, "")
 		f("B20", `{"from_cursor":"x:1","`+name+`":"`+strings.Repeat("x", 513)+`"}`, "")
@@ -70,7 +70,7 @@ func TestFilterFaults(t *testing.T) {
 
 // TestFilterRequest: what a filter holds beside its members (B47, B54).
 func TestFilterRequest(t *testing.T) {
-	r, fault := readFilter(t, `{"from_cursor":"a:b:7","delivery_mode":"at_least_once","expires_at":"2026-03-01T13:00:00+00:30","x":{"types":1},"x":2}`, "te")
+	r, fault := readFilter(t, `{"from_cursor":"a:b:7","delivery_mode":"at_least_once","expires_at":"2026-03-01T13:00:00+00:30","subscription_id":"mine"}`, "te")
 	if fault != nil || !r.HasCursor || r.CursorID != "a:b" || r.CursorSequence != 7 || r.Mode != AtLeastOnce ||
 		!r.ExpiresAt.Equal(time.Date(2026, 3, 1, 12, 30, 0, 0, time.UTC)) || r.Filter.Tenant() != "te" {
 		t.Errorf("%+v, %v", r, fault)
@@ -174,7 +174,7 @@ func TestDeadLetterFilters(t *testing.T) {
 // TestCanonical: equal filters have equal texts, others do not.
 func TestCanonical(t *testing.T) {
 	same := [][]string{
-		{`{"types":"*"}`, `{"types":["*"]}`, `{"types":["a.b","*","x.*"],"x":1}`, `{"from_cursor":"a:1"}`, `{"types":"*","delivery_mode":"replayable","expires_at":null}`},
+		{`{"types":"*"}`, `{"types":["*"]}`, `{"types":["a.b","*","x.*"],"subscription_id":1}`, `{"from_cursor":"a:1"}`, `{"types":"*","delivery_mode":"replayable","expires_at":null}`},
 		{`{"types":["*","event.dead_lettered"]}`, `{"types":["event.dead_lettered","a.b","*"]}`},
 		{`{"types":["a.b","c.d"]}`, `{"types":["c.d","a.b","c.d"]}`},
 		{`{"types":["a.*"]}`, `{"types":["a.b","a.*","a.b.c"]}`},
@@ -241,5 +241,42 @@ func TestCandidates(t *testing.T) {
 	f(`{"source":"","types":"*"}`, 0)
 	if n := len((&Attributes{Type: "a.b.c.d.e.f.g.h", Source: "s", Target: "t", Topic: "t", SessionID: "s", ConversationID: "c", TaskID: "t"}).AppendKeys(nil)); n > 16 {
 		t.Errorf("%d keys", n)
+	}
+}
+
+// B47: a filter member that the relay does not know is refused by name.
+func TestUnknownFilterMember(t *testing.T) {
+	for _, name := range []string{"type", "cursor", "filter", strings.Repeat("é", 5000)} {
+		_, fault := readFilter(t, `{"types":"*","`+name+`":"x"}`, "")
+		if fault == nil || fault.Code != SubscriptionRejected || !strings.Contains(fault.Text, `"`+name[:4]) || len(fault.Text) > 400 {
+			t.Errorf("%.20s: %+v", name, fault)
+		}
+	}
+}
+
+// B47: from_cursor, types and delivery_mode are also read beside payload.
+func TestFilterMembersBesidePayload(t *testing.T) {
+	read := func(members string) (r FilterRequest, fault *Fault) {
+		s, e := admitted(t, ` {"type":"subscription.requested",`+members+`}`)
+		fault = s.ReadFilter(e, "", testNow, &r)
+		return r, fault
+	}
+	for members, want := range map[string]string{
+		`"from_cursor":"a:1"`:                                 "a:1",
+		`"payload":{"types":"*"},"fr\u006fm_cursor":"a:1"`:    "a:1",
+		`"from_cursor":"a:1","payload":{"from_cursor":"b:2"}`: "b:2",
+		`"from_cursor":null,"payload":{"types":"*"}`:          "",
+	} {
+		if r, fault := read(members); fault != nil || r.Cursor != want {
+			t.Errorf("%s: cursor %q, %v", members, r.Cursor, fault)
+		}
+	}
+	if _, fault := read(`"from_cursor":7,"payload":{"types":"*"}`); fault == nil || fault.Reason != ReasonCursorMalformed {
+		t.Errorf("malformed: %v", fault)
+	}
+	// source is the envelope's own, so it filters nothing.
+	r, fault := read(`"types":"task.*","delivery_mode":"replayable","source":"agent:me"`)
+	if fault != nil || r.Mode != Replayable || !r.Filter.Match(&Attributes{Type: "task.a"}) || r.Filter.Match(&Attributes{Type: "a.b"}) {
+		t.Errorf("%+v, %v", r, fault)
 	}
 }

@@ -311,7 +311,7 @@ func TestSubscriptionBounds(t *testing.T) {
 
 	m := r.open()
 	r.jobs.hold = true
-	pad := fmt.Sprintf(`{"from_cursor":"e6:6","note":%q}`, strings.Repeat("n", maxAskingBytes/3))
+	pad := fmt.Sprintf(`{"from_cursor":"e6:6","subscription_id":%q}`, strings.Repeat("n", maxAskingBytes/3))
 	m.subscribe(pad, pad, pad)
 	m.want("bytes that wait", "rejected subscription_rejected")
 	if got := m.kept.asked; got > maxAskingBytes+100 {
