@@ -48,9 +48,10 @@ func (f *feed) endReplay(s *sub) {
 // no mode is best_effort as long as that is so.
 func (s *sub) droppable() bool { return s.replay == nil && s.firm == s.group.firm }
 
-// overdraft returns how many events a subscription owes too many (B60).
+// overdraft returns how many events a stalled subscription has to skip (B60). One
+// whose socket still takes bytes skips none.
 func (f *feed) overdraft(s *sub) int64 {
-	if !s.droppable() {
+	if !s.stalled || !s.droppable() {
 		return 0
 	}
 	return max(s.group.matched-s.base-int64(f.h.cfg.sendQueue), 0)
@@ -153,7 +154,7 @@ func (f *feed) readOn(s *sub, at func(number int64) *entry) (more bool) {
 	}
 	sent := b.send(f, s.peer, s, 0)
 	if sent > 0 {
-		s.dropped = 0
+		s.dropped, s.stalled = 0, false
 		s.sent(b.marks[sent-1].e)
 		f.h.counts.delivered.Add(int64(sent))
 	}

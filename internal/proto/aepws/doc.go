@@ -95,6 +95,8 @@
 //   - A live subscription that wishes no mode counts as best_effort as long as
 //     all that it owes is delivered as that; up to the last event that is not,
 //     nothing is dropped (B57, B60).
+//   - A stalled subscription skips events once, when its socket takes bytes again.
+//     From then on it reads at its own pace (B60).
 //   - A best_effort subscription is not ended when its next event leaves the log:
 //     what has left it, and what is before the tail, is dropped and told (B60).
 //   - A replay may still be sent from memory what has left the log meanwhile. A

@@ -64,6 +64,13 @@ type sub struct {
 	replay  *replay
 	dropped int64 // events skipped, which the next delivery tells (B60)
 
+	// taken is how many bytes the socket had taken at takenAt, when it last made
+	// progress. stalled is set once it has made none for stallTime, and stays set
+	// until the subscription is sent something.
+	taken   int64
+	takenAt time.Duration
+	stalled bool
+
 	lastID     string // of the last event sent, or of the cursor it began with
 	lastNumber int64
 
@@ -86,6 +93,9 @@ const (
 	// sweepInterval is how often it is looked for subscriptions that are behind
 	// and whose next event has left the log (B60).
 	sweepInterval = 250 * time.Millisecond
+	// stallTime is how long a socket must take nothing before best_effort events
+	// are dropped for it (B60).
+	stallTime = 3 * time.Second
 	// readRetry is how long a read waits that the job pool had no room for.
 	readRetry = loop.WheelTick
 )
@@ -198,14 +208,17 @@ func (f *feed) closed(k outlet) {
 }
 
 // tick ends those that are behind and whose next event has left the log, though
-// their sockets do not drain or nothing is acknowledged (B60).
+// their sockets do not drain or nothing is acknowledged (B60). It also marks
+// those that have stalled.
 func (f *feed) tick(now time.Time) {
 	evicted := f.h.evicted()
 	for i := len(f.behind) - 1; i >= 0; i-- {
 		if i >= len(f.behind) {
 			continue
 		}
-		if s := f.behind[i]; s.exact && s.next <= evicted && s.replay == nil && !s.droppable() {
+		s := f.behind[i]
+		f.checkStall(s)
+		if s.exact && s.next <= evicted && s.replay == nil && !s.droppable() {
 			f.tooSlow(s)
 		}
 	}
@@ -213,6 +226,17 @@ func (f *feed) tick(now time.Time) {
 		f.w.Loop().Schedule(&f.sweep, now.Add(sweepInterval))
 	}
 }
+
+// checkStall marks a subscription whose socket has stopped taking bytes.
+func (f *feed) checkStall(s *sub) {
+	if !s.peer.Owes() || s.peer.TakenBytes() != s.taken {
+		f.noteProgress(s)
+	} else if f.now()-s.takenAt >= stallTime {
+		s.stalled = true
+	}
+}
+
+func (f *feed) noteProgress(s *sub) { s.taken, s.takenAt = s.peer.TakenBytes(), f.now() }
 
 // serveReady lets each socket that is ready go on once, and tells whether some
 // have more to do.

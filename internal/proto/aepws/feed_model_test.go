@@ -137,6 +137,9 @@ func (m *feedModel) act() {
 		m.ackSome()
 	case n < 19 && len(m.lines) > 0 && m.rnd.IntN(4) == 0:
 		m.leaveOne(m.lines[m.rnd.IntN(len(m.lines))])
+	case m.rnd.IntN(4) == 0:
+		m.run()
+		m.clock.Advance(stallTime)
 	default:
 		m.passTime(time.Duration(m.rnd.IntN(20)) * dueTick)
 	}

@@ -96,7 +96,8 @@ func (s *sub) sentByGroup() {
 
 // lag puts a subscription among those that are behind.
 func (f *feed) lag(s *sub) {
-	s.live, s.at = false, len(f.behind)
+	s.live, s.stalled, s.at = false, false, len(f.behind)
+	f.noteProgress(s)
 	f.behind = append(f.behind, s)
 	s.k.subs().behind++
 	if !f.sweep.Scheduled() {

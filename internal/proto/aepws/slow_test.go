@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// B60, case 38: a live best_effort subscription that owes more than the send
+// B60, case 38: a stalled best_effort subscription that owes more than the send
 // queue has skips its oldest, wherever they are by then, and is told how many.
 // One that wishes no mode is best_effort as long as the events are.
 func TestDropped(t *testing.T) {
@@ -18,13 +18,13 @@ func TestDropped(t *testing.T) {
 			what := fmt.Sprintf("B60: %s with a tail of %d", filter, tail)
 			n.only(0)
 			r.publishMany(11, eventOf{})
-			r.run()
+			r.passTime(stallTime + time.Second)
 			n.Room(-1)
 			r.run()
 			n.want(what+": one is under way, ten are owed", numbers(1, 11)...)
 			n.only(0)
 			r.publishMany(1000, eventOf{})
-			r.run()
+			r.passTime(stallTime + time.Second)
 			n.Room(-1)
 			r.run()
 			n.want(what, listOf(one("12", "1002 dropped=989"), numbers(1003, 1011))...)
@@ -52,6 +52,7 @@ func TestSparseIsNotDropped(t *testing.T) {
 			r.publish(e)
 			r.run()
 		}
+		r.passTime(stallTime + time.Second)
 		n.Room(-1)
 		r.run()
 		n.want("B60", "1", "301", "601", "901", "1201", "1501", "1801", "2101", "2401", "2701")
@@ -68,10 +69,10 @@ func TestFirmIsNotDropped(t *testing.T) {
 		r.publishMany(50, eventOf{})
 		r.publish(eventOf{mode: "at_least_once"})
 		r.publishMany(50, eventOf{})
-		r.run()
+		r.passTime(stallTime + time.Second)
 		n.Room(-1)
 		r.run()
-		n.want("B60", listOf(numbers(1, 50), one("51 at_least_once"), numbers(52, 65), one("92 dropped=26"), numbers(93, 101))...)
+		n.want("B60", listOf(numbers(1, 50), one("51 at_least_once"), numbers(52, 101))...)
 	}
 }
 
@@ -83,7 +84,7 @@ func TestDroppedIsToldLater(t *testing.T) {
 	n.only(0)
 	r.publishMany(20, eventOf{expires: time.Second})
 	r.run()
-	r.passTime(2 * time.Second)
+	r.passTime(stallTime + time.Second)
 	n.Room(-1)
 	r.run()
 	n.want("B61", "1")
@@ -95,19 +96,19 @@ func TestDroppedIsToldLater(t *testing.T) {
 	n.want("B60", "22")
 }
 
-// B60: a replay never drops anything, in any mode, and what a best_effort one
-// owes after it is live again.
+// B60: a replay never drops anything, in any mode, and a subscriber that has read
+// it is no longer stalled.
 func TestReplayDropsNothing(t *testing.T) {
 	r := newFeedRig(t, feedConfig{sendQueue: 5, before: 100, tail: 16})
 	n := r.open()
 	n.only(700)
 	n.subscribe(`{"from_cursor":"e1:1","delivery_mode":"best_effort"}`)
 	r.publishMany(100, eventOf{})
-	r.run()
+	r.passTime(stallTime + time.Second)
 	n.Room(-1)
 	r.run()
 	n.want("B60", listOf(one("created sub_1 complete"), numbers(2, 100), one("replayed sub_1 e1:1 e100:100 99"),
-		one("196 dropped=95"), numbers(197, 200))...)
+		numbers(101, 200))...)
 }
 
 // B60: the other modes read from the log at their own pace, and end when their
@@ -230,6 +231,7 @@ func TestStalledCostNothing(t *testing.T) {
 	if n := len(r.hub.feeds[0].behind); n != 60 {
 		t.Errorf("%d are behind", n)
 	}
+	r.passTime(stallTime + time.Second)
 	for _, n := range stalled {
 		n.Room(-1)
 	}
@@ -302,4 +304,26 @@ func TestSkippedEventsEndSubscriptions(t *testing.T) {
 	r.hub.skipped(4)
 	r.run()
 	n.want("B60", "1", "expired sub_1 subscription_error consumer_too_slow e1:1")
+}
+
+// B60: a subscriber that keeps reading loses nothing of a burst, however long it
+// needs, and even if it was stalled before.
+func TestBurstIsNotDropped(t *testing.T) {
+	for _, tail := range []int{1 << 12, 4} {
+		r := newFeedRig(t, feedConfig{sendQueue: 10, tail: tail})
+		n := r.open().subscribed(bestEffort)
+		n.only(0)
+		r.publishMany(5, eventOf{})
+		r.passTime(8 * time.Second)
+		n.only(600)
+		r.run()
+		r.publishMany(300, eventOf{})
+		for range 10 {
+			r.passTime(2 * time.Second)
+			n.only(600)
+		}
+		n.Room(-1)
+		r.run()
+		n.want("B60", numbers(1, 305)...)
+	}
 }
