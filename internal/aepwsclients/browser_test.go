@@ -5,13 +5,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/nodetest"
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
@@ -22,22 +20,6 @@ const lineBytes = 1 << 20
 // after a change in the DNS (B8).
 const foreign = "page.example"
 
-// chromium returns the browser, or skips the test. Like the packages it is used
-// only where that is asked for.
-func chromium(t *testing.T) string {
-	t.Helper()
-	if os.Getenv(clients.Variable) == "" {
-		t.Skipf("%s is not set: run make test-clients", clients.Variable)
-	}
-	for _, name := range []string{"chromium", "chromium-browser"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	t.Skip("chromium is not installed")
-	return ""
-}
-
 // browser runs the script in a page of a browser of its own.
 func browser(t *testing.T, s settings) *client {
 	t.Helper()
@@ -47,7 +29,6 @@ func browser(t *testing.T, s settings) *client {
 // browserAt is browser with the page at another host.
 func browserAt(t *testing.T, host string, s settings) *client {
 	t.Helper()
-	path := chromium(t)
 	lines := make(chan line)
 	over := make(chan struct{})
 	mux := http.NewServeMux()
@@ -73,7 +54,7 @@ func browserAt(t *testing.T, host string, s settings) *client {
 	if host != "" {
 		origin = strings.Replace(origin, "127.0.0.1", host, 1)
 	}
-	open(t, path, origin+"/page.html")
+	nodetest.OpenPage(t, origin+"/page.html")
 	c := &client{t: t, read: func(l *line) {
 		t.Helper()
 		select {
@@ -88,36 +69,10 @@ func browserAt(t *testing.T, host string, s settings) *client {
 	return c
 }
 
-// open opens a page in a browser without a window. It is killed, with all that it
-// has started, when the test ends.
-func open(t *testing.T, path, page string) {
-	t.Helper()
-	dir, err := os.MkdirTemp("", "sluice-browser")
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(
-		path, "--headless", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run",
-		"--disable-background-networking", "--host-resolver-rules=MAP "+foreign+" 127.0.0.1", "--user-data-dir="+dir, page,
-	)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-		_ = cmd.Wait() // it was killed
-		// Its children end a moment later and may write until then.
-		for deadline := time.Now().Add(5 * time.Second); os.RemoveAll(dir) != nil && time.Now().Before(deadline); {
-			time.Sleep(20 * time.Millisecond)
-		}
-	})
-}
-
 // TestBrowser is section 10 with a browser, which has its token in the query (B7),
 // offers extensions (B5) and answers Pings by itself.
 func TestBrowser(t *testing.T) {
-	chromium(t)
+	nodetest.Chromium(t)
 	t.Run("emits and replays", func(t *testing.T) { emitsAndReplays(t, browser) })
 	t.Run("resumes", func(t *testing.T) { resumes(t, browser) })
 	t.Run("relay restarts", func(t *testing.T) { relayRestarts(t, browser) })
@@ -127,7 +82,7 @@ func TestBrowser(t *testing.T) {
 // open relay on loopback, by its address and by the page's own name. It is refused;
 // one of loopback is not.
 func TestBrowserElsewhere(t *testing.T) {
-	chromium(t)
+	nodetest.Chromium(t)
 	s := startSource(t, t.TempDir(), "0", "AEPWS_TOKEN=")
 	addr := s.relay.Addr()
 	for _, host := range []string{addr, strings.Replace(addr, "127.0.0.1", foreign, 1)} {
@@ -141,4 +96,16 @@ func TestBrowserElsewhere(t *testing.T) {
 	if err != nil || r.Status != http.StatusForbidden {
 		t.Errorf("case 42: %+v, %v", r, err)
 	}
+}
+
+// B12: Chromium sends a message of more than 128 KiB in several frames.
+func TestBrowserLargeMessage(t *testing.T) {
+	nodetest.Chromium(t)
+	s := session(url(startSource(t, t.TempDir(), "0").relay.Addr()))
+	large := event("large")
+	large["payload"] = map[string]any{"text": strings.Repeat("€", 200_000)}
+	s.Emit = append(s.Emit, large)
+	c := browser(t, s)
+	c.opened()
+	c.want("event.acknowledged")
 }

@@ -70,7 +70,7 @@ func (r *reader) aepws() (c aepws.Settings, token Secret) {
 	c.MaxBackoff = millis(EnvMaxBackoff, c.MaxBackoff, 0, maxMillis)
 	c.StrictTypes = r.choice(EnvStrictTypes, "0", "1") == "1"
 	c.ExtraTypes = r.extraTypes(EnvExtraTypes)
-	c.AcceptFragments = r.choice(EnvFragments, "refuse", "accept") == "accept"
+	c.AcceptFragments = r.choice(EnvFragments, "accept", "refuse") == "accept"
 	return c, NewSecret(r.text(EnvAEPWSToken))
 }
 

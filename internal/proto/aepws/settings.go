@@ -46,7 +46,7 @@ func DefaultSettings() Settings {
 		SendQueueEvents: 1024, WriteTimeout: 10 * time.Second,
 		AckTimeout: 30 * time.Second, MaxAttempts: 3,
 		Backoff: time.Second, BackoffMultiplier: 2, MaxBackoff: 30 * time.Second,
-		MaxUnacked: 1000,
+		MaxUnacked: 1000, AcceptFragments: true,
 	}
 }
 

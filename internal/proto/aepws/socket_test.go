@@ -165,7 +165,13 @@ func TestMessageFaults(t *testing.T) {
 	f("B42: a close code that may not be sent", closeFrame(1006), false, ends)
 
 	r := newRig(t, rigConfig{})
-	w := r.connect(0, "")
+	w := r.open("s")
+	w.say(fragments)
+	r.answered()
+	w.want("B12: accepted by default", "event.acknowledged e:1")
+
+	r = newRig(t, rigConfig{settings: func(s *Settings) { s.AcceptFragments = false }})
+	w = r.connect(0, "")
 	w.say(fragments)
 	if m := w.last().Payload.Error.Message; !strings.Contains(m, "fragment") || !strings.Contains(m, "AEPWS_FRAGMENTS") {
 		t.Errorf("B12: %q", m)
