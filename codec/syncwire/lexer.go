@@ -1,5 +1,7 @@
 package syncwire
 
+import "fmt"
+
 // maxDepth is the deepest nesting of objects and arrays in a body. Envelopes
 // are three levels deep; one word holds the kinds of all open containers.
 const maxDepth = 64
@@ -245,7 +247,7 @@ func (x *lexer) begin(c byte) mark {
 
 func (x *lexer) push(object uint64) mark {
 	if x.depth == maxDepth {
-		return x.fail("nested too deep")
+		return x.fail(fmt.Sprintf("nested too deep: more than %d levels (fixed limit)", maxDepth))
 	}
 	x.open = x.open&^(1<<x.depth) | object<<x.depth
 	x.depth++

@@ -1,5 +1,7 @@
 package syncwire
 
+import "fmt"
+
 // Longest raw spellings of what is read at the top of a body: six bytes an
 // escape, and the quotes.
 const (
@@ -151,7 +153,7 @@ func (d *PushDecoder) badOwner() error {
 }
 
 func (d *PushDecoder) tooLarge() error {
-	return d.fault(EventTooLarge, "the envelope is too large")
+	return d.fault(EventTooLarge, fmt.Sprintf("the envelope is larger than %d bytes (MAX_EVENT_BYTES)", d.limits.MaxEventBytes))
 }
 
 // fault ends the body, or is kept until the owner is known: from then on only
@@ -224,7 +226,7 @@ func (d *PushDecoder) begin(p []byte, i int) error {
 
 func (d *PushDecoder) beginEnvelope(first byte, from int) error {
 	if d.count == d.limits.MaxEvents {
-		return d.fault(TooManyEvents, "more events than a push may have")
+		return d.fault(TooManyEvents, fmt.Sprintf("the push has more than %d events (MAX_EVENTS_PER_PUSH)", d.limits.MaxEvents))
 	}
 	d.count++
 	if first != '{' {

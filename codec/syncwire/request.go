@@ -1,5 +1,7 @@
 package syncwire
 
+import "fmt"
+
 // MaxCloseBytes is the longest body of a close that is worth reading.
 const MaxCloseBytes = 16 << 10
 
@@ -116,7 +118,8 @@ func streamList(raw []byte, maxStreams int) ([]string, *Error) {
 	count := 0
 	for e := (elements{text: raw}); e.next(); {
 		if count++; count > maxStreams {
-			return nil, &Error{Code: TooManyStreams, Index: -1, Reason: "more streams than a request may have"}
+			return nil, &Error{Code: TooManyStreams, Index: -1, Reason: fmt.Sprintf(
+				"the request names more than %d streams (MAX_STREAMS_PER_COMPACT)", maxStreams)}
 		}
 	}
 	ids := make([]string, 0, count)

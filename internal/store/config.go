@@ -6,6 +6,12 @@ import (
 	"time"
 )
 
+// Defaults of Config.QueueCount and Config.QueueBytes.
+const (
+	DefaultQueueCount = 4096
+	DefaultQueueBytes = 320 << 20
+)
+
 // maxFloor keeps numbers exact as JSON numbers (S29).
 const maxFloor = 1 << 53
 
@@ -23,7 +29,7 @@ func (c Config) withDefaults() (Config, error) {
 		{"TotalBytes", &c.TotalBytes, DefaultTotalBytes},
 		{"Owners", &c.Owners, DefaultOwners},
 		{"PullBytes", &c.PullBytes, DefaultPullBytes},
-		{"QueueBytes", &c.QueueBytes, 320 << 20},
+		{"QueueBytes", &c.QueueBytes, DefaultQueueBytes},
 	} {
 		if *f.value == 0 {
 			*f.value = f.def
@@ -36,7 +42,7 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("store: a limit that cannot be unlimited is negative")
 	}
 	if c.QueueCount == 0 {
-		c.QueueCount = 4096
+		c.QueueCount = DefaultQueueCount
 	}
 	if c.GroupCount <= 0 {
 		c.GroupCount = groupCount

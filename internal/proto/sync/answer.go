@@ -2,6 +2,7 @@ package sync
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
@@ -9,23 +10,29 @@ import (
 	"github.com/sluice-relay/sluice/internal/store"
 )
 
-// storeCodes say what an error of the store is answered with.
-var storeCodes = []struct {
+// storeCode says what an error of the store is answered with.
+type storeCode struct {
 	err     error
 	code    syncwire.Code
 	message string
-}{
-	{store.ErrUnknownOwner, syncwire.UnknownOwner, "this relay does not know the owner"},
-	{store.ErrUnauthorized, syncwire.Unauthorized, "the token is not the owner's"},
-	{store.ErrOwnerClosed, syncwire.OwnerClosed, "the owner was closed"},
-	{store.ErrOwnerLimit, syncwire.OwnerLimit, "this relay takes no more owners"},
-	{store.ErrQuota, syncwire.QuotaExceeded, "the owner's quota would be exceeded"},
-	{store.ErrRelayFull, syncwire.RelayFull, "this relay is full"},
-	{store.ErrUnknownBlob, syncwire.UnknownBlob, "the owner has no such chunk here"},
-	{store.ErrStaleCursor, syncwire.StaleCursor, "the cursor is not of this store"},
-	{store.ErrBusy, syncwire.Busy, "try again"},
-	{store.ErrDiskFull, syncwire.Busy, "no room for writing now"},
-	{store.ErrStopped, syncwire.Busy, "this relay is stopping"},
+}
+
+func storeCodes(c *Config) []storeCode {
+	return []storeCode{
+		{store.ErrUnknownOwner, syncwire.UnknownOwner, "this relay does not know the owner"},
+		{store.ErrUnauthorized, syncwire.Unauthorized, "the token is not the owner's"},
+		{store.ErrOwnerClosed, syncwire.OwnerClosed, "the owner was closed"},
+		{store.ErrOwnerLimit, syncwire.OwnerLimit, fmt.Sprintf("the relay already has %d owners (MAX_OWNERS)", c.MaxOwners)},
+		{store.ErrQuota, syncwire.QuotaExceeded, fmt.Sprintf("the owner would store more than %d bytes (MAX_OWNER_BYTES)", c.MaxOwnerBytes)},
+		{store.ErrRelayFull, syncwire.RelayFull, fmt.Sprintf("the relay would store more than %d bytes (MAX_TOTAL_BYTES)", c.MaxTotalBytes)},
+		{store.ErrUnknownBlob, syncwire.UnknownBlob, "the owner has no such chunk here"},
+		{store.ErrStaleCursor, syncwire.StaleCursor, "the cursor is not of this store"},
+		{store.ErrBusy, syncwire.Busy, fmt.Sprintf(
+			"the database was locked for %v, or more than %d writes or %d bytes are waiting for it (fixed limit)",
+			store.DefaultBusyTimeout, store.DefaultQueueCount, store.DefaultQueueBytes)},
+		{store.ErrDiskFull, syncwire.Busy, "the relay's disk is full"},
+		{store.ErrStopped, syncwire.Busy, "this relay is stopping"},
+	}
 }
 
 // Header fields. CORS is on every answer (S3), no-store on all but chunks (S6).
@@ -40,7 +47,7 @@ var (
 	preflightFields = []http1.Field{
 		originField, exposeField, noStoreField,
 		{Name: "Access-Control-Allow-Methods", Value: "GET, HEAD, POST, PUT, OPTIONS"},
-		{Name: "Access-Control-Allow-Headers", Value: "Authorization, Content-Type"},
+		{Name: "Access-Control-Allow-Headers", Value: "Authorization, Content-Type, Content-Encoding"},
 		{Name: "Access-Control-Max-Age", Value: "86400"},
 	}
 	unreadFields       = []http1.Field{originField, {Name: "Content-Type", Value: "text/plain; charset=utf-8"}}
@@ -111,22 +118,16 @@ func respond(x *serve.Exchange, body []byte) {
 
 // refuse answers with an error (S4).
 func (s *Surface) refuse(x *serve.Exchange, c syncwire.Code, message string) {
-	s.refuseHead(x, false, c, message)
+	s.refusedWith(x, c, fieldsOf(c), message)
 }
 
-// refuseHead is refuse for a method that may be HEAD, whose answers have no
-// body.
-func (s *Surface) refuseHead(x *serve.Exchange, head bool, c syncwire.Code, message string) {
-	s.refusedWith(x, head, c, fieldsOf(c), message)
-}
-
-func (s *Surface) refusedWith(x *serve.Exchange, head bool, c syncwire.Code, fields []http1.Field, message string) {
+func (s *Surface) refusedWith(x *serve.Exchange, c syncwire.Code, fields []http1.Field, message string) {
 	if !x.Alive() {
 		return
 	}
 	s.count(c)
 	x.Respond(&http1.Response{
-		Status: c.Status(), Fields: fields, Body: syncwire.AppendError(nil, c, message), NoBody: head, KeepAlive: true,
+		Status: c.Status(), Fields: fields, Body: syncwire.AppendError(nil, c, message), KeepAlive: true,
 	})
 }
 
@@ -143,13 +144,13 @@ func (s *Surface) refuseFault(x *serve.Exchange, fault error) {
 
 // fail answers with what an error of the store means. One that it does not name
 // is logged: never with what was asked (S8).
-func (s *Surface) fail(x *serve.Exchange, head bool, err error) {
-	for i := range storeCodes {
-		if c := &storeCodes[i]; errors.Is(err, c.err) {
-			s.refuseHead(x, head, c.code, c.message)
+func (s *Surface) fail(x *serve.Exchange, err error) {
+	for i := range s.storeCodes {
+		if c := &s.storeCodes[i]; errors.Is(err, c.err) {
+			s.refuse(x, c.code, c.message)
 			return
 		}
 	}
 	s.log.Error("sync store failed", "error", err)
-	s.refuseHead(x, head, syncwire.Internal, "internal error")
+	s.refuse(x, syncwire.Internal, "internal error")
 }

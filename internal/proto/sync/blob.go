@@ -3,6 +3,7 @@ package sync
 import (
 	"bytes"
 	"crypto/sha256"
+	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
@@ -14,7 +15,7 @@ import (
 // (S45).
 func (s *Surface) withHash(rq *request) bool {
 	if !syncwire.ValidHash(rq.tail) {
-		s.refuseHead(rq.x, rq.isHead, syncwire.BadHash, "the hash is not 43 base64url characters in their canonical spelling")
+		s.refuse(rq.x, syncwire.BadHash, "the hash is not 43 base64url characters in their canonical spelling")
 		return false
 	}
 	return s.withOwner(rq)
@@ -35,7 +36,7 @@ func (s *Surface) getBlob(rq *request) {
 	if !s.withHash(rq) {
 		return
 	}
-	auth, hash, isHead := rq.auth, rq.tail, rq.isHead
+	auth, hash, isHead := rq.auth, rq.tail, string(rq.head.Method) == "HEAD"
 	if isHead || matches(rq.head.Values("If-None-Match"), hash) {
 		s.job(rq.x, func() func(*serve.Exchange) {
 			n, err := s.store.BlobSize(auth, hash)
@@ -47,7 +48,7 @@ func (s *Surface) getBlob(rq *request) {
 		body, err := s.store.Blob(auth, hash)
 		return func(x *serve.Exchange) {
 			if err != nil {
-				s.fail(x, false, err)
+				s.fail(x, err)
 				return
 			}
 			s.lend(x, &http1.Response{Status: 200, Fields: blobFields(hash), Body: body, KeepAlive: true})
@@ -59,12 +60,12 @@ func (s *Surface) getBlob(rq *request) {
 func (s *Surface) answerSize(x *serve.Exchange, isHead bool, hash string, n int64, err error) {
 	switch {
 	case err != nil:
-		s.fail(x, isHead, err)
+		s.fail(x, err)
 	case !isHead:
 		x.Respond(&http1.Response{Status: 304, Fields: blobFields(hash), KeepAlive: true})
 	default:
 		x.Respond(&http1.Response{
-			Status: 200, Fields: blobFields(hash), Body: s.blankBody(n), NoBody: true, KeepAlive: true,
+			Status: 200, Fields: blobFields(hash), Body: s.blankBody(n), KeepAlive: true,
 		})
 	}
 }
@@ -142,7 +143,7 @@ func (b *upload) onAdmit(duplicate bool, err error) {
 	switch s := b.s; {
 	case err != nil:
 		b.drop()
-		s.fail(b.x, false, err)
+		s.fail(b.x, err)
 	case s.cfg.WritesDisabled:
 		b.drop()
 		s.refuseDisabled(b.x)
@@ -161,7 +162,7 @@ func (b *upload) goOn() {
 	case !b.admitted || b.storing:
 	case b.tooLarge:
 		b.drop()
-		b.s.refuse(b.x, syncwire.BlobTooLarge, "the chunk is too large")
+		b.s.refuse(b.x, syncwire.BlobTooLarge, fmt.Sprintf("the chunk is larger than %d bytes (MAX_BLOB_BYTES)", b.s.cfg.MaxBlobBytes))
 	case b.coded:
 		b.drop()
 		b.s.refuse(b.x, syncwire.BadRequest, "a chunk has no content encoding")
@@ -184,7 +185,7 @@ func (b *upload) Data(_ *serve.Exchange, p []byte) {
 		b.goOn()
 	case !b.take(int64(len(p))):
 		b.drop()
-		b.s.tooBusy(b.x)
+		b.s.noMemory(b.x)
 	default:
 		b.body = append(b.body, p...)
 	}
@@ -218,7 +219,7 @@ func (s *Surface) answerStored(x *serve.Exchange, stored bool, err error) {
 	switch {
 	case !x.Alive():
 	case err != nil:
-		s.fail(x, false, err)
+		s.fail(x, err)
 	default:
 		respond(x, syncwire.AppendBlobStored(nil, stored))
 	}

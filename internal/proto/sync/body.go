@@ -1,6 +1,7 @@
 package sync
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
@@ -52,13 +53,14 @@ func (in *intake) give(n int64) {
 // implements serve.Body.
 type small struct {
 	intake
-	limit int
-	body  []byte
-	then  func(x *serve.Exchange, body []byte) // once it is complete
+	limit   int
+	setting string // where the limit comes from
+	body    []byte
+	then    func(x *serve.Exchange, body []byte) // once it is complete
 }
 
-func (s *Surface) readSmall(x *serve.Exchange, limit int, then func(*serve.Exchange, []byte)) {
-	b := &small{limit: limit, then: then}
+func (s *Surface) readSmall(x *serve.Exchange, limit int, setting string, then func(*serve.Exchange, []byte)) {
+	b := &small{limit: limit, setting: setting, then: then}
 	b.begin(s, x)
 	x.ReadBody(b)
 }
@@ -68,9 +70,9 @@ func (b *small) Data(x *serve.Exchange, p []byte) {
 	b.got += int64(len(p))
 	switch {
 	case b.got > int64(b.limit):
-		b.s.refuse(x, syncwire.BodyTooLarge, "the body is too large")
+		b.s.refuse(x, syncwire.BodyTooLarge, fmt.Sprintf("request body is larger than %d bytes (%s)", b.limit, b.setting))
 	case !b.take(int64(len(p))):
-		b.s.tooBusy(x)
+		b.s.noMemory(x)
 	default:
 		b.body = append(b.body, p...)
 	}
@@ -90,7 +92,7 @@ func (b *small) Done() {
 // compactStreams implements POST /v1/streams/compact (S40).
 func (s *Surface) compactStreams(rq *request) {
 	hash, most := syncwire.TokenHash(rq.token), s.cfg.MaxStreamsPerCompact
-	s.readSmall(rq.x, syncwire.MaxCompactBytes(most), func(x *serve.Exchange, body []byte) {
+	s.readSmall(rq.x, syncwire.MaxCompactBytes(most), "derived from MAX_STREAMS_PER_COMPACT", func(x *serve.Exchange, body []byte) {
 		r, err := syncwire.DecodeCompact(body, most)
 		auth := store.Auth{Owner: r.OwnerID, Hash: hash}
 		switch {
@@ -106,7 +108,7 @@ func (s *Surface) compactStreams(rq *request) {
 				denied := s.store.Authorize(auth)
 				return func(x *serve.Exchange) {
 					if denied != nil {
-						s.fail(x, false, denied)
+						s.fail(x, denied)
 						return
 					}
 					s.refuseFault(x, err)
@@ -122,7 +124,7 @@ func (s *Surface) answerReclaimed(x *serve.Exchange, r store.Reclaimed, err erro
 		return
 	}
 	if err != nil {
-		s.fail(x, false, err)
+		s.fail(x, err)
 		return
 	}
 	respond(x, syncwire.AppendCompacted(nil, r.DeletedEvents, r.ReclaimedBytes))
@@ -131,7 +133,7 @@ func (s *Surface) answerReclaimed(x *serve.Exchange, r store.Reclaimed, err erro
 // closeOwner implements POST /v1/owner/close (S42, S43).
 func (s *Surface) closeOwner(rq *request) {
 	hash := syncwire.TokenHash(rq.token)
-	s.readSmall(rq.x, syncwire.MaxCloseBytes, func(x *serve.Exchange, body []byte) {
+	s.readSmall(rq.x, syncwire.MaxCloseBytes, "fixed limit", func(x *serve.Exchange, body []byte) {
 		owner, err := syncwire.DecodeClose(body)
 		if err != nil {
 			s.refuseFault(x, err)
@@ -149,7 +151,7 @@ func (s *Surface) answerClosed(x *serve.Exchange, c store.Closed, err error) {
 		return
 	}
 	if err != nil {
-		s.fail(x, false, err)
+		s.fail(x, err)
 		return
 	}
 	respond(x, syncwire.AppendClosed(nil, c.DeletedEvents, c.DeletedBlobs))

@@ -3,6 +3,7 @@ package sync
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"iter"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
@@ -46,7 +47,7 @@ func (h *held) add(e *syncwire.Envelope) error {
 	h.tail = syncwire.AppendRecord(h.tail, e)
 	n := int64(len(h.tail) - before)
 	if !h.in.take(n) {
-		return errNoMemory
+		return busyError(h.in.w.BudgetReason())
 	}
 	if h.memory == nil && len(h.tail) <= memoryBytes {
 		return nil
@@ -55,7 +56,7 @@ func (h *held) add(e *syncwire.Envelope) error {
 		h.memory, h.tail = h.tail[:before:before], bytes.Clone(h.tail[before:])
 	}
 	if !h.in.s.spool.Take(n) {
-		return errNoSpool
+		return busyError(fmt.Sprintf("pushes in progress are larger than %d bytes (fixed limit)", spoolBytes))
 	}
 	h.spooled += n
 	if len(h.tail) >= spoolPiece {
@@ -80,7 +81,7 @@ func (h *held) write() error {
 		return func(*serve.Exchange) {}
 	})
 	if err != nil {
-		return errNoSpool
+		return busyError(h.in.w.JobsReason(err))
 	}
 	h.writing = true
 	return nil

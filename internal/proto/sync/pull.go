@@ -1,6 +1,7 @@
 package sync
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -54,7 +55,7 @@ func (s *Surface) page(q store.Pull) page {
 // answerPage answers with a page or its error. Loop only.
 func (s *Surface) answerPage(x *serve.Exchange, p page) {
 	if p.err != nil {
-		s.fail(x, false, p.err)
+		s.fail(x, p.err)
 		return
 	}
 	s.pages.Add(1)
@@ -78,12 +79,12 @@ func (s *Surface) lend(x *serve.Exchange, r *http1.Response) {
 	}
 	n := int64(cap(r.Body)) // of a page that grew, more than its length
 	if !s.lent.Take(n) {
-		s.tooBusy(x)
+		s.refuse(x, syncwire.Busy, fmt.Sprintf("unsent answers are larger than %d bytes (fixed limit)", lentBytes))
 		return
 	}
 	if !x.TakeBudget(n) {
 		s.lent.Give(n)
-		s.tooBusy(x)
+		s.noMemory(x)
 		return
 	}
 	w := x.Worker()

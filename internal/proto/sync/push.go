@@ -2,6 +2,7 @@ package sync
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -53,10 +54,10 @@ func (w *worker) decoder() *syncwire.PushDecoder {
 	return d
 }
 
-var (
-	errNoMemory = errors.New("sync: no memory for a body")
-	errNoSpool  = errors.New("sync: no spool for a body")
-)
+// busyError tells a client which limit leaves no room for its push now.
+type busyError string
+
+func (e busyError) Error() string { return string(e) }
 
 // Owner implements syncwire.Sink.
 func (b *push) Owner(id string) error {
@@ -85,7 +86,8 @@ func (b *push) Data(x *serve.Exchange, p []byte) {
 	case err != nil:
 		b.refuse(err)
 	case b.oversize && (b.auth.Owner != "" || b.got > memoryBytes), b.got > b.s.cfg.MaxPushBytes():
-		b.refuse(&syncwire.Error{Code: syncwire.BodyTooLarge, Index: -1, Reason: "the body is too large"})
+		b.refuse(&syncwire.Error{Code: syncwire.BodyTooLarge, Index: -1, Reason: fmt.Sprintf(
+			"request body is larger than %d bytes (MAX_EVENTS_PER_PUSH times MAX_EVENT_BYTES, plus 64 KiB)", b.s.cfg.MaxPushBytes())})
 	case b.auth.Owner != "" && !b.asked:
 		// A body that ends in this read asks by being pushed.
 		x.Worker().AfterInput(func() {
@@ -112,10 +114,11 @@ func (b *push) End(x *serve.Exchange) {
 // refuse answers a push that has a fault, as soon as it is clear who the client
 // is (S16).
 func (b *push) refuse(fault error) {
+	var busy busyError
 	switch {
-	case errors.Is(fault, errNoMemory), errors.Is(fault, errNoSpool):
+	case errors.As(fault, &busy):
 		b.held.drop()
-		b.s.tooBusy(b.x)
+		b.s.refuse(b.x, syncwire.Busy, string(busy))
 	case b.auth.Owner == "" || b.admitted:
 		b.held.drop()
 		b.s.refuseFault(b.x, fault)
@@ -150,7 +153,7 @@ func (b *push) onAdmit(err error) {
 	}
 	switch {
 	case err != nil:
-		b.s.fail(b.x, false, err)
+		b.s.fail(b.x, err)
 	case b.s.cfg.WritesDisabled:
 		b.s.refuseDisabled(b.x)
 	default:
@@ -181,7 +184,7 @@ func (b *push) onStored(r store.PushResult, err error) {
 		return
 	}
 	if err != nil {
-		b.s.fail(b.x, false, err)
+		b.s.fail(b.x, err)
 		return
 	}
 	respond(b.x, syncwire.AppendPushed(nil, r.Accepted, r.Duplicate))
@@ -194,7 +197,7 @@ func (b *push) onWritten(err error) {
 	case err != nil:
 		b.s.log.Error("sync spool failed", "error", err)
 		b.held.drop()
-		b.s.refuse(b.x, syncwire.Busy, "no room for the body now")
+		b.s.refuse(b.x, syncwire.Busy, "the relay cannot write the body to its data directory")
 	default:
 		b.submit()
 	}
@@ -215,5 +218,5 @@ func (b *push) Done() {
 
 // refuseDisabled answers what is written while writing is off.
 func (s *Surface) refuseDisabled(x *serve.Exchange) {
-	s.refuse(x, syncwire.WritesDisabled, "this relay takes nothing new now")
+	s.refuse(x, syncwire.WritesDisabled, "the relay is read-only (WRITES_DISABLED)")
 }

@@ -25,24 +25,23 @@ type request struct {
 	head *http1.Head
 	// token was sent, and auth is its stored form with the owner of the query,
 	// where the route has it there.
-	token  []byte
-	auth   store.Auth
-	tail   string // the hash of a chunk's path
-	isHead bool
+	token []byte
+	auth  store.Auth
+	tail  string // the hash of a chunk's path
 }
 
 var (
 	routes = map[string]*route{
-		"/v1/events":          {allow: "GET, POST, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).pull, "POST": (*Surface).push}},
-		"/v1/events/wait":     {allow: "GET, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).wait}},
+		"/v1/events":          {allow: "GET, HEAD, POST, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).pull, "POST": (*Surface).push}},
+		"/v1/events/wait":     {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).wait}},
 		"/v1/streams/compact": {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).compactStreams}},
 		"/v1/owner/close":     {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).closeOwner}},
-		"/v1/status":          {allow: "GET, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).status}},
-		"/v1/usage":           {allow: "GET, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).usage}},
-		"/health":             {allow: "GET, OPTIONS", open: true, serve: map[string]func(*Surface, *request){"GET": (*Surface).health}},
+		"/v1/status":          {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).status}},
+		"/v1/usage":           {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).usage}},
+		"/health":             {allow: "GET, HEAD, OPTIONS", open: true, serve: map[string]func(*Surface, *request){"GET": (*Surface).health}},
 	}
 	blobRoute = &route{allow: "GET, HEAD, PUT, OPTIONS", serve: map[string]func(*Surface, *request){
-		"GET": (*Surface).getBlob, "HEAD": (*Surface).getBlob, "PUT": (*Surface).putBlob,
+		"GET": (*Surface).getBlob, "PUT": (*Surface).putBlob,
 	}}
 	adminRoute = &route{allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).adminCompact}}
 )
@@ -96,28 +95,27 @@ func (s *Surface) find(path []byte) (r *route, tail string) {
 func (s *Surface) Serve(x *serve.Exchange) {
 	s.requests.Add(1)
 	h := x.Head
-	method := string(h.Method)
+	method := h.RouteMethod()
 	if method == "OPTIONS" {
 		x.Respond(&http1.Response{Status: 204, Fields: preflightFields, KeepAlive: true})
 		return
 	}
-	isHead := method == "HEAD"
 	path, _ := s.below(h.Path)
 	r, tail := s.find(path)
 	if r == nil {
-		s.refuseHead(x, isHead, syncwire.NotFound, "no such route")
+		s.refuse(x, syncwire.NotFound, "no such route")
 		return
 	}
 	handler := r.serve[method]
 	if handler == nil {
 		fields := with(jsonFields, http1.Field{Name: "Allow", Value: r.allow})
-		s.refusedWith(x, isHead, syncwire.MethodNotAllowed, fields, "the route has other methods: "+r.allow)
+		s.refusedWith(x, syncwire.MethodNotAllowed, fields, "the route has other methods: "+r.allow)
 		return
 	}
-	rq := &request{x: x, head: h, tail: tail, isHead: isHead}
+	rq := &request{x: x, head: h, tail: tail}
 	if !r.open {
 		if rq.token = bearer(h); rq.token == nil {
-			s.refuseHead(x, isHead, syncwire.Unauthorized, "a bearer token is needed")
+			s.refuse(x, syncwire.Unauthorized, "a bearer token is needed")
 			return
 		}
 	}
@@ -126,11 +124,11 @@ func (s *Surface) Serve(x *serve.Exchange) {
 
 // bearer returns the token of a request (S10), nil if it is missing or malformed.
 func bearer(h *http1.Head) []byte {
-	const name = "Authorization"
-	if h.HeaderCount(name) != 1 {
+	value, agree := h.Authorization()
+	if !agree {
 		return nil
 	}
-	token, ok := syncwire.Bearer(h.Header(name))
+	token, ok := syncwire.Bearer(value)
 	if !ok {
 		return nil
 	}
@@ -142,7 +140,7 @@ func bearer(h *http1.Head) []byte {
 func (s *Surface) withOwner(rq *request) bool {
 	owner, err := syncwire.ParseOwner(rq.head.RawQuery)
 	if err != nil {
-		s.refuseHead(rq.x, rq.isHead, syncwire.BadRequest, err.Error())
+		s.refuse(rq.x, syncwire.BadRequest, err.Error())
 		return false
 	}
 	rq.auth = store.Auth{Owner: owner, Hash: syncwire.TokenHash(rq.token)}

@@ -17,10 +17,10 @@ import (
 func TestRoutes(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.BasePaths = []string{"/v2", "/a/b"} })
 	for path, allow := range map[string]string{
-		"/v1/events": "GET, POST, OPTIONS", "/v1/events/wait": "GET, OPTIONS",
+		"/v1/events": "GET, HEAD, POST, OPTIONS", "/v1/events/wait": "GET, HEAD, OPTIONS",
 		"/v1/streams/compact": "POST, OPTIONS", "/v1/owner/close": "POST, OPTIONS",
-		"/v1/blobs/x": "GET, HEAD, PUT, OPTIONS", "/v1/status": "GET, OPTIONS",
-		"/v1/usage": "GET, OPTIONS", "/health": "GET, OPTIONS",
+		"/v1/blobs/x": "GET, HEAD, PUT, OPTIONS", "/v1/status": "GET, HEAD, OPTIONS",
+		"/v1/usage": "GET, HEAD, OPTIONS", "/health": "GET, HEAD, OPTIONS",
 	} {
 		for _, base := range []string{"", "/v2", "/a/b"} {
 			path := base + path
@@ -35,7 +35,7 @@ func TestRoutes(t *testing.T) {
 			res = r.do("OPTIONS", path, "", "")
 			for name, want := range map[string]string{
 				"Access-Control-Allow-Methods": "GET, HEAD, POST, PUT, OPTIONS",
-				"Access-Control-Allow-Headers": "Authorization, Content-Type",
+				"Access-Control-Allow-Headers": "Authorization, Content-Type, Content-Encoding",
 				"Access-Control-Max-Age":       "86400",
 			} {
 				if res.Status != 204 || res.Header.Get(name) != want {

@@ -37,7 +37,7 @@ func (s *Surface) account(rq *request, body func(*syncwire.Account) []byte) {
 		st, err := s.store.Status(auth)
 		return func(x *serve.Exchange) {
 			if err != nil {
-				s.fail(x, false, err)
+				s.fail(x, err)
 				return
 			}
 			respond(x, body(&syncwire.Account{

@@ -50,12 +50,13 @@ type Parts struct {
 // else by any goroutine.
 type Surface struct {
 	// Immutable after Attach.
-	cfg     Config
-	parts   Parts
-	log     *slog.Logger
-	store   Store
-	workers []*worker
-	blank   []byte // as long as the largest chunk, never touched
+	cfg        Config
+	parts      Parts
+	log        *slog.Logger
+	store      Store
+	storeCodes []storeCode
+	workers    []*worker
+	blank      []byte // as long as the largest chunk, never touched
 
 	waits waits
 	spool *serve.Budget // bytes beyond memory of all push bodies
@@ -84,7 +85,7 @@ func New(cfg Config, parts Parts) *Surface {
 		parts.Now = time.Now
 	}
 	s := &Surface{
-		cfg: cfg, parts: parts, log: parts.Log,
+		cfg: cfg, parts: parts, log: parts.Log, storeCodes: storeCodes(&cfg),
 		blank: make([]byte, cfg.MaxBlobBytes), spool: serve.NewBudget(spoolBytes),
 		lent: serve.NewBudget(lentBytes),
 	}
@@ -109,12 +110,15 @@ func (s *Surface) worker(x *serve.Exchange) *worker { return s.workers[x.Loop().
 // it is still wanted. Without room for it the answer is 503 busy.
 func (s *Surface) job(x *serve.Exchange, work func() (answer func(*serve.Exchange))) {
 	if err := x.Go(work); err != nil {
-		s.tooBusy(x)
+		s.refuse(x, syncwire.Busy, x.Worker().JobsReason(err))
 	}
 }
 
-func (s *Surface) tooBusy(x *serve.Exchange) {
-	s.refuse(x, syncwire.Busy, "too many requests, try again")
+// noMemory answers a request for which Exchange.TakeBudget failed.
+func (s *Surface) noMemory(x *serve.Exchange) {
+	if x.Alive() {
+		s.refuse(x, syncwire.Busy, x.Worker().BudgetReason())
+	}
 }
 
 // post runs f on l. Any goroutine; it does not block.

@@ -1,6 +1,8 @@
 package sync
 
 import (
+	"fmt"
+
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -93,7 +95,7 @@ func (wt *waiter) look(done func()) bool {
 	})
 	if err != nil {
 		s.waits.leave(wt)
-		s.tooBusy(wt.x)
+		s.refuse(wt.x, syncwire.Busy, wt.w.JobsReason(err))
 	}
 	return err == nil
 }
@@ -104,7 +106,8 @@ func (wt *waiter) nothing() {
 	case wt.late || wt.s.waits.isStopped():
 		wt.answerNothing()
 	case !wt.seated && !wt.s.waits.seat():
-		wt.s.refuse(wt.x, syncwire.TooManyWaiting, "too many devices wait here, poll instead")
+		wt.s.refuse(wt.x, syncwire.TooManyWaiting,
+			fmt.Sprintf("more than %d devices are waiting (fixed limit); poll instead", wt.s.waits.limit))
 	default:
 		wt.seated = true
 		if !wt.s.waits.sleep(wt) {
