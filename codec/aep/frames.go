@@ -212,3 +212,14 @@ func appendStringMember(dst []byte, name, value string) []byte {
 	dst = append(dst, '"', ':')
 	return appendQuoted(dst, value)
 }
+
+// AppendClosingDetail is AppendClosing with a member "detail" that explains the
+// reason to a person. An empty detail is left out.
+func AppendClosingDetail(dst []byte, reason, detail string, delivered []Delivered) []byte {
+	dst = AppendClosing(dst, reason, delivered)
+	if detail == "" {
+		return dst
+	}
+	dst = append(dst[:len(dst)-1], `,"detail":`...)
+	return append(appendQuoted(dst, detail), '}')
+}

@@ -113,7 +113,8 @@ func TestR46Message(t *testing.T) {
 			w.send(in[:110_000])
 			got := w.frames()
 			if n := len(got); n != 3 || got[2] != "close 1013 backpressure" ||
-				got[1] != `{"type":"closing","reason":"backpressure","delivered":[{"sub":"q","session":"s","epoch":0,"seq":5}]}` {
+				got[1] != `{"type":"closing","reason":"backpressure","delivered":[{"sub":"q","session":"s","epoch":0,"seq":5}],`+
+					`"detail":"`+r.worker.BudgetReason()+`"}` {
 				t.Fatalf("frames %.400q, want an event, closing, Close 1013", got)
 			}
 			r.counts("closed", 1, 1)

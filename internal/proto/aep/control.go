@@ -1,6 +1,7 @@
 package aep
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -91,7 +92,10 @@ func (k *socket) onRoster() {
 		reply = aep.AppendRoster(nil, idRaw, entries)
 	}
 	if size > maxRosterBytes || len(reply) > maxRosterBytes {
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: "the roster is over 1 MiB"})
+		k.refuse(&aep.ErrorFrame{
+			Code: aep.CodeLimitExceeded, IDRaw: idRaw,
+			Detail: fmt.Sprintf("the roster is larger than %d bytes (fixed limit)", maxRosterBytes),
+		})
 		return
 	}
 	k.peer.Reply(text(reply))

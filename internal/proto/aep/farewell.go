@@ -48,18 +48,22 @@ func (k *socket) Stalled() {
 // what was delivered before it closes (R428, R430).
 func (k *socket) farewell(why string, code int, reason string, patience time.Duration) {
 	k.s.cut(k.peer, "websocket", why)
-	closing := k.closingFrame(reason)
+	var detail string
+	if why == cutOverload {
+		detail = k.w.BudgetReason()
+	}
+	closing := k.closingFrame(reason, detail)
 	k.peer.DropUnsent()
 	k.peer.Send(closing)
 	k.peer.CloseSocket(code, reason, patience)
 }
 
-func (k *socket) closingFrame(reason string) []byte {
+func (k *socket) closingFrame(reason, detail string) []byte {
 	var delivered []aep.Delivered
 	for _, p := range k.peer.Member().Delivered() {
 		delivered = append(delivered, aep.Delivered{IDRaw: idRawOf(p.Sub), Session: p.Session, Epoch: p.Epoch, Seq: p.Seq})
 	}
-	return text(aep.AppendClosing(nil, reason, delivered))
+	return text(aep.AppendClosingDetail(nil, reason, detail, delivered))
 }
 
 // OnTimer implements serve.StreamHandler: the hello deadline, pings, silence,
@@ -102,7 +106,7 @@ func (k *socket) OnDrained() { k.shutDown() }
 
 func (k *socket) shutDown() {
 	k.peer.Member().StopLive()
-	closing := k.closingFrame(aep.ReasonShuttingDown)
+	closing := k.closingFrame(aep.ReasonShuttingDown, "")
 	k.peer.DropUnsent()
 	k.peer.Send(closing)
 	k.peer.CloseSocket(1001, "shutting down", serve.CloseTimeout)

@@ -13,7 +13,7 @@ func (k *socket) EndIfRevoked() {
 	}
 	k.s.cut(k.peer, "websocket", cutRevoked)
 	k.peer.Member().StopLive()
-	closing := k.closingFrame(cutRevoked)
+	closing := k.closingFrame(cutRevoked, "")
 	k.peer.DropUnsent()
 	k.peer.Send(text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: "the token was revoked"})))
 	k.peer.Send(closing)

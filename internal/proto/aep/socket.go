@@ -99,6 +99,21 @@ func (k *socket) refuse(f *aep.ErrorFrame) {
 	k.peer.Reply(text(aep.AppendError(nil, f)))
 }
 
+// refuseEvent sends an error frame and logs whose event is dropped. sc is nil
+// if the message was not JSON.
+func (k *socket) refuseEvent(sc *aep.Scanner, f *aep.ErrorFrame) {
+	k.s.logRefusal(sc, "websocket", k.peer.ClientAddr(), k.peer.Now(), f.Detail)
+	k.refuse(f)
+}
+
+// LimitSetting names the setting that limits a message, "" for a fixed limit.
+func (k *socket) LimitSetting() string {
+	if k.greeting.Load() == nil || k.s.cfg.MaxBodyBytes < leastLimitBytes {
+		return ""
+	}
+	return "AEP_MAX_BODY"
+}
+
 // OnText implements serve.SocketHandler: the table of R306.
 func (k *socket) OnText(msg []byte) {
 	if k.ending {
@@ -107,7 +122,7 @@ func (k *socket) OnText(msg []byte) {
 	k.heard()
 	sc := &k.w.scanner
 	if err := sc.Scan(msg); err != nil {
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeBadJSON, Detail: err.Error()})
+		k.refuseEvent(nil, &aep.ErrorFrame{Code: aep.CodeBadJSON, Detail: err.Error()})
 		return
 	}
 	typ, ok := sc.Type()
@@ -209,13 +224,13 @@ func (k *socket) onEvent(msg []byte) {
 		f := &aep.ErrorFrame{Code: aep.CodeInvalidEvent, Detail: err.Error()}
 		f.Cause, f.HasCause = sc.StringMember("id") // R340
 		k.s.refused.Add(1)
-		k.refuse(f)
+		k.refuseEvent(sc, f)
 		return
 	}
 	if ok, _ := k.s.cfg.Rate.Allow(k.peer.ClientAddr(), 1, k.peer.Now()); !ok {
 		k.s.overRate.Add(1)
-		k.refuse(&aep.ErrorFrame{
-			Code: aep.CodeLimitExceeded, Cause: ev.ID(), HasCause: true, Detail: "too many events from this address",
+		k.refuseEvent(sc, &aep.ErrorFrame{
+			Code: aep.CodeLimitExceeded, Cause: ev.ID(), HasCause: true, Detail: k.s.cfg.Rate.Reason(),
 		})
 		return
 	}
