@@ -337,10 +337,10 @@ func TestListenAddrs(t *testing.T) {
 	f("relay.lan:8787", false, true, "AEP_HOST=relay.lan")
 }
 
-// The tables of the README, and of a surface's own page, are those people read.
+// The tables of the settings page, and of a surface's own page, are those people read.
 func TestDocumentsNameEveryVariable(t *testing.T) {
 	lines := map[string][]string{}
-	for _, page := range []string{"README.md", "docs/sync.md", "docs/firehose.md", "docs/aepws.md"} {
+	for _, page := range []string{"docs/settings.md", "docs/sync.md", "docs/firehose.md", "docs/aepws.md"} {
 		text, err := os.ReadFile("../../" + page)
 		if err != nil {
 			t.Fatal(err)
@@ -348,7 +348,7 @@ func TestDocumentsNameEveryVariable(t *testing.T) {
 		lines[page] = strings.Split(string(text), "\n")
 	}
 	for _, v := range Variables() {
-		page := "README.md"
+		page := "docs/settings.md"
 		switch {
 		case strings.HasPrefix(v.Usage, "sync: "):
 			page = "docs/sync.md"
