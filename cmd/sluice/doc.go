@@ -32,8 +32,9 @@
 // is in no output (R15).
 //
 // Signals: SIGTERM or SIGINT ends the relay, a second one skips what is left
-// of the drain window (R460). SIGHUP reads the token file again and nothing
-// else (C101); it never ends the process.
+// of the shutdown delay and the drain window (R460). SIGHUP reads the token file
+// again (C101); it never ends the process. Nor does a closed stderr.
 //
-// Thread rule: main's goroutine only, beside one that hands signals on.
+// Thread rule: main's goroutine only, beside one that hands signals on and one
+// that writes the relay's log.
 package main

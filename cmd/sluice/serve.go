@@ -50,11 +50,11 @@ what neither sets; GOGC and GOMEMLIMIT are variables only. Tokens come from
 AEP_TOKEN and the token file, never from the command line; all are valid.
 SYNC_ADMIN_TOKEN, FIREHOSE_PUBLISH_TOKEN, FIREHOSE_ADMIN_TOKEN and AEPWS_TOKEN
 are those of the other surfaces, each for routes of its own.
-SIGHUP reads the token file again; clients that are connected stay.
+SIGHUP reads the token file again and disconnects clients whose token is gone.
 
-SIGTERM or SIGINT ends the relay: streams are told, what is queued is sent,
-and it exits within 5 s after the window of --drain. A second one skips what
-is left of that window.`
+On SIGTERM or SIGINT /readyz fails, and the relay keeps serving for
+--shutdown-delay. Then it sends what is queued, ends the streams over the window
+of --drain, and exits within 5 s. A second signal skips the delay and the window.`
 
 // exampleEvent is a valid event (R101 to R107), as the README shows it too.
 const exampleEvent = `{"aep":"0.1","id":"demo-0","type":"run.started",` +

@@ -92,6 +92,9 @@ type Config struct {
 
 	// Admin is the host:port of the admin listener, "" for none.
 	Admin string
+	// ShutdownDelay is how long a stopping relay is unready but serves as usual,
+	// 0 to 10 minutes.
+	ShutdownDelay time.Duration
 	// Drain is the time over which a stop spreads the closes, 0 to 10 minutes;
 	// 0 closes all at once.
 	Drain time.Duration
@@ -119,7 +122,8 @@ type Config struct {
 const (
 	// maxLoops bounds SLUICE_LOOPS: the reactor numbers its loops in a byte.
 	maxLoops = 255
-	// maxDrain bounds SLUICE_DRAIN: supervisors lose patience long before.
+	// maxDrain bounds SLUICE_DRAIN and SLUICE_SHUTDOWN_DELAY: supervisors lose
+	// patience long before.
 	maxDrain = 10 * time.Minute
 )
 
@@ -146,6 +150,7 @@ func FromEnv(lookup func(string) (string, bool)) (Config, error) {
 		IngestRate:     r.number(EnvIngestRate, 0, 0, limit.MaxRate),
 		TrustedProxies: r.proxies(EnvProxies),
 		Admin:          r.admin(EnvAdmin, "127.0.0.1:8788"),
+		ShutdownDelay:  r.duration(EnvDelay, maxDrain),
 		Drain:          r.duration(EnvDrain, maxDrain),
 		Loops:          r.number(EnvLoops, 0, 0, maxLoops),
 		LogFormat:      r.choice(EnvLogFormat, "text", "json"),

@@ -82,6 +82,7 @@ func (c Config) values() []string {
 		strconv.Itoa(c.IngestRate),
 		strconv.Itoa(c.IngestBurst),
 		strings.Join(c.TrustedProxies, ","),
+		c.ShutdownDelay.String(),
 		c.Drain.String(),
 		strconv.Itoa(c.Loops),
 		strconv.Itoa(c.SendBufferBytes),

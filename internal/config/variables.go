@@ -30,6 +30,7 @@ const (
 	EnvIngestBurst = "SLUICE_INGEST_BURST"
 	EnvProxies     = "SLUICE_TRUSTED_PROXIES"
 	EnvDrain       = "SLUICE_DRAIN"
+	EnvDelay       = "SLUICE_SHUTDOWN_DELAY"
 	EnvLoops       = "SLUICE_LOOPS"
 	EnvSendBuffer  = "SLUICE_SEND_BUFFER"
 	EnvAccessLog   = "SLUICE_ACCESS_LOG"
@@ -135,6 +136,7 @@ func Variables() []Variable {
 		{EnvIngestRate, "ingest-rate", "0", "events per second of one client address; 0 sets no limit"},
 		{EnvIngestBurst, "ingest-burst", "twice SLUICE_INGEST_RATE", "events at once of one client address"},
 		{EnvProxies, "trusted-proxies", "none", "comma list of the proxies whose X-Forwarded-For counts"},
+		{EnvDelay, "shutdown-delay", "0s", "time for which the relay keeps serving after SIGTERM while /readyz fails"},
 		{EnvDrain, "drain", "0s", "time over which a stop spreads the closes, as 30s or in seconds"},
 		{EnvLoops, "loops", "0", "event loops; 0 makes one per core"},
 		{EnvSendBuffer, "send-buffer", "262144", "bytes of the kernel's send buffer of a stream, 16384 to 4194304"},

@@ -1,8 +1,14 @@
 package relay
 
 import (
+	"cmp"
 	"errors"
+	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/config"
 )
 
 const (
@@ -19,7 +25,7 @@ var (
 	errLoop     = errors.New("a loop does not turn")
 )
 
-// Ready implements admin.Source.
+// Ready implements admin.Source. It never blocks, so loops may call it.
 func (r *Relay) Ready() error {
 	switch {
 	case r.draining.Load():
@@ -34,5 +40,69 @@ func (r *Relay) Ready() error {
 			return errLoop
 		}
 	}
-	return nil
+	return r.storesReady()
+}
+
+// storeError reports the surfaces whose stores cannot be written.
+type storeError struct {
+	surfaces []string
+	cause    error // of the first one
+}
+
+// summary leaves out the cause, which may contain paths.
+func (e *storeError) summary() string {
+	return strings.Join(e.surfaces, ", ") + ": the store cannot be written"
+}
+
+func (e *storeError) Error() string { return e.summary() + ": " + e.cause.Error() }
+
+// storesReady returns a *storeError if a store cannot be written.
+func (r *Relay) storesReady() error {
+	var failed storeError
+	check := func(surface string, err error) {
+		if err != nil {
+			failed.surfaces = append(failed.surfaces, surface)
+			failed.cause = cmp.Or(failed.cause, err)
+		}
+	}
+	check(config.SurfaceAEPWS, r.aepwsReady())
+	check(config.SurfaceSync, r.syncReady())
+	check(config.SurfaceFirehose, r.firehoseReady())
+	if failed.cause == nil {
+		return nil
+	}
+	return &failed
+}
+
+var readyFields = []http1.Field{
+	{Name: "Content-Type", Value: "text/plain; charset=utf-8"},
+	{Name: "Cache-Control", Value: "no-store"},
+}
+
+// serveReady answers /readyz on the relay's own port, to anyone (R17).
+func (r *Relay) serveReady(x *serve.Exchange) {
+	status, text := 200, "ready"
+	if err := r.Ready(); err != nil {
+		status, text = 503, err.Error()
+		if failed, ok := errors.AsType[*storeError](err); ok {
+			text = failed.summary()
+		}
+	}
+	x.Respond(&http1.Response{Status: status, Fields: readyFields, Body: []byte(text + "\n"), KeepAlive: true})
+}
+
+// beat rings the loops, so that one which does not turn is seen in time.
+func (r *Relay) beat() {
+	tick := time.NewTicker(beatInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			for _, w := range r.workers {
+				w.Loop().Ring()
+			}
+		case <-r.served:
+			return
+		}
+	}
 }

@@ -227,6 +227,7 @@ func (r *Relay) Start() error {
 		close(r.served)
 	}()
 	go r.reclaim()
+	go r.beat()
 	return r.startFirehose()
 }
 

@@ -31,17 +31,13 @@ func (r *Relay) owners() (list []owner) {
 }
 
 // handler returns what serves the requests: the surfaces that own their paths,
-// before the AEP relay, which has all others.
+// then /readyz, then the AEP relay, which has all others.
 func (r *Relay) handler() serve.Handler {
 	var rest serve.Handler = noSurface{}
 	if r.cfg.Serves(config.SurfaceAEP) {
 		rest = r.surface
 	}
-	owners := r.owners()
-	if len(owners) == 0 {
-		return rest
-	}
-	return &router{owners: owners, rest: rest}
+	return &router{owners: r.owners(), ready: r.serveReady, rest: rest}
 }
 
 // refusals implements serve.Config.Refusals.
@@ -54,18 +50,34 @@ func (r *Relay) refusals(path []byte) serve.Refusal {
 	return nil
 }
 
-// noSurface implements serve.Handler for paths that no surface has.
+// noSurface implements serve.Handler in place of the AEP surface when that is
+// off. Of its routes only /healthz is left (R17).
 type noSurface struct{}
+
+var (
+	healthFields   = []http1.Field{{Name: "Content-Type", Value: "application/json"}}
+	notFoundFields = []http1.Field{{Name: "Access-Control-Allow-Origin", Value: "*"}}
+)
 
 // Serve implements serve.Handler.
 func (noSurface) Serve(x *serve.Exchange) {
-	x.Respond(&http1.Response{Status: 404, KeepAlive: true})
+	if isProbe(x.Head, "/healthz") {
+		x.Respond(&http1.Response{Status: 200, Fields: healthFields, Body: []byte(`{"ok":true}`), KeepAlive: true})
+		return
+	}
+	x.Respond(&http1.Response{Status: 404, Fields: notFoundFields, KeepAlive: true})
+}
+
+// isProbe reports whether a request is a GET or HEAD of path.
+func isProbe(h *http1.Head, path string) bool {
+	return string(h.Path) == path && h.RouteMethod() == "GET"
 }
 
 // router implements serve.Handler: a surface's rules hold on its own paths only
 // and are decided before any other's (S2). Immutable.
 type router struct {
 	owners []owner
+	ready  func(*serve.Exchange)
 	rest   serve.Handler
 }
 
@@ -76,6 +88,10 @@ func (m *router) Serve(x *serve.Exchange) {
 			o.Serve(x)
 			return
 		}
+	}
+	if isProbe(x.Head, "/readyz") {
+		m.ready(x)
+		return
 	}
 	m.rest.Serve(x)
 }

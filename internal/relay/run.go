@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"strings"
-	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
@@ -23,8 +22,8 @@ type Control struct {
 	// Reload is received from at each SIGHUP: the token file is read again
 	// (C101). Several that come at once are one.
 	Reload <-chan struct{}
-	// Hurry is closed by the second signal to end: what is left of the drain
-	// window is skipped.
+	// Hurry is closed by the second signal to end: what is left of the shutdown
+	// delay and the drain window is skipped.
 	Hurry <-chan struct{}
 }
 
@@ -68,7 +67,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		case <-ctl.Reload:
 			r.reload()
 		case <-ctx.Done():
-			log.Info("shutting down", "drain", cfg.Drain)
+			log.Info("shutting down", "delay", cfg.ShutdownDelay, "drain", cfg.Drain)
 			return r.end(context.WithoutCancel(ctx), ctl)
 		case <-r.Failed():
 			if r.Err() == nil {
@@ -93,7 +92,7 @@ func tuneCollector(cfg config.Config, log *slog.Logger) {
 	}
 }
 
-// end shuts down, and lets the operator cut the drain window short.
+// end shuts down, and lets the operator cut delay and drain window short.
 func (r *Relay) end(ctx context.Context, ctl Control) error {
 	done := make(chan error, 1)
 	go func() { done <- r.Shutdown(ctx) }()
@@ -104,7 +103,8 @@ func (r *Relay) end(ctx context.Context, ctl Control) error {
 		case <-ctl.Hurry:
 			r.Hurry()
 			ctl.Hurry = nil
-		case <-ctl.Reload: // changes nothing any more
+		case <-ctl.Reload:
+			r.reload()
 		}
 	}
 }
@@ -121,22 +121,5 @@ func (r *Relay) startAdmin(version string) {
 		return
 	}
 	r.admin = srv
-	go r.beat()
 	r.log.Info("admin listener", "addr", srv.Addr())
-}
-
-// beat rings the loops, so that one which does not turn is seen in time.
-func (r *Relay) beat() {
-	tick := time.NewTicker(beatInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			for _, w := range r.workers {
-				w.Loop().Ring()
-			}
-		case <-r.served:
-			return
-		}
-	}
 }

@@ -31,22 +31,25 @@ const (
 // orderly end was over (R464).
 var ErrNotDrained = errors.New("relay: connections were still open at the end of the drain time")
 
-// Shutdown ends the relay in an orderly way (R460 to R464): it turns unready,
-// stops accepting, lets requests in flight finish for a second, tells streams and
-// sockets, spread evenly over the drain window, and closes what is left 5 s after
-// that, or when ctx ends, with ErrNotDrained. Requests that finish once streams
-// have ended bring nothing in: nobody would get it (503). Later calls wait for the first and
+// Shutdown stops the relay gracefully (R460 to R464). It turns unready, keeps
+// serving for the shutdown delay, stops accepting, and gives requests in flight a
+// second to finish. Then it ends streams and sockets, spread over the drain
+// window. What is still open 5 s later, or when ctx ends, is closed, with
+// ErrNotDrained. A request that finishes after the streams have ended gets 503,
+// because nobody would receive its events. Later calls wait for the first and
 // return its result.
 func (r *Relay) Shutdown(ctx context.Context) error {
 	r.stop.Do(func() { r.stopErr = r.shutdown(ctx) })
 	return r.stopErr
 }
 
-// Hurry skips what is left of the drain window. Any goroutine.
+// Hurry skips what is left of the shutdown delay and the drain window. Any
+// goroutine.
 func (r *Relay) Hurry() { r.hurryOnce.Do(func() { close(r.hurry) }) }
 
 func (r *Relay) shutdown(ctx context.Context) error {
 	r.draining.Store(true)
+	r.delay(ctx)
 	r.server.StopAccepting()
 	r.post((*serve.Worker).StopServing)
 	if r.sync != nil {
@@ -78,6 +81,16 @@ func (r *Relay) shutdown(ctx context.Context) error {
 		err = errors.Join(err, r.admin.Close(stopCtx))
 	}
 	return err
+}
+
+// delay gives load balancers time to notice that the relay is unready.
+func (r *Relay) delay(ctx context.Context) {
+	select {
+	case <-time.After(r.cfg.ShutdownDelay):
+	case <-r.hurry:
+	case <-ctx.Done():
+	case <-r.served:
+	}
 }
 
 // finishRequests waits for requests in flight, for requestTime at most.

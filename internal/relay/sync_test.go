@@ -56,14 +56,14 @@ func TestSyncPaths(t *testing.T) {
 }
 
 // Paths of a surface that is off follow the AEP route table, and without the AEP
-// surface nothing else is served.
+// surface only the probes are served.
 func TestSurfaces(t *testing.T) {
 	f := startRelay(t, map[string]string{"SLUICE_SURFACES": "aep"})
 	if got := f.push(t, "/v1/events"); got == http.StatusOK {
 		t.Errorf("sync is off and a push is %d", got)
 	}
 	f = startRelay(t, map[string]string{"SLUICE_SURFACES": "sync"})
-	for _, path := range []string{"/healthz", "/stream", "/connections", "/socket", "/"} {
+	for _, path := range []string{"/stream", "/connections", "/socket", "/"} {
 		if got := f.do(t, "GET", f.request("GET", path)).Status; got != http.StatusNotFound {
 			t.Errorf("aep is off and %s is %d", path, got)
 		}
