@@ -73,8 +73,10 @@ type Config struct {
 	Surfaces []string
 	Named    bool
 	// Data is the directory of what is stored. It is made when a surface first
-	// stores something.
-	Data string
+	// stores something. DataSet reports whether SLUICE_DATA named it: then an
+	// unusable one stops the start.
+	Data    string
+	DataSet bool
 	// Sync has the settings of the sync relay, but for SyncAdminToken, the
 	// bearer token of its admin route (S47): unset, there is none.
 	Sync           sync.Config
@@ -157,6 +159,7 @@ func FromEnv(lookup func(string) (string, bool)) (Config, error) {
 	}
 	c.Surfaces, c.Named = r.surfaces(EnvSurfaces)
 	c.Data = cmp.Or(r.path(EnvData), defaultData)
+	c.DataSet = r.text(EnvData) != ""
 	c.AEPWS, c.AEPWSToken = r.aepws()
 	c.Sync, c.SyncAdminToken = r.sync(c.AEPWS.Path)
 	c.Firehose, c.FirehosePublishToken, c.FirehoseAdminToken = r.firehose()

@@ -124,7 +124,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		MaxConnsPerIP: 6, IngestRate: 10, IngestBurst: 11, Drain: 12 * time.Second,
 		TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, SendBufferBytes: 16384, GCPercent: 13,
 		MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second,
-		Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data",
+		Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
 		Sync: sync.Config{
 			MaxOwnerBytes: 1, MaxEventsPerPush: 2, MaxEventBytes: 3, MaxBlobBytes: 4, MaxEventsPerPull: 6,
 			DefaultEventsPerPull: 5, MaxPullBytes: 7, MaxStreamsPerCompact: 8, MaxTotalBytes: 9, MaxOwners: 10,

@@ -128,7 +128,7 @@ func Variables() []Variable {
 		{EnvMaxFrom, "max-from", "as AEP_MAX_SESSIONS", "resume positions in one from array"},
 		{EnvBufferBytes, "buffer-bytes", "1073741824", "bytes kept for replay in all sessions together; 0 sets no bound"},
 		{EnvSurfaces, "surfaces", "all", "comma list of what is served: " + strings.Join(surfaces, ", ")},
-		{EnvData, "data", "sluice-data", "directory of what is stored, made when something is"},
+		{EnvData, "data", "sluice-data", "data directory, created on first write"},
 		{EnvProfile, "profile", "none", "preset of tuning that stands for what is unset: " + strings.Join(profiles.Names(), ", ")},
 		{EnvAdmin, "admin", "127.0.0.1:8788", "host:port of metrics, profiles and readiness, or off"},
 		{EnvMaxConns, "max-conns", "0", "open connections; 0 derives it from the descriptor limit"},

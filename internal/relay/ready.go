@@ -58,6 +58,11 @@ func (e *storeError) Error() string { return e.summary() + ": " + e.cause.Error(
 
 // storesReady returns a *storeError if a store cannot be written.
 func (r *Relay) storesReady() error {
+	if r.noData {
+		// Otherwise one anonymous push would take a relay that is not meant to
+		// store anything out of its load balancer for good.
+		return nil
+	}
 	var failed storeError
 	check := func(surface string, err error) {
 		if err != nil {

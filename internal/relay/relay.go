@@ -66,6 +66,8 @@ type Relay struct {
 	rate      *limit.Rate
 	gate      serve.Gate
 	started   time.Time
+	// noData reports that the default data directory was unusable at the start.
+	noData bool
 
 	// Set by Run, before it serves.
 	admin *admin.Server
@@ -128,14 +130,8 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 		Started:        r.started,
 	})
 
-	if err := r.openSync(version); err != nil {
-		return nil, err
-	}
-	if err := r.openFirehose(); err != nil {
-		return nil, errors.Join(err, r.closeSync())
-	}
-	if err := r.openAEPWS(); err != nil {
-		return nil, errors.Join(err, r.closeSync(), r.closeFirehose())
+	if err := r.openStores(version); err != nil {
+		return nil, errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())
 	}
 	if err := r.bind(); err != nil {
 		return nil, errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())

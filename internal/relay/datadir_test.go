@@ -1,0 +1,90 @@
+package relay_test
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/relay"
+)
+
+// unusableDataDirs returns paths at which nothing can be stored.
+func unusableDataDirs(t *testing.T) []string {
+	t.Helper()
+	dir := t.TempDir()
+	at := func(name string) string { return filepath.Join(dir, name) }
+	if err := errors.Join(
+		os.WriteFile(at("file"), nil, 0o600),
+		os.Symlink(at("missing/volume"), at("dangling")),
+		os.Mkdir(at("read-only"), 0o500),
+		os.Mkdir(at("restored"), 0o700),
+		os.WriteFile(at("restored/"+relay.SyncFile), nil, 0o400),
+	); err != nil {
+		t.Fatal(err)
+	}
+	paths := []string{at("file"), at("file/below"), at("dangling"), at("dangling") + "/", at("dangling/below")}
+	if os.Geteuid() != 0 { // modes do not hold for root
+		paths = append(paths, at("read-only"), at("read-only/below"), at("restored"))
+	}
+	return paths
+}
+
+func TestUnusableDataDirStopsTheStartIfSet(t *testing.T) {
+	for _, path := range unusableDataDirs(t) {
+		cfg := testConfig(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
+		r, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test")
+		if wrong, ok := errors.AsType[*config.VariableError](err); !ok || wrong.Env != config.EnvData {
+			t.Errorf("%s: %v, want an error of SLUICE_DATA", path, err)
+		}
+		if err == nil {
+			_ = errors.Join(r.Start(), r.Shutdown(t.Context()))
+		}
+		startRelay(t, map[string]string{"SLUICE_SURFACES": "aep", "SLUICE_DATA": path}) // stores nothing
+	}
+}
+
+func TestUnusableDefaultDataDirOnlyWarns(t *testing.T) {
+	for _, path := range unusableDataDirs(t) {
+		cfg := testConfig(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": ""})
+		cfg.Data = path
+		r := runRelay(t, cfg)
+		if !strings.Contains(r.log.String(), `level=WARN msg="the data directory is not usable`) {
+			t.Errorf("%s: no warning in\n%s", path, r.log.String())
+		}
+		if got := r.push(t, "/v1/events"); got == 200 {
+			t.Errorf("%s: a push succeeded", path)
+		}
+		r.awaitProbe(t, "GET", "/readyz", 200, "ready\n")
+	}
+}
+
+func TestDataDirCheckLeavesNothingBehind(t *testing.T) {
+	dir := t.TempDir()
+	for _, path := range []string{dir, filepath.Join(dir, "not", "yet")} {
+		startRelay(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
+		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+			t.Errorf("%s: found %v, %v", path, left, err)
+		}
+	}
+}
+
+func TestR17UnwritableStoreFailsReadiness(t *testing.T) {
+	t.Parallel()
+	data := filepath.Join(t.TempDir(), "data")
+	r := runRelay(t, testConfig(t, map[string]string{"SLUICE_SURFACES": "sync", "SLUICE_DATA": data}))
+	if err := os.WriteFile(data, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if got := r.push(t, "/v1/events"); got == 200 {
+		t.Fatal("a push succeeded")
+	}
+	r.awaitProbe(t, "GET", "/readyz", 503, "sync: the store cannot be written\n") // without the path
+	if err := os.Remove(data); err != nil {
+		t.Fatal(err)
+	}
+	r.awaitProbe(t, "GET", "/readyz", 200, "ready\n")
+}
