@@ -45,6 +45,10 @@ With a token (commands to agents need one), and bound to every interface:
    AEP_TOKEN=secret sluice serve
    curl -N -H 'Authorization: Bearer secret' http://relay.example:8787/stream
 
+Behind a proxy on the same host, bind loopback only:
+
+   AEP_TOKEN=secret AEP_HOST=127.0.0.1 sluice serve
+
 Each flag has a variable, named in brackets; the flag wins. A profile gives
 what neither sets; GOGC and GOMEMLIMIT are variables only. Tokens come from
 AEP_TOKEN and the token file, never from the command line; all are valid.

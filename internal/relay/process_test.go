@@ -125,3 +125,12 @@ func TestR460ShutdownDelayEnds(t *testing.T) {
 		t.Errorf("shutdown took %v: %v", time.Since(began), err)
 	}
 }
+
+func TestR13LogsThatOtherHostsCanConnect(t *testing.T) {
+	for host, want := range map[string]int{"": 1, "0.0.0.0": 1, "127.0.0.1": 0, "localhost": 0} {
+		r := runRelay(t, testConfig(t, map[string]string{"AEP_HOST": host, "AEP_TOKEN": testToken}))
+		if got := strings.Count(r.log.String(), "reachable from other hosts on "+r.addr); got != want {
+			t.Errorf("AEP_HOST=%s: %d lines, want %d:\n%s", host, got, want, r.log.String())
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"runtime/debug"
 	"strings"
 
@@ -58,6 +59,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 	state := "OFF (watch-only: no commands)"
 	if cfg.HasToken() {
 		state = "on"
+		r.logReachable()
 	}
 	if _, err := fmt.Fprintf(stdout, "aep-relay listening on %s, auth %s\n", r.Addr(), state); err != nil {
 		log.Warn("cannot write to standard output", "error", err)
@@ -76,6 +78,27 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 			return r.Err()
 		}
 	}
+}
+
+// logReachable names the bound addresses that are not loopback, because setting a
+// token also changes the default from loopback to all interfaces (R13).
+func (r *Relay) logReachable() {
+	var public []string
+	for _, addr := range r.server.Addrs() {
+		switch tcp, ok := addr.(*net.TCPAddr); {
+		case !ok || tcp.IP.IsLoopback():
+		case tcp.IP.IsUnspecified():
+			public = append(public, fmt.Sprintf(":%d (all interfaces)", tcp.Port))
+		default:
+			public = append(public, tcp.String())
+		}
+	}
+	if len(public) == 0 {
+		return
+	}
+	advice := "set AEP_HOST=127.0.0.1"
+	r.log.Info("reachable from other hosts on " + strings.Join(public, ", ") +
+		" without TLS; behind a proxy on the same host, " + advice)
 }
 
 // tuneCollector hands the profile's values to the Go runtime, for the whole
