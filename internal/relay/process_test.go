@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -132,5 +133,25 @@ func TestR13LogsThatOtherHostsCanConnect(t *testing.T) {
 		if got := strings.Count(r.log.String(), "reachable from other hosts on "+r.addr); got != want {
 			t.Errorf("AEP_HOST=%s: %d lines, want %d:\n%s", host, got, want, r.log.String())
 		}
+	}
+}
+
+// In a rolling update the old relay still holds the admin port when the new one
+// starts.
+func TestAdminListenerStartsWhenItsPortIsReleased(t *testing.T) {
+	t.Parallel()
+	// No other test binds this address, so nobody takes the port in between.
+	old, err := net.Listen("tcp", "127.0.87.88:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.Close()
+	admin := &fixture{addr: old.Addr().String()}
+	r := runRelay(t, testConfig(t, map[string]string{"SLUICE_ADMIN": admin.addr}))
+	r.awaitLog(t, `msg="no admin listener"`)
+	_ = old.Close()
+	r.awaitLog(t, `msg="admin listener"`)
+	if got := admin.get(t, "/livez").Status; got != 200 {
+		t.Errorf("GET /livez: %d", got)
 	}
 }

@@ -69,7 +69,7 @@ type Relay struct {
 	// noData reports that the default data directory was unusable at the start.
 	noData bool
 
-	// Set by Run, before it serves.
+	// Set by Run, before it shuts down.
 	admin *admin.Server
 
 	// Atomic.

@@ -9,6 +9,8 @@ import (
 	"net"
 	"runtime/debug"
 	"strings"
+	"syscall"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
@@ -52,7 +54,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 	if err != nil {
 		return err
 	}
-	r.startAdmin(ctl.Version)
+	retryAdmin := r.startAdmin(ctl.Version, true)
 	if err := r.Start(); err != nil {
 		return err
 	}
@@ -68,6 +70,8 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		select {
 		case <-ctl.Reload:
 			r.reload()
+		case <-retryAdmin:
+			retryAdmin = r.startAdmin(ctl.Version, false)
 		case <-ctx.Done():
 			log.Info("shutting down", "delay", cfg.ShutdownDelay, "drain", cfg.Drain)
 			return r.end(context.WithoutCancel(ctx), ctl)
@@ -132,17 +136,28 @@ func (r *Relay) end(ctx context.Context, ctl Control) error {
 	}
 }
 
-// startAdmin starts the admin listener. The relay serves without it when its
-// address is taken.
-func (r *Relay) startAdmin(version string) {
+// adminRetry is how often a taken admin address is tried again.
+const adminRetry = time.Second
+
+// startAdmin starts the admin listener; the relay serves without one if that
+// fails. If the address is taken, as by the old relay in a rolling update, retry
+// fires when it is time to call again. Only the first failure is logged.
+func (r *Relay) startAdmin(version string, first bool) (retry <-chan time.Time) {
 	if r.cfg.Admin == "" {
-		return
+		return nil
 	}
 	srv, err := admin.Start(admin.Config{Addr: r.cfg.Admin, Source: r, Log: r.log, Version: version})
-	if err != nil {
-		r.log.Warn("no admin listener", "addr", r.cfg.Admin, "error", err)
-		return
+	if err == nil {
+		r.admin = srv
+		r.log.Info("admin listener", "addr", srv.Addr())
+		return nil
 	}
-	r.admin = srv
-	r.log.Info("admin listener", "addr", srv.Addr())
+	if first {
+		taken := errors.Is(err, syscall.EADDRINUSE)
+		r.log.Warn("no admin listener", "addr", r.cfg.Admin, "error", err, "retrying", taken)
+		if !taken {
+			return nil
+		}
+	}
+	return time.After(adminRetry)
 }
