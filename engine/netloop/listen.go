@@ -8,6 +8,7 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -132,7 +133,35 @@ func listenUnix(path string) (net.Listener, error) {
 		}
 		ln, err = net.Listen("unix", path)
 	}
-	return ln, err
+	if err != nil {
+		return nil, err
+	}
+	file, err := os.Lstat(path)
+	if err != nil {
+		return ln, nil // an abstract socket has no file
+	}
+	l := &unixListener{UnixListener: ln.(*net.UnixListener), file: file}
+	l.SetUnlinkOnClose(false)
+	return l, nil
+}
+
+// unixListener removes its socket file on Close, unless a successor has taken
+// over the path.
+type unixListener struct {
+	*net.UnixListener
+	file   os.FileInfo
+	unlink sync.Once // after the first Close the inode number can be reused
+}
+
+// Close implements net.Listener.
+func (l *unixListener) Close() error {
+	l.unlink.Do(func() {
+		path := l.Addr().String()
+		if now, err := os.Lstat(path); err == nil && os.SameFile(now, l.file) {
+			_ = os.Remove(path) // the next start replaces a file that is left
+		}
+	})
+	return l.UnixListener.Close()
 }
 
 // abandoned tells that path is a socket on which nobody listens.

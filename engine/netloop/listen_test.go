@@ -134,3 +134,22 @@ func TestUnixLeftBehind(t *testing.T) {
 		t.Errorf("file is now %q, %v", b, err)
 	}
 }
+
+// A server that stops removes its own socket file, but not one that its
+// successor has put at the same path.
+func TestUnixPathOfSuccessorStays(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "s")
+	old := serve(t, Config{Addrs: []string{"unix:" + path}}, echo)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
+	next := serve(t, Config{Addrs: []string{"unix:" + path}}, echo)
+	old.StopAccepting()
+	c := next.dial(t)
+	send(t, c, "x")
+	expect(t, c, "x")
+	next.StopAccepting()
+	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the socket file is left: %v", err)
+	}
+}
