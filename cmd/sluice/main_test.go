@@ -364,3 +364,28 @@ func TestSettingFoundWrongAtStart(t *testing.T) {
 		t.Errorf("exit %d, %q", o.code, o.stderr)
 	}
 }
+
+func TestR11KubernetesServiceLinkIsSkipped(t *testing.T) {
+	for _, link := range []string{"tcp://10.96.12.7:80", "tcp://[fd00::7]:80", "udp://10.96.12.7:53", "sctp://10.96.12.7:9"} {
+		var env []string
+		for _, service := range []string{"AEP", "AEPWS", "SLUICE", "SLUICE_ADMIN", "FIREHOSE", "SYNC"} {
+			env = append(env, service+"_PORT="+link, service+"_SERVICE_HOST=10.96.12.7", service+"_SERVICE_PORT=80")
+		}
+		o := run(t, env, "serve")
+		if o.served == nil || o.served.Port != 8787 || strings.Count(o.stderr, "level=WARN") != 1 ||
+			!strings.Contains(o.stderr, "Kubernetes") || !strings.Contains(o.stderr, "AEP_PORT") {
+			t.Errorf("%s: exit %d, stderr %q", link, o.code, o.stderr)
+		}
+		if o := run(t, env, "serve", "--port=1"); o.served == nil || o.served.Port != 1 || o.stderr != "" {
+			t.Errorf("%s under a flag: exit %d, stderr %q", link, o.code, o.stderr)
+		}
+		if o := run(t, nil, "serve", "--port", link); o.code != exitUsage {
+			t.Errorf("%s as a flag: exit %d", link, o.code)
+		}
+	}
+	for _, mistake := range []string{"AEP_PORT=tcp://", "AEP_PORT=http://10.0.0.1:80", "AEP_HOST=tcp://10.0.0.1:80"} {
+		if o := run(t, []string{mistake}, "serve"); o.code != exitUsage {
+			t.Errorf("%s: exit %d", mistake, o.code)
+		}
+	}
+}

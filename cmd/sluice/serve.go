@@ -128,6 +128,10 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 
 // warn logs what is allowed and deserves a thought.
 func warn(log *slog.Logger, cfg config.Config) {
+	for _, name := range cfg.ServiceLinks {
+		log.Warn(name+" is ignored: Kubernetes set it to the address of a Service with a matching name; "+
+			"set it yourself, or set enableServiceLinks: false in the pod", "port", cfg.Port)
+	}
 	if cfg.Exposed() {
 		log.Warn("no token is set and the bind address is not loopback: anyone who reaches it may read and publish; "+
 			"set AEP_TOKEN, or bind loopback", "listen", strings.Join(cfg.ListenAddrs(), " "))
@@ -169,6 +173,11 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	})
 	if err == nil {
 		_, err = cfg.Tokens()
+	}
+	for _, name := range cfg.ServiceLinks {
+		if flagOf[name] != "" { // Kubernetes sets no flags
+			err = &config.VariableError{Env: name, Err: config.ErrNotNumber}
+		}
 	}
 	return cfg, nameFlag(err, flagOf)
 }

@@ -20,6 +20,9 @@ type Config struct {
 	// from it, in the order of reading; see [Config.FromPreset].
 	Profile string
 	Preset  []string
+	// ServiceLinks names the variables that were treated as unset because they
+	// hold the address of a Kubernetes Service.
+	ServiceLinks []string
 
 	// Port is the TCP port, 0 to 65535; 0 asks the kernel for one.
 	Port int
@@ -171,7 +174,7 @@ func FromEnv(lookup func(string) (string, bool)) (Config, error) {
 	c.SendBufferBytes = r.number(EnvSendBuffer, 256<<10, minSendBuffer, maxSendBuffer)
 	c.GCPercent = r.gcPercent(EnvGCPercent)
 	c.MemoryLimitBytes = r.memory(EnvMemoryLimit)
-	c.Preset = r.given
+	c.Preset, c.ServiceLinks = r.given, r.links
 	c.checkEffect(&r)
 	if r.err != nil {
 		return Config{}, r.err

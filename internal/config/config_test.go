@@ -390,6 +390,7 @@ func TestVariablesMatchValues(t *testing.T) {
 
 func FuzzFromEnv(f *testing.F) {
 	f.Add("8787", "[::1]", "https://a.example", "text", "127.0.0.1:1", "16384", "448MiB")
+	f.Add("600", "localhost", "", "warn", "off", "16384", "off")
 	f.Add("-1", "a:1", "*,x", "", "off", "off", "off")
 	f.Add("600", "unix:/run/s", "", "on", ":0", "1", "9223372036854775807B")
 	f.Fuzz(func(t *testing.T, number, host, list, word, admin, percent, memory string) {
@@ -403,8 +404,9 @@ func FuzzFromEnv(f *testing.F) {
 			}
 			return
 		}
-		again, err := FromEnv(env(strings.Split(strings.TrimSuffix(c.String(), "\n"), "\n")...))
-		again.Token = Secret{}
+		again, err := FromEnv(env(strings.Split(strings.ReplaceAll(c.String(), "_TOKEN=(unset)\n", "_TOKEN=\n"), "\n")...))
+		// Where a value came from is not printed.
+		again.Named, again.DataSet = c.Named, c.DataSet
 		if err != nil || !reflect.DeepEqual(again, c) {
 			t.Errorf("read back: %v, %v, want %v", again, err, c)
 		}

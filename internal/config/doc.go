@@ -15,7 +15,8 @@
 //
 // Rules:
 //
-//   - A set but empty variable counts as unset (R11).
+//   - A set but empty variable counts as unset (R11). So does a Kubernetes
+//     service link, such as AEP_PORT=tcp://10.96.12.7:8787.
 //   - A variable whose name ends in _TOKEN is trimmed. White space alone, or a
 //     control character inside, is an error (R11).
 //   - A number is plain decimal: digits only. Anything else, a value below

@@ -45,6 +45,7 @@ type reader struct {
 	lookup func(string) (string, bool)
 	preset map[string]string // what stands for unset variables
 	given  []string          // the variables that preset gave
+	links  []string          // the variables skipped as service links
 	err    error
 }
 
@@ -66,6 +67,8 @@ func (r *reader) text(env string) string {
 			r.fail(env, err)
 		}
 		return secret
+	case isServiceLink(env, s):
+		r.links = append(r.links, env)
 	case s != "":
 		return s
 	}
@@ -74,6 +77,18 @@ func (r *reader) text(env string) string {
 		r.given = append(r.given, env)
 	}
 	return s
+}
+
+// isServiceLink reports whether a variable is one that Kubernetes sets for each
+// Service in the namespace: NAME_PORT=tcp://10.96.12.7:8787. Its other forms
+// (NAME_SERVICE_HOST, NAME_PORT_8787_TCP and so on) match no setting.
+func isServiceLink(env, value string) bool {
+	scheme, addr, _ := strings.Cut(value, "://")
+	if !strings.HasSuffix(env, "_PORT") || !slices.Contains([]string{"tcp", "udp", "sctp"}, scheme) {
+		return false
+	}
+	_, err := netip.ParseAddrPort(addr)
+	return err == nil
 }
 
 // number reads a plain decimal integer from least to most.
