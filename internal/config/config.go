@@ -97,6 +97,9 @@ type Config struct {
 
 	// Admin is the host:port of the admin listener, "" for none.
 	Admin string
+	// IdleTimeout is how long a connection may be idle between two requests, a
+	// second to a day.
+	IdleTimeout time.Duration
 	// ShutdownDelay is how long a stopping relay is unready but serves as usual,
 	// 0 to 10 minutes.
 	ShutdownDelay time.Duration
@@ -130,6 +133,11 @@ const (
 	// maxDrain bounds SLUICE_DRAIN and SLUICE_SHUTDOWN_DELAY: supervisors lose
 	// patience long before.
 	maxDrain = 10 * time.Minute
+	// defaultIdleTimeout is above the 600 s for which cloud load balancers reuse a
+	// connection. If the relay closed first, a request could cross the close and
+	// fail with 502.
+	defaultIdleTimeout = 620 * time.Second
+	maxIdleTimeout     = 24 * time.Hour
 )
 
 // FromEnv reads the configuration through lookup, which has the signature of
@@ -155,8 +163,9 @@ func FromEnv(lookup func(string) (string, bool)) (Config, error) {
 		IngestRate:     r.number(EnvIngestRate, 0, 0, limit.MaxRate),
 		TrustedProxies: r.proxies(EnvProxies),
 		Admin:          r.admin(EnvAdmin, "127.0.0.1:8788"),
-		ShutdownDelay:  r.duration(EnvDelay, maxDrain),
-		Drain:          r.duration(EnvDrain, maxDrain),
+		IdleTimeout:    r.duration(EnvIdleTimeout, defaultIdleTimeout, time.Second, maxIdleTimeout),
+		ShutdownDelay:  r.duration(EnvDelay, 0, 0, maxDrain),
+		Drain:          r.duration(EnvDrain, 0, 0, maxDrain),
 		Loops:          r.number(EnvLoops, 0, 0, maxLoops),
 		LogFormat:      r.choice(EnvLogFormat, "text", "json"),
 	}

@@ -57,6 +57,7 @@ func TestDefaults(t *testing.T) {
 		MaxBatchEvents: 10_000,
 		MaxFrom:        500,
 		Admin:          "127.0.0.1:8788",
+		IdleTimeout:    620 * time.Second,
 		LogFormat:      "text",
 		LogLevel:       slog.LevelInfo,
 
@@ -85,7 +86,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		"SLUICE_MAX_CONNS_PER_IP=6", "SLUICE_INGEST_RATE=10", "SLUICE_INGEST_BURST=11", "SLUICE_DRAIN=12s",
 		"SLUICE_TRUSTED_PROXIES=10.1.2.3/8,::1", "SLUICE_ACCESS_LOG=On", "SLUICE_SEND_BUFFER=16384", "GOGC=13",
 		"GOMEMLIMIT=14KiB", "SLUICE_PROFILE=edge", "SLUICE_SURFACES= Sync ,aep,AEPWS,sync,Firehose", "SLUICE_DATA=/srv/data",
-		"SLUICE_SHUTDOWN_DELAY=15",
+		"SLUICE_SHUTDOWN_DELAY=15", "SLUICE_IDLE_TIMEOUT=16m",
 		"MAX_OWNER_BYTES=1", "MAX_EVENTS_PER_PUSH=2", "MAX_EVENT_BYTES=3", "MAX_BLOB_BYTES=4", "MAX_EVENTS_PER_PULL=6",
 		"DEFAULT_EVENTS_PER_PULL=5", "MAX_PULL_BYTES=7", "MAX_STREAMS_PER_COMPACT=8", "MAX_TOTAL_BYTES=9", "MAX_OWNERS=10",
 		"WRITES_DISABLED=1", "COMPACTION_INTERVAL_MS=11", "SYNC_BASE_PATHS=/v2, /b", "SEQ_FLOOR=Clock",
@@ -123,7 +124,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
 		MaxConnsPerIP: 6, IngestRate: 10, IngestBurst: 11, Drain: 12 * time.Second,
 		TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, SendBufferBytes: 16384, GCPercent: 13,
-		MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second,
+		MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second, IdleTimeout: 16 * time.Minute,
 		Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
 		Sync: sync.Config{
 			MaxOwnerBytes: 1, MaxEventsPerPush: 2, MaxEventBytes: 3, MaxBlobBytes: 4, MaxEventsPerPull: 6,
@@ -268,6 +269,11 @@ func TestOtherErrors(t *testing.T) {
 		_, err := FromEnv(env(name + "=" + value))
 		checkError(t, name, value, err, want)
 	}
+	f(EnvIdleTimeout, "0", ErrRange)
+	f(EnvIdleTimeout, "999ms", ErrRange)
+	f(EnvIdleTimeout, "25h", ErrRange)
+	f(EnvDelay, "11m", ErrRange)
+	f(EnvDelay, "-1s", ErrDuration)
 	f(EnvLogFormat, "xml", ErrChoice)
 	f(EnvLogLevel, "trace", ErrChoice)
 	f(EnvLogLevel, "info+1", ErrChoice)

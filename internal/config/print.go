@@ -82,6 +82,7 @@ func (c Config) values() []string {
 		strconv.Itoa(c.IngestRate),
 		strconv.Itoa(c.IngestBurst),
 		strings.Join(c.TrustedProxies, ","),
+		strconv.FormatFloat(c.IdleTimeout.Seconds(), 'f', -1, 64) + "s",
 		c.ShutdownDelay.String(),
 		c.Drain.String(),
 		strconv.Itoa(c.Loops),

@@ -155,20 +155,22 @@ func (r *reader) proxies(env string) []string {
 	return list
 }
 
-// duration reads a time span from 0 to most, 0 when unset: plain decimal
+// duration reads a time span from least to most: plain decimal
 // seconds, or what time.ParseDuration reads, without a sign.
-func (r *reader) duration(env string, most time.Duration) time.Duration {
+func (r *reader) duration(env string, unset, least, most time.Duration) time.Duration {
 	s := r.text(env)
 	if s == "" {
-		return 0
+		return unset
 	}
 	if strings.Trim(s, "0123456789") == "" {
-		return time.Duration(r.number(env, 0, 0, int(most/time.Second))) * time.Second
+		return time.Duration(r.number(env, 0, int(least/time.Second), int(most/time.Second))) * time.Second
 	}
 	d, err := time.ParseDuration(s)
 	switch {
 	case err != nil, s[0] == '+', s[0] == '-':
 		r.fail(env, fmt.Errorf("%s is %w", quote(s), ErrDuration))
+	case d < least:
+		r.fail(env, fmt.Errorf("%s is %w: at least %v", quote(s), ErrRange, least))
 	case d > most:
 		r.fail(env, fmt.Errorf("%s is %w: at most %v", quote(s), ErrRange, most))
 	}

@@ -31,6 +31,7 @@ const (
 	EnvProxies     = "SLUICE_TRUSTED_PROXIES"
 	EnvDrain       = "SLUICE_DRAIN"
 	EnvDelay       = "SLUICE_SHUTDOWN_DELAY"
+	EnvIdleTimeout = "SLUICE_IDLE_TIMEOUT"
 	EnvLoops       = "SLUICE_LOOPS"
 	EnvSendBuffer  = "SLUICE_SEND_BUFFER"
 	EnvAccessLog   = "SLUICE_ACCESS_LOG"
@@ -136,6 +137,7 @@ func Variables() []Variable {
 		{EnvIngestRate, "ingest-rate", "0", "events per second of one client address; 0 sets no limit"},
 		{EnvIngestBurst, "ingest-burst", "twice SLUICE_INGEST_RATE", "events at once of one client address"},
 		{EnvProxies, "trusted-proxies", "none", "comma list of the proxies whose X-Forwarded-For counts"},
+		{EnvIdleTimeout, "idle-timeout", "620s", "time after which an idle keep-alive connection is closed; keep it above the load balancer's"},
 		{EnvDelay, "shutdown-delay", "0s", "time for which the relay keeps serving after SIGTERM while /readyz fails"},
 		{EnvDrain, "drain", "0s", "time over which a stop spreads the closes, as 30s or in seconds"},
 		{EnvLoops, "loops", "0", "event loops; 0 makes one per core"},

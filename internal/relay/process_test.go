@@ -155,3 +155,20 @@ func TestAdminListenerStartsWhenItsPortIsReleased(t *testing.T) {
 		t.Errorf("GET /livez: %d", got)
 	}
 }
+
+func TestIdleTimeoutSetting(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, map[string]string{"SLUICE_IDLE_TIMEOUT": "1s"})
+	c, err := net.Dial("tcp", f.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(endPatience)) // less than any default
+	if _, err := io.WriteString(c, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := io.ReadAll(c); err != nil || !strings.HasPrefix(string(got), "HTTP/1.1 200") {
+		t.Errorf("got %q, %v, want an answer and then the end", got, err)
+	}
+}
