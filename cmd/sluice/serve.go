@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
@@ -48,6 +49,8 @@ With a token (commands to agents need one), and bound to every interface:
 Behind a proxy on the same host, bind loopback only:
 
    AEP_TOKEN=secret AEP_HOST=127.0.0.1 sluice serve
+
+Sockets passed by systemd (socket activation) replace --host and --port.
 
 Each flag has a variable, named in brackets; the flag wins. A profile gives
 what neither sets; GOGC and GOMEMLIMIT are variables only. Tokens come from
@@ -165,12 +168,16 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	if file, set := over[config.EnvTokenFile]; set && file == "" {
 		return config.Config{}, nameFlag(&config.VariableError{Env: config.EnvTokenFile, Err: errNoTokenFile}, flagOf)
 	}
+	sockets, err := netloop.InheritedListeners(a.variable)
+	if err != nil {
+		return config.Config{}, err
+	}
 	cfg, err := config.FromEnv(func(name string) (string, bool) {
 		if value, ok := over[name]; ok {
 			return value, true
 		}
 		return a.lookup(name)
-	})
+	}, sockets...)
 	if err == nil {
 		_, err = cfg.Tokens()
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"runtime"
 )
 
@@ -41,6 +42,10 @@ type Config struct {
 	// "localhost" means 127.0.0.1 and, where it exists, ::1 on the same port.
 	// Port 0 asks the kernel for one.
 	Addrs []string
+
+	// Listeners are open TCP or Unix listeners to accept from as well, such as
+	// those of InheritedListeners. The server owns them once Listen succeeds.
+	Listeners []net.Listener
 
 	// Loops is the number of event loops, 0 for one per usable CPU.
 	Loops int
@@ -85,7 +90,7 @@ func (c *Config) ensureDefaults() {
 
 func (c *Config) validate() error {
 	switch {
-	case len(c.Addrs) == 0:
+	case len(c.Addrs) == 0 && len(c.Listeners) == 0:
 		return fmt.Errorf("%w: no address to listen on", ErrConfig)
 	case c.Loops < 0 || c.Loops > maxLoops:
 		return fmt.Errorf("%w: %d loops, want 0 to %d", ErrConfig, c.Loops, maxLoops)

@@ -61,10 +61,11 @@ type Server struct {
 	background sync.WaitGroup // collector and liveness check
 
 	// Atomic.
-	stopping atomic.Bool
-	conns    atomic.Int64
-	gens     atomic.Int32
-	refused  refusals
+	stopping  atomic.Bool
+	conns     atomic.Int64
+	acceptors atomic.Int32 // goroutines in acceptFrom
+	gens      atomic.Int32
+	refused   refusals
 }
 
 type phase int
@@ -138,6 +139,7 @@ func (s *Server) Listen() error {
 	if err != nil {
 		return err
 	}
+	lns = append(lns, s.cfg.Listeners...)
 	s.listeners = lns
 	s.phase = listening
 	s.log.Info("listening", "addrs", addrsOf(lns), "loops", len(s.reactors),
@@ -147,8 +149,8 @@ func (s *Server) Listen() error {
 }
 
 // Addrs returns the bound addresses in the order of Config.Addrs, ports
-// resolved; "localhost" gives one or two, the IPv4 one first. Empty before
-// Listen.
+// resolved; "localhost" gives one or two, the IPv4 one first. Those of
+// Config.Listeners follow. Empty before Listen.
 func (s *Server) Addrs() []net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,7 +203,11 @@ func (s *Server) start() error {
 	s.background.Go(s.collect)
 	s.background.Go(s.checkLiveness)
 	for _, ln := range s.listeners {
-		s.accepting.Go(func() { s.acceptFrom(ln) })
+		s.acceptors.Add(1)
+		s.accepting.Go(func() {
+			defer s.acceptors.Add(-1)
+			s.acceptFrom(ln)
+		})
 	}
 	return nil
 }
@@ -255,12 +261,17 @@ func (s *Server) end(err error) bool {
 }
 
 // StopAccepting closes the listeners for good (R460). Connections that the
-// kernel holds but nobody accepted are reset by it; established ones stay.
+// kernel holds but nobody accepted are reset by it, unless another process
+// also holds the socket; established ones stay.
 func (s *Server) StopAccepting() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	closeListeners(s.listeners)
 }
+
+// Accepting reports whether Conns can still grow. It stays true for a moment
+// after StopAccepting, until the last accepted connection has been counted.
+func (s *Server) Accepting() bool { return s.acceptors.Load() > 0 }
 
 // Stop stops accepting, closes the connections that remain, with OnClose for
 // each, and ends the loops. It returns nil when nothing is left. When ctx ends

@@ -2,6 +2,7 @@ package config
 
 import (
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,11 +15,20 @@ const unixPrefix = "unix:"
 // ListenAddrs returns the addresses to bind, as host:port or unix:path (R13):
 // the configured one; every interface when only a token is set; else
 // localhost, which means both loopback addresses, the second where the
-// machine has it, on the same port. A Unix socket has no port.
+// machine has it, on the same port. A Unix socket has no port. With inherited
+// sockets it returns their addresses, which are bound already.
 func (c Config) ListenAddrs() []string {
 	port := strconv.Itoa(c.Port)
 	switch {
-	case c.Unix():
+	case len(c.Sockets) > 0:
+		addrs := make([]string, len(c.Sockets))
+		for i, ln := range c.Sockets {
+			if addrs[i] = ln.Addr().String(); ln.Addr().Network() == "unix" {
+				addrs[i] = unixPrefix + addrs[i]
+			}
+		}
+		return addrs
+	case isUnix(c.Host):
 		return []string{c.Host}
 	case c.Host != "":
 		return []string{net.JoinHostPort(c.Host, port)}
@@ -29,19 +39,23 @@ func (c Config) ListenAddrs() []string {
 	}
 }
 
-// Unix reports whether the relay listens on a Unix socket. Its peers have no
-// address.
-func (c Config) Unix() bool { return strings.HasPrefix(c.Host, unixPrefix) }
+func isUnix(addr string) bool { return strings.HasPrefix(addr, unixPrefix) }
 
-// Loopback reports whether only this machine reaches the relay (R13, R38): the
+// Unix reports whether the relay listens on Unix sockets only. Their peers have
+// no address.
+func (c Config) Unix() bool {
+	return !slices.ContainsFunc(c.ListenAddrs(), func(addr string) bool { return !isUnix(addr) })
+}
+
+// Loopback reports whether only this machine reaches the relay (R13, R38): each
 // bind address is a loopback name or address, or a Unix socket, whose file
 // mode says who may connect. A name other than localhost counts as reachable,
 // since it is not resolved here.
 func (c Config) Loopback() bool {
-	if c.Host == "" {
-		return !c.HasToken()
-	}
-	return c.Unix() || auth.Loopback([]byte(c.Host))
+	return !slices.ContainsFunc(c.ListenAddrs(), func(addr string) bool {
+		host, _, _ := net.SplitHostPort(addr)
+		return !isUnix(addr) && !auth.Loopback([]byte(host))
+	})
 }
 
 // HostCheck reports whether a relay without a token is to check Host (R38):

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"log/slog"
 	"math"
+	"net"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/limit"
@@ -30,6 +31,9 @@ type Config struct {
 	// a name, or unix: and the absolute path of a Unix socket. Empty when none
 	// was configured; see [Config.ListenAddrs].
 	Host string
+	// Sockets are the listeners inherited from the service manager. If there are
+	// any, they replace Host and Port.
+	Sockets []net.Listener
 	// Origins are the extra web origins that may use a relay without a
 	// token (R38), normalised as by [auth.ParseOrigins]. AnyOrigin stands
 	// for "*".
@@ -144,13 +148,15 @@ const (
 // os.LookupEnv. The error is a [*VariableError] for the first variable that
 // is wrong (R11); it is one line and never holds a token. The values of the
 // profile stand for what lookup does not have, or has as an empty text.
-func FromEnv(lookup func(string) (string, bool)) (Config, error) {
+// sockets are the inherited listeners, if any.
+func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Config, error) {
 	r := reader{lookup: lookup}
 	profile := r.profile(EnvProfile) // before all that it may give
 	c := Config{
 		Profile:        profile,
 		Port:           r.number(EnvPort, 8787, 0, math.MaxUint16),
 		Host:           r.host(EnvHost),
+		Sockets:        sockets,
 		Token:          NewSecret(r.text(EnvToken)),
 		TokenFile:      r.path(EnvTokenFile),
 		BufferEvents:   r.number(EnvBuffer, 10_000, 0, math.MaxInt),

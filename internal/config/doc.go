@@ -24,6 +24,7 @@
 //     the variable (R11). Other values have such errors too.
 //   - Without a token and without AEP_HOST only loopback is bound (R13). A
 //     Unix socket counts as loopback: its file mode says who may connect.
+//   - Inherited sockets replace AEP_HOST and AEP_PORT in all these rules (R18).
 //   - A limit that cannot have an effect is an error, since whoever set it
 //     believes in it (C54).
 //

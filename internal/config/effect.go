@@ -30,7 +30,7 @@ func (c Config) checkEffect(r *reader) {
 		refuse(EnvIngestBurst, EnvIngestRate+" sets no limit")
 	case len(c.TrustedProxies) > 0 && c.Unix() && !trustsUnix:
 		refuse(EnvProxies, "every peer is on a Unix socket, and unix is not in the list")
-	case trustsUnix && !c.Unix():
+	case trustsUnix && !slices.ContainsFunc(c.ListenAddrs(), isUnix):
 		refuse(EnvProxies, "unix is in the list, and no peer is on a Unix socket")
 	}
 }

@@ -172,3 +172,43 @@ func TestIdleTimeoutSetting(t *testing.T) {
 		t.Errorf("got %q, %v, want an answer and then the end", got, err)
 	}
 }
+
+// watchedListener reports what the relay does with an inherited socket.
+type watchedListener struct {
+	net.Listener
+	accepts chan error
+}
+
+func (l watchedListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	l.accepts <- err
+	return c, err
+}
+
+func TestR18LastAcceptedIsServed(t *testing.T) {
+	ln, err := net.Listen("unix", filepath.Join(t.TempDir(), "s"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepts := make(chan error, 2)
+	cfg := testConfig(t, nil)
+	cfg.Sockets = []net.Listener{watchedListener{ln, accepts}}
+	r := runRelay(t, cfg)
+	c, err := net.Dial("unix", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	<-accepts
+	time.Sleep(20 * time.Millisecond) // to cover a connection that has reached its loop
+	began := time.Now()
+	r.terminate()
+	<-accepts                         // the listener is closed
+	time.Sleep(20 * time.Millisecond) // the request is still on its way
+	_, _ = io.WriteString(c, "GET /healthz HTTP/1.0\r\n\r\n")
+	got, err := io.ReadAll(c)
+	// The relay waits a second, which a stalled machine may use up.
+	if !strings.Contains(string(got), `{"ok":true`) && time.Since(began) < time.Second {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

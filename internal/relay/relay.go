@@ -141,8 +141,14 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 
 // bind makes loops and workers and binds the addresses.
 func (r *Relay) bind() (err error) {
+	addrs := r.cfg.ListenAddrs()
+	if len(r.cfg.Sockets) > 0 {
+		r.log.Info("socket activation: AEP_HOST and AEP_PORT are not used")
+		addrs = nil
+	}
 	r.server, err = netloop.New(netloop.Config{
-		Addrs:           r.cfg.ListenAddrs(),
+		Addrs:           addrs,
+		Listeners:       r.cfg.Sockets,
 		Loops:           r.cfg.Loops,
 		MaxConns:        r.cfg.MaxConns,
 		SendBufferBytes: r.cfg.SendBufferBytes,
@@ -219,13 +225,14 @@ func (r *Relay) accept(l *loop.Loop, t loop.Transport) loop.Handler {
 
 // Start serves. It returns at once.
 func (r *Relay) Start() error {
+	err := r.startFirehose() // first: connections may be waiting already
 	go func() {
 		r.serveErr = r.server.Serve()
 		close(r.served)
 	}()
 	go r.reclaim()
 	go r.beat()
-	return r.startFirehose()
+	return err
 }
 
 // Addr returns the first bound address as host:port, :port when every interface

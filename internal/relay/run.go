@@ -101,6 +101,9 @@ func (r *Relay) logReachable() {
 		return
 	}
 	advice := "set AEP_HOST=127.0.0.1"
+	if len(r.cfg.Sockets) > 0 {
+		advice = "bind 127.0.0.1 in the socket unit"
+	}
 	r.log.Info("reachable from other hosts on " + strings.Join(public, ", ") +
 		" without TLS; behind a proxy on the same host, " + advice)
 }

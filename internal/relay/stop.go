@@ -51,6 +51,9 @@ func (r *Relay) shutdown(ctx context.Context) error {
 	r.draining.Store(true)
 	r.delay(ctx)
 	r.server.StopAccepting()
+	if len(r.cfg.Sockets) > 0 {
+		r.awaitFirstRequests(ctx)
+	}
 	r.post((*serve.Worker).StopServing)
 	if r.sync != nil {
 		r.sync.StopWaiting()
@@ -93,13 +96,28 @@ func (r *Relay) delay(ctx context.Context) {
 	}
 }
 
-// finishRequests waits for requests in flight, for requestTime at most.
-func (r *Relay) finishRequests(ctx context.Context) {
+// awaitFirstRequests lets connections that were just accepted send their request,
+// which is then served as usual. With an inherited socket they are the only ones
+// that a restart could lose: later ones wait for the next relay (R18).
+func (r *Relay) awaitFirstRequests(ctx context.Context) {
+	r.awaitZero(ctx, func(w *serve.Worker) int {
+		if r.server.Accepting() || r.server.LoopConns()[w.Loop().ID] > w.Conns() {
+			return 1 // on its way to this loop
+		}
+		return w.NewConns()
+	})
+}
+
+// finishRequests waits for requests in flight.
+func (r *Relay) finishRequests(ctx context.Context) { r.awaitZero(ctx, (*serve.Worker).RequestsLeft) }
+
+// awaitZero waits until count is 0 on every loop, for requestTime at most.
+func (r *Relay) awaitZero(ctx context.Context, count func(*serve.Worker) int) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
 	left := make(chan int, len(r.workers))
 	for {
-		r.post(func(w *serve.Worker) { left <- w.RequestsLeft() })
+		r.post(func(w *serve.Worker) { left <- count(w) })
 		sum := 0
 		for range r.workers {
 			select {
