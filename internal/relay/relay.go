@@ -188,15 +188,17 @@ func bootID() string {
 
 func (r *Relay) makeWorkers() {
 	shared := serve.Config{
-		Handler:     r.handler(),
-		Refusals:    r.refusals,
-		Budget:      r.budget,
-		Jobs:        r.jobs,
-		Log:         r.log,
-		Gate:        r.gate,
-		IdleTimeout: r.cfg.IdleTimeout,
-		AccessLog:   r.cfg.AccessLog,
+		Handler:      r.handler(),
+		Refusals:     r.refusals,
+		Budget:       r.budget,
+		Jobs:         r.jobs,
+		Log:          r.log,
+		Gate:         r.gate,
+		IdleTimeout:  r.cfg.IdleTimeout,
+		AccessLog:    r.cfg.AccessLog,
+		DecodeBodies: true,
 	}
+	r.setCapRefusals(&shared)
 	for _, l := range r.server.Loops() {
 		set := fanout.NewSet(l, r.events, r.buffers, fanout.Limits{})
 		r.workers = append(r.workers, serve.NewWorker(shared, l, set))
