@@ -52,12 +52,12 @@ var firehoseScalars = []scalar[FirehoseStats]{
 	{"sluice_firehose_outdated_cursor_total", "Consumers told that their cursor is outdated.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Outdated) }},
 	{"sluice_firehose_stalled_total", "Consumers cut because they took nothing for the write timeout.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Stalled) }},
 	{"sluice_firehose_unanswered_total", "Consumers cut because they answered no ping.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Unanswered) }},
-	{"sluice_firehose_published_total", "Frames published over HTTP.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Published) }},
+	{"sluice_firehose_published_total", "Frames accepted over HTTP.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Published) }},
 
 	{"sluice_firehose_consumers", "Consumers of the firehose.", isGauge, func(s *FirehoseStats) float64 { return float64(s.Consumers) }},
 	{"sluice_firehose_held_frames", "Frames held for replay.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldFrames) }},
 	{"sluice_firehose_held_bytes", "Bytes of the frames held for replay.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldBytes) }},
-	{"sluice_firehose_held_commits", "Commits that wait for their log to be synced.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldCommits) }},
+	{"sluice_firehose_held_commits", "Frames that wait for the producer's log to be synced.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldCommits) }},
 	{"sluice_firehose_last_seq", "Highest number taken.", isGauge, func(s *FirehoseStats) float64 { return float64(s.LastSeq) }},
 	{"sluice_firehose_outdated_seq", "Highest number that a consumer may have missed.", isGauge, func(s *FirehoseStats) float64 { return float64(s.OutdatedSeq) }},
 

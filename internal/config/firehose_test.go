@@ -37,14 +37,18 @@ var firehoseSet = []string{
 	"FIREHOSE_SEQ_FLOOR=12", "FIREHOSE_SEQ_RESERVE=13", "FIREHOSE_MAX_CONSUMERS=14",
 	"FIREHOSE_WRITE_TIMEOUT_MS=1500", "FIREHOSE_PING_MS=1600", "FIREHOSE_MAX_FRAME_BYTES=1700",
 	"FIREHOSE_SERVER_HEADER=mine/1 (x)", "FIREHOSE_UPSTREAMS=pds.example.com,ws://localhost:2583",
-	"FIREHOSE_CURSOR_PERSIST_MS=1800", "FIREHOSE_VERIFY=off",
+	"FIREHOSE_CURSOR_PERSIST_MS=1800", "FIREHOSE_VERIFY=off", "FIREHOSE_WAIT_FOR_PRODUCER=1",
 }
 
 // What String shows of each variable is what was set, and reads as the same.
 func TestFirehoseRoundTrip(t *testing.T) {
+	withToken := func(pairs ...string) Config {
+		t.Helper()
+		return mustRead(t, append([]string{"FIREHOSE_PUBLISH_TOKEN=secret"}, pairs...)...)
+	}
 	f := func(pairs ...string) {
 		t.Helper()
-		c := mustRead(t, pairs...)
+		c := withToken(pairs...)
 		lines := "\n" + c.String() + "\n"
 		for _, pair := range pairs {
 			if !strings.Contains(lines, "\n"+pair+"\n") {
@@ -60,7 +64,7 @@ func TestFirehoseRoundTrip(t *testing.T) {
 		if len(again) != len(firehoseSet) {
 			t.Errorf("String has %d of %d variables: %q", len(again), len(firehoseSet), again)
 		}
-		if got := dump(mustRead(t, again...).Firehose); got != dump(c.Firehose) {
+		if got := dump(withToken(again...).Firehose); got != dump(c.Firehose) {
 			t.Errorf("%s is read again as %s", dump(c.Firehose), got)
 		}
 	}
@@ -70,7 +74,7 @@ func TestFirehoseRoundTrip(t *testing.T) {
 	f("FIREHOSE_SEQ_FLOOR=9007199254740991", "FIREHOSE_SEQ_RESERVE=1099511627776")
 	f("FIREHOSE_SEQ_FLOOR=auto", "FIREHOSE_VERIFY=structure")
 
-	c := mustRead(t, firehoseSet...).Firehose
+	c := withToken(firehoseSet...).Firehose
 	if c.FloorMode != proto.FloorNumber || c.Floor != 12 || c.PingInterval != 1600*time.Millisecond || len(c.Upstreams) != 2 {
 		t.Errorf("settings %+v", c)
 	}
@@ -104,6 +108,7 @@ func TestFirehoseErrors(t *testing.T) {
 		"FIREHOSE_UPSTREAMS=ws://a.example.com", "FIREHOSE_UPSTREAMS=a.example.com:443", "FIREHOSE_UPSTREAMS=10.0.0.1",
 		"FIREHOSE_UPSTREAMS=a.example.com/xrpc", "FIREHOSE_UPSTREAMS=ws://localhost", "FIREHOSE_UPSTREAMS=" + many,
 		"FIREHOSE_CURSOR_PERSIST_MS=0", "FIREHOSE_VERIFY=full", "FIREHOSE_VERIFY=yes",
+		"FIREHOSE_WAIT_FOR_PRODUCER=soon", "FIREHOSE_WAIT_FOR_PRODUCER=1", // without a token
 		"FIREHOSE_PUBLISH_TOKEN=a b", "FIREHOSE_ADMIN_TOKEN=a\tb", "FIREHOSE_PUBLISH_TOKEN=é",
 		"FIREHOSE_ADMIN_TOKEN=" + strings.Repeat("x", 513),
 	} {

@@ -3,6 +3,7 @@ package firehosefaults
 import (
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"testing"
 
@@ -72,4 +73,26 @@ func readiness(t *testing.T, p *faults.Process) (status int, text string) {
 		t.Fatal(err)
 	}
 	return res.StatusCode, string(body)
+}
+
+// F28: a store that cannot be written fails /readyz by name, and readiness
+// returns without traffic.
+func TestUnwritableStoreIsNotReady(t *testing.T) {
+	dir := t.TempDir()
+	p := start(t, dir)
+	pub := newPublisher(p.Addr)
+	defer pub.close()
+	pub.must(t, newLedger(), newRepo(0).identity())
+	move := func(from, to string, status int, part string) {
+		t.Helper()
+		if err := os.Rename(from, to); err != nil {
+			t.Fatal(err)
+		}
+		await(t, part, func() bool {
+			got, text := readiness(t, p)
+			return got == status && strings.Contains(text, part)
+		})
+	}
+	move(database(dir), database(dir)+".away", http.StatusServiceUnavailable, "firehose")
+	move(database(dir)+".away", database(dir), http.StatusOK, "ready")
 }

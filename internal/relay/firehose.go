@@ -61,7 +61,7 @@ func (r *Relay) openFirehose() error {
 	}
 	f.producer = firehose.NewProducer(firehose.Config{
 		Ring: f.ring, Numbers: f.numbers,
-		SyncInterval: c.SyncInterval, HeldBytes: c.ReplayBytes, MaxFrameBytes: c.MaxFrameBytes,
+		SyncInterval: c.SyncInterval, HeldBytes: c.ReplayBytes, HeldFrames: c.ReplayFrames, MaxFrameBytes: c.MaxFrameBytes,
 		Published: func() { f.surface.Ring() },
 		Failed:    func(err error) { r.log.Error("firehose", "error", err) },
 	})
@@ -74,31 +74,38 @@ func (r *Relay) openFirehose() error {
 	if len(c.Upstreams) > 0 {
 		if f.upstream, err = upstream.New(upstream.Config{
 			Upstreams: c.Upstreams, Verify: c.Verify, Persist: c.PersistInterval, Grace: graceIntervals * c.PersistInterval, MaxFrameBytes: c.MaxFrameBytes,
-			Publish: func(frame *codec.Frame) (int64, error) { return f.producer.Publish(frame) },
+			Publish: func(frame *codec.Frame) (int64, error) { return f.producer.Forward(frame) },
 			Store:   db, Log: r.log,
 		}); err != nil {
 			return errors.Join(err, f.producer.Stop(nil, nil), db.Close())
 		}
 		parts.Upstream = upstreamRoutes{f.upstream}
+		// No earlier: while booting, the ring keeps frames without its bounds.
+		parts.Listening = func() error {
+			if err := f.upstream.Start(); !errors.Is(err, upstream.ErrState) {
+				return err
+			}
+			return nil // started before
+		}
 	}
 	f.surface = firehose.NewSurface(*c, parts)
 	r.firehose = f
 	return nil
 }
 
-// startFirehose opens the stream (F39).
+// startFirehose opens the stream, unless the producer is to do that (F39).
 func (r *Relay) startFirehose() error {
 	f := r.firehose
 	if f == nil {
 		return nil
 	}
-	if err := errors.Join(f.producer.Booting(), f.producer.Listening()); err != nil {
+	if err := f.producer.Booting(); err != nil {
 		return err
 	}
-	if f.upstream != nil {
-		if err := f.upstream.Start(); err != nil {
-			return err
-		}
+	if r.cfg.Firehose.WaitForProducer {
+		r.log.Info("firehose refuses consumers until the producer calls POST /firehose/listening")
+	} else if err := f.surface.Listen(); err != nil {
+		return err
 	}
 	go r.tickFirehose(f.surface.Tick)
 	go r.tickFirehose(func() { // on its own, because it may wait for the disk

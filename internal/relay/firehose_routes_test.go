@@ -2,6 +2,7 @@ package relay_test
 
 import (
 	"bytes"
+	"compress/gzip"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -158,6 +159,7 @@ func TestFirehoseOperator(t *testing.T) {
 		wantXRPCError(t, path+" too long in chunks", f.do(t, "POST", chunks), 413, "InvalidRequest", server)
 	}
 	wantXRPCError(t, "unknown", status("did:web:a.example"), 400, "RepoNotFound", server)
+	wantXRPCError(t, "two DIDs", status("did:web:a.example&did=did:web:b.example"), 400, "InvalidRequest", server)
 	wantXRPCError(t, "no DID", status("x"), 400, "InvalidRequest", server)
 	wantXRPCError(t, "none", status(""), 400, "InvalidRequest", server)
 
@@ -224,4 +226,48 @@ func TestFirehoseHealth(t *testing.T) {
 		}
 	}
 	t.Error("F28: published without a record")
+}
+
+// F2, F52: repeated tokens, HEAD, CORS, gzip, proxies and the texts of limits.
+func TestFirehoseHTTPRules(t *testing.T) {
+	f := startRelay(t, firehoseEnv("FIREHOSE_MAX_FRAME_BYTES", "2000", "FIREHOSE_MAX_CONSUMERS", "1"))
+	want := func(status int, part, method, path, body string, headers ...string) *relaytest.Response {
+		t.Helper()
+		r := f.do(t, method, f.bearing(method, path, "", body, headers...))
+		cors := strings.Join(r.Header.Values("Access-Control-Allow-Origin"), ",")
+		if r.Status != status || !strings.Contains(string(r.Body), part) || cors != "*" {
+			t.Errorf("%s %s %q: %d %q, origins %q, want %d with %q", method, path, headers, r.Status, r.Body, cors, status, part)
+		}
+		return r
+	}
+	zipped := func(size int) string {
+		var b bytes.Buffer
+		w := gzip.NewWriter(&b)
+		_, _ = w.Write([]byte(sizedIdentity(t, size))) // a buffer cannot fail
+		_ = w.Close()
+		return b.String()
+	}
+	const wrong = "Authorization: Bearer wrong"
+	for _, path := range []string{publishRoute, "/firehose/synced?position=1", "/firehose/reset?position=1", "/firehose/listening"} {
+		want(401, "token", "POST", path, "")
+		want(401, "token", "POST", path, "", publishAuth, wrong)
+		want(401, "token", "POST", path, "", wrong, publishAuth)
+	}
+	want(200, `{"seq":1}`, "POST", publishRoute, zipped(2000), publishAuth, publishAuth, "Content-Encoding: gzip")
+	want(413, "2000 bytes (FIREHOSE_MAX_FRAME_BYTES)", "POST", publishRoute, zipped(2001), publishAuth, "Content-Encoding: gzip")
+	want(415, "zstd", "POST", publishRoute, "x", publishAuth, "Content-Encoding: zstd")
+	want(400, "cut short", "POST", publishRoute, "\xa1", publishAuth)
+	if !strings.Contains(f.log.String(), "firehose frame refused") {
+		t.Errorf("the refusal is not logged: %s", f.log.String())
+	}
+	want(200, "", "HEAD", "/xrpc/_health", "")
+	want(426, "", "HEAD", streamPath, "")
+	if r := want(204, "", "OPTIONS", "/xrpc/_health", ""); r.Header.Get("Access-Control-Allow-Headers") == "" {
+		t.Errorf("preflight: %v", r.Header)
+	}
+	if r := want(426, "proxy", "GET", streamPath, "", "Via: 1.1 proxy"); r.Header.Get("Upgrade") != "" {
+		t.Errorf("426 behind a proxy: %v", r.Header)
+	}
+	f.follow(t, "", relaytest.WSOptions{})
+	want(429, "1 consumers (FIREHOSE_MAX_CONSUMERS)", "GET", streamPath, "", "Upgrade: websocket", "Connection: Upgrade")
 }

@@ -179,7 +179,7 @@ func TestFirehoseDrain(t *testing.T) {
 func TestFirehoseStopWithStalled(t *testing.T) {
 	t.Parallel()
 	log := &relaytest.LogBuffer{}
-	r, err := relay.New(testConfig(t, firehoseEnv("SLUICE_SEND_BUFFER", "16384")), slog.New(slog.NewTextHandler(log, nil)), "test")
+	r, err := relay.New(testConfig(t, firehoseEnv("SLUICE_SEND_BUFFER", "16384", "FIREHOSE_VERIFY", "off")), slog.New(slog.NewTextHandler(log, nil)), "test")
 	if err != nil {
 		t.Fatal(err)
 	}

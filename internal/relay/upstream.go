@@ -40,6 +40,9 @@ var faults = []struct {
 
 // asked makes a firehose.RequestError of an error that who asked has made.
 func asked(err error) error {
+	if errors.Is(err, upstream.ErrState) {
+		return firehose.ErrPhase
+	}
 	for _, f := range faults {
 		if errors.Is(err, f.err) {
 			return &firehose.RequestError{Name: f.name, Message: err.Error()}

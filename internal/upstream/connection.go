@@ -163,7 +163,7 @@ func (c *connection) skip(seq int64, why error) {
 	c.h.counts.drop(reason)
 	if unlogged, ok := c.h.skips.Allow(c.m.cfg.Now()); ok {
 		c.m.cfg.Log.Warn("upstream frame skipped", "host", c.h.name, "seq", seq, "after", c.last,
-			"reason", reason, "error", client.Clean(errors.Unwrap(why).Error()), "skipped_lines", unlogged)
+			"reason", reason, "error", client.Clean(errors.Unwrap(why).Error()), "lines_left_out", unlogged)
 	}
 }
 

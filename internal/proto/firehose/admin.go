@@ -3,6 +3,7 @@ package firehose
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -41,11 +42,13 @@ func (e *RequestError) Error() string { return e.Message }
 // adminBytes bounds the body of an admin request.
 const adminBytes = 16 << 10
 
+var adminTooLarge = fmt.Sprintf("request body is larger than %d bytes (fixed limit)", adminBytes)
+
 // repoStatus implements getRepoStatus (F70).
 func (s *Surface) repoStatus(x *serve.Exchange) {
 	did, ok := http1.QueryValue(x.Head.RawQuery, "did")
-	if !ok || did == "" {
-		s.refuse(x, refusedRequest, 400, "InvalidRequest", "did is needed")
+	if !ok || did == "" || http1.RepeatedQuery(x.Head.RawQuery, "did") != "" {
+		s.refuse(x, refusedRequest, 400, "InvalidRequest", "the query needs one did")
 		return
 	}
 	x.Keep()
@@ -73,13 +76,12 @@ func (s *Surface) ask(x *serve.Exchange, f func() ([]byte, error)) {
 			case faulty:
 				s.refuse(x, refusedRequest, 400, bad.Name, bad.Message)
 			default:
-				s.parts.Log.Error("firehose request failed", "error", err)
-				s.refuse(x, refusedPublish, 503, "NotListening", "this cannot be done now", retryField)
+				s.refuseUnavailable(x, err)
 			}
 		}
 	})
 	if err != nil {
-		s.refuse(x, refusedPublish, 503, "NotListening", "too many requests, try again", retryField)
+		s.refuse(x, refusedPublish, 503, "NotListening", x.Worker().JobsReason(err), retryField)
 	}
 }
 
@@ -107,7 +109,7 @@ func accountAction(u Upstream, body []byte) error {
 // admin reads the body of an admin route and acts.
 func (s *Surface) admin(x *serve.Exchange, act action) {
 	if x.Head.ContentLength > adminBytes {
-		s.refuse(x, refusedRequest, 413, "InvalidRequest", "the body is too large")
+		s.refuse(x, refusedRequest, 413, "InvalidRequest", adminTooLarge)
 		return
 	}
 	x.Keep()
@@ -125,7 +127,7 @@ type command struct {
 // Data implements serve.Body.
 func (b *command) Data(x *serve.Exchange, p []byte) {
 	if len(b.body)+len(p) > adminBytes {
-		b.s.refuse(x, refusedRequest, 413, "InvalidRequest", "the body is too large")
+		b.s.refuse(x, refusedRequest, 413, "InvalidRequest", adminTooLarge)
 		return
 	}
 	b.body = append(b.body, p...)

@@ -1,6 +1,7 @@
 package firehose
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
@@ -82,7 +83,9 @@ func (c *consumer) OnDrained() { c.f.wake(c) }
 // under way is finished, then the error frame follows.
 func (c *consumer) tooSlow() {
 	c.s.slow.Add(1)
-	c.end(firehose.ConsumerTooSlow, "the next frame is not held any more")
+	c.end(firehose.ConsumerTooSlow, fmt.Sprintf(
+		"the next frame has left the window of %d frames (FIREHOSE_REPLAY_FRAMES) and %d bytes (FIREHOSE_REPLAY_BYTES)",
+		c.s.cfg.ReplayFrames, c.s.cfg.ReplayBytes))
 }
 
 // end sends an error frame and closes.

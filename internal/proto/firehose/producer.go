@@ -24,7 +24,7 @@ var (
 	ErrPhase       = errors.New("firehose: wrong phase")
 	ErrKind        = errors.New("firehose: body is of another kind")
 	ErrFrameTooBig = errors.New("firehose: frame is too big, use #sync")
-	ErrHeldFull    = errors.New("firehose: held commits have reached the ring's byte bound")
+	ErrHeldFull    = errors.New("firehose: too much is waiting for the producer's log")
 	ErrLogBehind   = errors.New("firehose: the synced log is behind a commit held before")
 )
 
@@ -59,12 +59,13 @@ type Config struct {
 	Numbers *Numbers
 
 	// SyncLog syncs the producer's log and returns the position through which
-	// it is synced (F44). Nil when the log is always synced before a frame is
-	// handed over. Calls do not overlap.
+	// it is synced (F44). Nil when the producer reports its syncs
+	// itself. Calls do not overlap.
 	SyncLog func() (position uint64, err error)
 
 	SyncInterval  time.Duration // 0 is 100 ms (F45)
 	HeldBytes     int64         // bound of held commits; 0 is 128 MiB (F46)
+	HeldFrames    int           // bound of the frames that Submit holds; 0 is 65,536
 	MaxFrameBytes int           // 0 is 5,000,000 (F17)
 
 	// Published is called after frames were published, to wake the loops. It
@@ -78,7 +79,7 @@ type Config struct {
 	After func(time.Duration) <-chan time.Time
 }
 
-// Producer takes the frames of a producer in the same program in order, holds
+// Producer takes the frames of a producer in order, holds
 // commits until the log is synced, and numbers and publishes (F39 to F51).
 //
 // All that is handed over goes through one queue. Its front leaves when it is
@@ -132,6 +133,9 @@ func NewProducer(cfg Config) *Producer {
 	}
 	if cfg.HeldBytes <= 0 {
 		cfg.HeldBytes = 128 << 20
+	}
+	if cfg.HeldFrames <= 0 {
+		cfg.HeldFrames = 65536
 	}
 	if cfg.MaxFrameBytes <= 0 {
 		cfg.MaxFrameBytes = 5_000_000
@@ -253,20 +257,14 @@ func (p *Producer) Identity(body Body) (int64, error) { return p.publish(body, K
 // Account is as Sync.
 func (p *Producer) Account(body Body) (int64, error) { return p.publish(body, KindAccount, true) }
 
-// Publish publishes a body of any kind whose log the caller has synced (F52,
-// F61). The log is synced only if commits are held before it.
+// Publish publishes a body of any kind whose log the caller has synced.
+// The log is synced only if commits are held before it.
 func (p *Producer) Publish(body Body) (int64, error) { return p.publish(body, body.Kind(), false) }
 
 // LogSynced tells that the log is synced through position, and publishes what
 // was held for that.
 func (p *Producer) LogSynced(position uint64) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.synced = max(p.synced, position)
-	if p.Phase() == PhaseStopped {
-		return
-	}
-	if err := p.releaseLocked(); err != nil {
+	if err := p.Synced(position); err != nil && !errors.Is(err, ErrPhase) {
 		p.cfg.Failed(err)
 	}
 }

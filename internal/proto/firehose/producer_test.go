@@ -442,3 +442,24 @@ func TestLostStateCursor(t *testing.T) {
 	f(c.floor(), 5, stream.Live)
 	f(3, 4, stream.Replay)
 }
+
+// F28, F52: while no number can be reserved, a refused frame is not kept and an
+// accepted one is not lost.
+func TestSubmitWithAFailingStore(t *testing.T) {
+	r := newRig(t, func(c *Config) { c.SyncLog = nil })
+	r.disk.setFail(errDisk)
+	f := func(position uint64, want int64, wantErr error) {
+		t.Helper()
+		if seq, err := r.Submit(body{}, position); seq != want || !errors.Is(err, wantErr) {
+			t.Fatalf("number %d, %v, want %d, %v", seq, err, want, wantErr)
+		}
+	}
+	f(0, 0, errDisk)
+	f(1, 0, nil)
+	if err := r.Synced(1); !errors.Is(err, errDisk) {
+		t.Fatalf("synced: %v", err)
+	}
+	f(1, 0, errDisk)
+	r.disk.setFail(nil)
+	f(1, 2, nil)
+}

@@ -8,41 +8,43 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // frameType is the content type of a frame to publish (F52).
 const frameType = "application/vnd.ipld.dag-cbor"
 
 // publish implements POST /firehose/publish as far as the head goes (F52).
-func (s *Surface) publish(x *serve.Exchange) {
+func (s *Surface) publish(x *serve.Exchange, position uint64) {
 	h := x.Head
 	switch contentType := h.Header("Content-Type"); {
 	case len(contentType) > 0 && !bytes.EqualFold(contentType, []byte(frameType)):
 		s.refuse(x, refusedRequest, 400, "InvalidRequest", "the content type is not "+frameType)
 	case h.ContentLength > int64(s.cfg.MaxFrameBytes):
-		s.refuse(x, refusedFrame, 413, "FrameTooBig", "the frame is too big, use #sync")
+		s.refuseTooBig(x)
 	default:
 		x.Keep()
-		x.ReadBody(&intake{s: s, w: x.Worker()})
+		x.ReadBody(&intake{s: s, w: x.Worker(), position: position})
 	}
 }
 
 // intake is the body of a publish: one frame (F52). It implements serve.Body.
 // Owned by the loop, and the frame by the job once it is whole.
 type intake struct {
-	s     *Surface
-	w     *serve.Worker
-	frame []byte
-	taken int64 // of the budget
+	s        *Surface
+	w        *serve.Worker
+	position uint64 // in the producer's log
+	frame    []byte
+	taken    int64 // of the budget
 }
 
 // Data implements serve.Body.
 func (b *intake) Data(x *serve.Exchange, p []byte) {
 	switch {
 	case len(b.frame)+len(p) > b.s.cfg.MaxFrameBytes:
-		b.s.refuse(x, refusedFrame, 413, "FrameTooBig", "the frame is too big, use #sync")
+		b.s.refuseTooBig(x)
 	case !x.TakeBudget(int64(len(p))):
-		b.s.refuse(x, refusedPublish, 503, "NotListening", "no memory for the frame", retryField)
+		b.s.refuse(x, refusedPublish, 503, "NotListening", b.w.BudgetReason(), retryField)
 	default:
 		b.taken += int64(len(p))
 		b.frame = append(b.frame, p...)
@@ -57,12 +59,16 @@ func (b *intake) End(x *serve.Exchange) {
 	b.taken = 0
 	err := x.Go(func() func(*serve.Exchange) {
 		defer w.GiveBudget(taken)
-		seq, err := s.publishMessage(message)
+		seq, err := s.publishMessage(message, b.position)
+		if err == nil && seq == 0 {
+			progress := s.progress()
+			return func(x *serve.Exchange) { s.answer(x, 202, progress) }
+		}
 		return func(x *serve.Exchange) { s.answerPublished(x, seq, err) }
 	})
 	if err != nil {
 		w.GiveBudget(taken)
-		s.refuse(x, refusedPublish, 503, "NotListening", "too many requests, try again", retryField)
+		s.refuse(x, refusedPublish, 503, "NotListening", w.JobsReason(err), retryField)
 	}
 }
 
@@ -75,8 +81,8 @@ func (b *intake) Done() {
 // errFrame tells of a message that is no frame to publish.
 var errFrame = errors.New("firehose: not a frame to publish")
 
-// publishMessage reads and publishes one frame.
-func (s *Surface) publishMessage(message []byte) (seq int64, err error) {
+// publishMessage checks and submits one frame. seq is 0 if it is held.
+func (s *Surface) publishMessage(message []byte, position uint64) (seq int64, err error) {
 	scanner := firehose.Scanner{MaxFrameBytes: s.cfg.MaxFrameBytes}
 	frame := new(firehose.Frame)
 	if err := scanner.ScanPublished(message, frame); err != nil {
@@ -85,20 +91,63 @@ func (s *Surface) publishMessage(message []byte) (seq int64, err error) {
 		}
 		return 0, fmt.Errorf("%w: %w", errFrame, err)
 	}
-	return s.parts.Producer.Publish(frame)
+	if s.cfg.Verify != VerifyOff && needsBlocks(frame) {
+		if _, err := scanner.Verify(frame); err != nil {
+			return 0, fmt.Errorf("%w: %w", errFrame, err)
+		}
+	}
+	if seq, err = s.parts.Producer.Submit(frame, position); err == nil {
+		s.published.Add(1)
+	}
+	return seq, err
+}
+
+// needsBlocks reports whether a frame must hold its commit. The deprecated
+// tooBig commit, which tells consumers to fetch the repository, may be empty.
+func needsBlocks(f *firehose.Frame) bool {
+	if f.Kind() == KindCommit && len(f.Blocks) == 0 {
+		c, err := f.DecodeCommit()
+		return err != nil || !c.TooBig
+	}
+	return f.Kind() == KindCommit || f.Kind() == KindSync
 }
 
 func (s *Surface) answerPublished(x *serve.Exchange, seq int64, err error) {
 	switch {
 	case err == nil:
-		s.published.Add(1)
 		s.answer(x, 200, append(strconv.AppendInt([]byte(`{"seq":`), seq, 10), '}'))
 	case errors.Is(err, errFrame):
+		if skipped, ok := s.refusals.Allow(x.Now()); ok {
+			s.parts.Log.Warn("firehose frame refused", "client", x.ClientAddr(), "error", err, "lines_left_out", skipped)
+		}
 		s.refuse(x, refusedFrame, 400, "InvalidRequest", err.Error())
 	case errors.Is(err, ErrFrameTooBig):
-		s.refuse(x, refusedFrame, 413, "FrameTooBig", "the frame is too big, use #sync")
-	default: // F28, F46, or not listening
-		s.parts.Log.Error("firehose publish failed", "error", err)
-		s.refuse(x, refusedPublish, 503, "NotListening", "nothing can be published now", retryField)
+		s.refuseTooBig(x)
+	default:
+		s.refuseUnavailable(x, err)
 	}
+}
+
+func (s *Surface) refuseTooBig(x *serve.Exchange) {
+	s.refuse(x, refusedFrame, 413, "FrameTooBig",
+		fmt.Sprintf("frame is larger than %d bytes (FIREHOSE_MAX_FRAME_BYTES); use #sync", s.cfg.MaxFrameBytes))
+}
+
+// refuseUnavailable answers 503 and says why (F28, F40, F46). Errors of the
+// store name files, so only the log has them.
+func (s *Surface) refuseUnavailable(x *serve.Exchange, err error) {
+	why := "the firehose's store has failed; see the relay's log"
+	switch {
+	case errors.Is(err, ErrHeldFull):
+		why = err.Error()
+	case errors.Is(err, stream.ErrBootFull):
+		why = fmt.Sprintf("frames published before listening are larger than %d bytes (fixed limit); restart the relay and announce with #sync", stream.MaxBootBytes)
+	case errors.Is(err, ErrPhase), errors.Is(err, ErrStopped):
+		why = s.whyClosed()
+	default:
+		if skipped, ok := s.failures.Allow(x.Now()); ok {
+			s.parts.Log.Error("firehose request failed", "error", err, "lines_left_out", skipped)
+		}
+	}
+	s.refuse(x, refusedPublish, 503, "NotListening", why, retryField)
 }

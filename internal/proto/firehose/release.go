@@ -107,19 +107,7 @@ func (p *Producer) releaseLocked() error {
 		if !e.waits && e.position > p.synced || e.waits && !e.ready {
 			return nil
 		}
-		bad := false // the fault is of this body alone
-		seq, err := p.cfg.Numbers.Use(func(seq int64) error {
-			frame, err := encode(e.body, seq)
-			if err != nil {
-				bad = true
-				return err
-			}
-			_, err = p.cfg.Ring.Publish(seq, e.body.Kind(), frame)
-			return err
-		})
-		if errors.Is(err, stream.ErrBootFull) {
-			p.fatal = err
-		}
+		seq, bad, err := p.numberLocked(e.body)
 		if err != nil && !bad {
 			p.failReadyLocked(err)
 			return err
@@ -132,6 +120,24 @@ func (p *Producer) releaseLocked() error {
 		p.popLocked(seq, err)
 	}
 	return nil
+}
+
+// numberLocked gives a body the next number and puts it into the ring. bad
+// reports that the error is the fault of this body alone.
+func (p *Producer) numberLocked(body Body) (seq int64, bad bool, err error) {
+	seq, err = p.cfg.Numbers.Use(func(seq int64) error {
+		frame, err := encode(body, seq)
+		if err != nil {
+			bad = true
+			return err
+		}
+		_, err = p.cfg.Ring.Publish(seq, body.Kind(), frame)
+		return err
+	})
+	if errors.Is(err, stream.ErrBootFull) {
+		p.fatal = err
+	}
+	return seq, bad, err
 }
 
 // popLocked ends the front of the queue.
@@ -244,7 +250,7 @@ func (p *Producer) Stop(drain, drop func()) error {
 		err = errors.Join(err, stopErr)
 	}
 	if err == nil && held > 0 {
-		err = ErrLogBehind
+		err = fmt.Errorf("%w: %d held frames are discarded", ErrLogBehind, held)
 	}
 	if drop != nil {
 		drop()

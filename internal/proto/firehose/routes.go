@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/subtle"
 	"errors"
+	"fmt"
 	"math"
 	"strconv"
 
@@ -18,6 +19,9 @@ const (
 	healthPath    = "/xrpc/_health"
 	statusPath    = "/xrpc/com.atproto.sync.getRepoStatus"
 	publishPath   = "/firehose/publish"
+	syncedPath    = "/firehose/synced"
+	resetPath     = "/firehose/reset"
+	listeningPath = "/firehose/listening"
 	hostPath      = "/admin/firehose/host"
 	accountPath   = "/admin/firehose/account"
 )
@@ -38,19 +42,19 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	upstream := s.parts.Upstream != nil
 	switch path := string(x.Head.Path); {
 	case path == subscribePath:
-		if s.allow(x, "GET") {
+		if s.allow(x, "GET", "HEAD") {
 			s.subscribe(x)
 		}
 	case path == healthPath:
-		if s.allow(x, "GET", "HEAD") {
+		if s.allowPublic(x) {
 			s.health(x)
 		}
-	case path == publishPath && s.parts.PublishToken != "":
+	case (path == publishPath || path == syncedPath || path == resetPath || path == listeningPath) && s.parts.PublishToken != "":
 		if s.allow(x, "POST") && s.authorized(x, s.parts.PublishToken) {
-			s.publish(x)
+			s.produce(x, path)
 		}
 	case path == statusPath && upstream:
-		if s.allow(x, "GET", "HEAD") {
+		if s.allowPublic(x) {
 			s.repoStatus(x)
 		}
 	case path == hostPath && upstream && s.parts.AdminToken != "":
@@ -82,10 +86,23 @@ func (s *Surface) allow(x *serve.Exchange, methods ...string) bool {
 	return false
 }
 
+// allowPublic is allow for the routes that any page may read. It answers CORS
+// preflights, which the headers of atproto's clients cause.
+func (s *Surface) allowPublic(x *serve.Exchange) bool {
+	if string(x.Head.Method) != "OPTIONS" {
+		return s.allow(x, "GET", "HEAD", "OPTIONS")
+	}
+	s.answer(x, 204, nil,
+		http1.Field{Name: "Access-Control-Allow-Methods", Value: "GET, HEAD, OPTIONS"},
+		http1.Field{Name: "Access-Control-Allow-Headers", Value: "*, Authorization"})
+	return false
+}
+
 // authorized refuses a request that does not bear the route's token.
 func (s *Surface) authorized(x *serve.Exchange, token string) bool {
-	scheme, sent, _ := bytes.Cut(x.Head.Header("Authorization"), []byte(" "))
-	if bytes.EqualFold(scheme, []byte("Bearer")) && subtle.ConstantTimeCompare(bytes.TrimSpace(sent), []byte(token)) == 1 {
+	header, agree := x.Head.Authorization()
+	scheme, sent, _ := bytes.Cut(header, []byte(" "))
+	if agree && bytes.EqualFold(scheme, []byte("Bearer")) && subtle.ConstantTimeCompare(bytes.TrimSpace(sent), []byte(token)) == 1 {
 		return true
 	}
 	s.refuse(x, refusedToken, 401, "AuthenticationRequired", "the route's token is needed",
@@ -97,12 +114,22 @@ var retryField = http1.Field{Name: "Retry-After", Value: "1"}
 
 // refuseClosed answers while the stream is not open (F2, F40).
 func (s *Surface) refuseClosed(x *serve.Exchange) {
-	s.refuse(x, refusedPhase, 503, "NotListening", "the stream is not open now", retryField)
+	s.refuse(x, refusedPhase, 503, "NotListening", s.whyClosed(), retryField)
+}
+
+func (s *Surface) whyClosed() string {
+	switch {
+	case s.parts.Producer.Phase() == PhaseStopped:
+		return "the relay is shutting down"
+	case s.cfg.WaitForProducer:
+		return "the relay is waiting for its producer (FIREHOSE_WAIT_FOR_PRODUCER)"
+	}
+	return "the relay is starting"
 }
 
 // refusePlain answers a GET of the stream that is no upgrade (F2).
 func (s *Surface) refusePlain(x *serve.Exchange) {
-	s.refuse(x, refusedRequest, 426, "InvalidRequest", "the stream is a WebSocket", http1.Field{Name: "Upgrade", Value: "websocket"})
+	s.refuse(x, refusedRequest, 426, "InvalidRequest", serve.UpgradeRequired, http1.Field{Name: "Upgrade", Value: "websocket"})
 }
 
 // health implements GET /xrpc/_health (F70).
@@ -116,7 +143,9 @@ func (s *Surface) health(x *serve.Exchange) {
 		err := s.parts.Health()
 		return func(x *serve.Exchange) {
 			if err != nil {
-				s.parts.Log.Error("firehose health", "error", err)
+				if skipped, ok := s.failures.Allow(x.Now()); ok {
+					s.parts.Log.Error("firehose health", "error", err, "lines_left_out", skipped)
+				}
 				s.answer(x, 500, []byte(`{"status":"error"}`))
 				return
 			}
@@ -171,7 +200,7 @@ func excluded(query []byte) (kinds stream.Kinds) {
 // registered, with its position, before the 101 is written (F35).
 func (s *Surface) subscribe(x *serve.Exchange) {
 	h := x.Head
-	if len(h.Header("Upgrade")) == 0 {
+	if len(h.Header("Upgrade")) == 0 || string(h.Method) == "HEAD" {
 		s.refusePlain(x)
 		return
 	}
@@ -186,7 +215,8 @@ func (s *Surface) subscribe(x *serve.Exchange) {
 	}
 	if s.consumers.Add(1) > int64(s.cfg.MaxConsumers) {
 		s.consumers.Add(-1)
-		s.refuse(x, refusedConsumers, 429, "TooManyConsumers", "too many consumers", retryField)
+		s.refuse(x, refusedConsumers, 429, "TooManyConsumers",
+			fmt.Sprintf("more than %d consumers (FIREHOSE_MAX_CONSUMERS)", s.cfg.MaxConsumers), retryField)
 		return
 	}
 	f := s.feeds[x.Loop().ID]

@@ -3,11 +3,13 @@ package firehose
 import (
 	"encoding/json"
 	"log/slog"
+	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/limit"
 )
 
 // Parts is what a Surface works with beside its settings. The zero value of a
@@ -20,6 +22,7 @@ type Parts struct {
 	PublishToken string       // FIREHOSE_PUBLISH_TOKEN (F52)
 	AdminToken   string       // FIREHOSE_ADMIN_TOKEN (F70)
 	Health       func() error // of the store, asked in a job (F70)
+	Listening    func() error // called by each Listen once the stream is open
 }
 
 // Surface is the behaviour of com.atproto.sync.subscribeRepos: it serves the
@@ -31,6 +34,10 @@ type Surface struct {
 	parts  Parts
 	fields []http1.Field // of each answer (F8)
 	feeds  []*feed       // by the IDs of their loops
+	run    uint64        // random: shows a producer that the relay has restarted
+
+	// Rate limits of log lines, each with its own lock.
+	refusals, failures limit.Log
 
 	// Atomic.
 	consumers  atomic.Int64
@@ -77,7 +84,7 @@ type Counters struct {
 // NewSurface returns a surface. Attach must be called before it serves.
 func NewSurface(cfg Settings, parts Parts) *Surface {
 	return &Surface{
-		cfg: cfg, parts: parts,
+		cfg: cfg, parts: parts, run: rand.Uint64(),
 		fields: []http1.Field{{Name: "Server", Value: cfg.ServerField()}},
 	}
 }
@@ -152,7 +159,7 @@ func (s *Surface) Refusals(path []byte) serve.Refusal {
 }
 
 func (s *Surface) response(status int, body []byte, more ...http1.Field) http1.Response {
-	fields := make([]http1.Field, 0, len(s.fields)+1+len(more))
+	fields := make([]http1.Field, 0, len(s.fields)+2+len(more))
 	fields = append(append(fields, s.fields...), http1.Field{Name: "Content-Type", Value: "application/json"})
 	for _, field := range more {
 		if field.Name != "" {
@@ -174,7 +181,8 @@ func errorBody(name, message string) []byte {
 func (s *Surface) answer(x *serve.Exchange, status int, body []byte, more ...http1.Field) {
 	res := s.response(status, body, more...)
 	res.KeepAlive = true
-	res.NoBody = x.Head != nil && string(x.Head.Method) == "HEAD"
+	// The routes are public or need a bearer token, never a cookie.
+	res.Fields = append(res.Fields, http1.Field{Name: "Access-Control-Allow-Origin", Value: "*"})
 	x.Respond(&res)
 }
 
