@@ -25,10 +25,10 @@ const (
 // happens is behind a pointer that is nil at rest (C7).
 type Conn struct {
 	// Immutable after construction.
-	w  *Worker
-	tr loop.Transport
+	w *Worker
 
 	// Owned by the loop. A delivery looks at out and phase.
+	tr        loop.Transport // wrapped at times: see coalescer
 	out       fanout.Output
 	phase     phase
 	busy      bool // input is being worked off: answers do not resume it
@@ -90,7 +90,7 @@ func (c *Conn) unlink() {
 // OnData implements loop.Handler.
 func (c *Conn) OnData(p []byte) {
 	c.w.loop.ReadMail()
-	c.w.reading = true
+	c.w.reading, c.w.inflateWork = true, 0
 	defer c.w.inputDone()
 	switch {
 	case c.out.Dead():
@@ -119,6 +119,7 @@ func (c *Conn) OnWritable() {
 
 // flush writes what is owed and goes on with whatever waited for that.
 func (c *Conn) flush() {
+	c.flushCoalesced()
 	if c.peer != nil {
 		c.peer.member.Writable()
 	} else {
@@ -154,13 +155,14 @@ func (c *Conn) afterWrite() {
 // owed returns the bytes accepted for the peer and not taken by the kernel.
 func (c *Conn) owed() int64 {
 	if c.peer != nil {
-		return c.peer.member.QueuedBytes()
+		return c.peer.member.QueuedBytes() + c.coalescedBytes()
 	}
-	return c.out.OwedBytes()
+	return c.out.OwedBytes() + c.coalescedBytes()
 }
 
 // OnClose implements loop.Handler.
 func (c *Conn) OnClose(error) {
+	c.finishBacklog()
 	c.gone()
 	c.unlink()
 }
@@ -197,6 +199,7 @@ func (c *Conn) closeAfterFlush() {
 	if c.phase >= phaseFlush {
 		return
 	}
+	c.flushCoalesced()
 	c.phase = phaseFlush
 	c.dropHeld()
 	if c.socket != nil {
@@ -209,7 +212,7 @@ func (c *Conn) closeAfterFlush() {
 		c.finish()
 		return
 	}
-	c.watchProgress().flushedAt = c.out.TakenBytes()
+	c.watchProgress().flushedAt = c.takenBytes()
 	c.hasten(dueClose, FlushTimeout)
 }
 
@@ -238,6 +241,7 @@ func (c *Conn) abort() {
 	if c.phase == phaseGone {
 		return
 	}
+	c.flushCoalesced()
 	c.tr.Abort()
 	c.gone()
 }
@@ -247,6 +251,7 @@ func (c *Conn) close() {
 	if c.phase == phaseGone {
 		return
 	}
+	c.flushCoalesced()
 	c.tr.Close()
 	c.gone()
 }

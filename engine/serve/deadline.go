@@ -118,7 +118,7 @@ func (c *Conn) onDue(k dueKind) {
 func (c *Conn) endIdle() {
 	switch {
 	case c.phase != phaseHTTP || c.x != nil:
-	case c.out.OwedBytes() > 0:
+	case c.owed() > 0:
 		c.setDeadline(dueIdle, c.w.cfg.IdleTimeout)
 	default:
 		c.w.stats.IdleTimeouts++
@@ -134,7 +134,7 @@ func (c *Conn) endPatience() {
 		if c.phase != phaseFlush {
 			return
 		}
-		if taken := c.out.TakenBytes(); c.owes != nil && taken != c.owes.flushedAt {
+		if taken := c.takenBytes(); c.owes != nil && taken != c.owes.flushedAt {
 			c.owes.flushedAt = taken
 			c.setDeadline(dueClose, FlushTimeout)
 			return
@@ -196,7 +196,7 @@ func (c *Conn) watchStall() {
 		return
 	}
 	p := c.watchProgress()
-	p.at, p.taken, p.unacked = c.w.loop.Now(), c.out.TakenBytes(), c.tr.UnackedBytes()
+	p.at, p.taken, p.unacked = c.w.loop.Now(), c.takenBytes(), c.tr.UnackedBytes()
 	c.setDeadline(dueStall, c.retryInterval())
 }
 
@@ -213,7 +213,7 @@ func (c *Conn) checkStall() {
 		return
 	}
 	now := c.w.loop.Now()
-	taken, unacked := c.out.TakenBytes(), c.tr.UnackedBytes()
+	taken, unacked := c.takenBytes(), c.tr.UnackedBytes()
 	p := c.watchProgress()
 	if taken != p.taken || unacked < p.unacked {
 		p.at = now

@@ -269,3 +269,22 @@ func timedOut(r *rig) int64 {
 	s := r.worker.Stats()
 	return s.HeadTimeouts + s.BodyTimeouts + s.IdleTimeouts
 }
+
+func TestConfiguredIdleTimeout(t *testing.T) {
+	r := newRigConfig(t, Config{Handler: &app{}, Budget: NewBudget(1 << 20), IdleTimeout: seconds(620)})
+	s := r.dial()
+	s.send(get("/now"))
+	r.pass(seconds(619))
+	s.wantState("open")
+	r.pass(seconds(2))
+	s.wantState("closed")
+}
+
+func TestShutdownShortensLinger(t *testing.T) {
+	r := newRig(t, &app{})
+	s := r.dial()
+	s.send(get("/close"))
+	r.worker.Shutdown()
+	r.pass(shortLinger + tick)
+	s.wantState("closed")
+}

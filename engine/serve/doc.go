@@ -3,9 +3,11 @@
 // input into exchanges and messages for a Handler, and output of the fan-out
 // core into a connection's one sequence of whole frames.
 //
-// It knows no protocol and no route, opens no socket, starts no goroutine of
-// its own and keeps no body: octets are handed on as they come. Output is owed
-// by fanout.Output, never copied per connection.
+// It knows no protocol and no route, opens no socket, runs nothing in parallel
+// with the loop and keeps no body: octets are handed on as they arrive or, for
+// gzip, as they are inflated. Events are owed by fanout.Output and not copied
+// per connection. What all routes share is done here: HEAD, content codings, the
+// fields of a 426, and the connection's own refusals.
 //
 // How a connection lives, by phase:
 //
@@ -44,6 +46,8 @@
 //     its handler without one.
 //   - C7: a connection at rest holds no buffer, and nothing that it does not
 //     need until its next input: 0.2 KB, with a peer 0.4 KB.
+//   - C8: the answers to one read are joined into few writes. Work that the size
+//     of a read does not bound (inflating, released input) is spread over turns.
 //
 // Specifications: RFC 9110 (Expect, Upgrade), RFC 9112 (keep-alive, pipelining,
 // closing), RFC 6455 (handshake, control frames, closing), and rules R30 to

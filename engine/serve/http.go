@@ -35,6 +35,7 @@ func (c *Conn) blocked() bool {
 // parse feeds the parser until the input is used up or has to wait, and returns
 // the rest.
 func (c *Conn) parse(p []byte) (rest []byte) {
+	defer c.flushCoalesced()
 	for c.phase == phaseHTTP && !c.blocked() {
 		if c.parser == nil {
 			if len(p) == 0 {
@@ -61,6 +62,9 @@ func (c *Conn) parse(p []byte) (rest []byte) {
 			c.clearDeadline(dueBody)
 			if c.x != nil {
 				c.x.end()
+			}
+			if len(p) > 0 && c.phase == phaseHTTP {
+				c.coalesce()
 			}
 		}
 	}

@@ -69,7 +69,6 @@ type inflater struct {
 	in         []byte   // the rest of the piece being decoded
 	takenBytes int64    // of the budget: decoderBytes and the queue
 	overhead   int64    // input less twice the output, in bytes
-	work       int      // since the last pause: see inflateShare
 	err        error    // why decode ended
 	starved    bool     // decode waits for input
 	paused     bool     // resume is scheduled
@@ -113,16 +112,16 @@ func (z *inflater) Done() {
 // had its share of the loop.
 func (z *inflater) run() {
 	for z.x != nil && z.x.Alive() && !z.paused {
-		if z.work >= inflateShare {
+		if z.w.inflateWork >= inflateShare {
 			z.paused = true
-			z.w.loop.Later(z.resume)
+			z.w.yield(z.resume)
 			return
 		}
 		if z.starved && !z.nextPiece() && !z.ended {
 			return
 		}
 		out, ok := z.step()
-		z.work += len(out)
+		z.w.inflateWork += len(out)
 		z.overhead -= 2 * int64(len(out))
 		switch {
 		case !ok:
@@ -141,7 +140,7 @@ func (z *inflater) resume() {
 		return
 	}
 	defer z.x.conn.contain()
-	z.paused, z.work = false, 0
+	z.paused, z.w.inflateWork = false, 0
 	z.run()
 }
 
@@ -156,7 +155,7 @@ func (z *inflater) nextPiece() bool {
 	z.w.GiveBudget(n)
 	z.takenBytes -= n
 	z.overhead += n
-	z.work += len(z.in) * inflateInCost
+	z.w.inflateWork += len(z.in) * inflateInCost
 	return true
 }
 

@@ -147,6 +147,12 @@ type Worker struct {
 	readers    pool[wsframe.Reader]
 	progresses pool[progress]
 
+	spareCoalescer *coalescer // nil while it is in use
+	yielded        *yielded   // nil until the first yield
+	// inflateWork counts towards inflateShare. The requests that are pipelined
+	// in one read have one share together.
+	inflateWork int
+
 	// Atomic.
 	conns atomic.Int64
 }

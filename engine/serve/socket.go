@@ -13,6 +13,8 @@ const (
 	// socketShare is the part of the budget that the input of one held socket
 	// may take: a fourth.
 	socketShare = 4
+	// backlogShare is how much released input is handled in one turn.
+	backlogShare = 32 << 10
 	// pongsOwed is how many pongs may wait for a peer that does not read; more
 	// are left out (RFC 6455 section 5.5.3).
 	pongsOwed = 16
@@ -24,15 +26,16 @@ const (
 
 // socket is the WebSocket state of a connection.
 type socket struct {
-	reader  *wsframe.Reader // nil between messages
-	limit   int64           // of the next messages, in bytes
-	input   *unread         // nil when all input was handled
-	pongs   *pongs          // nil when none is owed
-	heardAt instant
-	whole   bool // messages come in one frame each
-	holding bool
-	closing bool // our Close frame is out or owed
-	shaken  bool // the peer's Close has come
+	reader   *wsframe.Reader // nil between messages
+	limit    int64           // of the next messages, in bytes
+	input    *unread         // nil when all input was handled
+	pongs    *pongs          // nil when none is owed
+	heardAt  instant
+	whole    bool // messages come in one frame each
+	holding  bool
+	resuming bool // resumeBacklog is scheduled
+	closing  bool // our Close frame is out or owed
+	shaken   bool // the peer's Close has come
 }
 
 // unread is input that was not handed over yet.
@@ -98,19 +101,53 @@ func (p *Peer) Hold() {
 
 // Release goes on with messages after Hold. It must not be called from an
 // OnText or OnBinary, not even another connection's: the message lies in memory
-// that all share.
+// that all share. A large backlog is handed over in several turns.
 func (p *Peer) Release() {
 	c, s := p.c, p.c.socket
 	if p.gone || s == nil || !s.holding {
 		return
 	}
 	s.holding = false
-	rest := c.readFrames(s.takeHeld(), &c.w.frames)
+	c.readBacklog(backlogShare)
+}
+
+// hasBacklog reports whether input waits although the handler does not hold it.
+func (s *socket) hasBacklog() bool {
+	return !s.holding && s.input != nil && len(s.input.held) > 0
+}
+
+// readBacklog handles up to n bytes of held input and schedules the rest.
+func (c *Conn) readBacklog(n int) {
+	s := c.socket
+	held := s.takeHeld()
+	n = min(n, len(held))
+	n -= len(c.readFrames(held[:n], &c.w.frames))
 	if c.phase != phaseSocket {
 		return
 	}
-	s.hold(rest, true) // no copy: a handler may hold again at each message
+	s.hold(held[n:], true) // no copy: a handler may hold again at each message
 	c.chargeSocket()
+	if s.hasBacklog() && !s.resuming {
+		s.resuming = true
+		c.w.yield(c.resumeBacklog)
+	}
+}
+
+func (c *Conn) resumeBacklog() {
+	defer c.contain()
+	c.socket.resuming = false
+	if c.socket.hasBacklog() {
+		c.readBacklog(backlogShare)
+	}
+}
+
+// finishBacklog handles the whole backlog of a connection that has ended: a
+// publisher may disconnect right after its last message.
+func (c *Conn) finishBacklog() {
+	if s := c.socket; s != nil && s.hasBacklog() {
+		defer c.contain()
+		c.readBacklog(len(s.input.held))
+	}
 }
 
 // CloseSocket begins the closing handshake: a Close frame goes out behind what
@@ -127,9 +164,7 @@ func (p *Peer) CloseSocket(code int, reason string, patience time.Duration) {
 	c.out.Send(wsframe.AppendClose(nil, code, reason))
 	c.setDeadline(dueClose, patience)
 	c.afterWrite()
-	if c.socket.holding {
-		c.skipHeld()
-	}
+	c.skipHeld()
 }
 
 // skipHeld reads what was held up to the peer's Close frame; messages have
@@ -152,6 +187,11 @@ func (c *Conn) skipHeld() {
 func (c *Conn) feedSocket(p []byte) {
 	s := c.socket
 	s.heardAt = c.w.instantAt(c.w.loop.Now())
+	if s.hasBacklog() {
+		s.hold(p, false)
+		c.readBacklog(len(p)) // as much as arrives, so that it cannot grow
+		return
+	}
 	rest := c.readFrames(p, &c.w.frames)
 	if c.phase != phaseSocket {
 		return
@@ -161,8 +201,9 @@ func (c *Conn) feedSocket(p []byte) {
 }
 
 // readFrames handles the messages in p and returns what is left of it when the
-// handler holds. Not holding means that nothing is held.
+// handler holds.
 func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
+	defer c.flushCoalesced()
 	s := c.socket
 	for len(p) > 0 && c.phase == phaseSocket && !s.holding {
 		if s.reader == nil {
@@ -176,6 +217,9 @@ func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 			return nil
 		}
 		if msg.Complete() {
+			if len(p) > 0 {
+				c.coalesce()
+			}
 			c.onMessage(msg)
 		}
 	}
