@@ -146,11 +146,41 @@ func (c *conn) traffic(g gnet.Conn) gnet.Action {
 		return gnet.None
 	}
 	c.r.current = c
-	if !c.callData(p) {
+	if len(p) == readBytes {
+		c.readShare(p)
+	} else if !c.callData(p) {
 		c.Abort()
 	}
 	c.r.current = nil
 	return c.action()
+}
+
+const (
+	// readBytes is the size of one read. The reactor cannot pause a socket, so
+	// whatever it has read must be handled.
+	readBytes = 16 << 10
+	// shareReads and shareTime bound what one connection gets before the loop
+	// serves the others. The rest of its input waits in the kernel.
+	shareReads = 4
+	shareTime  = loop.PassBudget / 2
+)
+
+// readShare hands on buf, a full read, and reads more into it while the
+// connection has not used up its share.
+func (c *conn) readShare(buf []byte) {
+	deadline := c.r.loop.Now().Add(shareTime)
+	for n, reads := len(buf), 1; n > 0; reads++ {
+		if !c.callData(buf[:n]) {
+			c.Abort()
+		}
+		if c.doomed || n < len(buf) || reads == shareReads || !c.r.loop.Now().Before(deadline) {
+			return
+		}
+		var err error
+		if n, err = readSocket(c.fd, buf); err != nil {
+			c.fail(err)
+		}
+	}
 }
 
 func (c *conn) action() gnet.Action {

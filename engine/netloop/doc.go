@@ -3,7 +3,8 @@
 // of the reactor library (gnet), and it drives engine/loop: one loop.Loop per
 // event loop, loop.Transport for each connection.
 //
-// It knows no protocol. It keeps no output: what the kernel does not take stays
+// It knows no protocol, except where the head of a refused request ends.
+// It keeps no output: what the kernel does not take stays
 // with the caller, and the reactor's own outbound buffer is never used.
 //
 // Division of work:
@@ -14,6 +15,8 @@
 //   - A gnet.Client whose event loops read. Accepted sockets are enrolled into
 //     the loop with the fewest connections, counted here, so that placement is
 //     exact also while enrolments are on their way.
+//   - A connection is read in pieces of 16 KiB, for 64 KiB or half a
+//     millisecond at most before the others get their turn.
 //   - Write is write(2) on the descriptor. A second epoll set, EPOLLOUT and
 //     EPOLLONESHOT, owned by one goroutine, tells of writability.
 //   - A socket pair in each event loop is its doorbell and nothing more; work

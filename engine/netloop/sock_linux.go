@@ -29,6 +29,16 @@ func writeSocket(fd int, p []byte) (int, error) {
 	}
 }
 
+// readSocket reads what has arrived. No input is (0, nil), and so is its end,
+// which the reactor finds by itself.
+func readSocket(fd int, p []byte) (int, error) {
+	n, err := unix.Read(fd, p)
+	if err == unix.EAGAIN || err == unix.EINTR {
+		err = nil
+	}
+	return max(n, 0), err
+}
+
 // unackedBytes returns the length of the send queue (tcp(7), SIOCOUTQ).
 func unackedBytes(fd int) int {
 	n, err := unix.IoctlGetInt(fd, unix.SIOCOUTQ)

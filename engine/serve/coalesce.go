@@ -50,9 +50,10 @@ func (k *coalescer) flush() error {
 	return nil
 }
 
-// coalesce collects the connection's writes until flushCoalesced.
+// coalesce collects the connection's writes until flushCoalesced, unless the
+// kernel is full: then the output queues them anyway.
 func (c *Conn) coalesce() {
-	if _, ok := c.tr.(*coalescer); ok {
+	if _, ok := c.tr.(*coalescer); ok || c.out.OwedBytes() > 0 {
 		return
 	}
 	k := c.w.spareCoalescer

@@ -205,6 +205,7 @@ func (c *Conn) feedSocket(p []byte) {
 func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 	defer c.flushCoalesced()
 	s := c.socket
+	first := true
 	for len(p) > 0 && c.phase == phaseSocket && !s.holding {
 		if s.reader == nil {
 			s.reader = c.w.readers.get()
@@ -217,9 +218,11 @@ func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 			return nil
 		}
 		if msg.Complete() {
-			if len(p) > 0 {
+			// The reply to the first data message does not wait for the rest.
+			if len(p) > 0 && (!first || msg.Op == wsframe.OpPing) {
 				c.coalesce()
 			}
+			first = false
 			c.onMessage(msg)
 		}
 	}
