@@ -95,11 +95,11 @@ func (s *Scanner) checkType(e *Envelope, typ []byte) {
 	case len(typ) == 0:
 		e.fault(InvalidEnvelope, textReasons[fieldType])
 	case !ValidType(typ):
-		e.fault(InvalidEventType, "type is not 2 to 8 segments of [a-z][a-z0-9_]* in at most 128 bytes")
+		e.fault(InvalidEventType, "type is not 2 to 8 segments of [a-z][a-z0-9_]* in at most 128 bytes (fixed limit)")
 	case e.Kind == KindUnknownControl:
-		e.fault(ProtocolError, "type is of a control family and not known")
+		e.fault(ProtocolError, "type is not a known control event: the categories session, capabilities, subscription and event are reserved")
 	case e.Kind == KindDomain && s.Types != nil && !s.Types.Has(typ):
-		e.add(Fault{InvalidEventType, "type is not in the registry", ReasonUnknownType})
+		e.add(Fault{InvalidEventType, "type is not in the registry (AEPWS_STRICT_TYPES=1): add it to AEPWS_EXTRA_TYPES", ReasonUnknownType})
 	default:
 		e.Type = typ
 	}
@@ -119,7 +119,7 @@ func (s *Scanner) checkID(e *Envelope) {
 	case !ok || len(id) == 0:
 		e.fault(InvalidEnvelope, textReasons[fieldID])
 	case !isVisible(id, maxIDBytes):
-		e.fault(InvalidEnvelope, "id is not 1 to 128 visible ASCII characters")
+		e.fault(InvalidEnvelope, "id is not 1 to 128 visible ASCII characters (fixed limit)")
 	}
 	e.ID = id
 }

@@ -57,7 +57,7 @@ func (s *Scanner) ReadOpen(e *Envelope, r *OpenRequest) *Fault {
 		}
 	}
 	if r.SessionID != nil && !ValidSessionID(r.SessionID) {
-		return &Fault{Code: InvalidEnvelope, Text: "session_id is not 1 to 128 visible ASCII characters"}
+		return &Fault{Code: InvalidEnvelope, Text: "session_id is not 1 to 128 visible ASCII characters (fixed limit)"}
 	}
 	return nil
 }

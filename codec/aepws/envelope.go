@@ -162,7 +162,7 @@ var (
 	missingReasons = reasons(" is missing")
 	twiceReasons   = reasons(" occurs twice")
 	textReasons    = reasons(" is not a non-empty string")
-	longReasons    = reasons(" is longer than 512 bytes")
+	longReasons    = reasons(" is longer than 512 bytes (fixed limit)")
 	objectReasons  = reasons(" is not an object")
 	timeReasons    = reasons(" is not an RFC 3339 time with a zone")
 	versionReasons = reasons(" is not 0.1")

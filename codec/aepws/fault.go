@@ -79,6 +79,9 @@ type MessageFault struct {
 	Reason string // free text, without any of the input
 }
 
+// TooDeep is the MessageFault.Reason for more than MaxDepth levels.
+const TooDeep = "nested too deep"
+
 func (f *MessageFault) Error() string {
 	return fmt.Sprintf("%s at offset %d", f.Reason, f.Offset)
 }

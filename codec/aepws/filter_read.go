@@ -157,7 +157,7 @@ func (x *filterReader) values(name string, raw []byte) ([]string, *Fault) {
 	var values []string
 	for e := elementsOf(raw); e.next(); {
 		if len(values) == MaxFilterValues {
-			return nil, refuse(name + " has more than 64 values")
+			return nil, refuse(name + " has more than 64 values (fixed limit)")
 		}
 		v, fault := x.value(name, e.value)
 		if fault != nil {
@@ -177,7 +177,7 @@ func (x *filterReader) value(name string, raw []byte) (string, *Fault) {
 	case !ok:
 		return "", refuse(name + " is not a string or an array of strings")
 	case len(v) > maxIdentityBytes:
-		return "", refuse(name + " has a value longer than 512 bytes")
+		return "", refuse(name + " has a value longer than 512 bytes (fixed limit)")
 	}
 	return string(v), nil
 }

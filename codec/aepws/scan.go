@@ -199,7 +199,7 @@ func (s *Scanner) scanValue(i, outer int) int {
 		if i < len(b) && (b[i] == '{' || b[i] == '[') {
 			bracket := b[i]
 			if depth == MaxDepth {
-				return s.fail(i, "nested too deep")
+				return s.fail(i, TooDeep)
 			}
 			bit := uint64(1) << (depth & 63)
 			s.open &^= bit

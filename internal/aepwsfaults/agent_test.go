@@ -19,9 +19,9 @@ const (
 
 // fault is the error of an answer (B26).
 type fault struct {
-	Code      string
-	Retryable bool
-	Details   struct {
+	Code, Message string
+	Retryable     bool
+	Details       struct {
 		Reason     string
 		LastCursor string `json:"last_cursor"`
 	}

@@ -2,6 +2,7 @@ package aepwsfaults
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
@@ -164,6 +165,9 @@ func TestTooSlow(t *testing.T) {
 	}
 	if e.Type != "subscription.expired" || e.Payload.Error.Code != "subscription_error" || e.Payload.Error.Details.Reason != "consumer_too_slow" {
 		t.Fatalf("B60: %v after number %d", e, n)
+	}
+	if m := e.Payload.Error.Message; !strings.Contains(m, "100 events (AEPWS_RETENTION_EVENTS)") {
+		t.Errorf("the limit is not named: %s", m)
 	}
 	cursor := e.Payload.Error.Details.LastCursor
 	if want := fmt.Sprintf("e%d:%d", n-1, n); cursor != want {

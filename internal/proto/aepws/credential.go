@@ -22,7 +22,10 @@ func (s *Surface) checkOrigin(h *http1.Head) error {
 // valid. A header with a scheme other than Bearer is ignored if the query has a
 // token, and is wrong otherwise. Of two valid tokens it returns the header's.
 func (s *Surface) proofOf(h *http1.Head) (proof, auth.Credential) {
-	header := h.Header("Authorization")
+	header, consistent := h.Authorization()
+	if !consistent && s.tokens.Enabled() {
+		return proofWrong, 0
+	}
 	query, inQuery := http1.QueryValue(h.RawQuery, "access_token")
 	if !s.tokens.Enabled() || header == nil && !inQuery {
 		return proofNone, 0

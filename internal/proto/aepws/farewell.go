@@ -41,7 +41,9 @@ func (k *socket) OnShutdown() {
 }
 
 // Overloaded implements serve.SocketHandler: there is no memory for its input.
-func (k *socket) Overloaded() { k.step(&input{kind: inInternalFault}) }
+func (k *socket) Overloaded() {
+	k.step(&input{kind: inInternalFault, message: "wait for acknowledgements before sending more: " + k.l.w.BudgetReason()})
+}
 
 // Stalled implements serve.StreamHandler: one write took too long.
 func (k *socket) Stalled() {

@@ -2,6 +2,7 @@ package aepws
 
 import (
 	"bytes"
+	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -11,7 +12,8 @@ import (
 
 // Fields of answers to handshakes.
 var (
-	allowField       = http1.Field{Name: "Allow", Value: "GET"}
+	allowField       = http1.Field{Name: "Allow", Value: "GET, HEAD"}
+	corsField        = http1.Field{Name: "Access-Control-Allow-Origin", Value: "*"}
 	upgradeField     = http1.Field{Name: "Upgrade", Value: "websocket"}
 	versionField     = http1.Field{Name: "Sec-WebSocket-Version", Value: "13"}
 	subprotocolField = http1.Field{Name: "Sec-WebSocket-Protocol", Value: aepws.Subprotocol}
@@ -27,13 +29,16 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		return
 	}
 	shown, token := s.proofOf(h)
+	repeated := http1.RepeatedQuery(h.RawQuery, "access_token", "session_id")
 	switch {
-	case string(h.Method) != "GET":
+	case h.RouteMethod() != "GET":
 		s.refuse(x, refusedRequest, 405, aepws.ProtocolError, "the method is not GET", allowField)
-	case !h.IsWebSocketUpgrade():
-		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "this is a WebSocket", upgradeField)
+	case string(h.Method) == "HEAD" || !h.IsWebSocketUpgrade():
+		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, serve.UpgradeRequired, upgradeField)
 	case string(h.Header("Sec-WebSocket-Version")) != versionField.Value:
-		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "the WebSocket version is not 13", versionField)
+		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "the WebSocket version is not 13", upgradeField, versionField)
+	case repeated != "":
+		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "the query has "+repeated+" more than once")
 	case shown == proofWrong:
 		s.refuse(x, refusedToken, 401, aepws.Unauthorized, "the credential is not valid", bearerField)
 	case !offers(h, aepws.Subprotocol):
@@ -49,7 +54,6 @@ func (s *Surface) refuse(x *serve.Exchange, reason, status int, code aepws.Code,
 	s.counts.refused[reason].Add(1)
 	res := refusal(status, code, message, more...)
 	res.KeepAlive = true
-	res.NoBody = string(x.Head.Method) == "HEAD"
 	x.Respond(&res)
 }
 
@@ -70,12 +74,12 @@ func offers(h *http1.Head, protocol string) bool {
 func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential) {
 	session, _ := http1.QueryValue(x.Head.RawQuery, "session_id")
 	if session != "" && !aepws.ValidSessionID(session) {
-		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "session_id is not 1 to 128 visible ASCII characters")
+		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "session_id is not 1 to 128 visible ASCII characters (fixed limit)")
 		return
 	}
 	if s.open.Add(1) > int64(s.cfg.MaxConnections) {
 		s.open.Add(-1)
-		s.refuse(x, refusedConnections, 503, aepws.InternalError, "too many connections", retryField)
+		s.refuse(x, refusedConnections, 503, aepws.InternalError, tooManyConnections(s.cfg.MaxConnections), retryField)
 		return
 	}
 	k := &socket{s: s, l: s.lanes[x.Loop().ID], token: token}
@@ -95,4 +99,8 @@ func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential)
 	k.conn.SetLimit(s.cfg.MaxMessageBytes)
 	k.conn.SetStallTimeout(s.cfg.WriteTimeout)
 	k.step(&input{kind: inUpgraded, session: session, proof: shown, credential: credentialOf(shown)})
+}
+
+func tooManyConnections(limit int) string {
+	return fmt.Sprintf("more than %d connections (AEPWS_MAX_CONNECTIONS)", limit)
 }

@@ -31,7 +31,7 @@ func (w *wire) refused(what string, status int, code string, fields ...string) {
 	if code == "unsupported_version" && fmt.Sprint(e.Error.Details["supported"]) != "[aep-0.1]" {
 		w.r.t.Errorf("%s: B3: details %v", what, e.Error.Details)
 	}
-	for _, field := range append(fields, "Content-Type: application/json") {
+	for _, field := range append(fields, "Content-Type: application/json", "Access-Control-Allow-Origin: *") {
 		if !strings.Contains(head+"\r\n", "\r\n"+field+"\r\n") {
 			w.r.t.Errorf("%s: the answer lacks %q: %q", what, field, head)
 		}
@@ -90,9 +90,9 @@ func TestNoHandshake(t *testing.T) {
 	f("HTTP/1.0", "GET /aep HTTP/1.0\r\nUpgrade: websocket\r\nConnection: upgrade\r\n\r\n", 426, "Upgrade: websocket")
 	f("Connection without it", "GET /aep HTTP/1.1\r\nHost: localhost\r\nUpgrade: websocket\r\n\r\n", 426, "Upgrade: websocket")
 	f("to something else", "GET /aep HTTP/1.1\r\nHost: localhost\r\nUpgrade: h2c\r\nConnection: upgrade\r\n\r\n", 426, "Upgrade: websocket")
-	f("POST", "POST /aep HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n", 405, "Allow: GET")
-	f("DELETE and an upgrade", strings.Replace(handshake(""), "GET", "DELETE", 1), 405, "Allow: GET")
-	f("version 8", strings.Replace(handshake(""), "Version: 13", "Version: 8", 1), 426, "Sec-WebSocket-Version: 13")
+	f("POST", "POST /aep HTTP/1.1\r\nHost: localhost\r\nContent-Length: 0\r\n\r\n", 405, "Allow: GET, HEAD")
+	f("DELETE and an upgrade", strings.Replace(handshake(""), "GET", "DELETE", 1), 405, "Allow: GET, HEAD")
+	f("version 8", strings.Replace(handshake(""), "Version: 13", "Version: 8", 1), 426, "Sec-WebSocket-Version: 13", "Upgrade: websocket", "Connection: Upgrade")
 	f("no version", strings.Replace(handshake(""), "Sec-WebSocket-Version: 13\r\n", "", 1), 426, "Sec-WebSocket-Version: 13")
 	f("bad key", strings.Replace(handshake(""), relaytest.WSKey, "short", 1), 400)
 	f("a body", strings.Replace(handshake(""), "\r\n\r\n", "\r\nContent-Length: 1\r\n\r\nx", 1), 400)
@@ -101,7 +101,7 @@ func TestNoHandshake(t *testing.T) {
 
 	w := r.dial(0)
 	w.say("HEAD /aep HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	if got := string(w.Received()); !strings.HasPrefix(got, "HTTP/1.1 405 ") || !strings.HasSuffix(got, "\r\n\r\n") {
+	if got := string(w.Received()); !strings.HasPrefix(got, "HTTP/1.1 426 ") || !strings.HasSuffix(got, "\r\n\r\n") {
 		t.Errorf("HEAD: %q", got)
 	}
 	if c := r.surface.Counters(); c.Refused["request"] != 13 || c.Connected != 0 {

@@ -26,10 +26,11 @@ type jobs interface {
 
 // hubSettings are what deliveries are bounded by.
 type hubSettings struct {
-	maxSubscriptions int   // of a session
-	sendQueue        int   // events that a live best_effort subscription may owe (B60)
-	tailEntries      int   // of the tail
-	tailBytes        int64 // of the tail
+	maxSubscriptions int    // of a session
+	sendQueue        int    // events that a live best_effort subscription may owe (B60)
+	retention        string // the log's bounds, as the end of a message
+	tailEntries      int    // of the tail
+	tailBytes        int64  // of the tail
 }
 
 // hub is the delivery side of the binding: the newest events, and one feed a

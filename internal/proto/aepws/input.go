@@ -101,6 +101,9 @@ type input struct {
 	code   errorCode // of the first fault
 	reason string    // details.reason of it, or empty
 
+	// message replaces the general text of inMessageFault and inInternalFault.
+	message string
+
 	// Borrowed until return; empty: none.
 	eventTenant, eventSource []byte
 }

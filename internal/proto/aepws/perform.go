@@ -33,6 +33,9 @@ func (k *socket) perform(a *action, in *input) {
 	case actSendClosed:
 		k.say(l.author.AppendClosed(l.buf[:0], k.head(), a.reason))
 	case actSendError:
+		if a.code != codeSessionTimeout {
+			k.logRefusedSession(a.reason)
+		}
 		x := aepws.Error{Code: aepws.CodeOf([]byte(a.code)), Message: a.reason}
 		k.say(l.author.AppendError(l.buf[:0], k.head(), x))
 	case actSendRejected:
@@ -138,6 +141,7 @@ func (k *socket) sayRejected(a *action, in *input) {
 	l := k.l
 	k.s.counts.rejected.Add(1)
 	if in.kind == inBadEnvelope {
+		k.logRefusedEvent(l.envelope.Faults[0].Text)
 		k.say(l.author.AppendFaults(l.buf[:0], k.machine.name(), l.w.Loop().Now(), &l.envelope))
 		return
 	}
@@ -150,6 +154,7 @@ func (k *socket) sayRejected(a *action, in *input) {
 
 // reject answers the message in hand with an error.
 func (k *socket) reject(x aepws.Error) {
+	k.logRefusedEvent(x.Message)
 	h := k.head()
 	k.say(k.l.author.AppendRejected(k.l.buf[:0], h, h.CausationID, x, nil))
 }

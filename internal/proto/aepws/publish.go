@@ -26,7 +26,8 @@ type publication struct {
 	result eventlog.Result
 	err    error
 
-	offered bool // the log had no room when it was offered
+	offered    bool // the log had no room when it was offered
+	overflowed bool // nor was there room to wait
 
 	// Atomic.
 	answered atomic.Bool
@@ -113,6 +114,7 @@ func (l *lane) settle(p *publication) {
 		}
 		l.s.busy.Add(-p.bytes)
 		k.busy--
+		p.overflowed = true
 	}
 	k.pending--
 	k.pendingBytes -= p.bytes
@@ -224,8 +226,9 @@ func (k *socket) answer(p *publication) []byte {
 		return l.author.AppendAcknowledged(l.buf[:0], h, p.event.ID, p.result.Seq)
 	}
 	k.s.counts.rejected.Add(1)
-	x := aepws.Error{Code: aepws.InternalError, Message: "the event could not be stored, try again"}
+	x := aepws.Error{Code: aepws.InternalError, Message: k.s.storeFaultText(p)}
 	if errors.Is(p.err, eventlog.ErrDuplicateID) {
+		k.logReusedID(&p.event)
 		x = aepws.Error{Code: aepws.InvalidEnvelope, Message: "the id is taken by another event", Reason: aepws.ReasonDuplicateID}
 	} else if now := l.w.Loop().Now(); !errors.Is(p.err, eventlog.ErrStopped) && now.Sub(l.failedAt) >= failureLog {
 		l.failedAt = now

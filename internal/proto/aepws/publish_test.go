@@ -296,6 +296,7 @@ func TestHeldInputIsBounded(t *testing.T) {
 		}
 	}
 	w.want("B43", "session.error s internal_error", "close 1011")
+	w.wantText("16777216 per WebSocket (fixed limit)")
 	r.wantRecords("B43", "opened", "internal_fault")
 	r.wantCalls("B45", "closed s")
 }

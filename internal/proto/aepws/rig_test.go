@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -38,6 +39,7 @@ type rig struct {
 	loops   []*simloop.Loop
 	workers []*serve.Worker
 	log     *eventlog.Log
+	lines   strings.Builder // what the surface has logged
 	surface *Surface
 	feeds   []*feedDouble
 	budget  *serve.Budget
@@ -77,7 +79,7 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 	if r.log, err = eventlog.Open(cfg.log); err != nil {
 		t.Fatal(err)
 	}
-	parts := Parts{Log: slog.New(slog.DiscardHandler), Events: r.log, Tokens: auth.New(cfg.token)}
+	parts := Parts{Log: slog.New(slog.NewTextHandler(&r.lines, nil)), Events: r.log, Tokens: auth.New(cfg.token)}
 	if cfg.token == "" {
 		if parts.Guard, err = auth.NewGuard([]string{"https://dash.example"}, false, true); err != nil {
 			t.Fatal(err)

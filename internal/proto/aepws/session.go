@@ -118,7 +118,7 @@ func (s *session) stepEvent(in *input, do []action) []action {
 	case inLost:
 		return s.leave(stateError, recordLost, do)
 	case inMessageFault:
-		return s.faulted(in.fault, do)
+		return s.faulted(in.fault, in.message, do)
 	case inReplaced:
 		return s.replaced(do)
 	case inRevoked:
@@ -128,7 +128,7 @@ func (s *session) stepEvent(in *input, do []action) []action {
 		do = s.leave(stateClosed, recordShutdown, do)
 		return farewell(do, reasonPeerDisconnected, closeGoingAway)
 	case inInternalFault:
-		return s.failed(do)
+		return s.failed(in.message, do)
 	}
 	return do
 }

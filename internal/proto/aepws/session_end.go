@@ -1,5 +1,7 @@
 package aepws
 
+import "cmp"
+
 // leave goes to a terminal state. Whatever is said to the peer comes after
 // (M2, M3).
 func (s *session) leave(to sessionState, what record, do []action) []action {
@@ -35,9 +37,9 @@ func (s *session) unauthorized(do []action) []action {
 	return fault(do, codeUnauthorized, "the credential is missing or not valid for this session", closeUnauthorized)
 }
 
-func (s *session) failed(do []action) []action {
+func (s *session) failed(message string, do []action) []action {
 	do = s.leave(stateError, recordInternalFault, do)
-	return fault(do, codeInternalError, "the relay failed; try again", closeInternal)
+	return fault(do, codeInternalError, cmp.Or(message, "the relay failed; try again"), closeInternal)
 }
 
 // replaced gives way to the connection that has the session now (B44). A
@@ -65,7 +67,7 @@ var faultEnd = [faultCount]struct {
 }
 
 // faulted ends a connection whose message cannot be read (B11 to B16).
-func (s *session) faulted(f messageFault, do []action) []action {
+func (s *session) faulted(f messageFault, message string, do []action) []action {
 	if f >= faultCount {
 		f = faultFrame
 	}
@@ -74,7 +76,7 @@ func (s *session) faulted(f messageFault, do []action) []action {
 	if end.message == "" {
 		return append(do, action{kind: actClose, closeCode: end.code})
 	}
-	return fault(do, codeProtocolError, end.message, end.code)
+	return fault(do, codeProtocolError, cmp.Or(message, end.message), end.code)
 }
 
 // peerClosed takes a close frame and answers it (B42).

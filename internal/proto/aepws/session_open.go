@@ -85,11 +85,11 @@ func (s *session) registered(in *input, do []action) []action {
 	case in.verdict == verdictTaken:
 		return s.unauthorized(do)
 	case in.verdict == verdictFull:
-		return s.failed(do)
+		return s.failed("", do)
 	case in.session != "":
 		s.id = in.session
 	case s.id == "":
-		return s.failed(do) // the relay had to make a name
+		return s.failed("", do) // the relay had to make a name
 	}
 	s.state, s.naming, s.named = stateReady, false, true
 	do = append(do,

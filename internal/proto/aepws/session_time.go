@@ -1,5 +1,7 @@
 package aepws
 
+import "fmt"
+
 // pong puts the end off (B37). The timer stays: it comes no later than the next
 // Ping, and that is before any Pong could be missed.
 func (s *session) pong() {
@@ -14,14 +16,17 @@ func (s *session) tick(do []action) []action {
 	switch {
 	case s.state == stateOpened && s.now >= s.openBy:
 		do = s.leave(stateError, recordOpenTimeout, do)
-		return fault(do, codeSessionTimeout, "no session.opened came in time", closeGoingAway)
+		message := fmt.Sprintf("no session.opened within %d ms (AEPWS_OPEN_TIMEOUT_MS)", s.settings.openTimeout.Milliseconds())
+		return fault(do, codeSessionTimeout, message, closeGoingAway)
 	case s.state == stateOpened:
 		return append(do, action{kind: actSetTimer, at: s.openBy})
 	case s.heartbeat == 0:
 		return do
 	case s.now >= s.pongBy:
 		do = s.leave(stateError, recordPongTimeout, do)
-		return fault(do, codeSessionTimeout, "no Pong came for three heartbeat intervals", closeGoingAway)
+		message := fmt.Sprintf("no Pong within %d heartbeat intervals of %d ms (AEPWS_HEARTBEAT_MS, or the client's heartbeat_interval_ms)",
+			pongPatience, s.heartbeat.Milliseconds())
+		return fault(do, codeSessionTimeout, message, closeGoingAway)
 	}
 	if s.now >= s.beatAt {
 		do = append(do, action{kind: actSendPing}, action{kind: actSendHeartbeat})

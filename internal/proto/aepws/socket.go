@@ -1,6 +1,7 @@
 package aepws
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
@@ -48,6 +49,9 @@ type socket struct {
 	gone    bool
 
 	lastWord inputKind
+
+	reuseLogged bool          // a reused id was logged
+	nextLogAt   time.Duration // no refused event is logged before
 }
 
 // Of outlet: what the feed sees of a socket.
@@ -76,7 +80,7 @@ func (k *socket) OnText(msg []byte) {
 	l := k.l
 	defer k.contain()
 	if err := l.scanner.Scan(msg, &l.envelope); err != nil {
-		k.step(&input{kind: inMessageFault, fault: faultNotObject})
+		k.step(&input{kind: inMessageFault, fault: faultNotObject, message: scanFaultText(err)})
 		return
 	}
 	l.inHand = true
@@ -182,6 +186,7 @@ func (k *socket) OnFault(err *wsframe.Error) (last []byte) {
 		fault = faultUTF8
 	case wsframe.ErrMessageTooBig:
 		fault = faultTooBig
+		k.logRefusedSession(fmt.Sprintf("message is larger than %d bytes (%s)", k.s.cfg.MaxMessageBytes, k.LimitSetting()))
 	}
 	k.silent = true
 	before := len(k.l.said)

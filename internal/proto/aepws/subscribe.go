@@ -2,6 +2,7 @@ package aepws
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -43,12 +44,14 @@ func (f *feed) subscribe(k outlet, req *aepws.FilterRequest, why cause) {
 		hasCursor: req.HasCursor, cursor: req.Cursor, id: req.CursorID, number: req.CursorSequence,
 	}
 	if len(su.list)+len(su.asking) >= f.h.cfg.maxSubscriptions {
-		f.refuse(k, r, aepws.Error{Code: aepws.SubscriptionRejected, Message: "the session has as many subscriptions as it may"})
+		message := fmt.Sprintf("the session would have more than %d subscriptions (fixed limit)", f.h.cfg.maxSubscriptions)
+		f.refuse(k, r, aepws.Error{Code: aepws.SubscriptionRejected, Message: message})
 		return
 	}
 	switch {
 	case len(su.asking) > 0 && su.asked+len(r.raw) > maxAskingBytes:
-		f.refuse(k, r, aepws.Error{Code: aepws.SubscriptionRejected, Message: "too many requests wait for the log"})
+		message := fmt.Sprintf("more than %d bytes of subscription requests are waiting (fixed limit)", maxAskingBytes)
+		f.refuse(k, r, aepws.Error{Code: aepws.SubscriptionRejected, Message: message})
 		return
 	case len(su.asking) == 0 && f.answer(k, r):
 		return
@@ -199,7 +202,7 @@ func (f *feed) expire(s *sub, x *aepws.Error) {
 // tooSlow ends a subscription whose next event has left the log (B60).
 func (f *feed) tooSlow(s *sub) {
 	f.h.counts.tooSlow.Add(1)
-	f.breakOff(s, aepws.Error{Code: aepws.SubscriptionError, Message: "the next event has left the log", Reason: aepws.ReasonTooSlow})
+	f.breakOff(s, aepws.Error{Code: aepws.SubscriptionError, Message: "the next event has left the log" + f.h.cfg.retention, Reason: aepws.ReasonTooSlow})
 }
 
 // fail ends a subscription that cannot be read for.

@@ -2,6 +2,7 @@ package aepws
 
 import (
 	"cmp"
+	"fmt"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/store/eventlog"
 )
 
@@ -42,6 +44,7 @@ type Surface struct {
 	hub      *hub
 
 	holders *directory[*socket]
+	lines   limit.Log // of refusals
 
 	// Atomic.
 	sealed  atomic.Bool
@@ -75,6 +78,7 @@ func New(cfg Settings, parts Parts) (*Surface, error) {
 		cfg: cfg, parts: parts, types: types, plan: plan,
 		tokens:  cmp.Or(parts.Tokens, auth.New()),
 		holders: newDirectory[*socket](cfg.MaxConnections),
+		lines:   limit.Log{Count: refusalLines, Interval: refusalInterval},
 	}
 	s.sessions = sessionSettings{
 		source:        aepws.NewAuthor(parts.Name, nil).Source(),
@@ -91,6 +95,8 @@ func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 	s.hub = newHub(hubSettings{
 		maxSubscriptions: s.cfg.MaxSubscriptions, sendQueue: s.cfg.SendQueueEvents,
 		tailEntries: tailEntries, tailBytes: tailBytes,
+		retention: fmt.Sprintf(", which keeps %d events (AEPWS_RETENTION_EVENTS) and %d bytes (AEPWS_RETENTION_BYTES) for %d ms (AEPWS_RETENTION_MS)",
+			s.cfg.RetentionEvents, s.cfg.RetentionBytes, s.cfg.RetentionAge.Milliseconds()),
 	}, s.parts.Events, jobs)
 	s.lanes = make([]*lane, len(workers))
 	for _, w := range workers {
@@ -145,6 +151,6 @@ var retryField = http1.Field{Name: "Retry-After", Value: "5"} // B9
 
 // refusal is the answer to a handshake that is refused: JSON, and fields.
 func refusal(status int, code aepws.Code, message string, more ...http1.Field) http1.Response {
-	fields := append([]http1.Field{{Name: "Content-Type", Value: "application/json"}}, more...)
+	fields := append([]http1.Field{{Name: "Content-Type", Value: "application/json"}, corsField}, more...)
 	return http1.Response{Status: status, Fields: fields, Body: aepws.AppendRefusal(nil, code, message)}
 }
