@@ -217,7 +217,7 @@ func (s *Server) startLoops() (err error) {
 		return err
 	}
 	s.client, err = gnet.NewClient(&events{srv: s}, gnet.WithNumEventLoop(s.cfg.Loops),
-		gnet.WithLogger(reactorLog{s.log}))
+		gnet.WithLogger(reactorLog{s.log}), gnet.WithReadBufferCap(readBytes))
 	if err == nil {
 		err = s.client.Start()
 	}
