@@ -1,6 +1,10 @@
 package session
 
-import "github.com/sluice-relay/sluice/engine/stream"
+import (
+	"bytes"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
 
 // buffer is one session: its entries in order, their keys, and the floor. All
 // of it is guarded by the lock of the session's shard.
@@ -20,6 +24,11 @@ type buffer struct {
 	// reader with an older view needs instead of the record.
 	prior    stream.Sequence
 	hasPrior bool
+
+	// lost is at least the Pos of every entry that the session no longer holds.
+	lost stream.Pos
+
+	conflicts int // entries that reused a held key with other content
 
 	order ordered
 	keys  keySet
@@ -48,7 +57,7 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	if s.order.count >= limit {
 		if limit == 0 || e.Less(s.order.first().entry.Sequence) {
 			if !s.keys.has(key) {
-				s.raiseFloor(e.Sequence)
+				s.raiseFloor(e)
 			}
 			return false
 		}
@@ -70,13 +79,28 @@ func (s *buffer) trimFirst() {
 	sl := s.order.removeFirst()
 	s.keys.remove(sl.key)
 	s.bytes -= entryBytes(sl.entry)
-	s.raiseFloor(sl.entry.Sequence)
+	s.raiseFloor(sl.entry)
 }
 
-func (s *buffer) raiseFloor(seq stream.Sequence) {
-	if s.floor.Less(seq) {
-		s.floor = seq
+// raiseFloor records the loss of e.
+func (s *buffer) raiseFloor(e *stream.Entry) {
+	s.lost = max(s.lost, e.Pos())
+	if s.floor.Less(e.Sequence) {
+		s.floor = e.Sequence
 	}
+}
+
+// conflictsWith reports whether key is held for an entry that differs from e.
+func (s *buffer) conflictsWith(e *stream.Entry, key Key) bool {
+	if !s.keys.has(key) {
+		return false
+	}
+	for sl := range s.order.equal(e.Sequence) {
+		if sl.key == key {
+			return !bytes.Equal(sl.entry.Base(), e.Base())
+		}
+	}
+	return true
 }
 
 // highest returns the highest position that the buffer ever saw (R170).

@@ -40,6 +40,20 @@ type Config struct {
 	// Bytes bounds what all buffers retain together (R175), each entry counted
 	// as its SizeBytes plus SlotBytes. Zero is no bound.
 	Bytes int64
+	// Gradual keeps most sessions whole when more than Sessions are written in
+	// turn. Without it the least recently written one is always evicted, which is
+	// then the very one that is written next.
+	Gradual bool
+}
+
+// Outcome is what Insert did.
+type Outcome struct {
+	Buffered bool // the result of Put
+	Evicted  bool // another session was evicted to make room
+	Returned bool // the entry's session had been evicted before
+	// Conflicts is 0 unless the entry's key is held with another sequence or base
+	// frame. Then it counts such entries of the session, this one included.
+	Conflicts int
 }
 
 // Buffers holds the session buffers of one log. All methods may be called by
@@ -54,6 +68,11 @@ type Buffers struct {
 	// Held while a session is made or dropped and while bytes are trimmed. It
 	// is taken with no shard lock held.
 	evict sync.Mutex
+
+	// Guarded by evict.
+	young    int     // names in the young generation of the history
+	pressure int     // see thrashing
+	returner *buffer // the last session that returned, while it is held
 
 	shards  [Shards]shard
 	dropped record
@@ -71,6 +90,7 @@ type shard struct {
 	// Guarded by mu.
 	sessions map[string]*buffer
 	lists    [lists]recency
+	evicted  history
 
 	_ [64]byte // neighbours are locked by other cores
 }
@@ -109,17 +129,23 @@ func New(cfg Config, log *stream.Log) *Buffers {
 // sessions leave (R175) before Put returns, which in the last resort may be e.
 //
 // e.Session and e.Sequence must be set and e not yet appended. Any goroutine.
-func (b *Buffers) Put(e *stream.Entry, key Key) (buffered bool) {
+func (b *Buffers) Put(e *stream.Entry, key Key) (buffered bool) { return b.Insert(e, key).Buffered }
+
+// Insert is Put with a full account of what happened.
+func (b *Buffers) Insert(e *stream.Entry, key Key) Outcome {
 	sh := b.shard(e.Session)
-	buffered, ok := b.putHeld(sh, e, key)
+	o, ok := b.putHeld(sh, e, key)
 	if !ok {
-		buffered = b.putNew(sh, e, key)
+		o = b.putNew(sh, e, key)
 	}
 	if b.cfg.Bytes > 0 && b.bytes.Load() > b.cfg.Bytes {
 		b.trimBytes()
 	}
-	return buffered
+	return o
 }
+
+// SessionLimit returns how many sessions there are at most. Any goroutine.
+func (b *Buffers) SessionLimit() int { return b.cfg.Sessions }
 
 // Sessions returns how many sessions there are. Any goroutine.
 func (b *Buffers) Sessions() int { return int(b.sessions.Load()) }
@@ -136,12 +162,12 @@ func (b *Buffers) shard(session string) *shard {
 }
 
 // putHeld puts e into its session, if there is one.
-func (b *Buffers) putHeld(sh *shard, e *stream.Entry, key Key) (buffered, ok bool) {
+func (b *Buffers) putHeld(sh *shard, e *stream.Entry, key Key) (o Outcome, ok bool) {
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	s := sh.sessions[e.Session]
 	if s == nil {
-		return false, false
+		return o, false
 	}
 	return b.putLocked(sh, s, e, key), true
 }
@@ -149,38 +175,52 @@ func (b *Buffers) putHeld(sh *shard, e *stream.Entry, key Key) (buffered, ok boo
 // putNew puts e into a session that was not there a moment ago. The room for
 // it is made first: evict is held throughout, so that nobody else takes it and
 // a Put to the session which has to go comes after this one.
-func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) (buffered bool) {
+func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	b.evict.Lock()
 	defer b.evict.Unlock()
-	if buffered, ok := b.putHeld(sh, e, key); ok {
-		return buffered
+	if o, ok := b.putHeld(sh, e, key); ok {
+		return o
 	}
 	name := strings.Clone(e.Session) // not the bytes that the event came in
 	s := newBuffer(name, e.Sequence)
 	s.prior, s.hasPrior = b.dropped.look(name) // the drop may push it out
-	for b.Sessions() >= b.cfg.Sessions {
-		b.dropOldestLocked()
+	past, returned := sh.evicted.look(name)
+	if returned || e.Sequence != (stream.Sequence{}) {
+		s.lost = past.written
+	}
+	full := b.Sessions() >= b.cfg.Sessions
+	if full {
+		b.makeRoomLocked(returned, past.written)
+	}
+	if returned {
+		b.returner = s
 	}
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	b.dropped.forget(name)
+	b.forgetLocked(sh, name)
 	sh.sessions[name] = s
 	sh.lists[everySession].pushBack(s)
 	b.sessions.Add(1)
-	buffered = b.putLocked(sh, s, e, key)
+	o := b.putLocked(sh, s, e, key)
 	s.created = e.Pos()
-	return buffered
+	o.Evicted, o.Returned = full, returned
+	return o
 }
 
 // putLocked needs sh.mu. The append comes first, because order and recency
 // need the position.
-func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (buffered bool) {
+func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o Outcome) {
 	s.written = b.log.Append(e)
 	before := s.size()
-	buffered = s.put(e, key, b.cfg.EventsPerSession)
+	o.Buffered = s.put(e, key, b.cfg.EventsPerSession)
+	if !o.Buffered && s.conflictsWith(e, key) {
+		s.conflicts++
+		o.Conflicts = s.conflicts
+	}
 	b.countLocked(before, s.size())
 	sh.refreshLocked(s)
-	return buffered
+	return o
 }
 
 // countLocked accounts for a buffer's change from before to after. It needs

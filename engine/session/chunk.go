@@ -7,8 +7,8 @@ type chunk struct {
 	slots []slot
 	start int
 
-	// low is no higher than the position of any live slot.
-	low stream.Pos
+	// low <= Pos <= high for every live slot.
+	low, high stream.Pos
 }
 
 func newChunk(slots int) *chunk {
@@ -40,7 +40,7 @@ func (c *chunk) reserve(i int) bool {
 
 // insert puts s at live index i. The room for it is reserved.
 func (c *chunk) insert(i int, s slot) {
-	c.low = min(c.low, s.entry.Pos())
+	c.low, c.high = min(c.low, s.entry.Pos()), max(c.high, s.entry.Pos())
 	if i == 0 && c.start > 0 {
 		c.start--
 		c.slots[c.start] = s
@@ -59,4 +59,12 @@ func (c *chunk) lowest() stream.Pos {
 		low = min(low, s.entry.Pos())
 	}
 	return low
+}
+
+// highest returns the highest position of the live slots.
+func (c *chunk) highest() (high stream.Pos) {
+	for _, s := range c.live() {
+		high = max(high, s.entry.Pos())
+	}
+	return high
 }

@@ -11,7 +11,8 @@
 // for what things cost.
 //
 // Thread rule: every method of Buffers may be called by any goroutine. A Replay
-// is a value that belongs to one reader.
+// (one session, by sequence) or a Merge (several, by arrival) belongs to one
+// reader.
 //
 // Locks, in this order, and no more than three at a time:
 //

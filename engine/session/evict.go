@@ -6,19 +6,67 @@ import "github.com/sluice-relay/sluice/engine/stream"
 // tens of microseconds.
 const trimRun = 256
 
-// dropOldestLocked drops the least recently written session whole (R164) and
-// leaves its name and its highest position in the record (R170). It needs
-// evict.
-func (b *Buffers) dropOldestLocked() {
-	b.withOldestLocked(everySession, func(sh *shard, s *buffer) {
-		delete(sh.sessions, s.name)
-		for l := range sh.lists {
-			sh.lists[l].remove(s)
-		}
-		b.countLocked(s.size(), size{})
-		b.sessions.Add(-1)
-		b.dropped.add(s.name, s.highest())
+// thrashing is the pressure from which more sessions count as active than fit.
+// Pressure rises by one when an evicted session returns and falls by one when a
+// new session begins, within 0 and twice this value. So the odd session that
+// wakes up among many finished ones changes nothing.
+const thrashing = 8
+
+// makeRoomLocked evicts one session (R164) for one that is new, or that has
+// returned and was last written at written. It needs evict.
+func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
+	if returned {
+		b.pressure = min(b.pressure+1, 2*thrashing)
+	} else {
+		b.pressure = max(b.pressure-1, 0)
+	}
+	spare := b.cfg.Gradual && returned && b.pressure >= thrashing
+	if !spare || !b.dropReturnerLocked(written) {
+		b.dropOldestLocked()
+	}
+	b.ageHistoryLocked()
+}
+
+// dropReturnerLocked drops the last session that returned, so that the sessions
+// over the limit take turns in one place, and reports whether it did. It declines
+// if the least recently written session holds fewer entries, or has been idle
+// since before written and so has probably finished. It needs evict.
+func (b *Buffers) dropReturnerLocked(written stream.Pos) bool {
+	s := b.returner
+	if s == nil {
+		return false
+	}
+	idle, count := false, 0
+	b.withOldestLocked(everySession, func(_ *shard, oldest *buffer) {
+		idle, count = oldest.written < written, oldest.order.count
 	})
+	sh := b.shard(s.name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if idle || count < s.order.count {
+		return false
+	}
+	b.dropLocked(sh, s)
+	return true
+}
+
+// dropOldestLocked drops the least recently written session. It needs evict.
+func (b *Buffers) dropOldestLocked() { b.withOldestLocked(everySession, b.dropLocked) }
+
+// dropLocked drops a session whole and leaves its name and its highest position
+// in the record (R170). It needs evict and sh.mu.
+func (b *Buffers) dropLocked(sh *shard, s *buffer) {
+	delete(sh.sessions, s.name)
+	for l := range sh.lists {
+		sh.lists[l].remove(s)
+	}
+	b.countLocked(s.size(), size{})
+	b.sessions.Add(-1)
+	b.dropped.add(s.name, s.highest())
+	b.rememberLocked(sh, s)
+	if b.returner == s {
+		b.returner = nil
+	}
 }
 
 // trimBytes brings the retained bytes back under their bound (R175): entries

@@ -143,8 +143,11 @@ func (m *model) start(session string, after stream.Sequence, before stream.Pos) 
 	if s != nil && s.created >= before {
 		highest, gone, s = s.prior, s.hasPrior, nil
 	}
+	if s == nil && !gone {
+		return nil, after.Seq >= 0, stream.Sequence{Epoch: after.Epoch, Seq: after.Seq + 1}
+	}
 	if s == nil {
-		exhausted = gone && after.Seq >= 0 && after.Compare(highest) < 0
+		exhausted = after.Seq >= 0 && after.Compare(highest) < 0
 		return nil, exhausted, stream.Sequence{Epoch: highest.Epoch, Seq: highest.Seq + 1}
 	}
 	earliest = stream.Sequence{Epoch: s.floor.Epoch, Seq: s.floor.Seq + 1}

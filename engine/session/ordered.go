@@ -1,6 +1,7 @@
 package session
 
 import (
+	"iter"
 	"slices"
 	"sort"
 
@@ -47,6 +48,7 @@ func (p point) below(e *stream.Entry) bool {
 type ordered struct {
 	chunks []*chunk // none is empty
 	count  int
+	mixed  bool // an entry was inserted below another: Pos may not ascend
 }
 
 // place is an index into the list. Slot len(live) of a chunk is the same place
@@ -112,6 +114,7 @@ func (o *ordered) insert(s slot) {
 	}
 	at := o.above(pointOf(s.entry))
 	c := o.chunks[at.chunk]
+	o.mixed = o.mixed || at != place{len(o.chunks) - 1, len(c.live())}
 	if !c.reserve(at.slot) {
 		c, at.slot = o.split(at)
 	}
@@ -142,6 +145,7 @@ func (o *ordered) split(at place) (*chunk, int) {
 	clear(live[half:])
 	c.slots = c.slots[:c.start+half]
 	c.low, right.low = c.lowest(), right.lowest()
+	c.high, right.high = c.highest(), right.highest()
 	o.chunks = slices.Insert(o.chunks, at.chunk+1, right)
 	if at.slot <= half {
 		return c, at.slot
@@ -158,7 +162,7 @@ func (o *ordered) removeFirst() slot {
 	o.count--
 	switch {
 	case o.count == 0:
-		o.chunks = nil
+		o.chunks, o.mixed = nil, false
 	case c.start == len(c.slots):
 		o.chunks = slices.Delete(o.chunks, 0, 1)
 	}
@@ -196,4 +200,50 @@ func (o *ordered) lastOwed(before stream.Pos) *stream.Entry {
 		}
 	}
 	return nil
+}
+
+// equal yields the slots at seq, in arrival order.
+func (o *ordered) equal(seq stream.Sequence) iter.Seq[slot] {
+	return func(yield func(slot) bool) {
+		for at, _ := o.find(point{seq, 1}); at.chunk < len(o.chunks); at = (place{at.chunk + 1, 0}) {
+			for _, s := range o.chunks[at.chunk].live()[at.slot:] {
+				if s.entry.Sequence != seq || !yield(s) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// arrived returns, of the entries with from <= Pos < before, the first to have
+// arrived and the lowest; nil if there is none. The search is binary unless the
+// list is mixed; scanned counts the chunks and slots looked at then.
+func (o *ordered) arrived(from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
+	if !o.mixed {
+		c := sort.Search(len(o.chunks), func(i int) bool { return o.chunks[i].high >= from })
+		if c == len(o.chunks) {
+			return nil, nil, 0
+		}
+		live := o.chunks[c].live()
+		e := live[sort.Search(len(live), func(i int) bool { return live[i].entry.Pos() >= from })].entry
+		if e.Pos() >= before {
+			return nil, nil, 0
+		}
+		return e, e, 0
+	}
+	for _, c := range o.chunks {
+		if c.high < from || c.low >= before {
+			continue
+		}
+		scanned += len(c.live())
+		for _, s := range c.live() {
+			if p := s.entry.Pos(); from <= p && p < before {
+				first, before = s.entry, p
+				if lowest == nil {
+					lowest = first
+				}
+			}
+		}
+	}
+	return first, lowest, scanned + len(o.chunks)
 }

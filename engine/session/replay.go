@@ -28,7 +28,7 @@ type Replay struct {
 // exhausted tells that something after that position is gone, and earliest
 // which position to announce for it (R166, R167; R170 for a session that was
 // dropped). A session that is not held and not remembered, or that was made at
-// or after before, gives nothing (R169).
+// or after before, gives nothing and is exhausted at the next position (R169).
 //
 // Start belongs into the step that reads before (R192). Called later it
 // delivers what is left, and judges by the floor of that moment: a floor that
@@ -63,10 +63,14 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 }
 
 // lost decides exhaustion for a session that was dropped with the given highest
-// position, if that is known (R170).
+// position, if that is known (R170). Of an unknown session anything may be gone
+// (R169).
 func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
-	if !known || after.Seq < 0 || !after.Less(highest) {
+	switch {
+	case after.Seq < 0, known && !after.Less(highest):
 		return false, stream.Sequence{}
+	case !known:
+		return true, after.Next()
 	}
 	return true, highest.Next()
 }

@@ -141,7 +141,7 @@ func TestStartLate(t *testing.T) {
 	early := log.Next()
 	w.put("s", "0:5 0:50")
 	r, exhausted, _ := b.Start("s", stream.Sequence{}, early)
-	if e, _, _, _ := b.Next(&r, nil, 9, 999); exhausted || len(e) != 0 {
+	if e, _, _, _ := b.Next(&r, nil, 9, 999); !exhausted || len(e) != 0 {
 		t.Errorf("not held as of then: exhausted %v, %d entries", exhausted, len(e))
 	}
 	dropped := log.Next() + 1

@@ -70,7 +70,7 @@ func TestResume(t *testing.T) {
 			"R169: never held",
 			Config{EventsPerSession: 3},
 			func(w *writer) { w.put("other", "0:5") },
-			resumes{{"0:0", "", ""}, {"0:-1", "", ""}},
+			resumes{{"0:0", "0:1", ""}, {"0:-1", "", ""}},
 		}, {
 			"R167: nothing is held",
 			Config{},
@@ -95,7 +95,7 @@ func TestResume(t *testing.T) {
 			"R170: the oldest record is forgotten",
 			Config{EventsPerSession: 3, Sessions: 1},
 			func(w *writer) { w.put("s", "1:50"); w.put("t", "0:0"); w.put("u", "0:0") },
-			resumes{{"1:5", "", ""}},
+			resumes{{"1:5", "1:6", ""}},
 		}, {
 			"R162: exact 64-bit integers",
 			Config{EventsPerSession: 9},

@@ -1,0 +1,70 @@
+package session
+
+import "github.com/sluice-relay/sluice/engine/stream"
+
+// historyFactor times Config.Sessions is the size of one generation of the
+// history, over all shards.
+const historyFactor = 4
+
+// history remembers when the evicted sessions of a shard were last written. It
+// reaches further back than the record, whose size the contract fixes: a
+// session must be recognised when it returns, even if several times
+// Config.Sessions are in use. Changed with both evict and the shard's lock held.
+type history struct {
+	young, old map[string]eviction
+	forgotten  stream.Pos // the latest write of a session that is in neither
+}
+
+type eviction struct {
+	written stream.Pos
+	highest stream.Sequence
+}
+
+// look returns the eviction of a session that is not held. For an unknown name,
+// written is the latest time at which it can have been written.
+func (h *history) look(name string) (e eviction, known bool) {
+	if e, ok := h.young[name]; ok {
+		return e, true
+	}
+	if e, ok := h.old[name]; ok {
+		return e, true
+	}
+	return eviction{h.forgotten, stream.Sequence{Seq: -1}}, false
+}
+
+// rememberLocked adds s to the history. It needs evict and sh.mu.
+func (b *Buffers) rememberLocked(sh *shard, s *buffer) {
+	if sh.evicted.young == nil {
+		sh.evicted.young = make(map[string]eviction)
+	}
+	sh.evicted.young[s.name] = eviction{s.written, s.highest()}
+	b.young++
+}
+
+// forgetLocked removes a session that is held again. It needs evict and sh.mu.
+func (b *Buffers) forgetLocked(sh *shard, name string) {
+	if _, ok := sh.evicted.young[name]; ok {
+		b.young--
+	}
+	delete(sh.evicted.young, name)
+	delete(sh.evicted.old, name)
+}
+
+// ageHistoryLocked drops the old generation once the young one is full. It needs
+// evict.
+func (b *Buffers) ageHistoryLocked() {
+	if b.young/historyFactor < b.cfg.Sessions {
+		return
+	}
+	b.young = 0
+	for i := range b.shards {
+		sh := &b.shards[i]
+		aged := history{old: sh.evicted.young, forgotten: sh.evicted.forgotten}
+		for _, e := range sh.evicted.old {
+			aged.forgotten = max(aged.forgotten, e.written)
+		}
+		sh.mu.Lock()
+		sh.evicted = aged
+		sh.mu.Unlock()
+	}
+}

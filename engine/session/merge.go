@@ -1,0 +1,174 @@
+package session
+
+import (
+	"container/heap"
+	"maps"
+	"slices"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// Locate returns the log position of the held entry at seq, the earliest if
+// there are several, and 0 if there is none. Any goroutine.
+func (b *Buffers) Locate(session string, seq stream.Sequence) stream.Pos {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if s := sh.sessions[session]; s != nil {
+		for sl := range s.order.equal(seq) {
+			return sl.entry.Pos()
+		}
+	}
+	return 0
+}
+
+// Merge replays several sessions in arrival order. It keeps one cursor a session
+// and no entry, so a reader that stalls pins no events. It belongs to one reader
+// and may simply be forgotten.
+type Merge struct {
+	b            *Buffers
+	from, before stream.Pos
+
+	included string   // opened by Include
+	names    []string // still to open
+	shard    int      // next one to list
+	cursors  cursors
+}
+
+// Step is one result of Merge.Next: an entry, a gap, or neither.
+type Step struct {
+	Entry *stream.Entry // shared, immutable
+
+	// Gap says that entries of Session may be missing before Earliest.
+	Gap      bool
+	Session  string
+	Earliest stream.Sequence
+
+	// Scanned counts the slots and names looked at, so that the caller can bound
+	// its work.
+	Scanned int
+}
+
+// cursor is what one session still owes.
+type cursor struct {
+	name   string
+	next   point // the first to have arrived
+	lowest point // the first to be trimmed (B3)
+	last   stream.Sequence
+}
+
+// Merge begins a replay of the held entries with from <= Pos < before, of the
+// given sessions or, if there are none, of all. from is at least 1, before at
+// most the log's Next. Any goroutine.
+func (b *Buffers) Merge(from, before stream.Pos, sessions []string) *Merge {
+	m := &Merge{b: b, from: from, before: before}
+	if len(sessions) > 0 {
+		m.names, m.shard = slices.Compact(slices.Sorted(slices.Values(sessions))), Shards
+	}
+	return m
+}
+
+// Include adds a session without reporting what it has lost so far. Call it at
+// most once, before Next.
+func (m *Merge) Include(session string) {
+	m.included = session
+	m.open(session)
+}
+
+// Next does one bounded step, and returns false when nothing is left. Gaps that
+// exist at the start come before the first entry; a gap that trimming opens later
+// comes before the session's next entry.
+func (m *Merge) Next() (step Step, ok bool) {
+	switch {
+	case len(m.names) > 0:
+		name := m.names[0]
+		m.names = m.names[1:]
+		if name != m.included || name == "" {
+			step = m.open(name)
+		}
+	case m.shard < Shards:
+		m.names = m.b.shards[m.shard].knownNames()
+		m.shard++
+		step.Scanned = len(m.names)
+	case len(m.cursors) > 0:
+		step = m.advance()
+	default:
+		return step, false
+	}
+	return step, true
+}
+
+// knownNames returns the sessions that are held or remembered as evicted.
+func (sh *shard) knownNames() []string {
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	names := slices.Collect(maps.Keys(sh.sessions))
+	names = slices.AppendSeq(names, maps.Keys(sh.evicted.young))
+	return slices.AppendSeq(names, maps.Keys(sh.evicted.old))
+}
+
+// open adds the cursor of a session and reports what it has already lost.
+func (m *Merge) open(name string) Step {
+	sh := m.b.shard(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	s := sh.sessions[name]
+	if s == nil {
+		past, _ := sh.evicted.look(name)
+		return Step{Gap: past.written >= m.from, Session: name, Earliest: past.highest.Next()}
+	}
+	step := Step{Gap: s.lost >= m.from, Session: name, Earliest: s.floor.Next()}
+	if first := s.order.first(); first != nil {
+		step.Earliest = first.entry.Sequence
+	}
+	next, lowest, scanned := s.order.arrived(m.from, m.before)
+	if step.Scanned = scanned; next != nil {
+		last := s.order.lastOwed(m.before).Sequence
+		heap.Push(&m.cursors, &cursor{name, pointOf(next), pointOf(lowest), last})
+	}
+	return step
+}
+
+// advance takes the earliest entry of all, unless its session has lost something.
+func (m *Merge) advance() (step Step) {
+	c := m.cursors[0]
+	sh := m.b.shard(c.name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	order := new(ordered)
+	if s := sh.sessions[c.name]; s != nil {
+		order = &s.order
+	}
+	from := c.next.pos
+	if _, held := order.find(c.lowest); held {
+		at, _ := order.find(c.next)
+		_, step.Entry = order.owed(at, m.before)
+		from++
+	} else {
+		step = Step{Gap: true, Session: c.name, Earliest: c.last.Next()}
+	}
+	next, lowest, scanned := order.arrived(from, m.before)
+	if step.Scanned = scanned; next == nil {
+		heap.Pop(&m.cursors)
+		return step
+	}
+	step.Earliest = lowest.Sequence
+	c.next, c.lowest = pointOf(next), pointOf(lowest)
+	heap.Fix(&m.cursors, 0)
+	return step
+}
+
+// cursors is a heap ordered by the arrival of each session's next entry.
+type cursors []*cursor
+
+func (h cursors) Len() int           { return len(h) }
+func (h cursors) Less(i, j int) bool { return h[i].next.pos < h[j].next.pos }
+func (h cursors) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *cursors) Push(c any)        { *h = append(*h, c.(*cursor)) }
+
+func (h *cursors) Pop() any {
+	last := len(*h) - 1
+	c := (*h)[last]
+	*h = (*h)[:last]
+	return c
+}
