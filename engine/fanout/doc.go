@@ -17,10 +17,18 @@
 // socket does not take everything lags: it keeps its place in the batch and
 // queues references to what it misses.
 //
+// A member is stalled when its socket has taken nothing for Limits.StallAfter.
+// Only then are its events shed, or is it cut for the size of its queue. Any
+// other member whose queue is full is paced: it goes back to CatchUp, and is cut
+// if the log overtakes it.
+//
 // Replay and live are divided by one position H, read when a subscription is
 // registered: what the buffers hold below H is replayed, what the log holds from
-// H on is live (R192). An Output is a sequence of whole frames: replies, urgent
-// frames and the last frame go in between frames. Replies keep their own order.
+// H on is live (R192). A Resume moves H back in the log, or merges the buffers in
+// arrival order.
+//
+// An Output is a sequence of whole frames: replies, urgent frames and the last
+// frame go in between frames. Replies keep their own order.
 //
 // Doorbell: a set becomes active before it reads H, and the loop clears its
 // pending flag before it reads the log's next position. So an append that is not
@@ -35,12 +43,13 @@
 // Invariants:
 //
 //   - S2: what a subscription is delivered is strictly increasing, replay in
-//     session order and live in ingest order, each selected entry once, or a
-//     gap, shed events, or a cut is reported. A replay that is broken off is
-//     followed by nothing of its subscription.
+//     session order, live and Resume in ingest order, each selected entry once,
+//     or a gap, shed events, or a cut is reported. A replay that is broken off
+//     is followed by nothing of its subscription.
 //   - L1: a pass looks at the clock every LookWrites writes and every few
 //     hundred selectors; so does a catch-up after each window.
-//   - L2: a member is bounded by HardBytes, one item and one window; by 1,024
+//   - L2: a member is bounded by HardBytes, one item and one window, and by
+//     SoftBytes of other frames; by one cursor a session in a Resume; by 1,024
 //     positions told and twice as many kept; by 256 ended subscriptions that
 //     wait for their last events. A frame costs constant time to queue.
 //   - P1: what may not be shed is delivered, or the member is cut and its owner

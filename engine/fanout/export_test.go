@@ -7,7 +7,7 @@ const MaxPositions = maxPositions
 func (m *Member) Replaying() bool { return m.tasks != nil }
 
 // Behind tells whether m owes its peer something.
-func (m *Member) Behind() bool { return m.behind() }
+func (m *Member) Behind() bool { return m.behind() || m.paced }
 
 // Endings returns how many subscriptions of m have ended and are still owed
 // something.

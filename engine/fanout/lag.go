@@ -16,7 +16,10 @@ func (m *Member) enqueue(b *Batch) {
 		m.lag = m.set.newLag()
 	}
 	lim := &m.set.limits
-	if m.QueuedBytes()+int64(len(b.bytes)) <= min(lim.SoftBytes, lim.HardBytes) && len(m.lag.dropped) == 0 {
+	m.watch()
+	after := m.QueuedBytes() + int64(len(b.bytes))
+	sheds := after > lim.SoftBytes && m.stalled()
+	if after <= lim.HardBytes && !sheds && len(m.lag.dropped) == 0 {
 		b.recsHeld = true
 		m.lag.queue.push(b.recs, int64(len(b.bytes)))
 		return
@@ -24,10 +27,13 @@ func (m *Member) enqueue(b *Batch) {
 	for i := range b.recs {
 		r := &b.recs[i]
 		switch q := m.QueuedBytes(); {
-		case q > lim.HardBytes:
+		case q > lim.HardBytes && lim.StallAfter == 0:
 			m.set.cutUndo(m, CutHard, b.recs[i:])
 			return
-		case q > lim.SoftBytes && r.entry.Droppable:
+		case q > lim.HardBytes && (i == 0 || r.entry != b.recs[i-1].entry):
+			m.pace(b.recs[i:]) // a cursor cannot stand between two copies of an entry
+			return
+		case q > lim.SoftBytes && sheds && r.entry.Droppable:
 			m.shedRecord(r)
 		default:
 			b.recsHeld = true
@@ -54,8 +60,7 @@ func (m *Member) push(one []Record) {
 // shedRecord leaves one record out.
 func (m *Member) shedRecord(r *Record) {
 	l := m.lag
-	l.shed++
-	m.set.stats.Shed++
+	m.countShed(1)
 	if !m.subs[r.sub].Track || !r.entry.Sequenced {
 		return
 	}
@@ -72,6 +77,11 @@ func (m *Member) shedRecord(r *Record) {
 		l.dropped = make(map[groupKeyPos]shedAt)
 	}
 	l.dropped[k] = at
+}
+
+func (m *Member) countShed(n int64) {
+	m.lag.shed += n
+	m.set.stats.Shed += n
 }
 
 // Writable goes on after the socket took bytes again: what is owed first, then

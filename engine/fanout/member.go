@@ -65,6 +65,8 @@ type Plan struct {
 	All   bool // every session from its earliest entry
 	From  []From
 	Extra []string // sessions from their earliest entry, without a marker (R279)
+	// Resume, when set, is used instead of the other fields.
+	Resume *Resume
 }
 
 // From is one resume position: everything held after it.
@@ -112,6 +114,8 @@ type Member struct {
 	queued  bool       // CatchUp: in set.ready
 	parked  bool       // in set.waiting
 	lags    bool       // Live: counted in group.lagging
+	paced   bool       // CatchUp: left its group with a full queue; subs are unchanged
+	watched bool       // in set.watched
 	place   int32      // Live: in group.members
 	group   *Group     // Live
 	subs    []*Sub     // while it is live nothing in it changes
@@ -201,6 +205,17 @@ func (m *Member) QueuedBytes() int64 {
 	return n
 }
 
+// eventBytes returns the part of QueuedBytes that is events.
+func (m *Member) eventBytes() (n int64) {
+	if m.out.owed != nil {
+		n = m.out.owed.events
+	}
+	if m.lag != nil {
+		n += m.lag.queue.bytes
+	}
+	return n
+}
+
 // Live tells whether the member is in a group and owes nothing.
 func (m *Member) Live() bool { return m.state == stateLive && !m.behind() }
 
@@ -264,8 +279,12 @@ const maxReplies = 1 << 14
 
 // overHard cuts a member that owes more than HardBytes: frames are never
 // dropped, so that a peer which asks and never reads is ended (R422).
+// Where a burst of events may fill the queue, other frames have SoftBytes on top.
 func (m *Member) overHard() bool {
-	if m.state == stateEnded || m.QueuedBytes() <= m.set.limits.HardBytes && m.replies.count() < maxReplies {
+	lim := &m.set.limits
+	q := m.QueuedBytes()
+	over := q > lim.HardBytes && (lim.StallAfter == 0 || q-m.eventBytes() > min(lim.SoftBytes, lim.HardBytes))
+	if m.state == stateEnded || !over && m.replies.count() < maxReplies {
 		return false
 	}
 	m.set.cut(m, CutHard)
@@ -283,7 +302,7 @@ func (m *Member) Reply(frame []byte) {
 		m.await(h, frame)
 	case m.state == stateIdle || m.state == stateEnded:
 		m.out.sendOrdered(frame)
-	case m.replays || m.behind():
+	case m.replays || m.paced || m.behind():
 		m.out.sendReply(frame)
 	case m.state == stateLive && m.set.servedUpTo(m) >= h,
 		m.state == stateCatchUp && m.cursor >= h:
@@ -403,6 +422,7 @@ func (m *Member) detach(undo []Record) {
 	}
 	m.state = stateEnded
 	delete(m.set.catching, m)
+	m.unwatch()
 	// What was answered is not taken back. What waits behind the queue leaves
 	// when that is empty, see upToDate.
 	if m.records() == 0 {

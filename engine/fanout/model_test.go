@@ -22,6 +22,7 @@ type model struct {
 	entries []*stream.Entry // by position - 1
 	byName  map[string]*stream.Entry
 	conns   []*modelConn
+	soft    int64
 	hard    int64 // bytes over which a member is cut
 }
 
@@ -32,6 +33,10 @@ type modelConn struct {
 	replies []modelReply
 	urgents int
 	finite  bool
+
+	written  int64 // to its socket, at the last wait
+	idle     int   // waits in a row with nothing written
+	mayStall bool  // it was idle for long enough
 
 	stopped   bool // live delivery was stopped
 	stoppedAt int  // bytes received then
@@ -57,8 +62,9 @@ type modelSub struct {
 	until  stream.Pos
 	abrupt bool // it ended without what was live before
 
-	named []*owed          // replay of sessions by name, in order
-	all   map[string]*owed // replay of every session
+	named   []*owed          // replay of sessions by name, in order
+	all     map[string]*owed // replay of every session
+	resumed *resumed         // replay in arrival order
 
 	walk
 }
@@ -141,7 +147,7 @@ func (m *model) end(c *modelConn, s *modelSub) {
 // replayUnfinished tells whether s may have a replay that is not over. Only the
 // member knows; a subscription that asked for none has none.
 func (s *modelSub) replayUnfinished(c *modelConn) bool {
-	return (s.all != nil || len(s.named) > 0) && !c.Member.Live()
+	return (s.resumed != nil || s.all != nil || len(s.named) > 0) && !c.Member.Live()
 }
 
 // subscribe makes a subscription in the engine and in the model.
@@ -155,6 +161,9 @@ func (m *model) subscribe(c *modelConn, sub *fanout.Sub, plan fanout.Plan) {
 	s.from = m.engine.Log.Next()
 	for _, f := range plan.From {
 		s.named = append(s.named, m.snapshot(f.Session, f.After))
+	}
+	if plan.Resume != nil {
+		s.resumed = m.resume(plan.Resume)
 	}
 	if plan.All {
 		s.all = map[string]*owed{}

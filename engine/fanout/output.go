@@ -71,8 +71,9 @@ type Output struct {
 
 // owed is what the kernel has not taken yet: at least one byte.
 type owed struct {
-	segs  []segment
-	bytes int64 // in segs
+	segs   []segment
+	bytes  int64 // in segs
+	events int64 // of bytes, those in batches of events
 
 	// Places in segs, kept so that a flood of frames costs constant time each.
 	urgent  int32 // behind the last urgent frame, 0 when none is owed
@@ -303,7 +304,15 @@ func (o *Output) owe(s segment) {
 		o.owed = q
 	}
 	q.segs = append(q.segs, s)
-	q.bytes += int64(s.end - s.off)
+	q.count(s.b, s.end-s.off)
+}
+
+// count adds n bytes of b to what is owed.
+func (q *owed) count(b *Batch, n int) {
+	q.bytes += int64(n)
+	if len(b.recs) > 0 {
+		q.events += int64(n)
+	}
 }
 
 func (o *Output) write(p []byte) int {
@@ -335,7 +344,7 @@ func (o *Output) Flush() bool {
 		if o.dead {
 			break
 		}
-		q.bytes -= int64(n)
+		q.count(s.b, -n)
 		if s.off += n; s.off < s.end {
 			o.tr.WantWritable()
 			return false

@@ -210,6 +210,7 @@ func (s *Set) deliver(g *Group, m *Member, b *Batch) {
 		s.stats.ShortWrite++
 		b.recsHeld = true
 		m.setLagging(true)
+		m.watch()
 	}
 }
 

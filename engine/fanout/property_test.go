@@ -44,6 +44,7 @@ var opKinds = []struct {
 	{10, "poll", func(r *run, o op) { r.loop(o).Poll() }},
 	{22, "turn briefly", func(r *run, o op) { r.loop(o).Turn(1 + o.b%4) }},
 	{5, "turn", func(r *run, o op) { r.loop(o).Turn(0) }},
+	{2, "wait", (*run).wait},
 	{1, "stop", (*run).stop},
 	{1, "close", func(r *run, o op) { r.conn(o).Close() }},
 	{1, "reset", func(r *run, o op) { r.conn(o).Socket.Reset() }},
@@ -73,11 +74,13 @@ func newShape(rng *rand.Rand) shape {
 				LagBytes:    pick(50, 200, 1000, 16<<10),
 				WindowBytes: pick(50, 200, 1000, 256<<10),
 				LookWrites:  pick(1, 1, 2, 32),
+				StallAfter:  time.Duration(pick(0, 5, 5, 5)) * time.Second,
 			},
 			LogEntries: pick(32, 256, 4096, 4096, 4096),
 			Buffers: session.Config{
 				EventsPerSession: pick(3, 10, 4096, 4096),
 				Sessions:         pick(2, 4, 100, 100),
+				Gradual:          rng.IntN(2) == 0,
 			},
 		},
 		names:   1 + rng.IntN(8),
@@ -121,7 +124,7 @@ func play(sh shape, ops []op) (err error) {
 	r := &run{shape: sh, highest: make([]int64, sh.names)}
 	r.model = &model{
 		engine: simloop.New(sh.cfg), byName: map[string]*stream.Entry{},
-		hard: sh.cfg.Limits.HardBytes,
+		soft: sh.cfg.Limits.SoftBytes, hard: sh.cfg.Limits.HardBytes,
 	}
 	for i := range sh.first {
 		r.connect(op{a: i, b: 7 * i})
@@ -173,7 +176,7 @@ func (r *run) connect(o op) {
 	}
 	room := []int{simloop.Unlimited, simloop.Unlimited, 0, 100, 500}[o.b%5]
 	finite := !r.tagged && o.c%6 == 5
-	c := &modelConn{finite: finite}
+	c := &modelConn{finite: finite, mayStall: r.cfg.Limits.StallAfter == 0}
 	c.Conn = r.engine.Connect(fmt.Sprintf("c%d", len(r.conns)), o.a%len(r.engine.Loops), room, finite)
 	c.OnCut = func(fanout.Cut) { c.oldest = r.engine.Log.Oldest() }
 	r.conns = append(r.conns, c)
@@ -244,12 +247,19 @@ func (r *run) subscribe(o op) {
 	r.model.subscribe(c, sub, r.plan(o))
 }
 
-// plan draws what to replay: nothing, all, or some sessions from some place.
+// plan draws what to replay: nothing, all, what follows an event, or some
+// sessions from some place.
 func (r *run) plan(o op) (p fanout.Plan) {
-	switch o.d % 4 {
+	switch o.d % 5 {
 	case 0:
 	case 1:
 		p.All = true
+	case 2:
+		p.Resume = &fanout.Resume{Last: fanout.From{Session: "s0"}, Unordered: o.c%11 == 0}
+		if len(r.past) > 0 {
+			last := r.past[o.c%len(r.past)]
+			p.Resume.Last = fanout.From{Session: last.Session, After: last.Seq}
+		}
 	default:
 		for i := range r.names {
 			if o.c>>i&1 == 1 {
@@ -278,6 +288,22 @@ func (r *run) urgent(o op) {
 		text := fmt.Sprintf("[urgent %d]", c.urgents)
 		if c.Member.Urgent([]byte(text)) {
 			c.urgents++
+		}
+	}
+}
+
+// wait lets some seconds pass, each with one round of checks for stalls.
+func (r *run) wait(o op) {
+	for range 1 + o.b%8 {
+		r.engine.Clock.Advance(1100 * time.Millisecond)
+		for _, l := range r.engine.Loops {
+			l.Turn(0)
+		}
+		for _, c := range r.conns {
+			if c.idle++; c.written != c.Socket.Written {
+				c.idle, c.written = 0, c.Socket.Written
+			}
+			c.mayStall = c.mayStall || c.idle >= 4
 		}
 	}
 }

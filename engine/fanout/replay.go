@@ -15,8 +15,9 @@ type task struct {
 	sub   *Sub
 	from  []resume // still to do
 	all   bool
-	shard int      // of all: next shard to list
-	names []string // of all: sessions of the last listed shard, still to do
+	shard int            // of all: next shard to list
+	names []string       // of all: sessions of the last listed shard, still to do
+	merge *session.Merge // follows from
 
 	name   string // of the session under way
 	cur    session.Replay
@@ -38,17 +39,22 @@ type resume struct {
 // the step that read the position which divides replay from live: a floor that
 // live entries move later must not announce a gap (R166, R192).
 func (m *Member) plan(sub *Sub, p Plan) {
-	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 {
+	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 && p.Resume == nil {
 		return
 	}
-	t := &task{sub: sub, all: p.All}
-	for _, f := range p.From {
-		t.add(m.set.buffers, f)
+	t := &task{sub: sub}
+	if p.Resume != nil {
+		m.planResume(t, p.Resume)
+	} else {
+		t.all = p.All
+		for _, f := range p.From {
+			t.add(m.set.buffers, f, sub.from)
+		}
+		for _, name := range p.Extra {
+			t.add(m.set.buffers, From{name, stream.Sequence{Seq: -1}}, sub.from)
+		}
 	}
-	for _, name := range p.Extra {
-		t.add(m.set.buffers, From{name, stream.Sequence{Seq: -1}})
-	}
-	if t.all || len(t.from) > 0 {
+	if t.all || len(t.from) > 0 || t.merge != nil {
 		last := &m.tasks
 		for *last != nil {
 			last = &(*last).next
@@ -58,9 +64,9 @@ func (m *Member) plan(sub *Sub, p Plan) {
 }
 
 // add adds one session, unless there is nothing to say about it.
-func (t *task) add(b *session.Buffers, f From) {
+func (t *task) add(b *session.Buffers, f From, before stream.Pos) {
 	r := resume{name: f.Session}
-	r.replay, r.exhausted, r.earliest = b.Start(f.Session, f.After, t.sub.from)
+	r.replay, r.exhausted, r.earliest = b.Start(f.Session, f.After, before)
 	if r.exhausted || r.replay != (session.Replay{}) {
 		t.from = append(t.from, r)
 	}
@@ -113,7 +119,7 @@ func (m *Member) feedStep() (more bool) {
 		m.park()
 		return false
 	default:
-		m.state = stateLive
+		m.state, m.paced = stateLive, false
 		delete(m.set.catching, m)
 		m.set.join(m)
 		m.proceed()
@@ -172,11 +178,17 @@ func (m *Member) appendEntry(b *Batch, e *stream.Entry, s *Sub, live bool) {
 		b.bytes = e.AppendFrame(b.bytes, s.Form)
 	}
 	b.ends = append(b.ends, uint32(len(b.bytes)))
-	r := Record{entry: e, own: s, size: uint32(len(b.bytes) - before)}
+	b.recs = append(b.recs, m.ownRecord(e, s, len(b.bytes)-before))
+}
+
+// ownRecord returns the record of a frame of size bytes for this member alone,
+// and remembers the position.
+func (m *Member) ownRecord(e *stream.Entry, s *Sub, size int) Record {
+	r := Record{entry: e, own: s, size: uint32(size)}
 	if s.Track && e.Sequenced {
 		r.prev = m.base.swap(memberKeyPos{e.Session, s}, position{e.Sequence, e.Pos()})
 	}
-	b.recs = append(b.recs, r)
+	return r
 }
 
 // appendMarker appends the frame of a gap.
@@ -214,6 +226,10 @@ func (m *Member) replayStep() {
 	b := m.fill()
 	t := m.tasks
 	for n := 0; n < feedEntries && len(b.bytes) < m.set.limits.WindowBytes; {
+		if !t.active && len(t.from) == 0 && t.merge != nil {
+			n += m.mergeStep(t, b)
+			continue
+		}
 		if !t.active && !m.nextSession(t) {
 			m.tasks = t.next
 			m.replays = m.replays && t.next != nil

@@ -12,14 +12,17 @@ import (
 // Limits are the sizes at which a member's treatment changes. The zero value
 // stands for the defaults.
 type Limits struct {
-	SoftBytes   int64 // over it droppable entries are shed (R420)
-	HardBytes   int64 // over it the member is cut (R422)
+	SoftBytes   int64 // over it a stalled member's droppable entries are shed (R420)
+	HardBytes   int64 // over it a stalled member is cut, another reads the log (R422)
 	BatchBytes  int   // of one group and pass
 	LagBytes    int   // of one batch for laggards
 	WindowBytes int   // of one step of a replay (R423)
 	// LookWrites is how many writes pass between two looks at the clock. A
 	// write costs 7 to 9 us, so that the default of 32 is a quarter of a turn.
 	LookWrites int
+	// StallAfter is how long a socket must have taken nothing for its member to
+	// count as stalled. With zero, every member that lags counts as stalled.
+	StallAfter time.Duration
 }
 
 func (l Limits) withDefaults() Limits {
@@ -87,6 +90,10 @@ type Set struct {
 	skimmedAt    stream.Pos
 	skimmedBytes int64
 
+	watched    map[*Member]progress // members that lag or are paced
+	checks     []*Member            // still to do in this round of checks
+	checkTimer loop.Timer
+
 	spare   []*Batch
 	entries []*stream.Entry // scratch of replays
 	key     []byte          // scratch of join
@@ -122,6 +129,7 @@ type Stats struct {
 func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Limits) *Set {
 	s := &Set{log: log, buffers: buffers, limits: limits.withDefaults(), lp: lp, groups: map[string]*Group{}, catching: map[*Member]struct{}{}}
 	s.reached.Store(^uint64(0))
+	s.watched, s.checkTimer.Fire = map[*Member]progress{}, s.planChecks
 	lp.AddDrainer(s)
 	return s
 }
@@ -178,7 +186,7 @@ func (s *Set) setCursor(p stream.Pos) {
 // up, by turns, until deadline.
 func (s *Set) Drain(deadline time.Time) (more bool) {
 	for {
-		if !s.runPass(deadline) || !s.feedReady(deadline) || !s.skim(deadline) {
+		if !s.runPass(deadline) || !s.feedReady(deadline) || !s.runChecks(deadline) || !s.skim(deadline) {
 			return true
 		}
 		if len(s.ready) == 0 && (!s.active.Load() || s.log.Next() == s.cursor) {

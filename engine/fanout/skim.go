@@ -49,7 +49,10 @@ func (s *Set) skimContained(m *Member, deadline time.Time) (done bool) {
 			done = true
 		}
 	}()
-	return m.skim(deadline)
+	if m.paced && m.behind() && m.stalled() {
+		return m.queueStalled(deadline)
+	}
+	return m.skim(deadline) && (!m.paced || m.lookAhead(deadline))
 }
 
 // skim moves the cursor to the first entry that is owed, and tells whether it

@@ -58,7 +58,7 @@ func (m *Member) step(h stream.Pos) {
 		m.cursor = m.set.servedUpTo(m)
 		m.leaveGroup(nil)
 	}
-	m.state = stateCatchUp
+	m.state, m.paced = stateCatchUp, false
 	m.set.catching[m] = struct{}{}
 }
 

@@ -93,6 +93,9 @@ func (v *verifier) frame(f simloop.Frame) error {
 		v.urgents++
 		return nil
 	case "shed":
+		if !v.c.mayStall {
+			return errors.New("R420: shed without a stall")
+		}
 		n, err := strconv.Atoi(f.Fields[1])
 		v.shed += n
 		return err
@@ -148,6 +151,8 @@ func (s *modelSub) undroppable(p stream.Pos) *stream.Entry {
 }
 
 func name(e *stream.Entry) string { return e.Event.(*simloop.Event).Name }
+
+func duplicate(e *stream.Entry) bool { return e.Event.(*simloop.Event).ID != "" }
 
 func (v *verifier) event(f simloop.Frame) error {
 	id, session, seq, form, ok := f.Event()
@@ -208,6 +213,9 @@ func (v *verifier) live(s *modelSub, e *stream.Entry) error {
 func (v *verifier) replayed(s *modelSub, e *stream.Entry) error {
 	if s.inLive {
 		return fmt.Errorf("replayed for %v after live events", s)
+	}
+	if s.resumed != nil {
+		return s.resumed.event(e)
 	}
 	o, err := v.turnTo(s, e.Session)
 	if err != nil {
@@ -277,6 +285,9 @@ func (v *verifier) turnTo(s *modelSub, session string) (*owed, error) {
 
 // replayOver checks that nothing of a replay is missing.
 func (v *verifier) replayOver(s *modelSub) error {
+	if s.resumed != nil {
+		return v.resumeOver(s)
+	}
 	for ; s.next < len(s.named); s.next++ {
 		o := s.named[s.next]
 		if err := v.skip(s, o, len(o.entries)); err != nil {
@@ -305,6 +316,9 @@ func (v *verifier) gap(f simloop.Frame) error {
 	}
 	if s == nil || s.inLive {
 		return errors.New("no subscription is replaying")
+	}
+	if s.resumed != nil {
+		return v.resumeGap(s.resumed, f.Fields[2])
 	}
 	o, err := v.turnTo(s, f.Fields[2])
 	if err != nil {
@@ -387,6 +401,8 @@ func (v *verifier) endOfCut() error {
 		return errors.New("R428: it was cut without a last frame")
 	case c.Reason == fanout.CutHard && c.QueuedBytes <= v.m.hard:
 		return fmt.Errorf("R422: cut with %d bytes owed", c.QueuedBytes)
+	case c.Reason == fanout.CutHard && !c.mayStall && c.otherBytes() <= v.m.soft:
+		return errors.New("R422: cut without a stall")
 	case c.Reason == fanout.CutOverrun && c.oldest <= 1:
 		return errors.New("R423: cut while the log held everything")
 	case c.Reason == fanout.CutPanic && !v.fragile():
@@ -400,4 +416,13 @@ func (v *verifier) fragile() bool {
 	return slices.ContainsFunc(v.c.subs, func(s *modelSub) bool {
 		return strings.Contains(s.sub.Selector.Canonical(), "panic")
 	})
+}
+
+// otherBytes bounds the bytes of the frames that are not events.
+func (c *modelConn) otherBytes() int64 {
+	n := c.urgents * len("[urgent 999]")
+	for _, r := range c.replies {
+		n += len(r.text)
+	}
+	return int64(n)
 }

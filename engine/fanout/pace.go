@@ -1,0 +1,160 @@
+package fanout
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// pace takes a live member whose queue is full out of its group. Once the queue
+// is sent, it reads the log at its own pace, beginning with the entry of rest[0].
+// rest are the records of the current pass that it did not queue.
+func (m *Member) pace(rest []Record) {
+	m.cursor = rest[0].entry.Pos()
+	m.leaveGroup(rest)
+	m.state, m.paced = stateCatchUp, true
+	m.set.catching[m] = struct{}{}
+	if m.stalled() {
+		m.set.skims = append(m.set.skims, m)
+	}
+}
+
+// lookahead says that all a paced member is owed of the entries [from, to) is
+// count droppable frames.
+type lookahead struct {
+	from, to stream.Pos
+	count    int64
+}
+
+// lookAhead counts the droppable entries ahead of a paced member whose cursor has
+// not moved since the last round of skimming. A flood can turn the log over in
+// less than StallAfter; if the member then proves stalled, they count as shed and
+// it keeps its connection. It returns false when the deadline came first.
+func (m *Member) lookAhead(deadline time.Time) (done bool) {
+	s := m.set
+	p := s.watched[m]
+	defer func() { s.watched[m] = p }()
+	a := &p.ahead
+	if a.from != m.cursor {
+		*a = lookahead{from: m.cursor, to: m.cursor}
+		return true
+	}
+	for n := 0; a.to < s.edge(); a.to++ {
+		if m.outOfTime(&n, deadline) {
+			return false
+		}
+		e, err := s.log.At(a.to)
+		if err != nil {
+			return true
+		}
+		for _, sub := range m.subs {
+			if !sub.Selector.Match(e.Event) {
+				continue
+			}
+			if !e.Droppable {
+				return true
+			}
+			a.count++
+		}
+	}
+	return true
+}
+
+// outOfTime counts the matching of one entry in tried, and looks at the clock
+// every feedEntries selectors.
+func (m *Member) outOfTime(tried *int, deadline time.Time) bool {
+	if *tried < feedEntries {
+		*tried += len(m.subs)
+		return false
+	}
+	*tried = 0
+	return !m.set.lp.Now().Before(deadline)
+}
+
+// queueStalled applies the limits of a live member to a paced one that has
+// stalled: of what it is owed beyond SoftBytes, droppable entries are shed and
+// the others queued, up to HardBytes. It returns false when the deadline came
+// first.
+func (m *Member) queueStalled(deadline time.Time) bool {
+	s := m.set
+	if m.lag == nil {
+		m.lag = s.newLag()
+	}
+	if a := s.watched[m].ahead; a.from == m.cursor {
+		m.cursor = a.to
+		m.countShed(a.count)
+	}
+	for n := 0; m.cursor < s.edge(); m.cursor++ {
+		if m.outOfTime(&n, deadline) {
+			return false
+		}
+		e, err := s.log.At(m.cursor)
+		if err != nil {
+			s.cut(m, CutOverrun)
+			return true
+		}
+		for i, sub := range m.subs {
+			if sub.Selector.Match(e.Event) && !m.queueEntry(e, i) {
+				s.cut(m, CutHard)
+				return true
+			}
+		}
+	}
+	return true
+}
+
+// queueEntry queues or sheds e for subscription i. It returns false when the
+// member is over HardBytes with nothing left to shed.
+func (m *Member) queueEntry(e *stream.Entry, i int) bool {
+	lim := &m.set.limits
+	if m.QueuedBytes() > lim.HardBytes {
+		m.shedQueue()
+	}
+	switch q := m.QueuedBytes(); {
+	case q > lim.HardBytes:
+		return false
+	case q > lim.SoftBytes && e.Droppable:
+		m.countShed(1)
+	default:
+		r := m.ownRecord(e, m.subs[i], len(e.Frame(m.subs[i].Form)))
+		r.sub = uint16(i)
+		m.lag.queue.push([]Record{r}, int64(r.size))
+	}
+	return true
+}
+
+// shedQueue sheds the droppable records beyond SoftBytes, which were queued
+// before the member was known to have stalled.
+func (m *Member) shedQueue() {
+	var kept []Record
+	var bytes int64
+	room := m.set.limits.SoftBytes - m.out.OwedBytes()
+	before := make(map[memberKeyPos]position) // a run of shed records
+	m.lag.queue.each(func(r *Record) {
+		k, own := m.ownKey(r), *r
+		own.own, own.prev = k.sub, m.ownPrev(r)
+		shed := bytes > room && r.entry.Droppable
+		if k.sub.Track && r.entry.Sequenced {
+			if p, ok := before[k]; ok {
+				own.prev = p
+				delete(before, k)
+			}
+			if shed {
+				before[k] = own.prev
+			}
+		}
+		if shed {
+			m.countShed(1)
+			return
+		}
+		kept = append(kept, own)
+		bytes += int64(r.size)
+	})
+	for k, p := range before {
+		m.base.swap(k, p)
+	}
+	m.lag.queue.clear()
+	if len(kept) > 0 {
+		m.lag.queue.push(kept, bytes)
+	}
+}

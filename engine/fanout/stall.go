@@ -1,0 +1,98 @@
+package fanout
+
+import "time"
+
+// stallChecks is how many checks in a row must find that a socket has taken
+// nothing. Counting checks instead of time means that a pause of the relay's
+// own process makes no reader look stalled.
+const stallChecks = 5
+
+// progress is what the last check saw of a lagging member's socket.
+type progress struct {
+	taken int64 // Output.TakenBytes
+	idle  int   // checks since taken last changed
+	ahead lookahead
+}
+
+// stalled reports whether the socket has taken nothing for Limits.StallAfter.
+func (m *Member) stalled() bool {
+	if m.set.limits.StallAfter == 0 {
+		return true
+	}
+	p := m.set.watched[m]
+	return p.idle >= stallChecks && p.taken == m.out.taken
+}
+
+// watch starts checking the progress of a member that lags.
+func (m *Member) watch() {
+	s := m.set
+	if m.watched || s.limits.StallAfter == 0 {
+		return
+	}
+	m.watched = true
+	s.watched[m] = progress{taken: -1} // the first check may come at once
+	if !s.checkTimer.Scheduled() {
+		s.scheduleChecks()
+	}
+}
+
+func (m *Member) unwatch() {
+	m.watched = false
+	delete(m.set.watched, m)
+}
+
+func (s *Set) scheduleChecks() {
+	s.lp.Schedule(&s.checkTimer, s.lp.Now().Add(s.limits.StallAfter/stallChecks))
+}
+
+// planChecks begins a round of checks, unless the last one is still running.
+func (s *Set) planChecks() {
+	if len(s.checks) == 0 {
+		for m := range s.watched {
+			s.checks = append(s.checks, m)
+		}
+	}
+	if len(s.watched) > 0 {
+		s.scheduleChecks()
+	}
+}
+
+// runChecks works off the round. It returns false when the deadline came first.
+func (s *Set) runChecks(deadline time.Time) bool {
+	for len(s.checks) > 0 {
+		last := len(s.checks) - 1
+		m := s.checks[last]
+		s.checks[last] = nil
+		s.checks = s.checks[:last]
+		if m.watched {
+			s.lp.Contain(m.check)
+		}
+		if !s.lp.Now().Before(deadline) {
+			return last == 0
+		}
+	}
+	return true
+}
+
+// check records whether the socket has taken anything. It tries a write first:
+// the kernel reports writability only when a third of the send buffer is free,
+// which may take a slow reader longer than StallAfter.
+func (m *Member) check() {
+	s := m.set
+	if m.behind() {
+		m.Writable()
+	}
+	if !m.watched || !m.behind() && !m.paced {
+		m.unwatch()
+		return
+	}
+	p := s.watched[m]
+	if p.idle++; p.taken != m.out.taken || !m.behind() {
+		p.taken, p.idle = m.out.taken, 0
+	}
+	s.watched[m] = p
+	// Skimming applies the limits. Later rounds follow as the log advances.
+	if m.paced && p.idle == stallChecks {
+		s.skims = append(s.skims, m)
+	}
+}
