@@ -68,6 +68,7 @@ func TestFlood(t *testing.T) {
 	took := time.Since(begin)
 	healthy.await(t, "the consumer that reads: all of the flood", events)
 	pub.Close()
+	awaitShed(t, p)
 	h, err := p.Health()
 	must(t, "health", err)
 	_, peak, err := p.Memory()
@@ -82,9 +83,6 @@ func TestFlood(t *testing.T) {
 	if want := floodStalled/2 + 1; h.Subscribers < want && !testing.Short() && time.Since(begin) < floodTime {
 		t.Errorf("R420: %d subscriptions left, want at least %d: those who get only debug and info", h.Subscribers, want)
 	}
-	if shed == 0 {
-		t.Error("R420: nothing was shed")
-	}
 	// A quarter of the flood is 50 MB: more than anyone may owe.
 	await(t, "R422: those who get warnings are cut", func() bool {
 		h, err := p.Health()
@@ -94,7 +92,17 @@ func TestFlood(t *testing.T) {
 	healthy.end(t)
 }
 
-// TestShedding: a stream and a socket that read slowly while thousands of events
+// awaitShed waits until the relay has found a consumer stalled and shed for it.
+func awaitShed(t *testing.T, p *faults.Process) {
+	t.Helper()
+	await(t, "R420: events are shed", func() bool {
+		shed, err := p.Metric("sluice_shed_events_total")
+		must(t, "metric", err)
+		return shed > 0
+	})
+}
+
+// TestShedding: a stream and a socket that stop reading while thousands of events
 // of every severity come miss debug and info events only; the relay counts each
 // of them, and tells (R420, R421, R424a, C45).
 func TestShedding(t *testing.T) {
@@ -113,21 +121,18 @@ func TestShedding(t *testing.T) {
 	for _, socket := range []bool{false, true} {
 		r := newReader("shed")
 		r.view.Droppable = shedDroppable
-		r.each = func([]byte) { // a tenth of what comes, however fast that is
-			for !hurry.Load() && 10*r.seen.Load() > pub.Acked() {
+		r.each = func([]byte) {
+			for !hurry.Load() {
 				time.Sleep(10 * time.Millisecond) // pacing
 			}
 		}
 		r.start(t, p.Addr, faults.Subscription{Socket: socket, RecvBytes: 16 << 10})
 		slow = append(slow, r)
 	}
-	const beats, perBeat = 100, 50 // 5,000 a second, 5 MB
-	tick := time.NewTicker(time.Second / beats)
-	defer tick.Stop()
-	for range beats * scale(4, 2) {
-		must(t, "R425", pub.Publish(perBeat))
-		<-tick.C
+	for range 30 { // over 12 MB: the stall sheds without further events
+		must(t, "R425", pub.Publish(500))
 	}
+	awaitShed(t, p)
 	hurry.Store(true)
 	// One that is up to date again is told before what comes next. What is
 	// published before that may be shed too, so that more has to come.
@@ -141,12 +146,17 @@ func TestShedding(t *testing.T) {
 		}
 		return false
 	})
+	var shed uint64
 	for _, r := range slow {
 		r.end(t)
-		if r.view.Missing != r.view.Shed || r.view.Missing == 0 {
+		shed += r.view.Shed
+		if r.view.Missing != r.view.Shed {
 			t.Errorf("R424a: %d events are missing and %d were told to be shed", r.view.Missing, r.view.Shed)
 		}
 		t.Logf("C45: %d events came, %d were shed", r.view.Events, r.view.Missing)
+	}
+	if counted, err := p.Metric("sluice_shed_events_total"); err != nil || uint64(counted) != shed {
+		t.Errorf("%d events were told to be shed, the metric says %v (%v)", shed, counted, err)
 	}
 	pub.Close()
 }

@@ -94,7 +94,6 @@ func TestR166Exhaustion(t *testing.T) {
 			{"R168 seq -1", `{"session":"s","epoch":1,"seq":-1}`, "", "", seqs(1, 8, 10)},
 			{"R168 bare", `{"session":"s"}`, "", "", seqs(1, 8, 10)},
 			{"R168 later epoch, seq -1", `{"session":"s","epoch":2,"seq":-1}`, "", "", nil},
-			{"R169 unknown session", `{"session":"t","epoch":1,"seq":0}`, "t:1:0", "", nil},
 		}},
 		{"first event ever at 100", []at{{0, 100}}, []row{
 			{"before", `{"session":"s","seq":3}`, "s:0:3", "0:100", []at{{0, 100}}},
@@ -145,6 +144,7 @@ func TestR166Exhaustion(t *testing.T) {
 			r.check(t, f, "s")
 		}
 	}
+	row{"R169 unknown session", `{"session":"t","epoch":1,"seq":0}`, "t:1:0", "1:1", nil}.check(t, startRelay(t, nil), "t")
 }
 
 // TestR167EmptyBuffer: with nothing held the marker names what comes next.
@@ -235,7 +235,7 @@ func TestR164DroppedSessions(t *testing.T) {
 	for i := range 4 {
 		f.post(t, at{0, 3}.event(fmt.Sprintf("flood%d", i)))
 	}
-	row{"R170 record bound", `{"session":"a","epoch":1,"seq":2}`, "a:1:2", "", nil}.check(t, f, "a")
+	row{"R170 record bound", `{"session":"a","epoch":1,"seq":2}`, "a:1:2", "1:3", nil}.check(t, f, "a")
 	row{"R170 newest record", `{"session":"flood1","seq":2}`, "flood1:0:2", "0:4", nil}.check(t, f, "flood1")
 }
 
@@ -265,7 +265,7 @@ func TestR172From(t *testing.T) {
 
 	five := `[` + strings.Repeat(`{"session":"a"},`, 4) + `{"session":"a"}]`
 	r := f.get(t, "/stream?"+query("from", five))
-	if r.Status != 400 || strings.TrimSpace(string(r.Body)) != "from too large" {
+	if r.Status != 400 || !strings.HasPrefix(string(r.Body), "from too large: ") {
 		t.Errorf("R173: SSE: %d %q", r.Status, r.Body)
 	}
 	w := f.socket(t, "")

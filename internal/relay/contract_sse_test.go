@@ -22,7 +22,7 @@ func TestR270RefusalOrder(t *testing.T) {
 		{"{}", "x", "{", ""},
 		{"{}", "full", "{", "bad from JSON"},
 		{"{}", "full", "{}", "bad from JSON"},
-		{"{}", "full", three, "from too large"},
+		{"{}", "full", three, "from too large: from has more than 2 positions (AEP_MAX_FROM)"},
 		{"{}", "full", `[{"session":"a"},null]`, "bad from JSON"},
 	} {
 		r := f.get(t, "/stream?"+query("filter", c.filter, "capture", c.capture, "from", c.from))
@@ -30,7 +30,7 @@ func TestR270RefusalOrder(t *testing.T) {
 		if r.Status != 400 || body == "" || c.body != "" && body != c.body {
 			t.Errorf("%+v: %d %q", c, r.Status, body)
 		}
-		if c.body == "" && (body == "bad filter JSON" || body == "bad from JSON" || body == "from too large") {
+		if c.body == "" && (body == "bad filter JSON" || body == "bad from JSON" || strings.HasPrefix(body, "from too large")) {
 			t.Errorf("%+v: %q is the text of another refusal", c, body)
 		}
 		if ct := r.Header.Get("Content-Type"); !strings.HasPrefix(ct, "text/plain") {
@@ -188,7 +188,7 @@ func TestR276LastEventID(t *testing.T) {
 		{"R277 all wins", "s:3:7", query("from", "all", "filter", `{"session":":"}`), []string{e(":", 7), e(":", 8)}},
 		{"leading zeros", "s:03:007", "", []string{e("s", 8)}},
 		{"exhausted", "s:3:1", "", []string{": replay-exhausted s 3:7", e("s", 7), e("s", 8)}},
-		{"unknown session", "nobody:0:0", "", nil},
+		{"unknown session", "nobody:0:0", "", []string{": replay-exhausted nobody 0:1"}},
 		{"0", "0", "", nil},
 		{"abc", "abc", "", nil},
 		{"one colon", "s:7", "", nil},
@@ -204,14 +204,16 @@ func TestR276LastEventID(t *testing.T) {
 		{"64 bits", "s:18446744073709551619:7", "", nil},
 		{"63 bits", "s:3:9223372036854775807", "", nil},
 		{"bad UTF-8", "s\xff:3:7", "", nil},
-		{"64 KiB", strings.Repeat("s", 64<<10) + ":3:7", "", nil},
+		{"64 KiB", strings.Repeat("s", 64<<10) + ":3:7", "", []string{": replay-exhausted " + strings.Repeat("s", 64<<10) + " 3:8"}},
 	} {
 		got := texts(f.replay(t, c.query, "Last-Event-ID: "+c.header))
 		wantTexts(t, c.name+": Last-Event-ID "+c.header[:min(40, len(c.header))], got, c.want)
 	}
-	s := f.stream(t, "", relaytest.StreamOptions{LastEventID: "s:3:7"})
-	if got := s.event().Data; got != e("s", 8) {
-		t.Errorf("live stream: %s", got)
+	s := f.stream(t, "", relaytest.StreamOptions{LastEventID: "::3:7"})
+	for _, want := range []string{e(":", 8), e("sé€😀", 7), e("sé€😀", 8)} {
+		if got := s.event().Data; got != want {
+			t.Errorf("live stream: %s, want %s", got, want)
+		}
 	}
 	f.post(t, e("s", 9))
 	if got := s.event().Data; got != e("s", 9) {

@@ -18,7 +18,7 @@ func (s *Surface) ingest(ev *aep.Event) bool {
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
 	if ev.Class() == aep.ClassOrdinary {
-		s.cfg.Buffers.Put(e, dedupeKey(ev))
+		s.noteOutcome(ev, s.cfg.Buffers.Insert(e, dedupeKey(ev)))
 	} else {
 		s.cfg.Events.Append(e)
 	}

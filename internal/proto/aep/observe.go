@@ -57,6 +57,10 @@ type Counters struct {
 	RateRefused   int64            // requests and events over an address's rate
 	Cuts          map[string]int64 // by reason, all of them
 	Claims        int64            // now
+
+	SessionsEvicted  int64
+	SessionsReturned int64 // evicted sessions that were written again
+	IDConflicts      int64 // events that reused an id with other content
 }
 
 // Counters returns the present values. Any goroutine.
@@ -64,6 +68,8 @@ func (s *Surface) Counters() Counters {
 	c := Counters{
 		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
 		Cuts: make(map[string]int64, len(cutReasons)), Claims: s.claims.count.Load(),
+		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
+		IDConflicts: s.retention.conflicts.Load(),
 	}
 	for i, reason := range cutReasons {
 		c.Cuts[reason] = s.cuts[i].Load()

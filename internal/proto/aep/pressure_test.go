@@ -17,7 +17,8 @@ const (
 )
 
 // owe publishes notice events until a socket that takes nothing owes exactly
-// bytes more, and returns the next sequence number.
+// bytes more, waits until it counts as stalled, and returns
+// the next sequence number.
 func (r *rig) owe(bytes, seq int) int {
 	r.t.Helper()
 	frame := func(seq, pad int) int {
@@ -39,6 +40,7 @@ func (r *rig) owe(bytes, seq int) int {
 		r.t.Fatalf("an event of %d bytes cannot be made", bytes)
 	}
 	r.post(notice(seq, pad))
+	r.pass(StallAfter + 2*seconds)
 	return seq + 1
 }
 
@@ -155,6 +157,7 @@ func TestR427Hard(t *testing.T) {
 			t.Fatal("a stream may owe any amount")
 		}
 		r.post(notice(seq, 1<<20))
+		r.pass(seconds)
 	}
 	r.counts("cut", 0, 0)
 	if got := w.text(); len(got) != 1000 || strings.Contains(got, "shutting-down") || strings.Contains(got, "\r\n0\r\n\r\n") {

@@ -49,13 +49,13 @@ func newRig(t *testing.T, budget int64) *rig {
 	r := &rig{t: t, clock: simloop.NewClock(), budget: serve.NewBudget(budget)}
 	r.loop = simloop.NewLoop(0, r.clock)
 	events := stream.NewLog(1<<12, 64<<20)
-	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10}, events)
+	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Gradual: true}, events)
 	r.surface = New(Config{
 		Auth: auth.New(), Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers,
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
 		Boot: "boot", Started: r.clock.Now(),
 	})
-	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{})
+	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{StallAfter: StallAfter})
 	r.worker = serve.NewWorker(serve.Config{Handler: r.surface, Budget: r.budget}, r.loop.Loop, set)
 	r.surface.Attach([]*serve.Worker{r.worker})
 	t.Cleanup(r.finish)

@@ -2,6 +2,7 @@ package aep
 
 import (
 	"errors"
+	"hash/maphash"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -42,6 +43,8 @@ type streamRequest struct {
 	ceiling aep.Ceiling
 	plan    fanout.Plan
 	live    bool
+	notices bool
+	agent   uint64 // hash of User-Agent
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
@@ -55,7 +58,7 @@ func (s *Surface) stream(x *serve.Exchange, cred auth.Credential) {
 	if x.HTTP10() {
 		fields = streamFields10
 	}
-	st := &eventStream{s: s, cred: cred, live: req.live}
+	st := &eventStream{s: s, cred: cred, live: req.live, notices: req.notices}
 	x.Stream(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
 }
 
@@ -78,11 +81,12 @@ func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refu
 	positions, all, entries, err := aep.ParseFromQuery([]byte(get("from")), s.cfg.MaxFrom)
 	switch {
 	case errors.Is(err, aep.ErrFromTooLarge):
-		return req, "from too large"
+		return req, "from too large: " + aep.FromTooLargeReason(s.cfg.MaxFrom)
 	case err != nil:
 		return req, "bad from JSON"
 	}
-	req.live = get("live") != "0"
+	req.live, req.notices = get("live") != "0", get("notices") == "1"
+	req.agent = maphash.Bytes(keySeeds[0], h.Header("User-Agent"))
 	if entries == 0 && !all {
 		// Last-Event-ID counts only then (R276 to R278).
 		if name, epoch, seq, ok := sse.ParseLastEventID(h.Header("Last-Event-ID")); ok {
@@ -90,6 +94,9 @@ func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refu
 		}
 	}
 	req.plan = planOf(positions, all)
+	if req.live && entries == 0 && len(positions) > 0 {
+		req.plan = fanout.Plan{Resume: &fanout.Resume{Last: req.plan.From[0], Sessions: req.filter.Sessions()}}
+	}
 	if !req.live && !all {
 		req.plan.Extra = extraSessions(req.filter.Sessions(), positions)
 	}
@@ -126,11 +133,12 @@ func extraSessions(wanted []string, positions []aep.Position) (extra []string) {
 // eventStream is one SSE stream. It implements serve.StreamHandler. Owned by
 // its loop.
 type eventStream struct {
-	s      *Surface
-	peer   *serve.Peer
-	cred   auth.Credential
-	live   bool
-	ending bool // shutting down: the timer is the end of patience
+	s       *Surface
+	peer    *serve.Peer
+	cred    auth.Credential
+	live    bool
+	notices bool // open, replay-exhausted and shed also go out as events
+	ending  bool // shutting down: the timer is the end of patience
 }
 
 // begin registers the stream and returns its first block (R274).
@@ -144,9 +152,26 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if p.Chunked() {
 		wire = wireChunked
 	}
+	if r := req.plan.Resume; r != nil {
+		at := st.s.cfg.Buffers.Locate(r.Last.Session, r.Last.After)
+		r.Unordered = st.s.replayers.take(req.reader(p.ClientAddr()), at)
+	}
 	p.Subscribe(&fanout.Sub{Selector: selector{req.filter}, Form: formOf(req.ceiling, wire)}, req.plan, nil)
+	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
+		st.s.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
+	}
 	retry := retryMinMillis + rand.IntN(retryMaxMillis-retryMinMillis+1)
-	return st.block(sse.AppendRetryOpen(nil, "open "+st.s.cfg.Boot, retry))
+	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.cfg.Boot, retry))
+	return st.appendNotice(first, "open", st.s.opened)
+}
+
+// appendNotice appends a named event if the stream asked for notices. It has no
+// id, so that it leaves the browser's resume position alone.
+func (st *eventStream) appendNotice(dst []byte, name string, data []byte) []byte {
+	if !st.notices {
+		return dst
+	}
+	return append(dst, st.block(sse.AppendEvent(nil, name, data, nil))...)
 }
 
 // block makes one frame of one SSE block.
@@ -161,13 +186,15 @@ func (st *eventStream) comment(text string) []byte { return st.block(sse.AppendC
 
 // AppendGap implements fanout.Owner (R274).
 func (st *eventStream) AppendGap(dst []byte, _ *fanout.Sub, name string, at stream.Sequence) []byte {
-	return append(dst, st.comment("replay-exhausted "+name+" "+
+	dst = append(dst, st.comment("replay-exhausted "+name+" "+
 		strconv.FormatInt(at.Epoch, 10)+":"+strconv.FormatInt(at.Seq, 10))...)
+	return st.appendNotice(dst, "replay-exhausted", aep.AppendReplayExhausted(nil, nil, name, at.Epoch, at.Seq))
 }
 
 // AppendShed implements fanout.Owner (R424a).
 func (st *eventStream) AppendShed(dst []byte, n int64) []byte {
-	return append(dst, st.comment("shed "+strconv.FormatInt(n, 10))...)
+	dst = append(dst, st.comment("shed "+strconv.FormatInt(n, 10))...)
+	return st.appendNotice(dst, "shed", aep.AppendShed(nil, n))
 }
 
 // Replayed implements fanout.Owner: live=0 ends here (R275).
@@ -177,9 +204,15 @@ func (st *eventStream) Replayed() {
 }
 
 // Cut implements fanout.Owner: what is queued is dropped, the connection reset
-// (R427).
+// (R427). A reader that has taken everything when the log overtakes it is told
+// so, and its stream ends regularly (R423).
 func (st *eventStream) Cut(c fanout.Cut) {
 	st.s.cut(st.peer, "sse", reasonOf(c))
+	if c == fanout.CutOverrun && st.peer.QueuedBytes() == 0 {
+		st.peer.Send(st.comment("overrun"))
+		st.peer.EndStream()
+		return
+	}
 	st.peer.Abort()
 }
 

@@ -3,6 +3,7 @@ package aep
 import (
 	"bytes"
 	"errors"
+	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -97,8 +98,12 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	if old != nil {
 		others -= int(old.filterBytes)
 	}
-	if len(req.Filter) > maxFilterBytes || others+len(req.Filter) > maxAllFilterBytes {
-		return refuse(aep.CodeLimitExceeded, "a filter may have 65536 bytes, all filters of a connection 1048576")
+	if len(req.Filter) > maxFilterBytes {
+		return refuse(aep.CodeLimitExceeded, fmt.Sprintf("filter is larger than %d bytes (fixed limit)", maxFilterBytes))
+	}
+	if others+len(req.Filter) > maxAllFilterBytes {
+		return refuse(aep.CodeLimitExceeded,
+			fmt.Sprintf("filters of the connection are larger than %d bytes in all (fixed limit)", maxAllFilterBytes))
 	}
 	filter, err := k.w.parseFilter(req.Filter)
 	if err != nil {
@@ -111,11 +116,11 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	positions, all, _, err := aep.ParseFrom(req.From, k.s.cfg.MaxFrom)
 	switch {
 	case errors.Is(err, aep.ErrFromTooLarge):
-		return refuse(aep.CodeLimitExceeded, err.Error())
+		return refuse(aep.CodeLimitExceeded, aep.FromTooLargeReason(k.s.cfg.MaxFrom))
 	case err != nil:
 		return refuse(aep.CodeInvalidFilter, err.Error())
 	case old == nil && k.subscriptions.Load() >= maxSubscriptions:
-		return refuse(aep.CodeLimitExceeded, "a connection may have 256 subscriptions")
+		return refuse(aep.CodeLimitExceeded, fmt.Sprintf("connection has more than %d subscriptions (fixed limit)", maxSubscriptions))
 	}
 	ids := id + string(req.IDRaw) // one text
 	sub := &subscription{idRaw: ids[len(id):], filterBytes: int32(len(req.Filter))}

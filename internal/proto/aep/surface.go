@@ -2,6 +2,7 @@ package aep
 
 import (
 	"log/slog"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +14,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/limit"
 )
+
+// StallAfter is the fanout.Limits.StallAfter that the contract asks for (R420):
+// longer than a collector's pause or a few TCP retransmissions.
+const StallAfter = 5 * time.Second
 
 // Config is what the surface needs to know. All fields are required, except
 // that a nil Guard lets every origin pass.
@@ -41,9 +46,13 @@ type Surface struct {
 	capabilities []byte
 	discovery    []byte
 	hello        []byte // text frame
+	refusalLines *refusalLimits
+	opened       []byte // data of the notice that opens a stream
 	workers      []*worker
 	claims       claims
 	sockets      registry
+	replayers    replayers
+	retention    retention
 
 	// Atomic.
 	shut          atomic.Bool  // requests are not acknowledged any more
@@ -75,10 +84,12 @@ type worker struct {
 
 // New returns the surface. Attach must be called before it serves.
 func New(cfg Config) *Surface {
-	s := &Surface{cfg: cfg}
+	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
+	s.retention.init()
 	s.capabilities = aep.AppendCapabilities(nil, cfg.BufferEvents, cfg.Boot)
 	s.discovery = aep.AppendDiscovery(nil, cfg.BufferEvents, cfg.Boot)
 	s.hello = text(aep.AppendHelloReply(nil, s.capabilities))
+	s.opened = []byte(`{"type":"open","boot":` + strconv.Quote(cfg.Boot) + `}`)
 	return s
 }
 
