@@ -46,6 +46,10 @@ var relayScalars = []scalar[Snapshot]{
 	{"sluice_bad_requests_total", "Inputs that were not HTTP.", isCounter, func(s *Snapshot) float64 { return float64(s.BadRequests) }},
 
 	{"sluice_sessions", "Session buffers held.", isGauge, func(s *Snapshot) float64 { return float64(s.Sessions) }},
+	{"sluice_sessions_limit", "Most session buffers held at once (AEP_MAX_SESSIONS).", isGauge, func(s *Snapshot) float64 { return float64(s.SessionLimit) }},
+	{"sluice_sessions_evicted_total", "Sessions evicted from replay to make room for another.", isCounter, func(s *Snapshot) float64 { return float64(s.SessionsEvicted) }},
+	{"sluice_sessions_returned_total", "Evicted sessions that were written again. If it grows, raise AEP_MAX_SESSIONS.", isCounter, func(s *Snapshot) float64 { return float64(s.SessionsReturned) }},
+	{"sluice_event_id_conflicts_total", "Events that reused an id with other content and are missing from replay.", isCounter, func(s *Snapshot) float64 { return float64(s.IDConflicts) }},
 	{"sluice_buffered_events", "Events kept for replay in all sessions.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedEvents) }},
 	{"sluice_buffered_bytes", "Bytes of the events kept for replay.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedBytes) }},
 	{"sluice_log_position", "Position that the next entry of the log gets.", isGauge, func(s *Snapshot) float64 { return float64(s.LogPosition) }},

@@ -56,7 +56,13 @@ type Snapshot struct {
 	// served: cap, descriptors, per_address, rate, failed, accept_errors.
 	Refusals map[string]int64
 
+	// Counters of the buffers.
+	SessionsEvicted  int64 // sessions evicted to make room for another
+	SessionsReturned int64 // of these, written again
+	IDConflicts      int64 // events that reused an id with other content
+
 	// State of the buffers now.
+	SessionLimit   int    // most session buffers at once
 	Sessions       int    // session buffers held
 	BufferedEvents int64  // events in them
 	BufferedBytes  int64  // bytes of these events
