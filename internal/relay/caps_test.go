@@ -1,0 +1,42 @@
+package relay_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/relaytest"
+)
+
+func TestEventSourceRetriesAtConnectionCap(t *testing.T) {
+	for setting, status := range map[string]int{"SLUICE_MAX_CONNS": 503, "SLUICE_MAX_CONNS_PER_IP": 429} {
+		t.Run(setting, func(t *testing.T) {
+			f := startRelay(t, map[string]string{setting: "1"})
+			f.stream(t, "", relaytest.StreamOptions{})
+			const accept, noCache = "Accept: text/event-stream", "Cache-Control: no-cache"
+			reason := "the limit is 1 (" + setting + ")"
+
+			r := f.get(t, "/stream", accept, noCache)
+			wantReadable(t, "EventSource", r, 200, reason+"\n\n")
+			var millis int
+			if _, err := fmt.Sscanf(string(r.Body), "retry: %d\n", &millis); err != nil ||
+				millis < 1000 || millis > 5000 || r.Header.Get("Content-Type") != "text/event-stream" {
+				t.Errorf("EventSource got %v %q", r.Header, r.Body)
+			}
+			preflight := f.request("OPTIONS", "/stream", "Access-Control-Request-Method: GET")
+			wantReadable(t, "preflight", f.do(t, "OPTIONS", preflight), 204, "")
+
+			for what, r := range map[string]*relaytest.Response{
+				"replay":           f.get(t, "/stream?live=0", accept, noCache),
+				"no Cache-Control": f.get(t, "/stream", accept),
+				"no Accept":        f.get(t, "/stream", noCache),
+				"other route":      f.get(t, "/healthz", accept, noCache),
+				"publisher":        f.postBody(t, "application/json", "{}", accept, noCache),
+			} {
+				wantReadable(t, what, r, status, reason)
+				if r.Header.Get("Retry-After") != "1" {
+					t.Errorf("%s: no Retry-After in %v", what, r.Header)
+				}
+			}
+		})
+	}
+}
