@@ -2,20 +2,43 @@
 // takes. It subscribes if there is a filter, from the last cursor that it has
 // seen on, acknowledges what it is sent, and emits events until each is
 // acknowledged: after a reconnect those again that are not.
-//
-// Settings: {"url", "protocols", "session", "filter", "emit": [event], "resume"}
 const pauseMs = 50;
 
+/**
+ * @typedef {object} Settings
+ * @property {string} url
+ * @property {string[]} protocols
+ * @property {string} session
+ * @property {{from_cursor?: string}} [filter]
+ * @property {{id: string}[]} [emit]
+ * @property {boolean} [resume]
+ */
+
+/**
+ * @typedef {object} Message
+ * @property {string} type
+ * @property {string} id
+ * @property {{acknowledged_event_id?: string}} payload
+ * @property {{cursor: string, mode: string, subscription_id: string}} [delivery]
+ */
+
+/**
+ * @param {typeof globalThis.WebSocket | typeof import("ws").WebSocket} WebSocket
+ * @param {Settings} settings
+ * @param {(line: object) => void} print
+ */
 export function run(WebSocket, { url, protocols, session, filter, emit, resume }, print) {
 	let cursor = filter?.from_cursor;
 	let pending = emit ?? [];
 
 	function connect() {
 		const socket = new WebSocket(url, protocols);
+		/** @type {(type: string, payload: object) => void} */
 		const send = (type, payload) => socket.send(JSON.stringify({ type, payload }));
 		const emitPending = () => {
 			for (const event of pending) socket.send(JSON.stringify(event));
 		};
+		/** @param {Message} message */
 		const take = (message) => {
 			const { type, id, payload, delivery } = message;
 			if (type === "session.ready") {
@@ -37,13 +60,13 @@ export function run(WebSocket, { url, protocols, session, filter, emit, resume }
 			print({ event: "open", protocol: socket.protocol, extensions: socket.extensions });
 			send("session.opened", { session_id: session });
 		};
-		socket.onmessage = ({ data }) => {
+		socket.onmessage = (/** @type {{data: unknown}} */ { data }) => {
 			if (typeof data === "string") take(JSON.parse(data));
 			else print({ event: "binary" });
 		};
 		// A close follows each error. Only Node says what it was.
-		socket.onerror = ({ message }) => message && print({ event: "error", text: message });
-		socket.onclose = ({ code, reason }) => {
+		socket.onerror = (/** @type {{type: string, message?: string}} */ { message }) => message && print({ event: "error", text: message });
+		socket.onclose = (/** @type {{code: number, reason: string}} */ { code, reason }) => {
 			print({ event: "closed", code, reason });
 			if (resume) setTimeout(connect, pauseMs);
 		};

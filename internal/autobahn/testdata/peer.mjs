@@ -9,11 +9,15 @@ import { createRequire } from 'node:module';
 import { once } from 'node:events';
 import assert from 'node:assert/strict';
 
+/** @typedef {import('ws').WebSocket} Socket */
+
+/** @type {typeof import('ws').WebSocket} */
 const WebSocket = createRequire(import.meta.url)('ws');
 const url = process.argv[2];
 const deadline = 60_000;
 
 // open connects. Compression is offered and must not be taken.
+/** @param {string[]} protocols */
 async function open(protocols = []) {
   const ws = new WebSocket(url, protocols, { perMessageDeflate: true, maxPayload: 64 << 20 });
   ws.on('error', () => {}); // shows as a close
@@ -23,7 +27,14 @@ async function open(protocols = []) {
 }
 
 // within bounds a wait.
+/**
+ * @template T
+ * @param {Promise<T>} promise
+ * @param {string} what
+ * @returns {Promise<T>}
+ */
 function within(promise, what) {
+  /** @type {NodeJS.Timeout} */
   let timer;
   const late = new Promise((_, reject) => {
     timer = setTimeout(() => reject(new Error(`no ${what} in time`)), deadline);
@@ -31,17 +42,20 @@ function within(promise, what) {
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
 
+/** @param {Socket} ws */
 async function next(ws) {
   const [data, isBinary] = await within(once(ws, 'message'), 'message');
   return { data, isBinary };
 }
 
+/** @param {Socket} ws */
 async function closed(ws) {
   const [code, reason] = await within(once(ws, 'close'), 'close');
   return { code, reason: reason.toString() };
 }
 
 // ends closes with a code and wants it back.
+/** @param {Socket} ws */
 async function ends(ws, code = 1000) {
   const end = closed(ws);
   ws.close(code, 'done');
@@ -49,6 +63,10 @@ async function ends(ws, code = 1000) {
 }
 
 // back sends one message and wants it back as it is.
+/**
+ * @param {Socket} ws
+ * @param {string | Buffer} message
+ */
 async function back(ws, message, options = {}) {
   const got = next(ws);
   ws.send(message, options);
@@ -90,6 +108,7 @@ const cases = {
     const ws = await open();
     const count = 20_000;
     let seen = 0;
+    /** @type {Promise<void>} */
     const all = new Promise((resolve, reject) => {
       ws.on('message', (data) => {
         if (data.toString() !== `m${seen}`) reject(new Error(`got ${data}, want m${seen}`));
@@ -110,15 +129,18 @@ const cases = {
     assert.equal((await end).code, 1005); // ws tells an empty close so
   },
   async 'faults'() {
-    for (const [name, frame, code] of [
+    /** @type {[string, number[], number][]} */
+    const faults = [
       ['unmasked', [0x81, 0x01, 0x61], 1002],
       ['reserved bit', [0xc1, 0x80, 0, 0, 0, 0], 1002],
       ['reserved opcode', [0x83, 0x80, 0, 0, 0, 0], 1002],
       ['not UTF-8', [0x81, 0x81, 0, 0, 0, 0, 0xff], 1007],
       ['too big', [0x82, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0], 1009],
-    ]) {
+    ];
+    for (const [name, frame, code] of faults) {
       const ws = await open();
       const end = closed(ws);
+      // @ts-expect-error: only the private socket can send a malformed frame
       ws._socket.write(Buffer.from(frame));
       assert.equal((await end).code, code, name);
     }
@@ -141,7 +163,7 @@ for (const [name, run] of Object.entries(cases)) {
     console.log(`ok ${name}`);
   } catch (e) {
     failed = true;
-    console.log(`FAIL ${name}: ${e.message}`);
+    console.log(`FAIL ${name}: ${/** @type {Error} */ (e).message}`);
   }
 }
 process.exit(failed ? 1 : 0);

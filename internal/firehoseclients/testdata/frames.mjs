@@ -7,10 +7,12 @@ import { Frame } from "@atproto/xrpc-server";
 import WebSocket from "ws";
 import { print } from "./print.mjs";
 
+/** @type {{url: string, hex?: string[]}} */
 const { url, hex } = JSON.parse(process.argv[2]);
 
 // split finds where the header ends: dag-cbor reads exactly one value, so that
 // only one beginning of a frame is one.
+/** @param {Uint8Array} frame */
 function split(frame) {
 	for (let end = 1; end < Math.min(frame.length, 256); end++) {
 		try {
@@ -22,7 +24,9 @@ function split(frame) {
 	throw new Error("not two values");
 }
 
+/** @param {Uint8Array} frame */
 function judge(frame) {
+	/** @type {Record<string, unknown>} */
 	const line = { event: "frame", hex: Buffer.from(frame).toString("hex") };
 	try {
 		const [header, body] = split(frame);
@@ -30,13 +34,13 @@ function judge(frame) {
 		line.body = body;
 		line.again = Buffer.concat([cbor.encode(header), cbor.encode(body)]).toString("hex");
 	} catch (error) {
-		line.fault = error.message;
+		line.fault = /** @type {Error} */ (error).message;
 	}
 	try {
 		const { header, body } = Frame.fromBytes(frame);
 		line.xrpc = { header, body };
 	} catch (error) {
-		line.xrpcFault = error.message;
+		line.xrpcFault = /** @type {Error} */ (error).message;
 	}
 	print(line);
 }
@@ -58,7 +62,7 @@ if (hex) {
 		print({ event: "refused", code: statusCode });
 		process.exit();
 	});
-	socket.on("message", (data, isBinary) => (isBinary ? judge(data) : print({ event: "text" })));
+	socket.on("message", (data, isBinary) => (isBinary ? judge(/** @type {Buffer} */ (data)) : print({ event: "text" })));
 	socket.on("error", (error) => print({ event: "error", text: error.message }));
 	socket.on("close", (code, reason) => print({ event: "closed", code, reason: reason.toString() }));
 }

@@ -7,13 +7,16 @@ import { Firehose } from "@skyware/firehose";
 import WebSocket from "ws";
 import { print } from "./print.mjs";
 
+/** @type {{relay: string, cursor: string, resume: boolean}} */
 const { relay, cursor, resume } = JSON.parse(process.argv[2]);
 const pauseMs = 100;
 
+/** @param {string} cursor */
 function follow(cursor) {
 	const firehose = new Firehose({ relay, ws: WebSocket, cursor, autoReconnect: false });
 	for (const name of ["commit", "sync", "identity", "account", "info", "unknown"]) {
-		firehose.on(name, (message) => print({ event: name, message }));
+		// Each name has an overload of its own; that of "unknown" fits them all.
+		firehose.on(/** @type {"unknown"} */ (name), (message) => print({ event: name, message }));
 	}
 	firehose.on("open", () => print({ event: "open" }));
 	firehose.on("error", ({ error }) => print({ event: "error", text: error.message }));
