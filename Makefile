@@ -1,5 +1,6 @@
 # Needs Go and make; "make race" also a C compiler, "make benchcmp" also git,
-# "make conformance" also Node, "make test-clients" also Node and npm.
+# "make conformance" also Node, "make check-js" Node and npm, and
+# "make test-clients" these, Chromium, nginx and HAProxy.
 # CI calls these targets and nothing else.
 
 GO       ?= go
@@ -68,6 +69,10 @@ race: ## run all tests with the race detector (needs a C compiler)
 
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
+
+.PHONY: check-js
+check-js: ## lint the tests' JavaScript and check its types (needs Node, npm)
+	.ci/check-js
 
 .PHONY: fmt
 fmt: ## format all Go files
@@ -181,9 +186,11 @@ conformance: build ## run the public live checker against bin/sluice (needs Node
 # The tests install the clients once, at pinned versions, and say why if they are
 # skipped: that is why -v is there.
 .PHONY: test-clients
-test-clients: ## run public clients and a browser against the relay (needs Node, npm, Chromium)
+test-clients: ## run public clients and a browser against the relay (needs Node, npm, Chromium, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/nodetest ./internal/firehoseclients ./internal/aepwsclients
+	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/deploytest
 
 # A profile names the file that was run: the relay runs from a directory that
 # says nothing of the machine.

@@ -1,0 +1,7 @@
+import js from "@eslint/js";
+
+export default [
+	js.configs.recommended,
+	// The type check finds undefined names, and knows the globals of Node and browsers.
+	{ rules: { "no-undef": "off", eqeqeq: "error", "prefer-const": "error" } },
+];
