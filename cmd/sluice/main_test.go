@@ -141,9 +141,13 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"surfaces": "sync", "writes-disabled": "1", "sync-base-paths": "/v2,/b", "sqlite-synchronous": "EXTRA",
 		"firehose-max-frame-bytes": "7777", "firehose-upstreams": "a.example,wss://b.example", "firehose-verify": "off",
 		"aepws-path": "/a", "aepws-allow-open": "1", "aepws-max-message-bytes": "7777", "aepws-heartbeat-ms": "7777",
-		"aepws-strict-types": "1", "aepws-extra-types": "a.b,c.d", "aepws-fragments": "accept",
+		"aepws-strict-types": "1", "aepws-extra-types": "a.b,c.d", "aepws-fragments": "refuse",
+		"idle-timeout": "7s", "shutdown-delay": "7s", "firehose-wait-for-producer": "1",
 	}
-	env := map[string][]string{"ingest-burst": {"SLUICE_INGEST_RATE=1"}} // what a flag has no effect without
+	env := map[string][]string{ // what a flag has no effect without
+		"ingest-burst":               {"SLUICE_INGEST_RATE=1"},
+		"firehose-wait-for-producer": {"FIREHOSE_PUBLISH_TOKEN=x"},
+	}
 	for _, v := range config.Variables() {
 		if v.Flag == "" {
 			continue
