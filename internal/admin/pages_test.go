@@ -312,3 +312,16 @@ func TestSnapshotTimeoutWhileWaiting(t *testing.T) {
 		t.Errorf("%d %q, %d snapshots", got.status, got.body, source.calls.Load())
 	}
 }
+
+func TestHeadWorksWhereGetDoes(t *testing.T) {
+	f := serveSource(t, &fakeSource{}, timing{})
+	for path := range f.server.pages {
+		if path == profilePrefix+"profile" || path == profilePrefix+"trace" {
+			path += "?seconds=301" // refused at once, where a recording takes seconds
+		}
+		get, head := f.do("GET", path), f.do("HEAD", path)
+		if head.status != get.status || head.header.Get("Content-Type") != get.header.Get("Content-Type") {
+			t.Errorf("%s: HEAD %d %v, GET %d %v", path, head.status, head.header, get.status, get.header)
+		}
+	}
+}
