@@ -136,7 +136,7 @@ func (l *rowLines) next() (devicestore.Edit, error) {
 		l.line++
 		switch {
 		case errors.Is(err, bufio.ErrBufferFull):
-			return devicestore.Edit{}, fmt.Errorf("the line has more than %d bytes", maxLineBytes)
+			return devicestore.Edit{}, fmt.Errorf("the line has more than %d bytes (fixed limit)", maxLineBytes)
 		case err != nil && !errors.Is(err, io.EOF):
 			return devicestore.Edit{}, err
 		case err != nil && len(text) == 0:

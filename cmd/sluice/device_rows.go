@@ -139,7 +139,7 @@ func readBounded(in io.Reader, most int) ([]byte, error) {
 	case err != nil:
 		return nil, err
 	case len(text) > most:
-		return nil, fmt.Errorf("more than %d bytes", most)
+		return nil, fmt.Errorf("more than %d bytes (fixed limit)", most)
 	case len(bytes.TrimSpace(text)) == 0:
 		return nil, errors.New("there is no row in it")
 	}

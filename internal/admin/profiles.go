@@ -24,7 +24,7 @@ const (
 	mutexFraction    = 10
 
 	textSampled   = "This is recorded only while it is asked for: add ?seconds=30.\n"
-	textSeconds   = "seconds must be a number up to 300.\n"
+	textSeconds   = "seconds must be a number up to 300 (fixed limit).\n"
 	textCrossSite = "This page does not answer other web sites.\n"
 )
 

@@ -212,3 +212,10 @@ func TestR18LastAcceptedIsServed(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 }
+
+func TestMaxConnsOverDescriptorLimitNamesTheSetting(t *testing.T) {
+	_, err := relay.New(testConfig(t, map[string]string{"SLUICE_MAX_CONNS": "2147483647"}), slog.New(slog.DiscardHandler), "test")
+	if err == nil || !strings.Contains(err.Error(), "SLUICE_MAX_CONNS") {
+		t.Errorf("got %v", err)
+	}
+}

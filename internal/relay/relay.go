@@ -154,6 +154,9 @@ func (r *Relay) bind() (err error) {
 		SendBufferBytes: r.cfg.SendBufferBytes,
 		Log:             r.log,
 	}, loop.SystemClock{}, r.accept)
+	if errors.Is(err, netloop.ErrMaxConns) {
+		return fmt.Errorf("%w: lower %s or raise the limit (ulimit -n)", err, config.EnvMaxConns)
+	}
 	if err != nil {
 		return err
 	}
