@@ -98,6 +98,7 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 		EventsPerSession: cfg.BufferEvents,
 		Sessions:         cfg.MaxSessions,
 		Bytes:            cfg.BufferBytes,
+		Gradual:          true,
 	}, r.events)
 	proxies, err := limit.NewProxies(cfg.TrustedProxies)
 	if err != nil {
@@ -203,7 +204,7 @@ func (r *Relay) makeWorkers() {
 	}
 	r.setCapRefusals(&shared)
 	for _, l := range r.server.Loops() {
-		set := fanout.NewSet(l, r.events, r.buffers, fanout.Limits{})
+		set := fanout.NewSet(l, r.events, r.buffers, fanout.Limits{StallAfter: aep.StallAfter})
 		r.workers = append(r.workers, serve.NewWorker(shared, l, set))
 	}
 	r.surface.Attach(r.workers)
