@@ -1,13 +1,16 @@
 package client
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -15,8 +18,8 @@ import (
 const SaveEvery = time.Second
 
 // ReadFile passes a cursor or state file of at most limit bytes to parse, unless
-// the file is missing. Any other fault is an error, because starting over would
-// silently lose or repeat events.
+// the file is missing or empty. Any other fault is an error, because starting
+// over would silently lose or repeat events.
 func ReadFile(path string, limit int, parse func([]byte) error) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -32,18 +35,50 @@ func ReadFile(path string, limit int, parse func([]byte) error) error {
 		return err
 	case len(text) > limit:
 		err = fmt.Errorf("larger than %d bytes (fixed limit)", limit)
-	default:
+	case len(bytes.TrimSpace(text)) > 0:
 		err = parse(text)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w; move it away to begin anew", path, err)
+		return fmt.Errorf("%s: %w; empty or remove it to start over", path, err)
 	}
 	return nil
 }
 
+// rename is replaced in tests, which cannot mount a file.
+var rename = os.Rename
+
 // WriteFile replaces a cursor or state file by a rename, so that a crash leaves
-// the old or the new content.
+// the old or the new content. A file that is mounted by itself, or is in a
+// directory that cannot be written, is overwritten in place.
 func WriteFile(path string, text []byte) error {
+	err := replace(path, text)
+	if errors.Is(err, syscall.EBUSY) || errors.Is(err, syscall.EROFS) || errors.Is(err, fs.ErrPermission) {
+		if inPlace := overwrite(path, text); !errors.Is(inPlace, fs.ErrNotExist) {
+			return inPlace
+		}
+	}
+	return err
+}
+
+// overwrite covers the old content with text and blanks before it truncates, so
+// that the file is valid between the two steps.
+func overwrite(path string, text []byte) error {
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	info, err := f.Stat()
+	if err == nil {
+		blanks := bytes.Repeat([]byte(" "), max(int(info.Size())-len(text), 0))
+		_, err = f.Write(slices.Concat(text, blanks))
+	}
+	if err == nil {
+		err = f.Truncate(int64(len(text)))
+	}
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+func replace(path string, text []byte) error {
 	dir := filepath.Dir(path)
 	f, err := os.CreateTemp(dir, filepath.Base(path)+".*.new")
 	if err != nil {
@@ -51,7 +86,7 @@ func WriteFile(path string, text []byte) error {
 	}
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = os.Rename(f.Name(), path)
+		err = rename(f.Name(), path)
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())

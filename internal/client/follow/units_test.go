@@ -295,7 +295,6 @@ func TestStateRoundTrip(t *testing.T) {
 func TestStateCorrupt(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"empty":            "",
 		"torn":             `{"sluice_tail":1,"sessions":[{"session":"a","ep`,
 		"other":            `{"hello":1}`,
 		"array":            `[]`,

@@ -102,7 +102,7 @@ func TestCursorIsNotAheadOfTheOutput(t *testing.T) {
 // A file that cannot be used is an error before anything is asked, and stays.
 func TestBadCursorFiles(t *testing.T) {
 	s := startScript(t, func(_ int64, w *wire) { t.Error("a connection was made") })
-	for _, text := range []string{"", "x", "-1\n", "1 2", strings.Repeat(" ", 300) + "1"} {
+	for _, text := range []string{"x", "-1\n", "1 2", strings.Repeat(" ", 300) + "1"} {
 		path := filepath.Join(t.TempDir(), "cursor")
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
