@@ -21,7 +21,6 @@ const (
 	isShed            // n events were left out
 	isClosing         // text has the reason
 	isRetry           // wait n milliseconds before connecting again
-	isComplete        // the replay is over
 	isIncomplete      // the search for sessions was given up
 )
 
@@ -88,9 +87,7 @@ func comment(text string) item {
 		if ok && errEpoch == nil && errSeq == nil {
 			return item{what: isGap, session: rest[:i], at: point{e, n}}
 		}
-	case "replay-complete":
-		return item{what: isComplete}
-	case "shutting-down":
+	case "shutting-down", "overrun", "token-revoked":
 		return item{what: isClosing, text: word}
 	}
 	return item{what: isOther}

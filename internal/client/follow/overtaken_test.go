@@ -172,7 +172,7 @@ func TestGapWithoutPositions(t *testing.T) {
 		s.settle("a")
 		s.post("s", first...)
 		s.c.awaitID(t, fmt.Sprint("s", first[len(first)-1]))
-		s.settle("b") // one position, the newest, may come as Last-Event-ID
+		s.settle("b")
 		s.apart(func() { s.post("s", apart...) })
 		s.c.awaitID(t, fmt.Sprint("s", max(first[len(first)-1], apart[len(apart)-1])))
 		s.settle("c")

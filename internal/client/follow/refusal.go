@@ -15,7 +15,7 @@ import (
 // sink.
 var (
 	// ErrTooLong tells that an event is longer than MaxEventBytes.
-	ErrTooLong = errors.New("an event is longer than can be taken")
+	ErrTooLong = errors.New("an event is too large")
 	// ErrGaveUp tells that a replay that was to end could not be read.
 	ErrGaveUp = errors.New("the replay does not come to its end")
 )
@@ -60,4 +60,8 @@ func (f *follower) refused(resp *http.Response, sent int) error {
 		return errTooMany
 	}
 	return client.AnswerError(resp, body, f.o.Relay.AEPAdvice())
+}
+
+func (f *follower) tooLong() error {
+	return fmt.Errorf("%w: more than %d bytes (fixed limit)", ErrTooLong, f.o.MaxEventBytes)
 }

@@ -1,10 +1,8 @@
 package follow
 
 import (
-	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 )
@@ -47,11 +45,10 @@ func fromJSON(positions []aep.Position) []byte {
 	return encode(list)
 }
 
-// query returns the parameters of GET /stream. A single position goes as
-// Last-Event-ID (R276) if it fits into a header. A replay names its sessions,
-// or those of the filter would all be in it (R279).
-func (f *follower) query(r *request) (query url.Values, lastEventID string) {
-	query = url.Values{}
+// query returns the parameters of GET /stream. Positions always go in from,
+// since Last-Event-ID would resume the other sessions too.
+func (f *follower) query(r *request) url.Values {
+	query := url.Values{}
 	if f.o.Filter != "" {
 		query.Set("filter", f.o.Filter)
 	}
@@ -64,17 +61,10 @@ func (f *follower) query(r *request) (query url.Values, lastEventID string) {
 	switch {
 	case r.all:
 		query.Set("from", "all")
-	case r.live && len(r.from) == 1 && r.from[0].Seq >= 0 && visible(r.from[0].Session):
-		lastEventID = eventID(r.from[0])
 	case len(r.from) > 0:
 		query.Set("from", string(fromJSON(r.from)))
 	}
-	return query, lastEventID
-}
-
-// visible reports whether a header may carry s as it is.
-func visible(s string) bool {
-	return !slices.ContainsFunc([]byte(s), func(c byte) bool { return c <= ' ' || c >= 0x7f })
+	return query
 }
 
 // plan decides what to ask for: live is nil when only replays are wanted. It
@@ -154,18 +144,4 @@ func (f *follower) split(known []*track) [][]*track {
 		known = known[n:]
 	}
 	return chunks
-}
-
-// eventID returns a position as an event's id (R272).
-func eventID(p aep.Position) string {
-	return p.Session + ":" + strconv.FormatInt(p.Epoch, 10) + ":" + strconv.FormatInt(p.Seq, 10)
-}
-
-// setHeaders sets what a stream's request has besides the usual.
-func setHeaders(h http.Header, lastEventID string) {
-	h.Set("Accept", "text/event-stream")
-	h.Set("Cache-Control", "no-cache")
-	if lastEventID != "" {
-		h.Set("Last-Event-ID", lastEventID)
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -57,8 +56,11 @@ func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 	s := socketReader{conn: c, watch: newWatch(cancel, f.o.Silence), req: r, emit: emit}
 	defer s.watch.timer.Stop()
 	for {
-		if err := s.next(ctx); err != nil {
-			return socketError(err)
+		switch err := s.next(ctx); {
+		case errors.Is(err, websocket.ErrMessageTooBig):
+			return f.tooLong()
+		case err != nil:
+			return client.SocketError(err)
 		}
 	}
 }
@@ -177,12 +179,4 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 	}
 	b.add(it)
 	return nil
-}
-
-// socketError puts the end of a socket in words.
-func socketError(err error) error {
-	if errors.Is(err, websocket.ErrMessageTooBig) {
-		return fmt.Errorf("%w: %w", ErrTooLong, err)
-	}
-	return client.SocketError(err)
 }

@@ -53,12 +53,13 @@ func (w *watch) end(err error) error {
 func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	query, lastEventID := f.query(r)
-	req, err := f.o.Relay.Request(ctx, http.MethodGet, "/stream", query, nil)
+	req, err := f.o.Relay.Request(ctx, http.MethodGet, "/stream", f.query(r), nil)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
-	setHeaders(req.Header, lastEventID)
+	// With Cache-Control: no-cache too, the relay would take this for a browser
+	// and answer with an empty stream in place of a refusal.
+	req.Header.Set("Accept", "text/event-stream")
 	resp, err := f.o.Relay.HTTP.Do(req)
 	if err != nil {
 		return client.WithoutURL(err)
@@ -82,22 +83,16 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 
 // readStream reads a stream's body.
 func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter) error {
-	decoder := sse.Decoder{MaxLineBytes: f.o.MaxEventBytes + headSlack, MaxEventBytes: f.o.MaxEventBytes + headSlack}
+	limit := f.o.MaxEventBytes + headSlack
+	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: limit, MaxEventBytes: limit}}
 	buf := make([]byte, readBytes)
 	read := int64(0)
-	complete := false
 	for {
 		w.begin()
 		n, err := body.Read(buf)
 		err = w.end(err)
 		b := &batch{req: r, data: make([]byte, 0, n)}
-		tooLong := decoder.Feed(buf[:n], func(it sse.Item) error {
-			b.sse(it)
-			return nil
-		})
-		for i := range b.items {
-			complete = complete || b.items[i].what == isComplete
-		}
+		tooLong := replay.Feed(buf[:n], b.sse)
 		if len(b.items) > 0 {
 			if err := emit(b); err != nil {
 				return err
@@ -106,8 +101,8 @@ func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter
 		read += int64(n)
 		switch {
 		case tooLong != nil:
-			return fmt.Errorf("%w: %w", ErrTooLong, tooLong)
-		case complete && !r.live:
+			return f.tooLong()
+		case !r.live && replay.Complete(err == io.EOF):
 			return nil
 		case !r.live && r.all && f.partial(read):
 			return errSearch

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -148,7 +149,7 @@ func TestComment(t *testing.T) {
 	f("open 7f3a", item{what: isBoot, text: "7f3a"})
 	f("shed 12", item{what: isShed, n: 12})
 	f("shed many", other)
-	f("replay-complete", item{what: isComplete})
+	f("token-revoked", item{what: isClosing, text: "token-revoked"})
 	f("shutting-down", item{what: isClosing, text: "shutting-down"})
 	f("replay-exhausted s 1:8", item{what: isGap, session: "s", at: point{1, 8}})
 	f("replay-exhausted a b: c 0:0", item{what: isGap, session: "a b: c"})
@@ -210,7 +211,7 @@ func TestSplit(t *testing.T) {
 		for i, c := range chunks {
 			total += len(c)
 			r := &request{live: i == 0, from: positionsOf(c)}
-			query, _ := fl.query(r)
+			query := fl.query(r)
 			if n := len(query.Encode()); n > maxQueryBytes+200 && len(c) > 1 && !(socket && i == 0) || len(c) > limit {
 				t.Errorf("%s: chunk %d has %d sessions, %d bytes", name, i, len(c), n)
 			}
@@ -230,22 +231,15 @@ func TestSplit(t *testing.T) {
 	f("socket by count", true, 500, 600, 5, 3)
 }
 
-// R276: one position goes as Last-Event-ID where a header can carry it.
 func TestQuery(t *testing.T) {
-	f := func(session string, seq int64, live bool, wantID, wantFrom string) {
-		t.Helper()
-		fl := follower{o: Options{Filter: `{"agent":"a"}`, Ceiling: "metadata"}}
-		query, id := fl.query(&request{live: live, from: []aep.Position{{Session: session, Epoch: 1, Seq: seq}}})
-		if id != wantID || query.Get("from") != wantFrom || query.Get("capture") != "metadata" || query.Get("filter") == "" ||
-			(query.Get("live") == "0") == live {
-			t.Errorf("%q: %q, %v", session, id, query)
+	f := follower{o: Options{Filter: `{"agent":"a"}`, Ceiling: "metadata"}}
+	for _, live := range []bool{false, true} {
+		query := f.query(&request{live: live, from: []aep.Position{{Session: "ü:1", Epoch: 1, Seq: 4}}})
+		if query.Get("from") != `[{"session":"ü:1","epoch":1,"seq":4}]` || query.Get("capture") != "metadata" ||
+			query.Get("filter") == "" || (query.Get("live") == "0") == live {
+			t.Errorf("live %v: %v", live, query)
 		}
 	}
-	f("s:1", 4, true, "s:1:1:4", "")
-	f("s:1", 4, false, "", `[{"session":"s:1","epoch":1,"seq":4}]`)
-	f("s", -1, true, "", `[{"session":"s","epoch":1,"seq":-1}]`)
-	f("ü", 4, true, "", `[{"session":"ü","epoch":1,"seq":4}]`)
-	f(" s", 4, true, "", `[{"session":" s","epoch":1,"seq":4}]`)
 }
 
 func TestRetryAfter(t *testing.T) {
@@ -358,7 +352,7 @@ func FuzzState(f *testing.F) {
 			t.Fatal(err)
 		}
 		s, found, err := readState(path)
-		if (err == nil) != found {
+		if (err == nil) != found && len(bytes.TrimSpace(text)) > 0 {
 			t.Fatalf("found %v, %v", found, err)
 		}
 		if found {

@@ -2,6 +2,7 @@ package timeline
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,7 +30,7 @@ const maxLineBytes = 256 << 20
 // What Fetch fails with, besides a *client.Refusal, a *client.Busy and errors
 // of the network.
 var (
-	// ErrCut: the replay ended before its end was said (R274).
+	// ErrCut: the replay ended before it was complete.
 	ErrCut = errors.New("the replay was cut off before its end")
 	// ErrUnreachable: there is no relay at that address.
 	ErrUnreachable = errors.New("cannot reach the relay")
@@ -88,34 +89,27 @@ func because(ctx context.Context, err error) error {
 	return client.WithoutURL(err)
 }
 
-// stream adds the events of a stream up to its end, and reports whether it
-// said that it is complete.
+// stream adds the events of a stream up to its end, and reports whether the
+// replay is complete.
 func (b *Builder) stream(body io.Reader, alive func()) (done bool, err error) {
-	decoder := sse.Decoder{MaxLineBytes: maxLineBytes, MaxEventBytes: maxLineBytes}
+	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: maxLineBytes, MaxEventBytes: maxLineBytes}}
 	buf := make([]byte, 64<<10)
 	for {
-		n, err := body.Read(buf)
-		if n > 0 {
-			alive()
-			if err := decoder.Feed(buf[:n], func(i sse.Item) error {
-				switch {
-				case i.Kind == sse.KindEvent:
-					b.Add(i.Data)
-				case i.Kind == sse.KindComment && string(i.Data) == "replay-complete":
-					done = true
-				case i.Kind == sse.KindComment:
-					b.comment(i.Data)
-				}
-				return nil
-			}); err != nil {
-				return done, err
+		n, readErr := body.Read(buf)
+		alive()
+		err := replay.Feed(buf[:n], func(i sse.Item) {
+			switch i.Kind {
+			case sse.KindEvent:
+				b.Add(i.Data)
+			case sse.KindComment:
+				b.comment(i.Data)
 			}
-		}
-		if errors.Is(err, io.EOF) {
-			return done, nil
-		}
-		if err != nil {
-			return done, err
+		})
+		switch err = cmp.Or(err, readErr); {
+		case err == io.EOF:
+			return replay.Complete(true), nil
+		case err != nil:
+			return replay.Complete(false), err
 		}
 	}
 }

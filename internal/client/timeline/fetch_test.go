@@ -92,6 +92,8 @@ func TestFetchStreams(t *testing.T) {
 	f("nothing held", open+complete, 0, 0, nil)
 	f("gap", open+": replay-exhausted s <1> 0:3\n\n"+one+complete, 1, 1, nil)
 	f("gap without a position", open+": replay-exhausted s <1>\n\n: replay-exhausted\n\n"+complete, 0, 0, nil)
+	f("a relay without comments", one, 1, 0, nil)
+	f("only retry", "retry: 1000\n\n", 0, 0, ErrCut)
 	f("cut", open+one, 1, 0, ErrCut)
 	f("shut down", open+one+": shutting-down\n\n", 1, 0, ErrCut)
 	f("torn", open+one+"data: {\"session\":\"s", 1, 0, ErrCut)
