@@ -51,7 +51,8 @@ its beginning, how it stands, and how long it took:
 What begins and does not end is "still open", or "no end seen" when what it
 belongs to is over. A restart of the agent (a new epoch) and events that are
 missing are said where they are. Commands are not held by a relay, so only a
-file may have them.
+file may have them. Of a longer session the last 200,000 events are shown, and
+the last line says how many are left out.
 
 Exit status: 0 shown, 1 the session or the relay is not there, 78 the command
 line is wrong.`

@@ -1,8 +1,6 @@
 package timeline
 
 import (
-	"cmp"
-	"slices"
 	"sort"
 	"time"
 
@@ -25,7 +23,7 @@ type position struct{ epoch, seq int64 }
 // Builder collects the events of one session. One goroutine.
 type Builder struct {
 	session string
-	items   []item
+	items   kept
 	seen    map[[2]string]struct{} // source and id
 	gaps    map[position]struct{}
 	bytes   int
@@ -45,7 +43,7 @@ func New(session string) *Builder {
 
 // Add takes an event, of which nothing is retained but copies. It reports
 // false when text is no JSON object or belongs to another session. Over the
-// bounds an event is only counted.
+// bounds the earliest events are dropped and counted.
 func (b *Builder) Add(text []byte) bool {
 	e, ok := render.Parse(text)
 	return ok && b.add(e)
@@ -61,13 +59,15 @@ func (b *Builder) add(e render.Event) bool {
 		b.repeated++
 		return true
 	}
-	if len(b.items) >= b.maxEvents || b.bytes+i.sizeBytes() > maxTextBytes {
-		b.leftOut++
-		return true
-	}
 	b.seen[key] = struct{}{}
 	b.bytes += i.sizeBytes()
-	b.items = append(b.items, i)
+	b.items.add(&i)
+	for b.Len() > b.maxEvents || b.bytes > maxTextBytes {
+		old := b.items.dropEarliest()
+		delete(b.seen, [2]string{old.source, old.id})
+		b.bytes -= old.sizeBytes()
+		b.leftOut++
+	}
 	return true
 }
 
@@ -80,7 +80,7 @@ func (b *Builder) Gap(epoch, seq int64) {
 }
 
 // Len returns how many events are in.
-func (b *Builder) Len() int { return len(b.items) }
+func (b *Builder) Len() int { return len(b.items.placed) + len(b.items.floating) }
 
 // Timeline returns the timeline of what is in. The builder may be used on.
 func (b *Builder) Timeline() *Timeline {
@@ -92,25 +92,11 @@ func (b *Builder) Timeline() *Timeline {
 }
 
 // ordered returns the items in the order in which they are told (T1).
-func ordered(items []item) []*item {
-	var placed, floating []*item
-	for i := range items {
-		if items[i].hasSeq {
-			placed = append(placed, &items[i])
-		} else {
-			floating = append(floating, &items[i])
-		}
-	}
-	slices.SortStableFunc(placed, func(a, b *item) int {
-		return cmp.Or(cmp.Compare(a.epoch, b.epoch), cmp.Compare(a.seq, b.seq),
-			a.time.Compare(b.time), cmp.Compare(a.source, b.source), cmp.Compare(a.id, b.id))
-	})
+func ordered(items kept) []*item {
+	placed, floating := items.placed.sorted(), items.floating.sorted()
 	if len(floating) == 0 {
 		return placed
 	}
-	slices.SortStableFunc(floating, func(a, b *item) int {
-		return cmp.Or(a.time.Compare(b.time), cmp.Compare(a.source, b.source), cmp.Compare(a.id, b.id))
-	})
 	return merge(placed, floating)
 }
 

@@ -106,12 +106,12 @@ func TestBounds(t *testing.T) {
 	for seq := range 5 {
 		b.Add([]byte(event("progress.status", 0, seq, "")))
 	}
-	b.Add([]byte(event("progress.status", 0, 0, "")))
+	b.Add([]byte(event("progress.status", 0, 4, "")))
 	tl := b.Timeline()
 	if tl.Events != 3 || tl.LeftOut != 2 || tl.Repeated != 1 {
 		t.Errorf("%d events, %d left out, %d repeated", tl.Events, tl.LeftOut, tl.Repeated)
 	}
-	if text := string(tl.AppendText(nil, TextOptions{})); !strings.Contains(text, "2 events left out") {
+	if text := string(tl.AppendText(nil, TextOptions{})); !strings.Contains(text, "2 earlier events left out") {
 		t.Error(text)
 	}
 
@@ -210,4 +210,20 @@ func TestEnded(t *testing.T) {
 	f(true, "session.started", "session.ended", "control.rejected", "control.cancel")
 	f(false, "session.started", "control.accepted")
 	f(false, "session.started", "session.ended", "session.started")
+}
+
+// T5: a session that is too long keeps its end, in whatever order it is read.
+func TestKeepsTheLastEvents(t *testing.T) {
+	types := []string{"run.started", "progress.status", "progress.status", "run.failed", "session.ended"}
+	for _, order := range [][]int{{0, 1, 2, 3, 4}, {4, 3, 2, 1, 0}, {3, 0, 4, 2, 1}} {
+		b := New("s")
+		b.maxEvents = 3
+		for _, seq := range order {
+			b.Add([]byte(event(types[seq], 0, seq, `,"run":"r"`)))
+		}
+		text := string(b.Timeline().AppendText(nil, TextOptions{}))
+		if strings.Contains(text, "still open") || !strings.Contains(text, "1 failed") || !strings.Contains(text, "begins at seq 2") || len(b.seen) != 3 {
+			t.Errorf("%v, %d ids kept:\n%s", order, len(b.seen), text)
+		}
+	}
 }

@@ -22,7 +22,8 @@
 //   - T4: a missing seq is told as a gap, a new epoch as a restart. A gap is
 //     what the events show; whether the relay has announced it is told beside.
 //   - T5: memory is bounded: maxEvents and maxTextBytes for all, maxWordBytes
-//     for each text kept. What is left out is counted.
+//     for each text kept. Beyond that the earliest events are left out and
+//     counted.
 //   - T6: cost is n log n.
 //
 // Thread rule: a Builder belongs to one goroutine; a Timeline is its caller's.

@@ -21,6 +21,7 @@ type item struct {
 	severity               aep.Severity
 	epoch, seq             int64
 	hasSeq                 bool
+	arrival                int // breaks ties
 
 	name     string // of the tool, question or delegation
 	key      string // call id of a tool, session of a child

@@ -74,7 +74,7 @@ type Timeline struct {
 	Session string   `json:"session"`
 	Agents  []string `json:"agents"` // in order of appearance
 	// Events is how many are told, Repeated how many were there twice, and
-	// LeftOut how many did not fit the bounds.
+	// LeftOut how many earlier ones did not fit the bounds.
 	Events   int       `json:"events"`
 	Repeated int       `json:"repeated,omitempty"`
 	LeftOut  int       `json:"left_out,omitempty"`

@@ -19,7 +19,7 @@ const MaxLineBytes = 16 << 20
 const maxOthers = 1000
 
 // ErrLineTooLong is the error of a line over MaxLineBytes.
-var ErrLineTooLong = fmt.Errorf("line is longer than %d bytes", MaxLineBytes)
+var ErrLineTooLong = fmt.Errorf("line is longer than %d bytes (fixed limit)", MaxLineBytes)
 
 // Read says what Builder.Read has found beside the session's own events.
 type Read struct {

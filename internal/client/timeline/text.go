@@ -101,11 +101,13 @@ func (w *writer) foot(t *Timeline) {
 	if t.Repeated > 0 {
 		words = append(words, plural(t.Repeated, "repetition")+" passed over")
 	}
-	if t.LeftOut > 0 {
-		words = append(words, plural(t.LeftOut, "event")+" left out, there are too many")
-	}
 	if len(words) > 0 {
 		w.line(func(p *render.Pen) { p.Put(render.Plain, strings.Join(words, ", ")) })
+	}
+	if t.LeftOut > 0 {
+		text := fmt.Sprintf("%s left out: a timeline keeps the last %d events, within %d MiB (fixed limit)",
+			plural(t.LeftOut, "earlier event"), maxEvents, maxTextBytes>>20)
+		w.line(func(p *render.Pen) { p.Put(render.Plain, text) })
 	}
 }
 

@@ -28,7 +28,7 @@ type weaver struct {
 
 func newWeaver(b *Builder) *weaver {
 	return &weaver{
-		t:    &Timeline{Session: b.session, Events: len(b.items), Repeated: b.repeated, LeftOut: b.leftOut},
+		t:    &Timeline{Session: b.session, Events: b.Len(), Repeated: b.repeated, LeftOut: b.leftOut},
 		root: &Node{}, gaps: b.gaps,
 		runs: map[string]*Node{}, steps: map[string]map[string]*Node{}, calls: map[[2]string]*Node{},
 		waiting: map[[2]string][]*Node{}, tools: map[string]*Node{}, attention: map[string]*Node{},
