@@ -54,7 +54,8 @@ takes an event in once (by source and id, while it holds it).
 
 A line that the relay refuses is reported on standard error as FILE:LINE: reason
 and left out; the rest is sent. With --strict it ends there, with every line
-before it sent; by WebSocket some lines behind it may be in, too.
+before it sent; later lines may be accepted too, over a WebSocket or by a relay
+that answers 207 with a result for each line.
 
 With --ws the events go over a WebSocket, which claims their sessions: commands
 for them are routed to this process. It refuses them, but for the types named by

@@ -12,18 +12,20 @@ import (
 type verdict uint8
 
 const (
-	taken   verdict = iota // every line is in
-	refused                // one line is refused, nothing is in (R71)
-	unclear                // some line is refused, it is not said which
-	tooMuch                // fewer lines or bytes would do
+	taken    verdict = iota // every line is in
+	refused                 // one line is refused, nothing is in (R71)
+	unclear                 // some line is refused, it is not said which
+	tooMuch                 // fewer lines or bytes would do
+	reported                // every line is in but for the failures
 )
 
 // answer is an HTTP answer to a batch, read.
 type answer struct {
 	verdict  verdict
-	line     int   // refused: counted from 0 among the lines of the request (R72)
-	maxLines int   // tooMuch: what would do, 0 if that is not said
-	maxBytes int64 // tooMuch: likewise
+	line     int            // refused: counted from 0 among the lines of the request (R72)
+	maxLines int            // tooMuch: what would do, 0 if that is not said
+	maxBytes int64          // tooMuch: likewise
+	failures map[int]string // reported: the reasons, by line as above
 	reason   string
 }
 
@@ -47,6 +49,8 @@ func judge(res *http.Response, body []byte, n int, advice client.Advice) (answer
 	switch status := res.StatusCode; {
 	case status == http.StatusAccepted:
 		return answer{verdict: taken}, nil
+	case status == http.StatusMultiStatus:
+		return judgeReport(body, n)
 	case status == http.StatusBadRequest && (b.Error == "invalid-event" || b.Error == "invalid-json"),
 		status == http.StatusForbidden && b.Error == "control-requires-duplex":
 		a := answer{verdict: unclear, reason: refusalText(b)}
@@ -70,6 +74,9 @@ func refusalText(b refusalBody) string {
 }
 
 func tooMuchText(b refusalBody) string {
+	if b.Detail != "" {
+		return client.Clean(b.Detail)
+	}
 	if b.MaxBytes > 0 {
 		return fmt.Sprintf("larger than the relay takes, %d bytes", b.MaxBytes)
 	}

@@ -3,6 +3,7 @@ package publish
 import (
 	"errors"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -20,7 +21,7 @@ func TestJudge(t *testing.T) {
 		reason string // a part of it
 	}{
 		{"R77", 202, "", 5, answer{verdict: taken}, ""},
-		{"check 8", 400, `{"error":"invalid-event","line":3,"detail":"no id (R102)"}`, 5, answer{verdict: refused, line: 3}, "invalid-event: no id (R102)"},
+		{"check 8", 400, `{"error":"invalid-event","line":3,"detail":"no id"}`, 5, answer{verdict: refused, line: 3}, "invalid-event: no id"},
 		{"check 7", 400, `{"error":"invalid-json","line":0,"detail":"eof"}`, 5, answer{verdict: refused}, "invalid-json: eof"},
 		{"R73 without a line", 400, `{"error":"invalid-json","detail":"not UTF-8"}`, 5, answer{verdict: unclear}, "not UTF-8"},
 		{"R73 one line", 400, `{"error":"invalid-json","detail":"not UTF-8"}`, 1, answer{verdict: refused}, "not UTF-8"},
@@ -29,6 +30,7 @@ func TestJudge(t *testing.T) {
 		{"check 9", 403, `{"error":"control-requires-duplex","line":2,"detail":"x"}`, 5, answer{verdict: refused, line: 2}, "--ws"},
 		{"hostile detail", 400, `{"error":"invalid-event","line":0,"detail":"\u001b[2J\u202e"}`, 1, answer{verdict: refused}, `\x1b[2J\u202e`},
 		{"check 4", 413, `{"error":"payload-too-large","max_bytes":100}`, 5, answer{verdict: tooMuch, maxBytes: 100}, "100 bytes"},
+		{"the relay's reason", 413, `{"max_bytes":100,"detail":"over 100 (AEP_MAX_BODY)"}`, 1, answer{verdict: tooMuch, maxBytes: 100}, "(AEP_MAX_BODY)"},
 		{"check 6", 413, `{"error":"too-many-events","max":3,"count":5}`, 5, answer{verdict: tooMuch, maxLines: 3}, ""},
 		{"413 of a proxy", 413, `<html>`, 5, answer{verdict: tooMuch}, ""},
 	} {
@@ -40,7 +42,7 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s: reason %q, want %q in it", c.name, got.reason, c.reason)
 		}
 		got.reason = ""
-		if got != c.want {
+		if !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
 		}
 	}
@@ -70,6 +72,7 @@ func TestOtherAnswers(t *testing.T) {
 
 func FuzzJudge(f *testing.F) {
 	f.Add(400, []byte(`{"error":"invalid-event","line":3,"detail":"x"}`), "5", 4)
+	f.Add(207, []byte(`{"results":[{"line":0,"status":202},{"line":1,"error":"x"}]}`), "", 2)
 	f.Add(413, []byte(`{"error":"too-many-events","max":-3}`), "", 4)
 	f.Fuzz(func(t *testing.T, status int, body []byte, after string, n int) {
 		n = max(n, 1)
@@ -77,6 +80,11 @@ func FuzzJudge(f *testing.F) {
 		wait := client.AskedWait(err)
 		if a.line < 0 || a.line >= n || wait < 0 || wait > client.MaxRetryAfter || a.maxLines < 0 || a.maxBytes < 0 {
 			t.Errorf("%+v of %d lines", a, n)
+		}
+		for line := range a.failures {
+			if line < 0 || line >= n {
+				t.Errorf("failure in line %d of %d", line, n)
+			}
 		}
 		if client.Clean(a.reason) != strings.TrimSpace(a.reason) && len(a.reason) <= client.MaxCleanBytes {
 			t.Errorf("reason %q", a.reason)

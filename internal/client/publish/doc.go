@@ -15,6 +15,8 @@
 // live subscribers, which may see an event twice, do so too (R190). A batch is
 // refused as a whole (R71) and the answer names the first bad line, so the
 // lines before it are sent, it is reported and left out, and the rest follows.
+// Another relay may answer 207 with a result for each line. If that report is
+// unclear, the batch is halved until each line has an answer of its own.
 //
 // How it is sent over a WebSocket: an event has no answer there, but messages
 // of one connection take effect in the order sent and replies keep that order
@@ -29,7 +31,7 @@
 // Invariants:
 //
 //   - P1: a batch is given up only with an error, and counted as in only after
-//     a 202 or a pong.
+//     a 202, a 207 report or a pong.
 //   - P2: lines of one input are sent in the order read, and a bounded number of
 //     batches is held: two by HTTP, four by WebSocket.
 //   - P3: a line is refused once, and everything else of its batch still sent.

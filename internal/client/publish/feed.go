@@ -168,7 +168,7 @@ func (f *feed) addLocked(text []byte) bool {
 		f.changed.Broadcast()
 	}
 	if long {
-		b.refused = append(b.refused, Refusal{Line: f.number, Reason: fmt.Sprintf("longer than %d bytes", f.limits.lineBytes)})
+		b.refused = append(b.refused, Refusal{Line: f.number, Reason: fmt.Sprintf("longer than %d bytes (fixed limit)", f.limits.lineBytes)})
 		return true
 	}
 	b.lines = append(b.lines, line{start: len(b.body), end: len(b.body) + len(text), number: f.number})

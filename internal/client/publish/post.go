@@ -76,6 +76,11 @@ func (p *poster) send(ctx context.Context, b *batch) error {
 			if n == most {
 				most = min(most*2, len(b.lines))
 			}
+		case a.verdict == reported:
+			if err := p.settleReport(b, span{w.from, w.from + n}, a.failures); err != nil {
+				return err
+			}
+			w.from += n
 		case n > 1 && a.verdict != refused:
 			most = n / 2
 		default:
@@ -162,7 +167,11 @@ func (p *poster) post(ctx context.Context, body []byte, n int) (answer, error) {
 		return answer{}, attemptError(err)
 	}
 	defer func() { _ = res.Body.Close() }()
-	a, err := judge(res, client.ReadAnswer(res), n, p.relay.AEPAdvice())
+	said, err := io.ReadAll(io.LimitReader(res.Body, maxReportBytes))
+	if err != nil && res.StatusCode == http.StatusMultiStatus { // any other status stands without its body
+		return answer{}, attemptError(err)
+	}
+	a, err := judge(res, said, n, p.relay.AEPAdvice())
 	return a, attemptError(err)
 }
 

@@ -255,11 +255,11 @@ func (s *stream) inspect(text []byte) (session, reason string) {
 	}
 	typ, ok := s.scanner.Type()
 	if !ok || !strings.Contains(string(typ), ".") {
-		return "", "invalid-event: type is no string with a dot (R103)"
+		return "", "invalid-event: type is no string with a dot"
 	}
 	ordinary := aep.ClassOf(string(typ)) == aep.ClassOrdinary
 	if id, ok := s.scanner.StringMember("id"); !ok || id == "" {
-		return "", "invalid-event: id is missing or no string (R102)"
+		return "", "invalid-event: id is missing or no string"
 	}
 	if ordinary {
 		session, _ = s.scanner.StringMember("session")
@@ -395,7 +395,7 @@ func (s *stream) broken(in *inbox, err error) error {
 	}
 	s.careful = true
 	if f := s.sent; len(f) == 1 && !f[0].claim && f[0].to-f[0].from == 1 {
-		r := Refusal{Line: f[0].batch.lines[f[0].from].number, Reason: "longer than the relay takes"}
+		r := Refusal{Line: f[0].batch.lines[f[0].from].number, Reason: client.Join("longer than the relay takes", closed.Reason)}
 		s.refuse(r)
 		s.sent = nil
 		if f[0].to == len(f[0].batch.lines) {
