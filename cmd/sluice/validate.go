@@ -35,12 +35,12 @@ const validateHelp = `Check a file, and what another program writes:
    jq -c '.[]' events.json | sluice validate -
 
 One event a line; blank lines are passed over. A file that is one JSON object
-over several lines is one event. A line of the answer names the place, the
-rule of the relay's contract and the reason:
+over several lines is one event. A line of the answer names the place and
+the reason:
 
-   events.ndjson:3: R102: id is missing
-   events.ndjson:7:12: R70: not JSON: expected a colon
-   events.ndjson:9: warning: R161: same source and id as line 2: ...
+   events.ndjson:3: id is missing
+   events.ndjson:7:12: not JSON: expected a colon
+   events.ndjson:9: warning: same source and id as line 2: ...
 
 Warnings are of what a relay takes: an event that was there before, and a seq
 or epoch that goes back within a session. The payload in data is not looked at.

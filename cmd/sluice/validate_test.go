@@ -64,13 +64,13 @@ func TestValidateCommand(t *testing.T) {
 			t.Errorf("%s: exit %d, stdout %q, stderr %q", name, o.code, o.stdout, o.stderr)
 		}
 	}
-	const again = "warning: R161: same source and id as line 1: a relay keeps the first only\n"
-	badLine := bad + `:2: R111: member name "\u202e" is not 1 to 20 of a-z and 0-9` + "\n"
+	const again = "warning: same source and id as line 1: a relay keeps the first only\n"
+	badLine := bad + `:2: member name "\u202e" is not 1 to 20 of a-z and 0-9` + "\n"
 	f("good", "", exitOK, "", "files: 1, events: 1, bad lines: 0, warnings: 0 (", good)
 	f("bad", "", exitInvalid, badLine+bad+":3: "+again, "events: 2, bad lines: 1, warnings: 1", bad)
 	f("no warnings", "", exitInvalid, badLine, "events: 2, bad lines: 1, warnings: 0", "--no-warnings", bad)
 	f("warnings do not count", exampleEvent+"\n"+exampleEvent, exitOK, "stdin:2: "+again, "warnings: 1", "-")
-	f("too long", exampleEvent, exitInvalid, "stdin:1: R76: line is longer than 10 bytes\n", "", "--max-bytes", "10", "-")
+	f("too long", exampleEvent, exitInvalid, "stdin:1: line is longer than 10 bytes (--max-bytes)\n", "", "--max-bytes", "10", "-")
 	f("absent, and the rest is checked", "", exitFailed, badLine, "absent", "--no-warnings", absent, bad)
 	f("no file", "", exitUsage, "", "no file")
 	f("no such flag", "", exitUsage, "", "--help", "--nonsense", good)

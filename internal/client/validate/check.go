@@ -95,7 +95,7 @@ func (c *Checker) Check(file string, r io.Reader) error {
 // line checks one line.
 func (c *Checker) line(line []byte, fits bool, number int64) {
 	if !fits {
-		c.bad(Problem{Line: number, Rule: "R76", Reason: fmt.Sprintf("line is longer than %d bytes", c.options.MaxBytes)})
+		c.bad(Problem{Line: number, Rule: "R76", Reason: fmt.Sprintf("line is longer than %d bytes (--max-bytes)", c.options.MaxBytes)})
 		return
 	}
 	text := bytes.Trim(line, blank)

@@ -15,11 +15,17 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
+// withRule is a problem's message with its rule, so that tests check both.
+func withRule(p Problem) string {
+	p.Reason = p.Rule + ": " + p.Reason
+	return p.String()
+}
+
 // check checks one text and returns the report and the counts.
 func check(t testing.TB, o Options, text string) (string, Counts) {
 	t.Helper()
 	var b strings.Builder
-	c := New(o, func(p Problem) { fmt.Fprintln(&b, p) })
+	c := New(o, func(p Problem) { fmt.Fprintln(&b, withRule(p)) })
 	if err := c.Check("f", strings.NewReader(text)); err != nil {
 		t.Fatal(err)
 	}
@@ -54,8 +60,8 @@ func TestReport(t *testing.T) {
 	f("R70 UTF-8", good+"\n{\"a\":\"\xff\"}\n", "f:2:7: R70: not JSON: invalid UTF-8\n", 1, 1)
 	f("R70 torn at the end", good+"\n{\"a\":", "f:2:6: R70: not JSON: unexpected end of text\n", 1, 1)
 	f("R70 two events on a line", good+good+"\n", fmt.Sprintf("f:1:%d: R70: not JSON: text goes on after its value\n", len(good)+1), 0, 1)
-	f("R76", good+"\n"+strings.Repeat("x", 4001)+"\n"+event("x", "2", 0, 1), "f:2: R76: line is longer than 4000 bytes\n", 2, 1)
-	f("R76 first", strings.Repeat("x", 200_000)+"\n"+good, "f:1: R76: line is longer than 4000 bytes\n", 1, 1)
+	f("R76", good+"\n"+strings.Repeat("x", 4001)+"\n"+event("x", "2", 0, 1), "f:2: R76: line is longer than 4000 bytes (--max-bytes)\n", 2, 1)
+	f("R76 first", strings.Repeat("x", 200_000)+"\n"+good, "f:1: R76: line is longer than 4000 bytes (--max-bytes)\n", 1, 1)
 	f("R80", good+"\n"+strings.Repeat("[", 1500)+"\n", "f:2:1001: R80: not JSON: nested too deep\n", 1, 1)
 }
 
@@ -80,7 +86,7 @@ func TestDocuments(t *testing.T) {
 	f("a torn first line", "{\"aep\":\n"+event("x", "1", 0, 0)+"\n"+event("x", "2", 0, 1)+"\n", torn, 2)
 	f("a torn first line, then space", "{\"aep\":\n  "+event("x", "1", 0, 0)+"\n", torn, 1)
 	f("torn and too long", "{\"aep\":\n"+strings.Repeat("x", 5000)+"\n"+event("x", "1", 0, 0), torn+
-		"f:2: R76: line is longer than 4000 bytes\n", 1)
+		"f:2: R76: line is longer than 4000 bytes (--max-bytes)\n", 1)
 	var bad strings.Builder
 	bad.WriteString(torn)
 	for line := 2; line <= 1001; line++ {
@@ -123,7 +129,7 @@ func TestWarnings(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := last.String(); !strings.HasPrefix(got, "b:2: warning: R161: same source and id as a:2:") {
+	if got := withRule(last); !strings.HasPrefix(got, "b:2: warning: R161: same source and id as a:2:") {
 		t.Error(got)
 	}
 }
@@ -205,7 +211,7 @@ func TestSplitReads(t *testing.T) {
 			continue // within the long line
 		}
 		var b strings.Builder
-		c := New(Options{MaxBytes: 250}, func(p Problem) { fmt.Fprintln(&b, p) })
+		c := New(Options{MaxBytes: 250}, func(p Problem) { fmt.Fprintln(&b, withRule(p)) })
 		if err := c.Check("f", io.MultiReader(strings.NewReader(text[:cut]), strings.NewReader(text[cut:]))); err != nil {
 			t.Fatal(err)
 		}
@@ -214,7 +220,7 @@ func TestSplitReads(t *testing.T) {
 		}
 	}
 	var b strings.Builder
-	c := New(Options{MaxBytes: 250}, func(p Problem) { fmt.Fprintln(&b, p) })
+	c := New(Options{MaxBytes: 250}, func(p Problem) { fmt.Fprintln(&b, withRule(p)) })
 	if err := c.Check("f", iotest.OneByteReader(strings.NewReader(text))); err != nil || b.String() != want {
 		t.Fatalf("%v, got\n%s", err, b.String())
 	}

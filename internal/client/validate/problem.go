@@ -14,14 +14,15 @@ type Problem struct {
 	// Line counts from 1, Column in bytes from 1; 0 if the whole line is meant.
 	Line   int64 `json:"line"`
 	Column int   `json:"column,omitempty"`
-	// Rule is the broken rule of the relay's contract, such as R102.
+	// Rule is the broken rule of the relay's contract, such as R102: a code for
+	// programs, which messages leave out.
 	Rule   string `json:"rule"`
 	Reason string `json:"reason"`
 	// Warning tells that a relay takes the event nevertheless.
 	Warning bool `json:"warning,omitempty"`
 }
 
-// String returns FILE:LINE: RULE: reason, with the column after the line if
+// String returns FILE:LINE: reason, with the column after the line if
 // there is one. It is not escaped for a terminal.
 func (p Problem) String() string {
 	place := p.File + ":" + strconv.FormatInt(p.Line, 10)
@@ -32,7 +33,7 @@ func (p Problem) String() string {
 	if p.Warning {
 		kind = "warning: "
 	}
-	return fmt.Sprintf("%s: %s%s: %s", place, kind, p.Rule, p.Reason)
+	return fmt.Sprintf("%s: %s%s", place, kind, p.Reason)
 }
 
 // arrayHint tells what to do with an array of events.
