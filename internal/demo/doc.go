@@ -5,8 +5,8 @@
 // What was sent is kept until it is known to be in: a ping of the application
 // follows, and its pong tells that all before it was processed (R309). After a
 // lost connection the rest is sent again with the same ids, which the relay
-// recognises (R161). While nothing is taken the fleet stands still; its clock
-// is set forward afterwards.
+// recognises (R161), and the hello claims the agent's sessions again. While
+// nothing is taken the fleet stands still; its clock is set forward afterwards.
 //
 // Thread rule: [Run] starts goroutines and returns when they have ended.
 //

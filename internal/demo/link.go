@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -25,6 +26,10 @@ const (
 	pingInterval = 500 * time.Millisecond
 	pingEvents   = heldCount / 4
 	pongTimeout  = 20 * time.Second
+
+	// claimCount bounds the sessions that a hello claims. An agent works in one,
+	// and in those of its subagents.
+	claimCount = 32
 
 	// readLimit bounds a message from the relay: commands and frames.
 	readLimit = 1 << 20
@@ -75,6 +80,9 @@ type link struct {
 	next   *fleet.Event // taken from in and to be sent on another connection
 	closed bool         // in is
 	pause  client.Backoff
+	// sessions are the last ones published to, oldest first. Each hello claims
+	// them again, since an agent that waits publishes nothing.
+	sessions []string
 }
 
 // sent is an event that was written.
@@ -146,6 +154,9 @@ func (l *link) hello(ctx context.Context, conn *websocket.Conn) error {
 	if l.player.opts.Relay.Token != "" {
 		capabilities["control"] = map[string]any{"accepts": fleet.Accepts()}
 	}
+	if len(l.sessions) > 0 {
+		capabilities["experimental"] = map[string]any{"sessions": l.sessions}
+	}
 	hello, err := json.Marshal(map[string]any{
 		"type": "hello", "versions": []string{"0.1"}, "role": "emitter",
 		"identity": map[string]string{"agent": l.player.fleet.Name(l.agent), "instance": "demo"}, "capabilities": capabilities,
@@ -209,7 +220,7 @@ func (l *link) write(ctx context.Context, conn *websocket.Conn, r *reader) error
 			case !open:
 				l.closed, w.due = true, true
 			case e.Fresh && l.count > 0:
-				l.next = &e
+				l.next, l.sessions = &e, nil
 				return errFresh
 			default:
 				if err := w.event(ctx, e); err != nil {
@@ -218,6 +229,16 @@ func (l *link) write(ctx context.Context, conn *websocket.Conn, r *reader) error
 			}
 		}
 	}
+}
+
+// remember notes the session of an event for the next hello.
+func (l *link) remember(text []byte) {
+	var e struct{ Session string }
+	if json.Unmarshal(text, &e) != nil || e.Session == "" {
+		return
+	}
+	others := slices.DeleteFunc(l.sessions, func(s string) bool { return s == e.Session })
+	l.sessions = append(others[max(len(others)+1-claimCount, 0):], e.Session)
 }
 
 // writer is what the sending side knows of one connection.
@@ -231,6 +252,7 @@ type writer struct {
 func (w *writer) event(ctx context.Context, e fleet.Event) error {
 	l := w.link
 	l.count++
+	l.remember(e.Text)
 	l.held = append(l.held, sent{l.count, e.Text})
 	return send(ctx, w.conn, e.Text)
 }
