@@ -280,7 +280,7 @@ func TestMessagesThatCannotBeRead(t *testing.T) {
 		left + "it is text, not binary",
 		left + "dag-cbor: byte 0: value is cut short",
 		"identity 1",
-		left + "it is longer than 2000 bytes",
+		left + "it is longer than 2000 bytes (fixed limit)",
 		left + "dag-cbor: byte 107: bytes after the value",
 		left + "dag-cbor: byte 17: value is cut short",
 		"unknown 5",
@@ -344,7 +344,7 @@ func TestLongestFrame(t *testing.T) {
 	if err := r.wait(t); err != nil {
 		t.Error(err)
 	}
-	want(t, c, "identity 1", "# left out a message that cannot be read: it is longer than 5000000 bytes", "identity 3")
+	want(t, c, "identity 1", "# left out a message that cannot be read: it is longer than 5000000 bytes (fixed limit)", "identity 3")
 }
 
 // A relay that answers no ping is dead. The next one is asked again until it
@@ -399,5 +399,20 @@ func TestAddress(t *testing.T) {
 		if got := client.HTTPAddress(in); got != want {
 			t.Errorf("%q: %q, want %q", in, got, want)
 		}
+	}
+}
+
+// A message of any length is skipped: a new connection would get it again.
+func TestSkipsAHugeMessage(t *testing.T) {
+	s := startScript(t, func(n int64, w *wire) {
+		if n == 1 {
+			w.say(make([]byte, 65<<20))
+		}
+		w.say(identity(t, 1))
+		w.hold()
+	})
+	stats, err := Follow(t.Context(), Options{Relay: at(t, s.URL), Count: 1}, newCollector())
+	if err != nil || stats.Connected != 1 || stats.Malformed != 1 {
+		t.Errorf("%+v, %v", stats, err)
 	}
 }

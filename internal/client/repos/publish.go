@@ -2,6 +2,7 @@ package repos
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -39,8 +40,9 @@ var publishAdvice = client.Advice{
 // PublishOptions say where frames go. Immutable while Publish runs.
 type PublishOptions struct {
 	Relay *client.Relay // its Token is the publish token
-	// Published is called with the number of each frame, in order. An error of
-	// it ends Publish.
+	// Published is called with the number of each frame, in order: 0 for one
+	// that the relay holds until a producer's log is synced. Its error ends
+	// Publish.
 	Published func(seq int64) error
 	// Notice is called with sentences about delays.
 	Notice func(text string)
@@ -148,7 +150,7 @@ func (p *publisher) deliver(ctx context.Context, r read) error {
 			}
 			p.stats.Frames++
 			p.stats.Bytes += int64(len(r.frame))
-			p.stats.Last = seq
+			p.stats.Last = cmp.Or(seq, p.stats.Last)
 			return p.o.Published(seq)
 		}
 		busy, isBusy := errors.AsType[*client.Busy](err)
@@ -196,17 +198,22 @@ func (p *publisher) post(ctx context.Context, frame []byte) (int64, error) {
 		return 0, fmt.Errorf("no answer from the relay: %w", client.WithoutURL(err))
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK {
+	if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusAccepted {
 		return 0, client.AnswerError(resp, client.ReadAnswer(resp), publishAdvice)
 	}
 	var answer struct {
-		Seq int64 `json:"seq"`
+		Seq  int64  `json:"seq"`
+		Held *int64 `json:"held"`
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, client.MaxAnswerBytes))
 	if err != nil {
 		return 0, fmt.Errorf("the relay's answer: %w", err)
 	}
-	if json.Unmarshal(body, &answer) != nil || answer.Seq < 1 || answer.Seq > firehose.MaxSeq {
+	err = json.Unmarshal(body, &answer)
+	if err == nil && resp.StatusCode == http.StatusAccepted && answer.Held != nil {
+		return 0, nil
+	}
+	if err != nil || answer.Seq < 1 || answer.Seq > firehose.MaxSeq {
 		return 0, &client.Refusal{Status: resp.StatusCode, Text: "the answer has no number: is this a relay?"}
 	}
 	return answer.Seq, nil

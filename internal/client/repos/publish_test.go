@@ -233,3 +233,19 @@ func TestCheck(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A frame that waits behind held commits is accepted, and has no number yet.
+func TestPublishHeld(t *testing.T) {
+	s := startTaker(t, func(n int64, w http.ResponseWriter) bool {
+		if n == 2 {
+			w.WriteHeader(http.StatusAccepted)
+			fmt.Fprint(w, `{"run":"r","listening":true,"synced":0,"held":2}`)
+		}
+		return n == 2
+	})
+	var p published
+	stats, err := Publish(t.Context(), NewSplitter(bytes.NewReader(bytes.Repeat(identity(t, 1), 2))), p.options(t, s.URL))
+	if err != nil || !slices.Equal(p.seqs, []int64{101, 0}) || stats.Frames != 2 || stats.Last != 101 {
+		t.Errorf("%+v, %v, %v", stats, p.seqs, err)
+	}
+}

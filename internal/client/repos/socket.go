@@ -22,9 +22,6 @@ const (
 	// pingEvery is how long nothing is heard before a ping, and how long its
 	// answer is waited for.
 	pingEvery = 20 * time.Second
-	// skipBytes is the longest message that is read to its end although it is
-	// too long for a frame. A longer one ends the connection.
-	skipBytes = 64 << 20
 )
 
 var errSilent = errors.New("the relay answers no ping")
@@ -46,7 +43,7 @@ func (f *follower) dial(ctx context.Context) (*websocket.Conn, error) {
 	}
 	c, err := f.o.Relay.Dial(ctx, subscribePath, query, subscribeAdvice)
 	if err == nil {
-		c.SetReadLimit(skipBytes)
+		c.SetReadLimit(-1) // message keeps one frame's worth and skips the rest
 	}
 	return c, err
 }
@@ -78,7 +75,7 @@ func (r *reader) run(ctx context.Context) error {
 		if kind != websocket.MessageBinary {
 			faulty = "it is text, not binary"
 		} else if len(buf) > r.most {
-			faulty = fmt.Sprintf("it is longer than %d bytes", r.most)
+			faulty = fmt.Sprintf("it is longer than %d bytes (fixed limit)", r.most)
 		}
 		if faulty != "" {
 			buf = buf[:0]

@@ -19,7 +19,7 @@ var (
 	// ErrCut tells that an input ends inside a frame.
 	ErrCut = errors.New("the input ends inside a frame")
 	// ErrTooLong tells that a frame is longer than may be, or is none.
-	ErrTooLong = errors.New("frame is longer than " + strconv.Itoa(firehose.MaxFrameBytes) + " bytes")
+	ErrTooLong = errors.New("frame is longer than " + strconv.Itoa(firehose.MaxFrameBytes) + " bytes (fixed limit)")
 	// ErrNotFrame tells that a header or body is not a map (F9, F14).
 	ErrNotFrame = errors.New("not a frame: header and body are maps")
 )
