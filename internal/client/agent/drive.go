@@ -82,7 +82,7 @@ func (p *publisher) launch() error {
 		}
 		p.queue = p.queue[1:]
 		if limit := p.s.maxBytes; limit > 0 && int64(len(f.text)) > limit {
-			p.refuse(f, fmt.Sprintf("longer than the %d bytes that the relay takes", limit))
+			p.refuse(f, fmt.Sprintf("longer than the %d bytes that the relay takes (AEPWS_MAX_MESSAGE_BYTES)", limit))
 			continue
 		}
 		if f.sent {
@@ -128,7 +128,7 @@ func (p *publisher) accept(l line, open bool) {
 		p.drained, p.input = true, l.err
 		return
 	case l.long:
-		p.refuse(&flight{line: l.number}, fmt.Sprintf("longer than %d bytes", maxLineBytes))
+		p.refuse(&flight{line: l.number}, fmt.Sprintf("longer than %d bytes (fixed limit)", maxLineBytes))
 		return
 	}
 	text, id, marks, err := p.filler.fill(l.text, time.Now())

@@ -216,7 +216,7 @@ func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 		p.o.Notice(Notice{Kind: Unsure, Count: p.unsure})
 	}
 	if closed, ok := errors.AsType[*client.Closed](err); ok && closed.Code == websocket.StatusMessageTooBig {
-		p.tooBig()
+		p.tooBig(closed.Reason)
 	}
 	return done, err
 }
@@ -238,9 +238,9 @@ func (p *publisher) sort() {
 
 // tooBig finds the line for which the relay closed the connection: alone under
 // way it was that one, unless one went ahead that gets no answer.
-func (p *publisher) tooBig() {
+func (p *publisher) tooBig(reason string) {
 	if p.careful && len(p.out) == 1 && p.unsure == 0 {
-		p.refuse(p.settle(0), "longer than the relay takes")
+		p.refuse(p.settle(0), client.Join("longer than the relay takes", reason))
 	}
 	p.careful = true
 }

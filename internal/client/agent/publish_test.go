@@ -286,7 +286,7 @@ func TestTooLong(t *testing.T) {
 		if err != nil || stats.Acknowledged != 6 || stats.Refused != 1 || stats.BestEffort != 1 || len(acked) != 6 {
 			t.Errorf("%d: %+v, %v\n%s", limit, stats, err, strings.Join(p.notices, "\n"))
 		}
-		if len(p.refused) != 1 || p.refused[0] != "4 longer than "+reason {
+		if len(p.refused) != 1 || !strings.HasPrefix(p.refused[0], "4 longer than "+reason) {
 			t.Errorf("%d: refused %q", limit, p.refused)
 		}
 	}
