@@ -4,15 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/agent"
 	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/config"
 )
 
 const (
@@ -94,7 +93,7 @@ func (a *app) agentPeer(cmd *cli.Command) (agent.Peer, error) {
 	if !cmd.IsSet(flagURL) {
 		address = a.variable(envURL)
 	}
-	token, err := a.agentToken(cmd)
+	token, err := a.tokenFrom(cmd, envAgentToken, config.EnvToken, config.EnvTokenFile)
 	if err == nil {
 		p.Relay, err = agent.NewRelay(address, token)
 	}
@@ -113,27 +112,6 @@ func notEmpty(cmd *cli.Command, names ...string) error {
 		}
 	}
 	return nil
-}
-
-// agentToken returns the token of the flag's file, or of the variable; "" for
-// none.
-func (a *app) agentToken(cmd *cli.Command) (string, error) {
-	file := cmd.String(flagTokenFile)
-	switch {
-	case file != "":
-		tokens, err := auth.ReadTokenFile(file)
-		if err != nil {
-			return "", fmt.Errorf("token file %w", err)
-		}
-		return tokens[0], nil
-	case cmd.IsSet(flagTokenFile):
-		return "", fmt.Errorf("--%s %w", flagTokenFile, errNoTokenFile)
-	}
-	token := a.variable(envAgentToken)
-	if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }) {
-		return "", fmt.Errorf("%s: %w", envAgentToken, errToken)
-	}
-	return token, nil
 }
 
 // agentModes are the values of --mode.

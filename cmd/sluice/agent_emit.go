@@ -37,8 +37,8 @@ may end up behind others.
 The first SIGINT or SIGTERM ends the input, and what was read is sent within 5 s; a
 second one ends it at once.
 
-The token comes from AEPWS_TOKEN or a file, since everyone sees the arguments of a
-process.
+The token comes from the first that is set of --token-file, AEPWS_TOKEN,
+AEP_TOKEN and AEP_TOKEN_FILE.
 
 Exit status: 0 all events are acknowledged, or sent if they are of mode
 best_effort; 1 failed; 3 some lines were refused and all others are in; 78 the

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/signal"
 	"slices"
 	"syscall"
 
@@ -73,8 +72,8 @@ The cursor file has one cursor and is replaced whole, at most once a second and 
 the end, after the event was written. It goes before --cursor once it is there. If
 tail is killed, what was printed in the last second comes again.
 
-The token comes from AEPWS_TOKEN or a file, since everyone sees the arguments of a
-process.
+The token comes from the first that is set of --token-file, AEPWS_TOKEN,
+AEP_TOKEN and AEP_TOKEN_FILE.
 
 Exit status: 0 ended by a signal, by --count or by the reader of a pipe; 1 refused
 or failed, as by a filter that the relay rejects, or when another connection opens
@@ -125,14 +124,8 @@ func (a *app) runAgentTail(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	if a.exits {
-		// A write to a pipe whose reader is gone is then an error, not the end.
-		signal.Ignore(syscall.SIGPIPE)
-	}
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := a.untilSignal(ctx)
 	defer stop()
-	// A second signal ends at once, if the output does not take what is left.
-	defer context.AfterFunc(ctx, stop)()
 	stats, err := agent.Follow(ctx, o, a.agentSink(cmd))
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
 		fmt.Fprintf(a.stderr, "sluice agent tail: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",

@@ -49,7 +49,7 @@ func TestAgentUsage(t *testing.T) {
 	f(`--session-id is 1 to 128 visible ASCII characters, got "a b"`, nil, "emit", "--session-id", "a b", "-")
 	f("--token-file ", nil, "tail", "--token-file", "")
 	f("token file .*none", nil, "tail", "--token-file", filepath.Join(t.TempDir(), "none"))
-	f("AEPWS_TOKEN: the token is not visible ASCII", []string{"AEPWS_TOKEN=" + secret + "\n"}, "tail")
+	f("AEPWS_TOKEN: ", []string{"AEPWS_TOKEN=" + secret + "\nx"}, "tail")
 	f("bad relay URL", nil, "tail", "--url", "ftp://x")
 	f("bad relay URL", []string{"SLUICE_URL=ws://h/?access_token=" + secret}, "emit", "-")
 }
@@ -99,4 +99,19 @@ func TestAgentJSON(t *testing.T) {
 	if got := agentJSON(false)(nil, &agent.Event{Text: one}); !bytes.Equal(got, one) {
 		t.Errorf("changed: %q", got)
 	}
+}
+
+// Without a token of its own the surface takes the relay's.
+func TestAgentTokenFallsBack(t *testing.T) {
+	f := func(env map[string]string, want string) {
+		t.Helper()
+		a := &app{lookup: func(name string) (string, bool) { return env[name], true }}
+		if p, err := a.agentPeer(&cli.Command{}); err != nil || p.Relay.Token != want {
+			t.Errorf("%q: %v, want the token %q", env, err, want)
+		}
+	}
+	f(nil, "")
+	f(map[string]string{"AEPWS_TOKEN": " own\n", "AEP_TOKEN": "shared"}, "own")
+	f(map[string]string{"AEP_TOKEN": "shared\r\n"}, "shared")
+	f(map[string]string{"AEP_TOKEN_FILE": writeFile(t, "token", "filed\n")}, "filed")
 }

@@ -6,12 +6,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
+	"strconv"
 	"time"
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/client/repos"
 	"github.com/sluice-relay/sluice/internal/cmdline"
@@ -27,6 +26,9 @@ gives each a number, which is printed, one a line:
    FIREHOSE_PUBLISH_TOKEN=secret sluice firehose publish frames.cbor
    sluice firehose publish --token-file token --hex frames.txt
    sluice firehose tail --url wss://relay.example --raw | sluice firehose publish -
+
+A frame that waits behind a producer's held commits has no number yet; its line
+is "held".
 
 The relay must have been started with the same FIREHOSE_PUBLISH_TOKEN. The token
 comes from that variable or from a file, since everyone sees the arguments of a
@@ -77,7 +79,10 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	if cmd.Args().Len() != 1 {
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one file, or - for standard input", cmd.FullName())}
 	}
-	token, err := a.publishToken(cmd)
+	token, err := a.tokenFrom(cmd, config.EnvPublishToken)
+	if err == nil && token == "" {
+		err = fmt.Errorf("%s is not set: give it to the relay and to this command", config.EnvPublishToken)
+	}
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
@@ -110,7 +115,11 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	stats, err := repos.Publish(ctx, frames(input), repos.PublishOptions{
 		Relay: relay,
 		Published: func(seq int64) error {
-			_, err := fmt.Fprintln(a.stdout, seq)
+			line := "held"
+			if seq > 0 {
+				line = strconv.FormatInt(seq, 10)
+			}
+			_, err := fmt.Fprintln(a.stdout, line)
 			return err
 		},
 		Notice: func(text string) { fmt.Fprintf(a.stderr, "sluice firehose publish: %s\n", text) },
@@ -148,25 +157,4 @@ func checkFrames(ctx context.Context, f *os.File, frames func(io.Reader) repos.F
 	}
 	_, err = f.Seek(0, io.SeekStart)
 	return ctx, err
-}
-
-// publishToken returns the token of the flag's file, or of the variable.
-func (a *app) publishToken(cmd *cli.Command) (string, error) {
-	if file := cmd.String(flagTokenFile); file != "" {
-		tokens, err := auth.ReadTokenFile(file)
-		if err != nil {
-			return "", fmt.Errorf("token file %w", err)
-		}
-		return tokens[0], nil
-	}
-	token := a.variable(config.EnvPublishToken)
-	switch {
-	case cmd.IsSet(flagTokenFile):
-		return "", fmt.Errorf("--%s %w", flagTokenFile, errNoTokenFile)
-	case token == "":
-		return "", fmt.Errorf("%s is not set: give it to the relay and to this command", config.EnvPublishToken)
-	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
-		return "", fmt.Errorf("%s: %w", config.EnvPublishToken, errToken)
-	}
-	return token, nil
 }

@@ -1,9 +1,7 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/urfave/cli/v3"
 
@@ -23,9 +21,6 @@ const (
 	flagURL       = "url"
 	flagTokenFile = "token-file"
 )
-
-// errToken is the error of a token that cannot be sent as a header.
-var errToken = errors.New("the token is not visible ASCII without spaces")
 
 // relayFlags returns the flags that say which relay a command speaks to;
 // [app.relay] reads them.
@@ -63,26 +58,34 @@ func (a *app) relay(cmd *cli.Command) (*client.Relay, error) {
 	return r, nil
 }
 
-// token returns the token to send, "" for none: of the flag's file, of the
-// variable, or of the file that the other variable names, in this order. What
-// is set to nothing counts as not set (R11), except for the flag: there it
-// would more likely be a shell variable that is not set.
+// token returns the token for the AEP routes, "" for none.
 func (a *app) token(cmd *cli.Command) (string, error) {
-	file := cmd.String(flagTokenFile)
-	if cmd.IsSet(flagTokenFile) && file == "" {
+	return a.tokenFrom(cmd, config.EnvToken, config.EnvTokenFile)
+}
+
+// tokenFrom returns the token of --token-file, else of the first of the
+// variables that is not empty, else "". An empty flag is an error: it is most
+// likely an unset shell variable.
+func (a *app) tokenFrom(cmd *cli.Command, variables ...string) (string, error) {
+	if file := cmd.String(flagTokenFile); file != "" {
+		return firstToken(file)
+	}
+	if cmd.IsSet(flagTokenFile) {
 		return "", fmt.Errorf("--%s %w", flagTokenFile, errNoTokenFile)
 	}
-	if file == "" {
-		if token := a.variable(config.EnvToken); token != "" {
-			if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }) {
-				return "", fmt.Errorf("%s: %w", config.EnvToken, errToken)
-			}
-			return token, nil
-		}
-		if file = a.variable(config.EnvTokenFile); file == "" {
-			return "", nil
+	for _, name := range variables {
+		switch value := a.variable(name); {
+		case value == "":
+		case name == config.EnvTokenFile:
+			return firstToken(value)
+		default:
+			return a.tokenVariable(name)
 		}
 	}
+	return "", nil
+}
+
+func firstToken(file string) (string, error) {
 	tokens, err := auth.ReadTokenFile(file)
 	if err != nil {
 		return "", fmt.Errorf("token file %w", err)
