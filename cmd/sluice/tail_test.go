@@ -129,7 +129,7 @@ func TestTail(t *testing.T) {
 		t.Fatal(err)
 	}
 	o = run(t, nil, "tail", "--url", p.addr, "--state", state)
-	if o.code != exitFailed || !strings.Contains(o.stderr, "move it away to begin anew") {
+	if o.code != exitFailed || !strings.Contains(o.stderr, "remove it to start over") {
 		t.Errorf("corrupt state: exit %d, %q", o.code, o.stderr)
 	}
 }
