@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -29,6 +30,7 @@ const (
 	flagDoctorPublish = "publish"
 	flagDoctorAdmin   = "admin"
 	flagDoctorTimeout = "timeout"
+	flagDoctorBinding = "aepws-path"
 	flagDoctorJSON    = "json"
 )
 
@@ -36,6 +38,10 @@ const doctorHelp = `Checks a running relay from outside and says what to do abou
 address, TLS and its certificate, health, who may use it, its protocol, clocks,
 connections that are kept, web pages, and whether streams and WebSockets come
 through what is in front of it at once: not buffered, not compressed, not cut.
+
+The checks aep, aepws, sync and firehose report what a client without a token
+reaches at this address; pass the public URL to see what outsiders see. With the
+admin listener, doctor also reports evicted sessions and dropped events.
 
 The relay of this machine, then one behind a proxy:
 
@@ -75,6 +81,7 @@ func (a *app) doctorCommand() *cli.Command {
 				Usage:       "`URL` or host:port of the relay's admin listener, or off",
 				DefaultText: doctor.DefaultAdmin + " for a relay of this machine, else off",
 			},
+			&cli.StringFlag{Name: flagDoctorBinding, Usage: "`PATH` of the aep-0.1 binding, as in the relay's AEPWS_PATH", Value: doctor.DefaultBindingPath},
 			&cli.DurationFlag{Name: flagDoctorTimeout, Usage: "how `LONG` each check may take", Value: doctor.DefaultTimeout},
 			&cli.BoolFlag{Name: flagDoctorJSON, Usage: "print one JSON object with all findings"},
 		),
@@ -89,11 +96,13 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	}
 	o := doctor.Options{
 		Relay: relay, Timeout: cmd.Duration(flagDoctorTimeout), Admin: cmd.String(flagDoctorAdmin), AdminGiven: cmd.IsSet(flagDoctorAdmin),
-		Quick: cmd.Bool(flagDoctorQuick), Publish: cmd.Bool(flagDoctorPublish),
+		Quick: cmd.Bool(flagDoctorQuick), Publish: cmd.Bool(flagDoctorPublish), BindingPath: cmd.String(flagDoctorBinding),
 	}
 	switch {
 	case o.Timeout < 100*time.Millisecond || o.Timeout > time.Minute:
 		return cmdline.UsageError{Err: fmt.Errorf("--%s is not between 100ms and 1m", flagDoctorTimeout)}
+	case !strings.HasPrefix(o.BindingPath, "/"):
+		return cmdline.UsageError{Err: fmt.Errorf("--%s must begin with a slash", flagDoctorBinding)}
 	case o.Admin == "off":
 		o.Admin = ""
 	case o.AdminGiven:

@@ -64,8 +64,7 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	}
 	switch {
 	case ready.status == http.StatusServiceUnavailable:
-		return fail("not ready: "+quote(strings.TrimSpace(string(ready.body))),
-			"it is being drained, or is behind: see docs/operations.md, Admin listener")
+		return fail("not ready: "+quote(strings.TrimSpace(string(ready.body))), adviceUnready)
 	case ready.status != http.StatusOK:
 		return warn(base+"/readyz: "+ready.told(), "something else listens there: give the listener's address with --admin, as SLUICE_ADMIN has it")
 	}
@@ -77,6 +76,7 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	if _, sluice := m["sluice_ready"]; !sluice {
 		return warn("what listens at "+quote(base)+" is no relay", "give the listener's address with --admin, as SLUICE_ADMIN has it")
 	}
+	d.metrics = m
 	return judgeMetrics(m)
 }
 

@@ -1,7 +1,7 @@
 // Package doctor checks a running relay from outside, as an operator would, and
 // says what to do about what it finds: is it reachable, does it speak AEP 0.1,
-// who may use it, do streams and sockets pass what is in front of it, and has
-// it room.
+// what does an outsider reach on each surface, do streams and sockets pass what
+// is in front of it, has it room, and does it lose events.
 //
 // It owns the checks and their verdicts. It changes nothing at the relay, but
 // for the test event that [Options.Publish] allows, and sends its token to the
@@ -19,6 +19,8 @@
 //   - DR2: what is read of an answer is bounded by maxBody, of a stream by what
 //     its decoder holds.
 //   - DR3: nothing is followed elsewhere: a redirect is a finding.
+//   - DR4: a surface is reported as closed only after a definite refusal. After
+//     a timeout or a proxy's error the check is skipped.
 //
 // Specification: the AEP 0.1 relay contract, sections 2, 3, 11 and 12; RFC 9110
 // for dates; WHATWG Fetch for preflights.

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
 // Verdict is what a check comes to.
@@ -42,8 +41,6 @@ const (
 
 	// maxBody bounds what is read of an answer (DR2). Metrics are the longest.
 	maxBody = 1 << 20
-	// maxQuote is how much of an answer a finding repeats.
-	maxQuote = 160
 )
 
 // Finding is what a check found.
@@ -73,6 +70,9 @@ type Options struct {
 	Quick bool
 	// Publish allows a test event in a session of its own.
 	Publish bool
+	// BindingPath is where the aep-0.1 binding is served, DefaultBindingPath if
+	// it is empty.
+	BindingPath string
 	// Admin is the base URL of the admin listener, "" for one not to look at.
 	Admin string
 	// AdminGiven tells that Admin was asked for, and is not a default.
@@ -92,6 +92,12 @@ type doctor struct {
 
 	report Report
 	dead   string // why the checks that remain make no sense
+
+	wantsToken   bool // an AEP route answered 401 to an outsider
+	noAEP        bool // every AEP route answered 404
+	otherSurface bool // another surface answered
+
+	metrics map[string]float64 // of the admin listener, nil if they were not read
 
 	date   http.Header // of an answer, for the clock
 	sent   time.Time   // when that was asked for
@@ -129,9 +135,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 	if o.slow <= 0 {
 		o.slow = slowAnswer
 	}
-	plain := *o.Relay.HTTP
-	plain.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	d := &doctor{Options: o, http: &plain, report: Report{Relay: o.Relay.String()}}
+	d := &doctor{Options: o, http: o.Relay.WithoutRedirects().HTTP, report: Report{Relay: o.Relay.String()}}
 	defer d.end()
 	for _, c := range []struct {
 		name  string
@@ -140,17 +144,24 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"address", d.checkAddress},
 		{"tls", d.checkTLS},
 		{"health", d.checkHealth},
-		{"token", d.checkToken},
-		{"discovery", d.checkDiscovery},
+		{"ready", d.checkReady},
+		{"aep", d.checkOutsiderAEP},
+		{"aepws", d.checkOutsiderBinding},
+		{"sync", d.checkOutsiderSync},
+		{"firehose", d.checkOutsiderFirehose},
+		{"token", d.ifAEP(d.checkToken)},
+		{"discovery", d.ifAEP(d.checkDiscovery)},
 		{"clock", d.checkClock},
 		{"keep-alive", d.checkKeepAlive},
-		{"origin", d.checkOrigin},
-		{"stream", d.checkStream},
-		{"compression", d.checkCompression},
-		{"websocket", d.checkSocket},
-		{"publish", d.checkPublish},
+		{"origin", d.ifAEP(d.checkOrigin)},
+		{"stream", d.ifAEP(d.checkStream)},
+		{"compression", d.ifAEP(d.checkCompression)},
+		{"websocket", d.ifAEP(d.checkSocket)},
+		{"publish", d.ifAEP(d.checkPublish)},
 		{"admin", d.checkAdmin},
-		{"heartbeat", d.checkHeartbeat},
+		{"evictions", d.ifAEP(d.checkEvictions)},
+		{"events", d.ifAEP(d.checkEvents)},
+		{"heartbeat", d.ifAEP(d.checkHeartbeat)},
 	} {
 		if err := d.run(ctx, c.name, c.check); err != nil {
 			return d.report, err
@@ -249,13 +260,10 @@ func (a *answer) told() string {
 // quote makes a text from outside fit for a finding.
 func quote(text string) string {
 	text, _, cut := strings.Cut(text, "\n")
-	if len(text) > maxQuote {
-		text, cut = text[:maxQuote], true
-	}
 	if cut {
 		text += "..."
 	}
-	return render.Escape(text)
+	return client.Clean(text)
 }
 
 // reason takes the request out of an error of net/http, and tells a timeout in
@@ -265,10 +273,10 @@ func reason(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout() {
 		return errTimeout
 	}
-	if inner := errors.Unwrap(err); inner != nil && strings.Contains(err.Error(), `": `) {
-		err = inner
+	if refusal, is := errors.AsType[*client.Refusal](err); is {
+		return refusal // already safe for a terminal
 	}
-	return errors.New(quote(err.Error()))
+	return errors.New(quote(client.WithoutURL(err).Error()))
 }
 
 // errTimeout stands for all kinds of them.
@@ -282,7 +290,7 @@ func adviceStatus(status int) string {
 	case status == http.StatusForbidden:
 		return "a relay without a token answers loopback names only: set AEP_TOKEN at the relay, or AEP_ORIGINS"
 	case status == http.StatusBadGateway, status == http.StatusServiceUnavailable, status == http.StatusGatewayTimeout:
-		return "the proxy in front does not reach the relay, or the relay is full: is it running, and does the proxy's upstream name its address?"
+		return "the proxy in front does not reach the relay, or the relay is full: is it running and ready (/readyz), and does the proxy's upstream name its address?"
 	case status == http.StatusNotFound:
 		return "something else listens there, or a proxy has the relay below another path: check the URL"
 	case status == http.StatusTooManyRequests:

@@ -38,7 +38,7 @@ func TestHealthyRelay(t *testing.T) {
 			found := examine(t, startRelay(t, c.settings...), c.token, Options{Publish: true})
 			onlyThese(t, found)
 			for _, check := range []string{
-				"address", "tls", "health", "token", "discovery", "clock", "keep-alive", "origin", "stream", "compression",
+				"address", "tls", "health", "ready", "token", "discovery", "clock", "keep-alive", "origin", "stream", "compression",
 				"websocket", "publish",
 			} {
 				want(t, found, check, OK)
@@ -125,6 +125,9 @@ func TestOpenRelayOfTheNetwork(t *testing.T) {
 	if f := d.checkToken(t.Context()); f.verdict != Warn || !strings.Contains(f.seen, "not loopback") {
 		t.Errorf("%+v", f)
 	}
+	if f := d.checkOutsiderBinding(t.Context()); f.verdict != Warn || !strings.Contains(f.seen, "without a token") {
+		t.Errorf("%+v", f)
+	}
 	if f := d.checkTLS(t.Context()); f.verdict != Warn || !strings.Contains(f.seen, "in the clear") {
 		t.Errorf("%+v", f)
 	}
@@ -192,7 +195,7 @@ func TestProxies(t *testing.T) {
 	f("does not upgrade", front{request: func(r *http.Request) {
 		r.Header.Del("Upgrade")
 		r.Header.Set("Connection", "close")
-	}}, "websocket", Fail, "404", "proxy_http_version 1.1")
+	}}, "websocket", Fail, "426", "drops the Upgrade header", "proxy_http_version 1.1")
 	f("says 400 to upgrades", front{respond: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Path == "/socket" {
 			http.Error(w, "no \x1b[31mupgrade", http.StatusBadRequest)
@@ -211,6 +214,17 @@ func TestProxies(t *testing.T) {
 		}
 		return r.Method == http.MethodOptions
 	}}, "origin", Warn, "405", "pass OPTIONS on")
+	f("hides discovery from pages", front{response: func(r *http.Response) {
+		if r.Request.URL.Path == "/events" {
+			r.Header.Del("Access-Control-Allow-Origin")
+		}
+	}}, "origin", Warn, "/events", "Access-Control-Allow-Origin")
+	f("is not ready", front{respond: func(w http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Path == "/readyz" {
+			http.Error(w, "sync: the store cannot be written", http.StatusServiceUnavailable)
+		}
+		return r.URL.Path == "/readyz"
+	}}, "ready", Fail, "sync: the store cannot be written")
 	f("refuses bodies", front{respond: func(w http.ResponseWriter, r *http.Request) bool {
 		if r.Method == http.MethodPost {
 			w.WriteHeader(http.StatusRequestEntityTooLarge)
@@ -307,7 +321,8 @@ func TestUnreachable(t *testing.T) {
 	closed := "127.0.0.1:" + testrelay.FixedPort(t)
 	want(t, examine(t, closed, "", Options{}), "address", Fail, "sluice serve")
 	want(t, examine(t, "unix:"+filepath.Join(t.TempDir(), "none"), "", Options{}), "address", Fail, "no such socket")
-	want(t, examine(t, "http://name.invalid:1", "", Options{Timeout: shortTimeout}), "address", Fail, "DNS")
+	// A name with an empty label fails without a DNS query.
+	want(t, examine(t, "http://name..invalid:1", "", Options{Timeout: shortTimeout}), "address", Fail, "DNS")
 }
 
 func TestTLS(t *testing.T) {
@@ -386,11 +401,11 @@ func TestInterrupted(t *testing.T) {
 	var cancelled time.Time
 	_, err = Run(ctx, Options{Relay: c, Timeout: patience, heartbeat: time.Hour, Each: func(f Finding) {
 		seen++
-		if f.Check == "admin" { // the heartbeat is next
+		if seen == checkCount-1 { // the heartbeat is next
 			time.AfterFunc(50*time.Millisecond, func() { cancelled = time.Now(); cancel() })
 		}
 	}})
-	if !errors.Is(err, context.Canceled) || seen != 13 {
+	if !errors.Is(err, context.Canceled) || seen != checkCount-1 {
 		t.Errorf("%d findings, %v", seen, err)
 	}
 	if took := time.Since(cancelled); took > patience {
@@ -416,7 +431,7 @@ func TestReport(t *testing.T) {
 	}
 	text, err := json.Marshal(report)
 	var back Report
-	if err != nil || json.Unmarshal(text, &back) != nil || len(back.Findings) != 14 || back.Findings[0].Check != "address" {
+	if err != nil || json.Unmarshal(text, &back) != nil || len(back.Findings) != checkCount || back.Findings[0].Check != "address" {
 		t.Errorf("%s, %v", text, err)
 	}
 	for _, c := range []struct {

@@ -9,6 +9,9 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,6 +29,17 @@ const (
 	// it, and the others must not, on a slow machine either.
 	shortTimeout = 5 * time.Second
 )
+
+func TestMain(m *testing.M) {
+	testrelay.Main()
+	os.Exit(m.Run())
+}
+
+// checkCount is the number of findings in every report.
+const checkCount = 21
+
+// ruleNumber matches a rule of a contract, which means nothing to a user.
+var ruleNumber = regexp.MustCompile(`[ (](R|B|F|S|DR)\d{1,3}\b`)
 
 // startRelay runs a relay until the test ends and returns its URL.
 func startRelay(t *testing.T, settings ...string) string {
@@ -73,9 +87,11 @@ func examineClient(t *testing.T, c *client.Relay, o Options) map[string]Finding 
 		found[f.Check] = f
 		if line := f.Line(false); strings.Contains(line, "SECRET") || strings.Contains(line, "\x1b") {
 			t.Errorf("R15: %q", line)
+		} else if ruleNumber.MatchString(line) {
+			t.Errorf("a rule number in %q", line)
 		}
 	}
-	if len(found) != 14 {
+	if len(found) != checkCount {
 		t.Errorf("%d checks", len(found))
 	}
 	return found
@@ -99,7 +115,7 @@ func want(t *testing.T, found map[string]Finding, check string, v Verdict, texts
 func onlyThese(t *testing.T, found map[string]Finding, checks ...string) {
 	t.Helper()
 	for name, f := range found {
-		if (f.Verdict == Warn || f.Verdict == Fail) && !strings.Contains(strings.Join(checks, " "), name) {
+		if (f.Verdict == Warn || f.Verdict == Fail) && !slices.Contains(checks, name) {
 			t.Errorf("%s", f.Line(false))
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // passOn is what a location needs for streams and WebSockets, as
@@ -115,11 +117,11 @@ func TestNginx(t *testing.T) {
 		},
 		{
 			"no upgrade", relay, "proxy_buffering off;", false, "websocket", Fail,
-			[]string{"404", "proxy_http_version 1.1"},
+			[]string{"426", "drops the Upgrade header", "proxy_http_version 1.1"},
 			[]string{"publish"},
 		},
 		{"a short timeout", relay, strings.Replace(passOn, "120s", "8s", 1), true, "heartbeat", Fail, []string{" after ", "on the stream", "proxy_read_timeout"}, nil},
-		{"no relay behind", "http://127.0.0.1:1", passOn, false, "health", Fail, []string{"502", "does not reach the relay"}, nil},
+		{"no relay behind", "http://127.0.0.1:" + testrelay.FixedPort(t), passOn, false, "health", Fail, []string{"502", "does not reach the relay"}, nil},
 		{"no token comes through", relay, passOn + `proxy_set_header Authorization "";`, false, "token", Fail, []string{"pass Authorization on"}, nil},
 		{"bodies of 100 bytes", relay, passOn + "client_max_body_size 100;", false, "publish", Fail, []string{"413", "client_max_body_size"}, nil},
 	} {

@@ -50,6 +50,21 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 		time.Duration(health.Uptime)*time.Second, *health.Sessions, health.Subscribers, health.Connections)
 }
 
+const adviceUnready = "the relay is shutting down, is overloaded, or cannot write a store: see its log and the disk of SLUICE_DATA"
+
+// checkReady asks for readiness on the relay's own port.
+func (d *doctor) checkReady(ctx context.Context) finding {
+	switch a, err := d.ask(ctx, http.MethodGet, "/readyz", d.Relay.Token, nil); {
+	case err != nil:
+		return fail("GET /readyz: "+err.Error(), "see the log of the relay, and of the proxy in front")
+	case a.status == http.StatusServiceUnavailable:
+		return fail("GET /readyz: "+a.told(), adviceUnready)
+	case a.status != http.StatusOK:
+		return skip("/readyz is not served at this address: %s", a.told())
+	}
+	return ok("the relay is ready")
+}
+
 // checkToken finds out who may use the relay (R40, R41).
 func (d *doctor) checkToken(ctx context.Context) finding {
 	const path = "/.well-known/aep"
@@ -174,17 +189,20 @@ func (d *doctor) checkKeepAlive(ctx context.Context) finding {
 
 // checkOrigin finds out what web pages may do (R36, R38).
 func (d *doctor) checkOrigin(ctx context.Context) finding {
-	a, err := d.ask(ctx, http.MethodOptions, "/stream", "", http.Header{
-		"Origin": {foreignOrigin}, "Access-Control-Request-Method": {"GET"}, "Access-Control-Request-Headers": {"authorization"},
-	})
-	if err != nil {
-		return fail("OPTIONS /stream: "+err.Error(), "see the log of the relay, and of the proxy in front")
+	// Dashboards read the discovery document at /events before they ask for history.
+	for _, path := range []string{"/stream", "/events"} {
+		a, err := d.ask(ctx, http.MethodOptions, path, "", http.Header{
+			"Origin": {foreignOrigin}, "Access-Control-Request-Method": {"GET"}, "Access-Control-Request-Headers": {"authorization"},
+		})
+		if err != nil {
+			return fail("OPTIONS "+path+": "+err.Error(), "see the log of the relay, and of the proxy in front")
+		}
+		if a.status != http.StatusNoContent || a.header.Get("Access-Control-Allow-Origin") != "*" {
+			return warn("OPTIONS "+path+": "+a.told()+", and not 204 with Access-Control-Allow-Origin: *",
+				"web pages of other origins cannot follow: let the proxy in front pass OPTIONS on, and the headers Access-Control-* back")
+		}
 	}
-	if a.status != http.StatusNoContent || a.header.Get("Access-Control-Allow-Origin") != "*" {
-		return warn("OPTIONS /stream: "+a.told()+", and not 204 with Access-Control-Allow-Origin: *",
-			"web pages of other origins cannot follow: let the proxy in front pass OPTIONS on, and the headers Access-Control-* back")
-	}
-	a, err = d.ask(ctx, http.MethodGet, "/connections", d.Relay.Token, http.Header{"Origin": {foreignOrigin}})
+	a, err := d.ask(ctx, http.MethodGet, "/connections", d.Relay.Token, http.Header{"Origin": {foreignOrigin}})
 	switch {
 	case err != nil:
 		return fail("GET /connections: "+err.Error(), "see the log of the relay, and of the proxy in front")

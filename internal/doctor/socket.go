@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // socket is an open WebSocket after its hello, read by a goroutine.
@@ -44,17 +46,17 @@ func (f socketFrame) clock() finding {
 	return skew(t, t.Add(time.Millisecond), f.at, f.at, "by the relay's ping")
 }
 
-// refused tells of a handshake that was answered with something else.
+// refused is an answer with another status than the expected one.
 type refused struct{ answer *answer }
 
 func (e *refused) Error() string { return e.answer.told() }
 
-// openSocket dials and says hello. The error may be a *refused.
-func (d *doctor) openSocket(ctx context.Context) (*socket, error) {
-	dialing, cancel := context.WithTimeout(ctx, d.Timeout)
+// dial makes a WebSocket handshake. The error may be a *refused.
+func (d *doctor) dial(ctx context.Context, path string, subprotocols ...string) (*websocket.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	conn, response, err := websocket.Dial(dialing, d.Relay.URL("/socket", nil), &websocket.DialOptions{
-		HTTPClient: d.http, HTTPHeader: d.Relay.Header(),
+	conn, response, err := websocket.Dial(ctx, d.Relay.URL(path, nil), &websocket.DialOptions{
+		HTTPClient: d.http, HTTPHeader: d.Relay.Header(), Subprotocols: subprotocols,
 	})
 	if err != nil {
 		if response != nil && response.StatusCode != http.StatusSwitchingProtocols {
@@ -62,6 +64,17 @@ func (d *doctor) openSocket(ctx context.Context) (*socket, error) {
 			return nil, &refused{&answer{response.StatusCode, response.Header, body, response}}
 		}
 		return nil, reason(err)
+	}
+	return conn, nil
+}
+
+// openSocket dials and says hello. The error may be a *refused.
+func (d *doctor) openSocket(ctx context.Context) (*socket, error) {
+	dialing, cancel := context.WithTimeout(ctx, d.Timeout)
+	defer cancel()
+	conn, err := d.dial(dialing, "/socket")
+	if err != nil {
+		return nil, err
 	}
 	conn.SetReadLimit(maxBlock)
 	reading, stopReading := context.WithCancel(ctx)
@@ -144,6 +157,9 @@ func (d *doctor) checkSocket(ctx context.Context) finding {
 	if no, is := errors.AsType[*refused](err); is {
 		return fail("GET /socket with an upgrade: "+no.Error(), adviceUpgrade(no.answer))
 	}
+	if client.Refused(err) {
+		return fail("GET /socket with an upgrade: "+err.Error(), "let the forward proxy allow CONNECT to the relay's port, or list the relay in NO_PROXY")
+	}
 	if err != nil {
 		return fail("GET /socket with an upgrade: "+err.Error(), adviceUpgrade(nil))
 	}
@@ -169,7 +185,9 @@ func adviceUpgrade(a *answer) string {
 		return passOn
 	case a.status == http.StatusUnauthorized:
 		return "the token does not come through: let the proxy in front pass Authorization on"
-	case a.status == http.StatusForbidden:
+	case a.status == http.StatusUpgradeRequired:
+		return "a proxy drops the Upgrade header; " + passOn
+	case a.status == http.StatusForbidden, a.status == http.StatusTooManyRequests:
 		return adviceStatus(a.status)
 	case a.status == http.StatusBadGateway, a.status == http.StatusServiceUnavailable, a.status == http.StatusGatewayTimeout:
 		return adviceStatus(a.status)
