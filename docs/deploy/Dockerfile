@@ -1,5 +1,5 @@
-# Image of the sluice relay: one static binary on nothing, as a user without
-# rights. From the top of the repository:
+# Image of the sluice relay: one static binary and the certificate authorities,
+# run as an unprivileged user. From the top of the repository:
 #
 #   docker build -f docs/deploy/Dockerfile --build-arg VERSION=v1.0.0 -t sluice .
 #   docker run --rm -p 8787:8787 --ulimit nofile=65536 \
@@ -26,16 +26,20 @@ RUN go build -trimpath -buildvcs=false -ldflags "-X main.buildVersion=${VERSION}
 
 FROM scratch
 COPY --from=build /sluice /sluice
-# What the sync relay stores (docs/sync.md): mount a volume here.
+# For wss:// and https:// peers. To trust a private authority too, mount its
+# certificate as another file in /etc/ssl/certs.
+COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
+# Mount a volume here that user 65532 can write. With a read-only root and no
+# volume the relay starts only with SLUICE_SURFACES=aep, which stores nothing.
 COPY --from=build --chown=65532:65532 /data /data
 ENV SLUICE_DATA=/data
 VOLUME /data
 USER 65532:65532
 EXPOSE 8787
 # The farewell takes up to 10 s, which is what "docker stop" waits. With
-# SLUICE_DRAIN give it more: docker stop -t 75.
+# SLUICE_SHUTDOWN_DELAY or SLUICE_DRAIN give it more: docker stop -t 75.
 STOPSIGNAL SIGTERM
 # There is no HEALTHCHECK, since there is nothing here to run one with: ask
-# GET /healthz from outside.
+# GET /healthz (alive) and GET /readyz (ready) from outside.
 ENTRYPOINT ["/sluice"]
 CMD ["serve"]

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -97,9 +98,54 @@ func TestUnitVerifies(t *testing.T) {
 	if err := os.WriteFile(path, []byte(unit), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := exec.Command(binary, "verify", "--man=no", path).CombinedOutput()
+	socket := filepath.Join(filepath.Dir(path), "sluice.socket")
+	if err := os.WriteFile(socket, []byte(readDeploy(t, "sluice.socket")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	out, err := exec.Command(binary, "verify", "--man=no", path, socket).CombinedOutput()
 	if err != nil || len(out) != 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
+	}
+}
+
+// The socket unit listens where the proxies connect, on loopback only.
+func TestSameHostFilesUseLoopback(t *testing.T) {
+	t.Parallel()
+	const addr = "127.0.0.1:8787"
+	if got := settings(readDeploy(t, "sluice.socket"), "ListenStream"); !slices.Equal(got, []string{addr}) {
+		t.Errorf("ListenStream: %q, want %s", got, addr)
+	}
+	for _, kind := range proxyKinds {
+		if text := readDeploy(t, kind.snippet); !strings.Contains(text, addr) || !strings.Contains(text, "AEP_HOST=127.0.0.1") {
+			t.Errorf("%s does not show the relay on loopback", kind.snippet)
+		}
+	}
+}
+
+// Cloud load balancers reuse an idle connection for 600 s. A proxy behind one
+// must not close it first.
+func TestProxiesOutlastLoadBalancers(t *testing.T) {
+	t.Parallel()
+	for name, pattern := range map[string]string{
+		"nginx.conf":  `(?s)\nserver \{.*\n +keepalive_timeout +(\w+);`,
+		"haproxy.cfg": `\n +timeout http-keep-alive +(\w+)`,
+	} {
+		match := regexp.MustCompile(pattern).FindStringSubmatch(readDeploy(t, name))
+		if match == nil {
+			t.Errorf("%s sets no keep-alive time for clients", name)
+		} else if d, err := time.ParseDuration(match[1]); err != nil || d <= 600*time.Second {
+			t.Errorf("%s keeps idle clients for %s, want more than 600 s", name, match[1])
+		}
+	}
+}
+
+// The final stage has certificate authorities where crypto/x509 looks first.
+func TestImageHasCertificateAuthorities(t *testing.T) {
+	t.Parallel()
+	const bundle = "/etc/ssl/certs/ca-certificates.crt"
+	_, image, _ := strings.Cut(readDeploy(t, "Dockerfile"), "\nFROM scratch")
+	if !strings.Contains(image, "\nCOPY --from=build "+bundle+" "+bundle+"\n") {
+		t.Errorf("the image lacks %s", bundle)
 	}
 }
 

@@ -207,3 +207,24 @@ func (f *fixture) awaitSubscribers(n int64) time.Duration {
 		<-tick.C
 	}
 }
+
+// await polls until done reports true.
+func await(t *testing.T, what string, done func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("waited %v for %s", patience, what)
+		}
+	}
+}
+
+// request sends a request without a body. Headers are lines without their end.
+func request(t *testing.T, addr, method, target string, headers ...string) *relaytest.Response {
+	t.Helper()
+	lines := append([]string{method + " " + target + " HTTP/1.1", "Host: " + serverName}, headers...)
+	r, err := relaytest.Do(addr, method, strings.Join(lines, "\r\n")+"\r\n\r\n", patience)
+	if err != nil {
+		t.Fatalf("%s %s: %v", method, target, err)
+	}
+	return r
+}

@@ -31,10 +31,12 @@ type proxyKind struct {
 	configure func(t *testing.T, p *proxy, snippet string) (config string, args []string)
 }
 
-var proxyKinds = []proxyKind{
-	{"nginx", "nginx.conf", []string{"443 ssl http2;", "443 ;"}, configureNginx},
-	{"haproxy", "haproxy.cfg", []string{"bind :443 ssl ", "bind :443 # ssl "}, configureHAProxy},
-}
+var (
+	nginx   = proxyKind{"nginx", "nginx.conf", []string{"443 ssl http2;", "443 ;"}, configureNginx}
+	haproxy = proxyKind{"haproxy", "haproxy.cfg", []string{"bind :443 ssl ", "bind :443 # ssl "}, configureHAProxy}
+
+	proxyKinds = []proxyKind{nginx, haproxy}
+)
 
 // proxy is one running proxy.
 type proxy struct {

@@ -123,7 +123,7 @@ func TestRequestHeads(t *testing.T) {
 		}
 		seen := make(chan *http.Request, 64)
 		server := &http.Server{Handler: http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/healthz" { // HAProxy asks on its own
+			if r.URL.Path != "/readyz" { // HAProxy asks on its own
 				seen <- r
 			}
 		})}
@@ -204,7 +204,7 @@ func TestNoTokenInLogs(t *testing.T) {
 		if err := f.shutdown(); err != nil {
 			t.Error(err)
 		}
-		get("/after", map[string]int{"nginx": 502, "haproxy": 503}[kind.name])
+		get("/after", awayStatus[kind.name])
 		tick := time.NewTicker(5 * time.Millisecond)
 		defer tick.Stop()
 		deadline := time.Now().Add(patience)
