@@ -182,17 +182,18 @@ func TestStoppedReaderIsCut(t *testing.T) {
 		f := start(t, kind)
 		stopped, direct := f.live(), f.live(f.back)
 		f.awaitSubscribers(2)
-		const size = 64 << 10
-		sent := uint64(0)
-		for ; sent < 1000 && f.subscribers() == 2; sent++ {
-			e := relaytest.Padded("s", sent, "notice", size)
-			f.post(e.JSON())
+		// Up to 48 MiB fill the buffers on the way and stay within the log's window.
+		// Small events follow until the relay counts the reader as stalled.
+		sent, size := uint64(0), 256<<10
+		await(t, "the relay to disconnect the reader", func() bool {
+			if sent == 192 {
+				size = 1
+			}
+			f.post(relaytest.Padded("s", sent, "notice", size).JSON())
 			f.block(direct, "data: ")
-		}
-		t.Logf("cut after %d KiB, of which the relay queues up to 8,192", sent*size>>10)
-		if f.subscribers() != 1 {
-			t.Errorf("not cut after %d KiB", sent*size>>10)
-		}
+			sent++
+			return f.subscribers() == 1
+		})
 		for seq := uint64(0); ; seq++ {
 			b, err := stopped.Next(patience)
 			if err != nil {
