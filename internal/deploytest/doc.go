@@ -10,6 +10,9 @@
 // Clients speak TLS through a tunnel of this package, which lets the clients of
 // package relaytest, who know TCP only, talk to a TLS port.
 //
+// TestBrowser controls a page of another origin in headless Chromium, with the
+// relay alone and behind both proxies. It runs under "make test-clients" only.
+//
 // Thread rule: a fixture belongs to its test; tests run in parallel, each with
 // a relay and a proxy of its own.
 //
