@@ -103,7 +103,7 @@ func (s *Surface) logRefusal(sc *aep.Scanner, transport string, client netip.Add
 }
 
 func (s *Surface) logRefusalOf(from sender, transport string, client netip.Addr, now time.Time, reason string) {
-	if skipped, ok := s.lines.Allow(now); ok {
+	if skipped, ok := s.refusalLines.of(from.source).Allow(now); ok {
 		s.cfg.Log.Warn("events refused", "reason", reason, "source", from.source, "agent", from.agent,
 			"session", from.session, "transport", transport, "client", client.String(), "lines_left_out", skipped)
 	}
