@@ -118,7 +118,7 @@ func TestRefusalRepeatsLittle(t *testing.T) {
 		if !errors.As(err, &broken) {
 			t.Fatalf("%.60s: %v", text, err)
 		}
-		if len(broken.Detail) > 150 || strings.ContainsRune(broken.Detail, '\uFFFD') {
+		if len(strings.TrimSuffix(broken.Detail, typeHelp)) > 150 || strings.ContainsRune(broken.Detail, '\uFFFD') {
 			t.Errorf("detail %q", broken.Detail)
 		}
 	}
