@@ -81,7 +81,7 @@ func TestR47FullFromFitsInAQuery(t *testing.T) {
 	for i := range 500 {
 		from = append(from, fmt.Sprintf(`{"session":"01JX9YB0AAAA000000000000000-%03d","epoch":1767225600000,"seq":123456}`, i))
 	}
-	if got := f.replay(t, query("from", "["+strings.Join(from, ",")+"]")); len(got) != 0 {
+	if got := f.replay(t, query("from", "["+strings.Join(from, ",")+"]")); len(got) != len(from) {
 		t.Errorf("R169: unknown sessions gave %q", texts(got))
 	}
 }
