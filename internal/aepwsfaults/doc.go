@@ -1,6 +1,7 @@
 // Package aepwsfaults holds what hurts the aep-0.1 binding from outside: the real
 // program is killed at random moments under load, its log is taken away or
-// damaged, its disk fills up, subscribers take nothing, and those of the
+// damaged, its disk fills up, a second relay shares its directory, its tokens are
+// rotated, subscribers take nothing, and those of the
 // contract's hard cases are played on raw sockets that need a whole relay. It has
 // tests only.
 //

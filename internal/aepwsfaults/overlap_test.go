@@ -2,6 +2,8 @@ package aepwsfaults
 
 import (
 	"fmt"
+	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -110,4 +112,25 @@ func TestOverlapDeadLetters(t *testing.T) {
 			}
 		}
 	}
+}
+
+// A log that cannot be written fails /readyz, which recovers without traffic.
+func TestReadinessFollowsTheLog(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	p := start(t, dir)
+	join(t, p.Addr, "publisher").mustPublish(t, plain("e"))
+	if err := os.Rename(dir, dir+".away"); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "unready", func() bool {
+		status, body := readiness(t, p)
+		return status == http.StatusServiceUnavailable && strings.Contains(body, "aepws")
+	})
+	if err := os.Rename(dir+".away", dir); err != nil {
+		t.Fatal(err)
+	}
+	await(t, "ready", func() bool {
+		status, _ := readiness(t, p)
+		return status == http.StatusOK
+	})
 }

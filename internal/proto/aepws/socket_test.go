@@ -429,3 +429,13 @@ func TestWriteTimeout(t *testing.T) {
 	}
 	r.wantRecords("B42", "opened", "lost")
 }
+
+// B38: the pings and requests of one read do not cost a write each.
+func TestPongsShareAWrite(t *testing.T) {
+	w := newRig(t, rigConfig{}).open("s")
+	before := w.Writes
+	w.say(strings.Repeat(clientFrame(relaytest.OpPing, "p")+text(`{"type":"capabilities.requested"}`), 10))
+	if frames, writes := len(w.frames()), w.Writes-before; frames != 20 || writes > 2 {
+		t.Errorf("%d answers in %d writes", frames, writes)
+	}
+}
