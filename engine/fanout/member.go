@@ -1,6 +1,10 @@
 package fanout
 
-import "github.com/sluice-relay/sluice/engine/stream"
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
 
 // Cut is why a member was ended by the engine.
 type Cut uint8
@@ -353,14 +357,20 @@ func (m *Member) park() {
 	}
 }
 
-// sendReplies sends the replies whose barrier is not after p.
+// sendReplies sends the replies whose barrier is not after p. Small ones share
+// a write, so that thousands of them do not hold up the loop.
 func (m *Member) sendReplies(p stream.Pos) {
-	for m.replies.count() > 0 && m.replies.list[0].barrier <= p {
-		m.sendReply()
+	due := func() bool { return m.replies.count() > 0 && m.replies.list[0].barrier <= p }
+	for due() {
+		frames := slices.Clip(m.popReply()) // shared: append must copy
+		for due() && len(frames)+len(m.replies.list[0].frame) <= ownBytes {
+			frames = append(frames, m.popReply()...)
+		}
+		m.out.sendOrdered(frames)
 	}
 }
 
-func (m *Member) sendReply() {
+func (m *Member) popReply() []byte {
 	q := m.replies
 	frame := q.list[0].frame
 	q.list[0] = reply{}
@@ -368,7 +378,7 @@ func (m *Member) sendReply() {
 	if q.list = q.list[1:]; len(q.list) == 0 {
 		m.replies = nil
 	}
-	m.out.sendOrdered(frame)
+	return frame
 }
 
 // Close ends the member: it is gone from its group at once, and so is the

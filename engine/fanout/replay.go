@@ -95,7 +95,7 @@ func (m *Member) feedStep() (more bool) {
 	switch edge := m.set.edge(); {
 	case m.replies.count() > 0 && (m.replays || m.replies.list[0].barrier <= m.cursor):
 		barrier := m.replies.list[0].barrier
-		m.sendReply()
+		m.out.sendOrdered(m.popReply())
 		m.settle(max(barrier, m.cursor))
 	case m.tasks != nil && (m.replays || m.tasks.sub.from <= m.cursor):
 		m.replays = true
