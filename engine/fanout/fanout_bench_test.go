@@ -3,6 +3,7 @@ package fanout_test
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/session"
@@ -18,6 +19,7 @@ type bench struct {
 }
 
 func newBench(limits fanout.Limits) *bench {
+	limits.StallAfter = 5 * time.Second // as in the relay
 	return &bench{Engine: simloop.New(simloop.Config{
 		Limits:  limits,
 		Buffers: session.Config{EventsPerSession: 20_000, Sessions: 20_000},
