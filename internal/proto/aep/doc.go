@@ -11,7 +11,8 @@
 //
 // The way in is one call, Surface.ingest, between admitting an event and
 // appending it. Ingest waits for loops that are half a window behind
-// (hasRoom), and never for a consumer (R425).
+// (hasRoom), and never for a consumer (R425). What the buffers lose on the way,
+// to the session limit or a reused id, is counted and logged (retention).
 //
 // The contract is AEP 0.1; rules are cited as R<n>.
 package aep
