@@ -49,10 +49,10 @@ func (s *suite) stalls(ctx context.Context) error {
 	name := fmt.Sprintf("%d that stall beside %d that read", s.o.Stalled, s.o.Healthy)
 	s.add(name, "frames/s in bursts, with them; without them", "%.0f; %.0f", median(with), median(without))
 	s.add(name, "ratio of one round", "%s", spread(ratio))
-	s.add(name, "F37: twice the bound and a frame each", "%.1f MiB", s.bound()/mib)
+	s.add(name, "memory limit: twice the bound and a frame each", "%.1f MiB", s.bound()/mib)
 	s.add(name, "held by the ring's count; growth of the live heap; ratio", "%.1f MiB; %.1f MiB; %.3f",
 		median(held)/mib, median(heap)/mib, median(heap)/median(held))
-	s.add(name, "growth of the live heap as part of F37", "%.3f", median(heap)/s.bound())
+	s.add(name, "growth of the live heap as part of that limit", "%.3f", median(heap)/s.bound())
 	s.add(name, "growth of the resident memory meanwhile, GOGC=100", "%.1f MiB", median(resident)/mib)
 	s.add(name, "cut by ConsumerTooSlow past that; growth of the live heap then", "%.0f; %.1f MiB", median(slow), median(after)/mib)
 	return nil
@@ -111,7 +111,7 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 		return m, err
 	}
 	if m.slow > 0 {
-		return m, fmt.Errorf("firehoseload: %.0f consumers were cut before twice the bound (F32)", m.slow)
+		return m, fmt.Errorf("firehoseload: %.0f consumers were cut before twice the bound", m.slow)
 	}
 	heapHeld, residentHeld, err := r.memory()
 	if err != nil {
