@@ -78,6 +78,9 @@ func TestCommandsReadSecretsAlike(t *testing.T) {
 		wantSecretsRefused(t, name, args...)
 	}
 	f(config.EnvSyncAdmin, "sync", "compact")
+	f(config.EnvToken, "tail")
+	f(config.EnvAEPWSToken, "agent", "tail")
+	wantSecretsRefused(t, config.EnvPublishToken, "firehose", "publish", "--url", "unix:"+socketPath(t), "-")
 }
 
 func TestUnusablePhraseNamesItsVariable(t *testing.T) {
