@@ -54,6 +54,9 @@ func (v *View) Take(it Item) error {
 			v.Resets++
 			return nil
 		}
+		if s.reborn != 0 && it.Note.Earliest == s.next {
+			return nil // the new run does not know the session yet (R169)
+		}
 		if it.Note.Earliest <= s.next {
 			return fmt.Errorf("%w: R166: %s announced to be exhausted up to %d, stood at %v", ErrView, it.Note.Session, it.Note.Earliest, s)
 		}

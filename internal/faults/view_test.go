@@ -67,6 +67,7 @@ func TestView(t *testing.T) {
 		{"new run, nothing lost", []any{sealed(0), forget(1), sealed(1)}, nil, nil},
 		{"new run, some forgotten", []any{sealed(0), forget(5), sealed(5), sealed(6)}, nil, nil},
 		{"new run, forgotten and announced", []any{sealed(0), forget(5), exhausted(5), sealed(5)}, nil, nil},
+		{"R169: new run, unknown session", []any{sealed(0), forget(5), exhausted(1), sealed(5)}, nil, nil},
 		{"new run, hole behind its first", []any{sealed(0), forget(5), sealed(6)}, nil, faults.ErrView},
 		{"new run, not acknowledged before", []any{sealed(0), sealed(1), forget(1), sealed(1), sealed(2)}, nil, nil},
 		{"new run, before its first", []any{sealed(0), sealed(1), forget(1), sealed(0)}, nil, faults.ErrView},
