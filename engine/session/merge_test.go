@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -55,6 +56,36 @@ func TestR276Merge(t *testing.T) {
 		}
 		if fmt.Sprint(missed) != fmt.Sprint(marked) || seed%4 == 0 && len(missed) > 0 {
 			t.Errorf("seed %d: entries are missing in %v, markers in %v", seed, missed, marked)
+		}
+	}
+}
+
+// Under concurrent trimming and eviction, every entry comes or its session has a gap.
+func TestR276MergeConcurrently(t *testing.T) {
+	const puts = 4000
+	b, log := newBuffersKeeping(Config{EventsPerSession: 20, Sessions: 6, Gradual: true}, puts)
+	var wg sync.WaitGroup
+	defer wg.Wait()
+	for w := range 2 {
+		wg.Go(func() {
+			for i := w; i < puts; i += 2 {
+				b.Put(newEntry(fmt.Sprint(i%9), stream.Sequence{Seq: int64(i)}, 1), keyOf(uint64(i)))
+			}
+		})
+	}
+	for before := stream.Pos(0); before <= puts; {
+		before = log.Next()
+		from := max(before, 51) - 50
+		got, marked := map[*stream.Entry]bool{}, map[string]bool{}
+		m := b.Merge(from, before, nil)
+		for step, ok := m.Next(); ok; step, ok = m.Next() {
+			got[step.Entry] = true
+			marked[step.Session] = marked[step.Session] || step.Gap
+		}
+		for p := from; p < before; p++ {
+			if e, _ := log.At(p); !got[e] && !marked[e.Session] {
+				t.Fatalf("entry %d is missing without a gap", p)
+			}
 		}
 	}
 }
