@@ -70,10 +70,11 @@ Values of one flag are alternatives, flags hold together. --filter takes the
 relay's own filter language in their place. --capture is the level of detail
 that is asked for: what an event has above it is left out.
 
-The state file has a position for each session. It is of one relay, and of one
-tail at a time. A relay that was restarted is asked for everything that it
-holds of these sessions; the last 4,096 events printed are known again. If tail
-is killed, what was printed in the last second comes again.
+The state file has a position for each source and session. It belongs to one
+relay and to one tail at a time, and may be an empty file that is mounted by
+itself. After a restart the relay is asked for all that it holds of these
+sessions, and the last 4,096 events printed are recognised. If tail is killed,
+the events of the last second are printed again.
 
 Exit status: 0 ended by a signal, the end of --no-follow or of the reader of a
 pipe; 1 refused or failed; 78 the command line is wrong. Without --no-follow a

@@ -191,7 +191,7 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 		case isRetry:
 			f.link.Retry = time.Duration(min(it.n, client.MaxRetryAfter.Milliseconds())) * time.Millisecond
 		case isIncomplete:
-			f.complete = f.blank
+			f.complete, f.cutShort = f.blank, true
 			f.notice(Notice{Kind: Incomplete})
 		}
 		if err != nil {
@@ -203,8 +203,12 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 
 // takes reports whether events of a session are taken from a replay of all.
 func (f *follower) takes(r *request, session string) bool {
-	t := f.tracks.bySession[session]
-	return t != nil && (t.waiting == r.index || t.born == f.connection)
+	for _, t := range f.tracks.bySession[session] {
+		if t.waiting == r.index || t.born == f.connection {
+			return true
+		}
+	}
+	return false
 }
 
 // accepted takes note that there is a connection.

@@ -13,6 +13,9 @@
 //     seen, and the few events seen above it. From there a connection resumes
 //     (R165). A filter on more than sessions hides which numbers are missing;
 //     then the position lags the newest event by a few.
+//   - A session is a source and a name. A relay resumes by name alone, so a name
+//     that sources share is resumed from the lowest of their positions, and what
+//     the others have had is dropped.
 //   - The first event of a session may have overtaken others. Where these are
 //     owed, the position begins before the epoch's first event.
 //   - Of such a position, and of everything, the relay does not say what is gone

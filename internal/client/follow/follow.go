@@ -19,9 +19,7 @@ type follower struct {
 	o    Options
 	sink Sink
 	now  func() time.Time
-	// named has the sessions that the filter demands, nil if it does not; hides
-	// tells that it demands more.
-	named []string
+	// hides: the filter demands more than sessions.
 	hides bool
 
 	tracks    *tracks
@@ -44,7 +42,9 @@ type follower struct {
 	restarted bool
 
 	// While one connection catches up.
+	known     map[string]bool // names with a position when it began
 	searching bool
+	cutShort  bool // the search was given up
 	late      bool // sessions that are found may lack their beginning
 	// complete: sessions that are met now began since this began, or are wanted
 	// whole, or the relay has just shown all of them that it holds. What is below
@@ -84,8 +84,7 @@ func (g guard) Flush() error {
 // as they are; ErrOptions; ErrState; ErrTooLong; a *client.Refusal; with Once
 // ErrGaveUp.
 func Follow(ctx context.Context, o Options, sink Sink) error {
-	filter, err := o.resolve()
-	if err != nil {
+	if err := o.resolve(); err != nil {
 		return err
 	}
 	hides, window := hides(o.Filter), maxAbove
@@ -94,14 +93,14 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	}
 	memory := newMemory(o.Remember)
 	f := &follower{
-		o: o, sink: guard{sink}, now: time.Now, named: filter.Sessions(), hides: hides,
+		o: o, sink: guard{sink}, now: time.Now, hides: hides,
 		tracks: newTracks(window, memory.put), memory: memory, fromLimit: maxFrom,
 		heard: time.Now(), link: newReconnector(o.pause, sink.Notice),
 	}
 	if err := f.begin(); err != nil {
 		return err
 	}
-	err = f.run(ctx)
+	err := f.run(ctx)
 	if wrapped, ok := errors.AsType[client.SinkError](err); ok {
 		return wrapped.Err // what was not taken must come again
 	}
@@ -121,7 +120,7 @@ func (f *follower) begin() error {
 	}
 	for _, p := range f.o.From {
 		if f.tracks.bySession[p.Session] == nil {
-			f.tracks.start(p.Session, point{p.Epoch, p.Seq}, 0)
+			f.tracks.start(key{p.Session, anySource}, point{p.Epoch, p.Seq}, 0)
 		}
 	}
 	return f.save() // or it would be known too late that it cannot be written

@@ -64,20 +64,19 @@ type Options struct {
 }
 
 // resolve checks the options and fills in what is not set.
-func (o *Options) resolve() (*aep.Filter, error) {
-	filter, err := aep.ParseFilter([]byte(o.Filter))
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+func (o *Options) resolve() error {
+	if _, err := aep.ParseFilter([]byte(o.Filter)); err != nil {
+		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
 	if _, err := aep.ParseCeilingQuery([]byte(o.Ceiling)); err != nil {
-		return nil, fmt.Errorf("%w: capture: %w", ErrOptions, err)
+		return fmt.Errorf("%w: capture: %w", ErrOptions, err)
 	}
 	if o.All && len(o.From) > 0 {
-		return nil, fmt.Errorf("%w: everything, and positions", ErrOptions)
+		return fmt.Errorf("%w: everything, and positions", ErrOptions)
 	}
 	for _, p := range o.From {
 		if p.Session == "" || p.Epoch < 0 || p.Seq < -1 {
-			return nil, fmt.Errorf("%w: position %q:%d:%d", ErrOptions, p.Session, p.Epoch, p.Seq)
+			return fmt.Errorf("%w: position %q:%d:%d", ErrOptions, p.Session, p.Epoch, p.Seq)
 		}
 	}
 	o.All = o.All || o.Once && len(o.From) == 0
@@ -88,7 +87,7 @@ func (o *Options) resolve() (*aep.Filter, error) {
 	if o.pause == nil {
 		o.pause = client.Pause
 	}
-	return filter, nil
+	return nil
 }
 
 // Selection is a filter in the words of a command line. Values of one field are

@@ -424,7 +424,7 @@ func TestForgottenBegins(t *testing.T) {
 		if forgotten {
 			want.Seq = 5
 		}
-		if got := f.tracks.bySession["s"].position(); got != want {
+		if got := f.tracks.lowest("s").position(); got != want {
 			t.Errorf("forgotten %v: %v, want %v", forgotten, got, want)
 		}
 	}

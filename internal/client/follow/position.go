@@ -9,11 +9,11 @@ import (
 )
 
 const (
-	// maxSessions bounds the sessions with a position.
+	// maxSessions bounds the positions: one for each source and session.
 	maxSessions = 10_000
 	// maxAbove is how many events of a session may lie above its position while
-	// something below them is missing. Emitters that share a session, or one
-	// that sends on several connections, overtake each other by less.
+	// something below them is missing. Events that an emitter sends on several
+	// connections overtake each other by less.
 	maxAbove = 64
 	// maxAboveHidden is the same where a filter hides what is missing: so many
 	// events are read again, and dropped, after a reconnect.
@@ -40,10 +40,19 @@ type seen struct {
 	id identity
 }
 
+// key names a session. Emitters that use one name have a session each
+// (AEP-0001, section 5.2), although the relay keeps them in one buffer (R160).
+type key struct{ session, source string }
+
+// anySource is the source of a position that was given by name alone: by
+// Options.From or by a state file without sources. Such a base position stands
+// in for all sources until a search has given each its own.
+const anySource = ""
+
 // track is what is known of one session: everything up to done was seen, or is
 // not owed; of what is above, the events in above were seen, ascending.
 type track struct {
-	name  string
+	key
 	done  point
 	above []seen
 
@@ -56,11 +65,15 @@ type track struct {
 	// read is the last event of an earlier relay, until this one has told where
 	// the session begins; nil otherwise.
 	read *point
+	// own: the source is known to be behind the base position, which therefore
+	// does not apply to it.
+	own bool
 }
 
 // tracks are the sessions with a position.
 type tracks struct {
-	bySession map[string]*track
+	bySession map[string]map[string]*track // and by source
+	count     int
 	window    int // of events above a position
 	stamp     uint64
 	// absorbed is told of each event that a position has reached from below:
@@ -69,40 +82,87 @@ type tracks struct {
 }
 
 func newTracks(window int, absorbed func(identity)) *tracks {
-	return &tracks{bySession: map[string]*track{}, window: window, absorbed: absorbed}
+	return &tracks{bySession: map[string]map[string]*track{}, window: window, absorbed: absorbed}
 }
 
-// start gives a session its position. Any that it had is replaced. A name that
-// no request could repeat gets none.
-func (ts *tracks) start(name string, done point, born int) (t *track, forgotten bool) {
-	if !utf8.ValidString(name) {
+// get returns a session's track, or nil.
+func (ts *tracks) get(k key) *track { return ts.bySession[k.session][k.source] }
+
+// base returns the base position for a name, or nil.
+func (ts *tracks) base(session string) *track { return ts.bySession[session][anySource] }
+
+// sources returns how many sources are known to use a name.
+func (ts *tracks) sources(session string) int {
+	if ts.base(session) != nil {
+		return len(ts.bySession[session]) - 1
+	}
+	return len(ts.bySession[session])
+}
+
+// lowest returns the track from which a name is resumed, or nil.
+func (ts *tracks) lowest(session string) *track {
+	lowest := ts.base(session)
+	for _, t := range ts.bySession[session] {
+		if t.source != anySource && (lowest == nil || lowest.source == anySource || t.done.compare(lowest.done) < 0) {
+			lowest = t
+		}
+	}
+	return lowest
+}
+
+// all iterates over the tracks in any order.
+func (ts *tracks) all(yield func(*track) bool) {
+	for _, sources := range ts.bySession {
+		for _, t := range sources {
+			if !yield(t) {
+				return
+			}
+		}
+	}
+}
+
+// start gives a session without a position its first. A name that no request
+// could repeat gets none.
+func (ts *tracks) start(k key, done point, born int) (t *track, forgotten bool) {
+	if !utf8.ValidString(k.session) {
 		return nil, false
 	}
-	if _, ok := ts.bySession[name]; !ok && len(ts.bySession) >= maxSessions {
+	if ts.count >= maxSessions {
 		ts.forget()
 		forgotten = true
 	}
 	ts.stamp++
-	t = &track{name: name, done: done, stamp: ts.stamp, born: born}
-	ts.bySession[name] = t
+	t = &track{key: k, done: done, stamp: ts.stamp, born: born}
+	if ts.bySession[k.session] == nil {
+		ts.bySession[k.session] = map[string]*track{}
+	}
+	ts.bySession[k.session][k.source] = t
+	ts.count++
 	return t, forgotten
+}
+
+// remove drops a track. The events above its position may come again.
+func (ts *tracks) remove(t *track) {
+	for _, s := range t.above {
+		ts.absorbed(s.id)
+	}
+	delete(ts.bySession[t.session], t.source)
+	if len(ts.bySession[t.session]) == 0 {
+		delete(ts.bySession, t.session)
+	}
+	ts.count--
 }
 
 // forget drops the sixteenth part that is longest without an event.
 func (ts *tracks) forget() {
 	for _, t := range ts.newest()[maxSessions-maxSessions/16:] {
-		delete(ts.bySession, t.name)
+		ts.remove(t)
 	}
 }
 
 // newest returns the sessions, the last active first.
 func (ts *tracks) newest() []*track {
-	all := make([]*track, 0, len(ts.bySession))
-	for _, t := range ts.bySession {
-		all = append(all, t)
-	}
-	slices.SortFunc(all, func(a, b *track) int { return cmp.Compare(b.stamp, a.stamp) })
-	return all
+	return slices.SortedFunc(ts.all, func(a, b *track) int { return cmp.Compare(b.stamp, a.stamp) })
 }
 
 // advance takes note of an event that was handed on.
@@ -128,7 +188,7 @@ func (ts *tracks) advance(t *track, at point, id identity) {
 // rewind sets all positions to the beginning: the relay is another. What comes
 // again is known by its identity. It reports whether there are any.
 func (ts *tracks) rewind() bool {
-	for _, t := range ts.bySession {
+	for t := range ts.all {
 		last := t.done
 		for _, s := range t.above {
 			ts.absorbed(s.id)
@@ -163,12 +223,12 @@ func (ts *tracks) absorb(t *track) {
 	t.above = slices.Delete(t.above, 0, n)
 }
 
-// has reports whether an event above the position is id.
+// has reports whether an event above the position is id. t may be nil.
 func (t *track) has(id identity) bool {
-	return slices.ContainsFunc(t.above, func(s seen) bool { return s.id == id })
+	return t != nil && slices.ContainsFunc(t.above, func(s seen) bool { return s.id == id })
 }
 
 // position returns where to resume (R165).
 func (t *track) position() aep.Position {
-	return aep.Position{Session: t.name, Epoch: t.done.epoch, Seq: t.done.seq}
+	return aep.Position{Session: t.session, Epoch: t.done.epoch, Seq: t.done.seq}
 }

@@ -64,7 +64,8 @@ func TestOnce(t *testing.T) {
 	f("from two", Options{From: []aep.Position{s0, s1}}, all[2:]...)
 	f("R279 a session that the filter names besides", Options{From: []aep.Position{s0}, Filter: `{"session":["session:0","session:1"]}`}, all[2])
 	f("nothing", Options{Filter: `{"agent":"nobody"}`})
-	f("R166 a gap", Options{From: []aep.Position{{Session: "session:7", Seq: 1}, s0}}, all[2])
+	f("R169 an unknown session", Options{From: []aep.Position{{Session: "session:7", Seq: 1}, s0}},
+		`# gap in session "session:7": events before 0:2 are gone`, all[2])
 }
 
 // What a state file knows is not shown again; what it does not know is.
@@ -139,7 +140,7 @@ func TestRewoundGap(t *testing.T) {
 		t.Helper()
 		c := newCollector()
 		f := &follower{sink: c, tracks: newTracks(maxAbove, ignore), memory: newMemory(maxAbove)}
-		f.tracks.start("s", point{1, 7}, 0)
+		f.tracks.start(key{session: "s"}, point{1, 7}, 0)
 		f.tracks.rewind()
 		f.gap(&item{session: "s", at: point{1, earliest}})
 		f.gap(&item{session: "s", at: point{1, earliest + 5}})

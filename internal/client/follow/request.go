@@ -2,7 +2,6 @@ package follow
 
 import (
 	"net/url"
-	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 )
@@ -71,47 +70,55 @@ func (f *follower) query(r *request) url.Values {
 // marks the sessions whose replay comes beside the live connection, and
 // whether a replay looks for sessions without a position.
 func (f *follower) plan() (live *request, replays []*request) {
-	known := f.tracks.newest()
-	var chunks [][]*track
-	if f.fromLimit > 0 {
-		chunks = f.split(known)
-	}
+	single, shared := f.resumePoints()
 	if !f.o.Once {
-		live = &request{live: true, all: f.o.All && len(known) == 0}
-		if len(chunks) > 0 {
-			live.from = positionsOf(chunks[0])
-			for _, t := range chunks[0] {
-				t.waiting = 0
-			}
-			chunks = chunks[1:]
+		live = &request{live: true, all: f.o.All && len(f.known) == 0}
+		if chunks := f.split(single, f.o.Socket); len(chunks) > 0 {
+			live.from, single = positionsOf(chunks[0]), single[len(chunks[0]):]
 		}
 	}
-	for _, chunk := range chunks {
-		r := &request{index: len(replays) + 1, from: positionsOf(chunk)}
-		for _, t := range chunk {
-			t.waiting = r.index
-		}
+	// The replay of a shared name repeats what the sources that are ahead have
+	// had. On the live connection that could not be told from late events.
+	rest := append(single, shared...)
+	replay := func(r *request, of []*track) {
 		replays = append(replays, r)
-	}
-	owed := f.o.All || f.resumed && !f.o.Once
-	nothingElse := f.named != nil && !slices.ContainsFunc(f.named, func(name string) bool { return f.tracks.bySession[name] == nil })
-	f.late = f.resumed && !f.o.Once && !f.hides
-	f.searching = owed && !nothingElse && (live == nil || !live.all)
-	f.complete = live != nil && live.all || f.searching || f.blank
-	for _, t := range known {
-		t.asked = true
-	}
-	asked := f.fromLimit > 0 || len(known) == 0
-	if f.searching || !asked {
-		r := &request{index: len(replays) + 1, all: true}
-		if !asked {
-			for _, t := range known {
+		r.index = len(replays)
+		for _, lowest := range of {
+			for _, t := range f.tracks.bySession[lowest.session] {
 				t.waiting = r.index
 			}
 		}
-		replays = append(replays, r)
+	}
+	for _, chunk := range f.split(rest, false) {
+		replay(&request{from: positionsOf(chunk)}, chunk)
+		rest = rest[len(chunk):]
+	}
+	f.late = f.resumed && !f.o.Once && !f.hides
+	f.searching = (f.o.All || f.resumed) && (live == nil || !live.all)
+	f.complete = live != nil && live.all || f.searching || f.blank
+	f.cutShort = false
+	if f.searching || len(rest) > 0 { // a rest: the relay takes no positions
+		replay(&request{all: true}, rest)
 	}
 	return live, replays
+}
+
+// resumePoints readies the tracks for a new connection and returns the lowest
+// for each name, the last active first: of names with one track, and with more.
+func (f *follower) resumePoints() (single, shared []*track) {
+	f.known = map[string]bool{}
+	for _, t := range f.tracks.newest() {
+		t.asked, t.waiting = true, 0
+		switch {
+		case f.known[t.session]:
+		case len(f.tracks.bySession[t.session]) == 1:
+			single = append(single, t)
+		default:
+			shared = append(shared, f.tracks.lowest(t.session))
+		}
+		f.known[t.session] = true
+	}
+	return single, shared
 }
 
 func positionsOf(chunk []*track) []aep.Position {
@@ -122,14 +129,15 @@ func positionsOf(chunk []*track) []aep.Position {
 	return from
 }
 
-// split cuts sessions into lists that fit into one request each. The first is
-// the live connection's, which may be a socket with more room.
-func (f *follower) split(known []*track) [][]*track {
+// split cuts sessions into lists that fit into one request each. With socket the
+// first is for a subscribe frame, which has more room. There are none if the
+// relay takes no positions.
+func (f *follower) split(known []*track, socket bool) [][]*track {
 	var chunks [][]*track
-	for len(known) > 0 {
+	for len(known) > 0 && f.fromLimit > 0 {
 		room := maxQueryBytes
 		length := func(t *track) int { return len(url.QueryEscape(string(fromJSON([]aep.Position{t.position()})))) }
-		if f.o.Socket && !f.o.Once && len(chunks) == 0 {
+		if socket && len(chunks) == 0 {
 			room = maxFrameBytes
 			length = func(t *track) int { return len(fromJSON([]aep.Position{t.position()})) }
 		}

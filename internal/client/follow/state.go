@@ -35,6 +35,8 @@ type state struct {
 // stateTrack is a track in the state file.
 type stateTrack struct {
 	Session string      `json:"session"`
+	Source  string      `json:"source,omitempty"` // absent: anySource
+	Own     bool        `json:"own,omitempty"`
 	Epoch   int64       `json:"epoch"`
 	Seq     int64       `json:"seq"`
 	Above   []stateSeen `json:"above,omitempty"`
@@ -69,9 +71,9 @@ func (s *state) check() error {
 	if len(s.Recent)%identityBytes != 0 || len(s.Sessions) > maxSessions {
 		return errors.New("impossible length")
 	}
-	names := make(map[string]struct{}, len(s.Sessions))
+	names := make(map[key]struct{}, len(s.Sessions))
 	for _, t := range s.Sessions {
-		names[t.Session] = struct{}{}
+		names[key{t.Session, t.Source}] = struct{}{}
 		if t.Session == "" || t.Epoch < 0 || t.Seq < -1 || len(t.Above) > maxAbove {
 			return fmt.Errorf("impossible position %q:%d:%d", t.Session, t.Epoch, t.Seq)
 		}
@@ -98,10 +100,11 @@ func (s *state) write(path string) error {
 func (f *follower) load(s *state) {
 	for i := len(s.Sessions) - 1; i >= 0; i-- { // the last active is first
 		st := &s.Sessions[i]
-		t, _ := f.tracks.start(st.Session, point{st.Epoch, st.Seq}, 0)
+		t, _ := f.tracks.start(key{st.Session, st.Source}, point{st.Epoch, st.Seq}, 0)
 		if t == nil {
 			continue
 		}
+		t.own = st.Own
 		for _, a := range st.Above {
 			f.tracks.advance(t, point{a.Epoch, a.Seq}, identity(a.ID))
 		}
@@ -125,7 +128,7 @@ func (f *follower) save() error {
 		s.Alive = f.heard
 	}
 	for _, t := range f.tracks.newest() {
-		st := stateTrack{Session: t.name, Epoch: t.done.epoch, Seq: t.done.seq}
+		st := stateTrack{Session: t.session, Source: t.source, Own: t.own, Epoch: t.done.epoch, Seq: t.done.seq}
 		for i := range t.above {
 			a := &t.above[i]
 			st.Above = append(st.Above, stateSeen{a.at.epoch, a.at.seq, a.id[:]})

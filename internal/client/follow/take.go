@@ -1,8 +1,10 @@
 package follow
 
 import (
+	"fmt"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -12,14 +14,16 @@ const (
 	// maxHeldBytes bounds the live events that wait for the replay of their
 	// session.
 	maxHeldBytes = 8 << 20
+	// maxSourceBytes bounds a source in a key.
+	maxSourceBytes = 256
 	// clockSlack is by how much an emitter's clock may be behind this one's.
 	clockSlack = time.Minute
 )
 
 // event is what is looked at in an event's text.
 type event struct {
+	key
 	id        identity
-	session   string
 	at        point
 	sequenced bool // it has a place in a session
 }
@@ -36,6 +40,7 @@ func (f *follower) parse(text []byte) (e event, ok bool) {
 		return e, false
 	}
 	e.id, f.buf = identify(f.buf, source, id)
+	e.source = sourceKey(source)
 	e.session, _ = f.scan.StringMember("session")
 	seq, ok := f.integer("seq")
 	if e.session != "" && ok {
@@ -43,6 +48,16 @@ func (f *follower) parse(text []byte) (e event, ok bool) {
 		e.at, e.sequenced = point{epoch, seq}, true
 	}
 	return e, true
+}
+
+// sourceKey returns what stands for a source in a key: itself, or a digest if it
+// is empty or would not fit well into the state file.
+func sourceKey(source string) string {
+	if source != anySource && len(source) <= maxSourceBytes && utf8.ValidString(source) {
+		return source
+	}
+	id, _ := identify(nil, source, "")
+	return fmt.Sprintf("#%x", id)
 }
 
 // integer returns a member that is an integer of 63 bits (R108, R117).
@@ -67,7 +82,7 @@ func (f *follower) takeLive(text []byte) error {
 		f.malformed(text)
 		return nil
 	}
-	if !e.sequenced || !f.unsettled(f.tracks.bySession[e.session]) {
+	if !e.sequenced || !f.unsettled(e.key) {
 		return f.deliver(&e, text)
 	}
 	if f.heldBytes+len(text) > maxHeldBytes {
@@ -85,7 +100,11 @@ func (f *follower) takeLive(text []byte) error {
 }
 
 // unsettled reports whether a session's replay is still due or under way.
-func (f *follower) unsettled(t *track) bool {
+func (f *follower) unsettled(k key) bool {
+	if base := f.tracks.base(k.session); base != nil && base.waiting > 0 {
+		return true
+	}
+	t := f.tracks.get(k)
 	if t == nil {
 		return f.searching
 	}
@@ -102,15 +121,24 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 	if !e.sequenced {
 		return nil // not of a buffer (R142, R143)
 	}
-	switch t := f.tracks.bySession[e.session]; {
-	case t != nil && t.waiting == r.index:
-		if e.at.compare(t.done) <= 0 {
-			t.asked = false
-			return nil // of everything, what was seen
-		}
-	case t != nil && t.born < f.connection, !r.all, !f.searching:
+	t, base := f.tracks.get(e.key), f.tracks.base(e.session)
+	resumed := t != nil && t.born < f.connection
+	searched := r.all && f.searching && (f.known[e.session] || f.o.All || !f.o.Once)
+	switch {
+	case resumed && t.waiting != r.index, !resumed && !searched && (base == nil || base.waiting != r.index):
 		return nil // another request's
-	case !f.owed():
+	case t != nil && (resumed || base != nil) && e.at.compare(t.done) <= 0:
+		t.asked = false
+		return nil // seen before
+	case base != nil && e.at.compare(base.done) <= 0 && (t == nil || !t.own):
+		// The newest identities are remembered. If this is one of them, they tell
+		// which of the source's later events were seen.
+		remembered := f.memory.has(e.id)
+		base.asked = false
+		f.place(&e, e.at).own = remembered
+		return nil
+	case resumed, base != nil:
+	case !f.owed(&e):
 		f.place(&e, e.at) // and from now on it is known
 		return nil
 	case t == nil && f.late && e.at.seq > 0:
@@ -123,7 +151,10 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 
 // owed reports whether the event just parsed, of a session without a position,
 // is wanted.
-func (f *follower) owed() bool {
+func (f *follower) owed(e *event) bool {
+	if f.known[e.session] && !f.saidForgotten {
+		return true // a new source for a name that is being followed
+	}
 	if f.o.All || f.restarted || f.blank || f.lostAt.IsZero() {
 		return true
 	}
@@ -134,7 +165,11 @@ func (f *follower) owed() bool {
 
 // deliver hands an event on, unless it was before, and takes note of its place.
 func (f *follower) deliver(e *event, text []byte) error {
-	if t := f.tracks.bySession[e.session]; e.sequenced && t != nil && t.asked {
+	if !e.sequenced {
+		return f.hand(e, text)
+	}
+	f.inherit(e)
+	if t := f.tracks.get(e.key); t != nil && t.asked {
 		if t.asked = false; f.passedOver(t, e) {
 			f.notice(Notice{Kind: Gap, Session: e.session, Epoch: e.at.epoch, Seq: e.at.seq})
 			if t.read == nil { // or what is missing may just come later
@@ -145,15 +180,26 @@ func (f *follower) deliver(e *event, text []byte) error {
 	if err := f.hand(e, text); err != nil {
 		return err
 	}
-	if !e.sequenced {
-		return nil
-	}
 	begin := e.at
 	if f.complete && !f.saidForgotten { // or it may be a session that was forgotten
 		begin.seq = -1
 	}
 	f.place(e, begin)
 	return nil
+}
+
+// inherit gives a new source a position if its name has a base position.
+func (f *follower) inherit(e *event) {
+	base := f.tracks.base(e.session)
+	if base == nil || f.tracks.get(e.key) != nil {
+		return
+	}
+	t := f.start(e.key, base.done)
+	if e.at.compare(base.done) <= 0 { // so it came live
+		t.done, t.own = e.at, true
+		return
+	}
+	t.asked, t.read = base.asked, base.read
 }
 
 // passedOver reports whether e, the first event since its session was asked
@@ -174,7 +220,7 @@ func (f *follower) hand(e *event, text []byte) error {
 	if f.memory.has(e.id) {
 		return nil
 	}
-	if t := f.tracks.bySession[e.session]; t != nil && t.has(e.id) {
+	if f.tracks.get(e.key).has(e.id) || f.tracks.base(e.session).has(e.id) {
 		return nil
 	}
 	if err := f.sink.Event(text); err != nil {
@@ -186,28 +232,37 @@ func (f *follower) hand(e *event, text []byte) error {
 }
 
 // place takes note of an event's place in its session, whose position begins at
-// begin if it has none yet.
-func (f *follower) place(e *event, begin point) {
+// begin if it has none yet. It returns the track, nil if the name can have none.
+func (f *follower) place(e *event, begin point) *track {
 	f.dirty = true
-	if t := f.tracks.bySession[e.session]; t != nil {
+	t := f.tracks.get(e.key)
+	if t == nil {
+		t = f.start(e.key, begin)
+	}
+	if t != nil {
 		t.read = nil
 		f.tracks.advance(t, e.at, e.id)
-		return
 	}
-	t, forgotten := f.tracks.start(e.session, begin, f.connection)
-	if t != nil {
-		f.tracks.advance(t, e.at, e.id)
-	}
+	return t
+}
+
+// start is tracks.start, with a notice the first time others are forgotten.
+func (f *follower) start(k key, done point) *track {
+	t, forgotten := f.tracks.start(k, done, f.connection)
 	if forgotten && !f.saidForgotten {
 		f.saidForgotten = true
 		f.notice(Notice{Kind: Forgotten})
 	}
+	return t
 }
 
 // settle ends the catching up: what waited is handed on in its order.
 func (f *follower) settle() error {
-	for _, t := range f.tracks.bySession {
+	for t := range f.tracks.all {
 		t.waiting = 0
+		if t.source == anySource && f.searching && !f.cutShort && f.tracks.sources(t.session) > 0 {
+			f.tracks.remove(t) // each source has its own position now
+		}
 	}
 	f.searching, f.restarted, f.lostAt, f.loose = false, false, time.Time{}, false
 	held := f.held
@@ -248,13 +303,15 @@ func (f *follower) leave() {
 
 // gap tells what is gone, and moves the position past it.
 func (f *follower) gap(it *item) {
-	t := f.tracks.bySession[it.session]
+	t := f.tracks.lowest(it.session)
 	if t == nil || t.read == nil || t.read.compare(point{it.at.epoch, it.at.seq - 1}) < 0 {
 		f.notice(Notice{Kind: Gap, Session: it.session, Epoch: it.at.epoch, Seq: it.at.seq})
 	}
-	if t != nil {
+	for _, t := range f.tracks.bySession[it.session] {
 		t.read = nil
-		f.tracks.skip(t, it.at)
+		if f.tracks.sources(it.session) <= 1 { // else one that is behind may go on below it
+			f.tracks.skip(t, it.at)
+		}
 		f.dirty = true
 	}
 }

@@ -30,7 +30,7 @@ func TestTrack(t *testing.T) {
 				t.Fatal(err)
 			}
 			if tr == nil {
-				tr, _ = ts.start("s", p, 0)
+				tr, _ = ts.start(key{session: "s"}, p, 0)
 				continue
 			}
 			ts.advance(tr, p, identity{byte(i)})
@@ -58,7 +58,7 @@ func TestTrack(t *testing.T) {
 // R166: what is gone need not be waited for.
 func TestTrackSkip(t *testing.T) {
 	ts := newTracks(8, ignore)
-	tr, _ := ts.start("s", point{0, 1}, 0)
+	tr, _ := ts.start(key{session: "s"}, point{0, 1}, 0)
 	ts.advance(tr, point{0, 5}, identity{5})
 	ts.skip(tr, point{0, 5})
 	if tr.done != (point{0, 5}) || len(tr.above) != 0 {
@@ -77,18 +77,18 @@ func TestTracksBounded(t *testing.T) {
 	ts := newTracks(4, ignore)
 	forgotten := 0
 	for i := range maxSessions + 1 {
-		tr, dropped := ts.start(fmt.Sprint("s", i), point{}, 0)
+		tr, dropped := ts.start(key{session: fmt.Sprint("s", i)}, point{}, 0)
 		if dropped {
 			forgotten++
 		}
-		if first := ts.bySession["s0"]; first != nil && tr != first {
+		if first := ts.base("s0"); first != nil && tr != first {
 			ts.advance(first, point{0, int64(i)}, identity{})
 		}
 	}
-	if forgotten != 1 || len(ts.bySession) > maxSessions || ts.bySession["s0"] == nil || ts.bySession["s1"] != nil {
-		t.Errorf("%d forgotten, %d kept, s0 %v, s1 %v", forgotten, len(ts.bySession), ts.bySession["s0"], ts.bySession["s1"])
+	if forgotten != 1 || len(ts.bySession) > maxSessions || ts.base("s0") == nil || ts.base("s1") != nil {
+		t.Errorf("%d forgotten, %d kept, s0 %v, s1 %v", forgotten, len(ts.bySession), ts.base("s0"), ts.base("s1"))
 	}
-	if tr, _ := ts.start("\xff", point{}, 0); tr != nil {
+	if tr, _ := ts.start(key{session: "\xff"}, point{}, 0); tr != nil {
 		t.Error("a name that is no UTF-8 has a position")
 	}
 }
@@ -204,9 +204,9 @@ func TestSplit(t *testing.T) {
 		t.Helper()
 		fl := follower{o: Options{Socket: socket}, fromLimit: limit, tracks: newTracks(4, ignore)}
 		for i := range sessions {
-			fl.tracks.start(fmt.Sprintf("%0*d", nameBytes, i), point{0, 5}, 0)
+			fl.tracks.start(key{session: fmt.Sprintf("%0*d", nameBytes, i)}, point{0, 5}, 0)
 		}
-		chunks := fl.split(fl.tracks.newest())
+		chunks := fl.split(fl.tracks.newest(), socket)
 		total := 0
 		for i, c := range chunks {
 			total += len(c)
