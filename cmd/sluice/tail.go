@@ -59,12 +59,12 @@ Go on tomorrow where it ended today:
 
    sluice tail --state ~/.sluice-tail --json >> events.ndjson
 
-A connection that is lost is made again, and what was missed is fetched, as
-far as the relay still holds it. Nothing is printed twice: the last 100,000
-events are remembered by source and id. What is missing is said on standard
-error: a gap, events that were left out because the reader is too slow, a
-relay that was restarted. Without --since, sessions that began while there was
-no connection are known by their events' own time, give or take a minute.
+After a disconnect, and when the relay left events out because the reader was
+too slow, tail fetches what it missed, as far as the relay still holds it.
+Nothing is printed twice: the last 100,000 events are remembered by source and
+id. Gaps and restarts of the relay are reported on standard error. Without
+--since, tail judges by an event's own time, give or take a minute, whether it
+missed that event of a session that it has not seen yet.
 
 Values of one flag are alternatives, flags hold together. --filter takes the
 relay's own filter language in their place. --capture is the level of detail

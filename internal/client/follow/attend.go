@@ -29,6 +29,7 @@ type attempt struct {
 // connect begins an attempt. Its goroutines end with ctx.
 func (f *follower) connect(ctx context.Context, wg *sync.WaitGroup) *attempt {
 	f.connection++
+	f.behind, f.stalled, f.earliest = false, false, f.now()
 	f.lookAround(ctx)
 	a := &attempt{}
 	a.asked, a.replays = f.plan()
@@ -67,7 +68,10 @@ func (f *follower) attend(parent context.Context) (err error) {
 	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
 	var quiet <-chan time.Time // the relay has said nothing yet
-	for {
+	for turn := f.now(); ; {
+		// The ticker makes a turn every second, unless the reader is held up.
+		now := f.now()
+		f.stalled, turn = f.stalled || now.Sub(turn) >= f.o.stall, now
 		select {
 		case b, ok := <-a.liveC:
 			if !ok {
@@ -161,6 +165,7 @@ func (f *follower) cut(err error, requests ...*request) error {
 // anything besides accepting the request.
 func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 	f.heard = f.now()
+	var end error
 	for i := range b.items {
 		it := &b.items[i]
 		signs = signs || it.what != isUp
@@ -186,8 +191,10 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 			}
 		case isShed:
 			f.notice(Notice{Kind: Shed, Count: it.n})
+			f.behind, end = true, errShed
 		case isClosing:
 			f.notice(Notice{Kind: Closing, Text: client.Clean(it.text)})
+			f.behind = f.behind || it.text == "overrun" || it.text == "backpressure"
 		case isRetry:
 			f.link.Retry = time.Duration(min(it.n, client.MaxRetryAfter.Milliseconds())) * time.Millisecond
 		case isIncomplete:
@@ -198,7 +205,7 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 			return signs, err
 		}
 	}
-	return signs, nil
+	return signs, end
 }
 
 // takes reports whether events of a session are taken from a replay of all.

@@ -30,6 +30,8 @@
 //     more request with from=all and live=0 (R171) finds it. Of sessions that
 //     were silent since before the reader began, it shows what the events' own
 //     time puts after the loss of the connection, unless everything is wanted.
+//   - After the relay has shed events or overrun the reader, positions go back
+//     to the holes that they passed, and a new connection fetches the rest.
 //   - A new boot id (R55) tells that the relay has forgotten what it held, and
 //     that positions mean nothing to it: everything of their sessions is asked
 //     for, and known again by its identity.

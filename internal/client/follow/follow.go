@@ -41,6 +41,11 @@ type follower struct {
 	lostAt    time.Time
 	restarted bool
 
+	// Of the connection, for refetch.
+	behind   bool      // the relay has said that it left events out
+	stalled  bool      // the reader was held up for so long that it may have
+	earliest time.Time // its start, or the time of its earliest live event
+
 	// While one connection catches up.
 	known     map[string]bool // names with a position when it began
 	searching bool
@@ -160,6 +165,11 @@ func (f *follower) run(ctx context.Context) error {
 			continue // from the beginning
 		}
 		again = false
+		if f.up && !f.o.Once && (f.behind || f.stalled) {
+			if f.refetch(); f.behind && f.progress {
+				continue // at once: the relay's buffers move on
+			}
+		}
 		if tries++; f.progress {
 			tries = 0
 		}

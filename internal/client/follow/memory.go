@@ -3,6 +3,7 @@ package follow
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"maps"
 )
 
 // identityBytes is the length of an identity: long enough that no emitter can
@@ -30,6 +31,8 @@ func identify(buf []byte, source, id string) (identity, []byte) {
 type memory struct {
 	limit      int
 	young, old map[identity]struct{}
+	generation int                   // counts how often young became old
+	pinned     map[identity]struct{} // see pin
 
 	recent []identity // a ring once it has grown to maxRecent
 	next   int        // its oldest
@@ -44,7 +47,8 @@ func (m *memory) has(id identity) bool {
 	if _, ok := m.young[id]; ok {
 		return true
 	}
-	if _, ok := m.old[id]; !ok {
+	_, old := m.old[id]
+	if _, pinned := m.pinned[id]; !old && !pinned {
 		return false
 	}
 	m.put(id)
@@ -65,8 +69,19 @@ func (m *memory) add(id identity) {
 func (m *memory) put(id identity) {
 	if len(m.young) >= m.limit {
 		m.young, m.old = make(map[identity]struct{}, m.limit), m.young
+		m.generation++
 	}
 	m.young[id] = struct{}{}
+}
+
+// pin keeps what is remembered now through a replay, however many new events
+// that brings. At most four times limit are pinned.
+func (m *memory) pin() {
+	if m.pinned == nil || len(m.pinned) > 2*m.limit {
+		m.pinned = map[identity]struct{}{}
+	}
+	maps.Copy(m.pinned, m.old)
+	maps.Copy(m.pinned, m.young)
 }
 
 // appendRecent appends the newest identities, oldest first.

@@ -58,7 +58,8 @@ type Options struct {
 	Remember      int           // events remembered at least; 100,000, not below 64
 	Silence       time.Duration // without a byte that ends a connection; 75 s
 
-	searchBytes int64 // of one search for sessions
+	searchBytes int64         // of one search for sessions
+	stall       time.Duration // stallAfter, for tests
 	// pause waits between two attempts; tests have no time for that.
 	pause func(context.Context, time.Duration) error
 }
@@ -84,6 +85,7 @@ func (o *Options) resolve() error {
 	o.Remember = max(cmp.Or(o.Remember, defaultRemember), maxAbove)
 	o.Silence = cmp.Or(o.Silence, defaultSilence)
 	o.searchBytes = cmp.Or(o.searchBytes, defaultSearchBytes)
+	o.stall = cmp.Or(o.stall, stallAfter)
 	if o.pause == nil {
 		o.pause = client.Pause
 	}

@@ -68,14 +68,18 @@ type track struct {
 	// own: the source is known to be behind the base position, which therefore
 	// does not apply to it.
 	own bool
+	// unknown: it was reported that the relay does not know the name.
+	unknown bool
+	holes   []hole // on this connection, at most two, oldest first
 }
 
 // tracks are the sessions with a position.
 type tracks struct {
-	bySession map[string]map[string]*track // and by source
-	count     int
-	window    int // of events above a position
-	stamp     uint64
+	bySession  map[string]map[string]*track // and by source
+	count      int
+	window     int // of events above a position
+	stamp      uint64
+	generation int // of the memory
 	// absorbed is told of each event that a position has reached from below:
 	// the replay that brought what was missing brings it again.
 	absorbed func(identity)
@@ -173,16 +177,24 @@ func (ts *tracks) advance(t *track, at point, id identity) {
 	case at.compare(t.done) <= 0:
 		return
 	case len(t.above) == 0 && at.follows(t.done):
-		t.done = at
+		ts.move(t, at)
 		return
 	}
 	i, _ := slices.BinarySearchFunc(t.above, at, func(s seen, at point) int { return s.at.compare(at) })
 	t.above = slices.Insert(t.above, i, seen{at, id})
 	ts.absorb(t)
 	if len(t.above) > ts.window {
-		t.done = t.above[0].at
+		ts.move(t, t.above[0].at)
 		ts.absorb(t)
 	}
+}
+
+// move advances a position to an event that was seen.
+func (ts *tracks) move(t *track, to point) {
+	if to != (point{t.done.epoch, t.done.seq + 1}) {
+		ts.noteHole(t, false)
+	}
+	t.done = to
 }
 
 // rewind sets all positions to the beginning: the relay is another. What comes
@@ -197,7 +209,7 @@ func (ts *tracks) rewind() bool {
 		if t.read == nil {
 			t.read = &last
 		}
-		t.done, t.above = point{0, -1}, nil
+		t.done, t.above, t.holes = point{0, -1}, nil, nil
 	}
 	return len(ts.bySession) > 0
 }
@@ -205,7 +217,7 @@ func (ts *tracks) rewind() bool {
 // skip moves the position past what is gone, to just before earliest.
 func (ts *tracks) skip(t *track, earliest point) {
 	if earliest.seq--; t.done.compare(earliest) < 0 {
-		t.done = earliest
+		t.done, t.holes = earliest, nil
 		ts.absorb(t)
 	}
 }
@@ -215,7 +227,7 @@ func (ts *tracks) absorb(t *track) {
 	n := 0
 	for n < len(t.above) && (t.above[n].at.compare(t.done) <= 0 || t.above[n].at.follows(t.done)) {
 		if t.done.compare(t.above[n].at) < 0 {
-			t.done = t.above[n].at
+			ts.move(t, t.above[n].at)
 		}
 		ts.absorbed(t.above[n].id)
 		n++

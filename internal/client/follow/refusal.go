@@ -49,6 +49,8 @@ var (
 	// errTooMany tells that a request had more positions than the relay takes
 	// (R173).
 	errTooMany = errors.New("the relay takes fewer positions")
+	// errShed ends a connection in order to fetch what was shed.
+	errShed = errors.New("events were left out")
 	// errAnother tells that the relay does not know the positions asked for.
 	errAnother = errors.New("the relay was restarted")
 )

@@ -65,7 +65,7 @@ func TestOnce(t *testing.T) {
 	f("R279 a session that the filter names besides", Options{From: []aep.Position{s0}, Filter: `{"session":["session:0","session:1"]}`}, all[2])
 	f("nothing", Options{Filter: `{"agent":"nobody"}`})
 	f("R169 an unknown session", Options{From: []aep.Position{{Session: "session:7", Seq: 1}, s0}},
-		`# gap in session "session:7": events before 0:2 are gone`, all[2])
+		`# the relay does not know session "session:7": any events from 0:2 on are gone`, all[2])
 }
 
 // What a state file knows is not shown again; what it does not know is.

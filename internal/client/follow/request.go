@@ -108,7 +108,7 @@ func (f *follower) plan() (live *request, replays []*request) {
 func (f *follower) resumePoints() (single, shared []*track) {
 	f.known = map[string]bool{}
 	for _, t := range f.tracks.newest() {
-		t.asked, t.waiting = true, 0
+		t.asked, t.waiting, t.holes = true, 0, nil
 		switch {
 		case f.known[t.session]:
 		case len(f.tracks.bySession[t.session]) == 1:

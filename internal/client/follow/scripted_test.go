@@ -90,7 +90,7 @@ func TestNotices(t *testing.T) {
 		}
 		b.say("retry: 1000\n: open one")
 		b.event("a", "s", 0)
-		b.say(": replay-exhausted s 0:7", ": shed 12")
+		b.say(": replay-exhausted s 0:7")
 		b.event("b", "s", 8)
 		b.say("data: [1]", "data: x", ": ping", ": shutting-down")
 	}, nil)
@@ -103,7 +103,6 @@ func TestNotices(t *testing.T) {
 	want := []string{
 		"a",
 		`# gap in session "s": events before 0:7 are gone`,
-		"# the relay left out 12 events of severity debug or info: reading is too slow",
 		"b",
 		"# the relay sent something that is no event: [1]",
 		"# the relay sent something that is no event: x",
@@ -145,12 +144,19 @@ func TestSocketNotices(t *testing.T) {
 		}
 		subscribe := read()
 		say(fmt.Sprintf(`{"type":"hello","capabilities":{"experimental":{"boot":"%d"}}}`, min(n, 2)), `{"type":"subscribed","id":"tail"}`)
+		if n > 3 {
+			say(relaytest.Event{ID: "c", Session: "s", Seq: 8}.JSON(), relaytest.Event{ID: "d", Session: "s", Seq: 9}.JSON())
+			_ = read()
+			return
+		}
 		if n > 1 {
 			// R55: to another relay the position means nothing.
 			if want := fmt.Sprintf(`"from":[{"session":"s","epoch":0,"seq":%d}]`, []int{7, -1}[n-2]); !strings.Contains(subscribe, want) {
 				t.Errorf("subscribe %d: %s", n, subscribe)
 			}
-			say(relaytest.Event{ID: "c", Session: "s", Seq: 8}.JSON())
+			if say(relaytest.Event{ID: "c", Session: "s", Seq: 8}.JSON()); n == 3 {
+				say(`{"type":"shed","count":12}`)
+			}
 			_ = read()
 			return
 		}
@@ -159,7 +165,7 @@ func TestSocketNotices(t *testing.T) {
 		}
 		say(relaytest.Event{ID: "a", Session: "s"}.JSON(),
 			`{"type":"replay-exhausted","sub":"tail","session":"s","earliest":{"epoch":0,"seq":7}}`,
-			`{"type":"shed","count":12}`, `{"type":"from-the-future"}`, `{"type":7}`,
+			`{"type":"from-the-future"}`, `{"type":7}`,
 			relaytest.Event{ID: "b", Session: "s", Seq: 7}.JSON(), `{"type":"ping","t":12345}`)
 		pong <- read()
 		_ = conn.Write(r.Context(), websocket.MessageBinary, []byte("ignored"))
@@ -176,7 +182,7 @@ func TestSocketNotices(t *testing.T) {
 	r := startFollow(t, Options{
 		Relay: at(t, strings.TrimPrefix(s.URL, "http://")), Socket: true, Filter: `{"agent":"probe"}`, Ceiling: "metadata",
 	}, c)
-	c.awaitEvents(t, 3)
+	c.awaitEvents(t, 4)
 	if err := r.end(t); err != nil {
 		t.Error(err)
 	}
@@ -186,13 +192,12 @@ func TestSocketNotices(t *testing.T) {
 	want := []string{
 		"a",
 		`# gap in session "s": events before 0:7 are gone`,
-		"# the relay left out 12 events of severity debug or info: reading is too slow",
 		"b",
 		"# the relay ends the connection: backpressure",
-		"# connection lost: the relay has closed the connection with 1013 backpressure; connecting again",
-		"# connected",
 		"# the relay was restarted: events that it had and that were not read before are lost",
 		"c",
+		"# the relay left out 12 events of severity debug or info: reading is too slow; fetching them",
+		"d",
 	}
 	if got := c.lines(); !slices.Equal(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

@@ -42,7 +42,7 @@ const (
 	// R170, R423).
 	Gap
 	// Shed: the relay has left out Count events of severity debug or info,
-	// since the reader was too slow (R420, R424a).
+	// since the reader was too slow (R420, R424a). They are fetched.
 	Shed
 	// Closing: the relay announces the end of the connection. Text has its
 	// reason.
@@ -58,6 +58,9 @@ const (
 	// Unsaved: the state file cannot be written at the moment. Text has the
 	// reason.
 	Unsaved
+	// Unknown: the relay does not know Session. If it had events from Epoch, Seq
+	// on, they are gone. It comes once for a position.
+	Unknown
 )
 
 // Notice is one thing that a reader should know. Its texts are made fit for a
@@ -65,8 +68,8 @@ const (
 type Notice struct {
 	Kind       Kind
 	Text       string
-	Session    string // of a Gap, as the relay spells it
-	Epoch, Seq int64  // of a Gap
+	Session    string // of a Gap or Unknown, as the relay spells it
+	Epoch, Seq int64  // of a Gap or Unknown
 	Count      int64  // of a Shed
 }
 
@@ -83,8 +86,10 @@ func (n Notice) String() string {
 		return cmp.Or(n.Text, "the relay was restarted") + ": events that it had and that were not read before are lost"
 	case Gap:
 		return fmt.Sprintf("gap in session %s: events before %d:%d are gone", strconv.Quote(n.Session), n.Epoch, n.Seq)
+	case Unknown:
+		return fmt.Sprintf("the relay does not know session %q: any events from %d:%d on are gone", n.Session, n.Epoch, n.Seq)
 	case Shed:
-		return fmt.Sprintf("the relay left out %d events of severity debug or info: reading is too slow", n.Count)
+		return fmt.Sprintf("the relay left out %d events of severity debug or info: reading is too slow; fetching them", n.Count)
 	case Closing:
 		return "the relay ends the connection: " + n.Text
 	case Forgotten:

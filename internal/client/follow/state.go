@@ -37,6 +37,7 @@ type stateTrack struct {
 	Session string      `json:"session"`
 	Source  string      `json:"source,omitempty"` // absent: anySource
 	Own     bool        `json:"own,omitempty"`
+	Unknown bool        `json:"unknown,omitempty"`
 	Epoch   int64       `json:"epoch"`
 	Seq     int64       `json:"seq"`
 	Above   []stateSeen `json:"above,omitempty"`
@@ -104,7 +105,7 @@ func (f *follower) load(s *state) {
 		if t == nil {
 			continue
 		}
-		t.own = st.Own
+		t.own, t.unknown = st.Own, st.Unknown
 		for _, a := range st.Above {
 			f.tracks.advance(t, point{a.Epoch, a.Seq}, identity(a.ID))
 		}
@@ -128,7 +129,7 @@ func (f *follower) save() error {
 		s.Alive = f.heard
 	}
 	for _, t := range f.tracks.newest() {
-		st := stateTrack{Session: t.session, Source: t.source, Own: t.own, Epoch: t.done.epoch, Seq: t.done.seq}
+		st := stateTrack{Session: t.session, Source: t.source, Own: t.own, Unknown: t.unknown, Epoch: t.done.epoch, Seq: t.done.seq}
 		for i := range t.above {
 			a := &t.above[i]
 			st.Above = append(st.Above, stateSeen{a.at.epoch, a.at.seq, a.id[:]})

@@ -82,6 +82,7 @@ func (f *follower) takeLive(text []byte) error {
 		f.malformed(text)
 		return nil
 	}
+	f.noteTime()
 	if !e.sequenced || !f.unsettled(e.key) {
 		return f.deliver(&e, text)
 	}
@@ -135,11 +136,11 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 		// which of the source's later events were seen.
 		remembered := f.memory.has(e.id)
 		base.asked = false
-		f.place(&e, e.at).own = remembered
+		f.pass(&e).own = remembered
 		return nil
 	case resumed, base != nil:
 	case !f.owed(&e):
-		f.place(&e, e.at) // and from now on it is known
+		f.pass(&e) // and from now on it is known
 		return nil
 	case t == nil && f.late && e.at.seq > 0:
 		// It may have begun, and have been trimmed, without a connection; a
@@ -158,9 +159,24 @@ func (f *follower) owed(e *event) bool {
 	if f.o.All || f.restarted || f.blank || f.lostAt.IsZero() {
 		return true
 	}
+	at, ok := f.eventTime()
+	return !ok || !at.Before(f.lostAt.Add(-clockSlack))
+}
+
+// eventTime returns the time of the event just parsed.
+func (f *follower) eventTime() (time.Time, bool) {
 	text, _ := f.scan.StringMember("time")
 	at, err := time.Parse(time.RFC3339, text)
-	return err != nil || !at.Before(f.lostAt.Add(-clockSlack))
+	return at, err == nil
+}
+
+// pass is place for an event that is not owed, nor is anything before it.
+func (f *follower) pass(e *event) *track {
+	t := f.place(e, e.at)
+	if t != nil {
+		t.holes = nil
+	}
+	return t
 }
 
 // deliver hands an event on, unless it was before, and takes note of its place.
@@ -234,15 +250,18 @@ func (f *follower) hand(e *event, text []byte) error {
 // place takes note of an event's place in its session, whose position begins at
 // begin if it has none yet. It returns the track, nil if the name can have none.
 func (f *follower) place(e *event, begin point) *track {
-	f.dirty = true
+	f.dirty, f.tracks.generation = true, f.memory.generation
 	t := f.tracks.get(e.key)
 	if t == nil {
-		t = f.start(e.key, begin)
+		if t = f.start(e.key, begin); t == nil {
+			return nil
+		}
+		if begin.seq > 0 {
+			f.tracks.noteHole(t, true)
+		}
 	}
-	if t != nil {
-		t.read = nil
-		f.tracks.advance(t, e.at, e.id)
-	}
+	t.read, t.unknown = nil, false
+	f.tracks.advance(t, e.at, e.id)
 	return t
 }
 
@@ -304,6 +323,14 @@ func (f *follower) leave() {
 // gap tells what is gone, and moves the position past it.
 func (f *follower) gap(it *item) {
 	t := f.tracks.lowest(it.session)
+	if t != nil && t.done.seq >= 0 && t.done == (point{it.at.epoch, it.at.seq - 1}) {
+		// The relay knows of no later event, and says so at every resume (R169).
+		if !t.unknown {
+			f.notice(Notice{Kind: Unknown, Session: it.session, Epoch: it.at.epoch, Seq: it.at.seq})
+		}
+		t.unknown, f.dirty = true, true
+		return
+	}
 	if t == nil || t.read == nil || t.read.compare(point{it.at.epoch, it.at.seq - 1}) < 0 {
 		f.notice(Notice{Kind: Gap, Session: it.session, Epoch: it.at.epoch, Seq: it.at.seq})
 	}

@@ -1,0 +1,65 @@
+package follow
+
+import (
+	"slices"
+	"time"
+)
+
+// stallAfter is how long a reader may stop before the relay sheds events for
+// it (R420). If the relay then cuts the connection, no notice says so.
+const stallAfter = 5 * time.Second
+
+// hole is a place where a position moved past numbers that had not come. They
+// may have been shed: the relay reports that only after the events behind them.
+type hole struct {
+	done       point // the position before the hole
+	generation int   // of the memory at that time
+	// first: the hole is before the first event seen, so it is not known where
+	// the events that are owed begin.
+	first bool
+}
+
+// noteHole records a hole at t's position. It keeps the first hole of each
+// generation whose events the memory still has.
+func (ts *tracks) noteHole(t *track, first bool) {
+	t.expireHoles(ts.generation)
+	if n := len(t.holes); n == 0 || t.holes[n-1].generation != ts.generation {
+		t.holes = append(t.holes, hole{done: t.done, generation: ts.generation, first: first})
+	}
+}
+
+func (t *track) expireHoles(generation int) {
+	t.holes = slices.DeleteFunc(t.holes, func(h hole) bool { return h.generation < generation-1 })
+}
+
+// noteTime keeps the earliest time among the connection's live events, of which
+// one was just parsed. Events that were shed beside them may be as old.
+func (f *follower) noteTime() {
+	if f.o.All || f.blank {
+		return // everything is owed
+	}
+	if at, ok := f.eventTime(); ok && at.Before(f.earliest) {
+		f.earliest = at
+	}
+}
+
+// refetch makes the next connection fetch what the relay left out of the last
+// one. Positions go back to their holes, and the search for sessions goes back
+// to the connection's earliest event.
+func (f *follower) refetch() {
+	f.memory.pin()
+	generation := f.memory.generation
+	for t := range f.tracks.all {
+		switch t.expireHoles(generation); {
+		case len(t.holes) == 0:
+		case t.holes[0].first:
+			f.tracks.remove(t) // the search finds it
+		default:
+			t.done = t.holes[0].done
+		}
+	}
+	if f.earliest.Before(f.lostAt) {
+		f.lostAt = f.earliest
+	}
+	f.dirty = true
+}
