@@ -12,6 +12,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
+// startRelay starts a relay in this process and returns its address.
+func startRelay(t *testing.T) string {
+	t.Helper()
+	r := testrelay.Start(t)
+	t.Cleanup(func() { testrelay.Stop(t, r) })
+	return r.Addr()
+}
+
 // emitAs publishes events of a source in session s. Their ids are like "a3".
 func emitAs(t *testing.T, addr, source string, seqs ...uint64) {
 	t.Helper()
@@ -50,7 +58,7 @@ func TestSourcesShareASessionName(t *testing.T) {
 		{Socket: true},
 		{Filter: `{"type":"progress.*"}`},
 	} {
-		addr := testrelay.SpawnKilled(t).Addr
+		addr := startRelay(t)
 		o.Relay, o.State = at(t, addr), filepath.Join(t.TempDir(), "state")
 		replay := o
 		replay.Once = true
@@ -68,7 +76,7 @@ func TestSourcesShareASessionName(t *testing.T) {
 // A position given by session alone holds for all sources, and does not hide
 // what a source below it sends later.
 func TestSinceWithSeveralSources(t *testing.T) {
-	addr := testrelay.SpawnKilled(t).Addr
+	addr := startRelay(t)
 	o := Options{Relay: at(t, addr), State: filepath.Join(t.TempDir(), "state"), From: []aep.Position{{Session: "s", Seq: 2}}}
 	emitAs(t, addr, "a", 0, 1, 2, 3)
 	emitAs(t, addr, "b", 0)
@@ -93,7 +101,7 @@ func TestStateWithoutSources(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, o := range []Options{{Once: true}, {}, {Socket: true}} {
-		addr := testrelay.SpawnKilled(t).Addr
+		addr := startRelay(t)
 		o.Relay, o.State = at(t, addr), filepath.Join(t.TempDir(), "state")
 		if err := os.WriteFile(o.State, text, 0o600); err != nil {
 			t.Fatal(err)
