@@ -4,12 +4,19 @@ import (
 	"hash/maphash"
 	"net/netip"
 	"sync"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // maxReplayers bounds replayers. Beyond it an arbitrary reader is forgotten.
 const maxReplayers = 1 << 14
+
+// replayMemory is how long a replay is remembered after the first resume that it
+// affected. That resume may drop again, or be of another client that looks the
+// same. It is finite so that a client whose connections never last for a whole
+// replay makes progress in the end.
+const replayMemory = 5 * time.Minute
 
 // replayers remembers the readers whose live stream began with a replay of
 // several sessions, one after the other. An id from such a replay looks like any
@@ -22,7 +29,12 @@ const maxReplayers = 1 << 14
 type replayers struct {
 	mu sync.Mutex
 	// Guarded by mu.
-	before map[reader]stream.Pos // the replay had only entries before this
+	replays map[reader]pastReplay
+}
+
+type pastReplay struct {
+	before  stream.Pos // it had only entries before this
+	expires time.Time  // zero until it affects a resume
 }
 
 // reader identifies a client across connections, as far as the relay can.
@@ -34,28 +46,32 @@ type reader struct {
 func (r *replayers) add(who reader, before stream.Pos) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.before == nil {
-		r.before = make(map[reader]stream.Pos)
+	if r.replays == nil {
+		r.replays = make(map[reader]pastReplay)
 	}
-	if _, known := r.before[who]; !known && len(r.before) >= maxReplayers {
-		for other := range r.before {
-			delete(r.before, other)
+	if _, known := r.replays[who]; !known && len(r.replays) >= maxReplayers {
+		for other := range r.replays {
+			delete(r.replays, other)
 			break
 		}
 	}
-	r.before[who] = max(r.before[who], before)
+	r.replays[who] = pastReplay{before: max(r.replays[who].before, before)}
 }
 
-// take reports whether the entry at p may have reached the reader in such a
-// replay. If so it forgets the replay: the stream that follows is in arrival
-// order, and must be able to make progress over further reconnects.
-func (r *replayers) take(who reader, p stream.Pos) bool {
+// covers reports whether the entry at p may have reached the reader in such a
+// replay. p is 0 for an entry that is not held.
+func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if p >= r.before[who] {
+	switch past := r.replays[who]; {
+	case p == 0 || p >= past.before:
+		return false
+	case past.expires.IsZero():
+		r.replays[who] = pastReplay{past.before, now.Add(replayMemory)}
+	case !now.Before(past.expires):
+		delete(r.replays, who)
 		return false
 	}
-	delete(r.before, who)
 	return true
 }
 

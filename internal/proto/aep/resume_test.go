@@ -104,6 +104,9 @@ func TestR276ReplayedIDIsNoPlaceInLog(t *testing.T) {
 		r.reconnect(from, "").Reset()
 		r.reconnect(`filter={"session":["a","b"]}`, "a:0:1").wantOutline("another reader", "b1")
 		r.reconnect("", "a:0:1").wantOutline("id of the replay", "a0 b0 a1 b1")
+		r.reconnect("", "a:0:1").wantOutline("dropped again at once", "a0 b0 a1 b1")
+		r.reconnect("", "b:0:1").wantOutline("a reader that looks the same", "a0 b0 a1 b1")
+		r.pass(replayMemory)
 		r.reconnect("", "a:0:1").wantOutline("id of the resumed stream", "b1")
 
 		r.reconnect(from, "")
