@@ -103,6 +103,9 @@ func (m *Member) Writable() {
 // sendLagBatch hands the head of the queue to the output. Batches are shared
 // only where nothing was shed, so that their records are right for all.
 func (m *Member) sendLagBatch() {
+	if o, ok := m.owner.(EarlyShedOwner); ok && o.WantsShedEarly() {
+		m.reportShed()
+	}
 	var b *Batch
 	if l := m.lag; m.group != nil && l.shed == 0 && len(l.dropped) == 0 {
 		b = m.group.lagBatch(&l.queue, m.set.limits.LagBytes)
@@ -113,12 +116,19 @@ func (m *Member) sendLagBatch() {
 	m.out.writeBatch(b)
 }
 
+// reportShed tells the peer of the events shed since the last report.
+func (m *Member) reportShed() {
+	if n := m.lag.shed - m.lag.told; n > 0 {
+		m.lag.told = m.lag.shed
+		m.out.Send(m.owner.AppendShed(nil, n))
+	}
+}
+
 // upToDate is reached when output and queue are empty.
 func (m *Member) upToDate() {
-	if m.lag != nil && m.lag.shed > 0 {
-		n := m.lag.shed
-		m.lag.shed = 0
-		m.out.Send(m.owner.AppendShed(nil, n))
+	if l := m.lag; l != nil {
+		m.reportShed()
+		l.shed, l.told = 0, 0
 	}
 	switch m.state {
 	case stateEnded:

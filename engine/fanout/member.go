@@ -47,6 +47,15 @@ type Owner interface {
 	Cut(Cut)
 }
 
+// EarlyShedOwner is an Owner that can have shed events reported before any later
+// event. Otherwise they are reported once the member is up to date, and a peer
+// that drops before then never learns of them.
+type EarlyShedOwner interface {
+	Owner
+	// WantsShedEarly reports whether to do so.
+	WantsShedEarly() bool
+}
+
 // Sub is one subscription of a member. Immutable after it was handed over,
 // except for the positions, which the member owns, and the selector: members of
 // a group share that of the one who came first.
@@ -152,6 +161,7 @@ type left struct {
 type lag struct {
 	queue   runQueue // records of its group
 	shed    int64
+	told    int64 // of shed, those already reported
 	dropped map[groupKeyPos]shedAt
 }
 

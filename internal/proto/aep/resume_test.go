@@ -139,7 +139,7 @@ func TestR274Notices(t *testing.T) {
 	r.publish("a1")
 	w.Room(64 << 20)
 	r.run()
-	if got, want := w.outline(), "s0 a0 [shed 1] "+named("shed", `"count":1`); got != want {
+	if got, want := w.outline(), "s0 [shed 1] "+named("shed", `"count":1`)+" a0"; got != want {
 		t.Errorf("after a stall: %q, want %q", got, want)
 	}
 }

@@ -197,6 +197,10 @@ func (st *eventStream) AppendShed(dst []byte, n int64) []byte {
 	return st.appendNotice(dst, "shed", aep.AppendShed(nil, n))
 }
 
+// WantsShedEarly implements fanout.EarlyShedOwner: after a later event, a page's
+// Last-Event-ID is past the shed ones (R424a).
+func (st *eventStream) WantsShedEarly() bool { return st.notices }
+
 // Replayed implements fanout.Owner: live=0 ends here (R275).
 func (st *eventStream) Replayed() {
 	st.peer.Send(st.comment("replay-complete"))
