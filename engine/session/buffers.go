@@ -51,6 +51,7 @@ type Outcome struct {
 	Buffered bool // the result of Put
 	Evicted  bool // another session was evicted to make room
 	Returned bool // the entry's session had been evicted before
+	Trimmed  int  // entries of any session that were dropped for Config.Bytes
 	// Conflicts is 0 unless the entry's key is held with another sequence or base
 	// frame. Then it counts such entries of the session, this one included.
 	Conflicts int
@@ -139,13 +140,16 @@ func (b *Buffers) Insert(e *stream.Entry, key Key) Outcome {
 		o = b.putNew(sh, e, key)
 	}
 	if b.cfg.Bytes > 0 && b.bytes.Load() > b.cfg.Bytes {
-		b.trimBytes()
+		o.Trimmed = b.trimBytes()
 	}
 	return o
 }
 
 // SessionLimit returns how many sessions there are at most. Any goroutine.
 func (b *Buffers) SessionLimit() int { return b.cfg.Sessions }
+
+// ByteLimit returns Config.Bytes. Any goroutine.
+func (b *Buffers) ByteLimit() int64 { return b.cfg.Bytes }
 
 // Sessions returns how many sessions there are. Any goroutine.
 func (b *Buffers) Sessions() int { return int(b.sessions.Load()) }

@@ -71,25 +71,31 @@ func (b *Buffers) dropLocked(sh *shard, s *buffer) {
 
 // trimBytes brings the retained bytes back under their bound (R175): entries
 // leave lowest position first from the session least recently written, until
-// the bound is met with some slack.
-func (b *Buffers) trimBytes() {
+// the bound is met with some slack. It returns how many left.
+func (b *Buffers) trimBytes() (trimmed int) {
 	b.evict.Lock()
 	defer b.evict.Unlock()
 	if b.bytes.Load() <= b.cfg.Bytes {
-		return // another Put did it
+		return 0 // another Put did it
 	}
 	target := b.cfg.Bytes - b.slackBytes
-	for b.bytes.Load() > target && b.trimOldestLocked(target) {
+	for b.bytes.Load() > target {
+		n, found := b.trimOldestLocked(target)
+		if !found {
+			break
+		}
+		trimmed += n
 	}
+	return trimmed
 }
 
-// trimOldestLocked trims a run of entries from the least recently written
+// trimOldestLocked trims a run of n entries from the least recently written
 // session that holds some, and tells whether there was one. It needs evict.
-func (b *Buffers) trimOldestLocked(target int64) bool {
-	return b.withOldestLocked(holdingSession, func(sh *shard, s *buffer) {
+func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
+	found = b.withOldestLocked(holdingSession, func(sh *shard, s *buffer) {
 		before := s.size()
 		spare := b.bytes.Load() - target
-		for n := 0; n < trimRun && s.order.count > 0 && before.bytes-s.bytes < spare; n++ {
+		for ; n < trimRun && s.order.count > 0 && before.bytes-s.bytes < spare; n++ {
 			s.trimFirst()
 		}
 		b.countLocked(before, s.size())
@@ -97,6 +103,7 @@ func (b *Buffers) trimOldestLocked(target int64) bool {
 			sh.lists[holdingSession].remove(s)
 		}
 	})
+	return n, found
 }
 
 // withOldestLocked calls f with the least recently written session of a list,

@@ -3,7 +3,8 @@ package session
 import "github.com/sluice-relay/sluice/engine/stream"
 
 // historyFactor times Config.Sessions is the size of one generation of the
-// history, over all shards.
+// history, over all shards. There are two generations: 500 sessions with the
+// longest names that AEP allows here, 1,024 bytes, leave about 4 MB.
 const historyFactor = 4
 
 // history remembers when the evicted sessions of a shard were last written. It

@@ -49,6 +49,7 @@ var relayScalars = []scalar[Snapshot]{
 	{"sluice_sessions_limit", "Most session buffers held at once (AEP_MAX_SESSIONS).", isGauge, func(s *Snapshot) float64 { return float64(s.SessionLimit) }},
 	{"sluice_sessions_evicted_total", "Sessions evicted from replay to make room for another.", isCounter, func(s *Snapshot) float64 { return float64(s.SessionsEvicted) }},
 	{"sluice_sessions_returned_total", "Evicted sessions that were written again. If it grows, raise AEP_MAX_SESSIONS.", isCounter, func(s *Snapshot) float64 { return float64(s.SessionsReturned) }},
+	{"sluice_trimmed_events_total", "Events dropped from replay to stay within AEP_BUFFER_BYTES.", isCounter, func(s *Snapshot) float64 { return float64(s.EventsTrimmed) }},
 	{"sluice_event_id_conflicts_total", "Events that reused an id with other content and are missing from replay.", isCounter, func(s *Snapshot) float64 { return float64(s.IDConflicts) }},
 	{"sluice_buffered_events", "Events kept for replay in all sessions.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedEvents) }},
 	{"sluice_buffered_bytes", "Bytes of the events kept for replay.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedBytes) }},

@@ -59,6 +59,7 @@ type Snapshot struct {
 	// Counters of the buffers.
 	SessionsEvicted  int64 // sessions evicted to make room for another
 	SessionsReturned int64 // of these, written again
+	EventsTrimmed    int64 // events dropped from replay for the byte limit
 	IDConflicts      int64 // events that reused an id with other content
 
 	// State of the buffers now.

@@ -94,6 +94,7 @@ func (r *Relay) base() *admin.Snapshot {
 		SessionLimit:     r.buffers.SessionLimit(),
 		SessionsEvicted:  counters.SessionsEvicted,
 		SessionsReturned: counters.SessionsReturned,
+		EventsTrimmed:    counters.EventsTrimmed,
 		IDConflicts:      counters.IDConflicts,
 		BufferedEvents:   r.buffers.Events(),
 		BufferedBytes:    r.buffers.Bytes(),

@@ -60,6 +60,7 @@ type Counters struct {
 
 	SessionsEvicted  int64
 	SessionsReturned int64 // evicted sessions that were written again
+	EventsTrimmed    int64 // events dropped from replay for the byte limit
 	IDConflicts      int64 // events that reused an id with other content
 }
 
@@ -69,7 +70,7 @@ func (s *Surface) Counters() Counters {
 		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
 		Cuts: make(map[string]int64, len(cutReasons)), Claims: s.claims.count.Load(),
 		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
-		IDConflicts: s.retention.conflicts.Load(),
+		EventsTrimmed: s.retention.trimmed.Load(), IDConflicts: s.retention.conflicts.Load(),
 	}
 	for i, reason := range cutReasons {
 		c.Cuts[reason] = s.cuts[i].Load()

@@ -13,14 +13,15 @@ import (
 // retention counts and logs the ways in which accepted events go missing from
 // replay. Any goroutine.
 type retention struct {
-	evicted, returned, conflicts atomic.Int64
+	evicted, returned, trimmed, conflicts atomic.Int64
 
-	evictedLines, returnedLines, conflictLines limit.Log
+	evictedLines, returnedLines, trimmedLines, conflictLines limit.Log
 }
 
 func (r *retention) init() {
-	// Every relay that runs long enough evicts finished sessions.
+	// Every relay that runs long enough evicts or trims finished sessions.
 	r.evictedLines = limit.Log{Count: 1, Interval: time.Hour}
+	r.trimmedLines = limit.Log{Count: 1, Interval: time.Hour}
 	r.returnedLines = limit.Log{Count: 1, Interval: time.Minute}
 }
 
@@ -35,6 +36,13 @@ func (s *Surface) noteOutcome(ev *aep.Event, o session.Outcome) {
 		r.returned.Add(1)
 		s.warnOfSessionLimit(&r.returnedLines,
 			"active sessions are evicted from replay; raise AEP_MAX_SESSIONS above the number of sessions in use", r.evicted.Load())
+	}
+	if o.Trimmed > 0 {
+		total := r.trimmed.Add(int64(o.Trimmed))
+		if _, ok := r.trimmedLines.Allow(time.Now()); ok {
+			s.cfg.Log.Warn("buffer byte limit reached, trimming events from replay; raise AEP_BUFFER_BYTES to keep more",
+				"limit", s.cfg.Buffers.ByteLimit(), "trimmed", total)
+		}
 	}
 	if o.Conflicts > 0 {
 		r.conflicts.Add(1)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
@@ -55,4 +56,20 @@ func TestR161ReusedID(t *testing.T) {
 	f(relaytest.Event{Session: "a", Seq: 1}, 2, 1)
 	f(relaytest.Event{Session: "b"}, 2, 1)
 	f(relaytest.Event{Session: "b", Seq: 1}, 3, 2)
+}
+
+func TestR175TrimmingIsReported(t *testing.T) {
+	r := newRig(t, 64<<20)
+	log := r.recordWarnings()
+	buffers := session.New(session.Config{EventsPerSession: 1000, Sessions: 10, Bytes: 65536}, r.surface.cfg.Events)
+	r.surface.cfg.Buffers = buffers
+	for seq := range 100 {
+		r.post(notice(seq, 2000))
+	}
+	if strings.Count(log.String(), "raise AEP_BUFFER_BYTES") != 1 || !strings.Contains(log.String(), "limit=65536") {
+		t.Errorf("want one warning:\n%s", log)
+	}
+	if n := r.surface.Counters().EventsTrimmed; n+buffers.Events() != 100 {
+		t.Errorf("of 100 events, %d are trimmed and %d held", n, buffers.Events())
+	}
 }
