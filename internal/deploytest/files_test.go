@@ -126,15 +126,16 @@ func TestSameHostFilesUseLoopback(t *testing.T) {
 // must not close it first.
 func TestProxiesOutlastLoadBalancers(t *testing.T) {
 	t.Parallel()
-	for name, pattern := range map[string]string{
-		"nginx.conf":  `(?s)\nserver \{.*\n +keepalive_timeout +(\w+);`,
-		"haproxy.cfg": `\n +timeout http-keep-alive +(\w+)`,
+	for _, c := range []struct{ name, pattern string }{
+		{"nginx.conf", `(?s)\nserver \{.*\n +keepalive_timeout +(\w+);`},
+		{"haproxy.cfg", `\n +timeout http-keep-alive +(\w+)`},
+		{"haproxy.cfg", `\n +timeout client +(\w+)`},
 	} {
-		match := regexp.MustCompile(pattern).FindStringSubmatch(readDeploy(t, name))
+		match := regexp.MustCompile(c.pattern).FindStringSubmatch(readDeploy(t, c.name))
 		if match == nil {
-			t.Errorf("%s sets no keep-alive time for clients", name)
+			t.Errorf("%s sets no keep-alive time for clients", c.name)
 		} else if d, err := time.ParseDuration(match[1]); err != nil || d <= 600*time.Second {
-			t.Errorf("%s keeps idle clients for %s, want more than 600 s", name, match[1])
+			t.Errorf("%s keeps idle clients for %s, want more than 600 s", c.name, match[1])
 		}
 	}
 }
