@@ -16,10 +16,11 @@ const (
 	logQueueBytes = 1 << 20
 )
 
-// logWriter keeps a stalled log reader from blocking the event loops, which log.
-// Normally Write returns when the line is out, so a crash loses nothing. Once a
-// write takes longer than logWait, lines are queued without waiting until the
-// reader has caught up. Any goroutine.
+// logWriter keeps a slow or stalled log reader from blocking the event loops,
+// which log. Normally Write returns when the line is out, so a crash loses
+// nothing. Once callers have waited logWait in total, lines are only queued for
+// the rest of the second, which also batches a busy access log. If a single wait
+// takes that long, they are queued until the reader has caught up. Any goroutine.
 type logWriter struct {
 	// Immutable after construction.
 	out    io.Writer
@@ -30,6 +31,8 @@ type logWriter struct {
 	queue   []byte
 	dropped int
 	stalled bool
+	second  time.Time     // start of the current second
+	waited  time.Duration // by callers in that second
 	drained chan struct{} // closed when drain returns; nil while it does not run
 }
 
@@ -45,10 +48,18 @@ func (w *logWriter) Write(line []byte) (int, error) {
 		w.drained = make(chan struct{})
 		go w.drain()
 	}
-	stalled := w.stalled
+	now := time.Now()
+	if now.Sub(w.second) >= time.Second {
+		w.second, w.waited = now, 0
+	}
+	// A filling queue may only mean that busy loops leave drain no processor.
+	wait := !w.stalled && (w.waited < logWait || len(w.queue) > logQueueBytes/2)
 	w.mu.Unlock()
-	if !stalled {
+	if wait {
 		w.flush(logWait)
+		w.mu.Lock()
+		w.waited += time.Since(now)
+		w.mu.Unlock()
 	}
 	return len(line), nil
 }
