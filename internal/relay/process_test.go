@@ -97,6 +97,7 @@ func TestR17IdleRelayStaysReady(t *testing.T) {
 	if _, err := f.relay.Snapshot(t.Context()); err != nil { // each loop turns once
 		t.Fatal(err)
 	}
+	f.awaitProbe(t, "GET", "/readyz", 200, "ready\n")
 	time.Sleep(1100 * time.Millisecond) // longer than a loop may go without a turn
 	f.awaitProbe(t, "GET", "/readyz", 200, "ready\n")
 }

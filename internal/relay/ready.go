@@ -35,8 +35,9 @@ func (r *Relay) Ready() error {
 	case r.budget.UsedBytes() >= heldBytes:
 		return errBudget
 	}
+	watched := time.Since(r.beating()) > readyTurn // until then a loop may just be idle
 	for _, w := range r.workers {
-		if last := w.Loop().LastTurn(); !last.IsZero() && time.Since(last) > readyTurn {
+		if last := w.Loop().LastTurn(); watched && !last.IsZero() && time.Since(last) > readyTurn {
 			return errLoop
 		}
 	}
@@ -94,6 +95,13 @@ func (r *Relay) serveReady(x *serve.Exchange) {
 		}
 	}
 	x.Respond(&http1.Response{Status: status, Fields: readyFields, Body: []byte(text + "\n"), KeepAlive: true})
+}
+
+// startBeat starts the heartbeat. It runs only once somebody watches the relay,
+// because extra turns hide a missed wake-up from tests.
+func (r *Relay) startBeat() time.Time {
+	go r.beat()
+	return time.Now()
 }
 
 // beat rings the loops, so that one which does not turn is seen in time.

@@ -66,6 +66,8 @@ type Relay struct {
 	rate      *limit.Rate
 	gate      serve.Gate
 	started   time.Time
+	// beating starts the heartbeat on its first call, and returns when that was.
+	beating func() time.Time
 	// noData reports that the default data directory was unusable at the start.
 	noData bool
 
@@ -94,6 +96,7 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 		events: stream.NewLog(windowEntries, windowBytes),
 		budget: serve.NewBudget(heldBytes), started: time.Now(),
 	}
+	r.beating = stdsync.OnceValue(r.startBeat)
 	r.buffers = session.New(session.Config{
 		EventsPerSession: cfg.BufferEvents,
 		Sessions:         cfg.MaxSessions,
@@ -237,7 +240,6 @@ func (r *Relay) Start() error {
 		close(r.served)
 	}()
 	go r.reclaim()
-	go r.beat()
 	return err
 }
 

@@ -152,6 +152,7 @@ func (r *Relay) startAdmin(version string, first bool) (retry <-chan time.Time) 
 	srv, err := admin.Start(admin.Config{Addr: r.cfg.Admin, Source: r, Log: r.log, Version: version})
 	if err == nil {
 		r.admin = srv
+		r.beating()
 		r.log.Info("admin listener", "addr", srv.Addr())
 		return nil
 	}

@@ -1,0 +1,49 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/config"
+)
+
+// R17: a stuck loop makes the relay unready until it turns again.
+func TestR17StuckLoopIsNotReady(t *testing.T) {
+	t.Parallel()
+	env := map[string]string{"AEP_HOST": "127.0.0.1", "AEP_PORT": "0", "SLUICE_SURFACES": "aep"}
+	cfg, err := config.FromEnv(func(name string) (string, bool) { return env[name], env[name] != "" })
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := New(cfg, slog.New(slog.DiscardHandler), "test")
+	if err == nil {
+		err = r.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := r.Shutdown(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	await := func(want error) {
+		t.Helper()
+		for end := time.Now().Add(time.Minute); !errors.Is(r.Ready(), want); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("Ready: %v, want %v", r.Ready(), want)
+			}
+		}
+	}
+	if _, err := r.Snapshot(t.Context()); err != nil { // the loops run
+		t.Fatal(err)
+	}
+	stuck, release := context.WithCancel(t.Context())
+	r.workers[0].Loop().Later(func() { <-stuck.Done() })
+	await(errLoop)
+	release()
+	await(nil)
+}
