@@ -59,6 +59,28 @@ func TestOverlapKnowsTheOthersCursors(t *testing.T) {
 	}
 }
 
+// F64: a relay that lags behind the other does not take the revisions stored by
+// that one for commits that its own consumers have had.
+func TestOverlapLosesNoCommitOfTheSlowerRelay(t *testing.T) {
+	dir, host := t.TempDir(), startSource(t)
+	settings := []string{"FIREHOSE_UPSTREAMS=ws://" + host.addr}
+	fast := start(t, dir, settings...)
+	await(t, "the first relay", func() bool { return host.connections() == 1 })
+	release := host.hold(t)
+	f := follow(t, start(t, dir, settings...).Addr, noCursor)
+	await(t, "the second relay", func() bool { return host.connections() == 2 })
+
+	r := newRepo(0)
+	first, sync, second, end := r.commit(10), r.sync(), r.commit(10), r.identity()
+	host.add(first, sync, second, first, end) // a real repeat is still dropped
+	await(t, "the frames", func() bool { return metric(t, fast, "sluice_firehose_upstream_published_total") == 4 })
+	if err := fast.Stop(); err != nil { // which stores the revisions
+		t.Fatal(err)
+	}
+	release()
+	f.want(t, first, sync, second, end)
+}
+
 // readiness returns the answer of /readyz.
 func readiness(t *testing.T, p *faults.Process) (status int, text string) {
 	t.Helper()

@@ -2,6 +2,7 @@ package firehosefaults
 
 import (
 	"bufio"
+	"context"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -27,7 +28,8 @@ type source struct {
 	index  map[string]int // id -> number
 	grown  chan struct{}  // closed and made anew when frames are added
 	ended  bool
-	open   int // connections
+	open   int             // connections
+	gate   <-chan struct{} // if set, new connections get no frames until it is closed
 }
 
 // listed is a frame of a source.
@@ -71,7 +73,7 @@ func (s *source) serve(w http.ResponseWriter, r *http.Request) {
 	if _, err := nc.Write(wsframe.AppendSwitching(nil, []byte(r.Header.Get("Sec-WebSocket-Key")), "")); err != nil {
 		return
 	}
-	next := s.join(r.URL.Query().Get("cursor"))
+	next, gate := s.join(r.URL.Query().Get("cursor"))
 	defer s.leave()
 	var reading sync.WaitGroup
 	gone := make(chan struct{})
@@ -79,20 +81,32 @@ func (s *source) serve(w http.ResponseWriter, r *http.Request) {
 		defer close(gone)
 		_, _ = io.Copy(io.Discard, rw)
 	})
+	if gate != nil {
+		<-gate
+	}
 	s.send(nc, next, gone)
 	_ = nc.Close()
 	reading.Wait()
 }
 
-// join returns the index of the first frame to send (F54).
-func (s *source) join(cursor string) int {
+// join returns the index of the first frame to send (F54), and the gate.
+func (s *source) join(cursor string) (int, <-chan struct{}) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open++
 	if n, err := strconv.Atoi(cursor); err == nil {
-		return min(n, len(s.frames))
+		return min(n, len(s.frames)), s.gate
 	}
-	return len(s.frames)
+	return len(s.frames), s.gate
+}
+
+// hold makes later connections lag until release is called or the test ends.
+func (s *source) hold(t *testing.T) (release func()) {
+	ctx, release := context.WithCancel(t.Context())
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.gate = ctx.Done()
+	return release
 }
 
 func (s *source) leave() {

@@ -23,7 +23,8 @@
 //   - A refused frame is skipped, whatever is wrong with it. If its number cannot
 //     be read, the cursor passes it with the next frame.
 //   - Relays that share a store each follow all hosts. They read each other's
-//     operator decisions before every periodic write.
+//     operator decisions before every periodic write. A revision that the other
+//     relay stored does not make a commit a repeat here (state.Repo.Foreign).
 //   - Redirects are not followed: the operator named another host.
 //   - A frame that our longer number makes larger than FIREHOSE_MAX_FRAME_BYTES
 //     is dropped (F17).

@@ -129,6 +129,11 @@ func judge(f *firehose.Frame, verified firehose.State, repo state.Repo, host int
 	if f.Kind() == firehose.KindAccount {
 		return judgeAccount(f, repo, host)
 	}
+	if repo.Foreign && repo.HostID == host && repo.Status == "" && string(f.Rev) <= repo.Rev {
+		// Not a repeat: this relay is catching up with the one that stored the row.
+		repo.Foreign = string(f.Rev) < repo.Rev
+		return verdict{repo: repo}
+	}
 	// A host that prepares a move creates the account deactivated. If nothing
 	// else is known of it, that must not silence the host that it still lives on.
 	if !hasHome(repo) && repo.HostID != host && repo.UpstreamStatus == firehose.StatusDeactivated {
@@ -152,7 +157,7 @@ func judge(f *firehose.Frame, verified firehose.State, repo state.Repo, host int
 	if !repo.Announced && string(f.Rev) > repo.Rev {
 		repo.HostID = host
 	}
-	repo.Rev = string(f.Rev)
+	repo.Rev, repo.Foreign = string(f.Rev), false
 	repo.Commit, repo.Data = cloneBoth(verified.Commit, verified.Data)
 	v.repo = repo
 	return v

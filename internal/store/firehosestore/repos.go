@@ -58,13 +58,14 @@ func checkBatch(b *state.Batch) error {
 
 const (
 	selectRepo = `SELECT coalesce(host_id, 0), rev, commit_cid, data_cid, status, upstream_status,
-		coalesce(announced_by = host_id, 0) FROM repos WHERE did = ?`
+		coalesce(announced_by = host_id, 0), coalesce(relay IS NOT ? AND batch > ?, 0) FROM repos WHERE did = ?`
 	// Another relay's takedown or newer revision survives a batch.
-	upsertRepo = `INSERT INTO repos (did, host_id, rev, commit_cid, data_cid, status, upstream_status, announced_by)
-		VALUES (?, ?, ?, ?, ?, ?, ?, ?)
+	upsertRepo = `INSERT INTO repos (did, host_id, rev, commit_cid, data_cid, status, upstream_status, announced_by, relay, batch)
+		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)
 		ON CONFLICT (did) DO UPDATE SET host_id = excluded.host_id, rev = excluded.rev,
 		commit_cid = excluded.commit_cid, data_cid = excluded.data_cid,
-		upstream_status = excluded.upstream_status, announced_by = excluded.announced_by
+		upstream_status = excluded.upstream_status, announced_by = excluded.announced_by,
+		relay = excluded.relay, batch = excluded.batch
 		WHERE excluded.rev >= rev`
 	updateCursor = "UPDATE hosts SET last_seq = ?, account_count = ?, updated_at = ? WHERE id = ?"
 )
@@ -73,7 +74,8 @@ const (
 // caller's.
 func (s *Store) Repo(did string) (r state.Repo, found bool, err error) {
 	err = s.read(func(c *sqldb.Conn) error {
-		err := c.Row(selectRepo, []any{did}, &r.HostID, &r.Rev, &r.Commit, &r.Data, &r.Status, &r.UpstreamStatus, &r.Announced)
+		err := c.Row(selectRepo, []any{s.run, s.openedAtBatch, did},
+			&r.HostID, &r.Rev, &r.Commit, &r.Data, &r.Status, &r.UpstreamStatus, &r.Announced, &r.Foreign)
 		if errors.Is(err, sql.ErrNoRows) {
 			return nil
 		}
@@ -101,8 +103,12 @@ func (s *Store) Apply(b state.Batch) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err := s.writeLocked(func(c *sqldb.Conn) error {
+		batch, err := nextBatch(c)
+		if err != nil {
+			return err
+		}
 		for i := range b.Repos {
-			if err := saveRepo(c, &b.Repos[i]); err != nil {
+			if err := s.saveRepo(c, &b.Repos[i], batch); err != nil {
 				return err
 			}
 		}
@@ -128,15 +134,26 @@ func (s *Store) Apply(b state.Batch) error {
 	return nil
 }
 
-func saveRepo(c *sqldb.Conn, r *state.Repo) error {
-	var host, announcedBy any
+func nextBatch(c *sqldb.Conn) (int64, error) {
+	last, _, err := schema.Number(c, keyBatches)
+	if err != nil {
+		return 0, err
+	}
+	return last + 1, schema.SetNumber(c, keyBatches, last+1)
+}
+
+func (s *Store) saveRepo(c *sqldb.Conn, r *state.Repo, batch int64) error {
+	var host, announcedBy, relay any
+	if !r.Foreign {
+		relay = s.run
+	}
 	if r.HostID != 0 {
 		host = r.HostID
 	}
 	if r.Announced {
 		announcedBy = host
 	}
-	err := c.Exec(upsertRepo, r.DID, host, r.Rev, orNull(r.Commit), orNull(r.Data), r.Status, r.UpstreamStatus, announcedBy)
+	err := c.Exec(upsertRepo, r.DID, host, r.Rev, orNull(r.Commit), orNull(r.Data), r.Status, r.UpstreamStatus, announcedBy, relay, batch)
 	if sqldb.BrokenReference(err) {
 		return fmt.Errorf("%w: %d of %s", ErrUnknownHost, r.HostID, r.DID)
 	}

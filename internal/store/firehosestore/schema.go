@@ -36,7 +36,8 @@ CREATE TABLE repos (
 // Keys of firehose_meta, besides the schema's version. The last three are those
 // of a clean stop (F25): all there, or none.
 const (
-	keyProbed        = "probed" // written by Probe, never read
+	keyProbed        = "probed"  // written by Probe, never read
+	keyBatches       = "batches" // number of the last batch
 	keyReserved      = "reserved"
 	keyCleanLast     = "clean_last"
 	keyCleanOutdated = "clean_outdated"
@@ -79,7 +80,8 @@ func prepare(c *sqldb.Conn) error {
 
 // extend adds what older programs can ignore. It leaves the schema's version
 // alone, so that they still open the file in a rolling update or a rollback.
-// announced_by counts only while it equals host_id, which they may change.
+// announced_by counts only while it equals host_id, which they may change. relay
+// and batch say which run wrote a row, and when (state.Repo.Foreign).
 func extend(c *sqldb.Conn) error {
 	done, err := c.Int("SELECT count(*) FROM sqlite_schema WHERE name = 'decisions'")
 	if err != nil || done != 0 {
@@ -87,6 +89,8 @@ func extend(c *sqldb.Conn) error {
 	}
 	return c.Script(`
 ALTER TABLE repos ADD COLUMN announced_by INTEGER;
+ALTER TABLE repos ADD COLUMN relay INTEGER;
+ALTER TABLE repos ADD COLUMN batch INTEGER;
 CREATE TABLE decisions (
 	id INTEGER PRIMARY KEY,
 	relay INTEGER NOT NULL,

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"sync"
@@ -59,7 +60,9 @@ type Config struct {
 // goroutine that may block may call its methods.
 type Store struct {
 	// Immutable after construction.
-	cfg Config
+	cfg           Config
+	run           int64 // random, marks the repositories written by this Store
+	openedAtBatch int64 // number of the last batch before Open
 
 	// Atomic.
 	opened     atomic.Pointer[database]
@@ -93,7 +96,7 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.OnStore == nil {
 		cfg.OnStore = func() {}
 	}
-	s := &Store{cfg: cfg}
+	s := &Store{cfg: cfg, run: rand.Int64()}
 	s.known.Store(&firehose.State{})
 	// The log first: another relay may be creating both.
 	if sqldb.Size(cfg.Path+"-wal") != 0 && sqldb.Size(cfg.Path) == 0 {
@@ -113,6 +116,12 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	st, err := s.load()
+	if err == nil {
+		err = s.read(func(c *sqldb.Conn) (err error) {
+			s.openedAtBatch, _, err = schema.Number(c, keyBatches)
+			return err
+		})
+	}
 	if err != nil {
 		return nil, errors.Join(err, s.closeLocked())
 	}

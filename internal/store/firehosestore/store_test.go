@@ -187,7 +187,7 @@ func TestTables(t *testing.T) {
 			"id", "hostname", "no_ssl", "status", "last_seq", "account_limit", "account_count",
 			"created_at", "updated_at",
 		},
-		"repos": {"did", "host_id", "rev", "commit_cid", "data_cid", "status", "upstream_status", "announced_by"},
+		"repos": {"did", "host_id", "rev", "commit_cid", "data_cid", "status", "upstream_status", "announced_by", "relay", "batch"},
 	} {
 		var got string
 		err := s.read(func(c *sqldb.Conn) error {

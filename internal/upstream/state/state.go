@@ -38,6 +38,10 @@ type Repo struct {
 	Commit []byte // CID of the commit; nil if not known
 	Data   []byte // CID of the tree's root; nil if not known
 
+	// Foreign reports that another relay stored Rev while this one was running, so
+	// this relay's consumers may not have had the commits up to it.
+	Foreign bool
+
 	Status         string // the relay's own: "" or takendown
 	UpstreamStatus string // "" is active; Inactive if no reason was given
 }
