@@ -101,7 +101,7 @@ func TestNumbersGrow(t *testing.T) {
 	r.want("F60", "commit 10", "commit 11")
 	r.at(o.name, 11)
 	p.close()
-	r.clock.end(t, time.Second)
+	r.clock.endPause(t, 1)
 	again := o.next()
 	if again.cursor != "11" {
 		t.Errorf("cursor %q", again.cursor)
@@ -202,7 +202,7 @@ func TestFutureCursor(t *testing.T) {
 	p.send((&firehose.Error{Name: firehose.FutureCursor}).Append(nil))
 	p.dropped("F62")
 	r.until("idle", o.name, func(h HostStats) bool { return h.Status == state.Idle && !h.Connected })
-	if h := r.of(o.name); h.Failures[failFuture] != 1 || r.clock.waiting(time.Second) != 0 {
+	if h := r.of(o.name); h.Failures[failFuture] != 1 || r.clock.paused() {
 		t.Errorf("%+v: retried", h)
 	}
 	await(t, "the stored status", func() bool { return store.host(o.name).Status == state.Idle })
@@ -228,7 +228,7 @@ func TestErrorFrame(t *testing.T) {
 	p.send((&firehose.Error{Name: firehose.ConsumerTooSlow}).Append(nil))
 	p.dropped("F62")
 	r.until("a failure", o.name, func(h HostStats) bool { return h.Failures[failError] == 1 })
-	r.clock.end(t, time.Second)
+	r.clock.endPause(t, 1)
 	o.next()
 }
 
@@ -357,11 +357,6 @@ func TestFrameTooBig(t *testing.T) {
 	}
 }
 
-// pauseAfter is the pause of F55 without jitter.
-func (r *rig) pauseAfter(failures int) time.Duration {
-	return min(time.Minute, time.Second<<min(failures-1, 6))
-}
-
 // F58: a text message is skipped.
 func TestTextMessage(t *testing.T) {
 	o := newOrigin(t, nil)
@@ -444,7 +439,7 @@ func TestTLS(t *testing.T) {
 	o := newOrigin(t, func(o *origin) { o.tls = true })
 	published := &stream{}
 	start := func() *Manager {
-		m, err := New(Config{Upstreams: []string{"wss://" + o.name}, Store: newMemory(t), Publish: published.publish, Rand: func() float64 { return 0 }})
+		m, err := New(Config{Upstreams: []string{"wss://" + o.name}, Store: newMemory(t), Publish: published.publish})
 		if err != nil {
 			t.Fatal(err)
 		}

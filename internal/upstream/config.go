@@ -3,7 +3,6 @@ package upstream
 import (
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
@@ -80,7 +79,7 @@ type Config struct {
 
 	Now   func() time.Time
 	After func(time.Duration) <-chan time.Time
-	Rand  func() float64 // 0 to 1, for pauses
+	Pause func(time.Duration) <-chan time.Time // After for the random pause before a reconnect
 }
 
 // fill checks the settings and puts in what is left out.
@@ -109,8 +108,8 @@ func (c *Config) fill() error {
 	if c.After == nil {
 		c.After = time.After
 	}
-	if c.Rand == nil {
-		c.Rand = rand.Float64
+	if c.Pause == nil {
+		c.Pause = c.After
 	}
 	switch {
 	case c.Verify != VerifyOff && c.Verify != VerifyStructure:

@@ -60,6 +60,7 @@ func (h *host) run(ctx context.Context, l, before *life) {
 	if before != nil {
 		<-before.done
 	}
+	backoff := client.Backoff{First: firstPause, Longest: longestPause}
 	for failures := 0; ctx.Err() == nil; {
 		progressed, err := h.connect(ctx)
 		if ctx.Err() != nil {
@@ -67,6 +68,7 @@ func (h *host) run(ctx context.Context, l, before *life) {
 		}
 		if progressed {
 			failures = 0
+			backoff.Reset()
 		}
 		failures++
 		h.setInRow(failures)
@@ -83,21 +85,16 @@ func (h *host) run(ctx context.Context, l, before *life) {
 			h.giveUp(l, state.Offline, err)
 			return
 		}
-		pause := max(h.pause(failures), min(client.AskedWait(err), client.MaxRetryAfter))
+		pause := backoff.Next(client.AskedWait(err))
 		h.m.cfg.Log.Info("upstream lost", "host", h.name, "reason", reason, "error", client.Clean(err.Error()), "failures", failures, "retry_in", pause)
 		select {
-		case <-h.m.cfg.After(pause):
+		case <-h.m.cfg.Pause(pause):
 		case <-h.kick:
 			failures = 0
+			backoff.Reset()
 		case <-ctx.Done():
 		}
 	}
-}
-
-// pause returns how long to wait after so many failures in a row (F55).
-func (h *host) pause(failures int) time.Duration {
-	d := doubled(firstPause, longestPause, failures-1)
-	return d + time.Duration(h.m.cfg.Rand()*float64(d)/2)
 }
 
 // giveUp ends a life on its own account, with a status that is stored now or

@@ -30,7 +30,7 @@ func TestPauses(t *testing.T) {
 			}
 		}
 		for n := 1; n < attempts; n++ {
-			r.clock.end(t, r.pauseAfter(n))
+			r.clock.endPause(t, n)
 		}
 		r.until("failures", o.name, func(h HostStats) bool { return h.Failures[failRefused] == int64(attempts) })
 		if !listed {
@@ -70,29 +70,8 @@ func TestConnectOtherScheme(t *testing.T) {
 func TestRetryAfter(t *testing.T) {
 	o := newOrigin(t, func(o *origin) { o.refuse, o.retryAfter = http.StatusTooManyRequests, "7" })
 	r := newRig(t, newMemory(t), []string{o.url()}, nil)
-	r.clock.end(t, 7*time.Second)
+	close(r.clock.nextPause(t, 7*time.Second, 8*time.Second))
 	r.until("the second attempt", o.name, func(h HostStats) bool { return h.Failures[failRefused] == 2 })
-}
-
-// F55: up to half of a pause is added by chance.
-func TestJitter(t *testing.T) {
-	chance := 0.0
-	m, err := New(Config{Store: newMemory(t), Publish: (&stream{}).publish, Rand: func() float64 { return chance }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	h := newHost(m, state.Host{})
-	f := func(failures int, c float64, want time.Duration) {
-		t.Helper()
-		if chance = c; h.pause(failures) != want {
-			t.Errorf("%d failures, %v: %v", failures, c, h.pause(failures))
-		}
-	}
-	f(1, 0, time.Second)
-	f(1, 0.5, 1250*time.Millisecond)
-	f(3, 0, 4*time.Second)
-	f(7, 0, time.Minute)
-	f(1000000, 1, 90*time.Second)
 }
 
 // F55: progress, or the operator's word, begins the count anew.
@@ -105,7 +84,7 @@ func TestProgressResets(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		o.next().close()
 		r.until("a failure", o.name, func(h HostStats) bool { return h.Failures[failLost] == int64(n) })
-		r.clock.end(t, r.pauseAfter(n))
+		r.clock.endPause(t, n)
 	}
 	p := o.next()
 	p.send(identity(t, 1, did('a')))
@@ -114,14 +93,14 @@ func TestProgressResets(t *testing.T) {
 		t.Errorf("%+v", h)
 	}
 	p.close()
-	r.clock.end(t, time.Second)
+	r.clock.endPause(t, 1)
 	o.next().close()
-	await(t, "a pause of 2 s", func() bool { return r.clock.waiting(2*time.Second) == 1 })
+	r.clock.nextPause(t, time.Second, 2*time.Second)
 	if err := r.Connect(o.name); err != nil {
 		t.Fatal(err)
 	}
 	o.next().close()
-	await(t, "a pause of 1 s", func() bool { return r.clock.waiting(time.Second) == 1 })
+	r.clock.nextPause(t, time.Second/2, time.Second)
 }
 
 // A host that is not there counts as an attempt.

@@ -351,7 +351,7 @@ func TestSilentConnection(t *testing.T) {
 	}
 	r.until("silent", o.name, func(h HostStats) bool { return h.Failures[failSilent] == 1 && !h.Connected })
 	p.close()
-	r.clock.end(t, time.Second)
+	r.clock.endPause(t, 1)
 	if again := o.next(); again.cursor != "1" {
 		t.Errorf("cursor %q", again.cursor)
 	}
