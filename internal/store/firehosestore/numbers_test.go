@@ -371,3 +371,25 @@ func TestCleanTime(t *testing.T) {
 		t.Errorf("%+v, %v", st, err)
 	}
 }
+
+// Relays that start together race to create the database.
+func TestTwoRelaysCreateTheDatabase(t *testing.T) {
+	patient := func(c *Config) { c.BusyTimeout = time.Minute }
+	for range 5 {
+		a := fresh(t, patient)
+		b := reopen(t, a.cfg.Path, patient)
+		done := make(chan error, 1)
+		go func() { done <- a.reserveTo(5) }()
+		wantErr(t, "reserve", errors.Join(b.reserveTo(5), <-done), nil)
+	}
+}
+
+// The same race at its worst: the other relay has the new file's write lock.
+func TestCreationWaitsForTheOtherRelay(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "firehose.db")
+	s, rival := reopen(t, path, func(c *Config) { c.BusyTimeout = time.Minute }), other(t, path)
+	wantErr(t, "lock", rival.Exec("BEGIN IMMEDIATE"), nil)
+	released := make(chan error, 1)
+	time.AfterFunc(100*time.Millisecond, func() { released <- errors.Join(rival.Exec("ROLLBACK"), rival.Close()) })
+	wantErr(t, "reserve", errors.Join(s.reserveTo(5), <-released), nil)
+}

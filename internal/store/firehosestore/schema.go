@@ -63,12 +63,8 @@ func prepare(c *sqldb.Conn) error {
 	if version == 0 && tables != 0 {
 		return fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
 	}
-	var mode string
-	if err := c.Row("PRAGMA journal_mode = WAL", nil, &mode); err != nil {
+	if err := c.EnableWAL(); err != nil {
 		return err
-	}
-	if mode != "wal" {
-		return fmt.Errorf("firehose store: no write-ahead log on this file system: journal mode is %s", mode)
 	}
 	return schema.Migrate(c, func(from int) error {
 		if err := extend(c); err != nil || from != 0 {
