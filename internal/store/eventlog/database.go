@@ -36,7 +36,7 @@ type database struct {
 
 	// Owned by the writer's goroutine, and after its end by close.
 	writer    *sqldb.Conn
-	turnstile turnstile
+	turnstile sqldb.Turnstile
 
 	// open is held for reading while a state is, after its connection was got.
 	open sync.RWMutex
@@ -52,9 +52,9 @@ func openDatabase(path string, busy time.Duration) (*database, counters, error) 
 		return nil, counters{}, explain(err)
 	}
 	d := &database{writer: w, readers: make(chan *sqldb.Conn, readerCount), stopped: make(chan struct{})}
-	d.turnstile = openTurnstile(path)
+	d.turnstile = sqldb.OpenTurnstile(path)
 	var n counters
-	if err = d.turnstile.pass(func() error { return prepare(w, busy) }); err == nil {
+	if err = d.turnstile.Pass(func() error { return prepare(w, busy) }); err == nil {
 		n, err = examine(w)
 	}
 	for err == nil && d.count < readerCount {
@@ -82,7 +82,7 @@ func (d *database) close() error {
 	for range d.count {
 		errs = append(errs, (<-d.readers).Close())
 	}
-	return errors.Join(append(errs, d.writer.Close(), d.turnstile.close())...)
+	return errors.Join(append(errs, d.writer.Close(), d.turnstile.Close())...)
 }
 
 // read runs f on one state of the database. It waits for a connection.

@@ -3,6 +3,7 @@ package eventlog
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -132,10 +133,11 @@ func TestWaitingWriterHoldsTheTurnstile(t *testing.T) {
 	a := fresh(t, patient)
 	add(t, a, ev("a"))
 	b := reopen(t, a.cfg.Path, patient)
-	gate := openTurnstile(a.cfg.Path)
-	defer gate.close()
+	gate, err := os.Open(a.cfg.Path + "-lock")
+	wantErr(t, "opening the turnstile", err, nil)
+	defer gate.Close()
 	held := func() bool {
-		fd := int(gate.file.Fd())
+		fd := int(gate.Fd())
 		err := syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB)
 		wantErr(t, "unlock", syscall.Flock(fd, syscall.LOCK_UN), nil)
 		return errors.Is(err, syscall.EWOULDBLOCK)

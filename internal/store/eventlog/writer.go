@@ -221,7 +221,7 @@ func (w *writer) begin() error {
 	if err := w.db.files.Check(); err != nil {
 		return err
 	}
-	if err := w.db.turnstile.pass(w.db.writer.Begin); err != nil {
+	if err := w.db.turnstile.Pass(w.db.writer.Begin); err != nil {
 		return fmt.Errorf("event log: begin: %w", err)
 	}
 	if err := w.catchUp(); err != nil {

@@ -8,8 +8,8 @@
 // starts no goroutine. Who may write when, and what a transaction holds, is the
 // store's business.
 //
-// Thread rule: a Conn belongs to one goroutine at a time. Whereabouts and Schema
-// are immutable; any goroutine may use them.
+// Thread rule: a Conn or a Turnstile belongs to one goroutine at a time.
+// Whereabouts and Schema are immutable; any goroutine may use them.
 //
 // Invariants:
 //

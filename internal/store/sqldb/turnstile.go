@@ -1,4 +1,4 @@
-package eventlog
+package sqldb
 
 import (
 	"errors"
@@ -14,7 +14,7 @@ const (
 	turnstileRetry = 500 * time.Microsecond
 )
 
-// turnstile makes the writers of several processes take turns. SQLite's write
+// Turnstile makes the writers of several processes take turns. SQLite's write
 // lock has no queue: a busy writer takes it again before a waiting one wakes up.
 // A writer therefore holds the turnstile while it waits for the lock, which
 // keeps the other from starting its next transaction.
@@ -22,17 +22,18 @@ const (
 // It only provides fairness, so a writer that cannot get it goes on without. It
 // has a file of its own because closing a descriptor of the database would
 // release SQLite's locks.
-type turnstile struct {
+type Turnstile struct {
 	file *os.File // nil if it could not be opened
 }
 
-func openTurnstile(database string) turnstile {
+// OpenTurnstile opens or creates the turnstile of the database at that path.
+func OpenTurnstile(database string) Turnstile {
 	file, _ := os.OpenFile(database+"-lock", os.O_RDWR|os.O_CREATE, 0o600)
-	return turnstile{file}
+	return Turnstile{file}
 }
 
-// pass runs f while holding the turnstile.
-func (t turnstile) pass(f func() error) error {
+// Pass runs f while holding the turnstile.
+func (t Turnstile) Pass(f func() error) error {
 	if t.file == nil {
 		return f()
 	}
@@ -46,7 +47,8 @@ func (t turnstile) pass(f func() error) error {
 	return f()
 }
 
-func (t turnstile) close() error {
+// Close closes the file and leaves it in place for other processes.
+func (t Turnstile) Close() error {
 	if t.file == nil {
 		return nil
 	}
