@@ -18,8 +18,8 @@
 // close) is cut into slices which take turns with the groups. Reads use
 // their own connections and snapshots and wait for nobody.
 //
-// Two relays may share the database. The writer looks for the other's commits
-// before each transaction and four times a second.
+// Two relays may share the database. Their writers take turns, and each looks
+// for the other's commits before each transaction and four times a second.
 //
 // An operator's commands use no Store: an Inspector reads the database beside the
 // relay, and CompactOffline writes only where no process has it open.

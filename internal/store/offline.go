@@ -20,9 +20,8 @@ const probeTimeout = time.Second
 //
 // Beside a running relay it would do the data no harm: each slice judges rows
 // inside its own transaction, and either process notices what the other wrote.
-// But SQLite's lock is no queue: with 200,000 rows to delete, a push of the relay
-// waited 5 s for it in vain and was answered "busy"; the relay's own compaction
-// takes turns with pushes, which wait for 14 ms at most.
+// But it would starve a relay that does not use the turnstile, and a running
+// relay can compact by itself.
 func CompactOffline(ctx context.Context, path string) (Reclaimed, error) {
 	i, err := OpenReadOnly(path)
 	if err != nil {

@@ -86,6 +86,15 @@ func migrate(db *sqldb.Conn, scripts []string, now time.Time) error {
 	})
 }
 
+// upToDate reports whether migrate is known to have nothing to do.
+func upToDate(db *sqldb.Conn) bool {
+	if version, err := schemaVersion(db); err != nil || version != len(migrations) {
+		return false
+	}
+	imported, err := db.Int(selectImported)
+	return err == nil && imported == 0
+}
+
 // schemaVersion is 0 for an empty file.
 func schemaVersion(db *sqldb.Conn) (int, error) { return tables(migrations).Version(db) }
 
@@ -105,12 +114,13 @@ func seedMeta(db *sqldb.Conn, now time.Time) error {
 	return nil
 }
 
+const selectImported = "SELECT EXISTS (SELECT 1 FROM events) AND NOT EXISTS (SELECT 1 FROM seq_epochs)"
+
 // adopt takes over rows that were filled in from another relay (S51): events
 // without any epoch. Their numbers are kept under one epoch, so cursors of the
 // old relay stay valid, and all counters are taken anew.
 func adopt(db *sqldb.Conn, now time.Time) error {
-	n, err := db.Int(`SELECT EXISTS (SELECT 1 FROM events)
-		AND NOT EXISTS (SELECT 1 FROM seq_epochs)`)
+	n, err := db.Int(selectImported)
 	if err != nil || n == 0 {
 		return err
 	}

@@ -18,6 +18,7 @@ type Store struct {
 	cfg     Config
 	id      string
 	writer  *sqldb.Conn
+	turns   sqldb.Turnstile
 	readers *readers
 	files   *sqldb.Whereabouts
 	queue   *queue
@@ -49,20 +50,20 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, writer: db, queue: sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped),
-		done: make(chan struct{}), stop: make(chan struct{}),
+		done: make(chan struct{}), stop: make(chan struct{}), turns: sqldb.OpenTurnstile(cfg.Path),
 	}
 	w, lastRun, err := s.prepare()
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("store: opening %s: %w", cfg.Path, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("store: opening %s: %w", cfg.Path, err), s.closeWriter())
 	}
 	s.readers, err = openReaders(sqldb.Source(cfg.Path, cfg.BusyTimeout,
 		"query_only(ON)", "cache_size(-4096)", "temp_store(MEMORY)"), cfg.Readers)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("store: opening %s to read: %w", cfg.Path, err), db.Close())
+		return nil, errors.Join(fmt.Errorf("store: opening %s to read: %w", cfg.Path, err), s.closeWriter())
 	}
 	s.files, err = sqldb.WhereaboutsOf(cfg.Path)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("store: opening %s: %w", cfg.Path, err), s.readers.close(), db.Close())
+		return nil, errors.Join(fmt.Errorf("store: opening %s: %w", cfg.Path, err), s.readers.close(), s.closeWriter())
 	}
 	go w.run()
 	s.ended.Go(func() { s.maintain(lastRun) })
@@ -72,7 +73,11 @@ func Open(cfg Config) (*Store, error) {
 // prepare migrates and reads what the writer starts from.
 func (s *Store) prepare() (w *writer, lastRun time.Time, err error) {
 	now := s.cfg.Now()
-	if err := migrate(s.writer, migrations, now); err != nil {
+	err = s.turns.Pass(func() error { return migrate(s.writer, migrations, now) })
+	if errors.Is(err, ErrBusy) && upToDate(s.writer) {
+		err = nil // another relay is writing
+	}
+	if err != nil {
 		return nil, lastRun, err
 	}
 	w = &writer{
@@ -138,10 +143,12 @@ func (s *Store) Close() error {
 		<-s.done
 		s.ended.Wait()
 		// The writing connection closes last: it cleans the write-ahead log up.
-		s.closed = errors.Join(s.readers.close(), s.writer.Close())
+		s.closed = errors.Join(s.readers.close(), s.closeWriter())
 	})
 	return s.closed
 }
+
+func (s *Store) closeWriter() error { return errors.Join(s.writer.Close(), s.turns.Close()) }
 
 // StoreID is the database's random identity, for logs.
 func (s *Store) StoreID() string { return s.id }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -107,4 +108,64 @@ func TestLazyReadyRecovers(t *testing.T) {
 	}
 	wantErr(t, "removing", os.Remove(dir), nil)
 	await(t, "ready again", func() bool { return l.Ready() == nil })
+}
+
+// A relay that waits for the write lock holds the turnstile, to write or to
+// start. Otherwise the slices of the other relay's compaction would starve it.
+func TestOverlapTakesTurns(t *testing.T) {
+	patient := func(c *Config) { c.BusyTimeout = 2 * time.Minute }
+	a := open(t, patient)
+	b := reopen(t, a.cfg.Path, patient)
+	gate, err := os.Open(a.cfg.Path + "-lock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer gate.Close()
+	held := func() bool {
+		err := syscall.Flock(int(gate.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		wantErr(t, "unlock", syscall.Flock(int(gate.Fd()), syscall.LOCK_UN), nil)
+		return errors.Is(err, syscall.EWOULDBLOCK)
+	}
+	f := func(name string, write func() error) {
+		t.Helper()
+		release := sync.OnceFunc(hold(t, a))
+		defer release()
+		done := make(chan error, 1)
+		go func() { done <- write() }()
+		await(t, name+" holds the turnstile", held)
+		release()
+		wantErr(t, name, <-done, nil)
+		await(t, name+" releases the turnstile", func() bool { return !held() })
+	}
+	f("upload", func() error {
+		_, err := b.PutBlob(alice, "h", []byte("x"))
+		return err
+	})
+	f("start", func() error {
+		s, err := Open(a.cfg)
+		if err != nil {
+			return err
+		}
+		return s.Close()
+	})
+}
+
+// A writer that does not take turns, such as an older relay, stops the start
+// only if the database has to be changed first.
+func TestOverlapStartsWhileLocked(t *testing.T) {
+	f := func(change string, want error) {
+		t.Helper()
+		a := open(t)
+		push(t, a, alice, 1, 0, ev("1", "s"))
+		wantErr(t, change, <-script(t, a, func(w *writer) error { return w.db.Script(change) }), nil)
+		defer hold(t, a)()
+		b, err := Open(Config{Path: a.cfg.Path, BusyTimeout: 20 * time.Millisecond})
+		wantErr(t, "start after "+change, err, want)
+		if err == nil {
+			wantErr(t, "serving", errors.Join(b.Authorize(alice), b.Ready(), b.Close()), nil)
+		}
+	}
+	f("SELECT 1", nil)
+	f("DELETE FROM seq_epochs", ErrBusy)
+	f("UPDATE relay_meta SET value = value + 1 WHERE key = 'schema_version'", ErrBusy)
 }

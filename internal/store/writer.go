@@ -256,7 +256,7 @@ func (w *writer) begin() error {
 	if err := w.s.files.Check(); err != nil {
 		return err
 	}
-	err := w.db.Begin()
+	err := w.s.turns.Pass(w.db.Begin)
 	if err == nil {
 		if err = w.refresh(); err != nil {
 			w.rollback()
