@@ -1,6 +1,7 @@
 package netloop
 
 import (
+	"fmt"
 	"io"
 	"net"
 	"strings"
@@ -35,6 +36,25 @@ func TestRefusalDependsOnRequest(t *testing.T) {
 	f("parked and silent", 1, "", "refused ")
 	f("no slot", 0, head, "refused "+head)
 	f("no slot and silent", 0, "", "")
+}
+
+// C51: the refusal over the spare descriptor also depends on the request.
+func TestRefusalWithoutDescriptors(t *testing.T) {
+	const head = "GET / HTTP/1.1\r\nHost: x\r\n\r\n"
+	r := refuser{respond: func(input []byte, atCap bool) []byte { return fmt.Appendf(nil, "%v %s", atCap, input) }}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeListeners([]net.Listener{ln})
+	client := dialTo(t, ln.Addr())
+	send(t, client, head)
+	p := spare{fd: -1}
+	defer p.empty()
+	eventually(t, "a refusal", func() bool { return p.refuseWaiting(ln, &r) == 1 })
+	if got, err := io.ReadAll(client); err != nil || string(got) != "false "+head {
+		t.Errorf("got %q, %v", got, err)
+	}
 }
 
 func TestReadingRefusedHeadsIsBounded(t *testing.T) {
