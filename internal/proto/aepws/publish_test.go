@@ -208,6 +208,7 @@ func TestBusyBytesAreBounded(t *testing.T) {
 		w.tell(event(fmt.Sprint("f", i), pad))
 		if f := w.frames(); len(f) == 1 && strings.Contains(f[0], "internal_error") {
 			rejected++
+			w.wantText("more than 67108864 bytes of events are waiting for the log's queue (fixed limit)")
 		}
 	}
 	if n := r.surface.Counters().BusyBytes; n > maxBusyBytes || rejected < 8 || rejected > 11 {

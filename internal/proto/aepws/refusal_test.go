@@ -1,9 +1,12 @@
 package aepws
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/store/eventlog"
 )
 
 // wantText checks that the peer has received a text.
@@ -42,6 +45,22 @@ func TestRefusalsNameTheirLimit(t *testing.T) {
 	silent := r.open("s")
 	r.pass(4 * time.Second)
 	silent.wantText("3 heartbeat intervals of 1000 ms (AEPWS_HEARTBEAT_MS")
+}
+
+// A publisher learns why its event was not stored, but not the relay's paths.
+func TestStoreFaultsAreExplained(t *testing.T) {
+	s := newRig(t, rigConfig{}).surface
+	f := func(cause error, want string) {
+		t.Helper()
+		if got := s.storeFaultText(&publication{err: fmt.Errorf("/data/aepws.db: %w", cause)}); got != want {
+			t.Errorf("%v: got %q, want %q", cause, got, want)
+		}
+	}
+	f(eventlog.ErrBusy, "another process has locked the log for more than 5s (fixed limit)")
+	f(eventlog.ErrDiskFull, "the event could not be stored: the relay's disk is full")
+	f(eventlog.ErrTakenAway, "the event could not be stored, try again")
+	s.Seal()
+	f(eventlog.ErrStopped, "the relay is going down")
 }
 
 func TestSubscriptionLimitIsNamed(t *testing.T) {

@@ -439,3 +439,16 @@ func TestPongsShareAWrite(t *testing.T) {
 		t.Errorf("%d answers in %d writes", frames, writes)
 	}
 }
+
+// B12, B14: the size limit applies to the sum of the fragments, before the last
+// one arrives.
+func TestFragmentsAreBounded(t *testing.T) {
+	w := newRig(t, rigConfig{settings: func(s *Settings) { s.MaxMessageBytes = 2000 }}).open("s")
+	fragment := func(opcode byte, size int) string {
+		return string([]byte{opcode}) + text(strings.Repeat(" ", size))[1:]
+	}
+	w.say(fragment(1, 1000) + fragment(0, 1000))
+	w.want("at the limit")
+	w.say(fragment(0, 1))
+	w.wantText("larger than 2000 bytes (AEPWS_MAX_MESSAGE_BYTES)")
+}
