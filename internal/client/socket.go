@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,7 +22,10 @@ const handshakeTimeout = 30 * time.Second
 func Dial(ctx context.Context, address string, o *websocket.DialOptions, advice Advice) (*websocket.Conn, http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	conn, resp, err := websocket.Dial(ctx, address, o)
+	options, strict := *o, *cmp.Or(o.HTTPClient, http.DefaultClient)
+	strict.Transport = strictUpgrades{cmp.Or(strict.Transport, http.DefaultTransport)}
+	options.HTTPClient = &strict
+	conn, resp, err := websocket.Dial(ctx, address, &options)
 	switch {
 	case err == nil:
 		return conn, resp.Header, nil
@@ -34,6 +38,32 @@ func Dial(ctx context.Context, address string, o *websocket.DialOptions, advice 
 	maps.Copy(all, advice)
 	all[http.StatusUpgradeRequired] = "does a proxy drop the Upgrade header?"
 	return nil, nil, AnswerError(resp, ReadAnswer(resp), all)
+}
+
+// strictUpgrades makes upgraded connections end with io.ErrUnexpectedEOF. Package
+// websocket takes io.EOF inside a message for the end of that message.
+type strictUpgrades struct{ base http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (s strictUpgrades) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := s.base.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	if conn, ok := resp.Body.(io.ReadWriteCloser); ok {
+		resp.Body = strictConn{conn}
+	}
+	return resp, nil
+}
+
+type strictConn struct{ io.ReadWriteCloser }
+
+func (c strictConn) Read(p []byte) (int, error) {
+	n, err := c.ReadWriteCloser.Read(p)
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	return n, err
 }
 
 // Dial opens a WebSocket at one of the relay's paths; see the function Dial.

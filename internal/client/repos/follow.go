@@ -55,7 +55,7 @@ type follower struct {
 
 // Follow hands the frames of a stream to the sink until ctx ends, Count is
 // reached or the relay refuses. It connects again for ever after everything
-// else. The error is nil at the end of ctx or count, a *client.Refusal, an
+// else. The error is nil at the end of ctx or count, a *client.Refusal, a
 // client.ErrCursorFile or that of the sink. What was flushed is in the cursor file
 // when it returns.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
