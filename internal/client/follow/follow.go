@@ -46,6 +46,10 @@ type follower struct {
 	stalled  bool      // the reader was held up for so long that it may have
 	earliest time.Time // its start, or the time of its earliest live event
 
+	// From a refetch until its search is done.
+	refetching bool
+	skipped    int64 // events that the search took for history
+
 	// While one connection catches up.
 	known     map[string]bool // names with a position when it began
 	searching bool

@@ -61,5 +61,14 @@ func (f *follower) refetch() {
 	if f.earliest.Before(f.lostAt) {
 		f.lostAt = f.earliest
 	}
-	f.dirty = true
+	f.dirty, f.refetching = true, true
+}
+
+// endRefetch reports the events that were judged too old to be owed. A file may
+// be emitted long after it was written, so that judgement can be wrong.
+func (f *follower) endRefetch() {
+	if f.skipped > 0 {
+		f.notice(Notice{Kind: Skipped, Count: f.skipped})
+	}
+	f.refetching, f.skipped = false, 0
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,5 +83,29 @@ func TestRefetchRepeatsNothing(t *testing.T) {
 	take(f.tracks.lowest("s").done.seq+1, 1020)
 	if len(c.all) != 1020 || len(c.ids) != 1020 {
 		t.Errorf("%d events, %d distinct, want 1020", len(c.all), len(c.ids))
+	}
+}
+
+// An old event of a session never seen may be history, or may have been shed.
+func TestRefetchReportsOldEvents(t *testing.T) {
+	s := startScript(t, func(n int64, b *block, _ *http.Request) {
+		b.say(": open x")
+		if b.event(fmt.Sprint("live", n), fmt.Sprint("live", n), 0); n == 1 {
+			b.say(": shed 2")
+		}
+		b.hold()
+	}, func(_ int64, b *block, _ *http.Request) {
+		for seq := range uint64(2) {
+			b.say("data: " + relaytest.Event{ID: fmt.Sprint(seq), Session: "old", Seq: seq, Time: "2001-01-01T00:00:00Z"}.JSON())
+		}
+	})
+	c := newCollector()
+	r := startFollow(t, Options{Relay: at(t, s.addr())}, c)
+	c.awaitID(t, "live2")
+	if err := r.end(t); err != nil {
+		t.Error(err)
+	}
+	if got := strings.Join(c.lines(), "\n"); !strings.Contains(got, "skipped 2 older events") || c.events() != 2 {
+		t.Errorf("got:\n%s", got)
 	}
 }

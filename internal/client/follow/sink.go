@@ -61,6 +61,9 @@ const (
 	// Unknown: the relay does not know Session. If it had events from Epoch, Seq
 	// on, they are gone. It comes once for a position.
 	Unknown
+	// Skipped: while fetching what the relay left out, Count events were taken for
+	// history because of their time. Some may have been among those left out.
+	Skipped
 )
 
 // Notice is one thing that a reader should know. Its texts are made fit for a
@@ -70,7 +73,7 @@ type Notice struct {
 	Text       string
 	Session    string // of a Gap or Unknown, as the relay spells it
 	Epoch, Seq int64  // of a Gap or Unknown
-	Count      int64  // of a Shed
+	Count      int64  // of a Shed or Skipped
 }
 
 // String returns the notice in words that do not change.
@@ -90,6 +93,8 @@ func (n Notice) String() string {
 		return fmt.Sprintf("the relay does not know session %q: any events from %d:%d on are gone", n.Session, n.Epoch, n.Seq)
 	case Shed:
 		return fmt.Sprintf("the relay left out %d events of severity debug or info: reading is too slow; fetching them", n.Count)
+	case Skipped:
+		return fmt.Sprintf("skipped %d older events that may include some of those missed; --since all prints them", n.Count)
 	case Closing:
 		return "the relay ends the connection: " + n.Text
 	case Forgotten:

@@ -140,6 +140,9 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 		return nil
 	case resumed, base != nil:
 	case !f.owed(&e):
+		if f.refetching && !f.memory.has(e.id) {
+			f.skipped++
+		}
 		f.pass(&e) // and from now on it is known
 		return nil
 	case t == nil && f.late && e.at.seq > 0:
@@ -277,6 +280,7 @@ func (f *follower) start(k key, done point) *track {
 
 // settle ends the catching up: what waited is handed on in its order.
 func (f *follower) settle() error {
+	f.endRefetch()
 	for t := range f.tracks.all {
 		t.waiting = 0
 		if t.source == anySource && f.searching && !f.cutShort && f.tracks.sources(t.session) > 0 {
