@@ -52,12 +52,13 @@ func TestR424aNoticePrecedesLaterEvents(t *testing.T) {
 		w := r.reconnect("notices=1", "")
 		w.Stall()
 		r.burst(events, "info")
+		r.post(notice(10, 0))
 		r.pass(7 * seconds)
 		r.publish("a0")
-		r.post(notice(10, 0))
+		r.post(notice(11, 0))
 		w.Room(64 << 20)
 		r.run()
-		if got := w.outline(); strings.Count(got, "event: shed") != 1 || !strings.Contains(got[strings.Index(got, "[shed"):], " s10") {
+		if got := w.outline(); strings.Count(got, "event: shed") != 1 || !strings.Contains(got[strings.Index(got, "[shed"):], " s10 ") {
 			t.Errorf("%d events: %q", events, got)
 		}
 	}
