@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
 func TestDemo(t *testing.T) {
@@ -26,8 +28,8 @@ func TestDemo(t *testing.T) {
 	f("no token", []string{at}, exitFailed, "it wants a token: set AEP_TOKEN or --token-file", "--duration", "5s")
 	f("wrong token", []string{at, "AEP_TOKEN=wrong"}, exitFailed, "it wants another token: set", "--duration", "5s")
 	const nobody = "no event got in: cannot reach the relay: connection refused"
-	f("nobody", env, exitFailed, nobody, "--duration", "1s", "--url", "http://127.0.0.1:1")
-	f("nobody by POST", env, exitFailed, nobody, "--duration", "1s", "--http", "--url", "http://127.0.0.1:1")
+	f("nobody", env, exitFailed, nobody, "--duration", "1s", "--url", "http://"+relaytest.RefusingAddr(t))
+	f("nobody by POST", env, exitFailed, nobody, "--duration", "1s", "--http", "--url", "http://"+relaytest.RefusingAddr(t))
 	f("too many agents", env, exitUsage, "2000 agents, want 1 to 1000", "--agents", "2000")
 	f("no rate", env, exitUsage, "0 events a second", "--rate", "0")
 	f("too short", env, exitUsage, "--duration is less than 1s", "--duration", "5ms")

@@ -69,7 +69,7 @@ func TestRelayFlags(t *testing.T) {
 	f("empty variables", exitFailed, []string{url, "AEP_TOKEN=", "AEP_TOKEN_FILE="})
 	f("no token", exitFailed, []string{url})
 	f("wrong token", exitFailed, []string{url}, "--token-file", wrong)
-	f("flag before variable of the address", exitOK, []string{"SLUICE_URL=http://127.0.0.1:1", "AEP_TOKEN=" + secret}, "--url", p.addr)
+	f("flag before variable of the address", exitOK, []string{"SLUICE_URL=http://" + relaytest.RefusingAddr(t), "AEP_TOKEN=" + secret}, "--url", p.addr)
 	f("not a token", exitUsage, []string{url, "AEP_TOKEN=a\nb"})
 }
 

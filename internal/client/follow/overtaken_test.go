@@ -64,7 +64,7 @@ func (s *stage) apart(do func()) {
 	s.c.mu.Lock()
 	before := s.c.count(Lost)
 	s.c.mu.Unlock()
-	nowhere := "127.0.0.1:1"
+	nowhere := relaytest.RefusingAddr(s.tb)
 	s.proxy.backend.Store(&nowhere)
 	s.proxy.cutAll()
 	s.c.await(s.tb, "the loss of the connection", func() bool { return s.c.count(Lost) > before })

@@ -314,7 +314,7 @@ func TestFirstOvertaken(t *testing.T) {
 			}
 			post(2)
 			c.awaitID(t, "s2")
-			nowhere := "127.0.0.1:1"
+			nowhere := relaytest.RefusingAddr(t)
 			proxy.backend.Store(&nowhere)
 			proxy.cutAll()
 			c.awaitNotice(t, Lost)
@@ -374,7 +374,7 @@ func TestOvertaken(t *testing.T) {
 			mustPublish(t, relay.Addr, relaytest.Event{ID: fmt.Sprint("other", i), Session: "other", Seq: i}.JSON())
 		}
 		c.awaitEvents(t, 204)
-		nowhere := "127.0.0.1:1"
+		nowhere := relaytest.RefusingAddr(t)
 		proxy.backend.Store(&nowhere)
 		proxy.cutAll()
 		c.awaitNotice(t, Lost)

@@ -408,9 +408,7 @@ func TestOnceGivesUp(t *testing.T) {
 
 // A relay that is not there is said to be so, in few words.
 func TestOnceUnreachable(t *testing.T) {
-	s := startScript(t, nil, nil)
-	addr := s.addr()
-	s.Close()
+	addr := relaytest.RefusingAddr(t)
 	err := startFollow(t, Options{Relay: at(t, addr), Once: true}, newCollector()).wait(t)
 	if !errors.Is(err, ErrGaveUp) || !errors.Is(err, syscall.ECONNREFUSED) ||
 		err.Error() != "cannot reach the relay: connection refused" {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
 func ignore(identity) {}
@@ -307,7 +308,7 @@ func TestStateCorrupt(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		err := Follow(t.Context(), Options{Relay: at(t, "127.0.0.1:1"), State: path}, newCollector())
+		err := Follow(t.Context(), Options{Relay: at(t, relaytest.RefusingAddr(t)), State: path}, newCollector())
 		if !errors.Is(err, ErrState) || !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -325,7 +326,7 @@ func TestOptionsRefused(t *testing.T) {
 		"all, from": {All: true, From: []aep.Position{{Session: "a"}}},
 		"position":  {From: []aep.Position{{Session: ""}}},
 	} {
-		o.Relay = at(t, "127.0.0.1:1")
+		o.Relay = at(t, relaytest.RefusingAddr(t))
 		if err := Follow(t.Context(), o, newCollector()); !errors.Is(err, ErrOptions) {
 			t.Errorf("%s: %v", name, err)
 		}

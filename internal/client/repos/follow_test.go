@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
 const (
@@ -210,9 +211,7 @@ func TestAnswersBeforeTheUpgrade(t *testing.T) {
 
 // A host that is not there is tried again, with growing pauses, and told once.
 func TestBackoff(t *testing.T) {
-	s := httptest.NewServer(nil)
-	url := s.URL
-	s.Close()
+	url := "http://" + relaytest.RefusingAddr(t)
 	var waits []time.Duration
 	c := newCollector()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
 // taker is a relay that takes frames as a test wants.
@@ -157,9 +158,8 @@ func TestPublishAgain(t *testing.T) {
 		t.Errorf("%v, asked %d times, waited %v", err, s.asked.Load(), p.waits)
 	}
 
-	s.Close()
 	p = published{}
-	_, err = Publish(t.Context(), NewSplitter(bytes.NewReader(input)), p.options(t, s.URL))
+	_, err = Publish(t.Context(), NewSplitter(bytes.NewReader(input)), p.options(t, "http://"+relaytest.RefusingAddr(t)))
 	if err == nil || !strings.Contains(err.Error(), "gave up after 12 tries: no answer from the relay: dial") || len(p.waits) != publishTries-1 {
 		t.Errorf("nobody there: %v, waited %v", err, p.waits)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/relaytest"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
@@ -110,7 +111,7 @@ func TestFetchRefused(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	server.Close()
-	if _, err := fetch(t, server.URL, ""); err == nil || client.Refused(err) {
+	if _, err := fetch(t, "http://"+relaytest.RefusingAddr(t), ""); err == nil || client.Refused(err) {
 		t.Errorf("closed: %v", err)
 	}
 }
@@ -149,15 +150,13 @@ func TestFetchHangs(t *testing.T) {
 
 // An address without a relay is said to be so, without what was asked.
 func TestFetchUnreachable(t *testing.T) {
-	s := httptest.NewServer(http.NotFoundHandler())
-	s.Close()
-	_, err := fetch(t, s.URL, "")
+	_, err := fetch(t, "http://"+relaytest.RefusingAddr(t), "")
 	if !errors.Is(err, ErrUnreachable) || err.Error() != "cannot reach the relay: connection refused" {
 		t.Errorf("%v", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	r, err := client.New(s.URL, "")
+	r, err := client.New("http://"+relaytest.RefusingAddr(t), "")
 	if err != nil {
 		t.Fatal(err)
 	}
