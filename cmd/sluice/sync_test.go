@@ -103,7 +103,7 @@ func TestSyncUsage(t *testing.T) {
 	wantSync(t, "data", runSync(t, token, "compact", "--data", "x"), exitUsage, "", "goes with --offline only")
 	wantSync(t, "timeout", runSync(t, token, "compact", "--timeout", "0"), exitUsage, "", "not more than 0")
 	wantSync(t, "url", runSync(t, token, "compact", "--url", "ftp://x"), exitUsage, "", "bad relay URL")
-	wantSync(t, "token", runSync(t, map[string]string{config.EnvSyncAdmin: "SECRET\n"}, "compact"), exitUsage, "", "visible ASCII")
+	wantSync(t, "token", runSync(t, map[string]string{config.EnvSyncAdmin: "SEC RET"}, "compact", "--url", "ftp://x"), exitUsage, "", "visible ASCII")
 	for _, command := range []string{"status", "check", "compact", "backup"} {
 		if o := runSync(t, nil, command, "--help"); o.code != exitOK || !strings.Contains(o.stdout, "--data") {
 			t.Errorf("%s --help: %+v", command, o)
