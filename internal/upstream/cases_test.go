@@ -372,7 +372,8 @@ func TestTextMessage(t *testing.T) {
 	}
 }
 
-// F58: a connection that is lost inside a frame leaves the cursor before it.
+// F58: a connection that is lost inside a frame leaves the cursor before it,
+// and the frame does not count as skipped.
 func TestLostInsideAFrame(t *testing.T) {
 	for _, limit := range []int{1000, 100_000} {
 		o := newOrigin(t, nil)
@@ -389,7 +390,7 @@ func TestLostInsideAFrame(t *testing.T) {
 		}
 		p.close()
 		r.until("a failure", o.name, func(h HostStats) bool { return h.Failures[failLost] == 1 })
-		if h := r.of(o.name); h.LastSeq != state.NoSeq {
+		if h := r.of(o.name); h.LastSeq != state.NoSeq || total(h.Dropped) != 0 {
 			t.Errorf("limit %d: %+v", limit, h)
 		}
 	}

@@ -82,9 +82,6 @@ func (c *connection) readAll(ctx context.Context) error {
 
 // read reads the next message. Of one that is too large it discards the
 // content, and leaves a message of one byte more than the limit.
-//
-// The library may report a connection lost inside a message as the message's
-// end. That is bad CBOR, which never moves the cursor, so the frame comes again.
 func (c *connection) read() (websocket.MessageType, error) {
 	kind, r, err := c.ws.Reader(context.Background())
 	if err != nil {
