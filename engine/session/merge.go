@@ -22,6 +22,18 @@ func (b *Buffers) Locate(session string, seq stream.Sequence) stream.Pos {
 	return 0
 }
 
+// Began returns the log position of the entry that created the session's buffer,
+// and 0 if the session is not held. Any goroutine.
+func (b *Buffers) Began(session string) stream.Pos {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if s := sh.sessions[session]; s != nil {
+		return s.created
+	}
+	return 0
+}
+
 // Merge replays several sessions in arrival order. It keeps one cursor a session
 // and no entry, so a reader that stalls pins no events. It belongs to one reader
 // and may simply be forgotten.

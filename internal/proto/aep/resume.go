@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
@@ -73,6 +74,14 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 		return false
 	}
 	return true
+}
+
+// mayBeResent reports whether the reader may have its last event, held at p, from
+// another relay, and so may lack the other sessions' events before p. The sign is
+// a session that begins here with that event, in mid-sequence: agents resend their
+// last event after a restart (R145). Emitters count from 0 or 1.
+func (s *Surface) mayBeResent(r *fanout.Resume, p stream.Pos) bool {
+	return p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == s.cfg.Buffers.Began(r.Last.Session)
 }
 
 func (req *streamRequest) reader(addr netip.Addr) reader {
