@@ -41,7 +41,7 @@ func Open(cfg Config) (*Store, error) {
 		return nil, err
 	}
 	db, err := sqldb.Open(sqldb.Source(cfg.Path, cfg.BusyTimeout,
-		"journal_mode(WAL)", "synchronous("+cfg.Synchronous+")", "foreign_keys(ON)",
+		"synchronous("+cfg.Synchronous+")", "foreign_keys(ON)",
 		"wal_autocheckpoint("+strconv.Itoa(autoCheckpointPages)+")",
 		"journal_size_limit("+strconv.Itoa(walKeepBytes)+")",
 		"cache_size(-16384)", "temp_store(MEMORY)"))
@@ -72,6 +72,9 @@ func Open(cfg Config) (*Store, error) {
 
 // prepare migrates and reads what the writer starts from.
 func (s *Store) prepare() (w *writer, lastRun time.Time, err error) {
+	if err := s.writer.EnableWAL(); err != nil {
+		return nil, lastRun, err
+	}
 	now := s.cfg.Now()
 	err = s.turns.Pass(func() error { return migrate(s.writer, migrations, now) })
 	if errors.Is(err, ErrBusy) && upToDate(s.writer) {

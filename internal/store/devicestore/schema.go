@@ -144,7 +144,7 @@ func version(c *sqldb.Conn) (int, error) {
 
 // seed makes the tables of a new device, or finds those of another.
 func seed(c *sqldb.Conn, owner, device string) error {
-	if err := logMode(c); err != nil {
+	if err := c.EnableWAL(); err != nil {
 		return err
 	}
 	return schema.Migrate(c, func(from int) error {
@@ -167,24 +167,13 @@ func upgrade(c *sqldb.Conn) error {
 	if v > len(schema.Scripts) {
 		return fmt.Errorf("%w: version %d, known %d", ErrNewerSchema, v, len(schema.Scripts))
 	}
-	if err := logMode(c); err != nil {
+	if err := c.EnableWAL(); err != nil {
 		return err
 	}
 	if v == len(schema.Scripts) {
 		return nil // no lock is waited for
 	}
 	return schema.Migrate(c, func(int) error { return nil })
-}
-
-func logMode(c *sqldb.Conn) error {
-	var mode string
-	if err := c.Row("PRAGMA journal_mode = WAL", nil, &mode); err != nil {
-		return err
-	}
-	if mode != "wal" {
-		return fmt.Errorf("device store: no write-ahead log on this file system: journal mode is %s", mode)
-	}
-	return nil
 }
 
 // explain says what an error of opening means.

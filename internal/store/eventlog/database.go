@@ -54,7 +54,7 @@ func openDatabase(path string, busy time.Duration) (*database, counters, error) 
 	d := &database{writer: w, readers: make(chan *sqldb.Conn, readerCount), stopped: make(chan struct{})}
 	d.turnstile = sqldb.OpenTurnstile(path)
 	var n counters
-	if err = d.turnstile.Pass(func() error { return prepare(w, busy) }); err == nil {
+	if err = d.turnstile.Pass(func() error { return prepare(w) }); err == nil {
 		n, err = examine(w)
 	}
 	for err == nil && d.count < readerCount {

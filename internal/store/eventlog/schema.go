@@ -4,7 +4,6 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
@@ -98,12 +97,12 @@ func (c *counters) save(db *sqldb.Conn) error {
 }
 
 // prepare takes a file that is empty or ours, and brings its tables up to date.
-func prepare(c *sqldb.Conn, busy time.Duration) error {
+func prepare(c *sqldb.Conn) error {
 	version, err := versionOf(c)
 	if err != nil {
 		return err
 	}
-	if err := enableWAL(c, busy); err != nil {
+	if err := c.EnableWAL(); err != nil {
 		return err
 	}
 	err = schema.Migrate(c, func(int) error { return nil })
@@ -125,21 +124,6 @@ func versionOf(c *sqldb.Conn) (int, error) {
 		err = fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
 	}
 	return version, err
-}
-
-// enableWAL turns the write-ahead log on. It retries, because SQLite does not
-// wait for another process that does the same.
-func enableWAL(c *sqldb.Conn, busy time.Duration) error {
-	for end := time.Now().Add(busy); ; time.Sleep(time.Millisecond) {
-		var mode string
-		err := c.Row("PRAGMA journal_mode = WAL", nil, &mode)
-		if err == nil && mode != "wal" {
-			return fmt.Errorf("event log: no write-ahead log on this file system: journal mode is %s", mode)
-		}
-		if !errors.Is(err, ErrBusy) || time.Now().After(end) {
-			return err
-		}
-	}
 }
 
 // examine looks at what numbers depend on: the small tables as a whole, of the

@@ -42,23 +42,11 @@ func Open(name string) (*Conn, error) {
 		return nil, err
 	}
 	db.SetMaxOpenConns(1)
-	one, err := connect(db)
+	one, err := db.Conn(context.Background())
 	if err != nil {
 		return nil, errors.Join(Classify(err), db.Close())
 	}
 	return &Conn{db: db, conn: one, stmts: make(map[string]*sql.Stmt)}, nil
-}
-
-// connect retries for a second while the database is busy. When two processes
-// switch a new file to WAL at once, SQLite fails one of them without waiting.
-func connect(db *sql.DB) (*sql.Conn, error) {
-	const pause = 10 * time.Millisecond
-	for end := time.Now().Add(time.Second); ; time.Sleep(pause) {
-		one, err := db.Conn(context.Background())
-		if !errors.Is(Classify(err), ErrBusy) || time.Now().After(end) {
-			return one, err
-		}
-	}
 }
 
 // SQL is the connection itself, for what needs a context. Its errors are
