@@ -139,12 +139,17 @@ func TestUnixLeftBehind(t *testing.T) {
 // successor has put at the same path.
 func TestUnixPathOfSuccessorStays(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s")
-	old := serve(t, Config{Addrs: []string{"unix:" + path}}, echo)
+	old, err := listenUnix(path)
+	if err != nil {
+		t.Fatal(err)
+	}
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	next := serve(t, Config{Addrs: []string{"unix:" + path}}, echo)
-	old.StopAccepting()
+	if err := old.Close(); err != nil {
+		t.Fatal(err)
+	}
 	c := next.dial(t)
 	send(t, c, "x")
 	expect(t, c, "x")
