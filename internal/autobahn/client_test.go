@@ -47,13 +47,20 @@ type item struct {
 func text(s string) item               { return item{op: opText, data: s} }
 func binaryOf(s string) item           { return item{op: opBinary, data: s} }
 func pong(s string) item               { return item{op: opPong, data: s} }
-func closing(code int) item            { return item{op: opClose, code: code} }
 func messageOf(op byte, s string) item { return item{op: op, data: s} }
 func (i item) broken() bool            { return i.op == opClose }
 func equalItems(a, b []item) bool      { return describe(a) == describe(b) }
 func describe(items []item) string     { return fmt.Sprint(items) }
 func repeat(what string, octets int) (s string) {
 	return strings.Repeat(what, octets/len(what)+1)[:octets]
+}
+
+// closing is the server's Close frame. Only 1009 has a reason: the limit.
+func closing(code int) item {
+	if code == 1009 {
+		return item{op: opClose, code: code, data: fmt.Sprintf("message is larger than %d bytes (fixed limit)", limit)}
+	}
+	return item{op: opClose, code: code}
 }
 
 // String shows an item; one that is long by its size and hash.

@@ -48,7 +48,7 @@ func TestGroup7Codes(t *testing.T) {
 		1100, 1999, 2000, 2999, 3000, 3999, 4000, 4999, 5000, 32768, 65535,
 	}
 	for _, code := range codes {
-		want := closing(code)
+		want := item{op: opClose, code: code} // an echo has no reason
 		if !mayBeSent(code) {
 			want = closing(1002)
 		}

@@ -62,7 +62,7 @@ func TestReport(t *testing.T) {
 	f("R70 two events on a line", good+good+"\n", fmt.Sprintf("f:1:%d: R70: not JSON: text goes on after its value\n", len(good)+1), 0, 1)
 	f("R76", good+"\n"+strings.Repeat("x", 4001)+"\n"+event("x", "2", 0, 1), "f:2: R76: line is longer than 4000 bytes (--max-bytes)\n", 2, 1)
 	f("R76 first", strings.Repeat("x", 200_000)+"\n"+good, "f:1: R76: line is longer than 4000 bytes (--max-bytes)\n", 1, 1)
-	f("R80", good+"\n"+strings.Repeat("[", 1500)+"\n", "f:2:1001: R80: not JSON: nested too deep\n", 1, 1)
+	f("R80", good+"\n"+strings.Repeat("[", 1500)+"\n", "f:2:1001: R80: not JSON: nested too deep: more than 1000 levels (fixed limit)\n", 1, 1)
 }
 
 // A file may be one event over many lines; a torn first line does not hide the
