@@ -78,10 +78,12 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 
 // mayBeResent reports whether the reader may have its last event, held at p, from
 // another relay, and so may lack the other sessions' events before p. The sign is
-// a session that begins here with that event, in mid-sequence: agents resend their
-// last event after a restart (R145). Emitters count from 0 or 1.
+// a claimed session that begins here with that event, in mid-sequence: after a
+// restart, agents resend their last event to claim their session (R145).
+// Emitters count from 0 or 1.
 func (s *Surface) mayBeResent(r *fanout.Resume, p stream.Pos) bool {
-	return p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == s.cfg.Buffers.Began(r.Last.Session)
+	_, claimants := s.claims.target(r.Last.Session)
+	return claimants > 0 && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == s.cfg.Buffers.Began(r.Last.Session)
 }
 
 func (req *streamRequest) reader(addr netip.Addr) reader {

@@ -148,7 +148,9 @@ func TestR274Notices(t *testing.T) {
 // session. A page that had that event from the old relay has seen nothing here.
 func TestR276ResentEventIsNoPlaceInLog(t *testing.T) {
 	r := newRig(t, 64<<20)
-	r.publish("b0 a7 b1 a8 b2")
+	r.publish("b0")
+	r.upgrade().say(helloText, relaytest.Event{ID: "a7", Session: "a", Seq: 7}.JSON())
+	r.publish("b1 a8 b2")
 	r.reconnect("", "a:0:7").wantOutline("the resent event", "b0 a7 b1 a8 b2")
 	r.reconnect("", "a:0:8").wantOutline("a later event", "b2")
 	r.reconnect(`filter={"session":"a"}`, "a:0:7").wantOutline("no other session to miss", "a8")
