@@ -47,15 +47,16 @@ var (
 	preflightFields = []http1.Field{
 		originField, exposeField, noStoreField,
 		{Name: "Access-Control-Allow-Methods", Value: "GET, HEAD, POST, PUT, OPTIONS"},
-		{Name: "Access-Control-Allow-Headers", Value: "Authorization, Content-Type, Content-Encoding"},
+		{Name: "Access-Control-Allow-Headers", Value: "Authorization, Content-Type"},
 		{Name: "Access-Control-Max-Age", Value: "86400"},
 	}
-	unreadFields       = []http1.Field{originField, {Name: "Content-Type", Value: "text/plain; charset=utf-8"}}
-	unreadBusyFields   = with(unreadFields, http1.Field{Name: "Retry-After", Value: "1"})
-	unauthorizedFields = with(jsonFields, http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
-	disabledFields     = with(jsonFields, http1.Field{Name: "Retry-After", Value: "300"})
-	busyFields         = with(jsonFields, http1.Field{Name: "Retry-After", Value: "1"})
-	waitingFields      = with(jsonFields, http1.Field{Name: "Retry-After", Value: "5"})
+	gzipPreflightFields = with(preflightFields, http1.Field{Name: "Access-Control-Allow-Headers", Value: "Content-Encoding"})
+	unreadFields        = []http1.Field{originField, {Name: "Content-Type", Value: "text/plain; charset=utf-8"}}
+	unreadBusyFields    = with(unreadFields, http1.Field{Name: "Retry-After", Value: "1"})
+	unauthorizedFields  = with(jsonFields, http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
+	disabledFields      = with(jsonFields, http1.Field{Name: "Retry-After", Value: "300"})
+	busyFields          = with(jsonFields, http1.Field{Name: "Retry-After", Value: "1"})
+	waitingFields       = with(jsonFields, http1.Field{Name: "Retry-After", Value: "5"})
 )
 
 // Refusals has the answers that the connection gives by itself, to requests for

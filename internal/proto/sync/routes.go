@@ -97,7 +97,11 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method := h.RouteMethod()
 	if method == "OPTIONS" {
-		x.Respond(&http1.Response{Status: 204, Fields: preflightFields, KeepAlive: true})
+		fields := preflightFields
+		if h.Lists("Access-Control-Request-Headers", "content-encoding") {
+			fields = gzipPreflightFields
+		}
+		x.Respond(&http1.Response{Status: 204, Fields: fields, KeepAlive: true})
 		return
 	}
 	path, _ := s.below(h.Path)

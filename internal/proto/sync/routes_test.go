@@ -35,7 +35,7 @@ func TestRoutes(t *testing.T) {
 			res = r.do("OPTIONS", path, "", "")
 			for name, want := range map[string]string{
 				"Access-Control-Allow-Methods": "GET, HEAD, POST, PUT, OPTIONS",
-				"Access-Control-Allow-Headers": "Authorization, Content-Type, Content-Encoding",
+				"Access-Control-Allow-Headers": "Authorization, Content-Type",
 				"Access-Control-Max-Age":       "86400",
 			} {
 				if res.Status != 204 || res.Header.Get(name) != want {
@@ -403,5 +403,14 @@ func TestCloseRace(t *testing.T) {
 		if n := r.store.Stats().TotalBytes; n != 0 {
 			t.Errorf("%d bytes are left", n)
 		}
+	}
+}
+
+// S3: a page may compress its push.
+func TestPreflightAllowsContentEncoding(t *testing.T) {
+	res := newRig(t).do("OPTIONS", "/v1/events", "", "", "Access-Control-Request-Headers: authorization,content-encoding")
+	const want = "Authorization, Content-Type, Content-Encoding"
+	if got := strings.Join(res.Header.Values("Access-Control-Allow-Headers"), ", "); got != want {
+		t.Errorf("allowed headers %q, want %q", got, want)
 	}
 }
