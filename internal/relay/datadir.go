@@ -51,9 +51,6 @@ func (r *Relay) openStores(version string) error {
 		}
 		r.log.Warn("a surface is not served", "surface", s.name, "error", err)
 	}
-	if r.syncStore == nil {
-		r.sync = nil // openSync makes the surface before its store
-	}
 	return nil
 }
 

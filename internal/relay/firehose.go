@@ -107,26 +107,12 @@ func (r *Relay) startFirehose() error {
 	} else if err := f.surface.Listen(); err != nil {
 		return err
 	}
-	go r.tickFirehose(f.surface.Tick)
-	go r.tickFirehose(func() { // on its own, because it may wait for the disk
+	go r.every(tickInterval, f.surface.Tick)
+	go r.every(tickInterval, func() { // on its own, because it may wait for the disk
 		_ = f.numbers.Refresh() // Probe reports a store that cannot be read
 		f.store.Probe()
 	})
 	return nil
-}
-
-// tickFirehose calls step every tickInterval until the relay has stopped.
-func (r *Relay) tickFirehose(step func()) {
-	tick := time.NewTicker(tickInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			step()
-		case <-r.served:
-			return
-		}
-	}
 }
 
 // firehoseReady returns why the firehose's store cannot be written, or nil. It

@@ -100,22 +100,13 @@ func (r *Relay) serveReady(x *serve.Exchange) {
 // startBeat starts the heartbeat. It runs only once somebody watches the relay,
 // because extra turns hide a missed wake-up from tests.
 func (r *Relay) startBeat() time.Time {
-	go r.beat()
+	go r.every(beatInterval, r.beat)
 	return time.Now()
 }
 
 // beat rings the loops, so that one which does not turn is seen in time.
 func (r *Relay) beat() {
-	tick := time.NewTicker(beatInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			for _, w := range r.workers {
-				w.Loop().Ring()
-			}
-		case <-r.served:
-			return
-		}
+	for _, w := range r.workers {
+		w.Loop().Ring()
 	}
 }

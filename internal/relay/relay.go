@@ -243,6 +243,20 @@ func (r *Relay) Start() error {
 	return err
 }
 
+// every calls step once per interval until the relay has stopped.
+func (r *Relay) every(interval time.Duration, step func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			step()
+		case <-r.served:
+			return
+		}
+	}
+}
+
 // Addr returns the first bound address as host:port, :port when every interface
 // is bound, or unix:path.
 func (r *Relay) Addr() string {

@@ -23,15 +23,15 @@ func (r *Relay) openSync(version string) error {
 	}
 	settings := r.cfg.Sync
 	settings.AdminToken = r.cfg.SyncAdminToken.Reveal()
-	r.sync = sync.New(settings, sync.Parts{Log: r.log, Version: version, SpoolDir: r.cfg.Data})
+	surface := sync.New(settings, sync.Parts{Log: r.log, Version: version, SpoolDir: r.cfg.Data})
 	sc := settings.StoreConfig()
 	sc.Path = filepath.Join(r.cfg.Data, SyncFile)
-	sc.Notify = r.sync.Notify
+	sc.Notify = surface.Notify
 	db, err := store.OpenLazily(sc, makeRoom)
 	if err != nil {
 		return err
 	}
-	r.syncStore = db
+	r.sync, r.syncStore = surface, db
 	if s := db.Opened(); s != nil {
 		stats := s.Stats()
 		r.log.Info("sync store opened", "path", sc.Path, "store", s.StoreID(),
