@@ -58,7 +58,7 @@ func (s *Surface) tooLarge(x *serve.Exchange, from sender) {
 
 // logPost logs the refusal of a request. It is called before the answer.
 func (s *Surface) logPost(x *serve.Exchange, from sender, reason string) {
-	s.logRefusalOf(from, "http", x.ClientAddr(), x.Now(), reason)
+	s.logRefusal(from, "http", x.ClientAddr(), x.Now(), reason)
 }
 
 // body admits a request body line by line while it arrives. It keeps verdicts

@@ -3,7 +3,6 @@ package aep
 import (
 	"fmt"
 	"hash/crc32"
-	"math/rand/v2"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -26,7 +25,7 @@ func Busy(h *http1.Head, reason string) *http1.Response {
 	case isPreflight(h) && h.Header("Access-Control-Request-Method") != nil:
 		return &http1.Response{Status: 204, Fields: preflightFields}
 	case isEventSource(h):
-		body := fmt.Appendf(nil, "retry: %d\n", retryMinMillis+rand.IntN(retryMaxMillis-retryMinMillis+1))
+		body := fmt.Appendf(nil, "retry: %d\n", retryMillis())
 		return &http1.Response{Status: 200, Fields: streamFields10, Body: sse.AppendComment(body, reason)}
 	}
 	return nil
@@ -96,13 +95,8 @@ func (l *refusalLimits) of(source string) *limit.Log {
 	return &l[crc32.ChecksumIEEE([]byte(source))%uint32(len(l))]
 }
 
-// logRefusal logs, at a limited rate, that the event which sc scanned last is
-// dropped. sc is nil if the text was not JSON.
-func (s *Surface) logRefusal(sc *aep.Scanner, transport string, client netip.Addr, now time.Time, reason string) {
-	s.logRefusalOf(senderOf(sc), transport, client, now, reason)
-}
-
-func (s *Surface) logRefusalOf(from sender, transport string, client netip.Addr, now time.Time, reason string) {
+// logRefusal logs, at a limited rate, whose events are dropped and why.
+func (s *Surface) logRefusal(from sender, transport string, client netip.Addr, now time.Time, reason string) {
 	if skipped, ok := s.refusalLines.of(from.source).Allow(now); ok {
 		s.cfg.Log.Warn("events refused", "reason", reason, "source", from.source, "agent", from.agent,
 			"session", from.session, "transport", transport, "client", client.String(), "lines_left_out", skipped)

@@ -12,7 +12,7 @@ func TestNoisySourceDoesNotHideOtherRefusals(t *testing.T) {
 	var log strings.Builder
 	s := New(Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
 	refuse := func(source string, second int64) {
-		s.logRefusalOf(sender{source: source}, "http", netip.Addr{}, time.Unix(second, 0), "invalid")
+		s.logRefusal(sender{source: source}, "http", netip.Addr{}, time.Unix(second, 0), "invalid")
 	}
 	for range 100 {
 		refuse("noisy", 0)

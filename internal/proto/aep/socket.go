@@ -102,7 +102,7 @@ func (k *socket) refuse(f *aep.ErrorFrame) {
 // refuseEvent sends an error frame and logs whose event is dropped. sc is nil
 // if the message was not JSON.
 func (k *socket) refuseEvent(sc *aep.Scanner, f *aep.ErrorFrame) {
-	k.s.logRefusal(sc, "websocket", k.peer.ClientAddr(), k.peer.Now(), f.Detail)
+	k.s.logRefusal(senderOf(sc), "websocket", k.peer.ClientAddr(), k.peer.Now(), f.Detail)
 	k.refuse(f)
 }
 

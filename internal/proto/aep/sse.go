@@ -160,10 +160,13 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.s.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}
-	retry := retryMinMillis + rand.IntN(retryMaxMillis-retryMinMillis+1)
-	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.cfg.Boot, retry))
+	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.cfg.Boot, retryMillis()))
 	return st.appendNotice(first, "open", st.s.opened)
 }
+
+// retryMillis draws the wait before a reconnect, so that pages do not return
+// together.
+func retryMillis() int { return retryMinMillis + rand.IntN(retryMaxMillis-retryMinMillis+1) }
 
 // appendNotice appends a named event if the stream asked for notices. It has no
 // id, so that it leaves the browser's resume position alone.
