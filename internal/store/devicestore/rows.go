@@ -169,6 +169,9 @@ func (t *tx) put(old Row, r *Row) error {
 		}
 		return t.Exec(insertRow, r.Change, r.Table, r.ID, r.HLC, r.Deleted, r.Data)
 	}
+	if err := t.noteReplaced(old, r); err != nil {
+		return err
+	}
 	t.count(old.Deleted, -1)
 	return t.Exec(updateRow, r.Change, r.HLC, r.Deleted, r.Data, old.Change)
 }
