@@ -192,18 +192,31 @@ func (r *remote) owner() url.Values { return url.Values{"ownerId": {r.id.OwnerID
 type health struct {
 	OK       bool
 	Features []string
+	// ServerTime is the relay's clock, zero if it is absent or malformed.
+	ServerTime time.Time
 }
 
 // waits tells whether a pull may wait there (S52).
 func (h *health) waits() bool { return slices.Contains(h.Features, "wait") }
 
 // health asks how the relay is, without the token.
-func (r *remote) health(ctx context.Context) (h health, err error) {
+func (r *remote) health(ctx context.Context) (health, error) {
 	body, err := r.call(ctx, shortTime, "GET", "/health", nil, nil, maxAnswerBytes)
 	if err != nil {
 		return health{}, err
 	}
-	return h, decode(body, &h)
+	var answer struct {
+		health
+		ServerTime json.RawMessage
+	}
+	if err := decode(body, &answer); err != nil {
+		return health{}, err
+	}
+	var at time.Time
+	if json.Unmarshal(answer.ServerTime, &at) == nil {
+		answer.health.ServerTime = at
+	}
+	return answer.health, nil
 }
 
 // account is what a relay says of the owner. HeadSeq is the greatest number of
