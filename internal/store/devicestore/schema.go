@@ -151,6 +151,9 @@ func seed(c *sqldb.Conn, owner, device string) error {
 		if from != 0 {
 			return fmt.Errorf("%w: there is a device in it", fs.ErrExist)
 		}
+		if err := c.Exec("INSERT INTO installation (one, name) VALUES (1, ?)", device); err != nil {
+			return err
+		}
 		return c.Exec("INSERT INTO state (one, owner, device) VALUES (1, ?, ?)", owner, device)
 	})
 }

@@ -116,10 +116,10 @@ func (o *Options) ensureDefaults() {
 // goroutine that may block may call its methods.
 type Store struct {
 	// Immutable after construction.
-	path   string
-	opt    Options
-	device string
-	db     *database
+	path string
+	opt  Options
+	name string
+	db   *database
 
 	// Guarded by mu, which is held during writes and closing.
 	mu     sync.Mutex
@@ -190,11 +190,15 @@ func open(path string, o Options, prepare func(*sqldb.Conn) error) (*Store, erro
 		return nil, fmt.Errorf("device store: opening %s: %w", path, err)
 	}
 	s := &Store{path: path, opt: o, db: db}
-	var st state
-	if err := db.read(st.load); err != nil {
+	err = db.read(func(c *sqldb.Conn) error {
+		if err := new(state).load(c); err != nil {
+			return err
+		}
+		return c.Row("SELECT name FROM installation", nil, &s.name)
+	})
+	if err != nil {
 		return nil, errors.Join(fmt.Errorf("device store: opening %s: %w", path, explain(err)), db.close())
 	}
-	s.device = st.device
 	return s, nil
 }
 
@@ -210,8 +214,8 @@ func (s *Store) Close() error {
 	return s.db.close()
 }
 
-// Device is the device's id (D12).
-func (s *Store) Device() string { return s.device }
+// Device is the device's name, which never changes.
+func (s *Store) Device() string { return s.name }
 
 // Owner is the owner that the device has now; another process may have changed
 // it since Open (D39).
