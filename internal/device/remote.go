@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -19,7 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// Bounds of answers, in bytes, and of the time that requests may take. A page
+// Bounds of answers, in bytes, and of the time until they begin. A page
 // is eight times what our relay sends at most (S36).
 const (
 	maxPageBytes   = 64 << 20
@@ -27,14 +28,21 @@ const (
 
 	shortTime = 30 * time.Second
 	longTime  = 2 * time.Minute
-	waitTime  = 25 * time.Second // S52's default, below the transport's 30 s
+	waitTime  = 25 * time.Second // S52's default
 	waitSlack = 15 * time.Second
 )
 
-// peer is where a relay is and its connections. Immutable.
+// peer is where a relay is, its connections, and what is known of the network
+// that leads there. Any goroutine may use it.
 type peer struct {
-	relay *client.Relay
-	http  *http.Client
+	// Immutable after construction.
+	relay     *client.Relay
+	http      *http.Client
+	chunkTurn chan struct{} // held during a cautious request for a chunk
+
+	// Atomic.
+	cautious              atomic.Int64 // how many of cautiousRequests are left, if above 0
+	pullEvents, pushBytes batchSize
 }
 
 // remote is one relay as one owner speaks to it. Immutable; any goroutine may
@@ -57,7 +65,10 @@ func (d *Device) remote(address string, id *synccrypt.Identity) (*remote, error)
 		if err != nil {
 			return nil, err
 		}
-		p = &peer{relay: relay, http: &http.Client{
+		if t, ok := relay.HTTP.Transport.(*http.Transport); ok {
+			t.ResponseHeaderTimeout = 0 // it would run while an upload is still in the kernel's buffer
+		}
+		p = &peer{relay: relay, chunkTurn: make(chan struct{}, 1), http: &http.Client{
 			Transport: relay.HTTP.Transport,
 			// The token must not follow a redirect to another host.
 			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -108,37 +119,15 @@ func bare(err error) error {
 	return err
 }
 
-// call makes a request that takes so long at most, and returns the body of a
-// 200 up to limit bytes, nil for a 204.
-func (r *remote) call(ctx context.Context, long time.Duration, method, path string, query url.Values, body []byte, limit int) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, long)
-	defer cancel()
-	var in io.Reader
-	if body != nil {
-		in = bytes.NewReader(body)
-	}
-	resp, err := r.do(ctx, method, path, query, in)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = resp.Body.Close() }()
-	switch resp.StatusCode {
-	case http.StatusOK:
-		return readBounded(resp, limit)
-	case http.StatusNoContent:
-		return nil, nil
-	}
-	return nil, r.refusal(resp)
-}
-
-// readBounded reads a body of limit bytes at most.
+// readBounded reads a body of limit bytes at most. If reading fails, it also
+// returns what arrived.
 func readBounded(resp *http.Response, limit int) ([]byte, error) {
 	var b bytes.Buffer
 	b.Grow(int(min(max(resp.ContentLength, 0)+bytes.MinRead, int64(limit), 8<<20)))
 	n, err := b.ReadFrom(io.LimitReader(resp.Body, int64(limit)+1))
 	switch {
 	case err != nil:
-		return nil, err
+		return b.Bytes(), err
 	case n > int64(limit):
 		return nil, &fault{reasonBadPage, fmt.Sprintf("it is longer than %d bytes", limit)}
 	}
@@ -240,7 +229,8 @@ func (r *remote) status(ctx context.Context) (account, error) {
 	return a.Account, nil
 }
 
-// push sends envelopes. They are stored at the relay when it returns nil.
+// push sends envelopes. They are stored at the relay when it returns nil. If
+// a push of several is interrupted, pushBytes limits the next one to fewer.
 func (r *remote) push(ctx context.Context, envelopes [][]byte) error {
 	size := len(r.id.OwnerID) + 64
 	for _, e := range envelopes {
@@ -251,7 +241,7 @@ func (r *remote) push(ctx context.Context, envelopes [][]byte) error {
 	body = append(body, `","events":[`...)
 	body = append(body, bytes.Join(envelopes, []byte{','})...)
 	body = append(body, `]}`...)
-	answer, err := r.call(ctx, longTime, "POST", "/v1/events", nil, body, maxAnswerBytes)
+	answer, err := r.sendPush(ctx, body, len(envelopes))
 	if err != nil {
 		return err
 	}
@@ -265,30 +255,66 @@ func (r *remote) push(ctx context.Context, envelopes [][]byte) error {
 	return nil
 }
 
-// pull asks for the page after a cursor, "" for the first.
+// sendPush sends the body of a push of count events, and adjusts pushBytes.
+func (r *remote) sendPush(ctx context.Context, body []byte, count int) ([]byte, error) {
+	q := request{"POST", "/v1/events", nil, body, shortTime + uploadTime(len(body)), maxAnswerBytes}
+	if count > 1 {
+		q.timeout = min(q.timeout, longTime) // a smaller push is better than a longer wait
+	}
+	answer, err := r.send(ctx, q, attemptsFor(count))
+	if err == nil {
+		r.pushBytes.succeeded(len(body))
+	} else if count > 1 && interrupted(err) {
+		r.pushBytes.shrink(len(body) / 8) // a large step: how much arrived is unknown
+	}
+	return answer, err
+}
+
+// attemptsFor returns how often a request for count events may be sent unchanged.
+func attemptsFor(count int) int {
+	if count > 1 {
+		return 1
+	}
+	return maxAttempts
+}
+
+// pull asks for a page of up to limit events after a cursor, "" for the first.
+// If it is interrupted it asks for fewer, down to one (D42).
 func (r *remote) pull(ctx context.Context, after string, limit int) (page, error) {
-	p, _, err := r.page(ctx, longTime, "/v1/events", after, url.Values{"limit": {strconv.Itoa(limit)}})
-	return p, err
+	for ; ; limit /= 2 {
+		limit = r.pullEvents.limit(limit)
+		p, _, err := r.page(ctx, shortTime, "/v1/events", after, limit, r.owner())
+		if limit <= 1 || !interrupted(err) {
+			return p, err
+		}
+	}
 }
 
 // wait is a pull that waits for an event (S52); came is false when none came
-// in timeout.
+// in timeout. If it is interrupted, the pulls that follow ask for fewer events.
 func (r *remote) wait(ctx context.Context, after string, limit int, timeout time.Duration) (p page, came bool, err error) {
-	return r.page(ctx, timeout+waitSlack, "/v1/events/wait", after, url.Values{
-		"limit": {strconv.Itoa(limit)}, "timeout": {strconv.FormatInt(timeout.Milliseconds(), 10)},
-	})
+	query := r.owner()
+	query.Set("timeout", strconv.FormatInt(timeout.Milliseconds(), 10))
+	return r.page(ctx, timeout+waitSlack, "/v1/events/wait", after, limit, query)
 }
 
-func (r *remote) page(ctx context.Context, long time.Duration, path, after string, query url.Values) (page, bool, error) {
-	query.Set("ownerId", r.id.OwnerID)
+// page asks for one page, and adjusts pullEvents.
+func (r *remote) page(ctx context.Context, timeout time.Duration, path, after string, limit int, query url.Values) (page, bool, error) {
+	query.Set("limit", strconv.Itoa(limit))
 	if after != "" {
 		query.Set("after", after)
 	}
-	body, err := r.call(ctx, long, "GET", path, query, nil, maxPageBytes)
+	body, err := r.send(ctx, request{"GET", path, query, nil, timeout, maxPageBytes}, attemptsFor(limit))
+	if interrupted(err) {
+		// Half of what arrived: with large events, half of the limit would be
+		// the same page.
+		r.pullEvents.shrink(bytes.Count(body, []byte(`"eventId"`)) / 2)
+	}
 	if err != nil || body == nil {
 		return page{}, false, err
 	}
 	p, err := splitPage(body)
+	r.pullEvents.succeeded(len(p.events))
 	return p, true, err
 }
 

@@ -1,0 +1,166 @@
+package device
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// cautiousRequests is how many requests after an interrupted one use a
+	// connection each, with one chunk in transit at a time. Some networks cut
+	// a connection after a number of bytes or seconds.
+	cautiousRequests = 32
+	// maxAttempts bounds the attempts of a call. Each connection that was in use
+	// during the first one may fail once more.
+	maxAttempts = chunkWorkers + 3
+	// slowRefusal is the time after which a 408 or 5xx counts as a timeout at
+	// the relay or its proxy.
+	slowRefusal = 10 * time.Second
+)
+
+// request is one request to a relay.
+type request struct {
+	method, path string
+	query        url.Values
+	body         []byte
+	// timeout is how long the response may take to begin, counted from the
+	// last visible progress of the upload.
+	timeout  time.Duration
+	maxBytes int // of the response body
+}
+
+// interruptedError is the failure of a request that had a connection and was cut
+// or timed out. A smaller request may succeed (D42).
+type interruptedError struct {
+	error
+	// retry reports whether the same request may succeed on a new connection
+	// that does not compete with others.
+	retry bool
+}
+
+func (e *interruptedError) Unwrap() error { return e.error }
+
+func interrupted(err error) bool {
+	_, ok := errors.AsType[*interruptedError](err)
+	return ok
+}
+
+// call makes a request that cannot be made smaller, and returns the body of a
+// 200 up to limit bytes, nil for a 204. The relay has timeout to begin its
+// response, in addition to the time that the upload may take.
+func (r *remote) call(ctx context.Context, timeout time.Duration, method, path string, query url.Values, body []byte, limit int) ([]byte, error) {
+	return r.send(ctx, request{method, path, query, body, timeout + uploadTime(len(body)), limit}, maxAttempts)
+}
+
+// send makes a request, and repeats it while a new connection may help. With an
+// error it returns the part of the response body that arrived.
+func (r *remote) send(ctx context.Context, q request, attempts int) (body []byte, err error) {
+	for range attempts {
+		body, err = r.attempt(ctx, q)
+		cut, ok := errors.AsType[*interruptedError](err)
+		if !ok {
+			break
+		}
+		r.cautious.Store(cautiousRequests)
+		r.http.CloseIdleConnections()
+		if !cut.retry {
+			break
+		}
+	}
+	return body, err
+}
+
+// attempt makes a request once, and marks its error if it was interrupted.
+func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
+	cautious := r.cautious.Add(-1) >= 0
+	if cautious && q.isChunk() {
+		select {
+		case r.chunkTurn <- struct{}{}:
+			defer func() { <-r.chunkTurn }()
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	var connected, reused atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
+		connected.Store(true)
+		reused.Store(c.Reused)
+	}}
+	began := time.Now()
+	body, err := r.exchange(httptrace.WithClientTrace(ctx, trace), q, cautious)
+	if err == nil || ctx.Err() != nil || !connected.Load() || answered(err) && !timedOut(err, time.Since(began)) {
+		return body, err
+	}
+	return body, &interruptedError{err, reused.Load() || !cautious && q.isChunk()}
+}
+
+// isChunk reports whether the request uploads or downloads a chunk.
+func (q request) isChunk() bool {
+	return q.method != http.MethodHead && strings.HasPrefix(q.path, blobPath(""))
+}
+
+// timedOut reports whether err is the answer of a relay or proxy that gave up on
+// a slow transfer.
+func timedOut(err error, took time.Duration) bool {
+	f, ok := errors.AsType[*Refusal](err)
+	return ok && !terminal(f.Status) && f.RetryAfter <= slowRefusal &&
+		(took >= slowRefusal || f.Status == http.StatusGatewayTimeout)
+}
+
+// exchange sends a request and reads its response under a watchdog.
+func (r *remote) exchange(ctx context.Context, q request, closeAfter bool) ([]byte, error) {
+	ctx, stop := context.WithTimeoutCause(ctx, maxRequestTime, errEndless)
+	defer stop()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	w := newWatchdog(q.timeout, cancel)
+	defer w.timer.Stop()
+	req, err := r.newRequest(ctx, q, w)
+	if err != nil {
+		return nil, bare(err)
+	}
+	req.Close = closeAfter
+	resp, err := r.http.Do(req)
+	if err != nil {
+		return nil, cmp.Or(context.Cause(ctx), bare(err))
+	}
+	body := resp.Body
+	defer func() { _ = body.Close() }()
+	w.responded()
+	resp.Body = w.watch(body)
+	switch resp.StatusCode {
+	case http.StatusOK:
+		return readBounded(resp, q.maxBytes)
+	case http.StatusNoContent:
+		return nil, nil
+	}
+	return nil, r.refusal(resp)
+}
+
+// newRequest returns q as a request of the owner whose upload w watches.
+func (r *remote) newRequest(ctx context.Context, q request, w *watchdog) (*http.Request, error) {
+	req, err := http.NewRequestWithContext(ctx, q.method, r.relay.URL(q.path, q.query), nil)
+	if err != nil {
+		return nil, err
+	}
+	if q.path != "/health" {
+		req.Header.Set("Authorization", "Bearer "+r.id.RelayAuth)
+	}
+	req.Header.Set("Accept-Encoding", "identity") // bounds are of what is sent
+	if len(q.body) > 0 {
+		req.Header.Set("Content-Type", "application/json")
+		req.ContentLength = int64(len(q.body))
+		req.GetBody = func() (io.ReadCloser, error) { return w.watch(bytes.NewReader(q.body)), nil }
+		req.Body, err = req.GetBody()
+	}
+	return req, err
+}

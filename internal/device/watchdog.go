@@ -1,0 +1,74 @@
+package device
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// Timeouts of a request (D42).
+const (
+	// A response body must deliver progressBytes in every progressTime.
+	progressBytes = 4 << 10
+	progressTime  = time.Minute
+	// maxRequestTime ends a request that makes just enough progress for ever.
+	maxRequestTime = time.Hour
+	// minUploadRate is the assumed speed, in bytes a second, of an upload that
+	// sits in the buffers of the kernel or a proxy, where its progress is hidden.
+	minUploadRate = 512
+)
+
+var (
+	errStalled = fmt.Errorf("timeout: the response is slower than %d bytes in %v (fixed limit)", progressBytes, progressTime)
+	errEndless = fmt.Errorf("timeout: the request took longer than %v (fixed limit)", maxRequestTime)
+)
+
+// uploadTime returns how long n buffered bytes may take to reach the relay.
+func uploadTime(n int) time.Duration { return time.Duration(n/minUploadRate) * time.Second }
+
+// watchdog cancels a request that makes no progress. Any goroutine may use it.
+type watchdog struct {
+	timer *time.Timer // immutable after construction
+
+	mu sync.Mutex
+	// Guarded by mu.
+	timeout time.Duration
+	cause   error
+	bytes   int // since the timer was last reset
+}
+
+// newWatchdog returns a watchdog that waits for a response to begin. The caller
+// stops its timer.
+func newWatchdog(timeout time.Duration, cancel context.CancelCauseFunc) *watchdog {
+	w := &watchdog{timeout: timeout, cause: fmt.Errorf("timeout: no response within %v (fixed limit)", timeout)}
+	w.timer = time.AfterFunc(timeout, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		cancel(w.cause)
+	})
+	return w
+}
+
+// responded switches to the timeout for a response body.
+func (w *watchdog) responded() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.timeout, w.cause, w.bytes = progressTime, errStalled, 0
+	w.timer.Reset(w.timeout)
+}
+
+// Write counts p as progress.
+func (w *watchdog) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.bytes += len(p); w.bytes >= progressBytes {
+		w.bytes = 0
+		w.timer.Reset(w.timeout)
+	}
+	return len(p), nil
+}
+
+// watch returns a body that counts what is read from r as progress.
+func (w *watchdog) watch(r io.Reader) io.ReadCloser { return io.NopCloser(io.TeeReader(r, w)) }
