@@ -127,14 +127,15 @@ func (c *Conn) endIdle() {
 }
 
 // endPatience ends a connection that did not close in time. An HTTP answer is
-// not cut while its reader makes progress.
+// not cut while its reader makes progress. Except during shutdown, a lent body is
+// left to checkStall: on a slow line the kernel takes it in rare, large steps.
 func (c *Conn) endPatience() {
 	if c.phase == phaseFlush && c.socket == nil {
 		c.flush()
 		if c.phase != phaseFlush {
 			return
 		}
-		if taken := c.takenBytes(); c.owes != nil && taken != c.owes.flushedAt {
+		if taken := c.takenBytes(); c.owes != nil && (taken != c.owes.flushedAt || len(c.owes.loans) > 0 && !c.w.stopping) {
 			c.owes.flushedAt = taken
 			c.setDeadline(dueClose, FlushTimeout)
 			return

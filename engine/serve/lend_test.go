@@ -260,3 +260,25 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 }
+
+// A slow reader of a lent body has StallTimeout even if the connection closes
+// after the response, as it does behind many proxies.
+func TestLendToSlowReaderBeforeClose(t *testing.T) {
+	a := &lender{body: bytes.Repeat([]byte("l"), 300<<10)}
+	r := newRig(t, a)
+	slow, dead := r.dial(), r.dial()
+	for _, s := range []*sock{slow, dead} {
+		s.room = 0
+		s.send("GET /lent HTTP/1.0\r\n\r\n")
+	}
+	for range 2 {
+		r.pass(StallTimeout - 2*RetryInterval)
+		slow.wantState("open")
+		slow.take(64 << 10)
+	}
+	dead.wantState("reset")
+	slow.takeAll()
+	if list := slow.answers(); len(list) != 1 || len(list[0].body) != len(a.body) {
+		t.Error("the slow reader did not get the whole body")
+	}
+}
