@@ -11,10 +11,11 @@ import (
 
 const (
 	// readTimeout is how long a body may take (hard case 41), and readWindow
-	// what has to come in each such time of one that takes longer: 4 KiB a
-	// second.
+	// what has to come in each such time of one that takes longer: about 550
+	// bytes a second. A device cannot split an event or a chunk, so this is the
+	// slowest line that syncs.
 	readTimeout = 60 * time.Second
-	readWindow  = 256 << 10
+	readWindow  = 32 << 10
 )
 
 // intake is what all bodies have: the request that they belong to, and what they

@@ -37,6 +37,7 @@ func TestBodyTimeout(t *testing.T) {
 		{"one octet a second", 5, readTimeout + time.Second, "HTTP/1.1 503 "},
 		{"nothing for 50 s", 0, 50 * time.Second, ""},
 		{"500 octets a second", 2500, readTimeout + time.Second, "HTTP/1.1 503 "},
+		{"1 KiB a second", 5 << 10, 4 * readTimeout, ""},
 		{"8 KiB a second", 40 << 10, 4 * readTimeout, ""},
 	} {
 		clock := simloop.NewClock()
