@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/device"
+	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
 // Flags of the commands about identity.
@@ -44,7 +45,8 @@ The phrase comes from a file, from standard input with --phrase-file -, from
 an argument, since everyone on the machine sees those. Case and blanks between the
 words do not matter. With a wrong word or a wrong checksum nothing is made.
 
-Devices of one owner must have different names; without --name it is a random one.`
+Without --name the device gets a random name. Devices may share a name: each also
+has its own installation id, which "sluice device status" shows.`
 
 const deviceRekeyHelp = `Gives the owner a new phrase, and closes the old owner at the relays: for when a
 phrase became known, or a device was stolen.
@@ -92,6 +94,15 @@ func (a *app) deviceRekeyCommand() *cli.Command {
 	return a.devicePart("rekey", "give the owner a new phrase and close the old one", "", deviceRekeyHelp, (*deviceRun).rekey,
 		append(newSecretFlags(), devicePhraseFlag("a new one, which is printed"),
 			&cli.BoolFlag{Name: flagDeviceForce, Usage: "also if a relay cannot be asked for what is missing here"})...)
+}
+
+// deviceLabel shows an installation id as the device's name, followed by the id
+// if that differs.
+func deviceLabel(id string) string {
+	if name := devicestore.NameOf(id); name != id {
+		return fmt.Sprintf("%s (id %s)", name, id)
+	}
+	return id
 }
 
 // credentialPath is where a device keeps its phrase.

@@ -53,7 +53,7 @@ func TestDeviceRows(t *testing.T) {
 	f("put evil", exitOK, "^$", "^$", "", "put", "other", "x\u202ey", `{"t":"\u001b[2J`+"\u202e"+`"}`)
 	f("get", exitOK, `^{"a":"<&>","z":1}\n$`, "^$", "", "get", "notes", "b")
 	f("digits", exitOK, `^{"n":18446744073709551615}\n$`, "^$", "", "get", "notes", "a")
-	f("get json", exitOK, `^{"table":"notes","id":"b","hlc":"\d{13}-[0-9a-f]{4}-one","row":{"a":"<&>","z":1}}\n$`, "^$", "", "get", "notes", "b", "--json")
+	f("get json", exitOK, `^{"table":"notes","id":"b","hlc":"\d{13}-[0-9a-f]{4}-one--[0-9a-f]{12}","row":{"a":"<&>","z":1}}\n$`, "^$", "", "get", "notes", "b", "--json")
 	f("list", exitOK, `^\d{4}-\S+Z notes +a +{"n":18446744073709551615}\n\S+ notes +b .*\n\S+ other +x\\u202ey +{"t":"\\u001b\[2J\\u202e"}\n$`, "^$", "", "list")
 	f("list table", exitOK, `^\S+ other .*\n$`, "^$", "", "list", "other")
 	f("list after", exitOK, `^\S+ notes +b .*\n$`, "^$", "", "list", "notes", "--after", "a")

@@ -18,8 +18,8 @@ var ErrDeviceName = errors.New("a device's name is 1 to 64 of a-z, 0-9 and -")
 
 // Create makes a device in dir, which is made when it is not there, and opens
 // it. The credential is a phrase or a native key (D2, D3) of any spelling that
-// D5 allows. The name is how the owner's other devices know this one (D12);
-// two devices of one owner must not share it, and "" draws one.
+// D5 allows. The name is how the owner's other devices know this one (D15);
+// devices may share it, and "" draws one.
 //
 // A wrong credential or name creates nothing, not even the directory (hard
 // case 13). The error is fs.ErrExist when there is a device in dir already. A
@@ -58,7 +58,7 @@ func Create(dir, credential, name string, o Options) (*Device, error) {
 		}
 		return nil, fmt.Errorf("creating the device's database: %w", err)
 	}
-	return newDevice(dir, s, id, p.loader(s), o), nil
+	return identified(newDevice(dir, s, id, p.loader(s), o))
 }
 
 // takeVacant puts the credential into a directory without a device, and
@@ -119,7 +119,25 @@ func Open(dir string, o Options) (*Device, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
-	return newDevice(dir, s, id, p.loader(s), o), nil
+	return identified(newDevice(dir, s, id, p.loader(s), o))
+}
+
+// identified returns d with an installation id of its own (D15, D16), or closes
+// it.
+func identified(d *Device) (*Device, error) {
+	copied, err := d.store.Identify()
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("storing the installation id: %w", err), d.Close())
+	}
+	if copied {
+		d.warnCopied()
+	}
+	return d, nil
+}
+
+func (d *Device) warnCopied() {
+	d.o.Log.Warn("this directory was copied or restored from a backup, so the device has a new installation id; " +
+		"its name, rows and unsent edits are kept")
 }
 
 // storeOptions are those of the options that are the store's.
@@ -138,7 +156,7 @@ func (d *Device) Close() error {
 // has seen: another one may have re-keyed it.
 func (d *Device) OwnerID() string { return d.id.Load().OwnerID }
 
-// DeviceID returns the device's name (D12).
+// DeviceID returns the device's name. Status has its installation id (D15).
 func (d *Device) DeviceID() string { return d.store.Device() }
 
 func (d *Device) place() place { return place(d.dir) }

@@ -277,7 +277,7 @@ func TestOtherFiles(t *testing.T) {
 	s := fresh(t)
 	newer := s.path
 	wantErr(t, "close", s.Close(), nil)
-	sql(newer, "UPDATE device_meta SET value = 2 WHERE key = 'schema_version'")
+	sql(newer, "UPDATE device_meta SET value = value + 1 WHERE key = 'schema_version'")
 	empty := file("empty.db", "")
 	begun := filepath.Join(dir, "begun.db")
 	sql(begun, "PRAGMA journal_mode = WAL")
