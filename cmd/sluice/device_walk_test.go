@@ -14,28 +14,14 @@ import (
 // one after the other against a real relay, which loses its data where the
 // chapter says so.
 func TestDeviceWalkThrough(t *testing.T) {
-	text, err := os.ReadFile("../../docs/sync.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, chapter, _ := strings.Cut(string(text), "\n## A device\n")
+	_, chapter, _ := strings.Cut(manualPage(t, "sync.md"), "\n## A device\n")
 	chapter, _, _ = strings.Cut(chapter, "\n## ")
 	walk, lost, found := strings.Cut(chapter, "\n### When the relay loses its data\n")
 	if !found {
 		t.Fatal("there is no chapter of a relay that loses its data")
 	}
 	dir, data := t.TempDir(), t.TempDir()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	program := "#!/bin/sh\n" + asProgram + "=1 exec '" + self + "' \"$@\"\n"
-	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "bin", "sluice"), []byte(program), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	installProgram(t, dir)
 	port := "AEP_PORT=" + testrelay.FixedPort(t)
 	p, url := syncRelay(t, data, port)
 	address := strings.TrimPrefix(url, "http://")
@@ -60,6 +46,32 @@ func TestDeviceWalkThrough(t *testing.T) {
 		if state := statusOf(t, filepath.Join(dir, name)).Relays[0].State; state != "synced" {
 			t.Errorf("%s: %s", name, state)
 		}
+	}
+}
+
+// manualPage returns the text of a page under docs.
+func manualPage(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("../../docs", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// installProgram makes this test binary available as bin/sluice under dir.
+func installProgram(t *testing.T, dir string) {
+	t.Helper()
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	program := "#!/bin/sh\n" + asProgram + "=1 exec '" + self + "' \"$@\"\n"
+	if err := os.Mkdir(filepath.Join(dir, "bin"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "bin", "sluice"), []byte(program), 0o700); err != nil {
+		t.Fatal(err)
 	}
 }
 
