@@ -62,15 +62,16 @@ func (r *deviceRun) status(context.Context) error {
 // deviceStatus is a status as --json prints it. Times that are not known are left
 // out.
 type deviceStatus struct {
-	Directory string        `json:"directory"`
-	Owner     string        `json:"owner"`
-	Device    string        `json:"device"`
-	Rows      int64         `json:"rows"`
-	Deleted   int64         `json:"deleted"`
-	Pending   int64         `json:"pending"`
-	Deferred  int64         `json:"deferred"`
-	NextDue   *time.Time    `json:"nextDue,omitempty"`
-	Relays    []relayStatus `json:"relays"`
+	Directory    string        `json:"directory"`
+	Owner        string        `json:"owner"`
+	Device       string        `json:"device"`
+	Installation string        `json:"installation"`
+	Rows         int64         `json:"rows"`
+	Deleted      int64         `json:"deleted"`
+	Pending      int64         `json:"pending"`
+	Deferred     int64         `json:"deferred"`
+	NextDue      *time.Time    `json:"nextDue,omitempty"`
+	Relays       []relayStatus `json:"relays"`
 }
 
 // relayStatus is how it is with one relay.
@@ -107,7 +108,7 @@ type refusedText struct {
 // statusFrom is a device's status as --json prints it.
 func statusFrom(dir string, of device.Status) deviceStatus {
 	s := deviceStatus{
-		Directory: dir, Owner: of.Owner, Device: of.Device, Rows: of.Rows, Deleted: of.Tombstones,
+		Directory: dir, Owner: of.Owner, Device: of.Device, Installation: of.Installation, Rows: of.Rows, Deleted: of.Tombstones,
 		Pending: of.Pending, Deferred: of.Deferred, NextDue: known(of.NextDue), Relays: []relayStatus{},
 	}
 	for _, r := range of.Relays {
@@ -148,6 +149,7 @@ func (s deviceStatus) text(look render.Options, now time.Time) []byte {
 		out = append(p.End(), '\n')
 	}
 	line(render.Plain, "device", "%s", s.Device)
+	line(render.Plain, "id", "%s", s.Installation)
 	line(render.Plain, "owner", "%s", s.Owner)
 	line(render.Plain, "directory", "%s", s.Directory)
 	line(render.Plain, "rows", "%d", s.Rows)

@@ -120,6 +120,9 @@ func (l *link) apply(rel devicestore.Relay, f fetched) (devicestore.Applied, err
 	if err != nil || a.Stale {
 		return a, local(err)
 	}
+	if a.Copied {
+		l.d.warnCopied()
+	}
 	l.report.Pulled += int64(f.count)
 	l.report.Rows += int64(a.Rows)
 	l.report.Deferred += int64(a.Deferred)

@@ -41,6 +41,8 @@ type RelayStatus struct {
 type Status struct {
 	Owner, Device    string
 	Rows, Tombstones int64
+	// Installation is the id in the event ids that the device creates (D15).
+	Installation string
 	// Pending is how many events some relay has not given back yet.
 	Pending int64
 	// Deferred is how many events wait for their time or for a newer program;
@@ -64,6 +66,9 @@ func (d *Device) Status() (Status, error) {
 	s := Status{
 		Owner: owner, Device: d.store.Device(), Rows: stats.Rows, Tombstones: stats.Tombstones,
 		Pending: stats.Outbox, Deferred: stats.Deferred,
+	}
+	if s.Installation, err = d.store.Installation(); err != nil {
+		return Status{}, err
 	}
 	if due, some, err := d.store.NextDue(); err != nil {
 		return Status{}, err

@@ -49,6 +49,7 @@ type Applied struct {
 	Rows     int  // of these, those that changed a row
 	Deferred int  // of these, those that were deferred
 	Seen     int  // events that were in the seen set
+	Copied   bool // another installation has used our id, which was replaced (D16)
 	Stale    bool // cursor or generation are not those of the page any more: nothing was changed
 }
 
@@ -121,15 +122,16 @@ func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 // intake is a page on its way in.
 type intake struct {
 	*tx
-	opt    *Options
-	lane   *lane
-	now    time.Time
-	sum    *Applied
-	late   bool             // the relay is to get what is deferred, unless it gives it
-	lowest string           // of a full seen set: what is lower would not stay in it
-	had    map[string]bool  // ids of the page that are in the seen set, or will be
-	fresh  []string         // of these, those that will be
-	owed   map[string]entry // what the relay gives back of what it was owed
+	opt     *Options
+	lane    *lane
+	now     time.Time
+	sum     *Applied
+	late    bool             // the relay is to get what is deferred, unless it gives it
+	renewed bool             // the installation id was replaced during this page
+	lowest  string           // of a full seen set: what is lower would not stay in it
+	had     map[string]bool  // ids of the page that are in the seen set, or will be
+	fresh   []string         // of these, those that will be
+	owed    map[string]entry // what the relay gives back of what it was owed
 }
 
 // floor reads what all events of the page are held to.
@@ -148,6 +150,9 @@ func (in *intake) floor() error {
 func (in *intake) take(e *Event) error {
 	ahead, err := e.examine(in.now)
 	if err != nil {
+		return err
+	}
+	if err := in.detectClone(e); err != nil {
 		return err
 	}
 	if owed, found := in.owed[e.ID]; found {
