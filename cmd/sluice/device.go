@@ -71,8 +71,9 @@ func (a *app) deviceCommand() *cli.Command {
 			a.deviceAttachCommand(), a.deviceFetchCommand(),
 			a.deviceSyncCommand(), a.deviceWatchCommand(), a.deviceStatusCommand(),
 			a.deviceExportCommand(), a.devicePurgeCommand(), a.deviceRekeyCommand(),
+			a.deviceSchemaCommand(),
 		},
-		Action: sayWhichCommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, export, purge or rekey"),
+		Action: sayWhichCommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, export, schema, purge or rekey"),
 	}
 }
 

@@ -64,6 +64,8 @@ func deviceAdvice(err error) string {
 		return "\"sluice device relay add URL\""
 	case errors.Is(err, devicestore.ErrRelayExists), errors.Is(err, devicestore.ErrNoRelay):
 		return "\"sluice device relay list\" shows the relays"
+	case errors.Is(err, devicestore.ErrNewerRow):
+		return "upgrade the app, then run \"sluice device schema VERSION\""
 	case errors.Is(err, sqldb.ErrBusy):
 		return "another process is writing to this device for long; try again"
 	case errors.Is(err, sqldb.ErrNewerSchema):

@@ -160,7 +160,7 @@ var errRowLine = errors.New(`not {"table":"...","id":"...","row":{...}}`)
 
 // lineMembers are the members that a line may have: hlc is as export writes it,
 // while the row gets a new one, deleted as list --deleted --json does.
-var lineMembers = []string{"table", "id", "hlc", "deleted", "row"}
+var lineMembers = []string{"table", "id", "hlc", "schemaVersion", "deleted", "row"}
 
 // parseRowLine reads one line. Data is a copy.
 func parseRowLine(text []byte) (devicestore.Edit, error) {
@@ -194,6 +194,9 @@ func parseRowLine(text []byte) (devicestore.Edit, error) {
 		return devicestore.Edit{}, fmt.Errorf("%w: row is missing", errRowLine)
 	}
 	edit := devicestore.Edit{Key: devicestore.Key{Table: *of.Table, ID: *of.ID}}
+	if version := members["schemaVersion"]; version != nil && (json.Unmarshal(version, &edit.Schema) != nil || edit.Schema < 1) {
+		return devicestore.Edit{}, fmt.Errorf("%w: schemaVersion is not a positive whole number", errRowLine)
+	}
 	if !none {
 		edit.Data = of.Row
 	}

@@ -28,6 +28,7 @@ type rowJSON struct {
 	Table   string          `json:"table"`
 	ID      string          `json:"id"`
 	HLC     string          `json:"hlc"`
+	Schema  int             `json:"schemaVersion,omitempty"` // omitted for 1
 	Deleted bool            `json:"deleted,omitempty"`
 	Row     json.RawMessage `json:"row,omitempty"`
 }
@@ -48,6 +49,9 @@ func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte
 	}
 	return func(row devicestore.Row) []byte {
 		o := rowJSON{Table: row.Table, ID: row.ID, HLC: row.HLC, Deleted: row.Deleted, Row: row.Data}
+		if row.Schema > 1 {
+			o.Schema = row.Schema
+		}
 		if change {
 			o.Change = row.Change
 		}

@@ -31,8 +31,7 @@ type Options struct {
 	// Log gets what goes wrong and is tried again; nil discards it. It never
 	// gets a secret or a row.
 	Log *slog.Logger
-	// SchemaVersion is the greatest version of payloads that is understood, and
-	// the one that is written; 0 is 1.
+	// SchemaVersion overrides the stored version, unless it is 0.
 	SchemaVersion int
 	// Transport makes the requests; nil is one with bounded times.
 	Transport http.RoundTripper
@@ -65,7 +64,6 @@ func (o Options) withDefaults() Options {
 			*p = d
 		}
 	}
-	orInt(&o.SchemaVersion, 1)
 	orInt(&o.PushEvents, 1000)
 	orInt(&o.PullEvents, 1000)
 	orTime(&o.Pace, 5*time.Second)
@@ -86,7 +84,8 @@ type Device struct {
 	load func(owner string) (*synccrypt.Identity, error)
 
 	// Atomic.
-	id atomic.Pointer[synccrypt.Identity]
+	id     atomic.Pointer[synccrypt.Identity]
+	schema atomic.Int64 // the stored schema version, as last read
 
 	mu sync.Mutex
 	// Guarded by mu.

@@ -35,7 +35,7 @@ func BenchmarkPage(b *testing.B) {
 		b.Fatal(err)
 	}
 	for _, r := range rows {
-		e, err := d.seal(id, r.Key, r.HLC, r.Deleted, r.Data)
+		e, err := d.seal(id, r)
 		if err != nil {
 			b.Fatal(err)
 		}

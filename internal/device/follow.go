@@ -102,9 +102,6 @@ func (f *follower) run(ctx context.Context) error {
 	defer stop()
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
-	if _, err := f.d.applyDue(); err != nil { // the program may be a newer one
-		return err
-	}
 	for urgent := false; ; {
 		err := f.look(ctx, urgent)
 		if err == nil {
@@ -154,6 +151,9 @@ func (f *follower) look(ctx context.Context, urgent bool) error {
 		return err
 	}
 	if version != f.version || urgent {
+		if _, err := f.d.applyDue(); err != nil { // the schema version may have changed
+			return err
+		}
 		sealed, err := f.d.sealAll()
 		if err != nil {
 			return err

@@ -130,7 +130,7 @@ func event(p synccrypt.Payload) devicestore.Event {
 // device's version, which has the same form (D14). ok is false when it is newer
 // still, or of another form.
 func (d *Device) upgraded(p synccrypt.Payload, plain []byte) (synccrypt.Payload, bool) {
-	if p.SchemaVersion <= 1 || p.SchemaVersion > d.o.SchemaVersion {
+	if p.SchemaVersion <= 1 || !d.readable(p.SchemaVersion) {
 		return p, false
 	}
 	var form struct {
@@ -173,16 +173,20 @@ func (d *Device) reopen(plain []byte) (devicestore.Event, error) {
 
 // applyDue applies what was deferred and can be applied now (D20).
 func (d *Device) applyDue() (rows int, err error) {
-	return d.store.ApplyDue(d.o.Now(), d.o.SchemaVersion, d.reopen)
+	version, err := d.SchemaVersion()
+	if err != nil {
+		return 0, err
+	}
+	return d.store.ApplyDue(d.o.Now(), version, d.reopen)
 }
 
 // seal makes the envelope of a payload as this device sends it.
-func (d *Device) seal(id *synccrypt.Identity, key devicestore.Key, hlc string, deleted bool, data []byte) ([]byte, error) {
+func (d *Device) seal(id *synccrypt.Identity, row devicestore.Row) ([]byte, error) {
 	p := synccrypt.Payload{
-		SchemaVersion: d.o.SchemaVersion, Table: key.Table, ID: key.ID, Deleted: deleted, HLC: hlc,
+		SchemaVersion: row.Schema, Table: row.Table, ID: row.ID, Deleted: row.Deleted, HLC: row.HLC,
 	}
-	if !deleted {
-		p.Row = data
+	if !row.Deleted {
+		p.Row = row.Data
 	}
 	return id.Seal(nil, &p, d.store.Device(), d.o.Now(), rand.Reader)
 }

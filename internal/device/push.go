@@ -31,7 +31,7 @@ func (d *Device) sealAll() (sealed int, err error) {
 	}
 	for {
 		n, err := d.store.Seal(id.OwnerID, sealRun, func(row devicestore.Row) ([]byte, error) {
-			return d.seal(id, row.Key, row.HLC, row.Deleted, row.Data)
+			return d.seal(id, row)
 		})
 		sealed += n
 		if errors.Is(err, devicestore.ErrOwnerChanged) {
@@ -112,7 +112,7 @@ func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (ids []s
 		}
 		e := p.Envelope
 		if e == nil || !bytes.Contains(e, mine) {
-			e, err = l.d.seal(r.id, p.Key, p.ID, p.Deleted, p.Data)
+			e, err = l.d.seal(r.id, p.Row())
 			if errors.Is(err, synccrypt.ErrTooLarge) && len(s.stuck) < maxStuck {
 				// Another program's row, which this one cannot seal again.
 				s.skip(p.ID, len(p.Data), local(err))

@@ -199,7 +199,7 @@ func TestSealedForAnother(t *testing.T) {
 	d, _, _ := scripted(t, Options{})
 	row := put(t, d, "x", "1")
 	old := makeDevice(t, owner(t), "a", Options{})
-	envelope, err := old.seal(old.id.Load(), row.Key, row.HLC, false, row.Data)
+	envelope, err := old.seal(old.id.Load(), devicestore.Row{Key: row.Key, HLC: row.HLC, Data: row.Data, Schema: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,10 +2,12 @@ package device
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
@@ -38,17 +40,22 @@ var (
 // transaction with what is to be pushed of them (D30), and returns them as
 // stored: in canonical JSON, with their HLC. Data is borrowed until return. The
 // errors say which edit is wrong: ErrRow, ErrRowSize, ErrTable, ErrRowID,
-// ErrReserved, ErrEdits, and devicestore.ErrNoRow for a delete of what is not
-// there. A row of the table "blob" can be deleted, and is made by Attach. Any
+// ErrReserved, ErrEdits, devicestore.ErrNewerRow, and devicestore.ErrNoRow for a
+// delete of what is not there.
+//
+// A row of the table "blob" can be deleted, and is made by Attach. Any
 // goroutine.
 func (d *Device) Put(edits ...devicestore.Edit) ([]devicestore.Row, error) {
 	if len(edits) == 0 || len(edits) > maxEdits {
 		return nil, ErrEdits
 	}
+	version, err := d.SchemaVersion()
+	if err != nil {
+		return nil, err
+	}
 	ready := make([]devicestore.Edit, len(edits))
 	for i, e := range edits {
-		var err error
-		if ready[i], err = readyEdit(e); err != nil {
+		if ready[i], err = readyEdit(e, version); err != nil {
 			if len(edits) > 1 {
 				return nil, fmt.Errorf("edit %d, table %q, id %q: %w", i+1, shorten(e.Table), shorten(e.ID), err)
 			}
@@ -67,8 +74,12 @@ func (d *Device) write(edits ...devicestore.Edit) ([]devicestore.Row, error) {
 	return rows, err
 }
 
-// readyEdit checks an edit and makes its row canonical.
-func readyEdit(e devicestore.Edit) (devicestore.Edit, error) {
+// readyEdit checks an edit for a device of a schema version, and makes its row
+// canonical.
+func readyEdit(e devicestore.Edit, version int) (devicestore.Edit, error) {
+	if e.Schema = cmp.Or(e.Schema, version); e.Schema > version {
+		return e, fmt.Errorf("%w: it has schema version %d, this device has %d", devicestore.ErrNewerRow, e.Schema, version)
+	}
 	if e.Table == blobTable && e.Data != nil {
 		return e, ErrReserved
 	}
@@ -83,8 +94,9 @@ func readyEdit(e devicestore.Edit) (devicestore.Edit, error) {
 		if row[0] != '{' {
 			return e, ErrRow
 		}
-		if len(row) > maxRowBytes {
-			return e, fmt.Errorf("%w; this one has %d", ErrRowSize, len(row))
+		// The limit leaves room for one digit of the version.
+		if size := len(row) + len(strconv.Itoa(e.Schema)) - 1; size > maxRowBytes {
+			return e, fmt.Errorf("%w; this one has %d", ErrRowSize, size)
 		}
 		e.Data = row
 	}
@@ -129,8 +141,13 @@ func (d *Device) LastChange() (int64, error) { return d.store.LastChange() }
 
 // Export writes every current row as one line of JSON,
 // {"table","id","hlc","row"}, in the order of keys, with bounded memory. Rows
-// that change meanwhile are written as they are when their turn comes.
+// that change meanwhile are written as they are when their turn comes. Lines
+// have "schemaVersion" unless both the row and the device are at version 1.
 func (d *Device) Export(w io.Writer) error {
+	version, err := d.SchemaVersion()
+	if err != nil {
+		return err
+	}
 	out := bufio.NewWriterSize(w, 64<<10)
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)
@@ -143,7 +160,10 @@ func (d *Device) Export(w io.Writer) error {
 			return out.Flush()
 		}
 		for _, r := range rows {
-			if err := lines.Encode(exported{r.Table, r.ID, r.HLC, r.Data}); err != nil {
+			if max(version, r.Schema) == 1 {
+				r.Schema = 0
+			}
+			if err := lines.Encode(exported{r.Table, r.ID, r.HLC, r.Schema, r.Data}); err != nil {
 				return err
 			}
 			after = r.Key
@@ -153,10 +173,11 @@ func (d *Device) Export(w io.Writer) error {
 
 // exported is a line of Export.
 type exported struct {
-	Table string          `json:"table"`
-	ID    string          `json:"id"`
-	HLC   string          `json:"hlc"`
-	Row   json.RawMessage `json:"row"`
+	Table  string          `json:"table"`
+	ID     string          `json:"id"`
+	HLC    string          `json:"hlc"`
+	Schema int             `json:"schemaVersion,omitempty"`
+	Row    json.RawMessage `json:"row"`
 }
 
 // Purge forgets deletes that are older than before and that every relay has,

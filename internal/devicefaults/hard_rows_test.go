@@ -211,7 +211,10 @@ func TestHardCase11NewerSchema(t *testing.T) {
 		t.Errorf("%d deferred, want 4", st.Deferred)
 	}
 	b.later(time.Second)
-	b.write(older, "b")
+	if _, err := older.Put(b.edit("b")); !errors.Is(err, devicestore.ErrNewerRow) {
+		t.Errorf("D26: version 1 edits a row of version 2: %v", err)
+	}
+	b.write(older, "d")
 	older.Reopen(device.Options{})
 	b.sync(older)
 	if held := older.Held(); len(held) != 1 {

@@ -15,8 +15,8 @@ func (in *intake) postpone(e *Event) error {
 	if in.deferred >= int64(in.opt.DeferredMax) || in.deferredBytes+int64(len(e.Plain)) > in.opt.DeferredMaxBytes {
 		return fmt.Errorf("%w: %d, with %d bytes", ErrDeferredFull, in.deferred, in.deferredBytes)
 	}
-	n, err := in.Change("INSERT OR IGNORE INTO deferred (hlc, kind, schema, tried, plain) VALUES (?, ?, ?, 0, ?)",
-		e.ID, e.Defer, e.Schema, e.Plain)
+	n, err := in.Change("INSERT OR IGNORE INTO deferred (hlc, kind, schema, tried, plain, tbl, id) VALUES (?, ?, ?, 0, ?, ?, ?)",
+		e.ID, e.Defer, e.Schema, e.Plain, e.Table, e.Key.ID)
 	if err != nil || n == 0 {
 		return err
 	}

@@ -116,7 +116,7 @@ func TestEndDrainMany(t *testing.T) {
 	const n = drainCount + 500
 	edits := make([]Edit, n)
 	for i := range edits {
-		edits[i] = Edit{Key{"t", fmt.Sprint(i)}, []byte("{}")}
+		edits[i] = Edit{Key: Key{"t", fmt.Sprint(i)}, Data: []byte("{}")}
 	}
 	must(s.Write(noon, edits[:n/2]...))(t)
 	a := addRelay(t, s, "http://a")

@@ -166,8 +166,8 @@ func killChild(path string) {
 	cursor := a.Cursor
 	acked := []Pending(nil)
 	for n := 0; ; n++ {
-		e := Edit{Key{"t", fmt.Sprint(n % 7)}, fmt.Appendf(nil, "%d-%d", os.Getpid(), n)}
-		more := Edit{Key{"t", fmt.Sprint("b", n%3)}, e.Data}
+		e := Edit{Key: Key{"t", fmt.Sprint(n % 7)}, Data: fmt.Appendf(nil, "%d-%d", os.Getpid(), n)}
+		more := Edit{Key: Key{"t", fmt.Sprint("b", n%3)}, Data: e.Data}
 		rows, err := s.Write(noon.Add(-time.Duration(n)*time.Minute), e, more)
 		check(err)
 		for _, r := range rows {
@@ -213,7 +213,7 @@ func TestCutLog(t *testing.T) {
 	s := fresh(t)
 	a := addRelay(t, s, "http://a")
 	for i := range 20 {
-		must(s.Write(noon, Edit{Key{"t", "x"}, fmt.Append(nil, i)}, Edit{Key{"t", "y"}, fmt.Append(nil, i)}))(t)
+		must(s.Write(noon, Edit{Key: Key{"t", "x"}, Data: fmt.Append(nil, i)}, Edit{Key: Key{"t", "y"}, Data: fmt.Append(nil, i)}))(t)
 		pull(t, s, a, upsert(hlcAt(time.Second, uint16(i), "dev-b"), "z", fmt.Sprint(i)))
 	}
 	db, wal := must(os.ReadFile(s.path))(t), must(os.ReadFile(s.path+"-wal"))(t)

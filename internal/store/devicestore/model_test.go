@@ -94,7 +94,7 @@ func (c *trial) step() {
 
 func (c *trial) write() {
 	id, data := fmt.Sprint(c.r.IntN(8)), fmt.Sprint("own ", c.steps)
-	e := Edit{Key{"t", id}, []byte(data)}
+	e := Edit{Key: Key{"t", id}, Data: []byte(data), Schema: MaxSchemaVersion}
 	if c.r.IntN(4) == 0 {
 		e.Data, data = nil, ""
 	}

@@ -194,7 +194,7 @@ func (t *tx) apply(e *Event, from int64) (bool, error) {
 	if err != nil || old.HLC >= e.ID {
 		return false, err
 	}
-	r := Row{Key: e.Key, HLC: e.ID, Deleted: e.Deleted, Data: e.Data}
+	r := Row{Key: e.Key, HLC: e.ID, Deleted: e.Deleted, Data: e.Data, Schema: max(e.Schema, 1)}
 	if err := t.put(old, &r); err != nil {
 		return false, err
 	}

@@ -101,7 +101,7 @@ func (s *Store) Seal(owner string, limit int, seal func(Row) ([]byte, error)) (n
 	return n, nil
 }
 
-const selectUnsealed = `SELECT hlc, tbl, id, deleted, data FROM outbox INDEXED BY outbox_unsealed
+const selectUnsealed = `SELECT hlc, tbl, id, deleted, data, schema FROM outbox INDEXED BY outbox_unsealed
 			WHERE envelope IS NULL AND hlc > ? ORDER BY hlc LIMIT ?`
 
 func (s *Store) unsealed(after string, limit int) (rows []Row, err error) {
@@ -109,7 +109,7 @@ func (s *Store) unsealed(after string, limit int) (rows []Row, err error) {
 	err = s.db.read(func(c *sqldb.Conn) error {
 		return rowsUntil(c, selectUnsealed, []any{after, limit}, func(r *sql.Rows) error {
 			var row Row
-			if err := r.Scan(&row.HLC, &row.Table, &row.ID, &row.Deleted, &row.Data); err != nil {
+			if err := r.Scan(&row.HLC, &row.Table, &row.ID, &row.Deleted, &row.Data, &row.Schema); err != nil {
 				return err
 			}
 			if size += len(row.Data); size > sealBytes && len(rows) > 0 {
@@ -157,7 +157,13 @@ type Pending struct {
 	Key
 	Deleted  bool
 	Data     []byte
+	Schema   int
 	Envelope []byte
+}
+
+// Row returns the event in the form that Seal passes on.
+func (p *Pending) Row() Row {
+	return Row{Key: p.Key, HLC: p.ID, Deleted: p.Deleted, Data: p.Data, Schema: p.Schema}
 }
 
 // pendingOverhead is what an envelope has besides its row, roughly: the sizes
@@ -172,7 +178,7 @@ func (p *Pending) bytes() int64 {
 }
 
 const selectPending = `SELECT o.hlc, coalesce(b.tbl, r.tbl), coalesce(b.id, r.id), coalesce(b.deleted, r.deleted),
-			coalesce(b.data, r.data), b.envelope FROM owed o INDEXED BY owed_ack
+			coalesce(b.data, r.data), coalesce(b.schema, r.schema), b.envelope FROM owed o INDEXED BY owed_ack
 			LEFT JOIN outbox b ON o.seed = 0 AND b.hlc = o.hlc
 			LEFT JOIN rows r ON o.seed = 1 AND r.change = o.change
 			WHERE o.relay = ? AND o.ack = 0 ORDER BY o.hlc LIMIT ?`
@@ -192,7 +198,7 @@ func (s *Store) Owed(id int64, maxCount int, maxBytes int64) (owed []Pending, er
 		}
 		return rowsUntil(c, selectPending, []any{id, maxCount}, func(r *sql.Rows) error {
 			var p Pending
-			if err := r.Scan(&p.ID, &p.Table, &p.Key.ID, &p.Deleted, &p.Data, &p.Envelope); err != nil {
+			if err := r.Scan(&p.ID, &p.Table, &p.Key.ID, &p.Deleted, &p.Data, &p.Schema, &p.Envelope); err != nil {
 				return err
 			}
 			if size += p.bytes(); size > maxBytes && len(owed) > 0 {

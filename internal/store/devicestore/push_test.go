@@ -263,10 +263,10 @@ func TestBlobs(t *testing.T) {
 	a := addRelay(t, s, "http://a")
 	wantErr(t, "no id", s.OweBlob(""), ErrInvalid)
 	for _, id := range []string{"one", "two", "gone"} {
-		must(s.Write(noon, Edit{Key{BlobTable, id}, []byte("{}")}))(t)
+		must(s.Write(noon, Edit{Key: Key{BlobTable, id}, Data: []byte("{}")}))(t)
 		wantErr(t, "owe", errors.Join(s.OweBlob(id), s.OweBlob(id)), nil)
 	}
-	must(s.Write(noon, Edit{Key{BlobTable, "gone"}, nil}))(t)
+	must(s.Write(noon, Edit{Key: Key{BlobTable, "gone"}, Data: nil}))(t)
 	f := func(what string, id int64, want ...string) {
 		t.Helper()
 		verify(t, s)

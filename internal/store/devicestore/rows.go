@@ -32,6 +32,7 @@ type Row struct {
 	HLC     string // of the event that made it so, and that event's id (D12)
 	Deleted bool
 	Data    []byte
+	Schema  int   // the schema version that wrote it
 	Change  int64 // this device's own number of the change, rising
 }
 
@@ -39,15 +40,16 @@ type Row struct {
 // new row; nil deletes it.
 type Edit struct {
 	Key
-	Data []byte
+	Data   []byte
+	Schema int // the writer's schema version; 0 is the default
 }
 
 const (
-	insertOutbox = "INSERT INTO outbox (hlc, tbl, id, deleted, data) VALUES (?, ?, ?, ?, ?)"
+	insertOutbox = "INSERT INTO outbox (hlc, tbl, id, deleted, data, schema) VALUES (?, ?, ?, ?, ?, ?)"
 	insertOwed   = "INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries) VALUES (?, ?, ?, ?, 0, 0)"
-	selectRow    = "SELECT change, hlc, deleted FROM rows WHERE tbl = ? AND id = ?"
-	insertRow    = "INSERT INTO rows (change, tbl, id, hlc, deleted, data) VALUES (?, ?, ?, ?, ?, ?)"
-	updateRow    = "UPDATE rows SET change = ?, hlc = ?, deleted = ?, data = ? WHERE change = ?"
+	selectRow    = "SELECT change, hlc, deleted, schema FROM rows WHERE tbl = ? AND id = ?"
+	insertRow    = "INSERT INTO rows (change, tbl, id, hlc, deleted, data, schema) VALUES (?, ?, ?, ?, ?, ?, ?)"
+	updateRow    = "UPDATE rows SET change = ?, hlc = ?, deleted = ?, data = ?, schema = ? WHERE change = ?"
 )
 
 func checkEdits(edits []Edit) error {
@@ -73,29 +75,19 @@ func checkEdits(edits []Edit) error {
 // Write makes local changes in one transaction, in order: each moves the clock,
 // which is stored with it (D20, D21), and becomes a row, and a pending event
 // that is owed to each relay (D30). It returns the rows, whose Data are the
-// edits'. Errors: ErrInvalid, and ErrNoRow for the deletion of what is not
-// there.
+// edits'. Errors: ErrInvalid, ErrNewerRow, and ErrNoRow for the deletion of what
+// is not there.
 func (s *Store) Write(now time.Time, edits ...Edit) ([]Row, error) {
 	if err := checkEdits(edits); err != nil {
 		return nil, err
 	}
 	rows := make([]Row, len(edits))
 	err := s.write(func(t *tx) error {
-		last, err := t.clock()
-		if err != nil {
-			return err
-		}
 		for i, e := range edits {
-			if last, err = synccrypt.Tick(last, now, t.device); err != nil {
+			rows[i] = Row{Key: e.Key, Deleted: e.Data == nil, Data: e.Data, Schema: VersionOf(e.Table, e.Schema)}
+			if err := t.edit(&rows[i], now); err != nil {
 				return err
 			}
-			rows[i] = Row{Key: e.Key, HLC: last.String(), Deleted: e.Data == nil, Data: e.Data}
-			if err := t.edit(&rows[i]); err != nil {
-				return err
-			}
-		}
-		if len(edits) > 0 {
-			t.lastHLC = last.String()
 		}
 		return nil
 	})
@@ -105,18 +97,36 @@ func (s *Store) Write(now time.Time, edits ...Edit) ([]Row, error) {
 	return rows, nil
 }
 
-// edit stores a local change, and fills in its number.
-func (t *tx) edit(r *Row) error {
+// edit stores a local change if it is allowed.
+func (t *tx) edit(r *Row, now time.Time) error {
 	old, err := t.current(r.Key)
 	if err != nil {
+		return err
+	}
+	if err := t.refuseDowngrade(old, r.Schema); err != nil {
 		return err
 	}
 	if r.Deleted && (old.Change == 0 || old.Deleted) {
 		return fmt.Errorf("%w: %s %q", ErrNoRow, r.Table, r.ID)
 	}
-	if old.HLC >= r.HLC { // V3 excludes it
+	if old.HLC > t.lastHLC { // V3 excludes it
 		return fmt.Errorf("%w: row %s is ahead of the clock", ErrUnreadable, old.HLC)
 	}
+	return t.publish(old, r, now)
+}
+
+// publish replaces old by r under the next HLC, and owes r to every relay. It
+// fills in r's HLC and number.
+func (t *tx) publish(old Row, r *Row, now time.Time) error {
+	last, err := t.clock()
+	if err == nil {
+		last, err = synccrypt.Tick(last, now, t.device)
+	}
+	if err != nil {
+		return err
+	}
+	r.HLC = last.String()
+	t.lastHLC = r.HLC
 	if err := t.put(old, r); err != nil {
 		return err
 	}
@@ -126,7 +136,7 @@ func (t *tx) edit(r *Row) error {
 	if len(t.lanes) == 0 {
 		return nil // a relay that is added is owed the row
 	}
-	if err := t.Exec(insertOutbox, r.HLC, r.Table, r.ID, r.Deleted, r.Data); err != nil {
+	if err := t.Exec(insertOutbox, r.HLC, r.Table, r.ID, r.Deleted, r.Data, r.Schema); err != nil {
 		return err
 	}
 	t.outbox++
@@ -148,7 +158,7 @@ func (t *tx) current(k Key) (Row, error) {
 		return r, nil
 	}
 	r.Key = k
-	err := t.Row(selectRow, []any{k.Table, k.ID}, &r.Change, &r.HLC, &r.Deleted)
+	err := t.Row(selectRow, []any{k.Table, k.ID}, &r.Change, &r.HLC, &r.Deleted, &r.Schema)
 	if errors.Is(err, sql.ErrNoRows) {
 		return r, nil
 	}
@@ -167,13 +177,13 @@ func (t *tx) put(old Row, r *Row) error {
 		if err := t.unpurge(r.Key); err != nil {
 			return err
 		}
-		return t.Exec(insertRow, r.Change, r.Table, r.ID, r.HLC, r.Deleted, r.Data)
+		return t.Exec(insertRow, r.Change, r.Table, r.ID, r.HLC, r.Deleted, r.Data, r.Schema)
 	}
 	if err := t.noteReplaced(old, r); err != nil {
 		return err
 	}
 	t.count(old.Deleted, -1)
-	return t.Exec(updateRow, r.Change, r.HLC, r.Deleted, r.Data, old.Change)
+	return t.Exec(updateRow, r.Change, r.HLC, r.Deleted, r.Data, r.Schema, old.Change)
 }
 
 // supersede sees to the seeds of the row that had this number. The event now is
@@ -214,11 +224,11 @@ func (t *tx) supersede(change int64, by *Row, from int64) error {
 	return nil
 }
 
-const rowColumns = "SELECT change, tbl, id, hlc, deleted, data FROM rows "
+const rowColumns = "SELECT change, tbl, id, hlc, deleted, data, schema FROM rows "
 
 func scanRow(r *sql.Rows) (Row, error) {
 	var row Row
-	err := r.Scan(&row.Change, &row.Table, &row.ID, &row.HLC, &row.Deleted, &row.Data)
+	err := r.Scan(&row.Change, &row.Table, &row.ID, &row.HLC, &row.Deleted, &row.Data, &row.Schema)
 	return row, err
 }
 

@@ -17,7 +17,7 @@ func TestWrite(t *testing.T) {
 	}
 	a, b := addRelay(t, s, "http://a"), addRelay(t, s, "http://b")
 	rows := must(s.Write(noon,
-		Edit{Key{"t", "x"}, []byte("1")}, Edit{Key{"t", "x"}, []byte("2")}, Edit{Key{"t", "alone"}, nil}))(t)
+		Edit{Key: Key{"t", "x"}, Data: []byte("1")}, Edit{Key: Key{"t", "x"}, Data: []byte("2")}, Edit{Key: Key{"t", "alone"}, Data: nil}))(t)
 	verify(t, s)
 	for i, r := range rows {
 		if r.Change != alone.Change+int64(i)+1 || i > 0 && r.HLC <= rows[i-1].HLC || r.HLC <= alone.HLC {
@@ -48,32 +48,32 @@ func TestWriteRefused(t *testing.T) {
 	put(t, s, "gone", "{}")
 	put(t, s, "gone", "")
 	before := must(s.state())(t)
-	good := Edit{Key{"t", "good"}, []byte("{}")}
+	good := Edit{Key: Key{"t", "good"}, Data: []byte("{}")}
 	many := make([]Edit, MaxEdits+1)
 	large := make([]Edit, MaxEditBytes/MaxDataBytes+1)
 	for i := range many {
 		many[i] = good
 	}
 	for i := range large {
-		large[i] = Edit{good.Key, make([]byte, MaxDataBytes)}
+		large[i] = Edit{Key: good.Key, Data: make([]byte, MaxDataBytes)}
 	}
 	for _, w := range []struct {
 		name  string
 		edits []Edit
 		want  error
 	}{
-		{"delete of nothing", []Edit{good, {Key{"t", "none"}, nil}}, ErrNoRow},
-		{"delete of a tombstone", []Edit{good, {Key{"t", "gone"}, nil}}, ErrNoRow},
-		{"delete twice", []Edit{good, {good.Key, nil}, {good.Key, nil}}, ErrNoRow},
-		{"no table", []Edit{good, {Key{"", "x"}, []byte("{}")}}, ErrInvalid},
-		{"bad table", []Edit{good, {Key{"a b", "x"}, []byte("{}")}}, ErrInvalid},
-		{"long table", []Edit{good, {Key{strings.Repeat("t", 65), "x"}, []byte("{}")}}, ErrInvalid},
-		{"no id", []Edit{good, {Key{"t", ""}, []byte("{}")}}, ErrInvalid},
-		{"control character", []Edit{good, {Key{"t", "a\x00"}, []byte("{}")}}, ErrInvalid},
-		{"bad UTF-8", []Edit{good, {Key{"t", "a\xff"}, []byte("{}")}}, ErrInvalid},
-		{"long id", []Edit{good, {Key{"t", strings.Repeat("i", 257)}, []byte("{}")}}, ErrInvalid},
-		{"empty row", []Edit{good, {Key{"t", "x"}, []byte{}}}, ErrInvalid},
-		{"large row", []Edit{good, {Key{"t", "x"}, make([]byte, MaxDataBytes+1)}}, ErrInvalid},
+		{"delete of nothing", []Edit{good, {Key: Key{"t", "none"}, Data: nil}}, ErrNoRow},
+		{"delete of a tombstone", []Edit{good, {Key: Key{"t", "gone"}, Data: nil}}, ErrNoRow},
+		{"delete twice", []Edit{good, {Key: good.Key, Data: nil}, {Key: good.Key, Data: nil}}, ErrNoRow},
+		{"no table", []Edit{good, {Key: Key{"", "x"}, Data: []byte("{}")}}, ErrInvalid},
+		{"bad table", []Edit{good, {Key: Key{"a b", "x"}, Data: []byte("{}")}}, ErrInvalid},
+		{"long table", []Edit{good, {Key: Key{strings.Repeat("t", 65), "x"}, Data: []byte("{}")}}, ErrInvalid},
+		{"no id", []Edit{good, {Key: Key{"t", ""}, Data: []byte("{}")}}, ErrInvalid},
+		{"control character", []Edit{good, {Key: Key{"t", "a\x00"}, Data: []byte("{}")}}, ErrInvalid},
+		{"bad UTF-8", []Edit{good, {Key: Key{"t", "a\xff"}, Data: []byte("{}")}}, ErrInvalid},
+		{"long id", []Edit{good, {Key: Key{"t", strings.Repeat("i", 257)}, Data: []byte("{}")}}, ErrInvalid},
+		{"empty row", []Edit{good, {Key: Key{"t", "x"}, Data: []byte{}}}, ErrInvalid},
+		{"large row", []Edit{good, {Key: Key{"t", "x"}, Data: make([]byte, MaxDataBytes+1)}}, ErrInvalid},
 		{"many", many, ErrInvalid},
 		{"large", large, ErrInvalid},
 	} {
@@ -98,7 +98,7 @@ func TestClock(t *testing.T) {
 	last := ""
 	step := func(what string, now time.Time) {
 		t.Helper()
-		rows := must(s.Write(now, Edit{Key{"t", "x"}, []byte("{}")}))(t)
+		rows := must(s.Write(now, Edit{Key: Key{"t", "x"}, Data: []byte("{}")}))(t)
 		if hlc := rows[0].HLC; hlc <= last || hlc < before(now.UnixMilli()) {
 			t.Fatalf("%s: %s after %s", what, hlc, last)
 		}
@@ -137,9 +137,9 @@ func ids(rows []Row) string {
 func TestLists(t *testing.T) {
 	s := fresh(t)
 	for _, k := range []Key{{"b", "1"}, {"a", "2"}, {"a", "1"}, {"c", "9"}, {"a", "3"}} {
-		must(s.Write(noon, Edit{k, []byte(`"` + k.ID + `"`)}))(t)
+		must(s.Write(noon, Edit{Key: k, Data: []byte(`"` + k.ID + `"`)}))(t)
 	}
-	must(s.Write(noon, Edit{Key{"a", "2"}, nil}))(t)
+	must(s.Write(noon, Edit{Key: Key{"a", "2"}, Data: nil}))(t)
 	for _, w := range []struct {
 		table      string
 		after      Key
@@ -181,7 +181,7 @@ func TestListBounds(t *testing.T) {
 	id := addRelay(t, s, "http://a")
 	const n = MaxListBytes/MaxDataBytes + 3
 	for i := range n {
-		must(s.Write(noon, Edit{Key{"t", fmt.Sprintf("%03d", i)}, make([]byte, MaxDataBytes)}))(t)
+		must(s.Write(noon, Edit{Key: Key{"t", fmt.Sprintf("%03d", i)}, Data: make([]byte, MaxDataBytes)}))(t)
 	}
 	if got := len(must(s.List("", Key{}, 0, true))(t)); got != n-3 {
 		t.Errorf("list of %d", got)

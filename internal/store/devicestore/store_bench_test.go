@@ -12,7 +12,7 @@ var benchData = strings.Repeat(`{"text":"some words"}`, 10)
 func benchEdits(n, from int) []Edit {
 	edits := make([]Edit, n)
 	for i := range edits {
-		edits[i] = Edit{Key{"notes", fmt.Sprintf("row-%08d", from+i)}, []byte(benchData)}
+		edits[i] = Edit{Key: Key{"notes", fmt.Sprintf("row-%08d", from+i)}, Data: []byte(benchData)}
 	}
 	return edits
 }

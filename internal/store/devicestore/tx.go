@@ -14,6 +14,7 @@ import (
 // state is the one row of the table of that name: the clock and the counts.
 type state struct {
 	owner, device, lastHLC      string
+	schema                      int // of the app's rows
 	lastChange                  int64
 	live, tombstones            int64
 	deferred, deferredBytes     int64
@@ -22,8 +23,9 @@ type state struct {
 
 func (st *state) load(c *sqldb.Conn) error {
 	err := c.Row(`SELECT owner, device, last_hlc, last_change, live, tombstones, deferred, deferred_bytes,
-		seen, outbox, unsealed, purges FROM state`, nil, &st.owner, &st.device, &st.lastHLC, &st.lastChange,
-		&st.live, &st.tombstones, &st.deferred, &st.deferredBytes, &st.seen, &st.outbox, &st.unsealed, &st.due)
+		seen, outbox, unsealed, purges, schema FROM state`, nil, &st.owner, &st.device, &st.lastHLC, &st.lastChange,
+		&st.live, &st.tombstones, &st.deferred, &st.deferredBytes, &st.seen, &st.outbox, &st.unsealed, &st.due,
+		&st.schema)
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("%w: it has no state", ErrUnreadable)
 	}
@@ -32,8 +34,10 @@ func (st *state) load(c *sqldb.Conn) error {
 
 func (st *state) save(c *sqldb.Conn) error {
 	return c.Exec(`UPDATE state SET owner = ?, last_hlc = ?, last_change = ?, live = ?, tombstones = ?,
-		deferred = ?, deferred_bytes = ?, seen = ?, outbox = ?, unsealed = ?, purges = ?`, st.owner, st.lastHLC,
-		st.lastChange, st.live, st.tombstones, st.deferred, st.deferredBytes, st.seen, st.outbox, st.unsealed, st.due)
+		deferred = ?, deferred_bytes = ?, seen = ?, outbox = ?, unsealed = ?, purges = ?,
+		schema = ?`, st.owner, st.lastHLC,
+		st.lastChange, st.live, st.tombstones, st.deferred, st.deferredBytes, st.seen, st.outbox, st.unsealed, st.due,
+		st.schema)
 }
 
 // clock is the last HLC, which nothing in rows is above (V3).
