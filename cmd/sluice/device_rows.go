@@ -233,5 +233,5 @@ func hlcDevice(text string) string {
 	if err != nil {
 		return "?"
 	}
-	return h.Device
+	return deviceLabel(h.Device)
 }

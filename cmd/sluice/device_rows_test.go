@@ -75,7 +75,7 @@ func TestDeviceRows(t *testing.T) {
 	f("delete none", exitFailed, "^$", "", "", "delete", "notes", "a", "c")
 	f("all or none", exitOK, "^{", "^$", "", "get", "notes", "a")
 	f("delete", exitOK, "^$", "^$", "", "delete", "notes", "a", "b")
-	f("deleted", exitFailed, "^$", `row "a" of table "notes" was deleted \d{4}-.*Z by one`, "", "get", "notes", "a")
+	f("deleted", exitFailed, "^$", `row "a" of table "notes" was deleted \d{4}-.*Z by one \(id one--[0-9a-f]{12}\)`, "", "get", "notes", "a")
 	f("list deleted", exitOK, `^\S+ notes +a +deleted\n\S+ notes +b +deleted\n$`, "^$", "", "list", "--deleted")
 	f("list deleted one", exitOK, `^\S+ notes +a +deleted\n$`, "^$", "", "list", "notes", "--deleted", "--limit", "1")
 	f("list deleted table", exitOK, `^$`, "^$", "", "list", "other", "--deleted")
