@@ -16,9 +16,10 @@ import (
 
 // Flags of the commands about identity.
 const (
-	flagDeviceName  = "name"
-	flagDeviceRelay = "relay"
-	flagDeviceForce = "force"
+	flagDeviceName   = "name"
+	flagDeviceRelay  = "relay"
+	flagDeviceForce  = "force"
+	flagDeviceSchema = "schema-version"
 )
 
 const deviceInitHelp = `Makes a new owner and its first device, and prints the phrase:
@@ -74,6 +75,12 @@ func deviceRelayFlag() cli.Flag {
 	return &cli.StringSliceFlag{Name: flagDeviceRelay, Usage: "`URL` of a relay; may be repeated"}
 }
 
+func deviceSchemaFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: flagDeviceSchema, Value: "1", DefaultText: "1", Usage: "schema version `N` of your app's rows; see \"sluice device schema --help\"",
+	}
+}
+
 func devicePhraseFlag(otherwise string) cli.Flag {
 	return &cli.StringFlag{
 		Name: flagDevicePhraseFile, Usage: "`FILE` with the phrase, - for standard input [" + envDevicePhrase + "]", DefaultText: otherwise,
@@ -82,12 +89,12 @@ func devicePhraseFlag(otherwise string) cli.Flag {
 
 func (a *app) deviceInitCommand() *cli.Command {
 	return a.devicePart("init", "make a new owner and its first device, and print the phrase", "", deviceInitHelp,
-		(*deviceRun).init, append(newSecretFlags(), deviceNameFlag(), deviceRelayFlag())...)
+		(*deviceRun).init, append(newSecretFlags(), deviceNameFlag(), deviceRelayFlag(), deviceSchemaFlag())...)
 }
 
 func (a *app) deviceRestoreCommand() *cli.Command {
 	return a.devicePart("restore", "make a device of an owner whose phrase is known", "", deviceRestoreHelp,
-		(*deviceRun).restore, devicePhraseFlag("asked for"), deviceNameFlag(), deviceRelayFlag())
+		(*deviceRun).restore, devicePhraseFlag("asked for"), deviceNameFlag(), deviceRelayFlag(), deviceSchemaFlag())
 }
 
 func (a *app) deviceRekeyCommand() *cli.Command {
@@ -154,6 +161,10 @@ func (r *deviceRun) create(secret string) (dir string, err error) {
 	if r.cmd.IsSet(flagDeviceName) && !synccrypt.ValidDeviceID(name) {
 		return dir, r.usage("--%s is 1 to 64 of a-z, 0-9 and -", flagDeviceName)
 	}
+	version, err := r.parseSchemaVersion(r.cmd.String(flagDeviceSchema))
+	if err != nil {
+		return dir, err
+	}
 	relays := r.cmd.StringSlice(flagDeviceRelay)
 	for _, url := range relays {
 		if err := r.checkRelay(url); err != nil {
@@ -163,6 +174,10 @@ func (r *deviceRun) create(secret string) (dir string, err error) {
 	d, err := device.Create(dir, secret, name, device.Options{})
 	if err != nil {
 		return dir, presentDevice(dir, err)
+	}
+	if err := d.SetSchemaVersion(version); err != nil {
+		err = fmt.Errorf("the device was created without its schema version and relays: %w", err)
+		return dir, errors.Join(err, d.Close())
 	}
 	for _, url := range relays {
 		if err := d.AddRelay(url); err != nil {

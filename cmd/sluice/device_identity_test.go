@@ -28,3 +28,15 @@ func TestDeviceLabel(t *testing.T) {
 		}
 	}
 }
+
+func TestDeviceIsCreatedWithASchemaVersion(t *testing.T) {
+	for _, command := range [][]string{{"init", "--native-key"}, {"restore", "--phrase-file", "-"}} {
+		dir := t.TempDir()
+		for _, bad := range []string{"", "0", "-1", "2147483648", testPhrase} {
+			o := deviceIn(t, dir, testPhrase, append(command, "--schema-version", bad)...)
+			wantDevice(t, bad, o, exitUsage, "^$", "whole number from 1")
+		}
+		mustDevice(t, dir, testPhrase, append(command, "--schema-version", "3")...)
+		wantDevice(t, command[0], deviceIn(t, dir, "", "schema"), exitOK, "^3\n$", "^$")
+	}
+}
