@@ -100,7 +100,7 @@ func AppendHealth(dst []byte, ok bool, s Server) []byte {
 	dst = appendQuoted(dst, s.Service)
 	dst = append(dst, `,"version":`...)
 	dst = appendServer(dst, s)
-	return append(dst, `,"features":["wait"]}`...)
+	return append(dst, `,"features":["wait","blob-delete"]}`...)
 }
 
 func appendServer(dst []byte, s Server) []byte {

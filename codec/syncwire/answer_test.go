@@ -27,10 +27,10 @@ func TestAnswers(t *testing.T) {
 			b = AppendStored(BeginPage(b), []byte(`{"a":[]}`))
 			return EndPage(AppendStored(b, []byte(`{}`)), 17)
 		},
-		`{"ok":true,"service":"sluice","version":"v\"1","serverTime":"2026-11-30T02:04:05.006Z","features":["wait"]}`: func(b []byte) []byte {
+		`{"ok":true,"service":"sluice","version":"v\"1","serverTime":"2026-11-30T02:04:05.006Z","features":["wait","blob-delete"]}`: func(b []byte) []byte {
 			return AppendHealth(b, true, server)
 		},
-		`{"ok":false,"service":"sluice","version":"v\"1","serverTime":"2026-11-30T02:04:05.006Z","features":["wait"]}`: func(b []byte) []byte {
+		`{"ok":false,"service":"sluice","version":"v\"1","serverTime":"2026-11-30T02:04:05.006Z","features":["wait","blob-delete"]}`: func(b []byte) []byte {
 			return AppendHealth(b, false, server)
 		},
 		`{"server":{"version":"v\"1","serverTime":"2026-11-30T02:04:05.006Z"},"account":{"ownerId":"o\"",` +

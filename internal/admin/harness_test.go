@@ -67,6 +67,7 @@ func fullSnapshot() *Snapshot {
 		Sync: &SyncStats{
 			Requests: 301, Pages: 302, Refused: map[string]int64{"busy": 7, "relay_full": 8},
 			Pushes: 303, Duplicates: 304, Events: 305, EventBytes: 306, Blobs: 307, BlobBytes: 308,
+			DeletedBlobs: 351, DeletedBlobBytes: 352,
 			Commits: 309, CommitRequests: 310, CommitTime: 1250 * time.Millisecond, LongestCommit: 750 * time.Millisecond,
 			CompactedEvents: 311, CompactedBytes: 312, Slices: 313, Checkpoints: 314,
 			Waiting: 315, SpoolBytes: 316, LentBytes: 323, QueuedWrites: 317, QueuedBytes: 318, WALBytes: 319,

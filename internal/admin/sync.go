@@ -19,6 +19,8 @@ type SyncStats struct {
 	CommitRequests uint64           // requests in these
 	CommitTime     time.Duration    // of all commits together
 	LongestCommit  time.Duration
+	// DeletedBlobs and DeletedBlobBytes count chunks that devices deleted.
+	DeletedBlobs, DeletedBlobBytes uint64
 	// CompactedEvents and CompactedBytes went by compaction; Slices are its
 	// transactions, and those that delete the rows of closed owners.
 	CompactedEvents, CompactedBytes uint64
@@ -45,6 +47,8 @@ var syncScalars = []scalar[SyncStats]{
 	{"sluice_sync_duplicates_total", "Events pushed that were stored already.", isCounter, func(s *SyncStats) float64 { return float64(s.Duplicates) }},
 	{"sluice_sync_blobs_total", "Chunks of blobs stored.", isCounter, func(s *SyncStats) float64 { return float64(s.Blobs) }},
 	{"sluice_sync_blob_bytes_total", "Bytes of chunks stored.", isCounter, func(s *SyncStats) float64 { return float64(s.BlobBytes) }},
+	{"sluice_sync_deleted_blobs_total", "Chunks deleted by devices.", isCounter, func(s *SyncStats) float64 { return float64(s.DeletedBlobs) }},
+	{"sluice_sync_deleted_blob_bytes_total", "Bytes of chunks deleted by devices.", isCounter, func(s *SyncStats) float64 { return float64(s.DeletedBlobBytes) }},
 	{"sluice_sync_commits_total", "Groups of writes committed.", isCounter, func(s *SyncStats) float64 { return float64(s.Commits) }},
 	{"sluice_sync_commit_requests_total", "Writes in these groups.", isCounter, func(s *SyncStats) float64 { return float64(s.CommitRequests) }},
 	{"sluice_sync_commit_seconds_total", "Time spent in commits.", isCounter, func(s *SyncStats) float64 { return s.CommitTime.Seconds() }},

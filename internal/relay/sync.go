@@ -80,7 +80,7 @@ func (r *Relay) syncStats() *admin.SyncStats {
 		Requests: c.Requests, Pages: c.Pages, Refused: c.Refused,
 		Waiting: c.Waiting, SpoolBytes: c.SpoolBytes, LentBytes: c.LentBytes,
 		Pushes: st.Pushes, Duplicates: st.Duplicates, Events: st.Events, EventBytes: st.EventBytes,
-		Blobs: st.Blobs, BlobBytes: st.BlobBytes,
+		Blobs: st.Blobs, BlobBytes: st.BlobBytes, DeletedBlobs: st.DeletedBlobs, DeletedBlobBytes: st.DeletedBlobBytes,
 		Commits: st.Groups, CommitRequests: st.Requests, CommitTime: st.CommitTime, LongestCommit: st.MaxCommit,
 		CompactedEvents: st.CompactedEvents, CompactedBytes: st.CompactedBytes,
 		Slices: st.Slices, Checkpoints: st.Checkpoints,

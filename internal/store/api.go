@@ -207,6 +207,7 @@ type Status struct {
 type Stats struct {
 	Pushes, Duplicates, Events, EventBytes uint64
 	Blobs, BlobBytes                       uint64
+	DeletedBlobs, DeletedBlobBytes         uint64
 	// Groups were committed with Requests in them, in CommitTime together;
 	// MaxGroup is the largest and MaxCommit the longest commit.
 	Groups, Requests uint64
@@ -233,7 +234,7 @@ type Stats struct {
 // Authorize, AdmitBlob, Pull, Status, Blob, BlobSize (read.go); Push, PushAsync,
 // PutBlob, PutBlobAsync, CompactStreams, CompactStreamsAsync, CloseOwner,
 // CloseOwnerAsync, CompactAll (write.go); Backup, Check (check.go, backup.go);
-// Stats (stats.go).
+// DeleteBlobsAsync (blob_delete.go); Stats (stats.go).
 var _ interface {
 	// Close answers waiting writes with ErrStopped, ends the writer after its
 	// transaction and closes the connections.
@@ -268,6 +269,8 @@ var _ interface {
 	PutBlob(auth Auth, hash string, body []byte) (stored bool, err error)
 	// PutBlobAsync is PutBlob as PushAsync is Push.
 	PutBlobAsync(auth Auth, hash string, body []byte, done func(bool, error))
+	// DeleteBlobsAsync deletes the named chunks (S53), in slices.
+	DeleteBlobsAsync(auth Auth, hashes []string, done func(Freed, error))
 	// CompactStreams deletes all events of the streams (S40), in slices.
 	CompactStreams(auth Auth, streams []string) (Reclaimed, error)
 	// CompactStreamsAsync is CompactStreams as PushAsync is Push.

@@ -144,6 +144,11 @@ func (l *Lazy) PutBlobAsync(auth Auth, hash string, body []byte, done func(bool,
 	async(l, l.open, done, func(s *Store) { s.PutBlobAsync(auth, hash, body, done) })
 }
 
+// DeleteBlobsAsync is Store.DeleteBlobsAsync.
+func (l *Lazy) DeleteBlobsAsync(auth Auth, hashes []string, done func(Freed, error)) {
+	async(l, l.find, done, func(s *Store) { s.DeleteBlobsAsync(auth, hashes, done) })
+}
+
 // CompactStreamsAsync is Store.CompactStreamsAsync.
 func (l *Lazy) CompactStreamsAsync(auth Auth, streams []string, done func(Reclaimed, error)) {
 	async(l, l.find, done, func(s *Store) { s.CompactStreamsAsync(auth, streams, done) })

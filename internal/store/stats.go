@@ -13,6 +13,7 @@ import (
 type counts struct {
 	pushes, duplicates, events, eventBytes atomic.Uint64
 	blobs, blobBytes                       atomic.Uint64
+	deletedBlobs, deletedBlobBytes         atomic.Uint64
 	groups, requests                       atomic.Uint64
 	maxGroup, commitTime, maxCommit        atomic.Int64
 	busy, full, failed                     atomic.Uint64
@@ -75,6 +76,7 @@ func (s *Store) Stats() Stats {
 		Pushes: c.pushes.Load(), Duplicates: c.duplicates.Load(),
 		Events: c.events.Load(), EventBytes: c.eventBytes.Load(),
 		Blobs: c.blobs.Load(), BlobBytes: c.blobBytes.Load(),
+		DeletedBlobs: c.deletedBlobs.Load(), DeletedBlobBytes: c.deletedBlobBytes.Load(),
 		Groups: c.groups.Load(), Requests: c.requests.Load(), MaxGroup: int(c.maxGroup.Load()),
 		CommitTime: time.Duration(c.commitTime.Load()), MaxCommit: time.Duration(c.maxCommit.Load()),
 		Busy: c.busy.Load(), Full: c.full.Load(), Failed: c.failed.Load(),

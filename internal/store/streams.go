@@ -72,7 +72,7 @@ func (r *streamsRequest) apply(w *writer) (more bool, err error) {
 // slices must find the count that its own look at the index agrees with.
 func (r *streamsRequest) batch(w *writer, s *streamsState) (int64, error) {
 	stream := r.streams[s.index]
-	n, size, err := w.deleteEvents(`DELETE FROM events WHERE seq IN (
+	n, size, err := w.deleteRows(`DELETE FROM events WHERE seq IN (
 		SELECT seq FROM events INDEXED BY events_stream
 		WHERE owner_id = ? AND stream_id = ? AND seq <= ? LIMIT ?) RETURNING bytes`,
 		r.auth.Owner, stream, s.until, deleteBatch)
@@ -92,8 +92,8 @@ func (r *streamsRequest) batch(w *writer, s *streamsState) (int64, error) {
 		size, n, 1-left, r.auth.Owner)
 }
 
-// deleteEvents runs a DELETE that returns the bytes of each row.
-func (w *writer) deleteEvents(query string, args ...any) (n, size int64, err error) {
+// deleteRows runs a DELETE that returns the bytes of each row.
+func (w *writer) deleteRows(query string, args ...any) (n, size int64, err error) {
 	err = w.db.Rows(query, args, func(rows *sql.Rows) error {
 		var b int64
 		err := rows.Scan(&b)

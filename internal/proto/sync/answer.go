@@ -155,3 +155,18 @@ func (s *Surface) fail(x *serve.Exchange, err error) {
 	s.log.Error("sync store failed", "error", err)
 	s.refuse(x, syncwire.Internal, "internal error")
 }
+
+// refuseBody refuses a faulty body. If it names an owner, the token is checked
+// first, so that a stranger learns only whether the owner exists (S16).
+func (s *Surface) refuseBody(x *serve.Exchange, auth store.Auth, fault error) {
+	if auth.Owner == "" {
+		s.refuseFault(x, fault)
+		return
+	}
+	s.job(x, func() func(*serve.Exchange) {
+		if denied := s.store.Authorize(auth); denied != nil {
+			return func(x *serve.Exchange) { s.fail(x, denied) }
+		}
+		return func(x *serve.Exchange) { s.refuseFault(x, fault) }
+	})
+}

@@ -208,20 +208,20 @@ func (b *upload) verify() {
 			}
 		}
 		s.store.PutBlobAsync(auth, hash, body, func(stored bool, err error) {
-			post(l, func() { s.answerStored(b.x, stored, err) })
+			post(l, func() { s.answerWrite(b.x, syncwire.AppendBlobStored(nil, stored), err) })
 		})
 		return func(*serve.Exchange) {}
 	})
 }
 
-// answerStored answers an upload, if that is still wanted. Loop only.
-func (s *Surface) answerStored(x *serve.Exchange, stored bool, err error) {
+// answerWrite answers with body or err, if the client is still there. Loop only.
+func (s *Surface) answerWrite(x *serve.Exchange, body []byte, err error) {
 	switch {
 	case !x.Alive():
 	case err != nil:
 		s.fail(x, err)
 	default:
-		respond(x, syncwire.AppendBlobStored(nil, stored))
+		respond(x, body)
 	}
 }
 

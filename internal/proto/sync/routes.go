@@ -35,6 +35,7 @@ var (
 		"/v1/events":          {allow: "GET, HEAD, POST, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).pull, "POST": (*Surface).push}},
 		"/v1/events/wait":     {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).wait}},
 		"/v1/streams/compact": {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).compactStreams}},
+		"/v1/blobs/delete":    {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).deleteBlobs}},
 		"/v1/owner/close":     {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).closeOwner}},
 		"/v1/status":          {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).status}},
 		"/v1/usage":           {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).usage}},

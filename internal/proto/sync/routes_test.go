@@ -18,7 +18,7 @@ func TestRoutes(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.BasePaths = []string{"/v2", "/a/b"} })
 	for path, allow := range map[string]string{
 		"/v1/events": "GET, HEAD, POST, OPTIONS", "/v1/events/wait": "GET, HEAD, OPTIONS",
-		"/v1/streams/compact": "POST, OPTIONS", "/v1/owner/close": "POST, OPTIONS",
+		"/v1/streams/compact": "POST, OPTIONS", "/v1/owner/close": "POST, OPTIONS", "/v1/blobs/delete": "POST, OPTIONS",
 		"/v1/blobs/x": "GET, HEAD, PUT, OPTIONS", "/v1/status": "GET, HEAD, OPTIONS",
 		"/v1/usage": "GET, HEAD, OPTIONS", "/health": "GET, HEAD, OPTIONS",
 	} {
@@ -345,7 +345,7 @@ func TestStatus(t *testing.T) {
 	if !regexp.MustCompile(want).Match(res.Body) {
 		t.Errorf("status %s does not match %s", res.Body, want)
 	}
-	health := fmt.Sprintf(`^\{"ok":true,"service":"sluice","version":"1\.2\.3","serverTime":%s,"features":\["wait"\]\}$`, clock)
+	health := fmt.Sprintf(`^\{"ok":true,"service":"sluice","version":"1\.2\.3","serverTime":%s,"features":\["wait","blob-delete"\]\}$`, clock)
 	if res := r.do("GET", "/health", "", ""); res.Status != 200 || !regexp.MustCompile(health).Match(res.Body) {
 		t.Errorf("health: %d %s", res.Status, res.Body)
 	}

@@ -17,6 +17,7 @@ type Store interface {
 	Reader
 	PushAsync(p store.Push, done func(store.PushResult, error))
 	PutBlobAsync(auth store.Auth, hash string, body []byte, done func(bool, error))
+	DeleteBlobsAsync(auth store.Auth, hashes []string, done func(store.Freed, error))
 	CompactStreamsAsync(auth store.Auth, streams []string, done func(store.Reclaimed, error))
 	CloseOwnerAsync(auth store.Auth, done func(store.Closed, error))
 	CompactAllAsync(done func(store.Reclaimed, error))
