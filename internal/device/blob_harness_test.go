@@ -64,7 +64,7 @@ func newHouse(t *testing.T, settings ...string) *house {
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}
 	h.door = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasPrefix(r.URL.Path, "/v1/blobs/") {
+		if strings.HasPrefix(r.URL.Path, "/v1/blobs/") && r.Method != http.MethodPost {
 			map[string]*atomic.Int64{"HEAD": &h.heads, "PUT": &h.puts, "GET": &h.gets}[r.Method].Add(1)
 		}
 		h.mu.Lock()

@@ -1,12 +1,15 @@
 package device
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -45,6 +48,12 @@ func validHash(hash string) bool {
 	return len(hash) == hashLetters && !strings.ContainsFunc(hash, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_')
 	})
+}
+
+// canonicalHash reports whether relays accept name as a hash.
+func canonicalHash(name string) bool {
+	_, err := base64.RawURLEncoding.Strict().DecodeString(name)
+	return err == nil && validHash(name)
 }
 
 // holds tells whether a chunk is there, by its name and size alone.
@@ -194,16 +203,24 @@ func oldEntries(entries []fs.DirEntry, before time.Time) map[string]struct{} {
 	return old
 }
 
-// sweepChunks removes chunks that no manifest names. Files have the machine's
-// time, whatever clock the device was given.
+// sweepChunks removes chunks that no manifest names, and queues them for deletion
+// at the relays: an earlier version may have deleted their manifest. Files have
+// the machine's time, whatever clock the device was given.
 func (d *Device) sweepChunks() (int, error) {
 	return d.chunks().sweep(time.Now(), func(candidates map[string]struct{}) error {
-		return d.eachManifest(func(_ devicestore.Row, m *synccrypt.Manifest) error {
-			for _, chunk := range m.Chunks {
-				delete(candidates, chunk.Hash)
+		uses, err := d.store.ChunkUses(slices.Collect(maps.Keys(candidates)))
+		if err != nil {
+			return err
+		}
+		orphans := synccrypt.Manifest{OwnerID: d.OwnerID()}
+		for name, use := range uses {
+			if use != devicestore.Unused {
+				delete(candidates, name)
+			} else if canonicalHash(name) {
+				orphans.Chunks = append(orphans.Chunks, synccrypt.Chunk{Hash: name})
 			}
-			return nil
-		})
+		}
+		return d.store.Discard(&orphans)
 	})
 }
 

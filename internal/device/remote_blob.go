@@ -3,8 +3,11 @@ package device
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
 )
 
 const reasonBadChunk = "bad_chunk"
@@ -54,4 +57,33 @@ func (r *remote) getBlob(ctx context.Context, hash string) ([]byte, error) {
 		return nil, &fault{reasonBadChunk, f.detail}
 	}
 	return sealed, err
+}
+
+// maxDeleteHashes is how many chunks one deletion may name (S53).
+const maxDeleteHashes = 1000
+
+// deletesBlobs reports whether the relay offers the deletion of chunks.
+func (r *remote) deletesBlobs(ctx context.Context) (bool, error) {
+	h, err := r.health(ctx)
+	if answered(err) {
+		return false, nil
+	}
+	return slices.Contains(h.Features, "blob-delete"), err
+}
+
+// deleteBlobs deletes chunks at the relay. An unknown owner has none.
+func (r *remote) deleteBlobs(ctx context.Context, hashes []string) error {
+	slices.Sort(hashes) // the order would show which chunks form a file
+	body, err := json.Marshal(map[string]any{"ownerId": r.id.OwnerID, "hashes": hashes})
+	if err != nil {
+		return err
+	}
+	answer, err := r.call(ctx, longTime, http.MethodPost, "/v1/blobs/delete", nil, body, maxAnswerBytes)
+	if f, ok := refused(err, http.StatusNotFound); ok && f.Code == "unknown_owner" {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("deleting unused chunks: %w", err)
+	}
+	return decode(answer, &struct{}{})
 }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -85,7 +86,7 @@ func (v delivery) deliver(ctx context.Context, blob string) error {
 		// It is sealed for an earlier owner: finishRekey seals it anew and owes
 		// that, or a device does that holds it.
 	default:
-		if err := v.chunks(ctx, m); err != nil {
+		if err := errors.Join(v.chunks(ctx, m), d.discardIfOutdated(m)); err != nil {
 			return err
 		}
 	}
@@ -95,6 +96,15 @@ func (v delivery) deliver(ctx context.Context, blob string) error {
 		return local(err)
 	}
 	return local(d.store.BlobDelivered(v.relay.ID, blob))
+}
+
+// discardIfOutdated queues the chunks of a manifest that was deleted or replaced
+// during its upload: some may have arrived after their deletion.
+func (d *Device) discardIfOutdated(m *synccrypt.Manifest) error {
+	if now, err := d.manifest(m.BlobID); err == nil && slices.Equal(now.Chunks, m.Chunks) {
+		return nil
+	}
+	return local(d.store.Discard(m))
 }
 
 // chunks sends the chunks that are here and not there.

@@ -10,16 +10,18 @@ func (s *Store) OweBlob(blob string) error {
 	if blob == "" || len(blob) > maxBlobBytes {
 		return fmt.Errorf("%w: blob id of %d bytes", ErrInvalid, len(blob))
 	}
-	return s.write(func(t *tx) error {
-		for i := range t.lanes {
-			n, err := t.Change("INSERT OR IGNORE INTO blobs (relay, blob) VALUES (?, ?)", t.lanes[i].id, blob)
-			if err != nil {
-				return err
-			}
-			t.lanes[i].blobs += n
+	return s.write(func(t *tx) error { return t.oweBlob(blob) })
+}
+
+func (t *tx) oweBlob(blob string) error {
+	for i := range t.lanes {
+		n, err := t.Change("INSERT OR IGNORE INTO blobs (relay, blob) VALUES (?, ?)", t.lanes[i].id, blob)
+		if err != nil {
+			return err
 		}
-		return nil
-	})
+		t.lanes[i].blobs += n
+	}
+	return nil
 }
 
 // BlobsOwed returns blobs that the relay has to get, at most limit of them, a
