@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/device"
 )
 
@@ -22,6 +24,7 @@ import (
 const (
 	flagDeviceMIME  = "mime"
 	flagDeviceBlobs = "blobs"
+	flagDeviceReuse = "reuse"
 )
 
 // sniffBytes is what the type of content is guessed from.
@@ -35,11 +38,15 @@ owner can fetch it:
 
 The content is encrypted in pieces of 256 KiB, and goes to the relays with the next
 sync. It is described by a row of the table blob: "sluice device list blob" shows
-those, and "sluice device delete blob ID" gives a file up. A file has no name there;
-what it is to its owner is for a row to say:
+those, and "sluice device delete blob ID" deletes a file. The next sync frees its space,
+here and at the relays. A file has no name; to give it one, store its id in a row:
 
    blob=$(sluice device attach picture.jpg)
-   sluice device put pictures beach '{"blob":"'$blob'"}'`
+   sluice device put pictures beach '{"blob":"'$blob'"}'
+
+With --reuse, an attachment with the same content (and the same type, if you pass
+--mime) is returned instead of a new one. Deleting it deletes it for every row that
+holds its id. Add --sync to learn first what other devices attached or deleted.`
 
 const deviceFetchHelp = `Writes an attached file:
 
@@ -54,6 +61,7 @@ a FILE is needed, or - to write there.`
 func (a *app) deviceAttachCommand() *cli.Command {
 	return a.devicePart("attach", "take a file into the device", "FILE|-", deviceAttachHelp, (*deviceRun).attach,
 		&cli.StringFlag{Name: flagDeviceMIME, Usage: "`TYPE` of the content", DefaultText: "by name or content"},
+		&cli.BoolFlag{Name: flagDeviceReuse, Usage: "return an existing attachment with the same content, if there is one"},
 		deviceJSONFlag("print the row that describes it"), deviceSyncFlag())
 }
 
@@ -85,14 +93,12 @@ func (r *deviceRun) attach(ctx context.Context) error {
 		}
 	}
 	return r.with(func(d *device.Device) error {
-		bar := r.startBar("attach")
-		m, err := d.Attach(ctx, input, kind, name, bar.progress)
-		bar.end()
+		m, err := r.storeFile(ctx, d, input, kind, name)
 		if err != nil {
 			return err
 		}
 		if r.cmd.Bool(flagDeviceJSON) {
-			err = r.printJSONTo(m)
+			err = r.printManifest(&m)
 		} else {
 			_, err = fmt.Fprintln(r.out, m.BlobID)
 		}
@@ -101,6 +107,31 @@ func (r *deviceRun) attach(ctx context.Context) error {
 		}
 		return r.syncIfAsked(ctx, d)
 	})
+}
+
+// storeFile attaches input, or finds it among the attachments with --reuse.
+func (r *deviceRun) storeFile(ctx context.Context, d *device.Device, input io.Reader, kind, name string) (synccrypt.Manifest, error) {
+	bar := r.startBar("attach")
+	defer bar.end()
+	if !r.cmd.Bool(flagDeviceReuse) {
+		return d.Attach(ctx, input, kind, name, bar.progress)
+	}
+	if r.cmd.Bool(flagDeviceSync) {
+		_, _ = d.Sync(ctx, device.SyncOptions{}) // the sync after attaching reports failures
+	}
+	return d.AttachOrReuse(ctx, input, kind, name, r.cmd.IsSet(flagDeviceMIME), bar.progress)
+}
+
+// printManifest prints every member twice: as the row spells it (blobId), and
+// under its Go name (BlobID), which existing scripts read.
+func (r *deviceRun) printManifest(m *synccrypt.Manifest) error {
+	row, rowErr := m.Append(nil)
+	aliases, aliasErr := json.Marshal(m)
+	if err := errors.Join(rowErr, aliasErr); err != nil {
+		return err
+	}
+	row[len(row)-1] = ',' // joins the two objects
+	return r.printJSONTo(json.RawMessage(append(row, aliases[1:]...)))
 }
 
 // contentType returns the type of a file by its name, else by how it begins, and

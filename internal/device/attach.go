@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -40,6 +41,14 @@ const MaxBlobBytes = synccrypt.MaxChunks * synccrypt.ChunkBytes
 // size that r can tell and that is above MaxBlobBytes is refused before anything
 // is read, with ErrBlobSize. Any goroutine.
 func (d *Device) Attach(ctx context.Context, r io.Reader, mediaType, name string, progress func(Progress)) (synccrypt.Manifest, error) {
+	return d.attach(ctx, r, mediaType, name, progress, nil)
+}
+
+// attach implements Attach. If find is not nil and returns a manifest, that is
+// the result, and nothing new is stored.
+func (d *Device) attach(ctx context.Context, r io.Reader, mediaType, name string, progress func(Progress),
+	find func(*synccrypt.Manifest) (*synccrypt.Manifest, error),
+) (synccrypt.Manifest, error) {
 	none := synccrypt.Manifest{}
 	mediaType, err := checkMime(mediaType)
 	if err != nil {
@@ -63,9 +72,13 @@ func (d *Device) Attach(ctx context.Context, r io.Reader, mediaType, name string
 		ChunkSize: synccrypt.ChunkBytes, CreatedAt: isoTime(d.o.Now()),
 	}
 	tell := teller(progress, "attach "+shorten(name), size)
-	if err := d.sealInto(ctx, id, &m, r, tell); err != nil {
+	var existing *synccrypt.Manifest
+	if err = d.sealInto(ctx, id, &m, r, tell); err == nil && find != nil {
+		existing, err = find(&m)
+	}
+	if err != nil || existing != nil {
 		d.chunks().drop(m.Chunks) // none of them is anybody else's
-		return none, err
+		return *cmp.Or(existing, &none), err
 	}
 	if err := d.keepManifest(&m); err != nil {
 		return none, err // they are swept if no row has come of it
