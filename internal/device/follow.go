@@ -50,10 +50,11 @@ type follower struct {
 	group   sync.WaitGroup
 }
 
-// pair is what the two goroutines of a relay are told.
+// pair is what the goroutines of a relay are told.
 type pair struct {
 	cancel     context.CancelFunc
 	push, pull chan struct{} // pokes, of one place
+	free       chan struct{} // pokes the collector
 	urgent     atomic.Bool   // a local write: push in spite of a back-off (D34)
 	soon       atomic.Bool   // the relay has something new of ours: poll now
 }
@@ -170,6 +171,7 @@ func (f *follower) look(ctx context.Context, urgent bool) error {
 			}
 			poke(p.push)
 			poke(p.pull)
+			poke(p.free)
 		}
 		f.version = version
 		poke(f.rows)
@@ -206,13 +208,14 @@ func (f *follower) reconcile(ctx context.Context) error {
 			continue
 		}
 		own, cancel := context.WithCancel(ctx)
-		p := &pair{cancel: cancel, push: make(chan struct{}, 1), pull: make(chan struct{}, 1)}
+		p := &pair{cancel: cancel, push: make(chan struct{}, 1), pull: make(chan struct{}, 1), free: make(chan struct{}, 1)}
 		f.pairs[rel.ID] = p
 		pusher := &pusher{f: f, pair: p, link: f.d.newLink(rel, false, nil)}
 		pusher.link.sealed = func() { poke(f.sealed) }
 		puller := &puller{f: f, pair: p, link: f.d.newLink(rel, false, nil)}
 		f.group.Go(func() { pusher.run(own) })
 		f.group.Go(func() { puller.run(own) })
+		f.group.Go(func() { f.collect(own, rel, p) })
 	}
 	gone := false
 	for id, p := range f.pairs {

@@ -114,14 +114,14 @@ type collector struct {
 	retryAt time.Time // for the entries that remained then
 }
 
-// collect runs a collector until ctx ends. changed signals a database change.
-func (f *follower) collect(ctx context.Context, rel devicestore.Relay, p *pair, changed <-chan struct{}) {
+// collect runs a collector until ctx ends.
+func (f *follower) collect(ctx context.Context, rel devicestore.Relay, p *pair) {
 	c := collector{f: f, link: f.d.newLink(rel, false, nil)}
 	c.link.sealed = func() { poke(f.sealed) }
 	failure := complaint{what: "cannot free space", relay: rel.URL}
 	for {
 		pause, err := c.once(ctx, p)
-		wake := changed
+		wake := p.free
 		if err != nil && ctx.Err() == nil {
 			failure.say(f.d.o.Log, time.Now(), err)
 			pause, wake = f.d.remaining(f.d.laneAfter(err, devicestore.Lane{}).Until), nil

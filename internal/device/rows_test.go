@@ -156,6 +156,10 @@ func TestPurgeSweeps(t *testing.T) {
 		t.Errorf("purged %d that no relay has, %v", n, err)
 	}
 	syncAll(t, d)
+	orphan := []byte("left by an interrupted attach")
+	if err := d.chunks().put(synccrypt.ChunkHash(orphan), orphan); err != nil {
+		t.Fatal(err)
+	}
 	if n, err := d.Purge(time.Now().Add(-time.Hour)); n != 0 || err != nil {
 		t.Errorf("purged %d that are young, %v", n, err)
 	}

@@ -165,6 +165,9 @@ func (l *link) round(ctx context.Context) (more bool, err error) {
 		return false, ctx.Err()
 	}
 	pullErr := l.pullOnce(ctx)
+	if pullErr == nil {
+		blobErr, pushErr = nil, l.reclaim(ctx, blobErr, pushErr)
+	}
 	if err := errors.Join(blobErr, pushErr, pullErr); err != nil {
 		return false, err
 	}

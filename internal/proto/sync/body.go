@@ -50,7 +50,7 @@ func (in *intake) give(n int64) {
 	in.taken -= n
 }
 
-// small is a body that is read whole: of a close or a stream compaction. It
+// small is a body that is read whole: of a close or a deletion. It
 // implements serve.Body.
 type small struct {
 	intake
@@ -96,39 +96,20 @@ func (s *Surface) compactStreams(rq *request) {
 	s.readSmall(rq.x, syncwire.MaxCompactBytes(most), "derived from MAX_STREAMS_PER_COMPACT", func(x *serve.Exchange, body []byte) {
 		r, err := syncwire.DecodeCompact(body, most)
 		auth := store.Auth{Owner: r.OwnerID, Hash: hash}
-		switch {
-		case err == nil:
-			l := x.Loop()
-			s.store.CompactStreamsAsync(auth, r.StreamIDs, func(r store.Reclaimed, err error) {
-				post(l, func() { s.answerReclaimed(x, r, err) })
-			})
-		case r.OwnerID == "":
-			s.refuseFault(x, err)
-		default: // a stranger learns nothing but whether the owner exists (S16)
-			s.job(x, func() func(*serve.Exchange) {
-				denied := s.store.Authorize(auth)
-				return func(x *serve.Exchange) {
-					if denied != nil {
-						s.fail(x, denied)
-						return
-					}
-					s.refuseFault(x, err)
-				}
-			})
+		if err != nil {
+			s.refuseBody(x, auth, err)
+			return
 		}
+		l := x.Loop()
+		s.store.CompactStreamsAsync(auth, r.StreamIDs, func(r store.Reclaimed, err error) {
+			post(l, func() { s.answerReclaimed(x, r, err) })
+		})
 	})
 }
 
 // answerReclaimed answers a compaction, if that is still wanted. Loop only.
 func (s *Surface) answerReclaimed(x *serve.Exchange, r store.Reclaimed, err error) {
-	if !x.Alive() {
-		return
-	}
-	if err != nil {
-		s.fail(x, err)
-		return
-	}
-	respond(x, syncwire.AppendCompacted(nil, r.DeletedEvents, r.ReclaimedBytes))
+	s.answerWrite(x, syncwire.AppendCompacted(nil, r.DeletedEvents, r.ReclaimedBytes), err)
 }
 
 // closeOwner implements POST /v1/owner/close (S42, S43).
@@ -142,18 +123,7 @@ func (s *Surface) closeOwner(rq *request) {
 		}
 		l := x.Loop()
 		s.store.CloseOwnerAsync(store.Auth{Owner: owner, Hash: hash}, func(c store.Closed, err error) {
-			post(l, func() { s.answerClosed(x, c, err) })
+			post(l, func() { s.answerWrite(x, syncwire.AppendClosed(nil, c.DeletedEvents, c.DeletedBlobs), err) })
 		})
 	})
-}
-
-func (s *Surface) answerClosed(x *serve.Exchange, c store.Closed, err error) {
-	if !x.Alive() {
-		return
-	}
-	if err != nil {
-		s.fail(x, err)
-		return
-	}
-	respond(x, syncwire.AppendClosed(nil, c.DeletedEvents, c.DeletedBlobs))
 }

@@ -61,7 +61,7 @@ func (s *Store) Rekey(from, to string) error {
 		if t.owner != from {
 			return ErrOwnerChanged
 		}
-		for _, table := range []string{"owed", "owed_later", "outbox", "seen", "purges"} {
+		for _, table := range []string{"owed", "owed_later", "outbox", "seen", "purges", "garbage"} {
 			if err := t.Exec("DELETE FROM " + table); err != nil {
 				return err
 			}

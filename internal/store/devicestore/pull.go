@@ -167,7 +167,7 @@ func (in *intake) take(e *Event) error {
 	}
 	if in.had[e.ID] {
 		in.sum.Seen++
-		return nil
+		return in.noteSkipped(e)
 	}
 	if e.ID >= in.lowest {
 		in.had[e.ID] = true
@@ -191,8 +191,11 @@ func (in *intake) take(e *Event) error {
 // relay that gave it, 0 for one not known.
 func (t *tx) apply(e *Event, from int64) (bool, error) {
 	old, err := t.current(e.Key)
-	if err != nil || old.HLC >= e.ID {
+	if err != nil {
 		return false, err
+	}
+	if old.HLC >= e.ID {
+		return false, t.noteSkipped(e)
 	}
 	r := Row{Key: e.Key, HLC: e.ID, Deleted: e.Deleted, Data: e.Data, Schema: max(e.Schema, 1)}
 	if err := t.put(old, &r); err != nil {
