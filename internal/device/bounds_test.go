@@ -108,9 +108,9 @@ func TestGiantAnswers(t *testing.T) {
 		_, err := d.Sync(t.Context(), SyncOptions{})
 		want := int64(1)
 		if route == "status" || route == "health" {
-			want = 0 // they decide nothing by themselves
+			want = 0 // they decide nothing by themselves, and the script withholds x
 		}
-		if (err == nil) != (want == 0) || refusals(t, d, reasonBadPage) != want {
+		if err == nil || errors.Is(err, ErrMissing) != (want == 0) || refusals(t, d, reasonBadPage) != want {
 			t.Errorf("%s: %v, %d counted", route, err, refusals(t, d, reasonBadPage))
 		}
 	}
@@ -168,7 +168,7 @@ func TestBadEnvelopes(t *testing.T) {
 		}
 		say(200, pageOf("9"))(w, r, b)
 	})
-	r := synced(t, d)
+	r := wantMissing(t, d, 4)
 	if r.Pulled != 6 || r.Rows != 2 || r.Refused != 4 {
 		t.Errorf("%+v", r)
 	}
@@ -196,7 +196,7 @@ func TestBadEnvelopes(t *testing.T) {
 		}
 		say(200, pageOf("10"))(w, r, b)
 	})
-	if r := synced(t, d); r.Rows != 1 {
+	if r := wantMissing(t, d, 3); r.Rows != 1 {
 		t.Errorf("the good copy: %+v", r)
 	}
 }

@@ -127,8 +127,8 @@ func TestClosedAnswer(t *testing.T) {
 		s.on("status", say(200, `{"account":{"createdAt":"then","events":1,"headSeq":1}}`))
 		s.on("push", take)
 		s.on("pull", say(200, pageOf("0")))
-		if _, err := d.Sync(t.Context(), SyncOptions{}); err != nil || relayOf(t, d).Closed {
-			t.Errorf("%s: not open again: %v", route, err)
+		if r := exchanged(t, d); relayOf(t, d).Closed {
+			t.Errorf("%s: not open again: %+v", route, r)
 		}
 	}
 }
@@ -220,7 +220,7 @@ func TestNotFoundWithCursor(t *testing.T) {
 		s.on("pull", say(200, pageOf("0")))
 		take(w, r, body)
 	})
-	if r := synced(t, d); !r.Reseeded || r.Pushed == 0 {
+	if r := exchanged(t, d); !r.Reseeded || r.Pushed == 0 {
 		t.Errorf("%+v, %+v", r, relayOf(t, d))
 	}
 }
@@ -247,7 +247,7 @@ func TestStatusCheck(t *testing.T) {
 			t.Errorf("%s, of a relay that is not well: %+v", name, r)
 		}
 		s.on("health", say(200, `{"ok":true}`))
-		if r := synced(t, d); r.Reseeded != lost {
+		if r := exchanged(t, d); r.Reseeded != lost {
 			t.Errorf("%s: %+v", name, r)
 		}
 		if rel := relayOf(t, d); rel.Cursor != "70" {
@@ -267,7 +267,7 @@ func TestStatusCheck(t *testing.T) {
 func TestReseedSpacing(t *testing.T) {
 	d, s, c := scripted(t, Options{})
 	put(t, d, "x", "1")
-	synced(t, d)
+	exchanged(t, d)
 	s.on("pull", say(404, `{"error":"unknown_owner"}`))
 	pusher, puller := loner(t, d)
 	var pauses []string
@@ -296,17 +296,14 @@ func TestReseedSpacing(t *testing.T) {
 }
 
 // What a relay took and never gives back is pushed again three times, and then
-// given up and counted.
+// is missing. Each later Sync pushes it once more (D41).
 func TestWithheld(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	put(t, d, "x", "1")
 	for range 3 {
-		_, err := d.Sync(t.Context(), SyncOptions{})
-		if err != nil {
-			t.Fatal(err)
-		}
+		wantMissing(t, d, 1)
 	}
-	if n := s.count("push"); n != 4 || refusals(t, d, "withheld") != 1 {
+	if n := s.count("push"); n != 4+2 || refusals(t, d, "withheld") != 1 {
 		t.Errorf("pushed %d times, %d counted", n, refusals(t, d, "withheld"))
 	}
 	if st, err := d.Status(); err != nil || st.Pending != 0 {

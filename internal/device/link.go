@@ -25,6 +25,7 @@ type link struct {
 	report   RelayReport
 	expected int64 // events of a pull from the start, as the relay says; 0 unknown
 	forgot   bool  // in this call
+	retried  bool  // damaged pages were requested again in this call
 	unknown  bool  // the last drain was told that there is no owner yet
 	well     bool  // /health said at the last check that this is a relay and well
 	guard    guard

@@ -68,6 +68,7 @@ type fetched struct {
 	now         time.Time // when it was opened
 	events      []devicestore.Event
 	refused     []devicestore.Refusal
+	damaged     []devicestore.Damage
 	err         error
 }
 
@@ -75,6 +76,9 @@ type fetched struct {
 func (l *link) openPage(r *remote, after string, p page) fetched {
 	f := fetched{after: after, next: p.next, count: len(p.events), now: l.d.o.Now()}
 	f.events, f.refused = l.d.openPage(r.id, p, f.now)
+	if len(f.refused) > 0 {
+		f.damaged = l.d.damageIn(r.id, after, p, f.now)
+	}
 	return f
 }
 
@@ -112,7 +116,7 @@ func (l *link) apply(rel devicestore.Relay, f fetched) (devicestore.Applied, err
 		return devicestore.Applied{}, err
 	}
 	a, err := l.d.store.ApplyPage(l.relay, devicestore.Page{
-		After: f.after, Next: f.next, Generation: rel.Generation, Events: f.events, Refused: f.refused,
+		After: f.after, Next: f.next, Generation: rel.Generation, Events: f.events, Refused: f.refused, Damaged: f.damaged,
 	}, f.now) // what is of the future was decided then
 	if a.Stale {
 		l.guard.had = nil
@@ -186,7 +190,7 @@ func (l *link) drain(ctx context.Context) (again int, err error) {
 			return 0, err
 		}
 		if end {
-			return l.endDrain(rel, mark)
+			return l.finishDrain(ctx, rel.Generation, mark)
 		}
 		// Each time, another one has stored a cursor, and its drain ends (L4).
 		if err := client.Pause(ctx, pause); err != nil {
@@ -194,6 +198,21 @@ func (l *link) drain(ctx context.Context) (again int, err error) {
 		}
 		pause = min(2*pause, staleLongest)
 	}
+}
+
+// finishDrain retries damaged pages and then ends the drain, in this order
+// because they may hold events that this device pushed.
+func (l *link) finishDrain(ctx context.Context, generation, mark int64) (again int, err error) {
+	rel, r, err := l.open()
+	if err != nil || rel.Generation != generation {
+		return 0, err
+	}
+	withheld, err := l.retryDamaged(ctx, rel, r)
+	if err != nil {
+		return withheld, err
+	}
+	again, err = l.endDrain(rel, mark)
+	return withheld + again, err
 }
 
 // endDrain ends a drain that began at a mark and came to the end.

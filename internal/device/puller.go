@@ -28,7 +28,8 @@ const (
 type puller struct {
 	f *follower
 	*pair
-	link *link
+	link       *link
+	incomplete complaint // about missing events
 
 	// Times are of the monotonic clock: what elapses here is not stored.
 	waits   bool      // the relay holds pulls (S52)
@@ -41,6 +42,7 @@ type puller struct {
 
 func (p *puller) run(ctx context.Context) {
 	failure := complaint{what: "cannot pull", relay: p.link.url}
+	p.incomplete = complaint{what: "not in sync", relay: p.link.url}
 	for {
 		d, err := p.once(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -78,8 +80,15 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 		}
 		p.waits, p.noWait, p.plain, p.checkAt = s.waits, false, true, now.Add(checkEvery)
 	}
-	if rel.Unseen > 0 && now.Sub(p.endedAt) > endEvery {
+	retryIn, err := l.untilRetry(rel)
+	if err != nil {
+		return d.o.Pace, err
+	}
+	if retryIn == 0 || rel.Unseen > 0 && now.Sub(p.endedAt) > endEvery {
 		p.plain = true
+	}
+	if rel.Missing > 0 && retryIn > 0 {
+		p.incomplete.say(d.o.Log, now, ErrMissing)
 	}
 	if err := l.acquaint(ctx); err != nil {
 		return p.after(err)
@@ -87,7 +96,7 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 	if p.plain || !p.waits {
 		return p.drain(ctx)
 	}
-	return p.wait(ctx)
+	return p.wait(ctx, max(retryIn, 2*quickAnswer))
 }
 
 // settleIf is settle of the pull lane for failures alone.
@@ -140,7 +149,7 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 }
 
 // wait holds a pull at the relay until an event comes (S52).
-func (p *puller) wait(ctx context.Context) (time.Duration, error) {
+func (p *puller) wait(ctx context.Context, timeout time.Duration) (time.Duration, error) {
 	l, d := p.link, p.f.d
 	mark, err := d.store.BeginDrain(l.relay)
 	if err != nil {
@@ -151,7 +160,7 @@ func (p *puller) wait(ctx context.Context) (time.Duration, error) {
 		return d.o.Pace, err
 	}
 	began := time.Now()
-	page, came, err := r.wait(ctx, rel.Cursor, d.o.PullEvents, waitTime)
+	page, came, err := r.wait(ctx, rel.Cursor, d.o.PullEvents, timeout)
 	if _, missing := refused(err, http.StatusNotFound); missing {
 		p.plain, p.noWait = true, true
 		return 0, nil

@@ -84,9 +84,7 @@ func TestSmallerBatches(t *testing.T) {
 			take(w, r, body)
 		})
 		putMany(t, d, 64)
-		if _, err := d.Sync(t.Context(), SyncOptions{}); err != nil {
-			t.Errorf("%s: %v", code, err)
-		}
+		exchanged(t, d)
 		if refused < 3 || refused > 6 || relayOf(t, d).Push.Fails != 0 {
 			t.Errorf("%s: %d refused", code, refused)
 		}

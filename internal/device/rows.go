@@ -184,8 +184,12 @@ type exported struct {
 // and returns how many. Their streams are queued, and each relay is asked to
 // forget them too (D36). A device that was away for longer and still holds such
 // a row brings it back, so before is best some months ago. Chunks that no
-// attachment names any more are removed.
+// attachment names any more are removed. It fails with ErrMissing while events
+// are missing, because a recovered edit would revive a purged row.
 func (d *Device) Purge(before time.Time) (int, error) {
+	if err := d.complete(); err != nil {
+		return 0, err
+	}
 	id, err := d.identity()
 	if err != nil {
 		return 0, err

@@ -2,6 +2,7 @@ package device
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -119,6 +120,17 @@ func scripted(t *testing.T, o Options) (*Device, *script, *clock) {
 	d := makeDevice(t, owner(t), "a", c.is(o))
 	join(t, d, s.URL)
 	return d, s, c
+}
+
+// exchanged is synced for a script that may not return what was pushed, so that
+// those events count as missing.
+func exchanged(t *testing.T, d *Device) RelayReport {
+	t.Helper()
+	r, err := d.Sync(t.Context(), SyncOptions{})
+	if err != nil && !errors.Is(err, ErrMissing) {
+		t.Fatal(err)
+	}
+	return r.Relays[0]
 }
 
 // author seals events of an owner as another device does.

@@ -12,6 +12,7 @@ const (
 	StatePending    = "pending"     // it is owed something, has not given it back yet, or was never asked
 	StateBackingOff = "backing off" // pushes or pulls wait, see the lanes
 	StateReseeding  = "reseeding"   // it lost the owner and gets every row anew (D35)
+	StateIncomplete = "incomplete"  // events are missing (D41)
 	StateClosed     = "closed"      // it has closed the owner: re-key (D34)
 )
 
@@ -21,6 +22,9 @@ type RelayStatus struct {
 	// Owed is how many events are to be pushed, Unseen how many of those it
 	// took have not come back in a pull, Blobs how many blobs it is owed.
 	Owed, Unseen, Blobs int64
+	// Missing counts the events that it damaged or withholds, and the missing
+	// events of no relay.
+	Missing int64
 	// Push and Pull are the back-offs of both lanes; one that is over has a
 	// time that is past.
 	Push, Pull devicestore.Lane
@@ -45,6 +49,8 @@ type Status struct {
 	Installation string
 	// Pending is how many events some relay has not given back yet.
 	Pending int64
+	// Missing counts the damaged and withheld events that are not accepted.
+	Missing int64
 	// Deferred is how many events wait for their time or for a newer program;
 	// NextDue is when the first may be applied, zero when none waits for a time.
 	Deferred int64
@@ -75,6 +81,9 @@ func (d *Device) Status() (Status, error) {
 	} else if some {
 		s.NextDue = due
 	}
+	if s.Missing, err = d.store.Missing(); err != nil {
+		return Status{}, err
+	}
 	relays, err := d.store.Relays()
 	if err != nil {
 		return Status{}, err
@@ -87,7 +96,7 @@ func (d *Device) Status() (Status, error) {
 		r := RelayStatus{
 			URL: rel.URL, State: d.state(rel), Owed: rel.Owed, Unseen: rel.Unseen, Blobs: rel.Blobs,
 			Push: rel.Push, Pull: rel.Pull, BlobPause: d.blobLane(rel.ID), SyncedAt: rel.SyncedAt, Reseeds: rel.Reseeds,
-			UsedBytes: rel.UsedBytes, QuotaBytes: rel.QuotaBytes,
+			UsedBytes: rel.UsedBytes, QuotaBytes: rel.QuotaBytes, Missing: rel.Missing,
 		}
 		for _, c := range refusals {
 			if c.Relay == rel.ID {
@@ -108,6 +117,8 @@ func (d *Device) state(rel devicestore.Relay) string {
 		return StateBackingOff
 	case rel.Reseeding:
 		return StateReseeding
+	case rel.Missing > 0:
+		return StateIncomplete
 	case rel.Owed > 0, rel.Unseen > 0, rel.Blobs > 0, rel.SyncedAt.IsZero():
 		return StatePending
 	}

@@ -40,6 +40,8 @@ type SyncOptions struct {
 type RelayReport struct {
 	Relay                                   string
 	Pushed, Pulled, Rows, Refused, Deferred int64
+	// Missing is RelayStatus.Missing after the Sync.
+	Missing int64
 	// Reseeded tells that the relay had lost the owner (D35).
 	Reseeded bool
 	Err      error
@@ -51,7 +53,8 @@ type Report struct{ Relays []RelayReport }
 // Sync brings every relay and this device up to date, whatever back-off a relay
 // is in (D34). One relay's failure does not stop the others; the error joins
 // theirs. It is ErrNoRelays when there is none, and matches ErrOwnerClosed when
-// one has closed the owner. Any goroutine and any process may sync at any time.
+// one has closed the owner and ErrMissing while events are missing (D41).
+// Any goroutine and any process may sync at any time.
 func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 	relays, err := d.store.Relays()
 	if err != nil {
@@ -63,6 +66,7 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 	_, dueErr := d.applyDue() // what becomes a row may be owed
 	progress := oneAtATime(o.Progress)
 	report := Report{Relays: make([]RelayReport, len(relays))}
+	links := make([]*link, len(relays))
 	var group sync.WaitGroup
 	slots := make(chan struct{}, syncRelays)
 	for i, rel := range relays {
@@ -71,19 +75,20 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 			defer func() { <-slots }()
 			l := d.newLink(rel, true, progress)
 			err := l.sync(ctx)
-			l.report.Err = err
-			report.Relays[i] = l.report
+			links[i], l.report.Err = l, err
 		})
 	}
 	group.Wait()
-	errs := []error{dueErr}
-	for _, r := range report.Relays {
-		if r.Err != nil {
+	_, err = d.applyDue()
+	localErr := errors.Join(dueErr, err, d.resolveDamaged())
+	var errs []error
+	for i, l := range links {
+		r := l.conclude()
+		if report.Relays[i] = r; r.Err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", r.Relay, r.Err))
 		}
 	}
-	_, err = d.applyDue()
-	errs = append(errs, err)
+	errs = append(errs, localErr)
 	if o.Blobs && ctx.Err() == nil {
 		errs = append(errs, d.fetchMissing(ctx, progress))
 	}
@@ -130,10 +135,25 @@ func (l *link) sync(ctx context.Context) error {
 			break
 		}
 	}
-	if err := l.acquaint(ctx); err != nil {
-		return err
+	return l.acquaint(ctx)
+}
+
+// conclude returns the report. It runs after all relays were synced, because
+// one may have delivered what another damaged.
+func (l *link) conclude() RelayReport {
+	r := l.report
+	rel, err := l.d.store.Relay(l.relay)
+	r.Missing = rel.Missing
+	switch {
+	case r.Err != nil:
+	case err != nil:
+		r.Err = local(err)
+	case r.Missing > 0:
+		r.Err = ErrMissing
+	default:
+		r.Err = l.synced()
 	}
-	return l.synced()
+	return r
 }
 
 // acquaint takes down since when a relay knows the owner as soon as it does.
@@ -191,7 +211,7 @@ func (l *link) synced() error {
 		return local(err)
 	}
 	now := l.d.o.Now()
-	if rel.Owed > 0 || !stale(rel, now) {
+	if rel.Owed > 0 || rel.Missing > 0 || !stale(rel, now) {
 		return nil
 	}
 	return local(l.d.store.SetSynced(l.relay, now))

@@ -110,7 +110,7 @@ func TestDeferredFull(t *testing.T) {
 		t.Errorf("%v, %+v", err, relayOf(t, d))
 	}
 	c.advance(2 * time.Hour)
-	if r := synced(t, d); r.Rows != 2 {
+	if r := exchanged(t, d); r.Rows != 2 {
 		t.Errorf("%+v", r)
 	}
 	st, err := d.Status()

@@ -125,12 +125,15 @@ func (b *bed) settle() (rounds int) {
 }
 
 // startOver has all devices forget the relay and take it up again, as their
-// owner would with one that lied.
+// owner would with one that lied. They accept what it damaged, since only the
+// ledger can tell whether that returns.
 func (b *bed) startOver() {
 	b.t.Helper()
 	for _, d := range b.fleet {
 		must(b.t, d.RemoveRelay(b.url()))
 		must(b.t, d.AddRelay(b.url()))
+		_, err := d.AcceptDamaged()
+		must(b.t, err)
 	}
 }
 

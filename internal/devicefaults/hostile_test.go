@@ -177,18 +177,18 @@ func TestGivenLater(t *testing.T) {
 	for i := range scale(4, 1) {
 		b := newBed(t)
 		writer := b.device("writer", device.Options{})
-		b.fill(writer, 30)
+		b.fill(writer, 80)
 		l := liarFor(t, seed+uint64(i), pageLies...)
-		l.odds = 0.9 // with less, one run in a thousand would miss nothing
+		l.odds = 1 // with less, retries would recover everything in some runs
 		b.lie(l.answer)
 		reader := b.device("reader", device.Options{PullEvents: 4})
-		for range 3 {
-			_ = reader.Cycle() // a page that leads nowhere is an error
-			b.ledger.True(reader)
-		}
+		_ = reader.Cycle() // a page that leads nowhere is an error
+		b.ledger.True(reader)
 		if b.ledger.Differences(reader) == "" {
 			t.Error("the reader missed nothing: the lies did not matter")
 		}
+		_, err := reader.AcceptDamaged() // so that nothing is requested again
+		must(t, err)
 		b.lie(l.late)
 		b.write(writer, "one more")
 		b.settle()
@@ -197,7 +197,7 @@ func TestGivenLater(t *testing.T) {
 
 // TestThrownAway: H2 and H4: a relay that acknowledges what it does not keep is
 // found out by the device that pushed: what never comes back is pushed again, a
-// bounded number of times, and then counted as withheld.
+// bounded number of times, and then once per Sync until the relay keeps it.
 func TestThrownAway(t *testing.T) {
 	b := newBed(t)
 	writer := b.device("writer", device.Options{})
@@ -219,8 +219,8 @@ func TestThrownAway(t *testing.T) {
 	b.lie(thrown.answer)
 	b.write(writer, "thrown away for ever")
 	before := thrown.times("thrown away")
-	for range 12 {
-		b.sync(writer)
+	for range 3 {
+		mustBe(t, writer.Cycle(), device.ErrMissing)
 		b.later(time.Minute)
 	}
 	if n := thrown.times("thrown away") - before; n < 2 || n > 6 {
@@ -230,9 +230,8 @@ func TestThrownAway(t *testing.T) {
 		t.Errorf("H4: withheld is counted %d times, want 1: %+v", refused(writer, "withheld"), writer.State().Relays)
 	}
 	b.lie(nil)
-	b.startOver()
 	b.settle()
-	b.same("started over", writer, reader)
+	b.same("honest again", writer, reader)
 }
 
 // TestLiedGone: D34: 410 is terminal and says what to do; pulls and pushes

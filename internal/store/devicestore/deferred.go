@@ -152,7 +152,7 @@ func (t *tx) ripen(d *due, now time.Time, schema int) (applied bool, err error) 
 		if err := t.payLate(d.hlc, false); err != nil {
 			return false, err
 		}
-		return false, t.refuse(0, now, []Refusal{{Reason: "bad_payload", Event: d.hlc}})
+		return false, t.dropUnreadable(d.hlc, now)
 	}
 	t.absorb(e.ID)
 	if applied, err = t.apply(e, 0); err != nil {

@@ -33,7 +33,7 @@ func (s *Store) BeginDrain(id int64) (mark int64, err error) {
 // reached the end. What was acknowledged up to mark and did not come back was
 // lost by the relay, which was restored to a time before (V5). If a newer row
 // has taken its place it is dropped. Otherwise it is to be pushed again,
-// MaxTries times; then it is dropped, and counted as refusal "withheld". again
+// MaxTries times; then it is listed as missing and "withheld" (D41). again
 // and withheld are how many events. Nothing is done when the relay was
 // forgotten since that generation.
 func (s *Store) EndDrain(id, generation, mark int64) (again, withheld int, err error) {
@@ -57,7 +57,7 @@ func (s *Store) EndDrain(id, generation, mark int64) (again, withheld int, err e
 	}
 }
 
-const selectMissing = `SELECT hlc, seed, ack, tries, EXISTS (SELECT 1 FROM rows WHERE rows.change = owed.change)
+const selectMissing = `SELECT hlc, seed, ack, tries, change, EXISTS (SELECT 1 FROM rows WHERE rows.change = owed.change)
 		FROM owed INDEXED BY owed_ack WHERE relay = ? AND ack BETWEEN 1 AND ? ORDER BY ack, hlc LIMIT ?`
 
 // missing sees to one slice of what did not come back.
@@ -65,13 +65,14 @@ func (t *tx) missing(l *lane, mark int64, o Options) (n, again, withheld int, er
 	type lost struct {
 		entry
 		tries   int
+		change  int64
 		current bool
 	}
 	var list []lost
 	err = t.Rows(selectMissing,
 		[]any{l.id, mark, drainCount}, func(r *sql.Rows) error {
 			e := lost{entry: entry{relay: l.id}}
-			err := r.Scan(&e.hlc, &e.seed, &e.ack, &e.tries, &e.current)
+			err := r.Scan(&e.hlc, &e.seed, &e.ack, &e.tries, &e.change, &e.current)
 			list = append(list, e)
 			return err
 		})
@@ -87,7 +88,7 @@ func (t *tx) missing(l *lane, mark int64, o Options) (n, again, withheld int, er
 		} else {
 			if e.current {
 				withheld++
-				err = t.refuse(l.id, o.Now(), []Refusal{{Reason: "withheld", Event: e.hlc}})
+				err = t.giveUp(Retry{Relay: l.id, Generation: l.generation}, Refusal{Reason: "withheld", Event: e.hlc}, e.change, o.Now())
 			}
 			if err == nil {
 				err = t.settle(e.entry)

@@ -41,6 +41,8 @@ type Page struct {
 	Generation  int64
 	Events      []Event
 	Refused     []Refusal
+	Damaged     []Damage // the refused envelopes, to be fetched again (D40)
+	Again       bool     // a retry: the cursor is neither checked nor stored
 }
 
 // Applied is what a page came to.
@@ -92,10 +94,10 @@ func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 		if err != nil {
 			return err
 		}
-		if l.cursor != p.After || l.generation != p.Generation {
+		if !p.Again && l.cursor != p.After || l.generation != p.Generation {
 			return errStale
 		}
-		in := intake{tx: t, opt: &s.opt, lane: l, now: now, sum: &a}
+		in := intake{tx: t, opt: &s.opt, lane: l, now: now, sum: &a, again: p.Again}
 		if err := errors.Join(in.floor(), in.lookAhead(p.Events)); err != nil {
 			return err
 		}
@@ -104,7 +106,10 @@ func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 				return err
 			}
 		}
-		if err := in.remember(); err != nil {
+		if err := in.remember(); err != nil || p.Again {
+			return err
+		}
+		if _, err := t.noteDamage(Retry{Relay: id, Generation: l.generation}, t.lastChange, now, p.Damaged...); err != nil {
 			return err
 		}
 		l.cursor = p.Next
@@ -127,6 +132,8 @@ type intake struct {
 	now     time.Time
 	sum     *Applied
 	late    bool             // the relay is to get what is deferred, unless it gives it
+	again   bool             // Page.Again
+	gaps    bool             // some events are missing
 	renewed bool             // the installation id was replaced during this page
 	lowest  string           // of a full seen set: what is lower would not stay in it
 	had     map[string]bool  // ids of the page that are in the seen set, or will be
@@ -136,11 +143,11 @@ type intake struct {
 
 // floor reads what all events of the page are held to.
 func (in *intake) floor() error {
-	n, err := in.Int("SELECT EXISTS (SELECT 1 FROM owed_later WHERE relay = ?)", in.lane.id)
+	err := in.Row(`SELECT EXISTS (SELECT 1 FROM owed_later WHERE relay = ?),
+		EXISTS (SELECT 1 FROM damaged WHERE accepted = 0)`, []any{in.lane.id}, &in.late, &in.gaps)
 	if err != nil {
 		return err
 	}
-	in.late = n > 0
 	if in.seen < int64(in.opt.SeenMax) {
 		return nil
 	}
@@ -162,6 +169,11 @@ func (in *intake) take(e *Event) error {
 	}
 	if in.late { // the relay has it, and needs not get it when it is due
 		if err := in.Exec("DELETE FROM owed_later WHERE relay = ? AND hlc = ?", in.lane.id, e.ID); err != nil {
+			return err
+		}
+	}
+	if in.gaps {
+		if err := in.arrived(e.ID); err != nil {
 			return err
 		}
 	}

@@ -36,12 +36,13 @@ type Relay struct {
 	Owed       int64 // events to push
 	Unseen     int64 // events acknowledged and not seen back (V5)
 	Blobs      int64 // blobs to deliver
+	Missing    int64 // missing events, including those of no relay (D41)
 }
 
 const (
 	selectRelays = `SELECT id, url, cursor, generation, account, acked, owed, unseen, blobs, push_until, push_reason,
 		push_fails, pull_until, pull_reason, pull_fails, synced_at, reseeded_at, reseeds, reseeding, used_bytes,
-		quota_bytes, closed FROM relays `
+		quota_bytes, closed, (` + countMissing + ` AND +relay IN (0, relays.id)) FROM relays `
 	// seedRows owes a relay its rows. An event that is in the outbox is owed as
 	// such.
 	seedRows = `INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries)
@@ -58,7 +59,7 @@ func scanRelay(r *sql.Rows) (Relay, error) {
 	var push, pull, synced, reseeded int64
 	err := r.Scan(&v.ID, &v.URL, &v.Cursor, &v.Generation, &v.Account, &v.Acked, &v.Owed, &v.Unseen, &v.Blobs,
 		&push, &v.Push.Reason, &v.Push.Fails, &pull, &v.Pull.Reason, &v.Pull.Fails, &synced, &reseeded,
-		&v.Reseeds, &v.Reseeding, &v.UsedBytes, &v.QuotaBytes, &v.Closed)
+		&v.Reseeds, &v.Reseeding, &v.UsedBytes, &v.QuotaBytes, &v.Closed, &v.Missing)
 	v.Push.Until, v.Pull.Until = fromSavedForm(push), fromSavedForm(pull)
 	v.SyncedAt, v.ReseededAt = fromSavedForm(synced), fromSavedForm(reseeded)
 	return v, err
@@ -155,7 +156,8 @@ func (t *tx) seedLane(l *lane) error {
 }
 
 // RemoveRelay removes a relay with all that is kept for it; events that no
-// other relay waits for leave the outbox. Errors: ErrNoRelay.
+// other relay waits for leave the outbox. Events that it damaged stay missing.
+// Errors: ErrNoRelay.
 func (s *Store) RemoveRelay(url string) error {
 	return s.write(func(t *tx) error {
 		id, err := t.Int("SELECT id FROM relays WHERE url = ?", url)
@@ -169,6 +171,9 @@ func (s *Store) RemoveRelay(url string) error {
 			if err := t.Exec("DELETE FROM "+table+" WHERE relay = ?", id); err != nil {
 				return err
 			}
+		}
+		if err := t.orphanDamaged(id); err != nil {
+			return err
 		}
 		if err := t.Exec("DELETE FROM relays WHERE id = ?", id); err != nil {
 			return err
