@@ -69,11 +69,11 @@ func (a *app) deviceCommand() *cli.Command {
 			a.deviceInitCommand(), a.deviceRestoreCommand(), a.deviceRelayCommand(),
 			a.devicePutCommand(), a.deviceGetCommand(), a.deviceListCommand(), a.deviceDeleteCommand(),
 			a.deviceAttachCommand(), a.deviceFetchCommand(),
-			a.deviceSyncCommand(), a.deviceWatchCommand(), a.deviceStatusCommand(),
+			a.deviceSyncCommand(), a.deviceWatchCommand(), a.deviceStatusCommand(), a.deviceDamagedCommand(),
 			a.deviceExportCommand(), a.devicePurgeCommand(), a.deviceRekeyCommand(),
 			a.deviceSchemaCommand(),
 		},
-		Action: sayWhichCommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, export, schema, purge or rekey"),
+		Action: sayWhichCommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, purge or rekey"),
 	}
 }
 

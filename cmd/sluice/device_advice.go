@@ -53,6 +53,9 @@ func (r *deviceRun) explain(err error) string {
 
 // deviceAdvice says what to do about an error, "" if its text says it.
 func deviceAdvice(err error) string {
+	if errors.Is(err, device.ErrMissing) {
+		return `every sync tries them again; "sluice device damaged" lists them, and with --accept gives up on them`
+	}
 	if errors.Is(err, device.ErrRekeyUnready) {
 		return "try again when the relay is there, or use --" + flagDeviceForce + " and lose what only it has"
 	}

@@ -26,11 +26,13 @@ No relay is asked: it is what the last exchange left. A relay is
    backing off  the last attempt failed; watch tries again at the time that is said,
                 sync at once
    reseeding    it lost its data and gets everything again
+   incomplete   events are missing: see "sluice device damaged --help"
    closed       the owner is closed there: see "sluice device rekey --help"
 
 Refused are events that were not applied: of another owner, changed on the way, or
 not to be understood; withheld ones are events that the relay took and does not give
-back. One that is refused does not hold up the others.`
+back. One that is refused does not hold up the others. These counts include events
+that were recovered later.`
 
 func (a *app) deviceStatusCommand() *cli.Command {
 	return a.devicePart("status", "print what is held, and how it is with each relay", "", deviceStatusHelp, (*deviceRun).status,
@@ -69,6 +71,7 @@ type deviceStatus struct {
 	Rows         int64         `json:"rows"`
 	Deleted      int64         `json:"deleted"`
 	Pending      int64         `json:"pending"`
+	Missing      int64         `json:"missing"`
 	Deferred     int64         `json:"deferred"`
 	NextDue      *time.Time    `json:"nextDue,omitempty"`
 	Relays       []relayStatus `json:"relays"`
@@ -77,9 +80,10 @@ type deviceStatus struct {
 // relayStatus is how it is with one relay.
 type relayStatus struct {
 	URL        string        `json:"url"`
-	State      string        `json:"state"` // synced, pending, backing off, reseeding or closed
+	State      string        `json:"state"` // see deviceStatusHelp
 	Owed       int64         `json:"owed"`  // events to send
 	Unseen     int64         `json:"unseen"`
+	Missing    int64         `json:"missing"`
 	Blobs      int64         `json:"blobs"` // files to send
 	SyncedAt   *time.Time    `json:"syncedAt,omitempty"`
 	Reseeds    int           `json:"reseeds"` // how often it got everything again
@@ -109,12 +113,12 @@ type refusedText struct {
 func statusFrom(dir string, of device.Status) deviceStatus {
 	s := deviceStatus{
 		Directory: dir, Owner: of.Owner, Device: of.Device, Installation: of.Installation, Rows: of.Rows, Deleted: of.Tombstones,
-		Pending: of.Pending, Deferred: of.Deferred, NextDue: known(of.NextDue), Relays: []relayStatus{},
+		Pending: of.Pending, Missing: of.Missing, Deferred: of.Deferred, NextDue: known(of.NextDue), Relays: []relayStatus{},
 	}
 	for _, r := range of.Relays {
 		relay := relayStatus{
 			URL: r.URL, State: r.State, Owed: r.Owed, Unseen: r.Unseen, Blobs: r.Blobs, SyncedAt: known(r.SyncedAt),
-			Reseeds: r.Reseeds, UsedBytes: r.UsedBytes, QuotaBytes: r.QuotaBytes,
+			Reseeds: r.Reseeds, UsedBytes: r.UsedBytes, QuotaBytes: r.QuotaBytes, Missing: r.Missing,
 			Push: laneFrom(r.Push), Pull: laneFrom(r.Pull), Files: laneFrom(r.BlobPause), Refused: []refusedText{},
 		}
 		for _, c := range r.Refusals {
@@ -154,6 +158,9 @@ func (s deviceStatus) text(look render.Options, now time.Time) []byte {
 	line(render.Plain, "directory", "%s", s.Directory)
 	line(render.Plain, "rows", "%d", s.Rows)
 	line(render.Plain, "deleted", "%d remembered", s.Deleted)
+	if s.Missing > 0 {
+		line(render.Alarm, "missing", "%d, listed by \"sluice device damaged\"", s.Missing)
+	}
 	if s.Deferred > 0 {
 		line(render.Yellow, "deferred", "%d, %s", s.Deferred, s.deferredText())
 	}
@@ -209,7 +216,7 @@ func (r relayStatus) text() string {
 	for _, of := range []struct {
 		n    int64
 		what string
-	}{{r.Owed, "to send"}, {r.Blobs, "files to send"}, {r.Unseen, "sent and not yet handed back"}} {
+	}{{r.Missing, "missing"}, {r.Owed, "to send"}, {r.Blobs, "files to send"}, {r.Unseen, "sent and not yet handed back"}} {
 		if of.n > 0 {
 			add("%d %s", of.n, of.what)
 		}

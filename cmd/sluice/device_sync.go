@@ -30,11 +30,12 @@ content of attached files is fetched too, not just their rows.
 
 A relay that lost its data, or was restored from a copy, gets everything again.
 
-Events that cannot be decrypted, or are of another owner, are counted and skipped:
-"sluice device status" tells of them.
+Events that cannot be decrypted, or are of another owner, are requested again by
+every sync until they arrive intact or you accept their loss: see "sluice device
+damaged --help".
 
-Exit codes: 0 all relays are in sync, 1 one failed: what and why is said, and what
-to do. 78 the command line is wrong.`
+Exit codes: 0 all relays are in sync, 1 one failed or events are missing (the
+message says what to do), 78 the command line is wrong.`
 
 func (a *app) deviceSyncCommand() *cli.Command {
 	return a.devicePart("sync", "exchange with the relays once", "", deviceSyncHelp, (*deviceRun).sync,
@@ -111,7 +112,7 @@ func reportText(relay device.RelayReport) string {
 	for _, of := range []struct {
 		n    int64
 		what string
-	}{{relay.Deferred, "for later"}, {relay.Refused, "refused"}} {
+	}{{relay.Deferred, "for later"}, {relay.Refused, "refused"}, {relay.Missing, "missing"}} {
 		if of.n > 0 {
 			text += fmt.Sprintf(", %s %d", of.what, of.n)
 		}
@@ -134,6 +135,7 @@ type relayReport struct {
 	Rows     int64  `json:"rows"`
 	Deferred int64  `json:"deferred"`
 	Refused  int64  `json:"refused"`
+	Missing  int64  `json:"missing"`
 	Reseeded bool   `json:"reseeded"`
 	Error    string `json:"error,omitempty"`
 }
@@ -144,7 +146,7 @@ func reportOf(report device.Report) any {
 	for _, of := range report.Relays {
 		relay := relayReport{
 			URL: of.Relay, OK: of.Err == nil, Pushed: of.Pushed, Pulled: of.Pulled, Rows: of.Rows,
-			Deferred: of.Deferred, Refused: of.Refused, Reseeded: of.Reseeded,
+			Deferred: of.Deferred, Refused: of.Refused, Missing: of.Missing, Reseeded: of.Reseeded,
 		}
 		if of.Err != nil {
 			relay.Error = of.Err.Error()
