@@ -35,5 +35,5 @@
 //   - Y4: the verdict on a body and the envelopes handed out do not depend on
 //     how it was cut into pieces.
 //
-// Rule numbers (S1 to S52) are those of the sync relay's contract.
+// Rule numbers (S1 to S53) are those of the sync relay's contract.
 package syncwire
