@@ -87,7 +87,7 @@ func (a *app) compactOffline(ctx context.Context, cmd *cli.Command) (reclaimed, 
 	}
 	r, err := store.CompactOffline(ctx, path)
 	if errors.Is(err, store.ErrInUse) {
-		err = fmt.Errorf("%w: if it is a relay, leave out --%s, and the relay compacts", err, flagSyncOffline)
+		err = fmt.Errorf("%w: if it is a relay, leave out --%s, and the relay compacts; if it is a backup tool such as Litestream, stop it first", err, flagSyncOffline)
 	}
 	return reclaimed(r), absentSync(path, err)
 }

@@ -115,7 +115,7 @@ func prepare(c *sqldb.Conn) error {
 // versionOf returns the schema version of a file that is empty or ours.
 func versionOf(c *sqldb.Conn) (int, error) {
 	// In this order, because another relay may be creating the tables.
-	tables, err := c.Int("SELECT count(*) FROM sqlite_schema")
+	tables, err := c.SchemaObjects()
 	if err != nil {
 		return 0, err
 	}

@@ -65,6 +65,12 @@ func (s Schema) Version(c *Conn) (int, error) {
 	return int(v), err
 }
 
+// SchemaObjects counts the database's tables, indexes, views and triggers. It
+// leaves out Litestream's, which may be added to a file that is still empty.
+func (c *Conn) SchemaObjects() (int64, error) {
+	return c.Int("SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB '_litestream_*'")
+}
+
 // Number reads a number of the table of keys and values; found tells whether
 // the key is there. Text is accepted: an import may write it.
 func (s Schema) Number(c *Conn, key string) (n int64, found bool, err error) {
