@@ -76,7 +76,7 @@ func (l *link) push(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		owed, err := l.d.store.Owed(l.relay, s.count+len(s.stuck), int64(s.bytes+s.stuckBytes))
+		owed, err := l.d.store.Owed(l.relay, s.count+len(s.stuck), int64(r.pushBytes.limit(s.bytes)+s.stuckBytes))
 		if err != nil {
 			return local(err)
 		}
@@ -122,7 +122,7 @@ func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (ids []s
 				return nil, nil, err
 			}
 		}
-		if size += len(e); len(ids) > 0 && (size > s.bytes || len(ids) == s.count) {
+		if size += len(e); len(ids) > 0 && (size > r.pushBytes.limit(s.bytes) || len(ids) == s.count) {
 			break
 		}
 		ids, envelopes = append(ids, p.ID), append(envelopes, e)
@@ -140,6 +140,9 @@ func (s *pushing) skip(id string, size int, reason error) {
 // smaller changes the next batch after a refusal that is about its size or one
 // of its events, and tells whether trying at once makes sense.
 func (l *link) smaller(err error, s *pushing, ids []string, envelopes [][]byte) bool {
+	if interrupted(err) {
+		return len(ids) > 1 // the remote has lowered pushBytes (D42)
+	}
 	r, ok := errors.AsType[*Refusal](err)
 	if !ok {
 		return false
