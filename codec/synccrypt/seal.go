@@ -47,6 +47,10 @@ const createdForm = "2006-01-02T15:04:05.000Z"
 func (id *Identity) Seal(dst []byte, p *Payload, device string, created time.Time, random io.Reader) ([]byte, error) {
 	s := getScratch()
 	defer s.put()
+	var err error
+	if s.bytes, err = p.append(s.bytes[:0], &s.canon); err != nil {
+		return dst, fmt.Errorf("synccrypt: seal: %w", err)
+	}
 	out, err := id.seal(dst, s, p, device, created.UTC(), random)
 	if err != nil {
 		return dst, fmt.Errorf("synccrypt: seal: %w", err)
@@ -54,16 +58,13 @@ func (id *Identity) Seal(dst []byte, p *Payload, device string, created time.Tim
 	return out, nil
 }
 
+// seal encrypts s.bytes under the header that belongs to p.
 func (id *Identity) seal(dst []byte, s *scratch, p *Payload, device string, created time.Time, random io.Reader) ([]byte, error) {
 	if !ValidDeviceID(device) {
 		return dst, fmt.Errorf("%w: the device id is not 1 to 64 of a-z, 0-9 and -", ErrHeader)
 	}
 	if year := created.Year(); year < 0 || year > 9999 {
 		return dst, fmt.Errorf("%w: the year has more than four digits", ErrHeader)
-	}
-	var err error
-	if s.bytes, err = p.append(s.bytes[:0], &s.canon); err != nil {
-		return dst, err
 	}
 	if err := readRandom(random, s.nonce[:]); err != nil {
 		return dst, err
@@ -79,9 +80,11 @@ func (id *Identity) seal(dst []byte, s *scratch, p *Payload, device string, crea
 	start := len(s.text)
 	s.text = append(created.AppendFormat(append(s.text, '"'), createdForm), '"')
 	h.created = span{start, len(s.text)}
-	start = len(s.text)
-	s.text = append(append(append(s.text, '"'), stream[:]...), '"')
-	h.stream = span{start, len(s.text)}
+	if p.Table != "" {
+		start = len(s.text)
+		s.text = append(append(append(s.text, '"'), stream[:]...), '"')
+		h.stream = span{start, len(s.text)}
+	}
 	return id.sealParts(dst, s, &h)
 }
 

@@ -133,6 +133,11 @@ func (d *Device) upgraded(p synccrypt.Payload, plain []byte) (synccrypt.Payload,
 	if p.SchemaVersion <= 1 || !d.readable(p.SchemaVersion) {
 		return p, false
 	}
+	return wholeRow(p, plain)
+}
+
+// wholeRow reads a payload of any version that has the form of version 1.
+func wholeRow(p synccrypt.Payload, plain []byte) (synccrypt.Payload, bool) {
 	var form struct {
 		SchemaVersion      int
 		Table, ID, Op, HLC string
@@ -184,6 +189,12 @@ func (d *Device) applyDue() (rows int, err error) {
 func (d *Device) seal(id *synccrypt.Identity, row devicestore.Row) ([]byte, error) {
 	p := synccrypt.Payload{
 		SchemaVersion: row.Schema, Table: row.Table, ID: row.ID, Deleted: row.Deleted, HLC: row.HLC,
+	}
+	if row.Schema == devicestore.Carried {
+		if _, ok := wholeRow(p, row.Data); !ok {
+			p.Table = "" // no stream: compaction must not let it replace its row
+		}
+		return id.SealPlain(nil, row.Data, &p, d.store.Device(), d.o.Now(), rand.Reader)
 	}
 	if !row.Deleted {
 		p.Row = row.Data

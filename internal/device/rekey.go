@@ -95,14 +95,13 @@ func (d *Device) bringHome(ctx context.Context, progress func(Progress)) error {
 			missing = append(missing, fmt.Errorf("%s: %w", r.Relay, r.Err))
 		}
 	}
+	if err := d.store.AdoptManifests(d.reopen); err != nil {
+		return err
+	}
 	if open > 0 {
 		missing = append(missing, d.fetchMissing(ctx, progress))
 	}
-	stats, err := d.store.Stats()
-	if err == nil && stats.Deferred > 0 {
-		err = fmt.Errorf("%d events of a device whose clock is ahead, or of a newer version, are not applied yet", stats.Deferred)
-	}
-	return errors.Join(append(missing, err)...)
+	return errors.Join(missing...)
 }
 
 // changeOwner is the change itself. A crash at any point of it is finished or

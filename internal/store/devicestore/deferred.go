@@ -149,37 +149,10 @@ func (t *tx) ripen(d *due, now time.Time, schema int) (applied bool, err error) 
 	t.deferred--
 	t.deferredBytes -= int64(len(d.plain))
 	if d.err != nil {
-		if err := t.payLate(d.hlc, false); err != nil {
-			return false, err
-		}
 		return false, t.dropUnreadable(d.hlc, now)
 	}
 	t.absorb(e.ID)
-	if applied, err = t.apply(e, 0); err != nil {
-		return false, err
-	}
-	return applied, t.payLate(e.ID, applied)
-}
-
-// payLate owes an event that was deferred, and now is a row if applied is set, to
-// the relays that were forgotten or added meanwhile and did not give it since:
-// its author may not be there any more to do so (D31, D35).
-func (t *tx) payLate(hlc string, applied bool) error {
-	for i := range t.lanes {
-		l := &t.lanes[i]
-		n, err := t.Change("DELETE FROM owed_later WHERE relay = ? AND hlc = ?", l.id, hlc)
-		if err != nil {
-			return err
-		}
-		if n == 0 || !applied {
-			continue
-		}
-		if n, err = t.Change(insertOwed, l.id, hlc, t.lastChange, true); err != nil {
-			return err
-		}
-		l.owed += n
-	}
-	return nil
+	return t.apply(e, 0)
 }
 
 // NextDue tells when the first event from the future is to be applied, and

@@ -2,6 +2,7 @@ package devicestore
 
 import (
 	"database/sql"
+	"errors"
 	"fmt"
 	"time"
 
@@ -50,8 +51,8 @@ func (t *tx) forget(l *lane) error {
 // Rekey gives the device another owner (D39), in one transaction: every relay
 // is forgotten and has the old owner to close; the outbox, the seen set and the
 // streams to be compacted, which all are of the old owner, are cleared. Rows and
-// clock stay, and so does what is deferred: it is opened already, and owed to
-// every relay once it is a row. Errors: ErrOwnerChanged unless the owner is from,
+// clock stay, and so does what is deferred: it is owed to every relay
+// under the new owner (D25). Errors: ErrOwnerChanged unless the owner is from,
 // ErrTooMany when a relay has not closed the last MaxOldOwners, ErrInvalid.
 func (s *Store) Rekey(from, to string) error {
 	if !ownerForm.MatchString(to) || from == to {
@@ -61,13 +62,16 @@ func (s *Store) Rekey(from, to string) error {
 		if t.owner != from {
 			return ErrOwnerChanged
 		}
-		for _, table := range []string{"owed", "owed_later", "outbox", "seen", "purges", "garbage"} {
+		for _, table := range []string{"owed", "outbox", "seen", "purges", "garbage"} {
 			if err := t.Exec("DELETE FROM " + table); err != nil {
 				return err
 			}
 		}
 		t.outbox, t.unsealed, t.seen, t.due = 0, 0, 0, 0
 		t.owner = to
+		if err := errors.Join(t.acceptDamaged(), t.dropDeferred(earlyManifest)); err != nil {
+			return err
+		}
 		for i := range t.lanes {
 			if err := t.rekey(&t.lanes[i], from); err != nil {
 				return err

@@ -121,7 +121,7 @@ func (c *trial) addOrRemove() {
 	r := must(c.store().AddRelay(url))(c.t)
 	c.urls[r.ID] = url
 	c.m.relays[r.ID] = &modelRelay{
-		generation: 1, owed: map[string]*modelOwed{}, later: map[string]bool{}, streams: map[string]bool{},
+		generation: 1, owed: map[string]*modelOwed{}, streams: map[string]bool{},
 	}
 	c.m.seed(c.m.relays[r.ID])
 }
@@ -241,7 +241,6 @@ func (c *trial) take(id int64, p Page) {
 	m, r := &c.m, c.m.relays[id]
 	lowest := c.lowest()
 	for _, e := range p.Events {
-		delete(r.later, e.ID)
 		if r.owed[e.ID] != nil {
 			m.settle(r, e.ID)
 		}
@@ -263,6 +262,7 @@ func (c *trial) take(id int64, p Page) {
 			row.schema = 0
 		}
 		if _, there := m.deferred[e.ID]; !there {
+			row.plain = string(e.Plain)
 			m.deferred[e.ID] = row
 		}
 	}
@@ -282,11 +282,10 @@ func (c *trial) drain(id int64) {
 	wantErr(c.t, "drain", err, nil)
 	for _, hlc := range slices.Collect(maps.Keys(r.owed)) {
 		o := r.owed[hlc]
-		current := slices.ContainsFunc(slices.Collect(maps.Values(c.m.rows)), func(row modelRow) bool { return row.hlc == hlc })
 		switch {
 		case o.ack == 0 || o.ack > mark:
 			continue
-		case !current:
+		case !c.m.newest(hlc):
 		case o.tries < MaxTries:
 			o.ack, o.tries = 0, o.tries+1
 			again--
@@ -337,8 +336,8 @@ func (c *trial) due() {
 		default:
 			delete(c.m.deferred, hlc)
 			c.m.clock = max(c.m.clock, hlc)
-			row.schema = 0
-			c.m.ripen(row)
+			row.schema, row.plain = 0, ""
+			c.m.apply(row, 0)
 		}
 	}
 }

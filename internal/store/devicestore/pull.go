@@ -131,7 +131,6 @@ type intake struct {
 	lane    *lane
 	now     time.Time
 	sum     *Applied
-	late    bool             // the relay is to get what is deferred, unless it gives it
 	again   bool             // Page.Again
 	gaps    bool             // some events are missing
 	renewed bool             // the installation id was replaced during this page
@@ -143,8 +142,7 @@ type intake struct {
 
 // floor reads what all events of the page are held to.
 func (in *intake) floor() error {
-	err := in.Row(`SELECT EXISTS (SELECT 1 FROM owed_later WHERE relay = ?),
-		EXISTS (SELECT 1 FROM damaged WHERE accepted = 0)`, []any{in.lane.id}, &in.late, &in.gaps)
+	err := in.Row("SELECT EXISTS (SELECT 1 FROM damaged WHERE accepted = 0)", nil, &in.gaps)
 	if err != nil {
 		return err
 	}
@@ -164,11 +162,6 @@ func (in *intake) take(e *Event) error {
 	}
 	if owed, found := in.owed[e.ID]; found {
 		if err := in.settle(owed); err != nil { // the relay has it (V5)
-			return err
-		}
-	}
-	if in.late { // the relay has it, and needs not get it when it is due
-		if err := in.Exec("DELETE FROM owed_later WHERE relay = ? AND hlc = ?", in.lane.id, e.ID); err != nil {
 			return err
 		}
 	}

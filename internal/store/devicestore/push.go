@@ -101,8 +101,10 @@ func (s *Store) Seal(owner string, limit int, seal func(Row) ([]byte, error)) (n
 	return n, nil
 }
 
+// selectUnsealed skips carried events. Like seeds they are sealed when they are
+// pushed, so one that is too large holds up nothing else.
 const selectUnsealed = `SELECT hlc, tbl, id, deleted, data, schema FROM outbox INDEXED BY outbox_unsealed
-			WHERE envelope IS NULL AND hlc > ? ORDER BY hlc LIMIT ?`
+			WHERE envelope IS NULL AND schema != 0 AND hlc > ? ORDER BY hlc LIMIT ?`
 
 func (s *Store) unsealed(after string, limit int) (rows []Row, err error) {
 	size := 0

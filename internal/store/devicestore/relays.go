@@ -47,10 +47,7 @@ const (
 	// such.
 	seedRows = `INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries)
 		SELECT ?, hlc, change, NOT EXISTS (SELECT 1 FROM outbox o WHERE o.hlc = rows.hlc), 0, 0 FROM rows`
-	// seedDeferred remembers which deferred events a relay was not seen to have: it
-	// is owed them once they are rows.
-	seedDeferred = "INSERT OR IGNORE INTO owed_later (relay, hlc) SELECT ?, hlc FROM deferred"
-	seedBlobs    = `INSERT OR IGNORE INTO blobs (relay, blob)
+	seedBlobs = `INSERT OR IGNORE INTO blobs (relay, blob)
 		SELECT ?, id FROM rows WHERE tbl = '` + BlobTable + `' AND deleted = 0`
 )
 
@@ -137,8 +134,7 @@ func (s *Store) AddRelay(url string) (Relay, error) {
 	return s.Relay(id)
 }
 
-// seedLane owes the relay all rows and blobs besides what it is owed, and what
-// is deferred once that is applied.
+// seedLane owes the relay all rows, deferred events and blobs.
 func (t *tx) seedLane(l *lane) error {
 	n, err := t.Change(seedRows, l.id)
 	if err != nil {
@@ -146,7 +142,7 @@ func (t *tx) seedLane(l *lane) error {
 	}
 	l.owed += n
 	if t.deferred > 0 {
-		if err := t.Exec(seedDeferred, l.id); err != nil {
+		if err := t.carryDeferred(l); err != nil {
 			return err
 		}
 	}
@@ -167,7 +163,7 @@ func (s *Store) RemoveRelay(url string) error {
 		if err != nil {
 			return err
 		}
-		for _, table := range []string{"owed", "owed_later", "blobs", "purges", "garbage", "refusals", "old_owners"} {
+		for _, table := range []string{"owed", "blobs", "purges", "garbage", "refusals", "old_owners"} {
 			if err := t.Exec("DELETE FROM "+table+" WHERE relay = ?", id); err != nil {
 				return err
 			}

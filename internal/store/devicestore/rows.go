@@ -46,7 +46,7 @@ type Edit struct {
 
 const (
 	insertOutbox = "INSERT INTO outbox (hlc, tbl, id, deleted, data, schema) VALUES (?, ?, ?, ?, ?, ?)"
-	insertOwed   = "INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries) VALUES (?, ?, ?, ?, 0, 0)"
+	insertOwed   = insertOwedAs + "VALUES (?1, ?2, ?3, ?4 AND NOT EXISTS (SELECT 1 FROM outbox WHERE hlc = ?2), 0, 0)"
 	selectRow    = "SELECT change, hlc, deleted, schema FROM rows WHERE tbl = ? AND id = ?"
 	insertRow    = "INSERT INTO rows (change, tbl, id, hlc, deleted, data, schema) VALUES (?, ?, ?, ?, ?, ?, ?)"
 	updateRow    = "UPDATE rows SET change = ?, hlc = ?, deleted = ?, data = ?, schema = ? WHERE change = ?"

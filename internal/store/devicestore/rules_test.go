@@ -18,6 +18,7 @@ type model struct {
 
 type modelRow struct {
 	id, hlc, data string // data "" is a tombstone
+	plain         string // of one deferred
 	schema        int    // of one deferred, 0 for one of the future
 }
 
@@ -26,7 +27,6 @@ type modelRelay struct {
 	generation int64
 	acks       int64
 	owed       map[string]*modelOwed
-	later      map[string]bool // deferred ids that it is owed once they are rows
 	withheld   int64
 	streams    map[string]bool
 }
@@ -59,7 +59,7 @@ func (m *model) replace(row modelRow, local bool, from int64) {
 			continue
 		}
 		delete(r.owed, old.hlc)
-		if !local && id != from {
+		if !local && id != from && r.owed[row.hlc] == nil {
 			r.owed[row.hlc] = &modelOwed{}
 		}
 	}
@@ -72,15 +72,13 @@ func (m *model) apply(row modelRow, from int64) (applied bool) {
 	return applied
 }
 
-// ripen applies a row that was deferred.
-func (m *model) ripen(row modelRow) {
-	applied := m.apply(row, 0)
-	for _, r := range m.relays {
-		if r.later[row.hlc] && applied {
-			r.owed[row.hlc] = &modelOwed{}
-		}
-		delete(r.later, row.hlc)
+// newest reports whether hlc is a row, or a carried event that nothing replaces.
+func (m *model) newest(hlc string) bool {
+	if e := m.outbox[hlc]; e.plain != "" {
+		newer := func(o modelRow) bool { return o.id == e.id && o.hlc > hlc }
+		return !newer(m.rows[e.id]) && !slices.ContainsFunc(slices.Collect(maps.Values(m.deferred)), newer)
 	}
+	return slices.ContainsFunc(slices.Collect(maps.Values(m.rows)), func(row modelRow) bool { return row.hlc == hlc })
 }
 
 func (m *model) settle(r *modelRelay, hlc string) {
@@ -94,8 +92,14 @@ func (m *model) settle(r *modelRelay, hlc string) {
 }
 
 func (m *model) seed(r *modelRelay) {
-	for hlc := range m.deferred {
-		r.later[hlc] = true
+	for hlc, e := range m.deferred {
+		if hlc <= m.rows[e.id].hlc {
+			continue
+		}
+		if _, there := m.outbox[hlc]; !there {
+			m.outbox[hlc] = modelRow{id: e.id, hlc: hlc, data: e.plain, plain: e.plain}
+		}
+		r.owed[hlc] = &modelOwed{}
 	}
 	for _, row := range m.rows {
 		if r.owed[row.hlc] == nil {

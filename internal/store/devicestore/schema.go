@@ -126,7 +126,7 @@ CREATE TABLE old_owners (
 	owner TEXT NOT NULL,
 	PRIMARY KEY (relay, owner)
 ) WITHOUT ROWID;
-`, versionTables + clockTables + damagedTables + installTables + garbageTables}}
+`, versionTables + clockTables + carryTables + damagedTables + installTables + garbageTables}}
 
 // version tells how the file was made: 0 for one that has no tables yet, as an
 // interrupted Create leaves it.

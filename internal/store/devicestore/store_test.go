@@ -176,7 +176,7 @@ func verify(t testing.TB, s *Store) {
 			"SELECT count(*) FROM purges":                               st.due,
 			"SELECT coalesce(max(change), 0) > ? FROM rows":             0,
 			"SELECT count(*) FROM rows WHERE hlc > ?":                   0,
-			"SELECT count(*) FROM outbox WHERE hlc > ?":                 0,
+			"SELECT count(*) FROM outbox WHERE schema > 0 AND hlc > ?":  0,
 			"SELECT count(*) FROM rows WHERE deleted <> (data IS NULL)": 0,
 			"SELECT count(*) FROM relays r WHERE owed <> (SELECT count(*) FROM owed o WHERE o.relay = r.id AND ack = 0)":               0,
 			"SELECT count(*) FROM relays r WHERE unseen <> (SELECT count(*) FROM owed o WHERE o.relay = r.id AND ack > 0)":             0,
