@@ -71,9 +71,9 @@ func (a *app) deviceCommand() *cli.Command {
 			a.deviceAttachCommand(), a.deviceFetchCommand(),
 			a.deviceSyncCommand(), a.deviceWatchCommand(), a.deviceStatusCommand(), a.deviceDamagedCommand(),
 			a.deviceExportCommand(), a.devicePurgeCommand(), a.deviceRekeyCommand(),
-			a.deviceSchemaCommand(),
+			a.deviceSchemaCommand(), a.deviceRepairClockCommand(),
 		},
-		Action: sayWhichCommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, purge or rekey"),
+		Action: sayWhichCommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, repair-clock, purge or rekey"),
 	}
 }
 

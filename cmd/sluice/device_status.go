@@ -27,6 +27,9 @@ No relay is asked: it is what the last exchange left. A relay is
                 sync at once
    reseeding    it lost its data and gets everything again
    incomplete   events are missing: see "sluice device damaged --help"
+   deferred     some events wait for their time, or for a higher schema version
+   clock ahead  other devices defer this one's edits: see "sluice device
+                repair-clock --help"
    closed       the owner is closed there: see "sluice device rekey --help"
 
 Refused are events that were not applied: of another owner, changed on the way, or
@@ -74,6 +77,7 @@ type deviceStatus struct {
 	Missing      int64         `json:"missing"`
 	Deferred     int64         `json:"deferred"`
 	NextDue      *time.Time    `json:"nextDue,omitempty"`
+	AheadUntil   *time.Time    `json:"clockAheadUntil,omitempty"`
 	Relays       []relayStatus `json:"relays"`
 }
 
@@ -113,7 +117,8 @@ type refusedText struct {
 func statusFrom(dir string, of device.Status) deviceStatus {
 	s := deviceStatus{
 		Directory: dir, Owner: of.Owner, Device: of.Device, Installation: of.Installation, Rows: of.Rows, Deleted: of.Tombstones,
-		Pending: of.Pending, Missing: of.Missing, Deferred: of.Deferred, NextDue: known(of.NextDue), Relays: []relayStatus{},
+		Pending: of.Pending, Missing: of.Missing, Deferred: of.Deferred, NextDue: known(of.NextDue), AheadUntil: known(of.AheadUntil),
+		Relays: []relayStatus{},
 	}
 	for _, r := range of.Relays {
 		relay := relayStatus{
@@ -164,6 +169,9 @@ func (s deviceStatus) text(look render.Options, now time.Time) []byte {
 	if s.Deferred > 0 {
 		line(render.Yellow, "deferred", "%d, %s", s.Deferred, s.deferredText())
 	}
+	if s.AheadUntil != nil {
+		line(render.Alarm, "clock", "other devices defer this one's edits until %s: \"sluice device repair-clock\"", timeText(s.AheadUntil))
+	}
 	if len(s.Relays) == 0 {
 		line(render.Yellow, "relay", "none: \"sluice device relay add URL\"")
 	}
@@ -185,9 +193,9 @@ func (s deviceStatus) text(look render.Options, now time.Time) []byte {
 // deferredText says until when the deferred events wait.
 func (s deviceStatus) deferredText() string {
 	if s.NextDue == nil {
-		return "until a newer version of this program"
+		return `until a newer version of this program or a higher "sluice device schema"`
 	}
-	return "the next until " + timeText(s.NextDue)
+	return "the next until " + timeText(s.NextDue) + `; a clock is or was wrong: see "sluice device repair-clock --help"`
 }
 
 // style is the colour of a relay's line.

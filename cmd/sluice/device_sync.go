@@ -112,7 +112,7 @@ func reportText(relay device.RelayReport) string {
 	for _, of := range []struct {
 		n    int64
 		what string
-	}{{relay.Deferred, "for later"}, {relay.Refused, "refused"}, {relay.Missing, "missing"}} {
+	}{{relay.Restamped, "restamped"}, {relay.Deferred, "for later"}, {relay.Refused, "refused"}, {relay.Missing, "missing"}} {
 		if of.n > 0 {
 			text += fmt.Sprintf(", %s %d", of.what, of.n)
 		}
@@ -128,16 +128,17 @@ func reportText(relay device.RelayReport) string {
 
 // relayReport is what a sync did with one relay, as --json prints it.
 type relayReport struct {
-	URL      string `json:"url"`
-	OK       bool   `json:"ok"`
-	Pushed   int64  `json:"pushed"`
-	Pulled   int64  `json:"pulled"`
-	Rows     int64  `json:"rows"`
-	Deferred int64  `json:"deferred"`
-	Refused  int64  `json:"refused"`
-	Missing  int64  `json:"missing"`
-	Reseeded bool   `json:"reseeded"`
-	Error    string `json:"error,omitempty"`
+	URL       string `json:"url"`
+	OK        bool   `json:"ok"`
+	Pushed    int64  `json:"pushed"`
+	Pulled    int64  `json:"pulled"`
+	Rows      int64  `json:"rows"`
+	Deferred  int64  `json:"deferred"`
+	Restamped int64  `json:"restamped,omitempty"`
+	Refused   int64  `json:"refused"`
+	Missing   int64  `json:"missing"`
+	Reseeded  bool   `json:"reseeded"`
+	Error     string `json:"error,omitempty"`
 }
 
 // reportOf is a report as --json prints it.
@@ -146,7 +147,7 @@ func reportOf(report device.Report) any {
 	for _, of := range report.Relays {
 		relay := relayReport{
 			URL: of.Relay, OK: of.Err == nil, Pushed: of.Pushed, Pulled: of.Pulled, Rows: of.Rows,
-			Deferred: of.Deferred, Refused: of.Refused, Missing: of.Missing, Reseeded: of.Reseeded,
+			Deferred: of.Deferred, Restamped: of.Restamped, Refused: of.Refused, Missing: of.Missing, Reseeded: of.Reseeded,
 		}
 		if of.Err != nil {
 			relay.Error = of.Err.Error()

@@ -16,7 +16,8 @@ func TestScratchIsBounded(t *testing.T) {
 		fmt.Fprintf(&many, `"%d":0,`, 99_999-i)
 	}
 	p := Payload{SchemaVersion: 1, Table: "todo", ID: "1", HLC: someHLC, Row: []byte(`{` + many.String() + `"":0}`)}
-	if _, err := id.seal(nil, s, &p, "a", someTime, nil); err != nil {
+	var err error
+	if s.bytes, err = p.append(s.bytes, &s.canon); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := s.parse([]byte(`{"x":"` + strings.Repeat("x", MaxEnvelopeBytes) + `"}`)); !errors.Is(err, ErrEnvelope) {

@@ -28,6 +28,9 @@ func (l *link) check(ctx context.Context) (s standing, err error) {
 		return s, err
 	}
 	s.waits, l.well = err == nil && h.waits(), err == nil && h.OK
+	if err := l.checkClock(h.ServerTime); err != nil {
+		return s, err
+	}
 	a, err := r.status(ctx)
 	if _, unknown := refused(err, http.StatusNotFound); unknown {
 		s.doubt = rel.Cursor != "" || rel.Acked

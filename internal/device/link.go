@@ -30,6 +30,9 @@ type link struct {
 	well     bool  // /health said at the last check that this is a relay and well
 	guard    guard
 	learned  limits
+
+	horizon      string // event ids below it may be pushed without asking for the time
+	clockWarning string // the last one logged
 }
 
 // limits are what a relay was found to take in one push, until they are tried
@@ -87,6 +90,9 @@ func (l *link) blobs(ctx context.Context, atOnce bool) error {
 // rows (D36), and a re-key that is under way (D39), if the relay was pulled
 // from.
 func (l *link) tidy(ctx context.Context, pulled bool) error {
+	if err := l.scrub(ctx); err != nil {
+		return err
+	}
 	if err := l.compact(ctx); err != nil || !pulled {
 		return err
 	}

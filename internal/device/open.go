@@ -179,6 +179,9 @@ func (d *Device) reopen(plain []byte) (devicestore.Event, error) {
 // applyDue applies what was deferred and can be applied now (D20).
 func (d *Device) applyDue() (rows int, err error) {
 	version, err := d.SchemaVersion()
+	if err == nil {
+		err = d.store.ApplyRetractions()
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -65,6 +65,9 @@ func (l *link) newPushing() pushing {
 // push brings the relay everything that it is owed (D31). Events that it
 // refuses by themselves are left out, and the error tells of the last one.
 func (l *link) push(ctx context.Context) error {
+	if err := l.scrub(ctx); err != nil {
+		return err
+	}
 	s := l.newPushing()
 	for {
 		if sealed, err := l.d.sealAll(); err != nil {
@@ -79,6 +82,11 @@ func (l *link) push(ctx context.Context) error {
 		owed, err := l.d.store.Owed(l.relay, s.count+len(s.stuck), int64(r.pushBytes.limit(s.bytes)+s.stuckBytes))
 		if err != nil {
 			return local(err)
+		}
+		if ok, err := l.release(ctx, r, owed); err != nil {
+			return err
+		} else if !ok {
+			continue
 		}
 		ids, envelopes, err := l.batch(r, owed, &s)
 		if err != nil {
@@ -176,30 +184,18 @@ func (l *link) smaller(err error, s *pushing, ids []string, envelopes [][]byte) 
 	return false
 }
 
-// compact brings the relay the streams of purged rows (D36). An owner that it
-// does not know has none.
+// compact brings the relay the streams of purged rows (D36).
 func (l *link) compact(ctx context.Context) error {
-	limit := maxCompact
 	for {
 		_, r, err := l.open()
 		if err != nil {
 			return err
 		}
-		streams, err := l.d.store.Purges(l.relay, limit)
+		streams, err := l.d.store.Purges(l.relay, maxCompact)
 		if err != nil || len(streams) == 0 {
 			return local(err)
 		}
-		err = r.compact(ctx, streams)
-		if f, ok := errors.AsType[*Refusal](err); ok {
-			switch {
-			case f.Code == "too_many_streams" && len(streams) > 1:
-				limit = len(streams) / 2
-				continue
-			case f.Code == "unknown_owner":
-				err = nil
-			}
-		}
-		if err != nil {
+		if err := purgeStreams(ctx, r, streams); err != nil {
 			return err
 		}
 		if err := l.d.store.Purged(l.relay, streams); err != nil {
@@ -207,4 +203,21 @@ func (l *link) compact(ctx context.Context) error {
 		}
 		l.tell("compact", int64(len(streams)), 0)
 	}
+}
+
+// purgeStreams deletes streams at a relay, in parts if it refuses so many. An
+// owner that it does not know has none.
+func purgeStreams(ctx context.Context, r *remote, streams []string) error {
+	for limit := len(streams); len(streams) > 0; limit = min(limit, len(streams)) {
+		err := r.compact(ctx, streams[:limit])
+		switch f, isRefusal := errors.AsType[*Refusal](err); {
+		case err == nil, isRefusal && f.Code == "unknown_owner":
+			streams = streams[limit:]
+		case isRefusal && f.Code == "too_many_streams" && limit > 1:
+			limit /= 2
+		default:
+			return err
+		}
+	}
+	return nil
 }

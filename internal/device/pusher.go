@@ -147,6 +147,9 @@ func (l *link) untidy() (bool, error) {
 	if err != nil || len(streams) > 0 {
 		return err == nil, err
 	}
+	if list, err := l.d.store.Scrubs(l.relay, 1); err != nil || len(list) > 0 {
+		return err == nil, err
+	}
 	owners, err := l.d.store.OldOwners(l.relay)
 	return len(owners) > 0, err
 }

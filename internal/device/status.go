@@ -13,6 +13,8 @@ const (
 	StateBackingOff = "backing off" // pushes or pulls wait, see the lanes
 	StateReseeding  = "reseeding"   // it lost the owner and gets every row anew (D35)
 	StateIncomplete = "incomplete"  // events are missing (D41)
+	StateClockAhead = "clock ahead" // other devices defer this one's edits: see RepairClock
+	StateDeferred   = "deferred"    // everything was exchanged, but some events cannot be applied yet
 	StateClosed     = "closed"      // it has closed the owner: re-key (D34)
 )
 
@@ -47,6 +49,9 @@ type Status struct {
 	Rows, Tombstones int64
 	// Installation is the id in the event ids that the device creates (D15).
 	Installation string
+	// AheadUntil is when other devices will apply this one's edits. It is zero
+	// unless the clock needs RepairClock.
+	AheadUntil time.Time
 	// Pending is how many events some relay has not given back yet.
 	Pending int64
 	// Missing counts the damaged and withheld events that are not accepted.
@@ -81,6 +86,9 @@ func (d *Device) Status() (Status, error) {
 	} else if some {
 		s.NextDue = due
 	}
+	if s.AheadUntil, err = d.store.AheadUntil(); err != nil {
+		return Status{}, err
+	}
 	if s.Missing, err = d.store.Missing(); err != nil {
 		return Status{}, err
 	}
@@ -94,7 +102,7 @@ func (d *Device) Status() (Status, error) {
 	}
 	for _, rel := range relays {
 		r := RelayStatus{
-			URL: rel.URL, State: d.state(rel), Owed: rel.Owed, Unseen: rel.Unseen, Blobs: rel.Blobs,
+			URL: rel.URL, State: d.state(rel, &s), Owed: rel.Owed, Unseen: rel.Unseen, Blobs: rel.Blobs,
 			Push: rel.Push, Pull: rel.Pull, BlobPause: d.blobLane(rel.ID), SyncedAt: rel.SyncedAt, Reseeds: rel.Reseeds,
 			UsedBytes: rel.UsedBytes, QuotaBytes: rel.QuotaBytes, Missing: rel.Missing,
 		}
@@ -109,7 +117,7 @@ func (d *Device) Status() (Status, error) {
 }
 
 // state puts what matters most first.
-func (d *Device) state(rel devicestore.Relay) string {
+func (d *Device) state(rel devicestore.Relay, s *Status) string {
 	switch {
 	case rel.Closed:
 		return StateClosed
@@ -119,8 +127,12 @@ func (d *Device) state(rel devicestore.Relay) string {
 		return StateReseeding
 	case rel.Missing > 0:
 		return StateIncomplete
+	case !s.AheadUntil.IsZero():
+		return StateClockAhead
 	case rel.Owed > 0, rel.Unseen > 0, rel.Blobs > 0, rel.SyncedAt.IsZero():
 		return StatePending
+	case s.Deferred > 0:
+		return StateDeferred
 	}
 	return StateSynced
 }

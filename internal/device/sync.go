@@ -42,6 +42,10 @@ type RelayReport struct {
 	Pushed, Pulled, Rows, Refused, Deferred int64
 	// Missing is RelayStatus.Missing after the Sync.
 	Missing int64
+	// Restamped counts unsent rows from the future that got the present time.
+	// ClockConfirmed reports whether the relay's clock agrees with ours (D22).
+	Restamped      int64
+	ClockConfirmed bool
 	// Reseeded tells that the relay had lost the owner (D35).
 	Reseeded bool
 	Err      error

@@ -1,4 +1,148 @@
 package devicestore
 
-// clockTables is the part of format version 2 for the clock.
-const clockTables = ``
+import (
+	"database/sql"
+	"errors"
+	"time"
+)
+
+// clockTables is the part of format version 2 for wrong clocks. In a version 1
+// file, only the events without an envelope are known to be unsent.
+const clockTables = `
+ALTER TABLE state ADD COLUMN shared_hlc TEXT NOT NULL DEFAULT '';
+ALTER TABLE state ADD COLUMN agreed_at INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE state ADD COLUMN clock_ahead INTEGER NOT NULL DEFAULT 0;
+ALTER TABLE state ADD COLUMN retractions_change INTEGER NOT NULL DEFAULT 0;
+UPDATE state SET shared_hlc = (SELECT coalesce(max(hlc), '') FROM ` + knownIDs + `
+	WHERE hlc <= last_hlc AND hlc NOT IN (SELECT hlc FROM outbox WHERE envelope IS NULL));
+CREATE TABLE scrubs (
+	relay INTEGER NOT NULL,
+	tbl TEXT NOT NULL,
+	id TEXT NOT NULL,
+	retraction TEXT NOT NULL,
+	PRIMARY KEY (relay, tbl, id)
+) WITHOUT ROWID;
+`
+
+// knownIDs is a subquery of the event ids that the device remembers.
+const knownIDs = "(SELECT hlc FROM rows UNION ALL SELECT hlc FROM seen UNION ALL SELECT hlc FROM outbox)"
+
+// horizon separates event ids: those above it are more than MaxAhead past now.
+func horizon(now time.Time) string { return before(now.Add(MaxAhead).UnixMilli() + 1) }
+
+// ClocksAgree reports whether two readings are within MaxAhead of each other.
+func ClocksAgree(a, b time.Time) bool { return a.Sub(b).Abs() <= MaxAhead }
+
+// ClockCheck is the result of CheckClock.
+type ClockCheck struct {
+	Horizon   string // event ids below it are not from the future
+	Restamped int    // rows that got a new HLC
+	Ahead     bool   // events from the future have left the device: see RepairClock
+}
+
+// CheckClock compares the device's HLC with the time of a relay, and restamps
+// the edits from the future if none of them has left the device (D22).
+func (s *Store) CheckClock(wall, relay time.Time) (c ClockCheck, err error) {
+	err = s.write(func(t *tx) error {
+		now := t.trustedTime(wall, relay)
+		c.Horizon = horizon(now)
+		c.Ahead = t.sharedHLC > c.Horizon
+		if t.clockAhead = c.Ahead; c.Ahead || t.lastHLC < c.Horizon {
+			return nil
+		}
+		c.Restamped, err = t.restamp(now)
+		return err
+	})
+	return c, err
+}
+
+// trustedTime chooses between the two clocks. The relay wins a disagreement,
+// unless it claims a time before one on which two clocks have agreed. A relay
+// that is ahead does no harm, because stamps only ever move back.
+func (t *tx) trustedTime(wall, relay time.Time) time.Time {
+	agreed := fromSavedForm(t.agreedAt)
+	switch {
+	case ClocksAgree(wall, relay):
+		if wall.Sub(agreed).Abs() > time.Minute { // saves most syncs a commit
+			t.agreedAt = inSavedForm(wall)
+		}
+		return wall
+	case relay.Before(agreed.Add(-MaxAhead)):
+		return time.UnixMilli(max(wall.UnixMilli(), t.agreedAt))
+	}
+	return relay
+}
+
+// restamp sets the clock back to the last event that is not from the future,
+// and writes the rows from the future again, in their order. Their earlier
+// versions leave the outbox.
+func (t *tx) restamp(now time.Time) (rows int, err error) {
+	limit := horizon(now)
+	if err := t.dropOwed("hlc > ? AND hlc NOT IN (SELECT hlc FROM outbox WHERE schema = 0)", limit); err != nil {
+		return 0, err
+	}
+	if err := t.Row("SELECT coalesce(max(hlc), '') FROM "+knownIDs+" WHERE hlc < ?", []any{limit}, &t.lastHLC); err != nil {
+		return 0, err
+	}
+	t.lastHLC = max(t.lastHLC, t.sharedHLC)
+	for after, end := int64(0), t.lastChange; ; rows++ {
+		old, err := t.rewrite(now, "change > ? AND change <= ? AND hlc > ? ORDER BY change", after, end, limit)
+		if err != nil || old == 0 {
+			return rows, err
+		}
+		after = old
+	}
+}
+
+// rewrite publishes the first row that meets an SQL condition under a new HLC.
+// It returns the number that the row had, 0 if there is no such row.
+func (t *tx) rewrite(now time.Time, where string, args ...any) (change int64, err error) {
+	var r Row
+	err = t.Rows(rowColumns+"WHERE "+where+" LIMIT 1", args, func(rows *sql.Rows) error {
+		r, err = scanRow(rows)
+		return err
+	})
+	if change = r.Change; err != nil || change == 0 {
+		return 0, err
+	}
+	return change, t.publish(r, &r, now)
+}
+
+// dropOwed stops owing the events that meet an SQL condition.
+func (t *tx) dropOwed(where string, args ...any) error {
+	n, err := t.Change("DELETE FROM owed WHERE "+where, args...)
+	if err != nil || n == 0 {
+		return err
+	}
+	for i := range t.lanes {
+		l := &t.lanes[i]
+		err = errors.Join(err, t.Row("SELECT count(*) FILTER (WHERE ack = 0), count(*) FILTER (WHERE ack > 0) FROM owed WHERE relay = ?",
+			[]any{l.id}, &l.owed, &l.unseen))
+	}
+	return errors.Join(err, t.tidy())
+}
+
+// Release records that the events up to an id are about to be pushed to a relay,
+// so that CheckClock leaves them alone. It reports false if the relay is no
+// longer owed that event: another process may have restamped it.
+func (s *Store) Release(relay int64, id string) (owed bool, err error) {
+	err = s.write(func(t *tx) error {
+		err := t.Row("SELECT count(*) FROM owed WHERE relay = ? AND hlc = ?", []any{relay, id}, &owed)
+		if owed {
+			t.sharedHLC = max(t.sharedHLC, id)
+		}
+		return err
+	})
+	return owed, err
+}
+
+// AheadUntil returns the time of the device's HLC if the last CheckClock found
+// that it needs RepairClock, and the zero time otherwise.
+func (s *Store) AheadUntil() (time.Time, error) {
+	st, err := s.state()
+	if err != nil || !st.clockAhead {
+		return time.Time{}, err
+	}
+	h, err := st.clock()
+	return fromSavedForm(h.Millis), err
+}

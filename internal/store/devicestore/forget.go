@@ -62,7 +62,7 @@ func (s *Store) Rekey(from, to string) error {
 		if t.owner != from {
 			return ErrOwnerChanged
 		}
-		for _, table := range []string{"owed", "outbox", "seen", "purges", "garbage"} {
+		for _, table := range []string{"owed", "outbox", "seen", "purges", "scrubs", "garbage"} {
 			if err := t.Exec("DELETE FROM " + table); err != nil {
 				return err
 			}

@@ -170,6 +170,9 @@ func (in *intake) take(e *Event) error {
 			return err
 		}
 	}
+	if skip, err := in.skipRetracted(e); err != nil || skip {
+		return err
+	}
 	if in.had[e.ID] {
 		in.sum.Seen++
 		return in.noteSkipped(e)
@@ -200,7 +203,9 @@ func (t *tx) apply(e *Event, from int64) (bool, error) {
 		return false, err
 	}
 	if old.HLC >= e.ID {
-		return false, t.noteSkipped(e)
+		if r, err := t.retractionOf(old.HLC); r == nil { // any event replaces a retracted one
+			return false, errors.Join(err, t.noteSkipped(e))
+		}
 	}
 	r := Row{Key: e.Key, HLC: e.ID, Deleted: e.Deleted, Data: e.Data, Schema: max(e.Schema, 1)}
 	if err := t.put(old, &r); err != nil {

@@ -242,6 +242,6 @@ func (s *Store) Acknowledge(id, generation int64, ids []string) error {
 			l.owed -= n
 			l.unseen += n
 		}
-		return nil
+		return t.dropOwed("relay = ? AND ack = ? AND tries = ?", id, l.acks, resend)
 	})
 }

@@ -163,7 +163,7 @@ func (s *Store) RemoveRelay(url string) error {
 		if err != nil {
 			return err
 		}
-		for _, table := range []string{"owed", "blobs", "purges", "garbage", "refusals", "old_owners"} {
+		for _, table := range []string{"owed", "blobs", "purges", "scrubs", "garbage", "refusals", "old_owners"} {
 			if err := t.Exec("DELETE FROM "+table+" WHERE relay = ?", id); err != nil {
 				return err
 			}

@@ -19,13 +19,19 @@ type state struct {
 	live, tombstones            int64
 	deferred, deferredBytes     int64
 	seen, outbox, unsealed, due int64 // due: streams to be compacted
+
+	sharedHLC         string // greatest HLC that was absorbed or released; edits above it are unsent
+	agreedAt          int64  // when this clock and a relay's last agreed, in Unix milliseconds
+	clockAhead        bool   // sharedHLC was in the future at the last CheckClock
+	retractionsChange int64  // retractions up to this change were applied
 }
 
 func (st *state) load(c *sqldb.Conn) error {
 	err := c.Row(`SELECT owner, device, last_hlc, last_change, live, tombstones, deferred, deferred_bytes,
-		seen, outbox, unsealed, purges, schema FROM state`, nil, &st.owner, &st.device, &st.lastHLC, &st.lastChange,
+		seen, outbox, unsealed, purges, schema, shared_hlc, agreed_at, clock_ahead, retractions_change FROM state`, nil,
+		&st.owner, &st.device, &st.lastHLC, &st.lastChange,
 		&st.live, &st.tombstones, &st.deferred, &st.deferredBytes, &st.seen, &st.outbox, &st.unsealed, &st.due,
-		&st.schema)
+		&st.schema, &st.sharedHLC, &st.agreedAt, &st.clockAhead, &st.retractionsChange)
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("%w: it has no state", ErrUnreadable)
 	}
@@ -35,9 +41,9 @@ func (st *state) load(c *sqldb.Conn) error {
 func (st *state) save(c *sqldb.Conn) error {
 	return c.Exec(`UPDATE state SET owner = ?, last_hlc = ?, last_change = ?, live = ?, tombstones = ?,
 		deferred = ?, deferred_bytes = ?, seen = ?, outbox = ?, unsealed = ?, purges = ?,
-		schema = ?`, st.owner, st.lastHLC,
+		schema = ?, shared_hlc = ?, agreed_at = ?, clock_ahead = ?, retractions_change = ?`, st.owner, st.lastHLC,
 		st.lastChange, st.live, st.tombstones, st.deferred, st.deferredBytes, st.seen, st.outbox, st.unsealed, st.due,
-		st.schema)
+		st.schema, st.sharedHLC, st.agreedAt, st.clockAhead, st.retractionsChange)
 }
 
 // clock is the last HLC, which nothing in rows is above (V3).
@@ -83,6 +89,8 @@ type tx struct {
 	state
 	lanes []lane
 	known map[Key]Row // rows that were read ahead, without data; nil where none are
+
+	retracting []retraction // nil until retractions has read them
 }
 
 // write runs f in one transaction of its own, all or nothing, which is on the
@@ -158,6 +166,7 @@ func (t *tx) owing() bool {
 // absorb moves the clock to an event of another device (D20).
 func (t *tx) absorb(hlc string) {
 	t.lastHLC = max(t.lastHLC, hlc)
+	t.sharedHLC = max(t.sharedHLC, hlc)
 }
 
 // state reads the clock and the counts.

@@ -52,7 +52,7 @@ func VersionOf(table string, app int) int {
 	return max(app, 1)
 }
 
-func formatTable(table string) bool { return table == BlobTable }
+func formatTable(table string) bool { return table == BlobTable || table == RetractionTable }
 
 const selectDeferredSchema = "SELECT coalesce(max(schema), 0) FROM deferred WHERE tbl = ? AND id = ? AND hlc > ?"
 

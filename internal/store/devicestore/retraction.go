@@ -1,0 +1,147 @@
+package devicestore
+
+import (
+	"database/sql"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/synccrypt"
+)
+
+// RetractionTable is the table whose rows withdraw events that carry a wrong
+// time (D24).
+const RetractionTable = "sluice.retraction"
+
+const (
+	// maxRetractions bounds the retractions that a device obeys.
+	maxRetractions = 1000
+	// resend is the tries of an owed entry that an acknowledgement settles. The
+	// relay probably has the event behind our cursor, so no pull brings it back.
+	resend = -1
+
+	isRetraction = "tbl = '" + RetractionTable + "' AND deleted = 0"
+	// inRange is the condition for the ids from ?1 to ?2 that ?2's author wrote.
+	inRange = "hlc BETWEEN ?1 AND ?2 AND substr(hlc, 20) = substr(?2, 20)"
+)
+
+// retraction withdraws the events of one author from First to Last. Their
+// replacements are stamped at or after Since, in Unix milliseconds.
+type retraction struct {
+	First string `json:"first"`
+	Last  string `json:"last"`
+	Since int64  `json:"since"`
+
+	change int64 // of its row
+}
+
+func (r retraction) id() string { return r.First + "/" + r.Last }
+
+func (r retraction) covers(id string) bool {
+	return r.First <= id && id <= r.Last && author(id) == author(r.Last)
+}
+
+// author returns the device id in an event id, "" if it is malformed.
+func author(id string) string {
+	h, _ := synccrypt.ParseHLC(id)
+	return h.Device
+}
+
+// retractions reads the well-formed retractions, once in a transaction.
+func (t *tx) retractions() ([]retraction, error) {
+	if t.retracting != nil {
+		return t.retracting, nil
+	}
+	t.retracting = []retraction{}
+	err := t.Rows(rowColumns+"WHERE "+isRetraction+" ORDER BY id LIMIT ?", []any{maxRetractions}, func(rows *sql.Rows) error {
+		row, err := scanRow(rows)
+		r := retraction{change: row.Change}
+		if json.Unmarshal(row.Data, &r) == nil && r.id() == row.ID && author(r.First) != "" && r.covers(r.First) {
+			t.retracting = append(t.retracting, r)
+		}
+		return err
+	})
+	return t.retracting, err
+}
+
+// retractionOf returns the retraction that covers an event, or nil.
+func (t *tx) retractionOf(id string) (*retraction, error) {
+	list, err := t.retractions()
+	if i := slices.IndexFunc(list, func(r retraction) bool { return r.covers(id) }); i >= 0 {
+		return &list[i], err
+	}
+	return nil, err
+}
+
+// skipRetracted reports whether an event of the page is retracted. If so, the
+// relay missed the purge or was restored to before it, and a device that holds
+// the replacement scrubs the stream.
+func (in *intake) skipRetracted(e *Event) (bool, error) {
+	r, err := in.retractionOf(e.ID)
+	if err != nil || r == nil {
+		return false, err
+	}
+	return true, in.Exec(`INSERT OR IGNORE INTO scrubs SELECT ?3, tbl, id, ?4 FROM rows
+		WHERE tbl = ?5 AND id = ?6 AND hlc > ?7 AND NOT (`+inRange+")",
+		r.First, r.Last, in.lane.id, r.id(), e.Table, e.Key.ID, before(r.Since))
+}
+
+const selectNewRetraction = "SELECT id FROM rows WHERE " + isRetraction + " AND +change > (SELECT retractions_change FROM state WHERE one = 1) LIMIT 1"
+
+// ApplyRetractions acts on the retractions that were written or pulled since
+// the last call (D24). Without any it costs one read.
+func (s *Store) ApplyRetractions() error {
+	if fresh, err := s.texts(selectNewRetraction); err != nil || len(fresh) == 0 {
+		return err
+	}
+	return s.write(func(t *tx) error {
+		list, err := t.retractions()
+		for _, r := range list {
+			if err == nil && r.change > t.retractionsChange {
+				err = errors.Join(t.resendSince(r.Since), t.dropRetracted(r), t.rewindIfApplied(r))
+			}
+		}
+		for _, r := range list { // after all the resends, which may have owed some
+			err = errors.Join(err, t.dropOwed(inRange, r.First, r.Last))
+		}
+		t.retractionsChange = t.lastChange
+		return err
+	})
+}
+
+// resendSince owes every relay the rows that a scrub may have purged.
+func (t *tx) resendSince(millis int64) error {
+	for i := range t.lanes {
+		n, err := t.Change(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ?",
+			t.lanes[i].id, resend, before(millis))
+		if err != nil {
+			return err
+		}
+		t.lanes[i].owed += n
+	}
+	return nil
+}
+
+// dropRetracted forgets retracted events. It also drops the author's deferred events
+// before First that were in the future at the repair: they are superseded
+// versions that the repairing device did not know of.
+func (t *tx) dropRetracted(r retraction) error {
+	n, err := t.Change("DELETE FROM seen WHERE "+inRange, r.First, r.Last)
+	t.seen -= n
+	return errors.Join(err, t.dropDeferred(inRange, min(r.First, horizon(time.UnixMilli(r.Since))), r.Last))
+}
+
+// rewindIfApplied reads all relays again if retracted events have become rows
+// here, because their replacements were then skipped as older.
+func (t *tx) rewindIfApplied(r retraction) error {
+	n, err := t.Int("SELECT EXISTS (SELECT 1 FROM rows WHERE "+inRange+")", r.First, r.Last)
+	if err != nil || n == 0 {
+		return err
+	}
+	for i := range t.lanes {
+		t.lanes[i].cursor = ""
+	}
+	t.seen = 0
+	return t.Exec("DELETE FROM seen")
+}
