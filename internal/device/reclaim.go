@@ -28,6 +28,9 @@ func (l *link) reclaim(ctx context.Context, blobErr, pushErr error) error {
 // took a deletion. It does not wait until the tombstone is pushed, which may
 // need the space. A relay without the route keeps its queue until it has one.
 func (l *link) free(ctx context.Context) (freed bool, err error) {
+	if missing, err := l.d.store.Missing(); err != nil || missing > 0 {
+		return false, local(err) // a missing event may be a newer manifest
+	}
 	if err := l.d.collect(devicestore.LocalFiles, l.d.removeChunks); err != nil {
 		return false, err
 	}

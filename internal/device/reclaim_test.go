@@ -2,6 +2,7 @@ package device
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"net/http"
 	"os"
@@ -143,6 +144,23 @@ func TestNewerManifestKeepsChunks(t *testing.T) {
 			s.want(true, true)
 		})
 	}
+}
+
+func TestNothingIsFreedWhileEventsAreMissing(t *testing.T) {
+	s := shareFile(t)
+	s.write(s.a, nil, 0)
+	s.write(s.b, &s.m, time.Minute)
+	syncAll(t, s.b)
+	s.h.set(nil, func(r *http.Response) error {
+		body, err := io.ReadAll(r.Body)
+		err = errors.Join(err, r.Body.Close())
+		r.Body = io.NopCloser(bytes.NewReader(bytes.Replace(body, []byte(`"ciphertext"`), []byte(`"ciphertexx"`), 1)))
+		return err
+	})
+	if _, err := s.a.Sync(t.Context(), SyncOptions{}); !errors.Is(err, ErrMissing) {
+		t.Fatal(err)
+	}
+	s.want(true, true)
 }
 
 // TestWinningManifestIsUploadedAgain: D54.
