@@ -107,7 +107,7 @@ func refusalAdvice(r *device.Refusal) string {
 		return "the owner is closed there, by a re-key on another device: \"sluice device rekey --phrase-file FILE\" with the " +
 			"new phrase follows it, \"sluice device rekey\" makes a new owner"
 	case http.StatusRequestEntityTooLarge:
-		return "the relay has no room for it: delete rows and purge, or ask who runs it for a higher limit; what is there stays readable"
+		return "the relay has no room for it: delete files, delete rows and purge, or ask who runs it for a higher limit; what is there stays readable"
 	case http.StatusTooManyRequests:
 		return "the relay asks for a pause: it is tried again in some minutes"
 	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented:
