@@ -44,9 +44,10 @@ INSERT INTO damaged (relay, generation, page_count, key, reason, first_at)
 `
 
 const (
-	// MaxDamaged bounds the entries of missing events, and separately those of
-	// accepted ones.
-	MaxDamaged = 10_000
+	// MaxDamaged bounds the entries of missing events.
+	MaxDamaged = 1000
+	// maxAccepted bounds the entries of accepted events; the oldest are dropped.
+	maxAccepted = 10_000
 	// Unlisted is the reason of an entry that stands for any number of missing
 	// events. It is resolved by reading the relay again from the start.
 	Unlisted = "unlisted"
@@ -123,7 +124,7 @@ func (t *tx) acceptDamaged() error {
 		return err
 	}
 	return t.Exec(`DELETE FROM damaged WHERE rowid IN (
-		SELECT rowid FROM damaged ORDER BY reason = 'unlisted', rowid DESC LIMIT -1 OFFSET ?)`, MaxDamaged)
+		SELECT rowid FROM damaged ORDER BY reason = 'unlisted', rowid DESC LIMIT -1 OFFSET ?)`, maxAccepted)
 }
 
 // noteDamage records missing events, except accepted ones. r gives their relay
