@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -73,7 +74,7 @@ type damagedEvent struct {
 
 func (r *deviceRun) printDamaged(e devicestore.Damaged) error {
 	if r.cmd.Bool(flagDeviceJSON) {
-		return r.printJSONTo(damagedEvent{
+		return json.NewEncoder(r.out).Encode(damagedEvent{
 			Event: e.Event, Relay: e.Relay, Reason: e.Reason, FirstAt: e.FirstAt, Retries: e.Tries, Gone: e.Gone, Accepted: e.Accepted,
 		})
 	}
