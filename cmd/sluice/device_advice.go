@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/device"
@@ -142,6 +143,11 @@ type logLines struct{ r *deviceRun }
 
 // Write implements io.Writer.
 func (l *logLines) Write(p []byte) (int, error) {
-	l.r.say("%s", strings.TrimPrefix(strings.TrimSuffix(string(p), "\n"), slog.MessageKey+"="))
+	line := strings.TrimPrefix(strings.TrimSuffix(string(p), "\n"), slog.MessageKey+"=")
+	if quoted, err := strconv.QuotedPrefix(line); err == nil {
+		message, _ := strconv.Unquote(quoted)
+		line = message + line[len(quoted):]
+	}
+	l.r.say("%s", line)
 	return len(p), nil
 }
