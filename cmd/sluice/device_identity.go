@@ -59,6 +59,9 @@ it, unless --force. Then all rows and files are encrypted and sent again under t
 new owner. The old one is closed at a relay once that relay has all of the new: now,
 or with the next sync if it cannot be reached.
 
+Deferred events are carried over. If a lost device dated them in the future, run
+"sluice device repair-clock" afterwards.
+
 Every other device is told by its relay that the owner is closed, and follows with
 the same phrase:
 

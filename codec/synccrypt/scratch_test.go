@@ -9,7 +9,6 @@ import (
 
 // TestScratchIsBounded: memory that one large call needed does not stay.
 func TestScratchIsBounded(t *testing.T) {
-	id := identity(t, goodPhrase)
 	s := new(scratch)
 	var many strings.Builder
 	for i := range 15_000 {

@@ -1,10 +1,6 @@
 package device
 
-import (
-	"bytes"
-	"strings"
-	"testing"
-)
+import "testing"
 
 // rekey moves devices to one new owner, without force.
 func (w *timed) rekey(devices ...*Device) {
@@ -43,19 +39,14 @@ func TestD25RekeyCarriesDeferredAttachments(t *testing.T) {
 	laptop, _ := w.device("laptop")
 	server, _ := w.device("server")
 	skew(year)
-	m, err := phone.Attach(t.Context(), strings.NewReader("a photo"), "image/jpeg", "photo.jpg", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := bytesOf(1, 100)
+	m := attach(t, phone, data)
 	w.sendUnchecked(phone)
 	w.sync(server)
 	w.rekey(laptop, server)
 	w.truth.advance(2 * year)
 	w.sync(laptop, server)
 	for _, d := range []*Device{laptop, server, w.restored()} {
-		var got bytes.Buffer
-		if err := d.Fetch(t.Context(), m.BlobID, &got, nil); err != nil || got.String() != "a photo" {
-			t.Errorf("%s: %q, %v", d.DeviceID(), &got, err)
-		}
+		wantBlob(t, d, m.BlobID, data)
 	}
 }

@@ -197,7 +197,7 @@ func TestSealedForAnother(t *testing.T) {
 	d, _, _ := scripted(t, Options{})
 	row := put(t, d, "x", "1")
 	old := makeDevice(t, owner(t), "a", Options{})
-	envelope, err := old.seal(old.id.Load(), devicestore.Row{Key: row.Key, HLC: row.HLC, Data: row.Data, Schema: 1})
+	envelope, err := old.seal(old.id.Load(), row)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +207,7 @@ func TestSealedForAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := pushing{count: 10, bytes: maxPushBytes}
-	ids, envelopes, err := puller.link.batch(r, []devicestore.Pending{{ID: row.HLC, Key: row.Key, Data: row.Data, Envelope: envelope}}, &s)
+	ids, envelopes, err := puller.link.batch(r, []devicestore.Pending{{ID: row.HLC, Key: row.Key, Data: row.Data, Schema: 1, Envelope: envelope}}, &s)
 	if err != nil || len(ids) != 1 {
 		t.Fatal(ids, err)
 	}

@@ -154,7 +154,6 @@ func TestRekeyKeepsCredentialForBlobs(t *testing.T) {
 func TestRekeyRefuses(t *testing.T) {
 	h := newHouse(t)
 	key := newKey(t)
-	now := time.Now()
 	d := newTestDevice(t, key, "", h)
 	putRow(t, d, "t", "1", `{}`)
 	syncAll(t, d)
@@ -200,21 +199,9 @@ func TestRekeyRefuses(t *testing.T) {
 	f(newKey(t), ErrRekeyUnready)
 	syncAll(t, other) // brings it
 
-	// An event from the future would be lost.
-	ahead, err := Create(t.TempDir()+"/ahead", key, "ahead", Options{Now: func() time.Time { return now.Add(time.Hour) }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = ahead.Close() }()
-	if err := ahead.AddRelay(h.door.URL); err != nil {
-		t.Fatal(err)
-	}
-	putRow(t, ahead, "t", "2", `{}`)
-	syncAll(t, ahead)
-	f(newKey(t), ErrRekeyUnready)
 	next := newKey(t)
-	if err := d.Rekey(t.Context(), next, RekeyOptions{Force: true}); err != nil {
-		t.Errorf("forced: %v", err)
+	if err := d.Rekey(t.Context(), next, RekeyOptions{}); err != nil {
+		t.Errorf("with nothing in the way: %v", err)
 	}
 	wantSettled(t, d, next)
 	wantBlob(t, d, m.BlobID, bytesOf(4, 10))

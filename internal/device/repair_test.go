@@ -145,3 +145,13 @@ func TestD24FollowDropsRetractedEvents(t *testing.T) {
 	})
 	eventually(t, "the row arrives", holdsText(b, "x", "of a"))
 }
+
+func TestD23RepairKeepsAttachments(t *testing.T) {
+	w, a, b := poisoned(t, year)
+	data := bytesOf(1, 100)
+	m := attach(t, a, data)
+	w.sync(a)
+	repair(t, b, 4)
+	w.sync(a, b)
+	wantBlob(t, w.restored(), m.BlobID, data)
+}

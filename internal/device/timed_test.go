@@ -37,7 +37,7 @@ func (w *timed) RoundTrip(req *http.Request) (*http.Response, error) {
 		if w.mute.Load() {
 			at = ""
 		}
-		body := fmt.Sprintf(`{"ok":true,"features":["wait"],"serverTime":%q}`, at)
+		body := fmt.Sprintf(`{"ok":true,"features":["wait","blob-delete"],"serverTime":%q}`, at)
 		return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
 	case "/v1/streams/compact":
 		if f := w.onPurge.Swap(nil); f != nil {

@@ -227,12 +227,12 @@ func TestRekey(t *testing.T) {
 	if owner := must(s.Owner())(t); owner != "owner-2" {
 		t.Error(owner)
 	}
-	if st := must(s.Stats())(t); st != (Stats{Rows: 3, Deferred: before.Deferred, DeferredBytes: before.DeferredBytes}) || st.Deferred == 0 || must(s.state())(t).lastHLC != clock {
+	if st := must(s.Stats())(t); st != (Stats{Rows: 3, Outbox: 2, Unsealed: 2, Deferred: before.Deferred, DeferredBytes: before.DeferredBytes}) || st.Deferred == 0 || must(s.state())(t).lastHLC != clock {
 		t.Errorf("%+v", st)
 	}
 	for _, id := range []int64{a, b} {
 		r := relay(t, s, id)
-		if r.Generation != 2 || r.Cursor != "" || r.Closed || r.Push != (Lane{}) || r.Owed != 3 || r.Unseen != 0 {
+		if r.Generation != 2 || r.Cursor != "" || r.Closed || r.Push != (Lane{}) || r.Owed != 5 || r.Unseen != 0 {
 			t.Errorf("%+v", r)
 		}
 		if got := owedIDs(t, s, id); !slices.Contains(got, x) || !slices.Contains(got, y) {
@@ -247,7 +247,7 @@ func TestRekey(t *testing.T) {
 		t.Errorf("%d, %v", n, err)
 	}
 	for _, id := range []int64{a, b} {
-		if got := owedIDs(t, s, id); len(got) != 4 || !slices.Contains(got, hlcAt(0, 0, "dev-b")) {
+		if got := owedIDs(t, s, id); len(got) != 5 || !slices.Contains(got, hlcAt(0, 0, "dev-b")) {
 			t.Errorf("of the deferred: %v", got)
 		}
 	}
