@@ -295,7 +295,7 @@ func TestDeviceLog(t *testing.T) {
 	var out bytes.Buffer
 	r := &deviceRun{app: &app{stderr: &out}, cmd: &cli.Command{Name: "watch"}}
 	r.deviceLog().Warn("cannot pull", "relay", "http://127.0.0.1:1", "err", &device.Refusal{Status: 410, Code: "owner_closed"})
-	if s := out.String(); !strings.Contains(s, `"cannot pull" relay=http://127.0.0.1:1 err="the relay answers 410`) ||
+	if s := out.String(); !strings.Contains(s, `cannot pull relay=http://127.0.0.1:1 err="the relay answers 410`) ||
 		!strings.Contains(s, "rekey --phrase-file FILE") || strings.Count(s, "\n") != 1 {
 		t.Errorf("%q", s)
 	}

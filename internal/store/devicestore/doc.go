@@ -6,8 +6,8 @@
 // functions that seal and decode are passed in. It starts no goroutine, and
 // asks a clock only for when something was refused.
 //
-// Specification: the device's contract, rules D20, D21, D30 to D36, D38 and
-// D39.
+// Specification: the device's contract, rules D15, D16, D20 to D26, D30 to D36,
+// D38 to D41 and D53.
 //
 // Thread rule: any goroutine that may block may call any method of Store, and
 // several processes may have one database open. Writes take turns on one
@@ -19,7 +19,7 @@
 // with that number and not yet seen in a pull. What a relay has to get
 // otherwise, since it is new or was wiped, is a current row; such an entry is a
 // seed and has the row's number only, so that 100,000 of them are one
-// statement.
+// statement. Deferred events that such a relay needs are copied into outbox.
 //
 // Invariants:
 //
@@ -30,7 +30,8 @@
 //     database says. Nothing read before counts, since another process may
 //     write.
 //   - V3: last_hlc is at least the HLC of every row, and of every event written
-//     here. It never goes down (D20, D21), so no event id is given twice.
+//     here. It goes below shared_hlc only together with a new installation id
+//     (D21 to D23), so no relay sees one event id for two edits.
 //   - V4: an entry of owed is a seed, and then a row has its number and HLC; or
 //     its event is in outbox, and every event there is owed to some relay.
 //   - V5: an event counts as delivered to a relay when a pull brought it back;
@@ -40,7 +41,9 @@
 //     what order does not matter (D32, D38).
 //   - V7: seen, deferred, refusals, relays, purges and old owners are bounded,
 //     as is every list that is returned, in count and in bytes. rows, outbox,
-//     owed and blobs are as large as what the user wrote.
+//     owed, scrubs and blobs are as large as what the user wrote.
 //   - V8: the counts of state and relays are those of the tables, changed in
 //     the same transaction.
+//   - V9: a cursor never passes a damaged event without an entry in damaged: its
+//     own, or the relay's Unlisted entry.
 package devicestore
