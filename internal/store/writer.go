@@ -78,6 +78,7 @@ func (w *writer) run() {
 	defer close(w.s.done)
 	watch := time.NewTicker(watchInterval)
 	defer watch.Stop()
+	var backup lockYielder
 	for {
 		waiting, stopped := w.queue.State()
 		if stopped {
@@ -95,6 +96,7 @@ func (w *writer) run() {
 		select {
 		case <-watch.C:
 			w.watch()
+			backup.yield(w.db)
 		default:
 		}
 		if waiting > 0 {

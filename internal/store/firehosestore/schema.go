@@ -52,7 +52,7 @@ func isoTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 // prepare takes a file that is empty or ours, and brings its tables up to date.
 func prepare(c *sqldb.Conn) error {
 	// Count first: another relay may create the tables between the two reads.
-	tables, err := c.Int("SELECT count(*) FROM sqlite_schema")
+	tables, err := c.SchemaObjects()
 	if err != nil {
 		return err
 	}
