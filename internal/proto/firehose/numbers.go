@@ -72,7 +72,7 @@ const (
 	FloorNumber
 )
 
-// NumbersConfig says how numbers are given. The zero value is the default.
+// NumbersConfig says how numbers are given. The zero value is auto.
 type NumbersConfig struct {
 	Mode  FloorMode
 	Floor int64            // for FloorNumber, 1 to MaxNumber
@@ -86,7 +86,6 @@ type Numbers struct {
 	marks   Marks
 	cfg     NumbersConfig
 	started time.Time
-	resume  int64 // the L whose cursor is live (F27), or 0
 
 	recorded int64 // what the last run had reserved: records never go back
 
@@ -101,6 +100,7 @@ type Numbers struct {
 	next     int64     // N
 	durable  int64     // numbers up to it were recorded as taken in this run
 	ahead    int64     // what to reserve up to at least, after a raise
+	resume   int64     // the L whose cursor is live (F27), or 0
 	issued   int64
 	unraised bool // small numbers in auto mode, to be raised to the floor
 	stopped  bool
@@ -301,6 +301,7 @@ func (n *Numbers) skipLocked(foreign int64) {
 	if foreign == 0 {
 		return
 	}
+	n.resume = 0
 	n.next = max(n.next, min(foreign+2, MaxNumber+1))
 	if n.skipped != nil {
 		n.skipped(n.next - 1)
@@ -320,9 +321,12 @@ func (n *Numbers) Stop(outdated int64, clean bool) error {
 	for n.busy {
 		n.idle.Wait()
 	}
-	last := n.next - 1
 	if !clean {
 		return nil
+	}
+	last := n.next - 1
+	if n.durable == 0 && n.resume != 0 {
+		last = n.resume // nothing was published, so that cursor stays live (F27)
 	}
 	n.busy = true
 	n.mu.Unlock()

@@ -289,3 +289,20 @@ func TestCrashes(t *testing.T) {
 		}
 	}
 }
+
+// F27: a cursor stays live over clean restarts that publish nothing, unless
+// another relay has reserved numbers meanwhile.
+func TestIdleRunKeepsCleanMark(t *testing.T) {
+	for _, foreign := range []int64{0, 900} {
+		c := newClock()
+		d := &disk{t: t, state: State{Reserved: 500, Clean: true, Last: 300, At: c.now()}}
+		n := open(t, d, c, FloorClock, 0, 10)
+		n.skipLocked(foreign)
+		if err := n.Stop(0, true); err != nil {
+			t.Fatal(err)
+		}
+		if _, resume := open(t, d, c, FloorClock, 0, 10).Start(); (resume == 300) != (foreign == 0) {
+			t.Errorf("foreign numbers up to %d: the live cursor is %d", foreign, resume)
+		}
+	}
+}
