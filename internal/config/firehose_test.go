@@ -14,7 +14,7 @@ func TestFirehoseDefaults(t *testing.T) {
 	c := mustRead(t)
 	want := proto.Settings{
 		ReplayFrames: 65536, ReplayBytes: 134217728, SyncInterval: 100 * time.Millisecond,
-		FloorMode: proto.FloorAuto, Reserve: 65536, MaxConsumers: 1000,
+		FloorMode: proto.FloorClock, Reserve: 65536, MaxConsumers: 1000,
 		WriteTimeout: 30 * time.Second, PingInterval: 30 * time.Second,
 		MaxFrameBytes: 5_000_000, PersistInterval: 4 * time.Second, Verify: "structure",
 	}

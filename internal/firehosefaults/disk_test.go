@@ -132,7 +132,7 @@ func TestFileLimit(t *testing.T) {
 	dir := t.TempDir()
 	// In blocks of 512 bytes (POSIX, ulimit): 256 KiB.
 	p, err := faults.Start("/bin/sh", []string{"-c", `ulimit -f 512 && exec "$0" serve`, program},
-		"SLUICE_SURFACES=aep,firehose", "SLUICE_DATA="+dir, "FIREHOSE_PUBLISH_TOKEN="+publishToken, "FIREHOSE_SEQ_RESERVE=1")
+		"SLUICE_SURFACES=aep,firehose", "SLUICE_DATA="+dir, "FIREHOSE_PUBLISH_TOKEN="+publishToken, "FIREHOSE_SEQ_RESERVE=1", countFromOne)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -39,6 +39,9 @@ func newRand(t *testing.T) *rand.Rand {
 
 const publishToken = "publish-token-of-the-tests"
 
+// countFromOne is the setting for tests that expect the numbers 1, 2, 3.
+const countFromOne = "FIREHOSE_SEQ_FLOOR=auto"
+
 // start runs the program on a data directory.
 func start(t *testing.T, dir string, settings ...string) *faults.Process {
 	t.Helper()

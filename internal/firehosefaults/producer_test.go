@@ -46,7 +46,7 @@ func (f *follower) want(t *testing.T, messages ...message) {
 
 // F52: a frame whose blocks do not hold its commit gets no number.
 func TestPublishChecksBlocks(t *testing.T) {
-	pub := newPublisher(start(t, t.TempDir()).Addr)
+	pub := newPublisher(start(t, t.TempDir(), countFromOne).Addr)
 	defer pub.close()
 	r := newRepo(0)
 	good, other := r.commit(10), r.commit(10).firehoseBody.(*firehose.Commit)
@@ -69,7 +69,7 @@ func TestPublishChecksBlocks(t *testing.T) {
 // bounds, and those that the log has lost are never seen.
 func TestFramesWaitForTheLog(t *testing.T) {
 	dir := t.TempDir()
-	p := start(t, dir, "FIREHOSE_REPLAY_FRAMES=4", "FIREHOSE_REPLAY_BYTES=10000")
+	p := start(t, dir, countFromOne, "FIREHOSE_REPLAY_FRAMES=4", "FIREHOSE_REPLAY_BYTES=10000")
 	pub, f, r := newPublisher(p.Addr), follow(t, p.Addr, noCursor), newRepo(0)
 	defer pub.close()
 	first, second, lost, account := r.commit(10), r.commit(10), r.commit(10), r.account()
@@ -100,7 +100,7 @@ func TestFramesWaitForTheLog(t *testing.T) {
 	if got := f.end(t); len(got) != 4 {
 		t.Errorf("the stop released a held frame: %v", got)
 	}
-	again := newPublisher(start(t, dir).Addr)
+	again := newPublisher(start(t, dir, countFromOne).Addr)
 	defer again.close()
 	if answer := again.call(t, "synced?position=1", nil, 200, `"held":0`); strings.Contains(answer, run) {
 		t.Errorf("a restart is not visible in %s", answer)
@@ -111,7 +111,7 @@ func TestFramesWaitForTheLog(t *testing.T) {
 // frames outlast the ring's bounds, and its held frames delay no host.
 func TestConsumersWaitForTheProducer(t *testing.T) {
 	host := startSource(t)
-	p := start(t, t.TempDir(), "FIREHOSE_WAIT_FOR_PRODUCER=1", "FIREHOSE_REPLAY_FRAMES=2", "FIREHOSE_UPSTREAMS=ws://"+host.addr)
+	p := start(t, t.TempDir(), countFromOne, "FIREHOSE_WAIT_FOR_PRODUCER=1", "FIREHOSE_REPLAY_FRAMES=2", "FIREHOSE_UPSTREAMS=ws://"+host.addr)
 	pub, r := newPublisher(p.Addr), newRepo(0)
 	defer pub.close()
 	var all []message
@@ -154,7 +154,7 @@ func TestManualsProducerExample(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	p := start(t, dir, "FIREHOSE_WAIT_FOR_PRODUCER=1")
+	p := start(t, dir, countFromOne, "FIREHOSE_WAIT_FOR_PRODUCER=1")
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", string(script[1]))
 	cmd.Dir = dir
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "RELAY=http://" + p.Addr, "FIREHOSE_PUBLISH_TOKEN=" + publishToken}

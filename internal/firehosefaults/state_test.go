@@ -113,7 +113,7 @@ func TestStateDeleted(t *testing.T) {
 	}
 	removeState(t, dir)
 
-	p := start(t, dir)
+	p := start(t, dir, countFromOne)
 	pub := newPublisher(p.Addr)
 	defer pub.close()
 	wantFuture(t, follow(t, p.Addr, 99)) // case 37: not of a lost state

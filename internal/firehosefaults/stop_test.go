@@ -9,7 +9,7 @@ import "testing"
 func TestCleanStop(t *testing.T) {
 	dir := t.TempDir()
 	book := newLedger()
-	p := start(t, dir)
+	p := start(t, dir, countFromOne)
 	pub := newPublisher(p.Addr)
 	defer pub.close()
 	late, err := subscribe(p.Addr, noCursor, 0)
@@ -43,7 +43,7 @@ func TestCleanStop(t *testing.T) {
 	}
 
 	last := book.top()
-	p = start(t, dir)
+	p = start(t, dir, countFromOne)
 	after := newPublisher(p.Addr)
 	defer after.close()
 	resumed, older := follow(t, p.Addr, last), follow(t, p.Addr, last-1)
@@ -72,7 +72,7 @@ func TestCleanStop(t *testing.T) {
 func TestCleanStopWithStalled(t *testing.T) {
 	dir := t.TempDir()
 	book := newLedger()
-	p := start(t, dir)
+	p := start(t, dir, countFromOne)
 	pub := newPublisher(p.Addr)
 	defer pub.close()
 	stalled, err := subscribe(p.Addr, noCursor, stalledRead)

@@ -76,7 +76,7 @@ func TestSurfaces(t *testing.T) {
 // S52: a device that waits does not hold the relay up when it goes down, and
 // gets the answer of a wait that brought nothing.
 func TestShutdownEndsWaits(t *testing.T) {
-	f := startRelay(t, map[string]string{"SLUICE_SURFACES": "sync"})
+	f := startRelay(t, map[string]string{"SLUICE_SURFACES": "sync", "SEQ_FLOOR": "auto"})
 	if got := f.push(t, "/v1/events"); got != http.StatusOK {
 		t.Fatalf("push: %d", got)
 	}

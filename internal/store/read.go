@@ -150,7 +150,7 @@ func (s *Store) Pull(q Pull, add func(envelope []byte)) (Page, error) {
 		if _, err := v.account(q.Auth); err != nil {
 			return err
 		}
-		if err := v.checkCursor(q.After); err != nil {
+		if err := v.checkCursor(q.After, s.cfg.Floor); err != nil {
 			return err
 		}
 		return v.page(q, s.cfg.PullBytes, &page, add)
@@ -158,9 +158,10 @@ func (s *Store) Pull(q Pull, add func(envelope []byte)) (Page, error) {
 	return page, err
 }
 
-// checkCursor is S33: a large number in no epoch was issued by another store.
-func (v *view) checkCursor(after int64) error {
-	if after < staleFrom {
+// checkCursor refuses a cursor outside the epochs: it comes from a store, or a
+// part of this one, that was lost (S33).
+func (v *view) checkCursor(after int64, floor Floor) error {
+	if after < floor.staleFrom() {
 		return nil
 	}
 	var last int64

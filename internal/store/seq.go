@@ -10,8 +10,14 @@ const (
 	raiseAfterNumbers = 10_000
 )
 
-// Cursors below this keep the plain meaning (S33).
-const staleFrom = 1 << 40
+// staleFrom returns the lowest cursor that can be stale (S33). The modes that
+// can count from 1 accept any small cursor, as other relays of the protocol do.
+func (f Floor) staleFrom() int64 {
+	if f.Mode == FloorClock {
+		return 1
+	}
+	return 1 << 40
+}
 
 // counters is the writer's view of relay_meta and of the open epoch. It is a
 // value: a rollback restores an earlier copy.

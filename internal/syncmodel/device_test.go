@@ -162,7 +162,8 @@ func (d *device) pullPage() (more bool, err error) {
 	case a.status == 404 && d.cursor == "":
 		return false, nil // nobody pushed yet
 	case a.status == 404:
-		if strings.Contains(a.body, "stale_cursor") && number(d.t, d.cursor) < 1<<40 {
+		auto := slices.Contains(d.settings, "SEQ_FLOOR=auto")
+		if auto && strings.Contains(a.body, "stale_cursor") && number(d.t, d.cursor) < 1<<40 {
 			d.t.Errorf("S33: %s: cursor %s is called stale", d.name, d.cursor)
 		}
 		d.repair()

@@ -40,7 +40,7 @@ func TestHardCase22ByteOrder(t *testing.T) {
 }
 
 func TestHardCase23LateOlderEvent(t *testing.T) {
-	s := newSite(t)
+	s := newSite(t, "SEQ_FLOOR=auto")
 	a := s.account("o")
 	a.pushed(1, 0, a.envelope("5", "s", "x"))
 	a.pushed(1, 0, a.envelope("3", "s", "x"))
@@ -123,7 +123,7 @@ func TestHardCase25BadStreamIDs(t *testing.T) {
 }
 
 func TestHardCase26CompactedThenPushed(t *testing.T) {
-	a := newSite(t).account("o")
+	a := newSite(t, "SEQ_FLOOR=auto").account("o")
 	const stream = "AAAAAAAAAAAAAAAAAAAAAA"
 	events := []string{a.envelope("1", stream, "x"), a.envelope("2", stream, "tombstone")}
 	a.pushed(3, 0, append(events, a.envelope("3", "", "x"))...)

@@ -26,7 +26,7 @@ func TestHardCase12PullAuthorization(t *testing.T) {
 }
 
 func TestHardCase13CursorThatIsNone(t *testing.T) {
-	a := newSite(t).account("o")
+	a := newSite(t, "SEQ_FLOOR=auto").account("o")
 	a.pushed(3, 0, a.envelopes(1, 3)...)
 	for _, after := range []string{"", "&after=", "&after=abc", "&after=-1", "&after=1e3", "&after=+1", "&after=%31x", "&after=0x2"} {
 		if events, next := a.pull(after); len(events) != 3 || next != "3" {
@@ -36,7 +36,7 @@ func TestHardCase13CursorThatIsNone(t *testing.T) {
 }
 
 func TestHardCase14Limit(t *testing.T) {
-	a := newSite(t, "MAX_EVENTS_PER_PULL=7", "DEFAULT_EVENTS_PER_PULL=4").account("o")
+	a := newSite(t, "SEQ_FLOOR=auto", "MAX_EVENTS_PER_PULL=7", "DEFAULT_EVENTS_PER_PULL=4").account("o")
 	a.pushed(10, 0, a.envelopes(1, 10)...)
 	for limit, want := range map[string]int{"0": 1, "-5": 1, "99999": 7, "x": 4, "": 4, "3": 3, "99999999999999999999": 7} {
 		if events, next := a.pull("&limit=" + limit); len(events) != want || next != strconv.Itoa(want) {
@@ -104,7 +104,8 @@ func TestHardCase16PullOfNothing(t *testing.T) {
 	a := newSite(t).account("o")
 	a.pushed(0, 0)
 	wantBody(t, "no events", a.get("/v1/events"), `{"events":[],"nextCursor":"0"}`)
-	wantBody(t, "after=7", a.get("/v1/events", "&after=007"), `{"events":[],"nextCursor":"7"}`)
+	wantBody(t, "after=0", a.get("/v1/events", "&after=000"), `{"events":[],"nextCursor":"0"}`)
+	a.wantStale("7")
 }
 
 func TestHardCase17StaleAfterWipe(t *testing.T) {
@@ -222,14 +223,27 @@ func TestHardCase19RestartAndKill(t *testing.T) {
 
 func TestHardCase20FreshStore(t *testing.T) {
 	a := newSite(t).account("o")
-	for i := range 3 {
-		a.pushed(1, 0, a.envelopes(i, 1)...)
+	a.pushed(3, 0, a.envelopes(0, 3)...)
+	_, first := a.pull("&limit=1")
+	if events, next := a.pull("&after=" + first); len(events) != 2 || number(t, next) < 1<<40 {
+		t.Errorf("after=%s: %d events, next %s", first, len(events), next)
 	}
-	if st := a.status(); st.HeadSeq != 3 {
-		t.Errorf("headSeq %d", st.HeadSeq)
+	a.wantStale("1")
+	a.wantStale("999999")
+}
+
+func TestHardCase20CountsFromOne(t *testing.T) {
+	for _, floor := range []string{"auto", "0"} {
+		a := newSite(t, "SEQ_FLOOR="+floor).account("o")
+		for i := range 3 {
+			a.pushed(1, 0, a.envelopes(i, 1)...)
+		}
+		if st := a.status(); st.HeadSeq != 3 {
+			t.Errorf("headSeq %d", st.HeadSeq)
+		}
+		if events, next := a.pull("&after=1"); len(events) != 2 || next != "3" {
+			t.Errorf("after=1: %d events, next %s", len(events), next)
+		}
+		wantBody(t, "after=999999", a.get("/v1/events", "&after=0999999"), `{"events":[],"nextCursor":"999999"}`)
 	}
-	if events, next := a.pull("&after=1"); len(events) != 2 || next != "3" {
-		t.Errorf("after=1: %d events, next %s", len(events), next)
-	}
-	wantBody(t, "after=999999", a.get("/v1/events", "&after=999999"), `{"events":[],"nextCursor":"999999"}`)
 }

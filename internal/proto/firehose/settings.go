@@ -46,6 +46,7 @@ func DefaultSettings() Settings {
 	return Settings{
 		ReplayFrames: 65536, ReplayBytes: 128 << 20,
 		SyncInterval: 100 * time.Millisecond,
+		FloorMode:    FloorClock,
 		Reserve:      65536,
 		MaxConsumers: 1000,
 		WriteTimeout: 30 * time.Second, PingInterval: 30 * time.Second,
@@ -66,12 +67,12 @@ func (s *Settings) ServerField() string {
 	return serverLocal
 }
 
-// ParseFloor reads FIREHOSE_SEQ_FLOOR: auto, clock or a number (F26).
+// ParseFloor reads FIREHOSE_SEQ_FLOOR: auto, clock (the default) or a number (F26).
 func ParseFloor(text string) (FloorMode, int64, error) {
 	switch text {
-	case "", "auto":
+	case "auto":
 		return FloorAuto, 0, nil
-	case "clock":
+	case "", "clock":
 		return FloorClock, 0, nil
 	}
 	u, err := strconv.ParseUint(text, 10, 63) // digits only, without a sign

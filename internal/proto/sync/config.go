@@ -55,7 +55,7 @@ func DefaultConfig() Config {
 		MaxTotalBytes:        10 << 30,
 		MaxOwners:            10_000,
 		CompactionInterval:   6 * time.Hour,
-		SeqFloor:             "auto",
+		SeqFloor:             "clock",
 		Synchronous:          "FULL",
 	}
 }
@@ -215,8 +215,8 @@ func (c *Config) StoreConfig() store.Config {
 		out.CompactionInterval = -1
 	}
 	switch c.SeqFloor {
-	case "", "auto":
-	case "clock":
+	case "auto":
+	case "", "clock":
 		out.Floor.Mode = store.FloorClock
 	default:
 		out.Floor.Mode = store.FloorFixed

@@ -119,6 +119,7 @@ func newRig(t testing.TB, change ...func(*Config)) *rig {
 func newLimitedRig(t testing.TB, limit func(*Surface), change ...func(*Config)) *rig {
 	t.Helper()
 	r := &rig{t: t, cfg: DefaultConfig(), budget: serve.NewBudget(512 << 20), log: &relaytest.LogBuffer{}}
+	r.cfg.SeqFloor = "auto" // the tests expect the cursors 1, 2, 3
 	for _, f := range change {
 		f(&r.cfg)
 	}
