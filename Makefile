@@ -71,7 +71,7 @@ race: ## run all tests with the race detector (needs a C compiler)
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
 
 .PHONY: check-js
-check-js: ## lint the tests' JavaScript and check its types (needs Node, npm)
+check-js: ## lint the JavaScript and check its types (needs Node, npm)
 	.ci/check-js
 
 .PHONY: fmt
@@ -191,6 +191,21 @@ test-clients: ## run public clients and a browser against the relay (needs Node,
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/nodetest ./internal/firehoseclients ./internal/aepwsclients
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/deploytest
+
+# Litestream is built once, outside go.mod. The test uses none of its cloud SDKs,
+# so most packages are compiled without optimization to save time.
+LITESTREAM_VERSION := v0.5.18
+LITESTREAM_DIR ?= bench/out/litestream-$(LITESTREAM_VERSION)
+UNOPTIMIZED := github.com google.golang.org cloud.google.com go.opentelemetry.io
+
+$(LITESTREAM_DIR)/litestream:
+	GOBIN='$(abspath $(@D))' $(GO) install -tags disable_grpc_modules -ldflags='-s -w' \
+		$(UNOPTIMIZED:%=-gcflags='%/...=-N -l -dwarf=false') -gcflags='github.com/pierrec/...=' \
+		github.com/benbjohnson/litestream/cmd/litestream@$(LITESTREAM_VERSION)
+
+.PHONY: test-backup
+test-backup: $(LITESTREAM_DIR)/litestream ## run the recipes of docs/sync-backup.md (builds Litestream once)
+	SLUICE_LITESTREAM='$(abspath $(LITESTREAM_DIR))' $(GO) test -count=1 -timeout $(TIMEOUT) -run '^TestBackupWith' ./cmd/sluice
 
 # A profile names the file that was run: the relay runs from a directory that
 # says nothing of the machine.

@@ -1,0 +1,186 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/testrelay"
+)
+
+// The continuous backup of docs/sync-backup.md survives the loss of the disk,
+// and continues after a restore.
+func TestBackupWithLitestream(t *testing.T) {
+	tools := os.Getenv("SLUICE_LITESTREAM")
+	if tools == "" {
+		t.Skip(`this test needs Litestream: run "make test-backup"`)
+	}
+	r := newBackupRig(t, tools)
+	if err := os.WriteFile(filepath.Join(r.dir, "litestream.yml"), []byte(r.block("Continuous backup", "yaml")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	kill := r.replicate() // before there is a database
+	for range 2 {
+		r.disaster(func() {
+			// Enough for Litestream to checkpoint while the relay writes.
+			goal := r.summary(r.data).StoredBytes + 6<<20
+			eventually(t, "load", func() bool { return r.summary(r.data).StoredBytes >= goal })
+			r.awaitBackup()
+			kill()
+		}, func() {
+			r.run("Restore")
+			kill = r.replicate()
+		})
+	}
+}
+
+func TestBackupWithSnapshot(t *testing.T) {
+	r := newBackupRig(t)
+	r.disaster(func() { r.run("Snapshots") }, func() { r.run("Restore a snapshot") })
+}
+
+// backupRig is a relay, a device, and a shell for the commands of the page.
+type backupRig struct {
+	t                            *testing.T
+	dir, data, port, url, laptop string
+	env                          []string
+	relay                        *process
+}
+
+func newBackupRig(t *testing.T, path ...string) *backupRig {
+	dir := t.TempDir()
+	installProgram(t, dir)
+	r := &backupRig{t: t, dir: dir, data: filepath.Join(dir, "data"), port: "AEP_PORT=" + testrelay.FixedPort(t)}
+	path = append(path, filepath.Join(dir, "bin"), os.Getenv("PATH"))
+	r.env = []string{"PATH=" + strings.Join(path, ":"), "SLUICE_DATA=" + r.data, "BACKUP_URL=file://" + dir + "/backup"}
+	r.relay, r.url = syncRelay(t, r.data, r.port)
+	r.laptop = restored(t, "laptop", r.url)
+	return r
+}
+
+// disaster backs up under load, writes more, kills the relay, deletes its data
+// and restores it. A new device must get exactly what was backed up, and the
+// rest once the laptop has synced.
+func (r *backupRig) disaster(backUp, restore func()) {
+	t := r.t
+	wantBackedUp := r.write()
+	stopLoad := r.load()
+	backUp()
+	wantEverything := r.write()
+	_ = r.relay.cmd.Process.Kill()
+	_ = r.relay.cmd.Wait()
+	stopLoad()
+	if err := os.RemoveAll(r.data); err != nil {
+		t.Fatal(err)
+	}
+
+	restore()
+	r.relay, _ = syncRelay(t, r.data, r.port)
+	phone := restored(t, "phone", r.url)
+	wantBackedUp(phone)
+	mustDevice(t, r.laptop, "", "sync")
+	wantEverything(phone)
+	wantSync(t, "check", runSync(t, nil, "check", "--quick-check", "--data", r.data), exitOK, "", "")
+}
+
+// write sends a row and a file from the laptop. It returns a check that a sync
+// brings another device to the laptop's present state.
+func (r *backupRig) write() func(device string) {
+	t := r.t
+	blob, file := attachRandom(t, r.laptop)
+	mustDevice(t, r.laptop, "", "put", "notes", "latest", `{"file":"`+blob+`"}`, "--sync")
+	want := mustDevice(t, r.laptop, "", "export")
+	return func(device string) {
+		t.Helper()
+		mustDevice(t, device, "", "sync")
+		if got := mustDevice(t, device, "", "export"); got != want {
+			t.Fatalf("the device has:\n%swant:\n%s", got, want)
+		}
+		wantAttachment(t, device, blob, file)
+	}
+}
+
+// load keeps a device of another owner writing until stop is called.
+func (r *backupRig) load() (stop func()) {
+	dir := filepath.Join(r.t.TempDir(), "load")
+	mustDevice(r.t, dir, testKey, "restore", "--name", "load", "--phrase-file", "-", "--relay", r.url)
+	var rows strings.Builder
+	for i := range 50 {
+		fmt.Fprintf(&rows, `{"table":"load","id":"%d","row":{"text":"%2000d"}}`+"\n", i, i)
+	}
+	ctx, cancel := context.WithCancel(r.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() {
+		for ctx.Err() == nil {
+			deviceIn(r.t, dir, rows.String(), "put", "--lines", "-", "--sync") // fails once the relay is killed
+		}
+	})
+	r.t.Cleanup(running.Wait)
+	return func() { cancel(); running.Wait() }
+}
+
+func (r *backupRig) replicate() (kill func()) {
+	cmd := r.shell("exec " + r.block("Continuous backup", "sh"))
+	cmd.Stdout = r.t.Output()
+	cmd.Stderr = cmd.Stdout
+	if err := cmd.Start(); err != nil {
+		r.t.Fatal(err)
+	}
+	kill = func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait()
+	}
+	r.t.Cleanup(kill)
+	return kill
+}
+
+// awaitBackup waits until the backup has all that the relay has now. Every
+// restore on the way must succeed.
+func (r *backupRig) awaitBackup() {
+	want := r.summary(r.data).LastSeq
+	eventually(r.t, "the backup catches up", func() bool {
+		if files, _ := filepath.Glob(r.dir + "/backup/ltx/*/*.ltx"); len(files) < 2 {
+			return false // the first file may predate the relay's tables
+		}
+		r.run("Test the backup")
+		return r.summary(filepath.Join(r.dir, "drill.db")).LastSeq >= want
+	})
+}
+
+func (r *backupRig) summary(data string) (s store.Summary) {
+	o := runSync(r.t, nil, "status", "--json", "--data", data)
+	if err := json.Unmarshal([]byte(o.stdout), &s); err != nil {
+		r.t.Fatalf("sync status: %v: %s", err, o.stderr)
+	}
+	return s
+}
+
+// run runs the commands under a heading of the page.
+func (r *backupRig) run(heading string) {
+	if out, err := r.shell(r.block(heading, "sh")).CombinedOutput(); err != nil {
+		r.t.Fatalf("%s: %v\n%s", heading, err, out)
+	}
+}
+
+func (r *backupRig) shell(script string) *exec.Cmd {
+	cmd := exec.CommandContext(r.t.Context(), "/bin/sh", "-e", "-c", script)
+	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.env, patience
+	return cmd
+}
+
+func (r *backupRig) block(heading, language string) string {
+	_, text, _ := strings.Cut(manualPage(r.t, "sync-backup.md"), "\n## "+heading+"\n")
+	_, text, _ = strings.Cut(text, "```"+language+"\n")
+	text, _, found := strings.Cut(text, "```")
+	if !found {
+		r.t.Fatalf("the page has no %s block under %q", language, heading)
+	}
+	return text
+}
