@@ -10,13 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
-// The chapter "A device" of docs/sync.md does what it says: its commands are run
-// one after the other against a real relay, which loses its data where the
-// chapter says so.
+// The commands of docs/sync-device.md run in order against a real relay, which
+// loses its data where the page says so.
 func TestDeviceWalkThrough(t *testing.T) {
-	_, chapter, _ := strings.Cut(manualPage(t, "sync.md"), "\n## A device\n")
-	chapter, _, _ = strings.Cut(chapter, "\n## ")
-	walk, lost, found := strings.Cut(chapter, "\n### When the relay loses its data\n")
+	walk, lost, found := strings.Cut(manualPage(t, "sync-device.md"), "\n## When the relay loses its data\n")
 	if !found {
 		t.Fatal("there is no chapter of a relay that loses its data")
 	}
