@@ -1,5 +1,5 @@
 // A minimal device for docs/sync-format.md. It keeps everything in memory, ignores
-// retractions, and throws where a complete device would retry or refill a relay.
+// retractions, and throws where a complete device would recover.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { canonical, millisOf, open, openFile, seal, sealFile, tick } from "./sync-format.mjs";
