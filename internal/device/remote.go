@@ -305,18 +305,23 @@ func (r *remote) page(ctx context.Context, timeout time.Duration, path, after st
 		query.Set("after", after)
 	}
 	body, err := r.send(ctx, request{"GET", path, query, nil, timeout, maxPageBytes}, attemptsFor(limit))
+	var p page
+	if err == nil && body != nil {
+		if p, err = splitPage(body); err != nil && eventsIn(body) > 1 {
+			err = &interruptedError{error: err} // without a Content-Length, only the JSON shows a cut
+		}
+	}
 	if interrupted(err) {
 		// Half of what arrived: with large events, half of the limit would be
 		// the same page.
-		r.pullEvents.shrink(bytes.Count(body, []byte(`"eventId"`)) / 2)
+		r.pullEvents.shrink(eventsIn(body) / 2)
 	}
-	if err != nil || body == nil {
-		return page{}, false, err
-	}
-	p, err := splitPage(body)
 	r.pullEvents.succeeded(len(p.events))
-	return p, true, err
+	return p, body != nil, err
 }
+
+// eventsIn estimates the number of events in a part of a page.
+func eventsIn(body []byte) int { return bytes.Count(body, []byte(`"eventId"`)) }
 
 // compact deletes the events of streams at the relay (D36). It takes up to
 // 1,000.

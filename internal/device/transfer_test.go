@@ -192,3 +192,27 @@ func TestD42TricklingRelayTimesOut(t *testing.T) {
 	f(1, 3*time.Minute, "slower than 4096 bytes")
 	f(1<<10, 3*time.Hour, "longer than 1h")
 }
+
+// Without a Content-Length, a cut looks like the end of the response.
+func TestD42TruncatedPageShrinks(t *testing.T) {
+	d, s, _ := scripted(t, Options{})
+	by := d.author(t)
+	n := &badLine{events: []string{by.event(), by.event(), by.event(), by.event()}}
+	s.on("pull", func(w http.ResponseWriter, r *http.Request, _ []byte) {
+		_, _ = io.CopyN(w, strings.NewReader(n.answer(r, nil)), int64(3*len(n.events[0])))
+	})
+	if r := synced(t, d); r.Rows != 4 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestD42SilentRelayTimesOut(t *testing.T) {
+	onLine(t, "push", &badLine{rate: 1, buffered: true}, func(t *testing.T, _ *badLine, l *link, _ *remote) {
+		put(t, l.d, "x", "1")
+		began := time.Now()
+		err := l.push(t.Context())
+		if took := time.Since(began); !strings.Contains(fmt.Sprint(err), "no response within") || took > time.Minute {
+			t.Errorf("after %v: %v", took, err)
+		}
+	})
+}
