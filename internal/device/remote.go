@@ -93,23 +93,6 @@ func (d *Device) forgetPeers(keep func(url string) bool) {
 	}
 }
 
-// do makes a request as the owner. The caller closes the answer's body.
-func (r *remote) do(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, r.relay.URL(path, query), body)
-	if err != nil {
-		return nil, bare(err)
-	}
-	if path != "/health" {
-		req.Header.Set("Authorization", "Bearer "+r.id.RelayAuth)
-	}
-	req.Header.Set("Accept-Encoding", "identity") // bounds are of what is sent
-	if body != nil {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	resp, err := r.http.Do(req)
-	return resp, bare(err)
-}
-
 // bare takes the URL out of a transport's error: its query is of no use to
 // people.
 func bare(err error) error {

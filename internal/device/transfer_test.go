@@ -207,12 +207,44 @@ func TestD42TruncatedPageShrinks(t *testing.T) {
 }
 
 func TestD42SilentRelayTimesOut(t *testing.T) {
-	onLine(t, "push", &badLine{rate: 1, buffered: true}, func(t *testing.T, _ *badLine, l *link, _ *remote) {
-		put(t, l.d, "x", "1")
+	onLine(t, "push", &badLine{rate: 1, buffered: true}, func(t *testing.T, _ *badLine, _ *link, r *remote) {
 		began := time.Now()
-		err := l.push(t.Context())
+		err := r.push(t.Context(), [][]byte{make([]byte, 1000)})
 		if took := time.Since(began); !strings.Contains(fmt.Sprint(err), "no response within") || took > time.Minute {
 			t.Errorf("after %v: %v", took, err)
 		}
 	})
+}
+
+func TestD42PushOverBadLine(t *testing.T) {
+	for name, n := range badLines() {
+		onLine(t, name, n, func(t *testing.T, n *badLine, l *link, _ *remote) {
+			sizes := []int{150 << 10, 10, 10, 150 << 10, 100 << 10, 10}
+			for i, size := range sizes {
+				put(t, l.d, fmt.Sprint(i), strings.Repeat("x", size))
+			}
+			if err := l.push(t.Context()); err != nil || n.pushed != len(sizes) {
+				t.Errorf("%d events arrived, %v", n.pushed, err)
+			}
+		})
+	}
+}
+
+func TestD42ChunksOverBadLine(t *testing.T) {
+	for _, upload := range []bool{true, false} {
+		for name, n := range badLines() {
+			onLine(t, fmt.Sprint(name, "/upload=", upload), n, func(t *testing.T, _ *badLine, _ *link, r *remote) {
+				err := inParallel(t.Context(), 2*chunkWorkers, func(ctx context.Context, _ int, _ *[]byte) error {
+					if upload {
+						return r.putBlob(ctx, "hash", make([]byte, maxSealedBytes))
+					}
+					_, err := r.getBlob(ctx, "hash")
+					return err
+				})
+				if err != nil {
+					t.Error(err)
+				}
+			})
+		}
+	}
 }
