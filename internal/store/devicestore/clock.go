@@ -85,8 +85,13 @@ func (t *tx) restamp(now time.Time) (rows int, err error) {
 		return 0, err
 	}
 	t.lastHLC = max(t.lastHLC, t.sharedHLC)
+	return t.rewriteAll(now, "hlc > ?", limit)
+}
+
+// rewriteAll rewrites the rows that meet an SQL condition, in their order.
+func (t *tx) rewriteAll(now time.Time, where string, args ...any) (rows int, err error) {
 	for after, end := int64(0), t.lastChange; ; rows++ {
-		old, err := t.rewrite(now, "change > ? AND change <= ? AND hlc > ? ORDER BY change", after, end, limit)
+		old, err := t.rewrite(now, where+" AND change > ? AND change <= ? ORDER BY change", append(args, after, end)...)
 		if err != nil || old == 0 {
 			return rows, err
 		}

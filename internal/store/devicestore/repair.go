@@ -1,9 +1,11 @@
 package devicestore
 
 import (
+	"cmp"
 	"database/sql"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
@@ -44,7 +46,12 @@ func (t *tx) repairClock(now time.Time) (rows int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for _, r := range list {
+	earlier, err := t.retractions()
+	if err != nil {
+		return 0, err
+	}
+	earlier = slices.SortedFunc(slices.Values(earlier), func(a, b retraction) int { return cmp.Compare(a.Since, b.Since) })
+	for _, r := range slices.Concat(earlier, list) {
 		err := t.Exec("INSERT OR IGNORE INTO scrubs SELECT relays.id, tbl, rows.id, ?3 FROM relays, rows WHERE "+inRange,
 			r.First, r.Last, r.id())
 		if err != nil {
@@ -55,6 +62,10 @@ func (t *tx) repairClock(now time.Time) (rows int, err error) {
 		return 0, err
 	}
 	t.sharedHLC, t.clockAhead = "", false
+	stale, err := t.backdate(earlier, now)
+	if err != nil {
+		return 0, err
+	}
 	if rows, err = t.restamp(now); err != nil {
 		return 0, err
 	}
@@ -63,11 +74,27 @@ func (t *tx) repairClock(now time.Time) (rows int, err error) {
 			return 0, err
 		}
 	}
+	return stale + rows, nil
+}
+
+// backdate rewrites the rows that earlier repairs retracted, but whose
+// replacements have not arrived. They are stamped just before that repair, so
+// that the replacements and all later edits win. list is in the order of Since.
+func (t *tx) backdate(list []retraction, now time.Time) (rows int, err error) {
+	t.lastHLC = "" // the id is new, so no stamp repeats; restamp sets the clock again
+	for _, r := range list {
+		n, err := t.rewriteAll(time.UnixMilli(min(r.Since-1, now.UnixMilli())), inRange, r.First, r.Last)
+		if rows += n; err != nil {
+			return 0, err
+		}
+	}
 	return rows, nil
 }
 
 // draftRetractions returns one retraction for each author of events from the
-// future.
+// future. It begins at the horizon, because another device may hold a superseded
+// version that this one never saw. An id of the old form gets only the known
+// range: a healthy device may share it.
 func (t *tx) draftRetractions(now time.Time) (list []retraction, err error) {
 	room := maxRetractions
 	if err := t.Row("SELECT ? - count(*) FROM rows WHERE "+isRetraction, []any{room}, &room); err != nil {
@@ -80,6 +107,9 @@ func (t *tx) draftRetractions(now time.Time) (list []retraction, err error) {
 			}
 			r := retraction{Since: now.UnixMilli()}
 			err := rows.Scan(&r.First, &r.Last)
+			if id := author(r.Last); idForm.MatchString(id) {
+				r.First = horizon(now) + "-0000-" + id
+			}
 			list = append(list, r)
 			return err
 		})
@@ -101,10 +131,12 @@ type Scrub struct {
 	retraction string // row id
 }
 
-// Scrubs returns up to limit of a relay's scrubs.
+// Scrubs returns up to limit of a relay's scrubs. There are none while the clock
+// needs a repair: other devices would defer the request to refill the streams.
 func (s *Store) Scrubs(relay int64, limit int) (list []Scrub, err error) {
 	err = s.db.read(func(c *sqldb.Conn) error {
-		return c.Rows("SELECT tbl, id, retraction FROM scrubs WHERE relay = ? LIMIT ?", []any{relay, bounded(limit)}, func(r *sql.Rows) error {
+		const query = "SELECT tbl, id, retraction FROM scrubs WHERE relay = ? AND NOT (SELECT clock_ahead FROM state WHERE one = 1) LIMIT ?"
+		return c.Rows(query, []any{relay, bounded(limit)}, func(r *sql.Rows) error {
 			var k Scrub
 			err := r.Scan(&k.Table, &k.ID, &k.retraction)
 			list = append(list, k)

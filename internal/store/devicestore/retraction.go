@@ -82,9 +82,14 @@ func (in *intake) skipRetracted(e *Event) (bool, error) {
 	if err != nil || r == nil {
 		return false, err
 	}
-	return true, in.Exec(`INSERT OR IGNORE INTO scrubs SELECT ?3, tbl, id, ?4 FROM rows
-		WHERE tbl = ?5 AND id = ?6 AND hlc > ?7 AND NOT (`+inRange+")",
-		r.First, r.Last, in.lane.id, r.id(), e.Table, e.Key.ID, before(r.Since))
+	row, err := in.current(e.Key)
+	if err != nil || row.HLC < before(r.Since) {
+		return true, err
+	}
+	if stale, err := in.retractionOf(row.HLC); err != nil || stale != nil {
+		return true, err
+	}
+	return true, in.Exec("INSERT OR IGNORE INTO scrubs VALUES (?, ?, ?, ?)", in.lane.id, e.Table, e.Key.ID, r.id())
 }
 
 const selectNewRetraction = "SELECT id FROM rows WHERE " + isRetraction + " AND +change > (SELECT retractions_change FROM state WHERE one = 1) LIMIT 1"
