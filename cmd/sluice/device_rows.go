@@ -75,7 +75,10 @@ const devicePurgeHelp = `Forgets deleted rows, and asks the relays to do so too:
 Until then a deleted row costs some bytes here and at each relay. Only rows whose
 deletion every relay has are forgotten. A device that was away for longer than
 --older-than, and edited such a row before, brings it back: take more than the
-longest absence.`
+longest absence.
+
+The relays are asked for the time first. If none confirms this machine's clock, ages
+are counted from the last confirmed time.`
 
 func deviceJSONFlag(usage string) cli.Flag { return &cli.BoolFlag{Name: flagDeviceJSON, Usage: usage} }
 
@@ -207,7 +210,7 @@ func (r *deviceRun) purge(ctx context.Context) error {
 		return r.usage("--%s is more than 0, as 720h", flagDeviceOlder)
 	}
 	return r.with(func(d *device.Device) error {
-		n, err := d.Purge(time.Now().Add(-age))
+		n, err := d.PurgeOlder(ctx, age)
 		if err != nil {
 			return err
 		}

@@ -84,8 +84,9 @@ type Device struct {
 	load func(owner string) (*synccrypt.Identity, error)
 
 	// Atomic.
-	id     atomic.Pointer[synccrypt.Identity]
-	schema atomic.Int64 // the stored schema version, as last read
+	id           atomic.Pointer[synccrypt.Identity]
+	schema       atomic.Int64 // the stored schema version, as last read
+	warnedBehind atomic.Bool  // the warning about a clock that is behind was logged
 
 	mu sync.Mutex
 	// Guarded by mu.

@@ -70,6 +70,7 @@ func (d *Device) write(edits ...devicestore.Edit) ([]devicestore.Row, error) {
 	rows, err := d.store.Write(d.o.Now(), edits...)
 	if err == nil {
 		d.wrote()
+		d.warnIfOutdated(rows)
 	}
 	return rows, err
 }

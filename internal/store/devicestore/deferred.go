@@ -23,7 +23,27 @@ func (in *intake) postpone(e *Event) error {
 	in.deferred++
 	in.deferredBytes += int64(len(e.Plain))
 	in.sum.Deferred++
-	return nil
+	return in.unpurge(e.Key)
+}
+
+// Outdated returns the keys of the rows that a deferred event will replace.
+func (s *Store) Outdated(rows []Row) (keys []Key, err error) {
+	err = s.db.read(func(c *sqldb.Conn) error {
+		if n, err := c.Int("SELECT deferred FROM state"); err != nil || n == 0 {
+			return err
+		}
+		for _, r := range rows {
+			n, err := c.Int("SELECT EXISTS (SELECT 1 FROM deferred WHERE tbl = ? AND id = ? AND hlc > ?)", r.Table, r.ID, r.HLC)
+			if err != nil {
+				return err
+			}
+			if n > 0 {
+				keys = append(keys, r.Key)
+			}
+		}
+		return nil
+	})
+	return keys, err
 }
 
 // Slices of ApplyDue.

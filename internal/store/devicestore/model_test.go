@@ -264,6 +264,9 @@ func (c *trial) take(id int64, p Page) {
 		if _, there := m.deferred[e.ID]; !there {
 			row.plain = string(e.Plain)
 			m.deferred[e.ID] = row
+			for _, r := range m.relays {
+				delete(r.streams, "s"+row.id)
+			}
 		}
 	}
 	for len(m.seen) > modelSeen {
@@ -350,6 +353,9 @@ func (c *trial) purge(id int64) {
 		waits := slices.ContainsFunc(slices.Collect(maps.Values(c.m.outbox)), func(o modelRow) bool { return o.id == rowID })
 		for _, r := range c.m.relays {
 			waits = waits || r.owed[row.hlc] != nil
+		}
+		for _, d := range c.m.deferred {
+			waits = waits || d.id == rowID
 		}
 		if row.data != "" || waits || row.hlc >= before(earlier.UnixMilli()) {
 			continue

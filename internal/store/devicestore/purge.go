@@ -7,11 +7,13 @@ import (
 )
 
 // A tombstone is purged only when no relay waits for it, nor for an older event
-// of its row, which would bring the row back elsewhere.
+// of its row, which would bring the row back elsewhere. It also stays while an
+// event of its row is deferred.
 const selectPurgeable = `SELECT change, tbl, id FROM rows INDEXED BY rows_tombstone
 	WHERE deleted = 1 AND hlc < ?
 	AND NOT EXISTS (SELECT 1 FROM relays r CROSS JOIN owed o ON o.relay = r.id AND o.hlc = rows.hlc)
 	AND NOT EXISTS (SELECT 1 FROM outbox b WHERE b.tbl = rows.tbl AND b.id = rows.id)
+	AND NOT EXISTS (SELECT 1 FROM deferred d WHERE d.tbl = rows.tbl AND d.id = rows.id)
 	ORDER BY hlc LIMIT ?`
 
 // Purge deletes tombstones that are older than before and owed to no relay, the

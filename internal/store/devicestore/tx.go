@@ -175,6 +175,13 @@ func (s *Store) state() (st state, err error) {
 	return st, err
 }
 
+// AgreedAt returns when the wall clock last agreed with a relay's, to within a
+// minute, and the zero time if it never has.
+func (s *Store) AgreedAt() (time.Time, error) {
+	st, err := s.state()
+	return fromSavedForm(st.agreedAt), err
+}
+
 // inSavedForm is a time as it is stored, 0 for the zero time.
 func inSavedForm(t time.Time) int64 {
 	if t.IsZero() {
