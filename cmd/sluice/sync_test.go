@@ -217,7 +217,7 @@ func TestSyncCompactAnswers(t *testing.T) {
 // when it is killed.
 func TestSyncBesideProcess(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	p := startProcess(t, "", config.EnvData+"="+dir, config.EnvSyncAdmin+"=SECRET")
+	p := startProcess(t, "", config.EnvData+"="+dir, config.EnvSyncAdmin+"=SECRET", config.EnvSeqFloor+"=auto")
 	env := map[string]string{config.EnvData: dir, config.EnvSyncAdmin: "SECRET", envURL: "http://" + p.addr}
 	wantSync(t, "before a push", runSync(t, env, "status"), exitFailed, "", "there is no database")
 	var events []string
