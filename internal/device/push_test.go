@@ -253,7 +253,8 @@ func TestCompactBatches(t *testing.T) {
 	}
 }
 
-// deliverAll has the relay take and give back everything.
+// deliverAll pushes everything to a relay that returns nothing, and accepts the
+// withheld events.
 func deliverAll(t *testing.T, d *Device) {
 	t.Helper()
 	_, puller := loner(t, d)
@@ -272,6 +273,9 @@ func deliverAll(t *testing.T, d *Device) {
 		if err := puller.link.push(t.Context()); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if _, err := d.AcceptDamaged(); err != nil {
+		t.Fatal(err)
 	}
 	if rel := relayOf(t, d); rel.Owed+rel.Unseen != 0 {
 		t.Fatalf("%+v", rel)
