@@ -26,6 +26,7 @@ func (r *realRun) finish() (rounds int) {
 		}
 		relay.running, relay.refuse = true, false
 	}
+	r.endNoise()
 	// Above every clock that was ever believed in, so that nothing is deferred.
 	r.now = r.now.Add(3 * time.Hour)
 	for _, d := range r.fleet {
@@ -35,6 +36,7 @@ func (r *realRun) finish() (rounds int) {
 	for rounds = 1; ; rounds++ {
 		for _, d := range r.fleet {
 			r.sync(d)
+			r.acceptGarbled(d)
 		}
 		left := r.left()
 		if left == "" {
@@ -61,6 +63,10 @@ func (r *realRun) left() (left string) {
 		st := d.State()
 		if st.Pending > 0 || st.Deferred > 0 {
 			left += fmt.Sprintf("%s: %d pending, %d deferred\n", d.Name, st.Pending, st.Deferred)
+		}
+		if st.Missing > 0 {
+			list, err := d.Damaged()
+			left += fmt.Sprintf("%s misses events: %+v, %v\n", d.Name, list, err)
 		}
 		for _, relay := range st.Relays {
 			if relay.Owed > 0 || relay.Unseen > 0 {

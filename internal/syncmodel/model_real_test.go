@@ -16,11 +16,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/testdevice"
 )
 
+// realFaults selects the faults that a run has besides those of its relays.
+type realFaults struct {
+	own    bool // relays run in processes of their own, and are killed
+	damage bool // events are damaged on their way to devices
+	clocks bool // clocks are up to a year off, and relays report the true time
+}
+
 // realRun is one run of the model on real devices.
 type realRun struct {
+	realFaults
 	t        *testing.T
 	seed     uint64
-	own      bool // relays in processes of their own
 	phrase   string
 	owner    *synccrypt.Identity
 	net      *internet
@@ -29,6 +36,7 @@ type realRun struct {
 	devices  int          // counts devices
 	replaced bool         // one has lost its disk
 	fleet    []*testdevice.Device
+	uplinks  map[string]*uplink // by device name
 	ledger   *testdevice.Ledger
 	now      time.Time // the true time
 	step     int
@@ -52,12 +60,12 @@ type realRelay struct {
 func (r *realRelay) url() string { return "http://" + r.host }
 
 // TestRealModel: R1 to R4 with relays in this process.
-func TestRealModel(t *testing.T) { realModels(t, scale(6, 2), 90, false) }
+func TestRealModel(t *testing.T) { realModels(t, scale(6, 2), 90, realFaults{}) }
 
 // TestRealModelKill is TestRealModel with relays that end by SIGKILL too.
-func TestRealModelKill(t *testing.T) { realModels(t, scale(3, 1), 60, true) }
+func TestRealModelKill(t *testing.T) { realModels(t, scale(3, 1), 60, realFaults{own: true}) }
 
-func realModels(t *testing.T, seeds, steps int, own bool) {
+func realModels(t *testing.T, seeds, steps int, faults realFaults) {
 	if *seedsFlag > 0 {
 		seeds = *seedsFlag
 	}
@@ -69,7 +77,7 @@ func realModels(t *testing.T, seeds, steps int, own bool) {
 		seed := first + uint64(i)
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Logf("seed %d, repeat with -syncmodel.seed", seed)
-			r := newRealRun(t, seed, own)
+			r := newRealRun(t, seed, faults)
 			defer r.tellOnFailure()
 			for r.step = range steps {
 				r.act(r.rand(uint64(r.step)))
@@ -95,10 +103,10 @@ func (r *realRun) tellOnFailure() {
 	}
 }
 
-func newRealRun(t *testing.T, seed uint64, own bool) *realRun {
+func newRealRun(t *testing.T, seed uint64, faults realFaults) *realRun {
 	r := &realRun{
-		t: t, seed: seed, own: own, net: newInternet(), ledger: testdevice.NewLedger(t),
-		now: time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC),
+		t: t, seed: seed, realFaults: faults, net: newInternet(), ledger: testdevice.NewLedger(t),
+		now: time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC), uplinks: map[string]*uplink{},
 	}
 	t.Cleanup(r.net.transport.CloseIdleConnections)
 	rng := r.rand(1 << 32)
@@ -129,8 +137,8 @@ func chacha(rng *rand.Rand) *rand.ChaCha8 {
 
 // anyOptions makes pages, batches and the seen set so small that each run meets
 // their ends.
-func (r *realRun) anyOptions(rng *rand.Rand) real.Options {
-	o := real.Options{Transport: r.net.transport, PushEvents: 1 + rng.IntN(6), PullEvents: 1 + rng.IntN(5)}
+func (r *realRun) anyOptions(name string, rng *rand.Rand) real.Options {
+	o := real.Options{Transport: r.uplinks[name], PushEvents: 1 + rng.IntN(6), PullEvents: 1 + rng.IntN(5)}
 	if rng.IntN(2) == 0 {
 		o.SeenMax = 1 + rng.IntN(20)
 	}
@@ -141,7 +149,8 @@ func (r *realRun) anyOptions(rng *rand.Rand) real.Options {
 func (r *realRun) addDevice(rng *rand.Rand) {
 	name := fmt.Sprint("device-", r.devices)
 	r.devices++
-	d := testdevice.New(r.t, r.phrase, name, r.now, r.anyOptions(rng))
+	r.uplinks[name] = &uplink{run: r, rng: r.rand(rng.Uint64()), damaged: map[devicestore.Key]string{}}
+	d := testdevice.New(r.t, r.phrase, name, r.now, r.anyOptions(name, rng))
 	for _, relay := range r.relays {
 		if err := d.AddRelay(relay.url()); err != nil {
 			r.t.Fatal(err)
@@ -160,6 +169,7 @@ func (r *realRun) replace(d *testdevice.Device, rng *rand.Rand) {
 		return
 	}
 	r.replaced = true
+	r.endNoise()
 	if rng.IntN(2) == 0 { // its last writes are from the future
 		d.Skew = 40 * time.Minute
 		d.Set(r.now)
@@ -231,6 +241,9 @@ func (r *realRun) act(rng *rand.Rand) {
 		d.Set(r.now)
 	}
 	d := r.fleet[rng.IntN(len(r.fleet))]
+	if r.damage && rng.IntN(5) == 0 {
+		r.noise(d, rng)
+	}
 	switch n := rng.IntN(100); {
 	case n < 38:
 		r.write(d, rng)
@@ -247,7 +260,7 @@ func (r *realRun) act(rng *rand.Rand) {
 	case n < 96:
 		r.replace(d, rng)
 	case n < 98:
-		d.Reopen(r.anyOptions(rng))
+		d.Reopen(r.anyOptions(d.Name, rng))
 		r.tell("%s is opened again", d.Name)
 	case n < 99 && len(r.fleet) < 5:
 		r.addDevice(rng)
@@ -317,9 +330,11 @@ func (r *realRun) synced(d *testdevice.Device, err error, well bool) {
 	r.syncs++
 	r.tell("%s syncs: %v", d.Name, err)
 	switch {
-	case err != nil && well:
+	case err == nil:
+		r.missesNothing(d)
+	case well && !r.excused(d, err):
 		r.t.Errorf("R1: step %d: all relays are well: %v", r.step, err)
-	case err != nil:
+	default:
 		r.failures++
 	}
 }
