@@ -42,4 +42,15 @@
 //   - R3: each relay then has the winner of each row, and compacted nothing
 //     else; all of it opens.
 //   - R4: a device re-seeds a relay at most once for each time it lost history.
+//
+// TestRealModelDamage also damages events and cuts pages on their way to devices.
+// TestRealModelClocks sets clocks a year ahead or behind and corrects them, with
+// edits unsent and already sent. Stamps change there, so R6 defines the winners.
+//
+//   - R5: a Sync succeeds only if no damaged event is missing. Damage heals
+//     without the user, unless it hit the event's id or stream.
+//   - R6: after the repairs that the devices advise, no row is lost or ahead.
+//     No winner was overwritten by a device that showed it, or is older than an
+//     edit with a correct stamp.
+//   - R7: edits made after that win, even when the wrong stamps become due.
 package syncmodel

@@ -27,30 +27,50 @@ func (r *realRun) finish() (rounds int) {
 		relay.running, relay.refuse = true, false
 	}
 	r.endNoise()
-	// Above every clock that was ever believed in, so that nothing is deferred.
-	r.now = r.now.Add(3 * time.Hour)
-	for _, d := range r.fleet {
-		d.Skew = 0
-		d.Set(r.now)
-	}
-	for rounds = 1; ; rounds++ {
-		for _, d := range r.fleet {
-			r.sync(d)
-			r.acceptGarbled(d)
+	r.correctClocks(3 * time.Hour) // past all stamps but those that are a year ahead
+	rounds = r.converge()
+	if r.clocks {
+		if r.keptEdits(); r.t.Failed() {
+			return rounds
 		}
-		left := r.left()
-		if left == "" {
-			break
-		}
-		if r.t.Failed() || rounds == maxRealRounds {
-			r.t.Fatalf("R1: after %d rounds:\n%s", rounds, left)
-		}
+		r.staysRepaired()
 	}
 	for _, relay := range r.relays {
 		r.holdsWinners(relay)
 	}
 	r.reseedsBounded()
 	return rounds
+}
+
+// correctClocks lets time pass and sets all clocks right.
+func (r *realRun) correctClocks(pass time.Duration) {
+	r.now = r.now.Add(pass)
+	for _, d := range r.fleet {
+		d.Skew, r.uplinks[d.Name].unchecked = 0, false
+		d.Set(r.now)
+	}
+	r.tell("all clocks show %d", r.now.UnixMilli())
+}
+
+// converge syncs until nothing is left to do, and returns the number of rounds.
+func (r *realRun) converge() int {
+	for rounds := 1; ; rounds++ {
+		for _, d := range r.fleet {
+			r.sync(d)
+			r.acceptGarbled(d)
+			r.repairIfAdvised(d)
+		}
+		if r.clocks { // all must agree with one device, whose rows keptEdits checks
+			r.ledger = testdevice.LedgerOf(r.fleet[0])
+		}
+		left := r.left()
+		if left == "" {
+			return rounds
+		}
+		if r.t.Failed() || rounds == maxRealRounds {
+			r.t.Fatalf("R1: after %d rounds:\n%s", rounds, left)
+		}
+	}
 }
 
 // left tells what is still to be done: rows that are not the winners, and what

@@ -38,7 +38,8 @@ type realRun struct {
 	fleet    []*testdevice.Device
 	uplinks  map[string]*uplink // by device name
 	ledger   *testdevice.Ledger
-	now      time.Time // the true time
+	edits    map[devicestore.Key][]*realEdit // replaces the ledger while stamps may change
+	now      time.Time                       // the true time
 	step     int
 	syncs    int
 	writes   int
@@ -107,6 +108,7 @@ func newRealRun(t *testing.T, seed uint64, faults realFaults) *realRun {
 	r := &realRun{
 		t: t, seed: seed, realFaults: faults, net: newInternet(), ledger: testdevice.NewLedger(t),
 		now: time.Date(2026, 6, 1, 12, 0, 0, 0, time.UTC), uplinks: map[string]*uplink{},
+		edits: map[devicestore.Key][]*realEdit{},
 	}
 	t.Cleanup(r.net.transport.CloseIdleConnections)
 	rng := r.rand(1 << 32)
@@ -244,6 +246,9 @@ func (r *realRun) act(rng *rand.Rand) {
 	if r.damage && rng.IntN(5) == 0 {
 		r.noise(d, rng)
 	}
+	if r.clocks && rng.IntN(7) == 0 {
+		r.jump(d, rng)
+	}
 	switch n := rng.IntN(100); {
 	case n < 38:
 		r.write(d, rng)
@@ -270,7 +275,7 @@ func (r *realRun) act(rng *rand.Rand) {
 		r.removeRelay(rng)
 	}
 	for _, d := range r.fleet {
-		r.ledger.True(d)
+		r.holdsOnlyWritten(d)
 	}
 }
 
@@ -294,6 +299,9 @@ func (r *realRun) write(d *testdevice.Device, rng *rand.Rand) {
 		e := devicestore.Edit{Key: devicestore.Key{
 			Table: fmt.Sprint("table", rng.IntN(2)), ID: fmt.Sprint("row ", rng.IntN(7)),
 		}}
+		if rng.IntN(4) == 0 { // a row that later edits rarely hide
+			e.ID = fmt.Sprint("rare ", rng.IntN(20))
+		}
 		row, err := d.Get(e.Key)
 		if err != nil && !errors.Is(err, devicestore.ErrNoRow) {
 			r.t.Fatal(err)
@@ -309,7 +317,7 @@ func (r *realRun) write(d *testdevice.Device, rng *rand.Rand) {
 		list = append(list, e)
 	}
 	slices.SortFunc(list, func(a, b devicestore.Edit) int { return strings.Compare(a.Table+a.ID, b.Table+b.ID) })
-	for _, row := range r.ledger.Wrote(d, list...) {
+	for _, row := range r.put(d, list...) {
 		r.tell("%s writes %s", d.Name, testdevice.Text(row))
 	}
 }
@@ -333,7 +341,8 @@ func (r *realRun) synced(d *testdevice.Device, err error, well bool) {
 	case err == nil:
 		r.missesNothing(d)
 	case well && !r.excused(d, err):
-		r.t.Errorf("R1: step %d: all relays are well: %v", r.step, err)
+		missing, _ := d.Damaged()
+		r.t.Errorf("R1: step %d: all relays are well: %v; missing: %v", r.step, err, missing)
 	default:
 		r.failures++
 	}

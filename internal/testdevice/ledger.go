@@ -23,6 +23,13 @@ func NewLedger(tb testing.TB) *Ledger {
 	return &Ledger{tb, map[devicestore.Key]map[string]devicestore.Row{}, map[string]devicestore.Key{}}
 }
 
+// LedgerOf returns a ledger that begins with the rows of a device.
+func LedgerOf(d *Device) *Ledger {
+	l := NewLedger(d.tb)
+	l.enter(slices.Collect(maps.Values(d.Held()))...)
+	return l
+}
+
 // enter takes what a Put returned. No HLC is used twice (D20, D21).
 func (l *Ledger) enter(rows ...devicestore.Row) {
 	l.tb.Helper()
