@@ -57,13 +57,17 @@ func (s *Store) EndDrain(id, generation, mark int64) (again, withheld int, err e
 	}
 }
 
+// noLaterDeferred is the condition that no deferred event replaces the row r.
+// Compaction keeps only the later one.
+const noLaterDeferred = "NOT EXISTS (SELECT 1 FROM deferred d WHERE d.tbl = r.tbl AND d.id = r.id AND d.hlc > r.hlc)"
+
 // selectMissing reports with each entry whether compaction must have kept it: it
-// is a current row, or a carried event that nothing newer replaces.
+// is a row or a carried event that nothing newer replaces.
 const selectMissing = `SELECT hlc, seed, ack, tries, change, coalesce(
 			(SELECT NOT EXISTS (SELECT 1 FROM rows r WHERE r.tbl = b.tbl AND r.id = b.id AND r.hlc > b.hlc)
 				AND NOT EXISTS (SELECT 1 FROM deferred d WHERE d.tbl = b.tbl AND d.id = b.id AND d.hlc > b.hlc)
 				FROM outbox b WHERE b.hlc = owed.hlc AND b.schema = 0),
-			EXISTS (SELECT 1 FROM rows WHERE rows.change = owed.change))
+			EXISTS (SELECT 1 FROM rows r WHERE r.change = owed.change AND ` + noLaterDeferred + `))
 		FROM owed INDEXED BY owed_ack WHERE relay = ? AND ack BETWEEN 1 AND ? ORDER BY ack, hlc LIMIT ?`
 
 // missing sees to one slice of what did not come back.

@@ -11,7 +11,7 @@ const (
 	// isLost: its relay was wiped or removed since.
 	isLost = "damaged.generation IS NOT (SELECT generation FROM relays WHERE id = damaged.relay)"
 	// isCurrent: the withheld event is still its row's latest version.
-	isCurrent = "EXISTS (SELECT 1 FROM rows WHERE rows.change = damaged.change)"
+	isCurrent = "EXISTS (SELECT 1 FROM rows r WHERE r.change = damaged.change AND " + noLaterDeferred + ")"
 	// isSeen: an intact event had its id.
 	isSeen = "EXISTS (SELECT 1 FROM seen WHERE hlc = damaged.event)"
 	// isAwaited: this device pushed it and waits for the relay to return it.
