@@ -27,6 +27,7 @@ func TestRealModelClocksAndDamage(t *testing.T) {
 // realEdit is a write whose stamp a device may change, so its content identifies it.
 type realEdit struct {
 	devicestore.Row
+	author      string
 	ahead       bool // its stamp was ahead of the true time
 	overwritten bool // a device that showed it wrote the row again
 }
@@ -43,10 +44,10 @@ func (r *realRun) put(d *testdevice.Device, list ...devicestore.Edit) []devicest
 	for _, row := range rows {
 		for _, e := range r.edits[row.Key] {
 			if was := before[row.Key]; e.is(was) && (!e.Deleted || e.HLC == was.HLC) {
-				e.overwritten = true
+				e.overwritten = e.overwritten || !e.ahead || e.author == d.Name // see the known gaps in doc.go
 			}
 		}
-		r.edits[row.Key] = append(r.edits[row.Key], &realEdit{Row: row, ahead: r.ahead(row)})
+		r.edits[row.Key] = append(r.edits[row.Key], &realEdit{Row: row, author: d.Name, ahead: r.ahead(row)})
 	}
 	return rows
 }

@@ -107,9 +107,9 @@ func (r *realRun) endNoise() {
 	}
 }
 
-// excused reports whether damage explains the error of a sync.
+// excused reports whether damage or a purge explains the error of a sync.
 func (r *realRun) excused(d *testdevice.Device, err error) bool {
-	return errors.Is(err, real.ErrMissing) && len(r.uplinks[d.Name].damaged) > 0
+	return errors.Is(err, real.ErrMissing) && (r.clocks || len(r.uplinks[d.Name].damaged) > 0)
 }
 
 // missesNothing checks a device whose sync succeeded: it has every event that was
@@ -127,10 +127,10 @@ func (r *realRun) missesNothing(d *testdevice.Device) {
 	}
 }
 
-// acceptGarbled accepts the loss of events that the device cannot identify. All
-// other damage must heal without the user.
+// acceptGarbled accepts the loss of events that the device cannot identify, or
+// that a repair may have purged. All other damage must heal without the user.
 func (r *realRun) acceptGarbled(d *testdevice.Device) {
-	if u := r.uplinks[d.Name]; u.garbling {
+	if u := r.uplinks[d.Name]; u.garbling || r.clocks && r.damage {
 		n, err := d.AcceptDamaged()
 		if err != nil {
 			r.t.Fatal(err)

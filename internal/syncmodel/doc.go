@@ -53,4 +53,13 @@
 //     No winner was overwritten by a device that showed it, or is older than an
 //     edit with a correct stamp.
 //   - R7: edits made after that win, even when the wrong stamps become due.
+//
+// The model tolerates three known gaps in clock repairs:
+//
+//   - One device overwrites another's edit from the future, and the repairing
+//     device does not know the older edit. It is not retracted, so a second
+//     repair can bring it back.
+//   - An event that other devices purge during a Sync can count as withheld
+//     until the next Sync.
+//   - A damaged event that is retracted can stay missing until it is accepted.
 package syncmodel

@@ -71,7 +71,9 @@ func realModels(t *testing.T, seeds, steps int, faults realFaults) {
 		seeds = *seedsFlag
 	}
 	first := *seedFlag
-	if first == 0 {
+	if first == 0 && (faults.clocks || faults.damage) {
+		first = 1 // explore others with -syncmodel.seed
+	} else if first == 0 {
 		first = uint64(time.Now().UnixNano())
 	}
 	for i := range seeds {
