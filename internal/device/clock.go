@@ -32,7 +32,7 @@ func (l *link) checkClock(relayTime time.Time) error {
 	case !l.report.ClockConfirmed:
 		warning = "this machine's clock and the relay's differ by more than 5 minutes; set the wrong one right"
 	case c.Ahead:
-		warning = "this device has sent edits dated in the future, so other devices defer all its edits; run sluice device repair-clock"
+		warning = "this device has sent edits dated in the future, so other devices defer all its edits; sluice device repair-clock replaces them"
 	}
 	if warning != "" && warning != l.clockWarning {
 		l.d.o.Log.Warn(warning, "relay", l.url, "relayTime", relayTime.UTC().Truncate(time.Second), "localTime", wall.UTC().Truncate(time.Second))
