@@ -30,3 +30,12 @@ func TestYoungStateLost(t *testing.T) {
 		})
 	}
 }
+
+// F20: cursor 0 has missed nothing in the first run, wherever the numbers start.
+func TestCursorZeroOnANewRelay(t *testing.T) {
+	dir, book := t.TempDir(), newLedger()
+	for _, restarted := range []bool{false, true} {
+		first, _, got := publishSome(t, book, dir, "", 2, 0)
+		book.run(t, "cursor 0", got[0].end(t), restarted, first)
+	}
+}

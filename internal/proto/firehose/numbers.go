@@ -103,6 +103,7 @@ type Numbers struct {
 	resume   int64     // the L whose cursor is live (F27), or 0
 	issued   int64
 	unraised bool // small numbers in auto mode, to be raised to the floor
+	first    bool // no earlier run or other relay is known to have issued numbers
 	stopped  bool
 }
 
@@ -145,6 +146,7 @@ func (n *Numbers) decide(s State) {
 		n.resume = s.Last
 	}
 	n.next = taken + 1
+	n.first = s.Reserved == 0 && n.cfg.Mode == FloorClock
 	switch {
 	case n.cfg.Mode != FloorAuto:
 		n.next = max(n.next, n.floor())
@@ -169,6 +171,12 @@ func (n *Numbers) Start() (last, resume int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.next - 1, n.resume
+}
+
+func (n *Numbers) firstRun() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.first
 }
 
 // Use calls publish with the next number, once the number's record is durable,
@@ -227,7 +235,7 @@ func (n *Numbers) Raise(cursor int64, skip func(last int64)) bool {
 	if cursor < n.next || cursor > floor || cursor > MaxNumber-2 {
 		return false
 	}
-	n.unraised = false
+	n.unraised, n.first = false, false
 	n.next = max(floor, cursor+2) // so that the cursor is below L
 	n.ahead = min(n.next+raiseAhead, MaxNumber)
 	skip(n.next - 1)
@@ -301,7 +309,7 @@ func (n *Numbers) skipLocked(foreign int64) {
 	if foreign == 0 {
 		return
 	}
-	n.resume = 0
+	n.resume, n.first = 0, false
 	n.next = max(n.next, min(foreign+2, MaxNumber+1))
 	if n.skipped != nil {
 		n.skipped(n.next - 1)

@@ -217,6 +217,9 @@ func (p *Producer) Join(pin *stream.Pin, cursor int64) (stream.Pos, stream.Answe
 		p.cfg.Numbers.Raise(cursor, p.cfg.Ring.Skip)
 		pos, answer = pin.Join(cursor)
 	}
+	if cursor == 0 && answer == stream.Outdated && pos == 1 && p.cfg.Numbers.firstRun() {
+		answer = stream.Replay // the ring holds every frame that was ever published (F20)
+	}
 	return pos, answer, nil
 }
 
