@@ -140,6 +140,9 @@ func (c *trial) push(id int64) {
 	r.acks++
 	for _, hlc := range ids {
 		r.owed[hlc].ack = r.acks
+		if r.owed[hlc].tries == resend {
+			c.m.settle(r, hlc)
+		}
 	}
 }
 

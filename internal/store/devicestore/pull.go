@@ -211,5 +211,10 @@ func (t *tx) apply(e *Event, from int64) (bool, error) {
 	if err := t.put(old, &r); err != nil {
 		return false, err
 	}
-	return true, t.supersede(old.Change, &r, from)
+	if err := t.supersede(old.Change, &r, from); err != nil || from != 0 {
+		return true, err
+	}
+	// Any relay may have delivered the event, and that one will not return it again.
+	return true, t.Exec("UPDATE owed SET tries = ? WHERE relay IN (SELECT id FROM relays) AND hlc = ? AND change = ?",
+		resend, r.HLC, r.Change)
 }

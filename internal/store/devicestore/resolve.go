@@ -24,6 +24,7 @@ type claim struct {
 	key, event string
 	relay      int64
 	change     int64
+	firstAt    int64
 	seen, gone bool
 }
 
@@ -32,7 +33,9 @@ type claim struct {
 // into the id of the next event.
 func (c claim) metBy(row Row) bool {
 	if c.gone {
-		return row.HLC >= c.event || row.Change > c.change
+		// A clock repair replaces an event from the future with a lower id.
+		future := c.event > horizon(fromSavedForm(c.firstAt))
+		return row.HLC >= c.event || future && row.Change > c.change
 	}
 	return row.HLC == c.event || c.seen && row.HLC > c.event
 }
@@ -63,23 +66,23 @@ func (s *Store) ResolveDamaged(stream func(Key) string) error {
 	})
 }
 
-// metClaims returns the claims that the rows meet. An event that can still be
-// requested is considered only after one retry.
+// metClaims returns the claims that rows or deferred events meet. An event that
+// can still be requested is considered only after one retry.
 func metClaims(c *sqldb.Conn, stream func(Key) string) (met []claim, err error) {
 	claims := map[string][]claim{}
-	err = c.Rows("SELECT stream, key, event, relay, change, "+isSeen+", outcome = 'absent' OR "+isLost+` AS gone
+	err = c.Rows("SELECT stream, key, event, relay, change, first_at, "+isSeen+", outcome = 'absent' OR "+isLost+` AS gone
 		FROM damaged WHERE accepted = 0 AND stream != '' AND (gone OR outcome = 'damaged' AND NOT `+isAwaited+")",
 		nil, func(r *sql.Rows) error {
 			var name string
 			var v claim
-			err := r.Scan(&name, &v.key, &v.event, &v.relay, &v.change, &v.seen, &v.gone)
+			err := r.Scan(&name, &v.key, &v.event, &v.relay, &v.change, &v.firstAt, &v.seen, &v.gone)
 			claims[name] = append(claims[name], v)
 			return err
 		})
 	if err != nil || len(claims) == 0 {
 		return nil, err
 	}
-	err = c.Rows("SELECT tbl, id, hlc, change FROM rows", nil, func(r *sql.Rows) error {
+	err = c.Rows("SELECT tbl, id, hlc, change FROM rows UNION ALL SELECT tbl, id, hlc, 0 FROM deferred", nil, func(r *sql.Rows) error {
 		var row Row
 		if err := r.Scan(&row.Table, &row.ID, &row.HLC, &row.Change); err != nil {
 			return err

@@ -61,6 +61,9 @@ func (m *model) replace(row modelRow, local bool, from int64) {
 		delete(r.owed, old.hlc)
 		if !local && id != from && r.owed[row.hlc] == nil {
 			r.owed[row.hlc] = &modelOwed{}
+			if from == 0 {
+				r.owed[row.hlc].tries = resend
+			}
 		}
 	}
 }
