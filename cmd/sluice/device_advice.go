@@ -99,6 +99,10 @@ func ofNetwork(err error) bool {
 
 // refusalAdvice says what to do about a relay's answer (D34).
 func refusalAdvice(r *device.Refusal) string {
+	if r.Code == "unknown_blob" {
+		return `the file was deleted, is not uploaded yet, or was lost by the relay: sync a device that has the file; ` +
+			`if that does not help, run "sluice device relay remove", "relay add" and "sync" there`
+	}
 	switch r.Status {
 	case http.StatusUnauthorized:
 		return "this owner was first at that relay with another token, or something between asks for one; is it the right address?"

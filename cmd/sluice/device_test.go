@@ -355,6 +355,7 @@ func TestDeviceRefused(t *testing.T) {
 	f(413, "quota_exceeded", "no room for it")
 	f(429, "rate_limited", "asks for a pause")
 	f(404, "", "is it the address of a sync relay")
+	f(404, "unknown_blob", "a device that has the file")
 	f(501, "", "is it the address of a sync relay")
 	f(500, "internal", "nothing is lost")
 	if s := mustDevice(t, dir, "", "get", "t", "i"); s != "{\"a\":1}\n" {
