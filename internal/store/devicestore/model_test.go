@@ -154,7 +154,7 @@ func (c *trial) event(r *modelRelay) Event {
 		return c.made[c.r.IntN(len(c.made))]
 	case n < 4:
 		for _, hlc := range slices.Sorted(maps.Keys(r.owed)) {
-			if row, written := c.m.outbox[hlc]; written && c.r.IntN(3) > 0 {
+			if row, written := c.m.outbox[hlc]; written && row.plain == "" && c.r.IntN(3) > 0 {
 				return Event{ID: hlc, Key: Key{"t", row.id}, Deleted: row.data == "", Data: bytesOf(row.data)}
 			}
 		}

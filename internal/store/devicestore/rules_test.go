@@ -75,13 +75,17 @@ func (m *model) apply(row modelRow, from int64) (applied bool) {
 	return applied
 }
 
-// newest reports whether hlc is a row, or a carried event that nothing replaces.
+// newest reports whether hlc is a row or a carried event that nothing replaces.
 func (m *model) newest(hlc string) bool {
-	if e := m.outbox[hlc]; e.plain != "" {
-		newer := func(o modelRow) bool { return o.id == e.id && o.hlc > hlc }
-		return !newer(m.rows[e.id]) && !slices.ContainsFunc(slices.Collect(maps.Values(m.deferred)), newer)
+	e := m.outbox[hlc]
+	kept := e.plain != ""
+	for _, row := range m.rows {
+		if row.hlc == hlc {
+			e, kept = row, true
+		}
 	}
-	return slices.ContainsFunc(slices.Collect(maps.Values(m.rows)), func(row modelRow) bool { return row.hlc == hlc })
+	newer := func(o modelRow) bool { return o.id == e.id && o.hlc > hlc }
+	return kept && !newer(m.rows[e.id]) && !slices.ContainsFunc(slices.Collect(maps.Values(m.deferred)), newer)
 }
 
 func (m *model) settle(r *modelRelay, hlc string) {
