@@ -155,3 +155,14 @@ func TestD23RepairKeepsAttachments(t *testing.T) {
 	w.sync(a, b)
 	wantBlob(t, w.restored(), m.BlobID, data)
 }
+
+func TestD24LaterRowsAreNotSentAgain(t *testing.T) {
+	w, a, _ := poisoned(t, year)
+	repair(t, a, 3)
+	putMany(t, a, 20)
+	w.sync(a)
+	fresh, _ := w.device("fresh")
+	if r := synced(t, fresh); r.Pushed > 4 {
+		t.Errorf("a new device pushed %d events for 3 repaired rows and their retraction", r.Pushed)
+	}
+}

@@ -104,7 +104,7 @@ func (s *Store) ApplyRetractions() error {
 		list, err := t.retractions()
 		for _, r := range list {
 			if err == nil && r.change > t.retractionsChange {
-				err = errors.Join(t.resendSince(r.Since), t.dropRetracted(r), t.rewindIfApplied(r))
+				err = errors.Join(t.resendPurged(r), t.dropRetracted(r), t.rewindIfApplied(r))
 			}
 		}
 		for _, r := range list { // after all the resends, which may have owed some
@@ -115,11 +115,12 @@ func (s *Store) ApplyRetractions() error {
 	})
 }
 
-// resendSince owes every relay the rows that a scrub may have purged.
-func (t *tx) resendSince(millis int64) error {
+// resendPurged owes every relay the rows that a scrub may have purged: those
+// stamped since the repair that were here before the retraction.
+func (t *tx) resendPurged(r retraction) error {
 	for i := range t.lanes {
-		n, err := t.Change(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ?",
-			t.lanes[i].id, resend, before(millis))
+		n, err := t.Change(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?",
+			t.lanes[i].id, resend, before(r.Since), r.change)
 		if err != nil {
 			return err
 		}
