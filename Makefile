@@ -188,7 +188,7 @@ conformance: build ## run the public live checker against bin/sluice (needs Node
 .PHONY: test-clients
 test-clients: ## run public clients and a browser against the relay (needs Node, npm, Chromium, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/nodetest ./internal/firehoseclients ./internal/aepwsclients
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/nodetest ./internal/firehoseinterop ./internal/aepwsinterop
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/deploytest
 

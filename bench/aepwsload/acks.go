@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // Flood is so many publishers with so many events each that are not acknowledged
@@ -202,7 +202,7 @@ func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, 
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	l, err := eventlog.Open(eventlog.Config{Path: filepath.Join(dir, "log.db"), GroupCount: group, QueueCount: 2 * open, MaxEvents: 1 << 40, MaxBytes: 1 << 40})
+	l, err := aepwsstore.Open(aepwsstore.Config{Path: filepath.Join(dir, "log.db"), GroupCount: group, QueueCount: 2 * open, MaxEvents: 1 << 40, MaxBytes: 1 << 40})
 	if err != nil {
 		return 0, 0, err
 	}
@@ -218,7 +218,7 @@ func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, 
 		text := append([]byte(nil), event.text...)
 		digits(text[event.id:event.id+idDigits], n)
 		id := string(text[event.id-len("bench-") : event.id+idDigits])
-		l.Append(eventlog.Event{Source: "bench", ID: id, Type: "bench.flood", Text: text}, func(got eventlog.Result, err error) {
+		l.Append(aepwsstore.Event{Source: "bench", ID: id, Type: "bench.flood", Text: text}, func(got aepwsstore.Result, err error) {
 			if err == nil && got.Seq != last+1 {
 				err = fmt.Errorf("%w: number %d after %d", errWrong, got.Seq, last)
 			}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/agent"
+	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
 )
@@ -19,7 +19,7 @@ const (
 	envAgentToken = "AEPWS_TOKEN"
 	// defaultAgentURL is where a relay has the surface that was started without
 	// settings.
-	defaultAgentURL = "ws://127.0.0.1:8787" + agent.DefaultPath
+	defaultAgentURL = "ws://127.0.0.1:8787" + aepwsclient.DefaultPath
 )
 
 // Flags of both commands.
@@ -63,7 +63,7 @@ func agentFlags() []cli.Flag {
 		&cli.StringFlag{
 			Name: flagURL,
 			Usage: "the relay's address: ws, wss, http, https or unix:/path [" + envURL + "]; without a path it gets " +
-				agent.DefaultPath,
+				aepwsclient.DefaultPath,
 			DefaultText: defaultAgentURL,
 		},
 		&cli.StringFlag{
@@ -80,9 +80,9 @@ func agentFlags() []cli.Flag {
 
 // agentPeer returns what the flags of agentFlags and the environment say. Any
 // error is a cmdline.UsageError.
-func (a *app) agentPeer(cmd *cli.Command) (agent.Peer, error) {
-	p := agent.Peer{SessionID: cmd.String(flagAgentSessionID), Tenant: cmd.String(flagAgentTenant)}
-	usage := func(err error) (agent.Peer, error) { return agent.Peer{}, cmdline.UsageError{Err: err} }
+func (a *app) agentPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
+	p := aepwsclient.Peer{SessionID: cmd.String(flagAgentSessionID), Tenant: cmd.String(flagAgentTenant)}
+	usage := func(err error) (aepwsclient.Peer, error) { return aepwsclient.Peer{}, cmdline.UsageError{Err: err} }
 	if err := notEmpty(cmd, flagAgentTenant, flagAgentSessionID, flagAgentMode); err != nil {
 		return usage(err)
 	}
@@ -95,7 +95,7 @@ func (a *app) agentPeer(cmd *cli.Command) (agent.Peer, error) {
 	}
 	token, err := a.tokenFrom(cmd, envAgentToken, config.EnvToken, config.EnvTokenFile)
 	if err == nil {
-		p.Relay, err = agent.NewRelay(address, token)
+		p.Relay, err = aepwsclient.NewRelay(address, token)
 	}
 	if err != nil {
 		return usage(err)

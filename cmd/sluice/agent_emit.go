@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/client/agent"
+	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
@@ -56,7 +56,7 @@ func (a *app) agentEmitCommand() *cli.Command {
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
 			agentFlags(),
-			&cli.StringFlag{Name: flagAgentSource, Usage: "`SOURCE` of lines without one", Value: agent.DefaultSource},
+			&cli.StringFlag{Name: flagAgentSource, Usage: "`SOURCE` of lines without one", Value: aepwsclient.DefaultSource},
 			&cli.StringFlag{
 				Name: flagAgentMode, Usage: "`MODE` of lines without a delivery: best_effort, at_least_once or replayable",
 				DefaultText: "none",
@@ -78,7 +78,7 @@ func (a *app) runAgentEmit(ctx context.Context, cmd *cli.Command) error {
 	if err := notEmpty(cmd, flagAgentSource); err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	o := agent.PublishOptions{Peer: peer, Source: cmd.String(flagAgentSource)}
+	o := aepwsclient.PublishOptions{Peer: peer, Source: cmd.String(flagAgentSource)}
 	if o.Mode, err = agentMode(cmd); err != nil {
 		return err
 	}
@@ -96,16 +96,16 @@ func (a *app) runAgentEmit(ctx context.Context, cmd *cli.Command) error {
 	defer release()
 	o.Stop = stop
 	o.Refused = func(line int64, reason string) { fmt.Fprintf(a.stderr, "%s:%d: %s\n", name, line, reason) }
-	o.Notice = func(n agent.Notice) { fmt.Fprintf(a.stderr, "sluice agent emit: %s\n", n) }
+	o.Notice = func(n aepwsclient.Notice) { fmt.Fprintf(a.stderr, "sluice agent emit: %s\n", n) }
 	begun := time.Now()
-	stats, err := agent.Publish(ctx, input, o)
+	stats, err := aepwsclient.Publish(ctx, input, o)
 	took := max(time.Since(begun).Seconds(), 1e-3)
 	fmt.Fprintf(a.stderr, "sluice agent emit: %d events acknowledged, %d sent as best_effort, %d refused, %.2f s, %.0f events/s\n",
 		stats.Acknowledged, stats.BestEffort, stats.Refused, took, float64(stats.Acknowledged+stats.BestEffort)/took)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("agent emit %s: interrupted before everything was acknowledged", name)
-	case errors.Is(err, agent.ErrInput):
+	case errors.Is(err, aepwsclient.ErrInput):
 		return fmt.Errorf("agent emit %s: %s", name, render.Escape(err.Error()))
 	case err != nil:
 		return agentError(cmd, "agent emit "+name, err)

@@ -12,8 +12,8 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/agent"
-	"github.com/sluice-relay/sluice/internal/client/repos"
+	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
+	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
@@ -126,7 +126,7 @@ func (a *app) runAgentTail(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, stop := a.untilSignal(ctx)
 	defer stop()
-	stats, err := agent.Follow(ctx, o, a.agentSink(cmd))
+	stats, err := aepwsclient.Follow(ctx, o, a.agentSink(cmd))
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
 		fmt.Fprintf(a.stderr, "sluice agent tail: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			stats.Gaps, stats.Dropped, stats.Malformed)
@@ -138,11 +138,11 @@ func (a *app) runAgentTail(ctx context.Context, cmd *cli.Command) error {
 }
 
 // agentTailOptions reads the flags. Any error is a cmdline.UsageError.
-func (a *app) agentTailOptions(cmd *cli.Command) (o agent.Options, err error) {
+func (a *app) agentTailOptions(cmd *cli.Command) (o aepwsclient.Options, err error) {
 	if o.Peer, err = a.agentPeer(cmd); err != nil {
 		return o, err
 	}
-	usage := func(format string, args ...any) (agent.Options, error) {
+	usage := func(format string, args ...any) (aepwsclient.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf(format, args...)}
 	}
 	if err := notEmpty(cmd, flagAgentCursor, flagAgentCursorFile); err != nil {
@@ -171,7 +171,7 @@ func (a *app) agentTailOptions(cmd *cli.Command) (o agent.Options, err error) {
 	}
 	o.Cursor, o.CursorFile = cmd.String(flagAgentCursor), cmd.String(flagAgentCursorFile)
 	if o.Cursor != "" {
-		if err := agent.CheckCursor(o.Cursor); err != nil {
+		if err := aepwsclient.CheckCursor(o.Cursor); err != nil {
 			return usage("--%s: %w, got %q", flagAgentCursor, err, o.Cursor)
 		}
 	}
@@ -185,7 +185,7 @@ func (a *app) agentTailOptions(cmd *cli.Command) (o agent.Options, err error) {
 type agentSink struct {
 	out    *bufio.Writer
 	err    io.Writer
-	print  func(dst []byte, e *agent.Event) []byte
+	print  func(dst []byte, e *aepwsclient.Event) []byte
 	resize func() // between two bursts of lines, as a terminal may change
 	line   []byte
 }
@@ -198,7 +198,7 @@ func (a *app) agentSink(cmd *cli.Command) *agentSink {
 		return s
 	}
 	look := a.look(true)
-	s.print = func(dst []byte, e *agent.Event) []byte { return agent.Line(dst, e, look) }
+	s.print = func(dst []byte, e *aepwsclient.Event) []byte { return aepwsclient.Line(dst, e, look) }
 	if onTerminal {
 		s.resize = func() { look = a.look(true) }
 	}
@@ -207,17 +207,17 @@ func (a *app) agentSink(cmd *cli.Command) *agentSink {
 
 // agentJSON returns a printer of events as they are, for a terminal with what it
 // would act on spelled out.
-func agentJSON(onTerminal bool) func([]byte, *agent.Event) []byte {
-	return func(dst []byte, e *agent.Event) []byte {
+func agentJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
+	return func(dst []byte, e *aepwsclient.Event) []byte {
 		if !onTerminal {
 			return printJSON(dst, e.Text)
 		}
-		return repos.AppendVisible(dst, printJSON(nil, e.Text))
+		return firehoseclient.AppendVisible(dst, printJSON(nil, e.Text))
 	}
 }
 
-// Event implements [agent.Sink].
-func (s *agentSink) Event(e *agent.Event) error {
+// Event implements [aepwsclient.Sink].
+func (s *agentSink) Event(e *aepwsclient.Event) error {
 	s.line = append(s.print(s.line[:0], e), '\n')
 	_, err := s.out.Write(s.line)
 	if cap(s.line) > keptLineBytes {
@@ -226,14 +226,14 @@ func (s *agentSink) Event(e *agent.Event) error {
 	return err
 }
 
-// Notice implements [agent.Sink]. The events before it come first, so that on a
+// Notice implements [aepwsclient.Sink]. The events before it come first, so that on a
 // terminal it stands in its place; an error of theirs comes again.
-func (s *agentSink) Notice(n agent.Notice) {
+func (s *agentSink) Notice(n aepwsclient.Notice) {
 	_ = s.out.Flush()
 	fmt.Fprintf(s.err, "sluice agent tail: %s\n", n)
 }
 
-// Flush implements [agent.Sink].
+// Flush implements [aepwsclient.Sink].
 func (s *agentSink) Flush() error {
 	s.resize()
 	return s.out.Flush()

@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/internal/client/agent"
+	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
 )
 
 // agentOf runs a command of agent.
@@ -88,7 +88,7 @@ func TestAgentRefused(t *testing.T) {
 // terminal without what that would act on.
 func TestAgentJSON(t *testing.T) {
 	text := []byte("{\n\"payload\": 1.10,\"x\":\"\u202e\u009b\"}")
-	e := &agent.Event{Text: text}
+	e := &aepwsclient.Event{Text: text}
 	if got := agentJSON(false)([]byte("_"), e); string(got) != "_{\"payload\":1.10,\"x\":\"\u202e\u009b\"}" {
 		t.Errorf("%q", got)
 	}
@@ -96,7 +96,7 @@ func TestAgentJSON(t *testing.T) {
 		t.Errorf("terminal: %q", got)
 	}
 	one := bytes.ReplaceAll(text, []byte("\n"), nil)
-	if got := agentJSON(false)(nil, &agent.Event{Text: one}); !bytes.Equal(got, one) {
+	if got := agentJSON(false)(nil, &aepwsclient.Event{Text: one}); !bytes.Equal(got, one) {
 		t.Errorf("changed: %q", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/client/repos"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -115,7 +115,7 @@ func (r *deviceRun) visible(text []byte) []byte {
 	if terminal(r.stdout) == nil {
 		return text
 	}
-	return repos.AppendVisible(nil, text)
+	return firehoseclient.AppendVisible(nil, text)
 }
 
 // visibleWriter is visible for a stream. What it gets ends with a whole character
@@ -137,7 +137,7 @@ func (v *visibleWriter) Write(p []byte) (int, error) {
 			break
 		}
 	}
-	if _, err := v.out.Write(repos.AppendVisible(nil, text[:whole])); err != nil {
+	if _, err := v.out.Write(firehoseclient.AppendVisible(nil, text[:whole])); err != nil {
 		return 0, err
 	}
 	v.kept = append([]byte(nil), text[whole:]...)

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/client/repos"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -203,7 +203,7 @@ func TestRowLine(t *testing.T) {
 // What a stream shows on a terminal is the same wherever its writes are cut.
 func TestVisibleWriter(t *testing.T) {
 	text := []byte("a\u202eé\U000E0001€\u009b\n")
-	want := string(repos.AppendVisible(nil, text))
+	want := string(firehoseclient.AppendVisible(nil, text))
 	if !strings.Contains(want, `\u202e`) || !utf8.ValidString(want) {
 		t.Fatalf("%q", want)
 	}

@@ -18,7 +18,7 @@
 // the signals, what a terminal gets, and the exit code. What the values mean is
 // package config's business, what the relay does package relay's, and what the
 // other commands do that of the packages below internal/client, internal/demo,
-// internal/device, internal/doctor and internal/store.
+// internal/device, internal/doctor and internal/store/syncstore.
 //
 // Every setting has a variable and a flag that mirrors it, except secrets:
 // those come from variables or files, since a command line is visible to

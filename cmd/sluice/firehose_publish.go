@@ -11,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/client/repos"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
 )
@@ -92,11 +92,11 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, stop, release := catchEmitSignals(ctx)
 	defer release()
-	frames := func(r io.Reader) repos.Frames {
+	frames := func(r io.Reader) firehoseclient.Frames {
 		if cmd.Bool(flagReposHex) {
-			return repos.NewLines(r)
+			return firehoseclient.NewLines(r)
 		}
-		return repos.NewSplitter(r)
+		return firehoseclient.NewSplitter(r)
 	}
 	name, input := "stdin", cmd.Root().Reader
 	if file := cmd.Args().First(); file != "-" {
@@ -112,7 +112,7 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 		}
 	}
 	begun := time.Now()
-	stats, err := repos.Publish(ctx, frames(input), repos.PublishOptions{
+	stats, err := firehoseclient.Publish(ctx, frames(input), firehoseclient.PublishOptions{
 		Relay: relay,
 		Published: func(seq int64) error {
 			line := "held"
@@ -139,7 +139,7 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 // checkFrames reads a file through, if it can be read twice, and goes back to
 // its beginning. The context for it ends with the first signal: a file does not
 // end soon by itself, as a pipe does.
-func checkFrames(ctx context.Context, f *os.File, frames func(io.Reader) repos.Frames, stop <-chan struct{}) (context.Context, error) {
+func checkFrames(ctx context.Context, f *os.File, frames func(io.Reader) firehoseclient.Frames, stop <-chan struct{}) (context.Context, error) {
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() {
 		return ctx, nil
@@ -152,7 +152,7 @@ func checkFrames(ctx context.Context, f *os.File, frames func(io.Reader) repos.F
 		case <-ctx.Done():
 		}
 	}()
-	if err := repos.Check(frames(f)); err != nil {
+	if err := firehoseclient.Check(frames(f)); err != nil {
 		return ctx, err
 	}
 	_, err = f.Seek(0, io.SeekStart)

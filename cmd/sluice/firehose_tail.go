@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/repos"
+	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
@@ -99,7 +99,7 @@ func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, stop := a.untilSignal(ctx)
 	defer stop()
-	stats, err := repos.Follow(ctx, o, a.frameSink(cmd))
+	stats, err := firehoseclient.Follow(ctx, o, a.frameSink(cmd))
 	if stats.Malformed+stats.NotRising > 0 {
 		fmt.Fprintf(a.stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
 			stats.Malformed, stats.NotRising)
@@ -111,9 +111,9 @@ func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command) error {
 }
 
 // firehoseTailOptions reads the flags. Any error is a cmdline.UsageError.
-func (a *app) firehoseTailOptions(cmd *cli.Command) (repos.Options, error) {
-	var o repos.Options
-	usage := func(format string, args ...any) (repos.Options, error) {
+func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, error) {
+	var o firehoseclient.Options
+	usage := func(format string, args ...any) (firehoseclient.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf(format, args...)}
 	}
 	for _, name := range []string{flagReposCursor, flagReposCursorFile} {
@@ -124,7 +124,7 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (repos.Options, error) {
 	o.CursorFile = cmd.String(flagReposCursorFile)
 	var err error
 	if text := cmd.String(flagReposCursor); text != "" {
-		if o.Cursor, err = repos.ParseCursor(text); err != nil {
+		if o.Cursor, err = firehoseclient.ParseCursor(text); err != nil {
 			return usage("--%s: %w, got %q", flagReposCursor, err, text)
 		}
 		o.HasCursor = true
@@ -181,7 +181,7 @@ func (a *app) frameSink(cmd *cli.Command) *frameSink {
 			if kind := f.Kind(); kind == firehose.KindInfo || kind == firehose.KindError {
 				return dst
 			}
-			return append(repos.Line(dst, f, look), '\n')
+			return append(firehoseclient.Line(dst, f, look), '\n')
 		}
 		if terminal(a.stdout) != nil {
 			s.resize = func() { look = a.look(true) }
@@ -208,7 +208,7 @@ func jsonFrames() framePrinter {
 		if text, err = scanner.AppendJSON(text[:0], message); err != nil {
 			return dst
 		}
-		dst = append(repos.AppendVisible(dst, text), '\n')
+		dst = append(firehoseclient.AppendVisible(dst, text), '\n')
 		if cap(text) > keptLineBytes {
 			text = nil
 		}
@@ -216,7 +216,7 @@ func jsonFrames() framePrinter {
 	}
 }
 
-// Frame implements [repos.Sink].
+// Frame implements [firehoseclient.Sink].
 func (s *frameSink) Frame(message []byte, f *firehose.Frame) error {
 	s.line = s.print(s.line[:0], message, f)
 	_, err := s.out.Write(s.line)
@@ -226,14 +226,14 @@ func (s *frameSink) Frame(message []byte, f *firehose.Frame) error {
 	return err
 }
 
-// Notice implements [repos.Sink]. The frames before it come first, so that on a
+// Notice implements [firehoseclient.Sink]. The frames before it come first, so that on a
 // terminal it stands in its place; an error of theirs comes again.
-func (s *frameSink) Notice(n repos.Notice) {
+func (s *frameSink) Notice(n firehoseclient.Notice) {
 	_ = s.out.Flush()
 	fmt.Fprintf(s.err, "sluice firehose tail: %s\n", n)
 }
 
-// Flush implements [repos.Sink].
+// Flush implements [firehoseclient.Sink].
 func (s *frameSink) Flush() error {
 	s.resize()
 	return s.out.Flush()

@@ -20,7 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // Flags of the commands of sync.
@@ -171,12 +171,12 @@ func (a *app) syncPath(cmd *cli.Command) (string, error) {
 }
 
 // openSync opens the database to read it.
-func (a *app) openSync(cmd *cli.Command) (*store.Inspector, error) {
+func (a *app) openSync(cmd *cli.Command) (*syncstore.Inspector, error) {
 	path, err := a.syncPath(cmd)
 	if err != nil {
 		return nil, err
 	}
-	db, err := store.OpenReadOnly(path)
+	db, err := syncstore.OpenReadOnly(path)
 	return db, absentSync(path, err)
 }
 
@@ -204,9 +204,9 @@ func (a *app) runSyncCheck(ctx context.Context, cmd *cli.Command) error {
 	}
 	if cmd.Bool(flagSyncJSON) {
 		err = a.printJSON(struct {
-			OK     bool           `json:"ok"`
-			Broken []store.Broken `json:"broken"`
-		}{len(broken) == 0, append([]store.Broken{}, broken...)})
+			OK     bool               `json:"ok"`
+			Broken []syncstore.Broken `json:"broken"`
+		}{len(broken) == 0, append([]syncstore.Broken{}, broken...)})
 	} else {
 		err = a.printBroken(broken)
 	}
@@ -223,7 +223,7 @@ func (a *app) runSyncCheck(ctx context.Context, cmd *cli.Command) error {
 }
 
 // printBroken prints a line for each row that breaks an invariant.
-func (a *app) printBroken(broken []store.Broken) error {
+func (a *app) printBroken(broken []syncstore.Broken) error {
 	var b strings.Builder
 	for _, broken := range broken {
 		for _, row := range broken.Rows {
@@ -271,7 +271,7 @@ func (a *app) runSyncBackup(ctx context.Context, cmd *cli.Command) error {
 }
 
 // epochText tells of the newest epoch.
-func epochText(epochs []store.Epoch) string {
+func epochText(epochs []syncstore.Epoch) string {
 	if len(epochs) == 0 {
 		return ", no epoch"
 	}

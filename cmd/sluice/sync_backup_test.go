@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
@@ -154,7 +154,7 @@ func (r *backupRig) awaitBackup() {
 	})
 }
 
-func (r *backupRig) summary(data string) (s store.Summary) {
+func (r *backupRig) summary(data string) (s syncstore.Summary) {
 	o := runSync(r.t, nil, "status", "--json", "--data", data)
 	if err := json.Unmarshal([]byte(o.stdout), &s); err != nil {
 		r.t.Fatalf("sync status: %v: %s", err, o.stderr)

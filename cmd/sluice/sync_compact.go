@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // compactPath is the relay's route (S47).
@@ -85,8 +85,8 @@ func (a *app) compactOffline(ctx context.Context, cmd *cli.Command) (reclaimed, 
 	if err != nil {
 		return reclaimed{}, err
 	}
-	r, err := store.CompactOffline(ctx, path)
-	if errors.Is(err, store.ErrInUse) {
+	r, err := syncstore.CompactOffline(ctx, path)
+	if errors.Is(err, syncstore.ErrInUse) {
 		err = fmt.Errorf("%w: if it is a relay, leave out --%s, and the relay compacts; if it is a backup tool such as Litestream, stop it first", err, flagSyncOffline)
 	}
 	return reclaimed(r), absentSync(path, err)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 func (a *app) runSyncStatus(_ context.Context, cmd *cli.Command) error {
@@ -38,7 +38,7 @@ func (a *app) runSyncStatus(_ context.Context, cmd *cli.Command) error {
 
 // syncStatusText writes a summary for people. What came with requests is
 // escaped.
-func syncStatusText(s store.Summary) string {
+func syncStatusText(s syncstore.Summary) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(&b, "%-10s %s\n", name, render.Escape(fmt.Sprintf(format, args...)))

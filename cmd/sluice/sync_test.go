@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // runSync runs "sluice sync" with variables and returns what it leaves.
@@ -41,10 +41,10 @@ func wantSync(t *testing.T, name string, o outcome, code int, stdout, stderr str
 
 // stored makes a store in a fresh data directory: two owners, one with an id
 // that a terminal must not get, and a stream with a replaced event.
-func stored(t *testing.T) (s *store.Store, dir string) {
+func stored(t *testing.T) (s *syncstore.Store, dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	s, err := store.Open(store.Config{Path: filepath.Join(dir, relay.SyncFile), CompactionInterval: -1, Synchronous: "OFF"})
+	s, err := syncstore.Open(syncstore.Config{Path: filepath.Join(dir, relay.SyncFile), CompactionInterval: -1, Synchronous: "OFF"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func stored(t *testing.T) (s *store.Store, dir string) {
 		}
 	})
 	for _, owner := range []string{"alice", "evil\x1b[2J\u202e"} {
-		if _, err := s.Push(store.Push{Auth: store.Auth{Owner: owner, Hash: "h"}, Events: envelopes(len(owner)), Count: 3}); err != nil {
+		if _, err := s.Push(syncstore.Push{Auth: syncstore.Auth{Owner: owner, Hash: "h"}, Events: envelopes(len(owner)), Count: 3}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,10 +62,10 @@ func stored(t *testing.T) (s *store.Store, dir string) {
 }
 
 // envelopes gives three events of so many bytes, two of them of one stream.
-func envelopes(size int) iter.Seq2[store.Event, error] {
-	return func(yield func(store.Event, error) bool) {
+func envelopes(size int) iter.Seq2[syncstore.Event, error] {
+	return func(yield func(syncstore.Event, error) bool) {
 		for i, stream := range []string{"s", "s", ""} {
-			if !yield(store.Event{ID: fmt.Sprint(i), Stream: stream, Envelope: make([]byte, size)}, nil) {
+			if !yield(syncstore.Event{ID: fmt.Sprint(i), Stream: stream, Envelope: make([]byte, size)}, nil) {
 				return
 			}
 		}
@@ -124,7 +124,7 @@ func TestSyncReads(t *testing.T) {
 		if strings.ContainsAny(o.stdout, "\x1b\u202e") {
 			t.Errorf("%s: %q", when, o.stdout)
 		}
-		var got store.Summary
+		var got syncstore.Summary
 		o = runSync(t, nil, "status", "--json", "--data", dir)
 		if err := json.Unmarshal([]byte(o.stdout), &got); err != nil || got.Events != 6 || got.StoredBytes != 48 || got.StoreID != s.StoreID() {
 			t.Errorf("%s: %v, %q", when, err, o.stdout)

@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/proto/aepws"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // AEPWSFile is the name of the event log of the aep-0.1 binding in the data
@@ -17,7 +17,7 @@ const AEPWSFile = "aepws.db"
 // aepwsParts is what the aep-0.1 binding consists of.
 type aepwsParts struct {
 	surface *aepws.Surface
-	log     *eventlog.Log
+	log     *aepwsstore.Log
 }
 
 // openAEPWS makes the binding, if it is on. One that may not be served as
@@ -43,12 +43,12 @@ func (r *Relay) openAEPWS() error {
 	parts := aepws.Parts{Log: r.log, Tokens: tokens, Guard: guard}
 	p := &aepwsParts{}
 	path := filepath.Join(c.Data, AEPWSFile)
-	log, err := eventlog.New(eventlog.Config{
+	log, err := aepwsstore.New(aepwsstore.Config{
 		Path: path, OnStore: makeRoom,
 		MaxEvents: c.AEPWS.RetentionEvents, MaxAge: c.AEPWS.RetentionAge, MaxBytes: c.AEPWS.RetentionBytes,
-		Committed:         func(batch []eventlog.Stored) { p.surface.Committed(batch) },
+		Committed:         func(batch []aepwsstore.Stored) { p.surface.Committed(batch) },
 		Skipped:           func(last int64) { p.surface.Skipped(last) },
-		ForeignDeadLetter: func(d eventlog.DeadLetter) { p.surface.ForeignDeadLetter(d) },
+		ForeignDeadLetter: func(d aepwsstore.DeadLetter) { p.surface.ForeignDeadLetter(d) },
 	})
 	if err != nil {
 		return err

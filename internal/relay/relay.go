@@ -25,7 +25,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/proto/aep"
 	"github.com/sluice-relay/sluice/internal/proto/sync"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 const (
@@ -56,7 +56,7 @@ type Relay struct {
 	surface *aep.Surface
 	// sync and syncStore are nil when the surface is off.
 	sync      *sync.Surface
-	syncStore *store.Lazy
+	syncStore *syncstore.Lazy
 	firehose  *firehoseParts // nil when the surface is off
 	aepws     *aepwsParts    // nil when the surface is off
 	auth      *auth.Auth

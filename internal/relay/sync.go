@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/proto/sync"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // SyncFile is the name of the sync relay's database in the data directory.
@@ -27,7 +27,7 @@ func (r *Relay) openSync(version string) error {
 	sc := settings.StoreConfig()
 	sc.Path = filepath.Join(r.cfg.Data, SyncFile)
 	sc.Notify = surface.Notify
-	db, err := store.OpenLazily(sc, makeRoom)
+	db, err := syncstore.OpenLazily(sc, makeRoom)
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/faults"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
@@ -73,8 +73,8 @@ func startFails(t *testing.T, dir string) string {
 // file is set to what SQLite itself can check.
 func checkStore(t *testing.T, dir string, file bool) {
 	t.Helper()
-	in, err := store.OpenReadOnly(filepath.Join(dir, "sync.db"))
-	if errors.Is(err, store.ErrNoStore) {
+	in, err := syncstore.OpenReadOnly(filepath.Join(dir, "sync.db"))
+	if errors.Is(err, syncstore.ErrNoStore) {
 		return // it was killed before it stored anything
 	}
 	if err != nil {

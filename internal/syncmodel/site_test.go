@@ -18,7 +18,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/faults"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
@@ -192,10 +192,10 @@ func (s *site) copyFiles(from, to string) (there bool) {
 }
 
 // open opens the database as another process would; it issues no numbers.
-func (s *site) open() *store.Store {
+func (s *site) open() *syncstore.Store {
 	s.t.Helper()
-	db, err := store.Open(store.Config{
-		Path: s.database(), CompactionInterval: -1, Floor: store.Floor{Mode: store.FloorFixed},
+	db, err := syncstore.Open(syncstore.Config{
+		Path: s.database(), CompactionInterval: -1, Floor: syncstore.Floor{Mode: syncstore.FloorFixed},
 	})
 	if err != nil {
 		s.t.Fatal(err)

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // start is where a subscription with a cursor begins (B51).
@@ -68,7 +68,7 @@ func (h *hub) readStart(id string, n int64) (start, error) {
 		if !s.replay.Gap { // the id has to be checked
 			list, err := h.page(n-1, pageEvents)
 			switch {
-			case errors.Is(err, eventlog.ErrEvicted):
+			case errors.Is(err, aepwsstore.ErrEvicted):
 				continue
 			case err != nil:
 				return s, err
@@ -81,7 +81,7 @@ func (h *hub) readStart(id string, n int64) (start, error) {
 		}
 		list, err := h.page(s.from-1, pageEvents)
 		switch {
-		case errors.Is(err, eventlog.ErrEvicted):
+		case errors.Is(err, aepwsstore.ErrEvicted):
 			continue
 		case err != nil:
 			return s, err
@@ -90,7 +90,7 @@ func (h *hub) readStart(id string, n int64) (start, error) {
 		s.replay.OldestCursor = cursorOf(list[0].id, list[0].number)
 		return s, nil
 	}
-	return start{}, eventlog.ErrEvicted
+	return start{}, aepwsstore.ErrEvicted
 }
 
 // cursorOf returns the cursor of an event.

@@ -1,7 +1,7 @@
 // Package aepws is the behaviour of the aep-0.1 WebSocket binding: sessions,
 // who holds which session, and what is owed to subscriptions that acknowledge.
 // How events are read and written is codec/aepws, where they are kept is
-// internal/store/eventlog.
+// internal/store/aepwsstore.
 //
 // The pure parts know no loop, no socket and no codec. A session is a value
 // that is stepped: an input goes in, the session after it and a list of actions

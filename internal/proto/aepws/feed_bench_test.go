@@ -5,13 +5,13 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/engine/simloop"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // feedBench is a feed of one loop whose sockets count bytes and keep none.
 type feedBench struct {
 	*feedRig
-	event eventlog.Event
+	event aepwsstore.Event
 	next  int64
 }
 
@@ -31,9 +31,9 @@ func newFeedBench(t testing.TB, sessions int, filter func(i int) string) *feedBe
 
 // deliver commits count events at once, and serves them.
 func (x *feedBench) deliver(count int) {
-	batch := make([]eventlog.Stored, count)
+	batch := make([]aepwsstore.Stored, count)
 	for i := range batch {
-		batch[i] = eventlog.Stored{Seq: x.next, StoredAt: x.clock.Now(), Event: x.event}
+		batch[i] = aepwsstore.Stored{Seq: x.next, StoredAt: x.clock.Now(), Event: x.event}
 		x.next++
 	}
 	x.hub.committed(batch)

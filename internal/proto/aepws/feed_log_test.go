@@ -10,29 +10,29 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/simloop"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // realRig is a feedRig over a real log and a real job pool. Their goroutines ring
 // the loops; the test's goroutine runs them.
 type realRig struct {
 	*feedRig
-	events *eventlog.Log
+	events *aepwsstore.Log
 	bell   chan struct{}
 }
 
-func newRealRig(t *testing.T, cfg feedConfig, log eventlog.Config) *realRig {
+func newRealRig(t *testing.T, cfg feedConfig, log aepwsstore.Config) *realRig {
 	t.Helper()
 	x := &realRig{feedRig: &feedRig{t: t, clock: simloop.NewClock(), jobs: &heldJobs{}}, bell: make(chan struct{}, 1)}
 	var ready sync.WaitGroup // the log is open before the hub is there
 	ready.Add(1)
 	log.Path = filepath.Join(t.TempDir(), "aepws.db")
-	log.Committed = func(batch []eventlog.Stored) {
+	log.Committed = func(batch []aepwsstore.Stored) {
 		ready.Wait()
 		x.hub.committed(batch)
 	}
 	var err error
-	if x.events, err = eventlog.Open(log); err != nil {
+	if x.events, err = aepwsstore.Open(log); err != nil {
 		t.Fatal(err)
 	}
 	jobs := loop.NewJobs(2, 64)
@@ -82,7 +82,7 @@ func (x *realRig) append(first, count int) {
 	done := make(chan error, count)
 	for i := range count {
 		e := x.stored(eventOf{id: fmt.Sprint("e", first+i), source: fmt.Sprint("agent:", i%3)})
-		x.events.Append(e, func(_ eventlog.Result, err error) { done <- err })
+		x.events.Append(e, func(_ aepwsstore.Result, err error) { done <- err })
 	}
 	for range count {
 		if err := <-done; err != nil {
@@ -94,7 +94,7 @@ func (x *realRig) append(first, count int) {
 // B51, B52, B55, B60, case 31: over a real log, whose commits and pages come from
 // other goroutines, each subscription gets everything once and in order.
 func TestRealLog(t *testing.T) {
-	x := newRealRig(t, feedConfig{loops: 2, tail: 64}, eventlog.Config{})
+	x := newRealRig(t, feedConfig{loops: 2, tail: 64}, aepwsstore.Config{})
 	x.append(1, 1500)
 	live := x.open(0)
 	live.ask(all)
@@ -106,14 +106,14 @@ func TestRealLog(t *testing.T) {
 	var publishers sync.WaitGroup
 	publishers.Add(1)
 	failed := make(chan error, 1000)
-	list := make([]eventlog.Event, 1000)
+	list := make([]aepwsstore.Event, 1000)
 	for i := range list {
 		list[i] = x.stored(eventOf{id: fmt.Sprint("e", 1501+i)})
 	}
 	go func() {
 		defer publishers.Done()
 		for _, e := range list {
-			x.events.Append(e, func(_ eventlog.Result, err error) {
+			x.events.Append(e, func(_ aepwsstore.Result, err error) {
 				if err != nil {
 					failed <- err
 				}
@@ -173,7 +173,7 @@ func (x *realRig) isRun(what string, got []string, first, last int64) {
 
 // B58: dead letters are stored in the log's own table.
 func TestRealDeadLetter(t *testing.T) {
-	x := newRealRig(t, feedConfig{retry: quickRetry}, eventlog.Config{})
+	x := newRealRig(t, feedConfig{retry: quickRetry}, aepwsstore.Config{})
 	n, named := x.open(), x.open()
 	n.ask(reliable)
 	named.ask(letters)

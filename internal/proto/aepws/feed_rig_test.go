@@ -14,7 +14,7 @@ import (
 	sessions "github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // feedRig is a hub on simulated loops, over a log in memory or a real one.
@@ -181,7 +181,7 @@ func (r *feedRig) publish(list ...eventOf) {
 }
 
 // stored makes an event of the log.
-func (r *feedRig) stored(e eventOf) eventlog.Event {
+func (r *feedRig) stored(e eventOf) aepwsstore.Event {
 	r.t.Helper()
 	if e.typ == "" {
 		e.typ = "task.progress"
@@ -202,7 +202,7 @@ func (r *feedRig) stored(e eventOf) eventlog.Event {
 	if err := r.scanner.Scan([]byte(text), &envelope); err != nil || len(envelope.Faults) > 0 {
 		r.t.Fatalf("%s: %v %v", text, err, envelope.Faults)
 	}
-	s := eventlog.Event{
+	s := aepwsstore.Event{
 		Tenant: e.tenant, Source: e.source, ID: e.id, Type: e.typ,
 		Text: codec.StoredForm(nil, &envelope), Digest: envelope.Digest(), Mode: uint8(envelope.Mode),
 	}
@@ -224,27 +224,27 @@ func (r *feedRig) publishMany(count int, e eventOf) {
 type memoryLog struct {
 	keep      int64
 	now       func() time.Time
-	committed func([]eventlog.Stored)
+	committed func([]aepwsstore.Stored)
 
 	mu      sync.Mutex
-	events  []eventlog.Stored
+	events  []aepwsstore.Stored
 	newest  int64
-	letters []eventlog.DeadLetter
+	letters []aepwsstore.DeadLetter
 	fail    error
 	reads   int
 }
 
-func (m *memoryLog) append(e eventlog.Event) {
+func (m *memoryLog) append(e aepwsstore.Event) {
 	m.mu.Lock()
 	m.newest++
-	s := eventlog.Stored{Seq: m.newest, StoredAt: m.now(), Event: e}
+	s := aepwsstore.Stored{Seq: m.newest, StoredAt: m.now(), Event: e}
 	m.events = append(m.events, s)
 	if m.keep > 0 && int64(len(m.events)) > m.keep {
 		m.events = m.events[1:]
 	}
 	m.mu.Unlock()
 	if m.committed != nil {
-		m.committed([]eventlog.Stored{s})
+		m.committed([]aepwsstore.Stored{s})
 	}
 }
 
@@ -258,17 +258,17 @@ func (m *memoryLog) evictAll() {
 // Refresh has nothing to read: no other relay shares this log.
 func (m *memoryLog) Refresh() error { return nil }
 
-func (m *memoryLog) State() eventlog.State {
+func (m *memoryLog) State() aepwsstore.State {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s := eventlog.State{Newest: m.newest, Evicted: m.newest - int64(len(m.events)), Events: int64(len(m.events))}
+	s := aepwsstore.State{Newest: m.newest, Evicted: m.newest - int64(len(m.events)), Events: int64(len(m.events))}
 	if len(m.events) > 0 {
 		s.Oldest = m.events[0].Seq
 	}
 	return s
 }
 
-func (m *memoryLog) Page(after int64, maxEvents int, maxBytes int64, dst []eventlog.Stored) ([]eventlog.Stored, error) {
+func (m *memoryLog) Page(after int64, maxEvents int, maxBytes int64, dst []aepwsstore.Stored) ([]aepwsstore.Stored, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.reads++
@@ -277,7 +277,7 @@ func (m *memoryLog) Page(after int64, maxEvents int, maxBytes int64, dst []event
 	}
 	evicted := m.newest - int64(len(m.events))
 	if after < evicted {
-		return dst, fmt.Errorf("page: %w", eventlog.ErrEvicted)
+		return dst, fmt.Errorf("page: %w", aepwsstore.ErrEvicted)
 	}
 	got, size := dst, int64(0)
 	for _, e := range m.events[min(after-evicted, int64(len(m.events))):] {
@@ -289,7 +289,7 @@ func (m *memoryLog) Page(after int64, maxEvents int, maxBytes int64, dst []event
 	return got, nil
 }
 
-func (m *memoryLog) DeadLetter(d eventlog.DeadLetter, done func(error)) {
+func (m *memoryLog) DeadLetter(d aepwsstore.DeadLetter, done func(error)) {
 	m.mu.Lock()
 	err := m.fail
 	if err == nil {

@@ -7,16 +7,16 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
-// store is the log, as deliveries need it: an *eventlog.Log. Any goroutine;
+// store is the log, as deliveries need it: an *aepwsstore.Log. Any goroutine;
 // Page and Refresh block.
 type store interface {
-	State() eventlog.State
-	Page(after int64, maxEvents int, maxBytes int64, dst []eventlog.Stored) ([]eventlog.Stored, error)
+	State() aepwsstore.State
+	Page(after int64, maxEvents int, maxBytes int64, dst []aepwsstore.Stored) ([]aepwsstore.Stored, error)
 	Refresh() error
-	DeadLetter(d eventlog.DeadLetter, done func(error))
+	DeadLetter(d aepwsstore.DeadLetter, done func(error))
 }
 
 // jobs runs work off the loops: a *loop.Jobs.
@@ -70,8 +70,8 @@ func newHub(cfg hubSettings, s store, j jobs) *hub {
 }
 
 // committed takes the events of a commit, in order of their numbers: what
-// eventlog.Config.Committed calls, on the log's goroutine.
-func (h *hub) committed(batch []eventlog.Stored) {
+// aepwsstore.Config.Committed calls, on the log's goroutine.
+func (h *hub) committed(batch []aepwsstore.Stored) {
 	h.tail.append(batch)
 	h.ring()
 }
@@ -91,7 +91,7 @@ func (h *hub) ring() {
 }
 
 // evicted returns the highest number that has left the log and has passed
-// through the tail: B51's E. The oldest number kept is the next (eventlog E2).
+// through the tail: B51's E. The oldest number kept is the next (aepwsstore E2).
 func (h *hub) evicted() int64 { return min(h.store.State().Evicted, h.tail.next()-1) }
 
 const (
@@ -110,7 +110,7 @@ var errNoEvents = errors.New("the log has no events where some must be")
 func (h *hub) page(after int64, events int) ([]*entry, error) {
 	h.counts.pages.Add(1)
 	rows, err := h.store.Page(after, events, pageBytes, nil)
-	if errors.Is(err, eventlog.ErrEvicted) && h.evicted() <= after {
+	if errors.Is(err, aepwsstore.ErrEvicted) && h.evicted() <= after {
 		// Another relay has evicted them. Callers resume from h.evicted.
 		if err := h.store.Refresh(); err != nil {
 			return nil, err
@@ -132,7 +132,7 @@ func (h *hub) page(after int64, events int) ([]*entry, error) {
 
 // keepLetter stores a dead letter; once that is done all loops hand it to those
 // who name it (B58).
-func (h *hub) keepLetter(d eventlog.DeadLetter) {
+func (h *hub) keepLetter(d aepwsstore.DeadLetter) {
 	frame := textFrame(d.Text)
 	h.store.DeadLetter(d, func(err error) {
 		if err != nil {

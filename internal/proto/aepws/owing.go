@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // owing is what a subscription was sent and has to acknowledge (B58). It comes
@@ -153,7 +153,7 @@ func (f *feed) gotAgain(s *sub, number int64, page []*entry, err error) {
 	}
 	s.reading = false
 	switch {
-	case errors.Is(err, eventlog.ErrEvicted):
+	case errors.Is(err, aepwsstore.ErrEvicted):
 		f.tooSlow(s)
 		return
 	case err != nil:
@@ -234,7 +234,7 @@ func (f *feed) writeLetter(s *sub, e *entry, o overdue, why letterCause) {
 		Original: aepws.AppendOriginal(nil, e.text, e.mode),
 	}
 	text := author.AppendDeadLettered(nil, aepws.Head{Now: f.w.Loop().Now(), TenantID: tenant}, &d)
-	f.h.keepLetter(eventlog.DeadLetter{
+	f.h.keepLetter(aepwsstore.DeadLetter{
 		Tenant: tenant, ID: letterID(text), Original: e.id, OriginalSeq: e.number,
 		Subscription: d.SubscriptionID, Text: text,
 	})

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/wsframe"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // maxBusyBytes bounds the events of all sockets that the log had no room for;
@@ -19,11 +19,11 @@ const maxBusyBytes = 64 << 20
 type publication struct {
 	// Immutable after construction.
 	k           *socket
-	event       eventlog.Event
+	event       aepwsstore.Event
 	correlation []byte // of the answer; nil: none
 	bytes       int64
 
-	result eventlog.Result
+	result aepwsstore.Result
 	err    error
 
 	offered    bool // the log had no room when it was offered
@@ -69,7 +69,7 @@ func (k *socket) publish(tenant string) {
 	names := make([]byte, 0, len(e.Source)+len(e.ID)+len(e.Type))
 	all := string(append(append(append(names, e.Source...), e.ID...), e.Type...))
 	id, typ := len(e.Source), len(e.Source)+len(e.ID)
-	p := &publication{k: k, event: eventlog.Event{
+	p := &publication{k: k, event: aepwsstore.Event{
 		Tenant: tenant, Source: all[:id], ID: all[id:typ], Type: all[typ:],
 		Text:   aepws.StoredForm(make([]byte, 0, e.StoredBytes()), e),
 		Digest: e.Digest(), ExpiresAt: e.ExpiresAt, Mode: uint8(e.Mode),
@@ -89,14 +89,14 @@ func (k *socket) publish(tenant string) {
 // socket's input wait, so that it stays ahead of what follows it.
 func (l *lane) offer(p *publication) {
 	p.answered.Store(false)
-	l.s.parts.Events.Append(p.event, func(result eventlog.Result, err error) {
+	l.s.parts.Events.Append(p.event, func(result aepwsstore.Result, err error) {
 		p.result, p.err = result, err
 		p.answered.Store(true)
 		if l.answers.put(p) {
 			l.w.Loop().Ring()
 		}
 	})
-	if p.answered.Load() && errors.Is(p.err, eventlog.ErrBusy) {
+	if p.answered.Load() && errors.Is(p.err, aepwsstore.ErrBusy) {
 		p.offered = true
 		p.k.busy++
 	}
@@ -227,10 +227,10 @@ func (k *socket) answer(p *publication) []byte {
 	}
 	k.s.counts.rejected.Add(1)
 	x := aepws.Error{Code: aepws.InternalError, Message: k.s.storeFaultText(p)}
-	if errors.Is(p.err, eventlog.ErrDuplicateID) {
+	if errors.Is(p.err, aepwsstore.ErrDuplicateID) {
 		k.logReusedID(&p.event)
 		x = aepws.Error{Code: aepws.InvalidEnvelope, Message: "the id is taken by another event", Reason: aepws.ReasonDuplicateID}
-	} else if now := l.w.Loop().Now(); !errors.Is(p.err, eventlog.ErrStopped) && now.Sub(l.failedAt) >= failureLog {
+	} else if now := l.w.Loop().Now(); !errors.Is(p.err, aepwsstore.ErrStopped) && now.Sub(l.failedAt) >= failureLog {
 		l.failedAt = now
 		k.s.parts.Log.Error("aepws events are not stored", "error", p.err)
 	}

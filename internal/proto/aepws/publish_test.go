@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // B55, B56, B61, B63, cases 19, 34, 35 and 39: what a publisher is told, and
@@ -129,7 +129,7 @@ func unhurried(s *Settings) { s.Heartbeat = 0 }
 // What the log's queue has no room for is offered again, ahead of what its
 // publisher says next; other publishers get theirs.
 func TestBusyLog(t *testing.T) {
-	r := newRig(t, rigConfig{settings: unhurried, gated: true, log: eventlog.Config{QueueCount: 2}})
+	r := newRig(t, rigConfig{settings: unhurried, gated: true, log: aepwsstore.Config{QueueCount: 2}})
 	a, b := r.open("a"), r.open("b")
 	a.tell(event("e0"))
 	r.await("a commit", func() bool { return r.log.Newest() == 1 })
@@ -168,7 +168,7 @@ func TestBusyLog(t *testing.T) {
 // A publisher that is gone leaves its events to the log; one whose log has ended
 // is told that it may try again.
 func TestPublisherGone(t *testing.T) {
-	r := newRig(t, rigConfig{settings: unhurried, gated: true, log: eventlog.Config{QueueCount: 2}})
+	r := newRig(t, rigConfig{settings: unhurried, gated: true, log: aepwsstore.Config{QueueCount: 2}})
 	w := r.open("s")
 	for i := range 5 {
 		w.tell(event(fmt.Sprint("e", i)))
@@ -198,7 +198,7 @@ func TestPublisherGone(t *testing.T) {
 // Events that wait for room in the log's queue are bounded for all sockets
 // together.
 func TestBusyBytesAreBounded(t *testing.T) {
-	r := newRig(t, rigConfig{settings: unhurried, gated: true, log: eventlog.Config{QueueCount: 1}})
+	r := newRig(t, rigConfig{settings: unhurried, gated: true, log: aepwsstore.Config{QueueCount: 1}})
 	r.open("first").tell(event("e0"))
 	r.await("a commit", func() bool { return r.log.Newest() == 1 })
 	pad := fmt.Sprintf(`,"metadata":%q`, strings.Repeat("x", 1<<20-300))
@@ -238,7 +238,7 @@ func TestBusyBehindRefused(t *testing.T) {
 			return func() {}
 		},
 	} {
-		r := newRig(t, rigConfig{settings: unhurried, gated: true, log: eventlog.Config{QueueCount: 1}})
+		r := newRig(t, rigConfig{settings: unhurried, gated: true, log: aepwsstore.Config{QueueCount: 1}})
 		r.open("first").tell(event("e0"))
 		r.await("a commit", func() bool { return r.log.Newest() == 1 })
 		var waiting []*wire

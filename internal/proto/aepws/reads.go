@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/sluice-relay/sluice/engine/loop"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // readFor reads the next page for a subscription from the log.
@@ -27,9 +27,9 @@ func (f *feed) gotPage(s *sub, page []*entry, err error) {
 	}
 	s.reading = false
 	switch {
-	case errors.Is(err, eventlog.ErrEvicted) && s.droppable():
+	case errors.Is(err, aepwsstore.ErrEvicted) && s.droppable():
 		f.jump(s)
-	case errors.Is(err, eventlog.ErrEvicted):
+	case errors.Is(err, aepwsstore.ErrEvicted):
 		f.tooSlow(s)
 		return
 	case err != nil:
@@ -107,7 +107,7 @@ func (f *feed) gotPass(page []*entry, err error) {
 	p := &f.pass
 	p.asked = false
 	switch {
-	case errors.Is(err, eventlog.ErrEvicted):
+	case errors.Is(err, aepwsstore.ErrEvicted):
 		f.lost(f.h.evicted())
 	case err != nil: // it is tried again
 		p.asked, p.failed = true, true

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // In each refusalInterval the surface logs at most refusalLines refusals, and at
@@ -35,9 +35,9 @@ func (s *Surface) storeFaultText(p *publication) string {
 		return "the relay is going down"
 	case p.overflowed:
 		return fmt.Sprintf("more than %d bytes of events are waiting for the log's queue (fixed limit)", maxBusyBytes)
-	case errors.Is(p.err, eventlog.ErrBusy):
-		return fmt.Sprintf("another process has locked the log for more than %v (fixed limit)", eventlog.DefaultBusyTimeout)
-	case errors.Is(p.err, eventlog.ErrDiskFull):
+	case errors.Is(p.err, aepwsstore.ErrBusy):
+		return fmt.Sprintf("another process has locked the log for more than %v (fixed limit)", aepwsstore.DefaultBusyTimeout)
+	case errors.Is(p.err, aepwsstore.ErrDiskFull):
 		return "the event could not be stored: the relay's disk is full"
 	}
 	return "the event could not be stored, try again"
@@ -60,7 +60,7 @@ func (k *socket) logRefusedSession(reason string) { k.warn("aepws session refuse
 
 // logReusedID logs the connection's first event that reuses an id for other
 // content (B56).
-func (k *socket) logReusedID(e *eventlog.Event) {
+func (k *socket) logReusedID(e *aepwsstore.Event) {
 	k.reuseLogged = k.reuseLogged || k.warn("aepws event id reused", "source", e.Source, "id", e.ID)
 }
 

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // wantText checks that the peer has received a text.
@@ -56,11 +56,11 @@ func TestStoreFaultsAreExplained(t *testing.T) {
 			t.Errorf("%v: got %q, want %q", cause, got, want)
 		}
 	}
-	f(eventlog.ErrBusy, "another process has locked the log for more than 5s (fixed limit)")
-	f(eventlog.ErrDiskFull, "the event could not be stored: the relay's disk is full")
-	f(eventlog.ErrTakenAway, "the event could not be stored, try again")
+	f(aepwsstore.ErrBusy, "another process has locked the log for more than 5s (fixed limit)")
+	f(aepwsstore.ErrDiskFull, "the event could not be stored: the relay's disk is full")
+	f(aepwsstore.ErrTakenAway, "the event could not be stored, try again")
 	s.Seal()
-	f(eventlog.ErrStopped, "the relay is going down")
+	f(aepwsstore.ErrStopped, "the relay is going down")
 }
 
 func TestSubscriptionLimitIsNamed(t *testing.T) {

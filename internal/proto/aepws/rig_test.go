@@ -18,7 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 const (
@@ -38,7 +38,7 @@ type rig struct {
 	bell    chan struct{}
 	loops   []*simloop.Loop
 	workers []*serve.Worker
-	log     *eventlog.Log
+	log     *aepwsstore.Log
 	lines   strings.Builder // what the surface has logged
 	surface *Surface
 	feeds   []*feedDouble
@@ -55,7 +55,7 @@ type rigConfig struct {
 	loops    int
 	settings func(*Settings)
 	token    string
-	log      eventlog.Config
+	log      aepwsstore.Config
 	gated    bool // each commit waits for one of rig.gate before anybody is told
 }
 
@@ -69,14 +69,14 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 	r.gate = make(chan struct{})
 	r.letGo = sync.OnceFunc(func() { close(r.gate) })
 	cfg.log.Path = filepath.Join(t.TempDir(), "aepws.db")
-	cfg.log.Committed = func(batch []eventlog.Stored) {
+	cfg.log.Committed = func(batch []aepwsstore.Stored) {
 		if cfg.gated {
 			<-r.gate
 		}
 		r.surface.Committed(batch)
 	}
 	var err error
-	if r.log, err = eventlog.Open(cfg.log); err != nil {
+	if r.log, err = aepwsstore.Open(cfg.log); err != nil {
 		t.Fatal(err)
 	}
 	parts := Parts{Log: slog.New(slog.NewTextHandler(&r.lines, nil)), Events: r.log, Tokens: auth.New(cfg.token)}

@@ -13,7 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/limit"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // DefaultName is the relay's name in the source of its own events.
@@ -22,10 +22,10 @@ const DefaultName = "sluice"
 // Parts is what a Surface works with beside its settings.
 type Parts struct {
 	Log    *slog.Logger
-	Events *eventlog.Log // its callbacks call the Surface's methods; Attach starts it
-	Guard  *auth.Guard   // of a relay without a token (B8); nil lets everybody in
-	Tokens *auth.Auth    // the valid tokens (B7); nil asks for none
-	Name   string        // empty is DefaultName
+	Events *aepwsstore.Log // its callbacks call the Surface's methods; Attach starts it
+	Guard  *auth.Guard     // of a relay without a token (B8); nil lets everybody in
+	Tokens *auth.Auth      // the valid tokens (B7); nil asks for none
+	Name   string          // empty is DefaultName
 }
 
 // Surface is the behaviour of the binding: it serves the one path of its
@@ -109,14 +109,14 @@ func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 }
 
 // Committed takes the events of a commit, in order of their numbers: it is what
-// eventlog.Config.Committed calls.
-func (s *Surface) Committed(batch []eventlog.Stored) { s.hub.committed(batch) }
+// aepwsstore.Config.Committed calls.
+func (s *Surface) Committed(batch []aepwsstore.Stored) { s.hub.committed(batch) }
 
-// Skipped implements eventlog.Config.Skipped.
+// Skipped implements aepwsstore.Config.Skipped.
 func (s *Surface) Skipped(last int64) { s.hub.skipped(last) }
 
-// ForeignDeadLetter implements eventlog.Config.ForeignDeadLetter.
-func (s *Surface) ForeignDeadLetter(d eventlog.DeadLetter) {
+// ForeignDeadLetter implements aepwsstore.Config.ForeignDeadLetter.
+func (s *Surface) ForeignDeadLetter(d aepwsstore.DeadLetter) {
 	s.hub.announceLetter(d.Tenant, textFrame(d.Text))
 }
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // entry is an event of the log as the loops see it. It implements stream.Event.
@@ -33,7 +33,7 @@ func keyOf[T string | []byte](id T) uint64 { return maphash.String(idSeed, strin
 
 // newEntry returns the entry of a stored event, whose text it shares. An event
 // whose text is damaged is stale.
-func newEntry(s *aepws.Scanner, e *eventlog.Stored) *entry {
+func newEntry(s *aepws.Scanner, e *aepwsstore.Stored) *entry {
 	attributes, err := s.ReadStored(e.Text, e.Tenant)
 	n := &entry{
 		number: e.Seq, id: e.ID, text: e.Text, attributes: attributes,
@@ -66,7 +66,7 @@ func (e *entry) AppendFrame(dst []byte, _ stream.Form, _ []byte) []byte {
 const entryBytes = 320
 
 // tail is the newest events of the log in memory, by their numbers, which are
-// dense (eventlog E2). One goroutine appends; everything else may be called by
+// dense (aepwsstore E2). One goroutine appends; everything else may be called by
 // any goroutine and takes no lock.
 type tail struct {
 	// Immutable after construction.
@@ -100,7 +100,7 @@ func (t *tail) begin(newest int64) {
 // append takes the events of a commit. Should their numbers not follow, which the
 // log rules out, the tail starts anew there: the loops then read from the log
 // what is missing.
-func (t *tail) append(batch []eventlog.Stored) {
+func (t *tail) append(batch []aepwsstore.Stored) {
 	for i := range batch {
 		switch next := t.next(); {
 		case batch[i].Seq < next:

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	codec "github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/internal/store/eventlog"
+	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
 // The tail finds events by their numbers, and starts anew where they do not
@@ -30,9 +30,9 @@ func TestTail(t *testing.T) {
 		}
 	}
 	put := func(numbers ...int64) {
-		var batch []eventlog.Stored
+		var batch []aepwsstore.Stored
 		for _, n := range numbers {
-			batch = append(batch, eventlog.Stored{Seq: n, Event: e})
+			batch = append(batch, aepwsstore.Stored{Seq: n, Event: e})
 		}
 		x.append(batch)
 	}
@@ -45,7 +45,7 @@ func TestTail(t *testing.T) {
 	f("a gap", 50, 51, 50)
 	small := newTail(0, 64, 1000)
 	for n := range int64(10) {
-		small.append([]eventlog.Stored{{Seq: n + 1, Event: e}})
+		small.append([]aepwsstore.Stored{{Seq: n + 1, Event: e}})
 	}
 	if held := small.next() - small.oldest(); held < 1 || held > 2 {
 		t.Errorf("1,000 bytes hold %d events of %d", held, len(e.Text)+entryBytes)
@@ -59,7 +59,7 @@ func TestStale(t *testing.T) {
 	now := r.clock.Now()
 	f := func(what string, expires time.Duration, text string, stale, expired bool) {
 		t.Helper()
-		s := eventlog.Stored{Seq: 1, StoredAt: now, Event: r.stored(eventOf{id: "x"})}
+		s := aepwsstore.Stored{Seq: 1, StoredAt: now, Event: r.stored(eventOf{id: "x"})}
 		if expires != 0 {
 			s.ExpiresAt = now.Add(expires)
 		}
@@ -99,7 +99,7 @@ func TestIndex(t *testing.T) {
 				held = append(held, g)
 				x.add(&g.filed)
 			}
-			s := eventlog.Stored{Seq: n, Event: r.stored(eventOf{id: "x", source: fmt.Sprint("agent:", rnd.IntN(9)), typ: []string{"task.progress", "memory.updated", "a.b"}[rnd.IntN(3)]})}
+			s := aepwsstore.Stored{Seq: n, Event: r.stored(eventOf{id: "x", source: fmt.Sprint("agent:", rnd.IntN(9)), typ: []string{"task.progress", "memory.updated", "a.b"}[rnd.IntN(3)]})}
 			e := newEntry(&r.scanner, &s)
 			got := map[*group]int{}
 			for _, g := range x.match(e) {

@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // storeCode says what an error of the store is answered with.
@@ -19,19 +19,19 @@ type storeCode struct {
 
 func storeCodes(c *Config) []storeCode {
 	return []storeCode{
-		{store.ErrUnknownOwner, syncwire.UnknownOwner, "this relay does not know the owner"},
-		{store.ErrUnauthorized, syncwire.Unauthorized, "the token is not the owner's"},
-		{store.ErrOwnerClosed, syncwire.OwnerClosed, "the owner was closed"},
-		{store.ErrOwnerLimit, syncwire.OwnerLimit, fmt.Sprintf("the relay already has %d owners (MAX_OWNERS)", c.MaxOwners)},
-		{store.ErrQuota, syncwire.QuotaExceeded, fmt.Sprintf("the owner would store more than %d bytes (MAX_OWNER_BYTES)", c.MaxOwnerBytes)},
-		{store.ErrRelayFull, syncwire.RelayFull, fmt.Sprintf("the relay would store more than %d bytes (MAX_TOTAL_BYTES)", c.MaxTotalBytes)},
-		{store.ErrUnknownBlob, syncwire.UnknownBlob, "the owner has no such chunk here"},
-		{store.ErrStaleCursor, syncwire.StaleCursor, "the cursor is not of this store"},
-		{store.ErrBusy, syncwire.Busy, fmt.Sprintf(
+		{syncstore.ErrUnknownOwner, syncwire.UnknownOwner, "this relay does not know the owner"},
+		{syncstore.ErrUnauthorized, syncwire.Unauthorized, "the token is not the owner's"},
+		{syncstore.ErrOwnerClosed, syncwire.OwnerClosed, "the owner was closed"},
+		{syncstore.ErrOwnerLimit, syncwire.OwnerLimit, fmt.Sprintf("the relay already has %d owners (MAX_OWNERS)", c.MaxOwners)},
+		{syncstore.ErrQuota, syncwire.QuotaExceeded, fmt.Sprintf("the owner would store more than %d bytes (MAX_OWNER_BYTES)", c.MaxOwnerBytes)},
+		{syncstore.ErrRelayFull, syncwire.RelayFull, fmt.Sprintf("the relay would store more than %d bytes (MAX_TOTAL_BYTES)", c.MaxTotalBytes)},
+		{syncstore.ErrUnknownBlob, syncwire.UnknownBlob, "the owner has no such chunk here"},
+		{syncstore.ErrStaleCursor, syncwire.StaleCursor, "the cursor is not of this store"},
+		{syncstore.ErrBusy, syncwire.Busy, fmt.Sprintf(
 			"the database was locked for %v, or more than %d writes or %d bytes are waiting for it (fixed limit)",
-			store.DefaultBusyTimeout, store.DefaultQueueCount, store.DefaultQueueBytes)},
-		{store.ErrDiskFull, syncwire.Busy, "the relay's disk is full"},
-		{store.ErrStopped, syncwire.Busy, "this relay is stopping"},
+			syncstore.DefaultBusyTimeout, syncstore.DefaultQueueCount, syncstore.DefaultQueueBytes)},
+		{syncstore.ErrDiskFull, syncwire.Busy, "the relay's disk is full"},
+		{syncstore.ErrStopped, syncwire.Busy, "this relay is stopping"},
 	}
 }
 
@@ -158,7 +158,7 @@ func (s *Surface) fail(x *serve.Exchange, err error) {
 
 // refuseBody refuses a faulty body. If it names an owner, the token is checked
 // first, so that a stranger learns only whether the owner exists (S16).
-func (s *Surface) refuseBody(x *serve.Exchange, auth store.Auth, fault error) {
+func (s *Surface) refuseBody(x *serve.Exchange, auth syncstore.Auth, fault error) {
 	if auth.Owner == "" {
 		s.refuseFault(x, fault)
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // withHash checks the hash of a chunk's path and takes the owner, or answers 400
@@ -99,7 +99,7 @@ func matches(values [][]byte, hash string) bool {
 // anything is said about the body. It implements serve.Body. Owned by the loop.
 type upload struct {
 	intake
-	auth     store.Auth
+	auth     syncstore.Auth
 	hash     string
 	tooLarge bool
 	coded    bool // it has a Content-Encoding

@@ -3,7 +3,7 @@ package sync
 import (
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // deleteBlobs implements POST /v1/blobs/delete (S53). Like a stream compaction,
@@ -12,12 +12,12 @@ func (s *Surface) deleteBlobs(rq *request) {
 	token := syncwire.TokenHash(rq.token)
 	s.readSmall(rq.x, syncwire.MaxDeleteBytes, "fixed limit", func(x *serve.Exchange, body []byte) {
 		owner, hashes, err := syncwire.DecodeDeleteBlobs(body)
-		auth, l := store.Auth{Owner: owner, Hash: token}, x.Loop()
+		auth, l := syncstore.Auth{Owner: owner, Hash: token}, x.Loop()
 		if err != nil {
 			s.refuseBody(x, auth, err)
 			return
 		}
-		s.store.DeleteBlobsAsync(auth, hashes, func(f store.Freed, err error) {
+		s.store.DeleteBlobsAsync(auth, hashes, func(f syncstore.Freed, err error) {
 			post(l, func() { s.answerWrite(x, syncwire.AppendBlobsDeleted(nil, f.Blobs, f.Bytes), err) })
 		})
 	})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 const (
@@ -95,20 +95,20 @@ func (s *Surface) compactStreams(rq *request) {
 	hash, most := syncwire.TokenHash(rq.token), s.cfg.MaxStreamsPerCompact
 	s.readSmall(rq.x, syncwire.MaxCompactBytes(most), "derived from MAX_STREAMS_PER_COMPACT", func(x *serve.Exchange, body []byte) {
 		r, err := syncwire.DecodeCompact(body, most)
-		auth := store.Auth{Owner: r.OwnerID, Hash: hash}
+		auth := syncstore.Auth{Owner: r.OwnerID, Hash: hash}
 		if err != nil {
 			s.refuseBody(x, auth, err)
 			return
 		}
 		l := x.Loop()
-		s.store.CompactStreamsAsync(auth, r.StreamIDs, func(r store.Reclaimed, err error) {
+		s.store.CompactStreamsAsync(auth, r.StreamIDs, func(r syncstore.Reclaimed, err error) {
 			post(l, func() { s.answerReclaimed(x, r, err) })
 		})
 	})
 }
 
 // answerReclaimed answers a compaction, if that is still wanted. Loop only.
-func (s *Surface) answerReclaimed(x *serve.Exchange, r store.Reclaimed, err error) {
+func (s *Surface) answerReclaimed(x *serve.Exchange, r syncstore.Reclaimed, err error) {
 	s.answerWrite(x, syncwire.AppendCompacted(nil, r.DeletedEvents, r.ReclaimedBytes), err)
 }
 
@@ -122,7 +122,7 @@ func (s *Surface) closeOwner(rq *request) {
 			return
 		}
 		l := x.Loop()
-		s.store.CloseOwnerAsync(store.Auth{Owner: owner, Hash: hash}, func(c store.Closed, err error) {
+		s.store.CloseOwnerAsync(syncstore.Auth{Owner: owner, Hash: hash}, func(c syncstore.Closed, err error) {
 			post(l, func() { s.answerWrite(x, syncwire.AppendClosed(nil, c.DeletedEvents, c.DeletedBlobs), err) })
 		})
 	})

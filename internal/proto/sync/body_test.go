@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // simWire is a connection on a simulated loop.
@@ -163,7 +163,7 @@ func BenchmarkHeldEvents(b *testing.B) {
 	}
 	b.SetBytes(int64(len(records)))
 	b.ReportAllocs()
-	var last store.Event
+	var last syncstore.Event
 	for b.Loop() {
 		for e, err := range h.events() {
 			if err != nil {

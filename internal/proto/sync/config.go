@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // SettingError tells of a setting whose value stops the start.
@@ -37,7 +37,7 @@ type Config struct {
 	SeqFloor             string        // SEQ_FLOOR: auto, clock or a number (S29)
 	Synchronous          string        // SQLITE_SYNCHRONOUS
 	AdminToken           string        // SYNC_ADMIN_TOKEN, empty for no admin route (S47)
-	// GroupCount is for benchmarks alone: see store.Config.
+	// GroupCount is for benchmarks alone: see syncstore.Config.
 	GroupCount int
 }
 
@@ -194,8 +194,8 @@ func overlaps(a, b string) bool {
 
 // StoreConfig returns what the store has to be opened with, except for its path
 // and for Notify, which is Surface.Notify.
-func (c *Config) StoreConfig() store.Config {
-	out := store.Config{
+func (c *Config) StoreConfig() syncstore.Config {
+	out := syncstore.Config{
 		OwnerBytes:         c.MaxOwnerBytes,
 		TotalBytes:         c.MaxTotalBytes,
 		Owners:             int64(c.MaxOwners),
@@ -206,10 +206,10 @@ func (c *Config) StoreConfig() store.Config {
 	}
 	// Zero means none in the contract, and the default to the store.
 	if out.TotalBytes == 0 {
-		out.TotalBytes = store.Unlimited
+		out.TotalBytes = syncstore.Unlimited
 	}
 	if out.Owners == 0 {
-		out.Owners = store.Unlimited
+		out.Owners = syncstore.Unlimited
 	}
 	if out.CompactionInterval == 0 {
 		out.CompactionInterval = -1
@@ -217,9 +217,9 @@ func (c *Config) StoreConfig() store.Config {
 	switch c.SeqFloor {
 	case "auto":
 	case "", "clock":
-		out.Floor.Mode = store.FloorClock
+		out.Floor.Mode = syncstore.FloorClock
 	default:
-		out.Floor.Mode = store.FloorFixed
+		out.Floor.Mode = syncstore.FloorFixed
 		out.Floor.Number, _ = strconv.ParseInt(c.SeqFloor, 10, 64) // Validate took it
 	}
 	return out

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // TestConfig: what cannot be stops the start and names the variable.
@@ -74,10 +74,10 @@ func TestStoreConfig(t *testing.T) {
 	c := DefaultConfig()
 	c.MaxTotalBytes, c.MaxOwners, c.CompactionInterval, c.SeqFloor = 0, 0, 0, "17"
 	got := c.StoreConfig()
-	if got.TotalBytes != store.Unlimited || got.Owners != store.Unlimited || got.CompactionInterval >= 0 {
+	if got.TotalBytes != syncstore.Unlimited || got.Owners != syncstore.Unlimited || got.CompactionInterval >= 0 {
 		t.Errorf("%+v", got)
 	}
-	if want := (store.Floor{Mode: store.FloorFixed, Number: 17}); got.Floor != want {
+	if want := (syncstore.Floor{Mode: syncstore.FloorFixed, Number: 17}); got.Floor != want {
 		t.Errorf("floor %+v", got.Floor)
 	}
 	for _, bad := range []string{"", "-1", "1e3", "x", "9007199254740993", "99999999999999999999"} {

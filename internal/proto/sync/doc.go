@@ -1,6 +1,6 @@
 // Package sync is the behaviour of the encrypted sync relay: its routes, what it
 // takes in, and what it answers. How bodies are read and written is codec/syncwire,
-// what is stored and by which rules is internal/store.
+// what is stored and by which rules is internal/store/syncstore.
 //
 // It owns the paths /v1/ and /health, and both under each base path (S2), and
 // decides everything on them: methods, CORS, errors, authentication.

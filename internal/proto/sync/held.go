@@ -8,7 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 var errPanicked = errors.New("sync: spool: the write panicked")
@@ -136,9 +136,9 @@ const readBytes = 256 << 10
 
 // events yields what is held, from the start in each run. It is run by the
 // store's writer, when nothing is written any more.
-func (h *held) events() iter.Seq2[store.Event, error] {
+func (h *held) events() iter.Seq2[syncstore.Event, error] {
 	memory, tail, file, inFile := h.memory, h.tail, h.file, h.inFile
-	return func(yield func(store.Event, error) bool) {
+	return func(yield func(syncstore.Event, error) bool) {
 		if !yieldRecords(memory, yield) {
 			return
 		}
@@ -150,28 +150,28 @@ func (h *held) events() iter.Seq2[store.Event, error] {
 }
 
 // yieldRecords yields the whole records of p and tells whether to go on.
-func yieldRecords(p []byte, yield func(store.Event, error) bool) bool {
+func yieldRecords(p []byte, yield func(syncstore.Event, error) bool) bool {
 	rest, ok := nextRecords(p, yield)
 	if ok && len(rest) > 0 {
-		return yield(store.Event{}, syncwire.ErrRecord)
+		return yield(syncstore.Event{}, syncwire.ErrRecord)
 	}
 	return ok
 }
 
 // nextRecords yields whole records from the start of p, and returns what is left
 // of it: nothing, or a part of one.
-func nextRecords(p []byte, yield func(store.Event, error) bool) (rest []byte, ok bool) {
+func nextRecords(p []byte, yield func(syncstore.Event, error) bool) (rest []byte, ok bool) {
 	var e syncwire.Envelope
 	for {
 		n, whole, err := syncwire.ReadRecord(p, &e)
 		if err != nil {
-			yield(store.Event{}, err)
+			yield(syncstore.Event{}, err)
 			return nil, false
 		}
 		if !whole {
 			return p, true
 		}
-		if !yield(store.Event{ID: string(e.EventID), Stream: string(e.StreamID), Envelope: e.Stored}, nil) {
+		if !yield(syncstore.Event{ID: string(e.EventID), Stream: string(e.StreamID), Envelope: e.Stored}, nil) {
 			return nil, false
 		}
 		p = p[n:]
@@ -179,7 +179,7 @@ func nextRecords(p []byte, yield func(store.Event, error) bool) (rest []byte, ok
 }
 
 // yieldFile yields the records of a spool file.
-func yieldFile(file *spool, size int64, yield func(store.Event, error) bool) bool {
+func yieldFile(file *spool, size int64, yield func(syncstore.Event, error) bool) bool {
 	buf := make([]byte, 0, readBytes)
 	for at := int64(0); at < size || len(buf) > 0; {
 		kept := len(buf)
@@ -187,11 +187,11 @@ func yieldFile(file *spool, size int64, yield func(store.Event, error) bool) boo
 		need, _, _ := syncwire.ReadRecord(buf, &e)
 		n := min(int64(max(readBytes-kept, need-kept)), size-at)
 		if n <= 0 {
-			return yield(store.Event{}, syncwire.ErrRecord)
+			return yield(syncstore.Event{}, syncwire.ErrRecord)
 		}
 		buf = append(buf, make([]byte, n)...)
 		if err := file.readAt(buf[kept:], at); err != nil {
-			yield(store.Event{}, err)
+			yield(syncstore.Event{}, err)
 			return false
 		}
 		at += n

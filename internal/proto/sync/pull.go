@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // pull implements GET /v1/events (S32, S33, S36).
@@ -23,15 +23,15 @@ func (s *Surface) pull(rq *request) {
 }
 
 // pullQuery reads the query of a pull, waiting or not, or answers 400 (S11).
-func (s *Surface) pullQuery(rq *request) (q store.Pull, wait time.Duration, ok bool) {
+func (s *Surface) pullQuery(rq *request) (q syncstore.Pull, wait time.Duration, ok bool) {
 	limits := syncwire.PullLimits{Default: s.cfg.DefaultEventsPerPull, Max: s.cfg.MaxEventsPerPull}
 	p, err := syncwire.ParsePull(rq.head.RawQuery, limits)
 	if err != nil {
 		s.refuse(rq.x, syncwire.BadRequest, err.Error())
 		return q, 0, false
 	}
-	auth := store.Auth{Owner: p.OwnerID, Hash: syncwire.TokenHash(rq.token)}
-	return store.Pull{Auth: auth, After: p.After, Limit: p.Limit}, p.Wait, true
+	auth := syncstore.Auth{Owner: p.OwnerID, Hash: syncwire.TokenHash(rq.token)}
+	return syncstore.Pull{Auth: auth, After: p.After, Limit: p.Limit}, p.Wait, true
 }
 
 // page is what a pull came to: the body of its answer, or an error.
@@ -43,7 +43,7 @@ type page struct {
 
 // page builds one page. The store's snapshot is gone when it returns: a slow
 // reader holds memory and nothing else. In a job.
-func (s *Surface) page(q store.Pull) page {
+func (s *Surface) page(q syncstore.Pull) page {
 	w := syncwire.BeginPage(nil)
 	res, err := s.store.Pull(q, func(envelope []byte) { w = syncwire.AppendStored(w, envelope) })
 	if err != nil {

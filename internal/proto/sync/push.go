@@ -6,7 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // push is the body of POST /v1/events (S18 to S25). It is parsed as it comes on
@@ -14,7 +14,7 @@ import (
 // It implements serve.Body and syncwire.Sink. Owned by the loop.
 type push struct {
 	intake
-	auth     store.Auth
+	auth     syncstore.Auth
 	decoder  *syncwire.PushDecoder
 	oversize bool // its declared length is too much: only the owner is looked for
 
@@ -172,12 +172,12 @@ func (b *push) submit() {
 	}
 	b.storing = true
 	l := b.w.Loop()
-	b.s.store.PushAsync(store.Push{
+	b.s.store.PushAsync(syncstore.Push{
 		Auth: b.auth, Events: b.held.events(), Count: b.count, Bytes: b.stored,
-	}, func(r store.PushResult, err error) { post(l, func() { b.onStored(r, err) }) })
+	}, func(r syncstore.PushResult, err error) { post(l, func() { b.onStored(r, err) }) })
 }
 
-func (b *push) onStored(r store.PushResult, err error) {
+func (b *push) onStored(r syncstore.PushResult, err error) {
 	b.storing = false
 	if b.over {
 		b.held.drop()

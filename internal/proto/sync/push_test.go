@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/relaytest"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // TestPushDuplicates: hard cases 1, 2, 3, 10 and 24 of S22 to S24.
@@ -240,11 +240,11 @@ func TestPushStoreFails(t *testing.T) {
 		status int
 		code   string
 	}{
-		{fmt.Errorf("wrapped: %w", store.ErrDiskFull), 503, "busy"},
-		{store.ErrBusy, 503, "busy"},
-		{store.ErrQuota, 413, "quota_exceeded"},
-		{store.ErrRelayFull, 413, "relay_full"},
-		{store.ErrOwnerLimit, 403, "owner_limit"},
+		{fmt.Errorf("wrapped: %w", syncstore.ErrDiskFull), 503, "busy"},
+		{syncstore.ErrBusy, 503, "busy"},
+		{syncstore.ErrQuota, 413, "quota_exceeded"},
+		{syncstore.ErrRelayFull, 413, "relay_full"},
+		{syncstore.ErrOwnerLimit, 403, "owner_limit"},
 		{fmt.Errorf("something else"), 500, "internal"},
 	} {
 		r.gate.failWith(c.err)

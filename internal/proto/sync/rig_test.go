@@ -20,7 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/relaytest"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // patience bounds waits for what must come. It is used up only when a test
@@ -32,7 +32,7 @@ type rig struct {
 	t       testing.TB
 	cfg     Config
 	surface *Surface
-	store   *store.Store
+	store   *syncstore.Store
 	gate    *gate
 	budget  *serve.Budget
 	server  *netloop.Server
@@ -42,7 +42,7 @@ type rig struct {
 
 // gate is a store whose early answers a test can hold back or make up.
 type gate struct {
-	*store.Store
+	*syncstore.Store
 	mu    sync.Mutex
 	admit chan struct{} // closed to let Admit and AdmitBlob go on, nil for at once
 	fail  error         // what pushes and pings come to
@@ -83,12 +83,12 @@ func (g *gate) failure() error {
 	return g.fail
 }
 
-func (g *gate) Admit(a store.Auth) error {
+func (g *gate) Admit(a syncstore.Auth) error {
 	g.wait()
 	return g.Store.Admit(a)
 }
 
-func (g *gate) AdmitBlob(a store.Auth, hash string) (bool, error) {
+func (g *gate) AdmitBlob(a syncstore.Auth, hash string) (bool, error) {
 	g.wait()
 	return g.Store.AdmitBlob(a, hash)
 }
@@ -100,9 +100,9 @@ func (g *gate) Ping() error {
 	return g.Store.Ping()
 }
 
-func (g *gate) PushAsync(p store.Push, done func(store.PushResult, error)) {
+func (g *gate) PushAsync(p syncstore.Push, done func(syncstore.PushResult, error)) {
 	if err := g.failure(); err != nil {
-		done(store.PushResult{}, err)
+		done(syncstore.PushResult{}, err)
 		return
 	}
 	g.Store.PushAsync(p, done)
@@ -133,7 +133,7 @@ func newLimitedRig(t testing.TB, limit func(*Surface), change ...func(*Config)) 
 	stCfg.Path = filepath.Join(t.TempDir(), "sync.db")
 	stCfg.Notify = r.surface.Notify
 	var err error
-	if r.store, err = store.Open(stCfg); err != nil {
+	if r.store, err = syncstore.Open(stCfg); err != nil {
 		t.Fatal(err)
 	}
 	r.gate = &gate{Store: r.store}

@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // route is a row of S1: the methods of a path and what serves them.
@@ -26,7 +26,7 @@ type request struct {
 	// token was sent, and auth is its stored form with the owner of the query,
 	// where the route has it there.
 	token []byte
-	auth  store.Auth
+	auth  syncstore.Auth
 	tail  string // the hash of a chunk's path
 }
 
@@ -148,7 +148,7 @@ func (s *Surface) withOwner(rq *request) bool {
 		s.refuse(rq.x, syncwire.BadRequest, err.Error())
 		return false
 	}
-	rq.auth = store.Auth{Owner: owner, Hash: syncwire.TokenHash(rq.token)}
+	rq.auth = syncstore.Auth{Owner: owner, Hash: syncwire.TokenHash(rq.token)}
 	return true
 }
 
@@ -160,7 +160,7 @@ func (s *Surface) adminCompact(rq *request) {
 	}
 	x, l := rq.x, rq.x.Loop()
 	x.Keep()
-	s.store.CompactAllAsync(func(r store.Reclaimed, err error) {
+	s.store.CompactAllAsync(func(r syncstore.Reclaimed, err error) {
 		post(l, func() { s.answerReclaimed(x, r, err) })
 	})
 }

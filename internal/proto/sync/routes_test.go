@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/relaytest"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // TestRoutes: S1 to S4 and hard cases 37 to 39.
@@ -149,7 +149,7 @@ func TestLongPages(t *testing.T) {
 		lent = r.surface.Counters().LentBytes
 		return lent > 0
 	})
-	page := r.surface.page(store.Pull{Auth: store.Auth{Owner: owner, Hash: syncwire.TokenHash([]byte(tokenA))}, Limit: 500})
+	page := r.surface.page(syncstore.Pull{Auth: syncstore.Auth{Owner: owner, Hash: syncwire.TokenHash([]byte(tokenA))}, Limit: 500})
 	if page.err != nil || lent%int64(cap(page.body)) != 0 {
 		t.Errorf("B4: %d bytes are counted for pages in %d bytes of memory each, %v", lent, cap(page.body), page.err)
 	}

@@ -8,31 +8,31 @@ import (
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// Store is what the surface needs of the store: see store.Store, which
+// Store is what the surface needs of the store: see syncstore.Store, which
 // implements it. The Async methods are called on the loops, all others in jobs.
 type Store interface {
 	Reader
-	PushAsync(p store.Push, done func(store.PushResult, error))
-	PutBlobAsync(auth store.Auth, hash string, body []byte, done func(bool, error))
-	DeleteBlobsAsync(auth store.Auth, hashes []string, done func(store.Freed, error))
-	CompactStreamsAsync(auth store.Auth, streams []string, done func(store.Reclaimed, error))
-	CloseOwnerAsync(auth store.Auth, done func(store.Closed, error))
-	CompactAllAsync(done func(store.Reclaimed, error))
+	PushAsync(p syncstore.Push, done func(syncstore.PushResult, error))
+	PutBlobAsync(auth syncstore.Auth, hash string, body []byte, done func(bool, error))
+	DeleteBlobsAsync(auth syncstore.Auth, hashes []string, done func(syncstore.Freed, error))
+	CompactStreamsAsync(auth syncstore.Auth, streams []string, done func(syncstore.Reclaimed, error))
+	CloseOwnerAsync(auth syncstore.Auth, done func(syncstore.Closed, error))
+	CompactAllAsync(done func(syncstore.Reclaimed, error))
 }
 
 // Reader is the part of a Store that changes nothing.
 type Reader interface {
 	Ping() error
-	Admit(store.Auth) error
-	Authorize(store.Auth) error
-	AdmitBlob(auth store.Auth, hash string) (duplicate bool, err error)
-	Pull(q store.Pull, add func(envelope []byte)) (store.Page, error)
-	Status(store.Auth) (store.Status, error)
-	Blob(auth store.Auth, hash string) ([]byte, error)
-	BlobSize(auth store.Auth, hash string) (int64, error)
+	Admit(syncstore.Auth) error
+	Authorize(syncstore.Auth) error
+	AdmitBlob(auth syncstore.Auth, hash string) (duplicate bool, err error)
+	Pull(q syncstore.Pull, add func(envelope []byte)) (syncstore.Page, error)
+	Status(syncstore.Auth) (syncstore.Status, error)
+	Blob(auth syncstore.Auth, hash string) ([]byte, error)
+	BlobSize(auth syncstore.Auth, hash string) (int64, error)
 }
 
 // Parts are what a surface is put together from besides its settings.

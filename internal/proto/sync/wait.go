@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // MaxWaiting is how many devices may wait at once (S52).
@@ -21,7 +21,7 @@ type waiter struct {
 	s     *Surface
 	x     *serve.Exchange
 	w     *worker
-	auth  store.Auth
+	auth  syncstore.Auth
 	after int64
 	limit int32
 
@@ -80,7 +80,7 @@ func (wt *waiter) unseat() {
 func (wt *waiter) look(done func()) bool {
 	s := wt.s
 	s.waits.enter(wt)
-	q := store.Pull{Auth: wt.auth, After: wt.after, Limit: int(wt.limit)}
+	q := syncstore.Pull{Auth: wt.auth, After: wt.after, Limit: int(wt.limit)}
 	l := wt.w.Loop()
 	err := wt.x.Go(func() func(*serve.Exchange) {
 		defer post(l, done) // also when the answer is not wanted any more

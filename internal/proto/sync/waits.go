@@ -4,7 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sluice-relay/sluice/internal/store"
+	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
 // waits knows which devices wait for which owner's events (S52). A waiter is
@@ -106,7 +106,7 @@ func (ws *waits) isStopped() bool {
 
 // Notify takes a notice of the store: whoever waits for that owner looks again.
 // Any goroutine; it does not block.
-func (s *Surface) Notify(n store.Notice) {
+func (s *Surface) Notify(n syncstore.Notice) {
 	s.waits.mu.Lock()
 	tell := s.waits.wake(n.Owner, nil)
 	s.waits.mu.Unlock()

@@ -1,0 +1,57 @@
+package aepwsclient
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/coder/websocket"
+
+	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+// Reasons for the end of a connection.
+var (
+	errSilent = errors.New("the relay is silent: it sends no heartbeats and answers no ping")
+	errNoMark = errors.New("the relay acknowledges nothing")
+	errLate   = errors.New("the relay does not answer in time")
+)
+
+// ErrReplaced tells that another connection has opened the same session (B44).
+var ErrReplaced = errors.New("another connection has taken the session (replaced)")
+
+// final reports whether an error would come again at each attempt.
+func final(err error) bool {
+	return client.Refused(err) || errors.Is(err, ErrReplaced)
+}
+
+// advice says what statuses before the upgrade mean (B3, B4, B7, B8).
+var advice = client.Advice{
+	http.StatusBadRequest:   "the relay does not speak " + aepws.Subprotocol + " at this address",
+	http.StatusUnauthorized: "the relay wants its token",
+	http.StatusForbidden:    "a relay without a token is only for clients on its own machine",
+	http.StatusNotFound:     "there is no agents' WebSocket at this address",
+}
+
+// sessionError returns what a session.error means: a Refusal, if the same would
+// happen again (B27), else an error of the connection.
+func sessionError(b *errorBody) error {
+	switch b.Code {
+	case aepws.Unauthorized.String(), aepws.UnsupportedVersion.String(), aepws.ProtocolError.String():
+		return &client.Refusal{Text: b.words()}
+	}
+	return errors.New("the relay says " + b.words())
+}
+
+// endOf puts the end of a connection in words. It is a Refusal when the relay
+// does not want this client (B43).
+func endOf(err error) error {
+	if errors.Is(err, websocket.ErrMessageTooBig) {
+		return &client.Refusal{Text: fmt.Sprintf("it sends a message of more than %d bytes (fixed limit)", maxMessageBytes)}
+	}
+	if websocket.CloseStatus(err) == websocket.StatusPolicyViolation {
+		return &client.Refusal{Text: client.SocketError(err).Error()}
+	}
+	return client.SocketError(err)
+}

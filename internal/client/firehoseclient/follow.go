@@ -1,0 +1,169 @@
+package firehoseclient
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+// Options say what to follow and from where. Immutable while Follow runs.
+type Options struct {
+	Relay *client.Relay // its Token is sent, so it should have none of another surface
+	// Cursor is the number after which frames are wanted (F19 to F24), if
+	// HasCursor is set; 0 asks for everything held.
+	Cursor    int64
+	HasCursor bool
+	// CursorFile names a file that keeps the number of the last frame from one
+	// run to the next, "" for none. What it has goes before Cursor.
+	CursorFile string
+	Exclude    []string // kinds of frames to leave out (F4)
+	// Count is after how many frames with a number Follow ends, 0 for never.
+	Count int64
+	// MaxFrameBytes is the longest frame that is read; 0 is
+	// firehose.MaxFrameBytes.
+	MaxFrameBytes int
+
+	// pause waits between two attempts, and ping is pingEvery; tests have no
+	// time for them.
+	pause func(context.Context, time.Duration) error
+	ping  time.Duration
+}
+
+// follower is a Follow under way. One goroutine uses it.
+type follower struct {
+	o       Options
+	sink    Sink
+	stats   Stats
+	scanner firehose.Scanner
+	frame   firehose.Frame
+
+	cursor    int64 // of the last frame handed on
+	hasCursor bool
+	file      client.CursorFile // gets the cursor at each flush (T1)
+	link      *client.Reconnector
+
+	// Of the connection.
+	last  int64 // number that the next one must exceed
+	begun bool  // a frame with a number has come
+	cut   string
+}
+
+// Follow hands the frames of a stream to the sink until ctx ends, Count is
+// reached or the relay refuses. It connects again for ever after everything
+// else. The error is nil at the end of ctx or count, a *client.Refusal, a
+// client.ErrCursorFile or that of the sink. What was flushed is in the cursor file
+// when it returns.
+func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
+	if o.MaxFrameBytes == 0 {
+		o.MaxFrameBytes = firehose.MaxFrameBytes
+	}
+	if o.pause == nil {
+		o.pause = client.Pause
+	}
+	if o.ping == 0 {
+		o.ping = pingEvery
+	}
+	f := &follower{o: o, sink: sink, cursor: o.Cursor, hasCursor: o.HasCursor, link: newReconnector(o.pause, sink.Notice)}
+	f.scanner.MaxFrameBytes = o.MaxFrameBytes
+	f.file.Path = o.CursorFile
+	err := f.file.Load(func(cursor string) (err error) {
+		f.cursor, err = ParseCursor(cursor)
+		f.hasCursor = true
+		return err
+	})
+	if err != nil {
+		return f.stats, err
+	}
+	err = f.link.Run(ctx, f.attend, client.Refused)
+	if !client.SinkFailed(err) {
+		err = errors.Join(err, f.flush())
+	}
+	if saveErr := f.file.Save(); saveErr != nil {
+		err = errors.Join(err, saveErr)
+	}
+	return f.stats, err
+}
+
+// attend makes one connection and hands on what comes until it ends.
+func (f *follower) attend(parent context.Context) error {
+	f.begun, f.cut, f.last = false, "", 0
+	conn, err := f.dial(parent)
+	if err != nil {
+		return err
+	}
+	f.stats.Connected++
+	if f.hasCursor {
+		f.last = f.cursor
+	}
+	if f.link.Connected() {
+		n := Notice{Event: Connected, Seq: -1}
+		if f.hasCursor {
+			n.Seq = f.cursor
+		}
+		f.sink.Notice(n)
+	}
+	ctx, cancel := context.WithCancelCause(parent)
+	var wg sync.WaitGroup
+	defer func() {
+		cancel(nil)
+		_ = conn.CloseNow() // nothing is owed to the relay
+		wg.Wait()
+		if f.begun {
+			f.link.Reset()
+		}
+	}()
+	r := &reader{conn: conn, box: newInbox(), most: f.o.MaxFrameBytes}
+	wg.Go(func() { r.box.end(r.run(ctx)) })
+	wg.Go(func() { r.watch(ctx, f.o.ping, cancel) })
+	save := time.NewTicker(client.SaveEvery)
+	defer save.Stop()
+	for {
+		select {
+		case <-r.box.more:
+			b, ended, err := r.box.take()
+			if takeErr := f.takeBatch(b); takeErr != nil {
+				return takeErr
+			}
+			if ended {
+				return err
+			}
+		case <-save.C:
+		case <-parent.Done():
+			return parent.Err()
+		}
+		if err := f.saveSoon(); err != nil {
+			return err
+		}
+	}
+}
+
+// flush flushes the sink.
+func (f *follower) flush() error {
+	if err := f.sink.Flush(); err != nil {
+		return client.SinkError{Err: err}
+	}
+	if f.hasCursor {
+		f.file.Flushed = strconv.FormatInt(f.cursor, 10)
+	}
+	return nil
+}
+
+// saveSoon writes the cursor file if that was not done lately. Only an error of
+// the sink is returned: the next time the file may be written.
+func (f *follower) saveSoon() error {
+	if !f.file.Due() {
+		return nil
+	}
+	if err := f.flush(); err != nil {
+		return err
+	}
+	if err := f.file.Save(); err != nil {
+		f.sink.Notice(Notice{Event: Unsaved, Text: client.Clean(err.Error())})
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package aepwsstore
+
+import (
+	"errors"
+	"time"
+)
+
+const (
+	// probePolls is the number of poll intervals between test writes to a log
+	// that has failed.
+	probePolls = 10
+	// probeSlackBytes covers the table and index pages that an event changes.
+	probeSlackBytes = 64 << 10
+)
+
+const (
+	insertProbe = "INSERT OR REPLACE INTO aepws_meta VALUES ('probe', randomblob(?))"
+	deleteProbe = "DELETE FROM aepws_meta WHERE key = 'probe'"
+)
+
+// Failure returns why the log cannot be written, or nil. It does not block. The
+// writer retries by itself, so a failure clears without any append.
+func (l *Log) Failure() error {
+	if err := l.failed.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// noteFailure records err, from a write of the given size, if it is the
+// database's fault.
+func (w *writer) noteFailure(err error, bytes int64) {
+	if err == nil || errors.Is(err, ErrDuplicateID) || errors.Is(err, ErrStopped) {
+		return
+	}
+	failure := err // a copy, so that only failures allocate
+	w.l.failed.Store(&failure)
+	w.failedBytes = max(w.failedBytes, bytes)
+	w.probeAt = time.Now().Add(probePolls * w.l.cfg.PollInterval)
+}
+
+func (w *writer) clearFailure() {
+	w.l.failed.Store(nil)
+	w.failedBytes = 0
+}
+
+// watch is the writer's periodic work: it follows other relays, notices a
+// database that was taken away, and retries one that has failed.
+func (w *writer) watch() {
+	w.pollAt = time.Now().Add(w.l.cfg.PollInterval)
+	err := w.poll()
+	switch {
+	case w.l.Failure() == nil:
+		if err == nil && w.db != nil {
+			err = w.db.files.Check()
+		}
+		w.noteFailure(err, 0)
+	case !time.Now().Before(w.probeAt):
+		if err = w.probe(); err == nil {
+			w.clearFailure()
+		}
+		w.noteFailure(err, 0)
+	}
+}
+
+// probe writes as many bytes as the largest write that failed, and deletes them.
+// A smaller write could succeed on a disk that is still too full for events.
+func (w *writer) probe() error {
+	bytes := w.failedBytes + probeSlackBytes
+	if err := w.commitStatement(insertProbe, bytes); err != nil {
+		if w.db != nil && errors.Is(err, ErrDiskFull) {
+			w.db.moveLog() // lets the next write reuse the write-ahead log's space
+		}
+		return err
+	}
+	return w.commitStatement(deleteProbe)
+}
+
+// commitStatement runs one statement in a transaction of its own.
+func (w *writer) commitStatement(query string, args ...any) error {
+	if err := w.begin(); err != nil {
+		return err
+	}
+	defer w.rollback()
+	if err := w.db.writer.Exec(query, args...); err != nil {
+		return err
+	}
+	return w.db.writer.Exec("COMMIT")
+}

@@ -1,0 +1,5 @@
+//go:build !race
+
+package aepwsstore
+
+const raceEnabled = false

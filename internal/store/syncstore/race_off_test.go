@@ -1,0 +1,5 @@
+//go:build !race
+
+package syncstore
+
+const raceEnabled = false
