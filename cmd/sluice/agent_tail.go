@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
-	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // Flags of agent tail.
@@ -212,7 +212,7 @@ func agentJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
 		if !onTerminal {
 			return printJSON(dst, e.Text)
 		}
-		return firehoseclient.AppendVisible(dst, printJSON(nil, e.Text))
+		return termsafe.AppendJSON(dst, printJSON(nil, e.Text))
 	}
 }
 

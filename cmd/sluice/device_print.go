@@ -7,9 +7,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
-	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // Least widths of the columns of a row's line.
@@ -115,7 +115,7 @@ func (r *deviceRun) visible(text []byte) []byte {
 	if terminal(r.stdout) == nil {
 		return text
 	}
-	return firehoseclient.AppendVisible(nil, text)
+	return termsafe.AppendJSON(nil, text)
 }
 
 // visibleWriter is visible for a stream. What it gets ends with a whole character
@@ -137,7 +137,7 @@ func (v *visibleWriter) Write(p []byte) (int, error) {
 			break
 		}
 	}
-	if _, err := v.out.Write(firehoseclient.AppendVisible(nil, text[:whole])); err != nil {
+	if _, err := v.out.Write(termsafe.AppendJSON(nil, text[:whole])); err != nil {
 		return 0, err
 	}
 	v.kept = append([]byte(nil), text[whole:]...)

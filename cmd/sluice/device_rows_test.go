@@ -11,9 +11,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
-	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // errBrokenPipe is what a write to a pipe without a reader gives.
@@ -203,7 +203,7 @@ func TestRowLine(t *testing.T) {
 // What a stream shows on a terminal is the same wherever its writes are cut.
 func TestVisibleWriter(t *testing.T) {
 	text := []byte("a\u202eé\U000E0001€\u009b\n")
-	want := string(firehoseclient.AppendVisible(nil, text))
+	want := string(termsafe.AppendJSON(nil, text))
 	if !strings.Contains(want, `\u202e`) || !utf8.ValidString(want) {
 		t.Fatalf("%q", want)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // Flags of firehose tail.
@@ -208,7 +209,7 @@ func jsonFrames() framePrinter {
 		if text, err = scanner.AppendJSON(text[:0], message); err != nil {
 			return dst
 		}
-		dst = append(firehoseclient.AppendVisible(dst, text), '\n')
+		dst = append(termsafe.AppendJSON(dst, text), '\n')
 		if cap(text) > keptLineBytes {
 			text = nil
 		}

@@ -5,9 +5,9 @@ import (
 	"math/bits"
 	"net/url"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // MaxCleanBytes is how much of a peer's text Clean keeps.
@@ -16,17 +16,8 @@ const MaxCleanBytes = 500
 // Clean returns a peer's text shortened, on one line and safe for a terminal.
 func Clean(text string) string { return render.Escape(Shorten(strings.TrimSpace(text), MaxCleanBytes)) }
 
-// Shorten cuts text to at most limit bytes, between two characters, and marks
-// the cut.
-func Shorten(text string, limit int) string {
-	if len(text) <= limit {
-		return text
-	}
-	for limit > 0 && !utf8.RuneStart(text[limit]) {
-		limit--
-	}
-	return text[:limit] + "..."
-}
+// Shorten cuts text to at most limit bytes and marks the cut with "...".
+func Shorten(text string, limit int) string { return termsafe.Truncate(text, limit, "...") }
 
 // Join joins two texts with a colon, unless one is empty.
 func Join(a, b string) string {

@@ -1,11 +1,7 @@
 package firehoseclient
 
 import (
-	"fmt"
 	"strconv"
-	"unicode"
-	"unicode/utf16"
-	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -130,29 +126,4 @@ func kindStyle(kind firehose.Kind) render.Style {
 		return render.Cyan
 	}
 	return render.Alarm
-}
-
-// AppendVisible appends JSON text with each character that a terminal would act
-// on, or not show, spelled out as JSON does (\u202e). The text says the same.
-// It is valid JSON whose ASCII controls are escaped already. Any goroutine.
-func AppendVisible(dst, text []byte) []byte {
-	done := 0
-	for at := 0; at < len(text); {
-		if text[at] < utf8.RuneSelf {
-			at++
-			continue
-		}
-		r, size := utf8.DecodeRune(text[at:])
-		if unicode.In(r, unicode.C, unicode.Zl, unicode.Zp) {
-			dst = append(dst, text[done:at]...)
-			if high, low := utf16.EncodeRune(r); high != utf8.RuneError {
-				dst = fmt.Appendf(dst, `\u%04x\u%04x`, high, low)
-			} else {
-				dst = fmt.Appendf(dst, `\u%04x`, r)
-			}
-			done = at + size
-		}
-		at += size
-	}
-	return append(dst, text[done:]...)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 func lineOf(tb testing.TB, message []byte, o render.Options) string {
@@ -93,7 +94,7 @@ func TestAppendVisible(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		shown := AppendVisible(nil, text)
+		shown := termsafe.AppendJSON(nil, text)
 		if strings.ContainsFunc(string(shown), func(r rune) bool { return unicode.In(r, unicode.C) }) {
 			t.Errorf("frame %d: %q", i, shown)
 		}
@@ -105,7 +106,7 @@ func TestAppendVisible(t *testing.T) {
 	for in, want := range map[string]string{
 		`"plain é 👍"`: `"plain é 👍"`, "\"\u202e\u009bx\U000e0001\"": `"\u202e\u009bx\udb40\udc01"`, "": "",
 	} {
-		if got := string(AppendVisible([]byte("_"), []byte(in))); got != "_"+want {
+		if got := string(termsafe.AppendJSON([]byte("_"), []byte(in))); got != "_"+want {
 			t.Errorf("%q: %s", in, got)
 		}
 	}

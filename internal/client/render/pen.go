@@ -1,10 +1,11 @@
 package render
 
 import (
-	"unicode"
 	"unicode/utf8"
 
 	"github.com/rivo/uniseg"
+
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // Style is an SGR parameter of a terminal (ECMA-48, section 8.3.117), "" for
@@ -104,8 +105,8 @@ func (p *Pen) put(text string) string {
 		return text[p.ascii(text[:n]):]
 	}
 	r, size := utf8.DecodeRuneInString(text)
-	if !shown(r, size) || runeColumns(r) == 0 {
-		p.scratch = appendEscape(p.scratch[:0], r, size, text[0])
+	if !termsafe.Safe(r, size) || runeColumns(r) == 0 {
+		p.scratch = termsafe.AppendEscape(p.scratch[:0], r, size, text[0])
 		p.unit(p.scratch, len(p.scratch))
 		return text[size:]
 	}
@@ -159,7 +160,7 @@ func (p *Pen) cluster(text string) int {
 			break
 		}
 		r, size := utf8.DecodeRuneInString(cluster[length:])
-		if !shown(r, size) {
+		if !termsafe.Safe(r, size) {
 			break
 		}
 		p.scratch = append(p.scratch, cluster[length:length+size]...)
@@ -187,20 +188,6 @@ func (p *Pen) unit(b []byte, columns int) {
 	}
 }
 
-// shown tells whether a rune may reach a terminal (N1).
-func shown(r rune, size int) bool {
-	if r == utf8.RuneError && size <= 1 {
-		return false
-	}
-	switch r {
-	case '\u200c', '\u200d': // the joiners
-		return true
-	case '\u2028', '\u2029':
-		return false
-	}
-	return unicode.IsPrint(r) || unicode.Is(unicode.Zs, r)
-}
-
 // runeColumns returns the width of one rune by itself.
 func runeColumns(r rune) int {
 	if r >= ' ' && r < 0x7f {
@@ -221,32 +208,4 @@ func Escape(text string) string {
 	p := NewPen(nil, 0, false)
 	p.Put(Plain, text)
 	return string(p.dst)
-}
-
-const hexDigits = "0123456789abcdef"
-
-// appendEscape appends a rune that is not to be shown; first is its first
-// byte, which is all there is when the text is not UTF-8.
-func appendEscape(dst []byte, r rune, size int, first byte) []byte {
-	if r == utf8.RuneError && size <= 1 {
-		r = rune(first)
-	}
-	letter, digits := byte('U'), 8
-	switch {
-	case r == '\n':
-		return append(dst, `\n`...)
-	case r == '\r':
-		return append(dst, `\r`...)
-	case r == '\t':
-		return append(dst, `\t`...)
-	case r < 0x100:
-		letter, digits = 'x', 2
-	case r < 0x10000:
-		letter, digits = 'u', 4
-	}
-	dst = append(dst, '\\', letter)
-	for shift := 4 * (digits - 1); shift >= 0; shift -= 4 {
-		dst = append(dst, hexDigits[r>>shift&15])
-	}
-	return dst
 }
