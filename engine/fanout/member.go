@@ -47,6 +47,23 @@ type Owner interface {
 	Cut(Cut)
 }
 
+// NoSubscriptions implements every method of Owner except Cut. Embed it in an
+// owner that writes its own frames and never calls Subscribe or Finish. Cut is
+// still needed, because Reply and Urgent can exceed the hard limit.
+type NoSubscriptions struct{}
+
+// AppendGap returns dst.
+func (NoSubscriptions) AppendGap(dst []byte, _ *Sub, _ string, _ stream.Sequence) []byte { return dst }
+
+// AppendShed returns dst.
+func (NoSubscriptions) AppendShed(dst []byte, _ int64) []byte { return dst }
+
+// Replayed does nothing.
+func (NoSubscriptions) Replayed() {}
+
+// Finished does nothing.
+func (NoSubscriptions) Finished() {}
+
 // EarlyShedOwner is an Owner that can have shed events reported before any later
 // event. Otherwise they are reported once the member is up to date, and a peer
 // that drops before then never learns of them.

@@ -4,7 +4,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // OwedBytes is what a peer may be owed before its input waits (E1).
@@ -24,7 +23,10 @@ func (h handler) Serve(x *serve.Exchange) {
 
 // peer is one socket that is echoed. It implements serve.SocketHandler. Owned
 // by its loop.
-type peer struct{ peer *serve.Peer }
+type peer struct {
+	fanout.NoSubscriptions
+	peer *serve.Peer
+}
 
 // OnText implements serve.SocketHandler.
 func (k *peer) OnText(text []byte) { k.echo(wsframe.OpText, text) }
@@ -75,12 +77,3 @@ func (k *peer) OnClose() {}
 
 // OnTimer implements serve.StreamHandler. No timer is ever set.
 func (k *peer) OnTimer() {}
-
-// AppendGap, AppendShed, Replayed and Finished implement fanout.Owner: an echo
-// has no subscription, so that none of them is called.
-
-func (k *peer) AppendGap(dst []byte, _ *fanout.Sub, _ string, _ stream.Sequence) []byte { return dst }
-
-func (k *peer) AppendShed(dst []byte, _ int64) []byte { return dst }
-func (k *peer) Replayed()                             {}
-func (k *peer) Finished()                             {}
