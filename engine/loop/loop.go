@@ -183,6 +183,15 @@ func (l *Loop) Post(f func()) error {
 	return nil
 }
 
+// PostOrLater is Post, but falls back to Later when the mailbox is full, so f
+// may run out of order. It never blocks. Each waiting f costs a goroutine: the
+// caller must bound their number. Any goroutine.
+func (l *Loop) PostOrLater(f func()) {
+	if l.Post(f) != nil {
+		l.Later(f)
+	}
+}
+
 // Later runs f on the loop after the reactor has looked at its sockets: over a
 // goroutine hop, so that work which continues itself starves nobody. Any
 // goroutine.

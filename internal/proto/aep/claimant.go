@@ -70,9 +70,7 @@ func (k *socket) enterClaim(session string) {
 // be alive.
 func (s *Surface) probeClaimants(session string, alive *socket) {
 	for _, k := range s.claims.startProbes(session, alive) {
-		if l := k.w.Loop(); l.Post(k.probe) != nil {
-			l.Later(k.probe) // at most one waits for each socket
-		}
+		k.w.Loop().PostOrLater(k.probe) // at most one waits for each socket
 	}
 }
 
