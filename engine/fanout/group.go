@@ -16,7 +16,7 @@ type Group struct {
 	members []*Member
 	holes   int // tombstones in members
 	lagging int // members whose output or queue is not empty
-	filed   []*filed
+	indexed []*IndexItem[groupSub]
 
 	n    uint64 // ordinal of the next record
 	last positions[groupKeyPos]
@@ -30,6 +30,12 @@ type Group struct {
 	// recent are the last batches that were built for laggards.
 	recent   [8]*Batch
 	recentAt int
+}
+
+// groupSub is the subscription g.subs[sub].
+type groupSub struct {
+	g   *Group
+	sub uint16
 }
 
 // appendGroupKey appends the name of the group of a subscription list.

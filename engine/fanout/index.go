@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/sluice-relay/sluice/engine/stream"
@@ -19,121 +20,118 @@ type Selector interface {
 	Canonical() string
 }
 
-// filed is one selector of a group in the index.
-type filed struct {
-	g     *Group
-	sub   uint16
-	scan  bool     // in the scan list, at at[0]
-	keys  []uint64 // else filed under these; none: it matches nothing
-	at    []int    // at[i]: place in the bucket of keys[i]
-	stamp stream.Pos
-}
+// Index finds the subscriptions that an event may match without trying them all:
+// each is stored under the keys of its most selective equality. The zero value
+// is empty. It is not safe for concurrent use.
+type Index[T any] struct {
+	byKey   map[uint64][]indexSlot[T]
+	bloom   bloom          // the keys of byKey
+	scan    []indexSlot[T] // items without keys, candidates for every event
+	lookups uint64
 
-// place is one entry of a bucket: the filed selector and which of its keys.
-type place struct {
-	f *filed
-	k int
-}
-
-// index finds the groups that an event touches by the event's attributes, not
-// by a scan: each selector is filed under its most selective equality. Owned by
-// the loop.
-type index struct {
-	byKey map[uint64][]place
-	maybe sieve // of the keys of byKey
-	scan  []place
 	keys  []uint64 // scratch
-
-	hits   []*filed // of the last match
-	trying *filed   // whose selector is being asked
+	found []T      // result of the last Lookup
 }
 
-// add files a selector under the candidate set with the fewest neighbours.
-func (x *index) add(f *filed, candidates [][]uint64) {
-	best, cost := -1, 0
-	for i, set := range candidates {
-		c := len(set) / 16
-		for _, k := range set {
-			c += len(x.byKey[k])
-		}
-		if best < 0 || c < cost {
-			best, cost = i, c
-		}
-	}
-	if best < 0 {
-		f.scan, f.at = true, []int{len(x.scan)}
-		x.scan = append(x.scan, place{f, 0})
-		return
+// IndexItem is the handle with which a value is removed from an Index.
+type IndexItem[T any] struct {
+	value T
+	seen  uint64   // the last lookup that returned it
+	keys  []uint64 // empty if it is scanned or matches nothing
+	at    []int    // at[i] is its offset in the bucket of keys[i]
+	scan  bool     // it is in the scan list, at at[0]
+}
+
+// indexSlot is an item's place in the bucket of item.keys[key].
+type indexSlot[T any] struct {
+	item *IndexItem[T]
+	key  int
+}
+
+// Add stores v under the candidate set whose buckets are the least crowded. See
+// Selector.Candidates.
+func (x *Index[T]) Add(v T, candidates [][]uint64) *IndexItem[T] {
+	it := &IndexItem[T]{value: v}
+	if len(candidates) == 0 {
+		it.scan, it.at = true, []int{len(x.scan)}
+		x.scan = append(x.scan, indexSlot[T]{it, 0})
+		return it
 	}
 	if x.byKey == nil {
-		x.byKey = make(map[uint64][]place)
+		x.byKey = make(map[uint64][]indexSlot[T])
 	}
-	f.keys = slices.Compact(slices.Sorted(slices.Values(candidates[best])))
-	f.at = make([]int, len(f.keys))
-	for i, k := range f.keys {
-		f.at[i] = len(x.byKey[k])
-		x.byKey[k] = append(x.byKey[k], place{f, i})
-		if f.at[i] == 0 && !x.maybe.add(k) {
-			x.maybe.fill(x.byKey)
+	best := slices.MinFunc(candidates, func(a, b []uint64) int { return x.cost(a) - x.cost(b) })
+	it.keys = slices.Compact(slices.Sorted(slices.Values(best)))
+	it.at = make([]int, len(it.keys))
+	for i, k := range it.keys {
+		it.at[i] = len(x.byKey[k])
+		x.byKey[k] = append(x.byKey[k], indexSlot[T]{it, i})
+		if it.at[i] == 0 && !x.bloom.add(k) {
+			x.bloom.rebuild(maps.Keys(x.byKey), len(x.byKey))
 		}
 	}
+	return it
 }
 
-func (x *index) remove(f *filed) {
-	if f.scan {
-		x.scan = removePlace(x.scan, f.at[0])
-		return
+func (x *Index[T]) cost(keys []uint64) int {
+	c := len(keys) / 16
+	for _, k := range keys {
+		c += len(x.byKey[k])
 	}
-	for i, k := range f.keys {
-		if b := removePlace(x.byKey[k], f.at[i]); len(b) > 0 {
+	return c
+}
+
+// Remove removes an item that Add returned. Call it at most once per item.
+func (x *Index[T]) Remove(it *IndexItem[T]) {
+	if it.scan {
+		x.scan = removeSlot(x.scan, it.at[0])
+	}
+	for i, k := range it.keys {
+		if b := removeSlot(x.byKey[k], it.at[i]); len(b) > 0 {
 			x.byKey[k] = b
-		} else {
-			delete(x.byKey, k)
-			if x.maybe.drop(); len(x.byKey) == 0 {
-				x.byKey, x.maybe = nil, sieve{}
-			}
+			continue
+		}
+		delete(x.byKey, k)
+		if x.bloom.drop(); len(x.byKey) == 0 {
+			x.byKey, x.bloom = nil, bloom{}
 		}
 	}
 }
 
-func removePlace(b []place, at int) []place {
+func removeSlot[T any](b []indexSlot[T], at int) []indexSlot[T] {
 	last := len(b) - 1
-	if at != last {
-		b[at] = b[last]
-		b[at].f.at[b[at].k] = at
-	}
-	b[last] = place{}
+	b[at] = b[last]
+	b[at].item.at[b[at].key] = at
+	b[last] = indexSlot[T]{}
 	return b[:last]
 }
 
-// match adds each filed selector that selects e to x.hits, once. While one is
-// asked it stands in x.trying. When it panics, match can be called again for the
-// same entry: it goes on with those that were not asked.
-func (x *index) match(e *stream.Entry) {
-	for _, p := range x.scan {
-		x.try(e, p.f)
+// Empty reports whether no event has a candidate.
+func (x *Index[T]) Empty() bool { return len(x.byKey) == 0 && len(x.scan) == 0 }
+
+// Lookup returns the values that may match the event, each once; the caller
+// still has to apply their filters. The slice belongs to the caller until the
+// next Lookup, and Add and Remove do not change it.
+func (x *Index[T]) Lookup(event interface{ AppendKeys([]uint64) []uint64 }) []T {
+	x.found = x.found[:0]
+	for _, s := range x.scan {
+		x.found = append(x.found, s.item.value)
 	}
-	if len(x.byKey) > 0 {
-		x.keys = e.Event.AppendKeys(x.keys[:0])
-		for _, k := range x.keys {
-			if !x.maybe.has(k) {
-				continue
-			}
-			for _, p := range x.byKey[k] {
-				x.try(e, p.f)
+	if len(x.byKey) == 0 {
+		return x.found
+	}
+	x.lookups++
+	x.keys = event.AppendKeys(x.keys[:0])
+	for _, k := range x.keys {
+		if !x.bloom.has(k) {
+			continue
+		}
+		for _, s := range x.byKey[k] {
+			if s.item.seen != x.lookups {
+				s.item.seen = x.lookups
+				x.found = append(x.found, s.item.value)
 			}
 		}
 	}
-}
-
-func (x *index) try(e *stream.Entry, f *filed) {
-	if f.stamp == e.Pos() {
-		return
-	}
-	f.stamp = e.Pos()
-	x.trying = f
-	if f.g.subs[f.sub].Selector.Match(e.Event) {
-		x.hits = append(x.hits, f)
-	}
-	x.trying = nil
+	return x.found
 }

@@ -59,8 +59,11 @@ func (s *Set) startPass(deadline time.Time) bool {
 			break // what was read is served first
 		}
 		s.pass.bytes += int64(e.SizeBytes)
-		full = s.matchEntry(e)
-		if tried += 1 + len(s.index.scan) + len(s.index.hits); tried >= triesPerLook {
+		hits := s.match(e)
+		for _, h := range hits {
+			full = s.addHit(e, h) || full
+		}
+		if tried += 1 + len(s.index.scan) + len(hits); tried >= triesPerLook {
 			tried = 0
 			full = full || !s.lp.Now().Before(deadline)
 		}
@@ -73,62 +76,61 @@ func (s *Set) startPass(deadline time.Time) bool {
 	return true
 }
 
-// matchEntry adds e to the batches of the groups that it touches and tells
-// whether one of them is full.
-func (s *Set) matchEntry(e *stream.Entry) (full bool) {
-	s.index.hits = s.index.hits[:0]
-	for !s.tryMatch(e) {
+// match returns the subscriptions that select e, valid until the next call.
+func (s *Set) match(e *stream.Entry) []groupSub {
+	candidates := s.lookup(e)
+	hits := candidates[:0]
+	for _, c := range candidates {
+		if !c.g.empty() && s.selects(c, e) {
+			hits = append(hits, c)
+		}
 	}
-	// Events of one group go in the order of its subscriptions.
-	if !slices.IsSortedFunc(s.index.hits, bySub) {
-		slices.SortStableFunc(s.index.hits, bySub)
+	// A group gets its frames in the order of its subscriptions.
+	if !slices.IsSortedFunc(hits, bySub) {
+		slices.SortStableFunc(hits, bySub)
 	}
-	for _, f := range s.index.hits {
-		full = s.addHit(e, f) || full
-	}
-	return full
+	return hits
+}
+
+func bySub(a, b groupSub) int { return int(a.sub) - int(b.sub) }
+
+// lookup returns the candidates for e. If the event panics when asked for its
+// keys, they are the subscriptions that need no key.
+func (s *Set) lookup(e *stream.Entry) (candidates []groupSub) {
+	defer func() {
+		if r := recover(); r != nil {
+			s.lp.CountPanic(r)
+			candidates = s.index.found
+		}
+	}()
+	return s.index.Lookup(e.Event)
+}
+
+func (s *Set) selects(c groupSub, e *stream.Entry) bool {
+	defer s.endOnPanic(c.g)
+	return c.g.subs[c.sub].Selector.Match(e.Event)
 }
 
 // addHit adds e to the batch of a group and tells whether that is full. When
 // the frame cannot be built the group is ended.
-func (s *Set) addHit(e *stream.Entry, f *filed) (full bool) {
-	g := f.g
-	defer func() {
-		if r := recover(); r != nil {
-			s.lp.CountPanic(r)
-			s.endGroup(g, CutPanic)
-		}
-	}()
+func (s *Set) addHit(e *stream.Entry, h groupSub) (full bool) {
+	g := h.g
+	defer s.endOnPanic(g)
 	if g.batch == nil {
 		g.batch = s.newBatch()
 		g.size, g.done = 0, false
 		s.pass.groups = append(s.pass.groups, g)
 	}
-	g.add(e, f.sub)
+	g.add(e, h.sub)
 	return g.size >= s.limits.BatchBytes
 }
 
-func bySub(a, b *filed) int { return int(a.sub) - int(b.sub) }
-
-// tryMatch looks e up in the index. When a selector panics its group is ended,
-// and the look-up has to be done again for the others; stamps keep those that
-// were asked from being asked twice.
-func (s *Set) tryMatch(e *stream.Entry) (done bool) {
-	defer func() {
-		r := recover()
-		if r == nil {
-			return
-		}
+// endOnPanic, when deferred, recovers from a panic and ends g.
+func (s *Set) endOnPanic(g *Group) {
+	if r := recover(); r != nil {
 		s.lp.CountPanic(r)
-		if f := s.index.trying; f != nil {
-			s.index.trying = nil
-			s.endGroup(f.g, CutPanic)
-			return
-		}
-		done = true // the event itself is broken
-	}()
-	s.index.match(e)
-	return true
+		s.endGroup(g, CutPanic)
+	}
 }
 
 // endGroup cuts all members of g.

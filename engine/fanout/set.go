@@ -79,7 +79,7 @@ type Set struct {
 
 	// Owned by the loop.
 	groups  map[string]*Group
-	index   index
+	index   Index[groupSub]
 	cursor  stream.Pos
 	pass    pass
 	ready   []*Member // catch up and can write
@@ -255,9 +255,7 @@ func (s *Set) join(m *Member) {
 		g = &Group{key: string(s.key), subs: append([]*Sub(nil), m.subs...)}
 		for i, sub := range g.subs {
 			g.track = g.track || sub.Track
-			f := &filed{g: g, sub: uint16(i)}
-			s.index.add(f, sub.Selector.Candidates())
-			g.filed = append(g.filed, f)
+			g.indexed = append(g.indexed, s.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
 		}
 		s.groups[g.key] = g
 	}
@@ -283,8 +281,8 @@ func (s *Set) dropGroup(g *Group) {
 		return
 	}
 	delete(s.groups, g.key)
-	for _, f := range g.filed {
-		s.index.remove(f)
+	for _, it := range g.indexed {
+		s.index.Remove(it)
 	}
 }
 

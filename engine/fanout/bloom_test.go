@@ -1,24 +1,25 @@
 package fanout
 
 import (
+	"maps"
 	"math/rand/v2"
 	"testing"
 )
 
-// A sieve never hides a key of the set, stays in proportion to it, and lets few
+// A filter never hides a key of the set, stays in proportion to it, and lets few
 // others past, whatever comes and goes.
-func TestSieve(t *testing.T) {
+func TestBloom(t *testing.T) {
 	seed := rand.Uint64()
 	rnd := rand.New(rand.NewPCG(seed, 1))
-	set := map[uint64][]place{}
-	var s sieve
+	set := map[uint64][]int{}
+	var s bloom
 	var keys []uint64
 	add := func() {
 		k := rnd.Uint64()
 		set[k] = nil
 		keys = append(keys, k)
 		if !s.add(k) {
-			s.fill(set)
+			s.rebuild(maps.Keys(set), len(set))
 		}
 	}
 	remove := func() {
@@ -29,7 +30,7 @@ func TestSieve(t *testing.T) {
 		s.drop()
 	}
 	if s.has(1) {
-		t.Error("an empty sieve has a key")
+		t.Error("an empty filter has a key")
 	}
 	for round, target := range []int{1, 10, 1000, 20_000, 20_000, 300, 5, 5, 4000} {
 		for len(keys) > target {
@@ -46,7 +47,7 @@ func TestSieve(t *testing.T) {
 		}
 		for _, k := range keys {
 			if !s.has(k) {
-				t.Fatalf("seed %d, round %d: key %x is not in the sieve", seed, round, k)
+				t.Fatalf("seed %d, round %d: key %x is not in the filter", seed, round, k)
 			}
 		}
 		past := 0
@@ -55,7 +56,7 @@ func TestSieve(t *testing.T) {
 				past++
 			}
 		}
-		if limit := max(8*target, 2*sieveWords); past > 10_000/8 || len(s.bits) > limit {
+		if limit := max(8*target, 2*bloomWords); past > 10_000/8 || len(s.bits) > limit {
 			t.Errorf("seed %d, round %d: %d keys, %d words, %d of 10000 strangers get past", seed, round, target, len(s.bits), past)
 		}
 	}
