@@ -10,11 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// RelayURL returns the spelling of a relay's address that a device keeps, so
-// that a relay is not there twice: without a last slash, the host in lower case,
-// without a port that goes without saying. The path of a Unix socket is made
-// absolute, since the next command may run elsewhere; a name that begins with @
-// is no path. The error is client.ErrURL.
+// RelayURL normalizes a relay's address, so that a device cannot add one relay
+// twice: no trailing slash, a lower-case host, no default port. A Unix socket's
+// path is made absolute, because the next command may run in another directory;
+// a name that begins with @ is not a path. The error is client.ErrURL.
 func RelayURL(address string) (string, error) {
 	if path, unix := strings.CutPrefix(address, "unix:"); unix {
 		return socketURL(path)
@@ -43,7 +42,6 @@ func RelayURL(address string) (string, error) {
 	return u.String(), nil
 }
 
-// socketURL is RelayURL of a Unix socket.
 func socketURL(path string) (string, error) {
 	if path == "" {
 		return "", fmt.Errorf("%w: unix: has no path", client.ErrURL)

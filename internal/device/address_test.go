@@ -25,7 +25,7 @@ func TestRelayURL(t *testing.T) {
 	f("HTTP://Relay.Example:80/", "http://relay.example")
 	f("relay.example:", "http://relay.example")
 	f("relay.example:08787", "http://relay.example:8787")
-	f("https://relay.example:443/V2/", "https://relay.example/V2")
+	f("https://relay.example:443/DEVICESTORE-2/", "https://relay.example/DEVICESTORE-2")
 	f("https://relay.example:80", "https://relay.example:80")
 	f("http://[::1]:80", "http://[::1]")
 	f("http://[FE80::1]:8787/", "http://[fe80::1]:8787")

@@ -18,13 +18,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// defaultMime is the type of bytes that nobody named.
 const defaultMime = "application/octet-stream"
 
 // maxMimeBytes bounds the type in a manifest.
 const maxMimeBytes = 127
 
-// What an attachment can be refused for. Nothing is attached then.
+// Reasons to refuse an attachment. Nothing is stored.
 var (
 	ErrBlobSize = errors.New("too large to attach")
 	ErrMime     = fmt.Errorf("not a media type such as image/png, of up to %d bytes", maxMimeBytes)
@@ -34,12 +33,12 @@ var (
 // names each of its chunks and must fit into one row.
 const MaxBlobBytes = synccrypt.MaxChunks * synccrypt.ChunkBytes
 
-// Attach reads r to its end, seals it in chunks, keeps them here and owes them
-// to every relay (D50, D51), with bounded memory whatever the size. It returns
-// the manifest, whose BlobID is drawn; other rows may hold that id. mediaType ""
-// is application/octet-stream. The name is for progress alone: it is not sent. A
-// size that r can tell and that is above MaxBlobBytes is refused before anything
-// is read, with ErrBlobSize. Any goroutine.
+// Attach reads r to its end, stores it as sealed chunks and owes them to every
+// relay (D50, D51). Memory use is bounded. It returns the manifest, whose
+// random BlobID other rows may refer to. An empty mediaType means
+// application/octet-stream. name appears only in progress reports and is not
+// sent. If r has a known size above MaxBlobBytes, Attach returns ErrBlobSize
+// without reading. Any goroutine.
 func (d *Device) Attach(ctx context.Context, r io.Reader, mediaType, name string, progress func(Progress)) (synccrypt.Manifest, error) {
 	return d.attach(ctx, r, mediaType, name, progress, nil)
 }
@@ -58,7 +57,7 @@ func (d *Device) attach(ctx context.Context, r io.Reader, mediaType, name string
 	if size > MaxBlobBytes {
 		return none, tooLarge(size)
 	}
-	done, err := d.chunks().use() // and nobody changes the owner meanwhile
+	done, err := d.chunks().use() // also blocks a re-key
 	if err != nil {
 		return none, err
 	}
@@ -68,27 +67,27 @@ func (d *Device) attach(ctx context.Context, r io.Reader, mediaType, name string
 		return none, err
 	}
 	m := synccrypt.Manifest{
-		Version: 1, OwnerID: id.OwnerID, BlobID: drawBlobID(), MimeType: mediaType,
+		Version: 1, OwnerID: id.OwnerID, BlobID: newBlobID(), MimeType: mediaType,
 		ChunkSize: synccrypt.ChunkBytes, CreatedAt: isoTime(d.o.Now()),
 	}
-	tell := teller(progress, "attach "+shorten(name), size)
+	tell := progressCounter(progress, "attach "+shorten(name), size)
 	var existing *synccrypt.Manifest
 	if err = d.sealInto(ctx, id, &m, r, tell); err == nil && find != nil {
 		existing, err = find(&m)
 	}
 	if err != nil || existing != nil {
-		d.chunks().drop(m.Chunks) // none of them is anybody else's
+		d.chunks().drop(m.Chunks) // no other blob shares them
 		return *cmp.Or(existing, &none), err
 	}
 	if err := d.keepManifest(&m); err != nil {
-		return none, err // they are swept if no row has come of it
+		return none, err // a sweep removes them if no row was written
 	}
 	d.retryBlobs()
 	return m, nil
 }
 
-// sealInto reads r to its end and adds its chunks, which are kept durably, to
-// the manifest.
+// sealInto reads r to its end, stores its chunks durably and adds them to the
+// manifest.
 func (d *Device) sealInto(ctx context.Context, id *synccrypt.Identity, m *synccrypt.Manifest, r io.Reader, tell func(int64)) error {
 	whole := sha256.New()
 	plain := make([]byte, synccrypt.ChunkBytes)
@@ -120,8 +119,8 @@ func (d *Device) sealInto(ctx context.Context, id *synccrypt.Identity, m *synccr
 	return d.chunks().flush()
 }
 
-// addChunk seals the next chunk of a blob and keeps it. It returns sealed's
-// memory.
+// addChunk seals and stores a blob's next chunk. It returns the sealed buffer
+// for reuse.
 func (d *Device) addChunk(id *synccrypt.Identity, m *synccrypt.Manifest, sealed, plain []byte) ([]byte, error) {
 	sealed, err := id.SealChunk(sealed, plain, m.BlobID, len(m.Chunks), rand.Reader)
 	if err != nil {
@@ -136,9 +135,9 @@ func (d *Device) addChunk(id *synccrypt.Identity, m *synccrypt.Manifest, sealed,
 	return sealed, nil
 }
 
-// keepManifest writes a manifest's row and owes the blob to the relays. It is
-// owed before and after: before, or a crash in between would leave it owed to
-// nobody; after, since until then a delivery finds no such blob.
+// keepManifest writes a manifest's row and owes the blob to the relays. It
+// queues the blob twice: before the write, in case of a crash, and after it,
+// because a concurrent delivery drops a blob that has no row yet.
 func (d *Device) keepManifest(m *synccrypt.Manifest) error {
 	row, err := m.Append(nil)
 	if err != nil {
@@ -151,7 +150,7 @@ func (d *Device) keepManifest(m *synccrypt.Manifest) error {
 		return err
 	}
 	if err := d.store.OweBlob(m.BlobID); err != nil {
-		d.o.Log.Warn("owing an attachment a second time", "err", err) // the first holds
+		d.o.Log.Warn("owing an attachment a second time", "err", err) // it is already queued
 	}
 	d.wrote()
 	return nil
@@ -165,7 +164,7 @@ func tooLarge(size int64) error {
 	return fmt.Errorf("%w: %s, this has %d", ErrBlobSize, limit, size)
 }
 
-// checkMime returns a media type for a manifest.
+// checkMime validates a media type and applies the default.
 func checkMime(mediaType string) (string, error) {
 	if mediaType == "" {
 		return defaultMime, nil
@@ -178,7 +177,7 @@ func checkMime(mediaType string) (string, error) {
 	return mediaType, nil
 }
 
-// sizeOf returns how much is left in a reader that knows, else 0.
+// sizeOf returns the number of bytes left in a reader, or 0 if unknown.
 func sizeOf(r io.Reader) int64 {
 	switch r := r.(type) {
 	case interface{ Len() int }:
@@ -200,9 +199,9 @@ func sizeOf(r io.Reader) int64 {
 	return 0
 }
 
-// drawBlobID returns a new blob's id: 128 random bits, base64url. It does not
-// begin with a dash, which a command line would take for a flag.
-func drawBlobID() string {
+// newBlobID returns 128 random bits in base64url. The id never begins with a
+// dash, which would look like a flag.
+func newBlobID() string {
 	for {
 		var b [16]byte
 		_, _ = rand.Read(b[:]) // never fails
@@ -212,12 +211,12 @@ func drawBlobID() string {
 	}
 }
 
-// isoTime returns a time in the form of every time in this protocol (S9).
+// isoTime formats a time as the protocol requires (S9).
 func isoTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }
 
-// teller returns what tells the progress of work of so many bytes; total 0 is
-// unknown. Any goroutine may call it if progress allows that.
-func teller(progress func(Progress), phase string, total int64) func(done int64) {
+// progressCounter returns a function that reports progress toward total bytes
+// (0 if unknown). It is safe for concurrent use if progress is.
+func progressCounter(progress func(Progress), phase string, total int64) func(done int64) {
 	if progress == nil {
 		return func(int64) {}
 	}

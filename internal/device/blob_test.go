@@ -116,7 +116,7 @@ func TestAttachUnsized(t *testing.T) {
 	f := func(last int64, want error) {
 		t.Helper()
 		m := synccrypt.Manifest{
-			Version: 1, OwnerID: id.OwnerID, BlobID: drawBlobID(), MimeType: "a/" + strings.Repeat("b", maxMimeBytes-2),
+			Version: 1, OwnerID: id.OwnerID, BlobID: newBlobID(), MimeType: "a/" + strings.Repeat("b", maxMimeBytes-2),
 			ChunkSize: chunk, CreatedAt: isoTime(d.o.Now()),
 		}
 		for range synccrypt.MaxChunks - 1 {
@@ -180,7 +180,7 @@ func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 func TestDrawBlobID(t *testing.T) {
 	drawn := map[string]bool{}
 	for range 1000 { // one in 64 would begin with a dash
-		id := drawBlobID()
+		id := newBlobID()
 		if len(id) != 22 || id[0] == '-' || !synccrypt.ValidRowID(id) || drawn[id] {
 			t.Fatalf("drew %q", id)
 		}

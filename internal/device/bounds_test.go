@@ -24,7 +24,7 @@ func rising(event func(after int) string) func(http.ResponseWriter, *http.Reques
 	}
 }
 
-// L4: pages without an end that bring nothing new end a drain after 256, and
+// DEVICE-4: pages without an end that bring nothing new end a drain after 256, and
 // the pause after it doubles up to five minutes.
 func TestEndlessPages(t *testing.T) {
 	all := []time.Duration{10, 20, 40, 80, 160, 300, 300, 300} // seconds
@@ -66,7 +66,7 @@ func TestEndlessPages(t *testing.T) {
 	}
 }
 
-// L4: cursors that lead back end a drain at once.
+// DEVICE-4: cursors that lead back end a drain at once.
 func TestCursorsInARound(t *testing.T) {
 	for _, round := range []int{1, 2, 5} {
 		d, s, _ := scripted(t, Options{})
@@ -90,7 +90,7 @@ func TestCursorsInARound(t *testing.T) {
 	}
 }
 
-// L6: bodies have a bound, and what is longer is refused without being read.
+// DEVICE-6: bodies have a bound, and what is longer is refused without being read.
 func TestGiantAnswers(t *testing.T) {
 	endless := func(w http.ResponseWriter, _ *http.Request, _ []byte) {
 		_, _ = io.WriteString(w, `{"events":[],"x":"`)
@@ -186,7 +186,7 @@ func TestBadEnvelopes(t *testing.T) {
 			t.Errorf("the event that was flipped is called %q", c.LastEvent)
 		}
 	}
-	// L3: a good copy of what was refused applies later.
+	// DEVICE-3: a good copy of what was refused applies later.
 	by.n = 0
 	good := by.event()
 	s.on("pull", func(w http.ResponseWriter, r *http.Request, b []byte) {
@@ -224,7 +224,7 @@ func TestLargePage(t *testing.T) {
 	}
 }
 
-// L1: a redirect is not followed, so that the token stays with the relay.
+// DEVICE-1: a redirect is not followed, so that the token stays with the relay.
 func TestRedirect(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	elsewhere := newScript(t)
@@ -242,7 +242,7 @@ func TestRedirect(t *testing.T) {
 	}
 }
 
-// L7: no secret is in an error, a status or a log line.
+// DEVICE-7: no secret is in an error, a status or a log line.
 func TestNoSecretIsTold(t *testing.T) {
 	var log bytes.Buffer
 	d, s, _ := scripted(t, Options{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})

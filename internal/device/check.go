@@ -9,16 +9,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// standing is what a relay says of itself and of the owner.
-type standing struct {
-	waits bool // its pulls can wait (S52)
-	doubt bool // it does not know the owner, of whom it had something
+// relayState is the result of a check.
+type relayState struct {
+	waits bool // it supports long polls (S52)
+	doubt bool // it once had the owner's data, but does not know the owner now
 }
 
-// check asks how a relay is, and whether it still has what it had: when it does
-// not, it is owed every row anew (D35). A refusal to tell is no error, since
-// pushes and pulls get answers of their own, but a closed owner is.
-func (l *link) check(ctx context.Context) (s standing, err error) {
+// check reads a relay's health and account, and re-seeds the relay if it has
+// lost data (D35). A refusal is not an error, because pushes and pulls get
+// their own answers. A closed owner is an error.
+func (l *link) check(ctx context.Context) (s relayState, err error) {
 	rel, r, err := l.open()
 	if err != nil {
 		return s, err
@@ -27,7 +27,7 @@ func (l *link) check(ctx context.Context) (s standing, err error) {
 	if err != nil && !answered(err) {
 		return s, err
 	}
-	s.waits, l.well = err == nil && h.waits(), err == nil && h.OK
+	s.waits, l.healthy = err == nil && h.waits(), err == nil && h.OK
 	if err := l.checkClock(h.ServerTime); err != nil {
 		return s, err
 	}
@@ -47,7 +47,7 @@ func (l *link) check(ctx context.Context) (s standing, err error) {
 	}
 	if lostBy(a, rel) {
 		if !h.OK {
-			return s, nil // to be seen again by a check of a relay that is well
+			return s, nil // a later check will see it, once the relay is healthy
 		}
 		if err := l.forget(rel); err != nil {
 			return s, err
@@ -59,15 +59,16 @@ func (l *link) check(ctx context.Context) (s standing, err error) {
 	return s, l.keep(a, rel, r)
 }
 
-// answered tells whether an error is an answer of the relay.
+// answered reports whether an error came from the relay rather than the
+// network.
 func answered(err error) bool {
 	_, isFault := errors.AsType[*fault](err)
 	_, isRefusal := errors.AsType[*Refusal](err)
 	return isFault || isRefusal
 }
 
-// lostBy tells whether an account shows that the relay has lost what it had: it
-// was made anew, or has no event and a number behind our cursor.
+// lostBy reports whether an account shows data loss: it was recreated, or it is
+// empty and its head is behind our cursor.
 func lostBy(a account, rel devicestore.Relay) bool {
 	if rel.Account != "" && a.CreatedAt != "" && rel.Account != a.CreatedAt {
 		return true
@@ -76,7 +77,7 @@ func lostBy(a account, rel devicestore.Relay) bool {
 	return err == nil && a.Events == 0 && a.HeadSeq < cursor
 }
 
-// keep stores what an account of r's owner says, if that is news.
+// keep stores the account of r's owner if it has changed.
 func (l *link) keep(a account, before devicestore.Relay, r *remote) error {
 	if before.Closed {
 		if err := l.d.store.SetClosed(l.relay, r.id.OwnerID, false); err != nil {
@@ -89,9 +90,9 @@ func (l *link) keep(a account, before devicestore.Relay, r *remote) error {
 	return local(l.d.store.SetAccount(l.relay, r.id.OwnerID, a.CreatedAt, a.UsedBytes, a.QuotaBytes))
 }
 
-// learn stores the account that the first page will be of, which a push may have
-// made a moment ago: of a store that counts from 1 only the account tells that
-// it is not the one before it (D35). Not to be told is no error.
+// learn stores the account before the first page is pulled; a push may have
+// just created it. If the relay's store counts from 1, only the account
+// distinguishes it from a wiped predecessor (D35). A refusal is not an error.
 func (l *link) learn(ctx context.Context, rel devicestore.Relay, r *remote) error {
 	if rel.Cursor != "" || rel.Account != "" {
 		return nil
@@ -106,9 +107,9 @@ func (l *link) learn(ctx context.Context, rel devicestore.Relay, r *remote) erro
 	return err
 }
 
-// forget owes the relay every row anew and pulls from the start (D35), unless
-// another process has just done so. It is bounded by L5: the errors are
-// ErrLostAgain and *waitReseed.
+// forget owes the relay every row again and resets the cursor (D35), unless
+// another process just did. When DEVICE-5 forbids it, the error is ErrLostAgain
+// or *waitReseed.
 func (l *link) forget(rel devicestore.Relay) error {
 	if l.explicit && l.forgot {
 		return ErrLostAgain
@@ -129,14 +130,13 @@ func (l *link) forget(rel devicestore.Relay) error {
 	return nil
 }
 
-// lost decides on a pull's 404, once /health says that this is a relay and well:
-// nothing is wrong as long as the relay never had anything, else the owner was
-// lost (D35). Any web server gives a 404, and is not what a device is in sync
-// with. rel is the relay as it was before the pull. forgot tells that the pull
-// begins anew.
+// lost handles a 404 from a pull. Any web server can return one, so /health
+// must first confirm a healthy relay. The 404 is normal if the relay never had
+// our data; otherwise it has lost the owner (D35). rel is the state before the
+// pull. forgot reports whether the pull must restart.
 func (l *link) lost(ctx context.Context, rel devicestore.Relay, r *remote, cause error) (forgot bool, err error) {
 	never := rel.Cursor == "" && !rel.Acked
-	if never && l.well {
+	if never && l.healthy {
 		return false, nil
 	}
 	h, err := r.health(ctx)
@@ -146,7 +146,7 @@ func (l *link) lost(ctx context.Context, rel devicestore.Relay, r *remote, cause
 	case !h.OK:
 		return false, cause
 	case never:
-		l.well = true
+		l.healthy = true
 		return false, nil
 	}
 	return true, l.forget(rel)

@@ -19,31 +19,29 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// Chunks as they are kept and sent.
 const (
 	maxSealedBytes = synccrypt.ChunkBytes + synccrypt.SealedExtra
 	hashLetters    = 43        // SHA-256 in base64url
 	partPrefix     = ".part-"  // a chunk that is being written
-	sweepAge       = time.Hour // what is younger may belong to work in another process
+	sweepAge       = time.Hour // another process may still need a younger file
 	sweepBatch     = 10_000
 	manifestRows   = 100
 )
 
-// What a chunk in the directory can be wrong with.
+// Errors of a locally stored chunk.
 var (
 	errNoChunk      = errors.New("the chunk is not here")
 	errChunkDamaged = errors.New("the chunk's bytes do not have its hash")
 )
 
-// chunkStore is a directory of sealed chunks, each under its hash. A chunk is
-// verified by its name whenever it is read, so that nothing about it needs to
-// be remembered; it appears whole, by a rename. Any goroutine, any process.
+// chunkStore is a directory of sealed chunks, named by their hashes. Every read
+// verifies the hash, so there is no other metadata. Chunks appear atomically,
+// by rename. Any goroutine, any process.
 type chunkStore string
 
 func (c chunkStore) path(hash string) string { return filepath.Join(string(c), hash) }
 
-// validHash tells whether a name can be a chunk's. It keeps names of other
-// directories out.
+// validHash reports whether name can be a chunk's. It prevents path traversal.
 func validHash(hash string) bool {
 	return len(hash) == hashLetters && !strings.ContainsFunc(hash, func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9' || r == '-' || r == '_')
@@ -56,7 +54,7 @@ func canonicalHash(name string) bool {
 	return err == nil && validHash(name)
 }
 
-// holds tells whether a chunk is there, by its name and size alone.
+// holds reports whether a file with the chunk's name and size exists.
 func (c chunkStore) holds(chunk synccrypt.Chunk) bool {
 	if !validHash(chunk.Hash) {
 		return false
@@ -65,7 +63,7 @@ func (c chunkStore) holds(chunk synccrypt.Chunk) bool {
 	return err == nil && info.Mode().IsRegular() && info.Size() == chunk.Size
 }
 
-// holdsAll tells whether a blob can be read without a relay.
+// holdsAll reports whether a blob can be read without a relay.
 func (c chunkStore) holdsAll(m *synccrypt.Manifest) bool {
 	for _, chunk := range m.Chunks {
 		if !c.holds(chunk) {
@@ -75,9 +73,8 @@ func (c chunkStore) holdsAll(m *synccrypt.Manifest) bool {
 	return true
 }
 
-// get returns a chunk's bytes, which have its hash, in buf's memory if that has
-// room for the largest. The error is errNoChunk or errChunkDamaged, or the file
-// system's.
+// get reads and verifies a chunk, reusing buf if the largest chunk fits. The
+// error is errNoChunk, errChunkDamaged or the file system's.
 func (c chunkStore) get(buf []byte, hash string) ([]byte, error) {
 	if !validHash(hash) {
 		return nil, errNoChunk
@@ -105,8 +102,8 @@ func (c chunkStore) get(buf []byte, hash string) ([]byte, error) {
 	return buf[:n], nil
 }
 
-// put stores bytes that have the hash, durably but for the directory: see
-// flush. It replaces a file that is there, which may be damaged.
+// put stores a chunk, replacing any damaged copy. It syncs the file but not the
+// directory: see flush.
 func (c chunkStore) put(hash string, sealed []byte) (err error) {
 	if !validHash(hash) || len(sealed) > maxSealedBytes {
 		return errChunkDamaged
@@ -127,28 +124,26 @@ func (c chunkStore) put(hash string, sealed []byte) (err error) {
 	return nil
 }
 
-// drop removes chunks.
 func (c chunkStore) drop(chunks []synccrypt.Chunk) {
 	for _, chunk := range chunks {
 		if validHash(chunk.Hash) {
-			_ = os.Remove(c.path(chunk.Hash)) // else it is swept some day
+			_ = os.Remove(c.path(chunk.Hash)) // a later sweep retries
 		}
 	}
 }
 
-// flush brings the names of the chunks to the medium. It precedes whatever
-// says that they are here.
+// flush syncs the directory. Call it before recording that chunks are stored.
 func (c chunkStore) flush() error { return sqldb.SyncFile(string(c)) }
 
-// use keeps chunks that no manifest names yet from being swept, for as long as
-// a blob is made of them.
+// use blocks sweeps while a blob is being built, because no manifest names its
+// chunks yet.
 func (c chunkStore) use() (done func(), err error) {
-	return lockPath(string(c), syscall.LOCK_SH, lockPatience)
+	return lockPath(string(c), syscall.LOCK_SH, lockTimeout)
 }
 
-// sweep removes chunks and cut files that are older than sweepAge and that
-// spare leaves in the set it is given. The set is bounded. While somebody makes
-// a blob it removes nothing.
+// sweep removes chunks and partial files older than sweepAge, except those that
+// spare deletes from the bounded candidate set. It does nothing while a blob is
+// being built.
 func (c chunkStore) sweep(now time.Time, spare func(candidates map[string]struct{}) error) (removed int, err error) {
 	unlock, err := lockPath(string(c), syscall.LOCK_EX, 0)
 	if errors.Is(err, ErrBusy) {
@@ -187,8 +182,8 @@ func (c chunkStore) sweep(now time.Time, spare func(candidates map[string]struct
 	}
 }
 
-// oldEntries returns the names of chunks and cut files from before a time.
-// Other files are not ours to remove.
+// oldEntries lists chunks and partial files modified before a time. It ignores
+// other files.
 func oldEntries(entries []fs.DirEntry, before time.Time) map[string]struct{} {
 	old := map[string]struct{}{}
 	for _, e := range entries {
@@ -203,9 +198,9 @@ func oldEntries(entries []fs.DirEntry, before time.Time) map[string]struct{} {
 	return old
 }
 
-// sweepChunks removes chunks that no manifest names, and queues them for deletion
-// at the relays: an earlier version may have deleted their manifest. Files have
-// the machine's time, whatever clock the device was given.
+// sweepChunks removes chunks that no manifest names, and queues them for
+// deletion at the relays: an earlier version may have deleted their manifest.
+// File ages use the system clock, not Options.Now.
 func (d *Device) sweepChunks() (int, error) {
 	return d.chunks().sweep(time.Now(), func(candidates map[string]struct{}) error {
 		uses, err := d.store.ChunkUses(slices.Collect(maps.Keys(candidates)))
@@ -224,9 +219,8 @@ func (d *Device) sweepChunks() (int, error) {
 	})
 }
 
-// eachManifest calls f for every blob that is not deleted, in the order of
-// their ids. A row that is no manifest, as another program may have written it,
-// is passed over.
+// eachManifest calls f for every live blob, in id order. It skips malformed
+// manifests, which another program may have written.
 func (d *Device) eachManifest(f func(devicestore.Row, *synccrypt.Manifest) error) error {
 	for after := (devicestore.Key{Table: blobTable}); ; {
 		rows, err := d.store.List(blobTable, after, manifestRows, false)
@@ -270,7 +264,7 @@ func (d *Device) manifest(blob string) (*synccrypt.Manifest, error) {
 	return &m, nil
 }
 
-// manifestError tells that a row of the table blob is no manifest.
+// manifestError reports a malformed row in the blob table.
 type manifestError struct {
 	blob string
 	err  error
@@ -282,7 +276,7 @@ func (e *manifestError) Error() string {
 
 func (e *manifestError) Unwrap() error { return e.err }
 
-// ignoreAbsent is the error of a removal unless the file was not there.
+// ignoreAbsent returns nil for fs.ErrNotExist, and err otherwise.
 func ignoreAbsent(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -290,4 +284,4 @@ func ignoreAbsent(err error) error {
 	return err
 }
 
-func (d *Device) chunks() chunkStore { return chunkStore(d.place().path(chunksDir)) }
+func (d *Device) chunks() chunkStore { return chunkStore(d.directory().path(chunksDir)) }

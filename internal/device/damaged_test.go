@@ -270,7 +270,7 @@ func TestDamageBeyondTheListIsRecovered(t *testing.T) {
 func TestUpgradeRecoversSkippedEvents(t *testing.T) {
 	in, s := newInstallations(t), newScript(t)
 	dir := in.version1()
-	c, err := sqldb.Open(sqldb.Source(place(dir).path(databaseFile), patience))
+	c, err := sqldb.Open(sqldb.Source(directory(dir).path(databaseFile), patience))
 	in.ok(err)
 	in.ok(errors.Join(c.Script(`INSERT INTO refusals VALUES (1, 'bad_tag', 3, '', 1), (2, 'bad_page', 1, '', 1);
 		UPDATE relays SET url = '`+s.URL+`' WHERE id = 1`), c.Close()))

@@ -14,39 +14,37 @@ import (
 )
 
 var (
-	// ErrNoRelays tells that a device has no relay to sync with.
 	ErrNoRelays = errors.New("the device has no relay: add one first")
-	// ErrOwnerClosed tells that a relay has closed the owner (D34): what is left
-	// is a re-key.
+	// ErrOwnerClosed means that a relay has closed the owner (D34). Only a re-key
+	// helps.
 	ErrOwnerClosed = errors.New("the owner is closed at the relay: re-key the device to go on")
-	// ErrLostAgain tells that a relay which was sent every row anew says once
-	// more that it has nothing (D35).
+	// ErrLostAgain means that a relay lost the owner again right after a re-seed
+	// (D35).
 	ErrLostAgain = errors.New("the relay was sent every row anew and has lost the owner again")
 )
 
-// Options are what a device can be told. The zero value has the defaults.
+// Options configure a device. Zero fields take their defaults.
 type Options struct {
 	// Now is the wall clock; nil is time.Now. Any goroutine calls it.
 	Now func() time.Time
-	// Log gets what goes wrong and is tried again; nil discards it. It never
-	// gets a secret or a row.
+	// Log receives warnings and retried errors, never secrets or rows. nil
+	// discards them.
 	Log *slog.Logger
 	// SchemaVersion overrides the stored version, unless it is 0.
 	SchemaVersion int
-	// Transport makes the requests; nil is one with bounded times.
+	// Transport makes the requests; nil selects one with timeouts.
 	Transport http.RoundTripper
-	// Pace is the time between polls and after network errors, 0 is 5 s.
-	// TerminalPause comes after answers that will not change by themselves, 0
-	// is 5 min. ReseedPause is the time between the first two automatic
-	// re-seeds of a relay, 0 is 1 min (D34, D35).
+	// Pace is the pause between polls and after network errors (default 5 s).
+	// TerminalPause follows a refusal that a retry would repeat (default 5 min).
+	// ReseedPause separates a relay's first two automatic re-seeds (default 1
+	// min). See D34 and D35.
 	Pace, TerminalPause, ReseedPause time.Duration
-	// PushEvents and PullEvents are how many events a request asks for, 0 is
-	// 1,000. SeenMax and DeferredMax are for the store, 0 is its default.
+	// PushEvents and PullEvents limit the events per request (default 1,000).
+	// SeenMax and DeferredMax are passed to the store.
 	PushEvents, PullEvents int
 	SeenMax, DeferredMax   int
 }
 
-// withDefaults returns the options with every zero filled.
 func (o Options) withDefaults() Options {
 	if o.Now == nil {
 		o.Now = time.Now
@@ -79,8 +77,7 @@ type Device struct {
 	dir   string
 	o     Options // with defaults
 	store *devicestore.Store
-	// load reads the credential of the database's owner again. It is asked when
-	// another process has re-keyed the device.
+	// load rereads the credential after another process has re-keyed the device.
 	load func(owner string) (*synccrypt.Identity, error)
 
 	// Atomic.
@@ -104,8 +101,7 @@ func newDevice(dir string, store *devicestore.Store, id *synccrypt.Identity, loa
 	return d
 }
 
-// closeConnections ends what the device holds open to relays and is not used.
-// Close calls it.
+// closeConnections closes the idle connections to all relays.
 func (d *Device) closeConnections() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -115,10 +111,10 @@ func (d *Device) closeConnections() {
 	}
 }
 
-// identity returns who the device is now: the owner of the database, which
-// another process may have changed. A caller that also needs a relay's
-// generation reads that first, so that an older one goes with a newer identity
-// and not the other way round: the store refuses what comes of it.
+// identity returns the database's current owner, which another process may have
+// changed. A caller that also needs a relay's generation must read that first.
+// A race then pairs an old generation with the new identity, and the store
+// rejects the result.
 func (d *Device) identity() (*synccrypt.Identity, error) {
 	owner, err := d.store.Owner()
 	if err != nil {
@@ -164,11 +160,11 @@ func (d *Device) RemoveRelay(url string) error {
 	return err
 }
 
-// listener is one Follow that wants to know of writes.
-type listener struct{ wrote chan struct{} } // of one place
+// listener notifies one Follow of local writes.
+type listener struct{ wrote chan struct{} } // capacity 1
 
-// wrote tells every Follow of this process that something was written here, so
-// that it is pushed at once, whatever back-off a relay is in (D34).
+// wrote notifies every Follow in this process of a local write, so that it
+// pushes at once despite any back-off (D34).
 func (d *Device) wrote() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -177,7 +173,7 @@ func (d *Device) wrote() {
 	}
 }
 
-// listen adds a listener; the returned function takes it away.
+// listen adds a listener; the returned function removes it.
 func (d *Device) listen() (*listener, func()) {
 	l := &listener{wrote: make(chan struct{}, 1)}
 	d.mu.Lock()
@@ -190,7 +186,7 @@ func (d *Device) listen() (*listener, func()) {
 	}
 }
 
-// poke leaves a token in a channel of one place, unless there is one.
+// poke signals a channel of capacity 1 without blocking.
 func poke(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -24,17 +24,16 @@ var (
 	ErrChunk    = errors.New("a chunk could not be had")
 )
 
-// ChunkError names a chunk that could not be had, or was refused: by what its
-// relay sent, or by the relay (D52). It wraps ErrChunk.
+// ChunkError identifies a chunk that was unavailable or failed verification
+// (D52). It wraps ErrChunk.
 type ChunkError struct {
 	Blob  string
 	Index int    // from 0
 	Hash  string // its name at the relays
-	Relay string // URL; "" for all of them, or for the copy here
+	Relay string // URL; "" for all relays, or for the local copy
 	Err   error
 }
 
-// Error names the chunk and the relay.
 func (e *ChunkError) Error() string {
 	from := ""
 	if e.Relay != "" {
@@ -46,19 +45,18 @@ func (e *ChunkError) Error() string {
 // Unwrap returns ErrChunk and the cause.
 func (e *ChunkError) Unwrap() []error { return []error{ErrChunk, e.Err} }
 
-// What a relay's chunk is refused for, besides its hash and tag.
+// Reasons to reject a chunk, besides a wrong hash or tag.
 var (
 	errChunkHash = errors.New("its bytes do not have its hash")
 	errChunkSize = errors.New("its size is not the manifest's")
 )
 
-// Fetch writes a blob to w. Chunks that are not here come from the relays, one
-// relay after the other until one has it right, and are kept: a fetch that was
-// cut goes on where it was. Every chunk's hash is verified before it is opened,
-// its tag and size after that and the whole's SHA-256 at the end (D52), all
-// before the first byte is written. The errors: ErrNoBlob, ErrOldBlob,
-// *ChunkError, ErrBlobHash and those of w. The progress counts plain bytes; any
-// goroutine may call it, one at a time. Any goroutine.
+// Fetch writes a blob to w. It downloads missing chunks, trying the relays in
+// turn, and stores them so that an interrupted fetch resumes. Before it writes
+// the first byte, it verifies each chunk's hash, tag and size, and the blob's
+// SHA-256 (D52). Errors: ErrNoBlob, ErrOldBlob, *ChunkError, ErrBlobHash and
+// those of w. progress counts plaintext bytes; calls come from several
+// goroutines but never overlap. Any goroutine.
 func (d *Device) Fetch(ctx context.Context, blob string, w io.Writer, progress func(Progress)) error {
 	f, err := d.fetcher(blob)
 	if err != nil {
@@ -73,9 +71,9 @@ func (d *Device) Fetch(ctx context.Context, blob string, w io.Writer, progress f
 	return f.stream(ctx, w)
 }
 
-// FetchFile is Fetch into a file, which gets its name when it is whole and
-// verified: until then it is beside it, with .part at its end. A file that was
-// there is replaced then; what is no regular file is written to.
+// FetchFile fetches a blob into path+".part" and renames it to path once it is
+// verified, replacing any existing file. If path is not a regular file, it is
+// written directly.
 func (d *Device) FetchFile(ctx context.Context, blob, path string, progress func(Progress)) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		out, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -109,8 +107,8 @@ func (d *Device) FetchFile(ctx context.Context, blob, path string, progress func
 	return sqldb.SyncFile(filepath.Dir(path))
 }
 
-// fetchMissing fetches the chunks of every blob that are not here. A blob that
-// cannot be had stops no other; the errors of the first few are returned.
+// fetchMissing downloads the missing chunks of all blobs. It continues after a
+// failure and returns the first few errors.
 func (d *Device) fetchMissing(ctx context.Context, progress func(Progress)) error {
 	const told = 5
 	var failed []error
@@ -143,11 +141,11 @@ func (d *Device) fetchMissing(ctx context.Context, progress func(Progress)) erro
 type source struct {
 	relay devicestore.Relay
 	r     *remote
-	// gone is set when asking again makes no sense in this fetch. Atomic.
+	// gone is set when this fetch should stop asking the relay. Atomic.
 	gone atomic.Bool
 }
 
-// fetcher is one fetch of one blob. Immutable but for the sources' marks.
+// fetcher fetches one blob. Immutable except for source.gone.
 type fetcher struct {
 	d       *Device
 	m       *synccrypt.Manifest
@@ -163,15 +161,15 @@ func (d *Device) fetcher(blob string) (*fetcher, error) {
 	return d.fetcherOf(m)
 }
 
-// fetcherOf returns the fetch of a blob of the owner, or of the earlier one
-// while its credential is here.
+// fetcherOf returns a fetcher for a blob of the current owner, or of the
+// previous one while its credential is kept.
 func (d *Device) fetcherOf(m *synccrypt.Manifest) (*fetcher, error) {
 	id, err := d.identity()
 	if err != nil {
 		return nil, err
 	}
 	if m.OwnerID != id.OwnerID {
-		if id, _, err = d.place().read(oldFile); err != nil {
+		if id, _, err = d.directory().read(oldFile); err != nil {
 			return nil, err
 		}
 		if id == nil || m.OwnerID != id.OwnerID {
@@ -193,10 +191,10 @@ func (d *Device) fetcherOf(m *synccrypt.Manifest) (*fetcher, error) {
 	return f, nil
 }
 
-// download brings the chunks here that are not.
+// download fetches the chunks that are not stored locally.
 func (f *fetcher) download(ctx context.Context, progress func(Progress)) error {
 	chunks := f.d.chunks()
-	tell := teller(progress, "fetch", f.m.ByteSize)
+	tell := progressCounter(progress, "fetch", f.m.ByteSize)
 	var done, came atomic.Int64
 	telling := make(chan struct{}, 1) // one at a time
 	err := inParallel(ctx, len(f.m.Chunks), func(ctx context.Context, i int, buf *[]byte) error {
@@ -218,14 +216,14 @@ func (f *fetcher) download(ctx context.Context, progress func(Progress)) error {
 		return err
 	}
 	if len(f.sources) > 1 && f.m.OwnerID == f.d.OwnerID() {
-		// Another relay may not have it, and was owed it in vain so far.
+		// Another relay may lack the blob, which we could not upload until now.
 		return f.d.store.OweBlob(f.m.BlobID)
 	}
 	return nil
 }
 
-// get has a chunk from the first relay that has it right, keeps it and returns
-// its plain bytes in plain's memory.
+// get downloads a chunk from the first relay with a valid copy, stores it, and
+// returns its plaintext in plain's buffer.
 func (f *fetcher) get(ctx context.Context, i int, plain []byte) ([]byte, error) {
 	chunk := f.m.Chunks[i]
 	var failed []error
@@ -243,7 +241,7 @@ func (f *fetcher) get(ctx context.Context, i int, plain []byte) ([]byte, error) 
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		failed = append(failed, f.blame(s, i, err))
+		failed = append(failed, f.recordFailure(s, i, err))
 	}
 	switch {
 	case len(f.sources) == 0:
@@ -256,8 +254,7 @@ func (f *fetcher) get(ctx context.Context, i int, plain []byte) ([]byte, error) 
 	return nil, &ChunkError{Blob: f.m.BlobID, Index: i, Hash: chunk.Hash, Err: errors.Join(failed...)}
 }
 
-// open verifies and opens a chunk (D50, D52). Only what has the right hash is
-// decrypted.
+// open verifies a chunk's hash and then decrypts it (D50, D52).
 func (f *fetcher) open(plain, sealed []byte, i int) ([]byte, error) {
 	chunk := f.m.Chunks[i]
 	if synccrypt.ChunkHash(sealed) != chunk.Hash {
@@ -273,9 +270,9 @@ func (f *fetcher) open(plain, sealed []byte, i int) ([]byte, error) {
 	return plain, err
 }
 
-// blame counts a wrong chunk, remembers a relay that cannot be asked again, and
-// returns the error that names both.
-func (f *fetcher) blame(s *source, i int, err error) error {
+// recordFailure counts a bad chunk, marks a relay that is not worth asking
+// again, and returns an error that names both.
+func (f *fetcher) recordFailure(s *source, i int, err error) error {
 	chunk := f.m.Chunks[i]
 	bad := errors.Is(err, errChunkHash) || errors.Is(err, errChunkSize) || errors.Is(err, synccrypt.ErrTag) || errors.Is(err, synccrypt.ErrChunk)
 	if answer, ok := errors.AsType[*fault](err); ok && answer.reason == reasonBadChunk {
@@ -295,8 +292,8 @@ func (f *fetcher) blame(s *source, i int, err error) error {
 	return &ChunkError{Blob: f.m.BlobID, Index: i, Hash: chunk.Hash, Relay: s.relay.URL, Err: err}
 }
 
-// stream writes the whole and verifies it. A chunk whose copy here is damaged
-// comes from the relays again.
+// stream writes and verifies the blob. It downloads locally damaged chunks
+// again.
 func (f *fetcher) stream(ctx context.Context, w io.Writer) error {
 	whole := sha256.New()
 	var sealed, plain []byte

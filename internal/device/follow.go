@@ -11,61 +11,61 @@ import (
 )
 
 const (
-	// lookEvery is how often the database is asked whether another process has
-	// written: one read of a shared page.
+	// lookEvery is how often to poll the database for other processes' writes. A
+	// poll reads one shared page.
 	lookEvery = 200 * time.Millisecond
-	// maxLooks is how many looks in a row may fail until Follow gives up.
+	// maxLooks is the number of consecutive failed polls after which Follow gives
+	// up.
 	maxLooks = 150
 	// watchRows is how many changes are read at a time.
 	watchRows = 500
 )
 
-// FollowOptions are what a Follow can be told.
+// FollowOptions configure Follow.
 type FollowOptions struct {
-	// Change is called for each row that changes, here or elsewhere, in the
-	// order of Row.Change and from one goroutine. A row that changes again
-	// before its turn is told once, as it is then. Nil tells nobody.
+	// Change, if not nil, is called for each local or remote change, in Row.Change
+	// order and from one goroutine. A row that changes again before its turn is
+	// reported once, in its latest state.
 	Change func(devicestore.Row)
-	// After is the Row.Change after which Change begins; below 0 it begins with
-	// what comes after the call.
+	// After is the Row.Change to resume after. If it is negative, only new changes
+	// are reported.
 	After int64
 	// Blobs fetches the chunks of all blobs as they come.
 	Blobs bool
 }
 
-// follower is one Follow.
+// follower holds the state of one call of Follow.
 type follower struct {
 	// Immutable after construction.
 	d      *Device
 	o      FollowOptions
 	rows   chan struct{} // pokes watch
 	came   chan struct{} // pokes fetch
-	sealed chan struct{} // a pusher has sealed what is for all
+	sealed chan struct{} // a pusher has sealed events that all relays need
 
 	// Owned by run.
-	pairs   map[int64]*pair
+	pairs   map[int64]*relaySignals
 	version int64
 	due     time.Time // of the next deferred event, zero for none
-	failed  int       // looks in a row, without those that are waited for
+	failed  int       // consecutive failed polls, not counting a full disk or a lock
 	group   sync.WaitGroup
 }
 
-// pair is what the goroutines of a relay are told.
-type pair struct {
+// relaySignals wake and stop the goroutines of one relay.
+type relaySignals struct {
 	cancel     context.CancelFunc
-	push, pull chan struct{} // pokes, of one place
+	push, pull chan struct{} // capacity 1
 	free       chan struct{} // pokes the collector
 	urgent     atomic.Bool   // a local write: push in spite of a back-off (D34)
 	soon       atomic.Bool   // the relay has something new of ours: poll now
 }
 
-// Follow keeps every relay and this device up to date until ctx ends, and
-// returns nil then. It pushes what this and other processes write at once,
-// holds the relays' long polls where they have them (D37), takes up relays that
-// are added meanwhile, and applies deferred events when they are due. What goes
-// wrong with a relay is tried again after its back-off; the error is of a
-// database that cannot be read any more. One process at a time should follow;
-// more do no harm but double the requests.
+// Follow syncs continuously until ctx ends, and then returns nil. It pushes the
+// writes of any process at once, uses long polls where a relay offers them
+// (D37), picks up added relays, and applies deferred events when they are due.
+// It retries relay errors after a back-off, and fails only if the database
+// becomes unusable. A second follower on the directory is safe, but doubles the
+// requests.
 func (d *Device) Follow(ctx context.Context, o FollowOptions) error {
 	if _, err := d.identity(); err != nil {
 		return err
@@ -93,11 +93,11 @@ func (d *Device) Follow(ctx context.Context, o FollowOptions) error {
 func (d *Device) newFollower(o FollowOptions) *follower {
 	return &follower{
 		d: d, o: o, rows: make(chan struct{}, 1), came: make(chan struct{}, 1), sealed: make(chan struct{}, 1),
-		pairs: map[int64]*pair{}, version: -1,
+		pairs: map[int64]*relaySignals{}, version: -1,
 	}
 }
 
-// run looks at the database and tells the others what they have to do.
+// run polls the database and wakes the other goroutines.
 func (f *follower) run(ctx context.Context) error {
 	wrote, stop := f.d.listen()
 	defer stop()
@@ -108,7 +108,7 @@ func (f *follower) run(ctx context.Context) error {
 		if err == nil {
 			urgent = false
 		}
-		if f.hopeless(err) {
+		if f.shouldGiveUp(err) {
 			return err
 		}
 		select {
@@ -122,9 +122,9 @@ func (f *follower) run(ctx context.Context) error {
 	}
 }
 
-// hopeless tells whether to give up after a look. A full disk and a lock of
-// another process are waited for, however long that takes.
-func (f *follower) hopeless(err error) bool {
+// shouldGiveUp reports whether Follow must end after a poll. It waits
+// indefinitely for a full disk or another process's lock.
+func (f *follower) shouldGiveUp(err error) bool {
 	switch {
 	case err == nil:
 		if f.failed > 0 {
@@ -143,9 +143,8 @@ func (f *follower) hopeless(err error) bool {
 	return f.failed >= maxLooks
 }
 
-// look does what a change of the database asks for. A write, of this process or
-// of another, shows as an intent that is not sealed, and is urgent once: when
-// that is done, here or by a pusher that was faster.
+// look reacts to changes in the database. A write by any process appears as an
+// unsealed intent. Sealing it, here or in a pusher, triggers one urgent push.
 func (f *follower) look(ctx context.Context, urgent bool) error {
 	version, err := f.d.store.DataVersion()
 	if err != nil {
@@ -208,11 +207,11 @@ func (f *follower) reconcile(ctx context.Context) error {
 			continue
 		}
 		own, cancel := context.WithCancel(ctx)
-		p := &pair{cancel: cancel, push: make(chan struct{}, 1), pull: make(chan struct{}, 1), free: make(chan struct{}, 1)}
+		p := &relaySignals{cancel: cancel, push: make(chan struct{}, 1), pull: make(chan struct{}, 1), free: make(chan struct{}, 1)}
 		f.pairs[rel.ID] = p
-		pusher := &pusher{f: f, pair: p, link: f.d.newLink(rel, false, nil)}
+		pusher := &pusher{f: f, relaySignals: p, link: f.d.newLink(rel, false, nil)}
 		pusher.link.sealed = func() { poke(f.sealed) }
-		puller := &puller{f: f, pair: p, link: f.d.newLink(rel, false, nil)}
+		puller := &puller{f: f, relaySignals: p, link: f.d.newLink(rel, false, nil)}
 		f.group.Go(func() { pusher.run(own) })
 		f.group.Go(func() { puller.run(own) })
 		f.group.Go(func() { f.collect(own, rel, p) })
@@ -231,7 +230,7 @@ func (f *follower) reconcile(ctx context.Context) error {
 	return nil
 }
 
-// watch tells of rows that change.
+// watch calls FollowOptions.Change.
 func (f *follower) watch(ctx context.Context) {
 	after := f.o.After
 	for {
@@ -257,7 +256,7 @@ func (f *follower) watch(ctx context.Context) {
 	}
 }
 
-// fetch brings the chunks of blobs that have come.
+// fetch downloads the chunks of new blobs.
 func (f *follower) fetch(ctx context.Context) {
 	for {
 		pause := time.Duration(-1)
@@ -271,8 +270,8 @@ func (f *follower) fetch(ctx context.Context) {
 	}
 }
 
-// rest waits for a poke, or for d if that is not below 0. It tells whether ctx
-// goes on.
+// rest waits for a poke or, if d is not negative, for d. It reports whether ctx
+// is still live.
 func rest(ctx context.Context, poked <-chan struct{}, d time.Duration) bool {
 	var over <-chan time.Time
 	if d >= 0 {
@@ -288,5 +287,5 @@ func rest(ctx context.Context, poked <-chan struct{}, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// untilPoked is a rest without an end of its own.
+// untilPoked makes rest wait without a timeout.
 const untilPoked = time.Duration(-1)

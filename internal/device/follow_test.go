@@ -347,7 +347,7 @@ func TestPullAfterFirstPush(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	s.on("pull", say(404, `{"error":"unknown_owner"}`))
 	pusher, puller := loner(t, d)
-	puller.pair = pusher.pair
+	puller.relaySignals = pusher.relaySignals
 	if pause, err := puller.once(t.Context()); err != nil || pause != d.o.Pace {
 		t.Fatal(pause, err)
 	}
@@ -394,16 +394,16 @@ func TestHopeless(t *testing.T) {
 	f := d.newFollower(FollowOptions{})
 	for range 10 * maxLooks {
 		for _, err := range []error{devicestore.ErrDiskFull, devicestore.ErrBusy} {
-			if f.hopeless(fmt.Errorf("commit: %w", err)) {
+			if f.shouldGiveUp(fmt.Errorf("commit: %w", err)) {
 				t.Fatalf("%v is given up", err)
 			}
 		}
 	}
-	if f.hopeless(nil) || !f.hopeless(devicestore.ErrClosed) {
+	if f.shouldGiveUp(nil) || !f.shouldGiveUp(devicestore.ErrClosed) {
 		t.Error("a good look is the end, or a closed store is none")
 	}
 	looks := 1
-	for ; looks < 2*maxLooks && !f.hopeless(errors.New("disk I/O error")); looks++ {
+	for ; looks < 2*maxLooks && !f.shouldGiveUp(errors.New("disk I/O error")); looks++ {
 	}
 	if looks != maxLooks {
 		t.Errorf("given up after %d looks, want %d", looks, maxLooks)

@@ -14,12 +14,12 @@ import (
 // maxReseedPause is the longest pause between automatic re-seeds.
 const maxReseedPause = time.Hour
 
-// laneAfter returns the back-off after an error of a relay (D34). before is the
-// lane as it was.
+// laneAfter returns the back-off after a relay error (D34), given the previous
+// one.
 func (d *Device) laneAfter(err error, before devicestore.Lane) devicestore.Lane {
 	pause, reason := d.o.Pace, "network: "+printable(err.Error())
 	if f, ok := errors.AsType[*fault](err); ok {
-		// It may be one bad moment, or go on for ever.
+		// The fault may be brief or permanent, so back off exponentially.
 		pause = min(d.o.Pace<<min(before.Fails, 16), max(d.o.TerminalPause, d.o.Pace))
 		reason = f.reason
 	} else if r, ok := errors.AsType[*Refusal](err); ok {
@@ -38,13 +38,13 @@ func (d *Device) laneAfter(err error, before devicestore.Lane) devicestore.Lane 
 	return devicestore.Lane{Until: d.o.Now().Add(pause), Reason: reason, Fails: before.Fails + 1}
 }
 
-// terminal tells whether the same request would get the same answer for now:
-// every 4xx and redirects (D34).
+// terminal reports whether an immediate retry would get the same status:
+// redirects and 4xx except 408 (D34).
 func terminal(status int) bool { return status < 500 && status != http.StatusRequestTimeout }
 
-// ofRelay tells whether an error says something of the relay, and not of this
-// machine or of a caller who has enough.
-func ofRelay(ctx context.Context, err error) bool {
+// causedByRelay reports whether err is neither a local failure nor a
+// cancellation.
+func causedByRelay(ctx context.Context, err error) bool {
 	if err == nil || ctx.Err() != nil {
 		return false
 	}
@@ -58,7 +58,7 @@ type localError struct{ err error }
 func (e *localError) Error() string { return e.err.Error() }
 func (e *localError) Unwrap() error { return e.err }
 
-// local marks an error of the store. ErrDeferredFull is the relay's doing.
+// local wraps a store error, except ErrDeferredFull, which the relay causes.
 func local(err error) error {
 	if err == nil || errors.Is(err, devicestore.ErrDeferredFull) {
 		return err
@@ -66,8 +66,8 @@ func local(err error) error {
 	return &localError{err}
 }
 
-// settle stores what a lane's attempt came to, and counts the refusal of a
-// whole answer.
+// settle stores a lane's back-off after an attempt, and counts a malformed
+// response.
 func (l *link) settle(ctx context.Context, push bool, err error) error {
 	rel, loadErr := l.d.store.Relay(l.relay)
 	if loadErr != nil {
@@ -83,7 +83,7 @@ func (l *link) settle(ctx context.Context, push bool, err error) error {
 		}
 		return local(l.d.store.SetLane(l.relay, push, devicestore.Lane{}))
 	}
-	if !ofRelay(ctx, err) {
+	if !causedByRelay(ctx, err) {
 		return err
 	}
 	var stored error
@@ -107,8 +107,8 @@ func (l *link) settle(ctx context.Context, push bool, err error) error {
 	return err
 }
 
-// remaining is how long a back-off still lasts. One that lasts longer than any
-// does was stored before the clock was set back, and is over.
+// remaining returns the time left in a back-off. An impossibly long one means
+// that the clock was set back, and counts as over.
 func (d *Device) remaining(until time.Time) time.Duration {
 	left := until.Sub(d.o.Now())
 	if left > max(d.o.Pace, d.o.TerminalPause, client.MaxRetryAfter, d.o.ReseedPause, maxReseedPause) {
@@ -117,16 +117,16 @@ func (d *Device) remaining(until time.Time) time.Duration {
 	return max(left, 0)
 }
 
-// waitReseed is a re-seed that has to wait (L5).
+// waitReseed is a re-seed that has to wait (DEVICE-5).
 type waitReseed struct{ until time.Time }
 
 func (w *waitReseed) Error() string {
 	return "the relay has lost the owner; it gets every row anew later"
 }
 
-// reseedAt returns when the next automatic re-seed of a relay may be: after 1
-// minute, doubled with each, up to an hour. It may be at once when the last one
-// was in the future: the clock was set back.
+// reseedAt returns the earliest time for a relay's next automatic re-seed. The
+// pause doubles from a minute to an hour. There is no pause if the clock was
+// set back to before the last re-seed.
 func (d *Device) reseedAt(rel devicestore.Relay) time.Time {
 	if rel.Reseeds == 0 || rel.ReseededAt.IsZero() || rel.ReseededAt.After(d.o.Now()) {
 		return time.Time{}

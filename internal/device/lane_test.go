@@ -189,7 +189,7 @@ func TestNotFound(t *testing.T) {
 	s.count("push")
 	_, err := d.Sync(t.Context(), SyncOptions{})
 	if rel := relayOf(t, d); !errors.Is(err, ErrLostAgain) || rel.Reseeds != 1 || s.count("push") != 1 {
-		t.Errorf("L5: once a call: %v, %+v", err, rel)
+		t.Errorf("DEVICE-5: once a call: %v, %+v", err, rel)
 	}
 }
 
@@ -263,7 +263,7 @@ func TestStatusCheck(t *testing.T) {
 	f("no JSON", `<`, false)
 }
 
-// L5: automatic re-seeds are spaced, from a minute to an hour.
+// DEVICE-5: automatic re-seeds are spaced, from a minute to an hour.
 func TestReseedSpacing(t *testing.T) {
 	d, s, c := scripted(t, Options{})
 	put(t, d, "x", "1")

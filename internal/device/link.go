@@ -7,45 +7,42 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// link is one relay during one call of Sync, or for one of its two goroutines
-// in Follow. One goroutine uses it.
+// link holds one goroutine's state for one relay, in Sync or Follow.
 type link struct {
 	d     *Device
 	relay int64
 	url   string
-	// explicit is set for Sync: a back-off does not hold it, and it re-seeds
-	// at once, once (D34, L5).
+	// explicit is set for Sync, which ignores back-offs and may re-seed once
+	// without waiting (D34, DEVICE-5).
 	explicit bool
-	// progress is told of each request that moved something; never nil.
+	// progress is called after each request that transferred data; never nil.
 	progress func(Progress)
-	// sealed is told that intents were sealed, which other links may have to
-	// push too; never nil.
+	// sealed is called after sealing intents that other links may have to push;
+	// never nil.
 	sealed func()
 
 	report   RelayReport
-	expected int64 // events of a pull from the start, as the relay says; 0 unknown
-	forgot   bool  // in this call
+	expected int64 // events in a full pull, according to the relay; 0 if unknown
+	forgot   bool  // the relay was re-seeded in this call
 	retried  bool  // damaged pages were requested again in this call
-	unknown  bool  // the last drain was told that there is no owner yet
-	well     bool  // /health said at the last check that this is a relay and well
-	guard    guard
+	unknown  bool  // the last drain found that the relay has no such owner yet
+	healthy  bool  // /health was OK at the last check
+	guard    loopGuard
 	learned  limits
 
 	horizon      string // event ids below it may be pushed without asking for the time
 	clockWarning string // the last one logged
 }
 
-// limits are what a relay was found to take in one push, until they are tried
-// anew; zero for what nobody has found out.
+// limits are the push limits learned from a relay's refusals; zero if unknown.
 type limits struct {
 	count, bytes int
 	until        time.Time
 }
 
-// limitsFor is how long a limit is believed.
+// limitsFor is how long learned limits apply.
 const limitsFor = time.Hour
 
-// newLink returns a link to a relay of the store.
 func (d *Device) newLink(rel devicestore.Relay, explicit bool, progress func(Progress)) *link {
 	if progress == nil {
 		progress = func(Progress) {}
@@ -56,8 +53,8 @@ func (d *Device) newLink(rel devicestore.Relay, explicit bool, progress func(Pro
 	}
 }
 
-// open reads the relay as it is now, and then the owner: see identity. The
-// error is of the store.
+// open reads the relay's stored state and then the owner, in the order that
+// identity requires. It returns only store errors.
 func (l *link) open() (devicestore.Relay, *remote, error) {
 	rel, err := l.d.store.Relay(l.relay)
 	if err != nil {
@@ -76,8 +73,8 @@ func (l *link) tell(phase string, done, total int64) {
 	l.progress(Progress{Relay: l.url, Phase: phase, Done: done, Total: max(done, total)})
 }
 
-// blobs brings the chunks that the relay lacks. A relay that has no room for
-// them still takes events. atOnce is in spite of a pause.
+// blobs uploads the chunks that the relay lacks. A relay without room for them
+// still gets events. atOnce overrides a pause.
 func (l *link) blobs(ctx context.Context, atOnce bool) error {
 	rel, r, err := l.open()
 	if err != nil || rel.Blobs == 0 {
@@ -86,10 +83,9 @@ func (l *link) blobs(ctx context.Context, atOnce bool) error {
 	return l.d.deliverBlobs(ctx, r, rel, atOnce, l.progress)
 }
 
-// tidy does what can wait until the relay has every event: streams of purged
-// rows (D36), and a re-key that is under way (D39), if the relay was pulled
-// from.
-func (l *link) tidy(ctx context.Context, pulled bool) error {
+// cleanUp runs after a push. It purges the streams of retracted events and
+// purged rows (D24, D36) and, if pulled is set, continues a re-key (D39).
+func (l *link) cleanUp(ctx context.Context, pulled bool) error {
 	if err := l.scrub(ctx); err != nil {
 		return err
 	}

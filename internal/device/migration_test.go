@@ -15,7 +15,7 @@ import (
 // and makes its owner the test's.
 func (in *installations) version1() string {
 	in.key = "legal winner thank year wave sausage worth useful legal winner thank yellow"
-	p := place(in.TempDir())
+	p := directory(in.TempDir())
 	in.ok(os.CopyFS(string(p), os.DirFS("testdata/version1")))
 	dump, err := os.ReadFile(p.path("device.sql"))
 	in.ok(err)

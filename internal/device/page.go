@@ -9,25 +9,24 @@ import (
 )
 
 const (
-	// maxPageEvents bounds the envelopes of a page, far above any limit that is
-	// asked for. The store takes no more.
+	// maxPageEvents is the store's limit for a page, far above what a pull
+	// requests.
 	maxPageEvents = devicestore.MaxPageEvents
-	// maxPageDepth is the nesting that a page may have.
-	maxPageDepth = 72
+	maxPageDepth  = 72
 	// maxCursorChars bounds a cursor (S32 has up to 19 digits).
 	maxCursorChars = 256
 )
 
-// page is one answer to a pull. The envelopes are parts of its body, as sent:
-// that they are JSON objects is for who opens them to find out.
+// page is the response to a pull. The envelopes are unvalidated slices of its
+// body.
 type page struct {
 	events [][]byte
 	next   string
 }
 
-// splitPage splits the body of a page, which the page then owns. Only the
-// outer object is checked: it needs events and nextCursor once each. Cost is
-// linear in the body. The error is a *fault, of a cursor or of the page.
+// splitPage takes ownership of a body and splits it in linear time. It checks
+// only the outer object, which needs events and nextCursor once each. The error
+// is a *fault.
 func splitPage(body []byte) (page, error) {
 	s := splitter{b: body}
 	p, err := s.page()
@@ -144,7 +143,7 @@ func (s *splitter) blank() {
 	}
 }
 
-// take goes over white space and c, if that comes next.
+// take skips white space, and consumes c if it comes next.
 func (s *splitter) take(c byte) bool {
 	s.blank()
 	if s.i < len(s.b) && s.b[s.i] == c {
@@ -154,7 +153,7 @@ func (s *splitter) take(c byte) bool {
 	return false
 }
 
-// value goes over one value and returns it, which is never empty.
+// value consumes one value and returns its text, which is never empty.
 func (s *splitter) value() ([]byte, error) {
 	s.blank()
 	start, depth := s.i, 0
@@ -186,7 +185,7 @@ func (s *splitter) value() ([]byte, error) {
 	return s.b[start:s.i], nil
 }
 
-// ends tells whether a number or a word outside of all brackets ends here.
+// ends reports whether a number or literal ends at s.i.
 func (s *splitter) ends() bool {
 	switch s.b[s.i] {
 	case ',', ':', ']', '}', ' ', '\n', '\r', '\t':
@@ -195,7 +194,7 @@ func (s *splitter) ends() bool {
 	return false
 }
 
-// text goes over the string at s.i.
+// text consumes the string at s.i.
 func (s *splitter) text() bool {
 	for s.i++; s.i < len(s.b); {
 		quote := bytes.IndexByte(s.b[s.i:], '"')

@@ -6,14 +6,14 @@ import (
 	"sync/atomic"
 )
 
-// chunkWorkers is how many chunks of one blob are on their way at once. Each
-// holds one chunk in memory.
+// chunkWorkers is the number of concurrent transfers per blob. Each holds one
+// chunk in memory.
 const chunkWorkers = 4
 
-// inParallel calls f for 0 to n-1, up to chunkWorkers at once and in order of
-// beginning, and returns the first error, which ends the context of the others
-// and begins no more. A worker's buf is its own and is made as f returns it.
-// All workers have ended when it returns.
+// inParallel calls f for 0 to n-1 on up to chunkWorkers goroutines, starting
+// them in order. The first error cancels the rest and is returned once all
+// workers have ended. Each worker passes the buffer that f returned to its next
+// call.
 func inParallel(ctx context.Context, n int, f func(ctx context.Context, i int, buf *[]byte) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -24,7 +24,7 @@ func inParallel(ctx context.Context, n int, f func(ctx context.Context, i int, b
 			var buf []byte
 			for i := next.Add(1) - 1; i < int64(n) && ctx.Err() == nil; i = next.Add(1) - 1 {
 				if err := f(ctx, int(i), &buf); err != nil {
-					cancel(err) // the first counts
+					cancel(err) // only the first error is kept
 				}
 			}
 		})

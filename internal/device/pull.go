@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// idlePages is how many pages in a row may bring nothing new. A relay with
-	// default limits needs some 180 to repeat all that a quota holds, of which
-	// the seen set has 50,000 events.
+	// idlePages bounds consecutive pages without new events. With default limits,
+	// a relay needs about 180 to repeat a full quota, of which the seen set holds
+	// 50,000 events.
 	idlePages = 256
-	// maxCursors bounds the cursors that a guard remembers.
+	// maxCursors bounds the cursors that a loopGuard remembers.
 	maxCursors = 1 << 16
 	// staleFirst and staleLongest are the pauses while another process pulls
 	// from the same relay and is faster.
@@ -24,20 +24,20 @@ const (
 
 var cursorSeed = maphash.MakeSeed()
 
-// guard ends the drain of a relay that does not get anywhere (L4). The zero
-// value is ready.
-type guard struct {
+// loopGuard stops a drain that makes no progress (DEVICE-4). The zero value is
+// ready.
+type loopGuard struct {
 	had        map[uint64]struct{} // hashes of cursors
-	generation int64               // of the relay that they were had in
+	generation int64               // the relay generation that had belongs to
 	idle       int                 // pages without anything new
 }
 
-func (g *guard) reset() { *g = guard{} }
+func (g *loopGuard) reset() { *g = loopGuard{} }
 
-// step admits a page with events that leads from one cursor to the next.
-func (g *guard) step(after, next string) error {
+// step records a page's cursors, and fails if next was visited before.
+func (g *loopGuard) step(after, next string) error {
 	if g.had == nil || len(g.had) > maxCursors {
-		g.had = map[uint64]struct{}{} // a longer round is caught by idle
+		g.had = map[uint64]struct{}{} // idle catches longer cycles
 	}
 	g.had[maphash.String(cursorSeed, after)] = struct{}{}
 	hash := maphash.String(cursorSeed, next)
@@ -48,8 +48,8 @@ func (g *guard) step(after, next string) error {
 	return nil
 }
 
-// count takes what a page came to.
-func (g *guard) count(a devicestore.Applied) error {
+// count fails after idlePages consecutive pages without new events.
+func (g *loopGuard) count(a devicestore.Applied) error {
 	if a.New > 0 || a.Rows > 0 || a.Deferred > 0 {
 		g.idle = 0
 		return nil
@@ -61,7 +61,7 @@ func (g *guard) count(a devicestore.Applied) error {
 	return &fault{reasonNoProgress, "many pages bring nothing new"}
 }
 
-// fetched is a page with its envelopes opened, or why there is none.
+// fetched is a decrypted page, or the error of its request.
 type fetched struct {
 	after, next string
 	count       int
@@ -72,7 +72,6 @@ type fetched struct {
 	err         error
 }
 
-// open opens a page that was asked for after a cursor.
 func (l *link) openPage(r *remote, after string, p page) fetched {
 	f := fetched{after: after, next: p.next, count: len(p.events), now: l.d.o.Now()}
 	f.events, f.refused = l.d.openPage(r.id, p, f.now)
@@ -82,8 +81,8 @@ func (l *link) openPage(r *remote, after string, p page) fetched {
 	return f
 }
 
-// fetch pulls page after page and hands each over, opened, while the one before
-// is applied. It ends after a page without events, an error, or with ctx.
+// fetch pulls and decrypts the next page while the caller applies the previous
+// one. It stops at an empty page, an error, or the end of ctx.
 func (l *link) fetch(ctx context.Context, r *remote, after string, out chan<- fetched) {
 	defer close(out)
 	for {
@@ -104,20 +103,19 @@ func (l *link) fetch(ctx context.Context, r *remote, after string, out chan<- fe
 	}
 }
 
-// apply applies one page (L2). Stale tells that another process was faster. The
-// walk goes on from where that one is, which may be in the middle of this page:
-// nothing is held against the relay that this one has not applied. A relay that
-// another process has forgotten counts from its start again.
+// apply applies one page (DEVICE-2). A Stale result means that another process
+// moved the cursor first, possibly into the middle of this page, so the guard
+// forgets its cursors. It also starts over when the relay's generation changes.
 func (l *link) apply(rel devicestore.Relay, f fetched) (devicestore.Applied, error) {
 	if l.guard.generation != rel.Generation {
-		l.guard = guard{generation: rel.Generation}
+		l.guard = loopGuard{generation: rel.Generation}
 	}
 	if err := l.guard.step(f.after, f.next); err != nil {
 		return devicestore.Applied{}, err
 	}
 	a, err := l.d.store.ApplyPage(l.relay, devicestore.Page{
 		After: f.after, Next: f.next, Generation: rel.Generation, Events: f.events, Refused: f.refused, Damaged: f.damaged,
-	}, f.now) // what is of the future was decided then
+	}, f.now) // the time by which events were classified as future
 	if a.Stale {
 		l.guard.had = nil
 	}
@@ -158,10 +156,9 @@ func (l *link) pages(ctx context.Context, rel devicestore.Relay, r *remote) (end
 	return false, ctx.Err()
 }
 
-// drain pulls until the relay has nothing more (D32), and then looks whether
-// what it had acknowledged came back: again is how many events it is owed once
-// more because they did not. A relay that has lost the owner is owed
-// everything, and the drain goes on from its start (D35).
+// drain pulls to the end (D32), and then checks that the acknowledged events
+// came back. again counts those that did not and must be pushed again. If the
+// relay has lost the owner, it is owed every row and the drain restarts (D35).
 func (l *link) drain(ctx context.Context) (again int, err error) {
 	l.guard.had, l.unknown = nil, false
 	mark, err := l.d.store.BeginDrain(l.relay)
@@ -192,7 +189,8 @@ func (l *link) drain(ctx context.Context) (again int, err error) {
 		if end {
 			return l.finishDrain(ctx, rel.Generation, mark)
 		}
-		// Each time, another one has stored a cursor, and its drain ends (L4).
+		// Each retry means that another process made progress, and its drain is
+		// finite (DEVICE-4).
 		if err := client.Pause(ctx, pause); err != nil {
 			return 0, err
 		}
@@ -215,7 +213,8 @@ func (l *link) finishDrain(ctx context.Context, generation, mark int64) (again i
 	return withheld + again, err
 }
 
-// endDrain ends a drain that began at a mark and came to the end.
+// endDrain queues the events again that were acknowledged up to mark but not
+// pulled.
 func (l *link) endDrain(rel devicestore.Relay, mark int64) (again int, err error) {
 	again, withheld, err := l.d.store.EndDrain(l.relay, rel.Generation, mark)
 	if err != nil {

@@ -10,39 +10,39 @@ import (
 )
 
 const (
-	// checkEvery is how often a relay's account and features are looked at
-	// while nothing goes wrong.
+	// checkEvery is the interval between checks of a healthy relay's account and
+	// features.
 	checkEvery = 5 * time.Minute
-	// endEvery is how long what a relay took may stay unseen until a drain is
-	// made that finds out.
+	// endEvery is how long an acknowledged event may stay unseen before a full
+	// drain looks for it.
 	endEvery = time.Minute
-	// manyEvents in the page of a wait mean that a drain, which overlaps
-	// fetching and applying, is faster.
+	// manyEvents is the size of a long poll's page at which to switch to a drain,
+	// which overlaps fetching and applying.
 	manyEvents = 100
-	// quickAnswer is what no wait that brings nothing takes less than, unless
-	// the relay does not wait.
+	// An empty long poll that returns within quickAnswer means that the relay does
+	// not wait.
 	quickAnswer = time.Second
 )
 
 // puller is the goroutine that pulls from a relay.
 type puller struct {
 	f *follower
-	*pair
+	*relaySignals
 	link       *link
-	incomplete complaint // about missing events
+	incomplete errorLog // about missing events
 
-	// Times are of the monotonic clock: what elapses here is not stored.
-	waits   bool      // the relay holds pulls (S52)
-	noWait  bool      // a wait was not found; the drain that follows decides
+	// These times are monotonic and are not stored.
+	waits   bool      // the relay supports long polls (S52)
+	noWait  bool      // a long poll got 404; the next drain finds out why
 	plain   bool      // the next pull is a plain drain
 	checkAt time.Time // of the next check
-	pollAt  time.Time // no pull before, unless soon
+	pollAt  time.Time // earliest next pull, unless soon is set
 	endedAt time.Time // of the last drain that came to the end
 }
 
 func (p *puller) run(ctx context.Context) {
-	failure := complaint{what: "cannot pull", relay: p.link.url}
-	p.incomplete = complaint{what: "not in sync", relay: p.link.url}
+	failure := errorLog{what: "cannot pull", relay: p.link.url}
+	p.incomplete = errorLog{what: "not in sync", relay: p.link.url}
 	for {
 		d, err := p.once(ctx)
 		if err != nil && ctx.Err() == nil {
@@ -66,7 +66,7 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 		return d.o.Pace, err
 	}
 	if left := d.remaining(rel.Pull.Until); left > 0 {
-		p.checkAt = time.Time{} // much may have happened until then
+		p.checkAt = time.Time{} // check again after the back-off
 		return left, nil
 	}
 	now := time.Now()
@@ -90,7 +90,7 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 	if rel.Missing > 0 && retryIn > 0 {
 		p.incomplete.say(d.o.Log, now, ErrMissing)
 	}
-	if err := l.acquaint(ctx); err != nil {
+	if err := l.recordAccount(ctx); err != nil {
 		return p.after(err)
 	}
 	if p.plain || !p.waits {
@@ -99,7 +99,7 @@ func (p *puller) once(ctx context.Context) (time.Duration, error) {
 	return p.wait(ctx, max(retryIn, 2*quickAnswer))
 }
 
-// settleIf is settle of the pull lane for failures alone.
+// settleIf calls settle for the pull lane if err is not nil.
 func (l *link) settleIf(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
@@ -107,8 +107,7 @@ func (l *link) settleIf(ctx context.Context, err error) error {
 	return l.settle(ctx, false, err)
 }
 
-// after returns the rest after a failure, which settle has stored, or which is
-// of this machine.
+// after returns the pause after a failure: the stored back-off, or Pace.
 func (p *puller) after(err error) (time.Duration, error) {
 	p.checkAt = time.Time{}
 	if rel, loadErr := p.f.d.store.Relay(p.link.relay); loadErr == nil {
@@ -134,7 +133,7 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 	}
 	p.plain, p.endedAt = false, time.Now()
 	if p.noWait && !l.unknown {
-		p.waits = false // the relay has the owner, so it is the route that it has not
+		p.waits = false // the relay knows the owner, so the 404 was for the route
 	}
 	p.noWait = false
 	if err := l.synced(); err != nil {
@@ -148,7 +147,7 @@ func (p *puller) drain(ctx context.Context) (time.Duration, error) {
 	return d.o.Pace, nil
 }
 
-// wait holds a pull at the relay until an event comes (S52).
+// wait makes one long poll (S52).
 func (p *puller) wait(ctx context.Context, timeout time.Duration) (time.Duration, error) {
 	l, d := p.link, p.f.d
 	mark, err := d.store.BeginDrain(l.relay)
@@ -183,7 +182,7 @@ func (p *puller) wait(ctx context.Context, timeout time.Duration) (time.Duration
 		p.plain = true
 		return 0, nil
 	case a.New == 0:
-		return 0, nil // a lane that gets nowhere keeps its count of failures
+		return 0, nil // no progress, so keep the failure count
 	}
 	if err := l.settle(ctx, false, nil); err != nil {
 		return d.o.Pace, err
@@ -191,8 +190,8 @@ func (p *puller) wait(ctx context.Context, timeout time.Duration) (time.Duration
 	return 0, l.synced()
 }
 
-// nothing takes a wait that brought no event: the drain that the mark began has
-// come to its end.
+// nothing handles an empty long poll, which completes the drain that began at
+// mark.
 func (p *puller) nothing(ctx context.Context, rel devicestore.Relay, mark int64, took time.Duration) (time.Duration, error) {
 	l, d := p.link, p.f.d
 	again, err := l.endDrain(rel, mark)
@@ -217,7 +216,7 @@ func (p *puller) nothing(ctx context.Context, rel devicestore.Relay, mark int64,
 	return 0, nil
 }
 
-// tell lets those know who wait for rows.
+// tell wakes watch and fetch if rows changed.
 func (p *puller) tell(rows bool) {
 	if rows {
 		poke(p.f.rows)

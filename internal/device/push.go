@@ -10,13 +10,12 @@ import (
 )
 
 const (
-	// maxPushBytes bounds the envelopes of a push; one that is larger goes
-	// alone.
+	// maxPushBytes bounds a push. A larger envelope is sent alone.
 	maxPushBytes = 4 << 20
 	// sealRun is how many intents are sealed in a transaction.
 	sealRun = 1000
-	// maxStuck is how many events a relay can refuse by themselves until a push
-	// gives up: the others still get there.
+	// maxStuck is how many individually rejected events a push skips before it
+	// gives up.
 	maxStuck = 4
 	// maxCompact is how many streams a request names (MAX_STREAMS_PER_COMPACT).
 	maxCompact = 1000
@@ -43,16 +42,16 @@ func (d *Device) sealAll() (sealed int, err error) {
 	}
 }
 
-// pushing is one push on its way.
+// pushing is the state of one call of push.
 type pushing struct {
 	count, bytes int            // of the next batch
 	limit        int            // of events in any batch
-	stuck        map[string]int // ids of events that are refused by themselves, with their size
+	stuck        map[string]int // sizes of the individually rejected events, by id
 	stuckBytes   int
-	refusal      error // of the last of these
+	refusal      error // why the last of them was rejected
 }
 
-// newPushing begins a push within the limits that are known of the relay.
+// newPushing applies the relay's learned limits.
 func (l *link) newPushing() pushing {
 	s := pushing{count: l.d.o.PushEvents, bytes: maxPushBytes, stuck: map[string]int{}}
 	if l.d.o.Now().Before(l.learned.until) {
@@ -62,8 +61,8 @@ func (l *link) newPushing() pushing {
 	return s
 }
 
-// push brings the relay everything that it is owed (D31). Events that it
-// refuses by themselves are left out, and the error tells of the last one.
+// push sends everything that the relay is owed (D31). It skips individually
+// rejected events, and returns the last such rejection.
 func (l *link) push(ctx context.Context) error {
 	if err := l.scrub(ctx); err != nil {
 		return err
@@ -109,8 +108,8 @@ func (l *link) push(ctx context.Context) error {
 	}
 }
 
-// batch returns the envelopes of the next push. What has none, and what was
-// sealed for another owner while a re-key came between, is sealed now.
+// batch returns the envelopes of the next request. It seals events that have no
+// envelope, or one from before a concurrent re-key.
 func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (ids []string, envelopes [][]byte, err error) {
 	mine := []byte(`"ownerId":"` + r.id.OwnerID + `"`)
 	size := 0
@@ -122,7 +121,7 @@ func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (ids []s
 		if e == nil || !bytes.Contains(e, mine) {
 			e, err = l.d.seal(r.id, p.Row())
 			if errors.Is(err, synccrypt.ErrTooLarge) && len(s.stuck) < maxStuck {
-				// Another program's row, which this one cannot seal again.
+				// Another program wrote a row that is too large for us to seal.
 				s.skip(p.ID, len(p.Data), local(err))
 				continue
 			}
@@ -138,15 +137,15 @@ func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (ids []s
 	return ids, envelopes, nil
 }
 
-// skip leaves an event out of what follows, for a reason that push returns.
+// skip excludes an event from the rest of this push.
 func (s *pushing) skip(id string, size int, reason error) {
 	s.stuck[id] = size
 	s.stuckBytes += size
 	s.refusal = reason
 }
 
-// smaller changes the next batch after a refusal that is about its size or one
-// of its events, and tells whether trying at once makes sense.
+// smaller shrinks the next batch if its size or one of its events caused err.
+// It reports whether to retry at once.
 func (l *link) smaller(err error, s *pushing, ids []string, envelopes [][]byte) bool {
 	if interrupted(err) {
 		return len(ids) > 1 // the remote has lowered pushBytes (D42)
@@ -184,7 +183,7 @@ func (l *link) smaller(err error, s *pushing, ids []string, envelopes [][]byte) 
 	return false
 }
 
-// compact brings the relay the streams of purged rows (D36).
+// compact deletes the streams of purged rows at the relay (D36).
 func (l *link) compact(ctx context.Context) error {
 	for {
 		_, r, err := l.open()

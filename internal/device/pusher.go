@@ -8,23 +8,23 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// chunksFirst is how long events wait for the chunks of blobs, so that whoever
-// gets a manifest finds what it names. A larger delivery goes on beside them.
+// chunksFirst is how long events wait for chunk uploads, so that chunks usually
+// arrive before their manifest. A longer upload continues in the background.
 const chunksFirst = 2 * time.Second
 
-// pusher is the goroutine that pushes to a relay. Another one, of which there is
-// one at a time, brings chunks.
+// pusher is the goroutine that pushes events to a relay. It runs at most one
+// more to upload chunks.
 type pusher struct {
 	f *follower
-	*pair
+	*relaySignals
 	link       *link
-	delivering chan error // of the delivery under way, nil for none
-	blobs      time.Time  // chunks are not tried before
+	delivering chan error // result of the running upload; nil if there is none
+	blobs      time.Time  // earliest next upload
 	failed     devicestore.Lane
 }
 
 func (p *pusher) run(ctx context.Context) {
-	failure := complaint{what: "cannot push", relay: p.link.url}
+	failure := errorLog{what: "cannot push", relay: p.link.url}
 	for {
 		d, err := p.once(ctx, p.urgent.Swap(false))
 		if err != nil && ctx.Err() == nil {
@@ -36,8 +36,8 @@ func (p *pusher) run(ctx context.Context) {
 	}
 }
 
-// once pushes if there is something to push and no back-off, or an urgent
-// reason to do so. It returns how long to rest.
+// once pushes pending work, unless a back-off applies and urgent is false. It
+// returns how long to rest.
 func (p *pusher) once(ctx context.Context, urgent bool) (time.Duration, error) {
 	l, d := p.link, p.f.d
 	rel, err := d.store.Relay(l.relay)
@@ -48,7 +48,7 @@ func (p *pusher) once(ctx context.Context, urgent bool) (time.Duration, error) {
 		return d.o.Pace, err
 	}
 	if rel.Owed == 0 && rel.Blobs == 0 {
-		if some, err := l.untidy(); err != nil || !some {
+		if some, err := l.needsCleanUp(); err != nil || !some {
 			return untilPoked, err
 		}
 	}
@@ -63,14 +63,13 @@ func (p *pusher) once(ctx context.Context, urgent bool) (time.Duration, error) {
 		poke(p.pull)
 	}
 	if err == nil && blobErr == nil && p.delivering == nil {
-		err = l.settle(ctx, true, l.tidy(ctx, rel.Cursor != ""))
+		err = l.settle(ctx, true, l.cleanUp(ctx, rel.Cursor != ""))
 	}
 	return p.pause(err, blobErr), errors.Join(err, blobErr)
 }
 
-// deliver brings blobs, with a pause of its own after a failure. It waits for a
-// delivery that it has begun, for chunksFirst at most; one that takes longer
-// pokes the pusher when it ends.
+// deliver uploads blobs, with its own back-off. It waits up to chunksFirst; a
+// longer upload pokes the pusher when it ends.
 func (p *pusher) deliver(ctx context.Context, urgent bool) error {
 	d := p.f.d
 	select {
@@ -91,7 +90,7 @@ func (p *pusher) deliver(ctx context.Context, urgent bool) error {
 		select {
 		case <-late:
 			poke(p.push)
-		default: // who waits for it needs no poke, which would begin the next one
+		default: // the pusher is still waiting, and a poke would start another upload
 		}
 	})
 	patience := time.NewTimer(chunksFirst)
@@ -104,14 +103,14 @@ func (p *pusher) deliver(ctx context.Context, urgent bool) error {
 	}
 	close(late)
 	select {
-	case err := <-ended: // before it knew that it was late
+	case err := <-ended: // it ended before late was closed
 		return p.delivered(err)
 	default:
 		return nil
 	}
 }
 
-// delivered takes down how a delivery went.
+// delivered records the result of an upload.
 func (p *pusher) delivered(err error) error {
 	d := p.f.d
 	p.delivering = nil
@@ -138,11 +137,10 @@ func (p *pusher) pause(err, blobErr error) time.Duration {
 	case blobErr != nil || rel.Blobs > 0:
 		return max(d.o.Pace, d.remaining(p.blobs), d.remaining(d.blobLane(rel.ID).Until))
 	}
-	return untilPoked // what came meanwhile has left a poke
+	return untilPoked // new work has left a poke
 }
 
-// untidy tells whether tidy has something to do.
-func (l *link) untidy() (bool, error) {
+func (l *link) needsCleanUp() (bool, error) {
 	streams, err := l.d.store.Purges(l.relay, 1)
 	if err != nil || len(streams) > 0 {
 		return err == nil, err

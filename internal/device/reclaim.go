@@ -118,10 +118,10 @@ type collector struct {
 }
 
 // collect runs a collector until ctx ends.
-func (f *follower) collect(ctx context.Context, rel devicestore.Relay, p *pair) {
+func (f *follower) collect(ctx context.Context, rel devicestore.Relay, p *relaySignals) {
 	c := collector{f: f, link: f.d.newLink(rel, false, nil)}
 	c.link.sealed = func() { poke(f.sealed) }
-	failure := complaint{what: "cannot free space", relay: rel.URL}
+	failure := errorLog{what: "cannot free space", relay: rel.URL}
 	for {
 		pause, err := c.once(ctx, p)
 		wake := p.free
@@ -136,7 +136,7 @@ func (f *follower) collect(ctx context.Context, rel devicestore.Relay, p *pair) 
 }
 
 // once frees space if a queue is due, and returns how long to wait.
-func (c *collector) once(ctx context.Context, p *pair) (time.Duration, error) {
+func (c *collector) once(ctx context.Context, p *relaySignals) (time.Duration, error) {
 	l, d := c.link, c.f.d
 	here, hereErr := d.store.LastGarbage(devicestore.LocalFiles)
 	there, thereErr := d.store.LastGarbage(l.relay)
@@ -168,7 +168,7 @@ func (c *collector) once(ctx context.Context, p *pair) (time.Duration, error) {
 }
 
 // resume retries what a full quota may have blocked, rows before chunks.
-func (c *collector) resume(ctx context.Context, p *pair) error {
+func (c *collector) resume(ctx context.Context, p *relaySignals) error {
 	l := c.link
 	if l.push(ctx) == nil { // the pusher reports failures
 		if err := l.settle(ctx, true, nil); err != nil {

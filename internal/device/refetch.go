@@ -80,7 +80,7 @@ func (f *refetch) try(ctx context.Context, retry devicestore.Retry) (owed int, e
 func (f *refetch) span(ctx context.Context, retry devicestore.Retry) error {
 	read := devicestore.Span{After: retry.After, Next: retry.After}
 	var found []devicestore.Damage
-	var g guard
+	var g loopGuard
 	// A relay only ever removes events between two cursors, so the same number
 	// of events covers the page even if its last cursor no longer occurs.
 	for read.Count < retry.Count && !reached(read.Next, retry.Next) {
@@ -101,7 +101,7 @@ func (f *refetch) span(ctx context.Context, retry devicestore.Retry) error {
 // toEnd reads everything again up to the relay's cursor, and stores its
 // progress after each page.
 func (f *refetch) toEnd(ctx context.Context, retry devicestore.Retry) error {
-	var g guard
+	var g loopGuard
 	for ; f.idle < idlePages; f.idle++ {
 		got, err := f.page(ctx, &g, retry.After, f.d.o.PullEvents)
 		if err != nil {
@@ -120,7 +120,7 @@ func (f *refetch) toEnd(ctx context.Context, retry devicestore.Retry) error {
 }
 
 // page fetches one page and applies its intact events.
-func (f *refetch) page(ctx context.Context, g *guard, after string, limit int) (fetched, error) {
+func (f *refetch) page(ctx context.Context, g *loopGuard, after string, limit int) (fetched, error) {
 	p, err := f.remote.pull(ctx, after, limit)
 	if err != nil || len(p.events) == 0 {
 		return fetched{}, err

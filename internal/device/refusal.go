@@ -10,22 +10,21 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 )
 
-// Refusal is an answer of a relay other than the one that was asked for.
+// Refusal is an HTTP error response from a relay.
 type Refusal struct {
-	// Status is the HTTP status, Code the relay's word for it if it is one of
-	// up to 64 letters of [a-z_], else "".
+	// Status is the HTTP status. Code is the relay's error code, or "" unless it
+	// is up to 64 of [a-z_].
 	Status int
 	Code   string
 	// Message is for people: up to 200 printable bytes, never trusted.
 	Message string
-	// RetryAfter is how long the relay wants to be left alone, 0 if it does not
-	// say. It is bounded by client.MaxRetryAfter.
+	// RetryAfter is the requested pause, at most client.MaxRetryAfter; 0 if
+	// absent.
 	RetryAfter time.Duration
 
-	owner string // whom it was given to
+	owner string // the owner of the request
 }
 
-// Error tells the status and the relay's words.
 func (r *Refusal) Error() string {
 	text := fmt.Sprintf("the relay answers %d", r.Status)
 	if r.Code != "" {
@@ -37,26 +36,26 @@ func (r *Refusal) Error() string {
 	return text
 }
 
-// Is makes a 410 ErrOwnerClosed.
+// Is matches a 410 to ErrOwnerClosed.
 func (r *Refusal) Is(target error) bool {
 	return target == ErrOwnerClosed && r.Status == http.StatusGone
 }
 
-// refused returns the refusal in an error, if it is of this status.
+// refused returns the Refusal in err, and whether it has the given status.
 func refused(err error, status int) (*Refusal, bool) {
 	r, ok := errors.AsType[*Refusal](err)
 	return r, ok && r.Status == status
 }
 
-// fault is an answer that no honest relay gives. Its reason is one of the
-// store's closed list.
+// fault is a response that violates the protocol. reason is one of the store's
+// refusal reasons.
 type fault struct{ reason, detail string }
 
 func (f *fault) Error() string {
 	return "the relay's answer is refused as " + f.reason + ": " + f.detail
 }
 
-// Reasons of refusals that the loop finds.
+// Reasons to reject a page or an event.
 const (
 	reasonOtherOwner  = "other_owner"
 	reasonBadTag      = "bad_tag"
@@ -67,8 +66,7 @@ const (
 	reasonNoProgress  = "no_progress"
 )
 
-// withoutToken returns a text of a relay unless the relay repeats the token in
-// it (L7).
+// withoutToken hides a relay's text if it contains the token (DEVICE-7).
 func withoutToken(text string, id *synccrypt.Identity) string {
 	if strings.Contains(text, id.RelayAuth) {
 		return "(hidden: it repeats the token)"

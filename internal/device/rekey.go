@@ -11,8 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 )
 
-// rekeyRounds bounds the syncs of a Rekey under the new owner: the first brings
-// the rows, the second the blobs that were sealed anew, and closes.
+// rekeyRounds bounds the syncs under the new owner. The first sends the rows;
+// the second sends the resealed blobs and closes the old owner.
 const rekeyRounds = 3
 
 // Errors of a re-key.
@@ -23,28 +23,26 @@ var (
 	ErrRekeyUnclosed = errors.New("an earlier re-key is not finished: its old owner is still to be closed")
 )
 
-// RekeyOptions are what a Rekey can be told.
+// RekeyOptions configure Rekey.
 type RekeyOptions struct {
-	// Force re-keys although a relay cannot be reached or a blob cannot be had,
-	// and although an earlier re-key cannot be finished. What only the relay had
-	// is lost then, and an old owner may stay open there.
+	// Force re-keys even if a relay or a blob is unavailable, or an earlier re-key
+	// cannot be finished. Data that only such a relay has is lost, and the old
+	// owner may stay open there.
 	Force bool
 	// Progress is as in SyncOptions.
 	Progress func(Progress)
 }
 
-// Rekey gives the device another owner (D39): a fresh one, or the one that
-// another device of this owner was re-keyed to before. First everything that the
-// relays have comes here, unless they have closed the owner. Then the database
-// changes owners in one transaction and everything is owed to every relay again.
-// The rest is done here as far as the relays allow, and by every later Sync:
-// blobs are sealed anew, and the old owner is closed at each relay that has
-// everything.
+// Rekey moves the device to a new owner, or to the one that another device has
+// already moved to (D39). It first fetches everything from the relays that have
+// not closed the old owner. One transaction then changes the owner and owes
+// every relay everything. Finally it reseals the blobs, and closes the old
+// owner at each relay that has everything. Later calls of Sync finish what it
+// cannot.
 //
-// Before the change the errors are those of the credential, ErrSameOwner,
-// ErrRekeyUnclosed, ErrBusy and ErrRekeyUnready with what is in the way; nothing
-// has changed then but for what a sync does. After it the error is
-// ErrRekeyPending with what failed. Any goroutine.
+// Before the owner changes, the errors are those of the credential,
+// ErrSameOwner, ErrRekeyUnclosed, ErrBusy and ErrRekeyUnready. Afterwards the
+// error wraps ErrRekeyPending. Any goroutine.
 func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) error {
 	next, text, err := synccrypt.ParseCredential(credential)
 	if err != nil {
@@ -60,7 +58,7 @@ func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) e
 	if err := d.finishEarlier(ctx, o); err != nil {
 		return err
 	}
-	if err := d.bringHome(ctx, o.Progress); err != nil {
+	if err := d.fetchAll(ctx, o.Progress); err != nil {
 		if !o.Force || ctx.Err() != nil {
 			return fmt.Errorf("%w: %w", ErrRekeyUnready, err)
 		}
@@ -71,15 +69,15 @@ func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) e
 	}
 	d.retryBlobs()
 	d.wrote()
-	if err := d.bringOver(ctx, o.Progress); err != nil {
+	if err := d.pushUnderNewOwner(ctx, o.Progress); err != nil {
 		return fmt.Errorf("%w: %w", ErrRekeyPending, err)
 	}
 	return nil
 }
 
-// bringHome has everything of the owner here that a relay has and that closing
-// would lose. A relay that has closed the owner has nothing any more.
-func (d *Device) bringHome(ctx context.Context, progress func(Progress)) error {
+// fetchAll downloads everything that closing the owner would lose. It skips
+// relays that have already closed it.
+func (d *Device) fetchAll(ctx context.Context, progress func(Progress)) error {
 	report, err := d.Sync(ctx, SyncOptions{Progress: progress})
 	if err != nil && !errors.Is(err, ErrNoRelays) && len(report.Relays) == 0 {
 		return err
@@ -104,16 +102,16 @@ func (d *Device) bringHome(ctx context.Context, progress func(Progress)) error {
 	return errors.Join(missing...)
 }
 
-// changeOwner is the change itself. A crash at any point of it is finished or
-// undone by settle. While an attachment is made it waits for a while, since that
-// one's chunks are sealed for the old owner.
+// changeOwner switches the credential and the database; settle recovers from a
+// crash at any point. It waits for a running Attach, whose chunks are sealed
+// for the old owner.
 func (d *Device) changeOwner(from, to *synccrypt.Identity, credential string) error {
-	attached, err := lockPath(string(d.chunks()), syscall.LOCK_EX, lockPatience)
+	attached, err := lockPath(string(d.chunks()), syscall.LOCK_EX, lockTimeout)
 	if err != nil {
 		return err
 	}
 	defer attached()
-	p := d.place()
+	p := d.directory()
 	unlock, err := p.lock()
 	if err != nil {
 		return err
@@ -132,7 +130,7 @@ func (d *Device) changeOwner(from, to *synccrypt.Identity, credential string) er
 		return err
 	}
 	failed := d.store.Rekey(from.OwnerID, to.OwnerID)
-	if owner, err = d.store.Owner(); err != nil { // whatever Rekey said, this is what counts
+	if owner, err = d.store.Owner(); err != nil { // the database decides, whatever Rekey returned
 		return errors.Join(failed, err)
 	}
 	id, err := p.settle(owner)
@@ -146,24 +144,24 @@ func (d *Device) changeOwner(from, to *synccrypt.Identity, credential string) er
 	return failed
 }
 
-// bringOver has everything at the relays under the new owner and closes the
-// old one, as far as that can be done now.
-func (d *Device) bringOver(ctx context.Context, progress func(Progress)) error {
+// pushUnderNewOwner sends everything and closes the old owner, as far as the
+// relays allow.
+func (d *Device) pushUnderNewOwner(ctx context.Context, progress func(Progress)) error {
 	for range rekeyRounds {
 		_, err := d.Sync(ctx, SyncOptions{Progress: progress})
 		if errors.Is(err, ErrNoRelays) {
 			return d.finishAlone(ctx)
 		}
-		if err != nil || !d.place().has(oldFile) {
+		if err != nil || !d.directory().has(oldFile) {
 			return err
 		}
 	}
-	return nil // a relay has no room for the blobs, or another process is at it
+	return nil // a relay has no room for the blobs, or another process is resealing them
 }
 
 // finishAlone finishes the re-key of a device without relays.
 func (d *Device) finishAlone(ctx context.Context) error {
-	old, _, err := d.place().read(oldFile)
+	old, _, err := d.directory().read(oldFile)
 	if err != nil || old == nil {
 		return err
 	}
@@ -173,20 +171,19 @@ func (d *Device) finishAlone(ctx context.Context) error {
 	return d.forgetOld(old, false)
 }
 
-// finishEarlier finishes an earlier re-key, so that there is never more than one
-// old credential. Its old owner is closed where a relay has everything under the
-// present one (L11), and where that is closed itself, so that nothing more can
-// come there; elsewhere only by force.
+// finishEarlier finishes a previous re-key, so that at most one old credential
+// exists. It closes the old owner at relays that have everything (DEVICE-11) or
+// that have closed the current owner too. Other relays need Force.
 func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
-	old, _, err := d.place().read(oldFile)
+	old, _, err := d.directory().read(oldFile)
 	if err != nil || old == nil {
 		return err
 	}
-	missing := d.bringOver(ctx, o.Progress)
+	missing := d.pushUnderNewOwner(ctx, o.Progress)
 	if missing != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrRekeyUnclosed, missing)
 	}
-	if !d.place().has(oldFile) {
+	if !d.directory().has(oldFile) {
 		return nil
 	}
 	if err := d.resealBlobs(ctx, old); err != nil {
@@ -208,7 +205,7 @@ func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
 	if err := errors.Join(failed...); err != nil && (!o.Force || ctx.Err() != nil) {
 		return fmt.Errorf("%w: %w", ErrRekeyUnclosed, err)
 	}
-	if err := d.forgetOld(old, o.Force); err != nil || !d.place().has(oldFile) {
+	if err := d.forgetOld(old, o.Force); err != nil || !d.directory().has(oldFile) {
 		return err
 	}
 	if missing == nil {
@@ -217,7 +214,8 @@ func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
 	return fmt.Errorf("%w: %w", ErrRekeyUnclosed, missing)
 }
 
-// closeOld closes the old owner at a relay, which need not have it any more.
+// closeOld closes the old owner at a relay, even if the relay no longer knows
+// it.
 func (d *Device) closeOld(ctx context.Context, relay int64, url string, old *synccrypt.Identity) error {
 	owners, err := d.store.OldOwners(relay)
 	if err != nil {
@@ -232,7 +230,7 @@ func (d *Device) closeOld(ctx context.Context, relay int64, url string, old *syn
 			if err := r.closeOwner(ctx); err != nil && !closedAnyway(err) {
 				return fmt.Errorf("closing the old owner: %w", err)
 			}
-		} // the credential of any other is gone
+		} // we have no credential for any other owner
 		if err := d.store.OldClosed(relay, owner); err != nil {
 			return err
 		}
@@ -240,9 +238,9 @@ func (d *Device) closeOld(ctx context.Context, relay int64, url string, old *syn
 	return nil
 }
 
-// closedAnyway tells whether a refusal to close says that there is nothing of
-// ours to be closed: no such owner, one that somebody else registered, or a
-// closed one at a relay that does not follow S43.
+// closedAnyway reports whether a refusal means that there is nothing to close:
+// the owner is unknown, belongs to someone else, or is already closed at a
+// relay that does not follow S43.
 func closedAnyway(err error) bool {
 	for _, status := range []int{http.StatusNotFound, http.StatusUnauthorized, http.StatusGone} {
 		if _, yes := refused(err, status); yes {
@@ -252,10 +250,10 @@ func closedAnyway(err error) bool {
 	return false
 }
 
-// forgetOld takes the old credential away when no relay and no blob needs it
-// any more, or when it is forced. It does so again after a crash.
+// forgetOld removes the old credential once no relay or blob needs it, or if
+// forced. It is safe to repeat after a crash.
 func (d *Device) forgetOld(old *synccrypt.Identity, force bool) error {
-	p := d.place()
+	p := d.directory()
 	unlock, err := p.lock()
 	if err != nil {
 		return err

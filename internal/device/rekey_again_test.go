@@ -24,7 +24,7 @@ func owners(t *testing.T, d *Device, credential string) (from, to *synccrypt.Ide
 	return from, to
 }
 
-// L11: a further re-key does not close the owner before the last at a relay that
+// DEVICE-11: a further re-key does not close the owner before the last at a relay that
 // has not everything under the last one. When that is closed there too, as by
 // another device, nothing more can come there, and it does.
 func TestRekeyBeforeTheLastIsOver(t *testing.T) {
@@ -87,7 +87,7 @@ func TestRekeyPastLostRelay(t *testing.T) {
 			if err := d.Rekey(t.Context(), later, RekeyOptions{Force: true}); !errors.Is(err, ErrRekeyPending) {
 				t.Errorf("forced twice: %v", err)
 			}
-			if _, old, err := d.place().read(oldFile); err != nil || old != now {
+			if _, old, err := d.directory().read(oldFile); err != nil || old != now {
 				t.Errorf("the old credential is not the last: %v", err)
 			}
 			continue

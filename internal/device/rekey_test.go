@@ -26,7 +26,7 @@ func rekey(t *testing.T, d *Device, credential string) {
 // wantSettled wants a re-key to be over.
 func wantSettled(t *testing.T, d *Device, credential string) {
 	t.Helper()
-	p := d.place()
+	p := d.directory()
 	if p.has(oldFile) || p.has(nextFile) || p.has(writtenFile) {
 		t.Errorf("%s: the re-key is not over", d.DeviceID())
 	}
@@ -136,11 +136,11 @@ func TestRekeyKeepsCredentialForBlobs(t *testing.T) {
 	if err := d.changeOwner(old, next, now); err != nil {
 		t.Fatal(err)
 	}
-	unlock, err := lockPath(d.place().path(oldFile), syscall.LOCK_EX, 0)
+	unlock, err := lockPath(d.directory().path(oldFile), syscall.LOCK_EX, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := d.finishAlone(t.Context()); err != nil || !d.place().has(oldFile) {
+	if err := d.finishAlone(t.Context()); err != nil || !d.directory().has(oldFile) {
 		t.Errorf("the credential is gone, %v", err)
 	}
 	unlock()
@@ -229,7 +229,7 @@ func TestRekeyWithOneRelayDown(t *testing.T) {
 		_, _ = d.Sync(t.Context(), SyncOptions{})
 	}
 	wantClosed(t, up, was, true)
-	if !d.place().has(oldFile) {
+	if !d.directory().has(oldFile) {
 		t.Fatal("the old credential is gone, and the old owner is open")
 	}
 	if err := d.Rekey(t.Context(), later, RekeyOptions{}); !errors.Is(err, ErrRekeyUnclosed) {

@@ -120,7 +120,7 @@ func TestAnyOrder(t *testing.T) {
 // credentialOf reads a device's credential.
 func credentialOf(t *testing.T, d *Device) string {
 	t.Helper()
-	_, text, err := d.place().read(credentialFile)
+	_, text, err := d.directory().read(credentialFile)
 	if err != nil {
 		t.Fatal(err)
 	}

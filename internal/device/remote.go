@@ -20,8 +20,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// Bounds of answers, in bytes, and of the time until they begin. A page
-// is eight times what our relay sends at most (S36).
+// Limits on the size of responses and the time until they begin. maxPageBytes
+// is eight times our relay's largest page (S36).
 const (
 	maxPageBytes   = 64 << 20
 	maxAnswerBytes = 64 << 10
@@ -32,8 +32,8 @@ const (
 	waitSlack = 15 * time.Second
 )
 
-// peer is where a relay is, its connections, and what is known of the network
-// that leads there. Any goroutine may use it.
+// peer holds a relay's address, connections and transfer sizes. Any goroutine
+// may use it.
 type peer struct {
 	// Immutable after construction.
 	relay     *client.Relay
@@ -45,17 +45,16 @@ type peer struct {
 	pullEvents, pushBytes batchSize
 }
 
-// remote is one relay as one owner speaks to it. Immutable; any goroutine may
-// use it. Its errors are *Refusal for another status, *fault for an answer that
-// cannot be read, and the transport's; none holds the token.
+// remote is an HTTP client for one relay and one owner. Immutable. Its errors
+// are *Refusal, *fault or the transport's, and never contain the token.
 type remote struct {
 	*peer
 	id  *synccrypt.Identity
 	now func() time.Time
 }
 
-// remote returns a relay as an owner speaks to it. Connections are kept per
-// relay until Close.
+// remote returns a client that shares the relay's connections, which stay open
+// until Close.
 func (d *Device) remote(address string, id *synccrypt.Identity) (*remote, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -81,7 +80,7 @@ func (d *Device) remote(address string, id *synccrypt.Identity) (*remote, error)
 	return &remote{peer: p, id: id, now: d.o.Now}, nil
 }
 
-// forgetPeers ends the connections to relays that are none any more.
+// forgetPeers closes the connections to removed relays.
 func (d *Device) forgetPeers(keep func(url string) bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -93,9 +92,9 @@ func (d *Device) forgetPeers(keep func(url string) bool) {
 	}
 }
 
-// bare takes the URL out of a transport's error: its query is of no use to
-// people.
-func bare(err error) error {
+// withoutURL strips the URL, whose query only clutters the message, from a
+// transport error.
+func withoutURL(err error) error {
 	if e, ok := errors.AsType[*url.Error](err); ok {
 		return e.Err
 	}
@@ -117,7 +116,7 @@ func readBounded(resp *http.Response, limit int) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// refusal reads an answer other than a good one.
+// refusal reads an error response.
 func (r *remote) refusal(resp *http.Response) *Refusal {
 	f := &Refusal{
 		Status: resp.StatusCode, RetryAfter: client.RetryAfter(resp.Header.Get("Retry-After"), r.now()), owner: r.id.OwnerID,
@@ -149,7 +148,6 @@ func printable(text string) string {
 	return b.String()
 }
 
-// decode reads the body of a small answer.
 func decode(body []byte, into any) error {
 	if err := json.Unmarshal(body, into); err != nil {
 		return &fault{reasonBadPage, "it is not the JSON that belongs there"}
@@ -160,7 +158,7 @@ func decode(body []byte, into any) error {
 // owner is the query of most routes.
 func (r *remote) owner() url.Values { return url.Values{"ownerId": {r.id.OwnerID}} }
 
-// health is what a relay says of itself.
+// health is the response of /health.
 type health struct {
 	OK       bool
 	Features []string
@@ -168,10 +166,10 @@ type health struct {
 	ServerTime time.Time
 }
 
-// waits tells whether a pull may wait there (S52).
+// waits reports whether the relay supports long polls (S52).
 func (h *health) waits() bool { return slices.Contains(h.Features, "wait") }
 
-// health asks how the relay is, without the token.
+// health requests /health, without the token.
 func (r *remote) health(ctx context.Context) (health, error) {
 	body, err := r.call(ctx, shortTime, "GET", "/health", nil, nil, maxAnswerBytes)
 	if err != nil {
@@ -191,14 +189,13 @@ func (r *remote) health(ctx context.Context) (health, error) {
 	return answer.health, nil
 }
 
-// account is what a relay says of the owner. HeadSeq is the greatest number of
-// a stored event.
+// account is the owner's part of /v1/status. HeadSeq is the highest stored
+// sequence number.
 type account struct {
 	CreatedAt                              string
 	HeadSeq, Events, UsedBytes, QuotaBytes int64
 }
 
-// status asks for the owner's account.
 func (r *remote) status(ctx context.Context) (account, error) {
 	body, err := r.call(ctx, shortTime, "GET", "/v1/status", r.owner(), nil, maxAnswerBytes)
 	if err != nil {
@@ -320,8 +317,8 @@ func (r *remote) compact(ctx context.Context, streams []string) error {
 	return err
 }
 
-// closeOwner closes the owner at the relay for good (D39). Closing twice is no
-// error there (S43).
+// closeOwner closes the owner permanently (D39). The request is idempotent
+// (S43).
 func (r *remote) closeOwner(ctx context.Context) error {
 	_, err := r.call(ctx, longTime, "POST", "/v1/owner/close", nil, []byte(`{"ownerId":"`+r.id.OwnerID+`"}`), maxAnswerBytes)
 	return err

@@ -13,8 +13,8 @@ const reasonBadChunk = "bad_chunk"
 
 func blobPath(hash string) string { return "/v1/blobs/" + hash }
 
-// headBlob tells whether the relay has a chunk (S45). It has none of an owner
-// that it does not know.
+// headBlob reports whether the relay has a chunk (S45). An unknown owner has
+// none.
 func (r *remote) headBlob(ctx context.Context, hash string) (bool, error) {
 	answer, err := r.call(ctx, shortTime, http.MethodHead, blobPath(hash), r.owner(), nil, maxAnswerBytes)
 	if _, absent := refused(err, http.StatusNotFound); absent {
@@ -32,8 +32,8 @@ func (r *remote) putBlob(ctx context.Context, hash string, sealed []byte) error 
 	return err
 }
 
-// getBlob returns what the relay has under a hash, unverified and bounded: the
-// *fault of what is longer than any chunk is bad_chunk.
+// getBlob downloads a chunk without verifying it. An oversized response is a
+// bad_chunk *fault.
 func (r *remote) getBlob(ctx context.Context, hash string) ([]byte, error) {
 	sealed, err := r.call(ctx, shortTime, http.MethodGet, blobPath(hash), r.owner(), nil, maxSealedBytes)
 	if f, ok := errors.AsType[*fault](err); ok {

@@ -11,20 +11,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// resealRound is how many blobs are looked for at a time, resealRounds how often
-// in one call: a copy that cannot be removed must not keep it going.
+// resealRound is the number of blobs per round. resealRounds bounds the rounds,
+// in case a damaged copy cannot be removed.
 const (
 	resealRound  = 1000
 	resealRounds = 100
 )
 
-// finishRekey goes on with a re-key at a relay that was pulled from under the
-// new owner and is owed no row (D39): blobs of the old owner that are held here
-// are sealed anew, which owes the relay their rows and chunks, and when it has
-// those too the old owner is closed there. It does nothing when no re-key is
-// under way. The relay need not be owed nothing: then only the first is done.
+// finishRekey continues a pending re-key at a relay, after a pull under the new
+// owner (D39). It reseals the locally held blobs, which owes the relay their
+// rows and chunks. Once the relay is owed nothing, it closes the old owner
+// there.
 func (d *Device) finishRekey(ctx context.Context, relay devicestore.Relay) error {
-	old, _, err := d.place().read(oldFile)
+	old, _, err := d.directory().read(oldFile)
 	if err != nil || old == nil {
 		return local(err)
 	}
@@ -35,7 +34,7 @@ func (d *Device) finishRekey(ctx context.Context, relay devicestore.Relay) error
 	if err != nil {
 		return local(err)
 	}
-	// A relay that has no room for blobs may have when the old owner's are gone.
+	// Closing the old owner may free the room that the blobs need.
 	blobs := now.Blobs > 0 && d.blobLane(now.ID).Reason == ""
 	held, err := d.oldBlobs(old)
 	if err != nil || now.Owed > 0 || blobs || len(held) > 0 {
@@ -47,12 +46,11 @@ func (d *Device) finishRekey(ctx context.Context, relay devicestore.Relay) error
 	return local(d.forgetOld(old, false))
 }
 
-// resealBlobs seals the blobs of the old owner that are held here for the new
-// one. Each is done when its row is written: what a crash cut is begun again,
-// and its chunks are swept. One process does it at a time; for the others there
-// is nothing to do.
+// resealBlobs encrypts the old owner's locally held blobs for the new owner. A
+// blob is done when its row is written; after a crash it starts over and its
+// partial chunks are swept. It returns at once if another process is resealing.
 func (d *Device) resealBlobs(ctx context.Context, old *synccrypt.Identity) error {
-	done, err := lockPath(d.place().path(oldFile), syscall.LOCK_EX, 0)
+	done, err := lockPath(d.directory().path(oldFile), syscall.LOCK_EX, 0)
 	if errors.Is(err, ErrBusy) || ignoreAbsent(err) == nil && err != nil {
 		return nil
 	}
@@ -74,8 +72,8 @@ func (d *Device) resealBlobs(ctx context.Context, old *synccrypt.Identity) error
 	return nil
 }
 
-// oldBlobs returns the blobs of the old owner that can be sealed anew here, up
-// to resealRound of them.
+// oldBlobs returns up to resealRound blobs of the old owner whose chunks are
+// all stored locally.
 func (d *Device) oldBlobs(old *synccrypt.Identity) (held []devicestore.Key, err error) {
 	err = d.eachManifest(func(row devicestore.Row, m *synccrypt.Manifest) error {
 		if m.OwnerID != old.OwnerID || !d.chunks().holdsAll(m) {
@@ -95,9 +93,9 @@ func (d *Device) oldBlobs(old *synccrypt.Identity) (held []devicestore.Key, err 
 // errEnough ends a walk early.
 var errEnough = errors.New("enough")
 
-// resealBlob seals one blob anew under its id, so that rows which name it stay
-// right. One whose copy here cannot be opened counts as not held from then on:
-// the chunk goes, since it is of no use to anybody.
+// resealBlob reseals one blob under the same id, so references to it stay
+// valid. It deletes a chunk that cannot be decrypted, and the blob then counts
+// as not held.
 func (d *Device) resealBlob(ctx context.Context, old *synccrypt.Identity, key devicestore.Key) error {
 	using, err := d.chunks().use()
 	if err != nil {
@@ -148,14 +146,14 @@ func (d *Device) resealBlob(ctx context.Context, old *synccrypt.Identity, key de
 	return d.keepManifest(&m)
 }
 
-// dropUnreadable takes chunks away that do not make the blob. Errors of the file
-// system are no reason to.
+// dropUnreadable deletes chunks that failed verification, but not after a file
+// system error.
 func (d *Device) dropUnreadable(m *synccrypt.Manifest, chunks []synccrypt.Chunk, cause error) error {
 	useless := errors.Is(cause, errChunkDamaged) || errors.Is(cause, synccrypt.ErrTag) ||
 		errors.Is(cause, synccrypt.ErrChunk) || errors.Is(cause, ErrBlobHash)
 	switch {
 	case errors.Is(cause, errNoChunk):
-		return nil // gone meanwhile: not held any more
+		return nil // deleted meanwhile
 	case !useless:
 		return fmt.Errorf("sealing attachment %q anew: %w", shorten(m.BlobID), cause)
 	}

@@ -23,10 +23,10 @@ const (
 	exportRows    = 500
 	purgeRows     = 1000
 	maxRowBytes   = synccrypt.MaxRowBytes
-	maxInputBytes = 4 * maxRowBytes // white space and escapes before they are made canonical
+	maxInputBytes = 4 * maxRowBytes // allows for white space and escapes before canonicalization
 )
 
-// What a row can be refused for. Nothing of the call is stored then.
+// Reasons to refuse a Put. None of its edits is stored.
 var (
 	ErrRow      = errors.New("a row is a JSON object")
 	ErrRowSize  = fmt.Errorf("a row is at most %d bytes of canonical JSON, so that its envelope fits into a relay's MAX_EVENT_BYTES", maxRowBytes)
@@ -36,14 +36,13 @@ var (
 	ErrEdits    = fmt.Errorf("one call takes 1 to %d edits", maxEdits)
 )
 
-// Put stores rows and deletes (nil Data), all of them or none, in one
-// transaction with what is to be pushed of them (D30), and returns them as
-// stored: in canonical JSON, with their HLC. Data is borrowed until return. The
-// errors say which edit is wrong: ErrRow, ErrRowSize, ErrTable, ErrRowID,
-// ErrReserved, ErrEdits, devicestore.ErrNewerRow, and devicestore.ErrNoRow for a
-// delete of what is not there.
+// Put stores rows and deletes (nil Data) in one transaction with their outbox
+// entries (D30). It returns them as stored, in canonical JSON and with their
+// HLCs. Data is borrowed until return. Errors name the failing edit: ErrRow,
+// ErrRowSize, ErrTable, ErrRowID, ErrReserved, ErrEdits,
+// devicestore.ErrNewerRow, and devicestore.ErrNoRow for deleting a missing row.
 //
-// A row of the table "blob" can be deleted, and is made by Attach. Any
+// Put can delete rows of the table "blob", but only Attach creates them. Any
 // goroutine.
 func (d *Device) Put(edits ...devicestore.Edit) ([]devicestore.Row, error) {
 	if len(edits) == 0 || len(edits) > maxEdits {
@@ -65,7 +64,7 @@ func (d *Device) Put(edits ...devicestore.Edit) ([]devicestore.Row, error) {
 	return d.write(ready...)
 }
 
-// write stores edits that are ready and tells who pushes.
+// write stores validated edits and wakes Follow.
 func (d *Device) write(edits ...devicestore.Edit) ([]devicestore.Row, error) {
 	rows, err := d.store.Write(d.o.Now(), edits...)
 	if err == nil {
@@ -119,20 +118,19 @@ func shorten(name string) string {
 	return name[:shown] + "..."
 }
 
-// Get returns a row; devicestore.ErrNoRow when there is none. What was deleted
-// is returned with Deleted set. Any goroutine, as with the rest that reads.
+// Get returns a row or its tombstone, or devicestore.ErrNoRow. Like all reads,
+// it is safe for any goroutine.
 func (d *Device) Get(k devicestore.Key) (devicestore.Row, error) { return d.store.Get(k) }
 
-// List returns rows after a key in the order of keys, at most limit and some
-// MiB of them, without the deleted ones; table "" is all tables. No rows mean
-// the end.
+// List returns up to limit live rows after a key, in key order and within
+// devicestore.MaxListBytes. An empty table selects all tables. An empty result
+// marks the end.
 func (d *Device) List(table string, after devicestore.Key, limit int) ([]devicestore.Row, error) {
 	return d.store.List(table, after, limit, false)
 }
 
-// Changes returns rows whose number of change is above after, in its order:
-// what was written here and what came from others, each row once, as it is
-// now. At most limit and some MiB of them.
+// Changes returns the current state of the rows whose change number is above
+// after, local and remote alike, in change order. The limits are those of List.
 func (d *Device) Changes(after int64, limit int) ([]devicestore.Row, error) {
 	return d.store.Changes(after, limit)
 }

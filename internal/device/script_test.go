@@ -160,9 +160,9 @@ func (a *author) event() string {
 func loner(t *testing.T, d *Device) (*pusher, *puller) {
 	t.Helper()
 	f := d.newFollower(FollowOptions{})
-	p := &pair{push: make(chan struct{}, 1), pull: make(chan struct{}, 1)}
+	p := &relaySignals{push: make(chan struct{}, 1), pull: make(chan struct{}, 1)}
 	rel := relayOf(t, d)
-	return &pusher{f: f, pair: p, link: d.newLink(rel, false, nil)}, &puller{f: f, pair: p, link: d.newLink(rel, false, nil)}
+	return &pusher{f: f, relaySignals: p, link: d.newLink(rel, false, nil)}, &puller{f: f, relaySignals: p, link: d.newLink(rel, false, nil)}
 }
 
 // laneOf returns one lane of the first relay.

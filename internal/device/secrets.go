@@ -12,18 +12,15 @@ import (
 // has 24 words of at most 8 letters; the rest is room for blanks and notes.
 const maxCredentialBytes = 4 << 10
 
-// What can be wrong with a credential before it is parsed. The errors never
-// hold it (D5).
+// Errors found before a credential is parsed. They never contain it (D5).
 var (
 	ErrNoCredential   = errors.New("no phrase or key given")
 	ErrCredentialSize = fmt.Errorf("a phrase or key is at most %d bytes", maxCredentialBytes)
 )
 
-// ReadCredential reads a credential (D5) from the file at path, or from stdin
-// if path is "-", without the white space around it. A pipe will do for a
-// file. There is no form for an argument: others could read it in the list of
-// processes. The errors are those of the file, ErrNoCredential and
-// ErrCredentialSize.
+// ReadCredential reads and trims a credential (D5) from a file or pipe, or from
+// stdin if path is "-". Credentials are never passed as arguments, which other
+// users could see. Errors: the file's, ErrNoCredential and ErrCredentialSize.
 func ReadCredential(path string, stdin io.Reader) (string, error) {
 	if path != "-" {
 		f, err := os.Open(path)

@@ -6,44 +6,42 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// States of a relay, as people are told them.
+// States of a relay, as shown to users.
 const (
 	StateSynced     = "synced"      // it has everything, as far as we know
-	StatePending    = "pending"     // it is owed something, has not given it back yet, or was never asked
+	StatePending    = "pending"     // events are unsent or unconfirmed, or it was never synced
 	StateBackingOff = "backing off" // pushes or pulls wait, see the lanes
-	StateReseeding  = "reseeding"   // it lost the owner and gets every row anew (D35)
+	StateReseeding  = "reseeding"   // it lost the owner and gets every row again (D35)
 	StateIncomplete = "incomplete"  // events are missing (D41)
 	StateClockAhead = "clock ahead" // other devices defer this one's edits: see RepairClock
 	StateDeferred   = "deferred"    // everything was exchanged, but some events cannot be applied yet
 	StateClosed     = "closed"      // it has closed the owner: re-key (D34)
 )
 
-// RelayStatus is how it stands with one relay.
+// RelayStatus is the device's view of one relay.
 type RelayStatus struct {
 	URL, State string
-	// Owed is how many events are to be pushed, Unseen how many of those it
-	// took have not come back in a pull, Blobs how many blobs it is owed.
+	// Owed counts events to push, Unseen acknowledged events that no pull has
+	// returned yet, and Blobs the blobs to upload.
 	Owed, Unseen, Blobs int64
 	// Missing counts the events that it damaged or withholds, and the missing
 	// events of no relay.
 	Missing int64
-	// Push and Pull are the back-offs of both lanes; one that is over has a
-	// time that is past.
+	// Push and Pull are the back-offs. An expired one has a time in the past.
 	Push, Pull devicestore.Lane
-	// BlobPause is the back-off of the blobs alone, of a relay that has no room
-	// for them.
+	// BlobPause is the back-off for uploads to a relay that has no room for them.
 	BlobPause devicestore.Lane
-	// SyncedAt is when both sides were equal last, zero for never. Reseeds
-	// counts how often it was owed every row anew.
+	// SyncedAt is the time of the last complete sync, zero if none. Reseeds counts
+	// the relay's re-seeds.
 	SyncedAt time.Time
 	Reseeds  int
-	// UsedBytes and QuotaBytes are what it told last, 0 for nothing.
+	// UsedBytes and QuotaBytes are the last reported values, 0 if unknown.
 	UsedBytes, QuotaBytes int64
-	// Refusals are what of it was not believed, by reason.
+	// Refusals counts rejected responses and events, by reason.
 	Refusals []devicestore.Count
 }
 
-// Status is how it stands with a device. It holds no secret.
+// Status summarizes a device. It contains no secret.
 type Status struct {
 	Owner, Device    string
 	Rows, Tombstones int64
@@ -63,8 +61,7 @@ type Status struct {
 	Relays   []RelayStatus
 }
 
-// Status reads how it stands from the database alone; no relay is asked. Any
-// goroutine and any process may do so.
+// Status reads only the database. Any goroutine, any process.
 func (d *Device) Status() (Status, error) {
 	owner, err := d.store.Owner()
 	if err != nil {
@@ -116,7 +113,7 @@ func (d *Device) Status() (Status, error) {
 	return s, nil
 }
 
-// state puts what matters most first.
+// state returns the most important state that applies.
 func (d *Device) state(rel devicestore.Relay, s *Status) string {
 	switch {
 	case rel.Closed:

@@ -13,20 +13,20 @@ import (
 const (
 	// syncRelays is how many relays a Sync talks to at once.
 	syncRelays = 8
-	// syncRounds bounds the rounds of pushing and pulling with one relay: it may
-	// lose the owner once, and each event may come to nothing three times.
+	// syncRounds bounds the push and pull rounds with one relay. It allows for one
+	// re-seed and three repeated pushes of an event.
 	syncRounds = 6
 )
 
 // Progress is one step of a transfer. Phase is "blobs", "push", "pull",
-// "compact" or "fetch"; Done and Total count what the phase is about, and Total
-// is what is known so far.
+// "compact" or "fetch". Done and Total are in the phase's units; Total may
+// grow.
 type Progress struct {
 	Relay, Phase string
 	Done, Total  int64
 }
 
-// SyncOptions are what a Sync can be told.
+// SyncOptions configure Sync.
 type SyncOptions struct {
 	// Progress is called from several goroutines, one at a time. It must not
 	// block for long.
@@ -46,7 +46,7 @@ type RelayReport struct {
 	// ClockConfirmed reports whether the relay's clock agrees with ours (D22).
 	Restamped      int64
 	ClockConfirmed bool
-	// Reseeded tells that the relay had lost the owner (D35).
+	// Reseeded reports whether the relay had lost the owner (D35).
 	Reseeded bool
 	Err      error
 }
@@ -67,7 +67,7 @@ func (d *Device) Sync(ctx context.Context, o SyncOptions) (Report, error) {
 	if len(relays) == 0 {
 		return Report{}, ErrNoRelays
 	}
-	_, dueErr := d.applyDue() // what becomes a row may be owed
+	_, dueErr := d.applyDue()
 	progress := oneAtATime(o.Progress)
 	report := Report{Relays: make([]RelayReport, len(relays))}
 	links := make([]*link, len(relays))
@@ -116,7 +116,7 @@ func oneAtATime(f func(Progress)) func(Progress) {
 func (l *link) sync(ctx context.Context) error {
 	s, err := l.check(ctx)
 	if err != nil {
-		// Both lanes would only find the same.
+		// Push and pull would fail in the same way.
 		err = l.settle(ctx, false, err)
 		if _, isLocal := errors.AsType[*localError](err); isLocal {
 			return err
@@ -124,8 +124,8 @@ func (l *link) sync(ctx context.Context) error {
 		return l.settle(ctx, true, err)
 	}
 	if s.doubt {
-		// A push would register the owner anew, and hide that it was lost. The
-		// pull decides (D35).
+		// A push would register the owner again and hide the loss, so pull first
+		// (D35).
 		if err := l.pullOnce(ctx); err != nil && !answered(err) {
 			return err
 		}
@@ -139,7 +139,7 @@ func (l *link) sync(ctx context.Context) error {
 			break
 		}
 	}
-	return l.acquaint(ctx)
+	return l.recordAccount(ctx)
 }
 
 // conclude returns the report. It runs after all relays were synced, because
@@ -160,11 +160,10 @@ func (l *link) conclude() RelayReport {
 	return r
 }
 
-// acquaint takes down since when a relay knows the owner as soon as it does.
-// Without that a relay with small numbers could be wiped before the next check,
-// be filled by another device, and look like itself (S35). A relay that does not
-// tell is asked again by the next check.
-func (l *link) acquaint(ctx context.Context) error {
+// recordAccount stores the account's creation time as soon as it exists.
+// Otherwise a relay that counts from 1 could be wiped and refilled unnoticed
+// before the next check (S35). If the request fails, the next check repeats it.
+func (l *link) recordAccount(ctx context.Context) error {
 	rel, r, err := l.open()
 	if err != nil || rel.Account != "" || rel.Cursor == "" {
 		return err
@@ -176,9 +175,9 @@ func (l *link) acquaint(ctx context.Context) error {
 	return l.keep(a, rel, r)
 }
 
-// round pushes, pulls and tidies. A failure of one does not keep the next from
-// being tried, but for tidying. more tells that the relay is owed something
-// again: it lost the owner, or a re-key goes on.
+// round uploads, pushes and pulls, trying each even if another fails, and
+// cleans up if all succeed. more reports whether the relay is owed events
+// again, as after a re-seed or during a re-key.
 func (l *link) round(ctx context.Context) (more bool, err error) {
 	blobErr := l.blobs(ctx, true)
 	if ctx.Err() != nil {
@@ -195,20 +194,20 @@ func (l *link) round(ctx context.Context) (more bool, err error) {
 	if err := errors.Join(blobErr, pushErr, pullErr); err != nil {
 		return false, err
 	}
-	if err := l.settle(ctx, true, l.tidy(ctx, true)); err != nil {
+	if err := l.settle(ctx, true, l.cleanUp(ctx, true)); err != nil {
 		return false, err
 	}
 	rel, err := l.d.store.Relay(l.relay)
 	return rel.Owed > 0, local(err)
 }
 
-// pullOnce drains and stores how it went.
+// pullOnce drains and stores the resulting back-off.
 func (l *link) pullOnce(ctx context.Context) error {
 	_, err := l.drain(ctx)
 	return l.settle(ctx, false, err)
 }
 
-// synced notes that both sides were equal a moment ago.
+// synced records the time of a complete sync.
 func (l *link) synced() error {
 	rel, err := l.d.store.Relay(l.relay)
 	if err != nil {
@@ -221,8 +220,8 @@ func (l *link) synced() error {
 	return local(l.d.store.SetSynced(l.relay, now))
 }
 
-// stale tells whether the time of the last sync is worth storing anew: it wakes
-// whoever looks at the database.
+// stale reports whether SyncedAt is worth updating. Every write wakes the
+// processes that poll the database.
 func stale(rel devicestore.Relay, now time.Time) bool {
 	age := now.Sub(rel.SyncedAt)
 	return age < 0 || age >= time.Second

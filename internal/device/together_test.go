@@ -324,7 +324,7 @@ func TestErrorsOfThisMachine(t *testing.T) {
 	if err := l.sync(t.Context()); !errors.Is(err, devicestore.ErrNoRelay) || err.Error() == "" {
 		t.Error(err)
 	}
-	pusher := &pusher{f: d.newFollower(FollowOptions{}), pair: &pair{}, link: l}
+	pusher := &pusher{f: d.newFollower(FollowOptions{}), relaySignals: &relaySignals{}, link: l}
 	if pause, err := pusher.once(t.Context(), true); err != nil || pause != untilPoked {
 		t.Errorf("%v, %v", pause, err)
 	}

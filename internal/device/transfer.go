@@ -126,12 +126,12 @@ func (r *remote) exchange(ctx context.Context, q request, closeAfter bool) ([]by
 	defer w.timer.Stop()
 	req, err := r.newRequest(ctx, q, w)
 	if err != nil {
-		return nil, bare(err)
+		return nil, withoutURL(err)
 	}
 	req.Close = closeAfter
 	resp, err := r.http.Do(req)
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), bare(err))
+		return nil, cmp.Or(context.Cause(ctx), withoutURL(err))
 	}
 	body := resp.Body
 	defer func() { _ = body.Close() }()

@@ -16,28 +16,27 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// owedBlobs is how many blobs a delivery looks at before it asks for more.
+// owedBlobs is how many queued blobs are read at a time.
 const owedBlobs = 500
 
-// pausedPrefix begins the name of the file that keeps the pause of one relay's
-// blobs, by the relay's id, for every process to see.
+// pausedPrefix plus a relay's id names the file through which processes share
+// its upload back-off.
 const pausedPrefix = "blobs-paused-"
 
-// delivery brings blobs to one relay. Immutable.
+// delivery uploads blobs to one relay. Immutable.
 type delivery struct {
 	d     *Device
 	r     *remote
 	relay devicestore.Relay
 }
 
-// deliverBlobs brings the blobs that are owed to a relay there, as far as their
-// chunks are here (D52): a chunk that the relay has is not sent again, so that a
-// cut delivery goes on where it was. Progress, which may be nil, counts blobs.
+// deliverBlobs uploads the locally stored chunks of the blobs that a relay is
+// owed (D52). It skips chunks that the relay has, so an interrupted upload
+// resumes. progress counts blobs and may be nil.
 //
-// A relay that has no room for chunks, or does not like their size, gets its
-// rows all the same: then blobs pause, status shows why, and nil is returned.
-// explicit is for a delivery in spite of a pause. All other errors are those of
-// the remote and the store.
+// If the relay refuses chunks for their size or its quota, uploads pause,
+// status shows the reason, and the result is nil so that rows still sync.
+// explicit overrides the pause.
 func (d *Device) deliverBlobs(ctx context.Context, r *remote, relay devicestore.Relay, explicit bool, progress func(Progress)) error {
 	if relay.Blobs == 0 || !explicit && d.remaining(d.blobLane(relay.ID).Until) > 0 {
 		return nil
@@ -72,25 +71,25 @@ func (d *Device) deliverBlobs(ctx context.Context, r *remote, relay devicestore.
 	}
 }
 
-// deliver brings one blob to the relay, which is owed it no more.
+// deliver uploads one blob and removes it from the queue.
 func (v delivery) deliver(ctx context.Context, blob string) error {
 	d := v.d
 	m, err := d.manifest(blob)
 	var wrong *manifestError
 	switch {
 	case errors.Is(err, ErrNoBlob), errors.As(err, &wrong):
-		// Nothing can be delivered of it.
+		// There is nothing to upload.
 	case err != nil:
 		return local(err)
 	case m.OwnerID != v.r.id.OwnerID:
-		// It is sealed for an earlier owner: finishRekey seals it anew and owes
-		// that, or a device does that holds it.
+		// It is sealed for an earlier owner. finishRekey reseals and queues it, on a
+		// device that holds it.
 	default:
 		if err := errors.Join(v.chunks(ctx, m), d.discardIfOutdated(m)); err != nil {
 			return err
 		}
 	}
-	// A relay that was forgotten meanwhile may have lost what was just sent.
+	// If the relay was re-seeded meanwhile, it may have lost this upload.
 	now, err := d.store.Relay(v.relay.ID)
 	if err != nil || now.Generation != v.relay.Generation {
 		return local(err)
@@ -107,13 +106,13 @@ func (d *Device) discardIfOutdated(m *synccrypt.Manifest) error {
 	return local(d.store.Discard(m))
 }
 
-// chunks sends the chunks that are here and not there.
+// chunks uploads the local chunks that the relay lacks.
 func (v delivery) chunks(ctx context.Context, m *synccrypt.Manifest) error {
 	d, r, chunks := v.d, v.r, v.d.chunks()
 	return inParallel(ctx, len(m.Chunks), func(ctx context.Context, i int, buf *[]byte) error {
 		chunk := m.Chunks[i]
 		if !chunks.holds(chunk) {
-			return nil // who holds it delivers it
+			return nil // a device that holds it will upload it
 		}
 		there, err := r.headBlob(ctx, chunk.Hash)
 		if err != nil || there {
@@ -143,8 +142,8 @@ func (d *Device) blobLane(relay int64) devicestore.Lane {
 	return lane
 }
 
-// pauseBlobs takes down why a relay does not take blobs, or that it did when
-// refusal is nil. The file is advice: it need not outlast a crash.
+// pauseBlobs records why a relay refuses blobs, or clears the pause if refusal
+// is nil. The file need not survive a crash.
 func (d *Device) pauseBlobs(relay int64, refusal error) error {
 	if refusal == nil {
 		return ignoreAbsent(os.Remove(d.pausedPath(relay)))
@@ -183,5 +182,5 @@ func escapeGlob(path string) string {
 }
 
 func (d *Device) pausedPath(relay int64) string {
-	return d.place().path(pausedPrefix + strconv.FormatInt(relay, 10))
+	return d.directory().path(pausedPrefix + strconv.FormatInt(relay, 10))
 }

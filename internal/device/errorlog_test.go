@@ -14,7 +14,7 @@ import (
 // What goes wrong with every attempt is said once, and again after a while.
 func TestComplaint(t *testing.T) {
 	var out bytes.Buffer
-	c := complaint{what: "cannot pull", relay: "http://relay.example"}
+	c := errorLog{what: "cannot pull", relay: "http://relay.example"}
 	log, now := slog.New(slog.NewTextHandler(&out, nil)), start
 	for range 1000 {
 		c.say(log, now, errors.New("refused"))

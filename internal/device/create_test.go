@@ -91,21 +91,21 @@ func TestCreateAndOpen(t *testing.T) {
 // with no other.
 func TestCreateAfterCut(t *testing.T) {
 	key := newKey(t)
-	for _, cut := range []func(place) error{
-		func(p place) error { return p.write(credentialFile, key) },
-		func(p place) error { return os.WriteFile(p.path(writtenFile), []byte(key[:9]), 0o600) },
-		func(p place) error {
+	for _, cut := range []func(directory) error{
+		func(p directory) error { return p.write(credentialFile, key) },
+		func(p directory) error { return os.WriteFile(p.path(writtenFile), []byte(key[:9]), 0o600) },
+		func(p directory) error {
 			return errors.Join(p.write(credentialFile, key), os.WriteFile(p.path(databaseFile), nil, 0o600))
 		},
 	} {
 		dir := t.TempDir()
-		if err := cut(place(dir)); err != nil {
+		if err := cut(directory(dir)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := Open(dir, Options{}); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("opened: %v", err)
 		}
-		if place(dir).has(credentialFile) {
+		if directory(dir).has(credentialFile) {
 			if _, err := Create(dir, newKey(t), "", Options{}); !errors.Is(err, fs.ErrExist) {
 				t.Errorf("created with another credential: %v", err)
 			}
@@ -145,13 +145,13 @@ func TestCreateFails(t *testing.T) {
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := place(dir).remove(credentialFile); err != nil {
+	if err := directory(dir).remove(credentialFile); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Create(dir, newKey(t), "", Options{}); !errors.Is(err, fs.ErrExist) || place(dir).has(credentialFile) {
+	if _, err := Create(dir, newKey(t), "", Options{}); !errors.Is(err, fs.ErrExist) || directory(dir).has(credentialFile) {
 		t.Errorf("created over a database: %v", err)
 	}
-	if err := place(dir).write(credentialFile, key); err != nil {
+	if err := directory(dir).write(credentialFile, key); err != nil {
 		t.Fatal(err)
 	}
 	if d, err = Open(dir, Options{}); err != nil {
@@ -184,10 +184,10 @@ func TestOpenRefuses(t *testing.T) {
 	f(fs.ErrNotExist, func(dir string) error { return os.Remove(filepath.Join(dir, databaseFile)) })
 	f(fs.ErrNotExist, func(dir string) error { return os.Remove(filepath.Join(dir, credentialFile)) })
 	f(ErrMode, func(dir string) error { return os.Chmod(filepath.Join(dir, credentialFile), 0o640) })
-	f(ErrOwner, func(dir string) error { return place(dir).write(credentialFile, newKey(t)) })
-	f(synccrypt.ErrCredential, func(dir string) error { return place(dir).write(credentialFile, key+"x") })
-	f(ErrCredentialSize, func(dir string) error { return place(dir).write(credentialFile, strings.Repeat(key, 200)) })
-	f(ErrNoCredential, func(dir string) error { return place(dir).write(credentialFile, "") })
+	f(ErrOwner, func(dir string) error { return directory(dir).write(credentialFile, newKey(t)) })
+	f(synccrypt.ErrCredential, func(dir string) error { return directory(dir).write(credentialFile, key+"x") })
+	f(ErrCredentialSize, func(dir string) error { return directory(dir).write(credentialFile, strings.Repeat(key, 200)) })
+	f(ErrNoCredential, func(dir string) error { return directory(dir).write(credentialFile, "") })
 	f(devicestore.ErrUnreadable, func(dir string) error {
 		return os.WriteFile(filepath.Join(dir, databaseFile), []byte(strings.Repeat("no database", 999)), 0o600)
 	})
@@ -204,19 +204,19 @@ func TestSettleAfterCut(t *testing.T) {
 		}
 		return id
 	}
-	rekey := func(p place) error {
+	rekey := func(p directory) error {
 		s, err := devicestore.Open(p.path(databaseFile), devicestore.Options{})
 		if err != nil {
 			return err
 		}
 		return errors.Join(s.Rekey(id(from).OwnerID, id(to).OwnerID), s.Close())
 	}
-	steps := []func(place) error{
-		func(p place) error { return os.WriteFile(p.path(writtenFile), []byte(to[:20]), 0o600) },
-		func(p place) error { return p.write(nextFile, to) },
+	steps := []func(directory) error{
+		func(p directory) error { return os.WriteFile(p.path(writtenFile), []byte(to[:20]), 0o600) },
+		func(p directory) error { return p.write(nextFile, to) },
 		rekey,
-		func(p place) error { return p.rename(credentialFile, oldFile) },
-		func(p place) error { return p.rename(nextFile, credentialFile) },
+		func(p directory) error { return p.rename(credentialFile, oldFile) },
+		func(p directory) error { return p.rename(nextFile, credentialFile) },
 	}
 	d := newTestDevice(t, from, "")
 	putRow(t, d, "t", "1", `{}`)
@@ -226,7 +226,7 @@ func TestSettleAfterCut(t *testing.T) {
 	for done := range len(steps) + 1 {
 		dir := copyDir(t, d.dir)
 		for _, step := range steps[:done] {
-			if err := step(place(dir)); err != nil {
+			if err := step(directory(dir)); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -249,7 +249,7 @@ func TestSettleAfterCut(t *testing.T) {
 			}
 			var left []string
 			for _, name := range []string{credentialFile, nextFile, oldFile, writtenFile} {
-				if place(dir).has(name) {
+				if directory(dir).has(name) {
 					left = append(left, name)
 				}
 			}
@@ -275,7 +275,7 @@ func TestLock(t *testing.T) {
 	}
 	shared()
 	unlock()
-	alone, err := place(dir).lock()
+	alone, err := directory(dir).lock()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,16 +18,16 @@ import (
 // directory's lock.
 const (
 	databaseFile   = "device.db"
-	credentialFile = "credential"      // whose data the database holds
-	nextFile       = "credential.next" // of the owner that a re-key goes to
-	oldFile        = "credential.old"  // of the owner that is still to be closed
+	credentialFile = "credential"      // the current owner
+	nextFile       = "credential.next" // the new owner during a re-key
+	oldFile        = "credential.old"  // the previous owner, until it is closed
 	writtenFile    = "credential.tmp"  // one that is being written
 	chunksDir      = "chunks"
 )
 
-// lockPatience is how long one process waits for another that holds a lock.
-// Locks of the directory are held for a few writes of small files.
-const lockPatience = 5 * time.Second
+// lockTimeout bounds the wait for another process's lock. Holders only write a
+// few small files.
+const lockTimeout = 5 * time.Second
 
 // Errors of a device's directory.
 var (
@@ -36,20 +36,19 @@ var (
 	ErrMode  = errors.New("others than its user can read the credential")
 )
 
-// place is a device's directory: where the credentials are, and who may change
-// them. Immutable.
-type place string
+// directory is the path of a device. Its methods manage the credential files.
+type directory string
 
-func (p place) path(name string) string { return filepath.Join(string(p), name) }
+func (p directory) path(name string) string { return filepath.Join(string(p), name) }
 
-// lock keeps other processes, and other goroutines of this one, from changing
-// the credentials. The error is ErrBusy when that takes too long.
-func (p place) lock() (unlock func(), err error) {
-	return lockPath(string(p), syscall.LOCK_EX, lockPatience)
+// lock excludes other processes and goroutines from changing the credentials.
+// It returns ErrBusy after lockTimeout.
+func (p directory) lock() (unlock func(), err error) {
+	return lockPath(string(p), syscall.LOCK_EX, lockTimeout)
 }
 
-// lockPath locks a file or directory in a way that ends with the process
-// (flock(2)), and that different openings of one process exclude too.
+// lockPath locks a file or directory with flock(2). The lock ends with the
+// process, and also excludes other callers in the same process.
 func lockPath(path string, how int, patience time.Duration) (unlock func(), err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -72,16 +71,15 @@ func lockPath(path string, how int, patience time.Duration) (unlock func(), err 
 	return nil, fmt.Errorf("locking %q: %w", path, err)
 }
 
-// has tells whether a file is there.
-func (p place) has(name string) bool {
+func (p directory) has(name string) bool {
 	_, err := os.Lstat(p.path(name))
 	return err == nil
 }
 
-// read returns the credential in a file, nil and "" when there is no such
-// file. One that others can read is refused: it is as good as published. The
-// errors never hold the credential.
-func (p place) read(name string) (*synccrypt.Identity, string, error) {
+// read returns the credential in a file, or nil and "" if the file does not
+// exist. It refuses a file that other users can read. Errors never contain the
+// credential.
+func (p directory) read(name string) (*synccrypt.Identity, string, error) {
 	path := p.path(name)
 	info, err := os.Stat(path)
 	switch {
@@ -104,10 +102,9 @@ func (p place) read(name string) (*synccrypt.Identity, string, error) {
 	return id, text, nil
 }
 
-// write makes a file of a credential, one line, and brings it to the medium
-// under its name whole or not at all. It replaces one that is there. The
-// caller holds the lock.
-func (p place) write(name, credential string) error {
+// write stores a credential atomically and durably, replacing any existing
+// file. The caller holds the lock.
+func (p directory) write(name, credential string) error {
 	err := writeSynced(p.path(writtenFile), []byte(credential+"\n"))
 	if err != nil {
 		_ = os.Remove(p.path(writtenFile))
@@ -116,16 +113,16 @@ func (p place) write(name, credential string) error {
 	return p.rename(writtenFile, name)
 }
 
-// rename gives a file another name, durably.
-func (p place) rename(from, to string) error {
+// rename renames a file durably.
+func (p directory) rename(from, to string) error {
 	if err := os.Rename(p.path(from), p.path(to)); err != nil {
 		return err
 	}
 	return sqldb.SyncFile(string(p))
 }
 
-// remove takes a file away, durably; one that is not there is no error.
-func (p place) remove(name string) error {
+// remove deletes a file durably, if it exists.
+func (p directory) remove(name string) error {
 	if !p.has(name) {
 		return nil
 	}
@@ -135,8 +132,7 @@ func (p place) remove(name string) error {
 	return sqldb.SyncFile(string(p))
 }
 
-// writeSynced writes a new file for its user only and brings its bytes to the
-// medium. What a cut attempt left under the name is replaced.
+// writeSynced creates or overwrites a private file and syncs it.
 func writeSynced(path string, data []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
@@ -146,17 +142,17 @@ func writeSynced(path string, data []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-// settle finishes or undoes a change of owner that a crash cut (D39), and
-// returns the identity of the owner whose data the database holds. The
-// database decides: the change is done when its transaction is.
+// settle completes or undoes an interrupted change of owner (D39), and returns
+// the identity of the database's owner. The change counts as done if its
+// transaction committed.
 //
 //	before: credential, credential.next     the transaction was not committed
 //	after:  credential, credential.next     no file was renamed
 //	after:  credential.old, credential.next one was
 //
-// The caller holds the lock. Called twice it changes nothing more.
-func (p place) settle(owner string) (*synccrypt.Identity, error) {
-	_ = os.Remove(p.path(writtenFile)) // cut while it was written
+// The caller holds the lock. settle is idempotent.
+func (p directory) settle(owner string) (*synccrypt.Identity, error) {
+	_ = os.Remove(p.path(writtenFile)) // left by a crash
 	current, _, err := p.read(credentialFile)
 	if err != nil {
 		return nil, err

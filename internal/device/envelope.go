@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// openAlone is the number of envelopes below which one goroutine opens them
-	// all: starting more costs what opening some ten envelopes does.
+	// openAlone is the page size below which one goroutine opens all envelopes.
+	// Starting more costs as much as opening about ten.
 	openAlone = 64
 	// openRun is how many envelopes a goroutine takes at a time.
 	openRun = 16
 )
 
-// opened is one envelope of a page: an event, or why it is none.
+// opened is an envelope's event, or the reason why it was rejected.
 type opened struct {
 	event  devicestore.Event
 	reason string // "" for an event
@@ -67,7 +67,6 @@ func (d *Device) openPage(id *synccrypt.Identity, p page, now time.Time) (events
 	return events, refused
 }
 
-// open opens one envelope.
 func (d *Device) open(id *synccrypt.Identity, envelope []byte, now time.Time) opened {
 	p, h, plain, err := id.OpenPayload(envelope)
 	o := opened{id: h.EventID}
@@ -108,17 +107,15 @@ func (d *Device) open(id *synccrypt.Identity, envelope []byte, now time.Time) op
 	return o
 }
 
-// named returns the event id that an envelope which was refused gives itself,
-// for people to look for. Nothing vouches for it.
+// named returns the unauthenticated event id of a rejected envelope.
 func named(envelope []byte) string {
 	var e struct {
 		EventID string `json:"eventId"`
 	}
-	_ = json.Unmarshal(envelope, &e) // what cannot be read has no name
+	_ = json.Unmarshal(envelope, &e) // unreadable JSON has no id
 	return e.EventID
 }
 
-// event is a payload that can be applied.
 func event(p synccrypt.Payload) devicestore.Event {
 	return devicestore.Event{
 		ID: p.HLC, Key: devicestore.Key{Table: p.Table, ID: p.ID},
@@ -126,9 +123,8 @@ func event(p synccrypt.Payload) devicestore.Event {
 	}
 }
 
-// upgraded reads a payload of a newer version than the codec's as one of this
-// device's version, which has the same form (D14). ok is false when it is newer
-// still, or of another form.
+// upgraded decodes a payload whose schema version is above 1 (D14). It reports
+// false if the version is above the device's, or the form is unknown.
 func (d *Device) upgraded(p synccrypt.Payload, plain []byte) (synccrypt.Payload, bool) {
 	if p.SchemaVersion <= 1 || !d.readable(p.SchemaVersion) {
 		return p, false
@@ -159,9 +155,8 @@ func wholeRow(p synccrypt.Payload, plain []byte) (synccrypt.Payload, bool) {
 	return p, true
 }
 
-// reopen decodes the plain text of a deferred event that is due. One that is
-// authentic and still of an unknown form stays deferred, for the version after
-// this one (D32).
+// reopen decodes a deferred event that is due. If its form is still unknown, it
+// stays deferred until an upgrade (D32).
 func (d *Device) reopen(plain []byte) (devicestore.Event, error) {
 	p, err := synccrypt.DecodePayload(plain)
 	if errors.Is(err, synccrypt.ErrUnknown) {
@@ -188,7 +183,6 @@ func (d *Device) applyDue() (rows int, err error) {
 	return d.store.ApplyDue(d.o.Now(), version, d.reopen)
 }
 
-// seal makes the envelope of a payload as this device sends it.
 func (d *Device) seal(id *synccrypt.Identity, row devicestore.Row) ([]byte, error) {
 	p := synccrypt.Payload{
 		SchemaVersion: row.Schema, Table: row.Table, ID: row.ID, Deleted: row.Deleted, HLC: row.HLC,

@@ -13,29 +13,29 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// ErrDeviceName tells that a device cannot have this name (D12).
+// ErrDeviceName reports an invalid device name (D12).
 var ErrDeviceName = errors.New("a device's name is 1 to 64 of a-z, 0-9 and -")
 
-// Create makes a device in dir, which is made when it is not there, and opens
-// it. The credential is a phrase or a native key (D2, D3) of any spelling that
-// D5 allows. The name is how the owner's other devices know this one (D15);
-// devices may share it, and "" draws one.
+// Create creates and opens a device in dir, creating the directory if
+// necessary. The credential is a phrase or a native key (D2, D3), in any
+// spelling that D5 allows. Other devices see the name (D15). It need not be
+// unique, and "" picks a random one.
 //
-// A wrong credential or name creates nothing, not even the directory (hard
-// case 13). The error is fs.ErrExist when there is a device in dir already. A
-// Create that a crash has cut may be repeated with the same credential.
+// An invalid credential or name creates nothing, not even the directory (hard
+// case 13). The error is fs.ErrExist if dir already holds a device. After a
+// crash, Create may be repeated with the same credential.
 func Create(dir, credential, name string, o Options) (*Device, error) {
 	id, text, err := synccrypt.ParseCredential(credential)
 	if err != nil {
 		return nil, err
 	}
 	if name == "" {
-		name = drawName()
+		name = randomName()
 	}
 	if !synccrypt.ValidDeviceID(name) {
 		return nil, ErrDeviceName
 	}
-	p := place(dir)
+	p := directory(dir)
 	if err := sqldb.MakeDir(dir); err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func Create(dir, credential, name string, o Options) (*Device, error) {
 		return nil, err
 	}
 	defer unlock()
-	wrote, err := p.takeVacant(text)
+	wrote, err := p.claimEmpty(text)
 	if err == nil {
 		err = p.makeChunks()
 	}
@@ -54,51 +54,50 @@ func Create(dir, credential, name string, o Options) (*Device, error) {
 	s, err := devicestore.Create(p.path(databaseFile), id.OwnerID, name, storeOptions(o))
 	if err != nil {
 		if wrote {
-			_ = p.remove(credentialFile) // so that another credential will do next time
+			_ = p.remove(credentialFile) // so that a retry may use another credential
 		}
 		return nil, fmt.Errorf("creating the device's database: %w", err)
 	}
 	return identified(newDevice(dir, s, id, p.loader(s), o))
 }
 
-// takeVacant puts the credential into a directory without a device, and
-// returns fs.ErrExist when there is one, or a part of one that is not what a cut
-// Create left: the same credential, and a database without anything in it. wrote
-// is false when the credential was there.
-func (p place) takeVacant(credential string) (wrote bool, err error) {
+// claimEmpty writes the credential into a directory without a device. It
+// accepts the remains of an interrupted Create with the same credential, and
+// returns fs.ErrExist for anything else. wrote is false if the credential
+// already existed.
+func (p directory) claimEmpty(credential string) (wrote bool, err error) {
 	if p.has(nextFile) || p.has(oldFile) || sqldb.Size(p.path(databaseFile)) > 0 && !p.has(credentialFile) {
 		return false, fmt.Errorf("there is a device in %q already: %w", string(p), fs.ErrExist)
 	}
 	if !p.has(credentialFile) {
 		return true, p.write(credentialFile, credential)
 	}
-	// If this one is the same, the store tells a device from a cut creation.
+	// If the credentials match, the store decides whether the creation was
+	// completed.
 	if _, there, err := p.read(credentialFile); err != nil || there != credential {
 		return false, fmt.Errorf("there is a device with another credential in %q already: %w", string(p), fs.ErrExist)
 	}
 	return false, nil
 }
 
-// makeChunks makes the directory of the chunks.
-func (p place) makeChunks() error {
+func (p directory) makeChunks() error {
 	return sqldb.MakeDir(p.path(chunksDir))
 }
 
-// drawName returns a random name for a device: 48 bits tell an owner's devices
-// apart.
-func drawName() string {
+// randomName uses 48 bits, enough to tell one owner's devices apart.
+func randomName() string {
 	b := make([]byte, 6)
 	_, _ = rand.Read(b) // never fails
 	return "d-" + hex.EncodeToString(b)
 }
 
-// Open opens the device in dir. A re-key that a crash has cut is finished or
-// undone first (D39). The error is fs.ErrNotExist when there is no device,
-// ErrMode when others can read its credential, ErrOwner when it is not the
-// database's, ErrBusy when another process is changing it, and those of
-// devicestore.Open. Any number of processes may have one device open.
+// Open opens the device in dir, after completing or undoing an interrupted
+// re-key (D39). Several processes may open one device. Errors: fs.ErrNotExist,
+// ErrMode if others can read the credential, ErrOwner if it does not match the
+// database, ErrBusy if another process is changing it, and those of
+// devicestore.Open.
 func Open(dir string, o Options) (*Device, error) {
-	p := place(dir)
+	p := directory(dir)
 	if _, err := os.Stat(p.path(databaseFile)); err != nil {
 		if errors.Is(err, fs.ErrNotExist) && p.has(credentialFile) {
 			return nil, fmt.Errorf("the device in %q has a credential and no database, as a creation that was cut leaves it: %w", dir, fs.ErrNotExist)
@@ -140,36 +139,34 @@ func (d *Device) warnCopied() {
 		"its name, rows and unsent edits are kept")
 }
 
-// storeOptions are those of the options that are the store's.
 func storeOptions(o Options) devicestore.Options {
 	return devicestore.Options{SeenMax: o.SeenMax, DeferredMax: o.DeferredMax}
 }
 
-// Close ends the device: its connections and its database. Nothing else may be
-// under way.
+// Close closes the connections and the database. No other call may be running.
 func (d *Device) Close() error {
 	d.closeConnections()
 	return d.store.Close()
 }
 
-// OwnerID returns whose data the device holds (D2, D3), as far as this process
-// has seen: another one may have re-keyed it.
+// OwnerID returns the owner (D2, D3) as this process last saw it. Another
+// process may have re-keyed the device since.
 func (d *Device) OwnerID() string { return d.id.Load().OwnerID }
 
 // DeviceID returns the device's name. Status has its installation id (D15).
 func (d *Device) DeviceID() string { return d.store.Device() }
 
-func (d *Device) place() place { return place(d.dir) }
+func (d *Device) directory() directory { return directory(d.dir) }
 
-// loader returns how the credential is read again when another process has
-// re-keyed the device. The owner that the caller saw does not count: it may
-// have changed before the lock was had.
-func (p place) loader(s *devicestore.Store) func(string) (*synccrypt.Identity, error) {
+// loader returns a function that rereads the credential after a re-key in
+// another process. It ignores the caller's owner, which may change before the
+// lock is taken.
+func (p directory) loader(s *devicestore.Store) func(string) (*synccrypt.Identity, error) {
 	return func(string) (*synccrypt.Identity, error) { return p.settleStore(s) }
 }
 
-// settleStore is settle under the lock, for the owner that the database names.
-func (p place) settleStore(s *devicestore.Store) (*synccrypt.Identity, error) {
+// settleStore takes the lock and calls settle with the database's owner.
+func (p directory) settleStore(s *devicestore.Store) (*synccrypt.Identity, error) {
 	unlock, err := p.lock()
 	if err != nil {
 		return nil, err
