@@ -14,10 +14,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // Limits on the size of responses and the time until they begin. maxPageBytes
@@ -132,21 +132,8 @@ func (r *remote) refusal(resp *http.Response) *Refusal {
 	return f
 }
 
-// printable returns up to 200 bytes of a text for people, without any character
-// that could move a terminal's cursor.
-func printable(text string) string {
-	var b strings.Builder
-	for _, c := range text {
-		if b.Len() >= 200-utf8.UTFMax {
-			break
-		}
-		if !strconv.IsPrint(c) {
-			c = '?'
-		}
-		b.WriteRune(c)
-	}
-	return b.String()
-}
+// printable makes a relay's text safe and short enough for a message.
+func printable(text string) string { return termsafe.Printable(text, 196) }
 
 func decode(body []byte, into any) error {
 	if err := json.Unmarshal(body, into); err != nil {
