@@ -17,8 +17,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/config"
 )
 
-// flagReposHex is a flag of firehose publish.
-const flagReposHex = "hex"
+// flagFirehoseHex is a flag of firehose publish.
+const flagFirehoseHex = "hex"
 
 const firehosePublishHelp = `Publishes the frames of a file, or of standard input, in their order. The relay
 gives each a number, which is printed, one a line:
@@ -68,7 +68,7 @@ func (a *app) firehosePublishCommand() *cli.Command {
 				Name: flagTokenFile, Usage: "`FILE` whose first token is sent, in place of " + config.EnvPublishToken,
 				DefaultText: "none",
 			},
-			&cli.BoolFlag{Name: flagReposHex, Usage: "read hexadecimal, one frame a line"},
+			&cli.BoolFlag{Name: flagFirehoseHex, Usage: "read hexadecimal, one frame a line"},
 		},
 		Action: a.runFirehosePublish,
 	}
@@ -93,7 +93,7 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	ctx, stop, release := catchEmitSignals(ctx)
 	defer release()
 	frames := func(r io.Reader) firehoseclient.Frames {
-		if cmd.Bool(flagReposHex) {
+		if cmd.Bool(flagFirehoseHex) {
 			return firehoseclient.NewLines(r)
 		}
 		return firehoseclient.NewSplitter(r)

@@ -21,12 +21,12 @@ import (
 
 // Flags of firehose tail.
 const (
-	flagReposCursor     = "cursor"
-	flagReposCursorFile = "cursor-file"
-	flagReposExclude    = "exclude"
-	flagReposJSON       = "json"
-	flagReposRaw        = "raw"
-	flagReposCount      = "count"
+	flagFirehoseCursor     = "cursor"
+	flagFirehoseCursorFile = "cursor-file"
+	flagFirehoseExclude    = "exclude"
+	flagFirehoseJSON       = "json"
+	flagFirehoseRaw        = "raw"
+	flagFirehoseCount      = "count"
 )
 
 const firehoseTailHelp = `Prints the frames of a repository event stream, one line a frame, as they come:
@@ -78,12 +78,12 @@ func (a *app) firehoseTailCommand() *cli.Command {
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
-			&cli.StringFlag{Name: flagReposCursor, Usage: "begin after this `NUMBER`; 0 is with everything held", DefaultText: "what is new"},
-			&cli.StringFlag{Name: flagReposCursorFile, Usage: "`FILE` that keeps the number from one run to the next", DefaultText: "none"},
-			&cli.StringSliceFlag{Name: flagReposExclude, Usage: "leave out `KINDS`: commit, sync, identity, account; may be repeated"},
-			&cli.BoolFlag{Name: flagReposJSON, Usage: "print JSON, one line a frame"},
-			&cli.BoolFlag{Name: flagReposRaw, Usage: "write the frames as they are"},
-			&cli.Int64Flag{Name: flagReposCount, Usage: "end after `N` frames with a number", DefaultText: "never"},
+			&cli.StringFlag{Name: flagFirehoseCursor, Usage: "begin after this `NUMBER`; 0 is with everything held", DefaultText: "what is new"},
+			&cli.StringFlag{Name: flagFirehoseCursorFile, Usage: "`FILE` that keeps the number from one run to the next", DefaultText: "none"},
+			&cli.StringSliceFlag{Name: flagFirehoseExclude, Usage: "leave out `KINDS`: commit, sync, identity, account; may be repeated"},
+			&cli.BoolFlag{Name: flagFirehoseJSON, Usage: "print JSON, one line a frame"},
+			&cli.BoolFlag{Name: flagFirehoseRaw, Usage: "write the frames as they are"},
+			&cli.Int64Flag{Name: flagFirehoseCount, Usage: "end after `N` frames with a number", DefaultText: "never"},
 		},
 		Action: a.runFirehoseTail,
 	}
@@ -117,36 +117,36 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, err
 	usage := func(format string, args ...any) (firehoseclient.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf(format, args...)}
 	}
-	for _, name := range []string{flagReposCursor, flagReposCursorFile} {
+	for _, name := range []string{flagFirehoseCursor, flagFirehoseCursorFile} {
 		if cmd.IsSet(name) && cmd.String(name) == "" {
 			return usage("--%s is empty", name)
 		}
 	}
-	o.CursorFile = cmd.String(flagReposCursorFile)
+	o.CursorFile = cmd.String(flagFirehoseCursorFile)
 	var err error
-	if text := cmd.String(flagReposCursor); text != "" {
+	if text := cmd.String(flagFirehoseCursor); text != "" {
 		if o.Cursor, err = firehoseclient.ParseCursor(text); err != nil {
-			return usage("--%s: %w, got %q", flagReposCursor, err, text)
+			return usage("--%s: %w, got %q", flagFirehoseCursor, err, text)
 		}
 		o.HasCursor = true
 	}
 	kinds := []string{"commit", "sync", "identity", "account"}
-	for _, kind := range cmd.StringSlice(flagReposExclude) {
+	for _, kind := range cmd.StringSlice(flagFirehoseExclude) {
 		if !slices.Contains(kinds, kind) {
-			return usage("--%s: %q is none of %s", flagReposExclude, kind, strings.Join(kinds, ", "))
+			return usage("--%s: %q is none of %s", flagFirehoseExclude, kind, strings.Join(kinds, ", "))
 		}
 		if !slices.Contains(o.Exclude, kind) {
 			o.Exclude = append(o.Exclude, kind)
 		}
 	}
-	if o.Count = cmd.Int64(flagReposCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagReposCount) {
-		return usage("--%s is at least 1", flagReposCount)
+	if o.Count = cmd.Int64(flagFirehoseCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagFirehoseCount) {
+		return usage("--%s is at least 1", flagFirehoseCount)
 	}
-	if cmd.Bool(flagReposJSON) && cmd.Bool(flagReposRaw) {
-		return usage("--%s or --%s", flagReposJSON, flagReposRaw)
+	if cmd.Bool(flagFirehoseJSON) && cmd.Bool(flagFirehoseRaw) {
+		return usage("--%s or --%s", flagFirehoseJSON, flagFirehoseRaw)
 	}
-	if cmd.Bool(flagReposRaw) && terminal(a.stdout) != nil {
-		return usage("--%s is not for a terminal", flagReposRaw)
+	if cmd.Bool(flagFirehoseRaw) && terminal(a.stdout) != nil {
+		return usage("--%s is not for a terminal", flagFirehoseRaw)
 	}
 	if o.Relay, err = a.firehoseRelay(cmd, ""); err != nil {
 		return o, err
@@ -172,9 +172,9 @@ type frameSink struct {
 func (a *app) frameSink(cmd *cli.Command) *frameSink {
 	s := &frameSink{out: bufio.NewWriterSize(a.stdout, 64<<10), err: a.stderr, resize: func() {}}
 	switch {
-	case cmd.Bool(flagReposRaw):
+	case cmd.Bool(flagFirehoseRaw):
 		s.print = rawFrame
-	case cmd.Bool(flagReposJSON):
+	case cmd.Bool(flagFirehoseJSON):
 		s.print = jsonFrames()
 	default:
 		look := a.look(true)

@@ -34,7 +34,7 @@ func TestCommandsNameADroppedUpgrade(t *testing.T) {
 	f((*app).emitCommand, "--ws", file)
 	f((*app).controlCommand, "pause", "--session", "s")
 	f((*app).demoCommand)
-	f((*app).agentCommand, "tail")
-	f((*app).agentCommand, "emit", file)
+	f((*app).aepwsCommand, "tail")
+	f((*app).aepwsCommand, "emit", file)
 	f((*app).firehoseCommand, "tail")
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
-const agentEmitHelp = `Publishes the events of a file, or of standard input, one JSON object a line:
+const aepwsEmitHelp = `Publishes the events of a file, or of standard input, one JSON object a line:
 
    sluice agent emit events.ndjson
    echo '{"type":"task.progress","payload":{"percent":5}}' | sluice agent emit -
@@ -45,41 +45,41 @@ best_effort; 1 failed; 3 some lines were refused and all others are in; 78 the
 command line is wrong. A relay that is not there, or full (503), is tried again for
 ever.`
 
-// agentEmitCommand publishes lines.
-func (a *app) agentEmitCommand() *cli.Command {
+// aepwsEmitCommand publishes lines.
+func (a *app) aepwsEmitCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "emit",
 		Usage:           "publish events, one JSON object a line",
 		ArgsUsage:       "FILE|-",
-		Description:     agentEmitHelp,
+		Description:     aepwsEmitHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
-			agentFlags(),
-			&cli.StringFlag{Name: flagAgentSource, Usage: "`SOURCE` of lines without one", Value: aepwsclient.DefaultSource},
+			aepwsFlags(),
+			&cli.StringFlag{Name: flagAEPWSSource, Usage: "`SOURCE` of lines without one", Value: aepwsclient.DefaultSource},
 			&cli.StringFlag{
-				Name: flagAgentMode, Usage: "`MODE` of lines without a delivery: best_effort, at_least_once or replayable",
+				Name: flagAEPWSMode, Usage: "`MODE` of lines without a delivery: best_effort, at_least_once or replayable",
 				DefaultText: "none",
 			},
 		),
-		Action: a.runAgentEmit,
+		Action: a.runAEPWSEmit,
 	}
 }
 
-// runAgentEmit publishes one input.
-func (a *app) runAgentEmit(ctx context.Context, cmd *cli.Command) error {
+// runAEPWSEmit publishes one input.
+func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 	if cmd.Args().Len() != 1 {
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one file, or - for standard input", cmd.FullName())}
 	}
-	peer, err := a.agentPeer(cmd)
+	peer, err := a.aepwsPeer(cmd)
 	if err != nil {
 		return err
 	}
-	if err := notEmpty(cmd, flagAgentSource); err != nil {
+	if err := notEmpty(cmd, flagAEPWSSource); err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	o := aepwsclient.PublishOptions{Peer: peer, Source: cmd.String(flagAgentSource)}
-	if o.Mode, err = agentMode(cmd); err != nil {
+	o := aepwsclient.PublishOptions{Peer: peer, Source: cmd.String(flagAEPWSSource)}
+	if o.Mode, err = aepwsMode(cmd); err != nil {
 		return err
 	}
 	name, input := "stdin", cmd.Root().Reader
@@ -108,7 +108,7 @@ func (a *app) runAgentEmit(ctx context.Context, cmd *cli.Command) error {
 	case errors.Is(err, aepwsclient.ErrInput):
 		return fmt.Errorf("agent emit %s: %s", name, render.Escape(err.Error()))
 	case err != nil:
-		return agentError(cmd, "agent emit "+name, err)
+		return aepwsError(cmd, "agent emit "+name, err)
 	case stats.Refused > 0:
 		return cli.Exit("", exitRefused)
 	}

@@ -11,7 +11,7 @@ import (
 
 // What emit reads and tail prints: lines, JSON, cursors, filters, with the
 // status of each.
-func TestAgent(t *testing.T) {
+func TestAEPWS(t *testing.T) {
 	p := startProcess(t, "", "SLUICE_SURFACES=aepws", "AEPWS_TOKEN="+secret, "SLUICE_DATA="+t.TempDir())
 	env := []string{"SLUICE_URL=ws://" + p.addr, "AEPWS_TOKEN=" + secret}
 	f := func(name string, code int, stdout, stderr, stdin string, args ...string) {
@@ -47,7 +47,7 @@ func TestAgent(t *testing.T) {
 }
 
 // A reader of the pipe that has seen enough ends tail with 0 and no word.
-func TestAgentTailBrokenPipe(t *testing.T) {
+func TestAEPWSTailBrokenPipe(t *testing.T) {
 	p := startProcess(t, "", "SLUICE_SURFACES=aepws", "SLUICE_DATA="+t.TempDir())
 	env := []string{"SLUICE_URL=ws://" + p.addr, "AEPWS_TOKEN="}
 	cmd, stderr := sluiceProcess(t, env, "agent", "tail", "--cursor", "start:0")

@@ -18,11 +18,11 @@ import (
 // agentOf runs a command of agent.
 func agentOf(t *testing.T, stdin string, env []string, args ...string) outcome {
 	t.Helper()
-	return runClient(t, strings.NewReader(stdin), env, func(a *app) *cli.Command { return a.agentCommand() }, append([]string{"agent"}, args...)...)
+	return runClient(t, strings.NewReader(stdin), env, func(a *app) *cli.Command { return a.aepwsCommand() }, append([]string{"agent"}, args...)...)
 }
 
 // Command lines that cannot be are refused before anything is asked.
-func TestAgentUsage(t *testing.T) {
+func TestAEPWSUsage(t *testing.T) {
 	f := func(stderr string, env []string, args ...string) {
 		t.Helper()
 		o := agentOf(t, "", env, args...)
@@ -56,7 +56,7 @@ func TestAgentUsage(t *testing.T) {
 
 // B7: what a relay answers before the upgrade, and what to do about it. The
 // token goes in a header.
-func TestAgentRefused(t *testing.T) {
+func TestAEPWSRefused(t *testing.T) {
 	var authorization, path string
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		authorization, path = r.Header.Get("Authorization"), r.URL.String()
@@ -86,27 +86,27 @@ func TestAgentRefused(t *testing.T) {
 
 // With --json an event is printed as it was delivered, on one line; on a
 // terminal without what that would act on.
-func TestAgentJSON(t *testing.T) {
+func TestAEPWSJSON(t *testing.T) {
 	text := []byte("{\n\"payload\": 1.10,\"x\":\"\u202e\u009b\"}")
 	e := &aepwsclient.Event{Text: text}
-	if got := agentJSON(false)([]byte("_"), e); string(got) != "_{\"payload\":1.10,\"x\":\"\u202e\u009b\"}" {
+	if got := aepwsJSON(false)([]byte("_"), e); string(got) != "_{\"payload\":1.10,\"x\":\"\u202e\u009b\"}" {
 		t.Errorf("%q", got)
 	}
-	if got := agentJSON(true)([]byte("_"), e); string(got) != `_{"payload":1.10,"x":"\u202e\u009b"}` {
+	if got := aepwsJSON(true)([]byte("_"), e); string(got) != `_{"payload":1.10,"x":"\u202e\u009b"}` {
 		t.Errorf("terminal: %q", got)
 	}
 	one := bytes.ReplaceAll(text, []byte("\n"), nil)
-	if got := agentJSON(false)(nil, &aepwsclient.Event{Text: one}); !bytes.Equal(got, one) {
+	if got := aepwsJSON(false)(nil, &aepwsclient.Event{Text: one}); !bytes.Equal(got, one) {
 		t.Errorf("changed: %q", got)
 	}
 }
 
 // Without a token of its own the surface takes the relay's.
-func TestAgentTokenFallsBack(t *testing.T) {
+func TestAEPWSTokenFallsBack(t *testing.T) {
 	f := func(env map[string]string, want string) {
 		t.Helper()
 		a := &app{lookup: func(name string) (string, bool) { return env[name], true }}
-		if p, err := a.agentPeer(&cli.Command{}); err != nil || p.Relay.Token != want {
+		if p, err := a.aepwsPeer(&cli.Command{}); err != nil || p.Relay.Token != want {
 			t.Errorf("%q: %v, want the token %q", env, err, want)
 		}
 	}

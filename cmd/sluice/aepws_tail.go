@@ -19,20 +19,20 @@ import (
 
 // Flags of agent tail.
 const (
-	flagAgentType         = "type"
-	flagAgentSource       = "source"
-	flagAgentTarget       = "target"
-	flagAgentTopic        = "topic"
-	flagAgentSession      = "session"
-	flagAgentConversation = "conversation"
-	flagAgentTask         = "task"
-	flagAgentCursor       = "cursor"
-	flagAgentCursorFile   = "cursor-file"
-	flagAgentJSON         = "json"
-	flagAgentCount        = "count"
+	flagAEPWSType         = "type"
+	flagAEPWSSource       = "source"
+	flagAEPWSTarget       = "target"
+	flagAEPWSTopic        = "topic"
+	flagAEPWSSession      = "session"
+	flagAEPWSConversation = "conversation"
+	flagAEPWSTask         = "task"
+	flagAEPWSCursor       = "cursor"
+	flagAEPWSCursorFile   = "cursor-file"
+	flagAEPWSJSON         = "json"
+	flagAEPWSCount        = "count"
 )
 
-const agentTailHelp = `Prints the events of agents, one line an event, as they come:
+const aepwsTailHelp = `Prints the events of agents, one line an event, as they come:
 
    sluice agent tail
    sluice agent tail --type 'task.*' --type tool.call.failed --target planner
@@ -80,53 +80,53 @@ or failed, as by a filter that the relay rejects, or when another connection ope
 the same session; 78 the command line is wrong. A relay that is not there, or full
 (503), is tried again for ever.`
 
-// agentTailCommand follows a subscription.
-func (a *app) agentTailCommand() *cli.Command {
+// aepwsTailCommand follows a subscription.
+func (a *app) aepwsTailCommand() *cli.Command {
 	values := func(name, usage string) cli.Flag {
 		return &cli.StringSliceFlag{Name: name, Usage: usage + "; may be repeated"}
 	}
 	return &cli.Command{
 		Name:            "tail",
 		Usage:           "print events as they come",
-		Description:     agentTailHelp,
+		Description:     aepwsTailHelp,
 		HideHelpCommand: true,
 		// A name may hold commas.
 		DisableSliceFlagSeparator: true,
 		OnUsageError:              cmdline.OnUsageError,
 		Flags: append(
-			agentFlags(),
-			values(flagAgentType, "only types of this `PATTERN`"),
-			values(flagAgentSource, "only events from this `SOURCE`"),
-			values(flagAgentTarget, "only events to this `TARGET`"),
-			values(flagAgentTopic, "only events of this `TOPIC`"),
-			values(flagAgentSession, "only events of this `SESSION`"),
-			values(flagAgentConversation, "only events of this `CONVERSATION`"),
-			values(flagAgentTask, "only events of this `TASK`"),
+			aepwsFlags(),
+			values(flagAEPWSType, "only types of this `PATTERN`"),
+			values(flagAEPWSSource, "only events from this `SOURCE`"),
+			values(flagAEPWSTarget, "only events to this `TARGET`"),
+			values(flagAEPWSTopic, "only events of this `TOPIC`"),
+			values(flagAEPWSSession, "only events of this `SESSION`"),
+			values(flagAEPWSConversation, "only events of this `CONVERSATION`"),
+			values(flagAEPWSTask, "only events of this `TASK`"),
 			&cli.StringFlag{
-				Name: flagAgentMode, Usage: "`MODE` of delivery: best_effort, at_least_once or replayable",
+				Name: flagAEPWSMode, Usage: "`MODE` of delivery: best_effort, at_least_once or replayable",
 				DefaultText: "each event's own",
 			},
-			&cli.StringFlag{Name: flagAgentCursor, Usage: "begin after this `CURSOR`; start:0 is with everything held", DefaultText: "what is new"},
-			&cli.StringFlag{Name: flagAgentCursorFile, Usage: "`FILE` that keeps the cursor from one run to the next", DefaultText: "none"},
-			&cli.BoolFlag{Name: flagAgentJSON, Usage: "print the events as they are, one a line"},
-			&cli.Int64Flag{Name: flagAgentCount, Usage: "end after `N` events", DefaultText: "never"},
+			&cli.StringFlag{Name: flagAEPWSCursor, Usage: "begin after this `CURSOR`; start:0 is with everything held", DefaultText: "what is new"},
+			&cli.StringFlag{Name: flagAEPWSCursorFile, Usage: "`FILE` that keeps the cursor from one run to the next", DefaultText: "none"},
+			&cli.BoolFlag{Name: flagAEPWSJSON, Usage: "print the events as they are, one a line"},
+			&cli.Int64Flag{Name: flagAEPWSCount, Usage: "end after `N` events", DefaultText: "never"},
 		),
-		Action: a.runAgentTail,
+		Action: a.runAEPWSTail,
 	}
 }
 
-// runAgentTail follows a subscription until a signal, or the end of the count.
-func (a *app) runAgentTail(ctx context.Context, cmd *cli.Command) error {
+// runAEPWSTail follows a subscription until a signal, or the end of the count.
+func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
-	o, err := a.agentTailOptions(cmd)
+	o, err := a.aepwsTailOptions(cmd)
 	if err != nil {
 		return err
 	}
 	ctx, stop := a.untilSignal(ctx)
 	defer stop()
-	stats, err := aepwsclient.Follow(ctx, o, a.agentSink(cmd))
+	stats, err := aepwsclient.Follow(ctx, o, a.aepwsSink(cmd))
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
 		fmt.Fprintf(a.stderr, "sluice agent tail: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			stats.Gaps, stats.Dropped, stats.Malformed)
@@ -134,31 +134,31 @@ func (a *app) runAgentTail(ctx context.Context, cmd *cli.Command) error {
 	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
-	return agentError(cmd, "agent tail", err)
+	return aepwsError(cmd, "agent tail", err)
 }
 
-// agentTailOptions reads the flags. Any error is a cmdline.UsageError.
-func (a *app) agentTailOptions(cmd *cli.Command) (o aepwsclient.Options, err error) {
-	if o.Peer, err = a.agentPeer(cmd); err != nil {
+// aepwsTailOptions reads the flags. Any error is a cmdline.UsageError.
+func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err error) {
+	if o.Peer, err = a.aepwsPeer(cmd); err != nil {
 		return o, err
 	}
 	usage := func(format string, args ...any) (aepwsclient.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf(format, args...)}
 	}
-	if err := notEmpty(cmd, flagAgentCursor, flagAgentCursorFile); err != nil {
+	if err := notEmpty(cmd, flagAEPWSCursor, flagAEPWSCursorFile); err != nil {
 		return usage("%w", err)
 	}
 	for _, of := range []struct {
 		name string
 		to   *[]string
 	}{
-		{flagAgentType, &o.Filter.Types},
-		{flagAgentSource, &o.Filter.Sources},
-		{flagAgentTarget, &o.Filter.Targets},
-		{flagAgentTopic, &o.Filter.Topics},
-		{flagAgentSession, &o.Filter.Sessions},
-		{flagAgentConversation, &o.Filter.Conversations},
-		{flagAgentTask, &o.Filter.Tasks},
+		{flagAEPWSType, &o.Filter.Types},
+		{flagAEPWSSource, &o.Filter.Sources},
+		{flagAEPWSTarget, &o.Filter.Targets},
+		{flagAEPWSTopic, &o.Filter.Topics},
+		{flagAEPWSSession, &o.Filter.Sessions},
+		{flagAEPWSConversation, &o.Filter.Conversations},
+		{flagAEPWSTask, &o.Filter.Tasks},
 	} {
 		values := cmd.StringSlice(of.name)
 		if cmd.IsSet(of.name) && (len(values) == 0 || slices.Contains(values, "")) {
@@ -166,23 +166,23 @@ func (a *app) agentTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 		}
 		*of.to = values
 	}
-	if o.Filter.Mode, err = agentMode(cmd); err != nil {
+	if o.Filter.Mode, err = aepwsMode(cmd); err != nil {
 		return o, err
 	}
-	o.Cursor, o.CursorFile = cmd.String(flagAgentCursor), cmd.String(flagAgentCursorFile)
+	o.Cursor, o.CursorFile = cmd.String(flagAEPWSCursor), cmd.String(flagAEPWSCursorFile)
 	if o.Cursor != "" {
 		if err := aepwsclient.CheckCursor(o.Cursor); err != nil {
-			return usage("--%s: %w, got %q", flagAgentCursor, err, o.Cursor)
+			return usage("--%s: %w, got %q", flagAEPWSCursor, err, o.Cursor)
 		}
 	}
-	if o.Count = cmd.Int64(flagAgentCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagAgentCount) {
-		return usage("--%s is at least 1", flagAgentCount)
+	if o.Count = cmd.Int64(flagAEPWSCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagAEPWSCount) {
+		return usage("--%s is at least 1", flagAEPWSCount)
 	}
 	return o, nil
 }
 
-// agentSink prints events to standard output, notices to standard error.
-type agentSink struct {
+// aepwsSink prints events to standard output, notices to standard error.
+type aepwsSink struct {
 	out    *bufio.Writer
 	err    io.Writer
 	print  func(dst []byte, e *aepwsclient.Event) []byte
@@ -190,11 +190,11 @@ type agentSink struct {
 	line   []byte
 }
 
-func (a *app) agentSink(cmd *cli.Command) *agentSink {
-	s := &agentSink{out: bufio.NewWriterSize(a.stdout, 64<<10), err: a.stderr, resize: func() {}}
+func (a *app) aepwsSink(cmd *cli.Command) *aepwsSink {
+	s := &aepwsSink{out: bufio.NewWriterSize(a.stdout, 64<<10), err: a.stderr, resize: func() {}}
 	onTerminal := terminal(a.stdout) != nil
-	if cmd.Bool(flagAgentJSON) {
-		s.print = agentJSON(onTerminal)
+	if cmd.Bool(flagAEPWSJSON) {
+		s.print = aepwsJSON(onTerminal)
 		return s
 	}
 	look := a.look(true)
@@ -205,9 +205,9 @@ func (a *app) agentSink(cmd *cli.Command) *agentSink {
 	return s
 }
 
-// agentJSON returns a printer of events as they are, for a terminal with what it
+// aepwsJSON returns a printer of events as they are, for a terminal with what it
 // would act on spelled out.
-func agentJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
+func aepwsJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
 	return func(dst []byte, e *aepwsclient.Event) []byte {
 		if !onTerminal {
 			return printJSON(dst, e.Text)
@@ -217,7 +217,7 @@ func agentJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
 }
 
 // Event implements [aepwsclient.Sink].
-func (s *agentSink) Event(e *aepwsclient.Event) error {
+func (s *aepwsSink) Event(e *aepwsclient.Event) error {
 	s.line = append(s.print(s.line[:0], e), '\n')
 	_, err := s.out.Write(s.line)
 	if cap(s.line) > keptLineBytes {
@@ -228,13 +228,13 @@ func (s *agentSink) Event(e *aepwsclient.Event) error {
 
 // Notice implements [aepwsclient.Sink]. The events before it come first, so that on a
 // terminal it stands in its place; an error of theirs comes again.
-func (s *agentSink) Notice(n aepwsclient.Notice) {
+func (s *aepwsSink) Notice(n aepwsclient.Notice) {
 	_ = s.out.Flush()
 	fmt.Fprintf(s.err, "sluice agent tail: %s\n", n)
 }
 
 // Flush implements [aepwsclient.Sink].
-func (s *agentSink) Flush() error {
+func (s *aepwsSink) Flush() error {
 	s.resize()
 	return s.out.Flush()
 }

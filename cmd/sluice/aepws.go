@@ -15,21 +15,21 @@ import (
 )
 
 const (
-	// envAgentToken has the token of the surface.
-	envAgentToken = "AEPWS_TOKEN"
-	// defaultAgentURL is where a relay has the surface that was started without
+	// envAEPWSToken has the token of the surface.
+	envAEPWSToken = "AEPWS_TOKEN"
+	// defaultAEPWSURL is where a relay has the surface that was started without
 	// settings.
-	defaultAgentURL = "ws://127.0.0.1:8787" + aepwsclient.DefaultPath
+	defaultAEPWSURL = "ws://127.0.0.1:8787" + aepwsclient.DefaultPath
 )
 
 // Flags of both commands.
 const (
-	flagAgentTenant    = "tenant"
-	flagAgentSessionID = "session-id"
-	flagAgentMode      = "mode"
+	flagAEPWSTenant    = "tenant"
+	flagAEPWSSessionID = "session-id"
+	flagAEPWSMode      = "mode"
 )
 
-const agentHelp = `Follows and publishes the events of agents at a relay with the aepws surface: JSON
+const aepwsHelp = `Follows and publishes the events of agents at a relay with the aepws surface: JSON
 over a WebSocket with the subprotocol aep-0.1.
 
    sluice agent tail
@@ -38,15 +38,15 @@ over a WebSocket with the subprotocol aep-0.1.
 
 The commands "sluice tail" and "sluice emit" are for the relay's other surface.`
 
-// agentCommand follows and publishes over the aep-0.1 binding.
-func (a *app) agentCommand() *cli.Command {
+// aepwsCommand follows and publishes over the aep-0.1 binding.
+func (a *app) aepwsCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "agent",
 		Usage:           "follow and publish agents' events over a WebSocket (aep-0.1)",
-		Description:     agentHelp,
+		Description:     aepwsHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
-		Commands:        []*cli.Command{a.agentTailCommand(), a.agentEmitCommand()},
+		Commands:        []*cli.Command{a.aepwsTailCommand(), a.aepwsEmitCommand()},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {
 				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see %s --help", name, cmd.FullName())}
@@ -56,44 +56,44 @@ func (a *app) agentCommand() *cli.Command {
 	}
 }
 
-// agentFlags returns the flags that say which relay is spoken to, and as whom;
-// [app.agentPeer] reads them.
-func agentFlags() []cli.Flag {
+// aepwsFlags returns the flags that say which relay is spoken to, and as whom;
+// [app.aepwsPeer] reads them.
+func aepwsFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name: flagURL,
 			Usage: "the relay's address: ws, wss, http, https or unix:/path [" + envURL + "]; without a path it gets " +
 				aepwsclient.DefaultPath,
-			DefaultText: defaultAgentURL,
+			DefaultText: defaultAEPWSURL,
 		},
 		&cli.StringFlag{
-			Name: flagTokenFile, Usage: "`FILE` whose first token is sent, in place of " + envAgentToken,
+			Name: flagTokenFile, Usage: "`FILE` whose first token is sent, in place of " + envAEPWSToken,
 			DefaultText: "none",
 		},
-		&cli.StringFlag{Name: flagAgentTenant, Usage: "`TENANT` of the session", DefaultText: "none"},
+		&cli.StringFlag{Name: flagAEPWSTenant, Usage: "`TENANT` of the session", DefaultText: "none"},
 		&cli.StringFlag{
-			Name: flagAgentSessionID, Usage: "`ID` of the session; who opens one last has it",
+			Name: flagAEPWSSessionID, Usage: "`ID` of the session; who opens one last has it",
 			DefaultText: "the relay's choice",
 		},
 	}
 }
 
-// agentPeer returns what the flags of agentFlags and the environment say. Any
+// aepwsPeer returns what the flags of aepwsFlags and the environment say. Any
 // error is a cmdline.UsageError.
-func (a *app) agentPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
-	p := aepwsclient.Peer{SessionID: cmd.String(flagAgentSessionID), Tenant: cmd.String(flagAgentTenant)}
+func (a *app) aepwsPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
+	p := aepwsclient.Peer{SessionID: cmd.String(flagAEPWSSessionID), Tenant: cmd.String(flagAEPWSTenant)}
 	usage := func(err error) (aepwsclient.Peer, error) { return aepwsclient.Peer{}, cmdline.UsageError{Err: err} }
-	if err := notEmpty(cmd, flagAgentTenant, flagAgentSessionID, flagAgentMode); err != nil {
+	if err := notEmpty(cmd, flagAEPWSTenant, flagAEPWSSessionID, flagAEPWSMode); err != nil {
 		return usage(err)
 	}
 	if p.SessionID != "" && !aepws.ValidSessionID(p.SessionID) {
-		return usage(fmt.Errorf("--%s is 1 to 128 visible ASCII characters, got %q", flagAgentSessionID, p.SessionID))
+		return usage(fmt.Errorf("--%s is 1 to 128 visible ASCII characters, got %q", flagAEPWSSessionID, p.SessionID))
 	}
 	address := cmd.String(flagURL)
 	if !cmd.IsSet(flagURL) {
 		address = a.variable(envURL)
 	}
-	token, err := a.tokenFrom(cmd, envAgentToken, config.EnvToken, config.EnvTokenFile)
+	token, err := a.tokenFrom(cmd, envAEPWSToken, config.EnvToken, config.EnvTokenFile)
 	if err == nil {
 		p.Relay, err = aepwsclient.NewRelay(address, token)
 	}
@@ -114,25 +114,25 @@ func notEmpty(cmd *cli.Command, names ...string) error {
 	return nil
 }
 
-// agentModes are the values of --mode.
-var agentModes = []aepws.Mode{aepws.BestEffort, aepws.AtLeastOnce, aepws.Replayable}
+// aepwsModes are the values of --mode.
+var aepwsModes = []aepws.Mode{aepws.BestEffort, aepws.AtLeastOnce, aepws.Replayable}
 
-// agentMode returns the mode of the flag, ModeAbsent if it is not set.
-func agentMode(cmd *cli.Command) (aepws.Mode, error) {
-	name := cmd.String(flagAgentMode)
+// aepwsMode returns the mode of the flag, ModeAbsent if it is not set.
+func aepwsMode(cmd *cli.Command) (aepws.Mode, error) {
+	name := cmd.String(flagAEPWSMode)
 	if name == "" {
 		return aepws.ModeAbsent, nil
 	}
-	for _, m := range agentModes {
+	for _, m := range aepwsModes {
 		if m.String() == name {
 			return m, nil
 		}
 	}
-	return 0, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is none of %s, %s, %s", flagAgentMode, name, agentModes[0], agentModes[1], agentModes[2])}
+	return 0, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is none of %s, %s, %s", flagAEPWSMode, name, aepwsModes[0], aepwsModes[1], aepwsModes[2])}
 }
 
-// agentError is the error of a command, with what to do about it.
-func agentError(cmd *cli.Command, what string, err error) error {
+// aepwsError is the error of a command, with what to do about it.
+func aepwsError(cmd *cli.Command, what string, err error) error {
 	if r, ok := errors.AsType[*client.Refusal](err); ok && r.Status == 401 {
 		return fmt.Errorf("%s: %w; see --%s in %s --help", what, err, flagTokenFile, cmd.FullName())
 	}
