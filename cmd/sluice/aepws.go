@@ -131,8 +131,8 @@ func aepwsMode(cmd *cli.Command) (aepws.Mode, error) {
 	return 0, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is none of %s, %s, %s", flagAEPWSMode, name, aepwsModes[0], aepwsModes[1], aepwsModes[2])}
 }
 
-// aepwsError is the error of a command, with what to do about it.
-func aepwsError(cmd *cli.Command, what string, err error) error {
+// withTokenHint prefixes err with what. After a 401 it points to --token-file.
+func withTokenHint(cmd *cli.Command, what string, err error) error {
 	if r, ok := errors.AsType[*client.Refusal](err); ok && r.Status == 401 {
 		return fmt.Errorf("%s: %w; see --%s in %s --help", what, err, flagTokenFile, cmd.FullName())
 	}

@@ -108,7 +108,7 @@ func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 	case errors.Is(err, aepwsclient.ErrInput):
 		return fmt.Errorf("agent emit %s: %s", name, render.Escape(err.Error()))
 	case err != nil:
-		return aepwsError(cmd, "agent emit "+name, err)
+		return withTokenHint(cmd, "agent emit "+name, err)
 	case stats.Refused > 0:
 		return cli.Exit("", exitRefused)
 	}

@@ -1,11 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"syscall"
 
@@ -111,21 +109,12 @@ func (a *app) aepwsTailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagAEPWSJSON, Usage: "print the events as they are, one a line"},
 			&cli.Int64Flag{Name: flagAEPWSCount, Usage: "end after `N` events", DefaultText: "never"},
 		),
-		Action: a.runAEPWSTail,
+		Action: tailAction(a, a.aepwsTailOptions, a.runAEPWSTail),
 	}
 }
 
 // runAEPWSTail follows a subscription until a signal, or the end of the count.
-func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
-		return err
-	}
-	o, err := a.aepwsTailOptions(cmd)
-	if err != nil {
-		return err
-	}
-	ctx, stop := a.untilSignal(ctx)
-	defer stop()
+func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.Options) error {
 	stats, err := aepwsclient.Follow(ctx, o, a.aepwsSink(cmd))
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
 		fmt.Fprintf(a.stderr, "sluice agent tail: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
@@ -134,7 +123,7 @@ func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command) error {
 	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
-	return aepwsError(cmd, "agent tail", err)
+	return withTokenHint(cmd, "agent tail", err)
 }
 
 // aepwsTailOptions reads the flags. Any error is a cmdline.UsageError.
@@ -181,28 +170,14 @@ func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 	return o, nil
 }
 
-// aepwsSink prints events to standard output, notices to standard error.
-type aepwsSink struct {
-	out    *bufio.Writer
-	err    io.Writer
-	print  func(dst []byte, e *aepwsclient.Event) []byte
-	resize func() // between two bursts of lines, as a terminal may change
-	line   []byte
-}
-
-func (a *app) aepwsSink(cmd *cli.Command) *aepwsSink {
-	s := &aepwsSink{out: bufio.NewWriterSize(a.stdout, 64<<10), err: a.stderr, resize: func() {}}
-	onTerminal := terminal(a.stdout) != nil
+func (a *app) aepwsSink(cmd *cli.Command) aepwsclient.Sink {
+	o := newTailOutput[*aepwsclient.Event, aepwsclient.Notice](a, cmd, true)
+	line := func(dst []byte, e *aepwsclient.Event) []byte { return aepwsclient.Line(dst, e, o.look) }
 	if cmd.Bool(flagAEPWSJSON) {
-		s.print = aepwsJSON(onTerminal)
-		return s
+		line = aepwsJSON(o.onTerminal)
 	}
-	look := a.look(true)
-	s.print = func(dst []byte, e *aepwsclient.Event) []byte { return aepwsclient.Line(dst, e, look) }
-	if onTerminal {
-		s.resize = func() { look = a.look(true) }
-	}
-	return s
+	o.format = func(dst []byte, e *aepwsclient.Event) []byte { return append(line(dst, e), '\n') }
+	return o
 }
 
 // aepwsJSON returns a printer of events as they are, for a terminal with what it
@@ -214,27 +189,4 @@ func aepwsJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
 		}
 		return termsafe.AppendJSON(dst, printJSON(nil, e.Text))
 	}
-}
-
-// Event implements [aepwsclient.Sink].
-func (s *aepwsSink) Event(e *aepwsclient.Event) error {
-	s.line = append(s.print(s.line[:0], e), '\n')
-	_, err := s.out.Write(s.line)
-	if cap(s.line) > keptLineBytes {
-		s.line = nil
-	}
-	return err
-}
-
-// Notice implements [aepwsclient.Sink]. The events before it come first, so that on a
-// terminal it stands in its place; an error of theirs comes again.
-func (s *aepwsSink) Notice(n aepwsclient.Notice) {
-	_ = s.out.Flush()
-	fmt.Fprintf(s.err, "sluice agent tail: %s\n", n)
-}
-
-// Flush implements [aepwsclient.Sink].
-func (s *aepwsSink) Flush() error {
-	s.resize()
-	return s.out.Flush()
 }

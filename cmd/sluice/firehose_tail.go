@@ -1,11 +1,9 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"syscall"
@@ -85,21 +83,12 @@ func (a *app) firehoseTailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagFirehoseRaw, Usage: "write the frames as they are"},
 			&cli.Int64Flag{Name: flagFirehoseCount, Usage: "end after `N` frames with a number", DefaultText: "never"},
 		},
-		Action: a.runFirehoseTail,
+		Action: tailAction(a, a.firehoseTailOptions, a.runFirehoseTail),
 	}
 }
 
 // runFirehoseTail follows a stream until a signal, or the end of the count.
-func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
-		return err
-	}
-	o, err := a.firehoseTailOptions(cmd)
-	if err != nil {
-		return err
-	}
-	ctx, stop := a.untilSignal(ctx)
-	defer stop()
+func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehoseclient.Options) error {
 	stats, err := firehoseclient.Follow(ctx, o, a.frameSink(cmd))
 	if stats.Malformed+stats.NotRising > 0 {
 		fmt.Fprintf(a.stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
@@ -117,10 +106,8 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, err
 	usage := func(format string, args ...any) (firehoseclient.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf(format, args...)}
 	}
-	for _, name := range []string{flagFirehoseCursor, flagFirehoseCursorFile} {
-		if cmd.IsSet(name) && cmd.String(name) == "" {
-			return usage("--%s is empty", name)
-		}
+	if err := notEmpty(cmd, flagFirehoseCursor, flagFirehoseCursorFile); err != nil {
+		return usage("%w", err)
 	}
 	o.CursorFile = cmd.String(flagFirehoseCursorFile)
 	var err error
@@ -154,59 +141,56 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, err
 	return o, nil
 }
 
-// keptLineBytes is the longest line whose memory is kept for the next one.
-const keptLineBytes = 1 << 20
-
-// framePrinter appends what is printed of a frame, nothing for one that is not.
-type framePrinter func(dst, message []byte, f *firehose.Frame) []byte
-
-// frameSink prints frames to standard output, notices to standard error.
-type frameSink struct {
-	out    *bufio.Writer
-	err    io.Writer
-	print  framePrinter
-	resize func() // between two bursts of lines, as a terminal may change
-	line   []byte
+// scannedFrame is a message and its scanned fields, both borrowed.
+type scannedFrame struct {
+	message []byte
+	*firehose.Frame
 }
 
-func (a *app) frameSink(cmd *cli.Command) *frameSink {
-	s := &frameSink{out: bufio.NewWriterSize(a.stdout, 64<<10), err: a.stderr, resize: func() {}}
+// frameSink adapts tailOutput to [firehoseclient.Sink].
+type frameSink struct {
+	*tailOutput[scannedFrame, firehoseclient.Notice]
+}
+
+// Frame implements [firehoseclient.Sink].
+func (s frameSink) Frame(message []byte, f *firehose.Frame) error {
+	return s.Event(scannedFrame{message, f})
+}
+
+func (a *app) frameSink(cmd *cli.Command) frameSink {
+	o := newTailOutput[scannedFrame, firehoseclient.Notice](a, cmd, true)
 	switch {
 	case cmd.Bool(flagFirehoseRaw):
-		s.print = rawFrame
+		o.format = rawFrame
 	case cmd.Bool(flagFirehoseJSON):
-		s.print = jsonFrames()
+		o.format = jsonFrames()
 	default:
-		look := a.look(true)
-		s.print = func(dst, _ []byte, f *firehose.Frame) []byte {
+		o.format = func(dst []byte, f scannedFrame) []byte {
 			if kind := f.Kind(); kind == firehose.KindInfo || kind == firehose.KindError {
 				return dst
 			}
-			return append(firehoseclient.Line(dst, f, look), '\n')
-		}
-		if terminal(a.stdout) != nil {
-			s.resize = func() { look = a.look(true) }
+			return append(firehoseclient.Line(dst, f.Frame, o.look), '\n')
 		}
 	}
-	return s
+	return frameSink{o}
 }
 
 // rawFrame is a frame as it is, if another relay can publish it.
-func rawFrame(dst, message []byte, f *firehose.Frame) []byte {
+func rawFrame(dst []byte, f scannedFrame) []byte {
 	if f.Kind() > firehose.KindAccount {
 		return dst
 	}
-	return append(dst, message...)
+	return append(dst, f.message...)
 }
 
 // jsonFrames returns a printer of JSON. Every message that a scanner accepts
 // has such a form.
-func jsonFrames() framePrinter {
+func jsonFrames() func([]byte, scannedFrame) []byte {
 	var scanner firehose.Scanner
 	var text []byte
-	return func(dst, message []byte, _ *firehose.Frame) []byte {
+	return func(dst []byte, f scannedFrame) []byte {
 		var err error
-		if text, err = scanner.AppendJSON(text[:0], message); err != nil {
+		if text, err = scanner.AppendJSON(text[:0], f.message); err != nil {
 			return dst
 		}
 		dst = append(termsafe.AppendJSON(dst, text), '\n')
@@ -215,27 +199,4 @@ func jsonFrames() framePrinter {
 		}
 		return dst
 	}
-}
-
-// Frame implements [firehoseclient.Sink].
-func (s *frameSink) Frame(message []byte, f *firehose.Frame) error {
-	s.line = s.print(s.line[:0], message, f)
-	_, err := s.out.Write(s.line)
-	if cap(s.line) > keptLineBytes {
-		s.line = nil
-	}
-	return err
-}
-
-// Notice implements [firehoseclient.Sink]. The frames before it come first, so that on a
-// terminal it stands in its place; an error of theirs comes again.
-func (s *frameSink) Notice(n firehoseclient.Notice) {
-	_ = s.out.Flush()
-	fmt.Fprintf(s.err, "sluice firehose tail: %s\n", n)
-}
-
-// Flush implements [firehoseclient.Sink].
-func (s *frameSink) Flush() error {
-	s.resize()
-	return s.out.Flush()
 }

@@ -1,19 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"syscall"
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/follow"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
@@ -111,32 +107,20 @@ func (a *app) tailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagTailJSON, Usage: "print the events as they are, one a line"},
 			&cli.BoolFlag{Name: flagTailUTC, Usage: "print times in UTC, not in local time"},
 		),
-		Action: a.runTail,
+		Action: tailAction(a, a.tailOptions, a.runTail),
 	}
 }
 
 // runTail follows a relay until a signal, or the end of the replay.
-func (a *app) runTail(ctx context.Context, cmd *cli.Command) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
-		return err
-	}
-	o, err := a.tailOptions(cmd)
-	if err != nil {
-		return err
-	}
-	ctx, stop := a.untilSignal(ctx)
-	defer stop()
-	err = follow.Follow(ctx, o, a.tailSink(cmd))
-	refusal, refused := errors.AsType[*client.Refusal](err)
+func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) error {
+	err := follow.Follow(ctx, o, a.tailSink(cmd))
 	switch {
 	case err == nil, errors.Is(err, syscall.EPIPE) && !errors.Is(err, follow.ErrGaveUp):
 		return nil
 	case errors.Is(err, follow.ErrOptions):
 		return cmdline.UsageError{Err: fmt.Errorf("tail: %w", err)}
-	case refused && refusal.Status == 401:
-		return fmt.Errorf("tail: %w; see --%s in %s --help", err, flagTokenFile, cmd.FullName())
 	}
-	return fmt.Errorf("tail: %w", err)
+	return withTokenHint(cmd, "tail", err)
 }
 
 // tailOptions reads the flags. Any error is a cmdline.UsageError.
@@ -149,10 +133,8 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	if o.Relay, err = a.relay(cmd); err != nil {
 		return o, err
 	}
-	for _, name := range []string{flagTailFilter, flagTailState, flagTailCapture, flagTailSeverity} {
-		if cmd.IsSet(name) && cmd.String(name) == "" {
-			return o, cmdline.UsageError{Err: fmt.Errorf("--%s is empty", name)}
-		}
+	if err := notEmpty(cmd, flagTailFilter, flagTailState, flagTailCapture, flagTailSeverity); err != nil {
+		return o, cmdline.UsageError{Err: err}
 	}
 	for _, name := range []string{flagTailSession, flagTailAgent, flagTailType} {
 		if values := cmd.StringSlice(name); cmd.IsSet(name) && (len(values) == 0 || slices.Contains(values, "")) {
@@ -189,62 +171,13 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	return o, nil
 }
 
-// printer makes the text of an event ready to be printed.
-type printer func(dst, text []byte) []byte
-
-// tailSink prints events to standard output, notices to standard error.
-type tailSink struct {
-	out    *bufio.Writer
-	err    io.Writer
-	print  printer
-	resize func() // between two bursts of lines, as a terminal may change
-	line   []byte
-}
-
-func (a *app) tailSink(cmd *cli.Command) *tailSink {
-	s := &tailSink{out: bufio.NewWriterSize(a.stdout, 64<<10), err: a.stderr, print: printJSON, resize: func() {}}
+func (a *app) tailSink(cmd *cli.Command) follow.Sink {
+	o := newTailOutput[[]byte, follow.Notice](a, cmd, cmd.Bool(flagTailUTC))
+	o.format = func(dst, text []byte) []byte { return append(render.Line(dst, text, o.look), '\n') }
 	if cmd.Bool(flagTailJSON) {
-		return s
-	}
-	utc := cmd.Bool(flagTailUTC)
-	look := a.look(utc)
-	s.print = func(dst, text []byte) []byte { return render.Line(dst, text, look) }
-	if terminal(a.stdout) != nil {
-		s.resize = func() { look = a.look(utc) }
-	}
-	return s
-}
-
-// printJSON is an event as it is. A line break can only be between its tokens.
-func printJSON(dst, text []byte) []byte {
-	if bytes.ContainsAny(text, "\r\n") {
-		b := bytes.NewBuffer(dst)
-		if json.Compact(b, text) == nil {
-			return b.Bytes()
+		o.format = func(dst, text []byte) []byte {
+			return append(bytes.TrimSuffix(printJSON(dst, text), []byte("\n")), '\n')
 		}
 	}
-	return append(dst, text...)
-}
-
-// Event implements [follow.Sink].
-func (s *tailSink) Event(text []byte) error {
-	s.line = s.print(s.line[:0], text)
-	if n := len(s.line); n == 0 || s.line[n-1] != '\n' {
-		s.line = append(s.line, '\n')
-	}
-	_, err := s.out.Write(s.line)
-	return err
-}
-
-// Notice implements [follow.Sink]. The events before it come first, so that on
-// a terminal it stands in its place; an error of theirs comes again.
-func (s *tailSink) Notice(n follow.Notice) {
-	_ = s.out.Flush()
-	fmt.Fprintf(s.err, "sluice tail: %s\n", n)
-}
-
-// Flush implements [follow.Sink].
-func (s *tailSink) Flush() error {
-	s.resize()
-	return s.out.Flush()
+	return o
 }
