@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/urfave/cli/v3"
 
@@ -32,16 +33,17 @@ const (
 const aepwsHelp = `Follows and publishes the events of agents at a relay with the aepws surface: JSON
 over a WebSocket with the subprotocol aep-0.1.
 
-   sluice agent tail
-   sluice agent tail --type 'task.*' --target planner --cursor-file cursor
-   sluice agent emit events.ndjson
+   sluice aepws tail
+   sluice aepws tail --type 'task.*' --target planner --cursor-file cursor
+   sluice aepws emit events.ndjson
 
-The commands "sluice tail" and "sluice emit" are for the relay's other surface.`
+The commands "sluice tail" and "sluice emit" are for the relay's other surface.
+"sluice agent" is another name for "sluice aepws".`
 
 // aepwsCommand follows and publishes over the aep-0.1 binding.
 func (a *app) aepwsCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "agent",
+		Name:            "aepws",
 		Usage:           "follow and publish agents' events over a WebSocket (aep-0.1)",
 		Description:     aepwsHelp,
 		HideHelpCommand: true,
@@ -54,6 +56,19 @@ func (a *app) aepwsCommand() *cli.Command {
 			return cmdline.UsageError{Err: fmt.Errorf("say which command: tail or emit: see %s --help", cmd.FullName())}
 		},
 	}
+}
+
+// agentCommand is aepwsCommand under its other name. It is a hidden copy rather
+// than an alias, so that messages carry the name that the user typed.
+func (a *app) agentCommand() *cli.Command {
+	c := a.aepwsCommand()
+	c.Name, c.Hidden = "agent", true
+	return c
+}
+
+// commandName returns a command's full name without the program's.
+func commandName(cmd *cli.Command) string {
+	return strings.TrimPrefix(cmd.FullName(), cmd.Root().Name+" ")
 }
 
 // aepwsFlags returns the flags that say which relay is spoken to, and as whom;

@@ -16,8 +16,8 @@ import (
 
 const aepwsEmitHelp = `Publishes the events of a file, or of standard input, one JSON object a line:
 
-   sluice agent emit events.ndjson
-   echo '{"type":"task.progress","payload":{"percent":5}}' | sluice agent emit -
+   sluice aepws emit events.ndjson
+   echo '{"type":"task.progress","payload":{"percent":5}}' | sluice aepws emit -
 
 What a line leaves out is filled in: the version, an id, --source, the time, and
 delivery with --mode. A line must have a type and a payload.
@@ -87,7 +87,7 @@ func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 		name = render.Escape(file)
 		f, err := os.Open(file)
 		if err != nil {
-			return errors.New("agent emit: " + render.Escape(err.Error()))
+			return errors.New(commandName(cmd) + ": " + render.Escape(err.Error()))
 		}
 		defer func() { _ = f.Close() }() // only read from
 		input = f
@@ -96,19 +96,19 @@ func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 	defer release()
 	o.Stop = stop
 	o.Refused = func(line int64, reason string) { fmt.Fprintf(a.stderr, "%s:%d: %s\n", name, line, reason) }
-	o.Notice = func(n aepwsclient.Notice) { fmt.Fprintf(a.stderr, "sluice agent emit: %s\n", n) }
+	o.Notice = func(n aepwsclient.Notice) { fmt.Fprintf(a.stderr, "%s: %s\n", cmd.FullName(), n) }
 	begun := time.Now()
 	stats, err := aepwsclient.Publish(ctx, input, o)
 	took := max(time.Since(begun).Seconds(), 1e-3)
-	fmt.Fprintf(a.stderr, "sluice agent emit: %d events acknowledged, %d sent as best_effort, %d refused, %.2f s, %.0f events/s\n",
-		stats.Acknowledged, stats.BestEffort, stats.Refused, took, float64(stats.Acknowledged+stats.BestEffort)/took)
+	fmt.Fprintf(a.stderr, "%s: %d events acknowledged, %d sent as best_effort, %d refused, %.2f s, %.0f events/s\n",
+		cmd.FullName(), stats.Acknowledged, stats.BestEffort, stats.Refused, took, float64(stats.Acknowledged+stats.BestEffort)/took)
 	switch {
 	case errors.Is(err, context.Canceled):
-		return fmt.Errorf("agent emit %s: interrupted before everything was acknowledged", name)
+		return fmt.Errorf("%s %s: interrupted before everything was acknowledged", commandName(cmd), name)
 	case errors.Is(err, aepwsclient.ErrInput):
-		return fmt.Errorf("agent emit %s: %s", name, render.Escape(err.Error()))
+		return fmt.Errorf("%s %s: %s", commandName(cmd), name, render.Escape(err.Error()))
 	case err != nil:
-		return withTokenHint(cmd, "agent emit "+name, err)
+		return withTokenHint(cmd, commandName(cmd)+" "+name, err)
 	case stats.Refused > 0:
 		return cli.Exit("", exitRefused)
 	}

@@ -50,7 +50,7 @@ func TestAEPWS(t *testing.T) {
 func TestAEPWSTailBrokenPipe(t *testing.T) {
 	p := startProcess(t, "", "SLUICE_SURFACES=aepws", "SLUICE_DATA="+t.TempDir())
 	env := []string{"SLUICE_URL=ws://" + p.addr, "AEPWS_TOKEN="}
-	cmd, stderr := sluiceProcess(t, env, "agent", "tail", "--cursor", "start:0")
+	cmd, stderr := sluiceProcess(t, env, "aepws", "tail", "--cursor", "start:0")
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
-// Flags of agent tail.
+// Flags of aepws tail.
 const (
 	flagAEPWSType         = "type"
 	flagAEPWSSource       = "source"
@@ -32,8 +32,8 @@ const (
 
 const aepwsTailHelp = `Prints the events of agents, one line an event, as they come:
 
-   sluice agent tail
-   sluice agent tail --type 'task.*' --type tool.call.failed --target planner
+   sluice aepws tail
+   sluice aepws tail --type 'task.*' --type tool.call.failed --target planner
 
 Values of one flag are alternatives, flags hold together. In a type * is one
 segment, at the end one or more; alone it is every type. Without --type, --source,
@@ -44,12 +44,12 @@ to, and the first members of the payload.
 
 Everything that the relay still holds first, or what came after a cursor:
 
-   sluice agent tail --cursor start:0
-   sluice agent tail --cursor evt_01JZ0000000000000000000000:42 --count 10
+   sluice aepws tail --cursor start:0
+   sluice aepws tail --cursor evt_01JZ0000000000000000000000:42 --count 10
 
 Go on tomorrow where it ended today:
 
-   sluice agent tail --mode replayable --cursor-file cursor --json >> events.ndjson
+   sluice aepws tail --mode replayable --cursor-file cursor --json >> events.ndjson
 
 With --json each event is printed as it was delivered. Its member delivery has the
 cursor. On a terminal, characters that it would act on are spelled out.
@@ -117,13 +117,13 @@ func (a *app) aepwsTailCommand() *cli.Command {
 func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.Options) error {
 	stats, err := aepwsclient.Follow(ctx, o, a.aepwsSink(cmd))
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
-		fmt.Fprintf(a.stderr, "sluice agent tail: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
-			stats.Gaps, stats.Dropped, stats.Malformed)
+		fmt.Fprintf(a.stderr, "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
+			cmd.FullName(), stats.Gaps, stats.Dropped, stats.Malformed)
 	}
 	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
-	return withTokenHint(cmd, "agent tail", err)
+	return withTokenHint(cmd, commandName(cmd), err)
 }
 
 // aepwsTailOptions reads the flags. Any error is a cmdline.UsageError.

@@ -15,13 +15,25 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
 )
 
-// agentOf runs a command of agent.
+// agentOf runs a subcommand of aepws under the name "agent".
 func agentOf(t *testing.T, stdin string, env []string, args ...string) outcome {
 	t.Helper()
-	return runClient(t, strings.NewReader(stdin), env, func(a *app) *cli.Command { return a.aepwsCommand() }, append([]string{"agent"}, args...)...)
+	return runClient(t, strings.NewReader(stdin), env, func(a *app) *cli.Command { return a.agentCommand() }, append([]string{"agent"}, args...)...)
 }
 
-// Command lines that cannot be are refused before anything is asked.
+func TestAEPWSReportsUnderTheNameTyped(t *testing.T) {
+	for _, name := range []string{"aepws", "agent"} {
+		var stderr bytes.Buffer
+		a, missing := helpOnly(), filepath.Join(t.TempDir(), "none")
+		a.stderr = &stderr
+		code := a.main(t.Context(), []string{"sluice", name, "emit", "--url", "unix:" + missing, missing})
+		if code != exitFailed || !strings.Contains(stderr.String(), name+" emit: open ") {
+			t.Errorf("%s: exit %d, stderr %q", name, code, &stderr)
+		}
+	}
+}
+
+// Invalid command lines are refused before anything is asked.
 func TestAEPWSUsage(t *testing.T) {
 	f := func(stderr string, env []string, args ...string) {
 		t.Helper()

@@ -18,7 +18,7 @@ func TestCLIDocument(t *testing.T) {
 	text := "# The command line\n\nWhat `--help` says, command by command. Made by\n" +
 		"`go test ./cmd/sluice -run CLIDocument -update`.\n"
 	text += section(t, "sluice")
-	for _, c := range helpOnly().command().Commands {
+	for _, c := range helpOnly().command().VisibleCommands() {
 		text += section(t, "sluice", c.Name)
 	}
 	if *update {

@@ -68,7 +68,7 @@ func (a *app) command() *cli.Command {
 		Commands: []*cli.Command{
 			a.serveCommand(), a.tailCommand(), a.emitCommand(), a.controlCommand(), a.timelineCommand(),
 			a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
-			a.aepwsCommand(), a.versionCommand(),
+			a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
 		},
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			switch name := cmd.Args().First(); {
