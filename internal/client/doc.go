@@ -8,6 +8,7 @@
 //   - Backoff chooses the wait between attempts. Reconnector also reports
 //     outages.
 //   - ReadFile, WriteFile and CursorFile keep positions between runs.
+//   - Inbox passes messages from a reading goroutine to a handling one.
 //   - Replay decides whether a replay has come to its end.
 //   - Clean makes a peer's text safe for a terminal.
 //

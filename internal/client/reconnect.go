@@ -45,6 +45,26 @@ func SinkFailed(err error) bool {
 	return ok
 }
 
+// NoticeKind says what a client's notice is about. Each client numbers its own
+// kinds after Lost.
+type NoticeKind uint8
+
+// The kinds that a Reconnector reports.
+const (
+	// Unreachable: an attempt failed. It is repeated only if the reason changes.
+	Unreachable NoticeKind = iota + 1
+	// Lost: an established connection ended.
+	Lost
+)
+
+// OutageText returns the text of an Unreachable or Lost notice.
+func OutageText(kind NoticeKind, reason string) string {
+	if kind == Lost {
+		return "connection lost: " + reason + "; connecting again"
+	}
+	return "no connection: " + reason + "; trying again"
+}
+
 // Reconnector reports outages and paces the attempts of a client that
 // reconnects for ever. One goroutine uses it.
 type Reconnector struct {
@@ -52,7 +72,7 @@ type Reconnector struct {
 	// Retry is the shortest wait, as an event stream's retry field sets it.
 	Retry time.Duration
 
-	report func(lost bool, reason string)
+	report func(kind NoticeKind, reason string)
 	pause  func(context.Context, time.Duration) error
 	since  time.Time // start of the connection, zero without one
 	reason string    // last reported, "" while connected
@@ -61,7 +81,7 @@ type Reconnector struct {
 // NewReconnector returns a Reconnector that waits with pause: up to 1 s at
 // first, up to 30 s at last. It calls report when a connection is lost, and
 // when an attempt fails for a new reason.
-func NewReconnector(pause func(context.Context, time.Duration) error, report func(lost bool, reason string)) *Reconnector {
+func NewReconnector(pause func(context.Context, time.Duration) error, report func(kind NoticeKind, reason string)) *Reconnector {
 	return &Reconnector{Backoff: Backoff{First: time.Second, Longest: 30 * time.Second}, pause: pause, report: report}
 }
 
@@ -75,14 +95,16 @@ func (r *Reconnector) Connected() bool {
 // Wait reports a failure and waits for the next attempt. The error is that of
 // ctx.
 func (r *Reconnector) Wait(ctx context.Context, failure error) error {
-	lost := !r.since.IsZero()
-	if lost && time.Since(r.since) >= stable {
+	kind := Lost
+	if r.since.IsZero() {
+		kind = Unreachable
+	} else if time.Since(r.since) >= stable {
 		r.Reset()
 	}
 	r.since = time.Time{}
 	if reason := Clean(failure.Error()); reason != r.reason {
 		r.reason = reason
-		r.report(lost, reason)
+		r.report(kind, reason)
 	}
 	return r.pause(ctx, r.Next(max(r.Retry, AskedWait(failure))))
 }

@@ -12,7 +12,7 @@ import (
 func TestReconnectorPacesAndReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var reports []string
-		r := NewReconnector(Pause, func(lost bool, reason string) { reports = append(reports, fmt.Sprint(lost, " ", reason)) })
+		r := NewReconnector(Pause, func(kind NoticeKind, reason string) { reports = append(reports, fmt.Sprint(kind == Lost, " ", reason)) })
 		wait := func(failure error, least, most float64) {
 			t.Helper()
 			start := time.Now()

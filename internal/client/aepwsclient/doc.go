@@ -22,7 +22,7 @@
 // acknowledgement (B55): it is sent once.
 //
 // All memory is bounded: one message, what waits between connection and taker
-// (maxWaitingBytes and a message), one line of the input, the window of
+// (client.InboxBytes and a message), one line of the input, the window of
 // unacknowledged lines, what is read of an answer.
 //
 // Thread rule: Follow and Publish run in the caller's goroutine and call Sink

@@ -40,7 +40,7 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 			p.accept(l, open)
 		case <-stop:
 			p.drained = true
-		case <-p.s.box.more:
+		case <-p.s.box.Ready:
 			list, ended, err := p.s.take()
 			for _, m := range list {
 				if err := p.hear(m); err != nil {

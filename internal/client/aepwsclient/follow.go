@@ -53,7 +53,8 @@ type follower struct {
 // when it returns.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	o.Peer = o.withDefaults()
-	f := &follower{o: o, sink: sink, cursor: o.Cursor, link: newReconnector(o.pause, sink.Notice)}
+	f := &follower{o: o, sink: sink, cursor: o.Cursor}
+	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	f.file.Path = o.CursorFile
 	err := f.file.Load(func(cursor string) error {
 		f.cursor = cursor
@@ -111,7 +112,7 @@ func (f *follower) listen(ctx context.Context) error {
 	defer save.Stop()
 	for {
 		select {
-		case <-f.s.box.more:
+		case <-f.s.box.Ready:
 			list, ended, err := f.s.take()
 			for _, m := range list {
 				if takeErr := f.take(m); takeErr != nil {

@@ -2,6 +2,7 @@ package aepwsclient
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"strconv"
 
@@ -31,21 +32,9 @@ const (
 // line is safe for a terminal (G3). Any goroutine that has e.
 func Line(dst []byte, e *Event, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
-	put := func(style render.Style, text string) {
-		if text != "" {
-			p.Word(style, client.Shorten(text, maxWord))
-		}
-	}
+	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }
 	column := func(style render.Style, text string, columns int) {
-		start := p.Columns()
-		if start > 0 {
-			start++
-		}
-		if text == "" {
-			text = "-"
-		}
-		put(style, text)
-		p.Pad(start + columns)
+		p.Column(style, client.Shorten(cmp.Or(text, "-"), maxWord), columns)
 	}
 	x := e.Envelope
 	number, at := "", ""

@@ -1,10 +1,8 @@
 package aepwsclient
 
 import (
-	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -33,18 +31,15 @@ type Sink interface {
 }
 
 // Kind says what a Notice is about.
-type Kind uint8
+type Kind = client.NoticeKind
 
 // The kinds of notices.
 const (
-	// Unreachable: there is no session yet. It comes again only when the reason
-	// changes.
-	Unreachable Kind = iota + 1
-	// Lost: a connection has ended.
-	Lost
+	Unreachable = client.Unreachable
+	Lost        = client.Lost
 	// Connected: there is a session, after an Unreachable or Lost. Text says
 	// from where it goes on, if that matters.
-	Connected
+	Connected Kind = iota + 1
 	// Again: Count lines without an acknowledgement are sent again (B56).
 	Again
 	// Unsure: Count lines of mode best_effort were sent over a connection that
@@ -80,10 +75,8 @@ type Notice struct {
 // String returns the notice in words that do not change.
 func (n Notice) String() string {
 	switch n.Kind {
-	case Unreachable:
-		return "no connection: " + n.Text + "; trying again"
-	case Lost:
-		return "connection lost: " + n.Text + "; connecting again"
+	case Unreachable, Lost:
+		return client.OutageText(n.Kind, n.Text)
 	case Connected:
 		if n.Text == "" {
 			return "connected"
@@ -131,15 +124,4 @@ type Stats struct {
 	Dropped     int64 // events that the relay says it left out (B60)
 	Gaps        int64 // replays that were not complete
 	Connected   int64 // sessions that were opened
-}
-
-// newReconnector returns a Reconnector that reports outages as notices.
-func newReconnector(pause func(context.Context, time.Duration) error, notice func(Notice)) *client.Reconnector {
-	return client.NewReconnector(pause, func(lost bool, reason string) {
-		n := Notice{Kind: Unreachable, Text: reason}
-		if lost {
-			n.Kind = Lost
-		}
-		notice(n)
-	})
 }

@@ -120,7 +120,8 @@ func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, 
 	defer cancel()
 	lines := make(chan line)
 	go readLines(reading, r, lines)
-	p := &publisher{o: o, lines: lines, link: newReconnector(o.pause, o.Notice)}
+	p := &publisher{o: o, lines: lines}
+	p.link = client.NewReconnector(o.pause, func(k Kind, reason string) { o.Notice(Notice{Kind: k, Text: reason}) })
 	p.filler = filler{source: o.Source, mode: o.Mode, ids: aepws.NewIDs()}
 	for first := true; ; first = false {
 		if !first && !p.await(ctx) {

@@ -109,7 +109,7 @@ func (p *Peer) begin(ctx context.Context) (*session, error) {
 		return nil, err
 	}
 	s.stop = context.AfterFunc(ctx, s.hurry)
-	s.wg.Go(func() { s.box.end(s.read()) })
+	s.wg.Go(func() { s.box.End(s.read()) })
 	beat, err := s.open(ctx)
 	if err != nil {
 		s.end()
@@ -158,13 +158,13 @@ func (s *session) open(ctx context.Context) (beat time.Duration, err error) {
 	defer late.Stop()
 	for {
 		select {
-		case <-s.box.more:
+		case <-s.box.Ready:
 		case <-late.C:
 			return 0, errLate
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		}
-		list, ended, err := s.box.take()
+		list, ended, err := s.box.Take(nil)
 		for i, m := range list {
 			if m.faulty != "" || s.scanner.Scan(m.text, &s.env) != nil {
 				continue // the relay has nothing to say yet but what is below
@@ -176,7 +176,7 @@ func (s *session) open(ctx context.Context) (beat time.Duration, err error) {
 					s.id = string(s.env.SessionID)
 				}
 				if s.early = list[i+1:]; len(s.early) > 0 {
-					signal(s.box.more)
+					s.box.Wake()
 				}
 				s.maxBytes = max(a.Capabilities.MaxBytes, 0)
 				if ms := a.Capabilities.HeartbeatMillis; ms > 0 {
@@ -218,7 +218,7 @@ func ending(kind aepws.Kind, a *answer) error {
 // take returns the messages that came since the last call, and reports whether
 // that was all.
 func (s *session) take() (list []message, ended bool, err error) {
-	list, ended, err = s.box.take()
+	list, ended, err = s.box.Take(nil)
 	if len(s.early) > 0 {
 		list, s.early = append(s.early, list...), nil
 	}

@@ -77,23 +77,23 @@ func TestInboxBounds(t *testing.T) {
 		if err := <-full; !errors.Is(err, context.Canceled) {
 			t.Errorf("%d bytes: message %d is taken: %v", size, most+1, err)
 		}
-		if list, ended, _ := b.take(); len(list) != most || ended {
+		if list, ended, _ := b.Take(nil); len(list) != most || ended {
 			t.Errorf("%d bytes: %d messages", size, len(list))
 		}
 		if err := b.put(t.Context(), message{faulty: "after"}); err != nil {
 			t.Error(err)
 		}
-		b.end(client.ErrEnded)
+		b.End(client.ErrEnded)
 		for _, n := range []int{1, 0, 0} {
-			<-b.more
-			if list, ended, err := b.take(); len(list) != n || !ended || !errors.Is(err, client.ErrEnded) {
+			<-b.Ready
+			if list, ended, err := b.Take(nil); len(list) != n || !ended || !errors.Is(err, client.ErrEnded) {
 				t.Errorf("%d bytes: then %v, %v, %v", size, list, ended, err)
 			}
 		}
 	}
 	f(0, maxWaiting)
-	f(1<<10, maxWaitingBytes>>10)
-	f(3*maxWaitingBytes, 1)
+	f(1<<10, client.InboxBytes>>10)
+	f(3*client.InboxBytes, 1)
 }
 
 func TestLineReader(t *testing.T) {

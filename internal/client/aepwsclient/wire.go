@@ -47,7 +47,7 @@ func (s *session) write(text []byte) error {
 func (s *session) broken(err error) error {
 	s.hurry()
 	for {
-		<-s.box.more
+		<-s.box.Ready
 		list, ended, told := s.take()
 		for _, m := range list {
 			if m.faulty == "" && s.scanner.Scan(m.text, &s.env) == nil {
@@ -77,7 +77,7 @@ func (s *session) farewell(hear func(message)) (orderly bool) {
 		return false
 	}
 	for {
-		<-s.box.more
+		<-s.box.Ready
 		list, ended, err := s.take()
 		for _, m := range list {
 			hear(m)
@@ -118,7 +118,7 @@ func (s *session) read() error {
 		if kind != websocket.MessageText {
 			m = message{faulty: "it is binary, not text"}
 		}
-		if buf.Cap() > maxWaitingBytes {
+		if buf.Cap() > client.InboxBytes {
 			buf = bytes.Buffer{}
 		}
 		if err := s.box.put(s.ctx, m); err != nil {

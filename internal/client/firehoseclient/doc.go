@@ -20,7 +20,7 @@
 // are tried again.
 //
 // All memory is bounded: one frame and its copy, what waits between connection
-// and Sink (batchBytes and a frame), what is read of an answer, the notices
+// and Sink (client.InboxBytes and a frame), what is read of an answer, the notices
 // about bad frames.
 //
 // Thread rule: Follow and Publish run in the caller's goroutine and call Sink

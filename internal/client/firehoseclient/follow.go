@@ -68,7 +68,8 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	if o.ping == 0 {
 		o.ping = pingEvery
 	}
-	f := &follower{o: o, sink: sink, cursor: o.Cursor, hasCursor: o.HasCursor, link: newReconnector(o.pause, sink.Notice)}
+	f := &follower{o: o, sink: sink, cursor: o.Cursor, hasCursor: o.HasCursor}
+	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	f.scanner.MaxFrameBytes = o.MaxFrameBytes
 	f.file.Path = o.CursorFile
 	err := f.file.Load(func(cursor string) (err error) {
@@ -101,7 +102,7 @@ func (f *follower) attend(parent context.Context) error {
 		f.last = f.cursor
 	}
 	if f.link.Connected() {
-		n := Notice{Event: Connected, Seq: -1}
+		n := Notice{Kind: Connected, Seq: -1}
 		if f.hasCursor {
 			n.Seq = f.cursor
 		}
@@ -118,13 +119,13 @@ func (f *follower) attend(parent context.Context) error {
 		}
 	}()
 	r := &reader{conn: conn, box: newInbox(), most: f.o.MaxFrameBytes}
-	wg.Go(func() { r.box.end(r.run(ctx)) })
+	wg.Go(func() { r.box.End(r.run(ctx)) })
 	wg.Go(func() { r.watch(ctx, f.o.ping, cancel) })
 	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
 	for {
 		select {
-		case <-r.box.more:
+		case <-r.box.Ready:
 			b, ended, err := r.box.take()
 			if takeErr := f.takeBatch(b); takeErr != nil {
 				return takeErr
@@ -163,7 +164,7 @@ func (f *follower) saveSoon() error {
 		return err
 	}
 	if err := f.file.Save(); err != nil {
-		f.sink.Notice(Notice{Event: Unsaved, Text: client.Clean(err.Error())})
+		f.sink.Notice(Notice{Kind: Unsaved, Text: client.Clean(err.Error())})
 	}
 	return nil
 }

@@ -34,13 +34,13 @@ func TestInboxBounds(t *testing.T) {
 		if err := b.put(t.Context(), text, "after"); err != nil {
 			t.Error(err)
 		}
-		b.end(client.ErrEnded)
+		b.End(client.ErrEnded)
 		got, ended, err := b.take()
 		if len(got.list) != 1 || got.list[0] != (message{size, "after"}) || !ended || !errors.Is(err, client.ErrEnded) {
 			t.Errorf("%d bytes: then %+v, %v, %v", size, got.list, ended, err)
 		}
 	}
-	f(0, batchBytes/16)
-	f(1<<10, batchBytes>>10)
-	f(3*batchBytes, 1)
+	f(0, client.InboxBytes/16)
+	f(1<<10, client.InboxBytes>>10)
+	f(3*client.InboxBytes, 1)
 }

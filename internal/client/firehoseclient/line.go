@@ -1,6 +1,7 @@
 package firehoseclient
 
 import (
+	"cmp"
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
@@ -33,15 +34,7 @@ func Line(dst []byte, f *firehose.Frame, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
 	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }
 	column := func(style render.Style, text string, columns int) {
-		start := p.Columns()
-		if start > 0 {
-			start++
-		}
-		if text == "" {
-			text = "-"
-		}
-		put(style, text)
-		p.Pad(start + columns)
+		p.Column(style, client.Shorten(cmp.Or(text, "-"), maxWord), columns)
 	}
 	number := ""
 	if f.Seq > 0 {

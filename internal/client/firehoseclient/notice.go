@@ -1,10 +1,8 @@
 package firehoseclient
 
 import (
-	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -24,19 +22,16 @@ type Sink interface {
 	Flush() error
 }
 
-// Event says what a Notice is about.
-type Event uint8
+// Kind says what a Notice is about.
+type Kind = client.NoticeKind
 
 // The events that a Notice tells of.
 const (
-	// Unreachable: there is no connection yet. It comes again only when the
-	// reason changes.
-	Unreachable Event = iota + 1
-	// Lost: a connection has ended.
-	Lost
+	Unreachable = client.Unreachable
+	Lost        = client.Lost
 	// Connected: there is a connection, after an Unreachable or Lost. Seq is the
 	// cursor that was asked for, -1 for none.
-	Connected
+	Connected Kind = iota + 1
 	// Outdated: frames behind the cursor are not held any more (F20, F22).
 	Outdated
 	// Told: an #info of another name.
@@ -51,18 +46,16 @@ const (
 
 // Notice is one thing that a reader should know. Text is fit for a terminal.
 type Notice struct {
-	Event     Event
+	Kind      Kind
 	Text      string
 	Seq, Last int64
 }
 
 // String returns the notice in words that do not change.
 func (n Notice) String() string {
-	switch n.Event {
-	case Unreachable:
-		return "no connection: " + n.Text + "; trying again"
-	case Lost:
-		return "connection lost: " + n.Text + "; connecting again"
+	switch n.Kind {
+	case Unreachable, Lost:
+		return client.OutageText(n.Kind, n.Text)
 	case Connected:
 		if n.Seq < 0 {
 			return "connected; there was no number to resume from, so frames may be missing"
@@ -79,7 +72,7 @@ func (n Notice) String() string {
 	case Unsaved:
 		return "the cursor cannot be saved: " + n.Text
 	}
-	return "notice " + strconv.Itoa(int(n.Event))
+	return "notice " + strconv.Itoa(int(n.Kind))
 }
 
 // Stats counts what Follow did.
@@ -88,15 +81,4 @@ type Stats struct {
 	Malformed int64 // messages that could not be read
 	NotRising int64 // frames whose number did not rise
 	Connected int64 // connections that were made
-}
-
-// newReconnector returns a Reconnector that reports outages as notices.
-func newReconnector(pause func(context.Context, time.Duration) error, notice func(Notice)) *client.Reconnector {
-	return client.NewReconnector(pause, func(lost bool, reason string) {
-		n := Notice{Event: Unreachable, Text: reason}
-		if lost {
-			n.Event = Lost
-		}
-		notice(n)
-	})
 }

@@ -62,7 +62,7 @@ func (f *follower) take(text []byte) error {
 	}
 	if frame.Seq <= f.last {
 		if f.stats.NotRising++; client.ShouldReport(f.stats.NotRising) {
-			f.sink.Notice(Notice{Event: NotRising, Seq: frame.Seq, Last: f.last})
+			f.sink.Notice(Notice{Kind: NotRising, Seq: frame.Seq, Last: f.last})
 		}
 		return nil
 	}
@@ -90,12 +90,12 @@ func (f *follower) hand(text []byte) error {
 func (f *follower) info(text []byte) error {
 	name, message := string(f.frame.Name), client.Clean(string(f.frame.Message))
 	if name == firehose.OutdatedCursor {
-		f.sink.Notice(Notice{Event: Outdated, Text: client.Join(name, message)})
+		f.sink.Notice(Notice{Kind: Outdated, Text: client.Join(name, message)})
 		if !f.begun {
 			f.last = 0 // a relay that lost its state may have begun anew (F26)
 		}
 	} else {
-		f.sink.Notice(Notice{Event: Told, Text: client.Join(client.Clean(name), message)})
+		f.sink.Notice(Notice{Kind: Told, Text: client.Join(client.Clean(name), message)})
 	}
 	return f.hand(text)
 }
@@ -123,6 +123,6 @@ func reason(err error) string {
 
 func (f *follower) malformed(text string) {
 	if f.stats.Malformed++; client.ShouldReport(f.stats.Malformed) {
-		f.sink.Notice(Notice{Event: Malformed, Text: text})
+		f.sink.Notice(Notice{Kind: Malformed, Text: text})
 	}
 }

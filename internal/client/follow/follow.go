@@ -104,8 +104,9 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	f := &follower{
 		o: o, sink: guard{sink}, now: time.Now, hides: hides,
 		tracks: newTracks(window, memory.put), memory: memory, fromLimit: maxFrom,
-		heard: time.Now(), link: newReconnector(o.pause, sink.Notice),
+		heard: time.Now(),
 	}
+	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	if err := f.begin(); err != nil {
 		return err
 	}

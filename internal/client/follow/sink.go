@@ -2,10 +2,8 @@ package follow
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
 )
@@ -23,17 +21,14 @@ type Sink interface {
 }
 
 // Kind says what a Notice is about.
-type Kind uint8
+type Kind = client.NoticeKind
 
 // The kinds of notices.
 const (
-	// Unreachable: there is no connection yet. Text has the reason. It comes
-	// again only when the reason changes.
-	Unreachable Kind = iota + 1
-	// Lost: a connection has ended. Text has the reason.
-	Lost
+	Unreachable = client.Unreachable
+	Lost        = client.Lost
 	// Connected: there is a connection, after an Unreachable or Lost.
-	Connected
+	Connected Kind = iota + 1
 	// Restarted: the relay is another than before, or was started again, and
 	// has forgotten what it held (R55). Text has other words for it if a state
 	// file leaves open which.
@@ -79,10 +74,8 @@ type Notice struct {
 // String returns the notice in words that do not change.
 func (n Notice) String() string {
 	switch n.Kind {
-	case Unreachable:
-		return "no connection: " + n.Text + "; trying again"
-	case Lost:
-		return "connection lost: " + n.Text + "; connecting again"
+	case Unreachable, Lost:
+		return client.OutageText(n.Kind, n.Text)
 	case Connected:
 		return "connected"
 	case Restarted:
@@ -108,15 +101,4 @@ func (n Notice) String() string {
 		return "the state cannot be saved: " + n.Text
 	}
 	return "notice " + strconv.Itoa(int(n.Kind))
-}
-
-// newReconnector returns a Reconnector that reports outages as notices.
-func newReconnector(pause func(context.Context, time.Duration) error, notice func(Notice)) *client.Reconnector {
-	return client.NewReconnector(pause, func(lost bool, reason string) {
-		n := Notice{Kind: Unreachable, Text: reason}
-		if lost {
-			n.Kind = Lost
-		}
-		notice(n)
-	})
 }

@@ -97,6 +97,15 @@ func (p *Pen) Word(style Style, text string) {
 	p.Put(style, text)
 }
 
+// Column writes text as Word does and pads it to at least the given width.
+func (p *Pen) Column(style Style, text string, columns int) {
+	if p.columns > 0 {
+		columns += p.columns + 1
+	}
+	p.Word(style, text)
+	p.Pad(columns)
+}
+
 func (p *Pen) reset() { p.dst = append(p.dst, "\x1b[0m"...) }
 
 // put writes the first unit of text and returns the rest.
