@@ -1,6 +1,10 @@
 package aepws
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aepws"
+)
 
 // actionKind is what the caller has to do.
 type actionKind uint8
@@ -9,43 +13,23 @@ const (
 	actNone actionKind = iota
 
 	// To the peer.
-	actSendReady        // session.ready with the session's id and heartbeat (B35)
-	actSendClosed       // session.closed: reason
-	actSendError        // session.error: code, reason is its message
-	actSendRejected     // event.rejected: code, reason, state (OPENED: B33)
-	actSendHeartbeat    // session.heartbeat (B39)
-	actSendPing         // a Ping (B37)
-	actSendCapabilities // capabilities.declared (B35)
-	actClose            // a close frame with closeCode, ahead of queued events
-
-	// To the session's parts; the message in hand says the rest.
-	actEndSubscriptions // end all, without a word (B45)
-	actSubscribe
-	actCancel
-	actAcknowledge
-	actReject
-	actPublish // tenant is the event's from here on (B46)
+	actSendReady     // session.ready with the session's id and heartbeat (B35)
+	actSendClosed    // session.closed: reason
+	actSendError     // session.error: code, reason is its message
+	actSendRejected  // event.rejected: denial
+	actSendHeartbeat // session.heartbeat (B39)
+	actSendPing      // a Ping (B37)
+	actClose         // a close frame with closeCode, ahead of queued events
 
 	// To the relay.
-	actRegister   // session, tenant, credential: step inRegistered at once
-	actUnregister // session, tenant
-	actSetTimer   // at; replaces what was set
+	actEndSubscriptions // end all, without notifying the client (B45)
+	actRegister         // session, tenant, credential: step inRegistered at once
+	actUnregister       // session, tenant
+	actSetTimer         // at; replaces what was set
 	actStopTimer
-	actRecord  // what, closeCode: log and counters
-	actDiscard // a message after the end (B41): count it
+	actRecord // what, closeCode: log and counters
 
 	actionCount
-)
-
-// errorCode is a code of B27, as on the wire.
-type errorCode string
-
-const (
-	codeProtocolError      errorCode = "protocol_error"
-	codeUnsupportedVersion errorCode = "unsupported_version"
-	codeInternalError      errorCode = "internal_error"
-	codeSessionTimeout     errorCode = "session_timeout"
-	codeUnauthorized       errorCode = "unauthorized"
 )
 
 // Reasons of session.closed (B42, B44).
@@ -110,9 +94,9 @@ func (r record) String() string {
 type action struct {
 	kind       actionKind
 	what       record
-	state      sessionState
+	denial     denial
 	closeCode  uint16
-	code       errorCode
+	code       aepws.Code
 	reason     string
 	session    string
 	tenant     string

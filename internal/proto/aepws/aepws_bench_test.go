@@ -7,14 +7,14 @@ import (
 )
 
 // readySession returns a session that is READY, and inputs of its steady state.
-func readySession(t testing.TB) (session, []*input) {
+func readySession(t testing.TB) (session, []*stimulus) {
 	s := play(t, session{settings: testSettings(false)}, opening)
-	return s, []*input{
-		{kind: inDomain, eventTenant: []byte("x"), eventSource: []byte("agent:a")},
-		{kind: inAcknowledge},
-		{kind: inHeartbeat},
-		{kind: inPong},
-		{kind: inTick},
+	return s, []*stimulus{
+		parseInput(t, "domain tenant=x source=agent:a"),
+		{input: input{kind: inAcknowledge}},
+		{input: input{kind: inHeartbeat}},
+		{input: input{kind: inPong}},
+		{input: input{kind: inTick}},
 	}
 }
 
@@ -63,7 +63,7 @@ func TestSteadyStateAllocs(t *testing.T) {
 	do := make([]action, 0, 8)
 	f("session", func() {
 		for _, in := range inputs {
-			s, do = s.step(in, s.now+100*time.Millisecond, do[:0])
+			s, do = s.receive(in, s.now+100*time.Millisecond, do[:0])
 		}
 	})
 	if s.state != stateReady {
@@ -93,7 +93,7 @@ func BenchmarkSession(b *testing.B) {
 	do := make([]action, 0, 8)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		s, do = s.step(inputs[i%len(inputs)], s.now+time.Millisecond, do[:0])
+		s, do = s.receive(inputs[i%len(inputs)], s.now+time.Millisecond, do[:0])
 	}
 	if s.state != stateReady {
 		b.Fatal(s.state)

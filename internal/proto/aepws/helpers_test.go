@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	codec "github.com/sluice-relay/sluice/codec/aepws"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "play only this seed in property tests")
@@ -32,7 +34,7 @@ func testSettings(tokenRequired bool) *sessionSettings {
 	}
 }
 
-var inputNames = [inputCount]string{
+var inputNames = [stimulusCount]string{
 	inNone: "none", inUpgraded: "upgraded", inPeerClose: "peerclose", inLost: "lost",
 	inMessageFault: "fault", inPong: "pong", inTick: "tick", inRegistered: "registered",
 	inReplaced: "replaced", inRevoked: "revoked", inShutdown: "shutdown", inInternalFault: "internal",
@@ -48,10 +50,10 @@ var faultNames = map[string]messageFault{
 }
 
 // parseInput reads "open session=s1 proof=right".
-func parseInput(t testing.TB, text string) *input {
+func parseInput(t testing.TB, text string) *stimulus {
 	t.Helper()
 	words := strings.Fields(text)
-	in := &input{}
+	in := &stimulus{}
 	for k, name := range inputNames {
 		if name == words[0] {
 			in.kind = inputKind(k)
@@ -67,9 +69,9 @@ func parseInput(t testing.TB, text string) *input {
 		case "session":
 			in.session = value
 		case "tenant":
-			in.tenant, in.eventTenant = value, []byte(value)
+			in.tenant, in.event.TenantID = value, []byte(value)
 		case "source":
-			in.eventSource = []byte(value)
+			in.event.Source = []byte(value)
 		case "credential":
 			in.credential = credential(number)
 		case "proof":
@@ -86,10 +88,10 @@ func parseInput(t testing.TB, text string) *input {
 			if in.kind == inPeerClose {
 				in.closeCode = uint16(number)
 			} else {
-				in.code = errorCode(value)
+				in.badField.Code = codec.CodeOf([]byte(value))
 			}
 		case "reason":
-			in.reason = value
+			in.badField.Reason = value
 		default:
 			t.Fatalf("input %q: %q", text, word)
 		}
@@ -97,7 +99,7 @@ func parseInput(t testing.TB, text string) *input {
 	return in
 }
 
-var actionNames = [actionCount]string{
+var actionNames = [outcomeCount]string{
 	actSendReady: "ready", actSendClosed: "closed", actSendError: "error", actSendRejected: "rejected",
 	actSendHeartbeat: "heartbeat", actSendPing: "ping", actSendCapabilities: "capabilities",
 	actClose: "close", actEndSubscriptions: "end", actSubscribe: "subscribe", actCancel: "cancel",
@@ -122,9 +124,10 @@ func (a action) text() string {
 	case actSendError:
 		add(a.code)
 	case actSendRejected:
-		add(a.code, a.reason)
-		if a.state != stateCreated {
-			add(a.state)
+		if x := denialErrors[a.denial]; a.denial != denyEnvelope {
+			add(x.Code, x.State)
+		} else if a.code != 0 {
+			add(a.code, a.reason)
 		}
 	case actClose:
 		add(a.closeCode)
@@ -168,7 +171,7 @@ func play(t testing.TB, s session, script string) session {
 			now, command = time.Duration(ms)*time.Millisecond, rest
 		}
 		var do []action
-		s, do = s.step(parseInput(t, command), now, nil)
+		s, do = s.receive(parseInput(t, command), now, nil)
 		if got := actionTexts(do); got != strings.TrimSpace(want) {
 			t.Errorf("%s\n got %s", line, got)
 		}

@@ -24,25 +24,11 @@ const (
 	inInternalFault // the relay failed this connection (B43)
 
 	// Messages.
-	inOpen         // session.opened: session, tenant, credential, proof, wrongVersion, heartbeat
-	inReady        // session.ready
-	inHeartbeat    // session.heartbeat
-	inClosed       // session.closed
-	inClientError  // session.error
-	inCapabilities // capabilities.requested
-	inSubscribe    // subscription.requested
-	inCancel       // subscription.cancelled
-	inAcknowledge  // event.acknowledged
-	inReject       // event.rejected
-	inDomain       // an event to publish: eventTenant, eventSource
-	inWrongControl // a control event that no client sends (B30)
-	inBadEnvelope  // a message with faults: code, reason (B25)
+	inOpen   // session.opened: session, tenant, credential, proof, wrongVersion, heartbeat
+	inClosed // session.closed
 
 	inputCount
 )
-
-// message tells if the input is an event of the client.
-func (k inputKind) message() bool { return k >= inOpen && k < inputCount }
 
 // proof is what was said with a credential (B7).
 type proof uint8
@@ -98,12 +84,6 @@ type input struct {
 	credential credential
 	heartbeat  time.Duration // the client's wish, any value (B36)
 
-	code   errorCode // of the first fault
-	reason string    // details.reason of it, or empty
-
 	// message replaces the general text of inMessageFault and inInternalFault.
 	message string
-
-	// Borrowed until return; empty: none.
-	eventTenant, eventSource []byte
 }

@@ -8,7 +8,7 @@ import (
 
 // matrix is what each input does in OPENED and in READY, as "state: actions";
 // messages carry nothing but their kind, and the moment is that of the opening.
-var matrix = [inputCount]struct{ opened, ready string }{
+var matrix = [stimulusCount]struct{ opened, ready string }{
 	inNone:         {"OPENED: ", "READY: "},
 	inUpgraded:     {"OPENED: ", "READY: "},
 	inPeerClose:    {"CLOSED: stop record:normal close:1000", "CLOSED: end unregister:s1:x stop record:normal close:1000"},
@@ -45,12 +45,12 @@ func TestMatrix(t *testing.T) {
 	ready := play(t, naming, `registered -> ready record:opened timer:1000`)
 	f := func(s session, kind inputKind, want string) {
 		t.Helper()
-		after, do := s.step(&input{kind: kind}, 0, nil)
+		after, do := s.receive(&stimulus{input: input{kind: kind}}, 0, nil)
 		if got := fmt.Sprintf("%v: %s", after.state, actionTexts(do)); got != want {
 			t.Errorf("%v, %s:\n got %s\nwant %s", s.state, inputNames[kind], got, want)
 		}
 	}
-	for kind := range inputCount {
+	for kind := range stimulusCount {
 		if matrix[kind].opened == "" || matrix[kind].ready == "" {
 			t.Fatalf("%s is not in the matrix", inputNames[kind])
 		}
@@ -58,7 +58,7 @@ func TestMatrix(t *testing.T) {
 		f(ready, kind, matrix[kind].ready)
 
 		// An end gives up the name that was asked for; all else waits for it.
-		after, do := naming.step(&input{kind: kind}, 0, nil)
+		after, do := naming.receive(&stimulus{input: input{kind: kind}}, 0, nil)
 		gives := len(do) > 0 && do[0].kind == actUnregister
 		if kind != inRegistered && gives != after.state.terminal() {
 			t.Errorf("naming, %s: %v after %s", inputNames[kind], after.state, actionTexts(do))

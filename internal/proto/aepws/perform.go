@@ -18,14 +18,14 @@ func (k *socket) step(in *input) {
 	l.actions = nil // a step inside this one gets memory of its own
 	k.machine, do = k.machine.step(in, l.now(), do[:0])
 	for i := range do {
-		k.perform(&do[i], in)
+		k.perform(&do[i])
 	}
 	clear(do)
 	l.actions = do[:0]
 }
 
 // perform does one action of a step.
-func (k *socket) perform(a *action, in *input) {
+func (k *socket) perform(a *action) {
 	l := k.l
 	switch a.kind {
 	case actSendReady:
@@ -33,37 +33,23 @@ func (k *socket) perform(a *action, in *input) {
 	case actSendClosed:
 		k.say(l.author.AppendClosed(l.buf[:0], k.head(), a.reason))
 	case actSendError:
-		if a.code != codeSessionTimeout {
+		if a.code != aepws.SessionTimeout {
 			k.logRefusedSession(a.reason)
 		}
-		x := aepws.Error{Code: aepws.CodeOf([]byte(a.code)), Message: a.reason}
+		x := aepws.Error{Code: a.code, Message: a.reason}
 		k.say(l.author.AppendError(l.buf[:0], k.head(), x))
 	case actSendRejected:
-		k.sayRejected(a, in)
+		k.deny(a.denial)
 	case actSendHeartbeat:
 		k.say(l.author.AppendHeartbeat(l.buf[:0], k.head()))
 	case actSendPing:
 		k.conn.Urgent(pingFrame)
-	case actSendCapabilities:
-		k.say(l.author.AppendCapabilities(l.buf[:0], k.head(), k.capabilities()))
 	case actClose:
 		if !k.silent {
 			k.conn.CloseSocket(int(a.closeCode), "", serve.CloseTimeout)
 		}
 	case actEndSubscriptions:
 		l.feed.closed(k)
-	case actSubscribe:
-		k.subscribe()
-	case actCancel:
-		k.cancel()
-	case actAcknowledge:
-		k.acknowledge()
-	case actReject:
-		var r aepws.RejectRequest
-		l.scanner.ReadReject(&l.envelope, &r)
-		l.feed.reject(k, &r)
-	case actPublish:
-		k.publish(a.tenant)
 	case actRegister:
 		k.register(a)
 	case actUnregister:
@@ -73,8 +59,6 @@ func (k *socket) perform(a *action, in *input) {
 	case actStopTimer: // a tick that comes all the same does no harm
 	case actRecord:
 		k.record(a)
-	case actDiscard:
-		k.s.counts.discarded.Add(1)
 	}
 }
 
@@ -126,43 +110,15 @@ func (k *socket) say(text []byte) {
 		k.l.said = wsframe.AppendText(k.l.said, text)
 		return
 	}
-	k.conn.Send(wsframe.AppendText(make([]byte, 0, wsframe.HeaderLen(len(text))+len(text)), text))
-}
-
-// Messages of refusals, by what was refused.
-var refusalTexts = [inputCount]string{
-	inOpen:         "the session has another id",
-	inWrongControl: "this event is the relay's to send",
-	inDomain:       "the tenant is not the session's, or the source is the relay's",
-}
-
-// sayRejected answers the message in hand with event.rejected (B25, B29).
-func (k *socket) sayRejected(a *action, in *input) {
-	l := k.l
-	k.s.counts.rejected.Add(1)
-	if in.kind == inBadEnvelope {
-		k.logRefusedEvent(l.envelope.Faults[0].Text)
-		k.say(l.author.AppendFaults(l.buf[:0], k.machine.name(), l.w.Loop().Now(), &l.envelope))
-		return
-	}
-	x := aepws.Error{Code: aepws.CodeOf([]byte(a.code)), Message: refusalTexts[in.kind], Reason: a.reason}
-	if a.state != stateCreated {
-		x.State, x.Message = a.state.String(), "the session is not open"
-	}
-	k.reject(x)
+	k.conn.Send(textFrame(text))
 }
 
 // reject answers the message in hand with an error.
 func (k *socket) reject(x aepws.Error) {
+	k.s.counts.rejected.Add(1)
 	k.logRefusedEvent(x.Message)
 	h := k.head()
 	k.say(k.l.author.AppendRejected(k.l.buf[:0], h, h.CausationID, x, nil))
-}
-
-// rejectFault is reject for what a request lacks.
-func (k *socket) rejectFault(f *aepws.Fault) {
-	k.s.counts.rejected.Add(1)
-	k.reject(f.Answer())
 }
 
 // because is the message in hand, as the feed answers it.
@@ -183,7 +139,7 @@ func (k *socket) subscribe() {
 func (k *socket) cancel() {
 	id, fault := k.l.scanner.ReadCancel(&k.l.envelope)
 	if fault != nil {
-		k.rejectFault(fault)
+		k.reject(fault.Answer())
 		return
 	}
 	k.l.feed.cancel(k, string(id), k.because())
@@ -192,7 +148,7 @@ func (k *socket) cancel() {
 func (k *socket) acknowledge() {
 	var r aepws.AckRequest
 	if fault := k.l.scanner.ReadAck(&k.l.envelope, &r); fault != nil {
-		k.rejectFault(fault)
+		k.reject(fault.Answer())
 		return
 	}
 	k.l.feed.acknowledge(k, &r)

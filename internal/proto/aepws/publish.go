@@ -59,18 +59,16 @@ func (a *answers) take(empty []*publication) []*publication {
 }
 
 // publish hands the event in hand to the log (B46, B55).
-func (k *socket) publish(tenant string) {
+func (k *socket) publish(e *aepws.Envelope) {
 	if k.s.sealed.Load() {
-		k.s.counts.rejected.Add(1)
 		k.reject(aepws.Error{Code: aepws.InternalError, Message: "the relay is going down"})
 		return
 	}
-	e := &k.l.envelope
 	names := make([]byte, 0, len(e.Source)+len(e.ID)+len(e.Type))
 	all := string(append(append(append(names, e.Source...), e.ID...), e.Type...))
 	id, typ := len(e.Source), len(e.Source)+len(e.ID)
 	p := &publication{k: k, event: aepwsstore.Event{
-		Tenant: tenant, Source: all[:id], ID: all[id:typ], Type: all[typ:],
+		Tenant: k.machine.tenant, Source: all[:id], ID: all[id:typ], Type: all[typ:],
 		Text:   aepws.StoredForm(make([]byte, 0, e.StoredBytes()), e),
 		Digest: e.Digest(), ExpiresAt: e.ExpiresAt, Mode: uint8(e.Mode),
 	}}

@@ -1,6 +1,10 @@
 package aepws
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aepws"
+)
 
 // sessionState is the state of a connection as section 6 has it.
 type sessionState uint8
@@ -48,10 +52,10 @@ type sessionSettings struct {
 type session struct {
 	settings *sessionSettings
 
-	state    sessionState
-	admitted bool // a credential was shown, or none is needed
-	naming   bool // actRegister is out; the state is still OPENED
-	named    bool // was READY once: id is the session's
+	state      sessionState
+	authorized bool // a credential was shown, or none is needed
+	naming     bool // actRegister is out; the state is still OPENED
+	named      bool // was READY once: id is the session's
 
 	id         string // of the session, or the one to be registered
 	query      string // session_id of the handshake (B6)
@@ -78,17 +82,11 @@ func (s *session) name() string {
 // it should not run backwards. Pure; in is borrowed until return.
 func (s session) step(in *input, now time.Duration, do []action) (session, []action) {
 	s.now = max(s.now, now)
-	switch {
-	case s.state.terminal():
-		if in.kind.message() {
-			do = append(do, action{kind: actDiscard})
-		}
-	case s.state == stateCreated:
+	switch s.state {
+	case stateCreated:
 		do = s.stepCreated(in, do)
-	case in.kind.message():
-		do = s.stepMessage(in, do)
-	default:
-		do = s.stepEvent(in, do)
+	case stateOpened, stateReady:
+		do = s.stepLive(in, do)
 	}
 	return s, do
 }
@@ -104,9 +102,14 @@ func (s *session) stepCreated(in *input, do []action) []action {
 	return do
 }
 
-// stepEvent takes what is not a message, in OPENED and READY.
-func (s *session) stepEvent(in *input, do []action) []action {
+// stepLive handles an input in OPENED or READY.
+func (s *session) stepLive(in *input, do []action) []action {
 	switch in.kind {
+	case inOpen:
+		return s.open(in, do)
+	case inClosed:
+		do = s.leave(stateClosed, recordClientClosed, do)
+		return append(do, action{kind: actClose, closeCode: closeNormal})
 	case inRegistered:
 		return s.registered(in, do)
 	case inPong:
@@ -123,7 +126,7 @@ func (s *session) stepEvent(in *input, do []action) []action {
 		return s.replaced(do)
 	case inRevoked:
 		do = s.leave(stateError, recordUnauthorized, do)
-		return fault(do, codeUnauthorized, "the token was revoked", closeUnauthorized)
+		return fault(do, aepws.Unauthorized, "the token was revoked", closeUnauthorized)
 	case inShutdown:
 		do = s.leave(stateClosed, recordShutdown, do)
 		return farewell(do, reasonPeerDisconnected, closeGoingAway)
@@ -131,56 +134,4 @@ func (s *session) stepEvent(in *input, do []action) []action {
 		return s.failed(in.message, do)
 	}
 	return do
-}
-
-// stepMessage takes an event of the client, in OPENED and READY.
-func (s *session) stepMessage(in *input, do []action) []action {
-	switch in.kind {
-	case inBadEnvelope:
-		return append(do, action{kind: actSendRejected, code: in.code, reason: in.reason})
-	case inOpen:
-		return s.open(in, do)
-	case inHeartbeat:
-		return do
-	case inClosed:
-		do = s.leave(stateClosed, recordClientClosed, do)
-		return append(do, action{kind: actClose, closeCode: closeNormal})
-	case inClientError:
-		return append(do, action{kind: actRecord, what: recordClientError})
-	case inCapabilities:
-		return append(do, action{kind: actSendCapabilities})
-	}
-	if s.state == stateOpened {
-		return s.tooEarly(do)
-	}
-	switch in.kind {
-	case inWrongControl:
-		return append(do, action{kind: actSendRejected, code: codeProtocolError})
-	case inSubscribe:
-		return append(do, action{kind: actSubscribe})
-	case inCancel:
-		return append(do, action{kind: actCancel})
-	case inAcknowledge:
-		return append(do, action{kind: actAcknowledge})
-	case inReject:
-		return append(do, action{kind: actReject})
-	case inDomain:
-		return s.publish(in, do)
-	}
-	return do // session.ready of a client is accepted and ignored (section 5)
-}
-
-// tooEarly answers what OPENED does not take (B33).
-func (s *session) tooEarly(do []action) []action {
-	return append(do, action{kind: actSendRejected, code: codeProtocolError, state: stateOpened})
-}
-
-// publish lets an event of the session's tenant through, and none that claims
-// to be the relay's (B46, B64).
-func (s *session) publish(in *input, do []action) []action {
-	foreign := len(in.eventTenant) > 0 && string(in.eventTenant) != s.tenant
-	if foreign || string(in.eventSource) == s.settings.source {
-		return append(do, action{kind: actSendRejected, code: codeUnauthorized})
-	}
-	return append(do, action{kind: actPublish, tenant: s.tenant})
 }

@@ -1,6 +1,10 @@
 package aepws
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/sluice-relay/sluice/codec/aepws"
+)
 
 // leave goes to a terminal state. Whatever is said to the peer comes after
 // (M2, M3).
@@ -26,7 +30,7 @@ func farewell(do []action, reason string, code uint16) []action {
 }
 
 // fault says session.error and closes (B43).
-func fault(do []action, code errorCode, message string, closeCode uint16) []action {
+func fault(do []action, code aepws.Code, message string, closeCode uint16) []action {
 	return append(do,
 		action{kind: actSendError, code: code, reason: message},
 		action{kind: actClose, closeCode: closeCode})
@@ -34,12 +38,12 @@ func fault(do []action, code errorCode, message string, closeCode uint16) []acti
 
 func (s *session) unauthorized(do []action) []action {
 	do = s.leave(stateError, recordUnauthorized, do)
-	return fault(do, codeUnauthorized, "the credential is missing or not valid for this session", closeUnauthorized)
+	return fault(do, aepws.Unauthorized, "the credential is missing or not valid for this session", closeUnauthorized)
 }
 
 func (s *session) failed(message string, do []action) []action {
 	do = s.leave(stateError, recordInternalFault, do)
-	return fault(do, codeInternalError, cmp.Or(message, "the relay failed; try again"), closeInternal)
+	return fault(do, aepws.InternalError, cmp.Or(message, "the relay failed; try again"), closeInternal)
 }
 
 // replaced gives way to the connection that has the session now (B44). A
@@ -76,7 +80,7 @@ func (s *session) faulted(f messageFault, message string, do []action) []action 
 	if end.message == "" {
 		return append(do, action{kind: actClose, closeCode: end.code})
 	}
-	return fault(do, codeProtocolError, cmp.Or(message, end.message), end.code)
+	return fault(do, aepws.ProtocolError, cmp.Or(message, end.message), end.code)
 }
 
 // peerClosed takes a close frame and answers it (B42).

@@ -1,6 +1,10 @@
 package aepws
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aepws"
+)
 
 // upgraded opens the connection, and the session too if the handshake had all
 // that it takes (B6, B7).
@@ -14,7 +18,7 @@ func (s *session) upgraded(in *input, do []action) []action {
 		return s.unauthorized(do)
 	}
 	s.show(in)
-	if s.admitted && s.query != "" {
+	if s.authorized && s.query != "" {
 		return s.register(s.query, do)
 	}
 	return do
@@ -24,9 +28,9 @@ func (s *session) upgraded(in *input, do []action) []action {
 func (s *session) show(in *input) {
 	switch {
 	case !s.settings.tokenRequired:
-		s.admitted = true
+		s.authorized = true
 	case in.proof == proofRight:
-		s.admitted, s.credential = true, in.credential
+		s.authorized, s.credential = true, in.credential
 	}
 }
 
@@ -35,13 +39,13 @@ func (s *session) open(in *input, do []action) []action {
 	switch {
 	case in.wrongVersion:
 		do = s.leave(stateError, recordUnsupportedVersion, do)
-		return fault(do, codeUnsupportedVersion, "the version of this session is 0.1", closeProtocol)
-	case s.settings.tokenRequired && (in.proof == proofWrong || in.proof == proofNone && !s.admitted):
+		return fault(do, aepws.UnsupportedVersion, "the version of this session is 0.1", closeProtocol)
+	case s.settings.tokenRequired && (in.proof == proofWrong || in.proof == proofNone && !s.authorized):
 		return s.unauthorized(do)
 	case s.naming:
-		return s.tooEarly(do)
+		return append(do, action{kind: actSendRejected, denial: denyNotReady})
 	case s.state == stateReady && in.session != "" && in.session != s.id:
-		return append(do, action{kind: actSendRejected, code: codeProtocolError})
+		return append(do, action{kind: actSendRejected, denial: denyOtherID})
 	case s.state == stateReady:
 		return append(do, action{kind: actSendReady})
 	}

@@ -34,10 +34,10 @@ func (w *watcher) failf(format string, args ...any) {
 }
 
 // step plays one input and looks at what it did.
-func (w *watcher) step(in *input, now time.Duration) {
+func (w *watcher) step(in *stimulus, now time.Duration) {
 	before := w.s
 	w.now = max(w.now, now)
-	w.s, w.do = before.step(in, now, w.do[:0])
+	w.s, w.do = before.receive(in, now, w.do[:0])
 	if before.state.terminal() {
 		w.absorbed(&before, in)
 		return
@@ -48,7 +48,7 @@ func (w *watcher) step(in *input, now time.Duration) {
 }
 
 // absorbed: M1.
-func (w *watcher) absorbed(before *session, in *input) {
+func (w *watcher) absorbed(before *session, in *stimulus) {
 	want := 0
 	if in.kind.message() {
 		want = 1
@@ -59,7 +59,7 @@ func (w *watcher) absorbed(before *session, in *input) {
 }
 
 // timers: M5, B37, B39, B40.
-func (w *watcher) timers(before *session, in *input) {
+func (w *watcher) timers(before *session, in *stimulus) {
 	was := w.timer
 	for _, a := range w.do {
 		switch a.kind {
@@ -92,7 +92,7 @@ func (w *watcher) timers(before *session, in *input) {
 }
 
 // actions: M2, M3, M4, and what is only done in READY.
-func (w *watcher) actions(before *session, in *input) {
+func (w *watcher) actions(before *session, in *stimulus) {
 	for i, a := range w.do {
 		switch a.kind {
 		case actClose:
@@ -125,7 +125,7 @@ func (w *watcher) actions(before *session, in *input) {
 }
 
 // precedes: what B43 has sent before a close code, or who else is its cause.
-func (w *watcher) precedes(code uint16, i int, in *input) {
+func (w *watcher) precedes(code uint16, i int, in *stimulus) {
 	said := ""
 	if i > 0 {
 		said = w.do[i-1].text()
@@ -154,7 +154,7 @@ func (w *watcher) precedes(code uint16, i int, in *input) {
 }
 
 // moves follows the state, and closes the books at the end.
-func (w *watcher) moves(before *session, in *input) {
+func (w *watcher) moves(before *session, in *stimulus) {
 	switch {
 	case before.state == stateCreated && w.s.state == stateOpened:
 		w.openedAt = w.now
@@ -184,7 +184,7 @@ func (w *watcher) moves(before *session, in *input) {
 	}
 }
 
-func (w *watcher) over(before *session, in *input) {
+func (w *watcher) over(before *session, in *stimulus) {
 	wantEnds := 0
 	if w.wasReady {
 		wantEnds = 1
@@ -208,7 +208,7 @@ func walk(t testing.TB, seed any, steps int, pick func(n int) int) *watcher {
 	settings.heartbeat = []time.Duration{time.Second, 0, 30 * time.Second}[pick(3)]
 	w := &watcher{t: t, seed: seed, settings: settings, s: session{settings: settings}}
 	if pick(8) > 0 {
-		w.step(&input{kind: inUpgraded, session: []string{"", "q"}[pick(2)], proof: proof(pick(8) % 2), tenant: []string{"", "x"}[pick(2)]}, 0)
+		w.step(&stimulus{input: input{kind: inUpgraded, session: []string{"", "q"}[pick(2)], proof: proof(pick(8) % 2), tenant: []string{"", "x"}[pick(2)]}}, 0)
 	}
 	now := time.Duration(0)
 	for range steps {
@@ -224,8 +224,8 @@ func walk(t testing.TB, seed any, steps int, pick func(n int) int) *watcher {
 
 // randomInput returns an input as a caller may give it: one that asked for a
 // session answers first, mostly.
-func randomInput(w *watcher, pick func(n int) int) *input {
-	in := &input{kind: inputKind(pick(int(inputCount) + 1))} // one kind too many
+func randomInput(w *watcher, pick func(n int) int) *stimulus {
+	in := &stimulus{input: input{kind: inputKind(pick(int(stimulusCount) + 1))}} // one kind too many
 	switch pick(16) {
 	case 0, 1, 2:
 		in.kind = inTick
@@ -241,7 +241,7 @@ func randomInput(w *watcher, pick func(n int) int) *input {
 	}
 	in.session = []string{"", "s1", "s1", "s2"}[pick(4)]
 	in.tenant = []string{"", "x", "y"}[pick(3)]
-	in.eventTenant, in.eventSource = []byte(in.tenant), []byte([]string{"", relaySource, "a"}[pick(3)])
+	in.event.TenantID, in.event.Source = []byte(in.tenant), []byte([]string{"", relaySource, "a"}[pick(3)])
 	in.proof = []proof{proofNone, proofRight, proofRight, proofWrong}[pick(4)]
 	in.credential = credential(pick(3))
 	in.verdict = []verdict{verdictOpened, verdictOpened, verdictReplaced, verdictTaken, verdictFull}[pick(5)]

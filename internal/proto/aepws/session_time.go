@@ -1,6 +1,10 @@
 package aepws
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/aepws"
+)
 
 // pong puts the end off (B37). The timer stays: it comes no later than the next
 // Ping, and that is before any Pong could be missed.
@@ -17,7 +21,7 @@ func (s *session) tick(do []action) []action {
 	case s.state == stateOpened && s.now >= s.openBy:
 		do = s.leave(stateError, recordOpenTimeout, do)
 		message := fmt.Sprintf("no session.opened within %d ms (AEPWS_OPEN_TIMEOUT_MS)", s.settings.openTimeout.Milliseconds())
-		return fault(do, codeSessionTimeout, message, closeGoingAway)
+		return fault(do, aepws.SessionTimeout, message, closeGoingAway)
 	case s.state == stateOpened:
 		return append(do, action{kind: actSetTimer, at: s.openBy})
 	case s.heartbeat == 0:
@@ -26,7 +30,7 @@ func (s *session) tick(do []action) []action {
 		do = s.leave(stateError, recordPongTimeout, do)
 		message := fmt.Sprintf("no Pong within %d heartbeat intervals of %d ms (AEPWS_HEARTBEAT_MS, or the client's heartbeat_interval_ms)",
 			pongPatience, s.heartbeat.Milliseconds())
-		return fault(do, codeSessionTimeout, message, closeGoingAway)
+		return fault(do, aepws.SessionTimeout, message, closeGoingAway)
 	}
 	if s.now >= s.beatAt {
 		do = append(do, action{kind: actSendPing}, action{kind: actSendHeartbeat})

@@ -84,12 +84,10 @@ func (k *socket) OnText(msg []byte) {
 		return
 	}
 	l.inHand = true
-	in := k.inputOf(&l.envelope)
-	if in.kind == inClosed && k.leave(inClosed) {
-		return
+	k.handle(&l.envelope)
+	if !k.leaving {
+		k.holdIfOverfull()
 	}
-	k.step(&in)
-	k.holdIfOverfull()
 }
 
 // contain ends what was done for a message. A panic ends this session alone
@@ -102,49 +100,46 @@ func (k *socket) contain() {
 	}
 }
 
-// inputOf reads an event as an input of the session.
-func (k *socket) inputOf(e *aepws.Envelope) input {
-	switch {
-	case len(e.Faults) > 0:
-		return badEnvelope(e)
-	case e.Kind == aepws.KindDomain:
-		return input{kind: inDomain, eventTenant: e.TenantID, eventSource: e.Source}
-	case e.Kind.RelayOnly():
-		return input{kind: inWrongControl}
+// handle asks the session whether it admits an event, and dispatches it.
+// session.heartbeat, session.ready and capabilities.changed are ignored.
+func (k *socket) handle(e *aepws.Envelope) {
+	if why := k.machine.admit(e); why != admitted {
+		k.deny(why)
+		return
 	}
 	switch e.Kind {
-	case aepws.KindSessionOpened:
-		return k.openInput(e)
-	case aepws.KindSessionHeartbeat:
-		return input{kind: inHeartbeat}
-	case aepws.KindSessionClosed:
-		return input{kind: inClosed}
-	case aepws.KindSessionError:
-		return input{kind: inClientError}
-	case aepws.KindCapabilitiesRequested:
-		return input{kind: inCapabilities}
-	case aepws.KindSubscriptionRequested:
-		return input{kind: inSubscribe}
-	case aepws.KindSubscriptionCancelled:
-		return input{kind: inCancel}
+	case aepws.KindDomain:
+		k.publish(e)
 	case aepws.KindEventAcknowledged:
-		return input{kind: inAcknowledge}
+		k.acknowledge()
 	case aepws.KindEventRejected:
-		return input{kind: inReject}
+		var r aepws.RejectRequest
+		k.l.scanner.ReadReject(e, &r)
+		k.l.feed.reject(k, &r)
+	case aepws.KindSubscriptionRequested:
+		k.subscribe()
+	case aepws.KindSubscriptionCancelled:
+		k.cancel()
+	case aepws.KindCapabilitiesRequested:
+		k.say(k.l.author.AppendCapabilities(k.l.buf[:0], k.head(), k.capabilities()))
+	case aepws.KindSessionError:
+		k.record(&action{what: recordClientError})
+	case aepws.KindSessionOpened:
+		k.open(e)
+	case aepws.KindSessionClosed:
+		if !k.leave(inClosed) {
+			k.step(&input{kind: inClosed})
+		}
 	}
-	return input{kind: inReady} // and capabilities.changed: accepted and ignored
 }
 
-func badEnvelope(e *aepws.Envelope) input {
-	return input{kind: inBadEnvelope, code: errorCode(e.Faults[0].Code.String()), reason: e.Faults[0].Reason}
-}
-
-// openInput reads session.opened (B31, B32, B36, B46).
-func (k *socket) openInput(e *aepws.Envelope) input {
+// open passes session.opened to the state machine (B31, B32, B36, B46).
+func (k *socket) open(e *aepws.Envelope) {
 	var r aepws.OpenRequest
 	if fault := k.l.scanner.ReadOpen(e, &r); fault != nil {
 		e.Faults = append(e.Faults, *fault)
-		return badEnvelope(e)
+		k.deny(denyEnvelope)
+		return
 	}
 	in := input{
 		kind: inOpen, wrongVersion: r.UnsupportedVersion,
@@ -158,7 +153,7 @@ func (k *socket) openInput(e *aepws.Envelope) input {
 		}
 		in.credential = credentialOf(in.proof)
 	}
-	return in
+	k.step(&in)
 }
 
 // OnBinary implements serve.SocketHandler (B11).

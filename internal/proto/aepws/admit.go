@@ -1,0 +1,65 @@
+package aepws
+
+import "github.com/sluice-relay/sluice/codec/aepws"
+
+// denial is why a client's event is not accepted.
+type denial uint8
+
+const (
+	admitted      denial = iota
+	denyEnded            // discarded without a reply (B41)
+	denyEnvelope         // rejected with the envelope's own faults (B25)
+	denyNotReady         // B33
+	denyOtherID          // B34
+	denyRelayOnly        // B30
+	denyForeign          // B46, B64
+)
+
+var denialErrors = [...]aepws.Error{
+	denyNotReady:  {Code: aepws.ProtocolError, Message: "the session is not open", State: stateOpened.String()},
+	denyOtherID:   {Code: aepws.ProtocolError, Message: "the session has another id"},
+	denyRelayOnly: {Code: aepws.ProtocolError, Message: "this event is the relay's to send"},
+	denyForeign:   {Code: aepws.Unauthorized, Message: "the tenant is not the session's, or the source is the relay's"},
+}
+
+// admit decides whether the client may send e in the session's current state.
+func (s *session) admit(e *aepws.Envelope) denial {
+	switch {
+	case s.state.terminal():
+		return denyEnded
+	case len(e.Faults) > 0:
+		return denyEnvelope
+	case s.state != stateReady && needsReady(e.Kind):
+		return denyNotReady
+	case e.Kind.RelayOnly():
+		return denyRelayOnly
+	case e.Kind.Control():
+		return admitted
+	case len(e.TenantID) > 0 && string(e.TenantID) != s.tenant, string(e.Source) == s.settings.source:
+		return denyForeign
+	}
+	return admitted
+}
+
+func needsReady(kind aepws.Kind) bool {
+	switch kind {
+	case aepws.KindSessionOpened, aepws.KindSessionHeartbeat, aepws.KindSessionClosed,
+		aepws.KindSessionError, aepws.KindCapabilitiesRequested:
+		return false
+	}
+	return true
+}
+
+// deny discards or rejects the current message (B25, B29).
+func (k *socket) deny(why denial) {
+	switch l := k.l; why {
+	case denyEnded:
+		k.s.counts.discarded.Add(1)
+	case denyEnvelope:
+		k.s.counts.rejected.Add(1)
+		k.logRefusedEvent(l.envelope.Faults[0].Text)
+		k.say(l.author.AppendFaults(l.buf[:0], k.machine.name(), l.w.Loop().Now(), &l.envelope))
+	default:
+		k.reject(denialErrors[why])
+	}
+}
