@@ -66,61 +66,6 @@ func (f *follower) query(r *request) url.Values {
 	return query
 }
 
-// plan decides what to ask for: live is nil when only replays are wanted. It
-// marks the sessions whose replay comes beside the live connection, and
-// whether a replay looks for sessions without a position.
-func (f *follower) plan() (live *request, replays []*request) {
-	single, shared := f.resumePoints()
-	if !f.o.Once {
-		live = &request{live: true, all: f.o.All && len(f.known) == 0}
-		if chunks := f.split(single, f.o.Socket); len(chunks) > 0 {
-			live.from, single = positionsOf(chunks[0]), single[len(chunks[0]):]
-		}
-	}
-	// The replay of a shared name repeats what the sources that are ahead have
-	// had. On the live connection that could not be told from late events.
-	rest := append(single, shared...)
-	replay := func(r *request, of []*track) {
-		replays = append(replays, r)
-		r.index = len(replays)
-		for _, lowest := range of {
-			for _, t := range f.tracks.bySession[lowest.session] {
-				t.waiting = r.index
-			}
-		}
-	}
-	for _, chunk := range f.split(rest, false) {
-		replay(&request{from: positionsOf(chunk)}, chunk)
-		rest = rest[len(chunk):]
-	}
-	f.late = f.resumed && !f.o.Once && !f.hides
-	f.searching = (f.o.All || f.resumed) && (live == nil || !live.all)
-	f.complete = live != nil && live.all || f.searching || f.blank
-	f.cutShort = false
-	if f.searching || len(rest) > 0 { // a rest: the relay takes no positions
-		replay(&request{all: true}, rest)
-	}
-	return live, replays
-}
-
-// resumePoints readies the tracks for a new connection and returns the lowest
-// for each name, the last active first: of names with one track, and with more.
-func (f *follower) resumePoints() (single, shared []*track) {
-	f.known = map[string]bool{}
-	for _, t := range f.tracks.newest() {
-		t.asked, t.waiting, t.holes = true, 0, nil
-		switch {
-		case f.known[t.session]:
-		case len(f.tracks.bySession[t.session]) == 1:
-			single = append(single, t)
-		default:
-			shared = append(shared, f.tracks.lowest(t.session))
-		}
-		f.known[t.session] = true
-	}
-	return single, shared
-}
-
 func positionsOf(chunk []*track) []aep.Position {
 	from := make([]aep.Position, len(chunk))
 	for i, t := range chunk {

@@ -208,16 +208,6 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 	return signs, end
 }
 
-// takes reports whether events of a session are taken from a replay of all.
-func (f *follower) takes(r *request, session string) bool {
-	for _, t := range f.tracks.bySession[session] {
-		if t.waiting == r.index || t.born == f.connection {
-			return true
-		}
-	}
-	return false
-}
-
 // accepted takes note that there is a connection.
 func (f *follower) accepted() {
 	if f.link.Connected() {

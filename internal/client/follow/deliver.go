@@ -2,7 +2,6 @@ package follow
 
 import (
 	"fmt"
-	"slices"
 	"time"
 	"unicode/utf8"
 
@@ -11,9 +10,6 @@ import (
 )
 
 const (
-	// maxHeldBytes bounds the live events that wait for the replay of their
-	// session.
-	maxHeldBytes = 8 << 20
 	// maxSourceBytes bounds a source in a key.
 	maxSourceBytes = 256
 	// clockSlack is by how much an emitter's clock may be behind this one's.
@@ -98,72 +94,6 @@ func (f *follower) takeLive(text []byte) error {
 	f.held = append(f.held, append([]byte(nil), text...))
 	f.heldBytes += len(text)
 	return nil
-}
-
-// unsettled reports whether a session's replay is still due or under way.
-func (f *follower) unsettled(k key) bool {
-	if base := f.tracks.base(k.session); base != nil && base.waiting > 0 {
-		return true
-	}
-	t := f.tracks.get(k)
-	if t == nil {
-		return f.searching
-	}
-	return t.waiting > 0 || f.searching && t.born == f.connection
-}
-
-// takeReplay takes an event of a replay beside the live connection.
-func (f *follower) takeReplay(r *request, text []byte) error {
-	e, ok := f.parse(text)
-	if !ok {
-		f.malformed(text)
-		return nil
-	}
-	if !e.sequenced {
-		return nil // not of a buffer (R142, R143)
-	}
-	t, base := f.tracks.get(e.key), f.tracks.base(e.session)
-	resumed := t != nil && t.born < f.connection
-	searched := r.all && f.searching && (f.known[e.session] || f.o.All || !f.o.Once)
-	switch {
-	case resumed && t.waiting != r.index, !resumed && !searched && (base == nil || base.waiting != r.index):
-		return nil // another request's
-	case t != nil && (resumed || base != nil) && e.at.compare(t.done) <= 0:
-		t.asked = false
-		return nil // seen before
-	case base != nil && e.at.compare(base.done) <= 0 && (t == nil || !t.own):
-		// The newest identities are remembered. If this is one of them, they tell
-		// which of the source's later events were seen.
-		remembered := f.memory.has(e.id)
-		base.asked = false
-		f.pass(&e).own = remembered
-		return nil
-	case resumed, base != nil:
-	case !f.owed(&e):
-		if f.refetching && !f.memory.has(e.id) {
-			f.skipped++
-		}
-		f.pass(&e) // and from now on it is known
-		return nil
-	case t == nil && f.late && e.at.seq > 0:
-		// It may have begun, and have been trimmed, without a connection; a
-		// replay of everything does not say so (R171).
-		f.notice(Notice{Kind: Gap, Session: e.session, Epoch: e.at.epoch, Seq: e.at.seq})
-	}
-	return f.deliver(&e, text)
-}
-
-// owed reports whether the event just parsed, of a session without a position,
-// is wanted.
-func (f *follower) owed(e *event) bool {
-	if f.known[e.session] && !f.saidForgotten {
-		return true // a new source for a name that is being followed
-	}
-	if f.o.All || f.restarted || f.blank || f.lostAt.IsZero() {
-		return true
-	}
-	at, ok := f.eventTime()
-	return !ok || !at.Before(f.lostAt.Add(-clockSlack))
 }
 
 // eventTime returns the time of the event just parsed.
@@ -276,52 +206,6 @@ func (f *follower) start(k key, done point) *track {
 		f.notice(Notice{Kind: Forgotten})
 	}
 	return t
-}
-
-// settle ends the catching up: what waited is handed on in its order.
-func (f *follower) settle() error {
-	f.endRefetch()
-	for t := range f.tracks.all {
-		t.waiting = 0
-		if t.source == anySource && f.searching && !f.cutShort && f.tracks.sources(t.session) > 0 {
-			f.tracks.remove(t) // each source has its own position now
-		}
-	}
-	f.searching, f.restarted, f.lostAt, f.loose = false, false, time.Time{}, false
-	held := f.held
-	f.held, f.heldBytes = nil, 0
-	for _, text := range held {
-		if err := f.takeLive(text); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// releaseLoose hands on what waits, without taking note of places: what is
-// before it has not come yet (F3).
-func (f *follower) releaseLoose() error {
-	held := f.held
-	f.held, f.heldBytes = nil, 0
-	for _, text := range held {
-		e, ok := f.parse(text)
-		if !ok {
-			continue
-		}
-		if err := f.hand(&e, text); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// leave drops what waits and comes again to the next reader, from the positions
-// of the state file: it may be more than the file has identities of.
-func (f *follower) leave() {
-	f.held = slices.DeleteFunc(f.held, func(text []byte) bool {
-		e, ok := f.parse(text)
-		return ok && f.tracks.bySession[e.session] != nil
-	})
 }
 
 // gap tells what is gone, and moves the position past it.
