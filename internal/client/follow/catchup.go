@@ -1,20 +1,32 @@
 package follow
 
-import (
-	"slices"
-	"time"
-)
+import "slices"
 
 // maxHeldBytes bounds the live events that wait for their session's replay.
 const maxHeldBytes = 8 << 20
+
+// catchUp is the state of a connection while its replays run. plan creates it.
+// It is discarded when the replays finish or the connection ends; the zero value
+// means that no catch-up is in progress.
+type catchUp struct {
+	known         map[string]bool // session names that had a position at the start
+	searching     bool            // a replay looks for sessions without a position
+	searchAborted bool            // that search hit its byte limit
+	late          bool            // sessions that it finds may have lost their first events
+
+	held       [][]byte // live events that wait for their session's replay
+	heldBytes  int
+	overflowed bool // held reached maxHeldBytes, so live events no longer wait
+}
 
 // plan decides what to ask for: live is nil when only replays are wanted. It
 // marks the sessions whose replay comes beside the live connection, and
 // whether a replay looks for sessions without a position.
 func (f *follower) plan() (live *request, replays []*request) {
+	f.catchUp = catchUp{known: map[string]bool{}, late: f.resumed && !f.o.Once && !f.hides}
 	single, shared := f.resumePoints()
 	if !f.o.Once {
-		live = &request{live: true, all: f.o.All && len(f.known) == 0}
+		live = &request{live: true, all: f.o.All && len(f.catchUp.known) == 0}
 		if chunks := f.split(single, f.o.Socket); len(chunks) > 0 {
 			live.from, single = positionsOf(chunks[0]), single[len(chunks[0]):]
 		}
@@ -35,11 +47,9 @@ func (f *follower) plan() (live *request, replays []*request) {
 		replay(&request{from: positionsOf(chunk)}, chunk)
 		rest = rest[len(chunk):]
 	}
-	f.late = f.resumed && !f.o.Once && !f.hides
-	f.searching = (f.o.All || f.resumed) && (live == nil || !live.all)
-	f.complete = live != nil && live.all || f.searching || f.blank
-	f.cutShort = false
-	if f.searching || len(rest) > 0 { // a rest: the relay takes no positions
+	f.catchUp.searching = (f.o.All || f.resumed) && (live == nil || !live.all)
+	f.conn.complete = live != nil && live.all || f.catchUp.searching || f.startedEmpty
+	if f.catchUp.searching || len(rest) > 0 { // a rest: the relay takes no positions
 		replay(&request{all: true}, rest)
 	}
 	return live, replays
@@ -48,31 +58,46 @@ func (f *follower) plan() (live *request, replays []*request) {
 // resumePoints readies the tracks for a new connection and returns the lowest
 // for each name, the last active first: of names with one track, and with more.
 func (f *follower) resumePoints() (single, shared []*track) {
-	f.known = map[string]bool{}
 	for _, t := range f.tracks.newest() {
 		t.asked, t.waiting, t.holes = true, 0, nil
 		switch {
-		case f.known[t.session]:
+		case f.catchUp.known[t.session]:
 		case len(f.tracks.bySession[t.session]) == 1:
 			single = append(single, t)
 		default:
 			shared = append(shared, f.tracks.lowest(t.session))
 		}
-		f.known[t.session] = true
+		f.catchUp.known[t.session] = true
 	}
 	return single, shared
 }
 
-// unsettled reports whether a session's replay is still due or under way.
-func (f *follower) unsettled(k key) bool {
+// catchingUp reports whether a session's replay is still due or under way.
+func (f *follower) catchingUp(k key) bool {
 	if base := f.tracks.base(k.session); base != nil && base.waiting > 0 {
 		return true
 	}
 	t := f.tracks.get(k)
 	if t == nil {
-		return f.searching
+		return f.catchUp.searching
 	}
-	return t.waiting > 0 || f.searching && t.born == f.connection
+	return t.waiting > 0 || f.catchUp.searching && t.born == f.conn.number
+}
+
+// hold keeps a live event until the catch-up finishes, if there is room.
+func (f *follower) hold(e *event, text []byte) error {
+	if f.catchUp.heldBytes+len(text) > maxHeldBytes {
+		if err := f.releaseHeld(); err != nil {
+			return err
+		}
+		f.catchUp.overflowed = true
+	}
+	if f.catchUp.overflowed {
+		return f.output(e, text)
+	}
+	f.catchUp.held = append(f.catchUp.held, append([]byte(nil), text...))
+	f.catchUp.heldBytes += len(text)
+	return nil
 }
 
 // takeReplay takes an event of a replay beside the live connection.
@@ -86,8 +111,8 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 		return nil // not of a buffer (R142, R143)
 	}
 	t, base := f.tracks.get(e.key), f.tracks.base(e.session)
-	resumed := t != nil && t.born < f.connection
-	searched := r.all && f.searching && (f.known[e.session] || f.o.All || !f.o.Once)
+	resumed := t != nil && t.born < f.conn.number
+	searched := r.all && f.catchUp.searching && (f.catchUp.known[e.session] || f.o.All || !f.o.Once)
 	switch {
 	case resumed && t.waiting != r.index, !resumed && !searched && (base == nil || base.waiting != r.index):
 		return nil // another request's
@@ -102,13 +127,13 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 		f.pass(&e).own = remembered
 		return nil
 	case resumed, base != nil:
-	case !f.owed(&e):
-		if f.refetching && !f.memory.has(e.id) {
-			f.skipped++
+	case !f.wanted(&e):
+		if f.outage.refetching && !f.memory.has(e.id) {
+			f.outage.skipped++
 		}
 		f.pass(&e) // and from now on it is known
 		return nil
-	case t == nil && f.late && e.at.seq > 0:
+	case t == nil && f.catchUp.late && e.at.seq > 0:
 		// It may have begun, and have been trimmed, without a connection; a
 		// replay of everything does not say so (R171).
 		f.notice(Notice{Kind: Gap, Session: e.session, Epoch: e.at.epoch, Seq: e.at.seq})
@@ -116,41 +141,43 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 	return f.deliver(&e, text)
 }
 
-// owed reports whether the event just parsed, of a session without a position,
+// wanted reports whether the event just parsed, of a session without a position,
 // is wanted.
-func (f *follower) owed(e *event) bool {
-	if f.known[e.session] && !f.saidForgotten {
+func (f *follower) wanted(e *event) bool {
+	if f.catchUp.known[e.session] && !f.saidForgotten {
 		return true // a new source for a name that is being followed
 	}
-	if f.o.All || f.restarted || f.blank || f.lostAt.IsZero() {
+	if f.o.All || f.outage.restarted || f.startedEmpty || f.outage.lostAt.IsZero() {
 		return true
 	}
 	at, ok := f.eventTime()
-	return !ok || !at.Before(f.lostAt.Add(-clockSlack))
+	return !ok || !at.Before(f.outage.lostAt.Add(-clockSlack))
 }
 
-// takes reports whether events of a session are taken from a replay of all.
-func (f *follower) takes(r *request, session string) bool {
+// covers reports whether events of a session are taken from a replay of all.
+func (f *follower) covers(r *request, session string) bool {
 	for _, t := range f.tracks.bySession[session] {
-		if t.waiting == r.index || t.born == f.connection {
+		if t.waiting == r.index || t.born == f.conn.number {
 			return true
 		}
 	}
 	return false
 }
 
-// settle ends the catching up: what waited is handed on in its order.
-func (f *follower) settle() error {
-	f.endRefetch()
+// finishCatchUp ends the catching up: what waited is handed on in its order.
+func (f *follower) finishCatchUp() error {
+	if f.outage.skipped > 0 {
+		// A file may be emitted long after it was written, so judging by time can be wrong.
+		f.notice(Notice{Kind: Skipped, Count: f.outage.skipped})
+	}
 	for t := range f.tracks.all {
 		t.waiting = 0
-		if t.source == anySource && f.searching && !f.cutShort && f.tracks.sources(t.session) > 0 {
+		if t.source == anySource && f.catchUp.searching && !f.catchUp.searchAborted && f.tracks.sources(t.session) > 0 {
 			f.tracks.remove(t) // each source has its own position now
 		}
 	}
-	f.searching, f.restarted, f.lostAt, f.loose = false, false, time.Time{}, false
-	held := f.held
-	f.held, f.heldBytes = nil, 0
+	held := f.catchUp.held
+	f.catchUp, f.outage = catchUp{}, outage{}
 	for _, text := range held {
 		if err := f.takeLive(text); err != nil {
 			return err
@@ -159,27 +186,27 @@ func (f *follower) settle() error {
 	return nil
 }
 
-// releaseLoose hands on what waits, without taking note of places: what is
-// before it has not come yet (F3).
-func (f *follower) releaseLoose() error {
-	held := f.held
-	f.held, f.heldBytes = nil, 0
+// releaseHeld hands on what waits, without taking note of places: what is
+// before it has not come yet (FOLLOW-3).
+func (f *follower) releaseHeld() error {
+	held := f.catchUp.held
+	f.catchUp.held, f.catchUp.heldBytes = nil, 0
 	for _, text := range held {
 		e, ok := f.parse(text)
 		if !ok {
 			continue
 		}
-		if err := f.hand(&e, text); err != nil {
+		if err := f.output(&e, text); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// leave drops what waits and comes again to the next reader, from the positions
+// dropResumable drops what waits and comes again to the next reader, from the positions
 // of the state file: it may be more than the file has identities of.
-func (f *follower) leave() {
-	f.held = slices.DeleteFunc(f.held, func(text []byte) bool {
+func (f *follower) dropResumable() {
+	f.catchUp.held = slices.DeleteFunc(f.catchUp.held, func(text []byte) bool {
 		e, ok := f.parse(text)
 		return ok && f.tracks.bySession[e.session] != nil
 	})

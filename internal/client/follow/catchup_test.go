@@ -52,7 +52,7 @@ func TestLiveWaitsForReplay(t *testing.T) {
 	}
 }
 
-// F3: what waits when the connection is lost is handed on, and what is before
+// FOLLOW-3: what waits when the connection is lost is handed on, and what is before
 // it still comes.
 func TestWaitingSurvivesCut(t *testing.T) {
 	waiting := make(chan struct{})

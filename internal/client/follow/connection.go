@@ -12,58 +12,73 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// registered is how long after the answer's head a subscription is there
+// subscribeWait is how long after the answer's head a subscription is there
 // even if the relay has not said a word.
-const registered = time.Second
+const subscribeWait = time.Second
 
-// attempt is one connection: the live one, and the replays beside it, which
-// begin once the live subscription is there, so that nothing falls between.
-type attempt struct {
-	live, replay   *pump
-	liveC, replayC chan *batch
-	asked          *request
+// connection is the state of one connection attempt: the live request and the
+// replays beside it. The replays start once the live subscription exists, so
+// that no event falls between the two.
+type connection struct {
+	number         int      // counts from 1
+	request        *request // the live one; nil with Options.Once
 	replays        []*request
-	catchUp        func() // begins with the replays, once
+	live, replay   *pump
+	liveC, replayC chan *batch // nil while there is nothing to read
+
+	up       bool // the relay accepted a request
+	progress bool // an event reached the sink
+	// complete: a session first seen now is wanted from its start, because it
+	// began during this run, or everything is wanted, or a search covered all
+	// sessions. Events below its first one may still arrive.
+	complete bool
+
+	// Input to refetch.
+	behind   bool      // the relay reported that it dropped events
+	stalled  bool      // the reader was blocked for so long that it may have
+	earliest time.Time // the attempt's start, or the time of its oldest live event
 }
 
-// connect begins an attempt. Its goroutines end with ctx.
-func (f *follower) connect(ctx context.Context, wg *sync.WaitGroup) *attempt {
-	f.connection++
-	f.behind, f.stalled, f.earliest = false, false, f.now()
-	f.lookAround(ctx)
-	a := &attempt{}
-	a.asked, a.replays = f.plan()
-	a.catchUp = func() {
-		if a.replay == nil {
-			a.replay = startPump(ctx, wg, func(emit emitter) error { return f.readReplays(ctx, a.replays, emit) })
-			a.replayC = a.replay.batches
-		}
+// connect starts a connection. Its goroutines end with ctx.
+func (f *follower) connect(ctx context.Context, wg *sync.WaitGroup) {
+	c := &f.conn
+	*c = connection{number: c.number + 1, earliest: f.now()}
+	f.checkEmpty(ctx)
+	live, replays := f.plan()
+	c.request, c.replays = live, replays
+	if live == nil {
+		f.startReplays(ctx, wg)
+		return
 	}
-	if a.asked == nil {
-		a.catchUp()
-		return a
-	}
-	a.live = startPump(ctx, wg, func(emit emitter) error { return f.readLive(ctx, a.asked, emit) })
-	a.liveC = a.live.batches
-	return a
+	c.live = startPump(ctx, wg, func(emit emitter) error { return f.readLive(ctx, live, emit) })
+	c.liveC = c.live.batches
 }
 
-// attend makes one connection and works off what it tells until it ends. It
+// startReplays does nothing if the replays have already started.
+func (f *follower) startReplays(ctx context.Context, wg *sync.WaitGroup) {
+	if c, replays := &f.conn, f.conn.replays; c.replay == nil {
+		c.replay = startPump(ctx, wg, func(emit emitter) error { return f.readReplays(ctx, replays, emit) })
+		c.replayC = c.replay.batches
+	}
+}
+
+// runConnection makes one connection and works off what it tells until it ends. It
 // returns nil only if all that was wanted has come.
-func (f *follower) attend(parent context.Context) (err error) {
+func (f *follower) runConnection(parent context.Context) (err error) {
 	ctx, cancel := context.WithCancel(parent)
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	defer cancel()
-	a := f.connect(ctx, &wg)
+	f.connect(ctx, &wg)
+	c := &f.conn
 	defer func() {
 		if parent.Err() != nil && f.o.State != "" {
-			f.leave()
+			f.dropResumable()
 		}
 		if !client.SinkFailed(err) {
-			err = errors.Join(f.releaseLoose(), err)
+			err = errors.Join(f.releaseHeld(), err)
 		}
-		f.searching, f.loose = false, false
+		f.catchUp = catchUp{}
 	}()
 	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
@@ -71,25 +86,25 @@ func (f *follower) attend(parent context.Context) (err error) {
 	for turn := f.now(); ; {
 		// The ticker makes a turn every second, unless the reader is held up.
 		now := f.now()
-		f.stalled, turn = f.stalled || now.Sub(turn) >= f.o.stall, now
+		c.stalled, turn = c.stalled || now.Sub(turn) >= f.o.stall, now
 		select {
-		case b, ok := <-a.liveC:
+		case b, ok := <-c.liveC:
 			if !ok {
-				return f.cut(a.live.err, a.asked)
+				return f.endError(c.live.err, c.request)
 			}
 			signs, err := f.takeBatch(b)
 			if err != nil {
 				return err
 			}
-			if f.up && signs {
-				a.catchUp()
-			} else if f.up && quiet == nil {
-				quiet = time.After(registered)
+			if c.up && signs {
+				f.startReplays(ctx, &wg)
+			} else if c.up && quiet == nil {
+				quiet = time.After(subscribeWait)
 			}
 		case <-quiet:
-			a.catchUp()
-		case b, ok := <-a.replayC:
-			if done, err := f.takeReplays(a, b, ok); done || err != nil {
+			f.startReplays(ctx, &wg)
+		case b, ok := <-c.replayC:
+			if done, err := f.takeReplays(b, ok); done || err != nil {
 				return err
 			}
 		case <-save.C:
@@ -99,7 +114,7 @@ func (f *follower) attend(parent context.Context) (err error) {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		if len(a.liveC) == 0 && len(a.replayC) == 0 {
+		if len(c.liveC) == 0 && len(c.replayC) == 0 {
 			if err := f.flush(); err != nil {
 				return err
 			}
@@ -109,16 +124,17 @@ func (f *follower) attend(parent context.Context) (err error) {
 
 // takeReplays takes a batch of the replays, or their end. done reports whether
 // nothing more is to come.
-func (f *follower) takeReplays(a *attempt, b *batch, more bool) (done bool, err error) {
+func (f *follower) takeReplays(b *batch, more bool) (done bool, err error) {
 	if more {
 		_, err := f.takeBatch(b)
 		return false, err
 	}
-	if a.replay.err != nil {
-		return false, f.cut(a.replay.err, a.replays...)
+	c := &f.conn
+	if c.replay.err != nil {
+		return false, f.endError(c.replay.err, c.replays...)
 	}
-	a.replayC = nil
-	return a.live == nil, f.settle()
+	c.replayC = nil
+	return c.live == nil, f.finishCatchUp()
 }
 
 // readLive reads the live connection.
@@ -145,9 +161,9 @@ func (f *follower) readReplays(ctx context.Context, replays []*request, emit emi
 	return nil
 }
 
-// cut looks at the end of a connection: a relay that takes fewer positions is
+// endError looks at the end of a connection: a relay that takes fewer positions is
 // asked for half as many, and at last for everything.
-func (f *follower) cut(err error, requests ...*request) error {
+func (f *follower) endError(err error, requests ...*request) error {
 	if errors.Is(err, errTooMany) {
 		longest := 0
 		for _, r := range requests {
@@ -182,23 +198,23 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 			if !f.o.Once && !b.req.live && it.text != f.boot {
 				return signs, errEnded // the live connection is to the old one
 			}
-			if f.booted(it.text) {
-				return signs, errAnother
+			if f.checkBoot(it.text) {
+				return signs, errRestarted
 			}
 		case isGap:
-			if b.req.live || !b.req.all || f.takes(b.req, it.session) {
+			if b.req.live || !b.req.all || f.covers(b.req, it.session) {
 				f.gap(it)
 			}
 		case isShed:
 			f.notice(Notice{Kind: Shed, Count: it.n})
-			f.behind, end = true, errShed
+			f.conn.behind, end = true, errShed
 		case isClosing:
 			f.notice(Notice{Kind: Closing, Text: client.Clean(it.text)})
-			f.behind = f.behind || it.text == "overrun" || it.text == "backpressure"
+			f.conn.behind = f.conn.behind || it.text == "overrun" || it.text == "backpressure"
 		case isRetry:
 			f.link.Retry = time.Duration(min(it.n, client.MaxRetryAfter.Milliseconds())) * time.Millisecond
 		case isIncomplete:
-			f.complete, f.cutShort = f.blank, true
+			f.conn.complete, f.catchUp.searchAborted = f.startedEmpty, true
 			f.notice(Notice{Kind: Incomplete})
 		}
 		if err != nil {
@@ -213,15 +229,15 @@ func (f *follower) accepted() {
 	if f.link.Connected() {
 		f.notice(Notice{Kind: Connected})
 	}
-	f.up, f.resumed = true, true
+	f.conn.up, f.resumed = true, true
 }
 
-// booted compares the relay's boot id with the last one (R55). It reports
+// checkBoot compares the relay's boot id with the last one (R55). It reports
 // whether positions were asked for that mean nothing to this relay: sessions
 // may be numbered from their start again.
-func (f *follower) booted(boot string) (another bool) {
-	recalled := f.recalled
-	f.recalled = false
+func (f *follower) checkBoot(boot string) (rewound bool) {
+	bootFromFile := f.bootFromFile
+	f.bootFromFile = false
 	if f.boot == boot {
 		return false
 	}
@@ -230,20 +246,20 @@ func (f *follower) booted(boot string) (another bool) {
 			f.notice(Notice{Kind: Connected})
 		}
 		n := Notice{Kind: Restarted}
-		if recalled {
+		if bootFromFile {
 			n.Text = "another relay, or one that was restarted"
 		}
 		f.notice(n)
-		f.restarted = true
-		another = f.tracks.rewind()
+		f.outage.restarted = true
+		rewound = f.tracks.rewind()
 	}
 	f.boot, f.dirty = boot, true
-	return another
+	return rewound
 }
 
-// lookAround asks, before the first connection, whether the relay holds
+// checkEmpty asks, before the first connection, whether the relay holds
 // nothing: then every session that is met later began after this.
-func (f *follower) lookAround(ctx context.Context) {
+func (f *follower) checkEmpty(ctx context.Context) {
 	if f.resumed || f.o.All || f.o.Once || f.o.State != "" {
 		return
 	}
@@ -260,5 +276,5 @@ func (f *follower) lookAround(ctx context.Context) {
 	defer func() { _ = resp.Body.Close() }()
 	var health struct{ Sessions *int64 }
 	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	f.blank = err == nil && json.Unmarshal(body, &health) == nil && health.Sessions != nil && *health.Sessions == 0
+	f.startedEmpty = err == nil && json.Unmarshal(body, &health) == nil && health.Sessions != nil && *health.Sessions == 0
 }

@@ -79,21 +79,10 @@ func (f *follower) takeLive(text []byte) error {
 		return nil
 	}
 	f.noteTime()
-	if !e.sequenced || !f.unsettled(e.key) {
+	if !e.sequenced || !f.catchingUp(e.key) {
 		return f.deliver(&e, text)
 	}
-	if f.heldBytes+len(text) > maxHeldBytes {
-		if err := f.releaseLoose(); err != nil {
-			return err
-		}
-		f.loose = true
-	}
-	if f.loose {
-		return f.hand(&e, text)
-	}
-	f.held = append(f.held, append([]byte(nil), text...))
-	f.heldBytes += len(text)
-	return nil
+	return f.hold(&e, text)
 }
 
 // eventTime returns the time of the event just parsed.
@@ -105,7 +94,7 @@ func (f *follower) eventTime() (time.Time, bool) {
 
 // pass is place for an event that is not owed, nor is anything before it.
 func (f *follower) pass(e *event) *track {
-	t := f.place(e, e.at)
+	t := f.record(e, e.at)
 	if t != nil {
 		t.holes = nil
 	}
@@ -115,25 +104,25 @@ func (f *follower) pass(e *event) *track {
 // deliver hands an event on, unless it was before, and takes note of its place.
 func (f *follower) deliver(e *event, text []byte) error {
 	if !e.sequenced {
-		return f.hand(e, text)
+		return f.output(e, text)
 	}
 	f.inherit(e)
 	if t := f.tracks.get(e.key); t != nil && t.asked {
-		if t.asked = false; f.passedOver(t, e) {
+		if t.asked = false; f.revealsGap(t, e) {
 			f.notice(Notice{Kind: Gap, Session: e.session, Epoch: e.at.epoch, Seq: e.at.seq})
 			if t.read == nil { // or what is missing may just come later
 				f.tracks.skip(t, e.at)
 			}
 		}
 	}
-	if err := f.hand(e, text); err != nil {
+	if err := f.output(e, text); err != nil {
 		return err
 	}
 	begin := e.at
-	if f.complete && !f.saidForgotten { // or it may be a session that was forgotten
+	if f.conn.complete && !f.saidForgotten { // or it may be a session that was forgotten
 		begin.seq = -1
 	}
-	f.place(e, begin)
+	f.record(e, begin)
 	return nil
 }
 
@@ -151,10 +140,10 @@ func (f *follower) inherit(e *event) {
 	t.asked, t.read = base.asked, base.read
 }
 
-// passedOver reports whether e, the first event since its session was asked
+// revealsGap reports whether e, the first event since its session was asked
 // for, tells that others are gone where the relay does not: of a position
 // before an epoch's first event (R168), and of everything (R171).
-func (f *follower) passedOver(t *track, e *event) bool {
+func (f *follower) revealsGap(t *track, e *event) bool {
 	switch {
 	case t.read != nil: // a relay with other events, of which the filter may hide some
 		return !f.hides && e.at.seq > 0 && !e.at.follows(*t.read) && !f.memory.has(e.id)
@@ -164,8 +153,8 @@ func (f *follower) passedOver(t *track, e *event) bool {
 	return f.fromLimit == 0 && !e.at.follows(t.done)
 }
 
-// hand hands an event on, unless it was before.
-func (f *follower) hand(e *event, text []byte) error {
+// output hands an event on, unless it was before.
+func (f *follower) output(e *event, text []byte) error {
 	if f.memory.has(e.id) {
 		return nil
 	}
@@ -175,14 +164,14 @@ func (f *follower) hand(e *event, text []byte) error {
 	if err := f.sink.Event(text); err != nil {
 		return err
 	}
-	f.unflushed, f.dirty, f.progress = true, true, true
+	f.unflushed, f.dirty, f.conn.progress = true, true, true
 	f.memory.add(e.id)
 	return nil
 }
 
-// place takes note of an event's place in its session, whose position begins at
+// record takes note of an event's place in its session, whose position begins at
 // begin if it has none yet. It returns the track, nil if the name can have none.
-func (f *follower) place(e *event, begin point) *track {
+func (f *follower) record(e *event, begin point) *track {
 	f.dirty, f.tracks.generation = true, f.memory.generation
 	t := f.tracks.get(e.key)
 	if t == nil {
@@ -200,7 +189,7 @@ func (f *follower) place(e *event, begin point) *track {
 
 // start is tracks.start, with a notice the first time others are forgotten.
 func (f *follower) start(k key, done point) *track {
-	t, forgotten := f.tracks.start(k, done, f.connection)
+	t, forgotten := f.tracks.start(k, done, f.conn.number)
 	if forgotten && !f.saidForgotten {
 		f.saidForgotten = true
 		f.notice(Notice{Kind: Forgotten})

@@ -45,11 +45,11 @@
 //
 // Invariants:
 //
-//   - F1: an event is handed to the Sink before its position is advanced, and
+//   - FOLLOW-1: an event is handed to the Sink before its position is advanced, and
 //     the Sink is flushed before a position is written to the state file.
-//   - F2: a position never passes an event of its session that may still come,
+//   - FOLLOW-2: a position never passes an event of its session that may still come,
 //     but for the bound of events above it.
-//   - F3: of the events that wait at the end of a connection none is dropped:
+//   - FOLLOW-3: of the events that wait at the end of a connection none is dropped:
 //     they are handed on, and their positions stay behind. At the reader's end
 //     those are left to the next one that a state file tells a position of.
 //

@@ -13,74 +13,48 @@ import (
 // maxTries is how often in a row a replay that is to end may bring nothing.
 const maxTries = 5
 
-// follower is one run of Follow. Its goroutine owns all fields; the goroutines
-// that read use only o and now, which do not change.
+// follower is one run of Follow. Its goroutine owns all fields; the reading
+// goroutines use only o, which does not change.
 type follower struct {
-	o    Options
-	sink Sink
-	now  func() time.Time
-	// hides: the filter demands more than sessions.
-	hides bool
+	o     Options
+	sink  Sink
+	now   func() time.Time
+	hides bool // the filter selects on more than the session
 
 	tracks    *tracks
 	memory    *memory
 	link      *client.Reconnector
 	scan      aep.Scanner
 	buf       []byte
-	fromLimit int
+	fromLimit int // positions per request
 
-	connection int    // counts connections
-	resumed    bool   // there was a connection before, maybe of another run
-	boot       string // the relay's last boot id
-	recalled   bool   // boot is the state file's
-	blank      bool   // the relay held nothing when this began
-	// heard is when the connection told something last. lostAt is that of a
-	// connection that was lost, until all that was missed has been fetched.
-	// restarted: since then the relay has begun anew.
-	heard     time.Time
-	lostAt    time.Time
-	restarted bool
+	// State with a shorter life. Each value is replaced whole.
+	conn    connection
+	catchUp catchUp
+	outage  outage
 
-	// Of the connection, for refetch.
-	behind   bool      // the relay has said that it left events out
-	stalled  bool      // the reader was held up for so long that it may have
-	earliest time.Time // its start, or the time of its earliest live event
+	boot         string    // the relay's last boot ID
+	bootFromFile bool      // boot came from the state file
+	startedEmpty bool      // the relay held nothing when the run began
+	resumed      bool      // there was an earlier connection, possibly in another run
+	heard        time.Time // when the relay last sent anything
 
-	// From a refetch until its search is done.
-	refetching bool
-	skipped    int64 // events that the search took for history
-
-	// While one connection catches up.
-	known     map[string]bool // names with a position when it began
-	searching bool
-	cutShort  bool // the search was given up
-	late      bool // sessions that are found may lack their beginning
-	// complete: sessions that are met now began since this began, or are wanted
-	// whole, or the relay has just shown all of them that it holds. What is below
-	// their first event then comes later, and is owed too.
-	complete  bool
-	held      [][]byte
-	heldBytes int
-	loose     bool // too much has waited: live events do not any more
-
-	up            bool // the relay has accepted the present request
-	progress      bool
 	unflushed     bool
-	dirty         bool // the state file is not what it should be
+	dirty         bool // the state file is out of date
 	saidForgotten bool
 }
 
-// guard wraps the sink so that its errors are told from others.
-type guard struct{ Sink }
+// markingSink wraps the sink so that its errors are told from others.
+type markingSink struct{ Sink }
 
-func (g guard) Event(text []byte) error {
+func (g markingSink) Event(text []byte) error {
 	if err := g.Sink.Event(text); err != nil {
 		return client.SinkError{Err: err}
 	}
 	return nil
 }
 
-func (g guard) Flush() error {
+func (g markingSink) Flush() error {
 	if err := g.Sink.Flush(); err != nil {
 		return client.SinkError{Err: err}
 	}
@@ -102,7 +76,7 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	}
 	memory := newMemory(o.Remember)
 	f := &follower{
-		o: o, sink: guard{sink}, now: time.Now, hides: hides,
+		o: o, sink: markingSink{sink}, now: time.Now, hides: hides,
 		tracks: newTracks(window, memory.put), memory: memory, fromLimit: maxFrom,
 		heard: time.Now(),
 	}
@@ -152,10 +126,9 @@ func (f *follower) end() error {
 func (f *follower) run(ctx context.Context) error {
 	again := false // the last attempt was to a relay that is another now
 	for tries := 0; ; {
-		f.up, f.progress = false, false
-		err := f.attend(ctx)
-		if f.up && f.lostAt.IsZero() {
-			f.lostAt = f.heard
+		err := f.runConnection(ctx)
+		if f.conn.up && f.outage.lostAt.IsZero() {
+			f.outage.lostAt = f.heard
 		}
 		broken := client.SinkFailed(err)
 		switch {
@@ -165,21 +138,21 @@ func (f *follower) run(ctx context.Context) error {
 			return err
 		case errors.Is(err, errTooMany):
 			continue // with fewer
-		case errors.Is(err, errAnother) && !again:
+		case errors.Is(err, errRestarted) && !again:
 			again = true
 			continue // from the beginning
 		}
 		again = false
-		if f.up && !f.o.Once && (f.behind || f.stalled) {
-			if f.refetch(); f.behind && f.progress {
+		if f.conn.up && !f.o.Once && (f.conn.behind || f.conn.stalled) {
+			if f.refetch(); f.conn.behind && f.conn.progress {
 				continue // at once: the relay's buffers move on
 			}
 		}
-		if tries++; f.progress {
+		if tries++; f.conn.progress {
 			tries = 0
 		}
 		if f.o.Once && tries >= maxTries {
-			if f.up {
+			if f.conn.up {
 				return fmt.Errorf("%w: %w", ErrGaveUp, err)
 			}
 			return gaveUp(err)

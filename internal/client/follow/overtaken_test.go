@@ -416,7 +416,7 @@ func (s *streams) RoundTrip(r *http.Request) (*http.Response, error) {
 // beginning: what was read would come again.
 func TestForgottenBegins(t *testing.T) {
 	for _, forgotten := range []bool{false, true} {
-		f := &follower{sink: discard{}, tracks: newTracks(maxAbove, ignore), memory: newMemory(maxAbove), complete: true, saidForgotten: forgotten}
+		f := &follower{sink: discard{}, tracks: newTracks(maxAbove, ignore), memory: newMemory(maxAbove), conn: connection{complete: true}, saidForgotten: forgotten}
 		if err := f.takeLive([]byte(relaytest.Event{Session: "s", Epoch: 1, Seq: 5}.JSON())); err != nil {
 			t.Fatal(err)
 		}

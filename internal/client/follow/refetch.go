@@ -9,6 +9,15 @@ import (
 // it (R420). If the relay then cuts the connection, no notice says so.
 const stallAfter = 5 * time.Second
 
+// outage describes what was missed. It lasts from the loss of a connection until
+// a catch-up finishes, which may take several connections.
+type outage struct {
+	lostAt     time.Time // when the lost connection last received anything
+	restarted  bool      // the relay has restarted since
+	refetching bool      // the relay dropped events; see refetch
+	skipped    int64     // events that the refetch judged too old to be wanted
+}
+
 // hole is a place where a position moved past numbers that had not come. They
 // may have been shed: the relay reports that only after the events behind them.
 type hole struct {
@@ -35,11 +44,11 @@ func (t *track) expireHoles(generation int) {
 // noteTime keeps the earliest time among the connection's live events, of which
 // one was just parsed. Events that were shed beside them may be as old.
 func (f *follower) noteTime() {
-	if f.o.All || f.blank {
+	if f.o.All || f.startedEmpty {
 		return // everything is owed
 	}
-	if at, ok := f.eventTime(); ok && at.Before(f.earliest) {
-		f.earliest = at
+	if at, ok := f.eventTime(); ok && at.Before(f.conn.earliest) {
+		f.conn.earliest = at
 	}
 }
 
@@ -58,17 +67,8 @@ func (f *follower) refetch() {
 			t.done = t.holes[0].done
 		}
 	}
-	if f.earliest.Before(f.lostAt) {
-		f.lostAt = f.earliest
+	if f.conn.earliest.Before(f.outage.lostAt) {
+		f.outage.lostAt = f.conn.earliest
 	}
-	f.dirty, f.refetching = true, true
-}
-
-// endRefetch reports the events that were judged too old to be owed. A file may
-// be emitted long after it was written, so that judgement can be wrong.
-func (f *follower) endRefetch() {
-	if f.skipped > 0 {
-		f.notice(Notice{Kind: Skipped, Count: f.skipped})
-	}
-	f.refetching, f.skipped = false, 0
+	f.dirty, f.outage.refetching = true, true
 }

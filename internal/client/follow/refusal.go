@@ -51,8 +51,8 @@ var (
 	errTooMany = errors.New("the relay takes fewer positions")
 	// errShed ends a connection in order to fetch what was shed.
 	errShed = errors.New("events were left out")
-	// errAnother tells that the relay does not know the positions asked for.
-	errAnother = errors.New("the relay was restarted")
+	// errRestarted tells that the relay does not know the positions asked for.
+	errRestarted = errors.New("the relay was restarted")
 )
 
 // refused returns the error of an answer that is not what was asked for.

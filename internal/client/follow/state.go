@@ -113,10 +113,10 @@ func (f *follower) load(s *state) {
 	for ids := s.Recent; len(ids) > 0; ids = ids[identityBytes:] {
 		f.memory.add(identity(ids[:identityBytes]))
 	}
-	f.boot, f.recalled, f.lostAt, f.resumed = s.Boot, true, s.Alive, true
+	f.boot, f.bootFromFile, f.outage.lostAt, f.resumed = s.Boot, true, s.Alive, true
 }
 
-// save writes the state file, after what it tells of was flushed (F1).
+// save writes the state file, after what it tells of was flushed (FOLLOW-1).
 func (f *follower) save() error {
 	if f.o.State == "" {
 		return nil
@@ -124,7 +124,7 @@ func (f *follower) save() error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	s := state{Format: stateFormat, Boot: f.boot, Alive: f.lostAt, Recent: f.memory.appendRecent(nil)}
+	s := state{Format: stateFormat, Boot: f.boot, Alive: f.outage.lostAt, Recent: f.memory.appendRecent(nil)}
 	if s.Alive.IsZero() {
 		s.Alive = f.heard
 	}

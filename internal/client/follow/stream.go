@@ -104,7 +104,7 @@ func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter
 			return f.tooLong()
 		case !r.live && replay.Complete(err == io.EOF):
 			return nil
-		case !r.live && r.all && f.partial(read):
+		case !r.live && r.all && f.searchExhausted(read):
 			return errSearch
 		case errors.Is(err, io.EOF):
 			return errEnded
@@ -117,6 +117,6 @@ func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter
 // errSearch ends a replay of everything that has read too much.
 var errSearch = errors.New("too much to search")
 
-// partial reports whether a search for sessions has read enough. What the
+// searchExhausted reports whether a search for sessions has read enough. What the
 // reader asked for has no bound.
-func (f *follower) partial(read int64) bool { return !f.o.All && read > f.o.searchBytes }
+func (f *follower) searchExhausted(read int64) bool { return !f.o.All && read > f.o.searchBytes }
