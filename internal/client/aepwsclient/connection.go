@@ -76,9 +76,9 @@ func (p Peer) withDefaults() Peer {
 	return p
 }
 
-// session is one connection with a session that is ready. One goroutine uses
+// connection is one WebSocket whose aepws session is ready. One goroutine uses
 // it; two more read and watch it.
-type session struct {
+type connection struct {
 	peer    *Peer
 	id      string // as session.ready names it
 	conn    *websocket.Conn
@@ -101,8 +101,8 @@ type session struct {
 
 // begin opens a connection and its session. The error is a Refusal, a client.Busy
 // or one of the connection.
-func (p *Peer) begin(ctx context.Context) (*session, error) {
-	s := &session{peer: p, box: newInbox(), ids: aepws.NewIDs()}
+func (p *Peer) begin(ctx context.Context) (*connection, error) {
+	s := &connection{peer: p, box: newInbox(), ids: aepws.NewIDs()}
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	if err := s.dial(ctx); err != nil {
 		s.cancel(nil)
@@ -120,7 +120,7 @@ func (p *Peer) begin(ctx context.Context) (*session, error) {
 }
 
 // dial makes the connection (B1).
-func (s *session) dial(ctx context.Context) error {
+func (s *connection) dial(ctx context.Context) error {
 	relay := s.peer.Relay.WithoutRedirects()
 	conn, upgraded, err := client.Dial(ctx, relay.URL("", nil), &websocket.DialOptions{
 		HTTPClient: relay.HTTP, HTTPHeader: relay.Header(), Subprotocols: []string{aepws.Subprotocol},
@@ -145,7 +145,7 @@ func (s *session) dial(ctx context.Context) error {
 
 // open names the session and waits until it is ready (B31 to B36). It returns
 // the interval of heartbeats that is in force, 0 for none.
-func (s *session) open(ctx context.Context) (beat time.Duration, err error) {
+func (s *connection) open(ctx context.Context) (beat time.Duration, err error) {
 	p := s.peer
 	err = s.say("session.opened", opening{
 		SessionID: p.SessionID, Version: aepws.Version,
@@ -217,7 +217,7 @@ func ending(kind aepws.Kind, a *answer) error {
 
 // take returns the messages that came since the last call, and reports whether
 // that was all.
-func (s *session) take() (list []message, ended bool, err error) {
+func (s *connection) take() (list []message, ended bool, err error) {
 	list, ended, err = s.box.Take(nil)
 	if len(s.early) > 0 {
 		list, s.early = append(s.early, list...), nil

@@ -32,11 +32,11 @@
 //
 // Invariants:
 //
-//   - G1: an event is acknowledged, and its cursor written to the file, only
+//   - AEPWSCLIENT-1: an event is acknowledged, and its cursor written to the file, only
 //     after the Sink was flushed with it.
-//   - G2: the cursor never passes an event that may still come.
-//   - G3: no byte of a message reaches a notice, an error or a line unescaped.
-//   - G4: a line is counted as acknowledged only after its event.acknowledged,
+//   - AEPWSCLIENT-2: the cursor never passes an event that may still come.
+//   - AEPWSCLIENT-3: no byte of a message reaches a notice, an error or a line unescaped.
+//   - AEPWSCLIENT-4: a line is counted as acknowledged only after its event.acknowledged,
 //     and each line is counted once.
 //
 // Rules are cited as B1 to B64 of the binding's contract.

@@ -33,10 +33,10 @@ type follower struct {
 	link  *client.Reconnector
 
 	cursor string            // of the last event handed on, or what to begin behind
-	file   client.CursorFile // gets the cursor at each flush (G1)
+	file   client.CursorFile // gets the cursor at each flush (AEPWSCLIENT-1)
 
 	// Of the session.
-	s        *session
+	s        *connection
 	last     int64  // number that the next one must exceed, 0 for any
 	asked    string // id of the subscription.requested that is under way
 	askedAt  time.Time

@@ -177,7 +177,7 @@ func TestAcknowledge(t *testing.T) {
 	}
 }
 
-// G1: what the sink could not flush is not acknowledged.
+// AEPWSCLIENT-1: what the sink could not flush is not acknowledged.
 func TestNoAcknowledgementWithoutFlush(t *testing.T) {
 	ended := make(chan string, 1)
 	s := startScript(t, func(_ int64, w *wire) {
@@ -260,7 +260,7 @@ func TestExpiresAgainAndAgain(t *testing.T) {
 	c.await(t, "# connection lost: the subscription expires again and again: it came to its time; connecting again")
 }
 
-// G3: what cannot be read, or is hostile, is left out and told, escaped; the
+// AEPWSCLIENT-3: what cannot be read, or is hostile, is left out and told, escaped; the
 // events around it come. A member that only looks like delivery or type by its
 // case is none (B17).
 func TestHostileMessages(t *testing.T) {

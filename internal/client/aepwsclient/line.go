@@ -29,7 +29,7 @@ const (
 // Line appends one line about an event to dst, without a line end: number, time,
 // type, who sent it to whom, what it belongs to, and the first members of the
 // payload. Location in o is not used: times are in UTC. It never fails, and the
-// line is safe for a terminal (G3). Any goroutine that has e.
+// line is safe for a terminal (AEPWSCLIENT-3). Any goroutine that has e.
 func Line(dst []byte, e *Event, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
 	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }

@@ -95,7 +95,7 @@ type publisher struct {
 	careful bool
 
 	// Of the session.
-	s      *session
+	s      *connection
 	heard  time.Time // when something was answered, or nothing was owed
 	unsure int64     // lines of mode best_effort that were sent over it
 	recent map[string]int64

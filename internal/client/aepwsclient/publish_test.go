@@ -210,7 +210,7 @@ func TestRefusedLines(t *testing.T) {
 				w.reject(h, aepws.Error{Code: aepws.Unauthorized, Message: "no"})
 			default:
 				w.acknowledge(h)
-				w.acknowledge(h) // counts once (G4)
+				w.acknowledge(h) // counts once (AEPWSCLIENT-4)
 			}
 		})
 	})

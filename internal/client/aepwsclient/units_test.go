@@ -209,7 +209,7 @@ func TestLine(t *testing.T) {
 	f(`{"type":"a.b","payload":"`+strings.Repeat("x", maxPayload)+`"}`, "-        -                        a.b                  65538 bytes of payload")
 }
 
-// G3: no event puts anything on a terminal but visible text on one line, which
+// AEPWSCLIENT-3: no event puts anything on a terminal but visible text on one line, which
 // has a bound.
 func TestLineOfHostileEvents(t *testing.T) {
 	const bad = `\u001b[2J\r\n\u009b31m\u202e\u0007\u0000`
@@ -287,7 +287,7 @@ func TestCursorFile(t *testing.T) {
 	}
 }
 
-// G1: a cursor whose event could not be flushed is not saved; the one before it
+// AEPWSCLIENT-1: a cursor whose event could not be flushed is not saved; the one before it
 // is, also at the end.
 func TestCursorIsNotAheadOfTheOutput(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cursor")

@@ -16,13 +16,13 @@ import (
 )
 
 // say sends a control event.
-func (s *session) say(kind string, payload any) error {
+func (s *connection) say(kind string, payload any) error {
 	_, err := s.ask(kind, payload)
 	return err
 }
 
 // ask sends a control event and returns its id.
-func (s *session) ask(kind string, payload any) (id string, err error) {
+func (s *connection) ask(kind string, payload any) (id string, err error) {
 	now := time.Now()
 	id = string(s.ids.AppendEvent(nil, now))
 	m := outgoing{
@@ -37,14 +37,14 @@ func (s *session) ask(kind string, payload any) (id string, err error) {
 }
 
 // write sends one text message, borrowed until return (B10).
-func (s *session) write(text []byte) error {
+func (s *connection) write(text []byte) error {
 	ctx, cancel := context.WithTimeout(s.ctx, writeTimeout)
 	defer cancel()
 	return s.conn.Write(ctx, websocket.MessageText, text)
 }
 
 // broken returns why a write failed: what the relay said last, if it did.
-func (s *session) broken(err error) error {
+func (s *connection) broken(err error) error {
 	s.hurry()
 	for {
 		<-s.box.Ready
@@ -67,11 +67,11 @@ func (s *session) broken(err error) error {
 }
 
 // hurry lets the session end by itself soon.
-func (s *session) hurry() { time.AfterFunc(s.peer.close, func() { s.cancel(errLate) }) }
+func (s *connection) hurry() { time.AfterFunc(s.peer.close, func() { s.cancel(errLate) }) }
 
 // farewell ends the session in an orderly way, and gives what still comes to
 // hear until the relay has closed or it takes too long (B41).
-func (s *session) farewell(hear func(message)) (orderly bool) {
+func (s *connection) farewell(hear func(message)) (orderly bool) {
 	s.hurry()
 	if s.say("session.closed", closing{SessionID: s.id, Reason: "normal"}) != nil {
 		return false
@@ -90,7 +90,7 @@ func (s *session) farewell(hear func(message)) (orderly bool) {
 }
 
 // end ends the connection and its goroutines.
-func (s *session) end() {
+func (s *connection) end() {
 	s.stop()
 	s.cancel(nil)
 	_ = s.conn.CloseNow() // nothing is owed to the relay
@@ -98,7 +98,7 @@ func (s *session) end() {
 }
 
 // read reads messages into the inbox until the connection ends.
-func (s *session) read() error {
+func (s *connection) read() error {
 	var buf bytes.Buffer
 	for {
 		s.steps.Add(1)
@@ -144,7 +144,7 @@ func (c counted) Read(p []byte) (int, error) {
 // pings and heartbeats (B37, B39), nor, where there are none, the answer to a
 // ping. A reader that is not reading, because the sink takes its time, is no
 // sign of a dead relay.
-func (s *session) watch(beat time.Duration) {
+func (s *connection) watch(beat time.Duration) {
 	every := beat
 	if beat == 0 {
 		every = s.peer.heartbeat

@@ -64,7 +64,7 @@ func TestCursorFile(t *testing.T) {
 	}
 }
 
-// T1: a number whose frame could not be flushed is not saved; the one before it
+// FIREHOSECLIENT-1: a number whose frame could not be flushed is not saved; the one before it
 // is, also at the end.
 func TestCursorIsNotAheadOfTheOutput(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "cursor")

@@ -12,7 +12,7 @@ import (
 )
 
 // A frame that is cut with its connection is not told as malformed: it comes
-// again (T2). The cut is tried at each byte of the message.
+// again (FIREHOSECLIENT-2). The cut is tried at each byte of the message.
 func TestCutInsideAMessage(t *testing.T) {
 	frame := identity(t, 2)
 	whole := append([]byte{0x82, byte(len(frame))}, frame...)

@@ -30,10 +30,10 @@
 //
 // Invariants:
 //
-//   - T1: a number is written to the cursor file only after the Sink was
+//   - FIREHOSECLIENT-1: a number is written to the cursor file only after the Sink was
 //     flushed with its frame in it.
-//   - T2: the cursor never passes a frame that may still come.
-//   - T3: no byte of a frame reaches a notice, an error or a line unescaped.
+//   - FIREHOSECLIENT-2: the cursor never passes a frame that may still come.
+//   - FIREHOSECLIENT-3: no byte of a frame reaches a notice, an error or a line unescaped.
 //
 // Rules are cited as F1 to F71 of the stream's contract.
 package firehoseclient

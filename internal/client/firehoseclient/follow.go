@@ -44,7 +44,7 @@ type follower struct {
 
 	cursor    int64 // of the last frame handed on
 	hasCursor bool
-	file      client.CursorFile // gets the cursor at each flush (T1)
+	file      client.CursorFile // gets the cursor at each flush (FIREHOSECLIENT-1)
 	link      *client.Reconnector
 
 	// Of the connection.

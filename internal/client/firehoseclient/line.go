@@ -29,7 +29,7 @@ const (
 // and bytes of blocks, handle, status, or name and message. f is what a Scanner
 // read, or the rest of a frame of an unknown type. Location in o is not used: a
 // time stands as its sender wrote it. It never fails, and the line is safe for
-// a terminal (T3). Any goroutine that has f.
+// a terminal (FIREHOSECLIENT-3). Any goroutine that has f.
 func Line(dst []byte, f *firehose.Frame, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
 	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }

@@ -72,7 +72,7 @@ func hostile(tb testing.TB) (frames [][]byte) {
 	return frames
 }
 
-// T3: no frame puts anything on a terminal but visible text on one line, which
+// FIREHOSECLIENT-3: no frame puts anything on a terminal but visible text on one line, which
 // has a bound.
 func TestLineOfHostileFrames(t *testing.T) {
 	for i, frame := range hostile(t) {
@@ -87,7 +87,7 @@ func TestLineOfHostileFrames(t *testing.T) {
 }
 
 // The JSON of a hostile frame says the same, in characters that can be seen.
-func TestAppendVisible(t *testing.T) {
+func TestJSONIsTerminalSafe(t *testing.T) {
 	var s firehose.Scanner
 	for i, frame := range hostile(t) {
 		text, err := s.AppendJSON(nil, frame)

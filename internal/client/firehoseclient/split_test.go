@@ -148,7 +148,7 @@ func TestInputFaults(t *testing.T) {
 	l("endless", strings.Repeat("a", 3*firehose.MaxFrameBytes), 0, 1, ErrTooLong)
 	_, _, err := readAll(NewLines(strings.NewReader("xy\x1b")))
 	if strings.ContainsRune(err.Error(), '\x1b') {
-		t.Errorf("T3: %q", err)
+		t.Errorf("FIREHOSECLIENT-3: %q", err)
 	}
 }
 

@@ -32,7 +32,7 @@ const (
 // day, severity (D I N W E C), session, agent, type, run and step, and the
 // summary. text is the event's JSON, borrowed until return; what is no JSON
 // object is shown as it is. It never fails and the line is safe for a terminal
-// (N1 to N4). Any goroutine.
+// (RENDER-1 to RENDER-4). Any goroutine.
 func Line(dst, text []byte, o Options) []byte {
 	p := NewPen(dst, o.Width, o.Color)
 	e, ok := Parse(text)

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// N1: what is shown and what is not.
+// RENDER-1: what is shown and what is not.
 func TestEscape(t *testing.T) {
 	f := func(in, want string) {
 		t.Helper()
@@ -35,7 +35,7 @@ func TestEscape(t *testing.T) {
 	f("👩🏽‍👩🏽‍👧🏽‍👦🏽🇩🇪", "👩🏽‍👩🏽‍👧🏽‍👦🏽🇩🇪")
 }
 
-// N3: marks piled on a letter take columns from some number on.
+// RENDER-3: marks piled on a letter take columns from some number on.
 func TestPiledMarks(t *testing.T) {
 	in := "a" + strings.Repeat("\u0301", 1000)
 	if got, want := Escape(in), "a"+strings.Repeat("\u0301", maxClusterRunes-1)+
@@ -48,7 +48,7 @@ func TestPiledMarks(t *testing.T) {
 	}
 }
 
-// N2: a line is cut where the width ends, never within a cluster, an escape or
+// RENDER-2: a line is cut where the width ends, never within a cluster, an escape or
 // an SGR sequence.
 func TestCut(t *testing.T) {
 	f := func(in string, width int, want string) {
@@ -142,7 +142,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// N1, N2, N4 for any text.
+// RENDER-1, RENDER-2, RENDER-4 for any text.
 func FuzzLine(f *testing.F) {
 	f.Add([]byte(`{"type":"tool.failed","data":{"error":"x","duration_ms":1e9},"time":"2026-07-03T10:00:00Z"}`), 40)
 	f.Add([]byte(`{"type":"attention.requested","data":{"options":[{"id":7}],"prompt":"\u001b]0;x\u0007\u202e"}}`), 0)

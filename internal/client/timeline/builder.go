@@ -91,7 +91,7 @@ func (b *Builder) Timeline() *Timeline {
 	return w.finish()
 }
 
-// ordered returns the items in the order in which they are told (T1).
+// ordered returns the items in the order in which they are told (TIMELINE-1).
 func ordered(items kept) []*item {
 	placed, floating := items.placed.sorted(), items.floating.sorted()
 	if len(floating) == 0 {

@@ -17,7 +17,7 @@ func event(typ string, epoch, seq int, members string) string {
 		`"session":"s","epoch":%d,"seq":%d%s}`, epoch, seq, typ, seq%60, epoch, seq, members)
 }
 
-// T1: any order of arrival and any repetition give the same timeline.
+// TIMELINE-1: any order of arrival and any repetition give the same timeline.
 func TestOrderOfArrival(t *testing.T) {
 	events, err := os.ReadFile("testdata/sessions.jsonl")
 	if err != nil {
@@ -49,7 +49,7 @@ func count(nodes []*Node) (n int) {
 	return n
 }
 
-// T6: many events in few or many runs, with what is slow in a naive way: open
+// TIMELINE-6: many events in few or many runs, with what is slow in a naive way: open
 // tools of one name, a run that begins again and again, commands among all.
 func TestManyEvents(t *testing.T) {
 	f := func(name string, text func(seq int) string, wantNodes int) {
@@ -99,7 +99,7 @@ func TestManyEvents(t *testing.T) {
 	}, 5000)
 }
 
-// T5: what does not fit is counted, and texts are cut.
+// TIMELINE-5: what does not fit is counted, and texts are cut.
 func TestBounds(t *testing.T) {
 	b := New("s")
 	b.maxEvents = 3
@@ -143,7 +143,7 @@ func TestAddRefuses(t *testing.T) {
 	}
 }
 
-// T4: what the relay has announced is told where it is, with and without
+// TIMELINE-4: what the relay has announced is told where it is, with and without
 // events that are missing.
 func TestAnnouncedGap(t *testing.T) {
 	b := New("s")
@@ -212,7 +212,7 @@ func TestEnded(t *testing.T) {
 	f(false, "session.started", "session.ended", "session.started")
 }
 
-// T5: a session that is too long keeps its end, in whatever order it is read.
+// TIMELINE-5: a session that is too long keeps its end, in whatever order it is read.
 func TestKeepsTheLastEvents(t *testing.T) {
 	types := []string{"run.started", "progress.status", "progress.status", "run.failed", "session.ended"}
 	for _, order := range [][]int{{0, 1, 2, 3, 4}, {4, 3, 2, 1, 0}, {3, 0, 4, 2, 1}} {

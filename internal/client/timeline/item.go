@@ -3,10 +3,10 @@ package timeline
 import (
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // maxWordBytes is how much of any text of an event is kept.
@@ -87,14 +87,5 @@ func (i *item) sizeBytes() int {
 		len(i.subject) + len(i.cause) + len(i.name) + len(i.key) + len(i.words)
 }
 
-// keep returns a copy of s, cut to maxWordBytes at a rune.
-func keep(s string) string {
-	if len(s) <= maxWordBytes {
-		return strings.Clone(s)
-	}
-	end := maxWordBytes
-	for end > maxWordBytes-utf8.UTFMax && !utf8.RuneStart(s[end]) {
-		end--
-	}
-	return s[:end] + "…"
-}
+// keep returns a copy of s, truncated to maxWordBytes.
+func keep(s string) string { return strings.Clone(termsafe.Truncate(s, maxWordBytes, "…")) }

@@ -89,7 +89,7 @@ func (w *weaver) header(i *item) {
 	}
 }
 
-// position tells of restarts and gaps before an item (T4).
+// position tells of restarts and gaps before an item (TIMELINE-4).
 func (w *weaver) position(i *item) {
 	now := position{i.epoch, i.seq}
 	next := w.last.seq + 1
@@ -211,7 +211,7 @@ func (w *weaver) event(parent *Node, i *item) *Node {
 	return n
 }
 
-// finish decides what is open, and counts (T3).
+// finish decides what is open, and counts (TIMELINE-3).
 func (w *weaver) finish() *Timeline {
 	w.t.Children = w.root.Children
 	w.t.Totals = map[Kind]map[Status]int{}

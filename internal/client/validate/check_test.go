@@ -134,7 +134,7 @@ func TestWarnings(t *testing.T) {
 	}
 }
 
-// V1: the memory of what was seen is bounded, and the recent is kept.
+// VALIDATE-1: the memory of what was seen is bounded, and the recent is kept.
 func TestRecentIsBounded(t *testing.T) {
 	r := newRecent[int](100)
 	for i := range 1000 {

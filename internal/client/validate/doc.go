@@ -16,10 +16,10 @@
 // two cannot differ, and owns no other: reading, counting, and the memory of
 // what was seen.
 //
-//   - V1: memory is bounded by a few times the limit of bytes of a line, and by
+//   - VALIDATE-1: memory is bounded by a few times the limit of bytes of a line, and by
 //     twice recentCount entries for each kind of warning; a repetition further
 //     apart is not seen.
-//   - V2: each line is reported at once, and at most once as an error.
+//   - VALIDATE-2: each line is reported at once, and at most once as an error.
 //
 // Thread rule: a Checker belongs to one goroutine.
 package validate
