@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -49,12 +48,7 @@ func (a *app) aepwsCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands:        []*cli.Command{a.aepwsTailCommand(), a.aepwsEmitCommand()},
-		Action: func(_ context.Context, cmd *cli.Command) error {
-			if name := cmd.Args().First(); name != "" {
-				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see %s --help", name, cmd.FullName())}
-			}
-			return cmdline.UsageError{Err: fmt.Errorf("say which command: tail or emit: see %s --help", cmd.FullName())}
-		},
+		Action:          requireSubcommand("tail or emit"),
 	}
 }
 

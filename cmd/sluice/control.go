@@ -85,12 +85,7 @@ func (a *app) controlCommand() *cli.Command {
 				&cli.StringFlag{Name: orderData, Usage: "the whole payload as a `JSON` object, instead of the above"},
 			}),
 		},
-		Action: func(_ context.Context, cmd *cli.Command) error {
-			if name := cmd.Args().First(); name != "" {
-				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see %s --help", name, cmd.FullName())}
-			}
-			return cmdline.UsageError{Err: fmt.Errorf("say which command: cancel, pause, resume or respond: see %s --help", cmd.FullName())}
-		},
+		Action: requireSubcommand("cancel, pause, resume or respond"),
 	}
 }
 

@@ -69,17 +69,9 @@ func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte
 // edit, its table, its id and the row.
 func rowLine(dst []byte, row devicestore.Row, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
-	column := func(style render.Style, text string, columns int) {
-		start := p.Columns()
-		if start > 0 {
-			start++
-		}
-		p.Word(style, text)
-		p.Pad(start + columns)
-	}
-	column(render.Dim, hlcTime(row.HLC), rowTimeColumns)
-	column(render.Magenta, row.Table, rowTableColumns)
-	column(render.Bold, row.ID, rowIDColumns)
+	p.Column(render.Dim, hlcTime(row.HLC), rowTimeColumns)
+	p.Column(render.Magenta, row.Table, rowTableColumns)
+	p.Column(render.Bold, row.ID, rowIDColumns)
 	switch data := row.Data; {
 	case row.Deleted:
 		p.Word(render.Red, "deleted")

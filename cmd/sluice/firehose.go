@@ -1,9 +1,6 @@
 package main
 
 import (
-	"context"
-	"fmt"
-
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client"
@@ -31,12 +28,7 @@ func (a *app) firehoseCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands:        []*cli.Command{a.firehoseTailCommand(), a.firehosePublishCommand()},
-		Action: func(_ context.Context, cmd *cli.Command) error {
-			if name := cmd.Args().First(); name != "" {
-				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see %s --help", name, cmd.FullName())}
-			}
-			return cmdline.UsageError{Err: fmt.Errorf("say which command: tail or publish: see %s --help", cmd.FullName())}
-		},
+		Action:          requireSubcommand("tail or publish"),
 	}
 }
 

@@ -82,6 +82,16 @@ func (a *app) command() *cli.Command {
 	}
 }
 
+// requireSubcommand is the action of a command that only groups the named ones.
+func requireSubcommand(names string) cli.ActionFunc {
+	return func(_ context.Context, cmd *cli.Command) error {
+		if name := cmd.Args().First(); name != "" {
+			return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see %s --help", name, cmd.FullName())}
+		}
+		return cmdline.UsageError{Err: fmt.Errorf("say which command: %s: see %s --help", names, cmd.FullName())}
+	}
+}
+
 // configureCompletion makes the library's command one of ours: listed, and with
 // our exit codes.
 func configureCompletion(c *cli.Command) {

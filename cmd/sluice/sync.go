@@ -96,12 +96,7 @@ func (a *app) syncCommand() *cli.Command {
 			a.syncCompactCommand(),
 			a.syncBackupCommand(),
 		},
-		Action: func(_ context.Context, cmd *cli.Command) error {
-			if name := cmd.Args().First(); name != "" {
-				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see %s --help", name, cmd.FullName())}
-			}
-			return cmdline.UsageError{Err: fmt.Errorf("say which command: status, check, compact or backup: see %s --help", cmd.FullName())}
-		},
+		Action: requireSubcommand("status, check, compact or backup"),
 	}
 }
 
