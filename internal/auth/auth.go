@@ -115,7 +115,10 @@ func digestOf(token []byte) (d digest) {
 // Enabled reports whether there is a token. Once true it stays so.
 func (a *Auth) Enabled() bool { return a.valid.Load() != nil }
 
-// Allow reports whether a request may pass (R40). authorization is the value
+// Check reports whether a request may pass (R40), and returns the credential of
+// the matching token: the header's if both match.
+//
+// authorization is the value
 // of the Authorization header without surrounding white space, nil when
 // there is none; query is the decoded first access_token parameter, "" when
 // there is none or it is empty (R34). Either may match: a wrong header with
@@ -126,13 +129,6 @@ func (a *Auth) Enabled() bool { return a.valid.Load() != nil }
 // many tokens there are, but not on which of them matches, on a token or on
 // its length (R42). authorization is borrowed until return. Does not
 // allocate, unless the query value is longer than any sensible token.
-func (a *Auth) Allow(authorization []byte, query string) bool {
-	_, ok := a.Check(authorization, query)
-	return ok
-}
-
-// Check is [Auth.Allow] that also returns the credential of the token that
-// matched: the header's if both do.
 func (a *Auth) Check(authorization []byte, query string) (Credential, bool) {
 	valid := a.valid.Load()
 	if valid == nil {

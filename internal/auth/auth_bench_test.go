@@ -17,7 +17,7 @@ func BenchmarkAllow(b *testing.B) {
 			header := []byte("Bearer " + tokens[0])
 			b.ReportAllocs()
 			for b.Loop() {
-				if !a.Allow(header, "") {
+				if !allows(a, header, "") {
 					b.Fatal("refused")
 				}
 			}

@@ -15,7 +15,7 @@ func TestAllow(t *testing.T) {
 		if header != "" {
 			authorization = []byte(header)
 		}
-		if got := New(token).Allow(authorization, query); got != want {
+		if got := allows(New(token), authorization, query); got != want {
 			t.Errorf("%s: Allow(%q, %q) = %v, want %v", rule, header, query, got, want)
 		}
 	}
@@ -47,7 +47,7 @@ func TestAllowWithoutToken(t *testing.T) {
 		if a.Enabled() {
 			t.Error("enabled without a token")
 		}
-		if !a.Allow(nil, "") || !a.Allow([]byte("Bearer x"), "y") {
+		if !allows(a, nil, "") || !allows(a, []byte("Bearer x"), "y") {
 			t.Error("refused without a token")
 		}
 	}
@@ -59,7 +59,7 @@ func TestAllowWithoutToken(t *testing.T) {
 // R43: the token is octets, so it may hold what is no UTF-8.
 func TestAllowOctets(t *testing.T) {
 	token := "caf\xe9 \x00"
-	if !New(token).Allow([]byte("Bearer "+token), "") || !New(token).Allow(nil, token) {
+	if !allows(New(token), []byte("Bearer "+token), "") || !allows(New(token), nil, token) {
 		t.Error("token of arbitrary octets refused")
 	}
 }
@@ -71,17 +71,17 @@ func TestAllowSeveralTokens(t *testing.T) {
 	a := New(tokens...)
 	for _, token := range tokens {
 		want := token != "" // an empty one does not count
-		if got := a.Allow([]byte("Bearer "+token), ""); got != want {
+		if got := allows(a, []byte("Bearer "+token), ""); got != want {
 			t.Errorf("header %q: %v, want %v", token, got, want)
 		}
-		if got := a.Allow(nil, token); got != want {
+		if got := allows(a, nil, token); got != want {
 			t.Errorf("query %q: %v, want %v", token, got, want)
 		}
 	}
-	if !a.Allow([]byte("Bearer first"), "last") {
+	if !allows(a, []byte("Bearer first"), "last") {
 		t.Error("two valid tokens at once are refused")
 	}
-	if a.Allow([]byte("Bearer firstlast"), "nope") {
+	if allows(a, []byte("Bearer firstlast"), "nope") {
 		t.Error("no valid token and let in")
 	}
 	if New("", "").Enabled() {
@@ -112,7 +112,7 @@ func TestSet(t *testing.T) {
 		if err := a.Set(set); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", name, err, want)
 		}
-		if !a.Enabled() || !a.Allow(nil, allowed) || a.Allow(nil, refused) || a.Allow(nil, "") {
+		if !a.Enabled() || !allows(a, nil, allowed) || allows(a, nil, refused) || allows(a, nil, "") {
 			t.Errorf("%s: want %q in and %q out", name, allowed, refused)
 		}
 	}
@@ -127,14 +127,14 @@ func TestSet(t *testing.T) {
 	if err := open.Set(nil); err != nil || open.Enabled() {
 		t.Errorf("none to none: %v, enabled %v", err, open.Enabled())
 	}
-	if err := open.Set([]string{"x"}); err != nil || !open.Allow(nil, "x") || open.Allow(nil, "") {
+	if err := open.Set([]string{"x"}); err != nil || !allows(open, nil, "x") || allows(open, nil, "") {
 		t.Errorf("none to one: %v", err)
 	}
 	list := []string{"a"}
 	borrowed := New()
 	_ = borrowed.Set(list)
 	list[0] = "b"
-	if !borrowed.Allow(nil, "a") || borrowed.Allow(nil, "b") {
+	if !allows(borrowed, nil, "a") || allows(borrowed, nil, "b") {
 		t.Error("the caller's slice is kept")
 	}
 }
@@ -154,8 +154,8 @@ func TestSetIsAtomic(t *testing.T) {
 					return
 				default:
 				}
-				if !a.Enabled() || !a.Allow([]byte("Bearer stays"), "") || a.Allow([]byte("Bearer never"), "") ||
-					a.Allow(nil, "") {
+				if !a.Enabled() || !allows(a, []byte("Bearer stays"), "") || allows(a, []byte("Bearer never"), "") ||
+					allows(a, nil, "") {
 					t.Error("a request saw no whole set")
 					return
 				}
@@ -184,7 +184,7 @@ func TestAllowDoesNotAllocate(t *testing.T) {
 	query := strings.Repeat("q", 200)
 	for _, a := range []*Auth{New(token), New("a", token, "b"), New()} {
 		if n := testing.AllocsPerRun(100, func() {
-			if !a.Allow(header, query) {
+			if !allows(a, header, query) {
 				t.Fatal("refused")
 			}
 		}); n != 0 {
@@ -201,7 +201,7 @@ func FuzzAllow(f *testing.F) {
 		valid := func(presented string) bool { return presented == "t" || presented == "u" }
 		scheme, presented, found := strings.Cut(string(authorization), " ")
 		want := valid(query) || (found && strings.EqualFold(scheme, "bearer") && valid(presented))
-		if got := New("u", "t").Allow(authorization, query); got != want {
+		if got := allows(New("u", "t"), authorization, query); got != want {
 			t.Errorf("Allow(%q, %q) = %v, want %v", authorization, query, got, want)
 		}
 	})
@@ -222,4 +222,9 @@ func TestRevoked(t *testing.T) {
 	f(false, false)
 	f(true, false, "b")
 	f(true, true, "a")
+}
+
+func allows(a *Auth, authorization []byte, query string) bool {
+	_, ok := a.Check(authorization, query)
+	return ok
 }

@@ -21,7 +21,7 @@
 //
 // Thread rule: [Auth.Set] replaces the set of tokens atomically, all else is
 // immutable after construction; every function may be called from any
-// goroutine, those that read a file not from a loop. [Auth.Allow] and
+// goroutine, those that read a file not from a loop. [Auth.Check] and
 // [Guard.Check] do not allocate on the usual paths (an IPv6 literal other
 // than [::1] costs one small allocation).
 //

@@ -159,7 +159,7 @@ func FuzzParseTokens(f *testing.F) {
 		}
 		a := New(tokens...)
 		for _, token := range tokens {
-			if !a.Allow([]byte("Bearer "+token), "") || !bytes.Contains(text, []byte(token)) {
+			if !allows(a, []byte("Bearer "+token), "") || !bytes.Contains(text, []byte(token)) {
 				t.Errorf("%q: token %q", text, token)
 			}
 		}
