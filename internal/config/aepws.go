@@ -116,32 +116,3 @@ func (c Config) CheckAEPWS() error {
 	}
 	return &VariableError{Env: EnvAEPWSToken, Err: ErrExposed}
 }
-
-// aepwsValues returns the values of the binding's variables in the order of
-// Variables.
-func (c Config) aepwsValues() []string {
-	s := &c.AEPWS
-	flag := map[bool]string{false: "0", true: "1"}
-	bytes := func(n int64) string { return strconv.FormatInt(n, 10) }
-	millis := func(d time.Duration) string { return bytes(d.Milliseconds()) }
-	return []string{
-		s.Path,
-		c.AEPWSToken.String(),
-		flag[s.AllowOpen],
-		bytes(s.MaxMessageBytes),
-		millis(s.Heartbeat),
-		millis(s.OpenTimeout),
-		strconv.Itoa(s.MaxConnections),
-		bytes(s.RetentionEvents),
-		millis(s.RetentionAge),
-		bytes(s.RetentionBytes),
-		millis(s.AckTimeout),
-		strconv.Itoa(s.MaxAttempts),
-		millis(s.Backoff),
-		strconv.FormatFloat(s.BackoffMultiplier, 'f', -1, 64),
-		millis(s.MaxBackoff),
-		flag[s.StrictTypes],
-		strings.Join(s.ExtraTypes, ","),
-		map[bool]string{false: "refuse", true: "accept"}[s.AcceptFragments],
-	}
-}

@@ -376,14 +376,10 @@ func TestDocumentsNameEveryVariable(t *testing.T) {
 
 // What is printed as a default is what an unset variable gives.
 func TestVariablesMatchValues(t *testing.T) {
-	values := mustRead(t).values()
-	variables := Variables()
-	if len(values) != len(variables) {
-		t.Fatalf("%d values for %d variables", len(values), len(variables))
-	}
-	for i, v := range variables {
-		if c := v.Default[0]; c >= '0' && c <= '9' && values[i] != v.Default {
-			t.Errorf("%s: default is said to be %s and is %s", v.Env, v.Default, values[i])
+	c := mustRead(t)
+	for _, v := range Variables() {
+		if first := v.Default[0]; first >= '0' && first <= '9' && v.Value(&c) != v.Default {
+			t.Errorf("%s: default is said to be %s and is %s", v.Env, v.Default, v.Value(&c))
 		}
 		flagless := slices.Contains([]string{
 			EnvToken, EnvSyncAdmin, EnvPublishToken, EnvFirehoseAdmin, EnvAEPWSToken, EnvGCPercent, EnvMemoryLimit,

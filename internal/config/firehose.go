@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -99,34 +98,13 @@ func (r *reader) upstreams(env string) (list []string) {
 	return list
 }
 
-// firehoseValues returns the values of the firehose's variables in the order of
-// Variables.
-func (c Config) firehoseValues() []string {
-	s := &c.Firehose
-	floor := strconv.FormatInt(s.Floor, 10)
-	switch s.FloorMode {
+// firehoseFloor returns the value of FIREHOSE_SEQ_FLOOR.
+func firehoseFloor(c *Config) any {
+	switch c.Firehose.FloorMode {
 	case proto.FloorAuto:
-		floor = "auto"
+		return "auto"
 	case proto.FloorClock:
-		floor = "clock"
+		return "clock"
 	}
-	millis := func(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
-	return []string{
-		strconv.Itoa(s.ReplayFrames),
-		strconv.FormatInt(s.ReplayBytes, 10),
-		millis(s.SyncInterval),
-		floor,
-		strconv.FormatInt(s.Reserve, 10),
-		strconv.Itoa(s.MaxConsumers),
-		millis(s.WriteTimeout),
-		millis(s.PingInterval),
-		strconv.Itoa(s.MaxFrameBytes),
-		s.Server,
-		c.FirehosePublishToken.String(),
-		strings.Join(s.Upstreams, ","),
-		millis(s.PersistInterval),
-		s.Verify,
-		c.FirehoseAdminToken.String(),
-		map[bool]string{false: "0", true: "1"}[s.WaitForProducer],
-	}
+	return c.Firehose.Floor
 }

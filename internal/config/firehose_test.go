@@ -28,7 +28,7 @@ func TestFirehoseDefaults(t *testing.T) {
 
 // dump is a configuration of these settings as text.
 func dump(s proto.Settings) string {
-	return strings.Join(Config{Firehose: s}.firehoseValues(), "|")
+	return Config{Firehose: s}.String()
 }
 
 // firehoseSet sets each variable to something else than its default.

@@ -72,7 +72,7 @@ func TestDrain(t *testing.T) {
 		if c.Drain != want {
 			t.Errorf("%q: %v, want %v", value, c.Drain, want)
 		}
-		if again := mustRead(t, "SLUICE_DRAIN="+c.values()[slices.IndexFunc(Variables(), isDrain)]); again.Drain != want {
+		if again := mustRead(t, "SLUICE_DRAIN="+valueOf(c, EnvDrain)); again.Drain != want {
 			t.Errorf("%q: read back %v", value, again.Drain)
 		}
 	}
@@ -102,8 +102,6 @@ func TestDrain(t *testing.T) {
 	bad(strings.Repeat("9", 400), ErrRange)
 	bad(strings.Repeat("9", 400)+"h", ErrDuration) // over what a duration holds
 }
-
-func isDrain(v Variable) bool { return v.Env == EnvDrain }
 
 func TestAdmin(t *testing.T) {
 	f := func(value, want string) {

@@ -1,12 +1,11 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Secret is a text that no formatting shows: fmt with any verb, slog and the
@@ -53,47 +52,28 @@ func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }
 // MarshalText implements encoding.TextMarshaler, and so covers JSON.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// values returns the value of each variable in the order of [Variables], as
-// a reader of the environment would write it, with secrets masked.
-func (c Config) values() []string {
-	origins := strings.Join(c.Origins, ",")
-	if c.AnyOrigin {
-		origins = "*"
+// Value returns the setting's value in c as it would be written in the
+// environment, with secrets masked.
+func (v Variable) Value(c *Config) string {
+	switch value := v.get(c).(type) {
+	case []string:
+		return strings.Join(value, ",")
+	case bool:
+		return either(value, "1", "0")
+	default:
+		return fmt.Sprint(value)
 	}
-	bytes := func(n int64) string { return strconv.FormatInt(n, 10) }
-	return append([]string{
-		strconv.Itoa(c.Port),
-		c.Host,
-		origins,
-		c.Token.String(),
-		c.TokenFile,
-		strconv.Itoa(c.BufferEvents),
-		strconv.Itoa(c.MaxSessions),
-		bytes(c.MaxBodyBytes),
-		strconv.Itoa(c.MaxBatchEvents),
-		strconv.Itoa(c.MaxFrom),
-		bytes(c.BufferBytes),
-		strings.Join(c.Surfaces, ","),
-		c.Data,
-		c.Profile,
-		cmp.Or(c.Admin, adminOff),
-		strconv.Itoa(c.MaxConns),
-		strconv.Itoa(c.MaxConnsPerIP),
-		strconv.Itoa(c.IngestRate),
-		strconv.Itoa(c.IngestBurst),
-		strings.Join(c.TrustedProxies, ","),
-		strconv.FormatFloat(c.IdleTimeout.Seconds(), 'f', -1, 64) + "s",
-		c.ShutdownDelay.String(),
-		c.Drain.String(),
-		strconv.Itoa(c.Loops),
-		strconv.Itoa(c.SendBufferBytes),
-		c.LogFormat,
-		strings.ToLower(c.LogLevel.String()),
-		map[bool]string{false: "off", true: "on"}[c.AccessLog],
-		orOff(c.GCPercent, GCOff),
-		orOff(c.MemoryLimitBytes, NoMemoryLimit),
-	}, slices.Concat(c.syncValues(), c.firehoseValues(), c.aepwsValues())...)
 }
+
+func either(condition bool, yes, no string) string {
+	if condition {
+		return yes
+	}
+	return no
+}
+
+// seconds formats d as "620s" rather than "10m20s".
+func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "s" }
 
 // orOff returns n in decimal, or off for the number that stands for none.
 func orOff[T int | int64](n, none T) string {
@@ -107,9 +87,8 @@ func orOff[T int | int64](n, none T) string {
 // from those the lines give the same configuration when read back.
 func (c Config) String() string {
 	var b strings.Builder
-	values := c.values()
-	for i, v := range Variables() {
-		b.WriteString(v.Env + "=" + values[i] + "\n")
+	for _, v := range Variables() {
+		b.WriteString(v.Env + "=" + v.Value(&c) + "\n")
 	}
 	return b.String()
 }
@@ -120,10 +99,9 @@ func (c Config) GoString() string { return c.String() }
 // LogValue implements slog.LogValuer: one attribute per variable, secrets
 // masked.
 func (c Config) LogValue() slog.Value {
-	values := c.values()
-	attrs := make([]slog.Attr, 0, len(values))
-	for i, v := range Variables() {
-		attrs = append(attrs, slog.String(v.Env, values[i]))
+	var attrs []slog.Attr
+	for _, v := range Variables() {
+		attrs = append(attrs, slog.String(v.Env, v.Value(&c)))
 	}
 	return slog.GroupValue(attrs...)
 }

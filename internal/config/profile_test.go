@@ -15,7 +15,7 @@ import (
 // valueOf returns what is printed for a variable.
 func valueOf(c Config, env string) string {
 	i := slices.IndexFunc(Variables(), func(v Variable) bool { return v.Env == env })
-	return c.values()[i]
+	return Variables()[i].Value(&c)
 }
 
 // Later wins: preset, then environment. A preset stands for what is unset, and

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -94,29 +93,4 @@ func (r *reader) sync(aepwsPath string) (c sync.Config, adminToken Secret) {
 	adminToken = NewSecret(c.AdminToken)
 	c.AdminToken = ""
 	return c, adminToken
-}
-
-// syncValues returns the values of the sync relay's variables in the order of
-// Variables.
-func (c Config) syncValues() []string {
-	s := &c.Sync
-	bytes := func(n int64) string { return strconv.FormatInt(n, 10) }
-	return []string{
-		bytes(s.MaxOwnerBytes),
-		strconv.Itoa(s.MaxEventsPerPush),
-		strconv.Itoa(s.MaxEventBytes),
-		bytes(s.MaxBlobBytes),
-		strconv.Itoa(s.MaxEventsPerPull),
-		strconv.Itoa(s.DefaultEventsPerPull),
-		bytes(s.MaxPullBytes),
-		strconv.Itoa(s.MaxStreamsPerCompact),
-		bytes(s.MaxTotalBytes),
-		strconv.Itoa(s.MaxOwners),
-		map[bool]string{false: "0", true: "1"}[s.WritesDisabled],
-		bytes(s.CompactionInterval.Milliseconds()),
-		strings.Join(s.BasePaths, ","),
-		s.SeqFloor,
-		s.Synchronous,
-		c.SyncAdminToken.String(),
-	}
 }
