@@ -29,13 +29,14 @@ func TestIdleAgentClaimsAfterReconnect(t *testing.T) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	defer cancel()
-	out := newLinks(p)
+	out := &publisher{player: p, queue: make(chan fleet.Event, queueCount)}
+	defer close(out.queue)
 	running.Go(func() { out.run(ctx) })
 	session, sent := "", int64(0)
 	for ; session == ""; sent++ {
 		e, _ := p.fleet.Next()
 		session = parseEvent(t, string(e.Text)).Session
-		out.queue(0) <- e
+		out.queue <- e
 	}
 	for p.counts.accepted.Load() < sent && ctx.Err() == nil {
 		time.Sleep(5 * time.Millisecond) // pacing

@@ -74,7 +74,7 @@ func play(t *testing.T, o Options) (wait func() error, stop context.CancelFunc) 
 		case err := <-result:
 			return err
 		case <-time.After(patience):
-			t.Fatal("D3: Run does not end")
+			t.Fatal("DEMO-3: Run does not end")
 			return nil
 		}
 	})
@@ -140,7 +140,7 @@ func contiguous(t *testing.T, events []event) (sessions, ended int) {
 			seen[key] = map[int64]string{}
 		}
 		if other, twice := seen[key][e.Seq]; twice && other != e.text {
-			t.Fatalf("D2: two events at one position:\n%s\n%s", other, e.text)
+			t.Fatalf("DEMO-2: two events at one position:\n%s\n%s", other, e.text)
 		}
 		seen[key][e.Seq] = e.text
 		names[e.Session] = true

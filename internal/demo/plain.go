@@ -3,16 +3,15 @@ package demo
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/url"
 	"os"
 	"syscall"
 
-	"github.com/coder/websocket"
-
 	"github.com/sluice-relay/sluice/internal/client"
 )
+
+var errSilent = errors.New("the relay does not answer")
 
 // gone tells that nothing listens where the relay should: its port is closed, or
 // its socket is no more.
@@ -23,12 +22,13 @@ func gone(err error) bool {
 // plain says in plain words what errors of the network mean, without the calls
 // and requests that they passed through. Others are told as they are.
 func plain(err error) string {
-	closed := websocket.CloseError{}
+	err = client.SocketError(err)
+	closed := (*client.Closed)(nil)
 	lookup, dial := (*net.DNSError)(nil), (*net.OpError)(nil)
 	errno := syscall.Errno(0)
 	request := (*url.Error)(nil)
 	switch {
-	case client.Refused(err), errors.Is(err, errSilent):
+	case client.Refused(err):
 		return err.Error()
 	case errors.As(err, &closed) && closed.Reason != "":
 		return "the relay closed the connection: " + closed.Reason
@@ -44,7 +44,7 @@ func plain(err error) string {
 		return "cannot reach the relay: no answer in time"
 	case errors.As(err, &dial) && dial.Op == "dial" && errors.As(err, &errno):
 		return "cannot reach the relay: " + errno.Error()
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed), errors.As(err, &errno):
+	case errors.Is(err, client.ErrEnded), errors.Is(err, net.ErrClosed), errors.As(err, &errno):
 		return "the connection was lost"
 	}
 	if errors.As(err, &request) {

@@ -41,7 +41,7 @@ func TestRefusalIsFinal(t *testing.T) {
 	}
 }
 
-// D3: whatever the relay does, or does not.
+// DEMO-3: whatever the relay does, or does not.
 func TestEndsWhateverTheRelayDoes(t *testing.T) {
 	over, cancel := context.WithCancel(context.Background())
 	t.Cleanup(cancel)
@@ -101,9 +101,9 @@ func TestEndsWhateverTheRelayDoes(t *testing.T) {
 				if err := wait(); !client.Refused(err) && !errors.Is(err, ErrNothing) {
 					t.Errorf("%v, though no event got in", err)
 				}
-				// Without a bound of the end it is that of a write, 10 s, or longer.
-				if took := time.Since(begin); took >= writeTimeout {
-					t.Errorf("D3: ended after %v", took)
+				// Every other timeout that could end it is at least 10 s.
+				if took := time.Since(begin); took >= 10*time.Second {
+					t.Errorf("DEMO-3: ended after %v", took)
 				}
 				if strings.Contains(status.String(), "\x1b") {
 					t.Errorf("status:\n%q", status)

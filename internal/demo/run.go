@@ -13,10 +13,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/demo/fleet"
 )
 
-// Bounds of what waits (D1).
+// Bounds of what waits (DEMO-1).
 const (
 	queueCount   = 64
-	heldCount    = 256
 	commandCount = 64
 )
 
@@ -25,7 +24,7 @@ const (
 	// set forward: what comes then comes at its pace, and not in a burst.
 	maxLag = 500 * time.Millisecond
 
-	// endTimeout is how long the last events may take (D3).
+	// endTimeout is how long the last events may take (DEMO-3).
 	endTimeout = 5 * time.Second
 
 	statusInterval = 5 * time.Second
@@ -55,7 +54,7 @@ type Options struct {
 type player struct {
 	// Immutable after construction.
 	opts     Options
-	out      sender
+	out      []*publisher // one per agent, or one for all over HTTP
 	commands chan fleetCommand
 	fatal    chan error    // the first is kept
 	ending   chan struct{} // closed when only the last events remain
@@ -72,7 +71,6 @@ type player struct {
 
 // counts is what senders tell.
 type counts struct {
-	connected  atomic.Int64
 	reconnects atomic.Int64
 	accepted   atomic.Int64 // the relay told that they are in
 	refused    atomic.Int64
@@ -91,15 +89,6 @@ func (c *counts) problem(err error) {
 type fleetCommand struct {
 	agent int
 	text  []byte
-}
-
-// sender takes events of all agents.
-type sender interface {
-	// queue returns where events of an agent go in. It is closed to end.
-	queue(agent int) chan<- fleet.Event
-	// run sends until all queues are closed and empty, or ctx ends.
-	run(ctx context.Context)
-	close()
 }
 
 // Run plays the fleet until ctx ends or the duration is over, ends all sessions
@@ -123,10 +112,10 @@ func Run(ctx context.Context, o Options) error {
 		opts: o, fleet: f, begun: o.Fleet.Start,
 		commands: make(chan fleetCommand, commandCount), fatal: make(chan error, 1), ending: make(chan struct{}),
 	}
-	if o.HTTP {
-		p.out = newPoster(p)
-	} else {
-		p.out = newLinks(p)
+	for i := range o.Fleet.Agents {
+		if i == 0 || !o.HTTP {
+			p.out = append(p.out, &publisher{player: p, agent: i, queue: make(chan fleet.Event, queueCount)})
+		}
 	}
 	return p.run(ctx)
 }
@@ -138,28 +127,31 @@ func (p *player) run(ctx context.Context) error {
 	defer stop()
 	ended := make(chan struct{})
 	var running sync.WaitGroup
-	running.Go(func() {
-		defer close(ended)
-		p.out.run(work)
-	})
+	for _, s := range p.out {
+		running.Go(func() { s.run(work) })
+	}
+	go func() {
+		running.Wait()
+		close(ended)
+	}()
 	err := p.play(ctx)
 	close(p.ending)
 	if err == nil {
 		last := time.AfterFunc(p.opts.last, stop)
 		defer last.Stop()
-		if err = p.finish(work); err == nil {
-			p.out.close()
-		}
+		err = p.finish(work)
 	}
 	if err != nil {
 		stop()
+	}
+	for _, s := range p.out {
+		close(s.queue)
 	}
 	for {
 		select {
 		case <-p.commands: // whose session has ended
 		case err = <-p.fatal:
 		case <-ended:
-			running.Wait()
 			p.status(true)
 			if err == nil {
 				err = p.nothing()
@@ -240,7 +232,7 @@ func (p *player) play(ctx context.Context) error {
 func (p *player) deliver(ctx context.Context, e fleet.Event, status <-chan time.Time) error {
 	for {
 		select {
-		case p.out.queue(e.Agent) <- e:
+		case p.out[e.Agent%len(p.out)].queue <- e:
 			return nil
 		case <-ctx.Done():
 			p.late = &e

@@ -32,7 +32,13 @@ func (p *player) status(over bool) {
 	if over {
 		part(int64(s.Events)-accepted-refused, "lost")
 	}
-	switch connected := p.counts.connected.Load(); {
+	connected := 0
+	for _, out := range p.out {
+		if out.connected.Load() {
+			connected++
+		}
+	}
+	switch {
 	case over:
 	case p.opts.HTTP && connected == 0:
 		b.WriteString(", not connected")

@@ -55,6 +55,14 @@ func (c *claims) add(session string, text []byte) {
 	}
 }
 
+// latest returns the n most recently used sessions, oldest first.
+func (c *claims) latest(n int) (sessions []string) {
+	for e := c.order.Front(); e != nil; e = e.Next() {
+		sessions = append(sessions, e.Value.(*claim).session)
+	}
+	return sessions[max(len(sessions)-n, 0):]
+}
+
 // batch returns the events as a batch, the oldest first.
 func (c *claims) batch() *batch {
 	b := new(batch)

@@ -9,8 +9,9 @@ import (
 )
 
 const (
-	// readBytes is how much is read at once.
-	readBytes = 256 << 10
+	// The read buffer is as large as a batch, within these bounds.
+	minReadBytes = 4 << 10
+	maxReadBytes = 256 << 10
 	// spareBytes is the largest batch whose memory is used again.
 	spareBytes = 16 << 20
 )
@@ -80,7 +81,7 @@ func newFeed(l limits) *feed {
 // read reads r to its end, or until end or stop is called: then it returns when
 // Read does.
 func (f *feed) read(r io.Reader) {
-	buf := make([]byte, readBytes)
+	buf := make([]byte, min(max(f.limits.bytes, minReadBytes), maxReadBytes))
 	for {
 		n, err := r.Read(buf)
 		if !f.take(buf[:n]) {

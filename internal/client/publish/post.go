@@ -43,8 +43,7 @@ func (s *sender) byPost(ctx context.Context) (Stats, error) {
 		if err := p.send(ctx, b); err != nil {
 			return s.stats, err
 		}
-		s.o.Progress(b.input)
-		s.feed.give(b)
+		s.finish(b)
 	}
 }
 
@@ -133,7 +132,7 @@ func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error
 			p.learn(a)
 			return a, nil
 		}
-		if err := p.outage.wait(ctx, err); err != nil {
+		if err := p.o.Wait(ctx, err); err != nil {
 			return a, err
 		}
 	}

@@ -65,6 +65,11 @@ type Options struct {
 	Stop <-chan struct{}
 	// Socket sends over a WebSocket, which claims the sessions; nil is HTTP.
 	Socket *Socket
+	// Redirects makes Run follow redirects. By default they are refusals.
+	Redirects bool
+	// Wait, if set, replaces the back-off, its notices and Timeout. It is called
+	// after each failed attempt and returns nil to retry, or the error for Run.
+	Wait func(ctx context.Context, failure error) error
 
 	// Refused is called for each line that is not in, Notice with a sentence
 	// about what delays the sending or ends a delay, Progress with how many
@@ -73,6 +78,8 @@ type Options struct {
 	Refused  func(Refusal)
 	Notice   func(string)
 	Progress func(bytes int64)
+	// Totals, if set, gets the statistics so far after each batch.
+	Totals func(Stats)
 }
 
 // withDefaults fills in what is not set.
@@ -129,7 +136,13 @@ func Run(ctx context.Context, relay *client.Relay, r io.Reader, o Options) (Stat
 		}()
 	}
 	go f.read(r)
-	s := sender{relay: relay.WithoutRedirects(), o: o, feed: f, outage: newOutage(o.Timeout, o.Notice)}
+	if !o.Redirects {
+		relay = relay.WithoutRedirects()
+	}
+	s := sender{relay: relay, o: o, feed: f, outage: newOutage(o.Timeout, o.Notice)}
+	if o.Wait == nil {
+		s.o.Wait = s.outage.wait
+	}
 	if o.Socket != nil {
 		return s.overSocket(ctx)
 	}
@@ -143,6 +156,15 @@ type sender struct {
 	feed   *feed
 	outage outage
 	stats  Stats
+}
+
+// finish reports a completed batch and recycles it.
+func (s *sender) finish(b *batch) {
+	s.o.Progress(b.input)
+	if s.o.Totals != nil {
+		s.o.Totals(s.stats)
+	}
+	s.feed.give(b)
 }
 
 // refuse reports a line that is not in.

@@ -33,6 +33,12 @@ type Socket struct {
 	// sent (R397). Borrowed until it returns. It may be nil. It is called from
 	// another goroutine than the rest of Options.
 	OnCommand func(text []byte)
+	// OnConnect, if set, is called after each exchange of hellos.
+	OnConnect func()
+	// HelloClaims is how many of the latest sessions the hello claims after a
+	// reconnect, which is an extension of this relay. With 0, the last event of
+	// each session is resent instead, which works with any relay.
+	HelloClaims int
 }
 
 // message is what the client looks at in a message of the relay.

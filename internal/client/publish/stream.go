@@ -77,8 +77,8 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 			}
 		}
 	}()
-	for first := true; ; first = false {
-		done, err := st.connection(ctx, first)
+	for {
+		done, err := st.connection(ctx)
 		switch {
 		case done && st.ending != nil:
 			return s.stats, st.ending
@@ -89,7 +89,7 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 		case errors.Is(err, ErrFinal), errors.Is(err, ErrRefusedLine):
 			return s.stats, err
 		}
-		if err := s.outage.wait(ctx, err); err != nil {
+		if err := s.o.Wait(ctx, err); err != nil {
 			return s.stats, err
 		}
 	}
@@ -97,12 +97,19 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 
 // connection sends over one connection as long as it lives. Done tells that
 // everything is in or refused.
-func (s *stream) connection(ctx context.Context, first bool) (done bool, err error) {
+func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	agent := s.o.Socket
 	accepts := append([]string{}, agent.Accepts...)
-	conn, err := dial(ctx, s.relay, newHello("emitter", agent.Agent, agent.Instance, accepts))
+	h := newHello("emitter", agent.Agent, agent.Instance, accepts)
+	if sessions := s.claims.latest(agent.HelloClaims); len(sessions) > 0 {
+		h.Capabilities["experimental"] = map[string]any{"sessions": sessions}
+	}
+	conn, err := dial(ctx, s.relay, h)
 	if err != nil {
 		return false, err
+	}
+	if agent.OnConnect != nil {
+		agent.OnConnect()
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	in := newInbox(conn, agent.OnCommand)
@@ -119,13 +126,13 @@ func (s *stream) connection(ctx context.Context, first bool) (done bool, err err
 		conn.abandon()
 		<-read
 	}()
-	s.requeue(first)
+	s.requeue()
 	return s.drive(ctx, conn, in)
 }
 
 // requeue puts what no pong has covered back in front of the queue, behind the
 // claims.
-func (s *stream) requeue(first bool) {
+func (s *stream) requeue() {
 	for i := range s.sent {
 		s.sent[i].again = true
 	}
@@ -134,7 +141,7 @@ func (s *stream) requeue(first bool) {
 	if len(again) == 0 {
 		s.outage.over()
 	}
-	if b := s.claims.batch(); !first && len(b.lines) > 0 {
+	if b := s.claims.batch(); s.o.Socket.HelloClaims == 0 && len(b.lines) > 0 {
 		s.queue = append([]flight{{batch: b, span: span{0, len(b.lines)}, claim: true}}, again...)
 	}
 }
@@ -366,12 +373,6 @@ func (s *stream) linesOf(f flight, errs []*message) map[string][]int {
 		}
 	}
 	return lines
-}
-
-// finish is done with a batch.
-func (s *stream) finish(b *batch) {
-	s.o.Progress(b.input)
-	s.feed.give(b)
 }
 
 // broken says why a connection ended. If that was a message which is too long
