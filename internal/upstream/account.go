@@ -12,7 +12,7 @@ type RepoStatus struct {
 	DID    string
 	Active bool
 	Status string // why it is not active; "" if it is, or if that is not known
-	Rev    string // of an active one; "" if no commit was seen
+	Rev    string // set only if active and a commit was seen
 }
 
 // RepoStatus returns the effective status of a repository, and false if nothing
@@ -38,8 +38,8 @@ func (m *Manager) RepoStatus(did string) (RepoStatus, bool, error) {
 	return answer, true, nil
 }
 
-// Account does what an operator asks for about an account (F70): takedown or
-// restore. Beyond their errors it returns ErrBadAction.
+// Account runs an operator's action, takedown or restore (F70). Any other
+// action is ErrBadAction.
 func (m *Manager) Account(did, action string) error {
 	switch action {
 	case "takedown":
@@ -50,18 +50,17 @@ func (m *Manager) Account(did, action string) error {
 	return fmt.Errorf("%w: %.100q", ErrBadAction, action)
 }
 
-// Takedown makes an account taken down here, whatever its host says: its
-// #commit and #sync are dropped from now on (F67). It is stored first, then an
-// #account tells consumers. An account that is not known gets a row. If only
-// the #account fails, the takedown stands and a second call tells it again. It
-// blocks on the store and on publishing. The errors are ErrBadDID, ErrState and
-// those of the Store and of Publish.
+// Takedown drops an account's #commit and #sync frames from now on, whatever
+// its host says (F67). It stores the decision, creating the row if needed, then
+// publishes an #account; both steps block. If only publishing fails, the
+// takedown stands, and another call announces it again. It returns ErrBadDID,
+// ErrState or an error from the Store or Publish.
 func (m *Manager) Takedown(did string) error { return m.setOwn(did, firehose.StatusTakendown) }
 
-// Restore takes a takedown back: the account has the status that its host gave
-// it last. An account that is not taken down becomes active whatever its hosts
-// said, and moves to the host of its next commit. It is as Takedown, but an
-// account that is not known is ErrUnknownAccount.
+// Restore reverses a takedown: the account gets the status that its host last
+// reported. An account that is not taken down becomes active whatever its hosts
+// said, and moves to the host of its next commit. Restore blocks and fails like
+// Takedown, and returns ErrUnknownAccount for an unknown account.
 func (m *Manager) Restore(did string) error { return m.setOwn(did, "") }
 
 // setOwn sets the relay's own status of an account.
@@ -97,7 +96,7 @@ func (m *Manager) setOwn(did, status string) error {
 func (m *Manager) announce(repo state.Repo) error {
 	account := firehose.Account{DID: repo.DID, Time: firehose.FormatTime(m.cfg.Now())}
 	account.Active, account.Status = effective(repo)
-	message, err := account.Append(nil, 1) // Publish gives it its number
+	message, err := account.Append(nil, 1) // Publish assigns the real number
 	if err != nil {
 		return err
 	}

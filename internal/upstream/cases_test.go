@@ -308,7 +308,7 @@ func TestMisfits(t *testing.T) {
 	o.next().send(commit(t, 1, did('a'), 1), commit(t, 2, did('a'), 3), commit(t, 3, did('a'), 4))
 	r.want("F64", "commit 1", "commit 2", "commit 3")
 	r.at(o.name, 3)
-	if h := r.of(o.name); h.Misfits[misfitSince] != 1 || h.Misfits[misfitPrevData] != 1 || total(h.Misfits) != 2 {
+	if h := r.of(o.name); h.Misfits[mismatchSince] != 1 || h.Misfits[mismatchPrevData] != 1 || total(h.Misfits) != 2 {
 		t.Errorf("%+v", h)
 	}
 }

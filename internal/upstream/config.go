@@ -9,11 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
-// Store keeps the rows durably. Each method has synced when it returns nil, and
-// has changed all or nothing. They may block. Calls that write do not overlap;
-// reads may run beside them.
+// Store persists the rows. Each method may block, is atomic, and is durable
+// once it returns nil. Writes do not overlap; reads may run concurrently with
+// them.
 type Store interface {
-	// Hosts returns all hosts.
 	Hosts() ([]state.Host, error)
 	// SaveHost stores a host, new if its ID is 0, and returns its ID.
 	SaveHost(host state.Host) (id int64, err error)
@@ -29,7 +28,7 @@ type Store interface {
 	Decisions(after int64) ([]state.Decision, error)
 }
 
-// Ways to look at frames (FIREHOSE_VERIFY, F66).
+// Verification levels (FIREHOSE_VERIFY, F66).
 const (
 	VerifyOff       = "off"
 	VerifyStructure = "structure"
@@ -48,14 +47,14 @@ const (
 	longestRetry   = 5 * time.Second
 	dialTimeout    = 30 * time.Second
 	pingInterval   = 30 * time.Second
-	answerTimeout  = 30 * time.Second // of a ping
+	answerTimeout  = 30 * time.Second // for a pong
 	maxUnanswered  = 2
 	futureRevs     = 5 * time.Minute // F64
-	maxStatusBytes = 64              // of an upstream's status that is kept
+	maxStatusBytes = 64              // longest upstream status that is stored
 )
 
-// Config says what a Manager works with. The zero value of what is not Publish
-// or Store is the default.
+// Config configures a Manager. Publish and Store are required; other zero
+// fields select their default.
 type Config struct {
 	Upstreams     []string      // FIREHOSE_UPSTREAMS, as ParseUpstream reads them
 	Verify        string        // FIREHOSE_VERIFY, "structure" if empty
@@ -69,20 +68,20 @@ type Config struct {
 	Store   Store
 	Log     *slog.Logger // nothing is logged if nil
 
-	// Grace is how long after the start no cursor is stored, unless the bound of U4
-	// is near: consumers that lost us have to come back before a stored cursor may
-	// pass over what they have not been sent.
+	// Grace is how long after the start no cursor is stored, unless the cache
+	// nears its limit (UPSTREAM-4). It lets consumers reconnect before a stored
+	// cursor passes frames that they have not received.
 	Grace time.Duration
 
 	RepoCount  int // repositories held in memory
-	DirtyCount int // of them, at most, not stored yet (U4)
+	DirtyCount int // limit on unstored repositories (UPSTREAM-4)
 
 	Now   func() time.Time
 	After func(time.Duration) <-chan time.Time
-	Pause func(time.Duration) <-chan time.Time // After for the random pause before a reconnect
+	Pause func(time.Duration) <-chan time.Time // like After, for the random delay before reconnecting
 }
 
-// fill checks the settings and puts in what is left out.
+// fill validates the settings and applies defaults.
 func (c *Config) fill() error {
 	if c.Verify == "" {
 		c.Verify = VerifyStructure

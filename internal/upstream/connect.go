@@ -20,14 +20,14 @@ const (
 	relayMark = "atproto-relay"
 )
 
-// connect serves one connection. It returns whether a frame was done and why
-// the connection ended, never nil.
+// connect runs one connection. It reports whether a frame was processed, and
+// why the connection ended; err is never nil.
 func (h *host) connect(ctx context.Context) (progressed bool, err error) {
 	ws, cursor, err := h.dial(ctx)
 	if err != nil {
 		return false, err
 	}
-	// Reads take no context of their own: that costs a registration each.
+	// Passing ctx to each read would cost a registration per read.
 	stop := context.AfterFunc(ctx, func() { _ = ws.CloseNow() })
 	defer func() {
 		stop()
@@ -52,7 +52,8 @@ func (h *host) connect(ctx context.Context) (progressed bool, err error) {
 	return c.progressed, err
 }
 
-// dial opens the WebSocket (F54) and looks at who answers (F56).
+// dial opens the WebSocket (F54) and checks that the server is not a relay
+// (F56).
 func (h *host) dial(ctx context.Context) (ws *websocket.Conn, cursor int64, err error) {
 	noSSL, cursor := h.target()
 	url := "wss://" + h.name + path
@@ -80,15 +81,15 @@ func (h *host) dial(ctx context.Context) (ws *websocket.Conn, cursor int64, err 
 	return ws, cursor, nil
 }
 
-// keepAlive ends a connection on which nothing comes, not even an answer to two
-// pings. Time that the reader spends on a frame does not count: while it
-// publishes, nothing is read (back-pressure).
+// keepAlive closes a silent connection after two unanswered pings. Time spent
+// processing a frame does not count, because nothing is read then
+// (back-pressure).
 func (c *connection) keepAlive(ctx context.Context) {
 	if !c.m.wait(ctx, c.m.ping) {
 		return
 	}
 	for unanswered := 0; unanswered < maxUnanswered; {
-		seen := c.received.Load() // it grows when the reader has begun with another
+		seen := c.received.Load() // grows when the reader starts another message
 		answered := c.busy.Load()
 		if !answered {
 			var err error
@@ -109,7 +110,7 @@ func (c *connection) keepAlive(ctx context.Context) {
 	_ = c.ws.CloseNow()
 }
 
-// pinged reports whether a ping is answered in time. The error is that the
+// pinged reports whether a ping is answered in time. It returns an error if the
 // connection or ctx has ended.
 func (c *connection) pinged(ctx context.Context) (bool, error) {
 	pingCtx, cancel := context.WithCancel(ctx)

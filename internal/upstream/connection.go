@@ -13,19 +13,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// keptBytes is what a buffer for messages may keep between two of them.
+// keptBytes limits the buffer capacity kept between messages.
 const keptBytes = 1 << 20
 
 // discardBytes is how much of an oversized message is discarded with one read.
 const discardBytes = 64 << 10
 
-// connection reads one connection. It belongs to the goroutine of its host, but
-// for what is atomic.
+// connection is one connection to a host. The host's goroutine owns all but its
+// atomic fields.
 type connection struct {
 	// Immutable after construction.
 	m  *Manager
 	h  *host
-	id int64 // of the host's row
+	id int64 // the host's row ID
 	ws *websocket.Conn
 
 	// Owned by the goroutine.
@@ -33,26 +33,25 @@ type connection struct {
 	frame      firehose.Frame // borrows message
 	message    []byte
 	limited    io.LimitedReader // of the current message; a field saves an allocation
-	last       int64            // number of the last frame that was not below one before (F60)
+	last       int64            // highest sequence number so far (F60)
 	progressed bool
-	told       bool // an #info was logged
+	infoLogged bool // an #info was logged
 
 	// Atomic.
-	busy     atomic.Bool  // the reader is at work on a message
+	busy     atomic.Bool  // the reader is processing a message
 	received atomic.Int64 // messages, and discarded pieces of one
-	silent   atomic.Bool  // given up by keepAlive
+	silent   atomic.Bool  // closed by keepAlive
 }
 
-// newConnection returns a connection before its first message. Without ws it
-// can handle messages, and not read.
+// newConnection accepts a nil ws, for a connection that handles messages but
+// cannot read them.
 func newConnection(h *host, ws *websocket.Conn) *connection {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
 	return &connection{m: h.m, h: h, id: h.row.ID, ws: ws, scanner: firehose.Scanner{MaxFrameBytes: h.m.cfg.MaxFrameBytes}}
 }
 
-// readAll reads and handles messages until something ends that. The
-// error is never nil.
+// readAll reads and handles messages until an error occurs.
 func (c *connection) readAll(ctx context.Context) error {
 	for {
 		kind, err := c.read()
@@ -80,8 +79,8 @@ func (c *connection) readAll(ctx context.Context) error {
 	}
 }
 
-// read reads the next message. Of one that is too large it discards the
-// content, and leaves a message of one byte more than the limit.
+// read reads the next message. It discards an oversized one, and leaves
+// c.message one byte longer than the limit.
 func (c *connection) read() (websocket.MessageType, error) {
 	kind, r, err := c.ws.Reader(context.Background())
 	if err != nil {
@@ -105,7 +104,7 @@ func (c *connection) read() (websocket.MessageType, error) {
 	}
 }
 
-// appendAll appends what r has. The reader of a message has a limit.
+// appendAll reads r to its end. The caller must limit r.
 func appendAll(dst []byte, r io.Reader) ([]byte, error) {
 	for {
 		if len(dst) == cap(dst) {
@@ -122,7 +121,7 @@ func appendAll(dst []byte, r io.Reader) ([]byte, error) {
 	}
 }
 
-// handle does all that the message asks for (F58 to F62). An error ends the
+// handle processes the current message (F58 to F62). An error ends the
 // connection.
 func (c *connection) handle(ctx context.Context) error {
 	f := &c.frame
@@ -134,8 +133,8 @@ func (c *connection) handle(ctx context.Context) error {
 	switch f.Kind() {
 	case firehose.KindInfo:
 		c.h.counts.infos.Add(1)
-		if !c.told {
-			c.told = true
+		if !c.infoLogged {
+			c.infoLogged = true
 			c.m.cfg.Log.Info("upstream tells", "host", c.h.name, "name", client.Clean(string(f.Name)), "message", client.Clean(string(f.Message)))
 		}
 		return nil
@@ -150,7 +149,7 @@ func (c *connection) handle(ctx context.Context) error {
 		c.h.counts.drop(dropOldSeq)
 		return nil
 	}
-	return c.take(ctx)
+	return c.process(ctx)
 }
 
 // skip counts and logs a refused frame; seq is 0 if it could not be read. The
@@ -176,11 +175,11 @@ func (c *connection) tooBig(reason string) error {
 	return failed(reason, fmt.Errorf("frame is larger than %d bytes (FIREHOSE_MAX_FRAME_BYTES)", c.m.cfg.MaxFrameBytes))
 }
 
-// pass goes past a frame that is dropped, if its number could be read.
+// pass advances the cursor past a dropped frame, if its number could be read.
 func (c *connection) pass(seq int64) {
 	if seq <= c.last {
 		return
 	}
 	c.last, c.progressed = seq, true
-	c.m.note(c.h, seq, nil)
+	c.m.advance(c.h, seq, nil)
 }

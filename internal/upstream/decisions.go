@@ -103,7 +103,7 @@ func (m *Manager) followHost(name string) error {
 		m.runLocked(h)
 	case !active && h.running:
 		h.running = false
-		h.life.cancel()
+		h.runner.cancel()
 	}
 	h.row, h.unsaved = row, false
 	return nil

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// Errors of what an operator asks for. They are wrapped with what was given.
+// Errors of operator requests, wrapped with the offending value.
 var (
 	ErrBadHostname    = errors.New("upstream: not the name of a host")
 	ErrBadDID         = errors.New("upstream: not a DID")
@@ -17,7 +17,7 @@ var (
 	ErrState          = errors.New("upstream: not started, or stopped")
 )
 
-// ErrConfig is wrapped by what New finds wrong with its settings.
+// ErrConfig is wrapped by New's errors for invalid settings.
 var ErrConfig = errors.New("upstream: bad setting")
 
 // Reasons by which failed connections are counted.
@@ -31,7 +31,7 @@ const (
 	failLoop    = "loop"          // F56; the host becomes banned
 )
 
-// Reasons of dropped frames that no refusal of codec/firehose gives.
+// Reasons for dropping a frame, in addition to those of codec/firehose.
 const (
 	dropText      = "text"       // F58
 	dropOtherHost = "other_host" // F67
@@ -42,10 +42,10 @@ const (
 	dropTooBig    = "renumbered_too_big"
 )
 
-// What of a #commit did not fit the stored state (F64).
+// Ways in which a #commit can disagree with the stored state (F64).
 const (
-	misfitSince    = "since"
-	misfitPrevData = "prev_data"
+	mismatchSince    = "since"
+	mismatchPrevData = "prev_data"
 )
 
 // failure is why a connection or an attempt ended, or a frame was skipped.
@@ -60,7 +60,7 @@ func (f *failure) Unwrap() error { return f.err }
 
 func failed(reason string, err error) error { return &failure{reason, err} }
 
-// reasonOf returns the word by which a failure is counted.
+// reasonOf returns the label under which a failure is counted.
 func reasonOf(err error) string {
 	var f *failure
 	if errors.As(err, &f) {

@@ -11,34 +11,34 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
-// host is one host, known by its row.
+// host is an upstream host's row and runtime state.
 type host struct {
 	// Immutable after construction.
 	m    *Manager
 	name string
-	kick chan struct{} // ends a pause
+	kick chan struct{} // interrupts the back-off
 
-	listed bool // the operator lists it; immutable after Start
+	listed bool // in Config.Upstreams; immutable after Start
 
 	counts    counts
 	skips     limit.Log // lines about skipped frames
 	connected atomic.Bool
 
 	// Written under the Manager's writing and mu, read under either.
-	row state.Host // as stored, but for what unsaved tells
+	row state.Host // as stored, unless unsaved is set
 
 	// Guarded by the Manager's mu.
-	unsaved  bool  // the row has changed since it was stored
-	running  bool  // life is not told to end
-	life     *life // the newest goroutine; nil if there was none
-	lastSeq  int64 // now; the row's is the stored one
-	accounts int64 // now; the row's is the stored one
-	moved    bool  // one of both was changed since it was noted
-	inRow    int   // failures since the last progress
+	unsaved       bool    // the row has changed since it was stored
+	running       bool    // runner has not been told to stop
+	runner        *runner // the newest goroutine; nil if there was none
+	lastSeq       int64   // current value; row has the stored one
+	accounts      int64   // current value; row has the stored one
+	moved         bool    // lastSeq or accounts changed since the last snapshot
+	failuresInRow int     // failures since the last progress
 }
 
-// life is one goroutine of a host. A later one waits for it.
-type life struct {
+// runner is one goroutine of a host. Its successor waits for it to exit.
+type runner struct {
 	cancel context.CancelFunc
 	done   chan struct{}
 }
@@ -49,12 +49,12 @@ func newHost(m *Manager, row state.Host) *host {
 		row: row, lastSeq: row.LastSeq, accounts: row.AccountCount,
 		skips: limit.Log{Count: 10, Interval: time.Minute},
 	}
-	h.counts.dropped, h.counts.misfits, h.counts.failures = map[string]int64{}, map[string]int64{}, map[string]int64{}
+	h.counts.dropped, h.counts.mismatches, h.counts.failures = map[string]int64{}, map[string]int64{}, map[string]int64{}
 	return h
 }
 
-// run connects over and over until ctx ends or the host is given up (F55).
-func (h *host) run(ctx context.Context, l, before *life) {
+// run reconnects until ctx ends or it gives up on the host (F55).
+func (h *host) run(ctx context.Context, l, before *runner) {
 	defer close(l.done)
 	defer l.cancel()
 	if before != nil {
@@ -71,7 +71,7 @@ func (h *host) run(ctx context.Context, l, before *life) {
 			backoff.Reset()
 		}
 		failures++
-		h.setInRow(failures)
+		h.setFailuresInRow(failures)
 		reason := reasonOf(err)
 		h.counts.failure(reason)
 		switch {
@@ -97,14 +97,14 @@ func (h *host) run(ctx context.Context, l, before *life) {
 	}
 }
 
-// giveUp ends a life on its own account, with a status that is stored now or
-// at one of the next ticks.
-func (h *host) giveUp(l *life, status string, why error) {
+// giveUp stops the calling runner and sets a status, which is stored now or at
+// a later tick.
+func (h *host) giveUp(l *runner, status string, why error) {
 	m := h.m
 	m.writing.Lock()
 	defer m.writing.Unlock()
 	m.mu.Lock()
-	if h.life != l || !h.running { // an operator was faster
+	if h.runner != l || !h.running { // an operator stopped it first
 		m.mu.Unlock()
 		return
 	}
@@ -115,22 +115,21 @@ func (h *host) giveUp(l *life, status string, why error) {
 	m.noteWrite(m.saveHostsWriting())
 }
 
-// setInRow notes the failures since the last progress.
-func (h *host) setInRow(failures int) {
+func (h *host) setFailuresInRow(failures int) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
-	h.inRow = failures
+	h.failuresInRow = failures
 }
 
-// target returns how to connect, and from where on (F54).
+// target returns the scheme and cursor for the next connection (F54).
 func (h *host) target() (noSSL bool, cursor int64) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
 	return h.row.NoSSL, h.lastSeq
 }
 
-// storeHost changes the row of a host and stores it. After an error the row is
-// as it was. A new host becomes known.
+// storeHost changes and stores a host's row, and registers the host if it is
+// new. An error leaves the row unchanged.
 func (m *Manager) storeHost(h *host, change func(*state.Host)) error {
 	m.writing.Lock()
 	defer m.writing.Unlock()

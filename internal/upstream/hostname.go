@@ -8,10 +8,10 @@ import (
 	"github.com/sluice-relay/sluice/codec/firehose"
 )
 
-// ParseUpstream reads a host as an operator writes it: a name, wss:// and a
-// name, or ws:// and localhost or 127.0.0.1 with a port. The result is the name
-// in lower case, with a port only for this machine's own names, and whether the
-// connection is without TLS (F53). The error is ErrBadHostname.
+// ParseUpstream parses NAME, wss://NAME, ws://localhost:PORT or
+// ws://127.0.0.1:PORT. It returns the lower-case name, with a port only for
+// those two local names, and whether to connect without TLS (F53). The error is
+// ErrBadHostname.
 func ParseUpstream(text string) (hostname string, noSSL bool, err error) {
 	bad := func(why string) (string, bool, error) {
 		return "", false, fmt.Errorf("%w: %.100q: %s", ErrBadHostname, text, why)

@@ -75,7 +75,7 @@ func TestJudge(t *testing.T) {
 		}
 		return r
 	}
-	f := func(rule string, message []byte, repo state.Repo, wantDrop string, wantMisfits []string, wantRev int, wantUpstream string) {
+	f := func(rule string, message []byte, repo state.Repo, wantDrop string, wantMismatches []string, wantRev int, wantUpstream string) {
 		t.Helper()
 		var s firehose.Scanner
 		var f firehose.Frame
@@ -90,8 +90,8 @@ func TestJudge(t *testing.T) {
 			}
 		}
 		v := judge(&f, verified, repo, 1)
-		if v.drop != wantDrop || !slices.Equal(v.misfits, wantMisfits) {
-			t.Errorf("%s: dropped %q, misfits %q", rule, v.drop, v.misfits)
+		if v.drop != wantDrop || !slices.Equal(v.mismatches, wantMismatches) {
+			t.Errorf("%s: dropped %q, misfits %q", rule, v.drop, v.mismatches)
 		}
 		if v.drop != "" {
 			return
@@ -111,11 +111,11 @@ func TestJudge(t *testing.T) {
 	f("fits", next(), at(2, "", ""), "", nil, 3, "")
 	f("F64 same rev", next(), at(3, "", ""), dropOldRev, nil, 0, "")
 	f("F64 older rev", next(), at(4, "", ""), dropOldRev, nil, 0, "")
-	f("F64 since and prevData", next(), at(1, "", ""), "", []string{misfitSince, misfitPrevData}, 3, "")
-	f("F64 since of a first commit", commit(t, 5, did('a'), 1), state.Repo{DID: did('a'), Rev: tid(revStart)}, "", []string{misfitSince}, 1, "")
+	f("F64 since and prevData", next(), at(1, "", ""), "", []string{mismatchSince, mismatchPrevData}, 3, "")
+	f("F64 since of a first commit", commit(t, 5, did('a'), 1), state.Repo{DID: did('a'), Rev: tid(revStart)}, "", []string{mismatchSince}, 1, "")
 	odd := at(2, "", "")
 	odd.Data = []byte("other")
-	f("F64 prevData", next(), odd, "", []string{misfitPrevData}, 3, "")
+	f("F64 prevData", next(), odd, "", []string{mismatchPrevData}, 3, "")
 	odd.Data = nil
 	f("F64 stored data not known", next(), odd, "", nil, 3, "")
 	f("F64 older sync", syncFrame(t, 5, did('a'), 3), at(9, "", ""), dropOldRev, nil, 0, "")

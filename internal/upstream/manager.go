@@ -19,7 +19,7 @@ import (
 
 const stripeCount = 256
 
-// phase is where a Manager is in its life. It only grows.
+// phase is a stage in a Manager's lifecycle. It only advances.
 type phase uint8
 
 const (
@@ -30,30 +30,29 @@ const (
 
 // Manager reads other hosts' streams into the producer.
 //
-// Two hosts may carry one repository, so a look at its state, the publishing
-// and the note of the new state are one step under a lock that is chosen by the
-// DID (U2). The lock is let go between two tries to publish, so that a takedown
-// gets through while numbers cannot be recorded.
+// Two hosts may carry the same repository, so reading its state, publishing and
+// updating the state happen under a lock striped by DID (UPSTREAM-2). The lock
+// is released between attempts to publish, so that a takedown succeeds even
+// while numbers cannot be reserved.
 type Manager struct {
 	// Immutable after construction.
 	cfg     Config
 	listed  []listedHost
 	client  *http.Client
 	ping    time.Duration // between pings
-	answer  time.Duration // for the answer to one
+	answer  time.Duration // pong timeout
 	seed    maphash.Seed
 	run     int64         // marks this relay's decisions
 	closing chan struct{} // closed by Stop
-	done    chan struct{} // closed when the state is no longer written by the ticker
+	done    chan struct{} // closed when periodic writes have stopped
 
-	// Held by what an operator asks for, Start and the first part of Stop.
+	// Held by operator requests, Start and the first part of Stop.
 	admin sync.Mutex
 
-	// Held by DID, around the look, the publishing and the note.
+	// Striped by DID (UPSTREAM-2).
 	stripes [stripeCount]sync.Mutex
 
-	// Held while the store is written, so that writes do not overlap and rows of
-	// hosts and pending change only beside them.
+	// Serializes store writes. Host rows and pending change only while it is held.
 	writing sync.Mutex
 
 	// Guarded by mu, which is never held during I/O.
@@ -64,15 +63,15 @@ type Manager struct {
 	repos cache
 
 	graceEnd time.Time
-	pending  state.Batch // noted, to be written at the next tick (U3)
+	pending  state.Batch // snapshot to write at the next tick (UPSTREAM-3)
 
-	storeFailing          bool // to log changes alone
+	storeFailing          bool // only transitions are logged
 	writes, writeFailures int64
-	waits                 int64 // readers that met the bound of U4
+	waits                 int64 // times that a reader waited for cache room (UPSTREAM-4)
 
 	// Atomic.
 	decided         atomic.Int64 // ID of the last decision that is in effect here
-	publishFailing  atomic.Bool  // to log changes alone
+	publishFailing  atomic.Bool  // only transitions are logged
 	publishFailures atomic.Int64
 }
 
@@ -118,10 +117,9 @@ func New(cfg Config) (*Manager, error) {
 	return m, nil
 }
 
-// Start reads the rows of the hosts, makes those of new upstreams, and connects
-// all upstreams and all hosts that were active, or offline (F54, F55). Frames
-// are published from now on. After an error nothing runs, and Start may be
-// called again.
+// Start loads the hosts and creates rows for new upstreams. It connects the
+// configured hosts and all active or offline ones (F54, F55), and publishing
+// begins. After an error nothing runs, and Start may be called again.
 func (m *Manager) Start() error {
 	m.admin.Lock()
 	defer m.admin.Unlock()
@@ -164,7 +162,7 @@ func (m *Manager) Start() error {
 	return nil
 }
 
-// list sees to the row of a host that the operator lists.
+// list creates or updates the row of a configured host.
 func (m *Manager) list(l listedHost) error {
 	m.mu.Lock()
 	h := m.hosts[l.name]
@@ -183,7 +181,6 @@ func (m *Manager) list(l listedHost) error {
 	return m.storeHost(h, func(row *state.Host) { row.Status, row.NoSSL = state.Active, l.noSSL })
 }
 
-// addLocked makes a host known.
 func (m *Manager) addLocked(h *host) {
 	m.hosts[h.name] = h
 	if h.row.ID != 0 {
@@ -194,12 +191,11 @@ func (m *Manager) addLocked(h *host) {
 // runLocked starts the goroutine of a host.
 func (m *Manager) runLocked(h *host) {
 	ctx, cancel := context.WithCancel(context.Background())
-	before := h.life
-	h.life, h.running = &life{cancel: cancel, done: make(chan struct{})}, true
-	go h.run(ctx, h.life, before)
+	before := h.runner
+	h.runner, h.running = &runner{cancel: cancel, done: make(chan struct{})}, true
+	go h.run(ctx, h.runner, before)
 }
 
-// phaseNow returns the phase.
 func (m *Manager) phaseNow() phase {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -211,7 +207,7 @@ func (m *Manager) stripe(did []byte) *sync.Mutex {
 	return &m.stripes[maphash.Bytes(m.seed, did)%stripeCount]
 }
 
-// wait waits for d, and reports false when ctx ends before.
+// wait sleeps for d, and returns false if ctx ends first.
 func (m *Manager) wait(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-m.cfg.After(d):
@@ -230,21 +226,20 @@ func doubled(first, last time.Duration, n int) time.Duration {
 	return min(d, last)
 }
 
-// Stop ends all connections, waits until the frames under way are published or
-// given up, and writes the state at once (F63). When ctx ends before that, the
-// state is written without the frames that still wait to be published, or not
-// at all if a write hangs. It returns what kept the state from being stored
+// Stop closes all connections, waits for frames in flight, and writes the state
+// (F63). If ctx ends first, the state omits the unpublished frames, or is not
+// written at all if a write hangs. The error says why the state was not stored
 // completely. A second call returns ErrState.
 func (m *Manager) Stop(ctx context.Context) error {
 	m.admin.Lock()
 	m.mu.Lock()
 	before := m.phase
 	m.phase = phaseStopped
-	var lives []*life
+	var runners []*runner
 	for _, h := range m.hosts {
-		if h.life != nil {
-			h.life.cancel()
-			lives = append(lives, h.life)
+		if h.runner != nil {
+			h.runner.cancel()
+			runners = append(runners, h.runner)
 		}
 		h.running = false
 	}
@@ -255,7 +250,7 @@ func (m *Manager) Stop(ctx context.Context) error {
 	}
 	close(m.closing)
 	var faults []error
-	for _, l := range lives {
+	for _, l := range runners {
 		select {
 		case <-l.done:
 			continue

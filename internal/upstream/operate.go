@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
-// Host does what an operator asks for about a host (F70): connect, disconnect,
-// ban or unban. Beyond their errors it returns ErrBadAction.
+// Host runs an operator's action: connect, disconnect, ban or unban (F70). Any
+// other action is ErrBadAction.
 func (m *Manager) Host(hostname, action string) error {
 	switch action {
 	case "connect":
@@ -23,12 +23,11 @@ func (m *Manager) Host(hostname, action string) error {
 	return fmt.Errorf("%w: %.100q", ErrBadAction, action)
 }
 
-// Connect connects a host, which gets a row if it has none, or ends the pause
-// of one that is tried again; a scheme counts from the next attempt on. A host
-// that is idle, because its cursor was of the future, resumes live (F62). The
-// name is as ParseUpstream reads it. It waits for the row to be stored, not for
-// the connection. The errors are ErrBadHostname, ErrBanned, ErrTooManyHosts,
-// ErrState and those of the Store.
+// Connect connects a host, creating its row if needed, or interrupts its
+// back-off. hostname has ParseUpstream's syntax; a new scheme applies from the
+// next attempt. A host that is idle after FutureCursor resumes live (F62).
+// Connect waits for the row to be stored, not for the connection. It returns
+// ErrBadHostname, ErrBanned, ErrTooManyHosts, ErrState or a Store error.
 func (m *Manager) Connect(hostname string) error {
 	return m.operate(hostname, true, func(h *host, noSSL bool) error {
 		m.mu.Lock()
@@ -74,10 +73,9 @@ func (m *Manager) Connect(hostname string) error {
 	})
 }
 
-// Disconnect ends the connection of a host and makes it offline until Connect,
-// or the next start. Its cursor stays. The errors are ErrBadHostname,
-// ErrUnknownHost, ErrState and those of the Store; a host that is idle or
-// banned stays that.
+// Disconnect makes a host offline until Connect or the next start, and keeps
+// its cursor. An idle or banned host keeps its status. It returns
+// ErrBadHostname, ErrUnknownHost, ErrState or a Store error.
 func (m *Manager) Disconnect(hostname string) error {
 	return m.operate(hostname, false, func(h *host, _ bool) error {
 		m.mu.Lock()
@@ -86,19 +84,19 @@ func (m *Manager) Disconnect(hostname string) error {
 		if !active {
 			return nil
 		}
-		return m.settleStatus(h, state.Offline)
+		return m.stopWithStatus(h, state.Offline)
 	})
 }
 
-// Ban ends the connection of a host, which is not connected again until Unban,
-// or until the operator lists it. A host that is not known gets a row. The
-// errors are as those of Connect.
+// Ban disconnects a host until Unban, or until it is listed in
+// Config.Upstreams. An unknown host gets a row. It returns the same errors as
+// Connect.
 func (m *Manager) Ban(hostname string) error {
-	return m.operate(hostname, true, func(h *host, _ bool) error { return m.settleStatus(h, state.Banned) })
+	return m.operate(hostname, true, func(h *host, _ bool) error { return m.stopWithStatus(h, state.Banned) })
 }
 
-// Unban makes a banned host offline: Connect, or the next start, connects it.
-// The errors are as those of Disconnect.
+// Unban makes a banned host offline until Connect or the next start. It returns
+// the same errors as Disconnect.
 func (m *Manager) Unban(hostname string) error {
 	return m.operate(hostname, false, func(h *host, _ bool) error {
 		m.mu.Lock()
@@ -107,13 +105,13 @@ func (m *Manager) Unban(hostname string) error {
 		if !banned {
 			return nil
 		}
-		return m.settleStatus(h, state.Offline)
+		return m.stopWithStatus(h, state.Offline)
 	})
 }
 
-// operate finds a host and does something to it, one at a time. With make, a
-// host that is not known becomes a new one, which is known once it is stored.
-func (m *Manager) operate(hostname string, makes bool, do func(h *host, noSSL bool) error) error {
+// operate calls do with the named host; calls are serialized. If create is set,
+// an unknown host is created, and is registered once do stores it.
+func (m *Manager) operate(hostname string, create bool, do func(h *host, noSSL bool) error) error {
 	name, noSSL, err := ParseUpstream(hostname)
 	if err != nil {
 		return err
@@ -127,7 +125,7 @@ func (m *Manager) operate(hostname string, makes bool, do func(h *host, noSSL bo
 	case phase != phaseRunning:
 		return ErrState
 	case h != nil:
-	case !makes:
+	case !create:
 		return fmt.Errorf("%w: %s", ErrUnknownHost, name)
 	case count >= maxHostCount:
 		return ErrTooManyHosts
@@ -140,9 +138,9 @@ func (m *Manager) operate(hostname string, makes bool, do func(h *host, noSSL bo
 	return m.decide(state.Decision{Hostname: name})
 }
 
-// settleStatus stores a status in which a host is not connected, then ends its
-// connection. After an error nothing has changed.
-func (m *Manager) settleStatus(h *host, status string) error {
+// stopWithStatus stores a disconnected status, then closes the host's
+// connection. An error leaves everything unchanged.
+func (m *Manager) stopWithStatus(h *host, status string) error {
 	if err := m.storeHost(h, func(row *state.Host) { row.Status = status }); err != nil {
 		return err
 	}
@@ -150,7 +148,7 @@ func (m *Manager) settleStatus(h *host, status string) error {
 	defer m.mu.Unlock()
 	if h.running {
 		h.running = false
-		h.life.cancel()
+		h.runner.cancel()
 	}
 	return nil
 }

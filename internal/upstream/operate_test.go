@@ -278,7 +278,7 @@ func TestOneLifeAfterTheOther(t *testing.T) {
 	o.next().send(identity(t, 1, did('a')))
 	await(t, "a publish", func() bool { _, blocked := r.stream.state(); return blocked == 1 })
 	h := r.hosts[o.name]
-	first := h.life
+	first := h.runner
 	for _, action := range []string{"disconnect", "connect", "disconnect", "connect"} {
 		if err := r.Host(o.name, action); err != nil {
 			t.Fatal(err)
@@ -300,7 +300,7 @@ func TestOneLifeAfterTheOther(t *testing.T) {
 	if err := r.Host(o.name, "disconnect"); err != nil {
 		t.Fatal(err)
 	}
-	h.giveUp(h.life, state.Banned, errDisk)
+	h.giveUp(h.runner, state.Banned, errDisk)
 	if got := r.of(o.name); got.Status != state.Offline || len(o.peers) > 0 {
 		t.Errorf("%+v", got)
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
-// persist writes what was noted half an interval ago and notes what has changed
-// since, each half interval, until Stop.
+// persist writes the previous snapshot and takes a new one every half interval,
+// until Stop.
 func (m *Manager) persist() {
 	defer close(m.done)
 	for {
@@ -21,8 +21,8 @@ func (m *Manager) persist() {
 	}
 }
 
-// tick is one step of persist. A batch that could not be written is tried again
-// at the next tick, and nothing is noted until then (F63).
+// tick is one step of persist. A failed batch is retried at the next tick, and
+// no snapshot is taken until it is written (F63).
 func (m *Manager) tick() {
 	err := m.followDecisions()
 	m.writing.Lock()
@@ -32,13 +32,13 @@ func (m *Manager) tick() {
 		if applied := m.applyWriting(); applied != nil {
 			err = applied
 		} else {
-			m.noteLatest()
+			m.snapshotWriting()
 		}
 	}
 	m.noteWrite(err)
 }
 
-// inGrace tells whether it is too early after the start to store cursors. Readers
+// inGrace reports whether it is too early after the start to store cursors. Readers
 // never wait for that.
 func (m *Manager) inGrace() bool {
 	m.mu.Lock()
@@ -46,7 +46,7 @@ func (m *Manager) inGrace() bool {
 	return m.cfg.Now().Before(m.graceEnd) && !m.repos.halfFull()
 }
 
-// writeAll writes everything there is, at a clean stop.
+// writeAll writes all unstored state, at a clean stop.
 func (m *Manager) writeAll() error {
 	m.writing.Lock()
 	defer m.writing.Unlock()
@@ -60,17 +60,17 @@ func (m *Manager) writeAll() error {
 		if err != nil {
 			return fmt.Errorf("upstream: storing cursors: %w", err)
 		}
-		m.noteLatest()
+		m.snapshotWriting()
 	}
 	return nil
 }
 
-// noteLatest takes cursors and repositories as they are at this moment into the
-// batch, which is empty (U3). The caller holds writing.
-func (m *Manager) noteLatest() {
+// snapshotWriting copies the changed cursors and repositories into the empty
+// pending batch (UPSTREAM-3). The caller holds writing.
+func (m *Manager) snapshotWriting() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.pending.Repos = m.repos.note(m.pending.Repos[:0])
+	m.pending.Repos = m.repos.snapshot(m.pending.Repos[:0])
 	m.pending.Cursors = m.pending.Cursors[:0]
 	for _, h := range m.hosts {
 		if h.moved {
@@ -80,8 +80,8 @@ func (m *Manager) noteLatest() {
 	}
 }
 
-// applyWriting stores the batch, if there is something in it. After an error it
-// is as it was. The caller holds writing.
+// applyWriting stores the pending batch, if any, and keeps it after an error.
+// The caller holds writing.
 func (m *Manager) applyWriting() error {
 	if len(m.pending.Repos)+len(m.pending.Cursors) == 0 {
 		return nil
@@ -102,8 +102,8 @@ func (m *Manager) applyWriting() error {
 	return nil
 }
 
-// noteWrite counts a failed write, and logs when writing begins to fail or to
-// work.
+// noteWrite counts a failed write, and logs when writes start failing or
+// recover.
 func (m *Manager) noteWrite(err error) {
 	m.mu.Lock()
 	changed := m.storeFailing != (err != nil)
@@ -121,7 +121,7 @@ func (m *Manager) noteWrite(err error) {
 	}
 }
 
-// notePublish counts and logs in the same way.
+// notePublish is like noteWrite, for publishes.
 func (m *Manager) notePublish(host string, err error) {
 	if err == nil && !m.publishFailing.Load() {
 		return

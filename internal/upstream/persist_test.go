@@ -121,7 +121,7 @@ func TestWriteFails(t *testing.T) {
 	}
 }
 
-// U4: entries that are not stored stay, and at their bound readers wait; the
+// UPSTREAM-4: entries that are not stored stay, and at their bound readers wait; the
 // others go, the oldest first.
 func TestCacheBounds(t *testing.T) {
 	o := newOrigin(t, nil)
@@ -188,13 +188,13 @@ func TestCacheOrder(t *testing.T) {
 	held("cde")
 	c.load(state.Repo{DID: did('f')})
 	held("cef")
-	c.note(nil)
+	c.snapshot(nil)
 	c.put(state.Repo{DID: did('c')}) // dirty and pending
 	c.written()
 	c.load(state.Repo{DID: did('g')})
 	c.load(state.Repo{DID: did('h')})
 	held("cgh")
-	c.note(nil)
+	c.snapshot(nil)
 	c.written()
 	c.load(state.Repo{DID: did('i')})
 	c.load(state.Repo{DID: did('j')})
@@ -202,7 +202,7 @@ func TestCacheOrder(t *testing.T) {
 	held("ijk")
 }
 
-// U5 (F28): a frame that cannot be published is tried again, never passed over.
+// UPSTREAM-5 (F28): a frame that cannot be published is tried again, never passed over.
 func TestPublishFails(t *testing.T) {
 	o := newOrigin(t, nil)
 	r := newRig(t, newMemory(t), []string{o.url()}, nil)
@@ -371,7 +371,7 @@ func TestAnsweredPing(t *testing.T) {
 	}
 }
 
-// U2 and U3 under load: hosts that carry the same repositories, writes in
+// UPSTREAM-2 and UPSTREAM-3 under load: hosts that carry the same repositories, writes in
 // between, and at the end everything is stored.
 func TestManyHosts(t *testing.T) {
 	const hosts, repos, revs = 4, 8, 20

@@ -6,26 +6,26 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
-// entry is a repository in memory. Its place in the list of the clean counts
-// only while it is neither dirty nor pending.
+// entry is a cached repository. It is in the LRU list only while it is neither
+// dirty nor pending.
 type entry struct {
 	repo       state.Repo
-	dirty      bool // changed since it was noted
-	pendingAt  int  // place in the batch to be written, -1 for none
+	dirty      bool // changed since the last snapshot
+	pendingAt  int  // index in the pending batch, or -1
 	prev, next *entry
 }
 
 func (e *entry) clean() bool { return !e.dirty && e.pendingAt < 0 }
 
-// cache holds repositories, guarded by the Manager's mu. Entries that are not
-// stored are never let go (U4); of the others those that were used last stay.
+// cache is an LRU cache of repositories that never evicts unstored entries
+// (UPSTREAM-4). Guarded by the Manager's mu.
 type cache struct {
 	maxCount, maxDirty int
 
 	entries map[string]*entry // by DID
 	dirty   []*entry
 	pending []*entry // in the order of the batch
-	used    entry    // head of the ring of clean entries, the newest next
+	used    entry    // sentinel of the LRU list; the most recent entry follows it
 	roomy   chan struct{}
 }
 
@@ -33,7 +33,7 @@ func newCache(maxCount, maxDirty int) cache {
 	return cache{maxCount: maxCount, maxDirty: maxDirty, entries: map[string]*entry{}, roomy: make(chan struct{})}
 }
 
-// find returns a repository and makes it the newest.
+// find returns a repository and marks it as recently used.
 func (c *cache) find(did []byte) (state.Repo, bool) {
 	e := c.entries[string(did)]
 	if e == nil {
@@ -46,7 +46,7 @@ func (c *cache) find(did []byte) (state.Repo, bool) {
 	return e.repo, true
 }
 
-// load takes in what the store has.
+// load adds a row that was read from the store.
 func (c *cache) load(repo state.Repo) {
 	if c.entries[repo.DID] != nil {
 		return
@@ -57,7 +57,7 @@ func (c *cache) load(repo state.Repo) {
 	c.evict()
 }
 
-// put takes in a new state. It returns the host that had the repository.
+// put records a repository's new state and returns its previous host.
 func (c *cache) put(repo state.Repo) (before int64) {
 	e := c.entries[repo.DID]
 	switch {
@@ -77,14 +77,13 @@ func (c *cache) put(repo state.Repo) (before int64) {
 	return before
 }
 
-// full reports whether as many entries are not stored as may be.
+// full reports whether the unstored entries have reached their limit.
 func (c *cache) full() bool { return len(c.dirty)+len(c.pending) >= c.maxDirty }
 
-// halfFull tells that the bound of full is near.
 func (c *cache) halfFull() bool { return len(c.dirty)+len(c.pending) >= (c.maxDirty+1)/2 }
 
-// note moves the dirty entries into a batch, appended to rows.
-func (c *cache) note(rows []state.Repo) []state.Repo {
+// snapshot appends the dirty entries to rows and marks them pending.
+func (c *cache) snapshot(rows []state.Repo) []state.Repo {
 	c.pending, c.dirty = c.dirty, c.pending[:0]
 	for i, e := range c.pending {
 		e.dirty, e.pendingAt = false, i
@@ -93,7 +92,7 @@ func (c *cache) note(rows []state.Repo) []state.Repo {
 	return rows
 }
 
-// written tells that the batch is stored.
+// written is called once the pending batch is stored.
 func (c *cache) written() {
 	for _, e := range c.pending {
 		e.pendingAt = -1
@@ -121,7 +120,7 @@ func (c *cache) unlink(e *entry) {
 	e.prev, e.next = nil, nil
 }
 
-// evict lets the clean entries go that were not used for longest.
+// evict removes the least recently used clean entries.
 func (c *cache) evict() {
 	for len(c.entries) > c.maxCount && c.used.prev != nil && c.used.prev != &c.used {
 		e := c.used.prev
@@ -130,8 +129,8 @@ func (c *cache) evict() {
 	}
 }
 
-// repo returns the state of a repository, from the store if need be. The caller
-// holds the stripe of the DID, so that the answer stays right.
+// repo returns a repository's state from the cache or the store. The caller
+// holds the DID's stripe, which keeps the result current.
 func (m *Manager) repo(did []byte) (state.Repo, bool, error) {
 	m.mu.Lock()
 	repo, found := m.repos.find(did)
@@ -149,12 +148,12 @@ func (m *Manager) repo(did []byte) (state.Repo, bool, error) {
 	return repo, true, nil
 }
 
-// note takes down in one step that a host is done with a frame and what the state of
-// the frame's repository is now, if it has changed (U1, U3).
-func (m *Manager) note(h *host, seq int64, repo *state.Repo) {
+// advance atomically records a host's processed frame and, if it changed, the
+// repository's state (UPSTREAM-1, UPSTREAM-3).
+func (m *Manager) advance(h *host, seq int64, repo *state.Repo) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	h.lastSeq, h.moved, h.inRow = seq, true, 0
+	h.lastSeq, h.moved, h.failuresInRow = seq, true, 0
 	if repo == nil {
 		return
 	}
@@ -172,8 +171,9 @@ func (m *Manager) note(h *host, seq int64, repo *state.Repo) {
 	}
 }
 
-// room waits while too much is not stored (U4). The error is that ctx ended.
-func (m *Manager) room(ctx context.Context) error {
+// waitForRoom blocks while the cache is full of unstored entries (UPSTREAM-4).
+// It fails only if ctx ends.
+func (m *Manager) waitForRoom(ctx context.Context) error {
 	for waited := false; ; waited = true {
 		m.mu.Lock()
 		full, roomy := m.repos.full(), m.repos.roomy

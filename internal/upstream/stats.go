@@ -8,19 +8,19 @@ import (
 	"sync/atomic"
 )
 
-// counts is what a host is counted by. The words come from fixed sets, so the
-// maps are bounded. Any goroutine.
+// counts has a host's counters. The labels come from fixed sets, so the maps
+// are bounded. Safe for concurrent use.
 type counts struct {
 	frames, published, infos atomic.Int64
 
 	mu sync.Mutex
 	// Guarded by mu.
-	dropped, misfits, failures map[string]int64
+	dropped, mismatches, failures map[string]int64
 }
 
 func (c *counts) drop(reason string) { c.add(c.dropped, reason) }
 
-func (c *counts) misfit(word string) { c.add(c.misfits, word) }
+func (c *counts) mismatch(word string) { c.add(c.mismatches, word) }
 
 func (c *counts) failure(reason string) { c.add(c.failures, reason) }
 
@@ -30,36 +30,36 @@ func (c *counts) add(words map[string]int64, word string) {
 	words[word]++
 }
 
-// HostStats tells of one host. Counts are since the start.
+// HostStats describes one host. Counts are totals since the start.
 type HostStats struct {
 	Hostname  string
 	Status    string
-	Listed    bool // the operator lists it
+	Listed    bool // in Config.Upstreams
 	Connected bool
 
-	LastSeq       int64 // the host's number through which all is done, -1 for none
-	StoredSeq     int64 // the one that is stored (F63)
+	LastSeq       int64 // the host's last processed number, or -1
+	StoredSeq     int64 // the stored cursor (F63)
 	AccountCount  int64
 	FailuresInRow int // since the last progress (F55)
 
-	Frames    int64            // messages that came, refused ones too
+	Frames    int64            // messages received, including refused ones
 	Published int64            // passed on with a new number
 	Infos     int64            // #info frames (F62)
-	Dropped   map[string]int64 // frames, by reason: codec/firehose's words and F60, F64, F67
+	Dropped   map[string]int64 // frames, by reason: codec/firehose's and those of F60, F64, F67
 	Misfits   map[string]int64 // published commits that did not fit the stored state (F64)
 	Failures  map[string]int64 // connections and attempts, by reason
 }
 
-// Stats is a snapshot of the whole.
+// Stats is a snapshot of a Manager.
 type Stats struct {
 	Hosts []HostStats // by name
 
 	Repos           int   // repositories in memory
-	NotStored       int   // of them, changed since they were stored (U4)
-	Waits           int64 // times that a reader waited because of that bound
+	NotStored       int   // repositories with unstored changes (UPSTREAM-4)
+	Waits           int64 // times that a reader waited for cache room
 	Writes          int64 // batches that were stored
 	WriteFailures   int64
-	PublishFailures int64 // tries to publish that failed
+	PublishFailures int64 // failed attempts
 }
 
 // Stats returns a snapshot. The maps in it are the caller's. It does no I/O and
@@ -75,7 +75,7 @@ func (m *Manager) Stats() Stats {
 	for _, h := range hosts {
 		s.Hosts = append(s.Hosts, HostStats{
 			Hostname: h.name, Status: h.row.Status, Listed: h.listed, Connected: h.connected.Load(),
-			LastSeq: h.lastSeq, StoredSeq: h.row.LastSeq, AccountCount: h.accounts, FailuresInRow: h.inRow,
+			LastSeq: h.lastSeq, StoredSeq: h.row.LastSeq, AccountCount: h.accounts, FailuresInRow: h.failuresInRow,
 		})
 	}
 	m.mu.Unlock()
@@ -83,7 +83,7 @@ func (m *Manager) Stats() Stats {
 		to := &s.Hosts[i]
 		to.Frames, to.Published, to.Infos = h.counts.frames.Load(), h.counts.published.Load(), h.counts.infos.Load()
 		h.counts.mu.Lock()
-		to.Dropped, to.Misfits, to.Failures = maps.Clone(h.counts.dropped), maps.Clone(h.counts.misfits), maps.Clone(h.counts.failures)
+		to.Dropped, to.Misfits, to.Failures = maps.Clone(h.counts.dropped), maps.Clone(h.counts.mismatches), maps.Clone(h.counts.failures)
 		h.counts.mu.Unlock()
 	}
 	slices.SortFunc(s.Hosts, func(x, y HostStats) int { return strings.Compare(x.Hostname, y.Hostname) })

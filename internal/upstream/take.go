@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
-// take checks a numbered frame, publishes it or drops it, and notes that it is
-// done. It tries again for as long as it has to (U5); the error is that ctx
-// ended, and then the frame is not done.
-func (c *connection) take(ctx context.Context) error {
+// process checks a numbered frame, publishes or drops it, and advances the
+// cursor. It retries until it succeeds (UPSTREAM-5). It fails only if ctx ends,
+// which leaves the frame unprocessed.
+func (c *connection) process(ctx context.Context) error {
 	f := &c.frame
 	verified, err := c.check()
 	if err != nil {
@@ -21,11 +21,11 @@ func (c *connection) take(ctx context.Context) error {
 		c.pass(f.Seq)
 		return nil
 	}
-	if err := c.m.room(ctx); err != nil {
+	if err := c.m.waitForRoom(ctx); err != nil {
 		return err
 	}
 	for attempt := 0; ; attempt++ {
-		err := c.settle(verified)
+		err := c.tryPublish(verified)
 		c.m.notePublish(c.h.name, err)
 		if err == nil {
 			c.last, c.progressed = f.Seq, true
@@ -42,9 +42,9 @@ func (c *connection) take(ctx context.Context) error {
 	}
 }
 
-// check looks at what needs no state: structure (F66), a rev of the future
-// (F64), and the size with our number (F17). It returns why the frame is
-// dropped.
+// check runs the stateless checks: structure (F66), a rev in the future (F64),
+// and the size after renumbering (F17). An error is the reason to drop the
+// frame.
 func (c *connection) check() (verified firehose.State, err error) {
 	f := &c.frame
 	if f.SizeBytes() > c.m.cfg.MaxFrameBytes {
@@ -66,17 +66,17 @@ func (c *connection) check() (verified firehose.State, err error) {
 	return verified, nil
 }
 
-// settle does one try: under the lock of the DID it looks at the state,
-// publishes, and notes the new state with the cursor (U2). After an error
-// nothing was published or noted.
-func (c *connection) settle(verified firehose.State) error {
+// tryPublish makes one attempt under the DID's lock: it reads the state,
+// publishes, and records the new state and cursor (UPSTREAM-2). After an error
+// nothing was published or recorded.
+func (c *connection) tryPublish(verified firehose.State) error {
 	m, f := c.m, &c.frame
-	if f.Kind() == firehose.KindIdentity { // F67: it passes, and has no state
+	if f.Kind() == firehose.KindIdentity { // F67: always forwarded, and has no state
 		if _, err := m.cfg.Publish(f); err != nil {
 			return err
 		}
 		c.h.counts.published.Add(1)
-		m.note(c.h, f.Seq, nil)
+		m.advance(c.h, f.Seq, nil)
 		return nil
 	}
 	stripe := m.stripe(f.DID)
@@ -89,16 +89,16 @@ func (c *connection) settle(verified firehose.State) error {
 	v := judge(f, verified, repo, c.id)
 	if v.drop != "" {
 		c.h.counts.drop(v.drop)
-		m.note(c.h, f.Seq, nil)
+		m.advance(c.h, f.Seq, nil)
 		return nil
 	}
 	if f.Kind() == firehose.KindAccount && repo.Status != "" {
 		if err := f.SetAccount(false, firehose.StatusTakendown); err != nil {
 			return err
 		}
-		if f.SizeBytes() > m.cfg.MaxFrameBytes { // F17: it would be refused for ever
+		if f.SizeBytes() > m.cfg.MaxFrameBytes { // F17: no retry could succeed
 			c.skip(f.Seq, c.tooBig(dropTooBig))
-			m.note(c.h, f.Seq, &v.repo)
+			m.advance(c.h, f.Seq, &v.repo)
 			return nil
 		}
 	}
@@ -106,18 +106,18 @@ func (c *connection) settle(verified firehose.State) error {
 		return err
 	}
 	c.h.counts.published.Add(1)
-	for _, misfit := range v.misfits {
-		c.h.counts.misfit(misfit)
+	for _, mismatch := range v.mismatches {
+		c.h.counts.mismatch(mismatch)
 	}
-	m.note(c.h, f.Seq, &v.repo)
+	m.advance(c.h, f.Seq, &v.repo)
 	return nil
 }
 
 // verdict is what becomes of a frame, given the state of its repository.
 type verdict struct {
-	drop    string     // why it is dropped; "" if it is published
-	misfits []string   // what of it does not fit, without harm (F64)
-	repo    state.Repo // the state once it is published
+	drop       string     // why it is dropped; "" if it is published
+	mismatches []string   // harmless disagreements with the stored state (F64)
+	repo       state.Repo // the state once it is published
 }
 
 // judge decides on a #commit, #sync or #account (F64, F67). The repository that
@@ -148,10 +148,10 @@ func judge(f *firehose.Frame, verified firehose.State, repo state.Repo, host int
 		return verdict{drop: dropOldRev}
 	default:
 		if string(f.Since) != repo.Rev {
-			v.misfits = append(v.misfits, misfitSince)
+			v.mismatches = append(v.mismatches, mismatchSince)
 		}
 		if f.PrevData != nil && repo.Data != nil && !bytes.Equal(f.PrevData, repo.Data) {
-			v.misfits = append(v.misfits, misfitPrevData)
+			v.mismatches = append(v.mismatches, mismatchPrevData)
 		}
 	}
 	if !repo.Announced && string(f.Rev) > repo.Rev {
@@ -190,7 +190,7 @@ func cloneBoth(x, y []byte) (x2, y2 []byte) {
 	return x2, y2
 }
 
-// upstreamStatus returns what is kept of an #account.
+// upstreamStatus returns the status to store for an #account.
 func upstreamStatus(f *firehose.Frame) string {
 	switch {
 	case f.Active:
@@ -201,7 +201,7 @@ func upstreamStatus(f *firehose.Frame) string {
 	return string(f.Status)
 }
 
-// effective returns the status of an account that consumers are told (F67).
+// effective returns the account status that consumers see (F67).
 func effective(repo state.Repo) (active bool, status string) {
 	switch {
 	case repo.Status != "":

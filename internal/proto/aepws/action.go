@@ -6,7 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// actionKind is what the caller has to do.
+// actionKind is an effect that the state machine asks its caller to perform.
 type actionKind uint8
 
 const (
@@ -38,7 +38,7 @@ const (
 	reasonPeerDisconnected = "peer_disconnected"
 )
 
-// Close codes that the relay gives by itself (B43).
+// Close codes that the relay initiates (B43).
 const (
 	closeNormal       = 1000
 	closeGoingAway    = 1001
@@ -49,13 +49,13 @@ const (
 	closeInternal     = 1011
 )
 
-// record is what is written to the log and counted.
+// record is a change in a session that is logged and counted.
 type record uint8
 
 const (
 	recordOpened             record = iota // READY
-	recordClientError                      // session.error of the client; nothing ends
-	recordClientClosed                     // session.closed of the client (B41)
+	recordClientError                      // the client sent session.error; the session continues
+	recordClientClosed                     // the client sent session.closed (B41)
 	recordNormal                           // close 1000, or without a code (B42)
 	recordPeerDisconnected                 // close 1001 (B42)
 	recordPeerProtocolError                // close 1002 (B42)
@@ -82,7 +82,7 @@ var recordNames = [recordCount]string{
 	"unsupported_version", "unauthorized", "message_fault", "internal_fault",
 }
 
-// String returns the name under which the record stands in logs and counters.
+// String returns the name used in logs and counters.
 func (r record) String() string {
 	if r >= recordCount {
 		return "unknown"
@@ -90,7 +90,7 @@ func (r record) String() string {
 	return recordNames[r]
 }
 
-// action is one thing to do. Which fields count is said at its kind.
+// action is one effect of a step. Each kind lists the fields that it uses.
 type action struct {
 	kind       actionKind
 	what       record

@@ -58,7 +58,7 @@ func (k *socket) deny(why denial) {
 	case denyEnvelope:
 		k.s.counts.rejected.Add(1)
 		k.logRefusedEvent(l.envelope.Faults[0].Text)
-		k.say(l.author.AppendFaults(l.buf[:0], k.machine.name(), l.w.Loop().Now(), &l.envelope))
+		k.sendText(l.author.AppendFaults(l.buf[:0], k.machine.name(), l.w.Loop().Now(), &l.envelope))
 	default:
 		k.reject(denialErrors[why])
 	}

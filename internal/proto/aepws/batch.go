@@ -6,46 +6,45 @@ import (
 )
 
 const (
-	// batchFrames and batchBytes bound what goes to a socket in one write, and so
-	// what a pass puts together once for all who are live.
+	// batchFrames and batchBytes limit one write to a socket, and so the batch
+	// that a pass builds for a group.
 	batchFrames = 64
 	batchBytes  = 128 << 10
-	// chunkBytes is what frames are cut from. Whoever owes the rest of a frame
-	// keeps its chunk, so that a chunk is not much larger than an event.
+	// chunkBytes is the size of the buffers that hold frames. It is small because
+	// a partly written frame keeps its whole chunk alive.
 	chunkBytes = 4 << 10
-	// frameBytes is about what a frame has beside its text and two ids.
+	// frameBytes estimates a frame's size without its text and two ids.
 	frameBytes = 160
 )
 
-// batch is events for subscriptions that get the same bytes: whole frames in the
-// order of their numbers. Its memory is used again unless somebody owes a part of
-// a frame. Owned by the loop.
+// batch holds whole frames, in order, for subscriptions that get the same
+// bytes. Its memory is reused unless a frame was only partly written. Owned by
+// the loop.
 type batch struct {
-	marks  []mark
-	frames [][]byte // of the marks
-	joined []byte   // the frames; in the chunk where they all are in it
-	firm   int      // frames that have to be acknowledged
+	marks    []mark
+	frames   [][]byte // one per mark
+	joined   []byte   // all frames; aliases the chunk if there is only one
+	reliable int      // frames that have to be acknowledged
 
-	chunks [][]byte // in use: used of them, and the last of these has room
+	chunks [][]byte // chunks[:used] hold frames; the last of them has room
 	used   int
 	memory []byte
-	lent   bool // a socket owes a part of a frame
+	lent   bool // a socket still references a partly written frame
 }
 
-// mark tells of one frame. ord and firm are how many of the batch's events, and
-// of those that may not be dropped, come before it.
+// mark describes one frame. ord counts the batch's events before it, and
+// reliable counts those among them that may not be dropped.
 type mark struct {
-	e         *entry
-	ord, firm int32
-	mode      aepws.Mode
-	end       int // of the frame in batch.joined
+	e             *entry
+	ord, reliable int32
+	mode          aepws.Mode
+	end           int // end offset in batch.joined
 }
 
-// reset empties the batch.
 func (b *batch) reset() {
 	clear(b.marks)
 	clear(b.frames)
-	b.marks, b.frames, b.joined, b.firm, b.used = b.marks[:0], b.frames[:0], nil, 0, 0
+	b.marks, b.frames, b.joined, b.reliable, b.used = b.marks[:0], b.frames[:0], nil, 0, 0
 	if b.lent || len(b.chunks) > batchBytes/chunkBytes {
 		clear(b.chunks)
 		b.chunks, b.lent = b.chunks[:0], false
@@ -55,7 +54,7 @@ func (b *batch) reset() {
 	}
 }
 
-// room returns the chunk for a frame of about so many bytes.
+// room returns a chunk with at least the given free space.
 func (b *batch) room(bytes int) *[]byte {
 	if b.used > 0 {
 		if c := &b.chunks[b.used-1]; cap(*c)-len(*c) >= bytes {
@@ -74,17 +73,17 @@ func (b *batch) room(bytes int) *[]byte {
 	return &b.chunks[b.used-1]
 }
 
-// add notes an event to be sent; build makes its frame.
-func (b *batch) add(e *entry, wish aepws.Mode, ord, firm int32) {
-	mode := aepws.Effective(e.mode, wish)
-	b.marks = append(b.marks, mark{e: e, ord: ord, firm: firm, mode: mode})
+// add queues an event; build encodes it.
+func (b *batch) add(e *entry, requested aepws.Mode, ord, reliable int32) {
+	mode := aepws.Effective(e.mode, requested)
+	b.marks = append(b.marks, mark{e: e, ord: ord, reliable: reliable, mode: mode})
 	if mode != aepws.BestEffort {
-		b.firm++
+		b.reliable++
 	}
 }
 
-// build makes the frames, for the subscriptions with an id. dropped is told by
-// the first of them (B60).
+// build encodes the frames for a subscription id. The first frame reports
+// dropped (B60).
 func (b *batch) build(id string, dropped int64) {
 	size := 0
 	for i := range b.marks {
@@ -111,10 +110,10 @@ func (b *batch) build(id string, dropped int64) {
 	}
 }
 
-// cut returns the end of the frames from first on of which at most room have to
-// be acknowledged.
+// cut returns the largest end for which frames[first:end] needs at most room
+// acknowledgements.
 func (b *batch) cut(first, room int) int {
-	if b.firm <= room {
+	if b.reliable <= room {
 		return len(b.frames)
 	}
 	for i := first; i < len(b.marks); i++ {
@@ -128,12 +127,12 @@ func (b *batch) cut(first, room int) int {
 	return len(b.marks)
 }
 
-// send sends the frames from first on to one subscription, as far as its socket
-// and its session's budget go, and returns how many of the batch it has then. One
-// that has not all, and whose socket owes nothing, has to acknowledge first.
+// send writes frames[first:] to one subscription, as far as its socket and its
+// session's budget allow, and returns the index of the first unsent frame. If
+// it stops early with a drained socket, the client must acknowledge first.
 func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
 	to := len(b.frames)
-	if b.firm > 0 {
+	if b.reliable > 0 {
 		to = b.cut(first, s.room())
 	}
 	if first == to {
@@ -147,8 +146,8 @@ func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
 	if end > first && peer.Owes() {
 		b.lent = true
 	}
-	if b.firm > 0 {
-		f.note(s, b.marks[first:end])
+	if b.reliable > 0 {
+		f.track(s, b.marks[first:end])
 	}
 	return end
 }

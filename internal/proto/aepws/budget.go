@@ -1,23 +1,22 @@
 package aepws
 
-// unacked is an event that one subscription was sent and has not acknowledged.
-// It has no pointers, so a full session costs the collector nothing. How often
-// it was sent follows from its place in the window (W1).
+// unacked is a delivery that awaits its acknowledgement. It has no pointers, so
+// the garbage collector does not scan it. Its attempt count follows from its
+// position in the window (AEPWS-6).
 type unacked struct {
-	number int64  // of the event in the log
-	key    uint64 // of the event's id and the window: see window.key
+	number int64  // the event's number in the log
+	key    uint64 // see window.key
 	due    uint32 // tick at which the ack timeout and back-off are over
 	next   uint16 // slot + 1 of the next in the window or the free list; 0: none
 	prev   uint16 // slot + 1 of the one before it in the window; 0: none
 }
 
-// budget holds what all windows of one session were sent and have not
-// acknowledged: 24 bytes each and 4 to 8 of the table that finds them by key, at
-// most as many as AEPWS_MAX_UNACKED (B60). The memory comes with the need and
-// goes with trim. Owned by the loop.
+// budget stores the unacknowledged deliveries of all windows of a session, at
+// most AEPWS_MAX_UNACKED (B60). Each takes 24 bytes, plus 4 to 8 in the hash
+// table. Memory grows on demand, and trim frees it. Owned by the loop.
 //
-// Without the table, a list of 1,000 was walked in up to 10 us for whoever does
-// not acknowledge in order.
+// Without the table, an out-of-order acknowledgement takes up to 10 us to find
+// in a list of 1,000.
 type budget struct {
 	plan    *retryPlan // immutable
 	slots   []unacked  // len and cap at most plan.unacked
@@ -27,22 +26,19 @@ type budget struct {
 	windows uint64   // made so far
 }
 
-// newBudget returns the empty budget of a session.
 func newBudget(plan *retryPlan) *budget { return &budget{plan: plan} }
 
-// full tells that no window of the session may send another event before one
-// is acknowledged.
+// full reports whether the session must wait for an acknowledgement.
 func (b *budget) full() bool { return b.used >= b.plan.unacked }
 
-// trim gives the memory back if nothing is unacknowledged: for a session that
-// has been quiet.
+// trim frees the memory of an idle session if everything is acknowledged.
 func (b *budget) trim() {
 	if b.used == 0 {
 		b.slots, b.free, b.table = nil, 0, nil
 	}
 }
 
-// at returns the slot with a number from 1.
+// at returns a slot. Slots are numbered from 1.
 func (b *budget) at(slot uint16) *unacked { return &b.slots[slot-1] }
 
 // take puts an event into a slot and returns its number. The budget must not be
@@ -60,13 +56,13 @@ func (b *budget) take(e unacked) uint16 {
 		b.slots = append(b.slots, e)
 		slot = uint16(len(b.slots))
 	}
-	b.file(slot)
+	b.index(slot)
 	return slot
 }
 
-// put gives a slot back.
+// put frees a slot.
 func (b *budget) put(slot uint16) {
-	b.strike(slot)
+	b.unindex(slot)
 	b.at(slot).next = b.free
 	b.free = slot
 	b.used--
@@ -84,12 +80,12 @@ func (b *budget) grow() {
 	}
 	b.table = make([]uint16, size)
 	for i := range b.slots {
-		b.file(uint16(i + 1))
+		b.index(uint16(i + 1))
 	}
 }
 
-// file enters a slot into the table.
-func (b *budget) file(slot uint16) {
+// index adds a slot to the table.
+func (b *budget) index(slot uint16) {
 	mask := uint64(len(b.table) - 1)
 	i := b.at(slot).key & mask
 	for b.table[i] != 0 {
@@ -98,9 +94,9 @@ func (b *budget) file(slot uint16) {
 	b.table[i] = slot
 }
 
-// strike takes a slot out of the table. What follows moves up as far as its key
-// allows, so that no search ends at the hole.
-func (b *budget) strike(slot uint16) {
+// unindex removes a slot from the table by backward-shift deletion, so that no
+// probe stops at the hole.
+func (b *budget) unindex(slot uint16) {
 	mask := uint64(len(b.table) - 1)
 	hole := b.at(slot).key & mask
 	for b.table[hole] != slot {
@@ -116,8 +112,8 @@ func (b *budget) strike(slot uint16) {
 	b.table[hole] = 0
 }
 
-// find returns the slot with a key and a number, with number 0 the one with the
-// lowest number; 0 is none.
+// find returns the slot with the key and number, or 0. Number 0 selects the
+// oldest event with the key.
 func (b *budget) find(key uint64, number int64) (slot uint16) {
 	if b.used == 0 {
 		return 0

@@ -1,14 +1,14 @@
 package aepws
 
-// stepEvents bounds how many events one step of a subscription looks at.
+// stepEvents limits the events examined in one step of a subscription.
 const stepEvents = 1024
 
-// step lets a subscription go on whose socket owes nothing, and tells whether
-// there is more to do for it at once: what has to be sent again, the replay, what
-// is owed, and then it is live.
+// step advances a subscription whose socket is drained: first redeliveries,
+// then the replay, then the backlog, after which it is live. It reports whether
+// more work is ready.
 func (f *feed) step(s *sub) (more bool) {
-	if !s.ended && s.owing != nil && s.owing.late {
-		if f.stepOwing(s) {
+	if !s.ended && s.acks != nil && s.acks.late {
+		if f.stepRetry(s) {
 			return true
 		}
 		if s.ended || s.peer.Owes() {
@@ -24,7 +24,7 @@ func (f *feed) step(s *sub) (more bool) {
 	case s.replay == nil:
 		f.skip(s)
 		if s.next >= f.edge() {
-			f.takeBehind(s)
+			f.removeBehind(s)
 			f.join(s)
 			return false
 		}
@@ -33,35 +33,34 @@ func (f *feed) step(s *sub) (more bool) {
 		f.readFor(s)
 		return false
 	}
-	return f.readOn(s, f.h.tail.at)
+	return f.sendNext(s, f.h.tail.at)
 }
 
-// endReplay says that a subscription has been sent what was before it (B52).
+// endReplay sends event.replayed (B52).
 func (f *feed) endReplay(s *sub) {
 	r := s.replay
 	s.replay, s.exact = nil, false
-	f.say(s.k, s.k.author().AppendReplayed(f.text[:0], f.head(s.k), s.group.key.id, r.cursor, r.to, r.events))
+	f.sendText(s.k, s.k.author().AppendReplayed(f.text[:0], f.head(s.k), s.group.key.id, r.cursor, r.to, r.events))
 }
 
-// droppable tells whether a live subscription may be spared events when it owes
-// too many: all that it owes are delivered as best_effort (B60). One that wishes
-// no mode is best_effort as long as that is so.
-func (s *sub) droppable() bool { return s.replay == nil && s.firm == s.group.firm }
+// droppable reports whether the backlog may be trimmed: the subscription is not
+// replaying, and its whole backlog is delivered as best_effort (B60). This
+// includes a subscription that requested no mode.
+func (s *sub) droppable() bool { return s.replay == nil && s.reliable == s.group.reliable }
 
-// overdraft returns how many events a stalled subscription has to skip (B60). One
-// whose socket still takes bytes skips none.
-func (f *feed) overdraft(s *sub) int64 {
+// excess returns how many events a subscription must skip, which is 0 unless it
+// is stalled (B60).
+func (f *feed) excess(s *sub) int64 {
 	if !s.stalled || !s.droppable() {
 		return 0
 	}
 	return max(s.group.matched-s.base-int64(f.h.cfg.sendQueue), 0)
 }
 
-// skip passes over the oldest events of a live best_effort subscription that owes
-// too many, if those that it keeps are in memory. Otherwise they are passed over
-// one by one.
+// skip drops the excess in one jump if the first event to keep is in memory.
+// Otherwise collect drops the events one by one.
 func (f *feed) skip(s *sub) {
-	over := f.overdraft(s)
+	over := f.excess(s)
 	if over == 0 {
 		return
 	}
@@ -72,41 +71,39 @@ func (f *feed) skip(s *sub) {
 	}
 }
 
-// drop counts events that a subscription is not sent.
 func (f *feed) drop(s *sub, events int64) {
 	s.dropped += events
 	f.h.counts.dropped.Add(events)
 }
 
-// portion is a batch that was put together for a subscription that reads by
-// itself. Others of its group that are at the same place get the same in the same
-// turn: when many sockets fall behind together they stand there.
-type portion struct {
-	batch     batch
-	g         *group // nil: there is none
-	from, end int64  // numbers asked for
-	next      int64  // number up to which was looked
-	ord, firm int32  // events before it
+// catchUpBatch is a batch for a subscription that is behind. Within a turn it
+// is reused for others at the same position in the same group, because sockets
+// often fall behind together.
+type catchUpBatch struct {
+	batch         batch
+	g             *group // nil if empty
+	from, end     int64  // requested range of numbers
+	next          int64  // first number not examined
+	ord, reliable int32  // matching events before next
 }
 
-// reset forgets the batch.
-func (r *portion) reset() {
+func (r *catchUpBatch) reset() {
 	r.batch.reset()
 	r.g = nil
 }
 
-// collect reads what follows the subscription's next, up to end. The first over
-// events are dropped (B60). at returns events by number, nil where it knows no
-// more.
+// collect builds f.own from the events in [s.next, end), dropping the first
+// over matches (B60). at looks up an event, and returns nil if it is not
+// available.
 func (f *feed) collect(s *sub, end, over int64, at func(number int64) *entry) {
 	r, g := &f.own, s.group
 	if r.g == g && r.from == s.next && r.end == end && over == 0 && s.dropped == 0 {
 		return
 	}
 	r.reset()
-	r.g, r.from, r.end, r.ord, r.firm = g, s.next, end, 0, 0
+	r.g, r.from, r.end, r.ord, r.reliable = g, s.next, end, 0, 0
 	if over > 0 || s.dropped > 0 {
-		r.end = 0 // not for others
+		r.end = 0 // prevent reuse
 	}
 	b, now := &r.batch, f.w.Loop().Now()
 	n, size := s.next, 0
@@ -123,21 +120,21 @@ func (f *feed) collect(s *sub, end, over int64, at func(number int64) *entry) {
 			over--
 			f.drop(s, 1)
 		case !e.expired(now): // B61
-			b.add(e, g.key.wish, r.ord, r.firm)
+			b.add(e, g.key.requested, r.ord, r.reliable)
 			size += len(e.text) + frameBytes
 		}
 		r.ord++
-		if g.isFirm(e) {
-			r.firm++
+		if g.isReliable(e) {
+			r.reliable++
 		}
 	}
 	r.next = n
 	b.build(g.key.id, s.dropped)
 }
 
-// readOn sends a subscription the next events, as at returns them, and tells
-// whether it has room for more.
-func (f *feed) readOn(s *sub, at func(number int64) *entry) (more bool) {
+// sendNext sends the next batch of events from at, and reports whether the
+// subscription has room for more.
+func (f *feed) sendNext(s *sub, at func(number int64) *entry) (more bool) {
 	end := f.edge()
 	if s.replay != nil {
 		end = s.replay.until + 1
@@ -147,10 +144,10 @@ func (f *feed) readOn(s *sub, at func(number int64) *entry) (more bool) {
 			return false
 		}
 	}
-	f.collect(s, end, f.overdraft(s), at)
+	f.collect(s, end, f.excess(s), at)
 	r, b := &f.own, &f.own.batch
 	if r.next == s.next {
-		return true // it has left the tail this moment
+		return true // the event has just left the tail
 	}
 	sent := b.send(f, s.peer, s, 0)
 	if sent > 0 {
@@ -163,21 +160,21 @@ func (f *feed) readOn(s *sub, at func(number int64) *entry) (more bool) {
 		p.to = cursorOf(s.lastID, s.lastNumber)
 		f.h.counts.replayed.Add(int64(sent))
 	}
-	next, ord, firm := r.next, r.ord, r.firm
+	next, ord, reliable := r.next, r.ord, r.reliable
 	if s.exact = sent < len(b.marks); s.exact {
 		m := &b.marks[sent]
-		next, ord, firm = m.e.number, m.ord, m.firm
+		next, ord, reliable = m.e.number, m.ord, m.reliable
 		s.paused = !s.peer.Owes()
 	}
 	s.next = next
 	if s.replay == nil {
 		s.base += int64(ord)
-		s.firm += int64(firm)
+		s.reliable += int64(reliable)
 	}
 	return !s.exact
 }
 
-// isGone tells whether the next event of a subscription has left the log, though
+// isGone reports whether the next event of a subscription has left the log, though
 // it may still be in memory (B60).
 func (f *feed) isGone(s *sub, end int64, at func(number int64) *entry) bool {
 	for n, to := s.next, min(f.h.evicted()+1, end, s.next+f.bounds.step); n < to; n++ {
@@ -193,8 +190,8 @@ func (f *feed) isGone(s *sub, end int64, at func(number int64) *entry) bool {
 	return false
 }
 
-// takePage sends a subscription what is in a page, as far as its socket takes
-// it. The rest is dropped and read again.
+// takePage sends as much of a page as the socket accepts. The rest is read
+// again later.
 func (f *feed) takePage(s *sub, page []*entry) {
 	at := func(number int64) *entry {
 		if i := number - page[0].number; i >= 0 && i < int64(len(page)) {
@@ -208,15 +205,15 @@ func (f *feed) takePage(s *sub, page []*entry) {
 		if s.replay != nil && s.next > s.replay.until || s.replay == nil && s.next >= f.edge() {
 			return
 		}
-		if !f.readOn(s, at) {
+		if !f.sendNext(s, at) {
 			return
 		}
 	}
 }
 
-// jump goes on at the oldest event in memory with a best_effort subscription that
-// is where events have left the log. Those that it was owed before are dropped:
-// they cannot all be counted, but how many they are is known.
+// jump moves a best_effort subscription whose next event was evicted to the
+// oldest event in memory. The skipped events cannot be read, so their count is
+// derived from the group's.
 func (f *feed) jump(s *sub) {
 	g := s.group
 	edge := f.edge()

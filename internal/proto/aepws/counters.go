@@ -2,7 +2,7 @@ package aepws
 
 import "sync/atomic"
 
-// Reasons of refused handshakes, as Counters has them.
+// Reasons for refusing a handshake, the keys of Counters.Refused.
 const (
 	refusedRequest = iota
 	refusedOrigin
@@ -14,7 +14,6 @@ const (
 
 var refusalNames = [refusals]string{"request", "origin", "token", "subprotocol", "connections"}
 
-// counts are the surface's counters. Atomic.
 type counts struct {
 	connected atomic.Int64
 	records   [recordCount]atomic.Int64
@@ -28,58 +27,55 @@ type counts struct {
 	held      atomic.Int64
 }
 
-// Counters are numbers of a Surface at one moment. All but the gauges count from
-// its start.
+// Counters is a snapshot of a Surface's gauges and its totals since the start.
 type Counters struct {
 	// Gauges.
 	Connections int64 // open sockets
-	Sessions    int64 // of them, READY
+	Sessions    int64 // sockets in READY
 	Pending     int64 // appends without an answer
-	BusyBytes   int64 // of events that wait for room in the log's queue
+	BusyBytes   int64 // bytes waiting for room in the log's queue
 
-	Connected    int64            // sockets that ever were
+	Connected    int64            // sockets opened
 	Refused      map[string]int64 // handshakes, by reason
 	Records      map[string]int64 // what sessions did and how they ended (B42)
 	Published    int64            // events handed to the log
-	Acknowledged int64            // to their publishers (B55)
+	Acknowledged int64            // acknowledgements sent to publishers (B55)
 	Rejected     int64            // events and requests answered with event.rejected
-	Discarded    int64            // messages behind the end of their session (B41)
-	Stalled      int64            // sockets that took nothing for the write timeout
+	Discarded    int64            // messages received after their session ended (B41)
+	Stalled      int64            // sockets that reached the write timeout
 	Held         int64            // times that a socket's input was held
 
 	Deliveries Deliveries
 }
 
-// Deliveries are numbers of the subscriptions of a Surface. All but Subscriptions
-// count from its start.
+// Deliveries has the subscription counters. All but Subscriptions are totals
+// since the start.
 type Deliveries struct {
 	Subscriptions int64 // now
 	Created       int64
-	Refused       int64 // requests for one (B47)
-	Delivered     int64 // events, once for each subscription and sending
-	Replayed      int64 // of them, in replays (B52)
-	Redelivered   int64 // of them, again (B58)
+	Refused       int64 // subscription requests (B47)
+	Delivered     int64 // events, per subscription and attempt
+	Replayed      int64 // deliveries in replays (B52)
+	Redelivered   int64 // repeated deliveries (B58)
 	Dropped       int64 // events that best_effort subscriptions skipped (B60)
 	TooSlow       int64 // subscriptions whose next event had left the log (B60)
 	Failed        int64 // subscriptions ended because the log failed
 	Pages         int64 // read from the log
-	Unmade        int64 // dead letters that were only counted (B58)
+	Unmade        int64 // dead letters counted but not stored (B58)
 	Unheard       int64 // dead letters that a subscription had no room for
 }
 
-// deliveries returns the numbers of the hub.
 func (h *hub) deliveries() Deliveries {
 	n := &h.counts
 	return Deliveries{
 		Subscriptions: n.subscriptions.Load(), Created: n.created.Load(), Refused: n.rejected.Load(),
 		Delivered: n.delivered.Load(), Replayed: n.replayed.Load(), Redelivered: n.redelivered.Load(),
 		Dropped: n.dropped.Load(), TooSlow: n.tooSlow.Load(), Failed: n.failed.Load(), Pages: n.pages.Load(),
-		Unmade: n.unmade.Load(), Unheard: n.unheard.Load(),
+		Unmade: n.lettersSkipped.Load(), Unheard: n.lettersUndelivered.Load(),
 	}
 }
 
-// Counters returns the surface's numbers. The keys of the maps are always the
-// same.
+// Counters returns a snapshot. Its maps always have the same keys.
 func (s *Surface) Counters() Counters {
 	n := &s.counts
 	c := Counters{

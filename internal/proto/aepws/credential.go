@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// checkOrigin applies the Host and Origin guard of a binding without a token
+// checkOrigin applies the Host and Origin guard of a surface without a token
 // (B8). AllowOpen exempts clients that are not web pages.
 func (s *Surface) checkOrigin(h *http1.Head) error {
 	origin := h.Header("Origin")

@@ -11,11 +11,11 @@ import (
 type start struct {
 	from   int64 // number of the first event that it may get
 	replay aepws.Replay
-	page   []*entry // that begins at from, when it was read
+	page   []*entry // events starting at from, if already read
 }
 
-// startOf returns where a cursor leads, from what is in memory. known is false
-// when the log has to be asked: by readStart, in a job.
+// startOf resolves a cursor from memory. If known is false, call readStart in a
+// job.
 func (h *hub) startOf(id string, n int64) (s start, known bool) {
 	evicted := h.evicted()
 	newest := h.tail.next() - 1
@@ -52,8 +52,8 @@ func (h *hub) gapStart(evicted int64, reason string) (s start, known bool) {
 	return s, true
 }
 
-// readStart is startOf with the log's help. It blocks. What it finds comes with
-// its first page, since retention may take it before it is read again.
+// readStart resolves a cursor from the log. It blocks. The result includes the
+// first page, which retention might remove before a second read.
 func (h *hub) readStart(id string, n int64) (start, error) {
 	if n >= h.tail.next() {
 		if err := h.store.Refresh(); err != nil {
@@ -93,7 +93,6 @@ func (h *hub) readStart(id string, n int64) (start, error) {
 	return start{}, aepwsstore.ErrEvicted
 }
 
-// cursorOf returns the cursor of an event.
 func cursorOf(id string, number int64) string {
 	return string(aepws.AppendCursor(nil, id, number))
 }

@@ -12,14 +12,14 @@ const directoryShards = 64
 // session.
 type sessionKey struct{ tenant, id string }
 
-// holder is the connection that has a session, and with which credential.
+// holder is the connection that holds a session, and its credential.
 type holder[C comparable] struct {
 	conn       C
 	credential credential
 }
 
-// directory knows which connection holds which session (B44). C tells
-// connections apart for as long as they are in it. Any goroutine; not to be
+// directory maps sessions to the connections that hold them (B44). C identifies
+// a connection while it is registered. Safe for concurrent use; must not be
 // copied.
 type directory[C comparable] struct {
 	// Immutable after construction.
@@ -47,10 +47,10 @@ func (d *directory[C]) shard(key sessionKey) *directoryShard[C] {
 	return &d.shards[maphash.Comparable(d.seed, key)%directoryShards]
 }
 
-// open gives a session to conn, unless a connection with another credential
-// holds it or the directory is full: then nothing changes. With
-// verdictReplaced, old is the connection that held it and has to be told, on its
-// own loop; that may be conn itself, which keeps it. Any goroutine.
+// open assigns a session to conn, unless it is held with another credential or
+// the directory is full. With verdictReplaced, the caller must notify the
+// previous holder, old, on that holder's loop. If old is conn, it keeps the
+// session.
 func (d *directory[C]) open(key sessionKey, c credential, conn C) (old C, v verdict) {
 	sh := d.shard(key)
 	sh.mu.Lock()
@@ -62,7 +62,7 @@ func (d *directory[C]) open(key sessionKey, c credential, conn C) (old C, v verd
 		sh.sessions[key] = holder[C]{conn, c}
 		return h.conn, verdictReplaced
 	}
-	if !d.seat() {
+	if !d.reserve() {
 		return old, verdictFull
 	}
 	if sh.sessions == nil {
@@ -72,9 +72,9 @@ func (d *directory[C]) open(key sessionKey, c credential, conn C) (old C, v verd
 	return old, verdictOpened
 }
 
-// seat counts one more, unless the directory is full. It never counts too many
-// for a moment, so nobody is refused for another's sake.
-func (d *directory[C]) seat() bool {
+// reserve increments count unless the directory is full. It never overshoots,
+// even briefly, which could refuse another caller wrongly.
+func (d *directory[C]) reserve() bool {
 	for {
 		n := d.count.Load()
 		if n >= d.limit {
@@ -86,8 +86,8 @@ func (d *directory[C]) seat() bool {
 	}
 }
 
-// close gives a session up if conn holds it, and tells whether it did: one that
-// was replaced has nothing to give up. Any goroutine.
+// close releases a session and reports whether conn held it, which a replaced
+// connection does not.
 func (d *directory[C]) close(key sessionKey, conn C) bool {
 	sh := d.shard(key)
 	sh.mu.Lock()
@@ -100,7 +100,6 @@ func (d *directory[C]) close(key sessionKey, conn C) bool {
 	return true
 }
 
-// holder returns the connection that holds a session. Any goroutine.
 func (d *directory[C]) holder(key sessionKey) (conn C, ok bool) {
 	sh := d.shard(key)
 	sh.mu.Lock()
@@ -109,5 +108,4 @@ func (d *directory[C]) holder(key sessionKey) (conn C, ok bool) {
 	return h.conn, ok
 }
 
-// size returns how many sessions are held. Any goroutine.
 func (d *directory[C]) size() int { return int(d.count.Load()) }

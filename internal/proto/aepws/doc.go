@@ -1,114 +1,108 @@
-// Package aepws is the behaviour of the aep-0.1 WebSocket binding: sessions,
-// who holds which session, and what is owed to subscriptions that acknowledge.
-// How events are read and written is codec/aepws, where they are kept is
-// internal/store/aepwsstore.
+// Package aepws implements the aep-0.1 WebSocket binding: sessions, publishing,
+// subscriptions and acknowledgements. codec/aepws reads and writes the events,
+// and internal/store/aepwsstore stores them. In this package "session" always
+// means an aepws session.
 //
-// The pure parts know no loop, no socket and no codec. A session is a value
-// that is stepped: an input goes in, the session after it and a list of actions
-// come out, and the caller carries the actions out in their order. A window
-// keeps what one subscription was sent and has not acknowledged.
+// Opening, closing and timers are a state machine without I/O: session.step
+// takes an input and returns the next state and the actions for the caller to
+// perform. Other events bypass it: socket.handle asks session.admit and
+// dispatches them.
 //
-// A Surface is the way in and out of it: it answers handshakes, reads messages as
-// inputs of their sessions, does what these ask for, and hands events to the
-// log. What the sockets of one loop share is a lane, which also hands out the
-// log's answers: the log's goroutine only puts them there and rings. Input waits
-// while a socket has 256 events or 4 MiB without an answer, while the log has no
-// room for one, or while its client reads no answers.
+// A published event goes to the log's queue. The log's goroutine puts the
+// result into the publisher's loopState and wakes the loop, which replies. A
+// socket's input is held while 256 events or 4 MiB are unanswered, while the
+// log's queue is full, or while the client does not read its replies.
 //
-// Deliveries are the hub's: the tail, which has the newest events in memory, and
-// one feed a loop. A pass of a feed matches each event once against an index of
-// the filters and gives each group of live subscriptions, which get the same
-// bytes, one batch in one write. A subscription that replays, whose socket has
-// not taken all, or that may not be sent more, is behind: it reads the tail, or
-// pages of the log in jobs, for itself, when its socket has taken everything, and
-// joins its group again where that stands. No memory is kept for what it owes: a
-// group counts what was matched, a subscription where it was.
+// The hub delivers events. It has the tail (the newest events, in memory) and
+// one feed per loop. A feed's pass matches each event once against an index of
+// filters, builds one batch per group of equal live subscriptions, and writes
+// it to each member. A subscription is behind while it replays, has a full
+// socket or waits for acknowledgements. Whenever its socket drains, it reads
+// from the tail, or from the log in a job, until it can rejoin its group. Its
+// backlog takes no memory: it is the group's match count minus the
+// subscription's. A window tracks a subscription's unacknowledged deliveries.
 //
-// Thread rule: a feed, all subscriptions of its connections, sockets and lanes
-// belong to their loops, and so do a session, a window and the budget that windows
-// share; the list of answers of a lane belongs to its mutex. The methods of the hub
-// and of the tail may be called by any goroutine, but append and committed, which
-// are for the one that commits. The methods of a directory may be called by any
-// goroutine; it has one mutex a shard, held for one look into one map. A retryPlan
-// and sessionSettings are immutable.
+// Thread rule: feeds, subscriptions, sockets, sessions, windows, budgets and
+// loopStates belong to their loop; loopState.answers has a mutex. Any goroutine
+// may use the hub and the tail, but only the log's goroutine calls append and
+// committed. The directory has one mutex per shard, held for one map access.
+// retryPlan and sessionSettings are immutable.
 //
 // Invariants:
 //
-//   - M1: CLOSED and ERROR are terminal: what comes after is discarded.
-//   - M2: there is at most one close action in the life of a connection, it is
-//     the last of its step, and what the rules have sent before it (B43) stands
-//     before it in the same step.
-//   - M3: a session that was READY ends its subscriptions first of all, once
-//     (B41, B45), so that none of their events follows the farewell.
-//   - M4: a register action is followed by one unregister action, unless the
-//     directory refused it or another connection took the session over.
-//   - M5: time does not run backwards: an input that is older than the last one
-//     counts as of the same moment. A timer is always set to the future, and
-//     from READY on never to an earlier moment than before.
-//   - W1: in a window numbers ascend from first to last, and the count of
-//     attempts and, within the same count, the due moments never run against
-//     that order: whoever was sent first is due first.
-//   - W2: the windows of a session hold at most the budget's limit together.
-//   - D1: what a subscription is sent ascends by number, but for what is sent
-//     again; nothing between is left out, unless the next delivery tells how much
+//   - AEPWS-1: CLOSED and ERROR are terminal: later input is discarded.
+//   - AEPWS-2: a connection has at most one close action. It is the last of its
+//     step, and the event that must precede it (B43) is in the same step.
+//   - AEPWS-3: a session that leaves READY first ends its subscriptions, once
+//     (B41, B45), so no delivery follows its final event.
+//   - AEPWS-4: a register action is followed by one unregister action, unless
+//     the directory refused it or another connection took the session over.
+//   - AEPWS-5: time is monotonic: an input older than the previous one gets
+//     that one's time. The timer is always set to the future, and in READY
+//     never moves earlier.
+//   - AEPWS-6: along a window, numbers ascend and attempt counts never rise.
+//     Among equal attempt counts, the event sent first is due first.
+//   - AEPWS-7: a session's windows together stay within the budget's limit.
+//   - AEPWS-8: a subscription receives events in ascending order, except for
+//     redeliveries. If events are dropped, the next delivery says how many
 //     (B52, B60).
-//   - D2: a live subscription has all events of its group below the edge of the
-//     pass, which never goes back.
-//   - D3: a socket that takes nothing owes at most the rest of one frame, or of
-//     one that is sent again and its announcement, and answers (B60).
-//   - D4: a loop has at most maxReads pages under way, and at most one read that
-//     waits for each subscription and each connection.
+//   - AEPWS-9: a live subscription has all its group's events below feed.edge,
+//     which never decreases.
+//   - AEPWS-10: besides replies, a blocked socket queues at most the rest of
+//     one frame, or of one redelivery and its announcement (B60).
+//   - AEPWS-11: a loop has at most maxReads reads in flight, and at most one
+//     queued read per subscription and per connection.
 //
-// What the rules leave open, and is decided here:
+// Decisions where the contract is silent:
 //
-//   - The client's fault in an envelope is answered with that fault in every
-//     live state, also before the session has a name (B25 before B33).
-//   - A second session.opened is held to B31 too: another version or a wrong
-//     credential ends the session. Without a session_id it means the session
-//     that it is in. Its tenant and heartbeat wish change nothing (B34).
-//   - A wrong credential on session.opened is never passed over, even when the
-//     handshake had a right one. A right one counts from there on.
-//   - A close frame is answered with its own code, one that may not be on the
-//     wire with 1002.
-//   - The one that comes to a full directory gets internal_error, which it may
-//     retry, and 1011.
+//   - An invalid envelope is rejected with its own fault, even before the
+//     session is READY (B25 before B33).
+//   - B31 also applies to a second session.opened: another version or a wrong
+//     credential ends the session. Without a session_id it refers to the
+//     current session. Its tenant and heartbeat are ignored (B34).
+//   - A wrong credential on session.opened is refused even if the handshake had
+//     a valid one. A valid one replaces the handshake's.
+//   - A close frame is echoed with its code, or with 1002 if the code is
+//     invalid.
+//   - If the directory is full, the client gets a retryable internal_error and
+//     1011.
 //   - Sessions of different tenants are different sessions, whatever their ids:
 //     a tenant can neither take over nor detect those of another (B44, B46).
-//   - Ping and session.heartbeat leave together, each T from READY (B37, B39).
-//     After a pause of the loop one of each is sent, not all that were missed.
+//   - Ping and session.heartbeat are sent together, once per interval from
+//     READY on (B37, B39). A delayed loop does not make up for missed ones.
 //   - An acknowledgement during the back-off still counts: nothing is sent again
 //     (B58). A rejection is final at once and makes the dead letter.
-//   - An acknowledgement with the event's own cursor is for that number alone,
-//     one without is for the oldest event of that id: ids are unique for one
-//     source only (B56).
+//   - An acknowledgement with the event's cursor applies to that number only.
+//     Without it, it applies to the oldest event with the id, because ids are
+//     unique only per source (B56).
 //   - Each token in the header or the query must be valid. A header with another
 //     scheme is ignored if the query has a token.
-//   - A session_id in the query that is against B32 refuses the handshake: 400.
-//   - A session that ends, by session.closed or at a stop, waits for the answers
-//     to what it published for half a second at most; its subscriptions end at
-//     once (B41).
-//   - While a socket's input is held it is not judged by Pongs, which may lie in
-//     what is held (B37).
-//   - An event that the log's queue has no room for is offered again, and its
-//     publisher's input waits. Whatever else fails is told as retryable.
+//   - An invalid session_id in the query (B32) fails the handshake with 400.
+//   - On session.closed or shutdown, a session waits up to half a second for
+//     the results of its publishes. Its subscriptions end at once (B41).
+//   - The Pong timeout is suspended while input is held, because that input may
+//     contain a Pong (B37).
+//   - If the log's queue is full, the append is retried and the publisher's
+//     input waits. Other failures are reported as retryable.
 //   - A close frame without a code is echoed without one, and counts as 1000.
-//   - A live subscription that wishes no mode counts as best_effort as long as
-//     all that it owes is delivered as that; up to the last event that is not,
-//     nothing is dropped (B57, B60).
+//   - A subscription that requested no mode counts as best_effort while its
+//     whole backlog is. Nothing is dropped up to the last event in another mode
+//     (B57, B60).
 //   - A stalled subscription skips events once, when its socket takes bytes again.
 //     From then on it reads at its own pace (B60).
-//   - A best_effort subscription is not ended when its next event leaves the log:
-//     what has left it, and what is before the tail, is dropped and told (B60).
-//   - A replay may still be sent from memory what has left the log meanwhile. A
-//     live subscription whose next event has left the log ends even if the event
-//     is in memory (B60), and so does one whose event would be sent again (B58).
-//   - A loop that is so late that events left the log before it passed over them
-//     ends the subscriptions that waited for these, in any mode.
-//   - A subscription that cannot be read for, because the log fails, ends with
-//     internal_error, which may be retried from last_cursor.
-//   - event.replayed names the cursor with its number written in the usual way.
-//   - A dead letter is sent to those who name it, unless they are in a replay or
-//     owe too much: it is in no log that they could read on from (B58).
+//   - A best_effort subscription survives the eviction of its next event.
+//     Events that are evicted or older than the tail are dropped and reported
+//     (B60).
+//   - A replay may still get evicted events from memory. Any other subscription
+//     ends when its next event (B60) or an event to redeliver (B58) is evicted,
+//     even if the event is in memory.
+//   - If events are evicted before a delayed loop has matched them, the
+//     subscriptions waiting for them end, in any mode.
+//   - If reading the log fails, the subscription ends with internal_error. The
+//     client may retry from last_cursor.
+//   - event.replayed echoes the cursor with its number in canonical form.
+//   - A dead letter goes to the subscriptions that name its type. Those that
+//     are replaying or backlogged miss it, because it is not in the log (B58).
 //
 // The contract's rules are cited as B<n>.
 package aepws

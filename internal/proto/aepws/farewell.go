@@ -5,26 +5,25 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// leave ends the subscriptions and puts the end of the session off until what it
-// published is answered, for leaveTime at most. It tells whether there is
-// anything to wait for.
+// leave reports whether the session must wait for pending publishes before it
+// ends. If so, it ends the subscriptions and defers last for up to leaveTime.
 func (k *socket) leave(last inputKind) bool {
 	if k.pending == 0 || k.leaving || k.machine.state.terminal() {
 		return k.leaving
 	}
-	k.leaving, k.lastWord = true, last
+	k.leaving, k.closeInput = true, last
 	k.l.feed.closed(k)
 	k.conn.SetTimer(leaveTime)
 	return true
 }
 
-// sayLastWord ends a session that was leaving.
-func (k *socket) sayLastWord() {
+// finishLeaving steps the input that leave deferred.
+func (k *socket) finishLeaving() {
 	k.leaving = false
-	k.step(&input{kind: k.lastWord})
+	k.step(&input{kind: k.closeInput})
 }
 
-// replaced gives way to another connection (B44).
+// replaced is called when another connection takes the session over (B44).
 func (k *socket) replaced() {
 	if !k.gone {
 		k.step(&input{kind: inReplaced})
@@ -37,7 +36,7 @@ func (k *socket) OnShutdown() {
 		k.step(&input{kind: inShutdown})
 		return
 	}
-	k.lastWord = inShutdown // also of one that was about to leave by itself
+	k.closeInput = inShutdown // overrides a deferred session.closed
 }
 
 // Overloaded implements serve.SocketHandler: there is no memory for its input.
@@ -51,7 +50,7 @@ func (k *socket) Stalled() {
 	k.conn.Abort()
 }
 
-// OnClose implements serve.StreamHandler (B42). What was published stays so.
+// OnClose implements serve.StreamHandler (B42). Pending publishes continue.
 func (k *socket) OnClose() {
 	k.gone = true
 	k.step(&input{kind: inLost})

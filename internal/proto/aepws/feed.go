@@ -9,60 +9,60 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
-// outlet is a session's connection, as its subscriptions see it. Loop only.
-type outlet interface {
+// subscriber is the feed's view of a connection. Loop only.
+type subscriber interface {
 	peer() *serve.Peer
 	session() string
 	tenant() string
-	author() *aepws.Author // the loop's
-	subs() *subscriptions  // kept for the feed: the zero value to begin with
-	inflight() *budget     // of the session's windows
+	author() *aepws.Author // shared by the loop
+	subs() *subscriptions  // the feed's state, initially zero
+	inflight() *budget     // shared by the session's windows
 }
 
-// cause is the event that an answer answers: its id and its correlation_id, nil
-// where it has none. Borrowed until return.
+// cause holds the id and correlation_id (nil if absent) of the event being
+// replied to. Borrowed until return.
 type cause struct{ id, correlation []byte }
 
-// subscriptions are what the feed keeps for one connection. The zero value has
-// none. Owned by the loop.
+// subscriptions is the feed's state for one connection. The zero value is
+// empty. Owned by the loop.
 type subscriptions struct {
-	list   []*sub     // in the order in which they were made
-	asking []*request // wait for the log, the first of them at work; in order
-	asked  int        // bytes of these
-	made   int        // so far: their ids count
-	behind int        // of list, that are not live
-	turn   int        // place in list of the one that is served next
-	ready  bool       // in feed.ready
-	closed bool
+	list        []*sub     // in order of creation
+	queued      []*request // waiting for the log, in order; the first is being resolved
+	queuedBytes int        // size of the queued filters
+	made        int        // total created; the source of ids
+	behind      int        // how many in list are not live
+	turn        int        // index in list to serve next
+	ready       bool       // in feed.ready
+	closed      bool
 }
 
 // sub is one subscription. Owned by the loop.
 type sub struct {
 	// Immutable after construction.
-	k       outlet
+	k       subscriber
 	peer    *serve.Peer
 	group   *group
-	expires time.Time // zero: with the connection (B54)
+	expires time.Time // zero: lasts as long as the connection (B54)
 
 	// at is the place in group.members while the subscription is live, otherwise
 	// in feed.behind.
-	at    int
-	live  bool
-	named bool // in feed.named
-	ended bool
+	at           int
+	live         bool
+	wantsLetters bool // in feed.letterSubs
+	ended        bool
 
-	// next is the number of the next event to look at, of one that is behind;
-	// exact tells that it is an event for the subscription. base and firm are how
-	// many of the group's events, and of those that may not be dropped, come
-	// before next: the rest is owed. In a replay they are those of its end.
-	next    int64
-	exact   bool
-	reading bool // waits for a page
-	paused  bool // until something is acknowledged
-	base    int64
-	firm    int64
-	replay  *replay
-	dropped int64 // events skipped, which the next delivery tells (B60)
+	// While the subscription is behind, next is the next number to examine, and
+	// exact is set if that event is known to match. base and reliable are the
+	// group's matched and reliable counts before next or, during a replay, at the
+	// replay's end.
+	next     int64
+	exact    bool
+	reading  bool // waits for a page
+	paused   bool // until something is acknowledged
+	base     int64
+	reliable int64
+	replay   *replay
+	dropped  int64 // skipped events to report in the next delivery (B60)
 
 	// taken is how many bytes the socket had taken at takenAt, when it last made
 	// progress. stalled is set once it has made none for stallTime, and stays set
@@ -71,11 +71,11 @@ type sub struct {
 	takenAt time.Duration
 	stalled bool
 
-	lastID     string // of the last event sent, or of the cursor it began with
+	lastID     string // the last event sent, or the initial cursor
 	lastNumber int64
 
-	owing *owing      // of one that was sent what has to be acknowledged
-	timer *loop.Timer // for expires and owing
+	acks  *ackState   // nil until a delivery needs an acknowledgement
+	timer *loop.Timer // for expiry and redelivery
 }
 
 // replay is what a subscription with a cursor gets first (B52).
@@ -87,67 +87,65 @@ type replay struct {
 }
 
 const (
-	// maxReads bounds how many reads of the log a loop has under way: the log
-	// itself reads a few at once.
+	// maxReads limits a loop's concurrent log reads. The log itself runs only a
+	// few at once.
 	maxReads = 4
-	// sweepInterval is how often it is looked for subscriptions that are behind
-	// and whose next event has left the log (B60).
+	// sweepInterval is how often subscriptions that are behind are checked for an
+	// evicted next event (B60).
 	sweepInterval = 250 * time.Millisecond
 	// stallTime is how long a socket must take nothing before best_effort events
 	// are dropped for it (B60).
 	stallTime = 3 * time.Second
-	// readRetry is how long a read waits that the job pool had no room for.
+	// readRetry is the delay before retrying a read when the job pool is full.
 	readRetry = loop.WheelTick
 )
 
-// feedBounds are what a feed does at once.
+// feedBounds limits the work that a feed does at once.
 type feedBounds struct {
-	frames int   // of a batch
-	tries  int   // groups touched between two looks at the clock
-	writes int   // of a pass between two looks at the clock
-	step   int64 // events that one step of a subscription looks at
+	frames int   // per batch
+	tries  int   // groups tried between clock checks
+	writes int   // writes between clock checks
+	step   int64 // events examined per step of a subscription
 }
 
-// feed is the delivery side of one loop. Live subscriptions are in groups of
-// those that get the same bytes; one that replays, is behind or may not be sent
-// more reads by itself when its socket has taken everything. It implements
-// loop.Drainer. Owned by the loop.
+// feed delivers events to the subscriptions of one loop: in groups if they are
+// live, individually if they are behind. It implements loop.Drainer. Owned by
+// the loop.
 type feed struct {
 	h *hub
 	w *serve.Worker
 
-	// bounds are constants but in tests.
+	// Only tests change bounds.
 	bounds feedBounds
 
 	groups map[groupKey]*group
 	index  index
-	// next is the number up to which the loop has passed: what follows it has not
-	// been matched.
-	next   int64
-	pass   pass
-	behind []*sub
-	named  map[string][]*sub // that name event.dead_lettered, by tenant (B58)
+	// next is the first number that no completed pass has covered.
+	next       int64
+	pass       pass
+	behind     []*sub
+	letterSubs map[string][]*sub // subscribers to event.dead_lettered, by tenant (B58)
 
-	// ready are the sockets with something to do; spare is memory for it.
-	ready, spare []outlet
+	// ready lists the sockets with work to do; spare is its second buffer.
+	ready, spare []subscriber
 
 	waiting []read // first in, first out
-	reads   int    // under way
+	reads   int    // in flight
 	retry   loop.Timer
 	sweep   loop.Timer
 
-	own   portion   // of the subscription that is being served by itself
-	round []*sub    // scratch
-	due   []overdue // scratch
-	text  []byte    // scratch
+	own   catchUpBatch // for the subscription that is catching up now
+	round []*sub       // scratch
+	due   []overdue    // scratch
+	text  []byte       // scratch
 }
 
 // addFeed makes the feed of a worker's loop. Called before anything is served.
 func (h *hub) addFeed(w *serve.Worker) *feed {
 	f := &feed{
-		h: h, w: w, groups: map[groupKey]*group{}, named: map[string][]*sub{},
+		h: h, w: w, groups: map[groupKey]*group{}, letterSubs: map[string][]*sub{},
 		next: h.tail.next(), due: make([]overdue, 0, 1),
-		bounds: feedBounds{frames: batchFrames, tries: lookTries, writes: lookWrites, step: stepEvents},
+		bounds: feedBounds{frames: batchFrames, tries: triesPerCheck, writes: writesPerCheck, step: stepEvents},
 	}
 	if h.began.IsZero() {
 		h.began = w.Loop().Now()
@@ -159,17 +157,17 @@ func (h *hub) addFeed(w *serve.Worker) *feed {
 	return f
 }
 
-// tryAgain starts reads that the job pool had no room for, and one for a pass
-// that has failed.
+// tryAgain retries the reads that found the job pool full, and a pass's failed
+// read.
 func (f *feed) tryAgain() {
 	if f.pass.failed {
-		f.pass.asked, f.pass.failed = false, false
+		f.pass.reading, f.pass.failed = false, false
 		f.w.Loop().Ring()
 	}
 	f.pump()
 }
 
-// now is the loop's time, as windows count it.
+// now returns the time on the windows' clock.
 func (f *feed) now() time.Duration { return f.w.Loop().Now().Sub(f.h.began) }
 
 // Drain implements loop.Drainer.
@@ -178,8 +176,8 @@ func (f *feed) Drain(deadline time.Time) (more bool) {
 	return f.serveReady(deadline) || more
 }
 
-// enqueue lets the subscriptions of a socket go on in the loop's turn.
-func (f *feed) enqueue(k outlet) {
+// enqueue schedules a socket's subscriptions for the loop's next turn.
+func (f *feed) enqueue(k subscriber) {
 	if su := k.subs(); !su.ready && !su.closed {
 		su.ready = true
 		f.ready = append(f.ready, k)
@@ -187,29 +185,28 @@ func (f *feed) enqueue(k outlet) {
 	}
 }
 
-// drained tells that a socket has taken everything.
-func (f *feed) drained(k outlet) {
+// drained is called when a socket's output is empty.
+func (f *feed) drained(k subscriber) {
 	for _, s := range k.subs().list {
-		if !s.live || s.owing != nil && s.owing.late {
+		if !s.live || s.acks != nil && s.acks.late {
 			f.enqueue(k)
 			return
 		}
 	}
 }
 
-// closed ends all subscriptions of a connection without a word (B41, B45).
-func (f *feed) closed(k outlet) {
+// closed ends a connection's subscriptions without notifying it (B41, B45).
+func (f *feed) closed(k subscriber) {
 	su := k.subs()
 	su.closed = true
 	for len(su.list) > 0 {
 		f.end(su.list[len(su.list)-1])
 	}
-	su.asking, su.asked = nil, 0
+	su.queued, su.queuedBytes = nil, 0
 }
 
-// tick ends those that are behind and whose next event has left the log, though
-// their sockets do not drain or nothing is acknowledged (B60). It also marks
-// those that have stalled.
+// tick ends subscriptions whose next event was evicted, even if they never
+// drain or acknowledge (B60). It also marks stalled ones.
 func (f *feed) tick(now time.Time) {
 	evicted := f.h.evicted()
 	for i := len(f.behind) - 1; i >= 0; i-- {
@@ -238,8 +235,7 @@ func (f *feed) checkStall(s *sub) {
 
 func (f *feed) noteProgress(s *sub) { s.taken, s.takenAt = s.peer.TakenBytes(), f.now() }
 
-// serveReady lets each socket that is ready go on once, and tells whether some
-// have more to do.
+// serveReady serves each ready socket once, and reports whether work remains.
 func (f *feed) serveReady(deadline time.Time) (more bool) {
 	list := f.ready
 	f.ready = f.spare[:0]
@@ -257,11 +253,10 @@ func (f *feed) serveReady(deadline time.Time) (more bool) {
 	return len(f.ready) > 0
 }
 
-// serve lets the subscriptions of one socket go on in turn, until it has taken as
-// much as it does at once.
-func (f *feed) serve(k outlet) {
+// serve steps a socket's subscriptions round-robin until the socket is full.
+func (f *feed) serve(k subscriber) {
 	su := k.subs()
-	turn := min(su.turn, len(su.list)) // from here on, and then from the start
+	turn := min(su.turn, len(su.list))
 	f.round = append(append(f.round[:0], su.list[turn:]...), su.list[:turn]...)
 	defer clear(f.round)
 	more := false
@@ -283,30 +278,29 @@ func (f *feed) serve(k outlet) {
 	}
 }
 
-// head is the head of an event for a session that nothing caused.
-func (f *feed) head(k outlet) aepws.Head {
+// head returns the header of an event that is not a reply.
+func (f *feed) head(k subscriber) aepws.Head {
 	return aepws.Head{Now: f.w.Loop().Now(), SessionID: k.session()}
 }
 
-// because is the head of an answer.
-func (f *feed) because(k outlet, why cause) aepws.Head {
+func (f *feed) replyHead(k subscriber, why cause) aepws.Head {
 	h := f.head(k)
 	h.CausationID, h.CorrelationID = why.id, why.correlation
 	return h
 }
 
-// maxScratch bounds the scratch that is kept for texts.
+// maxScratch limits the capacity kept in feed.text.
 const maxScratch = 64 << 10
 
-// say sends a text that was appended to the scratch.
-func (f *feed) say(k outlet, text []byte) {
+// sendText sends an event that was built in f.text.
+func (f *feed) sendText(k subscriber, text []byte) {
 	if f.text = text[:0]; cap(text) > maxScratch {
 		f.text = nil
 	}
 	k.peer().Send(textFrame(text))
 }
 
-// textFrame returns a text as one message (B10), in memory of its own.
+// textFrame copies text into a new WebSocket frame (B10).
 func textFrame(text []byte) []byte {
 	return wsframe.AppendText(make([]byte, 0, wsframe.HeaderLen(len(text))+len(text)), text)
 }

@@ -70,9 +70,9 @@ func BenchmarkFeedPass(b *testing.B) {
 func (x *feedBench) acknowledgeAll() {
 	for _, n := range x.lines {
 		for _, s := range n.kept.list {
-			if s.owing != nil {
-				s.owing.window.end()
-				s.owing.window.ended = false
+			if s.acks != nil {
+				s.acks.window.end()
+				s.acks.window.ended = false
 			}
 		}
 	}

@@ -15,12 +15,12 @@ import (
 
 // modelSub is what a test knows of one subscription.
 type modelSub struct {
-	name   string
-	n      *line
-	id     string
-	wish   codec.Mode
-	source string // "" for all
-	tenant string
+	name      string
+	n         *line
+	id        string
+	requested codec.Mode
+	source    string // "" for all
+	tenant    string
 
 	first    int64 // number of the first event that it may get
 	until    int64 // of its replay; below first without one
@@ -164,14 +164,14 @@ func (m *feedModel) publishOne() {
 	m.publish(p)
 }
 
-// wants tells whether an event is for a subscription.
+// wants reports whether an event is for a subscription.
 func (s *modelSub) wants(e *modelEvent) bool {
 	return !e.never && e.tenant == s.tenant && (s.source == "" || s.source == e.source)
 }
 
-// firm tells whether an event has to be acknowledged by a subscription.
-func (s *modelSub) isFirm(e *modelEvent) bool {
-	return codec.Effective(e.mode, s.wish) != codec.BestEffort
+// firm reports whether an event has to be acknowledged by a subscription.
+func (s *modelSub) isReliable(e *modelEvent) bool {
+	return codec.Effective(e.mode, s.requested) != codec.BestEffort
 }
 
 // between counts the events for a subscription that come after one number and
@@ -180,7 +180,7 @@ func (m *feedModel) between(s *modelSub, after, before int64) (count, firm int64
 	for n := after + 1; n < before; n++ {
 		if e := &m.events[n-1]; s.wants(e) {
 			count++
-			if s.isFirm(e) {
+			if s.isReliable(e) {
 				firm++
 			}
 		}
@@ -197,14 +197,14 @@ func (m *feedModel) join() {
 	} else {
 		n = m.lines[m.rnd.IntN(len(m.lines))]
 	}
-	if len(n.kept.list)+len(n.kept.asking) >= m.hub.cfg.maxSubscriptions {
+	if len(n.kept.list)+len(n.kept.queued) >= m.hub.cfg.maxSubscriptions {
 		return
 	}
 	m.hearAll()
-	s := &modelSub{n: n, tenant: n.of, wish: codec.Mode(m.rnd.IntN(4)), sends: map[int64]int{}, told: map[int64]int{}, acked: map[int64]bool{}}
+	s := &modelSub{n: n, tenant: n.of, requested: codec.Mode(m.rnd.IntN(4)), sends: map[int64]int{}, told: map[int64]int{}, acked: map[int64]bool{}}
 	parts := []string{`"types":"*"`}
-	if s.wish != codec.ModeAbsent {
-		parts = append(parts, fmt.Sprintf(`"delivery_mode":%q`, s.wish))
+	if s.requested != codec.ModeAbsent {
+		parts = append(parts, fmt.Sprintf(`"delivery_mode":%q`, s.requested))
 	}
 	if m.rnd.IntN(3) == 0 {
 		s.source = fmt.Sprint("agent:", m.rnd.IntN(3))
@@ -249,7 +249,7 @@ func (m *feedModel) join() {
 	m.subs = append(m.subs, s)
 	n.expect = append(n.expect, joinWords("created", s.id, status))
 	n.ask(filter)
-	if len(n.kept.asking) > 0 { // the log answers before it changes
+	if len(n.kept.queued) > 0 { // the log answers before it changes
 		m.run()
 	}
 }
@@ -289,7 +289,7 @@ func (m *feedModel) ackSome() {
 			continue
 		}
 		for _, number := range slices.Sorted(maps.Keys(s.sends)) {
-			if !s.acked[number] && m.rnd.IntN(3) > 0 && s.isFirm(&m.events[number-1]) {
+			if !s.acked[number] && m.rnd.IntN(3) > 0 && s.isReliable(&m.events[number-1]) {
 				s.acked[number] = true
 				s.n.f.acknowledge(s.n, &codec.AckRequest{EventID: fmt.Appendf(nil, "e%d", number), SubscriptionID: []byte(s.id)})
 			}
@@ -362,7 +362,7 @@ func (m *feedModel) atRest(s *modelSub) {
 	}
 }
 
-// full tells whether a session may be sent nothing that has to be acknowledged.
+// full reports whether a session may be sent nothing that has to be acknowledged.
 func (m *feedModel) full(n *line) bool { return n.unacked != nil && n.unacked.full() }
 
 // hear takes one message.
@@ -413,7 +413,7 @@ func (m *feedModel) hearExpired(s *modelSub, text string) {
 	evicted := m.log.State().Evicted
 	oldest := s.last + 1 // what it waited for, or an event that it has not acknowledged
 	for _, number := range slices.Sorted(maps.Keys(s.sends)) {
-		if !s.acked[number] && s.isFirm(&m.events[number-1]) {
+		if !s.acked[number] && s.isReliable(&m.events[number-1]) {
 			oldest = min(oldest, number)
 		}
 	}
@@ -427,12 +427,12 @@ func (m *feedModel) hearEvent(s *modelSub, e *heard) {
 	m.t.Helper()
 	d := &e.Delivery
 	event := &m.events[d.Sequence-1]
-	if want := codec.Effective(event.mode, s.wish).String(); s.ended || !s.wants(event) || d.Mode != want || e.ID != fmt.Sprint("e", d.Sequence) {
+	if want := codec.Effective(event.mode, s.requested).String(); s.ended || !s.wants(event) || d.Mode != want || e.ID != fmt.Sprint("e", d.Sequence) {
 		m.t.Errorf("%s: B48, B53, B57: got %+v of %+v, ended %v", s.name, *d, *event, s.ended)
 	}
 	if d.Attempt > 0 { // B58
 		m.repeats++
-		if s.acked[d.Sequence] || !s.isFirm(event) || s.sends[d.Sequence] != d.Attempt-1 || s.told[d.Sequence] != d.Attempt || d.Attempt > s.n.unacked.plan.attempts {
+		if s.acked[d.Sequence] || !s.isReliable(event) || s.sends[d.Sequence] != d.Attempt-1 || s.told[d.Sequence] != d.Attempt || d.Attempt > s.n.unacked.plan.attempts {
 			m.t.Errorf("%s: B58: attempt %d of %d, sent %d times, told %d, acked %v", s.name, d.Attempt, d.Sequence,
 				s.sends[d.Sequence], s.told[d.Sequence], s.acked[d.Sequence])
 		}
@@ -476,7 +476,7 @@ func (m *feedModel) end() {
 		quiet := true
 		for _, s := range m.subs {
 			for _, number := range slices.Sorted(maps.Keys(s.sends)) {
-				if !s.acked[number] && !s.ended && s.isFirm(&m.events[number-1]) {
+				if !s.acked[number] && !s.ended && s.isReliable(&m.events[number-1]) {
 					s.acked[number], quiet = true, false
 					s.n.f.acknowledge(s.n, &codec.AckRequest{EventID: fmt.Appendf(nil, "e%d", number), SubscriptionID: []byte(s.id)})
 				}

@@ -111,7 +111,7 @@ func (r *feedRig) finish() {
 	r.jobs.hold = false
 	r.run()
 	for i, f := range r.hub.feeds {
-		if len(f.groups) != 0 || len(f.behind) != 0 || len(f.ready) != 0 || len(f.named) != 0 || len(f.waiting) != 0 ||
+		if len(f.groups) != 0 || len(f.behind) != 0 || len(f.ready) != 0 || len(f.letterSubs) != 0 || len(f.waiting) != 0 ||
 			f.reads != 0 || len(f.index.byKey) != 0 || len(f.index.scan) != 0 {
 			r.t.Errorf("loop %d: at the end %d groups, %d behind, %d ready, %d waiting, %d reads, %d keys, %d scanned", i,
 				len(f.groups), len(f.behind), len(f.ready), len(f.waiting), f.reads, len(f.index.byKey), len(f.index.scan))
@@ -324,7 +324,7 @@ func (j *heldJobs) Submit(l *loop.Loop, work func() func()) error {
 	return nil
 }
 
-// work runs what waits, and tells whether there was something.
+// work runs what waits, and reports whether there was something.
 func (j *heldJobs) work() bool {
 	if j.hold || len(j.queue) == 0 {
 		return false

@@ -45,17 +45,17 @@ func TestLive(t *testing.T) {
 
 // B57: the mode of a delivery is the lower of the two wishes.
 func TestModes(t *testing.T) {
-	f := func(wish, event, want string) {
+	f := func(requested, event, want string) {
 		t.Helper()
 		r := newFeedRig(t, feedConfig{})
 		filter := all
-		if wish != "" {
-			filter = fmt.Sprintf(`{"types":"*","delivery_mode":%q}`, wish)
+		if requested != "" {
+			filter = fmt.Sprintf(`{"types":"*","delivery_mode":%q}`, requested)
 		}
 		n := r.open().subscribed(filter)
 		r.publish(eventOf{mode: event})
 		r.run()
-		n.want(fmt.Sprintf("B57: %q of %q", event, wish), strings.TrimSuffix("1 "+want, " best_effort"))
+		n.want(fmt.Sprintf("B57: %q of %q", event, requested), strings.TrimSuffix("1 "+want, " best_effort"))
 	}
 	f("", "", "best_effort")
 	f("", "at_least_once", "at_least_once")
@@ -311,16 +311,16 @@ func TestSubscriptionBounds(t *testing.T) {
 
 	m := r.open()
 	r.jobs.hold = true
-	pad := fmt.Sprintf(`{"from_cursor":"e6:6","subscription_id":%q}`, strings.Repeat("n", maxAskingBytes/3))
+	pad := fmt.Sprintf(`{"from_cursor":"e6:6","subscription_id":%q}`, strings.Repeat("n", maxQueuedBytes/3))
 	m.subscribe(pad, pad, pad)
 	m.want("bytes that wait", "rejected subscription_rejected")
-	if got := m.kept.asked; got > maxAskingBytes+100 {
+	if got := m.kept.queuedBytes; got > maxQueuedBytes+100 {
 		t.Errorf("%d bytes wait", got)
 	}
 	r.jobs.hold = false
 	r.run()
-	if m.kept.asked != 0 || len(m.kept.asking) != 0 || len(m.kept.list) != 2 {
-		t.Errorf("%d bytes and %d requests are left", m.kept.asked, len(m.kept.asking))
+	if m.kept.queuedBytes != 0 || len(m.kept.queued) != 0 || len(m.kept.list) != 2 {
+		t.Errorf("%d bytes and %d requests are left", m.kept.queuedBytes, len(m.kept.queued))
 	}
 }
 
@@ -404,7 +404,7 @@ func TestClosed(t *testing.T) {
 	r.passTime(40 * time.Second)
 	n.want("B41")
 	m.want("B45: the others go on", "1", "2")
-	if n.unacked.used != 0 || len(r.hub.feeds[0].named) != 0 {
-		t.Errorf("%d unacknowledged, %d named", n.unacked.used, len(r.hub.feeds[0].named))
+	if n.unacked.used != 0 || len(r.hub.feeds[0].letterSubs) != 0 {
+		t.Errorf("%d unacknowledged, %d named", n.unacked.used, len(r.hub.feeds[0].letterSubs))
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// Fields of answers to handshakes.
+// Header fields of handshake responses.
 var (
 	allowField       = http1.Field{Name: "Allow", Value: "GET, HEAD"}
 	corsField        = http1.Field{Name: "Access-Control-Allow-Origin", Value: "*"}
@@ -20,8 +20,8 @@ var (
 	bearerField      = http1.Field{Name: "WWW-Authenticate", Value: "Bearer"}
 )
 
-// Serve implements serve.Handler for the surface's path (section 2). Who may not
-// be here at all is told so first.
+// Serve implements serve.Handler for the surface's path (section 2). The origin
+// check comes before all others.
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	if err := s.checkOrigin(h); err != nil {
@@ -57,8 +57,8 @@ func (s *Surface) refuse(x *serve.Exchange, reason, status int, code aepws.Code,
 	x.Respond(&res)
 }
 
-// offers tells whether a handshake offers a subprotocol: anywhere in its lists,
-// exactly as it is written (B2).
+// offers reports whether a handshake lists exactly this subprotocol, in any
+// position (B2).
 func offers(h *http1.Head, protocol string) bool {
 	for _, list := range h.Values("Sec-WebSocket-Protocol") {
 		for entry := range bytes.SplitSeq(list, []byte(",")) {
@@ -82,7 +82,7 @@ func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential)
 		s.refuse(x, refusedConnections, 503, aepws.InternalError, tooManyConnections(s.cfg.MaxConnections), retryField)
 		return
 	}
-	k := &socket{s: s, l: s.lanes[x.Loop().ID], token: token}
+	k := &socket{s: s, l: s.loops[x.Loop().ID], token: token}
 	k.machine.settings = &s.sessions
 	k.conn = x.UpgradeWith(k, serve.UpgradeOptions{
 		Protocol: func([]byte) string { return aepws.Subprotocol },
@@ -91,7 +91,7 @@ func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential)
 			s.refuse(x, refusedRequest, 400, aepws.ProtocolError, why)
 		},
 	})
-	if k.conn == nil { // refused, and answered
+	if k.conn == nil { // the refusal is already sent
 		s.open.Add(-1)
 		return
 	}

@@ -79,7 +79,7 @@ func parseInput(t testing.TB, text string) *stimulus {
 		case "version":
 			in.wrongVersion = value != "0.1"
 		case "heartbeat":
-			in.wishes, in.heartbeat = true, time.Duration(number)*time.Millisecond
+			in.hasHeartbeat, in.heartbeat = true, time.Duration(number)*time.Millisecond
 		case "verdict":
 			in.verdict = map[string]verdict{"replaced": verdictReplaced, "taken": verdictTaken, "full": verdictFull}[value]
 		case "fault":

@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
-// store is the log, as deliveries need it: an *aepwsstore.Log. Any goroutine;
-// Page and Refresh block.
+// store is the part of *aepwsstore.Log that delivery uses. Safe for concurrent
+// use; Page and Refresh block.
 type store interface {
 	State() aepwsstore.State
 	Page(after int64, maxEvents int, maxBytes int64, dst []aepwsstore.Stored) ([]aepwsstore.Stored, error)
@@ -24,17 +24,16 @@ type jobs interface {
 	Submit(l *loop.Loop, work func() (completion func())) error
 }
 
-// hubSettings are what deliveries are bounded by.
 type hubSettings struct {
-	maxSubscriptions int    // of a session
-	sendQueue        int    // events that a live best_effort subscription may owe (B60)
-	retention        string // the log's bounds, as the end of a message
-	tailEntries      int    // of the tail
-	tailBytes        int64  // of the tail
+	maxSubscriptions int    // per session
+	sendQueue        int    // backlog limit of a best_effort subscription, in events (B60)
+	retention        string // the retention limits, as a suffix for error messages
+	tailEntries      int
+	tailBytes        int64
 }
 
-// hub is the delivery side of the binding: the newest events, and one feed a
-// loop. The methods may be called by any goroutine but where they say otherwise.
+// hub holds the newest events and one feed per loop. Its methods are safe for
+// concurrent use unless they say otherwise.
 type hub struct {
 	// Immutable after the last addFeed.
 	cfg   hubSettings
@@ -42,26 +41,26 @@ type hub struct {
 	jobs  jobs
 	tail  *tail
 	feeds []*feed
-	began time.Time // windows count from here
+	began time.Time // zero of the windows' clock
 
 	counts hubCounts
 }
 
-// hubCounts are what was delivered since the start. Atomic.
+// hubCounts has the counters that Deliveries describes.
 type hubCounts struct {
-	subscriptions atomic.Int64 // now
-	created       atomic.Int64 // that ever were
-	rejected      atomic.Int64 // requests for one
-	delivered     atomic.Int64 // events, each for each subscription, again included
-	replayed      atomic.Int64 // of these, in replays
-	redelivered   atomic.Int64 // of these, again (B58)
-	dropped       atomic.Int64 // skipped by best_effort subscriptions (B60)
-	tooSlow       atomic.Int64 // subscriptions whose next event had left the log
-	failed        atomic.Int64 // subscriptions ended because the log failed
-	pages         atomic.Int64 // read from the log
-	letters       atomic.Int64 // dead letters stored
-	unmade        atomic.Int64 // that were only counted (B58)
-	unheard       atomic.Int64 // dead letters that a subscription had no room for
+	subscriptions      atomic.Int64
+	created            atomic.Int64
+	rejected           atomic.Int64
+	delivered          atomic.Int64
+	replayed           atomic.Int64
+	redelivered        atomic.Int64
+	dropped            atomic.Int64
+	tooSlow            atomic.Int64
+	failed             atomic.Int64
+	pages              atomic.Int64
+	letters            atomic.Int64 // dead letters stored
+	lettersSkipped     atomic.Int64
+	lettersUndelivered atomic.Int64
 }
 
 // newHub returns a hub over a log. Feeds are added before anything is served.
@@ -69,8 +68,8 @@ func newHub(cfg hubSettings, s store, j jobs) *hub {
 	return &hub{cfg: cfg, store: s, jobs: j, tail: newTail(s.State().Newest, cfg.tailEntries, cfg.tailBytes)}
 }
 
-// committed takes the events of a commit, in order of their numbers: what
-// aepwsstore.Config.Committed calls, on the log's goroutine.
+// committed adds a commit's events, in order, to the tail. It runs on the log's
+// goroutine.
 func (h *hub) committed(batch []aepwsstore.Stored) {
 	h.tail.append(batch)
 	h.ring()
@@ -91,15 +90,16 @@ func (h *hub) ring() {
 }
 
 // evicted returns the highest number that has left the log and has passed
-// through the tail: B51's E. The oldest number kept is the next (aepwsstore E2).
+// through the tail: B51's E. Numbers are dense, so the next one is the oldest
+// kept (AEPWSSTORE-2).
 func (h *hub) evicted() int64 { return min(h.store.State().Evicted, h.tail.next()-1) }
 
 const (
 	// pageEvents and pageBytes bound what is read from the log at once.
 	pageEvents = 256
 	pageBytes  = 512 << 10
-	// oldestTries is how often the oldest event is looked for while retention
-	// takes one after the other.
+	// oldestTries limits the attempts to read the oldest event while retention
+	// keeps removing it.
 	oldestTries = 8
 )
 
@@ -130,13 +130,12 @@ func (h *hub) page(after int64, events int) ([]*entry, error) {
 	return list, nil
 }
 
-// keepLetter stores a dead letter; once that is done all loops hand it to those
-// who name it (B58).
-func (h *hub) keepLetter(d aepwsstore.DeadLetter) {
+// storeLetter stores a dead letter, then announces it to all loops (B58).
+func (h *hub) storeLetter(d aepwsstore.DeadLetter) {
 	frame := textFrame(d.Text)
 	h.store.DeadLetter(d, func(err error) {
 		if err != nil {
-			h.counts.unmade.Add(1)
+			h.counts.lettersSkipped.Add(1)
 			return
 		}
 		h.counts.letters.Add(1)
@@ -147,8 +146,8 @@ func (h *hub) keepLetter(d aepwsstore.DeadLetter) {
 // announceLetter hands the frame of a stored dead letter to all loops.
 func (h *hub) announceLetter(tenant string, frame []byte) {
 	for _, f := range h.feeds {
-		if f.w.Loop().Post(func() { f.hearLetter(tenant, frame) }) != nil {
-			h.counts.unheard.Add(1)
+		if f.w.Loop().Post(func() { f.deliverLetter(tenant, frame) }) != nil {
+			h.counts.lettersUndelivered.Add(1)
 		}
 	}
 }

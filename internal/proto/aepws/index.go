@@ -141,12 +141,12 @@ const (
 	sieveWords = 16
 )
 
-// has tells whether k may be in the set.
+// has reports whether k may be in the set.
 func (s *sieve) has(k uint64) bool {
 	return len(s.bits) > 0 && s.bits[k>>6&uint64(len(s.bits)-1)]&(1<<(k&63)) != 0
 }
 
-// add notes a key that came into the set. It tells whether there was room; when
+// add notes a key that came into the set. It reports whether there was room; when
 // not, the sieve has to be filled.
 func (s *sieve) add(k uint64) bool {
 	if s.keys >= len(s.bits)*sieveKeys {

@@ -9,61 +9,60 @@ import (
 )
 
 const (
-	// lookAnswers is how many answers of the log are worked off between two looks
-	// at the clock.
-	lookAnswers = 32
-	// busyRetry is how often a loop offers the log what it had no room for.
+	// answersPerCheck is how many append results are handled between clock checks.
+	answersPerCheck = 32
+	// busyRetry is the retry interval for appends that found the log's queue full.
 	busyRetry = 20 * time.Millisecond
 	// failureLog is how often a loop logs that events are not stored.
 	failureLog = time.Second
 )
 
-// delivery is the side of a loop that subscriptions are served by.
+// delivery is a socket's view of its loop's feed.
 type delivery interface {
 	// subscribe answers with subscription.created or .rejected.
-	subscribe(k outlet, req *aepws.FilterRequest, why cause)
+	subscribe(k subscriber, req *aepws.FilterRequest, why cause)
 	// cancel answers with subscription.cancelled or event.rejected.
-	cancel(k outlet, id string, why cause)
-	acknowledge(k outlet, ack *aepws.AckRequest)
-	reject(k outlet, rej *aepws.RejectRequest)
-	// closed ends all subscriptions without a word (B41, B45).
-	closed(k outlet)
-	// drained tells that the socket has taken everything.
-	drained(k outlet)
+	cancel(k subscriber, id string, why cause)
+	acknowledge(k subscriber, ack *aepws.AckRequest)
+	reject(k subscriber, rej *aepws.RejectRequest)
+	// closed ends all subscriptions without notifying the client (B41, B45).
+	closed(k subscriber)
+	// drained is called when the socket's output is empty.
+	drained(k subscriber)
 }
 
-// lane is what the sockets of one loop share. It implements loop.Drainer. Owned
-// by its loop, but for answers.
-type lane struct {
+// loopState is shared by the sockets of one loop. It implements loop.Drainer.
+// Owned by the loop, except for answers.
+type loopState struct {
 	// Immutable after construction.
 	s    *Surface
 	w    *serve.Worker
 	feed delivery
 
 	// Owned by the loop.
-	scanner  aepws.Scanner
-	envelope aepws.Envelope // of the message in hand
-	inHand   bool           // answers name the message in hand as their cause
-	ids      *aepws.IDs
-	author   *aepws.Author
-	actions  []action // scratch of step
-	buf      []byte   // scratch of an event's text
-	said     []byte   // last frames of connections that close by themselves
+	scanner     aepws.Scanner
+	envelope    aepws.Envelope // the current message
+	inMessage   bool           // envelope is valid, and replies cite it as their cause
+	ids         *aepws.IDs
+	author      *aepws.Author
+	actions     []action // scratch for step
+	buf         []byte   // scratch for an event's text
+	finalFrames []byte   // collected for OnFault to return
 
-	answered []*publication // being worked off, from answeredAt on
+	answered []*publication // answered[answerAt:] are still to be settled
 	answerAt int
 	touched  []*socket // have answers to be sent
-	waking   []*socket // may go on with their input
+	waking   []*socket // may resume their input
 	busy     []*publication
 	retry    loop.Timer
 
-	failedAt time.Time // when it was last logged that an event was not stored
+	failedAt time.Time // when a failed append was last logged
 
 	answers answers // any goroutine
 }
 
-func newLane(s *Surface, w *serve.Worker) *lane {
-	l := &lane{s: s, w: w, ids: aepws.NewIDs()}
+func newLoopState(s *Surface, w *serve.Worker) *loopState {
+	l := &loopState{s: s, w: w, ids: aepws.NewIDs()}
 	l.author = aepws.NewAuthor(s.parts.Name, l.ids)
 	l.scanner.Types = s.types
 	l.retry.Fire = l.offerBusy
@@ -72,18 +71,18 @@ func newLane(s *Surface, w *serve.Worker) *lane {
 	return l
 }
 
-// now is the loop's time, as sessions count it.
-func (l *lane) now() time.Duration { return l.w.Loop().Now().Sub(l.s.began) }
+// now returns the time on the sessions' clock.
+func (l *loopState) now() time.Duration { return l.w.Loop().Now().Sub(l.s.began) }
 
-// Drain implements loop.Drainer: it hands out the answers of the log, and lets
-// sockets go on whose input was held.
-func (l *lane) Drain(deadline time.Time) (more bool) {
+// Drain implements loop.Drainer: it sends append results to publishers and
+// releases held input.
+func (l *loopState) Drain(deadline time.Time) (more bool) {
 	if l.answerAt == len(l.answered) {
 		clear(l.answered)
 		l.answered, l.answerAt = l.answers.take(l.answered[:0]), 0
 	}
 	for n := 1; l.answerAt < len(l.answered); n++ {
-		if n%lookAnswers == 0 && !l.w.Loop().Now().Before(deadline) {
+		if n%answersPerCheck == 0 && !l.w.Loop().Now().Before(deadline) {
 			break
 		}
 		p := l.answered[l.answerAt]
@@ -99,10 +98,10 @@ func (l *lane) Drain(deadline time.Time) (more bool) {
 	return more || l.answerAt < len(l.answered)
 }
 
-// wake lets sockets go on with their input until deadline, and tells whether
-// some are left. It is the only place where input is released, because that must
-// not happen inside a message.
-func (l *lane) wake(deadline time.Time) (more bool) {
+// wake releases held input until deadline, and reports whether sockets remain.
+// Input is released only here, because that must not happen while a message is
+// being handled.
+func (l *loopState) wake(deadline time.Time) (more bool) {
 	for i := 0; i < len(l.waking); i++ {
 		if i > 0 && !l.w.Loop().Now().Before(deadline) {
 			l.waking = append(l.waking[:0], l.waking[i:]...)

@@ -41,8 +41,8 @@ var matrix = [stimulusCount]struct{ opened, ready string }{
 // TestMatrix: every input in every state of section 6.
 func TestMatrix(t *testing.T) {
 	opened := play(t, session{settings: testSettings(false)}, `upgraded -> timer:10000`)
-	naming := play(t, opened, `open session=s1 tenant=x -> register:s1:x`)
-	ready := play(t, naming, `registered -> ready record:opened timer:1000`)
+	registering := play(t, opened, `open session=s1 tenant=x -> register:s1:x`)
+	ready := play(t, registering, `registered -> ready record:opened timer:1000`)
 	f := func(s session, kind inputKind, want string) {
 		t.Helper()
 		after, do := s.receive(&stimulus{input: input{kind: kind}}, 0, nil)
@@ -58,7 +58,7 @@ func TestMatrix(t *testing.T) {
 		f(ready, kind, matrix[kind].ready)
 
 		// An end gives up the name that was asked for; all else waits for it.
-		after, do := naming.receive(&stimulus{input: input{kind: kind}}, 0, nil)
+		after, do := registering.receive(&stimulus{input: input{kind: kind}}, 0, nil)
 		gives := len(do) > 0 && do[0].kind == actUnregister
 		if kind != inRegistered && gives != after.state.terminal() {
 			t.Errorf("naming, %s: %v after %s", inputNames[kind], after.state, actionTexts(do))

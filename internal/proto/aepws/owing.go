@@ -8,36 +8,36 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
-// owing is what a subscription was sent and has to acknowledge (B58). It comes
-// with the first such event. Owned by the loop.
-type owing struct {
+// ackState tracks a subscription's unacknowledged deliveries (B58). It is
+// allocated on the first one. Owned by the loop.
+type ackState struct {
 	window *window
-	late   bool    // something is due: as soon as the socket has room
-	again  overdue // is being sent again; number 0: nothing
+	late   bool    // a retry is due once the socket has room
+	again  overdue // the redelivery in progress; none if its number is 0
 	letter bool    // the event of a dead letter is being read
 }
 
-// room returns how many events that have to be acknowledged the session may be
-// sent (B60).
+// room returns how many more unacknowledged deliveries the session may have
+// (B60).
 func (s *sub) room() int {
 	b := s.k.inflight()
 	return b.plan.unacked - b.used
 }
 
-// note notes the frames that a subscription was sent.
-func (f *feed) note(s *sub, marks []mark) {
+// track adds the sent frames that need an acknowledgement to the window.
+func (f *feed) track(s *sub, marks []mark) {
 	now := f.now()
 	for i := range marks {
 		m := &marks[i]
 		if m.mode == aepws.BestEffort {
 			continue
 		}
-		if s.owing == nil {
-			s.owing = &owing{window: newWindow(s.k.inflight())}
+		if s.acks == nil {
+			s.acks = &ackState{window: newWindow(s.k.inflight())}
 		}
-		w := s.owing.window
+		w := s.acks.window
 		if err := w.sent(m.e.number, m.e.key, now); err != nil {
-			continue // it cannot be: there was room, and numbers ascend
+			continue // unreachable: there was room, and numbers ascend
 		}
 		if w.count == 1 && (s.timer == nil || !s.timer.Scheduled() || !s.expires.IsZero()) {
 			f.arm(s)
@@ -45,27 +45,26 @@ func (f *feed) note(s *sub, marks []mark) {
 	}
 }
 
-// acknowledge takes event.acknowledged of a subscriber (B58, B59).
-func (f *feed) acknowledge(k outlet, ack *aepws.AckRequest) {
+// acknowledge handles a subscriber's event.acknowledged (B58, B59).
+func (f *feed) acknowledge(k subscriber, ack *aepws.AckRequest) {
 	number := int64(0)
 	if ack.HasCursor && bytes.Equal(ack.CursorID, ack.EventID) {
 		number = ack.CursorSequence
 	}
 	key, freed := keyOf(ack.EventID), false
 	for _, s := range k.subs().list {
-		if s.owing != nil && s.takes(ack.SubscriptionID) {
-			freed = s.owing.window.ack(key, number) || freed
+		if s.acks != nil && s.matchesID(ack.SubscriptionID) {
+			freed = s.acks.window.ack(key, number) || freed
 		}
 	}
 	f.freed(k, freed)
 }
 
-// takes tells whether an acknowledgement that names a subscription is for s;
-// nil names all.
-func (s *sub) takes(id []byte) bool { return id == nil || string(id) == s.group.key.id }
+// matchesID reports whether a subscription id refers to s. Nil refers to all.
+func (s *sub) matchesID(id []byte) bool { return id == nil || string(id) == s.group.key.id }
 
-// freed lets the subscriptions go on that had no room.
-func (f *feed) freed(k outlet, freed bool) {
+// freed resumes paused subscriptions if budget was freed.
+func (f *feed) freed(k subscriber, freed bool) {
 	su := k.subs()
 	if !freed || su.behind == 0 {
 		return
@@ -76,37 +75,37 @@ func (f *feed) freed(k outlet, freed bool) {
 	f.enqueue(k)
 }
 
-// reject takes event.rejected of a subscriber, which is final (B58).
-func (f *feed) reject(k outlet, rej *aepws.RejectRequest) {
+// reject handles a subscriber's event.rejected, which is final (B58).
+func (f *feed) reject(k subscriber, rej *aepws.RejectRequest) {
 	if rej.EventID == nil {
 		return
 	}
 	key, freed := keyOf(rej.EventID), false
 	for _, s := range k.subs().list {
-		if s.owing == nil || !s.takes(rej.SubscriptionID) {
+		if s.acks == nil || !s.matchesID(rej.SubscriptionID) {
 			continue
 		}
-		o, found, made := s.owing.window.reject(key, 0, f.now())
+		o, found, made := s.acks.window.reject(key, 0, f.now())
 		freed = freed || found
 		switch {
 		case made:
 			why := aepws.Error{Code: aepws.SubscriptionError, Message: "the subscriber has rejected the event"}
 			f.deadLetter(s, o, letterCause{why, bytes.Clone(rej.Error)})
 		case found:
-			f.h.counts.unmade.Add(1)
+			f.h.counts.lettersSkipped.Add(1)
 		}
 	}
 	f.freed(k, freed)
 }
 
-// stepOwing sends the next event again that was not acknowledged, or gives it up,
-// and tells whether there may be more.
-func (f *feed) stepOwing(s *sub) (more bool) {
-	o := s.owing
+// stepRetry redelivers or dead-letters the next overdue event, and reports
+// whether there may be more.
+func (f *feed) stepRetry(s *sub) (more bool) {
+	o := s.acks
 	if o.again.number == 0 {
-		count, unmade := o.window.count, o.window.unmade
+		count, lettersSkipped := o.window.count, o.window.lettersSkipped
 		f.due = o.window.due(f.now(), f.due[:0])
-		f.h.counts.unmade.Add(int64(o.window.unmade - unmade))
+		f.h.counts.lettersSkipped.Add(int64(o.window.lettersSkipped - lettersSkipped))
 		f.freed(s.k, o.window.count < count)
 		if len(f.due) == 0 {
 			o.late = false
@@ -126,7 +125,7 @@ func (f *feed) stepOwing(s *sub) (more bool) {
 		return false
 	}
 	if e := f.h.tail.at(number); e != nil {
-		f.sendAgain(s, e)
+		f.redeliver(s, e)
 		return true
 	}
 	if !s.reading {
@@ -135,7 +134,7 @@ func (f *feed) stepOwing(s *sub) (more bool) {
 	return false
 }
 
-// readAgain reads an event from the log that is to be sent again.
+// readAgain reads an event from the log for redelivery.
 func (f *feed) readAgain(s *sub, number int64) {
 	s.reading = true
 	f.read(read{
@@ -159,16 +158,16 @@ func (f *feed) gotAgain(s *sub, number int64, page []*entry, err error) {
 	case err != nil:
 		f.fail(s)
 		return
-	case !s.peer.Owes() && s.owing.again.number == number:
-		f.sendAgain(s, page[0])
+	case !s.peer.Owes() && s.acks.again.number == number:
+		f.redeliver(s, page[0])
 	}
 	f.enqueue(s.k)
 }
 
-// sendAgain sends an event again, unless it was acknowledged meanwhile. The
-// socket owes nothing.
-func (f *feed) sendAgain(s *sub, e *entry) {
-	o, id := s.owing, s.group.key.id
+// redeliver resends an event unless it was acknowledged meanwhile. The socket
+// must be drained.
+func (f *feed) redeliver(s *sub, e *entry) {
+	o, id := s.acks, s.group.key.id
 	attempt := o.again.attempt
 	o.again = overdue{}
 	if o.window.find(e.key, e.number) == 0 {
@@ -178,9 +177,9 @@ func (f *feed) sendAgain(s *sub, e *entry) {
 		f.freed(s.k, o.window.ack(e.key, e.number))
 		return
 	}
-	f.say(s.k, s.k.author().AppendRedelivered(f.text[:0], f.head(s.k), e.id, attempt, id))
+	f.sendText(s.k, s.k.author().AppendRedelivered(f.text[:0], f.head(s.k), e.id, attempt, id))
 	d := aepws.Delivery{
-		Mode: aepws.Effective(e.mode, s.group.key.wish), Sequence: e.number, ID: e.id,
+		Mode: aepws.Effective(e.mode, s.group.key.requested), Sequence: e.number, ID: e.id,
 		SubscriptionID: id, Attempt: attempt,
 	}
 	s.peer.Send(aepws.AppendDeliveryFrame(make([]byte, 0, len(e.text)+len(e.id)+len(id)+frameBytes), e.text, &d))
@@ -188,34 +187,34 @@ func (f *feed) sendAgain(s *sub, e *entry) {
 	f.h.counts.delivered.Add(1)
 }
 
-// letterCause is why an event was given up; client is the subscriber's error, as
-// sent, if it gave one.
+// letterCause is the reason for a dead letter. client is the subscriber's error
+// as sent, if any.
 type letterCause struct {
 	why    aepws.Error
 	client []byte
 }
 
-// deadLetter makes a dead letter of an event that a subscription has rejected or
-// not acknowledged. One whose event has left the log, or for which the relay has
-// no time, is only counted.
+// deadLetter creates the dead letter for a rejected or unacknowledged event. It
+// only counts the letter if the event cannot be read, or if the subscription is
+// already reading for another letter.
 func (f *feed) deadLetter(s *sub, o overdue, why letterCause) {
 	if e := f.h.tail.at(o.number); e != nil {
 		f.writeLetter(s, e, o, why)
 		return
 	}
-	if s.owing.letter {
-		f.h.counts.unmade.Add(1)
+	if s.acks.letter {
+		f.h.counts.lettersSkipped.Add(1)
 		return
 	}
-	s.owing.letter = true
+	s.acks.letter = true
 	f.read(read{
 		wanted: func() bool { return true },
 		work: func() func() {
 			page, err := f.h.page(o.number-1, 1)
 			return func() {
-				s.owing.letter = false
+				s.acks.letter = false
 				if err != nil {
-					f.h.counts.unmade.Add(1)
+					f.h.counts.lettersSkipped.Add(1)
 					return
 				}
 				f.writeLetter(s, page[0], o, why)
@@ -224,7 +223,7 @@ func (f *feed) deadLetter(s *sub, o overdue, why letterCause) {
 	})
 }
 
-// writeLetter writes a dead letter and stores it.
+// writeLetter encodes and stores a dead letter.
 func (f *feed) writeLetter(s *sub, e *entry, o overdue, why letterCause) {
 	author, tenant := s.k.author(), s.k.tenant()
 	d := aepws.DeadLetter{
@@ -234,28 +233,28 @@ func (f *feed) writeLetter(s *sub, e *entry, o overdue, why letterCause) {
 		Original: aepws.AppendOriginal(nil, e.text, e.mode),
 	}
 	text := author.AppendDeadLettered(nil, aepws.Head{Now: f.w.Loop().Now(), TenantID: tenant}, &d)
-	f.h.keepLetter(aepwsstore.DeadLetter{
+	f.h.storeLetter(aepwsstore.DeadLetter{
 		Tenant: tenant, ID: letterID(text), Original: e.id, OriginalSeq: e.number,
 		Subscription: d.SubscriptionID, Text: text,
 	})
 }
 
-// letterID returns the id of an event that an author wrote.
+// letterID extracts the id from an event written by an aepws.Author.
 func letterID(text []byte) string {
 	_, rest, _ := bytes.Cut(text, []byte(`"id":"`))
 	id, _, _ := bytes.Cut(rest, []byte(`"`))
 	return string(id)
 }
 
-// maxUnheard bounds what a socket may owe and still be sent a dead letter: they
-// are in no log, so that nobody could read them later.
-const maxUnheard = 256 << 10
+// maxLetterBacklog is the most queued bytes with which a socket is still sent
+// dead letters. They are not in the log, so they must be queued or dropped.
+const maxLetterBacklog = 256 << 10
 
-// hearLetter sends a dead letter to those of a tenant that name such (B58).
-func (f *feed) hearLetter(tenant string, frame []byte) {
-	for _, s := range f.named[tenant] {
-		if s.replay != nil || s.peer.QueuedBytes() > maxUnheard {
-			f.h.counts.unheard.Add(1)
+// deliverLetter sends a dead letter to a tenant's subscribers (B58).
+func (f *feed) deliverLetter(tenant string, frame []byte) {
+	for _, s := range f.letterSubs[tenant] {
+		if s.replay != nil || s.peer.QueuedBytes() > maxLetterBacklog {
+			f.h.counts.lettersUndelivered.Add(1)
 			continue
 		}
 		s.peer.Send(frame)

@@ -123,8 +123,8 @@ func TestRejections(t *testing.T) {
 	n.f.reject(n, &codec.RejectRequest{})
 	r.run()
 	named.want("B58", "dead sub_1 e1 1 unauthorized")
-	if made, unmade := r.hub.counts.letters.Load(), r.hub.counts.unmade.Load(); made != 1 || unmade != 1 {
-		t.Errorf("B58: %d dead letters are made and %d counted, want 1 and 1", made, unmade)
+	if made, lettersSkipped := r.hub.counts.letters.Load(), r.hub.counts.lettersSkipped.Load(); made != 1 || lettersSkipped != 1 {
+		t.Errorf("B58: %d dead letters are made and %d counted, want 1 and 1", made, lettersSkipped)
 	}
 	r.passTime(time.Second)
 	n.f.reject(n, &codec.RejectRequest{EventID: []byte("e3")})
@@ -148,13 +148,13 @@ func TestLetterFails(t *testing.T) {
 	n.f.reject(n, &codec.RejectRequest{EventID: []byte("e1")})
 	r.run()
 	named.want("B58")
-	if r.hub.counts.unmade.Load() != 1 {
+	if r.hub.counts.lettersSkipped.Load() != 1 {
 		t.Error("it is not counted")
 	}
 }
 
 // B58: a dead letter does not wait in memory for who does not read.
-func TestUnheardLetters(t *testing.T) {
+func TestUndeliveredLetters(t *testing.T) {
 	r := newFeedRig(t, feedConfig{})
 	n, named := r.open().subscribed(reliable), r.open().subscribed(letters)
 	named.only(10)
@@ -164,10 +164,10 @@ func TestUnheardLetters(t *testing.T) {
 		n.f.reject(n, &codec.RejectRequest{EventID: fmt.Appendf(nil, "e%d", i+1)})
 		r.passTime(time.Second)
 	}
-	if owed := named.conn.QueuedBytes(); owed > maxUnheard+60_000 {
+	if owed := named.conn.QueuedBytes(); owed > maxLetterBacklog+60_000 {
 		t.Errorf("%d bytes of dead letters wait", owed)
 	}
-	if heard := 20 - r.hub.counts.unheard.Load(); heard < 5 || heard > 7 {
+	if heard := 20 - r.hub.counts.lettersUndelivered.Load(); heard < 5 || heard > 7 {
 		t.Errorf("%d dead letters were sent", heard)
 	}
 }

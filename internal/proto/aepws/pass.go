@@ -8,27 +8,27 @@ import (
 const (
 	// passEvents bounds how many events one pass looks at.
 	passEvents = 4096
-	// lookTries is how many groups are touched, about, between two looks at the
-	// clock, and lookWrites how many writes of a pass go out.
-	lookTries  = 256
-	lookWrites = 32
+	// A pass checks the clock after trying about triesPerCheck groups, and after
+	// writesPerCheck writes.
+	triesPerCheck  = 256
+	writesPerCheck = 32
 )
 
-// pass is the serving of the events [feed.next, to).
+// pass is the state of delivering the events [feed.next, to).
 type pass struct {
-	to     int64    // 0: none is under way
-	groups []*group // with events
-	gi     int      // that is served
-	built  bool
-	writes int
-	batch  batch // of the group that is served
-	first  int64 // number of its first event
-	page   []*entry
-	asked  bool // a page is being read, or could not be
-	failed bool
+	to      int64    // 0 between passes
+	groups  []*group // groups with matches
+	gi      int      // index of the current group
+	built   bool
+	writes  int
+	batch   batch // for the current group
+	first   int64 // number of its first event
+	page    []*entry
+	reading bool // a page is being read, or could not be
+	failed  bool
 }
 
-// edge returns the number from which on groups have served nobody.
+// edge returns the first number that no pass has matched.
 func (f *feed) edge() int64 {
 	if f.pass.to != 0 {
 		return f.pass.to
@@ -36,8 +36,8 @@ func (f *feed) edge() int64 {
 	return f.next
 }
 
-// runPasses serves what there is until deadline, and tells whether something is
-// left.
+// runPasses delivers new events until deadline, and reports whether work
+// remains.
 func (f *feed) runPasses(deadline time.Time) (more bool) {
 	for {
 		if f.pass.to == 0 {
@@ -63,14 +63,13 @@ func (f *feed) runPasses(deadline time.Time) (more bool) {
 	}
 }
 
-// startPass matches events from next on, until one group has a batch or matching
-// alone has taken up the turn. It returns false when the next event has to be
-// read from the log first.
+// startPass matches events from f.next until a batch is full or the deadline
+// passes. It returns false if the first event must be read from the log.
 func (f *feed) startPass(deadline time.Time) bool {
 	to := min(f.h.tail.next(), f.next+passEvents)
 	n, tried := f.next, 0
 	for full := false; n < to && !full; n++ {
-		e := f.passing(n)
+		e := f.passEntry(n)
 		if e == nil {
 			if n == f.next {
 				f.readPass()
@@ -88,8 +87,8 @@ func (f *feed) startPass(deadline time.Time) bool {
 	return true
 }
 
-// passing returns an event for the pass, nil if it is not in memory.
-func (f *feed) passing(n int64) *entry {
+// passEntry returns event n, or nil if it is not in memory.
+func (f *feed) passEntry(n int64) *entry {
 	if page := f.pass.page; len(page) > 0 {
 		if i := n - page[0].number; i >= 0 && i < int64(len(page)) {
 			return page[i]
@@ -99,7 +98,7 @@ func (f *feed) passing(n int64) *entry {
 	return f.h.tail.at(n)
 }
 
-// match adds an event to the batches of its groups, and tells whether one of them
+// match adds an event to the batches of its groups, and reports whether one of them
 // is full.
 func (f *feed) match(e *entry) (full bool) {
 	if e.stale {
@@ -108,7 +107,7 @@ func (f *feed) match(e *entry) (full bool) {
 	for _, g := range f.index.match(e) {
 		if len(g.members) > 0 {
 			if len(g.events) == 0 {
-				g.matchedAt, g.firmAt = g.matched, g.firm
+				g.matchedAt, g.reliableAt = g.matched, g.reliable
 				f.pass.groups = append(f.pass.groups, g)
 			}
 			g.events = append(g.events, e)
@@ -116,14 +115,14 @@ func (f *feed) match(e *entry) (full bool) {
 			full = full || len(g.events) == f.bounds.frames || g.bytes >= batchBytes
 		}
 		g.matched++
-		if g.isFirm(e) {
-			g.firm++
+		if g.isReliable(e) {
+			g.reliable++
 		}
 	}
 	return full
 }
 
-// serveGroup gives the members the group's batch, and tells whether all have it.
+// serveGroup gives the members the group's batch, and reports whether all have it.
 func (f *feed) serveGroup(g *group, deadline time.Time) (over bool) {
 	p := &f.pass
 	if !p.built {
@@ -152,13 +151,13 @@ func (f *feed) serveGroup(g *group, deadline time.Time) (over bool) {
 // buildPass makes the frames of a group's events.
 func (f *feed) buildPass(g *group) {
 	b, now := &f.pass.batch, f.w.Loop().Now()
-	firm := int32(0)
+	reliable := int32(0)
 	for ord, e := range g.events {
 		if !e.expired(now) { // B61
-			b.add(e, g.key.wish, int32(ord), firm)
+			b.add(e, g.key.requested, int32(ord), reliable)
 		}
-		if g.isFirm(e) {
-			firm++
+		if g.isReliable(e) {
+			reliable++
 		}
 	}
 	b.build(g.key.id, 0)
@@ -167,8 +166,8 @@ func (f *feed) buildPass(g *group) {
 	}
 }
 
-// deliver gives one member the batch. Who does not get all of it falls behind and
-// reads the rest by itself.
+// deliver sends the batch to one member, which falls behind unless it accepts
+// all of it.
 func (f *feed) deliver(g *group, m *member) (delivered int) {
 	b := &f.pass.batch
 	first, end := 0, 0
@@ -180,7 +179,7 @@ func (f *feed) deliver(g *group, m *member) (delivered int) {
 	}
 	switch {
 	case m.alone || first == len(b.frames):
-	case b.firm == 0 && first == 0: // most often
+	case b.reliable == 0 && first == 0: // the common case
 		end = m.peer.SendFrames(b.joined, b.frames)
 		if end > 0 && m.peer.Owes() {
 			b.lent = true
@@ -196,8 +195,8 @@ func (f *feed) deliver(g *group, m *member) (delivered int) {
 	return end - first
 }
 
-// lost tells the loop's subscriptions that events have left the log before a
-// pass came to them: all that were waiting for one of these end.
+// lost ends the subscriptions waiting for events that were evicted before a
+// pass reached them.
 func (f *feed) lost(evicted int64) {
 	for _, g := range f.groups {
 		for i := len(g.members) - 1; i >= 0; i-- {

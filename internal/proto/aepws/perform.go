@@ -11,11 +11,11 @@ import (
 
 var pingFrame = wsframe.AppendPing(nil, nil)
 
-// step steps the session and does what follows.
+// step feeds an input to the state machine and performs the resulting actions.
 func (k *socket) step(in *input) {
 	l := k.l
 	do := l.actions
-	l.actions = nil // a step inside this one gets memory of its own
+	l.actions = nil // a nested step allocates its own slice
 	k.machine, do = k.machine.step(in, l.now(), do[:0])
 	for i := range do {
 		k.perform(&do[i])
@@ -24,28 +24,27 @@ func (k *socket) step(in *input) {
 	l.actions = do[:0]
 }
 
-// perform does one action of a step.
 func (k *socket) perform(a *action) {
 	l := k.l
 	switch a.kind {
 	case actSendReady:
-		k.say(l.author.AppendReady(l.buf[:0], k.head(), k.capabilities()))
+		k.sendText(l.author.AppendReady(l.buf[:0], k.head(), k.capabilities()))
 	case actSendClosed:
-		k.say(l.author.AppendClosed(l.buf[:0], k.head(), a.reason))
+		k.sendText(l.author.AppendClosed(l.buf[:0], k.head(), a.reason))
 	case actSendError:
 		if a.code != aepws.SessionTimeout {
 			k.logRefusedSession(a.reason)
 		}
 		x := aepws.Error{Code: a.code, Message: a.reason}
-		k.say(l.author.AppendError(l.buf[:0], k.head(), x))
+		k.sendText(l.author.AppendError(l.buf[:0], k.head(), x))
 	case actSendRejected:
 		k.deny(a.denial)
 	case actSendHeartbeat:
-		k.say(l.author.AppendHeartbeat(l.buf[:0], k.head()))
+		k.sendText(l.author.AppendHeartbeat(l.buf[:0], k.head()))
 	case actSendPing:
 		k.conn.Urgent(pingFrame)
 	case actClose:
-		if !k.silent {
+		if !k.closing {
 			k.conn.CloseSocket(int(a.closeCode), "", serve.CloseTimeout)
 		}
 	case actEndSubscriptions:
@@ -56,14 +55,14 @@ func (k *socket) perform(a *action) {
 		k.s.holders.close(sessionKey{a.tenant, a.session}, k)
 	case actSetTimer:
 		k.conn.SetTimer(a.at - l.now())
-	case actStopTimer: // a tick that comes all the same does no harm
+	case actStopTimer: // a spurious tick is harmless
 	case actRecord:
 		k.record(a)
 	}
 }
 
-// record counts what a session did, and tells it to the log: how it ended, and
-// faults so that they are seen (B42).
+// record counts and logs a change in the session. Only internal faults are
+// logged above debug level (B42).
 func (k *socket) record(a *action) {
 	k.s.counts.records[a.what].Add(1)
 	level := slog.LevelDebug
@@ -77,17 +76,17 @@ func (k *socket) record(a *action) {
 	log.Log(ctx, level, "aepws session", "what", a.what.String(), "session", k.machine.name(), "remote", k.conn.RemoteAddr(), "code", a.closeCode)
 }
 
-// head is the head of an event of the relay: an answer while a message is in
-// hand.
+// head returns the header for an outgoing event, which replies to the current
+// message if there is one.
 func (k *socket) head() aepws.Head {
 	now := k.l.w.Loop().Now()
-	if k.l.inHand {
+	if k.l.inMessage {
 		return k.l.envelope.Answer(k.machine.name(), now)
 	}
 	return aepws.Head{Now: now, SessionID: k.machine.name()}
 }
 
-// capabilities are those of B35.
+// capabilities returns what the relay declares to this session (B35).
 func (k *socket) capabilities() *aepws.Capabilities {
 	cfg := &k.s.cfg
 	return &aepws.Capabilities{
@@ -99,30 +98,29 @@ func (k *socket) capabilities() *aepws.Capabilities {
 	}
 }
 
-// say sends an event whose text lies in the loop's scratch. Where the connection
-// closes by itself, it is kept for the last frame.
-func (k *socket) say(text []byte) {
+// sendText sends an event that was built in l.buf. If the transport is already
+// closing, the frame is kept for OnFault to return.
+func (k *socket) sendText(text []byte) {
 	k.l.buf = text[:0]
-	if cap(text) > maxOwed {
+	if cap(text) > maxReplyBacklog {
 		k.l.buf = nil
 	}
-	if k.silent {
-		k.l.said = wsframe.AppendText(k.l.said, text)
+	if k.closing {
+		k.l.finalFrames = wsframe.AppendText(k.l.finalFrames, text)
 		return
 	}
 	k.conn.Send(textFrame(text))
 }
 
-// reject answers the message in hand with an error.
+// reject answers the current message with event.rejected.
 func (k *socket) reject(x aepws.Error) {
 	k.s.counts.rejected.Add(1)
 	k.logRefusedEvent(x.Message)
 	h := k.head()
-	k.say(k.l.author.AppendRejected(k.l.buf[:0], h, h.CausationID, x, nil))
+	k.sendText(k.l.author.AppendRejected(k.l.buf[:0], h, h.CausationID, x, nil))
 }
 
-// because is the message in hand, as the feed answers it.
-func (k *socket) because() cause {
+func (k *socket) currentCause() cause {
 	h := k.head()
 	return cause{id: h.CausationID, correlation: h.CorrelationID}
 }
@@ -130,10 +128,10 @@ func (k *socket) because() cause {
 func (k *socket) subscribe() {
 	l, req := k.l, new(aepws.FilterRequest)
 	if fault := l.scanner.ReadFilter(&l.envelope, k.machine.tenant, l.w.Loop().Now(), req); fault != nil {
-		k.say(l.author.AppendSubscriptionRejected(l.buf[:0], k.head(), req.Raw, fault.Answer()))
+		k.sendText(l.author.AppendSubscriptionRejected(l.buf[:0], k.head(), req.Raw, fault.Answer()))
 		return
 	}
-	l.feed.subscribe(k, req, k.because())
+	l.feed.subscribe(k, req, k.currentCause())
 }
 
 func (k *socket) cancel() {
@@ -142,7 +140,7 @@ func (k *socket) cancel() {
 		k.reject(fault.Answer())
 		return
 	}
-	k.l.feed.cancel(k, string(id), k.because())
+	k.l.feed.cancel(k, string(id), k.currentCause())
 }
 
 func (k *socket) acknowledge() {
@@ -154,8 +152,8 @@ func (k *socket) acknowledge() {
 	k.l.feed.acknowledge(k, &r)
 }
 
-// register takes the session in the directory, and tells the connection that
-// had it, on its own loop (B32, B44).
+// register claims the session in the directory and notifies the previous holder
+// on that holder's loop (B32, B44).
 func (k *socket) register(a *action) {
 	id := a.session
 	if id == "" {
@@ -164,7 +162,7 @@ func (k *socket) register(a *action) {
 	old, verdict := k.s.holders.open(sessionKey{a.tenant, id}, a.credential, k)
 	if verdict == verdictReplaced && old != k {
 		if to := old.l.w.Loop(); to.Post(old.replaced) != nil {
-			to.Later(old.replaced) // its mailbox is full: behind what is there
+			to.Later(old.replaced) // the mailbox is full; queue behind it
 		}
 	}
 	k.step(&input{kind: inRegistered, verdict: verdict, session: id})

@@ -10,37 +10,37 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
-// maxBusyBytes bounds the events of all sockets that the log had no room for;
-// what comes then is rejected as retryable.
+// maxBusyBytes limits the events, over all sockets, that wait for room in the
+// log's queue. Further ones are rejected as retryable.
 const maxBusyBytes = 64 << 20
 
-// publication is one event on its way into the log. The loop owns it, but for
-// result and err, which are the log's until answered is set.
+// publication is an event being appended to the log. The loop owns it, except
+// that the log owns result and err until answered is set.
 type publication struct {
 	// Immutable after construction.
 	k           *socket
 	event       aepwsstore.Event
-	correlation []byte // of the answer; nil: none
+	correlation []byte // correlation_id for the reply, or nil
 	bytes       int64
 
 	result aepwsstore.Result
 	err    error
 
-	offered    bool // the log had no room when it was offered
-	overflowed bool // nor was there room to wait
+	queueFull  bool // the last offer found the log's queue full
+	overflowed bool // it could not wait for room either
 
 	// Atomic.
 	answered atomic.Bool
 }
 
-// answers are the publications of one loop that the log has answered. Any
-// goroutine; the log's calls do, and they ring the loop once for many.
+// answers collects a loop's completed publications, so that the log's callbacks
+// wake the loop once for many. Safe for concurrent use.
 type answers struct {
 	mu   sync.Mutex
 	list []*publication // guarded by mu
 }
 
-// put adds p and tells whether the loop has to be rung.
+// put adds p and reports whether the loop must be woken.
 func (a *answers) put(p *publication) (first bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -48,8 +48,7 @@ func (a *answers) put(p *publication) (first bool) {
 	return len(a.list) == 1
 }
 
-// take returns what is there, and leaves empty, which is of length 0, in its
-// place.
+// take swaps the list for empty, which must have length 0.
 func (a *answers) take(empty []*publication) []*publication {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -58,7 +57,7 @@ func (a *answers) take(empty []*publication) []*publication {
 	return list
 }
 
-// publish hands the event in hand to the log (B46, B55).
+// publish appends an admitted event to the log (B46, B55).
 func (k *socket) publish(e *aepws.Envelope) {
 	if k.s.sealed.Load() {
 		k.reject(aepws.Error{Code: aepws.InternalError, Message: "the relay is going down"})
@@ -83,9 +82,9 @@ func (k *socket) publish(e *aepws.Envelope) {
 	k.l.offer(p)
 }
 
-// offer hands a publication to the log. One that it has no room for makes its
-// socket's input wait, so that it stays ahead of what follows it.
-func (l *lane) offer(p *publication) {
+// offer submits a publication to the log. If the queue is full, the socket's
+// input is held so that later events cannot overtake it.
+func (l *loopState) offer(p *publication) {
 	p.answered.Store(false)
 	l.s.parts.Events.Append(p.event, func(result aepwsstore.Result, err error) {
 		p.result, p.err = result, err
@@ -95,16 +94,16 @@ func (l *lane) offer(p *publication) {
 		}
 	})
 	if p.answered.Load() && errors.Is(p.err, aepwsstore.ErrBusy) {
-		p.offered = true
+		p.queueFull = true
 		p.k.busy++
 	}
 }
 
-// settle takes the log's answer to a publication.
-func (l *lane) settle(p *publication) {
+// settle queues a completed publication for a reply or a retry.
+func (l *loopState) settle(p *publication) {
 	k := p.k
-	if p.offered {
-		p.offered = false
+	if p.queueFull {
+		p.queueFull = false
 		if l.s.busy.Add(p.bytes) <= maxBusyBytes && !l.s.sealed.Load() {
 			l.busy = append(l.busy, p)
 			l.retryLater()
@@ -126,24 +125,24 @@ func (l *lane) settle(p *publication) {
 	k.answers = append(k.answers, p)
 }
 
-func (l *lane) retryLater() {
+func (l *loopState) retryLater() {
 	if !l.retry.Scheduled() {
 		l.w.Loop().Schedule(&l.retry, l.w.Loop().Now().Add(busyRetry))
 	}
 }
 
-// offerBusy offers the log again what it had no room for, until it has none once
-// more.
-func (l *lane) offerBusy() {
+// offerBusy retries the waiting publications until the log's queue is full
+// again.
+func (l *loopState) offerBusy() {
 	list := l.busy
 	l.busy = nil
 	for i, p := range list {
 		l.s.busy.Add(-p.bytes)
 		p.k.busy--
 		l.offer(p)
-		if p.offered { // a socket has one of these at most, so their order is free
+		if p.queueFull { // at most one per socket, so their order does not matter
 			l.busy = append(l.busy, list[i+1:]...)
-			if len(l.busy) > 0 { // p may be refused, and be nobody's reason to try again
+			if len(l.busy) > 0 { // settle may reject p without scheduling a retry
 				l.retryLater()
 			}
 			return
@@ -152,15 +151,15 @@ func (l *lane) offerBusy() {
 	}
 }
 
-// wakeIfRoom lets a socket go on that nothing of its own keeps any more.
+// wakeIfRoom resumes a held socket once it is down to half its limits.
 func (k *socket) wakeIfRoom() {
 	if !k.gone && k.holding && k.pending <= maxAppends/2 && k.pendingBytes <= maxAppendBytes/2 && !k.overfull() {
 		k.wake()
 	}
 }
 
-// sendAnswers tells a publisher what became of its events, in one write where
-// its socket takes it (B55, B56).
+// sendAnswers sends a publisher its results, in one write if possible (B55,
+// B56).
 func (k *socket) sendAnswers() {
 	list := k.answers
 	k.answers = nil
@@ -171,7 +170,7 @@ func (k *socket) sendAnswers() {
 		return
 	}
 	if k.leaving && k.pending == 0 {
-		k.sayLastWord()
+		k.finishLeaving()
 		return
 	}
 	if k.owes() {
@@ -182,7 +181,7 @@ func (k *socket) sendAnswers() {
 
 func (k *socket) owes() bool { return k.conn.QueuedBytes() > 0 }
 
-// writeAnswers sends the answers as frames that lie in one piece of memory.
+// writeAnswers encodes the replies into one buffer and sends them.
 func (k *socket) writeAnswers(list []*publication) {
 	var batch []byte
 	ends := make([]int, 0, len(list))
@@ -208,8 +207,8 @@ func (k *socket) writeAnswers(list []*publication) {
 	}
 }
 
-// answer returns the text that answers a publication, empty for none: an event
-// that asked for best_effort is acknowledged to nobody.
+// answer returns the reply to a publication. It is empty for a stored
+// best_effort event.
 func (k *socket) answer(p *publication) []byte {
 	l := k.l
 	h := aepws.Head{

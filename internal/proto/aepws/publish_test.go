@@ -267,7 +267,7 @@ func TestBusyBehindRefused(t *testing.T) {
 func TestManyAnswers(t *testing.T) {
 	r := newRig(t, rigConfig{settings: unhurried, gated: true})
 	var ws []*wire
-	for i := range 8 * lookAnswers {
+	for i := range 8 * answersPerCheck {
 		w := r.open(fmt.Sprint("s", i))
 		w.tell(event(fmt.Sprint("e", i)))
 		ws = append(ws, w)

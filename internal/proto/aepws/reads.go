@@ -20,7 +20,6 @@ func (f *feed) readFor(s *sub) {
 	})
 }
 
-// gotPage takes the page that a subscription waited for.
 func (f *feed) gotPage(s *sub, page []*entry, err error) {
 	if s.ended {
 		return
@@ -41,21 +40,20 @@ func (f *feed) gotPage(s *sub, page []*entry, err error) {
 	f.enqueue(s.k)
 }
 
-// read is something to be read from the log: off the loop, with a completion on
-// it.
+// read is a log read that runs in a job and completes on the loop.
 type read struct {
-	wanted func() bool // still; loop only
+	wanted func() bool // whether it is still needed; loop only
 	work   func() (completion func())
 }
 
-// read puts a read behind those that wait. There is at most one for each
-// subscription and each connection, and one for the passes.
+// read queues r. There is at most one read per subscription, one per connection
+// and one for the pass.
 func (f *feed) read(r read) {
 	f.waiting = append(f.waiting, r)
 	f.pump()
 }
 
-// pump starts reads.
+// pump starts queued reads, up to maxReads.
 func (f *feed) pump() {
 	for f.reads < maxReads && len(f.waiting) > 0 {
 		r := f.waiting[0]
@@ -85,14 +83,14 @@ func (f *feed) pump() {
 	}
 }
 
-// readPass reads what the next pass begins with: the loop was so late that the
-// tail does not hold it any more.
+// readPass reads the next pass's events from the log, when the loop is so late
+// that they have left the tail.
 func (f *feed) readPass() {
 	p := &f.pass
-	if p.asked {
+	if p.reading {
 		return
 	}
-	p.asked = true
+	p.reading = true
 	after := f.next - 1
 	f.read(read{
 		wanted: func() bool { return true },
@@ -105,12 +103,12 @@ func (f *feed) readPass() {
 
 func (f *feed) gotPass(page []*entry, err error) {
 	p := &f.pass
-	p.asked = false
+	p.reading = false
 	switch {
 	case errors.Is(err, aepwsstore.ErrEvicted):
 		f.lost(f.h.evicted())
-	case err != nil: // it is tried again
-		p.asked, p.failed = true, true
+	case err != nil: // retry later
+		p.reading, p.failed = true, true
 		f.w.Loop().Schedule(&f.retry, f.w.Loop().Now().Add(readRetry))
 		return
 	default:

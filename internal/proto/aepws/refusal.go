@@ -43,7 +43,7 @@ func (s *Surface) storeFaultText(p *publication) string {
 	return "the event could not be stored, try again"
 }
 
-// logRefusedEvent logs that the message in hand is rejected.
+// logRefusedEvent logs the rejection of the current message.
 func (k *socket) logRefusedEvent(reason string) {
 	now, e := k.l.now(), &k.l.envelope
 	if now < k.nextLogAt {

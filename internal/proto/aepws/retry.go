@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	// dueTick is the resolution of due moments, the same as that of the wheel
-	// that they are scheduled on. 32 bits of it last 6.8 years.
+	// dueTick is the resolution of deadlines, equal to the timing wheel's. A
+	// 32-bit count of ticks lasts 6.8 years.
 	dueTick = 50 * time.Millisecond
-	// maxAttempts bounds what a window remembers of its attempts.
+	// maxAttempts is the most attempts that a window can track.
 	maxAttempts = 10
-	// maxUnackedLimit is what 16 bits can number.
+	// maxUnackedLimit keeps slot numbers within 16 bits.
 	maxUnackedLimit = 65_535
 	// maxRetryWait bounds the ack timeout and the back-off.
 	maxRetryWait = 24 * time.Hour
-	// letterEvery is the time between two dead letters of a subscription (B58).
+	// letterEvery is the minimum time between a subscription's dead letters (B58).
 	letterEvery = time.Second
 )
 
@@ -31,19 +31,17 @@ type retryPolicy struct {
 	unacked    int           // for a session: 1 to 65,535
 }
 
-// retryPlan is a policy that was found good, worked out. Immutable; any
-// goroutine.
+// retryPlan is a validated policy with precomputed delays. Immutable.
 type retryPlan struct {
 	attempts int
 	unacked  int
-	// delays[n] is the ticks from the n-th sending of an event to what follows
-	// it without an acknowledgement: ack timeout and back-off, or after the
-	// last the ack timeout alone. delays[0] is not used.
+	// delays[n] is how many ticks after attempt n an event is overdue: the ack
+	// timeout plus, unless n is the last attempt, the back-off. delays[0] is
+	// unused.
 	delays [maxAttempts + 1]uint32
 }
 
-// newRetryPlan works a policy out. Its error names the value that is out of
-// range.
+// newRetryPlan validates p. Its error names the value that is out of range.
 func newRetryPlan(p retryPolicy) (*retryPlan, error) {
 	switch {
 	case p.ackTimeout <= 0 || p.ackTimeout > maxRetryWait:
@@ -52,7 +50,7 @@ func newRetryPlan(p retryPolicy) (*retryPlan, error) {
 		return nil, fmt.Errorf("backoff %v is not between 0 and %v", p.backoff, maxRetryWait)
 	case p.maxBackoff < 0 || p.maxBackoff > maxRetryWait:
 		return nil, fmt.Errorf("largest backoff %v is not between 0 and %v", p.maxBackoff, maxRetryWait)
-	case !(p.multiplier >= 1 && p.multiplier <= 1000): // not a number is refused too
+	case !(p.multiplier >= 1 && p.multiplier <= 1000): // also rejects NaN
 		return nil, fmt.Errorf("backoff multiplier %v is not between 1 and 1000", p.multiplier)
 	case p.attempts < 1 || p.attempts > maxAttempts:
 		return nil, fmt.Errorf("%d attempts are not between 1 and %d", p.attempts, maxAttempts)
@@ -70,5 +68,5 @@ func newRetryPlan(p retryPolicy) (*retryPlan, error) {
 	return plan, nil
 }
 
-// ticksUp returns the ticks that cover d.
+// ticksUp converts d to ticks, rounding up.
 func ticksUp(d time.Duration) uint32 { return uint32((d + dueTick - 1) / dueTick) }

@@ -99,7 +99,7 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 		r.workers = append(r.workers, serve.NewWorker(shared, l.Loop, fanout.NewSet(l.Loop, events, buffers, fanout.Limits{})))
 	}
 	r.surface.Attach(r.workers, nil)
-	for _, l := range r.surface.lanes {
+	for _, l := range r.surface.loops {
 		f := &feedDouble{}
 		l.feed = f
 		r.feeds = append(r.feeds, f)
@@ -200,7 +200,7 @@ func (r *rig) answered() {
 // not run meanwhile.
 func (r *rig) arrived(n int) {
 	r.t.Helper()
-	a := &r.surface.lanes[0].answers
+	a := &r.surface.loops[0].answers
 	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) { // pacing
 		a.mu.Lock()
 		have := len(a.list)
@@ -241,10 +241,10 @@ func (r *rig) kept() (texts []string) {
 // feedDouble notes what a loop's feed is told, as "subscribe s1" and so on.
 type feedDouble struct {
 	log  []string
-	hook func(call string, k outlet)
+	hook func(call string, k subscriber)
 }
 
-func (f *feedDouble) note(k outlet, format string, args ...any) {
+func (f *feedDouble) note(k subscriber, format string, args ...any) {
 	call := fmt.Sprintf(format, args...) + " " + k.session()
 	f.log = append(f.log, call)
 	if f.hook != nil {
@@ -252,22 +252,24 @@ func (f *feedDouble) note(k outlet, format string, args ...any) {
 	}
 }
 
-func (f *feedDouble) subscribe(k outlet, req *codec.FilterRequest, why cause) {
+func (f *feedDouble) subscribe(k subscriber, req *codec.FilterRequest, why cause) {
 	f.note(k, "subscribe %s because %s %s", req.Filter.Canonical(), why.id, why.correlation)
 }
 
-func (f *feedDouble) cancel(k outlet, id string, why cause) {
+func (f *feedDouble) cancel(k subscriber, id string, why cause) {
 	f.note(k, "cancel %s because %s %s", id, why.id, why.correlation)
 }
 
-func (f *feedDouble) acknowledge(k outlet, ack *codec.AckRequest) {
+func (f *feedDouble) acknowledge(k subscriber, ack *codec.AckRequest) {
 	f.note(k, "acknowledge %s", ack.EventID)
 }
 
-func (f *feedDouble) reject(k outlet, rej *codec.RejectRequest) { f.note(k, "reject %s", rej.EventID) }
-func (f *feedDouble) closed(k outlet)                           { f.note(k, "closed") }
+func (f *feedDouble) reject(k subscriber, rej *codec.RejectRequest) {
+	f.note(k, "reject %s", rej.EventID)
+}
+func (f *feedDouble) closed(k subscriber) { f.note(k, "closed") }
 
-func (f *feedDouble) drained(k outlet) {
+func (f *feedDouble) drained(k subscriber) {
 	if f.hook != nil {
 		f.hook("drained", k)
 	}

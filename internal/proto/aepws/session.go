@@ -6,7 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// sessionState is the state of a connection as section 6 has it.
+// sessionState is a state of the contract's section 6.
 type sessionState uint8
 
 const (
@@ -19,7 +19,7 @@ const (
 
 var stateNames = [...]string{"CREATED", "OPENED", "READY", "CLOSED", "ERROR"}
 
-// String returns the state as it stands in details.state (B33).
+// String returns the name used in details.state (B33).
 func (s sessionState) String() string {
 	if int(s) >= len(stateNames) {
 		return "unknown"
@@ -29,14 +29,14 @@ func (s sessionState) String() string {
 
 func (s sessionState) terminal() bool { return s == stateClosed || s == stateError }
 
-// Bounds of an interval that a client wishes (B36).
+// Limits on the interval that a client requests (B36).
 const (
 	minHeartbeat = time.Second
 	maxHeartbeat = 300 * time.Second
 )
 
-// pongPatience is how many intervals may pass without a Pong (B37).
-const pongPatience = 3
+// pongIntervals is how many intervals may pass without a Pong (B37).
+const pongIntervals = 3
 
 // sessionSettings is what all sessions of a relay have in common. Immutable.
 type sessionSettings struct {
@@ -46,30 +46,29 @@ type sessionSettings struct {
 	openTimeout   time.Duration // B40
 }
 
-// session is one connection, from its TCP start to its end: all that section 6
-// knows of it. It is a value: step returns the one that follows. The zero value
-// with settings set is CREATED. Owned by the loop.
+// session is the state machine that opens, times and closes an aepws session
+// (section 6). The zero value with settings set is CREATED. Owned by the loop.
 type session struct {
 	settings *sessionSettings
 
-	state      sessionState
-	authorized bool // a credential was shown, or none is needed
-	naming     bool // actRegister is out; the state is still OPENED
-	named      bool // was READY once: id is the session's
+	state       sessionState
+	authorized  bool // a valid credential was presented, or none is needed
+	registering bool // waiting for inRegistered; the state is still OPENED
+	named       bool // has reached READY, so id is final
 
-	id         string // of the session, or the one to be registered
+	id         string // registered, or being registered
 	query      string // session_id of the handshake (B6)
 	tenant     string
 	credential credential
 	heartbeat  time.Duration // in force (B36); 0 is none
 
-	now    time.Duration // of the last input (M5)
+	now    time.Duration // time of the last input (AEPWS-5)
 	openBy time.Duration // OPENED: B40
 	beatAt time.Duration // READY: next Ping and heartbeat
 	pongBy time.Duration // READY: B37
 }
 
-// name returns the session_id of what the relay writes, empty for null.
+// name returns the session_id for outgoing events; empty means null.
 func (s *session) name() string {
 	if !s.named {
 		return ""
@@ -77,9 +76,9 @@ func (s *session) name() string {
 	return s.id
 }
 
-// step returns the session after an input, and appends what is to be done, in
-// order, to do. now is the time since any fixed moment, the same for all calls;
-// it should not run backwards. Pure; in is borrowed until return.
+// step returns the next state and appends the actions to perform to do. now is
+// monotonic time since any fixed moment. step has no side effects; in is
+// borrowed until return.
 func (s session) step(in *input, now time.Duration, do []action) (session, []action) {
 	s.now = max(s.now, now)
 	switch s.state {
@@ -91,7 +90,7 @@ func (s session) step(in *input, now time.Duration, do []action) (session, []act
 	return s, do
 }
 
-// stepCreated waits for the 101. What fails before is no session yet.
+// stepCreated waits for the 101. An earlier failure has no session to end.
 func (s *session) stepCreated(in *input, do []action) []action {
 	switch in.kind {
 	case inUpgraded:
@@ -129,7 +128,7 @@ func (s *session) stepLive(in *input, do []action) []action {
 		return fault(do, aepws.Unauthorized, "the token was revoked", closeUnauthorized)
 	case inShutdown:
 		do = s.leave(stateClosed, recordShutdown, do)
-		return farewell(do, reasonPeerDisconnected, closeGoingAway)
+		return closeSession(do, reasonPeerDisconnected, closeGoingAway)
 	case inInternalFault:
 		return s.failed(in.message, do)
 	}

@@ -6,30 +6,30 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// leave goes to a terminal state. Whatever is said to the peer comes after
-// (M2, M3).
+// leave enters a terminal state. Callers append their messages to the peer
+// afterwards (AEPWS-2, AEPWS-3).
 func (s *session) leave(to sessionState, what record, do []action) []action {
 	if s.state == stateReady {
 		do = append(do, action{kind: actEndSubscriptions})
 	}
-	if (s.state == stateReady && what != recordReplaced) || s.naming {
+	if (s.state == stateReady && what != recordReplaced) || s.registering {
 		do = append(do, action{kind: actUnregister, session: s.id, tenant: s.tenant})
 	}
 	if s.state == stateOpened || s.heartbeat > 0 {
 		do = append(do, action{kind: actStopTimer})
 	}
-	s.state, s.naming = to, false
+	s.state, s.registering = to, false
 	return append(do, action{kind: actRecord, what: what})
 }
 
-// farewell says session.closed and closes (B43).
-func farewell(do []action, reason string, code uint16) []action {
+// closeSession sends session.closed and closes the connection (B43).
+func closeSession(do []action, reason string, code uint16) []action {
 	return append(do,
 		action{kind: actSendClosed, reason: reason},
 		action{kind: actClose, closeCode: code})
 }
 
-// fault says session.error and closes (B43).
+// fault sends session.error and closes the connection (B43).
 func fault(do []action, code aepws.Code, message string, closeCode uint16) []action {
 	return append(do,
 		action{kind: actSendError, code: code, reason: message},
@@ -46,18 +46,18 @@ func (s *session) failed(message string, do []action) []action {
 	return fault(do, aepws.InternalError, cmp.Or(message, "the relay failed; try again"), closeInternal)
 }
 
-// replaced gives way to the connection that has the session now (B44). A
-// connection without a name holds nothing that could be taken.
+// replaced ends a session that another connection took over (B44). Only a READY
+// session can be taken over.
 func (s *session) replaced(do []action) []action {
 	if s.state != stateReady {
 		return do
 	}
 	do = s.leave(stateClosed, recordReplaced, do)
-	return farewell(do, reasonReplaced, closeNormal)
+	return closeSession(do, reasonReplaced, closeNormal)
 }
 
-// faultEnd is how a message fault ends: with an event or, where the message is
-// empty, without (B13, B14, B16).
+// faultEnd has each fault's error message and close code. An empty message
+// means that no session.error is sent (B13, B14, B16).
 var faultEnd = [faultCount]struct {
 	message string
 	code    uint16
@@ -83,7 +83,7 @@ func (s *session) faulted(f messageFault, message string, do []action) []action 
 	return fault(do, aepws.ProtocolError, cmp.Or(message, end.message), end.code)
 }
 
-// peerClosed takes a close frame and answers it (B42).
+// peerClosed answers a close frame (B42).
 func (s *session) peerClosed(code uint16, do []action) []action {
 	answer := code
 	switch {
@@ -108,9 +108,8 @@ func (s *session) peerClosed(code uint16, do []action) []action {
 	return append(do, action{kind: actClose, closeCode: answer})
 }
 
-// mayBeSent tells if a close frame may carry the code: RFC 6455, 7.4.2, and B42,
-// which takes 1004 for a number like others; the reader of frames refuses that one
-// before (RFC 6455 reserves it).
+// mayBeSent reports whether a close frame may carry the code (RFC 6455, 7.4.2).
+// B42 allows the reserved code 1004, but the frame reader refuses it earlier.
 func mayBeSent(code uint16) bool {
 	switch code {
 	case 1005, 1006, 1015:

@@ -6,8 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// upgraded opens the connection, and the session too if the handshake had all
-// that it takes (B6, B7).
+// upgraded enters OPENED, and registers the session at once if the handshake
+// named and authorized it (B6, B7).
 func (s *session) upgraded(in *input, do []action) []action {
 	s.state = stateOpened
 	s.query, s.tenant = in.session, in.tenant
@@ -17,15 +17,14 @@ func (s *session) upgraded(in *input, do []action) []action {
 	if s.settings.tokenRequired && in.proof == proofWrong {
 		return s.unauthorized(do)
 	}
-	s.show(in)
+	s.authorize(in)
 	if s.authorized && s.query != "" {
 		return s.register(s.query, do)
 	}
 	return do
 }
 
-// show takes a credential into account.
-func (s *session) show(in *input) {
+func (s *session) authorize(in *input) {
 	switch {
 	case !s.settings.tokenRequired:
 		s.authorized = true
@@ -34,7 +33,7 @@ func (s *session) show(in *input) {
 	}
 }
 
-// open takes session.opened (B31, B32, B34).
+// open handles session.opened (B31, B32, B34).
 func (s *session) open(in *input, do []action) []action {
 	switch {
 	case in.wrongVersion:
@@ -42,18 +41,18 @@ func (s *session) open(in *input, do []action) []action {
 		return fault(do, aepws.UnsupportedVersion, "the version of this session is 0.1", closeProtocol)
 	case s.settings.tokenRequired && (in.proof == proofWrong || in.proof == proofNone && !s.authorized):
 		return s.unauthorized(do)
-	case s.naming:
+	case s.registering:
 		return append(do, action{kind: actSendRejected, denial: denyNotReady})
 	case s.state == stateReady && in.session != "" && in.session != s.id:
 		return append(do, action{kind: actSendRejected, denial: denyOtherID})
 	case s.state == stateReady:
 		return append(do, action{kind: actSendReady})
 	}
-	s.show(in)
+	s.authorize(in)
 	if in.tenant != "" {
 		s.tenant = in.tenant
 	}
-	if in.wishes {
+	if in.hasHeartbeat {
 		s.heartbeat = clampHeartbeat(in.heartbeat)
 	}
 	id := in.session
@@ -63,27 +62,28 @@ func (s *session) open(in *input, do []action) []action {
 	return s.register(id, do)
 }
 
-// clampHeartbeat returns the interval that a client gets for its wish (B36).
-func clampHeartbeat(wish time.Duration) time.Duration {
-	if wish == 0 {
+// clampHeartbeat limits a requested interval; 0 turns heartbeats off (B36).
+func clampHeartbeat(requested time.Duration) time.Duration {
+	if requested == 0 {
 		return 0
 	}
-	return min(max(wish, minHeartbeat), maxHeartbeat)
+	return min(max(requested, minHeartbeat), maxHeartbeat)
 }
 
 // register asks for the session; an empty id lets the relay make one (B32).
 func (s *session) register(id string, do []action) []action {
-	s.naming, s.id = true, id
+	s.registering, s.id = true, id
 	return append(do, action{kind: actRegister, session: id, tenant: s.tenant, credential: s.credential})
 }
 
-// registered takes the directory's answer (B44): READY, or the end.
+// registered handles the directory's answer: the session becomes READY or ends
+// (B44).
 func (s *session) registered(in *input, do []action) []action {
-	if !s.naming {
+	if !s.registering {
 		return do
 	}
 	if in.verdict == verdictTaken || in.verdict == verdictFull {
-		s.naming = false // there is nothing to unregister
+		s.registering = false // there is nothing to unregister
 	}
 	switch {
 	case in.verdict == verdictTaken:
@@ -93,9 +93,9 @@ func (s *session) registered(in *input, do []action) []action {
 	case in.session != "":
 		s.id = in.session
 	case s.id == "":
-		return s.failed("", do) // the relay had to make a name
+		return s.failed("", do) // the relay should have generated an id
 	}
-	s.state, s.naming, s.named = stateReady, false, true
+	s.state, s.registering, s.named = stateReady, false, true
 	do = append(do,
 		action{kind: actSendReady},
 		action{kind: actRecord, what: recordOpened})
@@ -104,6 +104,6 @@ func (s *session) registered(in *input, do []action) []action {
 		return append(do, action{kind: actStopTimer})
 	}
 	s.beatAt = s.now + s.heartbeat
-	s.pongBy = s.now + pongPatience*s.heartbeat
+	s.pongBy = s.now + pongIntervals*s.heartbeat
 	return append(do, action{kind: actSetTimer, at: s.beatAt})
 }

@@ -47,7 +47,7 @@ func (w *watcher) step(in *stimulus, now time.Duration) {
 	w.moves(&before, in)
 }
 
-// absorbed: M1.
+// absorbed: AEPWS-1.
 func (w *watcher) absorbed(before *session, in *stimulus) {
 	want := 0
 	if in.kind.message() {
@@ -58,7 +58,7 @@ func (w *watcher) absorbed(before *session, in *stimulus) {
 	}
 }
 
-// timers: M5, B37, B39, B40.
+// timers: AEPWS-5, B37, B39, B40.
 func (w *watcher) timers(before *session, in *stimulus) {
 	was := w.timer
 	for _, a := range w.do {
@@ -91,7 +91,7 @@ func (w *watcher) timers(before *session, in *stimulus) {
 	}
 }
 
-// actions: M2, M3, M4, and what is only done in READY.
+// actions: AEPWS-2, AEPWS-3, AEPWS-4, and what is only done in READY.
 func (w *watcher) actions(before *session, in *stimulus) {
 	for i, a := range w.do {
 		switch a.kind {
@@ -160,7 +160,7 @@ func (w *watcher) moves(before *session, in *stimulus) {
 		w.openedAt = w.now
 	case before.state == stateOpened && w.s.state == stateReady:
 		w.lastPong, w.nextBeat, w.wasReady = w.now, w.now+w.s.heartbeat, true
-		if w.s.id == "" || w.s.naming || w.do[0].kind != actSendReady {
+		if w.s.id == "" || w.s.registering || w.do[0].kind != actSendReady {
 			w.failf("READY as %q with %s", w.s.id, actionTexts(w.do))
 		}
 	case before.state == w.s.state && w.s.state == stateReady && in.kind == inPong:
@@ -168,7 +168,7 @@ func (w *watcher) moves(before *session, in *stimulus) {
 	case before.state != w.s.state && !w.s.state.terminal():
 		w.failf("%v to %v", before.state, w.s.state)
 	}
-	if in.kind == inRegistered && before.naming {
+	if in.kind == inRegistered && before.registering {
 		w.refused = in.verdict == verdictTaken || in.verdict == verdictFull
 	}
 	w.taken = w.taken || in.kind == inReplaced && before.state == stateReady
@@ -236,7 +236,7 @@ func randomInput(w *watcher, pick func(n int) int) *stimulus {
 	case 9, 10:
 		in.kind = inOpen
 	}
-	if w.s.naming && pick(16) > 0 {
+	if w.s.registering && pick(16) > 0 {
 		in.kind = inRegistered
 	}
 	in.session = []string{"", "s1", "s1", "s2"}[pick(4)]
@@ -246,14 +246,14 @@ func randomInput(w *watcher, pick func(n int) int) *stimulus {
 	in.credential = credential(pick(3))
 	in.verdict = []verdict{verdictOpened, verdictOpened, verdictReplaced, verdictTaken, verdictFull}[pick(5)]
 	in.wrongVersion = pick(16) == 0
-	in.wishes = pick(2) == 0
+	in.hasHeartbeat = pick(2) == 0
 	in.heartbeat = []time.Duration{0, -1, time.Millisecond, 2 * time.Second, 1 << 62}[pick(5)]
 	in.fault = messageFault(pick(int(faultCount) + 1))
 	in.closeCode = []uint16{0, 999, 1000, 1001, 1002, 1003, 1004, 1005, 1008, 1011, 1014, 1015, 2000, 3000, 5000}[pick(15)]
 	return in
 }
 
-// TestSessionProperty: M1 to M5 after every step of random sessions.
+// TestSessionProperty: AEPWS-1 to AEPWS-5 after every step of random sessions.
 func TestSessionProperty(t *testing.T) {
 	var ready, closed, failed int
 	seeds(4000, func(seed uint64) {

@@ -350,10 +350,10 @@ func TestFaultMessages(t *testing.T) {
 
 // TestClampHeartbeat: B36.
 func TestClampHeartbeat(t *testing.T) {
-	f := func(wish, want time.Duration) {
+	f := func(requested, want time.Duration) {
 		t.Helper()
-		if got := clampHeartbeat(wish); got != want {
-			t.Errorf("%v: got %v, want %v", wish, got, want)
+		if got := clampHeartbeat(requested); got != want {
+			t.Errorf("%v: got %v, want %v", requested, got, want)
 		}
 	}
 	f(0, 0)
@@ -377,7 +377,7 @@ func TestMayBeSent(t *testing.T) {
 	}
 }
 
-// TestTimeStandsStill: M5, a clock that jumps back sets no timer to the past.
+// TestTimeStandsStill: AEPWS-5, a clock that jumps back sets no timer to the past.
 func TestTimeStandsStill(t *testing.T) {
 	play(t, session{settings: testSettings(false)}, `
 		@5000 upgraded -> timer:15000

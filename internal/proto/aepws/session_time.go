@@ -6,16 +6,16 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// pong puts the end off (B37). The timer stays: it comes no later than the next
-// Ping, and that is before any Pong could be missed.
+// pong extends the deadline (B37). The timer needs no reset: it fires by the
+// next Ping, which precedes the new deadline.
 func (s *session) pong() {
 	if s.state == stateReady && s.heartbeat > 0 {
-		s.pongBy = s.now + pongPatience*s.heartbeat
+		s.pongBy = s.now + pongIntervals*s.heartbeat
 	}
 }
 
-// tick does what is due and sets the timer anew. A tick that comes early, or
-// when nothing is awaited, does no harm.
+// tick handles expired deadlines and resets the timer. An early or spurious
+// tick is harmless.
 func (s *session) tick(do []action) []action {
 	switch {
 	case s.state == stateOpened && s.now >= s.openBy:
@@ -29,7 +29,7 @@ func (s *session) tick(do []action) []action {
 	case s.now >= s.pongBy:
 		do = s.leave(stateError, recordPongTimeout, do)
 		message := fmt.Sprintf("no Pong within %d heartbeat intervals of %d ms (AEPWS_HEARTBEAT_MS, or the client's heartbeat_interval_ms)",
-			pongPatience, s.heartbeat.Milliseconds())
+			pongIntervals, s.heartbeat.Milliseconds())
 		return fault(do, aepws.SessionTimeout, message, closeGoingAway)
 	}
 	if s.now >= s.beatAt {

@@ -9,8 +9,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// Settings are the settings of the contract's section 1, but for the token. Those
-// that no variable sets have the contract's value.
+// Settings has the settings of the contract's section 1, except the token.
+// Fields without a variable are fixed at the contract's value.
 type Settings struct {
 	Path              string        // AEPWS_PATH (B1)
 	AllowOpen         bool          // AEPWS_ALLOW_OPEN
@@ -18,18 +18,18 @@ type Settings struct {
 	Heartbeat         time.Duration // AEPWS_HEARTBEAT_MS (B36); 0 is none
 	OpenTimeout       time.Duration // AEPWS_OPEN_TIMEOUT_MS (B40)
 	MaxConnections    int           // AEPWS_MAX_CONNECTIONS (B9)
-	MaxSubscriptions  int           // of a session
+	MaxSubscriptions  int           // per session
 	RetentionEvents   int64         // AEPWS_RETENTION_EVENTS (B62)
 	RetentionAge      time.Duration // AEPWS_RETENTION_MS
 	RetentionBytes    int64         // AEPWS_RETENTION_BYTES
-	SendQueueEvents   int           // of a live best_effort subscription (B60)
-	WriteTimeout      time.Duration // a socket takes nothing of what it is owed
+	SendQueueEvents   int           // backlog limit of a best_effort subscription (B60)
+	WriteTimeout      time.Duration // how long a socket may accept no output
 	AckTimeout        time.Duration // AEPWS_ACK_TIMEOUT_MS (B58)
 	MaxAttempts       int           // AEPWS_MAX_ATTEMPTS
 	Backoff           time.Duration // AEPWS_BACKOFF_MS
 	BackoffMultiplier float64       // AEPWS_BACKOFF_MULTIPLIER
 	MaxBackoff        time.Duration // AEPWS_BACKOFF_MAX_MS
-	MaxUnacked        int           // of a session (B60)
+	MaxUnacked        int           // per session (B60)
 	StrictTypes       bool          // AEPWS_STRICT_TYPES (B24)
 	ExtraTypes        []string      // AEPWS_EXTRA_TYPES, for StrictTypes
 	AcceptFragments   bool          // AEPWS_FRAGMENTS (B12)
@@ -50,8 +50,8 @@ func DefaultSettings() Settings {
 	}
 }
 
-// Bounds of the message limit: a larger message would not fit into what one
-// peer may be owed, a smaller limit not hold an envelope.
+// Range of the message limit. A larger message would not fit a peer's output
+// queue, and an envelope would not fit a smaller limit.
 const (
 	MinMessageBytes = 1 << 10
 	MaxMessageBytes = 4 << 20
@@ -63,8 +63,8 @@ var (
 	errPathOwners = errors.New("is a path of another surface")
 )
 
-// ValidatePath tells whether the surface can have a path: others are those of
-// the other surfaces, which it must not be nor lie below.
+// ValidatePath checks the surface's path, which must not equal or lie below
+// others, the paths of the other surfaces.
 func ValidatePath(path string, others ...string) error {
 	bad := func(c rune) bool { return c <= ' ' || c > '~' || c == '?' || c == '#' }
 	if len(path) < 2 || len(path) > 200 || path[0] != '/' || strings.ContainsFunc(path, bad) {
@@ -78,8 +78,8 @@ func ValidatePath(path string, others ...string) error {
 	return nil
 }
 
-// registry returns the domain types that are taken, nil for all (B24). An extra
-// type that is none is an error.
+// registry returns the accepted domain types, or nil for all (B24). An invalid
+// extra type is an error.
 func (s *Settings) registry() (*aepws.Registry, error) {
 	r, bad := aepws.NewRegistry(s.ExtraTypes...)
 	switch {
@@ -91,8 +91,7 @@ func (s *Settings) registry() (*aepws.Registry, error) {
 	return r, nil
 }
 
-// Validate tells which values cannot be served with: those of the retries and
-// the extra types.
+// Validate checks the retry settings and the extra types.
 func (s *Settings) Validate() error {
 	if _, err := s.registry(); err != nil {
 		return err

@@ -11,50 +11,50 @@ import (
 )
 
 const (
-	// maxAppends and maxAppendBytes bound what one socket has in the log's queue;
-	// more of its input waits.
+	// maxAppends and maxAppendBytes limit a socket's share of the log's queue.
+	// Further input waits.
 	maxAppends     = 256
 	maxAppendBytes = 4 << 20
-	// maxOwed bounds the answers that a socket has not taken, besides one event:
-	// its input waits for it to read them.
-	maxOwed = 256 << 10
-	// leaveTime is how long a session that ends waits for the answers to what it
-	// published: half of the second of B41.
+	// maxReplyBacklog limits a socket's queued output beyond one event. Above it,
+	// input waits until the client reads.
+	maxReplyBacklog = 256 << 10
+	// leaveTime is how long a closing session waits for its pending publishes:
+	// half of the one second that B41 allows.
 	leaveTime = 500 * time.Millisecond
 )
 
-// socket is one connection of the binding. It implements serve.ControlHandler
-// and outlet. Owned by its loop.
+// socket is one aepws connection. It implements serve.ControlHandler and
+// subscriber. Owned by its loop.
 type socket struct {
 	// Immutable after construction.
 	s    *Surface
-	l    *lane
+	l    *loopState
 	conn *serve.Peer
 
 	// Owned by the loop.
 	machine      session
 	token        auth.Credential // the valid token presented last
-	subscribed   subscriptions   // the feed's
+	subscribed   subscriptions   // managed by the feed
 	unacked      *budget         // nil until the feed asks for it
 	answers      []*publication
 	pending      int   // appends without an answer
-	pendingBytes int64 // of these
-	busy         int   // of these, those that the log had no room for
+	pendingBytes int64 // their size
+	busy         int   // those waiting for room in the log's queue
 
-	holding bool // input is held
-	owing   bool // held until the socket has taken everything
-	waking  bool // in l.waking
-	leaving bool // waits for answers before it steps lastWord
-	silent  bool // the connection closes by itself
-	gone    bool
+	holding    bool // input is held
+	backlogged bool // input is held until the output drains
+	waking     bool // in l.waking
+	leaving    bool // closeInput is deferred until pending is 0
+	closing    bool // the transport sends the close frame itself
+	gone       bool
 
-	lastWord inputKind
+	closeInput inputKind
 
 	reuseLogged bool          // a reused id was logged
-	nextLogAt   time.Duration // no refused event is logged before
+	nextLogAt   time.Duration // earliest time to log another refused event
 }
 
-// Of outlet: what the feed sees of a socket.
+// These methods implement subscriber.
 
 func (k *socket) peer() *serve.Peer     { return k.conn }
 func (k *socket) session() string       { return k.machine.name() }
@@ -62,8 +62,7 @@ func (k *socket) tenant() string        { return k.machine.tenant }
 func (k *socket) author() *aepws.Author { return k.l.author }
 func (k *socket) subs() *subscriptions  { return &k.subscribed }
 
-// inflight returns the budget of the session's windows, which comes with the
-// first use.
+// inflight returns the session's budget, allocating it on first use.
 func (k *socket) inflight() *budget {
 	if k.unacked == nil {
 		k.unacked = newBudget(k.s.plan)
@@ -83,17 +82,16 @@ func (k *socket) OnText(msg []byte) {
 		k.step(&input{kind: inMessageFault, fault: faultNotObject, message: scanFaultText(err)})
 		return
 	}
-	l.inHand = true
+	l.inMessage = true
 	k.handle(&l.envelope)
 	if !k.leaving {
 		k.holdIfOverfull()
 	}
 }
 
-// contain ends what was done for a message. A panic ends this session alone
-// (B43).
+// contain is deferred for each message. A panic ends only this session (B43).
 func (k *socket) contain() {
-	k.l.inHand = false
+	k.l.inMessage = false
 	if r := recover(); r != nil {
 		k.l.w.Loop().CountPanic(r)
 		k.step(&input{kind: inInternalFault})
@@ -121,7 +119,7 @@ func (k *socket) handle(e *aepws.Envelope) {
 	case aepws.KindSubscriptionCancelled:
 		k.cancel()
 	case aepws.KindCapabilitiesRequested:
-		k.say(k.l.author.AppendCapabilities(k.l.buf[:0], k.head(), k.capabilities()))
+		k.sendText(k.l.author.AppendCapabilities(k.l.buf[:0], k.head(), k.capabilities()))
 	case aepws.KindSessionError:
 		k.record(&action{what: recordClientError})
 	case aepws.KindSessionOpened:
@@ -144,7 +142,7 @@ func (k *socket) open(e *aepws.Envelope) {
 	in := input{
 		kind: inOpen, wrongVersion: r.UnsupportedVersion,
 		session: string(r.SessionID), tenant: string(r.TenantID),
-		wishes: r.HasHeartbeat, heartbeat: time.Duration(r.HeartbeatMillis) * time.Millisecond,
+		hasHeartbeat: r.HasHeartbeat, heartbeat: time.Duration(r.HeartbeatMillis) * time.Millisecond,
 	}
 	if k.s.tokens.Enabled() && r.Token != nil {
 		in.proof = proofWrong
@@ -167,7 +165,7 @@ func (k *socket) OnPong() { k.step(&input{kind: inPong}) }
 // OnPeerClose implements serve.ControlHandler (B42). The connection echoes the
 // code.
 func (k *socket) OnPeerClose(code int) {
-	k.silent = true
+	k.closing = true
 	k.step(&input{kind: inPeerClose, closeCode: uint16(code)})
 }
 
@@ -183,11 +181,11 @@ func (k *socket) OnFault(err *wsframe.Error) (last []byte) {
 		fault = faultTooBig
 		k.logRefusedSession(fmt.Sprintf("message is larger than %d bytes (%s)", k.s.cfg.MaxMessageBytes, k.LimitSetting()))
 	}
-	k.silent = true
-	before := len(k.l.said)
+	k.closing = true
+	before := len(k.l.finalFrames)
 	k.step(&input{kind: inMessageFault, fault: fault})
-	last = k.l.said[before:]
-	k.l.said = k.l.said[:before]
+	last = k.l.finalFrames[before:]
+	k.l.finalFrames = k.l.finalFrames[:before]
 	return append([]byte(nil), last...)
 }
 
@@ -195,29 +193,29 @@ func (k *socket) OnFault(err *wsframe.Error) (last []byte) {
 // or the end of waiting for answers.
 func (k *socket) OnTimer() {
 	if k.leaving {
-		k.sayLastWord()
+		k.finishLeaving()
 		return
 	}
 	if k.holding {
-		k.step(&input{kind: inPong}) // one may lie in what is held
+		k.step(&input{kind: inPong}) // the held input may contain one
 	}
 	k.step(&input{kind: inTick})
 }
 
 // OnDrained implements serve.StreamHandler.
 func (k *socket) OnDrained() {
-	if k.owing {
-		k.owing = false
+	if k.backlogged {
+		k.backlogged = false
 		k.wake()
 	}
 	k.l.feed.drained(k)
 }
 
-// holdIfOverfull holds the input that follows while too much of the socket is
-// under way.
+// holdIfOverfull holds input while the socket has too many pending appends or
+// unsent replies.
 func (k *socket) holdIfOverfull() {
-	if !k.owing && k.conn.QueuedBytes() > k.s.cfg.MaxMessageBytes+maxOwed {
-		k.owing = true
+	if !k.backlogged && k.conn.QueuedBytes() > k.s.cfg.MaxMessageBytes+maxReplyBacklog {
+		k.backlogged = true
 		k.conn.NotifyDrained()
 	}
 	if !k.holding && k.overfull() && !k.gone {
@@ -227,12 +225,12 @@ func (k *socket) holdIfOverfull() {
 	}
 }
 
-// overfull tells whether input has to wait.
+// overfull reports whether input has to wait.
 func (k *socket) overfull() bool {
-	return k.owing || k.busy > 0 || k.pending >= maxAppends || k.pendingBytes >= maxAppendBytes
+	return k.backlogged || k.busy > 0 || k.pending >= maxAppends || k.pendingBytes >= maxAppendBytes
 }
 
-// wake lets the socket go on with its input in the loop's turn.
+// wake schedules the release of held input for the loop's next turn.
 func (k *socket) wake() {
 	if k.holding && !k.waking {
 		k.waking = true

@@ -326,7 +326,7 @@ func TestInternalFault(t *testing.T) {
 	r := newRig(t, rigConfig{})
 	r.panics = 1
 	w, other := r.open("s"), r.open("t")
-	r.feeds[0].hook = func(call string, _ outlet) {
+	r.feeds[0].hook = func(call string, _ subscriber) {
 		if strings.HasPrefix(call, "acknowledge") {
 			panic(call)
 		}
@@ -357,7 +357,7 @@ func TestFeedIsTold(t *testing.T) {
 			t.Errorf("the feed was told %q, want %q", calls[i+1], want)
 		}
 	}
-	r.feeds[0].hook = func(_ string, k outlet) {
+	r.feeds[0].hook = func(_ string, k subscriber) {
 		unacked := k.inflight()
 		if k.peer() == nil || k.author() == nil || k.subs() == nil || unacked == nil || k.inflight() != unacked || k.tenant() != "acme" {
 			t.Error("the outlet lacks something")
@@ -375,9 +375,9 @@ func TestAnswersAreBounded(t *testing.T) {
 	r := newRig(t, rigConfig{settings: func(s *Settings) { s.MaxMessageBytes = MinMessageBytes }})
 	w := r.open("s")
 	big := wsframe.AppendText(nil, []byte(`{"aep_version":"0.1","spec_version":"0.1","id":"evt_","type":"big","source":"relay:sluice","created_at":"Z"`+
-		strings.Repeat(" ", maxOwed)+"}"))
+		strings.Repeat(" ", maxReplyBacklog)+"}"))
 	fills := 0
-	r.feeds[0].hook = func(call string, k outlet) {
+	r.feeds[0].hook = func(call string, k subscriber) {
 		if call == "drained" && fills < 10 {
 			fills++
 			k.peer().SendFrames(big, [][]byte{big})
@@ -391,7 +391,7 @@ func TestAnswersAreBounded(t *testing.T) {
 	}
 	conn := r.surface.holders
 	k, _ := conn.holder(sessionKey{id: "s"})
-	if n := k.conn.QueuedBytes(); n > MinMessageBytes+maxOwed+4096 || !k.holding {
+	if n := k.conn.QueuedBytes(); n > MinMessageBytes+maxReplyBacklog+4096 || !k.holding {
 		t.Fatalf("%d bytes are owed", n)
 	}
 	for range 10_000 { // the peer reads slowly

@@ -11,8 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// request is a subscription.requested: what is kept of it while the log is asked
-// about its cursor.
+// request holds a subscription.requested while its cursor is resolved.
 type request struct {
 	filter  *aepws.Filter
 	raw     []byte
@@ -22,19 +21,19 @@ type request struct {
 
 	hasCursor bool
 	cursor    string // as given
-	id        string // of the cursor
+	id        string // the cursor's event id
 	number    int64
 }
 
-// maxAskingBytes bounds the filters of one connection that wait for the log,
-// unless one alone is larger.
-const maxAskingBytes = 256 << 10
+// maxQueuedBytes limits the filters of a connection's queued requests. A single
+// request may exceed it.
+const maxQueuedBytes = 256 << 10
 
-// subscribe answers a request with subscription.created or subscription.rejected.
-// The answers of one connection come in the order of its requests, but for one
-// that asks for too much, which is refused at once. req is borrowed
-// until return, its filter transferred.
-func (f *feed) subscribe(k outlet, req *aepws.FilterRequest, why cause) {
+// subscribe replies with subscription.created or subscription.rejected. Replies
+// keep the order of the connection's requests, except that a request over a
+// limit is refused at once. req is borrowed until return; its filter is
+// transferred.
+func (f *feed) subscribe(k subscriber, req *aepws.FilterRequest, why cause) {
 	su := k.subs()
 	if su.closed {
 		return
@@ -43,30 +42,30 @@ func (f *feed) subscribe(k outlet, req *aepws.FilterRequest, why cause) {
 		filter: req.Filter, raw: req.Raw, why: why, mode: req.Mode, expires: req.ExpiresAt,
 		hasCursor: req.HasCursor, cursor: req.Cursor, id: req.CursorID, number: req.CursorSequence,
 	}
-	if len(su.list)+len(su.asking) >= f.h.cfg.maxSubscriptions {
+	if len(su.list)+len(su.queued) >= f.h.cfg.maxSubscriptions {
 		message := fmt.Sprintf("the session would have more than %d subscriptions (fixed limit)", f.h.cfg.maxSubscriptions)
 		f.refuse(k, r, aepws.Error{Code: aepws.SubscriptionRejected, Message: message})
 		return
 	}
 	switch {
-	case len(su.asking) > 0 && su.asked+len(r.raw) > maxAskingBytes:
-		message := fmt.Sprintf("more than %d bytes of subscription requests are waiting (fixed limit)", maxAskingBytes)
+	case len(su.queued) > 0 && su.queuedBytes+len(r.raw) > maxQueuedBytes:
+		message := fmt.Sprintf("more than %d bytes of subscription requests are waiting (fixed limit)", maxQueuedBytes)
 		f.refuse(k, r, aepws.Error{Code: aepws.SubscriptionRejected, Message: message})
 		return
-	case len(su.asking) == 0 && f.answer(k, r):
+	case len(su.queued) == 0 && f.answer(k, r):
 		return
 	}
-	su.asked += len(r.raw)
+	su.queuedBytes += len(r.raw)
 	r.raw = bytes.Clone(r.raw)
 	r.why = cause{id: bytes.Clone(why.id), correlation: bytes.Clone(why.correlation)}
-	su.asking = append(su.asking, r)
-	if len(su.asking) == 1 {
-		f.ask(k, r)
+	su.queued = append(su.queued, r)
+	if len(su.queued) == 1 {
+		f.resolve(k, r)
 	}
 }
 
-// answer answers a request, unless the log has to be asked first.
-func (f *feed) answer(k outlet, r *request) (done bool) {
+// answer completes a request unless its cursor needs a log read.
+func (f *feed) answer(k subscriber, r *request) (done bool) {
 	if !r.hasCursor {
 		f.create(k, r, nil)
 		return true
@@ -81,21 +80,19 @@ func (f *feed) answer(k outlet, r *request) (done bool) {
 	return known
 }
 
-// ask asks the log about the cursor of the connection's first request that
-// waits.
-func (f *feed) ask(k outlet, r *request) {
+// resolve looks up the cursor of the first queued request in the log.
+func (f *feed) resolve(k subscriber, r *request) {
 	f.read(read{
 		wanted: func() bool { return !k.subs().closed },
 		work: func() func() {
 			st, err := f.h.readStart(r.id, r.number)
-			return func() { f.found(k, r, &st, err) }
+			return func() { f.resolved(k, r, &st, err) }
 		},
 	})
 }
 
-// found goes on with a request when the log has answered, and with those that
-// waited behind it.
-func (f *feed) found(k outlet, r *request, st *start, err error) {
+// resolved completes the first queued request and continues with the others.
+func (f *feed) resolved(k subscriber, r *request, st *start, err error) {
 	su := k.subs()
 	if su.closed {
 		return
@@ -107,47 +104,47 @@ func (f *feed) found(k outlet, r *request, st *start, err error) {
 		f.create(k, r, st)
 	}
 	for {
-		su.asked -= len(su.asking[0].raw)
-		su.asking = slices.Delete(su.asking, 0, 1)
-		if len(su.asking) == 0 {
+		su.queuedBytes -= len(su.queued[0].raw)
+		su.queued = slices.Delete(su.queued, 0, 1)
+		if len(su.queued) == 0 {
 			return
 		}
-		if next := su.asking[0]; !f.answer(k, next) {
-			f.ask(k, next)
+		if next := su.queued[0]; !f.answer(k, next) {
+			f.resolve(k, next)
 			return
 		}
 	}
 }
 
-func (f *feed) refuse(k outlet, r *request, x aepws.Error) {
+func (f *feed) refuse(k subscriber, r *request, x aepws.Error) {
 	f.h.counts.rejected.Add(1)
-	f.say(k, k.author().AppendSubscriptionRejected(f.text[:0], f.because(k, r.why), r.raw, x))
+	f.sendText(k, k.author().AppendSubscriptionRejected(f.text[:0], f.replyHead(k, r.why), r.raw, x))
 }
 
-// create makes a subscription and says so (B50). What is published from now on is
-// for it; with a cursor it gets first what was before (B52).
-func (f *feed) create(k outlet, r *request, st *start) {
+// create starts and confirms a subscription (B50). It receives the events
+// published from now on, after a replay if it has a cursor (B52).
+func (f *feed) create(k subscriber, r *request, st *start) {
 	su := k.subs()
 	su.made++
 	id := "sub_" + strconv.Itoa(su.made)
-	h := f.because(k, r.why)
+	h := f.replyHead(k, r.why)
 	var told *aepws.Replay
 	if st != nil {
 		told = &st.replay
 	}
-	f.say(k, k.author().AppendCreated(f.text[:0], h, id, r.raw, r.expires, told))
+	f.sendText(k, k.author().AppendCreated(f.text[:0], h, id, r.raw, r.expires, told))
 	next := f.h.tail.next()
 	s := &sub{k: k, peer: k.peer(), expires: r.expires, next: next}
 	su.list = append(su.list, s)
 	f.h.counts.subscriptions.Add(1)
 	f.h.counts.created.Add(1)
-	f.attach(s, groupKey{filter: r.filter.Canonical(), wish: r.mode, id: id}, r.filter)
+	f.attach(s, groupKey{filter: r.filter.Canonical(), requested: r.mode, id: id}, r.filter)
 	f.arm(s)
 	if st == nil {
 		f.join(s)
 		return
 	}
-	s.base, s.firm = s.group.countTo(f, next)
+	s.base, s.reliable = s.group.countTo(f, next)
 	s.replay = &replay{cursor: r.cursor, until: next - 1}
 	s.next, s.lastID, s.lastNumber = st.from, r.id, r.number
 	if st.replay.Gap {
@@ -160,8 +157,8 @@ func (f *feed) create(k outlet, r *request, st *start) {
 	f.enqueue(k)
 }
 
-// attach puts a subscription into its group, and those who name dead letters
-// where these are handed out.
+// attach adds a subscription to its group, and to f.letterSubs if its filter
+// names dead letters.
 func (f *feed) attach(s *sub, key groupKey, filter *aepws.Filter) {
 	g := f.groups[key]
 	if len(f.groups) == 0 && f.pass.to == 0 {
@@ -175,44 +172,45 @@ func (f *feed) attach(s *sub, key groupKey, filter *aepws.Filter) {
 	g.subs++
 	s.group = g
 	letter := s.k.author().DeadLetterAttributes(filter.Tenant())
-	if s.named = filter.MatchDeadLetter(&letter); s.named {
-		f.named[filter.Tenant()] = append(f.named[filter.Tenant()], s)
+	if s.wantsLetters = filter.MatchDeadLetter(&letter); s.wantsLetters {
+		f.letterSubs[filter.Tenant()] = append(f.letterSubs[filter.Tenant()], s)
 	}
 }
 
 // cancel ends a subscription and confirms it (B53).
-func (f *feed) cancel(k outlet, id string, why cause) {
+func (f *feed) cancel(k subscriber, id string, why cause) {
 	for _, s := range k.subs().list {
 		if s.group.key.id == id {
 			f.end(s)
-			f.say(k, k.author().AppendCancelled(f.text[:0], f.because(k, why), id))
+			f.sendText(k, k.author().AppendCancelled(f.text[:0], f.replyHead(k, why), id))
 			return
 		}
 	}
 	x := aepws.Error{Code: aepws.SubscriptionError, Message: "the session has no such subscription"}
-	f.say(k, k.author().AppendRejected(f.text[:0], f.because(k, why), why.id, x, nil))
+	f.sendText(k, k.author().AppendRejected(f.text[:0], f.replyHead(k, why), why.id, x, nil))
 }
 
-// expire ends a subscription and tells why; x is nil when its time is up (B54).
+// expire ends a subscription with subscription.expired. x is the reason, or nil
+// if it reached its expiry time (B54).
 func (f *feed) expire(s *sub, x *aepws.Error) {
 	f.end(s)
-	f.say(s.k, s.k.author().AppendExpired(f.text[:0], f.head(s.k), s.group.key.id, x))
+	f.sendText(s.k, s.k.author().AppendExpired(f.text[:0], f.head(s.k), s.group.key.id, x))
 }
 
 // tooSlow ends a subscription whose next event has left the log (B60).
 func (f *feed) tooSlow(s *sub) {
 	f.h.counts.tooSlow.Add(1)
-	f.breakOff(s, aepws.Error{Code: aepws.SubscriptionError, Message: "the next event has left the log" + f.h.cfg.retention, Reason: aepws.ReasonTooSlow})
+	f.abort(s, aepws.Error{Code: aepws.SubscriptionError, Message: "the next event has left the log" + f.h.cfg.retention, Reason: aepws.ReasonTooSlow})
 }
 
-// fail ends a subscription that cannot be read for.
+// fail ends a subscription after a failed log read.
 func (f *feed) fail(s *sub) {
 	f.h.counts.failed.Add(1)
-	f.breakOff(s, aepws.Error{Code: aepws.InternalError, Message: "the log could not be read"})
+	f.abort(s, aepws.Error{Code: aepws.InternalError, Message: "the log could not be read"})
 }
 
-// breakOff ends a subscription before its time, and tells where it was.
-func (f *feed) breakOff(s *sub, x aepws.Error) {
+// abort ends a subscription with an error that includes its last cursor.
+func (f *feed) abort(s *sub, x aepws.Error) {
 	if s.live {
 		s.sentByGroup()
 	}
@@ -222,22 +220,22 @@ func (f *feed) breakOff(s *sub, x aepws.Error) {
 	f.expire(s, &x)
 }
 
-// end forgets a subscription.
+// end removes a subscription without notifying the client.
 func (f *feed) end(s *sub) {
 	if s.ended {
 		return
 	}
 	s.ended = true
 	if s.live {
-		f.takeMember(s)
+		f.removeMember(s)
 	} else {
-		f.takeBehind(s)
+		f.removeBehind(s)
 	}
 	su := s.k.subs()
 	su.list = slices.DeleteFunc(su.list, func(other *sub) bool { return other == s })
 	f.detach(s)
-	if s.owing != nil {
-		s.owing.window.end()
+	if s.acks != nil {
+		s.acks.window.end()
 		f.freed(s.k, true) // the others may go on
 	}
 	if s.timer != nil {
@@ -252,26 +250,25 @@ func (f *feed) detach(s *sub) {
 		f.index.remove(&g.filed)
 		delete(f.groups, g.key)
 	}
-	if !s.named {
+	if !s.wantsLetters {
 		return
 	}
 	tenant := g.filed.filter.Tenant()
-	list := f.named[tenant]
+	list := f.letterSubs[tenant]
 	last := len(list) - 1
 	list[slices.Index(list, s)] = list[last]
 	list[last] = nil
-	if f.named[tenant] = list[:last]; last == 0 {
-		delete(f.named, tenant)
+	if f.letterSubs[tenant] = list[:last]; last == 0 {
+		delete(f.letterSubs, tenant)
 	}
 }
 
-// arm sets the timer to what comes first: the end of the subscription, or
-// something that was not acknowledged in time. A timer that is due earlier is
-// left: it looks again.
+// arm sets the timer to the subscription's expiry or its next retry, whichever
+// is first. A timer that fires early is harmless: onTimer arms it again.
 func (f *feed) arm(s *sub) {
 	at, ok := s.expires, !s.expires.IsZero()
-	if s.owing != nil && !s.owing.late {
-		if due, some := s.owing.window.next(); some {
+	if s.acks != nil && !s.acks.late {
+		if due, some := s.acks.window.next(); some {
 			if when := f.h.began.Add(due); !ok || when.Before(at) {
 				at, ok = when, true
 			}
@@ -286,14 +283,13 @@ func (f *feed) arm(s *sub) {
 	f.w.Loop().Schedule(s.timer, at)
 }
 
-// onTimer acts on the time that arm has set.
 func (f *feed) onTimer(s *sub) {
 	now := f.w.Loop().Now()
 	if !s.expires.IsZero() && !now.Before(s.expires) {
 		f.expire(s, nil)
 		return
 	}
-	if o := s.owing; o != nil {
+	if o := s.acks; o != nil {
 		switch due, some := o.window.next(); {
 		case !some:
 			s.k.inflight().trim()

@@ -19,18 +19,18 @@ import (
 // DefaultName is the relay's name in the source of its own events.
 const DefaultName = "sluice"
 
-// Parts is what a Surface works with beside its settings.
+// Parts holds a Surface's dependencies.
 type Parts struct {
 	Log    *slog.Logger
 	Events *aepwsstore.Log // its callbacks call the Surface's methods; Attach starts it
-	Guard  *auth.Guard     // of a relay without a token (B8); nil lets everybody in
+	Guard  *auth.Guard     // for a relay without a token (B8); nil allows all
 	Tokens *auth.Auth      // the valid tokens (B7); nil asks for none
 	Name   string          // empty is DefaultName
 }
 
-// Surface is the behaviour of the binding: it serves the one path of its
-// settings. It implements serve.Handler. Serve is called on the loops, Committed
-// on the log's goroutine, everything else by any goroutine.
+// Surface serves aepws on the configured path. It implements serve.Handler.
+// Serve runs on the loops and Committed on the log's goroutine; any goroutine
+// may call the other methods.
 type Surface struct {
 	// Immutable after Attach.
 	cfg      Settings
@@ -39,12 +39,12 @@ type Surface struct {
 	types    *aepws.Registry
 	plan     *retryPlan
 	sessions sessionSettings
-	began    time.Time // sessions count their time from here
-	lanes    []*lane   // by the IDs of their loops
+	began    time.Time    // zero of the sessions' clock
+	loops    []*loopState // indexed by loop ID
 	hub      *hub
 
 	holders *directory[*socket]
-	lines   limit.Log // of refusals
+	lines   limit.Log // rate limit for logged refusals
 
 	// Atomic.
 	sealed  atomic.Bool
@@ -54,7 +54,7 @@ type Surface struct {
 	counts  counts
 }
 
-// Tail bounds: what the loops read from memory. Older events come from the log.
+// Limits of the in-memory tail. Older events are read from the log.
 const (
 	tailEntries = 1 << 16
 	tailBytes   = 64 << 20
@@ -89,8 +89,8 @@ func New(cfg Settings, parts Parts) (*Surface, error) {
 	return s, nil
 }
 
-// Attach names the workers that the surface serves on, and the jobs that read
-// the log for it. Called once, before anything is served.
+// Attach sets the workers to serve on and the job pool for log reads. Call it
+// once, before serving.
 func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 	s.hub = newHub(hubSettings{
 		maxSubscriptions: s.cfg.MaxSubscriptions, sendQueue: s.cfg.SendQueueEvents,
@@ -98,18 +98,17 @@ func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 		retention: fmt.Sprintf(", which keeps %d events (AEPWS_RETENTION_EVENTS) and %d bytes (AEPWS_RETENTION_BYTES) for %d ms (AEPWS_RETENTION_MS)",
 			s.cfg.RetentionEvents, s.cfg.RetentionBytes, s.cfg.RetentionAge.Milliseconds()),
 	}, s.parts.Events, jobs)
-	s.lanes = make([]*lane, len(workers))
+	s.loops = make([]*loopState, len(workers))
 	for _, w := range workers {
 		if s.began.IsZero() {
 			s.began = w.Loop().Now()
 		}
-		s.lanes[w.Loop().ID] = newLane(s, w)
+		s.loops[w.Loop().ID] = newLoopState(s, w)
 	}
 	s.parts.Events.Start()
 }
 
-// Committed takes the events of a commit, in order of their numbers: it is what
-// aepwsstore.Config.Committed calls.
+// Committed implements aepwsstore.Config.Committed.
 func (s *Surface) Committed(batch []aepwsstore.Stored) { s.hub.committed(batch) }
 
 // Skipped implements aepwsstore.Config.Skipped.
@@ -120,18 +119,17 @@ func (s *Surface) ForeignDeadLetter(d aepwsstore.DeadLetter) {
 	s.hub.announceLetter(d.Tenant, textFrame(d.Text))
 }
 
-// Seal ends publishing: what comes from now on is rejected as retryable. Answers
-// to what came before still go out.
+// Seal rejects further publishes as retryable. Earlier ones are still answered.
 func (s *Surface) Seal() { s.sealed.Store(true) }
 
 // Pending returns how many appends have no answer yet.
 func (s *Surface) Pending() int64 { return s.pending.Load() }
 
-// Owns tells whether a request's path, as sent, is the surface's.
+// Owns reports whether a request's path, as sent, is the surface's.
 func (s *Surface) Owns(path []byte) bool { return string(path) == s.cfg.Path }
 
-// Refusals implements serve.Config.Refusals: what the connection itself refuses
-// on the surface's path is worded as its own refusals (B4).
+// Refusals implements serve.Config.Refusals, so that HTTP-level errors on the
+// surface's path use the surface's format (B4).
 func (s *Surface) Refusals(path []byte) serve.Refusal {
 	if !s.Owns(path) {
 		return nil
@@ -149,7 +147,7 @@ func (s *Surface) Refusals(path []byte) serve.Refusal {
 
 var retryField = http1.Field{Name: "Retry-After", Value: "5"} // B9
 
-// refusal is the answer to a handshake that is refused: JSON, and fields.
+// refusal builds the JSON response to a refused handshake.
 func refusal(status int, code aepws.Code, message string, more ...http1.Field) http1.Response {
 	fields := append([]http1.Field{{Name: "Content-Type", Value: "application/json"}, corsField}, more...)
 	return http1.Response{Status: status, Fields: fields, Body: aepws.AppendRefusal(nil, code, message)}

@@ -19,13 +19,13 @@ type entry struct {
 	attributes aepws.Attributes
 	key        uint64 // hash of the id, for windows
 	mode       aepws.Mode
-	// stale events go to nobody: they had expired when they were stored (B61), or
-	// their text cannot be read.
+	// A stale event is never delivered: it had expired when it was stored (B61),
+	// or its text is unreadable.
 	stale   bool
 	expires int64 // in milliseconds since 1970, 0 for never
 }
 
-// idSeed keeps publishers from choosing ids whose hashes meet.
+// idSeed keeps publishers from choosing ids whose hashes collide.
 var idSeed = maphash.MakeSeed()
 
 // keyOf returns the hash of an event's id.
@@ -46,7 +46,7 @@ func newEntry(s *aepws.Scanner, e *aepwsstore.Stored) *entry {
 	return n
 }
 
-// expired tells whether the event must not be delivered any more at now (B61).
+// expired reports whether the event must not be delivered any more at now (B61).
 func (e *entry) expired(now time.Time) bool {
 	return e.expires != 0 && e.expires <= now.UnixMilli()
 }
@@ -62,12 +62,11 @@ func (e *entry) AppendFrame(dst []byte, _ stream.Form, _ []byte) []byte {
 	return append(dst, e.text...)
 }
 
-// entryBytes is what an entry takes beside its text and id.
+// entryBytes is an entry's size without its text and id.
 const entryBytes = 320
 
-// tail is the newest events of the log in memory, by their numbers, which are
-// dense (aepwsstore E2). One goroutine appends; everything else may be called by
-// any goroutine and takes no lock.
+// tail keeps the log's newest events in memory, indexed by their dense numbers
+// (AEPWSSTORE-2). One goroutine appends; any goroutine may read, without locks.
 type tail struct {
 	// Immutable after construction.
 	entries int
@@ -77,29 +76,28 @@ type tail struct {
 	run     atomic.Pointer[tailRun]
 }
 
-// tailRun is a run of numbers without a gap. The number of an entry is its
-// position and base.
+// tailRun is a run of consecutive numbers: number = base + position.
 type tailRun struct {
 	log  *stream.Log
 	base int64
 }
 
-// newTail returns the empty tail behind the number newest, for about so many
-// entries and bytes.
+// newTail returns an empty tail that starts after newest. Its limits are
+// approximate.
 func newTail(newest int64, entries int, bytes int64) *tail {
 	t := &tail{entries: entries, bytes: bytes}
 	t.begin(newest)
 	return t
 }
 
-// begin starts a run behind the number newest.
+// begin starts a new run after newest.
 func (t *tail) begin(newest int64) {
 	t.run.Store(&tailRun{log: stream.NewLog(t.entries, t.bytes), base: newest})
 }
 
-// append takes the events of a commit. Should their numbers not follow, which the
-// log rules out, the tail starts anew there: the loops then read from the log
-// what is missing.
+// append adds a commit's events. The log leaves no gaps; if there is one
+// anyway, the tail restarts after it and the loops read the missing events from
+// the log.
 func (t *tail) append(batch []aepwsstore.Stored) {
 	for i := range batch {
 		switch next := t.next(); {

@@ -5,61 +5,58 @@ import (
 	"time"
 )
 
-// Errors of sent. Nothing has changed then.
+// Errors of window.sent, which leave the window unchanged.
 var (
 	errWindowFull  = errors.New("too many unacknowledged events")
 	errWindowOrder = errors.New("number does not come after the last one sent")
 	errWindowEnded = errors.New("subscription has ended")
 )
 
-// window is what one at_least_once or replayable subscription was sent and has
-// not acknowledged (B57, B58, B60): a list in the budget's slots, ascending by
-// number. An event goes through as many attempts as the plan has, each with the
-// same delay for all events, so those of the same attempt are neighbours, the
-// ones with more attempts before them (W1), and the first of each attempt is due
-// first: one look at each attempt says what is next.
+// window tracks the unacknowledged deliveries of an at_least_once or replayable
+// subscription (B57, B58, B60), as a linked list in the budget's slots, ordered
+// by number. The delay depends only on the attempt, so events on the same
+// attempt form a run, with higher attempts first (AEPWS-6). Finding the next
+// deadline takes one look at the head of each run.
 //
-// Every operation on one event takes constant time. Moments are durations since
-// the relay's start, or any moment after it; time that runs backwards counts as
-// standing still. Owned by the loop.
+// Every operation on one event takes constant time. Times are durations since a
+// fixed moment no earlier than the relay's start. A clock that goes backwards
+// is treated as stopped. Owned by the loop.
 type window struct {
 	budget *budget // immutable
 	salt   uint64  // immutable
 
-	head, tail uint16              // slots + 1; 0: empty
-	starts     [maxAttempts]uint16 // the first of those sent i+1 times; 0: none
-	count      int
-	last       int64         // highest number sent
-	now        time.Duration // the latest moment seen
-	letterAt   time.Duration // the next dead letter may be made from here on
-	unmade     uint64        // dead letters that were not made (B58)
-	ended      bool
+	head, tail     uint16              // slots + 1; 0: empty
+	starts         [maxAttempts]uint16 // the first of those sent i+1 times; 0: none
+	count          int
+	last           int64         // highest number sent
+	now            time.Duration // the latest moment seen
+	letterAt       time.Duration // earliest time for the next dead letter
+	lettersSkipped uint64        // dead letters over the rate limit (B58)
+	ended          bool
 }
 
-// newWindow returns the empty window of a subscription of the budget's session.
 func newWindow(b *budget) *window {
 	b.windows++
 	return &window{budget: b, salt: b.windows * 0x9e3779b97f4a7c15}
 }
 
-// key returns what an event is found by: the windows of a session share a
-// table, and the same event may be in several.
+// key salts an id's hash, because a session's windows share one table and may
+// hold the same event.
 func (w *window) key(id uint64) uint64 { return id ^ w.salt }
 
-// overdue is what has to follow an event that was not acknowledged.
+// overdue is an event that was not acknowledged in time.
 type overdue struct {
 	number int64
-	// dead tells that event.dead_lettered follows, after attempt sendings. Else
-	// event.redelivered follows, and the event with this attempt.
+	// If dead is set, the event is dead-lettered after attempt deliveries.
+	// Otherwise it is redelivered with this attempt number.
 	dead    bool
 	attempt int
-	sentAt  time.Duration // of the last sending, up to dueTick late
+	sentAt  time.Duration // time of the last delivery, up to dueTick late
 }
 
-// sent notes that the event with a number and the hash of its id has been given
-// to the connection at now. Numbers ascend from 1. Ids are the publishers', so
-// the hash has to be seeded. errWindowFull tells that delivery has to pause
-// until one is acknowledged.
+// sent records a delivery. Numbers ascend from 1. id is a hash of the event's
+// id, and must be seeded because publishers choose ids. After errWindowFull,
+// delivery must wait for an acknowledgement.
 func (w *window) sent(number int64, id uint64, now time.Duration) error {
 	switch {
 	case w.ended:
@@ -84,10 +81,9 @@ func (w *window) sent(number int64, id uint64, now time.Duration) error {
 	return nil
 }
 
-// ack takes an acknowledgement of the event whose id has this hash: the one with
-// that number, or with number 0 the oldest. It tells whether there was one; late,
-// double and unknown ones change nothing (B59). An event that must not be sent
-// again because it has expired (B61) is acknowledged by the caller.
+// ack removes the event with this id hash and number (0 for the oldest), and
+// reports whether it existed. Late, repeated and unknown acknowledgements
+// change nothing (B59). Callers also use it to remove expired events (B61).
 func (w *window) ack(id uint64, number int64) bool {
 	slot := w.find(id, number)
 	if slot == 0 {
@@ -97,9 +93,8 @@ func (w *window) ack(id uint64, number int64) bool {
 	return true
 }
 
-// reject takes event.rejected of the subscriber, which is final at once (B58);
-// the event is found as by ack. made tells that o is to become a dead letter;
-// otherwise it is only counted.
+// reject is like ack for event.rejected, which is final (B58). made reports
+// whether o should become a dead letter; otherwise it is only counted.
 func (w *window) reject(id uint64, number int64, now time.Duration) (o overdue, found, made bool) {
 	w.now = max(w.now, now)
 	slot := w.find(id, number)
@@ -111,10 +106,10 @@ func (w *window) reject(id uint64, number int64, now time.Duration) (o overdue, 
 	return o, true, w.letter()
 }
 
-// due appends to list what is overdue at now, ascending by number, as far as its
-// capacity goes; what does not fit is due at once. The events in it count as
-// sent again, so it is called only when they can be. At most one dead letter a
-// second is in the lists, the others are counted in unmade.
+// due appends overdue events to list in order, up to its capacity; the rest
+// stay due. They count as redelivered, so call it only when they can be sent.
+// It returns at most one dead letter per second and counts the others in
+// lettersSkipped.
 func (w *window) due(now time.Duration, list []overdue) []overdue {
 	w.now = max(w.now, now)
 	tick := uint32(w.now / dueTick)
@@ -137,7 +132,7 @@ func (w *window) due(now time.Duration, list []overdue) []overdue {
 	return list
 }
 
-// next returns when due has something to give, and whether it ever will.
+// next returns the earliest deadline, if any.
 func (w *window) next() (at time.Duration, ok bool) {
 	for _, slot := range w.starts[:w.budget.plan.attempts] {
 		if slot == 0 {
@@ -150,8 +145,8 @@ func (w *window) next() (at time.Duration, ok bool) {
 	return at, ok
 }
 
-// end forgets all; nothing more is sent, due or acknowledged. It takes time for
-// each event that is unacknowledged: about 20 us for 1,000.
+// end empties the window for good. It takes linear time: about 20 us for 1,000
+// events.
 func (w *window) end() {
 	for slot := w.head; slot != 0; {
 		next := w.budget.at(slot).next
@@ -170,10 +165,10 @@ func (w *window) find(id uint64, number int64) uint16 {
 	return w.budget.find(w.key(id), number)
 }
 
-// again makes the first event of its attempt the last of the next attempt, n; in
-// the list it is that already (W1).
+// again moves the head of a run to the end of the run for attempt n. Its place
+// in the list does not change (AEPWS-6).
 func (w *window) again(slot uint16, n int) overdue {
-	w.unstart(slot)
+	w.advanceRun(slot)
 	e := w.budget.at(slot)
 	e.due = w.dueAfter(n)
 	if w.starts[n-1] == 0 {
@@ -182,9 +177,8 @@ func (w *window) again(slot uint16, n int) overdue {
 	return overdue{number: e.number, attempt: n, sentAt: w.now}
 }
 
-// remove takes a slot out of the list.
 func (w *window) remove(slot uint16) {
-	w.unstart(slot)
+	w.advanceRun(slot)
 	e := w.budget.at(slot)
 	if e.prev == 0 {
 		w.head = e.next
@@ -200,9 +194,9 @@ func (w *window) remove(slot uint16) {
 	w.budget.put(slot)
 }
 
-// unstart lets the next event of the same attempt be the first of them, if slot
-// is that. The next in the list is of another attempt if it is the first there.
-func (w *window) unstart(slot uint16) {
+// advanceRun moves a run's head past slot, if slot is a head. The run becomes
+// empty if the next slot heads another run.
+func (w *window) advanceRun(slot uint16) {
 	next, first := w.budget.at(slot).next, -1
 	for i, start := range w.starts[:w.budget.plan.attempts] {
 		switch start {
@@ -218,8 +212,8 @@ func (w *window) unstart(slot uint16) {
 	}
 }
 
-// attempt returns how often an event was sent: it is in the part of the list
-// that begins with the highest number up to its own.
+// attempt returns how often an event was sent, by finding the run that contains
+// it.
 func (w *window) attempt(slot uint16) int {
 	number, from, n := w.budget.at(slot).number, int64(0), 0
 	for i, start := range w.starts[:w.budget.plan.attempts] {
@@ -233,23 +227,22 @@ func (w *window) attempt(slot uint16) int {
 	return n
 }
 
-// dueAfter returns when the n-th sending is overdue if it is now.
+// dueAfter returns the deadline of attempt n if it is sent now.
 func (w *window) dueAfter(n int) uint32 {
 	return ticksUp(w.now) + w.budget.plan.delays[n]
 }
 
-// deadLetter returns the end of an event.
 func (w *window) deadLetter(slot uint16) overdue {
 	e, n := w.budget.at(slot), w.attempt(slot)
 	sent := time.Duration(e.due-w.budget.plan.delays[n]) * dueTick
 	return overdue{number: e.number, dead: true, attempt: n, sentAt: min(sent, w.now)}
 }
 
-// letter tells whether a dead letter may be made now (B58), and counts the
+// letter reports whether a dead letter may be made now (B58), and counts the
 // others.
 func (w *window) letter() bool {
 	if w.now < w.letterAt {
-		w.unmade++
+		w.lettersSkipped++
 		return false
 	}
 	w.letterAt = w.now + letterEvery

@@ -11,13 +11,13 @@ import (
 // slowWindow is what a window must do, told plainly: every event has its own
 // attempt and its own due moment.
 type slowWindow struct {
-	plan     *retryPlan
-	events   []slowEvent
-	last     int64
-	now      time.Duration
-	letterAt time.Duration
-	unmade   uint64
-	ended    bool
+	plan           *retryPlan
+	events         []slowEvent
+	last           int64
+	now            time.Duration
+	letterAt       time.Duration
+	lettersSkipped uint64
+	ended          bool
 }
 
 type slowEvent struct {
@@ -71,7 +71,7 @@ func (m *slowWindow) letter() bool {
 		m.letterAt = m.now + time.Second
 		return true
 	}
-	m.unmade++
+	m.lettersSkipped++
 	return false
 }
 
@@ -120,7 +120,7 @@ func (m *slowWindow) next() (at time.Duration, ok bool) {
 	return at, ok
 }
 
-// checkWindows holds the windows of a budget to W1 and W2: their lists and the
+// checkWindows holds the windows of a budget to AEPWS-6 and AEPWS-7: their lists and the
 // free list have each slot once, and the table each slot of a window.
 func checkWindows(t testing.TB, seed any, b *budget, windows ...*window) {
 	t.Helper()
@@ -145,10 +145,10 @@ func checkWindows(t testing.TB, seed any, b *budget, windows ...*window) {
 				attempt = n
 				started++
 			case n > 0 || count == 0 || e.due < before.due:
-				t.Fatalf("seed %v: W1: %+v before %+v, attempts %d before %d", seed, before, e, attempt, n)
+				t.Fatalf("seed %v: AEPWS-6: %+v before %+v, attempts %d before %d", seed, before, e, attempt, n)
 			}
 			if e.number <= before.number || e.prev != tail || w.attempt(slot) != attempt || b.find(e.key, e.number) != slot {
-				t.Fatalf("seed %v: W1: %+v before %+v, sent %d times", seed, before, e, attempt)
+				t.Fatalf("seed %v: AEPWS-6: %+v before %+v, sent %d times", seed, before, e, attempt)
 			}
 			before, tail = e, slot
 			count++
@@ -174,7 +174,7 @@ func checkWindows(t testing.TB, seed any, b *budget, windows ...*window) {
 	}
 	if used != b.used || used != filed || used > b.plan.unacked || cap(b.slots) > b.plan.unacked ||
 		len(seen) != len(b.slots) || len(b.table) > max(32, 4*cap(b.slots)) {
-		t.Fatalf("seed %v: W2: %d used, budget says %d of %d, %d slots, %d in lists, %d in the table of %d",
+		t.Fatalf("seed %v: AEPWS-7: %d used, budget says %d of %d, %d slots, %d in lists, %d in the table of %d",
 			seed, used, b.used, b.plan.unacked, len(b.slots), len(seen), filed, len(b.table))
 	}
 }
@@ -262,7 +262,7 @@ func (tr *windowTrial) step() {
 	wantAt, wantOK := tr.models[i].next()
 	same(tr, i, "next", at, wantAt)
 	same(tr, i, "next ever", ok, wantOK)
-	same(tr, i, "unmade", tr.windows[i].unmade, tr.models[i].unmade)
+	same(tr, i, "unmade", tr.windows[i].lettersSkipped, tr.models[i].lettersSkipped)
 	checkWindows(tr.t, tr.seed, tr.b, tr.windows[:]...)
 }
 
@@ -296,7 +296,7 @@ func (tr *windowTrial) due(i int, now time.Duration) {
 }
 
 // TestWindowProperty: any order of operations on the windows of one session
-// gives what the model gives, and W1 and W2 hold after each.
+// gives what the model gives, and AEPWS-6 and AEPWS-7 hold after each.
 func TestWindowProperty(t *testing.T) {
 	var again, letters int
 	seeds(400, func(seed uint64) {

@@ -294,7 +294,7 @@ func windowCommand(t *testing.T, w *window, command string) string {
 	case "count":
 		return fmt.Sprint(w.count)
 	case "unmade":
-		return fmt.Sprint(w.unmade)
+		return fmt.Sprint(w.lettersSkipped)
 	case "end":
 		w.end()
 		return ""
@@ -322,7 +322,7 @@ func overdueText(list []overdue) string {
 	return b.String()
 }
 
-// TestBudgetBound: W2, windows share the bound, memory too, and give it back.
+// TestBudgetBound: AEPWS-7, windows share the bound, memory too, and give it back.
 func TestBudgetBound(t *testing.T) {
 	for _, limit := range []int{1, 15, 16, 17, 1000, maxUnackedLimit} {
 		p := testPolicy()

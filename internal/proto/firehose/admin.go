@@ -9,12 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
-// Upstream is the side of the relay that follows other hosts (section 9). Its
-// methods block, and any goroutine may call them. Errors that the caller made
-// are RequestErrors.
+// Upstream follows other hosts (section 9). Its methods block and are safe for
+// concurrent use. They return a RequestError for an invalid request.
 type Upstream interface {
-	// RepoStatus returns what is known of an account, false for one that never
-	// came.
+	// RepoStatus returns an account's status, or false if the account is unknown.
 	RepoStatus(did string) (RepoStatus, bool, error)
 	// Account does takedown or restore (F67).
 	Account(did, action string) error
@@ -22,21 +20,20 @@ type Upstream interface {
 	Host(hostname, action string) error
 }
 
-// RepoStatus is what getRepoStatus answers with.
+// RepoStatus is the response to getRepoStatus.
 type RepoStatus struct {
 	DID    string `json:"did"`
 	Active bool   `json:"active"`
-	Status string `json:"status,omitempty"` // only of one that is not active
+	Status string `json:"status,omitempty"` // set only if inactive
 	Rev    string `json:"rev,omitempty"`
 }
 
-// RequestError is a fault of who asked: Name goes into the answer.
+// RequestError is a client error. Name appears in the response.
 type RequestError struct {
 	Name    string
 	Message string
 }
 
-// Error implements error.
 func (e *RequestError) Error() string { return e.Message }
 
 // adminBytes bounds the body of an admin request.
@@ -52,7 +49,7 @@ func (s *Surface) repoStatus(x *serve.Exchange) {
 		return
 	}
 	x.Keep()
-	s.ask(x, func() ([]byte, error) {
+	s.respondFromJob(x, func() ([]byte, error) {
 		status, known, err := s.parts.Upstream.RepoStatus(did)
 		switch {
 		case err != nil:
@@ -64,8 +61,8 @@ func (s *Surface) repoStatus(x *serve.Exchange) {
 	})
 }
 
-// ask answers with what f returns, which it runs in a job.
-func (s *Surface) ask(x *serve.Exchange, f func() ([]byte, error)) {
+// respondFromJob runs f in a job and responds with its result.
+func (s *Surface) respondFromJob(x *serve.Exchange, f func() ([]byte, error)) {
 	err := x.Go(func() func(*serve.Exchange) {
 		body, err := f()
 		return func(x *serve.Exchange) {
@@ -90,20 +87,20 @@ type action func(u Upstream, body []byte) error
 
 // hostAction implements POST /admin/firehose/host.
 func hostAction(u Upstream, body []byte) error {
-	var ask struct{ Hostname, Action string }
-	if err := json.Unmarshal(body, &ask); err != nil || ask.Hostname == "" {
+	var respondFromJob struct{ Hostname, Action string }
+	if err := json.Unmarshal(body, &respondFromJob); err != nil || respondFromJob.Hostname == "" {
 		return &RequestError{Name: "InvalidRequest", Message: `the body is not {"hostname","action"}`}
 	}
-	return u.Host(ask.Hostname, ask.Action)
+	return u.Host(respondFromJob.Hostname, respondFromJob.Action)
 }
 
 // accountAction implements POST /admin/firehose/account.
 func accountAction(u Upstream, body []byte) error {
-	var ask struct{ DID, Action string }
-	if err := json.Unmarshal(body, &ask); err != nil || ask.DID == "" {
+	var respondFromJob struct{ DID, Action string }
+	if err := json.Unmarshal(body, &respondFromJob); err != nil || respondFromJob.DID == "" {
 		return &RequestError{Name: "InvalidRequest", Message: `the body is not {"did","action"}`}
 	}
-	return u.Account(ask.DID, ask.Action)
+	return u.Account(respondFromJob.DID, respondFromJob.Action)
 }
 
 // admin reads the body of an admin route and acts.
@@ -135,7 +132,7 @@ func (b *command) Data(x *serve.Exchange, p []byte) {
 
 // End implements serve.Body.
 func (b *command) End(x *serve.Exchange) {
-	b.s.ask(x, func() ([]byte, error) { return []byte("{}"), b.act(b.s.parts.Upstream, b.body) })
+	b.s.respondFromJob(x, func() ([]byte, error) { return []byte("{}"), b.act(b.s.parts.Upstream, b.body) })
 }
 
 // Done implements serve.Body.

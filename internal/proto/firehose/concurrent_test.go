@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// F51, P1, N2: calls from many goroutines, with a log that is synced by all
+// F51, FIREHOSE-3, FIREHOSE-2: calls from many goroutines, with a log that is synced by all
 // of them, give a gapless stream in which each caller's frames are in order.
 func TestConcurrentCallers(t *testing.T) {
 	const callers, each = 8, 300
@@ -75,7 +75,7 @@ func TestConcurrentCallers(t *testing.T) {
 	}
 }
 
-// F26, N2: raises by cursors beside publishing leave the numbers ascending.
+// F26, FIREHOSE-2: raises by cursors beside publishing leave the numbers ascending.
 func TestConcurrentRaises(t *testing.T) {
 	c := newClock()
 	ring := stream.NewRing(stream.Bounds{Frames: 10, Bytes: 1 << 20})

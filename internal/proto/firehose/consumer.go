@@ -14,12 +14,12 @@ import (
 const (
 	// messageBytes bounds a consumer's messages, which are read and dropped (F5).
 	messageBytes = 64 << 10
-	// slowPatience is how long the end of a consumer that was too slow may take
+	// slowCloseTimeout limits the time to disconnect a consumer that is too slow
 	// (F34).
-	slowPatience = 5 * time.Second
+	slowCloseTimeout = 5 * time.Second
 	// missedPings is how many pings in a row may go unanswered (F6).
 	missedPings = 2
-	// pingSteps is how often in a ping interval it is looked at what was written.
+	// pingSteps is how often per ping interval the socket is checked for writes.
 	pingSteps = 4
 
 	closePolicy = 1008 // after an error frame (F49)
@@ -33,18 +33,19 @@ type consumer struct {
 	peer    *serve.Peer
 	exclude stream.Kinds
 	pos     stream.Pos // next to send, while it is behind
-	group   *group     // of one that is live
-	at      int        // in its group, or in f.behind, or notBehind
+	group   *group     // nil unless live
+	at      int        // index in its group or f.behind, or notBehind
 	ready   bool       // in f.ready
-	leaving bool       // to be ended when it has what there is
+	leaving bool       // disconnect once it has caught up
 
-	taken  int64     // bytes that its socket had taken at the last look
-	moved  time.Time // when that was seen to change
+	taken  int64     // bytes written as of the last check
+	moved  time.Time // when taken last changed
 	missed int       // pings
 	pinged time.Time
 }
 
-// notBehind is the place of a consumer that is nowhere: it ends, or is gone.
+// notBehind is the index of a consumer in neither list: it is closing or
+// closed.
 const notBehind = -1
 
 // headerBytes is the longest header of a message that a server sends (RFC 6455).
@@ -57,7 +58,7 @@ func asMessage(frame []byte) []byte {
 	return append(wsframe.AppendHeader(make([]byte, 0, headerBytes+len(frame)), wsframe.OpBinary, len(frame)), frame...)
 }
 
-// begin starts the stream behind its 101, at what its cursor met.
+// begin starts the stream after the 101, from the resolved cursor.
 func (c *consumer) begin(pos stream.Pos, answer stream.Answer) {
 	cfg := &c.s.cfg
 	c.peer.SetLimit(messageBytes)
@@ -79,8 +80,8 @@ func (c *consumer) begin(pos stream.Pos, answer stream.Answer) {
 // OnDrained implements serve.StreamHandler: the socket has taken everything.
 func (c *consumer) OnDrained() { c.f.wake(c) }
 
-// tooSlow ends a consumer whose next frame is gone (F32, F34, F49): the frame
-// under way is finished, then the error frame follows.
+// tooSlow ends a consumer whose next frame was evicted (F32, F34, F49). The
+// error frame follows any partly written frame.
 func (c *consumer) tooSlow() {
 	c.s.slow.Add(1)
 	c.end(firehose.ConsumerTooSlow, fmt.Sprintf(
@@ -93,7 +94,7 @@ func (c *consumer) end(name, message string) {
 	c.f.remove(c)
 	e := firehose.Error{Name: name, Message: message}
 	c.peer.Send(asMessage(e.Append(nil)))
-	c.peer.CloseSocket(closePolicy, name, slowPatience)
+	c.peer.CloseSocket(closePolicy, name, slowCloseTimeout)
 }
 
 // OnText implements serve.SocketHandler (F5).
@@ -105,8 +106,8 @@ func (c *consumer) OnBinary([]byte) {}
 // Overloaded implements serve.SocketHandler.
 func (c *consumer) Overloaded() { c.peer.Abort() }
 
-// OnTimer implements serve.StreamHandler: a ping after a time without a write,
-// and the end of a peer that answers none (F6).
+// OnTimer implements serve.StreamHandler: it pings an idle consumer and
+// disconnects one that does not answer (F6).
 func (c *consumer) OnTimer() {
 	interval, now := c.s.cfg.PingInterval, c.peer.Now()
 	c.peer.SetTimer(interval / pingSteps)

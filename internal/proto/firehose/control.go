@@ -50,7 +50,7 @@ func positionOf(query []byte, required bool) (uint64, error) {
 
 // control runs act in a job and answers with the producer's progress.
 func (s *Surface) control(x *serve.Exchange, act func() error) {
-	s.ask(x, func() ([]byte, error) {
+	s.respondFromJob(x, func() ([]byte, error) {
 		err := act()
 		return s.progress(), err
 	})

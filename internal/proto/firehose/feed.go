@@ -9,41 +9,38 @@ import (
 )
 
 const (
-	// batchFrames and batchBytes bound what goes to a socket in one write, and so
-	// what a pass copies once for all who are live.
+	// batchFrames and batchBytes limit one write to a socket, and so the batch
+	// that a pass builds for a group.
 	batchFrames = 64
 	batchBytes  = 128 << 10
 
-	// sweepInterval is how often the consumers that are behind are looked at, if
-	// they are more than sweepAlways.
+	// sweepInterval is the time between sweeps when more than sweepAlways
+	// consumers are behind.
 	sweepInterval = 20 * time.Millisecond
 	sweepAlways   = 64
 )
 
-// feed is the delivery side of one loop: it moves frames from the ring to the
-// loop's consumers. Those that are live are in groups; one that fell behind, or
-// replays, reads the ring by itself when its socket has taken what it was given.
-// It implements loop.Drainer. Owned by the loop.
+// feed moves frames from the ring to one loop's consumers. Live consumers are
+// served in groups. One that is behind or replaying reads the ring individually
+// whenever its socket drains. It implements loop.Drainer. Owned by the loop.
 type feed struct {
 	w    *serve.Worker
 	ring *stream.Ring
 	pin  *stream.Pin
 
-	// groups are the live consumers, by what they exclude: there are 16 at most.
+	// groups holds the live consumers by excluded kinds, in at most 16 groups.
 	groups map[stream.Kinds]*group
-	// behind are the consumers that are not live; c.at is the place of c. Lowest
-	// is not above the lowest position that one of them needs; it is exact after
-	// a sweep.
+	// behind holds the other consumers, indexed by c.at. lowest is a lower bound
+	// on the positions that they need, and is exact after a sweep.
 	behind []*consumer
 	lowest stream.Pos
 	swept  time.Time
-	// ready are those of them whose sockets have room; spare is memory for it.
+	// ready lists those whose sockets have room; spare is its second buffer.
 	ready, spare []*consumer
 
-	batch batch // of the consumer that is being served
+	batch batch // for the consumer being served
 }
 
-// newFeed returns the feed of a worker's loop.
 func newFeed(w *serve.Worker, ring *stream.Ring) *feed {
 	f := &feed{w: w, ring: ring, pin: ring.Pin(), groups: map[stream.Kinds]*group{}}
 	w.Loop().AddDrainer(f)
@@ -64,7 +61,7 @@ func (f *feed) Drain(deadline time.Time) (more bool) {
 	return more
 }
 
-// add begins with a consumer that goes on from pos.
+// add registers a consumer whose next frame is at pos.
 func (f *feed) add(c *consumer, pos stream.Pos) {
 	c.pos, c.at = pos, len(f.behind)
 	if len(f.behind) == 0 || pos < f.lowest {
@@ -74,7 +71,7 @@ func (f *feed) add(c *consumer, pos stream.Pos) {
 	c.peer.NotifyDrained()
 }
 
-// take takes a consumer out of those that are behind.
+// take removes a consumer from f.behind.
 func (f *feed) take(c *consumer) {
 	last := len(f.behind) - 1
 	f.behind[c.at] = f.behind[last]
@@ -84,8 +81,8 @@ func (f *feed) take(c *consumer) {
 	c.at = notBehind
 }
 
-// remove forgets a consumer that ends or is gone. A turn follows, so that the
-// ring hears at once what is not needed any more (F33).
+// remove unregisters a consumer and wakes the loop, so that its frames are
+// unpinned promptly (F33).
 func (f *feed) remove(c *consumer) {
 	switch {
 	case c.group != nil:
@@ -98,10 +95,9 @@ func (f *feed) remove(c *consumer) {
 	f.w.Loop().Ring()
 }
 
-// isBehind tells whether a consumer reads the ring by itself.
 func (c *consumer) isBehind() bool { return c.group == nil && c.at != notBehind }
 
-// wake puts a consumer that has room among those that are served next.
+// wake schedules a consumer whose socket has room.
 func (f *feed) wake(c *consumer) {
 	if !c.isBehind() || c.ready {
 		return
@@ -111,8 +107,8 @@ func (f *feed) wake(c *consumer) {
 	f.w.Loop().Ring()
 }
 
-// serveReady gives each consumer that has room its next batch, once, and tells
-// whether some have room for more.
+// serveReady sends one batch to each ready consumer, and reports whether any
+// has room for more.
 func (f *feed) serveReady(deadline time.Time) (more bool) {
 	now := f.ready
 	f.ready = f.spare[:0]
@@ -131,9 +127,9 @@ func (f *feed) serveReady(deadline time.Time) (more bool) {
 	return len(f.ready) > 0
 }
 
-// catchUp sends a consumer what comes next for it, or makes it live when it is
-// where its group is. One that leaves is never made live: it would get no end
-// (F48).
+// catchUp sends a consumer its next batch, or makes it live once it reaches its
+// group. A leaving consumer never goes live, because nothing would then
+// disconnect it (F48).
 func (f *feed) catchUp(c *consumer) {
 	switch {
 	case c.leaving && c.pos == f.ring.Next():
@@ -149,10 +145,10 @@ func (f *feed) catchUp(c *consumer) {
 	}
 	c.pos = f.batch.after(c.peer.SendFrames(f.batch.joined, f.batch.bytes), next)
 	f.batch.release()
-	c.peer.NotifyDrained() // at once, if the socket has taken all
+	c.peer.NotifyDrained() // fires at once if the socket is drained
 }
 
-// goLive makes a consumer a member of its group if it is where that is.
+// goLive adds a consumer to its group if it has reached the group's position.
 func (f *feed) goLive(c *consumer) bool {
 	g := f.groups[c.exclude]
 	if g == nil {
@@ -170,7 +166,7 @@ func (f *feed) goLive(c *consumer) bool {
 	return true
 }
 
-// leave ends a consumer, without a close frame, once it was sent what there is
+// leave disconnects a consumer, without a close frame, once it has caught up
 // (F48).
 func (f *feed) leave(c *consumer) {
 	c.leaving = true
@@ -179,7 +175,7 @@ func (f *feed) leave(c *consumer) {
 	}
 }
 
-// drop cuts every consumer.
+// drop disconnects every consumer.
 func (f *feed) drop() {
 	for _, g := range f.groups {
 		for i := len(g.members) - 1; i >= 0; i-- {
@@ -191,9 +187,9 @@ func (f *feed) drop() {
 	}
 }
 
-// sweep looks at those that are behind: one whose next frame is gone is told so
-// (F32), and one that excludes what comes next passes over it (F38). What it
-// finds out late only keeps frames longer (F31).
+// sweep checks the consumers that are behind. It ends those whose next frame
+// was evicted (F32) and moves the others past excluded frames (F38). A late
+// sweep only retains frames longer (F31).
 func (f *feed) sweep() {
 	if len(f.behind) == 0 {
 		return

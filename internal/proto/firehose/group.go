@@ -7,28 +7,27 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// lookWrites is how many writes of a pass go out between two looks at the clock.
-const lookWrites = 32
+// writesPerCheck is how many writes a pass makes between clock checks.
+const writesPerCheck = 32
 
-// group is the consumers of one loop that are live and exclude the same kinds:
-// each batch is put together once, and all get the same bytes in one write. A
-// pass that takes longer than the loop's turn goes on in the next one. Owned by
-// the loop.
+// group holds a loop's live consumers that exclude the same kinds. Each batch
+// is built once and sent to each member in one write. A pass may span several
+// turns of the loop. Owned by the loop.
 type group struct {
 	f       *feed
 	exclude stream.Kinds
-	members []member // c.at is the place of c
+	members []member // indexed by c.at
 
-	// pos is what members get next. During a pass the first served of them have
-	// the batch, which ends before next.
+	// pos is the members' next position. During a pass, members[:served] already
+	// have the batch [pos, next).
 	pos, next stream.Pos
 	served    int
 	passing   bool
 	batch     batch
 }
 
-// member is a live consumer. Its peer stands beside it, so that a delivery need
-// not look at the consumer: with many of them each look is a cache miss.
+// member is a live consumer. It copies the peer pointer to avoid a cache miss
+// per delivery.
 type member struct {
 	peer *serve.Peer
 	c    *consumer
@@ -37,8 +36,8 @@ type member struct {
 // batch is whole frames in the order of their positions.
 type batch struct {
 	frames [batchFrames]*stream.Frame
-	bytes  [][]byte // of the frames; nil where there are none
-	joined []byte   // one frame is not copied: it may be large
+	bytes  [][]byte // each frame's bytes, or nil
+	joined []byte   // a single frame is not copied, since it may be large
 	memory []byte
 }
 
@@ -72,8 +71,8 @@ func (b *batch) fetch(ring *stream.Ring, pos stream.Pos, exclude stream.Kinds) (
 	return next, nil
 }
 
-// after returns the position to go on from when so many of the batch's frames
-// were accepted; next when that is all of them.
+// after returns the position that follows the accepted frames, or next if all
+// were accepted.
 func (b *batch) after(accepted int, next stream.Pos) stream.Pos {
 	if accepted < len(b.bytes) {
 		return b.frames[accepted].Pos
@@ -81,15 +80,15 @@ func (b *batch) after(accepted int, next stream.Pos) stream.Pos {
 	return next
 }
 
-// release forgets the frames.
+// release drops the references to the frames.
 func (b *batch) release() {
 	clear(b.frames[:])
 	clear(b.bytes)
 	b.bytes, b.joined = b.bytes[:0], nil
 }
 
-// run sends the members what there is for them until deadline, and tells whether
-// something is left.
+// run sends new frames to the members until deadline, and reports whether work
+// remains.
 func (g *group) run(deadline time.Time) (more bool) {
 	for g.passing || g.pos < g.f.ring.Next() {
 		if !g.passing && !g.begin() {
@@ -105,8 +104,8 @@ func (g *group) run(deadline time.Time) (more bool) {
 	return false
 }
 
-// begin starts a pass. When the next frame is gone, each member falls behind and
-// is told by itself.
+// begin starts a pass. If the next frame was evicted, all members fall behind
+// and get their error individually.
 func (g *group) begin() bool {
 	next, err := g.batch.fetch(g.f.ring, g.pos, g.exclude)
 	if err != nil {
@@ -119,11 +118,11 @@ func (g *group) begin() bool {
 	return true
 }
 
-// serve goes on with a pass, and tells whether it is over.
+// serve continues a pass, and reports whether it is complete.
 func (g *group) serve(deadline time.Time) (over bool) {
 	b := &g.batch
 	for writes := 1; len(b.bytes) > 0 && g.served < len(g.members); writes++ {
-		if writes%lookWrites == 0 && !g.f.w.Loop().Now().Before(deadline) {
+		if writes%writesPerCheck == 0 && !g.f.w.Loop().Now().Before(deadline) {
 			return false
 		}
 		m := &g.members[g.served]
@@ -134,12 +133,12 @@ func (g *group) serve(deadline time.Time) (over bool) {
 		}
 		g.fallBehind(m.c, b.after(accepted, g.next))
 	}
-	g.pos, g.passing = g.next, false // of members that exclude all of it too (F38)
+	g.pos, g.passing = g.next, false // even if every frame was excluded (F38)
 	b.release()
 	return true
 }
 
-// posOf returns the position that a member goes on from.
+// posOf returns a member's next position.
 func (g *group) posOf(c *consumer) stream.Pos {
 	if g.passing && c.at < g.served {
 		return g.next
@@ -147,19 +146,19 @@ func (g *group) posOf(c *consumer) stream.Pos {
 	return g.pos
 }
 
-// fallBehind makes a member one that reads by itself from pos on.
+// fallBehind moves a member to feed.behind, at pos.
 func (g *group) fallBehind(c *consumer, pos stream.Pos) {
 	g.take(c)
 	g.f.add(c, pos)
 }
 
-// accepts tells whether a consumer that goes on from pos may join: the group is
-// there, or it is empty and goes there.
+// accepts reports whether a consumer at pos may join. An empty group moves to
+// pos.
 func (g *group) accepts(pos stream.Pos) bool {
 	return pos == g.pos || g.passing && pos == g.next || !g.passing && len(g.members) == 0
 }
 
-// join makes a consumer, whose position is accepted, a member.
+// join adds a consumer whose position the group accepts.
 func (g *group) join(c *consumer) {
 	if len(g.members) == 0 && !g.passing {
 		g.pos = c.pos
@@ -172,7 +171,7 @@ func (g *group) join(c *consumer) {
 	}
 }
 
-// take takes a member out.
+// take removes a member.
 func (g *group) take(c *consumer) {
 	if c.at < g.served {
 		g.served--

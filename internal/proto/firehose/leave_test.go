@@ -91,7 +91,7 @@ func TestDrainBehind(t *testing.T) {
 func TestLeaveInPass(t *testing.T) {
 	r := newLoopRig(t, bounded(100))
 	var all []*wire
-	for range 10 * lookWrites {
+	for range 10 * writesPerCheck {
 		all = append(all, r.subscribe(""))
 	}
 	r.put(KindCommit, 0)
@@ -165,14 +165,14 @@ func TestLostSockets(t *testing.T) {
 // not made a member of its group again.
 func TestDrainInMidPass(t *testing.T) {
 	r := newLoopRig(t, bounded(100))
-	wires := make([]*wire, 4*lookWrites)
+	wires := make([]*wire, 4*writesPerCheck)
 	for i := range wires {
 		wires[i] = r.subscribe("")
 	}
 	r.put(KindCommit, 0)
 	r.loops[0].Turn(1)
 	g := r.surface.feeds[0].groups[0]
-	if g == nil || !g.passing || g.served == 0 || g.served > 2*lookWrites {
+	if g == nil || !g.passing || g.served == 0 || g.served > 2*writesPerCheck {
 		t.Fatalf("no pass is under way: %+v", g)
 	}
 	r.workers[0].TellPeers(1) // the one that came last

@@ -17,33 +17,34 @@ const (
 	lostStateFrom = 1 << 40          // F26: cursors of a lost state are at least this
 	floorPerMilli = 1024             // F26
 
-	// A cursor of a lost state raises the numbers without a wait; reserving a
-	// minute of floor at once bounds the records that strangers can cause.
+	// A cursor from a lost state raises the numbers immediately. Reserving a
+	// minute's worth of the clock floor limits the writes that anonymous clients
+	// can cause.
 	raiseAhead = 60 * 1000 * floorPerMilli
 )
 
-// Errors of the numbers.
+// Errors returned by Numbers.
 var (
 	ErrStopped   = errors.New("firehose: stopped")
 	ErrExhausted = errors.New("firehose: no number below 2^53 is left")
 	ErrState     = errors.New("firehose: stored numbers are out of range")
 )
 
-// State is the durable record of the numbers. The zero value is that of a
-// state which has never issued one.
+// State is the durable state of Numbers. The zero value means that no number
+// was ever issued.
 type State struct {
-	Reserved int64 // all numbers up to it are taken
+	Reserved int64 // highest reserved number
 
-	// A clean stop, if Clean is set: L, E and when.
+	// The mark of a clean stop, valid if Clean is set: the contract's L and E, and
+	// the time.
 	Clean    bool
 	Last     int64
 	Outdated int64
 	At       time.Time
 }
 
-// Marks keeps a State durably, and other relays may share it. Each method has
-// synced when it returns nil, and has changed all or nothing. Calls do not
-// overlap.
+// Marks stores a State, which other relays may share. Each method is atomic,
+// and durable once it returns nil. Calls do not overlap.
 type Marks interface {
 	Load() (State, error)
 	// Foreign returns the highest number that other relays may use, or 0 if they
@@ -72,7 +73,7 @@ const (
 	FloorNumber
 )
 
-// NumbersConfig says how numbers are given. The zero value is auto.
+// NumbersConfig configures Numbers. The zero value selects auto mode.
 type NumbersConfig struct {
 	Mode  FloorMode
 	Floor int64            // for FloorNumber, 1 to MaxNumber
@@ -80,14 +81,15 @@ type NumbersConfig struct {
 	Now   func() time.Time // nil is time.Now
 }
 
-// Numbers gives sequence numbers that never repeat over restarts (F25 to F28).
+// Numbers issues sequence numbers that never repeat across restarts (F25 to
+// F28).
 type Numbers struct {
 	// Immutable after construction.
 	marks   Marks
 	cfg     NumbersConfig
 	started time.Time
 
-	recorded int64 // what the last run had reserved: records never go back
+	recorded int64 // the previous run's reservation, which must never be lowered
 
 	// skipped is called under mu with the new L when another relay's numbers
 	// were skipped. NewProducer sets it before the first use.
@@ -96,10 +98,10 @@ type Numbers struct {
 	// Guarded by mu, which is never held during I/O.
 	mu       sync.Mutex
 	idle     sync.Cond // signalled when busy becomes false
-	busy     bool      // a call of marks runs
-	next     int64     // N
-	durable  int64     // numbers up to it were recorded as taken in this run
-	ahead    int64     // what to reserve up to at least, after a raise
+	busy     bool      // a call to marks is in progress
+	next     int64     // the contract's N
+	durable  int64     // highest number reserved in this run
+	ahead    int64     // minimum for the next reservation, after a raise
 	resume   int64     // the L whose cursor is live (F27), or 0
 	issued   int64
 	unraised bool // small numbers in auto mode, to be raised to the floor
@@ -151,13 +153,13 @@ func (n *Numbers) decide(s State) {
 	case n.cfg.Mode != FloorAuto:
 		n.next = max(n.next, n.floor())
 	case taken == 0, recent && taken < lostStateFrom:
-		n.unraised = true // small numbers of a run before are no reason to stay small
+		n.unraised = true // raise them even if the previous run's were small
 	case !recent:
 		n.next = max(n.next, n.floor())
 	}
 }
 
-// floor returns the least number of a start (F26).
+// floor returns the lowest number that a run may start with (F26).
 func (n *Numbers) floor() int64 {
 	if n.cfg.Mode == FloorNumber {
 		return n.cfg.Floor
@@ -165,8 +167,8 @@ func (n *Numbers) floor() int64 {
 	return min(max(n.cfg.Now().UnixMilli(), 0), MaxNumber/floorPerMilli) * floorPerMilli
 }
 
-// Start returns L, which every cursor up to now may have missed, and the
-// cursor that has missed nothing (F27), or 0.
+// Start returns L, the highest number that an existing cursor may have missed,
+// and the one cursor that has missed nothing (F27), or 0.
 func (n *Numbers) Start() (last, resume int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -179,9 +181,9 @@ func (n *Numbers) firstRun() bool {
 	return n.first
 }
 
-// Use calls publish with the next number, once the number's record is durable,
-// and takes the number if publish succeeds (N1, N2). It waits for the disk only
-// when the block reserved ahead is used up. publish must not block.
+// Use calls publish with the next number once it is durably reserved, and
+// consumes the number if publish succeeds (FIREHOSE-1, FIREHOSE-2). It waits
+// for the disk only when the reserved block is used up. publish must not block.
 func (n *Numbers) Use(publish func(seq int64) error) (int64, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -214,7 +216,8 @@ func (n *Numbers) Use(publish func(seq int64) error) (int64, error) {
 	return seq, nil
 }
 
-// raiseFreshLocked ends the small numbers of a fresh state (F26).
+// raiseFreshLocked raises a fresh state's small numbers to the floor when that
+// is due (F26).
 func (n *Numbers) raiseFreshLocked() {
 	if n.unraised && (n.issued >= freshNumbers || n.cfg.Now().Sub(n.started) >= freshWindow) {
 		n.unraised = false
@@ -222,9 +225,9 @@ func (n *Numbers) raiseFreshLocked() {
 	}
 }
 
-// Raise answers a cursor above L. If it is of a state that was lost, the
-// numbers rise above it, skip is called with the new L, and Raise reports true
-// (F26). It does no I/O; skip must not block.
+// Raise handles a cursor above L. If the cursor comes from a lost state, Raise
+// moves the numbers above it, calls skip with the new L and returns true (F26).
+// It does no I/O; skip must not block.
 func (n *Numbers) Raise(cursor int64, skip func(last int64)) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -243,8 +246,8 @@ func (n *Numbers) Raise(cursor int64, skip func(last int64)) bool {
 	return true
 }
 
-// reserveAheadLocked reserves in the background when half of a block is left.
-// A failure is met again by the publisher that needs the number.
+// reserveAheadLocked reserves in the background when half a block is left. It
+// ignores errors: the publisher that needs the number retries.
 func (n *Numbers) reserveAheadLocked() {
 	if n.busy || n.stopped || n.next > MaxNumber || n.durable == MaxNumber ||
 		n.durable-n.next+1 > n.cfg.Block/2 {
@@ -287,7 +290,7 @@ func (n *Numbers) reserveLocked() error {
 func (n *Numbers) Refresh() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.busy || n.stopped { // a reservation finds out the same
+	if n.busy || n.stopped { // a running reservation skips them too
 		return nil
 	}
 	n.busy = true
@@ -316,9 +319,8 @@ func (n *Numbers) skipLocked(foreign int64) {
 	}
 }
 
-// Stop ends the giving of numbers, waits for a reservation under way, and
-// stores the clean mark with E if clean is set (F25, F48). A second call does
-// nothing.
+// Stop stops issuing numbers, waits for a running reservation, and stores the
+// clean mark with E if clean is set (F25, F48). A second call does nothing.
 func (n *Numbers) Stop(outdated int64, clean bool) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

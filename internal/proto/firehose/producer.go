@@ -33,16 +33,16 @@ var (
 type Body interface {
 	// Kind is one of the Kind constants.
 	Kind() uint8
-	// Check reports a breach of F14. It is asked once, when handed over.
+	// Check reports a violation of F14. It is called once, on submission.
 	Check() error
-	// SizeBytes is at least the length of what Append appends.
+	// SizeBytes is an upper bound on the length of Append's output.
 	SizeBytes() int
-	// Append appends header and body with the number seq (F9). After a Check
-	// without fault it does not fail.
+	// Append appends header and body with the number seq (F9). It does not fail
+	// after a successful Check.
 	Append(dst []byte, seq int64) ([]byte, error)
 }
 
-// Phase is where a producer is in its life (F39). It only grows.
+// Phase is a stage in a producer's lifecycle (F39). It only advances.
 type Phase uint32
 
 // The phases.
@@ -53,7 +53,7 @@ const (
 	PhaseStopped
 )
 
-// Config is what a Producer works with.
+// Config configures a Producer.
 type Config struct {
 	Ring    *stream.Ring
 	Numbers *Numbers
@@ -71,22 +71,23 @@ type Config struct {
 	// Published is called after frames were published, to wake the loops. It
 	// must not block or call the producer. May be nil.
 	Published func()
-	// Failed is told of what no caller is told: failed syncs and reservations
-	// in the background, dropped commits. Same limits. May be nil.
+	// Failed receives errors that have no caller: failed background syncs and
+	// reservations, and dropped commits. It must not block or call the producer.
+	// May be nil.
 	Failed func(error)
 
 	// After is time.After when nil.
 	After func(time.Duration) <-chan time.Time
 }
 
-// Producer takes the frames of a producer in order, holds
-// commits until the log is synced, and numbers and publishes (F39 to F51).
+// Producer accepts frames in order, holds commits until the log is synced, then
+// numbers and publishes them (F39 to F51).
 //
-// All that is handed over goes through one queue. Its front leaves when it is
-// ready: a commit when the log is synced through its position, anything else
-// when a sync succeeded that began after it entered. So no lock is held while
-// the log syncs, and the order is that of entry. A reservation of numbers that
-// does not come ahead of need holds up all publishers (F28).
+// Submissions share one FIFO queue, whose head is published when it is ready. A
+// commit is ready when the log is synced through its position; any other frame,
+// after a successful sync that began after it was queued. This keeps the order
+// without locking the queue during a sync. A late reservation of numbers blocks
+// all publishers (F28).
 type Producer struct {
 	// Immutable after construction.
 	cfg     Config
@@ -99,28 +100,28 @@ type Producer struct {
 
 	// Guarded by mu.
 	mu        sync.Mutex
-	queue     []*entered
+	queue     []*submission
 	heldBytes int64
 	synced    uint64 // log position
-	lastEntry uint64 // number of the last that entered the queue
-	fatal     error  // the boot passed its bound (F40)
+	lastEntry uint64 // number of the last submission
+	fatal     error  // a limit was exceeded during boot (F40)
 
 	// Atomic, written under mu.
 	phase atomic.Uint32
 }
 
-// entered is one body in the queue.
-type entered struct {
+// submission is one body in the queue.
+type submission struct {
 	// Immutable after entry.
 	body     Body
 	number   uint64 // order of entry
 	position uint64 // log position of a held commit
-	waits    bool   // a call waits for it: it is not a held commit
+	waits    bool   // a caller is waiting for it; false for a held commit
 
-	needsSync bool // of one that waits: the log has to be synced for it (F44)
+	needsSync bool // if waits: it needs a log sync (F44)
 
 	// Guarded by the producer's mu.
-	ready bool // of one that waits
+	ready bool // used only if waits
 	over  bool
 	seq   int64
 	err   error
@@ -166,7 +167,7 @@ func (p *Producer) skipForeign(last int64) {
 	p.cfg.Ring.Skip(last)
 }
 
-// Phase returns where the producer is. Any goroutine; it takes no lock.
+// Phase returns the current phase without locking.
 func (p *Producer) Phase() Phase { return Phase(p.phase.Load()) }
 
 // Booting begins the boot phase (F40).
@@ -180,9 +181,8 @@ func (p *Producer) Booting() error {
 	return nil
 }
 
-// Listening publishes what is held, after a last sync, and ends the boot phase
-// (F39, F41). If the sync or the numbers fail it returns their error and the
-// phase stays.
+// Listening syncs the log, publishes the held frames and ends the boot phase
+// (F39, F41). If syncing or numbering fails, the phase does not change.
 func (p *Producer) Listening() error {
 	if p.Phase() != PhaseBooting {
 		return ErrPhase
@@ -205,9 +205,9 @@ func (p *Producer) Listening() error {
 	return nil
 }
 
-// Join answers a cursor for a stream of the pin's loop, which calls it (F19 to
-// F23, F35). A cursor of a lost state raises the numbers (F26). It returns
-// ErrPhase unless the producer is listening (F2).
+// Join resolves a new consumer's cursor, on the pin's loop (F19 to F23, F35). A
+// cursor from a lost state raises the numbers (F26). It returns ErrPhase unless
+// the producer is listening (F2).
 func (p *Producer) Join(pin *stream.Pin, cursor int64) (stream.Pos, stream.Answer, error) {
 	if p.Phase() != PhaseListening {
 		return 0, stream.Future, ErrPhase
@@ -223,9 +223,9 @@ func (p *Producer) Join(pin *stream.Pin, cursor int64) (stream.Pos, stream.Answe
 	return pos, answer, nil
 }
 
-// Commit hands over a commit whose write the log holds at position. It is
-// published when the log is synced through it (F43). An error means that it
-// was not taken; what goes wrong later keeps it held and goes to Failed.
+// Commit submits a commit that was written to the log at position. It is
+// published once the log is synced through there (F43). An error means that it
+// was not accepted. Later errors go to Failed, and the commit stays held.
 func (p *Producer) Commit(body Body, position uint64) error {
 	if err := p.check(body, KindCommit); err != nil {
 		return err
@@ -240,7 +240,7 @@ func (p *Producer) Commit(body Body, position uint64) error {
 		return ErrHeldFull
 	}
 	p.heldBytes += size
-	p.enterLocked(&entered{body: body, position: position})
+	p.enqueueLocked(&submission{body: body, position: position})
 	if err := p.releaseLocked(); err != nil {
 		p.cfg.Failed(err)
 	}
@@ -250,22 +250,22 @@ func (p *Producer) Commit(body Body, position uint64) error {
 	return p.fatal
 }
 
-// Sync, Identity and Account sync the log, publish the commits held before
-// them, then themselves, and return the number (F44).
+// Sync syncs the log, publishes the commits held so far and then body, and
+// returns body's number (F44).
 func (p *Producer) Sync(body Body) (int64, error) { return p.publish(body, KindSync, true) }
 
-// Identity is as Sync.
+// Identity is like Sync, for an #identity.
 func (p *Producer) Identity(body Body) (int64, error) { return p.publish(body, KindIdentity, true) }
 
-// Account is as Sync.
+// Account is like Sync, for an #account.
 func (p *Producer) Account(body Body) (int64, error) { return p.publish(body, KindAccount, true) }
 
 // Publish publishes a body of any kind whose log the caller has synced.
 // The log is synced only if commits are held before it.
 func (p *Producer) Publish(body Body) (int64, error) { return p.publish(body, body.Kind(), false) }
 
-// LogSynced tells that the log is synced through position, and publishes what
-// was held for that.
+// LogSynced records that the log is synced through position, and publishes the
+// frames that this releases.
 func (p *Producer) LogSynced(position uint64) {
 	if err := p.Synced(position); err != nil && !errors.Is(err, ErrPhase) {
 		p.cfg.Failed(err)
@@ -284,7 +284,7 @@ func (p *Producer) Held() (commits int, bytes int64) {
 	return commits, p.heldBytes
 }
 
-// check looks at a body before it enters.
+// check validates a body before it is queued.
 func (p *Producer) check(body Body, kind uint8) error {
 	if body.Kind() != kind || kind > KindAccount {
 		return fmt.Errorf("%w: %d", ErrKind, body.Kind())
@@ -295,7 +295,7 @@ func (p *Producer) check(body Body, kind uint8) error {
 	return body.Check()
 }
 
-// openLocked reports why nothing can be handed over.
+// openLocked returns an error if the producer is not accepting frames.
 func (p *Producer) openLocked() error {
 	if phase := p.Phase(); phase != PhaseBooting && phase != PhaseListening {
 		return ErrPhase

@@ -240,7 +240,7 @@ func TestFailuresKeepOrder(t *testing.T) {
 		t.Errorf("log behind: %v", err)
 	}
 	r.LogSynced(4)
-	r.want("P1", "c1=1 c2=2 a=3 c4=4")
+	r.want("FIREHOSE-3", "c1=1 c2=2 a=3 c4=4")
 }
 
 // F45: the background loop syncs while something is held.

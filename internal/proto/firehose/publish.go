@@ -14,7 +14,7 @@ import (
 // frameType is the content type of a frame to publish (F52).
 const frameType = "application/vnd.ipld.dag-cbor"
 
-// publish implements POST /firehose/publish as far as the head goes (F52).
+// publish handles the request head of POST /firehose/publish (F52).
 func (s *Surface) publish(x *serve.Exchange, position uint64) {
 	h := x.Head
 	switch contentType := h.Header("Content-Type"); {
@@ -24,22 +24,22 @@ func (s *Surface) publish(x *serve.Exchange, position uint64) {
 		s.refuseTooBig(x)
 	default:
 		x.Keep()
-		x.ReadBody(&intake{s: s, w: x.Worker(), position: position})
+		x.ReadBody(&publishBody{s: s, w: x.Worker(), position: position})
 	}
 }
 
-// intake is the body of a publish: one frame (F52). It implements serve.Body.
-// Owned by the loop, and the frame by the job once it is whole.
-type intake struct {
+// publishBody receives one frame (F52). It implements serve.Body. Owned by the
+// loop; the complete frame is transferred to a job.
+type publishBody struct {
 	s        *Surface
 	w        *serve.Worker
 	position uint64 // in the producer's log
 	frame    []byte
-	taken    int64 // of the budget
+	taken    int64 // bytes charged to the budget
 }
 
 // Data implements serve.Body.
-func (b *intake) Data(x *serve.Exchange, p []byte) {
+func (b *publishBody) Data(x *serve.Exchange, p []byte) {
 	switch {
 	case len(b.frame)+len(p) > b.s.cfg.MaxFrameBytes:
 		b.s.refuseTooBig(x)
@@ -51,10 +51,9 @@ func (b *intake) Data(x *serve.Exchange, p []byte) {
 	}
 }
 
-// End implements serve.Body. To publish may wait for a reservation of numbers,
-// so it is a job, which counts against the budget even when nobody waits for it
-// any more.
-func (b *intake) End(x *serve.Exchange) {
+// End implements serve.Body. Publishing may wait for a reservation, so it runs
+// in a job. The frame counts against the budget even if the client disconnects.
+func (b *publishBody) End(x *serve.Exchange) {
 	s, w, message, taken := b.s, b.w, b.frame, b.taken
 	b.taken = 0
 	err := x.Go(func() func(*serve.Exchange) {
@@ -73,12 +72,11 @@ func (b *intake) End(x *serve.Exchange) {
 }
 
 // Done implements serve.Body.
-func (b *intake) Done() {
+func (b *publishBody) Done() {
 	b.w.GiveBudget(b.taken)
 	b.taken, b.frame = 0, nil
 }
 
-// errFrame tells of a message that is no frame to publish.
 var errFrame = errors.New("firehose: not a frame to publish")
 
 // publishMessage checks and submits one frame. seq is 0 if it is held.
@@ -87,7 +85,7 @@ func (s *Surface) publishMessage(message []byte, position uint64) (seq int64, er
 	frame := new(firehose.Frame)
 	if err := scanner.ScanPublished(message, frame); err != nil {
 		if scan, ok := errors.AsType[*firehose.ScanError](err); ok {
-			err = scan.Err // what is to be done about it is for readers of other hosts
+			err = scan.Err // the suggested action applies only to upstream readers
 		}
 		return 0, fmt.Errorf("%w: %w", errFrame, err)
 	}

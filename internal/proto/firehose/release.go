@@ -8,14 +8,13 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// enterLocked puts a body at the end of the queue.
-func (p *Producer) enterLocked(e *entered) {
+func (p *Producer) enqueueLocked(e *submission) {
 	p.lastEntry++
 	e.number = p.lastEntry
 	p.queue = append(p.queue, e)
 }
 
-// publish is the way of everything but commits of the local log.
+// publish handles every frame except commits of the local log.
 func (p *Producer) publish(body Body, kind uint8, needsSync bool) (int64, error) {
 	if err := p.check(body, kind); err != nil {
 		return 0, err
@@ -25,8 +24,8 @@ func (p *Producer) publish(body Body, kind uint8, needsSync bool) (int64, error)
 		p.mu.Unlock()
 		return 0, err
 	}
-	e := &entered{body: body, waits: true, needsSync: needsSync}
-	p.enterLocked(e)
+	e := &submission{body: body, waits: true, needsSync: needsSync}
+	p.enqueueLocked(e)
 	p.mu.Unlock()
 	err := p.syncFor(e)
 
@@ -36,21 +35,21 @@ func (p *Producer) publish(body Body, kind uint8, needsSync bool) (int64, error)
 		return e.seq, e.err
 	}
 	if err == nil {
-		// The sync came after it entered, and yet it is not out: the front of
-		// the queue is a commit beyond the synced position.
+		// It is still queued after its sync, so the head of the queue is a commit
+		// beyond the synced position.
 		err = fmt.Errorf("%w: synced through %d", ErrLogBehind, p.synced)
 	}
-	p.queue = slices.DeleteFunc(p.queue, func(q *entered) bool { return q == e })
-	// It may have stood before commits that are ready.
+	p.queue = slices.DeleteFunc(p.queue, func(q *submission) bool { return q == e })
+	// It may have blocked commits that are ready.
 	if later := p.releaseLocked(); later != nil {
 		p.cfg.Failed(later)
 	}
 	return 0, err
 }
 
-// syncFor syncs the log unless a sync that began after e entered has made it
-// ready already, and publishes what that releases.
-func (p *Producer) syncFor(e *entered) error {
+// syncFor syncs the log, unless another sync has made e ready, and publishes
+// the frames that this releases.
+func (p *Producer) syncFor(e *submission) error {
 	p.syncMu.Lock()
 	defer p.syncMu.Unlock()
 	p.mu.Lock()
@@ -76,13 +75,13 @@ func (p *Producer) syncFor(e *entered) error {
 	return p.releaseLocked()
 }
 
-// syncNeededLocked reports whether the log has to be synced for e: for its own
-// sake (F44), or because something stands before it.
-func (p *Producer) syncNeededLocked(e *entered) bool {
+// syncNeededLocked reports whether e needs a sync, either for itself (F44) or
+// for frames ahead of it.
+func (p *Producer) syncNeededLocked(e *submission) bool {
 	return p.cfg.SyncLog != nil && (e.needsSync || len(p.queue) > 0 && p.queue[0] != e)
 }
 
-// syncedLocked notes a sync that began when covers was the last entry.
+// syncedLocked records a sync that covers the submissions up to number covers.
 func (p *Producer) syncedLocked(position, covers uint64) {
 	p.synced = max(p.synced, position)
 	for _, e := range p.queue {
@@ -92,9 +91,9 @@ func (p *Producer) syncedLocked(position, covers uint64) {
 	}
 }
 
-// releaseLocked publishes from the front of the queue what is ready. On an
-// error of the numbers or the ring, commits stay held, and what waits and is
-// ready fails with it (F28, F46).
+// releaseLocked publishes the ready frames at the head of the queue. If
+// numbering or the ring fails, commits stay held, and callers waiting on ready
+// frames get the error (F28, F46).
 func (p *Producer) releaseLocked() error {
 	published := 0
 	defer func() {
@@ -140,7 +139,7 @@ func (p *Producer) numberLocked(body Body) (seq int64, bad bool, err error) {
 	return seq, bad, err
 }
 
-// popLocked ends the front of the queue.
+// popLocked completes and removes the head of the queue.
 func (p *Producer) popLocked(seq int64, err error) {
 	e := p.queue[0]
 	p.queue[0] = nil
@@ -151,9 +150,9 @@ func (p *Producer) popLocked(seq int64, err error) {
 	e.over, e.seq, e.err = true, seq, err
 }
 
-// failReadyLocked ends what waits and is ready, with an error.
+// failReadyLocked fails each ready submission that has a waiting caller.
 func (p *Producer) failReadyLocked(err error) {
-	p.queue = slices.DeleteFunc(p.queue, func(e *entered) bool {
+	p.queue = slices.DeleteFunc(p.queue, func(e *submission) bool {
 		if !e.waits || !e.ready {
 			return false
 		}
@@ -221,13 +220,13 @@ func (p *Producer) holds() bool {
 	return commits > 0
 }
 
-// Stop is the clean stop (F48), in order: nothing more is taken and nobody
-// joins; the log is synced a last time and what is held is published; drain
-// gives the streams time to send what they have; L and E are stored; drop cuts
-// the connections without a close frame. drain and drop may be nil.
+// Stop shuts down cleanly (F48). It refuses new frames and consumers, syncs the
+// log and publishes the held frames. Then it calls drain to let consumers catch
+// up, stores L and E, and calls drop to disconnect them without a close frame.
+// drain and drop may be nil.
 //
-// If commits stay held, because the sync failed, no clean mark is stored: the
-// next start is one after a crash (F47). A second call returns ErrPhase.
+// If the sync fails and commits stay held, no clean mark is stored, so the next
+// start treats the stop as a crash (F47). A second call returns ErrPhase.
 func (p *Producer) Stop(drain, drop func()) error {
 	p.mu.Lock()
 	if p.Phase() == PhaseStopped {

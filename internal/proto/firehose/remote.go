@@ -31,7 +31,7 @@ func (p *Producer) Submit(body Body, position uint64) (int64, error) {
 		return 0, fmt.Errorf("%w: more than %d bytes (FIREHOSE_REPLAY_BYTES)", ErrHeldFull, p.cfg.HeldBytes)
 	}
 	p.heldBytes += size
-	p.enterLocked(&entered{body: body, position: position})
+	p.enqueueLocked(&submission{body: body, position: position})
 	return 0, nil
 }
 
@@ -79,7 +79,7 @@ func (p *Producer) Reset(position uint64) error {
 		return err
 	}
 	p.synced = position
-	p.queue = slices.DeleteFunc(p.queue, func(e *entered) bool {
+	p.queue = slices.DeleteFunc(p.queue, func(e *submission) bool {
 		lost := e.position > position
 		if lost {
 			p.heldBytes -= int64(e.body.SizeBytes())

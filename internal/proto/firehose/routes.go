@@ -26,8 +26,8 @@ const (
 	accountPath   = "/admin/firehose/account"
 )
 
-// Owns tells whether a request's path, as sent, is this surface's, found or not.
-// Any goroutine.
+// Owns reports whether a raw request path belongs to this surface, even if no
+// route matches it. Any goroutine.
 func (s *Surface) Owns(path []byte) bool {
 	for _, base := range [...]string{"/xrpc", "/firehose", "/admin/firehose"} {
 		if rest, ok := bytes.CutPrefix(path, []byte(base)); ok && (len(rest) == 0 || rest[0] == '/') {
@@ -70,7 +70,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	}
 }
 
-// allow refuses a request with another method than the route's.
+// allow refuses a request whose method is not listed.
 func (s *Surface) allow(x *serve.Exchange, methods ...string) bool {
 	list := ""
 	for _, method := range methods {
@@ -127,7 +127,7 @@ func (s *Surface) whyClosed() string {
 	return "the relay is starting"
 }
 
-// refusePlain answers a GET of the stream that is no upgrade (F2).
+// refusePlain answers a stream request that is not an upgrade (F2).
 func (s *Surface) refusePlain(x *serve.Exchange) {
 	s.refuse(x, refusedRequest, 426, "InvalidRequest", serve.UpgradeRequired, http1.Field{Name: "Upgrade", Value: "websocket"})
 }
@@ -157,7 +157,7 @@ func (s *Surface) health(x *serve.Exchange) {
 	}
 }
 
-// errCursor tells of a cursor that is no number (F3).
+// errCursor is the error for a malformed cursor (F3).
 var errCursor = errors.New("cursor is not a decimal number")
 
 // cursorOf reads the cursor of a query: stream.NoCursor for none or an empty one.
@@ -237,7 +237,7 @@ func (s *Surface) subscribe(x *serve.Exchange) {
 			s.refuse(x, refusedRequest, status, "InvalidRequest", why, field)
 		},
 	})
-	if c.peer == nil { // refused, and answered
+	if c.peer == nil { // the refusal is already sent
 		s.consumers.Add(-1)
 		f.setPin()
 		return

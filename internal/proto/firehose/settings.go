@@ -8,14 +8,14 @@ import (
 	"github.com/sluice-relay/sluice/codec/firehose"
 )
 
-// Settings are the settings of the contract's section 1, but for the tokens. A
-// Surface and a Producer are made from them.
+// Settings configures a Surface and a Producer. It has the settings of the
+// contract's section 1, except the tokens.
 type Settings struct {
 	ReplayFrames    int           // FIREHOSE_REPLAY_FRAMES (F29)
 	ReplayBytes     int64         // FIREHOSE_REPLAY_BYTES (F29)
 	SyncInterval    time.Duration // FIREHOSE_SYNC_INTERVAL_MS (F45)
 	FloorMode       FloorMode     // FIREHOSE_SEQ_FLOOR (F26)
-	Floor           int64         // of FloorNumber
+	Floor           int64         // for FloorNumber
 	Reserve         int64         // FIREHOSE_SEQ_RESERVE (F25)
 	MaxConsumers    int           // FIREHOSE_MAX_CONSUMERS
 	WriteTimeout    time.Duration // FIREHOSE_WRITE_TIMEOUT_MS
@@ -34,8 +34,8 @@ const (
 	VerifyStructure = "structure"
 )
 
-// Server fields (F8): other relays refuse to follow one that names itself a
-// relay, and ban a source that does so without being one.
+// Values of the Server header (F8). Other relays refuse to follow a host that
+// calls itself a relay, and ban a source that does so wrongly.
 const (
 	serverLocal    = "sluice"
 	serverUpstream = "sluice (atproto-relay)"

@@ -12,28 +12,28 @@ import (
 	"github.com/sluice-relay/sluice/internal/limit"
 )
 
-// Parts is what a Surface works with beside its settings. The zero value of a
-// field that may be empty turns off what it is for.
+// Parts holds a Surface's dependencies. Leaving an optional field zero turns
+// its feature off.
 type Parts struct {
 	Log          *slog.Logger
 	Producer     *Producer
-	Ring         *stream.Ring // that the producer publishes to
+	Ring         *stream.Ring // the producer's ring
 	Upstream     Upstream     // nil without upstream mode (F70)
 	PublishToken string       // FIREHOSE_PUBLISH_TOKEN (F52)
 	AdminToken   string       // FIREHOSE_ADMIN_TOKEN (F70)
-	Health       func() error // of the store, asked in a job (F70)
+	Health       func() error // checks the store; runs in a job (F70)
 	Listening    func() error // called by each Listen once the stream is open
 }
 
-// Surface is the behaviour of com.atproto.sync.subscribeRepos: it serves the
-// paths of Owns. It implements serve.Handler. Serve is called on the loops,
-// everything else by any goroutine.
+// Surface serves com.atproto.sync.subscribeRepos and the other paths of Owns.
+// It implements serve.Handler. Serve runs on the loops; any goroutine may call
+// the other methods.
 type Surface struct {
 	// Immutable after Attach.
 	cfg    Settings
 	parts  Parts
-	fields []http1.Field // of each answer (F8)
-	feeds  []*feed       // by the IDs of their loops
+	fields []http1.Field // added to every response (F8)
+	feeds  []*feed       // indexed by loop ID
 	run    uint64        // random: shows a producer that the relay has restarted
 
 	// Rate limits of log lines, each with its own lock.
@@ -51,7 +51,7 @@ type Surface struct {
 	refused    [reasons]atomic.Int64
 }
 
-// Reasons of refusals, as Counters has them.
+// Reasons for refusals, the keys of Counters.Refused.
 const (
 	refusedRequest = iota
 	refusedCursor
@@ -67,18 +67,17 @@ var reasonNames = [reasons]string{
 	"request", "cursor", "consumers", "not-listening", "token", "frame", "publish",
 }
 
-// Counters are numbers of a Surface at one moment. All but Consumers count from
-// its start.
+// Counters is a snapshot. All fields but Consumers are totals since the start.
 type Counters struct {
 	Consumers  int64            // connected now
-	Connected  int64            // consumers that ever were
+	Connected  int64            // consumers accepted
 	TooSlow    int64            // ended with ConsumerTooSlow (F32)
 	Future     int64            // ended with FutureCursor (F23)
 	Outdated   int64            // told OutdatedCursor (F20, F22)
-	Stalled    int64            // took nothing for the write timeout
+	Stalled    int64            // reached the write timeout
 	Unanswered int64            // did not answer pings (F6)
 	Published  int64            // over HTTP (F52)
-	Refused    map[string]int64 // requests by reason, those that occurred
+	Refused    map[string]int64 // requests by reason; zero counts are omitted
 }
 
 // NewSurface returns a surface. Attach must be called before it serves.
@@ -89,8 +88,7 @@ func NewSurface(cfg Settings, parts Parts) *Surface {
 	}
 }
 
-// Attach names the workers that the surface serves on. Called once, before
-// anything is served.
+// Attach sets the workers to serve on. Call it once, before serving.
 func (s *Surface) Attach(workers []*serve.Worker) {
 	s.feeds = make([]*feed, len(workers))
 	for _, w := range workers {
@@ -98,32 +96,29 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 	}
 }
 
-// Ring wakes the loops after frames were published: it is what Config.Published
-// of the producer calls.
+// Ring wakes the loops. It implements Config.Published.
 func (s *Surface) Ring() {
 	for _, f := range s.feeds {
 		f.w.Loop().Ring()
 	}
 }
 
-// Tick lets go the frames that no stream needs any more, as of each loop's last
-// pass, and makes the loops look at the streams that are behind. It is called at
-// least twice a second, so that what a loop finds out is acted on within one
-// (F33).
+// Tick releases the frames that no consumer needed at its loop's last pass, and
+// makes the loops sweep. Call it at least twice a second, so that a sweep takes
+// effect within a second (F33).
 func (s *Surface) Tick() {
 	s.Ring()
 	s.parts.Ring.Tick()
 }
 
-// Drop cuts the consumers that are left: they had their time to take what there
-// is (F48).
+// Drop disconnects the consumers that remain after the drain period (F48).
 func (s *Surface) Drop() {
 	for _, f := range s.feeds {
 		f.w.Loop().Later(f.drop)
 	}
 }
 
-// Counters returns the surface's numbers.
+// Counters returns a snapshot.
 func (s *Surface) Counters() Counters {
 	c := Counters{
 		Consumers: s.consumers.Load(), Connected: s.total.Load(),
@@ -139,9 +134,9 @@ func (s *Surface) Counters() Counters {
 	return c
 }
 
-// Refusals implements serve.Config.Refusals for the surface's paths and, without
-// a path, for what could not be read: what the connection itself refuses is
-// worded as the surface's own refusals (F2, F8).
+// Refusals implements serve.Config.Refusals, so that HTTP-level errors use the
+// surface's format (F2, F8). It covers the surface's paths and requests whose
+// path could not be read.
 func (s *Surface) Refusals(path []byte) serve.Refusal {
 	if path != nil && !s.Owns(path) {
 		return nil
@@ -169,12 +164,12 @@ func (s *Surface) response(status int, body []byte, more ...http1.Field) http1.R
 	return http1.Response{Status: status, Fields: fields, Body: body}
 }
 
-// errorBody is an error as XRPC has them.
+// errorBody encodes an XRPC error.
 func errorBody(name, message string) []byte {
 	body, _ := json.Marshal(struct {
 		Error   string `json:"error"`
 		Message string `json:"message"`
-	}{name, message}) // of two strings it never fails
+	}{name, message}) // encoding two strings cannot fail
 	return body
 }
 

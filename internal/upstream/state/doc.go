@@ -1,10 +1,9 @@
-// Package state has what the relay keeps of other hosts' streams over a
-// restart: rows of hosts and of repositories, and the batch in which both are
-// written (F53, F64, F71). It is values alone, so that the package that stores
-// them and the package that makes them need not know each other.
+// Package state defines the persistent state of upstream hosts: host rows,
+// repository rows, and the batch that writes both (F53, F64, F71). It has only
+// value types, so that internal/upstream and its store need not import each
+// other.
 //
-// It never reads or writes anything, and it has no rule of its own: what the
-// fields may hold is said at each.
+// It does no I/O and no validation. Each field documents its values.
 //
 // Thread rule: values are copied. Byte slices in them are shared and immutable
 // once they were handed over.

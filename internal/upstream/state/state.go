@@ -6,7 +6,7 @@ import "time"
 const (
 	Active    = "active"    // connected, or to be connected
 	Idle      = "idle"      // stopped until an operator decides (F62)
-	Offline   = "offline"   // no more attempts until a restart or an operator's word (F55)
+	Offline   = "offline"   // no more attempts until a restart or an operator's connect (F55)
 	Throttled = "throttled" // over its account limit (F68)
 	Banned    = "banned"    // never connected (F56)
 )
@@ -21,7 +21,7 @@ type Host struct {
 	NoSSL    bool   // ws instead of wss
 	Status   string // one of the constants
 
-	LastSeq      int64 // the host's own number through which all is done (F63); NoSeq for none
+	LastSeq      int64 // the host's last processed number (F63), or NoSeq
 	AccountLimit int64 // 0 is none
 	AccountCount int64 // repositories whose HostID is this host
 
@@ -69,13 +69,13 @@ type Batch struct {
 // other relays on the same store follow (F70).
 type Decision struct {
 	ID    int64 // ascending, given by the store
-	Relay int64 // random, identifies the run that was asked
+	Relay int64 // random ID of the run that received the request
 
 	Hostname string // of a host whose row has changed; "" for an account
 
 	DID    string
 	Status string // the account's new Repo.Status
-	Reset  bool   // what its hosts said about its status is forgotten
+	Reset  bool   // forget the status that its hosts reported
 }
 
 // Apply changes the row of the decision's account.
