@@ -13,14 +13,14 @@ import (
 
 var errSilent = errors.New("the relay does not answer")
 
-// gone tells that nothing listens where the relay should: its port is closed, or
-// its socket is no more.
+// gone reports whether nothing is listening: the port is closed or the socket
+// file is missing.
 func gone(err error) bool {
 	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOENT)
 }
 
-// plain says in plain words what errors of the network mean, without the calls
-// and requests that they passed through. Others are told as they are.
+// plain describes a network error in plain words, without its wrappers. Other
+// errors keep their text.
 func plain(err error) string {
 	err = client.SocketError(err)
 	closed := (*client.Closed)(nil)

@@ -13,15 +13,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/demo/fleet"
 )
 
-// Bounds of what waits (DEMO-1).
+// Queue capacities (DEMO-1).
 const (
 	queueCount   = 64
 	commandCount = 64
 )
 
 const (
-	// maxLag is how far the events may be behind their time before the clock is
-	// set forward: what comes then comes at its pace, and not in a burst.
+	// maxLag is how late events may be before the clock skips forward, so that
+	// they continue at their normal pace instead of in a burst.
 	maxLag = 500 * time.Millisecond
 
 	// endTimeout is how long the last events may take (DEMO-3).
@@ -30,27 +30,27 @@ const (
 	statusInterval = 5 * time.Second
 )
 
-// ErrNothing tells that the relay took none of the events.
+// ErrNothing means that the relay accepted no event.
 var ErrNothing = errors.New("no event got in")
 
-// Options says what is played where.
+// Options configures Run.
 type Options struct {
 	Relay *client.Relay
 	Fleet fleet.Config // without Start and Control, which Run sets
-	// Duration is how long it is played, 0 for until the context ends.
+	// Duration is how long to play; 0 plays until the context ends.
 	Duration time.Duration
-	// HTTP sends by POST, over one connection. Commands then have no way to the
+	// HTTP sends by POST over one connection. Commands then cannot reach the
 	// agents (R145).
 	HTTP bool
-	// Status gets a line about itself at the start, and every Interval, which
-	// is 5 s unless set.
+	// Status gets an introduction, then a status line every Interval (5 s by
+	// default).
 	Status   io.Writer
 	Interval time.Duration
 
 	last time.Duration // endTimeout unless a test sets it
 }
 
-// player is one Run.
+// player is the state of one call of Run.
 type player struct {
 	// Immutable after construction.
 	opts     Options
@@ -60,22 +60,22 @@ type player struct {
 	ending   chan struct{} // closed when only the last events remain
 	begun    time.Time
 
-	// Owned by Run's goroutine, but for fleet.Name.
+	// Owned by Run's goroutine; publishers may call fleet.Name.
 	fleet   *fleet.Fleet
 	skipped time.Duration
-	late    *fleet.Event // that found no room before the end
+	late    *fleet.Event // not yet queued when playing ended
 
 	// Atomic.
 	counts counts
 }
 
-// counts is what senders tell.
+// counts is updated by the publishers.
 type counts struct {
 	reconnects atomic.Int64
-	accepted   atomic.Int64 // the relay told that they are in
+	accepted   atomic.Int64 // confirmed by the relay
 	refused    atomic.Int64
-	lastError  atomic.Pointer[string] // that no status line told
-	why        atomic.Pointer[string] // the last error, told or not
+	lastError  atomic.Pointer[string] // not yet shown in a status line
+	why        atomic.Pointer[string] // the last error, shown or not
 }
 
 // problem keeps the last thing that went wrong, for the status line.
@@ -91,9 +91,9 @@ type fleetCommand struct {
 	text  []byte
 }
 
-// Run plays the fleet until ctx ends or the duration is over, ends all sessions
-// and returns nil; or it returns a *client.Refusal, ErrNothing, or an error of the
-// configuration.
+// Run plays the fleet until ctx ends or the duration is over, then ends all
+// sessions. The error is publish.ErrFinal (usually also a *client.Refusal),
+// ErrNothing or fleet.ErrConfig.
 func Run(ctx context.Context, o Options) error {
 	if o.Interval <= 0 {
 		o.Interval = statusInterval
@@ -122,7 +122,7 @@ func Run(ctx context.Context, o Options) error {
 
 func (p *player) run(ctx context.Context) error {
 	p.greet()
-	// The senders outlive ctx by the time of the last events.
+	// The publishers outlive ctx to send the closing events.
 	work, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	ended := make(chan struct{})
@@ -149,7 +149,7 @@ func (p *player) run(ctx context.Context) error {
 	}
 	for {
 		select {
-		case <-p.commands: // whose session has ended
+		case <-p.commands: // discarded: the sessions have ended
 		case err = <-p.fatal:
 		case <-ended:
 			p.status(true)
@@ -161,7 +161,7 @@ func (p *player) run(ctx context.Context) error {
 	}
 }
 
-// refuse ends the run with a *client.Refusal.
+// refuse ends the run with a permanent error.
 func (p *player) refuse(err error) {
 	select {
 	case p.fatal <- err:
@@ -169,7 +169,8 @@ func (p *player) refuse(err error) {
 	}
 }
 
-// nothing returns ErrNothing if the relay took none of what there was.
+// nothing returns ErrNothing if there were events or errors but the relay
+// accepted no event.
 func (p *player) nothing() error {
 	why := p.counts.why.Load()
 	switch {
@@ -226,9 +227,8 @@ func (p *player) play(ctx context.Context) error {
 	}
 }
 
-// deliver hands an event to its sender. It waits as long as that takes, since
-// the fleet has to stand still meanwhile; an event that finds no room before ctx
-// ends is kept for finish.
+// deliver queues an event for its publisher. It blocks while the queue is full,
+// which pauses the fleet. If ctx ends first, the event is kept for finish.
 func (p *player) deliver(ctx context.Context, e fleet.Event, status <-chan time.Time) error {
 	for {
 		select {
@@ -247,7 +247,7 @@ func (p *player) deliver(ctx context.Context, e fleet.Event, status <-chan time.
 	}
 }
 
-// finish has the fleet end all it began.
+// finish queues the events that end all open sessions.
 func (p *player) finish(ctx context.Context) error {
 	if p.late != nil {
 		if err := p.deliver(ctx, *p.late, nil); err != nil {

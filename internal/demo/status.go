@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// greet tells what is played, and how to watch it.
+// greet prints the fleet's parameters and how to watch it.
 func (p *player) greet() {
 	p.say("seed %d: %d agents, %g events a second together", p.opts.Fleet.Seed, p.opts.Fleet.Agents, p.opts.Fleet.Rate)
 	p.say(`watch with: sluice tail --filter '{"demofleet":"%s"}'`, p.fleet.Tag())
 }
 
-// status tells how it goes, in one line; over that it has gone. It counts the
-// events that the relay has told are in.
+// status prints a status line, or the summary if over is set. It counts only
+// events that the relay has confirmed.
 func (p *player) status(over bool) {
 	s := p.fleet.Stats()
 	var b strings.Builder

@@ -8,22 +8,22 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// verdict says what an answer to a batch means for it.
+// verdict classifies the HTTP response to a batch.
 type verdict uint8
 
 const (
-	taken    verdict = iota // every line is in
-	refused                 // one line is refused, nothing is in (R71)
-	unclear                 // some line is refused, it is not said which
-	tooMuch                 // fewer lines or bytes would do
-	reported                // every line is in but for the failures
+	taken    verdict = iota // every line was accepted
+	refused                 // one line was refused, so none was accepted (R71)
+	unclear                 // an unspecified line was refused
+	tooMuch                 // too many lines or bytes
+	reported                // every line was accepted except the listed failures
 )
 
-// answer is an HTTP answer to a batch, read.
+// answer is the parsed HTTP response to a batch.
 type answer struct {
 	verdict  verdict
 	line     int            // refused: counted from 0 among the lines of the request (R72)
-	maxLines int            // tooMuch: what would do, 0 if that is not said
+	maxLines int            // tooMuch: the relay's limit, 0 if not stated
 	maxBytes int64          // tooMuch: likewise
 	failures map[int]string // reported: the reasons, by line as above
 	reason   string
@@ -38,8 +38,8 @@ type refusalBody struct {
 	MaxBytes int64  `json:"max_bytes"`
 }
 
-// judge reads the answer to a request of n lines. Body is what was read of its
-// body, borrowed. An answer that is not about the lines is a *client.Busy or a
+// judge parses the response to a request of n lines. body is borrowed. A
+// response that is not about the lines yields a *client.Busy or a
 // *client.Refusal.
 func judge(res *http.Response, body []byte, n int, advice client.Advice) (answer, error) {
 	var b refusalBody

@@ -13,10 +13,10 @@ const (
 	maxClaimBytes = 8 << 20
 )
 
-// claims has the last event of each session that was sent. A claim ends with
-// its connection (R146) and is made again by any event of its session, also by
-// one that the relay has (R145); so these are sent first on a new connection.
-// Beyond its bounds the session longest without an event is forgotten.
+// claims keeps the last event sent in each session. A claim ends with its
+// connection (R146), and any event of the session renews it, even a duplicate
+// (R145), so a new connection sends these events first. At the bounds, the
+// least recently used session is evicted.
 type claims struct {
 	order *list.List // of *claim, the oldest first
 	of    map[string]*list.Element

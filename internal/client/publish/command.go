@@ -25,7 +25,7 @@ const (
 	typeAccepted = "control.accepted"
 	typeRejected = "control.rejected"
 
-	// DefaultWindow is how long an acknowledgement is waited for.
+	// DefaultWindow is how long to wait for an acknowledgement.
 	DefaultWindow = 10 * time.Second
 	// resends is how often a command is sent within the window.
 	resends = 4
@@ -33,9 +33,9 @@ const (
 
 // Errors of Command.
 var (
-	// ErrNoRoute tells that no agent, or more than one, is there to obey.
+	// ErrNoRoute means that no agent, or more than one, claims the session.
 	ErrNoRoute = errors.New("the command has no target")
-	// ErrUnauthorized tells that the relay routes no commands.
+	// ErrUnauthorized means that the relay does not route commands.
 	ErrUnauthorized = errors.New("the relay takes no commands")
 )
 
@@ -53,13 +53,13 @@ func (d Decision) String() string {
 	return [...]string{"no answer", "accepted", "rejected"}[d]
 }
 
-// Result is what Command found out.
+// Result is the outcome of Command.
 type Result struct {
-	ID       string // of the command: the same ID may be sent again
+	ID       string // the command's ID, which a retry may reuse
 	Decision Decision
 	Reason   string // of a rejection; safe for a terminal
-	// End is the event that tells how it ended, nil if it was not waited for
-	// or did not come. EndType is its type.
+	// End is the event that reports the command's completion, nil if it was not
+	// awaited or did not arrive. EndType is its type.
 	End     []byte
 	EndType string
 }
@@ -79,16 +79,15 @@ type Order struct {
 	Source string // URI of the sender
 	Agent  string // name of the sender
 
-	// Window is how long the acknowledgement is waited for, 0 for
-	// DefaultWindow.
+	// Window is how long to wait for the acknowledgement, 0 for DefaultWindow.
 	Window time.Duration
-	// Wait is how long the end of what was asked for is waited for, after it
-	// was accepted; 0 is not at all.
+	// Wait is how long to wait for an accepted command to complete; 0 does not
+	// wait.
 	Wait time.Duration
 
-	// Message is called with the text of each message that is about the
-	// command, Decided once with the decision when it comes, before its end is
-	// waited for, and Notice with sentences about delays. They may be nil.
+	// Message gets the text of each message about the command. Decided gets the
+	// decision once, before the wait for completion. Notice gets sentences about
+	// delays. All may be nil.
 	Message func(text []byte)
 	Decided func(Result)
 	Notice  func(string)
@@ -110,27 +109,27 @@ type envelope struct {
 	Data    json.RawMessage `json:"data,omitempty"`
 }
 
-// text returns the command as it is sent, each time the same.
+// text encodes the command. Retries reuse the result.
 func (o *Order) text(now time.Time) ([]byte, error) {
 	e := envelope{
 		AEP: "0.1", ID: o.ID, Type: o.Type, Subject: o.Subject, Time: now.UTC().Format(time.RFC3339Nano),
 		Source: o.Source, Agent: o.Agent, Session: o.Session, Run: o.Run, Capture: o.Capture, Data: o.Data,
 	}
 	if o.Type == TypeRespond {
-		e.Cause = o.Subject // as the request is what it answers
+		e.Cause = o.Subject // a response is caused by its request
 	}
 	return json.Marshal(e)
 }
 
-// Command sends a command and waits for its acknowledgement, and for its end if
-// that is asked for. It sends the same text again while there is none, also
-// over another connection: the relay routes it again (R399), and the agent acts
-// on an id once. The acknowledgement is looked for among what the relay holds
-// as well, so it is not missed while there is no connection.
+// Command sends a command and waits for its acknowledgement and, optionally,
+// its completion. Until it is acknowledged, the same text is resent, also after
+// a reconnect: the relay routes it again (R399), and the agent executes each id
+// once. The subscription includes a replay, so an acknowledgement is not missed
+// during a disconnect.
 //
-// A Result with Unanswered, Accepted or Rejected comes without an error. Errors
-// are ErrNoRoute, ErrUnauthorized, ErrFinal, ErrGaveUp if there was no way to
-// send it within the window, and that of ctx.
+// Unanswered, Accepted and Rejected are results, not errors. The errors are
+// ErrNoRoute, ErrUnauthorized, ErrFinal, ErrGaveUp if the command could not be
+// sent within the window, and ctx.Err().
 func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) {
 	if o.ID == "" {
 		o.ID = rand.Text()
@@ -176,7 +175,7 @@ func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) 
 	}
 }
 
-// command is a Command under way. One goroutine uses it.
+// command is the state of one call of Command. One goroutine uses it.
 type command struct {
 	relay  *client.Relay
 	order  Order
@@ -184,13 +183,13 @@ type command struct {
 	result Result
 	outage outage
 
-	window *time.Timer // of the acknowledgement, then of the end
+	window *time.Timer // timeout for the acknowledgement, then for completion
 	ack    *message
 	sent   bool // at least once, over any connection
 }
 
-// connection goes on over a new connection. Done tells that the result is
-// final.
+// connection continues the command on a new connection. done reports whether
+// the result is final.
 func (c *command) connection(ctx context.Context) (done bool, err error) {
 	conn, err := dial(ctx, c.relay, newHello("consumer", c.order.Agent, "", nil))
 	if err != nil {
@@ -218,7 +217,7 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 		conn.abandon()
 		<-read
 	}()
-	t := &talk{command: c, conn: conn}
+	t := &commandConn{command: c, conn: conn}
 	if err := t.begin(ctx); err != nil {
 		return false, err
 	}
@@ -231,7 +230,7 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 		select {
 		case m := <-messages:
 			heard = time.Now()
-			if done, err := t.hear(ctx, m); done || err != nil {
+			if done, err := t.handle(ctx, m); done || err != nil {
 				return done, err
 			}
 		case err := <-broken:
@@ -259,21 +258,20 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 	}
 }
 
-// Identities of the two subscriptions.
+// Subscription IDs.
 const (
 	ackSub = "ack"
 	endSub = "end"
 )
 
-// talk is what a command does on one connection.
-type talk struct {
+// commandConn is the state of a command on one connection.
+type commandConn struct {
 	*command
 	conn *socketConn
-	open bool // the acknowledgement cannot be missed any more
-	ends bool // the end neither
+	open bool // subscribed to the acknowledgement
+	ends bool // subscribed to the completion
 }
 
-// subscribeFrame is a subscribe.
 type subscribeFrame struct {
 	Type   string         `json:"type"`
 	ID     string         `json:"id"`
@@ -281,9 +279,8 @@ type subscribeFrame struct {
 	From   []any          `json:"from,omitempty"`
 }
 
-// begin subscribes to what names the command as its cause, from the first event
-// held on.
-func (t *talk) begin(ctx context.Context) error {
+// begin subscribes to events caused by the command, with a full replay.
+func (t *commandConn) begin(ctx context.Context) error {
 	if !t.sent || t.ack != nil {
 		if err := t.awaitEnd(ctx); err != nil {
 			return err
@@ -296,9 +293,9 @@ func (t *talk) begin(ctx context.Context) error {
 	})
 }
 
-// awaitEnd subscribes to what may be the end, from the acknowledgement on if
-// there is one.
-func (t *talk) awaitEnd(ctx context.Context) error {
+// awaitEnd subscribes to events that may complete the command, starting at the
+// acknowledgement if there is one.
+func (t *commandConn) awaitEnd(ctx context.Context) error {
 	types := t.order.endTypes()
 	if t.ends || t.order.Wait <= 0 || len(types) == 0 {
 		return nil
@@ -315,7 +312,7 @@ func (t *talk) awaitEnd(ctx context.Context) error {
 	return t.subscribe(ctx, f)
 }
 
-func (t *talk) subscribe(ctx context.Context, f subscribeFrame) error {
+func (t *commandConn) subscribe(ctx context.Context, f subscribeFrame) error {
 	f.Type = "subscribe"
 	text, err := json.Marshal(f)
 	if err != nil {
@@ -324,8 +321,8 @@ func (t *talk) subscribe(ctx context.Context, f subscribeFrame) error {
 	return t.conn.write(ctx, text)
 }
 
-// hear acts on a message. Done tells that the result is final.
-func (t *talk) hear(ctx context.Context, m *message) (done bool, err error) {
+// handle processes a message. done reports whether the result is final.
+func (t *commandConn) handle(ctx context.Context, m *message) (done bool, err error) {
 	switch id := stringOf(m.ID); {
 	case m.Type == "subscribed" && id == ackSub:
 		t.open = true
@@ -350,7 +347,7 @@ func (t *talk) hear(ctx context.Context, m *message) (done bool, err error) {
 }
 
 // refused acts on an error of the relay about the command (R390 to R393).
-func (t *talk) refused(m *message) (done bool, err error) {
+func (t *commandConn) refused(m *message) (done bool, err error) {
 	switch m.Code {
 	case "unsupported":
 		t.result.Decision, t.result.Reason = Rejected, m.why()
@@ -367,9 +364,9 @@ func (t *talk) refused(m *message) (done bool, err error) {
 	return false, fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())
 }
 
-// acknowledged takes the agent's decision. It comes again with each copy of the
-// command; the first counts.
-func (t *talk) acknowledged(ctx context.Context, m *message) (done bool, err error) {
+// acknowledged records the agent's decision. The agent repeats it for each copy
+// of the command; the first one counts.
+func (t *commandConn) acknowledged(ctx context.Context, m *message) (done bool, err error) {
 	if t.ack != nil {
 		return false, nil
 	}
@@ -394,8 +391,8 @@ func (t *talk) acknowledged(ctx context.Context, m *message) (done bool, err err
 	return false, t.awaitEnd(ctx)
 }
 
-// endTypes are the types that may end what a command asks for, besides events
-// that name it as their cause.
+// endTypes returns the event types that can complete the command without naming
+// it as their cause.
 func (o *Order) endTypes() []string {
 	switch {
 	case o.Type == TypeCancel && o.Run != "":
@@ -408,9 +405,8 @@ func (o *Order) endTypes() []string {
 	return nil
 }
 
-// isEnd reports whether an event of the session tells how a command ended. One
-// that names it as the cause does; another only if it comes after the
-// acknowledgement and is about the same thing.
+// isEnd reports whether an event completes the command: it either names the
+// command as its cause, or follows the acknowledgement and has the same target.
 func (o *Order) isEnd(m *message, acknowledged bool) bool {
 	types := o.endTypes()
 	if m.cause() == o.ID {

@@ -48,8 +48,8 @@ func (a *agent) say(texts ...string) {
 	}
 }
 
-// hear returns the next command.
-func (a *agent) hear() relaytest.Envelope {
+// handle returns the next command.
+func (a *agent) handle() relaytest.Envelope {
 	for {
 		m, err := a.Next(patience)
 		if err != nil {
@@ -115,7 +115,7 @@ func TestCommandRespond(t *testing.T) {
 	o := order(TypeRespond)
 	o.Subject, o.Data, o.Wait = "q1", json.RawMessage(`{"answer":{"option":"allow"}}`), patience
 	go func() {
-		c := a.hear()
+		c := a.handle()
 		if c.Cause != "q1" || string(c.Data) != `{"answer":{"option":"allow"}}` {
 			t.Errorf("got %+v", c)
 		}
@@ -139,8 +139,8 @@ func TestCommandRetries(t *testing.T) {
 	o := order(TypePause)
 	o.Window = 12 * time.Second // a quarter of it lies between two copies
 	go func() {
-		first := a.hear()
-		if second := a.hear(); second.IDString() != first.IDString() {
+		first := a.handle()
+		if second := a.handle(); second.IDString() != first.IDString() {
 			t.Errorf("another id: %s and %s", first.ID, second.ID)
 		}
 		a.say(relaytest.Event{
@@ -217,12 +217,12 @@ func TestCommandOverRestart(t *testing.T) {
 	o.Notice = func(text string) { notices = append(notices, text); <-restarted }
 	go func() {
 		defer close(restarted)
-		first := a.hear()
+		first := a.handle()
 		p.Kill()
 		p = testrelay.SpawnKilled(t, env...)
 		a = newAgent(t, p)
 		go func() {
-			if c := a.hear(); c.IDString() != first.IDString() {
+			if c := a.handle(); c.IDString() != first.IDString() {
 				t.Errorf("another id: %s and %s", first.ID, c.ID)
 			}
 			a.say(

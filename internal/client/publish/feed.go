@@ -16,22 +16,21 @@ const (
 	spareBytes = 16 << 20
 )
 
-// line is a place in the body of a batch, without its LF.
+// line locates a line, without its LF, in the body of a batch.
 type line struct {
 	start, end int
 	number     int64 // in the input, from 1
 }
 
-// batch is some lines of the input, ready to be sent.
+// batch holds consecutive input lines, ready to be sent.
 type batch struct {
 	body    []byte // the lines, each ended by one LF
 	lines   []line
-	refused []Refusal // lines that are not even sent
-	input   int64     // bytes of the input that it stands for
+	refused []Refusal // lines refused locally
+	input   int64     // input bytes consumed
 	begun   time.Time // when its first line was read
 }
 
-// empty reports whether there is nothing to do about a batch.
 func (b *batch) empty() bool { return len(b.lines)+len(b.refused) == 0 }
 
 // text returns a line. Borrowed from the batch.
@@ -45,7 +44,7 @@ func (b *batch) bytes(from, to int) []byte {
 // limits bound a batch.
 type limits struct {
 	lines, bytes, lineBytes int
-	linger                  time.Duration // how long a line waits for others
+	linger                  time.Duration // maximum wait before an incomplete batch is sent
 }
 
 // feed cuts an input into batches. One goroutine runs read, another calls next.
@@ -65,7 +64,7 @@ type feed struct {
 	spare   *batch
 	full    bool  // nothing more fits into open
 	ended   bool  // nothing more will come
-	stopped bool  // nothing more is wanted, not even what is in open
+	stopped bool  // cancelled: open is discarded too
 	err     error // of the input
 }
 
@@ -78,7 +77,7 @@ func newFeed(l limits) *feed {
 	return f
 }
 
-// read reads r to its end, or until end or stop is called: then it returns when
+// read consumes r until it ends. After end or stop, it returns when the current
 // Read does.
 func (f *feed) read(r io.Reader) {
 	buf := make([]byte, min(max(f.limits.bytes, minReadBytes), maxReadBytes))
@@ -94,8 +93,8 @@ func (f *feed) read(r io.Reader) {
 	}
 }
 
-// take cuts p, borrowed, into lines. It waits while nothing more fits, and
-// reports whether more is wanted.
+// take splits p, borrowed, into lines. It blocks while the batch is full, and
+// reports whether to keep reading.
 func (f *feed) take(p []byte) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -124,8 +123,8 @@ func (f *feed) take(p []byte) bool {
 	return !f.ended
 }
 
-// keep keeps p as a part of a line, as far as a line may be. White space before
-// the line, and beyond what is kept, counts for nothing.
+// keep appends p to the partial line, up to the line limit. Leading and
+// trailing white space does not count towards the limit.
 func (f *feed) keep(p []byte) {
 	if len(f.part) == 0 {
 		p = bytes.TrimLeft(p, blanks)
@@ -146,9 +145,8 @@ func (f *feed) newline() {
 	}
 }
 
-// addLocked adds a line, borrowed, to the batch, and reports whether more is
-// wanted. White space around a line counts for nothing, and a line of nothing
-// else neither (R74).
+// addLocked adds a line, borrowed, to the batch, and reports whether to keep
+// reading. It trims white space and skips blank lines (R74).
 func (f *feed) addLocked(text []byte) bool {
 	text = bytes.Trim(text, blanks)
 	if len(text) == 0 {
@@ -181,15 +179,15 @@ func (f *feed) addLocked(text []byte) bool {
 	return true
 }
 
-// crowdedLocked reports whether a line of n bytes has to wait for the next
-// batch. Lines that are too long count only.
+// crowdedLocked reports whether a line of n bytes must wait for the next batch.
+// Overlong lines count towards the line limit only.
 func (f *feed) crowdedLocked(n int, long bool) bool {
 	b := f.open
 	return len(b.lines)+len(b.refused) >= f.limits.lines ||
 		!long && len(b.lines) > 0 && len(b.body)+n+1 > f.limits.bytes
 }
 
-// finish takes what Read said at the end, and a last line without LF.
+// finish records Read's final error and adds a last line that has no LF.
 func (f *feed) finish(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -211,7 +209,7 @@ func (f *feed) end() {
 	f.changed.Broadcast()
 }
 
-// stop ends it all. Any goroutine.
+// stop ends the input and discards what was read. Any goroutine.
 func (f *feed) stop() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -219,9 +217,9 @@ func (f *feed) stop() {
 	f.changed.Broadcast()
 }
 
-// next waits for a batch that is due: full, at the end of the input, or with a
-// line that has waited long enough. The last one may have no lines. It returns
-// nil behind it, with the error of the input. The batch belongs to the caller until give.
+// next waits until a batch is full, its linger time is over or the input ends.
+// The last batch may have no lines; after it, next returns nil and the input's
+// error. The caller owns the batch until it calls recycle.
 func (f *feed) next() (*batch, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -249,16 +247,15 @@ func (f *feed) next() (*batch, error) {
 	}
 }
 
-// wake lets next look again, under the lock so that it cannot come before it
-// waits.
+// wake wakes next. Taking the lock prevents a lost wake-up.
 func (f *feed) wake() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.changed.Broadcast()
 }
 
-// give gives a batch back, so that its memory is used again.
-func (f *feed) give(b *batch) {
+// recycle keeps a batch's memory for reuse.
+func (f *feed) recycle(b *batch) {
 	if cap(b.body) > spareBytes {
 		return
 	}

@@ -37,7 +37,7 @@ func drain(t *testing.T, f *feed) (string, int64, error) {
 			got = append(got, "|")
 		}
 		input += b.input
-		f.give(b)
+		f.recycle(b)
 	}
 }
 
@@ -46,7 +46,7 @@ func splitReader(text string, at int) io.Reader {
 	return io.MultiReader(strings.NewReader(text[:at]), strings.NewReader(text[at:]))
 }
 
-// P2, R74: lines are numbered as in the input, blank ones and white space
+// PUBLISH-2, R74: lines are numbered as in the input, blank ones and white space
 // around lines count for nothing, batches keep their bounds; however the input
 // is cut.
 func TestFeedLines(t *testing.T) {
@@ -198,7 +198,7 @@ func BenchmarkFeed(b *testing.B) {
 			if batch == nil {
 				break
 			}
-			fd.give(batch)
+			fd.recycle(batch)
 		}
 	}
 }

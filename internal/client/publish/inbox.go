@@ -12,23 +12,23 @@ import (
 // for each line of a batch, and some that come late (R397).
 const maxErrors = 2 * socketBatchLines
 
-// settled is what the relay said about a batch, which its pong has covered.
+// settled is a pong and the error frames that preceded it.
 type settled struct {
 	ping   uint64
 	errors []*message
 }
 
-// inbox reads a connection, so that the relay is never kept from writing while
-// we write.
+// inbox reads a connection continuously, so that the relay can always write
+// while we do.
 type inbox struct {
 	conn      *socketConn
 	onCommand func([]byte)
-	ready     chan struct{} // has room for one
+	ready     chan struct{} // capacity 1
 
 	mu      sync.Mutex
 	errors  []*message // since the last pong
 	settled []settled  // at most one for each ping under way
-	err     error      // of the connection; nothing comes after it
+	err     error      // ended the connection
 }
 
 func newInbox(c *socketConn, onCommand func([]byte)) *inbox {
@@ -46,7 +46,7 @@ func (in *inbox) read(ctx context.Context) {
 	}
 }
 
-// keep keeps what matters of a message.
+// keep passes commands on, and stores error frames, pongs and a read error.
 func (in *inbox) keep(m *message, err error) {
 	if err == nil && strings.Contains(m.Type, ".") {
 		if in.onCommand != nil {
@@ -82,11 +82,12 @@ func (in *inbox) take() ([]settled, error) {
 	return s, in.err
 }
 
-// lastTimeout is how long a close that explains a failed write is waited for.
+// lastTimeout is how long to wait for a close frame that explains a failed
+// write.
 const lastTimeout = 2 * time.Second
 
-// last is take once the connection has failed: it waits for what the relay said
-// last.
+// last is like take for a failed connection: it waits for the relay's final
+// messages.
 func (in *inbox) last() (all []settled, err error) {
 	deadline := time.NewTimer(lastTimeout)
 	defer deadline.Stop()

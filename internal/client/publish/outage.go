@@ -14,8 +14,8 @@ const (
 	maxWait   = 10 * time.Second
 )
 
-// outage is the time in which a relay takes nothing: how long to wait before
-// the next try, when to give up, and what is said about it.
+// outage handles a period in which the relay accepts nothing: back-off, timeout
+// and notices.
 type outage struct {
 	timeout time.Duration // 0 is never
 	notice  func(string)
@@ -51,7 +51,7 @@ func (o *outage) wait(ctx context.Context, failure error) error {
 	return client.Pause(ctx, d)
 }
 
-// over tells that the relay took something.
+// over ends the outage and resets the back-off.
 func (o *outage) over() {
 	if !o.begun.IsZero() {
 		o.notice(fmt.Sprintf("the relay takes events again, after %v", time.Since(o.begun).Round(time.Millisecond)))

@@ -17,14 +17,14 @@ import (
 // gets through.
 const attemptTimeout = 2 * time.Minute
 
-// span is some lines of a batch, from to to-1.
+// span is the lines [from, to) of a batch.
 type span struct{ from, to int }
 
 // poster sends batches by HTTP.
 type poster struct {
 	*sender
 
-	// What the relay said it takes at once; 0 is not known.
+	// The relay's limits per request; 0 if unknown.
 	maxLines int
 	maxBytes int64
 }
@@ -47,11 +47,12 @@ func (s *sender) byPost(ctx context.Context) (Stats, error) {
 	}
 }
 
-// send sends the lines of a batch until each is in or refused (P1, P3).
+// send sends the lines of a batch until each is accepted or refused (PUBLISH-1,
+// PUBLISH-3).
 //
-// A refused line costs a request for nothing. So that many of them do not cost
-// many times the whole batch, the next tries are about as long as it took to
-// come to one, and become longer while all goes well.
+// Each refused line wastes a request. To avoid resending the whole batch many
+// times, requests shrink to about the distance to the last bad line, and grow
+// again while they succeed.
 func (p *poster) send(ctx context.Context, b *batch) error {
 	strict := p.refuseUnsent(b)
 	work := []span{{0, len(b.lines)}}
@@ -91,8 +92,7 @@ func (p *poster) send(ctx context.Context, b *batch) error {
 			}
 			rest := append([]span{{w.from, bad}, {bad + 1, w.to}}, work[1:]...)
 			if err := p.strict(r); err != nil {
-				// What comes before it is still sent; a line there may be
-				// refused too, and is then the first.
+				// Earlier lines are still sent. If one is refused, it becomes the first.
 				strict, rest = err, rest[:1]
 			}
 			work = rest
@@ -113,8 +113,7 @@ func (p *poster) fit(b *batch, s span) int {
 	return n
 }
 
-// deliver sends a request of n lines until it is answered in a way that another
-// try would not change.
+// deliver retries a request of n lines until it gets a definite response.
 func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error) {
 	for first := true; ; first = false {
 		p.stats.Requests++
@@ -174,14 +173,13 @@ func (p *poster) post(ctx context.Context, body []byte, n int) (answer, error) {
 	return a, attemptError(err)
 }
 
-// loan is a body that is lent to a request: package http may go on reading when
-// it has returned already, as when the answer came early.
+// loan is a request body that can be revoked. Package http may keep reading a
+// body after Do returns, for example after an early response.
 type loan struct {
 	mu    sync.Mutex
 	bytes []byte // nil once it is ended
 }
 
-// reader returns a reader of its own.
 func (l *loan) reader() io.ReadCloser { return &loanReader{loan: l} }
 
 // end takes the body back.
@@ -217,8 +215,9 @@ type finalError struct{ error }
 
 func (e finalError) Unwrap() []error { return []error{ErrFinal, e.error} }
 
-// attemptError returns the error of a request or handshake. It is an ErrFinal if
-// the relay refuses, is not who it should be, or does not speak TLS.
+// attemptError classifies the error of a request or handshake. It is an
+// ErrFinal if the relay refuses, has an invalid certificate or does not speak
+// TLS.
 func attemptError(err error) error {
 	err = client.WithoutURL(err)
 	_, busy := errors.AsType[*client.Busy](err)

@@ -80,7 +80,7 @@ func judging(bad func(line string) bool) func(http.ResponseWriter, int, []string
 	}
 }
 
-// P1, P3: bad lines are reported once each with their number, all others are
+// PUBLISH-1, PUBLISH-3: bad lines are reported once each with their number, all others are
 // sent once and in order, and many bad lines do not cost many times the whole.
 func TestRefusedLines(t *testing.T) {
 	const n = 2000
@@ -224,7 +224,7 @@ func TestTooMuch(t *testing.T) {
 	f("a line that is not even sent", func([]string, int) string { return "" }, Options{LineBytes: 100}, 500)
 }
 
-// P1: the same bytes again after a lost connection, 5xx and 429, no sooner than
+// PUBLISH-1: the same bytes again after a lost connection, 5xx and 429, no sooner than
 // the relay asked for; then it goes on.
 func TestRetries(t *testing.T) {
 	var at []time.Time

@@ -18,23 +18,23 @@ const (
 	DefaultBatchBytes = 4 << 20
 	// DefaultLineBytes is the contract's default of AEP_MAX_BODY.
 	DefaultLineBytes = 16 << 20
-	// DefaultLinger is how long a line waits for others.
+	// DefaultLinger is the maximum wait before an incomplete batch is sent.
 	DefaultLinger = 200 * time.Millisecond
 )
 
 // Errors of Run and Command.
 var (
-	// ErrFinal tells that the relay will not take anything, as things are.
+	// ErrFinal means that retrying cannot succeed.
 	ErrFinal = errors.New("refused")
-	// ErrGaveUp tells that the relay took nothing for Options.Timeout.
+	// ErrGaveUp means that the relay accepted nothing for Options.Timeout.
 	ErrGaveUp = errors.New("gave up")
-	// ErrRefusedLine tells that a line was refused and Options.Strict is set.
+	// ErrRefusedLine means that a line was refused and Options.Strict is set.
 	ErrRefusedLine = errors.New("a line is refused")
-	// ErrInput tells that the input could not be read to its end.
+	// ErrInput means that the input could not be read to its end.
 	ErrInput = errors.New("cannot read the input")
 )
 
-// Refusal is a line that is not in.
+// Refusal describes a line that was not accepted.
 type Refusal struct {
 	Line   int64  // in the input, from 1; 0 if it is not known
 	Reason string // safe for a terminal
@@ -42,24 +42,25 @@ type Refusal struct {
 
 // Stats is what Run has done.
 type Stats struct {
-	Events   int64 // lines that are known to be in
-	Refused  int64 // lines that are not
-	Bytes    int64 // of the events that are in
+	Events   int64 // lines accepted
+	Refused  int64 // lines refused
+	Bytes    int64 // bytes of the accepted lines
 	Requests int64 // requests, or batches sent over a WebSocket
 	Retries  int64 // of these, the ones that were sent before
 }
 
 // Options say how Run sends. The zero value of a field is its default.
 type Options struct {
-	BatchLines int           // most lines of a request
-	BatchBytes int           // most bytes of a request, but for a line that is longer
-	LineBytes  int           // longest line; one that is longer is refused here
-	Linger     time.Duration // how long a line waits for others, by HTTP
+	BatchLines int           // maximum lines per request
+	BatchBytes int           // maximum bytes per request; a single line may exceed it
+	LineBytes  int           // longer lines are refused locally
+	Linger     time.Duration // HTTP: maximum wait before an incomplete batch is sent
 
-	// Timeout ends it when the relay took nothing for so long; 0 is never.
+	// Timeout ends Run when the relay has accepted nothing for this long; 0 means
+	// never.
 	Timeout time.Duration
-	// Strict ends it at the first line that is refused. What was read before
-	// that line is in; by WebSocket some lines behind it may be too.
+	// Strict ends Run at the first refused line. All earlier lines are accepted;
+	// over a WebSocket some later ones may be too.
 	Strict bool
 	// Stop ends the input when it is closed: what was read is still sent.
 	Stop <-chan struct{}
@@ -71,10 +72,9 @@ type Options struct {
 	// after each failed attempt and returns nil to retry, or the error for Run.
 	Wait func(ctx context.Context, failure error) error
 
-	// Refused is called for each line that is not in, Notice with a sentence
-	// about what delays the sending or ends a delay, Progress with how many
-	// bytes of the input are done with since the last call. They may be nil
-	// and are called one at a time; they hold up the sending.
+	// Refused gets each refused line, Notice a sentence when an outage starts or
+	// ends, and Progress the input bytes completed since its last call. They may
+	// be nil. They are called one at a time and block sending.
 	Refused  func(Refusal)
 	Notice   func(string)
 	Progress func(bytes int64)
@@ -82,7 +82,6 @@ type Options struct {
 	Totals func(Stats)
 }
 
-// withDefaults fills in what is not set.
 func (o Options) withDefaults() Options {
 	setDefault(&o.BatchLines, DefaultBatchLines)
 	setDefault(&o.BatchBytes, DefaultBatchBytes)
@@ -108,9 +107,9 @@ func setDefault(v *int, to int) {
 	}
 }
 
-// Run sends each line of r, and returns when all are in or refused. It ends
-// early with an error that is ErrFinal, ErrGaveUp, ErrRefusedLine or ErrInput,
-// or with that of ctx. The Stats are right in any case.
+// Run sends each line of r, and returns when all are accepted or refused. It
+// ends early with ErrFinal, ErrGaveUp, ErrRefusedLine, ErrInput, or the error
+// of ctx or Options.Wait. The Stats are always valid.
 //
 // r is read by a goroutine of its own. If Run ends early and r blocks in a
 // Read, that goroutine lives until the Read returns: the caller closes r.
@@ -149,7 +148,7 @@ func Run(ctx context.Context, relay *client.Relay, r io.Reader, o Options) (Stat
 	return s.byPost(ctx)
 }
 
-// sender is a Run under way. One goroutine uses it.
+// sender is the state of one call of Run. One goroutine uses it.
 type sender struct {
 	relay  *client.Relay
 	o      Options
@@ -164,10 +163,9 @@ func (s *sender) finish(b *batch) {
 	if s.o.Totals != nil {
 		s.o.Totals(s.stats)
 	}
-	s.feed.give(b)
+	s.feed.recycle(b)
 }
 
-// refuse reports a line that is not in.
 func (s *sender) refuse(r Refusal) {
 	s.stats.Refused++
 	s.o.Refused(r)
@@ -181,7 +179,7 @@ func (s *sender) strict(r Refusal) error {
 	return fmt.Errorf("%w, line %d", ErrRefusedLine, r.Line)
 }
 
-// refuseUnsent reports the lines of a batch that are not even sent.
+// refuseUnsent reports the lines of a batch that were refused locally.
 func (s *sender) refuseUnsent(b *batch) error {
 	var err error
 	for _, r := range b.refused {
@@ -194,7 +192,7 @@ func (s *sender) refuseUnsent(b *batch) error {
 	return err
 }
 
-// inputError returns the error of the input's end.
+// inputError wraps a non-nil err in ErrInput.
 func inputError(err error) error {
 	if err == nil {
 		return nil

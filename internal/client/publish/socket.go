@@ -21,7 +21,7 @@ const (
 	maxMessageBytes = 17 << 20
 )
 
-// Socket says who sends over a WebSocket.
+// Socket configures sending over a WebSocket.
 type Socket struct {
 	// Agent and Instance are declared as the identity; "" is left out.
 	Agent, Instance string
@@ -41,7 +41,7 @@ type Socket struct {
 	HelloClaims int
 }
 
-// message is what the client looks at in a message of the relay.
+// message holds the members of a relay's message that the client uses.
 type message struct {
 	Type    string          `json:"type"`
 	Code    string          `json:"code"`
@@ -62,7 +62,7 @@ type message struct {
 // cause returns the cause, "" when it is no string.
 func (m *message) cause() string { return stringOf(m.Cause) }
 
-// why is what an error frame says.
+// why returns the code and detail of an error frame.
 func (m *message) why() string {
 	return client.Clean(client.Join(m.Code, m.Detail))
 }
@@ -85,7 +85,7 @@ type hello struct {
 	Capabilities map[string]any    `json:"capabilities,omitempty"`
 }
 
-// newHello returns the hello of a role. Accepts that is nil is not declared.
+// newHello returns the hello for a role. A nil accepts is omitted.
 func newHello(role, agent, instance string, accepts []string) hello {
 	h := hello{Type: "hello", Versions: []string{"0.1"}, Role: role, Identity: map[string]string{}}
 	if agent != "" {
@@ -104,7 +104,7 @@ func newHello(role, agent, instance string, accepts []string) hello {
 // read; any may call the rest.
 type socketConn struct{ ws *websocket.Conn }
 
-// dial opens a socket. An error that is ErrFinal would come again.
+// dial opens a WebSocket and exchanges hellos. After ErrFinal, do not retry.
 func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error) {
 	ctx, cancel := context.WithTimeout(ctx, helloTimeout)
 	defer cancel()
@@ -121,7 +121,8 @@ func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error
 	return c, nil
 }
 
-// greet exchanges the hellos. Errors before the relay's are final (R306).
+// greet exchanges hellos. An error frame before the relay's hello is final
+// (R306).
 func (c *socketConn) greet(ctx context.Context, h hello) error {
 	text, err := json.Marshal(h)
 	if err != nil {
@@ -154,7 +155,7 @@ func (c *socketConn) read(ctx context.Context) (*message, error) {
 		}
 		m := &message{text: text}
 		if json.Unmarshal(text, m) != nil {
-			// A member of an unexpected kind: it is none of ours.
+			// A member has an unexpected type: ignore the message.
 			m = &message{text: text}
 		}
 		if m.Type != "ping" {
@@ -182,8 +183,8 @@ func (c *socketConn) write(ctx context.Context, text []byte) error {
 	return c.ws.Write(ctx, websocket.MessageText, text)
 }
 
-// close ends the connection in an orderly way.
+// close performs the closing handshake.
 func (c *socketConn) close() { _ = c.ws.Close(websocket.StatusNormalClosure, "") }
 
-// abandon ends it at once.
+// abandon closes the connection without a handshake.
 func (c *socketConn) abandon() { _ = c.ws.CloseNow() }

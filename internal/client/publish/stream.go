@@ -21,22 +21,22 @@ const (
 	// window is how many batches may be under way: one is being sent while the
 	// pong of the other is due.
 	window = 2
-	// silence is how long a relay may owe a pong without a word.
+	// silence is how long the relay may stay silent while a pong is due.
 	silence = 30 * time.Second
-	// idlePing is how often a connection is tried on which nothing is sent.
+	// idlePing is the ping interval on an idle connection.
 	idlePing = 20 * time.Second
 )
 
-// flight is some lines of a batch that are sent together, with a ping behind.
+// flight is part of a batch that is sent together, followed by a ping.
 type flight struct {
 	batch *batch
 	span
 	ping  uint64
 	again bool // sent before
-	claim bool // only there to claim sessions: nobody counts it
+	claim bool // only renews claims; its events are not counted
 }
 
-// stream sends the input over one WebSocket after the other.
+// stream sends the input over a WebSocket, reconnecting as needed.
 type stream struct {
 	*sender
 	scanner aep.Scanner
@@ -46,17 +46,16 @@ type stream struct {
 	batches <-chan *batch
 	input   error // of the feed; valid once batches is closed
 	drained bool  // batches is closed, or nothing more is wanted
-	ending  error // of a line refused here, returned once those ahead are in
+	ending  error // a local refusal, returned once earlier lines are confirmed
 
 	queue []flight // to be sent, the oldest first
 	sent  []flight // their pong is due, the oldest first
 
-	// careful sends single lines, to find the one that a relay closed for
-	// (R332), until what was under way then is through.
-	careful bool
+	// oneByOne sends one line at a time, to find the oversized line that made the
+	// relay close (R332). It lasts until the backlog is confirmed.
+	oneByOne bool
 }
 
-// overSocket sends the input over WebSockets.
 func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -95,8 +94,8 @@ func (s *sender) overSocket(ctx context.Context) (Stats, error) {
 	}
 }
 
-// connection sends over one connection as long as it lives. Done tells that
-// everything is in or refused.
+// connection sends over one connection until it ends. done reports whether
+// every line was accepted or refused.
 func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	agent := s.o.Socket
 	accepts := append([]string{}, agent.Accepts...)
@@ -130,8 +129,8 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	return s.drive(ctx, conn, in)
 }
 
-// requeue puts what no pong has covered back in front of the queue, behind the
-// claims.
+// requeue moves unconfirmed flights to the front of the queue, after the events
+// that renew claims.
 func (s *stream) requeue() {
 	for i := range s.sent {
 		s.sent[i].again = true
@@ -200,7 +199,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 
 // window is how many flights may be under way.
 func (s *stream) window() int {
-	if s.careful {
+	if s.oneByOne {
 		return 1
 	}
 	return window
@@ -225,9 +224,9 @@ func (s *stream) accept(b *batch, open bool) {
 	s.queue = append(s.queue, flight{batch: b, span: span{0, len(b.lines)}})
 }
 
-// screen takes out of a batch what is no event: a frame would be obeyed, and an
-// error about a text without an id could not be told from others (R340). With
-// Strict only the first line that is refused is kept, and what is ahead of it.
+// screen removes lines that are not events with an id: the relay would execute
+// a frame, and an error without an id cannot be matched to its line (R340).
+// With Strict it keeps only the first refusal and the lines before it.
 func (s *stream) screen(b *batch) {
 	kept := b.lines[:0]
 	for i, l := range b.lines {
@@ -238,7 +237,7 @@ func (s *stream) screen(b *batch) {
 		session, reason := s.inspect(text)
 		if reason != "" {
 			if s.o.Strict {
-				b.refused = b.refused[:0] // those are behind it
+				b.refused = b.refused[:0] // those lines come later
 			}
 			b.refused = append(b.refused, Refusal{Line: l.number, Reason: reason})
 			continue
@@ -277,7 +276,7 @@ func (s *stream) inspect(text []byte) (session, reason string) {
 // launch sends the first flight of the queue and its ping.
 func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 	f := s.queue[0]
-	if s.careful && !f.claim && f.to-f.from > 1 {
+	if s.oneByOne && !f.claim && f.to-f.from > 1 {
 		rest := f
 		rest.from++
 		f.to = f.from + 1
@@ -303,7 +302,7 @@ func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 	return conn.write(ctx, append(ping, '}'))
 }
 
-// settle takes what the relay said about the flights up to a ping.
+// settle completes the flights that a pong confirms.
 func (s *stream) settle(r settled) error {
 	for len(s.sent) > 0 && s.sent[0].ping <= r.ping {
 		f := s.sent[0]
@@ -322,13 +321,12 @@ func (s *stream) settle(r settled) error {
 		}
 	}
 	if len(s.queue)+len(s.sent) == 0 {
-		s.careful = false
+		s.oneByOne = false
 	}
 	return nil
 }
 
-// count counts the lines of a flight that is through, and reports the ones that
-// errors name.
+// count counts the lines of a confirmed flight and reports the refused ones.
 func (s *stream) count(f flight, errs []*message) error {
 	var strict error
 	refused := map[int]bool{}
@@ -339,8 +337,8 @@ func (s *stream) count(f flight, errs []*message) error {
 			r.Line, refused[at[0]] = f.batch.lines[at[0]].number, true
 			lines[m.cause()] = at[1:]
 		} else if cause := m.cause(); cause != "" {
-			// A command that could not be handed on (R397), of a batch whose
-			// lines are counted.
+			// A late error for an undeliverable command (R397), whose line was already
+			// counted as accepted.
 			r.Reason += " (id " + client.Clean(cause) + ")"
 			s.stats.Events--
 		}
@@ -358,8 +356,8 @@ func (s *stream) count(f flight, errs []*message) error {
 	return strict
 }
 
-// linesOf returns which lines of a flight have which id, if there are errors.
-// One id may be that of several lines: their errors come in the same order.
+// linesOf indexes the lines of a flight by id, if there are errors. Lines may
+// share an id; their errors arrive in line order.
 func (s *stream) linesOf(f flight, errs []*message) map[string][]int {
 	if len(errs) == 0 {
 		return nil
@@ -375,11 +373,11 @@ func (s *stream) linesOf(f flight, errs []*message) map[string][]int {
 	return lines
 }
 
-// broken says why a connection ended. If that was a message which is too long
-// for the relay, and it is known which one, that line is refused; otherwise the
-// next connection finds out.
+// broken returns why a connection ended. If a message was too long and only one
+// line was in flight, that line is refused; with more, the next connection
+// finds it.
 func (s *stream) broken(in *inbox, err error) error {
-	// What the relay said, rather than that it is gone.
+	// Prefer the relay's close frame to the write error.
 	results, cause := in.last()
 	if cause != nil {
 		err = cause
@@ -394,7 +392,7 @@ func (s *stream) broken(in *inbox, err error) error {
 	if !ok || closed.Code != websocket.StatusMessageTooBig {
 		return err
 	}
-	s.careful = true
+	s.oneByOne = true
 	if f := s.sent; len(f) == 1 && !f[0].claim && f[0].to-f[0].from == 1 {
 		r := Refusal{Line: f[0].batch.lines[f[0].from].number, Reason: client.Join("longer than the relay takes", closed.Reason)}
 		s.refuse(r)

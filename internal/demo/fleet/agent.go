@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Bounds of what an agent keeps (F5).
+// Bounds of what an agent keeps (FLEET-5).
 const (
-	pastSessions = 32  // sessions of before that can still be acknowledged in
+	pastSessions = 32  // earlier sessions in which commands are still acknowledged
 	ackCount     = 256 // acknowledgements that can be repeated
-	urgentCount  = 64  // events that commands brought and that are not out yet
+	urgentCount  = 64  // pending events caused by commands
 )
 
 // agent is one member of the fleet.
@@ -25,21 +25,21 @@ type agent struct {
 	level   level
 
 	rng   *rand.Rand
-	ids   int // given so far
-	names int // of sessions given so far
-	calls int // of tools given so far
+	ids   int // event IDs issued
+	names int // session names issued
+	calls int // tool call IDs issued
 	ticks int
 
 	now   time.Duration // of the event that is being made
 	due   time.Duration // of the next event
 	place int           // in the queue
 
-	plan   []task // what comes, first first
-	urgent []task // what comes before it, at once
-	held   bool   // paused: the plan waits
-	bye    bool   // nothing new is begun any more
-	gone   bool   // the last events are planned
-	fresh  bool   // the event that is being made is the first after a start
+	plan      []task // upcoming events, in order
+	urgent    []task // due at once, ahead of the plan
+	held      bool   // paused: the plan waits
+	finishing bool   // starts nothing new
+	gone      bool   // the last events are planned
+	fresh     bool   // the event that is being made is the first after a start
 
 	main       *scope
 	runsWanted int
@@ -51,10 +51,10 @@ type agent struct {
 	ackOrder []string
 }
 
-// task is one event to come.
+// task is a planned event.
 type task struct {
 	wait     float64 // seconds at scale 1, after the event before
-	question bool    // made-up end of the open question: dropped if it is answered
+	question bool    // scripted end of the open question; dropped if a command answers
 	do       func() []byte
 }
 
@@ -114,8 +114,8 @@ func (a *agent) act(now time.Duration) (text []byte, fresh bool) {
 	return text, fresh
 }
 
-// schedule sets when the agent acts next. The wait of the plan starts anew
-// whenever something else came between.
+// schedule sets when the agent acts next. An interruption restarts the planned
+// wait.
 func (a *agent) schedule() {
 	switch {
 	case len(a.urgent) > 0:
@@ -131,7 +131,7 @@ func (a *agent) schedule() {
 // refill plans what comes next.
 func (a *agent) refill() {
 	switch {
-	case a.bye:
+	case a.finishing:
 		a.farewell()
 	case a.main == nil || !a.main.open:
 		a.planSession()
@@ -166,9 +166,9 @@ func (a *agent) scopeOf(name string) *scope {
 	return nil
 }
 
-// finish has the agent end all that is open, once what commands brought is out.
+// finish makes the agent end everything that is open, after its urgent events.
 func (a *agent) finish(now time.Duration) {
-	a.plan, a.bye, a.held = nil, true, false
+	a.plan, a.finishing, a.held = nil, true, false
 	if len(a.urgent) == 0 {
 		a.farewell()
 	}
@@ -193,8 +193,8 @@ func (a *agent) farewell() {
 	a.add(0, func() []byte { return a.presence("offline") })
 }
 
-// chance draws an event of a probability.
+// chance returns true with probability p.
 func (a *agent) chance(p float64) bool { return a.rng.Float64() < p }
 
-// pick draws one of a list.
+// pick returns a random element.
 func pick[T any](a *agent, list []T) T { return list[a.rng.IntN(len(list))] }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Windows of questions, in seconds at scale 1: those that are left to commands
-// have to be seen, read and answered by a human.
+// Timeouts of questions, in seconds at scale 1. Those left to commands must
+// give a human time to read and answer.
 const (
 	commandWindow = 45
 	otherWindow   = 20
@@ -22,19 +22,18 @@ type question struct {
 	kind      string
 	options   []string // ids of what may be chosen, nil for a form
 	allow     string   // the option that lets the agent go on
-	byCommand bool     // nobody answers it but a command
-	answered  bool     // it is told, and only the end is to come
+	byCommand bool     // only a command can answer it
+	answered  bool     // the answer is published; the resolution is still due
 	granted   *bool    // set by the answer
 }
 
-// answer is what a question was answered with.
 type answer struct {
 	Option string                     `json:"option"`
 	Text   string                     `json:"text"`
 	Values map[string]json.RawMessage `json:"values"`
 }
 
-// field is one of a form.
+// field is an input of a form.
 type field struct{ id, kind, label string }
 
 var form = []field{
@@ -62,7 +61,7 @@ func (a *agent) planPermission(s *scope, t tool) {
 	})
 }
 
-// planQuestion asks for something else than a permission.
+// planQuestion plans a request other than for permission.
 func (a *agent) planQuestion(s *scope) {
 	if a.chance(0.3) {
 		a.ask(s, "form", "rollout", "How shall I roll this out?", nil, new(bool))
@@ -84,7 +83,7 @@ func (a *agent) ask(s *scope, kind, subject, prompt string, options [][2]string,
 		d := data("kind", kind)
 		if a.level >= levelRedacted {
 			d["prompt"] = prompt
-		} else { // nothing but structure, as R249 has it
+		} else { // structure only (R249)
 			d["prompt"] = a.name + " requests " + kind + ": " + subject
 		}
 		if kind == "form" {
@@ -92,7 +91,7 @@ func (a *agent) ask(s *scope, kind, subject, prompt string, options [][2]string,
 		} else {
 			d["options"] = a.options(q, options)
 		}
-		// The wait that is drawn for the end varies; the promise does not.
+		// The actual wait is random, but the announced timeout is fixed.
 		open := time.Duration(window * a.fleet.scale * float64(time.Second))
 		d["expires_at"] = a.fleet.base.Add(a.now + open).UTC().Format(time.RFC3339)
 		d["respond_via"] = []string{"oob"}
@@ -136,7 +135,7 @@ func (a *agent) ending(q *question, expires bool, window float64) []task {
 	}
 }
 
-// answered tells how a question was answered.
+// answered returns the event that reports an answer.
 func (a *agent) answered(q *question, w *answer, via, cause string) []byte {
 	q.answered = true
 	*q.granted = q.kind == "form" || w.Option == q.allow
@@ -157,7 +156,8 @@ func (a *agent) answered(q *question, w *answer, via, cause string) []byte {
 	return a.emit(q.scope, "attention.answered", m)
 }
 
-// values keeps what the form asks for, and strings only where they may be.
+// values keeps the form's fields, and strings only if the capture level allows
+// them.
 func (a *agent) values(in map[string]json.RawMessage) payload {
 	out := payload{}
 	for _, f := range form {
@@ -169,7 +169,7 @@ func (a *agent) values(in map[string]json.RawMessage) payload {
 	return out
 }
 
-// fits tells whether a value is of the field's type.
+// fits reports whether a value has the field's type.
 func (f field) fits(raw json.RawMessage) bool {
 	var v any
 	if json.Unmarshal(raw, &v) != nil {
@@ -231,7 +231,7 @@ func (a *agent) fields() []payload {
 	return out
 }
 
-// check tells what is wrong with an answer, "" if nothing is.
+// check returns what is wrong with an answer, or "".
 func (q *question) check(w *answer) string {
 	switch {
 	case w == nil:

@@ -37,10 +37,10 @@ type commandData struct {
 	Answer *answer `json:"answer"`
 }
 
-// Command hands a command to an agent, at a time since the start. What it brings
-// is due at once. It returns false for a command that stays unanswered: of a
-// session that the agent does not know any more, one too many, or no command.
-// Text is borrowed until return.
+// Command passes a command to an agent at a time since the start. The resulting
+// events are due at once. It returns false, and nothing is answered, if the
+// session is unknown, too many commands are pending or text is not a command.
+// text is borrowed until return.
 func (f *Fleet) Command(at time.Duration, agent int, text []byte) bool {
 	if agent < 0 || agent >= len(f.agents) {
 		return false
@@ -62,14 +62,14 @@ func (f *Fleet) Command(at time.Duration, agent int, text []byte) bool {
 	return true
 }
 
-// take plans what a command brings. Malformed tells that a member has a type
-// that it cannot have.
+// take plans the response to a command. malformed is set if a member has the
+// wrong type.
 func (a *agent) take(c *command, malformed error) bool {
 	key := c.Source + "\x00" + c.ID
 	ack, again := a.acks[key]
 	s := a.scopeOf(c.Session)
 	switch {
-	case again && ack == nil: // on its way
+	case again && ack == nil: // the acknowledgement is pending
 		return true
 	case len(a.urgent) >= urgentCount, !again && s == nil:
 		return false
@@ -79,8 +79,8 @@ func (a *agent) take(c *command, malformed error) bool {
 	}
 	a.remember(key)
 	a.fleet.commands++
-	// It is judged when its turn comes, after what commands before it brought;
-	// what follows an acceptance comes before all other commands.
+	// A command is evaluated after the events of earlier commands. If it is
+	// accepted, its effects precede later commands.
 	a.urgent = append(a.urgent, task{do: func() []byte {
 		reason, detail, follow := "invalid", "a member has the wrong type", []task(nil)
 		if malformed == nil {
@@ -99,7 +99,7 @@ func (a *agent) take(c *command, malformed error) bool {
 	return true
 }
 
-// remember makes room for an acknowledgement (F4, F5).
+// remember makes room for an acknowledgement (FLEET-4, FLEET-5).
 func (a *agent) remember(key string) {
 	a.acks[key] = nil
 	if a.ackOrder = append(a.ackOrder, key); len(a.ackOrder) > ackCount {
@@ -108,11 +108,11 @@ func (a *agent) remember(key string) {
 	}
 }
 
-// obey returns the reason and the detail of a rejection, or no reason and what
-// follows the acceptance.
+// obey returns either the reason and detail of a rejection, or the events that
+// follow acceptance.
 func (a *agent) obey(c *command, s *scope) (reason, detail string, follow []task) {
 	switch {
-	case a.bye:
+	case a.finishing:
 		return "refused", "the demonstration ends", nil
 	case !s.open:
 		return "invalid", "the session has ended", nil

@@ -236,7 +236,7 @@ func TestRejections(t *testing.T) {
 	}
 }
 
-// F4: a retry before the acknowledgement is out waits for it, one after it is
+// FLEET-4: a retry before the acknowledgement is out waits for it, one after it is
 // answered with the same text, and nothing is done twice.
 func TestRetriesAreAnsweredOnce(t *testing.T) {
 	r := newCommandRig(t, 5)

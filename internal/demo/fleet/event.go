@@ -42,7 +42,7 @@ type envelope struct {
 	Data        payload `json:"data,omitempty"`
 }
 
-// more is what an event has besides what its session gives it.
+// more holds the members of an event that do not come from its session.
 type more struct {
 	subject  string
 	cause    string
@@ -101,7 +101,7 @@ func encode(e *envelope) []byte {
 
 // payload is the data of an event, or an object in it. Members are added with
 // the level that the registry gives them, and left out if the agent captures
-// less (F2).
+// less (FLEET-2).
 type payload map[string]any
 
 // data is a payload that begins with a member of level metadata.
@@ -137,7 +137,7 @@ func (a *agent) fault(f fault) payload {
 // millis returns the time since then in milliseconds.
 func (a *agent) millis(then time.Duration) int64 { return (a.now - then).Milliseconds() }
 
-// digest is what stands for the arguments of a tool.
+// digest returns a fake hash of a tool's arguments.
 func (a *agent) digest() string { return fmt.Sprintf("%016x%016x", a.rng.Uint64(), a.rng.Uint64()) }
 
 func (a *agent) callID() string {
@@ -145,7 +145,7 @@ func (a *agent) callID() string {
 	return "c" + strconv.Itoa(a.calls)
 }
 
-// usage adds what a model counted.
+// usage adds a model's usage counts.
 func (a *agent) usage(p payload) payload {
 	in, out := 200+a.rng.IntN(9000), 20+a.rng.IntN(2500)
 	p["gen_ai.usage.input_tokens"], p["gen_ai.usage.output_tokens"] = in, out

@@ -15,26 +15,26 @@ const (
 	MaxRate = 10_000
 )
 
-// never is when an agent acts that waits for a command.
+// never is the due time of an agent that is waiting for a command.
 const never = time.Duration(math.MaxInt64)
 
-// ErrConfig tells of a Config that is out of bounds.
+// ErrConfig marks a Config that is out of bounds.
 var ErrConfig = errors.New("bad fleet")
 
-// Config says what a fleet is like.
+// Config describes a fleet.
 type Config struct {
-	// Seed decides everything that is drawn, ids included.
+	// Seed determines all random choices, including ids.
 	Seed uint64
 	// Agents is how many there are, 1 to MaxAgents.
 	Agents int
-	// Rate is how many events a second they publish together, on average: above
-	// 0, at most MaxRate. The script is played faster or slower for it.
+	// Rate is the average number of events per second of all agents, in (0,
+	// MaxRate]. The script's speed is scaled to match.
 	Rate float64
-	// Start is what the clock shows at first.
+	// Start is the clock's initial time.
 	Start time.Time
-	// Control tells that commands can reach the agents: then some questions are
-	// left to whoever watches, until they expire. Otherwise agents say that
-	// answers come by other ways, and most are made up.
+	// Control means that commands can reach the agents; some questions then wait
+	// for the user until they expire. Otherwise agents announce that answers
+	// arrive by other means, and most answers are simulated.
 	Control bool
 }
 
@@ -51,11 +51,11 @@ func (c Config) Validate() error {
 
 // Event is one event that an agent publishes.
 type Event struct {
-	Agent int           // who publishes it, from 0
+	Agent int           // index of the publishing agent
 	At    time.Duration // when, since the start
 	Text  []byte        // one JSON text; transferred
-	// Fresh tells that the agent was started anew before this event: its
-	// connection, and with it its claims, were lost.
+	// Fresh marks an agent's first event after a start or restart. A restart loses
+	// its connection and claims.
 	Fresh bool
 }
 
@@ -115,12 +115,12 @@ func newFleet(cfg Config, scale float64) *Fleet {
 	return f
 }
 
-// calibrationEvents is how much of the script is played to learn its pace: some
-// ten sessions, a few milliseconds.
+// calibrationEvents is how many events are played to measure the script's pace:
+// about ten sessions, in a few milliseconds.
 const calibrationEvents = 1000
 
-// meanPause returns how long an agent of this kind of fleet waits before an
-// event on average, in seconds at scale 1. The fleet is of no use afterwards.
+// meanPause measures an agent's mean wait before an event, in seconds at scale
+// 1. The fleet cannot be used afterwards.
 func (f *Fleet) meanPause() float64 {
 	sample := f
 	if f.cfg.Agents > len(profiles) {
@@ -141,8 +141,8 @@ func (f *Fleet) Due() (time.Duration, bool) {
 	return due, due != never
 }
 
-// Next moves the clock to when the next event is due and returns that. It
-// returns false where Due does.
+// Next advances the clock to the next event and returns it. It returns false
+// when Due does.
 func (f *Fleet) Next() (Event, bool) {
 	a := f.queue[0]
 	if a.due == never {
@@ -155,12 +155,10 @@ func (f *Fleet) Next() (Event, bool) {
 	return Event{Agent: a.index, At: f.now, Text: text, Fresh: fresh}, true
 }
 
-// Skip tells that d passed in which the fleet stood still, so that events to
-// come bear the right time.
+// Skip accounts for a pause of d, so that later events have correct timestamps.
 func (f *Fleet) Skip(d time.Duration) { f.base = f.base.Add(d) }
 
-// Finish has all agents end what they are at. Their last events are due now;
-// after them nothing is.
+// Finish makes all agents end their work. Their final events are due at once.
 func (f *Fleet) Finish() {
 	for _, a := range f.agents {
 		a.finish(f.now)
@@ -171,8 +169,8 @@ func (f *Fleet) Finish() {
 // Name returns the name of an agent, as its events have it.
 func (f *Fleet) Name(agent int) string { return f.agents[agent].name }
 
-// Tag returns what all events of the fleet have as attribute demofleet, so that
-// a filter may ask for them.
+// Tag returns the demofleet attribute that all events carry, for use in
+// filters.
 func (f *Fleet) Tag() string { return f.tag }
 
 // Stats returns the counts of this moment.
@@ -200,7 +198,7 @@ func (f *Fleet) Stats() Stats {
 }
 
 // agentQueue is a heap of agents by when they act. Ties go by number, so that
-// the order is the same in each run (F1).
+// the order is the same in each run (FLEET-1).
 type agentQueue []*agent
 
 func (q agentQueue) Len() int { return len(q) }

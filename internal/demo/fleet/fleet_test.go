@@ -31,7 +31,7 @@ func next(t testing.TB, f *Fleet) Event {
 	return e
 }
 
-// F2, F3: a long run of the script, with and without commands.
+// FLEET-2, FLEET-3: a long run of the script, with and without commands.
 func TestEveryEventIsValid(t *testing.T) {
 	for _, control := range []bool{false, true} {
 		f := newTestFleet(t, Config{Seed: 7, Agents: 6, Rate: 20, Control: control})
@@ -75,7 +75,7 @@ func TestEveryEventIsValid(t *testing.T) {
 	}
 }
 
-// F1.
+// FLEET-1.
 func TestSameSeedSameEvents(t *testing.T) {
 	text := func(seed uint64) []byte {
 		f := newTestFleet(t, Config{Seed: seed, Agents: 5, Rate: 50, Control: true})
@@ -160,7 +160,7 @@ func TestFinishEndsEverything(t *testing.T) {
 	}
 }
 
-// F5: what is kept does not grow.
+// FLEET-5: what is kept does not grow.
 func TestMemoryIsBounded(t *testing.T) {
 	f := newTestFleet(t, Config{Seed: 3, Agents: 2, Rate: 100, Control: true})
 	plan := 0

@@ -70,7 +70,7 @@ func (m *model) take(ev Event) seen {
 		m.t.Fatalf("%v: %s", err, ev.Text)
 	}
 	if _, err := m.scanner.Event(); err != nil {
-		m.t.Fatalf("F2: %v: %s", err, ev.Text)
+		m.t.Fatalf("FLEET-2: %v: %s", err, ev.Text)
 	}
 	if ev.At < m.last {
 		m.t.Fatalf("time goes from %v to %v", m.last, ev.At)
@@ -85,7 +85,7 @@ func (m *model) take(ev Event) seen {
 	case "control.accepted", "control.rejected":
 		if text, known := m.acks[e.Cause]; known {
 			if text != e.text {
-				m.t.Fatalf("F4: second acknowledgement differs:\n%s\n%s", text, e.text)
+				m.t.Fatalf("FLEET-4: second acknowledgement differs:\n%s\n%s", text, e.text)
 			}
 			return e
 		}
@@ -114,7 +114,7 @@ func (m *model) session(e seen) string {
 		m.epochs++
 	}
 	if *e.Epoch != s.epoch || *e.Seq != s.next || e.Agent != s.agent {
-		return fmt.Sprintf("F3: want epoch %d, seq %d", s.epoch, s.next)
+		return fmt.Sprintf("FLEET-3: want epoch %d, seq %d", s.epoch, s.next)
 	}
 	s.next++
 	if s.over && e.Type != "control.rejected" {

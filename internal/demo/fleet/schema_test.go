@@ -45,7 +45,7 @@ func readJSON(t *testing.T, into any, path ...string) {
 	}
 }
 
-// F2: envelopes and payloads are what the registry's schemas ask for, and no
+// FLEET-2: envelopes and payloads are what the registry's schemas ask for, and no
 // member is above the level of its event.
 func TestEventsFitTheRegistry(t *testing.T) {
 	dir := schemasDir(t)

@@ -76,7 +76,7 @@ func (a *agent) startRun(s *scope, trigger, prompt, cause string) []byte {
 	return b
 }
 
-// endRun makes the event that ends the open run, of a type with its data.
+// endRun returns the event that ends the open run.
 func (a *agent) endRun(s *scope, typ, severity, cause string, d payload) []byte {
 	s.step = ""
 	b := a.emit(s, typ, more{
@@ -133,9 +133,8 @@ func (a *agent) planFailure(s *scope) {
 	a.add(0.5, func() []byte { return a.failRun(s, "error", f) })
 }
 
-// planRestart has the agent vanish in the middle of a run. It comes back as a
-// new process that knows its session, but not how far its sequence went: so it
-// begins a new epoch, as the envelope demands.
+// planRestart crashes the agent in the middle of a run. The new process knows
+// its session but not its last seq, so it must begin a new epoch.
 func (a *agent) planRestart(s *scope) {
 	a.add(6, func() []byte {
 		a.fresh = true

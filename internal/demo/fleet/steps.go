@@ -5,7 +5,6 @@ import (
 	"strconv"
 )
 
-// planStep plans one step of a run: what an agent does between thoughts.
 func (a *agent) planStep(s *scope, i, of int) {
 	a.add(1, func() []byte {
 		s.step = strconv.Itoa(i + 1)
@@ -27,7 +26,7 @@ func (a *agent) planStep(s *scope, i, of int) {
 		case p < 0.94:
 			a.planState(s)
 		default:
-			a.add(0.5, func() []byte { // of a vendor's own, with no payload
+			a.add(0.5, func() []byte { // a vendor-specific event without a payload
 				return a.emit(s, "x.sluice-demo.run.thought", more{severity: "debug"})
 			})
 		}
@@ -44,8 +43,8 @@ func (a *agent) status(s *scope, says string, percent float64, severity string) 
 	return a.emit(s, "progress.status", more{severity: severity, data: a.text(d, "message", says)})
 }
 
-// planTool plans a call of a tool: asked for first if it is guarded, failing or
-// taking long now and then.
+// planTool plans a tool call, which sometimes fails or is slow. A guarded tool
+// may need permission first.
 func (a *agent) planTool(s *scope) {
 	t := pick(a, a.profile.tools)
 	if t.guarded {

@@ -11,11 +11,10 @@ type profile struct {
 	replies []string
 }
 
-// tool is one that a kind of agent calls.
 type tool struct {
 	name    string
 	arg     string   // name of its argument
-	values  []string // what it may be
+	values  []string // possible values of the argument
 	results []string
 	guarded bool // a human is asked first, sometimes
 	long    bool // may take long
@@ -27,7 +26,7 @@ type fault struct{ kind, message string }
 
 var timedOut = fault{"timeout", "no answer after 30 s"}
 
-// profiles are played by turns. No real product is meant.
+// profiles are assigned round-robin. None depicts a real product.
 var profiles = []profile{
 	{
 		name: "coder", model: "demo-large",
