@@ -12,19 +12,18 @@ import (
 //go:embed *.env
 var files embed.FS
 
-// suffix ends the name of a preset's file.
 const suffix = ".env"
 
 // Errors of Lookup.
 var (
-	// ErrUnknown tells of a name that no preset has.
+	// ErrUnknown means that no preset has the name.
 	ErrUnknown = errors.New("not one of the known profiles")
-	// ErrLine tells of a line that is neither empty, a comment nor NAME=value
-	// (P1).
+	// ErrLine marks a line that is not empty, a comment or NAME=value
+	// (PROFILES-1).
 	ErrLine = errors.New("not NAME=value")
-	// ErrNoReason tells of a value without a comment right above it (P2).
+	// ErrNoReason marks a value without a comment directly above it (PROFILES-2).
 	ErrNoReason = errors.New("no comment above it that gives the reason")
-	// ErrTwice tells of a variable that is set a second time (P3).
+	// ErrTwice marks a variable that is set twice (PROFILES-3).
 	ErrTwice = errors.New("set twice")
 )
 
@@ -39,9 +38,9 @@ func Names() []string {
 	return names
 }
 
-// Lookup returns the values of a preset by the names of their variables. The
-// map is the caller's. The error is ErrUnknown with the names that there are,
-// or, for a file that breaks the format, one that tells the line.
+// Lookup returns a preset's values by variable name. The caller owns the map.
+// The error is ErrUnknown, listing the known names, or a format error with its
+// line.
 func Lookup(name string) (map[string]string, error) {
 	names := Names()
 	if !slices.Contains(names, name) {
@@ -58,10 +57,10 @@ func Lookup(name string) (map[string]string, error) {
 	return values, nil
 }
 
-// parse reads a preset file (P1 to P3).
+// parse reads a preset file (PROFILES-1 to PROFILES-3).
 func parse(text string) (map[string]string, error) {
 	values := map[string]string{}
-	reason := false // the line above is a comment that says something
+	reason := false // the previous line is a non-empty comment
 	number := 0
 	for line := range strings.SplitSeq(text, "\n") {
 		number++
@@ -90,15 +89,15 @@ func parse(text string) (map[string]string, error) {
 	return values, nil
 }
 
-// isName reports whether s is the name of a variable (P1).
+// isName reports whether s is the name of a variable (PROFILES-1).
 func isName(s string) bool {
 	upper := func(c rune) bool { return c >= 'A' && c <= 'Z' }
 	other := func(c rune) bool { return !upper(c) && c != '_' && (c < '0' || c > '9') }
 	return s != "" && upper(rune(s[0])) && !strings.ContainsFunc(s, other)
 }
 
-// isValue reports whether s is a value (P1): nobody has to know how a shell or
-// a service manager would read it.
+// isValue reports whether s is a valid value (PROFILES-1), which needs no
+// quoting in a shell or a service manager.
 func isValue(s string) bool {
 	bad := func(c rune) bool { return c <= ' ' || c > '~' || c == '"' || c == '\'' || c == '`' || c == '\\' }
 	return s != "" && !strings.ContainsFunc(s, bad)

@@ -79,7 +79,7 @@ func TestLookupUnknown(t *testing.T) {
 	}
 }
 
-// P1, P2, P3: what the format takes, and the line that it refuses.
+// PROFILES-1, PROFILES-2, PROFILES-3: what the format takes, and the line that it refuses.
 func TestParse(t *testing.T) {
 	ok := func(text string, want ...string) {
 		t.Helper()

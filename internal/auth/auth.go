@@ -54,17 +54,16 @@ type digest [sha256.Size / 8]uint64
 // Immutable.
 type digests []digest
 
-// New returns the check for the tokens. Empty ones do not count, and none at
-// all means no authentication (R40): the result allows every request.
+// New returns an Auth for the non-empty tokens. With none, it allows every
+// request (R40).
 func New(tokens ...string) *Auth {
 	a := &Auth{}
-	_ = a.Set(tokens) // a has no token to lose
+	_ = a.Set(tokens) // cannot fail on a new Auth
 	return a
 }
 
-// Set replaces the valid tokens, all of them at once: a request sees the old
-// set or the new one. Empty tokens do not count. An Auth that has tokens
-// refuses a set without one with ErrNoToken and keeps what it has. tokens is
+// Set replaces the valid tokens atomically, ignoring empty ones. If that would
+// turn authentication off, it returns ErrNoToken and changes nothing. tokens is
 // borrowed until return.
 func (a *Auth) Set(tokens []string) error {
 	added := make(map[digest]bool, len(tokens))
@@ -118,11 +117,9 @@ func (a *Auth) Enabled() bool { return a.valid.Load() != nil }
 // Check reports whether a request may pass (R40), and returns the credential of
 // the matching token: the header's if both match.
 //
-// authorization is the value
-// of the Authorization header without surrounding white space, nil when
-// there is none; query is the decoded first access_token parameter, "" when
-// there is none or it is empty (R34). Either may match: a wrong header with
-// a right query passes.
+// authorization is the trimmed Authorization header, nil if absent. query is
+// the decoded first access_token parameter, "" if absent or empty (R34). One
+// match is enough: a wrong header with a correct query passes.
 //
 // Both are compared as SHA-256 digests in constant time with every valid
 // token, so that the time taken depends on what the caller sent and on how
@@ -158,8 +155,8 @@ func (a *Auth) Revoked(c Credential) bool {
 	return !valid
 }
 
-// match returns the place of a digest, counting from 1, or 0 if it is not
-// there. It looks at all of them, also after a match, and never branches on one.
+// match returns the 1-based index of a digest, or 0. To run in constant time,
+// it compares all digests without branching.
 func (d digests) match(presented digest) (place uint64) {
 	for i := range d {
 		differing := (presented[0] ^ d[i][0]) | (presented[1] ^ d[i][1]) |

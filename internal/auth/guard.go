@@ -2,9 +2,8 @@ package auth
 
 import "errors"
 
-// Refusals of [Guard.Check]. Their text is the body of the 403 of R38: it
-// says which setting would let the request in, and repeats nothing that the
-// caller sent.
+// Errors of [Guard.Check], used as the body of a 403 (R38). They name the
+// setting that would admit the request and never echo client input.
 var (
 	ErrOrigin = errors.New("this relay has no token, so it refuses web pages of other origins: " +
 		"list the page's origin in AEP_ORIGINS, or set AEP_TOKEN")
@@ -12,10 +11,9 @@ var (
 		"list an origin with this host in AEP_ORIGINS, or set AEP_TOKEN")
 )
 
-// Guard protects a relay without a token from web pages (R38): from pages of
-// foreign origins, and, bound to loopback, from names that were rebound to
-// it. A nil Guard and one made for "*" allow everything; a relay with a
-// token has none, the token is its protection. Immutable; any goroutine.
+// Guard protects a relay without a token from pages of foreign origins and, on
+// loopback, from DNS rebinding (R38). A nil Guard, or one for "*", allows
+// everything. A relay with a token needs none. Immutable; any goroutine.
 type Guard struct {
 	// immutable after construction
 	origins  []origin // listed, normalised
@@ -39,14 +37,13 @@ func NewGuard(origins []string, anyOrigin, loopback bool) (*Guard, error) {
 	return g, nil
 }
 
-// Check decides whether a request may be served, from the value of its
-// Origin header and that of its Host header, which count only where the has
-// flag is set. It returns nil, [ErrHost] or [ErrOrigin].
+// Check validates a request's Origin and Host; hasOrigin and hasHost say which
+// are present. It returns nil, [ErrHost] or [ErrOrigin].
 //
-// A request without Origin is no web page's and passes that check; one
-// without Host (HTTP/1.0) passes the other. An absolute-form target's
-// authority replaces Host before this is called (RFC 9112 section 3.2.2).
-// Both slices are borrowed until return.
+// An absent header passes its check: without Origin the client is not a web
+// page, and HTTP/1.0 needs no Host. For an absolute-form target, pass its
+// authority as host (RFC 9112 section 3.2.2). Both slices are borrowed until
+// return.
 func (g *Guard) Check(origin []byte, hasOrigin bool, host []byte, hasHost bool) error {
 	if g == nil || g.any {
 		return nil
@@ -103,9 +100,9 @@ func (o *origin) equal(listed *origin) bool {
 		string(o.port) == string(listed.port)
 }
 
-// isHost reports whether a Host value means the host and port of o. A Host
-// without a port stands for the port of o's scheme: a proxy that ends TLS
-// passes on the Host of an https page.
+// isHost reports whether a Host value matches the host and port of o. A missing
+// port means the default of o's scheme, because a TLS-terminating proxy
+// forwards the Host of an https page.
 func (o *origin) isHost(value []byte) bool {
 	host, port, err := splitHost(value)
 	if err != nil || !equalFold(host, o.host) {

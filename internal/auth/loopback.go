@@ -6,12 +6,10 @@ import (
 )
 
 // Loopback reports whether host names this machine (R38): "localhost" or a
-// name below it (RFC 6761 section 6.3), an IPv4 address in 127.0.0.0/8, or
-// the IPv6 loopback, with or without brackets and also when it is an IPv4
-// loopback in IPv6 clothes. host carries no port; case and one trailing dot
-// of a name do not matter. Nothing is resolved: a name that DNS or a hosts
-// file points to loopback is not a loopback name, since that is what a
-// rebinding attack does.
+// subdomain (RFC 6761 section 6.3), an address in 127.0.0.0/8, also
+// IPv4-mapped, or the IPv6 loopback, with or without brackets. host has no
+// port; case and one trailing dot are ignored. Names are not resolved, because
+// pointing a name at loopback is exactly what DNS rebinding does.
 //
 // host is borrowed until return. Any goroutine.
 func Loopback(host []byte) bool {
@@ -97,8 +95,6 @@ func equalFold[T ~string | ~[]byte](a []byte, b T) bool {
 	return true
 }
 
-// lowerASCII returns the lower-case form of an ASCII letter, and any other
-// octet as it is.
 func lowerASCII(c byte) byte {
 	if c >= 'A' && c <= 'Z' {
 		return c + 'a' - 'A'

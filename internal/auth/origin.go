@@ -21,15 +21,14 @@ var (
 type origin struct {
 	scheme []byte
 	host   []byte // IPv6 with its brackets
-	port   []byte // decimal digits, empty for the scheme's own
+	port   []byte // decimal digits, empty for the scheme's default
 }
 
-// ParseOrigins reads the value of AEP_ORIGINS (R38): a comma list of web
-// origins such as https://dash.example or http://host:8080, or one "*".
-// White space around an entry, empty entries and one trailing slash are
-// forgiven. The origins come back normalised: lower case, without the port
-// that their scheme implies. anyOrigin is true for "*", and then the list is
-// empty. The error names the entry; any goroutine.
+// ParseOrigins parses AEP_ORIGINS (R38): a comma-separated list of origins such
+// as https://dash.example or http://host:8080, or a single "*". It ignores
+// surrounding white space, empty entries and one trailing slash. The result is
+// lower case, without default ports. For "*", anyOrigin is true and the list is
+// empty. The error names the entry.
 func ParseOrigins(list string) (origins []string, anyOrigin bool, err error) {
 	for entry := range strings.SplitSeq(list, ",") {
 		entry = strings.TrimSpace(entry)
@@ -59,7 +58,7 @@ func ParseOrigins(list string) (origins []string, anyOrigin bool, err error) {
 	return origins, false, nil
 }
 
-// OriginError is the error of an entry that is no web origin.
+// OriginError describes an entry that is not a web origin.
 type OriginError struct {
 	Entry string // as written
 	Err   error  // what is wrong with it
@@ -182,7 +181,7 @@ func validPort(port []byte) bool {
 	return n >= 1 && n <= 65535 && port[0] != '0'
 }
 
-// quoteShort quotes a text for an error line and cuts it to a bound.
+// quoteShort quotes and truncates a text for an error.
 func quoteShort(s string) string {
 	const most = 64
 	if len(s) > most {

@@ -12,9 +12,8 @@ import (
 	"syscall"
 )
 
-// Bounds of a token file. A longer token would not fit into a request head
-// beside everything else; the whole leaves room for as many comments as
-// tokens.
+// Limits of a token file. A longer token would not fit in a request head. The
+// file size allows for as much comment as token text.
 const (
 	MaxFileTokens     = 1000
 	MaxFileTokenBytes = 4 << 10
@@ -51,12 +50,11 @@ func (e *TokenFileError) Error() string {
 // Unwrap returns the cause.
 func (e *TokenFileError) Unwrap() error { return e.Err }
 
-// ReadTokenFile returns the tokens of a file: one a line, trimmed as by
-// [CleanSecret]. Blank lines and lines that start with # do not count. A
-// file without a token is an error, since it would turn authentication off
-// unseen, and so is anything but a regular file: a pipe could not be read a
-// second time and might never end. The error is a [*TokenFileError]. Reads a
-// file, so not for a loop; any other goroutine.
+// ReadTokenFile reads one token per line, trimmed by [CleanSecret], and skips
+// blank lines and lines that start with #. A file without tokens is an error,
+// because it would silently turn authentication off. The file must be regular:
+// a pipe cannot be reread and might never end. The error is a
+// [*TokenFileError]. Loops must not call it.
 func ReadTokenFile(path string) ([]string, error) {
 	// Without O_NONBLOCK opening a named pipe would wait for its writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
@@ -78,11 +76,10 @@ func ReadTokenFile(path string) ([]string, error) {
 	return tokens, nil
 }
 
-// TokenFileWarning returns a [*TokenFileError] for a file that other users of
-// the machine may read or change, nil for one that is private or is not
-// there. It is worth a log line, not a refusal: where the mode is not the
-// owner's to choose, as in a container, nobody else may be there. Asks the
-// file system, so not for a loop.
+// TokenFileWarning returns a [*TokenFileError] if other users can read or write
+// the file, and nil if it is private or missing. This is only a warning: in a
+// container the operator may not control the mode, and there may be no other
+// users. Loops must not call it.
 func TokenFileWarning(path string) error {
 	const othersReadOrWrite, groupWrites = 0o006, 0o020
 	info, err := os.Stat(path)
@@ -92,8 +89,7 @@ func TokenFileWarning(path string) error {
 	return &TokenFileError{Path: path, Err: fmt.Errorf("%w: %04o", ErrTokenFileMode, info.Mode().Perm())}
 }
 
-// bare takes the path out of an error of package os; [TokenFileError] quotes
-// it.
+// bare strips the path from an os error, because [TokenFileError] adds it.
 func bare(err error) error {
 	if withPath, ok := errors.AsType[*fs.PathError](err); ok {
 		return withPath.Err
@@ -101,8 +97,8 @@ func bare(err error) error {
 	return err
 }
 
-// parseTokens reads tokens as [ReadTokenFile] defines it, and returns with an
-// error the line that it is about, or 0.
+// parseTokens parses the format of [ReadTokenFile]. On error, line is the
+// offending line, or 0.
 func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 	limited := &io.LimitedReader{R: r, N: maxTokenFileBytes + 1}
 	lines := bufio.NewReader(limited)

@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/proto/aepws"
 )
 
-// Bounds of the binding's settings, beyond which a value is a mistake in the
-// unit. The lower ones of a heartbeat are the contract's (B36).
+// Bounds of the aepws settings; a larger value is probably in the wrong unit.
+// The heartbeat's come from the contract (B36).
 const (
 	maxAEPWSConnections = 1 << 20
 	maxRetentionEvents  = 1 << 40
@@ -29,18 +29,18 @@ var (
 	errExtraTypes = errors.New("names more than 1,000 types")
 )
 
-// ErrExposed tells of a binding that may not be served: without a token the relay
-// has to be bound to loopback, unless AEPWS_ALLOW_OPEN says otherwise.
+// ErrExposed means that aepws would be reachable beyond loopback without a
+// token, and AEPWS_ALLOW_OPEN does not permit that.
 var ErrExposed = errors.New("without it or AEP_TOKEN the relay must be bound to loopback, or AEPWS_ALLOW_OPEN be 1")
 
-// otherPaths are those of the other surfaces, which the binding's must not be.
+// otherPaths belong to the other surfaces, so AEPWS_PATH must avoid them.
 var otherPaths = []string{
 	"/events", "/stream", "/socket", "/connections", "/healthz", "/readyz", "/.well-known",
 	"/xrpc", "/firehose", "/admin", "/v1", "/health",
 }
 
-// aepws reads the settings of the binding's contract, section 1. The token is
-// apart, so that no formatting of the rest shows it.
+// aepws reads the aepws settings (its contract, section 1). The token is
+// returned separately, so that printing the settings cannot leak it.
 func (r *reader) aepws() (c aepws.Settings, token Secret) {
 	c = aepws.DefaultSettings()
 	millis := func(env string, value time.Duration, least, most int64) time.Duration {
@@ -74,7 +74,7 @@ func (r *reader) aepws() (c aepws.Settings, token Secret) {
 	return c, NewSecret(r.text(EnvAEPWSToken))
 }
 
-// multiplier reads a decimal number: digits, and a point with digits.
+// multiplier reads a decimal number with an optional fraction.
 func (r *reader) multiplier(env string, unset float64) float64 {
 	s := r.text(env)
 	if s == "" {
@@ -108,8 +108,8 @@ func (r *reader) extraTypes(env string) (list []string) {
 	return list
 }
 
-// CheckAEPWS returns ErrExposed, as the error of a variable, when the binding may
-// not be served as configured.
+// CheckAEPWS returns a [*VariableError] wrapping ErrExposed if aepws must not
+// be served as configured.
 func (c Config) CheckAEPWS() error {
 	if c.AEPWSToken.IsSet() || c.HasToken() || c.Loopback() || c.AEPWS.AllowOpen {
 		return nil

@@ -12,11 +12,10 @@ import (
 // unixPrefix begins the value of AEP_HOST that names a Unix socket.
 const unixPrefix = "unix:"
 
-// ListenAddrs returns the addresses to bind, as host:port or unix:path (R13):
-// the configured one; every interface when only a token is set; else
-// localhost, which means both loopback addresses, the second where the
-// machine has it, on the same port. A Unix socket has no port. With inherited
-// sockets it returns their addresses, which are bound already.
+// ListenAddrs returns the addresses to bind, as host:port or unix:path (R13).
+// Without a configured host, that is every interface if there is a token, and
+// otherwise localhost: IPv4 loopback and, if available, IPv6 loopback on the
+// same port. With inherited sockets it returns their already bound addresses.
 func (c Config) ListenAddrs() []string {
 	port := strconv.Itoa(c.Port)
 	switch {
@@ -58,25 +57,22 @@ func (c Config) Loopback() bool {
 	})
 }
 
-// HostCheck reports whether a relay without a token is to check Host (R38):
-// when it is bound to loopback addresses, where a browser may end up by a name
-// that was rebound to them. No name leads a browser to a Unix socket. What
-// does is a proxy, which knows by itself which names it serves, and they are
-// seldom loopback names. The check of Origin stays on there.
+// HostCheck reports whether a relay without a token must check Host against DNS
+// rebinding (R38), which applies on loopback addresses. A browser reaches a
+// Unix socket only through a proxy, which checks its own names, and those are
+// rarely loopback names. Origin is still checked there.
 func (c Config) HostCheck() bool { return c.Loopback() && !c.Unix() }
 
 // Exposed reports whether a relay without a token is bound beyond this
 // machine, which deserves a warning at start (R13).
 func (c Config) Exposed() bool { return !c.HasToken() && !c.Loopback() }
 
-// HasToken reports whether requests need a token: there is one, or a file of
-// some.
+// HasToken reports whether a token or a token file is configured.
 func (c Config) HasToken() bool { return c.Token.IsSet() || c.TokenFile != "" }
 
-// Tokens returns all tokens that are valid now: the one of AEP_TOKEN and those
-// that the token file has at the moment of the call. Without either it is
-// empty. The error is a [*VariableError] around an [*auth.TokenFileError].
-// Reads the file, so not for a loop.
+// Tokens returns AEP_TOKEN and the current contents of the token file, if set.
+// The error is a [*VariableError] wrapping an [*auth.TokenFileError]. It reads
+// a file, so loops must not call it.
 func (c Config) Tokens() ([]string, error) {
 	var tokens []string
 	if c.Token.IsSet() {

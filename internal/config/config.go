@@ -16,9 +16,9 @@ import (
 // Config holds every setting of the relay, validated and with defaults
 // filled in. It comes from [FromEnv]; the zero value is not usable.
 type Config struct {
-	// Profile is the name of the preset whose values stand for what is unset,
-	// "" for none. Preset has the names of the variables that got their value
-	// from it, in the order of reading; see [Config.FromPreset].
+	// Profile names the preset that supplies unset variables, "" for none. Preset
+	// lists the variables that it supplied, in reading order; see
+	// [Config.FromPreset].
 	Profile string
 	Preset  []string
 	// ServiceLinks names the variables that were treated as unset because they
@@ -74,28 +74,26 @@ type Config struct {
 	// by [limit.ParseProxies].
 	TrustedProxies []string
 
-	// Surfaces are those that the relay serves, see [Config.Serves]. Named tells
-	// that SLUICE_SURFACES named them: then one that cannot be served stops the
-	// start, else it is left out.
+	// Surfaces lists the enabled surfaces; see [Config.Serves]. Named reports
+	// whether SLUICE_SURFACES was set. If so, a surface that cannot be served is a
+	// startup error; otherwise it is skipped.
 	Surfaces []string
 	Named    bool
-	// Data is the directory of what is stored. It is made when a surface first
-	// stores something. DataSet reports whether SLUICE_DATA named it: then an
-	// unusable one stops the start.
+	// Data is the data directory, created on first write. DataSet reports whether
+	// SLUICE_DATA was set; if so, an unusable directory is a startup error.
 	Data    string
 	DataSet bool
-	// Sync has the settings of the sync relay, but for SyncAdminToken, the
-	// bearer token of its admin route (S47): unset, there is none.
+	// Sync holds the sync settings. Its admin route exists only if SyncAdminToken
+	// is set (S47).
 	Sync           sync.Config
 	SyncAdminToken Secret
 
-	// Firehose has the settings of the atproto firehose, but for its tokens:
-	// unset, there are no routes that want them (F52, F70).
+	// Firehose holds the firehose settings. Its publish and admin routes exist
+	// only if their tokens are set (F52, F70).
 	Firehose                                 firehose.Settings
 	FirehosePublishToken, FirehoseAdminToken Secret
 
-	// AEPWS has the settings of the aep-0.1 binding, but for its token; see
-	// [Config.CheckAEPWS].
+	// AEPWS holds the aepws settings; for the token see [Config.CheckAEPWS].
 	AEPWS      aepws.Settings
 	AEPWSToken Secret
 
@@ -107,8 +105,8 @@ type Config struct {
 	// ShutdownDelay is how long a stopping relay is unready but serves as usual,
 	// 0 to 10 minutes.
 	ShutdownDelay time.Duration
-	// Drain is the time over which a stop spreads the closes, 0 to 10 minutes;
-	// 0 closes all at once.
+	// Drain is the period over which a shutdown spreads disconnects, 0 to 10
+	// minutes; 0 disconnects everyone at once.
 	Drain time.Duration
 	// Loops is the number of event loops; 0 means one per core.
 	Loops int
@@ -116,26 +114,25 @@ type Config struct {
 	// a stream, 16 KiB to 4 MiB.
 	SendBufferBytes int
 
-	// GCPercent is by how much the heap may grow between two collections, in
-	// percent of what is in use, at least 1, or GCOff. MemoryLimitBytes is what
-	// the Go runtime tries to stay under, at least 1, or NoMemoryLimit. The
-	// runtime took what the environment says by itself, before main.
+	// GCPercent is GOGC: at least 1, or GCOff. MemoryLimitBytes is GOMEMLIMIT: at
+	// least 1, or NoMemoryLimit. The Go runtime has already applied values from
+	// the environment before main.
 	GCPercent        int
 	MemoryLimitBytes int64
 
 	// LogFormat is "text" or "json".
 	LogFormat string
-	// LogLevel is the least level that is logged.
+	// LogLevel is the lowest level that is logged.
 	LogLevel slog.Level
-	// AccessLog tells to log each request.
+	// AccessLog enables a log line per request.
 	AccessLog bool
 }
 
 const (
 	// maxLoops bounds SLUICE_LOOPS: the reactor numbers its loops in a byte.
 	maxLoops = 255
-	// maxDrain bounds SLUICE_DRAIN and SLUICE_SHUTDOWN_DELAY: supervisors lose
-	// patience long before.
+	// maxDrain bounds SLUICE_DRAIN and SLUICE_SHUTDOWN_DELAY; supervisors kill the
+	// process much sooner.
 	maxDrain = 10 * time.Minute
 	// defaultIdleTimeout is above the 600 s for which cloud load balancers reuse a
 	// connection. If the relay closed first, a request could cross the close and
@@ -144,14 +141,13 @@ const (
 	maxIdleTimeout     = 24 * time.Hour
 )
 
-// FromEnv reads the configuration through lookup, which has the signature of
-// os.LookupEnv. The error is a [*VariableError] for the first variable that
-// is wrong (R11); it is one line and never holds a token. The values of the
-// profile stand for what lookup does not have, or has as an empty text.
-// sockets are the inherited listeners, if any.
+// FromEnv reads the configuration through lookup, which works like
+// os.LookupEnv. The profile supplies variables that are unset or empty. sockets
+// are the inherited listeners, if any. The error is a [*VariableError] for the
+// first invalid variable (R11); it is one line and never contains a token.
 func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Config, error) {
 	r := reader{lookup: lookup}
-	profile := r.profile(EnvProfile) // before all that it may give
+	profile := r.profile(EnvProfile) // first, because it supplies defaults
 	c := Config{
 		Profile:        profile,
 		Port:           r.number(EnvPort, 8787, 0, math.MaxUint16),
@@ -197,7 +193,6 @@ func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Confi
 	return c, nil
 }
 
-// logLevels has the levels by the names that SLUICE_LOG_LEVEL takes.
 var logLevels = map[string]slog.Level{
 	"debug": slog.LevelDebug,
 	"info":  slog.LevelInfo,

@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/limit"
 )
 
-// ErrNoEffect tells of a setting that another one takes all effect from. It
-// stops the start, since whoever set it believes that it protects (C54).
+// ErrNoEffect marks a setting that another one makes ineffective. The relay
+// refuses to start, because the operator relies on its protection (C54).
 var ErrNoEffect = errors.New("has no effect")
 
 // checkEffect fails for settings that cannot have an effect.

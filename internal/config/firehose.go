@@ -11,8 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream"
 )
 
-// Bounds of the firehose's settings. A smaller frame than the least could not
-// hold a commit's fields, a longer interval is a mistake in the unit.
+// Bounds of the firehose settings. A smaller frame could not hold a commit's
+// fields; a longer interval is probably in the wrong unit.
 const (
 	minFrameBytes  = 1 << 10
 	maxMillis      = 24 * 60 * 60 * 1000
@@ -29,8 +29,8 @@ var (
 	errUpstreams   = errors.New("names more than 1,000 hosts")
 )
 
-// firehose reads the settings of the firehose's contract, section 1. The tokens
-// are apart, so that no formatting of the rest shows them.
+// firehose reads the firehose settings (its contract, section 1). The tokens
+// are returned separately, so that printing the settings cannot leak them.
 func (r *reader) firehose() (c proto.Settings, publish, admin Secret) {
 	c = proto.DefaultSettings()
 	millis := func(env string, value time.Duration) time.Duration {
@@ -64,7 +64,7 @@ func (r *reader) firehose() (c proto.Settings, publish, admin Secret) {
 	return c, publish, r.bearer(EnvFirehoseAdmin)
 }
 
-// bearer reads a token that can stand in an Authorization field.
+// bearer reads a token that is valid in an Authorization header.
 func (r *reader) bearer(env string) Secret {
 	token := r.text(env)
 	if len(token) > maxTokenBytes || strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
@@ -73,7 +73,7 @@ func (r *reader) bearer(env string) Secret {
 	return NewSecret(token)
 }
 
-// upstreams reads a list of hosts, each once (F54).
+// upstreams reads a list of hosts and drops duplicates (F54).
 func (r *reader) upstreams(env string) (list []string) {
 	s := r.text(env)
 	if s == "" {

@@ -75,7 +75,7 @@ func either(condition bool, yes, no string) string {
 // seconds formats d as "620s" rather than "10m20s".
 func seconds(d time.Duration) string { return strconv.FormatFloat(d.Seconds(), 'f', -1, 64) + "s" }
 
-// orOff returns n in decimal, or off for the number that stands for none.
+// orOff returns n in decimal, or "off" if it equals none.
 func orOff[T int | int64](n, none T) string {
 	if n == none {
 		return gcOff

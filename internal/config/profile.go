@@ -14,36 +14,36 @@ import (
 const (
 	// defaultGCPercent is the Go runtime's own value of GOGC.
 	defaultGCPercent = 100
-	// GCOff is the GCPercent of a collector that only the memory limit starts.
+	// GCOff is the GCPercent at which only the memory limit triggers collections.
 	GCOff = -1
 	// NoMemoryLimit is the MemoryLimitBytes of a process without a limit.
 	NoMemoryLimit = math.MaxInt64
 
-	// minSendBuffer and maxSendBuffer bound SLUICE_SEND_BUFFER: less would cut
-	// each batch of 16 KiB, more only delays the news that a consumer is slow.
+	// minSendBuffer and maxSendBuffer bound SLUICE_SEND_BUFFER. A smaller buffer
+	// would split every 16 KiB batch; a larger one only delays detecting slow
+	// consumers.
 	minSendBuffer = 16 << 10
 	maxSendBuffer = 4 << 20
 )
 
-// ErrMemory tells of a GOMEMLIMIT that is no size.
+// ErrMemory means that GOMEMLIMIT is not a valid size.
 var ErrMemory = errors.New("not a number of bytes, which may end in KiB, MiB, GiB or TiB, or off")
 
 // FromPreset reports whether the value of a variable was given by the profile:
 // neither the environment nor a flag set it.
 func (c Config) FromPreset(env string) bool { return slices.Contains(c.Preset, env) }
 
-// windowBytes is what the live window takes beside the buffers; it is fixed.
+// windowBytes is the fixed size of the live window.
 const windowBytes = 64 << 20
 
-// MemoryTight reports whether the replay buffers and the live window alone
-// would fill the memory limit, so that the collector ran without a pause once
-// they are full. It deserves a warning at start.
+// MemoryTight reports whether full replay buffers and the live window alone
+// would exceed the memory limit, making the collector run constantly. The relay
+// warns of this at startup.
 func (c Config) MemoryTight() bool {
 	return c.MemoryLimitBytes != NoMemoryLimit && c.BufferEvents > 0 && c.BufferBytes > c.MemoryLimitBytes-windowBytes
 }
 
-// profile reads the name of a preset and has its values stand for what is
-// unset.
+// profile reads the name of a preset and loads its values as defaults.
 func (r *reader) profile(env string) string {
 	name := r.text(env)
 	if name == "" {
@@ -57,8 +57,8 @@ func (r *reader) profile(env string) string {
 	return name
 }
 
-// gcPercent reads GOGC, which is stricter here than in the Go runtime: that
-// takes what it cannot read for 100.
+// gcPercent reads GOGC. An invalid value is an error, whereas the Go runtime
+// treats it as 100.
 func (r *reader) gcPercent(env string) int {
 	if r.text(env) == gcOff {
 		return GCOff
@@ -66,11 +66,10 @@ func (r *reader) gcPercent(env string) int {
 	return r.number(env, defaultGCPercent, 1, math.MaxInt32)
 }
 
-// gcOff is the value of GOGC and GOMEMLIMIT for none.
+// gcOff disables GOGC or GOMEMLIMIT.
 const gcOff = "off"
 
-// memoryUnits are the endings that the Go runtime reads in GOMEMLIMIT. One
-// that ends another comes after it.
+// memoryUnits are the suffixes of GOMEMLIMIT, longest first.
 var memoryUnits = []struct {
 	suffix string
 	bytes  int64
@@ -99,5 +98,5 @@ func (r *reader) memory(env string) int64 {
 		}
 		return int64(n) * unit.bytes
 	}
-	return NoMemoryLimit // not reached: every text has the empty ending
+	return NoMemoryLimit // not reached: the empty suffix always matches
 }

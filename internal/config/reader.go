@@ -43,8 +43,8 @@ var (
 // reader reads variables one by one and keeps the first error.
 type reader struct {
 	lookup func(string) (string, bool)
-	preset map[string]string // what stands for unset variables
-	given  []string          // the variables that preset gave
+	preset map[string]string // defaults for unset variables
+	given  []string          // variables taken from preset
 	links  []string          // the variables skipped as service links
 	err    error
 }
@@ -96,7 +96,7 @@ func (r *reader) number(env string, unset, least, most int) int {
 	return int(r.integer(env, int64(unset), int64(least), int64(most)))
 }
 
-// bytes reads a size in bytes of at least least.
+// bytes reads a size in bytes with a lower bound.
 func (r *reader) bytes(env string, unset, least int64) int64 {
 	return r.integer(env, unset, least, math.MaxInt64)
 }
@@ -137,7 +137,7 @@ func choiceError(word string, words []string) error {
 	return fmt.Errorf("%s is %w: %s", quote(word), ErrChoice, strings.Join(words, ", "))
 }
 
-// origins reads the list of R38.
+// origins reads the list of allowed web origins (R38).
 func (r *reader) origins(env string) ([]string, bool) {
 	list, anyOrigin, err := auth.ParseOrigins(r.text(env))
 	if err != nil {
@@ -146,7 +146,6 @@ func (r *reader) origins(env string) ([]string, bool) {
 	return list, anyOrigin
 }
 
-// proxies reads the list of trusted proxies.
 func (r *reader) proxies(env string) []string {
 	list, err := limit.ParseProxies(r.text(env))
 	if err != nil {
@@ -177,7 +176,6 @@ func (r *reader) duration(env string, unset, least, most time.Duration) time.Dur
 	return d
 }
 
-// path reads the path of a file.
 func (r *reader) path(env string) string {
 	s := r.text(env)
 	if why := unusablePath(s, maxPathBytes); s != "" && why != "" {
@@ -277,7 +275,7 @@ func bindHost(s string) (string, error) {
 	addr, err := netip.ParseAddr(inner)
 	switch {
 	case strings.ContainsFunc(s, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
-		// No address and no name; a zone would let it through.
+		// Invalid, although ParseAddr accepts such characters in a zone.
 	case err == nil && (!bracketed || addr.Is6()) && (bracketed || inner == s):
 		return addr.String(), nil
 	case err != nil && inner == s && validName(s):
@@ -287,8 +285,8 @@ func bindHost(s string) (string, error) {
 }
 
 // validName reports whether s is a host name: labels of letters, digits,
-// hyphens and underscores, 253 octets in all (RFC 1123 section 2.1), and
-// the last label no number, or it would be a misspelt IPv4 address.
+// hyphens and underscores, at most 253 bytes (RFC 1123 section 2.1). A numeric
+// last label is rejected as a mistyped IPv4 address.
 func validName(s string) bool {
 	s = strings.TrimSuffix(s, ".")
 	if s == "" || len(s) > 253 {
@@ -312,8 +310,7 @@ func validName(s string) bool {
 	return !digits
 }
 
-// quote quotes a value for an error line and cuts it to a bound, so that the
-// error stays one line of sensible length whatever the variable holds.
+// quote quotes and truncates a value, so that an error stays one short line.
 func quote(s string) string {
 	const most = 64
 	if len(s) > most {

@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/proto/sync"
 )
 
-// Names of the surfaces, as SLUICE_SURFACES has them.
+// Names of the surfaces in SLUICE_SURFACES.
 const (
 	SurfaceAEP      = "aep"
 	SurfaceAEPWS    = "aepws"
@@ -18,10 +18,9 @@ const (
 	SurfaceFirehose = "firehose"
 )
 
-// surfaces are all that there are, in the order in which they are printed.
+// surfaces lists all surfaces in printing order.
 var surfaces = []string{SurfaceAEP, SurfaceAEPWS, SurfaceSync, SurfaceFirehose}
 
-// defaultData is the data directory unless one is named.
 const defaultData = "sluice-data"
 
 // reservedPaths are the paths of the other surfaces, which a base path of the
@@ -31,11 +30,10 @@ var reservedPaths = []string{
 	"/aep", "/xrpc", "/firehose", "/admin",
 }
 
-// Serves reports whether a surface is on: all are unless SLUICE_SURFACES names
-// those that are.
+// Serves reports whether a surface is enabled. By default all are.
 func (c Config) Serves(surface string) bool { return slices.Contains(c.Surfaces, surface) }
 
-// surfaces reads the list of surfaces. Twice is once.
+// surfaces reads the list of surfaces and drops duplicates.
 func (r *reader) surfaces(env string) (list []string, named bool) {
 	s := r.text(env)
 	if s == "" {
@@ -57,10 +55,11 @@ func (r *reader) surfaces(env string) (list []string, named bool) {
 	return list, true
 }
 
-// sync reads the settings of the sync relay's contract, section 1. aepwsPath is
-// reserved besides what always is.
+// sync reads the sync settings (its contract, section 1). Base paths must avoid
+// aepwsPath and reservedPaths.
 //
-// The token is apart, so that no formatting of the rest shows it.
+// The token is returned separately, so that printing the settings cannot leak
+// it.
 func (r *reader) sync(aepwsPath string) (c sync.Config, adminToken Secret) {
 	c = sync.DefaultConfig()
 	c.MaxOwnerBytes = r.bytes(EnvMaxOwnerBytes, c.MaxOwnerBytes, 1)
@@ -68,7 +67,7 @@ func (r *reader) sync(aepwsPath string) (c sync.Config, adminToken Secret) {
 	c.MaxEventBytes = r.number(EnvMaxEventBytes, c.MaxEventBytes, 1, math.MaxInt)
 	c.MaxBlobBytes = r.bytes(EnvMaxBlobBytes, c.MaxBlobBytes, 1)
 	c.MaxEventsPerPull = r.number(EnvMaxEventsPerPull, c.MaxEventsPerPull, 1, math.MaxInt)
-	// One that is lower than the default takes the default along.
+	// A low maximum also lowers the default page size.
 	c.DefaultEventsPerPull = r.number(EnvDefaultPerPull, min(c.DefaultEventsPerPull, c.MaxEventsPerPull), 1, math.MaxInt)
 	c.MaxPullBytes = r.bytes(EnvMaxPullBytes, c.MaxPullBytes, 1)
 	c.MaxStreamsPerCompact = r.number(EnvMaxStreams, c.MaxStreamsPerCompact, 1, math.MaxInt)

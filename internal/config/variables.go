@@ -83,8 +83,7 @@ const (
 	EnvWaitForProducer = "FIREHOSE_WAIT_FOR_PRODUCER"
 )
 
-// Names of the aep-0.1 binding's variables, as its contract defines them (section
-// 1).
+// Names of the aepws variables, as its contract defines them (section 1).
 const (
 	EnvAEPWSPath        = "AEPWS_PATH"
 	EnvAEPWSToken       = "AEPWS_TOKEN" // the name of the variable, not a token
@@ -106,11 +105,11 @@ const (
 	EnvFragments        = "AEPWS_FRAGMENTS"
 )
 
-// Variable describes one setting for help texts and documents.
+// Variable is a row of the settings table.
 type Variable struct {
 	Env     string            // name in the environment
-	Flag    string            // name on the command line; "" for a secret or Go's own
-	Default string            // as one would write it, or what stands for it
+	Flag    string            // command-line name; "" for secrets and Go runtime variables
+	Default string            // the default value, or a description of it
 	get     func(*Config) any // see [Variable.Value]
 	Usage   string            // help text; starts with "sync: " and so on for those surfaces
 }

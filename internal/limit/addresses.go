@@ -5,9 +5,8 @@ import (
 	"sync"
 )
 
-// shrinkEntries is the table size from which on a table that has become
-// almost empty is made anew: a map keeps the memory of its largest time. Below
-// it that memory is some hundred KiB.
+// shrinkEntries is the peak size from which a nearly empty map is rebuilt,
+// because Go maps never release memory. A smaller map takes a few hundred KiB.
 const shrinkEntries = 4096
 
 // Addresses counts what each address holds, connections for example, against
@@ -18,25 +17,24 @@ type Addresses struct {
 
 	mu sync.Mutex
 
-	// guarded by mu; A1, A2
+	// guarded by mu; LIMIT-1, LIMIT-2
 	held map[key]int32
-	peak int // entries at most since held was made
+	peak int // largest size of held since it was built
 }
 
-// NewAddresses returns counters with a cap of most for each address. No cap,
-// that is most <= 0, is nil.
+// NewAddresses returns counters capped at most per address, or nil if most <=
+// 0.
 func NewAddresses(most int) *Addresses {
 	if most <= 0 {
 		return nil
 	}
-	// More than 2^31-1 connections of one address cannot be.
+	// No address can reach 2^31 connections.
 	return &Addresses{most: int32(min(most, 1<<31-1)), held: map[key]int32{}}
 }
 
-// Acquire counts one more for the address and returns true, or returns false
-// and counts nothing when that would be over the cap. Each success needs one
-// Release with the same address. An invalid address is not counted. Does not
-// allocate, unless there are more addresses than ever before.
+// Acquire increments the address's count unless it is at the cap, and reports
+// whether it did. Each success needs one Release. An invalid address always
+// succeeds and is not counted. It allocates only when the table grows.
 func (a *Addresses) Acquire(addr netip.Addr) bool {
 	if a == nil || !addr.IsValid() {
 		return true
@@ -72,9 +70,9 @@ func (a *Addresses) Release(addr netip.Addr) {
 	}
 }
 
-// shrinkLocked gives the memory of a large time back. It copies an eighth of
-// the entries that have left since, so the cost of a Release stays constant
-// on average.
+// shrinkLocked rebuilds the map to release memory after a peak. It copies about
+// an eighth as many entries as were removed, so Release takes amortised
+// constant time.
 func (a *Addresses) shrinkLocked() {
 	held := make(map[key]int32, len(a.held))
 	for k, count := range a.held {

@@ -67,7 +67,7 @@ func TestC54CapPerAddress(t *testing.T) {
 	a.Release(other)
 	a.Release(ip("2001:db8:0:1::2"))
 	if n := a.Len(); n != 0 {
-		t.Errorf("A1: %d entries left", n)
+		t.Errorf("LIMIT-1: %d entries left", n)
 	}
 	a.Release(one) // too often
 	if n := a.Len(); n != 0 || !a.Acquire(one) {
@@ -101,7 +101,7 @@ func TestAddressesOff(t *testing.T) {
 	}
 }
 
-// A1: memory goes back when many addresses have left, and what is left is
+// LIMIT-1: memory goes back when many addresses have left, and what is left is
 // still counted.
 func TestAddressesShrink(t *testing.T) {
 	const many = 10 * shrinkEntries
@@ -120,12 +120,12 @@ func TestAddressesShrink(t *testing.T) {
 	}
 	for i := many - 100; i < many; i++ {
 		if a.Acquire(numbered(i)) {
-			t.Fatal("A2: a count was lost")
+			t.Fatal("LIMIT-2: a count was lost")
 		}
 	}
 }
 
-// A2 under concurrency: never more than the cap are held, and all comes back.
+// LIMIT-2 under concurrency: never more than the cap are held, and all comes back.
 func TestAddressesConcurrently(t *testing.T) {
 	const most = 3
 	a := NewAddresses(most)
@@ -139,7 +139,7 @@ func TestAddressesConcurrently(t *testing.T) {
 					continue
 				}
 				if n := held[who].Add(1); n > most {
-					t.Errorf("A2: %d held", n)
+					t.Errorf("LIMIT-2: %d held", n)
 				}
 				held[who].Add(-1)
 				a.Release(numbered(who))
@@ -148,7 +148,7 @@ func TestAddressesConcurrently(t *testing.T) {
 	}
 	wg.Wait()
 	if n := a.Len(); n != 0 {
-		t.Errorf("A1: %d entries left", n)
+		t.Errorf("LIMIT-1: %d entries left", n)
 	}
 }
 

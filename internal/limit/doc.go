@@ -1,32 +1,30 @@
-// Package limit decides by a client's address: how many connections it may
-// hold, how many events it may publish, and which address that is behind a
-// proxy.
+// Package limit enforces connection and event limits per client address, and
+// finds that address behind a proxy.
 //
-// It owns four small states and no I/O:
+// It has four small types and does no I/O:
 //
 //   - [Addresses] counts what each address holds, against a cap.
 //   - [Rate] is a token bucket for each address.
-//   - [Proxies] finds the client's address in X-Forwarded-For, and believes
-//     only proxies that it was told of.
+//   - [Proxies] finds the client's address in X-Forwarded-For, trusting only
+//     configured proxies.
 //   - [Log] limits the log lines that all clients together can cause.
 //
-// An IPv4 address is counted by itself, also when it comes in IPv6 clothes;
-// an IPv6 address by its /64, since a host may take any address of that. A
-// peer without an address (the zero netip.Addr, as on a Unix socket) is never
-// limited: there is nothing to tell such peers apart by, and one bucket for
-// all of them would let one of them shut the others out.
+// IPv4 addresses, including IPv4-mapped ones, are counted individually. IPv6
+// addresses are counted by /64, since a host can use any address in it. Peers
+// without an address (the zero netip.Addr, as on a Unix socket) are never
+// limited: they are indistinguishable, and a shared bucket would let one starve
+// the others.
 //
 // Invariants:
 //
-//   - A1: an address has an entry in Addresses exactly while it holds
-//     something, so entries <= what is held in all.
-//   - A2: for no address does Addresses count more than the cap.
-//   - T1: entries of Rate <= 65,536. What is forgotten first is a bucket that
-//     is full again, which changes nothing, then the one that was idle for
-//     the longest time.
-//   - T2: in any span t an address is granted at most
-//     max(burst, n) + t * rate events, n being its largest batch.
-//   - X1: the client's address comes from a header only if the peer that
+//   - LIMIT-1: an address has an entry in Addresses exactly while its count is
+//     above 0, so entries <= the sum of all counts.
+//   - LIMIT-2: no count in Addresses exceeds the cap.
+//   - LIMIT-3: entries of Rate <= 65,536. Refilled buckets are evicted first,
+//     which changes nothing, then the least recently used.
+//   - LIMIT-4: in any span t an address is granted at most max(burst, n) + t *
+//     rate events, n being its largest batch.
+//   - LIMIT-5: the client's address comes from a header only if the peer that
 //     sent it, and every address to the right of it, is trusted.
 //
 // A limit that is off is a nil pointer: its methods allow everything.
@@ -34,6 +32,6 @@
 // Thread rule: any goroutine. A lock is held for one look-up in a table, never
 // across anything that may block, so loops may call all of it.
 //
-// There is no standard for X-Forwarded-For; RFC 7239 section 7.4 lists what
-// must not be believed of its successor, and that holds here too.
+// X-Forwarded-For has no standard. The caveats that RFC 7239 section 7.4 lists
+// for its successor apply here too.
 package limit

@@ -2,9 +2,8 @@ package limit
 
 import "net/netip"
 
-// key is what an address is counted by: 16 bytes, an IPv4 address in its
-// IPv6-mapped form, an IPv6 address cut to its /64. The two never meet: the
-// lower half of the first is not zero, that of the second is.
+// key identifies a client: an IPv4-mapped address, or an IPv6 /64 prefix. They
+// cannot collide, because only the prefix has a zero lower half.
 type key [16]byte
 
 // keyOf returns the key of a valid address. Its zone does not count.

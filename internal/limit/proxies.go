@@ -33,7 +33,7 @@ var (
 	ErrProxyCount  = fmt.Errorf("more than %d entries", maxProxies)
 )
 
-// ProxyError is the error of an entry that names no proxy.
+// ProxyError describes an invalid entry in the list of proxies.
 type ProxyError struct {
 	Entry string // as written
 	Err   error  // what is wrong with it
@@ -52,11 +52,10 @@ func (e *ProxyError) Error() string {
 // Unwrap returns the cause.
 func (e *ProxyError) Unwrap() error { return e.Err }
 
-// ParseProxies reads a comma list of trusted proxies: IP addresses, ranges in
-// CIDR form, and the word unix for every peer on a Unix socket. White space
-// around an entry and empty entries are forgiven. The entries come back
-// normalised: a range without host bits, IPv4 in its own form. The error is a
-// [*ProxyError]. Any goroutine.
+// ParseProxies parses a comma-separated list of IP addresses, CIDR ranges and
+// "unix", which means every peer on a Unix socket. It ignores surrounding white
+// space and empty entries, clears host bits and unmaps IPv4. The error is a
+// [*ProxyError].
 func ParseProxies(list string) ([]string, error) {
 	var entries []string
 	for entry := range strings.SplitSeq(list, ",") {
@@ -103,7 +102,7 @@ func parsePrefix(entry string) (netip.Prefix, error) {
 	return p.Masked(), nil
 }
 
-// Proxies knows the proxies whose word on a client's address counts. A nil
+// Proxies is the set of proxies trusted to report a client's address. A nil
 // Proxies trusts nobody. Immutable; any goroutine.
 type Proxies struct {
 	// immutable after construction
@@ -132,21 +131,20 @@ func NewProxies(list []string) (*Proxies, error) {
 	return p, nil
 }
 
-// Client returns the address of the client behind a connection (X1): that of
-// the peer, or, if the peer is a trusted proxy, what the proxies wrote into
-// X-Forwarded-For. peer is the other end of the connection, invalid for a
-// Unix socket; forwardedFor has the values of the header lines in the order
-// in which they came.
+// Client returns the address of the client behind a connection (LIMIT-5): that
+// of the peer, or, if the peer is a trusted proxy, what the proxies wrote into
+// X-Forwarded-For. peer is the other end of the connection, invalid for a Unix
+// socket; forwardedFor has the values of the header lines in the order in which
+// they came.
 //
-// The addresses are read from the right, where the nearest proxy wrote. The
-// first that is not trusted is the client; what is left of it may be invented
-// and is not looked at. If all are trusted it is the leftmost, and an entry
-// that is no address ends the search with the last good one. A port after an
-// address and brackets around it are taken off. The result has no zone and is
-// IPv4 where it can be; it is invalid only if peer is and nothing was found.
+// Addresses are read from the right, where the nearest proxy appends. The first
+// untrusted one is the client; those to its left may be forged and are ignored.
+// If all are trusted, the leftmost is the client. An invalid entry ends the
+// search at the last valid one. The result has no port or zone, and IPv4 is
+// unmapped. It is invalid only if peer is invalid and no address was found.
 //
-// forwardedFor is borrowed until return. Does not allocate, unless an entry is
-// no address.
+// forwardedFor is borrowed until return. It allocates only for an invalid
+// entry.
 func (p *Proxies) Client(peer netip.Addr, forwardedFor [][]byte) netip.Addr {
 	client := peer.Unmap().WithZone("")
 	hops := 0
@@ -175,7 +173,7 @@ func (p *Proxies) Client(peer netip.Addr, forwardedFor [][]byte) netip.Addr {
 	return client
 }
 
-// Trusts reports whether the word of a peer counts.
+// Trusts reports whether peer is a trusted proxy.
 func (p *Proxies) Trusts(peer netip.Addr) bool {
 	if p == nil {
 		return false
@@ -191,8 +189,8 @@ func (p *Proxies) Trusts(peer netip.Addr) bool {
 	return false
 }
 
-// parseHop reads an address with or without brackets and port. A zone is no
-// part of an address that another machine can mean. entry is borrowed until
+// parseHop parses an address with optional brackets and port. Zones are
+// rejected, since they mean nothing on another machine. entry is borrowed until
 // return.
 func parseHop(entry []byte) (netip.Addr, bool) {
 	if len(entry) > maxAddrBytes || bytes.IndexByte(entry, '%') >= 0 {
@@ -217,8 +215,9 @@ func parseHop(entry []byte) (netip.Addr, bool) {
 	if withPort && !validPort(port) || len(text) == 0 {
 		return netip.Addr{}, false
 	}
-	// A conversion would allocate, since the text is part of the error. An
-	// address without a zone keeps nothing of it, and the error is dropped.
+	// A string conversion would allocate, because the text escapes into the error.
+	// This is safe: the error is dropped, and an address without a zone does not
+	// refer to the text.
 	addr, err := netip.ParseAddr(unsafe.String(&text[0], len(text)))
 	if err != nil || bracketed && !addr.Is6() {
 		return netip.Addr{}, false
@@ -226,8 +225,8 @@ func parseHop(entry []byte) (netip.Addr, bool) {
 	return addr.Unmap(), true
 }
 
-// validPort checks for up to five digits: the number is not used, but what
-// has another form may not be what it seems.
+// validPort checks for up to five digits. The port is unused, but a malformed
+// one makes the entry suspect.
 func validPort(port []byte) bool {
 	for _, c := range port {
 		if c < '0' || c > '9' {

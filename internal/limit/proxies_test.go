@@ -82,7 +82,7 @@ func mustProxies(t testing.TB, list string) *Proxies {
 	return p
 }
 
-// X1: whose address is the client's.
+// LIMIT-5: whose address is the client's.
 func TestClient(t *testing.T) {
 	f := func(name, list, peer, want string, lines ...string) {
 		t.Helper()

@@ -9,14 +9,14 @@ import (
 )
 
 const (
-	// MaxRate bounds events per second: from here on the rounding of an
-	// event's time to nanoseconds would be more than 1 %.
+	// MaxRate bounds events per second. Above it, rounding an event's cost to
+	// nanoseconds would be off by more than 1 %.
 	MaxRate = 10_000_000
 	// MaxBurst bounds a bucket: the default of twice the largest rate.
 	MaxBurst = 2 * MaxRate
 
-	// shardCount locks keep the loops of a large machine apart. Together the
-	// shards hold at most 65,536 buckets, which is about 6 MiB (T1).
+	// shardCount reduces lock contention between loops. Together the shards hold
+	// at most 65,536 buckets, about 6 MiB (LIMIT-3).
 	shardCount   = 16
 	shardBuckets = 65_536 / shardCount
 
@@ -35,16 +35,15 @@ type Rate struct {
 	rate, burst int
 	start       time.Time
 	perEvent    float64       // nanoseconds in which a bucket gains one event
-	refill      time.Duration // in which an empty bucket becomes full
+	refill      time.Duration // time to fill an empty bucket
 	seed        maphash.Seed
 
 	shards [shardCount]shard
 }
 
-// NewRate returns buckets of burst events that gain rate events per second,
-// at most MaxRate and MaxBurst; less than one for burst is one. No limit, that
-// is rate <= 0, is nil. start is now, by the clock that [Rate.Allow] is
-// called with.
+// NewRate returns buckets that hold burst events (1 to MaxBurst) and refill at
+// rate per second (at most MaxRate), or nil if rate <= 0. start is the current
+// time on the clock passed to [Rate.Allow].
 func NewRate(rate, burst int, start time.Time) *Rate {
 	return newRate(rate, burst, start, shardBuckets)
 }
@@ -78,14 +77,12 @@ func (r *Rate) cost(n int) time.Duration {
 	return time.Duration(ns)
 }
 
-// Allow takes n events out of the bucket of an address and returns true, or
-// takes nothing and returns false and how long it is until the same call
-// would be allowed, if no other is before. A full bucket grants any n and
-// then owes what it did not have, so that no batch is impossible (T2). For n
-// <= 0 and for an invalid address there is nothing to limit. now is a time of
-// the clock that the Rate was started with; one that is older, as another
-// loop may have it, only makes the bucket emptier. Does not allocate, unless
-// there are more addresses than ever before.
+// Allow takes n events from an address's bucket, or takes none and returns how
+// long until the same call would succeed, absent other calls. A full bucket
+// grants any n and goes into debt, so that every batch can pass (LIMIT-4). An
+// invalid address or n <= 0 is always allowed. A stale now, as from another
+// loop, only makes the bucket look emptier. It allocates only when the table
+// grows.
 func (r *Rate) Allow(addr netip.Addr, n int, now time.Time) (ok bool, retryAfter time.Duration) {
 	if r == nil || n <= 0 || !addr.IsValid() {
 		return true, 0
@@ -99,7 +96,7 @@ func (r *Rate) Allow(addr netip.Addr, n int, now time.Time) (ok bool, retryAfter
 	b := s.touchLocked(k, at)
 	owed := max(b.full-at, 0)
 	if owed > 0 && owed+cost > r.refill {
-		// What is over a whole bucket needs a full one.
+		// A batch larger than the burst needs a full bucket.
 		return false, owed + min(cost, r.refill) - r.refill
 	}
 	b.full = at + owed + cost
@@ -124,7 +121,6 @@ func (r *Rate) Len() int {
 	return n
 }
 
-// shard is a part of the buckets with its lock.
 type shard struct {
 	// immutable after construction
 	most int
@@ -133,9 +129,9 @@ type shard struct {
 
 	// guarded by mu
 	index map[key]int32 // into buckets
-	// buckets has no pointers, so the collector does not walk it. Element 0
-	// is the anchor of the list in order of use: its next is the last used
-	// bucket, its prev the one that was idle for the longest time.
+	// buckets has no pointers, so the collector does not scan it. Element 0 is the
+	// sentinel of the LRU list: next is the most recently used bucket, prev the
+	// least.
 	buckets []bucket
 	free    int32 // first of the unused elements, linked by next; 0 is none
 }
@@ -159,15 +155,14 @@ func (s *shard) len() int {
 	return len(s.index)
 }
 
-// touchLocked returns the bucket of a key, made full if there is none, and
-// puts it first in the order of use. The pointer is valid until the next
-// call.
+// touchLocked returns a key's bucket, creating a full one if needed, and marks
+// it most recently used. The pointer is valid until the next call.
 func (s *shard) touchLocked(k key, at time.Duration) *bucket {
 	i, found := s.index[k]
 	if found {
 		s.unlinkLocked(i)
 	} else {
-		s.forgetLocked(at)
+		s.evictLocked(at)
 		i = s.takeLocked()
 		s.index[k] = i
 		s.buckets[i].key, s.buckets[i].full = k, at
@@ -179,10 +174,10 @@ func (s *shard) touchLocked(k key, at time.Duration) *bucket {
 	return &s.buckets[i]
 }
 
-// forgetLocked makes room for one bucket: it drops up to two idle ones that
-// are full again, so that their number goes back without a timer, and
-// whatever is oldest when the shard is full.
-func (s *shard) forgetLocked(at time.Duration) {
+// evictLocked makes room for one bucket. It evicts up to two refilled buckets,
+// so that the table shrinks without a timer, and the least recently used one if
+// the shard is full.
+func (s *shard) evictLocked(at time.Duration) {
 	for range 2 {
 		oldest := s.buckets[0].prev
 		full := len(s.index) >= s.most

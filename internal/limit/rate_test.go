@@ -100,7 +100,7 @@ func TestRatePerAddress(t *testing.T) {
 	f("2001:db8:0:1::1", true)
 }
 
-// T1: the table is bounded; buckets that are full again go first, then the
+// LIMIT-3: the table is bounded; buckets that are full again go first, then the
 // one that was idle for the longest time. A bucket in use is kept.
 func TestRateForgets(t *testing.T) {
 	const buckets = 4
@@ -112,11 +112,11 @@ func TestRateForgets(t *testing.T) {
 		}
 	}
 	if n := r.Len(); n != buckets*shardCount {
-		t.Errorf("T1: %d buckets, want %d", n, buckets*shardCount)
+		t.Errorf("LIMIT-3: %d buckets, want %d", n, buckets*shardCount)
 	}
 	for i := range r.shards {
 		if n := len(r.shards[i].buckets); n != buckets+1 {
-			t.Errorf("T1: %d elements in a shard, want %d", n, buckets+1)
+			t.Errorf("LIMIT-3: %d elements in a shard, want %d", n, buckets+1)
 		}
 	}
 	// All are full again after a second: new ones take their place.
@@ -148,7 +148,7 @@ func TestRateTableShrinks(t *testing.T) {
 }
 
 // A random run against a plain model with one number per address, the bound
-// T2, and the promise that the same call passes after the time it was told.
+// LIMIT-4, and the promise that the same call passes after the time it was told.
 func TestRateAgainstModel(t *testing.T) {
 	seed := rand.Uint64()
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -194,7 +194,7 @@ func TestRateAgainstModel(t *testing.T) {
 	}
 	for who, n := range granted {
 		if most := largest + rate*now.Seconds() + 1; float64(n) > most {
-			t.Errorf("seed %d: T2: %d was granted %d events, more than %.0f", seed, who, n, most)
+			t.Errorf("seed %d: LIMIT-4: %d was granted %d events, more than %.0f", seed, who, n, most)
 		}
 		if float64(n) < rate*now.Seconds()/20 {
 			t.Errorf("seed %d: %d was granted only %d events", seed, who, n)
@@ -202,7 +202,7 @@ func TestRateAgainstModel(t *testing.T) {
 	}
 }
 
-// T2 under concurrency: callers together get the burst and no more.
+// LIMIT-4 under concurrency: callers together get the burst and no more.
 func TestRateConcurrently(t *testing.T) {
 	const burst = 1000
 	r := newRate(1, burst, epoch, 64)
@@ -223,7 +223,7 @@ func TestRateConcurrently(t *testing.T) {
 		t.Errorf("granted %d, want %d", granted.Load(), burst)
 	}
 	if n := r.Len(); n > 64*shardCount {
-		t.Errorf("T1: %d buckets", n)
+		t.Errorf("LIMIT-3: %d buckets", n)
 	}
 }
 
