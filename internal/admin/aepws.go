@@ -2,22 +2,22 @@ package admin
 
 import "time"
 
-// AEPWSStats are the numbers of the aep-0.1 binding at one moment. Counters count
-// from the start of the process.
+// AEPWSStats is a snapshot of the aepws surface. Counters start with the
+// process.
 type AEPWSStats struct {
 	// Counters.
-	Connected    int64            // sockets that ever were
+	Connected    int64            // sockets opened
 	Refused      map[string]int64 // handshakes, by reason
-	Records      map[string]int64 // what sessions did and how they ended (B42)
+	Records      map[string]int64 // lifecycle records of aepws sessions (B42)
 	Published    int64            // events handed to the log
-	Acknowledged int64            // events, to their publishers (B55)
+	Acknowledged int64            // events acknowledged to their publishers (B55)
 	Rejected     int64            // events and requests answered with event.rejected
-	Discarded    int64            // messages behind the end of their session (B41)
-	Stalled      int64            // sockets cut because they took nothing
+	Discarded    int64            // messages after the end of their aepws session (B41)
+	Stalled      int64            // sockets closed for not reading
 	Held         int64            // times that a socket's input had to wait
 	Stored       uint64           // events
 	StoredBytes  uint64           // bytes of their texts
-	Duplicates   uint64           // events that were in the log (B56)
+	Duplicates   uint64           // events already in the log (B56)
 	Conflicts    uint64           // ids that were taken by another event (B56)
 
 	Commits        uint64        // groups of requests that were committed
@@ -29,16 +29,16 @@ type AEPWSStats struct {
 	Busy           uint64 // times that the log had no room
 	Failed         uint64 // requests that failed for the disk or the database
 
-	Created     int64 // subscriptions
-	Delivered   int64 // events, once for each subscription and sending
-	Replayed    int64 // of them, in replays (B52)
-	Redelivered int64 // of them, again (B58)
-	Dropped     int64 // events that best_effort subscriptions skipped (B60)
-	TooSlow     int64 // subscriptions whose next event had left the log (B60)
-	LogFailed   int64 // subscriptions ended because the log failed
-	Pages       int64 // read from the log
-	Unmade      int64 // dead letters that were only counted (B58)
-	Unheard     int64 // dead letters that a subscription had no room for
+	Created            int64 // subscriptions
+	Delivered          int64 // events, once for each subscription and sending
+	Replayed           int64 // of them, in replays (B52)
+	Redelivered        int64 // of them, redeliveries (B58)
+	Dropped            int64 // events that best_effort subscriptions skipped (B60)
+	TooSlow            int64 // subscriptions whose next event had left the log (B60)
+	LogFailed          int64 // subscriptions ended because the log failed
+	Pages              int64 // read from the log
+	LettersSkipped     int64 // dead letters that were only counted (B58)
+	LettersUndelivered int64 // dead letters that a subscription had no room for
 
 	// Gauges.
 	Subscriptions int64
@@ -52,7 +52,7 @@ type AEPWSStats struct {
 	KeptBytes     int64
 	FileBytes     int64 // size of the database
 	WALBytes      int64 // size of its write-ahead log
-	Newest        int64 // highest number ever given (B51)
+	Newest        int64 // highest number assigned (B51)
 	EvictedSeq    int64 // highest number that has left the log
 }
 
@@ -85,8 +85,8 @@ var aepwsScalars = []scalar[AEPWSStats]{
 	{"sluice_aepws_too_slow_total", "Subscriptions whose next event had left the log.", isCounter, func(s *AEPWSStats) float64 { return float64(s.TooSlow) }},
 	{"sluice_aepws_log_failed_total", "Subscriptions ended because the log could not be read.", isCounter, func(s *AEPWSStats) float64 { return float64(s.LogFailed) }},
 	{"sluice_aepws_pages_total", "Pages read from the log for subscriptions that are behind.", isCounter, func(s *AEPWSStats) float64 { return float64(s.Pages) }},
-	{"sluice_aepws_dead_letters_unmade_total", "Dead letters that were only counted.", isCounter, func(s *AEPWSStats) float64 { return float64(s.Unmade) }},
-	{"sluice_aepws_dead_letters_unheard_total", "Dead letters that a subscription had no room for.", isCounter, func(s *AEPWSStats) float64 { return float64(s.Unheard) }},
+	{"sluice_aepws_dead_letters_unmade_total", "Dead letters that were only counted.", isCounter, func(s *AEPWSStats) float64 { return float64(s.LettersSkipped) }},
+	{"sluice_aepws_dead_letters_unheard_total", "Dead letters that a subscription had no room for.", isCounter, func(s *AEPWSStats) float64 { return float64(s.LettersUndelivered) }},
 
 	{"sluice_aepws_subscriptions", "Subscriptions.", isGauge, func(s *AEPWSStats) float64 { return float64(s.Subscriptions) }},
 	{"sluice_aepws_connections", "Open sockets of the binding.", isGauge, func(s *AEPWSStats) float64 { return float64(s.Connections) }},

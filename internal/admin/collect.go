@@ -9,38 +9,37 @@ import (
 )
 
 const (
-	// maxReasons bounds the values of the label reason (AD3).
+	// maxReasons bounds the values of the label reason (ADMIN-3).
 	maxReasons = 32
 	// maxReasonBytes bounds one value.
 	maxReasonBytes = 40
-	// otherReason is where reasons go that are no fixed names, or too many.
+	// otherReason collects reasons that are malformed or exceed maxReasons.
 	otherReason = "other"
 )
 
-// The label names. They have values that the relay chooses; hosts are named by
-// the operator.
+// Label names. Their values come from the relay or, for hosts, the operator.
 var (
 	labelLoop   = []string{"loop"}
 	labelReason = []string{"reason"}
 )
 
-// scrape is a prometheus.Collector of metrics that exist already. The registry
-// collects in goroutines of its own, where a panic would end the process; so
-// all work is done before, by the handler.
+// scrape is a prometheus.Collector of prebuilt metrics. The handler builds
+// them, because the registry collects on its own goroutines, where a panic
+// would end the process.
 type scrape []prometheus.Metric
 
-// Describe says nothing: the registry then checks what is collected.
+// Describe sends nothing, which makes this an unchecked collector.
 func (m scrape) Describe(chan<- *prometheus.Desc) {}
 
-// Collect hands out the metrics.
+// Collect implements prometheus.Collector.
 func (m scrape) Collect(ch chan<- prometheus.Metric) {
 	for _, metric := range m {
 		ch <- metric
 	}
 }
 
-// metricsOf returns the metrics of a snapshot. One that cannot be made, since
-// its histogram is malformed, is a metric that makes the scrape fail.
+// metricsOf converts a snapshot. A malformed histogram becomes an invalid
+// metric, which fails the scrape.
 func metricsOf(s *Snapshot) scrape {
 	var out scrape
 	out = addScalars(out, relayScalars, s, nil)
@@ -79,7 +78,7 @@ func addValue(out scrape, desc *prometheus.Desc, counter bool, v float64, values
 		kind = prometheus.CounterValue
 	}
 	m, err := prometheus.NewConstMetric(desc, kind, v, values...)
-	return addMade(out, desc, m, err)
+	return appendMetric(out, desc, m, err)
 }
 
 func addReasons[T any](out scrape, list []byReason[T], from *T) scrape {
@@ -98,27 +97,26 @@ func addDistributions[T any](out scrape, list []distribution[T], from *T, labels
 		desc := prometheus.NewDesc(list[i].name, list[i].help, labels, nil)
 		h := list[i].value(from)
 		if err := h.validate(); err != nil {
-			out = addMade(out, desc, nil, err)
+			out = appendMetric(out, desc, nil, err)
 			continue
 		}
 		count, buckets := h.cumulative()
 		m, err := prometheus.NewConstHistogram(desc, count, h.Sum, buckets, values...)
-		out = addMade(out, desc, m, err)
+		out = appendMetric(out, desc, m, err)
 	}
 	return out
 }
 
-// addMade adds a metric, or the reason why there is none.
-func addMade(out scrape, desc *prometheus.Desc, m prometheus.Metric, err error) scrape {
+// appendMetric appends m, or an invalid metric if err is set.
+func appendMetric(out scrape, desc *prometheus.Desc, m prometheus.Metric, err error) scrape {
 	if err != nil {
 		m = prometheus.NewInvalidMetric(desc, err)
 	}
 	return append(out, m)
 }
 
-// boundReasons keeps reasons that are fixed names, at most maxReasons, and adds
-// up the rest under otherReason: a source that put a client's text among them
-// must not make a series of it (AD3).
+// boundReasons keeps up to maxReasons well-formed reasons and sums the rest
+// under otherReason, so that client text cannot create series (ADMIN-3).
 func boundReasons(counts map[string]int64) map[string]int64 {
 	out := make(map[string]int64, len(counts))
 	for _, reason := range slices.Sorted(maps.Keys(counts)) {

@@ -9,15 +9,16 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode"
 	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 const (
 	// maxConsumers bounds the rows of the page.
 	maxConsumers = 100
-	// maxFilterBytes bounds what is shown of one filter, and in the table of
-	// all filters of a consumer.
+	// maxFilterBytes bounds one filter in JSON, and all filters of a consumer in
+	// the table.
 	maxFilterBytes = 200
 	// maxFilters bounds the filters of one consumer in the JSON form.
 	maxFilters = 16
@@ -41,7 +42,7 @@ type consumerJSON struct {
 	AgeSeconds     float64  `json:"age_seconds"`
 }
 
-// consumers shows who is slowest.
+// consumers serves the list of the slowest consumers.
 func (s *Server) consumers(w http.ResponseWriter, r *http.Request) {
 	asJSON, ok := wantsJSON(r)
 	if !ok {
@@ -61,8 +62,8 @@ func (s *Server) consumers(w http.ResponseWriter, r *http.Request) {
 	writeText(w, http.StatusOK, consumersText(rows))
 }
 
-// wantsJSON reads the form from the query, else from Accept. ok is false for a
-// form that does not exist.
+// wantsJSON reads the format from the query, or else from Accept. ok is false
+// for an unknown format.
 func wantsJSON(r *http.Request) (asJSON, ok bool) {
 	switch r.URL.Query().Get("format") {
 	case "json":
@@ -84,8 +85,7 @@ func wantsJSON(r *http.Request) (asJSON, ok bool) {
 	return false, true
 }
 
-// slowestFirst sorts by what is owed and cuts to maxConsumers. It changes the
-// order of list.
+// slowestFirst sorts list in place by backlog and truncates it to maxConsumers.
 func slowestFirst(list []Consumer) []Consumer {
 	slices.SortStableFunc(list, func(a, b Consumer) int {
 		return cmp.Or(
@@ -121,14 +121,14 @@ func writeConsumersJSON(w http.ResponseWriter, list []Consumer) {
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	// What is left to fail is the connection.
+	// Only the connection can fail here.
 	_ = json.NewEncoder(w).Encode(struct {
 		Consumers []consumerJSON `json:"consumers"`
 	}{rows})
 }
 
-// consumersText returns the table: numbers to the right, texts that clients
-// chose at the end.
+// consumersText formats the table, with numbers right-aligned and client text
+// last.
 func consumersText(list []Consumer) string {
 	if len(list) == 0 {
 		return "no consumer owes its reader anything\n"
@@ -147,7 +147,7 @@ func consumersText(list []Consumer) string {
 	return b.String()
 }
 
-// filterText joins filters for one cell. "*" is one that takes everything.
+// filterText joins filters for one cell. "*" matches everything.
 func filterText(filters []string) string {
 	if len(filters) == 0 {
 		return "-"
@@ -168,27 +168,12 @@ func filterText(filters []string) string {
 	return clean(b.String(), maxFilterBytes)
 }
 
-// clean returns text that a client chose in a form fit for a terminal: at most
-// maxBytes of it, cut between characters and then marked so, and U+FFFD for
-// what is not printable.
+// clean makes client text safe for a terminal: it truncates to maxBytes with an
+// ellipsis, and replaces unprintable characters with U+FFFD.
 func clean(text string, maxBytes int) string {
 	const ellipsis = "…"
-	cut := len(text) > maxBytes
-	if cut {
-		end := maxBytes - len(ellipsis)
-		for end > 0 && !utf8.RuneStart(text[end]) {
-			end--
-		}
-		text = text[:end]
+	if len(text) > maxBytes {
+		text = termsafe.Truncate(text, maxBytes-len(ellipsis), ellipsis)
 	}
-	text = strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return utf8.RuneError
-	}, text)
-	if cut {
-		text += ellipsis
-	}
-	return text
+	return termsafe.Replace(text, utf8.RuneError)
 }

@@ -1,17 +1,16 @@
 package admin
 
-// FirehoseStats are the numbers of the atproto firehose at one moment. Counters
-// count from the start of the process.
+// FirehoseStats is a snapshot of the firehose. Counters start with the process.
 type FirehoseStats struct {
 	// Counters.
-	Connected  int64            // consumers that ever were
+	Connected  int64            // consumer connections opened
 	TooSlow    int64            // ended with ConsumerTooSlow (F32)
 	Future     int64            // ended with FutureCursor (F23)
 	Outdated   int64            // told OutdatedCursor (F22)
-	Stalled    int64            // took nothing for the write timeout
+	Stalled    int64            // reached the write timeout
 	Unanswered int64            // did not answer pings (F6)
 	Published  int64            // frames handed in over HTTP (F52)
-	Refused    map[string]int64 // requests, those reasons that occurred
+	Refused    map[string]int64 // requests by reason; no zero entries
 
 	// Gauges.
 	Consumers   int64
@@ -23,9 +22,9 @@ type FirehoseStats struct {
 
 	// Upstream mode: sums over the hosts, and hosts by name.
 	Frames          int64            // read
-	Sequenced       int64            // of them, published with a number of ours
+	Sequenced       int64            // of them, renumbered and published
 	Dropped         map[string]int64 // by reason
-	Misfits         map[string]int64 // commits that did not fit what is known (F64)
+	Misfits         map[string]int64 // commits inconsistent with the stored state (F64)
 	Failures        map[string]int64 // connections that failed, by reason
 	PublishFailures int64
 	StateWrites     int64
@@ -35,12 +34,12 @@ type FirehoseStats struct {
 
 // FirehoseHost is a host that is followed.
 type FirehoseHost struct {
-	Name      string // lower case; the operator's word
+	Name      string // as configured, in lower case
 	Connected bool
-	LastSeq   int64 // the host's own number through which all is done, -1 for none
+	LastSeq   int64 // the host's sequence up to which all is processed, -1 for none
 }
 
-// maxHosts bounds the values of the label host (AD3).
+// maxHosts bounds the values of the label host (ADMIN-3).
 const maxHosts = 100
 
 var labelHost = []string{"host"}
@@ -85,8 +84,8 @@ var firehoseHosts = []scalar[FirehoseHost]{
 	{"sluice_firehose_upstream_seq", "The host's own number through which all is done, -1 for none.", isGauge, func(h *FirehoseHost) float64 { return float64(h.LastSeq) }},
 }
 
-// addFirehose adds the firehose's metrics. Hosts past maxHosts have none of their
-// own.
+// addFirehose adds the firehose's metrics, with per-host series for the first
+// maxHosts hosts.
 func addFirehose(out scrape, s *FirehoseStats) scrape {
 	out = addScalars(out, firehoseScalars, s, nil)
 	out = addReasons(out, firehoseReasons, s)

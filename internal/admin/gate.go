@@ -7,17 +7,15 @@ import (
 	"sync/atomic"
 )
 
-// gate is a listener that lets in a fixed number of connections (AD1). The
-// next one is not accepted before one of them is over: it waits in the
-// kernel's queue, which has a bound of its own (listen(2)).
+// gate is a listener that limits open connections (ADMIN-1). Further ones wait
+// in the kernel's bounded accept queue (listen(2)).
 //
-// A connection counts until its goroutine is done with it, which the server
-// tells by way of connState. So a closed socket whose handler still runs
-// counts, and drain finds out that no goroutine is left.
+// A connection counts until connState reports that its goroutine is done, even
+// if its socket closed earlier. That lets drain wait for all goroutines.
 type gate struct {
 	net.Listener
 
-	slots  chan struct{} // one element a connection, or an accept under way
+	slots  chan struct{} // one per connection or pending accept
 	closed chan struct{}
 	once   sync.Once
 
@@ -43,15 +41,15 @@ func (g *gate) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// Close ends Accept also while that waits for room: http.Server.Shutdown waits
-// for Serve to return, whatever its context says.
+// Close also interrupts an Accept that is waiting for a slot, because
+// http.Server.Shutdown waits for Serve regardless of its context.
 func (g *gate) Close() error {
 	g.once.Do(func() { close(g.closed) })
 	return g.Listener.Close()
 }
 
-// connState is the server's hook: it sees each accepted connection once as new
-// and once, when nothing runs for it any more, as closed.
+// connState is the http.Server hook. It sees each connection once as new, and
+// once as closed when its handler has finished.
 func (g *gate) connState(_ net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
@@ -62,8 +60,8 @@ func (g *gate) connState(_ net.Conn, state http.ConnState) {
 	}
 }
 
-// drain waits until no connection is left. Accept must have ended, and lets
-// nothing in after this.
+// drain waits until no connection is left. Accept must have returned, and
+// admits nothing afterwards.
 func (g *gate) drain() {
 	for range cap(g.slots) {
 		g.slots <- struct{}{}

@@ -82,7 +82,7 @@ func fullSnapshot() *Snapshot {
 			Connections: 518, Sessions: 519, Pending: 520, BusyBytes: 521, QueuedWrites: 522, QueuedBytes: 523,
 			KeptEvents: 524, KeptBytes: 525, FileBytes: 526, WALBytes: 527, Newest: 528, EvictedSeq: 529,
 			Created: 530, Delivered: 531, Replayed: 532, Redelivered: 533, Dropped: 534, TooSlow: 535, LogFailed: 536,
-			Pages: 537, Unmade: 538, Unheard: 539, Subscriptions: 540,
+			Pages: 537, LettersSkipped: 538, LettersUndelivered: 539, Subscriptions: 540,
 		},
 		Firehose: &FirehoseStats{
 			Connected: 401, TooSlow: 402, Future: 403, Outdated: 404, Stalled: 405, Unanswered: 406, Published: 407,
@@ -271,7 +271,7 @@ func leaked() string {
 	}
 }
 
-// TestMain looks for goroutines that outlive all servers (AD4).
+// TestMain looks for goroutines that outlive all servers (ADMIN-4).
 func TestMain(m *testing.M) {
 	code := m.Run()
 	if left := leaked(); code == 0 && left != "" {

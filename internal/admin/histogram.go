@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// ErrBounds tells of a histogram whose bounds do not ascend, are not finite,
-// do not fit its counts, or differ from those it is merged with.
+// ErrBounds means that a histogram's bounds are not ascending and finite, or do
+// not match its counts or the histogram being merged.
 var ErrBounds = errors.New("admin: histogram bounds do not fit")
 
 // Bounds for the histograms of a snapshot. Shared, immutable.
@@ -27,10 +27,10 @@ type Histogram struct {
 	// Bounds are the upper bounds of the buckets, inclusive, ascending and
 	// finite. Shared, immutable.
 	Bounds []float64
-	// Counts has one element a bound and one for what is above the last. They
-	// are not cumulative. nil stands for zeros.
+	// Counts has one element per bound, plus one for larger values. They are not
+	// cumulative. nil means all zeros.
 	Counts []uint64
-	// Sum is that of all observations.
+	// Sum is the total of all observations.
 	Sum float64
 }
 
@@ -40,8 +40,8 @@ func NewHistogram(bounds []float64) Histogram {
 	return Histogram{Bounds: bounds, Counts: make([]uint64, len(bounds)+1)}
 }
 
-// Observe adds one observation; one that is not a number is left out. It does
-// not allocate, but for the first observation of a histogram without Counts.
+// Observe adds an observation, ignoring NaN. It allocates only if Counts is
+// nil.
 func (h *Histogram) Observe(v float64) {
 	if math.IsNaN(v) {
 		return
@@ -58,9 +58,8 @@ func (h *Histogram) Observe(v float64) {
 	h.Sum += v
 }
 
-// Merge adds the observations of other, which is not changed and not kept. A
-// histogram without bounds and counts takes over those of other. The error is
-// ErrBounds, and then h is as before.
+// Merge adds the observations of other, which is borrowed. A zero h adopts
+// other's bounds. On ErrBounds, h is unchanged.
 func (h *Histogram) Merge(other Histogram) error {
 	if err := other.validate(); err != nil {
 		return err
@@ -90,7 +89,7 @@ func (h Histogram) Clone() Histogram {
 	return h
 }
 
-// validate returns ErrBounds unless h is as its fields are documented.
+// validate returns ErrBounds if h is malformed.
 func (h Histogram) validate() error {
 	if n := len(h.Counts); n != 0 && n != len(h.Bounds)+1 {
 		return fmt.Errorf("%w: %d bounds, %d counts", ErrBounds, len(h.Bounds), n)

@@ -12,16 +12,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// logEvery is the time between two log lines on failing pages.
+// logEvery is the minimum interval between log lines about failed pages.
 const logEvery = time.Minute
 
 var readyDesc = prometheus.NewDesc("sluice_ready", "1 when the relay may be sent traffic, else 0.", nil, nil)
 
-// exporter makes the metrics page and counts what goes wrong with it.
+// exporter serves the metrics page and counts its failures.
 type exporter struct {
 	// Immutable after construction.
 	s        *Server
-	registry *prometheus.Registry // of what outlives a scrape
+	registry *prometheus.Registry // metrics that outlive a scrape
 	failures *prometheus.CounterVec
 	refusals prometheus.Counter
 	scrapes  promhttp.HandlerOpts
@@ -71,9 +71,9 @@ func newExporter(s *Server) (*exporter, error) {
 	return e, nil
 }
 
-// serve answers one scrape with one snapshot. The source is asked here and not
-// by a collector, so that a panic of it ends this request only. Without one there are no metrics
-// at all: a scrape that fails is what monitoring can alert on.
+// serve answers a scrape from one snapshot. It calls the source here rather
+// than in a collector, so that a panic ends only this request. Without a
+// snapshot the whole scrape fails, which monitoring can alert on.
 func (e *exporter) serve(w http.ResponseWriter, r *http.Request) {
 	snap, err := e.s.snapshot(r.Context(), "metrics")
 	if err != nil {
@@ -93,7 +93,7 @@ func (e *exporter) ready() float64 {
 	return 1
 }
 
-// failed counts a page that could not be made, and logs it once in a while.
+// failed counts a failed page and logs it at most once per logEvery.
 func (e *exporter) failed(page string, err error) {
 	e.failures.WithLabelValues(page).Inc()
 	now, last := time.Now().UnixNano(), e.loggedAt.Load()

@@ -218,7 +218,7 @@ func TestMetricsScrapeError(t *testing.T) {
 	f("two loops of one name", malformed(func(s *Snapshot) { s.Loops[1].ID = 0 }), 500, "was collected before")
 }
 
-// AD3: what is no fixed name makes no series, however much of it there is.
+// ADMIN-3: what is no fixed name makes no series, however much of it there is.
 func TestReasonsAreBounded(t *testing.T) {
 	f := func(name string, in, want map[string]int64) {
 		t.Helper()

@@ -2,8 +2,8 @@ package admin
 
 import "time"
 
-// The metrics by shape. A name has its unit; a counter ends in _total. Adding
-// a metric is adding a line here and one to the operations page.
+// The metrics, grouped by type. Names include the unit, and counters end in
+// _total. To add a metric, add a line here and on the operations page.
 
 // scalar is a metric with one value.
 type scalar[T any] struct {

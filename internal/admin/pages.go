@@ -14,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// Refusals. Their texts repeat nothing that the caller sent (R15).
+// Refusals never echo client input (R15).
 const (
 	textHost = "This listener is bound to loopback and answers only to loopback host names.\n" +
 		"Use http://localhost or the address, or tunnel to it.\n"
@@ -23,7 +23,6 @@ const (
 	textMethod   = "This page does not take that method.\n"
 )
 
-// errNoSnapshot tells of a source that broke its contract.
 var errNoSnapshot = errors.New("admin: source returned no snapshot and no error")
 
 // page is one path of the server.
@@ -73,8 +72,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // refusal returns why a request is not served, or "" (R38).
 func (s *Server) refusal(r *http.Request) string {
-	// HTTP/1.1 without Host was refused by the server; what is left without
-	// is HTTP/1.0.
+	// The server refuses HTTP/1.1 without Host, so only HTTP/1.0 can lack it.
 	host, hasHost := []byte(r.Host), r.Host != "" || r.ProtoAtLeast(1, 1)
 	err := s.guard.Check(nil, false, host, hasHost)
 	for _, origin := range r.Header.Values("Origin") {
@@ -92,8 +90,8 @@ func (s *Server) refusal(r *http.Request) string {
 	}
 }
 
-// snapshot gets the numbers for one request, at most snapshotCount at a time
-// and within the time for one (AD2). Failures are counted and logged.
+// snapshot takes a snapshot for one request, with a timeout (ADMIN-2) and at
+// most snapshotCount at once. Failures are counted and logged.
 func (s *Server) snapshot(ctx context.Context, page string) (*Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.timing.snapshot)
 	defer cancel()
@@ -125,8 +123,7 @@ func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
 	writeText(w, http.StatusOK, b.String())
 }
 
-// writeIndex lists the pages whose path begins with prefix and which have
-// something to say about themselves.
+// writeIndex lists the pages under prefix that have a description.
 func writeIndex(b *strings.Builder, pages map[string]page, prefix string) {
 	tw := tabwriter.NewWriter(b, 0, 0, 2, ' ', 0)
 	for _, path := range slices.Sorted(maps.Keys(pages)) {
@@ -149,8 +146,8 @@ func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
 	writeText(w, http.StatusOK, "live\n")
 }
 
-// writeText answers with a plain text. An error of writing means that the
-// client is gone, which nobody needs to know.
+// writeText sends a plain-text response. It ignores write errors, which mean
+// that the client is gone.
 func writeText(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.WriteHeader(status)

@@ -215,7 +215,7 @@ func TestNothingIsEchoed(t *testing.T) {
 	}
 }
 
-// AD2: a loop that is stuck costs a scrape its time, and no more.
+// ADMIN-2: a loop that is stuck costs a scrape its time, and no more.
 func TestSnapshotTimeout(t *testing.T) {
 	limits := defaultTiming
 	limits.snapshot = 20 * time.Millisecond

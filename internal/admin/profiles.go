@@ -12,14 +12,14 @@ import (
 const (
 	profilePrefix = "/debug/pprof/"
 
-	// maxProfileSeconds bounds a profile that is taken over time (AD2).
+	// maxProfileSeconds bounds a profile that is taken over time (ADMIN-2).
 	maxProfileSeconds = 300
 
-	// maxSymbolBytes bounds the addresses in one question for symbols.
+	// maxSymbolBytes bounds the body of a symbol lookup.
 	maxSymbolBytes = 1 << 20
 
-	// What waits is sampled only while somebody asks: one event per so many
-	// nanoseconds that were waited, and one contended lock of so many.
+	// Sampling rates while a block or mutex profile is requested: one sample per
+	// this many blocked nanoseconds, and per this many contentions.
 	blockNanoseconds = 10_000
 	mutexFraction    = 10
 
@@ -28,9 +28,8 @@ const (
 	textCrossSite = "This page does not answer other web sites.\n"
 )
 
-// addProfiles adds the pages of net/http/pprof by hand: cmdline is left out,
-// since flags may hold secrets, and so the package's own index is not used
-// either, which lists it.
+// addProfiles registers the net/http/pprof pages, except cmdline, because flags
+// may hold secrets, and pprof's index, which links to it.
 func addProfiles(pages map[string]page) {
 	add := func(name string, h http.Handler, about string, methods ...string) {
 		pages[profilePrefix+name] = page{append(readOnly[:2:2], methods...), about, profile(h)}
@@ -57,9 +56,8 @@ func addProfiles(pages map[string]page) {
 	pages[strings.TrimSuffix(profilePrefix, "/")] = page{readOnly, "profiles", index}
 }
 
-// profile guards a page that costs something to make. A web site cannot read
-// the answer, but it could ask for it, so it is not given one: browsers say
-// where a request comes from (Fetch Metadata, Sec-Fetch-Site).
+// profile guards an expensive page. A foreign web site could trigger it, though
+// not read it, so such requests are refused by their Sec-Fetch-Site header.
 func profile(h http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Sec-Fetch-Site") == "cross-site" {
@@ -80,8 +78,8 @@ func profile(h http.Handler) http.HandlerFunc {
 	}
 }
 
-// sampled is the page of a profile that the runtime records only on request:
-// turn switches that on and off. Several may ask at once.
+// sampled serves a profile that the runtime records only on demand; turn
+// switches recording on and off. Requests may overlap.
 func sampled(name string, turn func(on bool)) http.Handler {
 	var mu sync.Mutex
 	asking := 0

@@ -12,19 +12,19 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// ErrConfig tells of a Config that cannot be used.
+// ErrConfig marks an invalid Config.
 var ErrConfig = errors.New("admin: bad configuration")
 
-// Off is the address that stands for no admin listener.
+// Off is the address that disables the admin listener.
 const Off = "off"
 
 const (
-	// maxConns bounds the open connections (AD1): a few scrapers, a browser
-	// and some profiles at once, and all that the descriptor reserve spares.
+	// maxConns bounds open connections (ADMIN-1). It allows a few scrapers, a
+	// browser and some profiles, and is all that the descriptor reserve can spare.
 	maxConns = 32
 
-	// snapshotTime bounds one snapshot. A loop turns every few milliseconds;
-	// one that takes longer than a second is what readiness reports.
+	// snapshotTime bounds one snapshot. A turn takes milliseconds, and readiness
+	// fails if one takes over a second.
 	snapshotTime = 2 * time.Second
 
 	// snapshotCount bounds the snapshots under way at once: the loops do the
@@ -54,16 +54,16 @@ var defaultTiming = timing{
 	snapshot: snapshotTime,
 }
 
-// Config is what a Server is made from.
+// Config configures a Server.
 type Config struct {
-	// Addr is host:port to bind; port 0 asks the kernel for one. "off" and ""
-	// mean that there is to be no server.
+	// Addr is the host:port to bind; port 0 picks a free port. "off" and ""
+	// disable the server.
 	Addr string
-	// Source has the numbers. It is required unless Addr means none.
+	// Source is required unless the server is disabled.
 	Source Source
-	// Log takes what an operator should know, nil for nothing.
+	// Log may be nil.
 	Log *slog.Logger
-	// Version is that of this build.
+	// Version is the build version.
 	Version string
 }
 
@@ -77,18 +77,16 @@ type Server struct {
 	guard   *auth.Guard
 	http    *http.Server
 	cancel  context.CancelFunc // ends requests under way
-	drained chan struct{}      // closed when nothing is left
+	drained chan struct{}      // closed when all connections have ended
 	pages   map[string]page
 	metrics *exporter
 
-	snapshots chan struct{} // one element a snapshot under way
+	snapshots chan struct{} // semaphore
 }
 
-// Start binds the address and serves in goroutines of its own. It returns nil
-// and no error when Addr says that there is to be no server. A port that is
-// taken, or an address that cannot be bound, is an error that wraps the
-// system's; a caller turns it into a warning and goes on without. ErrConfig
-// tells of an address without a port, or of a missing Source.
+// Start binds the address and serves in the background. It returns nil, nil if
+// the server is disabled. A bind error wraps the system's error; the caller
+// warns and continues. ErrConfig means that the port or Source is missing.
 func Start(cfg Config) (*Server, error) { return start(cfg, defaultTiming) }
 
 func start(cfg Config, limits timing) (*Server, error) {
@@ -180,18 +178,17 @@ func (s *Server) Addr() string {
 	return s.gate.Addr().String()
 }
 
-// Close stops listening, lets requests under way finish for half a second, and
-// cuts those that are left. It returns nil when no connection and no goroutine
-// is left (AD4), and the error of ctx when that ended first; then what is left
-// ends by itself as soon as its handler returns. Later calls return the same
-// way.
+// Close stops listening, gives requests half a second to finish, and closes the
+// remaining connections. It returns nil once no connection or goroutine is left
+// (ADMIN-4). If ctx ends first, it returns that error, and the rest ends when
+// the handlers return. It may be called repeatedly.
 func (s *Server) Close(ctx context.Context) error {
 	if s == nil {
 		return nil
 	}
 	grace, cancel := context.WithTimeout(ctx, graceTime)
 	defer cancel()
-	// Its errors are that the grace is over, or of closing the listener.
+	// Neither an expired grace period nor a listener's close error matters.
 	_ = s.http.Shutdown(grace)
 	s.cancel()
 	_ = s.http.Close()

@@ -102,7 +102,7 @@ func ask(t *testing.T, c net.Conn) {
 	}
 }
 
-// AD1: the connection after the last that fits waits until one is over.
+// ADMIN-1: the connection after the last that fits waits until one is over.
 func TestConnectionCap(t *testing.T) {
 	f := serveSource(t, &fakeSource{}, timing{})
 	var conns []net.Conn
@@ -134,7 +134,7 @@ func TestConnectionCap(t *testing.T) {
 	}
 }
 
-// AD2: who sends nothing, half a head, or nothing more, is cut.
+// ADMIN-2: who sends nothing, half a head, or nothing more, is cut.
 func TestSlowClientsAreCut(t *testing.T) {
 	const short = 50 * time.Millisecond
 	f := serveSource(t, &fakeSource{}, timing{header: short, read: short, write: short, idle: short, snapshot: short})
@@ -163,7 +163,7 @@ func TestLargeHeadIsRefused(t *testing.T) {
 	}
 }
 
-// AD4, also with a full house and connections that wait in the kernel.
+// ADMIN-4, also with a full house and connections that wait in the kernel.
 func TestCloseLeavesNothing(t *testing.T) {
 	for _, conns := range []int{0, 1, maxConns, maxConns + 8} {
 		s, err := Start(Config{Addr: "127.0.0.1:0", Source: &fakeSource{}})

@@ -8,10 +8,9 @@ import (
 // Source is the relay as this package sees it. Its methods may be called by
 // any goroutine, several at once.
 type Source interface {
-	// Snapshot gathers the numbers of this moment. It may wait for the loops,
-	// but returns the error of ctx soon after ctx ends, which happens two
-	// seconds after the call at the latest. The snapshot is transferred: the
-	// source does not touch it, nor anything it points to, any more.
+	// Snapshot gathers the current numbers. It may wait for the loops, but returns
+	// ctx.Err() promptly when ctx ends, which is within two seconds. The caller
+	// owns the snapshot and everything it points to.
 	Snapshot(ctx context.Context) (*Snapshot, error)
 
 	// Ready returns nil when the relay may be sent traffic, else an error
@@ -23,11 +22,11 @@ type Source interface {
 // start of the process and never go down; the sums of loops include what
 // closed connections did. The zero value is that of a relay that did nothing.
 //
-// The keys of the maps are reasons: a fixed set of short names of lower case
-// letters, digits, "-" and "_". A source lists all of them, those that did
-// not happen with 0, so that a rate can be computed from the first on.
+// Map keys are reasons: a fixed set of short names made of lower-case letters,
+// digits, "-" and "_". A source includes those with a count of 0, so that rates
+// cover the first occurrence.
 type Snapshot struct {
-	// Loops has one element a loop, each with another ID.
+	// Loops has one element per loop, with distinct IDs.
 	Loops []LoopStats
 
 	// Counters of delivery.
@@ -46,11 +45,11 @@ type Snapshot struct {
 	// Counters of the HTTP side.
 	Requests    int64 // requests read
 	Upgrades    int64 // of these, upgraded to a WebSocket
-	BadRequests int64 // inputs that were no HTTP
+	BadRequests int64 // inputs that were not valid HTTP
 
 	// Counters by reason.
 	Cuts        map[string]int64 // consumers cut off by the relay (R422 to R424)
-	Disconnects map[string]int64 // connections that ended, but for cuts and timeouts
+	Disconnects map[string]int64 // connections that ended, excluding cuts and timeouts
 	Timeouts    map[string]int64 // connections ended for taking too long
 	// Refusals counts connections and requests refused before they were
 	// served: cap, descriptors, per_address, rate, failed, accept_errors.
@@ -83,20 +82,20 @@ type Snapshot struct {
 
 	Descriptors Descriptors
 
-	// Unsent and Lag are the distribution over the consumers of this moment:
-	// one observation each, in bytes and in events owed.
+	// Unsent and Lag have one observation per current consumer: its backlog in
+	// bytes and in events.
 	Unsent Histogram
 	Lag    Histogram
 
 	// Sync has the numbers of the sync relay, nil when it is off.
 	Sync *SyncStats
-	// AEPWS has the numbers of the aep-0.1 binding, nil when it is off.
+	// AEPWS has the numbers of the aepws surface, nil when it is off.
 	AEPWS *AEPWSStats
 	// Firehose has the numbers of the atproto firehose, nil when it is off.
 	Firehose *FirehoseStats
 
-	// Slowest are the consumers that owe most to their readers, in any order.
-	// A source bounds them; at most 100 are shown.
+	// Slowest lists the consumers with the largest backlogs, in any order. The
+	// source bounds the list; at most 100 are shown.
 	Slowest []Consumer
 }
 
@@ -117,12 +116,11 @@ type LoopStats struct {
 	Groups  int   // groups of equal listeners now
 }
 
-// Descriptors tells how the process's file descriptors are used. All are
-// counts.
+// Descriptors counts the process's file descriptors.
 type Descriptors struct {
 	Open    int // in use now
 	Limit   int // RLIMIT_NOFILE, soft
-	Reserve int // kept for what is no client connection
+	Reserve int // reserved for uses other than client connections
 	Conns   int // most client connections at once
 }
 
@@ -131,15 +129,15 @@ type Consumer struct {
 	Remote string // address of the client, host:port
 	Kind   string // "sse" or "websocket"
 
-	// Filters are the subscriptions' filters as the client wrote them; ""
-	// stands for one that takes everything. Never a whole query (R15).
+	// Filters are the subscriptions' filters as the client wrote them; "" matches
+	// everything. They never contain a whole query (R15).
 	Filters []string
 
 	LagEvents    int64 // events that wait for it in the relay
 	QueuedBytes  int64 // bytes that wait for it in the relay: unsent
 	UnackedBytes int64 // bytes that the kernel holds for it
-	Shed         int64 // events left out for it since it was last told (R424a)
+	Shed         int64 // events shed since the last report to it (R424a)
 
 	Age     time.Duration // since the connection was accepted
-	Stalled time.Duration // since it last took a byte it was owed; 0: not stalled
+	Stalled time.Duration // time without write progress; 0 if not stalled
 }

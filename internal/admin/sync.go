@@ -2,16 +2,15 @@ package admin
 
 import "time"
 
-// SyncStats are the numbers of the sync relay at one moment. Counters count from
-// the start of the process.
+// SyncStats is a snapshot of the sync surface. Counters start with the process.
 type SyncStats struct {
 	// Counters.
 	Requests       int64
-	Pages          int64            // of pulls and waits, that were sent
-	Refused        map[string]int64 // by error code of the contract, those that occurred
-	Pushes         uint64           // stored, also those that brought duplicates only
-	Duplicates     uint64           // events of these that were there
-	Events         uint64           // events of these that were new
+	Pages          int64            // sent in response to pulls and waits
+	Refused        map[string]int64 // by error code; no zero entries
+	Pushes         uint64           // stored, including those with only duplicates
+	Duplicates     uint64           // pushed events that were already stored
+	Events         uint64           // pushed events that were new
 	EventBytes     uint64           // bytes of the new events
 	Blobs          uint64           // chunks stored
 	BlobBytes      uint64           // bytes of these
@@ -21,8 +20,8 @@ type SyncStats struct {
 	LongestCommit  time.Duration
 	// DeletedBlobs and DeletedBlobBytes count chunks that devices deleted.
 	DeletedBlobs, DeletedBlobBytes uint64
-	// CompactedEvents and CompactedBytes went by compaction; Slices are its
-	// transactions, and those that delete the rows of closed owners.
+	// CompactedEvents and CompactedBytes were removed by compaction. Slices counts
+	// its transactions, and those that delete closed owners' rows.
 	CompactedEvents, CompactedBytes uint64
 	Slices, Checkpoints             uint64
 

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	maxAddrs     = 8 // of a name that are tried
+	maxAddrs     = 8 // addresses tried per name
 	expiryNotice = 14 * 24 * time.Hour
 )
 
-// checkAddress looks the name up and connects to what it stands for.
+// checkAddress resolves the relay's name and connects to its addresses.
 func (d *doctor) checkAddress(ctx context.Context) finding {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
@@ -54,7 +54,7 @@ func (d *doctor) connect(ctx context.Context, network string, addrs []string) fi
 	var dialer net.Dialer
 	var took time.Duration
 	for i, addr := range addrs {
-		// Each has its share of what time is left.
+		// Split the remaining time among the addresses.
 		deadline, _ := ctx.Deadline()
 		one, cancel := context.WithTimeout(ctx, time.Until(deadline)/time.Duration(len(addrs)-i))
 		begin := time.Now()
@@ -120,7 +120,7 @@ func (d *doctor) checkTLS(ctx context.Context) finding {
 	return ok("%s", seen)
 }
 
-// askRaw asks for the health with the error as net/http gives it.
+// askRaw requests /healthz and returns net/http's error unchanged.
 func (d *doctor) askRaw(ctx context.Context) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()

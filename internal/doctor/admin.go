@@ -13,15 +13,15 @@ import (
 
 const (
 	fewDescriptors = 4096
-	// nearLimit is the share of a limit that is worth a word.
+	// nearLimit is the fraction of a limit that triggers a warning.
 	nearLimit = 0.8
 )
 
-// ErrAdmin tells that an admin listener's address cannot be used.
+// ErrAdmin marks an invalid admin address.
 var ErrAdmin = errors.New("bad address of the admin listener")
 
-// ParseAdmin returns the base URL of the admin listener at an http or https URL,
-// or at a host and a port as SLUICE_ADMIN has them. The error is ErrAdmin.
+// ParseAdmin returns the admin listener's base URL, given an http or https URL,
+// or host:port as in SLUICE_ADMIN. The error is ErrAdmin.
 func ParseAdmin(address string) (string, error) {
 	full := address
 	if !strings.Contains(address, "://") {
@@ -66,7 +66,7 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	case ready.status == http.StatusServiceUnavailable:
 		return fail("not ready: "+quote(strings.TrimSpace(string(ready.body))), adviceUnready)
 	case ready.status != http.StatusOK:
-		return warn(base+"/readyz: "+ready.told(), "something else listens there: give the listener's address with --admin, as SLUICE_ADMIN has it")
+		return warn(base+"/readyz: "+ready.summary(), "something else listens there: give the listener's address with --admin, as SLUICE_ADMIN has it")
 	}
 	a, err := d.askAdmin(ctx, base+"/metrics")
 	if err != nil || a.status != http.StatusOK {
@@ -80,7 +80,7 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	return judgeMetrics(m)
 }
 
-// judgeMetrics tells whether there is room.
+// judgeMetrics checks whether the relay has spare capacity.
 func judgeMetrics(m map[string]float64) finding {
 	fds, limit := m["sluice_descriptors_open"], m["sluice_descriptors_limit"]
 	if limit == 0 {
@@ -102,7 +102,7 @@ func judgeMetrics(m map[string]float64) finding {
 	return ok("%s", seen)
 }
 
-// askAdmin asks another listener than the relay's: without its token.
+// askAdmin sends a request to the admin listener, without the relay's token.
 func (d *doctor) askAdmin(ctx context.Context, address string) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
@@ -121,8 +121,7 @@ func (d *doctor) askAdmin(ctx context.Context, address string) (*answer, error) 
 	return readAnswer(response)
 }
 
-// readMetrics reads the samples without labels, and the sum of those that tell
-// of panics.
+// readMetrics returns the unlabelled samples and the sum of the panic counters.
 func readMetrics(text string) map[string]float64 {
 	m := map[string]float64{}
 	for line := range strings.Lines(text) {

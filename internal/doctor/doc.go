@@ -1,12 +1,11 @@
-// Package doctor checks a running relay from outside, as an operator would, and
-// says what to do about what it finds: is it reachable, does it speak AEP 0.1,
-// what does an outsider reach on each surface, do streams and sockets pass what
-// is in front of it, has it room, and does it lose events.
+// Package doctor checks a running relay from outside and suggests fixes. It
+// checks reachability, AEP 0.1 support, what each surface exposes without a
+// token, whether streams and WebSockets pass the proxy, spare capacity, and
+// lost events.
 //
-// It owns the checks and their verdicts. It changes nothing at the relay, but
-// for the test event that [Options.Publish] allows, and sends its token to the
-// relay alone. Texts that came from outside are escaped before they are part of
-// a finding, and no finding holds the token.
+// It changes nothing on the relay, except for the test event that
+// [Options.Publish] allows, and sends its token only to the relay. Findings
+// escape all external text and never contain the token.
 //
 // Thread rule: [Run] runs one check after the other and starts goroutines of
 // its own, which have ended when it returns. Options.Each is called by Run's
@@ -14,13 +13,13 @@
 //
 // Invariants:
 //
-//   - DR1: every check ends: within Options.Timeout, and what is waited for a
-//     heartbeat within heartbeatSlack over its interval.
-//   - DR2: what is read of an answer is bounded by maxBody, of a stream by what
-//     its decoder holds.
-//   - DR3: nothing is followed elsewhere: a redirect is a finding.
-//   - DR4: a surface is reported as closed only after a definite refusal. After
-//     a timeout or a proxy's error the check is skipped.
+//   - DOCTOR-1: every check ends within Options.Timeout, or, for a heartbeat,
+//     within its interval plus heartbeatSlack.
+//   - DOCTOR-2: a response is bounded by maxBody, and a stream by its decoder's
+//     limit.
+//   - DOCTOR-3: redirects are reported, never followed.
+//   - DOCTOR-4: a surface is reported as closed only after a definite refusal.
+//     After a timeout or a proxy's error the check is skipped.
 //
 // Specification: the AEP 0.1 relay contract, sections 2, 3, 11 and 12; RFC 9110
 // for dates; WHATWG Fetch for preflights.

@@ -12,10 +12,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// Verdict is what a check comes to.
+// Verdict is the outcome of a check.
 type Verdict string
 
-// The verdicts. Skip is of a check that was not made.
+// Verdicts. Skip means that the check did not run.
 const (
 	OK   Verdict = "ok"
 	Warn Verdict = "warn"
@@ -24,22 +24,24 @@ const (
 )
 
 const (
-	// DefaultTimeout is that of each check.
+	// DefaultTimeout applies to each check.
 	DefaultTimeout = 5 * time.Second
 
 	// DefaultAdmin is where a relay's admin listener is by default.
 	DefaultAdmin = "http://127.0.0.1:8788"
 
-	// heartbeatInterval is that of the contract (R274, R330), heartbeatSlack what
-	// a busy relay may need more.
+	// heartbeatInterval comes from the contract (R274, R330). heartbeatSlack is
+	// extra time for a busy relay.
 	heartbeatInterval = 25 * time.Second
 	heartbeatSlack    = 5 * time.Second
 
-	// slowAnswer is when the first block of a stream or an event is late: a relay
-	// sends the one at once (R271) and delivers the other within milliseconds.
+	// slowAnswer is the delay at which a stream's first block or an event counts
+	// as late. A relay sends the first block at once (R271) and events within
+	// milliseconds.
 	slowAnswer = time.Second
 
-	// maxBody bounds what is read of an answer (DR2). Metrics are the longest.
+	// maxBody bounds what is read of an answer (DOCTOR-2). Metrics are the
+	// longest.
 	maxBody = 1 << 20
 )
 
@@ -53,7 +55,7 @@ type Finding struct {
 	Millis int64  `json:"ms"` // how long the check took
 }
 
-// Report is all that was found.
+// Report holds the findings of one Run.
 type Report struct {
 	Relay    string    `json:"relay"`
 	Findings []Finding `json:"findings"`
@@ -64,18 +66,17 @@ type Report struct {
 // Options says what is checked.
 type Options struct {
 	Relay *client.Relay
-	// Timeout is that of each check, DefaultTimeout if it is not above 0.
+	// Timeout applies to each check; DefaultTimeout if not positive.
 	Timeout time.Duration
 	// Quick leaves out the heartbeat, which takes half a minute.
 	Quick bool
 	// Publish allows a test event in a session of its own.
 	Publish bool
-	// BindingPath is where the aep-0.1 binding is served, DefaultBindingPath if
-	// it is empty.
+	// BindingPath is the path of the aepws surface; DefaultBindingPath if empty.
 	BindingPath string
-	// Admin is the base URL of the admin listener, "" for one not to look at.
+	// Admin is the admin listener's base URL; "" skips its checks.
 	Admin string
-	// AdminGiven tells that Admin was asked for, and is not a default.
+	// AdminGiven reports whether the user set Admin explicitly.
 	AdminGiven bool
 	// Each is called with each finding when it is made, unless nil.
 	Each func(Finding)
@@ -84,14 +85,14 @@ type Options struct {
 	heartbeat, slack, slow time.Duration
 }
 
-// doctor is one examination. Fields below Options are what checks leave for
-// those after them.
+// doctor is the state of one Run. Checks leave results in its fields for later
+// checks.
 type doctor struct {
 	Options
-	http *http.Client // follows no redirect (DR3)
+	http *http.Client // follows no redirect (DOCTOR-3)
 
 	report Report
-	dead   string // why the checks that remain make no sense
+	dead   string // why the remaining checks are skipped
 
 	wantsToken   bool // an AEP route answered 401 to an outsider
 	noAEP        bool // every AEP route answered 404
@@ -99,14 +100,14 @@ type doctor struct {
 
 	metrics map[string]float64 // of the admin listener, nil if they were not read
 
-	date   http.Header // of an answer, for the clock
-	sent   time.Time   // when that was asked for
+	date   http.Header // response headers, for the clock check
+	sent   time.Time   // when that request was sent
 	got    time.Time   // and answered
 	open   bool        // the relay asks for no token
 	boot   string      // of the discovery document
 	stream *stream     // for the heartbeat
 	socket *socket     // for the heartbeat
-	close  []func()    // what is to be closed at the end
+	close  []func()    // cleanups to run at the end
 }
 
 // finding is a verdict with its texts, before the runner adds the rest.
@@ -124,7 +125,7 @@ func warn(seen, advice string) finding { return finding{Warn, seen, advice} }
 
 func fail(seen, advice string) finding { return finding{Fail, seen, advice} }
 
-// Run makes all checks. The error is that of ctx, if it ended before.
+// Run runs all checks. It returns ctx.Err() if ctx ends first.
 func Run(ctx context.Context, o Options) (Report, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
@@ -146,7 +147,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"health", d.checkHealth},
 		{"ready", d.checkReady},
 		{"aep", d.checkOutsiderAEP},
-		{"aepws", d.checkOutsiderBinding},
+		{"aepws", d.checkOutsiderAEPWS},
 		{"sync", d.checkOutsiderSync},
 		{"firehose", d.checkOutsiderFirehose},
 		{"token", d.ifAEP(d.checkToken)},
@@ -201,7 +202,7 @@ func (d *doctor) end() {
 	d.http.CloseIdleConnections()
 }
 
-// answer is a short answer, read to its end.
+// answer is a fully read HTTP response.
 type answer struct {
 	status int
 	header http.Header
@@ -209,7 +210,8 @@ type answer struct {
 	full   *http.Response
 }
 
-// ask sends one request, with the token if withToken, and reads the answer.
+// ask sends one request, with token unless that is empty, and reads the
+// response.
 func (d *doctor) ask(ctx context.Context, method, path, token string, header http.Header) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
@@ -235,7 +237,7 @@ func (d *doctor) do(request *http.Request) (*answer, error) {
 	return readAnswer(response)
 }
 
-// readAnswer reads an answer to its end, or to the bound.
+// readAnswer reads a response, up to maxBody.
 func readAnswer(response *http.Response) (*answer, error) {
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxBody))
@@ -245,8 +247,8 @@ func readAnswer(response *http.Response) (*answer, error) {
 	return &answer{response.StatusCode, response.Header, body, response}, nil
 }
 
-// told returns what an answer says in a few words.
-func (a *answer) told() string {
+// summary describes a response in a few words.
+func (a *answer) summary() string {
 	text := fmt.Sprintf("%d %s", a.status, http.StatusText(a.status))
 	if to := a.header.Get("Location"); to != "" {
 		return text + " to " + quote(to)
@@ -257,7 +259,7 @@ func (a *answer) told() string {
 	return text
 }
 
-// quote makes a text from outside fit for a finding.
+// quote makes external text safe for a finding.
 func quote(text string) string {
 	text, _, cut := strings.Cut(text, "\n")
 	if cut {
@@ -266,8 +268,7 @@ func quote(text string) string {
 	return client.Clean(text)
 }
 
-// reason takes the request out of an error of net/http, and tells a timeout in
-// plain words.
+// reason strips the request from a net/http error and simplifies timeouts.
 func reason(err error) error {
 	var timeout interface{ Timeout() bool }
 	if errors.Is(err, context.DeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout() {
@@ -279,10 +280,10 @@ func reason(err error) error {
 	return errors.New(quote(client.WithoutURL(err).Error()))
 }
 
-// errTimeout stands for all kinds of them.
+// errTimeout replaces every kind of timeout error.
 var errTimeout = errors.New("no answer in time")
 
-// adviceStatus says what to do about what a status means.
+// adviceStatus returns the advice for an HTTP status.
 func adviceStatus(status int) string {
 	switch {
 	case status >= 300 && status < 400:

@@ -125,7 +125,7 @@ func TestOpenRelayOfTheNetwork(t *testing.T) {
 	if f := d.checkToken(t.Context()); f.verdict != Warn || !strings.Contains(f.seen, "not loopback") {
 		t.Errorf("%+v", f)
 	}
-	if f := d.checkOutsiderBinding(t.Context()); f.verdict != Warn || !strings.Contains(f.seen, "without a token") {
+	if f := d.checkOutsiderAEPWS(t.Context()); f.verdict != Warn || !strings.Contains(f.seen, "without a token") {
 		t.Errorf("%+v", f)
 	}
 	if f := d.checkTLS(t.Context()); f.verdict != Warn || !strings.Contains(f.seen, "in the clear") {
@@ -389,7 +389,7 @@ func TestSkew(t *testing.T) {
 	}
 }
 
-// DR1: whenever it is interrupted, it ends.
+// DOCTOR-1: whenever it is interrupted, it ends.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	c, err := client.New(startRelay(t), "")

@@ -79,15 +79,15 @@ func (d *doctor) tryRoute(ctx context.Context, path string) error {
 	return err
 }
 
-// checkOutsiderBinding opens a session of the aep-0.1 binding without a token.
-// The handshake alone proves nothing, since the token may follow it (B7).
-func (d *doctor) checkOutsiderBinding(ctx context.Context) finding {
+// checkOutsiderAEPWS opens an aepws session without a token. The handshake
+// alone proves nothing, since the token may follow it (B7).
+func (d *doctor) checkOutsiderAEPWS(ctx context.Context) finding {
 	path := cmp.Or(d.BindingPath, DefaultBindingPath)
 	admitted, err := d.outsider().trySession(ctx, path)
 	path = quote(path)
 	switch status := statusOf(err); {
 	case status == http.StatusUnauthorized, status == http.StatusNotFound:
-		// The AEP surface answers so for every unknown path.
+		// The aep surface answers this way for every unknown path.
 		return skip("no binding answers at %s (%d); if AEPWS_PATH is set, pass it as --aepws-path", path, status)
 	case err != nil:
 		return notReached(path, err)
@@ -100,8 +100,8 @@ func (d *doctor) checkOutsiderBinding(ctx context.Context) finding {
 		"unset AEPWS_ALLOW_OPEN and set a token at the relay, or take aepws out of SLUICE_SURFACES")
 }
 
-// trySession reports whether the binding opens a session. The relay names the
-// session, so it replaces nobody's, and forgets it with the connection.
+// trySession reports whether an aepws session can be opened. The relay assigns
+// its name, so it replaces no other, and it ends with the connection.
 func (d *doctor) trySession(ctx context.Context, path string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
@@ -164,8 +164,8 @@ func (d *doctor) checkPublic(ctx context.Context, path, token string, status int
 	return reached
 }
 
-// shouldBeClosed reports whether the relay is more than a local one without a
-// token.
+// shouldBeClosed reports whether outsiders should be refused, which holds
+// unless the relay is local and has no token.
 func (d *doctor) shouldBeClosed() bool {
 	return d.wantsToken || d.Relay.Token != "" || !d.Relay.Local()
 }

@@ -18,7 +18,7 @@ const maxSkew = 2 * time.Second
 // foreignOrigin is one that no relay lists: the name cannot exist (RFC 6761).
 const foreignOrigin = "https://sluice-doctor.invalid"
 
-// checkHealth asks for the health, as a load balancer does (R50).
+// checkHealth requests /healthz, as a load balancer does (R50).
 func (d *doctor) checkHealth(ctx context.Context) finding {
 	d.sent = time.Now()
 	a, err := d.ask(ctx, http.MethodGet, "/healthz", d.Relay.Token, nil)
@@ -38,7 +38,7 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 	switch err := json.Unmarshal(a.body, &health); {
 	case a.status != http.StatusOK:
 		d.dead = "it does not answer as a relay"
-		return fail("GET /healthz: "+a.told(), adviceStatus(a.status))
+		return fail("GET /healthz: "+a.summary(), adviceStatus(a.status))
 	case err != nil || !health.OK:
 		d.dead = "it does not answer as a relay"
 		return fail("GET /healthz says "+quote(string(a.body))+`, and not {"ok":true}`,
@@ -58,9 +58,9 @@ func (d *doctor) checkReady(ctx context.Context) finding {
 	case err != nil:
 		return fail("GET /readyz: "+err.Error(), "see the log of the relay, and of the proxy in front")
 	case a.status == http.StatusServiceUnavailable:
-		return fail("GET /readyz: "+a.told(), adviceUnready)
+		return fail("GET /readyz: "+a.summary(), adviceUnready)
 	case a.status != http.StatusOK:
-		return skip("/readyz is not served at this address: %s", a.told())
+		return skip("/readyz is not served at this address: %s", a.summary())
 	}
 	return ok("the relay is ready")
 }
@@ -75,7 +75,7 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 	d.open = without.status == http.StatusOK
 	if without.status != http.StatusOK && without.status != http.StatusUnauthorized {
 		d.dead = "it does not answer as a relay"
-		return fail("GET "+path+" without a token: "+without.told(), adviceStatus(without.status))
+		return fail("GET "+path+" without a token: "+without.summary(), adviceStatus(without.status))
 	}
 	if d.Relay.Token == "" {
 		switch {
@@ -97,7 +97,7 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 		return fail("the relay refuses the token", "get the current one; at the relay, SIGHUP reads AEP_TOKEN_FILE again. "+
 			"A proxy in front must pass Authorization on")
 	case with.status != http.StatusOK:
-		return fail("GET "+path+" with the token: "+with.told(), adviceStatus(with.status))
+		return fail("GET "+path+" with the token: "+with.summary(), adviceStatus(with.status))
 	case d.open:
 		return warn("a token was given, and none is asked for: whoever reaches the relay may read and publish",
 			"set AEP_TOKEN or AEP_TOKEN_FILE at the relay; if it is set, a proxy in front adds it for everyone")
@@ -107,7 +107,7 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 	case err != nil:
 		return fail("GET "+path+" with a wrong token: "+err.Error(), "see the log of the relay, and of the proxy in front")
 	case wrong.status != http.StatusUnauthorized:
-		return fail("a wrong token is answered "+wrong.told(), "a proxy in front puts the right one in its place, or caches answers: stop it from doing so")
+		return fail("a wrong token is answered "+wrong.summary(), "a proxy in front puts the right one in its place, or caches answers: stop it from doing so")
 	}
 	return ok("the token is taken, none and a wrong one are refused")
 }
@@ -133,7 +133,7 @@ func (d *doctor) checkDiscovery(ctx context.Context) finding {
 	}
 	switch err := json.Unmarshal(a.body, &document); {
 	case a.status != http.StatusOK:
-		return fail("GET /.well-known/aep: "+a.told(), adviceStatus(a.status))
+		return fail("GET /.well-known/aep: "+a.summary(), adviceStatus(a.status))
 	case err != nil:
 		return fail("GET /.well-known/aep is no discovery document: "+quote(string(a.body)), "something else answers there: check the URL")
 	case !slices.Contains(document.AEP, "0.1"):
@@ -149,7 +149,7 @@ func (d *doctor) checkDiscovery(ctx context.Context) finding {
 		quote(document.Role), document.Capabilities.Replay.Buffer, quote(d.boot))
 }
 
-// checkClock compares the Date of the health's answer with the own clock.
+// checkClock compares the Date of the health response with the local clock.
 func (d *doctor) checkClock(context.Context) finding {
 	date, err := http.ParseTime(d.date.Get("Date"))
 	if err != nil {
@@ -158,8 +158,7 @@ func (d *doctor) checkClock(context.Context) finding {
 	return skew(date, date.Add(time.Second), d.sent, d.got, "by the header Date")
 }
 
-// skew judges a clock that showed something between from and to while the own
-// one showed something between sent and got.
+// skew compares a remote time in [from, to] with a local time in [sent, got].
 func skew(from, to, sent, got time.Time, by string) finding {
 	least, most := from.Sub(got), to.Sub(sent)
 	between := (least + most) / 2
@@ -198,7 +197,7 @@ func (d *doctor) checkOrigin(ctx context.Context) finding {
 			return fail("OPTIONS "+path+": "+err.Error(), "see the log of the relay, and of the proxy in front")
 		}
 		if a.status != http.StatusNoContent || a.header.Get("Access-Control-Allow-Origin") != "*" {
-			return warn("OPTIONS "+path+": "+a.told()+", and not 204 with Access-Control-Allow-Origin: *",
+			return warn("OPTIONS "+path+": "+a.summary()+", and not 204 with Access-Control-Allow-Origin: *",
 				"web pages of other origins cannot follow: let the proxy in front pass OPTIONS on, and the headers Access-Control-* back")
 		}
 	}
@@ -212,7 +211,7 @@ func (d *doctor) checkOrigin(ctx context.Context) finding {
 	case d.open && a.status == http.StatusForbidden:
 		return ok("web pages of other origins are refused")
 	case a.status != http.StatusOK:
-		return fail("GET /connections: "+a.told(), adviceStatus(a.status))
+		return fail("GET /connections: "+a.summary(), adviceStatus(a.status))
 	case a.header.Get("Access-Control-Allow-Origin") != "*":
 		return warn("GET /connections lacks Access-Control-Allow-Origin: *",
 			"web pages of other origins cannot follow: let the proxy in front pass the headers Access-Control-* on")
@@ -220,7 +219,7 @@ func (d *doctor) checkOrigin(ctx context.Context) finding {
 	return ok("web pages of all origins are served if they have the token")
 }
 
-// notes what gives away that something is between here and the relay.
+// notes describes headers that reveal a proxy in front of the relay.
 func (d *doctor) notes(h http.Header) string {
 	var signs []string
 	for _, name := range []string{"Via", "Server", "X-Cache", "Cf-Ray"} {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Line returns a finding for people: a line, and one more with the advice if
-// there is any. Color marks the verdict for a terminal.
+// Line formats a finding, with any advice on a second line. color highlights
+// the verdict for a terminal.
 func (f Finding) Line(color bool) string {
 	verdict := fmt.Sprintf("%-4s", f.Verdict)
 	if sgr := map[Verdict]string{OK: "32", Warn: "33", Fail: "31", Skip: "2"}[f.Verdict]; color && sgr != "" {
@@ -20,7 +20,7 @@ func (f Finding) Line(color bool) string {
 	return b.String()
 }
 
-// Summary returns what all findings come to.
+// Summary returns the overall result.
 func (r Report) Summary() string {
 	switch {
 	case r.Failures > 0:

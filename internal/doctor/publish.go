@@ -19,7 +19,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	if !d.Publish {
 		return skip("it sends an event, and --publish was not given")
 	}
-	ctx, cancel := context.WithTimeout(ctx, 4*d.Timeout) // a bound for all of it
+	ctx, cancel := context.WithTimeout(ctx, 4*d.Timeout) // for the whole check
 	defer cancel()
 	id := strings.ToLower(rand.Text()[:12])
 	session := "sluice-doctor-" + id
@@ -30,7 +30,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	}
 	defer s.stop()
 	if s.status != http.StatusOK {
-		return fail("GET /stream: "+s.told(), adviceStatus(s.status))
+		return fail("GET /stream: "+s.summary(), adviceStatus(s.status))
 	}
 	w, err := d.openSocket(ctx)
 	if err == nil {
@@ -40,7 +40,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 		}
 	}
 	if err != nil {
-		w = nil // that has a check of its own
+		w = nil // checkSocket reports this
 	}
 	begin := time.Now()
 	a, err := d.post(ctx, testEvent(id, session, begin))
@@ -48,12 +48,12 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	case err != nil:
 		return fail("POST /events: "+err.Error(), "see the log of the relay, and of the proxy in front")
 	case a.status != http.StatusAccepted:
-		return fail("POST /events: "+a.told(), advicePost(a.status))
+		return fail("POST /events: "+a.summary(), advicePost(a.status))
 	}
 	return d.awaitEvent(begin, id, s, w)
 }
 
-// awaitEvent waits for the event on both bindings.
+// awaitEvent waits for the event on the stream and the WebSocket.
 func (d *doctor) awaitEvent(begin time.Time, id string, s *stream, w *socket) finding {
 	deadline := begin.Add(d.Timeout)
 	item, err := s.next(deadline, func(i streamItem) bool { return !i.comment && strings.Contains(i.text, id) })
@@ -91,8 +91,8 @@ func (d *doctor) post(ctx context.Context, event []byte) (*answer, error) {
 	return d.do(request)
 }
 
-// testEvent is one that says what it is, of the least severity, in a session
-// that nobody else has.
+// testEvent returns a self-describing event of the lowest severity, in a unique
+// session.
 func testEvent(id, session string, now time.Time) []byte {
 	event, err := json.Marshal(map[string]any{
 		"aep": "0.1", "id": "sluice-doctor-" + id, "type": "progress.status", "time": now.UTC().Format(time.RFC3339Nano),

@@ -36,7 +36,7 @@ type socketFrame struct {
 	at      time.Time
 }
 
-// clock compares the time in a ping of the relay with the own clock.
+// clock compares the time in the relay's ping with the local clock.
 func (f socketFrame) clock() finding {
 	var millis int64
 	if json.Unmarshal(f.T, &millis) != nil {
@@ -46,10 +46,10 @@ func (f socketFrame) clock() finding {
 	return skew(t, t.Add(time.Millisecond), f.at, f.at, "by the relay's ping")
 }
 
-// refused is an answer with another status than the expected one.
+// refused is a response with an unexpected status.
 type refused struct{ answer *answer }
 
-func (e *refused) Error() string { return e.answer.told() }
+func (e *refused) Error() string { return e.answer.summary() }
 
 // dial makes a WebSocket handshake. The error may be a *refused.
 func (d *doctor) dial(ctx context.Context, path string, subprotocols ...string) (*websocket.Conn, error) {
@@ -140,7 +140,7 @@ func (s *socket) next(deadline time.Time, typ string) (socketFrame, error) {
 		case <-timer.C:
 			return socketFrame{}, errTimeout
 		case <-s.ended:
-			if len(s.frames) > 0 { // what came before the end
+			if len(s.frames) > 0 { // buffered frames come first
 				continue
 			}
 			if code := websocket.CloseStatus(s.err); code > 0 {
@@ -177,7 +177,7 @@ func (d *doctor) checkSocket(ctx context.Context) finding {
 	return ok("upgraded, hello answered, ping and pong in %v", time.Since(begin).Round(10*time.Microsecond))
 }
 
-// adviceUpgrade says what a refused upgrade comes from.
+// adviceUpgrade explains a refused upgrade.
 func adviceUpgrade(a *answer) string {
 	const passOn = "let the proxy in front pass the upgrade on: with nginx proxy_http_version 1.1 and the headers Upgrade and Connection (docs/deploy/nginx.conf)"
 	switch {

@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// maxBlock bounds a line and an event of a stream (DR2). What is published
-	// while a stream is open may be larger; that ends it.
+	// maxBlock bounds a line or event of a stream (DOCTOR-2). A larger event ends
+	// the stream.
 	maxBlock = 16 << 20
-	// streamItems bounds what was read and not looked at.
+	// streamItems bounds the queue of unprocessed items.
 	streamItems = 64
 )
 
@@ -84,7 +84,7 @@ func (d *doctor) openStream(ctx context.Context, query url.Values, header http.H
 		s.stop = func() {}
 		return s, nil
 	}
-	if !late.Stop() { // the head came as the time was over
+	if !late.Stop() { // the head arrived just as the timeout fired
 		_ = response.Body.Close()
 		cancel()
 		return nil, errTimeout
@@ -95,7 +95,7 @@ func (d *doctor) openStream(ctx context.Context, query url.Values, header http.H
 	return s, nil
 }
 
-// read passes on what comes, until the stream ends or ctx does.
+// read queues items until the stream or ctx ends.
 func (s *stream) read(ctx context.Context, body io.Reader) {
 	defer close(s.ended)
 	decoder := sse.Decoder{MaxLineBytes: maxBlock, MaxEventBytes: maxBlock}
@@ -134,7 +134,7 @@ func (s *stream) next(deadline time.Time, wanted func(streamItem) bool) (streamI
 			return streamItem{}, errTimeout
 		case <-s.ended:
 			select {
-			case i := <-s.items: // what came before the end
+			case i := <-s.items: // buffered items come first
 				if wanted(i) {
 					return i, nil
 				}
@@ -145,7 +145,7 @@ func (s *stream) next(deadline time.Time, wanted func(streamItem) bool) (streamI
 	}
 }
 
-// end tells why the stream ended.
+// end returns why the stream ended.
 func (s *stream) end() error {
 	switch {
 	case errors.Is(s.err, io.ErrUnexpectedEOF):
@@ -203,14 +203,14 @@ func (d *doctor) checkStream(ctx context.Context) finding {
 	return f
 }
 
-// judgeHead looks at the head of a stream. What it has seen is to be added to
-// other words.
+// judgeHead checks a stream's response head. The caller appends the finding's
+// text to its own.
 func judgeHead(s *stream) finding {
 	contentType, _, _ := mime.ParseMediaType(s.header.Get("Content-Type"))
 	cache := s.header.Get("Cache-Control")
 	switch encoding := s.header.Get("Content-Encoding"); {
 	case s.status != http.StatusOK:
-		return fail("GET /stream: "+s.told(), adviceStatus(s.status))
+		return fail("GET /stream: "+s.summary(), adviceStatus(s.status))
 	case contentType != "text/event-stream":
 		return fail("GET /stream has the Content-Type "+quote(s.header.Get("Content-Type"))+", and not text/event-stream",
 			"browsers refuse it: let the proxy in front pass the header on, or check the URL")
@@ -223,7 +223,7 @@ func judgeHead(s *stream) finding {
 	return finding{verdict: OK}
 }
 
-// checkCompression asks for a stream as browsers do, who take compressed ones.
+// checkCompression requests a stream with compression allowed, as browsers do.
 func (d *doctor) checkCompression(ctx context.Context) finding {
 	if d.stream == nil {
 		return skip("there is no stream to compare with")
@@ -238,15 +238,15 @@ func (d *doctor) checkCompression(ctx context.Context) finding {
 	defer s.stop()
 	switch encoding := s.header.Get("Content-Encoding"); {
 	case s.status != http.StatusOK:
-		return fail("GET /stream: "+s.told(), adviceStatus(s.status))
+		return fail("GET /stream: "+s.summary(), adviceStatus(s.status))
 	case encoding != "" && encoding != "identity":
 		return fail("the stream is compressed with "+quote(encoding), adviceCompression)
 	}
 	return ok("streams are not compressed")
 }
 
-// checkHeartbeat waits for what comes on a quiet stream and a quiet socket every
-// 25 s (R274, R330).
+// checkHeartbeat waits for the heartbeats that idle streams and WebSockets get
+// every 25 s (R274, R330).
 func (d *doctor) checkHeartbeat(context.Context) finding {
 	switch {
 	case d.Quick:
@@ -278,7 +278,7 @@ func (d *doctor) checkHeartbeat(context.Context) finding {
 			return late("the WebSocket", w.opened, err)
 		}
 		seen = append(seen, fmt.Sprintf("WebSocket after %v", f.at.Sub(w.opened).Round(100*time.Millisecond)))
-		// The one exact look at the relay's clock, not at a proxy's.
+		// Only this timestamp is exact and certain to be the relay's, not a proxy's.
 		if clock := f.clock(); clock.verdict == Warn {
 			return clock
 		}

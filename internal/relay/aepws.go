@@ -10,20 +10,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
-// AEPWSFile is the name of the event log of the aep-0.1 binding in the data
-// directory.
+// AEPWSFile is the name of the aepws event log in the data directory.
 const AEPWSFile = "aepws.db"
 
-// aepwsParts is what the aep-0.1 binding consists of.
 type aepwsParts struct {
 	surface *aepws.Surface
 	log     *aepwsstore.Log
 }
 
-// openAEPWS makes the binding, if it is on. One that may not be served as
-// configured stops the start where SLUICE_SURFACES named it, and is left out
-// where it is on by default. A log that cannot be read stops the start: numbers
-// would repeat.
+// openAEPWS creates the aepws surface, if enabled. An unsafe configuration is a
+// startup error if SLUICE_SURFACES names the surface; otherwise the surface is
+// skipped. An unreadable log is always an error, because numbers would repeat.
 func (r *Relay) openAEPWS() error {
 	c := &r.cfg
 	if !c.Serves(config.SurfaceAEPWS) {
@@ -44,7 +41,7 @@ func (r *Relay) openAEPWS() error {
 	p := &aepwsParts{}
 	path := filepath.Join(c.Data, AEPWSFile)
 	log, err := aepwsstore.New(aepwsstore.Config{
-		Path: path, OnStore: makeRoom,
+		Path: path, OnStore: raiseMaxProcs,
 		MaxEvents: c.AEPWS.RetentionEvents, MaxAge: c.AEPWS.RetentionAge, MaxBytes: c.AEPWS.RetentionBytes,
 		Committed:         func(batch []aepwsstore.Stored) { p.surface.Committed(batch) },
 		Skipped:           func(last int64) { p.surface.Skipped(last) },
@@ -65,7 +62,7 @@ func (r *Relay) openAEPWS() error {
 	return nil
 }
 
-// aepwsAccess returns the tokens that the binding accepts or, if it asks for none,
+// aepwsAccess returns the tokens that aepws accepts or, if it requires none,
 // its Host and Origin guard (B7, B8).
 func (r *Relay) aepwsAccess() (*auth.Auth, *auth.Guard, error) {
 	c := &r.cfg
@@ -81,7 +78,7 @@ func (r *Relay) aepwsAccess() (*auth.Auth, *auth.Guard, error) {
 	return nil, guard, err
 }
 
-// aepwsReady returns why the binding's log cannot be written, or nil. It does not
+// aepwsReady returns why the aepws log cannot be written, or nil. It does not
 // block.
 func (r *Relay) aepwsReady() error {
 	if r.aepws == nil {
@@ -90,15 +87,15 @@ func (r *Relay) aepwsReady() error {
 	return r.aepws.log.Failure()
 }
 
-// sealAEPWS ends publishing. Its answers, and the farewells of the sessions, are
-// up to the loops.
+// sealAEPWS stops publishing. The loops send the remaining replies and close
+// the aepws sessions.
 func (r *Relay) sealAEPWS() {
 	if r.aepws != nil {
 		r.aepws.surface.Seal()
 	}
 }
 
-// closeAEPWS closes the log. Nothing is published or read any more by then.
+// closeAEPWS closes the log, after all publishing and reading has stopped.
 func (r *Relay) closeAEPWS() error {
 	if r.aepws == nil {
 		return nil
@@ -106,7 +103,7 @@ func (r *Relay) closeAEPWS() error {
 	return r.aepws.log.Close()
 }
 
-// aepwsStats gathers the numbers of the binding, nil if it is off.
+// aepwsStats returns nil if the surface is off.
 func (r *Relay) aepwsStats() *admin.AEPWSStats {
 	if r.aepws == nil {
 		return nil
@@ -125,7 +122,7 @@ func (r *Relay) aepwsStats() *admin.AEPWSStats {
 		KeptEvents: st.Log.Events, KeptBytes: st.Log.Bytes, FileBytes: st.FileBytes, WALBytes: st.WALBytes,
 		Newest: st.Log.Newest, EvictedSeq: st.Log.Evicted,
 		Created: d.Created, Delivered: d.Delivered, Replayed: d.Replayed, Redelivered: d.Redelivered,
-		Dropped: d.Dropped, TooSlow: d.TooSlow, LogFailed: d.Failed, Pages: d.Pages, Unmade: d.Unmade, Unheard: d.Unheard,
+		Dropped: d.Dropped, TooSlow: d.TooSlow, LogFailed: d.Failed, Pages: d.Pages, LettersSkipped: d.Unmade, LettersUndelivered: d.Unheard,
 		Subscriptions: d.Subscriptions,
 	}
 }

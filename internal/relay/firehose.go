@@ -19,19 +19,19 @@ import (
 const FirehoseFile = "firehose.db"
 
 const (
-	// tickInterval is how often frames are let go that nobody needs any more:
-	// twice in the second of F33, since a loop may find that out at the first.
+	// tickInterval is how often unneeded frames are released. That must happen
+	// within a second (F33) and can take two ticks, because a loop may only notice
+	// at the first.
 	tickInterval = time.Second / 2
-	// graceIntervals is for how many FIREHOSE_CURSOR_PERSIST_MS after a start no
-	// cursor of a host is stored: 12 s by default, in which a consumer whose pauses
-	// are 1, 2 and 4 s has come back.
+	// graceIntervals is the number of FIREHOSE_CURSOR_PERSIST_MS intervals after
+	// startup in which no upstream cursor is stored. The default 12 s let a
+	// consumer reconnect with back-offs of 1, 2 and 4 s.
 	graceIntervals = 3
-	// upstreamStopTime is how long the frames under way and the state of other
-	// hosts may take at a stop.
+	// upstreamStopTime is how long a shutdown waits for upstream frames in flight
+	// and for upstream state to be stored.
 	upstreamStopTime = 2 * time.Second
 )
 
-// firehoseParts is what the firehose surface consists of.
 type firehoseParts struct {
 	surface  *firehose.Surface
 	producer *firehose.Producer
@@ -41,8 +41,8 @@ type firehoseParts struct {
 	upstream *upstream.Manager // nil when no host is followed
 }
 
-// openFirehose makes the firehose, if it is on. A state that cannot be read stops
-// the start: numbers could repeat.
+// openFirehose creates the firehose, if enabled. Unreadable state is a startup
+// error, because numbers could repeat.
 func (r *Relay) openFirehose() error {
 	if !r.cfg.Serves(config.SurfaceFirehose) {
 		return nil
@@ -50,7 +50,7 @@ func (r *Relay) openFirehose() error {
 	c := &r.cfg.Firehose
 	f := &firehoseParts{ring: stream.NewRing(stream.Bounds{Frames: c.ReplayFrames, Bytes: c.ReplayBytes})}
 	path := filepath.Join(r.cfg.Data, FirehoseFile)
-	db, err := firehosestore.Open(firehosestore.Config{Path: path, OnStore: makeRoom})
+	db, err := firehosestore.Open(firehosestore.Config{Path: path, OnStore: raiseMaxProcs})
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (r *Relay) openFirehose() error {
 			if err := f.upstream.Start(); !errors.Is(err, upstream.ErrState) {
 				return err
 			}
-			return nil // started before
+			return nil // already started
 		}
 	}
 	f.surface = firehose.NewSurface(*c, parts)
@@ -108,7 +108,7 @@ func (r *Relay) startFirehose() error {
 		return err
 	}
 	go r.every(tickInterval, f.surface.Tick)
-	go r.every(tickInterval, func() { // on its own, because it may wait for the disk
+	go r.every(tickInterval, func() { // a separate goroutine, because it may wait for the disk
 		_ = f.numbers.Refresh() // Probe reports a store that cannot be read
 		f.store.Probe()
 	})
@@ -124,8 +124,8 @@ func (r *Relay) firehoseReady() error {
 	return r.firehose.store.Ready()
 }
 
-// stopFirehose takes no more frames, publishes what is held and stores the end
-// (F48). The consumers are dropped by the loops.
+// stopFirehose stops accepting frames, publishes the held ones and stores the
+// final number (F48). The loops disconnect the consumers.
 func (r *Relay) stopFirehose() {
 	f := r.firehose
 	if f == nil {
@@ -143,7 +143,8 @@ func (r *Relay) stopFirehose() {
 	}
 }
 
-// closeFirehose gives back what openFirehose took. Requests are over by then.
+// closeFirehose releases the firehose's resources, after all requests have
+// ended.
 func (r *Relay) closeFirehose() error {
 	if r.firehose == nil {
 		return nil
@@ -152,7 +153,7 @@ func (r *Relay) closeFirehose() error {
 	return r.firehose.store.Close()
 }
 
-// firehoseStats gathers the numbers of the firehose, nil if it is off.
+// firehoseStats returns nil if the surface is off.
 func (r *Relay) firehoseStats() *admin.FirehoseStats {
 	f := r.firehose
 	if f == nil {

@@ -14,7 +14,7 @@ type gate struct {
 	addresses *limit.Addresses
 }
 
-// newGate returns nil where there is nothing to decide.
+// newGate returns nil if there are neither trusted proxies nor a cap.
 func newGate(p *limit.Proxies, a *limit.Addresses) serve.Gate {
 	if p == nil && a == nil {
 		return nil

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// readyTurn is how long a loop may not have turned in a ready relay;
-	// beatInterval is how often loops are rung for that.
+	// The relay is unready if a loop has not turned for readyTurn. Loops are woken
+	// every beatInterval to check that.
 	readyTurn    = time.Second
 	beatInterval = 200 * time.Millisecond
 )
@@ -104,7 +104,7 @@ func (r *Relay) startBeat() time.Time {
 	return time.Now()
 }
 
-// beat rings the loops, so that one which does not turn is seen in time.
+// beat wakes the loops, so that a stuck one is noticed in time.
 func (r *Relay) beat() {
 	for _, w := range r.workers {
 		w.Loop().Ring()

@@ -8,26 +8,26 @@ import (
 const (
 	herdInterval    = time.Second
 	reclaimInterval = 5 * time.Second
-	// reclaimBytes is how much has to be dropped before memory is given back to
-	// the system by hand. A relay that goes quiet after it has cut many slow
-	// consumers would else keep 1.2 GB until the collector's own two minutes
-	// are over.
+	// reclaimBytes is how much must be dropped before memory is explicitly
+	// returned to the OS. Otherwise a relay that goes idle after disconnecting
+	// many slow consumers keeps 1.2 GB until the periodic collection two minutes
+	// later.
 	reclaimBytes = 64 << 20
-	// reclaimConns is how many connections have to be opened, and reclaimCalm
-	// how few may come or go in an interval, before the same is done for what
-	// opening them left behind: about 0.2 KB of 1.6 KB each.
+	// Memory is also returned after reclaimConns new connections, once their
+	// number changes by at most reclaimCalm per interval. Opening leaves about 0.2
+	// KB of garbage in each connection's 1.6 KB.
 	reclaimConns = 1000
 	reclaimCalm  = 50
 )
 
-// reclaim gives memory back after large cuts and after herds, until the relay
-// ends.
+// reclaim returns memory after mass disconnects and connection bursts, until
+// the relay stops.
 func (r *Relay) reclaim() {
 	cuts, herds := time.NewTicker(reclaimInterval), time.NewTicker(herdInterval)
 	defer cuts.Stop()
 	defer herds.Stop()
 	var seen int64
-	var h herd
+	var h connBurst
 	for {
 		select {
 		case <-cuts.C:
@@ -45,12 +45,13 @@ func (r *Relay) reclaim() {
 	}
 }
 
-// herd notices that many connections were opened and that this is over. The
-// zero value is ready.
-type herd struct{ base, last int64 }
+// connBurst detects the end of a burst of new connections. The zero value is
+// ready to use.
+type connBurst struct{ base, last int64 }
 
-// settled is told the number of connections once an interval.
-func (h *herd) settled(conns int64) bool {
+// settled takes the connection count once per interval and reports whether a
+// burst has just ended.
+func (h *connBurst) settled(conns int64) bool {
 	moved := conns - h.last
 	h.last = conns
 	h.base = min(h.base, conns)

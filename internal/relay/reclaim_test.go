@@ -10,7 +10,7 @@ import (
 func TestHerdSettles(t *testing.T) {
 	f := func(name string, conns []int64, want ...int) {
 		t.Helper()
-		var h herd
+		var h connBurst
 		var got []int
 		for i, n := range conns {
 			if h.settled(n) {
@@ -22,7 +22,7 @@ func TestHerdSettles(t *testing.T) {
 		}
 	}
 	f("few", []int64{0, 10, 900, 999, 999, 999})
-	f("a herd", []int64{0, 400, 2000, 5000, 5000, 5000, 5010}, 4)
+	f("a burst", []int64{0, 400, 2000, 5000, 5000, 5000, 5010}, 4)
 	f("still coming", []int64{0, 2000, 4000, 6000, 8000})
 	f("still going", []int64{0, 8000, 6000, 4000, 2000})
 	f("slowly", []int64{0, 30, 60, 1500, 1530, 1530}, 4)

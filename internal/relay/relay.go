@@ -38,8 +38,8 @@ const (
 	// heldBytes bounds bodies and unfinished messages of all connections (R46).
 	heldBytes = 512 << 20
 
-	// jobWorkers are more than the readers of a store, so that its slow reads
-	// leave some for others. jobWaiting bounds what a burst of requests may ask.
+	// jobWorkers exceeds a store's readers, so that slow reads cannot occupy every
+	// worker. jobWaiting bounds the job queue.
 	jobWorkers = 8
 	jobWaiting = 4096
 )
@@ -80,7 +80,7 @@ type Relay struct {
 	hurry     chan struct{}
 	hurryOnce stdsync.Once
 
-	// served ends with the server; serveErr is set before.
+	// served is closed when the server stops, after serveErr is set.
 	served   chan struct{}
 	serveErr error
 
@@ -88,8 +88,8 @@ type Relay struct {
 	stopErr error
 }
 
-// New makes a relay and binds its addresses; it serves after Start. The port is
-// the bound one from here on, also for port 0. version is the build's.
+// New creates a relay and binds its addresses, which resolves port 0. Call
+// Start to serve. version is the build version.
 func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 	r := &Relay{
 		cfg: cfg, log: log, served: make(chan struct{}), hurry: make(chan struct{}),
@@ -185,8 +185,8 @@ func newGuard(cfg config.Config) (*auth.Guard, error) {
 	return auth.NewGuard(cfg.Origins, cfg.AnyOrigin, cfg.HostCheck())
 }
 
-// bootID is drawn at each start, so that a consumer can tell that positions
-// were forgotten (R55).
+// bootID returns a random ID for this run, so that consumers can detect that
+// positions were lost (R55).
 func bootID() string {
 	var b [8]byte
 	_, _ = rand.Read(b[:]) // it never fails
@@ -222,8 +222,8 @@ func (r *Relay) makeWorkers() {
 	}
 }
 
-// logPanic tells of a panic that a loop contained. What was being handled is
-// not told: it may hold a token (R15).
+// logPanic logs a panic that a loop recovered. It omits the input, which may
+// contain a token (R15).
 func (r *Relay) logPanic(loopID int, value any) {
 	r.log.Error("panic contained, its connection is closed", "loop", loopID, "panic", fmt.Sprint(value), "stack", string(debug.Stack()))
 }
@@ -232,7 +232,7 @@ func (r *Relay) accept(l *loop.Loop, t loop.Transport) loop.Handler {
 	return r.workers[l.ID].Accept(t)
 }
 
-// Start serves. It returns at once.
+// Start begins serving in the background.
 func (r *Relay) Start() error {
 	err := r.startFirehose() // first: connections may be waiting already
 	go func() {
@@ -270,8 +270,8 @@ func (r *Relay) Addr() string {
 	return addr.String()
 }
 
-// Failed is closed when the relay has ended, by Shutdown or because a loop
-// died; Err then tells why.
+// Failed is closed when the relay has stopped, by Shutdown or because a loop
+// died. Err then returns the cause.
 func (r *Relay) Failed() <-chan struct{} { return r.served }
 
 // Err returns why serving ended, nil after an orderly Shutdown. It is valid once

@@ -9,9 +9,9 @@ import (
 // owner is a surface that has paths of its own.
 type owner interface {
 	serve.Handler
-	// Owns tells whether a path, as sent, is the surface's.
+	// Owns reports whether the surface serves a raw path.
 	Owns(path []byte) bool
-	// Refusals is serve.Config.Refusals: nil for another's path.
+	// Refusals implements serve.Config.Refusals. It returns nil for other paths.
 	Refusals(path []byte) serve.Refusal
 }
 
@@ -30,8 +30,8 @@ func (r *Relay) owners() (list []owner) {
 	return list
 }
 
-// handler returns what serves the requests: the surfaces that own their paths,
-// then /readyz, then the AEP relay, which has all others.
+// handler routes a request to the surface that owns its path, or to /readyz, or
+// else to the aep surface.
 func (r *Relay) handler() serve.Handler {
 	var rest serve.Handler = noSurface{}
 	if r.cfg.Serves(config.SurfaceAEP) {
@@ -73,8 +73,8 @@ func isProbe(h *http1.Head, path string) bool {
 	return string(h.Path) == path && h.RouteMethod() == "GET"
 }
 
-// router implements serve.Handler: a surface's rules hold on its own paths only
-// and are decided before any other's (S2). Immutable.
+// router implements serve.Handler. It routes before any surface's rules apply,
+// so those hold only on that surface's paths (S2). Immutable.
 type router struct {
 	owners []owner
 	ready  func(*serve.Exchange)

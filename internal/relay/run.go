@@ -17,16 +17,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/config"
 )
 
-// Control is what the program around a relay has for it. A nil channel is never
-// ready.
+// Control carries the version and signals from the program to Run. Channels may
+// be nil.
 type Control struct {
-	// Version is the build's, for the admin listener and the sync relay.
+	// Version is the build version, shown by the admin listener and the sync
+	// surface.
 	Version string
-	// Reload is received from at each SIGHUP: the token file is read again
-	// (C101). Several that come at once are one.
+	// Reload signals a SIGHUP, which rereads the token file (C101). Simultaneous
+	// signals are coalesced.
 	Reload <-chan struct{}
-	// Hurry is closed by the second signal to end: what is left of the shutdown
-	// delay and the drain window is skipped.
+	// Hurry is closed at the second termination signal, to skip the rest of the
+	// shutdown delay and drain window.
 	Hurry <-chan struct{}
 }
 
@@ -108,8 +109,8 @@ func (r *Relay) logReachable() {
 		" without TLS; behind a proxy on the same host, " + advice)
 }
 
-// tuneCollector hands the profile's values to the Go runtime, for the whole
-// process. Those of the environment it took by itself before main.
+// tuneCollector applies the profile's GOGC and GOMEMLIMIT to the process. The
+// runtime has already applied values from the environment.
 func tuneCollector(cfg config.Config, log *slog.Logger) {
 	if cfg.FromPreset(config.EnvGCPercent) {
 		debug.SetGCPercent(cfg.GCPercent)

@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/admin"
 )
 
-// slowestTold is how many of the slowest consumers are told.
-const slowestTold = 50
+// maxSlowest bounds the slowest consumers reported.
+const maxSlowest = 50
 
-// loopReport is what one loop tells for a snapshot.
+// loopReport is one loop's part of a snapshot.
 type loopReport struct {
 	stats   admin.LoopStats
 	fanout  fanout.Stats
@@ -58,7 +58,7 @@ func report(w *serve.Worker) *loopReport {
 		Panics: l.Panics(), LastTurn: l.LastTurn(), PassSeconds: passSeconds(set.PassDurations()),
 		Conns: w.Conns(), Members: set.Members(), Groups: set.Groups(),
 	}
-	r.slowest = w.EachConsumer(slowestTold, func(s fanout.State) {
+	r.slowest = w.EachConsumer(maxSlowest, func(s fanout.State) {
 		r.unsent.Observe(float64(s.QueuedBytes))
 		r.lag.Observe(float64(s.LagEvents))
 	})
@@ -76,7 +76,7 @@ func passSeconds(d fanout.Durations) admin.Histogram {
 	return h
 }
 
-// base is what is known without the loops.
+// base returns the part of a snapshot that needs no loop.
 func (r *Relay) base() *admin.Snapshot {
 	counts, counters := r.surface.Counts(), r.surface.Counters()
 	refused, limits := r.server.Refused(), r.server.Limits()
@@ -115,7 +115,7 @@ func (r *Relay) base() *admin.Snapshot {
 	}
 }
 
-// openDescriptors counts the descriptors in use, 0 where that cannot be told.
+// openDescriptors counts the descriptors in use, or returns 0 if it cannot.
 func openDescriptors() int {
 	dir, err := os.Open("/proc/self/fd")
 	if err != nil {

@@ -11,24 +11,24 @@ import (
 )
 
 const (
-	// drainTime is how long after the signal, and after the drain window,
-	// everything has to be closed (R464).
+	// drainTime is how long connections have to close after the signal and the
+	// drain window (R464).
 	drainTime = 5 * time.Second
-	// dropAhead is how long before that the firehose's consumers are cut, which is
-	// an orderly end for them (F48).
+	// dropAhead is how long before that deadline firehose consumers are
+	// disconnected, which is their normal end (F48).
 	dropAhead = 300 * time.Millisecond
 	// stopTime is how long the loops themselves may take to end after that.
 	stopTime = 5 * time.Second
-	// drainStep is how often peers are told during a drain window.
+	// drainStep is the interval between rounds of disconnects in the drain window.
 	drainStep = 50 * time.Millisecond
-	// requestTime is how long streams wait for requests in flight, so that they
-	// still get what those bring. It is less than what a silent request has.
+	// requestTime is how long streams stay open for the events of requests in
+	// flight. It is shorter than the timeout of a silent request.
 	requestTime = time.Second
 	requestStep = 5 * time.Millisecond
 )
 
-// ErrNotDrained tells that connections were still open when the time for an
-// orderly end was over (R464).
+// ErrNotDrained means that connections were still open at the graceful
+// shutdown's deadline (R464).
 var ErrNotDrained = errors.New("relay: connections were still open at the end of the drain time")
 
 // Shutdown stops the relay gracefully (R460 to R464). It turns unready, keeps
@@ -143,12 +143,12 @@ func (r *Relay) awaitZero(ctx context.Context, count func(*serve.Worker) int) {
 // post runs f on each worker's loop.
 func (r *Relay) post(f func(*serve.Worker)) {
 	for _, w := range r.workers {
-		w.Loop().Later(func() { f(w) }) // waits where a mailbox is full
+		w.Loop().Later(func() { f(w) }) // blocks if the mailbox is full
 	}
 }
 
-// drain tells peers over the drain window, so many in each step that the rest of
-// the window is enough for the rest of them (C61).
+// drain disconnects peers in steps, spreading the remaining ones evenly over
+// the rest of the drain window (C61).
 func (r *Relay) drain(ctx context.Context) {
 	if r.cfg.Drain <= 0 {
 		return

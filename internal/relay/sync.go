@@ -14,9 +14,9 @@ import (
 // SyncFile is the name of the sync relay's database in the data directory.
 const SyncFile = "sync.db"
 
-// openSync makes the sync surface and opens its store, if it is on. A database
-// that cannot be opened stops the start: it may hold what somebody acknowledged.
-// One that is not there is made when something is first stored.
+// openSync creates the sync surface and opens its store, if enabled. An
+// unreadable database is a startup error, because it may hold acknowledged
+// data. A missing one is created on first write.
 func (r *Relay) openSync(version string) error {
 	if !r.cfg.Serves(config.SurfaceSync) {
 		return nil
@@ -27,7 +27,7 @@ func (r *Relay) openSync(version string) error {
 	sc := settings.StoreConfig()
 	sc.Path = filepath.Join(r.cfg.Data, SyncFile)
 	sc.Notify = surface.Notify
-	db, err := syncstore.OpenLazily(sc, makeRoom)
+	db, err := syncstore.OpenLazily(sc, raiseMaxProcs)
 	if err != nil {
 		return err
 	}
@@ -40,15 +40,15 @@ func (r *Relay) openSync(version string) error {
 	return nil
 }
 
-// storeProcessors is how many processors the Go scheduler gets beside the
-// machine's once there is a store: its writer and a reader work for milliseconds
-// without a pause, and a loop that has something to do would wait for the
-// scheduler's slice of 10 ms. So it is the kernel that shares the processors out.
+// storeProcessors is added to GOMAXPROCS once there is a store. Its writer and
+// a reader run for milliseconds at a time, so a runnable loop would wait for
+// the Go scheduler's 10 ms slice. With spare processors the kernel schedules
+// them instead.
 const storeProcessors = 2
 
-// makeRoom raises GOMAXPROCS for the store, unless the environment sets it. A
-// relay that stores nothing keeps what it has.
-func makeRoom() {
+// raiseMaxProcs raises GOMAXPROCS for the store, unless the environment sets
+// it. A relay that stores nothing does not call it.
+func raiseMaxProcs() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), runtime.NumCPU()+storeProcessors))
 	}
@@ -70,7 +70,7 @@ func (r *Relay) closeSync() error {
 	return r.syncStore.Close()
 }
 
-// syncStats gathers the numbers of the sync surface, nil if it is off.
+// syncStats returns nil if the surface is off.
 func (r *Relay) syncStats() *admin.SyncStats {
 	if r.sync == nil {
 		return nil

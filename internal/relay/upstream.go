@@ -8,23 +8,27 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream"
 )
 
-// upstreamRoutes implements firehose.Upstream: it words the manager's errors for
-// who asked (F70).
+// upstreamRoutes implements firehose.Upstream, translating the manager's errors
+// for the client (F70).
 type upstreamRoutes struct{ m *upstream.Manager }
 
 // RepoStatus implements firehose.Upstream.
 func (u upstreamRoutes) RepoStatus(did string) (firehose.RepoStatus, bool, error) {
 	s, known, err := u.m.RepoStatus(did)
-	return firehose.RepoStatus{DID: s.DID, Active: s.Active, Status: s.Status, Rev: s.Rev}, known, asked(err)
+	return firehose.RepoStatus{DID: s.DID, Active: s.Active, Status: s.Status, Rev: s.Rev}, known, requestError(err)
 }
 
 // Account implements firehose.Upstream.
-func (u upstreamRoutes) Account(did, action string) error { return asked(u.m.Account(did, action)) }
+func (u upstreamRoutes) Account(did, action string) error {
+	return requestError(u.m.Account(did, action))
+}
 
 // Host implements firehose.Upstream.
-func (u upstreamRoutes) Host(hostname, action string) error { return asked(u.m.Host(hostname, action)) }
+func (u upstreamRoutes) Host(hostname, action string) error {
+	return requestError(u.m.Host(hostname, action))
+}
 
-// faults are the errors that who asked has made, by their names in answers.
+// faults maps errors caused by the client to their names in responses.
 var faults = []struct {
 	err  error
 	name string
@@ -38,8 +42,9 @@ var faults = []struct {
 	{upstream.ErrBanned, "HostBanned"},
 }
 
-// asked makes a firehose.RequestError of an error that who asked has made.
-func asked(err error) error {
+// requestError converts an error caused by the client to a
+// firehose.RequestError.
+func requestError(err error) error {
 	if errors.Is(err, upstream.ErrState) {
 		return firehose.ErrPhase
 	}
