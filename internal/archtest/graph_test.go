@@ -91,8 +91,15 @@ func skipped(name string) bool {
 func load(t *testing.T) graph {
 	t.Helper()
 	g := graph{}
-	tree := os.DirFS(root(t))
-	err := fs.WalkDir(tree, ".", func(file string, entry fs.DirEntry, err error) error {
+	if err := walkGoFiles(os.DirFS(root(t)), g.addFile); err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+// walkGoFiles calls visit for each Go file of the module at the root of tree.
+func walkGoFiles(tree fs.FS, visit func(file string, source []byte) error) error {
+	return fs.WalkDir(tree, ".", func(file string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
@@ -105,16 +112,12 @@ func load(t *testing.T) graph {
 		if err != nil {
 			return err
 		}
-		return g.addFile(file, source)
+		return visit(file, source)
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return g
 }
 
-// ownModule tells whether dir, which is not the root, is a module of its own:
-// its imports are its own affair.
+// ownModule reports whether dir is a nested module, to which the import rules
+// do not apply.
 func ownModule(tree fs.FS, dir string) bool {
 	_, err := fs.Stat(tree, path.Join(dir, "go.mod"))
 	return err == nil && dir != "."
