@@ -1,10 +1,6 @@
 package fanout
 
-import (
-	"slices"
-
-	"github.com/sluice-relay/sluice/engine/stream"
-)
+import "github.com/sluice-relay/sluice/engine/stream"
 
 // Cut is why a member was ended by the engine.
 type Cut uint8
@@ -182,25 +178,6 @@ type lag struct {
 	dropped map[groupKeyPos]shedAt
 }
 
-// reply is a frame that has to follow the entries before barrier.
-type reply struct {
-	barrier stream.Pos
-	frame   []byte
-}
-
-// replyQueue is the replies that wait, in order. The nil queue is empty.
-type replyQueue struct {
-	list  []reply
-	bytes int64
-}
-
-func (q *replyQueue) count() int {
-	if q == nil {
-		return 0
-	}
-	return len(q.list)
-}
-
 // shedAt remembers what a subscription got of a session before entries of it
 // were shed, the last of them at last.
 type shedAt struct {
@@ -284,76 +261,6 @@ func (m *Member) setLagging(v bool) {
 	}
 }
 
-// acknowledge sends or queues a frame that belongs to a change of the
-// subscriptions at h.
-func (m *Member) acknowledge(frame []byte, h stream.Pos) {
-	switch {
-	case len(frame) == 0 || m.overHard():
-	case m.replies.count() == 0 && (m.replays || m.cursor >= h && m.records() == 0):
-		m.out.sendOrdered(frame)
-	default:
-		m.await(h, frame)
-	}
-}
-
-// await queues a reply until everything before h was delivered.
-func (m *Member) await(h stream.Pos, frame []byte) {
-	if m.replies == nil {
-		m.replies = new(replyQueue)
-	}
-	m.replies.list = append(m.replies.list, reply{h, frame})
-	m.replies.bytes += int64(len(frame))
-}
-
-// maxReplies bounds the replies that wait for a pass, which takes milliseconds.
-const maxReplies = 1 << 14
-
-// overHard cuts a member that owes more than HardBytes: frames are never
-// dropped, so that a peer which asks and never reads is ended (R422).
-// Where a burst of events may fill the queue, other frames have SoftBytes on top.
-func (m *Member) overHard() bool {
-	lim := &m.set.limits
-	q := m.QueuedBytes()
-	over := q > lim.HardBytes && (lim.StallAfter == 0 || q-m.eventBytes() > min(lim.SoftBytes, lim.HardBytes))
-	if m.state == stateEnded || !over && m.replies.count() < maxReplies {
-		return false
-	}
-	m.set.cut(m, CutHard)
-	return true
-}
-
-// Reply sends a frame that answers a request just processed: it follows every
-// entry ingested before, unless the connection replays or lags (R329). frame is
-// shared from now on.
-func (m *Member) Reply(frame []byte) {
-	h := m.set.log.Next()
-	switch {
-	case m.overHard():
-	case m.replies.count() > 0: // replies keep their own order
-		m.await(h, frame)
-	case m.state == stateIdle || m.state == stateEnded:
-		m.out.sendOrdered(frame)
-	case m.replays || m.paced || m.behind():
-		m.out.sendReply(frame)
-	case m.state == stateLive && m.set.servedUpTo(m) >= h,
-		m.state == stateCatchUp && m.cursor >= h:
-		m.out.sendOrdered(frame)
-	default:
-		m.await(h, frame)
-		m.proceed()
-	}
-}
-
-// Urgent sends a frame at the next frame boundary. frame is shared from now on.
-// It returns false when the peer owes too much, which ends it.
-func (m *Member) Urgent(frame []byte) bool {
-	if m.overHard() || m.out.dead {
-		return false
-	}
-	m.out.SendUrgent(frame)
-	return true
-}
-
 // proceed puts the member where it will be worked on next. It is called
 // whenever its state may allow more.
 func (m *Member) proceed() {
@@ -382,30 +289,6 @@ func (m *Member) park() {
 		m.parked = true
 		m.set.waiting = append(m.set.waiting, m)
 	}
-}
-
-// sendReplies sends the replies whose barrier is not after p. Small ones share
-// a write, so that thousands of them do not hold up the loop.
-func (m *Member) sendReplies(p stream.Pos) {
-	due := func() bool { return m.replies.count() > 0 && m.replies.list[0].barrier <= p }
-	for due() {
-		frames := slices.Clip(m.popReply()) // shared: append must copy
-		for due() && len(frames)+len(m.replies.list[0].frame) <= ownBytes {
-			frames = append(frames, m.popReply()...)
-		}
-		m.out.sendOrdered(frames)
-	}
-}
-
-func (m *Member) popReply() []byte {
-	q := m.replies
-	frame := q.list[0].frame
-	q.list[0] = reply{}
-	q.bytes -= int64(len(frame))
-	if q.list = q.list[1:]; len(q.list) == 0 {
-		m.replies = nil
-	}
-	return frame
 }
 
 // Close ends the member: it is gone from its group at once, and so is the
