@@ -255,7 +255,7 @@ func (r *run) plan(o op) (p fanout.Plan) {
 	case 1:
 		p.All = true
 	case 2:
-		p.Resume = &fanout.Resume{Last: fanout.From{Session: "s0"}, Unordered: o.c%11 == 0}
+		p.Resume = &fanout.Resume{Last: fanout.From{Session: "s0"}, Unordered: func(stream.Pos) bool { return o.c%11 == 0 }}
 		if len(r.past) > 0 {
 			last := r.past[o.c%len(r.past)]
 			p.Resume.Last = fanout.From{Session: last.Session, After: last.Seq}

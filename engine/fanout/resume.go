@@ -1,13 +1,16 @@
 package fanout
 
+import "github.com/sluice-relay/sluice/engine/stream"
+
 // Resume continues all sessions in arrival order after one event (R276). If the
 // buffers no longer hold that event, everything held is replayed.
 type Resume struct {
 	// Last is the last event that the peer received.
 	Last From
-	// Unordered says that Last may not have been sent in arrival order, so that
-	// it tells nothing of other sessions. Everything held is replayed.
-	Unordered bool
+	// Unordered, if set, reports whether Last, held at the given log position, may
+	// have been sent out of arrival order. If so, it says nothing about other
+	// sessions and everything held is replayed. It is called inside Subscribe.
+	Unordered func(stream.Pos) bool
 	// Sessions, unless empty, are the only sessions that the selector can match.
 	// Gaps in others are not reported. Shared, immutable.
 	Sessions []string
@@ -18,7 +21,7 @@ type Resume struct {
 func (m *Member) planResume(t *task, r *Resume) {
 	buffers, h := m.set.buffers, t.sub.from
 	at := buffers.Locate(r.Last.Session, r.Last.After)
-	if at == 0 || at >= h || r.Unordered {
+	if at == 0 || at >= h || r.Unordered != nil && r.Unordered(at) {
 		t.merge = buffers.Merge(1, h, r.Sessions)
 		// The peer's position decides more exactly whether this session has a gap.
 		t.merge.Include(r.Last.Session)

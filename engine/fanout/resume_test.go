@@ -22,7 +22,7 @@ type resumed struct {
 func (m *model) resume(r *fanout.Resume) *resumed {
 	o := &resumed{From: r.Last, held: m.held(), got: map[*stream.Entry]bool{}, marked: map[string]bool{}}
 	for _, e := range m.entries {
-		if o.place == 0 && !r.Unordered && o.held[e] && e.Session == o.Session && e.Sequence == o.After {
+		if o.place == 0 && !r.Unordered(e.Pos()) && o.held[e] && e.Session == o.Session && e.Sequence == o.After {
 			o.place = e.Pos()
 		}
 	}

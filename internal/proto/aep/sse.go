@@ -153,8 +153,9 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 		wire = wireChunked
 	}
 	if r := req.plan.Resume; r != nil {
-		at := st.s.cfg.Buffers.Locate(r.Last.Session, r.Last.After)
-		r.Unordered = st.s.mayBeResent(r, at) || st.s.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
+		r.Unordered = func(at stream.Pos) bool {
+			return st.s.mayBeResent(r, at) || st.s.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
+		}
 	}
 	p.Subscribe(&fanout.Sub{Selector: selector{req.filter}, Form: formOf(req.ceiling, wire)}, req.plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
