@@ -26,39 +26,47 @@ func (k *socket) Replayed() {}
 // Cut implements fanout.Owner (R428).
 func (k *socket) Cut(c fanout.Cut) {
 	if c == fanout.CutPanic {
-		k.farewell(cutPanic, 1011, cutPanic, serve.BackpressureTimeout)
+		k.disconnect(cutPanic, 1011, cutPanic, serve.BackpressureTimeout)
 		return
 	}
-	k.farewell(reasonOf(c), 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
+	k.disconnect(reasonOf(c), 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
 }
 
 // Overloaded implements serve.SocketHandler (R46).
 func (k *socket) Overloaded() {
-	k.peer.Member().StopLive()
-	k.farewell(cutOverload, 1013, aep.ReasonBackpressure, serve.CloseTimeout)
+	k.disconnect(cutOverload, 1013, aep.ReasonBackpressure, serve.CloseTimeout)
 }
 
 // Stalled implements serve.StreamHandler (R424).
 func (k *socket) Stalled() {
-	k.peer.Member().StopLive()
-	k.farewell(cutStalled, 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
+	k.disconnect(cutStalled, 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
 }
 
-// farewell finishes the frame that is partly written, drops the rest, and says
-// what was delivered before it closes (R428, R430).
-func (k *socket) farewell(why string, code int, reason string, patience time.Duration) {
-	k.s.cut(k.peer, "websocket", why)
+// disconnect counts and logs why the relay drops the socket, and closes it.
+func (k *socket) disconnect(why string, code int, reason string, timeout time.Duration) {
 	var detail string
 	if why == cutOverload {
 		detail = k.w.BudgetReason()
 	}
-	closing := k.closingFrame(reason, detail)
-	k.peer.DropUnsent()
-	k.peer.Send(closing)
-	k.peer.CloseSocket(code, reason, patience)
+	closing := k.stopDelivery(reason, detail)
+	k.s.cut(k.peer, "websocket", why)
+	k.closeWith(code, reason, timeout, closing)
 }
 
-func (k *socket) closingFrame(reason, detail string) []byte {
+// closeWith finishes a partly written frame, drops the remaining output, sends
+// the last frames and closes the socket (R428).
+func (k *socket) closeWith(code int, reason string, timeout time.Duration, last ...[]byte) {
+	k.peer.DropUnsent()
+	for _, frame := range last {
+		k.peer.Send(frame)
+	}
+	k.peer.CloseSocket(code, reason, timeout)
+}
+
+// stopDelivery stops replay and live delivery. It returns the closing frame, which
+// lists the positions delivered (R430).
+func (k *socket) stopDelivery(reason, detail string) []byte {
+	k.peer.Member().StopLive()
 	var delivered []aep.Delivered
 	for _, p := range k.peer.Member().Delivered() {
 		delivered = append(delivered, aep.Delivered{IDRaw: idRawOf(p.Sub), Session: p.Session, Epoch: p.Epoch, Seq: p.Seq})
@@ -75,8 +83,7 @@ func (k *socket) OnTimer() {
 	case k.greeting.Load() == nil:
 		k.helloRequired()
 	case k.peer.Now().Sub(k.peer.LastHeard()) >= silence:
-		k.peer.Member().StopLive()
-		k.farewell(cutSilent, 1001, "timeout", serve.CloseTimeout)
+		k.disconnect(cutSilent, 1001, "timeout", serve.CloseTimeout)
 	default:
 		now := k.peer.Now()
 		k.peer.Urgent(text(aep.AppendPing(nil, now.UnixMilli())))
@@ -105,11 +112,7 @@ func (k *socket) Finished() { k.peer.NotifyDrained() }
 func (k *socket) OnDrained() { k.shutDown() }
 
 func (k *socket) shutDown() {
-	k.peer.Member().StopLive()
-	closing := k.closingFrame(aep.ReasonShuttingDown, "")
-	k.peer.DropUnsent()
-	k.peer.Send(closing)
-	k.peer.CloseSocket(1001, "shutting down", serve.CloseTimeout)
+	k.closeWith(1001, "shutting down", serve.CloseTimeout, k.stopDelivery(aep.ReasonShuttingDown, ""))
 }
 
 // OnClose implements serve.StreamHandler: subscriptions, claims and counts go

@@ -12,12 +12,8 @@ func (k *socket) EndIfRevoked() {
 		return
 	}
 	k.s.cut(k.peer, "websocket", cutRevoked)
-	k.peer.Member().StopLive()
-	closing := k.closingFrame(cutRevoked, "")
-	k.peer.DropUnsent()
-	k.peer.Send(text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: "the token was revoked"})))
-	k.peer.Send(closing)
-	k.peer.CloseSocket(1008, cutRevoked, serve.CloseTimeout)
+	refusal := text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: "the token was revoked"}))
+	k.closeWith(1008, cutRevoked, serve.CloseTimeout, refusal, k.stopDelivery(cutRevoked, ""))
 }
 
 // EndIfRevoked implements serve.RevocableHandler. Queued events are dropped.
