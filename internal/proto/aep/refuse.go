@@ -5,7 +5,6 @@ import (
 	"hash/crc32"
 	"net/netip"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -13,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/limit"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // Busy implements serve.Config.Busy. EventSource never reconnects after a status
@@ -70,12 +70,7 @@ func senderOf(sc *aep.Scanner) (from sender) {
 // clipped shortens the values to what a log line shows.
 func (from sender) clipped() sender {
 	const maxBytes = 128
-	clip := func(s string) string {
-		if len(s) <= maxBytes {
-			return s
-		}
-		return strings.ToValidUTF8(s[:maxBytes], "") + "..."
-	}
+	clip := func(s string) string { return termsafe.Truncate(s, maxBytes, "...") }
 	return sender{clip(from.source), clip(from.agent), clip(from.session)}
 }
 
