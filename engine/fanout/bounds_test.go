@@ -94,7 +94,7 @@ func TestPositionsOfEndedSubscriptions(t *testing.T) {
 }
 
 // TestPositionsAreBounded: positions are kept for twice 1,024 sessions at most,
-// and the 1,024 newest are told (R430, L2).
+// and the 1,024 newest are told (R430, FANOUT-3).
 func TestPositionsAreBounded(t *testing.T) {
 	e := simloop.New(simloop.Config{Buffers: session.Config{Sessions: 10_000}})
 	c := e.Connect("c", 0, simloop.Unlimited, false)
@@ -123,7 +123,7 @@ func TestPositionsAreBounded(t *testing.T) {
 }
 
 // TestEndingsAreBounded: a peer that does not read, and replaces its
-// subscription for ever, does not pile up what its former ones are owed (L2).
+// subscription for ever, does not pile up what its former ones are owed (FANOUT-3).
 func TestEndingsAreBounded(t *testing.T) {
 	e := simloop.New(simloop.Config{})
 	c := e.Connect("c", 0, 5, false) // takes a part of the first answer
@@ -143,7 +143,7 @@ func TestEndingsAreBounded(t *testing.T) {
 }
 
 // TestWritableIsBounded: however much a member owes, and however small the
-// pieces, one event of its socket costs a bounded number of writes (L1).
+// pieces, one event of its socket costs a bounded number of writes (FANOUT-2).
 func TestWritableIsBounded(t *testing.T) {
 	e := simloop.New(simloop.Config{Limits: fanout.Limits{LagBytes: 100}})
 	c := e.Connect("c", 0, len("[subscribed a]"), false)

@@ -10,22 +10,23 @@
 //
 //	Idle -> CatchUp -> Live -> CatchUp -> ... -> Ended
 //
-// In CatchUp it replays from the session buffers and reads the log on its own,
-// a window at a time and only as fast as its socket takes it, until it stands
-// where the loop stands; then it joins the group of its subscription list. Every
-// change of its subscriptions takes it out of there again. A live member whose
-// socket does not take everything lags: it keeps its place in the batch and
-// queues references to what it misses.
+// In CatchUp it replays from the session buffers and then reads the log by
+// itself, one window at a time and only as fast as its socket accepts. When it
+// reaches the loop's cursor, it joins the group with the same subscriptions.
+// Any change to its subscriptions sends it back to CatchUp. After a short write
+// a live member lags: it keeps its offset in the batch and queues references to
+// later matches. Member has a worked example.
 //
-// A member is stalled when its socket has taken nothing for Limits.StallAfter.
-// Only then are its events shed, or is it cut for the size of its queue. Any
-// other member whose queue is full is paced: it goes back to CatchUp, and is cut
-// if the log overtakes it.
+// Bytes are "owed" when they are accepted for a peer but not yet written to the
+// kernel. A member is stalled when its socket has accepted nothing for
+// Limits.StallAfter. Only a stalled member has events shed, or is cut
+// (disconnected) for the size of its queue. Any other member whose queue is
+// full is paced: it goes back to CatchUp, and is cut if the log overtakes it.
 //
 // Replay and live are divided by one position H, read when a subscription is
-// registered: what the buffers hold below H is replayed, what the log holds from
-// H on is live (R192). A Resume moves H back in the log, or merges the buffers in
-// arrival order.
+// registered: what the buffers hold below H is replayed, what the log holds
+// from H on is live (R192). A Resume moves H back in the log, or merges the
+// buffers in arrival order.
 //
 // An Output is a sequence of whole frames: replies, urgent frames and the last
 // frame go in between frames. Replies keep their own order.
@@ -35,25 +36,25 @@
 // in the replay sees the set active and rings.
 //
 // Thread rule: everything is loop only, except Set.Active and Set.Reached.
-// Selectors and events are asked on the loop. A panic of theirs ends the members
-// of the group it happened in, and no others.
+// Selectors and events are called on the loop. If one panics, only the members
+// of the affected group are ended.
 //
 // Specification: the relay contract, sections 8, 12.4 (R324 to R329) and 15.
 //
 // Invariants:
 //
-//   - S2: what a subscription is delivered is strictly increasing, replay in
-//     session order, live and Resume in ingest order, each selected entry once,
-//     or a gap, shed events, or a cut is reported. A replay that is broken off
-//     is followed by nothing of its subscription.
-//   - L1: a pass looks at the clock every LookWrites writes and every few
-//     hundred selectors; so does a catch-up after each window.
-//   - L2: a member is bounded by HardBytes, one item and one window, and by
-//     SoftBytes of other frames; by one cursor a session in a Resume; by 1,024
-//     positions told and twice as many kept; by 256 ended subscriptions that
-//     wait for their last events. A frame costs constant time to queue.
-//   - P1: what may not be shed is delivered, or the member is cut and its owner
-//     told. Delivered names for each subscription and session the last event of
-//     which the peer has all bytes, or will have before anything else: the frame
-//     that is partly written is always finished.
+//   - FANOUT-1 (CORE-2): a subscription receives each selected entry once and
+//     in order (session order for replay, ingest order for live and Resume), or
+//     a gap, shed events or a cut is reported. A subscription whose replay is
+//     interrupted receives nothing more.
+//   - FANOUT-2 (CORE-4): a pass checks the clock every LookWrites writes and
+//     every few hundred selectors; a catch-up checks it after each window.
+//   - FANOUT-3 (CORE-5): a member holds at most HardBytes plus one item and one
+//     window; SoftBytes of other frames; one cursor per session in a Resume;
+//     2,048 positions, of which it reports 1,024; and 256 ended subscriptions
+//     that wait for their last events. Queueing a frame takes constant time.
+//   - FANOUT-4 (CORE-7): an event that may not be shed is delivered, or the
+//     member is cut and its owner notified. For each subscription and session,
+//     Delivered returns the last event that was at least partly written: a
+//     partly written frame is always finished.
 package fanout

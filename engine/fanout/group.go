@@ -7,11 +7,11 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Group is the connections of one loop whose subscription lists are equal and
-// that are live: one match and one batch serve them all. Owned by the loop.
+// Group is the live members of one loop that have equal subscription lists. One
+// match and one batch serve them all. Owned by the loop.
 type Group struct {
 	key     string
-	subs    []*Sub // of the member that came first; only selector and form count
+	subs    []*Sub // from the first member; only selector and form matter
 	track   bool   // positions are kept, for closing frames
 	members []*Member
 	holes   int // tombstones in members
@@ -19,7 +19,7 @@ type Group struct {
 	indexed []*IndexItem[groupSub]
 
 	n    uint64 // ordinal of the next record
-	last positions[groupKeyPos]
+	last positions[groupPosKey]
 
 	// During a pass.
 	stamp stream.Pos // the pass's end, when the group is touched by it
@@ -27,7 +27,7 @@ type Group struct {
 	size  int
 	done  bool
 
-	// recent are the last batches that were built for laggards.
+	// recent caches the latest batches built for lagging members.
 	recent   [8]*Batch
 	recentAt int
 }
@@ -81,7 +81,7 @@ func (g *Group) build() {
 	b.buf = b.bytes
 }
 
-// appendFrames appends the frames of recs, which are not b's to keep.
+// appendFrames appends the frames of recs. It does not retain recs.
 func (b *Batch) appendFrames(recs []Record, subs []*Sub) {
 	for i := range recs {
 		r := &recs[i]
@@ -90,9 +90,8 @@ func (b *Batch) appendFrames(recs []Record, subs []*Sub) {
 	}
 }
 
-// lagBatch returns a batch of at most maxBytes (one record at least) that
-// begins with the head of q, and takes its records off q. Laggards that start
-// at the same record and miss nothing share it.
+// lagBatch is runQueue.build with a cache: lagging members that start at the
+// same record and have skipped none share the batch.
 func (g *Group) lagBatch(q *runQueue, maxBytes int) *Batch {
 	for _, b := range g.recent {
 		if b != nil && b.recs[0].n == q.first().n && q.holds(b) {
@@ -106,8 +105,8 @@ func (g *Group) lagBatch(q *runQueue, maxBytes int) *Batch {
 	return b
 }
 
-// build makes a batch of at most maxBytes (one record at least) of the head of
-// q and takes its records off.
+// build pops records from q into a batch of at most maxBytes, but at least one
+// record.
 func (q *runQueue) build(subs []*Sub, maxBytes int) *Batch {
 	b := &Batch{}
 	for q.count > 0 {
@@ -122,8 +121,8 @@ func (q *runQueue) build(subs []*Sub, maxBytes int) *Batch {
 	return b
 }
 
-// holds tells whether q begins with exactly the records of b. Ordinals are
-// dense: a run of the right length that ends right has no hole.
+// holds reports whether q begins with exactly the records of b. Ordinals are
+// consecutive, so it is enough to compare the length and the last ordinal.
 func (q *runQueue) holds(b *Batch) bool {
 	n := len(b.recs)
 	if q.count < n {
@@ -147,8 +146,7 @@ func (q *runQueue) popRecords(n int) {
 	}
 }
 
-// leave takes m out. During a pass that serves the group its place stays as a
-// tombstone.
+// leave removes m. While a pass serves the group, its slot becomes a tombstone.
 func (g *Group) leave(m *Member, inPass bool) {
 	m.setLagging(false)
 	if inPass {
@@ -176,5 +174,4 @@ func (g *Group) compact() {
 	g.holes = 0
 }
 
-// empty tells whether the group has no members.
 func (g *Group) empty() bool { return len(g.members) == g.holes }

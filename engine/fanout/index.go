@@ -10,11 +10,11 @@ import (
 // Selector decides which entries a subscription gets. Implementations are
 // immutable; the methods may be called by any goroutine.
 type Selector interface {
-	// Match tells whether the event is selected. It allocates nothing.
+	// Match reports whether the event is selected. It allocates nothing.
 	Match(stream.Event) bool
-	// Candidates returns the sets of index keys under which the selector may be
-	// filed. An event that matches yields at least one key of each set. Sets
-	// come most selective first; none means that every event must be tried.
+	// Candidates returns the sets of keys under which the selector may be indexed,
+	// most selective first. A matching event has at least one key from each set.
+	// With no sets, the selector is tried on every event.
 	Candidates() [][]uint64
 	// Canonical returns a text that equal selectors share.
 	Canonical() string

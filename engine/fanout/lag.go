@@ -7,9 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// enqueue takes the matches of a pass for a member that owes something: Q is
-// compared before each record is added, strictly greater, so that one item of
-// any size is always accepted by an idle consumer (R420, R422).
+// enqueue queues the matches of a pass for a lagging member. The limits apply
+// when QueuedBytes exceeds them before a record is added, so an idle consumer
+// always accepts one item of any size (R420, R422).
 func (m *Member) enqueue(b *Batch) {
 	m.setLagging(true)
 	if m.lag == nil {
@@ -42,8 +42,8 @@ func (m *Member) enqueue(b *Batch) {
 	}
 }
 
-// push queues one record. When entries before it were shed, its own idea of
-// what came before is wrong for this member, and a corrected copy is queued.
+// push queues one record. If earlier entries were shed, its prev is wrong for
+// this member, so a corrected copy is queued.
 func (m *Member) push(one []Record) {
 	r := &one[0]
 	if at, ok := m.lag.dropped[r.key()]; ok {
@@ -57,7 +57,6 @@ func (m *Member) push(one []Record) {
 	m.lag.queue.push(one, int64(r.size))
 }
 
-// shedRecord leaves one record out.
 func (m *Member) shedRecord(r *Record) {
 	l := m.lag
 	m.countShed(1)
@@ -74,7 +73,7 @@ func (m *Member) shedRecord(r *Record) {
 	}
 	at.last = r.entry.Pos()
 	if l.dropped == nil {
-		l.dropped = make(map[groupKeyPos]shedAt)
+		l.dropped = make(map[groupPosKey]shedAt)
 	}
 	l.dropped[k] = at
 }
@@ -84,8 +83,9 @@ func (m *Member) countShed(n int64) {
 	m.set.stats.Shed += n
 }
 
-// Writable goes on after the socket took bytes again: what is owed first, then
-// the queue in batches, then whatever the state allows. Loop only.
+// Writable resumes writing when the socket has room again: first the output,
+// then the queue in batches, then whatever the member's state allows. Loop
+// only.
 func (m *Member) Writable() {
 	for n := 0; m.out.Flush() && !m.out.dead; n++ {
 		if m.records() == 0 {
@@ -100,8 +100,8 @@ func (m *Member) Writable() {
 	}
 }
 
-// sendLagBatch hands the head of the queue to the output. Batches are shared
-// only where nothing was shed, so that their records are right for all.
+// sendLagBatch moves the head of the queue to the output. Only members with
+// nothing shed share batches, because shedding changes the records.
 func (m *Member) sendLagBatch() {
 	if o, ok := m.owner.(EarlyShedOwner); ok && o.WantsShedEarly() {
 		m.reportShed()
@@ -118,17 +118,17 @@ func (m *Member) sendLagBatch() {
 
 // reportShed tells the peer of the events shed since the last report.
 func (m *Member) reportShed() {
-	if n := m.lag.shed - m.lag.told; n > 0 {
-		m.lag.told = m.lag.shed
+	if n := m.lag.shed - m.lag.reported; n > 0 {
+		m.lag.reported = m.lag.shed
 		m.out.Send(m.owner.AppendShed(nil, n))
 	}
 }
 
-// upToDate is reached when output and queue are empty.
+// upToDate is called when the output and the queue are empty.
 func (m *Member) upToDate() {
 	if l := m.lag; l != nil {
 		m.reportShed()
-		l.shed, l.told = 0, 0
+		l.shed, l.reported = 0, 0
 	}
 	switch m.state {
 	case stateEnded:
@@ -145,7 +145,7 @@ func (m *Member) upToDate() {
 	m.proceed()
 }
 
-// dropLag gives the queue back when nothing is in it.
+// dropLag recycles the queue if it is empty.
 func (m *Member) dropLag() {
 	if l := m.lag; l != nil && l.queue.count == 0 && l.shed == 0 && len(l.dropped) == 0 {
 		m.lag = nil
@@ -153,7 +153,6 @@ func (m *Member) dropLag() {
 	}
 }
 
-// newLag returns an empty queue.
 func (s *Set) newLag() *lag {
 	n := len(s.lags)
 	if n == 0 {
@@ -165,8 +164,8 @@ func (s *Set) newLag() *lag {
 	return l
 }
 
-// freeLag takes back an empty queue that nobody holds. One whose member was
-// ended is left to the collector.
+// freeLag recycles an empty, unreferenced queue. The queue of an ended member
+// is left to the garbage collector.
 func (s *Set) freeLag(l *lag) {
 	*l = lag{} // a map does not shrink
 	if len(s.lags) < spareLags {
@@ -174,9 +173,9 @@ func (s *Set) freeLag(l *lag) {
 	}
 }
 
-// rebase makes the positions of the group the member's own as of now, as if it
-// had just joined: what the records from here on say of those before holds for
-// it again, although it did not get what was shed.
+// rebase copies the group's positions into the member, as if it had just
+// joined. The prev of later records is then valid for it again, although it
+// missed the shed events.
 func (m *Member) rebase() {
 	if m.group.track {
 		m.foldPositions(m.unserved())
@@ -191,19 +190,18 @@ type Position struct {
 	stream.Sequence
 }
 
-// Delivered returns, for each tracked subscription and session, the last entry
-// that was handed to the transport whole: at most 1,024, the most recent ones,
-// oldest first (R430). It answers after StopLive and from inside Owner.Cut.
+// Delivered returns the last entry written to the transport for each tracked
+// subscription and session: the 1,024 most recent at most, oldest first (R430).
+// It also works after StopLive and inside Owner.Cut.
 func (m *Member) Delivered() []Position {
-	all := make(positions[memberKeyPos], len(m.base))
+	all := make(positions[memberPosKey], len(m.base))
 	for k, p := range m.base {
 		if m.current(k.sub) {
 			all[k] = p
 		}
 	}
-	// What is not sent whole does not count: a session stands where it stood
-	// before the first of its records that wait.
-	seen := make(map[memberKeyPos]bool)
+	// Roll each session back to its position before its first unsent record.
+	seen := make(map[memberPosKey]bool)
 	first := func(r *Record) { m.undo(r, all, seen) }
 	m.out.unsent(first)
 	if m.lag != nil {
@@ -238,9 +236,9 @@ func (m *Member) Delivered() []Position {
 	return out
 }
 
-// undo puts all back to what it was before r, unless an earlier record of the
-// same session was seen.
-func (m *Member) undo(r *Record, all positions[memberKeyPos], seen map[memberKeyPos]bool) {
+// undo rolls r's position in all back to before r, unless an earlier record of
+// the same session was seen.
+func (m *Member) undo(r *Record, all positions[memberPosKey], seen map[memberPosKey]bool) {
 	if r.entry == nil || !r.entry.Sequenced {
 		return
 	}
@@ -256,24 +254,24 @@ func (m *Member) undo(r *Record, all positions[memberKeyPos], seen map[memberKey
 	}
 }
 
-func (m *Member) ownKey(r *Record) memberKeyPos {
+func (m *Member) ownKey(r *Record) memberPosKey {
 	if r.own != nil {
-		return memberKeyPos{r.entry.Session, r.own}
+		return memberPosKey{r.entry.Session, r.own}
 	}
-	return memberKeyPos{r.entry.Session, m.joined()[r.sub]}
+	return memberPosKey{r.entry.Session, m.joined()[r.sub]}
 }
 
-// joined returns the member's own list when it joined its last group: the
-// subscriptions that the indexes in that group's records mean.
+// joined returns the subscriptions with which the member joined its last group.
+// That group's records index into this list.
 func (m *Member) joined() []*Sub {
-	if m.left != nil {
-		return m.left.subs
+	if m.former != nil {
+		return m.former.subs
 	}
 	return m.subs
 }
 
-// ownPrev is what this member got before r. What the group got before the
-// member joined is not it.
+// ownPrev returns the position that this member received before r, ignoring
+// what the group received before the member joined.
 func (m *Member) ownPrev(r *Record) position {
 	switch {
 	case r.own != nil || r.prev.pos >= m.start:
@@ -281,17 +279,17 @@ func (m *Member) ownPrev(r *Record) position {
 	case m.group != nil:
 		return m.base[m.ownKey(r)]
 	}
-	return m.left.before[m.ownKey(r)]
+	return m.former.before[m.ownKey(r)]
 }
 
-// foldPositions makes the positions of the group the member's own. undo are
-// records that the group counts and the member will not get.
+// foldPositions copies the group's positions into the member. undo lists
+// records that the group has counted but the member will not receive.
 func (m *Member) foldPositions(undo []Record) {
-	var dropped map[groupKeyPos]shedAt
+	var dropped map[groupPosKey]shedAt
 	if m.lag != nil {
 		dropped, m.lag.dropped = m.lag.dropped, nil
 	}
-	all := make(positions[memberKeyPos], len(m.base)+len(m.group.last))
+	all := make(positions[memberPosKey], len(m.base)+len(m.group.last))
 	for k, p := range m.base {
 		all[k] = p
 	}
@@ -300,10 +298,10 @@ func (m *Member) foldPositions(undo []Record) {
 			p = at.prev
 		}
 		if p.pos >= m.start {
-			all[memberKeyPos{k.session, m.subs[k.sub]}] = p
+			all[memberPosKey{k.session, m.subs[k.sub]}] = p
 		}
 	}
-	seen := make(map[memberKeyPos]bool)
+	seen := make(map[memberPosKey]bool)
 	for i := range undo {
 		r := &undo[i]
 		if at, ok := dropped[r.key()]; ok && at.last == r.prev.pos {

@@ -7,9 +7,9 @@ func TestFreeLag(t *testing.T) {
 	s := &Set{}
 	m := &Member{set: s}
 	m.lag = s.newLag()
-	m.lag.dropped = make(map[groupKeyPos]shedAt)
+	m.lag.dropped = make(map[groupPosKey]shedAt)
 	for i := range maxPositions {
-		m.lag.dropped[groupKeyPos{string(rune(i)), 0}] = shedAt{}
+		m.lag.dropped[groupPosKey{string(rune(i)), 0}] = shedAt{}
 	}
 	clear(m.lag.dropped) // as later records do
 	m.dropLag()

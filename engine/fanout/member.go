@@ -27,19 +27,19 @@ func (c Cut) String() string {
 // Owner is the connection that a member delivers to, as the fan-out core sees
 // it. It is called on the loop, and only for lag, overrun and close.
 type Owner interface {
-	// AppendGap appends the frame which tells that the replay of a session goes
-	// on at earliest, because what was before is gone.
+	// AppendGap appends a frame saying that the session's replay continues at
+	// earliest because older entries are gone.
 	AppendGap(dst []byte, s *Sub, session string, earliest stream.Sequence) []byte
-	// AppendShed appends the frame which tells that n events were shed.
+	// AppendShed appends a frame saying that n events were shed.
 	AppendShed(dst []byte, n int64) []byte
-	// Replayed tells that a finite member has handed all of its replay to its
+	// Replayed is called when a finite member has passed its whole replay to the
 	// output.
 	Replayed()
-	// Finished tells that a member on which Finish was called gets nothing
-	// more; what is queued for it is still owed.
+	// Finished is called when Member.Finish completes. Queued frames still have to
+	// be written.
 	Finished()
-	// Cut tells that the member was ended. Its output still holds what it owes,
-	// and Delivered still answers.
+	// Cut is called when the engine has ended the member. The output still holds
+	// its unsent frames, and Delivered still works.
 	Cut(Cut)
 }
 
@@ -69,17 +69,17 @@ type EarlyShedOwner interface {
 	WantsShedEarly() bool
 }
 
-// Sub is one subscription of a member. Immutable after it was handed over,
-// except for the positions, which the member owns, and the selector: members of
-// a group share that of the one who came first.
+// Sub is one subscription of a member. The caller must not change it after
+// Subscribe. The member sets its positions, and replaces Selector with the
+// equal one that its group shares.
 type Sub struct {
-	// ID is the owner's name of the subscription; it is unique in a member.
+	// ID is chosen by the owner and is unique within a member.
 	ID       string
 	Selector Selector
 	Form     stream.Form
-	// Track makes Delivered tell positions of this subscription.
+	// Track includes this subscription in the result of Delivered.
 	Track bool
-	// Data is the owner's.
+	// Data is for the owner's use.
 	Data any
 
 	from  stream.Pos // live entries are from <= Pos < until
@@ -90,12 +90,12 @@ type Sub struct {
 type Plan struct {
 	All   bool // every session from its earliest entry
 	From  []From
-	Extra []string // sessions from their earliest entry, without a marker (R279)
+	Extra []string // sessions from their earliest entry, without a gap frame (R279)
 	// Resume, when set, is used instead of the other fields.
 	Resume *Resume
 }
 
-// From is one resume position: everything held after it.
+// From asks for all buffered entries of Session that follow After.
 type From struct {
 	Session string
 	After   stream.Sequence
@@ -112,9 +112,9 @@ const (
 
 const never = ^stream.Pos(0)
 
-// maxEnding is how many subscriptions of a member that does not read may wait
-// for the last events before their end. More end at once, so that a peer which
-// replaces its subscriptions for ever costs no more memory for it (L2).
+// maxEnding limits how many ended subscriptions of a lagging member may wait
+// for their last events. Further ones end immediately, so a peer that keeps
+// replacing subscriptions without reading uses bounded memory (FANOUT-3).
 const maxEnding = 256
 
 // Member is one connection's delivery state. Owned by its loop; all methods are
@@ -125,8 +125,8 @@ const maxEnding = 256
 // it was served, so that every connection has one cursor and one output order.
 // A live member lags while its output or its queue holds something.
 //
-// Most members are live, owe nothing and wait for nothing: what only the others
-// need is behind pointers that are nil at rest.
+// Most members are live with nothing pending, so the state that only the others
+// need is behind pointers that are usually nil.
 type Member struct {
 	// Immutable after construction.
 	set    *Set
@@ -144,42 +144,43 @@ type Member struct {
 	watched bool       // in set.watched
 	place   int32      // Live: in group.members
 	group   *Group     // Live
-	subs    []*Sub     // while it is live nothing in it changes
+	subs    []*Sub     // unchanged while the member is live
 	cursor  stream.Pos // in CatchUp: next position of the log to read
-	since   stream.Pos // of the last change of subs: no group serves what is before
-	start   stream.Pos // what the group serves before it is not for this member
+	since   stream.Pos // when subs last changed; it cannot join a group earlier
+	start   stream.Pos // where it joined its group; it skips earlier passes
 
 	finishAt stream.Pos // 0 until Finish was called
 
-	tasks   *task  // CatchUp: what is to be replayed, the one under way first
+	tasks   *task  // CatchUp: pending replays, the current one first
 	filling *Batch // what is being read, not yet handed to the output
 
-	lag  *lag  // what is owed and not in the output; nil when nothing is
-	left *left // of the last group; nil while it is live
+	lag    *lag         // what is owed and not in the output; nil when nothing is
+	former *formerGroup // nil while it is live
 
-	// base are positions of this member alone: what it replayed and what it got
-	// before it joined its group.
-	base positions[memberKeyPos]
+	// base holds the positions not shared with the group: those from replay and
+	// from before the member joined.
+	base positions[memberPosKey]
 
 	replies *replyQueue // nil when none waits
 }
 
-// left is what records of a member's last group, still owed, refer to.
-type left struct {
-	subs   []*Sub                  // that the indexes in those records mean
-	before positions[memberKeyPos] // base as it was until the member left
+// formerGroup is the context for unsent records of a group that the member
+// left.
+type formerGroup struct {
+	subs   []*Sub                  // indexed by Record.sub
+	before positions[memberPosKey] // base as it was until the member left
 }
 
-// lag is what a member is owed that is not in its output yet.
+// lag is the backlog that waits behind a member's output.
 type lag struct {
-	queue   runQueue // records of its group
-	shed    int64
-	told    int64 // of shed, those already reported
-	dropped map[groupKeyPos]shedAt
+	queue    runQueue // records of its group
+	shed     int64
+	reported int64 // how many of shed the peer knows about
+	dropped  map[groupPosKey]shedAt
 }
 
-// shedAt remembers what a subscription got of a session before entries of it
-// were shed, the last of them at last.
+// shedAt records a subscription's position in a session before shedding began,
+// and the last entry shed.
 type shedAt struct {
 	prev position
 	last stream.Pos
@@ -193,8 +194,7 @@ func (s *Set) NewMember(out *Output, owner Owner, finite bool) *Member {
 	return m
 }
 
-// InitMember is NewMember for a member that is part of something else, the zero
-// value until then.
+// InitMember is NewMember for a zero Member that is embedded in another value.
 func (s *Set) InitMember(m *Member, out *Output, owner Owner, finite bool) {
 	s.members++
 	m.set, m.out, m.owner, m.finite = s, out, owner, finite
@@ -224,7 +224,7 @@ func (m *Member) eventBytes() (n int64) {
 	return n
 }
 
-// Live tells whether the member is in a group and owes nothing.
+// Live reports whether the member is in a group and owes nothing.
 func (m *Member) Live() bool { return m.state == stateLive && !m.behind() }
 
 // Subs returns the number of subscriptions.
@@ -238,7 +238,7 @@ func (m *Member) Subs() int {
 	return n
 }
 
-// behind tells whether something is owed, so that new entries have to queue.
+// behind reports whether something is owed, so that new entries have to queue.
 func (m *Member) behind() bool { return m.out.owed != nil || m.records() > 0 }
 
 // records returns how many records wait behind the output.
@@ -261,8 +261,8 @@ func (m *Member) setLagging(v bool) {
 	}
 }
 
-// proceed puts the member where it will be worked on next. It is called
-// whenever its state may allow more.
+// proceed schedules the member's next step. Call it after any change that may
+// unblock the member.
 func (m *Member) proceed() {
 	switch m.state {
 	case stateLive:
@@ -291,25 +291,23 @@ func (m *Member) park() {
 	}
 }
 
-// Close ends the member: it is gone from its group at once, and so is the
-// memory of what it was owed. The output is not touched. Closing twice is
-// closing once.
+// Close ends the member, removes it from its group and frees its backlog. It
+// leaves the output alone and is idempotent.
 func (m *Member) Close() {
 	if m.lag != nil {
 		m.lag.queue.clear()
 	}
 	m.StopLive()
-	m.replies, m.lag, m.left, m.base, m.filling = nil, nil, nil, nil, nil
+	m.replies, m.lag, m.former, m.base, m.filling = nil, nil, nil, nil, nil
 }
 
 // StopLive ends replay and live delivery: what is queued stays owed, nothing is
 // added (R461, R462).
 func (m *Member) StopLive() { m.detach(nil) }
 
-// Finish ends replay and live delivery once the member was served everything
-// that is in the log now, so that nothing which was acknowledged before is
-// lost to it (R461, R462), and then calls Owner.Finished. A replay that is not
-// done is not waited for.
+// Finish serves the member everything now in the log, so that it misses no
+// acknowledged event (R461, R462). Then it stops delivery and calls
+// Owner.Finished. It does not wait for an unfinished replay.
 func (m *Member) Finish() {
 	if m.finishing() {
 		return
@@ -322,17 +320,16 @@ func (m *Member) Finish() {
 	m.finished()
 }
 
-// finishing tells whether Finish was called. Positions count from 1.
+// finishing reports whether Finish was called. Positions count from 1.
 func (m *Member) finishing() bool { return m.finishAt != 0 }
 
-// finished ends a finishing member.
 func (m *Member) finished() {
 	m.detach(nil)
 	m.owner.Finished()
 }
 
-// detach takes the member out of everything but its output and queue. undo are
-// records that its group counts as served and that it will not get.
+// detach ends the member but keeps its output and queue. undo lists records
+// that its group counts as served but the member will not receive.
 func (m *Member) detach(undo []Record) {
 	if m.state == stateEnded {
 		return
@@ -343,8 +340,7 @@ func (m *Member) detach(undo []Record) {
 	m.state = stateEnded
 	delete(m.set.catching, m)
 	m.unwatch()
-	// What was answered is not taken back. What waits behind the queue leaves
-	// when that is empty, see upToDate.
+	// Pending replies are still sent: now, or by upToDate once the queue is empty.
 	if m.records() == 0 {
 		m.sendReplies(never)
 	}
@@ -362,29 +358,29 @@ func (s *Set) cutUndo(m *Member, c Cut, undo []Record) {
 	}
 	s.stats.Cut++
 	if m.replies != nil {
-		m.replies.list = nil // they answer for events that will not come
+		m.replies.list = nil // they would imply that the dropped events were sent
 	}
 	m.detach(undo)
 	s.lp.Contain(func() { m.owner.Cut(c) })
 	m.replies, m.lag = nil, nil
 }
 
-// leaveGroup takes a live member out of its group; its positions become its
-// own. undo are records of the pass under way that it will not get.
+// leaveGroup removes a live member from its group and copies the group's
+// positions. undo lists records of the current pass that it will not receive.
 func (m *Member) leaveGroup(undo []Record) {
 	if undo == nil {
 		undo = m.unserved()
 	}
-	l := &left{subs: m.subs}
+	l := &formerGroup{subs: m.subs}
 	if m.group.track {
 		l.before = m.base
 		m.foldPositions(undo)
 	}
-	m.left = l
+	m.former = l
 	m.set.leave(m)
 }
 
-// unserved returns the records of the pass under way that its group counts and
+// unserved returns the records of the current pass that its group counts and
 // that this member has not got yet.
 func (m *Member) unserved() []Record {
 	if b := m.group.batch; b != nil && (m.set.pass.to == 0 || m.set.servedUpTo(m) < m.set.pass.to) {

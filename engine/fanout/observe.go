@@ -26,11 +26,11 @@ func (d *Durations) observe(v time.Duration) {
 	d.Sum += v
 }
 
-// State is what an operator is told of a member.
+// State is a snapshot of a member for operators.
 type State struct {
-	QueuedBytes int64 // Q
+	QueuedBytes int64 // see Member.QueuedBytes
 	LagEvents   int64 // events that wait in the relay
-	ShedEvents  int64 // left out since the peer was last told (R424a)
+	ShedEvents  int64 // shed but not yet reported to the peer (R424a)
 	CatchingUp  bool
 }
 
@@ -61,6 +61,6 @@ func (m *Member) EachSub(f func(*Sub)) {
 	}
 }
 
-// PassDurations returns how long passes took, from the first look at the log to
-// the last write, pauses for the reactor included. Loop only.
+// PassDurations returns how long passes took from the first read of the log to
+// the last write, including pauses for the reactor. Loop only.
 func (s *Set) PassDurations() Durations { return s.durations }

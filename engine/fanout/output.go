@@ -2,18 +2,18 @@ package fanout
 
 import "slices"
 
-// Batch is a run of whole frames that goes to sockets as one write. Its bytes
-// are shared and immutable while anybody holds it; a batch whose bytes came
-// from a Set's free list returns there with the last hold. Owned by the loop.
+// Batch is a run of whole frames that goes to a socket in one write. It is
+// reference counted, and its bytes are immutable while it is shared. A pooled
+// batch returns to its Set with the last release. Owned by the loop.
 type Batch struct {
 	bytes []byte
 	ends  []uint32 // ends[i] is the end of frame i; empty when it is one frame
 	buf   []byte   // pooled memory of bytes, kept for the next use
-	recs  []Record // recs[i] tells of frame i; nil for frames that are no event
+	recs  []Record // recs[i] describes frame i; nil if the frames are not events
 
-	home     *Set // takes bytes, ends and recs back with the last hold, nil for none
+	home     *Set // the Set that recycles it, or nil
 	refs     int
-	own      bool // made by an output for small frames: it may grow while only that holds it
+	own      bool // one output's buffer of small frames; may grow while unshared
 	recsHeld bool // a private queue refers to recs, so they are not reused
 }
 
@@ -44,7 +44,7 @@ type segment struct {
 	off, end int
 }
 
-// startsInside tells whether the segment begins inside a frame.
+// startsInside reports whether the segment begins inside a frame.
 func (s segment) startsInside() bool {
 	if s.off == 0 {
 		return false
@@ -56,16 +56,14 @@ func (s segment) startsInside() bool {
 	return i == 0 || int(s.b.ends[i-1]) != s.off
 }
 
-// Output is one connection's output sequence: whole frames, in order, of which
-// the kernel has taken a prefix. What it owes is references into batches, never
-// a copy. Owned by the loop.
+// Output is the ordered sequence of whole frames for one connection. It holds
+// unsent bytes as references into batches, not as copies. Owned by the loop.
 //
-// After an error of the transport it swallows everything: the connection is
-// gone and its loop will hear of it.
+// After a transport error it discards everything; the loop reports the close.
 type Output struct {
 	tr    Sink
-	owed  *owed // nil when nothing is: most connections, most of the time
-	taken int64 // bytes the kernel ever took
+	owed  *owed // nil when everything is written, the usual case
+	taken int64 // total bytes written to the kernel
 	dead  bool
 }
 
@@ -73,17 +71,16 @@ type Output struct {
 type owed struct {
 	segs   []segment
 	bytes  int64 // in segs
-	events int64 // of bytes, those in batches of events
+	events int64 // the part of bytes that is events
 
-	// Places in segs, kept so that a flood of frames costs constant time each.
-	urgent  int32 // behind the last urgent frame, 0 when none is owed
-	ordered int32 // behind the last frame that replies follow, 0 when none is owed
+	// Indexes into segs, cached so that queueing a frame takes constant time.
+	urgent  int32 // after the last urgent frame, or 0
+	ordered int32 // after the last frame that replies must follow, or 0
 
-	one [1]segment // first memory of segs
+	one [1]segment // initial backing array of segs
 }
 
-// Sink is the part of a loop.Transport that an Output writes to: the methods
-// are as described there.
+// Sink is the subset of loop.Transport that an Output uses.
 type Sink interface {
 	Write(p []byte) (n int, err error)
 	WantWritable()
@@ -103,7 +100,7 @@ func (o *Output) OwedBytes() int64 {
 // TakenBytes returns how many bytes the kernel has taken so far.
 func (o *Output) TakenBytes() int64 { return o.taken }
 
-// Dead tells that the transport has failed or was closed for good.
+// Dead reports whether the transport has failed or was closed.
 func (o *Output) Dead() bool { return o.dead }
 
 // Send queues one frame behind everything owed and writes what the kernel
@@ -119,12 +116,12 @@ func (o *Output) Send(frame []byte) {
 		}
 		return
 	}
-	// Urgent frames stay apart: others like them may still come before this one.
+	// Do not merge into an urgent frame: later urgent frames go between the two.
 	o.insert(len(q.segs), frame, int(q.urgent) != len(q.segs))
 }
 
-// SendBorrowed is Send for a frame whose memory the caller wants back: what
-// the kernel does not take at once is copied.
+// SendBorrowed is Send for a frame that is borrowed until return. It copies
+// whatever the kernel does not accept immediately.
 func (o *Output) SendBorrowed(frame []byte) {
 	if o.dead || len(frame) == 0 {
 		return
@@ -138,11 +135,11 @@ func (o *Output) SendBorrowed(frame []byte) {
 	o.push(&Batch{bytes: append([]byte(nil), frame...)}, n)
 }
 
-// SendFrames writes a batch of whole frames, if nothing is owed, and returns how
-// many of them are accepted: those that the kernel took and the one behind them,
-// of which it took a part or nothing and whose rest is owed. The others stay with
-// the caller: no more than one frame is ever owed by it. batch is frames joined,
-// none of them empty, and borrowed until return; a frame is shared from now on.
+// SendFrames writes a batch if nothing is owed, and returns how many frames it
+// accepted: those fully written plus the next one, whose remainder it queues.
+// The caller keeps the others, so at most one frame is owed. batch is the
+// concatenation of frames and is borrowed until return. The frames must not be
+// empty and are shared from now on.
 func (o *Output) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 	if o.dead {
 		return len(frames)
@@ -163,8 +160,8 @@ func (o *Output) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 	return i + 1
 }
 
-// SendUrgent queues one frame at the next frame boundary, before everything
-// else that is owed but urgent frames before it. frame is shared from now on.
+// SendUrgent queues a frame at the next frame boundary, ahead of everything
+// except earlier urgent frames. frame is shared from now on.
 func (o *Output) SendUrgent(frame []byte) {
 	if o.dead || len(frame) == 0 {
 		return
@@ -185,7 +182,7 @@ func (o *Output) SendUrgent(frame []byte) {
 	q.urgent = int32(end)
 }
 
-// sendReply is SendUrgent for a frame that overtakes none which was sent with
+// sendReply is like SendUrgent, but never overtakes a frame sent with
 // sendOrdered or sendReply.
 func (o *Output) sendReply(frame []byte) {
 	if o.dead || len(frame) == 0 {
@@ -213,9 +210,8 @@ func (o *Output) sendOrdered(frame []byte) {
 	}
 }
 
-// boundary returns the index of the segment that the next urgent frame goes
-// before. A segment that is written up to the middle of a frame is cut in two
-// where that frame ends.
+// boundary returns the index at which to insert the next urgent frame. A
+// segment that starts inside a frame is split at the end of that frame.
 func (q *owed) boundary() int {
 	if q.urgent > 0 {
 		return int(q.urgent)
@@ -236,17 +232,16 @@ func (q *owed) boundary() int {
 }
 
 const (
-	// smallFrame is the longest frame that is put together with its
-	// neighbours, and ownBytes the size up to which they grow. A peer that asks
-	// and never reads would otherwise cost ten times what it is owed: 490,000
-	// unread pongs of 17 bytes took 93 MB.
+	// Frames up to smallFrame are merged into buffers of up to ownBytes. Without
+	// merging, a peer that never reads costs ten times its backlog: 490,000 unread
+	// pongs of 17 bytes took 93 MB.
 	smallFrame = 4 << 10
 	ownBytes   = 64 << 10
 )
 
-// insert owes one frame before segment at, and returns the index behind it. A
-// small frame is copied into the segment before, where merge allows it and that
-// holds nothing but such frames.
+// insert queues a frame before segment at and returns the index after it. If
+// merge is set, a small frame is appended to a preceding buffer of small
+// frames.
 func (o *Output) insert(at int, frame []byte, merge bool) (end int) {
 	q := o.owed
 	q.bytes += int64(len(frame))
@@ -267,14 +262,13 @@ func (o *Output) insert(at int, frame []byte, merge bool) (end int) {
 	return at + 1
 }
 
-// appendFrame appends a copy of one frame.
 func (b *Batch) appendFrame(frame []byte) {
 	b.bytes = append(b.bytes, frame...)
 	b.ends = append(b.ends, uint32(len(b.bytes)))
 }
 
-// writeBatch writes b when nothing is owed, and owes what the kernel does not
-// take. It tells whether b is out.
+// writeBatch writes b if nothing is owed and queues the remainder. It reports
+// whether all of b was written.
 func (o *Output) writeBatch(b *Batch) bool {
 	if o.dead {
 		return true
@@ -289,7 +283,7 @@ func (o *Output) writeBatch(b *Batch) bool {
 	return false
 }
 
-// push owes b from off on and asks for writability.
+// push queues b from offset off and asks for writability.
 func (o *Output) push(b *Batch, off int) {
 	b.refs++
 	o.owe(segment{b: b, off: off, end: len(b.bytes)})
@@ -325,13 +319,12 @@ func (o *Output) write(p []byte) int {
 	return n
 }
 
-// writesAtOnce bounds how many writes one event of a socket may cost: half a
-// turn, so that small frames or a fast peer do not hold up the loop (L1).
+// writesAtOnce limits the writes per socket event to about half a turn, so that
+// small frames or a fast peer do not hold up the loop (FANOUT-2).
 const writesAtOnce = 64
 
-// Flush writes what is owed until the kernel's buffer is full or the loop has
-// to see to others, and then asks for writability. It tells whether nothing is
-// owed any more.
+// Flush writes until the kernel's buffer is full or writesAtOnce is reached,
+// and then asks for writability. It reports whether everything was written.
 func (o *Output) Flush() bool {
 	for n := 0; o.owed != nil && !o.dead; n++ {
 		if n == writesAtOnce {
@@ -372,7 +365,7 @@ func (o *Output) release(b *Batch) {
 	}
 }
 
-// Discard forgets what is owed, memory included.
+// Discard drops all unsent bytes and frees their memory.
 func (o *Output) Discard() {
 	if q := o.owed; q != nil {
 		o.owed = nil
@@ -382,14 +375,13 @@ func (o *Output) Discard() {
 	}
 }
 
-// Kill makes the output swallow everything from now on: its connection is gone.
+// Kill makes the output discard everything from now on.
 func (o *Output) Kill() {
 	o.Discard()
 	o.dead = true
 }
 
-// DropUnsent forgets what is owed, except for the rest of a frame that the
-// kernel has taken a part of.
+// DropUnsent drops all unsent bytes except the rest of a partly written frame.
 func (o *Output) DropUnsent() {
 	if o.owed == nil {
 		return
@@ -405,9 +397,8 @@ func (o *Output) DropUnsent() {
 	o.owe(keep)
 }
 
-// unsent calls f, in output order, for each record of which the kernel has
-// taken nothing. A frame that is partly written does not count: it is always
-// finished before anything else is sent (R428).
+// unsent calls f, in order, for each record whose frame is entirely unsent. A
+// partly written frame counts as sent, because it is always finished (R428).
 func (o *Output) unsent(f func(*Record)) {
 	if o.owed == nil {
 		return

@@ -56,7 +56,7 @@ func TestR426SmallFrames(t *testing.T) {
 	}
 	s.room = want.Len()
 	for range len(o.owed.segs)/writesAtOnce + 1 {
-		o.Flush() // bounded each time (L1)
+		o.Flush() // bounded each time (FANOUT-2)
 	}
 	if !bytes.Equal(s.got.Bytes(), want.Bytes()) {
 		t.Error("the frames did not arrive as they were sent")

@@ -19,8 +19,8 @@ func (m *Member) pace(rest []Record) {
 	}
 }
 
-// lookahead says that all a paced member is owed of the entries [from, to) is
-// count droppable frames.
+// lookahead records that the entries [from, to) hold count frames for a paced
+// member, all droppable.
 type lookahead struct {
 	from, to stream.Pos
 	count    int64
@@ -60,7 +60,7 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	return true
 }
 
-// outOfTime counts the matching of one entry in tried, and looks at the clock
+// outOfTime counts the matching of one entry in tried, and checks the clock
 // every feedEntries selectors.
 func (m *Member) outOfTime(tried *int, deadline time.Time) bool {
 	if *tried < feedEntries {
@@ -129,7 +129,7 @@ func (m *Member) shedQueue() {
 	var kept []Record
 	var bytes int64
 	room := m.set.limits.SoftBytes - m.out.OwedBytes()
-	before := make(map[memberKeyPos]position) // a run of shed records
+	before := make(map[memberPosKey]position) // a run of shed records
 	m.lag.queue.each(func(r *Record) {
 		k, own := m.ownKey(r), *r
 		own.own, own.prev = k.sub, m.ownPrev(r)

@@ -7,18 +7,18 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// pass is the serving of the entries [cursor, to).
+// pass is the progress of delivering the entries [cursor, to).
 type pass struct {
-	to     stream.Pos // 0: none is under way
+	to     stream.Pos // 0: none is in progress
 	bytes  int64
 	groups []*Group
 	gi     int // group being served
 	mi     int // next member of it
-	writes int // so far
+	writes int
 	began  time.Time
 }
 
-// runPass serves one pass, or what is left of one, and tells whether it is
+// runPass serves one pass, or what is left of one, and reports whether it is
 // finished.
 func (s *Set) runPass(deadline time.Time) (finished bool) {
 	if s.pass.to == 0 {
@@ -40,10 +40,9 @@ func (s *Set) runPass(deadline time.Time) (finished bool) {
 	return true
 }
 
-// startPass reads the log from the cursor on and collects a batch for each
-// group that is touched. It stops when a batch has its size, and when matching
-// alone has taken up the turn. It returns false when the log no longer holds
-// what is at the cursor.
+// startPass reads the log from the cursor and collects a batch for each
+// matching group. It stops when a batch is full or matching has used up the
+// turn. It returns false if the log no longer holds the entry at the cursor.
 func (s *Set) startPass(deadline time.Time) bool {
 	s.pass.began = s.lp.Now()
 	p := s.cursor
@@ -63,7 +62,7 @@ func (s *Set) startPass(deadline time.Time) bool {
 		for _, h := range hits {
 			full = s.addHit(e, h) || full
 		}
-		if tried += 1 + len(s.index.scan) + len(hits); tried >= triesPerLook {
+		if tried += 1 + len(s.index.scan) + len(hits); tried >= triesPerCheck {
 			tried = 0
 			full = full || !s.lp.Now().Before(deadline)
 		}
@@ -111,7 +110,7 @@ func (s *Set) selects(c groupSub, e *stream.Entry) bool {
 	return c.g.subs[c.sub].Selector.Match(e.Event)
 }
 
-// addHit adds e to the batch of a group and tells whether that is full. When
+// addHit adds e to the batch of a group and reports whether that is full. When
 // the frame cannot be built the group is ended.
 func (s *Set) addHit(e *stream.Entry, h groupSub) (full bool) {
 	g := h.g
@@ -142,11 +141,11 @@ func (s *Set) endGroup(g *Group, c Cut) {
 	}
 }
 
-// overrun ends all live members: the log has moved past the loop's cursor,
-// which the caller of Append is bound to prevent.
+// overrun ends all live members because the log has overtaken the loop's
+// cursor. Callers of Append must prevent this.
 func (s *Set) overrun() {
-	// The cursor goes first: when the last member ends with its group the loop
-	// follows nothing any more, and must not say that it is behind.
+	// Move the cursor first: ending the last member deactivates the set, which
+	// must not appear to be behind afterwards.
 	s.passed.Store(s.log.TotalBytes())
 	s.setCursor(s.log.Next())
 	for _, g := range s.groups {
@@ -155,14 +154,14 @@ func (s *Set) overrun() {
 	s.unpark()
 }
 
-// serveGroup writes the group's batch to its members from pass.mi on and tells
-// whether all were served.
+// serveGroup writes the group's batch to its members from pass.mi on and
+// reports whether all were served.
 func (s *Set) serveGroup(g *Group, deadline time.Time) (served bool) {
 	defer s.contain(g, &served)
 	b := g.batch
 	if b.refs == 0 {
 		g.build()
-		b.refs++ // the pass's own hold
+		b.refs++ // the pass's own reference
 	}
 	for s.pass.mi < len(g.members) {
 		m := g.members[s.pass.mi]
@@ -216,15 +215,13 @@ func (s *Set) deliver(g *Group, m *Member, b *Batch) {
 	}
 }
 
-// count counts the writing of one batch.
 func (s *Set) count(b *Batch) {
 	s.stats.Writes++
 	s.stats.Deliveries += int64(len(b.recs))
 	s.stats.Bytes += int64(len(b.bytes))
 }
 
-// endPass moves the cursor, closes tombstones and lets those go on that waited
-// for it.
+// endPass advances the cursor, removes tombstones and wakes parked members.
 func (s *Set) endPass() {
 	to := s.pass.to
 	for i, g := range s.pass.groups {
@@ -262,7 +259,7 @@ func (s *Set) servedUpTo(m *Member) stream.Pos {
 	return s.cursor
 }
 
-// edge returns where groups stand for those who join now.
+// edge returns the position that a member must reach to join a group now.
 func (s *Set) edge() stream.Pos {
 	if s.pass.to != 0 {
 		return s.pass.to
@@ -270,5 +267,5 @@ func (s *Set) edge() stream.Pos {
 	return s.cursor
 }
 
-// inPass tells whether the pass under way serves g.
+// inPass reports whether the current pass serves g.
 func (s *Set) inPass(g *Group) bool { return s.pass.to != 0 && g.stamp == s.pass.to }

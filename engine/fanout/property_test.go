@@ -352,7 +352,7 @@ func report(t *testing.T, seed uint64, sh shape, ops []op, err error) {
 // TestProperty runs random interleavings of everything that can happen and
 // compares what the peers received with a naive model: every selected entry
 // exactly once and in order, replay before live, or a gap, a shed notice, or a
-// cut with the positions that the peer really has (S2, P1, R192, R193, R329,
+// cut with the positions that the peer really has (FANOUT-1, FANOUT-4, R192, R193, R329,
 // R420 to R430).
 func TestProperty(t *testing.T) {
 	if *seedFlag != 0 {

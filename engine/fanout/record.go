@@ -6,20 +6,19 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Record is the match of one entry with one subscription of a group or of a
-// member that catches up. It is shared by all who get the frame, and immutable
-// after its pass was matched. The zero value stands for a frame that is no
-// event.
+// Record is a match of one entry with one subscription of a group or of a
+// member that is catching up. All recipients of the frame share it, and it is
+// immutable after matching. The zero value marks a frame that is not an event.
 type Record struct {
 	entry *stream.Entry
-	own   *Sub     // of a member that caught up; nil for a group's record
-	n     uint64   // ordinal in its group: dense, so that equal runs are seen
-	prev  position // what the same subscription got before of the same session
+	own   *Sub     // set during catch-up; nil in a group's record
+	n     uint64   // consecutive within a group, to detect equal runs
+	prev  position // the subscription's previous position in this session
 	size  uint32   // bytes of the frame
 	sub   uint16   // index in the group's subscription list
 }
 
-func (r *Record) key() groupKeyPos { return groupKeyPos{r.entry.Session, r.sub} }
+func (r *Record) key() groupPosKey { return groupPosKey{r.entry.Session, r.sub} }
 
 // position is the last entry of one session that one subscription got.
 type position struct {
@@ -27,25 +26,25 @@ type position struct {
 	pos stream.Pos // 0: there is none
 }
 
-// groupKeyPos names a position of a group, whose members share subscription
+// groupPosKey names a position of a group, whose members share subscription
 // lists by index.
-type groupKeyPos struct {
+type groupPosKey struct {
 	session string
 	sub     uint16
 }
 
-// memberKeyPos names a position of one member.
-type memberKeyPos struct {
+// memberPosKey names a position of one member.
+type memberPosKey struct {
 	session string
 	sub     *Sub
 }
 
-// maxPositions is how many positions are told when a connection is cut: the
-// most recent ones (R430).
+// maxPositions is how many of the most recent positions are reported when a
+// connection is cut (R430).
 const maxPositions = 1024
 
-// positions remembers the last entry of each (subscription, session), for the
-// most recent maxPositions at least and twice as many at most.
+// positions holds the last entry per subscription and session. It keeps at
+// least the maxPositions most recent ones, and at most twice as many.
 type positions[K comparable] map[K]position
 
 // swap sets the position of k and returns the one before.
@@ -61,8 +60,8 @@ func (p *positions[K]) swap(k K, v position) position {
 	return old
 }
 
-// prune keeps the maxPositions most recent entries. Its cost is paid for by the
-// maxPositions additions before it.
+// prune keeps the maxPositions most recent entries. Its cost is amortised over
+// as many additions.
 func (p positions[K]) prune() {
 	all := make([]stream.Pos, 0, len(p))
 	for _, v := range p {

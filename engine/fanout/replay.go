@@ -15,14 +15,14 @@ type task struct {
 	sub   *Sub
 	from  []resume // still to do
 	all   bool
-	shard int            // of all: next shard to list
-	names []string       // of all: sessions of the last listed shard, still to do
-	merge *session.Merge // follows from
+	shard int            // with all: the next shard to list
+	names []string       // with all: the remaining sessions of the listed shard
+	merge *session.Merge // replayed after the sessions in from
 
-	name   string // of the session under way
+	name   string // of the current session
 	cur    session.Replay
-	active bool // cur is under way
-	// exhausted: the session begins with a marker that names earliest.
+	active bool // cur is in progress
+	// exhausted: the session begins with a gap frame that names earliest.
 	exhausted bool
 	earliest  stream.Sequence
 }
@@ -35,9 +35,9 @@ type resume struct {
 	earliest  stream.Sequence
 }
 
-// plan adds the replay of sub. What each named session owes is fixed here, in
-// the step that read the position which divides replay from live: a floor that
-// live entries move later must not announce a gap (R166, R192).
+// plan queues the replay of sub. The range of each named session is fixed now,
+// together with the boundary between replay and live. Otherwise live entries
+// could raise a floor and cause a false gap (R166, R192).
 func (m *Member) plan(sub *Sub, p Plan) {
 	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 && p.Resume == nil {
 		return
@@ -63,7 +63,7 @@ func (m *Member) plan(sub *Sub, p Plan) {
 	}
 }
 
-// add adds one session, unless there is nothing to say about it.
+// add adds a session if it has entries to replay or a gap to report.
 func (t *task) add(b *session.Buffers, f From, before stream.Pos) {
 	r := resume{name: f.Session}
 	r.replay, r.exhausted, r.earliest = b.Start(f.Session, f.After, before)
@@ -72,8 +72,8 @@ func (t *task) add(b *session.Buffers, f From, before stream.Pos) {
 	}
 }
 
-// feed moves a member that catches up forward until it blocks, is live, waits
-// for the loop's cursor, or deadline has come.
+// feed advances a member in CatchUp until its socket is full, it goes live, it
+// must wait for the loop's cursor, or the deadline passes.
 func (m *Member) feed(deadline time.Time) {
 	for m.state == stateCatchUp && !m.behind() && !m.out.dead {
 		if !m.feedStep() {
@@ -86,17 +86,17 @@ func (m *Member) feed(deadline time.Time) {
 	}
 }
 
-// feedStep does one step and tells whether there may be another. Owed live
-// entries come before the replies that follow them, these before the replay
-// they announce, and live entries after the replay. Replies that wait when a
-// replay begins come in between, and end at once what they tell the end of.
+// feedStep does one step and reports whether another may follow. The order is:
+// live entries from before a reply, the reply, the replay that it announces,
+// later live entries. During a replay, pending replies are sent between
+// windows, and a subscription whose end they acknowledge ends immediately.
 func (m *Member) feedStep() (more bool) {
-	m.settle(m.cursor)
+	m.removeEnded(m.cursor)
 	switch edge := m.set.edge(); {
 	case m.replies.count() > 0 && (m.replays || m.replies.list[0].barrier <= m.cursor):
 		barrier := m.replies.list[0].barrier
 		m.out.sendOrdered(m.popReply())
-		m.settle(max(barrier, m.cursor))
+		m.removeEnded(max(barrier, m.cursor))
 	case m.tasks != nil && (m.replays || m.tasks.sub.from <= m.cursor):
 		m.replays = true
 		m.replayStep()
@@ -128,9 +128,8 @@ func (m *Member) feedStep() (more bool) {
 	return true
 }
 
-// settle removes subscriptions that ended at p or before: they have got all
-// that they were owed.
-func (m *Member) settle(p stream.Pos) {
+// removeEnded removes the subscriptions that ended at or before p.
+func (m *Member) removeEnded(p stream.Pos) {
 	ended := func(s *Sub) bool { return s.until <= p }
 	if !m.finite && slices.ContainsFunc(m.subs, ended) {
 		for _, s := range m.subs {
@@ -154,7 +153,7 @@ func (m *Member) readLog(limit stream.Pos) {
 			return
 		}
 		if err != nil {
-			break // what was read leaves first
+			break // send what was read first
 		}
 		n += max(len(m.subs), 1)
 		for _, s := range m.subs {
@@ -165,11 +164,11 @@ func (m *Member) readLog(limit stream.Pos) {
 	}
 	m.cursor = p
 	m.write(b)
-	m.settle(p)
+	m.removeEnded(p)
 }
 
-// appendEntry appends the frame of e for s and remembers the position. The
-// frame of a live entry is one that others use too; a replayed one is not kept.
+// appendEntry appends e's frame for s and records the position. Live frames are
+// cached for other members; replayed ones are not.
 func (m *Member) appendEntry(b *Batch, e *stream.Entry, s *Sub, live bool) {
 	before := len(b.bytes)
 	if live {
@@ -186,13 +185,12 @@ func (m *Member) appendEntry(b *Batch, e *stream.Entry, s *Sub, live bool) {
 func (m *Member) ownRecord(e *stream.Entry, s *Sub, size int) Record {
 	r := Record{entry: e, own: s, size: uint32(size)}
 	if s.Track && e.Sequenced {
-		r.prev = m.base.swap(memberKeyPos{e.Session, s}, position{e.Sequence, e.Pos()})
+		r.prev = m.base.swap(memberPosKey{e.Session, s}, position{e.Sequence, e.Pos()})
 	}
 	return r
 }
 
-// appendMarker appends the frame of a gap.
-func (m *Member) appendMarker(b *Batch, s *Sub, name string, earliest stream.Sequence) {
+func (m *Member) appendGap(b *Batch, s *Sub, name string, earliest stream.Sequence) {
 	m.set.stats.Gaps++
 	b.bytes = m.owner.AppendGap(b.bytes, s, name, earliest)
 	b.ends = append(b.ends, uint32(len(b.bytes)))
@@ -240,7 +238,7 @@ func (m *Member) replayStep() {
 	m.write(b)
 }
 
-// nextSession begins the next session of the task, with its marker if it is
+// nextSession begins the next session of the task, with its gap frame if it is
 // exhausted. It returns false when none is left.
 func (m *Member) nextSession(t *task) bool {
 	switch {
@@ -258,7 +256,7 @@ func (m *Member) nextSession(t *task) bool {
 			t.names = m.set.buffers.AppendNames(nil, t.shard)
 			t.shard++
 		}
-		// A session is read when its turn comes, without a marker (R171).
+		// A session is read when its turn comes, without a gap frame (R171).
 		t.name = t.names[0]
 		t.names = t.names[1:]
 		t.cur, _, _ = m.set.buffers.Start(t.name, stream.Sequence{Seq: -1}, t.sub.from)
@@ -269,16 +267,16 @@ func (m *Member) nextSession(t *task) bool {
 	return true
 }
 
-// replaySession appends entries of the session under way and returns how many
-// it looked at.
+// replaySession appends entries of the current session and returns how many it
+// examined.
 func (m *Member) replaySession(t *task, b *Batch) int {
 	room := max(m.set.limits.WindowBytes-len(b.bytes), 1)
 	list, gap, goesOn, done := m.set.buffers.Next(&t.cur, m.set.entries[:0], feedEntries/8, room)
 	switch {
-	case gap: // it tells of what was gone at first, too
-		m.appendMarker(b, t.sub, t.name, goesOn)
+	case gap: // also covers a gap at the start
+		m.appendGap(b, t.sub, t.name, goesOn)
 	case t.exhausted:
-		m.appendMarker(b, t.sub, t.name, t.earliest)
+		m.appendGap(b, t.sub, t.name, t.earliest)
 	}
 	t.exhausted = false
 	for _, e := range list {

@@ -25,11 +25,10 @@ func (q *replyQueue) count() int {
 	return len(q.list)
 }
 
-// acknowledge sends or queues a frame that belongs to a change of the
-// subscriptions at h.
+// acknowledge sends or queues the reply to a subscription change made at h.
 func (m *Member) acknowledge(frame []byte, h stream.Pos) {
 	switch {
-	case len(frame) == 0 || m.overHard():
+	case len(frame) == 0 || m.cutIfOverLimit():
 	case m.replies.count() == 0 && (m.replays || m.cursor >= h && m.records() == 0):
 		m.out.sendOrdered(frame)
 	default:
@@ -49,10 +48,11 @@ func (m *Member) await(h stream.Pos, frame []byte) {
 // maxReplies bounds the replies that wait for a pass, which takes milliseconds.
 const maxReplies = 1 << 14
 
-// overHard cuts a member that owes more than HardBytes: frames are never
-// dropped, so that a peer which asks and never reads is ended (R422).
-// Where a burst of events may fill the queue, other frames have SoftBytes on top.
-func (m *Member) overHard() bool {
+// cutIfOverLimit cuts a member that owes more than HardBytes and reports
+// whether it did. Replies are never dropped, so this is what stops a peer that
+// sends requests and never reads (R422). With pacing, events may fill the
+// queue, so other frames get SoftBytes on top.
+func (m *Member) cutIfOverLimit() bool {
 	lim := &m.set.limits
 	q := m.QueuedBytes()
 	over := q > lim.HardBytes && (lim.StallAfter == 0 || q-m.eventBytes() > min(lim.SoftBytes, lim.HardBytes))
@@ -69,7 +69,7 @@ func (m *Member) overHard() bool {
 func (m *Member) Reply(frame []byte) {
 	h := m.set.log.Next()
 	switch {
-	case m.overHard():
+	case m.cutIfOverLimit():
 	case m.replies.count() > 0: // replies keep their own order
 		m.await(h, frame)
 	case m.state == stateIdle || m.state == stateEnded:
@@ -88,7 +88,7 @@ func (m *Member) Reply(frame []byte) {
 // Urgent sends a frame at the next frame boundary. frame is shared from now on.
 // It returns false when the peer owes too much, which ends it.
 func (m *Member) Urgent(frame []byte) bool {
-	if m.overHard() || m.out.dead {
+	if m.cutIfOverLimit() || m.out.dead {
 		return false
 	}
 	m.out.SendUrgent(frame)

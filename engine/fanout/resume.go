@@ -49,7 +49,7 @@ func (m *Member) mergeStep(t *task, b *Batch) int {
 	case !ok:
 		t.merge = nil
 	case step.Gap:
-		m.appendMarker(b, t.sub, step.Session, step.Earliest)
+		m.appendGap(b, t.sub, step.Session, step.Earliest)
 	case step.Entry != nil && t.sub.Selector.Match(step.Entry.Event):
 		m.appendEntry(b, step.Entry, t.sub, false)
 	}

@@ -9,16 +9,16 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Limits are the sizes at which a member's treatment changes. The zero value
-// stands for the defaults.
+// Limits holds the thresholds and batch sizes of a Set. Zero fields select the
+// defaults.
 type Limits struct {
-	SoftBytes   int64 // over it a stalled member's droppable entries are shed (R420)
-	HardBytes   int64 // over it a stalled member is cut, another reads the log (R422)
-	BatchBytes  int   // of one group and pass
-	LagBytes    int   // of one batch for laggards
-	WindowBytes int   // of one step of a replay (R423)
-	// LookWrites is how many writes pass between two looks at the clock. A
-	// write costs 7 to 9 us, so that the default of 32 is a quarter of a turn.
+	SoftBytes   int64 // above it, a stalled member's droppable entries are shed (R420)
+	HardBytes   int64 // above it, a member is cut if stalled, else paced (R422)
+	BatchBytes  int   // per group and pass
+	LagBytes    int   // per batch for lagging members
+	WindowBytes int   // per replay step (R423)
+	// LookWrites is the number of writes between clock checks. A write costs 7 to
+	// 9 us, so the default of 32 is a quarter of a turn.
 	LookWrites int
 	// StallAfter is how long a socket must have taken nothing for its member to
 	// count as stalled. With zero, every member that lags counts as stalled.
@@ -50,11 +50,11 @@ func (l Limits) withDefaults() Limits {
 const (
 	// passEntries bounds how many entries one pass looks at.
 	passEntries = 4096
-	// triesPerLook is how many selectors are asked, about, between two looks at
-	// the clock: some tens of microseconds.
-	triesPerLook = 256
-	// feedEntries bounds how many entries one step of a catch-up looks at, all
-	// subscriptions of its member together.
+	// triesPerCheck is roughly how many selectors run between clock checks: some
+	// tens of microseconds.
+	triesPerCheck = 256
+	// feedEntries bounds one catch-up step, counted as entries times
+	// subscriptions.
 	feedEntries = 512
 	// spareBatches bounds the free list of a loop.
 	spareBatches = 64
@@ -66,10 +66,9 @@ const (
 // Set is the fan-out state of one loop: its members, groups, index, and its
 // cursor into the log. All methods are loop only unless they say otherwise.
 //
-// A pass serves the entries [cursor, pass end) to the groups that they touch.
-// A member is served up to cursor, or up to the pass's end once its group's
-// turn is over; see servedUpTo. Members that catch up read the log on their own
-// until they stand where their group stands, and then join it.
+// A pass delivers the entries [cursor, pass.to) to the matching groups. A
+// member has been served up to cursor before its turn in the pass, and up to
+// pass.to afterwards; see servedUpTo.
 type Set struct {
 	// Immutable after construction.
 	log     *stream.Log
@@ -82,7 +81,7 @@ type Set struct {
 	index   Index[groupSub]
 	cursor  stream.Pos
 	pass    pass
-	ready   []*Member // catch up and can write
+	ready   []*Member // in CatchUp and able to write
 	waiting []*Member // ahead of the cursor, or with a reply ahead of it
 
 	catching     map[*Member]struct{} // members in CatchUp
@@ -97,7 +96,7 @@ type Set struct {
 	spare   []*Batch
 	entries []*stream.Entry // scratch of replays
 	key     []byte          // scratch of join
-	lags    []*lag          // ready for use again
+	lags    []*lag          // free list
 	members int
 	stats   Stats
 
@@ -105,7 +104,7 @@ type Set struct {
 
 	// Atomic.
 	active  atomic.Bool   // the loop has subscriptions: ring it on append
-	reached atomic.Uint64 // cursor, as others see it
+	reached atomic.Uint64 // copy of cursor for other goroutines
 	passed  atomic.Int64  // bytes of the log that are behind the cursor
 
 	// OnProgress, when set, is called after each pass. Set before use.
@@ -115,8 +114,8 @@ type Set struct {
 // Stats are a set's counters. Owned by the loop.
 type Stats struct {
 	Deliveries int64 // frames of events handed to an output
-	Bytes      int64 // of these
-	Writes     int64 // of batches
+	Bytes      int64 // total size of those frames
+	Writes     int64 // batches written
 	ShortWrite int64
 	Shed       int64
 	Cut        int64
@@ -134,13 +133,12 @@ func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Lim
 	return s
 }
 
-// Active tells whether the loop has to be rung when an entry was appended. Any
-// goroutine, after the append.
+// Active reports whether the loop has to be rung when an entry was appended.
+// Any goroutine, after the append.
 func (s *Set) Active() bool { return s.active.Load() }
 
-// Reached returns the position up to which the loop has read the log, and the
-// bytes of the log behind it. ok is false when the loop follows nothing. Any
-// goroutine.
+// Reached returns how far the loop has read the log, as a position and in
+// bytes. ok is false if the loop is not following the log. Any goroutine.
 func (s *Set) Reached() (p stream.Pos, bytes int64, ok bool) {
 	r := s.reached.Load()
 	return stream.Pos(r), s.passed.Load(), r != ^uint64(0)
@@ -182,8 +180,8 @@ func (s *Set) setCursor(p stream.Pos) {
 	s.reached.Store(uint64(p))
 }
 
-// Drain implements loop.Drainer: it serves passes and feeds members that catch
-// up, by turns, until deadline.
+// Drain implements loop.Drainer. It alternates between passes and members that
+// are catching up, until deadline.
 func (s *Set) Drain(deadline time.Time) (more bool) {
 	for {
 		if !s.runPass(deadline) || !s.feedReady(deadline) || !s.runChecks(deadline) || !s.skim(deadline) {
@@ -198,7 +196,7 @@ func (s *Set) Drain(deadline time.Time) (more bool) {
 	}
 }
 
-// unpark lets members go on that waited for the cursor.
+// unpark resumes the members that waited for the cursor.
 func (s *Set) unpark() {
 	if len(s.waiting) == 0 {
 		return
@@ -247,7 +245,8 @@ func (s *Set) feedContained(m *Member, deadline time.Time) {
 	m.feed(deadline)
 }
 
-// join adds m to the group of its subscriptions. It stands at s.edge().
+// join adds m, whose cursor must be at s.edge(), to the group of its
+// subscriptions.
 func (s *Set) join(m *Member) {
 	s.key = appendGroupKey(s.key[:0], m.subs)
 	g := s.groups[string(s.key)]
@@ -259,15 +258,14 @@ func (s *Set) join(m *Member) {
 		}
 		s.groups[g.key] = g
 	}
-	for i, sub := range m.subs { // one selector for all that are equal
+	for i, sub := range m.subs { // share equal selectors
 		sub.Selector = g.subs[i].Selector
 	}
 	m.group, m.place, m.start = g, int32(len(g.members)), s.edge()
-	m.left = nil
+	m.former = nil
 	g.members = append(g.members, m)
 }
 
-// leave takes m out of its group.
 func (s *Set) leave(m *Member) {
 	g := m.group
 	g.leave(m, s.inPass(g))
@@ -297,8 +295,8 @@ func (s *Set) newBatch() *Batch {
 	return &Batch{home: s}
 }
 
-// recycle takes back a pooled batch that nobody holds. Bytes that belong to an
-// entry are left alone, and so are records that private queues refer to.
+// recycle returns an unreferenced batch to the free list. It does not reuse
+// bytes that belong to an entry, or records that a member's queue refers to.
 func (s *Set) recycle(b *Batch) {
 	if b == nil || len(s.spare) >= spareBatches || cap(b.buf) > 2*s.limits.WindowBytes {
 		return

@@ -2,9 +2,9 @@ package fanout
 
 import "time"
 
-// skimShare is the part of the log's window after whose passing members that
-// catch up are looked at: an eighth, so that they are seen several times before
-// the window has moved past them.
+// skimShare starts a round of skimming each time the log advances by an eighth
+// of its window, so a member is skimmed several times before it could be
+// overtaken.
 const skimShare = 8
 
 // skimPlan begins a round of skimming when the log has moved far enough.
@@ -22,10 +22,9 @@ func (s *Set) skimPlan() {
 	}
 }
 
-// skim moves members that catch up, and are blocked by their reader or their
-// replay, past entries that none of their subscriptions selects. So traffic that
-// is not for them does not make the log overtake them; only what they are owed
-// can (R423). It returns false when the deadline came first.
+// skim advances blocked members in CatchUp past entries that they do not
+// select, so that unrelated traffic cannot overrun them (R423). It returns
+// false if the deadline came first.
 func (s *Set) skim(deadline time.Time) bool {
 	for len(s.skims) > 0 {
 		last := len(s.skims) - 1
@@ -55,14 +54,14 @@ func (s *Set) skimContained(m *Member, deadline time.Time) (done bool) {
 	return m.skim(deadline) && (!m.paced || m.lookAhead(deadline))
 }
 
-// skim moves the cursor to the first entry that is owed, and tells whether it
+// skim moves the cursor to the first entry that is owed, and reports whether it
 // got there before the deadline.
 func (m *Member) skim(deadline time.Time) bool {
 	edge := m.set.edge()
 	for n := 1; m.cursor < edge; n++ {
 		e, err := m.set.log.At(m.cursor)
 		if err != nil {
-			return true // overtaken: it is cut when it reads on
+			return true // overtaken: its next read cuts it
 		}
 		for _, s := range m.subs {
 			if s.from <= m.cursor && m.cursor < s.until && s.Selector.Match(e.Event) {

@@ -57,7 +57,7 @@ func (s *Set) planChecks() {
 	}
 }
 
-// runChecks works off the round. It returns false when the deadline came first.
+// runChecks processes the round. It returns false when the deadline came first.
 func (s *Set) runChecks(deadline time.Time) bool {
 	for len(s.checks) > 0 {
 		last := len(s.checks) - 1

@@ -2,9 +2,9 @@ package fanout
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// Subscribe registers sub, replaces one of the same ID, and replays plan before
-// it goes live. ack, which may be nil, precedes everything of sub; it follows
-// everything ingested before this call that the connection is owed live (R329).
+// Subscribe registers sub, replacing any with the same ID, and replays plan
+// before going live. ack, which may be nil, is sent before any frame of sub and
+// after all live events ingested before this call (R329).
 //
 // Registering and choosing what to replay is one step: entries before the
 // position read here come from the buffers, entries from it on are live (R192).
@@ -13,7 +13,7 @@ func (m *Member) Subscribe(sub *Sub, plan Plan, ack []byte) {
 		return
 	}
 	h := m.set.activate()
-	m.step(h)
+	m.beginChange(h)
 	m.drop(sub.ID, h)
 	sub.from, sub.until = h, never
 	m.subs = append(m.subs, sub)
@@ -29,7 +29,7 @@ func (m *Member) Subscribe(sub *Sub, plan Plan, ack []byte) {
 }
 
 // Unsubscribe ends the subscription, and sends ack after its last entry. It
-// tells whether the subscription was known; ack is sent in any case (R326).
+// reports whether the subscription was known; ack is sent in any case (R326).
 func (m *Member) Unsubscribe(id string, ack []byte) bool {
 	if m.state == stateEnded {
 		return false
@@ -37,7 +37,7 @@ func (m *Member) Unsubscribe(id string, ack []byte) bool {
 	h := m.set.log.Next()
 	known := m.has(id)
 	if known {
-		m.step(h)
+		m.beginChange(h)
 		m.drop(id, h)
 		m.acknowledge(ack, h)
 		m.proceed()
@@ -47,9 +47,9 @@ func (m *Member) Unsubscribe(id string, ack []byte) bool {
 	return false
 }
 
-// step brings a live or idle member to CatchUp, at the position up to which it
-// was served, for a change of its subscriptions at h.
-func (m *Member) step(h stream.Pos) {
+// beginChange prepares a subscription change at h. It moves a live or idle
+// member to CatchUp, at the position up to which it was served.
+func (m *Member) beginChange(h stream.Pos) {
 	m.since = h
 	switch m.state {
 	case stateIdle:
@@ -71,10 +71,10 @@ func (m *Member) has(id string) bool {
 	return false
 }
 
-// drop ends the subscription of that ID at h. When the member is replaying, or
-// has nothing before h to deliver, it ends at once. So does one whose own replay
-// is broken off: a live event after it would lead the peer past what it has not
-// seen.
+// drop ends subscription id at h. It ends immediately if the member is
+// replaying or has nothing to deliver before h. It also does if its own replay
+// is interrupted, because a live event would move the peer past events it never
+// saw.
 func (m *Member) drop(id string, h stream.Pos) {
 	for i, s := range m.subs {
 		if s.ID != id || s.until != never {
@@ -92,7 +92,7 @@ func (m *Member) drop(id string, h stream.Pos) {
 	}
 }
 
-// dropTasks drops what is left of the replay of s and tells whether there was
+// dropTasks drops what is left of the replay of s and reports whether there was
 // anything.
 func (m *Member) dropTasks(s *Sub) bool {
 	broken := false
@@ -116,5 +116,5 @@ func (m *Member) forget(s *Sub) {
 	}
 }
 
-// current tells whether s has not been ended by its peer.
+// current reports whether s has not been ended by its peer.
 func (m *Member) current(s *Sub) bool { return s.until == never || m.finite }

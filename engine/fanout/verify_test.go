@@ -197,13 +197,13 @@ func (v *verifier) live(s *modelSub, e *stream.Entry) error {
 	v.livePos, v.liveOrder = e.Pos(), s.order
 	for s.at < len(s.live) && s.live[s.at] != e {
 		if !s.live[s.at].Droppable {
-			return fmt.Errorf("S2: %v: %s is missing before it", s, name(s.live[s.at]))
+			return fmt.Errorf("FANOUT-1: %v: %s is missing before it", s, name(s.live[s.at]))
 		}
 		s.missing++
 		s.at++
 	}
 	if s.at == len(s.live) {
-		return fmt.Errorf("S2: %v: it is repeated or out of order", s)
+		return fmt.Errorf("FANOUT-1: %v: it is repeated or out of order", s)
 	}
 	s.at++
 	return nil
@@ -226,7 +226,7 @@ func (v *verifier) replayed(s *modelSub, e *stream.Entry) error {
 	}
 	at := slices.Index(o.entries[o.at:], e)
 	if at < 0 {
-		return fmt.Errorf("S2: %v is not owed it, or not any more", s)
+		return fmt.Errorf("FANOUT-1: %v is not owed it, or not any more", s)
 	}
 	if err := v.skip(s, o, o.at+at); err != nil {
 		return err
@@ -247,7 +247,7 @@ func (v *verifier) skip(s *modelSub, o *owed, to int) error {
 		// Of several events at one position the first may be gone.
 		gone = gone || e.Sequence == o.cover && !v.held[e]
 		if s.selects(e) && !e.Sequence.Less(o.cover) && !gone {
-			return fmt.Errorf("S2: %v: %s is missing, with no marker", s, name(e))
+			return fmt.Errorf("FANOUT-1: %v: %s is missing, with no marker", s, name(e))
 		}
 	}
 	return nil
@@ -379,7 +379,7 @@ func (v *verifier) endOfLive() error {
 			return fmt.Errorf("at the end: %w", err)
 		}
 		if e := s.undroppable(never); e != nil {
-			return fmt.Errorf("S2: at the end: %v: %s is missing", s, name(e))
+			return fmt.Errorf("FANOUT-1: at the end: %v: %s is missing", s, name(e))
 		}
 		missing += s.missing + len(s.live) - s.at
 	}

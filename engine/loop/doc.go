@@ -4,30 +4,31 @@
 // engine sees of a socket, and Bind says how a turn gets onto the loop's
 // goroutine.
 //
-// A turn works off mail, then timers, then drainers, for about PassBudget. What
-// is left goes on in another turn, and the reactor reads its sockets in between.
+// A turn processes mail, then timers, then drainers, for about PassBudget. What
+// is left continues in another turn, and the reactor reads its sockets in
+// between.
 //
-// Doorbell: Ring sets one pending flag and schedules a turn when it was not set.
-// The order is fixed on both sides. Whoever has work makes it visible first
-// (appends to the log, posts mail) and rings after; a turn clears the flag first
-// and looks for work after. So work is seen by the turn under way, or finds the
-// flag cleared and rings for another one. When a turn cannot be scheduled the
-// flag is cleared and the failure is fatal, unless the loop is stopping.
+// Doorbell: Ring sets a pending flag and schedules a turn if the flag was
+// clear. A producer publishes its work (appends to the log, posts mail) before
+// it rings, and a turn clears the flag before it looks for work. So either the
+// current turn sees the work, or the ring schedules another. If a turn cannot
+// be scheduled, the flag is cleared and the failure is fatal, unless the loop
+// is stopping.
 //
-// Thread rule: Ring, Post, Later, Now, Recover, CountPanic and the methods of
-// Jobs may be called by any goroutine; all else is loop only. Handler and
-// Transport methods are loop only.
+// Thread rule: Ring, Post, PostOrLater, Later, Now, Recover, CountPanic and the
+// methods of Jobs may be called by any goroutine. Everything else, including
+// Handler and Transport methods, is loop only.
 //
-// Panics: one in mail, in a timer or in a job is contained and counted, and
-// ends nothing else. Drainers contain their own.
+// A panic in mail, a timer or a job is recovered and counted, and affects
+// nothing else. Drainers recover their own.
 //
 // Invariants:
 //
-//   - L1: no loop blocks, and no turn runs over its budget by more than one
-//     step of one of its parts.
-//   - L2: what waits for a loop is bounded: MaxMail functions, and the jobs of
-//     a pool. Who posts more is told; completions and Later wait.
-//   - T1: a timer fires never early, and late by at most one WheelTick and the
-//     turn in front of it. A timer that another one cancels or moves while both
-//     are due does not fire.
+//   - LOOP-1 (CORE-4): no loop blocks, and no turn exceeds its budget by more
+//     than one step of work.
+//   - LOOP-2 (CORE-5): pending work is bounded by MaxMail and by the job pool's
+//     queue. Beyond that Post and Submit fail; completions and Later wait.
+//   - LOOP-3: a timer never fires early, and is late by at most one WheelTick
+//     plus one turn. A due timer that another timer cancels or moves does not
+//     fire.
 package loop

@@ -5,10 +5,10 @@ import (
 	"sync"
 )
 
-// ErrJobsFull tells that the job pool cannot take more work now.
+// ErrJobsFull means that the job pool cannot take more work now.
 var ErrJobsFull = errors.New("loop: job pool is full")
 
-// ErrJobsClosed tells that the job pool was closed.
+// ErrJobsClosed means that the job pool was closed.
 var ErrJobsClosed = errors.New("loop: job pool is closed")
 
 // Jobs is a bounded pool of goroutines for work that may block and that no loop
@@ -27,8 +27,7 @@ type job struct {
 	work func() (completion func())
 }
 
-// NewJobs returns a pool of workers goroutines in front of which at most
-// waiting jobs queue.
+// NewJobs returns a pool with the given number of goroutines and queue length.
 func NewJobs(workers, waiting int) *Jobs {
 	j := &Jobs{queue: make(chan job, waiting)}
 	for range workers {
@@ -38,9 +37,9 @@ func NewJobs(workers, waiting int) *Jobs {
 	return j
 }
 
-// Submit runs work off the loops and then the completion that it returns on l.
-// A completion must check that what it was for still exists. It never blocks:
-// ErrJobsFull tells that the work was not taken.
+// Submit runs work off the loops, and then runs its completion on l. The
+// completion must check that its target still exists. Submit never blocks; it
+// returns ErrJobsFull instead.
 func (j *Jobs) Submit(l *Loop, work func() (completion func())) error {
 	j.mu.RLock()
 	defer j.mu.RUnlock()
@@ -58,7 +57,7 @@ func (j *Jobs) Submit(l *Loop, work func() (completion func())) error {
 // MaxWaiting returns how many jobs may wait.
 func (j *Jobs) MaxWaiting() int { return cap(j.queue) }
 
-// Close takes no more work and waits for what was taken.
+// Close rejects new work and waits for accepted work.
 func (j *Jobs) Close() {
 	j.mu.Lock()
 	if !j.closed {

@@ -8,16 +8,15 @@ import (
 	"time"
 )
 
-// PassBudget is how long one turn of a loop may work before it gives the
-// reactor back to its sockets (L1). Measured: a turn that continued itself
-// inside the reactor's queue delayed reads by 700 ms; cut at 1 ms and continued
-// behind the sockets it delays them by 2 ms.
+// PassBudget is how long one turn may run before the reactor polls its sockets
+// again (LOOP-1). Measured: a turn that requeued itself in the reactor delayed
+// reads by 700 ms; yielding to the sockets after 1 ms delays them by 2 ms.
 const PassBudget = time.Millisecond
 
 // MaxMail bounds the mailbox of a loop.
 const MaxMail = 1 << 16
 
-// ErrMailboxFull tells that a loop is too far behind to take more mail.
+// ErrMailboxFull means that a loop is too far behind to take more mail.
 var ErrMailboxFull = errors.New("loop: mailbox is full")
 
 // Clock tells the time. Now must be monotonic.
@@ -40,8 +39,8 @@ func (SystemClock) Now() time.Time { return time.Now() }
 func (SystemClock) AfterFunc(d time.Duration, f func()) Stopper { return time.AfterFunc(d, f) }
 
 // Drainer is the work that a loop does on each turn besides its mail and its
-// timers: moving entries to sockets. It works until deadline and tells whether
-// work is left. Loop only.
+// timers: moving entries to sockets. It works until deadline and reports
+// whether work is left. Loop only.
 type Drainer interface {
 	Drain(deadline time.Time) (more bool)
 }
@@ -62,7 +61,7 @@ type Loop struct {
 	// Owned by the loop.
 	wheel   Wheel
 	drain   []Drainer
-	mail    []func() // the half being worked off
+	mail    []func() // taken from inbox, being run
 	mailAt  int
 	timerAt time.Time
 	timer   Stopper
@@ -81,10 +80,10 @@ type Loop struct {
 	panics   atomic.Int64
 }
 
-// States of a loop's doorbell. A turn is scheduled exactly while it is rung; one
-// that is rung during a turn is rung again after it, behind what its sockets have
-// to tell, so that neither a loop that rings itself nor a busy publisher keeps
-// the reactor from them.
+// States of the doorbell. A turn is scheduled exactly when the state is
+// bellRung. A ring during a turn takes effect after that turn and after pending
+// socket events, so neither a loop that rings itself nor a busy publisher
+// starves the sockets.
 const (
 	bellIdle    int32 = iota
 	bellRung          // a turn is scheduled
@@ -112,13 +111,13 @@ func New(id int, clock Clock, fatal func(error)) *Loop {
 
 // Bind sets how a turn is scheduled. execute is called by any goroutine, also
 // from within a turn, and must make the loop goroutine call Turn soon, but not
-// before the reactor has looked at its sockets. It is a doorbell, called once
+// before the reactor has examined its sockets. It is a doorbell, called once
 // per burst. Bind is called once, before the loop is used.
 func (l *Loop) Bind(execute func() error) { l.execute = execute }
 
-// BindHop sets how a function gets to another goroutine and so behind what the
-// reactor has in front of it: the default starts one. Simulated loops, which
-// have a single goroutine, queue it. Before the loop is used.
+// BindHop sets how Later runs a function off the loop. The default starts a
+// goroutine; simulated loops queue the function. Call it before the loop is
+// used.
 func (l *Loop) BindHop(hop func(func())) { l.hop = hop }
 
 // AddDrainer adds work to each turn. Before the loop runs, or loop only.
@@ -127,9 +126,9 @@ func (l *Loop) AddDrainer(d Drainer) { l.drain = append(l.drain, d) }
 // Now returns the clock's time. Any goroutine.
 func (l *Loop) Now() time.Time { return l.clock.Now() }
 
-// Ring asks for a turn: one doorbell, rung once per burst. Any goroutine. A turn
-// takes the ring before it looks for work, so that work made visible before
-// Ring is never missed.
+// Ring requests a turn; repeated calls are coalesced. Work published before
+// Ring is never missed, because a turn clears the request before it looks for
+// work. Any goroutine.
 func (l *Loop) Ring() {
 	for {
 		switch l.bell.Load() {
@@ -142,13 +141,13 @@ func (l *Loop) Ring() {
 			if l.bell.CompareAndSwap(bellTurning, bellAgain) {
 				return
 			}
-		default: // a turn that comes will see the work
+		default: // a turn is already pending
 			return
 		}
 	}
 }
 
-// ring schedules a turn; the bell is rung.
+// ring schedules a turn. The state must be bellRung.
 func (l *Loop) ring() {
 	if err := l.execute(); err != nil {
 		l.bell.Store(bellIdle)
@@ -161,7 +160,7 @@ func (l *Loop) ring() {
 // Stats returns the counters. Loop only.
 func (l *Loop) Stats() Stats { return l.stats }
 
-// SetStopping makes failed wakes harmless: the relay is going down.
+// SetStopping makes failed wakes harmless: the relay is shutting down.
 func (l *Loop) SetStopping() {
 	l.stopping.Store(true)
 	l.mu.Lock()
@@ -192,8 +191,8 @@ func (l *Loop) PostOrLater(f func()) {
 	}
 }
 
-// Later runs f on the loop after the reactor has looked at its sockets: over a
-// goroutine hop, so that work which continues itself starves nobody. Any
+// Later runs f on the loop after the reactor has polled its sockets. It posts
+// from another goroutine, so work that reschedules itself starves nothing. Any
 // goroutine.
 func (l *Loop) Later(f func()) {
 	l.hop(func() {
@@ -212,9 +211,9 @@ func (l *Loop) awaitMail() {
 	l.mu.Unlock()
 }
 
-// Turn works off mail, timers and drainers, for about PassBudget. Loop only;
-// called by whoever Bind named. When work is left it continues in another turn,
-// and the reactor reads its sockets in between.
+// Turn runs mail, timers and drainers for about PassBudget. Remaining work
+// continues in another turn, after the reactor has read its sockets. Loop only;
+// see Bind.
 func (l *Loop) Turn() {
 	if l.bell.Swap(bellTurning) == bellRung { // before any work is looked for
 		l.stats.Wakes++
@@ -238,7 +237,7 @@ func (l *Loop) Turn() {
 	l.stats.BusyTime += end.Sub(start)
 }
 
-// endTurn lets the bell rest, or schedules the next turn.
+// endTurn resets the doorbell or schedules the next turn.
 func (l *Loop) endTurn(more bool) {
 	if !more && l.bell.CompareAndSwap(bellTurning, bellIdle) {
 		return
@@ -247,23 +246,24 @@ func (l *Loop) endTurn(more bool) {
 	l.ring()
 }
 
-// ReadMail runs what was posted so far, without a turn. A connection does it
-// before it looks at new input, so that mail which was posted before a peer sent
-// something takes effect before it. Loop only.
+// ReadMail runs posted functions outside a turn. A connection calls it before
+// handling input, so that mail posted before the input was sent takes effect
+// first. Loop only.
 func (l *Loop) ReadMail() {
-	if b := l.bell.Load(); b == bellRung || b == bellAgain { // else there is none
+	if b := l.bell.Load(); b == bellRung || b == bellAgain { // otherwise there is no mail
 		l.readMail(l.clock.Now().Add(PassBudget))
 	}
 }
 
-// drainOne contains a panic of d: the other drainers still get their turn. What
-// d had left waits for the next ring, so that a broken one does not spin.
+// drainOne runs d and recovers a panic, so the other drainers still run. d's
+// remaining work then waits for the next ring, so a broken drainer does not
+// spin.
 func (l *Loop) drainOne(d Drainer, deadline time.Time) (more bool) {
 	defer l.Recover()
 	return d.Drain(deadline)
 }
 
-// readMail runs posted functions until deadline and tells whether some are
+// readMail runs posted functions until deadline and reports whether some are
 // left.
 func (l *Loop) readMail(deadline time.Time) bool {
 	for n := 0; ; n++ {
@@ -313,8 +313,8 @@ func (l *Loop) CountPanic(value any) {
 	}
 }
 
-// OnPanic makes f be told of each contained panic, on the goroutine that
-// panicked. Set before the loop runs.
+// OnPanic registers f to be called for each recovered panic, on the goroutine
+// that panicked. Call it before the loop runs.
 func (l *Loop) OnPanic(f func(loopID int, value any)) { l.onPanic = f }
 
 // Panics returns how many panics were contained. Any goroutine.

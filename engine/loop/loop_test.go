@@ -136,7 +136,7 @@ func TestMailBound(t *testing.T) {
 }
 
 // TestMailBudget: a turn gives the reactor back when its time is up and goes on
-// in another one, which is asked for once (L1).
+// in another one, which is asked for once (LOOP-1).
 func TestMailBudget(t *testing.T) {
 	l, _ := newLoop()
 	ran := 0

@@ -11,15 +11,15 @@ type Transport interface {
 	// call OnClose later, never from inside Write.
 	Write(p []byte) (n int, err error)
 
-	// WantWritable asks for one OnWritable call once the kernel takes bytes
-	// again. Asking twice is asking once.
+	// WantWritable requests one OnWritable call when the kernel has room again.
+	// Repeated requests are coalesced.
 	WantWritable()
 
-	// UnackedBytes returns how many bytes the kernel holds that the peer has
-	// not acknowledged (SIOCOUTQ), 0 when that cannot be told.
+	// UnackedBytes returns how many bytes in the kernel the peer has not
+	// acknowledged (SIOCOUTQ), or 0 if unknown.
 	UnackedBytes() int
 
-	// CloseWrite sends a FIN after what was written. Reading goes on.
+	// CloseWrite sends a FIN after what was written. Reading continues.
 	CloseWrite()
 
 	// Close closes the connection. What the kernel took is still sent.
@@ -49,7 +49,8 @@ type Handler interface {
 	OnData(p []byte)
 	// OnWritable answers one WantWritable.
 	OnWritable()
-	// OnClose tells that the connection is gone; err is nil for an orderly end.
+	// OnClose is called when the connection is gone; err is nil for an orderly
+	// close.
 	OnClose(err error)
 }
 

@@ -23,7 +23,7 @@ type Timer struct {
 	prev, next *Timer
 }
 
-// Scheduled tells whether the timer is waiting.
+// Scheduled reports whether the timer is waiting.
 func (t *Timer) Scheduled() bool { return t.slot > 0 }
 
 // Wheel holds timers in slots of WheelTick. Scheduling and cancelling are
@@ -107,11 +107,11 @@ func (w *Wheel) Next() time.Time {
 	return time.Time{}
 }
 
-// Advance fires what is due at now through run.
+// Advance fires the timers due at now by passing their functions to run.
 func (w *Wheel) Advance(now time.Time, run func(func())) {
 	to := int64(now.Sub(w.start) / WheelTick)
 	if to-w.at > wheelSlots {
-		// The clock jumped by more than a round: each slot is looked at once.
+		// The clock jumped by more than a round: each slot is checked once.
 		w.fireAll(to, run)
 		return
 	}

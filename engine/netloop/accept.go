@@ -17,8 +17,8 @@ const (
 	maxBackoff = time.Second
 )
 
-// enrolment is a connection on its way into its event loop.
-type enrolment struct {
+// registration is a connection that is being registered with its event loop.
+type registration struct {
 	conn   *conn
 	result <-chan gnet.RegisteredResult
 }
@@ -31,8 +31,8 @@ type refusals struct{ overCap, descriptors, failed, acceptErrors atomic.Int64 }
 type Refusals struct {
 	// Cap counts those over the connection cap, answered with 503.
 	Cap int64
-	// Descriptors counts those refused for want of descriptors, answered with
-	// 503 over the spare one or closed.
+	// Descriptors counts those refused because the process ran out of descriptors.
+	// They get a 503 through the spare descriptor, or are closed.
 	Descriptors int64
 	// Failed counts those that the reactor could not take.
 	Failed int64
@@ -50,7 +50,7 @@ func (s *Server) Refused() Refusals {
 	}
 }
 
-// Conns returns the number of connections, those being enrolled included.
+// Conns returns the number of connections, those being registered included.
 func (s *Server) Conns() int64 { return s.conns.Load() }
 
 // LoopConns returns the number of connections of each loop, in the order of
@@ -66,8 +66,7 @@ func (s *Server) LoopConns() []int64 {
 // Limits returns the descriptor numbers that the connection cap comes from.
 func (s *Server) Limits() Limits { return s.limits }
 
-// acceptFrom accepts until ln is closed. Any other error is waited out: it
-// neither ends the server nor spins.
+// acceptFrom accepts until ln is closed. It retries other errors with back-off.
 func (s *Server) acceptFrom(ln net.Listener) {
 	wait := minBackoff
 	for {
@@ -106,7 +105,7 @@ func (s *Server) pause(d time.Duration) bool {
 	}
 }
 
-// admit enrols nc, or refuses it when the cap is reached (N1).
+// admit registers nc, or refuses it when the cap is reached (NETLOOP-1).
 func (s *Server) admit(nc net.Conn) {
 	for {
 		n := s.conns.Load()
@@ -121,17 +120,18 @@ func (s *Server) admit(nc net.Conn) {
 	}
 	c := &conn{r: s.chooseLoop(), gen: s.gens.Add(1)}
 	c.remote = takeAddr(nc.RemoteAddr())
-	takeAddr(nc.LocalAddr()) // for its zone
+	takeAddr(nc.LocalAddr()) // clears the zone
 	result, err := c.r.el.Enroll(gnet.NewContext(context.Background(), c), nc)
 	if err != nil {
 		_ = nc.Close()
-		s.enrolFailed(c, err)
+		s.registerFailed(c, err)
 		return
 	}
-	s.enrolling <- enrolment{c, result} // bounds those on their way
+	s.registering <- registration{c, result} // bounds pending registrations
 }
 
-// chooseLoop returns the loop with the fewest connections, which gets one more.
+// chooseLoop picks the loop with the fewest connections and increments its
+// count.
 func (s *Server) chooseLoop() *reactor {
 	s.place.Lock()
 	defer s.place.Unlock()
@@ -146,28 +146,28 @@ func (s *Server) chooseLoop() *reactor {
 	return best
 }
 
-// unplace gives back what admit took.
+// unplace undoes the counting done by admit.
 func (s *Server) unplace(r *reactor) {
 	r.conns.Add(-1)
 	s.conns.Add(-1)
 }
 
-// collect learns how enrolments ended. The reactor reports a socket that its
-// event loop could not register as enrolled; that it never was opened tells.
+// collect waits for the results of registrations. gnet reports success even if
+// the event loop failed to register the socket, so it checks that OnOpen ran.
 func (s *Server) collect() {
-	for e := range s.enrolling {
+	for e := range s.registering {
 		select {
 		case r := <-e.result:
 			if r.Err != nil || !e.conn.opened {
-				s.enrolFailed(e.conn, r.Err)
+				s.registerFailed(e.conn, r.Err)
 			}
-			<-e.result // closed once the accepted descriptor is
+			<-e.result // closed after the accepted descriptor is closed
 		case <-s.dead: // a dead loop never answers
 		}
 	}
 }
 
-func (s *Server) enrolFailed(c *conn, err error) {
+func (s *Server) registerFailed(c *conn, err error) {
 	s.unplace(c.r)
 	if exhausted(err) {
 		s.refused.descriptors.Add(1)
@@ -177,9 +177,8 @@ func (s *Server) enrolFailed(c *conn, err error) {
 	s.log.Debug("connection not enrolled", "error", err)
 }
 
-// takeAddr returns a as a value and clears its zone: the reactor puts the
-// zone's string, which net shares, into a pool of writable buffers when the
-// connection ends.
+// takeAddr converts a and clears its zone. Otherwise gnet would put the zone
+// string, which package net shares, into a pool of writable buffers on close.
 func takeAddr(a net.Addr) netip.AddrPort {
 	t, ok := a.(*net.TCPAddr)
 	if !ok {
@@ -190,8 +189,8 @@ func takeAddr(a net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
 }
 
-// forgetAddrs gives up the IP addresses that the reactor keeps for g, 64 bytes,
-// and nobody asks it for. The enrolment, which needs them, is past that.
+// forgetAddrs frees the 64 bytes of IP addresses that gnet keeps for g. They
+// are needed only during registration.
 func forgetAddrs(g gnet.Conn) {
 	for _, a := range [...]net.Addr{g.RemoteAddr(), g.LocalAddr()} {
 		if t, ok := a.(*net.TCPAddr); ok {

@@ -10,14 +10,14 @@ import (
 
 // Errors that callers branch on.
 var (
-	// ErrConfig tells of a Config that cannot be used.
+	// ErrConfig means that a Config is invalid.
 	ErrConfig = errors.New("netloop: bad configuration")
-	// ErrAddress tells of an address that cannot be parsed.
+	// ErrAddress means that an address cannot be parsed.
 	ErrAddress = errors.New("netloop: bad address")
-	// ErrMaxConns tells that MaxConns cannot be honoured under the process's
-	// descriptor limit: a setting without effect stops the start.
+	// ErrMaxConns means that the descriptor limit is too low for MaxConns. The
+	// server refuses to start rather than ignore the setting.
 	ErrMaxConns = errors.New("netloop: MaxConns exceeds the descriptor limit less the reserve")
-	// ErrFewDescriptors tells that the descriptor limit leaves no connection.
+	// ErrFewDescriptors means that the descriptor limit leaves no connection.
 	ErrFewDescriptors = errors.New("netloop: the descriptor limit leaves no room for connections")
 	// ErrNotListening is returned by Serve before Listen.
 	ErrNotListening = errors.New("netloop: not listening")
@@ -35,7 +35,7 @@ var (
 	ErrAborted = errors.New("netloop: connection aborted")
 )
 
-// Config is what a Server is made from.
+// Config configures a Server.
 type Config struct {
 	// Addrs are the addresses to listen on: "host:port" or "unix:path". The
 	// host is an IP address or a name; empty means every interface;
@@ -53,8 +53,8 @@ type Config struct {
 	// MaxConns caps the connections, 0 for the descriptor limit less Reserve.
 	MaxConns int
 
-	// Reserve is the number of descriptors kept for all that is no client
-	// connection, 0 for a derived number.
+	// Reserve is the number of descriptors kept for uses other than client
+	// connections. If 0, it is derived.
 	Reserve int
 
 	// SendBufferBytes is what StreamBuffers asks the kernel for, 16 KiB to
@@ -62,7 +62,7 @@ type Config struct {
 	// it for its bookkeeping (socket(7), SO_SNDBUF).
 	SendBufferBytes int
 
-	// Log takes what an operator should know, nil for slog.Default.
+	// Log receives messages for operators; nil selects slog.Default.
 	Log *slog.Logger
 }
 

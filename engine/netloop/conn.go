@@ -10,19 +10,19 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// conn is one connection: a loop.Transport towards the engine, and what the
-// reactor's events are passed to. It holds no buffer.
+// conn is one connection. It implements loop.Transport and receives the
+// reactor's events. It holds no buffer.
 type conn struct {
 	// Immutable after construction.
 	r      *reactor // its loop
 	remote netip.AddrPort
-	gen    int32 // tells it from other holders of its descriptor number
+	gen    int32 // distinguishes connections that reuse a descriptor number
 
 	// Owned by the loop; opened is also read by the collector once the
-	// enrolment is over.
+	// registration is over.
 	opened  bool
 	doomed  bool // to be closed; nothing is read or written any more
-	closed  bool // OnClose has begun; fd is no longer ours (N2)
+	closed  bool // OnClose has begun; fd is no longer ours (NETLOOP-2)
 	aborted bool // the close sends a RST
 	shut    bool // a FIN was sent
 	armed   bool // WantWritable not yet answered
@@ -54,7 +54,7 @@ func (c *conn) WantWritable() {
 	}
 	c.armed = true
 	if err := c.r.srv.watch.arm(c); err != nil {
-		c.fail(err) // better gone than stalled without end
+		c.fail(err) // it would otherwise stall forever
 	}
 }
 
@@ -102,8 +102,8 @@ func (c *conn) Abort() {
 // RemoteAddr implements loop.Transport.
 func (c *conn) RemoteAddr() netip.AddrPort { return c.remote }
 
-// LocalAddr implements loop.Transport. It is rarely asked for, and then asks the
-// kernel; after the end it is the zero value.
+// LocalAddr implements loop.Transport. It is rarely called, so it queries the
+// kernel each time. After the close it returns the zero value.
 func (c *conn) LocalAddr() netip.AddrPort {
 	if c.closed {
 		return netip.AddrPort{}
@@ -212,11 +212,12 @@ func (c *conn) end(err error) {
 		s.settle(c)
 	}
 	c.callClose(c.reason(why, err))
-	s.unplace(c.r) // last: who sees the count fall finds the rest done
+	s.unplace(c.r) // last, so that a lower count implies finished cleanup
 	c.h, c.g = nil, nil
 }
 
-// reason tells OnClose why. An end that neither side asked for is the server's.
+// reason returns the error for OnClose. A close that neither side requested is
+// attributed to the server.
 func (c *conn) reason(why, err error) error {
 	switch {
 	case why != nil:

@@ -12,19 +12,19 @@
 //   - Plain net.Listeners and one accept goroutine each. The reactor's own
 //     accept ends the whole engine on EMFILE, cannot stop, and with
 //     SO_REUSEPORT hides a second live copy on the same port.
-//   - A gnet.Client whose event loops read. Accepted sockets are enrolled into
-//     the loop with the fewest connections, counted here, so that placement is
-//     exact also while enrolments are on their way.
+//   - A gnet.Client whose event loops read. Each accepted socket is registered
+//     with the loop that has the fewest connections. This package does the
+//     counting, so that pending registrations are included.
 //   - A connection is read in pieces of 16 KiB, for 64 KiB or half a
 //     millisecond at most before the others get their turn.
-//   - Write is write(2) on the descriptor. A second epoll set, EPOLLOUT and
-//     EPOLLONESHOT, owned by one goroutine, tells of writability.
+//   - Write is write(2) on the descriptor. One goroutine reports writability
+//     from a second epoll set (EPOLLOUT, EPOLLONESHOT).
 //   - A socket pair in each event loop is its doorbell and nothing more; work
 //     waits in the loop's mailbox and in this package's lists.
 //
 // Thread rule: Handler and Transport methods are loop only. Methods of Server
-// may be called by any goroutine. A loop is left only through its lists, which
-// hold each connection at most once.
+// may be called by any goroutine. Deferred work on a connection goes through
+// its loop's lists, which hold each connection at most once.
 //
 // Half-close: the reactor reports a peer's FIN as the end of the connection.
 // What the peer sent before is delivered first, then OnClose(nil) follows, and
@@ -32,15 +32,16 @@
 //
 // Invariants:
 //
-//   - N1: connections, those being enrolled included, never exceed the cap, and
-//     cap + reserve <= the descriptor limit.
-//   - N2: no system call is made on a descriptor after OnClose has begun; a
-//     reused descriptor number is never written to by its former owner.
-//   - N3: OnClose is called once, last, on the loop, for each connection whose
-//     accept function returned a handler.
-//   - N4: no event loop is woken after the loops have ended, since the
+//   - NETLOOP-1: connections, those being registered included, never exceed the
+//     cap, and cap + reserve <= the descriptor limit.
+//   - NETLOOP-2: no system call is made on a descriptor after OnClose has
+//     begun; a reused descriptor number is never written to by its former
+//     owner.
+//   - NETLOOP-3: OnClose is called once, last, on the loop, for each connection
+//     whose accept function returned a handler.
+//   - NETLOOP-4: no event loop is woken after the loops have ended, since the
 //     reactor's wake would write to a closed, perhaps reused, descriptor.
-//   - L1, L2 and R14 as in the architecture: no panic, no exhausted descriptor
-//     table and no peer ends the process; a loop that dies or hangs does, by an
-//     error from Serve, since the reactor would stay silent.
+//   - CORE-4, CORE-5 and R14: no panic, descriptor shortage or peer ends the
+//     process. A loop that dies or hangs does: Serve returns an error, since
+//     the reactor would not report it.
 package netloop

@@ -53,23 +53,22 @@ func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	return gnet.None
 }
 
-// keeper is the socket that each event loop holds from start to end. Enrolling
-// it is how the event loop is learned before there is any connection, what is
-// written to its other end is the loop's doorbell, and its OnClose is how the
-// loop's death is noticed. It is no connection.
+// keeper is an internal socket that each event loop holds for its lifetime.
+// Registering it tells us which event loop we got, a write to its other end
+// wakes the loop, and its OnClose signals that the loop has ended.
 //
-// The reactor's own EventLoop.Execute would do as a doorbell, but it allocates
-// twice a ring, and a task that calls it again is run before any socket is
-// looked at; a readable socket waits for its turn among the others.
+// gnet's EventLoop.Execute could wake the loop too, but it allocates twice per
+// call, and a task that calls it again runs before any socket is polled. A
+// readable socket waits its turn among the others.
 type keeper struct {
 	reactor *reactor
 	peer    int  // descriptor of the other end
-	opened  bool // written by the loop, read once enrolled
+	opened  bool // written by the loop, read once registered
 }
 
-// enrolKeepers gives each reactor its event loop. The library places a socket
+// registerKeepers gives each reactor its event loop. The library places a socket
 // in the loop that has the fewest, so that each gets one.
-func (s *Server) enrolKeepers() error {
+func (s *Server) registerKeepers() error {
 	seen := map[gnet.EventLoop]bool{}
 	for _, r := range s.reactors {
 		k := &keeper{reactor: r}

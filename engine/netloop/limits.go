@@ -5,17 +5,17 @@ import (
 	"math"
 )
 
-// Limits are the descriptor numbers that the connection cap comes from (N1).
-// All are counts.
+// Limits are the descriptor numbers that the connection cap comes from
+// (NETLOOP-1). All are counts.
 type Limits struct {
 	// Descriptors is the process's limit on open descriptors.
 	Descriptors int
-	// Reserve is what is kept for all that is no client connection.
+	// Reserve is kept for uses other than client connections.
 	Reserve int
 	// Conns is the connection cap.
 	Conns int
 
-	slots int // enrolments in flight at once, and lingering sockets at once
+	slots int // limit on pending registrations, and on lingering sockets
 }
 
 const (
@@ -29,15 +29,15 @@ const (
 	ownDescriptors = 3
 )
 
-// deriveLimits computes the cap for a descriptor limit, of which open are in
-// use already. Nothing it returns but the cap grows with the limit beyond the
-// bounds above, whatever the limit is.
+// deriveLimits computes the connection cap from the descriptor limit and the
+// number already open. Only the cap keeps growing with the limit; the constants
+// above bound the rest.
 func deriveLimits(limit uint64, open int, cfg *Config) (Limits, error) {
 	n := int(min(limit, math.MaxInt32))
 	l := Limits{Descriptors: n, Reserve: cfg.Reserve, slots: min(max(n/32, minSlots), maxSlots)}
 	if l.Reserve == 0 {
-		// While a socket is enrolled it has two descriptors; a lingering one
-		// is no longer a connection. Others: files, databases, look-ups.
+		// A socket has two descriptors during registration, and a lingering one no
+		// longer counts as a connection. other covers files, databases and lookups.
 		other := min(max(n/8, minOther), maxOther)
 		l.Reserve = open + cfg.Loops*loopDescriptors + 2*len(cfg.Addrs) + ownDescriptors +
 			2*l.slots + other

@@ -19,7 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// N1, C53, C54: the cap follows from the limit, and nothing else grows with it.
+// NETLOOP-1, C53, C54: the cap follows from the limit, and nothing else grows with it.
 func TestDeriveLimits(t *testing.T) {
 	for name, tc := range map[string]struct {
 		limit   uint64

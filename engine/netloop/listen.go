@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// loopbackTries bounds how often another port is asked for when ::1 has the
-// one that 127.0.0.1 was given.
+// loopbackTries limits the retries when the port assigned on 127.0.0.1 is taken
+// on ::1.
 const loopbackTries = 64
 
 // address is a parsed element of Config.Addrs.
@@ -118,7 +118,8 @@ func listenLoopback(port string) ([]net.Listener, error) {
 	}
 }
 
-// noSuchAddress tells that the machine has no such address or family.
+// noSuchAddress reports whether err means that the machine lacks the address or
+// its family.
 func noSuchAddress(err error) bool {
 	return errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT)
 }
@@ -164,7 +165,7 @@ func (l *unixListener) Close() error {
 	return l.UnixListener.Close()
 }
 
-// abandoned tells that path is a socket on which nobody listens.
+// abandoned reports whether path is a socket without a listener.
 func abandoned(path string) bool {
 	fi, err := os.Lstat(path)
 	if err != nil || fi.Mode()&os.ModeSocket == 0 {

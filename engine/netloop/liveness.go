@@ -12,8 +12,8 @@ const (
 	livenessChecks = 10
 )
 
-// checkLiveness finds loops that hang or died: in client mode the reactor does
-// not tell. It rings each loop, also to give it a turn when nothing happens.
+// checkLiveness detects hung or dead loops, which gnet does not report in
+// client mode. It rings each loop so that idle ones take a turn too.
 func (s *Server) checkLiveness() {
 	tick := time.NewTicker(s.checkEvery)
 	defer tick.Stop()

@@ -19,15 +19,15 @@ type reactor struct {
 
 	// Set once, before the loop is woken.
 	el   gnet.EventLoop
-	bell int // the keeper's other end: a byte written to it is a turn
+	bell int // the keeper socket's other end; a write schedules a turn
 
 	// Owned by the loop.
-	waking   []*conn // the half of writable being worked off
+	waking   []*conn // taken from writable, being handled
 	wakingAt int
 	doomed   []*conn         // to be closed, each at most once
-	closing  bool            // closeDoomed is scheduled
+	closing  bool            // Run is scheduled
 	current  *conn           // inside its OnOpen or OnTraffic
-	reasons  map[*conn]error // why they are doomed, unless it is an orderly end
+	reasons  map[*conn]error // errors for OnClose; none for an orderly close
 	scratch  []byte          // for input that nobody reads
 
 	// Guarded by mu.
@@ -35,12 +35,12 @@ type reactor struct {
 	writable []*conn // each at most once: events are one-shot
 
 	// Atomic.
-	conns atomic.Int64 // placed here, being enrolled included
+	conns atomic.Int64 // including pending registrations
 }
 
 const (
-	// drainStride is how many connections are worked off between looks at the
-	// clock; a write costs 7 to 9 us.
+	// drainStride is how many connections are handled between clock checks; a
+	// write costs 7 to 9 us.
 	drainStride = 8
 	// keptList is the capacity above which an emptied list is given back.
 	keptList = 1024
@@ -63,10 +63,10 @@ func (r *reactor) execute() error {
 	return ringBell(r.bell)
 }
 
-// run is one turn, when the reactor has come to the doorbell. Loop only.
+// run runs one turn when the keeper socket is readable. Loop only.
 func (r *reactor) run() {
 	r.turn()
-	r.closeSoon() // who was doomed after Drain had its say
+	r.closeSoon() // connections marked after Drain ran
 }
 
 func (r *reactor) turn() {
@@ -82,8 +82,8 @@ func (r *reactor) wake(c *conn) {
 	r.loop.Ring()
 }
 
-// Drain implements loop.Drainer: it passes on writability and has closed what is
-// to be closed.
+// Drain implements loop.Drainer. It delivers writability events and schedules
+// pending closes.
 func (r *reactor) Drain(deadline time.Time) (more bool) {
 	r.closeSoon()
 	for n := 1; r.nextWritable(); n++ {
@@ -94,32 +94,32 @@ func (r *reactor) Drain(deadline time.Time) (more bool) {
 	return false
 }
 
-// closeSoon has Run called if there is anything for it. A failure means that the
-// loops end, and the connections with them.
+// closeSoon schedules Run if any connection waits to be closed. That fails only
+// when the loops are ending, which closes the connections anyway.
 func (r *reactor) closeSoon() {
 	if len(r.doomed) > 0 && !r.closing {
 		r.closing = r.el.Execute(context.Background(), r) == nil
 	}
 }
 
-// Run closes the doomed, called by the reactor (gnet.Runnable). It does that as
-// a task, which comes after all events of a round: a turn is one of them, and
-// those that come after it may be of a connection that was just closed. Loop
-// only. It returns nil always: an error of a task could end the reactor.
+// Run implements gnet.Runnable and closes the marked connections. Tasks run
+// after all events of a poll; closing during a turn, which is one of those
+// events, could leave later events pointing at a closed connection. It always
+// returns nil, because a task's error could stop the reactor. Loop only.
 func (r *reactor) Run(context.Context) error {
 	r.closing = false
 	deadline := r.loop.Now().Add(loop.PassBudget)
 	for n := 1; len(r.doomed) > 0; n++ {
 		r.closeDoomed()
 		if n%drainStride == 0 && len(r.doomed) > 0 && !r.loop.Now().Before(deadline) {
-			r.loop.Ring() // the sockets first
+			r.loop.Ring() // let the sockets run first
 			break
 		}
 	}
 	return nil
 }
 
-// nextWritable passes on one event and tells whether there was one.
+// nextWritable passes on one event and reports whether there was one.
 func (r *reactor) nextWritable() bool {
 	if r.wakingAt == len(r.waking) {
 		r.wakingAt = 0

@@ -83,7 +83,7 @@ func (l *lingerers) refuse(nc net.Conn) {
 	l.linger(nc, nil)
 }
 
-// adopt lets the socket fd linger, which it takes over. It does not block.
+// adopt takes ownership of fd and lets it linger. It does not block.
 func (l *lingerers) adopt(fd int) {
 	f := os.NewFile(uintptr(fd), "lingering")
 	if !l.take() {
@@ -133,7 +133,7 @@ func (l *lingerers) linger(nc net.Conn, answer func(net.Conn)) {
 	})
 }
 
-// stop closes what lingers and lets nothing linger any more.
+// stop closes all lingering sockets and admits no more.
 func (l *lingerers) stop() {
 	l.mu.Lock()
 	l.stopped = true
@@ -161,8 +161,8 @@ func (s *Server) settle(c *conn) {
 	s.lingers.adopt(fd)
 }
 
-// spare is a descriptor kept to be given up: when there are no others, one
-// connection at a time can be accepted and refused with it.
+// spare is a reserved descriptor. When the process runs out, closing it allows
+// one connection at a time to be accepted and refused.
 type spare struct {
 	// Guarded by mu.
 	mu sync.Mutex

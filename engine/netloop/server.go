@@ -35,12 +35,12 @@ type Server struct {
 	deadChecks int
 
 	// Set once by start.
-	client    *gnet.Client
-	watch     *watcher
-	keepers   []*keeper
-	enrolling chan enrolment
+	client      *gnet.Client
+	watch       *watcher
+	keepers     []*keeper
+	registering chan registration
 
-	// Guarded by bell: held for reading while an event loop is woken (N4).
+	// Guarded by bell: held for reading while an event loop is woken (NETLOOP-4).
 	bell     sync.RWMutex
 	bellShut bool
 
@@ -102,7 +102,7 @@ func New(cfg Config, clock loop.Clock, accept loop.AcceptFunc) (*Server, error) 
 		quit: make(chan struct{}), ended: make(chan struct{}),
 		stopped: make(chan struct{}), dead: make(chan struct{}),
 		checkEvery: livenessEvery, deadChecks: livenessChecks,
-		enrolling: make(chan enrolment, limits.slots),
+		registering: make(chan registration, limits.slots),
 	}
 	for i := range cfg.Loops {
 		r := &reactor{srv: s, loop: loop.New(i, clock, s.fail), reasons: map[*conn]error{}}
@@ -167,7 +167,7 @@ func addrsOf(lns []net.Listener) []net.Addr {
 
 // Serve accepts and serves connections until Stop has ended, then returns nil,
 // or Stop's error when its context ended first. It returns a non-nil error as
-// soon as a loop died or hangs; the process cannot go on serving then, though
+// soon as a loop died or hangs; the process cannot keep serving then, though
 // Stop may still be called to close what can be closed.
 func (s *Server) Serve() error {
 	if err := s.start(); err != nil {
@@ -177,8 +177,8 @@ func (s *Server) Serve() error {
 	return s.endErr
 }
 
-// start brings everything up. On an error all of it is taken down again, the
-// listeners included, and the server is finished.
+// start starts all components. On error it closes them all, including the
+// listeners, and the server cannot be reused.
 func (s *Server) start() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -226,12 +226,12 @@ func (s *Server) startLoops() (err error) {
 		return fmt.Errorf("netloop: starting the event loops: %w", err)
 	}
 	go s.watch.run()
-	if err = s.enrolKeepers(); err != nil {
+	if err = s.registerKeepers(); err != nil {
 		s.stopping.Store(true)
 		s.stopLoops()
 		return err
 	}
-	for _, r := range s.reactors { // for what was rung before
+	for _, r := range s.reactors { // run work posted before the start
 		if err := r.execute(); err != nil {
 			s.fail(err)
 		}
@@ -239,7 +239,7 @@ func (s *Server) startLoops() (err error) {
 	return nil
 }
 
-// fail ends Serve with err: a loop is lost. The first error counts.
+// fail makes Serve return err after a loop has failed. The first error wins.
 func (s *Server) fail(err error) {
 	if s.stopping.Load() || !s.end(err) {
 		return
@@ -248,7 +248,7 @@ func (s *Server) fail(err error) {
 	close(s.dead)
 }
 
-// end lets Serve return err; false when it already has a reason to return.
+// end sets the result of Serve. It returns false if one is already set.
 func (s *Server) end(err error) bool {
 	s.endMu.Lock()
 	defer s.endMu.Unlock()
@@ -300,12 +300,11 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 }
 
-// shutdown takes everything down, in the order in which things feed each
-// other.
+// shutdown stops all components, producers before their consumers.
 func (s *Server) shutdown(served bool) {
 	if served {
 		s.accepting.Wait()
-		close(s.enrolling) // enrolments end while the loops still run
+		close(s.registering) // registrations end while the loops still run
 		s.background.Wait()
 		s.lingers.stop()
 		s.stopLoops()
@@ -321,7 +320,7 @@ func (s *Server) stopLoops() {
 	s.bell.Lock()
 	s.bellShut = true
 	s.bell.Unlock()
-	_ = s.client.Stop() // the error of a dead loop was told by fail
+	_ = s.client.Stop() // fail has already reported a dead loop
 	s.watch.stop()
 	for _, k := range s.keepers {
 		closeDescriptor(k.peer)

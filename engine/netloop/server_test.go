@@ -100,7 +100,7 @@ func TestStopAccepting(t *testing.T) {
 	expect(t, c, "y")
 }
 
-// Stop closes every connection and calls OnClose for each (N3).
+// Stop closes every connection and calls OnClose for each (NETLOOP-3).
 func TestStopClosesAll(t *testing.T) {
 	peers := make(chan *peer, 100)
 	s := serve(t, Config{Loops: 3}, with(peers, nil))
@@ -115,7 +115,7 @@ func TestStopClosesAll(t *testing.T) {
 	for _, p := range ps {
 		wantErr(t, "OnClose", recv(t, "OnClose", p.closed), ErrStopped)
 	}
-	for _, l := range s.Loops() { // rung after the end: harmless (N4)
+	for _, l := range s.Loops() { // rung after the end: harmless (NETLOOP-4)
 		l.Ring()
 	}
 }
@@ -139,7 +139,7 @@ func TestStopDeadline(t *testing.T) {
 	s.stop(t)
 }
 
-// N1: the cap is exact; the connection over it reads a whole 503, also when its
+// NETLOOP-1: the cap is exact; the connection over it reads a whole 503, also when its
 // request was never read; a place that becomes free is given away.
 func TestConnectionCap(t *testing.T) {
 	peers := make(chan *peer, 8)
@@ -173,7 +173,7 @@ func TestConnectionCap(t *testing.T) {
 	}
 }
 
-// N1: a connection counts until its handler has been told of its end, so that
+// NETLOOP-1: a connection counts until its handler has been told of its end, so that
 // nothing of it is left when none is counted.
 func TestEndIsCountedLast(t *testing.T) {
 	counted := make(chan int64, 1)

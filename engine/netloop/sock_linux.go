@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// writeSocket hands p, which is not empty, to the kernel. A full buffer is
-// (0, nil). The socket does not block, so the scheduler is not told of the call
-// (as syscall.Write would): that is 3 % of what a delivery costs.
+// writeSocket writes p, which must not be empty. A full buffer returns (0,
+// nil). The socket is non-blocking, so the call bypasses the Go scheduler,
+// which saves 3 % per delivery over syscall.Write.
 func writeSocket(fd int, p []byte) (int, error) {
 	for {
 		n, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, uintptr(fd),
@@ -29,8 +29,8 @@ func writeSocket(fd int, p []byte) (int, error) {
 	}
 }
 
-// readSocket reads what has arrived. No input is (0, nil), and so is its end,
-// which the reactor finds by itself.
+// readSocket reads available input. It returns (0, nil) if there is none, and
+// also at EOF, which the reactor detects by itself.
 func readSocket(fd int, p []byte) (int, error) {
 	n, err := unix.Read(fd, p)
 	if err == unix.EAGAIN || err == unix.EINTR {
@@ -98,8 +98,8 @@ func discardInput(fd int, scratch []byte, limit int) (n int, finished bool) {
 	return n, false
 }
 
-// ringBell writes one byte. That the kernel's buffer is full is as good: there
-// is something to read.
+// ringBell writes one byte. A full buffer counts as success: the other end is
+// readable.
 func ringBell(fd int) error {
 	_, err := writeSocket(fd, bell[:])
 	return err
@@ -107,7 +107,6 @@ func ringBell(fd int) error {
 
 var bell = [1]byte{1}
 
-// duplicate returns another descriptor of the same socket.
 func duplicate(fd int) (int, error) {
 	return unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 }
@@ -120,13 +119,13 @@ func acceptNow(fd int) (int, error) {
 
 func closeDescriptor(fd int) { _ = unix.Close(fd) }
 
-// openSpare returns a descriptor that stands for nothing.
+// openSpare opens a placeholder descriptor.
 func openSpare() (int, error) {
 	return unix.Open("/dev/null", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 }
 
-// exhausted tells that accept failed for want of descriptors or kernel memory
-// (accept(2)): waiting helps, and nothing else does.
+// exhausted reports whether accept ran out of descriptors or kernel memory
+// (accept(2)). The only remedy is to wait.
 func exhausted(err error) bool {
 	for _, e := range [...]unix.Errno{unix.EMFILE, unix.ENFILE, unix.ENOBUFS, unix.ENOMEM} {
 		if errors.Is(err, e) {

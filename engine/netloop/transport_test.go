@@ -334,7 +334,7 @@ func TestWriteErrorIsDeferred(t *testing.T) {
 }
 
 // Every method is harmless after the close, and touches no reused descriptor
-// (N2).
+// (NETLOOP-2).
 func TestMethodsAfterClose(t *testing.T) {
 	peers := make(chan *peer, 1)
 	s := serve(t, Config{}, with(peers, func(p *peer) {

@@ -8,15 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watcher tells when sockets take bytes again: its own epoll set, since the
-// reactor has no writable callback, with EPOLLOUT|EPOLLONESHOT entries that
-// each connection arms when it owes bytes (epoll(7)). Level-triggered with
-// one-shot means one event for each arming, and none is lost between a short
-// write and the arming.
+// watcher reports when sockets become writable, since gnet has no such
+// callback. It has its own epoll set, in which a connection arms
+// EPOLLOUT|EPOLLONESHOT after a short write (epoll(7)). Level-triggered
+// one-shot mode gives one event per arming and loses none between the write and
+// the arming.
 //
-// An event carries the descriptor and, in its pad field, the connection's
-// generation: one that was under way when its descriptor was closed and reused
-// is dropped.
+// Each event carries the descriptor and, in its pad field, the connection's
+// generation, so stale events for a reused descriptor are dropped.
 type watcher struct {
 	// Immutable after construction.
 	epoll int
@@ -65,8 +64,8 @@ func (w *watcher) arm(c *conn) error {
 	return os.NewSyscallError("epoll_ctl add", unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, c.fd, &ev))
 }
 
-// remove forgets c. Loop only, before its descriptor is closed (N2): another
-// descriptor of the same socket would keep the entry alive.
+// remove forgets c. Loop only, before its descriptor is closed (NETLOOP-2):
+// another descriptor of the same socket would keep the entry alive.
 func (w *watcher) remove(c *conn) {
 	if !c.watched {
 		return

@@ -14,15 +14,15 @@ const (
 	phaseHTTP   phase = iota // requests and answers
 	phaseStream              // an SSE stream
 	phaseSocket              // WebSocket
-	phaseFlush               // no more input counts; closed when nothing is owed
+	phaseFlush               // input is ignored; closes once the output is written
 	phaseLinger              // FIN is out; input is dropped until the peer closes
 	phaseGone                // closed
 )
 
 // Conn is one connection. It implements loop.Handler. Owned by its loop.
 //
-// Tens of thousands of them are idle: what is needed only while something
-// happens is behind a pointer that is nil at rest (C7).
+// Tens of thousands may be idle, so state needed only during activity is behind
+// pointers that are usually nil (SERVE-7).
 type Conn struct {
 	// Immutable after construction.
 	w *Worker
@@ -31,12 +31,12 @@ type Conn struct {
 	tr        loop.Transport // wrapped at times: see coalescer
 	out       fanout.Output
 	phase     phase
-	busy      bool // input is being worked off: answers do not resume it
-	told      bool // of the shutdown
+	busy      bool // handling input; a response must not resume it
+	notified  bool // the peer was notified of the shutdown
 	requested bool // a request head has arrived
 	opened    instant
 	parser    *http1.Parser // nil while nothing of a request has come
-	x         *Exchange     // the request under way
+	x         *Exchange     // the current request
 	held      *heldInput
 	peer      *Peer
 	socket    *socket
@@ -45,21 +45,20 @@ type Conn struct {
 	timer loop.Timer
 	due   [dueKinds]instant // 0 for none
 
-	client *netip.Addr // whom the Gate has counted: nil, peerItself or whom a proxy names
+	client *netip.Addr // the address the Gate counted: nil, peerItself or a forwarded one
 	prev   *Conn
 	next   *Conn
 }
 
-// outlet is the connection as its output sees it: whenever bytes come to be
-// owed, also by a pass of the fan-out core that asks nobody here, their progress
-// is watched (R424).
-type outlet Conn
+// connSink adapts a Conn to fanout.Sink. It starts stall detection after any
+// short write, including those that a fan-out pass makes directly (R424).
+type connSink Conn
 
 // Write implements fanout.Sink.
-func (o *outlet) Write(p []byte) (int, error) { return o.tr.Write(p) }
+func (o *connSink) Write(p []byte) (int, error) { return o.tr.Write(p) }
 
 // WantWritable implements fanout.Sink.
-func (o *outlet) WantWritable() {
+func (o *connSink) WantWritable() {
 	o.tr.WantWritable()
 	(*Conn)(o).watchStall()
 }
@@ -94,15 +93,15 @@ func (c *Conn) OnData(p []byte) {
 	defer c.w.inputDone()
 	switch {
 	case c.out.Dead():
-		// Nothing can be answered any more; what is held would be overtaken.
+		// No more responses are possible, and this input would overtake held input.
 	case c.phase == phaseHTTP:
 		c.feedHTTP(p)
 	case c.phase == phaseSocket:
 		c.feedSocket(p)
 	case c.phase == phaseStream:
-		// Behind a replay that ends the connection goes on; input after a live
-		// stream began means nothing (R49).
-		if c.peer != nil && c.peer.goesOn {
+		// Requests may follow a finite replay. Input after a live stream is ignored
+		// (R49).
+		if c.peer != nil && c.peer.keepAlive {
 			c.hold(p)
 		}
 	}
@@ -117,7 +116,7 @@ func (c *Conn) OnWritable() {
 	c.flush()
 }
 
-// flush writes what is owed and goes on with whatever waited for that.
+// flush writes pending output and resumes whatever waited for it.
 func (c *Conn) flush() {
 	c.flushCoalesced()
 	if c.peer != nil {
@@ -128,13 +127,13 @@ func (c *Conn) flush() {
 	c.afterWrite()
 }
 
-// afterWrite looks at what a change of the output means for the connection.
+// afterWrite updates the connection's state after its output has changed.
 func (c *Conn) afterWrite() {
 	owed := c.owed()
 	if owed > 0 {
 		c.watchStall()
 		if c.owes != nil {
-			c.owes.repay(c.out.TakenBytes())
+			c.owes.releaseLoans(c.out.TakenBytes())
 		}
 	} else {
 		c.clearDeadline(dueStall)
@@ -167,8 +166,8 @@ func (c *Conn) OnClose(error) {
 	c.unlink()
 }
 
-// gone drops all that the connection holds. What others count of it goes at
-// once (R281, R334). It is done once.
+// gone releases everything the connection holds and updates shared counts
+// immediately (R281, R334). It is idempotent.
 func (c *Conn) gone() {
 	if c.phase == phaseGone {
 		return
@@ -189,7 +188,7 @@ func (c *Conn) gone() {
 	if c.socket != nil {
 		c.releaseSocket()
 	}
-	c.countNobody()
+	c.releaseClient()
 	c.dropParser()
 	c.dropProgress()
 }
@@ -213,20 +212,20 @@ func (c *Conn) closeAfterFlush() {
 		return
 	}
 	c.watchProgress().flushedAt = c.takenBytes()
-	c.hasten(dueClose, FlushTimeout)
+	c.shortenDeadline(dueClose, FlushTimeout)
 }
 
 // finish sends a FIN and keeps reading for a while, so that a peer which is
 // still sending does not get a reset before it has read the answer (R76).
 func (c *Conn) finish() {
-	if c.socket != nil && c.socket.shaken {
-		c.close() // both sides have said that there is nothing to come
+	if c.socket != nil && c.socket.peerClosed {
+		c.close() // both sides have sent Close
 		return
 	}
 	c.phase = phaseLinger
 	c.tr.CloseWrite()
-	if c.socket != nil { // the handshake's patience holds on (R428, R462)
-		c.hasten(dueClose, shortLinger)
+	if c.socket != nil { // the closing handshake's timeout still applies (R428, R462)
+		c.shortenDeadline(dueClose, shortLinger)
 		return
 	}
 	if c.w.stopping {
@@ -236,7 +235,6 @@ func (c *Conn) finish() {
 	c.setDeadline(dueClose, LingerTimeout)
 }
 
-// abort resets the connection.
 func (c *Conn) abort() {
 	if c.phase == phaseGone {
 		return
@@ -259,14 +257,14 @@ func (c *Conn) close() {
 // shutdown implements Worker.Shutdown for one connection.
 func (c *Conn) shutdown() {
 	defer c.contain()
-	c.told = true
+	c.notified = true
 	switch {
 	case c.peer != nil:
 		c.peer.handler.OnShutdown()
 	case c.socket != nil && c.socket.closing:
-		c.hasten(dueClose, stoppingClose)
+		c.shortenDeadline(dueClose, stoppingClose)
 	case c.phase == phaseLinger:
-		c.hasten(dueClose, shortLinger)
+		c.shortenDeadline(dueClose, shortLinger)
 	case c.phase != phaseHTTP:
 	case c.x != nil && c.x.responded: // the rest of its body is of no use
 		c.x.keepAlive = false
@@ -276,7 +274,7 @@ func (c *Conn) shutdown() {
 		c.setDeadline(dueBody, stoppingHead)
 	case c.x != nil:
 	case c.inHead():
-		c.hasten(dueHead, stoppingHead)
+		c.shortenDeadline(dueHead, stoppingHead)
 	default:
 		c.closeAfterFlush()
 	}

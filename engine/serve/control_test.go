@@ -99,7 +99,7 @@ func TestControlFragmentsTaken(t *testing.T) {
 	p.want(t, "accept", "text ab")
 }
 
-// A panic in what is told ends this connection alone (C5).
+// A panic in what is told ends this connection alone (SERVE-5).
 func TestControlPanics(t *testing.T) {
 	for _, in := range []string{frame(wsframe.OpPong, true, ""), closeFrame(1000), badFrame} {
 		r, s, p := controlled(t, UpgradeOptions{})

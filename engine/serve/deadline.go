@@ -15,15 +15,15 @@ type dueKind uint8
 const (
 	dueIdle  dueKind = iota // no request
 	dueHead                 // head not complete
-	dueBody                 // look at the rate of the body
-	dueStall                // look at the progress of the output
-	dueClose                // end of patience with a connection that closes or is over the cap
+	dueBody                 // check the body's rate
+	dueStall                // check the output's progress
+	dueClose                // timeout of a connection that is closing or over the cap
 	dueOwner                // the peer's own timer
 	dueKinds
 )
 
-// instant is a time in units of loop.WheelTick since the worker was made, at least
-// 1: in four bytes it lasts for six years. No timer is more exact.
+// instant counts loop.WheelTick, the timers' resolution, from 1 at the worker's
+// creation. Four bytes last six years.
 type instant uint32
 
 // noInstant is later than all others.
@@ -34,7 +34,6 @@ func (w *Worker) instantAt(t time.Time) instant {
 	return max(instant((t.Sub(w.began)+loop.WheelTick-1)/loop.WheelTick), 1)
 }
 
-// timeOf returns when t is.
 func (w *Worker) timeOf(t instant) time.Time {
 	return w.began.Add(time.Duration(t) * loop.WheelTick)
 }
@@ -49,8 +48,8 @@ func (c *Conn) setDeadline(k dueKind, d time.Duration) {
 	}
 }
 
-// hasten makes k due after d, unless it is due earlier.
-func (c *Conn) hasten(k dueKind, d time.Duration) {
+// shortenDeadline makes k due after d, unless it is due earlier.
+func (c *Conn) shortenDeadline(k dueKind, d time.Duration) {
 	if at := c.due[k]; at == 0 || c.w.instantAt(c.w.loop.Now().Add(d)) < at {
 		c.setDeadline(k, d)
 	}
@@ -103,7 +102,7 @@ func (c *Conn) onDue(k dueKind) {
 		if c.phase == phaseHTTP {
 			c.refuseSilent()
 		} else {
-			c.endPatience()
+			c.onCloseTimeout()
 		}
 	case dueOwner:
 		if c.peer != nil {
@@ -126,10 +125,11 @@ func (c *Conn) endIdle() {
 	}
 }
 
-// endPatience ends a connection that did not close in time. An HTTP answer is
-// not cut while its reader makes progress. Except during shutdown, a lent body is
-// left to checkStall: on a slow line the kernel takes it in rare, large steps.
-func (c *Conn) endPatience() {
+// onCloseTimeout ends a connection that did not close in time. An HTTP response
+// is not cut while its reader makes progress. Except during shutdown, a lent
+// body is left to checkStall: on a slow link the kernel accepts it in rare,
+// large steps.
+func (c *Conn) onCloseTimeout() {
 	if c.phase == phaseFlush && c.socket == nil {
 		c.flush()
 		if c.phase != phaseFlush {
@@ -148,24 +148,24 @@ func (c *Conn) endPatience() {
 	c.abort()
 }
 
-// progress is how far an output that owes something has come.
+// progress tracks an output that has unsent bytes.
 type progress struct {
-	taken     int64 // bytes, when progress was last looked for
-	unacked   int   // bytes, then
+	taken     int64 // bytes written as of the last check
+	unacked   int   // bytes unacknowledged at the last check
 	at        time.Time
-	flushedAt int64 // taken bytes when patience with a flush last began
+	flushedAt int64 // bytes written when the flush timeout last started
 
 	loans []loan // in output order
 }
 
 // loan is a body that was lent: see Exchange.Lend.
 type loan struct {
-	end     int64 // taken bytes when the kernel has all of it
+	end     int64 // the value of takenBytes once it is fully written
 	release func()
 }
 
-// repay gives back the bodies of which the kernel has all.
-func (p *progress) repay(taken int64) {
+// releaseLoans releases the lent bodies that are fully written.
+func (p *progress) releaseLoans(taken int64) {
 	n := 0
 	for ; n < len(p.loans) && p.loans[n].end <= taken; n++ {
 		p.loans[n].release()
@@ -173,7 +173,6 @@ func (p *progress) repay(taken int64) {
 	p.loans = slices.Delete(p.loans, 0, n)
 }
 
-// watchProgress returns what is known of the output's progress.
 func (c *Conn) watchProgress() *progress {
 	if c.owes == nil {
 		c.owes = c.w.progresses.get()
@@ -187,7 +186,7 @@ func (c *Conn) dropProgress() {
 		return
 	}
 	c.owes = nil
-	p.repay(math.MaxInt64) // taken, or dropped with the output
+	p.releaseLoans(math.MaxInt64) // taken, or dropped with the output
 	c.w.progresses.put(p)
 }
 
@@ -208,7 +207,7 @@ func (c *Conn) checkStall() {
 		c.afterWrite() // a pass has sent the rest
 		return
 	}
-	c.setDeadline(dueStall, c.retryInterval()) // also: it is being watched
+	c.setDeadline(dueStall, c.retryInterval()) // also marks the output as watched
 	c.flush()
 	if c.phase == phaseGone || c.owed() == 0 {
 		return
@@ -230,18 +229,18 @@ func (c *Conn) checkStall() {
 	}
 }
 
-// checkBodyRate cuts a body that trickles.
+// checkBodyRate refuses a body that arrives too slowly.
 func (c *Conn) checkBodyRate() {
 	if c.x == nil || !c.inBody() || c.phase != phaseHTTP {
 		return
 	}
-	if n := c.x.windowBytes; n < c.x.leastBytes && (!c.w.stopping || n == 0) {
+	if n := c.x.windowBytes; n < c.x.minBytes && (!c.w.stopping || n == 0) {
 		c.w.stats.BodyTimeouts++
-		c.refuseSlow(fmt.Sprintf("request body is slower than %d bytes in %v", c.x.leastBytes, c.x.window))
+		c.refuseSlow(fmt.Sprintf("request body is slower than %d bytes in %v", c.x.minBytes, c.x.window))
 		return
 	}
 	c.x.windowBytes = 0
-	if c.w.stopping { // progress is enough, but it has to go on
+	if c.w.stopping { // during shutdown any progress is enough
 		c.setDeadline(dueBody, stoppingHead/2)
 		return
 	}

@@ -1,7 +1,7 @@
-// Package serve owns what a connection speaks: HTTP/1.1 and HTTP/1.0 with
-// pipelining, SSE streams, and WebSocket, on top of a loop.Transport. It turns
-// input into exchanges and messages for a Handler, and output of the fan-out
-// core into a connection's one sequence of whole frames.
+// Package serve implements HTTP/1.1 and HTTP/1.0 with pipelining, SSE streams
+// and WebSocket on top of a loop.Transport. It turns input into exchanges and
+// messages for a Handler, and writes each connection's output as one sequence
+// of whole frames.
 //
 // It knows no protocol and no route, opens no socket, runs nothing in parallel
 // with the loop and keeps no body: octets are handed on as they arrive or, for
@@ -9,14 +9,13 @@
 // per connection. What all routes share is done here: HEAD, content codings, the
 // fields of a 426, and the connection's own refusals.
 //
-// How a connection lives, by phase:
+// The phases of a connection:
 //
 //	HTTP -> Stream -> HTTP | Flush     HTTP -> Socket -> Flush
 //	Flush (nothing more is read) -> Linger (FIN is out) -> Gone
 //
-// A connection that is to be closed first gets out what it is owed, then a FIN,
-// and its input is dropped for a short time, so that the peer can read the
-// answer before a reset could overtake it (R76).
+// A closing connection flushes its output, sends a FIN and then discards input
+// for a short time, so that a reset cannot overtake the response (R76).
 //
 // Thread rule: a Worker, its connections, exchanges and peers belong to one
 // loop; every method is loop only unless it says otherwise. Budget may be used
@@ -28,26 +27,29 @@
 //
 // Invariants:
 //
-//   - C1: answers leave in request order; one exchange is under way at a time,
-//     and what follows it waits, at most HeldBytes and HeldRequests (R49).
-//   - C2: what a request or a message comes to does not depend on how the input
-//     was cut.
-//   - C3: each request is answered once at most. After input of doubtful
-//     framing nothing is read as a request any more.
-//   - C4: Body.Done, StreamHandler.OnClose and the release of a lent body are
-//     called exactly once for each body and peer, and whatever was reserved of
-//     the Budget for the connection is given back, at the latest when the
+//   - SERVE-1: answers leave in request order; one exchange is in progress at a
+//     time, and what follows it waits, at most HeldBytes and HeldRequests
+//     (R49).
+//   - SERVE-2: the outcome of a request or message does not depend on how the
+//     input was split into reads.
+//   - SERVE-3: each request gets at most one response. After ambiguous framing,
+//     no further request is read.
+//   - SERVE-4: Body.Done, StreamHandler.OnClose and the release of a lent body
+//     are called exactly once for each body and peer, and whatever was reserved
+//     of the Budget for the connection is given back, at the latest when the
 //     connection closes (R46, R334).
-//   - C5: a panic in a handler ends that handler's connection and is counted;
-//     no other connection notices (R14). In Done and OnClose it is only counted.
-//   - C6: wherever the connection waits for its peer a deadline runs: for a
-//     head from its first octet (R47), for a body by its rate, for output by
-//     its progress (R424), for a close by patience (R428, R462). It waits for
-//     its handler without one.
-//   - C7: a connection at rest holds no buffer, and nothing that it does not
-//     need until its next input: 0.2 KB, with a peer 0.4 KB.
-//   - C8: the answers to one read are joined into few writes. Work that the size
-//     of a read does not bound (inflating, released input) is spread over turns.
+//   - SERVE-5: a panic in a handler ends that handler's connection and is
+//     counted; no other connection notices (R14). In Done and OnClose it is
+//     only counted.
+//   - SERVE-6: every wait for the peer has a deadline: for a head, from its
+//     first octet (R47); for a body, a minimum rate; for output, progress
+//     (R424); for a close, a timeout (R428, R462). Waiting for the handler has
+//     none.
+//   - SERVE-7: an idle connection holds no buffers. It costs 0.2 KB, or 0.4 KB
+//     with a peer.
+//   - SERVE-8: the answers to one read are joined into few writes. Work that
+//     the size of a read does not bound (inflating, released input) is spread
+//     over turns.
 //
 // Specifications: RFC 9110 (Expect, Upgrade), RFC 9112 (keep-alive, pipelining,
 // closing), RFC 6455 (handshake, control frames, closing), and rules R30 to

@@ -9,26 +9,27 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// ErrExchangeOver tells that an exchange was answered or lost before.
+// ErrExchangeOver means that the exchange was already answered or its
+// connection closed.
 var ErrExchangeOver = errors.New("serve: exchange is over")
 
 // Body takes the body of a request as it arrives. Loop only.
 type Body interface {
-	// Data takes the next octets, free of chunk framing: borrowed until return.
-	// It may respond; what still comes is then dropped.
+	// Data receives the next bytes without chunk framing, borrowed until return.
+	// If it responds, the rest of the body is dropped.
 	Data(x *Exchange, p []byte)
-	// End tells that the body is complete. It responds, or something does
-	// later.
+	// End is called when the body is complete. It must respond or arrange a later
+	// response.
 	End(x *Exchange)
-	// Done tells that the exchange is over, answered or not: what was kept for
-	// it can go. It is called once.
+	// Done is called once when the exchange is over, answered or not, to free
+	// resources.
 	Done()
 }
 
-// Exchange is one request and its answer. Loop only. It is dead once it was
-// answered, and after Body.Done: then what would change it does nothing, and
-// its accessors must not be called. Unless it was kept it must not be referred
-// to after the call in which it was answered, because it is used again.
+// Exchange is one request and its response. Loop only. After the response or
+// Body.Done, its mutating methods do nothing and its accessors must not be
+// called. Exchanges are reused: without Keep, do not refer to one after the
+// call that answered it.
 type Exchange struct {
 	// Head is the request head, valid only inside Handler.Serve.
 	Head *http1.Head
@@ -45,13 +46,13 @@ type Exchange struct {
 	responded bool
 	ended     bool // the request is complete
 	kept      bool // a job or a caller refers to it
-	noted     *note
+	access    *accessRecord
 	dropped   int64
-	refusal   Refusal // of Config.Refusals
+	refusal   Refusal // from Config.Refusals
 
-	windowBytes int64         // of the current window of the body
-	window      time.Duration // of the least rate of the body
-	leastBytes  int64         // in each such window
+	windowBytes int64         // body bytes received in the current window
+	window      time.Duration // see BodyRate
+	minBytes    int64         // minimum per window
 }
 
 // Worker returns the worker of the connection's loop.
@@ -60,10 +61,10 @@ func (x *Exchange) Worker() *Worker { return x.conn.w }
 // RemoteAddr returns the peer's address.
 func (x *Exchange) RemoteAddr() netip.AddrPort { return x.conn.tr.RemoteAddr() }
 
-// HTTP10 tells that the request was HTTP/1.0.
+// HTTP10 reports whether the request was HTTP/1.0.
 func (x *Exchange) HTTP10() bool { return x.http10 }
 
-// Alive tells whether an answer is still wanted.
+// Alive reports whether an answer is still wanted.
 func (x *Exchange) Alive() bool { return x.conn != nil && x.conn.x == x && !x.responded }
 
 // ReadBody asks for the body. It is called inside Handler.Serve, at most once.
@@ -77,8 +78,8 @@ func (x *Exchange) ReadBody(b Body) {
 	x.Continue()
 }
 
-// AwaitBody is ReadBody for a request that may yet be refused by its head: a
-// client that waits for 100 Continue goes on waiting until Continue.
+// AwaitBody is ReadBody for a request that may still be refused: it withholds
+// 100 Continue until Continue is called.
 func (x *Exchange) AwaitBody(b Body) {
 	if !x.Alive() {
 		return
@@ -89,7 +90,7 @@ func (x *Exchange) AwaitBody(b Body) {
 	}
 }
 
-// Continue tells a client that waits for it to send the body.
+// Continue sends 100 Continue if the client is waiting for it.
 func (x *Exchange) Continue() {
 	if x.Alive() && x.expects {
 		x.expects = false
@@ -98,13 +99,13 @@ func (x *Exchange) Continue() {
 	}
 }
 
-// BodyRate sets the least rate of the body, in place of BodyWindowBytes in each
-// BodyWindow. It is called inside Handler.Serve.
-func (x *Exchange) BodyRate(window time.Duration, leastBytes int64) {
+// BodyRate sets the body's minimum rate, overriding BodyWindowBytes per
+// BodyWindow. Call it inside Handler.Serve.
+func (x *Exchange) BodyRate(window time.Duration, minBytes int64) {
 	if !x.Alive() {
 		return
 	}
-	x.window, x.leastBytes = window, leastBytes
+	x.window, x.minBytes = window, minBytes
 	if c := x.conn; c.due[dueBody] != 0 {
 		c.setDeadline(dueBody, window)
 	}
@@ -112,12 +113,12 @@ func (x *Exchange) BodyRate(window time.Duration, leastBytes int64) {
 
 var continueFrame = []byte(http1.Continue)
 
-// TakeBudget reserves memory for what is kept of a body, and tells whether it
-// may be kept (R46). Whatever was taken is given back by Worker.GiveBudget.
+// TakeBudget reserves n bytes for buffering a body and reports whether it
+// succeeded (R46). Release them with Worker.GiveBudget.
 func (x *Exchange) TakeBudget(n int64) bool { return x.conn != nil && x.conn.w.cfg.Budget.Take(n) }
 
-// Keep tells that the exchange is answered later, after Serve and Body.End have
-// returned: it will not be reused.
+// Keep prevents reuse of the exchange, so that it can be answered after Serve
+// and Body.End have returned.
 func (x *Exchange) Keep() { x.kept = true }
 
 // Go runs work off the loop and then, if the answer is still wanted, the
@@ -167,9 +168,9 @@ func (x *Exchange) Respond(r *http1.Response) {
 	}
 }
 
-// Lend is Respond with a body that is not copied: it is shared and must not
-// change until release, which is called once, on the loop, when the kernel has
-// all of it or the connection is gone. What r holds besides is borrowed.
+// Lend is Respond without copying the body, which must not change until release
+// is called. That happens once, on the loop, when the body is fully written or
+// the connection is gone. The rest of r is borrowed.
 func (x *Exchange) Lend(r *http1.Response, release func()) {
 	if !x.Alive() {
 		release()
@@ -209,8 +210,8 @@ func (x *Exchange) respond(r *http1.Response, headOnly bool) {
 	}
 }
 
-// canDrain tells whether the rest of the body may be read and dropped, so that
-// the connection can go on.
+// canDrain reports whether the rest of the body may be read and dropped, so
+// that the connection can continue.
 func (x *Exchange) canDrain() bool {
 	return x.ended || (!x.expects && x.length <= drainBody)
 }
@@ -221,21 +222,21 @@ func (x *Exchange) settle() {
 	if c.x != x || !x.responded {
 		return
 	}
-	goesOn := x.keepAlive && !c.w.stopping
-	if goesOn && !x.ended {
+	keepAlive := x.keepAlive && !c.w.stopping
+	if keepAlive && !x.ended {
 		return
 	}
 	c.x = nil
 	x.lost()
 	c.w.freeExchange(x)
-	if !goesOn {
+	if !keepAlive {
 		c.closeAfterFlush()
 	}
 	c.afterWrite()
 }
 
-// data takes octets of the body. Those that nobody wants are dropped, up to
-// drainBody: then the connection is closed once the request is answered.
+// data passes on body bytes. Unwanted bytes are dropped; beyond drainBody, the
+// connection closes after the response.
 func (x *Exchange) data(p []byte) {
 	if x.responded || !x.reading {
 		if x.dropped += int64(len(p)); x.dropped > drainBody {
@@ -261,7 +262,7 @@ func (x *Exchange) end() {
 	}
 }
 
-// lost tells the body that it is over.
+// lost calls Body.Done.
 func (x *Exchange) lost() {
 	if b := x.body; b != nil {
 		x.body = nil
@@ -270,15 +271,14 @@ func (x *Exchange) lost() {
 	x.responded = true
 }
 
-// Stream answers with a stream: a head whose body follows until the stream is
-// ended. finite streams are ended by their handler and let the connection go on
-// with the next request; on others further input is dropped.
+// Stream responds with a head and an open-ended body. After the handler ends a
+// finite stream, the connection serves the next request. On other streams
+// further input is dropped.
 //
-// begin is called before anything is written, so that whoever has seen the head
-// is registered (R192); what it returns goes out with the head. It returns nil
-// when the answer is no longer wanted, and when the relay goes down, in which
-// case it has refused the request. HEAD gets the head alone: begin is not called
-// and the result is nil.
+// begin runs before anything is written, so a client that has seen the head is
+// already subscribed (R192). Its result is sent with the head. Stream returns
+// nil if the exchange is over, or during shutdown, when it refuses the request.
+// For HEAD it sends only the head, does not call begin and returns nil.
 func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, begin func(*Peer) []byte) *Peer {
 	if !x.Alive() || x.refuseStopping() {
 		return nil
@@ -292,25 +292,25 @@ func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, be
 	}
 	c := x.conn
 	chunked := !x.http10
-	goesOn := x.keepAlive && chunked && finite && x.length == 0
+	keepAlive := x.keepAlive && chunked && finite && x.length == 0
 	http10 := x.http10
 	x.logAccess(200, 0)
 	c.x = nil
 	x.lost()
 	c.w.freeExchange(x)
-	if !goesOn { // what follows the request means nothing (R49)
+	if !keepAlive { // later input is ignored (R49)
 		c.dropHeld()
 	}
 	c.clearDeadline(dueBody)
 	c.tr.StreamBuffers()
-	if !goesOn {
+	if !keepAlive {
 		c.dropParser()
 	}
 	p := c.newPeer(h, finite)
-	p.chunked, p.goesOn = chunked, goesOn
+	p.chunked, p.keepAlive = chunked, keepAlive
 	c.phase = phaseStream
 	first := begin(p)
-	res := http1.Response{Status: 200, Fields: fields, Stream: true, Chunked: chunked, KeepAlive: goesOn || !finite, HTTP10: http10}
+	res := http1.Response{Status: 200, Fields: fields, Stream: true, Chunked: chunked, KeepAlive: keepAlive || !finite, HTTP10: http10}
 	c.w.buf = http1.AppendResponse(c.w.buf[:0], &res, c.w.date())
 	c.w.buf = append(c.w.buf, first...)
 	c.out.SendBorrowed(c.w.buf)
@@ -318,8 +318,8 @@ func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, be
 	return p
 }
 
-// refuseStopping answers what would begin a stream or a socket after those were
-// told that the relay goes down.
+// refuseStopping refuses a new stream or socket during shutdown and reports
+// whether it did.
 func (x *Exchange) refuseStopping() bool {
 	if !x.conn.w.stopping {
 		return false

@@ -10,14 +10,14 @@ import (
 // Gate decides how many connections a client address may have. Its methods are
 // called on the loops and must not block.
 type Gate interface {
-	// Acquire counts a connection of addr and tells whether it may be served.
+	// Acquire counts a connection of addr and reports whether it may be served.
 	Acquire(addr netip.Addr) bool
-	// Release ends what Acquire allowed.
+	// Release undoes a successful Acquire.
 	Release(addr netip.Addr)
-	// Client returns whom a connection is counted for: peer itself, which is
-	// invalid on a Unix socket, or whom a trusted proxy at peer names. forwarded are the X-Forwarded-For values of
-	// the request at hand, nil when there is none yet; ok is false when that
-	// cannot be told without one.
+	// Client returns the address to count a connection against: peer (invalid on a
+	// Unix socket), or the forwarded address if peer is a trusted proxy. forwarded
+	// holds the request's X-Forwarded-For values and is nil before the first
+	// request. ok is false if a request is needed to decide.
 	Client(peer netip.Addr, forwarded [][]byte) (addr netip.Addr, ok bool)
 }
 
@@ -59,8 +59,8 @@ func (c *Conn) refuseSilent() {
 	c.refuse(429, c.w.gateReason())
 }
 
-// recount counts the connection for the client that the request names, where a
-// trusted proxy forwards it. It returns false when that client has too many.
+// recount counts the connection against the client that a trusted proxy names
+// in the request. It returns false if that client has too many connections.
 func (c *Conn) recount(h *http1.Head) bool {
 	g := c.w.cfg.Gate
 	if g == nil {
@@ -79,13 +79,13 @@ func (c *Conn) recount(h *http1.Head) bool {
 		c.w.stats.PerAddress++
 		return false
 	}
-	c.countNobody()
+	c.releaseClient()
 	c.count(addr)
 	return true
 }
 
-// count makes addr, already acquired, the one that the connection is counted
-// for. Mostly that is the peer, whose address the transport has.
+// count records addr, already acquired, as the connection's client. Usually it
+// is the transport's address and needs no copy.
 func (c *Conn) count(addr netip.Addr) {
 	switch {
 	case !addr.IsValid():
@@ -99,15 +99,15 @@ func (c *Conn) count(addr netip.Addr) {
 // peerItself stands for the transport's address in Conn.client.
 var peerItself = new(netip.Addr)
 
-// countNobody releases whom the connection is counted for.
-func (c *Conn) countNobody() {
+// releaseClient releases the connection's slot in the Gate.
+func (c *Conn) releaseClient() {
 	if addr := c.countedAs(); addr.IsValid() {
 		c.w.cfg.Gate.Release(addr)
 	}
 	c.client = nil
 }
 
-// countedAs returns whom the Gate has counted, the zero value for nobody.
+// countedAs returns the address that the Gate counted, or the zero value.
 func (c *Conn) countedAs() netip.Addr {
 	if c.client == nil {
 		return netip.Addr{}

@@ -6,14 +6,14 @@ import "github.com/sluice-relay/sluice/codec/http1"
 // and HeldRequests (R49). A second parser counts the requests.
 type heldInput struct {
 	bytes  []byte
-	taken  int64 // of the budget
+	taken  int64 // bytes reserved from the budget
 	count  http1.Parser
 	heads  int
 	broken bool // not HTTP: counted no further, refused when its turn comes
 }
 
-// hold keeps a copy of p until the answer under way is finished. Too much, or
-// too many requests, close the connection.
+// hold keeps a copy of p until the current answer is finished. Too much, or too
+// many requests, close the connection.
 func (c *Conn) hold(p []byte) {
 	if len(p) == 0 {
 		return
@@ -32,7 +32,7 @@ func (c *Conn) hold(p []byte) {
 	h.bytes = append(h.bytes, p...)
 }
 
-// countRequests counts the heads in p, after what it was called with before.
+// countRequests continues counting request heads with the input p.
 func (h *heldInput) countRequests(s *http1.Scratch, p []byte) int {
 	for !h.broken {
 		n, step, _, err := h.count.Feed(s, p)
@@ -56,14 +56,14 @@ func (c *Conn) dropHeld() {
 	}
 }
 
-// resume works off held input once nothing is in its way.
+// resume handles held input once the connection is no longer blocked.
 func (c *Conn) resume() {
 	if c.busy || c.phase != phaseHTTP || c.blocked() {
 		return
 	}
 	if c.w.serving {
-		// Another connection's request is being served, and answered this one:
-		// its head lies in the scratch that the next head would be read into.
+		// Another connection's handler answered this one and is still running.
+		// Parsing now would overwrite its head in the shared scratch buffer.
 		c.w.loop.Later(c.resume)
 		return
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 )
 
-// feedHTTP works off input as requests. Input that comes while an answer is
+// feedHTTP processes input as requests. Input that comes while an answer is
 // unfinished is held, so that answers leave in request order (R49).
 func (c *Conn) feedHTTP(p []byte) {
 	if c.busy || c.blocked() || c.held != nil {
@@ -20,14 +20,14 @@ func (c *Conn) feedHTTP(p []byte) {
 	case c.phase == phaseHTTP:
 		c.watchInput()
 	case len(rest) > 0:
-		c.OnData(rest) // what was glued to an upgrade
+		c.OnData(rest) // bytes that followed an upgrade request
 	}
 }
 
-// blocked tells whether the next request has to wait.
+// blocked reports whether the next request has to wait.
 func (c *Conn) blocked() bool {
 	if c.x != nil {
-		return c.x.ended // body complete, answer not
+		return c.x.ended // the body is complete but not yet answered
 	}
 	return c.out.OwedBytes() > owedAnswer
 }
@@ -71,7 +71,7 @@ func (c *Conn) parse(p []byte) (rest []byte) {
 	return p
 }
 
-// dropParser gives the parser back: it holds nothing that counts any more.
+// dropParser returns the parser to the pool, discarding its state.
 func (c *Conn) dropParser() {
 	if c.parser != nil {
 		c.w.parsers.put(c.parser)
@@ -79,10 +79,10 @@ func (c *Conn) dropParser() {
 	}
 }
 
-// inHead tells whether a head was begun and is not complete.
+// inHead reports whether a head was begun and is not complete.
 func (c *Conn) inHead() bool { return c.parser != nil && c.parser.InHead() }
 
-// inBody tells whether some of a body is still to come.
+// inBody reports whether some of a body is still to come.
 func (c *Conn) inBody() bool { return c.parser != nil && c.parser.InBody() }
 
 // watchInput sets the deadlines that fit what the parser waits for.
@@ -113,7 +113,7 @@ func (c *Conn) begin(h *http1.Head) {
 	x.keepAlive = h.KeepAlive && !c.w.stopping
 	x.expects = h.ExpectContinue
 	x.length = h.ContentLength
-	x.window, x.leastBytes = BodyWindow, BodyWindowBytes
+	x.window, x.minBytes = BodyWindow, BodyWindowBytes
 	x.refusal = c.w.cfg.refusalOf(h.Path)
 	c.x = x
 	if h.ContentLength != 0 {
@@ -124,7 +124,7 @@ func (c *Conn) begin(h *http1.Head) {
 		x.refuseBusy(429, c.w.gateReason())
 		return
 	}
-	x.note(h)
+	x.recordAccess(h)
 	c.w.serving = true
 	defer c.served()
 	c.w.cfg.Handler.Serve(x)

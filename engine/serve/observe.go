@@ -8,23 +8,23 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 )
 
-// Consumer is what an operator is told of one peer.
+// Consumer is a snapshot of one peer for operators.
 type Consumer struct {
 	Remote    netip.AddrPort
 	WebSocket bool
 	fanout.State
 	UnackedBytes int64
 	Age          time.Duration
-	Stalled      time.Duration // since it last took what it was owed, 0 if it is not
+	Stalled      time.Duration // time since its output last made progress, 0 if not stalled
 	// Filters are the canonical texts of its subscriptions' selectors.
 	Filters []string
 }
 
-// maxFilters bounds how many selectors of one consumer are told.
+// maxFilters limits the length of Consumer.Filters.
 const maxFilters = 4
 
-// EachConsumer calls observe with the state of each peer, and returns the top
-// ones that owe most bytes. It asks the kernel about those only. Loop only.
+// EachConsumer calls observe with each peer's state and returns the top peers
+// by queued bytes. It queries the kernel only for those. Loop only.
 func (w *Worker) EachConsumer(top int, observe func(fanout.State)) []Consumer {
 	type ranked struct {
 		c     *Conn

@@ -11,21 +11,21 @@ import (
 )
 
 // StreamHandler is a protocol's side of a connection that receives events. All
-// methods are called on the connection's loop.
+// methods are called on the connection's loop. A handler that never subscribes
+// can embed fanout.NoSubscriptions.
 type StreamHandler interface {
 	fanout.Owner
 
-	// OnTimer answers Peer.SetTimer.
+	// OnTimer is called when the timer of Peer.SetTimer fires.
 	OnTimer()
-	// OnDrained answers Peer.NotifyDrained: nothing is owed any more.
+	// OnDrained is called after Peer.NotifyDrained, once all output is written.
 	OnDrained()
-	// Stalled tells that the peer has taken nothing for StallTimeout (R424), or
-	// for what SetStallTimeout says.
+	// Stalled is called when the peer has read nothing for StallTimeout (R424), or
+	// for the time given to SetStallTimeout.
 	Stalled()
-	// OnShutdown tells that the relay is going down.
+	// OnShutdown is called when the relay shuts down.
 	OnShutdown()
-	// OnClose tells that the peer is gone, or its connection about to close. It
-	// is called once, last.
+	// OnClose is called once, last, when the peer is gone or about to be closed.
 	OnClose()
 }
 
@@ -37,25 +37,25 @@ type SocketHandler interface {
 	OnText(text []byte)
 	// OnBinary takes one binary message: borrowed until return.
 	OnBinary(data []byte)
-	// Overloaded tells that there is no memory for the peer's input (R46). It
-	// closes the socket.
+	// Overloaded is called when there is no memory for the peer's input (R46). It
+	// must close the socket.
 	Overloaded()
 }
 
-// ControlHandler is a SocketHandler that looks at what the connection answers by
-// itself. The methods are called on the loop.
+// ControlHandler is a SocketHandler that also sees control frames, which the
+// connection answers by itself. The methods are called on the loop.
 type ControlHandler interface {
 	SocketHandler
 
-	// OnPong tells that a Pong has come, asked for or not.
+	// OnPong is called for every Pong, solicited or not.
 	OnPong()
-	// OnPeerClose tells the code of the peer's Close frame, 0 for one without. The
-	// connection answers it; OnClose follows. A close that the handler began by
-	// itself is not told.
+	// OnPeerClose receives the code of the peer's Close frame, or 0 if it has
+	// none. The connection replies, and OnClose follows. It is not called if the
+	// handler closed first.
 	OnPeerClose(code int)
-	// OnFault tells that the peer broke the framing. It returns a frame that goes
-	// out before the Close frame with the error's code, shared from then on, nil
-	// for none. OnClose follows.
+	// OnFault is called on a framing error. It may return a frame, shared from
+	// then on, to send before the Close frame with the error's code. OnClose
+	// follows.
 	OnFault(err *wsframe.Error) (last []byte)
 }
 
@@ -70,15 +70,15 @@ type LimitHandler interface {
 // stream or a WebSocket. Loop only. After the handler's OnClose its methods do
 // nothing.
 type Peer struct {
-	c       *Conn
-	handler StreamHandler
-	chunked bool // SSE over HTTP/1.1
-	goesOn  bool // the connection serves requests after the stream
-	drain   bool // NotifyDrained was called
-	gone    bool
-	// patience is the stall timeout in milliseconds, 0 for StallTimeout.
-	patience int32
-	// The member is last: what a delivery by SendFrames looks at stands together.
+	c         *Conn
+	handler   StreamHandler
+	chunked   bool // SSE over HTTP/1.1
+	keepAlive bool // the connection serves requests after the stream
+	drain     bool // NotifyDrained was called
+	gone      bool
+	// stallMillis overrides StallTimeout unless it is 0.
+	stallMillis int32
+	// Last, so that the fields which SendFrames reads are adjacent in memory.
 	member fanout.Member
 }
 
@@ -101,10 +101,10 @@ func (p *Peer) Now() time.Time { return p.c.w.loop.Now() }
 // RemoteAddr returns the peer's address.
 func (p *Peer) RemoteAddr() netip.AddrPort { return p.c.tr.RemoteAddr() }
 
-// Chunked tells whether an SSE stream is sent as HTTP chunks.
+// Chunked reports whether an SSE stream is sent as HTTP chunks.
 func (p *Peer) Chunked() bool { return p.chunked }
 
-// Gone tells whether OnClose was called.
+// Gone reports whether OnClose was called.
 func (p *Peer) Gone() bool { return p.gone }
 
 // Send sends a frame behind everything that is queued. frame is shared from now
@@ -116,10 +116,9 @@ func (p *Peer) Send(frame []byte) {
 	}
 }
 
-// SendFrames writes a batch of whole frames, if nothing is owed: see
-// fanout.Output.SendFrames. A handler that was not accepted all of them calls
-// NotifyDrained and goes on when nothing is owed any more. All are accepted when
-// the peer is gone.
+// SendFrames writes a batch of whole frames if nothing is owed; see
+// fanout.Output.SendFrames. If some are not accepted, call NotifyDrained and
+// continue in OnDrained. A peer that is gone accepts all.
 func (p *Peer) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 	if p.gone {
 		return len(frames)
@@ -132,8 +131,8 @@ func (p *Peer) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 // QueuedBytes returns what is accepted for the peer and not taken by the kernel.
 func (p *Peer) QueuedBytes() int64 { return p.member.QueuedBytes() }
 
-// Owes tells whether the kernel has not taken all that was sent. It looks at
-// less memory than QueuedBytes, which counts what waits for a pass as well.
+// Owes reports whether the output has unsent bytes. It touches less memory than
+// QueuedBytes, which also counts what waits for a pass.
 func (p *Peer) Owes() bool { return p.c.out.OwedBytes() > 0 }
 
 // TakenBytes returns how many bytes the kernel has taken so far.
@@ -155,8 +154,8 @@ func (p *Peer) Unsubscribe(id string, ack []byte) {
 	}
 }
 
-// Command sends a frame at the next frame boundary, unless the peer is gone or
-// owes so much that this ends it. It tells whether the frame was taken.
+// Command is Urgent, but reports whether the frame was accepted. It is not if
+// the peer is gone, or is cut now for the size of its backlog.
 func (p *Peer) Command(frame []byte) bool {
 	if p.gone || !p.member.Urgent(frame) {
 		return false
@@ -181,43 +180,42 @@ func (p *Peer) Urgent(frame []byte) {
 	}
 }
 
-// afterSend watches an output that came to owe something.
+// afterSend starts stall detection if bytes remain unsent.
 func (c *Conn) afterSend() {
 	if c.phase < phaseFlush && c.owed() > 0 {
 		c.watchStall()
 	}
 }
 
-// SetTimer makes OnTimer be called after d. A later call moves it.
+// SetTimer schedules OnTimer after d, replacing any earlier timer.
 func (p *Peer) SetTimer(d time.Duration) {
 	if !p.gone {
 		p.c.setDeadline(dueOwner, d)
 	}
 }
 
-// SetStallTimeout says how long the peer may take nothing of what it is owed
-// before Stalled is called, instead of StallTimeout: 1 ms to 24 days. It is
-// looked at every RetryInterval, or as often as d if that is shorter.
+// SetStallTimeout overrides StallTimeout for this peer, within 1 ms to 24 days.
+// Progress is checked every RetryInterval, or every d if that is shorter.
 func (p *Peer) SetStallTimeout(d time.Duration) {
-	p.patience = int32(min(max(d.Milliseconds(), 1), math.MaxInt32))
+	p.stallMillis = int32(min(max(d.Milliseconds(), 1), math.MaxInt32))
 	if c := p.c; !p.gone && c.due[dueStall] != 0 {
-		c.hasten(dueStall, c.retryInterval())
+		c.shortenDeadline(dueStall, c.retryInterval())
 	}
 }
 
-// retryInterval is how often the progress of the output is looked at.
+// retryInterval is how often the output's progress is checked.
 func (c *Conn) retryInterval() time.Duration { return min(RetryInterval, c.stallTimeout()) }
 
 // stallTimeout is how long the connection's peer may take nothing.
 func (c *Conn) stallTimeout() time.Duration {
-	if c.peer == nil || c.peer.patience == 0 {
+	if c.peer == nil || c.peer.stallMillis == 0 {
 		return StallTimeout
 	}
-	return time.Duration(c.peer.patience) * time.Millisecond
+	return time.Duration(c.peer.stallMillis) * time.Millisecond
 }
 
-// NotifyDrained makes OnDrained be called once nothing is owed, at once if that
-// is so already.
+// NotifyDrained requests a call of OnDrained once all output is written, which
+// may be immediately.
 func (p *Peer) NotifyDrained() {
 	p.drain = true
 	if !p.gone && p.member.QueuedBytes() == 0 {
@@ -232,9 +230,10 @@ func (p *Peer) drained() {
 	}
 }
 
-// EndStream ends a stream in an orderly way: with the last chunk where it is
-// chunked, and with the connection unless it goes on. A WebSocket is ended so
-// without a close frame, as its peer should see a connection that was lost.
+// EndStream ends a stream gracefully: it sends the last chunk if the stream is
+// chunked, and closes the connection unless it can serve more requests. A
+// WebSocket is closed without a Close frame, so its peer sees a lost
+// connection.
 func (p *Peer) EndStream() {
 	if p.gone {
 		return
@@ -245,7 +244,7 @@ func (p *Peer) EndStream() {
 	}
 	c.peer = nil
 	p.closed()
-	if !p.goesOn || c.w.stopping {
+	if !p.keepAlive || c.w.stopping {
 		c.closeAfterFlush()
 		c.afterWrite()
 		return
@@ -280,7 +279,7 @@ func (p *Peer) DropUnsent() {
 	}
 }
 
-// closed ends the peer: what others count of it goes at once.
+// closed ends the peer and notifies its handler.
 func (p *Peer) closed() {
 	if p.gone {
 		return
@@ -288,11 +287,11 @@ func (p *Peer) closed() {
 	p.gone = true
 	p.member.Close()
 	p.c.clearDeadline(dueOwner)
-	p.tellClosed()
+	p.notifyClosed()
 }
 
-// tellClosed calls OnClose. A panic there is counted and ends nothing.
-func (p *Peer) tellClosed() {
+// notifyClosed calls OnClose. A panic there is only counted.
+func (p *Peer) notifyClosed() {
 	defer p.c.w.loop.Recover()
 	p.handler.OnClose()
 }

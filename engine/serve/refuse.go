@@ -107,7 +107,7 @@ func (c *Conn) refuseSlow(reason string) {
 	c.refuse(408, reason+" (fixed limit)")
 }
 
-// refuseError answers what is no HTTP and closes.
+// refuseError responds to malformed HTTP and closes.
 func (c *Conn) refuseError(err error) {
 	var e *http1.Error
 	if !errors.As(err, &e) {
@@ -141,7 +141,7 @@ func (c *Conn) refuse(status int, reason string) {
 	c.afterWrite()
 }
 
-// refusalOf asks Config.Refusals, and is textRefusal where nobody says otherwise.
+// refusalOf returns the Refusal configured for path, or textRefusal.
 func (cfg *Config) refusalOf(path []byte) Refusal {
 	if f := cfg.Refusals; f != nil {
 		if refusal := f(path); refusal != nil {
@@ -151,7 +151,8 @@ func (cfg *Config) refusalOf(path []byte) Refusal {
 	return textRefusal
 }
 
-// refuse answers an exchange for the connection's reasons.
+// refuse answers with a refusal that comes from this package, not from the
+// handler.
 func (x *Exchange) refuse(status int, reason string) {
 	res := x.refusal.response(status, reason)
 	x.Respond(&res)
@@ -163,7 +164,6 @@ func (x *Exchange) refuseBusy(status int, reason string) {
 	x.Respond(&res)
 }
 
-// textRefusal is a line of text.
 func textRefusal(status int, reason string) http1.Response {
 	return http1.Response{Status: status, Fields: textFields, Body: append([]byte(reason), '\n')}
 }

@@ -23,13 +23,13 @@ const (
 	HeadTimeout  = 10 * time.Second // from the first octet of a head (R47)
 	FirstTimeout = 30 * time.Second // without any request
 	IdleTimeout  = 75 * time.Second // between requests, unless Config sets it
-	// BodyWindow and BodyWindowBytes are the least rate of a body: so many
-	// bytes arrive in each window, or the request is cut.
+	// A body must deliver BodyWindowBytes in every BodyWindow, or the request is
+	// refused.
 	BodyWindow      = 10 * time.Second
 	BodyWindowBytes = 4 << 10
-	// FlushTimeout is how long a connection that is to be closed may take
-	// nothing of what it is still owed; LingerTimeout is how long its input is
-	// read and dropped after that, so that it can read the answer (R76).
+	// FlushTimeout is how long a closing connection may go without write progress.
+	// LingerTimeout is how long its input is discarded afterwards, so that the
+	// peer can read the response (R76).
 	FlushTimeout  = 10 * time.Second
 	LingerTimeout = 5 * time.Second
 	// RetryInterval is how often a plain write is tried while bytes are owed:
@@ -38,15 +38,14 @@ const (
 	// StallTimeout is how long a peer may take nothing while it is owed bytes
 	// (R424).
 	StallTimeout = 90 * time.Second
-	// stoppingHead is how long a head that was begun may take once the relay
-	// goes down, and how long a body may show no progress then: less than the
-	// 5 s of R464.
+	// stoppingHead is how long, during shutdown, a partial head may take and a
+	// body may go without progress. It is below the 5 s of R464.
 	stoppingHead = 2 * time.Second
-	// stoppingClose is how long a closing handshake that was begun may take then:
-	// less than a stop as a whole (R464).
+	// stoppingClose limits a closing handshake during shutdown to less than the
+	// whole shutdown (R464).
 	stoppingClose = 4 * time.Second
-	// shortLinger is LingerTimeout for a WebSocket, whose peer was told in its
-	// own protocol, and for everybody once the relay goes down.
+	// shortLinger replaces LingerTimeout during shutdown, and for WebSockets,
+	// which announce the close themselves.
 	shortLinger = 2 * time.Second
 )
 
@@ -54,16 +53,16 @@ const (
 const (
 	HeldBytes    = 1 << 20 // input behind an unfinished answer (R49)
 	HeldRequests = 64
-	// drainBody is the longest body that is read and dropped to keep a
-	// connection whose request was answered before it had all come.
+	// drainBody is the longest body that is read and discarded to keep a
+	// connection alive after an early response.
 	drainBody = 1<<20 + 64<<10
 	// owedAnswer is how much of an answer may be unsent when the next request
 	// is begun.
 	owedAnswer = 64 << 10
 )
 
-// Budget bounds bytes that many hold together, such as the bodies and unfinished
-// messages of all connections (R46). Any goroutine.
+// Budget is a shared limit on bytes, such as the bodies and unfinished messages
+// of all connections (R46). Any goroutine.
 type Budget struct {
 	limit int64
 	used  atomic.Int64
@@ -72,7 +71,7 @@ type Budget struct {
 // NewBudget returns a budget of limit bytes.
 func NewBudget(limit int64) *Budget { return &Budget{limit: limit} }
 
-// Take reserves n bytes and tells whether they were there.
+// Take reserves n bytes and reports whether it succeeded.
 func (b *Budget) Take(n int64) bool {
 	if b.used.Add(n) <= b.limit {
 		return true
@@ -94,9 +93,9 @@ type Config struct {
 	Jobs    *loop.Jobs // for Exchange.Go; may be nil
 	Log     *slog.Logger
 	Gate    Gate // may be nil
-	// Refusals says how requests for a path are refused by this package itself;
-	// path is nil when that is not known. It is called on the loops and by
-	// Unavailable. A nil function, or one that returns nil, is a line of text.
+	// Refusals chooses the format of this package's own refusals for a path, which
+	// is nil if unknown. It is called on the loops and by Unavailable. A nil
+	// function or result selects plain text.
 	Refusals func(path []byte) Refusal
 	// Busy may replace the 429 or 503 of a request that meets a connection cap
 	// or a shutdown. It is called like Refusals. Nil, or a nil result, keeps the
@@ -112,12 +111,12 @@ type Config struct {
 	// other content codings with 415. Each Body must then limit the bytes it
 	// takes: Head.ContentLength is the compressed size.
 	DecodeBodies bool
-	// AccessLog writes one line a request: never a query (R15).
+	// AccessLog writes one line per request: never a query (R15).
 	AccessLog bool
 }
 
-// Refusal makes the answer to a request that is refused before its handler
-// could, or because of its connection: of status, for a reason in a few words.
+// Refusal builds the response, from a status and a short reason, for a request
+// that this package refuses on the handler's behalf.
 type Refusal func(status int, reason string) http1.Response
 
 // Worker is the HTTP side of one loop: its connections and the scratch memory
@@ -136,7 +135,7 @@ type Worker struct {
 	first    *Conn  // list of connections
 	dateText []byte
 	dateAt   int64
-	serving  bool // Handler.Serve runs: its head lies in heads
+	serving  bool // inside Handler.Serve; heads is in use
 	reading  bool // OnData of a connection runs
 	after    func()
 	stopping bool
@@ -161,7 +160,7 @@ type Worker struct {
 type Stats struct {
 	Requests int64
 	Upgrades int64
-	Refused  int64 // requests that were no HTTP
+	Refused  int64 // malformed requests
 
 	HeadTimeouts int64
 	BodyTimeouts int64
@@ -188,7 +187,7 @@ func NewWorker(cfg Config, l *loop.Loop, set *fanout.Set) *Worker {
 // loop.AcceptFunc returns.
 func (w *Worker) Accept(t loop.Transport) loop.Handler {
 	c := &Conn{w: w, tr: t}
-	c.out.Init((*outlet)(c))
+	c.out.Init((*connSink)(c))
 	c.timer.Fire = c.onTimer
 	c.link()
 	c.setDeadline(dueIdle, FirstTimeout)
@@ -208,10 +207,9 @@ func (w *Worker) Conns() int64 { return w.conns.Load() }
 // Loop returns the worker's loop. Any goroutine.
 func (w *Worker) Loop() *loop.Loop { return w.loop }
 
-// AfterInput calls f once the input that a connection is being read for has been
-// worked off, or at once when there is none. Of several calls for one input the
-// last one counts, so that a protocol does once for all messages of a read what
-// need not be done for each. Loop only.
+// AfterInput calls f after the current read has been handled, or immediately
+// outside a read. Only the last f registered during a read runs, so a protocol
+// can do work once per read instead of once per message. Loop only.
 func (w *Worker) AfterInput(f func()) {
 	if w.reading {
 		w.after = f
@@ -220,7 +218,7 @@ func (w *Worker) AfterInput(f func()) {
 	f()
 }
 
-// inputDone ends what AfterInput speaks of, also when the input's handler
+// inputDone runs the function given to AfterInput, even if the handler
 // panicked.
 func (w *Worker) inputDone() {
 	w.reading = false
@@ -236,32 +234,30 @@ func (w *Worker) Set() *fanout.Set { return w.set }
 // Stats returns the counters.
 func (w *Worker) Stats() Stats { return w.stats }
 
-// Shutdown ends what can be ended: idle connections are closed, requests in
-// flight get their answer and no other, peers are told (R461 to R463).
+// Shutdown is StopServing followed by TellPeers for all peers (R461 to R463).
 func (w *Worker) Shutdown() {
 	w.StopServing()
 	w.TellPeers(int(w.conns.Load()))
 }
 
-// StopServing begins the shutdown: idle connections are closed, requests in
-// flight get their answer and no other. Peers go on until TellPeers.
+// StopServing begins the shutdown. Idle connections close now, and those with a
+// request in flight close after the response. Peers continue until TellPeers.
 func (w *Worker) StopServing() {
 	w.stopping = true
 	for c := w.first; c != nil; {
 		next := c.next
-		if c.peer == nil && !c.told {
+		if c.peer == nil && !c.notified {
 			c.shutdown()
 		}
 		c = next
 	}
 }
 
-// TellPeers tells count of the peers that were not told yet of the shutdown
-// (R461, R462).
+// TellPeers notifies up to count more peers of the shutdown (R461, R462).
 func (w *Worker) TellPeers(count int) {
 	for c := w.first; c != nil && count > 0; {
 		next := c.next
-		if c.peer != nil && !c.told {
+		if c.peer != nil && !c.notified {
 			count--
 			c.shutdown()
 		}
@@ -269,8 +265,8 @@ func (w *Worker) TellPeers(count int) {
 	}
 }
 
-// RequestsLeft returns how many connections have a request in flight, or may
-// still get one, and are no peers.
+// RequestsLeft returns how many connections, other than peers, have a request
+// in flight or may still get one.
 func (w *Worker) RequestsLeft() (left int) {
 	for c := w.first; c != nil; c = c.next {
 		if c.phase == phaseHTTP {
@@ -290,10 +286,10 @@ func (w *Worker) NewConns() (n int) {
 	return n
 }
 
-// PeersLeft returns how many peers were not told yet.
+// PeersLeft returns how many peers have not been notified of the shutdown.
 func (w *Worker) PeersLeft() (left int) {
 	for c := w.first; c != nil; c = c.next {
-		if c.peer != nil && !c.told {
+		if c.peer != nil && !c.notified {
 			left++
 		}
 	}
@@ -319,15 +315,14 @@ func (w *Worker) date() []byte {
 	return w.dateText
 }
 
-// done tells b that it is over. A panic there is counted and ends nothing: what
-// the body was for has ended already.
+// done calls b.Done. A panic there is only counted, since the exchange is
+// already over.
 func (w *Worker) done(b Body) {
 	defer w.loop.Recover()
 	b.Done()
 }
 
-// freeExchange takes back an exchange that nobody may refer to any more: not
-// one that was kept for a job.
+// freeExchange recycles x unless it was kept.
 func (w *Worker) freeExchange(x *Exchange) {
 	if x.kept {
 		*x = Exchange{}
@@ -339,8 +334,7 @@ func (w *Worker) freeExchange(x *Exchange) {
 // maxSpare bounds each pool of a worker.
 const maxSpare = 32
 
-// pool keeps what connections need only for a while, for the next one that needs
-// it. The zero value is empty.
+// pool is a bounded free list. The zero value is empty.
 type pool[T any] struct{ spare []*T }
 
 // get returns a zero T.
@@ -355,7 +349,7 @@ func (p *pool[T]) get() *T {
 	return v
 }
 
-// put takes v back, to which nobody refers any more.
+// put recycles v, which must be unreferenced.
 func (p *pool[T]) put(v *T) {
 	var zero T
 	*v = zero

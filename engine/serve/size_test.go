@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// TestSizes pins what a connection costs at rest (C7). The bounds are size
+// TestSizes pins what a connection costs at rest (SERVE-7). The bounds are size
 // classes of the allocator: one byte more costs the step to the next.
 func TestSizes(t *testing.T) {
 	for _, c := range []struct {
@@ -23,7 +23,7 @@ func TestSizes(t *testing.T) {
 }
 
 // TestRestHoldsNothing: after a request, and between the messages of a socket, a
-// connection has given back all that it used (C7).
+// connection has given back all that it used (SERVE-7).
 func TestRestHoldsNothing(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)

@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// socketShare is the part of the budget that the input of one held socket
-	// may take: a fourth.
+	// socketShare limits one socket's held input to a quarter of the budget.
 	socketShare = 4
 	// backlogShare is how much released input is handled in one turn.
 	backlogShare = 32 << 10
@@ -26,26 +25,26 @@ const (
 
 // socket is the WebSocket state of a connection.
 type socket struct {
-	reader   *wsframe.Reader // nil between messages
-	limit    int64           // of the next messages, in bytes
-	input    *unread         // nil when all input was handled
-	pongs    *pongs          // nil when none is owed
-	heardAt  instant
-	whole    bool // messages come in one frame each
-	holding  bool
-	resuming bool // resumeBacklog is scheduled
-	closing  bool // our Close frame is out or owed
-	shaken   bool // the peer's Close has come
+	reader     *wsframe.Reader // nil between messages
+	limit      int64           // maximum message size in bytes
+	input      *unread         // nil when all input was handled
+	pongs      *pongs          // nil when none is owed
+	heardAt    instant
+	whole      bool // messages come in one frame each
+	holding    bool
+	resuming   bool // resumeBacklog is scheduled
+	closing    bool // our Close frame is out or owed
+	peerClosed bool // the peer's Close has come
 }
 
 // unread is input that was not handed over yet.
 type unread struct {
 	held  []byte
-	taken int64 // of the budget, for these and an unfinished message
+	taken int64 // budget reserved for this input and an unfinished message
 }
 
-// pongs are those that may still be owed: each is out once the output has taken
-// so many bytes.
+// pongs tracks possibly unsent pongs by the output offset at which each is
+// written.
 type pongs struct {
 	outAt [pongsOwed]int64
 	count int
@@ -61,11 +60,11 @@ func (p *Peer) SetLimit(bytes int64) {
 	}
 }
 
-// LastHeard returns when anything last arrived, also what Hold made wait, to
-// within loop.WheelTick and never too early. WebSocket only.
+// LastHeard returns when input last arrived, including held input, rounded up
+// to loop.WheelTick. WebSocket only.
 func (p *Peer) LastHeard() time.Time { return p.c.w.timeOf(p.c.socket.heardAt) }
 
-// takeHeld returns what was held, which is not held any more.
+// takeHeld removes and returns the held input.
 func (s *socket) takeHeld() []byte {
 	if s.input == nil {
 		return nil
@@ -75,8 +74,8 @@ func (s *socket) takeHeld() []byte {
 	return held
 }
 
-// hold keeps more input, which follows what is held. Into an empty place it goes
-// without a copy when it is the caller's to give.
+// hold appends p to the held input. If given is set and nothing is held, it
+// takes over p without copying.
 func (s *socket) hold(p []byte, given bool) {
 	if len(p) == 0 {
 		return
@@ -91,17 +90,17 @@ func (s *socket) hold(p []byte, given bool) {
 	s.input.held = append(s.input.held, p...)
 }
 
-// Hold stops the handing over of messages until Release. Input that comes
-// meanwhile waits, at most a quarter of the budget of it (R46). WebSocket only.
+// Hold pauses message delivery until Release. Input is buffered meanwhile, up
+// to a quarter of the budget (R46). WebSocket only.
 func (p *Peer) Hold() {
 	if s := p.c.socket; s != nil && !p.gone {
 		s.holding = true
 	}
 }
 
-// Release goes on with messages after Hold. It must not be called from an
-// OnText or OnBinary, not even another connection's: the message lies in memory
-// that all share. A large backlog is handed over in several turns.
+// Release resumes message delivery after Hold. Do not call it from any
+// connection's OnText or OnBinary: the current message is in a shared buffer. A
+// large backlog is delivered over several turns.
 func (p *Peer) Release() {
 	c, s := p.c, p.c.socket
 	if p.gone || s == nil || !s.holding {
@@ -150,10 +149,10 @@ func (c *Conn) finishBacklog() {
 	}
 }
 
-// CloseSocket begins the closing handshake: a Close frame goes out behind what
-// is owed, and the peer has patience to answer it before it is cut. The handler
-// gets OnClose now. WebSocket only.
-func (p *Peer) CloseSocket(code int, reason string, patience time.Duration) {
+// CloseSocket begins the closing handshake. It queues a Close frame after
+// pending output, and cuts the connection unless the peer answers within
+// timeout. The handler gets OnClose now. WebSocket only.
+func (p *Peer) CloseSocket(code int, reason string, timeout time.Duration) {
 	if p.gone {
 		return
 	}
@@ -162,14 +161,14 @@ func (p *Peer) CloseSocket(code int, reason string, patience time.Duration) {
 	c.peer = nil
 	p.closed() // replies that waited go out first
 	c.out.Send(wsframe.AppendClose(nil, code, reason))
-	c.setDeadline(dueClose, patience)
+	c.setDeadline(dueClose, timeout)
 	c.afterWrite()
 	c.skipHeld()
 }
 
-// skipHeld reads what was held up to the peer's Close frame; messages have
-// nobody left who takes them. It has a scratch of its own, since it may run
-// while another connection's message is being handled.
+// skipHeld discards held messages up to the peer's Close frame. It uses its own
+// scratch buffer, since it may run while another connection's message is being
+// handled.
 func (c *Conn) skipHeld() {
 	s := c.socket
 	held := s.takeHeld()
@@ -183,7 +182,7 @@ func (c *Conn) skipHeld() {
 	}
 }
 
-// feedSocket works off input as WebSocket frames.
+// feedSocket processes input as WebSocket frames.
 func (c *Conn) feedSocket(p []byte) {
 	s := c.socket
 	s.heardAt = c.w.instantAt(c.w.loop.Now())
@@ -200,8 +199,8 @@ func (c *Conn) feedSocket(p []byte) {
 	c.chargeSocket()
 }
 
-// readFrames handles the messages in p and returns what is left of it when the
-// handler holds.
+// readFrames handles the messages in p. If the handler calls Hold, it returns
+// the rest.
 func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 	defer c.flushCoalesced()
 	s := c.socket
@@ -239,7 +238,8 @@ func (c *Conn) dropReader() {
 	}
 }
 
-// chargeSocket settles what the socket holds with the budget (R46).
+// chargeSocket adjusts the socket's budget reservation to the input it holds
+// (R46).
 func (c *Conn) chargeSocket() {
 	s := c.socket
 	var held, part, taken int64
@@ -272,7 +272,7 @@ func (c *Conn) chargeSocket() {
 	}
 }
 
-// releaseSocket gives up all input: none counts any more.
+// releaseSocket discards all buffered input.
 func (c *Conn) releaseSocket() {
 	s := c.socket
 	if s.input != nil {
@@ -282,12 +282,12 @@ func (c *Conn) releaseSocket() {
 	c.dropReader()
 }
 
-// socketHandler returns the handler of a peer that is a WebSocket: Upgrade took
-// no other.
+// socketHandler returns a WebSocket peer's handler, whose type Upgrade
+// guarantees.
 func (p *Peer) socketHandler() SocketHandler { return p.handler.(SocketHandler) }
 
-// controlHandler returns the handler as a ControlHandler, nil when it is none or
-// the peer is gone.
+// controlHandler returns nil if the handler is not a ControlHandler or the peer
+// is gone.
 func (c *Conn) controlHandler() ControlHandler {
 	if c.peer == nil {
 		return nil
@@ -320,8 +320,8 @@ func (c *Conn) onMessage(msg wsframe.Message) {
 	}
 }
 
-// pong answers a ping. Pongs go before other frames that wait, in order, so one
-// is out at the latest when all is that was owed at its time.
+// pong answers a ping. Pongs overtake other queued frames, so a pong is written
+// at the latest when as many bytes as are queued now have been.
 func (c *Conn) pong(payload []byte) {
 	if c.peer == nil {
 		return
@@ -342,7 +342,7 @@ func (c *Conn) pong(payload []byte) {
 	s.pongs.add(c.out.TakenBytes() + owed)
 }
 
-// forget drops the pongs that are out and returns how many are not.
+// forget drops the pongs that were written and returns how many remain.
 func (q *pongs) forget(takenBytes int64) int {
 	sent := 0
 	for sent < q.count && q.outAt[sent] <= takenBytes {
@@ -360,8 +360,8 @@ func (q *pongs) add(outAt int64) {
 // onPeerClose answers a Close with a Close, or ends a handshake that this side
 // began.
 func (c *Conn) onPeerClose(code int) {
-	c.socket.shaken = true
-	c.tellPeerClose(code)
+	c.socket.peerClosed = true
+	c.notifyPeerClose(code)
 	if c.phase == phaseGone {
 		return
 	}
@@ -372,17 +372,15 @@ func (c *Conn) onPeerClose(code int) {
 	c.afterWrite()
 }
 
-// tellPeerClose tells the handler of the peer's Close frame.
-func (c *Conn) tellPeerClose(code int) {
+func (c *Conn) notifyPeerClose(code int) {
 	if h := c.controlHandler(); h != nil {
 		defer c.contain()
 		h.OnPeerClose(code)
 	}
 }
 
-// tellFault tells the handler that the peer broke the framing, and returns what
-// it has to say before the Close frame.
-func (c *Conn) tellFault(err *wsframe.Error) (last []byte) {
+// notifyFault calls OnFault and returns its frame.
+func (c *Conn) notifyFault(err *wsframe.Error) (last []byte) {
 	if h := c.controlHandler(); h != nil {
 		defer c.contain()
 		last = h.OnFault(err)
@@ -390,8 +388,8 @@ func (c *Conn) tellFault(err *wsframe.Error) (last []byte) {
 	return last
 }
 
-// failSocket ends a connection that broke the protocol: only this one suffers
-// (R333).
+// failSocket closes a connection that violated the protocol. Others are
+// unaffected (R333).
 func (c *Conn) failSocket(err error) {
 	c.w.stats.ProtocolErrors++
 	code, reason := 1002, ""
@@ -402,11 +400,11 @@ func (c *Conn) failSocket(err error) {
 	var e *wsframe.Error
 	if errors.As(err, &e) {
 		code = e.CloseCode()
-		if last = c.tellFault(e); c.phase == phaseGone {
+		if last = c.notifyFault(e); c.phase == phaseGone {
 			return
 		}
 	}
-	c.closeSaying(last, code, reason)
+	c.closeAfterFrame(last, code, reason)
 }
 
 func (c *Conn) tooBigReason() string {
@@ -421,10 +419,10 @@ func (c *Conn) tooBigReason() string {
 }
 
 // closeWith sends a Close frame and closes without waiting for an answer.
-func (c *Conn) closeWith(code int, reason string) { c.closeSaying(nil, code, reason) }
+func (c *Conn) closeWith(code int, reason string) { c.closeAfterFrame(nil, code, reason) }
 
-// closeSaying is closeWith with a frame before the Close, nil for none.
-func (c *Conn) closeSaying(last []byte, code int, reason string) {
+// closeAfterFrame is closeWith with a frame before the Close, nil for none.
+func (c *Conn) closeAfterFrame(last []byte, code int, reason string) {
 	if !c.socket.closing {
 		c.sendClose(code, reason, last)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
-// errUpgradeBody tells that a handshake has a body: where the frames would
-// begin is then not known (RFC 9110 section 7.8).
+// errUpgradeBody refuses a handshake with a body, because the start of the
+// frames would be ambiguous (RFC 9110 section 7.8).
 var errUpgradeBody = errors.New("upgrade with a request body")
 
 // UpgradeRequired is the reason to give in the 426 of a WebSocket route.
@@ -33,21 +33,21 @@ func (x *Exchange) upgradeFields(fields []http1.Field) []http1.Field {
 }
 
 // Upgrade finishes the WebSocket handshake (R300 to R302) and returns the peer,
-// or answers with the handshake error, or 503 when the relay goes down, and
+// or answers with the handshake error, or 503 when the relay shuts down, and
 // returns nil. It is called inside Handler.Serve.
 func (x *Exchange) Upgrade(h SocketHandler) *Peer {
 	return x.UpgradeWith(h, UpgradeOptions{Protocol: wsframe.FirstSubprotocol})
 }
 
-// UpgradeOptions say what the answer to a WebSocket handshake holds.
+// UpgradeOptions customises the response to a WebSocket handshake.
 type UpgradeOptions struct {
-	// Protocol chooses the subprotocol from the value of Sec-WebSocket-Protocol,
-	// "" for none; nil for none at all.
+	// Protocol chooses the subprotocol from the value of Sec-WebSocket-Protocol. A
+	// nil function or an empty result selects none.
 	Protocol func(offered []byte) string
 	// Fields are added to the answer of a handshake that succeeds.
 	Fields []http1.Field
-	// Refuse answers a handshake that fails: with the status, why, and a field
-	// that the answer must have, unless its name is empty. Nil for a plain text.
+	// Refuse responds to a failed handshake. The response must include field
+	// unless its name is empty. If Refuse is nil, the response is plain text.
 	Refuse func(x *Exchange, status int, why string, field http1.Field)
 	// Whole refuses messages in fragments with wsframe.ErrFragmented.
 	Whole bool
@@ -104,8 +104,8 @@ func (x *Exchange) UpgradeWith(h SocketHandler, o UpgradeOptions) *Peer {
 	return p
 }
 
-// joined returns the value of a field. Those of one that is repeated are one
-// list (RFC 9110 section 5.3).
+// joined returns a field's value, joining repeated fields with commas (RFC 9110
+// section 5.3).
 func joined(h *http1.Head, name string) []byte {
 	if h.HeaderCount(name) < 2 {
 		return h.Header(name)

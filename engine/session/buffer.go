@@ -11,17 +11,17 @@ import (
 type buffer struct {
 	name string
 
-	// floor is the lowest position from which the buffer can vouch for
-	// completeness (R166). It never goes down.
+	// floor is the lowest position from which the buffer is known to be complete
+	// (R166). It never decreases.
 	floor stream.Sequence
 
-	// written is the position of the last entry put, its recency (B6);
-	// created that of the first one.
+	// written is the log position of the latest entry, which defines recency
+	// (SESSION-6). created is that of the first.
 	written, created stream.Pos
 
-	// prior is the highest position of the session's former buffer, if that
-	// was dropped and still in the record when this one was made: what a
-	// reader with an older view needs instead of the record.
+	// prior is the highest position of the session's previous buffer, if that was
+	// still in Buffers.dropped when this one was created. Replays that predate
+	// this buffer use it.
 	prior    stream.Sequence
 	hasPrior bool
 
@@ -37,7 +37,7 @@ type buffer struct {
 	links [lists]links
 }
 
-// size is what a buffer counts in the totals.
+// size is a buffer's contribution to the totals.
 type size struct {
 	events int
 	bytes  int64
@@ -51,8 +51,9 @@ func newBuffer(name string, seq stream.Sequence) *buffer {
 
 func (s *buffer) size() size { return size{s.order.count, s.bytes} }
 
-// put inserts e, which has its position, unless key is held (R161) or e is the
-// lowest where one must go (R163). It tells whether e is held.
+// put inserts e, which must be in the log, and reports whether it did. It skips
+// a duplicate key (R161) and an entry that would be the lowest of a full buffer
+// (R163).
 func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	if s.order.count >= limit {
 		if limit == 0 || e.Less(s.order.first().entry.Sequence) {
@@ -112,9 +113,9 @@ func (s *buffer) highest() stream.Sequence {
 	return s.floor
 }
 
-// exhausted tells whether something after position r is gone, as of position
-// before of the log, and which position to announce as the earliest one (R166,
-// R167).
+// exhausted reports whether an entry after r has been lost, as of the log
+// position before. It also returns the position to announce as the earliest
+// (R166, R167).
 func (s *buffer) exhausted(r stream.Sequence, before stream.Pos) (bool, stream.Sequence) {
 	if r.Seq < 0 || !r.Less(s.floor) {
 		return false, stream.Sequence{}

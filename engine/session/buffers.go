@@ -19,9 +19,9 @@ const Shards = 64
 // (BenchmarkRetained).
 const SlotBytes = 64
 
-// maxSlackBytes bounds how far one pass over the byte bound trims below it.
-// It amortises finding the least recently written session over some dozens of
-// entries, and keeps one pass short.
+// maxSlackBytes limits how far trimming goes below the byte limit. The slack
+// amortises the search for the oldest session over dozens of entries; the limit
+// keeps each trim short.
 const maxSlackBytes = 64 << 10
 
 // Key is the opaque identity of an event within its session. Equal keys are
@@ -31,11 +31,11 @@ type Key [16]byte
 
 // Config bounds the buffers.
 type Config struct {
-	// EventsPerSession is how many entries a session holds at most (R163).
-	// Zero holds nothing; floors are kept all the same.
+	// EventsPerSession is the maximum number of entries per session (R163). With
+	// zero, only floors are kept.
 	EventsPerSession int
-	// Sessions is how many sessions there are at most (R164), at least one.
-	// As many names of dropped sessions are remembered (R170).
+	// Sessions is the maximum number of sessions (R164), at least one. The same
+	// number of evicted names is remembered (R170).
 	Sessions int
 	// Bytes bounds what all buffers retain together (R175), each entry counted
 	// as its SizeBytes plus SlotBytes. Zero is no bound.
@@ -93,7 +93,7 @@ type shard struct {
 	lists    [lists]recency
 	evicted  history
 
-	_ [64]byte // neighbours are locked by other cores
+	_ [64]byte // avoids false sharing between shards
 }
 
 // New returns buffers that append what is put into them to log. A negative
@@ -119,15 +119,14 @@ func New(cfg Config, log *stream.Log) *Buffers {
 	return b
 }
 
-// Put is the step between admit and append. In one step against every reader
-// (B1) it refreshes its session's recency, inserts e unless key is already held
-// there (R161) and appends e to the log in either case (R190). It tells whether
-// e was inserted: false for a duplicate, for an entry that would be the lowest
-// of a full buffer (R163), and when buffers hold nothing.
+// Put appends e to the log (R190), refreshes its session's recency and buffers
+// e unless key is already held (R161), all atomically for readers (SESSION-1).
+// It returns false if e was not buffered: it is a duplicate, it would be the
+// lowest entry of a full buffer (R163), or EventsPerSession is zero.
 //
-// A session that is new may cost the least recently written one its place
-// (R164). Over the byte bound the lowest entries of the least recently written
-// sessions leave (R175) before Put returns, which in the last resort may be e.
+// A new session may evict the least recently written one (R164). Above the byte
+// limit, Put trims the lowest entries of the least recently written sessions
+// (R175), and as a last resort e itself.
 //
 // e.Session and e.Sequence must be set and e not yet appended. Any goroutine.
 func (b *Buffers) Put(e *stream.Entry, key Key) (buffered bool) { return b.Insert(e, key).Buffered }
@@ -176,19 +175,19 @@ func (b *Buffers) putHeld(sh *shard, e *stream.Entry, key Key) (o Outcome, ok bo
 	return b.putLocked(sh, s, e, key), true
 }
 
-// putNew puts e into a session that was not there a moment ago. The room for
-// it is made first: evict is held throughout, so that nobody else takes it and
-// a Put to the session which has to go comes after this one.
+// putNew puts e into a session that putHeld did not find. It holds evict from
+// making room until the insert, so no other session takes the room and a Put to
+// the evicted session is ordered after this one.
 func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	b.evict.Lock()
 	defer b.evict.Unlock()
 	if o, ok := b.putHeld(sh, e, key); ok {
 		return o
 	}
-	name := strings.Clone(e.Session) // not the bytes that the event came in
+	name := strings.Clone(e.Session) // do not retain the event's bytes
 	s := newBuffer(name, e.Sequence)
-	s.prior, s.hasPrior = b.dropped.look(name) // the drop may push it out
-	past, returned := sh.evicted.look(name)
+	s.prior, s.hasPrior = b.dropped.lookup(name) // the eviction may displace this record
+	past, returned := sh.evicted.lookup(name)
 	if returned || e.Sequence != (stream.Sequence{}) {
 		s.lost = past.written
 	}
@@ -227,8 +226,8 @@ func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o O
 	return o
 }
 
-// countLocked accounts for a buffer's change from before to after. It needs
-// the lock of the buffer's shard.
+// countLocked accounts for a buffer's change from before to after. The caller
+// holds the lock of the buffer's shard.
 func (b *Buffers) countLocked(before, after size) {
 	if d := after.events - before.events; d != 0 {
 		b.events.Add(int64(d))
@@ -238,7 +237,8 @@ func (b *Buffers) countLocked(before, after size) {
 	}
 }
 
-// refreshLocked makes s the most recently written session. It needs sh.mu.
+// refreshLocked makes s the most recently written session. The caller holds
+// sh.mu.
 func (sh *shard) refreshLocked(s *buffer) {
 	sh.lists[everySession].moveToBack(s)
 	holding := &sh.lists[holdingSession]

@@ -17,9 +17,9 @@ func newChunk(slots int) *chunk {
 
 func (c *chunk) live() []slot { return c.slots[c.start:] }
 
-// reserve makes sure that one more slot can be inserted at live index i, and
-// tells whether it can. Slots freed in front are used again once they are a
-// quarter, which keeps the moves amortised constant.
+// reserve makes room for a slot at live index i and reports whether it could.
+// Free slots at the front are reused once they make up a quarter, so moving
+// costs amortised constant time.
 func (c *chunk) reserve(i int) bool {
 	room := cap(c.slots)
 	switch {

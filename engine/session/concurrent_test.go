@@ -13,7 +13,7 @@ import (
 )
 
 // TestReplayMeetsLive: a reader that takes H and then replays what is below it
-// and reads the log from there on gets each entry once (B1, R192), whatever the
+// and reads the log from there on gets each entry once (SESSION-1, R192), whatever the
 // order of sequences.
 func TestReplayMeetsLive(t *testing.T) {
 	const writers, each, sessions, readers = 4, 3000, 9, 3
@@ -89,7 +89,7 @@ func TestReplayMeetsLive(t *testing.T) {
 }
 
 // TestConcurrentPutIsIngestOrder: whatever the interleaving, the buffers end up
-// as if one goroutine had put the entries in the order of the log (R193, B6),
+// as if one goroutine had put the entries in the order of the log (R193, SESSION-6),
 // drops and their record included.
 func TestConcurrentPutIsIngestOrder(t *testing.T) {
 	const writers, each = 4, 4000
@@ -116,7 +116,7 @@ func TestConcurrentPutIsIngestOrder(t *testing.T) {
 					held := b.Put(e, key)
 					keys[e.Pos()], buffered[e.Pos()] = key, held
 					if n := b.Sessions(); n > c.cfg.Sessions {
-						t.Errorf("%d sessions, the bound is %d (B5)", n, c.cfg.Sessions)
+						t.Errorf("%d sessions, the bound is %d (SESSION-5)", n, c.cfg.Sessions)
 					}
 				}
 			})
@@ -138,7 +138,7 @@ func TestConcurrentPutIsIngestOrder(t *testing.T) {
 
 // TestReplayUnderPressure: trimming by count and by bytes and drops go on while
 // readers replay. Each session is written in order by one writer, so that what
-// is delivered must be consecutive or a gap must have been told (S2, R423).
+// is delivered must be consecutive or a gap must have been told (CORE-2, R423).
 func TestReplayUnderPressure(t *testing.T) {
 	const writers, each, readers = 3, 6000, 2
 	b, log := newBuffers(Config{EventsPerSession: 64, Sessions: 6, Bytes: 40_000})
@@ -186,13 +186,13 @@ func replayInOrder(t *testing.T, b *Buffers, session string, before stream.Pos, 
 	}
 	next := r.next.Seq
 	for {
-		entries, gap, goesOn, done := b.Next(&r, nil, window, math.MaxInt)
+		entries, gap, resumeAt, done := b.Next(&r, nil, window, math.MaxInt)
 		if gap {
 			gaps++
-			if goesOn.Seq <= next {
-				t.Errorf("%s: goes on at %d, %d was due", session, goesOn.Seq, next)
+			if resumeAt.Seq <= next {
+				t.Errorf("%s: goes on at %d, %d was due", session, resumeAt.Seq, next)
 			}
-			next = goesOn.Seq
+			next = resumeAt.Seq
 		}
 		for _, e := range entries {
 			if e.Session != session || e.Pos() >= before || e.Seq != next {

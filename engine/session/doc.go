@@ -23,15 +23,16 @@
 //
 // Invariants:
 //
-//   - B1: an entry is appended to the log and put into its buffer under one
-//     hold of its shard's lock. So a reader that read H = log.Next() and then
-//     reads the buffers sees every held entry with Pos < H.
-//   - B2: a buffer is ordered by (Sequence, Pos), strictly ascending.
-//   - B3: a buffer loses its lowest entry only, or all of them. So while an
-//     entry is held, no entry above it has been lost.
-//   - B4: the keys of a buffer are exactly those of the entries it holds.
-//   - B5: at no moment are there more than Config.Sessions sessions, nor a
-//     session with more than Config.EventsPerSession entries.
-//   - B6: a session's recency is the Pos of what was last written to it, so
-//     recency is ingest order, exact across the shards.
+//   - SESSION-1: an entry is appended to the log and put into its buffer under
+//     one hold of its shard's lock. So a reader that read H = log.Next() and
+//     then reads the buffers sees every held entry with Pos < H.
+//   - SESSION-2: a buffer is ordered by (Sequence, Pos), strictly ascending.
+//   - SESSION-3: a buffer loses its lowest entry only, or all of them. So while
+//     an entry is held, no entry above it has been lost.
+//   - SESSION-4: the keys of a buffer are exactly those of the entries it
+//     holds.
+//   - SESSION-5: at no moment are there more than Config.Sessions sessions, nor
+//     a session with more than Config.EventsPerSession entries.
+//   - SESSION-6: a session's recency is the Pos of what was last written to it,
+//     so recency is ingest order, exact across the shards.
 package session

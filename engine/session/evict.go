@@ -2,18 +2,18 @@ package session
 
 import "github.com/sluice-relay/sluice/engine/stream"
 
-// trimRun is how many entries leave under one hold of a shard's lock: some
-// tens of microseconds.
+// trimRun is how many entries are trimmed per acquisition of a shard's lock:
+// some tens of microseconds.
 const trimRun = 256
 
-// thrashing is the pressure from which more sessions count as active than fit.
-// Pressure rises by one when an evicted session returns and falls by one when a
-// new session begins, within 0 and twice this value. So the odd session that
-// wakes up among many finished ones changes nothing.
+// thrashing is the pressure at which the active sessions are assumed not to
+// fit. Pressure rises by one when an evicted session returns and falls by one
+// when a new session begins, between 0 and twice this value. An occasional
+// return among many finished sessions therefore has no effect.
 const thrashing = 8
 
 // makeRoomLocked evicts one session (R164) for one that is new, or that has
-// returned and was last written at written. It needs evict.
+// returned and was last written at written. The caller holds evict.
 func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 	if returned {
 		b.pressure = min(b.pressure+1, 2*thrashing)
@@ -28,9 +28,10 @@ func (b *Buffers) makeRoomLocked(returned bool, written stream.Pos) {
 }
 
 // dropReturnerLocked drops the last session that returned, so that the sessions
-// over the limit take turns in one place, and reports whether it did. It declines
-// if the least recently written session holds fewer entries, or has been idle
-// since before written and so has probably finished. It needs evict.
+// over the limit take turns in one place, and reports whether it did. It
+// declines if the least recently written session holds fewer entries, or has
+// been idle since before written and so has probably finished. The caller holds
+// evict.
 func (b *Buffers) dropReturnerLocked(written stream.Pos) bool {
 	s := b.returner
 	if s == nil {
@@ -50,11 +51,12 @@ func (b *Buffers) dropReturnerLocked(written stream.Pos) bool {
 	return true
 }
 
-// dropOldestLocked drops the least recently written session. It needs evict.
+// dropOldestLocked drops the least recently written session. The caller holds
+// evict.
 func (b *Buffers) dropOldestLocked() { b.withOldestLocked(everySession, b.dropLocked) }
 
 // dropLocked drops a session whole and leaves its name and its highest position
-// in the record (R170). It needs evict and sh.mu.
+// in the record (R170). The caller holds evict and sh.mu.
 func (b *Buffers) dropLocked(sh *shard, s *buffer) {
 	delete(sh.sessions, s.name)
 	for l := range sh.lists {
@@ -69,9 +71,9 @@ func (b *Buffers) dropLocked(sh *shard, s *buffer) {
 	}
 }
 
-// trimBytes brings the retained bytes back under their bound (R175): entries
-// leave lowest position first from the session least recently written, until
-// the bound is met with some slack. It returns how many left.
+// trimBytes trims the lowest entries of the least recently written sessions
+// until the byte limit is met with some slack (R175). It returns how many it
+// trimmed.
 func (b *Buffers) trimBytes() (trimmed int) {
 	b.evict.Lock()
 	defer b.evict.Unlock()
@@ -90,7 +92,8 @@ func (b *Buffers) trimBytes() (trimmed int) {
 }
 
 // trimOldestLocked trims a run of n entries from the least recently written
-// session that holds some, and tells whether there was one. It needs evict.
+// session that holds some, and reports whether there was one. The caller holds
+// evict.
 func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 	found = b.withOldestLocked(holdingSession, func(sh *shard, s *buffer) {
 		before := s.size()
@@ -107,15 +110,15 @@ func (b *Buffers) trimOldestLocked(target int64) (n int, found bool) {
 }
 
 // withOldestLocked calls f with the least recently written session of a list,
-// under the lock of its shard, and tells whether the list had any. It needs
-// evict.
+// under the lock of its shard, and reports whether the list had any. The caller
+// holds evict.
 //
-// The shards are looked at one after the other. A session's recency only grows
-// and none is made while evict is held, so what was seen of a shard is a lower
-// bound for it: the session that is first of its shard now, and not above any
-// other shard's bound, is the oldest of all (B6). Otherwise it was written in
-// between, and the search starts again. (A session which holds nothing may be
-// filled meanwhile. For trimming it then counts as one that was filled after.)
+// Shards are inspected one at a time. Recency only grows and no session is
+// created while evict is held, so each reading is a lower bound for its shard.
+// A session that is still first in its shard and not above any other shard's
+// bound is therefore the oldest (SESSION-6). Otherwise it was written meanwhile
+// and the search restarts. An empty session that is filled during the search
+// counts as filled after the trim.
 func (b *Buffers) withOldestLocked(list int, f func(*shard, *buffer)) bool {
 	for {
 		oldest, bound := b.oldestShard(list)

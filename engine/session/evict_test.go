@@ -9,7 +9,7 @@ import (
 
 // TestOldestIsVerified: a session that is written between the search for the
 // oldest one and its end is not taken, unless it is the oldest all the same
-// (B6).
+// (SESSION-6).
 func TestOldestIsVerified(t *testing.T) {
 	b, _ := newBuffers(Config{EventsPerSession: 9, Sessions: 1000})
 	w := &writer{t: t, b: b}

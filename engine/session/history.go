@@ -21,9 +21,9 @@ type eviction struct {
 	highest stream.Sequence
 }
 
-// look returns the eviction of a session that is not held. For an unknown name,
+// lookup returns the eviction of a session that is not held. For an unknown name,
 // written is the latest time at which it can have been written.
-func (h *history) look(name string) (e eviction, known bool) {
+func (h *history) lookup(name string) (e eviction, known bool) {
 	if e, ok := h.young[name]; ok {
 		return e, true
 	}
@@ -33,7 +33,7 @@ func (h *history) look(name string) (e eviction, known bool) {
 	return eviction{h.forgotten, stream.Sequence{Seq: -1}}, false
 }
 
-// rememberLocked adds s to the history. It needs evict and sh.mu.
+// rememberLocked adds s to the history. The caller holds evict and sh.mu.
 func (b *Buffers) rememberLocked(sh *shard, s *buffer) {
 	if sh.evicted.young == nil {
 		sh.evicted.young = make(map[string]eviction)
@@ -42,7 +42,8 @@ func (b *Buffers) rememberLocked(sh *shard, s *buffer) {
 	b.young++
 }
 
-// forgetLocked removes a session that is held again. It needs evict and sh.mu.
+// forgetLocked removes a session that is held again. The caller holds evict and
+// sh.mu.
 func (b *Buffers) forgetLocked(sh *shard, name string) {
 	if _, ok := sh.evicted.young[name]; ok {
 		b.young--
@@ -51,8 +52,8 @@ func (b *Buffers) forgetLocked(sh *shard, name string) {
 	delete(sh.evicted.old, name)
 }
 
-// ageHistoryLocked drops the old generation once the young one is full. It needs
-// evict.
+// ageHistoryLocked drops the old generation once the young one is full. The
+// caller holds evict.
 func (b *Buffers) ageHistoryLocked() {
 	if b.young/historyFactor < b.cfg.Sessions {
 		return

@@ -5,17 +5,15 @@ import "encoding/binary"
 // minKeySlots is the smallest table of a key set that is not empty.
 const minKeySlots = 8
 
-// keySet is a set of keys: a power-of-two table with linear probing, filled to
-// three quarters at most. A removal closes its gap, so there are no tombstones:
-// a window that slides allocates nothing, and the table shrinks with the set. A
-// map of the runtime does neither.
+// keySet is a power-of-two hash table with linear probing, at most three
+// quarters full. Removal shifts keys back instead of leaving tombstones. Unlike
+// a Go map, it allocates nothing for a sliding window and shrinks with the set.
 type keySet struct {
 	table []Key // the zero key marks a free slot
 	count int   // keys in table
 	zero  bool  // the zero key itself is a member
 }
 
-// has tells whether k is a member.
 func (s *keySet) has(k Key) bool {
 	if k == (Key{}) {
 		return s.zero
@@ -27,7 +25,7 @@ func (s *keySet) has(k Key) bool {
 	return found
 }
 
-// add adds k and tells whether it was no member before.
+// add adds k and reports whether it was new.
 func (s *keySet) add(k Key) bool {
 	if k == (Key{}) {
 		added := !s.zero
@@ -50,7 +48,6 @@ func (s *keySet) add(k Key) bool {
 	return true
 }
 
-// remove takes k out, if it is a member.
 func (s *keySet) remove(k Key) {
 	if k == (Key{}) {
 		s.zero = false
@@ -87,7 +84,8 @@ func (s *keySet) find(k Key) (i int, found bool) {
 	}
 }
 
-// closeGap frees slot gap and moves up what probing would no longer find.
+// closeGap frees slot gap and shifts back the keys that probing would no longer
+// find.
 func (s *keySet) closeGap(gap int) {
 	mask := len(s.table) - 1
 	for i := (gap + 1) & mask; s.table[i] != (Key{}); i = (i + 1) & mask {

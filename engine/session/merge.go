@@ -34,9 +34,9 @@ func (b *Buffers) Began(session string) stream.Pos {
 	return 0
 }
 
-// Merge replays several sessions in arrival order. It keeps one cursor a session
-// and no entry, so a reader that stalls pins no events. It belongs to one reader
-// and may simply be forgotten.
+// Merge replays several sessions in arrival order. It keeps one cursor per
+// session and no entry, so a reader that stalls pins no events. It belongs to
+// one reader and needs no cleanup.
 type Merge struct {
 	b            *Buffers
 	from, before stream.Pos
@@ -56,16 +56,16 @@ type Step struct {
 	Session  string
 	Earliest stream.Sequence
 
-	// Scanned counts the slots and names looked at, so that the caller can bound
+	// Scanned counts the slots and names examined, so that the caller can bound
 	// its work.
 	Scanned int
 }
 
-// cursor is what one session still owes.
+// cursor tracks one session's remaining entries.
 type cursor struct {
 	name   string
 	next   point // the first to have arrived
-	lowest point // the first to be trimmed (B3)
+	lowest point // the first to be trimmed (SESSION-3)
 	last   stream.Sequence
 }
 
@@ -126,7 +126,7 @@ func (m *Merge) open(name string) Step {
 	defer sh.mu.Unlock()
 	s := sh.sessions[name]
 	if s == nil {
-		past, _ := sh.evicted.look(name)
+		past, _ := sh.evicted.lookup(name)
 		return Step{Gap: past.written >= m.from, Session: name, Earliest: past.highest.Next()}
 	}
 	step := Step{Gap: s.lost >= m.from, Session: name, Earliest: s.floor.Next()}

@@ -34,7 +34,7 @@ func (m *model) put(e *stream.Entry, key Key) (buffered bool) {
 			floor:   stream.Sequence{Epoch: e.Epoch, Seq: e.Seq - 1},
 			created: e.Pos(),
 		}
-		s.prior, s.hasPrior = m.look(e.Session)
+		s.prior, s.hasPrior = m.lookup(e.Session)
 		for len(m.sessions) >= m.cfg.Sessions {
 			m.drop()
 		}
@@ -93,7 +93,7 @@ func (m *model) oldest(counts func(*modelSession) bool) (name string, oldest *mo
 	return name, oldest
 }
 
-func (m *model) look(name string) (stream.Sequence, bool) {
+func (m *model) lookup(name string) (stream.Sequence, bool) {
 	for _, d := range m.dropped {
 		if d.name == name {
 			return d.highest, true
@@ -139,7 +139,7 @@ func (m *model) start(session string, after stream.Sequence, before stream.Pos) 
 	owed []*stream.Entry, exhausted bool, earliest stream.Sequence,
 ) {
 	s := m.sessions[session]
-	highest, gone := m.look(session)
+	highest, gone := m.lookup(session)
 	if s != nil && s.created >= before {
 		highest, gone, s = s.prior, s.hasPrior, nil
 	}
@@ -177,13 +177,13 @@ type modelReplay struct {
 // next returns the next entries, any loss since the last call, and where the
 // replay goes on.
 func (r *modelReplay) next(m *model, maxEntries, maxBytes int) (
-	entries []*stream.Entry, gap bool, goesOn stream.Sequence,
+	entries []*stream.Entry, gap bool, resumeAt stream.Sequence,
 ) {
 	kept := m.kept(r.owed)
 	if gap = len(kept) < len(r.owed); gap {
-		goesOn = stream.Sequence{Epoch: r.last.Epoch, Seq: r.last.Seq + 1}
+		resumeAt = stream.Sequence{Epoch: r.last.Epoch, Seq: r.last.Seq + 1}
 		if len(kept) > 0 {
-			goesOn = kept[0].Sequence
+			resumeAt = kept[0].Sequence
 		}
 	}
 	size := 0
@@ -195,5 +195,5 @@ func (r *modelReplay) next(m *model, maxEntries, maxBytes int) (
 		entries, kept = append(entries, kept[0]), kept[1:]
 	}
 	r.owed = kept
-	return entries, gap, goesOn
+	return entries, gap, resumeAt
 }

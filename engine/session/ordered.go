@@ -22,7 +22,7 @@ type slot struct {
 	key   Key
 }
 
-// point is the place of an entry in the order (B2).
+// point is the place of an entry in the order (SESSION-2).
 type point struct {
 	stream.Sequence
 	pos stream.Pos
@@ -30,7 +30,7 @@ type point struct {
 
 func pointOf(e *stream.Entry) point { return point{e.Sequence, e.Pos()} }
 
-// below tells whether p is strictly below the point of e.
+// below reports whether p is strictly below the point of e.
 func (p point) below(e *stream.Entry) bool {
 	switch p.Compare(e.Sequence) {
 	case -1:
@@ -41,10 +41,10 @@ func (p point) below(e *stream.Entry) bool {
 	return false
 }
 
-// ordered is a list of slots ascending by (Sequence, Pos) (B2), in chunks: a
-// search is binary, an append or the removal of the first slot is constant, any
-// other insert moves slots of one chunk. One slice was tried on paper only: a
-// batch in descending order moves all of it each time (R470).
+// ordered is a chunked list of slots sorted by (Sequence, Pos) (SESSION-2).
+// Search is binary, appending and removing the first slot take constant time,
+// and any other insert moves at most one chunk. A single slice would move
+// entirely for each event of a descending batch (R470).
 type ordered struct {
 	chunks []*chunk // none is empty
 	count  int
@@ -215,9 +215,9 @@ func (o *ordered) equal(seq stream.Sequence) iter.Seq[slot] {
 	}
 }
 
-// arrived returns, of the entries with from <= Pos < before, the first to have
-// arrived and the lowest; nil if there is none. The search is binary unless the
-// list is mixed; scanned counts the chunks and slots looked at then.
+// arrived returns the earliest arrival and the lowest entry with from <= Pos <
+// before, or nil. The search is binary unless the list is mixed; then scanned
+// counts the chunks and slots examined.
 func (o *ordered) arrived(from, before stream.Pos) (first, lowest *stream.Entry, scanned int) {
 	if !o.mixed {
 		c := sort.Search(len(o.chunks), func(i int) bool { return o.chunks[i].high >= from })

@@ -125,13 +125,13 @@ func (tr *trial) next(i int) {
 	if tr.pick(8) == 0 {
 		maxEntries, maxBytes = math.MaxInt, math.MaxInt
 	}
-	entries, gap, goesOn, done := tr.b.Next(&r.real, nil, maxEntries, maxBytes)
+	entries, gap, resumeAt, done := tr.b.Next(&r.real, nil, maxEntries, maxBytes)
 	wantEntries, wantGap, wantGoesOn := r.model.next(tr.m, maxEntries, maxBytes)
 	if !slices.Equal(entries, wantEntries) {
 		tr.t.Fatalf("Next(%d, %d) gave %s\nwant %s", maxEntries, maxBytes, texts(entries), texts(wantEntries))
 	}
-	if gap != wantGap || goesOn != wantGoesOn || done != (len(r.model.owed) == 0) {
-		tr.t.Fatalf("Next: gap %v at %s, done %v; want %v at %s, %d owed", gap, text(goesOn), done,
+	if gap != wantGap || resumeAt != wantGoesOn || done != (len(r.model.owed) == 0) {
+		tr.t.Fatalf("Next: gap %v at %s, done %v; want %v at %s, %d owed", gap, text(resumeAt), done,
 			wantGap, text(wantGoesOn), len(r.model.owed))
 	}
 	tr.delivered += len(entries)
@@ -162,7 +162,7 @@ func compare(t testing.TB, b *Buffers, m *model) {
 			s.prior != want.prior || s.hasPrior != want.hasPrior {
 			t.Fatalf("session %s: %+v\nwant %+v", name, s, want)
 		}
-		for _, sl := range want.held { // B4
+		for _, sl := range want.held { // SESSION-4
 			if !s.keys.has(sl.key) {
 				t.Fatalf("session %s: a held key is missing", name)
 			}

@@ -2,8 +2,8 @@ package session
 
 // The lists of a shard, each ordered by recency.
 const (
-	everySession   = iota // all sessions: who is dropped next (R164)
-	holdingSession        // those that hold entries: who is trimmed next (R175)
+	everySession   = iota // all sessions, in eviction order (R164)
+	holdingSession        // non-empty sessions, in trimming order (R175)
 
 	lists
 )

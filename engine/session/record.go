@@ -29,8 +29,8 @@ func (r *record) init(limit int) {
 	r.byName = make(map[string]*list.Element)
 }
 
-// add remembers a session that is dropped now. The name is not in the record:
-// making the session took it out.
+// add records an evicted session. Its name cannot be present: creating the
+// session removed it.
 func (r *record) add(name string, highest stream.Sequence) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,8 +49,8 @@ func (r *record) forget(name string) {
 	}
 }
 
-// look returns the record of a name, if there is one.
-func (r *record) look(name string) (highest stream.Sequence, ok bool) {
+// lookup returns the record of a name, if there is one.
+func (r *record) lookup(name string) (highest stream.Sequence, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e := r.byName[name]
@@ -60,7 +60,6 @@ func (r *record) look(name string) (highest stream.Sequence, ok bool) {
 	return e.Value.(droppedSession).highest, true
 }
 
-// removeLocked needs r.mu.
 func (r *record) removeLocked(e *list.Element) {
 	delete(r.byName, r.order.Remove(e).(droppedSession).name)
 }

@@ -6,13 +6,13 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Replay is the state of one session's replay: which entries are still owed.
-// It is a value that belongs to one reader; nothing in the buffers points to
-// it, so it may simply be forgotten. The zero value owes nothing.
+// Replay tracks the remaining entries of one session's replay. It belongs to
+// one reader and needs no cleanup, since the buffers do not refer to it. The
+// zero value is a finished replay.
 //
-// It remembers the next entry owed and the last one. What is owed was fixed at
-// Start, for entries that come later have later positions; so by B3 something
-// owed is lost exactly when the next one owed is no longer held.
+// It stores the next and the last entry to deliver. Start fixes the set of
+// entries, because later arrivals have later log positions. So by SESSION-3, an
+// entry has been lost exactly when the next one is no longer held.
 type Replay struct {
 	session string
 	before  stream.Pos
@@ -20,20 +20,19 @@ type Replay struct {
 	last    point
 }
 
-// Start begins the replay of the session's held entries that are strictly after
-// the position after (R165) and have a Pos below before, which must not be
-// above the log's Next. An after with Seq -1 (or lower) is the start of its
-// epoch and never exhausted (R168).
+// Start begins a replay of the session's entries with Sequence > after (R165)
+// and Pos < before. before must not exceed the log's Next. A negative after.Seq
+// means the start of its epoch and is never exhausted (R168).
 //
-// exhausted tells that something after that position is gone, and earliest
-// which position to announce for it (R166, R167; R170 for a session that was
-// dropped). A session that is not held and not remembered, or that was made at
-// or after before, gives nothing and is exhausted at the next position (R169).
+// exhausted reports that an entry following after is gone, and earliest is the
+// position to announce (R166, R167; R170 for an evicted session). A session
+// that is unknown, or was created at Pos >= before, yields nothing and is
+// exhausted at the next position (R169).
 //
-// Start belongs into the step that reads before (R192). Called later it
-// delivers what is left, and judges by the floor of that moment: a floor that
-// entries from before on have moved counts too, so that it may announce a gap
-// which live delivery fills, never the reverse.
+// Call Start right after reading before from the log (R192). A later call
+// delivers what remains and uses the current floor, which newer entries may
+// have raised. It may then report a gap that live delivery fills, but never
+// misses one.
 //
 // Any goroutine. The session string is retained by the Replay.
 func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos) (
@@ -45,7 +44,7 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 	defer sh.mu.Unlock()
 	s := sh.sessions[session]
 	if s == nil {
-		highest, ok := b.dropped.look(session)
+		highest, ok := b.dropped.lookup(session)
 		exhausted, earliest = lost(after, highest, ok)
 		return r, exhausted, earliest
 	}
@@ -62,9 +61,8 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 	return r, exhausted, earliest
 }
 
-// lost decides exhaustion for a session that was dropped with the given highest
-// position, if that is known (R170). Of an unknown session anything may be gone
-// (R169).
+// lost decides exhaustion for an evicted session from its highest position
+// (R170). An unknown session may have lost anything (R169).
 func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 	switch {
 	case after.Seq < 0, known && !after.Less(highest):
@@ -75,22 +73,20 @@ func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 	return true, highest.Next()
 }
 
-// Next appends the next entries to dst: at most maxEntries, and at most
-// maxBytes of base frames, but at least one entry. done tells that nothing is
-// owed any more; after that it returns done again.
+// Next appends the next entries to dst: at least one, and otherwise at most
+// maxEntries and maxBytes of base frames. done reports that the replay is
+// finished, on this and all later calls.
 //
-// gap tells that trimming, or the drop of the whole session, has overtaken the
-// replay since the last call (R423): entries it had still to deliver are gone.
-// goesOn is then the position it goes on from, to be announced before the
-// entries of this call: that of the first of them or, when none is left, the
-// one after the last position that was owed. Entries at or after the Replay's
-// own bound are not owed: their loss is no gap. It does not matter whether a
-// dropped session was made again meanwhile.
+// gap reports that undelivered entries were trimmed or evicted since the last
+// call (R423), even if the session has been recreated. Announce resumeAt before
+// this call's entries: it is the position of the first of them or, if none is
+// left, the one after the replay's last. Losing entries beyond the replay's
+// bound is not a gap.
 //
 // Any goroutine, one at a time for one Replay. The entries are shared,
 // immutable.
 func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int) (
-	entries []*stream.Entry, gap bool, goesOn stream.Sequence, done bool,
+	entries []*stream.Entry, gap bool, resumeAt stream.Sequence, done bool,
 ) {
 	if r.next.pos == 0 {
 		return dst, false, stream.Sequence{}, true
@@ -107,17 +103,17 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 	at, held := order.find(r.next)
 	at, e := order.owed(at, r.before)
 	if !held {
-		gap, goesOn = true, r.last.Next()
+		gap, resumeAt = true, r.last.Next()
 		if e != nil {
-			goesOn = e.Sequence
+			resumeAt = e.Sequence
 		}
 	}
 	entries = r.take(order, at, e, dst, maxEntries, maxBytes)
-	return entries, gap, goesOn, r.next.pos == 0
+	return entries, gap, resumeAt, r.next.pos == 0
 }
 
-// take appends the owed entries from e at at on, and moves next behind them.
-// The last one owed ends it: entries above that one need not be looked at.
+// take appends the remaining entries, starting with e at place at, and advances
+// next. It stops at the replay's last entry.
 func (r *Replay) take(order *ordered, at place, e *stream.Entry,
 	dst []*stream.Entry, maxEntries, maxBytes int,
 ) []*stream.Entry {

@@ -48,12 +48,12 @@ func TestNextBounds(t *testing.T) { // R423: a bounded window or one entry
 // it. The replay starts at 0:-1 and takes two entries before the change.
 func TestOvertaken(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		cfg     Config
-		puts    string
-		change  func(*writer)
-		goesOn  string // "" for no gap
-		entries string
+		name     string
+		cfg      Config
+		puts     string
+		change   func(*writer)
+		resumeAt string // "" for no gap
+		entries  string
 	}{
 		{
 			"nothing happens",
@@ -122,9 +122,9 @@ func TestOvertaken(t *testing.T) {
 			r, _, _ := b.Start("s", stream.Sequence{Seq: -1}, log.Next())
 			b.Next(&r, nil, 2, math.MaxInt)
 			c.change(w)
-			entries, gap, goesOn, done := b.Next(&r, nil, 10, math.MaxInt)
-			if gap != (c.goesOn != "") || gap && text(goesOn) != c.goesOn {
-				t.Errorf("gap %v, goes on %s; want %q", gap, text(goesOn), c.goesOn)
+			entries, gap, resumeAt, done := b.Next(&r, nil, 10, math.MaxInt)
+			if gap != (c.resumeAt != "") || gap && text(resumeAt) != c.resumeAt {
+				t.Errorf("gap %v, goes on %s; want %q", gap, text(resumeAt), c.resumeAt)
 			}
 			if got := texts(entries); got != c.entries || !done {
 				t.Errorf("delivered %q, done %v; want %q", got, done, c.entries)

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// args are the arguments of a command: words, and values as k=v. What is wrong
-// with them is remembered and told by done.
+// args holds a command's arguments: words and k=v values. Errors are deferred
+// until done.
 type args struct {
 	words  []string
 	values []string // "k=v"
@@ -33,7 +33,7 @@ func (a *args) fail(format string, v ...any) {
 	}
 }
 
-// done tells what was wrong, arguments that nobody took included.
+// done returns any error, including unused arguments.
 func (a *args) done() error {
 	if a.err == nil && len(a.words)+len(a.values) > 0 {
 		a.fail("unknown arguments %q %q", a.words, a.values)

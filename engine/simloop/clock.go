@@ -11,7 +11,7 @@ import (
 // loop.Clock for one goroutine.
 type Clock struct {
 	now    time.Time
-	look   time.Duration // by which each look moves it
+	look   time.Duration // added by each call of Now
 	timers []*timer      // in the order in which they were set
 }
 
@@ -27,7 +27,8 @@ func NewClock() *Clock {
 	return &Clock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
 }
 
-// Now implements loop.Clock. Inside a turn with a budget each look costs time.
+// Now implements loop.Clock. In a turn with a budget, each call advances the
+// clock.
 func (c *Clock) Now() time.Time {
 	t := c.now
 	c.now = c.now.Add(c.look)
@@ -51,7 +52,7 @@ func (t *timer) Stop() bool {
 	return true
 }
 
-// SetLook makes each look at the clock move it by d.
+// SetLook makes each call of Now advance the clock by d.
 func (c *Clock) SetLook(d time.Duration) { c.look = d }
 
 // Advance moves the clock by d and fires the timers that come due on the way,
@@ -73,8 +74,8 @@ func (c *Clock) Advance(d time.Duration) {
 // Fire fires the timers that are due now.
 func (c *Clock) Fire() { c.Advance(0) }
 
-// Jump moves the clock by d at once, as a machine does that was suspended.
-// Timers that were due meanwhile fire after it.
+// Jump advances the clock by d in one step, as after a suspend, and then fires
+// overdue timers.
 func (c *Clock) Jump(d time.Duration) {
 	c.now = c.now.Add(d)
 	c.Fire()

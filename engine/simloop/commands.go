@@ -35,7 +35,7 @@ var commands = map[string]func(*Driver, *args) error{
 	}),
 }
 
-// each makes a command of what is done to each connection of a range.
+// each returns a command that applies f to each connection in a range.
 func each(f func(*Conn, *args)) func(*Driver, *args) error {
 	return func(d *Driver, a *args) error {
 		conns, err := d.named(a.word())
@@ -90,7 +90,7 @@ func expandRange(text string) ([]string, error) {
 	return names, nil
 }
 
-// plain tells whether a text can be part of a frame.
+// plain reports whether a text can be part of a frame.
 func plain(text string) bool { return text != "" && !strings.ContainsAny(text, "[]") }
 
 // plainWord takes a word that can be part of a frame; "" when it cannot.
@@ -301,7 +301,7 @@ func (d *Driver) settle(err error) error {
 	return d.Engine().Settle(settleSteps)
 }
 
-// drainConns lets the peers take everything, and then nothing more.
+// drainConns lets the peers read everything and then stalls them.
 func (d *Driver) drainConns(conns []*Conn) error {
 	for _, c := range conns {
 		c.Socket.Room(Unlimited)

@@ -18,18 +18,18 @@ type Conn struct {
 	Out    fanout.Output
 	Member *fanout.Member
 
-	// Reason, Delivered and QueuedBytes tell of the cut, if there was one.
+	// Reason, Delivered and QueuedBytes describe the cut, if there was one.
 	Reason      fanout.Cut
 	Delivered   []fanout.Position
 	QueuedBytes int64
-	// Complete tells that a finite member has replayed everything.
+	// Complete reports that a finite member has replayed everything.
 	Complete bool
-	// Closed tells that the connection is gone.
+	// Closed reports that the connection is gone.
 	Closed bool
 	// OnCut, when set, is called first when the member is cut.
 	OnCut func(fanout.Cut)
 
-	read int // bytes of what was received that Frames has returned
+	read int // received bytes that Frames has already returned
 }
 
 // Connect makes a connection on a loop with a kernel that takes room bytes. Its
@@ -79,7 +79,7 @@ func (c *Conn) Close() {
 	}
 }
 
-// Ended tells whether the connection is gone or has said goodbye.
+// Ended reports whether the connection was closed or cut.
 func (c *Conn) Ended() bool { return c.Closed || c.Reason != 0 }
 
 // OnData implements loop.Handler.
@@ -135,8 +135,8 @@ func (c *Conn) Cut(r fanout.Cut) {
 	c.Member.Close()
 }
 
-// Frames returns the frames that the peer has received whole since the last
-// call. partial is how many bytes it has of one more.
+// Frames returns the complete frames received since the last call. partial is
+// the number of bytes received of the next one.
 func (c *Conn) Frames() (frames []Frame, partial int, err error) {
 	frames, rest, err := ParseFrames(c.Socket.Received()[c.read:])
 	for _, f := range frames {

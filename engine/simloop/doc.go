@@ -4,10 +4,9 @@
 // stands a driver that reads scenarios as text. It is for tests and benchmarks
 // only; nothing that runs in a relay imports it.
 //
-// What is simulated is the reactor and nothing else. Log, buffers, loops, sets
-// and members are the real ones, and a loop only turns after it was rung, so
-// that a wake which is lost in the engine is lost here too. The goroutine hop of
-// Later is a queue that is worked off in order.
+// Only the reactor is simulated. Log, buffers, loops, sets and members are
+// real, and a loop turns only after it was rung, so a lost wake-up in the
+// engine shows here too. Later uses a FIFO queue instead of a goroutine.
 //
 // The protocol of the scenarios is a trivial one. An event has a session, a
 // sequence, attributes and a severity; a frame is text in brackets, padded to

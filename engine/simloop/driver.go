@@ -8,25 +8,25 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 )
 
-// ErrCommand tells that a line of a scenario cannot be read.
+// ErrCommand means that a line of a scenario cannot be read.
 var ErrCommand = errors.New("simloop: bad command")
 
-// ErrExpect tells that something did not come as a scenario expects it.
+// ErrExpect means that an expectation of a scenario failed.
 var ErrExpect = errors.New("simloop: not as expected")
 
 const (
-	// settleSteps is how many rounds the loops get to come to rest.
+	// settleSteps is how many rounds the loops get to become idle.
 	settleSteps = 100_000
 	// The driver's own bounds, so that a script of random bytes ends.
 	maxLoops  = 8
 	maxConns  = 256
 	maxCount  = 4096
 	maxNumber = 64 << 20
-	// eventCost is what an event counts at least against Budget.
+	// eventCost is the minimum charge per event against Budget.
 	eventCost = 64
 )
 
-// Driver runs scenarios: one command a line, "#" begins a comment. A
+// Driver runs scenarios: one command per line, "#" begins a comment. A
 // connection may be named by a range, c1..c40. Sizes are bytes.
 //
 // The engine is configured first:
@@ -36,7 +36,7 @@ const (
 //	log entries=64 bytes=100000
 //	buffers events=10 sessions=3 bytes=0
 //
-// What happens:
+// Actions:
 //
 //	append s1 0:5 [id=x] [key=x] [sev=notice] [size=300] [n=10] [k=v ...]
 //	socket c1 [loop=0] [accept=512|all] [finite]
@@ -57,7 +57,7 @@ const (
 // With n=10 an append makes ten events of rising sequence. An event is named
 // e and its position unless id names it; buffers dedupe on key, or the name.
 //
-// What has come of it:
+// Expectations:
 //
 //	expect c1 [s1 0:5] [subscribed a]   frames since the last expect
 //	expect c1 [s1 0:5]..[s1 0:9]        a run of one session
@@ -76,8 +76,8 @@ const (
 //
 // Frames are written without padding, and events without a name of the form e7.
 type Driver struct {
-	// Budget bounds the bytes that appends may make, each event counted with 64
-	// at least, and so the work of a script.
+	// Budget bounds a script's work by the bytes it appends, counting at least 64
+	// per event.
 	Budget int
 
 	cfg    Config
@@ -141,8 +141,8 @@ func (d *Driver) Do(line string) error {
 	return fmt.Errorf("%w: %q", ErrCommand, name)
 }
 
-// Check tests what holds at the end of any script: loops come to rest, and then
-// a connection that is alive and has all the room it needs owes nothing.
+// Check verifies what must hold after any script: the loops become idle, and an
+// open connection with unlimited room has nothing left to send.
 func (d *Driver) Check() error {
 	e := d.Engine()
 	for _, c := range e.Conns {

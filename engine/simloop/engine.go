@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// ErrRestless tells that loops went on working with nothing new to do.
+// ErrRestless means that the loops kept running without new work.
 var ErrRestless = errors.New("simloop: the loops do not come to rest")
 
 // Config sizes an Engine. Zero values stand for the defaults in brackets.
@@ -63,8 +63,8 @@ func New(cfg Config) *Engine {
 	return e
 }
 
-// Append admits ev, whose name becomes e and its position when it has none,
-// and rings the loops that follow the log.
+// Append ingests ev and rings the loops that follow the log. An unnamed event
+// is named after its position, such as e7.
 func (e *Engine) Append(ev *Event) *stream.Entry {
 	if ev.Name == "" {
 		ev.Name = "e" + strconv.FormatUint(uint64(e.Log.Next()), 10)

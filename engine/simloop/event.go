@@ -23,7 +23,7 @@ const (
 
 var severityNames = []string{"debug", "info", "notice", "error"}
 
-// Forms from firstOnBase on are derived from the form that many below.
+// A form f >= firstOnBase is derived from form f-firstOnBase.
 const firstOnBase = 8
 
 // Event is an event of the scenario protocol. Immutable. It implements
@@ -32,10 +32,10 @@ type Event struct {
 	Session  string
 	Seq      stream.Sequence
 	Name     string   // without spaces or brackets
-	ID       string   // on which buffers dedupe; the name when empty
+	ID       string   // deduplication key; defaults to Name
 	Attrs    []string // "k=v"
 	Severity Severity
-	Bytes    int // of the frame, at least what its text needs
+	Bytes    int // frame size, raised to fit the text
 
 	keys []uint64
 }
@@ -122,7 +122,7 @@ type Frame struct {
 // Text returns the frame's text without its padding.
 func (f Frame) Text() string { return "[" + strings.Join(f.Fields, " ") + "]" }
 
-// Event tells whether the frame is an event's, and reads it.
+// Event parses an event frame; ok is false for other frames.
 func (f Frame) Event() (name, session string, seq stream.Sequence, form stream.Form, ok bool) {
 	if len(f.Fields) < 3 {
 		return "", "", seq, 0, false

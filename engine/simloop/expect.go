@@ -55,7 +55,8 @@ func compare(what string, got, want any) error {
 	return nil
 }
 
-// eachCheck makes a check of what is compared of each connection of a range.
+// eachCheck returns a check that compares f's results for each connection in a
+// range.
 func eachCheck(f func(*Conn, *args) (got, want any)) func(*Driver, *args) error {
 	return func(d *Driver, a *args) error {
 		conns, err := d.named(a.word())
@@ -76,7 +77,7 @@ func eachCheck(f func(*Conn, *args) (got, want any)) func(*Driver, *args) error 
 	}
 }
 
-// setCheck makes a check of a number of all sets, or of one loop's.
+// setCheck returns a check of f over all sets, or over one loop's set.
 func setCheck(f func(*fanout.Set) int) func(*Driver, *args) error {
 	return func(d *Driver, a *args) error {
 		loop, want := a.value("loop", -1), a.number(a.word())
@@ -131,8 +132,7 @@ func (d *Driver) expect(a *args) error {
 	return nil
 }
 
-// readable writes a frame as scenarios do: names that tell only the position of
-// the event are left out.
+// readable formats a frame as scenarios write it, without default event names.
 func readable(f Frame) string {
 	name, _, _, _, ok := f.Event()
 	if ok && strings.HasPrefix(name, "e") && strings.Trim(name, "0123456789") == "e" {

@@ -6,17 +6,16 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// Loop is a real loop on a simulated reactor: a queue of turns that were asked
-// for, a queue of functions that hop over a goroutine, and sockets with
-// something to tell.
+// Loop is a real loop on a simulated reactor, which queues requested turns,
+// functions from Later and socket events.
 type Loop struct {
 	*loop.Loop
 
-	// Executes counts how often the doorbell was answered by queueing a turn.
+	// Executes counts the turns that were scheduled.
 	Executes int
-	// Refuse, when set, is what the next attempts to queue a turn fail with.
+	// Refuse,, if set, is the error returned by attempts to schedule a turn.
 	Refuse error
-	// Fatal is what the loop gave up with.
+	// Fatal is the loop's fatal error, if any.
 	Fatal error
 
 	clock   *Clock
@@ -43,15 +42,15 @@ func (l *Loop) execute() error {
 	return nil
 }
 
-// Rung tells whether a turn is due: asked for, or about to be over a hop.
+// Rung reports whether a turn or a function from Later is pending.
 func (l *Loop) Rung() bool { return l.queued > 0 || len(l.hops) > 0 }
 
-// Busy tells whether the loop has anything to do.
+// Busy reports whether the loop has anything to do.
 func (l *Loop) Busy() bool { return l.Rung() || len(l.pending) > 0 }
 
-// Turn runs one turn if one is due, and tells whether it did. budget is how
-// many looks at the clock the turn has, the one at its beginning not counted:
-// at the last of them its time is up. Zero or less is no limit.
+// Turn runs a pending turn and reports whether there was one. The turn's time
+// runs out after budget clock readings, not counting the initial one. Zero or
+// less means no limit.
 func (l *Loop) Turn(budget int) bool {
 	hops := l.hops
 	l.hops = nil
@@ -85,7 +84,7 @@ func (l *Loop) Poll() (events int) {
 }
 
 // Run polls and turns until nothing is left to do or steps have been taken. It
-// tells whether nothing is left.
+// reports whether nothing is left.
 func (l *Loop) Run(steps int) bool {
 	for ; steps > 0 && l.Busy(); steps-- {
 		l.Poll()

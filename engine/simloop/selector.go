@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// ErrFilter tells that a filter cannot be read.
+// ErrFilter means that a filter cannot be read.
 var ErrFilter = errors.New("simloop: bad filter")
 
 // Selector is a filter of the scenario protocol: terms that must all hold.

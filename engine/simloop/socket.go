@@ -7,18 +7,17 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// ErrReset is what writing to a socket fails with that the peer has reset.
+// ErrReset is returned by Write after the peer has reset the socket.
 var ErrReset = errors.New("simloop: connection reset by peer")
 
-// ErrClosed is what writing to a socket fails with that was closed here.
+// ErrClosed is returned by Write after a local close.
 var ErrClosed = errors.New("simloop: write to a closed socket")
 
 // Unlimited is the room of a kernel that takes everything.
 const Unlimited = -1
 
-// Socket is a simulated socket: a kernel with room for so many bytes, and a
-// peer that receives what the kernel took at once. It implements
-// loop.Transport.
+// Socket is a simulated loop.Transport. Its kernel accepts a set number of
+// bytes, which the peer receives immediately.
 type Socket struct {
 	// Forget makes the socket count what it takes and keep none of it.
 	Forget bool
@@ -32,7 +31,7 @@ type Socket struct {
 	Misuse int
 	// Closed, Aborted and Finished tell how the connection was ended here.
 	Closed, Aborted, Finished bool
-	// Streams tells that StreamBuffers was called.
+	// Streams reports that StreamBuffers was called.
 	Streams bool
 
 	loop     *Loop
@@ -52,8 +51,8 @@ func (l *Loop) NewSocket(room int, h loop.Handler) *Socket {
 	return &Socket{loop: l, handler: h, room: room}
 }
 
-// Room adds n bytes to what the kernel takes; Unlimited lifts the limit, and
-// any room after that is counted from nothing.
+// Room lets the kernel accept n more bytes. Unlimited lifts the limit; a later
+// call counts from zero again.
 func (s *Socket) Room(n int) {
 	switch {
 	case n < 0:
@@ -75,8 +74,8 @@ func (s *Socket) Received() []byte { return s.received }
 // Ack makes the peer acknowledge n bytes.
 func (s *Socket) Ack(n int) { s.unacked = max(s.unacked-n, 0) }
 
-// Reset is the peer's reset: writing fails from now on, and the loop hears of
-// it with its next poll.
+// Reset simulates a reset by the peer. Writes fail from now on, and the next
+// poll reports the close.
 func (s *Socket) Reset() {
 	if s.broken == nil {
 		s.broken = ErrReset
@@ -84,7 +83,7 @@ func (s *Socket) Reset() {
 	}
 }
 
-// Gone tells whether the connection has ended, on either side.
+// Gone reports whether the connection has ended, on either side.
 func (s *Socket) Gone() bool { return s.broken != nil }
 
 // Write implements loop.Transport.
@@ -183,7 +182,7 @@ func (s *Socket) deliver() {
 	}
 }
 
-// closeReason is nil for an end that came from here.
+// closeReason returns nil for a local close.
 func (s *Socket) closeReason() error {
 	if s.broken == ErrClosed {
 		return nil

@@ -1,19 +1,18 @@
-// Package stream owns the log: an append-only sequence of entries with dense
-// positions and bounded retention, and the entry itself, one event with a
-// position and the bytes that go to the wires. It owns the ring too: the log of
-// a protocol whose frames carry a number of their own, which keeps a frame past
-// its bounds while an open stream has yet to send it.
+// Package stream provides two append-only sequences with consecutive positions
+// and bounded retention. A Log holds entries: events with their encoded frames.
+// A Ring holds frames that carry a protocol's own numbers, and keeps a frame
+// beyond its bounds while an open stream has yet to send it.
 //
 // It knows no protocol: an event is opaque and only says how it is indexed and
 // how its frames are built. It does no I/O and starts no goroutine.
 //
-// Thread rule: appending takes the log's mutex, or the ring's, and so does joining
-// a ring; reading takes none. Entries and
-// frames belong to nobody: they are immutable once appended and the collector
+// Thread rule: appending, and joining a ring, take a mutex; reading does not.
+// Entries and frames are immutable once appended, and the garbage collector
 // frees them.
 //
 // Invariants:
 //
-//   - S1: positions are dense and never reused within a run; oldest <= next.
-//   - S3: a frame's bytes never change after append.
+//   - STREAM-1 (CORE-1): positions are consecutive and never reused within a
+//     run; oldest <= next.
+//   - STREAM-2 (CORE-3): a frame's bytes never change after append.
 package stream

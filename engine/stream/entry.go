@@ -6,8 +6,8 @@ import (
 )
 
 // Pos is the engine's own number of an entry in one log. Positions count from
-// 1, are dense and are never reused within a run (S1). The zero value names no
-// entry.
+// 1, are dense and are never reused within a run (STREAM-1). The zero value
+// names no entry.
 type Pos uint64
 
 // Sequence is a protocol's own position of an event inside one session: the
@@ -32,7 +32,7 @@ func (s Sequence) Compare(t Sequence) int {
 	return 0
 }
 
-// Less tells whether s is before t.
+// Less reports whether s is before t.
 func (s Sequence) Less(t Sequence) bool { return s.Compare(t) < 0 }
 
 // Next returns the position right after s in the same epoch. At the largest
@@ -55,14 +55,13 @@ const MaxForms = 16
 // Event is what a protocol appends to a log. The engine sees no more of it.
 // Implementations are immutable; every method may be called by any goroutine.
 type Event interface {
-	// AppendKeys appends the index keys of the event's attributes to dst. A
-	// selector that is filed under one of its own keys is only tried for
-	// events that yield this key.
+	// AppendKeys appends the index keys of the event's attributes to dst. An
+	// indexed selector is tried only on events that have one of its keys.
 	AppendKeys(dst []uint64) []uint64
 
-	// Resolve returns the form that really has to be sent to a subscriber that
-	// asked for f, and the form which that one is derived from. When both are
-	// equal the form is built from the event alone. Resolve(0) is (0, 0).
+	// Resolve returns the form to send to a subscriber that asked for f, and the
+	// form it is derived from. If the two are equal, the form is built from the
+	// event alone. Resolve(0) is (0, 0).
 	Resolve(f Form) (form, base Form)
 
 	// AppendFrame appends the frame of the resolved form f to dst. base holds
@@ -87,7 +86,7 @@ type Entry struct {
 	// SizeBytes is what the entry retains, text and bookkeeping.
 	SizeBytes int32
 
-	frame []byte // form 0; shared, immutable (S3)
+	frame []byte // form 0; shared, immutable (STREAM-2)
 	pos   Pos    // set by Log.Append before publication
 
 	// Atomic. Nil while nothing is derived, retired after the entry has left
@@ -102,7 +101,7 @@ type derived struct {
 }
 
 // NewEntry returns an entry for ev whose base frame is frame. The frame is
-// shared from now on and must not change (S3).
+// shared from now on and must not change (STREAM-2).
 func NewEntry(ev Event, frame []byte) *Entry {
 	return &Entry{Event: ev, frame: frame, SizeBytes: int32(cap(frame))}
 }
@@ -137,7 +136,6 @@ func (e *Entry) Frame(f Form) []byte {
 	return d.frameLocked(e, form, base)
 }
 
-// frameLocked needs d.mu.
 func (d *derived) frameLocked(e *Entry, form, base Form) []byte {
 	if form == 0 {
 		return e.frame

@@ -100,7 +100,7 @@ func TestFrameIsBuiltOnce(t *testing.T) {
 		for _, c := range frames {
 			got := e.Frame(c.form)
 			if before := first[c.form]; before != nil && &before[0] != &got[0] {
-				t.Errorf("form %d: another frame than before (S3)", c.form)
+				t.Errorf("form %d: another frame than before (STREAM-2)", c.form)
 			}
 			first[c.form] = got
 			e.AppendFrame(nil, c.form)

@@ -7,15 +7,15 @@ import (
 	"sync/atomic"
 )
 
-// ErrOverrun tells that a position is older than the oldest held one.
+// ErrOverrun means that a position is older than the oldest held one.
 var ErrOverrun = errors.New("stream: position is no longer held")
 
 // Log is an append-only sequence of entries in arrival order with bounded
 // retention: a live window, not history.
 //
-// Positions are dense (S1) and oldest <= next. Append needs mu; readers never
-// lock: a slot is published by storing it before next, and a reader which finds
-// another entry in a slot than it asked for has been overrun.
+// Positions are consecutive (STREAM-1) and oldest <= next. Append takes mu;
+// readers never lock. A slot is stored before next advances, and a reader that
+// finds a different entry in its slot has been overrun.
 type Log struct {
 	// Immutable after construction.
 	slots    []atomic.Pointer[Entry]
@@ -32,8 +32,8 @@ type Log struct {
 	total  atomic.Int64 // bytes ever appended
 }
 
-// NewLog returns a log that holds at most entries entries (rounded up to a
-// power of two) and at most bytes bytes, one entry excepted.
+// NewLog returns a log bounded by entries (rounded up to a power of two) and by
+// bytes. A single entry may exceed bytes.
 func NewLog(entries int, bytes int64) *Log {
 	n := 1 << bits.Len(uint(max(entries, 2)-1))
 	l := &Log{slots: make([]atomic.Pointer[Entry], n), mask: Pos(n - 1), maxBytes: bytes}
@@ -60,7 +60,7 @@ func (l *Log) Append(e *Entry) Pos {
 	return p
 }
 
-// trimLocked drops the oldest entry, at o. It needs mu.
+// trimLocked drops the oldest entry, at o. The caller holds mu.
 func (l *Log) trimLocked(o Pos) {
 	old := l.slots[o&l.mask].Load()
 	l.oldest.Store(uint64(o) + 1)

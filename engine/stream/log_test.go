@@ -74,7 +74,7 @@ func TestEmptyLog(t *testing.T) {
 	}
 }
 
-// TestPositionsAreDense: S1, and what is held is what was appended.
+// TestPositionsAreDense: STREAM-1, and what is held is what was appended.
 func TestPositionsAreDense(t *testing.T) {
 	l := NewLog(8, math.MaxInt64)
 	var all []*Entry

@@ -25,7 +25,7 @@ var (
 
 // Frame is encoded bytes ready for the wire, with its number. Immutable.
 type Frame struct {
-	Bytes []byte // shared, immutable (S3)
+	Bytes []byte // shared, immutable (STREAM-2)
 	Seq   int64  // ascending, not dense
 	Pos   Pos    // dense
 	Kind  uint8  // below MaxKinds
@@ -38,14 +38,14 @@ type Bounds struct {
 	Bytes  int64
 }
 
-// Ring holds one copy of each published frame, bounded by frames and bytes,
-// and further, up to twice each bound, while an open stream has yet to send
-// the frame (F29 to F31).
+// Ring holds one copy of each published frame within its Bounds. It grows to at
+// most twice each bound to keep frames that an open stream has yet to send (F29
+// to F31).
 //
-// Frames have dense positions (S1); oldest <= next. Publishing takes mu.
-// Readers never lock, so that publishing waits for no consumer (F36): a frame
-// is published by storing next after it, and a frame that goes is announced
-// by storing gone and oldest before its slot is emptied.
+// Positions are consecutive (STREAM-1); oldest <= next. Publishing takes mu.
+// Readers never lock, so publishing waits for no consumer (F36). A frame is
+// stored before next advances, and eviction updates gone and oldest before it
+// clears the slot.
 type Ring struct {
 	// Immutable after construction.
 	bounds    Bounds
@@ -59,13 +59,13 @@ type Ring struct {
 	resume    int64 // L of a clean stop whose cursor is live (F27), or 0
 	booting   bool
 	bootEnd   Pos   // the boot frames are below it
-	bootBytes int64 // held of boot frames
+	bootBytes int64 // size of the boot frames still held
 
 	// Atomic, written under mu.
 	next   atomic.Uint64
 	oldest atomic.Uint64
 	bytes  atomic.Int64
-	gone   [MaxKinds]atomic.Uint64 // the last position of a kind that went
+	gone   [MaxKinds]atomic.Uint64 // the last evicted position of each kind
 	window atomic.Pointer[window]
 }
 
@@ -83,26 +83,25 @@ func NewRing(b Bounds) *Ring {
 	return r
 }
 
-// Start sets the numbers of this start, before the first frame: every number
-// up to last is taken, and a consumer may have missed all of them. A cursor
-// equal to resume, if that is not 0, has missed nothing (F27).
+// Start initialises the numbering before the first frame. All numbers up to
+// last are used, and a consumer may have missed any of them. A cursor equal to
+// a non-zero resume has missed nothing (F27).
 func (r *Ring) Start(last, resume int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.last, r.outdated, r.resume = last, last, resume
 }
 
-// Skip marks the numbers up to last as taken without frames. A cursor on one
-// of them but the last is told that it is outdated.
+// Skip marks the numbers up to last as used without frames. A cursor on any of
+// them except last is outdated.
 func (r *Ring) Skip(last int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.last = max(r.last, last)
 }
 
-// Publish appends a frame and lets go what is past the bounds. The bytes are
-// transferred and immutable from here on. Any goroutine; it never waits for a
-// reader.
+// Publish appends a frame and evicts those beyond the bounds. The bytes are
+// transferred and must not change. It never waits for a reader. Any goroutine.
 func (r *Ring) Publish(seq int64, kind uint8, frame []byte) (Pos, error) {
 	switch {
 	case kind >= MaxKinds:
@@ -149,9 +148,8 @@ func (r *Ring) Listening() error {
 	return nil
 }
 
-// Tick lets go the frames past the bounds that no stream needs any more. Its
-// owner calls it at least once a second (F33). Boot frames go at publishing
-// only (F41).
+// Tick evicts frames beyond the bounds that no stream needs any more. Call it
+// at least once a second (F33). Only Publish evicts boot frames (F41).
 func (r *Ring) Tick() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,9 +158,8 @@ func (r *Ring) Tick() {
 	}
 }
 
-// trimBootLocked lets at most two boot frames go when the frames since are
-// past the bounds, which is the same as all frames being past (boot frames
-// held + bounds) (F41).
+// trimBootLocked evicts at most two boot frames if the frames published after
+// boot exceed the bounds (F41).
 func (r *Ring) trimBootLocked() {
 	for range 2 {
 		if !r.bootHeldLocked() || !r.pastLocked(1) {
@@ -192,8 +189,8 @@ func (r *Ring) trimLocked() {
 
 func (r *Ring) bootHeldLocked() bool { return Pos(r.oldest.Load()) < r.bootEnd }
 
-// pastLocked reports whether the frames held, boot frames apart, pass so many
-// times either bound.
+// pastLocked reports whether the frames held, excluding boot frames, exceed
+// either bound multiplied by times.
 func (r *Ring) pastLocked(times int64) bool {
 	first := max(r.oldest.Load(), uint64(r.bootEnd))
 	return int64(r.next.Load()-first) > times*int64(r.bounds.Frames) ||
@@ -210,7 +207,6 @@ func (r *Ring) neededLocked() Pos {
 	return needed
 }
 
-// evictLocked lets the oldest frame go.
 func (r *Ring) evictLocked() {
 	p := Pos(r.oldest.Load())
 	w := r.window.Load()

@@ -119,7 +119,7 @@ func (m *model) read(p Pos, exclude Kinds) (seqs []int64, overrun bool) {
 	return seqs, false
 }
 
-// S1, F20 to F23, F29 to F33, F37, F38, F40, F41: any sequence of publishes,
+// STREAM-1, F20 to F23, F29 to F33, F37, F38, F40, F41: any sequence of publishes,
 // pins, joins, ticks and skips does what the model does.
 func TestRingAgainstModel(t *testing.T) {
 	for seed := range uint64(300) {

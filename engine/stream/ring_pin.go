@@ -9,19 +9,19 @@ import (
 // NoCursor stands for the absent cursor: live only (F19).
 const NoCursor = -1
 
-// Answer is what a cursor meets (section 4).
+// Answer is how Join classifies a cursor (section 4).
 type Answer uint8
 
 // The answers. With Future the position is 0 and nothing was registered.
 const (
 	Live     Answer = iota // F19, or c = L: what is published from now on
 	Replay                 // F20, F21: held frames, then live
-	Outdated               // F20, F22: told so first, then all held frames, then live
+	Outdated               // F20, F22: a notice, then all held frames, then live
 	Future                 // F23: above every number
 )
 
-// Pin tells a ring the lowest position that the streams of one loop have yet
-// to send. Its methods but Close are for that loop.
+// Pin holds the lowest position that the streams of one loop have yet to send.
+// All methods except Close are loop only.
 type Pin struct {
 	ring *Ring
 
@@ -30,7 +30,7 @@ type Pin struct {
 	_   [40]byte // keeps the pins of two loops off one cache line
 }
 
-// Pin registers a loop, which needs nothing yet.
+// Pin registers a loop. The new pin retains no frames.
 func (r *Ring) Pin() *Pin {
 	p := &Pin{ring: r}
 	p.None()
@@ -54,13 +54,12 @@ func (p *Pin) Close() {
 	r.pins = slices.DeleteFunc(r.pins, func(q *Pin) bool { return p == q })
 }
 
-// Join answers a cursor and gives the position to send from. Choice of the
-// position and registration are one step under the ring's lock: the pin covers
-// the position when Join returns, so no frame is lost or doubled between
-// replay and live (F35). Negative cursors are NoCursor.
+// Join classifies a cursor and returns the position to send from. It chooses
+// and pins the position under the ring's lock, so no frame is lost or repeated
+// between replay and live (F35). A negative cursor means NoCursor.
 //
-// A number above E is assigned and held, or was never seen by a consumer of
-// this run: a cursor on it is of a run whose numbers were lost.
+// A number above E is either held or was never sent in this run. In the second
+// case the cursor comes from a run whose numbering was lost.
 func (p *Pin) Join(cursor int64) (Pos, Answer) {
 	r := p.ring
 	r.mu.Lock()

@@ -5,9 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// segmentFrames is how many frames one segment holds: so few that little is
-// kept of a segment whose frames went, and so many that the window is
-// replaced rarely.
+// segmentFrames is small enough that a mostly evicted segment wastes little
+// memory, and large enough that the window is rarely replaced.
 const segmentFrames = 256
 
 // segment is a run of positions of a ring. Numbers and kinds are written once,
@@ -21,8 +20,8 @@ type segment struct {
 	mask   atomic.Uint32                        // a bit for each kind in it
 }
 
-// window is the segments that hold frames, in order. Immutable; appending may
-// write behind the length of an older window, where nobody reads.
+// window lists the segments that hold frames, in order. It is immutable; an
+// append may write beyond an older window's length, where nobody reads.
 type window struct {
 	first    Pos // number of the first segment: its positions / segmentFrames
 	segments []*segment
@@ -67,10 +66,10 @@ func KindsOf(kinds ...uint8) Kinds {
 	return k
 }
 
-// Fetch copies references to held frames from p on into dst, without the
-// excluded kinds, and returns how many and the position to go on from. It
-// returns ErrOverrun when a frame at or after p that is not excluded is gone,
-// and not before (F32). Any goroutine; it takes no lock and allocates nothing.
+// Fetch fills dst with the frames from p on, skipping excluded kinds, and
+// returns their count and the next position. It returns ErrOverrun only if a
+// wanted frame at or after p was evicted (F32). It does not lock or allocate.
+// Any goroutine.
 func (r *Ring) Fetch(p Pos, dst []*Frame, exclude Kinds) (int, Pos, error) {
 	for {
 		if oldest := r.Oldest(); p < oldest {
@@ -87,9 +86,9 @@ func (r *Ring) Fetch(p Pos, dst []*Frame, exclude Kinds) (int, Pos, error) {
 	}
 }
 
-// Seek returns the position of the first frame at or after p that is not
-// excluded, or Next. It is how a stalled stream passes over what it excludes,
-// so that it needs none of it (F38). It returns ErrOverrun as Fetch does.
+// Seek returns the position of the first wanted frame at or after p, or Next. A
+// stalled stream uses it to avoid pinning frames that it excludes (F38). It
+// returns ErrOverrun as Fetch does.
 func (r *Ring) Seek(p Pos, exclude Kinds) (Pos, error) {
 	var one [1]*Frame
 	n, q, err := r.Fetch(p, one[:], exclude)
@@ -109,10 +108,10 @@ func (r *Ring) lost(p Pos, exclude Kinds) bool {
 	return false
 }
 
-// read is Fetch without the question what is gone. It reports false when it
-// met a frame that went meanwhile, at the position it returns.
+// read is Fetch without the overrun check. If it meets an evicted frame, it
+// returns that position and false.
 func (r *Ring) read(p Pos, dst []*Frame, exclude Kinds) (n int, at Pos, whole bool) {
-	next := r.Next() // before the window, which then covers it
+	next := r.Next() // load before the window, so that the window covers it
 	w := r.window.Load()
 	for p < next && n < len(dst) {
 		s := w.at(p)

@@ -1,7 +1,7 @@
-// Package echo owns a WebSocket echo server that speaks through the relay's own
-// parts: engine/netloop reads and writes, engine/serve does HTTP, the handshake
-// and the closing, codec/wsframe the frames. So whoever judges the echo, such as
-// a public conformance suite, judges the relay's WebSocket code.
+// Package echo is a WebSocket echo server built from the relay's own parts:
+// engine/netloop for I/O, engine/serve for HTTP and the handshakes, and
+// codec/wsframe for frames. Running a conformance suite against it therefore
+// tests the relay's WebSocket code.
 //
 // Every path is a WebSocket. A text or binary message comes back as one frame
 // of its kind, in order; no message is sent that is not an echo. It knows no
@@ -16,14 +16,14 @@
 //
 // Invariants:
 //
-//   - E1: a peer that does not read is owed at most OwedBytes and one message.
-//     Over that its input waits, at most a quarter of the budget of it, and is
-//     gone on with once it has read everything; more closes it with 1013.
-//   - E2: what unfinished messages and waiting input of all peers together hold
-//     is bounded by the budget, max(64 MiB, 16 messages of the limit).
-//   - E3: a peer that takes nothing for 90 s while it is owed bytes is closed.
-//     One that is owed nothing may be silent for ever: there are no pings of
-//     the server's own, which a judge would have to answer.
+//   - ECHO-1: at most OwedBytes plus one message is queued for a peer. Beyond
+//     that its input is held until it has read everything. Held input above a
+//     quarter of the budget closes it with 1013.
+//   - ECHO-2: the unfinished messages and held input of all peers fit in the
+//     budget, max(64 MiB, 16 times the message limit).
+//   - ECHO-3: a peer that reads none of its pending output for 90 s is closed.
+//     An idle peer may stay silent forever: the server sends no pings, which a
+//     test suite would have to answer.
 //
 // Specification: RFC 6455.
 package echo

@@ -180,7 +180,7 @@ func TestAddress(t *testing.T) {
 }
 
 // TestLateReader: a peer that reads only after it has sent everything gets all
-// of it, in order: its input waited meanwhile (E1).
+// of it, in order: its input waited meanwhile (ECHO-1).
 func TestLateReader(t *testing.T) {
 	s := start(t, 0)
 	w := dial(t, s, relaytest.WSOptions{RecvBytes: 16 << 10})
@@ -202,15 +202,15 @@ func TestLateReader(t *testing.T) {
 }
 
 // TestNeverReads: a peer that sends and never reads is closed with 1013 once a
-// quarter of the budget waits, and disturbs no other (E1, E2). What it is told
+// quarter of the budget waits, and disturbs no other (ECHO-1, ECHO-2). What it is told
 // comes at a frame boundary.
 func TestNeverReads(t *testing.T) {
 	s := start(t, 1<<20) // a budget of 64 MiB
 	w := dial(t, s, relaytest.WSOptions{RecvBytes: 16 << 10})
 	other := dial(t, s, relaytest.WSOptions{})
 	frame := relaytest.Frame{Opcode: relaytest.OpBinary, Payload: bytes.Repeat([]byte("n"), 256<<10)}.Bytes()
-	for range 4 * leastBudget / 4 / len(frame) { // four times what may wait
-		if held := s.HeldBytes(); held > leastBudget/4 {
+	for range 4 * minBudget / 4 / len(frame) { // four times what may wait
+		if held := s.HeldBytes(); held > minBudget/4 {
 			t.Fatalf("%d bytes wait, more than a quarter of the budget", held)
 		}
 		if err := w.Send(frame); err != nil {

@@ -6,14 +6,13 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
-// OwedBytes is what a peer may be owed before its input waits (E1).
+// OwedBytes is what a peer may be owed before its input waits (ECHO-1).
 const OwedBytes = 1 << 20
 
 // handler upgrades every request. Immutable.
 type handler struct{ limitBytes int64 }
 
-// Serve implements serve.Handler. What is no handshake gets the answer of the
-// handshake's own checks.
+// Serve implements serve.Handler. Other requests get the handshake's error.
 func (h handler) Serve(x *serve.Exchange) {
 	k := &peer{}
 	if k.peer = x.Upgrade(k); k.peer != nil {
@@ -34,8 +33,8 @@ func (k *peer) OnText(text []byte) { k.echo(wsframe.OpText, text) }
 // OnBinary implements serve.SocketHandler.
 func (k *peer) OnBinary(data []byte) { k.echo(wsframe.OpBinary, data) }
 
-// echo sends a message back as one frame. A peer that is owed too much is not
-// listened to until it has read everything (E1).
+// echo sends a message back as one frame. If too much is queued, it holds the
+// peer's input until the output has drained (ECHO-1).
 func (k *peer) echo(op wsframe.Op, message []byte) {
 	frame := make([]byte, 0, wsframe.HeaderLen(len(message))+len(message))
 	frame = append(wsframe.AppendHeader(frame, op, len(message)), message...)
@@ -46,21 +45,21 @@ func (k *peer) echo(op wsframe.Op, message []byte) {
 	}
 }
 
-// OnDrained implements serve.StreamHandler. It is called when the socket became
-// writable, never inside echo, where something is owed.
+// OnDrained implements serve.StreamHandler. It never runs inside echo, which
+// requests it only while output is pending.
 func (k *peer) OnDrained() { k.peer.Release() }
 
-// Overloaded implements serve.SocketHandler (E1, E2).
+// Overloaded implements serve.SocketHandler (ECHO-1, ECHO-2).
 func (k *peer) Overloaded() { k.giveUp(wsframe.CloseTryAgainLater) }
 
-// Stalled implements serve.StreamHandler (E3).
+// Stalled implements serve.StreamHandler (ECHO-3).
 func (k *peer) Stalled() { k.giveUp(wsframe.CloseTryAgainLater) }
 
-// Cut implements fanout.Owner. With the limits of a Server only a fault of its
-// own leads here.
+// Cut implements fanout.Owner. Given the server's limits, only an internal
+// error causes it.
 func (k *peer) Cut(fanout.Cut) { k.giveUp(wsframe.CloseInternal) }
 
-// giveUp closes a peer without what it is owed.
+// giveUp drops pending output and closes the peer.
 func (k *peer) giveUp(code int) {
 	k.peer.DropUnsent()
 	k.peer.CloseSocket(code, "", serve.BackpressureTimeout)

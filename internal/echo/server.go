@@ -26,8 +26,8 @@ const (
 )
 
 const (
-	// leastBudget and budgetMessages give the budget (E2).
-	leastBudget    = 64 << 20
+	// minBudget and budgetMessages give the budget (ECHO-2).
+	minBudget      = 64 << 20
 	budgetMessages = 16
 
 	// drainTime is how long peers may take to close at a shutdown: as long as
@@ -37,21 +37,21 @@ const (
 )
 
 var (
-	// ErrLimit tells of a limit outside of 1 to MaxLimitBytes.
+	// ErrLimit means that the limit is outside 1 to MaxLimitBytes.
 	ErrLimit = fmt.Errorf("echo: message limit is not in 1 to %d bytes", MaxLimitBytes)
-	// ErrNotDrained tells that connections were still open when the time for an
-	// orderly end was over.
+	// ErrNotDrained means that connections were still open when the graceful
+	// shutdown timed out.
 	ErrNotDrained = errors.New("echo: connections were still open at the end of the drain time")
 )
 
-// Config is what a Server is made from.
+// Config configures a Server.
 type Config struct {
 	// Addr is the address to listen on, as netloop.Config.Addrs has it.
 	Addr string
 	// LimitBytes bounds one message, fragments summed; 0 is DefaultLimitBytes.
 	// A longer one is refused with 1009.
 	LimitBytes int64
-	// Log takes what an operator should know, nil for nothing.
+	// Log receives messages for operators; nil discards them.
 	Log *slog.Logger
 }
 
@@ -63,7 +63,7 @@ type Server struct {
 	workers []*serve.Worker
 	budget  *serve.Budget
 
-	// served ends with the server; serveErr is set before.
+	// served is closed when the server ends, after serveErr is set.
 	served   chan struct{}
 	serveErr error
 
@@ -85,7 +85,7 @@ func New(cfg Config) (*Server, error) {
 	}
 	s := &Server{
 		cfg:    cfg,
-		budget: serve.NewBudget(max(leastBudget, budgetMessages*cfg.LimitBytes)),
+		budget: serve.NewBudget(max(minBudget, budgetMessages*cfg.LimitBytes)),
 		served: make(chan struct{}),
 	}
 	var err error
@@ -100,13 +100,13 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// makeWorkers gives each loop its connections. Nothing is ever published, so
-// that log and buffers have the least size.
+// makeWorkers creates a worker for each loop. Nothing is published, so the log
+// and buffers have the minimum size.
 func (s *Server) makeWorkers() {
 	events := stream.NewLog(1, 1)
 	buffers := session.New(session.Config{}, events)
 	shared := serve.Config{Handler: handler{s.cfg.LimitBytes}, Budget: s.budget, Log: s.cfg.Log}
-	// No echo is cut for what it owes: E1 bounds that. The slack is for pongs.
+	// ECHO-1 keeps a peer below this limit. The slack is for pongs.
 	limits := fanout.Limits{HardBytes: OwedBytes + s.cfg.LimitBytes + 64<<10}
 	for _, l := range s.server.Loops() {
 		l.OnPanic(s.logPanic)
@@ -143,11 +143,11 @@ func (s *Server) Addr() string {
 // Conns returns the number of open connections.
 func (s *Server) Conns() int64 { return s.server.Conns() }
 
-// HeldBytes returns what unfinished messages and waiting input hold (E2).
+// HeldBytes returns what unfinished messages and waiting input hold (ECHO-2).
 func (s *Server) HeldBytes() int64 { return s.budget.UsedBytes() }
 
 // Failed is closed when the server has ended, by Shutdown or because a loop
-// died; Err then tells why.
+// died; Err then returns the reason.
 func (s *Server) Failed() <-chan struct{} { return s.served }
 
 // Err returns why serving ended, nil after an orderly Shutdown. It is valid once

@@ -24,7 +24,7 @@ const probeTimeout = 5 * time.Second
 type claimed struct {
 	// Owned by the loop.
 	sessions  map[string]*list.Element
-	recent    list.List // of their names, the one with the latest event first
+	recent    list.List // session names, most recently active first
 	heardAt   time.Time // Peer.LastHeard at the unanswered ping; else zero
 	deadline  loop.Timer
 	suspended bool
@@ -33,8 +33,8 @@ type claimed struct {
 	probing atomic.Bool
 }
 
-// claim makes or refreshes a claim (R145). Consumers have none. Past maxClaims
-// the one longest without an event goes (R146).
+// claim adds or refreshes a claim (R145). Consumers have none. Beyond
+// maxClaims, the least recently active claim is dropped (R146).
 func (k *socket) claim(session string) {
 	if k.greeting.Load().Role == aep.RoleConsumer {
 		return

@@ -62,7 +62,6 @@ func (c *claims) startProbes(session string, except *socket) (started []*socket)
 	return started
 }
 
-// remove releases a claim.
 func (c *claims) remove(session string, k *socket) {
 	sh := c.shard(session)
 	sh.mu.Lock()

@@ -29,8 +29,8 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte) {
 		k.take(ev) // the audit copy, once per command received (R398)
 		return
 	}
-	// The copy first: a target on another loop may answer before this one goes
-	// on, and whoever follows the session sees the command before its answer.
+	// Ingest the copy first, so that subscribers see the command before its
+	// answer: a target on another loop may answer immediately.
 	id, frame := ev.ID(), text(msg)
 	k.take(ev)
 	k.forward(target, id, frame)
@@ -41,8 +41,9 @@ func (k *socket) refuseCommand(cause, code, detail string) {
 	k.refuse(&aep.ErrorFrame{Code: code, Cause: cause, HasCause: true, Detail: detail})
 }
 
-// forward hands the text of a command to its target, which may live on another
-// loop (R397). A target that has gone or cannot take it means no route.
+// forward sends a command to its target, which may be on another loop (R397).
+// If the target is gone or cannot accept it, the sender is told that there is
+// no route.
 func (k *socket) forward(target *socket, id string, frame []byte) {
 	if target.w == k.w {
 		if !target.peer.Command(frame) {

@@ -12,16 +12,16 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// A form is a ceiling and a wire. What is really sent under a ceiling is one of
-// three levels, so that an event has at most nine frames (R197).
+// A form combines a capture ceiling and a wire format. Each ceiling resolves to
+// one of three levels, so an event has at most nine frames (R197).
 const (
 	wireSocket  = iota // WebSocket text frame
-	wireChunked        // SSE, one HTTP chunk a message
+	wireChunked        // SSE, one HTTP chunk per message
 	wirePlain          // SSE for HTTP/1.0
 	wires
 )
 
-// Index of a ceiling, and of a level that is really sent, in a form.
+// The ceiling, or the resolved level, within a form.
 const (
 	asReceived = iota
 	atNone
@@ -36,8 +36,8 @@ var ceilings = [...]aep.Ceiling{
 	ceilingRedacted: aep.CeilingAt(aep.LevelRedacted),
 }
 
-// formOf returns the form for a subscription with a ceiling on a wire. A
-// ceiling of full lets everything pass, as none at all does (R242).
+// formOf returns the form for a ceiling and a wire format. The ceiling full is
+// the same as no ceiling (R242).
 func formOf(c aep.Ceiling, wire int) stream.Form {
 	for i, known := range ceilings {
 		if c == known {
@@ -104,11 +104,9 @@ func appendSSE(dst []byte, ev *aep.Event, text []byte, chunked bool) []byte {
 	return http1.AppendChunk(dst, sse.AppendEvent(nil, ev.Type(), text, id))
 }
 
-// entryBytes is what an entry weighs besides its event: the stream.Entry and
-// its slot.
+// entryBytes is the overhead per event: the stream.Entry and its slot.
 const entryBytes = 128
 
-// newEntry makes the log entry of an event.
 func newEntry(ev *aep.Event) *stream.Entry {
 	e := stream.NewEntry((*logged)(ev), ev.Frame())
 	e.Session = ev.Session()
@@ -120,11 +118,11 @@ func newEntry(ev *aep.Event) *stream.Entry {
 	return e
 }
 
-// keySeeds make dedupe keys that nobody outside can aim at.
+// keySeeds are random, so that clients cannot construct colliding dedupe keys.
 var keySeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
 
-// dedupeKey is the key of the pair (source, id): the pair, not a joined string
-// (R161). The separator is no UTF-8, so that no two pairs run together.
+// dedupeKey hashes the pair (source, id) (R161). The separator is invalid
+// UTF-8, so different pairs never produce the same input.
 func dedupeKey(ev *aep.Event) (k session.Key) {
 	for i, seed := range keySeeds {
 		var h maphash.Hash

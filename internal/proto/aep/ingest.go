@@ -7,10 +7,9 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// ingest is the step between admitting an event and appending it: what is
-// ordinary goes to its session's buffer and, in the same step, to the log; the
-// rest to the log alone (R141 to R144). It takes the event in only if the log has
-// room for it. Any goroutine. The caller rings afterwards.
+// ingest appends an admitted event to the log and, if it is an ordinary event,
+// atomically to its session's buffer (R141 to R144). It returns false if the
+// log has no room. The caller must ring afterwards. Any goroutine.
 func (s *Surface) ingest(ev *aep.Event) bool {
 	e := newEntry(ev)
 	if !s.reserve(int64(e.SizeBytes)) {
@@ -25,11 +24,10 @@ func (s *Surface) ingest(ev *aep.Event) bool {
 	return true
 }
 
-// reserve tells whether the log can take an event of so many bytes before its
-// window overtakes a loop that follows it: ingest waits for loops, never the
-// reverse. Half of the window is kept for members that catch up. What is being
-// ingested elsewhere counts, so that many publishers together do not overtake a
-// loop. An event of any size is taken when all loops have read everything.
+// reserve reports whether size more bytes fit in the log without overtaking a
+// loop that follows it: ingest waits for loops, never the reverse. Half the
+// window is kept for members that are catching up. Concurrent ingests count
+// too. An event of any size fits once all loops have read everything.
 func (s *Surface) reserve(size int64) bool {
 	ahead := s.reserved.Add(size)
 	entries, bytes := s.cfg.Events.Capacity()
@@ -48,7 +46,7 @@ func (s *Surface) reserve(size int64) bool {
 	return true
 }
 
-// hasRoom tells whether the log would take a small event now. Any goroutine.
+// hasRoom reports whether the log would take a small event now. Any goroutine.
 func (s *Surface) hasRoom() bool {
 	if !s.reserve(entryBytes) {
 		return false
@@ -66,9 +64,9 @@ func (s *Surface) ring() {
 	}
 }
 
-// batch is the events of one request on their way in, all admitted. It is
-// worked off in slices, each within a loop's budget; once begun it is finished,
-// also when its publisher has gone (R71, R79).
+// batch holds the admitted events of one request. They are ingested in slices
+// that fit a loop's time budget. A started batch is finished even if the
+// publisher disconnects (R71, R79).
 type batch struct {
 	s      *Surface
 	w      *worker
@@ -77,9 +75,9 @@ type batch struct {
 	done   func(ok bool)
 }
 
-// start ingests what fits into one slice and the rest later. done is called on
-// the loop after the last event, possibly at once; with false if the relay
-// failed at it.
+// start ingests one slice now and the rest later. done is called on the loop
+// after the last event, possibly immediately, or with false after an internal
+// failure.
 func (b *batch) start() {
 	defer func() {
 		if r := recover(); r != nil {
@@ -93,7 +91,7 @@ func (b *batch) start() {
 }
 
 // slice ingests events until the budget is used up or the log has no room, and
-// tells whether all are in.
+// reports whether all are in.
 func (b *batch) slice() bool {
 	defer b.s.ring()
 	deadline := b.w.Loop().Now().Add(loop.PassBudget)
@@ -113,7 +111,7 @@ func (b *batch) slice() bool {
 	return true
 }
 
-// roomRetry is how often a loop looks for room by itself.
+// roomRetry is how often a loop polls for room in the log.
 const roomRetry = 50 * time.Millisecond
 
 // whenRoom calls f on w's loop once the log has room. Loop only.
@@ -134,13 +132,13 @@ func (s *Surface) onProgress() {
 	}
 	for _, w := range s.workers {
 		// A full mailbox does no harm: the loop's own timer looks again.
-		_ = w.Loop().Post(func() { s.takeRoom(w) })
+		_ = w.Loop().Post(func() { s.resumeWaiting(w) })
 	}
 }
 
-// takeRoom lets those go on that wait for room, and looks again later while
-// there are some. Loop only.
-func (s *Surface) takeRoom(w *worker) {
+// resumeWaiting resumes the publishers that wait for room, and schedules a
+// retry if any remain. Loop only.
+func (s *Surface) resumeWaiting(w *worker) {
 	if len(w.room) == 0 {
 		return
 	}

@@ -55,8 +55,8 @@ type Counters struct {
 	EventsIn      int64
 	EventsRefused int64
 	RateRefused   int64            // requests and events over an address's rate
-	Cuts          map[string]int64 // by reason, all of them
-	Claims        int64            // now
+	Cuts          map[string]int64 // has an entry for every reason
+	Claims        int64            // gauge
 
 	SessionsEvicted  int64
 	SessionsReturned int64 // evicted sessions that were written again
@@ -64,7 +64,7 @@ type Counters struct {
 	IDConflicts      int64 // events that reused an id with other content
 }
 
-// Counters returns the present values. Any goroutine.
+// Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
 		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
@@ -78,8 +78,8 @@ func (s *Surface) Counters() Counters {
 	return c
 }
 
-// cut counts a connection that the relay ends, and writes one line for it
-// unless the client broke no promise by it (R15: no query, no token).
+// cut counts a connection that the relay ends, and logs it unless the reason is
+// a shutdown. The line has no query or token (R15).
 func (s *Surface) cut(p *serve.Peer, kind, why string) {
 	s.cuts.add(why)
 	s.dropped.Add(p.Member().QueuedBytes())
@@ -98,6 +98,6 @@ func (s *Surface) cut(p *serve.Peer, kind, why string) {
 // ended. Any goroutine.
 func (s *Surface) DroppedBytes() int64 { return s.dropped.Load() }
 
-// Ready tells whether ingest would succeed now: the log has room. Any
+// Ready reports whether ingest would succeed now: the log has room. Any
 // goroutine.
 func (s *Surface) Ready() bool { return s.hasRoom() }

@@ -11,7 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// post implements POST /events as far as the head decides (R70 checks 2 to 4).
+// post runs the checks of POST /events that need only the head (R70 checks 2 to
+// 4).
 func (s *Surface) post(x *serve.Exchange, cred auth.Credential) {
 	h := x.Head
 	if h.HeaderCount("AEP-Version") != 1 || string(h.Header("AEP-Version")) != "0.1" {
@@ -36,8 +37,8 @@ func (s *Surface) post(x *serve.Exchange, cred auth.Credential) {
 	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), cred: cred, ndjson: ndjson, declared: declared})
 }
 
-// mediaType tells whether a Content-Type is one of the two that are taken: the
-// text before the first semicolon, trimmed, case ignored (R70 check 3).
+// mediaType reports whether a Content-Type is one of the two accepted. It
+// ignores parameters, surrounding space and case (R70 check 3).
 func mediaType(v []byte) (ndjson, ok bool) {
 	v, _, _ = bytes.Cut(v, []byte{';'})
 	v = bytes.TrimSpace(v)
@@ -73,7 +74,7 @@ type body struct {
 
 	size     int64
 	line     []byte // an incomplete line
-	taken    int64  // of the budget
+	taken    int64  // bytes reserved from the budget
 	lines    int    // not blank
 	events   []*aep.Event
 	notUTF8  fault
@@ -128,8 +129,8 @@ func (b *body) Data(x *serve.Exchange, p []byte) {
 	}
 }
 
-// whole takes a piece of a body that is one event. A body that comes in one
-// piece is not copied.
+// whole receives part of a single-event body. A body that arrives in one piece
+// is not copied.
 func (b *body) whole(x *serve.Exchange, p []byte) {
 	if b.size == b.declared && len(b.line) == 0 {
 		b.admit(x, p)
@@ -189,8 +190,8 @@ func (b *body) admitLine(x *serve.Exchange, line []byte) bool {
 	return b.admit(x, line)
 }
 
-// admit runs checks 5 to 9 on one text. After a fault only what could still
-// come before it in the order of R70 is looked for.
+// admit runs checks 5 to 9 on one event. After a failure it runs only the
+// checks that take precedence under R70.
 func (b *body) admit(x *serve.Exchange, text []byte) bool {
 	line := b.lines
 	b.lines++
@@ -265,7 +266,7 @@ func (b *body) End(x *serve.Exchange) {
 	}
 }
 
-// verdict answers a request that fails a check, the first one first.
+// verdict refuses the request for its first failed check, if any.
 func (b *body) verdict(x *serve.Exchange) (refused bool) {
 	var f fault
 	status, answer := 400, []byte(nil)
@@ -294,8 +295,8 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 	return true
 }
 
-// overRate answers a request whose client publishes more than its rate. It
-// counts the events of the whole batch at once, so that nothing of it is taken.
+// overRate refuses a request that exceeds its client's rate limit. The whole
+// batch is charged at once, so it is never partly accepted.
 func (b *body) overRate(x *serve.Exchange) bool {
 	ok, wait := b.s.cfg.Rate.Allow(x.ClientAddr(), len(b.events), x.Now())
 	if ok {
@@ -324,7 +325,7 @@ func (b *body) ingest(x *serve.Exchange) {
 		switch {
 		case !ok:
 			respond(x, 500, textCORSFields, []byte("internal error\n"))
-		case b.s.shut.Load(): // perhaps too late for the streams; it is sent again
+		case b.s.shut.Load(): // streams may have missed it; the client will resend
 			unavailable(x, "shutting down")
 		default:
 			respond(x, 202, nil, nil)

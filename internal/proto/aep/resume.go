@@ -23,10 +23,10 @@ const replayMemory = 5 * time.Minute
 // several sessions, one after the other. An id from such a replay looks like any
 // other, but says nothing of the sessions that were still to come (R276).
 //
-// EventSource does not depend on this: it repeats its from parameter, and what
-// Last-Event-ID replays is in arrival order. It protects a client that drops
-// from when it reconnects. Mistaking one reader for another costs it repeated
-// events. Any goroutine.
+// EventSource does not depend on this: it repeats its from parameter, and
+// Last-Event-ID replays in arrival order. It protects a client that omits the
+// from parameter when it reconnects. Mistaking one reader for another only
+// causes repeated events. Any goroutine.
 type replayers struct {
 	mu sync.Mutex
 	// Guarded by mu.
@@ -40,8 +40,8 @@ type pastReplay struct {
 
 // reader identifies a client across connections, as far as the relay can.
 type reader struct {
-	addr          netip.Addr
-	agent, filter uint64 // hashes of User-Agent and the canonical filter
+	addr              netip.Addr
+	userAgent, filter uint64 // hashes of User-Agent and the canonical filter
 }
 
 func (r *replayers) add(who reader, before stream.Pos) {
@@ -87,5 +87,5 @@ func (s *Surface) mayBeResent(r *fanout.Resume, p stream.Pos) bool {
 }
 
 func (req *streamRequest) reader(addr netip.Addr) reader {
-	return reader{addr, req.agent, maphash.String(keySeeds[0], req.filter.Canonical())}
+	return reader{addr, req.userAgent, maphash.String(keySeeds[0], req.filter.Canonical())}
 }

@@ -116,8 +116,8 @@ func (s *Surface) authorized(h *http1.Head) (auth.Credential, bool) {
 	return s.cfg.Auth.Check(header, token)
 }
 
-// guarded lets a request pass the guard of a relay without a token, or answers
-// 403 with what to set (R38).
+// guarded applies the origin guard of a relay without a token. On failure it
+// answers 403 and names the setting to change (R38).
 func (s *Surface) guarded(x *serve.Exchange) bool {
 	err := s.checkGuard(x.Head)
 	if err != nil {
@@ -144,7 +144,7 @@ func (s *Surface) discover(x *serve.Exchange) {
 	respond(x, 200, jsonCORSFields, document)
 }
 
-// healthz implements R50: counts are for those who pass the token check.
+// healthz implements R50. Only authorized clients see the counts.
 func (s *Surface) healthz(x *serve.Exchange, authorized bool) {
 	body := []byte(`{"ok":true`)
 	if authorized {

@@ -18,9 +18,9 @@ import (
 const (
 	helloTimeout = 10 * time.Second // R308
 	silence      = 90 * time.Second // R331
-	// socketFarewell is how long a socket may take to read what is queued when
-	// the relay goes down (R462).
-	socketFarewell = 2 * time.Second
+	// socketDrainTimeout is how long a socket may take to read what is queued when
+	// the relay shuts down (R462).
+	socketDrainTimeout = 2 * time.Second
 
 	helloLimitBytes = 64 << 10 // R332
 	leastLimitBytes = 1 << 20
@@ -39,8 +39,7 @@ func text(json []byte) []byte {
 	return wsframe.AppendText(make([]byte, 0, wsframe.HeaderLen(len(json))+len(json)), json)
 }
 
-// subscription is one subscription of a socket: what the engine knows of it, and
-// the rest.
+// subscription extends a fanout.Sub with the socket's own data.
 type subscription struct {
 	fanout.Sub  // its Data is the subscription
 	idRaw       string
@@ -58,13 +57,13 @@ type socket struct {
 
 	// Owned by the loop.
 	filterBytes int32         // of all subscriptions
-	subs        *subscription // the latest one first; mostly there is one
+	subs        *subscription // newest first; usually just one
 	claimed     *claimed      // nil while it has claimed nothing
 	ending      bool
 
 	// Atomic.
 	subscriptions atomic.Int32
-	greeting      atomic.Pointer[aep.Hello] // nil before hello; shared by equal ones
+	greeting      atomic.Pointer[aep.Hello] // nil before hello; may be shared between sockets
 
 	// Guarded by the registry's lock.
 	prev, next *socket
@@ -73,7 +72,7 @@ type socket struct {
 // upgrade implements GET /socket.
 func (s *Surface) upgrade(x *serve.Exchange, cred auth.Credential) {
 	k := &socket{s: s, w: s.worker(x.Worker()), cred: cred}
-	s.open.Add(1) // before the 101: whoever has read it is counted
+	s.open.Add(1) // before the 101, so that a connected client is always counted
 	if k.peer = x.Upgrade(k); k.peer == nil {
 		s.open.Add(-1)
 		return
@@ -143,8 +142,8 @@ func (k *socket) OnText(msg []byte) {
 	}
 }
 
-// isEventType tells events from frames: the type of an event holds a dot
-// (R305).
+// isEventType distinguishes events from protocol frames: an event's type
+// contains a dot (R305).
 func isEventType(typ []byte) bool {
 	for _, c := range typ {
 		if c == '.' {
@@ -198,7 +197,7 @@ func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
 	return &h, nil
 }
 
-// onFrame takes what is no event.
+// onFrame handles a message that is not an event.
 func (k *socket) onFrame(typ, msg []byte) {
 	switch string(typ) {
 	case "subscribe":
@@ -209,7 +208,7 @@ func (k *socket) onFrame(typ, msg []byte) {
 		k.onRoster()
 	case "ping":
 		if k.s.sealed.Load() {
-			return // a pong would tell that what came before it is in
+			return // a pong would acknowledge the preceding events
 		}
 		t, _ := k.w.scanner.RawMember("t")
 		k.peer.Reply(text(aep.AppendPong(nil, t)))
@@ -244,20 +243,20 @@ func (k *socket) onEvent(msg []byte) {
 	k.take(ev)
 }
 
-// take ingests one event. While the log has no room for it, it waits, and
-// further input with it.
+// take ingests one event. If the log is full, it holds the event and further
+// input until there is room.
 func (k *socket) take(ev *aep.Event) (taken bool) {
 	if k.s.ingest(ev) {
 		k.s.ingested.Add(1)
-		// Rung for each event of a read, another loop would begin with the first
-		// of them, and write once more to each of its consumers.
+		// Ring once per read. Otherwise another loop would start on the first event
+		// and need an extra write for each consumer.
 		k.w.AfterInput(k.w.ring)
 		return true
 	}
 	k.w.AfterInput(k.w.ring)
 	k.peer.Hold()
 	k.s.whenRoom(k.w, func() {
-		// What was admitted goes in, also when its sender has gone.
+		// An admitted event is ingested even if its sender has disconnected.
 		if k.take(ev) {
 			k.peer.Release()
 		}

@@ -18,9 +18,9 @@ import (
 
 const (
 	pingInterval = 25 * time.Second // R274, R330
-	// streamFarewell is how long a stream may take to read what is queued when
-	// the relay goes down; it leaves room for the end within R464's 5 s.
-	streamFarewell = 3 * time.Second
+	// streamDrainTimeout is how long a stream may take to read what is queued when
+	// the relay shuts down; it leaves room for the end within R464's 5 s.
+	streamDrainTimeout = 3 * time.Second
 
 	retryMinMillis = 1000 // R274
 	retryMaxMillis = 5000
@@ -39,12 +39,12 @@ var (
 
 // streamRequest is what GET /stream asks for.
 type streamRequest struct {
-	filter  *aep.Filter
-	ceiling aep.Ceiling
-	plan    fanout.Plan
-	live    bool
-	notices bool
-	agent   uint64 // hash of User-Agent
+	filter    *aep.Filter
+	ceiling   aep.Ceiling
+	plan      fanout.Plan
+	live      bool
+	notices   bool
+	userAgent uint64 // hash of User-Agent
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
@@ -86,9 +86,9 @@ func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refu
 		return req, "bad from JSON"
 	}
 	req.live, req.notices = get("live") != "0", get("notices") == "1"
-	req.agent = maphash.Bytes(keySeeds[0], h.Header("User-Agent"))
+	req.userAgent = maphash.Bytes(keySeeds[0], h.Header("User-Agent"))
 	if entries == 0 && !all {
-		// Last-Event-ID counts only then (R276 to R278).
+		// Last-Event-ID applies only in this case (R276 to R278).
 		if name, epoch, seq, ok := sse.ParseLastEventID(h.Header("Last-Event-ID")); ok {
 			positions = []aep.Position{{Session: name, Epoch: epoch, Seq: seq}}
 		}
@@ -138,7 +138,7 @@ type eventStream struct {
 	cred    auth.Credential
 	live    bool
 	notices bool // open, replay-exhausted and shed also go out as events
-	ending  bool // shutting down: the timer is the end of patience
+	ending  bool // the timer is now the shutdown deadline
 }
 
 // begin registers the stream and returns its first block (R274).
@@ -211,9 +211,9 @@ func (st *eventStream) Replayed() {
 	st.peer.EndStream()
 }
 
-// Cut implements fanout.Owner: what is queued is dropped, the connection reset
-// (R427). A reader that has taken everything when the log overtakes it is told
-// so, and its stream ends regularly (R423).
+// Cut implements fanout.Owner. It drops queued output and resets the connection
+// (R427). A reader that the log overtakes with nothing queued is notified
+// instead, and its stream ends normally (R423).
 func (st *eventStream) Cut(c fanout.Cut) {
 	st.s.cut(st.peer, "sse", reasonOf(c))
 	if c == fanout.CutOverrun && st.peer.QueuedBytes() == 0 {
@@ -241,11 +241,11 @@ func (st *eventStream) OnTimer() {
 	st.peer.SetTimer(pingInterval)
 }
 
-// OnShutdown implements serve.StreamHandler: what is queued, then the comment,
-// then a regular end (R461).
+// OnShutdown implements serve.StreamHandler. The stream sends its queued events
+// and a comment, and then ends normally (R461).
 func (st *eventStream) OnShutdown() {
 	st.ending = true
-	st.peer.SetTimer(streamFarewell)
+	st.peer.SetTimer(streamDrainTimeout)
 	st.peer.Member().Finish()
 }
 

@@ -12,7 +12,7 @@ import (
 func (k *socket) onSubscribe(msg []byte) {
 	req, err := aep.DecodeSubscribe(msg)
 	if err != nil {
-		return // not an object: cannot be
+		return // unreachable: the message is an object
 	}
 	sub, plan, refusal := k.parseSubscribe(&req)
 	if refusal != nil {
@@ -53,8 +53,8 @@ func (k *socket) countSubscriptions(n int32) {
 	k.s.subscriptions.Add(int64(n))
 }
 
-// find returns the subscription of that ID, nil if there is none. There are at
-// most maxSubscriptions.
+// find returns the subscription with that ID, nil if there is none. There are
+// at most maxSubscriptions.
 func (k *socket) find(id string) *subscription {
 	s := k.subs
 	for s != nil && s.ID != id {
@@ -63,7 +63,8 @@ func (k *socket) find(id string) *subscription {
 	return s
 }
 
-// remove forgets the subscription of that ID and tells whether there was one.
+// remove forgets the subscription with that ID and reports whether there was
+// one.
 func (k *socket) remove(id string) bool {
 	for at := &k.subs; *at != nil; at = &(*at).next {
 		if s := *at; s.ID == id {
@@ -122,7 +123,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	case old == nil && k.subscriptions.Load() >= maxSubscriptions:
 		return refuse(aep.CodeLimitExceeded, fmt.Sprintf("connection has more than %d subscriptions (fixed limit)", maxSubscriptions))
 	}
-	ids := id + string(req.IDRaw) // one text
+	ids := id + string(req.IDRaw) // one allocation for both
 	sub := &subscription{idRaw: ids[len(id):], filterBytes: int32(len(req.Filter))}
 	sub.Sub = fanout.Sub{
 		ID: ids[:len(id)], Selector: selector{filter}, Form: formOf(ceiling, wireSocket), Track: true, Data: sub,
@@ -130,7 +131,7 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	return sub, planOf(positions, all), nil
 }
 
-// onUnsubscribe answers always, also for an id that is not known (R326).
+// onUnsubscribe always replies, even for an unknown id (R326).
 func (k *socket) onUnsubscribe() {
 	raw, _ := k.w.scanner.RawMember("id")
 	idRaw := append([]byte(nil), raw...)

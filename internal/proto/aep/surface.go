@@ -26,7 +26,7 @@ type Config struct {
 	Guard   *auth.Guard
 	Log     *slog.Logger
 	Events  *stream.Log
-	Rate    *limit.Rate // of ingest for each client address, nil for none
+	Rate    *limit.Rate // ingest limit per client address, or nil
 	Buffers *session.Buffers
 
 	BufferEvents   int   // advertised (R55)
@@ -56,7 +56,7 @@ type Surface struct {
 
 	// Atomic.
 	shut          atomic.Bool  // requests are not acknowledged any more
-	sealed        atomic.Bool  // and sockets neither
+	sealed        atomic.Bool  // pings are not answered any more either
 	streams       atomic.Int64 // live SSE streams
 	subscriptions atomic.Int64 // of WebSockets
 	open          atomic.Int64 // WebSockets
@@ -78,8 +78,8 @@ type worker struct {
 	hello   lastHello
 	filter  lastFilter
 	ring    func()     // Surface.ring
-	room    []func()   // wait for room in the log
-	retry   loop.Timer // looks for room while some wait
+	room    []func()   // callbacks waiting for room in the log
+	retry   loop.Timer // polls for room
 }
 
 // New returns the surface. Attach must be called before it serves.
@@ -93,26 +93,25 @@ func New(cfg Config) *Surface {
 	return s
 }
 
-// SealRequests ends the acknowledgements of requests: those that are not
-// finished are answered with 503. Streams begin to end, and who is told 202 would
-// count on somebody getting the events. Whoever was told it before has them in
-// the log. Any goroutine.
+// SealRequests stops acknowledging requests: unfinished ones get 503. Streams
+// are about to end, so a 202 could no longer promise delivery. Events
+// acknowledged earlier are already in the log. Any goroutine.
 func (s *Surface) SealRequests() { s.shut.Store(true) }
 
-// Seal ends those of sockets too, whose pings are not answered any more: a pong
-// tells that what came before the ping is in. Any goroutine.
+// Seal is SealRequests, and also stops answering pings on sockets, because a
+// pong acknowledges the events before it. Any goroutine.
 func (s *Surface) Seal() {
 	s.shut.Store(true)
 	s.sealed.Store(true)
 }
 
-// Attach names the workers that the surface serves on, by the IDs of their
-// loops. Called once, before anything is served.
+// Attach sets the surface's workers, indexed by loop ID. Call it once, before
+// serving.
 func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
 	for _, w := range workers {
 		own := &worker{Worker: w, ring: s.ring}
-		own.retry.Fire = func() { s.takeRoom(own) }
+		own.retry.Fire = func() { s.resumeWaiting(own) }
 		s.workers[w.Loop().ID] = own
 		w.Set().OnProgress = s.onProgress
 	}
@@ -124,12 +123,12 @@ func (s *Surface) worker(w *serve.Worker) *worker { return s.workers[w.Loop().ID
 type Counts struct {
 	Sessions    int
 	Streams     int64 // live SSE streams
-	Subscribers int64 // those and WebSocket subscriptions
-	Connections int64 // WebSockets, before hello too
+	Subscribers int64 // streams plus WebSocket subscriptions
+	Connections int64 // WebSockets, including those before hello
 	UptimeS     int64
 }
 
-// Counts returns the present numbers. Any goroutine.
+// Counts returns the current numbers. Any goroutine.
 func (s *Surface) Counts() Counts {
 	live := s.streams.Load()
 	return Counts{

@@ -74,8 +74,8 @@ func (k *socket) stopDelivery(reason, detail string) []byte {
 	return text(aep.AppendClosingDetail(nil, reason, detail, delivered))
 }
 
-// OnTimer implements serve.StreamHandler: the hello deadline, pings, silence,
-// and the end of a farewell.
+// OnTimer implements serve.StreamHandler: it sends pings and enforces the
+// hello, silence and shutdown timeouts.
 func (k *socket) OnTimer() {
 	switch {
 	case k.ending:
@@ -88,7 +88,7 @@ func (k *socket) OnTimer() {
 		now := k.peer.Now()
 		k.peer.Urgent(text(aep.AppendPing(nil, now.UnixMilli())))
 		k.peer.Urgent(wsframe.AppendPing(nil, nil))
-		// The next look comes in time for the end of the silence.
+		// Wake up in time for the silence timeout.
 		next := min(pingInterval, max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
 		k.peer.SetTimer(next)
 	}
@@ -101,7 +101,7 @@ func (k *socket) OnShutdown() {
 		return
 	}
 	k.ending = true
-	k.peer.SetTimer(socketFarewell)
+	k.peer.SetTimer(socketDrainTimeout)
 	k.peer.Member().Finish()
 }
 
@@ -115,9 +115,9 @@ func (k *socket) shutDown() {
 	k.closeWith(1001, "shutting down", serve.CloseTimeout, k.stopDelivery(aep.ReasonShuttingDown, ""))
 }
 
-// OnClose implements serve.StreamHandler: subscriptions, claims and counts go
-// at once (R334). The count of sockets goes last: whoever sees it fall finds the
-// rest gone.
+// OnClose implements serve.StreamHandler. It releases subscriptions and claims
+// immediately (R334). The socket count falls last, so a lower count implies
+// finished cleanup.
 func (k *socket) OnClose() {
 	k.s.sockets.remove(k)
 	k.countSubscriptions(-k.subscriptions.Load())
