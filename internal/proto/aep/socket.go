@@ -1,7 +1,6 @@
 package aep
 
 import (
-	"bytes"
 	"errors"
 	"sync/atomic"
 	"time"
@@ -177,24 +176,11 @@ func (k *socket) onHello(msg []byte) {
 	k.peer.SetTimer(pingInterval)
 }
 
-// lastHello is the hello that a loop decoded last, and its text.
-type lastHello struct {
-	text  []byte
-	hello *aep.Hello
-}
-
-// decodeHello decodes a hello. Consumers mostly say the same: sockets of a loop
-// that greet alike one after the other share what it means. msg is borrowed.
 func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
-	if w.hello.hello != nil && bytes.Equal(msg, w.hello.text) {
-		return w.hello.hello, nil
-	}
-	h, err := aep.DecodeHello(msg)
-	if err != nil {
-		return nil, err
-	}
-	w.hello = lastHello{append(w.hello.text[:0], msg...), &h}
-	return &h, nil
+	return w.hello.get(msg, func(msg []byte) (*aep.Hello, error) {
+		h, err := aep.DecodeHello(msg)
+		return &h, err
+	})
 }
 
 // onFrame handles a message that is not an event.

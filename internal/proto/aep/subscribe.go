@@ -1,7 +1,6 @@
 package aep
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 
@@ -28,24 +27,8 @@ func (k *socket) onSubscribe(msg []byte) {
 	k.peer.Subscribe(&sub.Sub, plan, text(aep.AppendSubscribed(nil, req.IDRaw)))
 }
 
-// lastFilter is the filter that a loop parsed last, and its text.
-type lastFilter struct {
-	text   []byte
-	filter *aep.Filter
-}
-
-// parseFilter parses a filter. Subscriptions of a loop that ask alike one after
-// the other, as after a restart, share what it means. text is borrowed.
 func (w *worker) parseFilter(text []byte) (*aep.Filter, error) {
-	if w.filter.filter != nil && bytes.Equal(text, w.filter.text) {
-		return w.filter.filter, nil
-	}
-	f, err := aep.ParseFilter(text)
-	if err != nil {
-		return nil, err
-	}
-	w.filter = lastFilter{append(w.filter.text[:0], text...), f}
-	return f, nil
+	return w.filter.get(text, aep.ParseFilter)
 }
 
 func (k *socket) countSubscriptions(n int32) {

@@ -1,6 +1,7 @@
 package aep
 
 import (
+	"bytes"
 	"log/slog"
 	"strconv"
 	"sync/atomic"
@@ -75,11 +76,30 @@ type Surface struct {
 type worker struct {
 	*serve.Worker
 	scanner aep.Scanner
-	hello   lastHello
-	filter  lastFilter
+	hello   parseCache[aep.Hello]
+	filter  parseCache[aep.Filter]
 	ring    func()     // Surface.ring
 	room    []func()   // callbacks waiting for room in the log
 	retry   loop.Timer // polls for room
+}
+
+// parseCache remembers the last text parsed, so that consecutive clients with the
+// same hello or filter, as after a restart, share one value.
+type parseCache[T any] struct {
+	text  []byte
+	value *T
+}
+
+// get returns the parsed value of text, which is borrowed until return.
+func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, error) {
+	if c.value == nil || !bytes.Equal(text, c.text) {
+		v, err := parse(text)
+		if err != nil {
+			return nil, err
+		}
+		c.text, c.value = append(c.text[:0], text...), v
+	}
+	return c.value, nil
 }
 
 // New returns the surface. Attach must be called before it serves.
