@@ -125,6 +125,30 @@ const maxEnding = 256
 // it was served, so that every connection has one cursor and one output order.
 // A live member lags while its output or its queue holds something.
 //
+// For example, the log holds events 1 to 3 of one session, each 100 bytes, and
+// member A is live. B connects with the same filter, having seen event 1:
+//
+//  1. Subscribe reads the log's next position, 4, and B enters CatchUp with that
+//     cursor. Events below 4 will come from the session buffers and the others
+//     from the log, so none is missed or repeated.
+//  2. Events 4 and 5 arrive while B's socket is full. A pass writes them to A and
+//     moves the loop's cursor to 6. They are not queued for B.
+//  3. B's socket drains. B replays 2 and 3 (replayStep) and reads 4 and 5 from
+//     the log (readLog). Its cursor now equals the loop's, so it joins A's group.
+//  4. Events 6 and 7 arrive. A pass builds one batch and writes it to both. B's
+//     socket accepts only 150 bytes, so B lags: its Output keeps a reference to
+//     the batch and the offset 150.
+//  5. Event 8 arrives. B is still matched with its group, but only queues the
+//     Record (enqueue). When the socket drains, Writable sends the last 50 bytes
+//     of 7, and then 8. Had the queue passed HardBytes, B would have returned to
+//     CatchUp (pace) or, if stalled, been cut.
+//  6. Event 9 arrives, and B adds a subscription before the next pass. B leaves
+//     the group with cursor 9; the new subscription starts at 10. B reads 9 for
+//     the old subscription only, sends the acknowledgement, and joins the group
+//     for its new list.
+//
+// engine/simloop/testdata/member-example.txt runs these steps.
+//
 // Most members are live with nothing pending, so the state that only the others
 // need is behind pointers that are usually nil.
 type Member struct {
