@@ -80,11 +80,11 @@ func FuzzScan(f *testing.F) {
 	})
 }
 
-func checkMember(t *testing.T, s *Scanner, got *member, want stdMember) {
+func checkMember(t *testing.T, s *Scanner, got *jsontext.Member, want stdMember) {
 	t.Helper()
-	name := s.text[got.name:got.nameEnd]
-	if escaped := bytes.IndexByte(name, '\\') >= 0; escaped != got.nameEscaped {
-		t.Fatalf("name %q: escaped %v", name, got.nameEscaped)
+	name := s.text[got.Name.Start:got.Name.End]
+	if escaped := bytes.IndexByte(name, '\\') >= 0; escaped != got.Name.Escaped {
+		t.Fatalf("name %q: escaped %v", name, got.Name.Escaped)
 	}
 	if decoded := jsontext.AppendUnescaped(nil, name); string(decoded) != want.name {
 		t.Fatalf("name %q, want %q", decoded, want.name)
@@ -96,8 +96,8 @@ func checkMember(t *testing.T, s *Scanner, got *member, want stdMember) {
 	if raw[0] != '"' {
 		return
 	}
-	if escaped := bytes.IndexByte(raw, '\\') >= 0; escaped != got.valueEscaped {
-		t.Fatalf("value %q: escaped %v", raw, got.valueEscaped)
+	if escaped := bytes.IndexByte(raw, '\\') >= 0; escaped != got.Value.Escaped {
+		t.Fatalf("value %q: escaped %v", raw, got.Value.Escaped)
 	}
 	var value string
 	if err := json.Unmarshal(raw, &value); err != nil {

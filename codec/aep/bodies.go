@@ -1,6 +1,10 @@
 package aep
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // AppendCapabilities appends the `capabilities` object of the discovery
 // document and of the relay's hello (R55, R56). Buffer is the number of events
@@ -14,7 +18,7 @@ func AppendCapabilities(dst []byte, buffer int, boot string) []byte {
 		return append(dst, '}')
 	}
 	dst = append(dst, `,"experimental":{"boot":`...)
-	dst = appendQuoted(dst, boot)
+	dst = jsontext.AppendQuoted(dst, boot)
 	return append(dst, "}}"...)
 }
 

@@ -55,9 +55,9 @@ func (d *downleveler) appendEvent(dst []byte, to Level) []byte {
 	captureDone := false
 	var kept piece
 	text := d.event.Text()
-	for m := membersOf(text); m.next(); {
-		isCapture := rawEqual(m.name, "capture")
-		if !isCapture && !rawEqual(m.name, "data") {
+	for m := jsontext.MembersOf(text); m.Next(); {
+		isCapture := rawEqual(m.RawName, "capture")
+		if !isCapture && !rawEqual(m.RawName, "data") {
 			kept.keep(&m)
 			continue
 		}
@@ -67,9 +67,9 @@ func (d *downleveler) appendEvent(dst []byte, to Level) []byte {
 			dst = appendCapture(dst, start, to)
 			captureDone = true
 		case d.table != nil:
-			dst = appendName(dst, start, m.name)
-			d.data = m.value
-			dst = d.appendObject(dst, m.value, d.table.root(), 0)
+			dst = appendName(dst, start, m.RawName)
+			d.data = m.Value
+			dst = d.appendObject(dst, m.Value, d.table.root(), 0)
 		}
 	}
 	dst = kept.flush(dst, text, start)
@@ -105,8 +105,8 @@ func (d *downleveler) appendObject(dst, raw []byte, r fieldRange, index int) []b
 	label := r.length > 0 && r.step(".", "label").rule() == fieldLabel
 	var scratch [64]byte
 	var kept piece
-	for m := membersOf(raw); m.next(); {
-		name := inner(m.name)
+	for m := jsontext.MembersOf(raw); m.Next(); {
+		name := m.Name()
 		if bytes.IndexByte(name, '\\') >= 0 {
 			name = jsontext.AppendUnescaped(scratch[:0], name)
 		}
@@ -118,11 +118,11 @@ func (d *downleveler) appendObject(dst, raw []byte, r fieldRange, index int) []b
 		dst = kept.flush(dst, raw, start)
 		switch {
 		case label && child.rule() == fieldLabel && string(name) == "label":
-			dst = appendLabel(appendName(dst, start, m.name), raw, index)
+			dst = appendLabel(appendName(dst, start, m.RawName), raw, index)
 			label = false
-		case d.keeps(child, m.value):
-			dst = appendName(dst, start, m.name)
-			dst = d.appendValue(dst, m.value, child)
+		case d.keeps(child, m.Value):
+			dst = appendName(dst, start, m.RawName)
+			dst = d.appendValue(dst, m.Value, child)
 		}
 	}
 	dst = kept.flush(dst, raw, start)
@@ -170,8 +170,8 @@ func (d *downleveler) appendValue(dst, value []byte, r fieldRange) []byte {
 func (d *downleveler) appendArray(dst, raw []byte, r fieldRange) []byte {
 	dst = append(dst, '[')
 	index := 0 // counts what stays in, so that a second pass finds the same
-	for e := elementsOf(raw); e.next(); {
-		if !d.keeps(r, e.value) {
+	for e := jsontext.ElementsOf(raw); e.Next(); {
+		if !d.keeps(r, e.Value) {
 			continue
 		}
 		if index > 0 {
@@ -179,9 +179,9 @@ func (d *downleveler) appendArray(dst, raw []byte, r fieldRange) []byte {
 		}
 		index++
 		if object, _ := r.below(); object {
-			dst = d.appendObject(dst, e.value, r, index)
+			dst = d.appendObject(dst, e.Value, r, index)
 		} else {
-			dst = d.appendValue(dst, e.value, r)
+			dst = d.appendValue(dst, e.Value, r)
 		}
 	}
 	return append(dst, ']')
@@ -189,7 +189,7 @@ func (d *downleveler) appendArray(dst, raw []byte, r fieldRange) []byte {
 
 // appendPrompt appends the sentence of R249 from raw and decoded parts.
 func (d *downleveler) appendPrompt(dst []byte) []byte {
-	dst = appendQuoted(dst, d.event.Agent())
+	dst = jsontext.AppendQuoted(dst, d.event.Agent())
 	dst = append(dst[:len(dst)-1], " requests "...)
 	if kind := memberOf(d.data, "kind"); kindOf(kind) == '"' {
 		dst = append(dst, inner(kind)...)
@@ -199,7 +199,7 @@ func (d *downleveler) appendPrompt(dst []byte) []byte {
 	if subject, ok := d.event.Subject(); ok {
 		dst = append(dst, ": "...)
 		quote := len(dst)
-		dst = appendQuoted(dst, subject)
+		dst = jsontext.AppendQuoted(dst, subject)
 		dst = append(dst[:quote], dst[quote+1:]...)
 		return dst
 	}
@@ -226,11 +226,11 @@ func appendLabel(dst, element []byte, index int) []byte {
 func appendNumbers(dst, raw []byte) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
-	for m := membersOf(raw); m.next(); {
-		k := kindOf(m.value)
-		if k == 't' || k == 'f' || isNumber(m.value) {
-			dst = appendName(dst, start, m.name)
-			dst = append(dst, m.value...)
+	for m := jsontext.MembersOf(raw); m.Next(); {
+		k := kindOf(m.Value)
+		if k == 't' || k == 'f' || isNumber(m.Value) {
+			dst = appendName(dst, start, m.RawName)
+			dst = append(dst, m.Value...)
 		}
 	}
 	return append(dst, '}')

@@ -8,6 +8,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 type downlevelVector struct{ rule, typ, members, data, want string }
@@ -110,8 +112,8 @@ func checkDownleveled(t testing.TB, e *Event, got []byte, to Level) {
 
 func rawMembers(text []byte) map[string]string {
 	all := map[string]string{}
-	for m := membersOf(text); m.next(); {
-		all[decodeString(m.name)] += string(m.value)
+	for m := jsontext.MembersOf(text); m.Next(); {
+		all[decodeString(m.RawName)] += string(m.Value)
 	}
 	return all
 }
@@ -260,7 +262,7 @@ func FuzzDownlevel(f *testing.F) {
 	f.Add("run.started", "a", "", []byte(`{"prompt":"\u0000","\ud800":[{}]}`), true)
 	f.Fuzz(func(t *testing.T, typ, agent, subject string, data []byte, none bool) {
 		text := []byte(`{"aep":"0.1","id":"1","time":"t","source":"s","session":"s","capture":"full","type":`)
-		text = appendQuoted(text, typ)
+		text = jsontext.AppendQuoted(text, typ)
 		text = appendStringMember(text, "agent", agent)
 		if subject != "" {
 			text = appendStringMember(text, "subject", subject)

@@ -8,7 +8,6 @@ import (
 	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
-
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
@@ -129,10 +128,10 @@ func (s *Scanner) at(p span) []byte {
 
 // stringValue returns the decoded value of a string member and its place, or
 // nothing when the value is of another kind.
-func (s *Scanner) stringValue(m *member) ([]byte, span) {
-	if s.text[m.value] != '"' {
+func (s *Scanner) stringValue(m *jsontext.Member) ([]byte, span) {
+	if s.text[m.Value.Start] != '"' {
 		return nil, span{}
 	}
-	p := s.place(m.value+1, m.valueEnd-1, m.valueEscaped)
+	p := s.place(m.Value.Start+1, m.Value.End-1, m.Value.Escaped)
 	return s.at(p), p
 }

@@ -32,15 +32,15 @@ func refuse(rule, detail string) *EnvelopeError {
 }
 
 // admit checks one member and takes it into the draft.
-func (s *Scanner) admit(m *member) *EnvelopeError {
-	place := s.place(m.name, m.nameEnd, m.nameEscaped)
+func (s *Scanner) admit(m *jsontext.Member) *EnvelopeError {
+	place := s.place(m.Name.Start, m.Name.End, m.Name.Escaped)
 	name := s.at(place)
 	c := coreOf(viewString(name))
 	if c == coreNone && !validName(name) {
 		return refuse("R111", "member name "+quote(name)+
 			" is not 1 to 20 of a-z and 0-9")
 	}
-	if s.text[m.value] == 'n' {
+	if s.text[m.Value.Start] == 'n' {
 		return refuse("R113", "member "+quote(name)+" is null")
 	}
 	if c == coreNone {
@@ -54,14 +54,14 @@ func (s *Scanner) admit(m *member) *EnvelopeError {
 }
 
 // admitCore checks the value of a core attribute.
-func (s *Scanner) admitCore(m *member, c core) *EnvelopeError {
+func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 	e := &s.draft.event
 	switch c {
 	case coreSeq, coreEpoch:
 		return s.admitPosition(m, c)
 	case coreData:
 		e.hasData = true
-		if s.text[m.value] != '{' {
+		if s.text[m.Value.Start] != '{' {
 			return refuse("R110", "data is not an object")
 		}
 		return nil
@@ -109,7 +109,7 @@ func (s *Scanner) admitCore(m *member, c core) *EnvelopeError {
 }
 
 // admitPosition checks seq or epoch (R108). It keeps the epoch's spelling.
-func (s *Scanner) admitPosition(m *member, c core) *EnvelopeError {
+func (s *Scanner) admitPosition(m *jsontext.Member, c core) *EnvelopeError {
 	e := &s.draft.event
 	raw := s.raw(m)
 	n, ok := parsePlain(raw)
@@ -128,17 +128,17 @@ func (s *Scanner) admitPosition(m *member, c core) *EnvelopeError {
 		return nil
 	}
 	e.epoch = n
-	e.core[c] = span{m.value + s.draft.shift, m.valueEnd - m.value}
+	e.core[c] = span{m.Value.Start + s.draft.shift, m.Value.End - m.Value.Start}
 	return nil
 }
 
 // admitExtension checks an extension attribute (R112, R114).
-func (s *Scanner) admitExtension(m *member, name []byte, place span) *EnvelopeError {
+func (s *Scanner) admitExtension(m *jsontext.Member, name []byte, place span) *EnvelopeError {
 	d := &s.draft
 	a := attr{name: place.offset, nameLength: uint8(place.length)}
-	value := span{m.value + d.shift, m.valueEnd - m.value}
+	value := span{m.Value.Start + d.shift, m.Value.End - m.Value.Start}
 	ok := true
-	switch c := s.text[m.value]; c {
+	switch c := s.text[m.Value.Start]; c {
 	case '"':
 		a.kind = KindString
 		_, value = s.stringValue(m)
@@ -276,7 +276,7 @@ func validTraceparent(p []byte) bool {
 }
 
 // echo returns the raw value of a member for a refusal.
-func (s *Scanner) echo(m *member) string { return quote(s.raw(m)) }
+func (s *Scanner) echo(m *jsontext.Member) string { return quote(s.raw(m)) }
 
 // quote returns the start of p, quoted so that it is safe in any log line.
 func quote(p []byte) string {

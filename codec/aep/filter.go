@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // Filter is a compiled attr-match filter (contract, section 9): predicates on
@@ -218,7 +220,7 @@ func (f *Filter) appendCanonical(dst []byte) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = append(appendQuoted(dst, p.name), ':')
+		dst = append(jsontext.AppendQuoted(dst, p.name), ':')
 		dst = p.appendCanonical(dst)
 	}
 	return append(dst, '}')
@@ -236,10 +238,10 @@ func (p *predicate) appendCanonical(dst []byte) []byte {
 		return dst
 	}
 	for _, s := range p.texts {
-		dst = appendQuoted(next(), s)
+		dst = jsontext.AppendQuoted(next(), s)
 	}
 	for _, s := range p.prefixes {
-		dst = appendQuoted(next(), s+"*")
+		dst = jsontext.AppendQuoted(next(), s+"*")
 	}
 	for _, n := range p.numbers {
 		dst = strconv.AppendInt(next(), n, 10)
@@ -254,7 +256,7 @@ func (p *predicate) appendCanonical(dst []byte) []byte {
 		dst = append(next(), "true"...)
 	}
 	for _, s := range p.levelNames() {
-		dst = appendQuoted(next(), s)
+		dst = jsontext.AppendQuoted(next(), s)
 	}
 	if len(dst) == start {
 		dst = append(dst, `""`...)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // ErrFilterSyntax is returned for a filter that is not a JSON text.
@@ -35,13 +37,13 @@ func ParseFilter(raw []byte) (*Filter, error) {
 	}
 	f := &Filter{}
 	seen := make(map[string]struct{})
-	for m := membersOf(raw); m.next(); {
-		name := decodeString(m.name)
+	for m := jsontext.MembersOf(raw); m.Next(); {
+		name := decodeString(m.RawName)
 		if _, ok := seen[name]; ok {
 			return nil, &FilterError{"member given twice: " + quote([]byte(name))}
 		}
 		seen[name] = struct{}{}
-		if err := f.add(name, m.value); err != nil {
+		if err := f.add(name, m.Value); err != nil {
 			return nil, err
 		}
 	}
@@ -84,9 +86,9 @@ func (f *Filter) add(name string, value []byte) error {
 
 func (p *predicate) addArray(raw []byte) error {
 	empty := true
-	for e := elementsOf(raw); e.next(); {
+	for e := jsontext.ElementsOf(raw); e.Next(); {
 		empty = false
-		if err := p.addScalar(e.value); err != nil {
+		if err := p.addScalar(e.Value); err != nil {
 			return err
 		}
 	}
@@ -155,11 +157,11 @@ func (p *predicate) addRange(raw []byte) error {
 	}
 	lowest, highest := SeverityDebug, SeverityCritical
 	var seen [2]bool
-	for m := membersOf(raw); m.next(); {
+	for m := jsontext.MembersOf(raw); m.Next(); {
 		bound, place := &lowest, 0
 		switch {
-		case rawEqual(m.name, "gte"):
-		case rawEqual(m.name, "lte"):
+		case rawEqual(m.RawName, "gte"):
+		case rawEqual(m.RawName, "lte"):
 			bound, place = &highest, 1
 		default:
 			return p.refuse("only gte and lte are known")
@@ -168,9 +170,9 @@ func (p *predicate) addRange(raw []byte) error {
 			return p.refuse("gte or lte is given twice")
 		}
 		seen[place] = true
-		severity, ok := Severity(0), kindOf(m.value) == '"'
+		severity, ok := Severity(0), kindOf(m.Value) == '"'
 		if ok {
-			severity, ok = ParseSeverity(decodeString(m.value))
+			severity, ok = ParseSeverity(decodeString(m.Value))
 		}
 		if !ok {
 			return p.refuse("gte and lte need a severity name")
@@ -227,20 +229,5 @@ func (p *predicate) refuse(why string) error {
 // validPattern reports whether s is 1*( 1*[a-z0-9_-] "." ) "*" (R216).
 func validPattern(s string) bool {
 	prefix, ok := strings.CutSuffix(s, ".*")
-	if !ok {
-		return false
-	}
-	length := 0
-	for i := range len(prefix) {
-		c := prefix[i]
-		switch {
-		case c >= 'a' && c <= 'z', c >= '0' && c <= '9', c == '_', c == '-':
-			length++
-		case c == '.' && length > 0:
-			length = 0
-		default:
-			return false
-		}
-	}
-	return length > 0
+	return ok && validSegments([]byte(prefix), true)
 }

@@ -1,6 +1,10 @@
 package aep
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // Error codes of `error` frames (contract, sections 12 to 14).
 const (
@@ -141,7 +145,7 @@ func AppendClosing(dst []byte, reason string, delivered []Delivered) []byte {
 			dst = append(dst, ',')
 		}
 		dst = append(dst, `"session":`...)
-		dst = appendQuoted(dst, d.Session)
+		dst = jsontext.AppendQuoted(dst, d.Session)
 		dst = append(dst, `,"epoch":`...)
 		dst = strconv.AppendInt(dst, d.Epoch, 10)
 		dst = append(dst, `,"seq":`...)
@@ -174,7 +178,7 @@ func AppendRoster(dst, idRaw []byte, entries []RosterEntry) []byte {
 
 func (r *RosterEntry) append(dst []byte) []byte {
 	dst = append(dst, `{"session":`...)
-	dst = appendQuoted(dst, r.Session)
+	dst = jsontext.AppendQuoted(dst, r.Session)
 	if r.Agent != "" {
 		dst = appendStringMember(dst, "agent", r.Agent)
 	}
@@ -210,7 +214,7 @@ func appendStringMember(dst []byte, name, value string) []byte {
 	dst = append(dst, ',', '"')
 	dst = append(dst, name...)
 	dst = append(dst, '"', ':')
-	return appendQuoted(dst, value)
+	return jsontext.AppendQuoted(dst, value)
 }
 
 // AppendClosingDetail is AppendClosing with a member "detail" that explains the
@@ -221,5 +225,5 @@ func AppendClosingDetail(dst []byte, reason, detail string, delivered []Delivere
 		return dst
 	}
 	dst = append(dst[:len(dst)-1], `,"detail":`...)
-	return append(appendQuoted(dst, detail), '}')
+	return append(jsontext.AppendQuoted(dst, detail), '}')
 }

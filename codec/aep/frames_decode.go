@@ -6,6 +6,8 @@ import (
 	"reflect"
 
 	"github.com/bytedance/sonic"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // ErrFrame is returned for a text that is not a JSON object.
@@ -107,8 +109,8 @@ func DecodeHello(text []byte) (Hello, error) {
 	}
 	h := Hello{Role: RoleBoth}
 	if kindOf(wire.Versions) == '[' {
-		for e := elementsOf(wire.Versions); e.next(); {
-			h.VersionOK = h.VersionOK || rawEqual(e.value, "0.1")
+		for e := jsontext.ElementsOf(wire.Versions); e.Next(); {
+			h.VersionOK = h.VersionOK || rawEqual(e.Value, "0.1")
 		}
 	}
 	switch {
@@ -147,11 +149,11 @@ func (h *Hello) setCapabilities(raw []byte) error {
 		return nil
 	}
 	list := []string{}
-	for e := elementsOf(accepts); e.next(); {
-		if kindOf(e.value) != '"' {
+	for e := jsontext.ElementsOf(accepts); e.Next(); {
+		if kindOf(e.Value) != '"' {
 			return nil // one element of another kind: an empty list
 		}
-		list = append(list, stringOf(e.value))
+		list = append(list, stringOf(e.Value))
 	}
 	h.Accepts = list
 	return nil
@@ -162,8 +164,8 @@ func claimedSessions(experimental []byte) (sessions []string) {
 	if decodeObject(experimental, &wire) != nil || kindOf(wire.Sessions) != '[' {
 		return nil
 	}
-	for e := elementsOf(wire.Sessions); e.next(); {
-		if name := stringOf(e.value); name != "" {
+	for e := jsontext.ElementsOf(wire.Sessions); e.Next(); {
+		if name := stringOf(e.Value); name != "" {
 			sessions = append(sessions, name)
 		}
 	}

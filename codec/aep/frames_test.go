@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 func TestFrames(t *testing.T) {
@@ -88,7 +90,7 @@ func FuzzAppendQuoted(f *testing.F) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		text := appendQuoted(nil, s)
+		text := jsontext.AppendQuoted(nil, s)
 		var scanner Scanner
 		if err := scanner.Scan(text); err != nil {
 			t.Fatalf("%q: %s: %v", s, text, err)

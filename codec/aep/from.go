@@ -1,6 +1,10 @@
 package aep
 
-import "math"
+import (
+	"math"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // Position is where a consumer resumes in one session (R165).
 type Position struct {
@@ -76,7 +80,7 @@ func parsePositions(raw []byte, limit int) ([]Position, bool, int, error) {
 		return nil, false, 0, ErrFromSyntax
 	}
 	entries := 0
-	for e := elementsOf(raw); e.next(); {
+	for e := jsontext.ElementsOf(raw); e.Next(); {
 		entries++
 	}
 	if entries > limit {
@@ -84,8 +88,8 @@ func parsePositions(raw []byte, limit int) ([]Position, bool, int, error) {
 	}
 	pos := make([]Position, 0, entries)
 	places := make(map[string]int, entries)
-	for e := elementsOf(raw); e.next(); {
-		p, ok := parsePosition(e.value)
+	for e := jsontext.ElementsOf(raw); e.Next(); {
+		p, ok := parsePosition(e.Value)
 		if !ok {
 			return nil, false, entries, ErrFromEntry
 		}
@@ -107,14 +111,14 @@ func parsePosition(raw []byte) (Position, bool) {
 		return Position{}, false
 	}
 	var session, epoch, seq []byte
-	for m := membersOf(raw); m.next(); {
+	for m := jsontext.MembersOf(raw); m.Next(); {
 		switch {
-		case rawEqual(m.name, "session"):
-			session = m.value
-		case rawEqual(m.name, "epoch"):
-			epoch = m.value
-		case rawEqual(m.name, "seq"):
-			seq = m.value
+		case rawEqual(m.RawName, "session"):
+			session = m.Value
+		case rawEqual(m.RawName, "epoch"):
+			epoch = m.Value
+		case rawEqual(m.RawName, "seq"):
+			seq = m.Value
 		}
 	}
 	p := Position{Seq: -1}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 func TestParseFrom(t *testing.T) {
@@ -141,7 +143,7 @@ func FuzzParseFrom(f *testing.F) {
 				text = append(text, ',')
 			}
 			text = append(text, `{"session":`...)
-			text = appendQuoted(text, p.Session)
+			text = jsontext.AppendQuoted(text, p.Session)
 			text = fmt.Appendf(text, `,"epoch":%d,"seq":%d}`, p.Epoch, p.Seq)
 		}
 		if all || raw == nil {

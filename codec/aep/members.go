@@ -32,11 +32,11 @@ func (s *Scanner) RawMember(name string) ([]byte, bool) {
 
 func (s *Scanner) stringMember(name string) ([]byte, bool) {
 	m := s.find(name)
-	if m == nil || s.text[m.value] != '"' {
+	if m == nil || s.text[m.Value.Start] != '"' {
 		return nil, false
 	}
-	inner := s.text[m.value+1 : m.valueEnd-1]
-	if !m.valueEscaped {
+	inner := s.text[m.Value.Start+1 : m.Value.End-1]
+	if !m.Value.Escaped {
 		return inner, true
 	}
 	s.decoded = jsontext.AppendUnescaped(s.decoded[:0], inner)
@@ -44,11 +44,11 @@ func (s *Scanner) stringMember(name string) ([]byte, bool) {
 }
 
 // find returns the last member whose decoded name is name, or nil.
-func (s *Scanner) find(name string) *member {
+func (s *Scanner) find(name string) *jsontext.Member {
 	for i := len(s.members) - 1; i >= 0; i-- {
 		m := &s.members[i]
-		raw := s.text[m.name:m.nameEnd]
-		if m.nameEscaped {
+		raw := s.text[m.Name.Start:m.Name.End]
+		if m.Name.Escaped {
 			s.decoded = jsontext.AppendUnescaped(s.decoded[:0], raw)
 			raw = s.decoded
 		}
@@ -59,7 +59,7 @@ func (s *Scanner) find(name string) *member {
 	return nil
 }
 
-func (s *Scanner) raw(m *member) []byte { return s.text[m.value:m.valueEnd] }
+func (s *Scanner) raw(m *jsontext.Member) []byte { return s.text[m.Value.Start:m.Value.End] }
 
 // compact removes the insignificant white space of the scanned object (R194)
 // into scratch, and makes the scanner refer to that.
@@ -73,12 +73,12 @@ func (s *Scanner) compact() {
 		}
 		out = append(out, '"')
 		name := uint32(len(out))
-		out = append(out, s.text[m.name:m.nameEnd]...)
+		out = append(out, s.text[m.Name.Start:m.Name.End]...)
 		out = append(out, '"', ':')
 		value := uint32(len(out))
 		out = appendCompact(out, s.raw(m))
-		m.name, m.nameEnd = name, name+m.nameEnd-m.name
-		m.value, m.valueEnd = value, uint32(len(out))
+		m.Name.Start, m.Name.End = name, name+m.Name.End-m.Name.Start
+		m.Value.Start, m.Value.End = value, uint32(len(out))
 	}
 	out = append(out, '}')
 	s.draft.compacted = out
@@ -100,7 +100,7 @@ func appendCompact(dst, p []byte) []byte {
 			i++
 		}
 		dst = append(dst, p[run:i]...)
-		i = skipSpace(p, i)
+		i = jsontext.SkipSpace(p, i)
 	}
 	return dst
 }

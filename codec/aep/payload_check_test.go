@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // fieldsFile is capture-fields.json, read for the checks below without the
@@ -40,22 +42,22 @@ func checkPayload(t testing.TB, e *Event, typ string, path *string, raw []byte) 
 	}
 	switch raw[0] {
 	case '{':
-		for m := membersOf(raw); m.next(); {
-			child := decodeString(m.name)
+		for m := jsontext.MembersOf(raw); m.Next(); {
+			child := decodeString(m.RawName)
 			if path != nil {
 				child = *path + "." + child
 			}
-			checkField(t, e, fields, child, m.value)
-			checkPayload(t, e, typ, &child, m.value)
+			checkField(t, e, fields, child, m.Value)
+			checkPayload(t, e, typ, &child, m.Value)
 		}
 		if path != nil {
 			checkLabel(t, fields, *path, raw)
 		}
 	case '[':
 		child := *path + "[]"
-		for el := elementsOf(raw); el.next(); {
-			checkField(t, e, fields, child, el.value)
-			checkPayload(t, e, typ, &child, el.value)
+		for el := jsontext.ElementsOf(raw); el.Next(); {
+			checkField(t, e, fields, child, el.Value)
+			checkPayload(t, e, typ, &child, el.Value)
 		}
 	}
 }
@@ -72,8 +74,8 @@ func checkField(t testing.TB, e *Event, fields map[string]string, path string, r
 			t.Errorf("R249: prompt %q", got)
 		}
 	case "numbers-and-booleans":
-		for m := membersOf(raw); m.next(); {
-			if strings.IndexByte(`"{[n`, m.value[0]) >= 0 {
+		for m := jsontext.MembersOf(raw); m.Next(); {
+			if strings.IndexByte(`"{[n`, m.Value[0]) >= 0 {
 				t.Errorf("R251: %s", raw)
 			}
 		}

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // TestScanTooLong: offsets stay in 32 bits. The text is never touched, so it
 // is mapped without memory behind it.
 func TestScanTooLong(t *testing.T) {
-	text, err := syscall.Mmap(-1, 0, maxTextBytes+1, syscall.PROT_READ,
+	text, err := syscall.Mmap(-1, 0, jsontext.MaxTextBytes+1, syscall.PROT_READ,
 		syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
 		t.Skipf("no address space: %v", err)

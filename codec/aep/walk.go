@@ -2,8 +2,6 @@ package aep
 
 import (
 	"bytes"
-	"encoding/binary"
-	"math/bits"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
@@ -11,65 +9,15 @@ import (
 // The functions of this file walk raw JSON that a Scanner has accepted, and
 // check nothing again. They are given whole values, without space around.
 
-// members iterates over the members of a raw JSON object, in order and without
-// copying. The current member lies in text[from:at]; name keeps its quotes.
-type members struct {
-	text        []byte
-	from, at    int
-	name, value []byte
-}
-
-// membersOf starts an iteration over raw, whose first byte must be '{'.
-func membersOf(raw []byte) members { return members{text: raw, at: 1} }
-
-// next steps to the next member and reports whether there is one.
-func (m *members) next() bool {
-	i := skipSeparator(m.text, m.at)
-	if i >= len(m.text) || m.text[i] != '"' {
-		return false
-	}
-	end := skipString(m.text, i)
-	m.from, m.name = i, m.text[i:end]
-	i = skipSpace(m.text, end)
-	if i >= len(m.text) || m.text[i] != ':' {
-		return false
-	}
-	i = skipSpace(m.text, i+1)
-	m.at = skipValue(m.text, i)
-	m.value = m.text[i:m.at]
-	return len(m.value) > 0
-}
-
-// elements iterates over the elements of a raw JSON array.
-type elements struct {
-	text  []byte
-	at    int
-	value []byte
-}
-
-// elementsOf starts an iteration over raw, whose first byte must be '['.
-func elementsOf(raw []byte) elements { return elements{text: raw, at: 1} }
-
-// next steps to the next element and reports whether there is one.
-func (e *elements) next() bool {
-	i := skipSeparator(e.text, e.at)
-	if i >= len(e.text) || e.text[i] == ']' {
-		return false
-	}
-	e.at = skipValue(e.text, i)
-	e.value = e.text[i:e.at]
-	return len(e.value) > 0
-}
-
 // piece is a run of members of one object that are copied in one go.
 type piece struct{ from, to int }
 
 // keep adds the current member of m to the piece.
-func (p *piece) keep(m *members) {
+func (p *piece) keep(m *jsontext.Members) {
 	if p.to == 0 {
-		p.from = m.from
+		p.from = m.Start
 	}
-	p.to = m.at
+	p.to = m.End
 }
 
 // flush appends the piece to dst, after a comma unless dst is start bytes long,
@@ -93,9 +41,9 @@ func memberOf(raw []byte, name string) []byte {
 		return nil
 	}
 	var value []byte
-	for m := membersOf(raw); m.next(); {
-		if rawEqual(m.name, name) {
-			value = m.value
+	for m := jsontext.MembersOf(raw); m.Next(); {
+		if rawEqual(m.RawName, name) {
+			value = m.Value
 		}
 	}
 	return value
@@ -120,86 +68,6 @@ func isNull(raw []byte) bool { return kindOf(raw) == 'n' }
 
 // trimSpace drops JSON white space around a raw value.
 func trimSpace(raw []byte) []byte { return bytes.Trim(raw, " \t\r\n") }
-
-// skipSeparator skips white space and the comma between two items.
-func skipSeparator(text []byte, i int) int {
-	i = skipSpace(text, i)
-	if i < len(text) && text[i] == ',' {
-		i = skipSpace(text, i+1)
-	}
-	return i
-}
-
-// skipString returns the index after the string that starts at text[i]. It
-// looks for the next quote or backslash in eight bytes at once.
-func skipString(text []byte, i int) int {
-	for i++; i < len(text); {
-		for i+8 <= len(text) {
-			if m := jsontext.Marks(binary.LittleEndian.Uint64(text[i:])); m != 0 {
-				i += bits.TrailingZeros64(m) >> 3
-				break
-			}
-			i += 8
-		}
-		if i >= len(text) {
-			break
-		}
-		switch text[i] {
-		case '"':
-			return i + 1
-		case '\\':
-			i += 2
-		default:
-			i++ // among the last seven bytes of the text
-		}
-	}
-	return len(text)
-}
-
-// skipValue returns the index after the value that starts at text[i].
-func skipValue(text []byte, i int) int {
-	depth := 0
-	for i < len(text) {
-		switch text[i] {
-		case '"':
-			i = skipString(text, i)
-		case '{', '[':
-			depth++
-			i++
-			continue
-		case '}', ']':
-			if depth == 0 {
-				return i
-			}
-			depth--
-			i++
-		case ',', ':', ' ', '\t', '\r', '\n':
-			if depth == 0 {
-				return i
-			}
-			i++
-			continue
-		default:
-			i = skipScalar(text, i)
-		}
-		if depth == 0 {
-			return i
-		}
-	}
-	return i
-}
-
-// skipScalar returns the index after the number or literal at text[i].
-func skipScalar(text []byte, i int) int {
-	for i < len(text) {
-		switch text[i] {
-		case ',', ':', '}', ']', ' ', '\t', '\r', '\n':
-			return i
-		}
-		i++
-	}
-	return i
-}
 
 // inner returns a raw string without its quotes.
 func inner(raw []byte) []byte {

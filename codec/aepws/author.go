@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // sourcePrefix begins the relay's own source (section 5).
@@ -21,7 +23,7 @@ type Author struct {
 // NewAuthor returns an author whose source is relay:<name>.
 func NewAuthor(name string, ids *IDs) *Author {
 	source := sourcePrefix + name
-	return &Author{ids: ids, source: source, quoted: appendQuoted(nil, source)}
+	return &Author{ids: ids, source: source, quoted: jsontext.AppendQuoted(nil, source)}
 }
 
 // Source returns the relay's own source, which no publisher may use (B64).
@@ -75,7 +77,7 @@ func appendOptional(dst []byte, name, value string) []byte {
 	if value == "" {
 		return dst
 	}
-	return appendQuoted(append(dst, name...), value)
+	return jsontext.AppendQuoted(append(dst, name...), value)
 }
 
 // appendNullable appends a member, with null for the empty string.
@@ -84,7 +86,7 @@ func appendNullable(dst []byte, name, value string) []byte {
 	if value == "" {
 		return append(dst, "null"...)
 	}
-	return appendQuoted(dst, value)
+	return jsontext.AppendQuoted(dst, value)
 }
 
 func appendNumber(dst []byte, name string, n int64) []byte {
@@ -123,7 +125,7 @@ func (f *Fault) Answer() Error { return Error{Code: f.Code, Message: f.Text, Rea
 func (x *Error) append(dst []byte, supported string) []byte {
 	dst = append(dst, `{"code":"`...)
 	dst = append(dst, x.Code.String()...)
-	dst = appendQuoted(append(dst, `","message":`...), x.Message)
+	dst = jsontext.AppendQuoted(append(dst, `","message":`...), x.Message)
 	dst = strconv.AppendBool(append(dst, `,"retryable":`...), x.Code.Retryable())
 	if x.Code != UnsupportedVersion && x.Reason == "" && x.State == "" && x.LastCursor == "" {
 		return append(dst, '}')

@@ -3,6 +3,8 @@ package aepws
 import (
 	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // Capabilities are the numbers of B35 that differ between relays and sessions.
@@ -53,7 +55,7 @@ func (a *Author) AppendHeartbeat(dst []byte, h Head) []byte {
 func (a *Author) AppendClosed(dst []byte, h Head, reason string) []byte {
 	dst = a.begin(dst, &h, KindSessionClosed)
 	dst = appendNullable(dst, `{"session_id":`, h.SessionID)
-	dst = appendQuoted(append(dst, `,"reason":`...), reason)
+	dst = jsontext.AppendQuoted(append(dst, `,"reason":`...), reason)
 	return append(dst, '}', '}')
 }
 
@@ -87,7 +89,7 @@ func (r *Replay) append(dst []byte) []byte {
 // a cursor (B51).
 func (a *Author) AppendCreated(dst []byte, h Head, subscriptionID string, filter []byte, expiresAt time.Time, replay *Replay) []byte {
 	dst = a.begin(dst, &h, KindSubscriptionCreated)
-	dst = appendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
+	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
 	dst = append(append(dst, `,"filter":`...), filter...)
 	dst = appendTime(append(dst, `,"created_at":`...), h.Now)
 	dst = appendNullableTime(dst, `,"expires_at":`, expiresAt)
@@ -109,7 +111,7 @@ func (a *Author) AppendSubscriptionRejected(dst []byte, h Head, filter []byte, x
 // AppendCancelled appends subscription.cancelled, the confirmation of B53.
 func (a *Author) AppendCancelled(dst []byte, h Head, subscriptionID string) []byte {
 	dst = a.begin(dst, &h, KindSubscriptionCancelled)
-	dst = appendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
+	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
 	return append(dst, '}', '}')
 }
 
@@ -117,7 +119,7 @@ func (a *Author) AppendCancelled(dst []byte, h Head, subscriptionID string) []by
 // came to its time (B54), and says why it ended early (B60).
 func (a *Author) AppendExpired(dst []byte, h Head, subscriptionID string, x *Error) []byte {
 	dst = a.begin(dst, &h, KindSubscriptionExpired)
-	dst = appendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
+	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
 	if x != nil {
 		dst = x.append(append(dst, `,"error":`...), Version)
 	}

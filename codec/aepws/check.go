@@ -1,6 +1,10 @@
 package aepws
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // envelope checks the members that the scan noted (B17 to B24) and fills e.
 func (s *Scanner) envelope(e *Envelope) {
@@ -200,14 +204,14 @@ func (s *Scanner) delivery(e *Envelope) {
 		return
 	}
 	bad := false
-	for m := membersOf(raw); m.next(); {
-		switch string(s.unescaped(m.name)) {
+	for m := jsontext.MembersOf(raw); m.Next(); {
+		switch string(s.unescaped(m.Name())) {
 		case "mode":
-			name, _ := s.content(m.value)
+			name, _ := s.content(m.Value)
 			e.Mode = modeOf(name)
 			bad = e.Mode == ModeAbsent
 		case "retry":
-			e.Retry = m.value
+			e.Retry = m.Value
 		}
 	}
 	if bad {
@@ -225,12 +229,12 @@ func (s *Scanner) authorization(e *Envelope) {
 		e.fault(InvalidEnvelope, objectReasons[fieldAuthorization])
 		return
 	}
-	for m := membersOf(raw); m.next(); {
-		switch string(s.unescaped(m.name)) {
+	for m := jsontext.MembersOf(raw); m.Next(); {
+		switch string(s.unescaped(m.Name())) {
 		case "scheme":
-			e.Scheme, _ = s.content(m.value)
+			e.Scheme, _ = s.content(m.Value)
 		case "token":
-			e.Token, _ = s.content(m.value)
+			e.Token, _ = s.content(m.Value)
 		}
 	}
 }

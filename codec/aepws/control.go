@@ -39,21 +39,21 @@ func (s *Scanner) ReadOpen(e *Envelope, r *OpenRequest) *Fault {
 	if bytes.EqualFold(e.Scheme, []byte("bearer")) {
 		r.Token = e.Token
 	}
-	for m := membersOf(e.Payload); m.next(); {
-		switch string(s.unescaped(m.name)) {
+	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+		switch string(s.unescaped(m.Name())) {
 		case "session_id":
-			if m.value[0] == 'n' {
+			if m.Value[0] == 'n' {
 				continue
 			}
-			r.SessionID, _ = s.content(m.value)
+			r.SessionID, _ = s.content(m.Value)
 			if r.SessionID == nil {
 				return &Fault{Code: InvalidEnvelope, Text: "payload.session_id is not a string"}
 			}
 		case "version":
-			version, _ := s.content(m.value)
+			version, _ := s.content(m.Value)
 			r.UnsupportedVersion = string(version) != Version
 		case "capabilities":
-			s.heartbeat(m.value, r)
+			s.heartbeat(m.Value, r)
 		}
 	}
 	if r.SessionID != nil && !ValidSessionID(r.SessionID) {
@@ -97,20 +97,20 @@ type AckRequest struct {
 // allocate.
 func (s *Scanner) ReadAck(e *Envelope, r *AckRequest) *Fault {
 	*r = AckRequest{}
-	for m := membersOf(e.Payload); m.next(); {
-		switch string(s.unescaped(m.name)) {
+	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+		switch string(s.unescaped(m.Name())) {
 		case "acknowledged_event_id":
-			r.EventID, _ = s.content(m.value)
+			r.EventID, _ = s.content(m.Value)
 		case "subscription_id":
-			if m.value[0] == 'n' {
+			if m.Value[0] == 'n' {
 				continue
 			}
-			r.SubscriptionID, _ = s.content(m.value)
+			r.SubscriptionID, _ = s.content(m.Value)
 			if r.SubscriptionID == nil {
 				return &Fault{Code: InvalidEnvelope, Text: "payload.subscription_id is not a string"}
 			}
 		case "cursor":
-			text, _ := s.content(m.value)
+			text, _ := s.content(m.Value)
 			id, sequence, err := ParseCursor(text)
 			r.HasCursor, r.CursorID, r.CursorSequence = err == nil, id, sequence
 		}
@@ -133,14 +133,14 @@ type RejectRequest struct {
 // refusal with a refusal must not be answered in kind (B26).
 func (s *Scanner) ReadReject(e *Envelope, r *RejectRequest) {
 	*r = RejectRequest{}
-	for m := membersOf(e.Payload); m.next(); {
-		switch string(s.unescaped(m.name)) {
+	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+		switch string(s.unescaped(m.Name())) {
 		case "acknowledged_event_id":
-			r.EventID, _ = s.content(m.value)
+			r.EventID, _ = s.content(m.Value)
 		case "subscription_id":
-			r.SubscriptionID, _ = s.content(m.value)
+			r.SubscriptionID, _ = s.content(m.Value)
 		case "error":
-			r.Error, r.Code = m.value, s.errorCode(m.value)
+			r.Error, r.Code = m.Value, s.errorCode(m.Value)
 		}
 	}
 }

@@ -46,7 +46,7 @@ func AppendCursor(dst []byte, id string, sequence int64) []byte {
 
 // appendQuotedCursor appends a cursor as a JSON string.
 func appendQuotedCursor(dst []byte, id string, sequence int64) []byte {
-	dst = appendQuoted(dst, id)
+	dst = jsontext.AppendQuoted(dst, id)
 	dst[len(dst)-1] = ':'
 	dst = strconv.AppendInt(dst, sequence, 10)
 	return append(dst, '"')

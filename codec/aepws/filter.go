@@ -3,6 +3,8 @@ package aepws
 import (
 	"slices"
 	"strings"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // MaxFilterValues bounds the values of one filter member
@@ -167,7 +169,7 @@ func (f *Filter) compile(types []string) {
 // appendCanonical appends the filter as an object. The tenant's member is
 // always there.
 func (f *Filter) appendCanonical(dst []byte) []byte {
-	dst = appendQuoted(append(dst, `{"tenant_id":`...), f.tenant)
+	dst = jsontext.AppendQuoted(append(dst, `{"tenant_id":`...), f.tenant)
 	for i := range f.members {
 		m := &f.members[i]
 		dst = append(dst, `,"`...)
@@ -193,7 +195,7 @@ func appendTexts(dst []byte, texts []string) []byte {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = appendQuoted(dst, s)
+		dst = jsontext.AppendQuoted(dst, s)
 	}
 	return append(dst, ']')
 }

@@ -3,6 +3,8 @@ package aepws
 import (
 	"fmt"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // FilterRequest is the payload of subscription.requested (B47). The zero value
@@ -30,8 +32,8 @@ type FilterRequest struct {
 func (s *Scanner) ReadFilter(e *Envelope, tenant string, now time.Time, r *FilterRequest) *Fault {
 	*r = FilterRequest{Raw: e.Payload}
 	reader := filterReader{s: s, r: r, f: &Filter{tenant: tenant}, now: now}
-	for m := membersOf(e.Payload); m.next(); {
-		if fault := reader.member(s.unescaped(m.name), m.value); fault != nil {
+	for m := jsontext.MembersOf(e.Payload); m.Next(); {
+		if fault := reader.member(s.unescaped(m.Name()), m.Value); fault != nil {
 			return fault
 		}
 	}
@@ -80,13 +82,13 @@ func (x *filterReader) besidePayload(e *Envelope) *Fault {
 	if e.text == nil { // the caller has filled the envelope in
 		return nil
 	}
-	for m := membersOf(e.text[e.start:]); m.next(); {
-		name := x.s.unescaped(m.name)
+	for m := jsontext.MembersOf(e.text[e.start:]); m.Next(); {
+		name := x.s.unescaped(m.Name())
 		bit, ok := envelopeFilterMembers[string(name)]
-		if !ok || x.seen&(1<<bit) != 0 || m.value[0] == 'n' {
+		if !ok || x.seen&(1<<bit) != 0 || m.Value[0] == 'n' {
 			continue
 		}
-		if fault := x.member(name, m.value); fault != nil {
+		if fault := x.member(name, m.Value); fault != nil {
 			return fault
 		}
 	}
@@ -155,11 +157,11 @@ func (x *filterReader) values(name string, raw []byte) ([]string, *Fault) {
 		return []string{v}, fault
 	}
 	var values []string
-	for e := elementsOf(raw); e.next(); {
+	for e := jsontext.ElementsOf(raw); e.Next(); {
 		if len(values) == MaxFilterValues {
 			return nil, refuse(name + " has more than 64 values (fixed limit)")
 		}
-		v, fault := x.value(name, e.value)
+		v, fault := x.value(name, e.Value)
 		if fault != nil {
 			return nil, fault
 		}

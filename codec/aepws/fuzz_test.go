@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // FuzzScan: Scan takes what encoding/json takes as one object of at most 64
@@ -188,7 +190,7 @@ func canonicalTypes(t *testing.T, f *Filter) []string {
 		t.Fatalf("E5: %s: %v", f.Canonical(), err)
 	}
 	for i, typ := range c.Types {
-		quoted := appendQuoted(nil, typ)
+		quoted := jsontext.AppendQuoted(nil, typ)
 		c.Types[i] = string(quoted[1 : len(quoted)-1])
 	}
 	return c.Types

@@ -1,15 +1,14 @@
 package aepws
 
-import "github.com/sluice-relay/sluice/codec/jsontext"
+import (
+	"bytes"
 
-import "bytes"
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 const (
-	// MaxDepth is the deepest nesting of objects and arrays (B15). One word
-	// holds the kinds of all open containers.
+	// MaxDepth is the deepest nesting of objects and arrays (B15).
 	MaxDepth = 64
-	// maxTextBytes keeps offsets in 32 bits.
-	maxTextBytes = 1 << 30
 	// keepBytes is the scratch that outlives one message.
 	keepBytes = 64 << 10
 )
@@ -23,7 +22,7 @@ type Scanner struct {
 	Types *Registry
 
 	text   []byte
-	open   uint64 // one bit for each open container, set for an object
+	json   jsontext.Scanner
 	fields [fieldCount]span
 	names  jsontext.NameSet // top-level members beside the known ones
 	twice  []Fault          // members that occur twice
@@ -34,9 +33,6 @@ type Scanner struct {
 	lastEnd                       int // end of the last member's value
 
 	decoded []byte // scratch of unescaped strings
-
-	failOffset int
-	failReason string
 }
 
 // span is a member's raw value in the text. No value ends at 0.
@@ -49,24 +45,24 @@ type span struct{ start, end uint32 }
 // has grown.
 func (s *Scanner) Scan(text []byte, e *Envelope) error {
 	*e = Envelope{Faults: e.Faults[:0]}
-	s.reset()
+	s.reset(text)
 	start := -1
-	if len(text) > maxTextBytes {
-		s.fail(0, "text is too long")
+	if len(text) > jsontext.MaxTextBytes {
+		s.json.Fail(0, "text is too long")
 	} else {
-		s.text = text
 		start = s.scanText()
 	}
 	if start < 0 {
-		return &MessageFault{Offset: s.failOffset, Reason: s.failReason}
+		return &MessageFault{Offset: s.json.Offset, Reason: s.json.Reason}
 	}
 	e.text, e.start, e.lastEnd = text, start, s.lastEnd
 	s.envelope(e)
 	return nil
 }
 
-func (s *Scanner) reset() {
-	s.text, s.fields = nil, [fieldCount]span{}
+func (s *Scanner) reset(text []byte) {
+	s.json.Reset(text, MaxDepth, TooDeep)
+	s.text, s.fields = text, [fieldCount]span{}
 	s.beforeDelivery, s.afterDelivery, s.lastEnd = 0, 0, 0
 	s.twice = s.twice[:0]
 	s.names.Shrink()
@@ -76,90 +72,44 @@ func (s *Scanner) reset() {
 	s.decoded = s.decoded[:0]
 }
 
-// fail records the first fault and returns -1, which all steps pass on.
-func (s *Scanner) fail(offset int, reason string) int {
-	s.failOffset, s.failReason = offset, reason
-	return -1
-}
-
-// unexpected fails at i, with another reason at the end of the text.
-func (s *Scanner) unexpected(i int, reason string) int {
-	if i >= len(s.text) {
-		reason = "unexpected end of text"
-	}
-	return s.fail(i, reason)
-}
-
 // scanText scans the whole text and returns the offset of its object.
 func (s *Scanner) scanText() int {
 	b := s.text
-	start := skipSpace(b, 0)
+	start := jsontext.SkipSpace(b, 0)
 	if start == len(b) {
-		return s.fail(start, "empty text")
+		return s.json.Fail(start, "empty text")
 	}
 	if b[start] != '{' {
-		return s.fail(start, "not an object")
+		return s.json.Fail(start, "not an object")
 	}
-	i := s.scanMembers(start)
+	i := s.json.Object(start, s.record)
 	if i < 0 {
 		return -1
 	}
-	if i = skipSpace(b, i); i < len(b) {
-		return s.fail(i, "text goes on after its object")
+	if i = jsontext.SkipSpace(b, i); i < len(b) {
+		return s.json.Fail(i, "text goes on after its object")
 	}
 	return start
 }
 
-// scanMembers scans the outermost object, whose brace is at i, and notes where
-// the members of an envelope are. It returns the offset after it.
-func (s *Scanner) scanMembers(i int) int {
-	b := s.text
-	i = skipSpace(b, i+1)
-	if i < len(b) && b[i] == '}' {
-		return i + 1
+// record notes the position of a top-level member.
+func (s *Scanner) record(m jsontext.Member) {
+	if s.lastEnd != 0 && s.lastEnd == int(s.fields[fieldDelivery].end) {
+		s.afterDelivery = int(m.Name.Start) - 1
 	}
-	delivery := false // the last member was delivery
-	for {
-		name, f := i, fieldOther
-		if i, f = s.scanTopName(i); i < 0 {
-			return -1
-		}
-		if delivery {
-			s.afterDelivery = name
-		}
-		if delivery = f == fieldDelivery; delivery {
-			s.beforeDelivery = s.lastEnd
-		}
-		value := i
-		if i = s.scanValue(i, 1); i < 0 {
-			return -1
-		}
-		if f != fieldOther {
-			s.fields[f] = span{uint32(value), uint32(i)}
-		}
-		s.lastEnd = i
-		i = skipSpace(b, i)
-		switch {
-		case i < len(b) && b[i] == ',':
-			i = skipSpace(b, i+1)
-		case i < len(b) && b[i] == '}':
-			return i + 1
-		default:
-			return s.unexpected(i, "expected a comma or a closing brace")
-		}
+	f := s.identify(s.text[m.Name.Start:m.Name.End], m.Name.Escaped)
+	if f == fieldDelivery {
+		s.beforeDelivery = s.lastEnd
 	}
+	if f != fieldOther {
+		s.fields[f] = span{m.Value.Start, m.Value.End}
+	}
+	s.lastEnd = int(m.Value.End)
 }
 
-// scanTopName scans the name of a top-level member and its colon. It returns
-// the offset of the value and which member it is; one that was there before
-// is a fault (B17).
-func (s *Scanner) scanTopName(i int) (int, field) {
-	start := i
-	i, escaped := s.scanName(i)
-	if i < 0 {
-		return -1, fieldOther
-	}
-	name := s.text[start+1 : i-1]
+// identify returns the field for a top-level name. A duplicate is recorded as a
+// fault and returned as fieldOther (B17).
+func (s *Scanner) identify(name []byte, escaped bool) field {
 	if escaped {
 		name = s.unescaped(name)
 	}
@@ -171,7 +121,7 @@ func (s *Scanner) scanTopName(i int) (int, field) {
 	case f == fieldOther && !s.names.Add(name):
 		s.foundTwice("a member beside the known ones occurs twice")
 	}
-	return s.scanColon(i), f
+	return f
 }
 
 func (s *Scanner) foundTwice(text string) {
@@ -191,101 +141,22 @@ func (s *Scanner) unescaped(p []byte) []byte {
 	return s.decoded[start:len(s.decoded):len(s.decoded)]
 }
 
-// scanValue scans the value at i without recursion. outer is the number of
-// containers open around it. It returns the offset after the value.
-func (s *Scanner) scanValue(i, outer int) int {
-	b := s.text
-	for depth := outer; ; {
-		if i < len(b) && (b[i] == '{' || b[i] == '[') {
-			bracket := b[i]
-			if depth == MaxDepth {
-				return s.fail(i, TooDeep)
-			}
-			bit := uint64(1) << (depth & 63)
-			s.open &^= bit
-			if bracket == '{' {
-				s.open |= bit
-			}
-			depth++
-			i = skipSpace(b, i+1)
-			if i == len(b) || b[i] != bracket+2 { // the closing one, in ASCII
-				if bracket == '{' {
-					i = s.scanKey(i)
-				}
-				if i < 0 {
-					return -1
-				}
-				continue
-			}
-		} else if i = s.scanScalar(i); i < 0 {
-			return -1
-		}
-		if i, depth = s.scanAfter(i, depth, outer); i < 0 || depth == outer {
-			return i
+// content returns the decoded content of a raw value if it is a string. It
+// lies in raw or in scratch, and stays until the next Scan.
+func (s *Scanner) content(raw []byte) (content []byte, ok bool) {
+	if raw[0] != '"' {
+		return nil, false
+	}
+	return s.unescaped(raw[1 : len(raw)-1]), true
+}
+
+// find returns the raw value of a member of an object, the last one of that
+// name, or nil.
+func (s *Scanner) find(object []byte, name string) (value []byte) {
+	for m := jsontext.MembersOf(object); m.Next(); {
+		if string(s.unescaped(m.Name())) == name {
+			value = m.Value
 		}
 	}
-}
-
-// scanAfter scans what follows a value inside containers: closing brackets,
-// then a comma and whatever leads to the next value, or nothing when the
-// number of open containers is down to outer. It returns the offset and the
-// number of containers open there.
-func (s *Scanner) scanAfter(i, depth, outer int) (int, int) {
-	b := s.text
-	for depth > outer {
-		i = skipSpace(b, i)
-		object := s.open>>((depth-1)&63)&1 != 0
-		switch {
-		case i < len(b) && b[i] == ',':
-			i = skipSpace(b, i+1)
-			if object {
-				i = s.scanKey(i)
-			}
-			return i, depth
-		case i < len(b) && object && b[i] == '}',
-			i < len(b) && !object && b[i] == ']':
-			i++
-			depth--
-		default:
-			return s.unexpected(i, "expected a comma or a closing bracket"), 0
-		}
-	}
-	return i, depth
-}
-
-// scanKey scans a member name and its colon, and returns the offset of the
-// value.
-func (s *Scanner) scanKey(i int) int {
-	if i, _ = s.scanName(i); i < 0 {
-		return -1
-	}
-	return s.scanColon(i)
-}
-
-func (s *Scanner) scanName(i int) (int, bool) {
-	if i < len(s.text) && s.text[i] == '"' {
-		return s.scanString(i)
-	}
-	return s.unexpected(i, "expected a member name"), false
-}
-
-func (s *Scanner) scanColon(i int) int {
-	i = skipSpace(s.text, i)
-	if i < len(s.text) && s.text[i] == ':' {
-		return skipSpace(s.text, i+1)
-	}
-	return s.unexpected(i, "expected a colon")
-}
-
-// skipSpace returns the offset of the first byte from i on that is no JSON
-// white space.
-func skipSpace(b []byte, i int) int {
-	for i < len(b) && isSpace(b[i]) {
-		i++
-	}
-	return i
-}
-
-func isSpace(c byte) bool {
-	return c <= ' ' && (c == ' ' || c == '\n' || c == '\r' || c == '\t')
+	return value
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strconv"
 
+	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
@@ -78,7 +79,7 @@ func (d *Delivery) append(dst []byte) []byte {
 	dst = append(dst, `,"cursor":`...)
 	dst = appendQuotedCursor(dst, d.ID, d.Sequence)
 	dst = append(dst, `,"subscription_id":`...)
-	dst = appendQuoted(dst, d.SubscriptionID)
+	dst = jsontext.AppendQuoted(dst, d.SubscriptionID)
 	if d.Attempt > 1 {
 		dst = append(dst, `,"attempt":`...)
 		dst = strconv.AppendInt(dst, int64(d.Attempt), 10)
@@ -116,11 +117,10 @@ var ErrStored = errors.New("not the stored form of an event")
 // written with escapes are copies. tenant is the event's tenant, which may
 // have come from the session (B46). The error is ErrStored.
 func (s *Scanner) ReadStored(stored []byte, tenant string) (Attributes, error) {
-	s.reset()
-	if len(stored) > maxTextBytes || len(stored) == 0 || stored[0] != '{' {
+	s.reset(stored)
+	if len(stored) > jsontext.MaxTextBytes || len(stored) == 0 || stored[0] != '{' {
 		return Attributes{}, ErrStored
 	}
-	s.text = stored
 	if !s.scanStored() || len(s.twice) > 0 {
 		return Attributes{}, ErrStored
 	}
@@ -143,22 +143,26 @@ func (s *Scanner) ReadStored(stored []byte, tenant string) (Attributes, error) {
 // scanStored scans the members of a stored form up to its open end.
 func (s *Scanner) scanStored() bool {
 	b := s.text
-	for i := skipSpace(b, 1); ; i = skipSpace(b, i+1) {
-		f := fieldOther
-		if i, f = s.scanTopName(i); i < 0 {
+	for i := jsontext.SkipSpace(b, 1); ; i = jsontext.SkipSpace(b, i+1) {
+		end, escaped := s.json.Name(i)
+		if end < 0 {
+			return false
+		}
+		f := s.identify(b[i+1:end-1], escaped)
+		if i = s.json.Colon(end); i < 0 {
 			return false
 		}
 		if f == fieldDelivery {
 			return s.scanOpenDelivery(i)
 		}
 		value := i
-		if i = s.scanValue(i, 1); i < 0 {
+		if i = s.json.Value(i, 1); i < 0 {
 			return false
 		}
 		if f != fieldOther {
 			s.fields[f] = span{uint32(value), uint32(i)}
 		}
-		if i = skipSpace(b, i); i >= len(b) || b[i] != ',' {
+		if i = jsontext.SkipSpace(b, i); i >= len(b) || b[i] != ',' {
 			return false
 		}
 	}
@@ -174,7 +178,7 @@ func (s *Scanner) scanOpenDelivery(i int) bool {
 	if !bytes.HasPrefix(rest, []byte(retry)) {
 		return false
 	}
-	i = s.scanValue(i+len(retry), 2)
+	i = s.json.Value(i+len(retry), 2)
 	return i >= 0 && string(s.text[i:]) == ","
 }
 

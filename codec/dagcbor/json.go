@@ -6,7 +6,9 @@ import (
 	"math"
 	"math/big"
 	"strconv"
-	"unicode/utf8"
+	"unsafe"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // AppendJSON appends the JSON form of exactly one value: links as
@@ -97,27 +99,9 @@ func appendJSONFloat(dst []byte, v float64) []byte {
 	return append(dst, text...)
 }
 
-const hexDigits = "0123456789abcdef"
+// quoter also escapes DEL, which JSON does not require.
+var quoter = jsontext.NewQuoter("\n\r\t", "\x7f")
 
-// appendQuoted appends UTF-8 text as a JSON string, with the escapes that RFC
-// 8259, section 7 demands and no others.
 func appendQuoted(dst, text []byte) []byte {
-	dst = append(dst, '"')
-	for _, c := range text {
-		switch {
-		case c == '"' || c == '\\':
-			dst = append(dst, '\\', c)
-		case c == '\n':
-			dst = append(dst, '\\', 'n')
-		case c == '\r':
-			dst = append(dst, '\\', 'r')
-		case c == '\t':
-			dst = append(dst, '\\', 't')
-		case c < ' ' || c == utf8.RuneSelf-1:
-			dst = append(dst, '\\', 'u', '0', '0', hexDigits[c>>4], hexDigits[c&15])
-		default:
-			dst = append(dst, c)
-		}
-	}
-	return append(dst, '"')
+	return quoter.Append(dst, unsafe.String(unsafe.SliceData(text), len(text)))
 }

@@ -1,8 +1,14 @@
-// Package jsontext has what the scanners of JSON text share (RFC 8259): looking for
-// the end of plain string content in eight bytes at a time, the ends of strings and
-// numbers, decoding escapes, and finding member names that occur twice.
+// Package jsontext works on JSON text (RFC 8259) in place, for codecs that
+// forward it byte for byte:
 //
-// Strings that it is given are known to be valid; numbers it checks. It allocates
-// nothing but what a NameSet of many names needs. A NameSet belongs to one goroutine
-// at a time; everything else may be called by any.
+//   - Scanner validates untrusted text and locates its top-level members.
+//   - Members and Elements iterate over validated text. On invalid text their
+//     results are meaningless, but they terminate and do not panic.
+//   - Quoter writes strings, and AppendUnescaped decodes validated ones.
+//   - NameSet detects duplicate member names.
+//
+// Input is never modified. Scanning and iterating do not allocate.
+//
+// Thread rule: a Scanner, an iterator or a NameSet belongs to one goroutine at
+// a time. Everything else is safe for concurrent use.
 package jsontext

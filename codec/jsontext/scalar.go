@@ -2,6 +2,7 @@ package jsontext
 
 import (
 	"bytes"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
@@ -69,7 +70,13 @@ func Hex4(p []byte) (rune, bool) {
 // AppendUnescaped appends the decoded form of p, the inside of a valid JSON
 // string. A surrogate escape without its other half becomes U+FFFD. The
 // result is never longer than p.
-func AppendUnescaped(dst, p []byte) []byte {
+func AppendUnescaped(dst, p []byte) []byte { return appendUnescaped(dst, p, false) }
+
+// AppendUnescapedWTF8 is like AppendUnescaped, but encodes a lone surrogate as
+// its own three bytes (WTF-8), so that different strings stay different.
+func AppendUnescapedWTF8(dst, p []byte) []byte { return appendUnescaped(dst, p, true) }
+
+func appendUnescaped(dst, p []byte, wtf8 bool) []byte {
 	for {
 		run := bytes.IndexByte(p, '\\')
 		if run < 0 {
@@ -91,7 +98,11 @@ func AppendUnescaped(dst, p []byte) []byte {
 			c = '\t'
 		case 'u':
 			r, size := unescapeRune(p)
-			dst = utf8.AppendRune(dst, r)
+			if wtf8 && utf16.IsSurrogate(r) {
+				dst = append(dst, 0xE0|byte(r>>12), 0x80|byte(r>>6&0x3F), 0x80|byte(r&0x3F))
+			} else {
+				dst = utf8.AppendRune(dst, r)
+			}
 			p = p[size:]
 			continue
 		}
@@ -102,15 +113,12 @@ func AppendUnescaped(dst, p []byte) []byte {
 // unescapeRune decodes what follows \u, the second half of a surrogate pair
 // included, and returns how many bytes it took.
 func unescapeRune(p []byte) (rune, int) {
-	const highStart, lowStart, lowEnd = 0xD800, 0xDC00, 0xE000
 	r, _ := Hex4(p)
-	if r < highStart || r >= lowEnd {
-		return r, 4
-	}
-	if r < lowStart && len(p) >= 10 && p[4] == '\\' && p[5] == 'u' {
-		if low, _ := Hex4(p[6:]); low >= lowStart && low < lowEnd {
-			return (r-highStart)<<10 + (low - lowStart) + 0x10000, 10
+	if utf16.IsSurrogate(r) && len(p) >= 10 && p[4] == '\\' && p[5] == 'u' {
+		low, _ := Hex4(p[6:])
+		if pair := utf16.DecodeRune(r, low); pair != utf8.RuneError {
+			return pair, 10
 		}
 	}
-	return utf8.RuneError, 4
+	return r, 4
 }

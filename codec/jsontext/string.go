@@ -47,11 +47,25 @@ func PlainEnd(p []byte, i int) int {
 	return i
 }
 
-// StringEnd returns the offset after the valid string whose opening quote is at
-// i.
+// StringEnd returns the offset after the string whose opening quote is at i, or
+// len(p) if it is unterminated. It does not validate the string.
 func StringEnd(p []byte, i int) int {
-	for i++; ; i++ {
-		i += bytes.IndexByte(p[i:], '"')
+	// Most strings are short, and end before a call of IndexByte would pay off.
+	i++
+	for last := min(i+24, len(p)-8); i <= last; i += 8 {
+		if m := Marks(binary.LittleEndian.Uint64(p[i:])); m != 0 {
+			if i += bits.TrailingZeros64(m) >> 3; p[i] == '"' {
+				return i + 1
+			}
+			break
+		}
+	}
+	for ; ; i++ {
+		n := bytes.IndexByte(p[i:], '"')
+		if n < 0 {
+			return len(p)
+		}
+		i += n
 		slashes := i
 		for p[slashes-1] == '\\' {
 			slashes--

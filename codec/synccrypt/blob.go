@@ -71,11 +71,11 @@ func checkChunk(size int, blob string, index int) error {
 // chunkData writes the additional data of D50 into s.aad.
 func (s *scratch) chunkData(owner, blob string, index int) {
 	aad := append(s.aad[:0], `{"blobId":`...)
-	aad = appendString(aad, blob)
+	aad = quoter.Append(aad, blob)
 	aad = append(aad, `,"index":`...)
 	aad = strconv.AppendInt(aad, int64(index), 10)
 	aad = append(aad, `,"ownerId":`...)
-	aad = appendString(aad, owner)
+	aad = quoter.Append(aad, owner)
 	s.aad = append(aad, `,"v":1}`...)
 }
 

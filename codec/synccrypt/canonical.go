@@ -62,16 +62,7 @@ func (c *canon) fail(reason string) error {
 	return fmt.Errorf("%w: %s at byte %d", ErrJSON, reason, c.i)
 }
 
-func (c *canon) space() {
-	for c.i < len(c.src) {
-		switch c.src[c.i] {
-		case ' ', '\n', '\r', '\t':
-			c.i++
-		default:
-			return
-		}
-	}
-}
+func (c *canon) space() { c.i = jsontext.SkipSpace(c.src, c.i) }
 
 // take passes white space and then b, if it is there.
 func (c *canon) take(b byte) bool {
@@ -95,7 +86,7 @@ func (c *canon) value() error {
 		return c.nested(c.object)
 	case b == '[':
 		return c.nested(c.array)
-	case b == '-' || isDigit(b):
+	case b == '-' || jsontext.IsDigit(b):
 		end, ok := jsontext.NumberEnd(c.src, c.i)
 		if !ok {
 			return c.fail("invalid number")

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 const (
@@ -50,14 +52,14 @@ func ParseHLC(s string) (HLC, error) {
 	}
 	h := HLC{Device: s[clockHead:]}
 	for i := range 13 {
-		if !isDigit(s[i]) {
+		if !jsontext.IsDigit(s[i]) {
 			return HLC{}, fmt.Errorf("synccrypt: clock: %w: the time is not of 13 digits", ErrClock)
 		}
 		h.Millis = h.Millis*10 + int64(s[i]-'0')
 	}
 	for _, c := range []byte(s[14:18]) {
 		switch {
-		case isDigit(c):
+		case jsontext.IsDigit(c):
 			c -= '0'
 		case c-'a' < 6:
 			c -= 'a' - 10

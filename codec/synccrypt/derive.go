@@ -119,9 +119,9 @@ const streamIDChars = 22
 // appendStreamID is StreamID; it uses s.text and s.sum.
 func (id *Identity) appendStreamID(dst []byte, table, row string, s *scratch) []byte {
 	s.text = append(s.text[:0], '[')
-	s.text = appendString(s.text, table)
+	s.text = quoter.Append(s.text, table)
 	s.text = append(s.text, ',')
-	s.text = appendString(s.text, row)
+	s.text = quoter.Append(s.text, row)
 	s.text = append(s.text, ']')
 	mac := id.streams.Get().(hash.Hash)
 	mac.Reset()

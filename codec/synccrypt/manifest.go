@@ -41,7 +41,7 @@ func (m *Manifest) Append(dst []byte) ([]byte, error) {
 		return dst, fmt.Errorf("synccrypt: %w", err)
 	}
 	out := append(dst, `{"blobId":`...)
-	out = appendString(out, m.BlobID)
+	out = quoter.Append(out, m.BlobID)
 	out = append(out, `,"byteSize":`...)
 	out = strconv.AppendInt(out, m.ByteSize, 10)
 	out = append(out, `,"chunkSize":`...)
@@ -54,13 +54,13 @@ func (m *Manifest) Append(dst []byte) ([]byte, error) {
 		out = m.Chunks[i].append(out)
 	}
 	out = append(out, `],"createdAt":`...)
-	out = appendString(out, m.CreatedAt)
+	out = quoter.Append(out, m.CreatedAt)
 	out = append(out, `,"mimeType":`...)
-	out = appendString(out, m.MimeType)
+	out = quoter.Append(out, m.MimeType)
 	out = append(out, `,"ownerId":`...)
-	out = appendString(out, m.OwnerID)
+	out = quoter.Append(out, m.OwnerID)
 	out = append(out, `,"sha256":`...)
-	out = appendString(out, m.SHA256)
+	out = quoter.Append(out, m.SHA256)
 	return append(out, `,"version":1}`...), nil
 }
 

@@ -3,6 +3,8 @@ package synccrypt
 import (
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 const (
@@ -18,7 +20,7 @@ func ValidTable(s string) bool {
 		return false
 	}
 	for i := range len(s) {
-		if c := s[i]; !isLower(c|0x20) && !isDigit(c) && c != '_' && c != '.' && c != '-' {
+		if c := s[i]; !isLower(c|0x20) && !jsontext.IsDigit(c) && c != '_' && c != '.' && c != '-' {
 			return false
 		}
 	}
@@ -45,7 +47,7 @@ func ValidDeviceID(s string) bool {
 		return false
 	}
 	for i := range len(s) {
-		if c := s[i]; !isLower(c) && !isDigit(c) && c != '-' {
+		if c := s[i]; !isLower(c) && !jsontext.IsDigit(c) && c != '-' {
 			return false
 		}
 	}
@@ -53,5 +55,3 @@ func ValidDeviceID(s string) bool {
 }
 
 func isLower(c byte) bool { return c-'a' < 26 }
-
-func isDigit(c byte) bool { return c-'0' < 10 }

@@ -42,7 +42,7 @@ func (p *Payload) append(dst []byte, c *canon) ([]byte, error) {
 	out := append(dst, `{"hlc":"`...)
 	out = append(out, p.HLC...)
 	out = append(out, `","id":`...)
-	out = appendString(out, p.ID)
+	out = quoter.Append(out, p.ID)
 	if p.Deleted {
 		out = append(out, `,"op":"delete"`...)
 	} else {

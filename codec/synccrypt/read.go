@@ -14,60 +14,22 @@ import (
 // eachMember calls visit for the members of an object, in order: the name's
 // canonical spelling without quotes, and the value. It stops at an error.
 func eachMember(p []byte, visit func(name, value []byte) error) error {
-	for i := 1; p[i] != '}'; {
-		if p[i] == ',' {
-			i++
-		}
-		nameEnd := jsontext.StringEnd(p, i)
-		end := valueEnd(p, nameEnd+1)
-		if err := visit(p[i+1:nameEnd-1], p[nameEnd+1:end:end]); err != nil {
+	for m := jsontext.MembersOf(p); m.Next(); {
+		if err := visit(m.Name(), m.Value); err != nil {
 			return err
 		}
-		i = end
 	}
 	return nil
 }
 
 // eachElement calls visit for the elements of an array, in order.
 func eachElement(p []byte, visit func(value []byte) error) error {
-	for i := 1; p[i] != ']'; {
-		if p[i] == ',' {
-			i++
-		}
-		end := valueEnd(p, i)
-		if err := visit(p[i:end:end]); err != nil {
+	for e := jsontext.ElementsOf(p); e.Next(); {
+		if err := visit(e.Value); err != nil {
 			return err
 		}
-		i = end
 	}
 	return nil
-}
-
-// valueEnd returns the offset after the value at i.
-func valueEnd(p []byte, i int) int {
-	for depth := 0; ; {
-		switch p[i] {
-		case '"':
-			i = jsontext.StringEnd(p, i)
-		case '{', '[':
-			depth++
-			i++
-			continue
-		case '}', ']':
-			depth--
-			i++
-		case ',', ':':
-			i++
-			continue
-		default: // a number or a literal
-			for i < len(p) && p[i] != ',' && p[i] != '}' && p[i] != ']' {
-				i++
-			}
-		}
-		if depth == 0 {
-			return i
-		}
-	}
 }
 
 // text decodes a string value. ok is false when it is none, or has a lone half
@@ -97,7 +59,7 @@ func text(value []byte) (s string, ok bool) {
 // written as digits alone.
 func integer(value []byte) (int64, bool) {
 	const maxSafe = 1<<53 - 1
-	if !isDigit(value[0]) || len(value) > 16 {
+	if !jsontext.IsDigit(value[0]) || len(value) > 16 {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(string(value), 10, 64)
@@ -109,7 +71,7 @@ func isOne(value []byte) bool {
 	if string(value) == "1" {
 		return true
 	}
-	if !isDigit(value[0]) {
+	if !jsontext.IsDigit(value[0]) {
 		return false
 	}
 	n, err := strconv.ParseFloat(string(value), 64)

@@ -91,7 +91,7 @@ func (id *Identity) seal(dst []byte, s *scratch, p *Payload, device string, crea
 // quote appends a string in canonical spelling to s.text.
 func (s *scratch) quote(text string) span {
 	start := len(s.text)
-	s.text = appendString(s.text, text)
+	s.text = quoter.Append(s.text, text)
 	return span{start, len(s.text)}
 }
 

@@ -96,26 +96,8 @@ func (c *canon) hexEscape() error {
 	return nil
 }
 
-// appendString appends s as JSON.stringify spells it, quotes included. A byte
-// that is not UTF-8 becomes U+FFFD.
-func appendString(dst []byte, s string) []byte {
-	dst = append(dst, '"')
-	run := 0
-	for i := 0; i < len(s); {
-		c := s[i]
-		if c >= ' ' && c < utf8.RuneSelf && c != '"' && c != '\\' {
-			i++
-			continue
-		}
-		r, size := utf8.DecodeRuneInString(s[i:])
-		dst = append(dst, s[run:i]...)
-		dst = appendUnit(dst, r)
-		i += size
-		run = i
-	}
-	dst = append(dst, s[run:]...)
-	return append(dst, '"')
-}
+// quoter escapes strings as JSON.stringify does.
+var quoter = jsontext.NewQuoter("\b\f\n\r\t", "")
 
 // appendUnit appends a character, or one half of a surrogate pair, as it is
 // spelled inside of a string (RFC 8785, section 3.2.2.2).

@@ -4,7 +4,8 @@ import (
 	"math/bits"
 	"strconv"
 	"time"
-	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // AppendError appends an error body (S4). It is read by people: message should
@@ -13,7 +14,7 @@ func AppendError(dst []byte, code Code, message string) []byte {
 	dst = append(dst, `{"error":"`...)
 	dst = append(dst, code.String()...)
 	dst = append(dst, `","message":`...)
-	dst = appendQuoted(dst, message)
+	dst = quoter.Append(dst, message)
 	return append(dst, '}')
 }
 
@@ -70,7 +71,7 @@ func AppendStatus(dst []byte, s Server, a *Account) []byte {
 	dst = append(dst, `{"server":{"version":`...)
 	dst = appendServer(dst, s)
 	dst = append(dst, `},"account":{"ownerId":`...)
-	dst = appendQuoted(dst, a.OwnerID)
+	dst = quoter.Append(dst, a.OwnerID)
 	dst = appendInt(dst, `,"quotaBytes":`, a.QuotaBytes)
 	dst = appendInt(dst, `,"usedBytes":`, a.UsedBytes)
 	dst = append(dst, `,"usedPct":`...)
@@ -79,14 +80,14 @@ func AppendStatus(dst []byte, s Server, a *Account) []byte {
 	dst = appendInt(dst, `,"streams":`, a.Streams)
 	dst = appendInt(dst, `,"events":`, a.Events)
 	dst = append(dst, `,"createdAt":`...)
-	dst = appendQuoted(dst, a.CreatedAt)
+	dst = quoter.Append(dst, a.CreatedAt)
 	return append(dst, "}}"...)
 }
 
 // AppendUsage appends the answer of GET /v1/usage.
 func AppendUsage(dst []byte, owner string, storedBytes int64) []byte {
 	dst = append(dst, `{"ownerId":`...)
-	dst = appendQuoted(dst, owner)
+	dst = quoter.Append(dst, owner)
 	dst = appendInt(dst, `,"storedBytes":`, storedBytes)
 	return append(dst, '}')
 }
@@ -97,14 +98,14 @@ func AppendHealth(dst []byte, ok bool, s Server) []byte {
 	dst = append(dst, `{"ok":`...)
 	dst = strconv.AppendBool(dst, ok)
 	dst = append(dst, `,"service":`...)
-	dst = appendQuoted(dst, s.Service)
+	dst = quoter.Append(dst, s.Service)
 	dst = append(dst, `,"version":`...)
 	dst = appendServer(dst, s)
 	return append(dst, `,"features":["wait","blob-delete"]}`...)
 }
 
 func appendServer(dst []byte, s Server) []byte {
-	dst = appendQuoted(dst, s.Version)
+	dst = quoter.Append(dst, s.Version)
 	dst = append(dst, `,"serverTime":"`...)
 	dst = AppendTime(dst, s.Time)
 	return append(dst, '"')
@@ -148,21 +149,5 @@ func appendPercent(dst []byte, used, quota int64) []byte {
 	return dst
 }
 
-const hexDigits = "0123456789abcdef"
-
-// appendQuoted appends s as a JSON string. Bytes that are not UTF-8 become
-// U+FFFD.
-func appendQuoted(dst []byte, s string) []byte {
-	dst = append(dst, '"')
-	for _, r := range s {
-		switch {
-		case r == '"' || r == '\\':
-			dst = append(dst, '\\', byte(r))
-		case r < ' ':
-			dst = append(dst, '\\', 'u', '0', '0', hexDigits[r>>4], hexDigits[r&15])
-		default:
-			dst = utf8.AppendRune(dst, r)
-		}
-	}
-	return append(dst, '"')
-}
+// quoter writes every control character as \u00XX.
+var quoter = jsontext.NewQuoter("", "")

@@ -1,6 +1,10 @@
 package syncwire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // Limits of POST /v1/blobs/delete (S53).
 const (
@@ -19,12 +23,12 @@ func DecodeDeleteBlobs(body []byte) (owner string, hashes []string, err error) {
 	if fault != nil {
 		return fields.owner, nil, fault
 	}
-	for e := (elements{text: fields.list}); e.next(); {
+	for e := jsontext.ElementsOf(fields.list); e.Next(); {
 		if len(hashes) == MaxDeleteHashes {
 			return fields.owner, nil, &Error{Code: BodyTooLarge, Index: -1, Reason: fmt.Sprintf(
 				"the request names more than %d chunks (fixed limit)", MaxDeleteHashes)}
 		}
-		hash, _, ok := stringContent(e.value, nil)
+		hash, _, ok := stringContent(e.Value, nil)
 		if !ok || !ValidHash(string(hash)) {
 			return fields.owner, nil, &Error{Code: BadHash, Index: -1, Reason: fmt.Sprintf(
 				"hashes[%d] is not 43 base64url characters in their canonical spelling", len(hashes))}

@@ -1,6 +1,10 @@
 package syncwire
 
-import "github.com/sluice-relay/sluice/codec/jsontext"
+import (
+	"bytes"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // Envelope is one checked envelope of a push (S18). Its slices are borrowed
 // until the call that handed it out returns.
@@ -101,9 +105,9 @@ func (c *checker) check(e *Envelope) (reason string) {
 	c.others.Clear()
 	c.decoded = c.decoded[:0]
 	seen := uint(0)
-	for m := (members{text: e.Stored}); m.next(); {
+	for m := jsontext.MembersOf(e.Stored); m.Next(); {
 		var name []byte
-		name, c.decoded = decoded(m.name, c.decoded)
+		name, c.decoded = decoded(m.Name(), c.decoded)
 		f := fieldOf(name)
 		if f == fieldOther {
 			if !c.others.Add(name) {
@@ -115,7 +119,7 @@ func (c *checker) check(e *Envelope) (reason string) {
 			return twiceReasons[f]
 		}
 		seen |= 1 << f
-		if reason = c.field(e, f, m.value); reason != "" {
+		if reason = c.field(e, f, m.Value); reason != "" {
 			return reason
 		}
 	}
@@ -218,4 +222,25 @@ func isVisible[T string | []byte](id T, most int) bool {
 		}
 	}
 	return true
+}
+
+// stringContent returns the decoded content of a raw value if it is a string.
+// It lies in raw, or in scratch, which it grows.
+func stringContent(raw, scratch []byte) (content, grown []byte, ok bool) {
+	if raw[0] != '"' {
+		return nil, scratch, false
+	}
+	content, grown = decoded(raw[1:len(raw)-1], scratch)
+	return content, grown, true
+}
+
+// decoded returns the decoded form of the inside of a string: itself, or a
+// copy appended to scratch. An earlier copy in scratch stays as it is.
+func decoded(inner, scratch []byte) (content, grown []byte) {
+	if bytes.IndexByte(inner, '\\') < 0 {
+		return inner, scratch
+	}
+	start := len(scratch)
+	grown = jsontext.AppendUnescapedWTF8(scratch, inner)
+	return grown[start:], grown
 }

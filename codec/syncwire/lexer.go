@@ -1,6 +1,10 @@
 package syncwire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // maxDepth is the deepest nesting of objects and arrays in a body. Envelopes
 // are three levels deep; one word holds the kinds of all open containers.
@@ -94,7 +98,7 @@ func (x *lexer) run(p []byte, i int) (int, mark) {
 		var m mark
 		if x.state >= inString {
 			i, m = x.token(p, i)
-		} else if c := p[i]; c <= ' ' && isSpace(c) {
+		} else if c := p[i]; jsontext.IsSpace(c) {
 			i, m = x.space(p, i)
 		} else if m = x.punctuation(c); m != markFail {
 			i++
@@ -157,15 +161,11 @@ func (x *lexer) space(p []byte, i int) (int, mark) {
 	if x.capturing && !x.keep(p, i) {
 		return i, markOver
 	}
-	for i < len(p) && isSpace(p[i]) {
+	for i < len(p) && jsontext.IsSpace(p[i]) {
 		i++
 	}
 	x.from = i
 	return i, markMore
-}
-
-func isSpace(c byte) bool {
-	return c == ' ' || c == '\n' || c == '\r' || c == '\t'
 }
 
 // punctuation takes the byte c between tokens.
@@ -231,7 +231,7 @@ func (x *lexer) begin(c byte) mark {
 		x.state = inMinus
 	case c == '0':
 		x.state = inZero
-	case isDigit(c):
+	case jsontext.IsDigit(c):
 		x.state = inWhole
 	case c == 't':
 		x.state, x.literal = inLiteral, "rue"

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // Bounds of the timeout of a waiting pull (S52).
@@ -116,7 +117,7 @@ func parseInteger(s string) (int64, bool) {
 func parseDigits(s string) (int64, bool) {
 	n, saturated := int64(0), false
 	for i := range len(s) {
-		if !isDigit(s[i]) {
+		if !jsontext.IsDigit(s[i]) {
 			return 0, false
 		}
 		digit := int64(s[i] - '0')

@@ -1,6 +1,10 @@
 package syncwire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
 
 // MaxCloseBytes is the longest body of a close that is worth reading.
 const MaxCloseBytes = 16 << 10
@@ -57,20 +61,20 @@ func decodeFields(body []byte, list string) (f bodyFields, fault *Error) {
 		return f, fault
 	}
 	var owner, scratch []byte
-	for m := (members{text: text}); m.next(); {
+	for m := jsontext.MembersOf(text); m.Next(); {
 		var name []byte
-		name, scratch = decoded(m.name, scratch[:0])
+		name, scratch = decoded(m.Name(), scratch[:0])
 		switch string(name) {
 		case "ownerId":
 			if owner != nil {
 				return bodyFields{}, badRequest("ownerId occurs twice")
 			}
-			owner = m.value
+			owner = m.Value
 		case list:
 			if list != "" && f.list != nil {
 				fault = badRequest(list + " occurs twice")
 			}
-			f.list = m.value
+			f.list = m.Value
 		}
 	}
 	if owner == nil {
@@ -116,7 +120,7 @@ func compactObject(body []byte) ([]byte, *Error) {
 // streamList checks and copies a raw array of stream ids.
 func streamList(raw []byte, maxStreams int) ([]string, *Error) {
 	count := 0
-	for e := (elements{text: raw}); e.next(); {
+	for e := jsontext.ElementsOf(raw); e.Next(); {
 		if count++; count > maxStreams {
 			return nil, &Error{Code: TooManyStreams, Index: -1, Reason: fmt.Sprintf(
 				"the request names more than %d streams (MAX_STREAMS_PER_COMPACT)", maxStreams)}
@@ -124,10 +128,10 @@ func streamList(raw []byte, maxStreams int) ([]string, *Error) {
 	}
 	ids := make([]string, 0, count)
 	var scratch []byte
-	for e := (elements{text: raw}); e.next(); {
+	for e := jsontext.ElementsOf(raw); e.Next(); {
 		var id []byte
 		var ok bool
-		if id, scratch, ok = stringContent(e.value, scratch[:0]); !ok || !ValidStreamID(id) {
+		if id, scratch, ok = stringContent(e.Value, scratch[:0]); !ok || !ValidStreamID(id) {
 			return nil, &Error{Code: BadStreamID, Index: -1, Reason: "a stream id is not 22 base64url characters"}
 		}
 		ids = append(ids, string(id))

@@ -111,7 +111,7 @@ func (x *lexer) inNumber(p []byte, i int) (int, mark) {
 	for i < len(p) {
 		next := afterDigit[x.state]
 		switch c := p[i]; {
-		case isDigit(c) && next != 0:
+		case jsontext.IsDigit(c) && next != 0:
 			if x.state == inMinus && c == '0' {
 				next = inZero
 			}
@@ -121,7 +121,7 @@ func (x *lexer) inNumber(p []byte, i int) (int, mark) {
 			next = inExponent
 		case (c == '+' || c == '-') && x.state == inExponent:
 			next = inExponentSign
-		case x.state == inZero && !isDigit(c), x.state == inWhole,
+		case x.state == inZero && !jsontext.IsDigit(c), x.state == inWhole,
 			x.state == inFraction, x.state == inExponentDigits:
 			return i, x.ended()
 		default:
@@ -144,6 +144,4 @@ var afterDigit = [...]state{
 	inExponentDigits: inExponentDigits,
 }
 
-func isDigit(c byte) bool { return c-'0' <= 9 }
-
-func isHex(c byte) bool { return isDigit(c) || (c|0x20)-'a' <= 5 }
+func isHex(c byte) bool { return jsontext.IsDigit(c) || (c|0x20)-'a' <= 5 }

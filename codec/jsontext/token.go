@@ -1,9 +1,9 @@
-package aepws
+package jsontext
 
 import (
+	"encoding/binary"
+	"math/bits"
 	"unicode/utf8"
-
-	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // scanString scans the string whose opening quote is at i. It returns the
@@ -11,23 +11,33 @@ import (
 func (s *Scanner) scanString(i int) (end int, escaped bool) {
 	b := s.text
 	for i++; ; {
-		i = jsontext.PlainEnd(b, i)
+		for i+8 <= len(b) {
+			m := Specials(binary.LittleEndian.Uint64(b[i:]))
+			if m != 0 {
+				i += bits.TrailingZeros64(m) >> 3
+				break
+			}
+			i += 8
+		}
 		if i >= len(b) {
-			return s.fail(i, "unexpected end of text in a string"), false
+			return s.Fail(i, "unexpected end of text in a string"), false
 		}
 		switch c := b[i]; {
 		case c == '"':
 			return i + 1, escaped
 		case c == '\\':
 			escaped = true
-			i = s.scanEscape(i)
+			if i = s.scanEscape(i); i < 0 {
+				return -1, false
+			}
 		case c < ' ':
-			i = s.fail(i, "control character in a string")
+			return s.Fail(i, "control character in a string"), false
+		case c >= utf8.RuneSelf:
+			if i = s.scanRunes(i); i < 0 {
+				return -1, false
+			}
 		default:
-			i = s.scanRunes(i)
-		}
-		if i < 0 {
-			return -1, false
+			i++ // among the last seven bytes of the text
 		}
 	}
 }
@@ -38,7 +48,7 @@ func (s *Scanner) scanRunes(i int) int {
 	for i < len(b) && b[i] >= utf8.RuneSelf {
 		r, size := utf8.DecodeRune(b[i:])
 		if r == utf8.RuneError && size == 1 {
-			return s.fail(i, "invalid UTF-8")
+			return s.Fail(i, "invalid UTF-8")
 		}
 		i += size
 	}
@@ -49,30 +59,30 @@ func (s *Scanner) scanRunes(i int) int {
 func (s *Scanner) scanEscape(i int) int {
 	b := s.text
 	if i+1 >= len(b) {
-		return s.fail(len(b), "unexpected end of text in a string")
+		return s.Fail(len(b), "unexpected end of text in a string")
 	}
 	switch b[i+1] {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
 		return i + 2
 	case 'u':
-		if _, ok := jsontext.Hex4(b[i+2:]); ok {
+		if _, ok := Hex4(b[i+2:]); ok {
 			return i + 6
 		}
 	}
-	return s.fail(i, "invalid escape in a string")
+	return s.Fail(i, "invalid escape in a string")
 }
 
 // scanScalar scans the string, number or literal at i.
 func (s *Scanner) scanScalar(i int) int {
 	b := s.text
 	if i >= len(b) {
-		return s.fail(i, "unexpected end of text")
+		return s.Fail(i, "unexpected end of text")
 	}
 	switch c := b[i]; {
 	case c == '"':
 		i, _ = s.scanString(i)
 		return i
-	case c == '-' || jsontext.IsDigit(c):
+	case c == '-' || IsDigit(c):
 		return s.scanNumber(i)
 	case c == 't':
 		return s.scanLiteral(i, "true")
@@ -81,7 +91,7 @@ func (s *Scanner) scanScalar(i int) int {
 	case c == 'n':
 		return s.scanLiteral(i, "null")
 	}
-	return s.fail(i, "expected a value")
+	return s.Fail(i, "expected a value")
 }
 
 func (s *Scanner) scanLiteral(i int, literal string) int {
@@ -89,14 +99,14 @@ func (s *Scanner) scanLiteral(i int, literal string) int {
 		string(rest[:len(literal)]) == literal {
 		return i + len(literal)
 	}
-	return s.fail(i, "expected a value")
+	return s.Fail(i, "expected a value")
 }
 
 // scanNumber scans the number at i. What follows it is the caller's to check.
 func (s *Scanner) scanNumber(i int) int {
-	end, ok := jsontext.NumberEnd(s.text, i)
+	end, ok := NumberEnd(s.text, i)
 	if !ok {
-		return s.fail(i, "invalid number")
+		return s.Fail(i, "invalid number")
 	}
 	return end
 }
