@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 )
@@ -119,7 +120,7 @@ type feed struct {
 	bounds feedBounds
 
 	groups map[groupKey]*group
-	index  index
+	index  fanout.Index[*group]
 	// next is the first number that no completed pass has covered.
 	next       int64
 	pass       pass

@@ -12,7 +12,6 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/simloop"
-	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
@@ -48,7 +47,10 @@ func (n *line) inflight() *budget {
 }
 
 // lineHandler is the peer's side of a line: the names of loop.Handler are taken.
-type lineHandler struct{ n *line }
+type lineHandler struct {
+	fanout.NoSubscriptions
+	n *line
+}
 
 func (h lineHandler) OnText([]byte)   {}
 func (h lineHandler) OnBinary([]byte) {}
@@ -58,17 +60,11 @@ func (h lineHandler) OnDrained()      { h.n.f.drained(h.n) }
 func (h lineHandler) Stalled()        {}
 func (h lineHandler) OnShutdown()     {}
 func (h lineHandler) OnClose()        { h.n.f.closed(h.n) }
-func (h lineHandler) Replayed()       {}
-func (h lineHandler) Finished()       {}
 func (h lineHandler) Cut(fanout.Cut)  {}
-func (h lineHandler) AppendGap(dst []byte, _ *fanout.Sub, _ string, _ stream.Sequence) []byte {
-	return dst
-}
-func (h lineHandler) AppendShed(dst []byte, _ int64) []byte { return dst }
 
 // Serve implements serve.Handler: it upgrades the line that is being opened.
 func (r *feedRig) Serve(x *serve.Exchange) {
-	r.opening.conn = x.Upgrade(lineHandler{r.opening})
+	r.opening.conn = x.Upgrade(lineHandler{n: r.opening})
 }
 
 // open opens a connection of no tenant on loop 0, or on the loop given, whose

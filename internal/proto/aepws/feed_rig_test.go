@@ -112,9 +112,9 @@ func (r *feedRig) finish() {
 	r.run()
 	for i, f := range r.hub.feeds {
 		if len(f.groups) != 0 || len(f.behind) != 0 || len(f.ready) != 0 || len(f.letterSubs) != 0 || len(f.waiting) != 0 ||
-			f.reads != 0 || len(f.index.byKey) != 0 || len(f.index.scan) != 0 {
-			r.t.Errorf("loop %d: at the end %d groups, %d behind, %d ready, %d waiting, %d reads, %d keys, %d scanned", i,
-				len(f.groups), len(f.behind), len(f.ready), len(f.waiting), f.reads, len(f.index.byKey), len(f.index.scan))
+			f.reads != 0 || !f.index.Empty() {
+			r.t.Errorf("loop %d: at the end %d groups, %d behind, %d ready, %d waiting, %d reads, empty index: %v", i,
+				len(f.groups), len(f.behind), len(f.ready), len(f.waiting), f.reads, f.index.Empty())
 		}
 	}
 	if n := r.hub.counts.subscriptions.Load(); n != 0 {

@@ -2,6 +2,7 @@ package aepws
 
 import (
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
@@ -17,8 +18,9 @@ type groupKey struct {
 // members, which share each batch of a pass. Owned by the loop.
 type group struct {
 	key     groupKey
-	filed   filed
-	subs    int // live or not
+	filter  *aepws.Filter
+	item    *fanout.IndexItem[*group] // in feed.index
+	subs    int                       // live or not
 	members []member
 
 	// matched counts the events matched so far, and reliable counts those among
@@ -50,14 +52,8 @@ type member struct {
 // value is unset.
 type bookmark struct{ ord, number int64 }
 
-func newGroup(key groupKey, filter *aepws.Filter) *group {
-	g := &group{key: key}
-	g.filed = filed{g: g, filter: filter}
-	return g
-}
-
 // selects reports whether an event is for the group's subscriptions (B48, B61).
-func (g *group) selects(e *entry) bool { return !e.stale && g.filed.filter.Match(&e.attributes) }
+func (g *group) selects(e *entry) bool { return !e.stale && g.filter.Match(&e.attributes) }
 
 // isReliable reports whether the group gets e in a mode other than best_effort,
 // and so may not drop it (B57, B60).

@@ -77,8 +77,9 @@ func (f *feed) startPass(deadline time.Time) bool {
 			}
 			break // what was matched is served first
 		}
-		full = f.match(e)
-		if tried += 1 + len(f.index.scan) + len(f.index.hits); tried >= f.bounds.tries {
+		candidates := f.index.Lookup(e)
+		full = f.match(e, candidates)
+		if tried += 1 + len(candidates); tried >= f.bounds.tries {
 			tried = 0
 			full = full || !f.w.Loop().Now().Before(deadline)
 		}
@@ -98,13 +99,13 @@ func (f *feed) passEntry(n int64) *entry {
 	return f.h.tail.at(n)
 }
 
-// match adds an event to the batches of its groups, and reports whether one of them
-// is full.
-func (f *feed) match(e *entry) (full bool) {
-	if e.stale {
-		return false
-	}
-	for _, g := range f.index.match(e) {
+// match adds an event to the batch of each candidate that selects it, and
+// reports whether one of these batches is full.
+func (f *feed) match(e *entry, candidates []*group) (full bool) {
+	for _, g := range candidates {
+		if !g.selects(e) {
+			continue
+		}
 		if len(g.members) > 0 {
 			if len(g.events) == 0 {
 				g.matchedAt, g.reliableAt = g.matched, g.reliable

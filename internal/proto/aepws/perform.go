@@ -161,9 +161,7 @@ func (k *socket) register(a *action) {
 	}
 	old, verdict := k.s.holders.open(sessionKey{a.tenant, id}, a.credential, k)
 	if verdict == verdictReplaced && old != k {
-		if to := old.l.w.Loop(); to.Post(old.replaced) != nil {
-			to.Later(old.replaced) // the mailbox is full; queue behind it
-		}
+		old.l.w.Loop().PostOrLater(old.replaced)
 	}
 	k.step(&input{kind: inRegistered, verdict: verdict, session: id})
 }

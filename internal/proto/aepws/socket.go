@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -26,6 +27,8 @@ const (
 // socket is one aepws connection. It implements serve.ControlHandler and
 // subscriber. Owned by its loop.
 type socket struct {
+	fanout.NoSubscriptions
+
 	// Immutable after construction.
 	s    *Surface
 	l    *loopState

@@ -2,7 +2,6 @@ package aepws
 
 import (
 	"github.com/sluice-relay/sluice/engine/fanout"
-	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // leave reports whether the session must wait for pending publishes before it
@@ -59,17 +58,3 @@ func (k *socket) OnClose() {
 
 // Cut implements fanout.Owner: the peer takes no control frames.
 func (k *socket) Cut(fanout.Cut) { k.Stalled() }
-
-// AppendGap implements fanout.Owner. No subscription of that package is used.
-func (k *socket) AppendGap(dst []byte, _ *fanout.Sub, _ string, _ stream.Sequence) []byte {
-	return dst
-}
-
-// AppendShed implements fanout.Owner.
-func (k *socket) AppendShed(dst []byte, _ int64) []byte { return dst }
-
-// Replayed implements fanout.Owner.
-func (k *socket) Replayed() {}
-
-// Finished implements fanout.Owner.
-func (k *socket) Finished() {}

@@ -165,9 +165,9 @@ func (f *feed) attach(s *sub, key groupKey, filter *aepws.Filter) {
 		f.next = max(f.next, s.next)
 	}
 	if g == nil {
-		g = newGroup(key, filter)
+		g = &group{key: key, filter: filter}
 		f.groups[key] = g
-		f.index.add(&g.filed)
+		g.item = f.index.Add(g, g.filter.Candidates())
 	}
 	g.subs++
 	s.group = g
@@ -247,13 +247,13 @@ func (f *feed) end(s *sub) {
 func (f *feed) detach(s *sub) {
 	g := s.group
 	if g.subs--; g.subs == 0 {
-		f.index.remove(&g.filed)
+		f.index.Remove(g.item)
 		delete(f.groups, g.key)
 	}
 	if !s.wantsLetters {
 		return
 	}
-	tenant := g.filed.filter.Tenant()
+	tenant := g.filter.Tenant()
 	list := f.letterSubs[tenant]
 	last := len(list) - 1
 	list[slices.Index(list, s)] = list[last]

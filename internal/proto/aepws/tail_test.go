@@ -9,6 +9,7 @@ import (
 	"time"
 
 	codec "github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
@@ -84,30 +85,32 @@ func TestIndex(t *testing.T) {
 	r := newFeedRig(t, feedConfig{})
 	seeds(20, func(seed uint64) {
 		rnd := rand.New(rand.NewPCG(seed, 3))
-		var x index
+		var x fanout.Index[*group]
 		var held []*group
 		for n := int64(1); n < 400; n++ {
 			if len(held) > 0 && rnd.IntN(3) == 0 {
 				i := rnd.IntN(len(held))
-				x.remove(&held[i].filed)
+				x.Remove(held[i].item)
 				held = slices.Delete(held, i, i+1)
 			} else {
-				g := newGroup(groupKey{}, r.filter(fmt.Sprintf([]string{
+				g := &group{filter: r.filter(fmt.Sprintf([]string{
 					`{"source":"agent:%[1]d"}`, `{"types":"*"}`, `{"types":["task.*","memory.updated"],"source":["agent:%[1]d","agent:%[2]d"]}`,
 					`{"types":"task.progress"}`, `{"target":"t%[1]d"}`, `{"types":"*.progress"}`,
-				}[rnd.IntN(6)], rnd.IntN(8), rnd.IntN(8))))
+				}[rnd.IntN(6)], rnd.IntN(8), rnd.IntN(8)))}
 				held = append(held, g)
-				x.add(&g.filed)
+				g.item = x.Add(g, g.filter.Candidates())
 			}
 			s := aepwsstore.Stored{Seq: n, Event: r.stored(eventOf{id: "x", source: fmt.Sprint("agent:", rnd.IntN(9)), typ: []string{"task.progress", "memory.updated", "a.b"}[rnd.IntN(3)]})}
 			e := newEntry(&r.scanner, &s)
 			got := map[*group]int{}
-			for _, g := range x.match(e) {
-				got[g]++
+			for _, g := range x.Lookup(e) {
+				if g.selects(e) {
+					got[g]++
+				}
 			}
 			for _, g := range held {
-				if want := g.filed.filter.Match(&e.attributes); want != (got[g] == 1) || got[g] > 1 {
-					t.Fatalf("seed %d: %s of %s: found %d times, matches %v", seed, e.text, g.filed.filter.Canonical(), got[g], want)
+				if want := g.filter.Match(&e.attributes); want != (got[g] == 1) || got[g] > 1 {
+					t.Fatalf("seed %d: %s of %s: found %d times, matches %v", seed, e.text, g.filter.Canonical(), got[g], want)
 				}
 				delete(got, g)
 			}
@@ -116,10 +119,10 @@ func TestIndex(t *testing.T) {
 			}
 		}
 		for _, g := range held {
-			x.remove(&g.filed)
+			x.Remove(g.item)
 		}
-		if x.byKey != nil || len(x.scan) != 0 {
-			t.Errorf("seed %d: %d keys, %d scanned are left", seed, len(x.byKey), len(x.scan))
+		if !x.Empty() {
+			t.Errorf("seed %d: the index is not empty", seed)
 		}
 	})
 }

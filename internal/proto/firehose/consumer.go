@@ -28,6 +28,8 @@ const (
 // consumer is one open stream. It implements serve.SocketHandler. Owned by its
 // loop.
 type consumer struct {
+	fanout.NoSubscriptions
+
 	s       *Surface
 	f       *feed
 	peer    *serve.Peer
@@ -146,20 +148,6 @@ func (c *consumer) OnClose() {
 	c.s.consumers.Add(-1)
 	c.f.remove(c)
 }
-
-// AppendGap implements fanout.Owner. No subscription is used.
-func (c *consumer) AppendGap(dst []byte, _ *fanout.Sub, _ string, _ stream.Sequence) []byte {
-	return dst
-}
-
-// AppendShed implements fanout.Owner.
-func (c *consumer) AppendShed(dst []byte, _ int64) []byte { return dst }
-
-// Replayed implements fanout.Owner.
-func (c *consumer) Replayed() {}
-
-// Finished implements fanout.Owner.
-func (c *consumer) Finished() {}
 
 // Cut implements fanout.Owner.
 func (c *consumer) Cut(fanout.Cut) { c.peer.Abort() }
