@@ -88,15 +88,19 @@ func TestSteadyStateAllocs(t *testing.T) {
 	f("directory", func() { d.open(key, 1, 2); d.close(key, 2); d.open(key, 1, 1) })
 }
 
-func BenchmarkSession(b *testing.B) {
-	s, inputs := readySession(b)
-	do := make([]action, 0, 8)
+// BenchmarkMessage scans, admits and dispatches an event that needs no reply.
+func BenchmarkMessage(b *testing.B) {
+	r := newRig(b, rigConfig{})
+	r.open("s")
+	k, _ := r.surface.holders.holder(sessionKey{id: "s"})
+	k.l.feed = r.surface.hub.feeds[0]
+	ack := []byte(`{"type":"event.acknowledged","payload":{"acknowledged_event_id":"x"}}`)
 	b.ReportAllocs()
-	for i := 0; b.Loop(); i++ {
-		s, do = s.receive(inputs[i%len(inputs)], s.now+time.Millisecond, do[:0])
+	for b.Loop() {
+		k.OnText(ack)
 	}
-	if s.state != stateReady {
-		b.Fatal(s.state)
+	if n := r.surface.Counters().Rejected; n != 0 {
+		b.Fatalf("%d rejected", n)
 	}
 }
 
