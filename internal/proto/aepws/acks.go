@@ -2,7 +2,6 @@ package aepws
 
 import (
 	"bytes"
-	"errors"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
@@ -136,32 +135,12 @@ func (f *feed) stepRetry(s *sub) (more bool) {
 
 // readAgain reads an event from the log for redelivery.
 func (f *feed) readAgain(s *sub, number int64) {
-	s.reading = true
-	f.read(read{
-		wanted: func() bool { return !s.ended },
-		work: func() func() {
-			page, err := f.h.page(number-1, 1)
-			return func() { f.gotAgain(s, number, page, err) }
-		},
+	f.readPage(s, number-1, 1, func(page []*entry, err error) error {
+		if err == nil && !s.peer.Owes() && s.acks.again.number == number {
+			f.redeliver(s, page[0])
+		}
+		return err
 	})
-}
-
-func (f *feed) gotAgain(s *sub, number int64, page []*entry, err error) {
-	if s.ended {
-		return
-	}
-	s.reading = false
-	switch {
-	case errors.Is(err, aepwsstore.ErrEvicted):
-		f.tooSlow(s)
-		return
-	case err != nil:
-		f.fail(s)
-		return
-	case !s.peer.Owes() && s.acks.again.number == number:
-		f.redeliver(s, page[0])
-	}
-	f.enqueue(s.k)
 }
 
 // redeliver resends an event unless it was acknowledged meanwhile. The socket

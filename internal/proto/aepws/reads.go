@@ -9,35 +9,42 @@ import (
 
 // readFor reads the next page for a subscription from the log.
 func (f *feed) readFor(s *sub) {
-	s.reading = true
-	after := s.next - 1
-	f.read(read{
-		wanted: func() bool { return !s.ended },
-		work: func() func() {
-			page, err := f.h.page(after, pageEvents)
-			return func() { f.gotPage(s, page, err) }
-		},
+	f.readPage(s, s.next-1, pageEvents, func(page []*entry, err error) error {
+		if errors.Is(err, aepwsstore.ErrEvicted) && s.droppable() {
+			f.jump(s)
+			return nil
+		}
+		if err == nil && !s.peer.Owes() {
+			f.takePage(s, page)
+		}
+		return err
 	})
 }
 
-func (f *feed) gotPage(s *sub, page []*entry, err error) {
-	if s.ended {
-		return
-	}
-	s.reading = false
-	switch {
-	case errors.Is(err, aepwsstore.ErrEvicted) && s.droppable():
-		f.jump(s)
-	case errors.Is(err, aepwsstore.ErrEvicted):
-		f.tooSlow(s)
-		return
-	case err != nil:
-		f.fail(s)
-		return
-	case !s.peer.Owes():
-		f.takePage(s, page)
-	}
-	f.enqueue(s.k)
+// readPage reads a page in a job and passes it to use, unless s has ended. An
+// error from use ends s.
+func (f *feed) readPage(s *sub, after int64, events int, use func([]*entry, error) error) {
+	s.reading = true
+	f.read(read{
+		wanted: func() bool { return !s.ended },
+		work: func() func() {
+			page, err := f.h.page(after, events)
+			return func() {
+				if s.ended {
+					return
+				}
+				s.reading = false
+				switch err := use(page, err); {
+				case errors.Is(err, aepwsstore.ErrEvicted):
+					f.tooSlow(s)
+				case err != nil:
+					f.fail(s)
+				default:
+					f.enqueue(s.k)
+				}
+			}
+		},
+	})
 }
 
 // read is a log read that runs in a job and completes on the loop.
