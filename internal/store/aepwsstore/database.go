@@ -29,7 +29,7 @@ const readerCount = 4
 // database is an open file: a connection that writes, and some that read.
 type database struct {
 	// Immutable after construction.
-	files   *sqldb.Whereabouts
+	files   *sqldb.FileGuard
 	readers chan *sqldb.Conn // those not in use
 	count   int              // of readers
 	stopped chan struct{}    // closed by close
@@ -66,7 +66,7 @@ func openDatabase(path string, busy time.Duration) (*database, counters, error) 
 		}
 	}
 	if err == nil {
-		d.files, err = sqldb.WhereaboutsOf(path)
+		d.files, err = sqldb.NewFileGuard(path)
 	}
 	if err != nil {
 		return nil, counters{}, errors.Join(explain(err), d.close())

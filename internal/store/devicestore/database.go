@@ -23,7 +23,7 @@ const (
 type database struct {
 	// Immutable after construction.
 	path  string
-	files *sqldb.Whereabouts
+	files *sqldb.FileGuard
 
 	// Guarded by Store.mu.
 	writer *sqldb.Conn
@@ -50,7 +50,7 @@ func openDatabase(path string, busy time.Duration, prepare func(*sqldb.Conn) err
 		_, err = d.reader.Int("SELECT count(*) FROM state") // makes the log's file
 	}
 	if err == nil {
-		d.files, err = sqldb.WhereaboutsOf(path)
+		d.files, err = sqldb.NewFileGuard(path)
 	}
 	if err != nil {
 		return nil, errors.Join(explain(err), d.close())

@@ -26,7 +26,7 @@ const (
 // database is an open file: a connection that writes, and one that reads.
 type database struct {
 	// Immutable after construction.
-	files *sqldb.Whereabouts
+	files *sqldb.FileGuard
 
 	// Guarded by Store.mu.
 	writer *sqldb.Conn
@@ -54,7 +54,7 @@ func openDatabase(path string, busy time.Duration) (*database, error) {
 		d.reader, err = sqldb.Open(sqldb.Source(path, busy, "query_only(ON)", "cache_size(-4096)", "temp_store(MEMORY)"))
 	}
 	if err == nil {
-		d.files, err = sqldb.WhereaboutsOf(path)
+		d.files, err = sqldb.NewFileGuard(path)
 	}
 	if err != nil {
 		return nil, errors.Join(explain(err), d.close())

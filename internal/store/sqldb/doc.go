@@ -9,7 +9,7 @@
 // store's business.
 //
 // Thread rule: a Conn or a Turnstile belongs to one goroutine at a time.
-// Whereabouts and Schema are immutable; any goroutine may use them.
+// FileGuard and Schema are immutable; any goroutine may use them.
 //
 // Invariants:
 //

@@ -208,11 +208,11 @@ func TestNumbersOfMeta(t *testing.T) {
 	}
 }
 
-func TestWhereabouts(t *testing.T) {
+func TestFileGuard(t *testing.T) {
 	c, path := fresh(t, "journal_mode(WAL)")
 	wantErr(t, "script", c.Script("CREATE TABLE t (n)"), nil)
-	w, err := WhereaboutsOf(path)
-	wantErr(t, "whereabouts", err, nil)
+	w, err := NewFileGuard(path)
+	wantErr(t, "guard", err, nil)
 	for _, file := range []string{path, path + "-wal"} {
 		for _, replace := range []bool{false, true} {
 			wantErr(t, "before", w.Check(), nil)
@@ -225,7 +225,7 @@ func TestWhereabouts(t *testing.T) {
 		}
 	}
 	wantErr(t, "after", w.Check(), nil)
-	if _, err := WhereaboutsOf(path + ".none"); !errors.Is(err, os.ErrNotExist) {
+	if _, err := NewFileGuard(path + ".none"); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("no file: %v", err)
 	}
 }

@@ -20,7 +20,7 @@ type Store struct {
 	writer  *sqldb.Conn
 	turns   sqldb.Turnstile
 	readers *readers
-	files   *sqldb.Whereabouts
+	files   *sqldb.FileGuard
 	queue   *queue
 	done    chan struct{} // closed when the writer has ended
 	stop    chan struct{} // closed by Close
@@ -61,7 +61,7 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("store: opening %s to read: %w", cfg.Path, err), s.closeWriter())
 	}
-	s.files, err = sqldb.WhereaboutsOf(cfg.Path)
+	s.files, err = sqldb.NewFileGuard(cfg.Path)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("store: opening %s: %w", cfg.Path, err), s.readers.close(), s.closeWriter())
 	}
