@@ -266,18 +266,18 @@ func TestBadRequestInGroup(t *testing.T) {
 	}{
 		{"none", func(*writer, bool) error { return nil }},
 		{"error", func(*writer, bool) error { return own }},
-		{"statement", func(w *writer, _ bool) error { return w.db.writer.Exec("INSERT INTO events (seq) VALUES (1)") }},
+		{"statement", func(w *writer, _ bool) error { return w.db.Writer.Exec("INSERT INTO events (seq) VALUES (1)") }},
 		{"transaction gone", func(w *writer, _ bool) error {
-			if err := w.db.writer.Exec("ROLLBACK"); err != nil {
+			if err := w.db.Writer.Exec("ROLLBACK"); err != nil {
 				return err
 			}
-			return w.db.writer.Exec("ROLLBACK")
+			return w.db.Writer.Exec("ROLLBACK")
 		}},
 		{"commit", func(w *writer, first bool) error {
 			if !first {
 				return own
 			}
-			return w.db.writer.Exec("CREATE TEMP TRIGGER no BEFORE UPDATE ON sums BEGIN SELECT RAISE(ABORT, 'no'); END")
+			return w.db.Writer.Exec("CREATE TEMP TRIGGER no BEFORE UPDATE ON sums BEGIN SELECT RAISE(ABORT, 'no'); END")
 		}},
 	} {
 		var told []int64 // only the writer appends; answers order the read

@@ -118,8 +118,8 @@ func TestDeadLettersBounded(t *testing.T) {
 			}
 		}
 		err = <-script(t, l, func(w *writer) error {
-			rows, err := w.db.writer.Int("SELECT count(*) FROM dead_letters")
-			size, err2 := w.db.writer.Int("SELECT sum(bytes) FROM dead_letters")
+			rows, err := w.db.Writer.Int("SELECT count(*) FROM dead_letters")
+			size, err2 := w.db.Writer.Int("SELECT sum(bytes) FROM dead_letters")
 			if err != nil || err2 != nil || rows != w.cur.dead || size != w.cur.deadBytes {
 				t.Errorf("%s: %d rows of %d bytes, sums %+v", c.name, rows, size, w.cur)
 			}

@@ -243,7 +243,7 @@ func TestDiskFull(t *testing.T) {
 	pages := func(n string) {
 		t.Helper()
 		wantErr(t, "bound", <-script(t, l, func(w *writer) error {
-			return w.db.writer.Script("PRAGMA max_page_count = " + n)
+			return w.db.Writer.Script("PRAGMA max_page_count = " + n)
 		}), nil)
 	}
 	pages("12")

@@ -47,10 +47,10 @@ func (w *writer) poll() error {
 			return err
 		}
 	}
-	if err := w.db.writer.Exec("BEGIN"); err != nil {
+	if err := w.db.Writer.Exec("BEGIN"); err != nil {
 		return err
 	}
-	defer w.db.writer.Rollback()
+	defer w.db.Writer.Rollback()
 	return w.catchUp()
 }
 
@@ -71,11 +71,11 @@ func (w *writer) openLate() error {
 // committed, and adopts their counters. It runs inside a transaction. After an
 // error the next call resumes where this one stopped (E3).
 func (w *writer) catchUp() error {
-	version, err := w.db.writer.Int("PRAGMA data_version")
+	version, err := w.db.Writer.Int("PRAGMA data_version")
 	if err != nil || version == w.dataVersion {
 		return err
 	}
-	n, err := load(w.db.writer)
+	n, err := load(w.db.Writer)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (w *writer) followEvents(n counters) error {
 		w.l.cfg.Skipped(n.evicted)
 	}
 	for w.saved.last < n.last {
-		page, err := readPage(w.db.writer, w.saved.last, followEvents, followBytes, nil)
+		page, err := readPage(w.db.Writer, w.saved.last, followEvents, followBytes, nil)
 		if err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (w *writer) followEvents(n counters) error {
 }
 
 func (w *writer) followDeadLetters() error {
-	return w.db.writer.Rows(selectDeadAfter, []any{w.saved.deadLast}, func(r *sql.Rows) error {
+	return w.db.Writer.Rows(selectDeadAfter, []any{w.saved.deadLast}, func(r *sql.Rows) error {
 		s, err := scanDead(r)
 		if err == nil {
 			w.saved.deadLast = s.Number

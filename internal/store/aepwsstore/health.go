@@ -13,11 +13,6 @@ const (
 	probeSlackBytes = 64 << 10
 )
 
-const (
-	insertProbe = "INSERT OR REPLACE INTO aepws_meta VALUES ('probe', randomblob(?))"
-	deleteProbe = "DELETE FROM aepws_meta WHERE key = 'probe'"
-)
-
 // Failure returns why the log cannot be written, or nil. It does not block. The
 // writer retries by itself, so a failure clears without any append.
 func (l *Log) Failure() error {
@@ -52,7 +47,7 @@ func (w *writer) watch() {
 	switch {
 	case w.l.Failure() == nil:
 		if err == nil && w.db != nil {
-			err = w.db.files.Check()
+			err = w.db.Guard.Check()
 		}
 		w.noteFailure(err, 0)
 	case !time.Now().Before(w.probeAt):
@@ -66,24 +61,11 @@ func (w *writer) watch() {
 // probe writes as many bytes as the largest write that failed, and deletes them.
 // A smaller write could succeed on a disk that is still too full for events.
 func (w *writer) probe() error {
-	bytes := w.failedBytes + probeSlackBytes
-	if err := w.commitStatement(insertProbe, bytes); err != nil {
-		if w.db != nil && errors.Is(err, ErrDiskFull) {
-			w.db.moveLog() // lets the next write reuse the write-ahead log's space
-		}
+	if err := w.begin(); err != nil { // opens and checks the database
 		return err
 	}
-	return w.commitStatement(deleteProbe)
-}
-
-// commitStatement runs one statement in a transaction of its own.
-func (w *writer) commitStatement(query string, args ...any) error {
-	if err := w.begin(); err != nil {
-		return err
-	}
-	defer w.rollback()
-	if err := w.db.writer.Exec(query, args...); err != nil {
-		return err
-	}
-	return w.db.writer.Exec("COMMIT")
+	w.rollback()
+	return w.db.Turnstile.Pass(func() error {
+		return w.db.Probe(schema, w.failedBytes+probeSlackBytes, w.l.cfg.BusyTimeout)
+	})
 }

@@ -14,7 +14,7 @@ func TestFailureClearsByItself(t *testing.T) {
 	limitPages := func(n string) {
 		t.Helper()
 		wantErr(t, "limit", <-script(t, l, func(w *writer) error {
-			return w.db.writer.Script("PRAGMA max_page_count = " + n)
+			return w.db.Writer.Script("PRAGMA max_page_count = " + n)
 		}), nil)
 	}
 	limitPages("40")

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -24,7 +23,7 @@ type Log struct {
 	start     func()          // starts the writer, once
 
 	// Atomic.
-	opened atomic.Pointer[database]
+	opened atomic.Pointer[sqldb.DB]
 	failed atomic.Pointer[error] // why the database cannot be written
 	state  atomic.Pointer[State]
 	stats  counts
@@ -74,20 +73,14 @@ func (l *Log) Start() { l.start() }
 // disk without room leaves one. Nor is there one in a directory that cannot be
 // entered; the first write reports that.
 func exists(path string) (bool, error) {
-	// In this order, because another relay may be creating both files.
-	if sqldb.Size(path+"-wal") != 0 && sqldb.Size(path) == 0 {
-		// SQLite would throw the log away, and the numbers given in it.
-		return false, fmt.Errorf("%w: %s-wal has no database: put it beside the log, or move the log away",
-			ErrUnreadable, path)
+	if err := schema.CheckOrphanWAL(path); err != nil {
+		return false, err
 	}
-	switch info, err := os.Stat(path); {
-	case errors.Is(err, fs.ErrNotExist), errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ENOTDIR),
-		err == nil && info.Mode().IsRegular() && info.Size() == 0:
-		return false, nil
-	case err != nil:
+	found, err := sqldb.Exists(path)
+	if err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ENOTDIR) {
 		return false, fmt.Errorf("event log: opening %s: %w", path, err)
 	}
-	return true, nil
+	return found, nil
 }
 
 // Append stores the event, or finds it stored (B56), and calls done once: on the
@@ -146,7 +139,7 @@ func (l *Log) Close() error {
 		l.Start() // the writer answers what waits
 		<-l.done
 		if d := l.opened.Load(); d != nil {
-			l.closed = d.close()
+			l.closed = d.Close()
 		}
 	})
 	return l.closed

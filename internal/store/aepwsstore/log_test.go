@@ -328,14 +328,14 @@ func TestPragmas(t *testing.T) {
 	err := <-script(t, l, func(w *writer) error {
 		for name, want := range map[string]string{"synchronous": "2", "journal_mode": "wal", "busy_timeout": "20"} {
 			var got string
-			if err := w.db.writer.Row("PRAGMA "+name, nil, &got); err != nil || got != want {
+			if err := w.db.Writer.Row("PRAGMA "+name, nil, &got); err != nil || got != want {
 				t.Errorf("%s is %s, %v", name, got, err)
 			}
 		}
 		return nil
 	})
 	wantErr(t, "script", err, nil)
-	if l.opened.Load().read(func(c *sqldb.Conn) error { return c.Exec("DELETE FROM events") }) == nil {
+	if l.opened.Load().Snapshot(func(c *sqldb.Conn) error { return c.Exec("DELETE FROM events") }) == nil {
 		t.Error("a reading connection may write")
 	}
 }

@@ -42,7 +42,7 @@ func (l *Log) Page(after int64, maxEvents int, maxBytes int64, dst []Stored) ([]
 	}
 	after = max(after, 0)
 	var got []Stored
-	err := d.read(func(c *sqldb.Conn) (err error) {
+	err := d.Snapshot(func(c *sqldb.Conn) (err error) {
 		if err = kept(c, after+1); err == nil {
 			got, err = readPage(c, after, maxEvents, maxBytes, dst)
 		}
@@ -83,7 +83,7 @@ func (l *Log) At(seq int64) (s Stored, found bool, err error) {
 	if d == nil {
 		return s, false, nil
 	}
-	err = d.read(func(c *sqldb.Conn) error {
+	err = d.Snapshot(func(c *sqldb.Conn) error {
 		if err := kept(c, seq); err != nil {
 			return err
 		}
@@ -140,7 +140,7 @@ func (l *Log) DeadLetters(limit int) ([]StoredDeadLetter, error) {
 	}
 	var got []StoredDeadLetter
 	size := 0
-	err := d.read(func(c *sqldb.Conn) error {
+	err := d.Snapshot(func(c *sqldb.Conn) error {
 		err := c.Rows(selectDead, []any{limit}, func(r *sql.Rows) error {
 			s, err := scanDead(r)
 			if err != nil {

@@ -230,7 +230,7 @@ func TestOvertaken(t *testing.T) {
 
 // evictedWithin is the evicted number of the database itself, which State follows.
 func (l *Log) evictedWithin() (n int64) {
-	_ = l.opened.Load().read(func(c *sqldb.Conn) (err error) {
+	_ = l.opened.Load().Snapshot(func(c *sqldb.Conn) (err error) {
 		n, err = c.Int(selectEvicted)
 		return err
 	})
@@ -246,7 +246,7 @@ func TestReadsWaitForConnection(t *testing.T) {
 	var reads sync.WaitGroup
 	for range readerCount {
 		reads.Go(func() {
-			err := d.read(func(*sqldb.Conn) error {
+			err := d.Snapshot(func(*sqldb.Conn) error {
 				inside <- struct{}{}
 				<-free
 				return nil
@@ -309,7 +309,7 @@ func TestWALIsBoundedUnderReads(t *testing.T) {
 	}
 	stop.Store(true)
 	readers.Wait()
-	if most > walKeepBytes || pages.Load() == 0 || l.Stats().Checkpoints == 0 {
+	if most > sqldb.WALKeepBytes || pages.Load() == 0 || l.Stats().Checkpoints == 0 {
 		t.Errorf("%d bytes of log, while %d pages were read; %+v", most, pages.Load(), l.Stats())
 	}
 }

@@ -42,7 +42,7 @@ func (a *appendRequest) apply(w *writer) error {
 		ms := e.ExpiresAt.UnixMilli()
 		expires, e.ExpiresAt = ms, time.UnixMilli(ms).UTC()
 	}
-	n, err := w.db.writer.Change(insertEvent, seq, charge, w.now, expires, int64(e.Mode), e.Digest[:],
+	n, err := w.db.Writer.Change(insertEvent, seq, charge, w.now, expires, int64(e.Mode), e.Digest[:],
 		[]byte(e.Tenant), []byte(e.Source), []byte(e.ID), []byte(e.Type), e.Text)
 	if err != nil {
 		return err
@@ -65,7 +65,7 @@ func (a *appendRequest) apply(w *writer) error {
 // find compares with the event of the same name (B56).
 func (a *appendRequest) find(w *writer) error {
 	var digest []byte
-	err := w.db.writer.Row(selectNamed, []any{[]byte(a.event.Tenant), []byte(a.event.Source), []byte(a.event.ID)},
+	err := w.db.Writer.Row(selectNamed, []any{[]byte(a.event.Tenant), []byte(a.event.Source), []byte(a.event.ID)},
 		&a.result.Seq, &digest)
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("%w: an index names an event that is not there", ErrUnreadable)
@@ -100,7 +100,7 @@ func (d *deadRequest) answer(err error) { d.done(err) }
 func (d *deadRequest) apply(w *writer) error {
 	l, charge := &d.letter, d.letter.charge()
 	number := w.cur.deadLast + 1
-	err := w.db.writer.Exec(insertDead, number, charge, w.now, []byte(l.Tenant), []byte(l.ID),
+	err := w.db.Writer.Exec(insertDead, number, charge, w.now, []byte(l.Tenant), []byte(l.ID),
 		[]byte(l.Original), l.OriginalSeq, []byte(l.Subscription), l.Text)
 	if err != nil {
 		return err
@@ -120,11 +120,11 @@ func (d *deadRequest) apply(w *writer) error {
 // dropDead deletes the oldest dead letter.
 func (w *writer) dropDead() error {
 	var number, charge int64
-	err := w.db.writer.Row(selectOldestDead, nil, &number, &charge)
+	err := w.db.Writer.Row(selectOldestDead, nil, &number, &charge)
 	if err != nil {
 		return fmt.Errorf("event log: the oldest of %d dead letters: %w", w.cur.dead, err)
 	}
-	if err := w.db.writer.Exec(deleteDead, number); err != nil {
+	if err := w.db.Writer.Exec(deleteDead, number); err != nil {
 		return err
 	}
 	w.cur.dead--

@@ -98,7 +98,7 @@ type eldest struct{ seq, bytes, at int64 }
 func (w *writer) evictBatch(rows int) (int, error) {
 	var list [batchRows + 1]eldest
 	n := 0
-	err := w.db.writer.Rows(selectEldest, []any{rows + 1}, func(r *sql.Rows) error {
+	err := w.db.Writer.Rows(selectEldest, []any{rows + 1}, func(r *sql.Rows) error {
 		e := &list[n]
 		n++
 		return r.Scan(&e.seq, &e.bytes, &e.at)
@@ -120,5 +120,5 @@ func (w *writer) evictBatch(rows int) (int, error) {
 		w.cur.events, w.cur.bytes, w.cur.oldest, w.cur.oldestAt = 0, 0, 0, 0
 	}
 	w.pages += int64(2*gone) + size/4096
-	return max(gone, 1), w.db.writer.Exec(deleteUpTo, w.cur.evicted)
+	return max(gone, 1), w.db.Writer.Exec(deleteUpTo, w.cur.evicted)
 }

@@ -8,9 +8,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
+const damageAdvice = "numbers would repeat without it; put a copy in its place, " +
+	"or move it away with the files beside it, -wal and -shm"
+
 // schema has the events, one row of sums, and the dead letters. In a row of
 // events, what retention reads comes before what may lie on pages of its own.
-var schema = sqldb.Schema{Meta: "aepws_meta", Scripts: []string{`
+var schema = sqldb.Schema{Meta: "aepws_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE aepws_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE events (
 	seq INTEGER PRIMARY KEY,
@@ -98,7 +101,7 @@ func (c *counters) save(db *sqldb.Conn) error {
 
 // prepare takes a file that is empty or ours, and brings its tables up to date.
 func prepare(c *sqldb.Conn) error {
-	version, err := versionOf(c)
+	version, err := schema.Identify(c)
 	if err != nil {
 		return err
 	}
@@ -112,20 +115,6 @@ func prepare(c *sqldb.Conn) error {
 	return err
 }
 
-// versionOf returns the schema version of a file that is empty or ours.
-func versionOf(c *sqldb.Conn) (int, error) {
-	// In this order, because another relay may be creating the tables.
-	tables, err := c.SchemaObjects()
-	if err != nil {
-		return 0, err
-	}
-	version, err := schema.Version(c)
-	if err == nil && version == 0 && tables != 0 {
-		err = fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
-	}
-	return version, err
-}
-
 // examine looks at what numbers depend on: the small tables as a whole, of the
 // events the first and the last.
 func examine(c *sqldb.Conn) (counters, error) {
@@ -133,14 +122,8 @@ func examine(c *sqldb.Conn) (counters, error) {
 		return counters{}, err
 	}
 	defer c.Rollback()
-	for _, table := range []string{schema.Meta, "sums"} {
-		var found string
-		if err := c.Row("PRAGMA quick_check("+table+")", nil, &found); err != nil {
-			return counters{}, err
-		}
-		if found != "ok" {
-			return counters{}, fmt.Errorf("%w: %s: %s", ErrUnreadable, table, found)
-		}
+	if err := schema.QuickCheck(c, schema.Meta, "sums"); err != nil {
+		return counters{}, err
 	}
 	n, err := load(c)
 	if err != nil {
@@ -160,17 +143,4 @@ func examine(c *sqldb.Conn) (counters, error) {
 		return n, fmt.Errorf("%w: sums of %d events and %d dead letters", ErrUnreadable, n.events, n.dead)
 	}
 	return n, nil
-}
-
-// explain says what an error of opening means for the numbers.
-func explain(err error) error {
-	const advice = "numbers would repeat without it; put a copy in its place, " +
-		"or move it away with the files beside it, -wal and -shm"
-	switch {
-	case sqldb.NotDatabase(err), sqldb.Corrupt(err):
-		return fmt.Errorf("%w: %w: %s", ErrUnreadable, err, advice)
-	case sqldb.Unreachable(err):
-		return fmt.Errorf("%w: the file and its directory must be readable and writable", err)
-	}
-	return err
 }

@@ -3,7 +3,6 @@ package aepwsstore
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
@@ -13,19 +12,14 @@ import (
 // holds is rewritten when a group fails.
 const groupBytes = 8 << 20
 
-// A group ends when it has taken groupShare times as long as its commit will, so
-// that answers do not wait for much more than what they share.
-const (
-	groupShare   = 3
-	minGroupTime = time.Millisecond
-	maxGroupTime = 10 * time.Millisecond
-)
+// readerCount is how many pages can be read at once; further reads wait.
+const readerCount = 4
 
 // writer makes all transactions. Its fields belong to its goroutine.
 type writer struct {
 	l     *Log
 	queue *queue
-	db    *database // nil until something was stored
+	db    *sqldb.DB // nil until something was stored
 	timer *time.Timer
 
 	// saved is what the last commit holds, cur what the open transaction makes.
@@ -42,7 +36,7 @@ type writer struct {
 	maxGroup              int // Config.GroupCount
 	maxDead, maxDeadBytes int64
 	lastCommit            time.Duration
-	leastGroup            time.Duration // minGroupTime
+	leastGroup            time.Duration // sqldb.MinGroupTime
 
 	// pollAt is when watch runs next. probeAt is when it next tests a log that
 	// has failed, with a write of failedBytes.
@@ -53,8 +47,6 @@ type writer struct {
 	// walPages went into the write-ahead log since it was moved, pages into the
 	// open transaction; both are estimated.
 	walPages, pages int64
-	// crowded is the size of the log, in pages, at which reads are paused.
-	crowded int64
 }
 
 // outcome is a request of a group and what came of it.
@@ -65,8 +57,8 @@ type outcome struct {
 
 func newWriter(l *Log) *writer {
 	return &writer{
-		l: l, queue: l.queue, timer: time.NewTimer(time.Hour), crowded: crowdedPages,
-		maxGroup: l.cfg.GroupCount, leastGroup: minGroupTime,
+		l: l, queue: l.queue, timer: time.NewTimer(time.Hour),
+		maxGroup: l.cfg.GroupCount, leastGroup: sqldb.MinGroupTime,
 		maxDead: MaxDeadLetters, maxDeadBytes: MaxDeadLetterBytes,
 		dataVersion: -1, pollAt: time.Now().Add(l.cfg.PollInterval),
 	}
@@ -75,14 +67,18 @@ func newWriter(l *Log) *writer {
 // open opens the database, or makes it. What it fails with is tried again with
 // the next group: a disk may get room.
 func (w *writer) open() error {
-	err := sqldb.MakeDir(filepath.Dir(w.l.cfg.Path))
-	var d *database
 	var n counters
-	if err == nil {
-		d, n, err = openDatabase(w.l.cfg.Path, w.l.cfg.BusyTimeout)
-	}
+	d, err := sqldb.OpenDB(sqldb.Options{
+		Path: w.l.cfg.Path, Busy: w.l.cfg.BusyTimeout, MakeDir: true, Turnstile: true, Readers: readerCount, ErrClosed: ErrStopped,
+	}, func(d *sqldb.DB) error {
+		err := d.Turnstile.Pass(func() error { return prepare(d.Writer) })
+		if err == nil {
+			n, err = examine(d.Writer)
+		}
+		return err
+	})
 	if err != nil {
-		return fmt.Errorf("event log: opening %s: %w", w.l.cfg.Path, err)
+		return fmt.Errorf("event log: opening %s: %w", w.l.cfg.Path, schema.Explain(err))
 	}
 	w.db, w.saved, w.cur = d, n, n
 	w.l.state.Store(n.state())
@@ -123,8 +119,10 @@ func (w *writer) run() {
 		if !time.Now().Before(w.pollAt) {
 			w.watch()
 		}
-		if w.walPages >= checkpointPages {
-			w.checkpoint()
+		if w.walPages >= sqldb.CheckpointPages {
+			w.walPages = 0
+			w.l.stats.checkpoints.Add(1)
+			w.db.BoundWAL()
 		}
 	}
 }
@@ -151,7 +149,7 @@ func (w *writer) runGroup(waiting int) {
 	w.group = w.group[:0]
 	began := time.Now()
 	var size int64
-	for len(w.group) < w.maxGroup && size < groupBytes && time.Since(began) < w.groupTime() {
+	for len(w.group) < w.maxGroup && size < groupBytes && time.Since(began) < sqldb.GroupTime(w.lastCommit, w.leastGroup) {
 		r := w.queue.Take()
 		if r == nil {
 			break
@@ -170,10 +168,6 @@ func (w *writer) runGroup(waiting int) {
 		return
 	}
 	w.settle()
-}
-
-func (w *writer) groupTime() time.Duration {
-	return max(min(groupShare*w.lastCommit, maxGroupTime), w.leastGroup)
 }
 
 // settle answers the group, whose transaction has ended.
@@ -218,10 +212,10 @@ func (w *writer) begin() error {
 			return err
 		}
 	}
-	if err := w.db.files.Check(); err != nil {
+	if err := w.db.Guard.Check(); err != nil {
 		return err
 	}
-	if err := w.db.turnstile.Pass(w.db.writer.Begin); err != nil {
+	if err := w.db.Turnstile.Pass(w.db.Writer.Begin); err != nil {
 		return fmt.Errorf("event log: begin: %w", err)
 	}
 	if err := w.catchUp(); err != nil {
@@ -252,12 +246,12 @@ func (w *writer) commitInside() error {
 		return err
 	}
 	if w.cur != w.saved {
-		if err := w.cur.save(w.db.writer); err != nil {
+		if err := w.cur.save(w.db.Writer); err != nil {
 			return err
 		}
 	}
 	began := time.Now()
-	if err := w.db.writer.Exec("COMMIT"); err != nil {
+	if err := w.db.Writer.Exec("COMMIT"); err != nil {
 		return err
 	}
 	w.lastCommit = time.Since(began)
@@ -280,26 +274,8 @@ func (w *writer) landed() {
 
 // rollback ends the transaction and forgets what it would have changed.
 func (w *writer) rollback() {
-	w.db.writer.Rollback()
+	w.db.Writer.Rollback()
 	w.cur = w.saved
 	clear(w.fresh)
 	w.fresh = w.fresh[:0]
-}
-
-// checkpoint moves the log's pages into the database as far as readers allow. A
-// log that is too long in spite of that starts over with the next transaction,
-// once it was moved while nobody read.
-func (w *writer) checkpoint() {
-	w.walPages = 0
-	w.l.stats.checkpoints.Add(1)
-	pages := w.db.moveLog()
-	if pages < w.crowded {
-		if pages < crowdedPages {
-			w.crowded = crowdedPages
-		}
-		return
-	}
-	// Against a reader outside of this process a pause does not help. It is not
-	// repeated at each checkpoint then.
-	w.crowded = w.db.moveLogAlone() + crowdedPages
 }

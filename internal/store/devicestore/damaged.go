@@ -83,7 +83,7 @@ type Damaged struct {
 
 // Damaged lists missing and accepted events, oldest first.
 func (s *Store) Damaged() (list []Damaged, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Rows(`SELECT coalesce(r.url, ''), reason, event, min(first_at), tries,
 			outcome = 'absent' OR d.generation IS NOT r.generation, accepted
 			FROM damaged d LEFT JOIN relays r ON r.id = d.relay
@@ -104,7 +104,7 @@ const countMissing = "SELECT count(DISTINCT key) FROM damaged WHERE accepted = 0
 // Missing counts the missing events of all relays. An Unlisted entry counts as
 // one.
 func (s *Store) Missing() (n int64, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error { return c.Row(countMissing, nil, &n) })
+	err = s.db.Read(func(c *sqldb.Conn) error { return c.Row(countMissing, nil, &n) })
 	return n, err
 }
 

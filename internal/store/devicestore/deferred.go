@@ -28,7 +28,7 @@ func (in *intake) postpone(e *Event) error {
 
 // Outdated returns the keys of the rows that a deferred event will replace.
 func (s *Store) Outdated(rows []Row) (keys []Key, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		if n, err := c.Int("SELECT deferred FROM state"); err != nil || n == 0 {
 			return err
 		}
@@ -100,7 +100,7 @@ const selectDue = `SELECT hlc, kind, plain FROM deferred WHERE hlc > ?
 func (s *Store) due(after string, now time.Time, schema int) (list []due, err error) {
 	future := before(now.UnixMilli() + 1)
 	size := 0
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		n, err := c.Int(selectAnyDue, after, future, schema, schema)
 		if err != nil || n == 0 {
 			return err
@@ -179,7 +179,7 @@ func (t *tx) ripen(d *due, now time.Time, schema int) (applied bool, err error) 
 // false if there is none.
 func (s *Store) NextDue() (at time.Time, found bool, err error) {
 	var first string
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Row("SELECT coalesce(min(hlc), '') FROM deferred WHERE kind = 1", nil, &first)
 	})
 	if err != nil || first == "" {

@@ -19,7 +19,7 @@ const (
 // BeginDrain returns the number of the relay's last acknowledgement: what was
 // acknowledged up to it has to come in a pull to the end that begins now.
 func (s *Store) BeginDrain(id int64) (mark int64, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		mark, err = c.Int("SELECT acks FROM relays WHERE id = ?", id)
 		if errors.Is(err, sql.ErrNoRows) {
 			err = fmt.Errorf("%w: %d", ErrNoRelay, id)

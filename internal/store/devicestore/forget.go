@@ -102,7 +102,7 @@ func (t *tx) rekey(l *lane, from string) error {
 
 // texts reads one column of short texts.
 func (s *Store) texts(query string, args ...any) (list []string, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Rows(query, args, func(r *sql.Rows) error {
 			var v string
 			err := r.Scan(&v)

@@ -99,7 +99,7 @@ func (t *tx) discard(m *synccrypt.Manifest) error {
 
 // LastGarbage returns the greatest id in a relay's queue, 0 if it is empty.
 func (s *Store) LastGarbage(relay int64) (id int64, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Row("SELECT coalesce(max(id), 0) FROM garbage WHERE relay = ?", []any{relay}, &id)
 	})
 	return id, err
@@ -108,7 +108,7 @@ func (s *Store) LastGarbage(relay int64) (id int64, err error) {
 // Garbage returns up to limit entries of a relay's queue with after < id <= last.
 // They are only candidates: check ChunkUses before deleting them.
 func (s *Store) Garbage(relay, after, last int64, limit int) (list []Garbage, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Rows("SELECT id, hash, blob FROM garbage WHERE relay = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
 			[]any{relay, after, last, bounded(limit)}, func(r *sql.Rows) error {
 				var g Garbage
@@ -137,7 +137,7 @@ func (s *Store) ChunkUses(hashes []string) (map[string]Use, error) {
 	for _, hash := range hashes {
 		uses[hash] = Unused
 	}
-	return uses, s.db.read(func(c *sqldb.Conn) error {
+	return uses, s.db.Read(func(c *sqldb.Conn) error {
 		return c.Rows("SELECT ?, data FROM rows WHERE tbl = ? AND deleted = 0 UNION ALL SELECT ?, plain FROM deferred",
 			[]any{UsedByRow, BlobTable, UsedByDeferred}, func(r *sql.Rows) error {
 				var use Use

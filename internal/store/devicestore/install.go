@@ -46,7 +46,7 @@ func (s *Store) Identify() (copied bool, err error) {
 	file := sql.NullInt64{Int64: number, Valid: true}
 	var stored sql.NullInt64
 	load := func(c *sqldb.Conn) error { return c.Row("SELECT file FROM installation", nil, &stored) }
-	if err := s.db.read(load); err != nil || stored == file {
+	if err := s.db.Read(load); err != nil || stored == file {
 		return false, err
 	}
 	err = s.write(func(t *tx) error {

@@ -30,7 +30,7 @@ func TestPlans(t *testing.T) {
 		for i := range args {
 			args[i] = 1
 		}
-		err := s.db.read(func(c *sqldb.Conn) error {
+		err := s.db.Read(func(c *sqldb.Conn) error {
 			return c.Rows("EXPLAIN QUERY PLAN "+query, args, func(r *sql.Rows) error {
 				var id, parent, unused int
 				var detail string

@@ -108,7 +108,7 @@ const selectUnsealed = `SELECT hlc, tbl, id, deleted, data, schema FROM outbox I
 
 func (s *Store) unsealed(after string, limit int) (rows []Row, err error) {
 	size := 0
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return rowsUntil(c, selectUnsealed, []any{after, limit}, func(r *sql.Rows) error {
 			var row Row
 			if err := r.Scan(&row.HLC, &row.Table, &row.ID, &row.Deleted, &row.Data, &row.Schema); err != nil {
@@ -194,7 +194,7 @@ func (s *Store) Owed(id int64, maxCount int, maxBytes int64) (owed []Pending, er
 		maxCount = MaxPageEvents
 	}
 	size := int64(0)
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		if err := haveRelay(c, id); err != nil {
 			return err
 		}

@@ -72,7 +72,7 @@ func printable(s string) string {
 
 // Refusals returns all counts, by relay and reason.
 func (s *Store) Refusals() (list []Count, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Rows("SELECT relay, reason, count, last_event, last_at FROM refusals ORDER BY relay, reason", nil,
 			func(r *sql.Rows) error {
 				var v Count

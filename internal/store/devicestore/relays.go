@@ -63,7 +63,7 @@ func scanRelay(r *sql.Rows) (Relay, error) {
 }
 
 func (s *Store) relays(query string, args ...any) (list []Relay, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Rows(query, args, func(r *sql.Rows) error {
 			v, err := scanRelay(r)
 			list = append(list, v)

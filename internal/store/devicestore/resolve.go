@@ -46,7 +46,7 @@ func (c claim) metBy(row Row) bool {
 // read the keys of all rows, outside the write lock.
 func (s *Store) ResolveDamaged(stream func(Key) string) error {
 	var met []claim
-	err := s.db.read(func(c *sqldb.Conn) (err error) {
+	err := s.db.Read(func(c *sqldb.Conn) (err error) {
 		met, err = metClaims(c, stream)
 		return err
 	})

@@ -24,7 +24,7 @@ func (r Retry) args(first ...any) []any {
 
 // Retries returns the retries of a relay and those of no relay, earliest first.
 func (s *Store) Retries(id int64) (list []Retry, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return c.Rows(`SELECT relay, generation, page_after, page_next, page_count, max(tries), min(retry_at)
 			FROM damaged WHERE accepted = 0 AND +relay IN (0, ?) GROUP BY 1, 2, 3, 4, 5 ORDER BY 7, min(rowid)`,
 			[]any{id}, func(r *sql.Rows) error {

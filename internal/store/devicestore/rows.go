@@ -278,7 +278,7 @@ func (s *Store) LastChange() (int64, error) {
 
 func (s *Store) rows(query string, args ...any) (rows []Row, err error) {
 	size := 0
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		return rowsUntil(c, query, args, func(r *sql.Rows) error {
 			row, err := scanRow(r)
 			if err != nil {

@@ -1,18 +1,20 @@
 package devicestore
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
+const damageAdvice = "put a copy in its place, or move it away with the files beside it, " +
+	"-wal and -shm, and restore the device from its credential"
+
 // schema has rows by their change, so that data is written in order and found
 // by number; owed names a row by its change for the same reason. seed tells an
 // entry whose event is a current row from one whose event is in the outbox
 // (V4).
-var schema = sqldb.Schema{Meta: "device_meta", Scripts: []string{`
+var schema = sqldb.Schema{Meta: "device_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE device_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE state (
 	one INTEGER PRIMARY KEY CHECK (one = 1),
@@ -128,20 +130,6 @@ CREATE TABLE old_owners (
 ) WITHOUT ROWID;
 `, versionTables + clockTables + carryTables + damagedTables + installTables + garbageTables}}
 
-// version tells how the file was made: 0 for one that has no tables yet, as an
-// interrupted Create leaves it.
-func version(c *sqldb.Conn) (int, error) {
-	v, err := schema.Version(c)
-	if err != nil || v != 0 {
-		return v, err
-	}
-	others, err := c.Int("SELECT count(*) FROM sqlite_schema")
-	if err == nil && others != 0 {
-		err = fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
-	}
-	return 0, err
-}
-
 // seed makes the tables of a new device, or finds those of another.
 func seed(c *sqldb.Conn, owner, device string) error {
 	if err := c.EnableWAL(); err != nil {
@@ -160,7 +148,7 @@ func seed(c *sqldb.Conn, owner, device string) error {
 
 // upgrade brings the tables of a device up to date.
 func upgrade(c *sqldb.Conn) error {
-	v, err := version(c)
+	v, err := schema.Identify(c)
 	if err != nil {
 		return err
 	}
@@ -177,19 +165,4 @@ func upgrade(c *sqldb.Conn) error {
 		return nil // no lock is waited for
 	}
 	return schema.Migrate(c, func(int) error { return nil })
-}
-
-// explain says what an error of opening means.
-func explain(err error) error {
-	const advice = "put a copy in its place, or move it away with the files beside it, " +
-		"-wal and -shm, and restore the device from its credential"
-	switch {
-	case errors.Is(err, ErrUnreadable):
-		return err
-	case sqldb.NotDatabase(err), sqldb.Corrupt(err):
-		return fmt.Errorf("%w: %w: %s", ErrUnreadable, err, advice)
-	case sqldb.Unreachable(err):
-		return fmt.Errorf("%w: the file and its directory must be readable and writable", err)
-	}
-	return err
 }

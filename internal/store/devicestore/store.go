@@ -119,7 +119,7 @@ type Store struct {
 	path string
 	opt  Options
 	name string
-	db   *database
+	db   *sqldb.DB
 
 	// Guarded by mu, which is held during writes and closing.
 	mu     sync.Mutex
@@ -150,7 +150,7 @@ func Create(path, owner, device string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("device store: %w", err)
 	}
 	s, err := open(path, o, func(c *sqldb.Conn) error {
-		v, err := version(c)
+		v, err := schema.Identify(c)
 		if err == nil && v > 0 {
 			err = fmt.Errorf("%w: it is a device's", fs.ErrExist)
 		}
@@ -175,29 +175,30 @@ func Open(path string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("device store: %w", err)
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%w: %s is no file", ErrUnreadable, path)
-	case info.Size() == 0 && sqldb.Size(path+"-wal") != 0:
-		// SQLite would throw the log away, and the rows in it.
-		return nil, fmt.Errorf("%w: %s-wal has no database: put it beside the log, or move the log away",
-			ErrUnreadable, path)
+	}
+	if err := schema.CheckOrphanWAL(path); err != nil {
+		return nil, err
 	}
 	return open(path, o, upgrade)
 }
 
 func open(path string, o Options, prepare func(*sqldb.Conn) error) (*Store, error) {
 	o.ensureDefaults()
-	db, err := openDatabase(path, o.Busy, prepare)
+	db, err := sqldb.OpenDB(sqldb.Options{
+		Path: path, Busy: o.Busy, ErrClosed: ErrClosed, ReaderCacheKiB: 8192, AutoCheckpointPages: 2000,
+	}, func(d *sqldb.DB) error { return prepare(d.Writer) })
 	if err != nil {
-		return nil, fmt.Errorf("device store: opening %s: %w", path, err)
+		return nil, fmt.Errorf("device store: opening %s: %w", path, schema.Explain(err))
 	}
 	s := &Store{path: path, opt: o, db: db}
-	err = db.read(func(c *sqldb.Conn) error {
+	err = db.Read(func(c *sqldb.Conn) error {
 		if err := new(state).load(c); err != nil {
 			return err
 		}
 		return c.Row("SELECT name FROM installation", nil, &s.name)
 	})
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("device store: opening %s: %w", path, explain(err)), db.close())
+		return nil, errors.Join(fmt.Errorf("device store: opening %s: %w", path, schema.Explain(err)), db.Close())
 	}
 	return s, nil
 }
@@ -211,7 +212,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.closed = true
-	return s.db.close()
+	return s.db.Close()
 }
 
 // Device is the device's name, which never changes.
@@ -228,7 +229,7 @@ func (s *Store) Owner() (string, error) {
 // of another in this process or of another process. It costs one read of the
 // log's index.
 func (s *Store) DataVersion() (n int64, err error) {
-	err = s.db.read(func(c *sqldb.Conn) error {
+	err = s.db.Read(func(c *sqldb.Conn) error {
 		n, err = c.Int("PRAGMA data_version")
 		return err
 	})

@@ -164,7 +164,7 @@ func wantRow(t testing.TB, s *Store, id, data string) Row {
 func verify(t testing.TB, s *Store) {
 	t.Helper()
 	st := must(s.state())(t)
-	err := s.db.read(func(c *sqldb.Conn) error {
+	err := s.db.Read(func(c *sqldb.Conn) error {
 		for query, want := range map[string]int64{
 			"SELECT count(*) FROM rows WHERE deleted = 0":               st.live,
 			"SELECT count(*) FROM rows WHERE deleted = 1":               st.tombstones,
@@ -362,8 +362,8 @@ func TestDiskFull(t *testing.T) {
 		t.Helper()
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		pages := must(s.db.writer.Int("PRAGMA page_count"))(t)
-		wantErr(t, "limit", s.db.writer.Script(fmt.Sprintf("PRAGMA max_page_count = %d", pages+room)), nil)
+		pages := must(s.db.Writer.Int("PRAGMA page_count"))(t)
+		wantErr(t, "limit", s.db.Writer.Script(fmt.Sprintf("PRAGMA max_page_count = %d", pages+room)), nil)
 	}
 	limit(2)
 	big := strings.Repeat("x", 100_000)
@@ -386,7 +386,7 @@ func TestDiskFull(t *testing.T) {
 func TestCommitsAreSynced(t *testing.T) {
 	s := fresh(t)
 	const full = 2
-	if level := must(s.db.writer.Int("PRAGMA synchronous"))(t); level != full {
+	if level := must(s.db.Writer.Int("PRAGMA synchronous"))(t); level != full {
 		t.Errorf("synchronous is %d, want %d", level, full)
 	}
 }

@@ -101,7 +101,7 @@ func (s *Store) write(f func(*tx) error) error {
 	if s.closed {
 		return ErrClosed
 	}
-	return s.db.transaction(func(c *sqldb.Conn) error {
+	_, err := s.db.Transaction(func(c *sqldb.Conn) error {
 		t := &tx{Conn: c}
 		if err := t.load(c); err != nil {
 			return err
@@ -120,6 +120,10 @@ func (s *Store) write(f func(*tx) error) error {
 		}
 		return t.saveLanes(lanes)
 	})
+	if err == nil && sqldb.Size(s.path+"-wal") > sqldb.WALKeepBytes {
+		s.db.CheckpointPaused() // reads have kept the WAL from restarting
+	}
+	return err
 }
 
 func (t *tx) loadLanes() error {
@@ -171,7 +175,7 @@ func (t *tx) absorb(hlc string) {
 
 // state reads the clock and the counts.
 func (s *Store) state() (st state, err error) {
-	err = s.db.read(st.load)
+	err = s.db.Read(st.load)
 	return st, err
 }
 

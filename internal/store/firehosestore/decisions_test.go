@@ -79,7 +79,7 @@ func TestExtendsOlderDatabase(t *testing.T) {
 		DID: "did:plc:a", HostID: 1, Rev: "2", Commit: []byte{1}, Data: []byte{2}, Status: "takendown", UpstreamStatus: "deleted",
 	})
 	wantErr(t, "decide", s.Decide(state.Decision{DID: "did:plc:a", Reset: true}), nil)
-	if version, err := schema.Version(s.opened.Load().writer); version != 1 || err != nil {
+	if version, err := schema.Version(s.opened.Load().Writer); version != 1 || err != nil {
 		t.Errorf("version %d, %v", version, err)
 	}
 	outside(t, path, insertRepo+"('did:plc:b', 1, '3', NULL, NULL, '', '')")

@@ -143,7 +143,7 @@ func readState(c *sqldb.Conn) (st firehose.State, err error) {
 			return nil
 		})
 	if err != nil {
-		return st, explain(err)
+		return st, schema.Explain(err)
 	}
 	if _, ok := found[keyReserved]; !ok {
 		return st, fmt.Errorf("%w: firehose_meta: no %s", ErrUnreadable, keyReserved)

@@ -231,6 +231,20 @@ func TestReadyRecoversWithoutTraffic(t *testing.T) {
 	wantErr(t, "removed", s.Ready(), ErrTakenAway)
 }
 
+// Room for one small row is not enough to be ready again.
+func TestNearlyFullDiskIsNotReady(t *testing.T) {
+	s := fresh(t)
+	id := saved(t, s, host("a.example"))
+	w := s.opened.Load().Writer
+	wantErr(t, "limit", w.Script("PRAGMA max_page_count = 1"), nil) // keeps the current size
+	wantErr(t, "apply", s.Apply(state.Batch{Repos: many(0, 500, id)}), ErrDiskFull)
+	s.Probe()
+	wantErr(t, "nearly full", s.Ready(), ErrDiskFull)
+	wantErr(t, "room", w.Script("PRAGMA max_page_count = 10000"), nil)
+	s.Probe()
+	wantErr(t, "with room", s.Ready(), nil)
+}
+
 // F28: a lock held by another process fails the publisher and uses no number;
 // once it is gone the numbers go on without a gap.
 func TestBusyNumbers(t *testing.T) {
@@ -307,7 +321,7 @@ func TestDiskFull(t *testing.T) {
 		t.Helper()
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		w := s.opened.Load().writer
+		w := s.opened.Load().Writer
 		pages, err := w.Int("PRAGMA page_count")
 		wantErr(t, "pages", err, nil)
 		wantErr(t, "limit", w.Script(fmt.Sprintf("PRAGMA max_page_count = %d", pages+room)), nil)
@@ -346,7 +360,7 @@ func TestSpoiledWhileRunning(t *testing.T) {
 func TestLeftOpen(t *testing.T) {
 	s := fresh(t)
 	wantErr(t, "reserve", s.reserveTo(10), nil)
-	w := s.opened.Load().writer
+	w := s.opened.Load().Writer
 	wantErr(t, "begin", w.Exec("BEGIN IMMEDIATE"), nil)
 	wantErr(t, "write", schema.SetNumber(w, keyReserved, 3), nil)
 	wantErr(t, "reserve", s.reserveTo(11), nil)

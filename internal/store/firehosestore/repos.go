@@ -128,9 +128,7 @@ func (s *Store) Apply(b state.Batch) error {
 	}
 	s.stats.repos.Add(uint64(len(b.Repos)))
 	s.stats.cursors.Add(uint64(len(b.Cursors)))
-	if s.opened.Load().wrote(len(b.Repos) + len(b.Cursors)) {
-		s.stats.checkpoints.Add(1)
-	}
+	s.boundWALLocked(len(b.Repos) + len(b.Cursors))
 	return nil
 }
 
@@ -165,4 +163,21 @@ func orNull(b []byte) any {
 		return nil
 	}
 	return b
+}
+
+// checkpointRows is the number of rows between checkpoints. At worst each row
+// adds a page to the WAL.
+const checkpointRows = 2000
+
+// boundWALLocked counts the rows of a committed batch and runs a checkpoint when
+// one is due. SQLite's own would let the WAL grow as long as reads keep coming.
+func (s *Store) boundWALLocked(rows int) {
+	if s.walRows += rows; s.walRows < checkpointRows {
+		return
+	}
+	s.walRows = 0
+	if d := s.opened.Load(); d.Checkpoint() >= sqldb.LongWALPages {
+		d.CheckpointPaused()
+	}
+	s.stats.checkpoints.Add(1)
 }

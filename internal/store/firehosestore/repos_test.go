@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/dagcbor"
+	"github.com/sluice-relay/sluice/internal/store/sqldb"
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
@@ -275,7 +276,7 @@ func TestConcurrent(t *testing.T) {
 	for n := 0; n < writers*rounds*rows; n += 331 {
 		wantRepo(t, s, many(n, 1, id)[0])
 	}
-	if st := s.Stats(); most > walKeepBytes || st.WALBytes > walKeepBytes || st.Checkpoints == 0 || st.Failed != 0 {
+	if st := s.Stats(); most > sqldb.WALKeepBytes || st.WALBytes > sqldb.WALKeepBytes || st.Checkpoints == 0 || st.Failed != 0 {
 		t.Errorf("the log had up to %d bytes: %+v", most, st)
 	}
 }

@@ -1,15 +1,17 @@
 package firehosestore
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
+const damageAdvice = "numbers would repeat without it; put a copy in its place, " +
+	"or move it away with the files beside it, -wal and -shm"
+
 // schema is F71's. A repository without a row in hosts has NULL for it: an
 // operator may take down an account that no host has told of.
-var schema = sqldb.Schema{Meta: "firehose_meta", Scripts: []string{`
+var schema = sqldb.Schema{Meta: "firehose_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE firehose_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE hosts (
 	id INTEGER PRIMARY KEY,
@@ -36,7 +38,6 @@ CREATE TABLE repos (
 // Keys of firehose_meta, besides the schema's version. The last three are those
 // of a clean stop (F25): all there, or none.
 const (
-	keyProbed        = "probed"  // written by Probe, never read
 	keyBatches       = "batches" // number of the last batch
 	keyReserved      = "reserved"
 	keyCleanLast     = "clean_last"
@@ -51,17 +52,8 @@ func isoTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 
 // prepare takes a file that is empty or ours, and brings its tables up to date.
 func prepare(c *sqldb.Conn) error {
-	// Count first: another relay may create the tables between the two reads.
-	tables, err := c.SchemaObjects()
-	if err != nil {
+	if _, err := schema.Identify(c); err != nil {
 		return err
-	}
-	version, err := schema.Version(c)
-	if err != nil {
-		return err
-	}
-	if version == 0 && tables != 0 {
-		return fmt.Errorf("%w: it has tables of something else", ErrUnreadable)
 	}
 	if err := c.EnableWAL(); err != nil {
 		return err
@@ -100,31 +92,12 @@ CREATE TABLE decisions (
 // examine looks at the tables that a start needs, as a whole: both are small. Of
 // the repositories, which may be many millions, it reads one.
 func examine(c *sqldb.Conn) error {
-	for _, table := range []string{"firehose_meta", "hosts"} {
-		var found string
-		if err := c.Row("PRAGMA quick_check("+table+")", nil, &found); err != nil {
-			return err
-		}
-		if found != "ok" {
-			return fmt.Errorf("%w: %s: %s", ErrUnreadable, table, found)
-		}
+	if err := schema.QuickCheck(c, schema.Meta, "hosts"); err != nil {
+		return err
 	}
 	if _, err := c.Int("SELECT count(*) FROM (SELECT did FROM repos LIMIT 1)"); err != nil {
 		return err
 	}
 	_, err := readState(c)
-	return err
-}
-
-// explain says what an error of opening means for the numbers.
-func explain(err error) error {
-	const advice = "numbers would repeat without it; put a copy in its place, " +
-		"or move it away with the files beside it, -wal and -shm"
-	switch {
-	case sqldb.NotDatabase(err), sqldb.Corrupt(err):
-		return fmt.Errorf("%w: %w: %s", ErrUnreadable, err, advice)
-	case sqldb.Unreachable(err):
-		return fmt.Errorf("%w: the file and its directory must be readable and writable", err)
-	}
 	return err
 }

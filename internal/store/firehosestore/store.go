@@ -3,10 +3,7 @@ package firehosestore
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"math/rand/v2"
-	"os"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -65,7 +62,7 @@ type Store struct {
 	openedAtBatch int64 // number of the last batch before Open
 
 	// Atomic.
-	opened     atomic.Pointer[database]
+	opened     atomic.Pointer[sqldb.DB]
 	failed     atomic.Pointer[error]          // why the database could not be made
 	unwritable atomic.Pointer[error]          // what Ready returns
 	known      atomic.Pointer[firehose.State] // the reservations that the numbers know of (K2)
@@ -73,6 +70,7 @@ type Store struct {
 
 	// Guarded by mu, which is held during writes, opening and closing.
 	mu       sync.Mutex
+	walRows  int // written since the last checkpoint
 	closed   bool
 	closeErr error
 }
@@ -98,17 +96,14 @@ func Open(cfg Config) (*Store, error) {
 	}
 	s := &Store{cfg: cfg, run: rand.Int64()}
 	s.known.Store(&firehose.State{})
-	// The log first: another relay may be creating both.
-	if sqldb.Size(cfg.Path+"-wal") != 0 && sqldb.Size(cfg.Path) == 0 {
-		// SQLite would throw the log away, and what was reserved in it.
-		return nil, fmt.Errorf("%w: %s-wal has no database: put it beside the log, or move the log away",
-			ErrUnreadable, cfg.Path)
+	if err := schema.CheckOrphanWAL(cfg.Path); err != nil {
+		return nil, err
 	}
-	switch info, err := os.Stat(cfg.Path); {
-	case errors.Is(err, fs.ErrNotExist), err == nil && info.Mode().IsRegular() && info.Size() == 0:
-		return s, nil // a disk without room leaves an empty file
+	switch found, err := sqldb.Exists(cfg.Path); {
 	case err != nil:
 		return nil, fmt.Errorf("firehose store: opening %s: %w", cfg.Path, err)
+	case !found:
+		return s, nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -131,20 +126,22 @@ func Open(cfg Config) (*Store, error) {
 
 // openLocked returns the database, which it makes unless it is there. What it
 // fails with is tried again with the next write: a disk may get room.
-func (s *Store) openLocked() (*database, error) {
+func (s *Store) openLocked() (*sqldb.DB, error) {
 	if s.closed {
 		return nil, ErrStopped
 	}
 	if d := s.opened.Load(); d != nil {
 		return d, nil
 	}
-	err := sqldb.MakeDir(filepath.Dir(s.cfg.Path))
-	var d *database
-	if err == nil {
-		d, err = openDatabase(s.cfg.Path, s.cfg.BusyTimeout)
-	}
+	o := sqldb.Options{Path: s.cfg.Path, Busy: s.cfg.BusyTimeout, MakeDir: true, ErrClosed: ErrStopped}
+	d, err := sqldb.OpenDB(o, func(d *sqldb.DB) error {
+		if err := prepare(d.Writer); err != nil {
+			return err
+		}
+		return examine(d.Writer)
+	})
 	if err != nil {
-		err = fmt.Errorf("firehose store: opening %s: %w", s.cfg.Path, err)
+		err = fmt.Errorf("firehose store: opening %s: %w", s.cfg.Path, schema.Explain(err))
 		s.failed.Store(&err)
 		return nil, err
 	}
@@ -166,11 +163,18 @@ func (s *Store) writeLocked(f func(*sqldb.Conn) error) error {
 	d, err := s.openLocked()
 	if err == nil {
 		var took time.Duration
-		if took, err = d.transaction(f); err == nil {
+		if took, err = d.Transaction(f); err == nil {
 			s.stats.committed(took)
-			s.unwritable.Store(nil)
-			return nil
 		}
+	}
+	return s.noteWrite(err)
+}
+
+// noteWrite records the result of a write for Ready and Stats, and returns it.
+func (s *Store) noteWrite(err error) error {
+	if err == nil {
+		s.unwritable.Store(nil)
+		return nil
 	}
 	if !errors.Is(err, ErrUnknownHost) { // that is the caller's fault
 		s.unwritable.Store(&err)
@@ -185,7 +189,7 @@ func (s *Store) read(f func(*sqldb.Conn) error) error {
 	if d == nil {
 		return nil
 	}
-	err := d.read(f)
+	err := d.Read(f)
 	s.stats.failure(err)
 	return err
 }
@@ -200,7 +204,7 @@ func (s *Store) Ping() error {
 		}
 		return nil
 	}
-	if err := d.files.Check(); err != nil {
+	if err := d.Guard.Check(); err != nil {
 		return err
 	}
 	_, err := s.load()
@@ -217,17 +221,24 @@ func (s *Store) Ready() error {
 }
 
 // Probe keeps Ready current without traffic: after a failed write, or if Ping
-// fails, it tries a small write. A healthy store is only read.
+// fails, it tries a test write. A healthy store is only read.
 func (s *Store) Probe() {
 	if s.Ready() == nil && s.Ping() == nil {
 		return
 	}
-	_ = s.write(func(c *sqldb.Conn) error { // Ready has the result
-		if _, err := readState(c); err != nil {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	d, err := s.openLocked()
+	if err == nil {
+		_, err = d.Transaction(func(c *sqldb.Conn) error {
+			_, err := readState(c)
 			return err
-		}
-		return schema.SetNumber(c, keyProbed, s.cfg.Now().UnixNano())
-	})
+		})
+	}
+	if err == nil {
+		err = d.Probe(schema, sqldb.ProbeBytes, s.cfg.BusyTimeout)
+	}
+	_ = s.noteWrite(err) // Ready has the result
 }
 
 // Close waits for the write under way and closes the database, if it was made.
@@ -244,7 +255,7 @@ func (s *Store) closeLocked() error {
 	}
 	s.closed = true
 	if d := s.opened.Load(); d != nil {
-		s.closeErr = d.close()
+		s.closeErr = d.Close()
 	}
 	return s.closeErr
 }

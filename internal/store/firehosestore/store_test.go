@@ -206,7 +206,7 @@ func TestTables(t *testing.T) {
 	}
 	for name, want := range map[string]string{"synchronous": "2", "foreign_keys": "1", "journal_mode": "wal", "busy_timeout": "20"} {
 		var got string
-		if err := s.opened.Load().writer.Row("PRAGMA "+name, nil, &got); err != nil || got != want {
+		if err := s.opened.Load().Writer.Row("PRAGMA "+name, nil, &got); err != nil || got != want {
 			t.Errorf("%s is %s, %v", name, got, err)
 		}
 	}

@@ -61,9 +61,9 @@ func (c *Conn) Close() error {
 	return errors.Join(c.conn.Close(), c.db.Close())
 }
 
-// stmt prepares query once. Queries are constants of their package, so the
+// Prepare prepares query once. Queries are constants of their package, so the
 // map is bounded.
-func (c *Conn) stmt(query string) (*sql.Stmt, error) {
+func (c *Conn) Prepare(query string) (*sql.Stmt, error) {
 	if s := c.stmts[query]; s != nil {
 		return s, nil
 	}
@@ -83,7 +83,7 @@ func (c *Conn) Exec(query string, args ...any) error {
 
 // Change runs one statement and tells how many rows it changed.
 func (c *Conn) Change(query string, args ...any) (int64, error) {
-	s, err := c.stmt(query)
+	s, err := c.Prepare(query)
 	if err != nil {
 		return 0, err
 	}
@@ -102,7 +102,7 @@ func (c *Conn) Script(text string) error {
 
 // Row reads one row into dest; sql.ErrNoRows when there is none.
 func (c *Conn) Row(query string, args []any, dest ...any) error {
-	s, err := c.stmt(query)
+	s, err := c.Prepare(query)
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func (c *Conn) Int(query string, args ...any) (int64, error) {
 
 // Rows reads all rows, calling scan for each.
 func (c *Conn) Rows(query string, args []any, scan func(*sql.Rows) error) error {
-	s, err := c.stmt(query)
+	s, err := c.Prepare(query)
 	if err != nil {
 		return err
 	}

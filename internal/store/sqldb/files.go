@@ -16,6 +16,16 @@ func Size(path string) int64 {
 	return info.Size()
 }
 
+// Exists reports whether there is a database to open. An empty file, which a
+// full disk leaves behind, does not count.
+func Exists(path string) (bool, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && (!info.Mode().IsRegular() || info.Size() > 0), err
+}
+
 // MakeDir makes the directory at path and those above it, for their user only,
 // and syncs what names them: a database in it is durable only if its directory
 // is.

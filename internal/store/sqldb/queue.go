@@ -1,6 +1,9 @@
 package sqldb
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // Queue holds the requests that wait for the goroutine that writes a database. A
 // request counts, with its bytes, from Put until Release. Any goroutine; what is
@@ -96,4 +99,15 @@ func (q *Queue[R]) Stop() {
 	q.ended = true
 	q.mu.Unlock()
 	q.Ring()
+}
+
+// MinGroupTime is the usual lower limit of GroupTime.
+const MinGroupTime = time.Millisecond
+
+// GroupTime returns how long a writer may keep adding requests to a transaction:
+// three times its last commit, between least and 10 ms. Answers then wait little
+// longer than the commit that they share. Single events gain the most from group
+// commit; large batches gain nothing.
+func GroupTime(lastCommit, least time.Duration) time.Duration {
+	return max(min(3*lastCommit, 10*time.Millisecond), least)
 }

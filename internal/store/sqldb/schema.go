@@ -18,6 +18,10 @@ type Schema struct {
 	// Scripts has one for each version, the first for an empty file. A script is
 	// never edited once released: a change is another script.
 	Scripts []string
+	// ErrUnreadable is the store's error for a damaged or foreign file, and Advice
+	// says what to do about one. The methods in damage.go need them.
+	ErrUnreadable error
+	Advice        string
 }
 
 // Migrate brings the database to the newest version in one transaction, or
@@ -63,12 +67,6 @@ func (s Schema) Version(c *Conn) (int, error) {
 	}
 	v, _, err := s.Number(c, versionKey)
 	return int(v), err
-}
-
-// SchemaObjects counts the database's tables, indexes, views and triggers. It
-// leaves out Litestream's, which may be added to a file that is still empty.
-func (c *Conn) SchemaObjects() (int64, error) {
-	return c.Int("SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB '_litestream_*'")
 }
 
 // Number reads a number of the table of keys and values; found tells whether

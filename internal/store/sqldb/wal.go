@@ -6,6 +6,20 @@ import (
 	"time"
 )
 
+// Limits of the write-ahead log (WAL). A page is 4 KiB.
+const (
+	// CheckpointPages is the estimated growth after which a writer goroutine runs
+	// a checkpoint, once it has sent its answers.
+	CheckpointPages = 1000
+	// AutoCheckpointPages is the length at which SQLite runs one inside a commit.
+	AutoCheckpointPages = 4000
+	// LongWALPages indicates that overlapping reads keep the WAL from restarting.
+	// Left alone, 213 MB of pushes made a WAL of 213 MB.
+	LongWALPages = 2 * AutoCheckpointPages
+	// WALKeepBytes is the size that the file is truncated to when it restarts.
+	WALKeepBytes = 64 << 20
+)
+
 // EnableWAL switches the database to a write-ahead log. It retries for the
 // connection's busy timeout: when two processes switch a new file at once, SQLite
 // fails one of them without waiting.
@@ -23,5 +37,33 @@ func (c *Conn) EnableWAL() error {
 		if !errors.Is(err, ErrBusy) || time.Now().After(end) {
 			return err
 		}
+	}
+}
+
+// Checkpoint copies the WAL into the database as far as readers allow, and
+// returns its length in pages. If it fails, the pages stay safely in the WAL.
+func (d *DB) Checkpoint() (pages int64) {
+	var busy, moved int64
+	_ = d.Writer.Row("PRAGMA wal_checkpoint(PASSIVE)", nil, &busy, &pages, &moved)
+	return pages
+}
+
+// CheckpointPaused runs Checkpoint with this process's reads paused. Later
+// reads do not need the WAL, so the next transaction can restart it.
+func (d *DB) CheckpointPaused() (pages int64) {
+	d.reading.Lock()
+	defer d.reading.Unlock()
+	return d.Checkpoint()
+}
+
+// BoundWAL runs a checkpoint, and pauses reads for another if the WAL is long.
+func (d *DB) BoundWAL() {
+	switch pages := d.Checkpoint(); {
+	case pages < LongWALPages:
+		d.pauseAt = 0
+	case pages >= d.pauseAt:
+		// A pause does not help against a reader in another process, so do not
+		// repeat it at every checkpoint.
+		d.pauseAt = d.CheckpointPaused() + LongWALPages
 	}
 }

@@ -12,7 +12,7 @@ type Freed struct{ Blobs, Bytes int64 }
 // credits its quota (S53). It answers through done, like PushAsync. hashes is
 // borrowed until then.
 func (s *Store) DeleteBlobsAsync(auth Auth, hashes []string, done func(Freed, error)) {
-	s.submit(&deleteBlobsRequest{auth: auth, hashes: hashes, done: done}, func(err error) { done(Freed{}, err) })
+	s.openAndSubmit((*Store).find, &deleteBlobsRequest{auth: auth, hashes: hashes, done: done}, func(err error) { done(Freed{}, err) })
 }
 
 // deleteBlobsRequest works in slices, so that large chunks do not delay pushes.

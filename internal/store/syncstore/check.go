@@ -64,29 +64,22 @@ func (b Broken) Error() string {
 // Unwrap returns ErrInvariant.
 func (b Broken) Unwrap() error { return ErrInvariant }
 
-// querier is a connection or a transaction.
-type querier interface {
-	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
-}
-
 // Check tests the invariants on one snapshot of a live database (S49). Every
 // broken one is in the error, which wraps ErrInvariant. It reads all rows, so
 // it is for tests and operators.
 func (s *Store) Check() error {
-	tx, err := s.readers.db.BeginTx(context.Background(), &sql.TxOptions{ReadOnly: true})
-	if err != nil {
-		return sqldb.Classify(err)
-	}
-	broken, err := checkAll(context.Background(), tx)
-	errs := []error{err}
-	for _, b := range broken {
-		errs = append(errs, b)
-	}
-	return errors.Join(append(errs, tx.Rollback())...)
+	return ignoreMissing(s.snapshot(func(v view) error {
+		broken, err := checkAll(context.Background(), v.SQL())
+		errs := []error{err}
+		for _, b := range broken {
+			errs = append(errs, b)
+		}
+		return errors.Join(errs...)
+	}))
 }
 
 // checkAll runs one query after the other.
-func checkAll(ctx context.Context, db querier) ([]Broken, error) {
+func checkAll(ctx context.Context, db *sql.Conn) ([]Broken, error) {
 	var all []Broken
 	for _, inv := range invariants {
 		b, err := checkOne(ctx, db, inv.query)
@@ -102,7 +95,7 @@ func checkAll(ctx context.Context, db querier) ([]Broken, error) {
 
 // checkOne runs a query that gives the offending rows. A file that cannot be
 // read for what is in it is a finding too.
-func checkOne(ctx context.Context, db querier, query string) (b Broken, err error) {
+func checkOne(ctx context.Context, db *sql.Conn, query string) (b Broken, err error) {
 	if err = b.collect(ctx, db, query); sqldb.Corrupt(err) {
 		b.Rows = append(b.Rows, err.Error())
 		return b, nil
@@ -110,7 +103,7 @@ func checkOne(ctx context.Context, db querier, query string) (b Broken, err erro
 	return b, sqldb.Classify(err)
 }
 
-func (b *Broken) collect(ctx context.Context, db querier, query string) error {
+func (b *Broken) collect(ctx context.Context, db *sql.Conn, query string) error {
 	rows, err := db.QueryContext(ctx, query)
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ func swept(t testing.TB, s *Store) {
 	t.Helper()
 	for range 10_000 {
 		var n int
-		if err := s.readers.db.QueryRow("SELECT count(*) FROM (" + selectUnswept + ")").Scan(&n); err != nil {
+		if err := s.snapshot(func(v view) error { return v.Row("SELECT count(*) FROM ("+selectUnswept+")", nil, &n) }); err != nil {
 			t.Fatal(err)
 		}
 		if n == 0 {

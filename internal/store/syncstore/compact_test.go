@@ -263,7 +263,7 @@ func TestCompactionSchedule(t *testing.T) {
 }
 
 func (s *Store) readMeta(key string) (n int64, err error) {
-	err = s.readers.db.QueryRow("SELECT value FROM relay_meta WHERE key = ?", key).Scan(&n)
+	err = s.snapshot(func(v view) error { return v.Row("SELECT value FROM relay_meta WHERE key = ?", []any{key}, &n) })
 	return n, err
 }
 

@@ -42,7 +42,7 @@ func TestLogIsBoundedUnderPulls(t *testing.T) {
 	}
 	stop.Store(true)
 	ended.Wait()
-	if most > walKeepBytes || pulls.Load() == 0 {
+	if most > sqldb.WALKeepBytes || pulls.Load() == 0 {
 		t.Errorf("%d bytes of log, while %d pages were pulled", most, pulls.Load())
 	}
 	check(t, s)
@@ -79,7 +79,7 @@ func TestLogShrinksAfterOldReader(t *testing.T) {
 	if n := events(); n != before {
 		t.Fatalf("the other reader sees %d events, saw %d", n, before)
 	}
-	if n := s.Stats().WALBytes; n <= walKeepBytes {
+	if n := s.Stats().WALBytes; n <= sqldb.WALKeepBytes {
 		t.Fatalf("%d bytes of log: it did not have to grow", n)
 	}
 	if err := other.Exec("ROLLBACK"); err != nil {
@@ -88,7 +88,7 @@ func TestLogShrinksAfterOldReader(t *testing.T) {
 	for i := range 10 {
 		megabyte(t, s, fmt.Sprint("free", i))
 	}
-	if n := s.Stats().WALBytes; n > walKeepBytes {
+	if n := s.Stats().WALBytes; n > sqldb.WALKeepBytes {
 		t.Errorf("%d bytes of log once the reader is gone", n)
 	}
 	check(t, s)

@@ -9,7 +9,7 @@ import (
 )
 
 // lazily opens a lazy store in a directory that does not exist yet.
-func lazily(t *testing.T) (l *Lazy, dir string) {
+func lazily(t *testing.T) (l *Store, dir string) {
 	t.Helper()
 	dir = filepath.Join(t.TempDir(), "data")
 	l, err := OpenLazily(Config{Path: filepath.Join(dir, "sync.db")}, func() {})
@@ -102,7 +102,7 @@ func TestLazyOpensWhatIsThere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l.Opened() == nil || opened != 1 {
+	if l.StoreID() == "" || opened != 1 {
 		t.Error("a database that is there was not opened")
 	}
 	if err := l.Close(); err != nil {

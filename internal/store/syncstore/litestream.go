@@ -34,5 +34,5 @@ func litestreamBehind(db *sqldb.Conn) bool {
 	}
 	var busy, pages, moved int64
 	err := db.Row("PRAGMA wal_checkpoint(NOOP)", nil, &busy, &pages, &moved)
-	return err == nil && pages-moved >= autoCheckpointPages
+	return err == nil && pages-moved >= sqldb.AutoCheckpointPages
 }

@@ -1,10 +1,8 @@
 package syncstore
 
 import (
-	"context"
 	"database/sql"
 	"errors"
-	"sync"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
@@ -21,76 +19,33 @@ const (
 	selectPing     = "SELECT value FROM relay_meta WHERE key = 'last_seq'"
 )
 
-// readers is the pool of reading connections and its statements, each prepared
-// on a connection when that first uses it. Any goroutine.
-type readers struct {
-	db    *sql.DB
-	stmts map[string]*sql.Stmt // immutable after construction
-	// open is held for reading while a snapshot is, after its connection was got.
-	open sync.RWMutex
-}
-
-// pause runs f while there is no snapshot. New ones wait; f must be short.
-func (r *readers) pause(f func()) {
-	r.open.Lock()
-	defer r.open.Unlock()
-	f()
-}
-
-func openReaders(name string, n int) (*readers, error) {
-	db, err := sql.Open("sqlite", name)
-	if err != nil {
-		return nil, err
-	}
-	db.SetMaxOpenConns(n)
-	db.SetMaxIdleConns(n)
-	r := &readers{db: db, stmts: make(map[string]*sql.Stmt)}
-	for _, query := range []string{
-		selectOwner, selectEpoch, selectPage, selectHead, selectBlob, selectBlobSize, selectBlobHeld, selectPing,
-	} {
-		s, err := db.Prepare(query)
-		if err != nil {
-			return nil, errors.Join(sqldb.Classify(err), r.close())
+// prepareReads fails if a table or index that the readers need is missing.
+func prepareReads(c *sqldb.Conn) error {
+	for _, query := range []string{selectOwner, selectEpoch, selectPage, selectBlob, selectBlobSize} {
+		if _, err := c.Prepare(query); err != nil {
+			return err
 		}
-		r.stmts[query] = s
 	}
-	return r, nil
+	return nil
 }
 
-func (r *readers) close() error {
-	for _, s := range r.stmts {
-		_ = s.Close()
+// view is an open read snapshot.
+type view struct{ *sqldb.Conn }
+
+// snapshot runs read on one snapshot. Without a database it returns
+// ErrUnknownOwner.
+func (s *Store) snapshot(read func(view) error) error {
+	if err := s.find(); err != nil {
+		return err
 	}
-	return r.db.Close()
-}
-
-// snapshot runs read on one state of the database.
-func (r *readers) snapshot(read func(*view) error) error {
-	tx, err := r.db.BeginTx(context.Background(), &sql.TxOptions{ReadOnly: true})
-	if err != nil {
-		return sqldb.Classify(err)
-	}
-	r.open.RLock() // the state is taken by the first statement, not by BEGIN
-	defer r.open.RUnlock()
-	err = read(&view{tx: tx, stmts: r.stmts})
-	return errors.Join(err, sqldb.Classify(tx.Rollback()))
-}
-
-// view is a snapshot while it is open.
-type view struct {
-	tx    *sql.Tx
-	stmts map[string]*sql.Stmt
-}
-
-func (v *view) row(query string, args []any, dest ...any) error {
-	return sqldb.Classify(v.tx.Stmt(v.stmts[query]).QueryRow(args...).Scan(dest...))
+	return s.db.Load().Snapshot(func(c *sqldb.Conn) error { return read(view{c}) })
 }
 
 // account reads and checks the owner: ErrUnknownOwner, ErrUnauthorized,
 // ErrOwnerClosed.
-func (v *view) account(auth Auth) (account, error) {
+func (v view) account(auth Auth) (account, error) {
 	var a account
-	err := v.row(selectOwner, []any{auth.Owner}, a.fields()...)
+	err := v.Row(selectOwner, []any{auth.Owner}, a.fields()...)
 	if errors.Is(err, sql.ErrNoRows) {
 		return a, ErrUnknownOwner
 	}
@@ -102,7 +57,7 @@ func (v *view) account(auth Auth) (account, error) {
 
 // Authorize checks a request that never registers (S13, S15).
 func (s *Store) Authorize(auth Auth) error {
-	return s.readers.snapshot(func(v *view) error {
+	return s.snapshot(func(v view) error {
 		_, err := v.account(auth)
 		return err
 	})
@@ -135,10 +90,10 @@ func (s *Store) AdmitBlob(auth Auth, hash string) (duplicate bool, err error) {
 	if err := s.Admit(auth); err != nil {
 		return false, err
 	}
-	err = s.readers.snapshot(func(v *view) error {
-		return v.row(selectBlobHeld, []any{auth.Owner, hash}, &duplicate)
+	err = s.snapshot(func(v view) error {
+		return v.Row(selectBlobHeld, []any{auth.Owner, hash}, &duplicate)
 	})
-	return duplicate, err
+	return duplicate, ignoreMissing(err)
 }
 
 // Pull hands out one page (S32 to S36) in ascending order; each envelope is
@@ -146,7 +101,7 @@ func (s *Store) AdmitBlob(auth Auth, hash string) (duplicate bool, err error) {
 // not wait.
 func (s *Store) Pull(q Pull, add func(envelope []byte)) (Page, error) {
 	page := Page{Next: max(q.After, 0)}
-	err := s.readers.snapshot(func(v *view) error {
+	err := s.snapshot(func(v view) error {
 		if _, err := v.account(q.Auth); err != nil {
 			return err
 		}
@@ -160,12 +115,12 @@ func (s *Store) Pull(q Pull, add func(envelope []byte)) (Page, error) {
 
 // checkCursor refuses a cursor outside the epochs: it comes from a store, or a
 // part of this one, that was lost (S33).
-func (v *view) checkCursor(after int64, floor Floor) error {
+func (v view) checkCursor(after int64, floor Floor) error {
 	if after < floor.staleFrom() {
 		return nil
 	}
 	var last int64
-	if err := v.row(selectEpoch, []any{after}, &last); err != nil {
+	if err := v.Row(selectEpoch, []any{after}, &last); err != nil {
 		return err
 	}
 	if after > last {
@@ -174,15 +129,20 @@ func (v *view) checkCursor(after int64, floor Floor) error {
 	return nil
 }
 
-func (v *view) page(q Pull, maxBytes int64, page *Page, add func([]byte)) error {
-	rows, err := v.tx.Stmt(v.stmts[selectPage]).Query(q.Owner, q.After, q.Limit)
+func (v view) page(q Pull, maxBytes int64, page *Page, add func([]byte)) error {
+	stmt, err := v.Prepare(selectPage)
+	if err != nil {
+		return err
+	}
+	rows, err := stmt.Query(q.Owner, q.After, q.Limit)
 	if err != nil {
 		return sqldb.Classify(err)
 	}
+	defer func() { _ = rows.Close() }() // also if add panics: the connection is reused
 	var envelope sql.RawBytes
 	for page.Bytes <= maxBytes && rows.Next() {
 		if err := rows.Scan(&page.Next, &envelope); err != nil {
-			return errors.Join(sqldb.Classify(err), rows.Close())
+			return sqldb.Classify(err)
 		}
 		add(envelope)
 		page.Events++
@@ -194,14 +154,14 @@ func (v *view) page(q Pull, maxBytes int64, page *Page, add func([]byte)) error 
 // Status answers status and usage from counters and the head of an index.
 func (s *Store) Status(auth Auth) (Status, error) {
 	st := Status{QuotaBytes: s.cfg.OwnerBytes}
-	err := s.readers.snapshot(func(v *view) error {
+	err := s.snapshot(func(v view) error {
 		a, err := v.account(auth)
 		if err != nil {
 			return err
 		}
 		st.UsedBytes, st.CreatedAt = a.stored, a.created
 		st.Events, st.Streams, st.Blobs = a.eventCount, a.streamCount, a.blobCount
-		return v.row(selectHead, []any{auth.Owner}, &st.HeadSeq)
+		return v.Row(selectHead, []any{auth.Owner}, &st.HeadSeq)
 	})
 	if err != nil {
 		return Status{}, err
@@ -224,11 +184,11 @@ func (s *Store) BlobSize(auth Auth, hash string) (int64, error) {
 }
 
 func (s *Store) blobRow(auth Auth, hash, query string, dest any) error {
-	return s.readers.snapshot(func(v *view) error {
+	return s.snapshot(func(v view) error {
 		if _, err := v.account(auth); err != nil {
 			return err
 		}
-		err := v.row(query, []any{auth.Owner, hash}, dest)
+		err := v.Row(query, []any{auth.Owner, hash}, dest)
 		if errors.Is(err, sql.ErrNoRows) {
 			return ErrUnknownBlob
 		}
@@ -238,11 +198,15 @@ func (s *Store) blobRow(auth Auth, hash, query string, dest any) error {
 
 // Ping reads one row of a database that is still at its place.
 func (s *Store) Ping() error {
-	if err := s.files.Check(); err != nil {
+	db := s.db.Load()
+	if db == nil {
+		return s.failure()
+	}
+	if err := db.Guard.Check(); err != nil {
 		return err
 	}
-	return s.readers.snapshot(func(v *view) error {
+	return s.snapshot(func(v view) error {
 		var last int64
-		return v.row(selectPing, nil, &last)
+		return v.Row(selectPing, nil, &last)
 	})
 }

@@ -115,7 +115,7 @@ func TestPragmas(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.readers.db.Exec("DELETE FROM owners"); err == nil {
+	if err := s.snapshot(func(v view) error { return v.Exec("DELETE FROM owners") }); err == nil {
 		t.Error("a reader may write")
 	}
 }

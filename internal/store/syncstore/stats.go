@@ -71,6 +71,9 @@ func (c *counts) failure(err error) {
 
 // Stats is a snapshot of counters and gauges. It costs one stat of a file.
 func (s *Store) Stats() Stats {
+	if s.db.Load() == nil {
+		return Stats{}
+	}
 	c := &s.stats
 	st := Stats{
 		Pushes: c.pushes.Load(), Duplicates: c.duplicates.Load(),

@@ -3,23 +3,29 @@ package syncstore
 import (
 	"database/sql"
 	"errors"
-	"strconv"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-const (
-	// watchInterval is how often the writer looks for another relay's commits,
-	// and whether a store that failed can be written again.
-	watchInterval = 250 * time.Millisecond
-	// probeBytes is what a store must take to count as writable again. A few
-	// bytes would still fit on a full disk, in the write-ahead log's spare room.
-	probeBytes = 256 << 10
-)
+// watchInterval is how often the writer looks for another relay's commits, and
+// whether a store that failed can be written again.
+const watchInterval = 250 * time.Millisecond
 
-// Ready returns why the store cannot be written, or nil. It does not block.
+// Ready returns why the store cannot be written, or nil. It does not block. If
+// the database could not be created, it retries that in the background.
 func (s *Store) Ready() error {
+	err := s.failure()
+	if err != nil && s.db.Load() == nil && s.retrying.CompareAndSwap(false, true) {
+		time.AfterFunc(watchInterval, func() {
+			defer s.retrying.Store(false)
+			_ = s.create() // the next call reports the result
+		})
+	}
+	return err
+}
+
+func (s *Store) failure() error {
 	if err := s.unwritable.Load(); err != nil {
 		return *err
 	}
@@ -29,12 +35,13 @@ func (s *Store) Ready() error {
 // watch runs between transactions.
 func (w *writer) watch() {
 	version := w.dataVersion
-	err := w.s.files.Check()
+	err := w.file.Guard.Check()
 	if err == nil {
 		err = w.refresh()
 	}
 	if err == nil && w.suspect {
-		err = w.probe()
+		// Do not wait for the lock, or requests would wait behind the probe.
+		err = w.file.Probe(tables(migrations), sqldb.ProbeBytes, 0)
 	}
 	if errors.Is(err, ErrBusy) && w.dataVersion != version {
 		err = nil // the lock's holder commits: it is a relay at work
@@ -44,23 +51,6 @@ func (w *writer) watch() {
 		return
 	}
 	w.s.unwritable.Store(nil)
-}
-
-// probe writes a row and removes it. It does not wait for the lock, so that
-// requests do not wait behind it.
-func (w *writer) probe() error {
-	err := w.db.Script("PRAGMA busy_timeout = 0")
-	if err == nil {
-		err = w.db.Exec("INSERT OR REPLACE INTO relay_meta (key, value) VALUES ('probe', randomblob(?))", probeBytes)
-	}
-	err = errors.Join(err, w.db.Script("PRAGMA busy_timeout = "+strconv.FormatInt(w.s.cfg.BusyTimeout.Milliseconds(), 10)))
-	if err == nil {
-		err = w.db.Exec("DELETE FROM relay_meta WHERE key = 'probe'")
-	}
-	if errors.Is(err, sqldb.ErrDiskFull) {
-		w.moveLog() // a log that starts over needs no new room
-	}
-	return err
 }
 
 // refresh catches up with what another process has written since the last

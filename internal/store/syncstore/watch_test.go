@@ -36,9 +36,9 @@ func TestOverlapNotifies(t *testing.T) {
 }
 
 func TestOverlapFindsTheOthersDatabase(t *testing.T) {
-	for name, ask := range map[string]func(*Lazy) error{
-		"read": func(l *Lazy) error { return l.Authorize(alice) },
-		"close": func(l *Lazy) error {
+	for name, ask := range map[string]func(*Store) error{
+		"read": func(l *Store) error { return l.Authorize(alice) },
+		"close": func(l *Store) error {
 			_, err := wait(func(done func(Closed, error)) { l.CloseOwnerAsync(alice, done) })
 			return err
 		},

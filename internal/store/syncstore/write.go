@@ -1,11 +1,38 @@
 package syncstore
 
+import "errors"
+
 // submit queues r; refused, it answers through refuse.
 func (s *Store) submit(r request, refuse func(error)) {
 	if err := s.queue.Put(r, r.bytes()); err != nil {
 		s.stats.failure(err)
 		refuse(err)
 	}
+}
+
+// openAndSubmit is submit for a database that may not be open yet. open is
+// Store.create or Store.find. It blocks, so each request that needs it gets a
+// goroutine; the callers bound the number of requests.
+func (s *Store) openAndSubmit(open func(*Store) error, r request, refuse func(error)) {
+	if s.db.Load() != nil {
+		s.submit(r, refuse)
+		return
+	}
+	go func() {
+		if err := open(s); err != nil {
+			refuse(err)
+			return
+		}
+		s.submit(r, refuse)
+	}()
+}
+
+// ignoreMissing drops the error that find returns when there is no database.
+func ignoreMissing(err error) error {
+	if errors.Is(err, ErrUnknownOwner) {
+		return nil
+	}
+	return err
 }
 
 // reply carries an answer to a waiting caller.
@@ -25,7 +52,7 @@ func wait[T any](start func(done func(T, error))) (T, error) {
 // PushAsync stores a push and answers through done, on the writer's goroutine
 // or, when refused at once, before it returns.
 func (s *Store) PushAsync(p Push, done func(PushResult, error)) {
-	s.submit(&pushRequest{Push: p, done: done}, func(err error) { done(PushResult{}, err) })
+	s.openAndSubmit((*Store).create, &pushRequest{Push: p, done: done}, func(err error) { done(PushResult{}, err) })
 }
 
 // Push stores a push's new events, all or none, and returns after the commit
@@ -36,7 +63,7 @@ func (s *Store) Push(p Push) (PushResult, error) {
 
 // PutBlobAsync is PutBlob with the answer through done, as PushAsync is Push.
 func (s *Store) PutBlobAsync(auth Auth, hash string, body []byte, done func(bool, error)) {
-	s.submit(&blobRequest{auth: auth, hash: hash, body: body, done: done}, func(err error) { done(false, err) })
+	s.openAndSubmit((*Store).create, &blobRequest{auth: auth, hash: hash, body: body, done: done}, func(err error) { done(false, err) })
 }
 
 // PutBlob stores a chunk whose SHA-256 is hash, as the caller made sure. The
@@ -47,7 +74,7 @@ func (s *Store) PutBlob(auth Auth, hash string, body []byte) (bool, error) {
 
 // CompactStreamsAsync is CompactStreams with the answer through done.
 func (s *Store) CompactStreamsAsync(auth Auth, streams []string, done func(Reclaimed, error)) {
-	s.submit(newStreamsRequest(auth, streams, done), func(err error) { done(Reclaimed{}, err) })
+	s.openAndSubmit((*Store).find, newStreamsRequest(auth, streams, done), func(err error) { done(Reclaimed{}, err) })
 }
 
 // CompactStreams deletes all events of the named streams (S40). The ids were
@@ -58,7 +85,7 @@ func (s *Store) CompactStreams(auth Auth, streams []string) (Reclaimed, error) {
 
 // CloseOwnerAsync is CloseOwner with the answer through done.
 func (s *Store) CloseOwnerAsync(auth Auth, done func(Closed, error)) {
-	s.submit(&closeRequest{auth: auth, done: done}, func(err error) { done(Closed{}, err) })
+	s.openAndSubmit((*Store).find, &closeRequest{auth: auth, done: done}, func(err error) { done(Closed{}, err) })
 }
 
 // CloseOwner closes the owner; closed already, the counts are zero (S42, S43).
@@ -68,7 +95,7 @@ func (s *Store) CloseOwner(auth Auth) (Closed, error) {
 
 // CompactAllAsync is CompactAll with the answer through done.
 func (s *Store) CompactAllAsync(done func(Reclaimed, error)) {
-	s.submit(&compactRequest{done: done}, func(err error) { done(Reclaimed{}, err) })
+	s.openAndSubmit((*Store).find, &compactRequest{done: done}, func(err error) { done(Reclaimed{}, ignoreMissing(err)) })
 }
 
 // CompactAll runs S37 now, or joins the run that goes on, and waits for its end

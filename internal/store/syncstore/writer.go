@@ -14,23 +14,13 @@ const (
 	groupBytes = 8 << 20
 	sliceRows  = 2000
 	sliceTime  = 10 * time.Millisecond
-	// checkpointPages of 4 KiB, estimated, are let into the write-ahead log before
-	// the writer moves them into the database after its answers. SQLite's own
-	// checkpoint inside a commit waits for autoCheckpointPages.
-	checkpointPages     = 1000
-	autoCheckpointPages = 4000
-	// crowdedPages in the log mean that readers keep it from starting over: it
-	// does so in a moment when nobody reads its pages only, and pulls that overlap
-	// leave none (213 MB of pushes made 213 MB of log).
-	crowdedPages = 2 * autoCheckpointPages
-	// walKeepBytes is what the log's file is cut to after a large transaction.
-	walKeepBytes = 64 << 20
 )
 
 // writer owns the writing connection. Its fields belong to its goroutine.
 type writer struct {
 	s       *Store
-	db      *sqldb.Conn
+	file    *sqldb.DB
+	db      *sqldb.Conn // file.Writer
 	queue   *queue
 	started time.Time
 
@@ -46,7 +36,7 @@ type writer struct {
 	// maxGroup is Config.GroupCount.
 	maxGroup   int
 	lastCommit time.Duration
-	leastGroup time.Duration // minGroupTime
+	leastGroup time.Duration // sqldb.MinGroupTime
 	group      []outcome
 	background []request
 	// compacting is the running S37, if any; sweepFailed asks for another look at
@@ -60,8 +50,6 @@ type writer struct {
 	// walPages went into the write-ahead log since the last checkpoint, pages
 	// into the open transaction; both are estimated.
 	walPages, pages int64
-	// crowded is the size of the log, in pages, at which pulls are paused.
-	crowded int64
 }
 
 // outcome is a request of a group and what came of it.
@@ -75,7 +63,6 @@ func (w *writer) now() time.Time { return w.s.cfg.Now() }
 
 // run is the writer's goroutine: groups and slices take turns.
 func (w *writer) run() {
-	defer close(w.s.done)
 	watch := time.NewTicker(watchInterval)
 	defer watch.Stop()
 	var backup lockYielder
@@ -108,8 +95,10 @@ func (w *writer) run() {
 			w.s.stats.slices.Add(1)
 			w.alone(r)
 		}
-		if w.walPages >= checkpointPages {
-			w.checkpoint()
+		if w.walPages >= sqldb.CheckpointPages {
+			w.walPages = 0
+			w.s.stats.checkpoints.Add(1)
+			w.file.BoundWAL()
 		}
 	}
 }
@@ -141,7 +130,7 @@ func (w *writer) runGroup(waiting int) {
 	}
 	began := time.Now()
 	var size int64
-	for len(w.group) < w.maxGroup && size < groupBytes && time.Since(began) < w.groupTime() {
+	for len(w.group) < w.maxGroup && size < groupBytes && time.Since(began) < sqldb.GroupTime(w.lastCommit, w.leastGroup) {
 		r := w.queue.Take()
 		if r == nil {
 			break
@@ -170,19 +159,6 @@ func (w *writer) runGroup(waiting int) {
 		w.settle(w.group[i])
 		w.group[i] = outcome{}
 	}
-}
-
-// A group ends when it has taken groupShare times as long as its commit will, so
-// that answers do not wait for much more than what they share: batches gain
-// nothing from a group, single events most of their time.
-const (
-	groupShare   = 3
-	minGroupTime = time.Millisecond
-	maxGroupTime = 10 * time.Millisecond
-)
-
-func (w *writer) groupTime() time.Duration {
-	return max(min(groupShare*w.lastCommit, maxGroupTime), w.leastGroup)
 }
 
 // refuseGroup answers so many requests.
@@ -255,10 +231,10 @@ func guarded(r request, w *writer) (more bool, err error) {
 }
 
 func (w *writer) begin() error {
-	if err := w.s.files.Check(); err != nil {
+	if err := w.file.Guard.Check(); err != nil {
 		return err
 	}
-	err := w.s.turns.Pass(w.db.Begin)
+	err := w.file.Turnstile.Pass(w.db.Begin)
 	if err == nil {
 		if err = w.refresh(); err != nil {
 			w.rollback()
@@ -352,30 +328,3 @@ func (w *writer) finish(r request, err error) {
 
 // internalRequest marks work that did not come through the queue.
 type internalRequest interface{ internal() }
-
-// checkpoint moves the log's pages into the database as far as readers allow. A
-// log that is too long in spite of that starts over with the next transaction,
-// once it was moved while nobody read: who reads later needs the database only.
-func (w *writer) checkpoint() {
-	w.walPages = 0
-	w.s.stats.checkpoints.Add(1)
-	log := w.moveLog()
-	if log < w.crowded {
-		if log < crowdedPages {
-			w.crowded = crowdedPages
-		}
-		return
-	}
-	w.s.readers.pause(func() { log = w.moveLog() })
-	// Against a reader outside of this process a pause does not help. It is
-	// not repeated at each checkpoint then.
-	w.crowded = log + crowdedPages
-}
-
-// moveLog returns how many pages the log has. A failure leaves the pages where
-// they are, safe; the next one tries again.
-func (w *writer) moveLog() (pages int64) {
-	var busy, moved int64
-	_ = w.db.Row("PRAGMA wal_checkpoint(PASSIVE)", nil, &busy, &pages, &moved)
-	return pages
-}

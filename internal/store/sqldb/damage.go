@@ -1,0 +1,58 @@
+package sqldb
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Identify is like Version, but refuses a file with another program's tables.
+// It ignores Litestream's, which may be added to a file that is still empty.
+func (s Schema) Identify(c *Conn) (int, error) {
+	// Count first: another process may create the tables between the two reads.
+	tables, err := c.Int("SELECT count(*) FROM sqlite_schema WHERE name NOT GLOB '_litestream_*'")
+	if err != nil {
+		return 0, err
+	}
+	version, err := s.Version(c)
+	if err == nil && version == 0 && tables != 0 {
+		err = fmt.Errorf("%w: it has tables of something else", s.ErrUnreadable)
+	}
+	return version, err
+}
+
+// QuickCheck runs SQLite's quick_check on the tables, reading all their rows.
+func (s Schema) QuickCheck(c *Conn, tables ...string) error {
+	for _, table := range tables {
+		var found string
+		if err := c.Row("PRAGMA quick_check("+table+")", nil, &found); err != nil {
+			return err
+		}
+		if found != "ok" {
+			return fmt.Errorf("%w: %s: %s", s.ErrUnreadable, table, found)
+		}
+	}
+	return nil
+}
+
+// CheckOrphanWAL refuses a WAL whose database is missing or empty. SQLite would
+// discard it, along with the commits in it.
+func (s Schema) CheckOrphanWAL(path string) error {
+	// The WAL first: another process may be creating both files.
+	if Size(path+"-wal") != 0 && Size(path) == 0 {
+		return fmt.Errorf("%w: %s-wal has no database: put it beside the log, or move the log away",
+			s.ErrUnreadable, path)
+	}
+	return nil
+}
+
+// Explain adds advice for the operator to an error from opening a database.
+func (s Schema) Explain(err error) error {
+	switch {
+	case errors.Is(err, s.ErrUnreadable):
+	case NotDatabase(err), Corrupt(err):
+		return fmt.Errorf("%w: %w: %s", s.ErrUnreadable, err, s.Advice)
+	case Unreachable(err):
+		return fmt.Errorf("%w: the file and its directory must be readable and writable", err)
+	}
+	return err
+}
