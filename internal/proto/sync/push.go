@@ -22,13 +22,22 @@ type push struct {
 	count  int   // envelopes
 	stored int64 // bytes of their stored forms
 
-	asked    bool  // who the client is
-	admitted bool  // the store would take the push from it
-	fault    error // a *syncwire.Error, or nil
-	whole    bool  // the body is complete, and has no fault
-	storing  bool  // the store reads what is held
-	over     bool  // answered or lost
+	phase pushPhase
+	fault error // a *syncwire.Error to report once the owner is checked
 }
+
+// pushPhase is how far a push has got. It only moves forward and may skip
+// phases: a body that arrives in one read needs no early owner check.
+type pushPhase uint8
+
+const (
+	pushReading  pushPhase = iota // the owner has not been checked
+	pushChecking                  // Store.Admit is running in a job
+	pushAdmitted                  // the owner may push; the body is still arriving
+	pushComplete                  // the body is valid; a spool write may be pending
+	pushStoring                   // the store is reading the records
+	pushDone                      // answered or disconnected
+)
 
 // push implements POST /v1/events as far as the head goes.
 func (s *Surface) push(rq *request) {
@@ -88,26 +97,24 @@ func (b *push) Data(x *serve.Exchange, p []byte) {
 	case b.oversize && (b.auth.Owner != "" || b.got > memoryBytes), b.got > b.s.cfg.MaxPushBytes():
 		b.refuse(&syncwire.Error{Code: syncwire.BodyTooLarge, Index: -1, Reason: fmt.Sprintf(
 			"request body is larger than %d bytes (MAX_EVENTS_PER_PUSH times MAX_EVENT_BYTES, plus 64 KiB)", b.s.cfg.MaxPushBytes())})
-	case b.auth.Owner != "" && !b.asked:
-		// A body that ends in this read asks by being pushed.
-		x.Worker().AfterInput(func() {
-			if !b.over && !b.storing {
-				b.ask()
-			}
-		})
+	case b.auth.Owner != "" && b.phase == pushReading:
+		// If the body ends in this read, storing it checks the owner instead.
+		x.Worker().AfterInput(b.checkOwner)
 	}
 }
 
 // End implements serve.Body.
 func (b *push) End(x *serve.Exchange) {
 	if b.fault != nil {
-		return // it waits for the answer to ask
+		return // it waits for the answer to checkOwner
 	}
 	if err := b.decoder.End(); err != nil {
 		b.refuse(err)
 		return
 	}
-	b.whole = true
+	if !b.s.cfg.WritesDisabled {
+		b.phase = max(b.phase, pushComplete)
+	}
 	b.submit()
 }
 
@@ -119,23 +126,23 @@ func (b *push) refuse(fault error) {
 	case errors.As(fault, &busy):
 		b.held.drop()
 		b.s.refuse(b.x, syncwire.Busy, string(busy))
-	case b.auth.Owner == "" || b.admitted:
+	case b.auth.Owner == "" || b.phase == pushAdmitted:
 		b.held.drop()
 		b.s.refuseFault(b.x, fault)
 	default:
 		b.fault = fault
 		b.held.drop()
-		b.ask()
+		b.checkOwner()
 	}
 }
 
-// ask looks up the owner early, so that a stranger's push, or one with a fault,
+// checkOwner looks up the owner early, so that a stranger's push, or one with a fault,
 // is answered before it is read to its end.
-func (b *push) ask() {
-	if b.asked {
+func (b *push) checkOwner() {
+	if b.phase != pushReading {
 		return
 	}
-	b.asked = true
+	b.phase = pushChecking
 	s, auth := b.s, b.auth
 	s.job(b.x, func() func(*serve.Exchange) {
 		err := s.store.Admit(auth)
@@ -145,10 +152,10 @@ func (b *push) ask() {
 
 func (b *push) onAdmit(err error) {
 	if err == nil && b.fault == nil && !b.s.cfg.WritesDisabled {
-		b.admitted = true
+		b.phase = max(b.phase, pushAdmitted)
 		return
 	}
-	if !b.storing {
+	if b.phase < pushStoring {
 		b.held.drop() // the rest of the body may take its time
 	}
 	switch {
@@ -165,12 +172,12 @@ func (b *push) onAdmit(err error) {
 func (b *push) submit() {
 	switch {
 	case b.s.cfg.WritesDisabled:
-		b.ask() // who may not know that is told something else
+		b.checkOwner() // who may not know that is told something else
 		return
-	case !b.whole || b.storing || b.over || b.held.writing:
+	case b.phase != pushComplete || b.held.writing:
 		return
 	}
-	b.storing = true
+	b.phase = pushStoring
 	l := b.w.Loop()
 	b.s.store.PushAsync(syncstore.Push{
 		Auth: b.auth, Events: b.held.events(), Count: b.count, Bytes: b.stored,
@@ -178,11 +185,11 @@ func (b *push) submit() {
 }
 
 func (b *push) onStored(r syncstore.PushResult, err error) {
-	b.storing = false
-	if b.over {
+	if b.phase == pushDone {
 		b.held.drop()
 		return
 	}
+	b.phase = pushDone
 	if err != nil {
 		b.s.fail(b.x, err)
 		return
@@ -193,7 +200,7 @@ func (b *push) onStored(r syncstore.PushResult, err error) {
 // onWritten is called after a write to the spool file.
 func (b *push) onWritten(err error) {
 	switch {
-	case b.over:
+	case b.phase == pushDone:
 	case err != nil:
 		b.s.log.Error("sync spool failed", "error", err)
 		b.held.drop()
@@ -205,15 +212,15 @@ func (b *push) onWritten(err error) {
 
 // Done implements serve.Body.
 func (b *push) Done() {
-	b.over = true
 	if len(b.w.decoders) < spareDecoders {
 		b.decoder.Reset(syncwire.Limits{}, nil)
 		b.w.decoders = append(b.w.decoders, b.decoder)
 	}
 	b.decoder = nil
-	if !b.storing {
+	if b.phase != pushStoring { // otherwise onStored drops the records
 		b.held.drop()
 	}
+	b.phase = pushDone
 }
 
 // refuseDisabled answers what is written while writing is off.
