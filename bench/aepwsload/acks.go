@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
@@ -117,7 +118,7 @@ func (r *relay) flood(ctx context.Context, f Flood) (perSecond, micros float64, 
 		return 0, 0, err
 	}
 	began := time.Now()
-	cpu, err := cpuOf(r.PID(), func() error {
+	cpu, err := harness.CPUDuring(r.PID(), func() error {
 		errs := make([]error, len(all))
 		var running sync.WaitGroup
 		for i, p := range all {
@@ -164,7 +165,7 @@ func (s *suite) floods(ctx context.Context) error {
 		err := s.p.with(func(r *relay) error {
 			rate, cpu, err := r.flood(ctx, f)
 			relayed, micros = append(relayed, rate), append(micros, cpu)
-			s.say("flood, round %d: %.0f events/s acknowledged, %.2f us each", round+1, rate, cpu)
+			s.Logf("flood, round %d: %.0f events/s acknowledged, %.2f us each", round+1, rate, cpu)
 			return err
 		})
 		if err != nil {
@@ -176,7 +177,7 @@ func (s *suite) floods(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			s.say("flood, round %d, log, %s: %.0f events/s, %.1f a commit", round+1, [2]string{"group commit", "a commit each"}[group], rate, commit)
+			s.Logf("flood, round %d, log, %s: %.0f events/s, %.1f a commit", round+1, [2]string{"group commit", "a commit each"}[group], rate, commit)
 			if group == 1 {
 				alone = append(alone, rate)
 				continue
@@ -185,11 +186,11 @@ func (s *suite) floods(ctx context.Context) error {
 		}
 	}
 	name := fmt.Sprintf("%d publishers, %d events of %d bytes unanswered each", f.Publishers, f.Window, eventBytes)
-	s.add(name, "events/s acknowledged by the relay; its CPU of one", "%.0f; %.2f us", median(relayed), median(micros))
+	s.Add(name, "events/s acknowledged by the relay; its CPU of one", "%.0f; %.2f us", harness.Median(relayed), harness.Median(micros))
 	name = fmt.Sprintf("the event log alone, %d events unanswered", f.Publishers*f.Window)
-	s.add(name, "events/s, group commit; a commit for each", "%.0f; %.0f", median(grouped), median(alone))
-	s.add(name, "ratio of one round", "%s", spread(ratios(grouped, alone)))
-	s.add(name, "events of a group commit", "%.1f", median(size))
+	s.Add(name, "events/s, group commit; a commit for each", "%.0f; %.0f", harness.Median(grouped), harness.Median(alone))
+	s.Add(name, "ratio of one round", "%s", harness.Spread(ratios(grouped, alone)))
+	s.Add(name, "events of a group commit", "%.1f", harness.Median(size))
 	return nil
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
@@ -56,7 +57,7 @@ func (s *suite) fanOut(ctx context.Context, f Fan) error {
 					return fmt.Errorf("%s: %w", surfaces[i].name, err)
 				}
 				all[i] = append(all[i], c)
-				s.say("%d sessions, round %d, %s: CPU of a delivery: one in flight %.3f us, bursts %.3f us, shared target %.3f us, own target %.2f us, of an event for nobody %.2f us; %.0f bytes",
+				s.Logf("%d sessions, round %d, %s: CPU of a delivery: one in flight %.3f us, bursts %.3f us, shared target %.3f us, own target %.2f us, of an event for nobody %.2f us; %.0f bytes",
 					f.Sessions, round+1, surfaces[i].name, c.single, c.burst, c.shared, c.own, c.ingest, c.bytes)
 			}
 			if a, b := all[0][round].bytes, all[1][round].bytes; math.Abs(a/b-1) > sizeTolerance {
@@ -175,7 +176,7 @@ func (s *suite) reportFan(f Fan, b, n []cost) {
 		}
 		return values
 	}
-	name := fmt.Sprintf("%d sessions, events of %.0f bytes, %d rounds", f.Sessions, median(of(b, func(c *cost) float64 { return c.bytes })), f.Rounds)
+	name := fmt.Sprintf("%d sessions, events of %.0f bytes, %d rounds", f.Sessions, harness.Median(of(b, func(c *cost) float64 { return c.bytes })), f.Rounds)
 	for _, m := range []struct {
 		name, goal string
 		value      func(*cost) float64
@@ -187,8 +188,8 @@ func (s *suite) reportFan(f Fan, b, n []cost) {
 		{"CPU of an event that nobody asked for, the commit included", "", func(c *cost) float64 { return c.ingest }},
 	} {
 		mine, others := of(b, m.value), of(n, m.value)
-		s.add(name, m.name+", aepws; AEP", "%.3f us; %.3f us", median(mine), median(others))
-		s.add(name, "ratio of one round"+m.goal, "%s", spread(ratios(mine, others)))
+		s.Add(name, m.name+", aepws; AEP", "%.3f us; %.3f us", harness.Median(mine), harness.Median(others))
+		s.Add(name, "ratio of one round"+m.goal, "%s", harness.Spread(ratios(mine, others)))
 	}
 }
 

@@ -4,17 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/faults"
 )
 
 // Program is how the relay is run.
 type Program struct {
-	// Relay starts a relay with further settings, as NAME=value.
-	Relay func(env ...string) (*faults.Process, error)
+	Relay harness.Launcher
 }
 
 // patience bounds the wait for an answer, and for a relay to come to rest.
@@ -23,53 +21,20 @@ const patience = 60 * time.Second
 // errWrong tells of an outcome from which no figure may come (B1, B2, B3).
 var errWrong = errors.New("aepwsload: the relay did not deliver what it owes")
 
-// relay is a relay in a process of its own, on a data directory of its own.
-type relay struct {
-	*faults.Process
-	dir string
-}
+// relay adds this suite's loads to a relay process.
+type relay struct{ *harness.Relay }
 
-// start starts a relay with both surfaces, whose bounds are beyond what is
-// measured, unless env says otherwise.
-func (p Program) start(env ...string) (*relay, error) {
-	dir, err := os.MkdirTemp("", "aepwsload")
-	if err != nil {
-		return nil, err
-	}
-	settings := []string{
-		"SLUICE_DATA=" + dir, "SLUICE_SURFACES=aep,aepws", "AEP_MAX_SESSIONS=20000",
-		"AEPWS_MAX_CONNECTIONS=15000", "AEPWS_RETENTION_EVENTS=100000000", "AEPWS_RETENTION_BYTES=1099511627776",
-	}
-	// What the surroundings say of the binding does not count.
-	for _, name := range []string{
-		"PATH", "TOKEN", "ALLOW_OPEN", "MAX_MESSAGE_BYTES", "HEARTBEAT_MS", "OPEN_TIMEOUT_MS",
-		"RETENTION_MS", "STRICT_TYPES", "EXTRA_TYPES", "FRAGMENTS",
-	} {
-		settings = append(settings, "AEPWS_"+name+"=")
-	}
-	proc, err := p.Relay(append(settings, env...)...)
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return &relay{proc, dir}, nil
-}
-
-// stop ends the relay; an error line in its log is an error.
-func (r *relay) stop() error {
-	err := r.Stop()
-	if lines := r.Problems(); len(lines) > 0 {
-		err = errors.Join(err, fmt.Errorf("aepwsload: the relay logs: %s", lines[0]))
-	}
-	return errors.Join(err, os.RemoveAll(r.dir))
-}
-
-// with runs f on a fresh relay.
+// with runs f on a fresh relay that serves aep and aepws. No load reaches its
+// limits unless env lowers them.
 func (p Program) with(f func(*relay) error, env ...string) error {
-	r, err := p.start(env...)
+	r, err := p.Relay.Start(append([]string{
+		"SLUICE_SURFACES=aep,aepws", "AEP_MAX_SESSIONS=20000",
+		"AEPWS_MAX_CONNECTIONS=15000", "AEPWS_RETENTION_EVENTS=100000000", "AEPWS_RETENTION_BYTES=1099511627776",
+	}, env...)...)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f(r), r.stop())
+	return errors.Join(f(&relay{r}), r.CloseChecked())
 }
 
 // withTwo runs f on two fresh relays.
@@ -91,32 +56,12 @@ func (r *relay) rest(ctx context.Context) error {
 		return err
 	}
 	for end := time.Now().Add(patience); time.Now().Before(end); {
-		used, err := cpuOf(r.PID(), func() error {
-			select {
-			case <-time.After(restLook):
-				return nil
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		})
+		used, err := harness.CPUDuring(r.PID(), func() error { return harness.Sleep(ctx, restLook) })
 		if err != nil || used <= restCPU {
 			return err
 		}
 	}
 	return errors.New("aepwsload: the relay does not come to rest")
-}
-
-// cpuOf runs f and returns the CPU time that a process used meanwhile.
-func cpuOf(pid int, f func() error) (time.Duration, error) {
-	before, err := load.CPUTime(pid)
-	if err != nil {
-		return 0, err
-	}
-	if err := f(); err != nil {
-		return 0, err
-	}
-	after, err := load.CPUTime(pid)
-	return after - before, err
 }
 
 // run is what one load did.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
@@ -85,7 +86,7 @@ func (s *suite) replays(ctx context.Context) error {
 				live[by].take(&out)
 				beside = append(beside, rates...)
 			}
-			s.say("replay, round %d: %.0f events/s; live p50, p99: %.2f, %.2f ms; beside replays %.2f, %.2f ms; beside another's %.2f, %.2f ms", round+1, rate,
+			s.Logf("replay, round %d: %.0f events/s; live p50, p99: %.2f, %.2f ms; beside replays %.2f, %.2f ms; beside another's %.2f, %.2f ms", round+1, rate,
 				live[0].p50[round], live[0].p99[round], live[1].p50[round], live[1].p99[round], live[2].p50[round], live[2].p99[round])
 		}
 		return nil
@@ -94,14 +95,14 @@ func (s *suite) replays(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("replay of %d events of %d bytes to one subscriber", o.Events, eventBytes)
-	s.add(name, "events/s; CPU of the relay for one", "%.0f; %.2f us", median(alone), median(cpu))
-	s.add(name, "events/s beside the live ones, one replay after another", "%.0f", median(beside))
+	s.Add(name, "events/s; CPU of the relay for one", "%.0f; %.2f us", harness.Median(alone), harness.Median(cpu))
+	s.Add(name, "events/s beside the live ones, one replay after another", "%.0f", harness.Median(beside))
 	name = fmt.Sprintf("%d live subscribers, %.0f events/s", o.Live, o.Rate)
 	for by, what := range [neighbours]string{"alone", "beside replays", "beside replays of another relay"} {
-		s.add(name, "latency, the commit included, "+what+": p50, p99", "%.2f ms, %.2f ms", median(live[by].p50), median(live[by].p99))
+		s.Add(name, "latency, the commit included, "+what+": p50, p99", "%.2f ms, %.2f ms", harness.Median(live[by].p50), harness.Median(live[by].p99))
 	}
-	s.add(name, "beside replays, to beside another relay's: p50", "%s", spread(ratios(live[besideReplays].p50, live[besideAnother].p50)))
-	s.add(name, "the same: p99", "%s", spread(ratios(live[besideReplays].p99, live[besideAnother].p99)))
+	s.Add(name, "beside replays, to beside another relay's: p50", "%s", harness.Spread(ratios(live[besideReplays].p50, live[besideAnother].p50)))
+	s.Add(name, "the same: p99", "%s", harness.Spread(ratios(live[besideReplays].p99, live[besideAnother].p99)))
 	return nil
 }
 
@@ -126,7 +127,7 @@ func (r *relay) replayCost(ctx context.Context, events int) (perSecond, micros f
 	if err := r.rest(ctx); err != nil {
 		return 0, 0, err
 	}
-	used, err := cpuOf(r.PID(), func() (err error) {
+	used, err := harness.CPUDuring(r.PID(), func() (err error) {
 		perSecond, err = r.replay(events)
 		return err
 	})

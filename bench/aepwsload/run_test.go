@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/internal/faults"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
@@ -17,7 +18,7 @@ func TestMain(m *testing.M) {
 }
 
 // program runs this test binary as the relay.
-var program = Program{Relay: func(env ...string) (*faults.Process, error) { return testrelay.Spawn(env...) }}
+var program = Program{Relay: testrelay.Spawn}
 
 // small is a run whose figures do not count. Its times are such that something
 // happens in them on a slow machine, too.
@@ -64,7 +65,7 @@ func TestRunFails(t *testing.T) {
 	} {
 		p := Program{Relay: func(env ...string) (*faults.Process, error) { return program.Relay(append(env, c.env)...) }}
 		var progress bytes.Buffer
-		if err := c.run(&suite{p: p, o: small, progress: &progress}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := c.run(&suite{p: p, o: small, Sheet: harness.Sheet{Progress: &progress}}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", c.env, err, want)
 		}
 	}

@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/bench/report"
+	"github.com/sluice-relay/sluice/bench/harness"
 )
 
 // Options say how much is measured.
@@ -48,18 +47,14 @@ func (o Options) WithRounds(n int) Options {
 
 // suite is one run. Owned by one goroutine.
 type suite struct {
-	p        Program
-	o        Options
-	progress io.Writer
-	rows     []row
+	harness.Sheet
+	p Program
+	o Options
 }
-
-// row is one line of the report.
-type row struct{ load, measure, value string }
 
 // Run measures and writes a report in Markdown. progress gets a line a step.
 func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) error {
-	s := &suite{p: p, o: o, progress: progress}
+	s := &suite{p: p, o: o, Sheet: harness.Sheet{Progress: progress}}
 	for _, f := range o.Fans {
 		if err := s.fanOut(ctx, f); err != nil {
 			return err
@@ -70,49 +65,6 @@ func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) err
 			return err
 		}
 	}
-	return s.write(out)
-}
-
-func (s *suite) say(format string, args ...any) {
-	_, _ = fmt.Fprintf(s.progress, format+"\n", args...)
-}
-
-func (s *suite) add(load, measure, format string, args ...any) {
-	s.rows = append(s.rows, row{load, measure, fmt.Sprintf(format, args...)})
-	s.say("%s: %s %s", load, measure, fmt.Sprintf(format, args...))
-}
-
-// median returns the middle of values; of an even number of them the upper one.
-func median(values []float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	return sorted[len(sorted)/2]
-}
-
-// spread writes the median of ratios, with the least and the greatest.
-func spread(ratios []float64) string {
-	if len(ratios) == 0 {
-		return "not measured"
-	}
-	return fmt.Sprintf("%.3f (%.3f to %.3f)", median(ratios), slices.Min(ratios), slices.Max(ratios))
-}
-
-// write writes the report.
-func (s *suite) write(out io.Writer) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "# The aep-0.1 binding\n\n%s. Medians of %d rounds unless said otherwise, ratios of one round; client and relay share the\n"+
-		"machine.\n\n| Load | Measure | Value |\n|---|---|---|\n", report.Describe(), s.o.Rounds)
-	last := ""
-	for _, r := range s.rows {
-		name := r.load
-		if name == last {
-			name = ""
-		}
-		last = r.load
-		fmt.Fprintf(&b, "| %s | %s | %s |\n", name, r.measure, r.value)
-	}
-	_, err := io.WriteString(out, b.String())
-	return err
+	return s.WriteReport(out, "The aep-0.1 binding", fmt.Sprintf(
+		"Medians of %d rounds unless said otherwise, ratios of one round; client and relay share the\nmachine.", o.Rounds))
 }

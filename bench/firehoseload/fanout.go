@@ -7,6 +7,8 @@ import (
 	"math"
 	"runtime"
 	"time"
+
+	"github.com/sluice-relay/sluice/bench/harness"
 )
 
 // Fan is one number of consumers, and how much is delivered to them.
@@ -85,7 +87,7 @@ func (s *suite) fanOut(ctx context.Context, f Fan) (err error) {
 			}
 		}
 		m.take(got[0], got[1])
-		s.say("%d consumers, round %d: one in flight %v, floor %v; burst %v in %.2f writes, floor %v in one, %v in as many",
+		s.Logf("%d consumers, round %d: one in flight %v, floor %v; burst %v in %.2f writes, floor %v in one, %v in as many",
 			f.Consumers, round+1, got[0].single, got[1].single, got[0].burst, got[0].writes, got[1].burst, got[1].even)
 	}
 	s.report(f, &m)
@@ -103,7 +105,7 @@ func (m *figures) evenWrites(now cost) int {
 	if now.writes > 0 {
 		return int(math.Round(now.writes))
 	}
-	return int(math.Round(median(m.writes)))
+	return int(math.Round(harness.Median(m.writes)))
 }
 
 func (m *figures) take(relay, floor cost) {
@@ -122,12 +124,12 @@ func (m *figures) take(relay, floor cost) {
 
 func (s *suite) report(f Fan, m *figures) {
 	name := fmt.Sprintf("%d consumers, #commit of %d bytes, %d rounds", f.Consumers, len(s.sample.frame()), f.Rounds)
-	s.add(name, "one frame in flight: CPU of a delivery, relay; floor", "%.3f us; %.3f us", median(m.relaySingle), median(m.floorSingle))
-	s.add(name, "ratio of one round (goal: 1.10)", "%s", spread(m.single))
-	s.add(name, fmt.Sprintf("bursts of %d: CPU of a delivery, relay; floor", burstFrames), "%.3f us; %.3f us", median(m.relayBurst), median(m.floorBurst))
-	s.add(name, "writes of a burst to a consumer, relay; floor", "%.2f; 1", median(m.writes))
-	s.add(name, "ratio to the floor of one write a burst", "%s", spread(m.burst))
-	s.add(name, "ratio to a floor with about as many writes", "%s", spread(m.even))
+	s.Add(name, "one frame in flight: CPU of a delivery, relay; floor", "%.3f us; %.3f us", harness.Median(m.relaySingle), harness.Median(m.floorSingle))
+	s.Add(name, "ratio of one round (goal: 1.10)", "%s", harness.Spread(m.single))
+	s.Add(name, fmt.Sprintf("bursts of %d: CPU of a delivery, relay; floor", burstFrames), "%.3f us; %.3f us", harness.Median(m.relayBurst), harness.Median(m.floorBurst))
+	s.Add(name, "writes of a burst to a consumer, relay; floor", "%.2f; 1", harness.Median(m.writes))
+	s.Add(name, "ratio to the floor of one write a burst", "%s", harness.Spread(m.burst))
+	s.Add(name, "ratio to a floor with about as many writes", "%s", harness.Spread(m.even))
 }
 
 // relaySide starts a relay and connects consumers.
@@ -138,10 +140,10 @@ func (s *suite) relaySide(ctx context.Context, f Fan) (*side, error) {
 	}
 	all, err := s.consumersOf(r.Addr, f.Consumers)
 	if err != nil {
-		return nil, errors.Join(err, r.stop())
+		return nil, errors.Join(err, r.CloseChecked())
 	}
-	d := &side{pid: r.PID(), t: newPosts(r.Addr, s.sample), all: all, stop: r.stop}
-	if err := r.settled(ctx, "sluice_firehose_consumers", float64(f.Consumers)); err != nil {
+	d := &side{pid: r.PID(), t: newPosts(r.Addr, s.sample), all: all, stop: r.CloseChecked}
+	if err := r.AwaitMetric(ctx, "sluice_firehose_consumers", float64(f.Consumers)); err != nil {
 		return nil, errors.Join(err, d.close())
 	}
 	return d, nil
@@ -217,6 +219,6 @@ func (d *side) each(ctx context.Context, n, times int) (time.Duration, error) {
 	if err := burst(ctx, d.t, d.all, n, warmupOf(times)); err != nil {
 		return 0, err
 	}
-	cpu, err := cpuOf(d.pid, func() error { return burst(ctx, d.t, d.all, n, times) })
+	cpu, err := harness.CPUDuring(d.pid, func() error { return burst(ctx, d.t, d.all, n, times) })
 	return cpu / time.Duration(n*times*len(d.all.open)), err
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/internal/faults"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
@@ -56,7 +57,7 @@ func program(t *testing.T) Program {
 		return cmd
 	}
 	return Program{
-		Relay:  func(env ...string) (*faults.Process, error) { return testrelay.Spawn(env...) },
+		Relay:  testrelay.Spawn,
 		Floor:  func(threads int) *exec.Cmd { return child(asFloor, threads) },
 		Source: func(count int) *exec.Cmd { return child(asSource, count) },
 	}
@@ -105,7 +106,7 @@ func TestRunFails(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := &suite{p: p, sample: sample, progress: io.Discard}
+		s := &suite{p: p, sample: sample, Sheet: harness.Sheet{Progress: io.Discard}}
 		d, err := s.relaySide(t.Context(), Fan{Consumers: 2})
 		if err == nil {
 			if err = d.t.publish(firstSeq, 1); err == nil {

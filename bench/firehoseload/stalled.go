@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
@@ -43,18 +44,18 @@ func (s *suite) stalls(ctx context.Context) error {
 		held = append(held, beside.held)
 		heap, resident = append(heap, beside.heap), append(resident, beside.resident)
 		after, slow = append(after, beside.after), append(slow, beside.slow)
-		s.say("stalled, round %d: %.0f frames/s, alone %.0f; live heap + %.1f MiB, resident + %.1f MiB, after the cut + %.1f MiB",
+		s.Logf("stalled, round %d: %.0f frames/s, alone %.0f; live heap + %.1f MiB, resident + %.1f MiB, after the cut + %.1f MiB",
 			round+1, beside.rate, alone.rate, beside.heap/mib, beside.resident/mib, beside.after/mib)
 	}
 	name := fmt.Sprintf("%d that stall beside %d that read", s.o.Stalled, s.o.Healthy)
-	s.add(name, "frames/s in bursts, with them; without them", "%.0f; %.0f", median(with), median(without))
-	s.add(name, "ratio of one round", "%s", spread(ratio))
-	s.add(name, "memory limit: twice the bound and a frame each", "%.1f MiB", s.bound()/mib)
-	s.add(name, "held by the ring's count; growth of the live heap; ratio", "%.1f MiB; %.1f MiB; %.3f",
-		median(held)/mib, median(heap)/mib, median(heap)/median(held))
-	s.add(name, "growth of the live heap as part of that limit", "%.3f", median(heap)/s.bound())
-	s.add(name, "growth of the resident memory meanwhile, GOGC=100", "%.1f MiB", median(resident)/mib)
-	s.add(name, "cut by ConsumerTooSlow past that; growth of the live heap then", "%.0f; %.1f MiB", median(slow), median(after)/mib)
+	s.Add(name, "frames/s in bursts, with them; without them", "%.0f; %.0f", harness.Median(with), harness.Median(without))
+	s.Add(name, "ratio of one round", "%s", harness.Spread(ratio))
+	s.Add(name, "memory limit: twice the bound and a frame each", "%.1f MiB", s.bound()/mib)
+	s.Add(name, "held by the ring's count; growth of the live heap; ratio", "%.1f MiB; %.1f MiB; %.3f",
+		harness.Median(held)/mib, harness.Median(heap)/mib, harness.Median(heap)/harness.Median(held))
+	s.Add(name, "growth of the live heap as part of that limit", "%.3f", harness.Median(heap)/s.bound())
+	s.Add(name, "growth of the resident memory meanwhile, GOGC=100", "%.1f MiB", harness.Median(resident)/mib)
+	s.Add(name, "cut by ConsumerTooSlow past that; growth of the live heap then", "%.0f; %.1f MiB", harness.Median(slow), harness.Median(after)/mib)
 	return nil
 }
 
@@ -72,7 +73,7 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	if err != nil {
 		return m, err
 	}
-	defer func() { err = errors.Join(err, r.stop()) }()
+	defer func() { err = errors.Join(err, r.CloseChecked()) }()
 	t := newPosts(r.Addr, s.sample)
 	defer t.close()
 	all, err := s.consumersOf(r.Addr, s.o.Healthy)
@@ -83,7 +84,7 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	if err := all.stall(r.Addr, stalled); err != nil {
 		return m, err
 	}
-	if err := r.settled(ctx, "sluice_firehose_consumers", float64(s.o.Healthy+stalled)); err != nil {
+	if err := r.AwaitMetric(ctx, "sluice_firehose_consumers", float64(s.o.Healthy+stalled)); err != nil {
 		return m, err
 	}
 	// A frame's header is not in the ring, and a burst makes the connections that
@@ -91,7 +92,7 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	if err := burst(ctx, t, all, burstFrames, 1); err != nil {
 		return m, err
 	}
-	heap, resident, err := r.memory()
+	heap, resident, err := memory(r)
 	if err != nil {
 		return m, err
 	}
@@ -113,7 +114,7 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	if m.slow > 0 {
 		return m, fmt.Errorf("firehoseload: %.0f consumers were cut before twice the bound", m.slow)
 	}
-	heapHeld, residentHeld, err := r.memory()
+	heapHeld, residentHeld, err := memory(r)
 	if err != nil {
 		return m, err
 	}
@@ -124,17 +125,17 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	if err := burst(ctx, t, all, burstFrames, held+2*fill); err != nil {
 		return m, err
 	}
-	if err := r.settled(ctx, "sluice_firehose_too_slow_total", float64(stalled)); err != nil {
+	if err := r.AwaitMetric(ctx, "sluice_firehose_too_slow_total", float64(stalled)); err != nil {
 		return m, err
 	}
 	m.slow = float64(stalled)
-	heapAfter, _, err := r.memory()
+	heapAfter, _, err := memory(r)
 	m.after = heapAfter - heap
 	return m, err
 }
 
 // memory returns the live heap, and the resident memory before it was collected.
-func (r *relay) memory() (heap, resident float64, err error) {
+func memory(r *harness.Relay) (heap, resident float64, err error) {
 	rss, err := load.RSSBytes(r.PID())
 	if err != nil {
 		return 0, 0, err

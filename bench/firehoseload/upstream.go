@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/codec/firehose"
 )
 
@@ -25,12 +26,12 @@ func (s *suite) upstreams(ctx context.Context) error {
 				return err
 			}
 			rates[i], cpus[i] = append(rates[i], rate), append(cpus[i], cpu)
-			s.say("upstream, round %d, FIREHOSE_VERIFY=%s: %.0f frames/s, %.2f us each", round+1, mode, rate, cpu)
+			s.Logf("upstream, round %d, FIREHOSE_VERIFY=%s: %.0f frames/s, %.2f us each", round+1, mode, rate, cpu)
 		}
 	}
 	name := fmt.Sprintf("stream of a host, %d commits of %d repositories", s.o.Upstream, repositories)
 	for i, mode := range modes {
-		s.add(name, "frames/s; CPU of a frame, `FIREHOSE_VERIFY="+mode+"`", "%.0f; %.2f us", median(rates[i]), median(cpus[i]))
+		s.Add(name, "frames/s; CPU of a frame, `FIREHOSE_VERIFY="+mode+"`", "%.0f; %.2f us", harness.Median(rates[i]), harness.Median(cpus[i]))
 	}
 	return nil
 }
@@ -48,7 +49,7 @@ func (s *suite) upstream(ctx context.Context, verify string) (perSecond, micros 
 	if err != nil {
 		return 0, 0, err
 	}
-	defer func() { err = errors.Join(err, r.stop()) }()
+	defer func() { err = errors.Join(err, r.CloseChecked()) }()
 	if line, err := src.line(); err != nil || line != connected {
 		return 0, 0, fmt.Errorf("firehoseload: the relay did not connect to the source: %q, %v", line, err)
 	}
@@ -59,7 +60,7 @@ func (s *suite) upstream(ctx context.Context, verify string) (perSecond, micros 
 	defer witness.close()
 	witness.check = checker()
 	began := time.Now()
-	cpu, err := cpuOf(r.PID(), func() error {
+	cpu, err := harness.CPUDuring(r.PID(), func() error {
 		if _, err := src.in.Write([]byte("go\n")); err != nil {
 			return err
 		}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	syncdevice "github.com/sluice-relay/sluice/internal/device"
 )
@@ -201,8 +202,8 @@ func (s *suite) devices(ctx context.Context) error {
 		return err
 	}
 	var seal, open, openAll, bare, first, ratio []float64
-	err = s.with(0, func(r *relay) error {
-		if err := o.fill(ctx, r.addr, s.o.Events); err != nil {
+	err = s.with(0, func(r *harness.Relay) error {
+		if err := o.fill(ctx, r.Addr, s.o.Events); err != nil {
 			return err
 		}
 		for round := range s.o.Rounds {
@@ -211,11 +212,11 @@ func (s *suite) devices(ctx context.Context) error {
 				return err
 			}
 			seal, open, openAll = append(seal, sealed), append(open, opened), append(openAll, all)
-			pulled, err := s.timed(&bare, func() (int, error) { return o.bare(ctx, r.addr) })
+			pulled, err := s.timed(&bare, func() (int, error) { return o.bare(ctx, r.Addr) })
 			if err != nil {
 				return err
 			}
-			rows, err := s.timed(&first, func() (int, error) { return o.firstSync(ctx, r.addr) })
+			rows, err := s.timed(&first, func() (int, error) { return o.firstSync(ctx, r.Addr) })
 			if err != nil {
 				return err
 			}
@@ -230,12 +231,12 @@ func (s *suite) devices(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("events of rows of %d bytes", rowBytes)
-	s.add(name, "sealed a second on one core", "%.0f", median(seal))
-	s.add(name, "opened a second on one core; on all", "%.0f; %.0f", median(open), median(openAll))
+	s.Add(name, "sealed a second on one core", "%.0f", harness.Median(seal))
+	s.Add(name, "opened a second on one core; on all", "%.0f; %.0f", harness.Median(open), harness.Median(openAll))
 	name = fmt.Sprintf("first sync of %d rows", s.o.Events)
-	s.add(name, "pulled and opened alone", "%.2f s", median(bare))
-	s.add(name, "a device with an empty store", "%.2f s", median(first))
-	s.add(name, "ratio of one round", "%.2f", median(ratio))
+	s.Add(name, "pulled and opened alone", "%.2f s", harness.Median(bare))
+	s.Add(name, "a device with an empty store", "%.2f s", harness.Median(first))
+	s.Add(name, "ratio of one round", "%.2f", harness.Median(ratio))
 	return nil
 }
 

@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
@@ -156,7 +156,7 @@ type waiting struct {
 
 // wait has devices of many owners wait, looks at the relay's memory, and then
 // wakes all of them by one push for each owner.
-func wait(ctx context.Context, r *relay, devices int) (w waiting, err error) {
+func wait(ctx context.Context, r *harness.Relay, devices int) (w waiting, err error) {
 	const prefix = "waiting"
 	var open []*device
 	defer func() {
@@ -164,14 +164,14 @@ func wait(ctx context.Context, r *relay, devices int) (w waiting, err error) {
 			d.close()
 		}
 	}()
-	if err := each(ctx, r.addr, owners, ownerOf(prefix), func(_ int, d *device) error {
+	if err := each(ctx, r.Addr, owners, ownerOf(prefix), func(_ int, d *device) error {
 		_, err := d.do("POST", "/v1/events", pushBody(nil, d.owner, 0, 1, eventBytes), nil)
 		return err
 	}); err != nil {
 		return w, err
 	}
 	for i := range devices {
-		d, err := dial(ctx, r.addr, ownerOf(prefix)(i%owners), i/50)
+		d, err := dial(ctx, r.Addr, ownerOf(prefix)(i%owners), i/50)
 		if err != nil {
 			return w, err
 		}
@@ -187,7 +187,7 @@ func wait(ctx context.Context, r *relay, devices int) (w waiting, err error) {
 		}
 		d.out = []byte(page.NextCursor)
 	}
-	before, err := r.settledBytes(ctx)
+	before, err := settledBytes(ctx, r)
 	if err != nil {
 		return w, err
 	}
@@ -196,15 +196,15 @@ func wait(ctx context.Context, r *relay, devices int) (w waiting, err error) {
 			return w, err
 		}
 	}
-	if err := r.awaitGauge(ctx, "sluice_sync_waiting_devices", float64(devices)); err != nil {
+	if err := r.AwaitMetric(ctx, "sluice_sync_waiting_devices", float64(devices)); err != nil {
 		return w, err
 	}
-	after, err := r.settledBytes(ctx)
+	after, err := settledBytes(ctx, r)
 	if err != nil {
 		return w, err
 	}
 	w.devices, w.memoryBytes = devices, float64(after-before)/float64(devices)
-	w.wake, err = wakeAll(ctx, r.addr, prefix, open)
+	w.wake, err = wakeAll(ctx, r.Addr, prefix, open)
 	return w, err
 }
 
@@ -234,13 +234,4 @@ func wakeAll(ctx context.Context, addr, prefix string, open []*device) (h load.H
 		h.Record(d)
 	}
 	return h, errors.Join(errs...)
-}
-
-// median returns the middle of values, which it sorts.
-func median(values []float64) float64 {
-	slices.Sort(values)
-	if len(values) == 0 {
-		return 0
-	}
-	return values[len(values)/2]
 }

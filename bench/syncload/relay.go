@@ -3,12 +3,10 @@ package syncload
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/faults"
 )
 
 // Program is how the children are run: this program itself.
@@ -21,36 +19,23 @@ type Program struct {
 	Probe func(addr string, d time.Duration) []string
 }
 
-// relay is a relay in a process of its own, on a data directory of its own.
-type relay struct {
-	*faults.Process
-	addr, dir string
-}
-
-func (p Program) start(group int) (*relay, error) {
-	dir, err := os.MkdirTemp("", "syncload")
+// with runs f on a fresh relay. For group, see Program.Relay.
+func (s *suite) with(group int, f func(*harness.Relay) error) error {
+	r, err := harness.Command(s.p.Path, s.p.Relay(group)).Start(
+		"SLUICE_LOG_LEVEL=warn", "MAX_TOTAL_BYTES=0", "MAX_OWNER_BYTES=1099511627776")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	proc, err := faults.Start(p.Path, p.Relay(group), "SLUICE_DATA="+dir, "SLUICE_LOG_LEVEL=warn",
-		"MAX_TOTAL_BYTES=0", "MAX_OWNER_BYTES=1099511627776")
-	if err != nil {
-		return nil, errors.Join(err, os.RemoveAll(dir))
-	}
-	return &relay{proc, proc.Addr, dir}, nil
+	return errors.Join(f(r), r.Close())
 }
-
-func (r *relay) stop() error { return errors.Join(r.Stop(), os.RemoveAll(r.dir)) }
 
 // settledBytes returns the relay's resident memory when it does not change any
 // more by much.
-func (r *relay) settledBytes(ctx context.Context) (int64, error) {
+func settledBytes(ctx context.Context, r *harness.Relay) (int64, error) {
 	var last int64
 	for range 20 {
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
-			return 0, ctx.Err()
+		if err := harness.Sleep(ctx, 500*time.Millisecond); err != nil {
+			return 0, err
 		}
 		now, err := load.RSSBytes(r.PID())
 		if err != nil {
@@ -62,24 +47,4 @@ func (r *relay) settledBytes(ctx context.Context) (int64, error) {
 		last = now
 	}
 	return last, nil
-}
-
-// awaitGauge waits until a metric has a value.
-func (r *relay) awaitGauge(ctx context.Context, name string, want float64) error {
-	var got float64
-	for end := time.Now().Add(answerTime); time.Now().Before(end); {
-		var err error
-		if got, err = r.Metric(name); err != nil {
-			return err
-		}
-		if got == want {
-			return nil
-		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return fmt.Errorf("syncload: %s is %v, not %v", name, got, want)
 }

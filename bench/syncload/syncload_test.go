@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
@@ -18,10 +19,10 @@ func TestMain(m *testing.M) {
 // TestLoads: each load does against a relay what it says, and counts it.
 func TestLoads(t *testing.T) {
 	p := testrelay.SpawnKilled(t, "SLUICE_DATA="+t.TempDir())
-	r := &relay{Process: p, addr: p.Addr}
+	r := &harness.Relay{Process: p}
 	ctx := t.Context()
 	// In which each owner's device has to be there.
-	perSecond, h, err := push(ctx, r.addr, "o", 2, 3*time.Second)
+	perSecond, h, err := push(ctx, r.Addr, "o", 2, 3*time.Second)
 	if err != nil || perSecond <= 0 || h.Count() < owners {
 		t.Fatalf("push: %v, %.0f events/s, %d pushes", err, perSecond, h.Count())
 	}
@@ -30,15 +31,15 @@ func TestLoads(t *testing.T) {
 			t.Errorf("the relay counts %s %v after %d pushes of 2 events, %v", name, got, h.Count(), err)
 		}
 	}
-	if err := fill(ctx, r.addr, "puller", 2000); err != nil {
+	if err := fill(ctx, r.Addr, "puller", 2000); err != nil {
 		t.Fatal(err)
 	}
-	n, size, h, err := pull(ctx, r.addr, "puller")
+	n, size, h, err := pull(ctx, r.Addr, "puller")
 	if err != nil || n != 2000 || size < 2000*1000 || h.Count() != 3 {
 		t.Errorf("pull: %v, %d events, %d bytes, %d pages", err, n, size, h.Count())
 	}
 	for _, get := range []bool{false, true} {
-		if perSecond, err := blobs(ctx, r.addr, 10, "x", get); err != nil || perSecond <= 0 {
+		if perSecond, err := blobs(ctx, r.Addr, 10, "x", get); err != nil || perSecond <= 0 {
 			t.Errorf("chunks, get %v: %v, %f", get, err, perSecond)
 		}
 	}
@@ -47,7 +48,7 @@ func TestLoads(t *testing.T) {
 		t.Errorf("wait: %v, %+v", err, w)
 	}
 	var out bytes.Buffer
-	if err := Probe(ctx, r.addr, 200*time.Millisecond, &out); err != nil {
+	if err := Probe(ctx, r.Addr, 200*time.Millisecond, &out); err != nil {
 		t.Fatal(err)
 	}
 	var l Latency

@@ -36,11 +36,9 @@ SIGINT closes the sockets with 1001 and ends within 5 s.`
 // echoCommand serves echo.
 func (a *app) echoCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "echo",
-		Usage:           "serve WebSocket echo through the relay's own code",
-		Description:     echoHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "echo",
+		Usage:       "serve WebSocket echo through the relay's own code",
+		Description: echoHelp,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: flagListen, Value: defaultListen, Usage: "`ADDR` to listen on, host:port or unix:path"},
 			&cli.Int64Flag{

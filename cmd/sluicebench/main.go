@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/signal"
+	"syscall"
 
 	"github.com/urfave/cli/v3"
 
@@ -35,7 +37,7 @@ func (a *app) main(ctx context.Context, args []string) int {
 
 // command returns the root of the command tree.
 func (a *app) command() *cli.Command {
-	return &cli.Command{
+	root := &cli.Command{
 		Name:            "sluicebench",
 		Usage:           "measure the relay, and put it in front of judges",
 		Writer:          a.stdout,
@@ -56,4 +58,41 @@ func (a *app) command() *cli.Command {
 			return cli.ShowRootCommandHelp(cmd)
 		},
 	}
+	for _, c := range root.Commands {
+		c.HideHelpCommand, c.OnUsageError = true, cmdline.OnUsageError
+	}
+	return root
+}
+
+// interruptible wraps a long-running action that takes no arguments. SIGTERM or
+// SIGINT cancels its context.
+func interruptible(action cli.ActionFunc) cli.ActionFunc {
+	return func(ctx context.Context, cmd *cli.Command) error {
+		if err := cmdline.NoArguments(cmd); err != nil {
+			return err
+		}
+		ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
+		defer release()
+		return action(ctx, cmd)
+	}
+}
+
+func relayFlag() cli.Flag {
+	return &cli.StringFlag{Name: flagRelay, Value: "bin/sluice", Usage: "`PATH` of the relay"}
+}
+
+func outFlag() cli.Flag {
+	return &cli.StringFlag{Name: flagOut, Value: "bench/out", Usage: "`DIR` for the report"}
+}
+
+func envFlag() cli.Flag {
+	return &cli.StringSliceFlag{Name: flagEnv, Usage: "`NAME=VALUE` for the relay, may be repeated"}
+}
+
+func quickFlag() cli.Flag {
+	return &cli.BoolFlag{Name: flagQuick, Usage: "only a smoke of each kind of load"}
+}
+
+func roundsFlag() cli.Flag {
+	return &cli.IntFlag{Name: flagRounds, Usage: "`N` rounds instead of its own"}
 }

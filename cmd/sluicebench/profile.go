@@ -7,10 +7,8 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -36,26 +34,21 @@ var profiled = []string{"fanout-ws-1k-*", "fanout-sse-1k-one", "filters-10k", "c
 // profileCommand records profiles.
 func (a *app) profileCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "profile",
-		Usage:           "record profiles of the relay under the suite's loads",
-		Description:     profileHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "profile",
+		Usage:       "record profiles of the relay under the suite's loads",
+		Description: profileHelp,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: flagRelay, Value: "bin/sluice", Usage: "`PATH` of the relay"},
+			relayFlag(),
 			&cli.StringSliceFlag{Name: flagOnly, Value: profiled, Usage: "`PATTERN` of scenarios, may be repeated"},
-			&cli.StringSliceFlag{Name: flagEnv, Usage: "`NAME=VALUE` for the relay, may be repeated"},
+			envFlag(),
 			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
 			&cli.DurationFlag{Name: flagLength, Value: 8 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
 		},
-		Action: a.runProfile,
+		Action: interruptible(a.runProfile),
 	}
 }
 
 func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
-		return err
-	}
 	length := cmd.Duration(flagLength)
 	if length < time.Second {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s %v is less than 1s", flagLength, length)}
@@ -64,8 +57,6 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
-	defer release()
 	r := recorder{dir: dir, length: length}
 	_, err := scenario.Run(ctx, scenario.Options{
 		Relay: cmd.String(flagRelay), Only: cmd.StringSlice(flagOnly), Env: cmd.StringSlice(flagEnv),

@@ -6,12 +6,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -53,29 +51,27 @@ var errWrong = errors.New("the relay did not deliver as it must: see the report"
 // runCommand runs the suite.
 func (a *app) runCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "run",
-		Usage:           "run the benchmark suite",
-		Description:     runHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "run",
+		Usage:       "run the benchmark suite",
+		Description: runHelp,
 		Flags: append(programFlags(),
-			&cli.StringFlag{Name: flagOut, Value: "bench/out", Usage: "`DIR` for the report"},
-			&cli.BoolFlag{Name: flagQuick, Usage: "only a smoke of each kind of load"},
+			outFlag(),
+			quickFlag(),
 			&cli.StringFlag{Name: flagRev, Usage: "`REV` to name in the report"},
 		),
-		Action: a.runSuite,
+		Action: interruptible(a.runSuite),
 	}
 }
 
 // programFlags are the flags of all commands that run scenarios.
 func programFlags() []cli.Flag {
 	return []cli.Flag{
-		&cli.StringFlag{Name: flagRelay, Value: "bin/sluice", Usage: "`PATH` of the relay"},
+		relayFlag(),
 		&cli.StringFlag{Name: flagRivals, Value: "bin/benchrivals", Usage: "`PATH` of the rivals, empty for none"},
 		&cli.StringSliceFlag{Name: flagOnly, Usage: "`PATTERN` of scenarios, may be repeated"},
 		&cli.StringSliceFlag{Name: flagTargets, Usage: "comma list of `TARGETS`"},
 		&cli.IntFlag{Name: flagRounds, Usage: "`N` rounds instead of the scenarios' own"},
-		&cli.StringSliceFlag{Name: flagEnv, Usage: "`NAME=VALUE` for the relay, may be repeated"},
+		envFlag(),
 	}
 }
 
@@ -104,11 +100,6 @@ func progress(w io.Writer) func(scenario.Step) {
 }
 
 func (a *app) runSuite(ctx context.Context, cmd *cli.Command) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
-		return err
-	}
-	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
-	defer release()
 	// One thread reads everything: a collection beside it would be counted as
 	// the server's latency.
 	debug.SetGCPercent(400)
@@ -176,10 +167,8 @@ func (a *app) render(dir string, rep *report.Report) (err error) {
 // listCommand lists the scenarios.
 func (a *app) listCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "list",
-		Usage:           "list the scenarios and their targets",
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:  "list",
+		Usage: "list the scenarios and their targets",
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if err := cmdline.NoArguments(cmd); err != nil {
 				return err
@@ -200,11 +189,9 @@ func (a *app) listCommand() *cli.Command {
 // reportCommand renders results that are there already.
 func (a *app) reportCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "report",
-		Usage:           "render the report of a results.json again, next to it",
-		ArgsUsage:       "FILE",
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:      "report",
+		Usage:     "render the report of a results.json again, next to it",
+		ArgsUsage: "FILE",
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			names, err := arguments(cmd, 1)
 			if err != nil {
@@ -222,11 +209,9 @@ func (a *app) reportCommand() *cli.Command {
 // compareCommand compares two runs.
 func (a *app) compareCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "compare",
-		Usage:           "show what changed from one results.json to another",
-		ArgsUsage:       "OLD NEW",
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:      "compare",
+		Usage:     "show what changed from one results.json to another",
+		ArgsUsage: "OLD NEW",
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			names, err := arguments(cmd, 2)
 			if err != nil {

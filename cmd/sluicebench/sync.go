@@ -1,16 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"os"
-	"os/signal"
-	"path/filepath"
 	"strconv"
-	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -27,8 +23,6 @@ const (
 	flagGroup = "group"
 	flagAddr  = "addr"
 	flagFor   = "for"
-
-	syncFile = "sync.md"
 )
 
 const syncHelp = `Pushes of 64 owners with group commit and with a transaction each, a pull of
@@ -40,36 +34,18 @@ runs in a process of its own. The report is sync.md in the directory of --out.`
 // syncCommand measures the sync relay.
 func (a *app) syncCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "sync",
-		Usage:           "measure the encrypted sync relay",
-		Description:     syncHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Flags: []cli.Flag{
-			&cli.StringFlag{Name: flagOut, Value: "bench/out", Usage: "`DIR` for the report"},
-			&cli.BoolFlag{Name: flagQuick, Usage: "only a smoke of each kind of load"},
-			&cli.IntFlag{Name: flagRounds, Usage: "`N` rounds instead of its own"},
-		},
-		Action: a.runSync,
+		Name:        "sync",
+		Usage:       "measure the encrypted sync relay",
+		Description: syncHelp,
+		Flags:       []cli.Flag{outFlag(), quickFlag(), roundsFlag()},
+		Action:      a.sheetAction(a.runSync),
 	}
 }
 
-func (a *app) runSync(ctx context.Context, cmd *cli.Command) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
-		return err
-	}
-	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
-	defer release()
+func (a *app) runSync(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
-	}
-	o := syncload.Standard
-	if cmd.Bool(flagQuick) {
-		o = syncload.Quick
-	}
-	if n := cmd.Int(flagRounds); n > 0 {
-		o.Rounds = n
 	}
 	p := syncload.Program{
 		Path:  self,
@@ -78,19 +54,7 @@ func (a *app) runSync(ctx context.Context, cmd *cli.Command) error {
 			return []string{syncProbe, "--" + flagAddr, addr, "--" + flagFor, d.String()}
 		},
 	}
-	var out bytes.Buffer
-	if err := syncload.Run(ctx, p, o, &out, a.stderr); err != nil {
-		return err
-	}
-	dir := cmd.String(flagOut)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(dir, syncFile), out.Bytes(), 0o644); err != nil {
-		return err
-	}
-	_, err = io.Copy(a.stdout, &out)
-	return err
+	return syncload.Run(ctx, p, sheetOptions(cmd, syncload.Standard, syncload.Quick), out, a.stderr)
 }
 
 // syncRelayCommand is the relay of the sync command, settings from the
@@ -100,9 +64,7 @@ func (a *app) syncRelayCommand() *cli.Command {
 		Name:   syncRelay,
 		Hidden: true,
 		Flags:  []cli.Flag{&cli.IntFlag{Name: flagGroup}},
-		Action: func(ctx context.Context, cmd *cli.Command) error {
-			ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
-			defer release()
+		Action: interruptible(func(ctx context.Context, cmd *cli.Command) error {
 			cfg, err := config.FromEnv(os.LookupEnv)
 			if err != nil {
 				return cmdline.UsageError{Err: err}
@@ -111,7 +73,7 @@ func (a *app) syncRelayCommand() *cli.Command {
 			// At info: the line of the admin listener tells where that is.
 			log := slog.New(slog.NewTextHandler(a.stderr, nil))
 			return relay.Run(ctx, cfg, log, a.stdout, relay.Control{Version: "bench"})
-		},
+		}),
 	}
 }
 
