@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // TestDeadLetter: hard case 37: a subscriber never acknowledges: three sends, two
@@ -36,10 +37,10 @@ func TestDeadLetter(t *testing.T) {
 	}
 	last := pub.mustPublish(t, plain("last"))
 	mute.want(t, "B58", fmt.Sprint("task.progress last ", last))
-	await(t, "the last event", func() bool { return good.last() == last })
+	testrelay.Await(t, "the last event", func() bool { return good.last() == last })
 	good.stop()
 	wantRun(t, "who acknowledges", good.end(t), n, last)
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }
 
 // TestExpired: hard case 39: an event that has expired is acknowledged, and neither
@@ -55,7 +56,7 @@ func TestExpired(t *testing.T) {
 		t.Errorf("number %d", n)
 	}
 	pub.mustPublish(t, plain("next"))
-	await(t, "the next event", func() bool { return live.last() == 2 })
+	testrelay.Await(t, "the next event", func() bool { return live.last() == 2 })
 	live.stop()
 	wantRun(t, "case 39", live.end(t), 2, 2)
 	stop(t, p)
@@ -93,7 +94,7 @@ func TestStalled(t *testing.T) {
 			careful.take(t)
 		}
 	}
-	await(t, "all events", func() bool { return reader.last() == last })
+	testrelay.Await(t, "all events", func() bool { return reader.last() == last })
 	reader.stop()
 	wantRun(t, "who reads", reader.end(t), 1, rounds*events)
 	_, peak, err := p.Memory()
@@ -111,7 +112,7 @@ func TestStalled(t *testing.T) {
 	if careful.got != last || careful.dropped != 0 {
 		t.Errorf("B60: at_least_once got %d events, and %d dropped", careful.got, careful.dropped)
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }
 
 // slow reads a subscription of all types one event at a time.
@@ -171,8 +172,8 @@ func TestTooSlow(t *testing.T) {
 	if r := f.created.Payload.Replay; r == nil || r.Status != "gap" {
 		t.Errorf("B51: replay %+v", r)
 	}
-	await(t, "the last event", func() bool { return f.last() == last })
+	testrelay.Await(t, "the last event", func() bool { return f.last() == last })
 	f.stop()
 	wantRun(t, "after the gap", f.end(t), last-99, last)
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }

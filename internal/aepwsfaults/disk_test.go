@@ -1,47 +1,12 @@
 package aepwsfaults
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
-	"syscall"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
-
-// smallDisk mounts a file system of so many bytes and returns its directory.
-func smallDisk(t *testing.T, bytes int) string {
-	t.Helper()
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+strconv.Itoa(bytes)); err != nil {
-		t.Skipf("a file system cannot be mounted here (%v); TestFileLimit is near it", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
-}
-
-// fillUp takes all room of a file system and returns the file that has it.
-func fillUp(t *testing.T, dir string) string {
-	t.Helper()
-	path := filepath.Join(dir, "ballast")
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = f.Close() }()
-	for page := make([]byte, pageBytes); ; {
-		if _, err := f.Write(page); errors.Is(err, syscall.ENOSPC) {
-			return path
-		} else if err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // untilRefused publishes until five events were refused in a row, tries at most,
 // and returns how many were taken. Each refusal has to be one that may be tried
@@ -78,13 +43,13 @@ func untilRefused(t *testing.T, a *agent, prefix string, before int64, tries int
 // retryable, subscribers stay and miss nothing, and with room it goes on, after a
 // kill too. Nothing that was acknowledged is lost.
 func TestFullDisk(t *testing.T) {
-	dir := smallDisk(t, 4<<20)
+	dir := testrelay.SmallDisk(t, 4<<20)
 	p := start(t, dir)
 	pub := join(t, p.Addr, "publisher")
 	live := mustFollow(t, p.Addr, "live", filterFrom("", "at_least_once"))
 	last := pub.mustPublish(t, plain("first"))
 	for round := range 3 {
-		ballast := fillUp(t, dir)
+		ballast := testrelay.FillDisk(t, dir)
 		last += untilRefused(t, pub, fmt.Sprint("full-", round, "-"), last, 3000)
 		if err := os.Remove(ballast); err != nil {
 			t.Fatal(err)
@@ -95,9 +60,9 @@ func TestFullDisk(t *testing.T) {
 		}
 		last = n
 	}
-	await(t, "all events", func() bool { return live.last() == last })
+	testrelay.Await(t, "all events", func() bool { return live.last() == last })
 
-	ballast := fillUp(t, dir)
+	ballast := testrelay.FillDisk(t, dir)
 	last += untilRefused(t, pub, "killed-", last, 3000)
 	p.Kill() // a full disk is often met with a restart
 	live.end(t)
@@ -118,11 +83,11 @@ func TestFullDisk(t *testing.T) {
 // TestStartOnFullDisk: a relay starts on a disk that is full, or says what is
 // wrong. It refuses what it cannot keep, and gives out what it has.
 func TestStartOnFullDisk(t *testing.T) {
-	dir := smallDisk(t, 4<<20)
+	dir := testrelay.SmallDisk(t, 4<<20)
 	p := start(t, dir)
 	_, last := join(t, p.Addr, "publisher").mustPublishMany(t, "e", 100, 100)
 	p.Kill()
-	ballast := fillUp(t, dir)
+	ballast := testrelay.FillDisk(t, dir)
 	p = start(t, dir)
 	wantRun(t, "on the full disk", whole(t, p.Addr, last), 1, last)
 	pub := join(t, p.Addr, "publisher")
@@ -147,7 +112,7 @@ func TestFileLimit(t *testing.T) {
 	p := startAs(t, "/bin/sh", []string{"-c", `ulimit -f 2048 && exec "$0" serve`, program}, dir)
 	live := mustFollow(t, p.Addr, "live", filterFrom("", "at_least_once"))
 	last := untilRefused(t, join(t, p.Addr, "publisher"), "e", 0, 5000)
-	await(t, "all events", func() bool { return live.last() == last })
+	testrelay.Await(t, "all events", func() bool { return live.last() == last })
 	p.Kill()
 	wantRun(t, "at the limit", live.end(t), 1, last)
 	p = start(t, dir)

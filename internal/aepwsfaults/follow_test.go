@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // fromStart is a cursor of which everything that is kept follows (B51).
@@ -175,7 +176,7 @@ func (f *follower) end(t *testing.T) []event {
 func whole(t *testing.T, addr string, last int64) []event {
 	t.Helper()
 	f := mustFollow(t, addr, "whole", filterFrom(fromStart, "best_effort"))
-	await(t, fmt.Sprintf("the whole log up to %d", last), func() bool {
+	testrelay.Await(t, fmt.Sprintf("the whole log up to %d", last), func() bool {
 		select {
 		case <-f.done:
 			return true

@@ -21,7 +21,7 @@ func TestKill(t *testing.T) {
 }
 
 func playLives(t *testing.T, retention int) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	l := &lives{random: random, dir: t.TempDir(), retention: retention, ledger: newLedger(), cursor: fromStart}
 	l.ledger.evicts = retention > 0
 	for i := range 4 {
@@ -101,7 +101,7 @@ func (l *lives) one(t *testing.T, n int) {
 
 	crowd := startCrowd(p.Addr, l.writers[:1+l.random.IntN(len(l.writers))])
 	if away && l.retention > 0 { // what it has seen last leaves the log
-		await(t, "more than is kept", func() bool { return l.ledger.top() > first+2*int64(l.retention) })
+		testrelay.Await(t, "more than is kept", func() bool { return l.ledger.top() > first+2*int64(l.retention) })
 	}
 	time.Sleep(time.Duration(l.random.IntN(120)) * time.Millisecond) // the moment of the kill
 	if l.random.IntN(8) == 0 {
@@ -114,7 +114,7 @@ func (l *lives) one(t *testing.T, n int) {
 		l.killed++
 	}
 	crowd.wait(t)
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 	if resumed != nil {
 		l.take(t, resumed)
 	}
@@ -171,7 +171,7 @@ func (l *lives) last(t *testing.T) {
 		w.flush(t, p.Addr)
 	}
 	end := join(t, p.Addr, "probe").mustPublish(t, plain("the-end"))
-	await(t, "the end", func() bool {
+	testrelay.Await(t, "the end", func() bool {
 		select {
 		case <-resumed.done:
 			return true

@@ -10,18 +10,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/faults"
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
-
-// readiness returns the status and the body of a relay's /readyz.
-func readiness(t *testing.T, p *faults.Process) (int, string) {
-	t.Helper()
-	r, err := relaytest.Do(p.Admin, "GET", "GET /readyz HTTP/1.1\r\nHost: localhost\r\n\r\n", patience)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r.Status, string(r.Body)
-}
 
 // B62: two relays that start on an empty directory share one log.
 func TestOverlap(t *testing.T) {
@@ -53,10 +43,10 @@ func TestOverlap(t *testing.T) {
 		t.Errorf("B56: %v, %v", e, err)
 	}
 	for i, f := range followers {
-		await(t, "the events of both relays", func() bool { return f.last() == last })
+		testrelay.Await(t, "the events of both relays", func() bool { return f.last() == last })
 		f.stop()
 		wantRun(t, "live", f.end(t), 1, 2*each+1)
-		if _, body := readiness(t, relays[i]); strings.Contains(body, "aepws") {
+		if _, body := testrelay.Readiness(t, relays[i]); strings.Contains(body, "aepws") {
 			t.Errorf("relay %d: /readyz says %q", i, body)
 		}
 	}
@@ -64,7 +54,7 @@ func TestOverlap(t *testing.T) {
 	stop(t, relays[0])
 	last = publishers[1].mustPublish(t, plain("alone"))
 	wantRun(t, "replay", whole(t, relays[1].Addr, last), 1, 2*each+2)
-	healthy(t, relays[1])
+	testrelay.CheckLog(t, relays[1])
 }
 
 // B51: a cursor from one relay is valid on the other at once, and events that
@@ -122,15 +112,15 @@ func TestReadinessFollowsTheLog(t *testing.T) {
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "unready", func() bool {
-		status, body := readiness(t, p)
+	testrelay.Await(t, "unready", func() bool {
+		status, body := testrelay.Readiness(t, p)
 		return status == http.StatusServiceUnavailable && strings.Contains(body, "aepws")
 	})
 	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "ready", func() bool {
-		status, _ := readiness(t, p)
+	testrelay.Await(t, "ready", func() bool {
+		status, _ := testrelay.Readiness(t, p)
 		return status == http.StatusOK
 	})
 }

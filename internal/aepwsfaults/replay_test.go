@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // TestCursors: hard cases 25 to 28: what a subscriber gets for a cursor, on a log
@@ -23,7 +24,7 @@ func TestCursors(t *testing.T) {
 		if r == nil || r.Status != status || r.Reason != reason || r.OldestCursor != oldest {
 			t.Fatalf("%s: %s: replay %+v, want %s %q, oldest %q", rule, cursor, r, status, reason, oldest)
 		}
-		await(t, "event.replayed", f.isReplayed)
+		testrelay.Await(t, "event.replayed", f.isReplayed)
 		last := int64(10)
 		if got := f.got(); int64(len(got)) != last-first+1 {
 			t.Fatalf("%s: %s: %d events before event.replayed, want from number %d on", rule, cursor, len(got), first)
@@ -45,11 +46,11 @@ func TestCursors(t *testing.T) {
 	}
 	// Case 25 goes on live.
 	reader := mustFollow(t, p.Addr, "reader", filterFrom("e9:10", ""))
-	await(t, "event.replayed", reader.isReplayed)
+	testrelay.Await(t, "event.replayed", reader.isReplayed)
 	if n := join(t, p.Addr, "publisher").mustPublish(t, plain("live")); n != 11 {
 		t.Errorf("number %d, want 11", n)
 	}
-	await(t, "the live event", func() bool { return reader.last() == 11 })
+	testrelay.Await(t, "the live event", func() bool { return reader.last() == 11 })
 	stop(t, p)
 	wantRun(t, "case 25", reader.end(t), 11, 11)
 }
@@ -59,7 +60,7 @@ func TestCursors(t *testing.T) {
 func oldestOf(t *testing.T, addr string) string {
 	t.Helper()
 	f := mustFollow(t, addr, "oldest", filterFrom(fromStart, ""))
-	await(t, "event.replayed", f.isReplayed)
+	testrelay.Await(t, "event.replayed", f.isReplayed)
 	f.stop()
 	return f.end(t)[0].Delivery.Cursor
 }
@@ -111,7 +112,7 @@ func (l *load) end() int64 {
 // each gets every event once, ascending, and event.replayed stands where the
 // replay ended.
 func TestReplayUnderLoad(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	p := start(t, t.TempDir(), "SLUICE_LOOPS=2")
 	pub := join(t, p.Addr, "publisher")
 	_, before := pub.mustPublishMany(t, "before-", 500, 100)
@@ -131,7 +132,7 @@ func TestReplayUnderLoad(t *testing.T) {
 	check := func(name string, list []*follower, first func([]event) int64) {
 		t.Helper()
 		for _, f := range list {
-			await(t, name, func() bool { return f.last() == last })
+			testrelay.Await(t, name, func() bool { return f.last() == last })
 			f.stop()
 			items := f.end(t)
 			wantRun(t, name, items, first(items), last)
@@ -145,7 +146,7 @@ func TestReplayUnderLoad(t *testing.T) {
 			t.Error("B52: no event.replayed")
 		}
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }
 
 // TestPongInReplay: hard case 21: a Ping of 125 bytes is answered with the same
@@ -186,7 +187,7 @@ func TestPongInReplay(t *testing.T) {
 	if ponged > events/2 {
 		t.Errorf("B38: the Pong waited for %d events", ponged)
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }
 
 // TestCancel: hard case 32: after the confirmation of a cancel no event of the
@@ -230,5 +231,5 @@ func TestCancel(t *testing.T) {
 		reader.want(t, "B53", "event.rejected subscription_error ")
 		reader.close()
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // TestReplaced: hard case 33: a second connection opens the same session. The
@@ -35,7 +36,7 @@ func TestReplaced(t *testing.T) {
 		second.want(t, "B45: no subscription came along", "capabilities.declared")
 		old = second
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }
 
 // TestLostAnswer: hard case 34: a publisher loses its answers again and again, and
@@ -64,7 +65,7 @@ func TestLostAnswer(t *testing.T) {
 		t.Errorf("case 35: %v, %v", e, err)
 	}
 	last := pub.mustPublish(t, plain("last"))
-	await(t, "the last event", func() bool { return live.last() == last })
+	testrelay.Await(t, "the last event", func() bool { return live.last() == last })
 	stop(t, p)
 	wantRun(t, "case 34", live.end(t), 1, 2)
 }
@@ -108,7 +109,7 @@ func TestSilent(t *testing.T) {
 	t.Logf("closed %v after the session was ready", took)
 	close(over)
 	<-stopped
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }
 
 // late is how much later than it is due a busy machine may see something.
@@ -129,14 +130,14 @@ func TestStop(t *testing.T) {
 	for i := range 26 {
 		idle = append(idle, join(t, p.Addr, fmt.Sprint("idle", i)))
 	}
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	var writers []*writer
 	for i := range 4 {
 		seed := rand.New(rand.NewPCG(random.Uint64(), 2))
 		writers = append(writers, &writer{name: fmt.Sprint("w", i), random: seed, ledger: book})
 	}
 	crowd := startCrowd(p.Addr, writers)
-	await(t, "1,000 events", func() bool { return readers[0].last() > 1000 })
+	testrelay.Await(t, "1,000 events", func() bool { return readers[0].last() > 1000 })
 	began := time.Now()
 	if err := p.Terminate(); err != nil {
 		t.Fatal(err)
@@ -163,7 +164,7 @@ func TestStop(t *testing.T) {
 		t.Errorf("case 41: it took %v", took)
 	}
 	crowd.wait(t)
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 	for _, f := range readers {
 		items := f.end(t)
 		// One that works off what it was sent for longer than the closing handshake

@@ -1,11 +1,12 @@
 package aepwsfaults
 
 import (
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // wantRefused publishes an event that must be refused as something that may be
@@ -40,7 +41,7 @@ func TestTakenAway(t *testing.T) {
 		t.Errorf("B51: number %d after %d: what was refused took one", n, last)
 	}
 	_, last = pub.mustPublishMany(t, "after-", 10, 0)
-	await(t, "all events", func() bool { return live.last() == last })
+	testrelay.Await(t, "all events", func() bool { return live.last() == last })
 	p.Kill()
 	wantRun(t, "live", live.end(t), first, last)
 	p = start(t, dir)
@@ -54,7 +55,7 @@ func TestLogDeleted(t *testing.T) {
 	p := start(t, dir)
 	join(t, p.Addr, "publisher").mustPublishMany(t, "e", 10, 0)
 	stop(t, p)
-	removeState(t, dir)
+	testrelay.RemoveDatabase(t, database(dir))
 	p = start(t, dir)
 	f := mustFollow(t, p.Addr, "reader", filterFrom("e9:10", "replayable"))
 	if r := f.created.Payload.Replay; r == nil || r.Status != "gap" || r.Reason != "cursor_in_future" {
@@ -63,7 +64,7 @@ func TestLogDeleted(t *testing.T) {
 	if n := join(t, p.Addr, "publisher").mustPublish(t, plain("new")); n != 1 {
 		t.Errorf("number %d in a new log", n)
 	}
-	await(t, "the new event", func() bool { return f.last() == 1 })
+	testrelay.Await(t, "the new event", func() bool { return f.last() == 1 })
 	stop(t, p)
 	wantRun(t, "the new log", f.end(t), 1, 1)
 }
@@ -71,7 +72,7 @@ func TestLogDeleted(t *testing.T) {
 // TestLogBroken: a log that is there and cannot be read stops the start, with the
 // file's name: numbers could repeat. The file is left as it is.
 func TestLogBroken(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	dir := t.TempDir()
 	p := start(t, dir)
 	join(t, p.Addr, "publisher").mustPublishMany(t, "e", 100, 1000)
@@ -84,13 +85,13 @@ func TestLogBroken(t *testing.T) {
 		"text":      []byte(strings.Repeat("this is no database\n", 1000)),
 		"short":     []byte("SQLite format 3\x00"),
 		"half":      whole[:len(whole)/2],
-		"scrambled": scramble(whole, random),
+		"scrambled": testrelay.Scramble(whole, random),
 	} {
-		removeState(t, dir)
+		testrelay.RemoveDatabase(t, database(dir))
 		if err := os.WriteFile(database(dir), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out := startFails(t, dir)
+		out := testrelay.StartFails(t, program, dir, "SLUICE_SURFACES=aepws")
 		if !strings.Contains(out, database(dir)) || strings.Contains(out, "panic") {
 			t.Errorf("%s: %s", name, out)
 		}
@@ -98,7 +99,7 @@ func TestLogBroken(t *testing.T) {
 			t.Errorf("%s: the file was changed (%d bytes, %v)", name, len(got), err)
 		}
 	}
-	removeState(t, dir)
+	testrelay.RemoveDatabase(t, database(dir))
 	if err := os.WriteFile(database(dir), whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -107,16 +108,4 @@ func TestLogBroken(t *testing.T) {
 		t.Errorf("B51: number %d after 100", n)
 	}
 	stop(t, p)
-}
-
-// pageBytes is the size of SQLite's pages.
-const pageBytes = 4096
-
-// scramble returns a file with all its pages but the first as noise.
-func scramble(file []byte, random *rand.Rand) []byte {
-	noise := append([]byte(nil), file...)
-	for i := pageBytes; i < len(noise); i++ {
-		noise[i] = byte(random.Uint32())
-	}
-	return noise
 }

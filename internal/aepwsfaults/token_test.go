@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // B7, B44: the binding follows reloads of the relay's token file, and all its
@@ -38,5 +39,5 @@ func TestTokenRotation(t *testing.T) {
 	kept.mustPublish(t, plain("e"))
 	joinWith(t, p.Addr, "b", bearer("new"))
 	kept.want(t, "B44", "session.closed")
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }

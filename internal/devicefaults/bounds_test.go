@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/device"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 	"github.com/sluice-relay/sluice/internal/testdevice"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // TestEndlessBody: H6: answers without an end are left after the bound of their
@@ -113,7 +114,7 @@ func TestEndlessCursors(t *testing.T) {
 		p.NextCursor = strconv.FormatInt(1+count.Add(1), 10)
 		return p.send(w)
 	})
-	for range scale(3, 1) {
+	for range testrelay.Scale(3, 1) {
 		b.count()
 		_ = victim.Cycle()
 		if n := b.count(); n > mostRequests {
@@ -172,7 +173,7 @@ func sayHealth(w http.ResponseWriter, r *http.Request, waits bool) bool {
 // for up to half an hour that takes no time. Requests are bounded for each minute;
 // those of the first minute and of pages that never end have their own bound.
 func TestFollowDoesNotSpin(t *testing.T) {
-	minutes := scale(30, 8)
+	minutes := testrelay.Scale(30, 8)
 	empty := `{"events":[],"nextCursor":"1"}`
 	for name, c := range map[string]struct {
 		most   int // requests

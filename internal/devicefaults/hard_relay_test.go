@@ -189,7 +189,7 @@ func TestHardCase09OneRelayDown(t *testing.T) {
 // TestHardCase10LargeRestore: D38: a new device of an owner with 100,000 rows:
 // restored in pages with bounded memory, and progress is shown.
 func TestHardCase10LargeRestore(t *testing.T) {
-	rows := scale(100_000, 3_000)
+	rows := testrelay.Scale(100_000, 3_000)
 	p := testrelay.SpawnKilled(t, "SLUICE_SURFACES=sync", "SLUICE_DATA="+t.TempDir())
 	url := "http://" + p.Addr
 	phrase, _ := newOwner(t)

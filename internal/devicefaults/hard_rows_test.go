@@ -111,7 +111,7 @@ func millis(t time.Time) string {
 // and two swapped bodies: those events are refused, counted and named, and all
 // others of the same page are applied.
 func TestHardCase05Scrambled(t *testing.T) {
-	seed := newSeed(t)
+	seed := seedFlag.Seed(t)
 	for _, name := range []string{"flipped ciphertext", "flipped nonce", "flipped createdAt", "flipped deviceId", "flipped streamId", "flipped eventId", "swapped bodies"} {
 		t.Run(name, func(t *testing.T) {
 			b := newBed(t)
@@ -156,7 +156,7 @@ func TestHardCase05Scrambled(t *testing.T) {
 // TestHardCase06OrderAndRepeats: events in reverse, twice, withheld and given
 // later: the same final state.
 func TestHardCase06OrderAndRepeats(t *testing.T) {
-	seed := newSeed(t)
+	seed := seedFlag.Seed(t)
 	var orders []lie
 	for _, l := range pageLies {
 		if slices.Contains([]string{"reversed", "twice", "withheld", "all withheld", "an old page"}, l.name) {

@@ -15,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/device"
 	"github.com/sluice-relay/sluice/internal/testdevice"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // mostRequests bounds the requests of one Sync with one relay, whatever it
@@ -69,7 +70,7 @@ func (b *bed) fill(d *testdevice.Device, rows int) {
 // in the same way to a device which pulls and pushes. What it refused is
 // counted under the reason of the lie.
 func TestEachLie(t *testing.T) {
-	seed := newSeed(t)
+	seed := seedFlag.Seed(t)
 	reasons := map[string]string{
 		"flipped ciphertext": "bad_tag", "flipped nonce": "bad_tag", "flipped eventId": "bad_tag",
 		"flipped deviceId": "bad_tag", "flipped createdAt": "bad_tag", "flipped streamId": "bad_tag",
@@ -77,7 +78,7 @@ func TestEachLie(t *testing.T) {
 		"no envelope": "bad_envelope", "swapped bodies": "bad_tag", "another owner's": "other_owner",
 		"a cursor of noise": "bad_cursor", "a huge cursor": "bad_cursor", "no cursor": "bad_cursor",
 	}
-	every := scale(1, 3) // of the lies is told, which ones by the seed
+	every := testrelay.Scale(1, 3) // of the lies is told, which ones by the seed
 	for i, lie := range slices.Concat(pageLies, cursorLies, statusLies, pushLies) {
 		if (uint64(i)+seed)%uint64(every) != 0 {
 			continue
@@ -119,9 +120,9 @@ func TestEachLie(t *testing.T) {
 // TestLiesAtRandom: H1 to H5 with three devices and a relay that lies in all
 // ways at random; at last it is honest, and taken up anew.
 func TestLiesAtRandom(t *testing.T) {
-	seed := newSeed(t)
-	runs := scale(6, 2)
-	if *seedFlag != 0 {
+	seed := seedFlag.Seed(t)
+	runs := testrelay.Scale(6, 2)
+	if seedFlag.Fixed() {
 		runs = 1
 	}
 	for i := range runs {
@@ -173,8 +174,8 @@ func TestLiesAtRandom(t *testing.T) {
 // than if it had never come: given right later, by a relay that nobody starts
 // over with, it is applied.
 func TestGivenLater(t *testing.T) {
-	seed := newSeed(t)
-	for i := range scale(4, 1) {
+	seed := seedFlag.Seed(t)
+	for i := range testrelay.Scale(4, 1) {
 		b := newBed(t)
 		writer := b.device("writer", device.Options{})
 		b.fill(writer, 80)

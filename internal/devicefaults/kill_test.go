@@ -125,8 +125,8 @@ func TestKillTwoProcesses(t *testing.T) { killWorkers(t, 2) }
 const enoughRows = 10
 
 func killWorkers(t *testing.T, processes int) {
-	few := scale(100, 10) / processes
-	rng := newRand(t)
+	few := testrelay.Scale(100, 10) / processes
+	rng := seedFlag.Rand(t)
 	b := newBed(t)
 	r := newRecord(t)
 	d := testdevice.New(t, b.phrase, "killed", time.Now(), device.Options{Now: time.Now})
@@ -193,7 +193,7 @@ func sameHeld(t *testing.T, a, b *testdevice.Device) {
 // state as one that was left alone. So does one whose relay repeats each page
 // because of a cursor that does not move.
 func TestHardCase04KilledInPull(t *testing.T) {
-	rng := newRand(t)
+	rng := seedFlag.Rand(t)
 	b := newBed(t)
 	writer := b.device("writer", device.Options{})
 	for i := range 200 {
@@ -204,7 +204,7 @@ func TestHardCase04KilledInPull(t *testing.T) {
 	must(t, d.AddRelay(b.url()))
 
 	killed := 0
-	most := testrelay.Kills(t, scale(25, 6))
+	most := testrelay.Kills(t, testrelay.Scale(25, 6))
 	for !pullOnce(b, rng, d, killed < most) {
 		killed++
 	}

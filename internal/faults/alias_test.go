@@ -14,7 +14,7 @@ func TestAliasing(t *testing.T) {
 	t.Parallel()
 	const publishers, consumers, slow = 16, 20, 8
 	p := startRelay(t, "AEP_BUFFER=200", "AEP_BUFFER_BYTES=67108864")
-	seed := newSeed(t)
+	seed := seedFlag.Seed(t)
 	f := newFleet(p.Addr, publishers)
 	for i := range uint64(consumers) {
 		c := f.add(p.Addr, i%2 == 0, faults.NewRand(seed, i))

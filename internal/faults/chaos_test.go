@@ -17,7 +17,7 @@ import (
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t, "AEP_BUFFER=2000")
-	seed := newSeed(t)
+	seed := seedFlag.Seed(t)
 	base := gauges(t, p)
 	h := startHealthy(t, p.Addr, "healthy", 6, 400)
 
@@ -56,7 +56,7 @@ func TestChaos(t *testing.T) {
 func TestEachFault(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t, "AEP_BUFFER=200")
-	r := faults.NewRand(newSeed(t), 0)
+	r := faults.NewRand(seedFlag.Seed(t), 0)
 	base := gauges(t, p)
 	for _, f := range faults.Faults {
 		var wg sync.WaitGroup

@@ -124,7 +124,7 @@ func TestReconnectHerd(t *testing.T) {
 	p := startRelay(t)
 	base := gauges(t, p)
 	untouched := startHealthy(t, p.Addr, "untouched", 6, 100)
-	h := newHerd(p, newSeed(t), scale(5000, 500))
+	h := newHerd(p, seedFlag.Seed(t), scale(5000, 500))
 	h.each(64, func(m *herdMember) error { return m.join(p.Addr, false) })
 	h.publish(herdBefore)
 	// Not all have read everything when they are dropped.

@@ -13,7 +13,7 @@ import (
 func TestJoinRace(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t, "AEP_BUFFER=100000") // far more than ever come
-	seed := newSeed(t)
+	seed := seedFlag.Seed(t)
 	base := gauges(t, p)
 	f := newFleet(p.Addr, 2)
 	for i := range uint64(scale(100, 30)) {

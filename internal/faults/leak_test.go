@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/faults"
 	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 // (R281, R334, R473, C89).
 func TestLeak(t *testing.T) {
 	p := startRelay(t, "AEP_BUFFER=500")
-	seed := newSeed(t)
+	seed := seedFlag.Seed(t)
 	warm := faults.NewPublisher(p.Addr, "leak")
 	for range 50 { // history, so that replays have something to read
 		must(t, "publish", warm.Publish(10))
@@ -55,7 +56,7 @@ func TestLeak(t *testing.T) {
 	must(t, "C89", p.AwaitBaseline(base, patience))
 	last := settled(t, p)
 	t.Logf("C89: %d KiB after the first %d cycles, %d KiB after %d", first>>10, tenth, last>>10, 10*tenth)
-	if last > first+first/leakShare+leakSlack && !raceDetector {
+	if last > first+first/leakShare+leakSlack && !testrelay.Race {
 		t.Errorf("C89: memory grew from %d KiB to %d KiB", first>>10, last>>10)
 	}
 }

@@ -1,12 +1,9 @@
 package faults_test
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"runtime"
-	"runtime/debug"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -15,7 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
-var seedFlag = flag.Uint64("faults.seed", 0, "seed of what is random, 0 for a new one")
+var seedFlag = testrelay.SeedFlag("faults.seed")
 
 // patience is how long a test waits for what must come. It is only used up when
 // a test fails.
@@ -55,23 +52,6 @@ func checkLog(tb testing.TB, p *faults.Process) {
 	for _, line := range p.Problems() {
 		tb.Errorf("R14: log of the relay: %s", line)
 	}
-}
-
-// raceDetector tells whether the relay carries the race detector, whose own
-// memory grows with what it has seen: bounds on memory mean nothing then.
-var raceDetector = func() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-}()
-
-// newSeed returns a seed and prints it (F1).
-func newSeed(tb testing.TB) uint64 {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	tb.Logf("seed %d, repeat with -faults.seed", seed)
-	return seed
 }
 
 // scale returns full, or short under -short.
@@ -116,16 +96,4 @@ func (f *failure) get() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.err
-}
-
-// await polls until done, or fails the test.
-func await(tb testing.TB, what string, done func() bool) {
-	tb.Helper()
-	deadline := time.Now().Add(patience)
-	for !done() {
-		if time.Now().After(deadline) {
-			tb.Fatalf("%s: not within %v", what, patience)
-		}
-		time.Sleep(2 * time.Millisecond) // pacing
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/faults"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // reader is a consumer that stays, and checks every item.
@@ -72,7 +73,7 @@ func (r *reader) behind(n uint64) bool {
 // await waits until n events were seen.
 func (r *reader) await(tb testing.TB, what string, n uint64) {
 	tb.Helper()
-	await(tb, what, func() bool { return r.seen.Load() >= n || r.failure.get() != nil })
+	testrelay.Await(tb, what, func() bool { return r.seen.Load() >= n || r.failure.get() != nil })
 }
 
 // end closes the connection and reports what was wrong with it.

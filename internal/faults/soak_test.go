@@ -55,7 +55,7 @@ func TestSoak(t *testing.T) {
 	length, err := time.ParseDuration(text)
 	must(t, soakVariable, err)
 	begin := time.Now()
-	s := &soak{t: t, seed: newSeed(t), end: begin.Add(length), port: testrelay.FixedPort(t), firsts: map[string][]uint64{}}
+	s := &soak{t: t, seed: seedFlag.Seed(t), end: begin.Add(length), port: testrelay.FixedPort(t), firsts: map[string][]uint64{}}
 	s.begin()
 	base := gauges(t, s.relay)
 	addr := s.relay.Addr
@@ -210,7 +210,7 @@ func (s *soak) checkFarewell() {
 		if c.Gaps() > 0 {
 			continue // was too slow for that at some time
 		}
-		await(s.t, fmt.Sprintf("R461, R462: consumer %d: all that was acknowledged", i), func() bool {
+		testrelay.Await(s.t, fmt.Sprintf("R461, R462: consumer %d: all that was acknowledged", i), func() bool {
 			return c.Seen() >= int64(s.fleet.published()) || s.fleet.failure.get() != nil
 		})
 	}
@@ -301,7 +301,7 @@ func (s *soak) checkMemory(warm time.Duration) {
 		early, late := middle(life[first:first+span]), middle(life[len(life)-span:])
 		s.t.Logf("run %d: %d s, memory %d MiB after %v, %d MiB at the end, most %d MiB",
 			i, len(life), early>>20, warm, late>>20, slices.Max(life)>>20)
-		if late > early+early/10+16<<20 && !raceDetector {
+		if late > early+early/10+16<<20 && !testrelay.Race {
 			s.t.Errorf("run %d: memory is not flat: %d MiB, then %d MiB", i, early>>20, late>>20)
 		}
 	}

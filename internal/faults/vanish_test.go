@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/faults"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // vanishEvents is the size of a batch whose publisher vanishes.
@@ -63,7 +64,7 @@ func batch(r *faults.Rand, addr, session string, chunked bool) (request []byte, 
 func TestPublisherVanishes(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t)
-	r := faults.NewRand(newSeed(t), 0)
+	r := faults.NewRand(seedFlag.Seed(t), 0)
 	base := gauges(t, p)
 	h := startHealthy(t, p.Addr, "healthy", 2, 200)
 	watcher := watchVanish(t, p.Addr)
@@ -171,7 +172,7 @@ func (w *vanishWatcher) take(it faults.Item, err error) bool {
 // count waits until a session has come as far as it is held.
 func (w *vanishWatcher) count(session string, atLeast int) (n int) {
 	w.tb.Helper()
-	await(w.tb, "watcher: what is held of "+session, func() bool {
+	testrelay.Await(w.tb, "watcher: what is held of "+session, func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.err != nil {

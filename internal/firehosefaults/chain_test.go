@@ -55,7 +55,7 @@ func (l *link) kill(t *testing.T) {
 	t.Helper()
 	l.p.Kill()
 	l.kills++
-	healthy(t, l.p)
+	testrelay.CheckLog(t, l.p)
 }
 
 // chain is a source, relay A that follows it, relay B that follows A, and a
@@ -77,8 +77,8 @@ func startChain(t *testing.T, random *rand.Rand, persist time.Duration, strict b
 	c.a.start(t)
 	c.b.start(t)
 	c.tail = startTail(t, c.b.addr(), c.source, strict)
-	await(t, "A is connected", func() bool { return c.source.connections() == 1 })
-	await(t, "B is connected", func() bool { return metric(t, c.a.p, "sluice_firehose_consumers") == 1 })
+	testrelay.Await(t, "A is connected", func() bool { return c.source.connections() == 1 })
+	testrelay.Await(t, "B is connected", func() bool { return metric(t, c.a.p, "sluice_firehose_consumers") == 1 })
 	stop := make(chan struct{})
 	var producing sync.WaitGroup
 	producing.Go(func() { c.source.produce(random, c.tail.soFar, stop) })
@@ -87,7 +87,7 @@ func startChain(t *testing.T, random *rand.Rand, persist time.Duration, strict b
 		producing.Wait()
 	})
 	t.Cleanup(c.settle)
-	await(t, "first cursors", func() bool {
+	testrelay.Await(t, "first cursors", func() bool {
 		return metric(t, c.a.p, "sluice_firehose_upstream_writes_total") > 0 && metric(t, c.b.p, "sluice_firehose_upstream_writes_total") > 0
 	})
 	return c
@@ -112,8 +112,8 @@ func (c *chain) finish(t *testing.T) {
 	c.settle()
 	c.tail.awaitAll(t, "at the end", c.logs)
 	c.tail.stop()
-	healthy(t, c.a.p)
-	healthy(t, c.b.p)
+	testrelay.CheckLog(t, c.a.p)
+	testrelay.CheckLog(t, c.b.p)
 	l := c.tail
 	t.Logf("A killed %d times, B %d times; %d frames of the source have all come, %d numbers; %d commits and %d other frames came twice; the consumer connected %d times",
 		c.a.kills, c.b.kills, l.passed, l.cursor, l.repeats, l.again, l.connects)
@@ -131,7 +131,7 @@ func (c *chain) finish(t *testing.T) {
 // B is not. At B's consumer numbers ascend without a gap, no commit comes twice,
 // and no frame is missing (N2, N3).
 func TestChain(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	c := startChain(t, rand.New(rand.NewPCG(random.Uint64(), 2)), persistTime, true)
 	for total := testrelay.Kills(t, 10); c.a.kills < total; {
 		c.awaitMoment(t, random)
@@ -153,7 +153,7 @@ func TestChain(t *testing.T) {
 // through: also while B is on its way back to it. Some lives are long enough that A
 // stores cursors.
 func TestChainAnyMoment(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	c := startChain(t, rand.New(rand.NewPCG(random.Uint64(), 2)), slowPersist, true)
 	for total := testrelay.Kills(t, 5); c.a.kills < total; {
 		life := slowPersist * 2
@@ -173,7 +173,7 @@ func TestChainAnyMoment(t *testing.T) {
 // TestChainBothKilled: as TestChain, and B is killed too. Then commits may come
 // twice (F63), in the right order, and still no frame is missing.
 func TestChainBothKilled(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	c := startChain(t, rand.New(rand.NewPCG(random.Uint64(), 2)), persistTime, false)
 	for total := testrelay.Kills(t, 10); c.a.kills+c.b.kills < total || c.b.kills == 0; {
 		c.awaitMoment(t, random)

@@ -17,7 +17,7 @@ import (
 func TestKillNumbers(t *testing.T) {
 	for _, floor := range []string{"1", "auto"} {
 		t.Run("floor="+floor, func(t *testing.T) {
-			l := &lives{random: newRand(t), dir: t.TempDir(), floor: floor, ledger: newLedger()}
+			l := &lives{random: seedFlag.Rand(t), dir: t.TempDir(), floor: floor, ledger: newLedger()}
 			total := testrelay.Kills(t, 20)
 			for n := 0; l.killed < total || n < 10*total && l.tooLittle(total); n++ {
 				l.one(t, n)
@@ -91,7 +91,7 @@ func (l *lives) one(t *testing.T, n int) {
 		crowd.wait(t)
 		answered = max(answered, crowd.answered)
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 
 	// The cursor has missed nothing exactly if it is the last number taken
 	// before this life: then it is live (F21, F27).

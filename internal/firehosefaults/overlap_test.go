@@ -1,13 +1,13 @@
 package firehosefaults
 
 import (
-	"io"
 	"net/http"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/faults"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // F25: two relays on one directory both publish and stay ready, and neither
@@ -30,11 +30,11 @@ func TestOverlapNeverRepeatsANumber(t *testing.T) {
 		}
 		for i, p := range pair {
 			from := crowds[i].soFar()
-			await(t, "several blocks of numbers", func() bool { return crowds[i].soFar() > from+40 })
-			if status, text := readiness(t, p); strings.Contains(text, "firehose") { // a busy machine may delay a loop
+			testrelay.Await(t, "several blocks of numbers", func() bool { return crowds[i].soFar() > from+40 })
+			if status, text := testrelay.Readiness(t, p); strings.Contains(text, "firehose") { // a busy machine may delay a loop
 				t.Errorf("readiness: %d %s", status, text)
 			}
-			healthy(t, p)
+			testrelay.CheckLog(t, p)
 			if err := p.Stop(); err != nil {
 				t.Fatal(err)
 			}
@@ -51,9 +51,9 @@ func TestOverlapKnowsTheOthersCursors(t *testing.T) {
 	pub := newPublisher(old.Addr)
 	defer pub.close()
 	seq := pub.must(t, newLedger(), newRepo(0).identity())
-	await(t, "the other's numbers", func() bool { return metric(t, next, "sluice_firehose_last_seq") > float64(seq) })
+	testrelay.Await(t, "the other's numbers", func() bool { return metric(t, next, "sluice_firehose_last_seq") > float64(seq) })
 	f := follow(t, next.Addr, seq)
-	await(t, "an answer", func() bool { return f.count() > 0 })
+	testrelay.Await(t, "an answer", func() bool { return f.count() > 0 })
 	if got := f.got()[0]; !got.isInfo() {
 		t.Errorf("got %v, want OutdatedCursor", got)
 	}
@@ -65,36 +65,20 @@ func TestOverlapLosesNoCommitOfTheSlowerRelay(t *testing.T) {
 	dir, host := t.TempDir(), startSource(t)
 	settings := []string{"FIREHOSE_UPSTREAMS=ws://" + host.addr}
 	fast := start(t, dir, settings...)
-	await(t, "the first relay", func() bool { return host.connections() == 1 })
+	testrelay.Await(t, "the first relay", func() bool { return host.connections() == 1 })
 	release := host.hold(t)
 	f := follow(t, start(t, dir, settings...).Addr, noCursor)
-	await(t, "the second relay", func() bool { return host.connections() == 2 })
+	testrelay.Await(t, "the second relay", func() bool { return host.connections() == 2 })
 
 	r := newRepo(0)
 	first, sync, second, end := r.commit(10), r.sync(), r.commit(10), r.identity()
 	host.add(first, sync, second, first, end) // a real repeat is still dropped
-	await(t, "the frames", func() bool { return metric(t, fast, "sluice_firehose_upstream_published_total") == 4 })
+	testrelay.Await(t, "the frames", func() bool { return metric(t, fast, "sluice_firehose_upstream_published_total") == 4 })
 	if err := fast.Stop(); err != nil { // which stores the revisions
 		t.Fatal(err)
 	}
 	release()
 	f.want(t, first, sync, second, end)
-}
-
-// readiness returns the answer of /readyz.
-func readiness(t *testing.T, p *faults.Process) (status int, text string) {
-	t.Helper()
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
-	res, err := client.Get("http://" + p.Admin + "/readyz")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = res.Body.Close() }()
-	body, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return res.StatusCode, string(body)
 }
 
 // F28: a store that cannot be written fails /readyz by name, and readiness
@@ -110,8 +94,8 @@ func TestUnwritableStoreIsNotReady(t *testing.T) {
 		if err := os.Rename(from, to); err != nil {
 			t.Fatal(err)
 		}
-		await(t, part, func() bool {
-			got, text := readiness(t, p)
+		testrelay.Await(t, part, func() bool {
+			got, text := testrelay.Readiness(t, p)
 			return got == status && strings.Contains(text, part)
 		})
 	}

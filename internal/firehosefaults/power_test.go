@@ -23,7 +23,7 @@ func TestPowerCutBeforeSync(t *testing.T) {
 	if err := p.commit(r); err != nil {
 		t.Fatal(err)
 	}
-	await(t, "F45: the commit", func() bool { p.look(t); return len(p.seen) == 1 })
+	testrelay.Await(t, "F45: the commit", func() bool { p.look(t); return len(p.seen) == 1 })
 	p.log.mu.Lock() // the disk has not answered when the power goes
 	m := r.commit(60)
 	position := p.log.end + 1
@@ -44,7 +44,7 @@ func TestPowerCutBeforeSync(t *testing.T) {
 // that a subscriber has seen is in what is left of the log, in its order, and
 // numbers ascend over all lives (N1, N4).
 func TestPowerCuts(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	dir := t.TempDir()
 	book := newLedger()
 	cuts := testrelay.Kills(t, 20)

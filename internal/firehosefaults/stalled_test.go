@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 const (
@@ -32,7 +33,7 @@ const (
 // before (F32, F34, F36).
 func TestStalledConsumers(t *testing.T) {
 	count := stalledCount
-	if testing.Short() || raceEnabled {
+	if testing.Short() || testrelay.Race {
 		count = 200
 	}
 	p := start(t, t.TempDir(), "FIREHOSE_SEQ_FLOOR=1", "FIREHOSE_MAX_CONSUMERS=2000",
@@ -65,7 +66,7 @@ func TestStalledConsumers(t *testing.T) {
 	const most = 40 * stalledBound // far more than any socket takes
 	for last < most && slow < count {
 		last = pub.must(t, book, r.commit(stalledRecord)) // F36: each is answered
-		await(t, "the consumers that read", func() bool {
+		testrelay.Await(t, "the consumers that read", func() bool {
 			return !slices.ContainsFunc(readers, func(f *follower) bool { return f.last() < last })
 		})
 		if slow == 0 && last%16 != 0 {
@@ -108,7 +109,7 @@ func TestStalledConsumers(t *testing.T) {
 	if err := p.Stop(); err != nil {
 		t.Error(err)
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 }
 
 // end is how a stalled consumer's stream went once it read.

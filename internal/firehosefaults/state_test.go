@@ -1,7 +1,6 @@
 package firehosefaults
 
 import (
-	"math/rand/v2"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/firehosestore"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // ageMark makes the clean stop of a relay that is not running one of an hour
@@ -35,7 +35,7 @@ func ageMark(t *testing.T, dir string) {
 // copyState copies the state of a relay that is not running.
 func copyState(t *testing.T, from, to string) {
 	t.Helper()
-	for _, name := range files(t, from) {
+	for _, name := range testrelay.DatabaseFiles(t, database(from)) {
 		content, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -70,7 +70,7 @@ func publishSome(t *testing.T, book *ledger, dir, floor string, count int, curso
 	if err := p.Stop(); err != nil {
 		t.Error(err)
 	}
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 	return first, last, got
 }
 
@@ -90,7 +90,7 @@ func TestStateReplaced(t *testing.T) {
 			book.run(t, "case 9: cursor L of an hour ago", got[0].end(t), true, first)
 			book.run(t, "live", got[1].end(t), false, first)
 
-			removeState(t, dir)
+			testrelay.RemoveDatabase(t, database(dir))
 			copyState(t, yesterday, dir)
 			first, _, got = publishSome(t, book, dir, floor, 20, morning, morning-5, old, 0, noCursor)
 			for _, f := range got[:4] {
@@ -111,7 +111,7 @@ func TestStateDeleted(t *testing.T) {
 	if old < 1<<40 {
 		t.Fatalf("number %d is not of a floor", old)
 	}
-	removeState(t, dir)
+	testrelay.RemoveDatabase(t, database(dir))
 
 	p := start(t, dir, countFromOne)
 	pub := newPublisher(p.Addr)
@@ -119,7 +119,7 @@ func TestStateDeleted(t *testing.T) {
 	wantFuture(t, follow(t, p.Addr, 99)) // case 37: not of a lost state
 	wantFuture(t, follow(t, p.Addr, 1<<52))
 	f := follow(t, p.Addr, old)
-	await(t, "#info", func() bool { return f.count() > 0 })
+	testrelay.Await(t, "#info", func() bool { return f.count() > 0 })
 	again := follow(t, p.Addr, old) // the numbers are above it now
 	first := pub.must(t, book, newRepo(0).identity())
 	if first <= old {
@@ -128,9 +128,9 @@ func TestStateDeleted(t *testing.T) {
 	for range 20 {
 		pub.must(t, book, newRepo(0).identity())
 	}
-	await(t, "the frames", func() bool { return f.last() == first+20 && again.last() == first+20 })
+	testrelay.Await(t, "the frames", func() bool { return f.last() == first+20 && again.last() == first+20 })
 	p.Kill()
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 	book.run(t, "F26: cursor of the lost state", f.end(t), true, first)
 	book.run(t, "F26: the same once more", again.end(t), true, first)
 
@@ -167,7 +167,7 @@ func TestStateTakenAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := pub.must(t, book, newRepo(0).identity())
-	await(t, "all frames", func() bool { return f.last() == last })
+	testrelay.Await(t, "all frames", func() bool { return f.last() == last })
 	p.Kill()
 	if last = book.top(); len(f.end(t)) != int(last) {
 		t.Errorf("N2: %d frames up to number %d", len(f.end(t)), last)
@@ -178,7 +178,7 @@ func TestStateTakenAway(t *testing.T) {
 // TestStateBroken: a state that is there and cannot be read stops the start, with
 // the file's name: numbers could repeat. The file is left as it is.
 func TestStateBroken(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	dir := t.TempDir()
 	publishSome(t, newLedger(), dir, "auto", 20)
 	whole, err := os.ReadFile(database(dir))
@@ -189,13 +189,13 @@ func TestStateBroken(t *testing.T) {
 		"text":      []byte(strings.Repeat("this is no database\n", 1000)),
 		"short":     []byte("SQLite format 3\x00"),
 		"half":      whole[:len(whole)/2],
-		"scrambled": scramble(whole, random),
+		"scrambled": testrelay.Scramble(whole, random),
 	} {
-		removeState(t, dir)
+		testrelay.RemoveDatabase(t, database(dir))
 		if err := os.WriteFile(database(dir), content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out := startFails(t, dir)
+		out := testrelay.StartFails(t, program, dir, "SLUICE_SURFACES=firehose")
 		if !strings.Contains(out, database(dir)) || strings.Contains(out, "panic") {
 			t.Errorf("%s: %s", name, out)
 		}
@@ -203,21 +203,9 @@ func TestStateBroken(t *testing.T) {
 			t.Errorf("%s: the file was changed (%d bytes, %v)", name, len(got), err)
 		}
 	}
-	removeState(t, dir)
+	testrelay.RemoveDatabase(t, database(dir))
 	if err := os.WriteFile(database(dir), whole, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	publishSome(t, newLedger(), dir, "auto", 1) // it was the damage
-}
-
-// pageBytes is the size of SQLite's pages.
-const pageBytes = 4096
-
-// scramble returns a file with all its pages but the first as noise.
-func scramble(file []byte, random *rand.Rand) []byte {
-	noise := append([]byte(nil), file...)
-	for i := pageBytes; i < len(noise); i++ {
-		noise[i] = byte(random.Uint32())
-	}
-	return noise
 }

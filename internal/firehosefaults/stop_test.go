@@ -1,6 +1,10 @@
 package firehosefaults
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
+)
 
 // TestCleanStop: hard cases 9 and 42: a relay is told to end under publishers.
 // Every consumer is sent every frame that was answered, one that had read
@@ -19,9 +23,9 @@ func TestCleanStop(t *testing.T) {
 	live := follow(t, p.Addr, noCursor)
 	zero := follow(t, p.Addr, 0)
 	crowd := startCrowd(pub, book, 4, 1)
-	await(t, "500 frames", func() bool { return crowd.soFar() >= 500 })
+	testrelay.Await(t, "500 frames", func() bool { return crowd.soFar() >= 500 })
 	middle := follow(t, p.Addr, 250)
-	await(t, "1,500 frames", func() bool { return crowd.soFar() >= 1500 })
+	testrelay.Await(t, "1,500 frames", func() bool { return crowd.soFar() >= 1500 })
 	if err := p.Terminate(); err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +34,7 @@ func TestCleanStop(t *testing.T) {
 		t.Error(err)
 	}
 	crowd.wait(t)
-	healthy(t, p)
+	testrelay.CheckLog(t, p)
 	for name, f := range map[string]*follower{"live": live, "cursor 0": zero, "late": behind} {
 		book.run(t, name, f.end(t), false, 1)
 		if f.last() < crowd.answered {
@@ -55,7 +59,7 @@ func TestCleanStop(t *testing.T) {
 		t.Errorf("F25: numbers up to %d after 10 frames and a clean stop at %d", book.top(), last)
 	}
 	for _, f := range []*follower{resumed, older, oldest} {
-		await(t, "the frames after the start", func() bool { return f.last() == last+10 })
+		testrelay.Await(t, "the frames after the start", func() bool { return f.last() == last+10 })
 	}
 	if err := p.Stop(); err != nil {
 		t.Error(err)

@@ -1,6 +1,10 @@
 package firehosefaults
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
+)
 
 // F26: with default settings, a young state that is wiped or restored repeats no
 // number, and its consumers are told that they may have missed frames.
@@ -21,7 +25,7 @@ func TestYoungStateLost(t *testing.T) {
 			publishSome(t, book, dir, tc.floor, 1)
 			copyState(t, dir, backup)
 			_, cursor, _ := publishSome(t, book, dir, tc.floor, 2)
-			removeState(t, dir)
+			testrelay.RemoveDatabase(t, database(dir))
 			if tc.restore {
 				copyState(t, backup, dir)
 			}

@@ -10,10 +10,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/faults"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
-
-// pageBytes is the size of SQLite's pages.
-const pageBytes = 4096
 
 // startFilled starts a relay whose owner "o" has so many events of 20 kB.
 func startFilled(t *testing.T, dir string, events int) (*faults.Process, *api) {
@@ -47,14 +45,14 @@ func scramble(t *testing.T, path string, random *rand.Rand) {
 		t.Fatal(err)
 	}
 	end, err := f.Seek(0, 2)
-	if err != nil || end <= pageBytes {
+	if err != nil || end <= testrelay.PageBytes {
 		t.Fatalf("%s has %d bytes, %v", path, end, err)
 	}
-	noise := make([]byte, end-pageBytes)
+	noise := make([]byte, end-testrelay.PageBytes)
 	for i := range noise {
 		noise[i] = byte(random.Uint32())
 	}
-	if _, err := f.WriteAt(noise, pageBytes); err != nil {
+	if _, err := f.WriteAt(noise, testrelay.PageBytes); err != nil {
 		t.Fatal(err)
 	}
 	if err := f.Close(); err != nil {
@@ -97,7 +95,7 @@ func TestDatabaseTakenAway(t *testing.T) {
 // answers with an error, neither noise nor a crash, and the AEP relay goes on; one
 // that starts refuses to, and names the file.
 func TestScrambledDatabase(t *testing.T) {
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	dir := t.TempDir()
 	p, _ := startFilled(t, dir, 100)
 	if err := p.Stop(); err != nil { // all of it goes from the log into the database
@@ -121,7 +119,7 @@ func TestScrambledDatabase(t *testing.T) {
 	if err := p.Stop(); err != nil {
 		t.Error(err)
 	}
-	if out := startFails(t, dir); !strings.Contains(out, path) || strings.Contains(out, "panic") {
+	if out := testrelay.StartFails(t, program, dir); !strings.Contains(out, path) || strings.Contains(out, "panic") {
 		t.Error(out)
 	}
 }

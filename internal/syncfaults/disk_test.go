@@ -7,29 +7,14 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/faults"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
-
-// smallDisk mounts a file system of so many bytes and returns its directory.
-func smallDisk(t *testing.T, bytes int) string {
-	t.Helper()
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+strconv.Itoa(bytes)); err != nil {
-		t.Skipf("a file system cannot be mounted here (%v); TestFileLimit is near it", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
-	return dir
-}
 
 // filling is an owner whose device pushes until there is no room.
 type filling struct {
@@ -80,7 +65,7 @@ func (f *filling) same(t *testing.T, when string) {
 // uploads get 503, large ones whose body is spooled too; nothing is half there;
 // reads go on, after a kill too; and with room pushes go on, without a restart.
 func TestFullDisk(t *testing.T) {
-	dir := smallDisk(t, 4<<20)
+	dir := testrelay.SmallDisk(t, 4<<20)
 	p := start(t, dir)
 	f := &filling{api: newAPI(p.Addr), stored: map[string]string{}}
 	ballast := filepath.Join(dir, "ballast")
@@ -142,7 +127,7 @@ func noRoomAtAll(t *testing.T, dir string) {
 	if err := os.WriteFile(last, make([]byte, 4<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
 		t.Fatalf("the disk is not full: %v", err)
 	}
-	if out := startFails(t, dir); !strings.Contains(out, path) || !strings.Contains(out, "full") {
+	if out := testrelay.StartFails(t, program, dir); !strings.Contains(out, path) || !strings.Contains(out, "full") {
 		t.Errorf("started without any room: %s", out)
 	}
 	if err := os.Remove(last); err != nil {
@@ -156,12 +141,8 @@ func noRoomAtAll(t *testing.T, dir string) {
 func TestFileLimit(t *testing.T) {
 	dir := t.TempDir()
 	// In blocks of 512 bytes (POSIX, ulimit): 1 MiB.
-	p, err := faults.Start("/bin/sh", []string{"-c", `ulimit -f 2048 && exec "$0" serve`, program},
+	p := testrelay.Exec(t, "/bin/sh", []string{"-c", `ulimit -f 2048 && exec "$0" serve`, program},
 		"SLUICE_SURFACES=aep,sync", "SLUICE_DATA="+dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.Kill)
 	f := &filling{api: newAPI(p.Addr), stored: map[string]string{}}
 	if refused := f.fill(t, 1000, http.StatusInternalServerError); refused < 5 || len(f.stored) == 0 {
 		t.Fatalf("%d pushes stored, %d refused: the limit was not met", len(f.stored), refused)
@@ -275,7 +256,7 @@ func TestBrokenDatabase(t *testing.T) {
 		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		out := startFails(t, dir)
+		out := testrelay.StartFails(t, program, dir)
 		if !strings.Contains(out, path) || strings.Contains(out, "panic") {
 			t.Errorf("%s: %s", name, out)
 		}

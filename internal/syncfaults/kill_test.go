@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // writer is a device of one owner at a time, and what it knows to be stored.
@@ -286,10 +288,10 @@ func (acc *account) verifyStreams(t *testing.T, got pulled) {
 // random moments of pushes, uploads, deletions, compactions and closes.
 func TestKillDuringEverything(t *testing.T) {
 	kills := 200
-	if testing.Short() || raceEnabled {
+	if testing.Short() || testrelay.Race {
 		kills = 20
 	}
-	random := newRand(t)
+	random := seedFlag.Rand(t)
 	dir := t.TempDir()
 	numbers := &book{events: map[string]string{}}
 	writers := make([]*writer, 6)

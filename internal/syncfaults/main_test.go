@@ -4,12 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"flag"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -21,7 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
-var seedFlag = flag.Uint64("syncfaults.seed", 0, "seed of what is random, 0 for a new one")
+var seedFlag = testrelay.SeedFlag("syncfaults.seed")
 
 // patience is how long a test waits for what must come. It is only used up when
 // a test fails.
@@ -32,41 +29,14 @@ var program string
 
 func TestMain(m *testing.M) { os.Exit(testrelay.MainWithProgram(m, &program)) }
 
-// newRand returns a generator whose seed the test logs.
-func newRand(t *testing.T) *rand.Rand {
-	seed := *seedFlag
-	if seed == 0 {
-		seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("seed %d, repeat with -syncfaults.seed", seed)
-	return rand.New(rand.NewPCG(seed, 1))
-}
-
 const adminToken = "admin"
 
 // start runs the program on a data directory.
 func start(t *testing.T, dir string, settings ...string) *faults.Process {
 	t.Helper()
-	p, err := faults.Start(program, []string{"serve"}, append([]string{
+	return testrelay.Exec(t, program, []string{"serve"}, append([]string{
 		"SLUICE_SURFACES=aep,sync", "SLUICE_DATA=" + dir, "SYNC_ADMIN_TOKEN=" + adminToken, "MAX_OWNERS=0",
 	}, settings...)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(p.Kill)
-	return p
-}
-
-// startFails starts the program on a data directory that must stop it, with exit
-// code 1, and returns what it says.
-func startFails(t *testing.T, dir string) string {
-	t.Helper()
-	cmd := exec.Command(program, "serve", "--port", "0", "--admin", "off", "--data", dir)
-	out, err := cmd.CombinedOutput()
-	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
-		t.Errorf("the relay started, or failed otherwise: %v\n%s", err, out)
-	}
-	return string(out)
 }
 
 // checkStore holds the database of a relay that is not running to S49, and if

@@ -10,18 +10,19 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 	"github.com/sluice-relay/sluice/internal/testdevice"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 const year = 365 * 24 * time.Hour
 
 // TestRealModelClocks: R1 to R4, R6 and R7 with clocks that are a year off.
 func TestRealModelClocks(t *testing.T) {
-	realModels(t, scale(3, 1), scale(90, 40), realFaults{clocks: true})
+	realModels(t, testrelay.Scale(3, 1), testrelay.Scale(90, 40), realFaults{clocks: true})
 }
 
 // TestRealModelClocksAndDamage has both faults at once.
 func TestRealModelClocksAndDamage(t *testing.T) {
-	realModels(t, scale(2, 1), scale(90, 40), realFaults{clocks: true, damage: true})
+	realModels(t, testrelay.Scale(2, 1), testrelay.Scale(90, 40), realFaults{clocks: true, damage: true})
 }
 
 // realEdit is a write whose stamp a device may change, so its content identifies it.

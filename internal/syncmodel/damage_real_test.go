@@ -14,11 +14,12 @@ import (
 	real "github.com/sluice-relay/sluice/internal/device"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 	"github.com/sluice-relay/sluice/internal/testdevice"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // TestRealModelDamage: R1 to R5 while events are damaged and pages are cut.
 func TestRealModelDamage(t *testing.T) {
-	realModels(t, scale(3, 1), scale(90, 40), realFaults{damage: true})
+	realModels(t, testrelay.Scale(3, 1), testrelay.Scale(90, 40), realFaults{damage: true})
 }
 
 // uplink is one device's way to the relays. It gives them the model's time and

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // Hard cases about compaction and closing.
@@ -59,7 +61,7 @@ func TestHardCase24CompactionWhilePushing(t *testing.T) {
 	s := newSite(t, "SEQ_FLOOR=clock")
 	a := s.account("o")
 	const batch, streams = 200, 40
-	pushes := scale(50, 10)
+	pushes := testrelay.Scale(50, 10)
 	done := make(chan struct{})
 	var compacting sync.WaitGroup
 	runs := 0

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // Hard cases about pulls, cursors and numbers.
@@ -162,7 +164,7 @@ func TestHardCase18StaleAfterRestore(t *testing.T) {
 }
 
 func TestHardCase19RestartAndKill(t *testing.T) {
-	for _, floor := range scale([]string{"auto", "clock", "0"}, []string{"auto"}) {
+	for _, floor := range testrelay.Scale([]string{"auto", "clock", "0"}, []string{"auto"}) {
 		s := startSite(t, true, "SEQ_FLOOR="+floor)
 		a := s.account("o")
 		cursors := map[string]int{"0": 0} // how many events each has behind it

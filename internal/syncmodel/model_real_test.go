@@ -14,6 +14,7 @@ import (
 	real "github.com/sluice-relay/sluice/internal/device"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 	"github.com/sluice-relay/sluice/internal/testdevice"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // realFaults selects the faults that a run has besides those of its relays.
@@ -61,10 +62,10 @@ type realRelay struct {
 func (r *realRelay) url() string { return "http://" + r.host }
 
 // TestRealModel: R1 to R4 with relays in this process.
-func TestRealModel(t *testing.T) { realModels(t, scale(6, 2), 90, realFaults{}) }
+func TestRealModel(t *testing.T) { realModels(t, testrelay.Scale(6, 2), 90, realFaults{}) }
 
 // TestRealModelKill is TestRealModel with relays that end by SIGKILL too.
-func TestRealModelKill(t *testing.T) { realModels(t, scale(3, 1), 60, realFaults{own: true}) }
+func TestRealModelKill(t *testing.T) { realModels(t, testrelay.Scale(3, 1), 60, realFaults{own: true}) }
 
 func realModels(t *testing.T, seeds, steps int, faults realFaults) {
 	if *seedsFlag > 0 {

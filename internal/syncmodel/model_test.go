@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 var (
@@ -40,22 +42,22 @@ type copied struct {
 
 // TestModel runs the model with clock floors in this process.
 func TestModel(t *testing.T) {
-	models(t, scale(8, 3), 90, false, "SEQ_FLOOR=clock")
+	models(t, testrelay.Scale(8, 3), 90, false, "SEQ_FLOOR=clock")
 }
 
 // TestModelAuto is TestModel with the default floor, for stores that were
 // raised to it (S29): 10,000 numbers were issued before the devices see one.
 func TestModelAuto(t *testing.T) {
-	if raceDetector {
+	if testrelay.Race {
 		t.Skip("10,000 numbers take minutes with the race detector; TestAutoRaised issues them too")
 	}
-	models(t, scale(3, 1), 60, false, "SEQ_FLOOR=auto")
+	models(t, testrelay.Scale(3, 1), 60, false, "SEQ_FLOOR=auto")
 }
 
 // TestModelKill is TestModel with a relay in a process of its own, which is
 // also ended by SIGKILL.
 func TestModelKill(t *testing.T) {
-	models(t, scale(3, 1), 60, true, "SEQ_FLOOR=clock")
+	models(t, testrelay.Scale(3, 1), 60, true, "SEQ_FLOOR=clock")
 }
 
 func models(t *testing.T, seeds, steps int, own bool, floor string) {

@@ -9,8 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -29,21 +27,6 @@ func TestMain(m *testing.M) {
 	testrelay.Main()
 	flag.Parse()
 	os.Exit(m.Run())
-}
-
-// raceDetector tells whether the relay carries the race detector, with which
-// SQLite takes 50 times as long.
-var raceDetector = func() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-}()
-
-// scale returns full, or less under -short and with the race detector.
-func scale[T any](full, less T) T {
-	if testing.Short() || raceDetector {
-		return less
-	}
-	return full
 }
 
 // site is where one relay lives: its data directory and how it is started. Its

@@ -1,12 +1,15 @@
 package testrelay
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/faults"
 )
 
 // MainWithProgram runs a package's tests with the real program, whose path it
@@ -27,4 +30,26 @@ func MainWithProgram(m *testing.M, program *string) int {
 		return 1
 	}
 	return m.Run()
+}
+
+// Exec is like faults.Start, but kills the relay when the test ends.
+func Exec(tb testing.TB, name string, args []string, settings ...string) *faults.Process {
+	tb.Helper()
+	p, err := faults.Start(name, args, settings...)
+	must(tb, err)
+	tb.Cleanup(p.Kill)
+	return p
+}
+
+// StartFails checks that program refuses to serve from the data directory, with
+// exit code 1, and returns its output.
+func StartFails(tb testing.TB, program, dir string, settings ...string) string {
+	tb.Helper()
+	cmd := exec.Command(program, "serve", "--port", "0", "--admin", "off", "--data", dir)
+	cmd.Env = append(os.Environ(), settings...)
+	out, err := cmd.CombinedOutput()
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
+		tb.Errorf("the relay started, or failed otherwise: %v\n%s", err, out)
+	}
+	return string(out)
 }

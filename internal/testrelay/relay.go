@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/faults"
@@ -18,10 +17,6 @@ import (
 
 // asRelay is set for a test binary that is to be a relay.
 const asRelay = "TEST_BINARY_AS_RELAY"
-
-// stopTime is far more than the 5 s after which a relay closes what is left
-// (R464): it is only used up when a test fails.
-const stopTime = time.Minute
 
 // Main serves, and ends the process, if this test binary was started by Spawn.
 func Main() {
@@ -64,9 +59,7 @@ func Spawn(settings ...string) (*faults.Process, error) {
 func SpawnKilled(tb testing.TB, settings ...string) *faults.Process {
 	tb.Helper()
 	p, err := Spawn(settings...)
-	if err != nil {
-		tb.Fatal(err)
-	}
+	must(tb, err)
 	tb.Cleanup(p.Kill)
 	return p
 }
@@ -82,13 +75,9 @@ func Start(tb testing.TB, settings ...string) *relay.Relay {
 		env[name] = value
 	}
 	cfg, err := config.FromEnv(func(name string) (string, bool) { v, ok := env[name]; return v, ok })
-	if err != nil {
-		tb.Fatal(err)
-	}
+	must(tb, err)
 	r, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test")
-	if err != nil {
-		tb.Fatal(err)
-	}
+	must(tb, err)
 	if err := r.Start(); err != nil {
 		tb.Fatal(err)
 	}
@@ -99,7 +88,7 @@ func Start(tb testing.TB, settings ...string) *relay.Relay {
 // nothing (R464).
 func Stop(tb testing.TB, r *relay.Relay) {
 	tb.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	if err := r.Shutdown(ctx); err != nil {
 		tb.Errorf("R464: Shutdown: %v", err)

@@ -1,5 +1,0 @@
-//go:build !race
-
-package devicefaults
-
-const raceEnabled = false

@@ -1,5 +1,0 @@
-//go:build !race
-
-package firehosefaults
-
-const raceEnabled = false

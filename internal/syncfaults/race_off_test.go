@@ -1,5 +1,0 @@
-//go:build !race
-
-package syncfaults
-
-const raceEnabled = false
