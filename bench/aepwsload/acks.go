@@ -13,27 +13,26 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
-// Flood is so many publishers with so many events each that are not acknowledged
-// yet.
+// Flood sets the number of publishers and of unacknowledged events for each.
 type Flood struct {
 	Publishers, Window int
 	Length             time.Duration
 }
 
-// publisher publishes events of its own source, so that its ids are its own (B56
-// of the contract), and checks what it is answered.
+// publisher publishes events and checks the acknowledgements. It has its own
+// source, so its IDs cannot collide with another publisher's (B56).
 type publisher struct {
 	*conn
-	event        shape
+	event        template
 	sent, acked  int
 	last         int64 // number of the event that was acknowledged last
 	numbers      []int64
 	id, out      []byte
-	firstOfAll   int // of the ids
+	firstOfAll   int // number in the first event ID
 	keepsNumbers bool
 }
 
-// newPublisher opens the session of publisher n, whose events are of a type.
+// newPublisher opens the aepws session of publisher n. kind is its event type.
 func newPublisher(addr, kind string, n, first int, keepsNumbers bool) (*publisher, error) {
 	k, err := dial(addr)
 	if err != nil {
@@ -41,7 +40,7 @@ func newPublisher(addr, kind string, n, first int, keepsNumbers bool) (*publishe
 	}
 	return &publisher{
 		conn: k, firstOfAll: first, keepsNumbers: keepsNumbers,
-		event: newShape(fmt.Sprintf(`{"aep_version":"0.1","id":"bench-0000000000","type":%q,"source":"bench.%d",`+
+		event: newTemplate(fmt.Sprintf(`{"aep_version":"0.1","id":"bench-0000000000","type":%q,"source":"bench.%d",`+
 			`"target":"s00000","created_at":"2026-01-01T00:00:00Z","payload":{"text":"%%s"}}`, kind, n), eventBytes),
 	}, nil
 }
@@ -57,8 +56,8 @@ func (p *publisher) send(n int) error {
 	return err
 }
 
-// receive reads acknowledgements: one at least, and all that came with it. They
-// come in the order of the events, and so do their numbers (B2).
+// receive reads one acknowledgement and any others already buffered. They must
+// arrive in event order with rising numbers (B2).
 func (p *publisher) receive() (n int, err error) {
 	for n == 0 || p.acked < p.sent && p.in.Buffered() > 0 {
 		p.id = append(p.id[:0], "bench-0000000000"...)
@@ -79,8 +78,8 @@ func (p *publisher) receive() (n int, err error) {
 	return n, nil
 }
 
-// publish publishes until more returns false, with so many events unanswered,
-// and waits for the answers.
+// publish keeps up to window events in flight until more returns false, then
+// waits for the remaining acknowledgements.
 func (p *publisher) publish(window int, more func() bool) error {
 	for due := window; ; {
 		if more() {
@@ -98,8 +97,8 @@ func (p *publisher) publish(window int, more func() bool) error {
 	}
 }
 
-// flood publishes for a time and returns how many events were acknowledged in a
-// second, and the relay's CPU time of one, in microseconds.
+// flood returns acknowledged events per second and the relay's CPU time per
+// event in microseconds.
 func (r *relay) flood(ctx context.Context, f Flood) (perSecond, micros float64, err error) {
 	all := make([]*publisher, f.Publishers)
 	defer func() {
@@ -114,7 +113,7 @@ func (r *relay) flood(ctx context.Context, f Flood) (perSecond, micros float64, 
 			return 0, 0, err
 		}
 	}
-	if err := r.rest(ctx); err != nil {
+	if err := r.awaitIdle(ctx); err != nil {
 		return 0, 0, err
 	}
 	began := time.Now()
@@ -137,8 +136,8 @@ func (r *relay) flood(ctx context.Context, f Flood) (perSecond, micros float64, 
 	return float64(n) / took.Seconds(), cpu.Seconds() * 1e6 / float64(n), err
 }
 
-// dense counts the events that were acknowledged, whose numbers are 1 and those
-// that follow, each once (B2): nobody else publishes.
+// dense counts the acknowledged events and checks that they are numbered 1 to n
+// (B2). This holds because there are no other publishers.
 func dense(all []*publisher) (int, error) {
 	total := 0
 	for _, p := range all {
@@ -156,8 +155,8 @@ func dense(all []*publisher) (int, error) {
 	return total, nil
 }
 
-// floods measures the relay's rate, and that of two logs which differ by the size
-// of their commits, in turns.
+// floods measures the relay's throughput, then alternates between two stores
+// with different commit sizes.
 func (s *suite) floods(ctx context.Context) error {
 	f := s.o.Flood
 	var relayed, micros, grouped, alone, size []float64
@@ -172,7 +171,7 @@ func (s *suite) floods(ctx context.Context) error {
 			return err
 		}
 		for turn := range 2 {
-			group := (turn + round) % 2 // 0 is the log's own bound
+			group := (turn + round) % 2 // 0 is the store's default
 			rate, commit, err := appends(ctx, group, f.Publishers*f.Window, f.Length)
 			if err != nil {
 				return err
@@ -194,9 +193,9 @@ func (s *suite) floods(ctx context.Context) error {
 	return nil
 }
 
-// appends stores events in a log of this process for a time, open of them
-// unanswered, and returns events a second and events a commit. Their numbers come
-// in order and without a gap (B2).
+// appends writes to an in-process store for d, with open events in flight. It
+// returns events per second and per commit. The numbers must be consecutive
+// (B2).
 func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, perCommit float64, err error) {
 	dir, err := os.MkdirTemp("", "aepwsload")
 	if err != nil {
@@ -208,11 +207,11 @@ func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, 
 		return 0, 0, err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
-	event := newShape(`{"aep_version":"0.1","id":"bench-0000000000","type":"bench.flood","source":"bench",`+
+	event := newTemplate(`{"aep_version":"0.1","id":"bench-0000000000","type":"bench.flood","source":"bench",`+
 		`"target":"s00000","created_at":"2026-01-01T00:00:00Z","payload":{"text":"%s"}}`, eventBytes)
 	free := make(chan struct{}, open)
 	failed := make(chan error, 1)
-	var last int64 // of the writer's goroutine
+	var last int64 // owned by the writer goroutine
 	n, began := 0, time.Now()
 	for ; time.Since(began) < d && ctx.Err() == nil; n++ {
 		free <- struct{}{}
@@ -233,7 +232,7 @@ func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, 
 			<-free
 		})
 	}
-	for range open { // all have been answered when all is free
+	for range open { // wait for the appends in flight
 		free <- struct{}{}
 	}
 	took := time.Since(began).Seconds()

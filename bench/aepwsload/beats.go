@@ -8,20 +8,19 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
-// Beats is a number of idle sessions, and for how many heartbeats they are
-// watched.
+// Beats sets the number of idle aepws sessions and of heartbeats to wait for.
 type Beats struct {
 	Sessions int
 	Interval time.Duration
 	Count    int
 }
 
-// tick is how often somebody publishes beside the idle sessions, which gives the
-// client its time.
+// tick is the interval between the events that keep the load client running
+// while the aepws sessions are idle.
 const tick = time.Second
 
-// beats measures what heartbeats cost the relay (B37 and B39 of the contract),
-// beside as many sessions that asked for none.
+// beats measures the cost of heartbeats (B37, B39) against the same number of
+// aepws sessions without heartbeats.
 func (s *suite) beats(ctx context.Context) error {
 	b := s.o.Beats
 	var share [2]float64
@@ -37,8 +36,8 @@ func (s *suite) beats(ctx context.Context) error {
 				return err
 			}
 			share[i] = 100 * o.cpu.Seconds() / o.wall.Seconds()
-			// Each session was told that it is ready. The end of the time is that of an
-			// interval for some sessions.
+			// Subtract each aepws session's ready message. For some of them a heartbeat
+			// is due just as the run ends.
 			got := o.Other - int64(b.Sessions)
 			least, most := int64((b.Count-1)*b.Sessions), int64((b.Count+1)*b.Sessions)
 			if i == 1 {
@@ -64,29 +63,29 @@ func (s *suite) beats(ctx context.Context) error {
 	return nil
 }
 
-// idle watches sessions that get nothing but heartbeats. Those that did not
-// answer three pings would be closed, and then the run fails.
+// idle measures aepws sessions that receive only heartbeats. The relay closes
+// any that miss three pings, which fails the run.
 func (r *relay) idle(ctx context.Context, b Beats, hello string) (run, error) {
-	client, err := load.New(load.Options{Addr: r.Addr, Timeout: patience})
+	client, err := load.New(load.Options{Addr: r.Addr, Timeout: ioTimeout})
 	if err != nil {
 		return run{}, err
 	}
 	defer client.Close()
 	class := load.Class{
-		Name: binding.name, Count: b.Sessions, Kind: load.WebSocket, Request: binding.request,
-		After: message(hello), Ready: binding.opened, Select: func(int) bool { return false },
+		Name: aepwsSurface.name, Count: b.Sessions, Kind: load.WebSocket, Request: aepwsSurface.request,
+		After: message(hello), Ready: aepwsSurface.opened, Select: func(int) bool { return false },
 	}
 	if _, err := client.Connect(ctx, []load.Class{class}); err != nil {
 		return run{}, err
 	}
-	if err := r.rest(ctx); err != nil {
+	if err := r.awaitIdle(ctx); err != nil {
 		return run{}, err
 	}
 	length := time.Duration(b.Count) * b.Interval
-	// The last event is published one tick before the end of its own.
+	// Add one because each event is published at the start of its tick.
 	events := int(length/tick) + 1
 	return r.drive(ctx, client, load.Load{
-		Publisher: binding.publisher(func(int) int { return nobody }),
-		Events:    events, Rate: float64(time.Second) / float64(tick), Timeout: length + patience,
+		Publisher: aepwsSurface.publisher(func(int) int { return nobody }),
+		Events:    events, Rate: float64(time.Second) / float64(tick), Timeout: length + ioTimeout,
 	})
 }

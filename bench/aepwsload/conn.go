@@ -23,20 +23,19 @@ const (
 	maxMessage = 1 << 20
 )
 
-// errAnswer tells of an answer that was not expected.
 var errAnswer = errors.New("aepwsload: unexpected answer")
 
-// conn is a session of the binding that reads one message after another, and
-// answers pings. Owned by one goroutine.
+// conn is an aepws client that reads messages and answers pings. Owned by one
+// goroutine.
 type conn struct {
 	net.Conn
 	in   *bufio.Reader
-	text []byte // of the message that was read last
+	text []byte // the last message read
 }
 
-// dial opens a session without heartbeats.
+// dial opens an aepws session without heartbeats.
 func dial(addr string) (*conn, error) {
-	c, err := net.DialTimeout("tcp4", addr, patience)
+	c, err := net.DialTimeout("tcp4", addr, ioTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -48,10 +47,10 @@ func dial(addr string) (*conn, error) {
 }
 
 func (k *conn) open() error {
-	if err := k.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := k.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
 		return err
 	}
-	if _, err := k.Write(append(bytes.Clone(binding.request), message(binding.hello)...)); err != nil {
+	if _, err := k.Write(append(bytes.Clone(aepwsSurface.request), message(aepwsSurface.hello)...)); err != nil {
 		return err
 	}
 	res, err := http.ReadResponse(k.in, nil)
@@ -61,10 +60,10 @@ func (k *conn) open() error {
 	if res.StatusCode != http.StatusSwitchingProtocols {
 		return fmt.Errorf("%w: %s", errAnswer, res.Status)
 	}
-	return k.expect(binding.opened)
+	return k.expect(aepwsSurface.opened)
 }
 
-// expect reads one message, which must have a text in it.
+// expect reads one message and checks that it contains the given text.
 func (k *conn) expect(want string) error {
 	text, err := k.next()
 	if err == nil && !bytes.Contains(text, []byte(want)) {
@@ -73,11 +72,11 @@ func (k *conn) expect(want string) error {
 	return err
 }
 
-// next reads the next message within patience. Its text is lent until the next
+// next reads a message, with a timeout. The text is borrowed until the next
 // call.
 func (k *conn) next() ([]byte, error) {
-	if k.in.Buffered() == 0 { // it takes a read(2)
-		if err := k.SetReadDeadline(time.Now().Add(patience)); err != nil {
+	if k.in.Buffered() == 0 { // the next read may block
+		if err := k.SetReadDeadline(time.Now().Add(ioTimeout)); err != nil {
 			return nil, err
 		}
 	}
@@ -136,8 +135,8 @@ func (k *conn) frame() (wsframe.Op, error) {
 	return op, err
 }
 
-// member returns the text of a string member of a message, which stands in it as
-// it is, without blanks and escapes: as the relay writes its own.
+// member returns a string member of a message. It assumes the relay's own
+// encoding, without white space or escapes.
 func member(text []byte, name string) []byte {
 	return until(text, `"`+name+`":"`, '"')
 }

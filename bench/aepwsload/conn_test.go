@@ -99,7 +99,7 @@ func TestDial(t *testing.T) {
 				return
 			}
 			defer func() { _ = far.Close() }()
-			_ = far.SetDeadline(time.Now().Add(patience))
+			_ = far.SetDeadline(time.Now().Add(ioTimeout))
 			in := bufio.NewReader(far)
 			if _, err := http.ReadRequest(in); err != nil {
 				return
@@ -141,7 +141,7 @@ func TestMembers(t *testing.T) {
 // TestEvents: the events are envelopes that the contract takes, all of one length
 // and each with its own id and key (B18 to B24).
 func TestEvents(t *testing.T) {
-	p := publisher{event: binding.event}
+	p := publisher{event: aepwsSurface.event}
 	for _, key := range []int{0, 42, nobody} {
 		got := p.event.append(nil, 1234567890, key)[messageHeader:]
 		if len(got) != eventBytes-deliveryBytes {
@@ -157,7 +157,7 @@ func TestEvents(t *testing.T) {
 			t.Errorf("target not %s in %s", want, got)
 		}
 	}
-	if got := neighbour.event.append(nil, 7, 3)[messageHeader:]; len(got) != eventBytes ||
+	if got := aepSurface.event.append(nil, 7, 3)[messageHeader:]; len(got) != eventBytes ||
 		number(got, "seq") != firstSeq+7 || string(member(got, "session")) != "s00003" {
 		t.Errorf("%d bytes: %s", len(got), got)
 	}

@@ -10,34 +10,32 @@ import (
 )
 
 const (
-	idDigits  = 10 // of "bench-0000000042", what bench/load looks for
+	idDigits  = 10 // in "bench-0000000042", the marker for bench/load
 	keyDigits = 5  // of the target or session "s00042"
 	seqDigits = 7
-	// firstSeq is the AEP surface's number of event 0: with it all have as many
-	// digits.
+	// firstSeq is the AEP sequence number of event 0, chosen so that all sequence
+	// numbers have the same width.
 	firstSeq = 1_000_000
 	// nobody is the key of events that no subscriber asked for.
 	nobody = 99_999
 	// eventBytes is the size of an event as the AEP surface delivers it.
 	eventBytes = 512
-	// deliveryBytes is how much longer an event of the binding is when it is
-	// delivered: by its mode, number, cursor and subscription (B57 of the
-	// contract), with numbers of four digits.
+	// deliveryBytes is what aepws adds to a delivered event: mode, number, cursor
+	// and subscription (B57), assuming four-digit numbers.
 	deliveryBytes = 75
 )
 
-// shape makes the texts of events, all of one length. Immutable.
-type shape struct {
+// template generates event texts of equal length. Immutable.
+type template struct {
 	text         []byte // with zeros for digits
-	id, key, seq int    // offsets of the digits; seq is 0 without any
+	id, key, seq int    // offsets of the digits; seq is 0 if absent
 }
 
-// newShape fills the text of an event, in which one %s stands for padding, up to
-// a size.
-func newShape(format string, size int) shape {
+// newTemplate pads an event text to the given size, at its one %s.
+func newTemplate(format string, size int) template {
 	pad := size - len(format) + len("%s")
 	text := fmt.Sprintf(format, strings.Repeat("x", max(pad, 0)))
-	s := shape{
+	s := template{
 		text: []byte(text),
 		id:   strings.Index(text, `"bench-`) + len(`"bench-`),
 		key:  strings.Index(text, `"s`+strings.Repeat("0", keyDigits)+`"`) + len(`"s`),
@@ -50,9 +48,9 @@ func newShape(format string, size int) shape {
 }
 
 // append appends one event as a client's message.
-func (s *shape) append(dst []byte, event, key int) []byte {
-	// The header's mask is zero and the text stands as it is, so that the digits
-	// can be written in place.
+func (s *template) append(dst []byte, event, key int) []byte {
+	// A zero mask leaves the text unchanged, so the digits can be written in
+	// place.
 	dst = wsframe.AppendMasked(dst, wsframe.OpText, true, [4]byte{}, s.text)
 	t := dst[len(dst)-len(s.text):]
 	digits(t[s.id:s.id+idDigits], event)
@@ -79,26 +77,26 @@ func message(text string) []byte {
 const handshake = "GET %s HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 	"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n%s\r\n"
 
-// surface is how one of the two surfaces is spoken to. Immutable.
+// surface describes how a client talks to aep or aepws. Immutable.
 type surface struct {
 	name    string
 	request []byte
-	hello   string // the message that opens a subscriber's or a publisher's session
-	emitter string // and that of a publisher, if it is another
-	opened  string // the text of its answer
-	// subscribe is the message that asks for the events of one key, or for all if
-	// own is false, and subscribed is the text of its answer.
+	hello   string // a client's first message
+	emitter string // a publisher's first message, if different
+	opened  string // text expected in the reply
+	// subscribe builds a request for one key's events, or for all events if own is
+	// false. subscribed is the text expected in the reply.
 	subscribe  func(own bool, key int) string
 	subscribed string
-	event      shape
+	event      template
 }
 
-// quiet opens a session without heartbeats, which are no events (B36 of the
-// contract); the relay names it (B32).
+// quiet opens an aepws session without heartbeats (B36), so that only events
+// arrive. The relay assigns its ID (B32).
 const quiet = `{"type":"session.opened","payload":{"version":"0.1","capabilities":{"heartbeat_interval_ms":0}}}`
 
-// binding is the surface that is measured.
-var binding = surface{
+// aepwsSurface is the surface under test.
+var aepwsSurface = surface{
 	name:    "aepws",
 	request: fmt.Appendf(nil, handshake, "/aep", "Sec-WebSocket-Protocol: aep-0.1\r\n"),
 	hello:   quiet, emitter: quiet, opened: `"session.ready"`,
@@ -110,13 +108,13 @@ var binding = surface{
 		return requested(filter + `,"delivery_mode":"best_effort"`)
 	},
 	subscribed: `"subscription.created"`,
-	event: newShape(`{"aep_version":"0.1","id":"bench-0000000000","type":"message.delta","source":"bench",`+
+	event: newTemplate(`{"aep_version":"0.1","id":"bench-0000000000","type":"message.delta","source":"bench",`+
 		`"target":"s00000","created_at":"2026-01-01T00:00:00Z","payload":{"text":"%s"},`+
 		`"delivery":{"mode":"best_effort"}}`, eventBytes-deliveryBytes),
 }
 
-// neighbour is the AEP surface of the same relay.
-var neighbour = surface{
+// aepSurface is the baseline, served by the same relay.
+var aepSurface = surface{
 	name:    "AEP",
 	request: fmt.Appendf(nil, handshake, "/socket", ""),
 	hello:   `{"type":"hello","versions":["0.1"],"role":"consumer"}`,
@@ -128,18 +126,17 @@ var neighbour = surface{
 		return `{"type":"subscribe","id":"a"}`
 	},
 	subscribed: `"subscribed"`,
-	event: newShape(`{"aep":"0.1","id":"bench-0000000000","type":"message.delta","time":"2026-01-01T00:00:00Z",`+
+	event: newTemplate(`{"aep":"0.1","id":"bench-0000000000","type":"message.delta","time":"2026-01-01T00:00:00Z",`+
 		`"source":"urn:bench","agent":"b","severity":"notice","session":"s00000","seq":`+strconv.Itoa(firstSeq)+
 		`,"data":{"text":"%s"}}`, eventBytes),
 }
 
-// requested is the binding's request for a subscription, by the members of its
-// filter.
+// requested builds an aepws subscription request from the members of a filter.
 func requested(filter string) string {
 	return `{"type":"subscription.requested","id":"sub","payload":{` + filter + `}}`
 }
 
-// class returns n subscribers that ask for the same.
+// class returns n subscribers with the same subscription.
 func (f *surface) class(n int, own bool, key int) load.Class {
 	return load.Class{
 		Name: f.name, Count: n, Kind: load.WebSocket, Request: f.request,
@@ -147,8 +144,7 @@ func (f *surface) class(n int, own bool, key int) load.Class {
 	}
 }
 
-// publisher returns how events are published, each with the key that keyOf gives
-// it.
+// publisher returns a publisher that takes each event's key from keyOf.
 func (f *surface) publisher(keyOf func(event int) int) load.Publisher {
 	return load.Publisher{
 		Request: f.request, After: message(f.emitter), Ready: f.opened,

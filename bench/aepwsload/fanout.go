@@ -10,45 +10,43 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
-// Fan is a number of sessions with a subscription each, and how much is published
-// to them in one round.
+// Fan sets the number of subscribers and the load of one round.
 type Fan struct {
 	Sessions int
 	Rounds   int
-	Singles  int // events to all sessions, each on its way alone
-	Bursts   int // events to all sessions, burstEvents on their way at once
-	Shared   int // bursts of events each of which goes to one session in targets
-	Own      int // bursts of events each of which goes to one session
+	Singles  int // events to all subscribers, one in flight
+	Bursts   int // bursts of burstEvents events to all subscribers
+	Shared   int // bursts whose events each reach 1/targets of the subscribers
+	Own      int // bursts whose events each reach one subscriber
 }
 
 const (
-	// sizeTolerance is by how much a delivery's bytes may differ (B3): the binding
-	// writes the log's number into it, which grows.
+	// sizeTolerance is the allowed difference in delivery size (B3). An aepws
+	// delivery contains the event's number, which grows.
 	sizeTolerance = 0.015
-	// targets is how many targets the sessions share that do not have their own.
+	// targets is the number of distinct targets in the Shared load.
 	targets = 50
-	// burstEvents is how many events are on their way at once.
+	// burstEvents is the number of events in flight during a burst.
 	burstEvents = 32
-	// warmup is the part of a load before the measured one.
-	warmup = 4 // one in so many
+	// warmup divides a load's size to give the size of its unmeasured warm-up.
+	warmup = 4
 )
 
 // cost is what one surface's deliveries cost, in microseconds of CPU.
 type cost struct {
-	single, burst float64 // a delivery to all
-	shared        float64 // a delivery to those that asked for one of few targets
-	own           float64 // a delivery to the one session that asked for it
-	ingest        float64 // an event that nobody asked for
-	bytes         float64 // read of a delivery
+	single, burst float64 // per delivery, unfiltered
+	shared        float64 // per delivery, with shared targets
+	own           float64 // per delivery, with one target per subscriber
+	ingest        float64 // per event without subscribers
+	bytes         float64 // bytes read per delivery
 }
 
-// fanOut measures both surfaces of one relay in turns, each first in every other
-// round.
+// fanOut measures both surfaces of one relay, alternating which goes first.
 func (s *suite) fanOut(ctx context.Context, f Fan) error {
-	surfaces := [2]*surface{&binding, &neighbour}
+	surfaces := [2]*surface{&aepwsSurface, &aepSurface}
 	var all [2][]cost
 	err := s.p.with(func(r *relay) error {
-		var next [2]int // the event that comes next on each
+		var next [2]int // next event number on each surface
 		for round := range f.Rounds {
 			for turn := range surfaces {
 				i := (turn + round) % len(surfaces)
@@ -72,8 +70,8 @@ func (s *suite) fanOut(ctx context.Context, f Fan) error {
 	return err
 }
 
-// fanCost measures one round of one surface. Its connections are gone when it
-// returns, since a process has no descriptors for those of both.
+// fanCost measures one round of one surface. It closes its connections because
+// the process lacks the descriptors for both surfaces at once.
 func (r *relay) fanCost(ctx context.Context, f *surface, o Fan, next *int) (c cost, err error) {
 	same := func(client *load.Client) error {
 		single, err := r.burst(ctx, client, f, next, o.Singles, 1, nil)
@@ -91,7 +89,7 @@ func (r *relay) fanCost(ctx context.Context, f *surface, o Fan, next *int) (c co
 	if err := r.connected(ctx, f, []load.Class{f.class(o.Sessions, false, 0)}, same); err != nil {
 		return c, err
 	}
-	// One class a target.
+	// One class per target.
 	classes := func(n int) (all []load.Class) {
 		for i := range n {
 			all = append(all, f.class(o.Sessions/n, true, i))
@@ -113,8 +111,8 @@ func (r *relay) fanCost(ctx context.Context, f *surface, o Fan, next *int) (c co
 		if err != nil {
 			return err
 		}
-		// The last one of a burst comes to a session, and so tells that those
-		// before it are through.
+		// Only the last event of a burst has a subscriber. Its arrival shows that the
+		// earlier ones were processed.
 		ingest, err := r.burst(ctx, client, f, next, o.Own*burstEvents, burstEvents, func(event int) int {
 			if event%burstEvents == burstEvents-1 {
 				return event % o.Sessions
@@ -132,27 +130,27 @@ func (r *relay) fanCost(ctx context.Context, f *surface, o Fan, next *int) (c co
 
 // connected calls measure with subscribers of a surface, and closes them.
 func (r *relay) connected(ctx context.Context, f *surface, classes []load.Class, measure func(*load.Client) error) error {
-	client, err := load.New(load.Options{Addr: r.Addr, Timeout: patience})
+	client, err := load.New(load.Options{Addr: r.Addr, Timeout: ioTimeout})
 	if err != nil {
 		return err
 	}
 	_, err = client.Connect(ctx, classes)
 	if err == nil {
-		err = r.rest(ctx)
+		err = r.awaitIdle(ctx)
 	}
 	if err == nil {
 		err = measure(client)
 	}
 	client.Close()
-	return errors.Join(err, r.rest(ctx))
+	return errors.Join(err, r.awaitIdle(ctx))
 }
 
-// burst publishes events, so many at once, when the ones before have come. keyOf
-// gives each event the one session that gets it, or nobody; if it is nil, all
-// sessions get all events.
+// burst publishes events in batches, each after the previous one has arrived.
+// keyOf selects each event's subscribers, or returns nobody. If it is nil, all
+// subscribers get all events.
 func (r *relay) burst(ctx context.Context, client *load.Client, f *surface, next *int, events, batch int, keyOf func(int) int) (run, error) {
 	warm := max(events/warmup/batch, 1) * batch
-	l := load.Load{First: *next, Events: warm + events, Warmup: warm, Window: batch, Batch: batch, Timeout: 10 * patience}
+	l := load.Load{First: *next, Events: warm + events, Warmup: warm, Window: batch, Batch: batch, Timeout: 10 * ioTimeout}
 	*next += l.Events
 	if keyOf == nil {
 		keyOf = func(int) int { return 0 }

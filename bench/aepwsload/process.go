@@ -10,15 +10,15 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
-// Program is how the relay is run.
+// Program says how to start the relay.
 type Program struct {
 	Relay harness.Launcher
 }
 
-// patience bounds the wait for an answer, and for a relay to come to rest.
-const patience = 60 * time.Second
+// ioTimeout bounds the wait for a reply, and for the relay to become idle.
+const ioTimeout = 60 * time.Second
 
-// errWrong tells of an outcome from which no figure may come (B1, B2, B3).
+// errWrong marks a run whose figures are invalid (B1, B2, B3).
 var errWrong = errors.New("aepwsload: the relay did not deliver what it owes")
 
 // relay adds this suite's loads to a relay process.
@@ -45,39 +45,39 @@ func (p Program) withTwo(f func(a, b *relay) error) error {
 }
 
 const (
-	restLook = 50 * time.Millisecond
-	restCPU  = restLook / 20 // 5 percent
+	idleInterval = 50 * time.Millisecond
+	idleCPU      = idleInterval / 20 // 5 percent
 )
 
-// rest waits until the relay has done what was asked of it before, such as to
-// open or close ten thousand connections, and collects its garbage.
-func (r *relay) rest(ctx context.Context) error {
+// awaitIdle triggers a garbage collection and waits until the relay has
+// finished earlier work, such as closing 10,000 connections.
+func (r *relay) awaitIdle(ctx context.Context) error {
 	if err := r.Collect(); err != nil {
 		return err
 	}
-	for end := time.Now().Add(patience); time.Now().Before(end); {
-		used, err := harness.CPUDuring(r.PID(), func() error { return harness.Sleep(ctx, restLook) })
-		if err != nil || used <= restCPU {
+	for end := time.Now().Add(ioTimeout); time.Now().Before(end); {
+		used, err := harness.CPUDuring(r.PID(), func() error { return harness.Sleep(ctx, idleInterval) })
+		if err != nil || used <= idleCPU {
 			return err
 		}
 	}
 	return errors.New("aepwsload: the relay does not come to rest")
 }
 
-// run is what one load did.
+// run is the result of one load.
 type run struct {
 	load.Outcome
 	cpu  time.Duration // of the relay
-	wall time.Duration // between the same two moments
+	wall time.Duration // elapsed over the same interval
 }
 
 // perEvent is the relay's CPU time of an event, in microseconds.
 func (o *run) perEvent() float64 { return o.cpu.Seconds() * 1e6 / float64(o.Events) }
 
-// perDelivery is that of a delivery.
+// perDelivery is the relay's CPU time per delivery, in microseconds.
 func (o *run) perDelivery() float64 { return o.cpu.Seconds() * 1e6 / float64(o.Deliveries) }
 
-// drive puts a load on the relay, and fails unless each delivery came (B1).
+// drive runs a load and fails unless every delivery arrives (B1).
 func (r *relay) drive(ctx context.Context, c *load.Client, l load.Load) (run, error) {
 	var o run
 	var clock error

@@ -11,13 +11,12 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
-// Replay is a number of events that one subscriber reads again, beside others that
-// get live ones at a rate.
+// Replay sets the size of a replay and the live traffic that runs alongside it.
 type Replay struct {
 	Events int
 	Live   int // subscribers
 	Rate   float64
-	Length time.Duration // of one look at the live ones
+	Length time.Duration // of one latency measurement
 }
 
 const (
@@ -25,17 +24,17 @@ const (
 	fillWindow = 256
 )
 
-// looks are what live subscribers saw beside one kind of neighbour, in
-// milliseconds, a value a round.
-type looks struct{ p50, p99 []float64 }
+// latencies holds the live subscribers' latency under one background load, in
+// milliseconds, one value per round.
+type latencies struct{ p50, p99 []float64 }
 
-func (l *looks) take(o *run) {
+func (l *latencies) take(o *run) {
 	l.p50 = append(l.p50, milli(o.Latency.Quantile(0.5)))
 	l.p99 = append(l.p99, milli(o.Latency.Quantile(0.99)))
 }
 
-// The neighbours of live subscribers: nobody, replays of the same relay, and
-// those of another relay, which share with them nothing but the machine.
+// Background loads: none, replays on the same relay, and replays on another
+// relay that shares only the machine.
 const (
 	besideNobody = iota
 	besideReplays
@@ -47,7 +46,7 @@ const (
 func (s *suite) replays(ctx context.Context) error {
 	o := s.o.Replay
 	var alone, beside, cpu []float64
-	var live [neighbours]looks
+	var live [neighbours]latencies
 	err := s.p.withTwo(func(r, another *relay) error {
 		if err := errors.Join(r.fill(o.Events), another.fill(o.Events)); err != nil {
 			return err
@@ -76,9 +75,9 @@ func (s *suite) replays(ctx context.Context) error {
 				case besideNobody:
 					err = look()
 				case besideReplays:
-					rates, err = r.again(o.Events, look)
+					rates, err = r.replayDuring(o.Events, look)
 				case besideAnother:
-					_, err = another.again(o.Events, look)
+					_, err = another.replayDuring(o.Events, look)
 				}
 				if err != nil {
 					return err
@@ -108,11 +107,11 @@ func (s *suite) replays(ctx context.Context) error {
 
 // liveClient connects the live subscribers.
 func (r *relay) liveClient(ctx context.Context, o Replay) (*load.Client, error) {
-	client, err := load.New(load.Options{Addr: r.Addr, Timeout: patience})
+	client, err := load.New(load.Options{Addr: r.Addr, Timeout: ioTimeout})
 	if err != nil {
 		return nil, err
 	}
-	class := binding.class(o.Live, false, 0)
+	class := aepwsSurface.class(o.Live, false, 0)
 	class.After = append(message(quiet), message(requested(`"types":["message.*"]`))...)
 	if _, err := client.Connect(ctx, []load.Class{class}); err != nil {
 		client.Close()
@@ -121,10 +120,10 @@ func (r *relay) liveClient(ctx context.Context, o Replay) (*load.Client, error) 
 	return client, nil
 }
 
-// replayCost is what one replay alone does, and the relay's CPU time for an event
-// of it, in microseconds.
+// replayCost returns the speed of one replay on an idle relay, and the CPU time
+// per event in microseconds.
 func (r *relay) replayCost(ctx context.Context, events int) (perSecond, micros float64, err error) {
-	if err := r.rest(ctx); err != nil {
+	if err := r.awaitIdle(ctx); err != nil {
 		return 0, 0, err
 	}
 	used, err := harness.CPUDuring(r.PID(), func() (err error) {
@@ -134,7 +133,7 @@ func (r *relay) replayCost(ctx context.Context, events int) (perSecond, micros f
 	return perSecond, used.Seconds() * 1e6 / float64(events), err
 }
 
-// fill publishes the events that are read again, in order.
+// fill publishes the events to replay, in order.
 func (r *relay) fill(n int) error {
 	p, err := newPublisher(r.Addr, bulkType, 0, 0, false)
 	if err != nil {
@@ -164,15 +163,15 @@ func (r *relay) live(ctx context.Context, client *load.Client, o Replay, next *i
 	events := int(o.Rate * o.Length.Seconds())
 	warm := events / 10
 	l := load.Load{
-		Publisher: binding.publisher(func(int) int { return 0 }),
-		First:     *next, Events: warm + events, Warmup: warm, Rate: o.Rate, Timeout: o.Length + patience,
+		Publisher: aepwsSurface.publisher(func(int) int { return 0 }),
+		First:     *next, Events: warm + events, Warmup: warm, Rate: o.Rate, Timeout: o.Length + ioTimeout,
 	}
 	*next += l.Events
 	return r.drive(ctx, client, l)
 }
 
-// again replays, one replay after another, until f returns.
-func (r *relay) again(events int, f func() error) (rates []float64, err error) {
+// replayDuring runs replays back to back until f returns.
+func (r *relay) replayDuring(events int, f func() error) (rates []float64, err error) {
 	stop, done := make(chan struct{}), make(chan error, 1)
 	go func() {
 		for {
@@ -195,9 +194,9 @@ func (r *relay) again(events int, f func() error) (rates []float64, err error) {
 	return rates, errors.Join(<-done, err)
 }
 
-// replay subscribes from before the first event and reads all that was filled in,
-// and returns events a second. They come in order, each once, with rising
-// numbers, and the relay counts as many (B51 and B52 of the contract).
+// replay reads the whole log and returns events per second. Each event must
+// arrive once, in order, with a rising number, and the relay's count must match
+// (B51, B52).
 func (r *relay) replay(events int) (perSecond float64, err error) {
 	k, err := dial(r.Addr)
 	if err != nil {
@@ -208,7 +207,7 @@ func (r *relay) replay(events int) (perSecond float64, err error) {
 	if _, err := k.Write(message(requested(`"types":["bulk.*"],"from_cursor":"none:0","delivery_mode":"best_effort"`))); err != nil {
 		return 0, err
 	}
-	if err := k.expect(binding.subscribed); err != nil {
+	if err := k.expect(aepwsSurface.subscribed); err != nil {
 		return 0, err
 	}
 	if !bytes.Contains(k.text, []byte(`"complete"`)) {
@@ -238,5 +237,5 @@ func (r *relay) replay(events int) (perSecond float64, err error) {
 	return float64(events) / took, nil
 }
 
-// milli is a time in milliseconds.
+// milli converts a duration to milliseconds.
 func milli(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

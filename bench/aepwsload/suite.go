@@ -10,17 +10,16 @@ import (
 	"github.com/sluice-relay/sluice/bench/harness"
 )
 
-// Options say how much is measured.
+// Options sets the size of each load.
 type Options struct {
-	Rounds int // but for Fans
+	Rounds int // each Fan has its own count
 	Fans   []Fan
 	Flood  Flood
 	Beats  Beats
 	Replay Replay
 }
 
-// Standard is what the binding's issue asked for; Quick is a smoke, whose figures
-// do not count.
+// Standard is the full suite. Quick is a smoke test with meaningless figures.
 var (
 	Standard = Options{
 		Rounds: 3, Fans: []Fan{{1000, 7, 60, 20, 100, 100}, {10_000, 5, 25, 5, 40, 100}},
@@ -36,7 +35,7 @@ var (
 	}
 )
 
-// WithRounds returns the options with so many rounds of everything.
+// WithRounds returns a copy of o that runs every load n times.
 func (o Options) WithRounds(n int) Options {
 	o.Rounds, o.Fans = n, slices.Clone(o.Fans)
 	for i := range o.Fans {
@@ -52,7 +51,8 @@ type suite struct {
 	o Options
 }
 
-// Run measures and writes a report in Markdown. progress gets a line a step.
+// Run runs the suite, writes a Markdown report to out and logs each step to
+// progress.
 func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) error {
 	s := &suite{p: p, o: o, Sheet: harness.Sheet{Progress: progress}}
 	for _, f := range o.Fans {

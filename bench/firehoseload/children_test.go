@@ -167,7 +167,7 @@ func TestFloor(t *testing.T) {
 		if _, err := p.conn.Write([]byte{0xff, 0xff, 0xff, 0xff}); err != nil {
 			t.Fatal(err)
 		}
-		_ = p.conn.SetReadDeadline(time.Now().Add(patience))
+		_ = p.conn.SetReadDeadline(time.Now().Add(ioTimeout))
 		if n, err := p.conn.Read(make([]byte, 1)); n != 0 || !errors.Is(err, io.EOF) {
 			t.Errorf("a blob of 4 GiB: read %d, %v; want the end", n, err)
 		}
@@ -205,7 +205,7 @@ func TestSource(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		_ = conn.SetDeadline(time.Now().Add(patience))
+		_ = conn.SetDeadline(time.Now().Add(ioTimeout))
 		if _, err := io.WriteString(conn, strings.Replace(upgrade, " HTTP", query+" HTTP", 1)); err != nil {
 			t.Fatal(err)
 		}
@@ -229,7 +229,7 @@ func TestSource(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, later := subscribe("?cursor=" + "1099511627779") // firstSeq + 3
-	_ = first.SetReadDeadline(time.Now().Add(patience))
+	_ = first.SetReadDeadline(time.Now().Add(ioTimeout))
 	for at, in := range map[int]*bufio.Reader{0: in, 4: later} {
 		got := make([]byte, (frames-at)*len(s.message))
 		if _, err := io.ReadFull(in, got); err != nil {

@@ -14,10 +14,10 @@ import (
 const (
 	// fillBytes makes a frame of about 1.2 KB.
 	fillBytes = 480
-	// firstSeq is where the numbers begin. From 2^32 on all are encoded in nine
-	// bytes, so that all frames have one length.
+	// firstSeq is the first sequence number. Numbers from 2^32 up take nine bytes,
+	// so all frames have the same length.
 	firstSeq = 1 << 40
-	// repositories is how many accounts the commits are of.
+	// repositories is the number of accounts that commit.
 	repositories = 1000
 )
 
@@ -35,15 +35,15 @@ func tid(micros int64) string {
 	return string(b[:])
 }
 
-// commits makes commits whose structure is right (F66), all of one length: of
-// many repositories in turns, each with rising revisions.
+// commits generates structurally valid commits (F66) of equal length. It cycles
+// through the repositories, each with rising revisions.
 type commits struct {
 	began  int64 // microseconds
 	record []byte
 	cid    dagcbor.CID // of the record
 }
 
-// newCommits returns commits whose revisions begin at a time, one a microsecond.
+// newCommits starts revisions at the given time, a microsecond apart.
 func newCommits(at time.Time) *commits {
 	record := dagcbor.AppendMap(nil, 2)
 	record = dagcbor.AppendText(dagcbor.AppendText(record, "text"), bytes.Repeat([]byte("x"), fillBytes))
@@ -84,8 +84,8 @@ func archive(root dagcbor.CID, block []byte, cid dagcbor.CID, record []byte) []b
 	return append(append(b, cid...), record...)
 }
 
-// appendMessage appends commit n with a number as a WebSocket message (F9). Its
-// length is that of all others if seq is from 2^32 on.
+// appendMessage appends commit n as a WebSocket message (F9). All messages with
+// seq >= 2^32 have the same length.
 func (c *commits) appendMessage(dst []byte, n int, seq int64) ([]byte, error) {
 	frame, err := c.at(n).Append(nil, seq)
 	if err != nil {
@@ -94,13 +94,12 @@ func (c *commits) appendMessage(dst []byte, n int, seq int64) ([]byte, error) {
 	return append(wsframe.AppendHeader(dst, wsframe.OpBinary, len(frame)), frame...), nil
 }
 
-// sample is the message of which all others are copies with another number.
+// sample is the template for all messages, which differ only in their number.
 type sample struct {
 	message []byte
-	at      int // where the eight bytes of the number stand
+	at      int // offset of the eight-byte number
 }
 
-// newSample makes it.
 func newSample() (sample, error) {
 	message, err := newCommits(time.Now().Add(-time.Hour)).appendMessage(nil, 0, firstSeq)
 	if err != nil {
@@ -117,7 +116,7 @@ func newSample() (sample, error) {
 	return sample{message, at}, nil
 }
 
-// numberAt finds the number of a message that has firstSeq, 0 if there is none.
+// numberAt returns the offset of firstSeq in a message, or 0 if it is absent.
 func numberAt(message []byte) int {
 	mark := binary.BigEndian.AppendUint64([]byte("\x63seq\x1b"), firstSeq)
 	for i := 0; i+len(mark) <= len(message); i++ {

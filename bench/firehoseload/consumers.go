@@ -23,11 +23,10 @@ const (
 	// with 127.0.0.10: one has about 28,000 ports.
 	sources     = 8
 	firstSource = 10
-	// patience bounds the wait for an answer, and for deliveries.
-	patience = 60 * time.Second
+	// ioTimeout bounds the wait for a response, and for deliveries.
+	ioTimeout = 60 * time.Second
 )
 
-// Errors of a run.
 var (
 	errStream  = errors.New("firehoseload: a consumer's stream is wrong")
 	errLost    = errors.New("firehoseload: a consumer lost its connection")
@@ -35,12 +34,11 @@ var (
 	errAnswer  = errors.New("firehoseload: unexpected answer")
 )
 
-// consumer is one connection. Next is the number of the frame that comes next
-// (B1).
+// consumer is one connection. It tracks the next expected frame number (B1).
 type consumer struct {
 	fd   int
 	next int64
-	part []byte // of a message whose rest did not come yet
+	part []byte // start of an incomplete message
 }
 
 // consumers are read on one epoll(7), level-triggered. Those that stall are
@@ -50,12 +48,11 @@ type consumers struct {
 	open    []consumer
 	stalled []int
 	sample  sample
-	// check judges a message beyond its length and number; nil compares it with
-	// the sample.
+	// check validates a message's content. If nil, it is compared with the sample.
 	check func(message []byte) error
 
-	through int64 // all are to get the numbers up to it
-	missing int64 // deliveries until they have
+	through int64 // last number that every consumer must receive
+	missing int64 // deliveries outstanding
 	buf     []byte
 	events  [maxEvents]syscall.EpollEvent
 }
@@ -69,8 +66,7 @@ func newConsumers(s sample) (*consumers, error) {
 	return &consumers{epoll: epoll, sample: s, buf: make([]byte, readBytes)}, nil
 }
 
-// connect opens n connections more that are read, and whose first frame has a
-// number.
+// connect adds n reading connections that expect the given first frame number.
 func (c *consumers) connect(addr string, n int, first int64) error {
 	for range n {
 		fd, err := c.dial(addr, 0)
@@ -121,7 +117,7 @@ func (c *consumers) dial(addr string, recvBytes int) (fd int, err error) {
 	if recvBytes > 0 {
 		_ = syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_RCVBUF, recvBytes)
 	}
-	limit := syscall.NsecToTimeval(int64(patience))
+	limit := syscall.NsecToTimeval(int64(ioTimeout))
 	_ = syscall.SetsockoptTimeval(fd, syscall.SOL_SOCKET, syscall.SO_RCVTIMEO, &limit)
 	source := firstSource + (len(c.open)+len(c.stalled))%sources
 	if err = syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, byte(source)}}); err != nil {
@@ -140,15 +136,14 @@ func (c *consumers) dial(addr string, recvBytes int) (fd int, err error) {
 	return fd, os.NewSyscallError("fcntl", syscall.SetNonblock(fd, true))
 }
 
-// readHead reads the head of an answer from a socket that blocks, and nothing
-// behind it.
+// readHead reads exactly the response head from a blocking socket.
 func readHead(fd int) ([]byte, error) {
 	end := []byte("\r\n\r\n")
 	var head [4 << 10]byte
 	for n := 0; n < len(head); {
 		more, _, err := syscall.Recvfrom(fd, head[n:], syscall.MSG_PEEK)
 		switch {
-		case err == syscall.EINTR: // a socket with a time limit goes on for none (signal(7))
+		case err == syscall.EINTR: // reads with a timeout are never restarted (signal(7))
 			continue
 		case err != nil:
 			return head[:n], os.NewSyscallError("recvfrom", err)
@@ -159,7 +154,7 @@ func readHead(fd int) ([]byte, error) {
 		if i >= 0 {
 			more = i + len(end) - n
 		}
-		if more, err = syscall.Read(fd, head[n:n+more]); err != nil { // it is there: no wait
+		if more, err = syscall.Read(fd, head[n:n+more]); err != nil { // already received, so this does not block
 			return head[:n], os.NewSyscallError("read", err)
 		}
 		if n += more; i >= 0 {
@@ -169,15 +164,15 @@ func readHead(fd int) ([]byte, error) {
 	return head[:], bufio.ErrBufferFull
 }
 
-// expect makes n frames more due at each consumer.
+// expect makes every consumer wait for n more frames.
 func (c *consumers) expect(n int) {
 	c.through += int64(n)
 	c.missing += int64(n) * int64(len(c.open))
 }
 
-// await reads until all have what is due.
+// await reads until all expected frames have arrived.
 func (c *consumers) await(ctx context.Context) error {
-	for end := time.Now().Add(patience); c.missing > 0; {
+	for end := time.Now().Add(ioTimeout); c.missing > 0; {
 		n, err := syscall.EpollWait(c.epoll, c.events[:], 100)
 		if err != nil && err != syscall.EINTR {
 			return os.NewSyscallError("epoll_wait", err)
@@ -240,7 +235,7 @@ func (c *consumers) take(r *consumer, message []byte) error {
 	return nil
 }
 
-// rawRead is read(2) without a word to the scheduler: the sockets do not block.
+// rawRead is read(2) that bypasses the scheduler. The sockets never block.
 func rawRead(fd int, b []byte) (int, syscall.Errno) {
 	n, _, errno := syscall.RawSyscall(syscall.SYS_READ, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
 	return int(n), errno

@@ -11,19 +11,18 @@ import (
 	"github.com/sluice-relay/sluice/bench/harness"
 )
 
-// Fan is one number of consumers, and how much is delivered to them.
+// Fan sets the number of consumers and the load of one round.
 type Fan struct {
 	Consumers int
 	Rounds    int
-	Singles   int  // of a round: frames that are on their way alone
-	Bursts    int  // of a round: burstFrames each
+	Singles   int  // frames per round, one in flight
+	Bursts    int  // bursts of burstFrames per round
 	Together  bool // relay and floor are up at the same time
 }
 
-// burstFrames is how many frames are on their way at once.
+// burstFrames is the number of frames in flight during a burst.
 const burstFrames = 32
 
-// micro is a microsecond.
 const micro = float64(time.Microsecond)
 
 // warmup is the part of the deliveries that is not measured.
@@ -33,28 +32,27 @@ const warmup = 10 // percent
 type cost struct {
 	single, burst time.Duration // CPU of one delivery
 	even          time.Duration // floor: a burst in as many writes as the relay's
-	writes        float64       // relay: writes of a burst to a consumer
+	writes        float64       // relay: writes per burst and consumer
 }
 
-// side is a server with its consumers, before or while it is measured.
+// side is the relay or the floor, with its consumers.
 type side struct {
 	pid   int
 	t     target
 	all   *consumers
-	parts func(n int) // floor: how many writes a burst is made in
+	parts func(n int) // floor: sets the number of writes per burst
 	stop  func() error
 }
 
-// close ends the server.
 func (d *side) close() error {
 	d.all.close()
 	d.t.close()
 	return d.stop()
 }
 
-// fanOut measures the relay and the floor in turns, each first in every other
-// round. Both are up all the time if this process has descriptors for the
-// consumers of both, so that a round is short; else one is up at a time.
+// fanOut measures the relay and the floor, alternating which goes first. If
+// there are enough descriptors, both keep running so that rounds are short.
+// Otherwise they run one at a time.
 func (s *suite) fanOut(ctx context.Context, f Fan) (err error) {
 	sides := [2]*side{}
 	open := [2]func(context.Context, Fan) (*side, error){s.relaySide, s.floorSide}
@@ -94,13 +92,13 @@ func (s *suite) fanOut(ctx context.Context, f Fan) (err error) {
 	return nil
 }
 
-// figures are those of all rounds, times in microseconds.
+// figures holds the results of all rounds. Times are in microseconds.
 type figures struct {
 	relaySingle, floorSingle, relayBurst, floorBurst, writes []float64
 	single, burst, even                                      []float64 // ratios
 }
 
-// evenWrites is in how many writes the floor makes a burst, to be like the relay.
+// evenWrites returns the writes per burst that make the floor match the relay.
 func (m *figures) evenWrites(now cost) int {
 	if now.writes > 0 {
 		return int(math.Round(now.writes))
@@ -168,8 +166,8 @@ func (s *suite) floorSide(_ context.Context, f Fan) (*side, error) {
 	return &side{pid: p.cmd.Process.Pid, t: t, all: all, parts: func(n int) { t.parts = n }, stop: p.stop}, nil
 }
 
-// measure measures one round. A floor makes its bursts in one write, and then in
-// so many as are given, if any are.
+// measure runs one round. The floor sends each burst in one write, then repeats
+// with the given number of writes, if any.
 func (d *side) measure(ctx context.Context, f Fan, even int) (c cost, err error) {
 	if c.single, err = d.each(ctx, 1, f.Singles); err != nil {
 		return c, err
@@ -183,8 +181,8 @@ func (d *side) measure(ctx context.Context, f Fan, even int) (c cost, err error)
 	}
 	after, err := writes(d.pid)
 	if d.parts == nil {
-		// The answers of the publishes are writes too, and the warm-up is as the
-		// rest. What the loops' wakes add is little for many consumers.
+		// The write count includes publish responses and the warm-up. Loop wakes add
+		// little when there are many consumers.
 		bursts := float64(f.Bursts + warmupOf(f.Bursts))
 		c.writes = ((after-before)/bursts - burstFrames) / float64(f.Consumers)
 		return c, err
@@ -213,8 +211,8 @@ func (s *suite) consumersOf(addr string, n int) (*consumers, error) {
 
 func warmupOf(times int) int { return (times*warmup + 99) / 100 }
 
-// each publishes n frames at once, so many times, and returns the CPU time that
-// the server used for one delivery.
+// each publishes repeated bursts of n frames and returns the server's CPU time
+// per delivery.
 func (d *side) each(ctx context.Context, n, times int) (time.Duration, error) {
 	if err := burst(ctx, d.t, d.all, n, warmupOf(times)); err != nil {
 		return 0, err

@@ -17,18 +17,16 @@ import (
 )
 
 const (
-	// floorPublish is the first line of the connection that says what to write;
-	// all others are consumers.
+	// floorPublish is the publisher's first line. Other connections are consumers.
 	floorPublish = "PUBLISH\r\n"
 	maxBlobBytes = 1 << 20
 	inboxBlobs   = 64
 	listening    = "listening on "
 )
 
-// Floor is the floor: a few threads that write the same bytes to many sockets
-// and do nothing else (B2). It names its address in a line on out and serves
-// until the context ends. A blob that a socket does not take at once is waited
-// for, so consumers must read.
+// Floor is the baseline server: a few threads that only write the same bytes to
+// many sockets (B2). It prints its address to out and serves until the context
+// ends. It blocks on a full socket, so consumers must read.
 func Floor(ctx context.Context, threads int, out io.Writer) error {
 	listener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {
@@ -77,8 +75,8 @@ func Floor(ctx context.Context, threads int, out io.Writer) error {
 	}
 }
 
-// servePublisher hands over the blobs of a connection to its end: a length of
-// four bytes, and so many bytes.
+// servePublisher passes a connection's blobs to the threads until it ends. Each
+// blob has a four-byte length prefix.
 func servePublisher(ctx context.Context, conn net.Conn, in *bufio.Reader, all []*floorThread) {
 	defer func() { _ = conn.Close() }()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
@@ -101,22 +99,22 @@ func servePublisher(ctx context.Context, conn net.Conn, in *bufio.Reader, all []
 	}
 }
 
-// floorThread is one thread of the system with its share of the consumers.
+// floorThread is an OS thread with its share of the consumers.
 type floorThread struct {
 	inbox chan []byte
 	mu    sync.Mutex
 	fds   []int // guarded by mu
 }
 
-// join takes a consumer: its request is read and answered, and its descriptor
-// taken out of the runtime's poller.
+// join answers a consumer's request and takes its descriptor out of the
+// runtime's poller.
 func (t *floorThread) join(conn net.Conn, in *bufio.Reader) error {
-	defer func() { _ = conn.Close() }() // a duplicate stays
-	_ = conn.SetReadDeadline(time.Now().Add(patience))
+	defer func() { _ = conn.Close() }() // the duplicate stays open
+	_ = conn.SetReadDeadline(time.Now().Add(ioTimeout))
 	for {
 		line, err := in.ReadString('\n')
 		if err != nil {
-			return nil // it is gone again
+			return nil // the consumer has disconnected
 		}
 		if line == "\r\n" {
 			break
@@ -129,11 +127,11 @@ func (t *floorThread) join(conn net.Conn, in *bufio.Reader) error {
 	t.mu.Lock()
 	t.fds = append(t.fds, fd)
 	t.mu.Unlock()
-	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n\r\n") // a write to it would fail as well
+	_, _ = io.WriteString(conn, "HTTP/1.1 101 Switching Protocols\r\n\r\n") // later writes would fail too
 	return nil
 }
 
-// duplicate returns a descriptor of a connection's socket, which does not block.
+// duplicate returns a non-blocking copy of a connection's descriptor.
 func duplicate(conn net.Conn) (fd int, err error) {
 	tcp, ok := conn.(*net.TCPConn)
 	if !ok {
@@ -190,14 +188,14 @@ func writeAll(fd int, b []byte) bool {
 	return true
 }
 
-// awaitRoom waits until a socket takes bytes, at most for patience (ppoll(2)).
+// awaitRoom waits up to ioTimeout for a socket to become writable (ppoll(2)).
 func awaitRoom(fd int) bool {
 	const pollOut = 4
 	p := struct {
 		fd              int32
 		events, revents int16
 	}{fd: int32(fd), events: pollOut}
-	limit := syscall.NsecToTimespec(int64(patience))
+	limit := syscall.NsecToTimespec(int64(ioTimeout))
 	for {
 		n, _, errno := syscall.Syscall6(syscall.SYS_PPOLL, uintptr(unsafe.Pointer(&p)), 1, uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
 		if errno != syscall.EINTR {

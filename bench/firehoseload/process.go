@@ -15,11 +15,11 @@ import (
 	"github.com/sluice-relay/sluice/bench/harness"
 )
 
-// Program is how the children are run.
+// Program says how to start the child processes.
 type Program struct {
 	Relay harness.Launcher
-	// Floor is the command of a program that calls Floor with so many threads,
-	// and Source of one that calls Source, with the standard streams.
+	// Floor and Source return commands that call the functions of the same name
+	// with their standard streams.
 	Floor  func(threads int) *exec.Cmd
 	Source func(count int) *exec.Cmd
 }
@@ -34,7 +34,7 @@ func (p Program) start(env ...string) (*harness.Relay, error) {
 	}, env...)...)
 }
 
-// child is one of the other processes.
+// child is a floor or source process.
 type child struct {
 	cmd   *exec.Cmd
 	addr  string
@@ -66,9 +66,9 @@ func startChild(cmd *exec.Cmd) (*child, error) {
 	return c, nil
 }
 
-// line reads a line of the process within patience.
+// line reads a line of output. It kills the process after ioTimeout.
 func (c *child) line() (string, error) {
-	timer := time.AfterFunc(patience, func() { _ = c.cmd.Process.Kill() })
+	timer := time.AfterFunc(ioTimeout, func() { _ = c.cmd.Process.Kill() })
 	defer timer.Stop()
 	line, err := c.lines.ReadString('\n')
 	return strings.TrimSpace(line), err
@@ -78,7 +78,7 @@ func (c *child) line() (string, error) {
 func (c *child) stop() error {
 	_ = c.in.Close()
 	_ = c.cmd.Process.Signal(syscall.SIGTERM)
-	timer := time.AfterFunc(patience, func() { _ = c.cmd.Process.Kill() })
+	timer := time.AfterFunc(ioTimeout, func() { _ = c.cmd.Process.Kill() })
 	defer timer.Stop()
 	if err := c.cmd.Wait(); err != nil {
 		return fmt.Errorf("firehoseload: %s: %w", c.cmd.Path, err)
@@ -86,8 +86,7 @@ func (c *child) stop() error {
 	return nil
 }
 
-// writes returns how many write(2) and the like a process has made (syscw of
-// proc(5)).
+// writes returns a process's count of write system calls (syscw in proc(5)).
 func writes(pid int) (float64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	if err != nil {

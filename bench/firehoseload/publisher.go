@@ -15,18 +15,18 @@ import (
 
 // target is a server whose consumers get frames.
 type target interface {
-	// publish hands in n frames, from a number on, without waiting for them.
+	// publish sends n frames, numbered from first, without waiting.
 	publish(first int64, n int) error
-	// published waits for what the server says to the frames handed in.
+	// published waits for the server's responses to those frames.
 	published(first int64, n int) error
 	close()
 }
 
-// token is what the relay wants of a publisher.
+// token is the relay's publish token.
 const token = "bench"
 
-// posts publishes to a relay: each frame of a call on a kept connection of its
-// own (F52), so that so many are on their way at once.
+// posts publishes to a relay. Each frame of a burst uses its own keep-alive
+// connection (F52), so that all are in flight at once.
 type posts struct {
 	addr    string
 	request []byte
@@ -35,8 +35,8 @@ type posts struct {
 	seen    []bool
 }
 
-// newPosts returns a publisher without connections. A frame's number is given by
-// the relay: that of the sample is ignored.
+// newPosts returns an unconnected publisher. The relay assigns frame numbers
+// and ignores the sample's.
 func newPosts(addr string, s sample) *posts {
 	frame := s.frame()
 	request := fmt.Sprintf("POST /firehose/publish HTTP/1.1\r\nHost: bench\r\nAuthorization: Bearer %s\r\n"+
@@ -46,7 +46,7 @@ func newPosts(addr string, s sample) *posts {
 
 func (p *posts) publish(_ int64, n int) error {
 	for len(p.conns) < n {
-		conn, err := net.DialTimeout("tcp4", p.addr, patience)
+		conn, err := net.DialTimeout("tcp4", p.addr, ioTimeout)
 		if err != nil {
 			return err
 		}
@@ -61,12 +61,12 @@ func (p *posts) publish(_ int64, n int) error {
 	return nil
 }
 
-// published reads an answer of each connection. Their numbers must be those that
-// come next, each once: which connection has which is the relay's choice (F51).
+// published reads one response per connection. Together they must hold each of
+// the next n numbers once, in any order (F51).
 func (p *posts) published(first int64, n int) error {
 	p.seen = append(p.seen[:0], make([]bool, n)...)
 	for i, in := range p.in[:n] {
-		if err := p.conns[i].SetReadDeadline(time.Now().Add(patience)); err != nil {
+		if err := p.conns[i].SetReadDeadline(time.Now().Add(ioTimeout)); err != nil {
 			return err
 		}
 		seq, err := readSeq(in)
@@ -104,7 +104,7 @@ func (p *posts) close() {
 	}
 }
 
-// blobs tells the floor what to write: the frames of a call in so many blobs.
+// blobs publishes to the floor, splitting each burst into parts blobs.
 type blobs struct {
 	conn   net.Conn
 	sample sample
@@ -114,7 +114,7 @@ type blobs struct {
 
 // newBlobs connects to a floor.
 func newBlobs(addr string, s sample) (*blobs, error) {
-	conn, err := net.DialTimeout("tcp4", addr, patience)
+	conn, err := net.DialTimeout("tcp4", addr, ioTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -142,8 +142,7 @@ func (*blobs) published(int64, int) error { return nil }
 
 func (b *blobs) close() { _ = b.conn.Close() }
 
-// burst publishes n frames at once, so many times, and waits each time until all
-// consumers have them.
+// burst repeatedly publishes n frames and waits until all consumers have them.
 func burst(ctx context.Context, t target, c *consumers, n, times int) error {
 	for range times {
 		first := c.through + 1

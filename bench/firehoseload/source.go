@@ -3,7 +3,7 @@ package firehoseload
 import (
 	"bufio"
 	"context"
-	"crypto/sha1" //nolint:gosec // RFC 6455, section 4.2.2, says so
+	"crypto/sha1" //nolint:gosec // required by RFC 6455, section 4.2.2
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -14,21 +14,18 @@ import (
 )
 
 const (
-	// serverKey is what a server puts behind a client's key (RFC 6455, section
-	// 4.2.2).
+	// serverKey is appended to a client's key (RFC 6455, section 4.2.2).
 	serverKey = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
-	// connected is what a source says when somebody subscribed.
+	// connected is the line that a source prints when a client subscribes.
 	connected = "connected"
 	// sourceWrite is how much a source writes at a time.
 	sourceWrite = 64 << 10
 )
 
-// Source is a host whose stream is to be taken: count commits of many
-// repositories, made before it listens. It names its address in a line on out,
-// says "connected" there when somebody has subscribed, and sends the frames
-// behind the cursor, as fast as they are taken, once a line was read from in. A
-// subscriber that comes later gets them at once. It serves until the context
-// ends.
+// Source is an upstream host with count pregenerated commits. It prints its
+// address to out, and "connected" when a client subscribes. Once it has read a
+// line from in, it sends the frames after the cursor at full speed, also to
+// later subscribers. It serves until the context ends.
 func Source(ctx context.Context, count int, in io.Reader, out io.Writer) error {
 	s := source{out: out, released: make(chan struct{})}
 	c := newCommits(time.Now().Add(-time.Hour))
@@ -54,7 +51,7 @@ func Source(ctx context.Context, count int, in io.Reader, out io.Writer) error {
 			close(s.released)
 		}
 	}()
-	server := &http.Server{Handler: &s, ReadHeaderTimeout: patience}
+	server := &http.Server{Handler: &s, ReadHeaderTimeout: ioTimeout}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	if _, err := fmt.Fprintf(out, "%s%s\n", listening, listener.Addr()); err != nil {
 		return err
@@ -69,7 +66,7 @@ func Source(ctx context.Context, count int, in io.Reader, out io.Writer) error {
 // source is a http.Handler. Immutable.
 type source struct {
 	messages []byte
-	size     int // of each
+	size     int // bytes per message
 	out      io.Writer
 	released chan struct{}
 }
@@ -101,7 +98,7 @@ func (s *source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	gone := make(chan struct{})
-	go func() { // its pings and its close are read and not answered
+	go func() { // discard the client's pings and close frame
 		_, _ = io.Copy(io.Discard, conn)
 		close(gone)
 	}()
@@ -122,5 +119,5 @@ func (s *source) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		rest = rest[n:]
 	}
-	<-gone // it keeps the stream open
+	<-gone // keep the stream open
 }

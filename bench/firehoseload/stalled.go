@@ -10,23 +10,23 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
-// stall is what a relay did beside consumers that stall.
+// stall is the result of a run with stalled consumers.
 type stall struct {
-	rate     float64 // frames a second to those that read
-	held     float64 // bytes in the ring then, by its own count
-	heap     float64 // growth of the live heap while all is held
-	resident float64 // and of the resident memory
-	after    float64 // growth of the live heap when those that stall were cut
-	slow     float64 // how many were
+	rate     float64 // frames per second to healthy consumers
+	held     float64 // bytes in the ring, as the relay reports
+	heap     float64 // live heap growth while all frames are retained
+	resident float64 // resident memory growth at that point
+	after    float64 // live heap growth after stalled consumers are disconnected
+	slow     float64 // consumers disconnected as too slow
 }
 
-// bound is what F37 allows beside the fixed part: twice the byte bound, and one
-// frame for each connection.
+// bound is the memory that F37 allows beyond the fixed overhead: twice the byte
+// limit plus one frame per connection.
 func (s *suite) bound() float64 {
 	return float64(2*s.o.BoundBytes) + float64((s.o.Stalled+s.o.Healthy)*len(s.sample.frame()))
 }
 
-// stalls measures the relay with and without consumers that stall, in turns
+// stalls measures the relay with and without consumers that stall, alternately
 // (F36, F37; hard case 18).
 func (s *suite) stalls(ctx context.Context) error {
 	var with, without, ratio, held, heap, resident, after, slow []float64
@@ -61,8 +61,8 @@ func (s *suite) stalls(ctx context.Context) error {
 
 const (
 	mib = 1 << 20
-	// socketBytes is more than a stream's socket takes: SLUICE_SEND_BUFFER, and
-	// the little that the other side has.
+	// socketBytes exceeds what a connection can buffer: SLUICE_SEND_BUFFER plus
+	// the consumer's small receive buffer.
 	socketBytes = 512 << 10
 )
 
@@ -87,8 +87,8 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	if err := r.AwaitMetric(ctx, "sluice_firehose_consumers", float64(s.o.Healthy+stalled)); err != nil {
 		return m, err
 	}
-	// A frame's header is not in the ring, and a burst makes the connections that
-	// publish: what is fixed.
+	// A first burst opens the publishing connections, which are fixed overhead.
+	// The ring does not store WebSocket headers.
 	if err := burst(ctx, t, all, burstFrames, 1); err != nil {
 		return m, err
 	}
@@ -96,8 +96,8 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	if err != nil {
 		return m, err
 	}
-	// The sockets of those that stall are filled first: until then they are
-	// consumers like all others.
+	// Fill the stalled consumers' sockets first. Until then the relay sees no
+	// stall.
 	fill := socketBytes/len(s.sample.message)/burstFrames + 1
 	if err := burst(ctx, t, all, burstFrames, fill); err != nil {
 		return m, err
@@ -134,7 +134,7 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 	return m, err
 }
 
-// memory returns the live heap, and the resident memory before it was collected.
+// memory returns the live heap, and the resident memory before the collection.
 func memory(r *harness.Relay) (heap, resident float64, err error) {
 	rss, err := load.RSSBytes(r.PID())
 	if err != nil {

@@ -9,18 +9,17 @@ import (
 	"github.com/sluice-relay/sluice/bench/harness"
 )
 
-// Options say how much is measured.
+// Options sets the size of each load.
 type Options struct {
-	Rounds     int // but for Fans
+	Rounds     int // each Fan has its own count
 	Fans       []Fan
-	Healthy    int   // consumers that read beside those that stall
-	Stalled    int   // consumers that stall
-	BoundBytes int64 // FIREHOSE_REPLAY_BYTES beside them
-	Upstream   int   // frames of another host
+	Healthy    int   // consumers that keep reading
+	Stalled    int   // consumers that never read
+	BoundBytes int64 // FIREHOSE_REPLAY_BYTES for that load
+	Upstream   int   // frames from the upstream host
 }
 
-// Standard is what the stream's issue asked for; Quick is a smoke, whose figures
-// do not count.
+// Standard is the full suite. Quick is a smoke test with meaningless figures.
 var (
 	Standard = Options{
 		Rounds: 3, Fans: []Fan{{1000, 15, 100, 20, true}, {10_000, 7, 40, 8, false}},
@@ -32,7 +31,7 @@ var (
 	}
 )
 
-// WithRounds returns the options with so many rounds of everything.
+// WithRounds returns a copy of o that runs every load n times.
 func (o Options) WithRounds(n int) Options {
 	o.Rounds, o.Fans = n, slices.Clone(o.Fans)
 	for i := range o.Fans {
@@ -49,7 +48,8 @@ type suite struct {
 	sample sample
 }
 
-// Run measures and writes a report in Markdown. progress gets a line a step.
+// Run runs the suite, writes a Markdown report to out and logs each step to
+// progress.
 func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) error {
 	sample, err := newSample()
 	if err != nil {

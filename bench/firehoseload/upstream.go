@@ -10,12 +10,11 @@ import (
 	"github.com/sluice-relay/sluice/codec/firehose"
 )
 
-// checkEvery is how many frames there are to one whose structure is checked
-// again behind the relay.
+// checkEvery is the sampling interval for verifying relayed frames.
 const checkEvery = 16
 
-// upstreams measures how fast a host's stream is decoded, verified, numbered
-// anew and written, with the check of F66 and without it, in turns.
+// upstreams measures how fast an upstream's frames are decoded, renumbered and
+// delivered, with and without structural verification (F66).
 func (s *suite) upstreams(ctx context.Context) error {
 	modes := []string{"structure", "off"}
 	rates, cpus := make([][]float64, len(modes)), make([][]float64, len(modes))
@@ -36,8 +35,8 @@ func (s *suite) upstreams(ctx context.Context) error {
 	return nil
 }
 
-// upstream has a fresh relay take one stream, and checks what comes out: all
-// frames, with the relay's own numbers.
+// upstream runs one stream through a fresh relay and checks that all frames
+// arrive, with the relay's own numbers.
 func (s *suite) upstream(ctx context.Context, verify string) (perSecond, micros float64, err error) {
 	src, err := startChild(s.p.Source(s.o.Upstream))
 	if err != nil {

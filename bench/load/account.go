@@ -8,13 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// maxGaps bounds the gaps that are remembered in a run. What comes late from
-// one that is not counts as repeated.
+// maxGaps bounds the gaps remembered in a run. A late event from a forgotten
+// gap counts as repeated.
 const maxGaps = 1 << 20
 
-// read reads a consumer's socket once. It is read again in the next turn if
-// this leaves bytes behind, or if an end may stand behind the bytes: epoll will
-// not tell of either again (L4).
+// read reads a consumer's socket once. If data or EOF may remain, it schedules
+// another read, because epoll will not report either again (L4).
 func (c *Client) read(cn *consumer, key int32, events uint32) {
 	n, e := rawRead(int(cn.fd), c.buf)
 	if e == syscall.EAGAIN {
@@ -30,8 +29,8 @@ func (c *Client) read(cn *consumer, key int32, events uint32) {
 	}
 }
 
-// takeHello accounts for the bytes that came behind the handshake, and has the
-// socket read to its end.
+// takeHello accounts for the bytes that followed the handshake, and schedules
+// the socket to be drained.
 func (c *Client) takeHello(cn *consumer, key int32, at int64) {
 	h := cn.hello
 	cn.hello = nil
@@ -40,8 +39,8 @@ func (c *Client) takeHello(cn *consumer, key int32, at int64) {
 	}
 }
 
-// take accounts for bytes that a consumer received at a time. It reports
-// whether the connection still stands.
+// take accounts for bytes received at the given time. It reports whether the
+// connection is still open.
 func (c *Client) take(cn *consumer, key int32, b []byte, at int64) bool {
 	r, cl, f := c.run, &c.classes[cn.class], &c.found
 	f.reset()
@@ -89,7 +88,7 @@ func (r *run) arrived(i int, at int64) {
 	}
 }
 
-// landed takes an event out of flight.
+// landed marks an event as no longer in flight.
 func (r *run) landed(i int, at int64) {
 	r.inFlight--
 	r.room = true
@@ -140,8 +139,8 @@ func (r *run) mismatch(cn *consumer, cl *class, key int32, n int, at int64) {
 	}
 }
 
-// lose closes a consumer that lost its connection. What it has not received is
-// not awaited any more; finish counts it as lost.
+// lose closes a disconnected consumer and stops waiting for its deliveries.
+// finish counts them as lost.
 func (c *Client) lose(cn *consumer, key int32) {
 	r, o := c.run, &c.classes[cn.class].owed
 	_ = unix.EpollCtl(c.epoll, unix.EPOLL_CTL_DEL, int(cn.fd), nil)

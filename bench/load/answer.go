@@ -10,9 +10,9 @@ import (
 
 var errAnswer = errors.New("malformed or endless answer (RFC 9112)")
 
-// answerOf returns the length and status of the HTTP answer that b begins with;
-// the length is 0 if it is not complete yet. ends reports that the server will
-// close the connection behind it.
+// answerOf returns the length and status of the HTTP response at the start of
+// b. The length is 0 if it is incomplete. ends reports whether the server
+// closes the connection after it.
 func answerOf(b []byte) (length, status int, ends bool, err error) {
 	i := bytes.Index(b, []byte("\r\n\r\n"))
 	if i < 0 {

@@ -20,7 +20,7 @@ var (
 	ErrDescriptors = errors.New("load: too few descriptors (ulimit -n)")
 	// ErrRefused is returned if the server did not subscribe a consumer.
 	ErrRefused = errors.New("load: handshake refused")
-	// ErrTimeout is returned if the time given was over first.
+	// ErrTimeout is returned when a timeout expires.
 	ErrTimeout = errors.New("load: timeout")
 	// ErrLoad is returned for a load that contradicts itself.
 	ErrLoad = errors.New("load: bad load")
@@ -28,20 +28,20 @@ var (
 	ErrPublisher = errors.New("load: publisher lost")
 )
 
-// Class is a set of consumers that ask for the same. Its bytes are shared,
-// immutable, until the client is closed.
+// Class is a set of consumers with the same subscription. Its byte slices must
+// not change until the client is closed.
 type Class struct {
 	Name    string // for error texts
 	Count   int    // consumers
 	Kind    Kind
 	Request []byte // the complete HTTP request: an upgrade or a GET
 
-	// After is sent in one write behind the answer's head, for example masked
-	// frames that subscribe. May be empty.
+	// After is sent in one write once the response head arrives, for example
+	// masked subscribe frames. May be empty.
 	After []byte
 
-	// Ready is a text that must appear behind the answer's head before a
-	// consumer counts as subscribed. "" means that the head is enough.
+	// Ready must appear after the response head before a consumer counts as
+	// subscribed. If empty, the head is enough.
 	Ready string
 
 	// RecvBytes is SO_RCVBUF, set before connect; 0 is the kernel's default.
@@ -51,11 +51,11 @@ type Class struct {
 	// Stalled consumers subscribe, are never read again and are owed nothing.
 	Stalled bool
 
-	// Select tells which events the consumers get; nil means all. It is called
+	// Select reports which events the consumers get; nil means all. It is called
 	// once per event when a run begins. With many classes use Load.Owners.
 	Select func(event int) bool
 
-	// First is the consumers' resume position: what is before it is not owed.
+	// First is the resume position. Earlier events are not expected.
 	First int
 }
 
@@ -77,15 +77,15 @@ const (
 	defaultTimeout   = 30 * time.Second
 	defaultBatchDial = 256
 
-	// readBytes is how much one read(2) takes: more than a socket holds as a
-	// rule, and little enough for a second-level cache.
+	// readBytes is the read buffer size: more than a socket usually holds, but
+	// small enough for the L2 cache.
 	readBytes = 256 << 10
 
 	// maxPerRead is how many of the smallest events are in a full read.
 	maxPerRead = readBytes/(markerBytes+2) + 1
 )
 
-// class is a Class with what was learned and is owed.
+// class is a Class with its learned frame layout and expected events.
 type class struct {
 	Class
 	shape shape
@@ -102,12 +102,11 @@ type consumer struct {
 	hello  *hello // until it is open and its first bytes are accounted for
 }
 
-// state is how far a connection has come.
 type state uint8
 
 const (
 	stateNew     state = iota // not dialled yet
-	stateDialing              // connect(2) is under way
+	stateDialing              // connect(2) is in progress
 	stateHead                 // waits for the answer's head
 	stateReady                // waits for the text that says it is subscribed
 	stateOpen                 // gets events
@@ -123,26 +122,26 @@ type Client struct {
 	addr    unix.SockaddrInet4
 	epoll   int
 
-	// Owned by the goroutine that calls.
+	// Owned by the calling goroutine.
 	classes   []class
 	consumers []consumer
 	dialled   int // consumers whose connect was called
 	greeting  int // consumers between connect and open
 	opened    int // consumers that became open or stalled
 	publisher *publisher
-	run       *run // while Run or Herd are under way
+	run       *run // while Run or Herd are in progress
 
 	buf       []byte
 	found     found
 	events    []unix.EpollEvent
 	again     []unix.EpollEvent // consumers to be read again (L4)
-	spare     []unix.EpollEvent // memory for again
+	spare     []unix.EpollEvent // reused as the next again
 	firstDial int64             // when Connect or Herd began
 	stats     ConnectStats
 	err       error // ends Connect or the run
 }
 
-// New makes a client without connections. It raises the process's soft limit
+// New creates a client without connections. It raises the process's soft limit
 // of descriptors to the hard one.
 func New(o Options) (*Client, error) {
 	addr, err := resolve(o.Addr)
@@ -205,7 +204,7 @@ func (c *Client) reset(cn *consumer) {
 	}
 }
 
-// lock ties the caller's goroutine to its thread, with a fine timer.
+// lock locks the goroutine to its thread and reduces the timer slack.
 func lock() {
 	runtime.LockOSThread()
 	// 1 ns instead of 50 us of slack, for a punctual schedule (prctl(2)).

@@ -13,37 +13,36 @@ import (
 )
 
 const (
-	// maxHello bounds what is kept of a connection before it is open.
+	// maxHello bounds the bytes buffered during a handshake.
 	maxHello = 64 << 10
 
-	// readsPerPace is how many sockets are read between two looks at the
-	// schedule.
+	// readsPerPace is the number of socket reads between checks of the schedule.
 	readsPerPace = 64
 
-	// maxWait is how long a context that is cancelled may go unseen.
+	// maxWait bounds the delay in noticing a cancelled context.
 	maxWait = 100 * time.Millisecond
 )
 
-// ConnectStats tell how connecting went.
+// ConnectStats is the result of Connect.
 type ConnectStats struct {
 	Consumers int           // consumers that are subscribed
 	Wall      time.Duration // from the first connect to the last subscription
 	Latency   *Histogram    // of each consumer, from connect to subscription
 }
 
-// hello is what a connection needs before it is open, and the bytes that came
-// behind the handshake and are not accounted for yet.
+// hello holds a connection's handshake state and any unprocessed bytes that
+// followed the handshake.
 type hello struct {
 	begun int64 // when connect was called
 	buf   []byte
 	head  int // length of the answer's head, 0 until it is complete
 }
 
-// Connect opens the consumers of classes, in addition to those there are, and
-// waits until all are subscribed. Their indexes, for Load.Owners, count on over
-// the calls. What the server sends before a run begins is accounted for by that
-// run. Errors: ErrDescriptors, ErrRefused, ErrTimeout, those of connect(2) and
-// of ctx; the client is then good for nothing but Close.
+// Connect adds the consumers of classes and waits until all are subscribed.
+// Class indexes, as used by Load.Owners, continue across calls. Data that
+// arrives before a run counts towards that run. After an error (ErrDescriptors,
+// ErrRefused, ErrTimeout, or one from connect(2) or ctx) only Close may be
+// called.
 func (c *Client) Connect(ctx context.Context, classes []Class) (ConnectStats, error) {
 	lock()
 	defer unlock()
@@ -91,7 +90,7 @@ func (c *Client) admit(classes []Class) error {
 	return nil
 }
 
-// dialMore begins as many connections as may be under way.
+// dialMore starts connections up to the limit on concurrent dials.
 func (c *Client) dialMore() error {
 	limit := c.options.BatchDial
 	if c.options.AllAtOnce {
@@ -163,7 +162,7 @@ func (c *Client) ready(key int32, events uint32) {
 	}
 }
 
-// consumerGreets takes a consumer's handshake as far as it goes.
+// consumerGreets advances a consumer's handshake.
 func (c *Client) consumerGreets(cn *consumer, key int32) {
 	cl := &c.classes[cn.class]
 	if err := c.greet(cn, &cl.Class); err != nil {
@@ -195,7 +194,7 @@ func (c *Client) fail(err error) {
 	}
 }
 
-// greet takes a handshake as far as it goes without waiting.
+// greet advances a handshake without blocking.
 func (c *Client) greet(cn *consumer, cl *Class) error {
 	h := cn.hello
 	if cn.state == stateDialing {

@@ -1,5 +1,5 @@
-// Package load holds thousands of consumers of an event server on one thread
-// and measures what the server does for them.
+// Package load runs thousands of consumers on one thread and measures how an
+// event server serves them.
 //
 // A Client keeps up to about 19,000 WebSocket or SSE consumers and one
 // publisher connection on one epoll (epoll(7)). It publishes events by a
@@ -9,18 +9,17 @@
 // WebSocket and SSE, and not who the server is: requests, subscriptions and
 // events are bytes given by the caller.
 //
-// An event is recognised by the text "id":"bench-NNNNNNNNNN", its number as
-// ten digits, which stands in it once. Where it stands is learned once per
-// class of consumers; after that a delivery costs one read(2) per readable
-// socket, about 10 ns per frame and no allocation.
+// Each event contains the marker "id":"bench-NNNNNNNNNN" once, with its
+// ten-digit number. The marker's offset is learned once per class of consumers.
+// After that, deliveries cost one read(2) per readable socket, about 10 ns per
+// frame and no allocation.
 //
-// The load is open: latency counts from the moment at which an event was
-// intended to be published, so that a server which stalls the publisher does
-// not hide its own delay.
+// The load is open-loop: latency counts from an event's scheduled time, so a
+// server cannot hide its delay by stalling the publisher.
 //
-// Besides, the package has what a bench needs around that: Ingest (a closed
-// loop of HTTP requests), Prober (one request after another, each on a new
-// connection), and gauges of a process (CPUTime, RSSBytes).
+// The package also provides Ingest (closed-loop HTTP requests), Prober
+// (sequential requests, each on a new connection) and process gauges (CPUTime,
+// RSSBytes).
 //
 // It never starts a goroutine, except a Prober's; it never decodes JSON; it
 // never talks to anything but Options.Addr, over IPv4.
@@ -35,12 +34,12 @@
 //
 //   - L1: per consumer, 0 <= next <= owed: the next event it must receive is
 //     the next-th of its class's list.
-//   - L2: the missing deliveries of an event are the open, reading consumers
-//     that are owed it and whose next has not passed it. An event is in flight
-//     while it is published and misses deliveries.
+//   - L2: an event's missing count is the number of open, reading consumers
+//     that still expect it. A published event is in flight while that count is
+//     positive.
 //   - L3: deliveries + lost = owed, for the published events of a run.
-//   - L4: a socket that was not read empty is on the list of those to be read
-//     again, because epoll is edge-triggered.
+//   - L4: a socket that was not drained is queued to be read again, because
+//     epoll is edge-triggered.
 //   - L5: at most maxUnsent bytes and one batch are encoded and not yet sent.
 //
 // Specifications: RFC 6455 (framing, control frames), RFC 9112 (status line,

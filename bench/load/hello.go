@@ -11,7 +11,7 @@ import (
 // anyKind is the kind of a publisher: its answer may be 101 or 2xx.
 const anyKind Kind = -1
 
-// advance acts on the bytes of a handshake that are there.
+// advance processes the handshake bytes received so far.
 func (h *hello) advance(cn *consumer, cl *Class) error {
 	if cn.state == stateHead {
 		i := bytes.Index(h.buf, []byte("\r\n\r\n"))
@@ -19,7 +19,7 @@ func (h *hello) advance(cn *consumer, cl *Class) error {
 			return nil
 		}
 		h.head = i + 4
-		if err := judgeHead(h.buf[:h.head], cl.Kind); err != nil {
+		if err := checkHead(h.buf[:h.head], cl.Kind); err != nil {
 			return err
 		}
 		if cl.Kind == SSE && !isChunked(h.buf[:h.head]) {
@@ -38,8 +38,8 @@ func (h *hello) advance(cn *consumer, cl *Class) error {
 	return nil
 }
 
-// judgeHead tells whether an answer's head accepts the request.
-func judgeHead(head []byte, k Kind) error {
+// checkHead checks that a response head accepts the request.
+func checkHead(head []byte, k Kind) error {
 	line, _, _ := bytes.Cut(head, []byte("\r\n"))
 	status := statusOf(line)
 	upgraded, ok := status == 101, status >= 200 && status < 300
@@ -64,7 +64,7 @@ func statusOf(line []byte) int {
 	return status
 }
 
-// isChunked reports whether the body behind a head is in chunked coding.
+// isChunked reports whether a head announces a chunked body.
 func isChunked(head []byte) bool {
 	return bytes.Contains(bytes.ToLower(field(head, "transfer-encoding")), []byte("chunked"))
 }

@@ -9,8 +9,7 @@ import (
 )
 
 const (
-	// subBits has each power of two divided into 256 steps: a value is known
-	// within 0.4 %.
+	// subBits divides each power of two into 256 steps, for a precision of 0.4 %.
 	subBits = 8
 	// maxOctave bounds recorded values to 2^40 ns, about 18 minutes.
 	maxOctave = 40
@@ -19,11 +18,10 @@ const (
 	buckets = (maxOctave - subBits + 1) << subBits
 )
 
-// Histogram counts durations in log-linear steps of 0.4 %, from 0 to 18
-// minutes; what is outside is counted at the nearer end. The zero value is
-// empty and ready. It was written because recording happens for every delivery
-// and costs 3 ns of CPU, against 8 with hdrhistogram-go at three digits. One
-// goroutine at a time.
+// Histogram counts durations in log-linear steps of 0.4 %, clamped to between 0
+// and 18 minutes. The zero value is ready to use. Every delivery is recorded,
+// which takes 3 ns here and 8 ns in hdrhistogram-go at three digits. It is not
+// safe for concurrent use.
 type Histogram struct {
 	counts   [buckets]int64
 	count    int64
@@ -80,8 +78,8 @@ func (h *Histogram) Mean() time.Duration {
 	return time.Duration(h.sum / h.count)
 }
 
-// Quantile returns the least duration that at least the part q, in [0, 1], of
-// all is not above, within 0.4 % and never above Max; 0 if there is none.
+// Quantile returns the q-quantile, for q in [0, 1], within 0.4 % and at most
+// Max. It returns 0 for an empty histogram.
 func (h *Histogram) Quantile(q float64) time.Duration {
 	rank := int64(math.Ceil(q * float64(h.count)))
 	rank = max(1, min(rank, h.count))

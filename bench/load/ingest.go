@@ -15,7 +15,7 @@ import (
 const maxAnswer = 64 << 10
 
 // IngestLoad is a closed loop of HTTP requests: each of Conns keep-alive
-// connections has one request under way.
+// connections has one request in progress.
 type IngestLoad struct {
 	Addr            string // HOST:PORT of the server, IPv4
 	Conns, Requests int
@@ -30,12 +30,11 @@ type IngestLoad struct {
 	// OnMeasure is called when the measured part begins and ends; may be nil.
 	OnMeasure func(begin bool)
 
-	// Timeout bounds it all; 0 is 60 s.
+	// Timeout bounds the whole load; 0 is 60 s.
 	Timeout time.Duration
 }
 
-// IngestOutcome is what Ingest found. Failed is over all requests, the rest of
-// the measured part.
+// IngestOutcome is the result of Ingest. Only Failed includes the warm-up.
 type IngestOutcome struct {
 	Requests  int64         // answered requests
 	Failed    int64         // answers with a status other than 2xx
@@ -49,15 +48,15 @@ type IngestOutcome struct {
 type poster struct {
 	fd       int
 	ready    bool // connected
-	busy     bool // a request is under way
-	measured bool // it is of the measured part
+	busy     bool // a request is in progress
+	measured bool // the request is past the warm-up
 	out      []byte
 	sent     int
 	in       []byte
 	begun    int64
 }
 
-// ingest is Ingest under way, on one thread.
+// ingest is the state of an Ingest call, owned by one thread.
 type ingest struct {
 	load      IngestLoad
 	epoll     int

@@ -16,10 +16,10 @@ type Load struct {
 
 	First, Events int
 
-	// Published is how many events, [0, Published), exist before the run and
-	// are owed from each class's First on: for herds. No consumer may have
-	// received any of them before. If it is not 0, First must be equal to it,
-	// unless Events is 0.
+	// Published is for herds: the events [0, Published) exist before the run, and
+	// each class expects those from its First on. No consumer may have received
+	// them yet. If Published and Events are both nonzero, First must equal
+	// Published.
 	Published int
 
 	// Window is how many events may be in flight; 0 is no bound. An event is in
@@ -55,9 +55,9 @@ type Load struct {
 // Publisher is the connection that publishes. A run opens it, and later runs
 // with the same handshake use it again.
 type Publisher struct {
-	// Request, After and Ready are as those of a Class. The answer may be 101,
-	// then pings are answered, or 2xx. An empty Request is no handshake at all.
-	// Apart from that, what the server sends is read and dropped.
+	// Request, After and Ready are as in Class. The response may be 2xx or 101;
+	// after a 101, pings are answered. All other input is discarded. An empty
+	// Request skips the handshake.
 	Request, After []byte
 	Ready          string
 
@@ -66,18 +66,17 @@ type Publisher struct {
 	Encode func(dst []byte, event int) []byte
 }
 
-// Outcome is what a run found. The counts of faults are over the whole run, all
-// else is of the measured part.
+// Outcome is the result of a run. Only the fault counts include the warm-up.
 type Outcome struct {
 	Events     int64 // published events
-	Deliveries int64 // events times consumers that got them, each once
+	Deliveries int64 // distinct pairs of event and consumer
 
 	Lost       int64 // owed deliveries that never came
 	Repeated   int64 // events that a consumer got again
 	Disordered int64 // events that came after a later one; they are deliveries
 	Foreign    int64 // events that were not selected or not published
 	Corrupt    int64 // damaged markers, and streams that broke their framing
-	Other      int64 // messages that are no events
+	Other      int64 // messages other than events
 	ConnsLost  int64 // consumers that lost their connection
 
 	Bytes int64         // read from consumers
@@ -96,7 +95,7 @@ const (
 	maxSpan = 1 << 26
 )
 
-// check judges a load and fills its defaults.
+// check validates a load and fills in its defaults.
 func (l *Load) check() error {
 	if l.Batch == 0 {
 		l.Batch = 1

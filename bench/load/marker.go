@@ -23,9 +23,9 @@ var (
 	markerRest = binary.LittleEndian.Uint32(marker[8:])
 )
 
-// numberAt returns the number of the marker that begins at w[0]. The text is
-// there if isMarker; the number is noNumber if no ten digits and a quote
-// follow. w has at least markerBytes.
+// numberAt parses the marker at the start of w, which holds at least
+// markerBytes. isMarker reports whether the prefix matches. The number is
+// noNumber unless ten digits and a quote follow.
 func numberAt(w []byte) (n int64, isMarker bool) {
 	_ = w[markerBytes-1]
 	if binary.LittleEndian.Uint64(w) != markerHead || binary.LittleEndian.Uint32(w[8:]) != markerRest {
@@ -39,8 +39,7 @@ func numberAt(w []byte) (n int64, isMarker bool) {
 	return high*100 + int64(a)*10 + int64(b), true
 }
 
-// eightDigits returns the number that eight ASCII digits tell, the first in
-// the lowest byte of v.
+// eightDigits parses eight ASCII digits, the first in the lowest byte of v.
 func eightDigits(v uint64) (int64, bool) {
 	const zeros, tops = 0x3030303030303030, 0xf0f0f0f0f0f0f0f0
 	if v&tops != zeros || (v+0x0606060606060606)&tops != zeros {
@@ -54,15 +53,15 @@ func eightDigits(v uint64) (int64, bool) {
 	return int64(v), true
 }
 
-// shape is what the frames of one class look like, as far as it was learned.
-// It is a guess that makes recognition cheap; a wrong guess costs a search.
+// shape is the learned layout of a class's frames. It is only a hint: a wrong
+// one costs a search.
 type shape struct {
-	at         int // where the marker stands in a frame's payload
+	at         int // offset of the marker in a frame's payload
 	chunkBytes int // SSE: length of a chunk that is one whole event
 }
 
-// find returns the number of the event whose whole text is m. There is no
-// event in it if !isEvent; n is noNumber if its marker is damaged.
+// find returns the event number in the complete message m. isEvent is false if
+// there is no marker, and n is noNumber if the marker is damaged.
 func (s *shape) find(m []byte) (n int64, isEvent bool) {
 	if at := s.at; at+markerBytes <= len(m) {
 		if n, isEvent = numberAt(m[at : at+markerBytes]); isEvent {
@@ -85,8 +84,7 @@ func (s *shape) search(m []byte) (n int64, isEvent bool) {
 	return numberAt(m[i : i+markerBytes])
 }
 
-// scan looks for the marker in a text that comes in pieces. It keeps only the
-// end of what it saw.
+// scan searches a fragmented text for the marker, keeping only the last bytes.
 type scan struct {
 	number int64 // the event's number once isEvent, noNumber if damaged
 	tail   [markerBytes - 1]byte
@@ -127,7 +125,7 @@ func (s *scan) look(text []byte) {
 	}
 }
 
-// end returns what was found in the whole text, and begins the next.
+// end returns the result and resets the scan for the next text.
 func (s *scan) end() (n int64, isEvent bool) {
 	n, isEvent = s.number, s.event
 	if !isEvent && s.kept > 0 && bytes.Contains(s.tail[:s.kept], marker) {

@@ -24,7 +24,7 @@ func (o *owed) count() int {
 	return max(0, o.end-o.first)
 }
 
-// at returns the k-th event, -1 behind the last.
+// at returns the k-th event, or -1 past the end.
 func (o *owed) at(k int) int {
 	if o.selected {
 		if k >= len(o.list) {
@@ -46,7 +46,7 @@ func (o *owed) below(n int) int {
 	return max(0, min(n, o.end)-o.first)
 }
 
-// index returns where an event stands in the list.
+// index returns an event's index in the list.
 func (o *owed) index(n int) (int, bool) {
 	k := o.below(n)
 	return k, o.at(k) == n
@@ -71,9 +71,9 @@ func spanOf(l *Load, classes []class) (span, error) {
 	return s, nil
 }
 
-// owe sets what every class is owed and returns the missing deliveries of each
-// event, s.low first (L2). readers has the number of consumers of each class
-// that will read.
+// owe sets the events that each class expects, and returns the expected
+// deliveries per event, starting at s.low (L2). readers holds each class's
+// number of reading consumers.
 func owe(l *Load, s span, classes []class, readers []int) ([]int32, error) {
 	missing := make([]int32, s.end-s.low+1)
 	for i := range classes {
@@ -98,8 +98,7 @@ func owe(l *Load, s span, classes []class, readers []int) ([]int32, error) {
 			return nil, err
 		}
 	}
-	// Classes that get all are added as differences, so that many of them cost
-	// little.
+	// Unfiltered classes go into a difference array, so each takes constant time.
 	steps := make([]int32, len(missing))
 	for i := range classes {
 		if o := &classes[i].owed; !o.selected {

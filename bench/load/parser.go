@@ -26,8 +26,8 @@ func (k Kind) String() string {
 	return "unknown"
 }
 
-// Errors of a stream of frames. errClosed is an end that the server announced;
-// the others are broken rules of the transport.
+// Stream errors. errClosed is a clean close by the server; the others are
+// protocol violations.
 var (
 	errClosed       = errors.New("the server ended the stream")
 	errMasked       = errors.New("masked frame from the server (RFC 6455, 5.1)")
@@ -48,7 +48,7 @@ const (
 	atHead      stage = iota // WebSocket: a frame's head; SSE: a chunk size
 	atPayload                // bytes of a frame or chunk
 	atExtension              // SSE: the rest of a chunk size line
-	atChunkEnd               // SSE: the line end behind a chunk
+	atChunkEnd               // SSE: the line end after a chunk
 	atEnd                    // SSE: the last chunk was seen
 )
 
@@ -67,10 +67,10 @@ type parser struct {
 	control *controlFrame
 }
 
-// found is what was found in the bytes of one read.
+// found is the result of parsing one read.
 type found struct {
 	numbers []int64 // the events' numbers, in order
-	other   int64   // messages that are no events
+	other   int64   // messages other than events
 	corrupt int64   // events with a damaged marker
 	replies []byte  // bytes to be written back: pongs
 }
@@ -93,9 +93,9 @@ func (f *found) message(n int64, isEvent bool) {
 	}
 }
 
-// parse takes the next bytes of a stream and appends to out what they complete.
-// b is borrowed until return. After an error the stream is useless; what was
-// found before it is in out.
+// parse consumes the next bytes of a stream and appends completed messages to
+// out. b is borrowed until return. An error is final; out keeps the earlier
+// results.
 func (p *parser) parse(k Kind, b []byte, s *shape, out *found) error {
 	switch k {
 	case WebSocket:

@@ -10,16 +10,15 @@ import (
 	"time"
 )
 
-// ProberOutcome is what a Prober found.
 type ProberOutcome struct {
 	Latency *Histogram // of answers 2xx, from the intended time of the request
 	Failed  int64      // probes without an answer 2xx
 	Err     error      // of the last failed probe
 }
 
-// Prober asks for a path again and again, each time over a new connection, for
-// example for /healthz while a herd connects. It is open-loop: a probe that
-// waited for the one before counts from when it was intended.
+// Prober polls a path, such as /healthz while a herd connects, over a new
+// connection each time. It is open-loop: a delayed probe's latency counts from
+// its scheduled time.
 type Prober struct {
 	addr, path        string
 	interval, timeout time.Duration
@@ -39,7 +38,7 @@ func StartProber(addr, path string, interval, timeout time.Duration) *Prober {
 	return p
 }
 
-// Stop ends the prober, waits for a probe under way, and returns what was
+// Stop ends the prober, waits for a probe in progress, and returns what was
 // found. Call it once.
 func (p *Prober) Stop() ProberOutcome {
 	close(p.stop)
@@ -47,7 +46,6 @@ func (p *Prober) Stop() ProberOutcome {
 	return p.outcome
 }
 
-// probeAll probes by schedule.
 func (p *Prober) probeAll() {
 	defer close(p.done)
 	for intended := time.Now(); ; intended = intended.Add(p.interval) {
@@ -65,7 +63,6 @@ func (p *Prober) probeAll() {
 	}
 }
 
-// probe asks once.
 func (p *Prober) probe() error {
 	nc, err := net.DialTimeout("tcp4", p.addr, p.timeout)
 	if err != nil {

@@ -18,7 +18,7 @@ const (
 	// maxUnsent is how many encoded bytes may wait for the connection (L5).
 	maxUnsent = 256 << 10
 
-	// never is a due time that does not come by itself.
+	// never is the due time when nothing is scheduled.
 	never = math.MaxInt64
 )
 
@@ -29,10 +29,10 @@ type publisher struct {
 	class   Class // its handshake
 	upgrade bool  // the answer was 101
 
-	// Owned by the goroutine that calls.
+	// Owned by the calling goroutine.
 	conn    consumer
 	out     []byte // encoded bytes
-	sent    int    // of out
+	sent    int    // bytes of out already sent
 	encoded int64  // bytes encoded, ever
 	written int64  // bytes accepted by the kernel, ever
 	blocked bool   // the socket was full
@@ -113,8 +113,8 @@ func (c *Client) publisherReady(events uint32) {
 	}
 }
 
-// publisherGot drops what the server sends to the publisher, and answers pings
-// behind what waits to be sent.
+// publisherGot discards the publisher's input, and queues pongs after any
+// unsent data.
 func (c *Client) publisherGot(b []byte) {
 	p := c.publisher
 	if !p.upgrade {
@@ -209,7 +209,7 @@ func (r *run) fill(p *publisher, t int64) {
 	}
 }
 
-// wrote records the events that are written as a whole.
+// wrote records the events that have been written completely.
 func (r *run) wrote(written, t int64) {
 	for ; r.written < r.published && r.ends[r.written] <= written; r.written++ {
 		if r.written >= r.measureFrom {

@@ -27,7 +27,7 @@ type run struct {
 	published  int     // events [0, published) are encoded
 	written    int     // events [0, written) are written
 	inFlight   int     // published events with missing deliveries
-	room       bool    // an event left flight since the last look
+	room       bool    // an event completed since the last check
 	phaseBegin int     // the phase publishes [phaseBegin, phaseEnd)
 	phaseEnd   int
 	base       int64 // when the phase began
@@ -40,11 +40,10 @@ type run struct {
 	out        Outcome
 }
 
-// Run publishes the events of a load and waits until the consumers have them.
-// It returns what it found also with an error: ErrTimeout if deliveries are
-// missing at the end of Load.Timeout (they are counted as lost), ErrPublisher,
-// ErrLoad, or that of ctx. After ErrTimeout and ErrLoad the client can be used
-// further.
+// Run publishes a load and waits for its deliveries. The outcome is returned
+// even with an error: ErrTimeout if deliveries are missing after Load.Timeout
+// (they count as lost), ErrPublisher, ErrLoad, or the context's. The client
+// stays usable after ErrTimeout and ErrLoad.
 func (c *Client) Run(ctx context.Context, l Load) (Outcome, error) {
 	lock()
 	defer unlock()
@@ -60,11 +59,10 @@ func (c *Client) Run(ctx context.Context, l Load) (Outcome, error) {
 	return c.drive(ctx)
 }
 
-// Herd connects the consumers of classes and runs a load at the same time: what
-// the server sends is read and accounted for as soon as a consumer is
-// subscribed, and events are published from the beginning. The intended time of
-// events that exist already is the beginning. Errors are those of Connect and
-// Run; Load.Timeout bounds it.
+// Herd connects consumers while running a load. Publishing starts immediately,
+// and each consumer is read as soon as it is subscribed. The latency of
+// existing events counts from the start. Load.Timeout bounds the call, and the
+// errors are those of Connect and Run.
 func (c *Client) Herd(ctx context.Context, classes []Class, l Load) (ConnectStats, Outcome, error) {
 	lock()
 	defer unlock()
@@ -138,7 +136,7 @@ func (c *Client) drive(ctx context.Context) (Outcome, error) {
 	r := c.run
 	defer func() { c.run = nil }()
 	if r.inFlight > 0 {
-		r.begin() // reading what is there is the load
+		r.begin() // the load consists of reading existing events
 		c.readAll()
 	} else {
 		c.readAll()
@@ -175,8 +173,8 @@ func (c *Client) drive(ctx context.Context) (Outcome, error) {
 	return c.finish(), err
 }
 
-// readAll accounts for what came before the run, and has every socket read
-// to its end: epoll told of the bytes when nobody wanted them (L4).
+// readAll accounts for data that arrived before the run and drains every
+// socket, because epoll has already reported that data (L4).
 func (c *Client) readAll() {
 	t := now()
 	for i := range c.consumers {
@@ -228,7 +226,8 @@ func (r *run) endMeasure() {
 	}
 }
 
-// sweep reads what is there behind the last delivery: it can only be faults.
+// sweep reads anything that follows the last delivery, which can only be a
+// fault.
 func (c *Client) sweep(ctx context.Context) error {
 	for range 100 {
 		events := c.run.out.Bytes

@@ -25,7 +25,7 @@ const (
 
 	// edges are the events that a connection is watched for (epoll(7)).
 	edges = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET
-	// ended are the events after which a read may find the end behind the data.
+	// ended are the epoll events after which EOF may follow the data.
 	ended = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
 )
 
@@ -55,9 +55,8 @@ func rawWrite(fd int, b []byte) (int, syscall.Errno) {
 	}
 }
 
-// wait returns the events of an epoll: first without waiting and without
-// telling the scheduler; then, if there are none, in at most d. It may return
-// none before that.
+// wait polls epoll without involving the scheduler, then blocks for up to d if
+// there are no events. It may return early with none.
 func wait(epoll int, events []unix.EpollEvent, d time.Duration) ([]unix.EpollEvent, error) {
 	n, _, e := syscall.RawSyscall6(unix.SYS_EPOLL_WAIT, uintptr(epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
 	if e == 0 && n == 0 && d > 0 {
@@ -90,7 +89,7 @@ func dial(epoll int, addr *unix.SockaddrInet4, source, recvBytes int, key int32)
 		closeReset(fd)
 		return -1, err
 	}
-	// Added after connect, for a new socket counts as hung up (EPOLLHUP).
+	// Register after connect, because an unconnected socket reports EPOLLHUP.
 	if err := unix.EpollCtl(epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: edges, Fd: key}); err != nil {
 		closeReset(fd)
 		return -1, os.NewSyscallError("epoll_ctl", err)
@@ -107,8 +106,8 @@ func connect(fd int, addr *unix.SockaddrInet4, source, recvBytes int) error {
 		}
 	}
 	if addr.Addr[0] == 127 {
-		// The port is chosen by connect, so that it has to be unique for the
-		// whole connection only (ip(7)).
+		// Let connect choose the port, so that only the 4-tuple must be unique
+		// (ip(7)).
 		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1); err != nil {
 			return os.NewSyscallError("setsockopt IP_BIND_ADDRESS_NO_PORT", err)
 		}
@@ -123,7 +122,7 @@ func connect(fd int, addr *unix.SockaddrInet4, source, recvBytes int) error {
 	return nil
 }
 
-// connected returns the error of a connection that was under way.
+// connected returns the result of a non-blocking connect.
 func connected(fd int) error {
 	code, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ERROR)
 	if err == nil && code != 0 {
@@ -147,7 +146,7 @@ func raiseDescriptors() {
 	}
 }
 
-// checkDescriptors tells whether n sockets more can be opened.
+// checkDescriptors checks that n more sockets can be opened.
 func checkDescriptors(n int) error {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

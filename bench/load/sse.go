@@ -13,7 +13,7 @@ const maxSizeLine = 255
 // identity is the length of a body that ends with the connection.
 const identity = math.MaxUint64
 
-// lineKind is what is known of a line of an event stream.
+// lineKind classifies the current line of an event stream.
 type lineKind uint8
 
 const (
@@ -25,9 +25,8 @@ const (
 
 var newline = []byte{'\n'}
 
-// sse takes the next bytes of an event stream in chunked coding, or as it is if
-// left is identity. Events may be cut by chunks in any way. Lines end with LF
-// or CRLF.
+// sse parses the next bytes of an event stream, which is chunked unless left is
+// identity. Chunks may split events anywhere. Lines end with LF or CRLF.
 func (p *parser) sse(b []byte, s *shape, out *found) error {
 	for len(b) > 0 {
 		if p.stage == atHead && p.headLen == 0 && !p.inside && p.line == lineStart {
@@ -48,8 +47,8 @@ func (p *parser) sse(b []byte, s *shape, out *found) error {
 	return nil
 }
 
-// wholeChunk splits b behind the chunk that it begins with. body is nil if the
-// chunk is not complete, the last, or in any way unusual.
+// wholeChunk splits b after its first chunk. body is nil if that chunk is
+// incomplete, final or unusual.
 func wholeChunk(b []byte) (body, rest []byte) {
 	size, at := 0, 0
 	for ; at < len(b) && at < 7; at++ {
@@ -77,9 +76,10 @@ func hexDigit(c byte) int {
 	return -1
 }
 
-// chunk takes a whole chunk that begins with an event. A chunk that is as long
-// as one that was found to be a single event, has the marker at the same place
-// and ends an event is taken to be one too; all others are read by line.
+// chunk parses a complete chunk that starts at an event boundary. The fast path
+// treats it as one event if it ends an event and has the length and marker
+// offset of an earlier single-event chunk. Other chunks are parsed line by
+// line.
 func (p *parser) chunk(body []byte, s *shape, out *found) {
 	n := len(body)
 	if n == s.chunkBytes && s.at+markerBytes <= n && body[n-1] == '\n' && body[n-2] == '\n' {
@@ -97,8 +97,8 @@ func (p *parser) chunk(body []byte, s *shape, out *found) {
 	}
 }
 
-// step takes a step with a chunk of any kind, cut anywhere, and returns what
-// is left of b.
+// step is the slow path for any chunk, split anywhere. It returns the rest of
+// b.
 func (p *parser) step(b []byte, out *found) ([]byte, error) {
 	switch p.stage {
 	case atHead, atExtension:

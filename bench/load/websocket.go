@@ -69,8 +69,8 @@ func wholeFrame(b []byte) (head, end int) {
 	return head, head + length
 }
 
-// frame takes a step with a frame of any kind, cut anywhere, and returns what
-// is left of b.
+// frame is the slow path for any frame, split anywhere. It returns the rest of
+// b.
 func (p *parser) frame(b []byte, out *found) ([]byte, error) {
 	if p.stage == atHead {
 		for need := p.headBytes(); int(p.headLen) < need; need = p.headBytes() {
@@ -120,7 +120,7 @@ func (p *parser) headBytes() int {
 	return 2
 }
 
-// beginFrame judges a frame's head and sets what is left of it.
+// beginFrame validates a frame's header and sets the remaining length.
 func (p *parser) beginFrame() error {
 	first, second := p.head[0], p.head[1]
 	p.left = uint64(second)
@@ -173,9 +173,9 @@ func (p *parser) endFrame(payload []byte, out *found) error {
 	return nil
 }
 
-// appendMasked appends a client's frame of at most 125 bytes. Its masking key
-// is zero, so that the payload stands as it is (RFC 6455, 5.3, wants a random
-// key against proxies in between; there are none here).
+// appendMasked appends a client frame of at most 125 bytes. A zero mask leaves
+// the payload unchanged. RFC 6455, 5.3, requires a random mask to protect
+// proxies, but there are none here.
 func appendMasked(dst []byte, first byte, payload []byte) []byte {
 	dst = append(dst, first, maskBit|byte(len(payload)), 0, 0, 0, 0)
 	return append(dst, payload...)

@@ -8,7 +8,7 @@ import (
 	"github.com/go-analyze/charts"
 )
 
-// Size of a plot in pixels; a bar chart is as high as its bars ask for.
+// Plot size in pixels. A bar chart's height depends on its number of bars.
 const (
 	plotWidth  = 900
 	plotHeight = 480
@@ -32,12 +32,12 @@ type line struct {
 }
 
 // lineChart has a logarithmic y axis, since rivals differ hundredfold. The
-// library has no such axis: it is given logarithms, and the labels are those
-// of their powers.
+// library has no such axis, so we plot logarithms and label them with the real
+// values.
 type lineChart struct {
 	title, xTitle, yTitle string
 	x                     []string
-	text                  func(float64) string // of a y value
+	text                  func(float64) string // formats a y value
 	lines                 []line
 }
 
@@ -86,7 +86,7 @@ func (c *lineChart) svg() ([]byte, error) {
 	opt.Padding = charts.NewBoxEqual(16)
 	opt.LineStrokeWidth = 2
 	for i, l := range c.lines {
-		// A line that covers a floor's leaves the floor's marks to be seen.
+		// Markers keep a floor visible when another line covers it.
 		opt.SeriesList[i].Symbol = charts.Symbol{Shape: charts.SymbolDot, Size: 3}
 		if strings.HasPrefix(l.target, TargetFloor) {
 			opt.SeriesList[i].Symbol = charts.Symbol{Shape: charts.SymbolSquare, Size: 5}

@@ -9,11 +9,10 @@ import (
 // compared are the measures that Compare shows. Shared, immutable.
 var compared = []Measure{PerSecond, CPUEach, P99, AllocsPerDelivery, IdleBytesPerConn}
 
-// Compare returns a Markdown table with what each scenario and target did in
-// the old report, in the new one, and the ratio new/old of the medians. "~"
-// marks ratios whose ranges over the rounds overlap: no significant change.
-// Rounds of two runs did not run next to each other, so that the state of the
-// machine is in the ratio; the text says so when the machines differ.
+// Compare returns a Markdown table of the old and new medians and their ratio
+// (new/old) for each scenario and target. "~" marks overlapping ranges: no
+// significant change. The runs were not interleaved, so machine load affects
+// the ratio. The text warns if the machines differ.
 func Compare(old, now *Report) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "old: %s, %s\nnew: %s, %s\n\n",
@@ -106,7 +105,6 @@ func keysOf(r *Report) []Key {
 	return keys
 }
 
-// join lists keys.
 func join(keys []Key) string {
 	texts := make([]string, len(keys))
 	for i, key := range keys {

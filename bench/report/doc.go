@@ -1,6 +1,5 @@
-// Package report is what a run of the bench suite leaves behind: the results
-// as JSON, and what is made of them: statistics, the goals with a verdict
-// each, Markdown, plots and the comparison of two runs.
+// Package report stores the results of a benchmark run as JSON and derives
+// statistics, verdicts on the goals, Markdown, plots and comparisons from them.
 //
 // It owns the meaning of a number (units, medians, ratios), the names of the
 // scenarios and targets that the goals refer to, and the shape of the file.
@@ -15,18 +14,17 @@
 //
 // # Statistics
 //
-// A [Result] is one repetition ("round") of one scenario against one target;
-// the same round of all targets ran next to each other, so that what slows
-// the machine for a while slows all of them. Hence:
+// A [Result] is one repetition ("round") of one scenario against one target.
+// Within a round the targets run back to back, so a temporary slowdown of the
+// machine affects them all. Hence:
 //
 //   - B1: a value is the median over the rounds ([Median]); goals and ratios
 //     are shown with their smallest and largest as well.
 //   - B2: a ratio of two targets is the median of the ratios of equal rounds,
 //     never the ratio of two medians ([Ratio]). Rounds that only one of them
 //     has are left out.
-//   - B3: nothing is filled in. What a report does not hold is
-//     [ErrNotMeasured] with the reason, and a goal that needs it is never
-//     reached.
+//   - B3: missing values are never estimated. They yield [ErrNotMeasured] with
+//     the reason, and a goal that needs one is never reached.
 //   - B4: a goal is missed, whatever its number, if the relay lost, repeated,
 //     disordered or corrupted events in one of the scenarios it rests on.
 //   - B5: of several values in one goal the worst decides.
@@ -38,6 +36,6 @@
 //
 // # Threads
 //
-// All functions may be called by any goroutine; none keeps or changes a
-// report it was given. A [Report] has no lock: whoever changes one, owns it.
+// All functions are safe for concurrent use, and none retains or modifies its
+// report. A [Report] has no lock, so modifying one needs exclusive access.
 package report

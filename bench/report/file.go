@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 )
 
-// What may be wrong with a report.
+// Errors for unusable reports.
 var (
 	ErrFormat  = errors.New("report: not a report of this format")
 	ErrTooBig  = errors.New("report: file too big")
@@ -66,7 +66,7 @@ func WriteFile(name string, r *Report) error {
 	return replaceFile(name, append(text, '\n'))
 }
 
-// replaceFile writes the file beside its place and renames it.
+// replaceFile replaces a file atomically, by renaming a temporary one.
 func replaceFile(name string, content []byte) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
 	if err != nil {
@@ -78,7 +78,7 @@ func replaceFile(name string, content []byte) (err error) {
 		}
 	}()
 	_, err = io.Copy(f, bytes.NewReader(content))
-	// CreateTemp's mode is for secrets; a report is none.
+	// CreateTemp makes the file private, but a report is public.
 	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
 	if err != nil {
 		return err

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// scale is a unit and how many of the base unit it has.
+// scale is a unit and its size in base units.
 type scale struct {
 	factor float64
 	unit   string
@@ -48,25 +48,22 @@ func digits(v float64) string {
 	return strconv.FormatFloat(v, 'f', decimals, 64)
 }
 
-// textNanos shows nanoseconds in a fitting unit.
 func textNanos(v float64) string { return whole(scaled(v, timeScales)) }
 
-// textCount shows a number of things.
 func textCount(v float64) string { return whole(scaled(v, countScales)) }
 
-// textBytes shows bytes in decimal units.
+// textBytes formats bytes in decimal units.
 func textBytes(v float64) string { return whole(scaled(v, byteScales)) }
 
-// textNumber shows a number without a unit.
+// textNumber formats a number without a unit.
 func textNumber(v float64) string { return strconv.FormatFloat(v, 'g', 4, 64) }
 
-// textSmall shows a number that is far below one.
+// textSmall formats a number that is far below one.
 func textSmall(v float64) string { return strconv.FormatFloat(v, 'f', 4, 64) }
 
-// textPercent shows a part of one.
+// textPercent formats a fraction as a percentage.
 func textPercent(v float64) string { return strconv.FormatFloat(100*v, 'f', 1, 64) + " %" }
 
-// textRatio shows a ratio.
 func textRatio(v float64) string { return digits(v) + "x" }
 
 // whole drops decimals that are all zero: "2.00 us" is "2 us".
@@ -81,7 +78,7 @@ func whole(text string) string {
 	return number + " " + unit
 }
 
-// textSpread shows the median, and the range if there is more than one round.
+// textSpread formats the median, and the range if there is more than one round.
 func textSpread(s Spread, text func(float64) string) string {
 	if s.Rounds < 2 {
 		return text(s.Median)
@@ -89,7 +86,7 @@ func textSpread(s Spread, text func(float64) string) string {
 	return text(s.Median) + " (" + text(s.Min) + " to " + text(s.Max) + ")"
 }
 
-// thousands shows a whole number with commas.
+// thousands formats a whole number with commas.
 func thousands(n int64) string {
 	text := strconv.FormatInt(n, 10)
 	sign := ""

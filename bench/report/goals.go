@@ -51,8 +51,8 @@ func Goals() []Goal {
 	}
 }
 
-// oneAgainstFloor has the CPU per delivery against the floor's with one event
-// in flight.
+// oneAgainstFloor compares CPU per delivery with the floor, with one event in
+// flight.
 func oneAgainstFloor(target string) []part {
 	var parts []part
 	for _, s := range []struct{ label, scenario string }{
@@ -63,7 +63,7 @@ func oneAgainstFloor(target string) []part {
 	return parts
 }
 
-// againstRivals has the relay against each rival in one scenario.
+// againstRivals compares the relay with each rival in one scenario.
 func againstRivals(rivals []string, scenario string, m Measure) []part {
 	var parts []part
 	for _, rival := range rivals {
@@ -98,7 +98,7 @@ func allocations() Goal {
 // part is one of the values that a goal rests on.
 type part struct {
 	label  string
-	keys   []Key // the relay's
+	keys   []Key // the relay's measurements
 	spread func(*Report) (Spread, error)
 }
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// Describe returns the machine that the process runs on, without Writer. What
-// cannot be found out is left empty, or named by Go's word for the platform.
+// Describe describes this machine, except for Writer. Unknown fields stay empty
+// or fall back to GOOS and GOARCH.
 func Describe() Machine {
 	m := describe(os.DirFS("/"))
 	m.Cores = runtime.NumCPU()

@@ -52,7 +52,7 @@ func writeHead(w io.Writer, r *Report) {
 		"CPU is the server process's, user and system.\n\n")
 }
 
-// writeGoals holds each goal against the numbers.
+// writeGoals writes each goal with its verdict.
 func writeGoals(w io.Writer, r *Report) {
 	verdicts := Judge(r)
 	var count [3]int

@@ -6,7 +6,6 @@ import "time"
 // only one that it reads.
 const Format = 1
 
-// Suites.
 const (
 	SuiteFull  = "full"
 	SuiteQuick = "quick"
@@ -14,7 +13,7 @@ const (
 
 // Report is one run of the suite.
 type Report struct {
-	Format   int           `json:"format"`   // as the constant
+	Format   int           `json:"format"`   // see the Format constant
 	Suite    string        `json:"suite"`    // SuiteFull, SuiteQuick, or what the user chose
 	Revision string        `json:"revision"` // of the relay, as git describes it
 	Started  time.Time     `json:"started"`
@@ -23,8 +22,8 @@ type Report struct {
 	Results  []Result      `json:"results"` // in the order in which they ran
 }
 
-// Machine says where a run took place. It holds no host name and no path.
-// [Describe] fills it, but for Writer.
+// Machine describes where a run took place, without host names or paths.
+// [Describe] fills in everything except Writer.
 type Machine struct {
 	CPU         string `json:"cpu"`          // model name
 	Cores       int    `json:"cores"`        // usable by the process
@@ -35,14 +34,13 @@ type Machine struct {
 	Writer      string `json:"writer,omitempty"` // how the relay writes: "write", "uring"
 }
 
-// Result is one repetition of a scenario against a target. All counts cover
-// the measured part, those of faults the whole run. A value that the scenario
-// does not have is zero or nil.
+// Result is one repetition of a scenario against a target. Only the fault
+// counts include the warm-up. Values that do not apply are zero or nil.
 type Result struct {
-	Scenario string `json:"scenario"` // a scenario's name, as the constants
-	Title    string `json:"title"`    // for people
-	Target   string `json:"target"`   // a target's name, as the constants
-	Round    int    `json:"round"`    // from 1; equal rounds ran next to each other
+	Scenario string `json:"scenario"` // one of the scenario constants
+	Title    string `json:"title"`    // for display
+	Target   string `json:"target"`   // one of the target constants
+	Round    int    `json:"round"`    // from 1; a round's targets run back to back
 
 	Consumers int     `json:"consumers"`
 	SizeBytes int     `json:"size_bytes"` // of an event
@@ -92,8 +90,8 @@ type Quantiles struct {
 	Max   time.Duration `json:"max_ns"`
 }
 
-// PerSecond returns the deliveries per second, or the events per second where
-// nobody is delivered to, as in an ingest. 0 if no time passed.
+// PerSecond returns deliveries per second, or events per second for a load
+// without consumers. It returns 0 if no time passed.
 func (r *Result) PerSecond() float64 {
 	if r.Deliveries > 0 {
 		return perSecond(r.Deliveries, r.Wall)
@@ -112,9 +110,9 @@ func (r *Result) CPUPerDelivery() float64 { return per(r.ServerCPU, r.Deliveries
 // whatever number of consumers gets it. 0 without events.
 func (r *Result) CPUPerEvent() float64 { return per(r.ServerCPU, r.Events) }
 
-// Wrong returns the number of events that were not delivered once, in order,
-// intact and to those alone that asked for them. Lost connections are not in
-// it: a stalled consumer's is meant to end.
+// Wrong counts lost, repeated, reordered, corrupt and misrouted events. It
+// excludes lost connections, because stalled consumers are meant to be
+// disconnected.
 func (r *Result) Wrong() int64 {
 	return r.Lost + r.Repeated + r.Disordered + r.Foreign + r.Corrupt + r.FailedCalls
 }
@@ -127,7 +125,7 @@ func perSecond(n int64, d time.Duration) float64 {
 	return float64(n) / d.Seconds()
 }
 
-// per returns the nanoseconds of d for each of n, 0 if there is none.
+// per returns d/n in nanoseconds, or 0 if n is 0.
 func per(d time.Duration, n int64) float64 {
 	if n <= 0 {
 		return 0

@@ -9,14 +9,14 @@ import (
 const (
 	TargetSluice        = "sluice"         // the relay, writing by write(2)
 	TargetSluiceUring   = "sluice-uring"   // the relay, writing by io_uring
-	TargetFloor         = "floor"          // a loop of write(2), one an event
+	TargetFloor         = "floor"          // one write(2) per event
 	TargetFloorCat      = "floorcat"       // the same, queued events in one write
 	TargetFloorUring    = "floor-uring"    // as floor, by io_uring
 	TargetFloorCatUring = "floorcat-uring" // as floorcat, by io_uring
 	TargetGobwas        = "gobwas"         // goroutine per connection, gobwas/ws
 	TargetGWS           = "gws"            // goroutine per connection, lxzan/gws
 	TargetCentrifuge    = "centrifuge"     // goroutine per connection, the centrifuge library
-	// The same, what is published within 100 ms joined into one write.
+	// The same, but events within 100 ms share one write.
 	TargetCentrifugeJoined = "centrifuge-joined"
 )
 
@@ -26,9 +26,8 @@ var targetOrder = []string{
 	TargetGobwas, TargetGWS, TargetCentrifuge, TargetCentrifugeJoined,
 }
 
-// Rivals that have a goroutine for each connection: those that ingest is
-// compared with, and those of a saturating fan-out, where the centrifuge
-// library is set to its own best. Shared, immutable.
+// Goroutine-per-connection rivals for ingest and for saturated fan-out. The
+// latter uses centrifuge's fastest configuration. Shared, immutable.
 var (
 	ingestRivals = []string{TargetGobwas, TargetGWS, TargetCentrifuge}
 	fanOutRivals = []string{TargetGobwas, TargetGWS, TargetCentrifuge, TargetCentrifugeJoined}
@@ -69,7 +68,7 @@ const (
 	Herd5k = "herd-5k" // 5,000 reconnect at once with their positions
 
 	IngestNDJSON = "ingest-ndjson" // batches of 100 events
-	IngestSingle = "ingest-single" // an event a request
+	IngestSingle = "ingest-single" // one event per request
 
 	IdleWS10k  = "idle-ws-10k"
 	IdleSSE10k = "idle-sse-10k"
@@ -81,7 +80,7 @@ type group struct {
 	about     string
 	scenarios []string // in the order of their rows
 	floor     string   // the target that others are compared with, "" = none
-	perEvent  bool     // rate and CPU per event tell something
+	perEvent  bool     // show rate and CPU per event
 }
 
 // groups has every scenario once. Shared, immutable.

@@ -50,8 +50,8 @@ func plotsOf(r *Report) []plot {
 	return plots
 }
 
-// oneInFlight are the scenarios that the plots of one event in flight may
-// show, the best first: a short suite has only some. Shared, immutable.
+// oneInFlight lists the candidates for the one-event-in-flight plots in order
+// of preference. A short run has only some of them. Shared, immutable.
 var oneInFlight = []struct{ scenario, consumers string }{
 	{FanoutWS10kOne, "10,000"}, {FanoutWS5kOne, "5,000"}, {FanoutWS1kOne, "1,000"}, {FanoutWS19kOne, "19,000"},
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// ErrNotMeasured tells that a report does not hold what was asked for. The
-// text says what is missing and, if the report knows it, why.
+// ErrNotMeasured means that a report does not hold what was asked for. The text
+// says what is missing and, if the report knows it, why.
 var ErrNotMeasured = errors.New("not measured")
 
 // Measure is one number of a result. Immutable.
@@ -16,7 +16,7 @@ type Measure struct {
 	Name string
 	// Of returns the number, false if the result does not have it.
 	Of func(*Result) (float64, bool)
-	// Text returns a value for people.
+	// Text formats a value for display.
 	Text func(float64) string
 	// Less says that smaller is better.
 	Less bool
@@ -36,7 +36,7 @@ var (
 		Name: "events/s", Text: textCount,
 		Of: func(r *Result) (float64, bool) { return positive(r.EventsPerSecond()) },
 	}
-	// Achieved is the part of the offered deliveries that were made in time.
+	// Achieved is the fraction of the offered deliveries that were made in time.
 	Achieved = Measure{
 		Name: "achieved", Text: textPercent,
 		Of: func(r *Result) (float64, bool) {
@@ -55,8 +55,7 @@ var (
 		Name: "CPU per event", Text: textNanos, Less: true,
 		Of: func(r *Result) (float64, bool) { return positive(r.CPUPerEvent()) },
 	}
-	// CPUEach is the CPU per delivery, or per event where nobody is delivered
-	// to.
+	// CPUEach is the CPU per delivery, or per event for a load without consumers.
 	CPUEach = Measure{
 		Name: "CPU each", Text: textNanos, Less: true,
 		Of: func(r *Result) (float64, bool) {

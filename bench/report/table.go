@@ -19,7 +19,6 @@ type table struct {
 // add adds a row; its cells are escaped when written.
 func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
 
-// write writes the table.
 func (t *table) write(w io.Writer) {
 	fmt.Fprintf(w, "| %s |\n|", strings.Join(t.heads, " | "))
 	for i := range t.heads {
@@ -153,8 +152,8 @@ func faultCells(r *Report) []column {
 	return columns
 }
 
-// noteLines lists the distinct notes of a target, each with the scenarios it
-// is for unless it is for all.
+// noteLines lists a target's distinct notes. A note that applies to only some
+// scenarios names them.
 func noteLines(r *Report, target string) []string {
 	var order []string
 	scenarios := map[string][]string{}
@@ -220,7 +219,7 @@ func scenariosOf(r *Report) []string {
 // inline puts a text on one line.
 func inline(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// code shows a name as code.
+// code formats a name as code.
 func code(name string) string { return "`" + strings.ReplaceAll(inline(name), "`", "'") + "`" }
 
 // dash stands for an empty cell.

@@ -7,17 +7,16 @@ import (
 	"strings"
 )
 
-// Goal is one promise of the project about its speed, as a number that a
-// report either holds or does not. Immutable.
+// Goal is a numeric performance target. Immutable.
 type Goal struct {
 	Name    string // the scenario in words
 	Measure string // what is measured, in words
 	Reach   string // what it must reach, in words
 	Limit   float64
-	Less    bool // the value may be at most Limit; else at least
+	Less    bool // Limit is a maximum, not a minimum
 	// Value reads the report.
 	Value func(*Report) Reading
-	// Keys are what the relay had to do for it, all of it without a fault (B4).
+	// Keys are the relay's measurements that must be free of faults (B4).
 	Keys []Key
 }
 
@@ -32,29 +31,28 @@ type Reading struct {
 	Missing []error
 }
 
-// Outcome is how a goal came out.
+// Outcome says whether a goal was reached.
 type Outcome int
 
-// Outcomes.
 const (
 	NotMeasured Outcome = iota
 	Reached
 	Missed
 )
 
-// Verdict is a goal held against a report.
+// Verdict is the evaluation of a goal against a report.
 type Verdict struct {
 	Goal    Goal
 	Reading Reading
 	Outcome Outcome
-	// By is how far a missed goal is from its limit, as a part of the limit;
-	// 0 if events were lost or the like.
+	// By is the size of a miss as a fraction of the limit, or 0 if the goal was
+	// missed because of faults.
 	By float64
 	// Text says the outcome with the reason.
 	Text string
 }
 
-// Judge holds all goals against the report, in the order of [Goals].
+// Judge evaluates all goals, in the order of [Goals].
 func Judge(r *Report) []Verdict {
 	goals := Goals()
 	verdicts := make([]Verdict, len(goals))
@@ -64,8 +62,8 @@ func Judge(r *Report) []Verdict {
 	return verdicts
 }
 
-// Judge holds the goal against the report (B3 to B5). What was measured may
-// miss a goal although something is missing; it never reaches it.
+// Judge evaluates the goal (B3 to B5). Incomplete measurements can miss a goal
+// but never reach it.
 func (g Goal) Judge(r *Report) Verdict {
 	v := Verdict{Goal: g, Reading: g.Value(r)}
 	by := g.by(v.Reading.Value)
@@ -87,8 +85,8 @@ func (g Goal) Judge(r *Report) Verdict {
 	return v
 }
 
-// by returns how far the value is beyond the limit, as a part of it; not
-// above 0 if it is within, or not a number.
+// by returns how far the value exceeds the limit, as a fraction of the limit.
+// The result is not positive if the value is within the limit or NaN.
 func (g Goal) by(value float64) float64 {
 	if g.Less {
 		return value/g.Limit - 1
@@ -152,15 +150,15 @@ var faultColumns = []faultColumn{
 	{"connections lost", false, func(r *Result) *int64 { return &r.ConnsLost }},
 }
 
-// textMiss shows a part of one as percent, rounded up to a tenth, so that a
-// miss is never shown as none.
+// textMiss formats a fraction as a percentage, rounded up to a tenth so that a
+// miss never shows as zero.
 func textMiss(by float64) string {
-	// What is less than a millionth is an error of the arithmetic.
+	// Ignore floating-point error below one millionth.
 	tenths := max(math.Ceil(1000*by-1e-6), 1)
 	return fmt.Sprintf("%.1f %%", tenths/10)
 }
 
-// textMissing shows the first reason and the number of the others.
+// textMissing formats the first reason and the number of the others.
 func textMissing(missing []error) string {
 	text := missing[0].Error()
 	if !errors.Is(missing[0], ErrNotMeasured) {

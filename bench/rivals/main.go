@@ -16,7 +16,6 @@ import (
 	"github.com/sluice-relay/sluice/bench/rivals/floor"
 )
 
-// The exit codes.
 const (
 	exitFailure  = 1
 	exitUsage    = 2

@@ -16,7 +16,7 @@ type rival interface {
 	Close()
 }
 
-// options are what the command line says to a rival.
+// options holds the command-line settings.
 type options struct {
 	loops int // threads of a floor
 }

@@ -12,20 +12,20 @@ import (
 const firstSeq = 1_000_000
 
 const (
-	idDigits   = 10 // of "bench-0000000042", what bench/load looks for
+	idDigits   = 10 // in "bench-0000000042", the marker for bench/load
 	nameDigits = 5  // of the session "s00042"
 )
 
-// shape makes the texts of a load's events: event e belongs to session
-// e % sessions. Immutable.
-type shape struct {
+// template generates a load's event texts. Event e belongs to session e %
+// sessions. Immutable.
+type template struct {
 	text             []byte // of event 0
 	id, session, seq int    // offsets of their digits in text
 	sessions         int
 }
 
-// newShape returns the shape of events of sizeBytes each.
-func newShape(sizeBytes, sessions int) (*shape, error) {
+// newTemplate returns a template for events of sizeBytes.
+func newTemplate(sizeBytes, sessions int) (*template, error) {
 	head := `{"aep":"0.1","id":"bench-` + strings.Repeat("0", idDigits) + `","type":"message.delta",` +
 		`"time":"2026-01-01T00:00:00Z","source":"urn:bench","agent":"b","severity":"notice",` +
 		`"session":"s` + strings.Repeat("0", nameDigits) + `","seq":` + strconv.Itoa(firstSeq)
@@ -37,7 +37,7 @@ func newShape(sizeBytes, sessions int) (*shape, error) {
 	if sessions < 1 || sessions >= 100_000 {
 		return nil, fmt.Errorf("scenario: %d sessions are not 1 to 99999", sessions)
 	}
-	return &shape{
+	return &template{
 		text:     []byte(head + middle + strings.Repeat("x", pad) + tail),
 		id:       strings.Index(head, "bench-") + len("bench-"),
 		session:  strings.Index(head, `"s0`) + 2,
@@ -47,7 +47,7 @@ func newShape(sizeBytes, sessions int) (*shape, error) {
 }
 
 // appendText appends the text of one event.
-func (s *shape) appendText(dst []byte, event int) []byte {
+func (s *template) appendText(dst []byte, event int) []byte {
 	at := len(dst)
 	dst = append(dst, s.text...)
 	t := dst[at:]
@@ -58,7 +58,7 @@ func (s *shape) appendText(dst []byte, event int) []byte {
 }
 
 // appendMessage appends one event as a WebSocket text message of a client.
-func (s *shape) appendMessage(dst []byte, event int) []byte {
+func (s *template) appendMessage(dst []byte, event int) []byte {
 	return s.appendText(appendHeader(dst, len(s.text)), event)
 }
 
@@ -70,9 +70,9 @@ func digits(p []byte, v int) {
 	}
 }
 
-// appendHeader appends the header of a client's text message of n bytes. The
-// mask is zero, which is as good as any other to the server that has to apply
-// it, and leaves the payload as it is (RFC 6455, section 5.3).
+// appendHeader appends the header of a client text message of n bytes. A zero
+// mask leaves the payload unchanged and costs the server as much as any other
+// (RFC 6455, section 5.3).
 func appendHeader(dst []byte, n int) []byte {
 	const final, text, masked = 0x80, 0x1, 0x80
 	dst = append(dst, final|text)

@@ -64,7 +64,7 @@ func (s *Scenario) owners() func(event int) []int {
 // fanOut publishes the events of one load and counts their deliveries.
 func (r *runner) fanOut(ctx context.Context, l Load) error {
 	s := &r.step.s
-	shape, err := newShape(l.SizeBytes, s.sessions())
+	template, err := newTemplate(l.SizeBytes, s.sessions())
 	if err != nil {
 		return err
 	}
@@ -72,10 +72,10 @@ func (r *runner) fanOut(ctx context.Context, l Load) error {
 	r.events += l.Warmup + l.Events
 	m := r.meter(l)
 	out, err := r.client.Run(ctx, load.Load{
-		Publisher: r.t.publisher(shape, s.Filters > 0),
+		Publisher: r.t.publisher(template, s.Filters > 0),
 		First:     first, Events: l.Warmup + l.Events, Warmup: l.Warmup,
 		Window: l.Window, Batch: l.Batch, Rate: l.Rate,
-		Owners: s.owners(), OnMeasure: m.mark, Timeout: loadPatience,
+		Owners: s.owners(), OnMeasure: m.mark, Timeout: loadTimeout,
 	})
 	m.end()
 	if err != nil {
@@ -94,7 +94,7 @@ func (r *runner) fanOut(ctx context.Context, l Load) error {
 	return nil
 }
 
-// fill takes over what the client saw.
+// fill copies the client's outcome into the result.
 func fill(res *report.Result, out load.Outcome) {
 	res.Events, res.Deliveries = out.Events, out.Deliveries
 	res.Lost, res.Repeated, res.Disordered = out.Lost, out.Repeated, out.Disordered
@@ -110,8 +110,8 @@ func quantiles(h *load.Histogram) report.Quantiles {
 	}
 }
 
-// meter reads the server's gauges at the edges of what is measured. mark is
-// called on the client's thread.
+// meter reads the server's gauges before and after the measured part. mark runs
+// on the client's thread.
 type meter struct {
 	s      *server
 	during func()
@@ -121,9 +121,9 @@ type meter struct {
 	peak int64
 	err  error
 
-	asks          bool // the server is the relay, which tells more
+	asks          bool // the server is the relay, which has metrics
 	before, after gauges
-	asking        float64 // allocations that one question costs
+	asking        float64 // allocations per scrape
 }
 
 func (r *runner) meter(l Load) *meter {
@@ -134,8 +134,7 @@ func (r *runner) meter(l Load) *meter {
 	return m
 }
 
-// mark is load.Load.OnMeasure. The relay is asked outside of the time whose CPU
-// counts.
+// mark implements load.Load.OnMeasure. It scrapes outside the CPU measurement.
 func (m *meter) mark(begin bool) {
 	if begin {
 		first := m.ask()
@@ -167,16 +166,16 @@ func (m *meter) ask() gauges {
 	return g
 }
 
-// end waits for whoever watches the load.
+// end waits for Options.During to return.
 func (m *meter) end() { m.wait.Wait() }
 
-// fill takes over what was read, for as many deliveries as res has.
+// fill copies the readings into res, relative to its deliveries.
 func (m *meter) fill(res *report.Result) {
 	res.ServerCPU, res.PeakRSSBytes = m.cpu, m.peak
 	if !m.asks || res.Deliveries == 0 {
 		return
 	}
-	// Asking does not always cost the same: what is less than nothing is none.
+	// The cost of a scrape varies, so clamp the difference at zero.
 	allocs := max(m.after.mallocs-m.before.mallocs-m.asking, 0) / float64(res.Deliveries)
 	res.AllocsPerDelivery = &allocs
 	writes := m.after.writes - m.before.writes
@@ -186,7 +185,7 @@ func (m *meter) fill(res *report.Result) {
 	}
 }
 
-// summary is one line for people who wait.
+// summary returns a line of progress output.
 func (r *runner) summary(err error) string {
 	if err != nil {
 		return err.Error()

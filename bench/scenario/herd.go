@@ -11,22 +11,22 @@ import (
 const (
 	// herdSeen is how many of the events the herd has seen before.
 	herdSeen = 20
-	// probeEvery is how often somebody asks for the relay's health meanwhile.
+	// probeEvery is the interval between health checks while the herd connects.
 	probeEvery = 20 * time.Millisecond
 )
 
-// herd publishes the load's events, opens all consumers at once with the
-// position of the last event that they have seen, and waits until all have the
-// rest. What it takes is told from the first connect on.
+// herd publishes the load's events, connects all consumers at once with a
+// resume position, and waits until they have caught up. Time counts from the
+// first connect.
 func (r *runner) herd(ctx context.Context) error {
 	s, l := &r.step.s, r.step.s.Loads[0]
-	shape, err := newShape(l.SizeBytes, 1)
+	template, err := newTemplate(l.SizeBytes, 1)
 	if err != nil {
 		return err
 	}
 	if _, err := load.Ingest(ctx, load.IngestLoad{
-		Addr: r.server.addr, Conns: 1, Requests: 1, Timeout: loadPatience,
-		Body: func(dst []byte, _ int) []byte { return shape.appendRequest(dst, 0, l.Events) },
+		Addr: r.server.addr, Conns: 1, Requests: 1, Timeout: loadTimeout,
+		Body: func(dst []byte, _ int) []byte { return template.appendRequest(dst, 0, l.Events) },
 	}); err != nil {
 		return err
 	}
@@ -37,10 +37,10 @@ func (r *runner) herd(ctx context.Context) error {
 
 	m := r.meter(l)
 	m.asks = false
-	prober := load.StartProber(r.server.addr, "/healthz", probeEvery, connectPatience)
+	prober := load.StartProber(r.server.addr, "/healthz", probeEvery, connectTimeout)
 	m.mark(true)
 	began := time.Now()
-	_, out, err := r.client.Herd(ctx, []load.Class{c}, load.Load{Published: l.Events, Timeout: loadPatience})
+	_, out, err := r.client.Herd(ctx, []load.Class{c}, load.Load{Published: l.Events, Timeout: loadTimeout})
 	took := time.Since(began)
 	m.mark(false)
 	health := prober.Stop()

@@ -10,10 +10,10 @@ import (
 // ingestSessions is how many sessions the posted events belong to.
 const ingestSessions = 10
 
-// ingest posts events of which each is new. Unlike with a fan-out, the kernel
-// and the socket are a small part of what it costs.
+// ingest posts distinct events. Unlike in a fan-out, the kernel accounts for
+// little of the cost.
 func (r *runner) ingest(ctx context.Context, l Load) error {
-	shape, err := newShape(l.SizeBytes, ingestSessions)
+	template, err := newTemplate(l.SizeBytes, ingestSessions)
 	if err != nil {
 		return err
 	}
@@ -23,9 +23,9 @@ func (r *runner) ingest(ctx context.Context, l Load) error {
 	out, err := load.Ingest(ctx, load.IngestLoad{
 		Addr: r.server.addr, Conns: l.Conns, Requests: (l.Warmup + l.Events) / l.Lines, Warmup: l.Warmup / l.Lines,
 		Body: func(dst []byte, request int) []byte {
-			return shape.appendRequest(dst, first+request*l.Lines, l.Lines)
+			return template.appendRequest(dst, first+request*l.Lines, l.Lines)
 		},
-		OnMeasure: m.mark, Timeout: loadPatience,
+		OnMeasure: m.mark, Timeout: loadTimeout,
 	})
 	m.end()
 	switch {
@@ -43,7 +43,7 @@ func (r *runner) ingest(ctx context.Context, l Load) error {
 }
 
 // appendRequest appends one POST of the events [first, first+n).
-func (s *shape) appendRequest(dst []byte, first, n int) []byte {
+func (s *template) appendRequest(dst []byte, first, n int) []byte {
 	kind := "application/x-ndjson"
 	if n == 1 {
 		kind = "application/json"

@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/report"
 )
 
-// Options are what a run of the suite is given. Immutable once it runs.
+// Options configures a run. It must not change during the run.
 type Options struct {
 	// Relay and Rivals are the paths of the programs. Without Rivals only the
 	// relay is measured.
@@ -20,18 +20,18 @@ type Options struct {
 	Only []string
 	// Targets are the targets that are measured; none means all.
 	Targets []string
-	// Rounds overrides the scenarios' own, 0 does not.
+	// Rounds, if nonzero, overrides the scenarios' own counts.
 	Rounds int
 	// Quick runs the scenarios of the smoke run, one short round each.
 	Quick bool
 	// Env is set for the relay in every scenario, as NAME=value.
 	Env []string
-	// Progress is told of each measurement before and after it; may be nil.
+	// Progress, if set, is called before and after each measurement.
 	Progress func(Step)
-	// During is called while a load of the relay is measured, on a goroutine
-	// of its own, with its admin listener's host:port; the run goes on once it
-	// has returned. Each load is then run twice, the second time with so many
-	// events that it takes Length, and only that one is watched. May be nil.
+	// During, if set, runs in its own goroutine while a load on the relay is
+	// measured. It gets the admin listener's host:port, and the run waits for it
+	// to return. Each load then runs twice: once to calibrate, then scaled to last
+	// Length while During runs.
 	During func(load, admin string)
 	Length time.Duration
 }
@@ -46,7 +46,7 @@ type Step struct {
 	Text             string // what came out, once Done
 }
 
-// ErrNothing tells that no scenario and target are left to run.
+// ErrNothing means that no scenario and target are left to run.
 var ErrNothing = errors.New("scenario: nothing to run")
 
 // step is one scenario against one target.
@@ -117,8 +117,7 @@ func (o *Options) wants(s Scenario) (bool, error) {
 	return len(o.Only) == 0, nil
 }
 
-// smaller returns a scenario for the smoke run: that everything works is all
-// that it shows.
+// smaller scales a scenario down for the smoke test.
 func smaller(s Scenario) Scenario {
 	s.Rounds, s.Settle = 1, min(s.Settle, 200*time.Millisecond)
 	s.Loads = slices.Clone(s.Loads)
@@ -129,7 +128,7 @@ func smaller(s Scenario) Scenario {
 	return s
 }
 
-// check tells whether the programs are there.
+// check checks that the programs exist.
 func (o *Options) check() error {
 	for _, p := range []string{o.Relay, o.Rivals} {
 		if p == "" {

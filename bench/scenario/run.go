@@ -11,18 +11,17 @@ import (
 )
 
 const (
-	// loadPatience bounds one load; a rival that does not come to an end in
-	// it has lost something.
-	loadPatience    = 60 * time.Second
-	connectPatience = 60 * time.Second
+	// loadTimeout bounds one load. A rival that exceeds it has lost events.
+	loadTimeout    = 60 * time.Second
+	connectTimeout = 60 * time.Second
 )
 
-// ErrFailed tells that the relay failed under a load.
+// ErrFailed means that the relay failed under a load.
 var ErrFailed = errors.New("scenario: failed")
 
-// Run runs what the options ask for and returns the results, in the order in
-// which they were measured. A load that fails is a result without numbers; when
-// it was the relay that failed, Run says so by ErrFailed, after all others.
+// Run runs the selected scenarios and returns the results in measurement order.
+// A failed load yields a result without numbers. If the relay failed, Run
+// finishes the other loads and returns ErrFailed.
 func Run(ctx context.Context, o Options) ([]report.Result, error) { return run(ctx, o, Suite()) }
 
 func run(ctx context.Context, o Options, suite []Scenario) ([]report.Result, error) {
@@ -64,7 +63,7 @@ func run(ctx context.Context, o Options, suite []Scenario) ([]report.Result, err
 	return results, failed
 }
 
-// absent returns a result for each target that there is none of.
+// absent returns a placeholder result for each of a scenario's Absent targets.
 func (s *Scenario) absent() (results []report.Result) {
 	for target, why := range s.Absent {
 		for _, l := range s.Loads {
@@ -91,7 +90,7 @@ type runner struct {
 	server  *server
 	client  *load.Client
 	baseRSS int64 // of the server without connections
-	idleRSS int64 // with all of them
+	idleRSS int64 // with all connections idle
 	events  int   // published so far
 	ended   bool  // the server was gone before it was stopped
 	results []report.Result
@@ -109,7 +108,7 @@ func (r *runner) run(ctx context.Context) (err error) {
 		r.ended = !r.server.alive()
 		r.server.stop()
 	}()
-	if r.client, err = load.New(load.Options{Addr: r.server.addr, Timeout: connectPatience, AllAtOnce: s.Herd}); err != nil {
+	if r.client, err = load.New(load.Options{Addr: r.server.addr, Timeout: connectTimeout, AllAtOnce: s.Herd}); err != nil {
 		return err
 	}
 	defer r.client.Close()
@@ -158,7 +157,7 @@ func (r *runner) connect(ctx context.Context) (err error) {
 	if _, err = r.client.Connect(ctx, r.classes()); err != nil {
 		return err
 	}
-	select { // what is measured is a server that is left alone
+	select { // let the server become idle before measuring
 	case <-time.After(s.Settle):
 	case <-ctx.Done():
 		return ctx.Err()
@@ -183,7 +182,7 @@ func (r *runner) result(l Load) report.Result {
 
 func (r *runner) idle(l Load) { r.results = append(r.results, r.result(l)) }
 
-// finish returns the results, with a note for what did not come to one.
+// finish returns the results, with a note for each load that produced none.
 func (r *runner) finish(err error) []report.Result {
 	if err == nil {
 		return r.results

@@ -8,11 +8,10 @@ import (
 
 // Scenario is a set of consumers and the loads put on it. Immutable.
 type Scenario struct {
-	// Name is of the scenario itself; results carry the names of the loads.
+	// Name names the scenario. Results are named after their loads.
 	Name string
-	// Group is shared by neighbours that are compared with each other: a round
-	// runs all of them, so that they were measured at the same time. They have
-	// the same number of rounds. "" is a group of one.
+	// Group joins adjacent scenarios that are compared with each other. Each round
+	// runs all of them, so they need the same number of rounds. "" means no group.
 	Group string
 	// Kind and Consumers are the protocol of the consumers and how many there
 	// are, without the stalled ones.
@@ -23,13 +22,12 @@ type Scenario struct {
 	// Filters is the number of different sessions that are asked for; 0 means
 	// that everyone asks for everything.
 	Filters int
-	// Stalled consumers stand beside the others: they subscribe, and never
-	// read.
+	// Stalled is the number of additional consumers that subscribe and never read.
 	Stalled int
 	// RecvBytes is the receive buffer of each consumer, 0 for the kernel's.
 	RecvBytes int
-	// Herd opens all connections at once, with positions, in front of a
-	// server that holds events already.
+	// Herd connects all consumers at once, with resume positions, to a server that
+	// already holds events.
 	Herd bool
 
 	Loads   []Load
@@ -40,14 +38,14 @@ type Scenario struct {
 	// Alternate lists targets that are measured in every second round, the
 	// first one included, because they take long.
 	Alternate []string
-	// Absent has targets that there are none of, and why: a goal speaks of them.
+	// Absent maps targets that a goal mentions, but that do not exist, to the
+	// reason.
 	Absent map[string]string
 	// Rounds is how often the scenario is run against each target.
 	Rounds int
-	// Settle is how long the connections stand idle before their memory is
-	// read; 0 when nobody asks for it.
+	// Settle is how long connections idle before memory is read; 0 if not needed.
 	Settle time.Duration
-	// Quick says that the smoke run has it too, smaller.
+	// Quick includes a smaller version in the smoke test.
 	Quick bool
 	// Env is set for the relay, besides what every scenario sets.
 	Env []string
@@ -69,15 +67,13 @@ type Load struct {
 	// Name is what the result is called; Title is for people. A load without
 	// a name prepares the next one and is not reported.
 	Name, Title string
-	// Kind is how the load is made.
-	Kind Kind
+	Kind        Kind
 	// SizeBytes is the size of one event's text.
 	SizeBytes int
-	// Events is how many are measured, after Warmup that are not.
+	// Events are measured, after Warmup unmeasured ones.
 	Events, Warmup int
-	// Window is the number of events in flight, Batch how many are published
-	// at once when all of them have arrived; Rate is in events per second and
-	// goes by a schedule.
+	// Window is the number of events in flight, and Batch the number published at
+	// once. Rate schedules events per second.
 	Window, Batch int
 	Rate          float64
 	// Lines is how many events a request of an ingest load has, Conns the
@@ -87,21 +83,21 @@ type Load struct {
 	watched bool // by Options.During
 }
 
-// longer returns l for somebody who watches: it took one time, and is to take
-// another.
+// longer scales l from its measured duration to the one wanted for
+// Options.During.
 func (l Load) longer(took, length time.Duration) Load {
 	times := max(1, int(length/max(took, time.Millisecond))+1)
 	l.Events, l.watched = l.Events*times, true
 	return l
 }
 
-// Kind is how a load is made.
+// Kind is the type of a load.
 type Kind int
 
 const (
 	// FanOut publishes events and waits for all deliveries.
 	FanOut Kind = iota
-	// Ingest posts events that nobody follows.
+	// Ingest posts events without subscribers.
 	Ingest
 	// Idle only looks at the memory of the connections.
 	Idle

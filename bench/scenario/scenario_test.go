@@ -42,7 +42,7 @@ func TestSuiteIsTheReports(t *testing.T) {
 
 func TestEventTexts(t *testing.T) {
 	for _, size := range []int{small, usual, large} {
-		s, err := newShape(size, 10)
+		s, err := newTemplate(size, 10)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -65,15 +65,15 @@ func TestEventTexts(t *testing.T) {
 		}
 	}
 	for _, bad := range [][2]int{{10, 1}, {usual, 0}, {usual, 100_000}} {
-		if _, err := newShape(bad[0], bad[1]); err == nil {
-			t.Errorf("a shape of %d bytes and %d sessions", bad[0], bad[1])
+		if _, err := newTemplate(bad[0], bad[1]); err == nil {
+			t.Errorf("a template of %d bytes and %d sessions", bad[0], bad[1])
 		}
 	}
 }
 
 // The relay takes the events as they are, or nothing would be measured.
 func TestEventsAreAdmitted(t *testing.T) {
-	s, err := newShape(small, 1)
+	s, err := newTemplate(small, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestEventsAreAdmitted(t *testing.T) {
 
 func TestMessageFrames(t *testing.T) {
 	for _, size := range []int{small, usual, large, 70_000} {
-		s, err := newShape(size, 1)
+		s, err := newTemplate(size, 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -102,7 +102,7 @@ func TestMessageFrames(t *testing.T) {
 }
 
 func TestRequests(t *testing.T) {
-	s, err := newShape(small, 1)
+	s, err := newTemplate(small, 1)
 	if err != nil {
 		t.Fatal(err)
 	}

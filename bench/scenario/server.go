@@ -18,17 +18,16 @@ import (
 )
 
 const (
-	startPatience = 20 * time.Second
-	stopPatience  = 5 * time.Second
-	// logBytes is how much of a server's last words is kept.
+	startTimeout = 20 * time.Second
+	stopTimeout  = 5 * time.Second
+	// logBytes is how much of the end of a server's log is kept.
 	logBytes = 8 << 10
 )
 
-// ErrUnavailable tells that a server cannot run on this machine, by its own
-// account (exit code 3).
+// ErrUnavailable means that a server cannot run on this machine (exit code 3).
 var ErrUnavailable = errors.New("scenario: not available here")
 
-// server is a server in a process of its own.
+// server is a server in its own process.
 type server struct {
 	addr, admin string // host:port
 	cmd         *exec.Cmd
@@ -50,7 +49,7 @@ func start(ctx context.Context, o *Options, t target, env []string) (*server, er
 		log:    &tail{},
 		exited: make(chan struct{}),
 	}
-	for _, v := range os.Environ() { // the settings are ours alone
+	for _, v := range os.Environ() { // do not inherit relay settings
 		if !strings.HasPrefix(v, "AEP_") && !strings.HasPrefix(v, "SLUICE_") {
 			s.cmd.Env = append(s.cmd.Env, v)
 		}
@@ -74,7 +73,7 @@ func start(ctx context.Context, o *Options, t target, env []string) (*server, er
 // await waits until the server accepts.
 func (s *server) await(ctx context.Context) error {
 	const unavailable = 3
-	for end := time.Now().Add(startPatience); ; {
+	for end := time.Now().Add(startTimeout); ; {
 		c, err := net.DialTimeout("tcp", s.addr, time.Second)
 		if err == nil {
 			return c.Close()
@@ -97,7 +96,7 @@ func (s *server) await(ctx context.Context) error {
 
 func (s *server) pid() int { return s.cmd.Process.Pid }
 
-// alive tells whether the process still runs.
+// alive reports whether the process still runs.
 func (s *server) alive() bool {
 	select {
 	case <-s.exited:
@@ -107,21 +106,21 @@ func (s *server) alive() bool {
 	}
 }
 
-// stop ends the process, in an orderly way if it will.
+// stop shuts the process down, and kills it after a timeout.
 func (s *server) stop() {
 	_ = s.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-s.exited:
-	case <-time.After(stopPatience):
+	case <-time.After(stopTimeout):
 		_ = s.cmd.Process.Kill()
 		<-s.exited
 	}
 }
 
-// gauges are what the relay counts about itself.
+// gauges holds metrics of the relay.
 type gauges struct{ mallocs, writes, short float64 }
 
-// gauges asks the relay's admin listener.
+// gauges scrapes the relay's admin listener.
 func (s *server) gauges() (g gauges, err error) {
 	r, err := http.Get("http://" + s.admin + "/metrics")
 	if err != nil {
@@ -146,7 +145,7 @@ func (s *server) gauges() (g gauges, err error) {
 	return g, nil
 }
 
-// freePorts asks the kernel for ports that nobody has at the moment.
+// freePorts returns ports that are currently unused.
 func freePorts(n int) (ports []int, err error) {
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -52,9 +52,9 @@ func Suite() []Scenario {
 	return append(s, idle()...)
 }
 
-// fanOut is one stream to n consumers, one event in flight and in batches. Each
-// has fresh connections: what went over one before changes what the kernel makes
-// of a write.
+// fanOut sends one stream to n consumers, singly and in batches. Each load gets
+// fresh connections, because earlier traffic changes the kernel's cost of a
+// write.
 func fanOut(kind load.Kind, n, events, bursts, rounds int) []Scenario {
 	name := fmt.Sprintf("fanout-%s-%dk", protocol(kind), n/1000)
 	one := Scenario{
@@ -113,7 +113,7 @@ func sizes() []Scenario {
 	}
 }
 
-// paced are loads by a schedule.
+// paced returns the fixed-rate loads.
 func paced() []Scenario {
 	return []Scenario{
 		{
@@ -166,14 +166,14 @@ func filtered() []Scenario {
 	}
 }
 
-// slow are loads with consumers that do not read as fast as they are sent to.
+// slow returns the loads whose consumers cannot keep up.
 func slow() []Scenario {
 	stalled := func(name, beside string, n int) Scenario {
 		return Scenario{
 			Name: name, Group: "stalled", Consumers: 200, Stalled: n, Rounds: 5, Targets: []string{sluice},
 			Loads: []Load{
-				// More than the kernel's buffers hold, so that the stalled ones
-				// owe something from then on, and less than what they are cut for.
+				// Enough to fill the kernel's buffers and give the stalled consumers a
+				// backlog, but not enough to get them disconnected.
 				{SizeBytes: usual, Events: 3000, Window: burst},
 				{
 					Name: name, Title: "200 consumers" + beside + ", 200 events/s by schedule",
@@ -194,7 +194,8 @@ func slow() []Scenario {
 	return []Scenario{
 		stalled(report.StalledNone, "", 0),
 		stalled(report.Stalled20, " and 20 that never read", 20),
-		// The kernel holds less than a batch of 96 KB for a consumer, or all of it.
+		// One receive buffer is smaller than a 96 KB batch; the other holds all of
+		// it.
 		behind(report.Behind5k, "buffers of 32 KiB", 32<<10, "SLUICE_SEND_BUFFER=32768"),
 		behind(report.Behind5kRoom, "buffers with room", 0),
 	}
@@ -211,14 +212,14 @@ func herd() Scenario {
 	}
 }
 
-// ingest are loads that nobody follows.
+// ingest returns the loads without subscribers.
 func ingest() Scenario {
 	return Scenario{
 		Name: "ingest", Rounds: 3, Targets: append([]string{sluice}, rivals...), Quick: true,
 		Loads: []Load{
 			{
 				Name: report.IngestNDJSON, Title: "NDJSON requests of 100 events, 4 connections", Kind: Ingest,
-				// Buffers are full when it counts: each event takes the place of one.
+				// The warm-up fills the buffers, so each measured event evicts one.
 				SizeBytes: usual, Events: 200_000, Warmup: 150_000, Lines: 100, Conns: 4,
 			},
 			{
@@ -229,7 +230,7 @@ func ingest() Scenario {
 	}
 }
 
-// idle are connections that nothing happens on.
+// idle returns the scenarios with idle connections.
 func idle() []Scenario {
 	one := func(name, title string, kind load.Kind, targets ...string) Scenario {
 		return Scenario{

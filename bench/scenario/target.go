@@ -11,7 +11,7 @@ import (
 // relaySession is the session of event 0, and of all when there is one.
 const relaySession = "s00000"
 
-// ask is what one class of consumers wants of a target.
+// ask is the subscription of one class of consumers.
 type ask struct {
 	kind    load.Kind
 	session string // "" for everything
@@ -19,15 +19,15 @@ type ask struct {
 	after   string // SSE only: the event id that was seen last, "" for none
 }
 
-// target knows how a server is spoken to. Immutable.
+// target describes how to start and talk to a server. Immutable.
 type target interface {
 	// command returns the arguments and further environment of a server that
 	// is to listen on port of 127.0.0.1. admin is a free port beside it.
 	command(o *Options, port, admin int) (args, env []string)
-	// consumer fills in how a consumer of the class asks.
+	// consumer fills in the class's subscription request.
 	consumer(c *load.Class, a ask)
 	// publisher returns how events are published by WebSocket.
-	publisher(s *shape, sessions bool) load.Publisher
+	publisher(s *template, sessions bool) load.Publisher
 }
 
 func targetOf(name string) target {
@@ -84,7 +84,7 @@ func (sluiceTarget) consumer(c *load.Class, a ask) {
 	c.Ready = `"subscribed"`
 }
 
-func (sluiceTarget) publisher(s *shape, _ bool) load.Publisher {
+func (sluiceTarget) publisher(s *template, _ bool) load.Publisher {
 	return load.Publisher{
 		Request: upgrade("/socket"),
 		After:   message(`{"type":"hello","versions":["0.1"],"role":"emitter"}`),
@@ -119,7 +119,7 @@ func (r rival) consumer(c *load.Class, a ask) {
 	c.Request = upgrade(path)
 }
 
-func (r rival) publisher(s *shape, sessions bool) load.Publisher {
+func (r rival) publisher(s *template, sessions bool) load.Publisher {
 	path := "/pub"
 	if sessions {
 		path += "?topics=1"

@@ -16,9 +16,8 @@ import (
 // answerTime bounds the wait for one answer.
 const answerTime = 90 * time.Second
 
-// device is one connection with one request in flight. Its requests are written
-// and its answers read without net/http's goroutines, which would take more of
-// the machine than the relay does. Owned by one goroutine.
+// device is one connection with one request in flight. It avoids net/http's
+// goroutines, which would use more CPU than the relay. Owned by one goroutine.
 type device struct {
 	conn  net.Conn
 	in    *bufio.Reader
@@ -49,7 +48,6 @@ func (d *device) send(method, path string, body []byte) error {
 	return err
 }
 
-// errStatus tells of an answer that was not expected.
 var errStatus = errors.New("syncload: unexpected answer")
 
 // receive reads an answer with one of the statuses and returns its body in buf.

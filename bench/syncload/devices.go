@@ -17,20 +17,19 @@ import (
 	syncdevice "github.com/sluice-relay/sluice/internal/device"
 )
 
-// rowBytes is about how large the content of a row is: its envelope has some
-// 570 bytes.
+// rowBytes is the approximate size of a row. Its envelope takes about 570
+// bytes.
 const rowBytes = 200
 
 // benchDevice is the device that seals what the others fetch.
 const benchDevice = "bench"
 
-// owner is one owner with so many sealed events.
+// owner holds the identity that the benchmark's events are sealed with.
 type owner struct {
 	identity *synccrypt.Identity
 	secret   string
 }
 
-// newOwner makes an owner nobody had before.
 func newOwner() (owner, error) {
 	secret, err := synccrypt.NewNativeKey(rand.Reader)
 	if err != nil {
@@ -62,7 +61,7 @@ func (o owner) sealed(first, count int) ([][]byte, error) {
 	return list, nil
 }
 
-// fill stores so many sealed events for the owner.
+// fill pushes sealed events for the owner.
 func (o owner) fill(ctx context.Context, addr string, events int) error {
 	return o.each(ctx, addr, func(d *device) error {
 		var body, buf []byte
@@ -91,8 +90,8 @@ func (o owner) each(ctx context.Context, addr string, f func(*device) error) err
 	return each(ctx, addr, 1, func(int) string { return o.identity.RelayAuth }, func(_ int, d *device) error { return f(d) })
 }
 
-// bare pulls all events and opens them, and does nothing with what was in them:
-// what no device can be faster than on one connection.
+// bare pulls, decrypts and discards all events. This is the lower bound for a
+// device with one connection.
 func (o owner) bare(ctx context.Context, addr string) (events int, err error) {
 	err = o.each(ctx, addr, func(d *device) error {
 		var buf []byte
@@ -146,8 +145,8 @@ func (o owner) firstSync(ctx context.Context, addr string) (rows int, err error)
 	return int(status.Rows), err
 }
 
-// sealing returns how many events one core seals and opens a second, and how many
-// all cores open.
+// sealing returns events per second: sealed on one core, opened on one core,
+// and opened on all cores.
 func (o owner) sealing(d time.Duration) (seal, open, openAll float64, err error) {
 	list, err := o.sealed(0, 1000)
 	if err != nil {
@@ -172,7 +171,7 @@ func (o owner) sealing(d time.Duration) (seal, open, openAll float64, err error)
 	return seal, open, openAll, err
 }
 
-// rate calls f for a while in so many goroutines, and returns calls a second.
+// rate calls f from concurrent goroutines and returns calls per second.
 func rate(d time.Duration, goroutines int, f func(i int) error) (float64, error) {
 	var group sync.WaitGroup
 	counts, errs := make([]int, goroutines), make([]error, goroutines)
@@ -194,8 +193,8 @@ func rate(d time.Duration, goroutines int, f func(i int) error) (float64, error)
 	return float64(sum) / took, errors.Join(errs...)
 }
 
-// devices measures what a device does: sealing and opening, and a first sync
-// against pulling and opening alone, in turns.
+// devices measures sealing and opening, and compares a first sync with only
+// pulling and opening.
 func (s *suite) devices(ctx context.Context) error {
 	o, err := newOwner()
 	if err != nil {

@@ -24,8 +24,8 @@ const (
 	blobConns  = 8
 )
 
-// each runs f for n devices at once, with a connection each, and returns all that
-// failed.
+// each runs f concurrently for n devices, each with its own connection, and
+// returns their errors.
 func each(ctx context.Context, addr string, n int, owner func(int) string, f func(i int, d *device) error) error {
 	var group sync.WaitGroup
 	errs := make([]error, n)
@@ -47,8 +47,8 @@ func ownerOf(prefix string) func(int) string {
 	return func(i int) string { return fmt.Sprint(prefix, "-", i) }
 }
 
-// push has devices of many owners push batches for a while. It returns events a
-// second and the latencies of the pushes.
+// push has devices of many owners push batches for a while. It returns events
+// per second and the latencies of the pushes.
 func push(ctx context.Context, addr, prefix string, batch int, d time.Duration) (perSecond float64, h load.Histogram, err error) {
 	var events atomic.Int64
 	hists := make([]load.Histogram, owners)
@@ -74,7 +74,7 @@ func push(ctx context.Context, addr, prefix string, batch int, d time.Duration) 
 	return float64(events.Load()) / took.Seconds(), h, err
 }
 
-// fill stores so many events for one owner.
+// fill pushes events for one owner.
 func fill(ctx context.Context, addr, owner string, events int) error {
 	return each(ctx, addr, 1, func(int) string { return owner }, func(_ int, d *device) error {
 		var body, buf []byte
@@ -120,7 +120,8 @@ func pull(ctx context.Context, addr, owner string) (events int, bytes int64, h l
 	return events, bytes, h, err
 }
 
-// blobs stores chunks, or reads them when get is set, and returns chunks a second.
+// blobs stores chunks, or reads them when get is set, and returns chunks per
+// second.
 func blobs(ctx context.Context, addr string, chunks int, round string, get bool) (perSecond float64, err error) {
 	began := time.Now()
 	err = each(ctx, addr, blobConns, func(int) string { return "blobs" }, func(i int, d *device) error {
@@ -147,15 +148,15 @@ func blobs(ctx context.Context, addr string, chunks int, round string, get bool)
 	return float64(chunks) / time.Since(began).Seconds(), err
 }
 
-// waiting is what devices that wait came to.
+// waiting is the result of the long-poll load.
 type waiting struct {
 	devices     int
-	memoryBytes float64 // of the relay's resident memory, each
+	memoryBytes float64 // the relay's resident memory per device
 	wake        load.Histogram
 }
 
-// wait has devices of many owners wait, looks at the relay's memory, and then
-// wakes all of them by one push for each owner.
+// wait starts long polls for many owners, measures the relay's memory, and
+// wakes all devices with one push per owner.
 func wait(ctx context.Context, r *harness.Relay, devices int) (w waiting, err error) {
 	const prefix = "waiting"
 	var open []*device
@@ -176,7 +177,8 @@ func wait(ctx context.Context, r *harness.Relay, devices int) (w waiting, err er
 			return w, err
 		}
 		open = append(open, d)
-		// One request before, so that what a connection costs at all is there.
+		// Send one request first, so that the baseline includes the connection's
+		// memory.
 		body, err := d.do("GET", "/v1/events?limit=1&ownerId="+d.owner, nil, nil)
 		if err != nil {
 			return w, err
@@ -208,8 +210,7 @@ func wait(ctx context.Context, r *harness.Relay, devices int) (w waiting, err er
 	return w, err
 }
 
-// wakeAll pushes one event for each owner and returns how long after it each
-// device had its answer.
+// wakeAll pushes one event per owner and returns the devices' wake latencies.
 func wakeAll(ctx context.Context, addr, prefix string, open []*device) (h load.Histogram, err error) {
 	took := make([]time.Duration, len(open))
 	errs := make([]error, len(open))

@@ -21,12 +21,12 @@ type Latency struct {
 	Events        int64
 }
 
-// probeRate is how many events a second a prober publishes.
+// probeRate is how many events per second a prober publishes.
 const probeRate = 200
 
-// Probe publishes events to an AEP relay at a steady rate, one a request, follows
-// them over SSE, and writes the latencies as JSON: from the moment at which an
-// event was to be published to its arrival.
+// Probe publishes AEP events at a steady rate, one per request, and receives
+// them over SSE. It writes the latencies, from scheduled time to arrival, as
+// JSON.
 func Probe(ctx context.Context, addr string, d time.Duration, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -89,8 +89,7 @@ func publish(ctx context.Context, addr, session string, n int) error {
 	return nil
 }
 
-// readEvents calls seen with the number of each event, as it comes, until so many
-// came.
+// readEvents calls seen with each event's number until all have arrived.
 func readEvents(in io.Reader, total int, seen func(n int)) error {
 	const mark = `"id":"probe-`
 	lines := bufio.NewReader(in)

@@ -9,13 +9,13 @@ import (
 	"github.com/sluice-relay/sluice/bench/load"
 )
 
-// Program is how the children are run: this program itself.
+// Program says how to start the child processes, which all run Path.
 type Program struct {
 	Path string
-	// Relay are the arguments of a relay whose store takes at most so many
-	// requests into one transaction, 0 for its own bound.
+	// Relay returns the arguments of a relay that commits at most group requests
+	// per transaction; 0 is the default.
 	Relay func(group int) []string
-	// Probe are the arguments of the prober of an AEP relay: see Probe.
+	// Probe returns the arguments of a process that calls Probe.
 	Probe func(addr string, d time.Duration) []string
 }
 
@@ -29,8 +29,7 @@ func (s *suite) with(group int, f func(*harness.Relay) error) error {
 	return errors.Join(f(r), r.Close())
 }
 
-// settledBytes returns the relay's resident memory when it does not change any
-// more by much.
+// settledBytes returns the relay's resident memory once it is stable.
 func settledBytes(ctx context.Context, r *harness.Relay) (int64, error) {
 	var last int64
 	for range 20 {

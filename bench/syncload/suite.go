@@ -13,18 +13,17 @@ import (
 	"github.com/sluice-relay/sluice/bench/harness"
 )
 
-// Options say how much is measured.
+// Options sets the size of each load.
 type Options struct {
 	Rounds  int
-	Push    time.Duration // of one load of pushes
-	Events  int           // that are pulled
-	Chunks  int           // that are stored and read
-	Devices int           // that wait
-	Probe   time.Duration // of one look at the AEP relay
+	Push    time.Duration // duration of one push load
+	Events  int           // events to pull
+	Chunks  int           // chunks to store and read
+	Devices int           // long-polling devices
+	Probe   time.Duration // duration of one AEP probe
 }
 
-// Standard is what the issue of the sync relay asked for; Quick is a smoke, whose
-// figures do not count.
+// Standard is the full suite. Quick is a smoke test with meaningless figures.
 var (
 	Standard = Options{Rounds: 3, Push: 8 * time.Second, Events: 100_000, Chunks: 1000, Devices: 10_000, Probe: 8 * time.Second}
 	Quick    = Options{Rounds: 1, Push: time.Second, Events: 5_000, Chunks: 50, Devices: 200, Probe: 2 * time.Second}
@@ -44,7 +43,8 @@ type suite struct {
 	probes map[string][]Latency
 }
 
-// Run measures and writes a report in Markdown. progress gets a line a step.
+// Run runs the suite, writes a Markdown report to out and logs each step to
+// progress.
 func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) error {
 	s := &suite{p: p, o: o, Sheet: harness.Sheet{Progress: progress}, probes: map[string][]Latency{}}
 	for _, step := range []func(context.Context) error{s.pushes, s.reads, s.waits, s.devices, s.neighbours} {
@@ -58,8 +58,8 @@ func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) err
 
 const milli = float64(time.Millisecond)
 
-// pushes compares group commit with a transaction for each push, in turns: of
-// batches, whose rows cost more than their commit, and of single events.
+// pushes compares group commit with one transaction per push, both for single
+// events and for batches, whose rows cost more than their commit.
 func (s *suite) pushes(ctx context.Context) error {
 	return errors.Join(s.pushesOf(ctx, batch), s.pushesOf(ctx, 1))
 }
@@ -166,7 +166,7 @@ func (s *suite) waits(ctx context.Context) error {
 	return nil
 }
 
-// probe looks at the AEP relay from a process of its own.
+// probe measures AEP latency from a separate process.
 func (s *suite) probe(ctx context.Context, name string, r *harness.Relay) error {
 	args := s.p.Probe(r.Addr, s.o.Probe)
 	cmd := exec.CommandContext(ctx, s.p.Path, args...)
@@ -219,7 +219,7 @@ func (s *suite) neighbours(ctx context.Context) error {
 			if err := fill(ctx, r.Addr, "puller", s.o.Events/10); err != nil {
 				return err
 			}
-			for i := range loads { // each round begins with another one
+			for i := range loads { // rotate the order each round
 				l := loads[(i+round)%len(loads)]
 				loadCtx, cancel := context.WithCancel(ctx)
 				done := make(chan error, 1)
@@ -251,8 +251,7 @@ func (s *suite) neighbours(ctx context.Context) error {
 	return nil
 }
 
-// paced pushes a batch of 100 events 20 times a second: what a busy relay gets,
-// not what it can take.
+// paced pushes 100 events 20 times a second: busy, but below saturation.
 func paced(ctx context.Context, r *harness.Relay) error {
 	return each(ctx, r.Addr, 1, func(int) string { return "paced" }, func(_ int, d *device) error {
 		var body, buf []byte

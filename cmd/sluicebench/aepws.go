@@ -15,7 +15,6 @@ and with a commit for each, the heartbeats of 10,000 idle sessions, and a replay
 of 100,000 events beside live ones. The relay runs in a process of its own. The
 report is aepws.md in the directory of --out.`
 
-// aepwsCommand measures the aep-0.1 binding.
 func (a *app) aepwsCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "aepws",

@@ -1,5 +1,5 @@
-// Command sluicebench measures the relay beside its rivals, and puts its parts
-// in front of outside judges.
+// Command sluicebench benchmarks the relay against its rivals, and serves a
+// WebSocket echo for external conformance suites.
 //
 //	sluicebench run      run the benchmark suite
 //	sluicebench list     list its scenarios
@@ -18,8 +18,8 @@
 // did not close in time, 2 when the command line is wrong. An error is one line
 // on stderr.
 //
-// Signals: SIGTERM or SIGINT ends the command in an orderly way; a second one
-// ends the process at once.
+// Signals: SIGTERM or SIGINT ends the command gracefully; a second one ends the
+// process at once.
 //
 // Thread rule: main's goroutine only.
 package main

@@ -20,7 +20,7 @@ const (
 	flagLimit  = "limit"
 )
 
-// defaultListen is the port that conformance suites look at by custom.
+// defaultListen has the port that conformance suites conventionally use.
 const defaultListen = "127.0.0.1:9001"
 
 const echoHelp = `Every path is a WebSocket; text and binary messages come back as they are,
@@ -33,7 +33,6 @@ own code, so that a conformance suite can judge it:
 Port 0 takes a free port; the line on standard output says which. SIGTERM or
 SIGINT closes the sockets with 1001 and ends within 5 s.`
 
-// echoCommand serves echo.
 func (a *app) echoCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "echo",

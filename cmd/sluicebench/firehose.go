@@ -25,7 +25,6 @@ read, and the stream of another host. The relay runs in a process of its own,
 and so do the floor and the host. The report is firehose.md in the directory of
 --out.`
 
-// firehoseCommand measures the repository event stream.
 func (a *app) firehoseCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "firehose",
@@ -65,7 +64,7 @@ func (a *app) firehoseFloorCommand() *cli.Command {
 	}
 }
 
-// firehoseSourceCommand is the host whose stream the firehose command has taken.
+// firehoseSourceCommand is the upstream host of the firehose command.
 func (a *app) firehoseSourceCommand() *cli.Command {
 	return &cli.Command{
 		Name:   firehoseSource,

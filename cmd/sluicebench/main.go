@@ -13,7 +13,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
-// Exit codes.
 const (
 	exitOK     = 0
 	exitFailed = 1
@@ -26,8 +25,7 @@ func main() {
 	os.Exit(a.main(context.Background(), os.Args))
 }
 
-// app is what the program takes from its surroundings, so that tests can give
-// it others. Immutable.
+// app holds the output streams, which tests replace. Immutable.
 type app struct{ stdout, stderr io.Writer }
 
 // main runs the program and returns its exit code.

@@ -27,11 +27,10 @@ wait profiles meanwhile, one file each, as LOAD.cpu.pprof and so on.
    sluicebench profile --only fanout-ws-10k-one --length 20s
    go tool pprof -http=: bin/sluice profiles/out/fanout-ws-1k-one.cpu.pprof`
 
-// profiled are the scenarios whose profiles stand for the relay's work as a
-// whole: what the compiler is told of is merged from them.
+// profiled lists the representative scenarios whose profiles are merged for
+// profile-guided optimisation.
 var profiled = []string{"fanout-ws-1k-*", "fanout-sse-1k-one", "filters-10k", "ceilings-mixed", "ingest"}
 
-// profileCommand records profiles.
 func (a *app) profileCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "profile",
@@ -62,8 +61,7 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		Relay: cmd.String(flagRelay), Only: cmd.StringSlice(flagOnly), Env: cmd.StringSlice(flagEnv),
 		Targets: []string{report.TargetSluice}, Rounds: 1,
 		Progress: progress(a.stderr), During: r.record,
-		// Events for a second more: a profile of a relay that has nothing left
-		// to do says less.
+		// Run a second longer, so that the relay stays busy for the whole profile.
 		Length: length + time.Second,
 	})
 	if errors.Is(err, scenario.ErrNothing) {

@@ -45,10 +45,9 @@ to standard output.
 The exit code is 1 when an event was lost, repeated or out of order at the
 relay, or when a load failed. Missing a goal is no failure.`
 
-// errWrong tells that something came out that no timing explains.
+// errWrong means that the relay delivered incorrectly, not just slowly.
 var errWrong = errors.New("the relay did not deliver as it must: see the report")
 
-// runCommand runs the suite.
 func (a *app) runCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "run",
@@ -75,7 +74,7 @@ func programFlags() []cli.Flag {
 	}
 }
 
-// options reads them.
+// options reads the programFlags.
 func (a *app) options(cmd *cli.Command) scenario.Options {
 	return scenario.Options{
 		Relay: cmd.String(flagRelay), Rivals: cmd.String(flagRivals),
@@ -85,8 +84,8 @@ func (a *app) options(cmd *cli.Command) scenario.Options {
 	}
 }
 
-// progress shows what is going on: a line is begun with a measurement and
-// ended with its outcome.
+// progress starts a line when a measurement begins and ends it with the
+// outcome.
 func progress(w io.Writer) func(scenario.Step) {
 	began := time.Now()
 	return func(s scenario.Step) {
@@ -100,8 +99,8 @@ func progress(w io.Writer) func(scenario.Step) {
 }
 
 func (a *app) runSuite(ctx context.Context, cmd *cli.Command) error {
-	// One thread reads everything: a collection beside it would be counted as
-	// the server's latency.
+	// One thread reads all sockets, so our own GC pauses would count as server
+	// latency.
 	debug.SetGCPercent(400)
 	o := a.options(cmd)
 	o.Quick = cmd.Bool(flagQuick)
@@ -142,7 +141,7 @@ func (a *app) write(dir string, rep *report.Report) error {
 	return a.render(dir, rep)
 }
 
-// render writes what people read, and the table of goals to standard output.
+// render writes the Markdown and plots, and prints the table of goals.
 func (a *app) render(dir string, rep *report.Report) (err error) {
 	if _, err := report.WritePlots(dir, rep); err != nil {
 		return err
@@ -164,7 +163,6 @@ func (a *app) render(dir string, rep *report.Report) (err error) {
 	return err
 }
 
-// listCommand lists the scenarios.
 func (a *app) listCommand() *cli.Command {
 	return &cli.Command{
 		Name:  "list",
@@ -186,7 +184,6 @@ func (a *app) listCommand() *cli.Command {
 	}
 }
 
-// reportCommand renders results that are there already.
 func (a *app) reportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "report",
@@ -206,7 +203,6 @@ func (a *app) reportCommand() *cli.Command {
 	}
 }
 
-// compareCommand compares two runs.
 func (a *app) compareCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "compare",

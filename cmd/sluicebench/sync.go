@@ -31,7 +31,6 @@ opening of events and the first sync of a device with 100,000 rows, and the
 latency of the AEP relay beside each load. The relay, this program's own code,
 runs in a process of its own. The report is sync.md in the directory of --out.`
 
-// syncCommand measures the sync relay.
 func (a *app) syncCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "sync",
@@ -70,7 +69,7 @@ func (a *app) syncRelayCommand() *cli.Command {
 				return cmdline.UsageError{Err: err}
 			}
 			cfg.Sync.GroupCount = cmd.Int(flagGroup)
-			// At info: the line of the admin listener tells where that is.
+			// Log at info level: the parent reads the admin address from the log.
 			log := slog.New(slog.NewTextHandler(a.stderr, nil))
 			return relay.Run(ctx, cfg, log, a.stdout, relay.Control{Version: "bench"})
 		}),

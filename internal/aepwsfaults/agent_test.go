@@ -85,17 +85,17 @@ func number(cursor string) (n int64) {
 	return n
 }
 
-// agent is one session on a raw socket. One goroutine reads, another may send.
-type agent struct{ ws *relaytest.WS }
+// client is one session on a raw socket. One goroutine reads, another may send.
+type client struct{ ws *relaytest.WS }
 
 // connect opens a socket and the session on it.
-func connect(addr, session string, o relaytest.WSOptions) (*agent, error) {
+func connect(addr, session string, o relaytest.WSOptions) (*client, error) {
 	o.Headers = append(o.Headers, offer)
 	ws, err := relaytest.DialWS(addr, socketPath, o)
 	if err != nil {
 		return nil, err
 	}
-	a := &agent{ws}
+	a := &client{ws}
 	err = a.open(session)
 	if err != nil {
 		a.close()
@@ -104,7 +104,7 @@ func connect(addr, session string, o relaytest.WSOptions) (*agent, error) {
 	return a, nil
 }
 
-func (a *agent) open(session string) error {
+func (a *client) open(session string) error {
 	if got := a.ws.Response.Header["Sec-Websocket-Protocol"]; len(got) != 1 || got[0] != subprotocol {
 		return fmt.Errorf("B1: subprotocol %q", got)
 	}
@@ -120,12 +120,12 @@ func (a *agent) open(session string) error {
 }
 
 // join connects a session of a test, which is closed at its end.
-func join(t *testing.T, addr, session string) *agent {
+func join(t *testing.T, addr, session string) *client {
 	t.Helper()
 	return joinWith(t, addr, session, relaytest.WSOptions{})
 }
 
-func joinWith(t *testing.T, addr, session string, o relaytest.WSOptions) *agent {
+func joinWith(t *testing.T, addr, session string, o relaytest.WSOptions) *client {
 	t.Helper()
 	a, err := connect(addr, session, o)
 	if err != nil {
@@ -135,16 +135,16 @@ func joinWith(t *testing.T, addr, session string, o relaytest.WSOptions) *agent 
 	return a
 }
 
-func (a *agent) close() { _ = a.ws.Close() }
+func (a *client) close() { _ = a.ws.Close() }
 
 // errMessage tells of something that the binding never sends (B10).
 var errMessage = errors.New("not a message of the binding")
 
 // next returns the next event; heartbeats are passed over. Any other end of the
 // socket than a close frame is the error of the read.
-func (a *agent) next() (event, error) { return a.nextIn(patience) }
+func (a *client) next() (event, error) { return a.nextIn(patience) }
 
-func (a *agent) nextIn(timeout time.Duration) (event, error) {
+func (a *client) nextIn(timeout time.Duration) (event, error) {
 	for {
 		m, err := a.ws.Next(timeout)
 		switch {
@@ -170,7 +170,7 @@ func (a *agent) nextIn(timeout time.Duration) (event, error) {
 }
 
 // must returns the next event, which has to be there.
-func (a *agent) must(t *testing.T) event {
+func (a *client) must(t *testing.T) event {
 	t.Helper()
 	e, err := a.next()
 	if err != nil {
@@ -180,7 +180,7 @@ func (a *agent) must(t *testing.T) event {
 }
 
 // want takes the next event, which has to read so.
-func (a *agent) want(t *testing.T, rule, text string) event {
+func (a *client) want(t *testing.T, rule, text string) event {
 	t.Helper()
 	e := a.must(t)
 	if got := e.String(); got != text {
@@ -190,14 +190,14 @@ func (a *agent) want(t *testing.T, rule, text string) event {
 }
 
 // send sends a control event with a payload in JSON.
-func (a *agent) send(kind, payload string) error {
+func (a *client) send(kind, payload string) error {
 	return a.ws.SendText(fmt.Sprintf(`{"type":%q,"payload":%s}`, kind, payload))
 }
 
 // subscribe asks for a subscription with a filter in JSON and takes the answer,
 // which comes before any event of it (B52). It must be the first subscription of
 // the session that gets any.
-func (a *agent) subscribe(filter string) (event, error) {
+func (a *client) subscribe(filter string) (event, error) {
 	if err := a.send("subscription.requested", filter); err != nil {
 		return event{}, err
 	}
@@ -209,7 +209,7 @@ func (a *agent) subscribe(filter string) (event, error) {
 }
 
 // mustSubscribe is subscribe where it has to work.
-func (a *agent) mustSubscribe(t *testing.T, filter string) event {
+func (a *client) mustSubscribe(t *testing.T, filter string) event {
 	t.Helper()
 	e, err := a.subscribe(filter)
 	if err != nil {
@@ -220,7 +220,7 @@ func (a *agent) mustSubscribe(t *testing.T, filter string) event {
 
 // acknowledge tells that a delivered event has arrived (B58). One that was sent
 // at best_effort needs none.
-func (a *agent) acknowledge(e event) error {
+func (a *client) acknowledge(e event) error {
 	if e.Delivery.Mode == "best_effort" {
 		return nil
 	}

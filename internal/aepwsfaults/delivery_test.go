@@ -73,7 +73,7 @@ func TestStalled(t *testing.T) {
 	const rounds, events, padBytes, stalled = 100, 1000, 200, 20
 	p := start(t, t.TempDir(), "SLUICE_SEND_BUFFER=16384", "AEPWS_ACK_TIMEOUT_MS=3600000")
 	small := relaytest.WSOptions{RecvBytes: 4096}
-	subscribe := func(name, mode string) *agent {
+	subscribe := func(name, mode string) *client {
 		a := joinWith(t, p.Addr, name, small)
 		a.mustSubscribe(t, filterFrom("", mode))
 		return a
@@ -117,7 +117,7 @@ func TestStalled(t *testing.T) {
 
 // slow reads a subscription of all types one event at a time.
 type slow struct {
-	a            *agent
+	a            *client
 	n            int64 // the last number
 	got, dropped int64
 }

@@ -11,7 +11,7 @@ import (
 // untilRefused publishes until five events were refused in a row, tries at most,
 // and returns how many were taken. Each refusal has to be one that may be tried
 // again; numbers go on without a gap.
-func untilRefused(t *testing.T, a *agent, prefix string, before int64, tries int) (taken int64) {
+func untilRefused(t *testing.T, a *client, prefix string, before int64, tries int) (taken int64) {
 	t.Helper()
 	refused := 0
 	for n := range tries {

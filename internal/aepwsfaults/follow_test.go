@@ -30,7 +30,7 @@ func filterFrom(cursor, mode string) string {
 // follower reads one subscription in a goroutine until it ends, and acknowledges
 // what it gets.
 type follower struct {
-	a       *agent
+	a       *client
 	created event
 	done    chan struct{} // closed at the end
 
@@ -55,7 +55,7 @@ func follow(t *testing.T, addr, session, filter string) (*follower, error) {
 }
 
 // follow subscribes and reads on in a goroutine.
-func (a *agent) follow(t *testing.T, filter string) (*follower, error) {
+func (a *client) follow(t *testing.T, filter string) (*follower, error) {
 	t.Helper()
 	created, err := a.subscribe(filter)
 	if err != nil {

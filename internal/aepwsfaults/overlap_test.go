@@ -19,7 +19,7 @@ func TestOverlap(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	relays := []*faults.Process{start(t, dir), start(t, dir)}
 	var followers []*follower
-	var publishers []*agent
+	var publishers []*client
 	for _, p := range relays {
 		followers = append(followers, mustFollow(t, p.Addr, "live", filterFrom("", "")))
 		publishers = append(publishers, join(t, p.Addr, "publisher"))
@@ -81,7 +81,7 @@ func TestOverlapCursors(t *testing.T) {
 func TestOverlapDeadLetters(t *testing.T) {
 	dir := t.TempDir()
 	relays := []*faults.Process{start(t, dir), start(t, dir)}
-	var watchers []*agent
+	var watchers []*client
 	for _, p := range relays {
 		a := join(t, p.Addr, "watcher")
 		a.mustSubscribe(t, `{"types":"event.dead_lettered"}`)

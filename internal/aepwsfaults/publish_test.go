@@ -31,9 +31,9 @@ func (d draft) text() string {
 // plain is an event that asks for no mode.
 func plain(id string) draft { return draft{id: id, kind: "task.progress"} }
 
-// publish publishes one event on an agent that gets nothing else, and returns
+// publish publishes one event on a client that gets nothing else, and returns
 // its answer: event.acknowledged or event.rejected.
-func (a *agent) publish(d draft) (event, error) {
+func (a *client) publish(d draft) (event, error) {
 	if err := a.ws.SendText(d.text()); err != nil {
 		return event{}, err
 	}
@@ -45,7 +45,7 @@ func (a *agent) publish(d draft) (event, error) {
 }
 
 // mustPublish publishes an event that has to be taken and returns its number.
-func (a *agent) mustPublish(t *testing.T, d draft) int64 {
+func (a *client) mustPublish(t *testing.T, d draft) int64 {
 	t.Helper()
 	e, err := a.publish(d)
 	if err != nil {
@@ -61,7 +61,7 @@ func (a *agent) mustPublish(t *testing.T, d draft) int64 {
 // publishMany publishes count events that the relay acknowledges, at most window
 // of them unanswered, and returns the first and the last number. Answers come in
 // the order of the events.
-func (a *agent) publishMany(prefix string, count, window, padBytes int) (first, last int64, err error) {
+func (a *client) publishMany(prefix string, count, window, padBytes int) (first, last int64, err error) {
 	sent := 0
 	for answered := 0; answered < count; {
 		for ; sent < count && sent-answered < window; sent++ {
@@ -88,7 +88,7 @@ func (a *agent) publishMany(prefix string, count, window, padBytes int) (first, 
 }
 
 // mustPublishMany is publishMany where all has to work.
-func (a *agent) mustPublishMany(t *testing.T, prefix string, count, padBytes int) (first, last int64) {
+func (a *client) mustPublishMany(t *testing.T, prefix string, count, padBytes int) (first, last int64) {
 	t.Helper()
 	first, last, err := a.publishMany(prefix, count, 64, padBytes)
 	if err != nil {

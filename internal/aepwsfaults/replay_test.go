@@ -73,7 +73,7 @@ type load struct {
 }
 
 // startLoad publishes so many events at least.
-func startLoad(t *testing.T, pub *agent, prefix string, least int) *load {
+func startLoad(t *testing.T, pub *client, prefix string, least int) *load {
 	const step = 50
 	l := &load{over: make(chan struct{}), done: make(chan struct{})}
 	t.Cleanup(func() { l.end() })

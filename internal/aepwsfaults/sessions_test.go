@@ -126,7 +126,7 @@ func TestStop(t *testing.T) {
 	for i := range 20 {
 		readers = append(readers, mustFollow(t, p.Addr, fmt.Sprint("reader", i), filterFrom("", "at_least_once")))
 	}
-	var idle []*agent
+	var idle []*client
 	for i := range 26 {
 		idle = append(idle, join(t, p.Addr, fmt.Sprint("idle", i)))
 	}

@@ -11,7 +11,7 @@ import (
 
 // wantRefused publishes an event that must be refused as something that may be
 // tried again (B27).
-func wantRefused(t *testing.T, a *agent, d draft) {
+func wantRefused(t *testing.T, a *client, d draft) {
 	t.Helper()
 	e, err := a.publish(d)
 	if err != nil || e.Type != "event.rejected" || e.Payload.Error == nil || e.Payload.Error.Code != "internal_error" || !e.Payload.Error.Retryable {

@@ -1,14 +1,12 @@
-// Package deploytest runs what docs/deploy offers: the proxy snippets, with
-// ports and paths exchanged and nothing else, between real clients and a
-// relay.
+// Package deploytest runs the proxy snippets of docs/deploy between real
+// clients and a relay, replacing only ports and paths.
 //
-// It owns tests only. nginx and HAProxy are started as child processes on
-// loopback ports with a certificate made for the test, never as services; a
-// test whose proxy is not installed is skipped. An exchange that finds nothing
-// to exchange fails, so that the snippets and the tests stay together.
+// It has tests only. nginx and HAProxy run as child processes, never as
+// services, on loopback ports with a test certificate. A test is skipped if its
+// proxy is not installed. A replacement that matches nothing fails, which keeps
+// snippets and tests in step.
 //
-// Clients speak TLS through a tunnel of this package, which lets the clients of
-// package relaytest, who know TCP only, talk to a TLS port.
+// A tunnel lets the TCP-only clients of package relaytest reach a TLS port.
 //
 // TestBrowser controls a page of another origin in headless Chromium, with the
 // relay alone and behind both proxies. It runs under "make test-clients" only.

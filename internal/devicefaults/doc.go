@@ -1,16 +1,16 @@
-// Package devicefaults holds what hurts a device of the sync relay from
-// outside: relays that lie, lose and scramble, processes that are killed, and
-// the hard cases of the device's contract. Relays and devices run; what lies
-// stands between them. It has tests only.
+// Package devicefaults tests sync devices under faults: relays that lie, lose
+// or corrupt data, killed processes, and the hard cases of the device contract.
+// Relays and devices are real; a proxy between them injects the faults. It has
+// tests only.
 //
 // Specification: the device's contract, rules D11, D20, D21, D30 to D39 and D50
 // to D52; TestHardCase07... is case 7 of its section 7.
 //
-// What a device is held to, whatever a relay does to it:
+// Invariants, whatever a relay does:
 //
-//   - H1: no row is ever applied that was not written so by a device of the
-//     owner.
-//   - H2: once the relay is honest, all devices come to hold the same.
+//   - H1: a device applies only unaltered rows that one of the owner's devices
+//     wrote.
+//   - H2: once the relay is honest, all devices converge.
 //   - H3: no lie makes a device spin: requests are bounded for each Sync, and
 //     for each minute of Follow.
 //   - H4: what is refused is counted, with its reason, and status shows it.
@@ -21,12 +21,11 @@
 // And when its process is killed:
 //
 //   - H7: no row is lost that Put returned, and no HLC is used twice.
-//   - H8: no write is sealed under two event ids, and all that the relay has
-//     opens.
+//   - H8: no write is sealed under two event IDs, and every event on the relay
+//     decrypts.
 //
-// SLUICE_KILLS is how often the tests that kill do so; "make kills" sets it.
-// What is random comes from a seed that is printed; -devicefaults.seed repeats
-// it.
+// SLUICE_KILLS sets the number of kills per test; see "make kills". Tests print
+// their random seed, and -devicefaults.seed repeats it.
 //
-// Thread rule: what a test starts in a goroutine is waited for before it ends.
+// Thread rule: each test waits for the goroutines that it starts.
 package devicefaults

@@ -13,8 +13,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
-// ErrEnded tells that a stream or socket ended in an orderly way: the last
-// chunk, or a Close frame.
+// ErrEnded means that a stream or socket ended gracefully: the last chunk, or a
+// Close frame.
 var ErrEnded = errors.New("faults: ended by the relay")
 
 // Subscription says what a consumer asks for.
@@ -42,16 +42,16 @@ type Consumer struct {
 	Boot string
 }
 
-// Item is one event, or one note: a comment of a stream, a frame of a socket.
+// Item is an event or a Note.
 type Item struct {
 	Event []byte // text, borrowed until the next read; nil for a note
 	ID    string // of a stream's event
 	Note  Note
 }
 
-// OpenConsumer subscribes. When it returns, whatever is published from then on
-// will be delivered if it matches: it has read the stream's first block, or the
-// answer to the subscribe.
+// OpenConsumer subscribes and waits for the stream's first block or the
+// subscribe reply. Every matching event published after it returns will be
+// delivered.
 func OpenConsumer(addr string, s Subscription) (*Consumer, error) {
 	c, err := AskConsumer(addr, s)
 	if err != nil {
@@ -165,10 +165,11 @@ func (c *Consumer) begin() error {
 	}
 }
 
-// Next reads the next item, for timeout or half of it. After an error the consumer is
-// of no further use: a read that ran out of time has lost its place.
+// Next reads the next item, waiting between timeout/2 and timeout. Any error is
+// final, because a read that timed out has lost its place.
 func (c *Consumer) Next(timeout time.Duration) (Item, error) {
-	// Moved only when it has come nearer by half: it costs more than an event.
+	// Setting the deadline costs more than reading an event, so wait until half of
+	// it has passed.
 	if now := time.Now(); c.due.Sub(now) < timeout/2 {
 		c.due = now.Add(timeout)
 		_ = c.nc.SetReadDeadline(c.due)
@@ -176,10 +177,10 @@ func (c *Consumer) Next(timeout time.Duration) (Item, error) {
 	return c.next()
 }
 
-// Close closes the connection with FIN. A read that waits ends.
+// Close closes the connection with FIN and unblocks any read.
 func (c *Consumer) Close() { _ = c.nc.Close() }
 
-// Reset closes the connection with RST. A read that waits ends.
+// Reset closes the connection with RST and unblocks any read.
 func (c *Consumer) Reset() { reset(c.nc) }
 
 // HalfClose sends FIN and leaves the other direction open.
@@ -192,7 +193,7 @@ func (c *Consumer) next() (Item, error) {
 	return c.nextBlock()
 }
 
-// fill reads n octets into c.text.
+// fill reads n bytes into c.text.
 func (c *Consumer) fill(n int) error {
 	if cap(c.text) < n {
 		c.text = make([]byte, n, n+n/4)

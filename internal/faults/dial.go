@@ -13,17 +13,16 @@ import (
 )
 
 const (
-	// sources is how many loopback addresses connections come from. One has
-	// about 28,000 ports, and one that was closed here first is not free for a
-	// minute (TIME_WAIT).
+	// sources is the number of loopback source addresses. Each has about 28,000
+	// ports, and a port that we close first stays in TIME_WAIT for a minute.
 	sources = 64
 
 	// DialTimeout bounds a dial, and the first answer. A SYN that a full queue has
 	// dropped is sent again after 1, 3, 7, 15 and 31 s.
 	DialTimeout = 60 * time.Second
 
-	// bindAddressNoPort is IP_BIND_ADDRESS_NO_PORT (ip(7)): the port is chosen
-	// by connect, so that it has to be unique for the whole connection only.
+	// bindAddressNoPort is IP_BIND_ADDRESS_NO_PORT (ip(7)). It lets connect choose
+	// the port, so that only the 4-tuple must be unique.
 	bindAddressNoPort = 0x18
 )
 

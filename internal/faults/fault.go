@@ -11,18 +11,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
-// Fault is one way of misusing a connection of one's own.
+// Fault is one way in which a client can misuse its connection.
 type Fault struct {
 	Name string
-	// send writes what is wrong to a fresh connection. Errors do not matter:
-	// the relay may have cut it already.
+	// send writes the bad input to a fresh connection. It ignores errors, because
+	// the relay may already have disconnected.
 	send func(r *Rand, addr string, nc *net.TCPConn)
 	// recvBytes is the receive buffer of the connection.
 	recvBytes int
 }
 
-// Do commits the fault once and then leaves, in one of the ways of Leave. The
-// error is that of a dial which failed: the relay takes no connections.
+// Do runs the fault once and disconnects with Leave. It fails only if the dial
+// fails.
 func (f Fault) Do(r *Rand, addr string) error {
 	nc, err := Dial(addr, f.recvBytes)
 	if err != nil {
@@ -145,7 +145,7 @@ var Faults = []Fault{
 
 func write(nc *net.TCPConn, b []byte) { _, _ = nc.Write(b) }
 
-// faultEvent returns a valid event of about so many bytes at most.
+// faultEvent returns a valid event of up to roughly the given size.
 func faultEvent(r *Rand, most int) []byte {
 	return Seal(nil, Sealing{
 		Session: faultSession, Seq: r.Uint64() >> 2, Severity: "info", PadBytes: r.IntN(most),

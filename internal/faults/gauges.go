@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// adminTimeout is how long a page of the admin listener may take. It is only
-// used up when something is wrong.
+// adminTimeout bounds an admin request. It only expires when something is
+// wrong.
 const adminTimeout = 60 * time.Second
 
 // Health is the body of GET /healthz (R50).
@@ -45,20 +45,20 @@ func (p *Process) Boot() (string, error) {
 	return bootOf(r.Body)
 }
 
-// Gauges are what has to come back to where it was.
+// Gauges are the resource counts that must return to their baseline.
 type Gauges struct {
 	Subscribers int // from /healthz
 	Sockets     int // from /healthz: open WebSockets
-	Connections int // open client connections, that of the question excluded
+	Connections int // open client connections, excluding the query's own
 	Claims      int
 	HeldBytes   int
 	Descriptors int // from /proc
 	Goroutines  int // without idle pooled ones and those of the admin listener
 }
 
-// Over returns what is over the baseline, "" for nothing. The runtime and the
-// admin listener may have a few goroutines and descriptors more or less at any
-// moment.
+// Over describes the gauges that exceed the baseline, or returns "". It
+// tolerates a few extra goroutines and descriptors for the runtime and the
+// admin listener.
 func (g Gauges) Over(base Gauges) string {
 	var over []string
 	check := func(name string, got, want, slack int) {
@@ -76,7 +76,7 @@ func (g Gauges) Over(base Gauges) string {
 	return strings.Join(over, "; ")
 }
 
-// Gauges reads them all.
+// Gauges reads the relay's current resource counts.
 func (p *Process) Gauges() (Gauges, error) {
 	h, err := p.Health()
 	if err != nil {
@@ -117,7 +117,7 @@ func (p *Process) goroutines() (int, error) {
 		if !found || slices.ContainsFunc(pooled, func(name []byte) bool { return bytes.Contains(stack, name) }) {
 			continue
 		}
-		if i := bytes.LastIndexByte(head, '\n'); i >= 0 { // the title stands before the first
+		if i := bytes.LastIndexByte(head, '\n'); i >= 0 { // the first entry follows the page title
 			head = head[i+1:]
 		}
 		n, err := strconv.Atoi(string(head))
@@ -183,7 +183,7 @@ func (p *Process) page(path string) ([]byte, error) {
 	return r.Body, nil
 }
 
-// Memory returns its resident memory in bytes: now, and the most it ever was.
+// Memory returns the current and peak resident memory in bytes.
 func (p *Process) Memory() (now, peak int64, err error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	if err != nil {

@@ -15,23 +15,23 @@ import (
 )
 
 const (
-	// These are only used up when something is wrong. startTimeout and exitTimeout
-	// are far more than a start and the 10 s after which a relay ends by itself,
-	// for machines that are busy with other things.
+	// These timeouts only expire when something is wrong. To allow for busy
+	// machines, they far exceed a normal start and the relay's own 10 s shutdown
+	// limit.
 	startTimeout = 60 * time.Second
 	exitTimeout  = 60 * time.Second
 
 	listening = "aep-relay listening on "
 	adminLine = `msg="admin listener" addr=`
 
-	// maxLines bounds the lines of a log that are kept of each kind.
+	// maxLines bounds both the problem lines and the tail kept from a log.
 	maxLines = 200
 )
 
-// ErrExit tells that a relay did not end as it was asked to.
+// ErrExit means that a relay did not shut down cleanly.
 var ErrExit = errors.New("faults: relay did not exit with 0")
 
-// Process is a relay in a process of its own. Any goroutine may use it.
+// Process is a relay in its own process. Any goroutine may use it.
 type Process struct {
 	Addr  string // host:port of the relay
 	Admin string // host:port of its admin listener
@@ -45,24 +45,23 @@ type Process struct {
 	tail     []string // the last lines
 }
 
-// ours are how the names of a relay's variables begin: the developer's own are kept
-// from it.
-var ours = []string{"AEP_", "AEPWS_", "FIREHOSE_", "SLUICE_"}
+// envPrefixes match the relay's variables, which a child must not inherit.
+var envPrefixes = []string{"AEP_", "AEPWS_", "FIREHOSE_", "SLUICE_"}
 
-// Start runs a relay: name with args, in an environment without the variables
-// of a relay but for those given as NAME=value. Unless they say otherwise it
-// listens on a free port of 127.0.0.1 and has an admin listener there.
+// Start runs name with args as a relay. env, as NAME=value, replaces any
+// inherited relay variables. By default the relay and its admin listener use
+// free ports on 127.0.0.1.
 func Start(name string, args []string, env ...string) (*Process, error) {
 	p := &Process{exited: make(chan struct{})}
 	p.cmd = exec.Command(name, args...)
 	for _, v := range os.Environ() {
-		if !slices.ContainsFunc(ours, func(prefix string) bool { return strings.HasPrefix(v, prefix) }) {
+		if !slices.ContainsFunc(envPrefixes, func(prefix string) bool { return strings.HasPrefix(v, prefix) }) {
 			p.cmd.Env = append(p.cmd.Env, v)
 		}
 	}
 	p.cmd.Env = append(p.cmd.Env, "AEP_HOST=127.0.0.1", "AEP_PORT=0", "SLUICE_ADMIN=127.0.0.1:0")
 	p.cmd.Env = append(p.cmd.Env, env...)
-	// Own pipes: those of exec are closed by Wait, before all was read.
+	// Use our own pipes, because Wait closes exec's before they are drained.
 	out, outW, err := os.Pipe()
 	if err != nil {
 		return nil, err
@@ -87,7 +86,7 @@ func Start(name string, args []string, env ...string) (*Process, error) {
 		close(p.exited)
 	}()
 	if err := p.await(out, admin); err != nil {
-		p.Kill() // and now its log is complete
+		p.Kill() // also waits for the rest of the log
 		return nil, fmt.Errorf("%w\n%s", err, p.Tail())
 	}
 	return p, nil
@@ -97,7 +96,7 @@ func Start(name string, args []string, env ...string) (*Process, error) {
 func (p *Process) await(out *os.File, admin <-chan string) error {
 	_ = out.SetReadDeadline(time.Now().Add(startTimeout))
 	line, err := bufio.NewReader(out).ReadString('\n')
-	go func() { // nothing more is due, and the relay must not block on it
+	go func() { // discard further output so that the relay cannot block
 		_ = out.SetReadDeadline(time.Time{})
 		_, _ = io.Copy(io.Discard, out)
 		_ = out.Close()
@@ -151,8 +150,8 @@ func (p *Process) keep(line string) {
 	}
 }
 
-// Problems returns the lines of its log so far that tell of an error (R14: no
-// input is worth one), a panic or a race.
+// Problems returns the log lines so far that report an error, a panic or a
+// race. No input may cause an error line (R14).
 func (p *Process) Problems() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -193,7 +192,7 @@ func (p *Process) AwaitExit() error {
 	return nil
 }
 
-// Stop ends it in an orderly way.
+// Stop shuts the relay down gracefully.
 func (p *Process) Stop() error {
 	if err := p.Terminate(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err

@@ -16,11 +16,11 @@ const PostTimeout = 60 * time.Second
 // it keeps. Acked may be called by any goroutine.
 type Publisher struct {
 	Session string
-	// Severity and PadBytes are asked for each event; nil stands for notice and
-	// for no padding.
+	// Severity and PadBytes are called for each event. nil means notice and no
+	// padding.
 	Severity func(seq uint64) string
 	PadBytes func(seq uint64) int
-	// Stamp is asked for each event; nil stands for 0.
+	// Stamp is called for each event. nil means 0.
 	Stamp func() int64
 
 	addr  string
@@ -97,8 +97,8 @@ func (p *Publisher) Close() {
 	}
 }
 
-// PostHead appends the head of a POST /events with an NDJSON body of n octets.
-// A negative n stands for a chunked body.
+// PostHead appends the head of a POST /events with an NDJSON body of n bytes. A
+// negative n stands for a chunked body.
 func PostHead(dst []byte, addr string, n int) []byte {
 	dst = append(dst, "POST /events HTTP/1.1\r\nHost: "...)
 	dst = append(dst, addr...)

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Rand is a source of chance with a seed (F1).
+// Rand is a seeded random generator (F1).
 type Rand struct{ *rand.Rand }
 
-// NewRand returns the source of a seed. Sources of different numbers with one
-// seed are independent.
+// NewRand returns a generator. Different numbers give independent streams for
+// the same seed.
 func NewRand(seed, number uint64) *Rand { return &Rand{rand.New(rand.NewPCG(seed, number))} }
 
 // Between returns a duration in [low, high).
@@ -17,7 +17,7 @@ func (r *Rand) Between(low, high time.Duration) time.Duration {
 	return low + time.Duration(r.Int64N(int64(high-low)))
 }
 
-// Bytes returns n random octets.
+// Bytes returns n random bytes.
 func (r *Rand) Bytes(n int) []byte {
 	b := make([]byte, n)
 	for i := range b {
@@ -26,5 +26,5 @@ func (r *Rand) Bytes(n int) []byte {
 	return b
 }
 
-// Cut returns a part of b that lacks at least one octet and may be empty.
+// Cut returns a random proper prefix of b, possibly empty.
 func (r *Rand) Cut(b []byte) []byte { return b[:r.IntN(len(b))] }

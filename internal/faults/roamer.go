@@ -7,22 +7,21 @@ import (
 	"time"
 )
 
-// Roamer is a consumer that loses its connection again and again, by its own
-// wish or because it was too slow, and comes back where it stood. One goroutine
-// runs it; its counters may be asked for by any.
+// Roamer is a consumer that keeps disconnecting, voluntarily or for being too
+// slow, and resumes where it left off. One goroutine runs it; any may read its
+// counters.
 type Roamer struct {
 	// Immutable once Run was called.
 	Sub      Subscription // From and Filter are made from Sessions
 	Sessions []string
 	Rand     *Rand
-	// StayEvents is how many events it stays for, about; 0 for as long as it is
-	// let.
+	// StayEvents is the approximate number of events per connection; 0 is
+	// unlimited.
 	StayEvents int
-	// Pace is asked before each item for how long to wait with it; nil for no
-	// wait.
+	// Pace, if set, returns the delay before each item.
 	Pace func() time.Duration
-	// OnBoot is called when it meets another run of the relay than before: the
-	// view has to forget what that run does not know. Nil if there is only one.
+	// OnBoot is called when the relay's boot ID changes, so that the view can
+	// forget what the relay lost. It may be nil if the relay never restarts.
 	OnBoot func(v *View, boot string) error
 
 	View View
@@ -59,8 +58,8 @@ func (c *Roamer) Cuts() int64 { return c.cuts.Load() }
 // Gaps returns how often it was told that a position is exhausted.
 func (c *Roamer) Gaps() int64 { return c.gaps.Load() }
 
-// Run reads until done says so, which is asked after each item and each cut. A
-// connection that cannot be made is tried again for as long as absent allows.
+// Run reads until done returns true, calling it after each item and disconnect.
+// It retries failed connections for as long as absent allows.
 func (c *Roamer) Run(done func(*View) bool, absent time.Duration) error {
 	lost := time.Now()
 	for !done(&c.View) {
@@ -106,8 +105,8 @@ func (c *Roamer) meet(boot string) error {
 	return c.OnBoot(&c.View, boot)
 }
 
-// stay reads one connection to its end and leaves nothing open. The error is
-// nil for an end of any kind: only what it was given is judged.
+// stay reads one connection until it ends, and closes it. Only wrong content is
+// an error, never a disconnect.
 func (c *Roamer) stay(conn *Consumer, done func(*View) bool, patience time.Duration) error {
 	left := -1
 	if c.StayEvents > 0 {

@@ -25,11 +25,11 @@ const (
 	sealTail  = len(sealSum) + 2*sha256.Size + len(sealEnd)
 )
 
-// ErrSeal tells that a text is not one that Seal has made.
+// ErrSeal means that a text is not one that Seal has made.
 var ErrSeal = errors.New("faults: event was altered")
 
-// padding is what paddings are cut from. A text that was mixed up with another
-// one must not have the same octets in the same place.
+// padding is the source of all padding. It is random so that mixed-up events do
+// not have the same bytes at the same offset.
 var padding = func() []byte {
 	var key [32]byte
 	raw := make([]byte, 768<<10)
@@ -88,7 +88,7 @@ func Seal(dst []byte, s Sealing) []byte {
 	return append(dst, sealEnd...)
 }
 
-// Unseal checks every octet of a text that Seal has made and returns what it
+// Unseal checks every byte of a text that Seal has made and returns what it
 // says. text is borrowed.
 func Unseal(text []byte) (Event, error) {
 	if len(text) < len(sealHead)+sealTail {

@@ -8,40 +8,39 @@ import (
 	"strings"
 )
 
-// ErrView tells that a consumer got something else than it was due.
+// ErrView means that a consumer received something unexpected.
 var ErrView = errors.New("faults: wrong view")
 
 // View is what one consumer has seen of each session, over any number of
 // connections. Each session counts up by one (F2).
 type View struct {
-	// Droppable tells which events may be missing: those of severity debug and
-	// info, for a consumer that is slow (R420). They have to be counted as shed
-	// (R424a). Nil stands for none.
+	// Droppable reports whether a slow consumer may miss an event: severity debug
+	// or info (R420). Such events must be counted as shed (R424a). nil means none.
 	Droppable func(seq uint64) bool
 	// Sessions, when not nil, are the only sessions that may come.
 	Sessions []string
 
 	Events  int    // seen
-	Bytes   int64  // of these
+	Bytes   int64  // total size of these events
 	Missing uint64 // droppable ones that were left out
-	Shed    uint64 // as told
+	Shed    uint64 // as reported by the relay
 	Resets  int    // how often the relay announced that a replay is exhausted
 
 	seen map[string]*seen
 }
 
-// seen is how far one session was seen.
+// seen is the consumer's position in one session.
 type seen struct {
 	name string
 	next uint64
-	// jump, when it is not 0, is where delivery goes on, as announced.
+	// jump, if nonzero, is where the relay announced that delivery continues.
 	jump uint64
-	// reborn tells that the relay has forgotten the session since: the first
-	// event that its new run has is reborn-1.
+	// reborn, if nonzero, means that the relay restarted and lost the session. Its
+	// first event since then is reborn-1.
 	reborn uint64
 }
 
-// Take judges the next item.
+// Take checks the next item.
 func (v *View) Take(it Item) error {
 	if it.Event != nil {
 		return v.event(it)
@@ -75,8 +74,8 @@ func (v *View) Take(it Item) error {
 	return nil
 }
 
-// event judges one event: unaltered, the next one of its session, and on a
-// stream with its own position as id.
+// event checks that an event is intact and next in its session. On a stream,
+// its SSE ID must be its position.
 func (v *View) event(it Item) error {
 	e, err := Unseal(it.Event)
 	if err != nil {
@@ -108,7 +107,7 @@ func (v *View) event(it Item) error {
 	return nil
 }
 
-// step tells whether e may come now.
+// step checks that e may come next.
 func (v *View) step(s *seen, e Event) error {
 	switch {
 	case e.Seq == s.next && s.jump == 0:
@@ -116,8 +115,8 @@ func (v *View) step(s *seen, e Event) error {
 	case s.jump != 0 && e.Seq == s.jump:
 		return nil
 	case s.reborn != 0 && e.Seq >= s.reborn-1 && e.Seq <= max(s.next, s.reborn-1):
-		// What the new run has starts with its first one. It may have been sent
-		// again because the old run did not acknowledge it.
+		// A restarted relay begins at its own first event, which may be a resend of
+		// one that the old process never acknowledged.
 		return nil
 	case v.Droppable != nil && e.Seq > s.next && s.jump == 0:
 		for seq := s.next; seq < e.Seq; seq++ {
@@ -131,7 +130,6 @@ func (v *View) step(s *seen, e Event) error {
 	return fmt.Errorf("%w: got seq %d of %s, which %v", ErrView, e.Seq, s.name, s)
 }
 
-// String tells where a session stands.
 func (s *seen) String() string {
 	if s == nil {
 		return "was never seen"
@@ -146,8 +144,8 @@ func (s *seen) String() string {
 	return text
 }
 
-// closing compares the positions that the relay says to have delivered with
-// what has come (R430).
+// closing compares the positions that the relay reports as delivered with those
+// received (R430).
 func (v *View) closing(n Note) error {
 	for _, d := range n.Delivered {
 		s, known := v.seen[d.Session]
@@ -167,8 +165,7 @@ func (v *View) Next(session string) uint64 {
 	return 0
 }
 
-// Expect says that a session starts with seq, so that an event after it is a
-// hole.
+// Expect declares that a session starts at seq, so that a later start is a gap.
 func (v *View) Expect(session string, seq uint64) {
 	if v.seen == nil {
 		v.seen = map[string]*seen{}
@@ -176,19 +173,18 @@ func (v *View) Expect(session string, seq uint64) {
 	v.seen[session] = &seen{name: session, next: seq}
 }
 
-// Lose says that a session was never seen and may start anywhere: it is asked
-// for from its earliest event, and that is not announced (R168).
+// Lose marks a session as unseen, so that it may start anywhere. It is then
+// requested from its earliest event, which the relay does not announce (R168).
 func (v *View) Lose(session string) {
 	if s, known := v.seen[session]; known && s.next == 0 {
 		delete(v.seen, session)
 	}
 }
 
-// Forget says that the relay was started anew, has forgotten what it had, and
-// that the first event of the session which it gets is first. Positions stay
-// what they are: a consumer that stands behind first goes on there, and one that
-// stands beyond it, because the old run had not acknowledged what it saw, may
-// see that again.
+// Forget records that the relay restarted and that its history of the session
+// now begins at first. Positions are kept. A consumer before first continues
+// there. One past first may see events again that the old process delivered but
+// never acknowledged.
 func (v *View) Forget(session string, first uint64) {
 	if s, known := v.seen[session]; known {
 		s.reborn, s.jump = first+1, 0

@@ -15,10 +15,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
-// errWire tells that the relay has broken a rule of its wire format.
+// errWire means that the relay has broken a rule of its wire format.
 var errWire = errors.New("faults: malformed answer")
 
-// isTimeout tells whether nothing came in time.
 func isTimeout(err error) bool { return errors.Is(err, os.ErrDeadlineExceeded) }
 
 func malformed(format string, args ...any) error {
@@ -80,8 +79,8 @@ func parseBlock(body []byte) (Item, error) {
 	return it, nil
 }
 
-// nextFrame reads one message of a socket, which is one frame. Pings are
-// answered and not told.
+// nextFrame reads one single-frame WebSocket message. It answers and skips
+// pings.
 func (c *Consumer) nextFrame() (Item, error) {
 	for {
 		op, err := c.readFrame()
@@ -140,20 +139,20 @@ func (c *Consumer) readFrame() (op byte, err error) {
 	return op, c.fill(int(size))
 }
 
-// Note is what is not an event: a comment of a stream or a frame of a socket.
+// Note is anything but an event: an SSE comment or another WebSocket frame.
 type Note struct {
 	// Kind is the type of the frame, or the first word of the comment.
 	Kind string
 	// Text is the comment after that word.
 	Text string
-	// Boot is the id of the relay's run, of an open or a hello (R55).
+	// Boot is the relay's boot ID, set for open and hello (R55).
 	Boot string
-	// Session and Earliest are those of a replay-exhausted.
+	// Session and Earliest are set for replay-exhausted.
 	Session  string
 	Earliest uint64
-	// Count is that of a shed.
+	// Count is set for shed.
 	Count uint64
-	// Reason and Delivered are those of a closing.
+	// Reason and Delivered are set for closing.
 	Reason    string
 	Delivered []relaytest.DeliveredPosition
 }

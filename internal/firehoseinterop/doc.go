@@ -4,12 +4,11 @@
 // decoders that share nothing with ours. It has tests only and is imported by
 // nothing.
 //
-// What is shown is section 11 of the contract: every message vector arrives
-// with all its fields, in order; a client goes on at its cursor after its
-// connection broke, was cut in mid-frame, or ended with the relay, which
-// drops connections without a close frame so that clients come back (F48,
-// case 42); the answers to cursors reach the application (F3, F22, F23); and
-// each frame that is sent is canonical DAG-CBOR (F10).
+// It covers section 11 of the contract. Every message vector arrives complete
+// and in order. A client resumes from its cursor after a disconnect, a cut in
+// mid-frame or a relay shutdown, which sends no close frame so that clients
+// reconnect (F48, case 42). Responses to cursors reach the application (F3,
+// F22, F23). Every frame is canonical DAG-CBOR (F10).
 //
 // "make test-clients" sets SLUICE_CLIENTS to a directory in
 // which npm installs the packages once, at versions that are pinned here; the
@@ -17,9 +16,8 @@
 // Node 20 or npm, or without a registry that answers, the tests are skipped. A
 // registry that answers and has no such version is a failure.
 //
-// The clients are started from scripts in testdata, each in a process of its own
-// that writes what it sees as lines of JSON. A connection that is to be cut goes
-// through a proxy of the test, which also notes with which query a client comes.
+// Each client is a script in testdata that runs in its own process and prints
+// JSON lines. A test proxy cuts connections and records the clients' queries.
 //
 // Thread rule: tests only. Relays run in the test's process; each test ends the
 // processes and connections that it started.

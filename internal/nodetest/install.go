@@ -21,8 +21,8 @@ type Packages struct {
 	Variable string
 	// Names are the packages as npm takes them, "ws@8.23.0".
 	Names []string
-	// Before is a day. What the packages need in turn is pinned by it: nothing that
-	// was published later is taken.
+	// Before is a date that pins transitive dependencies: npm ignores later
+	// releases.
 	Before string
 }
 
@@ -33,17 +33,16 @@ const (
 	installTime = 3 * time.Minute
 )
 
-// unreachable are npm's codes for a registry that does not answer, which is no
-// fault of ours.
+// unreachable lists npm's error codes for an unreachable registry.
 var unreachable = []string{
 	"ENOTFOUND", "EAI_AGAIN", "EAI_FAIL", "ECONNREFUSED", "ECONNRESET", "ECONNABORTED", "EPIPE", "ETIMEDOUT", "ENETUNREACH",
 	"EHOSTUNREACH", "ERR_SOCKET_TIMEOUT", "ERR_STREAM_PREMATURE_CLOSE", "FETCH_ERROR", "ENOTCACHED",
 	"E408", "E429", "E500", "E502", "E503", "E504",
 }
 
-// Modules returns the node_modules directory with the packages, or skips the
-// test: without the variable, Node or npm, or a registry that answers. The first
-// call installs them. Any goroutine that may use t.
+// Modules returns the node_modules directory, installing the packages on first
+// use. It skips the test if the variable, Node, npm or the registry is
+// unavailable. Any goroutine that may use t.
 func (p Packages) Modules(t testing.TB) string {
 	t.Helper()
 	dir := os.Getenv(p.Variable)
@@ -60,7 +59,7 @@ func (p Packages) Modules(t testing.TB) string {
 	return result.modules
 }
 
-// installed is how an installation ended: one of the three is set.
+// installed is the result of an installation. Exactly one field is set.
 type installed struct {
 	modules string
 	skip    string
@@ -69,7 +68,7 @@ type installed struct {
 
 var (
 	installing sync.Mutex
-	done       = map[string]installed{} // by what home returns, of which there is one
+	done       = map[string]installed{} // keyed by home directory
 )
 
 func (p Packages) installOnce(dir string) installed {
@@ -90,7 +89,7 @@ func (p Packages) home(dir string) string {
 	return filepath.Join(dir, names+"_"+p.Before)
 }
 
-// install brings the packages into their home, unless they are there.
+// install installs the packages unless they are already present.
 func (p Packages) install(dir, home string) installed {
 	if reason := lacks(); reason != "" {
 		return installed{skip: reason}
@@ -105,7 +104,7 @@ func (p Packages) install(dir, home string) installed {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return installed{err: err}
 	}
-	// It takes its name when it is whole: an interrupted one is never used.
+	// Rename when complete, so that an interrupted installation is never used.
 	part, err := os.MkdirTemp(dir, "part-")
 	if err != nil {
 		return installed{err: err}

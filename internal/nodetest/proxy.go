@@ -14,8 +14,8 @@ import (
 // headBytes bounds a request's first line.
 const headBytes = 4096
 
-// Proxy stands between a client and the relay: it notes how clients come, and
-// takes their connections away. Any goroutine may use it.
+// Proxy sits between a client and the relay. It records requests and can cut
+// connections. Any goroutine may use it.
 type Proxy struct {
 	listener net.Listener
 	relay    string
@@ -105,7 +105,7 @@ func (p *Proxy) serve(client net.Conn) {
 	_, _ = io.Copy(&toClient{p: p, conn: client}, server)
 }
 
-// enter notes a connection, once none are held.
+// enter waits while connections are held, then records this one.
 func (p *Proxy) enter(conn net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -177,7 +177,7 @@ func (p *Proxy) dropLocked(reset bool) {
 	}
 }
 
-// CutAfter lets so many bytes more through to clients, and then does as Drop.
+// CutAfter forwards the given number of bytes to clients, then acts like Drop.
 func (p *Proxy) CutAfter(bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -192,17 +192,17 @@ func (p *Proxy) Release() {
 	p.changed.Broadcast()
 }
 
-// Targets returns how clients have come so far: their requests' targets.
+// Targets returns the request targets seen so far.
 func (p *Proxy) Targets() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return append([]string(nil), p.requests...)
 }
 
-// Await waits until the relay has answered on so many connections.
+// Await waits until the relay has responded on the given number of connections.
 func (p *Proxy) Await(t testing.TB, count int) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(time.Millisecond) {
 		p.mu.Lock()
 		answered := p.answered
 		p.mu.Unlock()

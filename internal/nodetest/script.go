@@ -13,24 +13,24 @@ import (
 )
 
 const (
-	// patience is how long a test waits for what must come. It is only used up
-	// when a test fails, and is long because Node starts slowly on a busy machine.
-	patience = time.Minute
+	// waitTimeout only expires when a test fails. It is long because Node starts
+	// slowly on a busy machine.
+	waitTimeout = time.Minute
 	// lineBytes bounds a line of a script.
 	lineBytes = 1 << 20
 )
 
-// Script is a program for Node that runs. Owned by the test.
+// Script is a running Node program. Owned by the test.
 type Script struct {
 	t     testing.TB
 	name  string
 	lines chan []byte // closed at its end
 }
 
-// Run starts the first of files, which lie in the package's testdata, with an
-// argument in JSON, beside the others and the modules that Modules returned. It is
-// killed when the test ends, and until then must not write to its error output.
-// What it writes is taken as lines of JSON.
+// Run starts the first of files, from the package's testdata, with a JSON
+// argument. The script can import the other files and the modules from Modules.
+// It must print JSON lines and nothing on stderr. It is killed when the test
+// ends.
 func Run(t testing.TB, modules string, argument any, files ...string) *Script {
 	t.Helper()
 	script := files[0]
@@ -61,8 +61,8 @@ func Run(t testing.TB, modules string, argument any, files ...string) *Script {
 	return s
 }
 
-// command is node with a script beside its packages: Node looks for them from
-// where the script lies.
+// command places the script next to its packages, where Node looks for them,
+// and returns the command that runs it.
 func command(t testing.TB, modules string, argument any, files []string) *exec.Cmd {
 	t.Helper()
 	dir := t.TempDir()
@@ -96,7 +96,7 @@ func (s *Script) read(r io.Reader, over <-chan struct{}) error {
 		select {
 		case s.lines <- append([]byte(nil), scanner.Bytes()...):
 		case <-over:
-			return nil // what else it says is of no interest
+			return nil // ignore further output
 		}
 	}
 	return scanner.Err()
@@ -113,7 +113,7 @@ func (s *Script) Next(v any) {
 		if err := json.Unmarshal(l, v); err != nil {
 			s.t.Fatalf("%s says %q: %v", s.name, l, err)
 		}
-	case <-time.After(patience):
-		s.t.Fatalf("%s says nothing for %v", s.name, patience)
+	case <-time.After(waitTimeout):
+		s.t.Fatalf("%s says nothing for %v", s.name, waitTimeout)
 	}
 }

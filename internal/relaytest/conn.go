@@ -14,10 +14,10 @@ import (
 // DialTimeout bounds the time that a dial of this package may take.
 const DialTimeout = 30 * time.Second
 
-// headTimeout bounds the time for the head of an answer that has to come.
+// headTimeout bounds the wait for a response head.
 const headTimeout = 30 * time.Second
 
-// ErrUnexpectedBytes tells that the peer sent bytes where it had to be silent.
+// ErrUnexpectedBytes means that the peer sent bytes where it had to be silent.
 var ErrUnexpectedBytes = errors.New("relaytest: peer sent bytes where none were due")
 
 // Conn is a raw TCP connection with a receive buffer of its own. A read that
@@ -71,7 +71,7 @@ func (c *Conn) LocalAddr() string { return c.nc.LocalAddr().String() }
 // CloseWrite sends FIN and keeps reading possible.
 func (c *Conn) CloseWrite() error { return c.nc.(*net.TCPConn).CloseWrite() }
 
-// Close closes the connection as a peer does that is done with it.
+// Close closes the connection normally.
 func (c *Conn) Close() error { return c.nc.Close() }
 
 // Reset closes the connection with RST.
@@ -115,7 +115,7 @@ func (c *Conn) Drain(timeout time.Duration) (n int64, err error) {
 	}
 }
 
-// IsTimeout tells whether err is a read that ran out of time, as opposed to a
+// IsTimeout reports whether err is a read that ran out of time, as opposed to a
 // connection that ended.
 func IsTimeout(err error) bool {
 	var ne net.Error

@@ -115,7 +115,7 @@ func (t *ControlTarget) serve() {
 	}
 }
 
-// message acts on one text message. Frames are ignored, but for the relay's
+// message handles one text message. It ignores all frames except the relay's
 // ping.
 func (t *ControlTarget) message(text string) error {
 	e, err := ParseEnvelope(text)
@@ -175,7 +175,7 @@ func (t *ControlTarget) Close() error {
 	return t.err
 }
 
-// IsCommand tells whether typ is a command type (R140).
+// IsCommand reports whether typ is a command type (R140).
 func IsCommand(typ string) bool {
 	switch typ {
 	case "control.attention.respond", "control.cancel", "control.pause", "control.resume":

@@ -1,11 +1,10 @@
-// Package relaytest holds clients that test a relay from outside: over TCP,
-// with the bytes that a real peer sends, and by nothing else.
+// Package relaytest holds black-box test clients, which reach a relay only over
+// TCP.
 //
 // It owns:
 //
-//   - Conn: a raw TCP connection with a parser for HTTP/1 answers that is as
-//     strict as a suspicious client. Any bytes can be sent, a receive buffer
-//     can be made small, a connection can be reset.
+//   - Conn: a raw TCP connection with a strict HTTP/1 response parser. It can
+//     send any bytes, use a small receive buffer and reset the connection.
 //   - Stream: a client for text/event-stream that keeps blocks in order with
 //     their raw text, and tells a clean end from a torn one.
 //   - WS: a WebSocket client that can also break every rule of RFC 6455.

@@ -10,7 +10,7 @@ import (
 
 var lastID atomic.Uint64
 
-// NewID is an event id that this process has not given before.
+// NewID returns an event ID that is unique in this process.
 func NewID() string { return fmt.Sprintf("01TEST%012d", lastID.Add(1)) }
 
 // Event builds the text of an AEP envelope. The zero value with a Session is a

@@ -13,7 +13,7 @@ import (
 
 const maxHeadBytes = 256 << 10
 
-// ErrTorn tells that the connection ended inside a message.
+// ErrTorn means that the connection ended inside a message.
 var ErrTorn = errors.New("relaytest: connection ended inside a message")
 
 // Response is one parsed HTTP/1 answer.
@@ -170,8 +170,8 @@ func (c *Conn) readChunked(r *Response, deadline time.Time) error {
 	}
 }
 
-// readChunk reads one whole chunk, or nothing of it. piece is borrowed until
-// the next read. The last chunk may carry no trailer section.
+// readChunk consumes a whole chunk or nothing. piece is borrowed until the next
+// read. Trailers are not allowed.
 func (c *Conn) readChunk(deadline time.Time) (piece []byte, last bool, err error) {
 	eol, err := c.index("\r\n", 64, deadline)
 	if err != nil {

@@ -9,17 +9,17 @@ import (
 	"time"
 )
 
-// leakPatience is how long goroutines may take to end after the tests.
-const leakPatience = 30 * time.Second
+// leakTimeout is how long goroutines may take to end after the tests.
+const leakTimeout = 30 * time.Second
 
-// RunLeakFree runs a package's tests and returns the exit code of TestMain: 1 also
-// when a goroutine is left whose stack has one of the marks.
+// RunLeakFree runs a package's tests and returns the exit code for TestMain. It
+// also fails if a remaining goroutine's stack contains one of the marks.
 func RunLeakFree(m *testing.M, marks ...string) int {
 	code := m.Run()
 	if code != 0 {
 		return code
 	}
-	if left := leaked(leakPatience, marks); left != "" {
+	if left := leaked(leakTimeout, marks); left != "" {
 		fmt.Fprintf(os.Stderr, "goroutines left:\n%s\n", left)
 		return 1
 	}

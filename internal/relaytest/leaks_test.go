@@ -20,7 +20,7 @@ func TestLeaked(t *testing.T) {
 		t.Errorf("a goroutine that stays is not found: %q", left)
 	}
 	close(until)
-	if left := leaked(leakPatience, marks); left != "" {
+	if left := leaked(leakTimeout, marks); left != "" {
 		t.Errorf("it has ended, and is found: %q", left)
 	}
 }

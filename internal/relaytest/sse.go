@@ -22,10 +22,10 @@ type Block struct {
 	Comments []string // text after ": " of each comment line
 }
 
-// IsEvent tells whether the block dispatches an event.
+// IsEvent reports whether the block dispatches an event.
 func (b Block) IsEvent() bool { return b.Data != "" }
 
-// StreamOptions say how a stream is asked for.
+// StreamOptions configures a stream request.
 type StreamOptions struct {
 	Token       string   // sent as Authorization: Bearer
 	LastEventID string   // sent as Last-Event-ID

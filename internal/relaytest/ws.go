@@ -111,7 +111,7 @@ func (c *Conn) Upgraded(timeout time.Duration) (*WS, error) {
 	return &WS{Conn: c, Response: r}, nil
 }
 
-// Frame is one client frame, right or wrong.
+// Frame is a client frame, which may be invalid.
 type Frame struct {
 	Opcode   byte
 	Payload  []byte
@@ -179,8 +179,8 @@ func (w *WS) SendClose(code int, reason string) error {
 	return w.SendFrame(Frame{Opcode: OpClose, Payload: p})
 }
 
-// Next returns the next message or control frame. io.EOF or another read error
-// tells that the connection ended, IsTimeout that nothing came in time.
+// Next returns the next message or control frame. Use IsTimeout to distinguish
+// a timeout from the end of the connection.
 func (w *WS) Next(timeout time.Duration) (Message, error) {
 	deadline := time.Now().Add(timeout)
 	for {

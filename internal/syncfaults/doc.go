@@ -1,15 +1,15 @@
-// Package syncfaults holds what hurts an encrypted sync relay from outside: the
-// real program is killed at random moments, its disk fills up, another process
-// holds its database, and the files are taken away or damaged. It has tests only.
+// Package syncfaults tests the real program's sync surface under faults: random
+// kills, a full disk, a database locked by another process, and deleted or
+// damaged files. It has tests only.
 //
 // Specification: the sync relay's contract, rules S4, S21, S25, S27, S29, S34,
 // S42, S48 and S49, hard cases 19 and 43.
 //
-// What a killed relay is held to, after each start:
+// Invariants, checked after each restart:
 //
 //   - K1: what was acknowledged is there with the same bytes, unless a rule
 //     deleted it (S25).
-//   - K2: of a push whose answer was not seen all is there, or nothing (S21).
+//   - K2: an unacknowledged push is stored completely or not at all (S21).
 //   - K3: new numbers lie above every one that was seen before, and cursors that
 //     were given out stay valid (S27, S34).
 //   - K4: an owner whose close was acknowledged stays closed (S42).

@@ -1,6 +1,5 @@
-// Package syncmodel tests the encrypted sync relay from outside, over HTTP,
-// with relays that run: in the test's own process, and in processes of their
-// own that are killed. It holds tests only.
+// Package syncmodel tests the sync surface over HTTP, against in-process relays
+// and relay processes that it kills. It has tests only.
 //
 // Specification: the sync relay's contract. Three kinds of tests:
 //
@@ -12,14 +11,14 @@
 //   - Envelopes that were sealed with AES-256-GCM, which must still open after
 //     they went through the relay (S19).
 //
-// What the model holds the relay to:
+// Invariants of the model:
 //
-//   - M1: when faults are over, a bounded number of rounds makes all devices
-//     hold the same: for each stream the greatest event id of all written.
-//   - M2: no event is lost that its device pushed and then pulled past. One
-//     that was acknowledged but not pulled past when the relay lost its
-//     history may be missed by others until its device repairs: nothing tells
-//     that device. See TestRestoreBeforePull.
+//   - M1: once faults stop, all devices converge in a bounded number of rounds
+//     on each stream's greatest event ID.
+//   - M2: an event is never lost once its device has pushed it and pulled past
+//     it. If the relay loses its history between the two, that device is not
+//     told, and others may miss the event until it repairs. See
+//     TestRestoreBeforePull.
 //   - M3: a number is never given to two events, and a cursor never goes back.
 //   - M4: a device repairs at most once for each time history was lost.
 //   - M5: what is pulled is byte for byte what was pushed.
@@ -28,19 +27,18 @@
 // With SEQ_FLOOR=auto these hold for cursors above 2^40 only: see TestAutoGap
 // for those that a store issued in its first ten minutes (S35).
 //
-// The same model runs with devices of internal/device, TestRealModel: real
-// encryption, databases and clocks that are up to an hour off, under one or
-// more relays, which are wiped, restored, killed, added and removed; devices
-// are opened again, made from the phrase alone in mid-run, and one loses its
-// disk. It holds both sides to more, since these devices keep an event until
-// they have seen it come back:
+// TestRealModel runs the same model with internal/device: real encryption,
+// databases, and clocks up to an hour off. Relays are wiped, restored, killed,
+// added and removed. Devices are reopened or recovered from the phrase in
+// mid-run, and one loses its disk. These devices keep an event until they have
+// pulled it back, so stronger invariants hold:
 //
-//   - R1: when faults are over and the clocks agree, a bounded number of rounds
-//     makes all devices hold exactly the winner by HLC of all writes ever made,
-//     and owe nobody anything. A Sync whose relays are well never fails.
-//   - R2: no device ever holds, and no relay stores, what nobody wrote.
-//   - R3: each relay then has the winner of each row, and compacted nothing
-//     else; all of it opens.
+//   - R1: once faults stop and clocks agree, all devices converge in a bounded
+//     number of rounds on the writes with the greatest HLC, with nothing left
+//     to push. A Sync with healthy relays never fails.
+//   - R2: devices and relays hold only rows that were really written.
+//   - R3: each relay then has every row's winner, and nothing else after
+//     compaction. All of it decrypts.
 //   - R4: a device re-seeds a relay at most once for each time it lost history.
 //
 // TestRealModelDamage also damages events and cuts pages on their way to devices.

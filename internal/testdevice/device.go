@@ -12,8 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// patience bounds each Sync. It is used up only when a test fails.
-const patience = time.Minute
+// waitTimeout bounds each Sync. It only expires when a test fails.
+const waitTimeout = time.Minute
 
 // pageRows is how many rows Held asks for at a time.
 const pageRows = 1000
@@ -27,15 +27,15 @@ type Device struct {
 	Dir string
 	// Options are those that it was opened with last.
 	Options device.Options
-	// Skew is how far its clock is off when Set brings it to a time.
+	// Skew is the clock error that Set adds.
 	Skew time.Duration
 
 	tb    testing.TB
 	clock *atomic.Int64 // nanoseconds since 1970
 }
 
-// New makes a device from a credential alone; its clock stands at now. It is
-// closed when the test ends. Without a Now in its options it has its own clock.
+// New creates a device from a credential and closes it when the test ends.
+// Unless the options set Now, it has its own clock, set to now.
 func New(tb testing.TB, credential, name string, now time.Time, o device.Options) *Device {
 	tb.Helper()
 	d := &Device{Name: name, Dir: filepath.Join(tb.TempDir(), "device"), Options: o, tb: tb, clock: new(atomic.Int64)}
@@ -58,8 +58,8 @@ func New(tb testing.TB, credential, name string, now time.Time, o device.Options
 // Now is the device's clock. Any goroutine.
 func (d *Device) Now() time.Time { return time.Unix(0, d.clock.Load()).UTC() }
 
-// Set brings the device's clock to what it makes of a true time. Any goroutine
-// that does not change Skew meanwhile.
+// Set sets the clock to the true time plus Skew. Any goroutine may call it
+// while Skew does not change.
 func (d *Device) Set(now time.Time) { d.clock.Store(now.Add(d.Skew).UnixNano()) }
 
 // Reopen ends the device and starts it again with other options, whose Now may
@@ -79,15 +79,15 @@ func (d *Device) Reopen(o device.Options) {
 	}
 }
 
-// Cycle is a Sync that ends before the test would. Any goroutine.
+// Cycle runs Sync with a timeout. Any goroutine.
 func (d *Device) Cycle() error {
 	_, err := d.Report()
 	return err
 }
 
-// Report is Cycle with what it did.
+// Report is like Cycle, but also returns the report.
 func (d *Device) Report() (device.Report, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	r, err := d.Sync(ctx, device.SyncOptions{})
 	if err == nil {
@@ -99,7 +99,7 @@ func (d *Device) Report() (device.Report, error) {
 	return r, err
 }
 
-// Write is a Put that must work, and returns its rows.
+// Write calls Put and returns its rows. An error fails the test.
 func (d *Device) Write(edits ...devicestore.Edit) []devicestore.Row {
 	d.tb.Helper()
 	rows, err := d.Put(edits...)
@@ -131,7 +131,7 @@ func (d *Device) Held() map[devicestore.Key]devicestore.Row {
 	}
 }
 
-// State is the device's status, which must be there.
+// State returns the device's status. An error fails the test.
 func (d *Device) State() device.Status {
 	d.tb.Helper()
 	st, err := d.Status()

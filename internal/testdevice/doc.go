@@ -1,6 +1,5 @@
-// Package testdevice starts devices of the sync relay for the tests of what
-// they do together: with directories of their own, clocks that the test sets,
-// and a ledger of every write that really happened. It is for tests only.
+// Package testdevice starts sync devices for tests. Each has its own directory
+// and a clock that the test sets. A ledger records every write.
 //
 // Thread rule: a Device's clock and Cycle may be used by any goroutine; the
 // rest belongs to the test's goroutine.

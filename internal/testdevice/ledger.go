@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-// Ledger is every write that really happened, which no device knows.
+// Ledger records the writes of all devices, as the ground truth for a test.
 type Ledger struct {
 	tb     testing.TB
 	writes map[devicestore.Key]map[string]devicestore.Row // by HLC
@@ -30,7 +30,7 @@ func LedgerOf(d *Device) *Ledger {
 	return l
 }
 
-// enter takes what a Put returned. No HLC is used twice (D20, D21).
+// enter records the rows of a Put and checks that no HLC is reused (D20, D21).
 func (l *Ledger) enter(rows ...devicestore.Row) {
 	l.tb.Helper()
 	for _, row := range rows {
@@ -46,7 +46,7 @@ func (l *Ledger) enter(rows ...devicestore.Row) {
 	}
 }
 
-// Wrote has a device write, and enters it.
+// Wrote writes on a device and records the result.
 func (l *Ledger) Wrote(d *Device, edits ...devicestore.Edit) []devicestore.Row {
 	l.tb.Helper()
 	rows := d.Write(edits...)
@@ -72,8 +72,7 @@ func (l *Ledger) Winners() map[devicestore.Key]devicestore.Row {
 	return rows
 }
 
-// True wants each row of a device to be one that was written, as it was
-// written.
+// True checks that each of a device's rows matches a recorded write.
 func (l *Ledger) True(d *Device) {
 	l.tb.Helper()
 	for key, row := range d.Held() {
@@ -83,8 +82,8 @@ func (l *Ledger) True(d *Device) {
 	}
 }
 
-// Differences tells where a device does not hold exactly the winners; "" is
-// nowhere.
+// Differences describes how a device's rows differ from the winners, or returns
+// "".
 func (l *Ledger) Differences(d *Device) string {
 	l.tb.Helper()
 	rows, want := d.Held(), l.Winners()
@@ -106,12 +105,12 @@ func (l *Ledger) Differences(d *Device) string {
 	return strings.Join(lines, "\n")
 }
 
-// Same tells whether two rows are one write.
+// Same reports whether two rows are one write.
 func Same(a, b devicestore.Row) bool {
 	return a.Key == b.Key && a.HLC == b.HLC && a.Deleted == b.Deleted && bytes.Equal(a.Data, b.Data)
 }
 
-// Text is a row for a log.
+// Text formats a row for logs.
 func Text(row devicestore.Row) string {
 	switch {
 	case row.HLC == "":

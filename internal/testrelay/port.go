@@ -8,20 +8,20 @@ import (
 	"testing"
 )
 
-// The ports of FixedPort lie below those that the kernel gives out by itself
-// (ip_local_port_range begins at 32,768), and above most servers' own.
+// FixedPort's range lies below the ephemeral ports (ip_local_port_range starts
+// at 32,768) and above those of most servers.
 const (
 	firstPort = 20_000
 	portCount = 12_000
 )
 
-// given holds the ports that this process had from FixedPort.
+// given holds the ports that FixedPort has returned.
 var given sync.Map
 
-// FixedPort returns a port of 127.0.0.1 on which nobody listens and which
-// nobody gets who does not ask for it: no listener on port 0 and no connection.
-// So a relay can come back to it, another program can be told to listen there,
-// and a client finds nobody there. A process gets each port once.
+// FixedPort returns an unused port on 127.0.0.1 that the kernel never assigns
+// automatically. Use it to restart a relay on the same port, to configure
+// another program, or as an address without a listener. It never returns a port
+// twice.
 func FixedPort(tb testing.TB) string {
 	tb.Helper()
 	for range 1000 {

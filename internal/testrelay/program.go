@@ -12,9 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/faults"
 )
 
-// MainWithProgram runs a package's tests with the real program, whose path it
-// sets first: it is built from cmd/sluice, two directories above the package. It
-// returns the exit code of TestMain.
+// MainWithProgram builds ../../cmd/sluice, stores its path in program and runs
+// the tests. It returns the exit code for TestMain.
 func MainWithProgram(m *testing.M, program *string) int {
 	flag.Parse()
 	dir, err := os.MkdirTemp("", "sluice-program")

@@ -18,7 +18,7 @@ import (
 // asRelay is set for a test binary that is to be a relay.
 const asRelay = "TEST_BINARY_AS_RELAY"
 
-// Main serves, and ends the process, if this test binary was started by Spawn.
+// Main runs a relay and exits if Spawn started this test binary.
 func Main() {
 	if os.Getenv(asRelay) != "" {
 		os.Exit(serve())
@@ -45,8 +45,8 @@ func serve() int {
 // relay when it is run.
 func Environ() string { return asRelay + "=1" }
 
-// Spawn starts a relay in a process of its own, with settings as NAME=value, as
-// faults.Start does. Nobody ends it.
+// Spawn starts a relay process with settings as NAME=value, like faults.Start.
+// The caller must stop it.
 func Spawn(settings ...string) (*faults.Process, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -64,9 +64,9 @@ func SpawnKilled(tb testing.TB, settings ...string) *faults.Process {
 	return p
 }
 
-// Start starts a relay in this process, on a free port of 127.0.0.1 and without
-// an admin listener unless settings, as NAME=value, say otherwise. It has no log,
-// and nobody ends it: see Stop.
+// Start starts an in-process relay that discards its log. Unless settings
+// (NAME=value) say otherwise, it uses a free port on 127.0.0.1 and has no admin
+// listener. The caller must Stop it.
 func Start(tb testing.TB, settings ...string) *relay.Relay {
 	tb.Helper()
 	env := map[string]string{"AEP_PORT": "0", "AEP_HOST": "127.0.0.1", "SLUICE_ADMIN": "off"}
@@ -84,7 +84,7 @@ func Start(tb testing.TB, settings ...string) *relay.Relay {
 	return r
 }
 
-// Stop ends a relay in an orderly way, which must succeed; a second time it does
+// Stop shuts a relay down gracefully, or fails the test. A second call does
 // nothing (R464).
 func Stop(tb testing.TB, r *relay.Relay) {
 	tb.Helper()

@@ -11,7 +11,7 @@ import (
 // killsVariable sets how often tests kill: see `make kills`.
 const killsVariable = "SLUICE_KILLS"
 
-// Kills returns how often a test is to kill: few unless the variable says more.
+// Kills returns the number of kills for a test: SLUICE_KILLS if set, else few.
 func Kills(tb testing.TB, few int) int {
 	tb.Helper()
 	text := os.Getenv(killsVariable)

@@ -43,8 +43,7 @@ func (w plainWriter) all(group []*consumer, frames []byte) {
 	}
 }
 
-// write is write(2) without a word to the scheduler: the descriptor does not
-// block.
+// write is write(2) that bypasses the scheduler. The descriptor never blocks.
 func write(fd int, b []byte) (n int, errno syscall.Errno) {
 	r, _, errno := syscall.RawSyscall(syscall.SYS_WRITE, uintptr(fd),
 		uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)))
@@ -55,7 +54,7 @@ func write(fd int, b []byte) (n int, errno syscall.Errno) {
 	return int(r), 0
 }
 
-// short takes the outcome of a write that took n bytes of frames, not all.
+// short handles a short write of n bytes.
 func (t *thread) short(c *consumer, frames []byte, n int, errno syscall.Errno) {
 	switch errno {
 	case 0, unix.EAGAIN, unix.EINTR:
@@ -83,8 +82,8 @@ func (t *thread) owe(c *consumer, frames []byte) {
 	}
 }
 
-// finish writes a backlog until it is empty or the socket is full. The socket
-// must be found full before the next edge is waited for.
+// finish writes the backlog until it is empty or the socket is full.
+// Edge-triggered epoll only reports a socket again after it was full.
 func (t *thread) finish(c *consumer) {
 	for len(c.owed) > 0 && !c.broken {
 		n, errno := write(c.fd, c.owed[0])
@@ -150,7 +149,7 @@ func (t *thread) look(milliseconds int) {
 		e := &t.ready[i]
 		c := t.byFD[int(e.Fd)]
 		switch {
-		case c == nil: // the bell: its count only grows, each ring is an edge
+		case c == nil: // the eventfd: every write is an edge, so it needs no read
 		case e.Events&(unix.EPOLLHUP|unix.EPOLLERR|unix.EPOLLRDHUP) != 0:
 			t.breakOff(c)
 		case c.size > 0:

@@ -1,11 +1,10 @@
-// Package floor is the reference for every server: what the kernel alone costs
-// when the same bytes go to many sockets.
+// Package floor is the baseline for all servers: the kernel's own cost of
+// writing the same bytes to many sockets.
 //
-// A few threads, locked to the operating system's, share the consumers. Each
-// thread writes an event's prebuilt frame to each of its consumers by write(2)
-// on the non-blocking descriptor, without a runtime, poller or queue between.
-// There are four floors: one write an event and consumer, or all events that
-// wait at that moment joined in one write; by write(2) or by SENDs of io_uring.
+// A few locked OS threads share the consumers. Each writes an event's prebuilt
+// frame straight to its consumers' non-blocking descriptors, with no runtime,
+// poller or queue in between. There are four variants: one write per event or
+// one for all waiting events, each using write(2) or io_uring SENDs.
 //
 // It owns its descriptors (duplicates of those that net/http accepted), its
 // epoll sets and rings. It reads nothing from consumers and keeps no history.

@@ -14,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/rivals/intake"
 )
 
-// Config says which floor it is.
+// Config selects the variant.
 type Config struct {
 	Loops  int  // threads, at least 1
 	Joined bool // all events that wait go in one write
@@ -74,8 +74,9 @@ func (f *Floor) Close() {
 	}
 }
 
-// consume upgrades a consumer and gives its descriptor to a thread. The lock
-// makes an event that is published after the answer wait for the joining (F1).
+// consume upgrades a consumer and passes its descriptor to a thread. The lock
+// holds back events published after the response until the consumer has joined
+// (F1).
 func (f *Floor) consume(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -130,7 +131,7 @@ func (f *Floor) publish(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// track notes a publisher, so that Close ends it, or forgets it.
+// track adds or removes a publisher that Close must disconnect.
 func (f *Floor) track(conn net.Conn, open bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

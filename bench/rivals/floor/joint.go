@@ -1,12 +1,12 @@
 package floor
 
-// joint makes the joined frames of a pass.
+// joint concatenates the frames of a pass.
 type joint struct {
 	topics map[string][]byte
 }
 
-// all joins the frames of all events, in bytes of their own unless there is
-// only one: a backlog may refer to them for long.
+// all concatenates the frames of all events. More than one frame needs a new
+// buffer, because a backlog may retain it.
 func (j *joint) all(events []event) []byte {
 	if len(events) == 1 {
 		return events[0].frame
@@ -36,7 +36,7 @@ func (j *joint) byTopic(events []event, groups map[string][]*consumer) map[strin
 		}
 		joined, ok := j.topics[e.topic]
 		if !ok {
-			// Capped, so that the next append moves to bytes of its own.
+			// Cap the slice so that the next append copies it.
 			j.topics[e.topic] = e.frame[:len(e.frame):len(e.frame)]
 			continue
 		}

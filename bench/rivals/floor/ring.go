@@ -83,7 +83,7 @@ type ring struct {
 	filled         uint32 // submissions prepared since the last flush
 }
 
-// newRing makes a ring and proves by one NOP that it works. Every error is an
+// newRing creates a ring and proves by one NOP that it works. Every error is an
 // ErrUringUnavailable.
 func newRing() (*ring, error) {
 	p := setupParams{flags: setupCoopTaskrun | setupSingleIssuer | setupDeferTaskrun}
@@ -122,7 +122,7 @@ func (r *ring) mapAll(p *setupParams) error {
 	r.cqHead, r.cqTail, r.cqMask = word(cq, p.cq.head), word(cq, p.cq.tail), *word(cq, p.cq.mask)
 	r.submissions = unsafe.Slice((*submission)(unsafe.Pointer(&entries[0])), p.sqEntries)
 	r.completions = unsafe.Slice((*completion)(unsafe.Pointer(&cq[p.cq.cqes])), p.cqEntries)
-	// Each place of the queue stands for the submission of the same place.
+	// Map queue slot i to submission i.
 	for i, places := 0, unsafe.Slice(word(sq, p.sq.array), p.sqEntries); i < len(places); i++ {
 		places[i] = uint32(i)
 	}
@@ -144,7 +144,8 @@ func word(b []byte, offset uint32) *uint32 {
 	return (*uint32)(unsafe.Pointer(&b[offset]))
 }
 
-// probe runs a NOP, since a profile may allow the setup but not the entering.
+// probe runs a NOP, since seccomp may allow io_uring_setup but not
+// io_uring_enter.
 func (r *ring) probe() error {
 	r.prepare(submission{opcode: opNop})
 	return r.flush(func(uint64, int32) {})

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ringWriter writes by SENDs, ringEntries of them an io_uring_enter(2). Nothing
-// waits in the kernel: MSG_DONTWAIT makes a full socket answer at once, and the
-// rest goes to the backlog as with write(2).
+// ringWriter submits up to ringEntries SENDs per io_uring_enter(2). With
+// MSG_DONTWAIT a full socket returns at once, and the rest goes to the backlog
+// as with write(2).
 type ringWriter struct {
 	thread *thread
 	ring   *ring
@@ -44,8 +44,8 @@ func (w *ringWriter) all(group []*consumer, frames []byte) {
 	}
 }
 
-// flush sends to the first count of w.sent and takes the outcomes. frames stay
-// alive to the end of it, and Go's heap does not move.
+// flush sends to w.sent[:count] and handles the results. The pointer to frames
+// stays valid: it is kept alive, and Go's heap does not move.
 func (w *ringWriter) flush(count int, frames []byte) {
 	err := w.ring.flush(func(userData uint64, result int32) {
 		n := int(result)
@@ -60,8 +60,8 @@ func (w *ringWriter) flush(count int, frames []byte) {
 	})
 	runtime.KeepAlive(frames)
 	if err != nil {
-		// A ring that worked at the start has no reason to fail; what was sent
-		// is not known, so that no connection can go on untorn.
+		// This should not happen once the ring has worked. We cannot tell what was
+		// sent, so no connection can safely continue.
 		log.Printf("floor: %v", err)
 		for _, c := range w.sent[:count] {
 			w.thread.breakOff(c)

@@ -66,8 +66,8 @@ func startThread(c Config) (*thread, error) {
 	return t, <-started
 }
 
-// main is the thread. It stays locked, so that the system's thread, which the
-// ring belongs to, ends with it.
+// main runs the thread. It never unlocks, so the OS thread that owns the ring
+// exits with it.
 func (t *thread) main(uring bool, started chan<- error) {
 	runtime.LockOSThread()
 	defer close(t.ended)
@@ -129,7 +129,7 @@ func (t *thread) wake() {
 	if t.asleep.Load() && t.asleep.Swap(false) {
 		var one [8]byte
 		binary.NativeEndian.PutUint64(one[:], 1)
-		_, _ = unix.Write(t.bell, one[:]) // fails only when it rings already
+		_, _ = unix.Write(t.bell, one[:]) // fails only if already signalled
 	}
 }
 
@@ -144,13 +144,13 @@ func (t *thread) join(c *consumer) {
 // stop ends the thread and waits for it. Any goroutine.
 func (t *thread) stop() {
 	t.ending.Store(true)
-	t.asleep.Store(true) // so that wake rings in any case
+	t.asleep.Store(true) // force wake to signal
 	t.wake()
 	<-t.ended
 }
 
-// run takes turns: events first and then consumers, since a consumer is handed
-// over before the events that it must get (F1).
+// run takes events before it admits consumers in each turn, because a consumer
+// is always handed over before the events that it must get (F1).
 func (t *thread) run() {
 	for !t.ending.Load() {
 		t.take()

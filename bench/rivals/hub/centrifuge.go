@@ -16,14 +16,14 @@ import (
 const (
 	// allChannel is the channel of all events.
 	allChannel = "all"
-	// topicPrefix stands before a topic in the name of its channel.
+	// topicPrefix precedes a topic in the name of its channel.
 	topicPrefix = "s:"
 	// maxQueueBytes is what may wait for one consumer. The library's own bound,
 	// 1 MiB, would disconnect consumers in the saturating scenarios.
 	maxQueueBytes = 1 << 30
-	// joinedDelay is how long the joined hub collects pushes for a consumer: the
-	// example of the library's documentation. With 5 to 50 ms it delivered less,
-	// saturated, and used more CPU for it.
+	// joinedDelay is how long the joined hub batches pushes, as in the library's
+	// documentation. Under saturation, 5 to 50 ms delivered less and used more
+	// CPU.
 	joinedDelay = 100 * time.Millisecond
 	// shutdownTime is how long consumers have for the closing handshake.
 	shutdownTime = time.Second
@@ -50,7 +50,7 @@ type Centrifuge struct {
 	publishers *publishers
 }
 
-// NewCentrifuge makes the hub and starts the node.
+// NewCentrifuge creates the hub and starts the node.
 func NewCentrifuge(c CentrifugeConfig) (*Centrifuge, error) {
 	node, err := centrifuge.New(centrifuge.Config{
 		ClientQueueMaxSize: maxQueueBytes,

@@ -11,11 +11,10 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// joinedTransport carries the library's protocol so that each push is a frame
-// of its own and all that its writer collected go in one write. The library's
-// handler would put them in one frame, a line each, which the bench protocol
-// does not know. It is called by the client's writer, one call at a time, but
-// for Close, which any goroutine may call.
+// joinedTransport sends each push as its own frame and each batch in one write.
+// The library's handler would put a batch in one frame, which the bench
+// protocol does not allow. Only the client's writer calls it, except for Close,
+// which any goroutine may call.
 type joinedTransport struct {
 	conn net.Conn // immutable after construction
 }
@@ -39,7 +38,6 @@ func (t *joinedTransport) ProtocolVersion() centrifuge.ProtocolVersion {
 
 func (t *joinedTransport) PingPongConfig() centrifuge.PingPongConfig { return noPings }
 
-// Write writes one message.
 func (t *joinedTransport) Write(message []byte) error { return t.WriteMany(message) }
 
 // WriteMany writes each message as a frame, all in one write.
@@ -47,7 +45,7 @@ func (t *joinedTransport) WriteMany(messages ...[]byte) error {
 	b := frames.Get().(*bytes.Buffer)
 	b.Reset()
 	for _, m := range messages {
-		_ = ws.WriteFrame(b, ws.NewTextFrame(m)) // a Buffer takes all
+		_ = ws.WriteFrame(b, ws.NewTextFrame(m)) // writing to a Buffer cannot fail
 	}
 	_, err := t.conn.Write(b.Bytes())
 	if b.Cap() <= maxPooledFrames {
@@ -56,7 +54,6 @@ func (t *joinedTransport) WriteMany(messages ...[]byte) error {
 	return err
 }
 
-// Close closes the connection.
 func (t *joinedTransport) Close(centrifuge.Disconnect) error { return t.conn.Close() }
 
 // consumeJoined upgrades a consumer and reads its commands. The handler

@@ -21,9 +21,9 @@ const (
 // frame is one event, encoded once. Shared, immutable.
 type frame struct{ bytes []byte }
 
-// Gobwas is a hub with two goroutines a connection over net/http and
-// github.com/gobwas/ws: one reads, one writes what its channel brings, joined.
-// Any goroutine.
+// Gobwas is a hub built on net/http and github.com/gobwas/ws. Each connection
+// has a reader goroutine and a writer that batches frames from a channel. Any
+// goroutine.
 type Gobwas struct {
 	// immutable after construction
 	mux        *http.ServeMux
@@ -34,7 +34,6 @@ type Gobwas struct {
 	closed atomic.Bool
 }
 
-// gobwasConsumer is one consumer.
 type gobwasConsumer struct {
 	// immutable after construction
 	conn  net.Conn
@@ -43,7 +42,7 @@ type gobwasConsumer struct {
 	leave func()
 }
 
-// NewGobwas makes the hub.
+// NewGobwas creates the hub.
 func NewGobwas() *Gobwas {
 	h := &Gobwas{mux: http.NewServeMux()}
 	h.publishers = newPublishers(h)
@@ -56,7 +55,7 @@ func NewGobwas() *Gobwas {
 // ServeHTTP answers /ws, /pub and /events.
 func (h *Gobwas) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.mux.ServeHTTP(w, r) }
 
-// Close disconnects all.
+// Close disconnects all clients.
 func (h *Gobwas) Close() {
 	h.closed.Store(true)
 	h.publishers.close()
@@ -127,7 +126,7 @@ func (h *Gobwas) consume(w http.ResponseWriter, r *http.Request) {
 	}()
 }
 
-// write writes the frames of the queue, as many as wait in one writev(2).
+// write drains the queue, batching waiting frames into one writev(2).
 func (c *gobwasConsumer) write() {
 	defer c.leave()
 	var vector net.Buffers
@@ -153,13 +152,13 @@ func (c *gobwasConsumer) write() {
 	}
 }
 
-// send writes frames; the vector's place is free for others afterwards.
+// send writes frames. The vector can be reused afterwards.
 func (c *gobwasConsumer) send(vector net.Buffers) bool {
 	var err error
 	if len(vector) == 1 {
 		_, err = c.conn.Write(vector[0])
 	} else {
-		rest := vector // WriteTo takes its slices away one by one
+		rest := vector // WriteTo consumes the slice
 		_, err = rest.WriteTo(c.conn)
 	}
 	clear(vector)

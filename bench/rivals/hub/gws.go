@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/bench/rivals/intake"
 )
 
-// Gws is a hub over github.com/lxzan/gws with its Broadcaster: one goroutine a
-// connection reads, and one writes while there is something to write. Any
+// Gws is a hub built on the Broadcaster of github.com/lxzan/gws. Each
+// connection has a reader goroutine, and a writer while data is pending. Any
 // goroutine.
 type Gws struct {
 	// immutable after construction
@@ -25,10 +25,10 @@ type Gws struct {
 	closed atomic.Bool
 }
 
-// NewGws makes the hub.
+// NewGws creates the hub.
 func NewGws() *Gws {
 	h := &Gws{mux: http.NewServeMux()}
-	// Parallel reading stays off, which would change the order of events.
+	// Parallel reading stays off because it would reorder events.
 	option := func() *gws.ServerOption {
 		return &gws.ServerOption{
 			Recovery:          gws.Recovery,
@@ -60,7 +60,7 @@ const entryKey = "entry"
 // ServeHTTP answers /ws, /pub and /events.
 func (h *Gws) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.mux.ServeHTTP(w, r) }
 
-// Close disconnects all.
+// Close disconnects all clients.
 func (h *Gws) Close() {
 	h.closed.Store(true)
 	for _, c := range append(h.sources.all(), h.consumers.all()...) {
@@ -116,7 +116,7 @@ func (e gwsEvents) OnClose(c *gws.Conn, _ error) {
 	}
 }
 
-// OnMessage publishes a publisher's message; a consumer's is of no interest.
+// OnMessage publishes a publisher's message and ignores a consumer's.
 func (e gwsEvents) OnMessage(c *gws.Conn, m *gws.Message) {
 	defer func() { _ = m.Close() }()
 	if e.sink == nil {

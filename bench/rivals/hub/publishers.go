@@ -59,7 +59,7 @@ func (p *publishers) forget(c net.Conn) {
 	delete(p.conns, c)
 }
 
-// close ends all publishers and lets no other in.
+// close disconnects all publishers and refuses new ones.
 func (p *publishers) close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,10 +13,10 @@ const maxClientBytes = 64 << 10
 
 var errClientFrame = errors.New("consumer frame is too long, or a control frame breaks RFC 6455, 5.5")
 
-// readClient reads a consumer's frames until its connection ends, answers
-// control frames and hands over text; text is borrowed until return. Writes of
-// others may come between its own, each of which is one whole frame. It returns
-// nil after a close frame.
+// readClient reads a consumer's frames until the connection ends. It answers
+// control frames and passes on text, which is borrowed until return. It writes
+// only whole frames, so other writers may interleave. It returns nil after a
+// close frame.
 func readClient(conn net.Conn, text func([]byte) bool) error {
 	for {
 		head, err := ws.ReadHeader(conn)

@@ -16,8 +16,9 @@ type entry[C any] struct {
 	at       int
 }
 
-// join lists the consumer that upgrade makes. It is answered under the lock, so
-// that an event published after the answer waits for the listing (H1).
+// join registers the consumer that upgrade returns. upgrade runs under the
+// lock, so an event published after its response waits for the registration
+// (H1).
 func (r *registry[C]) join(topic string, upgrade func() (C, error)) (*entry[C], error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -46,7 +47,7 @@ func (r *registry[C]) leave(e *entry[C]) {
 	}
 }
 
-// wantedLocked tells if anybody gets events of a topic. It needs mu.
+// wantedLocked reports whether a topic has consumers. It needs mu.
 func (r *registry[C]) wantedLocked(topic string) bool {
 	return len(r.groups[""])+len(r.groups[topic]) > 0
 }

@@ -1,6 +1,5 @@
-// Package intake is how events come into a rival: by a publisher's WebSocket
-// connection or by NDJSON bodies over HTTP. All rivals share it, so that they
-// differ in their fan-out only.
+// Package intake receives a rival's events, over a WebSocket or as NDJSON over
+// HTTP. All rivals share it, so that they differ only in their fan-out.
 //
 // It owns the reading of a publisher's frames, the splitting and decoding of
 // NDJSON bodies and the histories in which duplicates are found. It never

@@ -8,25 +8,24 @@ import (
 const (
 	// maxHistory is how many events of a session are remembered.
 	maxHistory = 10_000
-	// maxSessions is how many sessions are remembered; then the one that was
-	// written least recently goes.
+	// maxSessions bounds the sessions. The least recently written one is evicted.
 	maxSessions = 1_000
 )
 
-// key is what makes two events of a session the same.
+// key identifies an event within its session.
 type key struct {
 	epoch, seq int64
 	id         string
 }
 
-// event is one that is kept for replay. Immutable.
+// event is an event retained for replay. Immutable.
 type event struct {
 	key  key // its id shares the memory of text
 	text string
 }
 
-// history keeps the last maxHistory events of one session: a relay that could
-// not replay them would be no rival.
+// history keeps a session's last maxHistory events. A fair rival must be able
+// to replay them.
 type history struct {
 	name string
 
@@ -40,8 +39,8 @@ type history struct {
 	used uint64
 }
 
-// admit keeps an event and tells if it is new. k.id and text, which holds it,
-// are borrowed.
+// admit stores an event and reports whether it is new. text and k.id, which
+// points into it, are borrowed.
 func (h *history) admit(k key, text []byte) bool {
 	if _, ok := h.seen[k]; ok {
 		return false

@@ -40,7 +40,7 @@ type Ingest struct {
 	scratch   sync.Pool // of *scratch
 }
 
-// scratch is what one request works with.
+// scratch holds one request's buffers.
 type scratch struct {
 	body      bytes.Buffer
 	lines     [][]byte
@@ -48,9 +48,9 @@ type scratch struct {
 	batch     []Event
 }
 
-// NewIngest makes the handler. It decodes with sonic, which this package's
-// benchmark finds several times faster than encoding/json. Its strings refer
-// to the body, so what outlives the request is copied.
+// NewIngest creates the handler. It decodes with sonic, which this package's
+// benchmark finds several times faster than encoding/json. Its strings refer to
+// the body, so what outlives the request is copied.
 func NewIngest(sink Sink) *Ingest {
 	return newIngest(sink, func(line []byte, into *envelope) error {
 		// Unmarshal would copy the line, since a caller might change it.
@@ -132,8 +132,8 @@ func (g *Ingest) parse(s *scratch) error {
 
 var newline = []byte{'\n'}
 
-// admit makes a batch of the events that are new. A history's lock is held for
-// as long as the events stay in its session.
+// admit batches the new events. It holds a history's lock across consecutive
+// events of the same session.
 func (g *Ingest) admit(s *scratch) {
 	var h *history
 	for i := range s.envelopes {

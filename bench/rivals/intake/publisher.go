@@ -19,7 +19,7 @@ const (
 	readBytes = 256 << 10
 )
 
-// What a publisher may not send.
+// Protocol violations by a publisher.
 var (
 	ErrUnmasked   = errors.New("publisher frame is not masked (RFC 6455, 5.1)")
 	ErrFragmented = errors.New("publisher message is fragmented")
@@ -45,12 +45,11 @@ type Sink interface {
 	Publish(batch []Event)
 }
 
-// ServePublisher reads a publisher's masked text messages until the connection
-// ends and hands to the sink, in one call, all events that one read brought.
-// buffered is what was read behind the handshake already. With topics, the
-// member "session" of a payload names its topic. It returns nil after a close
-// frame, a clean end, a reset or a Close of the connection by others, and closes
-// nothing itself.
+// ServePublisher reads masked text messages until the connection ends, and
+// passes each read's events to the sink in one call. buffered holds bytes
+// already read after the handshake. With topics, a payload's "session" member
+// is its topic. It returns nil after a close frame, EOF, a reset or a local
+// Close. It does not close the connection.
 func ServePublisher(conn net.Conn, buffered []byte, topics bool, sink Sink) error {
 	p := publisher{conn: conn, topics: topics, sink: sink, buf: make([]byte, readBytes)}
 	p.grow(len(buffered))
@@ -163,7 +162,6 @@ func check(h ws.Header) error {
 	return nil
 }
 
-// topic finds the event's topic.
 func (p *publisher) topic(payload []byte) string {
 	if !p.topics {
 		return ""
@@ -171,7 +169,7 @@ func (p *publisher) topic(payload []byte) string {
 	return Topic(payload)
 }
 
-// sessionKey stands before the name of a session in a payload.
+// sessionKey precedes the name of a session in a payload.
 var sessionKey = []byte(`"session":"`)
 
 // Topic returns the member "session" of an event's text, found by a plain
@@ -198,7 +196,7 @@ func writeFrame(w io.Writer, f ws.Frame) error {
 	return err
 }
 
-// TextFrame returns the unmasked text frame of a payload, in bytes of its own.
+// TextFrame returns a newly allocated, unmasked text frame.
 func TextFrame(payload []byte) []byte {
 	return ws.MustCompileFrame(ws.NewTextFrame(payload))
 }
