@@ -7,7 +7,7 @@
 // its last cursor and gets every event once (B51, B52). Resent events are not
 // stored twice (B56). It sees a refused handshake as a failure (B3, B7, B8).
 //
-// Both run testdata/agent.mjs, which prints what it sees as JSON lines.
+// Both run testdata/client.mjs, which prints what it sees as JSON lines.
 // internal/nodetest installs the package, and the browser is chromium in PATH.
 // The tests are skipped outside "make test-clients" or if their client is
 // missing.

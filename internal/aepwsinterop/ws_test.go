@@ -10,7 +10,7 @@ import (
 // node starts the script by Node with ws.
 func node(t *testing.T, s settings) *client {
 	t.Helper()
-	script := nodetest.Run(t, clients.Modules(t), s, "ws.mjs", "agent.mjs")
+	script := nodetest.Run(t, clients.Modules(t), s, "ws.mjs", "client.mjs")
 	return &client{t: t, read: func(l *line) { script.Next(l) }}
 }
 

@@ -1,4 +1,4 @@
-import { run } from "./agent.mjs";
+import { run } from "./client.mjs";
 
 // Lines are posted one after the other, so that they keep their order.
 /** @type {Promise<unknown>} */

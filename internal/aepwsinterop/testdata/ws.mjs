@@ -1,4 +1,4 @@
 import WebSocket from "ws";
-import { run } from "./agent.mjs";
+import { run } from "./client.mjs";
 
 run(WebSocket, JSON.parse(process.argv[2]), (line) => process.stdout.write(JSON.stringify(line) + "\n"));
