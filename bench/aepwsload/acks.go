@@ -57,7 +57,7 @@ func (p *publisher) send(n int) error {
 }
 
 // receive reads one acknowledgement and any others already buffered. They must
-// arrive in event order with rising numbers (B2).
+// arrive in event order with rising numbers (AEPWSLOAD-2).
 func (p *publisher) receive() (n int, err error) {
 	for n == 0 || p.acked < p.sent && p.in.Buffered() > 0 {
 		p.id = append(p.id[:0], "bench-0000000000"...)
@@ -137,7 +137,7 @@ func (r *relay) flood(ctx context.Context, f Flood) (perSecond, micros float64, 
 }
 
 // dense counts the acknowledged events and checks that they are numbered 1 to n
-// (B2). This holds because there are no other publishers.
+// (AEPWSLOAD-2). This holds because there are no other publishers.
 func dense(all []*publisher) (int, error) {
 	total := 0
 	for _, p := range all {
@@ -195,7 +195,7 @@ func (s *suite) floods(ctx context.Context) error {
 
 // appends writes to an in-process store for d, with open events in flight. It
 // returns events per second and per commit. The numbers must be consecutive
-// (B2).
+// (AEPWSLOAD-2).
 func appends(ctx context.Context, group, open int, d time.Duration) (perSecond, perCommit float64, err error) {
 	dir, err := os.MkdirTemp("", "aepwsload")
 	if err != nil {

@@ -167,7 +167,7 @@ func TestEvents(t *testing.T) {
 const messageHeader = 8
 
 // TestReceive: acknowledgements come in order, with rising numbers, or the run
-// fails (B2).
+// fails (AEPWSLOAD-2).
 func TestReceive(t *testing.T) {
 	ack := func(id string, cursor string) string {
 		return text(`{"type":"event.acknowledged","payload":{"acknowledged_event_id":"` + id + `","cursor":"` + cursor + `"}}`)
@@ -199,7 +199,7 @@ func TestReceive(t *testing.T) {
 	}
 }
 
-// TestDense: a number that is missing, or given twice, is found (B2).
+// TestDense: a number that is missing, or given twice, is found (AEPWSLOAD-2).
 func TestDense(t *testing.T) {
 	of := func(numbers ...int64) *publisher { return &publisher{acked: len(numbers), numbers: numbers} }
 	for name, c := range map[string]struct {

@@ -13,12 +13,12 @@
 //
 // Invariants:
 //
-//   - B1: each subscriber gets what it is owed, in order and once, or the run
-//     fails. No figure comes from a run that lost an event.
-//   - B2: the numbers of acknowledged events rise on each connection, and those
-//     of all connections together are dense, or the run fails.
-//   - B3: the event sizes on the two surfaces differ by at most 1.5 percent, or
-//     the run fails. Otherwise their costs would not be comparable.
+//   - AEPWSLOAD-1: each subscriber gets what it is owed, in order and once, or
+//     the run fails. No figure comes from a run that lost an event.
+//   - AEPWSLOAD-2: the numbers of acknowledged events rise on each connection,
+//     and those of all connections together are dense, or the run fails.
+//   - AEPWSLOAD-3: the event sizes on the two surfaces differ by at most 1.5
+//     percent, or the run fails. Otherwise their costs would not be comparable.
 //
 // B rules are those of the aep-0.1 WebSocket binding's contract.
 package aepwsload

@@ -21,8 +21,8 @@ type Fan struct {
 }
 
 const (
-	// sizeTolerance is the allowed difference in delivery size (B3). An aepws
-	// delivery contains the event's number, which grows.
+	// sizeTolerance is the allowed difference in delivery size (AEPWSLOAD-3). An
+	// aepws delivery contains the event's number, which grows.
 	sizeTolerance = 0.015
 	// targets is the number of distinct targets in the Shared load.
 	targets = 50

@@ -18,7 +18,8 @@ type Program struct {
 // ioTimeout bounds the wait for a reply, and for the relay to become idle.
 const ioTimeout = 60 * time.Second
 
-// errWrong marks a run whose figures are invalid (B1, B2, B3).
+// errWrong marks a run whose figures are invalid (AEPWSLOAD-1, AEPWSLOAD-2,
+// AEPWSLOAD-3).
 var errWrong = errors.New("aepwsload: the relay did not deliver what it owes")
 
 // relay adds this suite's loads to a relay process.
@@ -77,7 +78,7 @@ func (o *run) perEvent() float64 { return o.cpu.Seconds() * 1e6 / float64(o.Even
 // perDelivery is the relay's CPU time per delivery, in microseconds.
 func (o *run) perDelivery() float64 { return o.cpu.Seconds() * 1e6 / float64(o.Deliveries) }
 
-// drive runs a load and fails unless every delivery arrives (B1).
+// drive runs a load and fails unless every delivery arrives (AEPWSLOAD-1).
 func (r *relay) drive(ctx context.Context, c *load.Client, l load.Load) (run, error) {
 	var o run
 	var clock error

@@ -29,9 +29,9 @@ var small = Options{
 	Replay: Replay{500, 3, 100, 100 * time.Millisecond},
 }
 
-// TestRun: each load does against a relay what it says, and has its figures. What
-// the subscribers get is checked by the loads themselves (B1 to B3; hard case 31 of
-// the contract).
+// TestRun: each load does against a relay what it says, and has its figures.
+// What the subscribers get is checked by the loads themselves (AEPWSLOAD-1 to
+// AEPWSLOAD-3; hard case 31 of the contract).
 func TestRun(t *testing.T) {
 	var out, progress bytes.Buffer
 	if err := Run(t.Context(), program, small, &out, &progress); err != nil {

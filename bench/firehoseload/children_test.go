@@ -44,7 +44,8 @@ func serveScript(t *testing.T, pieces ...[]byte) (addr string) {
 	return l.Addr().String()
 }
 
-// TestConsumersCheck: a stream that is not what was published is an error (B1).
+// TestConsumersCheck: a stream that is not what was published is an error
+// (FIREHOSELOAD-1).
 func TestConsumersCheck(t *testing.T) {
 	s, err := newSample()
 	if err != nil {
@@ -125,8 +126,8 @@ func TestAnswers(t *testing.T) {
 	}
 }
 
-// TestFloor: each blob reaches each consumer, whole and in order, and what is no
-// blob ends the publisher and nobody else (B2).
+// TestFloor: each blob reaches each consumer, whole and in order, and what is
+// no blob ends the publisher and nobody else (FIREHOSELOAD-2).
 func TestFloor(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -34,7 +34,8 @@ var (
 	errAnswer  = errors.New("firehoseload: unexpected answer")
 )
 
-// consumer is one connection. It tracks the next expected frame number (B1).
+// consumer is one connection. It tracks the next expected frame number
+// (FIREHOSELOAD-1).
 type consumer struct {
 	fd   int
 	next int64
@@ -214,7 +215,7 @@ func (c *consumers) read(r *consumer) error {
 	return nil
 }
 
-// take checks one message (B1).
+// take checks one message (FIREHOSELOAD-1).
 func (c *consumers) take(r *consumer, message []byte) error {
 	s := &c.sample
 	if !bytes.Equal(message[:messageHeader], s.message[:messageHeader]) {

@@ -12,10 +12,11 @@
 //
 // Invariants:
 //
-//   - B1: a consumer's frames have the numbers first, first+1, ... without a
-//     gap, or the run fails. No figure comes from a run that lost a frame.
-//   - B2: while it is measured, the floor only writes each requested blob in
-//     full to each consumer.
+//   - FIREHOSELOAD-1: a consumer's frames have the numbers first, first+1, ...
+//     without a gap, or the run fails. No figure comes from a run that lost a
+//     frame.
+//   - FIREHOSELOAD-2: while it is measured, the floor only writes each
+//     requested blob in full to each consumer.
 //
 // Rules are cited as F1 to F71 of the stream's contract.
 package firehoseload

@@ -25,8 +25,8 @@ const (
 )
 
 // Floor is the baseline server: a few threads that only write the same bytes to
-// many sockets (B2). It prints its address to out and serves until the context
-// ends. It blocks on a full socket, so consumers must read.
+// many sockets (FIREHOSELOAD-2). It prints its address to out and serves until
+// the context ends. It blocks on a full socket, so consumers must read.
 func Floor(ctx context.Context, threads int, out io.Writer) error {
 	listener, err := net.Listen("tcp4", "127.0.0.1:0")
 	if err != nil {

@@ -63,9 +63,9 @@ func program(t *testing.T) Program {
 	}
 }
 
-// TestRun: each load does against a relay what it says, and has its figure. What
-// the consumers get is checked by the loads themselves (B1; F18, F36, F37; hard
-// cases 14 and 18).
+// TestRun: each load does against a relay what it says, and has its figure.
+// What the consumers get is checked by the loads themselves (FIREHOSELOAD-1;
+// F18, F36, F37; hard cases 14 and 18).
 func TestRun(t *testing.T) {
 	o := Options{
 		Rounds: 1, Fans: []Fan{{20, 2, 10, 3, true}, {10, 1, 5, 2, false}},

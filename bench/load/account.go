@@ -13,7 +13,7 @@ import (
 const maxGaps = 1 << 20
 
 // read reads a consumer's socket once. If data or EOF may remain, it schedules
-// another read, because epoll will not report either again (L4).
+// another read, because epoll will not report either again (LOAD-4).
 func (c *Client) read(cn *consumer, key int32, events uint32) {
 	n, e := rawRead(int(cn.fd), c.buf)
 	if e == syscall.EAGAIN {

@@ -32,7 +32,7 @@ func accountant(events int, classes ...Class) (*Client, *run) {
 	return c, c.run
 }
 
-// L1 to L3: what a consumer receives, against what is said of it.
+// LOAD-1 to LOAD-3: what a consumer receives, against what is said of it.
 func TestAccounting(t *testing.T) {
 	even := func(n int) bool { return n%2 == 0 }
 	f := func(name string, cl Class, received []int64, want faults, deliveries, flight int) {
@@ -55,7 +55,7 @@ func TestAccounting(t *testing.T) {
 			t.Errorf("%s: %d deliveries, %d in flight; want %d, %d", name, out.Deliveries, inFlight, deliveries, flight)
 		}
 		if owed := int64(c.classes[0].owed.count()); out.Deliveries+out.Lost != owed {
-			t.Errorf("%s: L3: %d delivered, %d lost of %d", name, out.Deliveries, out.Lost, owed)
+			t.Errorf("%s: LOAD-3: %d delivered, %d lost of %d", name, out.Deliveries, out.Lost, owed)
 		}
 	}
 	f("all", Class{}, []int64{0, 1, 2, 3, 4, 5, 6, 7}, faults{}, 8, 0)

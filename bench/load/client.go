@@ -78,7 +78,7 @@ const (
 	defaultBatchDial = 256
 
 	// readBytes is the read buffer size: more than a socket usually holds, but
-	// small enough for the L2 cache.
+	// small enough for the LOAD-2 cache.
 	readBytes = 256 << 10
 
 	// maxPerRead is how many of the smallest events are in a full read.
@@ -96,7 +96,7 @@ type class struct {
 type consumer struct {
 	fd     int32
 	class  int32
-	next   int32 // index in the class's owed list (L1)
+	next   int32 // index in the class's owed list (LOAD-1)
 	state  state
 	parser parser
 	hello  *hello // until it is open and its first bytes are accounted for
@@ -134,7 +134,7 @@ type Client struct {
 	buf       []byte
 	found     found
 	events    []unix.EpollEvent
-	again     []unix.EpollEvent // consumers to be read again (L4)
+	again     []unix.EpollEvent // consumers to be read again (LOAD-4)
 	spare     []unix.EpollEvent // reused as the next again
 	firstDial int64             // when Connect or Herd began
 	stats     ConnectStats

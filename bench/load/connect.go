@@ -131,7 +131,7 @@ func (c *Client) turn(ctx context.Context, d time.Duration) error {
 	return c.readAgain()
 }
 
-// readAgain reads the sockets that were left with bytes in them (L4), once.
+// readAgain reads the sockets that were left with bytes in them (LOAD-4), once.
 func (c *Client) readAgain() error {
 	pending := c.again
 	c.again = c.spare[:0]

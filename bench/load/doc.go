@@ -32,15 +32,16 @@
 //
 // Invariants:
 //
-//   - L1: per consumer, 0 <= next <= owed: the next event it must receive is
-//     the next-th of its class's list.
-//   - L2: an event's missing count is the number of open, reading consumers
+//   - LOAD-1: per consumer, 0 <= next <= owed: the next event it must receive
+//     is the next-th of its class's list.
+//   - LOAD-2: an event's missing count is the number of open, reading consumers
 //     that still expect it. A published event is in flight while that count is
 //     positive.
-//   - L3: deliveries + lost = owed, for the published events of a run.
-//   - L4: a socket that was not drained is queued to be read again, because
+//   - LOAD-3: deliveries + lost = owed, for the published events of a run.
+//   - LOAD-4: a socket that was not drained is queued to be read again, because
 //     epoll is edge-triggered.
-//   - L5: at most maxUnsent bytes and one batch are encoded and not yet sent.
+//   - LOAD-5: at most maxUnsent bytes and one batch are encoded and not yet
+//     sent.
 //
 // Specifications: RFC 6455 (framing, control frames), RFC 9112 (status line,
 // chunked transfer coding), the HTML standard's server-sent events.

@@ -72,7 +72,7 @@ func spanOf(l *Load, classes []class) (span, error) {
 }
 
 // owe sets the events that each class expects, and returns the expected
-// deliveries per event, starting at s.low (L2). readers holds each class's
+// deliveries per event, starting at s.low (LOAD-2). readers holds each class's
 // number of reading consumers.
 func owe(l *Load, s span, classes []class, readers []int) ([]int32, error) {
 	missing := make([]int32, s.end-s.low+1)

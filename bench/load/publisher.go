@@ -15,7 +15,7 @@ import (
 const (
 	publisherKey = -1
 
-	// maxUnsent is how many encoded bytes may wait for the connection (L5).
+	// maxUnsent is how many encoded bytes may wait for the connection (LOAD-5).
 	maxUnsent = 256 << 10
 
 	// never is the due time when nothing is scheduled.

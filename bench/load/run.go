@@ -20,7 +20,7 @@ type run struct {
 	deadline    int64
 
 	// Owned by the client's thread.
-	missing    []int32 // deliveries that are awaited (L2)
+	missing    []int32 // deliveries that are awaited (LOAD-2)
 	intended   []int64 // when it should be published
 	ends       []int64 // where it ends in the publisher's bytes
 	flawed     []bool  // a delivery was lost
@@ -174,7 +174,7 @@ func (c *Client) drive(ctx context.Context) (Outcome, error) {
 }
 
 // readAll accounts for data that arrived before the run and drains every
-// socket, because epoll has already reported that data (L4).
+// socket, because epoll has already reported that data (LOAD-4).
 func (c *Client) readAll() {
 	t := now()
 	for i := range c.consumers {

@@ -18,16 +18,17 @@
 // Within a round the targets run back to back, so a temporary slowdown of the
 // machine affects them all. Hence:
 //
-//   - B1: a value is the median over the rounds ([Median]); goals and ratios
-//     are shown with their smallest and largest as well.
-//   - B2: a ratio of two targets is the median of the ratios of equal rounds,
-//     never the ratio of two medians ([Ratio]). Rounds that only one of them
-//     has are left out.
-//   - B3: missing values are never estimated. They yield [ErrNotMeasured] with
-//     the reason, and a goal that needs one is never reached.
-//   - B4: a goal is missed, whatever its number, if the relay lost, repeated,
-//     disordered or corrupted events in one of the scenarios it rests on.
-//   - B5: of several values in one goal the worst decides.
+//   - REPORT-1: a value is the median over the rounds ([Median]); goals and
+//     ratios are shown with their smallest and largest as well.
+//   - REPORT-2: a ratio of two targets is the median of the ratios of equal
+//     rounds, never the ratio of two medians ([Ratio]). Rounds that only one of
+//     them has are left out.
+//   - REPORT-3: missing values are never estimated. They yield [ErrNotMeasured]
+//     with the reason, and a goal that needs one is never reached.
+//   - REPORT-4: a goal is missed, whatever its number, if the relay lost,
+//     repeated, disordered or corrupted events in one of the scenarios it rests
+//     on.
+//   - REPORT-5: of several values in one goal the worst decides.
 //
 // # Units
 //

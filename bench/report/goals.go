@@ -130,7 +130,8 @@ type bound struct {
 func atMost(limit float64) bound  { return bound{limit, true} }
 func atLeast(limit float64) bound { return bound{limit, false} }
 
-// newGoal returns a goal that rests on all the parts; the worst decides (B5).
+// newGoal returns a goal that rests on all the parts; the worst decides
+// (REPORT-5).
 func newGoal(name, measure, reach string, b bound, text func(float64) string, parts []part) Goal {
 	g := Goal{Name: name, Measure: measure, Reach: reach, Limit: b.limit, Less: b.less}
 	for _, p := range parts {

@@ -183,7 +183,7 @@ func TestGoals(t *testing.T) {
 	}
 }
 
-// TestGoalOfEmptyReport: B3.
+// TestGoalOfEmptyReport: REPORT-3.
 func TestGoalOfEmptyReport(t *testing.T) {
 	t.Parallel()
 	for i, v := range Judge(newReport()) {
@@ -193,8 +193,8 @@ func TestGoalOfEmptyReport(t *testing.T) {
 	}
 }
 
-// TestGoalWithFaults: B4. A relay that is fast because it loses events has
-// reached nothing.
+// TestGoalWithFaults: REPORT-4. A relay that is fast because it loses events
+// has reached nothing.
 func TestGoalWithFaults(t *testing.T) {
 	t.Parallel()
 	f := func(name string, key Key, fault func(*Result), goal int, outcome Outcome, text string) {
@@ -216,7 +216,7 @@ func TestGoalWithFaults(t *testing.T) {
 	f("a stalled consumer may be cut", Key{Stalled20, TargetSluice}, func(r *Result) { r.ConnsLost = 20 }, 12, Reached, "reached")
 }
 
-// TestGoalPartlyMeasured: B3 and B5.
+// TestGoalPartlyMeasured: REPORT-3 and REPORT-5.
 func TestGoalPartlyMeasured(t *testing.T) {
 	t.Parallel()
 	r := allReached()

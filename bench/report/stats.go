@@ -146,8 +146,8 @@ func (s Spread) overlaps(o Spread) bool { return s.Min <= o.Max && o.Min <= s.Ma
 // Key names what was measured: a scenario against a target.
 type Key struct{ Scenario, Target string }
 
-// Median returns the median of a measure over the rounds of a scenario
-// against a target, or ErrNotMeasured (B1, B3).
+// Median returns the median of a measure over the rounds of a scenario against
+// a target, or ErrNotMeasured (REPORT-1, REPORT-3).
 func Median(results []Result, scenario, target string, m Measure) (Spread, error) {
 	key := Key{scenario, target}
 	byRound, err := rounds(results, key, m)
@@ -162,7 +162,7 @@ func Median(results []Result, scenario, target string, m Measure) (Spread, error
 }
 
 // Ratio returns over/under: the median of the ratios of equal rounds, or
-// ErrNotMeasured (B2, B3).
+// ErrNotMeasured (REPORT-2, REPORT-3).
 func Ratio(results []Result, over, under Key, m Measure) (Spread, error) {
 	above, err := rounds(results, over, m)
 	if err != nil {

@@ -29,7 +29,7 @@ func TestMedian(t *testing.T) {
 	f("even is the middle of two", []float64{9, 5, 7, 6}, Spread{6.5, 5, 9, 4})
 }
 
-// TestRatioByRounds: B2. The machine was slow in round 2, for both.
+// TestRatioByRounds: REPORT-2. The machine was slow in round 2, for both.
 func TestRatioByRounds(t *testing.T) {
 	t.Parallel()
 	results := []Result{
@@ -54,7 +54,7 @@ func TestRatioByRounds(t *testing.T) {
 	// The ratio of the medians would be (240+330)/2 to 200 or 150.
 }
 
-// TestNotMeasured: B3.
+// TestNotMeasured: REPORT-3.
 func TestNotMeasured(t *testing.T) {
 	t.Parallel()
 	skipped := Result{Scenario: "s", Target: "c", Round: 1, Skipped: true, Note: "no such kernel"}

@@ -16,7 +16,7 @@ type Goal struct {
 	Less    bool // Limit is a maximum, not a minimum
 	// Value reads the report.
 	Value func(*Report) Reading
-	// Keys are the relay's measurements that must be free of faults (B4).
+	// Keys are the relay's measurements that must be free of faults (REPORT-4).
 	Keys []Key
 }
 
@@ -62,8 +62,8 @@ func Judge(r *Report) []Verdict {
 	return verdicts
 }
 
-// Judge evaluates the goal (B3 to B5). Incomplete measurements can miss a goal
-// but never reach it.
+// Judge evaluates the goal (REPORT-3 to REPORT-5). Incomplete measurements can
+// miss a goal but never reach it.
 func (g Goal) Judge(r *Report) Verdict {
 	v := Verdict{Goal: g, Reading: g.Value(r)}
 	by := g.by(v.Reading.Value)

@@ -150,7 +150,7 @@ func TestTooSlow(t *testing.T) {
 	e := slow.must(t)
 	for ; e.isDomain(); e = slow.must(t) {
 		if e.Delivery.Sequence != n+1 {
-			t.Fatalf("K3: number %d after %d", e.Delivery.Sequence, n)
+			t.Fatalf("AEPWSFAULTS-3: number %d after %d", e.Delivery.Sequence, n)
 		}
 		n = e.Delivery.Sequence
 		if err := slow.acknowledge(e); err != nil {

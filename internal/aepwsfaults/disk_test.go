@@ -72,7 +72,7 @@ func TestFullDisk(t *testing.T) {
 	p = start(t, dir)
 	n := join(t, p.Addr, "publisher").mustPublish(t, plain("after"))
 	if n != last+1 {
-		t.Errorf("K1: number %d after %d", n, last)
+		t.Errorf("AEPWSFAULTS-1: number %d after %d", n, last)
 	}
 	wantRun(t, "after the restart", whole(t, p.Addr, n), 1, n)
 	if err := p.Stop(); err != nil {
@@ -96,7 +96,7 @@ func TestStartOnFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := pub.mustPublish(t, plain("room")); n != last+1 {
-		t.Errorf("K1: number %d after %d", n, last)
+		t.Errorf("AEPWSFAULTS-1: number %d after %d", n, last)
 	}
 	wantRun(t, "with room", whole(t, p.Addr, last+1), 1, last+1)
 	if err := p.Stop(); err != nil {
@@ -118,7 +118,7 @@ func TestFileLimit(t *testing.T) {
 	p = start(t, dir)
 	n := join(t, p.Addr, "publisher").mustPublish(t, plain("after"))
 	if n != last+1 {
-		t.Errorf("K1: number %d after %d", n, last)
+		t.Errorf("AEPWSFAULTS-1: number %d after %d", n, last)
 	}
 	wantRun(t, "without the limit", whole(t, p.Addr, n), 1, n)
 	t.Logf("%d events before the limit", last)

@@ -9,14 +9,14 @@
 //
 // Invariants, under any fault:
 //
-//   - K1: a number seen in an acknowledgement or delivery always refers to the
-//     same event, and a retained event has one number (B51, B55).
-//   - K2: what was acknowledged or delivered is in the log after a restart, unless
-//     retention took it (B55, B62).
-//   - K3: a subscriber that resumes from its last cursor gets every later event
-//     once, in order, with no unreported gap (B51, B52).
-//   - K4: an event that is sent again because its answer was lost is acknowledged
-//     and takes no second number (B56).
+//   - AEPWSFAULTS-1: a number seen in an acknowledgement or delivery always
+//     refers to the same event, and a retained event has one number (B51, B55).
+//   - AEPWSFAULTS-2: what was acknowledged or delivered is in the log after a
+//     restart, unless retention took it (B55, B62).
+//   - AEPWSFAULTS-3: a subscriber that resumes from its last cursor gets every
+//     later event once, in order, with no unreported gap (B51, B52).
+//   - AEPWSFAULTS-4: an event that is sent again because its answer was lost is
+//     acknowledged and takes no second number (B56).
 //
 // SLUICE_KILLS sets the number of kills per test; see "make kills".
 //

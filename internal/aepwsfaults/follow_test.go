@@ -107,7 +107,7 @@ func (f *follower) step() bool {
 	case e.isDomain():
 		last := len(f.items) - 1
 		if last > 0 && e.Delivery.Sequence <= f.items[last-1].Delivery.Sequence {
-			f.err = fmt.Errorf("%w: K3: %v after %v", errFollow, e, f.items[last-1])
+			f.err = fmt.Errorf("%w: AEPWSFAULTS-3: %v after %v", errFollow, e, f.items[last-1])
 		}
 	case e.Type == "event.replayed" && f.replayed < 0:
 		if f.replayed = e.Payload.Replayed; f.replayed != int64(len(f.items)) {
@@ -195,13 +195,13 @@ func wantRun(t *testing.T, name string, items []event, first, last int64) {
 	t.Helper()
 	for i, e := range items {
 		if e.Delivery.Sequence != first+int64(i) {
-			t.Fatalf("K3: %s: number %d in place of %d", name, e.Delivery.Sequence, first+int64(i))
+			t.Fatalf("AEPWSFAULTS-3: %s: number %d in place of %d", name, e.Delivery.Sequence, first+int64(i))
 		}
 		if want := fmt.Sprintf("%s:%d", e.ID, e.Delivery.Sequence); e.Delivery.Cursor != want {
 			t.Fatalf("B57: %s: cursor %q, want %q", name, e.Delivery.Cursor, want)
 		}
 	}
 	if int64(len(items)) != last-first+1 {
-		t.Fatalf("K3: %s: %d events, want the numbers %d to %d", name, len(items), first, last)
+		t.Fatalf("AEPWSFAULTS-3: %s: %d events, want the numbers %d to %d", name, len(items), first, last)
 	}
 }

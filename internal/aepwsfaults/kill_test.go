@@ -12,9 +12,10 @@ import (
 
 // TestKill: hard cases 34 and 36: the program is killed at random moments under
 // load, again and again. Writers send again what was not acknowledged, one
-// subscriber resumes from its last cursor in three lives of four, one is live only.
-// What anybody has seen keeps its number (K1), is there after the restart (K2),
-// comes once (K3, K4), and new numbers are higher.
+// subscriber resumes from its last cursor in three lives of four, one is live
+// only. What anybody has seen keeps its number (AEPWSFAULTS-1), is there after
+// the restart (AEPWSFAULTS-2), comes once (AEPWSFAULTS-3, AEPWSFAULTS-4), and
+// new numbers are higher.
 func TestKill(t *testing.T) {
 	t.Run("all kept", func(t *testing.T) { playLives(t, 0) })
 	t.Run("few kept", func(t *testing.T) { playLives(t, 60) })
@@ -125,7 +126,8 @@ func (l *lives) one(t *testing.T, n int) {
 	}
 }
 
-// take looks at what the subscriber that resumes was sent in one life (K3).
+// take looks at what the subscriber that resumes was sent in one life
+// (AEPWSFAULTS-3).
 func (l *lives) take(t *testing.T, f *follower) {
 	t.Helper()
 	items := f.end(t)
@@ -138,7 +140,7 @@ func (l *lives) take(t *testing.T, f *follower) {
 	case replay.Reason != "":
 		t.Fatalf("case 36: cursor %s: %s: its event lost its number", l.cursor, replay.Reason)
 	case gap && l.retention == 0:
-		t.Fatalf("K2: cursor %s: a gap, and nothing was evicted", l.cursor)
+		t.Fatalf("AEPWSFAULTS-2: cursor %s: a gap, and nothing was evicted", l.cursor)
 	case f.expired != nil && l.retention == 0:
 		t.Fatalf("B60: expired, and nothing was evicted")
 	}
@@ -151,7 +153,7 @@ func (l *lives) take(t *testing.T, f *follower) {
 	for i, e := range items {
 		n := e.Delivery.Sequence
 		if n != l.seen+1 && (i > 0 || !gap) || n <= l.seen {
-			t.Fatalf("K3: number %d after %d, gap told: %v", n, l.seen, gap)
+			t.Fatalf("AEPWSFAULTS-3: number %d after %d, gap told: %v", n, l.seen, gap)
 		}
 		if err := l.ledger.enter(e.ID, n, false); err != nil {
 			t.Fatal(err)
@@ -184,12 +186,12 @@ func (l *lives) last(t *testing.T) {
 	kept := whole(t, p.Addr, end)
 	wantRun(t, "the whole log", kept, kept[0].Delivery.Sequence, end)
 	if lost := l.ledger.lost(kept); lost != "" {
-		t.Errorf("K2: %s", lost)
+		t.Errorf("AEPWSFAULTS-2: %s", lost)
 	}
 	there := map[string]bool{}
 	for _, e := range kept {
 		if there[e.ID] {
-			t.Errorf("K4: %q is there twice", e.ID)
+			t.Errorf("AEPWSFAULTS-4: %q is there twice", e.ID)
 		}
 		there[e.ID] = true
 	}
@@ -200,7 +202,7 @@ func (l *lives) last(t *testing.T) {
 	wantRun(t, "over all lives", l.items, 1, end)
 	for i, e := range l.items {
 		if kept[i].ID != e.ID {
-			t.Fatalf("K1: number %d is %q in the log and was delivered as %q", e.Delivery.Sequence, kept[i].ID, e.ID)
+			t.Fatalf("AEPWSFAULTS-1: number %d is %q in the log and was delivered as %q", e.Delivery.Sequence, kept[i].ID, e.ID)
 		}
 	}
 }

@@ -97,8 +97,8 @@ func (a *client) mustPublishMany(t *testing.T, prefix string, count, padBytes in
 	return first, last
 }
 
-// ledger remembers over all lives which event had which number (K1). Any
-// goroutine.
+// ledger remembers over all lives which event had which number (AEPWSFAULTS-1).
+// Any goroutine.
 type ledger struct {
 	mu      sync.Mutex
 	ids     map[int64]string
@@ -118,10 +118,10 @@ func (l *ledger) enter(id string, n int64, acknowledged bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if was, ok := l.ids[n]; ok && was != id {
-		return fmt.Errorf("K1: number %d is %q and was %q", n, id, was)
+		return fmt.Errorf("AEPWSFAULTS-1: number %d is %q and was %q", n, id, was)
 	}
 	if was, ok := l.numbers[id]; ok && was != n && !l.evicts {
-		return fmt.Errorf("K1: %q has number %d and had %d", id, n, was)
+		return fmt.Errorf("AEPWSFAULTS-1: %q has number %d and had %d", id, n, was)
 	}
 	if n < 1 {
 		return fmt.Errorf("B51: %q has number %d", id, n)
@@ -142,7 +142,7 @@ func (l *ledger) top() int64 {
 }
 
 // lost returns an event that was seen, and is not in what was read of the log
-// from its first number on; "" for none (K2).
+// from its first number on; "" for none (AEPWSFAULTS-2).
 func (l *ledger) lost(read []event) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

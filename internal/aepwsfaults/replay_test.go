@@ -172,7 +172,7 @@ func TestPongInReplay(t *testing.T) {
 			ponged = got
 		case e.isDomain():
 			if got++; e.Delivery.Sequence != got {
-				t.Fatalf("K3: number %d in place of %d", e.Delivery.Sequence, got)
+				t.Fatalf("AEPWSFAULTS-3: number %d in place of %d", e.Delivery.Sequence, got)
 			}
 		case ponged < 0:
 			t.Fatalf("B38: %v before the Pong, after %d events", e, got)

@@ -181,7 +181,7 @@ func TestStop(t *testing.T) {
 	}
 	p = start(t, dir)
 	if lost := book.lost(whole(t, p.Addr, book.top())); lost != "" {
-		t.Errorf("K2: %s", lost)
+		t.Errorf("AEPWSFAULTS-2: %s", lost)
 	}
 }
 

@@ -18,8 +18,8 @@ import (
 
 const (
 	// dropTime is how soon the server ends the TCP connection on a machine that
-	// has time for it (V4). It is less than the time for which the relay reads
-	// on behind its FIN, so that a forgotten FIN is noticed.
+	// has time for it (AUTOBAHN-4). It is less than the time for which the relay
+	// reads on behind its FIN, so that a forgotten FIN is noticed.
 	dropTime = 1500 * time.Millisecond
 	// patience bounds every other wait; nothing waits for it when all is well.
 	patience = 60 * time.Second

@@ -76,9 +76,10 @@ func TestGroup7BehindMessage(t *testing.T) {
 	}
 }
 
-// TestGroup7ServerCloses: the server ends the TCP connection in time (V4), and
-// gives its end of it up also if the client never does: at once after a closing
-// handshake, else after it has given the client time to read why.
+// TestGroup7ServerCloses: the server ends the TCP connection in time
+// (AUTOBAHN-4), and gives its end of it up also if the client never does: at
+// once after a closing handshake, else after it has given the client time to
+// read why.
 func TestGroup7ServerCloses(t *testing.T) {
 	s, err := echo.New(echo.Config{Addr: "127.0.0.1:0"})
 	if err != nil {

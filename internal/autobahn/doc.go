@@ -12,12 +12,13 @@
 // own and go beyond the suite: each is also sent byte by byte, and verdicts are
 // strict.
 //
-//   - V1: the server sends exactly the expected frames, in order.
-//   - V2: a case that breaks no rule ends with a closing handshake by the
-//     client, which the server answers with the same code.
-//   - V3: a case that breaks a rule is answered with the code of that rule as
-//     soon as the byte that breaks it has arrived, whatever else was announced.
-//   - V4: the server ends the TCP connection, within dropTime.
+//   - AUTOBAHN-1: the server sends exactly the expected frames, in order.
+//   - AUTOBAHN-2: a case that breaks no rule ends with a closing handshake by
+//     the client, which the server answers with the same code.
+//   - AUTOBAHN-3: a case that breaks a rule is answered with the code of that
+//     rule as soon as the byte that breaks it has arrived, whatever else was
+//     announced.
+//   - AUTOBAHN-4: the server ends the TCP connection, within dropTime.
 //
 // If installed, the public suite itself and the npm package ws also run
 // (judges_test.go).

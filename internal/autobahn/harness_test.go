@@ -146,7 +146,8 @@ func (c *client) items(n int) (got []item, err error) {
 	return got, nil
 }
 
-// ended waits for the server's FIN; nothing may come before it (V1, V4).
+// ended waits for the server's FIN; nothing may come before it (AUTOBAHN-1,
+// AUTOBAHN-4).
 func (c *client) ended() error {
 	c.within(patience)
 	b, err := c.r.ReadByte()
@@ -160,7 +161,7 @@ func (c *client) ended() error {
 }
 
 // wantFailed wants the server to close with code and to end the connection,
-// with nothing more sent to it (V3).
+// with nothing more sent to it (AUTOBAHN-3).
 func (c *client) wantFailed(t *testing.T, code int) {
 	t.Helper()
 	got, err := c.items(1)
@@ -180,7 +181,7 @@ func (c *client) wantItems(t *testing.T, want ...item) {
 	}
 }
 
-// wantClosed closes in an orderly way (V2).
+// wantClosed closes in an orderly way (AUTOBAHN-2).
 func (c *client) wantClosed(t *testing.T) {
 	t.Helper()
 	c.send(closeFrame(1000, ""))

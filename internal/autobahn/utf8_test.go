@@ -230,7 +230,7 @@ func TestGroup6CutOff(t *testing.T) {
 
 // TestGroup6FailFast: the connection fails when the first octet has come that
 // cannot be, though more of the message was announced; up to the octet before
-// it lives (V3).
+// it lives (AUTOBAHN-3).
 func TestGroup6FailFast(t *testing.T) {
 	for name, s := range invalidTexts {
 		if at := firstBad(s); at < len(s) {

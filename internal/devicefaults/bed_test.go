@@ -102,7 +102,7 @@ func (b *bed) same(what string, devices ...*testdevice.Device) {
 	}
 }
 
-// maxRounds bounds the rounds until all devices hold the same (H2).
+// maxRounds bounds the rounds until all devices hold the same (DEVICEFAULTS-2).
 const maxRounds = 6
 
 // settle lets all devices sync with an honest relay until they hold the
@@ -119,7 +119,7 @@ func (b *bed) settle() (rounds int) {
 			return rounds
 		}
 		if rounds == maxRounds {
-			b.t.Fatalf("H2: after %d rounds:\n%s", rounds, left)
+			b.t.Fatalf("DEVICEFAULTS-2: after %d rounds:\n%s", rounds, left)
 		}
 	}
 }

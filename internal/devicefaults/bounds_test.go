@@ -20,8 +20,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
-// TestEndlessBody: H6: answers without an end are left after the bound of their
-// kind. What the device reads of its connections is counted.
+// TestEndlessBody: DEVICEFAULTS-6: answers without an end are left after the
+// bound of their kind. What the device reads of its connections is counted.
 func TestEndlessBody(t *testing.T) {
 	const slack = 1 << 20 // for heads, buffers and the answers of other routes
 	for what, c := range map[string]struct {
@@ -70,7 +70,7 @@ func TestEndlessBody(t *testing.T) {
 					t.Fatal("it was not asked")
 				}
 				if most := times.Load()*c.limit + slack; taken.Load() > most {
-					t.Errorf("H6: %d bytes were taken in %d answers, want at most %d (%v)", taken.Load(), times.Load(), most, err)
+					t.Errorf("DEVICEFAULTS-6: %d bytes were taken in %d answers, want at most %d (%v)", taken.Load(), times.Load(), most, err)
 				}
 				b.lie(nil)
 				b.sync(d)
@@ -91,9 +91,9 @@ func (c countedReads) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// TestEndlessCursors: H3 and H4: pages that go on for ever, with the same
-// events under ever new cursors. The drain ends and says so; later pushes and
-// pulls of an honest relay work without starting over.
+// TestEndlessCursors: DEVICEFAULTS-3 and DEVICEFAULTS-4: pages that go on for
+// ever, with the same events under ever new cursors. The drain ends and says
+// so; later pushes and pulls of an honest relay work without starting over.
 func TestEndlessCursors(t *testing.T) {
 	b := newBed(t)
 	writer := b.device("writer", device.Options{})
@@ -118,11 +118,11 @@ func TestEndlessCursors(t *testing.T) {
 		b.count()
 		_ = victim.Cycle()
 		if n := b.count(); n > mostRequests {
-			t.Errorf("H3: %d requests", n)
+			t.Errorf("DEVICEFAULTS-3: %d requests", n)
 		}
 	}
 	if refused(victim, "no_progress") == 0 {
-		t.Errorf("H4: %+v", victim.State().Relays)
+		t.Errorf("DEVICEFAULTS-4: %+v", victim.State().Relays)
 	}
 	b.ledger.True(victim)
 }
@@ -169,9 +169,10 @@ func sayHealth(w http.ResponseWriter, r *http.Request, waits bool) bool {
 	return say(w, 200, `{"ok":true,"service":"x","version":"1","features":`+features+`}`)
 }
 
-// TestFollowDoesNotSpin: H3: Follow with relays that answer always the same,
-// for up to half an hour that takes no time. Requests are bounded for each minute;
-// those of the first minute and of pages that never end have their own bound.
+// TestFollowDoesNotSpin: DEVICEFAULTS-3: Follow with relays that answer always
+// the same, for up to half an hour that takes no time. Requests are bounded for
+// each minute; those of the first minute and of pages that never end have their
+// own bound.
 func TestFollowDoesNotSpin(t *testing.T) {
 	minutes := testrelay.Scale(30, 8)
 	empty := `{"events":[],"nextCursor":"1"}`
@@ -217,7 +218,7 @@ func TestFollowDoesNotSpin(t *testing.T) {
 					t.Fatalf("Follow ended: %v", err)
 				}
 				if n := m.total(); n > c.most || n < 2 {
-					t.Errorf("H3: %d requests in %d minutes, want 2 to %d: %v", n, minutes, c.most, m.requests)
+					t.Errorf("DEVICEFAULTS-3: %d requests in %d minutes, want 2 to %d: %v", n, minutes, c.most, m.requests)
 				} else {
 					t.Logf("%d requests in %d minutes: %v", n, minutes, m.requests)
 				}

@@ -8,21 +8,23 @@
 //
 // Invariants, whatever a relay does:
 //
-//   - H1: a device applies only unaltered rows that one of the owner's devices
-//     wrote.
-//   - H2: once the relay is honest, all devices converge.
-//   - H3: no lie makes a device spin: requests are bounded for each Sync, and
-//     for each minute of Follow.
-//   - H4: what is refused is counted, with its reason, and status shows it.
-//   - H5: the bearer token goes to no host but the relay's.
-//   - H6: no answer, however long, is held in memory beyond the bound of its
-//     kind.
+//   - DEVICEFAULTS-1: a device applies only unaltered rows that one of the
+//     owner's devices wrote.
+//   - DEVICEFAULTS-2: once the relay is honest, all devices converge.
+//   - DEVICEFAULTS-3: no lie makes a device spin: requests are bounded for each
+//     Sync, and for each minute of Follow.
+//   - DEVICEFAULTS-4: what is refused is counted, with its reason, and status
+//     shows it.
+//   - DEVICEFAULTS-5: the bearer token goes to no host but the relay's.
+//   - DEVICEFAULTS-6: no answer, however long, is held in memory beyond the
+//     bound of its kind.
 //
 // And when its process is killed:
 //
-//   - H7: no row is lost that Put returned, and no HLC is used twice.
-//   - H8: no write is sealed under two event IDs, and every event on the relay
-//     decrypts.
+//   - DEVICEFAULTS-7: no row is lost that Put returned, and no HLC is used
+//     twice.
+//   - DEVICEFAULTS-8: no write is sealed under two event IDs, and every event
+//     on the relay decrypts.
 //
 // SLUICE_KILLS sets the number of kills per test; see "make kills". Tests print
 // their random seed, and -devicefaults.seed repeats it.

@@ -210,7 +210,7 @@ type stored struct {
 }
 
 // opened returns all that the relay behind the front has of an owner, each
-// event opened (H8).
+// event opened (DEVICEFAULTS-8).
 func (f *front) opened(id *synccrypt.Identity) []stored {
 	f.t.Helper()
 	var all []stored
@@ -225,7 +225,7 @@ func (f *front) opened(id *synccrypt.Identity) []stored {
 		for _, e := range p.Events {
 			payload, header, _, err := id.OpenPayload(e)
 			if err != nil {
-				f.t.Fatalf("H8: %v: %s", err, e)
+				f.t.Fatalf("DEVICEFAULTS-8: %v: %s", err, e)
 			}
 			all = append(all, stored{payload, header})
 		}

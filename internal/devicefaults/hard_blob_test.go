@@ -73,7 +73,7 @@ func TestHardCase12WrongChunk(t *testing.T) {
 				t.Fatalf("the chunk is not named: %v", err)
 			}
 			if n := refused(reader, "bad_chunk"); c.counted != (n > 0) {
-				t.Errorf("H4: %d chunks are counted: %+v", n, reader.State().Relays)
+				t.Errorf("DEVICEFAULTS-4: %d chunks are counted: %+v", n, reader.State().Relays)
 			}
 			var out bytes.Buffer
 			if err := reader.Fetch(t.Context(), m.BlobID, &out, nil); err == nil || out.Len() > 0 {
@@ -154,7 +154,7 @@ func TestWrongChunkElsewhere(t *testing.T) {
 		t.Errorf("%d bytes that are not the content's %d", out.Len(), len(content))
 	}
 	if refused(reader, "bad_chunk") == 0 {
-		t.Errorf("H4: %+v", reader.State().Relays)
+		t.Errorf("DEVICEFAULTS-4: %+v", reader.State().Relays)
 	}
 }
 

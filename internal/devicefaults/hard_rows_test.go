@@ -144,7 +144,7 @@ func TestHardCase05Scrambled(t *testing.T) {
 			}
 			for _, r := range reader.State().Relays[0].Refusals {
 				if r.LastEvent == "" || r.LastAt.IsZero() {
-					t.Errorf("H4: %+v names no event", r)
+					t.Errorf("DEVICEFAULTS-4: %+v names no event", r)
 				}
 			}
 			b.lie(nil)
@@ -187,7 +187,7 @@ func TestHardCase06OrderAndRepeats(t *testing.T) {
 		b.settle()
 		for _, reason := range []string{"bad_tag", "bad_envelope", "bad_payload", "other_owner"} {
 			if n := refused(reader, reason); n != 0 {
-				t.Errorf("H4: %d honest events are refused as %s", n, reason)
+				t.Errorf("DEVICEFAULTS-4: %d honest events are refused as %s", n, reason)
 			}
 		}
 	}

@@ -20,17 +20,17 @@ import (
 
 // mostRequests bounds the requests of one Sync with one relay, whatever it
 // answers: 256 pages without anything new end a drain, and the few rows of
-// these tests take not many more (H3).
+// these tests take not many more (DEVICEFAULTS-3).
 const mostRequests = 400
 
 // newTrap is a host that devices have no business with: whatever comes there is
-// a fault (H5). It returns its URL.
+// a fault (DEVICEFAULTS-5). It returns its URL.
 func newTrap(t *testing.T) string {
 	t.Helper()
 	var caught atomic.Int64
 	trap := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		caught.Add(1)
-		t.Errorf("H5: %s %s came to another host, with the token: %v", r.Method, r.URL.Path, r.Header.Get("Authorization") != "")
+		t.Errorf("DEVICEFAULTS-5: %s %s came to another host, with the token: %v", r.Method, r.URL.Path, r.Header.Get("Authorization") != "")
 	}))
 	t.Cleanup(trap.Close)
 	return trap.URL
@@ -66,9 +66,9 @@ func (b *bed) fill(d *testdevice.Device, rows int) {
 	b.sync(d)
 }
 
-// TestEachLie: H1 to H5, D11, D34: one relay after the other that always lies
-// in the same way to a device which pulls and pushes. What it refused is
-// counted under the reason of the lie.
+// TestEachLie: DEVICEFAULTS-1 to DEVICEFAULTS-5, D11, D34: one relay after the
+// other that always lies in the same way to a device which pulls and pushes.
+// What it refused is counted under the reason of the lie.
 func TestEachLie(t *testing.T) {
 	seed := seedFlag.Seed(t)
 	reasons := map[string]string{
@@ -99,7 +99,7 @@ func TestEachLie(t *testing.T) {
 				b.count()
 				err := victim.Cycle() // an answer that makes no sense may be an error
 				if n := b.count(); n > mostRequests {
-					t.Fatalf("H3: %d requests in one Sync, which ended with %v", n, err)
+					t.Fatalf("DEVICEFAULTS-3: %d requests in one Sync, which ended with %v", n, err)
 				}
 				b.ledger.True(victim)
 				b.later(time.Minute)
@@ -108,7 +108,7 @@ func TestEachLie(t *testing.T) {
 				t.Fatal("the lie was never told")
 			}
 			if want := reasons[lie.name]; want != "" && refused(victim, want) == 0 {
-				t.Errorf("H4: nothing was refused as %q: %+v", want, victim.State().Relays)
+				t.Errorf("DEVICEFAULTS-4: nothing was refused as %q: %+v", want, victim.State().Relays)
 			}
 			b.lie(nil)
 			b.startOver()
@@ -117,8 +117,9 @@ func TestEachLie(t *testing.T) {
 	}
 }
 
-// TestLiesAtRandom: H1 to H5 with three devices and a relay that lies in all
-// ways at random; at last it is honest, and taken up anew.
+// TestLiesAtRandom: DEVICEFAULTS-1 to DEVICEFAULTS-5 with three devices and a
+// relay that lies in all ways at random; at last it is honest, and taken up
+// anew.
 func TestLiesAtRandom(t *testing.T) {
 	seed := seedFlag.Seed(t)
 	runs := testrelay.Scale(6, 2)
@@ -147,7 +148,7 @@ func TestLiesAtRandom(t *testing.T) {
 				b.count()
 				err := d.Cycle()
 				if n := b.count(); n > mostRequests {
-					t.Fatalf("H3: %d requests in one Sync, which ended with %v", n, err)
+					t.Fatalf("DEVICEFAULTS-3: %d requests in one Sync, which ended with %v", n, err)
 				}
 				if err != nil {
 					failed++
@@ -196,9 +197,10 @@ func TestGivenLater(t *testing.T) {
 	}
 }
 
-// TestThrownAway: H2 and H4: a relay that acknowledges what it does not keep is
-// found out by the device that pushed: what never comes back is pushed again, a
-// bounded number of times, and then once per Sync until the relay keeps it.
+// TestThrownAway: DEVICEFAULTS-2 and DEVICEFAULTS-4: a relay that acknowledges
+// what it does not keep is found out by the device that pushed: what never
+// comes back is pushed again, a bounded number of times, and then once per Sync
+// until the relay keeps it.
 func TestThrownAway(t *testing.T) {
 	b := newBed(t)
 	writer := b.device("writer", device.Options{})
@@ -225,10 +227,10 @@ func TestThrownAway(t *testing.T) {
 		b.later(time.Minute)
 	}
 	if n := thrown.times("thrown away") - before; n < 2 || n > 6 {
-		t.Errorf("H3: it was pushed %d times, want the first and at most a few more", n)
+		t.Errorf("DEVICEFAULTS-3: it was pushed %d times, want the first and at most a few more", n)
 	}
 	if refused(writer, "withheld") != 1 {
-		t.Errorf("H4: withheld is counted %d times, want 1: %+v", refused(writer, "withheld"), writer.State().Relays)
+		t.Errorf("DEVICEFAULTS-4: withheld is counted %d times, want 1: %+v", refused(writer, "withheld"), writer.State().Relays)
 	}
 	b.lie(nil)
 	b.settle()
@@ -255,18 +257,18 @@ func TestLiedGone(t *testing.T) {
 	b.settle()
 }
 
-// TestTokenStaysHome: H5: the token goes to the relay's address only, in a
-// header only, and not to /health.
+// TestTokenStaysHome: DEVICEFAULTS-5: the token goes to the relay's address
+// only, in a header only, and not to /health.
 func TestTokenStaysHome(t *testing.T) {
 	b := newBed(t)
 	d := b.device("d", device.Options{})
 	b.lie(func(_ http.ResponseWriter, r *http.Request, body []byte, _ ask) bool {
 		token := b.owner.RelayAuth
 		if strings.Contains(r.URL.String(), token) || strings.Contains(string(body), token) {
-			t.Errorf("H5: the token is in %s %s or its body", r.Method, r.URL)
+			t.Errorf("DEVICEFAULTS-5: the token is in %s %s or its body", r.Method, r.URL)
 		}
 		if has := r.Header.Get("Authorization") == "Bearer "+token; has != anyV1(r) {
-			t.Errorf("H5: %s: the token is sent: %v", r.URL.Path, has)
+			t.Errorf("DEVICEFAULTS-5: %s: the token is sent: %v", r.URL.Path, has)
 		}
 		return false
 	})

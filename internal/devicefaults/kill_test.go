@@ -48,10 +48,10 @@ func (r *record) add(lines []line, alone bool) {
 		}
 		for _, row := range l.Put {
 			if was, twice := r.put[row.HLC]; twice {
-				r.t.Fatalf("H7: %s is of %v and of %v", row.HLC, was.Key, row.Key)
+				r.t.Fatalf("DEVICEFAULTS-7: %s is of %v and of %v", row.HLC, was.Key, row.Key)
 			}
 			if row.HLC <= highest {
-				r.t.Fatalf("H7: %s comes after %s", row.HLC, highest)
+				r.t.Fatalf("DEVICEFAULTS-7: %s comes after %s", row.HLC, highest)
 			}
 			highest = row.HLC
 			r.put[row.HLC] = row
@@ -64,27 +64,27 @@ func (r *record) add(lines []line, alone bool) {
 }
 
 // holds wants a device to have each row that Put returned, or a later one, and
-// none that nobody tried to write (H7).
+// none that nobody tried to write (DEVICEFAULTS-7).
 func (r *record) holds(d *testdevice.Device) {
 	r.t.Helper()
 	rows := d.Held()
 	for key, hlc := range r.greatest {
 		if rows[key].HLC < hlc {
-			r.t.Fatalf("H7: %s has %s, Put returned %s", d.Name, testdevice.Text(rows[key]), testdevice.Text(r.put[hlc]))
+			r.t.Fatalf("DEVICEFAULTS-7: %s has %s, Put returned %s", d.Name, testdevice.Text(rows[key]), testdevice.Text(r.put[hlc]))
 		}
 	}
 	for key, row := range rows {
 		if want, known := r.put[row.HLC]; known && !testdevice.Same(row, want) {
-			r.t.Fatalf("H7: %s has %s, Put returned %s", d.Name, testdevice.Text(row), testdevice.Text(want))
+			r.t.Fatalf("DEVICEFAULTS-7: %s has %s, Put returned %s", d.Name, testdevice.Text(row), testdevice.Text(want))
 		}
 		if !r.tried[attempt{key, string(row.Data)}] {
-			r.t.Fatalf("H7: %s has %s, which nobody wrote", d.Name, testdevice.Text(row))
+			r.t.Fatalf("DEVICEFAULTS-7: %s has %s, which nobody wrote", d.Name, testdevice.Text(row))
 		}
 	}
 }
 
 // atRelay wants the relay to have every write that Put returned, under its one
-// id, and each content under one id alone (H8).
+// id, and each content under one id alone (DEVICEFAULTS-8).
 func (r *record) atRelay(events []stored) {
 	r.t.Helper()
 	ids := map[attempt]string{}
@@ -93,28 +93,28 @@ func (r *record) atRelay(events []stored) {
 		there[e.EventID] = true
 		a := attempt{devicestore.Key{Table: e.Table, ID: e.ID}, string(e.Row)}
 		if !r.tried[a] {
-			r.t.Errorf("H8: the relay has %s of %v, which nobody wrote", e.Row, a.Key)
+			r.t.Errorf("DEVICEFAULTS-8: the relay has %s of %v, which nobody wrote", e.Row, a.Key)
 		}
 		if row, known := r.put[e.EventID]; known && (row.Key != a.Key || string(row.Data) != a.Data) {
-			r.t.Errorf("H8: %s is %s of %v, Put returned %s", e.EventID, e.Row, a.Key, testdevice.Text(row))
+			r.t.Errorf("DEVICEFAULTS-8: %s is %s of %v, Put returned %s", e.EventID, e.Row, a.Key, testdevice.Text(row))
 		}
 		if e.Deleted {
 			continue // deletions of a row look alike
 		}
 		if was := ids[a]; was != "" {
-			r.t.Errorf("H8: %s of %v is sealed as %s and as %s", e.Row, a.Key, was, e.EventID)
+			r.t.Errorf("DEVICEFAULTS-8: %s of %v is sealed as %s and as %s", e.Row, a.Key, was, e.EventID)
 		}
 		ids[a] = e.EventID
 	}
 	for hlc, row := range r.put {
 		if !there[hlc] {
-			r.t.Errorf("H7: the relay has not %s", testdevice.Text(row))
+			r.t.Errorf("DEVICEFAULTS-7: the relay has not %s", testdevice.Text(row))
 		}
 	}
 }
 
-// TestHardCase15Kill: H7 and H8: the process of a device is killed at random
-// points of writes and syncs.
+// TestHardCase15Kill: DEVICEFAULTS-7 and DEVICEFAULTS-8: the process of a
+// device is killed at random points of writes and syncs.
 func TestHardCase15Kill(t *testing.T) { killWorkers(t, 1) }
 
 // TestKillTwoProcesses is TestHardCase15Kill with two processes that work on

@@ -30,11 +30,11 @@
 //
 // Invariants:
 //
-//   - F1: all randomness comes from a seed that a failing test prints.
-//   - F2: a gap in a view is an error unless the relay announced it
+//   - FAULTS-1: all randomness comes from a seed that a failing test prints.
+//   - FAULTS-2: a gap in a view is an error unless the relay announced it
 //     (replay-exhausted, shed), or a new boot id told that positions were
 //     forgotten.
-//   - F3: every wait has a deadline.
+//   - FAULTS-3: every wait has a deadline.
 //
 // Specification: the AEP 0.1 relay contract, sections 7, 8, 15 and 16, and
 // rules R14, R46, R47, R71, R78, R281, R334 and R473.

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Rand is a seeded random generator (F1).
+// Rand is a seeded random generator (FAULTS-1).
 type Rand struct{ *rand.Rand }
 
 // NewRand returns a generator. Different numbers give independent streams for

@@ -12,7 +12,7 @@ import (
 var ErrView = errors.New("faults: wrong view")
 
 // View is what one consumer has seen of each session, over any number of
-// connections. Each session counts up by one (F2).
+// connections. Each session counts up by one (FAULTS-2).
 type View struct {
 	// Droppable reports whether a slow consumer may miss an event: severity debug
 	// or info (R420). Such events must be counted as shed (R424a). nil means none.

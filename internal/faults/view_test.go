@@ -28,7 +28,7 @@ func closing(seq uint64) faults.Item {
 	return note(faults.Note{Kind: "closing", Delivered: []relaytest.DeliveredPosition{{Session: "s", Seq: seq}}})
 }
 
-// TestView: what a view lets pass, and what it does not (F2).
+// TestView: what a view lets pass, and what it does not (FAULTS-2).
 func TestView(t *testing.T) {
 	misnamed, altered, foreign := sealed(1), sealed(1), sealed(0)
 	misnamed.ID = "s:0:2"

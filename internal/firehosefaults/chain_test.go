@@ -128,8 +128,8 @@ func (c *chain) finish(t *testing.T) {
 }
 
 // TestChain: hard case 33 in a chain: A is killed at random moments under load,
-// B is not. At B's consumer numbers ascend without a gap, no commit comes twice,
-// and no frame is missing (N2, N3).
+// B is not. At B's consumer numbers ascend without a gap, no commit comes
+// twice, and no frame is missing (FIREHOSEFAULTS-2, FIREHOSEFAULTS-3).
 func TestChain(t *testing.T) {
 	random := seedFlag.Rand(t)
 	c := startChain(t, rand.New(rand.NewPCG(random.Uint64(), 2)), persistTime, true)

@@ -179,20 +179,20 @@ func (f *follower) end(t *testing.T) []item {
 	return f.items
 }
 
-// run holds what a consumer was sent to N1 and N2: one #info first if told is
-// set, then every number from first on, each with the message that it had for
-// everybody else.
+// run holds what a consumer was sent to FIREHOSEFAULTS-1 and FIREHOSEFAULTS-2:
+// one #info first if told is set, then every number from first on, each with
+// the message that it had for everybody else.
 func (l *ledger) run(t *testing.T, who string, items []item, told bool, first int64) {
 	t.Helper()
 	if told {
 		if len(items) == 0 || !items[0].isInfo() {
-			t.Fatalf("N2: %s: no #info first, but %v", who, items[:min(len(items), 3)])
+			t.Fatalf("FIREHOSEFAULTS-2: %s: no #info first, but %v", who, items[:min(len(items), 3)])
 		}
 		items = items[1:]
 	}
 	for n, i := range items {
 		if want := first + int64(n); i.seq != want {
-			t.Fatalf("N2: %s: %v where %d is due, after %v", who, i, want, items[max(0, n-3):n])
+			t.Fatalf("FIREHOSEFAULTS-2: %s: %v where %d is due, after %v", who, i, want, items[max(0, n-3):n])
 		}
 		if err := l.enter(i.seq, i.id); err != nil {
 			t.Fatalf("%s: %v", who, err)

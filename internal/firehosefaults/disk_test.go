@@ -27,7 +27,7 @@ func untilRefused(t *testing.T, pub *publisher, book *ledger, tries int) (taken 
 		case status != http.StatusOK:
 			t.Fatalf("publish without room: %d", status)
 		case seq <= book.top():
-			t.Fatalf("N1: number %d after %d", seq, book.top())
+			t.Fatalf("FIREHOSEFAULTS-1: number %d after %d", seq, book.top())
 		}
 		refused = 0
 		taken++
@@ -79,7 +79,7 @@ func TestFullDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	if seq := pub.must(t, book, newRepo(0).identity()); seq <= before {
-		t.Errorf("N1: number %d after %d", seq, before)
+		t.Errorf("FIREHOSEFAULTS-1: number %d after %d", seq, before)
 	}
 	testrelay.Await(t, "the frames after the start", func() bool { return f.last() == book.top() })
 	if err := p.Stop(); err != nil {

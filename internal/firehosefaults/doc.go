@@ -7,19 +7,20 @@
 //
 // Invariants, under any fault:
 //
-//   - N1: no number is assigned twice, and numbers ascend across restarts, both
-//     in publish responses and in delivered frames (F25).
-//   - N2: between restarts a consumer receives consecutive numbers. If its
-//     cursor may have missed frames, it is told so first (F20 to F23, F27).
-//   - N3: a relay that follows an upstream neither repeats nor loses a commit,
-//     however often the upstream is killed (F63, F64).
-//   - N4: a commit is never delivered before it is durable in its producer's
-//     log (F43).
+//   - FIREHOSEFAULTS-1: no number is assigned twice, and numbers ascend across
+//     restarts, both in publish responses and in delivered frames (F25).
+//   - FIREHOSEFAULTS-2: between restarts a consumer receives consecutive
+//     numbers. If its cursor may have missed frames, it is told so first (F20
+//     to F23, F27).
+//   - FIREHOSEFAULTS-3: a relay that follows an upstream neither repeats nor
+//     loses a commit, however often the upstream is killed (F63, F64).
+//   - FIREHOSEFAULTS-4: a commit is never delivered before it is durable in its
+//     producer's log (F43).
 //
-// N3 holds if, before a kill, the follower was connected and had been sent what
-// the killed relay's stored cursor covers; that cursor trails by half of
-// FIREHOSE_CURSOR_PERSIST_MS. So the chain test kills either before a first
-// cursor can have been stored or once the follower has caught up.
+// FIREHOSEFAULTS-3 holds if, before a kill, the follower was connected and had
+// been sent what the killed relay's stored cursor covers; that cursor trails by
+// half of FIREHOSE_CURSOR_PERSIST_MS. So the chain test kills either before a
+// first cursor can have been stored or once the follower has caught up.
 //
 // SLUICE_KILLS sets the number of kills per test; see "make kills".
 //

@@ -11,9 +11,10 @@ import (
 
 // TestKillNumbers: hard cases 8 and 10: the program is killed between the
 // reservation of numbers and their use, and under publishers, again and again.
-// No number is ever given twice, and they ascend over all lives (N1), as the
-// publishers and a consumer with a cursor see it (N2). Some lives end cleanly:
-// then the numbers go on without a gap (F25).
+// No number is ever given twice, and they ascend over all lives
+// (FIREHOSEFAULTS-1), as the publishers and a consumer with a cursor see it
+// (FIREHOSEFAULTS-2). Some lives end cleanly: then the numbers go on without a
+// gap (F25).
 func TestKillNumbers(t *testing.T) {
 	for _, floor := range []string{"1", "auto"} {
 		t.Run("floor="+floor, func(t *testing.T) {
@@ -62,7 +63,7 @@ func (l *lives) one(t *testing.T, n int) {
 	before := l.ledger.top()
 	first := pub.must(t, l.ledger, newRepo(0).identity())
 	if first <= before {
-		t.Fatalf("N1: number %d after %d", first, before)
+		t.Fatalf("FIREHOSEFAULTS-1: number %d after %d", first, before)
 	}
 	if l.clean && first != before+1 {
 		t.Errorf("F25: number %d after a clean stop at %d", first, before)

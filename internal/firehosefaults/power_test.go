@@ -39,10 +39,11 @@ func TestPowerCutBeforeSync(t *testing.T) {
 	}
 }
 
-// TestPowerCuts: hard case 24 and F47 over many lives: commits, announcements and
-// syncs from several goroutines, and the power goes at some moment. Every commit
-// that a subscriber has seen is in what is left of the log, in its order, and
-// numbers ascend over all lives (N1, N4).
+// TestPowerCuts: hard case 24 and F47 over many lives: commits, announcements
+// and syncs from several goroutines, and the power goes at some moment. Every
+// commit that a subscriber has seen is in what is left of the log, in its
+// order, and numbers ascend over all lives (FIREHOSEFAULTS-1,
+// FIREHOSEFAULTS-4).
 func TestPowerCuts(t *testing.T) {
 	random := seedFlag.Rand(t)
 	dir := t.TempDir()
@@ -71,10 +72,10 @@ func TestPowerCuts(t *testing.T) {
 		left := survivors(t, p.log.file.Name())
 		for n, i := range p.seen {
 			if i.seq <= before {
-				t.Fatalf("N1: life %d: number %d after %d", life, i.seq, before)
+				t.Fatalf("FIREHOSEFAULTS-1: life %d: number %d after %d", life, i.seq, before)
 			}
 			if n > 0 && i.seq <= p.seen[n-1].seq {
-				t.Fatalf("N1: life %d: number %d after %d", life, i.seq, p.seen[n-1].seq)
+				t.Fatalf("FIREHOSEFAULTS-1: life %d: number %d after %d", life, i.seq, p.seen[n-1].seq)
 			}
 			if err := book.enter(i.seq, i.id); err != nil {
 				t.Fatal(err)
@@ -84,7 +85,7 @@ func TestPowerCuts(t *testing.T) {
 			}
 			commits++
 			if !left[i.id] {
-				t.Fatalf("N4: life %d: commit %q was seen and is not in the log", life, i.id)
+				t.Fatalf("FIREHOSEFAULTS-4: life %d: commit %q was seen and is not in the log", life, i.id)
 			}
 		}
 	}

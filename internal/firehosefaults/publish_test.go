@@ -69,8 +69,8 @@ func (p *publisher) must(t *testing.T, l *ledger, m message) int64 {
 	return seq
 }
 
-// ledger remembers over all lives which message had which number (N1). Any
-// goroutine.
+// ledger remembers over all lives which message had which number
+// (FIREHOSEFAULTS-1). Any goroutine.
 type ledger struct {
 	mu      sync.Mutex
 	ids     map[int64]string
@@ -86,10 +86,10 @@ func (l *ledger) enter(seq int64, id string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if was, ok := l.ids[seq]; ok && was != id {
-		return fmt.Errorf("N1: number %d is %q and was %q", seq, id, was)
+		return fmt.Errorf("FIREHOSEFAULTS-1: number %d is %q and was %q", seq, id, was)
 	}
 	if was, ok := l.numbers[id]; ok && was != seq {
-		return fmt.Errorf("N1: %q has number %d and had %d", id, seq, was)
+		return fmt.Errorf("FIREHOSEFAULTS-1: %q has number %d and had %d", id, seq, was)
 	}
 	l.ids[seq], l.numbers[id] = id, seq
 	l.highest = max(l.highest, seq)

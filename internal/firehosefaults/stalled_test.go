@@ -129,7 +129,7 @@ func readOut(c *consumer) (e end) {
 			e.err = err
 			return e
 		case i.seq > 0 && i.seq != e.frames+1:
-			e.err = fmt.Errorf("N2: %v after %d", i, e.frames)
+			e.err = fmt.Errorf("FIREHOSEFAULTS-2: %v after %d", i, e.frames)
 			return e
 		case i.seq > 0:
 			e.frames++

@@ -65,7 +65,7 @@ func publishSome(t *testing.T, book *ledger, dir, floor string, count int, curso
 		}
 	}
 	if first <= before {
-		t.Fatalf("N1: number %d after %d", first, before)
+		t.Fatalf("FIREHOSEFAULTS-1: number %d after %d", first, before)
 	}
 	if err := p.Stop(); err != nil {
 		t.Error(err)
@@ -123,7 +123,7 @@ func TestStateDeleted(t *testing.T) {
 	again := follow(t, p.Addr, old) // the numbers are above it now
 	first := pub.must(t, book, newRepo(0).identity())
 	if first <= old {
-		t.Fatalf("N1: number %d after %d", first, old)
+		t.Fatalf("FIREHOSEFAULTS-1: number %d after %d", first, old)
 	}
 	for range 20 {
 		pub.must(t, book, newRepo(0).identity())
@@ -170,7 +170,7 @@ func TestStateTakenAway(t *testing.T) {
 	testrelay.Await(t, "all frames", func() bool { return f.last() == last })
 	p.Kill()
 	if last = book.top(); len(f.end(t)) != int(last) {
-		t.Errorf("N2: %d frames up to number %d", len(f.end(t)), last)
+		t.Errorf("FIREHOSEFAULTS-2: %d frames up to number %d", len(f.end(t)), last)
 	}
 	publishSome(t, book, dir, "1", 3)
 }

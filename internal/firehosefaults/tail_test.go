@@ -12,7 +12,7 @@ import (
 )
 
 // tail follows the last relay of a chain for the whole test, over its restarts
-// too, and holds what comes to N1 to N3.
+// too, and holds what comes to FIREHOSEFAULTS-1 to FIREHOSEFAULTS-3.
 type tail struct {
 	addr   string
 	source *source
@@ -127,9 +127,9 @@ func (l *tail) take(i item) error {
 	case number == 0:
 		return fmt.Errorf("%v is %q, which the source has not sent", i, i.id)
 	case i.seq <= l.cursor:
-		return fmt.Errorf("N1: %v after %d", i, l.cursor)
+		return fmt.Errorf("FIREHOSEFAULTS-1: %v after %d", i, l.cursor)
 	case l.strict && l.cursor != noCursor && i.seq != l.cursor+1:
-		return fmt.Errorf("N2: %v after %d", i, l.cursor)
+		return fmt.Errorf("FIREHOSEFAULTS-2: %v after %d", i, l.cursor)
 	}
 	l.cursor = i.seq
 	for len(l.seen) <= number {
@@ -146,7 +146,7 @@ func (l *tail) take(i item) error {
 	case before && commit:
 		l.repeats++
 		if l.strict {
-			return fmt.Errorf("N3: %v comes twice: %q, frame %d of the source", i, i.id, number)
+			return fmt.Errorf("FIREHOSEFAULTS-3: %v comes twice: %q, frame %d of the source", i, i.id, number)
 		}
 	case before:
 		l.again++
@@ -187,7 +187,7 @@ func (l *tail) awaitAll(t *testing.T, when string, logs func() string) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("N3: %s: frame %d of the source is missing (%s), %d are due, the highest that came is %d, with number %d\n%s",
+			t.Fatalf("FIREHOSEFAULTS-3: %s: frame %d of the source is missing (%s), %d are due, the highest that came is %d, with number %d\n%s",
 				when, passed+1, l.source.idAt(passed+1), due, highest, cursor, logs())
 		}
 	}

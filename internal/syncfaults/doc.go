@@ -7,11 +7,12 @@
 //
 // Invariants, checked after each restart:
 //
-//   - K1: what was acknowledged is there with the same bytes, unless a rule
-//     deleted it (S25).
-//   - K2: an unacknowledged push is stored completely or not at all (S21).
-//   - K3: new numbers lie above every one that was seen before, and cursors that
-//     were given out stay valid (S27, S34).
-//   - K4: an owner whose close was acknowledged stays closed (S42).
-//   - K5: the invariants of the database hold (S49).
+//   - SYNCFAULTS-1: what was acknowledged is there with the same bytes, unless
+//     a rule deleted it (S25).
+//   - SYNCFAULTS-2: an unacknowledged push is stored completely or not at all
+//     (S21).
+//   - SYNCFAULTS-3: new numbers lie above every one that was seen before, and
+//     cursors that were given out stay valid (S27, S34).
+//   - SYNCFAULTS-4: an owner whose close was acknowledged stays closed (S42).
+//   - SYNCFAULTS-5: the invariants of the database hold (S49).
 package syncfaults

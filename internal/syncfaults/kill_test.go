@@ -41,7 +41,7 @@ func (b *book) enter(owner string, numbers map[string]string) error {
 	for n, id := range numbers {
 		id = owner + " " + id
 		if was, ok := b.events[n]; ok && was != id {
-			return fmt.Errorf("K3: number %s is that of %s, and was that of %s", n, id, was)
+			return fmt.Errorf("SYNCFAULTS-3: number %s is that of %s, and was that of %s", n, id, was)
 		}
 		b.events[n] = id
 	}
@@ -211,7 +211,7 @@ func (acc *account) verify(t *testing.T, a *api, b *book) {
 	case err != nil:
 		t.Fatalf("%s: %v", acc.owner, err)
 	case acc.closed && status != http.StatusGone:
-		t.Errorf("K4: %s was closed and is %d", acc.owner, status)
+		t.Errorf("SYNCFAULTS-4: %s was closed and is %d", acc.owner, status)
 		return
 	case status == http.StatusGone && acc.closing:
 		acc.closed = true
@@ -220,7 +220,7 @@ func (acc *account) verify(t *testing.T, a *api, b *book) {
 		acc.open = nil
 		return // nothing of it was acknowledged, and nothing is there
 	case status != http.StatusOK:
-		t.Errorf("K1: %s: %d", acc.owner, status)
+		t.Errorf("SYNCFAULTS-1: %s: %d", acc.owner, status)
 		return
 	}
 	if err := b.enter(acc.owner, got.numbers); err != nil {
@@ -228,7 +228,7 @@ func (acc *account) verify(t *testing.T, a *api, b *book) {
 	}
 	for id, want := range acc.acked {
 		if got.envelopes[id] != want {
-			t.Errorf("K1: %s: %s was acknowledged and is %.80q", acc.owner, id, got.envelopes[id])
+			t.Errorf("SYNCFAULTS-1: %s: %s was acknowledged and is %.80q", acc.owner, id, got.envelopes[id])
 		}
 	}
 	for _, batch := range acc.open {
@@ -237,12 +237,12 @@ func (acc *account) verify(t *testing.T, a *api, b *book) {
 			if e, ok := got.envelopes[id]; ok {
 				there++
 				if e != want {
-					t.Errorf("K2: %s: %s has other bytes", acc.owner, id)
+					t.Errorf("SYNCFAULTS-2: %s: %s has other bytes", acc.owner, id)
 				}
 			}
 		}
 		if there != 0 && there != len(batch) {
-			t.Errorf("K2: %s: %d of %d events of a push are there", acc.owner, there, len(batch))
+			t.Errorf("SYNCFAULTS-2: %s: %d of %d events of a push are there", acc.owner, there, len(batch))
 		}
 		if there != 0 { // it is stored, and has to stay
 			for id, e := range batch {
@@ -253,7 +253,7 @@ func (acc *account) verify(t *testing.T, a *api, b *book) {
 	acc.open = nil
 	acc.verifyStreams(t, got)
 	if _, status, err := a.pull(acc.owner, acc.cursor); err != nil || status != http.StatusOK {
-		t.Errorf("K3: %s: cursor %s is answered with %d, %v", acc.owner, acc.cursor, status, err)
+		t.Errorf("SYNCFAULTS-3: %s: cursor %s is answered with %d, %v", acc.owner, acc.cursor, status, err)
 	}
 	if number(t, got.cursor) > number(t, acc.cursor) { // compaction may lower the head (S34)
 		acc.cursor = got.cursor
@@ -261,7 +261,7 @@ func (acc *account) verify(t *testing.T, a *api, b *book) {
 	for hash, want := range acc.blobs {
 		status, body, err := a.do("GET", "/v1/blobs/"+hash+"?ownerId="+acc.owner, tokenOf(acc.owner), nil)
 		if err != nil || status != http.StatusOK || string(body) != want {
-			t.Errorf("K1: %s: chunk %s: %d, %d bytes, %v", acc.owner, hash, status, len(body), err)
+			t.Errorf("SYNCFAULTS-1: %s: chunk %s: %d, %d bytes, %v", acc.owner, hash, status, len(body), err)
 		}
 	}
 }
@@ -279,13 +279,14 @@ func (acc *account) verifyStreams(t *testing.T, got pulled) {
 	}
 	for stream, id := range acc.streams {
 		if greatest[stream] < id {
-			t.Errorf("K1: %s: stream %s has %q, %q was acknowledged", acc.owner, stream, greatest[stream], id)
+			t.Errorf("SYNCFAULTS-1: %s: stream %s has %q, %q was acknowledged", acc.owner, stream, greatest[stream], id)
 		}
 	}
 }
 
-// TestKillDuringEverything: hard case 19 and K1 to K5: the program is killed at
-// random moments of pushes, uploads, deletions, compactions and closes.
+// TestKillDuringEverything: hard case 19 and SYNCFAULTS-1 to SYNCFAULTS-5: the
+// program is killed at random moments of pushes, uploads, deletions,
+// compactions and closes.
 func TestKillDuringEverything(t *testing.T) {
 	kills := 200
 	if testing.Short() || testrelay.Race {
@@ -365,8 +366,8 @@ func TestKillDuringEverything(t *testing.T) {
 }
 
 // probe stores one event of a new owner, whose number must lie above every one
-// that was seen (K3), and returns it. The event is deleted again: its row no
-// longer tells that the number was used.
+// that was seen (SYNCFAULTS-3), and returns it. The event is deleted again: its
+// row no longer tells that the number was used.
 func probe(t *testing.T, a *api, kill int, highest int64, b *book) int64 {
 	t.Helper()
 	owner := fmt.Sprintf("probe-%d", kill)
@@ -383,7 +384,7 @@ func probe(t *testing.T, a *api, kill int, highest int64, b *book) int64 {
 	}
 	last := number(t, got.cursor)
 	if last <= highest {
-		t.Errorf("K3: number %d after %d", last, highest)
+		t.Errorf("SYNCFAULTS-3: number %d after %d", last, highest)
 	}
 	if status, answer, err := a.dropStream(owner, stream); err != nil || status != http.StatusOK {
 		t.Fatalf("probe: %d %s %v", status, answer, err)

@@ -48,11 +48,11 @@ func checkStore(t *testing.T, dir string, file bool) {
 		return // it was killed before it stored anything
 	}
 	if err != nil {
-		t.Fatalf("K5: %v", err)
+		t.Fatalf("SYNCFAULTS-5: %v", err)
 	}
 	broken, err := in.Check(t.Context(), file)
 	if err != nil || len(broken) > 0 {
-		t.Errorf("K5: %v, %v", broken, err)
+		t.Errorf("SYNCFAULTS-5: %v, %v", broken, err)
 	}
 	if err := in.Close(); err != nil {
 		t.Error(err)

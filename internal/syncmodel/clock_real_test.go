@@ -15,7 +15,8 @@ import (
 
 const year = 365 * 24 * time.Hour
 
-// TestRealModelClocks: R1 to R4, R6 and R7 with clocks that are a year off.
+// TestRealModelClocks: SYNCMODEL-7 to SYNCMODEL-10, SYNCMODEL-12 and
+// SYNCMODEL-13 with clocks that are a year off.
 func TestRealModelClocks(t *testing.T) {
 	realModels(t, testrelay.Scale(3, 1), testrelay.Scale(90, 40), realFaults{clocks: true})
 }
@@ -62,7 +63,8 @@ func (r *realRun) ahead(row devicestore.Row) bool {
 	return stamp.Millis > r.now.Add(devicestore.MaxAhead).UnixMilli()
 }
 
-// holdsOnlyWritten checks that somebody wrote each row of a device (R2).
+// holdsOnlyWritten checks that somebody wrote each row of a device
+// (SYNCMODEL-8).
 func (r *realRun) holdsOnlyWritten(d *testdevice.Device) {
 	if !r.clocks {
 		r.ledger.True(d)
@@ -70,7 +72,7 @@ func (r *realRun) holdsOnlyWritten(d *testdevice.Device) {
 	}
 	for key, row := range d.Held() {
 		if key.Table != devicestore.RetractionTable && !slices.ContainsFunc(r.edits[key], func(e *realEdit) bool { return e.is(row) }) {
-			r.t.Fatalf("R2: %s has %s, which nobody wrote", d.Name, testdevice.Text(row))
+			r.t.Fatalf("SYNCMODEL-8: %s has %s, which nobody wrote", d.Name, testdevice.Text(row))
 		}
 	}
 }
@@ -106,26 +108,26 @@ func (r *realRun) repairIfAdvised(d *testdevice.Device) {
 	}
 }
 
-// keptEdits checks the rows that all devices agree on (R6).
+// keptEdits checks the rows that all devices agree on (SYNCMODEL-12).
 func (r *realRun) keptEdits() {
 	rows := r.ledger.Winners()
 	for key, edits := range r.edits {
 		row, there := rows[key]
 		switch {
 		case !there:
-			r.t.Errorf("R6: %v is lost", key)
+			r.t.Errorf("SYNCMODEL-12: %v is lost", key)
 		case r.ahead(row):
-			r.t.Errorf("R6: %s is still ahead", testdevice.Text(row))
+			r.t.Errorf("SYNCMODEL-12: %s is still ahead", testdevice.Text(row))
 		case !slices.ContainsFunc(edits, func(e *realEdit) bool { return e.is(row) && !e.overwritten }):
-			r.t.Errorf("R6: %s wins, although it was overwritten", testdevice.Text(row))
+			r.t.Errorf("SYNCMODEL-12: %s wins, although it was overwritten", testdevice.Text(row))
 		case slices.ContainsFunc(edits, func(e *realEdit) bool { return !e.ahead && e.HLC > row.HLC }):
-			r.t.Errorf("R6: %s wins over a later edit", testdevice.Text(row))
+			r.t.Errorf("SYNCMODEL-12: %s wins over a later edit", testdevice.Text(row))
 		}
 	}
 }
 
 // staysRepaired checks that new edits win, even when the wrong stamps have
-// become due, and on a new device too (R7).
+// become due, and on a new device too (SYNCMODEL-13).
 func (r *realRun) staysRepaired() {
 	r.clocks = false // from here on no stamp may change
 	for _, u := range r.uplinks {

@@ -17,7 +17,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
-// TestRealModelDamage: R1 to R5 while events are damaged and pages are cut.
+// TestRealModelDamage: SYNCMODEL-7 to SYNCMODEL-11 while events are damaged and
+// pages are cut.
 func TestRealModelDamage(t *testing.T) {
 	realModels(t, testrelay.Scale(3, 1), testrelay.Scale(90, 40), realFaults{damage: true})
 }
@@ -75,7 +76,7 @@ func (u *uplink) damage(envelope map[string]any) any {
 	text, _ := json.Marshal(envelope)
 	p, h, _, err := u.run.owner.OpenPayload(text)
 	if err != nil {
-		u.run.t.Errorf("R3: a relay sent %s: %v", text, err)
+		u.run.t.Errorf("SYNCMODEL-9: a relay sent %s: %v", text, err)
 	}
 	key := devicestore.Key{Table: p.Table, ID: p.ID}
 	u.damaged[key] = max(u.damaged[key], h.EventID)
@@ -113,8 +114,8 @@ func (r *realRun) excused(d *testdevice.Device, err error) bool {
 	return errors.Is(err, real.ErrMissing) && (r.clocks || len(r.uplinks[d.Name].damaged) > 0)
 }
 
-// missesNothing checks a device whose sync succeeded: it has every event that was
-// damaged on its way, or a later one of the same row (R5).
+// missesNothing checks a device whose sync succeeded: it has every event that
+// was damaged on its way, or a later one of the same row (SYNCMODEL-11).
 func (r *realRun) missesNothing(d *testdevice.Device) {
 	damaged := r.uplinks[d.Name].damaged
 	if len(damaged) == 0 || r.clocks || d.State().Deferred > 0 {
@@ -123,7 +124,7 @@ func (r *realRun) missesNothing(d *testdevice.Device) {
 	rows := d.Held()
 	for key, hlc := range damaged {
 		if rows[key].HLC < hlc {
-			r.t.Fatalf("R5: step %d: %s reports no loss, but lacks %s of %v and has %s", r.step, d.Name, hlc, key, testdevice.Text(rows[key]))
+			r.t.Fatalf("SYNCMODEL-11: step %d: %s reports no loss, but lacks %s of %v and has %s", r.step, d.Name, hlc, key, testdevice.Text(rows[key]))
 		}
 	}
 }

@@ -30,7 +30,8 @@ func newWorld(t testing.TB) *world {
 	return &world{t: t, edits: map[string]edit{}, numbers: map[int64]string{}}
 }
 
-// winners are the greatest ids by key: what all devices come to hold (M1).
+// winners are the greatest ids by key: what all devices come to hold
+// (SYNCMODEL-1).
 func (w *world) winners() map[string]string {
 	rows := map[string]string{}
 	for id, e := range w.edits {
@@ -55,7 +56,7 @@ type device struct {
 
 	// What the model knows besides.
 	acked   map[string]int  // acknowledged at that tick, and not pulled past yet
-	atRisk  map[string]bool // of those, what the relay then lost (M2)
+	atRisk  map[string]bool // of those, what the relay then lost (SYNCMODEL-2)
 	repairs int
 }
 
@@ -184,18 +185,18 @@ func (d *device) pullPage() (more bool, err error) {
 	return true, nil
 }
 
-// take applies a page (M3, M5).
+// take applies a page (SYNCMODEL-3, SYNCMODEL-5).
 func (d *device) take(events []string, next string) {
 	n := number(d.t, next)
 	if d.cursor != "" && n < number(d.t, d.cursor) {
-		d.t.Errorf("M3: %s: cursor went from %s back to %s", d.name, d.cursor, next)
+		d.t.Errorf("SYNCMODEL-3: %s: cursor went from %s back to %s", d.name, d.cursor, next)
 	}
 	var last string
 	for _, envelope := range events {
 		last = idOf(d.t, envelope)
 		e, known := d.world.edits[last]
 		if !known || e.envelope != envelope {
-			d.t.Errorf("M5: %s: pulled %s, pushed %s", d.name, envelope, e.envelope)
+			d.t.Errorf("SYNCMODEL-5: %s: pulled %s, pushed %s", d.name, envelope, e.envelope)
 			continue
 		}
 		if !d.seen[last] {
@@ -207,7 +208,7 @@ func (d *device) take(events []string, next string) {
 		return
 	}
 	if other, used := d.world.numbers[n]; used && other != last {
-		d.t.Errorf("M3: %s: number %s is of %s, was of %s", d.name, next, last, other)
+		d.t.Errorf("SYNCMODEL-3: %s: number %s is of %s, was of %s", d.name, next, last, other)
 	}
 	d.world.numbers[n] = last
 }
@@ -216,7 +217,7 @@ func (d *device) take(events []string, next string) {
 func (d *device) repair() {
 	d.repairs++
 	if d.repairs > d.world.losses {
-		d.t.Errorf("M4: %s: repair %d after %d losses", d.name, d.repairs, d.world.losses)
+		d.t.Errorf("SYNCMODEL-4: %s: repair %d after %d losses", d.name, d.repairs, d.world.losses)
 	}
 	d.forget()
 }
@@ -269,7 +270,7 @@ func (d *device) lost(tick int) {
 type fleet []*device
 
 // maxRounds bounds the rounds to quiet: stale and repaired, pushed, pulled from
-// the others, nothing new, and one to spare (M1).
+// the others, nothing new, and one to spare (SYNCMODEL-1).
 const maxRounds = 5
 
 // settle lets all devices sync until nothing changes. No fault happens.
@@ -290,11 +291,12 @@ func (f fleet) settle() {
 			return
 		}
 	}
-	t.Errorf("M1: not quiet after %d rounds", maxRounds)
+	t.Errorf("SYNCMODEL-1: not quiet after %d rounds", maxRounds)
 }
 
-// verify compares what the devices hold with what was written (M1, M2). It
-// returns how many keys some device misses, all of which must be excused.
+// verify compares what the devices hold with what was written (SYNCMODEL-1,
+// SYNCMODEL-2). It returns how many keys some device misses, all of which must
+// be excused.
 func (f fleet) verify() (missed int) {
 	w := f[0].world
 	for key, winner := range w.winners() {
@@ -313,20 +315,20 @@ func (f fleet) verify() (missed int) {
 		}
 		missed++
 		if !excused {
-			w.t.Errorf("M2: %s is at %s, but %q", key, winner, without)
+			w.t.Errorf("SYNCMODEL-2: %s is at %s, but %q", key, winner, without)
 		}
 	}
 	return missed
 }
 
-// same wants all devices to hold exactly the winners (M1).
+// same wants all devices to hold exactly the winners (SYNCMODEL-1).
 func (f fleet) same() {
 	w := f[0].world
 	w.t.Helper()
 	want := w.winners()
 	for _, d := range f {
 		if !maps.Equal(d.rows, want) {
-			w.t.Errorf("M1: %s holds %d rows that are not the %d winners: %v, want %v", d.name, len(d.rows), len(want), d.rows, want)
+			w.t.Errorf("SYNCMODEL-1: %s holds %d rows that are not the %d winners: %v, want %v", d.name, len(d.rows), len(want), d.rows, want)
 		}
 	}
 }

@@ -13,16 +13,19 @@
 //
 // Invariants of the model:
 //
-//   - M1: once faults stop, all devices converge in a bounded number of rounds
-//     on each stream's greatest event ID.
-//   - M2: an event is never lost once its device has pushed it and pulled past
-//     it. If the relay loses its history between the two, that device is not
-//     told, and others may miss the event until it repairs. See
+//   - SYNCMODEL-1: once faults stop, all devices converge in a bounded number
+//     of rounds on each stream's greatest event ID.
+//   - SYNCMODEL-2: an event is never lost once its device has pushed it and
+//     pulled past it. If the relay loses its history between the two, that
+//     device is not told, and others may miss the event until it repairs. See
 //     TestRestoreBeforePull.
-//   - M3: a number is never given to two events, and a cursor never goes back.
-//   - M4: a device repairs at most once for each time history was lost.
-//   - M5: what is pulled is byte for byte what was pushed.
-//   - M6: the store's invariants hold whenever the relay is stopped (S49).
+//   - SYNCMODEL-3: a number is never given to two events, and a cursor never
+//     goes back.
+//   - SYNCMODEL-4: a device repairs at most once for each time history was
+//     lost.
+//   - SYNCMODEL-5: what is pulled is byte for byte what was pushed.
+//   - SYNCMODEL-6: the store's invariants hold whenever the relay is stopped
+//     (S49).
 //
 // With SEQ_FLOOR=auto these hold for cursors above 2^40 only: see TestAutoGap
 // for those that a store issued in its first ten minutes (S35).
@@ -33,24 +36,27 @@
 // mid-run, and one loses its disk. These devices keep an event until they have
 // pulled it back, so stronger invariants hold:
 //
-//   - R1: once faults stop and clocks agree, all devices converge in a bounded
-//     number of rounds on the writes with the greatest HLC, with nothing left
-//     to push. A Sync with healthy relays never fails.
-//   - R2: devices and relays hold only rows that were really written.
-//   - R3: each relay then has every row's winner, and nothing else after
-//     compaction. All of it decrypts.
-//   - R4: a device re-seeds a relay at most once for each time it lost history.
+//   - SYNCMODEL-7: once faults stop and clocks agree, all devices converge in a
+//     bounded number of rounds on the writes with the greatest HLC, with
+//     nothing left to push. A Sync with healthy relays never fails.
+//   - SYNCMODEL-8: devices and relays hold only rows that were really written.
+//   - SYNCMODEL-9: each relay then has every row's winner, and nothing else
+//     after compaction. All of it decrypts.
+//   - SYNCMODEL-10: a device re-seeds a relay at most once for each time it
+//     lost history.
 //
-// TestRealModelDamage also damages events and cuts pages on their way to devices.
-// TestRealModelClocks sets clocks a year ahead or behind and corrects them, with
-// edits unsent and already sent. Stamps change there, so R6 defines the winners.
+// TestRealModelDamage also damages events and cuts pages on their way to
+// devices. TestRealModelClocks sets clocks a year ahead or behind and corrects
+// them, with edits unsent and already sent. Stamps change there, so
+// SYNCMODEL-12 defines the winners.
 //
-//   - R5: a Sync succeeds only if no damaged event is missing. Damage heals
-//     without the user, unless it hit the event's id or stream.
-//   - R6: after the repairs that the devices advise, no row is lost or ahead.
-//     No winner was overwritten by a device that showed it, or is older than an
-//     edit with a correct stamp.
-//   - R7: edits made after that win, even when the wrong stamps become due.
+//   - SYNCMODEL-11: a Sync succeeds only if no damaged event is missing. Damage
+//     heals without the user, unless it hit the event's id or stream.
+//   - SYNCMODEL-12: after the repairs that the devices advise, no row is lost
+//     or ahead. No winner was overwritten by a device that showed it, or is
+//     older than an edit with a correct stamp.
+//   - SYNCMODEL-13: edits made after that win, even when the wrong stamps
+//     become due.
 //
 // The model tolerates three known gaps in clock repairs:
 //

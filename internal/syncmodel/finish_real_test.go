@@ -11,7 +11,8 @@ import (
 
 // maxRealRounds bounds the rounds after which all devices hold the same: told
 // of a loss and re-seeded; pulled what others re-seeded; what a restored relay
-// had acknowledged and lost pushed again and pulled; one to spare (R1).
+// had acknowledged and lost pushed again and pulled; one to spare
+// (SYNCMODEL-7).
 const maxRealRounds = 6
 
 // finish ends all faults and wants convergence without excuses. It returns how
@@ -68,7 +69,7 @@ func (r *realRun) converge() int {
 			return rounds
 		}
 		if r.t.Failed() || rounds == maxRealRounds {
-			r.t.Fatalf("R1: after %d rounds:\n%s", rounds, left)
+			r.t.Fatalf("SYNCMODEL-7: after %d rounds:\n%s", rounds, left)
 		}
 	}
 }
@@ -98,7 +99,7 @@ func (r *realRun) left() (left string) {
 }
 
 // holdsWinners wants a relay to have the winner of each row, and once it is
-// compacted nothing else; all of it opens (R3).
+// compacted nothing else; all of it opens (SYNCMODEL-9).
 func (r *realRun) holdsWinners(relay *realRelay) {
 	relay.compactAll()
 	a := &account{site: relay.site, owner: r.owner.OwnerID, token: r.owner.RelayAuth}
@@ -109,15 +110,15 @@ func (r *realRun) holdsWinners(relay *realRelay) {
 		for _, e := range events {
 			p, h, _, err := r.owner.OpenPayload([]byte(e))
 			if err != nil {
-				r.t.Fatalf("R3: %s has %s: %v", relay.host, e, err)
+				r.t.Fatalf("SYNCMODEL-9: %s has %s: %v", relay.host, e, err)
 			}
 			key := devicestore.Key{Table: p.Table, ID: p.ID}
 			w, written := r.ledger.At(key, h.EventID)
 			if p.Deleted != w.Deleted || string(p.Row) != string(w.Data) || !written {
-				r.t.Errorf("R2: %s has %s of %v, written was %s", relay.host, p.Row, h, testdevice.Text(w))
+				r.t.Errorf("SYNCMODEL-8: %s has %s of %v, written was %s", relay.host, p.Row, h, testdevice.Text(w))
 			}
 			if was := got[key]; was != "" {
-				r.t.Errorf("R3: %s has %s and %s of %v", relay.host, was, h.EventID, key)
+				r.t.Errorf("SYNCMODEL-9: %s has %s and %s of %v", relay.host, was, h.EventID, key)
 			}
 			got[key] = h.EventID
 		}
@@ -128,13 +129,13 @@ func (r *realRun) holdsWinners(relay *realRelay) {
 	}
 	for key, w := range want {
 		if got[key] != w.HLC {
-			r.t.Errorf("R3: %s has %q, want %s", relay.host, got[key], testdevice.Text(w))
+			r.t.Errorf("SYNCMODEL-9: %s has %q, want %s", relay.host, got[key], testdevice.Text(w))
 		}
 	}
 }
 
 // reseedsBounded: a device re-seeds a relay at most once for each time it lost
-// history (R4).
+// history (SYNCMODEL-10).
 func (r *realRun) reseedsBounded() {
 	for _, d := range r.fleet {
 		st := d.State()
@@ -147,7 +148,7 @@ func (r *realRun) reseedsBounded() {
 				r.t.Fatalf("%s: unknown relay %s", d.Name, relay.URL)
 			}
 			if losses := r.relays[i].losses; relay.Reseeds > losses {
-				r.t.Errorf("R4: %s: %s was re-seeded %d times, and lost history %d times", d.Name, relay.URL, relay.Reseeds, losses)
+				r.t.Errorf("SYNCMODEL-10: %s: %s was re-seeded %d times, and lost history %d times", d.Name, relay.URL, relay.Reseeds, losses)
 			}
 		}
 	}

@@ -165,14 +165,14 @@ func TestStranded(t *testing.T) {
 		fleet{both[first], both[1-first]}.settle()
 		both.same()
 		if a.repairs != 1 || b.repairs != 1 {
-			t.Errorf("M4: %d and %d repairs", a.repairs, b.repairs)
+			t.Errorf("SYNCMODEL-4: %d and %d repairs", a.repairs, b.repairs)
 		}
 	}
 }
 
-// TestRestoreBeforePull is the exception of M2: a device pushed, the relay lost
-// that, and the device's cursor is from before. Nothing tells the device; it
-// stays so until the device repairs or writes the row again.
+// TestRestoreBeforePull is the exception of SYNCMODEL-2: a device pushed, the
+// relay lost that, and the device's cursor is from before. Nothing tells the
+// device; it stays so until the device repairs or writes the row again.
 func TestRestoreBeforePull(t *testing.T) {
 	for _, pulled := range []bool{false, true} {
 		s := newSite(t, "SEQ_FLOOR=clock")
@@ -191,7 +191,7 @@ func TestRestoreBeforePull(t *testing.T) {
 		w.losses++
 		both.settle()
 		if missed := !b.seen["second-0000"]; missed == pulled || (a.repairs == 1) != pulled {
-			t.Errorf("M2: pulled past it %v: missed %v, %d repairs", pulled, missed, a.repairs)
+			t.Errorf("SYNCMODEL-2: pulled past it %v: missed %v, %d repairs", pulled, missed, a.repairs)
 		}
 		a.forget()
 		both.settle()

@@ -61,7 +61,7 @@ type realRelay struct {
 
 func (r *realRelay) url() string { return "http://" + r.host }
 
-// TestRealModel: R1 to R4 with relays in this process.
+// TestRealModel: SYNCMODEL-7 to SYNCMODEL-10 with relays in this process.
 func TestRealModel(t *testing.T) { realModels(t, testrelay.Scale(6, 2), 90, realFaults{}) }
 
 // TestRealModelKill is TestRealModel with relays that end by SIGKILL too.
@@ -345,7 +345,7 @@ func (r *realRun) synced(d *testdevice.Device, err error, well bool) {
 		r.missesNothing(d)
 	case well && !r.excused(d, err):
 		missing, _ := d.Damaged()
-		r.t.Errorf("R1: step %d: all relays are well: %v; missing: %v", r.step, err, missing)
+		r.t.Errorf("SYNCMODEL-7: step %d: all relays are well: %v; missing: %v", r.step, err, missing)
 	default:
 		r.failures++
 	}

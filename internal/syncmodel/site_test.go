@@ -46,7 +46,7 @@ type site struct {
 const adminToken = "admin-of-the-site"
 
 // newSite starts a relay in this process with settings as NAME=value. When the
-// test ends it is stopped and its store is checked (M6).
+// test ends it is stopped and its store is checked (SYNCMODEL-6).
 func newSite(t testing.TB, settings ...string) *site { return startSite(t, false, settings...) }
 
 func startSite(t testing.TB, own bool, settings ...string) *site {
@@ -201,7 +201,7 @@ func (s *site) backup() (string, bool) {
 	return to, true
 }
 
-// check tests the store's invariants (M6, S49).
+// check tests the store's invariants (SYNCMODEL-6, S49).
 func (s *site) check() {
 	s.t.Helper()
 	if _, err := os.Stat(s.database()); err != nil {

@@ -15,13 +15,15 @@
 //
 // Invariants:
 //
-//   - F1: a consumer that was answered 101 gets every event published later.
-//   - F2: frames are never torn or reordered: once a write fell short, the rest
-//     and all that follows wait in the consumer's backlog until epoll says that
-//     it is writable.
-//   - F3: backlogs refer to shared, immutable bytes. A consumer whose backlog
-//     exceeds maxBacklogBytes is disconnected, with a line on stderr.
-//   - F4: a loop with room in all sockets makes no system call but its writes.
+//   - FLOOR-1: a consumer that was answered 101 gets every event published
+//     later.
+//   - FLOOR-2: frames are never torn or reordered: once a write fell short, the
+//     rest and all that follows wait in the consumer's backlog until epoll says
+//     that it is writable.
+//   - FLOOR-3: backlogs refer to shared, immutable bytes. A consumer whose
+//     backlog exceeds maxBacklogBytes is disconnected, with a line on stderr.
+//   - FLOOR-4: a loop with room in all sockets makes no system call but its
+//     writes.
 //
 // Specification: send(2), epoll(7), io_uring_enter(2).
 package floor

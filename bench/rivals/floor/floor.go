@@ -28,7 +28,7 @@ type Floor struct {
 	threads []*thread
 
 	// guarded by mu
-	mu         sync.RWMutex // read: publishing; write: joining (F1)
+	mu         sync.RWMutex // read: publishing; write: joining (FLOOR-1)
 	next       int          // thread of the next consumer
 	publishers map[net.Conn]struct{}
 	closed     bool
@@ -76,7 +76,7 @@ func (f *Floor) Close() {
 
 // consume upgrades a consumer and passes its descriptor to a thread. The lock
 // holds back events published after the response until the consumer has joined
-// (F1).
+// (FLOOR-1).
 func (f *Floor) consume(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -104,7 +104,7 @@ func expect(t *testing.T, who string, c net.Conn, frames [][]byte) {
 }
 
 // TestShortWrites gives a consumer far more than its buffers hold, before it
-// reads a byte (F2), while another reads on.
+// reads a byte (FLOOR-2), while another reads on.
 func TestShortWrites(t *testing.T) {
 	forEach(t, func(t *testing.T, f *Floor) {
 		slow, quick := connect(t, f, ""), connect(t, f, "")
@@ -152,7 +152,7 @@ func TestTopics(t *testing.T) {
 }
 
 // TestTooFarBehind checks that a consumer who never reads is disconnected at
-// maxBacklogBytes (F3), and that one who goes away is dropped.
+// maxBacklogBytes (FLOOR-3), and that one who goes away is dropped.
 func TestTooFarBehind(t *testing.T) {
 	forEach(t, func(t *testing.T, f *Floor) {
 		stuck, gone, good := connect(t, f, ""), connect(t, f, ""), connect(t, f, "")

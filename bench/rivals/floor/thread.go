@@ -150,7 +150,7 @@ func (t *thread) stop() {
 }
 
 // run takes events before it admits consumers in each turn, because a consumer
-// is always handed over before the events that it must get (F1).
+// is always handed over before the events that it must get (FLOOR-1).
 func (t *thread) run() {
 	for !t.ending.Load() {
 		t.take()

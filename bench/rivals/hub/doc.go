@@ -8,11 +8,11 @@
 //
 // Invariants:
 //
-//   - H1: a consumer that was answered (101, or the subscribe reply in the
+//   - HUB-1: a consumer that was answered (101, or the subscribe reply in the
 //     protocol of centrifuge) gets every event published later.
-//   - H2: a consumer gets the events of one publisher in order, each as it was
-//     published, or is disconnected; none is dropped.
-//   - H3: a slow consumer's queue is bounded where the library allows it.
+//   - HUB-2: a consumer gets the events of one publisher in order, each as it
+//     was published, or is disconnected; none is dropped.
+//   - HUB-3: a slow consumer's queue is bounded where the library allows it.
 //     gobwas blocks the hub at queueFrames, centrifuge disconnects at
 //     maxQueueBytes, and gws has no bound.
 //

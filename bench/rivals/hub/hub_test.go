@@ -57,7 +57,7 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
-// TestFullQueue checks that a full queue makes the hub wait (H2), until the
+// TestFullQueue checks that a full queue makes the hub wait (HUB-2), until the
 // consumer takes a frame or goes.
 func TestFullQueue(t *testing.T) {
 	c := &gobwasConsumer{queue: make(chan *frame, queueFrames), gone: make(chan struct{})}

@@ -18,7 +18,7 @@ type entry[C any] struct {
 
 // join registers the consumer that upgrade returns. upgrade runs under the
 // lock, so an event published after its response waits for the registration
-// (H1).
+// (HUB-1).
 func (r *registry[C]) join(topic string, upgrade func() (C, error)) (*entry[C], error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -11,11 +11,11 @@
 //
 // Invariants:
 //
-//   - I1: events of one publisher connection, and of one body, reach the sink
-//     in their order.
-//   - I2: a body is either admitted whole or refused whole.
-//   - I3: memory is bounded: maxMessageBytes a message, maxBodyBytes a body,
-//     maxHistory keys a session, maxSessions sessions.
+//   - INTAKE-1: events of one publisher connection, and of one body, reach the
+//     sink in their order.
+//   - INTAKE-2: a body is either admitted whole or refused whole.
+//   - INTAKE-3: memory is bounded: maxMessageBytes a message, maxBodyBytes a
+//     body, maxHistory keys a session, maxSessions sessions.
 //
 // Specification: RFC 6455, section 5 (frames); the bench protocol in the
 // module's README.md.

@@ -30,7 +30,7 @@ func TestIngest(t *testing.T) {
 		want  []string
 	}{
 		{"one event", []string{a1}, "[202]", []string{"a|" + a1}},
-		{"a batch in order (I1)", []string{a2 + "\n" + b1 + "\n" + a1 + "\n"}, "[202]", []string{"a|" + a2, "b|" + b1, "a|" + a1}},
+		{"a batch in order (INTAKE-1)", []string{a2 + "\n" + b1 + "\n" + a1 + "\n"}, "[202]", []string{"a|" + a2, "b|" + b1, "a|" + a1}},
 		{"blank lines, CR and indents", []string{"\n\r\n \t" + a1 + " \r\n\n"}, "[202]", []string{"a|" + a1}},
 		{"an empty body", []string{""}, "[202]", nil},
 		{"a duplicate in the body", []string{a1 + "\n" + a1}, "[202]", []string{"a|" + a1}},
@@ -42,7 +42,7 @@ func TestIngest(t *testing.T) {
 			"[202]",
 			[]string{"a|" + line("a", 0, 1, "1"), "a|" + line("a", 1, 1, "1"), "a|" + line("a", 1, 2, "1")},
 		},
-		{"a bad line refuses all (I2)", []string{a1 + "\n{\n" + a2, a1}, "[400 202]", []string{"a|" + a1}},
+		{"a bad line refuses all (INTAKE-2)", []string{a1 + "\n{\n" + a2, a1}, "[400 202]", []string{"a|" + a1}},
 		{"garbage behind an event", []string{a1 + "x"}, "[400]", nil},
 		{"bad JSON in what is not read", []string{strings.Replace(a1, "[1,2]", "[1,,2]", 1)}, "[400]", nil},
 		{"a wrong type", []string{strings.Replace(a1, `"seq":1`, `"seq":"1"`, 1)}, "[400]", nil},
@@ -71,7 +71,7 @@ func TestIngest(t *testing.T) {
 }
 
 // TestHistoryIsBounded checks that a key is forgotten after maxHistory others
-// of its session, and a session after maxSessions others (I3).
+// of its session, and a session after maxSessions others (INTAKE-3).
 func TestHistoryIsBounded(t *testing.T) {
 	all := newHistories()
 	h := all.of("a")

@@ -84,7 +84,7 @@ func TestPublisherSplitReads(t *testing.T) {
 	}
 }
 
-// TestPublisherBatches checks that one read is one batch (I1).
+// TestPublisherBatches checks that one read is one batch (INTAKE-1).
 func TestPublisherBatches(t *testing.T) {
 	conn := &script{pieces: [][]byte{join(text("1"), text("2"), text("3")), text("4")}}
 	var r recorder
