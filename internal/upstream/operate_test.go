@@ -74,7 +74,7 @@ func TestRetryAfter(t *testing.T) {
 	r.until("the second attempt", o.name, func(h HostStats) bool { return h.Failures[failRefused] == 2 })
 }
 
-// F55: progress, or the operator's word, begins the count anew.
+// F55: progress, or the operator's word, begins the count again.
 func TestProgressResets(t *testing.T) {
 	o := newOrigin(t, nil)
 	r := newRig(t, newMemory(t), nil, nil)
@@ -265,7 +265,7 @@ func TestOperate(t *testing.T) {
 	}
 }
 
-// A connection that is begun anew waits for the frame that the one before is
+// A connection that is begun again waits for the frame that the one before is
 // still publishing, and what a host does on its own account comes too late for
 // an operator who was faster.
 func TestOneLifeAfterTheOther(t *testing.T) {

@@ -232,7 +232,7 @@ func TestPublishFails(t *testing.T) {
 	}
 }
 
-// An #account whose status the first try has changed is looked at anew.
+// An #account whose status the first try has changed is looked at again.
 func TestPublishFailsAroundRestore(t *testing.T) {
 	o := newOrigin(t, nil)
 	r := newRig(t, newMemory(t), []string{o.url()}, nil)

@@ -85,7 +85,7 @@ func BenchmarkHandle(b *testing.B) {
 	b.SetBytes(int64(len(frames[0])))
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if i%len(frames) == 0 { // begin anew, as after another connection
+		if i%len(frames) == 0 { // begin again, as after another connection
 			c.last = 0
 			m.repos = newCache(m.cfg.RepoCount, m.cfg.DirtyCount)
 		}

@@ -16,7 +16,7 @@ import (
 )
 
 // line is one connection: its socket, what the peer has not looked at, and what
-// the feed sees of it. It implements serve.SocketHandler and outlet.
+// the feed sees of it. It implements serve.SocketHandler and subscriber.
 type line struct {
 	loop.Handler
 	*simloop.Socket

@@ -169,7 +169,7 @@ func (s *modelSub) wants(e *modelEvent) bool {
 	return !e.never && e.tenant == s.tenant && (s.source == "" || s.source == e.source)
 }
 
-// firm reports whether an event has to be acknowledged by a subscription.
+// isReliable reports whether an event has to be acknowledged by a subscription.
 func (s *modelSub) isReliable(e *modelEvent) bool {
 	return codec.Effective(e.mode, s.requested) != codec.BestEffort
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
-// The tail finds events by their numbers, and starts anew where they do not
+// The tail finds events by their numbers, and starts again where they do not
 // follow.
 func TestTail(t *testing.T) {
 	r := newFeedRig(t, feedConfig{})

@@ -385,7 +385,7 @@ func TestPings(t *testing.T) {
 	}
 }
 
-// F6: an answer to the second ping is early enough, and the count starts anew.
+// F6: an answer to the second ping is early enough, and the count starts again.
 func TestPingAnsweredLate(t *testing.T) {
 	const interval = 4 * time.Second
 	cfg := rigConfig{Settings: DefaultSettings()}
