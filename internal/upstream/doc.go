@@ -5,7 +5,7 @@
 // It owns the host rows and a bounded cache of repository rows, and decides
 // when to write them to the Store. It never numbers a frame, talks to a
 // consumer or runs on a loop. Crawl requests and signature checks are not
-// implemented (F57, F68, F69, and F66's level "full").
+// implemented.
 //
 // Decisions where the contract is silent:
 //

@@ -7,7 +7,7 @@ const (
 	Active    = "active"    // connected, or to be connected
 	Idle      = "idle"      // stopped until an operator decides (F62)
 	Offline   = "offline"   // no more attempts until a restart or an operator's connect (F55)
-	Throttled = "throttled" // over its account limit (F68)
+	Throttled = "throttled" // over its account limit
 	Banned    = "banned"    // never connected (F56)
 )
 
