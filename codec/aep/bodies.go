@@ -43,7 +43,7 @@ func AppendInvalidEvent(dst []byte, line int, detail string) []byte {
 }
 
 // AppendInvalidJSON appends the body that refuses a text which is not JSON
-// (R73). A negative line is left out.
+// (R73). A negative line is omitted.
 func AppendInvalidJSON(dst []byte, line int, detail string) []byte {
 	return appendLineError(dst, "invalid-json", line, detail)
 }
@@ -84,7 +84,7 @@ func TooManyReason(limit int) string {
 	return "batch has more than " + strconv.Itoa(limit) + " events (AEP_MAX_BATCH)"
 }
 
-// FromTooLargeReason is what to tell a client for ErrFromTooLarge.
+// FromTooLargeReason is the client-facing message for ErrFromTooLarge.
 func FromTooLargeReason(limit int) string {
 	return "from has more than " + strconv.Itoa(limit) + " positions (AEP_MAX_FROM)"
 }

@@ -15,7 +15,7 @@ type Ceiling uint8
 // NoCeiling lets every event pass as it is.
 const NoCeiling Ceiling = 0
 
-// CeilingAt returns the ceiling that stands at a level. Any goroutine.
+// CeilingAt returns the ceiling for level l. Any goroutine.
 func CeilingAt(l Level) Ceiling { return Ceiling(l) + 1 }
 
 // Level returns the level of the ceiling, and false for NoCeiling.
@@ -34,9 +34,9 @@ func (c Ceiling) String() string {
 	return ""
 }
 
-// ResultLevel says what becomes of an event at level event under a ceiling
-// (R242). If rewrite is false the event is delivered as it was received;
-// otherwise as AppendDownlevel makes it for the level to, which is LevelNone or
+// ResultLevel decides how an event at level event is delivered under a ceiling
+// (R242). If rewrite is false, it is delivered as received. Otherwise
+// AppendDownlevel must reduce it to level to, which is LevelNone or
 // LevelMetadata. An event at LevelNone that wrongly has data is rewritten under
 // a ceiling of none. Any goroutine.
 func ResultLevel(event Level, hasData bool, ceiling Ceiling) (to Level, rewrite bool) {
@@ -49,17 +49,17 @@ func ResultLevel(event Level, hasData bool, ceiling Ceiling) (to Level, rewrite 
 	case event <= limit:
 		return event, false
 	}
-	// A relay cannot mint the claim "redacted".
+	// A relay does not redact, so it cannot label an event "redacted".
 	return LevelMetadata, true
 }
 
-// fieldRule says what becomes of a payload member at level metadata.
+// fieldRule says how a payload member is treated at level metadata.
 type fieldRule uint8
 
 const (
 	fieldKeep    fieldRule = iota
 	fieldDrop              // its level is redacted or full (R246)
-	fieldPrompt            // replaced by a made sentence (R249)
+	fieldPrompt            // replaced by a generated sentence (R249)
 	fieldLabel             // replaced by the id of its element (R250)
 	fieldNumbers           // keeps numbers and booleans only (R251)
 )
@@ -86,8 +86,8 @@ var captureFieldsText []byte
 // captureFields has one table for each type with a payload schema (R245).
 var captureFields = mustCaptureFields(captureFieldsText)
 
-// mustCaptureFields compiles the embedded data; it panics only if the data the
-// package is built with is broken, which no input can bring about.
+// mustCaptureFields compiles the embedded schemas and panics if they are
+// invalid. No input can cause that.
 func mustCaptureFields(text []byte) map[string]*fieldTable {
 	var file struct {
 		Types map[string]map[string]string `json:"types"`
@@ -114,9 +114,10 @@ func mustCaptureFields(text []byte) map[string]*fieldTable {
 	return tables
 }
 
-// fieldRange is a place in a payload: the paths of a table that begin with the
-// path walked so far, whose length is length. Since paths are joined strings
-// (R246), a member literally named "error.message" is found as well.
+// fieldRange is a position in a payload, held as the range of table paths that
+// start with the path walked so far. length is that path's length. Paths are
+// joined strings (R246), so a member literally named "error.message" also
+// matches.
 type fieldRange struct {
 	table  *fieldTable
 	lo, hi int

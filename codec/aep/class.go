@@ -30,9 +30,9 @@ func parseCategories(text string) map[string]struct{} {
 	return set
 }
 
-// ClassOf returns the class of an event of the given type, first match of
-// R141 to R144. It does not check the grammar of the type: a type that is
-// none is ordinary. Any goroutine.
+// ClassOf returns the class of an event type: the first match among R141 to
+// R144. It does not validate the type; a malformed one is ordinary. Any
+// goroutine.
 func ClassOf(typ string) Class {
 	switch {
 	case isCommand(typ):
@@ -45,7 +45,7 @@ func ClassOf(typ string) Class {
 	return ClassOrdinary
 }
 
-// isCommand implements R140.
+// isCommand reports whether typ is a control command (R140).
 func isCommand(typ string) bool {
 	switch typ {
 	case "control.attention.respond", "control.cancel", "control.pause",

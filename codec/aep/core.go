@@ -5,8 +5,9 @@ import "hash/maphash"
 // core is one of the seventeen core attributes of the envelope.
 type core uint8
 
-// Strings that events keep come first, then the epoch, whose spelling they
-// keep; the rest is checked at admission and kept otherwise or not at all.
+// The order matters. The strings that an Event stores come first, then the
+// epoch, which is stored as written. The rest are validated, then stored in
+// another form or dropped.
 const (
 	coreID core = iota
 	coreType
@@ -36,8 +37,8 @@ var coreNames = [coreNone]string{
 	"traceparent", "data",
 }
 
-// coreOf returns the core attribute of that name, or coreNone. The compiler
-// makes a search by length and value of it, without a hash.
+// coreOf returns the named core attribute, or coreNone. The switch compiles to
+// a search by length and value, without hashing.
 func coreOf(name string) core {
 	switch name {
 	case "id":
@@ -83,15 +84,15 @@ func coreOf(name string) core {
 // lookup is slow for an event with 100,000 members.
 const fewAttrs = 16
 
-// hashSeed is drawn at start, so that nobody can prepare names that collide.
+// hashSeed is random per process, so clients cannot craft colliding names.
 var hashSeed = maphash.MakeSeed()
 
 func hashName(name string) uint64 { return maphash.String(hashSeed, name) }
 
-// nameIndex is a hash table with open addressing from names to numbers of
-// attributes. At most half of the slots are used.
+// nameIndex is an open-addressing hash table from names to attribute indexes.
+// It is at most half full.
 type nameIndex struct {
-	slots []uint32 // number + 1, or 0 for a free slot; a power of two of them
+	slots []uint32 // index + 1, or 0 if free; the length is a power of two
 }
 
 func newNameIndex(capacity int) *nameIndex {
@@ -102,8 +103,8 @@ func newNameIndex(capacity int) *nameIndex {
 	return &nameIndex{slots: make([]uint32, size)}
 }
 
-// find returns the number under hash for which same holds. same must not keep
-// anything.
+// find returns the index stored under hash for which same returns true. same
+// must not retain anything.
 func (x *nameIndex) find(hash uint64, same func(i int) bool) (int, bool) {
 	mask := uint64(len(x.slots) - 1)
 	for at := hash & mask; x.slots[at] != 0; at = (at + 1) & mask {
@@ -114,7 +115,7 @@ func (x *nameIndex) find(hash uint64, same func(i int) bool) (int, bool) {
 	return 0, false
 }
 
-// insert adds a number that is not there yet.
+// insert adds an index that is not yet in the table.
 func (x *nameIndex) insert(hash uint64, i int) {
 	mask := uint64(len(x.slots) - 1)
 	at := hash & mask

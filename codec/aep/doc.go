@@ -1,13 +1,12 @@
-// Package aep owns the AEP 0.1 vocabulary: what an event is, which events are
-// admitted, what they look like to a filter, how they are down-leveled, and
-// the frames of the WebSocket binding. It is pure: bytes in, values out.
+// Package aep implements the AEP 0.1 wire format: event validation, filters,
+// down-leveling and WebSocket frames. It does no I/O.
 //
-// The admission half is two steps, both on one Scanner:
+// A Scanner admits an event in two steps:
 //
-//   - Scan goes once over one JSON text and checks UTF-8, grammar, escapes,
-//     numbers, control characters and depth everywhere, also inside values
-//     that nobody will look at, because the text is forwarded as it came. It
-//     records where each top-level member lies.
+//   - Scan validates one JSON text in a single pass and records the position of
+//     each top-level member. It checks UTF-8, grammar, escapes, numbers,
+//     control characters and depth even in values that the relay never reads,
+//     because the text is forwarded unchanged.
 //   - Event checks the envelope (R100 to R118) on those records and makes the
 //     immutable Event: one allocation with the WebSocket frame header, the
 //     text as received (R194), and after it the decoded form of the few
@@ -26,15 +25,16 @@
 //
 // Invariants:
 //
-//   - A1: input is never modified, and nothing of it is retained by an Event.
-//   - A2: an Event's text is byte for byte what was received, outer white
-//     space dropped; if it held CR or LF, all insignificant white space is
-//     dropped and nothing else (R194).
-//   - A3: cost is linear in the text, for any text: duplicates are found with
-//     a keyed hash, numbers are compared by digits and exponent and never
-//     expanded (R114, R117).
-//   - A4: attributes that a filter may see are stored decoded, so that a
-//     lookup neither decodes nor allocates (R118).
+//   - AEPCODEC-1: input is never modified, and nothing of it is retained by an
+//     Event.
+//   - AEPCODEC-2: an Event's text is byte for byte what was received, outer
+//     white space dropped; if it held CR or LF, all insignificant white space
+//     is dropped and nothing else (R194).
+//   - AEPCODEC-3: cost is linear in the text, for any text: duplicates are
+//     found with a keyed hash, numbers are compared by digits and exponent and
+//     never expanded (R114, R117).
+//   - AEPCODEC-4: attributes that a filter may see are stored decoded, so that
+//     a lookup neither decodes nor allocates (R118).
 //
-// Rule numbers are those of the AEP relay's wire contract.
+// Rule numbers refer to the AEP relay's wire contract.
 package aep

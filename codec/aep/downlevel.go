@@ -23,13 +23,13 @@ func Downlevel(dst, text []byte, to Level) ([]byte, error) {
 	return e.AppendDownlevel(dst, to), nil
 }
 
-// AppendDownlevel appends a copy of the event at level to, which is LevelNone
-// or LevelMetadata, to dst: `capture` is set, `data` is removed (R243, R245) or
-// pruned (R246 to R251), and all other members keep the text of their values
-// (R196). The level is never raised (R252). It never fails: payloads of an odd
-// shape lose members (R253). Labels that are put in may make the copy longer
-// than the original, by at most 20 bytes an element and each id once more. Any
-// goroutine; dst is the caller's.
+// AppendDownlevel appends a copy of the event reduced to level to, which is
+// LevelNone or LevelMetadata. It sets `capture`, removes (R243, R245) or prunes
+// (R246 to R251) `data`, and keeps all other values verbatim (R196). It never
+// raises the level (R252) and never fails: payload members of an unexpected
+// shape are dropped (R253). Inserted labels can make the copy longer than the
+// original, by at most 20 bytes plus the id per element. Any goroutine; the
+// caller owns dst.
 func (e *Event) AppendDownlevel(dst []byte, to Level) []byte {
 	to = min(to, e.Capture(), LevelMetadata)
 	d := downleveler{event: e}
@@ -39,9 +39,8 @@ func (e *Event) AppendDownlevel(dst []byte, to Level) []byte {
 	return d.appendEvent(dst, to)
 }
 
-// downleveler holds what the walk over one event needs. Its walk goes no
-// deeper than the longest path of a table; what lies below is copied or
-// skipped without recursion.
+// downleveler is the state for down-leveling one event. It recurses no deeper
+// than the table's longest path; deeper values are copied or skipped whole.
 type downleveler struct {
 	event      *Event
 	table      *fieldTable // nil if data is to be removed whole
@@ -53,7 +52,7 @@ func (d *downleveler) appendEvent(dst []byte, to Level) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
 	captureDone := false
-	var kept piece
+	var kept memberRun
 	text := d.event.Text()
 	for m := jsontext.MembersOf(text); m.Next(); {
 		isCapture := rawEqual(m.RawName, "capture")
@@ -101,10 +100,10 @@ func appendName(dst []byte, start int, name []byte) []byte {
 func (d *downleveler) appendObject(dst, raw []byte, r fieldRange, index int) []byte {
 	dst = append(dst, '{')
 	start := len(dst)
-	// A label is set once, present or not (R250).
+	// Write exactly one label, whether or not the input has one (R250).
 	label := r.length > 0 && r.step(".", "label").rule() == fieldLabel
 	var scratch [64]byte
-	var kept piece
+	var kept memberRun
 	for m := jsontext.MembersOf(raw); m.Next(); {
 		name := m.Name()
 		if bytes.IndexByte(name, '\\') >= 0 {
@@ -132,15 +131,16 @@ func (d *downleveler) appendObject(dst, raw []byte, r fieldRange, index int) []b
 	return append(dst, '}')
 }
 
-// keeps reports whether a member or element stays in: its level allows it, and
-// its shape is one under which the table can find what must go (R246, R248).
+// keeps reports whether a member or element is kept. Its level must allow it,
+// and it must have the shape that the table expects, or the parts to remove
+// could not be found (R246, R248).
 func (d *downleveler) keeps(r fieldRange, value []byte) bool {
 	switch r.rule() {
 	case fieldDrop, fieldLabel:
-		// A label that is left here is a second one, or only joins to the path.
+		// A label that gets here is a duplicate, or matches only as a joined path.
 		return false
 	case fieldPrompt:
-		// A second prompt is dropped: each would cost the whole sentence.
+		// Drop duplicate prompts: each would expand to the whole sentence.
 		return kindOf(value) == '"' && !d.promptDone
 	case fieldNumbers:
 		return kindOf(value) == '{'
@@ -169,7 +169,7 @@ func (d *downleveler) appendValue(dst, value []byte, r fieldRange) []byte {
 // appendArray appends a raw array; r is the range of its elements.
 func (d *downleveler) appendArray(dst, raw []byte, r fieldRange) []byte {
 	dst = append(dst, '[')
-	index := 0 // counts what stays in, so that a second pass finds the same
+	index := 0 // counts kept elements only, so down-leveling is idempotent
 	for e := jsontext.ElementsOf(raw); e.Next(); {
 		if !d.keeps(r, e.Value) {
 			continue
@@ -187,7 +187,7 @@ func (d *downleveler) appendArray(dst, raw []byte, r fieldRange) []byte {
 	return append(dst, ']')
 }
 
-// appendPrompt appends the sentence of R249 from raw and decoded parts.
+// appendPrompt appends the generated sentence that replaces a prompt (R249).
 func (d *downleveler) appendPrompt(dst []byte) []byte {
 	dst = jsontext.AppendQuoted(dst, d.event.Agent())
 	dst = append(dst[:len(dst)-1], " requests "...)

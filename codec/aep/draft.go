@@ -23,10 +23,10 @@ type draft struct {
 	tail      []byte // decoded strings, to follow the text
 	compacted []byte
 	seen      uint32 // one bit for each core attribute
-	shift     uint32 // add to an offset in Scanner.text for one in Event.body
+	shift     uint32 // converts an offset in Scanner.text to one in Event.body
 }
 
-// shrink gives scratch back that one large event has left.
+// shrink releases scratch that grew for a large event.
 func (d *draft) shrink() {
 	d.event, d.index = Event{}, nil
 	if cap(d.attrs) > keepMembers {
@@ -40,10 +40,10 @@ func (d *draft) shrink() {
 	}
 }
 
-// Event checks the envelope of the scanned text (R100 to R118) and makes the
-// event of it. The error is an *EnvelopeError with the first broken rule.
-// Nothing of the scanned text is retained. Cost is linear in the text; a plain
-// event takes two allocations, one with extension attributes three.
+// Event validates the envelope of the scanned text (R100 to R118) and builds
+// the event. The error is an *EnvelopeError for the first violation. The
+// scanned text is not retained. It takes linear time and two allocations, or
+// three with extension attributes.
 func (s *Scanner) Event() (*Event, error) {
 	if !s.object {
 		return nil, refuse("R100", "an event is a JSON object")
@@ -76,11 +76,11 @@ func (s *Scanner) begin() {
 		capture:  LevelMetadata,
 	}
 	d.index, d.attrs, d.tail, d.seen = nil, d.attrs[:0], d.tail[:0], 0
-	d.shift = uint32(head - s.start) // wraps; so does adding it
+	d.shift = uint32(head - s.start) // may wrap; adding it wraps back
 }
 
-// build makes the event of a draft that has passed. The builder's memory is
-// not cleared first, and becomes the string without a copy.
+// build creates the event from a validated draft. strings.Builder avoids both
+// zeroing the memory and copying it.
 func (s *Scanner) build() *Event {
 	d := &s.draft
 	e := new(Event)
@@ -106,8 +106,8 @@ func (s *Scanner) build() *Event {
 	return e
 }
 
-// place returns the place in Event.body of the string content from start to
-// end of the text, which it decodes if need be.
+// place returns the span in Event.body for the string content text[start:end],
+// decoding it if it has escapes.
 func (s *Scanner) place(start, end uint32, escaped bool) span {
 	d := &s.draft
 	if !escaped {
@@ -118,7 +118,7 @@ func (s *Scanner) place(start, end uint32, escaped bool) span {
 	return span{d.event.textEnd + uint32(from), uint32(len(d.tail) - from)}
 }
 
-// at returns the bytes of a place in the body that is still to be built.
+// at returns the bytes that span p will have once the body is built.
 func (s *Scanner) at(p span) []byte {
 	if end := s.draft.event.textEnd; p.offset >= end {
 		return s.draft.tail[p.offset-end:][:p.length]
@@ -126,8 +126,8 @@ func (s *Scanner) at(p span) []byte {
 	return s.text[p.offset-s.draft.shift:][:p.length]
 }
 
-// stringValue returns the decoded value of a string member and its place, or
-// nothing when the value is of another kind.
+// stringValue returns a string member's decoded value and span, or zero values
+// if it is not a string.
 func (s *Scanner) stringValue(m *jsontext.Member) ([]byte, span) {
 	if s.text[m.Value.Start] != '"' {
 		return nil, span{}

@@ -14,7 +14,7 @@ const (
 	maxNameBytes = 20
 	// maxSessionBytes is the longest session, decoded (R109).
 	maxSessionBytes = 1024
-	// maxEchoBytes is how much of the input a refusal repeats.
+	// maxEchoBytes limits how much input an error message quotes.
 	maxEchoBytes = 40
 )
 
@@ -22,7 +22,7 @@ const (
 // envelope. On the wire it is invalid-event (contract, section 5).
 type EnvelopeError struct {
 	Rule   string // the broken rule, such as "R102"; not for users
-	Detail string // free text, repeats little of the input
+	Detail string // free text; quotes only short excerpts of the input
 }
 
 func (e *EnvelopeError) Error() string { return e.Detail }
@@ -31,7 +31,7 @@ func refuse(rule, detail string) *EnvelopeError {
 	return &EnvelopeError{Rule: rule, Detail: detail}
 }
 
-// admit checks one member and takes it into the draft.
+// admit validates one member and adds it to the draft.
 func (s *Scanner) admit(m *jsontext.Member) *EnvelopeError {
 	place := s.place(m.Name.Start, m.Name.End, m.Name.Escaped)
 	name := s.at(place)
@@ -164,8 +164,7 @@ func (s *Scanner) admitExtension(m *jsontext.Member, name []byte, place span) *E
 	return nil
 }
 
-// addName takes the name of the next extension attribute and reports whether
-// it is new.
+// addName records an extension attribute's name and reports whether it is new.
 func (s *Scanner) addName(name []byte) bool {
 	d := &s.draft
 	same := func(i int) bool {
@@ -198,8 +197,8 @@ func (s *Scanner) attrName(i int) []byte {
 	return s.at(span{a.name, uint32(a.nameLength)})
 }
 
-// checkPresence checks which attributes are there: R101, R102, and R104 to
-// R107 by type.
+// checkPresence checks for required and forbidden attributes (R101, R102, R104
+// to R107).
 func (d *draft) checkPresence() *EnvelopeError {
 	if !d.has(coreAEP) {
 		return refuse("R101", "aep is missing")
@@ -290,8 +289,8 @@ func quote(p []byte) string {
 	return strconv.Quote(string(p[:cut])) + "..."
 }
 
-// viewString returns p as a string without a copy, for calls that keep
-// nothing.
+// viewString returns p as a string without copying. The result must not be
+// retained.
 func viewString(p []byte) string {
 	return unsafe.String(unsafe.SliceData(p), len(p))
 }

@@ -124,8 +124,8 @@ func TestRefusalRepeatsLittle(t *testing.T) {
 	}
 }
 
-// TestDuplicatesAmongMany is R114 and A3: 200,000 members are checked in
-// linear time. A quadratic check would take minutes.
+// TestDuplicatesAmongMany is R114 and AEPCODEC-3: 200,000 members are checked
+// in linear time. A quadratic check would take minutes.
 func TestDuplicatesAmongMany(t *testing.T) {
 	const count = 200_000
 	var b strings.Builder

@@ -2,9 +2,9 @@ package aep
 
 import "unsafe"
 
-// Event is one admitted event. It is immutable and safe for any goroutine;
-// Scanner.Event makes it. Strings and slices that its methods return share its
-// bytes and keep them alive; none of the methods allocates, except where told.
+// Event is an admitted event, created by Scanner.Event. It is immutable and
+// safe for concurrent use. Strings and slices returned by its methods share its
+// bytes and keep them alive. Methods do not allocate unless noted.
 //
 // Its memory is the struct, one allocation for body, and one for the extension
 // attributes if there are any. More than fewAttrs of those get an index.
@@ -28,12 +28,12 @@ type Event struct {
 	hasData   bool
 }
 
-// span is a place in Event.body. A core attribute that is absent has length
-// zero; one that is present never has.
+// span is a range of Event.body. A core attribute has length zero if and only
+// if it is absent.
 type span struct{ offset, length uint32 }
 
-// attr is one extension attribute: places in Event.body. The value's is the
-// decoded string, or a number or boolean as written.
+// attr locates an extension attribute in Event.body. The value is a decoded
+// string, or a number or boolean as written.
 type attr struct {
 	name, value uint32
 	valueLength uint32
@@ -41,8 +41,9 @@ type attr struct {
 	kind        Kind
 }
 
-// Text returns the event's JSON text as received, white space around it
-// dropped. If it held CR or LF it is one line now (R194). Shared, immutable.
+// Text returns the event's JSON as received, without surrounding white space.
+// Text that contained CR or LF is compacted to one line (R194). Shared,
+// immutable.
 func (e *Event) Text() []byte {
 	return e.bytes()[e.head:e.textEnd:e.textEnd]
 }
@@ -104,8 +105,7 @@ func (e *Event) Class() Class { return e.class }
 // HasData reports whether `data` is present.
 func (e *Event) HasData() bool { return e.hasData }
 
-// SizeBytes returns how many bytes the event keeps alive, text and
-// bookkeeping counted.
+// SizeBytes returns the memory that the event retains, including overhead.
 func (e *Event) SizeBytes() int { return int(e.sizeBytes) }
 
 // Lookup returns the attribute that a filter sees under name (R211, R220).

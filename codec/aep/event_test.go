@@ -221,7 +221,7 @@ func TestByteFidelity(t *testing.T) {
 	}
 }
 
-// TestEventOwnsItsBytes is A1: the text may be reused after Event.
+// TestEventOwnsItsBytes is AEPCODEC-1: the text may be reused after Event.
 func TestEventOwnsItsBytes(t *testing.T) {
 	for _, original := range []string{fullEvent, "{\n" + fullEvent[1:]} {
 		var s Scanner
@@ -329,7 +329,7 @@ func TestValue(t *testing.T) {
 	}
 }
 
-// TestLookupDoesNotAllocate is A4.
+// TestLookupDoesNotAllocate is AEPCODEC-4.
 func TestLookupDoesNotAllocate(t *testing.T) {
 	var many strings.Builder
 	many.WriteString(strings.TrimSuffix(fullEvent, "}"))

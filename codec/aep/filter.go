@@ -17,8 +17,8 @@ type Filter struct {
 	canonical  string
 }
 
-// attribute is what a predicate looks at, most selective first: the order in
-// which an index prefers to file filters.
+// attribute identifies what a predicate tests. The values are ordered most
+// selective first, which is the order of preference for indexing.
 type attribute uint8
 
 const (
@@ -38,8 +38,8 @@ const (
 	attrNone // a core attribute that no filter may name (R212)
 )
 
-// attributeOf returns the attribute with a name. Names that are no core
-// attribute are extensions, whatever their spelling.
+// attributeOf looks up an attribute by name. Any name outside the core set is
+// an extension.
 func attributeOf(name string) attribute {
 	switch name {
 	case "id":
@@ -72,14 +72,14 @@ func attributeOf(name string) attribute {
 	return attrExtension
 }
 
-// predicate holds if the attribute has one of the listed values. What can never
-// match the attribute (a number for `agent`) was left out when it was compiled,
-// so a predicate with nothing in it never holds.
+// predicate holds if the attribute has one of the listed values. Compilation
+// drops values that can never match, such as a number for `agent`, so an empty
+// predicate never holds.
 type predicate struct {
 	attr     attribute
 	name     string
 	texts    []string // ascending, distinct
-	prefixes []string // of types, with the last dot; none begins another
+	prefixes []string // type prefixes with the trailing dot; none is a prefix of another
 	numbers  []int64  // ascending, distinct
 	large    []string // keys of integers beyond 64 bits, ascending, distinct
 	bools    uint8    // bit 0 stands for false, bit 1 for true
@@ -103,10 +103,10 @@ func (f *Filter) Match(e *Event) bool {
 	return true
 }
 
-// Canonical returns a filter text that is equal for filters that match the
-// same by construction: members and elements sorted, duplicates and what can
-// never match dropped, integers in one spelling, types covered by a pattern
-// and severity ranges resolved. Parsing it gives an equal Filter.
+// Canonical returns the filter's normalized text. Members and elements are
+// sorted, duplicates and impossible values are dropped, integers have one
+// spelling, and severity ranges and types covered by a pattern are resolved.
+// Parsing it yields an equal Filter.
 func (f *Filter) Canonical() string {
 	if len(f.predicates) == 0 {
 		return "{}"
@@ -114,12 +114,12 @@ func (f *Filter) Canonical() string {
 	return f.canonical
 }
 
-// Sessions returns the strings that the filter demands of `session`, in the
-// order given, or nil if it does not (R279). Shared, immutable.
+// Sessions returns the filter's `session` strings in the order given, or nil if
+// it does not filter by session (R279). Shared, immutable.
 func (f *Filter) Sessions() []string { return f.sessions }
 
-// match reports whether the event has one of the values. Core strings are
-// never empty in an event, and never in texts, so absence needs no test.
+// match reports whether the event has one of the values. An absent core string
+// reads as "", which is never in texts, so absence needs no separate test.
 func (p *predicate) match(e *Event) bool {
 	switch p.attr {
 	case attrID:
@@ -198,9 +198,9 @@ func hasLarge(large []string, key []byte) bool {
 	return false
 }
 
-// hasPrefix reports whether one of the prefixes begins typ. No prefix begins
-// another, so all strings between a prefix and typ would begin with it as
-// well, and only the greatest one not above typ can be it.
+// hasPrefix reports whether typ starts with one of the sorted prefixes. None is
+// a prefix of another, so the only candidate is the greatest one that is <=
+// typ.
 func hasPrefix(prefixes []string, typ string) bool {
 	if len(prefixes) == 0 {
 		return false

@@ -18,11 +18,11 @@ type FilterError struct{ Detail string }
 
 func (e *FilterError) Error() string { return "invalid filter: " + e.Detail }
 
-// ParseFilter compiles a filter from its JSON text; nil or empty raw is the
-// filter that matches everything (R210 to R217). JSON null is refused: where a
-// binding gives it a meaning, the caller does. A member named twice is refused,
-// for it is not clear which was meant. The error is ErrFilterSyntax or a
-// *FilterError. Raw is borrowed until return. Any goroutine.
+// ParseFilter compiles a filter from JSON; empty input matches everything (R210
+// to R217). It rejects null, which the caller must handle if its transport
+// allows it, and duplicate members, which are ambiguous. The error is
+// ErrFilterSyntax or a *FilterError. raw is borrowed until return. Any
+// goroutine.
 func ParseFilter(raw []byte) (*Filter, error) {
 	if len(raw) == 0 {
 		return &Filter{}, nil
@@ -209,7 +209,7 @@ func sortedSet[T cmp.Ordered](values []T) []T {
 	return slices.Compact(values)
 }
 
-// distinct returns the values in the order of their first mention.
+// distinct removes duplicates, keeping each first occurrence.
 func distinct(values []string) []string {
 	var result []string
 	seen := make(map[string]struct{}, len(values))

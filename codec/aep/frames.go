@@ -33,7 +33,7 @@ const maxDelivered = 1024
 // The Append functions append one JSON text to dst and return the extended
 // slice. They keep nothing, allocate nothing if dst has room, and may be called
 // from any goroutine. Arguments named idRaw are raw JSON as the peer sent it,
-// echoed byte for byte; if one is nil the member is left out (R323).
+// echoed byte for byte; if one is nil the member is omitted (R323).
 
 // AppendHelloReply appends the relay's hello with its capabilities, a raw JSON
 // object made by AppendCapabilities (R310).
@@ -44,18 +44,18 @@ func AppendHelloReply(dst, capabilities []byte) []byte {
 	return append(dst, '}')
 }
 
-// AppendSubscribed appends the answer to an accepted subscribe (R322).
+// AppendSubscribed appends the response to an accepted subscribe (R322).
 func AppendSubscribed(dst, idRaw []byte) []byte {
 	return append(appendHead(dst, "subscribed", "id", idRaw), '}')
 }
 
-// AppendUnsubscribed appends the answer to an unsubscribe (R326).
+// AppendUnsubscribed appends the response to an unsubscribe (R326).
 func AppendUnsubscribed(dst, idRaw []byte) []byte {
 	return append(appendHead(dst, "unsubscribed", "id", idRaw), '}')
 }
 
-// AppendReplayExhausted appends the marker which says that events of a session
-// are gone, and the earliest position that is held (R322). IdRaw names the
+// AppendReplayExhausted appends the frame that reports a gap in a session and
+// the earliest position still buffered (R322). idRaw identifies the
 // subscription.
 func AppendReplayExhausted(dst, idRaw []byte, session string, epoch, seq int64) []byte {
 	dst = appendHead(dst, "replay-exhausted", "sub", idRaw)
@@ -75,7 +75,7 @@ func AppendPing(dst []byte, ms int64) []byte {
 	return append(dst, '}')
 }
 
-// AppendPong appends the answer to a client's ping; tRaw is the raw JSON of
+// AppendPong appends the response to a client's ping; tRaw is the raw JSON of
 // its `t`, nil if absent (R330).
 func AppendPong(dst, tRaw []byte) []byte {
 	return append(appendHead(dst, "pong", "t", tRaw), '}')
@@ -89,14 +89,15 @@ func AppendShed(dst []byte, count int64) []byte {
 	return append(dst, '}')
 }
 
-// ErrorFrame is what an error frame says. Code is one of the Code constants.
+// ErrorFrame is the content of an error frame. Code is one of the Code
+// constants.
 type ErrorFrame struct {
 	Code     string
 	IDRaw    []byte // raw JSON id of the refused request, nil if none (R320)
 	Cause    string // id of the refused event (R340, R396)
 	HasCause bool
 	Detail   string // free text, left out if empty
-	Versions bool   // name the versions that are spoken (R306)
+	Versions bool   // list the supported versions (R306)
 }
 
 // AppendError appends an error frame.
@@ -124,9 +125,8 @@ type Delivered struct {
 	Seq     int64
 }
 
-// AppendClosing appends the frame that goes before an orderly Close. Delivered
-// is in order of delivery, the most recent last; of more than 1,024 the most
-// recent ones are written (R430).
+// AppendClosing appends the frame that precedes a graceful Close. delivered is
+// ordered oldest first; only the last 1,024 are written (R430).
 func AppendClosing(dst []byte, reason string, delivered []Delivered) []byte {
 	if len(delivered) > maxDelivered {
 		delivered = delivered[len(delivered)-maxDelivered:]
@@ -155,14 +155,14 @@ func AppendClosing(dst []byte, reason string, delivered []Delivered) []byte {
 	return append(dst, "]}"...)
 }
 
-// RosterEntry is one claim (R381). Empty strings and nil slices are left out.
+// RosterEntry is one claim (R381). Empty strings and nil slices are omitted.
 type RosterEntry struct {
 	Session         string
 	Agent, Instance string
 	Control, Emits  []byte // raw JSON as declared in the hello
 }
 
-// AppendRoster appends the answer to a roster request. The caller refuses
+// AppendRoster appends the response to a roster request. The caller refuses
 // answers over its limit (R381).
 func AppendRoster(dst, idRaw []byte, entries []RosterEntry) []byte {
 	dst = appendHead(dst, "roster", "id", idRaw)
@@ -218,7 +218,7 @@ func appendStringMember(dst []byte, name, value string) []byte {
 }
 
 // AppendClosingDetail is AppendClosing with a member "detail" that explains the
-// reason to a person. An empty detail is left out.
+// reason to a person. An empty detail is omitted.
 func AppendClosingDetail(dst []byte, reason, detail string, delivered []Delivered) []byte {
 	dst = AppendClosing(dst, reason, delivered)
 	if detail == "" {

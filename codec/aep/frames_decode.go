@@ -31,8 +31,8 @@ const (
 // checked by a Scanner before, since the decoder skips values leniently.
 var frameAPI = sonic.Config{CaseSensitive: true, CopyString: true}.Froze()
 
-// The wire types hold raw JSON only: what a client gets wrong in one member
-// must not spoil the others (R311).
+// The wire types hold only raw JSON, so that one malformed member does not
+// affect the others (R311).
 type (
 	helloWire struct {
 		Versions     json.RawMessage `json:"versions"`
@@ -64,8 +64,8 @@ type (
 )
 
 func init() {
-	// Compile the decoders before the first client pays for it. A failure here
-	// would show again, as an error, at the first decoding.
+	// Compile the decoders now so that the first client does not wait. Any error
+	// recurs at the first decode.
 	for _, v := range []any{
 		helloWire{},
 		identityWire{},
@@ -78,7 +78,8 @@ func init() {
 	}
 }
 
-// Hello is what is kept of a client's hello (R311, R312). It owns its bytes.
+// Hello holds the parts of a client's hello that the relay keeps (R311, R312).
+// It owns its bytes.
 type Hello struct {
 	VersionOK bool   // "0.1" is among the versions
 	Role      string // one of the Role constants; any other acts as both
@@ -151,7 +152,7 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	list := []string{}
 	for e := jsontext.ElementsOf(accepts); e.Next(); {
 		if kindOf(e.Value) != '"' {
-			return nil // one element of another kind: an empty list
+			return nil // any non-string element empties the list
 		}
 		list = append(list, stringOf(e.Value))
 	}
@@ -172,9 +173,9 @@ func claimedSessions(experimental []byte) (sessions []string) {
 	return sessions
 }
 
-// Subscribe holds the members of a subscribe frame as raw JSON, nil where
-// absent. It owns its bytes. Nothing in it is checked yet: the order of the
-// checks is the caller's (R321).
+// Subscribe holds the members of a subscribe frame as raw JSON, nil if absent.
+// It owns its bytes. The members are not validated, because the caller decides
+// the order of the checks (R321).
 type Subscribe struct {
 	IDRaw   []byte // for ParseSubscriptionID
 	Filter  []byte // for ParseFilter; JSON null is nil (R210)

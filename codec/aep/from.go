@@ -33,17 +33,17 @@ const (
 	ErrFromSyntax FromError = "from is neither an array of positions nor all"
 	// ErrFromTooLarge: more entries than allowed (R173).
 	ErrFromTooLarge FromError = "from has too many positions (AEP_MAX_FROM)"
-	// ErrFromEntry: an entry that is no position (R174).
+	// ErrFromEntry: an entry is not a valid position (R174).
 	ErrFromEntry FromError = "from has an entry that is not a position"
 )
 
-// ParseFrom reads the `from` of a WebSocket subscribe frame: raw is a JSON
-// array of positions or the JSON string "all"; nil is absent. A session named
-// more than once is returned once, with its lowest position, in the place of
-// its first mention (R172). Entries is the count as sent, which may be at most
-// limit (R173); it is also right with ErrFromTooLarge. A number above 63 bits
-// stands for a position above all events. The error is one of the three
-// FromError constants. Raw is borrowed until return. Any goroutine.
+// ParseFrom parses the `from` of a subscribe frame: a JSON array of positions,
+// the string "all", or nil if absent. A repeated session is returned once,
+// where it first appears, with its lowest position (R172). entries is the count
+// as sent and must not exceed limit (R173); it is also set with
+// ErrFromTooLarge. A number that overflows 63 bits means a position after all
+// events. The error is a FromError constant. raw is borrowed until return. Any
+// goroutine.
 func ParseFrom(raw []byte, limit int) (pos []Position, all bool, entries int, err error) {
 	if raw == nil {
 		return nil, false, 0, nil
@@ -105,7 +105,8 @@ func parsePositions(raw []byte, limit int) ([]Position, bool, int, error) {
 	return pos, false, entries, nil
 }
 
-// parsePosition reads one entry (R174). Of a repeated member the last counts.
+// parsePosition parses one entry (R174). If a member is repeated, the last
+// wins.
 func parsePosition(raw []byte) (Position, bool) {
 	if kindOf(raw) != '{' {
 		return Position{}, false
@@ -140,8 +141,8 @@ func parsePosition(raw []byte) (Position, bool) {
 	return p, ok
 }
 
-// parseBound reads an integer not below least. One above 63 bits is held at the
-// highest value and reported as beyond.
+// parseBound parses an integer >= least. On overflow it returns the maximum and
+// sets beyond.
 func parseBound(raw []byte, least int64) (n int64, beyond, ok bool) {
 	if !isNumber(raw) {
 		return 0, false, false

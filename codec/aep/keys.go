@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// Keys are hashes of (attribute, kind, value) under a seed of this process, so
-// that an index can find the filters an event may match without a scan, and
-// nobody can aim at collisions. A key proves nothing: Match has the last word.
+// Keys are hashes of (attribute, kind, value). They let an index find candidate
+// filters for an event without a scan. The seed is random per process, so
+// clients cannot craft collisions. Candidates must still be confirmed with
+// Match.
 
-// maxPrefixCount and maxPrefixBytes bound the keys of type prefixes, so that a
-// type with a million segments costs what a usual one costs. Patterns beyond
-// are filed under their longest prefix within the bounds.
+// maxPrefixCount and maxPrefixBytes limit the prefix keys of a type, so that a
+// huge type costs no more than a normal one. Longer patterns are indexed under
+// their longest prefix within the limits.
 const (
 	maxPrefixCount = 16
 	maxPrefixBytes = 256
@@ -116,10 +117,10 @@ func appendPrefixKeys(dst []uint64, typ string) []uint64 {
 	return dst
 }
 
-// fileablePrefix returns the longest prefix of a pattern's prefix that
-// appendPrefixKeys knows. Without any, no valid type can match (all begin with
-// a category or x), so any key will do.
-func fileablePrefix(prefix string) string {
+// indexablePrefix shortens a pattern's prefix to the longest one that
+// appendPrefixKeys can produce. If there is none, no valid type can match (all
+// start with a category or x), so any key will do.
+func indexablePrefix(prefix string) string {
 	end := 0
 	for range maxPrefixCount {
 		dot := strings.IndexByte(prefix[end:], '.')
@@ -131,13 +132,13 @@ func fileablePrefix(prefix string) string {
 	return prefix[:end]
 }
 
-// Candidates returns, for each predicate, the keys under which an index may
-// file the filter, the most selective attribute first: id, session, run, step,
-// cause, subject, source, agent, extensions, type, epoch, severity, capture.
-// An event that matches has at least one key of each set, so filing under the
-// keys of any one set finds it. An empty set means that the filter matches no
-// event. Nil means that it has no predicate. A severity range is filed under
-// the severities in it. The result is the caller's. Any goroutine.
+// Candidates returns one set of index keys per predicate, most selective first:
+// id, session, run, step, cause, subject, source, agent, extensions, type,
+// epoch, severity, capture. A matching event has at least one key from each
+// set, so indexing the filter under any one set is enough. An empty set means
+// that the filter matches nothing; a nil result means that it has no
+// predicates. A severity range yields a key per severity. The caller owns the
+// result. Any goroutine.
 func (f *Filter) Candidates() [][]uint64 {
 	var sets [][]uint64
 	for i := range f.predicates {
@@ -153,7 +154,7 @@ func (p *predicate) keys() []uint64 {
 		keys = append(keys, textKey(name, s))
 	}
 	for _, s := range p.prefixes {
-		keys = append(keys, textKey(prefixKey, fileablePrefix(s)))
+		keys = append(keys, textKey(prefixKey, indexablePrefix(s)))
 	}
 	for _, n := range p.numbers {
 		keys = append(keys, numberKey(name, n))

@@ -7,21 +7,21 @@ import "github.com/sluice-relay/sluice/codec/jsontext"
 func (s *Scanner) IsObject() bool { return s.object }
 
 // Type returns the decoded `type` member of the scanned object when it is a
-// string; of repeated members the last counts. The result is borrowed until
-// the next call on the Scanner.
+// string; if it is repeated, the last wins. The result is borrowed until the
+// next call on the Scanner.
 func (s *Scanner) Type() (typ []byte, ok bool) { return s.stringMember("type") }
 
 // StringMember returns a copy of the decoded value of the named top-level
-// member when it is a string; of repeated members the last counts (R340).
+// member when it is a string; if it is repeated, the last wins (R340).
 func (s *Scanner) StringMember(name string) (string, bool) {
 	value, ok := s.stringMember(name)
 	return string(value), ok
 }
 
 // RawMember returns the JSON text of the value of the named top-level member,
-// as it was sent; of repeated members the last counts. After Event has
-// compacted a text with line breaks it is the compacted one. The result is
-// borrowed until the next Scan.
+// as it was sent; if it is repeated, the last wins. After Event has compacted a
+// text with line breaks it is the compacted one. The result is borrowed until
+// the next Scan.
 func (s *Scanner) RawMember(name string) ([]byte, bool) {
 	m := s.find(name)
 	if m == nil {

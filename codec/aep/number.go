@@ -113,7 +113,7 @@ func (a *Integer) setExponent(written []byte, shift int64) bool {
 	}
 	written = bytes.TrimLeft(written, "0")
 	if len(written) > maxExpDigits {
-		// No text has as many digits as would make up for such a power.
+		// No text has enough digits to offset this exponent.
 		if negative {
 			return false
 		}
@@ -162,8 +162,8 @@ func addDecimal(decimal []byte, n int64) (int64, []byte) {
 	return 0, append(high, tail[1:]...)
 }
 
-// carry adds step to the decimal d; a digit equal to full becomes empty and
-// the carry goes on. The first digit of d never overflows.
+// carry adds step to the decimal d. A digit equal to full wraps to empty and
+// carries into the next. The first digit never overflows.
 func carry(d []byte, full, empty byte, step int) {
 	for i := len(d) - 1; i >= 0; i-- {
 		if d[i] != full {

@@ -9,19 +9,18 @@ import (
 const (
 	// maxDepth is the deepest nesting of objects and arrays (R80).
 	maxDepth = 1000
-	// Scratch beyond these sizes is given back at the next Scan, so that one
-	// huge text does not cost memory for the life of a loop.
+	// Scratch beyond these sizes is released at the next Scan, so that one huge
+	// text does not cost memory for the life of a loop.
 	keepMembers = 1024
 	keepBytes   = 64 << 10
 )
 
 var tooDeep = fmt.Sprintf("nested too deep: more than %d levels (fixed limit)", maxDepth)
 
-// Scanner checks JSON texts and makes events of them. It holds reusable
-// scratch: one Scanner per loop, never two goroutines at once. The zero
-// Scanner is ready.
+// Scanner validates JSON texts and builds events from them. It holds reusable
+// scratch, so use one per loop. The zero value is ready to use.
 type Scanner struct {
-	// The scanned text and where its one value lies; set by Scan.
+	// The scanned text and the span of its value; set by Scan.
 	text       []byte
 	start, end int
 	object     bool
@@ -83,7 +82,6 @@ func (s *Scanner) reset() {
 	s.draft.shrink()
 }
 
-// scanText scans the whole text.
 func (s *Scanner) scanText() int {
 	b := s.text
 	s.json.Reset(b, maxDepth, tooDeep)

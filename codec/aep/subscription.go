@@ -11,7 +11,7 @@ import (
 var ErrSubscriptionID = errors.New(
 	"id must be a string or a number of at most 256 bytes (fixed limit)")
 
-// ErrCeiling is returned for a ceiling that is no capture level (R240).
+// ErrCeiling is returned for a ceiling that is not a capture level (R240).
 var ErrCeiling = errors.New(
 	"capture must be none, metadata, redacted or full")
 
@@ -39,9 +39,8 @@ func ParseSubscriptionID(raw []byte) (key string, err error) {
 	return "", ErrSubscriptionID
 }
 
-// numberIdentity spells a JSON number in one way for each value: its
-// significant digits and a power of ten. The exponent may have any size; raw is
-// short.
+// numberIdentity returns a JSON number's canonical form: its significant digits
+// and a power of ten. The exponent may have any size; raw is short.
 func numberIdentity(raw []byte) string {
 	sign := ""
 	if raw[0] == '-' {

@@ -1,8 +1,7 @@
 package aep
 
-// Level is a capture level: how much of the content of the work an event
-// carries. Levels are ordered, LevelNone is the lowest. An event without the
-// attribute stands at LevelMetadata.
+// Level is a capture level: how much of an agent's content an event carries.
+// Levels are ordered from LevelNone up. The default is LevelMetadata.
 type Level uint8
 
 // The capture levels, lowest first (contract, section 10).
@@ -31,7 +30,7 @@ func ParseLevel[T ~string | ~[]byte](name T) (Level, bool) {
 	return 0, false
 }
 
-// String returns the wire name, or "invalid" for a value that is no level.
+// String returns the wire name, or "invalid" for a value that is not a level.
 func (l Level) String() string {
 	if int(l) < len(levelNames) {
 		return levelNames[l]
@@ -78,7 +77,8 @@ func ParseSeverity[T ~string | ~[]byte](name T) (Severity, bool) {
 	return 0, false
 }
 
-// String returns the wire name, or "invalid" for a value that is no severity.
+// String returns the wire name, or "invalid" for a value that is not a
+// severity.
 func (s Severity) String() string {
 	if int(s) < len(severityNames) {
 		return severityNames[s]

@@ -31,7 +31,6 @@ func IntegerValue(n int64) Value {
 	return Value{text: strconv.FormatInt(n, 10), kind: KindInteger}
 }
 
-// Kind returns the kind of the value.
 func (v Value) Kind() Kind { return v.kind }
 
 // AppendString appends the decoded string to dst. Lone surrogates have become

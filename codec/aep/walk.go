@@ -6,23 +6,23 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// The functions of this file walk raw JSON that a Scanner has accepted, and
-// check nothing again. They are given whole values, without space around.
+// The functions in this file take whole JSON values that a Scanner has
+// validated, without surrounding white space.
 
-// piece is a run of members of one object that are copied in one go.
-type piece struct{ from, to int }
+// memberRun is a run of adjacent members that are copied together.
+type memberRun struct{ from, to int }
 
-// keep adds the current member of m to the piece.
-func (p *piece) keep(m *jsontext.Members) {
+// keep adds the current member of m to the run.
+func (p *memberRun) keep(m *jsontext.Members) {
 	if p.to == 0 {
 		p.from = m.Start
 	}
 	p.to = m.End
 }
 
-// flush appends the piece to dst, after a comma unless dst is start bytes long,
-// and empties it.
-func (p *piece) flush(dst, text []byte, start int) []byte {
+// flush appends the run to dst and empties it. It writes a comma first unless
+// len(dst) == start.
+func (p *memberRun) flush(dst, text []byte, start int) []byte {
 	if p.to == 0 {
 		return dst
 	}
@@ -58,12 +58,10 @@ func kindOf(raw []byte) byte {
 	return raw[0]
 }
 
-// isNumber reports whether a raw value is a number.
 func isNumber(raw []byte) bool {
 	return kindOf(raw) == '-' || jsontext.IsDigit(kindOf(raw))
 }
 
-// isNull reports whether a raw value is null.
 func isNull(raw []byte) bool { return kindOf(raw) == 'n' }
 
 // trimSpace drops JSON white space around a raw value.
@@ -84,7 +82,7 @@ func rawEqual(raw []byte, s string) bool {
 		return false
 	}
 	body := inner(raw)
-	// What is decoded gets shorter.
+	// Decoding an escape always shortens the string.
 	if len(body) <= len(s) || bytes.IndexByte(body, '\\') < 0 {
 		return string(body) == s
 	}

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// attribute is what a filter looks at, most selective first: the order in
-// which an index prefers to file filters.
+// attribute identifies what a filter tests. The values are ordered most
+// selective first, which is the order of preference for indexing.
 type attribute uint8
 
 const (
@@ -19,22 +19,23 @@ const (
 	attrCount
 )
 
-// attrNames has the filter members of B47 beside types, most selective first.
+// attrNames lists the filter members other than types (B47), most selective
+// first.
 var attrNames = [attrCount]string{
 	"task_id", "conversation_id", "session_id", "target", "topic", "source",
 }
 
-// Attributes are what a filter sees of an event. Empty means absent. Immutable;
-// any goroutine.
+// Attributes are the filterable fields of an event. Empty means absent.
+// Immutable; any goroutine.
 type Attributes struct {
 	Type, Source, Target, Topic       string
 	SessionID, ConversationID, TaskID string
-	// TenantID is the event's own or, when it named none, the session's (B46).
+	// TenantID is the event's tenant, or else that of the aepws session (B46).
 	TenantID string
 }
 
-// Attributes returns the attributes of an admitted event of a tenant. Its
-// strings are one allocation of their own, so they may outlive the message.
+// Attributes returns the attributes of an admitted event for the given tenant.
+// The strings are copied into one allocation, so they may outlive the message.
 func (e *Envelope) Attributes(tenant string) Attributes {
 	n := len(e.Type) + len(e.Source) + len(e.Target) + len(e.Topic) +
 		len(e.SessionID) + len(e.ConversationID) + len(e.TaskID)
@@ -68,9 +69,10 @@ func (a *Attributes) get(attr attribute) string {
 	return a.Source
 }
 
-// Keys are hashes of (attribute, value) under a seed of this process, so that
-// an index can find the filters which an event may match without a scan, and
-// nobody can aim at collisions. A key proves nothing: Match has the last word.
+// Keys are hashes of (attribute, value). They let an index find candidate
+// filters for an event without a scan. The seed is random per process, so
+// clients cannot craft collisions. Candidates must still be confirmed with
+// Match.
 var (
 	keySeed   = maphash.MakeSeed()
 	attrKeys  = attributeKeys()
@@ -92,10 +94,10 @@ func textKey(name uint64, s string) uint64 {
 	return name*3 ^ maphash.String(keySeed, s)
 }
 
-// AppendKeys appends the index keys of the event to dst, at most 16 of them:
-// its tenant, each attribute that it has, its type and the prefixes of that. A
-// filter that matches the event has one of them in each of its Candidates
-// (E4). It does not allocate if dst has room.
+// AppendKeys appends the event's index keys, at most 16: for its tenant, each
+// attribute present, its type and the type's prefixes. A matching filter has
+// one of them in each of its Candidates (AEPWSCODEC-4). It does not allocate if
+// dst has room.
 func (a *Attributes) AppendKeys(dst []uint64) []uint64 {
 	dst = append(dst, textKey(tenantKey, a.TenantID), textKey(typeKey, a.Type))
 	for attr := range attrCount {

@@ -11,9 +11,9 @@ import (
 // sourcePrefix begins the relay's own source (section 5).
 const sourcePrefix = "relay:"
 
-// Author writes the events that the relay authors itself (section 5), as JSON
-// texts: each method appends one. It belongs to one loop, because of its IDs.
-// What it is given is borrowed until return.
+// Author encodes the relay's own events (section 5); each Append method appends
+// one JSON text. It belongs to one loop, because its IDs does. Arguments are
+// borrowed until return.
 type Author struct {
 	ids    *IDs
 	source string
@@ -29,8 +29,8 @@ func NewAuthor(name string, ids *IDs) *Author {
 // Source returns the relay's own source, which no publisher may use (B64).
 func (a *Author) Source() string { return a.source }
 
-// Head is what the events have in common. The zero value of all but Now stands
-// for a member that is left out.
+// Head holds the members common to the relay's events. Zero fields other than
+// Now are omitted.
 type Head struct {
 	Now           time.Time
 	SessionID     string
@@ -39,15 +39,14 @@ type Head struct {
 	TenantID      string // dead letters only (B58)
 }
 
-// Answer returns the head of an answer to an event: its id is what caused the
-// answer, and its correlation is copied (section 5, B29). Slices are borrowed
-// from the event.
+// Answer returns the head for a reply to e: the causation id is e's id, and the
+// correlation id is copied (section 5, B29). The slices are borrowed from e.
 func (e *Envelope) Answer(sessionID string, now time.Time) Head {
 	return Head{Now: now, SessionID: sessionID, CausationID: e.answerableID(), CorrelationID: e.CorrelationID}
 }
 
-// answerableID returns the id as an answer names it: nil when there is none or
-// it is longer than an identity may be.
+// answerableID returns the id to echo in a reply, or nil if it is missing or
+// longer than maxIdentityBytes.
 func (e *Envelope) answerableID() []byte {
 	if len(e.ID) > maxIdentityBytes {
 		return nil
@@ -108,8 +107,8 @@ func appendNullableTime(dst []byte, name string, t time.Time) []byte {
 	return appendTime(dst, t)
 }
 
-// Error is the error object of an answer (B26). Of the details those that are
-// set are written; with UnsupportedVersion the supported ones always.
+// Error is the error object of a reply (B26). Empty details are omitted.
+// UnsupportedVersion always lists the supported versions.
 type Error struct {
 	Code       Code
 	Message    string
@@ -118,7 +117,7 @@ type Error struct {
 	LastCursor string // details.last_cursor (B60)
 }
 
-// Answer returns the error object that answers a fault.
+// Answer returns the error object to send for the fault.
 func (f *Fault) Answer() Error { return Error{Code: f.Code, Message: f.Text, Reason: f.Reason} }
 
 // append appends the object. supported names the version, or the subprotocol.

@@ -6,8 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// AppendAcknowledged appends event.acknowledged for the publisher of the event
-// with an id and a number (B55).
+// AppendAcknowledged appends event.acknowledged, which gives a publisher its
+// event's id and sequence number (B55).
 func (a *Author) AppendAcknowledged(dst []byte, h Head, eventID string, sequence int64) []byte {
 	dst = a.begin(dst, &h, KindEventAcknowledged)
 	dst = jsontext.AppendQuoted(append(dst, `{"acknowledged_event_id":`...), eventID)
@@ -15,9 +15,9 @@ func (a *Author) AppendAcknowledged(dst []byte, h Head, eventID string, sequence
 	return append(dst, '}', '}')
 }
 
-// AppendRejected appends event.rejected for an event (B29): id is the one it
-// had, nil for none; see Envelope.Answer for the same in the head. errors are
-// the texts of all faults, the message of x alone where there are none.
+// AppendRejected appends event.rejected (B29). id is the rejected event's id,
+// or nil; Envelope.Answer builds the matching head. The errors member lists the
+// text of every fault, or x's message if there are no faults.
 func (a *Author) AppendRejected(dst []byte, h Head, id []byte, x Error, faults []Fault) []byte {
 	dst = a.begin(dst, &h, KindEventRejected)
 	dst = appendNullable(dst, `{"acknowledged_event_id":`, borrow(id))
@@ -35,8 +35,8 @@ func (a *Author) AppendRejected(dst []byte, h Head, id []byte, x Error, faults [
 	return append(dst, `]}}`...)
 }
 
-// AppendFaults appends event.rejected for an event that has faults: the first
-// is the error, all are listed (B25). Without any nothing is appended.
+// AppendFaults appends event.rejected for an invalid event. It lists all faults
+// and uses the first as the error (B25). It appends nothing for a valid event.
 func (a *Author) AppendFaults(dst []byte, sessionID string, now time.Time, e *Envelope) []byte {
 	if len(e.Faults) == 0 {
 		return dst
@@ -55,8 +55,8 @@ func (a *Author) AppendRedelivered(dst []byte, h Head, eventID string, attempt i
 }
 
 // AppendReplayed appends event.replayed, which ends a replay (B52). from is the
-// cursor that the client gave, to that of the last event sent; with none sent
-// to is empty, which is written as null.
+// client's cursor. to is the cursor of the last event sent; if none was sent it
+// is empty and written as null.
 func (a *Author) AppendReplayed(dst []byte, h Head, subscriptionID, from, to string, events int64) []byte {
 	dst = a.begin(dst, &h, KindEventReplayed)
 	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)
@@ -66,7 +66,7 @@ func (a *Author) AppendReplayed(dst []byte, h Head, subscriptionID, from, to str
 	return append(dst, '}', '}')
 }
 
-// DeadLetter is an event that was given up (B58).
+// DeadLetter is an event that the relay has stopped trying to deliver (B58).
 type DeadLetter struct {
 	EventID        string
 	SubscriptionID string
@@ -74,8 +74,8 @@ type DeadLetter struct {
 	Attempts       int
 	LastAttemptAt  time.Time // zero is null
 	LastError      Error
-	// ClientError is the raw error of the subscriber that rejected the event,
-	// as sent (B26); it goes in the place of LastError when not nil.
+	// ClientError is the raw error from the subscriber that rejected the event
+	// (B26). If not nil, it replaces LastError.
 	ClientError []byte
 	Original    []byte // one JSON text; see AppendOriginal
 }
@@ -99,7 +99,7 @@ func (a *Author) AppendDeadLettered(dst []byte, h Head, d *DeadLetter) []byte {
 	return append(dst, '}', '}')
 }
 
-// DeadLetterAttributes returns what filters see of a dead letter (B58).
+// DeadLetterAttributes returns the filterable fields of a dead letter (B58).
 func (a *Author) DeadLetterAttributes(tenant string) Attributes {
 	return Attributes{Type: deadLettered, Source: a.source, TenantID: tenant}
 }

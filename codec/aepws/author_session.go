@@ -7,16 +7,17 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// Capabilities are the numbers of B35 that differ between relays and sessions.
+// Capabilities holds the advertised values that vary by relay or aepws session
+// (B35).
 type Capabilities struct {
 	MaxPayloadBytes    int64
-	HeartbeatMillis    int // the one in force for the session; 0: none (B36)
+	HeartbeatMillis    int // negotiated interval; 0 disables heartbeats (B36)
 	ReplayWindow       time.Duration
 	MaxRetentionEvents int64
 	AuthRequired       bool
 }
 
-// append appends the object of B35.
+// append appends the capabilities object (B35).
 func (c *Capabilities) append(dst []byte) []byte {
 	const modes = `["best_effort","at_least_once","replayable"]`
 	dst = append(dst, `{"protocol":"aep","aep_version":"0.1","spec_version":"0.1","transports":["websocket"],"delivery_modes":`+
@@ -67,7 +68,7 @@ func (a *Author) AppendError(dst []byte, h Head, x Error) []byte {
 	return append(dst, '}', '}')
 }
 
-// Replay says what a cursor gets (B51).
+// Replay describes the outcome of resuming from a cursor (B51).
 type Replay struct {
 	Gap          bool   // status gap, else complete
 	Reason       string // with a gap: ReasonCursorUnknown, ReasonCursorInFuture
@@ -115,8 +116,8 @@ func (a *Author) AppendCancelled(dst []byte, h Head, subscriptionID string) []by
 	return append(dst, '}', '}')
 }
 
-// AppendExpired appends subscription.expired; x is nil when the subscription
-// came to its time (B54), and says why it ended early (B60).
+// AppendExpired appends subscription.expired. x is nil if the subscription
+// reached its expiry time (B54); otherwise it says why it ended early (B60).
 func (a *Author) AppendExpired(dst []byte, h Head, subscriptionID string, x *Error) []byte {
 	dst = a.begin(dst, &h, KindSubscriptionExpired)
 	dst = jsontext.AppendQuoted(append(dst, `{"subscription_id":`...), subscriptionID)

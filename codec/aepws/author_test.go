@@ -229,7 +229,8 @@ func TestRefusals(t *testing.T) {
 	f(ProtocolError, "m\"", `{"error":{"code":"protocol_error","message":"m\"","retryable":false}}`)
 }
 
-// TestQuoted: whatever bytes go in, encoding/json reads them back (E5).
+// TestQuoted: whatever bytes go in, encoding/json reads them back
+// (AEPWSCODEC-5).
 func TestQuoted(t *testing.T) {
 	all := make([]byte, 256)
 	for i := range all {

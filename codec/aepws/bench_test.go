@@ -18,8 +18,8 @@ func usual() []byte {
 // wideFilter has each member, and what a group of agents may ask for.
 const wideFilter = `{"types":["tool.call.*","task.*","*.failed"],"source":["agent:planner","agent:critic"],"target":"agent:worker-7","session_id":"sess_01JZ0000000000000000000001"}`
 
-// TestAllocations is E2: nothing that is done per event or per delivery costs
-// an allocation, but for the copy of an event's attributes.
+// TestAllocations is AEPWSCODEC-2: nothing that is done per event or per
+// delivery costs an allocation, but for the copy of an event's attributes.
 func TestAllocations(t *testing.T) {
 	text := usual()
 	escaped := []byte(strings.ReplaceAll(string(text), "agent:", `\u0061gent:`))
@@ -45,7 +45,7 @@ func TestAllocations(t *testing.T) {
 		t.Helper()
 		run()
 		if got := testing.AllocsPerRun(200, run); got != want {
-			t.Errorf("E2: %s: %v allocations, want %v", what, got, want)
+			t.Errorf("AEPWSCODEC-2: %s: %v allocations, want %v", what, got, want)
 		}
 	}
 	f("scan", 0, func() { _ = s.Scan(text, &e) })

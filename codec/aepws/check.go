@@ -27,7 +27,7 @@ func (s *Scanner) envelope(e *Envelope) {
 	e.TenantID = s.identity(e, fieldTenant, false)
 	if raw := s.raw(fieldExpires); raw != nil && raw[0] != 'n' {
 		e.ExpiresAt = s.time(e, fieldExpires, false)
-		// The zero time, which some programs send for none, has passed too.
+		// The zero time, which some clients send for "none", also counts as expired.
 		if e.ExpiresAt.Before(time.Unix(0, 0)) {
 			e.ExpiresAt = time.Unix(0, 0).UTC()
 		}
@@ -57,8 +57,8 @@ func (s *Scanner) raw(f field) []byte {
 	return s.text[at.start:at.end]
 }
 
-// typeMember reads the type and tells a control event from a domain event,
-// on which the other checks depend.
+// typeMember reads the type and classifies the event as control or domain. The
+// other checks depend on that.
 func (s *Scanner) typeMember(e *Envelope) []byte {
 	raw := s.raw(fieldType)
 	if raw == nil {
@@ -71,7 +71,7 @@ func (s *Scanner) typeMember(e *Envelope) []byte {
 	return typ
 }
 
-// versions is B19.
+// versions validates aep_version and spec_version (B19).
 func (s *Scanner) versions(e *Envelope) {
 	for f := fieldAEPVersion; f <= fieldSpecVersion; f++ {
 		raw := s.raw(f)
@@ -91,7 +91,7 @@ func (s *Scanner) versions(e *Envelope) {
 	}
 }
 
-// checkType is B24.
+// checkType checks that the type is well formed and allowed (B24).
 func (s *Scanner) checkType(e *Envelope, typ []byte) {
 	switch {
 	case s.raw(fieldType) == nil:
@@ -109,7 +109,7 @@ func (s *Scanner) checkType(e *Envelope, typ []byte) {
 	}
 }
 
-// checkID is B20 for id.
+// checkID validates the event id (B20).
 func (s *Scanner) checkID(e *Envelope) {
 	raw := s.raw(fieldID)
 	if raw == nil {
@@ -128,7 +128,7 @@ func (s *Scanner) checkID(e *Envelope) {
 	e.ID = id
 }
 
-// identity is B20 for the other identities.
+// identity validates an identifier other than the event id (B20).
 func (s *Scanner) identity(e *Envelope, f field, required bool) []byte {
 	raw := s.raw(f)
 	if raw == nil {
@@ -148,7 +148,7 @@ func (s *Scanner) identity(e *Envelope, f field, required bool) []byte {
 	return nil
 }
 
-// time is B21.
+// time parses a timestamp member (B21).
 func (s *Scanner) time(e *Envelope, f field, required bool) time.Time {
 	raw := s.raw(f)
 	if raw == nil {
@@ -171,7 +171,7 @@ func (s *Scanner) time(e *Envelope, f field, required bool) time.Time {
 
 var emptyObject = []byte("{}")
 
-// payload is B22.
+// payload validates the payload member (B22).
 func (s *Scanner) payload(e *Envelope, domain bool) {
 	raw := s.raw(fieldPayload)
 	switch {
@@ -186,7 +186,8 @@ func (s *Scanner) payload(e *Envelope, domain bool) {
 	}
 }
 
-// delivery is B23, and notes how the member is cut out of the text (B57).
+// delivery validates the delivery member (B23) and records the span to cut from
+// the stored form (B57).
 func (s *Scanner) delivery(e *Envelope) {
 	raw := s.raw(fieldDelivery)
 	if raw == nil {
@@ -219,7 +220,7 @@ func (s *Scanner) delivery(e *Envelope) {
 	}
 }
 
-// authorization reads the credential of B7.
+// authorization reads the scheme and token (B7).
 func (s *Scanner) authorization(e *Envelope) {
 	raw := s.raw(fieldAuthorization)
 	if raw == nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// The requests of this file are read from the payload of an admitted control
+// The requests in this file are read from the payload of an admitted control
 // event. Their slices are decoded strings, nil where absent, and borrowed until
 // the next Scan. A *Fault is answered with event.rejected.
 
@@ -22,18 +22,18 @@ const (
 type OpenRequest struct {
 	// SessionID is the payload's or the envelope's; nil when neither has one.
 	SessionID []byte
-	// UnsupportedVersion tells that version is there and not "0.1": an answer
-	// of session.error and close 1002.
+	// UnsupportedVersion is set if version is present and not "0.1". The relay
+	// then sends session.error and closes with 1002.
 	UnsupportedVersion bool
-	// HasHeartbeat tells that the client gave a number; HeartbeatMillis is it,
-	// clamped, or 0 for none at all.
+	// HasHeartbeat is set if the client requested an interval. HeartbeatMillis is
+	// that interval, clamped, or 0 for no heartbeats.
 	HasHeartbeat    bool
 	HeartbeatMillis int
-	Token           []byte // of scheme bearer, in any case
+	Token           []byte // set if the scheme is bearer, ignoring case
 	TenantID        []byte
 }
 
-// ReadOpen reads session.opened. A session id that is against B32 is a fault.
+// ReadOpen reads session.opened. An invalid session id is a fault (B32).
 func (s *Scanner) ReadOpen(e *Envelope, r *OpenRequest) *Fault {
 	*r = OpenRequest{SessionID: e.SessionID, TenantID: e.TenantID}
 	if bytes.EqualFold(e.Scheme, []byte("bearer")) {
@@ -62,7 +62,7 @@ func (s *Scanner) ReadOpen(e *Envelope, r *OpenRequest) *Fault {
 	return nil
 }
 
-// ValidSessionID tells if an id is one that B32 takes. Pure.
+// ValidSessionID reports whether id is a valid aepws session id (B32). Pure.
 func ValidSessionID[T string | []byte](id T) bool { return isVisible(id, maxIDBytes) }
 
 // heartbeat reads capabilities.heartbeat_interval_ms if that is a number (B36).
@@ -86,15 +86,14 @@ func (s *Scanner) heartbeat(capabilities []byte, r *OpenRequest) {
 type AckRequest struct {
 	EventID        []byte
 	SubscriptionID []byte // nil: all subscriptions that were sent the event
-	// HasCursor tells that a well-formed cursor was given.
+	// HasCursor is set if a well-formed cursor was given.
 	HasCursor      bool
 	CursorID       []byte
 	CursorSequence int64
 }
 
-// ReadAck reads event.acknowledged. A cursor that is none is passed over: it
-// is optional, and what is acknowledged is named by its id. It does not
-// allocate.
+// ReadAck reads event.acknowledged. A malformed cursor is ignored, because it
+// is optional and the id identifies the event. It does not allocate.
 func (s *Scanner) ReadAck(e *Envelope, r *AckRequest) *Fault {
 	*r = AckRequest{}
 	for m := jsontext.MembersOf(e.Payload); m.Next(); {
@@ -123,14 +122,14 @@ func (s *Scanner) ReadAck(e *Envelope, r *AckRequest) *Fault {
 
 // RejectRequest is event.rejected of a subscriber (B58).
 type RejectRequest struct {
-	EventID        []byte // nil: it names none
+	EventID        []byte // nil if absent
 	SubscriptionID []byte // nil: all subscriptions that were sent the event
 	Error          []byte // raw, as sent (B26); nil: none
 	Code           Code   // of Error
 }
 
-// ReadReject reads event.rejected. It has no faults: a peer that answers each
-// refusal with a refusal must not be answered in kind (B26).
+// ReadReject reads event.rejected. It never returns a fault, because rejecting
+// a rejection could start an endless exchange (B26).
 func (s *Scanner) ReadReject(e *Envelope, r *RejectRequest) {
 	*r = RejectRequest{}
 	for m := jsontext.MembersOf(e.Payload); m.Next(); {
@@ -169,8 +168,7 @@ func (s *Scanner) ReadCancel(e *Envelope) (subscriptionID []byte, fault *Fault) 
 	return subscriptionID, nil
 }
 
-// ReadClosed reads the reason of session.closed, nil when there is none. It is
-// as long as the client made it.
+// ReadClosed returns the reason of session.closed, or nil. It is not truncated.
 func (s *Scanner) ReadClosed(e *Envelope) (reason []byte) {
 	if raw := s.find(e.Payload, "reason"); raw != nil {
 		reason, _ = s.content(raw)

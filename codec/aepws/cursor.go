@@ -12,12 +12,12 @@ import (
 // maxSequenceDigits is the longest number in a cursor (B51).
 const maxSequenceDigits = 19
 
-// ErrCursor is returned for a text that is no cursor: cursor_malformed of B51.
+// ErrCursor reports a malformed cursor: cursor_malformed on the wire (B51).
 var ErrCursor = errors.New("cursor is not <event id>:<sequence>")
 
 // ParseCursor splits a cursor at its last colon (B51). The id is 1 to 128
-// visible ASCII characters and borrowed from text; the number is not negative,
-// and math.MaxInt64 when it is beyond that. The error is ErrCursor. Pure.
+// visible ASCII characters, borrowed from text. The sequence number is
+// non-negative and saturates at math.MaxInt64. The error is ErrCursor. Pure.
 func ParseCursor(text []byte) (id []byte, sequence int64, err error) {
 	colon := bytes.LastIndexByte(text, ':')
 	if colon < 0 {
@@ -37,7 +37,7 @@ func ParseCursor(text []byte) (id []byte, sequence int64, err error) {
 	return id, int64(min(n, math.MaxInt64)), nil
 }
 
-// AppendCursor appends the cursor of the event with an id and a number. Pure.
+// AppendCursor appends the cursor for an event id and sequence number. Pure.
 func AppendCursor(dst []byte, id string, sequence int64) []byte {
 	dst = append(dst, id...)
 	dst = append(dst, ':')

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Longest values (B20).
+// Length limits (B20).
 const (
 	maxIDBytes       = 128
 	maxIdentityBytes = 512
@@ -27,8 +27,8 @@ const (
 	Subprotocol = "aep-0.1"
 )
 
-// Mode is a delivery mode, in the order of B57. The zero Mode stands for none
-// given.
+// Mode is a delivery mode, ordered weakest first (B57). The zero value means
+// unspecified.
 type Mode uint8
 
 // The delivery modes (B23).
@@ -42,7 +42,7 @@ const (
 
 var modeNames = [modeCount]string{"", "best_effort", "at_least_once", "replayable"}
 
-// String returns the mode as it stands on the wire, empty for ModeAbsent.
+// String returns the mode as it appears on the wire, empty for ModeAbsent.
 func (m Mode) String() string {
 	if m >= modeCount {
 		return ""
@@ -50,9 +50,8 @@ func (m Mode) String() string {
 	return modeNames[m]
 }
 
-// Effective returns the mode of a delivery: the lower of the subscription's
-// and the event's wish; absent means the other's, both absent best_effort
-// (B57).
+// Effective returns the weaker of the modes that a subscription and an event
+// request. If one is absent the other applies; if both are, best_effort (B57).
 func Effective(a, b Mode) Mode {
 	switch {
 	case a == ModeAbsent && b == ModeAbsent:
@@ -74,13 +73,12 @@ func modeOf(name []byte) Mode {
 	return ModeAbsent
 }
 
-// Envelope is one admitted message. Slices are decoded where they are strings,
-// nil where the member is absent or faulty, and borrowed until the next Scan.
-// The zero Envelope is ready for Scan.
+// Envelope is a scanned message. Its strings are decoded, nil if absent or
+// invalid, and borrowed until the next Scan. The zero value is ready for Scan.
 type Envelope struct {
 	Kind Kind
-	// ID is the id as sent, also one that is against B20, since the refusal
-	// names it (B29).
+	// ID is the id as sent, even if invalid (B20), because the rejection echoes it
+	// (B29).
 	ID             []byte
 	Type           []byte
 	Source         []byte
@@ -98,22 +96,22 @@ type Envelope struct {
 	Payload  []byte
 	Mode     Mode
 	Retry    []byte // raw member of delivery (B57)
-	Scheme   []byte // of authorization, where that is a string
-	Token    []byte // of authorization, where that is a string
+	Scheme   []byte // from authorization, if a string
+	Token    []byte // from authorization, if a string
 	Versions Versions
-	// Faults has what is wrong, at most MaxFaults; none means admitted. Its
-	// array is reused by the next Scan into this Envelope.
+	// Faults lists up to MaxFaults validation errors; it is empty if the event is
+	// admitted. The next Scan into this Envelope reuses the array.
 	Faults []Fault
 
 	text           []byte
-	start, lastEnd int // of the object; of its last member's value
+	start, lastEnd int // start of the object; end of its last value
 	// delivery is cut out of the text: from cutStart to cutEnd. Both are 0 when
 	// there is none.
 	cutStart, cutEnd int
 }
 
-// Digest returns the hash of type and payload, as spelled, by which a
-// publisher's repetition is told from another event of the same id (B56).
+// Digest hashes the type and the raw payload. It distinguishes a publisher's
+// retry from a different event with the same id (B56).
 func (e *Envelope) Digest() (sum [sha256.Size]byte) {
 	h := sha256.New()
 	h.Write(e.Type)
@@ -175,7 +173,7 @@ func reasons(suffix string) (all [fieldCount]string) {
 	return all
 }
 
-// fieldOf returns the member with a decoded name; case counts (B17).
+// fieldOf looks up a decoded name, case-sensitively (B17).
 func fieldOf(name []byte) field {
 	switch string(name) {
 	case "aep_version":

@@ -29,7 +29,7 @@ var codeNames = [codeCount]string{
 	"subscription_error", "subscription_rejected",
 }
 
-// String returns the code as it stands on the wire.
+// String returns the code as it appears on the wire.
 func (c Code) String() string {
 	if c >= codeCount {
 		c = ProtocolError
@@ -37,7 +37,7 @@ func (c Code) String() string {
 	return codeNames[c]
 }
 
-// Retryable tells if the same request may succeed later (B27).
+// Retryable reports whether the same request may succeed later (B27).
 func (c Code) Retryable() bool { return c == InternalError || c == SessionTimeout }
 
 // CodeOf returns the code with a name; ProtocolError for unknown ones (B26).
@@ -50,7 +50,7 @@ func CodeOf(name []byte) Code {
 	return ProtocolError
 }
 
-// Reasons that stand in details.reason.
+// Values of details.reason.
 const (
 	ReasonUnknownType     = "unknown_event_type" // B24
 	ReasonDuplicateID     = "duplicate_id"       // B56
@@ -61,11 +61,11 @@ const (
 	ReasonMaxAttempts     = "max_attempts"       // B58
 )
 
-// Fault is one thing that is wrong with an event. It is answered, and closes
-// nothing (B25). Immutable.
+// Fault is a validation error in an event. It is reported to the client and
+// does not close the connection (B25). Immutable.
 type Fault struct {
 	Code   Code
-	Text   string // for people; names members, holds no values
+	Text   string // human-readable; names members but never quotes values
 	Reason string // for details.reason, mostly empty
 }
 

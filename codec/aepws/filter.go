@@ -26,26 +26,25 @@ type Filter struct {
 	canonical   string
 }
 
-// exact is a filter member beside types: the attribute has to be one of the
-// values. What can never match was left out.
+// exact is a filter member other than types: the attribute must equal one of
+// the values. Values that can never match are dropped.
 type exact struct {
 	attr   attribute
 	values []string // ascending, distinct
 }
 
-// Tenant returns the tenant whose events the filter sees, empty for those of
-// no tenant (B46).
+// Tenant returns the filter's tenant. Empty selects events without a tenant
+// (B46).
 func (f *Filter) Tenant() string { return f.tenant }
 
-// Match tells if an event matches: it is of the filter's tenant, and every
-// member of the filter matches (B46, B48). It does not allocate.
+// Match reports whether an event belongs to the filter's tenant and matches all
+// of its members (B46, B48). It does not allocate.
 func (f *Filter) Match(a *Attributes) bool {
 	return a.TenantID == f.tenant && f.matchMembers(a) && f.matchType(a.Type)
 }
 
-// MatchDeadLetter tells if a dead letter with these attributes goes to the
-// filter: its types name event.dead_lettered exactly, and the rest matches as
-// usual (B58). It does not allocate.
+// MatchDeadLetter is Match for a dead letter. The filter's types must list
+// event.dead_lettered explicitly (B58). It does not allocate.
 func (f *Filter) MatchDeadLetter(a *Attributes) bool {
 	return f.deadLetters && a.TenantID == f.tenant && f.matchMembers(a)
 }
@@ -83,17 +82,17 @@ func hasText(texts []string, s string) bool {
 	return slices.Contains(texts, s)
 }
 
-// Canonical returns a text that is equal for filters that match the same by
-// construction, the tenant included: members and values sorted, repetitions
-// and what can never match dropped, types covered by a pattern too. It has
-// neither cursor nor mode nor expiry. Shared, immutable.
+// Canonical returns the filter's normalized text, including the tenant. Members
+// and values are sorted. Duplicates, impossible values and types covered by a
+// pattern are dropped. Cursor, mode and expiry are not included. Shared,
+// immutable.
 func (f *Filter) Canonical() string { return f.canonical }
 
-// Candidates returns sets of index keys under which the filter may be filed,
-// the most selective first: task, conversation, session, target, topic,
-// source, type, and where there is none of these the tenant. An event that
-// matches has at least one key of each set (E4). An empty set means that the
-// filter matches no event. The result is the caller's.
+// Candidates returns the key sets under which the filter can be indexed, most
+// selective first: task, conversation, session, target, topic, source, type, or
+// the tenant if there is no other. A matching event has at least one key from
+// each set (AEPWSCODEC-4). An empty set means that the filter matches nothing.
+// The caller owns the result.
 func (f *Filter) Candidates() [][]uint64 {
 	var sets [][]uint64
 	for i := range f.members {
@@ -124,7 +123,7 @@ func (f *Filter) typeCandidates() ([]uint64, bool) {
 		set = append(set, textKey(typeKey, s))
 	}
 	for i := range f.patterns {
-		prefix := fileablePrefix(f.patterns[i].prefix)
+		prefix := indexablePrefix(f.patterns[i].prefix)
 		if prefix == "" {
 			return nil, false
 		}

@@ -10,12 +10,12 @@ import (
 // FilterRequest is the payload of subscription.requested (B47). The zero value
 // is ready for ReadFilter.
 type FilterRequest struct {
-	// Raw is the payload as sent, which answers name as `filter`. Borrowed
-	// until the next Scan.
+	// Raw is the payload as sent, which replies echo as `filter`. Borrowed until
+	// the next Scan.
 	Raw    []byte
 	Filter *Filter // owned by the caller
-	// HasCursor tells that from_cursor was given. Cursor is its text as given,
-	// CursorID and CursorSequence are its parts; see ParseCursor.
+	// HasCursor is set if from_cursor was given. Cursor is its text; CursorID and
+	// CursorSequence are its parts (see ParseCursor).
 	HasCursor      bool
 	Cursor         string
 	CursorID       string
@@ -24,11 +24,11 @@ type FilterRequest struct {
 	ExpiresAt      time.Time // zero: none (B54)
 }
 
-// ReadFilter reads the filter in the payload of an admitted
-// subscription.requested, for a session of a tenant (B46, B47, B49, B51, B54).
-// from_cursor, types and delivery_mode may also stand beside the payload.
-// now is what expires_at has to be after. It returns nil, or the first fault,
-// to be answered with subscription.rejected; r.Raw is set in either case.
+// ReadFilter reads the filter of an admitted subscription.requested for the
+// given tenant (B46, B47, B49, B51, B54). from_cursor, types and delivery_mode
+// may also appear in the envelope. expires_at must be after now. It returns nil
+// or the first fault, which the caller sends as subscription.rejected. r.Raw is
+// set in either case.
 func (s *Scanner) ReadFilter(e *Envelope, tenant string, now time.Time, r *FilterRequest) *Fault {
 	*r = FilterRequest{Raw: e.Payload}
 	reader := filterReader{s: s, r: r, f: &Filter{tenant: tenant}, now: now}
@@ -51,18 +51,17 @@ func (s *Scanner) ReadFilter(e *Envelope, tenant string, now time.Time, r *Filte
 	return nil
 }
 
-// filterReader reads one filter.
 type filterReader struct {
 	s         *Scanner
 	r         *FilterRequest
 	f         *Filter
 	now       time.Time
 	types     []string
-	selective bool // a member that B47 asks for was there
+	selective bool // at least one selecting member was seen (B47)
 	seen      uint16
 }
 
-// Bits of filterReader.seen beside those of the attributes.
+// Bits of filterReader.seen for members that are not attributes.
 const (
 	seenTypes = attrCount + iota
 	seenCursor
@@ -79,7 +78,7 @@ var envelopeFilterMembers = map[string]attribute{"from_cursor": seenCursor, "typ
 // besidePayload reads filter members from the envelope, unless they are null or
 // the payload has them too.
 func (x *filterReader) besidePayload(e *Envelope) *Fault {
-	if e.text == nil { // the caller has filled the envelope in
+	if e.text == nil { // the envelope was not produced by Scan
 		return nil
 	}
 	for m := jsontext.MembersOf(e.text[e.start:]); m.Next(); {

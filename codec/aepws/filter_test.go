@@ -153,7 +153,7 @@ func TestDeadLetterFilters(t *testing.T) {
 			t.Errorf("B58: %s: %v", payload, got)
 		}
 		if want && !found(filter, &a) {
-			t.Errorf("E4: %s: the index does not find a dead letter", payload)
+			t.Errorf("AEPWSCODEC-4: %s: the index does not find a dead letter", payload)
 		}
 		other := a
 		other.TenantID = "x"

@@ -31,7 +31,7 @@ func FuzzScan(f *testing.F) {
 			t.Fatalf("%q: %v, want good %v", text, err, good)
 		}
 		if !bytes.Equal(before, text) {
-			t.Fatal("E1: the input has changed")
+			t.Fatal("AEPWSCODEC-1: the input has changed")
 		}
 		if err != nil {
 			return
@@ -46,7 +46,7 @@ func FuzzScan(f *testing.F) {
 			t.Fatalf("B17: %s: %v", text, e.Faults)
 		}
 		if answer := NewAuthor("r", NewIDs()).AppendFaults(nil, "", testNow, &e); len(answer) > 0 && !json.Valid(answer) {
-			t.Fatalf("E5: %s", answer)
+			t.Fatalf("AEPWSCODEC-5: %s", answer)
 		}
 		readAll(t, &s, &e)
 		if len(e.Faults) == 0 {
@@ -66,7 +66,7 @@ func readAll(t *testing.T, s *Scanner, e *Envelope) {
 	var reject RejectRequest
 	s.ReadOpen(e, &open)
 	if s.ReadFilter(e, "", testNow, &filter) == nil && !json.Valid([]byte(filter.Filter.Canonical())) {
-		t.Fatalf("E5: %s", filter.Filter.Canonical())
+		t.Fatalf("AEPWSCODEC-5: %s", filter.Filter.Canonical())
 	}
 	s.ReadAck(e, &ack)
 	s.ReadReject(e, &reject)
@@ -145,7 +145,8 @@ func slowMatch(pattern, typ string) bool {
 	return slices.EqualFunc(p, s, func(want, got string) bool { return want == "*" || want == got })
 }
 
-// FuzzPattern compares with the slow reference, and holds the keys to E4.
+// FuzzPattern compares with the slow reference, and holds the keys to
+// AEPWSCODEC-4.
 func FuzzPattern(f *testing.F) {
 	for _, row := range rows(f, "patterns.txt", 3) {
 		for typ := range strings.FieldsSeq(row[1] + " " + row[2]) {
@@ -174,11 +175,11 @@ func FuzzPattern(f *testing.F) {
 			t.Fatalf("%s and %s: %v, want %v", payload, typ, got, want)
 		}
 		if want && !found(r.Filter, &a) {
-			t.Fatalf("E4: %s is not found for %s", payload, typ)
+			t.Fatalf("AEPWSCODEC-4: %s is not found for %s", payload, typ)
 		}
 		again := filterOf(t, `{"types":["`+strings.Join(canonicalTypes(t, r.Filter), `","`)+`"]}`)
 		if again.Canonical() != r.Filter.Canonical() {
-			t.Fatalf("E4: %s, again %s", r.Filter.Canonical(), again.Canonical())
+			t.Fatalf("AEPWSCODEC-4: %s, again %s", r.Filter.Canonical(), again.Canonical())
 		}
 	})
 }
@@ -187,7 +188,7 @@ func FuzzPattern(f *testing.F) {
 func canonicalTypes(t *testing.T, f *Filter) []string {
 	var c struct{ Types []string }
 	if err := json.Unmarshal([]byte(f.Canonical()), &c); err != nil {
-		t.Fatalf("E5: %s: %v", f.Canonical(), err)
+		t.Fatalf("AEPWSCODEC-5: %s: %v", f.Canonical(), err)
 	}
 	for i, typ := range c.Types {
 		quoted := jsontext.AppendQuoted(nil, typ)

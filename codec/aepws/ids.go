@@ -8,14 +8,13 @@ import (
 	"github.com/oklog/ulid/v2"
 )
 
-// IDs makes fresh ids: a prefix and a ULID, whose 80 random bits rise within a
-// millisecond. One loop, never two goroutines at once: the generator keeps
-// state without a lock. Two loops share nothing and may make ids in the same
-// millisecond; the random bits keep them apart. Ids are no secrets: one says
-// much about the next.
+// IDs generates ids made of a prefix and a ULID, monotonic within a
+// millisecond. It has no lock, so use one per loop; the 80 random bits keep ids
+// from different loops distinct. Ids are predictable and must not be used as
+// secrets.
 type IDs struct {
 	entropy *ulid.MonotonicEntropy
-	last    ulid.ULID // here, because a local one would go to the heap
+	last    ulid.ULID // a field because a local variable would escape to the heap
 }
 
 // NewIDs returns a generator that draws from crypto/rand.
@@ -32,13 +31,12 @@ func (g *IDs) AppendEvent(dst []byte, now time.Time) []byte { return g.append(ds
 // AppendSession appends a fresh session id, sess_ and a ULID (B32).
 func (g *IDs) AppendSession(dst []byte, now time.Time) []byte { return g.append(dst, "sess_", now) }
 
-// append never fails. A time that a ULID cannot hold is moved to the nearest
-// that it can. The generator refuses when a step would pass the last of the 80
-// bits; then, or when its source fails, the bits are drawn anew from
+// append never fails. It clamps the time to the range of a ULID. If the
+// monotonic generator overflows or its source fails, it takes new bits from
 // crypto/rand, which cannot fail.
 func (g *IDs) append(dst []byte, prefix string, now time.Time) []byte {
 	ms := uint64(min(max(now.UnixMilli(), 0), int64(ulid.MaxTime())))
-	_ = g.last.SetTime(ms) // which the line above made legal
+	_ = g.last.SetTime(ms) // ms was clamped above
 	random := g.last[6:]
 	if g.entropy.MonotonicRead(ms, random) != nil {
 		rand.Read(random)
@@ -46,7 +44,7 @@ func (g *IDs) append(dst []byte, prefix string, now time.Time) []byte {
 	dst = append(dst, prefix...)
 	start := len(dst)
 	dst = append(dst, make([]byte, ulid.EncodedSize)...)
-	// The one error is for a buffer of another size.
+	// This fails only for a buffer of the wrong size.
 	_ = g.last.MarshalTextTo(dst[start:])
 	return dst
 }

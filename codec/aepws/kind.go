@@ -4,7 +4,7 @@ import "github.com/sluice-relay/sluice/codec/jsontext"
 
 import "strings"
 
-// Kind tells the control types apart. The zero Kind is a domain event.
+// Kind identifies a control type. The zero value is a domain event.
 type Kind uint8
 
 // The kinds. KindUnknownControl is a type of a control family that is not in the
@@ -54,8 +54,8 @@ var kindNames = [kindCount]string{
 	KindEventDeadLettered:     "event.dead_lettered",
 }
 
-// String returns the type of a control kind, empty for the two that stand for
-// many types.
+// String returns a control kind's event type, or "" for KindDomain and
+// KindUnknownControl.
 func (k Kind) String() string {
 	if k >= kindCount {
 		return ""
@@ -63,12 +63,12 @@ func (k Kind) String() string {
 	return kindNames[k]
 }
 
-// Control tells if the event is between one client and the relay (B28).
+// Control reports whether the event is between one client and the relay (B28).
 func (k Kind) Control() bool { return k != KindDomain }
 
-// RelayOnly tells if a client that sends this kind gets event.rejected
-// protocol_error (B30). session.ready is not among them: the table of section
-// 5 has a client's own accepted and ignored.
+// RelayOnly reports whether only the relay may send this kind. A client that
+// sends it gets event.rejected with protocol_error (B30). session.ready is
+// excluded: from a client it is accepted and ignored (section 5).
 func (k Kind) RelayOnly() bool {
 	switch k {
 	case KindCapabilitiesDeclared, KindSubscriptionCreated, KindSubscriptionRejected,
@@ -78,7 +78,6 @@ func (k Kind) RelayOnly() bool {
 	return false
 }
 
-// kindOf returns the kind of a type.
 func kindOf(typ []byte) Kind {
 	dot := 0
 	for dot < len(typ) && typ[dot] != '.' {
@@ -107,8 +106,8 @@ const (
 	maxTypeSegments = 8
 )
 
-// ValidType tells if typ is well formed: 2 to 8 segments of [a-z][a-z0-9_]*
-// with dots between, at most 128 bytes (B24). Pure.
+// ValidType reports whether typ is well formed: 2 to 8 segments of
+// [a-z][a-z0-9_]* with dots between, at most 128 bytes (B24). Pure.
 func ValidType[T string | []byte](typ T) bool {
 	if len(typ) > maxTypeBytes {
 		return false
@@ -133,9 +132,9 @@ func ValidType[T string | []byte](typ T) bool {
 // any goroutine.
 type Registry struct{ types map[string]struct{} }
 
-// NewRegistry returns the types of the contract's appendix and the extra ones.
-// An extra type has to be well formed and of no control family; what is not is
-// named in bad, and left out.
+// NewRegistry returns a registry of the types in the contract's appendix plus
+// extra. Extra types that are malformed or in a control family are skipped and
+// returned in bad.
 func NewRegistry(extra ...string) (r *Registry, bad []string) {
 	r = &Registry{types: make(map[string]struct{})}
 	for _, family := range registered {
@@ -153,7 +152,7 @@ func NewRegistry(extra ...string) (r *Registry, bad []string) {
 	return r, bad
 }
 
-// Has tells if a domain type is registered. It does not allocate.
+// Has reports whether a domain type is registered. It does not allocate.
 func (r *Registry) Has(typ []byte) bool {
 	_, ok := r.types[string(typ)]
 	return ok
@@ -162,7 +161,7 @@ func (r *Registry) Has(typ []byte) bool {
 // Len returns the number of registered domain types.
 func (r *Registry) Len() int { return len(r.types) }
 
-// registered has the appendix of the contract, without the control families.
+// registered lists the domain types in the contract's appendix.
 var registered = [...]struct{ prefix, names string }{
 	{"tool.call.", "requested accepted rejected started progress output completed failed cancel.requested cancelled timed_out"},
 	{"task.", "submitted accepted started blocked progress output completed failed cancel.requested cancelled timed_out"},

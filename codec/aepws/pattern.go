@@ -5,14 +5,14 @@ import "strings"
 // pattern is a type pattern with a star in it (B49), but not the star alone.
 type pattern struct {
 	text string
-	// prefix is what stands before the first star, a dot at its end, or empty.
+	// prefix is the text before the first star. It is empty or ends in a dot.
 	prefix string
 	// simple: the only star is the last segment, so the prefix decides.
 	simple bool
 }
 
-// legalPattern tells if a pattern is one of B49: no segment is empty, and a
-// star stands only as a whole segment.
+// legalPattern reports whether p has no empty segment and uses stars only as
+// whole segments (B49).
 func legalPattern(p string) bool {
 	for segment := range strings.SplitSeq(p, ".") {
 		if segment == "" || segment != "*" && strings.Contains(segment, "*") {
@@ -28,7 +28,7 @@ func newPattern(p string) pattern {
 	return pattern{text: p, prefix: p[:star], simple: star > 0 && star == len(p)-1}
 }
 
-// match tells if a type matches (B49). It does not allocate.
+// match reports whether a type matches (B49). It does not allocate.
 func (p *pattern) match(typ string) bool {
 	if !strings.HasPrefix(typ, p.prefix) {
 		return false
@@ -59,9 +59,9 @@ func matchSegments(p, typ string) bool {
 	}
 }
 
-// fileablePrefix returns the longest prefix of a pattern's prefix that is a key
-// of some type (Attributes.AppendKeys). No type has more segments than that.
-func fileablePrefix(prefix string) string {
+// indexablePrefix shortens a pattern's prefix to the longest one that
+// Attributes.AppendKeys can produce. No type has more segments than that.
+func indexablePrefix(prefix string) string {
 	end := 0
 	for range maxTypeSegments {
 		dot := strings.IndexByte(prefix[end:], '.')

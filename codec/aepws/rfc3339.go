@@ -4,9 +4,10 @@ import "github.com/sluice-relay/sluice/codec/jsontext"
 
 import "time"
 
-// parseTime reads an RFC 3339 time with a zone (B21), in UTC. It takes what
-// section 5.6 does: any number of fraction digits, small t and z, and second
-// 60. It does not allocate, which time.Parse does for most zones.
+// parseTime parses an RFC 3339 time with a zone (B21) and returns it in UTC. As
+// section 5.6 allows, it accepts any number of fraction digits, lower-case t
+// and z, and second 60. It does not allocate, whereas time.Parse does for most
+// zones.
 func parseTime(p []byte) (t time.Time, ok bool) {
 	const date = "0000-00-00T00:00:00"
 	if len(p) < len(date)+1 {

@@ -9,26 +9,25 @@ import (
 const (
 	// MaxDepth is the deepest nesting of objects and arrays (B15).
 	MaxDepth = 64
-	// keepBytes is the scratch that outlives one message.
+	// keepBytes limits the scratch retained between messages.
 	keepBytes = 64 << 10
 )
 
-// Scanner admits messages. It holds reusable scratch: one Scanner per loop,
-// never two goroutines at once. The zero Scanner is ready and takes every
-// well-formed domain type.
+// Scanner validates messages. It holds reusable scratch, so use one per loop.
+// The zero value is ready to use and accepts every well-formed domain type.
 type Scanner struct {
-	// Types, when not nil, has the domain types that are taken
-	// (AEPWS_STRICT_TYPES, B24).
+	// Types, if not nil, restricts the accepted domain types (AEPWS_STRICT_TYPES,
+	// B24).
 	Types *Registry
 
 	text   []byte
 	json   jsontext.Scanner
 	fields [fieldCount]span
-	names  jsontext.NameSet // top-level members beside the known ones
+	names  jsontext.NameSet // unknown top-level names
 	twice  []Fault          // members that occur twice
 
-	// Where delivery stands among the members: the end of the value before it,
-	// 0 for none, and the start of the name after it, 0 for none.
+	// The end of the value before the delivery member, and the start of the name
+	// after it. Each is 0 if there is none.
 	beforeDelivery, afterDelivery int
 	lastEnd                       int // end of the last member's value
 
@@ -38,11 +37,10 @@ type Scanner struct {
 // span is a member's raw value in the text. No value ends at 0.
 type span struct{ start, end uint32 }
 
-// Scan admits one message: text is borrowed until the next Scan, and e until
-// then holds slices of it. The error is a *MessageFault when text is not one
-// JSON object (B15); e is then empty. Else e holds the event and its faults
-// (B17 to B24). A message without a fault costs no allocation once the scratch
-// has grown.
+// Scan validates one message into e, which borrows text until the next Scan. If
+// text is not one JSON object, the error is a *MessageFault and e is empty
+// (B15). Otherwise e holds the event and its faults (B17 to B24). Once the
+// scratch has grown, a valid message causes no allocation.
 func (s *Scanner) Scan(text []byte, e *Envelope) error {
 	*e = Envelope{Faults: e.Faults[:0]}
 	s.reset(text)
@@ -130,8 +128,8 @@ func (s *Scanner) foundTwice(text string) {
 	}
 }
 
-// unescaped returns the decoded form of the inside of a valid string. It lies
-// in p or in scratch, and stays until the next Scan.
+// unescaped decodes the content of a valid string. The result aliases p or the
+// scratch and is valid until the next Scan.
 func (s *Scanner) unescaped(p []byte) []byte {
 	if bytes.IndexByte(p, '\\') < 0 {
 		return p
@@ -141,8 +139,8 @@ func (s *Scanner) unescaped(p []byte) []byte {
 	return s.decoded[start:len(s.decoded):len(s.decoded)]
 }
 
-// content returns the decoded content of a raw value if it is a string. It
-// lies in raw or in scratch, and stays until the next Scan.
+// content decodes raw if it is a string. The result is valid until the next
+// Scan.
 func (s *Scanner) content(raw []byte) (content []byte, ok bool) {
 	if raw[0] != '"' {
 		return nil, false
@@ -150,8 +148,7 @@ func (s *Scanner) content(raw []byte) (content []byte, ok bool) {
 	return s.unescaped(raw[1 : len(raw)-1]), true
 }
 
-// find returns the raw value of a member of an object, the last one of that
-// name, or nil.
+// find returns the raw value of the last member with the given name, or nil.
 func (s *Scanner) find(object []byte, name string) (value []byte) {
 	for m := jsontext.MembersOf(object); m.Next(); {
 		if string(s.unescaped(m.Name())) == name {

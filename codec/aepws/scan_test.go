@@ -85,7 +85,7 @@ func TestCutMessages(t *testing.T) {
 }
 
 // TestManyMembers: names are compared in linear time, and the scratch of one
-// wide message is given back (E2).
+// wide message is given back (AEPWSCODEC-2).
 func TestManyMembers(t *testing.T) {
 	var b strings.Builder
 	for i := range 100_000 {

@@ -9,15 +9,14 @@ import (
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
-// openDelivery is how a stored form ends; `"retry":...,` follows it when the
-// publisher gave that. AppendDelivery goes on there.
+// openDelivery ends a stored form, followed by `"retry":...,` if the publisher
+// set it. AppendDelivery continues from there.
 const openDelivery = `,"delivery":{`
 
-// StoredForm appends the form of an admitted event that the log keeps: the
-// object as published, order and bytes of its members kept, without the
-// publisher's `delivery`, and open at its end: there stands a delivery member
-// with nothing in it but the publisher's `retry` (B57). The event must have no
-// faults. Text of StoredForm with a delivery is one valid event. Pure.
+// StoredForm appends the text that the log stores for an event, which must have
+// no faults. Members keep their order and bytes, except that `delivery` moves
+// to the end, contains only the publisher's `retry`, and is left unclosed
+// (B57). AppendDelivery completes it to a valid event. Pure.
 func StoredForm(dst []byte, e *Envelope) []byte {
 	text := e.text
 	if e.cutEnd == 0 {
@@ -40,14 +39,15 @@ func (e *Envelope) StoredBytes() int {
 	return e.lastEnd - e.start + len(openDelivery) + len(`"retry":,`) + len(e.Retry)
 }
 
-// Delivery is what the relay says of one delivery (B57, B58, B60).
+// Delivery is the metadata that the relay adds to a delivered event (B57, B58,
+// B60).
 type Delivery struct {
 	Mode           Mode
 	Sequence       int64  // the event's number, at least 1
 	ID             string // the event's id, for the cursor
 	SubscriptionID string
-	Attempt        int   // from 2 on; less is left out (B58)
-	Dropped        int64 // events skipped just before; 0 is left out (B60)
+	Attempt        int   // omitted if below 2 (B58)
+	Dropped        int64 // events skipped just before; 0 is omitted (B60)
 }
 
 // AppendDelivery appends the complete event: a stored form, which is borrowed
@@ -56,8 +56,8 @@ func AppendDelivery(dst, stored []byte, d *Delivery) []byte {
 	return d.append(append(dst, stored...))
 }
 
-// AppendDeliveryFrame appends the same as one WebSocket text frame of a server
-// (B10). Pure.
+// AppendDeliveryFrame is AppendDelivery wrapped in an unmasked WebSocket text
+// frame (B10). Pure.
 func AppendDeliveryFrame(dst, stored []byte, d *Delivery) []byte {
 	var scratch [maxTailBytes]byte
 	tail := d.append(scratch[:0])
@@ -92,8 +92,8 @@ func (d *Delivery) append(dst []byte) []byte {
 }
 
 // AppendOriginal appends a stored form as the event that was published, for a
-// dead letter (B58): delivery has the publisher's retry and mode, and is left
-// out when there was neither. Pure.
+// dead letter (B58): delivery has the publisher's retry and mode, and is
+// omitted when there was neither. Pure.
 func AppendOriginal(dst, stored []byte, mode Mode) []byte {
 	dst = append(dst, stored...)
 	end := len(dst)
@@ -105,17 +105,17 @@ func AppendOriginal(dst, stored []byte, mode Mode) []byte {
 	case bytes.HasSuffix(stored, []byte(openDelivery)):
 		return append(dst[:end-len(openDelivery)], '}')
 	}
-	return append(dst[:end-1], '}', '}') // for the comma after retry
+	return append(dst[:end-1], '}', '}') // replaces the comma after retry
 }
 
-// ErrStored is returned for a text that StoredForm cannot have made: its file
-// was damaged.
+// ErrStored reports text that StoredForm cannot have produced, which means that
+// the log file is corrupt.
 var ErrStored = errors.New("not the stored form of an event")
 
-// ReadStored checks a stored form, as a page of the log gives it, and reads
-// its attributes. Their strings share stored, which must stay as it is; those
-// written with escapes are copies. tenant is the event's tenant, which may
-// have come from the session (B46). The error is ErrStored.
+// ReadStored validates a stored form read from the log and returns its
+// attributes. Strings without escapes alias stored, which must not change
+// afterwards. tenant is the event's tenant, which may have come from the aepws
+// session (B46). The error is ErrStored.
 func (s *Scanner) ReadStored(stored []byte, tenant string) (Attributes, error) {
 	s.reset(stored)
 	if len(stored) > jsontext.MaxTextBytes || len(stored) == 0 || stored[0] != '{' {
@@ -124,18 +124,18 @@ func (s *Scanner) ReadStored(stored []byte, tenant string) (Attributes, error) {
 	if !s.scanStored() || len(s.twice) > 0 {
 		return Attributes{}, ErrStored
 	}
-	typ := s.lasting(fieldType)
+	typ := s.storedString(fieldType)
 	if !ValidType(typ) {
 		return Attributes{}, ErrStored
 	}
 	return Attributes{
 		Type:           typ,
-		Source:         s.lasting(fieldSource),
-		Target:         s.lasting(fieldTarget),
-		Topic:          s.lasting(fieldTopic),
-		SessionID:      s.lasting(fieldSession),
-		ConversationID: s.lasting(fieldConversation),
-		TaskID:         s.lasting(fieldTask),
+		Source:         s.storedString(fieldSource),
+		Target:         s.storedString(fieldTarget),
+		Topic:          s.storedString(fieldTopic),
+		SessionID:      s.storedString(fieldSession),
+		ConversationID: s.storedString(fieldConversation),
+		TaskID:         s.storedString(fieldTask),
 		TenantID:       tenant,
 	}, nil
 }
@@ -168,7 +168,7 @@ func (s *Scanner) scanStored() bool {
 	}
 }
 
-// scanOpenDelivery scans what follows the name of delivery at the end.
+// scanOpenDelivery scans the unclosed delivery value that ends a stored form.
 func (s *Scanner) scanOpenDelivery(i int) bool {
 	rest := s.text[i:]
 	if string(rest) == "{" {
@@ -182,9 +182,9 @@ func (s *Scanner) scanOpenDelivery(i int) bool {
 	return i >= 0 && string(s.text[i:]) == ","
 }
 
-// lasting returns a member of the stored text as a string that shares it, or
-// is a copy; empty when it is absent or no string.
-func (s *Scanner) lasting(f field) string {
+// storedString returns a string member, or "" if it is absent or not a string.
+// The result may alias the stored text, but never the scratch.
+func (s *Scanner) storedString(f field) string {
 	raw := s.raw(f)
 	if raw == nil || raw[0] != '"' {
 		return ""

@@ -2,11 +2,11 @@ package aepws
 
 import "unsafe"
 
-// borrow returns p as a string that shares its bytes. It lives no longer than
-// p stays as it is.
+// borrow returns p as a string without copying. It is valid until p changes.
 func borrow(p []byte) string { return unsafe.String(unsafe.SliceData(p), len(p)) }
 
-// isVisible tells if p is 1 to most visible ASCII characters (B20, B32).
+// isVisible reports whether p is non-empty visible ASCII and len(p) <= most
+// (B20, B32).
 func isVisible[T string | []byte](p T, most int) bool {
 	if len(p) == 0 || len(p) > most {
 		return false

@@ -6,10 +6,9 @@ import (
 	"math"
 )
 
-// The Append functions append one canonical value, or the head of a container
-// whose values the caller appends next, and return the extended slice. What
-// they are given is copied. The order and number of what follows a head is
-// the caller's care.
+// The Append functions append one canonical value, or the head of a container,
+// and return the extended slice. Arguments are copied. After a head, the caller
+// must append the right number of values in the right order.
 
 // AppendInt appends an integer (F11).
 func AppendInt(dst []byte, n int64) []byte {
@@ -56,8 +55,8 @@ func AppendLink(dst []byte, cid CID) []byte {
 
 var errFloat = errors.New("dag-cbor: append NaN or infinity")
 
-// AppendFloat appends a float in 64 bits. NaN and the infinities have no form:
-// dst comes back as it was, with an error.
+// AppendFloat appends a 64-bit float. For NaN or an infinity it returns dst
+// unchanged and an error.
 func AppendFloat(dst []byte, v float64) ([]byte, error) {
 	if math.IsNaN(v) || math.IsInf(v, 0) {
 		return dst, errFloat

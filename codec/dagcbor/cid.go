@@ -12,8 +12,7 @@ const (
 	CodecDAGCBOR = 0x71
 )
 
-// Hash functions by their multihash code, of those whose digests have one
-// length.
+// Multihash codes of hash functions with a fixed digest length.
 const hashSHA256 = 0x12
 
 var digestLen = map[uint64]uint64{0x11: 20, hashSHA256: 32, 0x13: 64, 0x14: 64, 0x15: 48, 0x16: 32, 0x17: 28, 0x1b: 32, 0x20: 48, 0xb220: 32}
@@ -28,8 +27,8 @@ const (
 // byte, codec, hash function, length of the digest, digest.
 const MaxCIDBytes = 1 + maxVarint + maxVarint + 2 + maxDigest
 
-// CID is a content identifier of version 1 in its binary form, without the 00
-// that stands before it in a link. A nil CID is none.
+// CID is a version 1 content identifier in binary form, without the 00 prefix
+// that it has in a link. nil means no CID.
 type CID []byte
 
 // ParseCID checks that b is exactly one CID. The result is b itself.
@@ -59,8 +58,7 @@ func ParseCIDText(text string) (CID, error) {
 		return nil, ErrCIDText
 	}
 	b, err := cidText.DecodeString(text[1:])
-	// The decoder skips line ends and does not look at the bits that are left
-	// over in the last character, so the text is written again.
+	// The decoder ignores line breaks and trailing bits, so re-encode and compare.
 	if err != nil || cidText.EncodeToString(b) != text[1:] {
 		return nil, ErrCIDText
 	}
@@ -82,8 +80,8 @@ func (c CID) Codec() uint64 {
 	return codec
 }
 
-// Verify reports whether content hashes to a CID of SHA-256: nil, ErrCIDHash
-// for another hash function, or ErrCIDMismatch.
+// Verify checks that content has the CID's SHA-256 digest. It returns
+// ErrCIDHash for another hash function, or ErrCIDMismatch.
 func (c CID) Verify(content []byte) error {
 	if len(c) == 0 {
 		return ErrCIDTruncated
@@ -119,7 +117,7 @@ func (c CID) String() string {
 // function, length of the digest, digest.
 func cidLen(b []byte) (int, error) {
 	if len(b) > 4+sha256.Size-1 && b[0] == 1 && b[1] < 0x80 && b[2] == hashSHA256 && b[3] == sha256.Size {
-		return 4 + sha256.Size, nil // nearly all
+		return 4 + sha256.Size, nil // the common case
 	}
 	var numbers [4]uint64
 	at := 0

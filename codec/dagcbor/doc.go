@@ -1,41 +1,35 @@
-// Package dagcbor owns the canonical form of CBOR that the repository event
-// stream is written in (DAG-CBOR): it checks values, reads them in place,
-// writes them, and brings map keys into order. It is pure: bytes in, bytes
-// out. It knows no message of the stream, and it builds no tree: a value is
-// the span of bytes that it was read from, so what nobody looks at is never
-// copied and keeps its bytes.
+// Package dagcbor validates, reads, writes and sorts DAG-CBOR, the canonical
+// CBOR of the firehose. It does no I/O and knows nothing of firehose messages.
+// It builds no tree: a value is a slice of the input, so unread values are
+// never copied or re-encoded.
 //
-// Scanner.Value and Scanner.Map check every byte of a value, and each breach of
-// the form has an error of its own. The one breach that a caller may let pass
-// is the order of map keys: it is reported beside the value, and AppendSorted
-// puts it right.
+// Scanner.Value and Scanner.Map check every byte, and each violation has its
+// own error. Unsorted map keys are the exception: they are reported separately
+// so that a caller can tolerate them, and AppendSorted fixes them.
 //
-// What the contract leaves open is decided here so:
+// Where the contract is silent, this package decides:
 //
 //   - Containers may be nested MaxDepth deep. A link counts as a leaf.
 //   - Integers have the whole range of CBOR, -2^64 to 2^64-1. Int reads what
 //     fits an int64.
 //   - Negative zero is a float like others; NaN and the infinities are refused.
-//   - A CID is of version 1, with the shortest varints. The digest has the
-//     length that its hash function gives, and at most 128 bytes for functions
-//     that are not known here. Version 0 is refused.
+//   - A CID must be version 1 with minimal varints. The digest must have its
+//     hash function's length, or at most 128 bytes for an unknown function.
 //
 // Thread rule: a Scanner belongs to one goroutine at a time. Everything else
 // is pure and may be used by any goroutine.
 //
 // Invariants:
 //
-//   - C1: input is never modified. What is lent points into the input and is
-//     valid as long as it.
-//   - C2: no length is believed before it is compared with the bytes that are
-//     there; scratch grows with the keys that were read, not with a head.
-//   - C3: a value that is accepted and reported as sorted is canonical: another
-//     encoder of the same form writes the same bytes.
-//   - C4: cost is linear in the input, but for sorting the keys of maps that
-//     are out of order.
-//   - C5: functions that read a value in place expect one that a Scanner has
-//     accepted. On other bytes they give no answer or a wrong one, and never
-//     panic.
+//   - DAGCBOR-1: input is never modified. Returned slices alias it.
+//   - DAGCBOR-2: every declared length is checked against the remaining input.
+//     Scratch grows with the keys actually read, not with a declared count.
+//   - DAGCBOR-3: a value that is accepted and reported as sorted is canonical:
+//     another encoder of the same form writes the same bytes.
+//   - DAGCBOR-4: cost is linear in the input, except for sorting unsorted maps.
+//   - DAGCBOR-5: the in-place readers expect a value that a Scanner has
+//     accepted. On other input they may fail or return a wrong result, but
+//     never panic.
 //
-// Rules are cited as F10 to F12 of the stream's contract, and as RFC 8949.
+// See rules F10 to F12 of the firehose contract, and RFC 8949.
 package dagcbor

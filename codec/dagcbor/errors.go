@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// One error for each breach of F10 and F12. A Scanner wraps them in a
-// SyntaxError.
+// Violations of DAG-CBOR (F10, F12). A Scanner wraps them in a SyntaxError.
 var (
 	ErrTruncated     = errors.New("value is cut short")
 	ErrLongHead      = errors.New("integer or length is not in its shortest form")
@@ -28,8 +27,7 @@ var (
 	ErrLink          = errors.New("link is not a byte string that begins with 00")
 )
 
-// One error for each breach of the form of a CID. In a link they stand for
-// a malformed link.
+// Errors for a malformed CID, or a link that contains one.
 var (
 	ErrCIDTruncated = errors.New("CID is cut short")
 	ErrCIDTrailing  = errors.New("bytes after the CID")
@@ -41,16 +39,14 @@ var (
 	ErrCIDMismatch  = errors.New("content does not hash to the CID")
 )
 
-// SyntaxError tells where in its input a Scanner met a breach. Err is one of
-// the package's errors.
+// SyntaxError adds an input offset to one of this package's errors.
 type SyntaxError struct {
-	Offset int // bytes before the value or key at which it was met
+	Offset int // start of the offending value or key
 	Err    error
 }
 
 func (e *SyntaxError) Error() string { return fmt.Sprintf("dag-cbor: byte %d: %v", e.Offset, e.Err) }
 
-// Unwrap returns the named error.
 func (e *SyntaxError) Unwrap() error { return e.Err }
 
 func fail(offset int, err error) error { return &SyntaxError{Offset: offset, Err: err} }

@@ -6,25 +6,25 @@ import (
 	"slices"
 )
 
-// Field is one key of a map with its value, both lent from the input.
+// Field is one key of a map with its value, both borrowed from the input.
 type Field struct {
 	Key    []byte // the text, without its head
 	Value  []byte // the encoded value
 	Sorted bool   // all map keys inside Value are in order
 }
 
-// Fields is a map that was read without going into its values: every field in
-// the order of the input, unknown ones too. Its zero value is empty; it can be
-// used again, which saves an allocation.
+// Fields is a map with its values left encoded: all fields, including unknown
+// ones, in input order. The zero value is empty. Reusing it saves an
+// allocation.
 type Fields struct {
 	List    []Field
 	Ordered bool // the keys of List are in the order of CompareKeys
 }
 
-// Map checks the map at b[at:] and lends its fields to m, whose old content is
-// forgotten. It returns where the map ends. Beyond the errors of Value it
-// returns ErrNotMap for another value, and ErrTooManyFields, after all else is
-// found right. After an error m is empty.
+// Map validates the map at b[at:], replaces m's content with its fields, which
+// alias b, and returns the end offset. Besides the errors of Value it returns
+// ErrNotMap, or ErrTooManyFields for an otherwise valid map. After an error m
+// is empty.
 func (s *Scanner) Map(b []byte, at int, m *Fields) (end int, err error) {
 	m.List, m.Ordered = m.List[:0], true
 	defer s.release()
@@ -41,7 +41,7 @@ func (s *Scanner) Map(b []byte, at int, m *Fields) (end int, err error) {
 	if err != nil {
 		return at, fail(at, err)
 	}
-	if err := room(b, at, next, count, 2, 0); err != nil {
+	if err := checkContainer(b, at, next, count, 2, 0); err != nil {
 		return at, err
 	}
 	into := m
@@ -83,8 +83,8 @@ func (m *Fields) Sort() {
 	}
 }
 
-// Set gives a key a value, which is one encoded canonical value and is kept. A
-// nil value takes the key out. The order is kept.
+// Set sets key to an encoded canonical value, which it retains. A nil value
+// deletes the key. The key order is preserved.
 func (m *Fields) Set(key string, value []byte) {
 	m.Sort()
 	at, found := slices.BinarySearchFunc(m.List, key, func(f Field, key string) int {

@@ -38,9 +38,9 @@ const (
 	indefinite = 31
 )
 
-// readHead reads the head at b[at:]: major type, argument, and where it ends.
-// It is for all major types but Simple, whose argument is no length. The error
-// is one of the package's, unwrapped.
+// readHead returns the major type, argument and end offset of the head at
+// b[at:]. Do not use it for Simple, whose argument is not a length. Errors are
+// not wrapped.
 func readHead(b []byte, at int) (Major, uint64, int, error) {
 	if at >= len(b) {
 		return 0, 0, at, ErrTruncated

@@ -11,12 +11,11 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// AppendJSON appends the JSON form of exactly one value: links as
-// {"$link":"b..."}, byte strings as {"$bytes":"..."} in base64 without padding,
-// map keys in the order of the input, no white space. It is for people and for
-// tools that watch: large integers are written in full and a map that spells
-// {"$link"} itself is not told apart. The value is checked first, and keys out
-// of order are let pass; after an error dst comes back as it was.
+// AppendJSON appends exactly one value as compact JSON, with map keys in input
+// order. Links become {"$link":"b..."} and byte strings {"$bytes":"..."} in
+// unpadded base64. The output is for display: large integers are written in
+// full, and a map with a "$link" key looks like a link. The value is validated
+// first, but unsorted keys are allowed. On error dst is returned unchanged.
 func (s *Scanner) AppendJSON(dst, value []byte) ([]byte, error) {
 	end, _, err := s.Value(value, 0)
 	if err != nil {
@@ -89,11 +88,10 @@ func appendJSONInt(dst, value []byte) []byte {
 	return n.Not(n).Append(dst, 10) // -1-n
 }
 
-// appendJSONFloat writes the float as encoding/json does, which is how
-// JavaScript does.
+// appendJSONFloat formats a float like encoding/json and JavaScript.
 func appendJSONFloat(dst []byte, v float64) []byte {
 	text, err := json.Marshal(v)
-	if err != nil { // a finite float has a form
+	if err != nil { // cannot happen for a finite float
 		return append(dst, "null"...)
 	}
 	return append(dst, text...)

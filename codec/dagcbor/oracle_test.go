@@ -46,7 +46,7 @@ func (o oracle) canonical(b []byte) ([]byte, error) {
 }
 
 // compare holds a verdict on b to the oracle's: what it refuses is refused, and
-// what is accepted and sorted is what it writes (C3).
+// what is accepted and sorted is what it writes (DAGCBOR-3).
 func compare(t *testing.T, o oracle, b []byte) {
 	t.Helper()
 	var s Scanner

@@ -6,7 +6,7 @@ import (
 	"math"
 )
 
-// The functions of this file read a value that a Scanner has accepted, given as
+// The functions in this file read a value that a Scanner has accepted, given as
 // its whole encoded span. They report false for a value of another type. What
 // they return points into the value.
 
@@ -123,8 +123,8 @@ func content(value []byte, want Major) ([]byte, bool) {
 	return value[next : next+int(arg)], true
 }
 
-// skip returns where the value at b[at:] ends. For bytes that no Scanner has
-// accepted it returns len(b) or at, and so ends every loop over it (C5).
+// skip returns the end of the value at b[at:]. On invalid input it returns
+// len(b) or at, either of which ends the caller's loop (DAGCBOR-5).
 func skip(b []byte, at int) int {
 	start := at
 	for open := uint64(1); open > 0; open-- {

@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// MaxDepth is how deep containers may be nested, the outermost counted.
+	// MaxDepth is the nesting limit, counting the outermost container.
 	MaxDepth = 64
 
-	// MaxFields is how many fields Scanner.Map lends. It bounds what is kept
-	// of a map that a stranger sent; maps inside have no such bound.
+	// MaxFields limits the fields that Scanner.Map returns, to bound memory on
+	// untrusted input. It does not apply to nested maps.
 	MaxFields = 1024
 
 	keptSpans = 4096 // scratch that a Scanner keeps between values
@@ -27,8 +27,8 @@ const (
 // Scanner checks values. Its zero value is ready; it keeps scratch, so that a
 // scanner that is used again does not allocate. One goroutine at a time.
 type Scanner struct {
-	// Keys of the maps that are open, the innermost map's last. All keys are
-	// kept because a key out of order is met after those it may repeat.
+	// Keys of the open maps, innermost last. All are kept because an out-of-order
+	// key may duplicate any earlier one.
 	keys []span
 }
 
@@ -43,8 +43,8 @@ func (s *Scanner) Value(b []byte, at int) (end int, sorted bool, err error) {
 	return s.value(b, at, 0)
 }
 
-// Check reports whether b is exactly one canonical value; keys out of order are
-// a breach here (F10).
+// Check verifies that b is exactly one canonical value. Unsorted keys are an
+// error here (F10).
 func (s *Scanner) Check(b []byte) error {
 	end, sorted, err := s.Value(b, 0)
 	switch {
@@ -88,12 +88,12 @@ func (s *Scanner) value(b []byte, at, depth int) (int, bool, error) {
 		}
 		return end, true, nil
 	case Array:
-		if err := room(b, at, next, arg, 1, depth); err != nil {
+		if err := checkContainer(b, at, next, arg, 1, depth); err != nil {
 			return at, false, err
 		}
 		return s.array(b, next, int(arg), depth+1)
 	case Map:
-		if err := room(b, at, next, arg, 2, depth); err != nil {
+		if err := checkContainer(b, at, next, arg, 2, depth); err != nil {
 			return at, false, err
 		}
 		return s.pairs(b, next, int(arg), depth+1, nil)
@@ -104,9 +104,9 @@ func (s *Scanner) value(b []byte, at, depth int) (int, bool, error) {
 	return next, true, nil // an integer
 }
 
-// room holds a container's head to the bytes that are left, of which each item
-// takes at least size, and to the depth (C2).
-func room(b []byte, at, next int, arg uint64, size, depth int) error {
+// checkContainer checks the depth limit, and that the declared number of items,
+// at least size bytes each, fits the remaining input (DAGCBOR-2).
+func checkContainer(b []byte, at, next int, arg uint64, size, depth int) error {
 	if arg > uint64((len(b)-next)/size) {
 		return fail(at, ErrTruncated)
 	}
@@ -128,8 +128,7 @@ func (s *Scanner) array(b []byte, at, count, depth int) (int, bool, error) {
 	return at, sorted, nil
 }
 
-// pairs checks what follows the head of a map, and lends the fields to m if
-// that is not nil.
+// pairs validates a map's entries and adds them to m unless it is nil.
 func (s *Scanner) pairs(b []byte, at, count, depth int, m *Fields) (int, bool, error) {
 	base := len(s.keys)
 	sorted, ordered := true, true
@@ -193,8 +192,7 @@ func key(b []byte, at int) (start, end int, err error) {
 	return next, end, nil
 }
 
-// unique sorts the keys of a map that is out of order and looks for one that
-// stands there twice.
+// unique sorts the keys of an unsorted map and checks for duplicates.
 func unique(b []byte, keys []span) error {
 	compare := func(x, y span) int { return CompareKeys(b[x.start:x.end], b[y.start:y.end]) }
 	slices.SortFunc(keys, compare)

@@ -81,10 +81,10 @@ func TestCheckRefuses(t *testing.T) {
 	f("a float is cut", "fb00000000000000", ErrTruncated, 0)
 	f("a link is cut", linkHex[:40], ErrTruncated, 0)
 	f("a tag is cut", "d82a", ErrTruncated, 0)
-	f("C2 array of 2^64-1", "9bffffffffffffffff", ErrTruncated, 0)
-	f("C2 map of 2^63", "bb8000000000000000", ErrTruncated, 0)
-	f("C2 text of 2^63", "7b8000000000000000", ErrTruncated, 0)
-	f("C2 key of 2^64-1", "a17bffffffffffffffff00", ErrTruncated, 1)
+	f("DAGCBOR-2 array of 2^64-1", "9bffffffffffffffff", ErrTruncated, 0)
+	f("DAGCBOR-2 map of 2^63", "bb8000000000000000", ErrTruncated, 0)
+	f("DAGCBOR-2 text of 2^63", "7b8000000000000000", ErrTruncated, 0)
+	f("DAGCBOR-2 key of 2^64-1", "a17bffffffffffffffff00", ErrTruncated, 1)
 	f("a key is cut", "a261610063", ErrTruncated, 4)
 	for _, long := range []string{"1817", "1900ff", "1a0000ffff", "1b00000000ffffffff"} {
 		f("long integer", long, ErrLongHead, 0)
@@ -230,7 +230,7 @@ func TestSetKeepsOrder(t *testing.T) {
 	}
 }
 
-// TestScratchIsBounded is C2: what one large map has cost is given back.
+// TestScratchIsBounded is DAGCBOR-2: what one large map has cost is given back.
 func TestScratchIsBounded(t *testing.T) {
 	var s Scanner
 	var o Sorter

@@ -19,9 +19,9 @@ type entry struct {
 // and everything else byte for byte. The value is one that a Scanner has
 // accepted, sorted or not; it is not kept.
 //
-// It is one pass: values are written in the order of the input, and a map that
-// is out of order is put right when it is complete, so each byte moves once for
-// each such map around it.
+// It makes one pass: values are written in input order, and an unsorted map is
+// reordered once complete. Each byte therefore moves once per enclosing
+// unsorted map.
 func (s *Sorter) AppendSorted(dst, value []byte) []byte {
 	dst, _ = s.value(dst, value, 0, 0)
 	if s.entries = s.entries[:0]; cap(s.entries) > keptSpans {
@@ -35,8 +35,8 @@ func (s *Sorter) AppendSorted(dst, value []byte) []byte {
 
 const keptRegion = 64 << 10 // scratch bytes that a Sorter keeps between values
 
-// value writes the value at b[at:] and returns where it ends; after bytes of no
-// Scanner that is the end of b, which stops all loops.
+// value writes the value at b[at:] and returns its end. On invalid input it
+// returns len(b), which ends all loops.
 func (s *Sorter) value(dst, b []byte, at, depth int) ([]byte, int) {
 	switch major := MajorOf(b[at:]); {
 	case depth > MaxDepth, at == len(b):
@@ -91,7 +91,7 @@ func (s *Sorter) pairs(dst, b []byte, at, depth int) ([]byte, int) {
 	return dst, at
 }
 
-// reorder puts the entries, which are the end of dst, in order.
+// reorder sorts the entries, which are at the end of dst.
 func (s *Sorter) reorder(dst []byte, entries []entry) {
 	start := entries[0].whole.start
 	slices.SortFunc(entries, func(x, y entry) int { return compareEntries(dst, x, y) })

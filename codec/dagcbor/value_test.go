@@ -57,7 +57,7 @@ func TestAppend(t *testing.T) {
 	}
 }
 
-// TestReadersRefuseOtherTypes is C5 too: bytes of no Scanner do no harm.
+// TestReadersRefuseOtherTypes is DAGCBOR-5 too: bytes of no Scanner do no harm.
 func TestReadersRefuseOtherTypes(t *testing.T) {
 	values := []string{
 		"", "00", "20", "1bffffffffffffffff", "3bffffffffffffffff", "40", "60", "80", "a0", "f4", "f6", linkHex, "fb3ff0000000000000",

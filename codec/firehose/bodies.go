@@ -14,12 +14,12 @@ type Sync struct {
 	Blocks []byte // a CAR with the commit alone; borrowed
 }
 
-// Kind is KindSync.
+// Kind returns KindSync.
 func (*Sync) Kind() Kind { return KindSync }
 
-// Check is as Commit.Check.
+// Check is like Commit.Check.
 func (s *Sync) Check() error {
-	if err := checkAbout(s.DID, s.Time); err != nil {
+	if err := checkCommon(s.DID, s.Time); err != nil {
 		return err
 	}
 	switch {
@@ -31,16 +31,16 @@ func (s *Sync) Check() error {
 	return nil
 }
 
-// bodyOverhead is at least the bytes beside the content of all bodies but a
-// commit: header, keys, heads, a number and a bool.
+// bodyOverhead is an upper bound on the fixed bytes of any body except a
+// commit: header, keys, heads, sequence number and a bool.
 const bodyOverhead = 96
 
-// SizeBytes is at least the length of what Append appends.
+// SizeBytes returns an upper bound on the encoded size.
 func (s *Sync) SizeBytes() int {
 	return bodyOverhead + len(s.DID) + len(s.Rev) + len(s.Time) + len(s.Blocks)
 }
 
-// Append is as Commit.Append.
+// Append is like Commit.Append.
 func (s *Sync) Append(dst []byte, seq int64) ([]byte, error) {
 	if err := checkSeq(seq); err != nil {
 		return dst, err
@@ -58,24 +58,24 @@ func (s *Sync) Append(dst []byte, seq int64) ([]byte, error) {
 type Identity struct {
 	DID    string
 	Time   string // a datetime
-	Handle string // "" is left out
+	Handle string // "" is omitted
 }
 
-// Kind is KindIdentity.
+// Kind returns KindIdentity.
 func (*Identity) Kind() Kind { return KindIdentity }
 
-// Check is as Commit.Check.
+// Check is like Commit.Check.
 func (i *Identity) Check() error {
 	if i.Handle != "" && !ValidHandle(i.Handle) {
 		return bad("handle", ErrHandle)
 	}
-	return checkAbout(i.DID, i.Time)
+	return checkCommon(i.DID, i.Time)
 }
 
-// SizeBytes is at least the length of what Append appends.
+// SizeBytes returns an upper bound on the encoded size.
 func (i *Identity) SizeBytes() int { return bodyOverhead + len(i.DID) + len(i.Time) + len(i.Handle) }
 
-// Append is as Commit.Append.
+// Append is like Commit.Append.
 func (i *Identity) Append(dst []byte, seq int64) ([]byte, error) {
 	if err := checkSeq(seq); err != nil {
 		return dst, err
@@ -102,24 +102,24 @@ type Account struct {
 	DID    string
 	Time   string // a datetime
 	Active bool
-	Status string // UTF-8, known or not; "" is left out
+	Status string // UTF-8, known or not; "" is omitted
 }
 
-// Kind is KindAccount.
+// Kind returns KindAccount.
 func (*Account) Kind() Kind { return KindAccount }
 
-// Check is as Commit.Check.
+// Check is like Commit.Check.
 func (a *Account) Check() error {
 	if err := checkStatus(a.Active, a.Status); err != nil {
 		return err
 	}
-	return checkAbout(a.DID, a.Time)
+	return checkCommon(a.DID, a.Time)
 }
 
-// SizeBytes is at least the length of what Append appends.
+// SizeBytes returns an upper bound on the encoded size.
 func (a *Account) SizeBytes() int { return bodyOverhead + len(a.DID) + len(a.Time) + len(a.Status) }
 
-// Append is as Commit.Append.
+// Append is like Commit.Append.
 func (a *Account) Append(dst []byte, seq int64) ([]byte, error) {
 	if err := checkSeq(seq); err != nil {
 		return dst, err
@@ -131,13 +131,13 @@ func (a *Account) Append(dst []byte, seq int64) ([]byte, error) {
 	return appendOptional(dst, "status", a.Status), nil
 }
 
-// OutdatedCursor is the one name of an #info (F20, F22).
+// OutdatedCursor is the only defined #info name (F20, F22).
 const OutdatedCursor = "OutdatedCursor"
 
-// Info is an #info frame. It has no number.
+// Info is an #info frame. It has no sequence number.
 type Info struct {
 	Name    string // UTF-8
-	Message string // UTF-8; "" is left out
+	Message string // UTF-8; "" is omitted
 }
 
 // Append appends the frame.
@@ -148,16 +148,17 @@ func (i *Info) Append(dst []byte) []byte {
 	return appendOptional(dst, "message", i.Message)
 }
 
-// Names of error frames (F23, F32). They are the reason of the close too (F49).
+// Names of error frames (F23, F32), also used as the close reason (F49).
 const (
 	FutureCursor    = "FutureCursor"
 	ConsumerTooSlow = "ConsumerTooSlow"
 )
 
-// Error is an error frame, after which the stream ends. It has no number.
+// Error is an error frame, after which the stream ends. It has no sequence
+// number.
 type Error struct {
 	Name    string // the field error, without a #; UTF-8
-	Message string // UTF-8; "" is left out
+	Message string // UTF-8; "" is omitted
 }
 
 // Append appends the frame.
@@ -168,8 +169,8 @@ func (e *Error) Append(dst []byte) []byte {
 	return appendOptional(dst, "message", e.Message)
 }
 
-// checkAbout looks at the fields that all bodies but a commit's have.
-func checkAbout(did, time string) error {
+// checkCommon validates the fields shared by #sync, #identity and #account.
+func checkCommon(did, time string) error {
 	switch {
 	case !ValidDID([]byte(did)):
 		return bad("did", ErrDID)

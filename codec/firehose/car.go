@@ -6,22 +6,21 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 )
 
-// CAR reads a content archive of version 1: a header that names roots, and
-// blocks. Lengths are unsigned varints. It never holds more than it was given,
-// and stops at the first byte that is wrong. One goroutine at a time.
+// CAR reads a version 1 content archive: a header that lists roots, then
+// blocks. Lengths are unsigned varints. It holds nothing beyond its input and
+// stops at the first invalid byte. One goroutine at a time.
 type CAR struct {
 	root dagcbor.CID
 	rest []byte
 }
 
-// Bytes of a length: what it counts is in a frame of limited size, so more are
-// an error and not a large archive.
+// maxLengthBytes limits a length varint. Frames are bounded, so a longer one
+// cannot be valid.
 const maxLengthBytes = 5
 
-// OpenCAR reads the header of an archive, which is borrowed. The header has to
-// be a map with version 1 and at least one root; what else is in it does not
-// count. The errors are ErrCARTruncated, ErrCARVarint, ErrCARHeader,
-// ErrCARVersion and ErrCARRoots.
+// OpenCAR borrows an archive and reads its header, which must be a map with
+// version 1 and at least one root. Other fields are ignored. The errors are
+// ErrCARTruncated, ErrCARVarint, ErrCARHeader, ErrCARVersion and ErrCARRoots.
 func OpenCAR(archive []byte) (CAR, error) {
 	var scanner dagcbor.Scanner
 	var fields dagcbor.Fields
@@ -69,9 +68,9 @@ func (c *CAR) Root() dagcbor.CID { return c.root }
 // More reports whether a block is left to read.
 func (c *CAR) More() bool { return len(c.rest) > 0 }
 
-// Next returns the next block, borrowed from the archive. Its content is not
-// compared with its CID. The errors are ErrCARTruncated, also when no block is
-// left, ErrCARVarint and ErrCARBlock; after one the archive stays where it was.
+// Next returns the next block, borrowed from the archive, without verifying its
+// CID. The errors are ErrCARTruncated (also if no block is left), ErrCARVarint
+// and ErrCARBlock. An error does not advance the reader.
 func (c *CAR) Next() (cid dagcbor.CID, content []byte, err error) {
 	section, rest, err := cutSection(c.rest)
 	if err != nil {
@@ -85,13 +84,13 @@ func (c *CAR) Next() (cid dagcbor.CID, content []byte, err error) {
 	return cid, content, nil
 }
 
-// cutSection takes a length and as many bytes from the start of b.
+// cutSection splits a length-prefixed section off the start of b.
 func cutSection(b []byte) (section, rest []byte, err error) {
 	length, n := binary.Uvarint(b[:min(len(b), maxLengthBytes)])
 	switch {
 	case n <= 0 && len(b) < maxLengthBytes:
 		return nil, b, ErrCARTruncated
-	case n <= 0, n > 1 && b[n-1] == 0: // a last byte of 0 adds nothing
+	case n <= 0, n > 1 && b[n-1] == 0: // a trailing 0 is not minimal
 		return nil, b, ErrCARVarint
 	case length > uint64(len(b)-n):
 		return nil, b, ErrCARTruncated

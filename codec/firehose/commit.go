@@ -21,7 +21,7 @@ type Commit struct {
 	Repo     string // a DID
 	Time     string // a datetime, made here by FormatTime
 	Blobs    []dagcbor.CID
-	Since    string // the TID of the previous commit; "" is the null of a first one
+	Since    string // the previous commit's TID; "" encodes null, for a first commit
 	Blocks   []byte // a CAR, the commit its first root; borrowed
 	Commit   dagcbor.CID
 	Rebase   bool        // deprecated, false
@@ -37,11 +37,11 @@ type RepoOp struct {
 	Action string
 }
 
-// Kind is KindCommit.
+// Kind returns KindCommit.
 func (*Commit) Kind() Kind { return KindCommit }
 
-// Check holds the body to F14, but for what is in Blocks. The error is a
-// FieldError.
+// Check validates the body, except for the content of Blocks (F14). The error
+// is a FieldError.
 func (c *Commit) Check() error {
 	if len(c.Ops) > MaxOpsCount {
 		return bad("ops", ErrTooManyOps)
@@ -103,14 +103,14 @@ func validCID(cid dagcbor.CID) bool {
 	return err == nil
 }
 
-// Bytes beside the content: header, keys, heads and the fixed fields.
+// Encoding overhead: header, keys, heads and the fixed fields.
 const (
 	commitOverhead = 192
 	opOverhead     = 64
 	linkOverhead   = 8
 )
 
-// SizeBytes is at least the length of what Append appends.
+// SizeBytes returns an upper bound on the encoded size.
 func (c *Commit) SizeBytes() int {
 	n := commitOverhead + len(c.Rev) + len(c.Repo) + len(c.Time) + len(c.Since) + len(c.Blocks) + len(c.Commit) + len(c.PrevData)
 	for i := range c.Ops {
@@ -123,8 +123,8 @@ func (c *Commit) SizeBytes() int {
 	return n
 }
 
-// Append appends the frame with the number seq. It fails with ErrSeq for a
-// number out of range. What it writes is right only if Check has no fault.
+// Append appends the frame with sequence number seq, or returns ErrSeq if seq
+// is out of range. The output is valid only if Check succeeds.
 func (c *Commit) Append(dst []byte, seq int64) ([]byte, error) {
 	if err := checkSeq(seq); err != nil {
 		return dst, err

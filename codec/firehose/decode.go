@@ -6,11 +6,11 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 )
 
-// The Decode methods return a frame's body with all its known fields, for a
-// caller who needs more than the frame lends. Strings are copied; bytes and
-// CIDs are borrowed from the message. A required field that is missing is a
-// FieldError with ErrMissing (F14); ErrKind is returned for another kind.
-// Values are not checked beyond their types: the body's Check does that.
+// The Decode methods return all known fields of a body, for callers that need
+// more than Frame exposes. Strings are copied; bytes and CIDs alias the
+// message. A missing required field is a FieldError with ErrMissing (F14), and
+// a frame of another kind is ErrKind. Only types are checked; the body's Check
+// validates values.
 
 // DecodeCommit returns the body of a #commit.
 func (f *Frame) DecodeCommit() (Commit, error) {
@@ -20,14 +20,14 @@ func (f *Frame) DecodeCommit() (Commit, error) {
 	if err := f.missing("ops", "rev", "repo", "time", "blobs", "since", "blocks", "commit", "rebase", "tooBig"); err != nil {
 		return Commit{}, err
 	}
-	if f.OpsCount > MaxOpsCount { // before anything is made for them
+	if f.OpsCount > MaxOpsCount { // check before allocating
 		return Commit{}, bad("ops", ErrTooManyOps)
 	}
 	c := Commit{
 		Rev: string(f.Rev), Repo: string(f.DID), Time: string(f.Time), Since: string(f.Since),
 		Blocks: f.Blocks, Commit: f.Commit, PrevData: f.PrevData,
 	}
-	if f.Since != nil && len(f.Since) == 0 { // not the null that "" stands for
+	if f.Since != nil && len(f.Since) == 0 { // "" would be mistaken for null
 		return Commit{}, bad("since", ErrTID)
 	}
 	c.Rebase, _ = dagcbor.Bool(f.fields.Find("rebase"))
@@ -99,7 +99,7 @@ func (f *Frame) DecodeIdentity() (Identity, error) {
 	if err := f.missing("did", "time"); err != nil {
 		return Identity{}, err
 	}
-	if f.Handle != nil && len(f.Handle) == 0 { // it is there, and no handle
+	if f.Handle != nil && len(f.Handle) == 0 { // present but invalid
 		return Identity{}, bad("handle", ErrHandle)
 	}
 	return Identity{DID: string(f.DID), Time: string(f.Time), Handle: string(f.Handle)}, nil
@@ -119,7 +119,7 @@ func (f *Frame) DecodeAccount() (Account, error) {
 	return Account{DID: string(f.DID), Time: string(f.Time), Active: f.Active, Status: string(f.Status)}, nil
 }
 
-// missing looks for required fields.
+// missing returns an error if one of the keys is absent.
 func (f *Frame) missing(keys ...string) error {
 	for _, key := range keys {
 		if f.fields.Find(key) == nil {
@@ -129,7 +129,7 @@ func (f *Frame) missing(keys ...string) error {
 	return nil
 }
 
-// check holds a numbered frame to F14, its number apart.
+// check validates a numbered frame, except for its sequence number (F14).
 func (f *Frame) check() error {
 	switch f.kind {
 	case KindCommit:

@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 )
 
-// Breaches of framing (F9, F58, F59). A Scanner wraps them in a ScanError.
-// Breaches of the CBOR itself are dagcbor's errors.
+// Framing errors (F9, F58, F59), which a Scanner wraps in a ScanError. Invalid
+// CBOR yields dagcbor's errors.
 var (
 	ErrFrameTooBig = errors.New("frame is too big")
 	ErrNoOp        = errors.New("header has no op")
@@ -18,7 +18,7 @@ var (
 	ErrUnknownType = errors.New("t is not known")
 )
 
-// Breaches of F14 and F15 in one field. They are wrapped in a FieldError.
+// Errors in a single field (F14, F15), wrapped in a FieldError.
 var (
 	ErrMissing    = errors.New("required field is missing")
 	ErrType       = errors.New("field is of the wrong type")
@@ -38,11 +38,10 @@ var (
 	ErrBlocksSize = fmt.Errorf("blocks are larger than %d bytes in a #commit or %d in a #sync (fixed limit)", MaxCommitBlockBytes, MaxSyncBlockBytes)
 )
 
-// ErrKind is returned for a frame of a kind that the call is not for.
+// ErrKind is returned if a call does not apply to the frame's kind.
 var ErrKind = errors.New("firehose: frame is of another kind")
 
-// Breaches of F66 in the blocks of a #commit or #sync. They are wrapped in a
-// FieldError.
+// Errors in the blocks of a #commit or #sync (F66), wrapped in a FieldError.
 var (
 	ErrCARTruncated  = errors.New("CAR is cut short")
 	ErrCARVarint     = errors.New("CAR has a length that is too long")
@@ -60,7 +59,7 @@ var (
 	ErrCommitRev     = errors.New("commit block is of another revision")
 )
 
-// FieldError tells which field of a message breaks a rule, and which.
+// FieldError reports which field of a message is invalid, and why.
 type FieldError struct {
 	Field string // as the wire names it, such as ops[3].cid
 	Err   error  // one of the package's errors
@@ -68,12 +67,11 @@ type FieldError struct {
 
 func (e *FieldError) Error() string { return fmt.Sprintf("firehose: %s: %v", e.Field, e.Err) }
 
-// Unwrap returns the named error.
 func (e *FieldError) Unwrap() error { return e.Err }
 
 func bad(field string, err error) error { return &FieldError{Field: field, Err: err} }
 
-// Reaction is what is to be done about a message that is refused.
+// Reaction says how to handle a rejected message.
 type Reaction uint8
 
 // The reactions: SkipFrame is for a bad field or an unknown type, DropConnection
@@ -85,12 +83,11 @@ const (
 	DropConnection
 )
 
-// String names the reaction.
 func (r Reaction) String() string {
 	return [...]string{"accept", "skip the frame", "drop the connection"}[min(r, DropConnection)]
 }
 
-// ScanError is a message that is refused, and the reaction to it.
+// ScanError says why a message was rejected and how to react.
 type ScanError struct {
 	Reaction Reaction
 	Err      error // a FieldError, a dagcbor.SyntaxError or a named error
@@ -98,11 +95,10 @@ type ScanError struct {
 
 func (e *ScanError) Error() string { return fmt.Sprintf("%v: %v", e.Reaction, e.Err) }
 
-// Unwrap returns what was wrong.
 func (e *ScanError) Unwrap() error { return e.Err }
 
-// ReactionTo returns the reaction that a Scanner's error asks for: Accept for
-// nil, SkipFrame for an error that is not of Scan, such as one of Verify.
+// ReactionTo returns the reaction to a Scanner's error. It is Accept for nil,
+// and SkipFrame for an error that is not a ScanError, such as one from Verify.
 func ReactionTo(err error) Reaction {
 	var scan *ScanError
 	switch {
@@ -118,8 +114,7 @@ func drop(err error) error { return &ScanError{DropConnection, err} }
 
 func skip(err error) error { return &ScanError{SkipFrame, err} }
 
-// reasons has the words by which refusals are counted. The first that an error
-// wraps is taken.
+// reasons maps errors to metric labels. The first match wins.
 var reasons = []struct {
 	err  error
 	word string
@@ -163,9 +158,9 @@ var reasons = []struct {
 	{ErrCommitRev, "commit_rev"},
 }
 
-// Reason returns the word by which a refusal is counted (F59, F66): one of a
-// fixed set, "bad_cbor" for all of dagcbor's breaches, "other" for an error
-// that is not of this package, "" for nil.
+// Reason returns the metric label for a rejection (F59, F66), from a fixed set.
+// It is "bad_cbor" for dagcbor's errors, "other" for unknown errors, and "" for
+// nil.
 func Reason(err error) string {
 	if err == nil {
 		return ""

@@ -4,9 +4,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 )
 
-// read checks the types of the known fields and notes their values in the
-// frame (F59). With sent, a number is among the required ones. It returns the
-// name of a field and what is wrong with it.
+// read type-checks the known fields and stores their values in the frame (F59).
+// If sent is true, seq is required. On error it also returns the field's name.
 func (f *Frame) read(sent bool) (string, error) {
 	for i := range f.fields.List {
 		field := &f.fields.List[i]
@@ -16,7 +15,7 @@ func (f *Frame) read(sent bool) (string, error) {
 		case KindCommit:
 			name, err = f.readCommit(field)
 		case KindSync, KindIdentity, KindAccount:
-			err = f.readAbout(field)
+			err = f.readCommon(field)
 		default:
 			err = f.readNotice(field)
 		}
@@ -30,7 +29,7 @@ func (f *Frame) read(sent bool) (string, error) {
 	return f.required(sent)
 }
 
-// required looks for the fields without which the relay cannot work.
+// required checks that the fields the relay needs are present.
 func (f *Frame) required(sent bool) (string, error) {
 	didKey := "did"
 	switch f.kind {
@@ -78,7 +77,8 @@ func present(key string, text []byte) (string, error) {
 	return "", nil
 }
 
-// readCommit reads a field of a #commit. The name is of a field inside it.
+// readCommit reads a field of a #commit. The returned name identifies an
+// invalid nested field.
 func (f *Frame) readCommit(field *dagcbor.Field) (name string, err error) {
 	value := field.Value
 	switch string(field.Key) {
@@ -109,8 +109,8 @@ func (f *Frame) readCommit(field *dagcbor.Field) (name string, err error) {
 	return "", err
 }
 
-// readAbout reads a field of the other numbered kinds.
-func (f *Frame) readAbout(field *dagcbor.Field) error {
+// readCommon reads a field of a #sync, #identity or #account.
+func (f *Frame) readCommon(field *dagcbor.Field) error {
 	value := field.Value
 	switch string(field.Key) {
 	case "did":

@@ -4,15 +4,15 @@ import "github.com/sluice-relay/sluice/codec/dagcbor"
 
 // Frame is a message that a Scanner has read. Its zero value is empty; it can
 // be scanned into again, which saves an allocation. The byte slices are
-// borrowed from the message (H1), and nil where the message has no such field
-// or a null.
+// borrowed from the message (FIREHOSECODEC-1), and nil where the message has no
+// such field or a null.
 //
-// Kind, Check, SizeBytes and Append make a frame with a number a body to
-// publish, as Commit and the others are.
+// A numbered Frame can be published like a Commit, through Kind, Check,
+// SizeBytes and Append.
 type Frame struct {
 	Type []byte // t with its #; nil for an error frame and without a t
 
-	Seq  int64  // of the host that sent it; 0 if it has none that is legal
+	Seq  int64  // the sender's sequence number; 0 if missing or invalid
 	DID  []byte // did, or repo of a #commit
 	Time []byte
 
@@ -34,8 +34,8 @@ type Frame struct {
 	body   []byte
 	fields dagcbor.Fields // canonical, if the kind has a number
 
-	// Where the value of seq stands in a body that is canonical as it came.
-	// Both are 0 if the body has to be written field by field.
+	// The span of seq's value, if the body arrived in canonical form. Both are 0
+	// if it must be re-encoded field by field.
 	seqStart, seqEnd int
 }
 
@@ -45,10 +45,10 @@ func (f *Frame) reset() {
 	*f = Frame{kind: KindUnknown, fields: dagcbor.Fields{List: f.fields.List[:0], Ordered: true}}
 }
 
-// Kind returns what the frame is, KindCommit for the zero Frame.
+// Kind returns the frame's kind, KindCommit for the zero Frame.
 func (f *Frame) Kind() Kind { return f.kind }
 
-// Check is nil: a frame that was scanned without an error can be published.
+// Check returns nil: any successfully scanned frame can be published.
 func (f *Frame) Check() error { return nil }
 
 // The longest value of seq, and its key.
@@ -58,8 +58,7 @@ const (
 	seqKey        = "seq"
 )
 
-// SizeBytes is at least the length of what Append appends, and exactly that
-// for a number from 2^32.
+// SizeBytes returns an upper bound on the encoded size, exact for seq >= 2^32.
 func (f *Frame) SizeBytes() int {
 	if !numbered(f.kind) {
 		return 0
@@ -84,10 +83,10 @@ func (f *Frame) count() int {
 	return len(f.fields.List)
 }
 
-// Append appends the frame with another number and all other fields as they
-// came, in canonical order; the header keeps t and op alone (F61). It fails
-// with ErrSeq for a number out of range and with ErrKind for a frame that has
-// no number. Any goroutine, while the frame is not scanned into or set.
+// Append appends the frame with a new sequence number and all other fields
+// unchanged, in canonical order. The header keeps only t and op (F61). It
+// returns ErrSeq if seq is out of range and ErrKind for an unnumbered frame.
+// Any goroutine, but not concurrently with Scan or SetAccount.
 func (f *Frame) Append(dst []byte, seq int64) ([]byte, error) {
 	if !numbered(f.kind) {
 		return dst, ErrKind
@@ -122,10 +121,10 @@ func (f *Frame) Append(dst []byte, seq int64) ([]byte, error) {
 	return dst, nil
 }
 
-// SetAccount gives an #account another status, as the relay that takes it down
-// does (F67); its unknown fields stay. It fails with ErrKind for other frames
-// and with Account.Check's errors, and then changes nothing. An empty status
-// takes the field out. Only the goroutine that scanned the frame may call it.
+// SetAccount overrides the status of an #account, as for a takedown (F67), and
+// keeps unknown fields. An empty status removes the field. It returns ErrKind
+// for other frames, or an error from Account.Check, and then changes nothing.
+// Only the goroutine that scanned the frame may call it.
 func (f *Frame) SetAccount(active bool, status string) error {
 	if f.kind != KindAccount {
 		return ErrKind

@@ -1,7 +1,7 @@
 package firehose
 
-// Kind tells what a frame is. The first four are messages with a number; their
-// values are those that the ring stores, whose type this is.
+// Kind is a frame's type. The first four kinds have sequence numbers. It is an
+// alias of uint8, the type that the ring stores.
 type Kind = uint8
 
 // The kinds of frames.

@@ -10,7 +10,7 @@ import (
 // scanner and a frame that are used again do not allocate for a canonical
 // message. One goroutine at a time.
 type Scanner struct {
-	// MaxFrameBytes is the largest message that is read; 0 is the constant.
+	// MaxFrameBytes limits the message size; 0 means the constant MaxFrameBytes.
 	MaxFrameBytes int
 
 	cbor   dagcbor.Scanner
@@ -18,9 +18,9 @@ type Scanner struct {
 	head   dagcbor.Fields // of a header, CAR header or commit block
 }
 
-// Scan reads a binary message of another host into f, whose old content is
-// forgotten (F58, F59). The error is a ScanError with the reaction. After an
-// error f has at most Type, Kind and Seq.
+// Scan reads a binary message from an upstream host into f, replacing its
+// content (F58, F59). The error is a ScanError. After an error, only Type, Kind
+// and Seq may be set.
 func (s *Scanner) Scan(message []byte, f *Frame) error {
 	err := s.scan(message, f, true)
 	if err != nil {
@@ -31,10 +31,9 @@ func (s *Scanner) Scan(message []byte, f *Frame) error {
 	return err
 }
 
-// ScanPublished reads a frame that a producer hands in (F52): it has one of the
-// numbered kinds and is held to F14, a seq in it is ignored, and unknown fields
-// are kept. The error is a ScanError, a FieldError in it or not; after it f is
-// empty.
+// ScanPublished reads a producer's frame (F52), which must be a valid frame of
+// a numbered kind (F14). Its seq is ignored and unknown fields are kept. The
+// error is a ScanError, which may wrap a FieldError. After an error f is empty.
 func (s *Scanner) ScanPublished(message []byte, f *Frame) error {
 	err := s.scan(message, f, false)
 	if err == nil && !numbered(f.kind) {
@@ -51,8 +50,8 @@ func (s *Scanner) ScanPublished(message []byte, f *Frame) error {
 	return err
 }
 
-// scan reads a message. Whatever is wrong with its fields, its CBOR is looked
-// at first: that decides if the connection can go on.
+// scan reads a message. CBOR errors take precedence over field errors, because
+// they decide whether the connection can continue.
 func (s *Scanner) scan(message []byte, f *Frame, sent bool) error {
 	f.reset()
 	limit := s.MaxFrameBytes
@@ -96,9 +95,8 @@ func (s *Scanner) scan(message []byte, f *Frame, sent bool) error {
 	return nil
 }
 
-// header reads the header of a message and notes what it says in f. The first
-// error asks to skip the frame once its body is found right, the second to
-// drop the connection.
+// header reads a message's header into f. The first error means to skip the
+// frame if its body is well formed; the second means to disconnect.
 func (s *Scanner) header(message []byte, f *Frame) (bodyStart int, skipped, err error) {
 	for kind, header := range headers {
 		if len(message) >= len(header) && string(message[:len(header)]) == header {
@@ -121,7 +119,7 @@ func (s *Scanner) header(message []byte, f *Frame) (bodyStart int, skipped, err 
 		return 0, nil, drop(ErrOpType)
 	}
 	t, isText := dagcbor.TextOf(s.head.Find("t"))
-	op, _ := dagcbor.Int(opValue) // 0, which is unknown, if it fits no int64
+	op, _ := dagcbor.Int(opValue) // 0, an unknown op, if it overflows
 	switch {
 	case op == -1:
 		f.kind = KindError
@@ -138,7 +136,7 @@ func (s *Scanner) header(message []byte, f *Frame) (bodyStart int, skipped, err 
 	return end, nil, nil
 }
 
-// legalSeq returns the number in a value of seq, 0 if it has none (F15).
+// legalSeq decodes seq, or returns 0 if it is invalid (F15).
 func legalSeq(value []byte) int64 {
 	seq, ok := dagcbor.Int(value)
 	if !ok || seq < 1 || seq > MaxSeq {
@@ -170,10 +168,10 @@ func (s *Scanner) prepare(f *Frame) {
 	}
 }
 
-// AppendJSON appends the JSON form of a message, for people who watch:
-// {"header":{...},"body":{...}}, with links and bytes as dagcbor has them. Any
-// header and body pass if their CBOR is right, unknown ones and keys out of
-// order too. After an error dst comes back as it was.
+// AppendJSON appends a message as {"header":{...},"body":{...}} for display,
+// with links and bytes formatted by dagcbor. It accepts any valid CBOR,
+// including unknown types and unsorted keys. On error dst is returned
+// unchanged.
 func (s *Scanner) AppendJSON(dst, message []byte) ([]byte, error) {
 	bodyStart, _, err := s.cbor.Value(message, 0)
 	if err != nil {

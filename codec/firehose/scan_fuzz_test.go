@@ -42,7 +42,8 @@ func fields(f *Frame) Frame {
 	return c
 }
 
-// checkFrame holds a frame that was accepted to H2 and H3.
+// checkFrame holds a frame that was accepted to FIREHOSECODEC-2 and
+// FIREHOSECODEC-3.
 func checkFrame(t *testing.T, in []byte, f *Frame, seq int64) {
 	t.Helper()
 	var s Scanner
@@ -55,7 +56,7 @@ func checkFrame(t *testing.T, in []byte, f *Frame, seq int64) {
 		t.Fatalf("%x: header of %x", in, out)
 	}
 	if err := s.cbor.Check(out[len(header):]); err != nil {
-		t.Fatalf("%x: H2: %x: %v", in, out, err)
+		t.Fatalf("%x: FIREHOSECODEC-2: %x: %v", in, out, err)
 	}
 	if want := renumber(t, f.body, seq); !bytes.Equal(out[len(header):], want) {
 		t.Fatalf("%x: F61: got %x, want %x", in, out[len(header):], want)
@@ -63,10 +64,10 @@ func checkFrame(t *testing.T, in []byte, f *Frame, seq int64) {
 	s.MaxFrameBytes = len(out)
 	var back Frame
 	if err := s.Scan(out, &back); err != nil || back.Seq != seq {
-		t.Fatalf("%x: H3: %x: %v, seq %d", in, out, err, back.Seq)
+		t.Fatalf("%x: FIREHOSECODEC-3: %x: %v, seq %d", in, out, err, back.Seq)
 	}
 	if got, want := fields(&back), fields(f); !reflect.DeepEqual(got, want) {
-		t.Fatalf("%x: H3: got %+v, want %+v", in, got, want)
+		t.Fatalf("%x: FIREHOSECODEC-3: got %+v, want %+v", in, got, want)
 	}
 	if f.Seq != 0 {
 		again, err := back.Append(nil, f.Seq)
@@ -114,7 +115,7 @@ func FuzzScan(f *testing.F) {
 			t.Fatalf("%x: published: %v, and sent: %v", in, published, reaction)
 		}
 		if !bytes.Equal(in, kept) {
-			t.Fatalf("%x: H1: the message is now %x", kept, in)
+			t.Fatalf("%x: FIREHOSECODEC-1: the message is now %x", kept, in)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// FormatTime writes a time that is made here: RFC 3339, UTC, whole seconds
+// FormatTime formats the relay's own timestamps: RFC 3339, UTC, whole seconds
 // (F16).
 func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05Z") }
 
@@ -43,7 +43,7 @@ func letter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' }
 
 const (
 	tidBytes     = 13
-	tidClockBits = 10 // the low bits tell the clocks of one repository apart
+	tidClockBits = 10 // the low bits are a clock identifier
 )
 
 // TIDTime returns the time that a TID has in it, and whether text is a TID: 13
@@ -87,8 +87,8 @@ func ValidDatetime(text string) bool {
 			return false
 		}
 	}
-	// What is left to time.Parse: ranges, the zone, and digits of a fraction,
-	// before which it allows a comma.
+	// time.Parse checks ranges, the zone and the fraction, but would accept a
+	// comma before the fraction.
 	if text[len(shape)] == ',' || strings.HasSuffix(text, "-00:00") {
 		return false
 	}

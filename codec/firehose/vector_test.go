@@ -60,7 +60,7 @@ func TestVectorFrames(t *testing.T) {
 			t.Errorf("%s: written as %x", want.Name, got)
 		}
 		if !bytes.Equal(in, kept) {
-			t.Errorf("%s: H1: the message was changed", want.Name)
+			t.Errorf("%s: FIREHOSECODEC-1: the message was changed", want.Name)
 		}
 		if f.Kind() < KindUnknown && headers[f.Kind()] != string(unhex(t, want.HeaderHex)) {
 			t.Errorf("%s: F13: header is %x", want.Name, headers[f.Kind()])

@@ -7,19 +7,19 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 )
 
-// State is what a verified #commit or #sync says of its repository (F64). Both
-// are borrowed from the message.
+// State is a repository's state according to a verified #commit or #sync (F64).
+// Both fields alias the message.
 type State struct {
 	Commit dagcbor.CID // the commit's block
 	Data   dagcbor.CID // the root of its tree
 }
 
-// Verify checks the structure of a scanned #commit or #sync (F66): the limits
-// of F14 hold, blocks is a readable CAR whose first root is a block in it that
-// hashes to its CID, and that block is a commit of version 3 with the message's
-// did and rev. The commit field of a #commit is that root. No signature is
-// looked at, and of the other blocks only the framing. The error is a
-// FieldError, or ErrKind for another kind.
+// Verify checks the structure of a scanned #commit or #sync (F66). The size
+// limits must hold (F14). blocks must be a CAR that contains its first root,
+// with a matching hash. That block must be a version 3 commit with the
+// message's did and rev, and a #commit's commit field must name it. Signatures
+// are not verified, and other blocks are checked only for framing. The error is
+// a FieldError, or ErrKind for another kind.
 func (s *Scanner) Verify(f *Frame) (State, error) {
 	limit := MaxCommitBlockBytes
 	switch f.kind {

@@ -1,11 +1,11 @@
 package http1
 
-// Chunk framing that a body may have beyond what its data excuses. A chunk
-// excuses 16 octets and twice its size, so that only a body made of extensions
-// gets there: without a bound one octet of data may cost ChunkLineBytes.
+// maxOverheadBytes limits chunk framing beyond an allowance of 16 octets plus
+// twice the size per chunk. Only a body made mostly of extensions reaches it.
+// Without it, each octet of data could cost ChunkLineBytes.
 const maxOverheadBytes = 16 << 10
 
-// feedFixed hands on octets of a body of known length.
+// feedFixed returns the next octets of a fixed-length body.
 func (p *Parser) feedFixed(in []byte) (int, Step, []byte) {
 	if len(in) == 0 {
 		return 0, NeedMore, nil
@@ -14,8 +14,8 @@ func (p *Parser) feedFixed(in []byte) (int, Step, []byte) {
 	return len(data), GotBody, data
 }
 
-// take returns the part of in that belongs to the body or chunk, and enters
-// next when nothing of it is left.
+// take returns the prefix of in that belongs to the current body or chunk, and
+// enters state next when that is complete.
 func (p *Parser) take(in []byte, next state) []byte {
 	if int64(len(in)) > p.needBytes {
 		in = in[:p.needBytes]
@@ -45,8 +45,8 @@ func (p *Parser) feedChunked(in []byte) (int, Step, []byte, *Error) {
 	return len(in), NeedMore, nil, nil
 }
 
-// chunkByte reads one octet of chunk framing; done tells that it was the last
-// one of the request.
+// chunkByte reads one octet of chunk framing. done is true if it ends the
+// request.
 func (p *Parser) chunkByte(c byte) (done bool, fail *Error) {
 	switch p.state {
 	case stateChunkSize:
@@ -79,8 +79,8 @@ func (p *Parser) chunkByte(c byte) (done bool, fail *Error) {
 	return false, nil
 }
 
-// sizeByte reads the digits of a chunk size and what ends them. No sign, no
-// space and no prefix is taken.
+// sizeByte reads a digit of a chunk size, or its terminator. Signs, spaces and
+// prefixes are rejected.
 func (p *Parser) sizeByte(c byte) *Error {
 	p.lineBytes++
 	if v := unhex(c); v >= 0 {

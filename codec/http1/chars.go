@@ -13,9 +13,9 @@ const (
 
 // charClass maps each octet to the classes it is in.
 //
-// Targets take every printable octet but "#", which would begin a fragment, and
-// octets from 0x80 on, because common clients send raw UTF-8 in queries and
-// nothing about framing depends on them.
+// A target may contain any printable octet except "#", which starts a fragment.
+// Octets >= 0x80 are allowed too: common clients send raw UTF-8 in queries, and
+// it cannot affect framing.
 var charClass = func() (t [256]uint8) {
 	mark := func(chars string, class uint8) {
 		for i := range len(chars) {
@@ -38,7 +38,7 @@ var charClass = func() (t [256]uint8) {
 	return t
 }()
 
-// is tells whether c is in class.
+// is reports whether c is in class.
 func is(c byte, class uint8) bool { return charClass[c]&class != 0 }
 
 // span returns how many octets at the start of b are in class.
@@ -51,9 +51,9 @@ func span(b []byte, class uint8) int {
 	return len(b)
 }
 
-// validText tells whether all octets of b are in classText. Values are most of
-// a head, so eight octets are looked at together: a word that may hold a
-// control character is looked at again, octet by octet.
+// validText reports whether all octets of b are in classText. Values make up
+// most of a head, so it tests eight octets at a time and rechecks only words
+// that may contain a control character.
 func validText(b []byte) bool {
 	const (
 		low  = 0x0101010101010101
@@ -104,7 +104,7 @@ func toLower(c byte) byte {
 	return c
 }
 
-// isOWS tells whether c is optional white space (RFC 9110 section 5.6.3).
+// isOWS reports whether c is optional white space (RFC 9110 section 5.6.3).
 func isOWS(c byte) bool { return c == ' ' || c == '\t' }
 
 // trimOWS removes white space at both ends.

@@ -2,10 +2,9 @@
 // request parser, the heads and chunks of responses, and the reading of query
 // strings as HTML form data.
 //
-// It does no I/O, starts no goroutine, knows no route and keeps no body: input
-// is fed in, steps come out, and body bytes are handed on as slices of the
-// input. It imports no other package of the relay and is the only home of
-// fasthttp.
+// It does no I/O or routing, starts no goroutine and buffers no body: body
+// bytes are returned as slices of the input. It imports no other package of the
+// relay and is the only importer of fasthttp.
 //
 // How a request is read:
 //
@@ -13,11 +12,11 @@
 //     the cost is linear however the bytes arrive. Parsing from the start on
 //     each read was tried and is quadratic: 16 MiB in reads of 16 KiB took 9.5 s
 //     against 14 ms.
-//   - The complete head is checked strictly on its raw bytes: line ends, names,
-//     values, target, Host and framing. fasthttp alone takes a length together
-//     with chunked coding, bare LF, folded lines and HTTP/2.0.
-//   - fasthttp then reads exactly the same block once. A head on which the two
-//     readings differ is refused, because some proxy may differ as well.
+//   - The raw head is checked strictly: line ends, names, values, target, Host
+//     and framing. On its own, fasthttp would accept Content-Length with
+//     chunked coding, bare LF, folded lines and HTTP/2.0.
+//   - fasthttp then parses the same bytes. If the two parsers disagree, the
+//     request is rejected, because a proxy might disagree too.
 //   - The body is a state machine: fixed length, or chunked with extensions
 //     checked and dropped and trailers checked and dropped.
 //
@@ -26,14 +25,14 @@
 //
 // Invariants:
 //
-//   - H1: the steps, the concatenated body, and the error do not depend on how
-//     the input was split into calls.
-//   - H2: a Parser holds memory only between the first byte of a head and its
-//     last, at most HeadBytes of content; nothing is allocated from a size that
-//     the peer declared.
-//   - H3: after an error every call returns the same error: nothing that
-//     follows a request of doubtful framing is ever read as a request.
-//   - H4: no response head holds a CR or LF that came from a field value.
+//   - HTTP1-1: the steps, the concatenated body, and the error do not depend on
+//     how the input was split into calls.
+//   - HTTP1-2: a Parser holds memory only between the first byte of a head and
+//     its last, at most HeadBytes of content; nothing is allocated from a size
+//     that the peer declared.
+//   - HTTP1-3: after an error every call returns the same error, so bytes after
+//     an ambiguously framed request are never parsed as a request.
+//   - HTTP1-4: no response head holds a CR or LF that came from a field value.
 //
 // Specifications: RFC 9112 (messages), RFC 9110 (fields, Expect, Upgrade), RFC
 // 3986 (authority), WHATWG URL (form data), and rules R32 to R34, R47, R48, R76

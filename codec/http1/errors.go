@@ -2,18 +2,17 @@ package http1
 
 import "fmt"
 
-// Error is one broken rule of the wire. It is answered with Status, after which
-// the connection has to be closed: where the next request begins is unknown.
-// Values are shared and immutable; compare with ==.
+// Error is a protocol violation. The caller must respond with Status and close
+// the connection, because the start of the next request is unknown. Values are
+// shared and immutable; compare with ==.
 type Error struct {
 	// Status is the HTTP status to answer.
 	Status int
-	// Reason names the rule. It holds nothing of the input, so it may be
-	// logged (R15).
+	// Reason describes the violation. It contains no input, so it is safe to log
+	// (R15).
 	Reason string
 }
 
-// Error returns the reason with the package's name in front.
 func (e *Error) Error() string { return "http1: " + e.Reason }
 
 func overLimit(status int, format string, limit int) *Error {
@@ -32,13 +31,13 @@ var (
 	// ErrRequestLine is a line that is not method SP target SP version (RFC
 	// 9112 section 3).
 	ErrRequestLine = &Error{400, "malformed request line"}
-	// ErrMethod is a method that is no token (RFC 9110 section 9.1).
+	// ErrMethod is a method that is not a token (RFC 9110 section 9.1).
 	ErrMethod = &Error{400, "method is not a token"}
-	// ErrTarget is a target of no accepted form (RFC 9112 section 3.2, R32).
+	// ErrTarget is a target in an unsupported form (RFC 9112 section 3.2, R32).
 	ErrTarget = &Error{400, "request target does not parse"}
 	// ErrVersion is a well-formed version other than 1.1 and 1.0.
 	ErrVersion = &Error{505, "HTTP version not supported"}
-	// ErrParsersDisagree is a head that fasthttp reads in another way.
+	// ErrParsersDisagree is a head that fasthttp parses differently.
 	ErrParsersDisagree = &Error{400, "ambiguous request head"}
 )
 
@@ -46,8 +45,8 @@ var (
 var (
 	// ErrFieldFold is a line that continues a field (RFC 9112 section 5.2).
 	ErrFieldFold = &Error{400, "folded header line"}
-	// ErrFieldName is a name that is no token or is not followed by a colon
-	// at once (RFC 9112 section 5.1).
+	// ErrFieldName is a name that is not a token or is not followed by a colon at
+	// once (RFC 9112 section 5.1).
 	ErrFieldName = &Error{400, "malformed header name"}
 	// ErrFieldValue is a control character in a value (RFC 9110 section 5.5).
 	ErrFieldValue = &Error{400, "control character in a header value"}
@@ -62,14 +61,14 @@ var (
 	ErrExpectation = &Error{417, "unknown expectation"}
 )
 
-// Errors of the body's framing, told from the head.
+// Body framing errors that are detected in the head.
 var (
 	// ErrContentLength is a length that is not a plain decimal number below
 	// 2^63 (RFC 9110 section 8.6).
 	ErrContentLength = &Error{400, "malformed Content-Length"}
-	// ErrTwoContentLengths is a repeated length, also when both are equal.
+	// ErrTwoContentLengths is a repeated length, even if both are equal.
 	ErrTwoContentLengths = &Error{400, "Content-Length repeated"}
-	// ErrLengthAndEncoding is Content-Length beside Transfer-Encoding (RFC
+	// ErrLengthAndEncoding is Content-Length together with Transfer-Encoding (RFC
 	// 9112 section 6.1).
 	ErrLengthAndEncoding = &Error{400, "both Content-Length and Transfer-Encoding"}
 	// ErrTransferEncoding is a coding list that does not end in exactly one

@@ -1,8 +1,7 @@
 package http1
 
-// Head is one request head that passed all checks. Its slices lie in the
-// scratch (borrowed): they are valid until the next Feed on that scratch, also
-// when the input is gone before. Loop only.
+// Head is a validated request head. Its slices point into the Scratch, not the
+// input, and are valid until the next Feed with that Scratch. Loop only.
 type Head struct {
 	// Method is the method as sent; methods are case-sensitive.
 	Method []byte
@@ -22,15 +21,13 @@ type Head struct {
 	ContentLength int64
 	// Minor is the minor version of HTTP/1: 0 or 1.
 	Minor uint8
-	// HasHost tells whether Host was told. Only HTTP/1.0 may omit it.
+	// HasHost reports whether the request has a Host. Only HTTP/1.0 may omit it.
 	HasHost bool
-	// KeepAlive tells whether the client wants to go on with the connection
-	// (RFC 9112 section 9.3): HTTP/1.1 unless it says close, HTTP/1.0 only if
-	// it says keep-alive and not close.
+	// KeepAlive reports whether the client wants to reuse the connection (RFC 9112
+	// section 9.3). It is false with "close"; HTTP/1.0 also needs "keep-alive".
 	KeepAlive bool
-	// ExpectContinue tells that the client waits for Continue before it sends
-	// the body. Never set without a body, nor for HTTP/1.0 (RFC 9110 section
-	// 10.1.1).
+	// ExpectContinue means that the client waits for Continue before it sends the
+	// body. Never set without a body, nor for HTTP/1.0 (RFC 9110 section 10.1.1).
 	ExpectContinue bool
 
 	upgrade bool // Connection lists upgrade
@@ -39,22 +36,21 @@ type Head struct {
 	fields  []field
 }
 
-// field is where one header field lies in the block, value trimmed.
+// field locates a header field in the block, with its value trimmed.
 type field struct {
 	name, nameEnd, value, valueEnd int32
 }
 
-// IsWebSocketUpgrade tells whether the request asks to go over to WebSocket:
-// HTTP/1.1, Upgrade lists websocket and Connection lists upgrade (RFC 6455
-// section 4.2.1, R300). Neither the method nor the other handshake fields are
-// looked at.
+// IsWebSocketUpgrade reports whether the request is HTTP/1.1, Upgrade lists
+// websocket and Connection lists upgrade (RFC 6455 section 4.2.1, R300). It
+// does not check the method or the other handshake fields.
 func (h *Head) IsWebSocketUpgrade() bool {
 	return h.Minor == 1 && h.upgrade && h.socket
 }
 
 // Header returns the value of the first field of that name without white space
 // around it, nil if there is none. A field without a value gives a slice of
-// length zero which is not nil. Names are compared without regard to case.
+// length zero which is not nil. Names are compared case-insensitively.
 func (h *Head) Header(name string) []byte {
 	for i := range h.fields {
 		f := &h.fields[i]
@@ -90,7 +86,7 @@ func (h *Head) HeaderCount(name string) int {
 }
 
 // Each calls yield for each field in the order sent, until yield returns false.
-// Both slices are borrowed as all of Head.
+// The slices are valid as long as the Head.
 func (h *Head) Each(yield func(name, value []byte) bool) {
 	for _, f := range h.fields {
 		if !yield(h.block[f.name:f.nameEnd], h.block[f.value:f.valueEnd]) {

@@ -4,10 +4,9 @@ import "bytes"
 
 // Limits of the parser.
 const (
-	// HeadBytes is the longest head that is accepted, from the first octet of
-	// the request line to the empty line. R47 asks for at least 128 KiB of
-	// request line and headers; the slack keeps a client that counts its
-	// fields in another way on the safe side.
+	// HeadBytes limits a head, from the request line through the empty line. The
+	// contract requires at least 128 KiB (R47); the slack is for clients that
+	// count differently.
 	HeadBytes = 136 << 10
 	// ChunkLineBytes is the longest chunk size line, its CRLF included.
 	ChunkLineBytes = 1 << 10
@@ -57,35 +56,33 @@ const (
 )
 
 // Parser reads the requests of one connection. The zero value is ready. It
-// holds no memory of its own unless a head is incomplete (H2). Loop only.
+// holds no memory of its own unless a head is incomplete (HTTP1-2). Loop only.
 type Parser struct {
 	// Owned by the loop.
 
 	buf  []byte // the head so far, when it came in pieces
 	head *Head  // set by the call that returned GotHead, nil after the next
-	fail *Error // first error, returned for ever after (H3)
+	fail *Error // first error, returned for ever after (HTTP1-3)
 
 	needBytes     int64 // octets left of the body, or of the current chunk
 	lineBytes     int32 // octets of the current line, or of all trailers
-	overheadBytes int32 // chunk framing beyond what the data excuses
+	overheadBytes int32 // chunk framing beyond the allowance
 	state         state
 	blankCount    uint8 // empty lines before the request line
 	digitCount    uint8 // digits of the chunk size
 	sawCR         bool  // the last octet of the head so far is CR
 }
 
-// Feed reads a prefix of in and returns after the first thing it found; n is
-// the length of that prefix. Call it again with in[n:], which may be empty,
-// until it returns NeedMore, with which n is always len(in).
+// Feed consumes n bytes of in and returns at the first step. Call it again with
+// in[n:], even if empty, until it returns NeedMore, in which case n == len(in).
 //
-// Steps come as GotHead, any number of GotBody, GotEnd. GotEnd follows each
-// GotHead sooner or later, also when the request has no body; it may consume
-// nothing. With GotBody data is a slice of in (borrowed), never empty and
-// already free of chunk framing. After GotHead, Head is valid until the next
-// call on s, by any parser.
+// Each request yields GotHead, any number of GotBody, then GotEnd, even without
+// a body. GotEnd may consume nothing. With GotBody, data is a non-empty slice
+// of in without chunk framing. After GotHead, Head is valid until any parser
+// next uses s.
 //
-// err is always an *Error; what it says must be answered and the connection
-// closed (H3). in is borrowed until return. Loop only.
+// A non-nil err is an *Error: respond with its status and close the connection
+// (HTTP1-3). in is borrowed until return. Loop only.
 func (p *Parser) Feed(s *Scratch, in []byte) (n int, step Step, data []byte, err error) {
 	p.head = nil
 	if p.fail != nil {
@@ -110,21 +107,21 @@ func (p *Parser) Feed(s *Scratch, in []byte) (n int, step Step, data []byte, err
 	return n, step, data, nil
 }
 
-// Head returns the head that the last call of Feed found, nil if it found
-// none. It lies in the scratch and is valid until the next Feed on that
-// scratch. Loop only.
+// Head returns the head that the last call of Feed found, nil if it found none.
+// It points into the scratch and is valid until the next Feed on that scratch.
+// Loop only.
 func (p *Parser) Head() *Head { return p.head }
 
-// InHead tells whether a head was begun and is not complete; the deadline for
+// InHead reports whether a head was begun and is not complete; the deadline for
 // heads counts from the moment this becomes true (R47). Loop only.
 func (p *Parser) InHead() bool { return p.state == stateHead }
 
-// Idle tells whether nothing of a next request was seen. Empty lines before a
-// request line are nothing. False after an error. Loop only.
+// Idle reports whether the next request has not started, ignoring empty lines.
+// It is false after an error. Loop only.
 func (p *Parser) Idle() bool { return p.state < stateHead && p.fail == nil }
 
-// InBody tells whether octets of a body, or of its framing, are still to come.
-// Loop only.
+// InBody reports whether octets of a body, or of its framing, are still to
+// come. Loop only.
 func (p *Parser) InBody() bool { return p.state >= stateFixed }
 
 // HeldBytes returns the memory that the parser holds for an incomplete head;
@@ -192,8 +189,8 @@ func (p *Parser) skipBlank(in []byte) (int, *Error) {
 	return len(in), nil
 }
 
-// scan looks at octets that were not looked at before. It returns the length up
-// to and with the empty line that ends the head, 0 if that is not in b.
+// scan searches the new octets b for the empty line that ends the head. It
+// returns the offset after that line, or 0.
 func (p *Parser) scan(b []byte) (end int, fail *Error) {
 	for at := 0; ; {
 		j := bytes.IndexByte(b[at:], '\n')
@@ -230,7 +227,7 @@ func (p *Parser) hold(s *Scratch, b []byte) {
 	p.buf = append(p.buf, b...)
 }
 
-// drop gives up the buffered head; a small buffer serves the loop's next one.
+// drop releases the buffered head. A small buffer is kept in s for reuse.
 func (p *Parser) drop(s *Scratch) {
 	if c := cap(p.buf); c > 0 && c <= maxSpareBytes {
 		s.spare = p.buf[:0]

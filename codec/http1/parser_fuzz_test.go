@@ -9,9 +9,10 @@ import (
 	"testing"
 )
 
-// FuzzParser proves H1, that no input makes the parser panic, hang or hold more
-// than its bound, and that where net/http accepts the same request as well, it
-// reads the same: a relay must not see other requests than its neighbours.
+// FuzzParser proves HTTP1-1, that no input makes the parser panic, hang or hold
+// more than its bound, and that where net/http accepts the same request as
+// well, it reads the same: a relay must not see other requests than its
+// neighbours.
 func FuzzParser(f *testing.F) {
 	for _, seed := range []string{
 		pipeline, get(), string(usualPost),

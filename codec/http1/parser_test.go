@@ -23,8 +23,8 @@ POST "/events" path="/events" query="" 1.1 host="a"/true length=3 keep=false exp
 GET "/healthz" path="/healthz" query="" 1.0 host=""/false length=0 keep=false expect=false ws=false body="" done=true
 idle=true head=false body=false err=<nil>`
 
-// TestSplits is C07 and H1: every cut into two pieces, every piece size, and
-// every cut into three give the same requests.
+// TestSplits is C07 and HTTP1-1: every cut into two pieces, every piece size,
+// and every cut into three give the same requests.
 func TestSplits(t *testing.T) {
 	in, s := []byte(pipeline), NewScratch()
 	check := func(what string, pieces ...[]byte) {
@@ -190,8 +190,8 @@ func TestEndlessHead(t *testing.T) {
 	}
 }
 
-// TestMemory is H2: the parser is small, holds nothing at rest and while a body
-// comes, and believes no declared size.
+// TestMemory is HTTP1-2: the parser is small, holds nothing at rest and while a
+// body comes, and believes no declared size.
 func TestMemory(t *testing.T) {
 	if size := unsafe.Sizeof(Parser{}); size > 96 {
 		t.Errorf("a parser takes %d bytes", size)

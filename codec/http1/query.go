@@ -8,10 +8,10 @@ import (
 // QueryValue returns the value of the first parameter of that name in a query
 // string, read as HTML form data (WHATWG URL, application/x-www-form-urlencoded
 // parsing; R33): "&" alone separates, "+" is a space, a broken percent escape
-// stays as it is, and what is no UTF-8 after decoding becomes U+FFFD.
+// stays as it is, and invalid UTF-8 after decoding becomes U+FFFD.
 //
-// A parameter that is present but empty counts as absent (R34), also when a
-// later one of the same name is not. name is ASCII. rawQuery is borrowed until
+// A parameter that is present but empty counts as absent (R34), even if a later
+// one of the same name is not. name is ASCII. rawQuery is borrowed until
 // return; the result is a copy. It allocates nothing but the result, unless a
 // value that needs decoding is longer than 256 octets. Any goroutine.
 func QueryValue(rawQuery []byte, name string) (value string, ok bool) {
@@ -44,7 +44,7 @@ func RepeatedQuery(rawQuery []byte, names ...string) string {
 	return ""
 }
 
-// formEqual tells whether raw decodes to name.
+// formEqual reports whether raw decodes to name.
 func formEqual(raw []byte, name string) bool {
 	if len(raw) < len(name) || len(raw) > 3*len(name) {
 		return false
@@ -61,8 +61,8 @@ func formEqual(raw []byte, name string) bool {
 	return matched == len(name)
 }
 
-// formOctet returns the octet at the start of raw and how many octets stood for
-// it. raw is not empty.
+// formOctet decodes the first octet of the non-empty raw and also returns its
+// encoded length.
 func formOctet(raw []byte) (c byte, n int) {
 	switch raw[0] {
 	case '+':

@@ -18,10 +18,10 @@ const (
 
 // Field is one header field of a response.
 type Field struct {
-	// Name must be a token; a field with any other name is left out.
+	// Name must be a token; a field with any other name is omitted.
 	Name string
-	// Value may be anything: octets that a value cannot have, CR and LF among
-	// them, are written as spaces (H4).
+	// Value may contain anything: invalid octets, including CR and LF, are written
+	// as spaces (HTTP1-4).
 	Value string
 }
 
@@ -30,28 +30,28 @@ type Field struct {
 type Response struct {
 	// Status is the code, 100 to 999; anything else is written as 500.
 	Status int
-	// Fields are written in order, as given. Content-Length and
-	// Transfer-Encoding are left out: framing follows from this type. A
-	// Connection field takes the place of the one that would be written.
+	// Fields are written in order. Content-Length and Transfer-Encoding are
+	// skipped, because the other members determine the framing. A Connection field
+	// overrides the default one.
 	Fields []Field
 	// Body is borrowed until return. 1xx, 204 and 304 have none.
 	Body []byte
-	// NoBody leaves the body out but tells its length (answers to HEAD).
+	// NoBody omits the body but still sends its length, for HEAD requests.
 	NoBody bool
-	// KeepAlive tells that the connection goes on after this response.
+	// KeepAlive keeps the connection open after this response.
 	KeepAlive bool
-	// HTTP10 tells that the request was HTTP/1.0: keep-alive is said
-	// explicitly, and nothing is chunked.
+	// HTTP10 marks a response to HTTP/1.0: keep-alive is explicit, and nothing is
+	// chunked.
 	HTTP10 bool
-	// Stream writes a head alone, whose body follows: chunked if Chunked is
-	// set, otherwise up to the end of the connection.
+	// Stream writes only the head. The body that follows is chunked if Chunked is
+	// set, and otherwise ends when the connection closes.
 	Stream bool
-	// Chunked is the framing of a Stream. Without Stream it means nothing.
+	// Chunked selects chunked coding. It is ignored without Stream.
 	Chunked bool
 }
 
 // AppendResponse appends the response to dst. date is a value for Date as made
-// by AppendDate; without it the field is left out, as it is for 1xx. It
+// by AppendDate; without it the field is omitted, as it is for 1xx. It
 // allocates only to grow dst. Any goroutine. RFC 9112 sections 4 to 9.
 func AppendResponse(dst []byte, r *Response, date []byte) []byte {
 	status := r.Status
@@ -104,7 +104,7 @@ func AppendFields(dst []byte, fields []Field) []byte {
 	return dst
 }
 
-// appendFields appends the fields that may be written and tells whether a
+// appendFields appends the fields that may be written and reports whether a
 // Connection field was among them.
 func appendFields(dst []byte, fields []Field) (_ []byte, connection bool) {
 	for i := range fields {
@@ -121,8 +121,7 @@ func appendFields(dst []byte, fields []Field) (_ []byte, connection bool) {
 	return dst, connection
 }
 
-// writable tells whether a field of that name may stand in a response: it is a
-// token, and not part of the framing.
+// writable reports whether name is a token and not a framing header.
 func writable(name string) bool {
 	for i := range len(name) {
 		if !is(name[i], classToken) {
@@ -133,8 +132,8 @@ func writable(name string) bool {
 		!equalFold(name, "transfer-encoding")
 }
 
-// appendText appends a field value and puts a space for each octet that may not
-// stand in one (RFC 9110 section 5.5).
+// appendText appends a field value, replacing invalid octets with spaces (RFC
+// 9110 section 5.5).
 func appendText[T string | []byte](dst []byte, value T) []byte {
 	start := len(dst)
 	dst = append(dst, value...)

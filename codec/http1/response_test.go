@@ -36,7 +36,7 @@ var responses = []struct {
 	{name: "R271 stream to 1.0", response: Response{Status: 200, Fields: []Field{{"Content-Type", "text/event-stream"}}, Stream: true, Chunked: true, HTTP10: true, KeepAlive: true}},
 	{name: "stream until close", response: Response{Status: 200, Stream: true, KeepAlive: true}},
 	{name: "chunked without stream", response: Response{Status: 200, Chunked: true, Body: []byte("x"), KeepAlive: true}},
-	{name: "H4 splitting", response: Response{Status: 200, Fields: []Field{{"X", "a\r\nSet-Cookie: b\r\n\r\n<html>\x00\x7f"}, {"Bad\r\nName", "v"}, {"Bad: name", "v"}, {"", "v"}, {"Y", "\xc3\xa9\t"}}, KeepAlive: true}},
+	{name: "HTTP1-4 splitting", response: Response{Status: 200, Fields: []Field{{"X", "a\r\nSet-Cookie: b\r\n\r\n<html>\x00\x7f"}, {"Bad\r\nName", "v"}, {"Bad: name", "v"}, {"", "v"}, {"Y", "\xc3\xa9\t"}}, KeepAlive: true}},
 	{name: "framing fields", response: Response{Status: 200, Fields: []Field{{"content-length", "9"}, {"Transfer-Encoding", "chunked"}}, Body: []byte("x"), KeepAlive: true}},
 	{name: "unknown status", response: Response{Status: 799, KeepAlive: true}},
 	{name: "no status", response: Response{KeepAlive: true}},
@@ -113,7 +113,8 @@ func TestResponsesAreRead(t *testing.T) {
 	}
 }
 
-// TestNoFieldSplits is H4: no octet in a name or value makes a line of its own.
+// TestNoFieldSplits is HTTP1-4: no octet in a name or value makes a line of its
+// own.
 func TestNoFieldSplits(t *testing.T) {
 	for c := range 256 {
 		r := Response{Status: 200, KeepAlive: true, Fields: []Field{

@@ -10,11 +10,11 @@ import (
 const (
 	scratchReaderBytes = 8 << 10 // heads beyond it are rare
 
-	// fasthttp keeps a buffer per field number, each as large as the largest
-	// value that ever stood there. Heads of at most smallHeadBytes, which have
-	// at most a quarter as many fields, can blow that up to 2 MiB in all;
-	// longer ones add at most their own length each, so fasthttp's header is
-	// made anew after longHeadBudgetBytes of them.
+	// fasthttp keeps one buffer per field position, and each grows to the largest
+	// value seen there. Heads up to smallHeadBytes, with at most a quarter as many
+	// fields, can grow them to 2 MiB in total. Each longer head adds at most its
+	// own length, so the fasthttp header is reallocated after longHeadBudgetBytes
+	// of those.
 	smallHeadBytes      = 4 << 10
 	longHeadBudgetBytes = 2 << 20
 )
@@ -29,7 +29,7 @@ type Scratch struct {
 	spare []byte // a parser's buffer for heads in pieces, or nil
 
 	request       *fasthttp.RequestHeader
-	longHeadBytes int // long heads that request has read
+	longHeadBytes int // bytes of long heads parsed since request was allocated
 	input         bytes.Reader
 	reader        *bufio.Reader
 }
@@ -42,8 +42,8 @@ func NewScratch() *Scratch {
 	}
 }
 
-// readHead reads block, a head with all its line ends and an empty line at its
-// end, into s.head. block is borrowed until return.
+// readHead parses a complete head, including the final empty line, into s.head.
+// block is borrowed until return.
 func (s *Scratch) readHead(block []byte) *Error {
 	s.reset(block)
 	at, fail := s.head.readRequestLine()
@@ -56,14 +56,14 @@ func (s *Scratch) readHead(block []byte) *Error {
 	if fail = s.head.readFields(at); fail != nil {
 		return fail
 	}
-	if !s.secondOpinion() {
+	if !s.crossCheck() {
 		return ErrParsersDisagree
 	}
 	return nil
 }
 
-// reset copies block, so that the head outlives the input, and forgets the head
-// before it.
+// reset discards the previous head and copies block, so that the new head
+// outlives the input.
 func (s *Scratch) reset(block []byte) {
 	s.head = Head{
 		block:  append(s.head.block[:0], block...),
@@ -78,9 +78,9 @@ func (s *Scratch) reset(block []byte) {
 	}
 }
 
-// secondOpinion lets fasthttp read the same block and tells whether it comes to
-// the same end, request line, host and framing.
-func (s *Scratch) secondOpinion() bool {
+// crossCheck parses the same block with fasthttp and reports whether it agrees
+// on the head's end, request line, host and framing.
+func (s *Scratch) crossCheck() bool {
 	h := &s.head
 	if len(h.block) > s.reader.Size() {
 		s.reader = bufio.NewReaderSize(nil, HeadBytes)
@@ -91,7 +91,7 @@ func (s *Scratch) secondOpinion() bool {
 		return false
 	}
 	length := int64(s.request.ContentLength())
-	if length == -2 { // fasthttp's word for no body
+	if length == -2 { // fasthttp's value for no body
 		length = 0
 	}
 	return length == h.ContentLength &&

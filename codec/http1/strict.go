@@ -42,8 +42,8 @@ func readVersion(version []byte) (minor uint8, fail *Error) {
 	return 0, ErrRequestLine
 }
 
-// readFields reads the fields from offset at on and draws the conclusions. The
-// block has no bare LF and ends with an empty line, so every line is complete.
+// readFields parses and validates the fields starting at offset at. The block
+// has no bare LF and ends with an empty line, so every line is complete.
 func (h *Head) readFields(at int) *Error {
 	var fr framing
 	for {
@@ -79,19 +79,19 @@ func (h *Head) readFields(at int) *Error {
 	}
 }
 
-// framing collects what the fields say of the body and the connection.
+// framing collects the header fields that affect the body and the connection.
 type framing struct {
 	lengthCount, encodingCount, hostCount int
 	closing, keeping, expecting           bool
 }
 
-// note looks at a field that bears on framing, routing or the connection. The
-// name's length sorts out nearly all others.
+// note records a field that affects framing, routing or the connection.
+// Checking the name's length first skips nearly all others.
 func (h *Head) note(fr *framing, name, value []byte) *Error {
 	switch {
 	case len(name) == 4 && equalFold(name, "host"):
 		fr.hostCount++
-		if h.Host == nil { // else the target has told it
+		if h.Host == nil { // an absolute-form target takes precedence
 			h.Host = value[:len(value):len(value)]
 		}
 		if !validAuthority(value) {
@@ -161,9 +161,9 @@ func readLength(value []byte) (length int64, ok bool) {
 	return length, len(value) > 0
 }
 
-// readCoding takes exactly "chunked". A list whose last coding is not chunked,
-// or that has chunked twice, has no known end (RFC 9112 section 6.3, item 4);
-// any other coding is one that is not supported.
+// readCoding accepts only "chunked". If chunked is repeated or not last, the
+// body's length is unknown (RFC 9112 section 6.3, item 4). Other codings are
+// unsupported.
 func readCoding(value []byte) *Error {
 	member, rest := nextMember(value)
 	if rest == nil && equalFold(member, "chunked") {
@@ -181,7 +181,7 @@ func readCoding(value []byte) *Error {
 	return ErrTransferEncoding
 }
 
-// lists tells whether a comma list has the member.
+// lists reports whether a comma list has the member.
 func lists(list []byte, lower string) bool {
 	for list != nil {
 		var member []byte

@@ -5,10 +5,10 @@ import (
 	"net/netip"
 )
 
-// readTarget splits the target into path and query (RFC 9112 section 3.2).
-// Origin form, absolute form for http and https, and "*" for OPTIONS are taken;
-// authority form is not, because the relay is no proxy. Nothing is decoded and
-// no dot segment is removed: paths are compared as sent (R32).
+// readTarget splits the target into path and query (RFC 9112 section 3.2). It
+// accepts origin form, absolute form for http and https, and "*" for OPTIONS.
+// It rejects authority form, because the relay is not a proxy. Paths are
+// compared as sent, so it neither decodes them nor removes dot segments (R32).
 func (h *Head) readTarget() *Error {
 	t := h.Target
 	if span(t, classTarget) != len(t) || string(h.Method) == "CONNECT" {
@@ -16,8 +16,7 @@ func (h *Head) readTarget() *Error {
 	}
 	switch {
 	case t[0] == '/':
-		// A path that begins with "//" is read as an authority by URL parsers:
-		// without one it does not parse (W1).
+		// URL parsers expect an authority after "//" and fail without one (W1).
 		if len(t) > 1 && t[1] == '/' && !validAuthority(t[2:2+authorityEnd(t[2:])]) {
 			return ErrTarget
 		}
@@ -54,9 +53,9 @@ func authorityEnd(b []byte) int {
 	return len(b)
 }
 
-// validAuthority tells whether b is host [":" port] (RFC 3986 section 3.2) with
-// a host that is not empty and a port of at most 65535, which may be empty.
-// User information is refused (RFC 9110 section 4.2.4).
+// validAuthority reports whether b is host [":" port] (RFC 3986 section 3.2)
+// with a host that is not empty and a port of at most 65535, which may be
+// empty. User information is refused (RFC 9110 section 4.2.4).
 func validAuthority(b []byte) bool {
 	n := 0
 	if len(b) > 0 && b[0] == '[' {
@@ -64,7 +63,7 @@ func validAuthority(b []byte) bool {
 		if n == 0 {
 			return false
 		}
-		// Zones name interfaces of the client; "%" is refused with them.
+		// Reject "%": an IPv6 zone has meaning only on the client.
 		addr, err := netip.ParseAddr(string(b[1 : n-1]))
 		if err != nil || !addr.Is6() || addr.Zone() != "" {
 			return false

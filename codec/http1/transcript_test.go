@@ -7,7 +7,7 @@ import (
 )
 
 // transcript is what a parser made of an input, in a form that must not depend
-// on how the input was split (H1).
+// on how the input was split (HTTP1-1).
 type transcript struct {
 	requests []request
 	err      *Error

@@ -3,19 +3,18 @@ package jsontext
 import "hash/maphash"
 
 const (
-	// fewNames are compared with each other; beyond, a table is made.
+	// Up to fewNames names are searched linearly; more get a hash table.
 	fewNames = 16
-	// KeepNames is the size of the set that outlives one text; a name has up to
-	// four slots.
+	// KeepNames is the capacity that Shrink retains, with up to four slots per
+	// name.
 	KeepNames = 1024
 )
 
 var nameSeed = maphash.MakeSeed()
 
-// NameSet finds repeated names in time linear in their bytes, whatever they
-// are: beyond a few they are found by a hash that is keyed anew in each
-// process. It borrows the names until Clear. The zero
-// value is empty. One goroutine at a time.
+// NameSet detects duplicate names in linear time for any input, using a hash
+// that is seeded per process. It borrows the names until Clear. The zero value
+// is empty. One goroutine at a time.
 type NameSet struct {
 	names [][]byte
 	table []uint32 // 1 + index into names, 0 where free; a power of two
@@ -28,7 +27,7 @@ func (s *NameSet) Clear() {
 	s.table = s.table[:0]
 }
 
-// Shrink clears, and drops memory that one text made large.
+// Shrink clears the set and releases oversized buffers.
 func (s *NameSet) Shrink() {
 	s.Clear()
 	if cap(s.names) > KeepNames {
@@ -62,7 +61,7 @@ func (s *NameSet) Add(name []byte) bool {
 	return true
 }
 
-// slot returns where the name is, or the free place where it goes.
+// slot returns the slot that holds name, or the free slot for it.
 func (s *NameSet) slot(name []byte) int {
 	mask := len(s.table) - 1
 	i := int(maphash.Bytes(nameSeed, name)) & mask
@@ -74,7 +73,7 @@ func (s *NameSet) slot(name []byte) int {
 	return i
 }
 
-// grow makes the table four times as large as the names need now.
+// grow resizes the table to at least four slots per name.
 func (s *NameSet) grow() {
 	size := 8 * fewNames
 	for size < 4*len(s.names) {
@@ -90,5 +89,5 @@ func (s *NameSet) grow() {
 	}
 }
 
-// Kept returns for how many names, and of how many slots, the set keeps memory.
+// Kept returns the set's capacity in names and slots.
 func (s *NameSet) Kept() (names, slots int) { return cap(s.names), cap(s.table) }

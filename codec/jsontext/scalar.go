@@ -6,9 +6,9 @@ import (
 	"unicode/utf8"
 )
 
-// NumberEnd returns the offset after the number at i, which is a minus sign or a
-// digit: [-] int [frac] [exp] of RFC 8259, section 6. What follows it is the
-// caller's to check. ok is false when there is no valid number.
+// NumberEnd returns the offset after the number at i, which is a minus sign or
+// a digit: [-] int [frac] [exp] of RFC 8259, section 6. The caller checks what
+// follows. ok is false when there is no valid number.
 func NumberEnd(b []byte, i int) (end int, ok bool) {
 	if b[i] == '-' {
 		i++
@@ -44,7 +44,7 @@ func DigitsEnd(b []byte, i int) int {
 	return i
 }
 
-// IsDigit tells whether c is a decimal digit.
+// IsDigit reports whether c is a decimal digit.
 func IsDigit(c byte) bool { return c-'0' <= 9 }
 
 // Hex4 reads four hexadecimal digits at the start of p.

@@ -133,10 +133,9 @@ func (s *Scanner) Value(i, outer int) int {
 	}
 }
 
-// scanAfter scans what follows a value inside containers: closing brackets,
-// then either a comma and whatever leads to the next value, or nothing, when
-// the number of open containers is down to outer. It returns the offset and
-// the number of containers open there.
+// scanAfter scans the closing brackets after a nested value. It stops at the
+// start of the next value, or when depth drops to outer, and returns the offset
+// and depth there.
 func (s *Scanner) scanAfter(i, depth, outer int) (int, int) {
 	b := s.text
 	for depth > outer {

@@ -23,8 +23,8 @@ func Marks(w uint64) uint64 {
 	return ((quote-eachLow)&^quote | (slash-eachLow)&^slash) & eachHigh
 }
 
-// Specials is Marks for whatever ends a run of plain string content: also a
-// control character, or a byte of a character beyond ASCII.
+// Specials is like Marks, but also flags control characters and non-ASCII
+// bytes.
 func Specials(w uint64) uint64 {
 	quote, slash := w^eachQuote, w^eachSlash
 	plain := (quote-eachLow)&^quote | (slash-eachLow)&^slash

@@ -102,7 +102,7 @@ func (s *Scanner) scanLiteral(i int, literal string) int {
 	return s.Fail(i, "expected a value")
 }
 
-// scanNumber scans the number at i. What follows it is the caller's to check.
+// scanNumber scans the number at i. The caller checks what follows.
 func (s *Scanner) scanNumber(i int) int {
 	end, ok := NumberEnd(s.text, i)
 	if !ok {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// lineBreakers are the characters that end a line of the stream, and NUL, with
-// which an id is ignored by every client (WHATWG HTML, section 9.2.6).
+// lineBreakers holds the line terminators and NUL, which makes clients ignore
+// an id (WHATWG HTML, section 9.2.6).
 const lineBreakers = "\r\n\x00"
 
 // AppendEvent appends one event (R272):
@@ -16,11 +16,10 @@ const lineBreakers = "\r\n\x00"
 //	data: <event text, one line>
 //	id: <session>:<epoch>:<seq>
 //
-// and a blank line. The id line is left out when id is empty, the event line
-// when typ is. Callers pass data for which IsOneLine is true and a type of the
-// protocol's grammar; should they not, E1 still holds: a type or an id with CR,
-// LF or NUL is left out (R273), and data is written as one data field for each
-// of its lines.
+// and a blank line. An empty id or typ omits its line. Callers should pass
+// one-line data and a valid type, but the output is well formed regardless
+// (SSE-1): a type or id with CR, LF or NUL is omitted (R273), and each line of
+// data gets its own data field.
 func AppendEvent(dst []byte, typ string, data, id []byte) []byte {
 	if typ != "" && !breaksLine(typ) {
 		dst = append(dst, "event: "...)
@@ -36,8 +35,8 @@ func AppendEvent(dst []byte, typ string, data, id []byte) []byte {
 	return append(dst, '\n')
 }
 
-// breaksLine tells if s, which is short, has one of lineBreakers. It takes half
-// the time of ContainsAny, which builds a set first.
+// breaksLine reports whether s, which is short, has one of lineBreakers. It
+// takes half the time of ContainsAny, which builds a set first.
 func breaksLine[S string | []byte](s S) bool {
 	for i := range len(s) {
 		if c := s[i]; c == '\r' || c == '\n' || c == 0 {
@@ -47,7 +46,7 @@ func breaksLine[S string | []byte](s S) bool {
 	return false
 }
 
-// appendData appends a data field for each line of data: by contract one.
+// appendData appends a data field for each line of data, normally one.
 func appendData(dst, data []byte) []byte {
 	if IsOneLine(data) {
 		return appendDataLine(dst, data)
@@ -79,7 +78,7 @@ func AppendComment(dst []byte, text string) []byte {
 
 // AppendRetryOpen appends the first block of a stream (R274): a comment, by
 // contract "open <boot>", and the reconnection time in milliseconds, which is
-// left out if it is negative. The block dispatches no event.
+// omitted if it is negative. The block dispatches no event.
 func AppendRetryOpen(dst []byte, comment string, retryMillis int) []byte {
 	dst = appendCommentLine(dst, comment)
 	if retryMillis >= 0 {
@@ -111,8 +110,8 @@ func appendCommentLine(dst []byte, text string) []byte {
 	}
 }
 
-// IsOneLine tells if text has neither CR nor LF, so that it fits one data
-// field.
+// IsOneLine reports whether text has neither CR nor LF, so that it fits one
+// data field.
 func IsOneLine(text []byte) bool {
 	return bytes.IndexByte(text, '\n') < 0 && bytes.IndexByte(text, '\r') < 0
 }

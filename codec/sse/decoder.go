@@ -5,14 +5,14 @@ import (
 	"errors"
 )
 
-// Bounds of a Decoder whose fields are not set: well above the events that a
-// relay takes in its default configuration.
+// Default Decoder limits, well above the largest event that a relay accepts by
+// default.
 const (
 	DefaultMaxLineBytes  = 16 << 20
 	DefaultMaxEventBytes = 32 << 20
 )
 
-// What Decoder.Feed refuses. The decoder stays failed.
+// Errors from Decoder.Feed. They are permanent.
 var (
 	ErrLineTooLong  = errors.New("sse: line is longer than the limit")
 	ErrEventTooLong = errors.New("sse: event is longer than the limit")
@@ -28,35 +28,35 @@ const (
 	KindRetry                   // a new reconnection time
 )
 
-// Item is one thing that a stream told. Its slices are borrowed until the
-// callback returns.
+// Item is a decoded event, comment or retry time. Its slices are borrowed until
+// the callback returns.
 type Item struct {
 	Kind Kind
 	// Type is the event's type, "message" if the stream named none.
 	Type []byte
-	// Data is the event's data, its lines joined by LF; of a comment, the text
-	// after the colon and one space.
+	// Data is an event's data lines joined by LF, or a comment's text after the
+	// colon and one space.
 	Data []byte
 	// ID is the stream's last event id at this event, which is sticky; IDSet
-	// tells if the event's own block set it.
+	// reports whether the event's own block set it.
 	ID    []byte
 	IDSet bool
 	// RetryMillis is the time of a KindRetry in milliseconds.
 	RetryMillis int64
 }
 
-// Decoder is the client's side of a stream: it interprets it as WHATWG HTML,
-// section 9.2.6, says, except that bytes which are not UTF-8 are passed on as
-// they are. Lines end with LF, CR or CRLF, and each is worked off as soon as
-// its first end character is there. The zero value is ready.
+// Decoder parses a stream on the client side, following WHATWG HTML, section
+// 9.2.6, except that invalid UTF-8 is passed through. Lines end with LF, CR or
+// CRLF and are processed at the first terminator byte. The zero value is ready
+// to use.
 type Decoder struct {
-	// MaxLineBytes bounds a line without its end. MaxEventBytes bounds type,
-	// id and data of one event together, one byte more a data line. Zero or
-	// less means the default. Set them before the first Feed.
+	// MaxLineBytes limits a line, excluding its terminator. MaxEventBytes limits
+	// an event's type, id and data together, counting one extra byte per data
+	// line. Zero or less means the default. Set them before the first Feed.
 	MaxLineBytes  int
 	MaxEventBytes int
 
-	line    []byte // beginning of a line whose end is not there yet
+	line    []byte // incomplete line
 	started bool   // the byte order mark, if any, has been passed
 	afterCR bool   // the last line ended with CR: a LF belongs to it
 
@@ -74,10 +74,9 @@ type Decoder struct {
 func (d *Decoder) LastEventID() []byte { return d.lastID }
 
 // Feed consumes all of in, which is borrowed until return, and calls deliver
-// for each item that became complete, in order. It stops with ErrLineTooLong,
-// ErrEventTooLong or the error that deliver returned, and returns the same
-// error forever. What the stream has begun but not finished is kept; at its end
-// it is to be dropped with the decoder.
+// for each completed item in order. It fails permanently with ErrLineTooLong,
+// ErrEventTooLong or deliver's error. An incomplete item is buffered, and is
+// never delivered if the stream ends there.
 func (d *Decoder) Feed(in []byte, deliver func(Item) error) error {
 	if d.failed == nil {
 		d.deliver = deliver
@@ -88,8 +87,8 @@ func (d *Decoder) Feed(in []byte, deliver func(Item) error) error {
 }
 
 func (d *Decoder) feed(in []byte) error {
-	// The next LF is looked for once, not once a line: a stream whose lines
-	// end with CR would cost the square of its length.
+	// Cache the position of the next LF. Searching once per line would be
+	// quadratic if lines end with CR.
 	lf := bytes.IndexByte(in, '\n')
 	for start := 0; start < len(in); {
 		if d.afterCR {
@@ -135,7 +134,7 @@ func nextLF(in []byte, start, lf int) int {
 	return -1
 }
 
-// endLine works off the line that ends with rest.
+// endLine processes the line that ends with rest.
 func (d *Decoder) endLine(rest []byte) error {
 	line := rest
 	if len(d.line) > 0 {
@@ -182,7 +181,7 @@ func (d *Decoder) field(name, value []byte) error {
 	return nil
 }
 
-// dispatch ends the block: an event if it had data.
+// dispatch ends the block and delivers an event if it had data.
 func (d *Decoder) dispatch() error {
 	d.lastID = append(d.lastID[:0], d.id...)
 	if len(d.typ) == 0 {

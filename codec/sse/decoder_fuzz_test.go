@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// FuzzDecoderSplit: items and error do not depend on how the stream is cut (E2)
-// and what is held stays bounded (E3).
+// FuzzDecoderSplit: items and error do not depend on how the stream is cut
+// (SSE-2) and what is held stays bounded (SSE-3).
 func FuzzDecoderSplit(f *testing.F) {
 	_, columns := table(f, "whatwg.txt")
 	for _, row := range columns {
@@ -31,7 +31,7 @@ func FuzzDecoderSplit(f *testing.F) {
 }
 
 // FuzzEventRoundTrip: an event that was written is read as one event, the same,
-// whatever its parts hold (E1); so is a comment.
+// whatever its parts hold (SSE-1); so is a comment.
 func FuzzEventRoundTrip(f *testing.F) {
 	f.Add("tool.started", []byte(`{"a":1}`), []byte("s:0:1"), "ping")
 	f.Add("", []byte(""), []byte(""), "")

@@ -1,6 +1,6 @@
-// Package sse owns the text of server-sent events (WHATWG HTML, section 9.2,
-// "Server-sent events"): the blocks that the relay writes, the event ids and
-// Last-Event-ID of the aep-0.1 binding, and an incremental decoder for clients.
+// Package sse implements server-sent events (WHATWG HTML, section 9.2): the
+// blocks that the relay writes, the aep surface's event ids and Last-Event-ID,
+// and an incremental decoder for clients.
 //
 // It does no I/O, knows nothing of HTTP framing and starts no goroutine.
 //
@@ -13,9 +13,9 @@
 //
 // Invariants:
 //
-//   - E1: whatever the arguments, what an Append function adds is whole blocks
-//     of the stream; no text can end its own line or begin a field.
-//   - E2: what a Decoder reports does not depend on how the input was cut.
-//   - E3: the unfinished line and event that a Decoder holds never exceed
+//   - SSE-1: the Append functions always write whole blocks. No argument can
+//     inject a line break or a field.
+//   - SSE-2: what a Decoder reports does not depend on how the input was split.
+//   - SSE-3: the unfinished line and event that a Decoder holds never exceed
 //     MaxLineBytes and MaxEventBytes; its buffers grow with what arrives.
 package sse

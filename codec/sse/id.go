@@ -22,10 +22,10 @@ func AppendID(dst []byte, session string, epoch, seq int64) (_ []byte, ok bool) 
 	return strconv.AppendInt(dst, seq, 10), true
 }
 
-// ParseLastEventID parses the value of Last-Event-ID (R276, R277): UTF-8, cut
-// at its last two colons into a session, which is not empty and may hold
-// colons, and two numbers of decimal digits that fit 63 bits. A value of
-// another form is not ok and is to be ignored.
+// ParseLastEventID parses a Last-Event-ID value (R276, R277). It must be UTF-8
+// of the form session:epoch:seq, where session is non-empty and may contain
+// colons, and the decimal numbers fit 63 bits. If ok is false, ignore the
+// header.
 func ParseLastEventID(v []byte) (session string, epoch, seq int64, ok bool) {
 	last := bytes.LastIndexByte(v, ':')
 	if last < 0 {

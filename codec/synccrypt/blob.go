@@ -18,11 +18,12 @@ const (
 	MaxChunks = 2048
 )
 
-// SealChunk encrypts chunk index, from 0, of a blob and appends nonce and
-// ciphertext (D50): SealedExtra bytes more than plain, which it borrows and
-// which does not overlap dst. random is read once, 12 bytes; nil for the
-// system's source. ErrChunk: plain is longer than ChunkBytes, the blob id is no
-// row id, or index is not below MaxChunks. Other errors are those of random.
+// SealChunk encrypts a blob's chunk with the given zero-based index and appends
+// the nonce and ciphertext, len(plain)+SealedExtra bytes (D50). plain is
+// borrowed and must not overlap dst. It reads 12 bytes from random, or from
+// crypto/rand if that is nil. It returns ErrChunk if plain exceeds ChunkBytes,
+// the blob id is not a valid row id, or index is not below MaxChunks. Other
+// errors come from random.
 func (id *Identity) SealChunk(dst, plain []byte, blob string, index int, random io.Reader) ([]byte, error) {
 	if err := checkChunk(len(plain), blob, index); err != nil {
 		return dst, err
@@ -36,9 +37,10 @@ func (id *Identity) SealChunk(dst, plain []byte, blob string, index int, random 
 	return id.aead.Seal(append(dst, s.nonce[:]...), s.nonce[:], plain, s.aad), nil
 }
 
-// OpenChunk checks and decrypts what SealChunk made and appends the plain text
-// to dst, which does not overlap it. ErrChunk: the length or an argument is out
-// of bounds. ErrTag: changed, or another chunk than the one that was asked for.
+// OpenChunk authenticates and decrypts a sealed chunk and appends the plaintext
+// to dst, which must not overlap it. It returns ErrChunk if the length or an
+// argument is out of range, and ErrTag if the chunk was modified or is not the
+// one requested.
 func (id *Identity) OpenChunk(dst, sealed []byte, blob string, index int) ([]byte, error) {
 	if len(sealed) < SealedExtra {
 		return dst, fmt.Errorf("synccrypt: chunk %d: %w: shorter than nonce and tag", index, ErrChunk)
@@ -79,12 +81,12 @@ func (s *scratch) chunkData(owner, blob string, index int) {
 	s.aad = append(aad, `,"v":1}`...)
 }
 
-// ChunkHash returns the name of a sealed chunk at relays: base64url of its
-// SHA-256, 43 characters (D50).
+// ChunkHash returns the name under which relays store a sealed chunk: its
+// SHA-256 in 43 base64url characters (D50).
 func ChunkHash(sealed []byte) string { return HashText(sha256.Sum256(sealed)) }
 
-// HashText spells a SHA-256 as chunks and manifests do: base64url, 43
-// characters.
+// HashText encodes a SHA-256 as 43 base64url characters, as chunks and
+// manifests do.
 func HashText(sum [sha256.Size]byte) string { return base64url.EncodeToString(sum[:]) }
 
 const hashChars = 43

@@ -7,14 +7,14 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// maxDepth is how deep objects and arrays nest, as at the relay.
+// maxDepth is the nesting limit, the same as the relay's.
 const maxDepth = 64
 
-// Canonical appends the canonical form of the JSON text src (D10): members
-// sorted by the UTF-16 code units of their names and strings spelled as
-// JSON.stringify does (RFC 8785), no white space; numbers keep their spelling.
-// dst and src do not overlap. ErrJSON: src is no JSON in UTF-8, goes on after
-// its value, has a name twice in one object, or nests deeper than 64.
+// Canonical appends the canonical form of the JSON text src (D10). Members are
+// sorted by UTF-16 code units, strings are escaped as by JSON.stringify (RFC
+// 8785), white space is removed, and numbers are kept as written. dst and src
+// must not overlap. It returns ErrJSON for invalid JSON or UTF-8, trailing
+// data, duplicate names, or nesting deeper than 64.
 func Canonical(dst, src []byte) ([]byte, error) {
 	s := getScratch()
 	defer s.put()
@@ -32,11 +32,11 @@ type canon struct {
 	out     []byte
 	depth   int      // levels that may still open
 	members []member // of all open objects, outermost first
-	sorted  []byte   // room to put members in order
+	sorted  []byte   // scratch for sorting members
 }
 
-// member is where a member is in canon.out: its name's quote at start, its
-// value before end. name is the length of the spelled name, without quotes.
+// member locates a member at canon.out[start:end]. name is the length of its
+// escaped name without quotes.
 type member struct{ start, name, end int }
 
 func (m member) nameIn(out []byte) []byte { return out[m.start+1:][:m.name] }
@@ -64,7 +64,7 @@ func (c *canon) fail(reason string) error {
 
 func (c *canon) space() { c.i = jsontext.SkipSpace(c.src, c.i) }
 
-// take passes white space and then b, if it is there.
+// take skips white space and consumes b if it is next.
 func (c *canon) take(b byte) bool {
 	c.space()
 	if c.i == len(c.src) || c.src[c.i] != b {
@@ -190,7 +190,7 @@ func (c *canon) member() (member, error) {
 	return m, err
 }
 
-// sort puts the members of one object, which are the end of out, in order.
+// sort sorts one object's members, which are at the end of out.
 func (c *canon) sort(members []member) error {
 	start := members[0].start
 	slices.SortFunc(members, func(a, b member) int {

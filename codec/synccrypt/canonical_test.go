@@ -39,7 +39,7 @@ func TestCanonical(t *testing.T) {
 	}
 }
 
-// TestCanonicalRefuses: ErrJSON, and what was given comes back (K4).
+// TestCanonicalRefuses: ErrJSON, and what was given comes back (SYNCCRYPT-4).
 func TestCanonicalRefuses(t *testing.T) {
 	for _, c := range []struct{ name, in string }{
 		{"empty", ""},

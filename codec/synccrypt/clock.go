@@ -21,12 +21,12 @@ const (
 type HLC struct {
 	Millis  int64  // since 1970, 0 to 9,999,999,999,999
 	Counter uint16 // orders readings within one millisecond
-	Device  string // who read it; 1 to 64 of [a-z0-9-]
+	Device  string // the device's id; 1 to 64 of [a-z0-9-]
 }
 
-// String returns the form of D12, 20 to 83 characters of ASCII:
-// 1720519200000-001f-laptop. Of a value that is out of range it is no form that
-// ParseHLC takes.
+// String returns the text form (D12), 20 to 83 ASCII characters such as
+// 1720519200000-001f-laptop. ParseHLC rejects the result for an out-of-range
+// value.
 func (h HLC) String() string {
 	return string(h.append(make([]byte, 0, clockHead+maxDeviceBytes)))
 }
@@ -44,8 +44,8 @@ func (h HLC) append(dst []byte) []byte {
 	return append(dst, h.Device...)
 }
 
-// ParseHLC reads the form of D12, its one spelling. Device shares s. ErrClock:
-// anything else.
+// ParseHLC parses the canonical text form (D12) and returns ErrClock for
+// anything else. Device aliases s.
 func ParseHLC(s string) (HLC, error) {
 	if len(s) <= clockHead || s[13] != '-' || s[18] != '-' {
 		return HLC{}, fmt.Errorf("synccrypt: clock: %w: not of the form millis-counter-device", ErrClock)
@@ -74,11 +74,11 @@ func ParseHLC(s string) (HLC, error) {
 	return h, nil
 }
 
-// Tick reads the clock of a device: the result is above last whatever device
-// made that, and not below wall, cut to milliseconds (D20). A counter that is
-// used up moves on to the next millisecond; a wall clock before 1970 counts as
-// 1970. ErrClock: the device id is none, last is out of range, or the time is
-// past the last of 13 digits.
+// Tick returns a device's next clock value. It is greater than last, whichever
+// device produced that, and not before wall, truncated to milliseconds (D20).
+// Counter overflow advances to the next millisecond, and a wall clock before
+// 1970 counts as 1970. It returns ErrClock if the device id is invalid, last is
+// out of range, or the time needs more than 13 digits.
 func Tick(last HLC, wall time.Time, device string) (HLC, error) {
 	if !ValidDeviceID(device) {
 		return HLC{}, fmt.Errorf("synccrypt: tick: %w: the device id is not 1 to 64 of a-z, 0-9 and -", ErrClock)

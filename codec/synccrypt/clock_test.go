@@ -37,7 +37,8 @@ func TestHLCForm(t *testing.T) {
 	}
 }
 
-// TestHLCOrder is K7: the order of texts is that of time, counter, device.
+// TestHLCOrder is SYNCCRYPT-7: the order of texts is that of time, counter,
+// device.
 func TestHLCOrder(t *testing.T) {
 	const letters = "-0123456789abcdefghijklmnopqrstuvwxyz"
 	seed := rand.Uint64()

@@ -21,7 +21,7 @@ const (
 // credential or a word of it (D5). It wraps ErrCredential.
 type CredentialError struct {
 	Reason string
-	Word   int // position of the wrong word, from 1; 0: it is about the whole
+	Word   int // 1-based position of the wrong word; 0 if no single word is at fault
 }
 
 func (e *CredentialError) Error() string {
@@ -34,11 +34,10 @@ func (e *CredentialError) Error() string {
 // Unwrap returns ErrCredential.
 func (e *CredentialError) Unwrap() error { return ErrCredential }
 
-// ParseCredential reads either form of credential: a native key of D2, or a
-// phrase of D3, which may be in any case, in any Unicode spelling of its
-// letters, and have blanks and line breaks of any kind and number (D5). The
-// string is the credential's normal spelling, in which it is kept: a secret.
-// The error is a *CredentialError.
+// ParseCredential parses a native key (D2) or a phrase (D3). In a phrase, case,
+// Unicode normalization and the kind and amount of white space do not matter
+// (D5). The returned string is the normalized credential for storage, and is
+// secret. The error is a *CredentialError.
 func ParseCredential(text string) (*Identity, string, error) {
 	if len(text) > maxCredentialBytes {
 		return nil, "", &CredentialError{Reason: fmt.Sprintf("longer than %d bytes", maxCredentialBytes)}
@@ -74,15 +73,15 @@ func parseNative(words []string) (*Identity, string, error) {
 		return nil, "", &CredentialError{Reason: fmt.Sprintf("a native key has %d characters after %s, this one %d", nativeChars, nativePrefix, len(text))}
 	}
 	secret, err := base64url.DecodeString(text)
-	if err != nil || len(secret) != nativeBytes { // err quotes nothing, but tells where
+	if err != nil || len(secret) != nativeBytes { // err quotes no input, but reveals a position
 		return nil, "", &CredentialError{Reason: "a native key is base64url without padding"}
 	}
 	return newIdentity(nativeKeys(secret)), key, nil
 }
 
-// NewPhrase returns a new phrase of 12, 15, 18, 21 or 24 words (D3) from
-// random, nil for the system's source. A *CredentialError: another number of
-// words. Other errors are those of random.
+// NewPhrase generates a phrase of 12, 15, 18, 21 or 24 words (D3) from random,
+// or from crypto/rand if that is nil. Any other count is a *CredentialError.
+// Other errors come from random.
 func NewPhrase(words int, random io.Reader) (string, error) {
 	if !validWordCount(words) {
 		return "", wordCountError(words)
@@ -94,8 +93,8 @@ func NewPhrase(words int, random io.Reader) (string, error) {
 	return phraseOf(entropy), nil
 }
 
-// NewNativeKey returns a new native key (D2) from random, nil for the system's
-// source. Errors are those of random.
+// NewNativeKey generates a native key (D2) from random, or from crypto/rand if
+// that is nil. Errors come from random.
 func NewNativeKey(random io.Reader) (string, error) {
 	var secret [nativeBytes]byte
 	if err := readRandom(random, secret[:]); err != nil {

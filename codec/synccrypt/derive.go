@@ -13,20 +13,21 @@ import (
 	"sync"
 )
 
-// base64url is the one spelling of bytes in this protocol: no padding, and no
-// bits that say nothing. It skips line breaks: callers look for them.
+// base64url is the protocol's only byte encoding: unpadded, with zero trailing
+// bits. The decoder ignores line breaks, so callers must reject them.
 var base64url = base64.RawURLEncoding.Strict()
 
-// salt is D2's, for both forms of credential.
+// salt is the HKDF salt for both forms of credential (D2).
 const salt = "sbt-local-first-v1"
 
-// keys is what a credential derives to (D2, D3).
+// keys holds the values derived from a credential (D2, D3).
 type keys struct {
 	ownerID, relayAuth string
 	data, stream       []byte // 32 bytes each
 }
 
-// nativeKeys derives by D2 from the 32 bytes of a native key. Locked: D4.
+// nativeKeys derives keys from a 32-byte native key (D2). The derivation must
+// never change (D4).
 func nativeKeys(secret []byte) keys {
 	return keys{
 		ownerID:   base64url.EncodeToString(expand(secret, salt, "owner-id", 16)),
@@ -36,8 +37,8 @@ func nativeKeys(secret []byte) keys {
 	}
 }
 
-// phraseKeys derives by D3 from the entropy of a phrase, not from the seed that
-// wallets make of it. Locked: D4.
+// phraseKeys derives keys from a phrase's entropy, not from the BIP39 seed that
+// wallets use (D3). The derivation must never change (D4).
 func phraseKeys(entropy []byte) keys {
 	product := masterNode(entropy).child("SimplySync")
 	data := product.child("OwnerEncryptionKey").key()
@@ -49,12 +50,12 @@ func phraseKeys(entropy []byte) keys {
 	}
 }
 
-// expand is HKDF-SHA256 (RFC 5869), both of its steps. n is at most 255*32,
-// beyond which there is no such key.
+// expand runs HKDF-SHA256 extract and expand (RFC 5869). n must not exceed
+// 255*32.
 func expand(secret []byte, salt, info string, n int) []byte {
 	key, err := hkdf.Key(sha256.New, secret, []byte(salt), info, n)
 	if err != nil {
-		panic(err) // a length of ours, not an input
+		panic(err) // the length never depends on input
 	}
 	return key
 }
@@ -79,9 +80,9 @@ func nodeOf(key, text []byte) (n node) {
 	return n
 }
 
-// Identity is an owner with its keys (D1). It is made by ParseCredential, is
-// immutable, and may be used by any goroutine, by many at once. It prints as
-// its owner's id. It is not copied.
+// Identity is an owner and its keys (D1), created by ParseCredential. It is
+// immutable, safe for concurrent use, and prints as the owner id. Do not copy
+// it.
 type Identity struct {
 	OwnerID   string // 22 base64url characters; public
 	RelayAuth string // the bearer token at every relay; secret
@@ -93,7 +94,7 @@ type Identity struct {
 func newIdentity(k keys) *Identity {
 	block, err := aes.NewCipher(k.data)
 	if err != nil {
-		panic(err) // a length of ours, not an input
+		panic(err) // the length never depends on input
 	}
 	aead, err := cipher.NewGCM(block)
 	if err != nil {
@@ -104,8 +105,8 @@ func newIdentity(k keys) *Identity {
 	return id
 }
 
-// StreamID returns the pseudonym of a row that relays compact by, 22 base64url
-// characters (D13). Names that are valid have one each.
+// StreamID returns a row's pseudonym, 22 base64url characters, which relays use
+// for compaction (D13). Each valid table and row pair has its own.
 func (id *Identity) StreamID(table, row string) string {
 	s := getScratch()
 	defer s.put()
@@ -132,7 +133,7 @@ func (id *Identity) appendStreamID(dst []byte, table, row string, s *scratch) []
 }
 
 // String returns the owner's id, so that a log or an error with an Identity in
-// it holds no secret (K2).
+// it holds no secret (SYNCCRYPT-2).
 func (id *Identity) String() string { return id.OwnerID }
 
 // GoString is String.

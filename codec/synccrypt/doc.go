@@ -1,23 +1,21 @@
-// Package synccrypt owns what a device of the encrypted sync does with keys and
-// bytes: the identity behind a credential, its clock, the canonical form of
-// JSON, payloads, envelopes, the chunks of a blob and its manifest. It is pure:
-// bytes in, bytes out. It opens no file, keeps no row and knows no relay.
+// Package synccrypt implements the cryptography and formats of a sync device:
+// identities derived from credentials, clocks, canonical JSON, payloads,
+// envelopes, blob chunks and manifests. It does no I/O and stores nothing.
 //
-// Rule numbers (D1 to D52) are those of the device's contract. Followed
-// besides: RFC 5869 (HKDF), SLIP-21, BIP39 (English list), RFC 8785 for the
-// order of members and the spelling of strings, RFC 4648 section 5 without
-// padding.
+// Rule numbers (D1 to D52) refer to the device contract. The package also
+// follows RFC 5869 (HKDF), SLIP-21, BIP39 (English list), RFC 8785 for member
+// order and string escapes, and RFC 4648 section 5 without padding.
 //
-// What the contract leaves open is decided here so:
+// Where the contract is silent, this package decides:
 //
 //   - Canonical JSON keeps the spelling of numbers, so that 64-bit integers
 //     lose no digits: 1 and 1.0 are two texts.
 //   - A phrase's streamKey is expanded with the salt of D2.
 //   - An envelope's streamId that is null counts as absent. Unknown members are
 //     ignored; no name may occur twice. Its version is any spelling of 1.
-//   - A manifest's sha256 is spelled as the hash of a chunk is: base64url, 43
-//     characters. Its unknown members are ignored. A blob of no bytes has no
-//     chunk, or one that is empty.
+//   - A manifest's sha256 is 43 base64url characters, like a chunk hash.
+//     Unknown manifest members are ignored. An empty blob has no chunks, or one
+//     empty chunk.
 //   - A table is 1 to 64 characters of [A-Za-z0-9_.-]; a row id is 1 to 256
 //     bytes of UTF-8 without control characters.
 //
@@ -26,14 +24,16 @@
 //
 // Invariants:
 //
-//   - K1: derivations never change (D4). testdata/locked.json guards them.
-//   - K2: no error and no printed form holds a credential, a key, a token or a
-//     row.
-//   - K3: input is never modified, and is not retained, except by what says
-//     that it shares it.
-//   - K4: a failed call appends nothing to what it was given.
-//   - K5: canonical text of canonical text is itself.
-//   - K6: what Seal writes, Open takes, and its size is at most
-//     MaxEnvelopeBytes.
-//   - K7: event ids sort as bytes as their clocks sort in time (D12).
+//   - SYNCCRYPT-1: derivations never change (D4). testdata/locked.json guards
+//     them.
+//   - SYNCCRYPT-2: no error and no printed form holds a credential, a key, a
+//     token or a row.
+//   - SYNCCRYPT-3: input is never modified, and is retained only where
+//     documented.
+//   - SYNCCRYPT-4: a failed call appends nothing to dst.
+//   - SYNCCRYPT-5: canonicalization is idempotent.
+//   - SYNCCRYPT-6: Open accepts every envelope that Seal writes, and none
+//     exceeds MaxEnvelopeBytes.
+//   - SYNCCRYPT-7: the byte order of event ids is the order of their clocks
+//     (D12).
 package synccrypt

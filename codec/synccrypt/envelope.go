@@ -13,8 +13,9 @@ const (
 	maxNames = 64
 )
 
-// Header is what an envelope says in the clear, and authenticates (D10). The
-// strings of an opened one are of any characters, and not empty.
+// Header is an envelope's unencrypted, authenticated metadata (D10). After
+// Open, the strings that are present are non-empty but may contain any
+// character.
 type Header struct {
 	OwnerID, EventID, DeviceID, CreatedAt string
 	StreamID                              string // "" when the envelope has none
@@ -142,7 +143,7 @@ func (s *scratch) parseMember(p *parts, name []byte) error {
 	return err
 }
 
-// header reads a string that is authenticated, not empty.
+// header reads a non-empty header string.
 func (s *scratch) header(to *span) error {
 	c := &s.canon
 	start := len(c.out)
@@ -158,8 +159,8 @@ func (s *scratch) header(to *span) error {
 	return nil
 }
 
-// body reads a string of base64url. Without escapes, as everybody writes it, it
-// is lent from the envelope: whoever decodes it checks all of it.
+// body reads a base64url string. Without escapes, the usual case, the result
+// aliases the envelope and is validated only when it is decoded.
 func (s *scratch) body(to *[]byte) error {
 	c := &s.canon
 	if c.i == len(c.src) || c.src[c.i] != '"' {
@@ -183,8 +184,8 @@ func (s *scratch) body(to *[]byte) error {
 	return nil
 }
 
-// authenticated writes the additional data of D10 into s.aad: the header's
-// members by name, from spellings that are canonical and have their quotes.
+// authenticated writes the AEAD additional data to s.aad: the header's members,
+// sorted by name, as canonical quoted strings (D10).
 func (s *scratch) authenticated(p *parts) {
 	aad := append(s.aad[:0], `{"createdAt":`...)
 	aad = append(aad, p.created.in(s.text)...)

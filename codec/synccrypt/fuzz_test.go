@@ -50,7 +50,7 @@ func FuzzOpen(f *testing.F) {
 }
 
 // FuzzCanonical: what encoding/json takes has a canonical form, with the
-// exceptions of D10, and that is stable and means the same (K5).
+// exceptions of D10, and that is stable and means the same (SYNCCRYPT-5).
 func FuzzCanonical(f *testing.F) {
 	for _, text := range []string{
 		`{"b":{"d":1,"c":2},"a":[true,false,null,-1.5e3,"é\n\ud83d\ude00"]}`,

@@ -15,7 +15,7 @@ const (
 
 // Chunk is one chunk of a blob, as its manifest lists it (D51).
 type Chunk struct {
-	Hash          string // of the sealed bytes: their name at relays
+	Hash          string // ChunkHash of the sealed bytes
 	Size          int64  // sealed: PlaintextSize + SealedExtra
 	PlaintextSize int64
 }
@@ -24,7 +24,7 @@ type Chunk struct {
 // BlobTable whose id is BlobID (D51).
 type Manifest struct {
 	Version   int    // 1
-	OwnerID   string // whose key sealed the chunks; part of each seal
+	OwnerID   string // the owner that sealed the chunks; authenticated in each
 	BlobID    string // the row's id
 	MimeType  string // up to 255 printable ASCII characters, "" when not known
 	ByteSize  int64  // of the plain text
@@ -34,8 +34,8 @@ type Manifest struct {
 	CreatedAt string // RFC 3339
 }
 
-// Append appends the manifest as canonical JSON. ErrManifest: what
-// DecodeManifest would not take. Room for MaxChunks chunks is in a row.
+// Append appends the manifest as canonical JSON, or returns ErrManifest if
+// DecodeManifest would reject it. A manifest of MaxChunks chunks fits in a row.
 func (m *Manifest) Append(dst []byte) ([]byte, error) {
 	if err := m.check(); err != nil {
 		return dst, fmt.Errorf("synccrypt: %w", err)
@@ -74,11 +74,10 @@ func (c *Chunk) append(dst []byte) []byte {
 	return append(dst, '}')
 }
 
-// DecodeManifest reads a row of table BlobTable, and checks that its numbers
-// fit each other (D51, D52): what it returns can be fetched in bounded memory.
-// It borrows row. Whether BlobID is the row's id, and OwnerID the owner's, is
-// the caller's to compare. ErrUnknown: another version. ErrManifest: anything
-// else.
+// DecodeManifest decodes a borrowed row of BlobTable and checks that its sizes
+// are consistent, so the blob can be fetched in bounded memory (D51, D52). The
+// caller must check BlobID against the row id and OwnerID against the owner. It
+// returns ErrUnknown for another version and ErrManifest for any other error.
 func DecodeManifest(row []byte) (Manifest, error) {
 	s := getScratch()
 	defer s.put()
@@ -173,7 +172,7 @@ func decodeChunks(list []byte) ([]Chunk, error) {
 	return chunks, err
 }
 
-// check holds a manifest to D51, and its numbers to each other.
+// check validates the manifest's fields and their consistency (D51).
 func (m *Manifest) check() error {
 	wrong := ""
 	switch {

@@ -13,7 +13,7 @@ const (
 	maxDeviceBytes = 64
 )
 
-// ValidTable tells whether s may name a table: 1 to 64 characters of
+// ValidTable reports whether s may name a table: 1 to 64 characters of
 // [A-Za-z0-9_.-].
 func ValidTable(s string) bool {
 	if s == "" || len(s) > maxTableBytes {
@@ -27,8 +27,8 @@ func ValidTable(s string) bool {
 	return true
 }
 
-// ValidRowID tells whether s may name a row, or a blob: 1 to 256 bytes of UTF-8
-// without control characters.
+// ValidRowID reports whether s may name a row, or a blob: 1 to 256 bytes of
+// UTF-8 without control characters.
 func ValidRowID(s string) bool {
 	if s == "" || len(s) > maxRowIDBytes || !utf8.ValidString(s) {
 		return false
@@ -41,7 +41,8 @@ func ValidRowID(s string) bool {
 	return true
 }
 
-// ValidDeviceID tells whether s may name a device: 1 to 64 of [a-z0-9-] (D12).
+// ValidDeviceID reports whether s may name a device: 1 to 64 of [a-z0-9-]
+// (D12).
 func ValidDeviceID(s string) bool {
 	if s == "" || len(s) > maxDeviceBytes {
 		return false

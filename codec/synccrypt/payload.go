@@ -7,24 +7,24 @@ import (
 	"strconv"
 )
 
-// SchemaVersion is the form of payloads that this package knows in full.
+// SchemaVersion is the payload version that this package fully supports.
 const SchemaVersion = 1
 
 // BlobTable is the table of blob manifests (D51).
 const BlobTable = "blob"
 
-// Payload is what an envelope hides: one row as it was after one write (D14).
+// Payload is an envelope's plaintext: the state of a row after one write (D14).
 type Payload struct {
 	SchemaVersion int    // 1
 	Table, ID     string // see ValidTable and ValidRowID
 	Deleted       bool
-	HLC           string // the form of D12, which is the envelope's event id
+	HLC           string // text form (D12); also the envelope's event id
 	Row           []byte // a JSON object; nil when deleted
 }
 
-// Append appends the payload as canonical JSON (D10), its Row made canonical as
-// well. It borrows the payload; dst does not overlap Row. ErrPayload: a member
-// breaks D14.
+// Append appends the payload, including Row, as canonical JSON (D10). dst must
+// not overlap Row, which is borrowed. It returns ErrPayload for an invalid
+// member (D14).
 func (p *Payload) Append(dst []byte) ([]byte, error) {
 	s := getScratch()
 	defer s.put()
@@ -79,13 +79,13 @@ func (p *Payload) check() error {
 	return nil
 }
 
-// DecodePayload reads what an envelope hid. Row is canonical, and shares plain
-// when that is canonical as a whole.
+// DecodePayload decodes an envelope's plaintext. Row is canonical, and aliases
+// plain if all of plain is canonical.
 //
-// ErrUnknown: a schemaVersion above 1, or an op or a member that version 1 does
-// not have. SchemaVersion then is what it says, and Table, ID and HLC are
-// filled where they are as version 1 has them, else empty. ErrPayload: anything
-// else that D14 does not allow; the payload is zero.
+// It returns ErrUnknown for a schemaVersion above 1, or an op or member that
+// version 1 lacks. SchemaVersion is then set, as are Table, ID and HLC if they
+// are valid in version 1. Any other violation (D14) returns ErrPayload and a
+// zero payload.
 func DecodePayload(plain []byte) (Payload, error) {
 	s := getScratch()
 	defer s.put()
@@ -104,11 +104,10 @@ func DecodePayload(plain []byte) (Payload, error) {
 	return p, nil
 }
 
-// payloadMembers are the members of D14 as they lie in the text, nil where they
-// are absent.
+// payloadMembers holds a payload's raw members (D14), nil if absent.
 type payloadMembers struct {
 	version, table, id, op, hlc, row []byte
-	other                            bool // one that version 1 does not have
+	other                            bool // has a member unknown to version 1
 }
 
 func decodePayload(form []byte) (Payload, error) {
@@ -182,7 +181,7 @@ func validHLC(s string) bool {
 	return err == nil
 }
 
-// textIf decodes a string that is there and valid, else it returns "".
+// textIf decodes a string, or returns "" if it is absent or invalid.
 func textIf(value []byte, valid func(string) bool) string {
 	if value == nil {
 		return ""

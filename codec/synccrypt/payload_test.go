@@ -70,7 +70,7 @@ func deep(levels int) string {
 	return strings.Repeat(`{"a":`, levels-1) + "{}" + strings.Repeat("}", levels-1)
 }
 
-// TestAppendPayload is D14: what breaks it is not written (K4).
+// TestAppendPayload is D14: what breaks it is not written (SYNCCRYPT-4).
 func TestAppendPayload(t *testing.T) {
 	good := Payload{SchemaVersion: 1, Table: "todo", ID: "1", HLC: someHLC, Row: []byte(`{"b":1, "a":2}`)}
 	text, err := good.Append([]byte("x"))

@@ -10,11 +10,11 @@ import (
 	"github.com/tyler-smith/go-bip39/wordlists"
 )
 
-// A phrase is a string of bits in words of 11: the entropy, then its checksum,
-// one bit for each 32 of entropy (BIP39).
+// Each word encodes 11 bits. A phrase is the entropy followed by one checksum
+// bit per 32 bits of entropy (BIP39).
 const wordBits = 11
 
-// wordIndex has the 2,048 English words, and the number of each.
+// wordIndex maps the 2,048 English words to their indexes.
 var wordIndex = sync.OnceValue(func() map[string]int {
 	index := make(map[string]int, len(wordlists.English))
 	for i, word := range wordlists.English {
@@ -29,8 +29,7 @@ func wordCountError(n int) error {
 	return &CredentialError{Reason: fmt.Sprintf("a phrase has 12, 15, 18, 21 or 24 words, this one %d", n)}
 }
 
-// phraseEntropy checks a phrase of normal spelling, and returns what it
-// encodes.
+// phraseEntropy validates a normalized phrase and returns its entropy.
 func phraseEntropy(words []string) ([]byte, error) {
 	if !validWordCount(len(words)) {
 		return nil, wordCountError(len(words))

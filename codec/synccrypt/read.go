@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// The functions of this file read canonical JSON that Canonical has made, so
-// that they check nothing of its grammar.
+// The functions in this file read the output of Canonical, so they do not check
+// its grammar.
 
 // eachMember calls visit for the members of an object, in order: the name's
 // canonical spelling without quotes, and the value. It stops at an error.
@@ -32,8 +32,8 @@ func eachElement(p []byte, visit func(value []byte) error) error {
 	return nil
 }
 
-// text decodes a string value. ok is false when it is none, or has a lone half
-// of a surrogate pair, which no string of ours can hold.
+// text decodes a string value. ok is false if it is not a string or contains a
+// lone surrogate, which UTF-8 cannot represent.
 func text(value []byte) (s string, ok bool) {
 	if value[0] != '"' {
 		return "", false
@@ -55,8 +55,8 @@ func text(value []byte) (s string, ok bool) {
 	}
 }
 
-// integer decodes an integer of 0 to 2^53-1, which JavaScript keeps exactly,
-// written as digits alone.
+// integer decodes plain digits in the range 0 to 2^53-1, which JavaScript
+// represents exactly.
 func integer(value []byte) (int64, bool) {
 	const maxSafe = 1<<53 - 1
 	if !jsontext.IsDigit(value[0]) || len(value) > 16 {
@@ -66,7 +66,7 @@ func integer(value []byte) (int64, bool) {
 	return n, err == nil && n <= maxSafe
 }
 
-// isOne tells whether a number is 1 to JavaScript, in any spelling.
+// isOne reports whether JavaScript would parse the number as 1.
 func isOne(value []byte) bool {
 	if string(value) == "1" {
 		return true

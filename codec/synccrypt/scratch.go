@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// keepBytes is the size of a buffer that outlives one call.
+// keepBytes is the largest buffer retained between calls.
 const keepBytes = 64 << 10
 
 // scratch is the memory of one call. Nothing that is returned shares it.
@@ -25,7 +25,7 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 
 func getScratch() *scratch { return scratches.Get().(*scratch) }
 
-// put gives the memory back, except for what one large call made it.
+// put returns s to the pool, dropping oversized buffers.
 func (s *scratch) put() {
 	for _, buffer := range []*[]byte{&s.text, &s.aad, &s.bytes, &s.canon.sorted} {
 		if cap(*buffer) > keepBytes {

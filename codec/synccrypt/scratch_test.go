@@ -31,7 +31,7 @@ func TestScratchIsBounded(t *testing.T) {
 		t.Error("large memory stays")
 	}
 	if s.canon.src != nil || s.canon.out != nil {
-		t.Error("it holds what was given (K3)")
+		t.Error("it holds what was given (SYNCCRYPT-3)")
 	}
 	if names, _ := s.names.Kept(); names > 1024 {
 		t.Errorf("room for %d names stays", names)

@@ -11,8 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// MaxEnvelopeBytes is the relay's default MAX_EVENT_BYTES: what any relay
-// takes.
+// MaxEnvelopeBytes is the relay's default MAX_EVENT_BYTES.
 const MaxEnvelopeBytes = 262144
 
 // Sizes of the longest envelope around a row, for MaxRowBytes. A row id of 256
@@ -35,15 +34,15 @@ const MaxRowBytes = (MaxEnvelopeBytes-headBytes)*3/4 - tagBytes - rowlessBytes
 // createdForm is ISO 8601 in UTC with milliseconds, as Date.toISOString writes.
 const createdForm = "2006-01-02T15:04:05.000Z"
 
-// Seal encrypts a payload under a new nonce and appends the envelope's JSON
-// (D10, D12, D13). device is who seals: another's event that is pushed anew
-// keeps its event id and goes under the sealing device's id. created is cut to
-// milliseconds. random is read once, 12 bytes; nil for the system's source. It
-// borrows the payload.
+// Seal encrypts a borrowed payload with a new nonce and appends the envelope's
+// JSON (D10, D12, D13). device is the sealing device: an event from another
+// device keeps its event id when it is pushed again, but gets this device id.
+// created is truncated to milliseconds. Seal reads 12 bytes from random, or
+// from crypto/rand if that is nil.
 //
-// ErrPayload: the payload breaks D14. ErrHeader: the device id is none of
-// D12's, or created is before year 0 or after 9999. ErrTooLarge: the envelope
-// would exceed MaxEnvelopeBytes. Other errors are those of random.
+// It returns ErrPayload for an invalid payload (D14), ErrHeader for an invalid
+// device id (D12) or a year outside 0 to 9999, and ErrTooLarge if the envelope
+// would exceed MaxEnvelopeBytes. Other errors come from random.
 func (id *Identity) Seal(dst []byte, p *Payload, device string, created time.Time, random io.Reader) ([]byte, error) {
 	s := getScratch()
 	defer s.put()
@@ -71,7 +70,7 @@ func (id *Identity) seal(dst []byte, s *scratch, p *Payload, device string, crea
 	}
 	s.aad = id.appendStreamID(s.aad[:0], p.Table, p.ID, s)
 	stream := [streamIDChars]byte(s.aad)
-	// The header's strings need no escape: their spelling is their text in quotes.
+	// The header's strings need quotes but no escaping.
 	var h parts
 	s.text = s.text[:0]
 	h.owner = s.quote(id.OwnerID)
@@ -126,9 +125,9 @@ func (id *Identity) sealParts(dst []byte, s *scratch, h *parts) ([]byte, error) 
 // plain text to dst, which does not overlap it. The header is authenticated,
 // but its members are not compared with the payload's: OpenPayload does that.
 //
-// ErrEnvelope: D10 broken. ErrOtherOwner: found before any decryption. ErrTag:
-// the header, the nonce or the ciphertext is not what was sealed with this
-// identity's key. With an error the header is zero.
+// It returns ErrEnvelope for a malformed envelope (D10), ErrOtherOwner before
+// decrypting, and ErrTag if the header, nonce or ciphertext fails
+// authentication with this identity's key. On error the header is zero.
 func (id *Identity) Open(dst, envelope []byte) (plain []byte, h Header, err error) {
 	s := getScratch()
 	defer s.put()
@@ -144,7 +143,7 @@ func (id *Identity) open(dst []byte, s *scratch, envelope []byte) ([]byte, Heade
 	if err != nil {
 		return dst, Header{}, err
 	}
-	// A valid owner id needs no escape, so spellings compare as texts do.
+	// A valid owner id needs no escapes, so it can be compared without decoding.
 	if owner := p.owner.in(s.text); string(owner[1:len(owner)-1]) != id.OwnerID {
 		return dst, Header{}, ErrOtherOwner
 	}
@@ -159,7 +158,7 @@ func (id *Identity) open(dst []byte, s *scratch, envelope []byte) ([]byte, Heade
 		return dst, Header{}, fmt.Errorf("%w: the ciphertext is shorter than its tag", ErrEnvelope)
 	}
 	s.authenticated(&p)
-	// In place: what is opened begins where what was sealed did.
+	// Decrypt in place.
 	plain, err := id.aead.Open(sealed[:len(dst)], s.nonce[:], sealed[len(dst):], s.aad)
 	if err != nil {
 		return dst, Header{}, ErrTag
@@ -170,7 +169,7 @@ func (id *Identity) open(dst []byte, s *scratch, envelope []byte) ([]byte, Heade
 // appendDecoded appends decoded base64url.
 func appendDecoded(dst, text []byte) ([]byte, bool) {
 	if bytes.IndexByte(text, '\n') >= 0 || bytes.IndexByte(text, '\r') >= 0 {
-		return dst, false // which the decoder would skip
+		return dst, false // the decoder would ignore line breaks
 	}
 	out, err := base64url.AppendDecode(dst, text)
 	return out, err == nil
@@ -182,14 +181,14 @@ func decodeBytes(dst, text []byte) bool {
 	return ok && len(out) == cap(dst)
 }
 
-// OpenPayload opens an envelope, decodes its payload and holds the two
-// together: the event id is the payload's clock (D12), and the stream id, if
-// there is one, is that of its row (D13). plain is new memory, which the
-// payload's Row may share.
+// OpenPayload opens an envelope, decodes its payload and checks that they
+// match: the event id must be the payload's clock (D12), and the stream id, if
+// present, must be the row's (D13). plain is newly allocated, and Row may alias
+// it.
 //
-// Errors are those of Open and DecodePayload. With ErrUnknown the payload is
-// filled as DecodePayload says, and header and plain are valid; ErrPayload
-// stands also for a payload that is not the header's.
+// It returns the errors of Open and DecodePayload, and ErrPayload for a
+// mismatch. With ErrUnknown, header and plain are valid and the payload is
+// filled in as DecodePayload describes.
 func (id *Identity) OpenPayload(envelope []byte) (Payload, Header, []byte, error) {
 	plain, h, err := id.Open(nil, envelope)
 	if err != nil {
@@ -215,8 +214,8 @@ func (id *Identity) isStream(stream, table, row string) bool {
 	return string(s.aad) == stream
 }
 
-// unquote decodes a string in canonical spelling. A lone half of a surrogate
-// pair becomes U+FFFD.
+// unquote decodes a string in canonical spelling. A lone surrogate becomes
+// U+FFFD.
 func unquote(spelled string) string {
 	inner := spelled[1 : len(spelled)-1]
 	if strings.IndexByte(inner, '\\') < 0 {

@@ -42,7 +42,7 @@ func TestSealOpen(t *testing.T) {
 	}
 }
 
-// TestSealRefuses: nothing is appended (K4).
+// TestSealRefuses: nothing is appended (SYNCCRYPT-4).
 func TestSealRefuses(t *testing.T) {
 	id := identity(t, goodPhrase)
 	good := Payload{SchemaVersion: 1, Table: "todo", ID: "1", HLC: someHLC, Row: []byte(`{}`)}

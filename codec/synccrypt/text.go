@@ -99,8 +99,8 @@ func (c *canon) hexEscape() error {
 // quoter escapes strings as JSON.stringify does.
 var quoter = jsontext.NewQuoter("\b\f\n\r\t", "")
 
-// appendUnit appends a character, or one half of a surrogate pair, as it is
-// spelled inside of a string (RFC 8785, section 3.2.2.2).
+// appendUnit appends a character or lone surrogate with canonical escaping (RFC
+// 8785, section 3.2.2.2).
 func appendUnit(dst []byte, r rune) []byte {
 	switch {
 	case r == '"' || r == '\\':
@@ -126,8 +126,8 @@ func isHighHalf(r rune) bool { return r >= highStart && r < lowStart }
 
 func isLowHalf(r rune) bool { return r >= lowStart && r < lowEnd }
 
-// compareNames orders the insides of two strings of canonical spelling by their
-// UTF-16 code units, as JavaScript and RFC 8785, section 3.2.3, sort.
+// compareNames compares two unquoted canonical strings by UTF-16 code units,
+// like JavaScript and RFC 8785, section 3.2.3.
 func compareNames(a, b []byte) int {
 	for len(a) > 0 && len(b) > 0 {
 		x, y := rune(a[0]), rune(b[0])
@@ -153,7 +153,7 @@ func compareNames(a, b []byte) int {
 	return len(a) - len(b)
 }
 
-// unitAt decodes what is at the start of p: a character, or a lone half.
+// unitAt decodes the character or lone surrogate at the start of p.
 func unitAt(p []byte) (rune, int) {
 	if p[0] != '\\' {
 		return utf8.DecodeRune(p)
@@ -184,9 +184,10 @@ func firstUnit(r rune) rune {
 	return r
 }
 
-// secondUnit returns the code unit after the first of r: of a lone half it is
-// the first of the text that follows, -1 at its end. That is never a low half
-// behind a high one, so two characters with equal first units differ here.
+// secondUnit returns the code unit after r's first. For a lone surrogate that
+// is the first unit of rest, or -1 if rest is empty. A low surrogate never
+// follows a lone high one, so different characters with equal first units
+// differ here.
 func secondUnit(r rune, rest []byte) rune {
 	if r >= beyondBasic {
 		return lowStart + (r-beyondBasic)&0x3FF

@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// AppendError appends an error body (S4). It is read by people: message should
-// hold nothing of the input.
+// AppendError appends an error body (S4). message is shown to users and should
+// not contain input.
 func AppendError(dst []byte, code Code, message string) []byte {
 	dst = append(dst, `{"error":"`...)
 	dst = append(dst, code.String()...)
@@ -18,29 +18,29 @@ func AppendError(dst []byte, code Code, message string) []byte {
 	return append(dst, '}')
 }
 
-// AppendPushed appends the answer to a push.
+// AppendPushed appends the response to a push.
 func AppendPushed(dst []byte, accepted, duplicate int) []byte {
 	dst = appendInt(append(dst, '{'), `"accepted":`, int64(accepted))
 	dst = appendInt(dst, `,"duplicate":`, int64(duplicate))
 	return append(dst, '}')
 }
 
-// AppendCompacted appends the answer of both compactions (S40, S47).
+// AppendCompacted appends the response to both compactions (S40, S47).
 func AppendCompacted(dst []byte, deletedEvents, reclaimedBytes int64) []byte {
 	dst = appendInt(append(dst, '{'), `"deletedEvents":`, deletedEvents)
 	dst = appendInt(dst, `,"reclaimedBytes":`, reclaimedBytes)
 	return append(dst, '}')
 }
 
-// AppendClosed appends the answer to a close (S42).
+// AppendClosed appends the response to a close (S42).
 func AppendClosed(dst []byte, deletedEvents, deletedBlobs int64) []byte {
 	dst = appendInt(dst, `{"closed":true,"deletedEvents":`, deletedEvents)
 	dst = appendInt(dst, `,"deletedBlobs":`, deletedBlobs)
 	return append(dst, '}')
 }
 
-// AppendBlobStored appends the answer to a blob upload: stored now, or there
-// before (S45).
+// AppendBlobStored appends the response to a blob upload, which says whether
+// the blob is new (S45).
 func AppendBlobStored(dst []byte, stored bool) []byte {
 	if stored {
 		return append(dst, `{"stored":true,"duplicate":false}`...)
@@ -55,7 +55,7 @@ type Server struct {
 	Time    time.Time
 }
 
-// Account is what a status tells of an owner (section 9 of the contract).
+// Account is the owner's part of a status response (contract, section 9).
 type Account struct {
 	OwnerID    string
 	QuotaBytes int64
@@ -63,10 +63,10 @@ type Account struct {
 	HeadSeq    int64 // 0 if none is stored
 	Streams    int64
 	Events     int64
-	CreatedAt  string // in the form of S9
+	CreatedAt  string // formatted as by AppendTime (S9)
 }
 
-// AppendStatus appends the answer of GET /v1/status.
+// AppendStatus appends the response to GET /v1/status.
 func AppendStatus(dst []byte, s Server, a *Account) []byte {
 	dst = append(dst, `{"server":{"version":`...)
 	dst = appendServer(dst, s)
@@ -84,7 +84,7 @@ func AppendStatus(dst []byte, s Server, a *Account) []byte {
 	return append(dst, "}}"...)
 }
 
-// AppendUsage appends the answer of GET /v1/usage.
+// AppendUsage appends the response to GET /v1/usage.
 func AppendUsage(dst []byte, owner string, storedBytes int64) []byte {
 	dst = append(dst, `{"ownerId":`...)
 	dst = quoter.Append(dst, owner)
@@ -92,7 +92,7 @@ func AppendUsage(dst []byte, owner string, storedBytes int64) []byte {
 	return append(dst, '}')
 }
 
-// AppendHealth appends the answer of GET /health; ok is false when the store
+// AppendHealth appends the response to GET /health; ok is false when the store
 // cannot be reached.
 func AppendHealth(dst []byte, ok bool, s Server) []byte {
 	dst = append(dst, `{"ok":`...)
@@ -136,7 +136,7 @@ func appendPercent(dst []byte, used, quota int64) []byte {
 	hi += carry
 	divisor := 2 * uint64(quota)
 	if hi >= divisor {
-		return append(dst, "100"...) // over by a factor of 1e15: no store is
+		return append(dst, "100"...) // 1e15 times over quota: unreachable in practice
 	}
 	hundredths, _ := bits.Div64(hi, lo, divisor)
 	dst = strconv.AppendUint(dst, hundredths/100, 10)

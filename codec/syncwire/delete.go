@@ -38,7 +38,7 @@ func DecodeDeleteBlobs(body []byte) (owner string, hashes []string, err error) {
 	return fields.owner, hashes, nil
 }
 
-// AppendBlobsDeleted appends the answer to a deletion of chunks (S53).
+// AppendBlobsDeleted appends the response to a deletion of chunks (S53).
 func AppendBlobsDeleted(dst []byte, deletedBlobs, reclaimedBytes int64) []byte {
 	dst = appendInt(dst, `{"deletedBlobs":`, deletedBlobs)
 	dst = appendInt(dst, `,"reclaimedBytes":`, reclaimedBytes)

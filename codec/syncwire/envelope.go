@@ -83,7 +83,7 @@ func fieldOf(name []byte) field {
 	return fieldOther
 }
 
-// checker checks envelopes and holds scratch for it.
+// checker holds the scratch for validating envelopes.
 type checker struct {
 	others  jsontext.NameSet
 	decoded []byte
@@ -98,8 +98,8 @@ func (c *checker) reset() {
 	c.owner = nil
 }
 
-// check applies S18, the comparison of owners excepted, to e.Stored and sets
-// the ids of e. It returns why the envelope is refused, or nothing.
+// check validates e.Stored (S18) and sets e's ids. It does not compare owners.
+// It returns the reason for rejection, or "".
 func (c *checker) check(e *Envelope) (reason string) {
 	e.EventID, e.StreamID, c.owner = nil, nil, nil
 	c.others.Clear()
@@ -162,7 +162,7 @@ func (c *checker) field(e *Envelope, f field, raw []byte) (reason string) {
 	return ""
 }
 
-// isOne tells whether a raw value is a number of value 1, however spelled. It
+// isOne reports whether a raw value is a number of value 1, however spelled. It
 // never expands a number.
 func isOne(raw []byte) bool {
 	if len(raw) == 1 {
@@ -194,7 +194,7 @@ func isOne(raw []byte) bool {
 	return found && weight == 0
 }
 
-// exponentIs tells whether a written exponent has the value want.
+// exponentIs reports whether a written exponent has the value want.
 func exponentIs(written []byte, want int) bool {
 	sign, n := 1, 0
 	for _, c := range written {
@@ -203,7 +203,7 @@ func exponentIs(written []byte, want int) bool {
 			sign = -1
 		case c == '+':
 		case n > 1<<30:
-			return false // no text has as many digits as would make up for it
+			return false // no text has enough digits to offset it
 		default:
 			n = n*10 + int(c-'0')
 		}
@@ -211,7 +211,7 @@ func exponentIs(written []byte, want int) bool {
 	return sign*n == want
 }
 
-// isVisible tells whether id is 1 to most visible ASCII characters.
+// isVisible reports whether id is non-empty visible ASCII and len(id) <= most.
 func isVisible[T string | []byte](id T, most int) bool {
 	if len(id) == 0 || len(id) > most {
 		return false
@@ -224,8 +224,8 @@ func isVisible[T string | []byte](id T, most int) bool {
 	return true
 }
 
-// stringContent returns the decoded content of a raw value if it is a string.
-// It lies in raw, or in scratch, which it grows.
+// stringContent decodes raw if it is a string. The result aliases raw or is
+// appended to scratch.
 func stringContent(raw, scratch []byte) (content, grown []byte, ok bool) {
 	if raw[0] != '"' {
 		return nil, scratch, false
@@ -234,8 +234,8 @@ func stringContent(raw, scratch []byte) (content, grown []byte, ok bool) {
 	return content, grown, true
 }
 
-// decoded returns the decoded form of the inside of a string: itself, or a
-// copy appended to scratch. An earlier copy in scratch stays as it is.
+// decoded unescapes string content. It returns inner itself if there are no
+// escapes, and otherwise appends to scratch, so earlier results stay valid.
 func decoded(inner, scratch []byte) (content, grown []byte) {
 	if bytes.IndexByte(inner, '\\') < 0 {
 		return inner, scratch

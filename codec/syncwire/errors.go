@@ -64,14 +64,14 @@ var codes = [codeCount]struct {
 	Busy:             {"busy", 503},
 }
 
-// String returns the code as it stands in an error body.
+// String returns the code as it appears in an error body.
 func (c Code) String() string { return c.row().name }
 
 // Status returns the HTTP status that carries the code.
 func (c Code) Status() int { return c.row().status }
 
-// RetryAfter returns the seconds of the Retry-After field that goes with the
-// code, 0 where none does (S4).
+// RetryAfter returns the code's Retry-After value in seconds, or 0 for none
+// (S4).
 func (c Code) RetryAfter() int {
 	switch c {
 	case WritesDisabled:
@@ -97,8 +97,8 @@ func (c Code) row() struct {
 // Error is a fault in what a client sent. It is immutable.
 type Error struct {
 	Code Code
-	// Index is the envelope's position in events, from 0; -1 where the fault
-	// is in none of them.
+	// Index is the envelope's zero-based position in events, or -1 if the error is
+	// not about an envelope.
 	Index  int
 	Reason string // free text, without any of the input
 }

@@ -36,7 +36,8 @@ func TestHeldFault(t *testing.T) {
 	f(`{"events":[`+empty+`],"ownerId":""}`, BadRequest, -1, 0, 0)
 }
 
-// TestResetForgets: owner, faults and large scratch go with their body (Y3).
+// TestResetForgets: owner, faults and large scratch go with their body
+// (SYNCWIRE-3).
 func TestResetForgets(t *testing.T) {
 	var d PushDecoder
 	late := func(owner string) string {

@@ -32,7 +32,7 @@ func (r *recorder) Envelope(e *Envelope) error {
 }
 
 // push decodes a body that comes in pieces of at most size bytes, each of which
-// is destroyed after the call (Y1).
+// is destroyed after the call (SYNCWIRE-1).
 func push(body string, limits Limits, size int) (*recorder, error) {
 	var d PushDecoder
 	r := new(recorder)

@@ -23,9 +23,9 @@ var digits64 = func() (values [256]byte) {
 	return values
 }()
 
-// Bearer returns the token of an Authorization field's value (S10): the scheme
-// without case, spaces, and 1 to 512 visible ASCII characters. It borrows the
-// value. A request with several such fields is for the caller to refuse.
+// Bearer extracts the token from an Authorization value (S10): the
+// case-insensitive scheme, spaces, then 1 to 512 visible ASCII characters. The
+// token aliases value. The caller must reject repeated Authorization headers.
 func Bearer(value []byte) (token []byte, ok bool) {
 	const scheme = "bearer"
 	if len(value) <= len(scheme) || value[len(scheme)] != ' ' {
@@ -49,8 +49,8 @@ func TokenHash(token []byte) string {
 	return HashString(sha256.Sum256(token))
 }
 
-// HashString spells a SHA-256 as a blob's hash is spelled: 43 base64url
-// characters, canonical (S45).
+// HashString encodes a SHA-256 as a blob hash: 43 canonical base64url
+// characters (S45).
 func HashString(sum [sha256.Size]byte) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:])
 }
@@ -61,8 +61,8 @@ func ValidHash[T string | []byte](text T) bool {
 	return len(text) == hashChars && isBase64URL(text) && digits64[text[hashChars-1]]&3 == 0
 }
 
-// ValidStreamID reports whether id may be compacted by its name: exactly 22
-// base64url characters, spare bits as they like (S40).
+// ValidStreamID reports whether id is valid in a compaction request: exactly 22
+// base64url characters, with any trailing bits (S40).
 func ValidStreamID[T string | []byte](id T) bool {
 	return len(id) == streamChars && isBase64URL(id)
 }

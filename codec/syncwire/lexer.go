@@ -10,15 +10,15 @@ import (
 // are three levels deep; one word holds the kinds of all open containers.
 const maxDepth = 64
 
-// keepBytes is the scratch that outlives one body.
+// keepBytes limits the scratch retained between bodies.
 const keepBytes = 64 << 10
 
-// mark says why lexer.run came back.
+// mark is the reason why lexer.run returned.
 type mark uint8
 
 const (
 	markMore    mark = iota // the piece is used up
-	markFail                // the text is no JSON; reason says why
+	markFail                // invalid JSON; see reason
 	markOver                // what is captured exceeds its limit
 	markName                // the byte before i opened a member name
 	markNameEnd             // a member name ends at i
@@ -30,10 +30,10 @@ const (
 type state uint8
 
 const (
-	wantValue   state = iota
-	wantFirst         // the first element of an array, or its end
-	wantName          // after a comma
-	wantFirstNm       // the first name of an object, or its end
+	wantValue     state = iota
+	wantFirst           // the first element of an array, or its end
+	wantName            // after a comma
+	wantFirstName       // the first name of an object, or its end
 	wantColon
 	wantNext    // a comma or a closing bracket
 	wantNothing // the value of the body is complete
@@ -52,18 +52,18 @@ const (
 	inExponentDigits
 )
 
-// lexer checks one JSON text (RFC 8259, UTF-8) that comes in pieces. It stops
-// at names and values that have at most `watch` containers around them, and
-// captures what it passes, minus white space between tokens, when told to. The
-// zero lexer is at the start of a text and watches nothing but the outermost
-// value.
+// lexer validates one JSON text (RFC 8259, UTF-8) incrementally, which
+// jsontext.Scanner cannot do. It stops at names and values nested at most watch
+// levels deep. On request it captures the input, without white space between
+// tokens. The zero value is at the start of a text and watches only the
+// outermost value.
 type lexer struct {
 	state  state
-	isName bool   // the string under way is a member name
+	isName bool   // the current string is a member name
 	depth  int    // open containers
 	open   uint64 // one bit for each of them, set for an object
 	watch  int
-	level  int // containers around what the last mark is about
+	level  int // nesting depth of the last mark
 	reason string
 
 	hexLeft int
@@ -71,7 +71,7 @@ type lexer struct {
 	partLen int
 	literal string // what is left of true, false or null
 
-	// The capture: kept, then piece[from:] of the piece under way.
+	// The capture is kept followed by the current piece, starting at from.
 	capturing bool
 	from      int
 	limit     int // in bytes
@@ -86,10 +86,10 @@ func (x *lexer) reset() {
 	*x = lexer{kept: kept}
 }
 
-// run goes on at p[i] until something is to be told, and returns the offset
-// there; that of the first wrong byte for markFail. It is called with the same
-// p until it tells markMore; after markOver or an end the caller stops
-// capturing. p is borrowed until markMore.
+// run scans from p[i] to the next mark and returns its offset; for markFail,
+// that of the first invalid byte. Call it with the same p until it returns
+// markMore; p is borrowed until then. The caller stops capturing after markOver
+// or an end mark.
 func (x *lexer) run(p []byte, i int) (int, mark) {
 	if x.reason != "" {
 		return i, markFail
@@ -104,7 +104,7 @@ func (x *lexer) run(p []byte, i int) (int, mark) {
 			i++
 		}
 		if m == markFail && x.exceeds(i) {
-			m = markOver // it came first, wherever the text was cut (Y4)
+			m = markOver // the limit was hit first, however the input was split (SYNCWIRE-4)
 		}
 		if m != markMore {
 			return i, m
@@ -117,13 +117,13 @@ func (x *lexer) run(p []byte, i int) (int, mark) {
 	return i, markMore
 }
 
-// fail notes why the text is no JSON.
+// fail records a syntax error.
 func (x *lexer) fail(reason string) mark {
 	x.reason = reason
 	return markFail
 }
 
-// capture starts a capture at offset from of the piece under way.
+// capture starts capturing at offset from in the current piece.
 func (x *lexer) capture(from, limit int) {
 	x.capturing, x.from, x.limit = true, from, limit
 	x.kept = x.kept[:0]
@@ -156,7 +156,7 @@ func (x *lexer) keep(p []byte, i int) bool {
 	return true
 }
 
-// space passes white space between tokens.
+// space skips white space between tokens.
 func (x *lexer) space(p []byte, i int) (int, mark) {
 	if x.capturing && !x.keep(p, i) {
 		return i, markOver
@@ -168,7 +168,7 @@ func (x *lexer) space(p []byte, i int) (int, mark) {
 	return i, markMore
 }
 
-// punctuation takes the byte c between tokens.
+// punctuation consumes the byte c between tokens.
 func (x *lexer) punctuation(c byte) mark {
 	switch x.state {
 	case wantValue:
@@ -178,12 +178,12 @@ func (x *lexer) punctuation(c byte) mark {
 			return x.close()
 		}
 		return x.begin(c)
-	case wantName, wantFirstNm:
+	case wantName, wantFirstName:
 		if c == '"' {
 			x.state, x.isName, x.level = inString, true, x.depth
-			return x.tell(markName)
+			return x.report(markName)
 		}
-		if c == '}' && x.state == wantFirstNm {
+		if c == '}' && x.state == wantFirstName {
 			return x.close()
 		}
 		return x.fail("expected a member name")
@@ -199,7 +199,7 @@ func (x *lexer) punctuation(c byte) mark {
 	return x.fail("the text goes on after its value")
 }
 
-// next takes the byte after a value inside a container.
+// next consumes the byte after a value inside a container.
 func (x *lexer) next(c byte) mark {
 	object := x.open>>(x.depth-1)&1 != 0
 	switch {
@@ -215,12 +215,12 @@ func (x *lexer) next(c byte) mark {
 	return markMore
 }
 
-// begin takes the first byte of a value.
+// begin consumes the first byte of a value.
 func (x *lexer) begin(c byte) mark {
 	x.level, x.isName = x.depth, false
 	switch {
 	case c == '{':
-		x.state = wantFirstNm
+		x.state = wantFirstName
 		return x.push(1)
 	case c == '[':
 		x.state = wantFirst
@@ -242,7 +242,7 @@ func (x *lexer) begin(c byte) mark {
 	default:
 		return x.fail("expected a value")
 	}
-	return x.tell(markBegin)
+	return x.report(markBegin)
 }
 
 func (x *lexer) push(object uint64) mark {
@@ -251,10 +251,10 @@ func (x *lexer) push(object uint64) mark {
 	}
 	x.open = x.open&^(1<<x.depth) | object<<x.depth
 	x.depth++
-	return x.tell(markBegin)
+	return x.report(markBegin)
 }
 
-// close takes the closing bracket of the innermost container.
+// close consumes the closing bracket of the innermost container.
 func (x *lexer) close() mark {
 	x.depth--
 	return x.ended()
@@ -268,11 +268,11 @@ func (x *lexer) ended() mark {
 	} else {
 		x.state = wantNext
 	}
-	return x.tell(markEnd)
+	return x.report(markEnd)
 }
 
-// tell returns m if it is watched for.
-func (x *lexer) tell(m mark) mark {
+// report returns m if the current depth is watched.
+func (x *lexer) report(m mark) mark {
 	if x.level > x.watch {
 		return markMore
 	}

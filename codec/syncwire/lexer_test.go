@@ -84,8 +84,8 @@ func TestNames(t *testing.T) {
 	f("", " ", false)
 }
 
-// TestTwoFaults is Y4 where an envelope is too large and broken: what comes
-// first is told, wherever the body is cut.
+// TestTwoFaults is SYNCWIRE-4 where an envelope is too large and broken: what
+// comes first is told, wherever the body is cut.
 func TestTwoFaults(t *testing.T) {
 	start := `{"ownerId":"o","events":[`
 	for _, broken := range []string{"\xe2\x82\"", "\xf0\x9f\x98\"", `\q`, `\u00g`, "\n", `",]`, `":01}`, `":tru3`, `":[}`, `":{]`} {

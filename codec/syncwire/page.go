@@ -5,8 +5,8 @@ import "strconv"
 // A page (S32) is written envelope by envelope, as the store reads them:
 // BeginPage, AppendStored for each, EndPage.
 
-// PageBytes returns the room for a page of count envelopes of storedBytes in
-// all.
+// PageBytes returns the buffer size for a page of count envelopes totalling
+// storedBytes.
 func PageBytes(count int, storedBytes int64) int64 {
 	const around = len(`{"events":[],"nextCursor":""}`) + 20
 	return storedBytes + int64(count) + int64(around)

@@ -2,8 +2,8 @@ package syncwire
 
 import "fmt"
 
-// Longest raw spellings of what is read at the top of a body: six bytes an
-// escape, and the quotes.
+// Limits on raw top-level strings: six bytes per escaped character, plus
+// quotes.
 const (
 	maxNameBytes  = 6*len("ownerId") + 2
 	maxOwnerBytes = 6*maxOwnerChars + 2
@@ -15,23 +15,23 @@ type Limits struct {
 	MaxEventBytes int // bytes of one stored form
 }
 
-// Sink takes what a PushDecoder finds. Its methods are called from within Feed,
-// and must not call the decoder. An error they return ends the body: Feed
+// Sink receives a PushDecoder's output. Its methods are called from Feed and
+// must not call the decoder. An error from them stops decoding, and Feed
 // returns it.
 type Sink interface {
 	// Owner is called once, as soon as the request's ownerId has been read
 	// (S16): before, between or after the envelopes, as members come.
 	Owner(id string) error
-	// Envelope is called for each envelope in order. Where it comes before
-	// Owner, the envelope's owner is compared when that is known.
+	// Envelope is called for each envelope in order. If that is before Owner, the
+	// envelope's owner is checked later, once ownerId is read.
 	Envelope(e *Envelope) error
 }
 
 // PushDecoder decodes push bodies, one after the other: Reset, Feed for each
 // piece, End. One goroutine at a time. The zero value needs a Reset.
 //
-// A fault is an *Error. When the owner is known by then (Owner was called), who
-// the client is has to be settled before the fault is answered (S16).
+// Invalid input yields an *Error. If Owner has been called by then,
+// authenticate the client before reporting the error (S16).
 type PushDecoder struct {
 	limits Limits
 	sink   Sink
@@ -40,14 +40,14 @@ type PushDecoder struct {
 	checker  checker
 	envelope Envelope
 
-	member   topMember // the top-level member under way
+	member   topMember // the current top-level member
 	hasOwner bool
 	hasList  bool
 	owner    string
 	claimed  []byte // ownerId of all envelopes so far, while owner is unknown
 	count    int
 
-	held *Error // a fault that waits for the owner
+	held *Error // deferred until the owner is known
 	err  error  // sticky
 }
 
@@ -77,9 +77,9 @@ func (d *PushDecoder) Owner() (id string, ok bool) { return d.owner, d.hasOwner 
 // Count returns the number of envelopes begun so far.
 func (d *PushDecoder) Count() int { return d.count }
 
-// Feed takes the next piece of the body, borrowed until return. The error is
-// an *Error or what the sink returned, and is the same for all later calls. It
-// does not allocate but for the owner and for scratch that grows.
+// Feed decodes the next piece of the body, borrowed until return. The error is
+// an *Error or the sink's error, and is permanent. Feed allocates only for the
+// owner id and to grow its scratch.
 func (d *PushDecoder) Feed(p []byte) error {
 	for i := 0; d.err == nil; {
 		var m mark
@@ -91,7 +91,7 @@ func (d *PushDecoder) Feed(p []byte) error {
 	return d.err
 }
 
-// End tells that the body is complete, and returns its first fault.
+// End marks the end of the body and returns its first error.
 func (d *PushDecoder) End() error {
 	if d.err == nil {
 		d.err = d.atEnd()
@@ -113,7 +113,7 @@ func (d *PushDecoder) atEnd() error {
 	return nil
 }
 
-// step acts on a mark of the lexer.
+// step handles a mark of the lexer.
 func (d *PushDecoder) step(p []byte, i int, m mark) error {
 	switch m {
 	case markFail:
@@ -136,12 +136,12 @@ func (d *PushDecoder) step(p []byte, i int, m mark) error {
 	return nil
 }
 
-// over acts on a capture beyond its limit.
+// over handles a capture beyond its limit.
 func (d *PushDecoder) over() error {
 	d.lex.capturing = false
 	switch {
 	case d.lex.isName && d.lex.depth == 1:
-		return nil // too long for any name that counts
+		return nil // too long to be a known name
 	case d.member == memberOwner:
 		return d.badOwner()
 	}
@@ -156,8 +156,8 @@ func (d *PushDecoder) tooLarge() error {
 	return d.fault(EventTooLarge, fmt.Sprintf("the envelope is larger than %d bytes (MAX_EVENT_BYTES)", d.limits.MaxEventBytes))
 }
 
-// fault ends the body, or is kept until the owner is known: from then on only
-// the owner is looked for.
+// fault fails the body. If the owner is not yet known, the error is deferred
+// and the decoder looks only for ownerId.
 func (d *PushDecoder) fault(code Code, reason string) error {
 	e := &Error{Code: code, Index: d.count - 1, Reason: reason}
 	if code == TooManyEvents || code == BadRequest {
@@ -171,7 +171,7 @@ func (d *PushDecoder) fault(code Code, reason string) error {
 	return nil
 }
 
-// named acts on the end of a top-level name.
+// named handles the end of a top-level name.
 func (d *PushDecoder) named(p []byte, i int) error {
 	if !d.lex.capturing {
 		return nil
@@ -200,7 +200,7 @@ func (d *PushDecoder) named(p []byte, i int) error {
 	return nil
 }
 
-// begin acts on the first byte of a value, p[i-1].
+// begin handles the first byte of a value, p[i-1].
 func (d *PushDecoder) begin(p []byte, i int) error {
 	first := p[i-1]
 	switch {
@@ -236,7 +236,7 @@ func (d *PushDecoder) beginEnvelope(first byte, from int) error {
 	return nil
 }
 
-// end acts on the end of a value.
+// end handles the end of a value.
 func (d *PushDecoder) end(p []byte, i int) error {
 	switch {
 	case d.lex.level == 2:

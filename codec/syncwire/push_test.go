@@ -123,7 +123,8 @@ func badFields() []badPush {
 	return all
 }
 
-// TestPush also is Y4: bodies whole, cut at each position, and byte by byte.
+// TestPush also is SYNCWIRE-4: bodies whole, cut at each position, and byte by
+// byte.
 func TestPush(t *testing.T) {
 	for _, g := range good {
 		for size := range len(g.body) {
@@ -270,7 +271,7 @@ func TestPushReset(t *testing.T) {
 	}
 }
 
-// TestManyNames: repeated names are found among very many (Y3).
+// TestManyNames: repeated names are found among very many (SYNCWIRE-3).
 func TestManyNames(t *testing.T) {
 	var more strings.Builder
 	for i := range 20_000 {

@@ -27,8 +27,8 @@ type PullQuery struct {
 	Wait time.Duration
 }
 
-// PullLimits are the numbers that a pull's limit is held to (S32). Default is
-// in 1 to Max.
+// PullLimits holds the default and maximum page size (S32): 1 <= Default <=
+// Max.
 type PullLimits struct {
 	Default, Max int
 }
@@ -56,11 +56,11 @@ func ParseOwner(rawQuery []byte) (string, error) {
 	return id, nil
 }
 
-// ParsePull parses the query of a pull, waiting or not. Only a bad ownerId is
-// an error, an *Error. Otherwise (S32): after that is not a string of digits
-// counts from zero; limit is an integer with or without a minus sign, clamped
-// to 1 to Max, or else Default; timeout, in milliseconds, likewise, clamped to
-// 0 to MaxWait. Of these, the first of a name counts.
+// ParsePull parses the query of a pull or long poll (S32). Only a bad ownerId
+// is an error, an *Error. A non-numeric after means zero. limit is clamped to
+// 1..Max and timeout, in milliseconds, to 0..MaxWait; both may be negative, and
+// take their default if they are not integers. If one of these three is
+// repeated, the first wins.
 func ParsePull(rawQuery []byte, limits PullLimits) (PullQuery, error) {
 	owner, err := ParseOwner(rawQuery)
 	if err != nil {
@@ -91,9 +91,8 @@ func eachPair(rawQuery []byte, f func(pair []byte)) {
 	}
 }
 
-// isParameter tells whether a raw parameter name, which may hold percent
-// escapes, stands for name. An empty value hides a parameter from QueryValue,
-// so it is asked with another one.
+// isParameter reports whether a percent-encoded parameter name decodes to name.
+// It adds a dummy value, because QueryValue treats an empty one as absent.
 func isParameter(raw []byte, name string) bool {
 	if len(raw) > 3*len(name) {
 		return false

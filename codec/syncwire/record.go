@@ -9,12 +9,12 @@ import (
 // stream id and the stored form, 2, 2 and 4 bytes, little endian.
 const recordHead = 8
 
-// ErrRecord says that bytes are no record of AppendRecord.
+// ErrRecord reports bytes that AppendRecord did not write.
 var ErrRecord = errors.New("syncwire: broken record")
 
-// AppendRecord appends an envelope in the form in which a push waits, in memory
-// or in a spool file, until it is complete (S20a): ReadRecord gets it back
-// without parsing it again. The form is private to one run of the program.
+// AppendRecord encodes an envelope for buffering, in memory or a spool file,
+// until its push is complete (S20a). ReadRecord restores it without parsing
+// JSON. The format is private to one run of the program.
 func AppendRecord(dst []byte, e *Envelope) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(e.EventID)))
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(len(e.StreamID)))
@@ -24,10 +24,10 @@ func AppendRecord(dst []byte, e *Envelope) []byte {
 	return append(dst, e.Stored...)
 }
 
-// ReadRecord reads the record at the start of p into e, which borrows p; Index
-// is left alone. It returns the record's length. When p ends inside the record
-// it reads nothing, and the length is what p must have at least: 8 as long as
-// that is not known. ErrRecord: p was never written by AppendRecord.
+// ReadRecord reads the record at the start of p into e, which aliases p, and
+// returns its length. Index is unchanged. If p is too short, it reads nothing
+// and returns the length needed, or 8 if the header is incomplete. It returns
+// ErrRecord if AppendRecord did not write p.
 func ReadRecord(p []byte, e *Envelope) (n int, ok bool, err error) {
 	if len(p) < recordHead {
 		return recordHead, false, nil

@@ -6,7 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// MaxCloseBytes is the longest body of a close that is worth reading.
+// MaxCloseBytes limits the body of a close request.
 const MaxCloseBytes = 16 << 10
 
 // CompactRequest is a body of POST /v1/streams/compact (S40).
@@ -15,8 +15,8 @@ type CompactRequest struct {
 	StreamIDs []string // each of 22 base64url characters; repeats are kept
 }
 
-// MaxCompactBytes returns the longest body of a stream compaction of at most
-// maxStreams entries that is worth reading: room for any spelling of them.
+// MaxCompactBytes returns the body limit for compacting up to maxStreams
+// streams, allowing for fully escaped ids.
 func MaxCompactBytes(maxStreams int) int {
 	return maxStreams*(6*streamChars+16) + MaxCloseBytes
 }
@@ -31,10 +31,10 @@ func DecodeClose(body []byte) (owner string, err error) {
 	return fields.owner, nil
 }
 
-// DecodeCompact decodes the whole body of POST /v1/streams/compact (S40). The
-// error is an *Error: bad_request, too_many_streams or bad_stream_id. OwnerID
-// is set even then if it could be read: who the client is has to be settled
-// before the error is answered (S16). body is borrowed until return.
+// DecodeCompact decodes the body of POST /v1/streams/compact (S40). The error
+// is an *Error: bad_request, too_many_streams or bad_stream_id. OwnerID is set
+// whenever it could be read, so that the caller can authenticate before
+// reporting the error (S16). body is borrowed until return.
 func DecodeCompact(body []byte, maxStreams int) (CompactRequest, error) {
 	fields, fault := decodeFields(body, "streamIds")
 	r := CompactRequest{OwnerID: fields.owner}
@@ -47,14 +47,14 @@ func DecodeCompact(body []byte, maxStreams int) (CompactRequest, error) {
 	return r, nil
 }
 
-// bodyFields are the members that count in a small body.
+// bodyFields holds the known members of a small request body.
 type bodyFields struct {
 	owner string
 	list  []byte // raw
 }
 
-// decodeFields reads ownerId and, unless list is empty, the member of that
-// name. A fault of the list is told only when the owner is known (S16).
+// decodeFields reads ownerId and the member named list, if list is not empty.
+// An error in the list is reported only once the owner is known (S16).
 func decodeFields(body []byte, list string) (f bodyFields, fault *Error) {
 	text, fault := compactObject(body)
 	if fault != nil {

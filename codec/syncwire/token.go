@@ -6,7 +6,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// token goes on inside a string, number or literal.
+// token continues a string, number or literal.
 func (x *lexer) token(p []byte, i int) (int, mark) {
 	c := p[i]
 	switch x.state {
@@ -44,7 +44,7 @@ func (x *lexer) inString(p []byte, i int) (int, mark) {
 	switch c := p[i]; {
 	case c == '"' && x.isName:
 		x.state, x.level = wantColon, x.depth
-		return i + 1, x.tell(markNameEnd)
+		return i + 1, x.report(markNameEnd)
 	case c == '"':
 		return i + 1, x.ended()
 	case c == '\\':
@@ -67,8 +67,8 @@ func (x *lexer) inString(p []byte, i int) (int, mark) {
 	return i, markMore
 }
 
-// validPart returns how many bytes at the start of p, which begins with a
-// broken character, could have begun a whole one.
+// validPart returns the length of the longest prefix of p that could start a
+// valid character. p starts with invalid UTF-8.
 func validPart(p []byte) int {
 	n := 0
 	for !utf8.FullRune(p[:n+1]) {
@@ -77,7 +77,7 @@ func validPart(p []byte) int {
 	return n
 }
 
-// inRune takes a byte of a character that was cut.
+// inRune consumes a byte of a character that is split across pieces.
 func (x *lexer) inRune(c byte, i int) (int, mark) {
 	x.part[x.partLen] = c
 	x.partLen++
@@ -92,7 +92,7 @@ func (x *lexer) inRune(c byte, i int) (int, mark) {
 	return i + 1, markMore
 }
 
-// escape takes the byte after a backslash.
+// escape consumes the byte after a backslash.
 func (x *lexer) escape(c byte, i int) (int, mark) {
 	switch c {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
@@ -105,8 +105,8 @@ func (x *lexer) escape(c byte, i int) (int, mark) {
 	return i + 1, markMore
 }
 
-// inNumber goes on inside a number: [-] int [frac] [exp] of RFC 8259. The byte
-// that ends it is left to what follows.
+// inNumber continues a number: [-] int [frac] [exp] of RFC 8259. It does not
+// consume the terminating byte.
 func (x *lexer) inNumber(p []byte, i int) (int, mark) {
 	for i < len(p) {
 		next := afterDigit[x.state]
@@ -133,7 +133,7 @@ func (x *lexer) inNumber(p []byte, i int) (int, mark) {
 	return i, markMore
 }
 
-// afterDigit is the state after a digit, 0 where none may stand.
+// afterDigit maps a state to the state after a digit, or 0 if none is allowed.
 var afterDigit = [...]state{
 	inMinus:          inWhole,
 	inWhole:          inWhole,

@@ -1,10 +1,9 @@
-// Package wsframe owns WebSocket framing (RFC 6455, version 13): the checks and
-// the answer of the opening handshake, an incremental frame reader, and the
-// bytes of frames that go out. It is the only importer of gobwas/ws, which does
-// the header parsing, the protocol checks, the masking and the close codes.
-// What that library does not do is done here: minimal lengths (section 5.2),
-// limits decided from the header, reassembly without blocking, and UTF-8 over
-// the whole message.
+// Package wsframe implements WebSocket framing (RFC 6455, version 13): the
+// opening handshake, an incremental frame reader, and frame encoding. It is the
+// only importer of gobwas/ws, which provides header parsing, protocol checks,
+// masking and close codes. This package adds minimal-length checks (section
+// 5.2), size limits enforced from the header, non-blocking reassembly, and
+// UTF-8 validation across fragments.
 //
 // It does no I/O, starts no goroutine, accepts no extension and never panics on
 // what a peer sent.
@@ -17,13 +16,14 @@
 //
 // Invariants:
 //
-//   - W1: what a Reader holds is at most twice the payload that arrived of
-//     the unfinished message, or 512 bytes if that is more, and 128 bytes for
-//     an unfinished control frame. It does not depend on a declared length.
-//   - W2: a Reader between messages holds no buffer.
-//   - W3: what a Reader delivers, and the error it ends with, do not depend on
-//     how the input was cut.
-//   - W4: the bytes of a message never exceed the limit that was in force when
-//     the header of its last frame arrived.
-//   - W5: after an error or a close frame a Reader delivers nothing more.
+//   - WSFRAME-1: a Reader buffers at most twice the payload received for an
+//     unfinished message, or 512 bytes if that is more, plus 128 bytes for an
+//     unfinished control frame. Declared lengths do not affect this bound.
+//   - WSFRAME-2: a Reader between messages holds no buffer.
+//   - WSFRAME-3: what a Reader delivers, and the error it ends with, do not
+//     depend on how the input was split.
+//   - WSFRAME-4: the bytes of a message never exceed the limit that was in
+//     force when the header of its last frame arrived.
+//   - WSFRAME-5: after an error or a close frame a Reader delivers nothing
+//     more.
 package wsframe

@@ -15,7 +15,7 @@ const (
 	OpPong         = Op(ws.OpPong)
 )
 
-// IsControl tells a control frame from a data frame (RFC 6455, section 5.5).
+// IsControl reports whether this is a control opcode (RFC 6455, section 5.5).
 func (o Op) IsControl() bool { return ws.OpCode(o).IsControl() }
 
 // Close codes that the relay sends or looks for (RFC 6455, section 7.4.1, and
@@ -48,13 +48,13 @@ type Error struct {
 	text string
 }
 
-// Error returns the rule in words, short enough for a close reason.
+// Error returns a description short enough for a close reason.
 func (e *Error) Error() string { return e.text }
 
 // CloseCode returns the code to close the connection with: 1002, 1007 or 1009.
 func (e *Error) CloseCode() int { return e.code }
 
-// What Reader.Feed refuses, one error per rule (R332, R333).
+// Errors from Reader.Feed, one per rule (R332, R333).
 var (
 	// Section 5.1: a client masks every frame, a server none.
 	ErrUnmasked = &Error{CloseProtocolError, "client frame is not masked"}
@@ -71,7 +71,7 @@ var (
 	ErrContinuationFirst = &Error{CloseProtocolError, "continuation without a first fragment"}
 	ErrMessageOpen       = &Error{CloseProtocolError, "new message inside a fragmented one"}
 
-	// Of a Reader that takes whole messages only.
+	// Only if Reader.Whole is set.
 	ErrFragmented = &Error{CloseProtocolError, "message is fragmented"}
 
 	// Section 5.5: control frames.
@@ -103,8 +103,8 @@ var headerErrors = map[error]*Error{
 	ws.ErrProtocolContinuationUnexpected: ErrContinuationFirst,
 }
 
-// headerError returns our error for one of the library's, which must be known:
-// a header is refused even if a later version of the library has a new reason.
+// headerError translates a gobwas/ws error. Unknown errors, as a later version
+// may add, also reject the header.
 func headerError(err error) *Error {
 	if e, ok := headerErrors[err]; ok {
 		return e
@@ -112,9 +112,9 @@ func headerError(err error) *Error {
 	return ErrHeader
 }
 
-// closeCodeOnWire tells if a close frame may carry code: 1000-1003, 1007-1014,
-// 3000-4999. The library knows the codes of RFC 6455; 1012-1014 came later, by
-// IANA's registry, and it sets no upper bound.
+// closeCodeOnWire reports whether a close frame may carry code: 1000-1003,
+// 1007-1014, 3000-4999. The library knows the codes of RFC 6455; 1012-1014 came
+// later, by IANA's registry, and it sets no upper bound.
 func closeCodeOnWire(code int) bool {
 	switch {
 	case code >= CloseServiceRestart && code <= CloseBadGateway:

@@ -20,10 +20,9 @@ const (
 	fieldVersion  = "Sec-WebSocket-Version"
 )
 
-// UpgradeRequest is what the opening handshake looks at: values of a request
-// that has been parsed, without surrounding white space. Where a field occurs
-// more than once the values are joined by commas; absent is empty. All slices
-// are borrowed for the time of the call.
+// UpgradeRequest holds the request values that the handshake needs, with white
+// space trimmed. Repeated fields are joined by commas; absent ones are empty.
+// The slices are borrowed during each call.
 type UpgradeRequest struct {
 	Method     []byte
 	Minor      int // of HTTP/1.<Minor>
@@ -43,17 +42,16 @@ type HandshakeError struct {
 	header, val string
 }
 
-// Error returns the rule in words.
 func (e *HandshakeError) Error() string { return e.text }
 
 // Status returns the HTTP status of the answer.
 func (e *HandshakeError) Status() int { return e.status }
 
-// Header returns a header field that belongs to the answer; name is empty if
-// there is none.
+// Header returns a header field to add to the response; name is empty if there
+// is none.
 func (e *HandshakeError) Header() (name, value string) { return e.header, e.val }
 
-// What UpgradeRequest.Check refuses, in the order of the checks (R31, R301).
+// Errors from UpgradeRequest.Check, in the order checked (R31, R301).
 var (
 	// ErrNotUpgrade: the request asks for no upgrade at all (R31).
 	ErrNotUpgrade = &HandshakeError{status: http.StatusNotFound, text: "not an upgrade request"}
@@ -72,15 +70,15 @@ var (
 	ErrUpgradeSubprotocol = &HandshakeError{status: http.StatusBadRequest, text: "Sec-WebSocket-Protocol is malformed"}
 )
 
-// WantsUpgrade tells if the request asks for an upgrade, to whatever protocol:
-// it has an Upgrade field and Connection names it (RFC 9110, section 7.8). One
-// that does not is an ordinary request (R31).
+// WantsUpgrade reports whether the request asks for an upgrade, to whatever
+// protocol: it has an Upgrade field and Connection names it (RFC 9110, section
+// 7.8). One that does not is an ordinary request (R31).
 func (q *UpgradeRequest) WantsUpgrade() bool {
 	return len(q.Upgrade) > 0 && listHas(q.Connection, "upgrade")
 }
 
-// Check tells if the request is a valid opening handshake (RFC 6455, section
-// 4.2.1; R300, R301). The error is nil or a *HandshakeError. Pure.
+// Check reports whether the request is a valid opening handshake (RFC 6455,
+// section 4.2.1; R300, R301). The error is nil or a *HandshakeError. Pure.
 func (q *UpgradeRequest) Check() error {
 	switch {
 	case !q.WantsUpgrade():
@@ -115,8 +113,8 @@ func FirstSubprotocol(header []byte) string {
 
 // AppendSwitching appends the complete 101 answer to a request that passed
 // Check (RFC 6455, section 4.2.2). subprotocol is what FirstSubprotocol
-// returned; anything but a token is left out. No extension is ever named
-// (R302). key is borrowed until return.
+// returned; anything but a token is omitted. No extension is ever named (R302).
+// key is borrowed until return.
 func AppendSwitching(dst, key []byte, subprotocol string) []byte {
 	dst = append(dst, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"+
 		"Connection: Upgrade\r\n"+fieldAccept+": "...)
@@ -136,7 +134,7 @@ func AppendAccept(dst, key []byte) []byte {
 	return base64.StdEncoding.AppendEncode(dst, sum[:])
 }
 
-// validKey tells if key is base64 of 16 bytes.
+// validKey reports whether key is base64 of 16 bytes.
 func validKey(key []byte) bool {
 	var nonce [keyChars]byte
 	if len(key) != keyChars {
@@ -148,7 +146,7 @@ func validKey(key []byte) bool {
 }
 
 // firstOffer returns the first element of a list, empty if it has none, and
-// tells if it is a token.
+// reports whether it is a token.
 func firstOffer(list []byte) (offer []byte, ok bool) {
 	for len(list) > 0 {
 		offer, list = cutElement(list)
@@ -159,8 +157,8 @@ func firstOffer(list []byte) (offer []byte, ok bool) {
 	return nil, true
 }
 
-// listHas tells if a list has the element want, which is in lower case, without
-// regard to case.
+// listHas reports whether a list has the element want, which is in lower case,
+// case-insensitively.
 func listHas(list []byte, want string) bool {
 	var element []byte
 	for len(list) > 0 {
@@ -178,7 +176,7 @@ func cutElement(list []byte) (element, rest []byte) {
 	return bytes.Trim(element, " \t"), rest
 }
 
-// isToken tells if s is a token (RFC 9110, section 5.6.2).
+// isToken reports whether s is a token (RFC 9110, section 5.6.2).
 func isToken[S string | []byte](s S) bool {
 	for i := range len(s) {
 		if c := s[i]; c >= 128 || tokenChars[c>>6]&(1<<(c&63)) == 0 {

@@ -26,10 +26,9 @@ func headerBytes(second byte) int {
 	return n
 }
 
-// readHeader reads a header from the start of in, together with what an earlier
-// call kept of it, and returns the bytes it took. When the header is complete
-// the frame is open. A rule is applied as soon as the length is there, also if
-// the mask is not.
+// readHeader reads a header from in, continuing any partial header, and returns
+// the bytes consumed. A complete header opens the frame. The header is
+// validated as soon as the length is known, even before the mask arrives.
 func (r *Reader) readHeader(in []byte, s *Scratch) (n int, broken *Error) {
 	if r.partLen == 0 && len(in) >= ws.MinHeaderSize {
 		if size := headerBytes(in[1]); len(in) >= size {
@@ -77,15 +76,14 @@ func (r *Reader) openFrame(b []byte, s *Scratch) *Error {
 	return nil
 }
 
-// checkHeader decodes the header b and applies every rule that a header can
-// break, in the state that the connection is in.
+// checkHeader decodes the header b and validates it against the reader's state.
 func (r *Reader) checkHeader(b []byte, s *Scratch) (ws.Header, *Error) {
 	s.headers.Reset(b)
 	h, err := ws.ReadHeaderBuffer(&s.headers, s.header[:])
 	if err == nil {
 		err = ws.CheckHeader(h, r.state())
 	}
-	// A lone continuation is told as a fragment, which is what its sender meant.
+	// Report a lone continuation as fragmentation, which its sender intended.
 	if r.Whole && (err == nil && h.OpCode.IsData() && !h.Fin || err == ws.ErrProtocolContinuationUnexpected) {
 		return h, ErrFragmented
 	}
@@ -102,7 +100,7 @@ func (r *Reader) checkHeader(b []byte, s *Scratch) (ws.Header, *Error) {
 	return h, nil
 }
 
-// state is the reader's state in the library's words.
+// state converts the reader's state for gobwas/ws.
 func (r *Reader) state() ws.State {
 	state := ws.StateServerSide
 	if r.Client {
@@ -114,7 +112,7 @@ func (r *Reader) state() ws.State {
 	return state
 }
 
-// limit returns the limit in force.
+// limit returns Limit or its default.
 func (r *Reader) limit() int64 {
 	if r.Limit <= 0 {
 		return DefaultLimit

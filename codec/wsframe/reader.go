@@ -18,18 +18,17 @@ type Message struct {
 	Op Op
 	// Code is the close code of an OpClose, 0 when the frame carried none.
 	Code int
-	// Payload is what the item carries; of an OpClose, the reason. It is
-	// borrowed until the next Feed with the same Scratch; in a client-side
-	// reader it may lie in the input and is borrowed no longer than that.
+	// Payload is the data, or the reason of an OpClose. It is valid until the next
+	// Feed with the same Scratch. On the client side it may also alias the input.
 	Payload []byte
 }
 
-// Complete tells if there is an item at all.
+// Complete reports whether m holds a message or control frame.
 func (m Message) Complete() bool { return m.Op != OpContinuation }
 
-// Reader turns the bytes of one connection into messages and control frames.
-// It never blocks, and is small because it holds payload only while a message
-// is unfinished (W2). The zero value reads a client's frames. Loop only.
+// Reader turns the bytes of one connection into messages and control frames. It
+// never blocks, and is small because it holds payload only while a message is
+// unfinished (WSFRAME-2). The zero value reads a client's frames. Loop only.
 type Reader struct {
 	// Limit bounds one data message in bytes, fragments summed (R332); zero or
 	// less means DefaultLimit. It may be changed at any time and applies from
@@ -42,7 +41,7 @@ type Reader struct {
 	// first Feed.
 	Whole bool
 
-	open    bool  // header of a frame is read, left payload bytes to come
+	open    bool  // a header has been read; left payload bytes remain
 	fin     bool  // that frame is the last of its message
 	closed  bool  // a close frame was delivered
 	frame   Op    // that frame's opcode
@@ -60,9 +59,9 @@ type Reader struct {
 	failed  *Error
 }
 
-// AtRest tells whether nothing of a next message or frame was seen, and neither
-// a Close nor an error before: then the reader is as it was at first, and another
-// one with the same Limit, Client and Whole may take its place. Loop only.
+// AtRest reports whether the reader is in its initial state: no partial frame
+// or message, no Close and no error. It can then be replaced by a new Reader
+// with the same Limit, Client and Whole. Loop only.
 func (r *Reader) AtRest() bool {
 	return !r.open && !r.closed && r.message == OpContinuation && r.partLen == 0 && r.failed == nil && r.HeldBytes() == 0
 }
@@ -73,8 +72,8 @@ type controlPart struct {
 	bytes [MaxControlBytes]byte
 }
 
-// HeldBytes returns the memory that the unfinished message occupies (W1), for
-// the sum over all connections (R46).
+// HeldBytes returns the memory that the unfinished message occupies
+// (WSFRAME-1), for the sum over all connections (R46).
 func (r *Reader) HeldBytes() int {
 	n := cap(r.held)
 	if r.control != nil {
@@ -84,17 +83,17 @@ func (r *Reader) HeldBytes() int {
 }
 
 // Feed consumes a prefix of in and returns its length and at most one complete
-// item. Call it with the rest until everything is consumed: with bytes in hand
-// it always consumes some. in is borrowed until return and is not written to.
+// item. Call it again with the rest; it always makes progress on non-empty
+// input. in is borrowed until return and is not modified.
 //
-// Control frames between fragments are returned where they stand and leave the
-// message as it is (RFC 6455, section 5.4). After a close frame everything is
-// consumed and nothing returned (section 1.4).
+// Control frames between fragments are returned immediately and do not affect
+// reassembly (RFC 6455, section 5.4). Input after a close frame is discarded
+// (section 1.4).
 //
-// err is nil or an *Error; the reader then stays failed, holds nothing and
-// returns the same error forever. A limit is applied when the header is there,
-// before any payload is held; text is refused with the first bytes that cannot
-// be UTF-8, also inside an unfinished fragment.
+// A non-nil err is an *Error and is permanent; the reader releases its buffers.
+// The size limit is checked at the header, before any payload is buffered.
+// Invalid UTF-8 is rejected as soon as it arrives, even within an unfinished
+// fragment.
 func (r *Reader) Feed(in []byte, s *Scratch) (n int, msg Message, err error) {
 	s.trim()
 	switch {
@@ -126,21 +125,20 @@ func (r *Reader) Feed(in []byte, s *Scratch) (n int, msg Message, err error) {
 	}
 }
 
-// fail ends the reader: W5.
+// fail stops the reader permanently (WSFRAME-5).
 func (r *Reader) fail(broken *Error, s *Scratch) error {
 	r.release(s)
 	r.failed = broken
 	return broken
 }
 
-// release gives up whatever is held.
+// release drops the reader's buffers.
 func (r *Reader) release(s *Scratch) {
 	s.recycle(r.held)
 	r.held, r.control = nil, nil
 }
 
-// readPayload works off chunk, the next bytes of the open frame's payload: all
-// that the input has of it.
+// readPayload processes chunk, all available bytes of the open frame's payload.
 func (r *Reader) readPayload(chunk []byte, s *Scratch) (Message, *Error) {
 	r.left -= int64(len(chunk))
 	r.open = r.left > 0
@@ -161,11 +159,12 @@ func (r *Reader) readPayload(chunk []byte, s *Scratch) (Message, *Error) {
 	}
 	msg := Message{Op: r.message, Payload: r.held}
 	r.message = OpContinuation
-	r.release(s) // lent all the same: only a later Feed can borrow it
+	r.release(s) // the payload stays valid: only a later Feed can reuse it
 	return msg, nil
 }
 
-// wholeMessage returns the message that chunk is, without holding anything.
+// wholeMessage returns a message that is entirely in chunk, without buffering
+// it.
 func (r *Reader) wholeMessage(chunk []byte, s *Scratch) (Message, *Error) {
 	msg := Message{Op: r.message, Payload: r.unmask(chunk, s)}
 	r.message = OpContinuation
@@ -175,8 +174,8 @@ func (r *Reader) wholeMessage(chunk []byte, s *Scratch) (Message, *Error) {
 	return msg, nil
 }
 
-// unmask returns the payload that chunk carries: chunk itself on the client's
-// side, else bytes of s.
+// unmask returns chunk itself on the client side, or else an unmasked copy in
+// s.
 func (r *Reader) unmask(chunk []byte, s *Scratch) []byte {
 	if r.Client || len(chunk) == 0 {
 		return chunk
@@ -220,13 +219,12 @@ func (r *Reader) hold(chunk []byte, s *Scratch) *Error {
 	return nil
 }
 
-// checkPrefix tells if p can be the beginning of UTF-8 text, and how many bytes
-// at its end start a sequence that is not complete, 0 to 3.
+// checkPrefix reports whether p can be the beginning of UTF-8 text, and how
+// many bytes at its end start a sequence that is not complete, 0 to 3.
 func checkPrefix(p []byte) (pending int, ok bool) {
 	for i := 1; i <= min(utf8.UTFMax-1, len(p)); i++ {
 		if utf8.RuneStart(p[len(p)-i]) {
-			// FullRune is true as well for what no byte can make valid, so
-			// such a tail is left to Valid.
+			// FullRune is also true for an invalid sequence, which Valid then rejects.
 			if !utf8.FullRune(p[len(p)-i:]) {
 				pending = i
 			}
@@ -236,7 +234,7 @@ func checkPrefix(p []byte) (pending int, ok bool) {
 	return pending, utf8.Valid(p[:len(p)-pending])
 }
 
-// readControl works off the next bytes of a control frame.
+// readControl processes the next bytes of a control frame.
 func (r *Reader) readControl(chunk []byte, s *Scratch) (Message, *Error) {
 	if r.control == nil && !r.open {
 		p := s.control[:copy(s.control[:], chunk)]

@@ -8,7 +8,7 @@ import (
 )
 
 // FuzzReaderSplit: whatever arrives, items and error do not depend on how it is
-// cut (W3), and what is held stays bounded (W1).
+// cut (WSFRAME-3), and what is held stays bounded (WSFRAME-1).
 func FuzzReaderSplit(f *testing.F) {
 	wire, _ := conversation()
 	f.Add(wire, uint8(1), false)

@@ -244,8 +244,8 @@ func TestR332DecidedBeforeTheMask(t *testing.T) {
 	}
 }
 
-// TestC19NothingIsAllocated covers W1: a declared length costs nothing, in the
-// limit or over it.
+// TestC19NothingIsAllocated covers WSFRAME-1: a declared length costs nothing,
+// in the limit or over it.
 func TestC19NothingIsAllocated(t *testing.T) {
 	s := new(Scratch)
 	for shift := range 63 {

@@ -20,10 +20,10 @@ const (
 	minHeldBytes  = 512
 )
 
-// Scratch is the memory that all readers of one loop share: it stands for the
-// buffers which they do not have at rest. The zero value is ready. Loop only.
+// Scratch holds the buffers shared by a loop's readers, so that idle readers
+// need none. The zero value is ready to use. Loop only.
 type Scratch struct {
-	whole   []byte // unmasked message that lay whole in the input
+	whole   []byte // unmasked copy of a message that arrived in one read
 	control [MaxControlBytes]byte
 	free    [freeCount][]byte
 	oldest  uint8 // next place in free to overwrite, modulo freeCount
@@ -32,8 +32,7 @@ type Scratch struct {
 	headers bytes.Reader
 }
 
-// trim drops what an exceptionally large message left behind, once its loan is
-// over.
+// trim releases an oversized buffer once its message is no longer borrowed.
 func (s *Scratch) trim() {
 	if cap(s.whole) > keepWholeBytes {
 		s.whole = nil
@@ -48,8 +47,8 @@ func (s *Scratch) take(n int) []byte {
 	return s.whole[:n]
 }
 
-// grow returns held with room for n more bytes: twice as large as before, but
-// not larger than most, the size that the message cannot exceed (W1).
+// grow returns held with room for n more bytes. It doubles the capacity, up to
+// most, the message's maximum size (WSFRAME-1).
 func (s *Scratch) grow(held []byte, n int, most int64) []byte {
 	need := len(held) + n
 	if need <= cap(held) {
@@ -62,8 +61,8 @@ func (s *Scratch) grow(held []byte, n int, most int64) []byte {
 	return next
 }
 
-// borrow returns an empty buffer of capacity need to size, a used one if there
-// is one.
+// borrow returns an empty buffer with need <= capacity <= size, recycled if
+// possible.
 func (s *Scratch) borrow(need, size int) []byte {
 	for i, b := range s.free {
 		if cap(b) >= need && cap(b) <= size {
@@ -74,8 +73,8 @@ func (s *Scratch) borrow(need, size int) []byte {
 	return make([]byte, 0, size)
 }
 
-// recycle keeps b for a later borrow, in place of the one kept longest if all
-// places are taken, so that the sizes follow the traffic.
+// recycle saves b for borrow. If the free list is full it evicts the oldest
+// buffer, so that sizes follow the traffic.
 func (s *Scratch) recycle(b []byte) {
 	if cap(b) < minHeldBytes || cap(b) > keepFreeBytes {
 		return

@@ -20,8 +20,8 @@ func HeaderLen(payloadLen int) int {
 // AppendHeader appends the header of a server's frame: final, unmasked, with
 // the length minimally encoded. payloadLen is not negative. It is pure.
 //
-// It does not use ws.WriteHeaderBuffer, which writes through an interface and
-// so moves the destination to the heap; a test holds the two together.
+// It avoids ws.WriteHeaderBuffer, whose interface argument makes dst escape to
+// the heap. A test checks that the two agree.
 func AppendHeader(dst []byte, op Op, payloadLen int) []byte {
 	return appendHeader(dst, finBit|byte(op), 0, payloadLen)
 }
@@ -64,10 +64,10 @@ func appendControl(dst []byte, op Op, payload []byte) []byte {
 	return append(AppendHeader(dst, op, len(payload)), payload...)
 }
 
-// AppendClose appends a close frame. The reason is cut to MaxReasonBytes
-// between characters; what is not UTF-8 in it becomes U+FFFD. Code 0, and any
-// code that must not be on the wire (1005, 1006, 1015, ...), gives an empty
-// payload (RFC 6455, sections 5.5.1 and 7.4).
+// AppendClose appends a close frame. The reason is truncated to MaxReasonBytes
+// at a character boundary, and invalid UTF-8 becomes U+FFFD. Code 0 and codes
+// that must not be sent (1005, 1006, 1015, ...) produce an empty payload (RFC
+// 6455, sections 5.5.1 and 7.4).
 func AppendClose(dst []byte, code int, reason string) []byte {
 	if !closeCodeOnWire(code) {
 		return AppendHeader(dst, OpClose, 0)
