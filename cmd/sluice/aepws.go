@@ -15,10 +15,8 @@ import (
 )
 
 const (
-	// envAEPWSToken has the token of the surface.
 	envAEPWSToken = "AEPWS_TOKEN"
-	// defaultAEPWSURL is where a relay has the surface that was started without
-	// settings.
+	// defaultAEPWSURL is the surface's address on a relay with default settings.
 	defaultAEPWSURL = "ws://127.0.0.1:8787" + aepwsclient.DefaultPath
 )
 
@@ -39,7 +37,6 @@ over a WebSocket with the subprotocol aep-0.1.
 The commands "sluice tail" and "sluice emit" are for the relay's other surface.
 "sluice agent" is another name for "sluice aepws".`
 
-// aepwsCommand follows and publishes over the aep-0.1 binding.
 func (a *app) aepwsCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "aepws",
@@ -65,7 +62,7 @@ func commandName(cmd *cli.Command) string {
 	return strings.TrimPrefix(cmd.FullName(), cmd.Root().Name+" ")
 }
 
-// aepwsFlags returns the flags that say which relay is spoken to, and as whom;
+// aepwsFlags returns the flags that select the relay and the aepws session;
 // [app.aepwsPeer] reads them.
 func aepwsFlags() []cli.Flag {
 	return []cli.Flag{
@@ -87,8 +84,8 @@ func aepwsFlags() []cli.Flag {
 	}
 }
 
-// aepwsPeer returns what the flags of aepwsFlags and the environment say. Any
-// error is a cmdline.UsageError.
+// aepwsPeer reads aepwsFlags and the environment. Any error is a
+// cmdline.UsageError.
 func (a *app) aepwsPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
 	p := aepwsclient.Peer{SessionID: cmd.String(flagAEPWSSessionID), Tenant: cmd.String(flagAEPWSTenant)}
 	usage := func(err error) (aepwsclient.Peer, error) { return aepwsclient.Peer{}, cmdline.UsageError{Err: err} }
@@ -112,8 +109,8 @@ func (a *app) aepwsPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
 	return p, nil
 }
 
-// notEmpty refuses flags that are set to nothing: each would more likely be a
-// shell variable that is not set.
+// notEmpty rejects flags with an empty value, which is most likely an unset
+// shell variable.
 func notEmpty(cmd *cli.Command, names ...string) error {
 	for _, name := range names {
 		if cmd.IsSet(name) && cmd.String(name) == "" {

@@ -45,7 +45,6 @@ best_effort; 1 failed; 3 some lines were refused and all others are in; 78 the
 command line is wrong. A relay that is not there, or full (503), is tried again for
 ever.`
 
-// aepwsEmitCommand publishes lines.
 func (a *app) aepwsEmitCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "emit",
@@ -66,7 +65,6 @@ func (a *app) aepwsEmitCommand() *cli.Command {
 	}
 }
 
-// runAEPWSEmit publishes one input.
 func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 	if cmd.Args().Len() != 1 {
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one file, or - for standard input", cmd.FullName())}
@@ -89,7 +87,7 @@ func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 		if err != nil {
 			return errors.New(commandName(cmd) + ": " + render.Escape(err.Error()))
 		}
-		defer func() { _ = f.Close() }() // only read from
+		defer func() { _ = f.Close() }() // read-only
 		input = f
 	}
 	ctx, stop, release := catchEmitSignals(ctx)

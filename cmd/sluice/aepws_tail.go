@@ -78,7 +78,6 @@ or failed, as by a filter that the relay rejects, or when another connection ope
 the same session; 78 the command line is wrong. A relay that is not there, or full
 (503), is tried again for ever.`
 
-// aepwsTailCommand follows a subscription.
 func (a *app) aepwsTailCommand() *cli.Command {
 	values := func(name, usage string) cli.Flag {
 		return &cli.StringSliceFlag{Name: name, Usage: usage + "; may be repeated"}
@@ -113,7 +112,7 @@ func (a *app) aepwsTailCommand() *cli.Command {
 	}
 }
 
-// runAEPWSTail follows a subscription until a signal, or the end of the count.
+// runAEPWSTail follows a subscription until ctx ends or --count is reached.
 func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.Options) error {
 	stats, err := aepwsclient.Follow(ctx, o, a.aepwsSink(cmd))
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
@@ -180,8 +179,8 @@ func (a *app) aepwsSink(cmd *cli.Command) aepwsclient.Sink {
 	return o
 }
 
-// aepwsJSON returns a printer of events as they are, for a terminal with what it
-// would act on spelled out.
+// aepwsJSON returns the --json format. On a terminal it escapes control
+// characters.
 func aepwsJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
 	return func(dst []byte, e *aepwsclient.Event) []byte {
 		if !onTerminal {

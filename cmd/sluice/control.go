@@ -61,7 +61,6 @@ Exit codes: 0 accepted, 1 failed or no agent to route it to, 3 rejected,
 4 no acknowledgement within --timeout or, with --wait, no end within
 --wait-timeout, 78 usage.`
 
-// controlCommand sends commands to agents.
 func (a *app) controlCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "control",
@@ -70,14 +69,14 @@ func (a *app) controlCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands: []*cli.Command{
-			a.orderCommand(publish.TypeCancel, "cancel", "end a run, or all of the session", []cli.Flag{
+			a.controlSubcommand(publish.TypeCancel, "cancel", "end a run, or all of the session", []cli.Flag{
 				&cli.StringFlag{Name: orderRun, Usage: "the `ID` of the run to end"},
 				&cli.StringFlag{Name: orderScope, Usage: "what to end: `run or session`; a run needs --run", DefaultText: "run"},
 				&cli.StringFlag{Name: orderReason, Usage: "a `TEXT` that tells why"},
 			}),
-			a.orderCommand(publish.TypePause, "pause", "make the session pause", nil),
-			a.orderCommand(publish.TypeResume, "resume", "let the session go on", nil),
-			a.orderCommand(publish.TypeRespond, "respond", "answer an attention request", []cli.Flag{
+			a.controlSubcommand(publish.TypePause, "pause", "make the session pause", nil),
+			a.controlSubcommand(publish.TypeResume, "resume", "let the session go on", nil),
+			a.controlSubcommand(publish.TypeRespond, "respond", "answer an attention request", []cli.Flag{
 				&cli.StringFlag{Name: orderAttention, Usage: "the `ID` of the event attention.requested"},
 				&cli.StringFlag{Name: orderOption, Aliases: []string{"decision"}, Usage: "the `ID` of the option that is chosen"},
 				&cli.StringFlag{Name: orderText, Usage: "a `TEXT` as the answer"},
@@ -89,15 +88,15 @@ func (a *app) controlCommand() *cli.Command {
 	}
 }
 
-// orderCommand is one of the commands of control.
-func (a *app) orderCommand(typ, name, usage string, flags []cli.Flag) *cli.Command {
+// controlSubcommand builds a subcommand of control.
+func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.Command {
 	flags = append([]cli.Flag{&cli.StringFlag{Name: orderSession, Usage: "the `NAME` of the session"}}, flags...)
 	flags = append(
 		append(flags, relayFlags()...),
 		&cli.DurationFlag{Name: orderTimeout, Usage: "how `LONG` to wait for the acknowledgement", Value: publish.DefaultWindow},
-		&cli.BoolFlag{Name: orderWait, Usage: "wait for the end of what is asked for, too", Hidden: endless(typ)},
+		&cli.BoolFlag{Name: orderWait, Usage: "wait for the end of what is asked for, too", Hidden: hasNoCompletion(typ)},
 		&cli.DurationFlag{
-			Name: orderWaitTimeout, Usage: "with --wait: how `LONG`", Value: 10 * time.Minute, Hidden: endless(typ),
+			Name: orderWaitTimeout, Usage: "with --wait: how `LONG`", Value: 10 * time.Minute, Hidden: hasNoCompletion(typ),
 		},
 		&cli.StringFlag{
 			Name: orderID, Usage: "`ID` of the command: that of an earlier one asks what became of it", DefaultText: "a new one",
@@ -106,7 +105,7 @@ func (a *app) orderCommand(typ, name, usage string, flags []cli.Flag) *cli.Comma
 		&cli.BoolFlag{Name: orderJSON, Usage: "print each message about the command as it came, one JSON text a line"},
 	)
 	var description string
-	if endless(typ) {
+	if hasNoCompletion(typ) {
 		description = "It takes no --wait: no event is defined to tell its end."
 	}
 	return &cli.Command{
@@ -117,17 +116,17 @@ func (a *app) orderCommand(typ, name, usage string, flags []cli.Flag) *cli.Comma
 		OnUsageError:    cmdline.OnUsageError,
 		Flags:           flags,
 		Action: func(ctx context.Context, cmd *cli.Command) error {
-			return a.runOrder(ctx, cmd, typ)
+			return a.runControl(ctx, cmd, typ)
 		},
 	}
 }
 
-// endless reports whether no registered type of event tells how a command of a
-// type ended, so that nothing can be waited for.
-func endless(typ string) bool { return typ == publish.TypePause || typ == publish.TypeResume }
+// hasNoCompletion reports whether commands of this type have no registered completion
+// event to wait for.
+func hasNoCompletion(typ string) bool { return typ == publish.TypePause || typ == publish.TypeResume }
 
-// runOrder sends a command and reports what became of it.
-func (a *app) runOrder(ctx context.Context, cmd *cli.Command, typ string) error {
+// runControl sends a command and reports its outcome.
+func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
@@ -157,8 +156,8 @@ func (a *app) runOrder(ctx context.Context, cmd *cli.Command, typ string) error 
 	return a.reportOrder(cmd, o, r)
 }
 
-// printDecision prints what was decided, at once: the wait for the end may be
-// interrupted.
+// printDecision prints the agent's decision at once, because the wait for
+// completion may be interrupted.
 func (a *app) printDecision(r publish.Result) {
 	line := r.Decision.String()
 	if r.Reason != "" {
@@ -167,7 +166,7 @@ func (a *app) printDecision(r publish.Result) {
 	fmt.Fprintln(a.stdout, line)
 }
 
-// reportOrder prints what is not printed yet and returns the exit code.
+// reportOrder prints the rest of the result and returns the exit code.
 func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) error {
 	if !cmd.Bool(orderJSON) {
 		if r.Decision == publish.Unanswered {
@@ -200,7 +199,7 @@ func orderOf(cmd *cli.Command, typ string) (publish.Order, error) {
 		return o, fmt.Errorf("--%s is missing", orderSession)
 	case o.Agent == "":
 		return o, fmt.Errorf("--%s is empty", orderAgent)
-	case endless(typ) && cmd.Bool(orderWait):
+	case hasNoCompletion(typ) && cmd.Bool(orderWait):
 		return o, fmt.Errorf("%s takes no --%s: no event is defined to tell its end", typ, orderWait)
 	case o.Window <= 0 || cmd.Duration(orderWaitTimeout) <= 0:
 		return o, fmt.Errorf("--%s and --%s are more than 0", orderTimeout, orderWaitTimeout)
@@ -218,8 +217,8 @@ func orderOf(cmd *cli.Command, typ string) (publish.Order, error) {
 	return o, nil
 }
 
-// sourceOf names the sender: the same for each command of this machine, since
-// an agent knows a command by its source and id.
+// sourceOf returns the sender's source. It is stable on one machine, because an
+// agent identifies a command by source and ID.
 func sourceOf(agent string) string {
 	host, err := os.Hostname()
 	if err != nil || host == "" {
@@ -228,7 +227,7 @@ func sourceOf(agent string) string {
 	return "aep://" + url.PathEscape(host) + "/agent/" + url.PathEscape(agent)
 }
 
-// cancelOf reads what to cancel. To end all of a session has to be said.
+// cancelOf reads what to cancel. Cancelling a whole session must be explicit.
 func cancelOf(cmd *cli.Command, o *publish.Order) error {
 	scope := cmd.String(orderScope)
 	o.Run = cmd.String(orderRun)
@@ -245,7 +244,7 @@ func cancelOf(cmd *cli.Command, o *publish.Order) error {
 	}
 	data := map[string]string{"scope": scope}
 	if reason := cmd.String(orderReason); reason != "" {
-		data["reason"], o.Capture = reason, "redacted" // text is at that level (AEP-0004)
+		data["reason"], o.Capture = reason, "redacted" // the capture level of free text (AEP-0004)
 	}
 	return setData(o, data)
 }
@@ -293,7 +292,6 @@ func setData(o *publish.Order, data any) error {
 	return err
 }
 
-// errNoObject is the error of a flag whose value is something else.
 var errNoObject = errors.New("is not a JSON object")
 
 // jsonObject returns a JSON object on one line.

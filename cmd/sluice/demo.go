@@ -68,7 +68,6 @@ While it plays and at its end it tells how many events the relay has taken.
 Exit codes: 0 played, 1 the relay refuses or took no event, 78 command line or
 environment.`
 
-// demoCommand plays a fleet of agents.
 func (a *app) demoCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "demo",

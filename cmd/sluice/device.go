@@ -18,9 +18,9 @@ import (
 const (
 	// envDevice names the directory of the device.
 	envDevice = "SLUICE_DEVICE"
-	// envDevicePhrase has a phrase, or a native key, for restore and rekey (D5).
+	// envDevicePhrase holds the phrase or native key for restore and rekey (D5).
 	envDevicePhrase = "SLUICE_DEVICE_PHRASE"
-	// defaultDevice is the directory without a flag and a variable.
+	// defaultDevice is the directory used if neither flag nor variable is set.
 	defaultDevice = "sluice-device"
 )
 
@@ -57,7 +57,6 @@ key are not encrypted: it is for the owner's eyes, as any home directory.
 
 Exit codes: 0 done, 1 failed, 78 the command line is wrong.`
 
-// deviceCommand is a device of the encrypted sync relay.
 func (a *app) deviceCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "device",
@@ -77,8 +76,8 @@ func (a *app) deviceCommand() *cli.Command {
 	}
 }
 
-// sayWhichCommand is the action of a command that only has others. What was given
-// instead is not repeated: it may be a phrase.
+// sayWhichCommand is like requireSubcommand but does not echo the argument,
+// which may be a recovery phrase.
 func sayWhichCommand(names string) cli.ActionFunc {
 	return func(_ context.Context, cmd *cli.Command) error {
 		what := "say which command"
@@ -89,16 +88,17 @@ func sayWhichCommand(names string) cli.ActionFunc {
 	}
 }
 
-// deviceRun is one run of a command of device. Owned by one goroutine, but for say.
+// deviceRun is one run of a device subcommand. Only say may be called from
+// other goroutines.
 type deviceRun struct {
 	*app
 	cmd  *cli.Command
 	out  *deviceOutput
-	line *syncLine // of the sync that runs or ran last, nil for none
+	line *syncLine // progress of the current or last sync, or nil
 }
 
-// deviceOutput is standard output that remembers its error, since an EPIPE may
-// also come from a relay.
+// deviceOutput wraps standard output and records its error, to distinguish its
+// EPIPE from that of a relay connection.
 type deviceOutput struct {
 	io.Writer
 	err error
@@ -113,8 +113,8 @@ func (o *deviceOutput) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// devicePart is one of the commands of device.
-func (a *app) devicePart(name, usage, arguments, description string,
+// deviceSubcommand builds a subcommand of device.
+func (a *app) deviceSubcommand(name, usage, arguments, description string,
 	run func(*deviceRun, context.Context) error, flags ...cli.Flag,
 ) *cli.Command {
 	return &cli.Command{
@@ -140,7 +140,7 @@ func (a *app) devicePart(name, usage, arguments, description string,
 			case err == nil || usage || err.Error() == "":
 				return err
 			case errors.Is(r.out.err, syscall.EPIPE) && !errors.Is(err, errHidden):
-				return nil // the reader of the pipe has seen enough
+				return nil // the pipe's reader has exited
 			case ctx.Err() != nil && errors.Is(err, context.Canceled):
 				return fmt.Errorf("%s: interrupted; what was written stays, the rest goes on with the next run", r.name())
 			}
@@ -149,8 +149,8 @@ func (a *app) devicePart(name, usage, arguments, description string,
 	}
 }
 
-// deviceUsageError is cmdline.OnUsageError without values, and names of flags that
-// cannot be one: they may be a phrase (D5).
+// deviceUsageError is cmdline.OnUsageError, but omits values and implausible
+// flag names, which may be a recovery phrase (D5).
 func deviceUsageError(ctx context.Context, cmd *cli.Command, err error, sub bool) error {
 	text := err.Error()
 	if _, value, found := strings.Cut(text, " for flag -"); found {
@@ -162,12 +162,12 @@ func deviceUsageError(ctx context.Context, cmd *cli.Command, err error, sub bool
 	return cmdline.OnUsageError(ctx, cmd, err, sub)
 }
 
-// flagLike tells whether a text may be shown as the name of a flag.
+// flagLike reports whether name looks enough like a flag to be echoed.
 func flagLike(name string) bool {
 	return len(name) <= 20 && !strings.ContainsFunc(name, func(c rune) bool { return c != '-' && (c < 'a' || c > 'z') })
 }
 
-// name is the command's name, behind the program's.
+// name returns the command's name without the program's.
 func (r *deviceRun) name() string {
 	_, name, _ := strings.Cut(r.cmd.FullName(), " ")
 	return name
@@ -178,8 +178,8 @@ func (r *deviceRun) usage(format string, args ...any) error {
 	return cmdline.UsageError{Err: fmt.Errorf("%s: see %s --help", fmt.Sprintf(format, args...), r.cmd.FullName())}
 }
 
-// arguments returns the arguments if there are from least to most of them. They
-// are not repeated in the error: what is too much may be a phrase (D5).
+// arguments returns the arguments if their number is in range. The error does
+// not echo them: an extra one may be a recovery phrase (D5).
 func (r *deviceRun) arguments(least, most int) ([]string, error) {
 	args := r.cmd.Args().Slice()
 	switch {
@@ -191,7 +191,6 @@ func (r *deviceRun) arguments(least, most int) ([]string, error) {
 	return nil, r.usage("%s takes %s", r.cmd.FullName(), r.cmd.ArgsUsage)
 }
 
-// dir returns the device's directory.
 func (r *deviceRun) dir() (string, error) {
 	dir := r.cmd.String(flagDeviceDir)
 	switch {
@@ -219,8 +218,8 @@ func (r *deviceRun) with(do func(*device.Device) error) error {
 	return errors.Join(do(d), d.Close())
 }
 
-// say writes a line for people to standard error. Any goroutine, once the line of
-// progress is there or if there will be none.
+// say writes a message to standard error. Any goroutine may call it, provided
+// that r.line no longer changes.
 func (r *deviceRun) say(format string, args ...any) {
 	if r.line != nil {
 		r.line.clear()

@@ -17,8 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// absentDevice says what to do when there is no device in dir, or only a part of
-// one.
+// absentDevice adds advice to the error for a missing or incomplete device.
 func absentDevice(dir string, err error) error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -34,7 +33,7 @@ func absentDevice(dir string, err error) error {
 		"\"sluice device restore\" one more of an owner; --%s or %s names another directory", dir, flagDeviceDir, envDevice)
 }
 
-// presentDevice says what to do when there is a device already.
+// presentDevice adds advice to the error for a device that already exists.
 func presentDevice(dir string, err error) error {
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("there is a device in %s already, and nothing was changed: --%s or %s names another directory, "+
@@ -43,16 +42,16 @@ func presentDevice(dir string, err error) error {
 	return err
 }
 
-// explain is the text of an error, with what to do about it.
+// explain returns an error's text followed by advice.
 func (r *deviceRun) explain(err error) string {
-	text := strings.ReplaceAll(err.Error(), "\n", "; ") // of joined errors
+	text := strings.ReplaceAll(err.Error(), "\n", "; ") // errors.Join uses newlines
 	if advice := deviceAdvice(err); advice != "" {
 		return text + ": " + advice
 	}
 	return text
 }
 
-// deviceAdvice says what to do about an error, "" if its text says it.
+// deviceAdvice returns advice for err, or "" if its text is enough.
 func deviceAdvice(err error) string {
 	if errors.Is(err, device.ErrMissing) {
 		return `every sync tries them again; "sluice device damaged" lists them, and with --accept gives up on them`
@@ -81,15 +80,15 @@ func deviceAdvice(err error) string {
 	case errors.Is(err, os.ErrPermission):
 		return "run the command as the user whose device this is"
 	}
-	if ofNetwork(err) {
+	if isNetworkError(err) {
 		return "is the relay up, and the network? nothing is lost, and the next sync goes on"
 	}
 	return ""
 }
 
-// ofNetwork tells whether an error comes from a connection. A file's error is
-// a net.Error by its methods too.
-func ofNetwork(err error) bool {
+// isNetworkError reports whether err comes from a connection. Testing for net.Error
+// is not enough: file errors implement it too.
+func isNetworkError(err error) bool {
 	if _, file := errors.AsType[*fs.PathError](err); file {
 		return false
 	}
@@ -124,8 +123,8 @@ func refusalAdvice(r *device.Refusal) string {
 	return ""
 }
 
-// deviceLog tells of what goes wrong meanwhile, as a line on standard error, with
-// what to do about it.
+// deviceLog returns a logger that prints background failures, with advice, to
+// standard error.
 func (r *deviceRun) deviceLog() *slog.Logger {
 	return slog.New(slog.NewTextHandler(&logLines{r: r}, &slog.HandlerOptions{
 		Level: slog.LevelWarn,
@@ -141,8 +140,8 @@ func (r *deviceRun) deviceLog() *slog.Logger {
 	}))
 }
 
-// logLines writes the lines of a log as the program's own. The handler calls it
-// with one line at a time, under its lock.
+// logLines prints log lines as the command's own messages. The handler writes
+// one line at a time, under its lock.
 type logLines struct{ r *deviceRun }
 
 // Write implements io.Writer.

@@ -27,7 +27,7 @@ const (
 	flagDeviceReuse = "reuse"
 )
 
-// sniffBytes is what the type of content is guessed from.
+// sniffBytes is how much of a file is used to detect its content type.
 const sniffBytes = 512
 
 const deviceAttachHelp = `Takes a file into the device, and prints the id under which every device of the
@@ -59,14 +59,14 @@ anything is written. A FILE that is there is replaced when all is well. On a ter
 a FILE is needed, or - to write there.`
 
 func (a *app) deviceAttachCommand() *cli.Command {
-	return a.devicePart("attach", "take a file into the device", "FILE|-", deviceAttachHelp, (*deviceRun).attach,
+	return a.deviceSubcommand("attach", "take a file into the device", "FILE|-", deviceAttachHelp, (*deviceRun).attach,
 		&cli.StringFlag{Name: flagDeviceMIME, Usage: "`TYPE` of the content", DefaultText: "by name or content"},
 		&cli.BoolFlag{Name: flagDeviceReuse, Usage: "return an existing attachment with the same content, if there is one"},
 		deviceJSONFlag("print the row that describes it"), deviceSyncFlag())
 }
 
 func (a *app) deviceFetchCommand() *cli.Command {
-	return a.devicePart("fetch", "write an attached file", "BLOB [FILE|-]", deviceFetchHelp, (*deviceRun).fetch)
+	return a.deviceSubcommand("fetch", "write an attached file", "BLOB [FILE|-]", deviceFetchHelp, (*deviceRun).fetch)
 }
 
 func (r *deviceRun) attach(ctx context.Context) error {
@@ -83,7 +83,7 @@ func (r *deviceRun) attach(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }() // only read from
+		defer func() { _ = f.Close() }() // read-only
 		input, name = f, filepath.Base(args[0])
 	}
 	kind := r.cmd.String(flagDeviceMIME)
@@ -134,8 +134,9 @@ func (r *deviceRun) printManifest(m *synccrypt.Manifest) error {
 	return r.printJSONTo(json.RawMessage(append(row, aliases[1:]...)))
 }
 
-// contentType returns the type of a file by its name, else by how it begins, and
-// what is then to be read: a file stays one, since that can tell its size.
+// contentType detects a file's type from its name or its first bytes, and
+// returns the reader to continue with. A file is returned unwrapped so that its
+// size stays available.
 func contentType(name string, in io.Reader) (string, io.Reader, error) {
 	if kind := mime.TypeByExtension(filepath.Ext(name)); kind != "" {
 		return kind, in, nil
@@ -178,9 +179,10 @@ func (r *deviceRun) fetch(ctx context.Context) error {
 	})
 }
 
-// byteBar shows how far a file is, if somebody looks at it. One goroutine.
+// byteBar shows the progress of a file transfer on a terminal. One goroutine
+// uses it.
 type byteBar struct {
-	to   *os.File // nil if nobody looks
+	to   *os.File // nil if not a terminal
 	what string
 	bar  *progressbar.ProgressBar
 }
@@ -198,7 +200,7 @@ func (b *byteBar) start(size int64) {
 	)
 }
 
-// progress takes what is done of how many bytes, 0 for not known.
+// progress updates the bar. A total of 0 means unknown.
 func (b *byteBar) progress(p device.Progress) {
 	switch {
 	case b.to == nil:
@@ -208,10 +210,10 @@ func (b *byteBar) progress(p device.Progress) {
 	case b.bar == nil:
 		b.start(-1)
 	}
-	_ = b.bar.Set64(p.Done) // a bar that stays is no harm
+	_ = b.bar.Set64(p.Done) // a stale bar is harmless
 }
 
-// end takes the bar away.
+// end removes the bar.
 func (b *byteBar) end() {
 	if b.bar != nil {
 		_ = b.bar.Clear()

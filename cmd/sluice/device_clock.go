@@ -21,7 +21,7 @@ Run it on the device that had the wrong clock or, if that one is gone, on any ot
 Upgrade all devices: older versions keep the wrong events and apply them when due.`
 
 func (a *app) deviceRepairClockCommand() *cli.Command {
-	return a.devicePart("repair-clock", "replace edits that are dated in the future", "", deviceRepairClockHelp, (*deviceRun).repairClock)
+	return a.deviceSubcommand("repair-clock", "replace edits that are dated in the future", "", deviceRepairClockHelp, (*deviceRun).repairClock)
 }
 
 func (r *deviceRun) repairClock(ctx context.Context) error {

@@ -31,7 +31,7 @@ damaged event is what its envelope claims, and may itself be damaged.
 to restore one, write it again on a device that has it.`
 
 func (a *app) deviceDamagedCommand() *cli.Command {
-	return a.devicePart("damaged", "list missing events, or accept their loss", "", deviceDamagedHelp, (*deviceRun).damaged,
+	return a.deviceSubcommand("damaged", "list missing events, or accept their loss", "", deviceDamagedHelp, (*deviceRun).damaged,
 		&cli.BoolFlag{Name: flagDeviceAccept, Usage: "accept the loss of all missing events"},
 		deviceJSONFlag("print one object a line"))
 }

@@ -91,17 +91,17 @@ func devicePhraseFlag(otherwise string) cli.Flag {
 }
 
 func (a *app) deviceInitCommand() *cli.Command {
-	return a.devicePart("init", "make a new owner and its first device, and print the phrase", "", deviceInitHelp,
+	return a.deviceSubcommand("init", "make a new owner and its first device, and print the phrase", "", deviceInitHelp,
 		(*deviceRun).init, append(newSecretFlags(), deviceNameFlag(), deviceRelayFlag(), deviceSchemaFlag())...)
 }
 
 func (a *app) deviceRestoreCommand() *cli.Command {
-	return a.devicePart("restore", "make a device of an owner whose phrase is known", "", deviceRestoreHelp,
+	return a.deviceSubcommand("restore", "make a device of an owner whose phrase is known", "", deviceRestoreHelp,
 		(*deviceRun).restore, devicePhraseFlag("asked for"), deviceNameFlag(), deviceRelayFlag(), deviceSchemaFlag())
 }
 
 func (a *app) deviceRekeyCommand() *cli.Command {
-	return a.devicePart("rekey", "give the owner a new phrase and close the old one", "", deviceRekeyHelp, (*deviceRun).rekey,
+	return a.deviceSubcommand("rekey", "give the owner a new phrase and close the old one", "", deviceRekeyHelp, (*deviceRun).rekey,
 		append(newSecretFlags(), devicePhraseFlag("a new one, which is printed"),
 			&cli.BoolFlag{Name: flagDeviceForce, Usage: "also if a relay cannot be asked for what is missing here"})...)
 }
@@ -154,8 +154,8 @@ func (r *deviceRun) restore(ctx context.Context) error {
 	return nil
 }
 
-// create makes a device with its relays and says so. All that can be wrong with
-// the command line is looked at before anything is made.
+// create creates a device with its relays and reports it. It validates the
+// whole command line first.
 func (r *deviceRun) create(secret string) (dir string, err error) {
 	if dir, err = r.dir(); err != nil {
 		return dir, err
@@ -195,8 +195,8 @@ func (r *deviceRun) create(secret string) (dir string, err error) {
 	return dir, d.Close()
 }
 
-// checkRelay refuses what is no address of a relay, and warns of one to which the
-// token would go in clear.
+// checkRelay rejects an invalid relay address, and warns if the token would be
+// sent unencrypted.
 func (r *deviceRun) checkRelay(url string) error {
 	if url == "" {
 		return r.usage("the relay's address is empty")
@@ -244,7 +244,8 @@ func (r *deviceRun) rekey(ctx context.Context) error {
 		if d.OwnerID() == old {
 			return err
 		}
-		// Also with an error: from here on the new phrase is the only way back.
+		// Print this even after an error: only the new phrase can now recover the
+		// data.
 		r.say("owner %s follows %s", d.OwnerID(), old)
 		if !given {
 			err = errors.Join(r.show(secret, dir), err)

@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// maxLineBytes bounds a line of put --lines, and a row: above what fits an
-	// envelope, so that the device names the limit.
+	// maxLineBytes bounds a row and a line of put --lines. It exceeds the envelope
+	// limit, so that the device reports that limit itself.
 	maxLineBytes = 1 << 20
 	// maxBatchLines and maxBatchBytes bound one transaction.
 	maxBatchLines = 1000
@@ -29,7 +29,8 @@ const (
 	blobTable = "blob"
 )
 
-// rowLines is one run of put --lines: lines become edits, edits transactions.
+// rowLines is one run of put --lines. It turns lines into edits and batches
+// these into transactions.
 type rowLines struct {
 	name    string // of the input
 	in      *bufio.Reader
@@ -39,7 +40,7 @@ type rowLines struct {
 	numbers []int64 // of the batch's lines
 	bytes   int     // in batch
 	rows    int64   // written
-	blobs   int64   // lines of the table blob, left out
+	blobs   int64   // skipped lines of the blob table
 }
 
 // putLines writes the rows of a file, or of standard input.
@@ -57,7 +58,7 @@ func (r *deviceRun) putLines(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }() // only read from
+		defer func() { _ = f.Close() }() // read-only
 		name, input = file, f
 	}
 	return r.with(func(d *device.Device) error {
@@ -74,7 +75,7 @@ func (r *deviceRun) putLines(ctx context.Context) error {
 	})
 }
 
-// run reads all lines. At an error the lines before that one are written.
+// run reads all lines. On an error it still writes the preceding ones.
 func (l *rowLines) run(ctx context.Context) error {
 	for {
 		edit, err := l.next()
@@ -101,7 +102,7 @@ func (l *rowLines) run(ctx context.Context) error {
 	}
 }
 
-// stopped is the error of a line behind which nothing is written.
+// stopped returns the error for the line at which writing stopped.
 func (l *rowLines) stopped(line int64, err error) error {
 	return fmt.Errorf("%s:%d: %w; the lines before it are written", l.name, line, err)
 }
@@ -129,7 +130,7 @@ func (l *rowLines) flush() error {
 	return nil
 }
 
-// next reads a line that is a row, io.EOF behind the last.
+// next returns the next row, or io.EOF.
 func (l *rowLines) next() (devicestore.Edit, error) {
 	for {
 		text, err := l.in.ReadSlice('\n')
@@ -155,11 +156,11 @@ func (l *rowLines) next() (devicestore.Edit, error) {
 	}
 }
 
-// errRowLine tells what a line of put --lines is.
+// errRowLine shows the expected form of a line.
 var errRowLine = errors.New(`not {"table":"...","id":"...","row":{...}}`)
 
-// lineMembers are the members that a line may have: hlc is as export writes it,
-// while the row gets a new one, deleted as list --deleted --json does.
+// lineMembers lists the allowed members. hlc comes from export and is replaced
+// by a new one; deleted comes from list --deleted --json.
 var lineMembers = []string{"table", "id", "hlc", "schemaVersion", "deleted", "row"}
 
 // parseRowLine reads one line. Data is a copy.
@@ -203,8 +204,8 @@ func parseRowLine(text []byte) (devicestore.Edit, error) {
 	return edit, nil
 }
 
-// splitRowLine returns the members of a line, each once and as it is spelled, as
-// the device reads JSON (D10).
+// splitRowLine returns a line's members. As on the device, names are
+// case-sensitive and must be unique (D10).
 func splitRowLine(text []byte) (map[string]json.RawMessage, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("it is not UTF-8")
@@ -221,7 +222,7 @@ func splitRowLine(text []byte) (map[string]json.RawMessage, error) {
 		if err != nil {
 			return nil, err
 		}
-		name, _ := token.(string) // a member's name is nothing else
+		name, _ := token.(string) // a member name is always a string
 		if !slices.Contains(lineMembers, name) {
 			return nil, fmt.Errorf("unknown member %.40q", name)
 		}
@@ -243,8 +244,8 @@ func splitRowLine(text []byte) (map[string]json.RawMessage, error) {
 	return members, nil
 }
 
-// lineText reads a member that is a text; null and nil leave it nil. Half a
-// surrogate pair, which encoding/json takes for U+FFFD, is no text.
+// lineText decodes a string member; null or absence leaves text nil. It rejects
+// a lone surrogate, which encoding/json would turn into U+FFFD.
 func lineText(value json.RawMessage, text **string) error {
 	if value == nil {
 		return nil

@@ -19,7 +19,7 @@ const (
 	flagDeviceDeleted = "deleted"
 )
 
-// listRows is how many rows are asked for at once.
+// listRows is the page size.
 const listRows = 1000
 
 const deviceListHelp = `Prints rows in order of table and id, one a line:
@@ -34,7 +34,7 @@ this device got to know of it. With --json each line is an object as "sluice dev
 get --json" prints it; a deleted row has "deleted":true and no row.`
 
 func (a *app) deviceListCommand() *cli.Command {
-	return a.devicePart("list", "print rows", "[TABLE]", deviceListHelp, (*deviceRun).list,
+	return a.deviceSubcommand("list", "print rows", "[TABLE]", deviceListHelp, (*deviceRun).list,
 		&cli.IntFlag{Name: flagDeviceLimit, Usage: "end after `N` rows", DefaultText: "all"},
 		&cli.StringFlag{Name: flagDeviceAfter, Usage: "begin after this `ID`", DefaultText: "the first"},
 		&cli.BoolFlag{Name: flagDeviceDeleted, Usage: "print the deleted rows instead"},
@@ -112,7 +112,7 @@ type pages struct {
 	left    int // if limited
 }
 
-// startPages returns what prints so many rows, 0 for all.
+// startPages returns a printer for up to limit rows; 0 means all.
 func (r *deviceRun) startPages(limit int) *pages {
 	return &pages{
 		out: bufio.NewWriterSize(r.out, 64<<10), line: r.rowPrinter(r.cmd.Bool(flagDeviceJSON), false),
@@ -120,7 +120,6 @@ func (r *deviceRun) startPages(limit int) *pages {
 	}
 }
 
-// full tells that the limit is reached.
 func (p *pages) full() bool { return p.limited && p.left <= 0 }
 
 // next is how many rows to ask for.
@@ -131,7 +130,7 @@ func (p *pages) next() int {
 	return listRows
 }
 
-// print prints rows, as far as the limit goes.
+// print prints rows until the limit is reached.
 func (p *pages) print(rows []devicestore.Row) error {
 	if p.limited {
 		rows = rows[:min(p.left, len(rows))]
@@ -145,5 +144,5 @@ func (p *pages) print(rows []devicestore.Row) error {
 	return nil
 }
 
-// end writes what is left and returns what went wrong.
+// end flushes the output and joins its error with err.
 func (p *pages) end(err error) error { return errors.Join(err, p.out.Flush()) }

@@ -12,14 +12,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
-// Least widths of the columns of a row's line.
+// Minimum column widths.
 const (
 	rowTimeColumns  = len("2026-01-02T15:04:05.000Z")
 	rowTableColumns = 10
 	rowIDColumns    = 16
 )
 
-// maxShownRow is how much of a row is looked at for a line on a terminal, in bytes.
+// maxShownRow is how many bytes of a row are rendered on a terminal.
 const maxShownRow = 4 << 10
 
 // rowJSON is a row as --json prints it.
@@ -33,15 +33,16 @@ type rowJSON struct {
 	Row     json.RawMessage `json:"row,omitempty"`
 }
 
-// rowPrinter returns what makes a line of a row, with its line end. The result is
-// valid until the next call. change tells that JSON has the number of the change.
+// rowPrinter returns a function that formats a row, including the newline. Its
+// result is valid until the next call. With change, JSON includes the change
+// number.
 func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte {
 	var line []byte
 	if !asJSON {
 		look, resized := r.look(true), terminal(r.stdout) != nil
 		return func(row devicestore.Row) []byte {
 			if resized {
-				look = r.look(true) // a terminal may change meanwhile
+				look = r.look(true) // the terminal may have been resized
 			}
 			line = append(rowLine(line[:0], row, look), '\n')
 			return line
@@ -58,7 +59,7 @@ func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte
 		var b bytes.Buffer
 		enc := json.NewEncoder(&b)
 		enc.SetEscapeHTML(false)
-		if enc.Encode(o) != nil { // the store has JSON only
+		if enc.Encode(o) != nil { // unreachable: stored rows are valid JSON
 			return nil
 		}
 		return r.visible(b.Bytes())
@@ -85,8 +86,8 @@ func rowLine(dst []byte, row devicestore.Row, o render.Options) []byte {
 	return p.End()
 }
 
-// fileText is what a line says of the manifest of a file (D51): its kind and its
-// size, or all of it if it is none.
+// fileText returns the type and size in a manifest (D51), or data itself if it
+// is not a manifest.
 func fileText(data []byte) string {
 	m, err := synccrypt.DecodeManifest(data)
 	if err != nil {
@@ -95,14 +96,12 @@ func fileText(data []byte) string {
 	return fmt.Sprintf("file %s, %s", m.MimeType, sizeText(m.ByteSize))
 }
 
-// writeRow prints the line of one row.
 func (r *deviceRun) writeRow(line func(devicestore.Row) []byte, row devicestore.Row) error {
 	_, err := r.out.Write(line(row))
 	return err
 }
 
-// visible spells out in JSON what a terminal would act on, if standard output is
-// one.
+// visible escapes control characters in JSON if standard output is a terminal.
 func (r *deviceRun) visible(text []byte) []byte {
 	if terminal(r.stdout) == nil {
 		return text
@@ -110,8 +109,8 @@ func (r *deviceRun) visible(text []byte) []byte {
 	return termsafe.AppendJSON(nil, text)
 }
 
-// visibleWriter is visible for a stream. What it gets ends with a whole character
-// at the last call, and with any byte before.
+// visibleWriter is visible for a stream. Any write but the last may end inside
+// a character.
 type visibleWriter struct {
 	out  *deviceOutput
 	kept []byte // the beginning of a character, less than utf8.UTFMax bytes

@@ -29,9 +29,9 @@ func (a *app) deviceRelayCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    deviceUsageError,
 		Commands: []*cli.Command{
-			a.devicePart("add", "sync over one more relay", "URL", deviceRelayHelp, (*deviceRun).relayAdd),
-			a.devicePart("remove", "sync over a relay no more", "URL", deviceRelayHelp, (*deviceRun).relayRemove),
-			a.devicePart("list", "print the relays, one a line", "", deviceRelayHelp, (*deviceRun).relayList),
+			a.deviceSubcommand("add", "sync over one more relay", "URL", deviceRelayHelp, (*deviceRun).relayAdd),
+			a.deviceSubcommand("remove", "sync over a relay no more", "URL", deviceRelayHelp, (*deviceRun).relayRemove),
+			a.deviceSubcommand("list", "print the relays, one a line", "", deviceRelayHelp, (*deviceRun).relayList),
 		},
 		Action: sayWhichCommand("add, remove or list"),
 	}

@@ -87,26 +87,26 @@ func deviceSyncFlag() cli.Flag {
 }
 
 func (a *app) devicePutCommand() *cli.Command {
-	return a.devicePart("put", "write a row", "TABLE ID ROW|-", devicePutHelp, (*deviceRun).put,
+	return a.deviceSubcommand("put", "write a row", "TABLE ID ROW|-", devicePutHelp, (*deviceRun).put,
 		&cli.StringFlag{Name: flagDeviceLines, Usage: "read rows from the lines of `FILE`, - for standard input", DefaultText: "none"},
 		deviceSyncFlag())
 }
 
 func (a *app) deviceGetCommand() *cli.Command {
-	return a.devicePart("get", "print a row", "TABLE ID", deviceGetHelp, (*deviceRun).get,
+	return a.deviceSubcommand("get", "print a row", "TABLE ID", deviceGetHelp, (*deviceRun).get,
 		deviceJSONFlag("print an object with the row's table, id and time"))
 }
 
 func (a *app) deviceDeleteCommand() *cli.Command {
-	return a.devicePart("delete", "delete rows", "TABLE ID...", deviceDeleteHelp, (*deviceRun).delete, deviceSyncFlag())
+	return a.deviceSubcommand("delete", "delete rows", "TABLE ID...", deviceDeleteHelp, (*deviceRun).delete, deviceSyncFlag())
 }
 
 func (a *app) deviceExportCommand() *cli.Command {
-	return a.devicePart("export", "write all rows as JSON lines", "", deviceExportHelp, (*deviceRun).export)
+	return a.deviceSubcommand("export", "write all rows as JSON lines", "", deviceExportHelp, (*deviceRun).export)
 }
 
 func (a *app) devicePurgeCommand() *cli.Command {
-	return a.devicePart("purge", "forget rows that were deleted long ago", "", devicePurgeHelp, (*deviceRun).purge,
+	return a.deviceSubcommand("purge", "forget rows that were deleted long ago", "", devicePurgeHelp, (*deviceRun).purge,
 		&cli.DurationFlag{Name: flagDeviceOlder, Usage: "`AGE` of the deletion, at least", Value: defaultPurgeAge},
 		deviceSyncFlag())
 }
@@ -134,8 +134,8 @@ func (r *deviceRun) put(ctx context.Context) error {
 	})
 }
 
-// readBounded reads all of in, which may have so many bytes. An empty input is an
-// error: as a row it would delete.
+// readBounded reads all of in, up to most bytes. Empty input is an error,
+// because an empty row means deletion.
 func readBounded(in io.Reader, most int) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(in, int64(most)+1))
 	switch {
@@ -221,7 +221,7 @@ func (r *deviceRun) purge(ctx context.Context) error {
 	})
 }
 
-// hlcTime is the time of an HLC for people, in UTC; what is none is shown as it is.
+// hlcTime formats an HLC's time in UTC. An invalid HLC is returned unchanged.
 func hlcTime(text string) string {
 	h, err := synccrypt.ParseHLC(text)
 	if err != nil {

@@ -20,7 +20,7 @@ The device writes rows with this version. It defers events of a higher version, 
 refuses to edit or delete their rows. Raising the version applies them.`
 
 func (a *app) deviceSchemaCommand() *cli.Command {
-	return a.devicePart("schema", "print or set the schema version of your app's rows", "[VERSION]", deviceSchemaHelp, (*deviceRun).schema)
+	return a.deviceSubcommand("schema", "print or set the schema version of your app's rows", "[VERSION]", deviceSchemaHelp, (*deviceRun).schema)
 }
 
 func (r *deviceRun) schema(context.Context) error {

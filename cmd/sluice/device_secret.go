@@ -26,11 +26,12 @@ const (
 // defaultWords is the length of a new owner's phrase (D3).
 const defaultWords = 12
 
-// errHidden marks an error of a command that must be told also when standard
-// output is closed.
+// errHidden marks an error that must be reported even if standard output is
+// closed.
 var errHidden = errors.New("the phrase could not be printed")
 
-// errSecretArgument refuses a secret on the command line, without the secret (D5).
+// errSecretArgument rejects a secret on the command line without echoing it
+// (D5).
 var errSecretArgument = fmt.Errorf("a phrase or key is never an argument, since everyone on the machine sees those: "+
 	"use --%s FILE, --%s - for standard input, or %s; if this one was in use, it is known now: re-key",
 	flagDevicePhraseFile, flagDevicePhraseFile, envDevicePhrase)
@@ -65,15 +66,14 @@ func (r *deviceRun) noSecretArguments() error {
 	return nil
 }
 
-// secretLike tells whether a text is more likely a credential than a file's name.
+// secretLike reports whether a text is more likely a credential than a file's name.
 func secretLike(text string) bool {
 	_, _, err := synccrypt.ParseCredential(text)
 	return err == nil || len(strings.Fields(text)) >= defaultWords || strings.HasPrefix(strings.TrimSpace(text), "sf1_")
 }
 
-// secret returns the credential of an owner: of the flag's file, of the variable,
-// or as it is typed on a terminal without being shown (D5). An error never holds
-// it.
+// secret reads an owner's credential from the flag's file, the variable, or the
+// terminal with echo off (D5). Errors never contain it.
 func (r *deviceRun) secret(ctx context.Context) (string, error) {
 	file := r.cmd.String(flagDevicePhraseFile)
 	switch {
@@ -99,8 +99,8 @@ func (r *deviceRun) secret(ctx context.Context) (string, error) {
 	return device.TrimCredential(text)
 }
 
-// typed asks for a secret on a terminal, which does not show it. A signal ends it
-// and leaves the terminal as it was.
+// typed prompts for a secret with echo off. A signal aborts it and restores the
+// terminal.
 func (r *deviceRun) typed(ctx context.Context, f *os.File) (string, error) {
 	state, err := term.GetState(int(f.Fd()))
 	if err != nil {
@@ -110,7 +110,7 @@ func (r *deviceRun) typed(ctx context.Context, f *os.File) (string, error) {
 		text []byte
 		err  error
 	}
-	lines := make(chan line, 1) // so that a reader that is left ends when it can
+	lines := make(chan line, 1) // buffered, so that an abandoned reader can exit
 	fmt.Fprint(r.stderr, "phrase (not shown): ")
 	go func() {
 		text, err := term.ReadPassword(int(f.Fd()))
@@ -125,8 +125,8 @@ func (r *deviceRun) typed(ctx context.Context, f *os.File) (string, error) {
 	}
 }
 
-// show prints a new credential, alone on standard output. The device has it
-// already, so that an error says where.
+// show prints only the new credential to standard output. If that fails, the
+// error says where the device stored it.
 func (r *deviceRun) show(secret, dir string) error {
 	if _, err := fmt.Fprintln(r.out, secret); err != nil {
 		return fmt.Errorf("%w: %w: it is the line in %s", errHidden, err, credentialPath(dir))

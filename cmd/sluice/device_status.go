@@ -38,7 +38,7 @@ back. One that is refused does not hold up the others. These counts include even
 that were recovered later.`
 
 func (a *app) deviceStatusCommand() *cli.Command {
-	return a.devicePart("status", "print what is held, and how it is with each relay", "", deviceStatusHelp, (*deviceRun).status,
+	return a.deviceSubcommand("status", "print what is held, and how it is with each relay", "", deviceStatusHelp, (*deviceRun).status,
 		deviceJSONFlag("print one JSON object"))
 }
 
@@ -81,7 +81,7 @@ type deviceStatus struct {
 	Relays       []relayStatus `json:"relays"`
 }
 
-// relayStatus is how it is with one relay.
+// relayStatus is the sync state for one relay.
 type relayStatus struct {
 	URL        string        `json:"url"`
 	State      string        `json:"state"` // see deviceStatusHelp
@@ -90,22 +90,22 @@ type relayStatus struct {
 	Missing    int64         `json:"missing"`
 	Blobs      int64         `json:"blobs"` // files to send
 	SyncedAt   *time.Time    `json:"syncedAt,omitempty"`
-	Reseeds    int           `json:"reseeds"` // how often it got everything again
+	Reseeds    int           `json:"reseeds"` // how often everything was uploaded again
 	UsedBytes  int64         `json:"usedBytes"`
 	QuotaBytes int64         `json:"quotaBytes"`
 	Push       laneStatus    `json:"push"`
 	Pull       laneStatus    `json:"pull"`
-	Files      laneStatus    `json:"files"` // of a relay without room for them
+	Files      laneStatus    `json:"files"` // set if the relay has no room for files
 	Refused    []refusedText `json:"refused"`
 }
 
-// laneStatus is why and until when a direction waits.
+// laneStatus says why one direction of the sync is paused, and until when.
 type laneStatus struct {
 	Until  *time.Time `json:"until,omitempty"`
 	Reason string     `json:"reason,omitempty"`
 }
 
-// refusedText is what was refused for one reason.
+// refusedText summarises the refusals that share a reason.
 type refusedText struct {
 	Reason    string     `json:"reason"`
 	Count     int64      `json:"count"`
@@ -113,7 +113,7 @@ type refusedText struct {
 	LastAt    *time.Time `json:"lastAt,omitempty"`
 }
 
-// statusFrom is a device's status as --json prints it.
+// statusFrom converts a device's status to its --json form.
 func statusFrom(dir string, of device.Status) deviceStatus {
 	s := deviceStatus{
 		Directory: dir, Owner: of.Owner, Device: of.Device, Installation: of.Installation, Rows: of.Rows, Deleted: of.Tombstones,
@@ -147,7 +147,7 @@ func laneFrom(l devicestore.Lane) laneStatus {
 	return laneStatus{Until: known(l.Until), Reason: l.Reason}
 }
 
-// text writes a status for people. What came from a relay is escaped.
+// text formats the status, escaping text that came from a relay.
 func (s deviceStatus) text(look render.Options, now time.Time) []byte {
 	var out []byte
 	line := func(style render.Style, name, format string, args ...any) {
@@ -209,7 +209,7 @@ func (r relayStatus) style() render.Style {
 	return render.Yellow
 }
 
-// text says how it is with a relay.
+// text describes the relay's state.
 func (r relayStatus) text() string {
 	var parts []string
 	add := func(format string, args ...any) { parts = append(parts, fmt.Sprintf(format, args...)) }
@@ -237,7 +237,7 @@ func (r relayStatus) text() string {
 	return strings.Join(parts, ", ")
 }
 
-// waits says what waits until when, and why. A closed relay is not waited for.
+// waits describes each paused direction. A closed relay has none.
 func (r relayStatus) waits(now time.Time) []string {
 	if r.State == device.StateClosed {
 		return nil
@@ -262,7 +262,7 @@ func (r relayStatus) waits(now time.Time) []string {
 	return texts
 }
 
-// last says what was refused last.
+// last describes the latest refusal.
 func (r refusedText) last() string {
 	text := ""
 	if r.LastEvent != "" {
@@ -274,7 +274,7 @@ func (r refusedText) last() string {
 	return text
 }
 
-// timeText is a time for people, in UTC; "never" if it is not known.
+// timeText formats a time in UTC, or returns "never" if it is unknown.
 func timeText(t *time.Time) string {
 	if t == nil {
 		return "never"

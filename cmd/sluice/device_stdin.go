@@ -8,22 +8,21 @@ import (
 // stdinBytes is how much of standard input is read at once.
 const stdinBytes = 64 << 10
 
-// stdin returns standard input for a command that a signal ends, also while
-// nothing comes.
+// stdin returns standard input as a reader that ctx can interrupt while it
+// blocks.
 func (r *deviceRun) stdin(ctx context.Context) io.Reader {
 	return &stoppable{ctx: ctx, in: r.cmd.Root().Reader, done: make(chan readResult, 1)}
 }
 
-// stoppable reads until its context ends. A read that has begun then is left to
-// itself, with the bytes that it gets. One goroutine.
+// stoppable reads until its context ends. It then abandons a pending read and
+// loses its bytes. One goroutine uses it.
 type stoppable struct {
 	ctx  context.Context
 	in   io.Reader
-	buf  [stdinBytes]byte // owned by the read that has begun
-	done chan readResult  // of one place
+	buf  [stdinBytes]byte // owned by the pending read
+	done chan readResult  // capacity 1
 }
 
-// readResult is what a read came to.
 type readResult struct {
 	n   int
 	err error

@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/device"
 )
 
-// lineEvery is the least time between two changes of the line of progress.
+// lineEvery is the minimum interval between updates of the progress line.
 const lineEvery = 100 * time.Millisecond
 
 const deviceSyncHelp = `Sends what the relays do not have, and fetches what is new there, until both are
@@ -38,7 +38,7 @@ Exit codes: 0 all relays are in sync, 1 one failed or events are missing (the
 message says what to do), 78 the command line is wrong.`
 
 func (a *app) deviceSyncCommand() *cli.Command {
-	return a.devicePart("sync", "exchange with the relays once", "", deviceSyncHelp, (*deviceRun).sync,
+	return a.deviceSubcommand("sync", "exchange with the relays once", "", deviceSyncHelp, (*deviceRun).sync,
 		&cli.BoolFlag{Name: flagDeviceBlobs, Usage: "fetch the content of all attached files too"},
 		deviceJSONFlag("print one JSON object"))
 }
@@ -58,7 +58,7 @@ func (r *deviceRun) syncIfAsked(ctx context.Context, d *device.Device) error {
 	return r.syncNow(ctx, d)
 }
 
-// syncNow syncs, shows how far it is, and prints what came of it.
+// syncNow syncs, shows progress and prints the result.
 func (r *deviceRun) syncNow(ctx context.Context, d *device.Device) error {
 	line := r.startSyncLine()
 	report, err := d.Sync(ctx, device.SyncOptions{Progress: line.progress, Blobs: r.cmd.Bool(flagDeviceBlobs)})
@@ -68,7 +68,7 @@ func (r *deviceRun) syncNow(ctx context.Context, d *device.Device) error {
 	}
 	var printed error
 	switch {
-	case r.cmd.Name != "sync": // standard output is of the command before
+	case r.cmd.Name != "sync": // standard output belongs to the command that was given --sync
 		for _, relay := range report.Relays {
 			r.say("%s", reportText(relay))
 		}
@@ -97,7 +97,7 @@ func (r *deviceRun) syncNow(ctx context.Context, d *device.Device) error {
 	if failed == 0 {
 		return err
 	}
-	// What is no relay's stands behind the relays' errors.
+	// Errors that belong to no relay follow those of the relays.
 	if all, ok := err.(interface{ Unwrap() []error }); ok {
 		for _, other := range all.Unwrap()[failed:] {
 			r.say("%s", r.explain(other))
@@ -141,7 +141,7 @@ type relayReport struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// reportOf is a report as --json prints it.
+// reportOf converts a report to its --json form.
 func reportOf(report device.Report) any {
 	relays := make([]relayReport, 0, len(report.Relays))
 	for _, of := range report.Relays {
@@ -159,27 +159,27 @@ func reportOf(report device.Report) any {
 	}{relays}
 }
 
-// syncLine shows how far a sync is with each relay, in one line of a terminal.
+// syncLine shows the progress with all relays in one terminal line.
 type syncLine struct {
 	// Immutable after construction.
 	look render.Options
 
 	mu sync.Mutex
 	// Guarded by mu.
-	to     *os.File                   // nil if nobody looks
+	to     *os.File                   // nil if not a terminal
 	relays []string                   // in order of their first progress
-	last   map[string]device.Progress // of each of relays
+	last   map[string]device.Progress // by relay
 	shown  time.Time                  // zero: not yet
 }
 
-// startSyncLine returns the line on standard error, if that is a terminal. say
-// makes room for its own lines until the end.
+// startSyncLine starts the progress line if standard error is a terminal. Until
+// it ends, say clears it before printing.
 func (r *deviceRun) startSyncLine() *syncLine {
 	r.line = &syncLine{to: terminal(r.stderr), look: r.look(true), last: map[string]device.Progress{}}
 	return r.line
 }
 
-// progress takes what is done at a relay. Any goroutine.
+// progress records one relay's progress. Any goroutine may call it.
 func (s *syncLine) progress(p device.Progress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -196,7 +196,6 @@ func (s *syncLine) progress(p device.Progress) {
 	}
 }
 
-// line is the text of the line.
 func (s *syncLine) line() []byte {
 	p := render.NewPen(nil, s.look.Width, false)
 	for i, relay := range s.relays {
@@ -208,10 +207,10 @@ func (s *syncLine) line() []byte {
 	return p.End()
 }
 
-// progressText is how far one relay is, for people.
+// progressText formats one relay's progress.
 func progressText(p device.Progress) string {
 	text := p.Phase + " " + strconv.FormatInt(p.Done, 10)
-	if p.Total > p.Done { // else the end is not known yet
+	if p.Total > p.Done { // otherwise the total is still unknown
 		text += " of " + strconv.FormatInt(p.Total, 10)
 	}
 	if p.Relay != "" {
@@ -220,8 +219,7 @@ func progressText(p device.Progress) string {
 	return text
 }
 
-// clear makes room for a line of others; this one comes back with the next
-// progress. Any goroutine.
+// clear erases the line until the next update. Any goroutine may call it.
 func (s *syncLine) clear() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -230,7 +228,7 @@ func (s *syncLine) clear() {
 	}
 }
 
-// end takes the line away. Progress that comes later is not shown.
+// end erases the line and ignores later updates.
 func (s *syncLine) end() {
 	s.clear()
 	s.mu.Lock()

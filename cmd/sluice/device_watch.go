@@ -33,7 +33,7 @@ Exit codes: 0 ended by a signal or by the reader of a pipe, 1 failed, 78 the com
 line is wrong.`
 
 func (a *app) deviceWatchCommand() *cli.Command {
-	return a.devicePart("watch", "keep in sync, and print changes as they come", "", deviceWatchHelp, (*deviceRun).watch,
+	return a.deviceSubcommand("watch", "keep in sync, and print changes as they come", "", deviceWatchHelp, (*deviceRun).watch,
 		&cli.BoolFlag{Name: flagDeviceBlobs, Usage: "fetch the content of all attached files too"},
 		&cli.Int64Flag{Name: flagDeviceAfter, Usage: "begin after this `CHANGE`; 0 is with all rows", DefaultText: "what is new"},
 		deviceJSONFlag("print one object a line"))
@@ -43,7 +43,7 @@ func (r *deviceRun) watch(ctx context.Context) error {
 	if _, err := r.arguments(0, 0); err != nil {
 		return err
 	}
-	after := int64(-1) // what is new
+	after := int64(-1) // only new changes
 	if r.cmd.IsSet(flagDeviceAfter) {
 		if after = r.cmd.Int64(flagDeviceAfter); after < 0 {
 			return r.usage("--%s is at least 0", flagDeviceAfter)
@@ -59,7 +59,7 @@ func (r *deviceRun) watch(ctx context.Context) error {
 	})
 }
 
-// follow prints changes until the context or the reader of the output ends.
+// follow prints changes until ctx ends or the output is closed.
 func (r *deviceRun) follow(ctx context.Context, d *device.Device, after int64) error {
 	follow, stop := context.WithCancel(ctx)
 	defer stop()

@@ -1,4 +1,4 @@
-// Command sluice is the event relay, and what follows, feeds and checks one.
+// Command sluice is the event relay and its client tools.
 //
 //	sluice serve      run the relay
 //	sluice tail       print events as they happen
@@ -14,28 +14,27 @@
 //	sluice device     keep rows and files in sync, encrypted, over sync relays
 //	sluice version    print the version
 //
-// It owns the command line: flags laid over environment variables (later wins:
-// preset of the profile, environment, flag), the token file, the log handler,
-// the signals, what a terminal gets, and the exit code. What the values mean is
-// package config's business, what the relay does package relay's, and what the
-// other commands do that of the packages below internal/client, internal/demo,
+// It owns the command line: the precedence of settings (flag over environment
+// over profile), the token file, the log handler, signals, terminal output and
+// exit codes. Package config interprets the settings and package relay runs the
+// relay. The other commands are implemented in internal/client, internal/demo,
 // internal/device, internal/doctor and internal/store/syncstore.
 //
-// Every setting has a variable and a flag that mirrors it, except secrets:
-// those come from variables or files, since a command line is visible to
-// other users of the machine. A flag that is set to nothing clears the
-// variable, except --token-file: that would open the relay unseen.
+// Every setting has a variable and a matching flag. Secrets come only from
+// variables or files, because other users can see a command line. An empty flag
+// clears its variable, except --token-file, where that would silently open the
+// relay.
 //
-// Exit codes: 0 after an orderly end (R464), 1 when the relay could not start or
-// did not drain in time or a command failed, 78 when the command line or a
-// variable is wrong (R11). Further ones are told by a command's help. An error
-// is one line on stderr; usage is printed only when it is asked for. The token
-// is in no output (R15).
+// Exit codes: 0 after a graceful shutdown (R464); 1 if the relay could not
+// start or drain in time, or a command failed; 78 for an invalid command line
+// or variable (R11). A command's help lists any others. An error is one line on
+// stderr; usage is printed only on request. The token never appears in output
+// (R15).
 //
 // Signals: SIGTERM or SIGINT ends the relay, a second one skips what is left
 // of the shutdown delay and the drain window (R460). SIGHUP reads the token file
 // again (C101); it never ends the process. Nor does a closed stderr.
 //
-// Thread rule: main's goroutine only, beside one that hands signals on and one
-// that writes the relay's log.
+// Thread rule: everything runs in main's goroutine, except signal forwarding
+// and the relay's log writer.
 package main

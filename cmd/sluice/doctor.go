@@ -18,10 +18,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/doctor"
 )
 
-// exitUnwell tells that the checks were made, and some failed.
-const exitUnwell = 3
+// exitChecksFailed means that the checks ran and some failed.
+const exitChecksFailed = 3
 
-// errUnwritten tells that stdout did not take the findings.
+// errUnwritten marks a failed write to stdout.
 var errUnwritten = errors.New("the findings cannot be written")
 
 // Flags of doctor.
@@ -63,7 +63,6 @@ Nothing is changed at the relay, and nothing is published without --publish.
 Exit codes: 0 nothing failed (warnings may be there), 1 the checks could not be
 made or their findings not be written, 3 something failed, 78 command line or environment.`
 
-// doctorCommand checks a relay.
 func (a *app) doctorCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "doctor",
@@ -90,7 +89,7 @@ func (a *app) doctorCommand() *cli.Command {
 }
 
 func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
-	relay, err := a.patient(cmd)
+	relay, err := a.doctorRelay(cmd)
 	if err != nil {
 		return err
 	}
@@ -142,13 +141,13 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	}
 	fmt.Fprintf(a.stderr, "sluice doctor: %s\n", report.Summary())
 	if report.Failures > 0 {
-		return cli.Exit("", exitUnwell)
+		return cli.Exit("", exitChecksFailed)
 	}
 	return nil
 }
 
-// patient returns the relay to examine: the argument's, or that of the flags.
-func (a *app) patient(cmd *cli.Command) (*client.Relay, error) {
+// doctorRelay returns the relay to examine: the argument's, or that of the flags.
+func (a *app) doctorRelay(cmd *cli.Command) (*client.Relay, error) {
 	address := cmd.Args().First()
 	switch {
 	case cmd.Args().Len() > 1:

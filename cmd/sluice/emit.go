@@ -23,10 +23,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
-// exitRefused tells that some lines are not in, and all others are.
+// exitRefused means that some lines were refused and all others accepted.
 const exitRefused = 3
 
-// flushTimeout is how long what was read is sent after the first signal.
+// flushTimeout is the time allowed, after the first signal, for sending the
+// lines already read.
 const flushTimeout = 5 * time.Second
 
 // Flags of emit.
@@ -73,7 +74,6 @@ a second one ends it at once.
 Exit codes: 0 all events are in, 1 failed, 3 some lines were refused and all
 others are in, 78 usage.`
 
-// emitCommand publishes lines of JSON.
 func (a *app) emitCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "emit",
@@ -108,17 +108,17 @@ func (a *app) emitCommand() *cli.Command {
 	}
 }
 
-// emission is an emit under way.
+// emission is one run of emit.
 type emission struct {
 	app     *app
 	relay   *client.Relay
 	options publish.Options
-	name    string // of the input, as reports call it; safe for a terminal
+	name    string // the input's name in reports; safe for a terminal
 	bar     *progressbar.ProgressBar
 	total   publish.Stats
 }
 
-// runEmit sends each input and sums up.
+// runEmit sends each input and prints a summary.
 func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
 	relay, err := a.relay(cmd)
 	if err != nil {
@@ -153,7 +153,6 @@ func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
 	return nil
 }
 
-// emitOptions reads the flags.
 func (a *app) emitOptions(cmd *cli.Command) (publish.Options, error) {
 	o := publish.Options{
 		BatchLines: cmd.Int(emitBatch), BatchBytes: cmd.Int(emitBatchBytes),
@@ -189,10 +188,9 @@ func (a *app) printCommand(text []byte) {
 		return // the relay routes JSON only
 	}
 	b.WriteByte('\n')
-	_, _ = a.stdout.Write(b.Bytes()) // nobody may be reading
+	_, _ = a.stdout.Write(b.Bytes()) // stdout may be closed
 }
 
-// send sends one input.
 func (e *emission) send(ctx context.Context, name string, stdin io.Reader) error {
 	input, size := stdin, int64(-1)
 	e.name = "stdin"
@@ -219,13 +217,13 @@ func (e *emission) send(ctx context.Context, name string, stdin io.Reader) error
 		return fmt.Errorf("emit %s: interrupted before everything was sent", e.name)
 	}
 	if err != nil {
-		// An error of reading has the file's name in it.
+		// A read error contains the file's name.
 		return fmt.Errorf("emit %s: %s", e.name, render.Escape(err.Error()))
 	}
 	return nil
 }
 
-// startBar shows a progress bar for a file, if somebody looks at it.
+// startBar shows a file's progress on a terminal.
 func (e *emission) startBar(size int64) {
 	f, ok := e.app.stderr.(*os.File)
 	if !ok || size <= 0 || !isatty.IsTerminal(f.Fd()) {
@@ -238,7 +236,7 @@ func (e *emission) startBar(size int64) {
 	)
 }
 
-// clearBar makes room for a line; the bar comes back with the next progress.
+// clearBar erases the bar until the next update.
 func (e *emission) clearBar() {
 	if e.bar != nil {
 		_ = e.bar.Clear()
@@ -265,7 +263,6 @@ func (e *emission) refused(r publish.Refusal) {
 	fmt.Fprintf(e.app.stderr, "%s:%d: %s\n", e.name, r.Line, r.Reason)
 }
 
-// summary says what was done.
 func (e *emission) summary(took time.Duration) {
 	rate := float64(e.total.Events) / math.Max(took.Seconds(), 1e-3)
 	fmt.Fprintf(e.app.stderr, "sluice emit: %d events in, %d refused, %.2f s, %.0f events/s\n",
@@ -308,7 +305,6 @@ func catchEmitSignals(parent context.Context) (ctx context.Context, stop <-chan 
 	}
 }
 
-// isClosed reports whether a channel that is only closed is closed.
 func isClosed(ch <-chan struct{}) bool {
 	select {
 	case <-ch:

@@ -19,7 +19,6 @@ From one relay to another, by the frame:
    sluice firehose tail --url wss://one.example --raw |
       sluice firehose publish --url https://two.example -`
 
-// firehoseCommand reads and feeds repository event streams.
 func (a *app) firehoseCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "firehose",
@@ -32,8 +31,8 @@ func (a *app) firehoseCommand() *cli.Command {
 	}
 }
 
-// firehoseURLFlag names the relay. There is no token of the AEP surface beside
-// it: the stream needs none, and it may be a stranger's.
+// firehoseURLFlag selects the relay. The aep token is never sent: the stream
+// needs none, and the host may be a third party.
 func firehoseURLFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name:        flagURL,

@@ -17,7 +17,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/config"
 )
 
-// flagFirehoseHex is a flag of firehose publish.
 const flagFirehoseHex = "hex"
 
 const firehosePublishHelp = `Publishes the frames of a file, or of standard input, in their order. The relay
@@ -53,7 +52,6 @@ standard input is read on to its end for up to 5 s. A second one ends it at once
 Exit status: 0 everything is published, 1 it is not, 78 the command line is
 wrong.`
 
-// firehosePublishCommand publishes frames.
 func (a *app) firehosePublishCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "publish",
@@ -74,7 +72,6 @@ func (a *app) firehosePublishCommand() *cli.Command {
 	}
 }
 
-// runFirehosePublish publishes one input.
 func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	if cmd.Args().Len() != 1 {
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one file, or - for standard input", cmd.FullName())}
@@ -105,7 +102,7 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 		if err != nil {
 			return errors.New("firehose publish: " + render.Escape(err.Error()))
 		}
-		defer func() { _ = f.Close() }() // only read from
+		defer func() { _ = f.Close() }() // read-only
 		input = f
 		if ctx, err = checkFrames(ctx, f, frames, stop); err != nil {
 			return fmt.Errorf("firehose publish %s: nothing is published: %s", name, render.Escape(err.Error()))
@@ -136,9 +133,9 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	return fmt.Errorf("firehose publish %s: %s", name, render.Escape(err.Error()))
 }
 
-// checkFrames reads a file through, if it can be read twice, and goes back to
-// its beginning. The context for it ends with the first signal: a file does not
-// end soon by itself, as a pipe does.
+// checkFrames validates a seekable file and rewinds it. The context for such a
+// file ends at the first signal, because, unlike a pipe, it will not end soon
+// by itself.
 func checkFrames(ctx context.Context, f *os.File, frames func(io.Reader) firehoseclient.Frames, stop <-chan struct{}) (context.Context, error) {
 	info, err := f.Stat()
 	if err != nil || !info.Mode().IsRegular() {

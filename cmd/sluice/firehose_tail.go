@@ -66,7 +66,6 @@ or failed, as by a cursor above all numbers of the stream (FutureCursor); 78 the
 command line is wrong. A relay that is not there, busy (503) or full (429) is tried
 again for ever.`
 
-// firehoseTailCommand follows a repository event stream.
 func (a *app) firehoseTailCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "tail",
@@ -87,7 +86,7 @@ func (a *app) firehoseTailCommand() *cli.Command {
 	}
 }
 
-// runFirehoseTail follows a stream until a signal, or the end of the count.
+// runFirehoseTail follows a stream until ctx ends or --count is reached.
 func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehoseclient.Options) error {
 	stats, err := firehoseclient.Follow(ctx, o, a.frameSink(cmd))
 	if stats.Malformed+stats.NotRising > 0 {
@@ -175,7 +174,7 @@ func (a *app) frameSink(cmd *cli.Command) frameSink {
 	return frameSink{o}
 }
 
-// rawFrame is a frame as it is, if another relay can publish it.
+// rawFrame appends a frame unchanged if another relay could publish it.
 func rawFrame(dst []byte, f scannedFrame) []byte {
 	if f.Kind() > firehose.KindAccount {
 		return dst
@@ -183,8 +182,8 @@ func rawFrame(dst []byte, f scannedFrame) []byte {
 	return append(dst, f.message...)
 }
 
-// jsonFrames returns a printer of JSON. Every message that a scanner accepts
-// has such a form.
+// jsonFrames returns the --json format. Every message that scans has a JSON
+// form.
 func jsonFrames() func([]byte, scannedFrame) []byte {
 	var scanner firehose.Scanner
 	var text []byte

@@ -32,8 +32,8 @@ func newLogger(w io.Writer, cfg config.Config) *slog.Logger {
 // buildVersion is set by the linker (make build).
 var buildVersion string
 
-// version returns the version of this build: what the linker was told, else
-// what the go command knew of the module, else "dev".
+// version returns the version set by the linker, else the module's version,
+// else "dev".
 func version() string {
 	if buildVersion != "" {
 		return buildVersion

@@ -18,7 +18,7 @@ import (
 const (
 	exitOK     = 0
 	exitFailed = 1  // the relay failed, or did not drain in time (R464)
-	exitUsage  = 78 // command line or configuration (R11): EX_CONFIG, since a crash of Go is 2
+	exitUsage  = 78 // bad command line or configuration (R11); EX_CONFIG, because a Go crash exits with 2
 )
 
 func main() {
@@ -33,15 +33,14 @@ func main() {
 	os.Exit(a.main(context.Background(), os.Args))
 }
 
-// app is what the program takes from its surroundings, so that tests can
-// give it others. Immutable.
+// app holds the program's environment, which tests replace. It is immutable.
 type app struct {
 	lookup         func(string) (string, bool) // os.LookupEnv
 	stdout, stderr io.Writer
 	// serve runs the relay until the context ends and everything is drained.
 	serve func(context.Context, config.Config, *slog.Logger, io.Writer, relay.Control) error
-	// exits tells that the process ends right after main: then the signals stay
-	// caught, so that a late one does not change the exit code (R460).
+	// exits is set if the process exits right after main. Signals then stay
+	// caught, so that a late one cannot change the exit code (R460).
 	exits bool
 }
 
@@ -92,8 +91,8 @@ func requireSubcommand(names string) cli.ActionFunc {
 	}
 }
 
-// configureCompletion makes the library's command one of ours: listed, and with
-// our exit codes.
+// configureCompletion lists the library's completion command in the help and
+// gives it our exit codes.
 func configureCompletion(c *cli.Command) {
 	c.Hidden = false
 	c.Usage = "print a completion script for bash, zsh, fish or pwsh"

@@ -15,10 +15,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/config"
 )
 
-// flagPrintConfig is the flag that mirrors no variable.
+// flagPrintConfig is the only flag of serve without a variable.
 const flagPrintConfig = "print-config"
 
-// errNoTokenFile is the error of a --token-file that is set to nothing.
 var errNoTokenFile = errors.New("names no file")
 
 // serveHelp teaches the first minute: publish, watch, resume.
@@ -67,7 +66,6 @@ of --drain, and exits within 5 s. A second signal skips the delay and the window
 const exampleEvent = `{"aep":"0.1","id":"demo-0","type":"run.started",` +
 	`"time":"2026-01-01T00:00:00Z","source":"urn:demo:shell","agent":"demo","session":"demo","seq":0}`
 
-// serveCommand runs the relay.
 func (a *app) serveCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "serve",
@@ -80,8 +78,8 @@ func (a *app) serveCommand() *cli.Command {
 	}
 }
 
-// serveFlags returns a flag for each variable that is no secret, and the one
-// that mirrors none.
+// serveFlags returns --print-config and a flag for each variable that is not a
+// secret.
 func serveFlags() []cli.Flag {
 	var flags []cli.Flag
 	for _, v := range config.Variables() {
@@ -102,7 +100,7 @@ func serveFlags() []cli.Flag {
 
 // runServe reads the configuration and runs the relay until a signal.
 func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
-	// Before all else: a SIGHUP that comes early must not end the process.
+	// Do this first: an early SIGHUP must not end the process.
 	ctx, ctl, release := catchSignals(ctx)
 	if !a.exits {
 		defer release()
@@ -123,13 +121,13 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	defer flush()
 	warn(log, cfg)
 	err = a.serve(ctx, cfg, log, a.stdout, ctl)
-	if wrong, ok := errors.AsType[*config.VariableError](err); ok { // found out only when it was to be served
+	if wrong, ok := errors.AsType[*config.VariableError](err); ok { // detected only at startup
 		return cmdline.UsageError{Err: wrong}
 	}
 	return err
 }
 
-// warn logs what is allowed and deserves a thought.
+// warn logs settings that are valid but risky.
 func warn(log *slog.Logger, cfg config.Config) {
 	for _, name := range cfg.ServiceLinks {
 		log.Warn(name+" is ignored: Kubernetes set it to the address of a Service with a matching name; "+
@@ -152,8 +150,8 @@ func warn(log *slog.Logger, cfg config.Config) {
 	}
 }
 
-// configure lays the flags over the environment and reads the result. The
-// token file is read too, so that a bad one stops the start here (R11).
+// configure reads the configuration; flags override the environment. It also
+// reads the token file, so that a bad one prevents startup (R11).
 func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	over := map[string]string{}
 	flagOf := map[string]string{}
@@ -163,8 +161,8 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 			flagOf[v.Env] = "--" + v.Flag
 		}
 	}
-	// Nothing clears a variable, but here it would more likely be a shell
-	// variable that is not set, and open the relay unseen.
+	// An empty flag normally clears its variable. Here it is more likely an unset
+	// shell variable, and would silently open the relay.
 	if file, set := over[config.EnvTokenFile]; set && file == "" {
 		return config.Config{}, nameFlag(&config.VariableError{Env: config.EnvTokenFile, Err: errNoTokenFile}, flagOf)
 	}
@@ -189,8 +187,8 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	return cfg, nameFlag(err, flagOf)
 }
 
-// nameFlag adds the flag to the error of a variable whose value came from
-// one, so that the reader finds where to change it.
+// nameFlag adds the flag's name to a variable's error if the value came from
+// that flag.
 func nameFlag(err error, flagOf map[string]string) error {
 	wrong, ok := errors.AsType[*config.VariableError](err)
 	if !ok || flagOf[wrong.Env] == "" {

@@ -9,19 +9,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay"
 )
 
-// catchSignals takes the signals over and hands them on:
+// catchSignals handles the relay's signals:
 //
 //   - The first SIGTERM or SIGINT ends the returned context (R460).
 //   - The second closes Hurry; further ones change nothing.
-//   - SIGHUP sends to Reload (C101). While one is waiting there, others add
-//     nothing: the reload that it starts comes after all of them.
+//   - SIGHUP sends to Reload (C101). Signals that arrive while a reload is
+//     pending share that reload.
 //
-// From its return on none of these signals ends the process, whatever the
-// receivers do, until release is called.
+// Until release is called, none of these signals ends the process.
 func catchSignals(parent context.Context) (ctx context.Context, ctl relay.Control, release func()) {
 	ctx, cancel := context.WithCancel(parent)
-	// Each kind has a channel of its own with room for all that counts, so
-	// that a flood of one cannot push the other out.
+	// Each kind has its own buffered channel, so that a flood of one cannot
+	// displace the other.
 	end := make(chan os.Signal, 2)
 	hangup := make(chan os.Signal, 1)
 	signal.Notify(end, syscall.SIGTERM, syscall.SIGINT)
@@ -61,10 +60,9 @@ func catchSignals(parent context.Context) (ctx context.Context, ctl relay.Contro
 	}
 }
 
-// untilSignal returns a context that the first SIGINT or SIGTERM ends; from then on
-// a second one ends the process at once, if the output does not take what is left.
-// In the program itself a write to a pipe whose reader is gone is then an error,
-// not the end.
+// untilSignal returns a context that the first SIGINT or SIGTERM cancels. A
+// second signal ends the process, in case the output is blocked. Outside tests
+// it also makes writes to a closed pipe fail instead of ending the process.
 func (a *app) untilSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	a.surviveClosedStdout()
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)

@@ -79,7 +79,6 @@ It reads all events, one query after the other, beside a running relay. With
 --quick-check SQLite also looks at the structure of the whole file, chunks
 included: as long again as reading the file takes.`
 
-// syncCommand looks after the sync relay's database.
 func (a *app) syncCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "sync",
@@ -88,10 +87,10 @@ func (a *app) syncCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands: []*cli.Command{
-			syncPart("status", "print owners, bytes, sequence numbers and epochs", "", a.runSyncStatus,
+			syncSubcommand("status", "print owners, bytes, sequence numbers and epochs", "", a.runSyncStatus,
 				&cli.IntFlag{Name: flagSyncOwners, Usage: "list the `N` owners with the most bytes"},
 				&cli.IntFlag{Name: flagSyncEpochs, Usage: "list the newest `N` epochs", Value: 5}),
-			syncPart("check", "test the database's invariants", syncCheckHelp, a.runSyncCheck,
+			syncSubcommand("check", "test the database's invariants", syncCheckHelp, a.runSyncCheck,
 				&cli.BoolFlag{Name: flagSyncQuickCheck, Usage: "also let SQLite look at the whole file"}),
 			a.syncCompactCommand(),
 			a.syncBackupCommand(),
@@ -100,8 +99,8 @@ func (a *app) syncCommand() *cli.Command {
 	}
 }
 
-// syncPart is one of the commands of sync, without arguments.
-func syncPart(name, usage, description string, run func(context.Context, *cli.Command) error, flags ...cli.Flag) *cli.Command {
+// syncSubcommand builds a subcommand of sync that takes no arguments.
+func syncSubcommand(name, usage, description string, run func(context.Context, *cli.Command) error, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
 		Name:            name,
 		Usage:           usage,
@@ -131,12 +130,12 @@ func syncPart(name, usage, description string, run func(context.Context, *cli.Co
 }
 
 func (a *app) syncBackupCommand() *cli.Command {
-	c := syncPart("backup", "write a consistent copy to a file", syncBackupHelp, a.runSyncBackup)
+	c := syncSubcommand("backup", "write a consistent copy to a file", syncBackupHelp, a.runSyncBackup)
 	c.ArgsUsage = "FILE"
 	return c
 }
 
-// defaultData is what a relay takes when the variable is not set.
+// defaultData returns the relay's default data directory.
 func defaultData() string {
 	for _, v := range config.Variables() {
 		if v.Env == config.EnvData {
@@ -175,7 +174,7 @@ func (a *app) openSync(cmd *cli.Command) (*syncstore.Inspector, error) {
 	return db, absentSync(path, err)
 }
 
-// absentSync says what to do when there is no database.
+// absentSync adds advice to the error for a missing database.
 func absentSync(path string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("there is no database %s: a relay makes it at the first push; --%s or %s names its directory",
@@ -265,7 +264,7 @@ func (a *app) runSyncBackup(ctx context.Context, cmd *cli.Command) error {
 	return err
 }
 
-// epochText tells of the newest epoch.
+// epochText describes the newest epoch.
 func epochText(epochs []syncstore.Epoch) string {
 	if len(epochs) == 0 {
 		return ", no epoch"
@@ -274,7 +273,7 @@ func epochText(epochs []syncstore.Epoch) string {
 	return fmt.Sprintf(", epoch %d to %d of %s", e.Start, e.Last, render.Escape(e.OpenedAt))
 }
 
-// sizeText writes a size for people and exactly.
+// sizeText formats a size both rounded and exactly.
 func sizeText(n int64) string {
 	text := strconv.FormatInt(n, 10) + " bytes"
 	f, unit := float64(n), -1

@@ -43,7 +43,7 @@ The file does not get smaller: what is free in it is used again. A backup is a
 copy without the free space.`
 
 func (a *app) syncCompactCommand() *cli.Command {
-	return syncPart("compact", "delete events that newer ones replace", syncCompactHelp, a.runSyncCompact,
+	return syncSubcommand("compact", "delete events that newer ones replace", syncCompactHelp, a.runSyncCompact,
 		&cli.StringFlag{
 			Name: flagURL, Usage: "the relay's address: http, https or unix:/path [" + envURL + "]", DefaultText: client.DefaultURL,
 		},
@@ -70,7 +70,7 @@ func (a *app) runSyncCompact(ctx context.Context, cmd *cli.Command) error {
 	return err
 }
 
-// reclaimed is the answer of S47.
+// reclaimed is the response to a compaction request (S47).
 type reclaimed struct {
 	DeletedEvents  int64 `json:"deletedEvents"`
 	ReclaimedBytes int64 `json:"reclaimedBytes"`
@@ -123,14 +123,14 @@ func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed,
 	return r, err
 }
 
-// askToCompact makes the request of S47.
+// askToCompact asks a running relay to compact its database (S47).
 func askToCompact(ctx context.Context, relay *client.Relay) (r reclaimed, err error) {
 	req, err := relay.Request(ctx, http.MethodPost, compactPath, nil, nil)
 	if err != nil {
 		return r, err
 	}
 	if t, ok := relay.HTTP.Transport.(*http.Transport); ok {
-		t.ResponseHeaderTimeout = 0 // the answer comes at the end; ctx bounds it
+		t.ResponseHeaderTimeout = 0 // the response follows the compaction; ctx bounds the wait
 	}
 	answer, err := relay.HTTP.Do(req)
 	if err != nil {
@@ -154,7 +154,7 @@ func askToCompact(ctx context.Context, relay *client.Relay) (r reclaimed, err er
 	return r, nil
 }
 
-// reasonIn returns the message of an error answer (S4), or the answer.
+// reasonIn returns the message of an error response (S4), or else its body.
 func reasonIn(body []byte) string {
 	var e struct{ Message string }
 	if json.Unmarshal(body, &e) == nil && e.Message != "" {

@@ -36,8 +36,7 @@ func (a *app) runSyncStatus(_ context.Context, cmd *cli.Command) error {
 	return err
 }
 
-// syncStatusText writes a summary for people. What came with requests is
-// escaped.
+// syncStatusText formats a summary, escaping text that came from clients.
 func syncStatusText(s syncstore.Summary) string {
 	var b strings.Builder
 	line := func(name, format string, args ...any) {

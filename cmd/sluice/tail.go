@@ -76,7 +76,6 @@ Exit status: 0 ended by a signal, the end of --no-follow or of the reader of a
 pipe; 1 refused or failed; 78 the command line is wrong. Without --no-follow a
 relay that is not there is tried again for ever, with it five times in a row.`
 
-// tailCommand follows a relay.
 func (a *app) tailCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "tail",

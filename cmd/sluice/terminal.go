@@ -21,9 +21,9 @@ func terminal(w io.Writer) *os.File {
 	return f
 }
 
-// look says how readable lines look on standard output: on a terminal in
-// colour, unless NO_COLOR or TERM speaks against it, and as wide as it is;
-// elsewhere plain and uncut. Times are local, or UTC.
+// look returns the rendering options for standard output. A terminal gets its
+// own width, and colour unless NO_COLOR or TERM disables it. Other output is
+// plain and not truncated.
 func (a *app) look(utc bool) render.Options {
 	o := render.Options{Location: time.Local}
 	if utc {

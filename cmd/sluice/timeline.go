@@ -26,8 +26,8 @@ const (
 	flagTimelineUTC  = "utc"
 )
 
-// namedSessions is how many sessions are named when the asked one is not in a
-// file.
+// namedSessions is how many sessions are listed when a file lacks the requested
+// one.
 const namedSessions = 10
 
 const timelineHelp = `Show what happened in one session, as far as the relay still holds it:
@@ -57,7 +57,6 @@ the last line says how many are left out.
 Exit status: 0 shown, 1 the session or the relay is not there, 78 the command
 line is wrong.`
 
-// timelineCommand shows one session.
 func (a *app) timelineCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "timeline",
@@ -112,8 +111,8 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	return err
 }
 
-// timelineRelay reads the session from the relay. A replay that is cut off is
-// shown as far as it came.
+// timelineRelay reads the session from the relay. An interrupted replay is
+// shown in part.
 func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.Builder, session string) error {
 	relay, err := a.relay(cmd)
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
-// exitInvalid tells that all files were read, and some lines are no events.
+// exitInvalid means that all files were read and some lines are invalid.
 const exitInvalid = 3
 
-// longBytes is the size of the files from which on a bar is shown.
+// longBytes is the input size at which a progress bar is shown.
 const longBytes = 8 << 20
 
 // Flags of validate.
@@ -48,7 +48,6 @@ or epoch that goes back within a session. The payload in data is not looked at.
 Exit status: 0 all lines are events, 3 some are not, 1 a file cannot be read,
 78 the command line is wrong. Warnings do not change it.`
 
-// validateCommand checks files of events.
 func (a *app) validateCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "validate",
@@ -73,11 +72,11 @@ func (a *app) validateCommand() *cli.Command {
 type validation struct {
 	*app
 	json     bool
-	printed  error // of writing
+	printed  error // write error
 	progress *progressbar.ProgressBar
 }
 
-// runValidate checks all files, also after one that cannot be read.
+// runValidate checks all files, even if one cannot be read.
 func (a *app) runValidate(_ context.Context, cmd *cli.Command) error {
 	files := cmd.Args().Slice()
 	maxBytes := cmd.Int(flagValidateMaxBytes)
@@ -109,7 +108,7 @@ func (a *app) runValidate(_ context.Context, cmd *cli.Command) error {
 	return v.verdict(checker.Counts(), len(files), unread, time.Since(begin))
 }
 
-// verdict prints the summary and returns what gives the exit status.
+// verdict prints the summary and returns the error that sets the exit status.
 func (v *validation) verdict(n validate.Counts, files, unread int, took time.Duration) error {
 	fmt.Fprintf(v.stderr, "sluice validate: files: %d, events: %d, bad lines: %d, warnings: %d (%v)\n",
 		files, n.Events, n.Bad, n.Warnings, took.Round(time.Millisecond))
@@ -122,7 +121,6 @@ func (v *validation) verdict(n validate.Counts, files, unread int, took time.Dur
 	return nil
 }
 
-// check checks one file.
 func (v *validation) check(c *validate.Checker, name string, stdin io.Reader) error {
 	if name == "-" {
 		return c.Check("stdin", stdin)
@@ -156,7 +154,7 @@ func (v *validation) print(p validate.Problem) {
 	_, v.printed = fmt.Fprintln(v.stdout, render.Escape(p.String()))
 }
 
-// startProgress shows a bar if the files are long and somebody sees it.
+// startProgress shows a bar on a terminal if the input is large.
 func (v *validation) startProgress(files []string) {
 	f := terminal(v.stderr)
 	if f == nil {
@@ -180,9 +178,9 @@ func (v *validation) startProgress(files []string) {
 	)
 }
 
-// clear makes room for a line; the bar comes back with the next bytes.
+// clear erases the bar until the next update.
 func (v *validation) clear() {
 	if v.progress != nil {
-		_ = v.progress.Clear() // a bar that stays is no harm
+		_ = v.progress.Clear() // a stale bar is harmless
 	}
 }
