@@ -14,8 +14,8 @@ import (
 // MaxAnswerBytes is how much of an answer's body is read.
 const MaxAnswerBytes = 64 << 10
 
-// Refusal is an answer that every further attempt would get too. Its texts are
-// safe for a terminal.
+// Refusal is a permanent error from the relay. Its texts are safe for a
+// terminal.
 type Refusal struct {
 	Status int    // HTTP status, 0 for an error frame
 	Name   string // the relay's error code, if any
@@ -41,7 +41,7 @@ func Refused(err error) bool {
 	return ok
 }
 
-// Busy is an answer that a later attempt may not get.
+// Busy is a temporary error from the relay.
 type Busy struct {
 	Status int
 	Text   string        // the relay's reason, safe for a terminal
@@ -106,8 +106,8 @@ func AnswerError(resp *http.Response, body []byte, advice Advice) error {
 	return &Refusal{Status: status, Name: name, Text: Join(reason, hint)}
 }
 
-// readReason reads the error code and reason in the error body of any surface.
-// Of plain text it returns the first line, and of HTML nothing.
+// readReason extracts the code and reason from any surface's error body. For
+// plain text it returns the first line, and for HTML nothing.
 func readReason(body []byte) (name, reason string) {
 	var flat struct{ Error, Message, Detail string }
 	var nested struct {

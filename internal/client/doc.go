@@ -12,8 +12,8 @@
 //   - Replay decides whether a replay has come to its end.
 //   - Clean makes a peer's text safe for a terminal.
 //
-// It follows the relay's contracts from the other side, and shares only the
-// codecs with the relay's surfaces, so that one does not hide a fault of the
+// It implements the client side of the relay's contracts and shares only the
+// codecs with the surfaces, so that a bug on one side cannot mask one on the
 // other.
 //
 // Thread rule: a Relay is immutable and any goroutine may use it. A Backoff,

@@ -24,7 +24,7 @@ func (b *Backoff) Next(asked time.Duration) time.Duration {
 	return d
 }
 
-// Reset makes the next failure a first one.
+// Reset returns to the shortest wait.
 func (b *Backoff) Reset() { b.tries = 0 }
 
 // stable is how long a connection must last to reset the back-off.

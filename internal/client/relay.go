@@ -12,22 +12,22 @@ import (
 	"time"
 )
 
-// DefaultURL is where a relay listens that was started without settings.
+// DefaultURL is the address of a relay with default settings.
 const DefaultURL = "http://127.0.0.1:8787"
 
-// ErrURL tells that a relay's address cannot be used.
+// ErrURL means that a relay's address cannot be used.
 var ErrURL = errors.New("bad relay URL")
 
-// Relay says where a relay is and how it is spoken to. Immutable.
+// Relay holds a relay's address, token and HTTP client. It is immutable.
 type Relay struct {
-	// Base is the relay's URL without a path's last slash. It may have a path,
-	// if a proxy puts the relay below one.
+	// Base is the relay's URL without a trailing slash. It may have a proxy's path
+	// prefix.
 	Base *url.URL
 	// Token is the bearer token, "" for none. It is sent as a header, never in
 	// a URL.
 	Token string
-	// HTTP has no overall timeout, since a stream has no end; requests that are
-	// to end carry a context.
+	// HTTP has no overall timeout, because streams do not end. Other requests use
+	// a context.
 	HTTP *http.Client
 
 	socket string // path of a Unix socket, "" for TCP
@@ -78,19 +78,19 @@ func New(address, token string) (*Relay, error) {
 	return r, nil
 }
 
-// plain returns a URL for an error, without what may hold a secret.
+// plain formats a URL without the parts that may hold a secret.
 func plain(u *url.URL) string {
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 }
 
-// Local tells whether the relay is on this machine, by its address.
+// Local reports whether the relay is on this machine, by its address.
 func (r *Relay) Local() bool {
 	host := r.Base.Hostname()
 	ip := net.ParseIP(host)
 	return r.socket != "" || host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// String returns the relay's address for people.
+// String returns the relay's address for display.
 func (r *Relay) String() string {
 	if r.socket != "" {
 		return "unix:" + r.socket

@@ -12,15 +12,15 @@ import (
 // MaxRetryAfter bounds how long a relay can ask a client to stay away.
 const MaxRetryAfter = 10 * time.Minute
 
-// Jitter returns the wait before a try: first before try 0, twice as long before
-// each further one, longest at most. The upper half of it is drawn, so that many
-// clients of one relay do not come back together. first is at most a minute.
+// Jitter returns an exponential back-off: first for try 0, doubling up to
+// longest. The upper half is random, so that clients do not retry together.
+// first must not exceed a minute.
 func Jitter(tries int, first, longest time.Duration) time.Duration {
 	d := min(first<<min(tries, 20), longest)
 	return d/2 + rand.N(d/2+1)
 }
 
-// Pause waits for d, or until ctx ends, and then returns its error.
+// Pause waits for d or until ctx ends, and returns ctx's error.
 func Pause(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -32,9 +32,9 @@ func Pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// RetryAfter reads the value of a Retry-After (RFC 9110, section 10.2.3), seconds
-// or a date; now is for the latter. It is MaxRetryAfter at most, and 0 for what
-// is neither or absent.
+// RetryAfter parses a Retry-After value (RFC 9110, section 10.2.3): seconds, or
+// a date relative to now. It returns at most MaxRetryAfter, and 0 for an
+// invalid or empty value.
 func RetryAfter(value string, now time.Time) time.Duration {
 	seconds, err := strconv.ParseInt(value, 10, 64)
 	switch {

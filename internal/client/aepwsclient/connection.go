@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// DefaultPath is where a relay has the binding (AEPWS_PATH).
+	// DefaultPath is the default of AEPWS_PATH.
 	DefaultPath = "/aep"
 
 	// openTimeout bounds the wait for session.ready, writeTimeout the writing of
@@ -23,8 +23,8 @@ const (
 	openTimeout  = 30 * time.Second
 	writeTimeout = time.Minute
 	closeTimeout = 2 * time.Second
-	// heartbeat is the interval that is asked for (B36), and how long nothing
-	// is heard before a ping where the relay sends no heartbeats.
+	// heartbeat is the interval that the client requests (B36). If the relay sends
+	// no heartbeats, the client pings after this much silence.
 	heartbeat = 20 * time.Second
 	// missedBeats is how many intervals a relay may be silent (B37).
 	missedBeats = 3
@@ -32,9 +32,8 @@ const (
 	maxMessageBytes = 64 << 20
 )
 
-// NewRelay returns the relay whose binding is at a ws, wss, http, https or unix
-// URL (unix:/path). An address without a path gets DefaultPath. The error is
-// client.ErrURL.
+// NewRelay returns the relay at a ws, wss, http, https or unix URL
+// (unix:/path). The path defaults to DefaultPath. The error is client.ErrURL.
 func NewRelay(address, token string) (*client.Relay, error) {
 	r, err := client.New(client.HTTPAddress(address), token)
 	if err != nil {
@@ -46,21 +45,20 @@ func NewRelay(address, token string) (*client.Relay, error) {
 	return r, nil
 }
 
-// Peer says which relay is spoken to, and as whom. Immutable while it is used.
+// Peer identifies the relay and the aepws session. It must not change while in
+// use.
 type Peer struct {
 	Relay *client.Relay // see NewRelay; its Token is sent in the handshake (B7)
-	// SessionID names the session, "" for one of the relay's (B32). Who opens
-	// it last has it (B44).
+	// SessionID names the aepws session; "" lets the relay choose (B32). The last
+	// connection to open it takes it over (B44).
 	SessionID string
 	Tenant    string // of the session, "" for none (B46)
 
-	// pause waits between two attempts; the others are the constants above.
-	// Tests have no time for them.
+	// Tests override the wait between attempts and the timeouts above.
 	pause                           func(context.Context, time.Duration) error
 	open, close, heartbeat, minBeat time.Duration
 }
 
-// withDefaults fills in what is not set.
 func (p Peer) withDefaults() Peer {
 	if p.pause == nil {
 		p.pause = client.Pause
@@ -80,27 +78,27 @@ func (p Peer) withDefaults() Peer {
 // it; two more read and watch it.
 type connection struct {
 	peer    *Peer
-	id      string // as session.ready names it
+	id      string // from session.ready
 	conn    *websocket.Conn
 	box     *inbox
 	ids     *aepws.IDs
 	scanner aepws.Scanner
 	env     aepws.Envelope
 
-	maxBytes int64 // what the relay takes in a message, 0 if it did not say
+	maxBytes int64 // the relay's message limit; 0 if not announced
 
-	ctx    context.Context // ends with the session alone
+	ctx    context.Context // outlives the caller's context, for a graceful close
 	cancel context.CancelCauseFunc
-	stop   func() bool // takes back what ends it after its parent
+	stop   func() bool // unregisters the callback on the caller's context
 	wg     sync.WaitGroup
-	early  []message // came with session.ready, behind it
-	// steps counts the beginnings and ends of reads, twice each ping: it is odd
-	// while the relay is waited for, and the same only as long as nothing comes.
+	early  []message // followed session.ready in its batch
+	// steps is incremented before and after each read, and twice per ping. It is
+	// odd during a read, and constant only while nothing arrives.
 	steps atomic.Int64
 }
 
-// begin opens a connection and its session. The error is a Refusal, a client.Busy
-// or one of the connection.
+// begin connects and opens the aepws session. The error is a client.Refusal, a
+// client.Busy or a network error.
 func (p *Peer) begin(ctx context.Context) (*connection, error) {
 	s := &connection{peer: p, box: newInbox(), ids: aepws.NewIDs()}
 	s.ctx, s.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
@@ -108,7 +106,7 @@ func (p *Peer) begin(ctx context.Context) (*connection, error) {
 		s.cancel(nil)
 		return nil, err
 	}
-	s.stop = context.AfterFunc(ctx, s.hurry)
+	s.stop = context.AfterFunc(ctx, s.startCloseTimer)
 	s.wg.Go(func() { s.box.End(s.read()) })
 	beat, err := s.open(ctx)
 	if err != nil {
@@ -143,8 +141,8 @@ func (s *connection) dial(ctx context.Context) error {
 	return err
 }
 
-// open names the session and waits until it is ready (B31 to B36). It returns
-// the interval of heartbeats that is in force, 0 for none.
+// open opens the aepws session and waits until it is ready (B31 to B36). It
+// returns the negotiated heartbeat interval, 0 for none.
 func (s *connection) open(ctx context.Context) (beat time.Duration, err error) {
 	p := s.peer
 	err = s.say("session.opened", opening{
@@ -167,7 +165,7 @@ func (s *connection) open(ctx context.Context) (beat time.Duration, err error) {
 		list, ended, err := s.box.Take(nil)
 		for i, m := range list {
 			if m.faulty != "" || s.scanner.Scan(m.text, &s.env) != nil {
-				continue // the relay has nothing to say yet but what is below
+				continue // only the events below matter before session.ready
 			}
 			a := answerOf(&s.env)
 			switch s.env.Kind {
@@ -215,8 +213,8 @@ func ending(kind aepws.Kind, a *answer) error {
 	return nil
 }
 
-// take returns the messages that came since the last call, and reports whether
-// that was all.
+// take returns the messages received since the last call and reports whether
+// they are the last.
 func (s *connection) take() (list []message, ended bool, err error) {
 	list, ended, err = s.box.Take(nil)
 	if len(s.early) > 0 {

@@ -10,16 +10,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// drive is the loop of a connection.
+// drive is the publisher's loop for one connection.
 func (p *publisher) drive(ctx context.Context) (done bool, err error) {
-	tick := time.NewTicker(min(p.o.mark/4, time.Second))
+	tick := time.NewTicker(min(p.o.ackWait/4, time.Second))
 	defer tick.Stop()
 	for {
-		if err := p.launch(); err != nil {
+		if err := p.sendQueued(); err != nil {
 			return false, p.s.broken(err)
 		}
 		if len(p.queue)+len(p.out) == 0 {
-			p.careful = false
+			p.oneAtATime = false
 			if p.drained {
 				return true, nil
 			}
@@ -43,7 +43,7 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 		case <-p.s.box.Ready:
 			list, ended, err := p.s.take()
 			for _, m := range list {
-				if err := p.hear(m); err != nil {
+				if err := p.handle(m); err != nil {
 					return false, err
 				}
 			}
@@ -52,7 +52,7 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 			}
 		case <-later:
 		case <-tick.C:
-			if len(p.out) > 0 && time.Since(p.heard) > p.o.mark {
+			if len(p.out) > 0 && time.Since(p.heard) > p.o.ackWait {
 				return false, errNoMark
 			}
 		case <-ctx.Done():
@@ -61,23 +61,23 @@ func (p *publisher) drive(ctx context.Context) (done bool, err error) {
 	}
 }
 
-// room reports whether another line of n bytes may be under way.
+// room reports whether the window has room for a line of n bytes.
 func (p *publisher) room(n int) bool {
 	switch {
 	case len(p.out) == 0:
 		return true
-	case p.careful:
+	case p.oneAtATime:
 		return false
 	}
 	return len(p.out) < windowLines && p.bytes+n <= windowBytes
 }
 
-// launch sends what may be sent.
-func (p *publisher) launch() error {
+// sendQueued sends as many queued lines as are allowed.
+func (p *publisher) sendQueued() error {
 	for len(p.queue) > 0 {
 		f := p.queue[0]
-		crowded := (f.marks || p.careful) && !p.room(len(f.text))
-		if crowded || p.flying(f.id) >= 0 || time.Now().Before(p.later) {
+		crowded := (f.needsAck || p.oneAtATime) && !p.room(len(f.text))
+		if crowded || p.inFlightIndex(f.id) >= 0 || time.Now().Before(p.later) {
 			return nil
 		}
 		p.queue = p.queue[1:]
@@ -91,7 +91,7 @@ func (p *publisher) launch() error {
 			p.stats.Bytes += int64(len(f.text))
 		}
 		f.sent = true
-		if f.marks {
+		if f.needsAck {
 			if len(p.out) == 0 {
 				p.heard = time.Now()
 			}
@@ -108,7 +108,8 @@ func (p *publisher) launch() error {
 	return nil
 }
 
-// remember keeps the line of an id that gets no acknowledgement.
+// remember records the line number of a best_effort event, in case it is
+// rejected.
 func (p *publisher) remember(f *flight) {
 	if len(p.order) == recentLines {
 		delete(p.recent, p.order[0])
@@ -131,20 +132,20 @@ func (p *publisher) accept(l line, open bool) {
 		p.refuse(&flight{line: l.number}, fmt.Sprintf("longer than %d bytes (fixed limit)", maxLineBytes))
 		return
 	}
-	text, id, marks, err := p.filler.fill(l.text, time.Now())
+	text, id, needsAck, err := p.filler.fill(l.text, time.Now())
 	if err != nil {
 		p.refuse(&flight{line: l.number}, client.Clean(err.Error()))
 		return
 	}
-	p.queue = append(p.queue, &flight{line: l.number, id: id, text: text, marks: marks})
+	p.queue = append(p.queue, &flight{line: l.number, id: id, text: text, needsAck: needsAck})
 }
 
-// flying returns where the line with an id is among those under way, or -1.
-func (p *publisher) flying(id string) int {
+// inFlightIndex returns the index in p.out of the line with this id, or -1.
+func (p *publisher) inFlightIndex(id string) int {
 	return slices.IndexFunc(p.out, func(f *flight) bool { return f.id == id })
 }
 
-// settle takes a line from those under way.
+// settle removes a line from those in flight.
 func (p *publisher) settle(at int) *flight {
 	f := p.out[at]
 	p.out = slices.Delete(p.out, at, at+1)
@@ -159,21 +160,21 @@ func (p *publisher) refuse(f *flight, reason string) {
 	p.o.Refused(f.line, reason)
 }
 
-// listen is hear for what comes behind the end.
-func (p *publisher) listen(m message) { _ = p.hear(m) }
+// listen handles a message that arrives while the connection closes.
+func (p *publisher) listen(m message) { _ = p.handle(m) }
 
-// hear takes a message of the relay. The error is that of a session that ends.
-func (p *publisher) hear(m message) error {
+// handle handles a message from the relay. An error ends the aepws session.
+func (p *publisher) handle(m message) error {
 	e := &p.s.env
 	if m.faulty != "" || p.s.scanner.Scan(m.text, e) != nil {
-		return nil // nothing that is waited for; it is missed in time
+		return nil // if this was an acknowledgement, the timeout catches it
 	}
 	if e.Kind == aepws.KindEventAcknowledged {
 		var ack aepws.AckRequest
 		if p.s.scanner.ReadAck(e, &ack) != nil {
 			return nil // it names nothing
 		}
-		if at := p.flying(string(ack.EventID)); at >= 0 {
+		if at := p.inFlightIndex(string(ack.EventID)); at >= 0 {
 			p.settle(at)
 			p.stats.Acknowledged++
 		}
@@ -189,11 +190,11 @@ func (p *publisher) hear(m message) error {
 	return nil
 }
 
-// rejected takes a refusal (B25, B29). One that may not come again is tried
-// again for a while (B27).
+// rejected handles a rejection (B25, B29). A retryable one is retried a limited
+// number of times (B27).
 func (p *publisher) rejected(a *answer) {
 	reason := a.Error.words()
-	at := p.flying(a.Acknowledged)
+	at := p.inFlightIndex(a.Acknowledged)
 	if at < 0 {
 		number, known := p.recent[a.Acknowledged]
 		if !known {

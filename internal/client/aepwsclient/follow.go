@@ -8,49 +8,49 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// maxExpiries is how often a subscription may expire without an event in
-// between before that counts as a failure of the connection.
+// maxExpiries is how many expiries without an event in between are tolerated
+// before the connection counts as failed.
 const maxExpiries = 3
 
 // Options say what to follow and from where. Immutable while Follow runs.
 type Options struct {
 	Peer
 	Filter Filter
-	// Cursor is the one after which events are wanted, "" for what is new; a
-	// number 0 in it asks for everything held (B51).
+	// Cursor is where to resume; "" means only new events, and sequence 0
+	// everything retained (B51).
 	Cursor string
-	// CursorFile names a file that keeps the cursor of the last event from one
-	// run to the next, "" for none. What it has goes before Cursor.
+	// CursorFile keeps the cursor between runs; "" for none. A saved cursor
+	// overrides Cursor.
 	CursorFile string
-	Count      int64 // after how many events Follow ends, 0 for never
+	Count      int64 // stop after this many events; 0 for no limit
 }
 
-// follower is a Follow under way. One goroutine uses it.
+// follower is one run of Follow. One goroutine uses it.
 type follower struct {
 	o     Options
 	sink  Sink
 	stats Stats
 	link  *client.Reconnector
 
-	cursor string            // of the last event handed on, or what to begin behind
+	cursor string            // of the last delivered event, or the initial one
 	file   client.CursorFile // gets the cursor at each flush (AEPWSCLIENT-1)
 
-	// Of the session.
+	// Per connection.
 	s        *connection
 	last     int64  // number that the next one must exceed, 0 for any
-	asked    string // id of the subscription.requested that is under way
+	asked    string // id of the pending subscription.requested
 	askedAt  time.Time
 	expiries int    // without an event in between
-	drops    int64  // events that told of others left out
-	cut      string // what is wrong with the last message, if another one comes
+	drops    int64  // deliveries that reported dropped events
+	cut      string // the last message's parse error, reported if another message follows
 	acks     []acknowledgement
 }
 
-// Follow hands the events of a subscription to the sink until ctx ends, Count
-// is reached or the relay refuses. It connects again for ever after everything
-// else. The error is nil at the end of ctx or count, a *client.Refusal, ErrReplaced,
-// a client.ErrCursorFile or that of the sink. What was flushed is in the cursor file
-// when it returns.
+// Follow delivers a subscription's events to sink until ctx ends, Count is
+// reached or the relay refuses. After any other failure it reconnects. The
+// error is nil in the first two cases, else a *client.Refusal, ErrReplaced,
+// client.ErrCursorFile or the sink's error. On return the cursor file covers
+// everything flushed.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	o.Peer = o.withDefaults()
 	f := &follower{o: o, sink: sink, cursor: o.Cursor}
@@ -63,16 +63,16 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	if err != nil {
 		return f.stats, err
 	}
-	err = f.link.Run(ctx, f.attend, final)
+	err = f.link.Run(ctx, f.runConnection, final)
 	if saveErr := f.file.Save(); saveErr != nil {
 		err = errors.Join(err, saveErr)
 	}
 	return f.stats, err
 }
 
-// attend makes one connection and hands on what comes until it ends. What was
-// handed on is flushed when it returns, unless the sink is broken.
-func (f *follower) attend(ctx context.Context) error {
+// runConnection delivers the events of one connection. It flushes before it returns,
+// unless the sink failed.
+func (f *follower) runConnection(ctx context.Context) error {
 	s, err := f.o.begin(ctx)
 	if err != nil {
 		return err
@@ -98,15 +98,15 @@ func (f *follower) attend(ctx context.Context) error {
 		return flushErr
 	}
 	if errors.Is(err, client.ErrDone) || ctx.Err() != nil {
-		s.hurry()
+		s.startCloseTimer()
 		if f.acknowledge() == nil {
-			s.farewell(func(message) {}) // it comes again
+			s.closeGracefully(func(message) {}) // ignored events are replayed on resume
 		}
 	}
 	return err
 }
 
-// listen takes what comes until the connection ends.
+// listen handles messages until the connection ends.
 func (f *follower) listen(ctx context.Context) error {
 	save := time.NewTicker(client.SaveEvery)
 	defer save.Stop()
@@ -139,7 +139,7 @@ func (f *follower) listen(ctx context.Context) error {
 	}
 }
 
-// subscribe asks for the events behind the cursor.
+// subscribe requests the events after the cursor.
 func (f *follower) subscribe() (err error) {
 	f.askedAt = time.Now()
 	if f.asked, err = f.s.ask("subscription.requested", f.o.Filter.request(f.cursor)); err != nil {
@@ -148,7 +148,7 @@ func (f *follower) subscribe() (err error) {
 	return nil
 }
 
-// acknowledge sends the acknowledgements of what was flushed (B58).
+// acknowledge acknowledges the flushed events (B58).
 func (f *follower) acknowledge() error {
 	for _, a := range f.acks {
 		if err := f.s.say("event.acknowledged", a); err != nil {
@@ -159,7 +159,6 @@ func (f *follower) acknowledge() error {
 	return nil
 }
 
-// flush flushes the sink.
 func (f *follower) flush() error {
 	if err := f.sink.Flush(); err != nil {
 		return client.SinkError{Err: err}
@@ -168,8 +167,8 @@ func (f *follower) flush() error {
 	return nil
 }
 
-// saveSoon writes the cursor file if that was not done lately. An error is told:
-// the next time the file may be written.
+// saveSoon writes the cursor file if a save is due. A failure is only a notice,
+// since the next save may succeed.
 func (f *follower) saveSoon() {
 	if !f.file.Due() {
 		return

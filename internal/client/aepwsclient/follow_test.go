@@ -142,17 +142,17 @@ func TestAcknowledge(t *testing.T) {
 		w.subscribe(nil)
 		w.say(delivered(1, "at_least_once", ""), delivered(2, "best_effort", ""), delivered(3, "replayable", ""))
 		for range 2 {
-			h := w.hear()
+			h := w.handle()
 			if h.Payload.Subscription != "sub_1" || h.Payload.Cursor == "" || flushed.Load() == 0 {
 				t.Errorf("%s, flushed up to %d", h.text, flushed.Load())
 			}
 			acks <- h.Payload.Acknowledged
 		}
 		w.say(w.a.AppendRedelivered(nil, w.head(""), "e1", 2, "sub_1"), delivered(1, "at_least_once", `,"attempt":2`))
-		acks <- w.hear().Payload.Acknowledged
+		acks <- w.handle().Payload.Acknowledged
 		w.say(delivered(4, "replayable", ""))
-		acks <- w.hear().Payload.Acknowledged
-		if h := w.hear(); h.Type != "session.closed" || h.Payload.Reason != "normal" || h.SessionID != "sess_given" {
+		acks <- w.handle().Payload.Acknowledged
+		if h := w.handle(); h.Type != "session.closed" || h.Payload.Reason != "normal" || h.SessionID != "sess_given" {
 			t.Errorf("B41: ends with %s", h.text)
 		}
 		close(acks)
@@ -183,7 +183,7 @@ func TestNoAcknowledgementWithoutFlush(t *testing.T) {
 	s := startScript(t, func(_ int64, w *wire) {
 		w.subscribe(nil)
 		w.say(delivered(1, "replayable", ""))
-		ended <- w.hear().Type
+		ended <- w.handle().Type
 	})
 	c, broken := newCollector(), errors.New("broken")
 	c.flush = func() error { return broken }
@@ -393,7 +393,7 @@ func TestNoAnswer(t *testing.T) {
 			return
 		}
 		w.ready(aepws.Capabilities{})
-		h := w.hear()
+		h := w.handle()
 		if h.Type != "subscription.requested" {
 			return // it has left
 		}
@@ -425,7 +425,7 @@ func TestNoAnswer(t *testing.T) {
 // What comes in one burst with session.ready is not lost.
 func TestEarlyMessages(t *testing.T) {
 	s := startScript(t, func(_ int64, w *wire) {
-		h := w.hear()
+		h := w.handle()
 		w.id = "s"
 		w.say(w.a.AppendReady(nil, w.head(h.ID), &aepws.Capabilities{}), event(1), event(2))
 		w.hold()

@@ -9,10 +9,9 @@ import (
 // maxWaiting is how many messages the inbox holds.
 const maxWaiting = 4096
 
-// message is one message of the relay.
 type message struct {
 	text   []byte
-	faulty string // what is wrong with it as a message, "" for nothing
+	faulty string // why the message is unusable, or ""
 }
 
 // inbox holds messages that own their text.

@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-// Least widths of the columns.
+// Minimum column widths.
 const (
 	numberColumns = 8
 	timeColumns   = len("2026-01-02T15:04:05.000Z")
@@ -21,15 +21,14 @@ const (
 const (
 	// maxWord is how much a line shows of one text, in bytes.
 	maxWord = 256
-	// maxPayload is the longest payload that is read for a line; of a longer
-	// one the size is shown.
+	// maxPayload is the largest payload that is summarised; a larger one is shown
+	// by its size.
 	maxPayload = 64 << 10
 )
 
-// Line appends one line about an event to dst, without a line end: number, time,
-// type, who sent it to whom, what it belongs to, and the first members of the
-// payload. Location in o is not used: times are in UTC. It never fails, and the
-// line is safe for a terminal (AEPWSCLIENT-3). Any goroutine that has e.
+// Line appends one line for an event to dst, without a newline: number, time,
+// type, source, target, context IDs and the first payload members. Times are in
+// UTC, whatever o.Location is. The line is safe for a terminal (AEPWSCLIENT-3).
 func Line(dst []byte, e *Event, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
 	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }
@@ -72,7 +71,7 @@ func Line(dst []byte, e *Event, o render.Options) []byte {
 	return p.End()
 }
 
-// typeStyle tells failures apart.
+// typeStyle highlights failures.
 func typeStyle(x *aepws.Envelope) render.Style {
 	for _, end := range []string{".failed", ".rejected", ".timed_out", ".error", ".dead_lettered"} {
 		if bytes.HasSuffix(x.Type, []byte(end)) {
@@ -82,7 +81,8 @@ func typeStyle(x *aepws.Envelope) render.Style {
 	return render.Green
 }
 
-// summary tells the first members of a payload, or a bare value.
+// summary returns the first members of an object payload, or any other value
+// whole.
 func summary(payload []byte) string {
 	if len(payload) > maxPayload {
 		return counted64(int64(len(payload)), "byte") + " of payload"

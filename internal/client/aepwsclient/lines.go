@@ -12,16 +12,15 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// maxLineBytes is the longest line that is read. A longer one is refused here,
-// whatever the relay takes.
+// maxLineBytes is the longest line accepted, whatever the relay's limit.
 const maxLineBytes = 16 << 20
 
 // line is one line of the input that is not empty.
 type line struct {
 	number int64
-	text   []byte // without white space around it; the taker's
+	text   []byte // trimmed; owned by the receiver
 	long   bool   // longer than maxLineBytes; text is nil
-	err    error  // of the input, after the last line
+	err    error  // read error after the last line
 }
 
 // lineReader cuts an input into lines. One goroutine.
@@ -46,7 +45,7 @@ func (r *lineReader) next() (l line, err error) {
 				l.text = nil
 			}
 			if err != nil && !errors.Is(err, io.EOF) {
-				return line{}, err // the line is cut
+				return line{}, err // the line is incomplete
 			}
 			return l, nil
 		}
@@ -56,7 +55,7 @@ func (r *lineReader) next() (l line, err error) {
 	}
 }
 
-// read reads up to the end of a line, of which it keeps most bytes.
+// read consumes one line and keeps at most r.most bytes.
 func (r *lineReader) read() (text []byte, long bool, err error) {
 	for {
 		part, err := r.in.ReadSlice('\n')
@@ -80,13 +79,14 @@ type filler struct {
 	env     aepws.Envelope
 }
 
-// errControl is the fault of a line that would be obeyed, not published (B28).
+// errControl rejects a control event, which the relay would execute instead of
+// publishing (B28).
 var errControl = errors.New("events of the relay's own families (session, subscription, event, capabilities) cannot be published")
 
-// fill returns the event of a line, with what it leaves out: version fields, id,
-// source, time, and the mode, if there is one to give. acknowledged tells that
-// the relay will answer it (B55). The text is the caller's or shares the line's.
-// The error is for people, and says why the line cannot be published.
+// fill adds a line's missing version fields, id, source, time and, if
+// configured, mode. acknowledged reports whether the relay will reply (B55).
+// event may alias text. The error tells the user why the line cannot be
+// published.
 func (f *filler) fill(text []byte, now time.Time) (event []byte, id string, acknowledged bool, err error) {
 	if err := f.scanner.Scan(text, &f.env); err != nil {
 		return nil, "", false, err
@@ -106,7 +106,7 @@ func (f *filler) fill(text []byte, now time.Time) (event []byte, id string, ackn
 	return event, string(e.ID), e.Mode != aepws.BestEffort, nil
 }
 
-// complete puts what is missing in front of the members that are there.
+// complete inserts the missing members before the existing ones.
 func (f *filler) complete(text []byte, now time.Time) []byte {
 	var version, id, from, created, delivery bool
 	count := 0
@@ -129,7 +129,7 @@ func (f *filler) complete(text []byte, now time.Time) []byte {
 		if len(add) > 1 {
 			add = append(add, ',')
 		}
-		raw, _ := json.Marshal(value) // of a string, or an object of one
+		raw, _ := json.Marshal(value) // cannot fail: only strings are involved
 		add = append(append(append(append(add, '"'), name...), '"', ':'), raw...)
 	}
 	if !version {

@@ -69,8 +69,8 @@ type wire struct {
 	id string // of the session
 }
 
-// hear returns the client's next message; Type is "" when the connection ends.
-func (w *wire) hear() (h heard) {
+// handle returns the client's next message; Type is "" when the connection ends.
+func (w *wire) handle() (h heard) {
 	_, text, err := w.Read(w.r.Context())
 	if err != nil {
 		return h
@@ -104,7 +104,7 @@ func (w *wire) head(cause string) aepws.Head {
 
 // ready opens the session as a relay does, with these numbers.
 func (w *wire) ready(c aepws.Capabilities) heard {
-	h := w.hear()
+	h := w.handle()
 	if h.Type != "session.opened" || h.Payload.Version != "0.1" || h.AEPVersion != "0.1" {
 		w.tb.Errorf("B31: first comes %s", h.text)
 	}
@@ -123,7 +123,7 @@ func (w *wire) subscribe(r *aepws.Replay) heard {
 
 // created takes a subscription.
 func (w *wire) created(r *aepws.Replay) heard {
-	h := w.hear()
+	h := w.handle()
 	if h.Type != "subscription.requested" {
 		w.tb.Errorf("B47: then comes %s", h.text)
 	}
@@ -147,7 +147,7 @@ func (h *heard) cursor() string {
 // hold answers pings until the client goes, or says that it does (B41).
 func (w *wire) hold() {
 	for {
-		switch w.hear().Type {
+		switch w.handle().Type {
 		case "":
 			return
 		case "session.closed":

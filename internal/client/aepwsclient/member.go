@@ -9,16 +9,15 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// members walks the members of a JSON object. The text is valid: a Scanner has
-// read it. Names are as spelled, without quotes; a name that is written with
-// escapes is none that is looked for here, since no relay writes it so.
+// members iterates over a JSON object that a Scanner has validated. Names are
+// not unescaped, because no relay escapes those that are needed here.
 type members struct {
 	text        []byte
 	at          int
 	name, value []byte // borrowed from the text
 }
 
-// membersOf returns a walk over the object that a valid text is.
+// membersOf returns an iterator over a valid JSON object.
 func membersOf(text []byte) members {
 	return members{text: text, at: bytes.IndexByte(text, '{') + 1}
 }
@@ -60,7 +59,7 @@ func valueEnd(text []byte, i int) int {
 			depth++
 		case '}', ']':
 			if depth--; depth <= 0 {
-				return i + min(depth+1, 1) // of a scalar, the object's own end
+				return i + min(depth+1, 1) // a scalar ends at the enclosing bracket
 			}
 		case ',', ' ', '\t', '\r', '\n':
 			if depth == 0 {
@@ -72,13 +71,13 @@ func valueEnd(text []byte, i int) int {
 	return i
 }
 
-// Delivery is what the relay says of one delivery (B57, B58, B60).
+// Delivery is the relay's metadata for one delivery (B57, B58, B60).
 type Delivery struct {
 	Mode           aepws.Mode
 	Sequence       int64  // the event's number
 	Cursor         string // of the event
 	SubscriptionID string
-	Attempt        int   // from 2 on, if it was sent before
+	Attempt        int   // 2 or more for a redelivery
 	Dropped        int64 // events that were skipped just before
 }
 

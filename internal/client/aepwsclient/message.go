@@ -44,8 +44,8 @@ type acknowledgement struct {
 	SubscriptionID string `json:"subscription_id,omitempty"`
 }
 
-// Filter says which events are wanted. Values of one member are alternatives,
-// members hold together (B48). Immutable while Follow runs.
+// Filter selects events. An event must match every field that is set, and any
+// one of its values (B48). It must not change while Follow runs.
 type Filter struct {
 	Types         []string   `json:"types,omitempty"` // patterns (B49)
 	Sources       []string   `json:"source,omitempty"`
@@ -54,7 +54,7 @@ type Filter struct {
 	Sessions      []string   `json:"session_id,omitempty"`
 	Conversations []string   `json:"conversation_id,omitempty"`
 	Tasks         []string   `json:"task_id,omitempty"`
-	Mode          aepws.Mode `json:"-"` // the wish of B57; ModeAbsent: the event's
+	Mode          aepws.Mode `json:"-"` // requested mode (B57); ModeAbsent: each event's own
 }
 
 // subscribing is the payload of subscription.requested (B47).
@@ -64,8 +64,8 @@ type subscribing struct {
 	FromCursor string `json:"from_cursor,omitempty"`
 }
 
-// request returns the payload that asks for a filter's events behind a cursor,
-// "" for none. A filter without a member that B47 asks for gets all types.
+// request returns the payload that subscribes after cursor ("" for none). B47
+// requires a selecting member, so a filter without one gets all types.
 func (f *Filter) request(cursor string) subscribing {
 	s := subscribing{Filter: *f, Mode: f.Mode.String(), FromCursor: cursor}
 	if len(f.Types)+len(f.Sources)+len(f.Targets)+len(f.Topics) == 0 {
@@ -85,12 +85,12 @@ type errorBody struct {
 	} `json:"details"`
 }
 
-// words returns what an error object says, fit for a terminal.
+// words formats the error safely for a terminal.
 func (b *errorBody) words() string {
 	return client.Clean(client.Join(client.Join(b.Code, b.Details.Reason), b.Message))
 }
 
-// answer is what is read of the payload of a relay's control event.
+// answer holds the payload members of the relay's control events.
 type answer struct {
 	SessionID      string    `json:"session_id"`
 	Reason         string    `json:"reason"`
@@ -111,12 +111,12 @@ type answer struct {
 	} `json:"capabilities"`
 }
 
-// answerOf reads a control event's payload with indulgence: a member of another
-// kind than it should be is as good as absent.
+// answerOf decodes a control event's payload. A member of the wrong type counts
+// as absent.
 func answerOf(e *aepws.Envelope) (a answer) {
 	_ = json.Unmarshal(e.Payload, &a)
 	return a
 }
 
-// timeText writes a time as events have it.
+// timeText formats an event timestamp.
 func timeText(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -18,15 +18,15 @@ type Event struct {
 	Delivery Delivery
 }
 
-// Sink takes what Follow has to tell. Its methods are called by one goroutine.
-// An error of Event or Flush ends Follow with that error.
+// Sink receives the output of Follow, on one goroutine. An error from Event or
+// Flush ends Follow with that error.
 type Sink interface {
 	// Event takes one event, borrowed until return.
 	Event(e *Event) error
-	// Notice takes what is no event, between the events in its place.
+	// Notice receives a status message, in order with the events.
 	Notice(n Notice)
-	// Flush is called when nothing more is there at the moment, and before
-	// events are acknowledged and the cursor is saved.
+	// Flush is called when no input is pending, and before events are acknowledged
+	// and the cursor is saved.
 	Flush() error
 }
 
@@ -37,15 +37,14 @@ type Kind = client.NoticeKind
 const (
 	Unreachable = client.Unreachable
 	Lost        = client.Lost
-	// Connected: there is a session, after an Unreachable or Lost. Text says
-	// from where it goes on, if that matters.
+	// Connected: an outage has ended. Text may say where the stream resumes.
 	Connected Kind = iota + 1
 	// Again: Count lines without an acknowledgement are sent again (B56).
 	Again
 	// Unsure: Count lines of mode best_effort were sent over a connection that
 	// was lost.
 	Unsure
-	// Gap: events behind the cursor are missing, Text says why (B51).
+	// Gap: events after the cursor are missing; Text says why (B51).
 	Gap
 	// Replayed: a replay of Count events is over, what follows is live (B52).
 	Replayed
@@ -53,11 +52,11 @@ const (
 	Dropped
 	// Redelivered: the relay sends an event again (B58).
 	Redelivered
-	// NotRising: an event that was there already was left out.
+	// NotRising: a duplicate event was dropped.
 	NotRising
-	// Expired: the subscription has ended, and is made anew (B54, B60).
+	// Expired: the subscription expired and is being renewed (B54, B60).
 	Expired
-	// Told: something else that the relay says.
+	// Told: any other message from the relay.
 	Told
 	// Malformed: a message cannot be read, and was left out.
 	Malformed
@@ -65,14 +64,14 @@ const (
 	Unsaved
 )
 
-// Notice is one thing that a reader should know. Text is fit for a terminal.
+// Notice is a status message for the user. Text is safe for a terminal.
 type Notice struct {
 	Kind  Kind
 	Text  string
 	Count int64
 }
 
-// String returns the notice in words that do not change.
+// String returns the message. Its wording is stable.
 func (n Notice) String() string {
 	switch n.Kind {
 	case Unreachable, Lost:
@@ -117,9 +116,9 @@ func counted64(n int64, what string) string {
 
 // Stats counts what Follow did.
 type Stats struct {
-	Events      int64 // handed on
+	Events      int64 // delivered to the sink
 	Malformed   int64 // messages that could not be read
-	NotRising   int64 // events that were there already, and were left out
+	NotRising   int64 // duplicates dropped
 	Redelivered int64 // event.redelivered of the relay
 	Dropped     int64 // events that the relay says it left out (B60)
 	Gaps        int64 // replays that were not complete

@@ -19,24 +19,24 @@ const (
 	// DefaultSource is the source of lines without one.
 	DefaultSource = "sluice-agent-emit"
 
-	// Lines that may be without an acknowledgement at a time: so many, or one
-	// more than these bytes. A relay takes hundreds into one commit.
+	// The window of unacknowledged lines. The last line may exceed the byte limit.
+	// A relay commits hundreds of events at a time.
 	windowLines = 512
 	windowBytes = 4 << 20
-	// markTimeout is how long a relay may owe an acknowledgement while it
-	// acknowledges nothing.
-	markTimeout = 30 * time.Second
-	// A line that the relay cannot take at the moment is sent lineTries times,
-	// over half a minute and more.
+	// ackTimeout is how long to wait for the next acknowledgement while any is
+	// outstanding.
+	ackTimeout = 30 * time.Second
+	// A line with a retryable rejection is sent lineTries times, over at least
+	// half a minute.
 	lineTries = 10
 	firstWait = 100 * time.Millisecond
 	maxWait   = 10 * time.Second
-	// recentLines is how many lines of mode best_effort are remembered, so that
-	// a refusal finds its line.
+	// recentLines is how many best_effort lines are remembered, to map a rejection
+	// to its line number.
 	recentLines = 1024
 )
 
-// ErrInput tells that the input could not be read to its end.
+// ErrInput means that the input could not be read to its end.
 var ErrInput = errors.New("cannot read the input")
 
 // PublishOptions say how lines are published. Immutable while Publish runs.
@@ -46,36 +46,35 @@ type PublishOptions struct {
 	Mode   aepws.Mode // of lines without a delivery; ModeAbsent: none
 	// Stop ends the input when it is closed: what was read is still sent.
 	Stop <-chan struct{}
-	// Refused is called for each line that is not in; the reason is fit for a
-	// terminal. Notice is called with what delays the sending. Both are called
-	// one at a time, and hold up the sending.
+	// Refused is called for each rejected line, with a reason that is safe for a
+	// terminal. Notice reports delays. Calls are sequential and block the sending.
 	Refused func(line int64, reason string)
 	Notice  func(Notice)
 
-	mark time.Duration // markTimeout, for tests
+	ackWait time.Duration // ackTimeout, for tests
 }
 
 // PublishStats counts what Publish did.
 type PublishStats struct {
-	Acknowledged int64 // lines that are in, and on the relay's medium (B55)
+	Acknowledged int64 // lines that the relay stored durably (B55)
 	BestEffort   int64 // lines that were sent and get no answer
 	Unsure       int64 // of these, those whose connection was lost
-	Refused      int64 // lines that are not in
-	Bytes        int64 // of what was sent, once a line
-	Retries      int64 // lines that were sent before
+	Refused      int64 // lines rejected
+	Bytes        int64 // bytes sent, not counting retries
+	Retries      int64 // lines resent
 }
 
 // flight is one line that is sent until it has an answer.
 type flight struct {
-	line  int64
-	id    string
-	text  []byte
-	marks bool // the relay answers it (B55)
-	sent  bool // at least once
-	tries int  // answers that it may be taken later
+	line     int64
+	id       string
+	text     []byte
+	needsAck bool // the relay acknowledges it (B55)
+	sent     bool // at least once
+	tries    int  // retryable rejections so far
 }
 
-// publisher is a Publish under way. One goroutine uses it.
+// publisher is one run of Publish. One goroutine uses it.
 type publisher struct {
 	o      PublishOptions
 	stats  PublishStats
@@ -83,28 +82,28 @@ type publisher struct {
 	filler filler
 
 	lines   <-chan line
-	drained bool  // nothing more will come
+	drained bool  // the input has ended
 	input   error // of the input
 
 	queue []*flight // to be sent, the oldest first
 	out   []*flight // sent, without an answer, the oldest first
 	bytes int       // of out
-	later time.Time // nothing is sent before
-	// careful has one line under way at a time, to find the one that is too
-	// long for the relay (B14), until those that were under way are through.
-	careful bool
+	later time.Time // do not send before this time
+	// oneAtATime sends one line at a time, to find the one that exceeds the relay's
+	// limit (B14). It lasts until the lines that were in flight are resolved.
+	oneAtATime bool
 
-	// Of the session.
+	// Per connection.
 	s      *connection
-	heard  time.Time // when something was answered, or nothing was owed
-	unsure int64     // lines of mode best_effort that were sent over it
+	heard  time.Time // time of the last reply, or when none was outstanding
+	unsure int64     // best_effort lines sent
 	recent map[string]int64
 	order  []string // ids in recent, the oldest first
 }
 
-// Publish sends each line of r, and returns when all that get an acknowledgement
-// have it or are refused. It ends early with a *client.Refusal, ErrReplaced, an
-// ErrInput or the error of ctx. The stats are right in any case.
+// Publish sends each line of r and waits for all acknowledgements and
+// rejections. It ends early with a *client.Refusal, ErrReplaced, ErrInput or
+// ctx's error. The stats are valid even then.
 //
 // r is read by a goroutine of its own. If Publish ends early and r blocks in a
 // Read, that goroutine lives until the Read returns.
@@ -113,8 +112,8 @@ func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, 
 	if o.Source == "" {
 		o.Source = DefaultSource
 	}
-	if o.mark == 0 {
-		o.mark = markTimeout
+	if o.ackWait == 0 {
+		o.ackWait = ackTimeout
 	}
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -142,8 +141,8 @@ func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, 
 	}
 }
 
-// await waits until there is something to be sent, so that nobody waits for a
-// relay that is of no use any more. It reports whether there is.
+// await waits for a line to send and reports whether there is one. This avoids
+// waiting for a relay that is no longer needed.
 func (p *publisher) await(ctx context.Context) bool {
 	for len(p.queue)+len(p.out) == 0 && !p.drained {
 		select {
@@ -158,8 +157,7 @@ func (p *publisher) await(ctx context.Context) bool {
 	return len(p.queue)+len(p.out) > 0
 }
 
-// result is the error of a Publish whose lines all have their answers, or which
-// was ended.
+// result returns the error of a finished or cancelled Publish.
 func (p *publisher) result(ctx context.Context) error {
 	switch {
 	case p.input != nil:
@@ -170,7 +168,7 @@ func (p *publisher) result(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// readLines gives out the lines of an input until it ends or nobody wants more.
+// readLines sends r's lines to the channel until r or ctx ends.
 func readLines(ctx context.Context, r io.Reader, lines chan<- line) {
 	defer close(lines)
 	in := newLineReader(r, maxLineBytes)
@@ -191,8 +189,8 @@ func readLines(ctx context.Context, r io.Reader, lines chan<- line) {
 	}
 }
 
-// connection sends over one connection as long as it lives. Done tells that
-// nothing is left to be sent, or answered.
+// connection publishes over one connection. done reports that nothing remains
+// to be sent or acknowledged.
 func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 	s, err := p.o.begin(ctx)
 	if err != nil {
@@ -207,8 +205,8 @@ func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 	p.requeue()
 	done, err = p.drive(ctx)
 	if done {
-		// What is before it in the connection has been looked at then.
-		if s.farewell(p.listen) {
+		// After a graceful close the relay has processed everything sent.
+		if s.closeGracefully(p.listen) {
 			p.unsure = 0
 		}
 	}
@@ -222,7 +220,7 @@ func (p *publisher) connection(ctx context.Context) (done bool, err error) {
 	return done, err
 }
 
-// requeue puts what has no answer back in front of the queue, in its order.
+// requeue moves unacknowledged lines to the front of the queue, in order.
 func (p *publisher) requeue() {
 	if n := len(p.out); n > 0 {
 		p.o.Notice(Notice{Kind: Again, Count: int64(n)})
@@ -232,16 +230,16 @@ func (p *publisher) requeue() {
 	p.out, p.bytes = nil, 0
 }
 
-// sort brings the queue into the order of the input.
+// sort restores the input order of the queue.
 func (p *publisher) sort() {
 	slices.SortFunc(p.queue, func(a, b *flight) int { return cmp.Compare(a.line, b.line) })
 }
 
-// tooBig finds the line for which the relay closed the connection: alone under
-// way it was that one, unless one went ahead that gets no answer.
+// tooBig looks for the line that made the relay close the connection. If only
+// one was in flight it is the culprit, unless a best_effort line preceded it.
 func (p *publisher) tooBig(reason string) {
-	if p.careful && len(p.out) == 1 && p.unsure == 0 {
+	if p.oneAtATime && len(p.out) == 1 && p.unsure == 0 {
 		p.refuse(p.settle(0), client.Join("longer than the relay takes", reason))
 	}
-	p.careful = true
+	p.oneAtATime = true
 }

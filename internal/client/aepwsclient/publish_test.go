@@ -60,7 +60,7 @@ func (w *wire) reject(h heard, x aepws.Error) {
 // events calls f with each event until the client goes.
 func (w *wire) events(f func(h heard)) {
 	for {
-		switch h := w.hear(); h.Type {
+		switch h := w.handle(); h.Type {
 		case "":
 			return
 		case "session.closed":
@@ -110,12 +110,12 @@ func TestWindow(t *testing.T) {
 			w.ready(aepws.Capabilities{})
 			var owed []heard
 			for range most {
-				owed = append(owed, w.hear())
+				owed = append(owed, w.handle())
 			}
 			// Nothing more may come now: the next message is the answer to a
 			// ping, which the client gives while it reads.
 			more := make(chan heard, 1)
-			go func() { more <- w.hear() }()
+			go func() { more <- w.handle() }()
 			if err := w.Ping(w.r.Context()); err != nil {
 				t.Errorf("%s: %v", name, err)
 			}
@@ -150,7 +150,7 @@ func TestResend(t *testing.T) {
 	s := startScript(t, func(n int64, w *wire) {
 		w.ready(aepws.Capabilities{})
 		for i := 1; ; i++ {
-			h := w.hear()
+			h := w.handle()
 			if h.Type == "session.closed" || h.Type == "" {
 				_ = w.Close(websocket.StatusNormalClosure, "")
 				return
@@ -302,7 +302,7 @@ func TestBestEffort(t *testing.T) {
 		w.ready(aepws.Capabilities{})
 		if n == 1 {
 			for range 3 {
-				if h := w.hear(); h.Delivery.Mode != "best_effort" {
+				if h := w.handle(); h.Delivery.Mode != "best_effort" {
 					t.Errorf("%s", h.text)
 				}
 			}
@@ -373,7 +373,7 @@ func TestNoAcknowledgement(t *testing.T) {
 		w.events(func(heard) { came++ })
 		silent = came < 2
 	})
-	stats, p, err := publishing(t, s, strings.NewReader(input(2)), PublishOptions{mark: 100 * time.Millisecond})
+	stats, p, err := publishing(t, s, strings.NewReader(input(2)), PublishOptions{ackWait: 100 * time.Millisecond})
 	if err != nil || stats.Acknowledged != 2 || !strings.Contains(strings.Join(p.notices, "\n"), "the relay acknowledges nothing") ||
 		!slices.Contains(p.notices, "2 lines not acknowledged, sent again") {
 		t.Errorf("%+v, %v, %q", stats, err, p.notices)
@@ -406,8 +406,8 @@ func TestStop(t *testing.T) {
 func TestPublishEnds(t *testing.T) {
 	s := startScript(t, func(_ int64, w *wire) {
 		w.ready(aepws.Capabilities{})
-		w.acknowledge(w.hear())
-		w.hear()
+		w.acknowledge(w.handle())
+		w.handle()
 		w.say(w.a.AppendClosed(nil, w.head(""), "replaced"))
 		w.hold()
 	})
@@ -429,7 +429,7 @@ func TestPublishEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	s = startScript(t, func(_ int64, w *wire) {
 		w.ready(aepws.Capabilities{})
-		w.hear()
+		w.handle()
 		cancel()
 		w.hold()
 	})

@@ -18,15 +18,15 @@ var (
 	errLate   = errors.New("the relay does not answer in time")
 )
 
-// ErrReplaced tells that another connection has opened the same session (B44).
+// ErrReplaced means that another connection has opened the same session (B44).
 var ErrReplaced = errors.New("another connection has taken the session (replaced)")
 
-// final reports whether an error would come again at each attempt.
+// final reports whether retrying cannot fix err.
 func final(err error) bool {
 	return client.Refused(err) || errors.Is(err, ErrReplaced)
 }
 
-// advice says what statuses before the upgrade mean (B3, B4, B7, B8).
+// advice explains the statuses of a failed upgrade (B3, B4, B7, B8).
 var advice = client.Advice{
 	http.StatusBadRequest:   "the relay does not speak " + aepws.Subprotocol + " at this address",
 	http.StatusUnauthorized: "the relay wants its token",
@@ -34,8 +34,8 @@ var advice = client.Advice{
 	http.StatusNotFound:     "there is no agents' WebSocket at this address",
 }
 
-// sessionError returns what a session.error means: a Refusal, if the same would
-// happen again (B27), else an error of the connection.
+// sessionError converts a session.error. It returns a Refusal if retrying
+// cannot help (B27).
 func sessionError(b *errorBody) error {
 	switch b.Code {
 	case aepws.Unauthorized.String(), aepws.UnsupportedVersion.String(), aepws.ProtocolError.String():
@@ -44,8 +44,8 @@ func sessionError(b *errorBody) error {
 	return errors.New("the relay says " + b.words())
 }
 
-// endOf puts the end of a connection in words. It is a Refusal when the relay
-// does not want this client (B43).
+// endOf converts the error that ended a connection. It returns a Refusal if the
+// relay rejects this client (B43).
 func endOf(err error) error {
 	if errors.Is(err, websocket.ErrMessageTooBig) {
 		return &client.Refusal{Text: fmt.Sprintf("it sends a message of more than %d bytes (fixed limit)", maxMessageBytes)}

@@ -39,7 +39,7 @@ func TestRefusedInASession(t *testing.T) {
 	}
 	failure := func(code aepws.Code, then websocket.StatusCode) func(*wire) {
 		return func(w *wire) {
-			w.hear()
+			w.handle()
 			w.say(w.a.AppendError(nil, w.head(""), aepws.Error{Code: code, Message: "no\x1b[2J"}))
 			_ = w.Close(then, "")
 		}
@@ -49,7 +49,7 @@ func TestRefusedInASession(t *testing.T) {
 	f("B40", failure(aepws.SessionTimeout, 1001), "")
 	f("B43: fault", failure(aepws.InternalError, 1011), "")
 	f("close alone", func(w *wire) {
-		w.hear()
+		w.handle()
 		_ = w.Close(1008, "by\x1b[2J")
 	}, `the relay refuses: the relay has closed the connection with 1008 by\x1b[2J`)
 	f("B44", func(w *wire) {
@@ -65,7 +65,7 @@ func TestRefusedInASession(t *testing.T) {
 	rejected := func(x aepws.Error) func(*wire) {
 		return func(w *wire) {
 			w.ready(aepws.Capabilities{})
-			w.say(w.a.AppendSubscriptionRejected(nil, w.head(w.hear().ID), []byte("{}"), x))
+			w.say(w.a.AppendSubscriptionRejected(nil, w.head(w.handle().ID), []byte("{}"), x))
 			w.hold()
 		}
 	}
@@ -76,11 +76,11 @@ func TestRefusedInASession(t *testing.T) {
 	f("retryable", rejected(aepws.Error{Code: aepws.InternalError, Message: "bad"}), "")
 	f("B29", func(w *wire) {
 		w.ready(aepws.Capabilities{})
-		w.say(w.a.AppendRejected(nil, w.head(w.hear().ID), nil, aepws.Error{Message: "not now"}, nil))
+		w.say(w.a.AppendRejected(nil, w.head(w.handle().ID), nil, aepws.Error{Message: "not now"}, nil))
 		w.hold()
 	}, "the relay refuses: protocol_error: not now")
 	f("B32", func(w *wire) {
-		w.say(w.a.AppendRejected(nil, w.head(w.hear().ID), nil, aepws.Error{Code: aepws.InvalidEnvelope, Message: "id"}, nil))
+		w.say(w.a.AppendRejected(nil, w.head(w.handle().ID), nil, aepws.Error{Code: aepws.InvalidEnvelope, Message: "id"}, nil))
 		w.hold()
 	}, "the relay refuses: invalid_envelope: id")
 }

@@ -10,7 +10,7 @@ import (
 
 // take reads one message and acts on it.
 func (f *follower) take(m message) error {
-	if f.cut != "" { // it was not the last of its connection, so not cut
+	if f.cut != "" { // another message followed, so it was malformed, not truncated
 		f.malformed(f.cut)
 		f.cut = ""
 	}
@@ -20,8 +20,8 @@ func (f *follower) take(m message) error {
 	}
 	e := &f.s.env
 	if err := f.s.scanner.Scan(m.text, e); err != nil {
-		// The library gives a message out as whole if the connection is cut in
-		// it. Which it was is seen when another one comes, or none.
+		// The library returns a message truncated by a disconnect as if it were
+		// whole. It counts as malformed only if another one follows.
 		f.cut = client.Clean(err.Error())
 		return nil
 	}
@@ -29,12 +29,11 @@ func (f *follower) take(m message) error {
 	case e.Kind == aepws.KindDomain:
 		return f.domain(m.text, e)
 	case e.Kind == aepws.KindEventDeadLettered:
-		return f.hand(&Event{Text: m.text, Envelope: e})
+		return f.deliver(&Event{Text: m.text, Envelope: e})
 	}
 	return f.control(e)
 }
 
-// domain takes a domain event.
 func (f *follower) domain(text []byte, e *aepws.Envelope) error {
 	if len(e.Faults) > 0 {
 		f.malformed(e.Faults[0].Text)
@@ -60,14 +59,13 @@ func (f *follower) domain(text []byte, e *aepws.Envelope) error {
 		}
 		return nil
 	}
-	// Before the sink may end it all: the event is with it either way.
+	// Advance first: the sink has the event even if delivering it ends the run.
 	f.last, f.cursor, f.expiries = d.Sequence, d.Cursor, 0
 	f.link.Reset()
-	return f.hand(&Event{Text: text, Envelope: e, Delivery: d})
+	return f.deliver(&Event{Text: text, Envelope: e, Delivery: d})
 }
 
-// hand hands an event on.
-func (f *follower) hand(e *Event) error {
+func (f *follower) deliver(e *Event) error {
 	if err := f.sink.Event(e); err != nil {
 		return client.SinkError{Err: err}
 	}
@@ -77,7 +75,6 @@ func (f *follower) hand(e *Event) error {
 	return nil
 }
 
-// control takes a control event.
 func (f *follower) control(e *aepws.Envelope) error {
 	a := answerOf(e)
 	if err := ending(e.Kind, &a); err != nil {
@@ -121,8 +118,8 @@ func refused(a *answer) error {
 	return &client.Refusal{Name: client.Clean(client.Join(a.Error.Code, a.Error.Details.Reason)), Text: client.Clean(a.Error.Message)}
 }
 
-// created takes what a cursor has got (B51). A log that does not know the cursor
-// may be another one, whose numbers begin anew.
+// created handles the relay's verdict on the cursor (B51). An unknown cursor
+// may mean a new log whose numbers restart.
 func (f *follower) created(a *answer) {
 	if a.Replay.Status != "gap" {
 		return
@@ -142,9 +139,8 @@ func (f *follower) created(a *answer) {
 	}
 }
 
-// expired takes the end of a subscription, and subscribes again behind what the
-// relay names as the last, if that is further: between the two was nothing that
-// matches.
+// expired renews an expired subscription. It resumes from the relay's last
+// cursor if that is ahead, since nothing in between matched.
 func (f *follower) expired(a *answer) error {
 	text := a.Error.words()
 	if text == "" {

@@ -142,12 +142,12 @@ func TestLineReader(t *testing.T) {
 // or would be obeyed is refused.
 func TestFill(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.UTC)
-	f := func(mode aepws.Mode, in, want string, marks bool) {
+	f := func(mode aepws.Mode, in, want string, needsAck bool) {
 		t.Helper()
 		x := filler{source: "me", mode: mode, ids: aepws.NewIDs()}
 		event, id, acknowledged, err := x.fill([]byte(in), now)
 		text := strings.ReplaceAll(string(event), id, "ID")
-		if err != nil || text != want || acknowledged != marks || id == "" {
+		if err != nil || text != want || acknowledged != needsAck || id == "" {
 			t.Errorf("%s: %v, %v\n%s\nwant\n%s", in, err, acknowledged, text, want)
 		}
 	}

@@ -43,9 +43,10 @@ func (s *connection) write(text []byte) error {
 	return s.conn.Write(ctx, websocket.MessageText, text)
 }
 
-// broken returns why a write failed: what the relay said last, if it did.
+// broken explains a failed write with the relay's last message, if there is
+// one.
 func (s *connection) broken(err error) error {
-	s.hurry()
+	s.startCloseTimer()
 	for {
 		<-s.box.Ready
 		list, ended, told := s.take()
@@ -66,13 +67,13 @@ func (s *connection) broken(err error) error {
 	}
 }
 
-// hurry lets the session end by itself soon.
-func (s *connection) hurry() { time.AfterFunc(s.peer.close, func() { s.cancel(errLate) }) }
+// startCloseTimer cancels the connection after the close timeout.
+func (s *connection) startCloseTimer() { time.AfterFunc(s.peer.close, func() { s.cancel(errLate) }) }
 
-// farewell ends the session in an orderly way, and gives what still comes to
-// hear until the relay has closed or it takes too long (B41).
-func (s *connection) farewell(hear func(message)) (orderly bool) {
-	s.hurry()
+// closeGracefully closes the aepws session gracefully. It passes further messages to
+// the callback until the relay closes or the timeout expires (B41).
+func (s *connection) closeGracefully(handle func(message)) (orderly bool) {
+	s.startCloseTimer()
 	if s.say("session.closed", closing{SessionID: s.id, Reason: "normal"}) != nil {
 		return false
 	}
@@ -80,7 +81,7 @@ func (s *connection) farewell(hear func(message)) (orderly bool) {
 		<-s.box.Ready
 		list, ended, err := s.take()
 		for _, m := range list {
-			hear(m)
+			handle(m)
 		}
 		if ended {
 			closed, ok := errors.AsType[*client.Closed](err)
@@ -93,7 +94,7 @@ func (s *connection) farewell(hear func(message)) (orderly bool) {
 func (s *connection) end() {
 	s.stop()
 	s.cancel(nil)
-	_ = s.conn.CloseNow() // nothing is owed to the relay
+	_ = s.conn.CloseNow() // no closing handshake is needed
 	s.wg.Wait()
 }
 
@@ -127,7 +128,7 @@ func (s *connection) read() error {
 	}
 }
 
-// counted counts the beginnings and ends of reads.
+// counted increments a counter before and after each read.
 type counted struct {
 	io.Reader
 	steps *atomic.Int64
@@ -140,10 +141,9 @@ func (c counted) Read(p []byte) (int, error) {
 	return c.Reader.Read(p)
 }
 
-// watch ends the connection when nothing is heard of the relay: neither of its
-// pings and heartbeats (B37, B39), nor, where there are none, the answer to a
-// ping. A reader that is not reading, because the sink takes its time, is no
-// sign of a dead relay.
+// watch closes the connection if the relay's pings and heartbeats stop (B37,
+// B39) or, without heartbeats, a ping goes unanswered. Time spent waiting for a
+// slow sink does not count.
 func (s *connection) watch(beat time.Duration) {
 	every := beat
 	if beat == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/firehose"
 )
 
-// ErrCursor marks a cursor that is no number of a stream (F3, F15).
+// ErrCursor marks a cursor that is not a valid sequence number (F3, F15).
 var ErrCursor = errors.New("cursor is not a decimal number of at most 2^53-1")
 
 // ParseCursor reads a cursor: digits only.

@@ -13,28 +13,27 @@ import (
 
 // Options say what to follow and from where. Immutable while Follow runs.
 type Options struct {
-	Relay *client.Relay // its Token is sent, so it should have none of another surface
+	Relay *client.Relay // its Token is sent, so do not pass another surface's
 	// Cursor is the number after which frames are wanted (F19 to F24), if
 	// HasCursor is set; 0 asks for everything held.
 	Cursor    int64
 	HasCursor bool
-	// CursorFile names a file that keeps the number of the last frame from one
-	// run to the next, "" for none. What it has goes before Cursor.
+	// CursorFile keeps the cursor between runs; "" for none. A saved cursor
+	// overrides Cursor.
 	CursorFile string
 	Exclude    []string // kinds of frames to leave out (F4)
-	// Count is after how many frames with a number Follow ends, 0 for never.
+	// Count stops Follow after this many numbered frames; 0 for no limit.
 	Count int64
 	// MaxFrameBytes is the longest frame that is read; 0 is
 	// firehose.MaxFrameBytes.
 	MaxFrameBytes int
 
-	// pause waits between two attempts, and ping is pingEvery; tests have no
-	// time for them.
+	// Tests override the wait between attempts and pingEvery.
 	pause func(context.Context, time.Duration) error
 	ping  time.Duration
 }
 
-// follower is a Follow under way. One goroutine uses it.
+// follower is one run of Follow. One goroutine uses it.
 type follower struct {
 	o       Options
 	sink    Sink
@@ -42,22 +41,21 @@ type follower struct {
 	scanner firehose.Scanner
 	frame   firehose.Frame
 
-	cursor    int64 // of the last frame handed on
+	cursor    int64 // of the last delivered frame
 	hasCursor bool
 	file      client.CursorFile // gets the cursor at each flush (FIREHOSECLIENT-1)
 	link      *client.Reconnector
 
-	// Of the connection.
+	// Per connection.
 	last  int64 // number that the next one must exceed
-	begun bool  // a frame with a number has come
+	begun bool  // a numbered frame has arrived
 	cut   string
 }
 
-// Follow hands the frames of a stream to the sink until ctx ends, Count is
-// reached or the relay refuses. It connects again for ever after everything
-// else. The error is nil at the end of ctx or count, a *client.Refusal, a
-// client.ErrCursorFile or that of the sink. What was flushed is in the cursor file
-// when it returns.
+// Follow delivers a stream's frames to sink until ctx ends, Count is reached or
+// the relay refuses. After any other failure it reconnects. The error is nil in
+// the first two cases, else a *client.Refusal, client.ErrCursorFile or the
+// sink's error. On return the cursor file covers everything flushed.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	if o.MaxFrameBytes == 0 {
 		o.MaxFrameBytes = firehose.MaxFrameBytes
@@ -80,7 +78,7 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	if err != nil {
 		return f.stats, err
 	}
-	err = f.link.Run(ctx, f.attend, client.Refused)
+	err = f.link.Run(ctx, f.runConnection, client.Refused)
 	if !client.SinkFailed(err) {
 		err = errors.Join(err, f.flush())
 	}
@@ -90,8 +88,8 @@ func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
 	return f.stats, err
 }
 
-// attend makes one connection and hands on what comes until it ends.
-func (f *follower) attend(parent context.Context) error {
+// runConnection delivers the frames of one connection.
+func (f *follower) runConnection(parent context.Context) error {
 	f.begun, f.cut, f.last = false, "", 0
 	conn, err := f.dial(parent)
 	if err != nil {
@@ -112,7 +110,7 @@ func (f *follower) attend(parent context.Context) error {
 	var wg sync.WaitGroup
 	defer func() {
 		cancel(nil)
-		_ = conn.CloseNow() // nothing is owed to the relay
+		_ = conn.CloseNow() // no closing handshake is needed
 		wg.Wait()
 		if f.begun {
 			f.link.Reset()
@@ -143,7 +141,6 @@ func (f *follower) attend(parent context.Context) error {
 	}
 }
 
-// flush flushes the sink.
 func (f *follower) flush() error {
 	if err := f.sink.Flush(); err != nil {
 		return client.SinkError{Err: err}
@@ -154,8 +151,8 @@ func (f *follower) flush() error {
 	return nil
 }
 
-// saveSoon writes the cursor file if that was not done lately. Only an error of
-// the sink is returned: the next time the file may be written.
+// saveSoon writes the cursor file if a save is due. It returns only sink
+// errors, since the next save may succeed.
 func (f *follower) saveSoon() error {
 	if !f.file.Due() {
 		return nil

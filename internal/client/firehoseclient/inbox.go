@@ -6,19 +6,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// keptBytes is the scratch that is kept from one batch to the next.
+// keptBytes is the largest buffer that is reused for the next batch.
 const keptBytes = 2 * client.InboxBytes
 
-// batch is some messages one behind the other. The zero value is empty.
+// batch holds consecutive messages in one buffer. The zero value is empty.
 type batch struct {
 	data []byte
 	list []message
 }
 
-// message is one message of a batch.
 type message struct {
 	end    int    // in the batch's data
-	faulty string // what is wrong with it as a message, "" for nothing
+	faulty string // why the message is unusable, or ""
 }
 
 func (b *batch) reset() {

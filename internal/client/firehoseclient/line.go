@@ -9,8 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
-// Least widths of the columns, as numbers of 16 digits and full times have
-// them.
+// Minimum column widths, which fit 16 digits and a full timestamp.
 const (
 	seqColumns  = 16
 	timeColumns = len("2024-07-09T10:00:00Z")
@@ -24,12 +23,11 @@ const (
 	maxPath = 80  // bytes of a path
 )
 
-// Line appends one line about a frame to dst, without a line end: number, time,
-// kind, repository, and what is worth telling of the kind: revision, operations
-// and bytes of blocks, handle, status, or name and message. f is what a Scanner
-// read, or the rest of a frame of an unknown type. Location in o is not used: a
-// time stands as its sender wrote it. It never fails, and the line is safe for
-// a terminal (FIREHOSECLIENT-3). Any goroutine that has f.
+// Line appends one line for a frame to dst, without a newline: number, time,
+// kind, repository and, depending on the kind, revision, operations, block
+// size, handle, status, or name and message. f comes from a Scanner and may
+// have an unknown type. The time is shown as sent, whatever o.Location is. The
+// line is safe for a terminal (FIREHOSECLIENT-3).
 func Line(dst []byte, f *firehose.Frame, o render.Options) []byte {
 	p := render.NewPen(dst, o.Width, o.Color)
 	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }
@@ -79,15 +77,15 @@ func Line(dst []byte, f *firehose.Frame, o render.Options) []byte {
 // opMarks are shown for the actions.
 var opMarks = map[string]string{"create": "+", "update": "~", "delete": "-"}
 
-// putOps shows the first operations. A frame with more of them than may be is
-// not decoded: that costs memory for each.
+// putOps shows the first operations. A frame over the operation limit is not
+// decoded, to bound memory.
 func putOps(put func(render.Style, string), f *firehose.Frame) {
 	if f.OpsCount == 0 || f.OpsCount > firehose.MaxOpsCount {
 		return
 	}
 	c, err := f.DecodeCommit()
 	if err != nil {
-		return // the consumer's business: here the count is enough
+		return // the count is enough; validation is up to the consumer
 	}
 	for i, op := range c.Ops {
 		if i == maxOps {

@@ -8,33 +8,31 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// Sink takes what Follow has to tell. Its methods are called by one goroutine.
-// An error of Frame or Flush ends Follow with that error.
+// Sink receives the output of Follow, on one goroutine. An error from Frame or
+// Flush ends Follow with that error.
 type Sink interface {
-	// Frame takes one message and what was read of it: of a kind that is known,
-	// #info and errors included, or of an unknown type, which has a Type alone
-	// and perhaps a Seq. Both are borrowed until return.
+	// Frame receives a message and its scanned fields, both borrowed until return.
+	// That includes #info and error frames. A frame of unknown type has only Type
+	// and possibly Seq.
 	Frame(message []byte, f *firehose.Frame) error
-	// Notice takes what is no frame, between the frames in its place.
+	// Notice receives a status message, in order with the frames.
 	Notice(n Notice)
-	// Flush is called when nothing more is there at the moment, and before the
-	// cursor is saved.
+	// Flush is called when no input is pending, and before the cursor is saved.
 	Flush() error
 }
 
 // Kind says what a Notice is about.
 type Kind = client.NoticeKind
 
-// The events that a Notice tells of.
+// The kinds of notices.
 const (
 	Unreachable = client.Unreachable
 	Lost        = client.Lost
-	// Connected: there is a connection, after an Unreachable or Lost. Seq is the
-	// cursor that was asked for, -1 for none.
+	// Connected: an outage has ended. Seq is the requested cursor, or -1.
 	Connected Kind = iota + 1
-	// Outdated: frames behind the cursor are not held any more (F20, F22).
+	// Outdated: the relay no longer holds the frames after the cursor (F20, F22).
 	Outdated
-	// Told: an #info of another name.
+	// Told: any other #info.
 	Told
 	// Malformed: a message cannot be read, and was left out (F58, F59).
 	Malformed
@@ -44,14 +42,14 @@ const (
 	Unsaved
 )
 
-// Notice is one thing that a reader should know. Text is fit for a terminal.
+// Notice is a status message for the user. Text is safe for a terminal.
 type Notice struct {
 	Kind      Kind
 	Text      string
 	Seq, Last int64
 }
 
-// String returns the notice in words that do not change.
+// String returns the message. Its wording is stable.
 func (n Notice) String() string {
 	switch n.Kind {
 	case Unreachable, Lost:
@@ -77,7 +75,7 @@ func (n Notice) String() string {
 
 // Stats counts what Follow did.
 type Stats struct {
-	Frames    int64 // with a number, of a known kind, handed on
+	Frames    int64 // numbered frames of a known kind delivered
 	Malformed int64 // messages that could not be read
 	NotRising int64 // frames whose number did not rise
 	Connected int64 // connections that were made

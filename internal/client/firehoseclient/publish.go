@@ -22,8 +22,7 @@ const (
 	// publishTimeout bounds one request. A frame that is sent at 50 kB/s still
 	// gets through.
 	publishTimeout = 2 * time.Minute
-	// A relay that cannot take a frame is asked publishTries times, over more
-	// than half a minute.
+	// A frame is tried publishTries times, over more than half a minute.
 	publishTries = 12
 	firstWait    = 100 * time.Millisecond
 	maxWait      = 10 * time.Second
@@ -57,8 +56,8 @@ type PublishStats struct {
 	Last          int64 // number of the last frame, 0 for none
 }
 
-// Check reads an input to its end and returns the first fault in it, an
-// InputError. It says nothing about what the relay will take.
+// Check reads all of the input and returns the first InputError. The relay may
+// still reject frames that pass.
 func Check(in Frames) error {
 	for {
 		_, _, err := in.Next()
@@ -71,17 +70,16 @@ func Check(in Frames) error {
 	}
 }
 
-// read is what one call of Next has given.
+// read is the result of one call of Next.
 type read struct {
 	frame []byte
 	place Place
 	err   error
 }
 
-// Publish posts the frames of an input one by one, and ends at the first that
-// is not taken, or with ctx. A frame that is under way when ctx ends is
-// finished. An error has the frame's place: it is an InputError whose fault may
-// be a *client.Refusal.
+// Publish posts frames one by one until one is rejected or ctx ends. A request
+// in flight is completed. An error is an InputError with the frame's location,
+// and may wrap a *client.Refusal.
 func Publish(ctx context.Context, in Frames, o PublishOptions) (PublishStats, error) {
 	if o.pause == nil {
 		o.pause = client.Pause
@@ -89,8 +87,8 @@ func Publish(ctx context.Context, in Frames, o PublishOptions) (PublishStats, er
 	o.Relay = o.Relay.WithoutRedirects()
 	p := &publisher{o: o}
 
-	// To read may wait for ever, so it is not done here; a frame is read when
-	// the one before it was taken.
+	// Reading can block indefinitely, so it has its own goroutine. It reads a
+	// frame only after the previous one was accepted.
 	want, frames := make(chan struct{}), make(chan read)
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -133,7 +131,7 @@ func Publish(ctx context.Context, in Frames, o PublishOptions) (PublishStats, er
 	}
 }
 
-// publisher is a Publish under way. One goroutine uses it.
+// publisher is one run of Publish. One goroutine uses it.
 type publisher struct {
 	o     PublishOptions
 	stats PublishStats
@@ -174,7 +172,7 @@ func (p *publisher) deliver(ctx context.Context, r read) error {
 	}
 }
 
-// undelivered reports whether an error is of a connection that was never made.
+// undelivered reports whether err is a failure to connect.
 func undelivered(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
 	return ok && op.Op == "dial"
@@ -182,8 +180,7 @@ func undelivered(err error) bool {
 
 // post makes one request and returns the number that the frame got.
 func (p *publisher) post(ctx context.Context, frame []byte) (int64, error) {
-	// What is under way is finished: half of it would leave open what became of
-	// it.
+	// Finish the request even if ctx ends, or its outcome would be unknown.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishTimeout)
 	defer cancel()
 	relay := p.o.Relay

@@ -19,20 +19,19 @@ import (
 const (
 	subscribePath = "/xrpc/com.atproto.sync.subscribeRepos"
 
-	// pingEvery is how long nothing is heard before a ping, and how long its
-	// answer is waited for.
+	// pingEvery is both the silence before a ping and the timeout for its pong.
 	pingEvery = 20 * time.Second
 )
 
 var errSilent = errors.New("the relay answers no ping")
 
-// subscribeAdvice says what statuses before the upgrade mean (F2).
+// subscribeAdvice explains the statuses of a failed upgrade (F2).
 var subscribeAdvice = client.Advice{
 	http.StatusNotFound: "there is no repository stream at this address",
 }
 
-// dial opens the stream behind the cursor. The error is a Refusal, a client.Busy
-// or that of the network.
+// dial opens the stream after the cursor. The error is a client.Refusal, a
+// client.Busy or a network error.
 func (f *follower) dial(ctx context.Context) (*websocket.Conn, error) {
 	query := url.Values{}
 	if f.hasCursor {
@@ -43,18 +42,17 @@ func (f *follower) dial(ctx context.Context) (*websocket.Conn, error) {
 	}
 	c, err := f.o.Relay.Dial(ctx, subscribePath, query, subscribeAdvice)
 	if err == nil {
-		c.SetReadLimit(-1) // message keeps one frame's worth and skips the rest
+		c.SetReadLimit(-1) // reader.message enforces the limit
 	}
 	return c, err
 }
 
-// reader reads one connection.
 type reader struct {
 	conn *websocket.Conn
 	box  *inbox
-	most int // bytes of a frame
-	// steps counts the beginnings and ends of reads: it is odd while the relay
-	// is waited for, and the same only as long as nothing comes.
+	most int // frame limit in bytes
+	// steps is incremented before and after each read. It is odd during a read,
+	// and constant only while nothing arrives.
 	steps atomic.Int64
 }
 
@@ -86,8 +84,7 @@ func (r *reader) run(ctx context.Context) error {
 	}
 }
 
-// message reads a message to its end. Of one that is too long, one byte more
-// than may be is kept.
+// message consumes one message and keeps at most r.most+1 bytes.
 func (r *reader) message(body io.Reader, buf []byte) ([]byte, error) {
 	for {
 		room := buf[len(buf):min(cap(buf), r.most+1)]
@@ -114,9 +111,8 @@ func (r *reader) message(body io.Reader, buf []byte) ([]byte, error) {
 	}
 }
 
-// watch pings the relay whenever nothing was heard for a while, and ends the
-// connection when that has no answer. A reader that is not reading, because the
-// sink takes its time, is no sign of a dead relay.
+// watch pings a silent relay and closes the connection if no pong arrives. Time
+// spent waiting for a slow sink does not count.
 func (r *reader) watch(ctx context.Context, every time.Duration, cancel context.CancelCauseFunc) {
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()
@@ -142,7 +138,7 @@ func (r *reader) watch(ctx context.Context, every time.Duration, cancel context.
 	}
 }
 
-// endOf puts the end of a connection in words.
+// endOf returns why a connection ended.
 func endOf(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil {
 		return cause

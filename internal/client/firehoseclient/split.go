@@ -14,17 +14,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// Faults of an input.
+// Input errors.
 var (
-	// ErrCut tells that an input ends inside a frame.
+	// ErrCut means that an input ends inside a frame.
 	ErrCut = errors.New("the input ends inside a frame")
-	// ErrTooLong tells that a frame is longer than may be, or is none.
+	// ErrTooLong means that a frame exceeds the limit, or that the input is not
+	// frames.
 	ErrTooLong = errors.New("frame is longer than " + strconv.Itoa(firehose.MaxFrameBytes) + " bytes (fixed limit)")
-	// ErrNotFrame tells that a header or body is not a map (F9, F14).
+	// ErrNotFrame means that a header or body is not a map (F9, F14).
 	ErrNotFrame = errors.New("not a frame: header and body are maps")
 )
 
-// Place says where a frame stands in its input.
+// Place is a frame's location in its input.
 type Place struct {
 	Frame  int64 // counted from 1
 	Offset int64 // bytes before it
@@ -39,10 +40,10 @@ func (p Place) String() string {
 	return fmt.Sprintf("frame %d at byte %d", p.Frame, p.Offset)
 }
 
-// InputError is a fault of an input and where its frame begins.
+// InputError is an error with the location of its frame.
 type InputError struct {
 	Place Place
-	Err   error // ErrCut, ErrTooLong, ErrNotFrame, a dagcbor.SyntaxError, or of reading
+	Err   error // ErrCut, ErrTooLong, ErrNotFrame, a dagcbor.SyntaxError or a read error
 }
 
 func (e *InputError) Error() string { return fmt.Sprintf("%v: %v", e.Place, e.Err) }
@@ -52,28 +53,28 @@ func (e *InputError) Unwrap() error { return e.Err }
 
 // Frames gives the frames of an input one by one.
 type Frames interface {
-	// Next returns the next frame, lent until the next call, and its place. The
-	// error is io.EOF at the end and an InputError for a fault; both stay.
+	// Next returns the next frame, valid until the next call, and its location.
+	// The error is io.EOF or an InputError, and later calls repeat it.
 	Next() ([]byte, Place, error)
 }
 
-// There is room for readBytes when room was made, and for leastRead always.
+// A read always has room for leastRead bytes, and for readBytes after the
+// buffer was compacted or grown.
 const (
 	readBytes = 64 << 10
 	leastRead = 16 << 10
 )
 
-// Splitter takes frames apart that stand one behind the other: header, body,
-// header, body. It holds one frame, and reads no more ahead than one read
-// gives. One goroutine.
+// Splitter splits concatenated frames: header, body, header, body. It buffers
+// one frame plus one read. One goroutine uses it.
 type Splitter struct {
 	r     io.Reader
-	buf   []byte // what was read and is not given out begins at start
+	buf   []byte // buf[start:] is not yet consumed
 	start int
-	place Place // of what begins at start
+	place Place // of buf[start]
 	scan  dagcbor.Scanner
-	end   error // of reading
-	err   error // of Next
+	end   error // read error
+	err   error // sticky error of Next
 }
 
 // NewSplitter returns a splitter that reads from r.
@@ -124,8 +125,8 @@ func (s *Splitter) frame() (int, error) {
 	}
 }
 
-// fill reads once. It makes room first, if there is little left: half of the
-// buffer at least, so that what is held is seldom moved.
+// fill reads once. If space is short it first frees at least half the buffer,
+// so that data is rarely moved.
 func (s *Splitter) fill() {
 	if cap(s.buf)-len(s.buf) < leastRead {
 		size := max(cap(s.buf), 2*readBytes)
@@ -149,8 +150,9 @@ func (s *Splitter) fill() {
 	s.end = io.ErrNoProgress
 }
 
-// frameLength returns the length of the frame that b begins with. The error is
-// one of an incomplete frame (dagcbor.ErrTruncated) or of none.
+// frameLength returns the length of b's first frame. The error is
+// dagcbor.ErrTruncated if the frame is incomplete; any other means it is
+// invalid.
 func frameLength(scan *dagcbor.Scanner, b []byte) (int, error) {
 	body, err := mapEnd(scan, b, 0)
 	if err != nil {
@@ -168,8 +170,8 @@ func mapEnd(scan *dagcbor.Scanner, b []byte, at int) (int, error) {
 	return end, err
 }
 
-// Lines reads frames in hexadecimal, one a line. Empty lines are passed over.
-// It holds one line. One goroutine.
+// Lines reads one hexadecimal frame per line and skips empty lines. It buffers
+// one line. One goroutine uses it.
 type Lines struct {
 	in    *bufio.Scanner
 	place Place
@@ -180,7 +182,7 @@ type Lines struct {
 // NewLines returns a reader of the lines of r.
 func NewLines(r io.Reader) *Lines {
 	in := bufio.NewScanner(r)
-	in.Buffer(nil, 2*firehose.MaxFrameBytes+64) // blanks around it, and the line's end
+	in.Buffer(nil, 2*firehose.MaxFrameBytes+64) // room for white space and the newline
 	return &Lines{in: in}
 }
 
@@ -218,7 +220,7 @@ func (l *Lines) next() ([]byte, error) {
 			continue
 		}
 		l.place.Frame++
-		n, err := hex.Decode(line, line) // in place: it writes behind what it reads
+		n, err := hex.Decode(line, line) // safe in place: writing trails reading
 		if err != nil {
 			return nil, errors.New("not hexadecimal: " + client.Clean(err.Error()))
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// takeBatch takes some messages, and flushes.
+// takeBatch handles a batch of messages and flushes.
 func (f *follower) takeBatch(b *batch) error {
 	start := 0
 	for _, m := range b.list {
-		if f.cut != "" { // it was not the last of its connection, so not cut
+		if f.cut != "" { // another message followed, so it was malformed, not truncated
 			f.malformed(f.cut)
 			f.cut = ""
 		}
@@ -32,15 +32,15 @@ func (f *follower) takeBatch(b *batch) error {
 	return f.flush()
 }
 
-// take reads one message and hands it on.
+// take scans one message and delivers it.
 func (f *follower) take(text []byte) error {
 	err := f.scanner.Scan(text, &f.frame)
 	frame := &f.frame
 	switch {
 	case err == nil, errors.Is(err, firehose.ErrUnknownType):
 	case errors.Is(err, dagcbor.ErrTruncated):
-		// The library gives a message out as whole if the connection is cut in
-		// it. Which it was is seen when another one comes, or none.
+		// The library returns a message truncated by a disconnect as if it were
+		// whole. It counts as malformed only if another one follows.
 		f.cut = reason(err)
 		return nil
 	default:
@@ -92,7 +92,7 @@ func (f *follower) info(text []byte) error {
 	if name == firehose.OutdatedCursor {
 		f.sink.Notice(Notice{Kind: Outdated, Text: client.Join(name, message)})
 		if !f.begun {
-			f.last = 0 // a relay that lost its state may have begun anew (F26)
+			f.last = 0 // a relay that lost its state may restart its numbers (F26)
 		}
 	} else {
 		f.sink.Notice(Notice{Kind: Told, Text: client.Join(client.Clean(name), message)})
@@ -100,7 +100,7 @@ func (f *follower) info(text []byte) error {
 	return f.hand(text)
 }
 
-// failed takes an error frame, which is the end of the connection (F49).
+// failed handles an error frame, which ends the connection (F49).
 func (f *follower) failed(text []byte) error {
 	name, message := client.Clean(string(f.frame.Name)), client.Clean(string(f.frame.Message))
 	if err := f.hand(text); err != nil {
@@ -112,8 +112,8 @@ func (f *follower) failed(text []byte) error {
 	return errors.New("the relay says " + client.Join(name, message)) // retried (F32)
 }
 
-// reason is a scanner's error without its reaction, which is not followed here:
-// a message that cannot be read says nothing about the next one.
+// reason returns a scanner's error without the reaction that it recommends.
+// This client keeps reading, since the next message may be valid.
 func reason(err error) string {
 	if scan, ok := errors.AsType[*firehose.ScanError](err); ok {
 		err = scan.Err

@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/sse"
 )
 
-// what says what an item is.
+// what is the kind of an item.
 type what uint8
 
 const (
@@ -17,14 +17,14 @@ const (
 	isUp              // the relay has accepted the request
 	isOther           // a sign of life
 	isBoot            // text has the boot id
-	isGap             // session and at have what is gone
+	isGap             // events of session before at are gone
 	isShed            // n events were left out
 	isClosing         // text has the reason
 	isRetry           // wait n milliseconds before connecting again
 	isIncomplete      // the search for sessions was given up
 )
 
-// item is one thing that a connection told.
+// item is an event or a control message from the relay.
 type item struct {
 	what       what
 	start, end int // of an event's text in batch.data
@@ -34,7 +34,7 @@ type item struct {
 	n          int64
 }
 
-// batch is what one read has brought. The receiver owns it.
+// batch holds the items of one read. The receiver owns it.
 type batch struct {
 	req   *request
 	data  []byte
@@ -49,7 +49,6 @@ func (b *batch) event(text []byte) {
 
 func (b *batch) add(it item) { b.items = append(b.items, it) }
 
-// text returns the text of an event.
 func (b *batch) text(it *item) []byte { return b.data[it.start:it.end] }
 
 // sse adds an item of a stream. Its slices are borrowed.
@@ -64,8 +63,8 @@ func (b *batch) sse(it sse.Item) {
 	}
 }
 
-// comment reads a comment (R274, R424a). One that is not known is a sign of
-// life.
+// comment parses an SSE comment (R274, R424a). An unknown one counts as a
+// heartbeat.
 func comment(text string) item {
 	word, rest, _ := strings.Cut(text, " ")
 	switch word {
@@ -76,7 +75,7 @@ func comment(text string) item {
 			return item{what: isShed, n: n}
 		}
 	case "replay-exhausted":
-		// The name may hold spaces; the position is behind the last one.
+		// The name may contain spaces; the position follows the last one.
 		i := strings.LastIndexByte(rest, ' ')
 		if i < 0 {
 			break
@@ -99,13 +98,13 @@ type pump struct {
 	err     error       // why; valid once batches is closed
 }
 
-// emitter hands a batch to the one who takes it. Its error ends the reading.
+// emitter passes a batch to the follower. An error stops the reading.
 type emitter func(*batch) error
 
 // queued is how many batches may be read ahead.
 const queued = 8
 
-// startPump runs read until it returns. It returns soon after ctx has ended.
+// startPump runs read in a goroutine. read must return soon after ctx ends.
 func startPump(ctx context.Context, wg *sync.WaitGroup, read func(emitter) error) *pump {
 	p := &pump{batches: make(chan *batch, queued)}
 	wg.Go(func() {

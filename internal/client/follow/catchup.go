@@ -19,9 +19,9 @@ type catchUp struct {
 	overflowed bool // held reached maxHeldBytes, so live events no longer wait
 }
 
-// plan decides what to ask for: live is nil when only replays are wanted. It
-// marks the sessions whose replay comes beside the live connection, and
-// whether a replay looks for sessions without a position.
+// plan starts a catch-up and returns its requests; live is nil with
+// Options.Once. It marks the sessions that wait for a separate replay, and
+// decides whether to search for sessions without a position.
 func (f *follower) plan() (live *request, replays []*request) {
 	f.catchUp = catchUp{known: map[string]bool{}, late: f.resumed && !f.o.Once && !f.hides}
 	single, shared := f.resumePoints()
@@ -31,8 +31,8 @@ func (f *follower) plan() (live *request, replays []*request) {
 			live.from, single = positionsOf(chunks[0]), single[len(chunks[0]):]
 		}
 	}
-	// The replay of a shared name repeats what the sources that are ahead have
-	// had. On the live connection that could not be told from late events.
+	// Replaying a shared name repeats events of the sources that are ahead. On the
+	// live connection these would look like late events.
 	rest := append(single, shared...)
 	replay := func(r *request, of []*track) {
 		replays = append(replays, r)
@@ -49,14 +49,15 @@ func (f *follower) plan() (live *request, replays []*request) {
 	}
 	f.catchUp.searching = (f.o.All || f.resumed) && (live == nil || !live.all)
 	f.conn.complete = live != nil && live.all || f.catchUp.searching || f.startedEmpty
-	if f.catchUp.searching || len(rest) > 0 { // a rest: the relay takes no positions
+	if f.catchUp.searching || len(rest) > 0 { // rest remains if the relay accepts no positions
 		replay(&request{all: true}, rest)
 	}
 	return live, replays
 }
 
-// resumePoints readies the tracks for a new connection and returns the lowest
-// for each name, the last active first: of names with one track, and with more.
+// resumePoints resets the tracks for a new connection and returns each name's
+// lowest track, most recently active first. Names with several tracks go in
+// shared.
 func (f *follower) resumePoints() (single, shared []*track) {
 	for _, t := range f.tracks.newest() {
 		t.asked, t.waiting, t.holes = true, 0, nil
@@ -100,7 +101,7 @@ func (f *follower) hold(e *event, text []byte) error {
 	return nil
 }
 
-// takeReplay takes an event of a replay beside the live connection.
+// takeReplay handles an event from a replay request.
 func (f *follower) takeReplay(r *request, text []byte) error {
 	e, ok := f.parse(text)
 	if !ok {
@@ -108,20 +109,20 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 		return nil
 	}
 	if !e.sequenced {
-		return nil // not of a buffer (R142, R143)
+		return nil // not from a session buffer (R142, R143)
 	}
 	t, base := f.tracks.get(e.key), f.tracks.base(e.session)
 	resumed := t != nil && t.born < f.conn.number
 	searched := r.all && f.catchUp.searching && (f.catchUp.known[e.session] || f.o.All || !f.o.Once)
 	switch {
 	case resumed && t.waiting != r.index, !resumed && !searched && (base == nil || base.waiting != r.index):
-		return nil // another request's
+		return nil // another request covers it
 	case t != nil && (resumed || base != nil) && e.at.compare(t.done) <= 0:
 		t.asked = false
 		return nil // seen before
 	case base != nil && e.at.compare(base.done) <= 0 && (t == nil || !t.own):
-		// The newest identities are remembered. If this is one of them, they tell
-		// which of the source's later events were seen.
+		// If this event is remembered, so is every later one seen from its source,
+		// and the base position is not needed to drop duplicates.
 		remembered := f.memory.has(e.id)
 		base.asked = false
 		f.pass(&e).own = remembered
@@ -131,18 +132,18 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 		if f.outage.refetching && !f.memory.has(e.id) {
 			f.outage.skipped++
 		}
-		f.pass(&e) // and from now on it is known
+		f.pass(&e) // the session now has a position
 		return nil
 	case t == nil && f.catchUp.late && e.at.seq > 0:
-		// It may have begun, and have been trimmed, without a connection; a
-		// replay of everything does not say so (R171).
+		// The session may have started and been trimmed during the outage, which
+		// from=all does not report (R171).
 		f.notice(Notice{Kind: Gap, Session: e.session, Epoch: e.at.epoch, Seq: e.at.seq})
 	}
 	return f.deliver(&e, text)
 }
 
-// wanted reports whether the event just parsed, of a session without a position,
-// is wanted.
+// wanted reports whether to deliver the event just parsed, whose session has no
+// position.
 func (f *follower) wanted(e *event) bool {
 	if f.catchUp.known[e.session] && !f.saidForgotten {
 		return true // a new source for a name that is being followed
@@ -154,7 +155,7 @@ func (f *follower) wanted(e *event) bool {
 	return !ok || !at.Before(f.outage.lostAt.Add(-clockSlack))
 }
 
-// covers reports whether events of a session are taken from a replay of all.
+// covers reports whether r, a from=all replay, supplies the session's events.
 func (f *follower) covers(r *request, session string) bool {
 	for _, t := range f.tracks.bySession[session] {
 		if t.waiting == r.index || t.born == f.conn.number {
@@ -164,7 +165,8 @@ func (f *follower) covers(r *request, session string) bool {
 	return false
 }
 
-// finishCatchUp ends the catching up: what waited is handed on in its order.
+// finishCatchUp discards the catch-up and the outage, then delivers the held
+// events in order.
 func (f *follower) finishCatchUp() error {
 	if f.outage.skipped > 0 {
 		// A file may be emitted long after it was written, so judging by time can be wrong.
@@ -186,8 +188,8 @@ func (f *follower) finishCatchUp() error {
 	return nil
 }
 
-// releaseHeld hands on what waits, without taking note of places: what is
-// before it has not come yet (FOLLOW-3).
+// releaseHeld outputs the held events without advancing positions, because
+// earlier events are still missing (FOLLOW-3).
 func (f *follower) releaseHeld() error {
 	held := f.catchUp.held
 	f.catchUp.held, f.catchUp.heldBytes = nil, 0
@@ -203,8 +205,8 @@ func (f *follower) releaseHeld() error {
 	return nil
 }
 
-// dropResumable drops what waits and comes again to the next reader, from the positions
-// of the state file: it may be more than the file has identities of.
+// dropResumable drops the held events that the next run will fetch from its
+// saved positions. The state file may be too small to deduplicate them all.
 func (f *follower) dropResumable() {
 	f.catchUp.held = slices.DeleteFunc(f.catchUp.held, func(text []byte) bool {
 		e, ok := f.parse(text)

@@ -12,8 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// subscribeWait is how long after the answer's head a subscription is there
-// even if the relay has not said a word.
+// subscribeWait is how long after the response head a subscription is assumed
+// to exist, if the relay sends nothing.
 const subscribeWait = time.Second
 
 // connection is the state of one connection attempt: the live request and the
@@ -62,8 +62,8 @@ func (f *follower) startReplays(ctx context.Context, wg *sync.WaitGroup) {
 	}
 }
 
-// runConnection makes one connection and works off what it tells until it ends. It
-// returns nil only if all that was wanted has come.
+// runConnection connects and handles batches until the connection ends. It
+// returns nil only if everything wanted has arrived.
 func (f *follower) runConnection(parent context.Context) (err error) {
 	ctx, cancel := context.WithCancel(parent)
 	var wg sync.WaitGroup
@@ -84,7 +84,7 @@ func (f *follower) runConnection(parent context.Context) (err error) {
 	defer save.Stop()
 	var quiet <-chan time.Time // the relay has said nothing yet
 	for turn := f.now(); ; {
-		// The ticker makes a turn every second, unless the reader is held up.
+		// The ticker wakes this loop every second, so a longer gap is a stall.
 		now := f.now()
 		c.stalled, turn = c.stalled || now.Sub(turn) >= f.o.stall, now
 		select {
@@ -122,8 +122,8 @@ func (f *follower) runConnection(parent context.Context) (err error) {
 	}
 }
 
-// takeReplays takes a batch of the replays, or their end. done reports whether
-// nothing more is to come.
+// takeReplays handles a replay batch, or the end of the replays. done reports
+// that the run is complete.
 func (f *follower) takeReplays(b *batch, more bool) (done bool, err error) {
 	if more {
 		_, err := f.takeBatch(b)
@@ -137,7 +137,6 @@ func (f *follower) takeReplays(b *batch, more bool) (done bool, err error) {
 	return c.live == nil, f.finishCatchUp()
 }
 
-// readLive reads the live connection.
 func (f *follower) readLive(ctx context.Context, r *request, emit emitter) error {
 	if f.o.Socket {
 		return f.socket(ctx, r, emit)
@@ -161,8 +160,8 @@ func (f *follower) readReplays(ctx context.Context, replays []*request, emit emi
 	return nil
 }
 
-// endError looks at the end of a connection: a relay that takes fewer positions is
-// asked for half as many, and at last for everything.
+// endError returns why a connection ended. After errTooMany it halves the
+// positions per request; at zero, plan requests everything instead.
 func (f *follower) endError(err error, requests ...*request) error {
 	if errors.Is(err, errTooMany) {
 		longest := 0
@@ -177,8 +176,8 @@ func (f *follower) endError(err error, requests ...*request) error {
 	return err
 }
 
-// takeBatch works off a batch. signs reports whether the relay has said
-// anything besides accepting the request.
+// takeBatch handles a batch. signs reports whether the relay sent anything
+// besides accepting the request.
 func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 	f.heard = f.now()
 	var end error
@@ -196,7 +195,7 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 			f.accepted()
 		case isBoot:
 			if !f.o.Once && !b.req.live && it.text != f.boot {
-				return signs, errEnded // the live connection is to the old one
+				return signs, errEnded // the live connection is still to the old relay
 			}
 			if f.checkBoot(it.text) {
 				return signs, errRestarted
@@ -224,7 +223,7 @@ func (f *follower) takeBatch(b *batch) (signs bool, err error) {
 	return signs, end
 }
 
-// accepted takes note that there is a connection.
+// accepted records that the relay accepted a request.
 func (f *follower) accepted() {
 	if f.link.Connected() {
 		f.notice(Notice{Kind: Connected})
@@ -232,9 +231,9 @@ func (f *follower) accepted() {
 	f.conn.up, f.resumed = true, true
 }
 
-// checkBoot compares the relay's boot id with the last one (R55). It reports
-// whether positions were asked for that mean nothing to this relay: sessions
-// may be numbered from their start again.
+// checkBoot detects a restart by the boot ID (R55). It reports whether it
+// rewound any positions: the new relay's sessions may be numbered from the
+// start again.
 func (f *follower) checkBoot(boot string) (rewound bool) {
 	bootFromFile := f.bootFromFile
 	f.bootFromFile = false
@@ -257,8 +256,8 @@ func (f *follower) checkBoot(boot string) (rewound bool) {
 	return rewound
 }
 
-// checkEmpty asks, before the first connection, whether the relay holds
-// nothing: then every session that is met later began after this.
+// checkEmpty asks, before the first connection, whether the relay is empty. If
+// so, every session seen later began during this run.
 func (f *follower) checkEmpty(ctx context.Context) {
 	if f.resumed || f.o.All || f.o.Once || f.o.State != "" {
 		return

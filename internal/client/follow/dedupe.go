@@ -6,16 +6,16 @@ import (
 	"maps"
 )
 
-// identityBytes is the length of an identity: long enough that no emitter can
-// make two events look the same, so that one would hide the other.
+// identityBytes is long enough that no emitter can hide an event by forging a
+// collision.
 const identityBytes = 16
 
-// maxRecent is how many of the newest identities the state file keeps. An
-// emitter that lost its connection sends its last events again, and they come
-// live again (R190), maybe to a reader that was started in between.
+// maxRecent is how many identities the state file keeps. After a disconnect an
+// emitter resends its last events, and the relay delivers them live again
+// (R190), possibly to a restarted reader.
 const maxRecent = 4096
 
-// identity stands for the pair (source, id) of an event.
+// identity is a hash of an event's (source, id).
 type identity [identityBytes]byte
 
 // identify returns the identity of a pair. buf is scratch.
@@ -26,8 +26,8 @@ func identify(buf []byte, source, id string) (identity, []byte) {
 	return identity(sum[:identityBytes]), buf
 }
 
-// memory remembers the newest identities: at least limit of them, at most
-// twice as many. What is met again counts as new.
+// memory is the deduplication set. It holds the newest limit to 2*limit
+// identities; a hit refreshes an entry.
 type memory struct {
 	limit      int
 	young, old map[identity]struct{}
@@ -74,8 +74,8 @@ func (m *memory) put(id identity) {
 	m.young[id] = struct{}{}
 }
 
-// pin keeps what is remembered now through a replay, however many new events
-// that brings. At most four times limit are pinned.
+// pin protects the current entries from eviction during a replay of any size.
+// At most 4*limit are pinned.
 func (m *memory) pin() {
 	if m.pinned == nil || len(m.pinned) > 2*m.limit {
 		m.pinned = map[identity]struct{}{}

@@ -12,20 +12,20 @@ import (
 const (
 	// maxSourceBytes bounds a source in a key.
 	maxSourceBytes = 256
-	// clockSlack is by how much an emitter's clock may be behind this one's.
+	// clockSlack is how far an emitter's clock may lag the local one.
 	clockSlack = time.Minute
 )
 
-// event is what is looked at in an event's text.
+// event holds the members needed to order and deduplicate an event.
 type event struct {
 	key
 	id        identity
 	at        point
-	sequenced bool // it has a place in a session
+	sequenced bool // it has a session and a seq
 }
 
-// parse reads an event. It asks for less than the envelope's rules, so that
-// events of a later version pass.
+// parse is more lenient than the envelope rules, so that events of later
+// versions pass.
 func (f *follower) parse(text []byte) (e event, ok bool) {
 	if f.scan.Scan(text) != nil || !f.scan.IsObject() {
 		return e, false
@@ -46,8 +46,8 @@ func (f *follower) parse(text []byte) (e event, ok bool) {
 	return e, true
 }
 
-// sourceKey returns what stands for a source in a key: itself, or a digest if it
-// is empty or would not fit well into the state file.
+// sourceKey returns source, or its digest if it is empty, too long or not
+// UTF-8, and so unfit for the state file.
 func sourceKey(source string) string {
 	if source != anySource && len(source) <= maxSourceBytes && utf8.ValidString(source) {
 		return source
@@ -70,8 +70,7 @@ func (f *follower) integer(name string) (int64, bool) {
 	return n, fits && n >= 0
 }
 
-// takeLive takes an event of the live connection. One whose session is still
-// being caught up with waits.
+// takeLive delivers a live event, or holds it while its session catches up.
 func (f *follower) takeLive(text []byte) error {
 	e, ok := f.parse(text)
 	if !ok {
@@ -92,7 +91,7 @@ func (f *follower) eventTime() (time.Time, bool) {
 	return at, err == nil
 }
 
-// pass is place for an event that is not owed, nor is anything before it.
+// pass advances the position over an unwanted event and everything before it.
 func (f *follower) pass(e *event) *track {
 	t := f.record(e, e.at)
 	if t != nil {
@@ -101,7 +100,7 @@ func (f *follower) pass(e *event) *track {
 	return t
 }
 
-// deliver hands an event on, unless it was before, and takes note of its place.
+// deliver outputs an event and advances its session's position.
 func (f *follower) deliver(e *event, text []byte) error {
 	if !e.sequenced {
 		return f.output(e, text)
@@ -110,7 +109,7 @@ func (f *follower) deliver(e *event, text []byte) error {
 	if t := f.tracks.get(e.key); t != nil && t.asked {
 		if t.asked = false; f.revealsGap(t, e) {
 			f.notice(Notice{Kind: Gap, Session: e.session, Epoch: e.at.epoch, Seq: e.at.seq})
-			if t.read == nil { // or what is missing may just come later
+			if t.read == nil { // after a restart the missing events may still arrive
 				f.tracks.skip(t, e.at)
 			}
 		}
@@ -119,7 +118,7 @@ func (f *follower) deliver(e *event, text []byte) error {
 		return err
 	}
 	begin := e.at
-	if f.conn.complete && !f.saidForgotten { // or it may be a session that was forgotten
+	if f.conn.complete && !f.saidForgotten { // otherwise this may be an evicted session
 		begin.seq = -1
 	}
 	f.record(e, begin)
@@ -140,20 +139,20 @@ func (f *follower) inherit(e *event) {
 	t.asked, t.read = base.asked, base.read
 }
 
-// revealsGap reports whether e, the first event since its session was asked
-// for, tells that others are gone where the relay does not: of a position
-// before an epoch's first event (R168), and of everything (R171).
+// revealsGap reports whether e, the session's first event since the request,
+// shows a gap that the relay does not announce. It announces none for a
+// position before an epoch's first event (R168) or for from=all (R171).
 func (f *follower) revealsGap(t *track, e *event) bool {
 	switch {
-	case t.read != nil: // a relay with other events, of which the filter may hide some
+	case t.read != nil: // the relay restarted; the filter may hide some events
 		return !f.hides && e.at.seq > 0 && !e.at.follows(*t.read) && !f.memory.has(e.id)
-	case t.done.seq < 0: // so are those that were seen
+	case t.done.seq < 0: // a gap if even events already seen are gone
 		return len(t.above) > 0 && t.above[0].at.compare(e.at) < 0
 	}
 	return f.fromLimit == 0 && !e.at.follows(t.done)
 }
 
-// output hands an event on, unless it was before.
+// output passes an event to the sink unless it is a duplicate.
 func (f *follower) output(e *event, text []byte) error {
 	if f.memory.has(e.id) {
 		return nil
@@ -169,8 +168,8 @@ func (f *follower) output(e *event, text []byte) error {
 	return nil
 }
 
-// record takes note of an event's place in its session, whose position begins at
-// begin if it has none yet. It returns the track, nil if the name can have none.
+// record advances the position of e's session, starting it at begin if it is
+// new. It returns the track, or nil if the name cannot be tracked.
 func (f *follower) record(e *event, begin point) *track {
 	f.dirty, f.tracks.generation = true, f.memory.generation
 	t := f.tracks.get(e.key)
@@ -197,7 +196,7 @@ func (f *follower) start(k key, done point) *track {
 	return t
 }
 
-// gap tells what is gone, and moves the position past it.
+// gap reports lost events and moves the position past them.
 func (f *follower) gap(it *item) {
 	t := f.tracks.lowest(it.session)
 	if t != nil && t.done.seq >= 0 && t.done == (point{it.at.epoch, it.at.seq - 1}) {
@@ -213,7 +212,7 @@ func (f *follower) gap(it *item) {
 	}
 	for _, t := range f.tracks.bySession[it.session] {
 		t.read = nil
-		if f.tracks.sources(it.session) <= 1 { // else one that is behind may go on below it
+		if f.tracks.sources(it.session) <= 1 { // otherwise a lagging source may continue below the gap
 			f.tracks.skip(t, it.at)
 		}
 		f.dirty = true

@@ -1,44 +1,41 @@
-// Package follow reads a relay's events for as long as one likes: over SSE or
-// WebSocket, through cuts of the connection and restarts of the relay and of
-// the reader itself.
+// Package follow reads a relay's aep events over SSE or WebSocket, across
+// disconnects and restarts of the relay or the reader.
 //
-// It owns the connection, the positions from which it resumes, what it
-// remembers of the events it has handed on, and the state file. It never
-// prints: events, and everything that a reader should know besides (gaps, shed
-// events, restarts), go to a Sink.
+// It owns the connection, the resume positions, deduplication and the state
+// file. It never prints: events and notices (gaps, shed events, restarts) go to
+// a Sink. A live event passes through stream.go or socket.go, connection.go and
+// deliver.go; catchup.go handles the replays after a reconnect.
 //
-// How nothing is missed and nothing comes twice:
+// How it avoids gaps and duplicates:
 //
-//   - For each session the position is kept up to which everything has been
-//     seen, and the few events seen above it. From there a connection resumes
-//     (R165). A filter on more than sessions hides which numbers are missing;
-//     then the position lags the newest event by a few.
-//   - A session is a source and a name. A relay resumes by name alone, so a name
-//     that sources share is resumed from the lowest of their positions, and what
-//     the others have had is dropped.
-//   - The first event of a session may have overtaken others. Where these are
-//     owed, the position begins before the epoch's first event.
-//   - Of such a position, and of everything, the relay does not say what is gone
-//     (R168, R171). The reader does if the first event that comes tells so.
-//   - Events are told apart by (source, id). The newest of those, and all that
-//     lie above a session's position, are remembered, so that what comes again
-//     is not handed on again.
-//   - More positions than fit into one request are asked for in requests of
-//     their own with live=0, beside the live connection. Live events of these
-//     sessions wait meanwhile.
-//   - A session that began while there was no connection has no position. One
-//     more request with from=all and live=0 (R171) finds it. Of sessions that
-//     were silent since before the reader began, it shows what the events' own
-//     time puts after the loss of the connection, unless everything is wanted.
+//   - Each session has a position up to which every event was seen, and a short
+//     list of events seen above it. A connection resumes from there (R165). A
+//     filter on more than the session hides which numbers are missing, so the
+//     position then lags by a few events.
+//   - A session is identified by source and name, but a relay resumes by name
+//     alone. A shared name is resumed from its lowest position, and duplicates
+//     are dropped.
+//   - The first event seen of a session may have overtaken others. If these are
+//     wanted, the position starts before the epoch's first event.
+//   - The relay reports no gap for such a position or for from=all (R168,
+//     R171). The reader infers it from the first event that arrives.
+//   - Events are deduplicated by (source, id). The newest events, and all those
+//     above a position, are remembered.
+//   - Positions that do not fit into the live request go into separate requests
+//     with live=0. Live events of these sessions are held meanwhile.
+//   - A session that began during an outage has no position. A search, with
+//     from=all and live=0 (R171), finds it. Unless everything is wanted, it
+//     delivers only events whose own time is after the disconnect, since the
+//     session may be an old one.
 //   - After the relay has shed events or overrun the reader, positions go back
 //     to the holes that they passed, and a new connection fetches the rest.
-//   - A new boot id (R55) tells that the relay has forgotten what it held, and
-//     that positions mean nothing to it: everything of their sessions is asked
-//     for, and known again by its identity.
+//   - A new boot ID (R55) means that the relay lost its buffers and the
+//     positions are void. Their sessions are fetched from the start and
+//     deduplicated.
 //
-// All memory is bounded: events remembered, sessions with a position, events
-// that wait, the length of an event, and what a search for sessions may read.
-// A bound that is reached and costs something is told.
+// Remembered events, positions, held events, the size of an event and the bytes
+// read by a search are all bounded. Reaching a bound is reported if it can lose
+// anything.
 //
 // Thread rule: Follow runs in the caller's goroutine and calls the Sink only
 // from there. It has goroutines for reading, which have ended when it returns.
@@ -47,11 +44,11 @@
 //
 //   - FOLLOW-1: an event is handed to the Sink before its position is advanced, and
 //     the Sink is flushed before a position is written to the state file.
-//   - FOLLOW-2: a position never passes an event of its session that may still come,
-//     but for the bound of events above it.
-//   - FOLLOW-3: of the events that wait at the end of a connection none is dropped:
-//     they are handed on, and their positions stay behind. At the reader's end
-//     those are left to the next one that a state file tells a position of.
+//   - FOLLOW-2: a position never passes an event that may still arrive, unless
+//     the list of events above it overflows.
+//   - FOLLOW-3: events still held when a connection ends are delivered without
+//     advancing their positions. At exit, those whose session has a position in
+//     the state file are left to the next run.
 //
 // Specification: the AEP 0.1 relay contract, sections 7, 8, 11, 12 and 15.
 package follow

@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// maxTries is how often in a row a replay that is to end may bring nothing.
+// maxTries bounds consecutive attempts without progress under Options.Once.
 const maxTries = 5
 
 // follower is one run of Follow. Its goroutine owns all fields; the reading
@@ -44,7 +44,7 @@ type follower struct {
 	saidForgotten bool
 }
 
-// markingSink wraps the sink so that its errors are told from others.
+// markingSink wraps the sink's errors in client.SinkError.
 type markingSink struct{ Sink }
 
 func (g markingSink) Event(text []byte) error {
@@ -61,11 +61,10 @@ func (g markingSink) Flush() error {
 	return nil
 }
 
-// Follow hands the events of a relay to sink until ctx ends, or with Once until
-// the replay has ended, and then returns nil. Connections that are lost, and
-// relays that cannot be reached, are tried again for ever. Errors: of the sink,
-// as they are; ErrOptions; ErrState; ErrTooLong; a *client.Refusal; with Once
-// ErrGaveUp.
+// Follow delivers a relay's events to sink until ctx ends or, with Once, the
+// replay ends, and then returns nil. It reconnects indefinitely. The error is
+// the sink's own, ErrOptions, ErrState, ErrTooLong, a *client.Refusal or, with
+// Once, ErrGaveUp.
 func Follow(ctx context.Context, o Options, sink Sink) error {
 	if err := o.resolve(); err != nil {
 		return err
@@ -86,12 +85,12 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	}
 	err := f.run(ctx)
 	if wrapped, ok := errors.AsType[client.SinkError](err); ok {
-		return wrapped.Err // what was not taken must come again
+		return wrapped.Err // do not save: the next run must fetch the unwritten events
 	}
 	return errors.Join(err, f.end())
 }
 
-// begin takes over the state file and the positions asked for.
+// begin loads the state file and the requested positions.
 func (f *follower) begin() error {
 	if f.o.State != "" {
 		s, found, err := readState(f.o.State)
@@ -107,10 +106,10 @@ func (f *follower) begin() error {
 			f.tracks.start(key{p.Session, anySource}, point{p.Epoch, p.Seq}, 0)
 		}
 	}
-	return f.save() // or it would be known too late that it cannot be written
+	return f.save() // fail early if the file cannot be written
 }
 
-// end flushes and saves what was taken.
+// end flushes the sink and saves the state.
 func (f *follower) end() error {
 	err := f.flush()
 	if err == nil {
@@ -124,7 +123,7 @@ func (f *follower) end() error {
 
 // run connects until there is nothing more to do.
 func (f *follower) run(ctx context.Context) error {
-	again := false // the last attempt was to a relay that is another now
+	again := false // the last attempt found a restarted relay
 	for tries := 0; ; {
 		err := f.runConnection(ctx)
 		if f.conn.up && f.outage.lostAt.IsZero() {
@@ -137,7 +136,7 @@ func (f *follower) run(ctx context.Context) error {
 		case broken, client.Refused(err), errors.Is(err, ErrTooLong), errors.Is(err, ErrOptions):
 			return err
 		case errors.Is(err, errTooMany):
-			continue // with fewer
+			continue // with fewer positions
 		case errors.Is(err, errRestarted) && !again:
 			again = true
 			continue // from the beginning
@@ -145,7 +144,7 @@ func (f *follower) run(ctx context.Context) error {
 		again = false
 		if f.conn.up && !f.o.Once && (f.conn.behind || f.conn.stalled) {
 			if f.refetch(); f.conn.behind && f.conn.progress {
-				continue // at once: the relay's buffers move on
+				continue // at once, before the relay trims its buffers
 			}
 		}
 		if tries++; f.conn.progress {
@@ -168,7 +167,7 @@ func (f *follower) run(ctx context.Context) error {
 
 func (f *follower) notice(n Notice) { f.sink.Notice(n) }
 
-// flush flushes the sink if it has taken anything since.
+// flush flushes the sink if it has unflushed events.
 func (f *follower) flush() error {
 	if !f.unflushed {
 		return nil

@@ -34,33 +34,31 @@ var ErrOptions = errors.New("bad option")
 // Options say what to follow and from where. Immutable while Follow runs.
 type Options struct {
 	Relay *client.Relay
-	// Socket asks for a WebSocket in place of SSE. What was missed is fetched
-	// by HTTP all the same.
+	// Socket selects WebSocket instead of SSE. Separate replays still use HTTP.
 	Socket bool
 	// Filter is a filter's JSON (section 9), "" for none.
 	Filter string
 	// Ceiling is the capture level not to exceed (section 10), "" for none.
 	Ceiling string
-	// All wants everything that the relay holds, before what is new (R171).
+	// All replays everything that the relay holds before the live events (R171).
 	All bool
 	// From has the positions from which named sessions are wanted. All and From
 	// exclude each other.
 	From []aep.Position
 	// Once ends at the end of the replay; without From it implies All.
 	Once bool
-	// State names a file that keeps the positions from one run to the next, ""
-	// for none. What it knows goes on where it ended; All and From are for the
-	// sessions that it does not know.
+	// State names a file that keeps the positions between runs; "" for none. All
+	// and From apply only to sessions that are not in it.
 	State string
 
 	// Bounds and times; zero stands for the default.
 	MaxEventBytes int           // of an event's text; 64 MiB
 	Remember      int           // events remembered at least; 100,000, not below 64
-	Silence       time.Duration // without a byte that ends a connection; 75 s
+	Silence       time.Duration // read timeout; 75 s
 
 	searchBytes int64         // of one search for sessions
 	stall       time.Duration // stallAfter, for tests
-	// pause waits between two attempts; tests have no time for that.
+	// pause waits between attempts. Tests override it.
 	pause func(context.Context, time.Duration) error
 }
 
@@ -92,12 +90,12 @@ func (o *Options) resolve() error {
 	return nil
 }
 
-// Selection is a filter in the words of a command line. Values of one field are
-// alternatives; the fields hold together.
+// Selection is a filter as given by flags. An event must match every field that
+// is set, and any one of its values.
 type Selection struct {
 	Sessions, Agents []string
 	Types            []string // each may end in ".*" (R216)
-	Severity         string   // the least, "" for any
+	Severity         string   // minimum; "" for any
 }
 
 // Filter returns the filter's JSON, "" if nothing is selected.
@@ -138,7 +136,7 @@ func ParseSince(text string) (p aep.Position, all bool, err error) {
 	return aep.Position{Session: session, Epoch: epoch, Seq: seq}, false, nil
 }
 
-// encode returns the JSON of a value that has one, without HTML escapes.
+// encode returns v as JSON without HTML escapes, or nil on error.
 func encode(v any) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -149,8 +147,8 @@ func encode(v any) []byte {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
 }
 
-// hides reports whether a filter demands more than sessions, so that a number
-// that does not come need not be missing.
+// hides reports whether a filter selects on more than the session, so that a
+// skipped seq need not be a gap.
 func hides(filter string) bool {
 	var members map[string]json.RawMessage
 	if json.Unmarshal([]byte(filter), &members) != nil {

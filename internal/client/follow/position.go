@@ -11,12 +11,12 @@ import (
 const (
 	// maxSessions bounds the positions: one for each source and session.
 	maxSessions = 10_000
-	// maxAbove is how many events of a session may lie above its position while
-	// something below them is missing. Events that an emitter sends on several
-	// connections overtake each other by less.
+	// maxAbove is how many events may lie above a position while an earlier one is
+	// missing. An emitter with several connections reorders events by less than
+	// this.
 	maxAbove = 64
-	// maxAboveHidden is the same where a filter hides what is missing: so many
-	// events are read again, and dropped, after a reconnect.
+	// maxAboveHidden replaces maxAbove if the filter hides events. This many are
+	// fetched again and dropped after a reconnect.
 	maxAboveHidden = 16
 )
 
@@ -27,8 +27,8 @@ func (p point) compare(q point) int {
 	return cmp.Or(cmp.Compare(p.epoch, q.epoch), cmp.Compare(p.seq, q.seq))
 }
 
-// follows reports whether nothing fits between q and p. That an epoch is over
-// when the next has begun is as good as known.
+// follows reports whether p comes directly after q. The start of an epoch is
+// assumed to end the previous one.
 func (p point) follows(q point) bool {
 	return p.epoch == q.epoch && p.seq > 0 && p.seq-1 == q.seq ||
 		p.epoch >= q.epoch && p.seq == 0 && q.compare(p) < 0
@@ -49,21 +49,21 @@ type key struct{ session, source string }
 // in for all sources until a search has given each its own.
 const anySource = ""
 
-// track is what is known of one session: everything up to done was seen, or is
-// not owed; of what is above, the events in above were seen, ascending.
+// track is one session's position. Every event up to done was seen or is
+// unwanted; above lists the later events seen, in order.
 type track struct {
 	key
 	done  point
 	above []seen
 
 	stamp   uint64 // of the last event; newer is higher
-	born    int    // the connection that made it
-	waiting int    // the request that catches up with it, 0 for none
+	born    int    // number of the connection that created it
+	waiting int    // index of the replay that it waits for, or 0
 
-	// asked: a request has asked for what is above done, and nothing has come.
+	// asked: the events above done were requested and none has arrived yet.
 	asked bool
-	// read is the last event of an earlier relay, until this one has told where
-	// the session begins; nil otherwise.
+	// read is the last event seen before a relay restart. It is nil once the new
+	// relay has shown where the session begins.
 	read *point
 	// own: the source is known to be behind the base position, which therefore
 	// does not apply to it.
@@ -77,11 +77,11 @@ type track struct {
 type tracks struct {
 	bySession  map[string]map[string]*track // and by source
 	count      int
-	window     int // of events above a position
+	window     int // maximum length of track.above
 	stamp      uint64
 	generation int // of the memory
-	// absorbed is told of each event that a position has reached from below:
-	// the replay that brought what was missing brings it again.
+	// absorbed is called for each event removed from track.above. It must stay
+	// remembered, because the replay that filled the hole will repeat it.
 	absorbed func(identity)
 }
 
@@ -125,8 +125,8 @@ func (ts *tracks) all(yield func(*track) bool) {
 	}
 }
 
-// start gives a session without a position its first. A name that no request
-// could repeat gets none.
+// start creates a track. It returns nil for a name that is not UTF-8, which no
+// request could carry.
 func (ts *tracks) start(k key, done point, born int) (t *track, forgotten bool) {
 	if !utf8.ValidString(k.session) {
 		return nil, false
@@ -157,19 +157,19 @@ func (ts *tracks) remove(t *track) {
 	ts.count--
 }
 
-// forget drops the sixteenth part that is longest without an event.
+// forget evicts the least recently active sixteenth of the tracks.
 func (ts *tracks) forget() {
 	for _, t := range ts.newest()[maxSessions-maxSessions/16:] {
 		ts.remove(t)
 	}
 }
 
-// newest returns the sessions, the last active first.
+// newest returns the tracks, most recently active first.
 func (ts *tracks) newest() []*track {
 	return slices.SortedFunc(ts.all, func(a, b *track) int { return cmp.Compare(b.stamp, a.stamp) })
 }
 
-// advance takes note of an event that was handed on.
+// advance records a delivered event.
 func (ts *tracks) advance(t *track, at point, id identity) {
 	ts.stamp++
 	t.stamp = ts.stamp
@@ -197,8 +197,8 @@ func (ts *tracks) move(t *track, to point) {
 	t.done = to
 }
 
-// rewind sets all positions to the beginning: the relay is another. What comes
-// again is known by its identity. It reports whether there are any.
+// rewind resets all positions after a relay restart and reports whether there
+// are any. Repeated events are then dropped by identity.
 func (ts *tracks) rewind() bool {
 	for t := range ts.all {
 		last := t.done

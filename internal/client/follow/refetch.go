@@ -18,13 +18,12 @@ type outage struct {
 	skipped    int64     // events that the refetch judged too old to be wanted
 }
 
-// hole is a place where a position moved past numbers that had not come. They
-// may have been shed: the relay reports that only after the events behind them.
+// hole marks where a position skipped missing numbers. They may have been shed,
+// which the relay reports only after later events.
 type hole struct {
 	done       point // the position before the hole
 	generation int   // of the memory at that time
-	// first: the hole is before the first event seen, so it is not known where
-	// the events that are owed begin.
+	// first: the hole precedes the first event seen, so its start is unknown.
 	first bool
 }
 
@@ -41,11 +40,11 @@ func (t *track) expireHoles(generation int) {
 	t.holes = slices.DeleteFunc(t.holes, func(h hole) bool { return h.generation < generation-1 })
 }
 
-// noteTime keeps the earliest time among the connection's live events, of which
-// one was just parsed. Events that were shed beside them may be as old.
+// noteTime lowers conn.earliest to the time of the live event just parsed. Shed
+// events may be equally old.
 func (f *follower) noteTime() {
 	if f.o.All || f.startedEmpty {
-		return // everything is owed
+		return // everything is wanted
 	}
 	if at, ok := f.eventTime(); ok && at.Before(f.conn.earliest) {
 		f.conn.earliest = at

@@ -14,9 +14,9 @@ import (
 // Errors of Follow besides ErrOptions, ErrState, a *client.Refusal, and those of the
 // sink.
 var (
-	// ErrTooLong tells that an event is longer than MaxEventBytes.
+	// ErrTooLong means that an event is longer than MaxEventBytes.
 	ErrTooLong = errors.New("an event is too large")
-	// ErrGaveUp tells that a replay that was to end could not be read.
+	// ErrGaveUp means that the replay of Options.Once failed repeatedly.
 	ErrGaveUp = errors.New("the replay does not come to its end")
 )
 
@@ -46,16 +46,16 @@ var (
 	errEnded  = errors.New("the relay has ended the stream")
 	errTorn   = errors.New("the connection was cut inside a message")
 	errSilent = errors.New("nothing was heard for three heartbeats")
-	// errTooMany tells that a request had more positions than the relay takes
+	// errTooMany means that a request had more positions than the relay takes
 	// (R173).
 	errTooMany = errors.New("the relay takes fewer positions")
 	// errShed ends a connection in order to fetch what was shed.
 	errShed = errors.New("events were left out")
-	// errRestarted tells that the relay does not know the positions asked for.
+	// errRestarted means that the relay does not know the positions asked for.
 	errRestarted = errors.New("the relay was restarted")
 )
 
-// refused returns the error of an answer that is not what was asked for.
+// refused converts an unexpected response to an error.
 func (f *follower) refused(resp *http.Response, sent int) error {
 	body := client.ReadAnswer(resp)
 	if resp.StatusCode == http.StatusBadRequest && sent > 0 && bytes.Contains(body, []byte("from too large")) {

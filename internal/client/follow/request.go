@@ -7,22 +7,22 @@ import (
 )
 
 const (
-	// maxFrom is the default of AEP_MAX_FROM. A relay does not tell its own;
-	// one that takes fewer refuses, and is asked for half as many.
+	// maxFrom is the default of AEP_MAX_FROM. A relay does not announce its limit,
+	// so the client halves this after each refusal.
 	maxFrom = 500
-	// maxQueryBytes keeps a request line below the 8 KiB that proxies take
-	// unless told otherwise; so much a relay's limit would leave for more.
+	// maxQueryBytes keeps a request line below 8 KiB, the default limit of
+	// proxies. The relay itself would accept more.
 	maxQueryBytes = 6 << 10
-	// maxFrameBytes keeps a subscribe frame below the least limit of a relay
-	// (R332).
+	// maxFrameBytes keeps a subscribe frame below the smallest limit that a relay
+	// may have (R332).
 	maxFrameBytes = 256 << 10
 )
 
-// request is one thing to ask for: the live connection, or a replay that ends.
+// request describes the live subscription or one finite replay.
 type request struct {
 	index int // of a replay, from 1
 	live  bool
-	// all asks for everything that is held (R171); from for what is after
+	// all requests everything held (R171); from requests the events after its
 	// positions (R165).
 	all  bool
 	from []aep.Position

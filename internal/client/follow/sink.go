@@ -8,15 +8,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// Sink takes what Follow has to tell. Its methods are called by one goroutine.
-// An error of Event or Flush ends Follow with that error.
+// Sink receives the output of Follow, on one goroutine. An error from Event or
+// Flush ends Follow with that error.
 type Sink interface {
 	// Event takes the JSON text of one event. It is borrowed until return.
 	Event(text []byte) error
-	// Notice takes what is no event, between the events in its place.
+	// Notice receives a status message, in order with the events.
 	Notice(n Notice)
-	// Flush is called when nothing more is there at the moment, and before
-	// positions are saved.
+	// Flush is called when no input is pending, and before positions are saved.
 	Flush() error
 }
 
@@ -27,11 +26,11 @@ type Kind = client.NoticeKind
 const (
 	Unreachable = client.Unreachable
 	Lost        = client.Lost
-	// Connected: there is a connection, after an Unreachable or Lost.
+	// Connected: an outage has ended.
 	Connected Kind = iota + 1
-	// Restarted: the relay is another than before, or was started again, and
-	// has forgotten what it held (R55). Text has other words for it if a state
-	// file leaves open which.
+	// Restarted: the boot ID changed, so the relay has lost its buffers (R55).
+	// Text is set if the old ID came from a state file, which may belong to
+	// another relay.
 	Restarted
 	// Gap: events of Session before the position Epoch, Seq are gone (R166,
 	// R170, R423).
@@ -42,13 +41,13 @@ const (
 	// Closing: the relay announces the end of the connection. Text has its
 	// reason.
 	Closing
-	// Forgotten: there are more sessions than positions are kept for; the
-	// positions of those longest without an event are dropped.
+	// Forgotten: there are too many sessions, so the least recently active lose
+	// their positions.
 	Forgotten
 	// Incomplete: the relay holds too much to be searched for sessions that
 	// began while there was no connection. Some may be missing.
 	Incomplete
-	// Malformed: the relay has sent something that is no event.
+	// Malformed: the relay sent something that is not an event.
 	Malformed
 	// Unsaved: the state file cannot be written at the moment. Text has the
 	// reason.
@@ -61,7 +60,7 @@ const (
 	Skipped
 )
 
-// Notice is one thing that a reader should know. Its texts are made fit for a
+// Notice is a status message for the user. Text and String are safe for a
 // terminal.
 type Notice struct {
 	Kind       Kind
@@ -71,7 +70,7 @@ type Notice struct {
 	Count      int64  // of a Shed or Skipped
 }
 
-// String returns the notice in words that do not change.
+// String returns the message. Its wording is stable.
 func (n Notice) String() string {
 	switch n.Kind {
 	case Unreachable, Lost:

@@ -46,7 +46,7 @@ func (f *follower) socket(ctx context.Context, r *request, emit emitter) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = c.CloseNow() }() // nothing is owed to the relay
+	defer func() { _ = c.CloseNow() }() // no closing handshake is needed
 	c.SetReadLimit(int64(f.o.MaxEventBytes))
 	for _, text := range [][]byte{[]byte(`{"type":"hello","versions":["0.1"],"role":"consumer"}`), f.subscribe(r)} {
 		if err := say(ctx, c, text); err != nil {
@@ -89,7 +89,6 @@ func say(ctx context.Context, c *websocket.Conn, text []byte) error {
 	return c.Write(ctx, websocket.MessageText, text)
 }
 
-// socketReader reads the messages of one socket.
 type socketReader struct {
 	conn  *websocket.Conn
 	watch *watch
@@ -98,14 +97,14 @@ type socketReader struct {
 	scan  aep.Scanner
 }
 
-// next reads one message and hands on what it tells.
+// next reads one message and emits it as a batch.
 func (s *socketReader) next(ctx context.Context) error {
 	kind, text, err := s.message(ctx)
 	if err != nil || kind != websocket.MessageText {
 		return err
 	}
-	// The library gives a message out as whole if the connection is cut behind
-	// its header; no JSON object is one without its end (R305).
+	// The library returns a message truncated by a disconnect as if it were whole.
+	// A truncated JSON object never scans (R305).
 	if s.scan.Scan(text) != nil {
 		return errTorn
 	}
@@ -120,7 +119,7 @@ func (s *socketReader) next(ctx context.Context) error {
 	return s.emit(b)
 }
 
-// message reads one message. Any byte of it shows that the relay is there.
+// message reads one message. Every read resets the silence timeout.
 func (s *socketReader) message(ctx context.Context) (websocket.MessageType, []byte, error) {
 	s.watch.begin()
 	kind, r, err := s.conn.Reader(ctx)
@@ -142,7 +141,7 @@ func (s *socketReader) message(ctx context.Context) (websocket.MessageType, []by
 	}
 }
 
-// frame reads a frame into b. One that is not known is a sign of life.
+// frame adds a control frame to b. An unknown one counts as a heartbeat.
 func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 	var m frame
 	if err := json.Unmarshal(text, &m); err != nil {

@@ -12,20 +12,19 @@ import (
 // stateFormat is the version of the state file.
 const stateFormat = 1
 
-// maxStateBytes bounds the state file: all sessions with long names, each with
-// all events that may lie above its position, fit.
+// maxStateBytes bounds the state file. It fits maxSessions long names with
+// maxAbove events each.
 const maxStateBytes = 256 << 20
 
-// ErrState marks a state file that is there and cannot be used, or that cannot
-// be written.
+// ErrState marks a state file that is unusable or cannot be written.
 var ErrState = errors.New("state file")
 
 // state is the content of the state file.
 type state struct {
 	Format int `json:"sluice_tail"`
-	// Boot is the relay's last boot id, "" if none was told.
+	// Boot is the relay's last boot ID, or "" if it sent none.
 	Boot string `json:"boot,omitempty"`
-	// Alive is when a connection was there last and all was fetched.
+	// Alive is when the reader was last connected and caught up.
 	Alive    time.Time    `json:"alive"`
 	Sessions []stateTrack `json:"sessions"`
 	// Recent has the newest identities, oldest first.
@@ -64,7 +63,7 @@ func readState(path string) (s state, found bool, err error) {
 	return s, found, nil
 }
 
-// check checks what the types do not.
+// check validates the decoded values.
 func (s *state) check() error {
 	if s.Format != stateFormat {
 		return fmt.Errorf("format %d, want %d", s.Format, stateFormat)
@@ -97,9 +96,9 @@ func (s *state) write(path string) error {
 	return nil
 }
 
-// load takes over what a state file knows.
+// load restores the follower from a state file.
 func (f *follower) load(s *state) {
-	for i := len(s.Sessions) - 1; i >= 0; i-- { // the last active is first
+	for i := len(s.Sessions) - 1; i >= 0; i-- { // the file lists the most recently active first
 		st := &s.Sessions[i]
 		t, _ := f.tracks.start(key{st.Session, st.Source}, point{st.Epoch, st.Seq}, 0)
 		if t == nil {
@@ -116,7 +115,7 @@ func (f *follower) load(s *state) {
 	f.boot, f.bootFromFile, f.outage.lostAt, f.resumed = s.Boot, true, s.Alive, true
 }
 
-// save writes the state file, after what it tells of was flushed (FOLLOW-1).
+// save flushes the sink and then writes the state file (FOLLOW-1).
 func (f *follower) save() error {
 	if f.o.State == "" {
 		return nil

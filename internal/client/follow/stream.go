@@ -20,8 +20,8 @@ const readBytes = 64 << 10
 // headSlack is how much longer than an event's text its line may be.
 const headSlack = 4 << 10
 
-// watch ends a context when nothing was heard for too long. Only the time spent
-// in reading counts: a reader whose output blocks hears nothing either.
+// watch cancels a context when a read takes too long. Time spent blocked on
+// output does not count.
 type watch struct {
 	timer  *time.Timer
 	limit  time.Duration
@@ -39,7 +39,7 @@ func newWatch(cancel context.CancelFunc, limit time.Duration) *watch {
 
 func (w *watch) begin() { w.timer.Reset(w.limit) }
 
-// end returns the error of a read, or why there was none.
+// end stops the timer and returns err, or errSilent if the timeout caused it.
 func (w *watch) end(err error) error {
 	w.timer.Stop()
 	if err != nil && w.silent.Load() {
@@ -81,7 +81,6 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	return f.readStream(resp.Body, r, w, emit)
 }
 
-// readStream reads a stream's body.
 func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter) error {
 	limit := f.o.MaxEventBytes + headSlack
 	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: limit, MaxEventBytes: limit}}
@@ -117,6 +116,6 @@ func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter
 // errSearch ends a replay of everything that has read too much.
 var errSearch = errors.New("too much to search")
 
-// searchExhausted reports whether a search for sessions has read enough. What the
-// reader asked for has no bound.
+// searchExhausted reports whether a search has hit its byte limit. A replay
+// that the user requested has none.
 func (f *follower) searchExhausted(read int64) bool { return !f.o.All && read > f.o.searchBytes }

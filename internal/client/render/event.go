@@ -8,13 +8,13 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// Event is an event as people are shown it. What is absent, or of a kind that
-// it should not be, is the zero value. Immutable after Parse.
+// Event holds an event's members for display. Absent or mistyped members are
+// zero. It is immutable after Parse.
 type Event struct {
 	ID, Type, Source, Agent string
 	Session, Run, Step      string
 	Subject, Cause          string
-	Time                    time.Time // zero if TimeText is no RFC 3339
+	Time                    time.Time // zero if TimeText is not RFC 3339
 	TimeText                string
 	Severity                aep.Severity // info if absent or unknown
 	Epoch, Seq              int64
@@ -22,8 +22,8 @@ type Event struct {
 	Data                    Payload
 }
 
-// Parse reads an event. It reports false when text is not a JSON object; any
-// object is an event here. Of a repeated member the last counts.
+// Parse reads any JSON object as an event and reports false for other text. If
+// a member is repeated, the last one wins.
 func Parse(text []byte) (Event, bool) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.UseNumber()

@@ -7,20 +7,20 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// Options say how a line looks. The zero value is plain text without a cut, in
-// UTC.
+// Options control a line's appearance. The zero value is plain, untruncated
+// text in UTC.
 type Options struct {
 	// Color writes SGR sequences.
 	Color bool
-	// Width cuts a line to so many columns and ends it with an ellipsis then;
-	// 0 for no cut.
+	// Width truncates a line to this many columns, with an ellipsis; 0 for no
+	// limit.
 	Width int
-	// Location is where the time of day is told, nil for UTC.
+	// Location is the time zone; nil means UTC.
 	Location *time.Location
 }
 
-// Least widths of the columns before the summary. Longer names move the rest
-// to the right and are not shortened: they are what the next command needs.
+// Minimum column widths. Longer names are not shortened, because users copy
+// them into the next command.
 const (
 	timeColumns    = len("15:04:05.000")
 	sessionColumns = 12
@@ -66,7 +66,7 @@ func Line(dst, text []byte, o Options) []byte {
 	return p.End()
 }
 
-// clock returns the time of day, or of a time that is none what stands there.
+// clock returns the time of day, or the raw text of an invalid time.
 func clock(e Event, location *time.Location) string {
 	if e.Time.IsZero() {
 		text := []rune(e.TimeText[:min(len(e.TimeText), 4*timeColumns)])

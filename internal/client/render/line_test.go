@@ -129,11 +129,11 @@ func TestTellersAreTheRegistry(t *testing.T) {
 	known := map[string]bool{}
 	for _, r := range registry.Types {
 		known[r.Type] = true
-		if r.Schema != nil && tellers[r.Type] == nil {
+		if r.Schema != nil && summarizers[r.Type] == nil {
 			t.Errorf("%s has a schema, and nothing to be told", r.Type)
 		}
 	}
-	for name := range tellers {
+	for name := range summarizers {
 		if !known[name] {
 			t.Errorf("%s is not registered", name)
 		}

@@ -19,7 +19,7 @@ func (p Payload) at(path ...string) any {
 	return p[path[0]]
 }
 
-// Object returns the object under a name, nil if it is none.
+// Object returns the named member, or nil if it is not an object.
 func (p Payload) Object(name string) Payload {
 	switch v := p[name].(type) {
 	case map[string]any:
@@ -30,7 +30,7 @@ func (p Payload) Object(name string) Payload {
 	return nil
 }
 
-// List returns the array under a name, nil if it is none.
+// List returns the named member, or nil if it is not an array.
 func (p Payload) List(name string) []any {
 	list, _ := p[name].([]any)
 	return list
@@ -80,8 +80,7 @@ func (p Payload) Millis(path ...string) (int64, bool) {
 	return int64(f), true
 }
 
-// Names returns the names of the objects in an array under name: each one's
-// member key, in order, at most limit of them.
+// Names returns the member key of up to limit objects in the named array.
 func (p Payload) Names(name, key string, limit int) []string {
 	var names []string
 	for _, element := range p.List(name) {
@@ -120,7 +119,7 @@ func FormatMillis(ms int64) string {
 	return two(ms/day, ms%day/hour, "dh")
 }
 
-// formatBytes writes a size for people.
+// formatBytes formats a size for display.
 func formatBytes(n int64) string {
 	if n < 1000 {
 		return strconv.FormatInt(n, 10) + " B"

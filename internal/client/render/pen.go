@@ -26,18 +26,18 @@ const (
 )
 
 const (
-	// maxClusterRunes is how many runes may share a place on the screen. A
-	// family of four with skin tones has eleven.
+	// maxClusterRunes bounds a grapheme cluster. The emoji of a family of four
+	// with skin tones has eleven runes.
 	maxClusterRunes = 12
-	// windowBytes is what is looked at to find the end of a cluster: more than
-	// maxClusterRunes take, or a long chain of joiners would cost its square.
+	// windowBytes bounds the search for a cluster's end, which would otherwise be
+	// quadratic in a chain of joiners. It fits maxClusterRunes.
 	windowBytes = 64
 	// ellipsis marks a line that was cut. It is one column wide.
 	ellipsis = "…"
 )
 
-// Pen writes one line of foreign text: escaped, coloured and cut. It appends
-// to the slice that NewPen got. One goroutine.
+// Pen appends one line of untrusted text to a slice: escaped, coloured and
+// truncated. One goroutine uses it.
 type Pen struct {
 	dst     []byte
 	color   bool
@@ -123,9 +123,8 @@ func (p *Pen) put(text string) string {
 	return text[length:]
 }
 
-// asciiRun returns how many bytes text begins with that are visible ASCII and
-// each a cluster of its own: the last one before other characters is not,
-// since a mark may follow.
+// asciiRun returns the length of text's printable ASCII prefix. It excludes a
+// last byte that a combining mark could follow.
 func asciiRun(text string) int {
 	n := 0
 	for n < len(text) && text[n] >= ' ' && text[n] < 0x7f {
@@ -137,8 +136,7 @@ func asciiRun(text string) int {
 	return max(n, 0)
 }
 
-// ascii writes visible ASCII as far as there is room, and returns how much of
-// it is dealt with.
+// ascii writes as much printable ASCII as fits and returns the bytes consumed.
 func (p *Pen) ascii(text string) int {
 	if p.width > 0 && p.columns+len(text) > p.width {
 		text = text[:p.width-p.columns+1] // the last one does not fit
@@ -180,7 +178,7 @@ func (p *Pen) cluster(text string) int {
 	return length
 }
 
-// unit appends what must not be parted, or the ellipsis when it does not fit.
+// unit appends b whole, or the ellipsis if it does not fit.
 func (p *Pen) unit(b []byte, columns int) {
 	if p.width > 0 && p.columns+columns > p.width {
 		p.dst = append(p.dst[:p.safe], ellipsis...)
@@ -212,7 +210,7 @@ func Columns(text string) int {
 	return p.columns
 }
 
-// Escape returns text as a Pen writes it, without colour and bound.
+// Escape returns text as a Pen writes it, without colour or truncation.
 func Escape(text string) string {
 	p := NewPen(nil, 0, false)
 	p.Put(Plain, text)

@@ -2,9 +2,9 @@ package render
 
 import "strings"
 
-// tellers has for each registered type with a payload what is told of it
-// (AEP-0002, section 4; payload schemas of AEP 0.1).
-var tellers = map[string]func(*summary){
+// summarizers maps each registered type with a payload to the function that
+// describes it (AEP-0002, section 4; payload schemas of AEP 0.1).
+var summarizers = map[string]func(*summary){
 	"session.started": func(s *summary) {
 		s.text("label")
 		s.text("client", "name")
@@ -78,7 +78,7 @@ var tellers = map[string]func(*summary){
 			s.tag("fields", strings.Join(fields, ","))
 		}
 		s.tag("expires", s.Data.Text("expires_at"))
-		s.tag("id", s.ID) // what an answer has to name
+		s.tag("id", s.ID) // a response must quote this ID
 	},
 	"attention.answered": func(s *summary) {
 		s.add(s.Data.Answer())
@@ -238,7 +238,7 @@ var tellers = map[string]func(*summary){
 	},
 }
 
-// child adds whom a run was delegated to.
+// child adds the target of a delegation.
 func (s *summary) child() {
 	s.text("agent_type")
 	s.text("child", "agent")
@@ -255,7 +255,7 @@ func (s *summary) query() {
 	s.tag("corpus", s.Data.Text("corpus"))
 }
 
-// slash returns "a/b", or whichever there is.
+// slash returns "a/b", or whichever is not empty.
 func slash(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
@@ -263,7 +263,7 @@ func slash(a, b string) string {
 	return a + "/" + b
 }
 
-// prefixed returns prefix and text, or nothing without text.
+// prefixed returns prefix+text, or "" if text is empty.
 func prefixed(prefix, text string) string {
 	if text == "" {
 		return ""

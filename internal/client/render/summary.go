@@ -9,24 +9,24 @@ import (
 )
 
 const (
-	// genericFields is how many members of an unknown payload are told.
+	// genericFields is how many members of an unknown payload are shown.
 	genericFields = 8
-	// listed is how many names of a list are told.
+	// listed is how many names of a list are shown.
 	listed = 6
 )
 
-// summary collects the words of one.
+// summary collects the words that describe one event.
 type summary struct {
 	Event
 	words []string
 }
 
-// Summary tells what matters of an event beside its envelope, in words that
-// are not escaped: of a registered type (AEP-0002, section 4) what its payload
-// schema holds, of any other the subject and the first members of data.
+// Summary describes an event's payload, unescaped. A registered type (AEP-0002,
+// section 4) is described by its schema, any other by its subject and first
+// data members.
 func (e Event) Summary() string {
 	s := summary{Event: e}
-	if tell := tellers[e.Type]; tell != nil {
+	if tell := summarizers[e.Type]; tell != nil {
 		tell(&s)
 	}
 	if len(s.words) == 0 {
@@ -35,7 +35,7 @@ func (e Event) Summary() string {
 	return strings.Join(s.words, " ")
 }
 
-// add takes words that are there.
+// add appends the words that are not empty.
 func (s *summary) add(words ...string) {
 	for _, w := range words {
 		if w != "" {
@@ -61,7 +61,7 @@ func (s *summary) millis(path ...string) {
 	}
 }
 
-// colon returns "a: b", or whichever there is.
+// colon returns "a: b", or whichever is not empty.
 func colon(a, b string) string {
 	if a == "" || b == "" {
 		return a + b
@@ -72,13 +72,13 @@ func colon(a, b string) string {
 // failure adds the error of a payload.
 func (s *summary) failure() { s.add(s.Data.Failure()) }
 
-// Failure returns the member error in words: its type and message, or itself
-// if it is a bare string.
+// Failure formats the error member, which is a string or has a type and a
+// message.
 func (p Payload) Failure() string {
 	return colon(p.Text("error", "type"), p.Text("error", "message")) + p.Text("error")
 }
 
-// usage adds what was used: tokens in and out, and the cost.
+// usage adds input and output tokens and the cost.
 func (s *summary) usage() {
 	in, out := s.Data.Text("gen_ai.usage.input_tokens"), s.Data.Text("gen_ai.usage.output_tokens")
 	if in+out != "" {
@@ -104,7 +104,8 @@ func (s *summary) tool() {
 	s.text("tool", "call_id")
 }
 
-// content adds the first member that is there, an object as JSON.
+// content adds the first of the named members that is present. Objects are
+// shown as JSON.
 func (s *summary) content(names ...string) {
 	for _, name := range names {
 		switch v := s.Data[name].(type) {
@@ -142,7 +143,7 @@ func compact(v any) string {
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	if e.Encode(v) != nil {
-		return "" // cannot be: it was decoded from JSON
+		return "" // unreachable: v was decoded from JSON
 	}
 	return strings.TrimSuffix(b.String(), "\n")
 }
@@ -162,8 +163,8 @@ func (s *summary) count(list, noun string) {
 	s.add(n + " " + noun)
 }
 
-// generic tells of a payload that is not known: the subject, then members by
-// name, objects and arrays by their size.
+// generic describes an unknown payload: the subject, then the members by name.
+// Objects and arrays are shown by size.
 func (s *summary) generic() {
 	s.add(s.Subject)
 	names := slices.Sorted(maps.Keys(s.Data))

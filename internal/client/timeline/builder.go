@@ -8,10 +8,10 @@ import (
 )
 
 const (
-	// maxEvents is how many events a timeline has: what a relay holds of one
-	// session by default (AEP_BUFFER) twenty times.
+	// maxEvents bounds a timeline at twenty times a relay's default session buffer
+	// (AEP_BUFFER).
 	maxEvents = 200_000
-	// maxTextBytes bounds what is kept of them.
+	// maxTextBytes bounds the text kept of all events.
 	maxTextBytes = 256 << 20
 	// maxGaps bounds the announcements kept.
 	maxGaps = 10_000
@@ -30,7 +30,7 @@ type Builder struct {
 
 	repeated, leftOut int
 	maxEvents         int
-	silence           time.Duration // that Fetch bears
+	silence           time.Duration // read timeout of Fetch
 }
 
 // New returns a builder for a session.
@@ -41,9 +41,9 @@ func New(session string) *Builder {
 	}
 }
 
-// Add takes an event, of which nothing is retained but copies. It reports
-// false when text is no JSON object or belongs to another session. Over the
-// bounds the earliest events are dropped and counted.
+// Add copies what it needs of an event. It reports false if text is not a JSON
+// object or belongs to another session. Over the limits, the earliest events
+// are dropped and counted.
 func (b *Builder) Add(text []byte) bool {
 	e, ok := render.Parse(text)
 	return ok && b.add(e)
@@ -71,27 +71,28 @@ func (b *Builder) add(e render.Event) bool {
 	return true
 }
 
-// Gap tells that the relay has announced the loss of what was before a
-// position (R166, R274).
+// Gap records the relay's announcement that events before a position are lost
+// (R166, R274).
 func (b *Builder) Gap(epoch, seq int64) {
 	if len(b.gaps) < maxGaps {
 		b.gaps[position{epoch, seq}] = struct{}{}
 	}
 }
 
-// Len returns how many events are in.
+// Len returns the number of events held.
 func (b *Builder) Len() int { return len(b.items.placed) + len(b.items.floating) }
 
-// Timeline returns the timeline of what is in. The builder may be used on.
+// Timeline builds the timeline of the events so far. The builder remains
+// usable.
 func (b *Builder) Timeline() *Timeline {
-	w := newWeaver(b)
+	w := newTreeBuilder(b)
 	for _, i := range ordered(b.items) {
-		w.weave(i)
+		w.insert(i)
 	}
 	return w.finish()
 }
 
-// ordered returns the items in the order in which they are told (TIMELINE-1).
+// ordered returns the items in display order (TIMELINE-1).
 func ordered(items kept) []*item {
 	placed, floating := items.placed.sorted(), items.floating.sorted()
 	if len(floating) == 0 {

@@ -19,16 +19,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
-// silence is how long a replay may pause: a relay paces it by what the
-// consumer takes (R423) and never by a clock.
+// silence is a replay's read timeout. A relay paces a replay only by the
+// consumer's speed (R423), so it should never pause.
 const silence = time.Minute
 
 // maxLineBytes bounds an event of a replay: far more than a relay takes by
 // default (AEP_MAX_BODY).
 const maxLineBytes = 256 << 20
 
-// What Fetch fails with, besides a *client.Refusal, a *client.Busy and errors
-// of the network.
+// Errors of Fetch, besides *client.Refusal, *client.Busy and network errors.
 var (
 	// ErrCut: the replay ended before it was complete.
 	ErrCut = errors.New("the replay was cut off before its end")
@@ -38,9 +37,9 @@ var (
 	ErrSilent = errors.New("the relay has fallen silent in the replay")
 )
 
-// Fetch adds what a relay holds of the builder's session: a replay of
-// GET /stream from the earliest event, which ends by itself (R165, R168, R279).
-// What was added before an error stays.
+// Fetch adds the session's events from a relay, with a finite GET /stream
+// replay from the earliest event (R165, R168, R279). Events added before an
+// error are kept.
 func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -61,7 +60,7 @@ func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 	}
 	answer, err := r.HTTP.Do(req)
 	if err != nil {
-		return because(ctx, err)
+		return requestError(ctx, err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
@@ -74,12 +73,12 @@ func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 	case err == nil:
 		return ErrCut
 	}
-	return because(ctx, err)
+	return requestError(ctx, err)
 }
 
-// because prefers the reason for which a request was cancelled. It takes the
-// URL out of an error of the HTTP client: what was asked is long, and known.
-func because(ctx context.Context, err error) error {
+// requestError returns the cause of a cancelled request, or else err without
+// its long URL.
+func requestError(ctx context.Context, err error) error {
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
@@ -114,8 +113,8 @@ func (b *Builder) stream(body io.Reader, alive func()) (done bool, err error) {
 	}
 }
 
-// comment takes the announcement of a gap (R274): the position stands after
-// the last space, since the name of a session may have some.
+// comment records a gap announcement (R274). The position follows the last
+// space, since a session name may contain spaces.
 func (b *Builder) comment(text []byte) {
 	rest, ok := bytes.CutPrefix(text, []byte("replay-exhausted "))
 	at := bytes.LastIndexByte(rest, ' ')

@@ -25,11 +25,11 @@ type item struct {
 
 	name     string // of the tool, question or delegation
 	key      string // call id of a tool, session of a child
-	duration int64  // milliseconds, -1 if it is not told
+	duration int64  // milliseconds; -1 if not reported
 	words    string // the rest of the payload
 }
 
-// newItem takes what is kept of an event; the payload is the caller's no more.
+// newItem extracts an item from an event. It modifies the payload.
 func newItem(e render.Event) item {
 	i := item{
 		id: keep(e.ID), source: keep(e.Source), typ: keep(e.Type), agent: keep(e.Agent),
@@ -54,7 +54,7 @@ func newItem(e render.Event) item {
 		}
 		i.key = keep(e.Data.Text("tool", "call_id"))
 		for _, told := range []string{"tool", "args_digest", "result_digest"} {
-			delete(e.Data, told) // a digest tells nothing to people
+			delete(e.Data, told) // digests are of no use to a reader
 		}
 		e.Subject = ""
 	case "attention":
@@ -81,7 +81,7 @@ func newItem(e render.Event) item {
 	return i
 }
 
-// sizeBytes returns about what the item takes.
+// sizeBytes estimates the item's memory use.
 func (i *item) sizeBytes() int {
 	return 300 + len(i.id) + len(i.source) + len(i.typ) + len(i.agent) + len(i.run) + len(i.step) +
 		len(i.subject) + len(i.cause) + len(i.name) + len(i.key) + len(i.words)

@@ -15,30 +15,30 @@ const (
 	KindCommand    Kind = "command"
 	KindEvent      Kind = "event"   // an event by itself
 	KindRestart    Kind = "restart" // a new epoch
-	KindGap        Kind = "gap"     // events that are not there
+	KindGap        Kind = "gap"     // missing events
 )
 
-// Status says how a thing stands.
+// Status is the state of a span.
 type Status string
 
-// The states of things.
+// The states of a span.
 const (
 	StatusNone      Status = "" // has no beginning and end of its own
 	StatusOpen      Status = "open"
-	StatusUnended   Status = "unended" // no end, but it is over
+	StatusUnended   Status = "unended" // over, but without an end event
 	StatusFinished  Status = "finished"
 	StatusFailed    Status = "failed"
 	StatusCancelled Status = "cancelled"
 	StatusDenied    Status = "denied"
 	StatusAnswered  Status = "answered"
-	StatusResolved  Status = "resolved" // without an answer that was seen
+	StatusResolved  Status = "resolved" // no answer was seen
 	StatusTimeout   Status = "timed out"
 	StatusAccepted  Status = "accepted"
 	StatusRejected  Status = "rejected"
 )
 
-// Node is a thing that lasts, or an event by itself. Texts are as the events
-// had them, cut to maxWordBytes and not escaped.
+// Node is a span or a single event. Texts are truncated to maxWordBytes and not
+// escaped.
 type Node struct {
 	Kind Kind `json:"kind"`
 	// Name is the run, the step, the tool, the kind of a question, the agent
@@ -51,16 +51,16 @@ type Node struct {
 	Start        time.Time `json:"start,omitzero"`
 	End          time.Time `json:"end,omitzero"`
 	StartMissing bool      `json:"start_missing,omitempty"`
-	// DurationMillis is what the agent has told, or else End minus Start; nil
-	// if neither is known.
+	// DurationMillis is the duration that the agent reported, else End minus
+	// Start, else nil.
 	DurationMillis *int64 `json:"duration_ms,omitempty"`
 	Severity       string `json:"severity,omitempty"`
-	// Detail tells of its start, or of the event; Outcome of its end.
+	// Detail describes the start or the single event; Outcome describes the end.
 	Detail  string `json:"detail,omitempty"`
 	Outcome string `json:"outcome,omitempty"`
 	Epoch   int64  `json:"epoch"`
-	// Missing is how many events a gap lacks, 0 if that is not known, and
-	// Announced tells that the relay has said so.
+	// Missing is a gap's size, or 0 if unknown. Announced is set if the relay
+	// reported the gap.
 	Missing   int64   `json:"missing,omitempty"`
 	Announced bool    `json:"announced,omitempty"`
 	Children  []*Node `json:"children,omitempty"`
@@ -73,16 +73,16 @@ type Node struct {
 type Timeline struct {
 	Session string   `json:"session"`
 	Agents  []string `json:"agents"` // in order of appearance
-	// Events is how many are told, Repeated how many were there twice, and
-	// LeftOut how many earlier ones did not fit the bounds.
+	// Events counts the events shown, Repeated the duplicates, and LeftOut the
+	// early events dropped by the limits.
 	Events   int       `json:"events"`
 	Repeated int       `json:"repeated,omitempty"`
 	LeftOut  int       `json:"left_out,omitempty"`
 	Start    time.Time `json:"start,omitzero"`
 	End      time.Time `json:"end,omitzero"`
-	// Ended tells that session.ended was seen after all else.
+	// Ended is set if session.ended came last.
 	Ended bool `json:"ended"`
-	// Totals counts things by kind and status, and gaps and restarts.
+	// Totals counts spans, gaps and restarts by kind and status.
 	Totals   map[Kind]map[Status]int `json:"totals"`
 	Errors   int                     `json:"errors,omitempty"` // error.raised
 	Children []*Node                 `json:"children"`

@@ -23,17 +23,16 @@ var ErrLineTooLong = fmt.Errorf("line is longer than %d bytes (fixed limit)", Ma
 
 // Read says what Builder.Read has found beside the session's own events.
 type Read struct {
-	// Bad is how many lines are no JSON object, and FirstBad the first of
-	// them, from 1.
+	// Bad counts the lines that are not JSON objects. FirstBad is the first one's
+	// number, from 1.
 	Bad, FirstBad int
 	// Others has the names of other sessions in the file, sorted, at most
 	// 1,000.
 	Others []string
 }
 
-// Read adds the events of a file, one JSON object a line, to the end. Lines of
-// other sessions are passed over. The error is of reading, or ErrLineTooLong
-// with the line.
+// Read adds a file's events, one JSON object per line, and skips other
+// sessions. It returns a read error, or ErrLineTooLong with the line number.
 func (b *Builder) Read(r io.Reader) (Read, error) {
 	in := bufio.NewScanner(r)
 	in.Buffer(nil, MaxLineBytes)

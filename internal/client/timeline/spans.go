@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// run puts in a start or an end of a run.
-func (w *weaver) run(i *item) {
+// run adds a run's start or end.
+func (w *treeBuilder) run(i *item) {
 	if i.run == "" {
 		w.event(w.root, i)
 		return
@@ -18,7 +18,7 @@ func (w *weaver) run(i *item) {
 			n = w.add(w.root, KindRun, i)
 			n.Name = i.run
 			w.runs[i.run] = n
-			delete(w.steps, i.run) // they begin anew
+			delete(w.steps, i.run) // its steps start over
 		case n.begun:
 			w.event(n, i)
 		default:
@@ -35,8 +35,8 @@ func (w *weaver) run(i *item) {
 	}[i.typ])
 }
 
-// endOnce ends a thing; of a second end it makes an event.
-func (w *weaver) endOnce(n *Node, i *item, status Status) {
+// endOnce ends a span. A second end becomes an event inside it.
+func (w *treeBuilder) endOnce(n *Node, i *item, status Status) {
 	if n.ended {
 		w.event(n, i)
 		return
@@ -44,8 +44,8 @@ func (w *weaver) endOnce(n *Node, i *item, status Status) {
 	w.end(n, i, status)
 }
 
-// step puts in a start or an end of a step.
-func (w *weaver) step(i *item) {
+// step adds a step's start or end.
+func (w *treeBuilder) step(i *item) {
 	if i.run == "" || i.step == "" {
 		w.event(w.parent(i), i)
 		return
@@ -65,14 +65,14 @@ func (w *weaver) step(i *item) {
 		return
 	}
 	if n == nil {
-		n = w.parent(i) // makes it
+		n = w.parent(i) // creates the step
 	}
 	n.StartMissing = !n.begun
 	w.endOnce(n, i, StatusFinished)
 }
 
-// tool puts in a request of a tool or what became of it.
-func (w *weaver) tool(i *item) {
+// tool adds a tool request or its outcome.
+func (w *treeBuilder) tool(i *item) {
 	if i.typ == "tool.requested" {
 		n := w.calls[[2]string{i.run, i.key}]
 		switch {
@@ -98,7 +98,7 @@ func (w *weaver) tool(i *item) {
 	n := w.request(i)
 	if n == nil {
 		n = w.unseen(w.parent(i), KindTool, i.name, i)
-		n.StartMissing = status != StatusDenied // what is denied need not be requested
+		n.StartMissing = status != StatusDenied // a denial needs no request
 		if i.key != "" {
 			w.calls[[2]string{i.run, i.key}] = n
 		}
@@ -106,9 +106,9 @@ func (w *weaver) tool(i *item) {
 	w.endOnce(n, i, status)
 }
 
-// request finds what a tool's outcome belongs to: by its call id, by its
-// cause, or the first of that name in the run which is open.
-func (w *weaver) request(i *item) *Node {
+// request finds the request for a tool's outcome: by call ID, by cause, or else
+// the run's first open request of that name.
+func (w *treeBuilder) request(i *item) *Node {
 	if i.key != "" {
 		if n := w.calls[[2]string{i.run, i.key}]; n != nil {
 			return n
@@ -131,8 +131,8 @@ func (w *weaver) request(i *item) *Node {
 	return nil
 }
 
-// question puts in an attention request, its way and its end.
-func (w *weaver) question(i *item) {
+// question adds an attention request, its routing or its end.
+func (w *treeBuilder) question(i *item) {
 	if i.typ == "attention.requested" {
 		n := w.attention[i.id]
 		switch {
@@ -166,9 +166,9 @@ func (w *weaver) question(i *item) {
 	}
 }
 
-// resolved closes a question. Mostly it was answered before, and this adds
-// what it took.
-func (w *weaver) resolved(n *Node, i *item) {
+// resolved closes a question. Usually it is already answered, and this adds the
+// duration.
+func (w *treeBuilder) resolved(n *Node, i *item) {
 	if n.ended && i.name == string(n.Status) {
 		if i.duration >= 0 {
 			n.DurationMillis = new(i.duration)
@@ -181,8 +181,8 @@ func (w *weaver) resolved(n *Node, i *item) {
 	w.endOnce(n, i, StatusResolved)
 }
 
-// delegation puts in the start or the end of another agent's work.
-func (w *weaver) delegation(i *item) {
+// delegation adds the start or end of another agent's work.
+func (w *treeBuilder) delegation(i *item) {
 	key := [2]string{i.run, i.key}
 	n := w.delegations[key]
 	if i.typ == "delegation.subagent.started" {
@@ -202,8 +202,8 @@ func (w *weaver) delegation(i *item) {
 	w.endOnce(n, i, StatusFinished)
 }
 
-// verdict puts in what an agent has said to a command.
-func (w *weaver) verdict(i *item) {
+// verdict adds an agent's response to a command.
+func (w *treeBuilder) verdict(i *item) {
 	n := w.commands[i.cause]
 	if n == nil || i.cause == "" {
 		w.event(w.parent(i), i).Detail = strings.TrimSpace(i.words + " for=" + i.cause)
@@ -216,8 +216,8 @@ func (w *weaver) verdict(i *item) {
 	w.endOnce(n, i, status)
 }
 
-// missing says what a gap lacks: the events from next up to and without seq.
-func (w *weaver) missing(next, seq int64, restart bool) string {
+// missing describes the gap [next, seq).
+func (w *treeBuilder) missing(next, seq int64, restart bool) string {
 	switch {
 	case seq <= next:
 		return "the relay has dropped events before this"

@@ -14,17 +14,17 @@ import (
 // TextOptions say how the text of a timeline looks.
 type TextOptions struct {
 	render.Options
-	// All tells each event. Otherwise, of more than fewAlike events of one type
-	// in a row, the first and the last are told and the rest counted.
+	// All shows every event. Otherwise a run of more than fewAlike events of one
+	// type is collapsed to its first, its last and a count.
 	All bool
 }
 
 const (
-	// fewAlike is how many events of one type in a row are told.
+	// fewAlike is the longest run of one type that is shown in full.
 	fewAlike = 4
 	// timeColumns is the width of the time of day.
 	timeColumns = len("15:04:05.000")
-	// dateTime is how the ends of a session are told.
+	// dateTime is the format of a session's start and end.
 	dateTime = "2006-01-02 15:04:05.000"
 )
 
@@ -44,10 +44,9 @@ func (t *Timeline) AppendText(dst []byte, o TextOptions) []byte {
 type writer struct {
 	dst  []byte
 	o    TextOptions
-	date string // that the last time belongs to
+	date string // of the last time written
 }
 
-// line writes a line with a pen.
 func (w *writer) line(draw func(p *render.Pen)) {
 	p := render.NewPen(w.dst, w.o.Width, w.o.Color)
 	draw(p)
@@ -75,7 +74,7 @@ func (w *writer) head(t *Timeline) {
 	})
 }
 
-// foot writes what there was in all, and what is left out.
+// foot writes the totals and what was omitted.
 func (w *writer) foot(t *Timeline) {
 	var words []string
 	for _, k := range []struct {
@@ -111,7 +110,7 @@ func (w *writer) foot(t *Timeline) {
 	}
 }
 
-// total tells of one kind: 3 runs (1 failed, 2 finished).
+// total formats one kind's total: 3 runs (1 failed, 2 finished).
 func total(byStatus map[Status]int, noun string) string {
 	var count int
 	var parts []string
@@ -161,13 +160,13 @@ func (w *writer) nodes(nodes []*Node, depth int) {
 	}
 }
 
-// alike tells whether two events may be told together.
+// alike reports whether two events may be collapsed.
 func (n *Node) alike(m *Node) bool {
 	return n.Kind == KindEvent && m.Kind == KindEvent && n.Name == m.Name && n.Severity == m.Severity &&
 		len(n.Children)+len(m.Children) == 0 && (n.Severity == "" || n.Severity == "debug")
 }
 
-// node writes a node and what is in it.
+// node writes a node and its children.
 func (w *writer) node(n *Node, depth int) {
 	if n.Kind == KindGap || n.Kind == KindRestart {
 		w.line(func(p *render.Pen) { w.marker(p, n, depth) })
@@ -184,7 +183,7 @@ func (w *writer) node(n *Node, depth int) {
 		if n.Kind == KindEvent {
 			eventLine(p, n)
 		} else {
-			thingLine(p, n)
+			spanLine(p, n)
 		}
 	})
 	w.nodes(n.Children, depth+1)
@@ -224,9 +223,9 @@ func eventLine(p *render.Pen, n *Node) {
 	p.Word(render.Plain, n.Detail)
 }
 
-// thingLine writes: kind, name, status and duration, outcome, detail. The
-// outcome comes first, since on a narrow terminal it is what must not be cut.
-func thingLine(p *render.Pen, n *Node) {
+// spanLine writes kind, name, status, duration, outcome and detail. The
+// outcome precedes the detail so that a narrow terminal still shows it.
+func spanLine(p *render.Pen, n *Node) {
 	p.Word(render.Plain, string(n.Kind))
 	p.Word(render.Bold, n.Name)
 	if words := statusWords(n.Status); words != "" {
@@ -247,11 +246,11 @@ func thingLine(p *render.Pen, n *Node) {
 		p.Word(render.Plain, n.Detail)
 	}
 	if n.Kind == KindAttention && n.Status == StatusOpen {
-		p.Word(render.Dim, "id="+n.ID) // what an answer has to name
+		p.Word(render.Dim, "id="+n.ID) // a response must quote this ID
 	}
 }
 
-// statusWords returns how a status is told.
+// statusWords returns a status's display text.
 func statusWords(s Status) string {
 	switch s {
 	case StatusOpen:

@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// weaver makes the tree of items in order.
-type weaver struct {
+// treeBuilder builds the tree from sorted items.
+type treeBuilder struct {
 	t    *Timeline
 	root *Node
 	gaps map[position]struct{}
@@ -26,8 +26,8 @@ type weaver struct {
 	placed bool // last is set
 }
 
-func newWeaver(b *Builder) *weaver {
-	return &weaver{
+func newTreeBuilder(b *Builder) *treeBuilder {
+	return &treeBuilder{
 		t:    &Timeline{Session: b.session, Events: b.Len(), Repeated: b.repeated, LeftOut: b.leftOut},
 		root: &Node{}, gaps: b.gaps,
 		runs: map[string]*Node{}, steps: map[string]map[string]*Node{}, calls: map[[2]string]*Node{},
@@ -36,8 +36,8 @@ func newWeaver(b *Builder) *weaver {
 	}
 }
 
-// weave puts one item into the tree.
-func (w *weaver) weave(i *item) {
+// insert puts one item into the tree.
+func (w *treeBuilder) insert(i *item) {
 	w.header(i)
 	if i.hasSeq {
 		w.position(i)
@@ -65,12 +65,12 @@ func (w *weaver) weave(i *item) {
 	}
 }
 
-// header keeps what is told of the session as a whole.
-func (w *weaver) header(i *item) {
+// header updates the facts about the whole session.
+func (w *treeBuilder) header(i *item) {
 	if !slices.Contains(w.t.Agents, i.agent) && len(w.t.Agents) < 100 {
 		w.t.Agents = append(w.t.Agents, i.agent)
 	}
-	if i.hasSeq && !i.time.IsZero() { // others' clocks do not count
+	if i.hasSeq && !i.time.IsZero() { // ignore other senders' clocks
 		if w.t.Start.IsZero() || i.time.Before(w.t.Start) {
 			w.t.Start = i.time
 		}
@@ -89,8 +89,8 @@ func (w *weaver) header(i *item) {
 	}
 }
 
-// position tells of restarts and gaps before an item (TIMELINE-4).
-func (w *weaver) position(i *item) {
+// position adds the restarts and gaps that precede an item (TIMELINE-4).
+func (w *treeBuilder) position(i *item) {
 	now := position{i.epoch, i.seq}
 	next := w.last.seq + 1
 	restart := w.placed && i.epoch > w.last.epoch
@@ -114,12 +114,11 @@ func (w *weaver) position(i *item) {
 	w.last, w.placed = now, true
 }
 
-// mark adds a node that is no event.
-func (w *weaver) mark(parent, n *Node) { parent.Children = append(parent.Children, n) }
+// mark adds a node that has no event.
+func (w *treeBuilder) mark(parent, n *Node) { parent.Children = append(parent.Children, n) }
 
-// parent returns what an item belongs into: its step, its run, or the session.
-// What is not there is made.
-func (w *weaver) parent(i *item) *Node {
+// parent returns an item's step, run or session node, creating it if needed.
+func (w *treeBuilder) parent(i *item) *Node {
 	if i.run == "" {
 		return w.root
 	}
@@ -141,30 +140,30 @@ func (w *weaver) parent(i *item) *Node {
 }
 
 // keepStep makes n the step that events of its name belong to.
-func (w *weaver) keepStep(i *item, n *Node) {
+func (w *treeBuilder) keepStep(i *item, n *Node) {
 	if w.steps[i.run] == nil {
 		w.steps[i.run] = map[string]*Node{}
 	}
 	w.steps[i.run][i.step] = n
 }
 
-// add adds a thing that begins with an item.
-func (w *weaver) add(parent *Node, kind Kind, i *item) *Node {
+// add starts a span with an item.
+func (w *treeBuilder) add(parent *Node, kind Kind, i *item) *Node {
 	n := &Node{Kind: kind, Name: i.name, Status: StatusOpen}
 	w.begin(n, i)
 	parent.Children = append(parent.Children, n)
 	return n
 }
 
-// unseen adds a thing whose start was not seen, but the item of it.
-func (w *weaver) unseen(parent *Node, kind Kind, name string, i *item) *Node {
+// unseen adds a span for an item whose start event is missing.
+func (w *treeBuilder) unseen(parent *Node, kind Kind, name string, i *item) *Node {
 	n := &Node{Kind: kind, Name: name, Status: StatusOpen, Start: i.time, Epoch: i.epoch, StartMissing: true}
 	parent.Children = append(parent.Children, n)
 	return n
 }
 
-// begin makes an item the start of a thing, which may have ended already.
-func (w *weaver) begin(n *Node, i *item) {
+// begin sets the start of a span, which may already have ended.
+func (w *treeBuilder) begin(n *Node, i *item) {
 	n.begun, n.StartMissing = true, false
 	n.Start, n.Detail, n.Epoch = i.time, i.words, i.epoch
 	if n.Kind == KindAttention || n.Kind == KindCommand {
@@ -179,8 +178,8 @@ func (w *weaver) begin(n *Node, i *item) {
 	}
 }
 
-// end makes an item the end of a thing.
-func (w *weaver) end(n *Node, i *item, status Status) {
+// end sets the end of a span.
+func (w *treeBuilder) end(n *Node, i *item, status Status) {
 	n.ended, n.Status, n.End, n.Outcome = true, status, i.time, i.words
 	if i.duration >= 0 {
 		n.DurationMillis = new(i.duration)
@@ -189,14 +188,14 @@ func (w *weaver) end(n *Node, i *item, status Status) {
 	n.measure()
 }
 
-// measure sets a duration that was not told.
+// measure computes the duration if none was reported.
 func (n *Node) measure() {
 	if n.DurationMillis == nil && n.begun && !n.Start.IsZero() && !n.End.Before(n.Start) {
 		n.DurationMillis = new(n.End.Sub(n.Start).Milliseconds())
 	}
 }
 
-// rate keeps the highest severity of a thing's own events.
+// rate keeps the highest severity of a span's own events.
 func (n *Node) rate(i *item) {
 	if old, ok := aep.ParseSeverity(n.Severity); !ok && i.severity != aep.SeverityInfo || ok && i.severity > old {
 		n.Severity = i.severity.String()
@@ -204,22 +203,22 @@ func (n *Node) rate(i *item) {
 }
 
 // event adds an item as a line of its own.
-func (w *weaver) event(parent *Node, i *item) *Node {
+func (w *treeBuilder) event(parent *Node, i *item) *Node {
 	n := &Node{Kind: KindEvent, Name: i.typ, Start: i.time, Epoch: i.epoch, Detail: i.words, begun: true}
 	n.rate(i)
 	parent.Children = append(parent.Children, n)
 	return n
 }
 
-// finish decides what is open, and counts (TIMELINE-3).
-func (w *weaver) finish() *Timeline {
+// finish marks unended spans and computes the totals (TIMELINE-3).
+func (w *treeBuilder) finish() *Timeline {
 	w.t.Children = w.root.Children
 	w.t.Totals = map[Kind]map[Status]int{}
 	w.settle(w.root, w.t.Ended)
 	return w.t
 }
 
-func (w *weaver) settle(parent *Node, over bool) {
+func (w *treeBuilder) settle(parent *Node, over bool) {
 	for _, n := range parent.Children {
 		if n.Status == StatusOpen && over {
 			n.Status = StatusUnended

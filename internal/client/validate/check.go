@@ -19,19 +19,19 @@ const blank = " \t\r"
 type Options struct {
 	// MaxBytes is the longest line, without its end; 0 for DefaultMaxBytes.
 	MaxBytes int
-	// NoWarnings leaves the warnings out, and the memory that they need.
+	// NoWarnings disables warnings and saves the memory that they need.
 	NoWarnings bool
 }
 
 // Counts is what a Checker has found.
 type Counts struct {
-	Events   int64 // good ones
-	Bad      int64 // lines that are no event
+	Events   int64 // valid events
+	Bad      int64 // invalid lines
 	Warnings int64
 }
 
-// Checker checks files one after another; what it remembers for the warnings
-// it remembers over all of them. One goroutine.
+// Checker checks files in sequence. Its warnings compare events across all of
+// them. One goroutine uses it.
 type Checker struct {
 	options   Options
 	report    func(Problem)
@@ -67,11 +67,11 @@ func New(o Options, report func(Problem)) *Checker {
 	}
 }
 
-// Counts returns what all files had so far.
+// Counts returns the totals so far.
 func (c *Checker) Counts() Counts { return c.counts }
 
-// Check reads r to its end and reports under the name of file. The error is of
-// reading alone.
+// Check reads all of r and reports problems under the name file. It returns
+// only read errors.
 func (c *Checker) Check(file string, r io.Reader) error {
 	c.file = file
 	c.files = append(c.files, file)
@@ -92,7 +92,6 @@ func (c *Checker) Check(file string, r io.Reader) error {
 	}
 }
 
-// line checks one line.
 func (c *Checker) line(line []byte, fits bool, number int64) {
 	if !fits {
 		c.bad(Problem{Line: number, Rule: "R76", Reason: fmt.Sprintf("line is longer than %d bytes (--max-bytes)", c.options.MaxBytes)})
@@ -133,7 +132,7 @@ func (c *Checker) warn(line int64, rule, format string, args ...any) {
 	c.report(Problem{File: c.file, Line: line, Rule: rule, Reason: fmt.Sprintf(format, args...), Warning: true})
 }
 
-// good counts an event and warns of what a relay does not refuse.
+// good counts a valid event and reports its warnings.
 func (c *Checker) good(e *aep.Event, line int64) {
 	c.counts.Events++
 	if c.options.NoWarnings {
@@ -151,8 +150,8 @@ func (c *Checker) good(e *aep.Event, line int64) {
 	}
 }
 
-// order warns of an event whose position is not above the last one of the
-// same source and session (R162: a relay sorts it in).
+// order warns if an event's position does not exceed the last of its source and
+// session. A relay would reorder it (R162).
 func (c *Checker) order(e *aep.Event, seq int64, here place) {
 	last, ok := c.positions.get(e.Source(), e.Session())
 	switch {
@@ -167,7 +166,7 @@ func (c *Checker) order(e *aep.Event, seq int64, here place) {
 	}
 }
 
-// where names a place for people.
+// where formats a location.
 func (c *Checker) where(p place) string {
 	if int(p.file) == len(c.files)-1 {
 		return fmt.Sprintf("line %d", p.line)

@@ -8,15 +8,14 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// begin looks at the first line that is not blank. If it is only the beginning
-// of a JSON text, the file may be one document over many lines: those are
-// collected up to the limit of bytes. A document is checked as one event;
-// otherwise the lines are checked one by one. It returns what next has to
-// return after that.
+// begin handles the first non-blank line. If that is incomplete JSON, the file
+// may be one multi-line document, so it collects lines up to the byte limit. A
+// document is checked as one event, anything else line by line. The results are
+// as for lines.next.
 //
-// A line that begins with a brace, or is an event by itself, ends the search,
-// unless an array is open: such a file has a line for each event, of which the
-// first is torn. So a pipe that stays open is not held back by a torn line.
+// Outside an array, a line that starts with a brace or is a whole event stops
+// the collecting: the file is NDJSON with a truncated first line. So such a
+// line does not hold up an open pipe.
 func (c *Checker) begin(in *lines, line []byte) ([]byte, bool, error) {
 	if !c.torn(line) {
 		return line, true, nil
@@ -41,14 +40,14 @@ func (c *Checker) begin(in *lines, line []byte) ([]byte, bool, error) {
 	}
 }
 
-// torn tells whether a line ends within its JSON text.
+// torn reports whether a line is truncated JSON.
 func (c *Checker) torn(line []byte) bool {
 	text := bytes.Trim(line, blank)
 	syntax, ok := errors.AsType[*aep.SyntaxError](c.scanner.Scan(text))
 	return ok && syntax.Offset >= len(text)
 }
 
-// separate tells whether a line stands for itself.
+// separate reports whether a line starts a new event.
 func (c *Checker) separate(line []byte) bool {
 	if len(line) > 0 && line[0] == '{' {
 		return true

@@ -7,7 +7,6 @@ import (
 	"io"
 )
 
-// readBytes is the size of a read.
 const readBytes = 64 << 10
 
 // lines cuts a stream into lines of bounded length.
@@ -22,9 +21,8 @@ func newLines(r io.Reader, maxBytes int) *lines {
 	return &lines{r: bufio.NewReaderSize(r, readBytes), maxBytes: maxBytes}
 }
 
-// next returns the next line without its end, borrowed until the next call.
-// Of one that is longer than the limit nothing is kept, and fits is false. At
-// the end the error is io.EOF.
+// next returns the next line without its newline, valid until the next call, or
+// io.EOF. A line over the limit is discarded, and fits is false.
 func (l *lines) next() (line []byte, fits bool, err error) {
 	l.long = l.long[:0]
 	fits = true

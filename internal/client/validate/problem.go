@@ -18,7 +18,7 @@ type Problem struct {
 	// programs, which messages leave out.
 	Rule   string `json:"rule"`
 	Reason string `json:"reason"`
-	// Warning tells that a relay takes the event nevertheless.
+	// Warning is set if a relay would still accept the event.
 	Warning bool `json:"warning,omitempty"`
 }
 

@@ -2,13 +2,12 @@ package validate
 
 import "hash/maphash"
 
-// recentCount is how many keys are surely remembered of each kind; twice as
-// many at most.
+// recentCount is the minimum number of keys remembered per kind; the maximum is
+// twice that.
 const recentCount = 1 << 18
 
-// recent remembers values by the hash of a key, those of the last keys only.
-// Two keys of 64 bits that are equal by chance give a false warning: among
-// half a million, one in 10^8 files.
+// recent maps the 64-bit hashes of the latest keys to values. A collision gives
+// a false warning: with half a million keys, in one of 10^8 files.
 type recent[V any] struct {
 	young, old map[uint64]V
 	seed       maphash.Seed
