@@ -9,8 +9,7 @@ import (
 	"github.com/urfave/cli/v3"
 )
 
-// UsageError marks an error of whoever wrote the command line or set the
-// environment.
+// UsageError marks a mistake in the command line or the environment.
 type UsageError struct{ Err error }
 
 // Error implements error.
@@ -33,9 +32,9 @@ func NoArguments(cmd *cli.Command) error {
 	return nil
 }
 
-// Exit writes what a program ended with on stderr, as one line, and returns its
-// exit code: 0 without an error, usage for a UsageError, a cli.ExitCoder's own,
-// and 1 for any other. An error without a text is not written: all was said.
+// Exit prints err as one line on stderr and returns the exit code: 0 for nil,
+// usage for a UsageError, a cli.ExitCoder's own, and otherwise 1. An error with
+// empty text is not printed.
 func Exit(stderr io.Writer, program string, err error, usage int) int {
 	if err == nil {
 		return 0
