@@ -110,8 +110,8 @@ func (f *filler) fill(text []byte, now time.Time) (event []byte, id string, ackn
 func (f *filler) complete(text []byte, now time.Time) []byte {
 	var version, id, from, created, delivery bool
 	count := 0
-	for m := membersOf(text); m.next(); count++ {
-		switch string(m.name) {
+	for m := membersOf(text); m.Next(); count++ {
+		switch string(m.Name()) {
 		case "aep_version", "spec_version":
 			version = true
 		case "id":

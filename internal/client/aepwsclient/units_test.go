@@ -44,8 +44,8 @@ func TestMembers(t *testing.T) {
 	f := func(text, want string) {
 		t.Helper()
 		var got []string
-		for m := membersOf([]byte(text)); m.next(); {
-			got = append(got, string(m.name)+"="+string(m.value))
+		for m := membersOf([]byte(text)); m.Next(); {
+			got = append(got, string(m.Name())+"="+string(m.Value))
 		}
 		if strings.Join(got, ";") != want {
 			t.Errorf("%s: %q, want %s", text, got, want)

@@ -1,7 +1,6 @@
 package aepwsclient
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 
@@ -9,66 +8,10 @@ import (
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
-// members iterates over a JSON object that a Scanner has validated. Names are
+// membersOf iterates over a JSON object that a Scanner has validated. Names are
 // not unescaped, because no relay escapes those that are needed here.
-type members struct {
-	text        []byte
-	at          int
-	name, value []byte // borrowed from the text
-}
-
-// membersOf returns an iterator over a valid JSON object.
-func membersOf(text []byte) members {
-	return members{text: text, at: bytes.IndexByte(text, '{') + 1}
-}
-
-// next goes to the next member.
-func (m *members) next() bool {
-	for m.at < len(m.text) && m.text[m.at] != '"' {
-		if m.text[m.at] == '}' {
-			return false
-		}
-		m.at++ // a comma, or white space
-	}
-	if m.at >= len(m.text) {
-		return false
-	}
-	end := jsontext.StringEnd(m.text, m.at)
-	m.name = m.text[m.at+1 : end-1]
-	start := end
-	for m.text[start] == ':' || m.text[start] <= ' ' {
-		start++
-	}
-	m.at = valueEnd(m.text, start)
-	m.value = m.text[start:m.at]
-	return true
-}
-
-// valueEnd returns the offset after the valid value that begins at i.
-func valueEnd(text []byte, i int) int {
-	depth := 0
-	for i < len(text) {
-		switch text[i] {
-		case '"':
-			i = jsontext.StringEnd(text, i)
-			if depth == 0 {
-				return i
-			}
-			continue
-		case '{', '[':
-			depth++
-		case '}', ']':
-			if depth--; depth <= 0 {
-				return i + min(depth+1, 1) // a scalar ends at the enclosing bracket
-			}
-		case ',', ' ', '\t', '\r', '\n':
-			if depth == 0 {
-				return i
-			}
-		}
-		i++
-	}
-	return i
+func membersOf(text []byte) jsontext.Members {
+	return jsontext.MembersOf(text[jsontext.SkipSpace(text, 0):])
 }
 
 // Delivery is the relay's metadata for one delivery (B57, B58, B60).
@@ -84,9 +27,9 @@ type Delivery struct {
 // deliveryOf reads the delivery of an event that a Scanner has read into e.
 func deliveryOf(text []byte, e *aepws.Envelope) (d Delivery, err error) {
 	var raw []byte
-	for m := membersOf(text); m.next(); {
-		if string(m.name) == "delivery" {
-			raw = m.value
+	for m := membersOf(text); m.Next(); {
+		if string(m.Name()) == "delivery" {
+			raw = m.Value
 		}
 	}
 	if raw == nil {
