@@ -208,7 +208,7 @@ func (b *upload) verify() {
 			}
 		}
 		s.store.PutBlobAsync(auth, hash, body, func(stored bool, err error) {
-			post(l, func() { s.answerWrite(b.x, syncwire.AppendBlobStored(nil, stored), err) })
+			l.PostOrLater(func() { s.answerWrite(b.x, syncwire.AppendBlobStored(nil, stored), err) })
 		})
 		return func(*serve.Exchange) {}
 	})

@@ -18,7 +18,7 @@ func (s *Surface) deleteBlobs(rq *request) {
 			return
 		}
 		s.store.DeleteBlobsAsync(auth, hashes, func(f syncstore.Freed, err error) {
-			post(l, func() { s.answerWrite(x, syncwire.AppendBlobsDeleted(nil, f.Blobs, f.Bytes), err) })
+			l.PostOrLater(func() { s.answerWrite(x, syncwire.AppendBlobsDeleted(nil, f.Blobs, f.Bytes), err) })
 		})
 	})
 }

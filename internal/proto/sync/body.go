@@ -102,7 +102,7 @@ func (s *Surface) compactStreams(rq *request) {
 		}
 		l := x.Loop()
 		s.store.CompactStreamsAsync(auth, r.StreamIDs, func(r syncstore.Reclaimed, err error) {
-			post(l, func() { s.answerReclaimed(x, r, err) })
+			l.PostOrLater(func() { s.answerReclaimed(x, r, err) })
 		})
 	})
 }
@@ -123,7 +123,7 @@ func (s *Surface) closeOwner(rq *request) {
 		}
 		l := x.Loop()
 		s.store.CloseOwnerAsync(syncstore.Auth{Owner: owner, Hash: hash}, func(c syncstore.Closed, err error) {
-			post(l, func() { s.answerWrite(x, syncwire.AppendClosed(nil, c.DeletedEvents, c.DeletedBlobs), err) })
+			l.PostOrLater(func() { s.answerWrite(x, syncwire.AppendClosed(nil, c.DeletedEvents, c.DeletedBlobs), err) })
 		})
 	})
 }

@@ -76,7 +76,7 @@ func (h *held) write() error {
 	h.waiting = nil
 	err := h.in.x.Go(func() func(*serve.Exchange) {
 		err := errPanicked
-		defer func() { post(l, func() { h.wrote(pieces, err) }) }() // also when the answer is not wanted any more
+		defer func() { l.PostOrLater(func() { h.wrote(pieces, err) }) }() // also when the answer is not wanted any more
 		err = h.file.write(pieces)
 		return func(*serve.Exchange) {}
 	})

@@ -181,7 +181,7 @@ func (b *push) submit() {
 	l := b.w.Loop()
 	b.s.store.PushAsync(syncstore.Push{
 		Auth: b.auth, Events: b.held.events(), Count: b.count, Bytes: b.stored,
-	}, func(r syncstore.PushResult, err error) { post(l, func() { b.onStored(r, err) }) })
+	}, func(r syncstore.PushResult, err error) { l.PostOrLater(func() { b.onStored(r, err) }) })
 }
 
 func (b *push) onStored(r syncstore.PushResult, err error) {

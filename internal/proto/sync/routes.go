@@ -161,6 +161,6 @@ func (s *Surface) adminCompact(rq *request) {
 	x, l := rq.x, rq.x.Loop()
 	x.Keep()
 	s.store.CompactAllAsync(func(r syncstore.Reclaimed, err error) {
-		post(l, func() { s.answerReclaimed(x, r, err) })
+		l.PostOrLater(func() { s.answerReclaimed(x, r, err) })
 	})
 }

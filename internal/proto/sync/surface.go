@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
-	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
@@ -119,13 +118,6 @@ func (s *Surface) job(x *serve.Exchange, work func() (answer func(*serve.Exchang
 func (s *Surface) noMemory(x *serve.Exchange) {
 	if x.Alive() {
 		s.refuse(x, syncwire.Busy, x.Worker().BudgetReason())
-	}
-}
-
-// post runs f on l. Any goroutine; it does not block.
-func post(l *loop.Loop, f func()) {
-	if l.Post(f) != nil {
-		l.Later(f) // the mailbox is full: a goroutine waits for room
 	}
 }
 

@@ -83,7 +83,7 @@ func (wt *waiter) look(done func()) bool {
 	q := syncstore.Pull{Auth: wt.auth, After: wt.after, Limit: int(wt.limit)}
 	l := wt.w.Loop()
 	err := wt.x.Go(func() func(*serve.Exchange) {
-		defer post(l, done) // also when the answer is not wanted any more
+		defer l.PostOrLater(done) // also when the answer is not wanted any more
 		p := s.page(q)
 		return func(x *serve.Exchange) {
 			if p.err == nil && p.events == 0 {

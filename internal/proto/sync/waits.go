@@ -154,7 +154,7 @@ func (ws *waits) wake(owner string, tell []*worker) []*worker {
 
 func (s *Surface) tell(workers []*worker) {
 	for _, w := range workers {
-		post(w.Loop(), func() { s.takeWoken(w) })
+		w.Loop().PostOrLater(func() { s.takeWoken(w) })
 	}
 }
 

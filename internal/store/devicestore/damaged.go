@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // damagedTables is the part of format version 2 for damaged events (D40).
@@ -145,7 +146,8 @@ func (t *tx) noteDamage(r Retry, change int64, now time.Time, list ...Damage) (f
 			key, reason, event, stream, change, first_at, tries, retry_at, outcome)
 			SELECT ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, iif(?, 'damaged', '')
 			WHERE NOT EXISTS (SELECT 1 FROM damaged WHERE accepted = 1 AND key = ?) ON CONFLICT DO NOTHING`,
-			r.Relay, r.Generation, d.After, d.Next, d.Count, d.Key, d.Reason, printable(d.Event), printable(d.Stream),
+			r.Relay, r.Generation, d.After, d.Next, d.Count, d.Key, d.Reason,
+			termsafe.Printable(d.Event, maxEventBytes), termsafe.Printable(d.Stream, maxEventBytes),
 			change, inSavedForm(now), r.Tries, inSavedForm(r.At), r.Tries > 0, d.Key)
 		if err != nil {
 			return false, err

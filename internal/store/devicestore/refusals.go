@@ -4,11 +4,10 @@ import (
 	"database/sql"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
+	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
 // Reasons are all that a refusal may have.
@@ -51,23 +50,11 @@ func (t *tx) refuse(relay int64, at time.Time, list []Refusal) error {
 		}
 		if err := t.Exec(`INSERT INTO refusals (relay, reason, count, last_event, last_at) VALUES (?, ?, 1, ?, ?)
 			ON CONFLICT (relay, reason) DO UPDATE SET count = count + 1, last_event = excluded.last_event,
-			last_at = excluded.last_at`, relay, r.Reason, printable(r.Event), inSavedForm(at)); err != nil {
+			last_at = excluded.last_at`, relay, r.Reason, termsafe.Printable(r.Event, maxEventBytes), inSavedForm(at)); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-func printable(s string) string {
-	if len(s) > maxEventBytes {
-		s = s[:maxEventBytes]
-	}
-	return strings.Map(func(r rune) rune {
-		if r == unicode.ReplacementChar || !unicode.IsPrint(r) {
-			return '?'
-		}
-		return r
-	}, s)
 }
 
 // Refusals returns all counts, by relay and reason.
