@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// storeCode says what an error of the store is answered with.
+// storeCode maps a store error to its response.
 type storeCode struct {
 	err     error
 	code    syncwire.Code
@@ -59,9 +59,9 @@ var (
 	waitingFields       = with(jsonFields, http1.Field{Name: "Retry-After", Value: "5"})
 )
 
-// Refusals has the answers that the connection gives by itself, to requests for
-// own paths and, without a path, to what could not be read: a browser has to see
-// those too (S3, S4). It is serve.Config.Refusals for the paths of Owns.
+// Refusals implements serve.Config.Refusals. It formats the errors that the
+// connection sends itself, for this surface's paths and for requests whose path
+// could not be read, so that a browser can see them too (S3, S4).
 func (s *Surface) Refusals(path []byte) serve.Refusal {
 	switch {
 	case path == nil:
@@ -72,8 +72,8 @@ func (s *Surface) Refusals(path []byte) serve.Refusal {
 	return nil
 }
 
-// refuseOwn is what is said about an own path. What the client had no time for,
-// or came at a bad time with, is busy: it may try again.
+// refuseOwn formats a refusal for one of this surface's paths. Timeouts and
+// temporary conditions are reported as busy, so that the client retries.
 func refuseOwn(status int, reason string) http1.Response {
 	code := syncwire.BadRequest
 	switch status {
@@ -84,7 +84,7 @@ func refuseOwn(status int, reason string) http1.Response {
 	return http1.Response{Status: status, Fields: fieldsOf(code), Body: syncwire.AppendError(nil, code, reason)}
 }
 
-// refuseUnread is what is said when nobody knows whose path it was.
+// refuseUnread formats a refusal for a request whose path is unknown.
 func refuseUnread(status int, reason string) http1.Response {
 	fields := unreadFields
 	if status == 429 {
@@ -111,8 +111,8 @@ func fieldsOf(c syncwire.Code) []http1.Field {
 	return jsonFields
 }
 
-// respond answers with JSON, borrowed until return. What is left of a body is
-// read and dropped by the connection, so that the answer is seen (S46).
+// respond sends a JSON body, borrowed until return. The connection discards the
+// rest of the request body, so that the client sees the response (S46).
 func respond(x *serve.Exchange, body []byte) {
 	x.Respond(&http1.Response{Status: 200, Fields: jsonFields, Body: body, KeepAlive: true})
 }
@@ -132,8 +132,7 @@ func (s *Surface) refusedWith(x *serve.Exchange, c syncwire.Code, fields []http1
 	})
 }
 
-// refuseFault answers with a fault of the request, as a syncwire decoder found
-// it.
+// refuseFault answers with an error from a syncwire decoder.
 func (s *Surface) refuseFault(x *serve.Exchange, fault error) {
 	code := syncwire.BadRequest
 	var e *syncwire.Error
@@ -143,8 +142,8 @@ func (s *Surface) refuseFault(x *serve.Exchange, fault error) {
 	s.refuse(x, code, fault.Error())
 }
 
-// fail answers with what an error of the store means. One that it does not name
-// is logged: never with what was asked (S8).
+// fail answers with the code for a store error. It logs unexpected errors, but
+// never the request's content (S8).
 func (s *Surface) fail(x *serve.Exchange, err error) {
 	for i := range s.storeCodes {
 		if c := &s.storeCodes[i]; errors.Is(err, c.err) {

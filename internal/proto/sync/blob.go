@@ -11,8 +11,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// withHash checks the hash of a chunk's path and takes the owner, or answers 400
-// (S45).
+// withHash validates the hash in a chunk's path and reads the owner, or answers
+// 400 (S45).
 func (s *Surface) withHash(rq *request) bool {
 	if !syncwire.ValidHash(rq.tail) {
 		s.refuse(rq.x, syncwire.BadHash, "the hash is not 43 base64url characters in their canonical spelling")
@@ -70,7 +70,7 @@ func (s *Surface) answerSize(x *serve.Exchange, isHead bool, hash string, n int6
 	}
 }
 
-// blankBody is a body of n octets of which only the length counts.
+// blankBody returns n bytes for a response that uses only their length.
 func (s *Surface) blankBody(n int64) []byte {
 	if n > int64(len(s.blank)) { // stored under a higher limit
 		return make([]byte, n)
@@ -78,8 +78,8 @@ func (s *Surface) blankBody(n int64) []byte {
 	return s.blank[:n]
 }
 
-// matches tells whether one of the entity tags is the chunk's (RFC 9110 section
-// 13.1.2): they are compared weakly, and * is any.
+// matches reports whether an entity tag matches the chunk. The comparison is
+// weak, and * matches anything (RFC 9110 section 13.1.2).
 func matches(values [][]byte, hash string) bool {
 	for _, v := range values {
 		for len(v) > 0 {
@@ -94,9 +94,9 @@ func matches(values [][]byte, hash string) bool {
 	return false
 }
 
-// upload is the body of PUT of a chunk (S45). While it comes the store is asked
-// who the client is and whether the chunk is there already, which answers before
-// anything is said about the body. It implements serve.Body. Owned by the loop.
+// upload is the body of a chunk's PUT (S45). While it arrives, the store checks
+// the client and whether the chunk exists; that result takes precedence over
+// errors in the body. It implements serve.Body. Owned by the loop.
 type upload struct {
 	intake
 	auth     syncstore.Auth
@@ -105,12 +105,12 @@ type upload struct {
 	coded    bool // it has a Content-Encoding
 	body     []byte
 
-	admitted bool // the client may store it, and it is not there
-	ended    bool // all of the body is there
+	admitted bool // the client is authorized and the chunk is new
+	ended    bool // the whole body has arrived
 	storing  bool // a job or the store has the body
 }
 
-// putBlob implements PUT of a chunk as far as the head goes.
+// putBlob handles the request head of a chunk's PUT.
 func (s *Surface) putBlob(rq *request) {
 	if !s.withHash(rq) {
 		return
@@ -120,7 +120,7 @@ func (s *Surface) putBlob(rq *request) {
 		tooLarge: rq.head.ContentLength > s.cfg.MaxBlobBytes, coded: isCoded(rq.head),
 	}
 	b.begin(s, rq.x)
-	rq.x.AwaitBody(b) // a client that asks may be told that the chunk is there
+	rq.x.AwaitBody(b) // a client that expects 100 Continue need not send a duplicate
 	auth, hash := b.auth, b.hash
 	s.job(rq.x, func() func(*serve.Exchange) {
 		duplicate, err := s.store.AdmitBlob(auth, hash)
@@ -128,7 +128,7 @@ func (s *Surface) putBlob(rq *request) {
 	})
 }
 
-// isCoded tells whether a body is encoded in any way but identity.
+// isCoded reports whether the Content-Encoding is other than identity.
 func isCoded(h *http1.Head) bool {
 	for _, v := range h.Values("Content-Encoding") {
 		if !bytes.EqualFold(v, []byte("identity")) {
@@ -156,7 +156,7 @@ func (b *upload) onAdmit(duplicate bool, err error) {
 	}
 }
 
-// goOn does what can be done with what is there of an admitted body.
+// goOn refuses or verifies an admitted body once enough of it has arrived.
 func (b *upload) goOn() {
 	switch {
 	case !b.admitted || b.storing:
@@ -178,7 +178,7 @@ func (b *upload) Data(_ *serve.Exchange, p []byte) {
 	b.got += int64(len(p))
 	switch {
 	case b.tooLarge || b.coded:
-		return // the answer to whether it is there comes first
+		return // the duplicate check answers first
 	case b.got > b.s.cfg.MaxBlobBytes:
 		b.tooLarge = true
 		b.drop()
@@ -225,13 +225,13 @@ func (s *Surface) answerWrite(x *serve.Exchange, body []byte, err error) {
 	}
 }
 
-// drop gives the memory of the body back.
+// drop releases the body's memory.
 func (b *upload) drop() {
 	b.body = nil
 	b.give(b.taken)
 }
 
-// Done implements serve.Body. What the store has of the body it keeps alive.
+// Done implements serve.Body. The store keeps its own reference to the body.
 func (b *upload) Done() {
 	b.drop()
 }

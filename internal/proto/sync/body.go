@@ -10,32 +10,31 @@ import (
 )
 
 const (
-	// readTimeout is how long a body may take (hard case 41), and readWindow
-	// what has to come in each such time of one that takes longer: about 550
-	// bytes a second. A device cannot split an event or a chunk, so this is the
-	// slowest line that syncs.
+	// A body that takes longer than readTimeout (hard case 41) must deliver
+	// readWindow bytes in each such period, about 550 bytes a second. A device
+	// cannot split an event or a chunk, so this is the slowest link that can sync.
 	readTimeout = 60 * time.Second
 	readWindow  = 32 << 10
 )
 
-// intake is what all bodies have: the request that they belong to, and what they
-// took of the relay's memory. Owned by the loop.
+// intake is the state common to all request bodies: the exchange and the memory
+// reserved for it. Owned by the loop.
 type intake struct {
 	s     *Surface
 	w     *worker
 	x     *serve.Exchange
-	got   int64 // octets so far
-	taken int64 // of the budget
+	got   int64 // bytes received
+	taken int64 // bytes reserved from the budget
 }
 
-// begin is called before anything of a body is read.
+// begin must be called before the body is read.
 func (in *intake) begin(s *Surface, x *serve.Exchange) {
 	in.s, in.w, in.x = s, s.worker(x), x
 	x.BodyRate(readTimeout, readWindow)
 	x.Keep() // jobs and the store refer to it
 }
 
-// take reserves n bytes of memory for what is kept.
+// take reserves n bytes of the memory budget.
 func (in *intake) take(n int64) bool {
 	if !in.x.TakeBudget(n) {
 		return false
@@ -44,20 +43,20 @@ func (in *intake) take(n int64) bool {
 	return true
 }
 
-// give returns n bytes.
+// give returns n bytes to the budget.
 func (in *intake) give(n int64) {
 	in.w.GiveBudget(n)
 	in.taken -= n
 }
 
-// small is a body that is read whole: of a close or a deletion. It
-// implements serve.Body.
+// small is a fully buffered body, used for closes and deletions. It implements
+// serve.Body.
 type small struct {
 	intake
 	limit   int
 	setting string // where the limit comes from
 	body    []byte
-	then    func(x *serve.Exchange, body []byte) // once it is complete
+	then    func(x *serve.Exchange, body []byte) // called with the complete body
 }
 
 func (s *Surface) readSmall(x *serve.Exchange, limit int, setting string, then func(*serve.Exchange, []byte)) {
@@ -107,7 +106,7 @@ func (s *Surface) compactStreams(rq *request) {
 	})
 }
 
-// answerReclaimed answers a compaction, if that is still wanted. Loop only.
+// answerReclaimed answers a compaction if the client is still there. Loop only.
 func (s *Surface) answerReclaimed(x *serve.Exchange, r syncstore.Reclaimed, err error) {
 	s.answerWrite(x, syncwire.AppendCompacted(nil, r.DeletedEvents, r.ReclaimedBytes), err)
 }

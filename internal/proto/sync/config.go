@@ -9,13 +9,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// SettingError tells of a setting whose value stops the start.
+// SettingError reports an invalid setting.
 type SettingError struct {
-	Name   string // of the variable
+	Name   string // the environment variable
 	Reason string
 }
 
-// Error implements error: the variable and what is wrong.
+// Error implements error.
 func (e *SettingError) Error() string { return e.Name + ": " + e.Reason }
 
 // Config has the settings of the contract's section 1. The zero value means
@@ -60,19 +60,18 @@ func DefaultConfig() Config {
 	}
 }
 
-// MaxPushBytes is the longest push body: a batch of events each within its limit
-// is never refused for its sum.
+// MaxPushBytes returns the limit of a push body. It is large enough for a full
+// batch of maximum-size events.
 func (c *Config) MaxPushBytes() int64 {
 	return int64(c.MaxEventsPerPush)*int64(c.MaxEventBytes) + 64<<10
 }
 
-// maxSizeBytes bounds each size in memory that is set, so that sums of them stay
-// far from what an int64 holds.
+// maxSizeBytes limits the memory size settings, so that their sums cannot
+// overflow an int64.
 const maxSizeBytes = 1 << 40
 
-// Validate returns an error that names the first variable with a value that
-// cannot be (*SettingError), nil if there is none. reserved are the paths of other
-// surfaces, which a base path must not overlap (S2).
+// Validate returns a *SettingError for the first invalid setting. reserved
+// lists the paths of other surfaces, which a base path must not overlap (S2).
 func (c *Config) Validate(reserved ...string) error {
 	bad := func(name, format string, args ...any) error {
 		return &SettingError{Name: name, Reason: fmt.Sprintf(format, args...)}
@@ -137,7 +136,7 @@ func (c *Config) Validate(reserved ...string) error {
 	return nil
 }
 
-// validFloor tells whether s is a value of SEQ_FLOOR (S29).
+// validFloor reports whether s is a value of SEQ_FLOOR (S29).
 func validFloor(s string) bool {
 	if s == "auto" || s == "clock" {
 		return true
@@ -161,7 +160,7 @@ func visible(s string) bool {
 	return true
 }
 
-// badBasePath tells why base cannot be a base path, "" if it can.
+// badBasePath returns why base is not a valid base path, or "".
 func badBasePath(base string, before, reserved []string) string {
 	if len(base) < 2 || base[0] != '/' || base[len(base)-1] == '/' || strings.Contains(base, "//") {
 		return "a base path is /name, without a slash at its end"
@@ -187,13 +186,13 @@ func badBasePath(base string, before, reserved []string) string {
 	return ""
 }
 
-// overlaps tells whether one of two paths is the other or lies below it.
+// overlaps reports whether the paths are equal or one contains the other.
 func overlaps(a, b string) bool {
 	return a == b || strings.HasPrefix(a, b+"/") || strings.HasPrefix(b, a+"/")
 }
 
-// StoreConfig returns what the store has to be opened with, except for its path
-// and for Notify, which is Surface.Notify.
+// StoreConfig returns the store's settings. The caller adds Path, and sets
+// Notify to Surface.Notify.
 func (c *Config) StoreConfig() syncstore.Config {
 	out := syncstore.Config{
 		OwnerBytes:         c.MaxOwnerBytes,
@@ -204,7 +203,7 @@ func (c *Config) StoreConfig() syncstore.Config {
 		Synchronous:        c.Synchronous,
 		GroupCount:         c.GroupCount,
 	}
-	// Zero means none in the contract, and the default to the store.
+	// Zero means unlimited in the contract, but the default in the store.
 	if out.TotalBytes == 0 {
 		out.TotalBytes = syncstore.Unlimited
 	}
@@ -220,7 +219,7 @@ func (c *Config) StoreConfig() syncstore.Config {
 		out.Floor.Mode = syncstore.FloorClock
 	default:
 		out.Floor.Mode = syncstore.FloorFixed
-		out.Floor.Number, _ = strconv.ParseInt(c.SeqFloor, 10, 64) // Validate took it
+		out.Floor.Number, _ = strconv.ParseInt(c.SeqFloor, 10, 64) // checked by Validate
 	}
 	return out
 }

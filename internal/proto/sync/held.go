@@ -13,23 +13,23 @@ import (
 
 var errPanicked = errors.New("sync: spool: the write panicked")
 
-// held is what a push body has come to so far: records of its envelopes, in
-// memory up to memoryBytes, beyond that in a spool file. The connection cannot be
-// told to stop sending, so what the disk has not taken yet is in memory too:
-// counted in the relay's budget, as all of it, and bounded by the spool's quota.
+// held buffers the envelopes of a push as records: in memory up to memoryBytes,
+// then in a spool file. The connection cannot be paused, so records that wait
+// for the disk stay in memory too. They count against both the relay's budget
+// and the spool quota.
 //
-// Owned by the loop, but for the file, which belongs to the job under way while
-// writing is set, and to the store's writer while that reads.
+// Owned by the loop, except for the file: it belongs to the running job while
+// writing is set, and to the store's writer while that reads it.
 type held struct {
 	in        *intake
 	onWritten func(error) // on the loop, after each write
 
-	memory  []byte   // the first records, nil as long as tail has all
-	tail    []byte   // the last ones, not on their way to the file
-	waiting [][]byte // pieces on their way to the file
+	memory  []byte   // the first records; nil while tail has them all
+	tail    []byte   // the latest records, not yet queued for the file
+	waiting [][]byte // pieces queued for the file
 	file    spool
 	inFile  int64 // bytes
-	spooled int64 // of the quota
+	spooled int64 // bytes reserved from the spool quota
 	writing bool
 	dropped bool
 }
@@ -38,7 +38,7 @@ func (h *held) init(in *intake, onWritten func(error)) {
 	h.in, h.onWritten, h.file.dir = in, onWritten, in.s.parts.SpoolDir
 }
 
-// add keeps an envelope, whose bytes are copied.
+// add appends a copy of the envelope.
 func (h *held) add(e *syncwire.Envelope) error {
 	if h.dropped {
 		return nil
@@ -52,7 +52,7 @@ func (h *held) add(e *syncwire.Envelope) error {
 	if h.memory == nil && len(h.tail) <= memoryBytes {
 		return nil
 	}
-	if h.memory == nil { // now it is what lies before this record
+	if h.memory == nil { // the records before this one stay in memory
 		h.memory, h.tail = h.tail[:before:before], bytes.Clone(h.tail[before:])
 	}
 	if !h.in.s.spool.Take(n) {
@@ -67,7 +67,7 @@ func (h *held) add(e *syncwire.Envelope) error {
 	return nil
 }
 
-// write writes what waits for the file, in a job, one at a time.
+// write starts a job that writes the queued pieces, unless one is running.
 func (h *held) write() error {
 	if h.writing || len(h.waiting) == 0 {
 		return nil
@@ -76,7 +76,7 @@ func (h *held) write() error {
 	h.waiting = nil
 	err := h.in.x.Go(func() func(*serve.Exchange) {
 		err := errPanicked
-		defer func() { l.PostOrLater(func() { h.wrote(pieces, err) }) }() // also when the answer is not wanted any more
+		defer func() { l.PostOrLater(func() { h.wrote(pieces, err) }) }() // even if the client has gone
 		err = h.file.write(pieces)
 		return func(*serve.Exchange) {}
 	})
@@ -106,7 +106,7 @@ func (h *held) wrote(pieces [][]byte, err error) {
 	h.onWritten(err)
 }
 
-// drop forgets everything. The file is closed once nobody uses it.
+// drop discards all records. The file is closed after any write in progress.
 func (h *held) drop() {
 	h.dropped = true
 	h.memory, h.tail, h.waiting = nil, nil, nil
@@ -116,8 +116,8 @@ func (h *held) drop() {
 	}
 }
 
-// free closes the file and gives its space back. Freeing 256 MiB may block, so
-// it is done off the loop: there are as many goroutines as large pushes end.
+// free closes the file and releases its quota. Freeing 256 MiB may block, so
+// each large push does it in a goroutine.
 func (h *held) free() {
 	n, file, spool := h.spooled, h.file, h.in.s.spool
 	h.spooled, h.file.file = 0, nil
@@ -134,8 +134,8 @@ func (h *held) free() {
 // readBytes is how much of a spool file is read at once.
 const readBytes = 256 << 10
 
-// events yields what is held, from the start in each run. It is run by the
-// store's writer, when nothing is written any more.
+// events returns a repeatable iterator over the records. The store's writer
+// runs it after the last spool write.
 func (h *held) events() iter.Seq2[syncstore.Event, error] {
 	memory, tail, file, inFile := h.memory, h.tail, h.file, h.inFile
 	return func(yield func(syncstore.Event, error) bool) {
@@ -149,7 +149,7 @@ func (h *held) events() iter.Seq2[syncstore.Event, error] {
 	}
 }
 
-// yieldRecords yields the whole records of p and tells whether to go on.
+// yieldRecords yields the whole records of p and reports whether to go on.
 func yieldRecords(p []byte, yield func(syncstore.Event, error) bool) bool {
 	rest, ok := nextRecords(p, yield)
 	if ok && len(rest) > 0 {
@@ -158,8 +158,8 @@ func yieldRecords(p []byte, yield func(syncstore.Event, error) bool) bool {
 	return ok
 }
 
-// nextRecords yields whole records from the start of p, and returns what is left
-// of it: nothing, or a part of one.
+// nextRecords yields the complete records in p and returns any partial record
+// at its end.
 func nextRecords(p []byte, yield func(syncstore.Event, error) bool) (rest []byte, ok bool) {
 	var e syncwire.Envelope
 	for {

@@ -34,15 +34,15 @@ func (s *Surface) pullQuery(rq *request) (q syncstore.Pull, wait time.Duration, 
 	return syncstore.Pull{Auth: auth, After: p.After, Limit: p.Limit}, p.Wait, true
 }
 
-// page is what a pull came to: the body of its answer, or an error.
+// page is the result of a pull: a response body or an error.
 type page struct {
 	body   []byte
 	events int
 	err    error
 }
 
-// page builds one page. The store's snapshot is gone when it returns: a slow
-// reader holds memory and nothing else. In a job.
+// page builds one page, in a job. The snapshot is released before it returns,
+// so a slow reader holds only memory.
 func (s *Surface) page(q syncstore.Pull) page {
 	w := syncwire.BeginPage(nil)
 	res, err := s.store.Pull(q, func(envelope []byte) { w = syncwire.AppendStored(w, envelope) })
@@ -66,18 +66,18 @@ const (
 	// copiedBytes is the longest body that the connection copies if its reader
 	// is slow. A longer one is lent to it, and counted until its reader has it.
 	copiedBytes = 16 << 10
-	// lentBytes bounds what readers of pages and chunks may owe together, so that
-	// slow ones do not take the memory that others' bodies need.
+	// lentBytes limits the total of unsent pages and chunks, so that slow readers
+	// cannot take the memory that request bodies need.
 	lentBytes = 256 << 20
 )
 
-// lend answers with a body that belongs to the answer from now on. Loop only.
+// lend sends a response and takes ownership of its body. Loop only.
 func (s *Surface) lend(x *serve.Exchange, r *http1.Response) {
 	if len(r.Body) <= copiedBytes {
 		x.Respond(r)
 		return
 	}
-	n := int64(cap(r.Body)) // of a page that grew, more than its length
+	n := int64(cap(r.Body)) // a page that grew holds more than its length
 	if !s.lent.Take(n) {
 		s.refuse(x, syncwire.Busy, fmt.Sprintf("unsent answers are larger than %d bytes (fixed limit)", lentBytes))
 		return

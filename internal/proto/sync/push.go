@@ -9,14 +9,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// push is the body of POST /v1/events (S18 to S25). It is parsed as it comes on
-// its loop; what is to be stored waits as records until the body is complete.
-// It implements serve.Body and syncwire.Sink. Owned by the loop.
+// push is the body of POST /v1/events (S18 to S25). It is parsed as it arrives,
+// and its envelopes are buffered until it is complete. It implements serve.Body
+// and syncwire.Sink. Owned by the loop.
 type push struct {
 	intake
 	auth     syncstore.Auth
 	decoder  *syncwire.PushDecoder
-	oversize bool // its declared length is too much: only the owner is looked for
+	oversize bool // Content-Length is over the limit: parse only to find the owner
 
 	held   held
 	count  int   // envelopes
@@ -39,7 +39,7 @@ const (
 	pushDone                      // answered or disconnected
 )
 
-// push implements POST /v1/events as far as the head goes.
+// push handles the request head of POST /v1/events.
 func (s *Surface) push(rq *request) {
 	b := &push{oversize: rq.head.ContentLength > s.cfg.MaxPushBytes()}
 	b.begin(s, rq.x)
@@ -63,7 +63,7 @@ func (w *worker) decoder() *syncwire.PushDecoder {
 	return d
 }
 
-// busyError tells a client which limit leaves no room for its push now.
+// busyError names the limit that leaves no room for a push at the moment.
 type busyError string
 
 func (e busyError) Error() string { return string(e) }
@@ -106,7 +106,7 @@ func (b *push) Data(x *serve.Exchange, p []byte) {
 // End implements serve.Body.
 func (b *push) End(x *serve.Exchange) {
 	if b.fault != nil {
-		return // it waits for the answer to checkOwner
+		return // onAdmit reports the fault
 	}
 	if err := b.decoder.End(); err != nil {
 		b.refuse(err)
@@ -118,8 +118,7 @@ func (b *push) End(x *serve.Exchange) {
 	b.submit()
 }
 
-// refuse answers a push that has a fault, as soon as it is clear who the client
-// is (S16).
+// refuse rejects a faulty push, after checking its owner (S16).
 func (b *push) refuse(fault error) {
 	var busy busyError
 	switch {
@@ -136,8 +135,8 @@ func (b *push) refuse(fault error) {
 	}
 }
 
-// checkOwner looks up the owner early, so that a stranger's push, or one with a fault,
-// is answered before it is read to its end.
+// checkOwner starts the early owner check, at most once, so that an
+// unauthorized or faulty push is answered before its whole body is read.
 func (b *push) checkOwner() {
 	if b.phase != pushReading {
 		return
@@ -156,7 +155,7 @@ func (b *push) onAdmit(err error) {
 		return
 	}
 	if b.phase < pushStoring {
-		b.held.drop() // the rest of the body may take its time
+		b.held.drop() // the rest of the body may arrive slowly
 	}
 	switch {
 	case err != nil:
@@ -168,11 +167,11 @@ func (b *push) onAdmit(err error) {
 	}
 }
 
-// submit hands a complete push to the store, once all of it can be read.
+// submit hands a complete push to the store once no spool write is pending.
 func (b *push) submit() {
 	switch {
 	case b.s.cfg.WritesDisabled:
-		b.checkOwner() // who may not know that is told something else
+		b.checkOwner() // an authentication error takes precedence
 		return
 	case b.phase != pushComplete || b.held.writing:
 		return
@@ -223,7 +222,6 @@ func (b *push) Done() {
 	b.phase = pushDone
 }
 
-// refuseDisabled answers what is written while writing is off.
 func (s *Surface) refuseDisabled(x *serve.Exchange) {
 	s.refuse(x, syncwire.WritesDisabled, "the relay is read-only (WRITES_DISABLED)")
 }

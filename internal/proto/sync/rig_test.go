@@ -166,9 +166,9 @@ func (r *rig) start(log *slog.Logger) {
 	r.t.Cleanup(func() {
 		r.surface.StopWaiting()
 		r.eventually("connections closed", func() bool { return server.Conns() == 0 })
-		r.eventually("B1: budget given back", func() bool { return r.budget.UsedBytes() == 0 })
-		r.eventually("B4: answers given back", func() bool { return r.surface.Counters().LentBytes == 0 })
-		r.eventually("B1: spool given back", func() bool { return r.surface.Counters().SpoolBytes == 0 })
+		r.eventually("SYNC-1: budget given back", func() bool { return r.budget.UsedBytes() == 0 })
+		r.eventually("SYNC-4: answers given back", func() bool { return r.surface.Counters().LentBytes == 0 })
+		r.eventually("SYNC-1: spool given back", func() bool { return r.surface.Counters().SpoolBytes == 0 })
 		// A connection is counted off before its end is told.
 		r.eventually("no device is counted as waiting", func() bool { return r.surface.Counters().Waiting == 0 })
 		for _, l := range server.Loops() {

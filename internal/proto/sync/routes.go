@@ -10,21 +10,21 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// route is a row of S1: the methods of a path and what serves them.
+// route holds the handlers of one path (S1).
 type route struct {
 	allow string // value of Allow
 	// open routes need no token.
 	open bool
-	// serve is called once the token's shape is right. It is chosen by method.
+	// serve has a handler for each method, called if the token is well-formed.
 	serve map[string]func(*Surface, *request)
 }
 
-// request is what the head of a request told, while it is served.
+// request is a parsed request head, valid while it is being served.
 type request struct {
 	x    *serve.Exchange
 	head *http1.Head
-	// token was sent, and auth is its stored form with the owner of the query,
-	// where the route has it there.
+	// token is the bearer token. auth has its hash and, on routes that have one in
+	// the query, the owner.
 	token []byte
 	auth  syncstore.Auth
 	tail  string // the hash of a chunk's path
@@ -52,14 +52,14 @@ const (
 	adminPath  = "/v1/admin/compact"
 )
 
-// Owns tells whether a request's path, as sent, is this surface's, found or not
-// (S2). Any goroutine.
+// Owns reports whether a raw request path belongs to this surface, even if it
+// has no route (S2). Any goroutine.
 func (s *Surface) Owns(path []byte) bool {
 	_, ok := s.below(path)
 	return ok
 }
 
-// below returns the path without the base path that it lies under.
+// below strips the base path from path.
 func (s *Surface) below(path []byte) (rest []byte, ok bool) {
 	if own(path) {
 		return path, true
@@ -76,8 +76,8 @@ func own(path []byte) bool {
 	return bytes.HasPrefix(path, []byte("/v1/")) || string(path) == "/health"
 }
 
-// find returns the route of a path, nil if there is none, and what follows the
-// path of a chunk's route.
+// find returns the route for a path, or nil. For a chunk, tail is the rest of
+// the path.
 func (s *Surface) find(path []byte) (r *route, tail string) {
 	if r := routes[string(path)]; r != nil {
 		return r, ""
@@ -152,7 +152,7 @@ func (s *Surface) withOwner(rq *request) bool {
 	return true
 }
 
-// adminCompact implements S47.
+// adminCompact compacts all owners at an operator's request (S47).
 func (s *Surface) adminCompact(rq *request) {
 	if subtle.ConstantTimeCompare(rq.token, []byte(s.cfg.AdminToken)) != 1 {
 		s.refuse(rq.x, syncwire.Unauthorized, "the token is not the administrator's")

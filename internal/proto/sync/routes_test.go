@@ -141,7 +141,7 @@ func TestLongPages(t *testing.T) {
 	}
 	// What was read is given back a moment after it was taken.
 	r.eventually("nothing is lent", func() bool { return r.surface.Counters().LentBytes == 0 })
-	// One that never reads holds memory alone (B4), and pushes go on.
+	// One that never reads holds memory alone (SYNC-4), and pushes go on.
 	slow := r.dial()
 	_ = slow.SendString(strings.Repeat(head("GET", "/v1/events"+query, tokenA), 40)) // more than the kernel takes
 	var lent int64
@@ -151,13 +151,13 @@ func TestLongPages(t *testing.T) {
 	})
 	page := r.surface.page(syncstore.Pull{Auth: syncstore.Auth{Owner: owner, Hash: syncwire.TokenHash([]byte(tokenA))}, Limit: 500})
 	if page.err != nil || lent%int64(cap(page.body)) != 0 {
-		t.Errorf("B4: %d bytes are counted for pages in %d bytes of memory each, %v", lent, cap(page.body), page.err)
+		t.Errorf("SYNC-4: %d bytes are counted for pages in %d bytes of memory each, %v", lent, cap(page.body), page.err)
 	}
 	r.pushed(1, 0, event("next", "", "x"))
 	_ = slow.Reset()
 }
 
-// TestSlowReaders: B4: what readers have not taken yet is bounded for all of them
+// TestSlowReaders: SYNC-4: what readers have not taken yet is bounded for all of them
 // together, so that slow ones leave memory for others, and given back when they
 // go.
 func TestSlowReaders(t *testing.T) {

@@ -59,7 +59,7 @@ func (sp *spool) readAt(p []byte, at int64) error {
 	return nil
 }
 
-// close gives the file's space back.
+// close frees the file's disk space.
 func (sp *spool) close() {
 	if sp.file != nil {
 		_ = sp.file.Close()

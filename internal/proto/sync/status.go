@@ -27,7 +27,7 @@ func (s *Surface) usage(rq *request) {
 	})
 }
 
-// account answers with what body makes of the owner's numbers.
+// account answers with the owner's usage, encoded by body.
 func (s *Surface) account(rq *request, body func(*syncwire.Account) []byte) {
 	if !s.withOwner(rq) {
 		return
@@ -48,8 +48,8 @@ func (s *Surface) account(rq *request, body func(*syncwire.Account) []byte) {
 	})
 }
 
-// health implements GET /health. A relay whose jobs have no room for the
-// question is as little use as one whose store does not answer.
+// health implements GET /health. A full job queue counts as unhealthy, like a
+// store that does not respond.
 func (s *Surface) health(rq *request) {
 	err := rq.x.Go(func() func(*serve.Exchange) {
 		err := s.store.Ping()

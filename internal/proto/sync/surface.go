@@ -22,7 +22,7 @@ type Store interface {
 	CompactAllAsync(done func(syncstore.Reclaimed, error))
 }
 
-// Reader is the part of a Store that changes nothing.
+// Reader is the read-only part of a Store.
 type Reader interface {
 	Ping() error
 	Admit(syncstore.Auth) error
@@ -34,12 +34,12 @@ type Reader interface {
 	BlobSize(auth syncstore.Auth, hash string) (int64, error)
 }
 
-// Parts are what a surface is put together from besides its settings.
+// Parts holds a surface's dependencies.
 type Parts struct {
 	Log     *slog.Logger // required
 	Version string       // of the build, for status and health
-	// SpoolDir is the directory of spool files (S20a), made when it is first
-	// needed; "" for the system's.
+	// SpoolDir holds the spool files (S20a) and is created on first use. "" means
+	// the system's temporary directory.
 	SpoolDir string
 	// Now is the clock of serverTime, nil for time.Now.
 	Now func() time.Time
@@ -59,8 +59,8 @@ type Surface struct {
 	blank      []byte // as long as the largest chunk, never touched
 
 	waits waits
-	spool *serve.Budget // bytes beyond memory of all push bodies
-	lent  *serve.Budget // bytes of answers on their way to their readers
+	spool *serve.Budget // spooled bytes of all push bodies
+	lent  *serve.Budget // bytes of responses still being sent
 
 	// Atomic.
 	requests atomic.Int64
@@ -71,15 +71,15 @@ type Surface struct {
 // codeCount is more than the number of codes.
 const codeCount = 32
 
-// worker is what the surface has per loop. Owned by that loop.
+// worker is the surface's per-loop state. Owned by that loop.
 type worker struct {
 	*serve.Worker
 	wakes    wakes
-	decoders []*syncwire.PushDecoder // ready for use again
+	decoders []*syncwire.PushDecoder // free list
 }
 
-// New returns a surface with settings that Config.Validate took. Attach must be
-// called before it serves; Notify may be called before that.
+// New returns a surface for a validated Config. Call Attach before serving;
+// Notify may be called earlier.
 func New(cfg Config, parts Parts) *Surface {
 	if parts.Now == nil {
 		parts.Now = time.Now
@@ -93,9 +93,8 @@ func New(cfg Config, parts Parts) *Surface {
 	return s
 }
 
-// Attach names the store and the workers that the surface serves on, by the IDs
-// of their loops. The store's Config.Notify is Surface.Notify. Called once,
-// before anything is served.
+// Attach sets the store, whose Config.Notify must be Surface.Notify, and the
+// workers. Call it once, before serving.
 func (s *Surface) Attach(st Store, workers []*serve.Worker) {
 	s.store = st
 	s.workers = make([]*worker, len(workers))
@@ -106,8 +105,8 @@ func (s *Surface) Attach(st Store, workers []*serve.Worker) {
 
 func (s *Surface) worker(x *serve.Exchange) *worker { return s.workers[x.Loop().ID] }
 
-// job runs work off the loop and then the answer that it returns on the loop, if
-// it is still wanted. Without room for it the answer is 503 busy.
+// job runs work off the loop, then the function that it returns on the loop if
+// the client is still there. If the job queue is full, it answers 503 busy.
 func (s *Surface) job(x *serve.Exchange, work func() (answer func(*serve.Exchange))) {
 	if err := x.Go(work); err != nil {
 		s.refuse(x, syncwire.Busy, x.Worker().JobsReason(err))
@@ -123,11 +122,11 @@ func (s *Surface) noMemory(x *serve.Exchange) {
 
 func (s *Surface) count(c syncwire.Code) { s.refused[int(c)%codeCount].Add(1) }
 
-// Counters are what the surface has counted since it was made, and gauges.
+// Counters holds the surface's counters and gauges.
 type Counters struct {
 	Requests int64
-	Pages    int64            // of pulls and waits that were sent
-	Refused  map[string]int64 // by error code, those that occurred
+	Pages    int64            // sent for pulls and waits
+	Refused  map[string]int64 // by error code; zero counts are omitted
 	// Gauges.
 	Waiting    int64 // devices that wait for events (S52)
 	SpoolBytes int64 // reserved by push bodies (S20a)

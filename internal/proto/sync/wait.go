@@ -13,9 +13,8 @@ import (
 // MaxWaiting is how many devices may wait at once (S52).
 const MaxWaiting = 20_000
 
-// waiter is one request that waits for events (S52). It implements serve.Body,
-// to be told when its connection is gone. Tens of thousands of them wait, so it
-// is small.
+// waiter is a long poll for events (S52). It implements serve.Body to learn of
+// a disconnect. Keep it small: there may be tens of thousands.
 type waiter struct {
 	// Immutable after construction.
 	s     *Surface
@@ -26,15 +25,15 @@ type waiter struct {
 	limit int32
 
 	// Owned by the loop.
-	seated bool // counted among those that sleep
-	late   bool // its time is up
-	over   bool // answered or lost
+	seated bool // counted in waits.sleeping
+	late   bool // timed out
+	over   bool // answered or disconnected
 	timer  loop.Timer
 
 	// Guarded by waits.mu.
 	entered    bool // in the list of its owner
 	asleep     bool // a notice has to queue it
-	woken      bool // a notice came since it was entered
+	woken      bool // a notice arrived since it was registered
 	prev, next *waiter
 }
 
@@ -53,7 +52,7 @@ func (s *Surface) wait(rq *request) {
 	rq.x.ReadBody(wt)
 }
 
-// Data implements serve.Body: a body means nothing here.
+// Data implements serve.Body by ignoring the body.
 func (wt *waiter) Data(*serve.Exchange, []byte) {}
 
 // End implements serve.Body.
@@ -74,16 +73,16 @@ func (wt *waiter) unseat() {
 	}
 }
 
-// look looks for a page in a job, and waits if there is none. It tells whether
-// the job was taken; done is then called on the loop once it has run. Otherwise
-// wt is answered.
+// look reads a page in a job, and sleeps if it is empty. It reports whether the
+// job was queued; if so, done runs on the loop afterwards. Otherwise wt has
+// been answered.
 func (wt *waiter) look(done func()) bool {
 	s := wt.s
 	s.waits.enter(wt)
 	q := syncstore.Pull{Auth: wt.auth, After: wt.after, Limit: int(wt.limit)}
 	l := wt.w.Loop()
 	err := wt.x.Go(func() func(*serve.Exchange) {
-		defer l.PostOrLater(done) // also when the answer is not wanted any more
+		defer l.PostOrLater(done) // even if the client has gone
 		p := s.page(q)
 		return func(x *serve.Exchange) {
 			if p.err == nil && p.events == 0 {
@@ -100,7 +99,7 @@ func (wt *waiter) look(done func()) bool {
 	return err == nil
 }
 
-// nothing is what an empty page comes to.
+// nothing handles an empty page.
 func (wt *waiter) nothing() {
 	switch {
 	case wt.late || wt.s.waits.isStopped():
@@ -116,7 +115,7 @@ func (wt *waiter) nothing() {
 	}
 }
 
-// timeUp is the end of a wait: 204, unless it is just being looked.
+// timeUp ends the wait with 204, unless a read is pending.
 func (wt *waiter) timeUp() {
 	wt.late = true
 	if wt.s.waits.rouse(wt) {

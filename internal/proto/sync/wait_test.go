@@ -137,7 +137,7 @@ func TestWaitSeats(t *testing.T) {
 	_ = r.waiting(1, "&after=2")
 }
 
-// TestWaitMissesNothing: B3: whoever waits again and again sees every event once
+// TestWaitMissesNothing: SYNC-3: whoever waits again and again sees every event once
 // while others push, and is never left asleep past one.
 func TestWaitMissesNothing(t *testing.T) {
 	r := newRig(t)

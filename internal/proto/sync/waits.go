@@ -7,34 +7,33 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// waits knows which devices wait for which owner's events (S52). A waiter is
-// entered before its page is looked for, so that no commit falls between the two:
-// whoever is entered when a notice comes is taken out and looks again.
+// waits lists the waiters by owner (S52). A waiter is registered before its
+// page is read, so it misses no commit: a notice removes the owner's waiters
+// and makes them read again.
 type waits struct {
 	limit    int64
-	sleeping atomic.Int64 // those that found nothing: at most limit
+	sleeping atomic.Int64 // waiters that found no events; at most limit
 
 	// Guarded by mu. Nothing else is locked meanwhile.
 	mu      sync.Mutex
-	owners  map[string]*waiter // first of a list
+	owners  map[string]*waiter // head of each owner's list
 	stopped bool
 }
 
-// wakes are the waiters of one loop that are to look, for the first time or
-// because they were woken.
+// wakes holds one loop's new and woken waiters, which need to read a page.
 type wakes struct {
 	// Guarded by waits.mu.
-	fresh []*waiter // since the loop was last told
-	told  bool      // mail is on its way to the loop
+	fresh []*waiter // woken since the last takeWoken
+	told  bool      // takeWoken has been posted to the loop
 
 	// Owned by the loop.
-	queue   []*waiter // look again when their turn comes
-	looking int       // jobs under way for them
+	queue   []*waiter // waiting for a job
+	looking int       // running jobs
 }
 
 func (ws *waits) init(limit int64) { ws.limit, ws.owners = limit, map[string]*waiter{} }
 
-// enter makes notices of its owner wake wt. Loop of wt only.
+// enter registers wt for its owner's notices. Only on wt's loop.
 func (ws *waits) enter(wt *waiter) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -46,7 +45,7 @@ func (ws *waits) enter(wt *waiter) {
 	ws.owners[wt.auth.Owner] = wt
 }
 
-// leave takes wt out; nothing wakes it any more. Loop of wt only.
+// leave unregisters wt. Only on wt's loop.
 func (ws *waits) leave(wt *waiter) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -69,7 +68,8 @@ func (ws *waits) leave(wt *waiter) {
 	wt.prev, wt.next = nil, nil
 }
 
-// sleep lets wt wait, unless a notice came since it was entered. Loop of wt only.
+// sleep puts wt to sleep, unless a notice arrived since it was registered. Only
+// on wt's loop.
 func (ws *waits) sleep(wt *waiter) bool {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -77,8 +77,8 @@ func (ws *waits) sleep(wt *waiter) bool {
 	return wt.asleep
 }
 
-// rouse tells whether wt slept, and that is over then: nobody else wakes it. Loop
-// of wt only.
+// rouse ends wt's sleep, so that nothing else wakes it, and reports whether it
+// was asleep. Only on wt's loop.
 func (ws *waits) rouse(wt *waiter) bool {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -87,7 +87,7 @@ func (ws *waits) rouse(wt *waiter) bool {
 	return slept
 }
 
-// seat counts wt among those that sleep, and tells whether there was a seat.
+// seat counts one more sleeping waiter, or reports false at the limit.
 func (ws *waits) seat() bool {
 	if ws.sleeping.Add(1) <= ws.limit {
 		return true
@@ -104,8 +104,8 @@ func (ws *waits) isStopped() bool {
 	return ws.stopped
 }
 
-// Notify takes a notice of the store: whoever waits for that owner looks again.
-// Any goroutine; it does not block.
+// Notify wakes the waiters of the notice's owner. Any goroutine; it does not
+// block.
 func (s *Surface) Notify(n syncstore.Notice) {
 	s.waits.mu.Lock()
 	tell := s.waits.wake(n.Owner, nil)
@@ -113,9 +113,8 @@ func (s *Surface) Notify(n syncstore.Notice) {
 	s.tell(tell)
 }
 
-// StopWaiting ends all waits, and those that are still to begin, with what they
-// would have got at their end: called once the relay goes down, because a wait
-// outlasts the time for an orderly end. Any goroutine.
+// StopWaiting ends all current and future waits as if they had timed out,
+// because a wait can outlast a graceful shutdown. Any goroutine.
 func (s *Surface) StopWaiting() {
 	s.waits.mu.Lock()
 	s.waits.stopped = true
@@ -127,8 +126,8 @@ func (s *Surface) StopWaiting() {
 	s.tell(tell)
 }
 
-// wake takes out all waiters of an owner, and adds to tell the workers that must
-// be told and were not. Under mu.
+// wake removes an owner's waiters, and appends to tell the workers that still
+// need a signal. The caller holds mu.
 func (ws *waits) wake(owner string, tell []*worker) []*worker {
 	first := ws.owners[owner]
 	if first == nil {
@@ -159,14 +158,14 @@ func (s *Surface) tell(workers []*worker) {
 }
 
 const (
-	// wakeJobs bounds the jobs of one loop for devices that wait, so that
-	// thousands that come or are woken at once leave room in the pool.
+	// wakeJobs limits each loop's jobs for waiters, so that thousands arriving or
+	// waking at once do not fill the pool.
 	wakeJobs = 4
-	// wakeSlice is how many are answered in one go without a job: about 0.5 ms.
+	// wakeSlice is how many waiters one turn answers without a job: about 0.5 ms.
 	wakeSlice = 64
 )
 
-// takeWoken queues those that were woken since it was last called. Loop only.
+// takeWoken queues the waiters woken since the last call. Loop only.
 func (s *Surface) takeWoken(w *worker) {
 	k := &w.wakes
 	s.waits.mu.Lock()
@@ -178,13 +177,13 @@ func (s *Surface) takeWoken(w *worker) {
 	s.nextWoken(w)
 }
 
-// queueLook lets wt look when its turn comes. Loop only.
+// queueLook queues wt for a read. Loop only.
 func (s *Surface) queueLook(wt *waiter) {
 	wt.w.wakes.queue = append(wt.w.wakes.queue, wt)
 	s.nextWoken(wt.w)
 }
 
-// nextWoken lets as many of the queue look as may at once. Loop only.
+// nextWoken starts reads for queued waiters, up to wakeJobs. Loop only.
 func (s *Surface) nextWoken(w *worker) {
 	k := &w.wakes
 	stopped := s.waits.isStopped()

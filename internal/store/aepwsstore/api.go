@@ -10,60 +10,57 @@ import (
 
 // Errors of the log. Each may be wrapped; use errors.Is.
 var (
-	// ErrBusy: too much waits for the writer, by count or bytes, or another process
-	// held the database's lock for longer than the busy timeout. Nothing was
-	// stored; it may be tried again.
+	// ErrBusy: the write queue is full, or another process held the lock past the
+	// busy timeout. Nothing was stored; the caller may retry.
 	ErrBusy = sqldb.ErrBusy
-	// ErrDiskFull: there was no room. Nothing was stored; reads go on.
+	// ErrDiskFull: nothing was stored; reads still work.
 	ErrDiskFull = sqldb.ErrDiskFull
-	// ErrTakenAway: the database or its log was removed or replaced under the
-	// running relay. Nothing is stored any more until it is back.
+	// ErrTakenAway: the database or its WAL was removed or replaced while open.
+	// Writes fail until it is back.
 	ErrTakenAway = sqldb.ErrTakenAway
-	// ErrNewerSchema stops a start: a newer program has made the database.
+	// ErrNewerSchema prevents startup: a newer program wrote the database.
 	ErrNewerSchema = sqldb.ErrNewerSchema
-	// ErrUnreadable stops a start: the file is there, and what is in it is not
-	// what this package wrote (E7).
+	// ErrUnreadable prevents startup: the file is damaged or foreign
+	// (AEPWSSTORE-7).
 	ErrUnreadable = errors.New("event log: the file cannot be read")
-	// ErrDuplicateID: the log has an event of the same tenant, source and id whose
-	// type or payload is another (B56). Nothing was stored.
+	// ErrDuplicateID: the log has an event with the same tenant, source and id but
+	// a different type or payload (B56). Nothing was stored.
 	ErrDuplicateID = errors.New("event log: the id is taken by another event")
-	// ErrInvalid is of values that no row can have. Nothing was stored.
+	// ErrInvalid: a value is not allowed in a row. Nothing was stored.
 	ErrInvalid = errors.New("event log: invalid value")
-	// ErrEvicted: an event that was asked for has left the log (B60, B62).
+	// ErrEvicted: retention has deleted a requested event (B60, B62).
 	ErrEvicted = errors.New("event log: the event has left the log")
 	// ErrStopped: the log is closed.
 	ErrStopped = errors.New("event log: closed")
 )
 
-// Bounds of one event and of one dead letter. Those of the names are the
-// contract's (B20, B24); that of the text is above any message limit in use.
+// Limits of an event or dead letter. The name limits come from the contract
+// (B20, B24); the text limit exceeds any message limit in use.
 const (
 	MaxTextBytes   = 64 << 20
 	MaxNameBytes   = 512 // tenant and source
 	MaxIDBytes     = 128
 	MaxTypeBytes   = 128
 	MaxDeadLetters = 10_000 // B58
-	// MaxDeadLetterBytes bounds their disk, which a count does not: of texts and
-	// names together.
+	// MaxDeadLetterBytes limits the total size of dead letters, names included.
 	MaxDeadLetterBytes = 256 << 20
 )
 
-// MaxSeq is the last number that the log gives: the wire has it as a JSON number.
+// MaxSeq is the highest sequence number, which must be exact as a JSON number.
 const MaxSeq = 1<<53 - 1
 
-// Event is what a publisher sent, as it is kept.
+// Event is a published event in its stored form.
 type Event struct {
-	// Tenant may be empty (B46). Tenant, Source and ID name the event (B56); any
-	// bytes may be in them.
+	// Tenant, Source and ID identify the event (B56) and may contain any bytes.
+	// Tenant may be empty (B46).
 	Tenant, Source, ID, Type string
 	// Text is the stored form, opaque here. It is transferred with the event, and
 	// shared and immutable from then on.
 	Text []byte
-	// Digest is that of type and payload, which tells a repetition from another
-	// event (B56).
+	// Digest hashes type and payload, to tell a duplicate from a conflict (B56).
 	Digest [32]byte
-	// ExpiresAt is when the event is no longer delivered (B61), zero for never. It
-	// is kept in milliseconds, cut down.
+	// ExpiresAt is when delivery stops (B61), or zero for never. It is truncated
+	// to milliseconds.
 	ExpiresAt time.Time
 	// Mode is the delivery mode that the publisher asked for, opaque here.
 	Mode uint8
@@ -80,8 +77,8 @@ type Stored struct {
 
 // Result is the answer to an append.
 type Result struct {
-	// Seq is the event's number: for a duplicate, and with ErrDuplicateID, that of
-	// the event in the log.
+	// Seq is the event's number. For a duplicate or ErrDuplicateID it is the
+	// existing event's.
 	Seq int64
 	// Duplicate: the event was in the log already (B56).
 	Duplicate bool
@@ -89,10 +86,10 @@ type Result struct {
 
 // DeadLetter is an event.dead_lettered that the relay has made (B58).
 type DeadLetter struct {
-	// Tenant is that of the original event. ID is the dead letter's own.
+	// Tenant is the original event's tenant. ID identifies the dead letter.
 	Tenant, ID string
-	// Original and OriginalSeq are the id and the number of the event that was not
-	// acknowledged, Subscription the one that did not.
+	// Original and OriginalSeq identify the event that Subscription failed to
+	// acknowledge.
 	Original     string
 	OriginalSeq  int64
 	Subscription string
@@ -100,8 +97,8 @@ type DeadLetter struct {
 	Text []byte
 }
 
-// StoredDeadLetter is a dead letter with its number, which counts from 1 and
-// apart from the log's.
+// StoredDeadLetter is a dead letter with its number. Dead letters are numbered
+// from 1, separately from events.
 type StoredDeadLetter struct {
 	Number   int64
 	StoredAt time.Time
@@ -116,8 +113,8 @@ type State struct {
 	Newest int64
 	// Evicted is the highest number that has left the log (E), 0 if none has.
 	Evicted int64
-	// Events are kept, which Config.MaxBytes counts as Bytes: their texts and
-	// names, and what the database adds.
+	// Events counts the retained events. Bytes is their size as Config.MaxBytes
+	// counts it: text, names and database overhead.
 	Events, Bytes int64
 }
 
@@ -133,38 +130,37 @@ const (
 	DefaultPollInterval = 100 * time.Millisecond
 )
 
-// Config is what a Log needs. A zero field but Path takes its default; none may
-// be negative.
+// Config configures a Log. Path is required; other zero fields take their
+// defaults. None may be negative.
 type Config struct {
-	// Path is the database file. It and its directory are made when something is
-	// first stored.
+	// Path is the database file, created with its directory on the first write.
 	Path string
-	// MaxEvents, MaxAge and MaxBytes bound the log; the oldest events go when any
-	// of them is passed (B62). The age counts from StoredAt; an event that was
-	// stored while the clock was ahead keeps those behind it until it is due.
-	// MaxBytes alone never takes the newest event.
+	// The oldest events are evicted when MaxEvents, MaxAge or MaxBytes is exceeded
+	// (B62). Age counts from StoredAt, so an event stored while the clock was
+	// ahead delays the expiry of later ones. MaxBytes alone never evicts the
+	// newest event.
 	MaxEvents int64
 	MaxAge    time.Duration
 	MaxBytes  int64
-	// QueueCount and QueueBytes bound what waits for the writer. One request that
-	// is larger than QueueBytes passes an empty queue.
+	// QueueCount and QueueBytes limit the write queue. An empty queue accepts one
+	// request larger than QueueBytes.
 	QueueCount int
 	QueueBytes int64
 	// GroupCount bounds the requests of one commit; 1 gives each its own.
 	GroupCount int
-	// BusyTimeout is how long a lock of another process is waited for.
+	// BusyTimeout is how long to wait for another process's lock.
 	BusyTimeout time.Duration
 	// PollInterval is how often an idle log looks for other relays' commits.
 	PollInterval time.Duration
 	// OnStore, if set, is called once, when the database is opened: by Open if it
-	// is there, or on the writer's goroutine before the first commit.
+	// exists, or on the writer's goroutine before the first commit.
 	OnStore func()
 	// Now is the clock of StoredAt and MaxAge, default time.Now.
 	Now func() time.Time
-	// Committed, if set, gets the new events of each commit, after it and before
-	// its answers, with State up to date (E3). The slice is borrowed until the
-	// return, the events in it are not. They may have left the log already. It
-	// also gets the events that other relays commit.
+	// Committed, if set, receives the new events of each commit, including other
+	// relays' commits. It runs after State is updated and before the appends are
+	// answered (AEPWSSTORE-3). The slice is borrowed until return; the events may
+	// be kept. They may already have been evicted.
 	Committed func(batch []Stored)
 	// Skipped, if set, is told that Committed will not get the numbers up to last:
 	// another relay stored and evicted these events before this one read them.

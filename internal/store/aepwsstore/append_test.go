@@ -257,7 +257,7 @@ func TestGroupCount(t *testing.T) {
 }
 
 // In one group a bad request hurts no other, whatever it does to the
-// transaction, and the batch callback sees each event once (E1, E3).
+// transaction, and the batch callback sees each event once (AEPWSSTORE-1, AEPWSSTORE-3).
 func TestBadRequestInGroup(t *testing.T) {
 	own := errors.New("own")
 	for _, c := range []struct {

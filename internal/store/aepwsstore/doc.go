@@ -1,27 +1,24 @@
-// Package aepwsstore keeps the events of the aep-0.1 binding in one SQLite
-// database: one ordered log for all tenants, with numbers that are never given
-// twice, bounded by count, age and bytes; and, in a table of their own, the
-// dead letters.
+// Package aepwsstore stores the events of the aepws surface in SQLite. All
+// tenants share one ordered log, bounded by count, age and bytes, whose
+// sequence numbers are never reused. Dead letters have a separate table.
 //
-// It decides nothing about events: who appends has admitted them, and gives what
-// is to be kept. Types, filters and the text itself are opaque. It delivers
-// nothing: what was committed is handed on in order of its numbers, and read
-// again in pages. A relay whose binding nobody uses leaves no trace: the file
-// and its directory are made with the first append or dead letter.
+// The caller validates events; types, filters and text are opaque here. The
+// package does not deliver events either: it passes commits to a callback in
+// order, and serves pages. The file and its directory are created by the first
+// append or dead letter, so an unused surface leaves no files.
 //
-// One goroutine, the writer, makes all transactions. It takes what waits into
-// one of them (group commit) until the group is full or has taken a few times
-// as long as its commit will, so that a lone event waits for nobody and a flood
-// shares the medium's syncs. Retention goes along with the appends in the same
-// transaction, a few rows for each new one, and in short transactions of its
-// own where that is not enough.
+// One goroutine, the writer, runs all write transactions. It adds queued
+// requests to a transaction (group commit) until the group is full or has taken
+// a few times as long as a commit. A lone event is not delayed, and a burst
+// shares one fsync. Retention deletes a few rows per new event in the same
+// transaction, and runs short transactions of its own (slices) if it falls
+// behind.
 //
 // Several relays on one host may share the file. Their writers take turns, and
 // each reads the others' rows at the start of every transaction and at every
 // poll interval.
 //
-// Specification: the binding's contract, rules B51, B55, B56, B58 and B60 to
-// B62.
+// Specification: the aepws contract, rules B51, B55, B56, B58 and B60 to B62.
 //
 // Thread rule: Append, DeadLetter, State, Stats and Failure may be called by any
 // goroutine, loops included: they take a short lock or none. All others block.
@@ -30,19 +27,19 @@
 //
 // Invariants:
 //
-//   - E1: an answer without an error follows the commit, which is on the medium;
-//     an answer with one has changed nothing (B55).
-//   - E2: the numbers of the log are dense and rise; the newest one given is
-//     stored in the transaction that gives it, so neither a crash nor the
-//     eviction of all events lowers it (B51).
-//   - E3: Config.Committed gets each event once, in order of the numbers, before
-//     any answer of its group (B55). That includes other relays' events, except
-//     those reported to Config.Skipped.
-//   - E4: what was evicted is all below what is kept: evicted < oldest <= newest
+//   - AEPWSSTORE-1: success is reported only after a durable commit; a failed
+//     request changes nothing (B55).
+//   - AEPWSSTORE-2: sequence numbers increase without gaps. The latest is
+//     stored in the transaction that assigns it, so neither a crash nor
+//     evicting every event lowers it (B51).
+//   - AEPWSSTORE-3: Config.Committed gets each event once, in order of the
+//     numbers, before any answer of its group (B55). That includes other
+//     relays' events, except those reported to Config.Skipped.
+//   - AEPWSSTORE-4: events are evicted in order: evicted < oldest <= newest
 //     (B62).
-//   - E5: a page has every event that followed its start, or the error
-//     ErrEvicted: both are decided on one state of the database (B60).
-//   - E6: (tenant, source, id) is unique among the events kept (B56).
-//   - E7: a file that is there and cannot be read stops the start, since numbers
-//     would repeat.
+//   - AEPWSSTORE-5: a page has no gaps after its start, or fails with
+//     ErrEvicted. The check and the read use one snapshot (B60).
+//   - AEPWSSTORE-6: (tenant, source, id) is unique among the events kept (B56).
+//   - AEPWSSTORE-7: an unreadable file prevents startup, because numbers would
+//     repeat.
 package aepwsstore

@@ -69,7 +69,7 @@ func (w *writer) openLate() error {
 
 // catchUp passes on the events and dead letters that other processes have
 // committed, and adopts their counters. It runs inside a transaction. After an
-// error the next call resumes where this one stopped (E3).
+// error the next call resumes where this one stopped (AEPWSSTORE-3).
 func (w *writer) catchUp() error {
 	version, err := w.db.Writer.Int("PRAGMA data_version")
 	if err != nil || version == w.dataVersion {

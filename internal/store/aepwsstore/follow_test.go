@@ -50,7 +50,7 @@ func (c *callbacks) want(t *testing.T, want ...string) {
 func pollOften(c *Config) { c.PollInterval = time.Millisecond }
 func patient(c *Config)   { c.BusyTimeout = patience }
 
-// E3: another relay's rows are passed on before a commit, each of them once.
+// AEPWSSTORE-3: another relay's rows are passed on before a commit, each of them once.
 func TestForeignRowsPrecedeACommit(t *testing.T) {
 	var calls callbacks
 	a := fresh(t, patient)
@@ -80,7 +80,7 @@ func TestForeignRowsArePolled(t *testing.T) {
 	calls.want(t, "a:1", "b:2")
 }
 
-// E3: events that the other relay evicts before they are read are reported.
+// AEPWSSTORE-3: events that the other relay evicts before they are read are reported.
 func TestForeignRowsEvictedUnread(t *testing.T) {
 	var calls callbacks
 	a := fresh(t, func(c *Config) { c.MaxEvents = 1 })
@@ -153,7 +153,7 @@ func TestWaitingWriterHoldsTheTurnstile(t *testing.T) {
 	}
 }
 
-// E2: a database whose numbers went back is not written.
+// AEPWSSTORE-2: a database whose numbers went back is not written.
 func TestNumbersGoingBack(t *testing.T) {
 	l := fresh(t)
 	addAll(t, l, many(1, 2, 0)...)

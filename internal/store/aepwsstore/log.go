@@ -42,9 +42,9 @@ func Open(cfg Config) (*Log, error) {
 	return l, err
 }
 
-// New opens the database if it is there, and otherwise waits for the first
-// append. Errors: ErrUnreadable, ErrNewerSchema, ErrBusy, and those of the file
-// system; the file is left as it is.
+// New opens the database if it exists, and otherwise waits for the first
+// append. Errors: ErrUnreadable, ErrNewerSchema, ErrBusy, and file system
+// errors; the file is left as it is.
 func New(cfg Config) (*Log, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -69,9 +69,8 @@ func New(cfg Config) (*Log, error) {
 // event is passed to a callback. Further calls do nothing.
 func (l *Log) Start() { l.start() }
 
-// exists tells whether there is a database to open. An empty file is none: a
-// disk without room leaves one. Nor is there one in a directory that cannot be
-// entered; the first write reports that.
+// exists reports whether there is a database to open. An inaccessible directory
+// counts as no database; the first write reports the error.
 func exists(path string) (bool, error) {
 	if err := schema.CheckOrphanWAL(path); err != nil {
 		return false, err
@@ -83,12 +82,12 @@ func exists(path string) (bool, error) {
 	return found, nil
 }
 
-// Append stores the event, or finds it stored (B56), and calls done once: on the
-// writer's goroutine after the commit (E1), or before Append returns when it is
-// refused at once, with ErrBusy, ErrStopped or ErrInvalid. Later errors are
-// ErrDuplicateID, ErrDiskFull, ErrBusy, ErrTakenAway, ErrStopped
-// and those of the file system. It takes a short lock only. The event's text is
-// the log's from now on, unless it was refused at once.
+// Append stores the event unless it is a duplicate (B56), and calls done once.
+// ErrInvalid, ErrStopped and ErrBusy for a full queue are reported before
+// Append returns. Otherwise the log takes ownership of the event's text, and
+// done runs on the writer's goroutine: after the commit (AEPWSSTORE-1), or with
+// ErrDuplicateID, ErrDiskFull, ErrBusy, ErrTakenAway, ErrStopped or a file
+// system error. Append takes only a short lock.
 func (l *Log) Append(e Event, done func(Result, error)) {
 	err := e.check()
 	if err == nil {
@@ -101,9 +100,8 @@ func (l *Log) Append(e Event, done func(Result, error)) {
 	}
 }
 
-// DeadLetter stores d, and drops the oldest dead letters when MaxDeadLetters or
-// MaxDeadLetterBytes is passed (B58). It waits in the same queue as events do,
-// and answers and fails as Append does.
+// DeadLetter stores d and drops the oldest dead letters beyond MaxDeadLetters
+// or MaxDeadLetterBytes (B58). It queues, answers and fails like Append.
 func (l *Log) DeadLetter(d DeadLetter, done func(error)) {
 	err := d.check()
 	if err == nil {
@@ -116,27 +114,26 @@ func (l *Log) DeadLetter(d DeadLetter, done func(error)) {
 	}
 }
 
-// State is what the log holds as of the last commit. It waits for nobody. A
-// reader in another goroutine may see a commit's events a moment before.
+// State returns the state as of the last commit, without blocking. A concurrent
+// reader may see a commit's events slightly earlier.
 func (l *Log) State() State { return *l.state.Load() }
 
-// Evicted is State's, B51's E.
+// Evicted returns State().Evicted (E in B51).
 func (l *Log) Evicted() int64 { return l.state.Load().Evicted }
 
-// Oldest is State's, B51's O; 0 when the log is empty.
+// Oldest returns State().Oldest (O in B51), which is 0 for an empty log.
 func (l *Log) Oldest() int64 { return l.state.Load().Oldest }
 
-// Newest is State's, B51's H.
+// Newest returns State().Newest (H in B51).
 func (l *Log) Newest() int64 { return l.state.Load().Newest }
 
-// Close waits for the commit under way, answers all that waits with ErrStopped,
-// and closes the database, if it was made, when the reads under way have ended.
-// Later calls fail with ErrStopped. It may be called more than once, and not by
-// a callback.
+// Close waits for the current commit and reads, and closes the database. Queued
+// and later requests fail with ErrStopped. Close may be called more than once,
+// but not from a callback.
 func (l *Log) Close() error {
 	l.closing.Do(func() {
 		l.queue.Stop()
-		l.Start() // the writer answers what waits
+		l.Start() // the writer fails the queued requests
 		<-l.done
 		if d := l.opened.Load(); d != nil {
 			l.closed = d.Close()

@@ -340,7 +340,7 @@ func TestPragmas(t *testing.T) {
 	}
 }
 
-// A file that is there and is not as we left it stops the start (E7), and is left
+// A file that is there and is not as we left it stops the start (AEPWSSTORE-7), and is left
 // as it is.
 func TestRefusedFiles(t *testing.T) {
 	sums := func(change string) func(*testing.T, string) {

@@ -25,16 +25,14 @@ const maxDeadRead = 16 << 20
 // errEnough ends a statement before its last row.
 var errEnough = errors.New("event log: enough")
 
-// Page appends the events that follow the number after, ascending, to dst: at
-// most maxEvents of them, and no more than maxBytes of text unless the first
-// alone is longer. Nothing is missing between after and the last of them (E5);
-// fewer events than both bounds allow, or none, are all there are. When events
-// that followed after have left the log it returns ErrEvicted: Evicted is then
-// where a reader goes on that may have a gap (B51, B60).
+// Page appends to dst the events numbered above after, in order and without
+// gaps (AEPWSSTORE-5). It returns at most maxEvents events and maxBytes of
+// text, but always the first event. A page that neither limit cuts short is the
+// end of the log. If any of the events were evicted, it returns ErrEvicted; a
+// reader that accepts a gap can resume after Evicted (B51, B60).
 //
-// It blocks, and waits when several pages are being read. The events are the
-// caller's; those of an expired event are there too (B61). On an error dst is
-// returned as it was.
+// Page blocks, and waits for a free read connection. The caller owns the
+// events, which include expired ones (B61). On error dst is returned unchanged.
 func (l *Log) Page(after int64, maxEvents int, maxBytes int64, dst []Stored) ([]Stored, error) {
 	d := l.opened.Load()
 	if d == nil || maxEvents <= 0 {
@@ -75,9 +73,9 @@ func readPage(c *sqldb.Conn, after int64, maxEvents int, maxBytes int64, dst []S
 	return got, err
 }
 
-// At returns the event with the number seq, and false if there is none: the
-// number was not given yet. ErrEvicted: it has left the log, so the id of its
-// cursor cannot be checked (B51). It blocks as Page does.
+// At returns the event numbered seq, or false if that number is not assigned
+// yet. ErrEvicted means that the id in its cursor cannot be checked (B51). At
+// blocks like Page.
 func (l *Log) At(seq int64) (s Stored, found bool, err error) {
 	d := l.opened.Load()
 	if d == nil {
@@ -100,7 +98,7 @@ func (l *Log) At(seq int64) (s Stored, found bool, err error) {
 	return s, found, nil
 }
 
-// kept returns ErrEvicted if seq is a number that has left the log.
+// kept returns ErrEvicted if seq has been evicted.
 func kept(c *sqldb.Conn, seq int64) error {
 	evicted, err := c.Int(selectEvicted)
 	if err == nil && seq > 0 && seq <= evicted {

@@ -20,7 +20,7 @@ const (
 	deleteDead       = "DELETE FROM dead_letters WHERE number = ?"
 )
 
-// appendRequest is B55 and B56 from the log's side.
+// appendRequest stores one event unless it is a duplicate (B55, B56).
 type appendRequest struct {
 	event  Event
 	done   func(Result, error)
@@ -29,8 +29,8 @@ type appendRequest struct {
 
 func (a *appendRequest) bytes() int64 { return a.event.charge() }
 
-// apply stores the event under the next number, or finds it stored: the unique
-// index decides, within the group too (E6).
+// apply stores the event under the next number. The unique index detects
+// duplicates, even within the group (AEPWSSTORE-6).
 func (a *appendRequest) apply(w *writer) error {
 	a.result = Result{}
 	if w.cur.last >= MaxSeq {
@@ -62,7 +62,7 @@ func (a *appendRequest) apply(w *writer) error {
 	return nil
 }
 
-// find compares with the event of the same name (B56).
+// find compares the event with the stored one of the same identity (B56).
 func (a *appendRequest) find(w *writer) error {
 	var digest []byte
 	err := w.db.Writer.Row(selectNamed, []any{[]byte(a.event.Tenant), []byte(a.event.Source), []byte(a.event.ID)},
@@ -88,7 +88,7 @@ func (a *appendRequest) answer(err error) {
 	a.done(a.result, err)
 }
 
-// deadRequest is B58's table.
+// deadRequest stores one dead letter (B58).
 type deadRequest struct {
 	letter DeadLetter
 	done   func(error)

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Bounds of retention's work. A slice holds the writer for sliceTime and one
-// batch; a batch is bounded by rows, and by bytes because a long text lies on
-// pages that are freed one by one.
+// Limits of retention work. A slice occupies the writer for at most sliceTime
+// plus one batch. A batch is limited by rows, and by bytes because overflow
+// pages are freed one by one.
 const (
 	sliceTime  = 10 * time.Millisecond
 	batchRows  = 64
@@ -26,7 +26,8 @@ const (
 	deleteUpTo   = "DELETE FROM events WHERE seq <= ?"
 )
 
-// passed tells whether a bound of B62 is passed at now, in unix milliseconds.
+// passed reports whether a retention limit (B62) is exceeded at now, in Unix
+// milliseconds.
 func (c *counters) passed(cfg *Config, now int64) bool {
 	switch {
 	case c.events == 0:
@@ -37,8 +38,7 @@ func (c *counters) passed(cfg *Config, now int64) bool {
 	return now-c.oldestAt > cfg.MaxAge.Milliseconds()
 }
 
-// due is how long the writer may sleep as far as retention goes; 0: it has to
-// do something now.
+// due returns the time until retention has work, or 0 if it has some now.
 func (w *writer) due() time.Duration {
 	if w.db == nil || w.saved.events == 0 {
 		return maxSleep
@@ -75,8 +75,8 @@ func (w *writer) slice() {
 	w.landed()
 }
 
-// evict deletes the oldest events as long as a bound is passed, rows at most and
-// not for much longer than budget.
+// evict deletes the oldest events while a limit is exceeded. It stops after the
+// given number of rows, or soon after budget.
 func (w *writer) evict(rows int, budget time.Duration) error {
 	began := time.Now()
 	for rows > 0 && w.cur.passed(&w.l.cfg, w.now) {
@@ -91,7 +91,7 @@ func (w *writer) evict(rows int, budget time.Duration) error {
 	return nil
 }
 
-// eldest is what retention reads of a row.
+// eldest holds the columns that retention reads.
 type eldest struct{ seq, bytes, at int64 }
 
 // evictBatch deletes up to rows of the oldest events, at least one of them.
@@ -116,7 +116,7 @@ func (w *writer) evictBatch(rows int) (int, error) {
 		w.cur.bytes -= e.bytes
 		w.cur.oldest, w.cur.oldestAt = list[gone].seq, list[gone].at // zero after the last
 	}
-	if gone == n { // whatever the sums said, since another process may have deleted
+	if gone == n { // ignore the sums: another process may have deleted rows
 		w.cur.events, w.cur.bytes, w.cur.oldest, w.cur.oldestAt = 0, 0, 0, 0
 	}
 	w.pages += int64(2*gone) + size/4096

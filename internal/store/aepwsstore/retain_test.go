@@ -216,7 +216,7 @@ func TestClockJumps(t *testing.T) {
 	}
 }
 
-// Another process deletes events: the sums follow, nothing is stuck (E4).
+// Another process deletes events: the sums follow, nothing is stuck (AEPWSSTORE-4).
 func TestRowsDeletedOutside(t *testing.T) {
 	l := fresh(t, func(c *Config) { c.MaxEvents = 10 })
 	addAll(t, l, many(0, 10, 0)...)

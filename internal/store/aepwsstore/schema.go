@@ -11,8 +11,8 @@ import (
 const damageAdvice = "numbers would repeat without it; put a copy in its place, " +
 	"or move it away with the files beside it, -wal and -shm"
 
-// schema has the events, one row of sums, and the dead letters. In a row of
-// events, what retention reads comes before what may lie on pages of its own.
+// schema has the events, one row of sums and the dead letters. In events, the
+// columns that retention reads precede those that may spill to overflow pages.
 var schema = sqldb.Schema{Meta: "aepws_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE aepws_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE events (
@@ -56,14 +56,15 @@ INSERT INTO sums VALUES (1, 0, 0, 0, 0, 0, 0, 0);
 // counters is the writer's view of the row of sums, and of the oldest event. It
 // is a value: a rollback restores an earlier copy.
 type counters struct {
-	// last is the newest number given, evicted the highest that has left (E2, E4).
+	// last is the highest number assigned, evicted the highest evicted
+	// (AEPWSSTORE-2, AEPWSSTORE-4).
 	last, evicted int64
-	// events are kept, charged with bytes.
+	// The count and size of the retained events.
 	events, bytes int64
-	// oldest is the lowest number kept and oldestAt its unix milliseconds; both are
-	// 0 when there is none.
+	// oldest is the lowest number kept and oldestAt its Unix milliseconds; both
+	// are 0 when there is none.
 	oldest, oldestAt int64
-	// deadLast is the newest number of a dead letter; dead of them are kept.
+	// The latest dead letter's number, and the count and size of those retained.
 	deadLast, dead, deadBytes int64
 }
 
@@ -79,7 +80,7 @@ const (
 	selectNewest = "SELECT coalesce(max(seq), 0) FROM events"
 )
 
-// load reads the counters, inside a transaction or where nobody writes.
+// load reads the counters. It needs a transaction if there may be writers.
 func load(c *sqldb.Conn) (counters, error) {
 	var n counters
 	err := c.Row(selectSums, nil, &n.last, &n.evicted, &n.events, &n.bytes, &n.deadLast, &n.dead, &n.deadBytes)
@@ -99,7 +100,7 @@ func (c *counters) save(db *sqldb.Conn) error {
 	return db.Exec(updateSums, c.last, c.evicted, c.events, c.bytes, c.deadLast, c.dead, c.deadBytes)
 }
 
-// prepare takes a file that is empty or ours, and brings its tables up to date.
+// prepare migrates the database, and refuses one with foreign tables.
 func prepare(c *sqldb.Conn) error {
 	version, err := schema.Identify(c)
 	if err != nil {
@@ -115,8 +116,8 @@ func prepare(c *sqldb.Conn) error {
 	return err
 }
 
-// examine looks at what numbers depend on: the small tables as a whole, of the
-// events the first and the last.
+// examine checks the data that sequence numbers depend on: the small tables,
+// and the first and last event.
 func examine(c *sqldb.Conn) (counters, error) {
 	if err := c.Exec("BEGIN"); err != nil { // one snapshot: another relay may be writing
 		return counters{}, err

@@ -10,39 +10,37 @@ import (
 
 // Stats are counters since the start, and gauges, for metrics.
 type Stats struct {
-	// Opened tells whether there is a database. Without one the gauges are 0.
+	// Opened reports whether there is a database. Without one the gauges are 0.
 	Opened bool
-	// FileBytes and WALBytes are the sizes of the database and of its log's file.
+	// FileBytes and WALBytes are the sizes of the database and WAL files.
 	FileBytes, WALBytes int64
-	// Groups is how many commits were made for Requests, the largest of MaxGroup.
-	// They took CommitTime together, the longest MaxCommit.
+	// Groups counts commits, Requests the requests in them, and CommitTime their
+	// total duration. MaxGroup and MaxCommit are the largest and the longest.
 	Groups, Requests uint64
 	MaxGroup         int
 	CommitTime       time.Duration
 	MaxCommit        time.Duration
-	// Events of EventBytes of text were stored; Duplicates were found stored and
-	// Conflicts refused with ErrDuplicateID.
+	// Events and EventBytes count stored events and their text. Duplicates were
+	// already stored; Conflicts failed with ErrDuplicateID.
 	Events, EventBytes, Duplicates, Conflicts uint64
-	// Evicted events have left the log, in Slices beside what went with groups.
+	// Evicted counts evicted events, Slices the transactions run only for that.
 	Evicted, Slices uint64
-	// DeadLetters were stored, Dead of them are kept.
+	// DeadLetters counts all dead letters stored, Dead those still retained.
 	DeadLetters uint64
 	Dead        int64
-	// Checkpoints moved the write-ahead log into the database, besides SQLite's
-	// own.
+	// Checkpoints excludes SQLite's automatic ones.
 	Checkpoints uint64
-	// QueueCount requests of QueueBytes wait, those of the open group included.
+	// QueueCount and QueueBytes measure the queue, including the open group.
 	QueueCount int
 	QueueBytes int64
-	// Busy counts calls that failed for the queue's bounds or another process's
-	// lock, Failed those that failed for the disk or the database.
+	// Busy counts failures due to a full queue or another process's lock, Failed
+	// those due to the disk or the database.
 	Busy, Failed uint64
-	// Log is what the log holds.
-	Log State
+	Log          State
 }
 
-// counts are the sources of Stats. All are atomic; but for the last row only the
-// writer changes them.
+// counts backs Stats. Only the writer changes the fields, except for those on
+// the last line.
 type counts struct {
 	groups, requests, events, eventBytes, duplicates atomic.Uint64
 	evicted, slices, deadLetters, checkpoints        atomic.Uint64
@@ -65,7 +63,7 @@ func (c *counts) landed(before, after *counters, fresh []Stored, duplicates uint
 		c.eventBytes.Add(uint64(len(fresh[i].Text)))
 	}
 	c.events.Add(uint64(len(fresh)))
-	c.evicted.Add(uint64(after.evicted - before.evicted)) // numbers are dense (E2)
+	c.evicted.Add(uint64(after.evicted - before.evicted)) // numbers are dense (AEPWSSTORE-2)
 	c.deadLetters.Add(uint64(after.deadLast - before.deadLast))
 	c.publish(after)
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// groupBytes bounds one commit, beside Config.GroupCount and groupTime: what it
-// holds is rewritten when a group fails.
+// groupBytes limits a commit, along with Config.GroupCount and sqldb.GroupTime,
+// because a failed group is written again.
 const groupBytes = 8 << 20
 
 // readerCount is how many pages can be read at once; further reads wait.
@@ -22,13 +22,13 @@ type writer struct {
 	db    *sqldb.DB // nil until something was stored
 	timer *time.Timer
 
-	// saved is what the last commit holds, cur what the open transaction makes.
+	// saved is the committed state; cur includes the open transaction.
 	saved, cur counters
-	// dataVersion tells whether another process has written.
+	// dataVersion detects commits by other processes.
 	dataVersion int64
-	// now is the time of the open transaction, in unix milliseconds.
+	// now is the time of the open transaction, in Unix milliseconds.
 	now int64
-	// fresh are the new events of the open transaction; duplicates were found.
+	// The open transaction's new events, and its count of duplicates.
 	fresh      []Stored
 	duplicates uint64
 	group      []outcome
@@ -44,12 +44,12 @@ type writer struct {
 	failedBytes     int64
 	// retryAt is when retention is tried again, after a failure.
 	retryAt time.Time
-	// walPages went into the write-ahead log since it was moved, pages into the
-	// open transaction; both are estimated.
+	// Estimated pages written since the last checkpoint, and by the open
+	// transaction.
 	walPages, pages int64
 }
 
-// outcome is a request of a group and what came of it.
+// outcome is a request and its result.
 type outcome struct {
 	r   request
 	err error
@@ -64,8 +64,8 @@ func newWriter(l *Log) *writer {
 	}
 }
 
-// open opens the database, or makes it. What it fails with is tried again with
-// the next group: a disk may get room.
+// open opens or creates the database. After a failure, such as a full disk, the
+// next group tries again.
 func (w *writer) open() error {
 	var n counters
 	d, err := sqldb.OpenDB(sqldb.Options{
@@ -127,7 +127,7 @@ func (w *writer) run() {
 	}
 }
 
-// refuse answers as many as wait, n at most, with err.
+// refuse fails up to n queued requests with err.
 func (w *writer) refuse(n int, err error) {
 	for range n {
 		r := w.queue.Take()
@@ -138,9 +138,8 @@ func (w *writer) refuse(n int, err error) {
 	}
 }
 
-// runGroup takes requests as they wait and come into one transaction. Where there
-// is none to be had, it refuses those that waited: what comes meanwhile has a try
-// of its own.
+// runGroup runs queued requests, including new arrivals, in one transaction. If
+// that cannot begin, it fails only the requests that were already waiting.
 func (w *writer) runGroup(waiting int) {
 	if err := w.begin(); err != nil {
 		w.refuse(min(waiting, w.maxGroup), err)
@@ -185,8 +184,8 @@ func (w *writer) finish(o outcome) {
 	o.r.answer(o.err)
 }
 
-// eachAlone repeats the requests of a failed group one by one, so that one which
-// the database cannot take does not hurt the others.
+// eachAlone retries the requests of a failed group one by one, so that a bad
+// request does not fail the others.
 func (w *writer) eachAlone() {
 	for i := range w.group {
 		o := &w.group[i]
@@ -227,8 +226,8 @@ func (w *writer) begin() error {
 	return nil
 }
 
-// commit evicts what has to go, commits, and tells of the new events. After an
-// error the transaction is rolled back.
+// commit applies retention, commits and announces the new events. On error it
+// rolls back.
 func (w *writer) commit(requests int) error {
 	if err := w.commitInside(); err != nil {
 		w.rollback()
@@ -240,8 +239,8 @@ func (w *writer) commit(requests int) error {
 }
 
 func (w *writer) commitInside() error {
-	// At most twice as many leave as come, so that answers do not wait for the
-	// past; what is left over is for slices.
+	// Evict at most two events per new one, so that a backlog does not delay the
+	// answers. Slices evict the rest.
 	if err := w.evict(2*len(w.fresh), sliceTime); err != nil {
 		return err
 	}
@@ -258,7 +257,7 @@ func (w *writer) commitInside() error {
 	return nil
 }
 
-// landed makes what the transaction has done visible (E3).
+// landed publishes the result of a commit (AEPWSSTORE-3).
 func (w *writer) landed() {
 	w.l.stats.landed(&w.saved, &w.cur, w.fresh, w.duplicates)
 	w.saved = w.cur
@@ -267,12 +266,12 @@ func (w *writer) landed() {
 	if len(w.fresh) > 0 {
 		w.clearFailure()
 		w.l.cfg.Committed(w.fresh)
-		clear(w.fresh) // their texts are not this goroutine's to keep
+		clear(w.fresh) // do not keep their texts alive
 		w.fresh = w.fresh[:0]
 	}
 }
 
-// rollback ends the transaction and forgets what it would have changed.
+// rollback undoes the transaction and its changes in memory.
 func (w *writer) rollback() {
 	w.db.Writer.Rollback()
 	w.cur = w.saved

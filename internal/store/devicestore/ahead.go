@@ -7,8 +7,8 @@ import (
 )
 
 // lookCount is how many ids or keys one statement looks up or inserts. A
-// statement of its own for each event costs about as much as its work: of four
-// a new event, three are shared by so many events.
+// statement's overhead is about as large as one event's work, so three of the
+// four statements that a new event needs are batched.
 const lookCount = 64
 
 var (
@@ -19,10 +19,9 @@ var (
 		"SELECT r.tbl, r.id, r.change, r.hlc, r.deleted FROM k CROSS JOIN rows r ON r.tbl = k.tbl AND r.id = k.id"
 )
 
-// lookAhead reads which events of a page were seen, which of them the relay was
-// owed, and the rows of those to be applied. Rows and ids are kept up to date
-// for the rest of the transaction; an entry of owed may be gone when it is
-// settled.
+// lookAhead prefetches, for a page, the ids already seen, the relay's owed
+// entries and the rows to be changed. The rows and ids stay current for the
+// rest of the transaction; an owed entry may be deleted before it is settled.
 func (in *intake) lookAhead(events []Event) error {
 	in.had = make(map[string]bool, len(events))
 	in.known = make(map[Key]Row, len(events))
@@ -61,8 +60,7 @@ func (in *intake) lookAhead(events []Event) error {
 	return nil
 }
 
-// lookOwed reads entries of the relay, the first of args, with the ids after
-// it.
+// lookOwed reads owed entries. args is the relay followed by event ids.
 func (in *intake) lookOwed(args []any) error {
 	if in.lane.owed+in.lane.unseen == 0 {
 		return nil
@@ -75,8 +73,7 @@ func (in *intake) lookOwed(args []any) error {
 	})
 }
 
-// remember puts the ids of the page into the seen set, and keeps the greatest
-// of all (D33).
+// remember adds the page's ids to the seen set and trims its lowest ids (D33).
 func (in *intake) remember() error {
 	slices.Sort(in.fresh)
 	for part := range slices.Chunk(in.fresh, lookCount) {

@@ -5,7 +5,7 @@ import "fmt"
 // BlobTable is the table whose rows are manifests of blobs (D51).
 const BlobTable = "blob"
 
-// OweBlob owes a blob's chunks to every relay. Errors: ErrInvalid.
+// OweBlob queues a blob's chunks for upload to every relay. Errors: ErrInvalid.
 func (s *Store) OweBlob(blob string) error {
 	if blob == "" || len(blob) > maxBlobBytes {
 		return fmt.Errorf("%w: blob id of %d bytes", ErrInvalid, len(blob))
@@ -24,14 +24,14 @@ func (t *tx) oweBlob(blob string) error {
 	return nil
 }
 
-// BlobsOwed returns blobs that the relay has to get, at most limit of them, a
-// number outside of 1..MaxListCount being MaxListCount.
+// BlobsOwed returns up to limit blobs to upload to the relay. A limit outside
+// 1..MaxListCount means MaxListCount.
 func (s *Store) BlobsOwed(id int64, limit int) ([]string, error) {
 	return s.texts("SELECT blob FROM blobs WHERE relay = ? ORDER BY blob LIMIT ?", id, bounded(limit))
 }
 
-// BlobDelivered takes down that the relay has all chunks of a blob, or that
-// they are to be had nowhere. Errors: ErrNoRelay.
+// BlobDelivered records that the relay has all of a blob's chunks, or that they
+// are not available anywhere. Errors: ErrNoRelay.
 func (s *Store) BlobDelivered(id int64, blob string) error {
 	return s.write(func(t *tx) error {
 		l, err := t.lane(id)

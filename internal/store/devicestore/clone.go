@@ -10,8 +10,9 @@ import (
 
 // detectClone finds the copies that Identify cannot see: a cloned disk, a
 // snapshot, a backup written over the file. Either the event has our id and is
-// ahead of our clock (V3), or a different local edit has its event id. A relay
-// drops such an edit as a duplicate, so it gets a new event id (D16).
+// ahead of our clock (DEVICESTORE-3), or a different local edit has its event
+// id. A relay drops such an edit as a duplicate, so it gets a new event id
+// (D16).
 func (in *intake) detectClone(e *Event) error {
 	h, err := synccrypt.ParseHLC(e.ID)
 	if err != nil {

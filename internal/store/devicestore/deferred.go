@@ -10,7 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// postpone keeps an event until its time comes or its schema is known (V7).
+// postpone keeps an event until its time comes or its schema is known
+// (DEVICESTORE-7).
 func (in *intake) postpone(e *Event) error {
 	if in.deferred >= int64(in.opt.DeferredMax) || in.deferredBytes+int64(len(e.Plain)) > in.opt.DeferredMaxBytes {
 		return fmt.Errorf("%w: %d, with %d bytes", ErrDeferredFull, in.deferred, in.deferredBytes)
@@ -46,7 +47,7 @@ func (s *Store) Outdated(rows []Row) (keys []Key, err error) {
 	return keys, err
 }
 
-// Slices of ApplyDue.
+// Limits of one transaction of ApplyDue.
 const (
 	dueCount = 256
 	dueBytes = 4 << 20
@@ -61,13 +62,12 @@ type due struct {
 	err   error
 }
 
-// ApplyDue applies deferred events whose time has come, and those that need a
-// schema up to the given one, which this program knows, in the order of their
-// ids. decode, which is called without any lock, makes the event of its plain
-// text; one that still is Unknown to it, whose ID may be "" then, is not tried
-// again before a greater schema is given. One that it cannot read is dropped and
-// counted as bad_payload of no relay. rows is how many rows changed, before an
-// error too.
+// ApplyDue applies, in id order, the deferred events whose time has come or
+// whose schema is now supported. decode parses an event's plaintext and runs
+// without any lock. If it returns an Unknown event (whose ID may be ""), that
+// event waits for a higher schema. If it fails, the event is dropped and
+// counted as bad_payload under no relay. rows counts the changed rows, even on
+// error.
 func (s *Store) ApplyDue(now time.Time, schema int, decode func(plain []byte) (Event, error)) (rows int, err error) {
 	for after := ""; ; {
 		list, err := s.due(after, now, schema)
@@ -95,8 +95,8 @@ const selectAnyDue = `SELECT EXISTS (SELECT 1 FROM deferred WHERE kind = 1 AND h
 const selectDue = `SELECT hlc, kind, plain FROM deferred WHERE hlc > ?
 			AND (kind = 1 AND hlc < ? OR kind = 2 AND schema <= ? AND tried < ?) ORDER BY hlc LIMIT ?`
 
-// due reads a slice. Whether there is any is found by two indices, so that a
-// store of many that are not due is walked only when one is.
+// due reads the next batch of due events. It checks two indexes first, so the
+// table is scanned only if something is due.
 func (s *Store) due(after string, now time.Time, schema int) (list []due, err error) {
 	future := before(now.UnixMilli() + 1)
 	size := 0
@@ -164,7 +164,7 @@ func (t *tx) ripen(d *due, now time.Time, schema int) (applied bool, err error) 
 	}
 	n, err := t.Change("DELETE FROM deferred WHERE hlc = ? AND kind = ?", d.hlc, d.kind)
 	if err != nil || n == 0 {
-		return false, err // another process was here
+		return false, err // another process has handled it
 	}
 	t.deferred--
 	t.deferredBytes -= int64(len(d.plain))
@@ -175,8 +175,8 @@ func (t *tx) ripen(d *due, now time.Time, schema int) (applied bool, err error) 
 	return t.apply(e, 0)
 }
 
-// NextDue tells when the first event from the future is to be applied, and
-// false if there is none.
+// NextDue returns when the first future event is due, or false if there is
+// none.
 func (s *Store) NextDue() (at time.Time, found bool, err error) {
 	var first string
 	err = s.db.Read(func(c *sqldb.Conn) error {
@@ -192,7 +192,7 @@ func (s *Store) NextDue() (at time.Time, found bool, err error) {
 	return time.UnixMilli(h.Millis).UTC(), true, nil
 }
 
-// before is above every id of an earlier millisecond, and not above any other.
+// before returns a bound such that id < bound exactly for ids earlier than ms.
 func before(ms int64) string {
 	const last = 9_999_999_999_999 // 13 digits (D12)
 	if ms > last {

@@ -16,8 +16,8 @@ const (
 	drainCount = 1000 // entries of one transaction of EndDrain
 )
 
-// BeginDrain returns the number of the relay's last acknowledgement: what was
-// acknowledged up to it has to come in a pull to the end that begins now.
+// BeginDrain returns the number of the relay's last acknowledgement. A complete
+// pull that starts now must return every event acknowledged up to it.
 func (s *Store) BeginDrain(id int64) (mark int64, err error) {
 	err = s.db.Read(func(c *sqldb.Conn) error {
 		mark, err = c.Int("SELECT acks FROM relays WHERE id = ?", id)
@@ -29,13 +29,12 @@ func (s *Store) BeginDrain(id int64) (mark int64, err error) {
 	return mark, err
 }
 
-// EndDrain is told that a pull which began after BeginDrain gave mark has
-// reached the end. What was acknowledged up to mark and did not come back was
-// lost by the relay, which was restored to a time before (V5). If a newer row
-// has taken its place it is dropped. Otherwise it is to be pushed again,
-// MaxTries times; then it is listed as missing and "withheld" (D41). again
-// and withheld are how many events. Nothing is done when the relay was
-// forgotten since that generation.
+// EndDrain is called after a complete pull that started after BeginDrain
+// returned mark. Events acknowledged up to mark but not returned were lost in a
+// restore of the relay (DEVICESTORE-5). Superseded ones are dropped. The others
+// are pushed again up to MaxTries times, then listed as missing and "withheld"
+// (D41); the results count these two cases. EndDrain does nothing if the
+// relay's generation has changed.
 func (s *Store) EndDrain(id, generation, mark int64) (again, withheld int, err error) {
 	for {
 		n, a, w := 0, 0, 0
@@ -70,7 +69,7 @@ const selectMissing = `SELECT hlc, seed, ack, tries, change, coalesce(
 			EXISTS (SELECT 1 FROM rows r WHERE r.change = owed.change AND ` + noLaterDeferred + `))
 		FROM owed INDEXED BY owed_ack WHERE relay = ? AND ack BETWEEN 1 AND ? ORDER BY ack, hlc LIMIT ?`
 
-// missing sees to one slice of what did not come back.
+// missing handles one batch of acknowledged events that no pull returned.
 func (t *tx) missing(l *lane, mark int64, o Options) (n, again, withheld int, err error) {
 	type lost struct {
 		entry

@@ -17,7 +17,7 @@ func drain(t testing.TB, s *Store, id int64) (again, withheld int) {
 	return again, withheld
 }
 
-// V5, case 8: what was acknowledged and does not come back is pushed again,
+// DEVICESTORE-5, case 8: what was acknowledged and does not come back is pushed again,
 // three times; then the relay is said to withhold it.
 func TestEndDrain(t *testing.T) {
 	s := fresh(t)

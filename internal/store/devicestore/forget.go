@@ -9,10 +9,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// Forget forgets what the relay was known to have (D35), in one transaction:
-// cursor, account and acknowledgements. It is owed each current row, tombstones
-// too, and each blob, besides what the outbox owes it. It reports false, and
-// does nothing, when that was done since the given generation.
+// Forget resets the relay's cursor, account and acknowledgements in one
+// transaction (D35). The relay is then owed every row, tombstone and blob, in
+// addition to its events in the outbox. If its generation has already changed,
+// Forget does nothing and reports false.
 func (s *Store) Forget(id, generation int64, now time.Time) (forgotten bool, err error) {
 	err = s.write(func(t *tx) error {
 		l, err := t.lane(id)
@@ -29,8 +29,8 @@ func (s *Store) Forget(id, generation int64, now time.Time) (forgotten bool, err
 	return forgotten && err == nil, err
 }
 
-// forget begins a new generation of the relay, which rising numbers of
-// acknowledgements go on in.
+// forget starts a new generation for the relay. Acknowledgement numbers keep
+// increasing across generations.
 func (t *tx) forget(l *lane) error {
 	if err := t.Exec("DELETE FROM owed WHERE relay = ? AND seed = 1", l.id); err != nil {
 		return err
@@ -48,12 +48,12 @@ func (t *tx) forget(l *lane) error {
 	return nil
 }
 
-// Rekey gives the device another owner (D39), in one transaction: every relay
-// is forgotten and has the old owner to close; the outbox, the seen set and the
-// streams to be compacted, which all are of the old owner, are cleared. Rows and
-// clock stay, and so does what is deferred: it is owed to every relay
-// under the new owner (D25). Errors: ErrOwnerChanged unless the owner is from,
-// ErrTooMany when a relay has not closed the last MaxOldOwners, ErrInvalid.
+// Rekey switches the device to a new owner in one transaction (D39). It forgets
+// every relay, queues the old owner for closing at each, and clears the old
+// owner's outbox, seen set and compaction queue. Rows, clock and deferred
+// events remain, and the latter are owed to every relay under the new owner
+// (D25). Errors: ErrOwnerChanged if the owner is not from, ErrTooMany if a
+// relay has MaxOldOwners still to close, ErrInvalid.
 func (s *Store) Rekey(from, to string) error {
 	if !ownerForm.MatchString(to) || from == to {
 		return fmt.Errorf("%w: owner of %d bytes, or the same", ErrInvalid, len(to))
@@ -122,7 +122,7 @@ func (s *Store) OldOwners(id int64) ([]string, error) {
 	return s.texts("SELECT owner FROM old_owners WHERE relay = ? ORDER BY owner", id)
 }
 
-// OldClosed takes down that an old owner is closed at the relay.
+// OldClosed records that an old owner is closed at the relay.
 func (s *Store) OldClosed(id int64, owner string) error {
 	return s.write(func(t *tx) error {
 		return t.Exec("DELETE FROM old_owners WHERE relay = ? AND owner = ?", id, owner)

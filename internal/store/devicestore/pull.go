@@ -8,10 +8,10 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 )
 
-// Defer tells why an event is not applied yet.
+// Defer is the reason why an event is not applied yet.
 type Defer uint8
 
-// What becomes of an event.
+// Values of Defer.
 const (
 	// Apply: it is known and not from the future.
 	Apply Defer = iota
@@ -21,10 +21,9 @@ const (
 	Unknown
 )
 
-// Event is one that was opened and is authentic. Its slices are borrowed until
-// the method returns. Key, Deleted and Data are of an event to be applied;
-// Plain is kept of one that is deferred, and Schema is the version that it
-// needs.
+// Event is a decrypted, authenticated event. Its slices are borrowed until the
+// method returns. An event to apply has Key, Deleted and Data. A deferred one
+// is stored as Plain, with the Schema version that it needs.
 type Event struct {
 	ID string // its HLC (D12)
 	Key
@@ -45,14 +44,14 @@ type Page struct {
 	Again       bool     // a retry: the cursor is neither checked nor stored
 }
 
-// Applied is what a page came to.
+// Applied is the result of ApplyPage.
 type Applied struct {
 	New      int  // events that were not in the seen set
 	Rows     int  // of these, those that changed a row
 	Deferred int  // of these, those that were deferred
 	Seen     int  // events that were in the seen set
 	Copied   bool // another installation has used our id, which was replaced (D16)
-	Stale    bool // cursor or generation are not those of the page any more: nothing was changed
+	Stale    bool // the cursor or generation has moved on; nothing was changed
 }
 
 func (e *Event) examine(now time.Time) (ahead bool, err error) {
@@ -68,7 +67,7 @@ func (e *Event) examine(now time.Time) (ahead bool, err error) {
 		return false, fmt.Errorf("%w: deferred event %s of %d bytes, schema %d", ErrInvalid, e.ID, len(e.Plain), e.Schema)
 	case e.Defer != Apply:
 		return ahead, nil
-	case ahead: // or a local write of the row would be older than it
+	case ahead: // otherwise a later local edit would lose to it
 		return false, fmt.Errorf("%w: event %s is of the future", ErrInvalid, e.ID)
 	case e.Deleted != (e.Data == nil):
 		return false, fmt.Errorf("%w: event %s has a row and deletes it, or none", ErrInvalid, e.ID)
@@ -78,11 +77,11 @@ func (e *Event) examine(now time.Time) (ahead bool, err error) {
 
 var errStale = errors.New("stale")
 
-// ApplyPage applies a page and stores its cursor, in one transaction (D32), if
-// the relay's cursor and generation still are the page's. Events in the seen
-// set are skipped; of the others those are applied that are newer than their
-// row (V6), and the clock absorbs those that are not ahead (D20). What the
-// relay gave it needs not get. Errors: ErrDeferredFull, ErrInvalid, ErrNoRelay.
+// ApplyPage applies a page and stores its cursor in one transaction (D32), if
+// the relay's cursor and generation still match. It skips events already seen
+// and applies those newer than their row (DEVICESTORE-6). The clock advances to
+// events that are not from the future (D20). The relay is no longer owed the
+// events that it returned. Errors: ErrDeferredFull, ErrInvalid, ErrNoRelay.
 func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 	if len(p.Events) > MaxPageEvents || len(p.Refused) > MaxPageEvents || len(p.Next) > MaxCursorBytes {
 		return Applied{}, fmt.Errorf("%w: page of %d events and %d refusals, cursor of %d bytes",
@@ -124,7 +123,7 @@ func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 	return a, nil
 }
 
-// intake is a page on its way in.
+// intake is the transaction that applies one page.
 type intake struct {
 	*tx
 	opt     *Options
@@ -134,13 +133,13 @@ type intake struct {
 	again   bool             // Page.Again
 	gaps    bool             // some events are missing
 	renewed bool             // the installation id was replaced during this page
-	lowest  string           // of a full seen set: what is lower would not stay in it
+	lowest  string           // lowest id of a full seen set; lower ids would be trimmed
 	had     map[string]bool  // ids of the page that are in the seen set, or will be
-	fresh   []string         // of these, those that will be
-	owed    map[string]entry // what the relay gives back of what it was owed
+	fresh   []string         // ids to add to the seen set
+	owed    map[string]entry // the relay's owed entries for this page's events
 }
 
-// floor reads what all events of the page are held to.
+// floor loads the state that the page's events are checked against.
 func (in *intake) floor() error {
 	err := in.Row("SELECT EXISTS (SELECT 1 FROM damaged WHERE accepted = 0)", nil, &in.gaps)
 	if err != nil {
@@ -161,7 +160,7 @@ func (in *intake) take(e *Event) error {
 		return err
 	}
 	if owed, found := in.owed[e.ID]; found {
-		if err := in.settle(owed); err != nil { // the relay has it (V5)
+		if err := in.settle(owed); err != nil { // the relay has it (DEVICESTORE-5)
 			return err
 		}
 	}
@@ -195,8 +194,8 @@ func (in *intake) take(e *Event) error {
 	return err
 }
 
-// apply makes the event the row unless that is newer, or it (V6). from is the
-// relay that gave it, 0 for one not known.
+// apply stores the event as its row if it is newer (DEVICESTORE-6). from is the
+// relay that delivered it, or 0 if unknown.
 func (t *tx) apply(e *Event, from int64) (bool, error) {
 	old, err := t.current(e.Key)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// V6, D32, cases 1 and 2: only a strictly greater HLC changes a row, whoever
+// DEVICESTORE-6, D32, cases 1 and 2: only a strictly greater HLC changes a row, whoever
 // wrote it; a tombstone stays against an older edit that comes later.
 func TestNewestWins(t *testing.T) {
 	h := func(n int, device string) string { return hlcAt(time.Duration(n)*time.Second, 0, device) }

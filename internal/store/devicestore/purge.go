@@ -16,11 +16,10 @@ const selectPurgeable = `SELECT change, tbl, id FROM rows INDEXED BY rows_tombst
 	AND NOT EXISTS (SELECT 1 FROM deferred d WHERE d.tbl = rows.tbl AND d.id = rows.id)
 	ORDER BY hlc LIMIT ?`
 
-// Purge deletes tombstones that are older than before and owed to no relay, the
-// oldest first, at most limit of them, a number outside of 1..MaxListCount
-// being MaxListCount. For each its stream, which stream computes without
-// calling the store, is queued for every relay to be compacted (D36). It does
-// less while the queue is full of MaxPurges.
+// Purge deletes up to limit tombstones that predate earlier and are owed to no
+// relay, oldest first. A limit outside 1..MaxListCount means MaxListCount. It
+// queues each row's stream for compaction at every relay (D36), and stops early
+// when that queue reaches MaxPurges. stream must not call the store.
 func (s *Store) Purge(earlier time.Time, limit int, stream func(Key) string) (n int, err error) {
 	err = s.write(func(t *tx) error {
 		n = 0
@@ -71,8 +70,8 @@ func (t *tx) purge(r Row, stream string) error {
 	return nil
 }
 
-// unpurge takes the stream of a row that is there again out of the queue:
-// compacting it would take the row away from the relay.
+// unpurge cancels the compaction of a recreated row's stream, which would
+// delete the row from the relay.
 func (t *tx) unpurge(k Key) error {
 	if t.due == 0 {
 		return nil
@@ -82,13 +81,13 @@ func (t *tx) unpurge(k Key) error {
 	return err
 }
 
-// Purges returns streams that the relay has to compact, at most limit of them,
-// a number outside of 1..MaxListCount being MaxListCount.
+// Purges returns up to limit streams to compact at the relay. A limit outside
+// 1..MaxListCount means MaxListCount.
 func (s *Store) Purges(id int64, limit int) ([]string, error) {
 	return s.texts("SELECT stream FROM purges WHERE relay = ? ORDER BY stream LIMIT ?", id, bounded(limit))
 }
 
-// Purged takes down that the relay has compacted streams.
+// Purged records that the relay has compacted streams.
 func (s *Store) Purged(id int64, streams []string) error {
 	if len(streams) > MaxListCount {
 		return fmt.Errorf("%w: %d streams, at most %d", ErrInvalid, len(streams), MaxListCount)

@@ -8,16 +8,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// entry is one of owed: an event that a relay has to get, or to give back.
+// entry is a row of owed: an event to push to a relay, or to see in a pull.
 type entry struct {
 	relay int64
 	hlc   string
-	seed  bool  // its event is a current row, not in the outbox (V4)
+	seed  bool  // its event is a current row, not in the outbox (DEVICESTORE-4)
 	ack   int64 // number of its acknowledgement, 0 while it is to be pushed
 }
 
-// settle takes an entry away, and its event out of the outbox when no relay is
-// left that waits for it (D31).
+// settle deletes an entry, and its outbox event if no other relay needs it
+// (D31).
 func (t *tx) settle(e entry) error {
 	l, err := t.lane(e.relay)
 	if err != nil {
@@ -38,8 +38,8 @@ func (t *tx) settle(e entry) error {
 	return t.dropEvent(e.hlc)
 }
 
-// deleteEvent asks relay by relay: an order of its own choice would have SQLite
-// walk all of owed.
+// deleteEvent forces a lookup per relay. SQLite's own join order would scan all
+// of owed.
 const deleteEvent = `DELETE FROM outbox WHERE hlc = ? AND NOT EXISTS (
 	SELECT 1 FROM relays r CROSS JOIN owed o ON o.relay = r.id AND o.hlc = outbox.hlc) RETURNING envelope IS NULL`
 
@@ -59,19 +59,17 @@ func (t *tx) dropEvent(hlc string) error {
 	return nil
 }
 
-// Slices of Seal: what is held in memory at once, and what one transaction
-// stores.
+// Limits of what Seal holds in memory and stores in one transaction.
 const (
 	sealCount = 256
 	sealBytes = 4 << 20
 )
 
-// Seal has seal make envelopes for owner of pending events that have none, at
-// most limit of them and the oldest first, and stores those (D30). seal is called
-// without any lock; the row that it gets, with Change 0, is its own. An envelope
-// that another process has stored meanwhile stays. n is how many were stored,
-// before an error too. Errors: seal's, and ErrOwnerChanged when the device is
-// not owner's any more: the envelopes would be pushed to the new one.
+// Seal stores envelopes for up to limit unsealed events, oldest first (D30).
+// seal runs without any lock and owns the row that it receives, whose Change is
+// 0. An envelope that another process stored meanwhile is kept. n counts the
+// envelopes stored, even on error. Errors: seal's, and ErrOwnerChanged if the
+// device no longer has that owner, since the envelopes would go to the new one.
 func (s *Store) Seal(owner string, limit int, seal func(Row) ([]byte, error)) (n int, err error) {
 	after := ""
 	for n < limit {
@@ -124,8 +122,8 @@ func (s *Store) unsealed(after string, limit int) (rows []Row, err error) {
 	return rows, err
 }
 
-// storeSealed stores the first envelopes, as many as there are. The plain text
-// of the event goes: the row has it.
+// storeSealed stores the envelopes of the first len(envelopes) rows. It drops
+// the outbox's plaintext, which the row still has.
 func (s *Store) storeSealed(owner string, rows []Row, envelopes [][]byte) (stored int, err error) {
 	if len(envelopes) == 0 {
 		return 0, nil
@@ -151,9 +149,8 @@ func (s *Store) storeSealed(owner string, rows []Row, envelopes [][]byte) (store
 	return stored, nil
 }
 
-// Pending is an event to be pushed. Envelope is nil while it is not sealed;
-// then Deleted and Data, which is nil otherwise, are those of the event. Its
-// slices are the reader's.
+// Pending is an event to push. It has an Envelope if it is sealed, and
+// otherwise Deleted and Data. The caller owns its slices.
 type Pending struct {
 	ID string
 	Key
@@ -168,8 +165,7 @@ func (p *Pending) Row() Row {
 	return Row{Key: p.Key, HLC: p.ID, Deleted: p.Deleted, Data: p.Data, Schema: p.Schema}
 }
 
-// pendingOverhead is what an envelope has besides its row, roughly: the sizes
-// of events without an envelope are estimated.
+// pendingOverhead estimates the bytes that sealing adds to a row.
 const pendingOverhead = 700
 
 func (p *Pending) bytes() int64 {
@@ -185,10 +181,10 @@ const selectPending = `SELECT o.hlc, coalesce(b.tbl, r.tbl), coalesce(b.id, r.id
 			LEFT JOIN rows r ON o.seed = 1 AND r.change = o.change
 			WHERE o.relay = ? AND o.ack = 0 ORDER BY o.hlc LIMIT ?`
 
-// Owed returns events that the relay has not acknowledged (D31), in the order
-// of their ids: at most maxCount, a number outside of 1..MaxPageEvents being
-// MaxPageEvents, and, but for the first, no more than maxBytes of envelopes. Of
-// those without an envelope the size is estimated.
+// Owed returns unacknowledged events for the relay, in id order (D31): at most
+// maxCount events and maxBytes of envelopes, but always the first event. A
+// maxCount outside 1..MaxPageEvents means MaxPageEvents. The sizes of unsealed
+// events are estimated.
 func (s *Store) Owed(id int64, maxCount int, maxBytes int64) (owed []Pending, err error) {
 	if maxCount < 1 || maxCount > MaxPageEvents {
 		maxCount = MaxPageEvents
@@ -216,10 +212,10 @@ func (s *Store) Owed(id int64, maxCount int, maxBytes int64) (owed []Pending, er
 	return owed, nil
 }
 
-// Acknowledge takes down that the relay has stored events (D31). They are kept
-// until a pull from the relay has brought them back, since it may be restored
-// to a time before (V5). Ids that are not owed are passed over. Nothing is done
-// when the relay was forgotten since that generation.
+// Acknowledge records that the relay has stored events (D31). They are kept
+// until a pull returns them, because the relay may be restored from a backup
+// (DEVICESTORE-5). It ignores ids that are not owed, and does nothing if the
+// relay's generation has changed.
 func (s *Store) Acknowledge(id, generation int64, ids []string) error {
 	if len(ids) > MaxPageEvents {
 		return fmt.Errorf("%w: %d acknowledgements, at most %d", ErrInvalid, len(ids), MaxPageEvents)

@@ -79,7 +79,7 @@ func TestSealForOldOwner(t *testing.T) {
 	}
 }
 
-// D31, V5: an event is kept until each relay has given it back; a relay that
+// D31, DEVICESTORE-5: an event is kept until each relay has given it back; a relay that
 // acknowledged it does not get it again.
 func TestDelivery(t *testing.T) {
 	s := fresh(t)

@@ -10,18 +10,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
-// Reasons are all that a refusal may have.
+// reasons lists the valid values of Refusal.Reason.
 var reasons = []string{
 	"bad_chunk", "bad_cursor", "bad_envelope", "bad_page", "bad_payload", "bad_tag",
 	"no_progress", "other_owner", "withheld",
 }
 
-// Refusal is something of a relay that was not taken (D11): a reason of the
-// closed list, and the event or other name that it was said of, "" if none.
+// Refusal describes data from a relay that the device rejected (D11). Reason is
+// from a fixed list; Event names the event or other object, if any.
 type Refusal struct{ Reason, Event string }
 
-// Count is how often something was refused. Relay is 0 for what is not known to
-// be of one.
+// Count counts refusals by relay and reason. Relay is 0 if unknown.
 type Count struct {
 	Relay     int64
 	Reason    string
@@ -41,8 +40,8 @@ func (s *Store) Refuse(id int64, r ...Refusal) error {
 	})
 }
 
-// refuse counts them, in one row a relay and reason. What the event says is the
-// relay's: it is cut and made printable.
+// refuse counts refusals in one row per relay and reason. Event is untrusted,
+// so it is truncated and made printable.
 func (t *tx) refuse(relay int64, at time.Time, list []Refusal) error {
 	for _, r := range list {
 		if !slices.Contains(reasons, r.Reason) {

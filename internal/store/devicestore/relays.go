@@ -9,17 +9,17 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// Lane is why and until when the poller leaves a relay alone in one direction
-// (D34). The zero Lane is a free one.
+// Lane is the back-off of pushes to or pulls from a relay (D34). The zero value
+// means no back-off.
 type Lane struct {
 	Until  time.Time
 	Reason string // at most 512 bytes
-	Fails  int    // in a row
+	Fails  int    // consecutive failures
 }
 
-// Relay is what is known of one relay. Times are in milliseconds.
+// Relay is the stored state of one relay. Times have millisecond precision.
 type Relay struct {
-	ID         int64 // never used again, also after RemoveRelay
+	ID         int64 // never reused, even after RemoveRelay
 	URL        string
 	Cursor     string // opaque; "" before the first page
 	Generation int64  // rises when the relay is forgotten
@@ -29,12 +29,12 @@ type Relay struct {
 	SyncedAt   time.Time
 	ReseededAt time.Time
 	Reseeds    int
-	Reseeding  bool // forgotten, and not yet owed nothing
+	Reseeding  bool // forgotten, and still has events to push
 	UsedBytes  int64
 	QuotaBytes int64
 	Closed     bool  // it answered 410
 	Owed       int64 // events to push
-	Unseen     int64 // events acknowledged and not seen back (V5)
+	Unseen     int64 // events acknowledged but not yet pulled (DEVICESTORE-5)
 	Blobs      int64 // blobs to deliver
 	Missing    int64 // missing events, including those of no relay (D41)
 }
@@ -43,8 +43,7 @@ const (
 	selectRelays = `SELECT id, url, cursor, generation, account, acked, owed, unseen, blobs, push_until, push_reason,
 		push_fails, pull_until, pull_reason, pull_fails, synced_at, reseeded_at, reseeds, reseeding, used_bytes,
 		quota_bytes, closed, (` + countMissing + ` AND +relay IN (0, relays.id)) FROM relays `
-	// seedRows owes a relay its rows. An event that is in the outbox is owed as
-	// such.
+	// seedRows queues every row for a relay, using its outbox event if it has one.
 	seedRows = `INSERT OR IGNORE INTO owed (relay, hlc, change, seed, ack, tries)
 		SELECT ?, hlc, change, NOT EXISTS (SELECT 1 FROM outbox o WHERE o.hlc = rows.hlc), 0, 0 FROM rows`
 	seedBlobs = `INSERT OR IGNORE INTO blobs (relay, blob)
@@ -79,7 +78,7 @@ func (s *Store) relays(query string, args ...any) (list []Relay, err error) {
 // Relays returns all relays in the order in which they were added.
 func (s *Store) Relays() ([]Relay, error) { return s.relays(selectRelays + "ORDER BY id") }
 
-// Relay returns one, or ErrNoRelay.
+// Relay returns the relay with that id, or ErrNoRelay.
 func (s *Store) Relay(id int64) (Relay, error) {
 	list, err := s.relays(selectRelays+"WHERE id = ?", id)
 	if err == nil && len(list) == 0 {
@@ -174,12 +173,12 @@ func (s *Store) RemoveRelay(url string) error {
 		if err := t.Exec("DELETE FROM relays WHERE id = ?", id); err != nil {
 			return err
 		}
-		t.lanes = nil // those that are left do not change
+		t.lanes = nil // the remaining relays are unchanged
 		return t.tidy()
 	})
 }
 
-// tidy takes events that are owed to nobody out of the outbox, and counts anew.
+// tidy deletes outbox events that no relay is owed, and recounts.
 func (t *tx) tidy() error {
 	if err := t.Exec(`DELETE FROM outbox WHERE NOT EXISTS (
 		SELECT 1 FROM relays r CROSS JOIN owed o ON o.relay = r.id AND o.hlc = outbox.hlc)`); err != nil {
@@ -222,9 +221,9 @@ func (s *Store) SetLane(id int64, push bool, l Lane) error {
 	return s.set(id, columns, inSavedForm(l.Until), l.Reason, l.Fails)
 }
 
-// setOf is set for what a relay says of an owner. It fails with ErrOwnerChanged
-// when that is not the device's owner any more: a request that was under way
-// during a re-key says nothing of the new one.
+// setOf is like set, but fails with ErrOwnerChanged if the device no longer has
+// that owner: a response in flight during a re-key says nothing about the new
+// one.
 func (s *Store) setOf(id int64, owner, columns string, args ...any) error {
 	return s.write(func(t *tx) error {
 		if _, err := t.lane(id); err != nil {
@@ -252,7 +251,7 @@ func (s *Store) SetClosed(id int64, owner string, closed bool) error {
 	return s.setOf(id, owner, "closed = ?", closed)
 }
 
-// SetSynced stores when all was last pushed to and pulled from the relay.
+// SetSynced stores the time of the last complete sync with the relay.
 func (s *Store) SetSynced(id int64, at time.Time) error {
 	return s.set(id, "synced_at = ?", inSavedForm(at))
 }

@@ -24,16 +24,15 @@ func (k Key) check() error {
 	return nil
 }
 
-// Row is the current state of a row. Its Data is the reader's, and nil when the
-// row is deleted: the tombstone stays, so that an older edit does not bring the
-// row back.
+// Row is the current state of a row. The caller owns Data. A deleted row stays
+// as a tombstone with nil Data, so that an older edit cannot bring it back.
 type Row struct {
 	Key
-	HLC     string // of the event that made it so, and that event's id (D12)
+	HLC     string // timestamp and id of the event that wrote it (D12)
 	Deleted bool
 	Data    []byte
 	Schema  int   // the schema version that wrote it
-	Change  int64 // this device's own number of the change, rising
+	Change  int64 // local change number, increasing
 }
 
 // Edit is a local change of a row. Data, borrowed until Write returns, is the
@@ -72,11 +71,10 @@ func checkEdits(edits []Edit) error {
 	return nil
 }
 
-// Write makes local changes in one transaction, in order: each moves the clock,
-// which is stored with it (D20, D21), and becomes a row, and a pending event
-// that is owed to each relay (D30). It returns the rows, whose Data are the
-// edits'. Errors: ErrInvalid, ErrNewerRow, and ErrNoRow for the deletion of what
-// is not there.
+// Write applies local edits in order, in one transaction. Each advances the
+// stored clock (D20, D21), updates its row and queues an event for every relay
+// (D30). The returned rows share Data with the edits. Errors: ErrInvalid,
+// ErrNewerRow, and ErrNoRow for deleting a missing row.
 func (s *Store) Write(now time.Time, edits ...Edit) ([]Row, error) {
 	if err := checkEdits(edits); err != nil {
 		return nil, err
@@ -109,7 +107,7 @@ func (t *tx) edit(r *Row, now time.Time) error {
 	if r.Deleted && (old.Change == 0 || old.Deleted) {
 		return fmt.Errorf("%w: %s %q", ErrNoRow, r.Table, r.ID)
 	}
-	if old.HLC > t.lastHLC { // V3 excludes it
+	if old.HLC > t.lastHLC { // impossible by DEVICESTORE-3
 		return fmt.Errorf("%w: row %s is ahead of the clock", ErrUnreadable, old.HLC)
 	}
 	return t.publish(old, r, now)
@@ -134,7 +132,7 @@ func (t *tx) publish(old Row, r *Row, now time.Time) error {
 		return err
 	}
 	if len(t.lanes) == 0 {
-		return nil // a relay that is added is owed the row
+		return nil // a relay added later is seeded with the row
 	}
 	if err := t.Exec(insertOutbox, r.HLC, r.Table, r.ID, r.Deleted, r.Data, r.Schema); err != nil {
 		return err
@@ -186,10 +184,10 @@ func (t *tx) put(old Row, r *Row) error {
 	return t.Exec(updateRow, r.Change, r.HLC, r.Deleted, r.Data, r.Schema, old.Change)
 }
 
-// supersede sees to the seeds of the row that had this number. The event now is
-// not theirs: they are owed no more (V4). by is the row that took its place if
-// that came from elsewhere: relays other than from, which may not have it, are
-// owed it instead, as they were owed the row (D31, D35).
+// supersede deletes the seeds of a replaced row, given its change number
+// (DEVICESTORE-4). by is the replacement, if it was pulled. The relays that
+// were owed the old row, except from, may lack it and are owed it instead (D31,
+// D35).
 func (t *tx) supersede(change int64, by *Row, from int64) error {
 	if change == 0 || !t.owing() {
 		return nil
@@ -232,7 +230,7 @@ func scanRow(r *sql.Rows) (Row, error) {
 	return row, err
 }
 
-// Get returns the row, a tombstone too, or ErrNoRow.
+// Get returns the row, which may be a tombstone, or ErrNoRow.
 func (s *Store) Get(k Key) (Row, error) {
 	rows, err := s.rows(rowColumns+"WHERE tbl = ? AND id = ?", k.Table, k.ID)
 	if err == nil && len(rows) == 0 {
@@ -244,10 +242,10 @@ func (s *Store) Get(k Key) (Row, error) {
 	return rows[0], nil
 }
 
-// List returns rows after a key in order of keys, of one table or, if table is
-// "", of all: at most limit of them, and no more than MaxListBytes of data but
-// for the first. A limit outside of 1..MaxListCount is MaxListCount. The end is
-// reached when none is returned.
+// List returns the rows after a key in key order, from one table or from all if
+// table is "". It returns at most limit rows and MaxListBytes of data, but
+// always the first row. A limit outside 1..MaxListCount means MaxListCount. An
+// empty result marks the end.
 func (s *Store) List(table string, after Key, limit int, tombstones bool) ([]Row, error) {
 	if table == "" {
 		return s.rows(rowColumns+`WHERE (tbl, id) > (?, ?) AND (deleted = 0 OR ?) ORDER BY tbl, id LIMIT ?`,
@@ -263,9 +261,8 @@ func (s *Store) List(table string, after Key, limit int, tombstones bool) ([]Row
 		table, after.ID, tombstones, bounded(limit))
 }
 
-// Changes returns the rows whose last change has a number above after, in the
-// order of their changes, tombstones too; bounds as for List. A row that
-// changed twice is there once.
+// Changes returns the rows and tombstones with a change number above after, in
+// that order and with List's limits. A row that changed twice appears once.
 func (s *Store) Changes(after int64, limit int) ([]Row, error) {
 	return s.rows(rowColumns+"WHERE change > ? ORDER BY change LIMIT ?", after, bounded(limit))
 }

@@ -10,10 +10,9 @@ import (
 const damageAdvice = "put a copy in its place, or move it away with the files beside it, " +
 	"-wal and -shm, and restore the device from its credential"
 
-// schema has rows by their change, so that data is written in order and found
-// by number; owed names a row by its change for the same reason. seed tells an
-// entry whose event is a current row from one whose event is in the outbox
-// (V4).
+// schema keys rows by change number, so that data is written sequentially and
+// found by number; owed refers to rows the same way. owed.seed says whether the
+// event is a current row or in the outbox (DEVICESTORE-4).
 var schema = sqldb.Schema{Meta: "device_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE device_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE state (
@@ -130,7 +129,7 @@ CREATE TABLE old_owners (
 ) WITHOUT ROWID;
 `, versionTables + clockTables + carryTables + damagedTables + installTables + garbageTables}}
 
-// seed makes the tables of a new device, or finds those of another.
+// seed creates the tables of a new device, or fails with fs.ErrExist.
 func seed(c *sqldb.Conn, owner, device string) error {
 	if err := c.EnableWAL(); err != nil {
 		return err
@@ -162,7 +161,7 @@ func upgrade(c *sqldb.Conn) error {
 		return err
 	}
 	if v == len(schema.Scripts) {
-		return nil // no lock is waited for
+		return nil // avoid waiting for the write lock
 	}
 	return schema.Migrate(c, func(int) error { return nil })
 }

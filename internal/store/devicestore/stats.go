@@ -1,6 +1,6 @@
 package devicestore
 
-// Stats are counts that are kept, so that reading them costs one row.
+// Stats holds stored counters; reading them costs one row.
 type Stats struct {
 	Rows, Tombstones        int64 // live rows, and deleted ones
 	Deferred, DeferredBytes int64
@@ -9,7 +9,7 @@ type Stats struct {
 	Purges                  int64 // streams to be compacted, over all relays
 }
 
-// Stats returns the counts of this moment.
+// Stats returns the current counters.
 func (s *Store) Stats() (Stats, error) {
 	st, err := s.state()
 	return Stats{

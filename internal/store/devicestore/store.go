@@ -18,18 +18,18 @@ import (
 // otherwise nothing was changed.
 var (
 	// ErrBusy: another process held the database's lock for longer than
-	// Options.Busy. It may be tried again.
+	// Options.Busy. The caller may retry.
 	ErrBusy = sqldb.ErrBusy
-	// ErrDiskFull: there was no room; reads go on.
+	// ErrDiskFull: the write did not fit; reads still work.
 	ErrDiskFull = sqldb.ErrDiskFull
-	// ErrTakenAway: the database or its log was removed or replaced under the open
-	// store. Nothing is stored any more until it is back.
+	// ErrTakenAway: the database or its WAL was removed or replaced while open.
+	// Writes fail until it is back.
 	ErrTakenAway = sqldb.ErrTakenAway
 	// ErrNewerSchema: a newer program has made the database.
 	ErrNewerSchema = sqldb.ErrNewerSchema
-	// ErrUnreadable: what is in the file is not what this package wrote.
+	// ErrUnreadable: the file is damaged or foreign.
 	ErrUnreadable = errors.New("device store: the database cannot be read")
-	// ErrInvalid is of values that no row, event or relay can have.
+	// ErrInvalid: a value is not allowed in a row, event or relay.
 	ErrInvalid = errors.New("device store: invalid value")
 	// ErrNoRow: no such row, or, for a delete, no live one.
 	ErrNoRow = errors.New("device store: no such row")
@@ -37,7 +37,7 @@ var (
 	ErrNoRelay = errors.New("device store: no such relay")
 	// ErrRelayExists: the relay is configured already.
 	ErrRelayExists = errors.New("device store: relay is there already")
-	// ErrTooMany: a bounded list is full, of relays or of owners to be closed.
+	// ErrTooMany: there are too many relays, or owners to close.
 	ErrTooMany = errors.New("device store: too many")
 	// ErrDeferredFull: a page would defer more than Options allow.
 	ErrDeferredFull = errors.New("device store: too many deferred events")
@@ -50,17 +50,16 @@ var (
 
 // Bounds that are the same for every device.
 const (
-	// MaxAhead is how far ahead of wall time an event may be to be applied and
-	// absorbed (D20).
+	// MaxAhead is how far ahead of the wall clock an event may be and still be
+	// applied and advance the HLC (D20).
 	MaxAhead = 5 * time.Minute
-	// MaxRelays is how many relays a device may have: each owes an entry per
-	// pending event.
+	// MaxRelays limits a device's relays; each costs an entry per pending event.
 	MaxRelays = 16
 	// MaxEdits and MaxEditBytes bound one Write.
 	MaxEdits     = 1000
 	MaxEditBytes = 64 << 20
-	// MaxDataBytes bounds one row. An envelope, which is larger, fits a relay's
-	// default only below it.
+	// MaxDataBytes limits one row. Sealing adds bytes, so a row must be smaller
+	// than this to fit a relay's default limit.
 	MaxDataBytes = 256 << 10
 	// MaxListCount and MaxListBytes bound one List or Changes.
 	MaxListCount = 10_000
@@ -88,9 +87,9 @@ type Options struct {
 	// 256 MiB.
 	DeferredMax      int
 	DeferredMaxBytes int64
-	// Busy is how long a lock of another process is waited for, default 5 s.
+	// Busy is how long to wait for another process's lock, default 5 s.
 	Busy time.Duration
-	// Now is the clock of what Refuse and EndDrain count, default time.Now.
+	// Now timestamps the refusals of Refuse and EndDrain, default time.Now.
 	Now func() time.Time
 }
 
@@ -128,10 +127,9 @@ type Store struct {
 
 var ownerForm = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 
-// Create makes a database for a device of an owner at path, and its directory
-// if there is none, readable by their user only. A file that an interrupted
-// Create left without a device is taken. Errors: fs.ErrExist when there is
-// anything else, ErrInvalid, and those of the file system.
+// Create creates a device's database and, if needed, its directory, readable
+// only by the user. It reuses a file left by an interrupted Create. Errors:
+// fs.ErrExist for any other existing file, ErrInvalid, and file system errors.
 func Create(path, owner, device string, o Options) (*Store, error) {
 	if !ownerForm.MatchString(owner) {
 		return nil, fmt.Errorf("%w: owner of %d bytes", ErrInvalid, len(owner))
@@ -166,8 +164,7 @@ func Create(path, owner, device string, o Options) (*Store, error) {
 }
 
 // Open opens the database of a device. Errors: fs.ErrNotExist, ErrUnreadable,
-// ErrNewerSchema, ErrBusy and those of the file system; the file is left as it
-// is.
+// ErrNewerSchema, ErrBusy and file system errors; the file is left as it is.
 func Open(path string, o Options) (*Store, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -203,8 +200,8 @@ func open(path string, o Options, prepare func(*sqldb.Conn) error) (*Store, erro
 	return s, nil
 }
 
-// Close waits for the write under way and closes the database. Later calls fail
-// with ErrClosed; Close itself may be called more than once.
+// Close waits for the write in progress and closes the database. Later calls
+// fail with ErrClosed; Close itself may be called more than once.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -225,9 +222,8 @@ func (s *Store) Owner() (string, error) {
 	return st.owner, err
 }
 
-// DataVersion is a number that is another one after any commit, of this store,
-// of another in this process or of another process. It costs one read of the
-// log's index.
+// DataVersion returns a number that changes after every commit, by any store or
+// process. It costs one read of the WAL index.
 func (s *Store) DataVersion() (n int64, err error) {
 	err = s.db.Read(func(c *sqldb.Conn) error {
 		n, err = c.Int("PRAGMA data_version")

@@ -160,7 +160,7 @@ func wantRow(t testing.TB, s *Store, id, data string) Row {
 	return r
 }
 
-// verify holds the tables to V3, V4, V8 and the bounds of V7.
+// verify holds the tables to DEVICESTORE-3, DEVICESTORE-4, DEVICESTORE-8 and the bounds of DEVICESTORE-7.
 func verify(t testing.TB, s *Store) {
 	t.Helper()
 	st := must(s.state())(t)
@@ -382,7 +382,7 @@ func TestDiskFull(t *testing.T) {
 	verify(t, s)
 }
 
-// V1: a commit is on the medium when it is told: SQLite syncs its log with each.
+// DEVICESTORE-1: a commit is on the medium when it is told: SQLite syncs its log with each.
 func TestCommitsAreSynced(t *testing.T) {
 	s := fresh(t)
 	const full = 2
@@ -391,7 +391,7 @@ func TestCommitsAreSynced(t *testing.T) {
 	}
 }
 
-// V2: who decides has the lock already: nobody else writes between its first read
+// DEVICESTORE-2: who decides has the lock already: nobody else writes between its first read
 // and its commit, and it waits for its turn instead of failing at its end.
 func TestLockComesBeforeReading(t *testing.T) {
 	s := fresh(t)

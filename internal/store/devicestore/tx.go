@@ -11,7 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// state is the one row of the table of that name: the clock and the counts.
+// state is the single row of the state table: the clock and the counters.
 type state struct {
 	owner, device, lastHLC      string
 	schema                      int // of the app's rows
@@ -46,7 +46,7 @@ func (st *state) save(c *sqldb.Conn) error {
 		st.schema, st.sharedHLC, st.agreedAt, st.clockAhead, st.retractionsChange)
 }
 
-// clock is the last HLC, which nothing in rows is above (V3).
+// clock returns the last HLC; no row has a greater one (DEVICESTORE-3).
 func (st *state) clock() (synccrypt.HLC, error) {
 	if st.lastHLC == "" {
 		return synccrypt.HLC{}, nil
@@ -58,7 +58,7 @@ func (st *state) clock() (synccrypt.HLC, error) {
 	return h, nil
 }
 
-// count takes a row in or out of the sums.
+// count adds n to the counter of tombstones or live rows.
 func (st *state) count(deleted bool, n int64) {
 	if deleted {
 		st.tombstones += n
@@ -67,7 +67,7 @@ func (st *state) count(deleted bool, n int64) {
 	}
 }
 
-// lane is what a transaction may change of a relay.
+// lane holds the fields of a relay that a transaction may change.
 type lane struct {
 	id, generation, acks int64
 	owed, unseen, blobs  int64
@@ -82,19 +82,19 @@ const (
 		acked = ?, reseeding = ? WHERE id = ?`
 )
 
-// tx is a transaction that writes: the state and the relays as they are in it,
-// stored at its end if they changed.
+// tx is a write transaction. It caches the state and the relays, and saves any
+// changes before it commits.
 type tx struct {
 	*sqldb.Conn
 	state
 	lanes []lane
-	known map[Key]Row // rows that were read ahead, without data; nil where none are
+	known map[Key]Row // prefetched rows, without data; may be nil
 
 	retracting []retraction // nil until retractions has read them
 }
 
-// write runs f in one transaction of its own, all or nothing, which is on the
-// medium when write returns nil (V1).
+// write runs f in a transaction, which is durable if write returns nil
+// (DEVICESTORE-1).
 func (s *Store) write(f func(*tx) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,8 +135,8 @@ func (t *tx) loadLanes() error {
 	})
 }
 
-// saveLanes stores what differs from before. A relay is re-seeded when nothing
-// is left to push to it.
+// saveLanes stores the relays that changed. Reseeding ends when a relay has
+// nothing left to push.
 func (t *tx) saveLanes(before []lane) error {
 	for _, l := range t.lanes {
 		l.reseeding = l.reseeding && l.owed > 0
@@ -152,7 +152,8 @@ func (t *tx) saveLanes(before []lane) error {
 	return nil
 }
 
-// lane returns the relay's, or ErrNoRelay. It is good until lanes changes.
+// lane returns a relay's state, or ErrNoRelay. The pointer is valid until
+// t.lanes changes.
 func (t *tx) lane(id int64) (*lane, error) {
 	for i := range t.lanes {
 		if t.lanes[i].id == id {
@@ -162,7 +163,7 @@ func (t *tx) lane(id int64) (*lane, error) {
 	return nil, fmt.Errorf("%w: %d", ErrNoRelay, id)
 }
 
-// owing tells whether any relay is owed anything.
+// owing reports whether any relay is owed anything.
 func (t *tx) owing() bool {
 	return slices.ContainsFunc(t.lanes, func(l lane) bool { return l.owed+l.unseen > 0 })
 }
@@ -186,7 +187,7 @@ func (s *Store) AgreedAt() (time.Time, error) {
 	return fromSavedForm(st.agreedAt), err
 }
 
-// inSavedForm is a time as it is stored, 0 for the zero time.
+// inSavedForm converts t for storage; the zero time becomes 0.
 func inSavedForm(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
@@ -204,7 +205,7 @@ func fromSavedForm(ms int64) time.Time {
 // errEnough ends a walk over rows early.
 var errEnough = errors.New("enough")
 
-// rowsUntil is Rows of which scan may return errEnough.
+// rowsUntil is like Conn.Rows, but scan may stop it by returning errEnough.
 func rowsUntil(c *sqldb.Conn, query string, args []any, scan func(*sql.Rows) error) error {
 	err := c.Rows(query, args, scan)
 	if errors.Is(err, errEnough) {

@@ -12,7 +12,7 @@ import (
 const keptDecisions = 10_000
 
 // Decide records a decision, whose ID is ignored, and applies it to the row of
-// its account. It fails with ErrInvalid and the errors of a write.
+// its account. It fails with ErrInvalid and write errors.
 func (s *Store) Decide(d state.Decision) error {
 	if d.Hostname == "" {
 		if err := checkRepo(&state.Repo{DID: d.DID, Status: d.Status}); err != nil {

@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// maxHostname is that of a DNS name, with a port.
+// maxHostname is the longest DNS name plus a port.
 const maxHostname = 253 + len(":65535")
 
-// checkHost holds a row to F53.
+// checkHost validates a host's row (F53).
 func checkHost(h *state.Host) error {
 	switch {
 	case h.Hostname == "" || len(h.Hostname) > maxHostname:
@@ -64,10 +64,10 @@ func (s *Store) Hosts() ([]state.Host, error) {
 	return hosts, nil
 }
 
-// SaveHost makes the row of h.Hostname, or replaces all of it but its id and
-// created_at, and returns the id. h.ID and the times are not looked at. LastSeq
-// and AccountCount are replaced too: who saves a host that is being read passes
-// what its last Apply stored, or a later one.
+// SaveHost inserts or replaces the row for h.Hostname and returns its id. An
+// existing row keeps its id and created_at; h.ID and h's times are ignored.
+// LastSeq and AccountCount are replaced too, so for a connected host pass
+// values at least as recent as the last Apply.
 func (s *Store) SaveHost(h state.Host) (id int64, err error) {
 	if err := checkHost(&h); err != nil {
 		return 0, err

@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// Load is of firehose.Marks: the zero State as long as nothing was stored. An
-// error wraps ErrUnreadable if the rows are not what this package writes.
+// Load implements firehose.Marks. It returns the zero State if nothing is
+// stored, and ErrUnreadable if the rows are invalid.
 func (s *Store) Load() (firehose.State, error) {
 	st, err := s.load()
 	if err != nil {
@@ -62,8 +62,8 @@ func (s *Store) foreign(st firehose.State) int64 {
 	return 0
 }
 
-// Reserve implements firehose.Marks (F25, K2). It fails with ErrInvalid and the
-// errors of a write.
+// Reserve implements firehose.Marks (F25, FIREHOSESTORE-2). It fails with
+// ErrInvalid and write errors.
 func (s *Store) Reserve(upTo, count int64) (firehose.Reservation, error) {
 	if min(upTo, count) < 1 || max(upTo, count) > firehose.MaxNumber {
 		return firehose.Reservation{}, fmt.Errorf("%w: reserve %d numbers, up to %d", ErrInvalid, count, upTo)
@@ -98,10 +98,10 @@ func eraseClean(c *sqldb.Conn) error {
 	return c.Exec("DELETE FROM firehose_meta WHERE key IN (?, ?, ?)", keyCleanLast, keyCleanOutdated, keyCleanAt)
 }
 
-// StoreClean is of firehose.Marks (F25, F48); at is kept in milliseconds. Where
-// nothing was stored no number was used, and it stores nothing: the next start
-// is that of a fresh state. Nor does it store a mark that would hide another
-// relay's reservation. It fails with ErrInvalid and the errors of a write.
+// StoreClean implements firehose.Marks (F25, F48); at is stored in
+// milliseconds. It does nothing without a database, because no number was used,
+// or if the mark would hide another relay's reservation. It fails with
+// ErrInvalid or a write error.
 func (s *Store) StoreClean(last, outdated int64, at time.Time) error {
 	if last < 0 || last > firehose.MaxNumber || outdated < 0 || outdated > firehose.MaxNumber {
 		return fmt.Errorf("%w: clean stop at %d, outdated %d", ErrInvalid, last, outdated)
@@ -125,7 +125,7 @@ func (s *Store) StoreClean(last, outdated int64, at time.Time) error {
 	})
 }
 
-// readState reads all keys with one statement, so from one state.
+// readState reads all keys in one statement, and so from one snapshot.
 func readState(c *sqldb.Conn) (st firehose.State, err error) {
 	found := make(map[string]int64, 4)
 	err = c.Rows("SELECT key, CAST(value AS TEXT) FROM firehose_meta WHERE key IN (?, ?, ?, ?)",

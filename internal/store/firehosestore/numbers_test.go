@@ -167,7 +167,7 @@ func TestMarksInvalid(t *testing.T) {
 	wantState(t, "after", s, unclean(7))
 }
 
-// K2: relays that share a database take turns at starting, numbering, reading
+// FIREHOSESTORE-2: relays that share a database take turns at starting, numbering, reading
 // the others' reservations and stopping. No number comes twice.
 func TestTwoRelays(t *testing.T) {
 	path := fresh(t).cfg.Path

@@ -10,9 +10,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream/state"
 )
 
-// Bounds of what is stored. Those of a batch bound a transaction, and with it
-// the write-ahead log. Those of a row are at least what the codec accepts: a batch
-// that is refused would hold up all that comes after it.
+// The batch limits bound a transaction, and so the WAL. The row limits allow
+// everything that the codec accepts, because a refused batch would block all
+// later ones.
 const (
 	MaxBatchRepos = 100_000
 	MaxBatchHosts = 100_000
@@ -89,9 +89,9 @@ func (s *Store) Repo(did string) (r state.Repo, found bool, err error) {
 	return r, true, nil
 }
 
-// Apply stores the batch in one transaction (K3); its slices are borrowed until
-// it returns. It fails with ErrInvalid, ErrUnknownHost and the errors of a write.
-// An empty batch does nothing.
+// Apply stores the batch in one transaction (FIREHOSESTORE-3); its slices are
+// borrowed until it returns. It fails with ErrInvalid, ErrUnknownHost and write
+// errors. An empty batch does nothing.
 func (s *Store) Apply(b state.Batch) error {
 	if err := checkBatch(&b); err != nil {
 		return err

@@ -9,8 +9,8 @@ import (
 const damageAdvice = "numbers would repeat without it; put a copy in its place, " +
 	"or move it away with the files beside it, -wal and -shm"
 
-// schema is F71's. A repository without a row in hosts has NULL for it: an
-// operator may take down an account that no host has told of.
+// schema follows F71. repos.host_id may be NULL, because an operator can take
+// down an account that no host has announced.
 var schema = sqldb.Schema{Meta: "firehose_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
 CREATE TABLE firehose_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE hosts (
@@ -35,14 +35,14 @@ CREATE TABLE repos (
 ) WITHOUT ROWID;
 `}}
 
-// Keys of firehose_meta, besides the schema's version. The last three are those
-// of a clean stop (F25): all there, or none.
+// Keys of firehose_meta, besides the schema version. The last three record a
+// clean stop (F25) and are all present or all absent.
 const (
 	keyBatches       = "batches" // number of the last batch
 	keyReserved      = "reserved"
 	keyCleanLast     = "clean_last"
 	keyCleanOutdated = "clean_outdated"
-	keyCleanAt       = "clean_at" // unix milliseconds
+	keyCleanAt       = "clean_at" // Unix milliseconds
 )
 
 // timeLayout is ISO 8601 in UTC with milliseconds.
@@ -50,7 +50,7 @@ const timeLayout = "2006-01-02T15:04:05.000Z"
 
 func isoTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 
-// prepare takes a file that is empty or ours, and brings its tables up to date.
+// prepare migrates the database, and refuses one with foreign tables.
 func prepare(c *sqldb.Conn) error {
 	if _, err := schema.Identify(c); err != nil {
 		return err
@@ -89,8 +89,8 @@ CREATE TABLE decisions (
 );`)
 }
 
-// examine looks at the tables that a start needs, as a whole: both are small. Of
-// the repositories, which may be many millions, it reads one.
+// examine fully checks the two small tables needed at startup. It reads only
+// one repository, since there may be many millions.
 func examine(c *sqldb.Conn) error {
 	if err := schema.QuickCheck(c, schema.Meta, "hosts"); err != nil {
 		return err

@@ -10,20 +10,20 @@ import (
 
 // Stats are counters since the start, and gauges, for metrics.
 type Stats struct {
-	// Opened tells whether there is a database. Without one the gauges are 0.
+	// Opened reports whether there is a database. Without one the gauges are 0.
 	Opened bool
-	// FileBytes and WALBytes are the sizes of the database and of its log's file.
+	// FileBytes and WALBytes are the sizes of the database and WAL files.
 	FileBytes, WALBytes int64
-	// Commits took CommitTime together, the longest MaxCommit.
+	// The number of commits, their total duration and the longest.
 	Commits    uint64
 	CommitTime time.Duration
 	MaxCommit  time.Duration
-	// Repos and Cursors were stored by batches, each save counted.
+	// Repos and Cursors count the rows written by batches, including updates.
 	Repos, Cursors uint64
-	// Checkpoints moved the log into the database, besides SQLite's own.
+	// Checkpoints excludes SQLite's automatic ones.
 	Checkpoints uint64
-	// Busy counts calls that failed for another process's lock, Failed those that
-	// failed for the disk or the database. What was invalid is in neither.
+	// Busy counts failures due to another process's lock, Failed those due to the
+	// disk or the database. Neither counts invalid input.
 	Busy, Failed uint64
 }
 
@@ -50,8 +50,7 @@ func (c *counts) failure(err error) {
 	}
 }
 
-// Stats is a snapshot of counters and gauges. It costs two stats of files and
-// waits for nobody.
+// Stats returns the counters and gauges. It stats two files and takes no lock.
 func (s *Store) Stats() Stats {
 	c := &s.stats
 	st := Stats{

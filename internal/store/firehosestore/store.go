@@ -15,39 +15,38 @@ import (
 // Errors of the store. Each may be wrapped; use errors.Is.
 var (
 	// ErrBusy: another process held the database's lock for longer than the busy
-	// timeout. Nothing was stored; it may be tried again.
+	// timeout. Nothing was stored; the caller may retry.
 	ErrBusy = sqldb.ErrBusy
-	// ErrDiskFull: there was no room. Nothing was stored; reads go on.
+	// ErrDiskFull: nothing was stored; reads still work.
 	ErrDiskFull = sqldb.ErrDiskFull
-	// ErrTakenAway: the database or its log was removed or replaced under the
-	// running relay. Nothing is stored any more until it is back.
+	// ErrTakenAway: the database or its WAL was removed or replaced while open.
+	// Writes fail until it is back.
 	ErrTakenAway = sqldb.ErrTakenAway
-	// ErrNewerSchema stops a start: a newer program has made the database.
+	// ErrNewerSchema prevents startup: a newer program wrote the database.
 	ErrNewerSchema = sqldb.ErrNewerSchema
-	// ErrUnreadable stops a start: the file is there, and what is in it is not
-	// what this package wrote (K4).
+	// ErrUnreadable prevents startup: the file is damaged or foreign
+	// (FIREHOSESTORE-4).
 	ErrUnreadable = errors.New("firehose store: the state cannot be read")
-	// ErrInvalid is of values that no row can have. Nothing was stored.
+	// ErrInvalid: a value is not allowed in a row. Nothing was stored.
 	ErrInvalid = errors.New("firehose store: invalid value")
-	// ErrUnknownHost is of a batch that names a host without a row. Nothing was
-	// stored.
+	// ErrUnknownHost: a batch names a host that has no row. Nothing was stored.
 	ErrUnknownHost = errors.New("firehose store: unknown host")
 	// ErrStopped: the store is closed.
 	ErrStopped = errors.New("firehose store: closed")
 )
 
-// DefaultBusyTimeout is that of a zero Config.BusyTimeout.
+// DefaultBusyTimeout applies if Config.BusyTimeout is zero.
 const DefaultBusyTimeout = 5 * time.Second
 
-// Config is what a Store needs. A zero field but Path takes its default.
+// Config configures a Store. Path is required; other zero fields take their
+// defaults.
 type Config struct {
-	// Path is the database file. It and its directory are made when something is
-	// first stored.
+	// Path is the database file, created with its directory on the first write.
 	Path string
 	// OnStore, if set, is called once, when the database is opened: by Open if it
-	// is there, or before the first write. It must not call the store.
+	// exists, or before the first write. It must not call the store.
 	OnStore func()
-	// BusyTimeout is how long a lock of another process is waited for.
+	// BusyTimeout is how long to wait for another process's lock.
 	BusyTimeout time.Duration
 	// Now is the clock of created_at and updated_at, default time.Now.
 	Now func() time.Time
@@ -65,7 +64,7 @@ type Store struct {
 	opened     atomic.Pointer[sqldb.DB]
 	failed     atomic.Pointer[error]          // why the database could not be made
 	unwritable atomic.Pointer[error]          // what Ready returns
-	known      atomic.Pointer[firehose.State] // the reservations that the numbers know of (K2)
+	known      atomic.Pointer[firehose.State] // the reservations that this process has seen (FIREHOSESTORE-2)
 	stats      counts
 
 	// Guarded by mu, which is held during writes, opening and closing.
@@ -78,9 +77,9 @@ type Store struct {
 // Store keeps the numbers (F25).
 var _ firehose.Marks = (*Store)(nil)
 
-// Open opens the database if it is there, and otherwise waits for the first
-// write. Errors: ErrUnreadable, ErrNewerSchema, ErrBusy, and those of the file
-// system; the file is left as it is.
+// Open opens the database if it exists, and otherwise waits for the first
+// write. Errors: ErrUnreadable, ErrNewerSchema, ErrBusy, and file system
+// errors; the file is left as it is.
 func Open(cfg Config) (*Store, error) {
 	if cfg.Path == "" {
 		return nil, errors.New("firehose store: no path")
@@ -124,8 +123,8 @@ func Open(cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// openLocked returns the database, which it makes unless it is there. What it
-// fails with is tried again with the next write: a disk may get room.
+// openLocked returns the database, opening or creating it if needed. After a
+// failure, such as a full disk, the next write tries again.
 func (s *Store) openLocked() (*sqldb.DB, error) {
 	if s.closed {
 		return nil, ErrStopped
@@ -151,8 +150,8 @@ func (s *Store) openLocked() (*sqldb.DB, error) {
 	return d, nil
 }
 
-// write runs f in one transaction of its own, all or nothing, which is on the
-// medium when write returns nil (K1). f runs with mu held.
+// write runs f in a transaction with mu held. The commit is durable if write
+// returns nil (FIREHOSESTORE-1).
 func (s *Store) write(f func(*sqldb.Conn) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -183,7 +182,7 @@ func (s *Store) noteWrite(err error) error {
 	return err
 }
 
-// read runs f on the reading connection. Without a database it does not run it.
+// read runs f on the read connection, or does nothing if there is no database.
 func (s *Store) read(f func(*sqldb.Conn) error) error {
 	d := s.opened.Load()
 	if d == nil {
@@ -194,8 +193,8 @@ func (s *Store) read(f func(*sqldb.Conn) error) error {
 	return err
 }
 
-// Ping reads one row of a database that is still at its place. Where the last
-// attempt to make it failed, it returns why.
+// Ping checks that the file is in place and readable. If it could not be
+// created, Ping returns that error.
 func (s *Store) Ping() error {
 	d := s.opened.Load()
 	if d == nil {
@@ -241,7 +240,7 @@ func (s *Store) Probe() {
 	_ = s.noteWrite(err) // Ready has the result
 }
 
-// Close waits for the write under way and closes the database, if it was made.
+// Close waits for the write in progress and closes the database, if it exists.
 // Later writes fail with ErrStopped. It may be called more than once.
 func (s *Store) Close() error {
 	s.mu.Lock()

@@ -215,7 +215,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-// A file that is there and is not as we left it stops the start (K4), and is
+// A file that is there and is not as we left it stops the start (FIREHOSESTORE-4), and is
 // left as it is.
 func TestRefusedFiles(t *testing.T) {
 	for _, c := range []struct {

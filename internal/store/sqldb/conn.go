@@ -14,17 +14,16 @@ import (
 // Conn is one connection with its prepared statements. One goroutine at a time.
 // Its errors have gone through Classify.
 //
-// It stands on database/sql: called directly, the driver would save 8 % of a
-// push of 1,000 events, the rest being SQLite's own work.
+// It uses database/sql. Calling the driver directly would save only 8% of a
+// push of 1,000 events; the rest is SQLite's own work.
 type Conn struct {
 	db    *sql.DB
 	conn  *sql.Conn
 	stmts map[string]*sql.Stmt
 }
 
-// Source is the data source name of the file at path, whatever is in its name,
-// with pragmas run on each connection. busy is how long a lock of another
-// connection is waited for.
+// Source returns a data source name for path, escaping special characters. The
+// pragmas run on each connection. busy is how long to wait for a lock.
 func Source(path string, busy time.Duration, pragmas ...string) string {
 	name := "file:" + (&url.URL{Path: path}).EscapedPath() +
 		"?_pragma=busy_timeout(" + strconv.FormatInt(busy.Milliseconds(), 10) + ")"
@@ -34,8 +33,8 @@ func Source(path string, busy time.Duration, pragmas ...string) string {
 	return name
 }
 
-// Open opens a pool of exactly one connection and takes it. name is a Source,
-// with more of SQLite's URI parameters or without.
+// Open opens a single connection; stores use OpenDB. name is a Source,
+// optionally followed by more SQLite URI parameters.
 func Open(name string) (*Conn, error) {
 	db, err := sql.Open("sqlite", name)
 	if err != nil {
@@ -49,14 +48,14 @@ func Open(name string) (*Conn, error) {
 	return &Conn{db: db, conn: one, stmts: make(map[string]*sql.Stmt)}, nil
 }
 
-// SQL is the connection itself, for what needs a context. Its errors are
-// SQLite's own.
+// SQL returns the underlying connection, for calls that need a context. Its
+// errors are not classified.
 func (c *Conn) SQL() *sql.Conn { return c.conn }
 
 // Close closes the statements and the connection.
 func (c *Conn) Close() error {
 	for _, s := range c.stmts {
-		_ = s.Close() // the connection goes too
+		_ = s.Close() // the connection is closing anyway
 	}
 	return errors.Join(c.conn.Close(), c.db.Close())
 }
@@ -81,7 +80,7 @@ func (c *Conn) Exec(query string, args ...any) error {
 	return err
 }
 
-// Change runs one statement and tells how many rows it changed.
+// Change runs one statement and returns the number of rows changed.
 func (c *Conn) Change(query string, args ...any) (int64, error) {
 	s, err := c.Prepare(query)
 	if err != nil {

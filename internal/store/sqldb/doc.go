@@ -1,22 +1,22 @@
-// Package sqldb is what the stores of this relay share below their tables: a
-// connection to a SQLite file with its prepared statements, the errors that
-// callers branch on, schema versions, and the watch over files that somebody
-// took away. It is the only package that imports a SQL driver; a store imports
-// it, and nothing else does.
+// Package sqldb is the SQLite layer that the stores share. OpenDB opens a file
+// with one writer and a pool of readers. The package also provides migrations,
+// checks for damaged or removed files, checkpoints, a write probe, a write
+// queue and the errors that callers branch on. No other package imports a SQL
+// driver.
 //
-// It knows no table but one of keys and values, whose name a store gives, and
-// starts no goroutine. Who may write when, and what a transaction holds, is the
-// store's business.
+// The only table that it knows is a key-value table, which the store names. It
+// starts no goroutines: the store decides when to write and what a transaction
+// contains.
 //
-// Thread rule: a Conn or a Turnstile belongs to one goroutine at a time.
-// FileGuard and Schema are immutable; any goroutine may use them.
+// Thread rule: a Conn, a Turnstile or the write side of a DB belongs to one
+// goroutine at a time. Any goroutine may read a DB, and use the immutable
+// FileGuard and Schema.
 //
 // Invariants:
 //
-//   - Q1: an error of SQLite that leaves this package answers to errors.Is with
-//     ErrBusy or ErrDiskFull if it is one of these.
-//   - Q2: a database is migrated in one transaction, or left as it is; that of a
-//     newer program is left as it is.
-//   - Q3: as many statements are kept as the store has queries, which are
-//     constants.
+//   - SQLDB-1: SQLite's lock and space errors leave this package wrapped in
+//     ErrBusy or ErrDiskFull.
+//   - SQLDB-2: a migration is atomic, and never changes a newer program's
+//     database.
+//   - SQLDB-3: the statement cache is bounded, because queries are constants.
 package sqldb

@@ -12,7 +12,7 @@ import (
 var (
 	// ErrBusy: another connection held the lock for longer than the busy timeout.
 	ErrBusy = errors.New("store: busy")
-	// ErrDiskFull: there was no room; nothing was stored, reads go on.
+	// ErrDiskFull: nothing was stored; reads still work.
 	ErrDiskFull = errors.New("store: disk full")
 	// ErrTakenAway: the database or its log was removed, replaced or cannot be
 	// reached at its path.
@@ -21,8 +21,8 @@ var (
 	ErrNewerSchema = errors.New("store: database is of a newer program")
 )
 
-// Classify wraps what SQLite says about locks and space in this package's
-// sentinels, and leaves other errors, nil among them, alone.
+// Classify wraps SQLite's lock and space errors in ErrBusy and ErrDiskFull. It
+// returns other errors, and nil, unchanged.
 func Classify(err error) error {
 	var e *sqlite.Error
 	if err == nil || !errors.As(err, &e) {
@@ -40,27 +40,27 @@ func Classify(err error) error {
 	return err
 }
 
-// FromSQLite tells that the database failed, not the request: the transaction
-// may be gone with it.
+// FromSQLite reports whether the database failed rather than the request. If
+// so, the transaction may have been rolled back.
 func FromSQLite(err error) bool {
 	var e *sqlite.Error
 	return errors.As(err, &e)
 }
 
-// Corrupt tells that the file is not what SQLite wrote.
+// Corrupt reports whether err means that the file is damaged.
 func Corrupt(err error) bool {
 	e, ok := errors.AsType[*sqlite.Error](err)
 	return ok && e.Code()&0xff == sqlite3.SQLITE_CORRUPT
 }
 
-// NotDatabase tells that the file is not one of SQLite's at all.
+// NotDatabase reports whether err means that the file is not a SQLite database.
 func NotDatabase(err error) bool {
 	e, ok := errors.AsType[*sqlite.Error](err)
 	return ok && e.Code()&0xff == sqlite3.SQLITE_NOTADB
 }
 
-// Unreachable tells that the file, or what SQLite keeps beside it, could not be
-// opened or written.
+// Unreachable reports whether err means that the database or its auxiliary
+// files could not be opened or written.
 func Unreachable(err error) bool {
 	e, ok := errors.AsType[*sqlite.Error](err)
 	if !ok {
@@ -73,7 +73,7 @@ func Unreachable(err error) bool {
 	return false
 }
 
-// BrokenReference tells that a row names another one which is not there.
+// BrokenReference reports whether err is a foreign key violation.
 func BrokenReference(err error) bool {
 	e, ok := errors.AsType[*sqlite.Error](err)
 	return ok && e.Code() == sqlite3.SQLITE_CONSTRAINT_FOREIGNKEY

@@ -26,9 +26,8 @@ func Exists(path string) (bool, error) {
 	return err == nil && (!info.Mode().IsRegular() || info.Size() > 0), err
 }
 
-// MakeDir makes the directory at path and those above it, for their user only,
-// and syncs what names them: a database in it is durable only if its directory
-// is.
+// MakeDir creates path and its parents with mode 0700, and syncs the new
+// directory entries: a database is durable only if its directory is.
 func MakeDir(path string) error {
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -38,7 +37,7 @@ func MakeDir(path string) error {
 	for at := path; ; at = filepath.Dir(at) {
 		_, err := os.Stat(at)
 		if !errors.Is(err, fs.ErrNotExist) {
-			break // there, or MkdirAll says what is wrong
+			break // it exists, or MkdirAll reports the error
 		}
 		named = append(named, filepath.Dir(at))
 	}
@@ -53,7 +52,7 @@ func MakeDir(path string) error {
 	return nil
 }
 
-// SyncFile brings the file or directory at path to the medium.
+// SyncFile flushes a file or directory to disk.
 func SyncFile(path string) error {
 	f, err := os.Open(path)
 	if err != nil {

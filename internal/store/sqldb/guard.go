@@ -5,16 +5,16 @@ import (
 	"os"
 )
 
-// FileGuard remembers which files a database has open. A process may write for
-// weeks to one that somebody has removed or replaced, and all of it is gone when
-// the process ends: what was acknowledged would be lost. Immutable.
+// FileGuard detects that an open database was removed or replaced. Without it,
+// a process could acknowledge writes for weeks and lose them all when it exits.
+// Immutable.
 type FileGuard struct {
 	paths []string
 	files []os.FileInfo
 }
 
-// NewFileGuard takes down the database at path and its write-ahead log, which
-// SQLite keeps as long as a connection is open.
+// NewFileGuard records the identity of the database at path and of its WAL,
+// which exists as long as a connection is open.
 func NewFileGuard(path string) (*FileGuard, error) {
 	g := &FileGuard{paths: []string{path, path + "-wal"}}
 	for _, path := range g.paths {

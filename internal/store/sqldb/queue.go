@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Queue holds the requests that wait for the goroutine that writes a database. A
-// request counts, with its bytes, from Put until Release. Any goroutine; what is
-// taken from it belongs to the writer.
+// Queue holds requests for a writer goroutine. A request counts against the
+// limits from Put until Release. Any goroutine may use it; taken requests
+// belong to the writer.
 type Queue[R any] struct {
 	// Immutable after construction.
 	maxCount int
 	maxBytes int64
 	stopped  error
-	ready    chan struct{} // holds one token when the writer should look
+	ready    chan struct{} // holds one token to wake the writer
 
 	// Guarded by mu.
 	mu      sync.Mutex
@@ -23,13 +23,13 @@ type Queue[R any] struct {
 	ended   bool
 }
 
-// NewQueue returns a queue with bounds, of which Put returns stopped after Stop.
+// NewQueue returns a bounded queue. After Stop, Put returns the error stopped.
 func NewQueue[R any](maxCount int, maxBytes int64, stopped error) *Queue[R] {
 	return &Queue[R]{maxCount: maxCount, maxBytes: maxBytes, stopped: stopped, ready: make(chan struct{}, 1)}
 }
 
-// Put adds r, which holds so many bytes, or tells why not: ErrBusy, or the error of
-// a queue that was stopped. A request larger than the bound passes an empty queue.
+// Put adds a request of the given size. It fails if the queue is full (ErrBusy)
+// or stopped. An empty queue accepts a request of any size.
 func (q *Queue[R]) Put(r R, bytes int64) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -46,7 +46,7 @@ func (q *Queue[R]) Put(r R, bytes int64) error {
 	return nil
 }
 
-// Ring makes the writer look.
+// Ring wakes the writer.
 func (q *Queue[R]) Ring() {
 	select {
 	case q.ready <- struct{}{}:
@@ -54,7 +54,7 @@ func (q *Queue[R]) Ring() {
 	}
 }
 
-// Ready has a token when the writer should look.
+// Ready returns the channel that wakes the writer.
 func (q *Queue[R]) Ready() <-chan struct{} { return q.ready }
 
 // Take returns the oldest request, or the zero R.
@@ -71,7 +71,7 @@ func (q *Queue[R]) Take() R {
 	return r
 }
 
-// Release takes a request that held so many bytes off the sums.
+// Release stops counting a request of the given size.
 func (q *Queue[R]) Release(bytes int64) {
 	q.mu.Lock()
 	q.count--
@@ -79,21 +79,22 @@ func (q *Queue[R]) Release(bytes int64) {
 	q.mu.Unlock()
 }
 
-// State tells what the writer's loop has to know.
+// State returns the number of requests not yet taken, and whether Stop was
+// called.
 func (q *Queue[R]) State() (waiting int, stopped bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return len(q.waiting), q.ended
 }
 
-// Load returns how many requests count, and their bytes.
+// Load returns the number and size of the requests not yet released.
 func (q *Queue[R]) Load() (count int, bytes int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.count, q.size
 }
 
-// Stop lets nothing more in.
+// Stop refuses further requests and wakes the writer.
 func (q *Queue[R]) Stop() {
 	q.mu.Lock()
 	q.ended = true

@@ -7,16 +7,16 @@ import (
 	"strconv"
 )
 
-// versionKey is the key of the number of scripts that a database was made by.
+// versionKey stores the number of scripts applied.
 const versionKey = "schema_version"
 
-// Schema is how the tables of one kind of database are made. Immutable.
+// Schema describes the tables of one kind of database. Immutable.
 type Schema struct {
 	// Meta names a table of keys and values (key TEXT PRIMARY KEY, value), which
 	// the first script makes. It holds the schema's version.
 	Meta string
-	// Scripts has one for each version, the first for an empty file. A script is
-	// never edited once released: a change is another script.
+	// Scripts has one migration per version, starting from an empty file. Never
+	// edit a released script; add another.
 	Scripts []string
 	// ErrUnreadable is the store's error for a damaged or foreign file, and Advice
 	// says what to do about one. The methods in damage.go need them.
@@ -58,8 +58,7 @@ func (s Schema) migrateInside(c *Conn, finish func(from int) error) error {
 	return finish(from)
 }
 
-// Version is the number of scripts that the database was made by, 0 for an
-// empty file.
+// Version returns the number of scripts applied, 0 for an empty file.
 func (s Schema) Version(c *Conn) (int, error) {
 	tables, err := c.Int("SELECT count(*) FROM sqlite_schema WHERE name = ?", s.Meta)
 	if err != nil || tables == 0 {
@@ -69,8 +68,8 @@ func (s Schema) Version(c *Conn) (int, error) {
 	return int(v), err
 }
 
-// Number reads a number of the table of keys and values; found tells whether
-// the key is there. Text is accepted: an import may write it.
+// Number reads an integer from the Meta table. It also accepts text, which an
+// import may write.
 func (s Schema) Number(c *Conn, key string) (n int64, found bool, err error) {
 	var text string
 	err = c.Row("SELECT CAST(value AS TEXT) FROM "+s.Meta+" WHERE key = ?", []any{key}, &text)
@@ -87,7 +86,7 @@ func (s Schema) Number(c *Conn, key string) (n int64, found bool, err error) {
 	return n, true, nil
 }
 
-// SetNumber writes a number of the table of keys and values.
+// SetNumber writes an integer to the Meta table.
 func (s Schema) SetNumber(c *Conn, key string, n int64) error {
 	return c.Exec("INSERT INTO "+s.Meta+" (key, value) VALUES (?, ?) ON CONFLICT (key) DO UPDATE SET value = excluded.value", key, n)
 }

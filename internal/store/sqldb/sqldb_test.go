@@ -74,7 +74,7 @@ func TestStatements(t *testing.T) {
 	if c.Exec("NONSENSE") == nil || c.Exec("INSERT INTO t VALUES (4)") != nil {
 		t.Error("a bad statement is to fail alone")
 	}
-	for range 100 { // Q3
+	for range 100 { // SQLDB-3
 		_ = c.Exec("INSERT INTO t VALUES (?)", 5)
 	}
 	if len(c.stmts) != 6 {
@@ -82,7 +82,7 @@ func TestStatements(t *testing.T) {
 	}
 }
 
-// Q1.
+// SQLDB-1.
 func TestClassify(t *testing.T) {
 	c, path := fresh(t, "journal_mode(WAL)")
 	wantErr(t, "script", c.Script("CREATE TABLE t (n UNIQUE)"), nil)
@@ -148,7 +148,7 @@ func TestBadFiles(t *testing.T) {
 	}
 }
 
-// Q2.
+// SQLDB-2.
 func TestMigrate(t *testing.T) {
 	c, _ := fresh(t)
 	first := "CREATE TABLE some_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID; CREATE TABLE t (n);"

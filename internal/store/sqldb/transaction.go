@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// Begin begins a transaction that holds the lock of all writers from the start,
-// so that what it reads stays true until it commits. The error may be ErrBusy.
+// Begin starts a transaction and takes the write lock at once, so that its
+// reads stay valid until it commits. It may return ErrBusy.
 func (c *Conn) Begin() error {
 	err := c.Exec("BEGIN IMMEDIATE")
 	if err != nil && !errors.Is(err, ErrBusy) {
-		// A transaction that a failed rollback left open would be in the way.
+		// A failed rollback may have left a transaction open.
 		c.Rollback()
 		err = c.Exec("BEGIN IMMEDIATE")
 	}

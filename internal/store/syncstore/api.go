@@ -13,7 +13,7 @@ import (
 var (
 	// ErrUnknownOwner is 404 unknown_owner.
 	ErrUnknownOwner = errors.New("store: unknown owner")
-	// ErrUnauthorized is 401 unauthorized: the owner has another hash (S15).
+	// ErrUnauthorized is 401 unauthorized: the token does not match (S15).
 	ErrUnauthorized = errors.New("store: hash of another token")
 	// ErrOwnerClosed is 410 owner_closed.
 	ErrOwnerClosed = errors.New("store: owner is closed")
@@ -30,14 +30,15 @@ var (
 	// ErrBusy is 503 busy: too many writes wait, or another process holds the
 	// database's lock for longer than the busy timeout.
 	ErrBusy = sqldb.ErrBusy
-	// ErrDiskFull is 503 busy (hard case 43): nothing was stored, reads go on.
+	// ErrDiskFull is 503 busy (hard case 43): nothing was stored, reads still
+	// work.
 	ErrDiskFull = sqldb.ErrDiskFull
 	// ErrTakenAway is 500 internal: the database or its log was removed, replaced
-	// or cannot be reached at its path. Nothing is stored; reads go on.
+	// or cannot be reached at its path. Nothing is stored; reads still work.
 	ErrTakenAway = sqldb.ErrTakenAway
 	// ErrStopped is 503 busy: the store is closing.
 	ErrStopped = errors.New("store: stopped")
-	// ErrNewerSchema stops a start (S50).
+	// ErrNewerSchema prevents startup (S50).
 	ErrNewerSchema = sqldb.ErrNewerSchema
 	// ErrInvariant is what Check reports.
 	ErrInvariant = errors.New("store: invariant broken")
@@ -53,19 +54,19 @@ const (
 	DefaultBusyTimeout        = 5 * time.Second
 )
 
-// Unlimited, as a Config limit, is none. Zero takes the default, so that the
-// contract's 0 for "none" has to be turned into Unlimited by who parses it.
+// Unlimited disables a Config limit. Zero selects the default, so the caller
+// must translate the contract's 0 to Unlimited.
 const Unlimited = -1
 
-// Config is what a Store needs. A zero field takes its default.
+// Config configures a Store. A zero field takes its default.
 type Config struct {
-	// Path is the database file. Its directory must exist.
+	// Path is the database file. For Open, its directory must exist.
 	Path string
 	// OwnerBytes bounds the stored bytes of one owner.
 	OwnerBytes int64
-	// TotalBytes bounds the sum over all owners; Unlimited is none.
+	// TotalBytes bounds the sum over all owners. It may be Unlimited.
 	TotalBytes int64
-	// Owners bounds the number of owners, closed ones too; Unlimited is none.
+	// Owners bounds the number of owners, open or closed. It may be Unlimited.
 	Owners int64
 	// PullBytes: a page ends past this sum of stored bytes (S36).
 	PullBytes int64
@@ -76,22 +77,22 @@ type Config struct {
 	Floor Floor
 	// Synchronous is FULL (default), NORMAL, EXTRA or OFF: SQLite's pragma.
 	Synchronous string
-	// BusyTimeout is how long a lock of another process is waited for.
+	// BusyTimeout is how long to wait for another process's lock.
 	BusyTimeout time.Duration
-	// Readers is the number of reading connections, default 4.
+	// Readers is the number of read connections, default 4.
 	Readers int
-	// QueueCount and QueueBytes bound the writes that wait (then ErrBusy);
-	// defaults 4,096 requests and 320 MiB: a queued body already lies in memory
-	// or in the spool, which its owner bounds.
+	// QueueCount and QueueBytes limit the write queue; beyond them writes fail
+	// with ErrBusy. The defaults are 4,096 requests and 320 MiB: a queued body is
+	// already in memory or in the spool, which the caller bounds.
 	QueueCount int
 	QueueBytes int64
-	// GroupCount bounds the requests of one transaction, default 256. There is
-	// nothing to gain from less, except to see what groups gain.
+	// GroupCount limits the requests per transaction, default 256. Lower it only
+	// to measure the effect of group commit.
 	GroupCount int
-	// Notify, if set, is told of a commit that added events to an owner or
-	// closed it, after the commit and before the answer, on the writer's
-	// goroutine. It must not block nor call the store. A waiter (S52) must
-	// register before it pulls: then no event falls between the two.
+	// Notify, if set, is called on the writer's goroutine after a commit adds
+	// events to an owner or closes it, before the request is answered. It must not
+	// block or call the store. To miss no event, a waiter must register before it
+	// pulls (S52).
 	Notify func(Notice)
 	// Now is the clock, default time.Now.
 	Now func() time.Time
@@ -114,7 +115,7 @@ const (
 	FloorFixed
 )
 
-// Notice tells of one owner after a commit.
+// Notice announces a committed change to one owner.
 type Notice struct {
 	// Owner got new events, or was closed.
 	Owner string
@@ -124,8 +125,8 @@ type Notice struct {
 	Closed bool
 }
 
-// Auth names an owner and the hash of the token that came with the request, in
-// the stored form of S12. Both were checked for their shape.
+// Auth is an owner and the hash of the request's token (S12). The caller has
+// checked that both are well-formed.
 type Auth struct {
 	Owner string
 	Hash  string
@@ -154,7 +155,7 @@ type Push struct {
 	Bytes int64
 }
 
-// PushResult is the answer of S22.
+// PushResult counts a push's new and duplicate events (S22).
 type PushResult struct {
 	Accepted  int
 	Duplicate int
@@ -169,7 +170,7 @@ type Pull struct {
 	Limit int
 }
 
-// Page tells what a pull gave.
+// Page is the result of a pull.
 type Page struct {
 	// Next is the next cursor: the last event's number, or After.
 	Next int64
@@ -190,7 +191,7 @@ type Closed struct {
 	DeletedBlobs  int64
 }
 
-// Status is what status and usage answer, from counters and an index.
+// Status holds an owner's figures for the status and usage routes.
 type Status struct {
 	UsedBytes  int64
 	QuotaBytes int64
@@ -208,20 +209,20 @@ type Stats struct {
 	Pushes, Duplicates, Events, EventBytes uint64
 	Blobs, BlobBytes                       uint64
 	DeletedBlobs, DeletedBlobBytes         uint64
-	// Groups were committed with Requests in them, in CommitTime together;
-	// MaxGroup is the largest and MaxCommit the longest commit.
+	// Groups counts commits, Requests the requests in them, and CommitTime their
+	// total duration. MaxGroup and MaxCommit are the largest and the longest.
 	Groups, Requests uint64
 	MaxGroup         int
 	CommitTime       time.Duration
 	MaxCommit        time.Duration
 	// Busy, Full and Failed count refused and failed requests.
 	Busy, Full, Failed uint64
-	// Compacted events and bytes by S37; Slices are transactions of background
-	// work; Checkpoints ran.
+	// What compaction removed (S37), then the number of background transactions
+	// and of checkpoints.
 	CompactedEvents, CompactedBytes uint64
 	Slices, Checkpoints             uint64
-	// Gauges: waiting writes, size of the write-ahead log's file, sum of owners,
-	// number of owners, the newest sequence number issued.
+	// Gauges: queued writes, WAL size, bytes of all owners, number of owners and
+	// the latest sequence number.
 	QueueCount int
 	QueueBytes int64
 	WALBytes   int64

@@ -12,9 +12,8 @@ import (
 )
 
 // Backup writes a consistent, compact copy of the live database to path, which
-// must not exist: the file appears under that name when it is whole and on the
-// medium. Pushes go on meanwhile; the write-ahead log cannot be reused until
-// the end, so it grows by what is pushed.
+// must not exist. The file appears once it is complete and durable. Pushes
+// continue meanwhile, but the WAL grows because it cannot restart.
 //
 // A relay started from a copy treats cursors issued after it as stale (S30,
 // S33), unless Floor is FloorFixed.
@@ -26,9 +25,9 @@ func (s *Store) Backup(path string) error {
 	return errors.Join(copyTo(context.Background(), db, path, func() error { return nil }), db.Close())
 }
 
-// copyTo writes the copy beside path under a name of its own and then gives it
-// that of path, which it never overwrites. Only the user may read it: it has
-// the hashes of tokens. When ctx ends, or verify fails at last, the part goes.
+// copyTo writes a temporary copy beside path and moves it there, never
+// overwriting a file. Only the user may read it, because it contains token
+// hashes. The copy is removed if ctx ends or the final verify fails.
 func copyTo(ctx context.Context, db *sqldb.Conn, path string, verify func() error) error {
 	path, err := filepath.Abs(path) // "file:x" is a URI to SQLite
 	if err != nil {
@@ -61,7 +60,7 @@ func copyTo(ctx context.Context, db *sqldb.Conn, path string, verify func() erro
 	return nil
 }
 
-// absent is an error unless nothing has the name.
+// absent returns an error if path exists.
 func absent(path string) error {
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
 		if err == nil {
@@ -72,8 +71,8 @@ func absent(path string) error {
 	return nil
 }
 
-// place gives part the name path. A link fails where something has the name; a
-// rename would replace it, and is for file systems without links.
+// place moves part to path. It uses a hard link, which cannot overwrite a file,
+// and falls back to a rename on file systems without links.
 func place(part, path string) error {
 	err := os.Link(part, path)
 	if err == nil {

@@ -30,7 +30,7 @@ func (b *blobRequest) apply(w *writer) (bool, error) {
 	}
 	body := b.body
 	if body == nil {
-		body = []byte{} // the column takes no null; an empty chunk is a chunk
+		body = []byte{} // an empty chunk is valid, but the column is NOT NULL
 	}
 	if err := w.db.Exec("INSERT INTO blobs (owner_id, hash, bytes, body, created_at) VALUES (?, ?, ?, ?, ?)",
 		b.auth.Owner, b.hash, size, body, w.stamp); err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// invariants are queries that give the offending rows of doc.go's D1 to D3, as
-// text; none when all is well.
+// invariants are queries that return, as text, the rows that violate
+// SYNCSTORE-1 to SYNCSTORE-3.
 var invariants = []struct{ name, query string }{
 	{"stored_bytes of a closed owner", `SELECT owner_id FROM owners WHERE closed_at IS NOT NULL
 		AND (stored_bytes <> 0 OR event_count <> 0 OR stream_count <> 0 OR blob_count <> 0)`},
@@ -45,9 +45,8 @@ const maxBroken = 5
 
 // Broken is an invariant that does not hold.
 type Broken struct {
-	// Name says which.
 	Name string `json:"invariant"`
-	// Rows names the first offending rows; More tells that there are others.
+	// Rows lists the first offending rows; More is set if there are others.
 	Rows []string `json:"rows"`
 	More bool     `json:"more,omitempty"`
 }
@@ -78,7 +77,6 @@ func (s *Store) Check() error {
 	}))
 }
 
-// checkAll runs one query after the other.
 func checkAll(ctx context.Context, db *sql.Conn) ([]Broken, error) {
 	var all []Broken
 	for _, inv := range invariants {
@@ -93,8 +91,7 @@ func checkAll(ctx context.Context, db *sql.Conn) ([]Broken, error) {
 	return all, nil
 }
 
-// checkOne runs a query that gives the offending rows. A file that cannot be
-// read for what is in it is a finding too.
+// checkOne runs one invariant's query. A corrupt file counts as a violation.
 func checkOne(ctx context.Context, db *sql.Conn, query string) (b Broken, err error) {
 	if err = b.collect(ctx, db, query); sqldb.Corrupt(err) {
 		b.Rows = append(b.Rows, err.Error())

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// closeRequest marks an owner closed and zeroes what is charged (S42, S43).
+// closeRequest marks an owner closed and zeroes its usage (S42, S43).
 type closeRequest struct {
 	auth   Auth
 	done   func(Closed, error)
@@ -74,7 +74,7 @@ func (s *sweep) apply(w *writer) (more bool, err error) {
 	return true, nil
 }
 
-// answer of a failed sweep leaves the rows to the next look at closed owners.
+// answer leaves the rows of a failed sweep to the next resumeSweeps.
 func (s *sweep) answer(w *writer, err error) {
 	if err != nil {
 		w.sweepFailed = true

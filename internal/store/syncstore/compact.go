@@ -8,17 +8,17 @@ import (
 // followed by another of its stream (S37), in slices (S38). It is a step shared
 // by three requests: compactAll, compactFirst, and tests.
 //
-// A row is judged by its successor inside the transaction that deletes it, so
-// whatever is pushed between slices, the newest of a stream always stays. What
-// a push adds behind the walk is left to the next run.
+// A row is compared with its successor in the transaction that deletes it, so a
+// stream's newest event survives whatever is pushed between slices. Events
+// added behind the scan are left to the next run.
 type compaction struct {
 	// only is one owner, or empty for all.
 	only string
-	// at is the committed state, ahead what the open transaction has made of it.
+	// at is the committed position; ahead includes the open transaction.
 	at, ahead walk
 }
 
-// walk is where a compaction stands.
+// walk is the progress of a compaction.
 type walk struct {
 	owner, stream, event string
 	readCount            int // rows read so far
@@ -40,8 +40,8 @@ const (
 		ORDER BY stream_id, event_id LIMIT ?`
 )
 
-// judgeRows is how many rows are read at once. A slice ends only between two
-// reads, so that it judges all that it has read.
+// judgeRows is how many rows are read at once. A slice ends only between reads,
+// so no read is wasted.
 const judgeRows = 50
 
 // step is one slice. more is false when the walk has reached its end.
@@ -74,7 +74,7 @@ func (c *compaction) judge(w *writer, credits map[string]*credit) (more bool, er
 		}
 		c.ahead.owner, c.ahead.stream, c.ahead.event = r.owner, r.stream, r.event
 	}
-	// The last row read is judged with the next ones, unless it is the last.
+	// The last row read is compared with the next batch, if there is one.
 	return len(rows) == judgeRows, nil
 }
 
@@ -94,7 +94,7 @@ func (c *compaction) read(w *writer) ([]streamRow, error) {
 	return rows, err
 }
 
-// credit is what a slice took off one owner.
+// credit is what a slice has freed for one owner.
 type credit struct {
 	closed        bool
 	events, bytes int64
@@ -127,7 +127,7 @@ func (c *compaction) remove(w *writer, r *streamRow, credits map[string]*credit)
 	return nil
 }
 
-// give takes what a slice deleted off the owners and the total.
+// give subtracts a slice's deletions from the owners' usage and the total.
 func (w *writer) give(credits map[string]*credit) error {
 	for owner, got := range credits {
 		if got.events == 0 {
@@ -142,13 +142,13 @@ func (w *writer) give(credits map[string]*credit) error {
 	return nil
 }
 
-// land makes the slice's state the committed one.
+// land adopts the slice's progress after its commit.
 func (c *compaction) land(w *writer) {
 	w.s.stats.compacted(c.ahead.DeletedEvents-c.at.DeletedEvents, c.ahead.ReclaimedBytes-c.at.ReclaimedBytes)
 	c.at = c.ahead
 }
 
-// compactAll is one run of S37 over all owners.
+// compactAll is one compaction of all owners (S37).
 type compactAll struct {
 	compaction
 	waiters []func(Reclaimed, error)
@@ -178,7 +178,7 @@ func (c *compactAll) answer(w *writer, err error) {
 	}
 }
 
-// maxCompactWaiters bounds who waits for the same run.
+// maxCompactWaiters limits the callers that wait for one run.
 const maxCompactWaiters = 1000
 
 // compactRequest starts a run or joins the running one.
@@ -207,18 +207,19 @@ func (c *compactRequest) answer(_ *writer, err error) {
 	}
 }
 
-// compactFirst compacts one owner and then repeats the requests that found it
-// over its quota (S23a). There is one for an owner at a time.
+// compactFirst compacts one owner, then retries the requests that exceeded its
+// quota (S23a). Each owner has at most one.
 type compactFirst struct {
 	compaction
 	then []request
 }
 
-// maxDense bounds writer.dense; when it is full it is begun anew.
+// maxDense limits writer.dense, which is cleared when full.
 const maxDense = 1024
 
-// compactThen queues r's repetition behind a compaction of its owner. False:
-// the owner was compacted since its last event came, so that would not help.
+// compactThen compacts r's owner and then retries r. It reports false if that
+// would not help, because the owner has no new events since its last
+// compaction.
 func (w *writer) compactThen(owner string, r request) bool {
 	if _, ok := w.dense[owner]; ok {
 		return false

@@ -11,44 +11,41 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// Errors of an operator's view. Each may be wrapped.
+// Errors of Inspector and CompactOffline. Each may be wrapped.
 var (
-	// ErrNoStore is of a file that holds no store, or not yet.
+	// ErrNoStore: the file is not a sync store, or not initialized yet.
 	ErrNoStore = errors.New("store: holds no sync store")
-	// ErrOlderSchema is of what needs the tables of this program, and finds those
-	// of an older one. A relay migrates them when it starts (S50).
+	// ErrOlderSchema: the operation needs the current schema. A relay migrates the
+	// database when it starts (S50).
 	ErrOlderSchema = errors.New("store: database is of an older program")
-	// ErrChanged is of a stopped relay's database that was written meanwhile, over
-	// and over.
+	// ErrChanged: a database that seemed unused changed during every read attempt.
 	ErrChanged = errors.New("store: database was written while it was read")
-	// ErrInUse is of a database that another process has open.
+	// ErrInUse: another process has the database open.
 	ErrInUse = errors.New("store: another process has the database open")
 )
 
-// Inspector reads a store's database beside the relay that runs on it, in this
-// or another process, or after it. It has no writer: it never migrates, takes
-// no sequence number, compacts nothing and moves nothing out of the
-// write-ahead log. A snapshot lasts as long as one query, but for Backup and
-// Summary, and pushes wait for none.
+// Inspector reads a database, whether or not a relay is using it. It never
+// migrates, issues sequence numbers, compacts or checkpoints. Except in Backup
+// and Summary, a snapshot lasts for one query. Pushes never wait for it.
 //
-// A database without a write-ahead log, as a stopped relay leaves it, is read as
-// a file that does not change, so that no log is made beside it and a read-only
-// file system will do. Should a relay start meanwhile and write, that shows in
-// the file's time or size, and the work is done again.
+// A database without a WAL, as a stopped relay leaves it, is opened as
+// immutable. That creates no WAL and works on a read-only file system. If a
+// relay starts and writes meanwhile, the file's time or size changes and the
+// operation is retried.
 //
 // One goroutine at a time.
 type Inspector struct {
 	path    string
 	db      *sqldb.Conn
 	version int
-	// still is what the file was when it was taken as one that does not change,
-	// nil if there is a log.
+	// still describes the file when it was opened as immutable; nil if it has a
+	// WAL.
 	still fs.FileInfo
 }
 
-// OpenReadOnly opens the database at path to look at it. Errors: fs.ErrNotExist,
-// ErrNoStore, ErrNewerSchema. One of an older schema is opened; its Summary tells
-// so.
+// OpenReadOnly opens the database at path for inspection. It accepts an older
+// schema, which Summary reports. Errors: fs.ErrNotExist, ErrNoStore,
+// ErrNewerSchema.
 func OpenReadOnly(path string) (*Inspector, error) {
 	real, err := filepath.EvalSymlinks(path) // SQLite puts the log beside the file
 	if err != nil {
@@ -61,7 +58,7 @@ func OpenReadOnly(path string) (*Inspector, error) {
 	return i, nil
 }
 
-// open opens the file in the way that its log asks for.
+// open opens the file, as immutable if it has no WAL or journal.
 func (i *Inspector) open() error {
 	info, err := os.Stat(i.path)
 	if err != nil {
@@ -97,7 +94,7 @@ func (i *Inspector) identify() (err error) {
 	return nil
 }
 
-// explain says what to do about an error of SQLite.
+// explain adds advice to a SQLite error.
 func explain(err error) error {
 	switch {
 	case sqldb.Unreachable(err):
@@ -119,8 +116,8 @@ func (i *Inspector) Close() error {
 	return db.Close()
 }
 
-// steady runs f, whose last step is verify, and again from the start when the
-// file that was taken for one that does not change did so.
+// steady runs f, which must end with verify, and retries if a file opened as
+// immutable has changed.
 func (i *Inspector) steady(f func() error) error {
 	const tries = 3 // a relay starts once
 	for n := 1; ; n++ {
@@ -134,8 +131,8 @@ func (i *Inspector) steady(f func() error) error {
 	}
 }
 
-// verify returns ErrChanged if the file did change, whatever err is: reading two
-// states may fail in any way.
+// verify returns ErrChanged if the file has changed, regardless of err: an
+// inconsistent read can fail in any way.
 func (i *Inspector) verify(err error) error {
 	if i.still == nil {
 		return err
@@ -147,11 +144,10 @@ func (i *Inspector) verify(err error) error {
 	return ErrChanged
 }
 
-// Check tests the invariants of doc.go (S49), one query after the other, each on
-// a snapshot of its own: a relay's pushes go on, and its log waits for one query
-// at most. With file set, it also has SQLite look at the whole file ("PRAGMA
-// quick_check"), which costs one more reading of all of it. Memory is bounded.
-// ErrOlderSchema: the invariants are those of this program.
+// Check tests the invariants in doc.go (S49), in bounded memory. Each query has
+// its own snapshot, so pushes continue and checkpoints wait for at most one
+// query. If file is set, it also runs PRAGMA quick_check, which reads the whole
+// file again. It returns ErrOlderSchema unless the schema is current.
 func (i *Inspector) Check(ctx context.Context, file bool) (broken []Broken, err error) {
 	err = i.steady(func() error {
 		broken, err = i.check(ctx, file)
@@ -175,7 +171,7 @@ func (i *Inspector) check(ctx context.Context, file bool) ([]Broken, error) {
 	return broken, err
 }
 
-// current is ErrOlderSchema unless the tables are this program's.
+// current returns ErrOlderSchema unless the schema is current.
 func (i *Inspector) current() error {
 	if i.version < len(migrations) {
 		return fmt.Errorf("%w: version %d, known %d", ErrOlderSchema, i.version, len(migrations))
@@ -183,8 +179,8 @@ func (i *Inspector) current() error {
 	return nil
 }
 
-// Backup writes a copy as Store.Backup does, and tells what is in it. Any schema
-// is copied: a copy is what to take before a new program migrates it.
+// Backup writes a copy like Store.Backup and returns its summary. It accepts
+// older schemas, so that a backup can precede a migration.
 func (i *Inspector) Backup(ctx context.Context, path string) (Summary, error) {
 	err := i.steady(func() error {
 		err := copyTo(ctx, i.db, path, func() error { return i.verify(nil) })

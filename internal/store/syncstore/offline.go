@@ -10,15 +10,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// probeTimeout is how long another process may have the database open when it
-// is to be compacted alone: an operator's query ends soon, a relay does not.
+// probeTimeout is how long CompactOffline waits for other processes to close
+// the database: an operator's query ends soon, a relay does not.
 const probeTimeout = time.Second
 
-// CompactOffline runs S37 on the database of a stopped relay; when ctx ends it
-// stops after the slice that goes on, and what is done stays done. ErrInUse: a
-// process has the database open; errors of OpenReadOnly, and ErrOlderSchema.
+// CompactOffline compacts a stopped relay's database (S37). If ctx ends, it
+// stops after the current slice and keeps its progress. Errors: ErrInUse,
+// ErrOlderSchema and those of OpenReadOnly.
 //
-// Beside a running relay it would do the data no harm: each slice judges rows
+// Beside a running relay it would do the data no harm: each slice compares rows
 // inside its own transaction, and either process notices what the other wrote.
 // But it would starve a relay that does not use the turnstile, and a running
 // relay can compact by itself.
@@ -47,8 +47,8 @@ func CompactOffline(ctx context.Context, path string) (Reclaimed, error) {
 	}
 }
 
-// unused is ErrInUse unless no other process has the database open: every
-// connection holds a shared lock as long as it lives.
+// unused returns ErrInUse if another process has the database open. Every
+// connection holds a shared lock for its lifetime.
 func unused(path string) error {
 	db, err := sqldb.Open(sqldb.Source(path, probeTimeout, "locking_mode(EXCLUSIVE)"))
 	if err != nil {

@@ -34,8 +34,8 @@ func (a *account) check(hash string) error {
 	return nil
 }
 
-// known reads the owner inside the writer's transaction: ErrUnknownOwner and
-// the errors of check.
+// known reads and checks the owner in the writer's transaction. It returns
+// ErrUnknownOwner or an error from check.
 func (w *writer) known(auth Auth) (account, error) {
 	var a account
 	err := w.db.Row(selectOwner, []any{auth.Owner}, a.fields()...)
@@ -48,8 +48,8 @@ func (w *writer) known(auth Auth) (account, error) {
 	return a, a.check(auth.Hash)
 }
 
-// admit is known for a push or a blob: an unknown owner is registered in the
-// open transaction (S13, S14), within the limit of owners.
+// admit is like known, but registers an unknown owner if the owner limit
+// allows. Pushes and uploads use it (S13, S14).
 func (w *writer) admit(auth Auth) (account, error) {
 	a, err := w.known(auth)
 	if !errors.Is(err, ErrUnknownOwner) {
@@ -65,7 +65,8 @@ func (w *writer) admit(auth Auth) (account, error) {
 		auth.Owner, auth.Hash, w.stamp)
 }
 
-// room tells whether added bytes fit the owner and the relay (S20).
+// room returns an error if added bytes exceed the owner's or relay's quota
+// (S20).
 func (w *writer) room(a *account, added int64) error {
 	cfg := &w.s.cfg
 	if a.stored+added > cfg.OwnerBytes {

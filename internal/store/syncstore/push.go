@@ -6,25 +6,25 @@ import (
 	"unsafe"
 )
 
-// pushRequest is S18 to S25 from the store's side.
+// pushRequest stores one push (S18 to S25).
 type pushRequest struct {
 	Push
 	done   func(PushResult, error)
 	result PushResult
 	added  int64
-	head   int64 // the newest number it took
+	head   int64 // the highest sequence number assigned
 	compactOnce
 }
 
-// compactable is a request that ErrQuota refuses only after a compaction of
-// its owner (S23a).
+// compactable is a request that fails with ErrQuota only after its owner has
+// been compacted (S23a).
 type compactable interface {
 	owner() string
-	// mayCompact is true once.
+	// mayCompact reports true on the first call only.
 	mayCompact() bool
 }
 
-// compactOnce is the mayCompact of a compactable.
+// compactOnce implements mayCompact.
 type compactOnce struct{ compacted bool }
 
 func (c *compactOnce) mayCompact() bool {
@@ -80,8 +80,8 @@ func (p *pushRequest) apply(w *writer) (bool, error) {
 		p.added, p.result.Accepted, streams, p.Owner)
 }
 
-// insert stores one event under the next number, or finds it stored (S22): the
-// unique index decides, within the request too.
+// insert stores an event under the next number unless it is a duplicate (S22).
+// The unique index detects those, even within the request.
 func (p *pushRequest) insert(w *writer, e *Event) (stored bool, err error) {
 	n, err := w.next()
 	if err != nil {
@@ -102,7 +102,8 @@ func (p *pushRequest) insert(w *writer, e *Event) (stored bool, err error) {
 	return true, w.take(n)
 }
 
-// newStream tells whether the event just stored is the only one of its stream.
+// newStream reports whether the event just stored is the only one of its
+// stream.
 func (w *writer) newStream(owner string, e *Event, seen map[string]struct{}) (bool, error) {
 	if e.Stream == "" {
 		return false, nil
@@ -116,7 +117,7 @@ func (w *writer) newStream(owner string, e *Event, seen map[string]struct{}) (bo
 	return others == 0, err
 }
 
-// lent is b as text without a copy; SQLite copies it while binding.
+// lent returns b as a string without copying; SQLite copies it while binding.
 func lent(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 func (p *pushRequest) committed(w *writer) {

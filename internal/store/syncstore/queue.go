@@ -8,14 +8,14 @@ type request interface {
 	// failed transaction it is called again from the same state. more asks for
 	// another slice in a later transaction.
 	apply(w *writer) (more bool, err error)
-	// committed follows the commit of what apply did last.
+	// committed is called after the last apply has been committed.
 	committed(w *writer)
 	// answer ends the request. It is called once, with no transaction open.
 	answer(w *writer, err error)
-	// bytes is what the request holds until its answer.
+	// bytes returns the size that counts against the queue's limit.
 	bytes() int64
 }
 
-// queue holds the requests that wait for the writer. A request counts from put
-// until it is released, which follows its answer, so that slices count too.
+// queue holds the writer's requests. Each counts against the limits until it is
+// answered, which includes all its slices.
 type queue = sqldb.Queue[request]

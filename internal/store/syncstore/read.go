@@ -55,7 +55,8 @@ func (v view) account(auth Auth) (account, error) {
 	return a, a.check(auth.Hash)
 }
 
-// Authorize checks a request that never registers (S13, S15).
+// Authorize checks a request that never registers an owner (S13, S15). Errors:
+// ErrUnknownOwner, ErrUnauthorized, ErrOwnerClosed.
 func (s *Store) Authorize(auth Auth) error {
 	return s.snapshot(func(v view) error {
 		_, err := v.account(auth)
@@ -72,8 +73,9 @@ func (s *Store) AuthorizeClose(auth Auth) error {
 	return err
 }
 
-// Admit is the early check of a push or a blob (S16). What it lets pass is
-// decided again in the transaction.
+// Admit is the early check of a push or upload (S16), which the transaction
+// repeats. It accepts an unknown owner that may register. Errors:
+// ErrUnauthorized, ErrOwnerClosed, ErrOwnerLimit.
 func (s *Store) Admit(auth Auth) error {
 	err := s.Authorize(auth)
 	if !errors.Is(err, ErrUnknownOwner) {
@@ -85,7 +87,7 @@ func (s *Store) Admit(auth Auth) error {
 	return nil
 }
 
-// AdmitBlob is Admit, and tells whether the owner holds the chunk (S16, S45).
+// AdmitBlob is Admit, and reports whether the owner holds the chunk (S16, S45).
 func (s *Store) AdmitBlob(auth Auth, hash string) (duplicate bool, err error) {
 	if err := s.Admit(auth); err != nil {
 		return false, err
@@ -96,9 +98,9 @@ func (s *Store) AdmitBlob(auth Auth, hash string) (duplicate bool, err error) {
 	return duplicate, ignoreMissing(err)
 }
 
-// Pull hands out one page (S32 to S36) in ascending order; each envelope is
-// borrowed until add returns. It holds a snapshot until it returns, so add must
-// not wait.
+// Pull passes one page (S32 to S36) to add in ascending order; each envelope is
+// borrowed until add returns. add must not block, because a snapshot is open.
+// Errors: ErrStaleCursor and those of Authorize.
 func (s *Store) Pull(q Pull, add func(envelope []byte)) (Page, error) {
 	page := Page{Next: max(q.After, 0)}
 	err := s.snapshot(func(v view) error {
@@ -151,7 +153,7 @@ func (v view) page(q Pull, maxBytes int64, page *Page, add func([]byte)) error {
 	return sqldb.Classify(errors.Join(rows.Err(), rows.Close()))
 }
 
-// Status answers status and usage from counters and the head of an index.
+// Status returns an owner's figures, from counters and one index lookup.
 func (s *Store) Status(auth Auth) (Status, error) {
 	st := Status{QuotaBytes: s.cfg.OwnerBytes}
 	err := s.snapshot(func(v view) error {
@@ -196,7 +198,8 @@ func (s *Store) blobRow(auth Auth, hash, query string, dest any) error {
 	})
 }
 
-// Ping reads one row of a database that is still at its place.
+// Ping checks that the file is in place and readable. If it could not be
+// created, Ping returns that error.
 func (s *Store) Ping() error {
 	db := s.db.Load()
 	if db == nil {

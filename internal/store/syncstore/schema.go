@@ -58,17 +58,16 @@ const (
 	metaStoreID    = "store_id"
 	metaLastSeq    = "last_seq"
 	metaTotalBytes = "total_bytes"
-	// metaCompacted is when S37 ran last, in unix milliseconds; at first when
-	// the store was made.
+	// metaCompacted is the time of the last compaction (S37), initially of the
+	// store's creation, in Unix milliseconds.
 	metaCompacted = "last_compaction"
 )
 
-// timeLayout is S9's form.
+// timeLayout is ISO 8601 in UTC with milliseconds (S9).
 const timeLayout = "2006-01-02T15:04:05.000Z"
 
 func isoTime(t time.Time) string { return t.UTC().Format(timeLayout) }
 
-// tables is the schema made by scripts.
 func tables(scripts []string) sqldb.Schema {
 	return sqldb.Schema{Meta: "relay_meta", Scripts: scripts}
 }
@@ -116,9 +115,9 @@ func seedMeta(db *sqldb.Conn, now time.Time) error {
 
 const selectImported = "SELECT EXISTS (SELECT 1 FROM events) AND NOT EXISTS (SELECT 1 FROM seq_epochs)"
 
-// adopt takes over rows that were filled in from another relay (S51): events
-// without any epoch. Their numbers are kept under one epoch, so cursors of the
-// old relay stay valid, and all counters are taken anew.
+// adopt takes over rows imported from another relay (S51), recognized as events
+// without any epoch. One epoch covers their numbers, so the old relay's cursors
+// stay valid. All counters are recomputed.
 func adopt(db *sqldb.Conn, now time.Time) error {
 	n, err := db.Int(selectImported)
 	if err != nil || n == 0 {

@@ -36,7 +36,7 @@ type counters struct {
 	total, owners int64
 }
 
-// clockFloor is S29's floor.
+// clockFloor derives the floor of sequence numbers from the time (S29).
 func clockFloor(t time.Time) int64 { return t.UnixMilli() * 1024 }
 
 // start sets the floor for a run that begins at now.
@@ -51,7 +51,7 @@ func (c *counters) start(f Floor, now time.Time) {
 	}
 }
 
-// next is the number that the next event gets. It is not issued before take.
+// next returns the next event's number without issuing it; see take.
 func (w *writer) next() (int64, error) {
 	c := &w.cur
 	if c.raise && (c.issued >= raiseAfterNumbers || w.now().Sub(w.started) >= raiseAfterTime) {
@@ -67,8 +67,7 @@ func (w *writer) next() (int64, error) {
 	return c.last + 1, nil
 }
 
-// take issues n, the number that next gave, and opens the epoch if it is the
-// first of one (S30).
+// take issues n, which next returned, and opens an epoch if none is open (S30).
 func (w *writer) take(n int64) error {
 	c := &w.cur
 	if c.epoch == 0 {

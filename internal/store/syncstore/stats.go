@@ -41,7 +41,8 @@ func (c *counts) compacted(events, bytes int64) {
 	c.compactedBytes.Add(uint64(bytes))
 }
 
-// group counts a commit. Only the writer calls it, so a load and a store do.
+// group counts a commit. Only the writer calls it, so the maxima need no
+// compare-and-swap.
 func (c *counts) group(requests int, took time.Duration) {
 	c.groups.Add(1)
 	c.requests.Add(uint64(requests))

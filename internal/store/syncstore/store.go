@@ -170,8 +170,7 @@ func (s *Store) prepare(d *sqldb.DB) (w *writer, lastRun time.Time, err error) {
 	return w, time.UnixMilli(ran), w.resumeSweeps()
 }
 
-// resumeInterval is how often the rows of closed owners are looked at again
-// when their deletion had failed.
+// resumeInterval is how often failed sweeps of closed owners are retried.
 const resumeInterval = time.Minute
 
 // maintain starts compactions when they are due, counted from the stored last
@@ -194,8 +193,8 @@ func (s *Store) maintain(lastRun time.Time) {
 		case <-resume.C:
 			s.submit(resumeRequest{}, func(error) {})
 		case <-compact.C:
-			// A failed run is repeated after a whole interval too: it failed for want
-			// of space or on a broken file, which trying again does not mend.
+			// A failed run also waits a whole interval: retrying sooner would not fix a
+			// full disk or a damaged file.
 			_, _ = s.CompactAll()
 			compact.Reset(interval)
 		}

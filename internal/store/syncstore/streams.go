@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// deleteBatch rows go in one statement, so that a slice looks at its clock.
+// deleteBatch limits the rows per statement, so that a slice can stop on time.
 const deleteBatch = 100
 
-// streamsRequest deletes whole streams (S40), in slices. It reaches the numbers
-// issued before its first slice, so an event pushed meanwhile stays.
+// streamsRequest deletes whole streams (S40), in slices. Events pushed after
+// its first slice are kept.
 type streamsRequest struct {
 	auth    Auth
 	streams []string
@@ -22,8 +22,7 @@ type streamsRequest struct {
 
 type streamsState struct {
 	started bool
-	// until is the newest number that the request reaches; index the stream that
-	// it works on.
+	// until is the highest number to delete; index is the current stream.
 	until int64
 	index int
 	Reclaimed
@@ -35,7 +34,7 @@ func newStreamsRequest(auth Auth, streams []string, done func(Reclaimed, error))
 	return &streamsRequest{auth: auth, streams: slices.Compact(sorted), done: done}
 }
 
-// bytes is what 1,000 ids take at most.
+// bytes returns an upper bound for the size of the ids.
 func (r *streamsRequest) bytes() int64 { return int64(len(r.streams)) * 40 }
 
 func (r *streamsRequest) apply(w *writer) (more bool, err error) {
@@ -43,7 +42,7 @@ func (r *streamsRequest) apply(w *writer) (more bool, err error) {
 	s := &r.ahead
 	if _, err := w.known(r.auth); err != nil {
 		if s.started && errors.Is(err, ErrOwnerClosed) {
-			return false, nil // the close has counted and deletes the rest
+			return false, nil // the close has counted the rest and deletes it
 		}
 		return false, err
 	}
@@ -67,9 +66,9 @@ func (r *streamsRequest) apply(w *writer) (more bool, err error) {
 	return false, nil
 }
 
-// batch deletes some events of the current stream and credits them. Whether
-// the stream is gone is looked at in the same transaction: a push between
-// slices must find the count that its own look at the index agrees with.
+// batch deletes some events of the current stream and credits them. It checks
+// in the same transaction whether the stream is now empty, so that a push
+// between slices sees a stream count that matches the index.
 func (r *streamsRequest) batch(w *writer, s *streamsState) (int64, error) {
 	stream := r.streams[s.index]
 	n, size, err := w.deleteRows(`DELETE FROM events WHERE seq IN (

@@ -15,7 +15,7 @@ type Epoch struct {
 	OpenedAt string `json:"openedAt"`
 }
 
-// OwnerSummary is an owner's row. The id is as stored: not fit for a terminal.
+// OwnerSummary is an owner's row. Escape the id before printing it.
 type OwnerSummary struct {
 	ID        string `json:"ownerId"`
 	Bytes     int64  `json:"bytes"`
@@ -27,15 +27,15 @@ type OwnerSummary struct {
 	ClosedAt string `json:"closedAt,omitempty"`
 }
 
-// Summary is what an operator is told of a database. Of one of an older schema
-// the figures of the owners are left out.
+// Summary describes a database for an operator. For an older schema it omits
+// the owners' figures.
 type Summary struct {
 	Path          string `json:"path"`
 	SchemaVersion int    `json:"schemaVersion"`
 	KnownVersion  int    `json:"knownVersion"`
 	StoreID       string `json:"storeId"`
-	// Open and Closed count owners; the sums are of their counters, so that they
-	// cost no look at events and blobs.
+	// Open and Closed count owners. The sums come from their counters, without
+	// reading events or blobs.
 	Open        int64 `json:"openOwners"`
 	Closed      int64 `json:"closedOwners"`
 	Events      int64 `json:"events"`
@@ -44,24 +44,24 @@ type Summary struct {
 	StoredBytes int64 `json:"storedBytes"`
 	// TotalBytes is the relay's own counter, equal to StoredBytes (S49).
 	TotalBytes int64 `json:"totalBytes"`
-	// FileBytes is the database's size, of which FreeBytes are for use again;
-	// WALBytes is that of the log's file, 0 when there is none.
+	// FileBytes is the database's size, of which FreeBytes can be reused. WALBytes
+	// is the WAL's size, or 0.
 	FileBytes int64 `json:"fileBytes"`
 	FreeBytes int64 `json:"freeBytes"`
 	WALBytes  int64 `json:"walBytes"`
 	LastSeq   int64 `json:"lastSeq"`
-	// CompactedAt is when S37 ran last, at first when the store was made.
+	// CompactedAt is the time of the last compaction (S37) or the store's
+	// creation.
 	CompactedAt string `json:"compactedAt"`
-	// EpochCount is of all; Epochs are the newest, newest first.
+	// EpochCount counts all epochs; Epochs lists the latest, newest first.
 	EpochCount int64   `json:"epochCount"`
 	Epochs     []Epoch `json:"epochs"`
 	// Largest are the owners with the most bytes, if they were asked for.
 	Largest []OwnerSummary `json:"owners,omitempty"`
 }
 
-// Summary reads counters, on one short snapshot: with that many of the largest
-// owners and of the newest epochs, which bound its memory. It reads the row of
-// each owner.
+// Summary reads the counters and every owner's row in one short snapshot. It
+// lists at most the given numbers of largest owners and latest epochs.
 func (i *Inspector) Summary(owners, epochs int) (s Summary, err error) {
 	err = i.steady(func() error {
 		s = Summary{Path: i.path, SchemaVersion: i.version, KnownVersion: len(migrations)}

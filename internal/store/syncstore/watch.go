@@ -32,7 +32,7 @@ func (s *Store) failure() error {
 	return nil
 }
 
-// watch runs between transactions.
+// watch follows other relays and updates Ready. It runs between transactions.
 func (w *writer) watch() {
 	version := w.dataVersion
 	err := w.file.Guard.Check()
@@ -44,7 +44,7 @@ func (w *writer) watch() {
 		err = w.file.Probe(tables(migrations), sqldb.ProbeBytes, 0)
 	}
 	if errors.Is(err, ErrBusy) && w.dataVersion != version {
-		err = nil // the lock's holder commits: it is a relay at work
+		err = nil // the lock's holder is committing, so it is a working relay
 	}
 	if w.suspect = err != nil; w.suspect {
 		w.s.unwritable.Store(&err)

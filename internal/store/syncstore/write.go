@@ -2,7 +2,7 @@ package syncstore
 
 import "errors"
 
-// submit queues r; refused, it answers through refuse.
+// submit queues r, or calls refuse if the queue is full or stopped.
 func (s *Store) submit(r request, refuse func(error)) {
 	if err := s.queue.Put(r, r.bytes()); err != nil {
 		s.stats.failure(err)
@@ -49,25 +49,27 @@ func wait[T any](start func(done func(T, error))) (T, error) {
 	return r.value, r.err
 }
 
-// PushAsync stores a push and answers through done, on the writer's goroutine
-// or, when refused at once, before it returns.
+// PushAsync is like Push, but calls done exactly once with the result: usually
+// on the writer's goroutine, or before returning if the queue refuses it. done
+// must not block.
 func (s *Store) PushAsync(p Push, done func(PushResult, error)) {
 	s.openAndSubmit((*Store).create, &pushRequest{Push: p, done: done}, func(err error) { done(PushResult{}, err) })
 }
 
 // Push stores a push's new events, all or none, and returns after the commit
-// (S21 to S25).
+// (S21 to S25). It registers an unknown owner (S13, S14).
 func (s *Store) Push(p Push) (PushResult, error) {
 	return wait(func(done func(PushResult, error)) { s.PushAsync(p, done) })
 }
 
-// PutBlobAsync is PutBlob with the answer through done, as PushAsync is Push.
+// PutBlobAsync is PutBlob with the answer through done; see PushAsync.
 func (s *Store) PutBlobAsync(auth Auth, hash string, body []byte, done func(bool, error)) {
 	s.openAndSubmit((*Store).create, &blobRequest{auth: auth, hash: hash, body: body, done: done}, func(err error) { done(false, err) })
 }
 
-// PutBlob stores a chunk whose SHA-256 is hash, as the caller made sure. The
-// body is borrowed until the return. False: the owner holds it already (S45).
+// PutBlob stores a chunk, or reports false if the owner already has it (S45).
+// The caller has verified that hash is its SHA-256. body is borrowed until
+// return.
 func (s *Store) PutBlob(auth Auth, hash string, body []byte) (bool, error) {
 	return wait(func(done func(bool, error)) { s.PutBlobAsync(auth, hash, body, done) })
 }
@@ -88,7 +90,8 @@ func (s *Store) CloseOwnerAsync(auth Auth, done func(Closed, error)) {
 	s.openAndSubmit((*Store).find, &closeRequest{auth: auth, done: done}, func(err error) { done(Closed{}, err) })
 }
 
-// CloseOwner closes the owner; closed already, the counts are zero (S42, S43).
+// CloseOwner closes the owner; its rows are deleted afterwards, in slices. If
+// it was already closed, the counts are zero (S42, S43).
 func (s *Store) CloseOwner(auth Auth) (Closed, error) {
 	return wait(func(done func(Closed, error)) { s.CloseOwnerAsync(auth, done) })
 }
@@ -98,8 +101,8 @@ func (s *Store) CompactAllAsync(done func(Reclaimed, error)) {
 	s.openAndSubmit((*Store).find, &compactRequest{done: done}, func(err error) { done(Reclaimed{}, ignoreMissing(err)) })
 }
 
-// CompactAll runs S37 now, or joins the run that goes on, and waits for its end
-// (S47).
+// CompactAll compacts all owners (S37), or joins a run in progress, and waits
+// for the result (S47).
 func (s *Store) CompactAll() (Reclaimed, error) {
 	return wait(s.CompactAllAsync)
 }

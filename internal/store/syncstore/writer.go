@@ -8,7 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-// Bounds of one group, beside groupTime, and of one slice, which are S38's.
+// Limits of a group (see also sqldb.GroupTime) and of a slice (S38).
 const (
 	groupCount = 256
 	groupBytes = 8 << 20
@@ -16,7 +16,7 @@ const (
 	sliceTime  = 10 * time.Millisecond
 )
 
-// writer owns the writing connection. Its fields belong to its goroutine.
+// writer owns the write connection. Its fields belong to its goroutine.
 type writer struct {
 	s       *Store
 	file    *sqldb.DB
@@ -24,13 +24,13 @@ type writer struct {
 	queue   *queue
 	started time.Time
 
-	// saved is what the last commit holds, cur what the open transaction makes.
+	// saved is the committed state; cur includes the open transaction.
 	saved, cur counters
-	// dataVersion tells whether another process has written.
+	// dataVersion detects commits by other processes.
 	dataVersion int64
 	// suspect: the database has failed, and no probe has succeeded since.
 	suspect bool
-	// stamp is the time of the open transaction in S9's form.
+	// stamp is the time of the open transaction, in timeLayout (S9).
 	stamp string
 
 	// maxGroup is Config.GroupCount.
@@ -39,20 +39,20 @@ type writer struct {
 	leastGroup time.Duration // sqldb.MinGroupTime
 	group      []outcome
 	background []request
-	// compacting is the running S37, if any; sweepFailed asks for another look at
-	// the rows of closed owners.
+	// compacting is the running compaction (S37), if any. sweepFailed requests a
+	// retry of the closed owners' sweeps.
 	compacting  *compactAll
 	sweepFailed bool
 	// making holds the compactions that requests wait for (S23a), by owner; dense
 	// the owners that got no event since such a compaction.
 	making map[string]*compactFirst
 	dense  map[string]struct{}
-	// walPages went into the write-ahead log since the last checkpoint, pages
-	// into the open transaction; both are estimated.
+	// Estimated pages written since the last checkpoint, and by the open
+	// transaction.
 	walPages, pages int64
 }
 
-// outcome is a request of a group and what came of it.
+// outcome is a request and its result.
 type outcome struct {
 	r    request
 	more bool
@@ -103,7 +103,7 @@ func (w *writer) run() {
 	}
 }
 
-// refuseAll answers everything that waits; the queue takes no more.
+// refuseAll fails all pending requests after the queue has stopped.
 func (w *writer) refuseAll() {
 	for r := w.queue.Take(); r != nil; r = w.queue.Take() {
 		w.finish(r, ErrStopped)
@@ -118,10 +118,9 @@ func (w *writer) refuseAll() {
 	}
 }
 
-// runGroup takes requests as they wait and come into one transaction.
+// runGroup runs queued requests, including new arrivals, in one transaction.
 //
-// Where there is none to be had it refuses those that waited for it: what comes
-// meanwhile has a try of its own.
+// If that cannot begin, it fails only the requests that were already waiting.
 func (w *writer) runGroup(waiting int) {
 	w.group = w.group[:0]
 	if err := w.begin(); err != nil {
@@ -161,7 +160,7 @@ func (w *writer) runGroup(waiting int) {
 	}
 }
 
-// refuseGroup answers so many requests.
+// refuseGroup fails up to count queued requests with err.
 func (w *writer) refuseGroup(count int, err error) {
 	for range count {
 		r := w.queue.Take()
@@ -172,8 +171,8 @@ func (w *writer) refuseGroup(count int, err error) {
 	}
 }
 
-// eachAlone repeats the requests of a failed group one by one, so that one
-// which the database cannot take does not hurt the others.
+// eachAlone retries the requests of a failed group one by one, so that a bad
+// request does not fail the others.
 func (w *writer) eachAlone() {
 	for i := range w.group {
 		w.alone(w.group[i].r)
@@ -219,8 +218,7 @@ func (w *writer) apply(r request) (more bool, err error) {
 	return false, errors.Join(err, w.db.Exec("RELEASE request"))
 }
 
-// guarded turns a panic of a request, such as of the sequence it reads, into
-// that request's error.
+// guarded turns a panic in a request, such as in its iterator, into an error.
 func guarded(r request, w *writer) (more bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -244,8 +242,8 @@ func (w *writer) begin() error {
 	return err
 }
 
-// load reads the counters. An epoch that this run has open is left when the
-// numbers went on without it (S30).
+// load reads the counters. It ends this run's epoch if another process has
+// issued numbers (S30).
 func (w *writer) load() error {
 	c := w.saved
 	for _, f := range []struct {
@@ -296,13 +294,13 @@ func (w *writer) commit(requests int) error {
 	return nil
 }
 
-// rollback ends the transaction and forgets what it would have changed.
+// rollback undoes the transaction and its changes in memory.
 func (w *writer) rollback() {
 	w.db.Rollback()
 	w.cur = w.saved
 }
 
-// settle follows a request's transaction: an answer, or its next slice.
+// settle answers a request after its transaction, or queues its next slice.
 func (w *writer) settle(o outcome) {
 	if o.err == nil {
 		o.r.committed(w)
