@@ -98,7 +98,7 @@ func matches(values [][]byte, hash string) bool {
 // the client and whether the chunk exists; that result takes precedence over
 // errors in the body. It implements serve.Body. Owned by the loop.
 type upload struct {
-	intake
+	bodyState
 	auth     syncstore.Auth
 	hash     string
 	tooLarge bool
@@ -117,7 +117,7 @@ func (s *Surface) putBlob(rq *request) {
 	}
 	b := &upload{
 		auth: rq.auth, hash: rq.tail,
-		tooLarge: rq.head.ContentLength > s.cfg.MaxBlobBytes, coded: isCoded(rq.head),
+		tooLarge: rq.head.ContentLength > s.cfg.MaxBlobBytes, coded: isEncoded(rq.head),
 	}
 	b.begin(s, rq.x)
 	rq.x.AwaitBody(b) // a client that expects 100 Continue need not send a duplicate
@@ -128,8 +128,8 @@ func (s *Surface) putBlob(rq *request) {
 	})
 }
 
-// isCoded reports whether the Content-Encoding is other than identity.
-func isCoded(h *http1.Head) bool {
+// isEncoded reports whether the Content-Encoding is other than identity.
+func isEncoded(h *http1.Head) bool {
 	for _, v := range h.Values("Content-Encoding") {
 		if !bytes.EqualFold(v, []byte("identity")) {
 			return true
@@ -152,12 +152,12 @@ func (b *upload) onAdmit(duplicate bool, err error) {
 		respond(b.x, syncwire.AppendBlobStored(nil, false))
 	default:
 		b.admitted = true
-		b.goOn()
+		b.advance()
 	}
 }
 
-// goOn refuses or verifies an admitted body once enough of it has arrived.
-func (b *upload) goOn() {
+// advance refuses or verifies an admitted body once enough of it has arrived.
+func (b *upload) advance() {
 	switch {
 	case !b.admitted || b.storing:
 	case b.tooLarge:
@@ -182,7 +182,7 @@ func (b *upload) Data(_ *serve.Exchange, p []byte) {
 	case b.got > b.s.cfg.MaxBlobBytes:
 		b.tooLarge = true
 		b.drop()
-		b.goOn()
+		b.advance()
 	case !b.take(int64(len(p))):
 		b.drop()
 		b.s.noMemory(b.x)
@@ -194,7 +194,7 @@ func (b *upload) Data(_ *serve.Exchange, p []byte) {
 // End implements serve.Body.
 func (b *upload) End(*serve.Exchange) {
 	b.ended = true
-	b.goOn()
+	b.advance()
 }
 
 // verify compares the hash off the loop, and then stores the chunk.

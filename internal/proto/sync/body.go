@@ -17,9 +17,9 @@ const (
 	readWindow  = 32 << 10
 )
 
-// intake is the state common to all request bodies: the exchange and the memory
-// reserved for it. Owned by the loop.
-type intake struct {
+// bodyState is the state common to all request bodies: the exchange and the
+// memory reserved for it. Owned by the loop.
+type bodyState struct {
 	s     *Surface
 	w     *worker
 	x     *serve.Exchange
@@ -28,14 +28,14 @@ type intake struct {
 }
 
 // begin must be called before the body is read.
-func (in *intake) begin(s *Surface, x *serve.Exchange) {
+func (in *bodyState) begin(s *Surface, x *serve.Exchange) {
 	in.s, in.w, in.x = s, s.worker(x), x
 	x.BodyRate(readTimeout, readWindow)
 	x.Keep() // jobs and the store refer to it
 }
 
 // take reserves n bytes of the memory budget.
-func (in *intake) take(n int64) bool {
+func (in *bodyState) take(n int64) bool {
 	if !in.x.TakeBudget(n) {
 		return false
 	}
@@ -44,15 +44,15 @@ func (in *intake) take(n int64) bool {
 }
 
 // give returns n bytes to the budget.
-func (in *intake) give(n int64) {
+func (in *bodyState) give(n int64) {
 	in.w.GiveBudget(n)
 	in.taken -= n
 }
 
-// small is a fully buffered body, used for closes and deletions. It implements
-// serve.Body.
-type small struct {
-	intake
+// smallBody is a fully buffered body, used for closes and deletions. It
+// implements serve.Body.
+type smallBody struct {
+	bodyState
 	limit   int
 	setting string // where the limit comes from
 	body    []byte
@@ -60,13 +60,13 @@ type small struct {
 }
 
 func (s *Surface) readSmall(x *serve.Exchange, limit int, setting string, then func(*serve.Exchange, []byte)) {
-	b := &small{limit: limit, setting: setting, then: then}
+	b := &smallBody{limit: limit, setting: setting, then: then}
 	b.begin(s, x)
 	x.ReadBody(b)
 }
 
 // Data implements serve.Body.
-func (b *small) Data(x *serve.Exchange, p []byte) {
+func (b *smallBody) Data(x *serve.Exchange, p []byte) {
 	b.got += int64(len(p))
 	switch {
 	case b.got > int64(b.limit):
@@ -79,12 +79,12 @@ func (b *small) Data(x *serve.Exchange, p []byte) {
 }
 
 // End implements serve.Body.
-func (b *small) End(x *serve.Exchange) {
+func (b *smallBody) End(x *serve.Exchange) {
 	b.then(x, b.body)
 }
 
 // Done implements serve.Body.
-func (b *small) Done() {
+func (b *smallBody) Done() {
 	b.give(b.taken)
 	b.body = nil
 }

@@ -89,7 +89,7 @@ func TestHeldEvents(t *testing.T) {
 			tail = syncwire.AppendRecord(tail, &e)
 		}
 	}
-	h := held{memory: memory, tail: tail, inFile: int64(len(inFile)), file: spool{dir: t.TempDir()}}
+	h := recordBuffer{memory: memory, tail: tail, inFile: int64(len(inFile)), file: spool{dir: t.TempDir()}}
 	defer h.file.close()
 	if err := h.file.write([][]byte{inFile[:100_001], inFile[100_001:]}); err != nil {
 		t.Fatal(err)
@@ -109,7 +109,7 @@ func TestHeldEvents(t *testing.T) {
 	for range h.events() {
 		break // the store may stop at any event
 	}
-	for _, broken := range []held{
+	for _, broken := range []recordBuffer{
 		{inFile: h.inFile - 1, file: h.file}, // ends inside a record
 		{inFile: h.inFile + 1, file: h.file}, // shorter than it should be
 		{inFile: 5},                          // was never written
@@ -156,7 +156,7 @@ func BenchmarkHeldEvents(b *testing.B) {
 	for range 8192 {
 		records = syncwire.AppendRecord(records, &e)
 	}
-	h := held{inFile: int64(len(records)), file: spool{dir: b.TempDir()}}
+	h := recordBuffer{inFile: int64(len(records)), file: spool{dir: b.TempDir()}}
 	defer h.file.close()
 	if err := h.file.write([][]byte{records}); err != nil {
 		b.Fatal(err)

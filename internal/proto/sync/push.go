@@ -13,14 +13,14 @@ import (
 // and its envelopes are buffered until it is complete. It implements serve.Body
 // and syncwire.Sink. Owned by the loop.
 type push struct {
-	intake
+	bodyState
 	auth     syncstore.Auth
 	decoder  *syncwire.PushDecoder
 	oversize bool // Content-Length is over the limit: parse only to find the owner
 
-	held   held
-	count  int   // envelopes
-	stored int64 // bytes of their stored forms
+	records recordBuffer
+	count   int   // envelopes
+	stored  int64 // bytes of their stored forms
 
 	phase pushPhase
 	fault error // a *syncwire.Error to report once the owner is checked
@@ -44,7 +44,7 @@ func (s *Surface) push(rq *request) {
 	b := &push{oversize: rq.head.ContentLength > s.cfg.MaxPushBytes()}
 	b.begin(s, rq.x)
 	b.auth.Hash = syncwire.TokenHash(rq.token)
-	b.held.init(&b.intake, b.onWritten)
+	b.records.init(&b.bodyState, b.onWritten)
 	b.decoder = b.w.decoder()
 	b.decoder.Reset(syncwire.Limits{MaxEvents: s.cfg.MaxEventsPerPush, MaxEventBytes: s.cfg.MaxEventBytes}, b)
 	rq.x.ReadBody(b)
@@ -81,7 +81,7 @@ func (b *push) Envelope(e *syncwire.Envelope) error {
 	}
 	b.count++
 	b.stored += int64(len(e.Stored))
-	return b.held.add(e)
+	return b.records.add(e)
 }
 
 // Data implements serve.Body.
@@ -123,14 +123,14 @@ func (b *push) refuse(fault error) {
 	var busy busyError
 	switch {
 	case errors.As(fault, &busy):
-		b.held.drop()
+		b.records.drop()
 		b.s.refuse(b.x, syncwire.Busy, string(busy))
 	case b.auth.Owner == "" || b.phase == pushAdmitted:
-		b.held.drop()
+		b.records.drop()
 		b.s.refuseFault(b.x, fault)
 	default:
 		b.fault = fault
-		b.held.drop()
+		b.records.drop()
 		b.checkOwner()
 	}
 }
@@ -155,7 +155,7 @@ func (b *push) onAdmit(err error) {
 		return
 	}
 	if b.phase < pushStoring {
-		b.held.drop() // the rest of the body may arrive slowly
+		b.records.drop() // the rest of the body may arrive slowly
 	}
 	switch {
 	case err != nil:
@@ -173,19 +173,19 @@ func (b *push) submit() {
 	case b.s.cfg.WritesDisabled:
 		b.checkOwner() // an authentication error takes precedence
 		return
-	case b.phase != pushComplete || b.held.writing:
+	case b.phase != pushComplete || b.records.writing:
 		return
 	}
 	b.phase = pushStoring
 	l := b.w.Loop()
 	b.s.store.PushAsync(syncstore.Push{
-		Auth: b.auth, Events: b.held.events(), Count: b.count, Bytes: b.stored,
+		Auth: b.auth, Events: b.records.events(), Count: b.count, Bytes: b.stored,
 	}, func(r syncstore.PushResult, err error) { l.PostOrLater(func() { b.onStored(r, err) }) })
 }
 
 func (b *push) onStored(r syncstore.PushResult, err error) {
 	if b.phase == pushDone {
-		b.held.drop()
+		b.records.drop()
 		return
 	}
 	b.phase = pushDone
@@ -202,7 +202,7 @@ func (b *push) onWritten(err error) {
 	case b.phase == pushDone:
 	case err != nil:
 		b.s.log.Error("sync spool failed", "error", err)
-		b.held.drop()
+		b.records.drop()
 		b.s.refuse(b.x, syncwire.Busy, "the relay cannot write the body to its data directory")
 	default:
 		b.submit()
@@ -217,7 +217,7 @@ func (b *push) Done() {
 	}
 	b.decoder = nil
 	if b.phase != pushStoring { // otherwise onStored drops the records
-		b.held.drop()
+		b.records.drop()
 	}
 	b.phase = pushDone
 }

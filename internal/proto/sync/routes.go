@@ -55,12 +55,12 @@ const (
 // Owns reports whether a raw request path belongs to this surface, even if it
 // has no route (S2). Any goroutine.
 func (s *Surface) Owns(path []byte) bool {
-	_, ok := s.below(path)
+	_, ok := s.trimBasePath(path)
 	return ok
 }
 
-// below strips the base path from path.
-func (s *Surface) below(path []byte) (rest []byte, ok bool) {
+// trimBasePath strips the base path from path.
+func (s *Surface) trimBasePath(path []byte) (rest []byte, ok bool) {
 	if own(path) {
 		return path, true
 	}
@@ -105,7 +105,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		x.Respond(&http1.Response{Status: 204, Fields: fields, KeepAlive: true})
 		return
 	}
-	path, _ := s.below(h.Path)
+	path, _ := s.trimBasePath(h.Path)
 	r, tail := s.find(path)
 	if r == nil {
 		s.refuse(x, syncwire.NotFound, "no such route")

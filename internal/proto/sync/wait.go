@@ -25,10 +25,10 @@ type waiter struct {
 	limit int32
 
 	// Owned by the loop.
-	seated bool // counted in waits.sleeping
-	late   bool // timed out
-	over   bool // answered or disconnected
-	timer  loop.Timer
+	hasSlot bool // counted in waits.sleeping
+	late    bool // timed out
+	over    bool // answered or disconnected
+	timer   loop.Timer
 
 	// Guarded by waits.mu.
 	entered    bool // in the list of its owner
@@ -44,7 +44,7 @@ func (s *Surface) wait(rq *request) {
 		return
 	}
 	wt := &waiter{s: s, x: rq.x, w: s.worker(rq.x), auth: q.Auth, after: q.After, limit: int32(q.Limit)}
-	wt.timer.Fire = wt.timeUp
+	wt.timer.Fire = wt.onTimeout
 	if wt.late = patience <= 0; !wt.late {
 		wt.w.Loop().Schedule(&wt.timer, rq.x.Now().Add(patience))
 	}
@@ -56,7 +56,7 @@ func (s *Surface) wait(rq *request) {
 func (wt *waiter) Data(*serve.Exchange, []byte) {}
 
 // End implements serve.Body.
-func (wt *waiter) End(*serve.Exchange) { wt.s.queueLook(wt) }
+func (wt *waiter) End(*serve.Exchange) { wt.s.queueRead(wt) }
 
 // Done implements serve.Body.
 func (wt *waiter) Done() {
@@ -67,16 +67,16 @@ func (wt *waiter) Done() {
 }
 
 func (wt *waiter) unseat() {
-	if wt.seated {
-		wt.seated = false
+	if wt.hasSlot {
+		wt.hasSlot = false
 		wt.s.waits.unseat()
 	}
 }
 
-// look reads a page in a job, and sleeps if it is empty. It reports whether the
-// job was queued; if so, done runs on the loop afterwards. Otherwise wt has
+// readPage reads a page in a job, and sleeps if it is empty. It reports whether
+// the job was queued; if so, done runs on the loop afterwards. Otherwise wt has
 // been answered.
-func (wt *waiter) look(done func()) bool {
+func (wt *waiter) readPage(done func()) bool {
 	s := wt.s
 	s.waits.enter(wt)
 	q := syncstore.Pull{Auth: wt.auth, After: wt.after, Limit: int(wt.limit)}
@@ -86,7 +86,7 @@ func (wt *waiter) look(done func()) bool {
 		p := s.page(q)
 		return func(x *serve.Exchange) {
 			if p.err == nil && p.events == 0 {
-				wt.nothing()
+				wt.onEmptyPage()
 				return
 			}
 			s.answerPage(x, p)
@@ -99,26 +99,25 @@ func (wt *waiter) look(done func()) bool {
 	return err == nil
 }
 
-// nothing handles an empty page.
-func (wt *waiter) nothing() {
+func (wt *waiter) onEmptyPage() {
 	switch {
 	case wt.late || wt.s.waits.isStopped():
 		wt.answerNothing()
-	case !wt.seated && !wt.s.waits.seat():
+	case !wt.hasSlot && !wt.s.waits.takeSlot():
 		wt.s.refuse(wt.x, syncwire.TooManyWaiting,
 			fmt.Sprintf("more than %d devices are waiting (fixed limit); poll instead", wt.s.waits.limit))
 	default:
-		wt.seated = true
+		wt.hasSlot = true
 		if !wt.s.waits.sleep(wt) {
-			wt.s.queueLook(wt)
+			wt.s.queueRead(wt)
 		}
 	}
 }
 
-// timeUp ends the wait with 204, unless a read is pending.
-func (wt *waiter) timeUp() {
+// onTimeout ends the wait with 204, unless a read is pending.
+func (wt *waiter) onTimeout() {
 	wt.late = true
-	if wt.s.waits.rouse(wt) {
+	if wt.s.waits.cancelSleep(wt) {
 		wt.answerNothing()
 	}
 }

@@ -28,7 +28,7 @@ type wakes struct {
 
 	// Owned by the loop.
 	queue   []*waiter // waiting for a job
-	looking int       // running jobs
+	reading int       // running jobs
 }
 
 func (ws *waits) init(limit int64) { ws.limit, ws.owners = limit, map[string]*waiter{} }
@@ -77,9 +77,9 @@ func (ws *waits) sleep(wt *waiter) bool {
 	return wt.asleep
 }
 
-// rouse ends wt's sleep, so that nothing else wakes it, and reports whether it
-// was asleep. Only on wt's loop.
-func (ws *waits) rouse(wt *waiter) bool {
+// cancelSleep ends wt's sleep, so that nothing else wakes it, and reports
+// whether it was asleep. Only on wt's loop.
+func (ws *waits) cancelSleep(wt *waiter) bool {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	slept := wt.asleep
@@ -87,8 +87,8 @@ func (ws *waits) rouse(wt *waiter) bool {
 	return slept
 }
 
-// seat counts one more sleeping waiter, or reports false at the limit.
-func (ws *waits) seat() bool {
+// takeSlot counts one more sleeping waiter, or reports false at the limit.
+func (ws *waits) takeSlot() bool {
 	if ws.sleeping.Add(1) <= ws.limit {
 		return true
 	}
@@ -177,8 +177,8 @@ func (s *Surface) takeWoken(w *worker) {
 	s.nextWoken(w)
 }
 
-// queueLook queues wt for a read. Loop only.
-func (s *Surface) queueLook(wt *waiter) {
+// queueRead queues wt for a read. Loop only.
+func (s *Surface) queueRead(wt *waiter) {
 	wt.w.wakes.queue = append(wt.w.wakes.queue, wt)
 	s.nextWoken(wt.w)
 }
@@ -187,7 +187,7 @@ func (s *Surface) queueLook(wt *waiter) {
 func (s *Surface) nextWoken(w *worker) {
 	k := &w.wakes
 	stopped := s.waits.isStopped()
-	for n := 0; len(k.queue) > 0 && k.looking < wakeJobs; n++ {
+	for n := 0; len(k.queue) > 0 && k.reading < wakeJobs; n++ {
 		if n == wakeSlice {
 			w.Loop().Later(func() { s.nextWoken(w) })
 			return
@@ -200,8 +200,8 @@ func (s *Surface) nextWoken(w *worker) {
 		case stopped:
 			wt.answerNothing()
 		default:
-			if wt.look(func() { k.looking--; s.nextWoken(w) }) {
-				k.looking++
+			if wt.readPage(func() { k.reading--; s.nextWoken(w) }) {
+				k.reading++
 			}
 		}
 	}

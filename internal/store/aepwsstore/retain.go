@@ -22,13 +22,13 @@ const (
 )
 
 const (
-	selectEldest = "SELECT seq, bytes, stored_at FROM events ORDER BY seq LIMIT ?"
-	deleteUpTo   = "DELETE FROM events WHERE seq <= ?"
+	selectRetention = "SELECT seq, bytes, stored_at FROM events ORDER BY seq LIMIT ?"
+	deleteUpTo      = "DELETE FROM events WHERE seq <= ?"
 )
 
-// passed reports whether a retention limit (B62) is exceeded at now, in Unix
+// overLimit reports whether a retention limit (B62) is exceeded at now, in Unix
 // milliseconds.
-func (c *counters) passed(cfg *Config, now int64) bool {
+func (c *counters) overLimit(cfg *Config, now int64) bool {
 	switch {
 	case c.events == 0:
 		return false
@@ -47,7 +47,7 @@ func (w *writer) due() time.Duration {
 		return wait
 	}
 	now, cfg := w.l.cfg.Now().UnixMilli(), &w.l.cfg
-	if w.saved.passed(cfg, now) {
+	if w.saved.overLimit(cfg, now) {
 		return 0
 	}
 	left := cfg.MaxAge - time.Duration(now-w.saved.oldestAt)*time.Millisecond
@@ -72,14 +72,14 @@ func (w *writer) slice() {
 		return
 	}
 	w.l.stats.slices.Add(1)
-	w.landed()
+	w.afterCommit()
 }
 
 // evict deletes the oldest events while a limit is exceeded. It stops after the
 // given number of rows, or soon after budget.
 func (w *writer) evict(rows int, budget time.Duration) error {
 	began := time.Now()
-	for rows > 0 && w.cur.passed(&w.l.cfg, w.now) {
+	for rows > 0 && w.cur.overLimit(&w.l.cfg, w.now) {
 		n, err := w.evictBatch(min(rows, batchRows))
 		if err != nil {
 			return err
@@ -91,14 +91,14 @@ func (w *writer) evict(rows int, budget time.Duration) error {
 	return nil
 }
 
-// eldest holds the columns that retention reads.
-type eldest struct{ seq, bytes, at int64 }
+// retentionRow holds the columns that retention reads.
+type retentionRow struct{ seq, bytes, at int64 }
 
 // evictBatch deletes up to rows of the oldest events, at least one of them.
 func (w *writer) evictBatch(rows int) (int, error) {
-	var list [batchRows + 1]eldest
+	var list [batchRows + 1]retentionRow
 	n := 0
-	err := w.db.Writer.Rows(selectEldest, []any{rows + 1}, func(r *sql.Rows) error {
+	err := w.db.Writer.Rows(selectRetention, []any{rows + 1}, func(r *sql.Rows) error {
 		e := &list[n]
 		n++
 		return r.Scan(&e.seq, &e.bytes, &e.at)
@@ -107,7 +107,7 @@ func (w *writer) evictBatch(rows int) (int, error) {
 		return 0, err
 	}
 	gone, size := 0, int64(0)
-	for gone < min(n, rows) && size < batchBytes && w.cur.passed(&w.l.cfg, w.now) {
+	for gone < min(n, rows) && size < batchBytes && w.cur.overLimit(&w.l.cfg, w.now) {
 		e := &list[gone]
 		gone++
 		size += e.bytes

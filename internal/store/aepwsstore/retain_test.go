@@ -15,7 +15,7 @@ func settled(t testing.TB, l *Log) State {
 	eventually(t, "retention", func() bool {
 		st := l.State()
 		c := counters{events: st.Events, bytes: st.Bytes, oldestAt: cfg.Now().UnixMilli()}
-		return !c.passed(cfg, c.oldestAt)
+		return !c.overLimit(cfg, c.oldestAt)
 	})
 	return l.State()
 }

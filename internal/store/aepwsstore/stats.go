@@ -56,8 +56,8 @@ func (c *counts) group(requests int, took time.Duration) {
 	c.maxCommit.Store(max(c.maxCommit.Load(), int64(took)))
 }
 
-// landed counts what a transaction has changed.
-func (c *counts) landed(before, after *counters, fresh []Stored, duplicates uint64) {
+// afterCommit counts what a transaction has changed.
+func (c *counts) afterCommit(before, after *counters, fresh []Stored, duplicates uint64) {
 	c.duplicates.Add(duplicates)
 	for i := range fresh {
 		c.eventBytes.Add(uint64(len(fresh[i].Text)))

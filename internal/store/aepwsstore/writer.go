@@ -158,12 +158,12 @@ func (w *writer) runGroup(waiting int) {
 		w.group = append(w.group, o)
 		if o.err != nil && !errors.Is(o.err, ErrDuplicateID) {
 			w.rollback()
-			w.eachAlone()
+			w.retryEach()
 			return
 		}
 	}
 	if err := w.commit(len(w.group)); err != nil {
-		w.eachAlone()
+		w.retryEach()
 		return
 	}
 	w.settle()
@@ -184,9 +184,9 @@ func (w *writer) finish(o outcome) {
 	o.r.answer(o.err)
 }
 
-// eachAlone retries the requests of a failed group one by one, so that a bad
+// retryEach retries the requests of a failed group one by one, so that a bad
 // request does not fail the others.
-func (w *writer) eachAlone() {
+func (w *writer) retryEach() {
 	for i := range w.group {
 		o := &w.group[i]
 		if o.err = w.begin(); o.err == nil {
@@ -234,7 +234,7 @@ func (w *writer) commit(requests int) error {
 		return fmt.Errorf("event log: commit: %w", err)
 	}
 	w.l.stats.group(requests, w.lastCommit)
-	w.landed()
+	w.afterCommit()
 	return nil
 }
 
@@ -257,9 +257,9 @@ func (w *writer) commitInside() error {
 	return nil
 }
 
-// landed publishes the result of a commit (AEPWSSTORE-3).
-func (w *writer) landed() {
-	w.l.stats.landed(&w.saved, &w.cur, w.fresh, w.duplicates)
+// afterCommit publishes the result of a commit (AEPWSSTORE-3).
+func (w *writer) afterCommit() {
+	w.l.stats.afterCommit(&w.saved, &w.cur, w.fresh, w.duplicates)
 	w.saved = w.cur
 	w.walPages += w.pages
 	w.l.state.Store(w.saved.state())

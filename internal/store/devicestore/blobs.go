@@ -14,12 +14,12 @@ func (s *Store) OweBlob(blob string) error {
 }
 
 func (t *tx) oweBlob(blob string) error {
-	for i := range t.lanes {
-		n, err := t.Change("INSERT OR IGNORE INTO blobs (relay, blob) VALUES (?, ?)", t.lanes[i].id, blob)
+	for i := range t.relays {
+		n, err := t.Change("INSERT OR IGNORE INTO blobs (relay, blob) VALUES (?, ?)", t.relays[i].id, blob)
 		if err != nil {
 			return err
 		}
-		t.lanes[i].blobs += n
+		t.relays[i].blobs += n
 	}
 	return nil
 }
@@ -34,7 +34,7 @@ func (s *Store) BlobsOwed(id int64, limit int) ([]string, error) {
 // are not available anywhere. Errors: ErrNoRelay.
 func (s *Store) BlobDelivered(id int64, blob string) error {
 	return s.write(func(t *tx) error {
-		l, err := t.lane(id)
+		l, err := t.relayByID(id)
 		if err != nil {
 			return err
 		}

@@ -33,7 +33,7 @@ UPDATE state SET outbox = (SELECT count(*) FROM outbox), unsealed = (SELECT coun
 
 // carryDeferred owes a relay the deferred events. Their author may be gone, and
 // this device may never be able to apply them.
-func (t *tx) carryDeferred(l *lane) error {
+func (t *tx) carryDeferred(l *relayState) error {
 	n, err := t.Change(insertCarried)
 	if err != nil {
 		return err

@@ -60,11 +60,11 @@ func (s *Store) CheckClock(wall, relay time.Time) (c ClockCheck, err error) {
 // unless it claims a time before one on which two clocks have agreed. A relay
 // that is ahead does no harm, because stamps only ever move back.
 func (t *tx) trustedTime(wall, relay time.Time) time.Time {
-	agreed := fromSavedForm(t.agreedAt)
+	agreed := fromMillis(t.agreedAt)
 	switch {
 	case ClocksAgree(wall, relay):
 		if wall.Sub(agreed).Abs() > time.Minute { // saves most syncs a commit
-			t.agreedAt = inSavedForm(wall)
+			t.agreedAt = toMillis(wall)
 		}
 		return wall
 	case relay.Before(agreed.Add(-MaxAhead)):
@@ -119,12 +119,12 @@ func (t *tx) dropOwed(where string, args ...any) error {
 	if err != nil || n == 0 {
 		return err
 	}
-	for i := range t.lanes {
-		l := &t.lanes[i]
+	for i := range t.relays {
+		l := &t.relays[i]
 		err = errors.Join(err, t.Row("SELECT count(*) FILTER (WHERE ack = 0), count(*) FILTER (WHERE ack > 0) FROM owed WHERE relay = ?",
 			[]any{l.id}, &l.owed, &l.unseen))
 	}
-	return errors.Join(err, t.tidy())
+	return errors.Join(err, t.pruneOutbox())
 }
 
 // Release records that the events up to an id are about to be pushed to a relay,
@@ -149,5 +149,5 @@ func (s *Store) AheadUntil() (time.Time, error) {
 		return time.Time{}, err
 	}
 	h, err := st.clock()
-	return fromSavedForm(h.Millis), err
+	return fromMillis(h.Millis), err
 }

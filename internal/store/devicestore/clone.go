@@ -13,7 +13,7 @@ import (
 // ahead of our clock (DEVICESTORE-3), or a different local edit has its event
 // id. A relay drops such an edit as a duplicate, so it gets a new event id
 // (D16).
-func (in *intake) detectClone(e *Event) error {
+func (in *pageTx) detectClone(e *Event) error {
 	h, err := synccrypt.ParseHLC(e.ID)
 	if err != nil {
 		return err
@@ -45,12 +45,12 @@ func (t *tx) reissueAfter(h synccrypt.HLC, e *Event) error {
 	if _, err := t.apply(e, 0); err != nil {
 		return err
 	}
-	for i := range t.lanes {
-		n, err := t.Change(insertOwed, t.lanes[i].id, e.ID, t.lastChange, true)
+	for i := range t.relays {
+		n, err := t.Change(insertOwed, t.relays[i].id, e.ID, t.lastChange, true)
 		if err != nil {
 			return err
 		}
-		t.lanes[i].owed += n
+		t.relays[i].owed += n
 	}
 	return nil
 }
@@ -61,13 +61,13 @@ const selectDisplaced = `SELECT r.tbl, r.id, r.deleted, r.data, r.schema FROM ow
 
 // displacedBy returns the locally written row that the relay is owed under the
 // event's id, or nil if there is none or the event is that row.
-func (in *intake) displacedBy(e *Event, ours bool) (*Event, error) {
+func (in *pageTx) displacedBy(e *Event, ours bool) (*Event, error) {
 	owed, found := in.owed[e.ID]
 	if !found || owed.seed && !ours || e.Defer == Unknown {
 		return nil, nil
 	}
 	var r Event
-	err := in.Row(selectDisplaced, []any{in.lane.id, e.ID, e.Table, e.Key.ID, e.Data},
+	err := in.Row(selectDisplaced, []any{in.relay.id, e.ID, e.Table, e.Key.ID, e.Data},
 		&r.Table, &r.Key.ID, &r.Deleted, &r.Data, &r.Schema)
 	if errors.Is(err, sql.ErrNoRows) {
 		return nil, nil

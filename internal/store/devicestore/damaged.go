@@ -92,7 +92,7 @@ func (s *Store) Damaged() (list []Damaged, err error) {
 			var v Damaged
 			var at int64
 			err := r.Scan(&v.Relay, &v.Reason, &v.Event, &at, &v.Tries, &v.Gone, &v.Accepted)
-			v.FirstAt = fromSavedForm(at)
+			v.FirstAt = fromMillis(at)
 			list = append(list, v)
 			return err
 		})
@@ -148,7 +148,7 @@ func (t *tx) noteDamage(r Retry, change int64, now time.Time, list ...Damage) (f
 			WHERE NOT EXISTS (SELECT 1 FROM damaged WHERE accepted = 1 AND key = ?) ON CONFLICT DO NOTHING`,
 			r.Relay, r.Generation, d.After, d.Next, d.Count, d.Key, d.Reason,
 			termsafe.Printable(d.Event, maxEventBytes), termsafe.Printable(d.Stream, maxEventBytes),
-			change, inSavedForm(now), r.Tries, inSavedForm(r.At), r.Tries > 0, d.Key)
+			change, toMillis(now), r.Tries, toMillis(r.At), r.Tries > 0, d.Key)
 		if err != nil {
 			return false, err
 		}
@@ -165,7 +165,7 @@ func (t *tx) noteUnlisted(r Retry, after string, now time.Time) error {
 	}
 	return t.Exec(`INSERT INTO damaged (relay, generation, page_after, page_count, key, reason, first_at, tries, retry_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)`,
-		r.Relay, r.Generation, after, ToEnd, Unlisted, Unlisted, inSavedForm(now), r.Tries, inSavedForm(r.At))
+		r.Relay, r.Generation, after, ToEnd, Unlisted, Unlisted, toMillis(now), r.Tries, toMillis(r.At))
 }
 
 // dropUnreadable records a deferred event that turned out to be unreadable.
@@ -196,8 +196,8 @@ func (t *tx) orphanDamaged(relay int64) error {
 
 // arrived handles an intact event while some are missing. The relay does not
 // withhold it, and entries that claim its id are due for another check.
-func (in *intake) arrived(id string) error {
-	err := in.Exec("DELETE FROM damaged WHERE event = ? AND +relay = ? AND reason = 'withheld'", id, in.lane.id)
+func (in *pageTx) arrived(id string) error {
+	err := in.Exec("DELETE FROM damaged WHERE event = ? AND +relay = ? AND reason = 'withheld'", id, in.relay.id)
 	if err != nil || in.had[id] {
 		return err
 	}
@@ -207,5 +207,5 @@ func (in *intake) arrived(id string) error {
 		}
 	}
 	return in.Exec("UPDATE damaged SET retry_at = 0 WHERE event = ? AND (relay, generation) != (?, ?)",
-		id, in.lane.id, in.lane.generation)
+		id, in.relay.id, in.relay.generation)
 }

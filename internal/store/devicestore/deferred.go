@@ -12,7 +12,7 @@ import (
 
 // postpone keeps an event until its time comes or its schema is known
 // (DEVICESTORE-7).
-func (in *intake) postpone(e *Event) error {
+func (in *pageTx) postpone(e *Event) error {
 	if in.deferred >= int64(in.opt.DeferredMax) || in.deferredBytes+int64(len(e.Plain)) > in.opt.DeferredMaxBytes {
 		return fmt.Errorf("%w: %d, with %d bytes", ErrDeferredFull, in.deferred, in.deferredBytes)
 	}
@@ -125,7 +125,7 @@ func (s *Store) applyDue(list []due, now time.Time, schema int) (rows int, err e
 	err = s.write(func(t *tx) error {
 		rows = 0
 		for i := range list {
-			applied, err := t.ripen(&list[i], now, schema)
+			applied, err := t.applyDeferred(&list[i], now, schema)
 			if err != nil {
 				return err
 			}
@@ -141,8 +141,8 @@ func (s *Store) applyDue(list []due, now time.Time, schema int) (rows int, err e
 	return rows, nil
 }
 
-// ripen applies a deferred event, or defers it for another reason.
-func (t *tx) ripen(d *due, now time.Time, schema int) (applied bool, err error) {
+// applyDeferred applies a deferred event, or defers it for another reason.
+func (t *tx) applyDeferred(d *due, now time.Time, schema int) (applied bool, err error) {
 	e := &d.event
 	if d.err == nil && e.Defer != Unknown {
 		e.Defer = Apply

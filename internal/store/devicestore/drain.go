@@ -39,7 +39,7 @@ func (s *Store) EndDrain(id, generation, mark int64) (again, withheld int, err e
 	for {
 		n, a, w := 0, 0, 0
 		err := s.write(func(t *tx) error {
-			l, err := t.lane(id)
+			l, err := t.relayByID(id)
 			if err != nil || l.generation != generation || l.unseen == 0 {
 				return err
 			}
@@ -70,7 +70,7 @@ const selectMissing = `SELECT hlc, seed, ack, tries, change, coalesce(
 		FROM owed INDEXED BY owed_ack WHERE relay = ? AND ack BETWEEN 1 AND ? ORDER BY ack, hlc LIMIT ?`
 
 // missing handles one batch of acknowledged events that no pull returned.
-func (t *tx) missing(l *lane, mark int64, o Options) (n, again, withheld int, err error) {
+func (t *tx) missing(l *relayState, mark int64, o Options) (n, again, withheld int, err error) {
 	type lost struct {
 		entry
 		tries   int

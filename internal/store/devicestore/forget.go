@@ -15,7 +15,7 @@ import (
 // Forget does nothing and reports false.
 func (s *Store) Forget(id, generation int64, now time.Time) (forgotten bool, err error) {
 	err = s.write(func(t *tx) error {
-		l, err := t.lane(id)
+		l, err := t.relayByID(id)
 		if err != nil || l.generation != generation {
 			return err
 		}
@@ -24,14 +24,14 @@ func (s *Store) Forget(id, generation int64, now time.Time) (forgotten bool, err
 		}
 		forgotten = true
 		return t.Exec("UPDATE relays SET account = '', reseeds = reseeds + 1, reseeded_at = ? WHERE id = ?",
-			inSavedForm(now), id)
+			toMillis(now), id)
 	})
 	return forgotten && err == nil, err
 }
 
 // forget starts a new generation for the relay. Acknowledgement numbers keep
 // increasing across generations.
-func (t *tx) forget(l *lane) error {
+func (t *tx) forget(l *relayState) error {
 	if err := t.Exec("DELETE FROM owed WHERE relay = ? AND seed = 1", l.id); err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func (t *tx) forget(l *lane) error {
 	}
 	l.generation++
 	l.cursor, l.acked, l.owed, l.unseen = "", false, left, 0
-	if err := t.seedLane(l); err != nil {
+	if err := t.seedRelay(l); err != nil {
 		return err
 	}
 	l.reseeding = l.owed > 0
@@ -72,8 +72,8 @@ func (s *Store) Rekey(from, to string) error {
 		if err := errors.Join(t.acceptDamaged(), t.dropDeferred(earlyManifest)); err != nil {
 			return err
 		}
-		for i := range t.lanes {
-			if err := t.rekey(&t.lanes[i], from); err != nil {
+		for i := range t.relays {
+			if err := t.rekey(&t.relays[i], from); err != nil {
 				return err
 			}
 		}
@@ -81,7 +81,7 @@ func (s *Store) Rekey(from, to string) error {
 	})
 }
 
-func (t *tx) rekey(l *lane, from string) error {
+func (t *tx) rekey(l *relayState, from string) error {
 	n, err := t.Int("SELECT count(*) FROM old_owners WHERE relay = ?", l.id)
 	if err != nil {
 		return err

@@ -174,7 +174,7 @@ func (t *tx) collected(relay int64, g Garbage) error {
 	if err := t.Exec("DELETE FROM garbage WHERE id = ?", g.ID); err != nil || relay == LocalFiles {
 		return err
 	}
-	l, err := t.lane(relay)
+	l, err := t.relayByID(relay)
 	if err != nil {
 		return err
 	}

@@ -89,15 +89,15 @@ func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 	}
 	var a Applied
 	err := s.write(func(t *tx) error {
-		l, err := t.lane(id)
+		l, err := t.relayByID(id)
 		if err != nil {
 			return err
 		}
 		if !p.Again && l.cursor != p.After || l.generation != p.Generation {
 			return errStale
 		}
-		in := intake{tx: t, opt: &s.opt, lane: l, now: now, sum: &a, again: p.Again}
-		if err := errors.Join(in.floor(), in.lookAhead(p.Events)); err != nil {
+		in := pageTx{tx: t, opt: &s.opt, relay: l, now: now, sum: &a, again: p.Again}
+		if err := errors.Join(in.floor(), in.prefetch(p.Events)); err != nil {
 			return err
 		}
 		for i := range p.Events {
@@ -123,11 +123,11 @@ func (s *Store) ApplyPage(id int64, p Page, now time.Time) (Applied, error) {
 	return a, nil
 }
 
-// intake is the transaction that applies one page.
-type intake struct {
+// pageTx is the transaction that applies one page.
+type pageTx struct {
 	*tx
 	opt     *Options
-	lane    *lane
+	relay   *relayState
 	now     time.Time
 	sum     *Applied
 	again   bool             // Page.Again
@@ -140,7 +140,7 @@ type intake struct {
 }
 
 // floor loads the state that the page's events are checked against.
-func (in *intake) floor() error {
+func (in *pageTx) floor() error {
 	err := in.Row("SELECT EXISTS (SELECT 1 FROM damaged WHERE accepted = 0)", nil, &in.gaps)
 	if err != nil {
 		return err
@@ -151,7 +151,7 @@ func (in *intake) floor() error {
 	return in.Row("SELECT coalesce(min(hlc), '') FROM seen", nil, &in.lowest)
 }
 
-func (in *intake) take(e *Event) error {
+func (in *pageTx) take(e *Event) error {
 	ahead, err := e.examine(in.now)
 	if err != nil {
 		return err
@@ -187,7 +187,7 @@ func (in *intake) take(e *Event) error {
 	if e.Defer != Apply {
 		return in.postpone(e)
 	}
-	applied, err := in.apply(e, in.lane.id)
+	applied, err := in.apply(e, in.relay.id)
 	if applied {
 		in.sum.Rows++
 	}

@@ -24,7 +24,7 @@ func (s *Store) Purge(earlier time.Time, limit int, stream func(Key) string) (n 
 	err = s.write(func(t *tx) error {
 		n = 0
 		room := bounded(limit)
-		if relays := len(t.lanes); relays > 0 {
+		if relays := len(t.relays); relays > 0 {
 			room = min(room, int(MaxPurges-t.due)/relays)
 		}
 		var list []Row
@@ -59,7 +59,7 @@ func (t *tx) purge(r Row, stream string) error {
 		return err
 	}
 	t.tombstones--
-	for _, l := range t.lanes {
+	for _, l := range t.relays {
 		n, err := t.Change("INSERT OR IGNORE INTO purges (relay, stream, tbl, id) VALUES (?, ?, ?, ?)",
 			l.id, stream, r.Table, r.ID)
 		if err != nil {

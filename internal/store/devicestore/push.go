@@ -19,7 +19,7 @@ type entry struct {
 // settle deletes an entry, and its outbox event if no other relay needs it
 // (D31).
 func (t *tx) settle(e entry) error {
-	l, err := t.lane(e.relay)
+	l, err := t.relayByID(e.relay)
 	if err != nil {
 		return err
 	}
@@ -224,7 +224,7 @@ func (s *Store) Acknowledge(id, generation int64, ids []string) error {
 		return nil
 	}
 	return s.write(func(t *tx) error {
-		l, err := t.lane(id)
+		l, err := t.relayByID(id)
 		if err != nil || l.generation != generation {
 			return err
 		}

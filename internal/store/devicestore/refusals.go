@@ -33,7 +33,7 @@ type Count struct {
 // not listed, ErrNoRelay.
 func (s *Store) Refuse(id int64, r ...Refusal) error {
 	return s.write(func(t *tx) error {
-		if _, err := t.lane(id); err != nil {
+		if _, err := t.relayByID(id); err != nil {
 			return err
 		}
 		return t.refuse(id, s.opt.Now(), r)
@@ -49,7 +49,7 @@ func (t *tx) refuse(relay int64, at time.Time, list []Refusal) error {
 		}
 		if err := t.Exec(`INSERT INTO refusals (relay, reason, count, last_event, last_at) VALUES (?, ?, 1, ?, ?)
 			ON CONFLICT (relay, reason) DO UPDATE SET count = count + 1, last_event = excluded.last_event,
-			last_at = excluded.last_at`, relay, r.Reason, termsafe.Printable(r.Event, maxEventBytes), inSavedForm(at)); err != nil {
+			last_at = excluded.last_at`, relay, r.Reason, termsafe.Printable(r.Event, maxEventBytes), toMillis(at)); err != nil {
 			return err
 		}
 	}
@@ -64,7 +64,7 @@ func (s *Store) Refusals() (list []Count, err error) {
 				var v Count
 				var at int64
 				err := r.Scan(&v.Relay, &v.Reason, &v.Count, &v.LastEvent, &at)
-				v.LastAt = fromSavedForm(at)
+				v.LastAt = fromMillis(at)
 				list = append(list, v)
 				return err
 			})

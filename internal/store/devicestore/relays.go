@@ -56,8 +56,8 @@ func scanRelay(r *sql.Rows) (Relay, error) {
 	err := r.Scan(&v.ID, &v.URL, &v.Cursor, &v.Generation, &v.Account, &v.Acked, &v.Owed, &v.Unseen, &v.Blobs,
 		&push, &v.Push.Reason, &v.Push.Fails, &pull, &v.Pull.Reason, &v.Pull.Fails, &synced, &reseeded,
 		&v.Reseeds, &v.Reseeding, &v.UsedBytes, &v.QuotaBytes, &v.Closed, &v.Missing)
-	v.Push.Until, v.Pull.Until = fromSavedForm(push), fromSavedForm(pull)
-	v.SyncedAt, v.ReseededAt = fromSavedForm(synced), fromSavedForm(reseeded)
+	v.Push.Until, v.Pull.Until = fromMillis(push), fromMillis(pull)
+	v.SyncedAt, v.ReseededAt = fromMillis(synced), fromMillis(reseeded)
 	return v, err
 }
 
@@ -114,17 +114,17 @@ func (s *Store) AddRelay(url string) (Relay, error) {
 		if n > 0 {
 			return fmt.Errorf("%w: %s", ErrRelayExists, url)
 		}
-		if len(t.lanes) >= MaxRelays {
+		if len(t.relays) >= MaxRelays {
 			return fmt.Errorf("%w: %d relays", ErrTooMany, MaxRelays)
 		}
 		if err := t.Row("INSERT INTO relays (url) VALUES (?) RETURNING id", []any{url}, &id); err != nil {
 			return err
 		}
-		l := lane{id: id, generation: 1}
-		if err := t.seedLane(&l); err != nil {
+		l := relayState{id: id, generation: 1}
+		if err := t.seedRelay(&l); err != nil {
 			return err
 		}
-		t.lanes = append(t.lanes, l)
+		t.relays = append(t.relays, l)
 		return nil
 	})
 	if err != nil {
@@ -133,8 +133,8 @@ func (s *Store) AddRelay(url string) (Relay, error) {
 	return s.Relay(id)
 }
 
-// seedLane owes the relay all rows, deferred events and blobs.
-func (t *tx) seedLane(l *lane) error {
+// seedRelay owes the relay all rows, deferred events and blobs.
+func (t *tx) seedRelay(l *relayState) error {
 	n, err := t.Change(seedRows, l.id)
 	if err != nil {
 		return err
@@ -173,13 +173,13 @@ func (s *Store) RemoveRelay(url string) error {
 		if err := t.Exec("DELETE FROM relays WHERE id = ?", id); err != nil {
 			return err
 		}
-		t.lanes = nil // the remaining relays are unchanged
-		return t.tidy()
+		t.relays = nil // the remaining relays are unchanged
+		return t.pruneOutbox()
 	})
 }
 
-// tidy deletes outbox events that no relay is owed, and recounts.
-func (t *tx) tidy() error {
+// pruneOutbox deletes outbox events that no relay is owed, and recounts.
+func (t *tx) pruneOutbox() error {
 	if err := t.Exec(`DELETE FROM outbox WHERE NOT EXISTS (
 		SELECT 1 FROM relays r CROSS JOIN owed o ON o.relay = r.id AND o.hlc = outbox.hlc)`); err != nil {
 		return err
@@ -201,7 +201,7 @@ func (t *tx) tidy() error {
 // set changes columns of one relay, or fails with ErrNoRelay.
 func (s *Store) set(id int64, columns string, args ...any) error {
 	return s.write(func(t *tx) error {
-		if _, err := t.lane(id); err != nil {
+		if _, err := t.relayByID(id); err != nil {
 			return err
 		}
 		return t.Exec("UPDATE relays SET "+columns+" WHERE id = ?", append(args, id)...)
@@ -218,15 +218,15 @@ func (s *Store) SetLane(id int64, push bool, l Lane) error {
 	if push {
 		columns = "push_until = ?, push_reason = ?, push_fails = ?"
 	}
-	return s.set(id, columns, inSavedForm(l.Until), l.Reason, l.Fails)
+	return s.set(id, columns, toMillis(l.Until), l.Reason, l.Fails)
 }
 
-// setOf is like set, but fails with ErrOwnerChanged if the device no longer has
-// that owner: a response in flight during a re-key says nothing about the new
-// one.
-func (s *Store) setOf(id int64, owner, columns string, args ...any) error {
+// setIfOwner is like set, but fails with ErrOwnerChanged if the device no
+// longer has that owner: a response in flight during a re-key says nothing
+// about the new one.
+func (s *Store) setIfOwner(id int64, owner, columns string, args ...any) error {
 	return s.write(func(t *tx) error {
-		if _, err := t.lane(id); err != nil {
+		if _, err := t.relayByID(id); err != nil {
 			return err
 		}
 		if t.owner != owner {
@@ -242,16 +242,16 @@ func (s *Store) SetAccount(id int64, owner, created string, used, quota int64) e
 	if len(created) > maxReasonBytes || used < 0 || quota < 0 {
 		return fmt.Errorf("%w: account of %d bytes, %d of %d used", ErrInvalid, len(created), used, quota)
 	}
-	return s.setOf(id, owner, "account = ?, used_bytes = ?, quota_bytes = ?", created, used, quota)
+	return s.setIfOwner(id, owner, "account = ?, used_bytes = ?, quota_bytes = ?", created, used, quota)
 }
 
 // SetClosed stores whether the relay says that an owner is closed. Errors:
 // ErrNoRelay, ErrOwnerChanged.
 func (s *Store) SetClosed(id int64, owner string, closed bool) error {
-	return s.setOf(id, owner, "closed = ?", closed)
+	return s.setIfOwner(id, owner, "closed = ?", closed)
 }
 
 // SetSynced stores the time of the last complete sync with the relay.
 func (s *Store) SetSynced(id int64, at time.Time) error {
-	return s.set(id, "synced_at = ?", inSavedForm(at))
+	return s.set(id, "synced_at = ?", toMillis(at))
 }

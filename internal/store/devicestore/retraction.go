@@ -77,7 +77,7 @@ func (t *tx) retractionOf(id string) (*retraction, error) {
 // skipRetracted reports whether an event of the page is retracted. If so, the
 // relay missed the purge or was restored to before it, and a device that holds
 // the replacement scrubs the stream.
-func (in *intake) skipRetracted(e *Event) (bool, error) {
+func (in *pageTx) skipRetracted(e *Event) (bool, error) {
 	r, err := in.retractionOf(e.ID)
 	if err != nil || r == nil {
 		return false, err
@@ -89,7 +89,7 @@ func (in *intake) skipRetracted(e *Event) (bool, error) {
 	if stale, err := in.retractionOf(row.HLC); err != nil || stale != nil {
 		return true, err
 	}
-	return true, in.Exec("INSERT OR IGNORE INTO scrubs VALUES (?, ?, ?, ?)", in.lane.id, e.Table, e.Key.ID, r.id())
+	return true, in.Exec("INSERT OR IGNORE INTO scrubs VALUES (?, ?, ?, ?)", in.relay.id, e.Table, e.Key.ID, r.id())
 }
 
 const selectNewRetraction = "SELECT id FROM rows WHERE " + isRetraction + " AND +change > (SELECT retractions_change FROM state WHERE one = 1) LIMIT 1"
@@ -118,13 +118,13 @@ func (s *Store) ApplyRetractions() error {
 // resendPurged owes every relay the rows that a scrub may have purged: those
 // stamped since the repair that were here before the retraction.
 func (t *tx) resendPurged(r retraction) error {
-	for i := range t.lanes {
+	for i := range t.relays {
 		n, err := t.Change(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?",
-			t.lanes[i].id, resend, before(r.Since), r.change)
+			t.relays[i].id, resend, before(r.Since), r.change)
 		if err != nil {
 			return err
 		}
-		t.lanes[i].owed += n
+		t.relays[i].owed += n
 	}
 	return nil
 }
@@ -145,8 +145,8 @@ func (t *tx) rewindIfApplied(r retraction) error {
 	if err != nil || n == 0 {
 		return err
 	}
-	for i := range t.lanes {
-		t.lanes[i].cursor = ""
+	for i := range t.relays {
+		t.relays[i].cursor = ""
 	}
 	t.seen = 0
 	return t.Exec("DELETE FROM seen")

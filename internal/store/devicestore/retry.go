@@ -31,7 +31,7 @@ func (s *Store) Retries(id int64) (list []Retry, err error) {
 				var v Retry
 				var at int64
 				err := r.Scan(&v.Relay, &v.Generation, &v.After, &v.Next, &v.Count, &v.Tries, &at)
-				v.At = fromSavedForm(at)
+				v.At = fromMillis(at)
 				list = append(list, v)
 				return err
 			})
@@ -43,11 +43,11 @@ func (s *Store) Retries(id int64) (list []Retry, err error) {
 // for one more push, and owed is their number.
 func (s *Store) BeginRetry(r Retry) (owed int64, err error) {
 	err = s.write(func(t *tx) error {
-		err := t.Exec("UPDATE damaged SET tries = ?, retry_at = ?"+ofRetry, r.args(r.Tries, inSavedForm(r.At))...)
+		err := t.Exec("UPDATE damaged SET tries = ?, retry_at = ?"+ofRetry, r.args(r.Tries, toMillis(r.At))...)
 		if err != nil || r.Relay == 0 {
 			return err
 		}
-		l, err := t.lane(r.Relay)
+		l, err := t.relayByID(r.Relay)
 		if err != nil || l.generation != r.Generation {
 			return err
 		}
@@ -68,7 +68,7 @@ func (s *Store) BeginRetry(r Retry) (owed int64, err error) {
 // reports that it moved on.
 func (s *Store) EndRetry(r Retry, read Span, found []Damage) (more bool, err error) {
 	err = s.write(func(t *tx) error {
-		l, err := t.lane(r.Relay)
+		l, err := t.relayByID(r.Relay)
 		if err != nil || l.generation != r.Generation {
 			return err
 		}
@@ -80,12 +80,12 @@ func (s *Store) EndRetry(r Retry, read Span, found []Damage) (more bool, err err
 		if err := t.clearRetry(r, read, found); err != nil {
 			return err
 		}
-		full, err := t.noteDamage(r, t.lastChange, fromSavedForm(first), found...)
+		full, err := t.noteDamage(r, t.lastChange, fromMillis(first), found...)
 		if err != nil || full || r.Count != ToEnd || read.Next == "" {
 			return err
 		}
 		more = true
-		return t.noteUnlisted(r, read.Next, fromSavedForm(first))
+		return t.noteUnlisted(r, read.Next, fromMillis(first))
 	})
 	return more, err
 }

@@ -131,7 +131,7 @@ func (t *tx) publish(old Row, r *Row, now time.Time) error {
 	if err := t.supersede(old.Change, nil, 0); err != nil {
 		return err
 	}
-	if len(t.lanes) == 0 {
+	if len(t.relays) == 0 {
 		return nil // a relay added later is seeded with the row
 	}
 	if err := t.Exec(insertOutbox, r.HLC, r.Table, r.ID, r.Deleted, r.Data, r.Schema); err != nil {
@@ -139,12 +139,12 @@ func (t *tx) publish(old Row, r *Row, now time.Time) error {
 	}
 	t.outbox++
 	t.unsealed++
-	for i := range t.lanes {
-		n, err := t.Change(insertOwed, t.lanes[i].id, r.HLC, r.Change, false)
+	for i := range t.relays {
+		n, err := t.Change(insertOwed, t.relays[i].id, r.HLC, r.Change, false)
 		if err != nil {
 			return err
 		}
-		t.lanes[i].owed += n
+		t.relays[i].owed += n
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (t *tx) supersede(change int64, by *Row, from int64) error {
 		if by == nil || e.relay == from {
 			continue
 		}
-		l, err := t.lane(e.relay)
+		l, err := t.relayByID(e.relay)
 		if err != nil {
 			return err
 		}

@@ -67,8 +67,8 @@ func (st *state) count(deleted bool, n int64) {
 	}
 }
 
-// lane holds the fields of a relay that a transaction may change.
-type lane struct {
+// relayState holds the fields of a relay that a transaction may change.
+type relayState struct {
 	id, generation, acks int64
 	owed, unseen, blobs  int64
 	cursor               string
@@ -87,8 +87,8 @@ const (
 type tx struct {
 	*sqldb.Conn
 	state
-	lanes []lane
-	known map[Key]Row // prefetched rows, without data; may be nil
+	relays []relayState
+	known  map[Key]Row // prefetched rows, without data; may be nil
 
 	retracting []retraction // nil until retractions has read them
 }
@@ -109,7 +109,7 @@ func (s *Store) write(f func(*tx) error) error {
 		if err := t.loadLanes(); err != nil {
 			return err
 		}
-		state, lanes := t.state, slices.Clone(t.lanes)
+		state, relays := t.state, slices.Clone(t.relays)
 		if err := f(t); err != nil {
 			return err
 		}
@@ -118,7 +118,7 @@ func (s *Store) write(f func(*tx) error) error {
 				return err
 			}
 		}
-		return t.saveLanes(lanes)
+		return t.saveRelays(relays)
 	})
 	if err == nil && sqldb.Size(s.path+"-wal") > sqldb.WALKeepBytes {
 		s.db.CheckpointPaused() // reads have kept the WAL from restarting
@@ -128,19 +128,19 @@ func (s *Store) write(f func(*tx) error) error {
 
 func (t *tx) loadLanes() error {
 	return t.Rows(selectLanes, nil, func(r *sql.Rows) error {
-		var l lane
+		var l relayState
 		err := r.Scan(&l.id, &l.generation, &l.acks, &l.owed, &l.unseen, &l.blobs, &l.cursor, &l.acked, &l.reseeding)
-		t.lanes = append(t.lanes, l)
+		t.relays = append(t.relays, l)
 		return err
 	})
 }
 
-// saveLanes stores the relays that changed. Reseeding ends when a relay has
+// saveRelays stores the relays that changed. Reseeding ends when a relay has
 // nothing left to push.
-func (t *tx) saveLanes(before []lane) error {
-	for _, l := range t.lanes {
+func (t *tx) saveRelays(before []relayState) error {
+	for _, l := range t.relays {
 		l.reseeding = l.reseeding && l.owed > 0
-		i := slices.IndexFunc(before, func(b lane) bool { return b.id == l.id })
+		i := slices.IndexFunc(before, func(b relayState) bool { return b.id == l.id })
 		if i >= 0 && before[i] == l {
 			continue
 		}
@@ -152,12 +152,12 @@ func (t *tx) saveLanes(before []lane) error {
 	return nil
 }
 
-// lane returns a relay's state, or ErrNoRelay. The pointer is valid until
-// t.lanes changes.
-func (t *tx) lane(id int64) (*lane, error) {
-	for i := range t.lanes {
-		if t.lanes[i].id == id {
-			return &t.lanes[i], nil
+// relayByID returns a relay's state, or ErrNoRelay. The pointer is valid until
+// t.relays changes.
+func (t *tx) relayByID(id int64) (*relayState, error) {
+	for i := range t.relays {
+		if t.relays[i].id == id {
+			return &t.relays[i], nil
 		}
 	}
 	return nil, fmt.Errorf("%w: %d", ErrNoRelay, id)
@@ -165,7 +165,7 @@ func (t *tx) lane(id int64) (*lane, error) {
 
 // owing reports whether any relay is owed anything.
 func (t *tx) owing() bool {
-	return slices.ContainsFunc(t.lanes, func(l lane) bool { return l.owed+l.unseen > 0 })
+	return slices.ContainsFunc(t.relays, func(l relayState) bool { return l.owed+l.unseen > 0 })
 }
 
 // absorb moves the clock to an event of another device (D20).
@@ -184,18 +184,18 @@ func (s *Store) state() (st state, err error) {
 // minute, and the zero time if it never has.
 func (s *Store) AgreedAt() (time.Time, error) {
 	st, err := s.state()
-	return fromSavedForm(st.agreedAt), err
+	return fromMillis(st.agreedAt), err
 }
 
-// inSavedForm converts t for storage; the zero time becomes 0.
-func inSavedForm(t time.Time) int64 {
+// toMillis converts t for storage; the zero time becomes 0.
+func toMillis(t time.Time) int64 {
 	if t.IsZero() {
 		return 0
 	}
 	return t.UnixMilli()
 }
 
-func fromSavedForm(ms int64) time.Time {
+func fromMillis(ms int64) time.Time {
 	if ms == 0 {
 		return time.Time{}
 	}

@@ -25,7 +25,7 @@ func (b *blobRequest) apply(w *writer) (bool, error) {
 		return false, err
 	}
 	size := int64(len(b.body))
-	if err := w.room(&a, size); err != nil {
+	if err := w.checkQuota(&a, size); err != nil {
 		return false, err
 	}
 	body := b.body

@@ -40,9 +40,9 @@ const (
 		ORDER BY stream_id, event_id LIMIT ?`
 )
 
-// judgeRows is how many rows are read at once. A slice ends only between reads,
-// so no read is wasted.
-const judgeRows = 50
+// compactBatchRows is how many rows are read at once. A slice ends only between
+// reads, so no read is wasted.
+const compactBatchRows = 50
 
 // step is one slice. more is false when the walk has reached its end.
 func (c *compaction) step(w *writer) (more bool, err error) {
@@ -50,17 +50,17 @@ func (c *compaction) step(w *writer) (more bool, err error) {
 	c.ahead = c.at
 	credits := make(map[string]*credit)
 	for {
-		if more, err = c.judge(w, credits); err != nil {
+		if more, err = c.compactBatch(w, credits); err != nil {
 			return false, err
 		}
 		if !more || c.ahead.readCount-c.at.readCount >= sliceRows || w.now().Sub(began) >= sliceTime {
-			return more, w.give(credits)
+			return more, w.applyCredits(credits)
 		}
 	}
 }
 
-// judge reads the next rows and deletes those that are superseded.
-func (c *compaction) judge(w *writer, credits map[string]*credit) (more bool, err error) {
+// compactBatch reads the next rows and deletes those that are superseded.
+func (c *compaction) compactBatch(w *writer, credits map[string]*credit) (more bool, err error) {
 	rows, err := c.read(w)
 	if err != nil {
 		return false, err
@@ -75,7 +75,7 @@ func (c *compaction) judge(w *writer, credits map[string]*credit) (more bool, er
 		c.ahead.owner, c.ahead.stream, c.ahead.event = r.owner, r.stream, r.event
 	}
 	// The last row read is compared with the next batch, if there is one.
-	return len(rows) == judgeRows, nil
+	return len(rows) == compactBatchRows, nil
 }
 
 func (c *compaction) read(w *writer) ([]streamRow, error) {
@@ -83,8 +83,8 @@ func (c *compaction) read(w *writer) ([]streamRow, error) {
 	if c.only != "" {
 		query, first = selectStreamsOwner, c.only
 	}
-	rows := make([]streamRow, 0, judgeRows)
-	err := w.db.Rows(query, []any{first, c.ahead.stream, c.ahead.event, judgeRows}, func(s *sql.Rows) error {
+	rows := make([]streamRow, 0, compactBatchRows)
+	err := w.db.Rows(query, []any{first, c.ahead.stream, c.ahead.event, compactBatchRows}, func(s *sql.Rows) error {
 		var r streamRow
 		err := s.Scan(&r.seq, &r.owner, &r.stream, &r.event)
 		rows = append(rows, r)
@@ -127,8 +127,9 @@ func (c *compaction) remove(w *writer, r *streamRow, credits map[string]*credit)
 	return nil
 }
 
-// give subtracts a slice's deletions from the owners' usage and the total.
-func (w *writer) give(credits map[string]*credit) error {
+// applyCredits subtracts a slice's deletions from the owners' usage and the
+// total.
+func (w *writer) applyCredits(credits map[string]*credit) error {
 	for owner, got := range credits {
 		if got.events == 0 {
 			continue
@@ -142,8 +143,8 @@ func (w *writer) give(credits map[string]*credit) error {
 	return nil
 }
 
-// land adopts the slice's progress after its commit.
-func (c *compaction) land(w *writer) {
+// keepProgress adopts the slice's progress after its commit.
+func (c *compaction) keepProgress(w *writer) {
 	w.s.stats.compacted(c.ahead.DeletedEvents-c.at.DeletedEvents, c.ahead.ReclaimedBytes-c.at.ReclaimedBytes)
 	c.at = c.ahead
 }
@@ -165,7 +166,7 @@ func (c *compactAll) apply(w *writer) (bool, error) {
 	return false, setMeta(w.db, metaCompacted, w.now().UnixMilli())
 }
 
-func (c *compactAll) committed(w *writer) { c.land(w) }
+func (c *compactAll) committed(w *writer) { c.keepProgress(w) }
 
 func (c *compactAll) answer(w *writer, err error) {
 	w.compacting = nil
@@ -214,20 +215,20 @@ type compactFirst struct {
 	then []request
 }
 
-// maxDense limits writer.dense, which is cleared when full.
-const maxDense = 1024
+// maxCompactedOwners limits writer.compactedOwners, which is cleared when full.
+const maxCompactedOwners = 1024
 
 // compactThen compacts r's owner and then retries r. It reports false if that
 // would not help, because the owner has no new events since its last
 // compaction.
 func (w *writer) compactThen(owner string, r request) bool {
-	if _, ok := w.dense[owner]; ok {
+	if _, ok := w.compactedOwners[owner]; ok {
 		return false
 	}
-	c := w.making[owner]
+	c := w.quotaCompactions[owner]
 	if c == nil {
 		c = &compactFirst{compaction: compaction{only: owner}}
-		w.making[owner] = c
+		w.quotaCompactions[owner] = c
 		w.background = append(w.background, c)
 	}
 	c.then = append(c.then, r)
@@ -237,15 +238,15 @@ func (w *writer) compactThen(owner string, r request) bool {
 func (c *compactFirst) internal()                     {}
 func (c *compactFirst) bytes() int64                  { return 0 }
 func (c *compactFirst) apply(w *writer) (bool, error) { return c.step(w) }
-func (c *compactFirst) committed(w *writer)           { c.land(w) }
+func (c *compactFirst) committed(w *writer)           { c.keepProgress(w) }
 
 func (c *compactFirst) answer(w *writer, err error) {
-	delete(w.making, c.only)
+	delete(w.quotaCompactions, c.only)
 	if err == nil {
-		if len(w.dense) >= maxDense {
-			clear(w.dense)
+		if len(w.compactedOwners) >= maxCompactedOwners {
+			clear(w.compactedOwners)
 		}
-		w.dense[c.only] = struct{}{}
+		w.compactedOwners[c.only] = struct{}{}
 	}
 	for _, r := range c.then {
 		if err != nil {

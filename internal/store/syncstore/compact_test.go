@@ -280,7 +280,7 @@ func TestSlowCompactionReadsRowsOnce(t *testing.T) {
 	slices := 0
 	for more := true; more; slices++ {
 		step := func(w *writer) (err error) { more, err = c.step(w); return err }
-		wantErr(t, "slice", <-enqueue(t, s, &scripted{do: step, after: c.land, done: make(chan error, 1)}), nil)
+		wantErr(t, "slice", <-enqueue(t, s, &scripted{do: step, after: c.keepProgress, done: make(chan error, 1)}), nil)
 	}
 	if c.at.DeletedEvents != rows-1 || slices < 10 || c.at.readCount > rows*11/10 {
 		t.Errorf("%d slices read %d rows and deleted %d of %d", slices, c.at.readCount, c.at.DeletedEvents, rows)

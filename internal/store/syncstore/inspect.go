@@ -38,9 +38,9 @@ type Inspector struct {
 	path    string
 	db      *sqldb.Conn
 	version int
-	// still describes the file when it was opened as immutable; nil if it has a
-	// WAL.
-	still fs.FileInfo
+	// immutable describes the file when it was opened as immutable; nil if it has
+	// a WAL.
+	immutable fs.FileInfo
 }
 
 // OpenReadOnly opens the database at path for inspection. It accepts an older
@@ -68,9 +68,9 @@ func (i *Inspector) open() error {
 		return fmt.Errorf("store: %s is not a file", i.path)
 	}
 	name := sqldb.Source(i.path, DefaultBusyTimeout) + "&mode=ro"
-	i.still = nil
+	i.immutable = nil
 	if sqldb.Size(i.path+"-wal") == 0 && sqldb.Size(i.path+"-journal") == 0 {
-		i.still, name = info, name+"&immutable=1"
+		i.immutable, name = info, name+"&immutable=1"
 	}
 	if i.db, err = sqldb.Open(name); err == nil {
 		if err = i.identify(); err == nil {
@@ -116,9 +116,9 @@ func (i *Inspector) Close() error {
 	return db.Close()
 }
 
-// steady runs f, which must end with verify, and retries if a file opened as
-// immutable has changed.
-func (i *Inspector) steady(f func() error) error {
+// retryIfChanged runs f, which must end with verify, and retries if a file
+// opened as immutable has changed.
+func (i *Inspector) retryIfChanged(f func() error) error {
 	const tries = 3 // a relay starts once
 	for n := 1; ; n++ {
 		err := f()
@@ -134,11 +134,11 @@ func (i *Inspector) steady(f func() error) error {
 // verify returns ErrChanged if the file has changed, regardless of err: an
 // inconsistent read can fail in any way.
 func (i *Inspector) verify(err error) error {
-	if i.still == nil {
+	if i.immutable == nil {
 		return err
 	}
 	info, statErr := os.Stat(i.path)
-	if statErr == nil && os.SameFile(info, i.still) && info.Size() == i.still.Size() && info.ModTime().Equal(i.still.ModTime()) {
+	if statErr == nil && os.SameFile(info, i.immutable) && info.Size() == i.immutable.Size() && info.ModTime().Equal(i.immutable.ModTime()) {
 		return err
 	}
 	return ErrChanged
@@ -149,7 +149,7 @@ func (i *Inspector) verify(err error) error {
 // query. If file is set, it also runs PRAGMA quick_check, which reads the whole
 // file again. It returns ErrOlderSchema unless the schema is current.
 func (i *Inspector) Check(ctx context.Context, file bool) (broken []Broken, err error) {
-	err = i.steady(func() error {
+	err = i.retryIfChanged(func() error {
 		broken, err = i.check(ctx, file)
 		return i.verify(err)
 	})
@@ -182,7 +182,7 @@ func (i *Inspector) current() error {
 // Backup writes a copy like Store.Backup and returns its summary. It accepts
 // older schemas, so that a backup can precede a migration.
 func (i *Inspector) Backup(ctx context.Context, path string) (Summary, error) {
-	err := i.steady(func() error {
+	err := i.retryIfChanged(func() error {
 		err := copyTo(ctx, i.db, path, func() error { return i.verify(nil) })
 		if err != nil {
 			err = i.verify(err)

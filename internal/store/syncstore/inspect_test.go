@@ -391,7 +391,7 @@ func TestInspectNoticesStart(t *testing.T) {
 	}
 	tries := 0
 	at := time.Now().Add(-time.Hour)
-	err := i.steady(func() error {
+	err := i.retryIfChanged(func() error {
 		tries++
 		at = at.Add(time.Second)
 		if err := os.Chtimes(s.cfg.Path, at, at); err != nil {

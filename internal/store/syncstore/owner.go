@@ -65,9 +65,9 @@ func (w *writer) admit(auth Auth) (account, error) {
 		auth.Owner, auth.Hash, w.stamp)
 }
 
-// room returns an error if added bytes exceed the owner's or relay's quota
-// (S20).
-func (w *writer) room(a *account, added int64) error {
+// checkQuota returns an error if added bytes exceed the owner's or relay's
+// quota (S20).
+func (w *writer) checkQuota(a *account, added int64) error {
 	cfg := &w.s.cfg
 	if a.stored+added > cfg.OwnerBytes {
 		return ErrQuota

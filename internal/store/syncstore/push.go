@@ -59,7 +59,7 @@ func (p *pushRequest) apply(w *writer) (bool, error) {
 		}
 		p.result.Accepted++
 		p.added += int64(len(e.Envelope))
-		if err := w.room(&a, p.added); err != nil {
+		if err := w.checkQuota(&a, p.added); err != nil {
 			return false, err
 		}
 		isNew, err := w.newStream(p.Owner, &e, seen)
@@ -94,7 +94,7 @@ func (p *pushRequest) insert(w *writer, e *Event) (stored bool, err error) {
 	changed, err := w.db.Change(`INSERT INTO events
 		(seq, owner_id, event_id, stream_id, bytes, envelope, received_at)
 		VALUES (?, ?, ?, ?, ?, ?, ?) ON CONFLICT (owner_id, event_id) DO NOTHING`,
-		n, p.Owner, e.ID, stream, len(e.Envelope), lent(e.Envelope), w.stamp)
+		n, p.Owner, e.ID, stream, len(e.Envelope), unsafeString(e.Envelope), w.stamp)
 	if err != nil || changed == 0 {
 		return false, err
 	}
@@ -117,13 +117,14 @@ func (w *writer) newStream(owner string, e *Event, seen map[string]struct{}) (bo
 	return others == 0, err
 }
 
-// lent returns b as a string without copying; SQLite copies it while binding.
-func lent(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+// unsafeString returns b as a string without copying; SQLite copies it while
+// binding.
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 func (p *pushRequest) committed(w *writer) {
 	w.s.stats.pushed(p.result, p.added)
 	if p.result.Accepted > 0 {
-		delete(w.dense, p.Owner)
+		delete(w.compactedOwners, p.Owner)
 		w.notify(Notice{Owner: p.Owner, Head: p.head})
 	}
 }

@@ -151,7 +151,7 @@ func (s *Store) prepare(d *sqldb.DB) (w *writer, lastRun time.Time, err error) {
 	w = &writer{
 		maxGroup: s.cfg.GroupCount, leastGroup: sqldb.MinGroupTime,
 		s: s, file: d, db: d.Writer, queue: s.queue, started: now,
-		making: make(map[string]*compactFirst), dense: make(map[string]struct{}),
+		quotaCompactions: make(map[string]*compactFirst), compactedOwners: make(map[string]struct{}),
 	}
 	if err := w.load(); err != nil {
 		return nil, lastRun, err

@@ -63,7 +63,7 @@ type Summary struct {
 // Summary reads the counters and every owner's row in one short snapshot. It
 // lists at most the given numbers of largest owners and latest epochs.
 func (i *Inspector) Summary(owners, epochs int) (s Summary, err error) {
-	err = i.steady(func() error {
+	err = i.retryIfChanged(func() error {
 		s = Summary{Path: i.path, SchemaVersion: i.version, KnownVersion: len(migrations)}
 		err := i.db.Script("BEGIN")
 		if err == nil {

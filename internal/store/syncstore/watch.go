@@ -72,7 +72,7 @@ func (w *writer) refresh() error {
 			if err := rows.Scan(&n.Owner, &n.Head); err != nil {
 				return err
 			}
-			delete(w.dense, n.Owner)
+			delete(w.compactedOwners, n.Owner)
 			w.notify(n)
 			return nil
 		})

@@ -43,10 +43,10 @@ type writer struct {
 	// retry of the closed owners' sweeps.
 	compacting  *compactAll
 	sweepFailed bool
-	// making holds the compactions that requests wait for (S23a), by owner; dense
-	// the owners that got no event since such a compaction.
-	making map[string]*compactFirst
-	dense  map[string]struct{}
+	// quotaCompactions holds the compactions that requests wait for (S23a), by
+	// owner; compactedOwners the owners that got no event since such a compaction.
+	quotaCompactions map[string]*compactFirst
+	compactedOwners  map[string]struct{}
 	// Estimated pages written since the last checkpoint, and by the open
 	// transaction.
 	walPages, pages int64
@@ -140,7 +140,7 @@ func (w *writer) runGroup(waiting int) {
 		w.group = append(w.group, o)
 		if sqldb.FromSQLite(o.err) {
 			w.rollback()
-			w.eachAlone()
+			w.retryEach()
 			return
 		}
 	}
@@ -151,7 +151,7 @@ func (w *writer) runGroup(waiting int) {
 			w.settle(w.group[0])
 			return
 		}
-		w.eachAlone()
+		w.retryEach()
 		return
 	}
 	for i := range w.group {
@@ -171,9 +171,9 @@ func (w *writer) refuseGroup(count int, err error) {
 	}
 }
 
-// eachAlone retries the requests of a failed group one by one, so that a bad
+// retryEach retries the requests of a failed group one by one, so that a bad
 // request does not fail the others.
-func (w *writer) eachAlone() {
+func (w *writer) retryEach() {
 	for i := range w.group {
 		w.alone(w.group[i].r)
 		w.group[i] = outcome{}
@@ -204,7 +204,7 @@ func (w *writer) apply(r request) (more bool, err error) {
 	if err := w.db.Exec("SAVEPOINT request"); err != nil {
 		return false, err
 	}
-	more, err = guarded(r, w)
+	more, err = applyRecovering(r, w)
 	if err == nil {
 		return more, w.db.Exec("RELEASE request")
 	}
@@ -218,8 +218,9 @@ func (w *writer) apply(r request) (more bool, err error) {
 	return false, errors.Join(err, w.db.Exec("RELEASE request"))
 }
 
-// guarded turns a panic in a request, such as in its iterator, into an error.
-func guarded(r request, w *writer) (more bool, err error) {
+// applyRecovering turns a panic in a request, such as in its iterator, into an
+// error.
+func applyRecovering(r request, w *writer) (more bool, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			more, err = false, fmt.Errorf("store: request panicked: %v", p)

@@ -6,36 +6,36 @@ import (
 	"strings"
 )
 
-// lookCount is how many ids or keys one statement looks up or inserts. A
+// lookupBatch is how many ids or keys one statement looks up or inserts. A
 // statement's overhead is about as large as one event's work, so three of the
 // four statements that a new event needs are batched.
-const lookCount = 64
+const lookupBatch = 64
 
 var (
-	selectSeen = "SELECT hlc FROM seen WHERE hlc IN (?" + strings.Repeat(", ?", lookCount-1) + ")"
-	insertSeen = "INSERT OR IGNORE INTO seen (hlc) VALUES (?)" + strings.Repeat(", (?)", lookCount-1)
-	selectOwed = "SELECT hlc, seed, ack FROM owed WHERE relay = ? AND hlc IN (?" + strings.Repeat(", ?", lookCount-1) + ")"
-	selectKeys = "WITH k (tbl, id) AS (VALUES (?, ?)" + strings.Repeat(", (?, ?)", lookCount-1) + ") " +
+	selectSeen = "SELECT hlc FROM seen WHERE hlc IN (?" + strings.Repeat(", ?", lookupBatch-1) + ")"
+	insertSeen = "INSERT OR IGNORE INTO seen (hlc) VALUES (?)" + strings.Repeat(", (?)", lookupBatch-1)
+	selectOwed = "SELECT hlc, seed, ack FROM owed WHERE relay = ? AND hlc IN (?" + strings.Repeat(", ?", lookupBatch-1) + ")"
+	selectKeys = "WITH k (tbl, id) AS (VALUES (?, ?)" + strings.Repeat(", (?, ?)", lookupBatch-1) + ") " +
 		"SELECT r.tbl, r.id, r.change, r.hlc, r.deleted FROM k CROSS JOIN rows r ON r.tbl = k.tbl AND r.id = k.id"
 )
 
-// lookAhead prefetches, for a page, the ids already seen, the relay's owed
+// prefetch reads, for a page, the ids already seen, the relay's owed
 // entries and the rows to be changed. The rows and ids stay current for the
 // rest of the transaction; an owed entry may be deleted before it is settled.
-func (in *intake) lookAhead(events []Event) error {
+func (in *pageTx) prefetch(events []Event) error {
 	in.had = make(map[string]bool, len(events))
 	in.known = make(map[Key]Row, len(events))
 	in.owed = make(map[string]entry)
-	for part := range slices.Chunk(events, lookCount) {
-		ids, keys := append(make([]any, 0, lookCount+1), in.lane.id), make([]any, 0, 2*lookCount)
-		for i := range lookCount {
+	for part := range slices.Chunk(events, lookupBatch) {
+		ids, keys := append(make([]any, 0, lookupBatch+1), in.relay.id), make([]any, 0, 2*lookupBatch)
+		for i := range lookupBatch {
 			e := &part[min(i, len(part)-1)] // repeats do no harm
 			ids, keys = append(ids, e.ID), append(keys, e.Table, e.Key.ID)
 			if e.Defer == Apply {
 				in.known[e.Key] = Row{Key: e.Key}
 			}
 		}
-		if err := in.lookOwed(ids); err != nil {
+		if err := in.prefetchOwed(ids); err != nil {
 			return err
 		}
 		err := in.Rows(selectSeen, ids[1:], func(r *sql.Rows) error {
@@ -60,13 +60,13 @@ func (in *intake) lookAhead(events []Event) error {
 	return nil
 }
 
-// lookOwed reads owed entries. args is the relay followed by event ids.
-func (in *intake) lookOwed(args []any) error {
-	if in.lane.owed+in.lane.unseen == 0 {
+// prefetchOwed reads owed entries. args is the relay followed by event ids.
+func (in *pageTx) prefetchOwed(args []any) error {
+	if in.relay.owed+in.relay.unseen == 0 {
 		return nil
 	}
 	return in.Rows(selectOwed, args, func(r *sql.Rows) error {
-		e := entry{relay: in.lane.id}
+		e := entry{relay: in.relay.id}
 		err := r.Scan(&e.hlc, &e.seed, &e.ack)
 		in.owed[e.hlc] = e
 		return err
@@ -74,11 +74,11 @@ func (in *intake) lookOwed(args []any) error {
 }
 
 // remember adds the page's ids to the seen set and trims its lowest ids (D33).
-func (in *intake) remember() error {
+func (in *pageTx) remember() error {
 	slices.Sort(in.fresh)
-	for part := range slices.Chunk(in.fresh, lookCount) {
-		ids := make([]any, 0, lookCount)
-		for i := range lookCount {
+	for part := range slices.Chunk(in.fresh, lookupBatch) {
+		ids := make([]any, 0, lookupBatch)
+		for i := range lookupBatch {
 			ids = append(ids, part[min(i, len(part)-1)])
 		}
 		n, err := in.Change(insertSeen, ids...)

@@ -20,8 +20,8 @@ var errPanicked = errors.New("sync: spool: the write panicked")
 //
 // Owned by the loop, except for the file: it belongs to the running job while
 // writing is set, and to the store's writer while that reads it.
-type held struct {
-	in        *intake
+type recordBuffer struct {
+	in        *bodyState
 	onWritten func(error) // on the loop, after each write
 
 	memory  []byte   // the first records; nil while tail has them all
@@ -34,93 +34,93 @@ type held struct {
 	dropped bool
 }
 
-func (h *held) init(in *intake, onWritten func(error)) {
-	h.in, h.onWritten, h.file.dir = in, onWritten, in.s.parts.SpoolDir
+func (rb *recordBuffer) init(in *bodyState, onWritten func(error)) {
+	rb.in, rb.onWritten, rb.file.dir = in, onWritten, in.s.parts.SpoolDir
 }
 
 // add appends a copy of the envelope.
-func (h *held) add(e *syncwire.Envelope) error {
-	if h.dropped {
+func (rb *recordBuffer) add(e *syncwire.Envelope) error {
+	if rb.dropped {
 		return nil
 	}
-	before := len(h.tail)
-	h.tail = syncwire.AppendRecord(h.tail, e)
-	n := int64(len(h.tail) - before)
-	if !h.in.take(n) {
-		return busyError(h.in.w.BudgetReason())
+	before := len(rb.tail)
+	rb.tail = syncwire.AppendRecord(rb.tail, e)
+	n := int64(len(rb.tail) - before)
+	if !rb.in.take(n) {
+		return busyError(rb.in.w.BudgetReason())
 	}
-	if h.memory == nil && len(h.tail) <= memoryBytes {
+	if rb.memory == nil && len(rb.tail) <= memoryBytes {
 		return nil
 	}
-	if h.memory == nil { // the records before this one stay in memory
-		h.memory, h.tail = h.tail[:before:before], bytes.Clone(h.tail[before:])
+	if rb.memory == nil { // the records before this one stay in memory
+		rb.memory, rb.tail = rb.tail[:before:before], bytes.Clone(rb.tail[before:])
 	}
-	if !h.in.s.spool.Take(n) {
+	if !rb.in.s.spool.Take(n) {
 		return busyError(fmt.Sprintf("pushes in progress are larger than %d bytes (fixed limit)", spoolBytes))
 	}
-	h.spooled += n
-	if len(h.tail) >= spoolPiece {
-		h.waiting = append(h.waiting, h.tail)
-		h.tail = nil
-		return h.write()
+	rb.spooled += n
+	if len(rb.tail) >= spoolPiece {
+		rb.waiting = append(rb.waiting, rb.tail)
+		rb.tail = nil
+		return rb.write()
 	}
 	return nil
 }
 
 // write starts a job that writes the queued pieces, unless one is running.
-func (h *held) write() error {
-	if h.writing || len(h.waiting) == 0 {
+func (rb *recordBuffer) write() error {
+	if rb.writing || len(rb.waiting) == 0 {
 		return nil
 	}
-	pieces, l := h.waiting, h.in.w.Loop()
-	h.waiting = nil
-	err := h.in.x.Go(func() func(*serve.Exchange) {
+	pieces, l := rb.waiting, rb.in.w.Loop()
+	rb.waiting = nil
+	err := rb.in.x.Go(func() func(*serve.Exchange) {
 		err := errPanicked
-		defer func() { l.PostOrLater(func() { h.wrote(pieces, err) }) }() // even if the client has gone
-		err = h.file.write(pieces)
+		defer func() { l.PostOrLater(func() { rb.wrote(pieces, err) }) }() // even if the client has gone
+		err = rb.file.write(pieces)
 		return func(*serve.Exchange) {}
 	})
 	if err != nil {
-		return busyError(h.in.w.JobsReason(err))
+		return busyError(rb.in.w.JobsReason(err))
 	}
-	h.writing = true
+	rb.writing = true
 	return nil
 }
 
 // wrote is called on the loop after a write.
-func (h *held) wrote(pieces [][]byte, err error) {
-	h.writing = false
-	if h.dropped {
-		h.free()
+func (rb *recordBuffer) wrote(pieces [][]byte, err error) {
+	rb.writing = false
+	if rb.dropped {
+		rb.free()
 		return
 	}
 	var n int64
 	for _, p := range pieces {
 		n += int64(len(p))
 	}
-	h.inFile += n
-	h.in.give(n)
+	rb.inFile += n
+	rb.in.give(n)
 	if err == nil {
-		err = h.write()
+		err = rb.write()
 	}
-	h.onWritten(err)
+	rb.onWritten(err)
 }
 
 // drop discards all records. The file is closed after any write in progress.
-func (h *held) drop() {
-	h.dropped = true
-	h.memory, h.tail, h.waiting = nil, nil, nil
-	h.in.give(h.in.taken)
-	if !h.writing {
-		h.free()
+func (rb *recordBuffer) drop() {
+	rb.dropped = true
+	rb.memory, rb.tail, rb.waiting = nil, nil, nil
+	rb.in.give(rb.in.taken)
+	if !rb.writing {
+		rb.free()
 	}
 }
 
 // free closes the file and releases its quota. Freeing 256 MiB may block, so
 // each large push does it in a goroutine.
-func (h *held) free() {
-	n, file, spool := h.spooled, h.file, h.in.s.spool
-	h.spooled, h.file.file = 0, nil
+func (rb *recordBuffer) free() {
+	n, file, spool := rb.spooled, rb.file, rb.in.s.spool
+	rb.spooled, rb.file.file = 0, nil
 	if file.file == nil {
 		spool.Give(n)
 		return
@@ -136,8 +136,8 @@ const readBytes = 256 << 10
 
 // events returns a repeatable iterator over the records. The store's writer
 // runs it after the last spool write.
-func (h *held) events() iter.Seq2[syncstore.Event, error] {
-	memory, tail, file, inFile := h.memory, h.tail, h.file, h.inFile
+func (rb *recordBuffer) events() iter.Seq2[syncstore.Event, error] {
+	memory, tail, file, inFile := rb.memory, rb.tail, rb.file, rb.inFile
 	return func(yield func(syncstore.Event, error) bool) {
 		if !yieldRecords(memory, yield) {
 			return
