@@ -2,7 +2,6 @@ package aepws
 
 import (
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -47,18 +46,17 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
-// TestRegistryIsTheContracts compares with the appendix, where that is at hand.
+// TestRegistryIsTheContracts compares the registry with the contract's table.
 func TestRegistryIsTheContracts(t *testing.T) {
-	text := contract(t)
-	_, list, ok := strings.Cut(text, "Accepted domain types:")
-	if !ok {
-		t.Fatal("no appendix")
+	page, err := os.ReadFile("../../docs/protocols/aepws.md")
+	if err != nil {
+		t.Fatal(err)
 	}
-	_, list, _ = strings.Cut(list, "\n\n")
-	list, _, _ = strings.Cut(list, "and the control families")
+	_, list, _ := strings.Cut(string(page), "## Registered types")
+	list = strings.NewReplacer("`", "", ",", "").Replace(list)
 	r, _ := NewRegistry()
 	count := 0
-	for _, m := range regexp.MustCompile("`([a-z.]+)`([^;]*);").FindAllStringSubmatch(list, -1) {
+	for _, m := range regexp.MustCompile(`\| ([a-z.]+) \|(.*)\|`).FindAllStringSubmatch(list, -1) {
 		for name := range strings.FieldsSeq(m[2]) {
 			count++
 			if !r.Has([]byte(m[1] + name)) {
@@ -69,26 +67,4 @@ func TestRegistryIsTheContracts(t *testing.T) {
 	if count != r.Len() {
 		t.Errorf("B24: %d types, the contract has %d", r.Len(), count)
 	}
-}
-
-// contract returns the text of the binding's contract from beside the module.
-func contract(t *testing.T) string {
-	t.Helper()
-	dir, err := os.Getwd()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for ; ; dir = filepath.Dir(dir) {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			break
-		}
-		if dir == filepath.Dir(dir) {
-			t.Fatal("no go.mod above the package")
-		}
-	}
-	text, err := os.ReadFile(filepath.Join(dir, "..", "shared", "spec", "aep-ws-binding.md"))
-	if err != nil {
-		t.Skip("the contract is not beside the module")
-	}
-	return string(text)
 }
