@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 )
 
-// The example for Node reproduces every vector of docs/sync-format.md.
+// The example for Node reproduces every vector of docs/sync-format.md. Covers D10.
 func TestSecondImplementationVectors(t *testing.T) {
 	got := runNode(t, "vectors.mjs", "../../docs/sync-format.md")
 	results := regexp.MustCompile(`(?m)^\S+ -> .*$`).FindAllString(manualPage(t, "sync-format.md"), -1)
@@ -25,6 +25,7 @@ func TestSecondImplementationVectors(t *testing.T) {
 }
 
 // The example for Node and a real device read each other's rows, deletes and files.
+// Covers D10.
 func TestSecondImplementationSyncs(t *testing.T) {
 	const rowID = `café "1" <😀>`
 	_, url := syncRelay(t, t.TempDir())

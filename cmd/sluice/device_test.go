@@ -219,7 +219,7 @@ func TestDevicePart(t *testing.T) {
 }
 
 // D3, D5: init prints the credential alone, and keeps it for its user only;
-// restore takes it from each of its places.
+// restore takes it from each of its places. Also covers D13.
 func TestDeviceInitRestore(t *testing.T) {
 	for _, of := range []struct {
 		words int
@@ -277,7 +277,7 @@ func TestDeviceInitRestore(t *testing.T) {
 }
 
 // Case 13: a wrong phrase is refused with the position of the word, and nothing
-// is made.
+// is made. Covers D5.
 func TestDeviceWrongPhrase(t *testing.T) {
 	f := func(name, phrase, stderr string) {
 		t.Helper()

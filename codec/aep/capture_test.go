@@ -54,7 +54,7 @@ func TestCeilingLevels(t *testing.T) {
 }
 
 // TestCaptureFieldsEqualPublished compares the embedded data with the data
-// derived from the published schemas.
+// derived from the published schemas. Covers R246.
 func TestCaptureFieldsEqualPublished(t *testing.T) {
 	var published struct {
 		Types      map[string]map[string]string

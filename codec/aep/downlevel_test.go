@@ -46,6 +46,7 @@ func (v *downlevelVector) event(t testing.TB) *Event {
 		v.typ, v.members, v.data))
 }
 
+// Covers R245, R246, R247, R248, R249, R250, R251, R252 and R253.
 func TestDownlevelVectors(t *testing.T) {
 	vectors := readDownlevelVectors(t)
 	if len(vectors) < 44 {
@@ -198,7 +199,7 @@ func TestDownlevelOneLine(t *testing.T) {
 }
 
 // TestDownlevelGolden brings down every published event, at full, to both
-// levels.
+// levels. Covers R195 and R196.
 func TestDownlevelGolden(t *testing.T) {
 	golden := fixture(t, "conformance/fixtures/golden/golden.jsonl")
 	count := 0
@@ -255,6 +256,7 @@ func TestDownlevelBounded(t *testing.T) {
 	}
 }
 
+// Covers R253.
 func FuzzDownlevel(f *testing.F) {
 	for _, v := range readDownlevelVectors(f) {
 		f.Add(v.typ, "a", "s", []byte(v.data), false)

@@ -72,6 +72,8 @@ func checkRule(t testing.TB, err error, rule string) {
 }
 
 // TestEnvelopeVectors proves R100 to R118 in both directions.
+// Covers R101, R102, R103, R104, R105, R107, R108, R109, R110, R111, R112, R113,
+// R114 and R115.
 func TestEnvelopeVectors(t *testing.T) {
 	both := make(map[string]int)
 	for _, v := range readEnvelopeVectors(t) {
@@ -125,7 +127,7 @@ func TestRefusalRepeatsLittle(t *testing.T) {
 }
 
 // TestDuplicatesAmongMany is R114 and AEPCODEC-3: 200,000 members are checked
-// in linear time. A quadratic check would take minutes.
+// in linear time. A quadratic check would take minutes. Also covers R472.
 func TestDuplicatesAmongMany(t *testing.T) {
 	const count = 200_000
 	var b strings.Builder

@@ -188,7 +188,7 @@ func checkFrame(t *testing.T, e *Event) {
 	}
 }
 
-// TestFrame covers the three header sizes of RFC 6455, section 5.2.
+// TestFrame covers the three header sizes of RFC 6455, section 5.2. Covers R328.
 func TestFrame(t *testing.T) {
 	for _, size := range []int{120, 125, 126, 127, 128, 65534, 65535, 65536, 65537, 100_000} {
 		text := strings.Replace(plainEvent, `"x"`,
@@ -207,7 +207,7 @@ func TestFrame(t *testing.T) {
 	}
 }
 
-// TestByteFidelity is C68: what is written is what is delivered.
+// TestByteFidelity is C68: what is written is what is delivered. Covers R194.
 func TestByteFidelity(t *testing.T) {
 	for _, number := range []string{
 		"9007199254740993", "18446744073709551616", "1.0", "1E2", "-0", "0.6667",
@@ -263,6 +263,7 @@ func TestEventTwice(t *testing.T) {
 	}
 }
 
+// Covers R140.
 func TestClass(t *testing.T) {
 	for typ, want := range map[string]Class{
 		"control.attention.respond": ClassCommand, "control.cancel": ClassCommand,

@@ -51,6 +51,8 @@ func completeEvent(t testing.TB, members string) []byte {
 	return append(text, '}')
 }
 
+// Covers R210, R211, R212, R213, R214, R215, R216, R217, R220, R221, R222, R223,
+// R224 and R225.
 func TestFilterVectors(t *testing.T) {
 	text, err := os.ReadFile("testdata/filters.txt")
 	if err != nil {

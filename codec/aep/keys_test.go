@@ -41,7 +41,7 @@ func TestCandidatesNever(t *testing.T) {
 }
 
 // TestKeysByValue: equal values give one key whatever their spelling; the type
-// of a value tells (R221).
+// of a value tells (R221). Also covers R223.
 func TestKeysByValue(t *testing.T) {
 	key := func(value string) uint64 {
 		e := admitMembers(t, `{"acme":`+value+`}`)

@@ -95,7 +95,7 @@ func TestIntegerEqual(t *testing.T) {
 }
 
 // TestIntegerIsNotExpanded: numbers of a million digits and huge exponents
-// cost no more than reading them.
+// cost no more than reading them. Covers R117.
 func TestIntegerIsNotExpanded(t *testing.T) {
 	nines := strings.Repeat("9", 1_000_000)
 	start := time.Now()

@@ -8,6 +8,7 @@ import (
 )
 
 // TestEnvelopes is B17 to B24 and hard cases 15 to 19, from testdata.
+// Covers B18, B19, B20, B21, B22 and B23.
 func TestEnvelopes(t *testing.T) {
 	strict, bad := NewRegistry("extra.type")
 	if bad != nil {

@@ -163,6 +163,7 @@ func TestSetAccount(t *testing.T) {
 }
 
 // F59, F61: an optional field that is null counts as absent and is passed on.
+// Also covers F14.
 func TestNullOptionalFields(t *testing.T) {
 	op := "81a4" + text("cid") + link(dataCID) + text("path") + text("a/b") + text("prev") + "f6" + text("action") + text(ActionCreate)
 	var s Scanner

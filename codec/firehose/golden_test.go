@@ -15,7 +15,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden file")
 
 // TestGolden holds the frames that we write to the file, byte for byte, and
-// each of them to what a Scanner says of it (F9 to F16).
+// each of them to what a Scanner says of it (F9 to F16). Covers F11, F12 and F13.
 func TestGolden(t *testing.T) {
 	root, blocks := repository(t, did, rev)
 	multi := sampleCommit()
@@ -82,6 +82,7 @@ func TestGolden(t *testing.T) {
 }
 
 // TestHeads is F11 to F13 written out: a commit without content, byte for byte.
+// Covers F12.
 func TestHeads(t *testing.T) {
 	c := Commit{Rev: rev, Repo: "did:web:a", Time: when, Commit: dagcbor.CID(unhex(t, "01711220"+zeros)), Ops: []RepoOp{{Path: "a/b", Action: ActionDelete}}}
 	got, err := c.Append(nil, 24)

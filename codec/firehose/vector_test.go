@@ -40,7 +40,7 @@ func TestVectorsAreThePublishedOnes(t *testing.T) {
 
 // TestVectorFrames is F9 to F15 and hard cases 25 and 26: each frame is read,
 // its body is written again from its typed form, and its JSON form is as
-// published.
+// published. Covers F10, F11, F12 and F14.
 func TestVectorFrames(t *testing.T) {
 	v := readVectors(t)
 	var s Scanner

@@ -62,7 +62,7 @@ func TestR272R274Blocks(t *testing.T) {
 	}
 }
 
-// TestE1NothingBreaksOut covers what callers should not pass.
+// TestE1NothingBreaksOut covers what callers should not pass. Covers R273.
 func TestE1NothingBreaksOut(t *testing.T) {
 	f := func(typ, data, id, want string) {
 		t.Helper()

@@ -53,7 +53,7 @@ func TestChunks(t *testing.T) {
 	}
 }
 
-// TestChunkFaults is hard case 12: swapped, cut, changed.
+// TestChunkFaults is hard case 12: swapped, cut, changed. Covers D50.
 func TestChunkFaults(t *testing.T) {
 	id := identity(t, goodPhrase)
 	sealed, err := id.SealChunk(nil, []byte("forty-two bytes of a photograph, or so"), "b", 3, nil)

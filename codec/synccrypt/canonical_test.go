@@ -100,7 +100,7 @@ func unitsOf(runes []rune) (units []uint16) {
 }
 
 // TestNameOrder compares the order of spelled names with that of their code
-// units.
+// units. Covers D10.
 func TestNameOrder(t *testing.T) {
 	alphabet := []rune{0, '\b', '\n', '"', '/', '\\', 'a', 'b', 0x7f, 0xe9, 0x2028, 0xD7FF, 0xD800, 0xD83D, 0xDBFF, 0xDC00, 0xDE00, 0xDFFF, 0xE000, 0xFFFF, 0x10000, 0x1F600, 0x10FFFF}
 	seed := rand.Uint64()

@@ -38,7 +38,7 @@ func TestHLCForm(t *testing.T) {
 }
 
 // TestHLCOrder is SYNCCRYPT-7: the order of texts is that of time, counter,
-// device.
+// device. Covers D12.
 func TestHLCOrder(t *testing.T) {
 	const letters = "-0123456789abcdefghijklmnopqrstuvwxyz"
 	seed := rand.Uint64()

@@ -130,7 +130,7 @@ func TestNewCredentials(t *testing.T) {
 	}
 }
 
-// TestIdentityPrintsNoSecret is SYNCCRYPT-2.
+// TestIdentityPrintsNoSecret is SYNCCRYPT-2. Covers D5.
 func TestIdentityPrintsNoSecret(t *testing.T) {
 	id := identity(t, goodPhrase)
 	var log bytes.Buffer

@@ -13,7 +13,7 @@ import (
 func fuzzID(t testing.TB) *Identity { return identity(t, goodPhrase) }
 
 // FuzzOpen: what is no envelope of this owner is refused, with one of three
-// reasons, and what opens is what its owner sealed.
+// reasons, and what opens is what its owner sealed. Covers D10.
 func FuzzOpen(f *testing.F) {
 	id := fuzzID(f)
 	good := sealed(f, id, "1")
@@ -144,7 +144,7 @@ func meaning(t *testing.T, text []byte) string {
 	return string(out)
 }
 
-// FuzzDecodePayload: decode, append, decode is stable.
+// FuzzDecodePayload: decode, append, decode is stable. Covers D14.
 func FuzzDecodePayload(f *testing.F) {
 	for _, text := range []string{
 		`{"hlc":"` + someHLC + `","id":"1","op":"upsert","row":{"a":1},"schemaVersion":1,"table":"todo"}`,
@@ -177,7 +177,7 @@ func FuzzDecodePayload(f *testing.F) {
 }
 
 // FuzzDecodeManifest: what is taken is within its bounds, and is written again
-// as it was read.
+// as it was read. Covers D51.
 func FuzzDecodeManifest(f *testing.F) {
 	for _, m := range []*Manifest{someManifest(0, 0), someManifest(1, 0), someManifest(1, 9), someManifest(3, ChunkBytes)} {
 		row, err := m.Append(nil)

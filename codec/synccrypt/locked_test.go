@@ -60,7 +60,7 @@ func TestLockedCasesAreThose(t *testing.T) {
 }
 
 // TestLocked is D1 to D4, D10, D13 and D50: everything that follows from a
-// credential, both forms and every length of phrase.
+// credential, both forms and every length of phrase. Covers D2 and D3.
 func TestLocked(t *testing.T) {
 	words := map[int]int{}
 	owners := map[string]bool{}
@@ -135,7 +135,7 @@ func TestSLIP21(t *testing.T) {
 	}
 }
 
-// TestRFC5869 is cases 1 to 3 of appendix A of RFC 5869.
+// TestRFC5869 is cases 1 to 3 of appendix A of RFC 5869. Covers D2.
 func TestRFC5869(t *testing.T) {
 	sequence := func(from, to int) string {
 		var b []byte
@@ -169,6 +169,7 @@ func TestRFC5869(t *testing.T) {
 }
 
 // TestBIP39 is the English vectors of BIP39: entropy and phrase, both ways.
+// Covers D3.
 func TestBIP39(t *testing.T) {
 	text, err := os.ReadFile(filepath.Join("testdata", "bip39-english.txt"))
 	if err != nil {

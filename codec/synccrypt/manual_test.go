@@ -22,6 +22,7 @@ type manual struct {
 }
 
 // Every vector of the manual is what this package computes from its inputs.
+// Covers D10.
 func TestManualVectors(t *testing.T) {
 	m := manual{t, map[string]string{}, map[string]string{}}
 	page := string(noError(os.ReadFile("../../docs/sync-format.md")))

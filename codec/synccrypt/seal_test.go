@@ -206,6 +206,7 @@ func manyMembers(n int) string {
 }
 
 // TestEveryBit is hard case 5: each bit of an envelope's members matters.
+// Covers D10.
 func TestEveryBit(t *testing.T) {
 	id := identity(t, goodPhrase)
 	e := sealed(t, id, "1")
@@ -228,6 +229,7 @@ func TestEveryBit(t *testing.T) {
 }
 
 // TestSwappedBodies is hard case 5: a body opens under its own header alone.
+// Covers D11.
 func TestSwappedBodies(t *testing.T) {
 	id := identity(t, goodPhrase)
 	a, b := sealed(t, id, "1"), sealed(t, id, "2")

@@ -58,7 +58,7 @@ func TestUTF8(t *testing.T) {
 	}
 }
 
-// TestNames: names are equal when what they spell is (S18).
+// TestNames: names are equal when what they spell is (S18). Also covers S7.
 func TestNames(t *testing.T) {
 	f := func(a, b string, equal bool) {
 		t.Helper()
@@ -85,7 +85,7 @@ func TestNames(t *testing.T) {
 }
 
 // TestTwoFaults is SYNCWIRE-4 where an envelope is too large and broken: what
-// comes first is told, wherever the body is cut.
+// comes first is told, wherever the body is cut. Covers S7.
 func TestTwoFaults(t *testing.T) {
 	start := `{"ownerId":"o","events":[`
 	for _, broken := range []string{"\xe2\x82\"", "\xf0\x9f\x98\"", `\q`, `\u00g`, "\n", `",]`, `":01}`, `":tru3`, `":[}`, `":{]`} {

@@ -124,7 +124,7 @@ func badFields() []badPush {
 }
 
 // TestPush also is SYNCWIRE-4: bodies whole, cut at each position, and byte by
-// byte.
+// byte. Covers S18 and S19.
 func TestPush(t *testing.T) {
 	for _, g := range good {
 		for size := range len(g.body) {
@@ -142,7 +142,7 @@ func TestPush(t *testing.T) {
 	}
 }
 
-// TestPushCutInTwo cuts each body at each position.
+// TestPushCutInTwo cuts each body at each position. Covers S19.
 func TestPushCutInTwo(t *testing.T) {
 	for _, g := range good {
 		for cut := range len(g.body) {
@@ -271,7 +271,7 @@ func TestPushReset(t *testing.T) {
 	}
 }
 
-// TestManyNames: repeated names are found among very many (SYNCWIRE-3).
+// TestManyNames: repeated names are found among very many (SYNCWIRE-3). Covers S18.
 func TestManyNames(t *testing.T) {
 	var more strings.Builder
 	for i := range 20_000 {

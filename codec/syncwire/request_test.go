@@ -44,6 +44,7 @@ var compactBodies = []struct {
 	{`{"":[],"ownerId":"o","streamIds":[],"":[]}`, "o", nil, Internal},
 }
 
+// Covers S40.
 func TestDecodeCompact(t *testing.T) {
 	for _, c := range compactBodies {
 		text := []byte(c.body)

@@ -174,7 +174,7 @@ func TestWritableIsBounded(t *testing.T) {
 }
 
 // TestFrameFlood: frames that a peer asks for and does not read cost constant
-// time each, up to HARD (R422).
+// time each, up to HARD (R422). Also covers R426.
 func TestFrameFlood(t *testing.T) {
 	e := simloop.New(simloop.Config{})
 	c := e.Connect("c", 0, 10, false)

@@ -353,7 +353,7 @@ func report(t *testing.T, seed uint64, sh shape, ops []op, err error) {
 // compares what the peers received with a naive model: every selected entry
 // exactly once and in order, replay before live, or a gap, a shed notice, or a
 // cut with the positions that the peer really has (FANOUT-1, FANOUT-4, R192, R193, R329,
-// R420 to R430).
+// R420 to R430). Covers R422 and R424a.
 func TestProperty(t *testing.T) {
 	if *seedFlag != 0 {
 		playSeed(t, *seedFlag)

@@ -386,7 +386,7 @@ func TestMethodsAfterClose(t *testing.T) {
 }
 
 // StreamBuffers sets the kernel's send buffer, which doubles what is asked for
-// and caps it first (socket(7), SO_SNDBUF).
+// and caps it first (socket(7), SO_SNDBUF). Covers F7.
 func TestStreamBuffers(t *testing.T) {
 	most := sendBufferCap(t)
 	for asked, want := range map[int]int{0: 256 << 10, 16 << 10: 16 << 10, 64 << 10: 64 << 10, 4 << 20: 4 << 20} {

@@ -367,7 +367,7 @@ func TestRefusedInsideAnsweredRequest(t *testing.T) {
 	s.wantState("fin")
 }
 
-// TestHTTP10Exchange: accessors tell of the request and its connection.
+// TestHTTP10Exchange: accessors tell of the request and its connection. Covers R16.
 func TestHTTP10Exchange(t *testing.T) {
 	r := newRig(t, handlerFunc(func(x *Exchange) {
 		reply(x, 200, fmt.Sprint(x.HTTP10(), x.RemoteAddr(), x.Now().Unix(), x.Loop() == x.Worker().Loop()))

@@ -185,7 +185,7 @@ func TestLendDoesNotCopy(t *testing.T) {
 }
 
 // TestAwaitBody: a client that waits for 100 Continue is told when the handler
-// wants its body, or gets the answer instead.
+// wants its body, or gets the answer instead. Covers S46.
 func TestAwaitBody(t *testing.T) {
 	var kept *Exchange
 	r := newRig(t, handlerFunc(func(x *Exchange) {
@@ -230,7 +230,7 @@ func TestBodyRate(t *testing.T) {
 }
 
 // TestRefusals: whoever serves a path says how its requests are refused, and
-// what is said when no path could be read.
+// what is said when no path could be read. Covers S3.
 func TestRefusals(t *testing.T) {
 	refuse := func(who string) Refusal {
 		return func(status int, reason string) http1.Response {

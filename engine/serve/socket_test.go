@@ -316,6 +316,7 @@ func TestMessagesHandedOn(t *testing.T) {
 }
 
 // TestLastHeard: it is when input arrived, not when held input was worked off.
+// Covers R331.
 func TestLastHeard(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)

@@ -46,7 +46,7 @@ func positioned(n int, seq func(i int) int64) []*stream.Entry {
 }
 
 // TestOrdered compares the list with a sorted slice, for runs of every kind
-// with removals in between.
+// with removals in between. Covers R470.
 func TestOrdered(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)

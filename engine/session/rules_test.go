@@ -163,7 +163,7 @@ func TestDedupe(t *testing.T) {
 }
 
 // TestDuplicateBelowFloor: a duplicate of a held event that claims a position
-// below all others is no lost event.
+// below all others is no lost event. Covers R166.
 func TestDuplicateBelowFloor(t *testing.T) {
 	b, _ := newBuffers(Config{EventsPerSession: 2, Sessions: 1})
 	b.Put(newEntry("s", stream.Sequence{Seq: 4}, 0), keyOf(1))

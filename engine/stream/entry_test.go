@@ -115,6 +115,7 @@ func TestFrameIsBuiltOnce(t *testing.T) {
 }
 
 // TestFrameIsBuiltOnceConcurrently: the same with many subscribers at once.
+// Covers R197.
 func TestFrameIsBuiltOnceConcurrently(t *testing.T) {
 	const goroutines, entries = 8, 200
 	events := make([]testEvent, entries)

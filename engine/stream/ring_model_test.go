@@ -121,6 +121,7 @@ func (m *model) read(p Pos, exclude Kinds) (seqs []int64, overrun bool) {
 
 // STREAM-1, F20 to F23, F29 to F33, F37, F38, F40, F41: any sequence of publishes,
 // pins, joins, ticks and skips does what the model does.
+// Covers F21, F22, F30, F31 and F32.
 func TestRingAgainstModel(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 2))

@@ -58,7 +58,7 @@ func TestOverlap(t *testing.T) {
 }
 
 // B51: a cursor from one relay is valid on the other at once, and events that
-// one has evicted are a gap on the other.
+// one has evicted are a gap on the other. Also covers B62.
 func TestOverlapCursors(t *testing.T) {
 	dir := t.TempDir()
 	pub := join(t, start(t, dir, "AEPWS_RETENTION_EVENTS=5").Addr, "publisher")
@@ -77,7 +77,7 @@ func TestOverlapCursors(t *testing.T) {
 	}
 }
 
-// B58: a dead letter reaches the subscribers of both relays.
+// B58: a dead letter reaches the subscribers of both relays. Also covers B62.
 func TestOverlapDeadLetters(t *testing.T) {
 	dir := t.TempDir()
 	relays := []*faults.Process{start(t, dir), start(t, dir)}

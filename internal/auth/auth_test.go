@@ -90,7 +90,7 @@ func TestAllowSeveralTokens(t *testing.T) {
 }
 
 // A digest that differs in one bit only, in any of its words, is no match,
-// and a match is found beside others.
+// and a match is found beside others. Covers R42 and W34.
 func TestMatchLooksAtEveryBit(t *testing.T) {
 	presented := digestOf([]byte("token"))
 	for bit := range 256 {

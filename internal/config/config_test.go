@@ -170,7 +170,7 @@ func TestMaxFromFollowsSessions(t *testing.T) {
 }
 
 // R11: what is no plain decimal integer, too small or over 63 bits is an
-// error of one line that names the variable.
+// error of one line that names the variable. Also covers W29.
 func TestNumberErrors(t *testing.T) {
 	f := func(name, value string, want error) {
 		t.Helper()

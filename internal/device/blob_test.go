@@ -138,7 +138,7 @@ func TestAttachUnsized(t *testing.T) {
 	f(chunk+1, ErrBlobSize)
 }
 
-// Neither attaching nor fetching needs more memory than a few chunks.
+// Neither attaching nor fetching needs more memory than a few chunks. Covers D52.
 func TestBlobMemory(t *testing.T) {
 	h := newHouse(t)
 	key := newKey(t)
@@ -241,7 +241,7 @@ func TestFetchResumes(t *testing.T) {
 
 // Hard case 12: chunks that were swapped, cut, made longer or changed are
 // refused, named and not written; the next relay is asked, and the right ones
-// are had from the first later.
+// are had from the first later. Covers D52.
 func TestWrongChunks(t *testing.T) {
 	liar, honest := newHouse(t), newHouse(t)
 	key := newKey(t)
@@ -327,7 +327,7 @@ func TestWrongChunks(t *testing.T) {
 }
 
 // A manifest whose chunk is another blob's, or whose SHA-256 is wrong, gives
-// nothing: only a device of the owner can have made it.
+// nothing: only a device of the owner can have made it. Covers D51.
 func TestWrongManifest(t *testing.T) {
 	d := newTestDevice(t, newKey(t), "")
 	m, other := attach(t, d, bytesOf(6, 2*chunk)), attach(t, d, bytesOf(7, 2*chunk))

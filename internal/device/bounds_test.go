@@ -242,7 +242,7 @@ func TestRedirect(t *testing.T) {
 	}
 }
 
-// DEVICE-7: no secret is in an error, a status or a log line.
+// DEVICE-7: no secret is in an error, a status or a log line. Covers D5.
 func TestNoSecretIsTold(t *testing.T) {
 	var log bytes.Buffer
 	d, s, _ := scripted(t, Options{Log: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))})

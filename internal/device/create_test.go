@@ -161,6 +161,7 @@ func TestCreateFails(t *testing.T) {
 	wantRow(t, d, "t", "1", `{}`)
 }
 
+// Covers D5.
 func TestOpenRefuses(t *testing.T) {
 	key := newKey(t)
 	f := func(want error, spoil func(dir string) error) {
@@ -285,6 +286,7 @@ func TestLock(t *testing.T) {
 	}
 }
 
+// Covers D5.
 func TestReadCredential(t *testing.T) {
 	file := func(text string) string {
 		path := filepath.Join(t.TempDir(), "phrase")

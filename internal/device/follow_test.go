@@ -186,7 +186,7 @@ func TestFollowPushesWrites(t *testing.T) {
 }
 
 // S52: a pull waits only at a relay that lists it; a wait that is not found is
-// decided by a plain pull.
+// decided by a plain pull. Also covers D37.
 func TestWaitOnlyWhenListed(t *testing.T) {
 	d, s, _ := scripted(t, Options{Pace: time.Hour}) // longer than the test
 	by := d.author(t)
@@ -324,7 +324,7 @@ func TestBusyRelayIsDrained(t *testing.T) {
 	}
 }
 
-// Waits that bring the same again and again are bounded as drains are.
+// Waits that bring the same again and again are bounded as drains are. Covers D37.
 func TestWaitWithoutProgress(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	e := d.author(t).event()

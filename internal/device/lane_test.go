@@ -135,7 +135,7 @@ func TestClosedAnswer(t *testing.T) {
 
 // A back-off of before the clock was set back holds nothing up for longer than a
 // back-off lasts: it is over, and the next one is by the clock as it is now. So
-// is the pause between re-seeds.
+// is the pause between re-seeds. Covers D34.
 func TestClockSetBack(t *testing.T) {
 	d, s, c := scripted(t, Options{})
 	s.on("push", say(401, `{}`))
@@ -226,7 +226,7 @@ func TestNotFoundWithCursor(t *testing.T) {
 }
 
 // The status check: an account made anew, and one without events behind our
-// cursor, are lost ones. Neither is one that has what we had.
+// cursor, are lost ones. Neither is one that has what we had. Covers D35.
 func TestStatusCheck(t *testing.T) {
 	f := func(name, status string, lost bool) {
 		t.Helper()
@@ -263,7 +263,7 @@ func TestStatusCheck(t *testing.T) {
 	f("no JSON", `<`, false)
 }
 
-// DEVICE-5: automatic re-seeds are spaced, from a minute to an hour.
+// DEVICE-5: automatic re-seeds are spaced, from a minute to an hour. Covers D35.
 func TestReseedSpacing(t *testing.T) {
 	d, s, c := scripted(t, Options{})
 	put(t, d, "x", "1")

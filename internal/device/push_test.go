@@ -49,7 +49,7 @@ func TestBatches(t *testing.T) {
 	}
 }
 
-// A batch has 4 MiB of envelopes at most.
+// A batch has 4 MiB of envelopes at most. Covers D31.
 func TestBatchBytes(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
 	var largest, count int
@@ -70,7 +70,7 @@ func TestBatchBytes(t *testing.T) {
 }
 
 // A relay that takes fewer events, or bytes, gets smaller batches at once, down
-// to one event.
+// to one event. Covers D31.
 func TestSmallerBatches(t *testing.T) {
 	for code, limit := range map[string]int{"too_many_events": 10, "body_too_large": 1} {
 		d, s, _ := scripted(t, Options{PushEvents: 64})

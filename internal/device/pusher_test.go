@@ -10,7 +10,7 @@ import (
 )
 
 // A delivery of chunks that takes long holds up no row, and is not begun a second
-// time beside itself.
+// time beside itself. Covers D52.
 func TestRowsPassChunks(t *testing.T) {
 	h := newHouse(t)
 	key := newKey(t)

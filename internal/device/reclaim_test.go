@@ -95,6 +95,7 @@ func TestDeleteFreesChunks(t *testing.T) {
 	wantBlob(t, s.b, kept.BlobID, []byte("kept"))
 }
 
+// Covers D53.
 func TestFullQuotaCanBeFreed(t *testing.T) {
 	for _, mode := range []string{"sync", "follow"} {
 		t.Run(mode, func(t *testing.T) {
@@ -120,6 +121,7 @@ func TestFullQuotaCanBeFreed(t *testing.T) {
 	}
 }
 
+// Covers D53.
 func TestDeletionWaitsForRoute(t *testing.T) {
 	s := shareFile(t)
 	s.hideFeatures()
@@ -131,6 +133,7 @@ func TestDeletionWaitsForRoute(t *testing.T) {
 	s.want(false, false)
 }
 
+// Covers D53.
 func TestNewerManifestKeepsChunks(t *testing.T) {
 	for name, lead := range map[string]time.Duration{"live": time.Minute, "deferred": time.Hour} {
 		t.Run(name, func(t *testing.T) {
@@ -146,6 +149,7 @@ func TestNewerManifestKeepsChunks(t *testing.T) {
 	}
 }
 
+// Covers D53.
 func TestNothingIsFreedWhileEventsAreMissing(t *testing.T) {
 	s := shareFile(t)
 	s.write(s.a, nil, 0)
@@ -178,6 +182,7 @@ func TestWinningManifestIsUploadedAgain(t *testing.T) {
 	wantBlob(t, s.b, s.m.BlobID, s.data)
 }
 
+// Covers D53.
 func TestLateUploadIsFreed(t *testing.T) {
 	s := shareFile(t)
 	s.write(s.b, nil, 0)

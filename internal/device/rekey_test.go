@@ -208,7 +208,7 @@ func TestRekeyRefuses(t *testing.T) {
 }
 
 // One relay of two cannot be reached: the re-key can be forced, is finished there
-// when it is back, and no other one comes between.
+// when it is back, and no other one comes between. Covers D39.
 func TestRekeyWithOneRelayDown(t *testing.T) {
 	up, down := newHouse(t), newHouse(t)
 	was, now, later := newKey(t), newKey(t), newKey(t)
@@ -250,7 +250,7 @@ func TestRekeyWithOneRelayDown(t *testing.T) {
 }
 
 // The old owner stays open as long as the relay is owed rows or blobs of the
-// new one, and another change does not come before that.
+// new one, and another change does not come before that. Covers D39.
 func TestFinishRekeyWaits(t *testing.T) {
 	h := newHouse(t)
 	was, now := newKey(t), newKey(t)
@@ -301,7 +301,7 @@ func TestFinishRekeyWaits(t *testing.T) {
 }
 
 // A crash after the change of owner, and at each point after it, leaves work
-// that the next sync finds.
+// that the next sync finds. Covers D39.
 func TestRekeyGoesOnAfterCut(t *testing.T) {
 	cuts := map[string]func(ctx context.Context, d *Device, old *synccrypt.Identity) error{
 		"after the change": func(context.Context, *Device, *synccrypt.Identity) error { return nil },

@@ -33,6 +33,7 @@ func cutAt(few int64, kind func(*http.Request) bool) func(*http.Request) bool {
 	}
 }
 
+// Covers D52.
 func TestDeliveryResumes(t *testing.T) {
 	h := newHouse(t)
 	key := newKey(t)
@@ -74,6 +75,7 @@ func TestDeliveryResumes(t *testing.T) {
 	wantBlob(t, b, m.BlobID, data)
 }
 
+// Covers D52.
 func TestWipedRelayGetsChunks(t *testing.T) {
 	h := newHouse(t)
 	key := newKey(t)

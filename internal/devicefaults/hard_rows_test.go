@@ -154,7 +154,7 @@ func TestHardCase05Scrambled(t *testing.T) {
 }
 
 // TestHardCase06OrderAndRepeats: events in reverse, twice, withheld and given
-// later: the same final state.
+// later: the same final state. Covers D38.
 func TestHardCase06OrderAndRepeats(t *testing.T) {
 	seed := seedFlag.Seed(t)
 	var orders []lie

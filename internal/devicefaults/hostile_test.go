@@ -200,7 +200,7 @@ func TestGivenLater(t *testing.T) {
 // TestThrownAway: DEVICEFAULTS-2 and DEVICEFAULTS-4: a relay that acknowledges
 // what it does not keep is found out by the device that pushed: what never
 // comes back is pushed again, a bounded number of times, and then once per Sync
-// until the relay keeps it.
+// until the relay keeps it. Covers D31.
 func TestThrownAway(t *testing.T) {
 	b := newBed(t)
 	writer := b.device("writer", device.Options{})
@@ -238,7 +238,7 @@ func TestThrownAway(t *testing.T) {
 }
 
 // TestLiedGone: D34: 410 is terminal and says what to do; pulls and pushes
-// stop. A relay that lied so is taken up again by adding it anew.
+// stop. A relay that lied so is taken up again by adding it anew. Also covers D35.
 func TestLiedGone(t *testing.T) {
 	b := newBed(t)
 	d := b.device("d", device.Options{})

@@ -114,7 +114,7 @@ func (r *record) atRelay(events []stored) {
 }
 
 // TestHardCase15Kill: DEVICEFAULTS-7 and DEVICEFAULTS-8: the process of a
-// device is killed at random points of writes and syncs.
+// device is killed at random points of writes and syncs. Covers D30.
 func TestHardCase15Kill(t *testing.T) { killWorkers(t, 1) }
 
 // TestKillTwoProcesses is TestHardCase15Kill with two processes that work on

@@ -67,7 +67,7 @@ func TestPublishChecksBlocks(t *testing.T) {
 }
 
 // F43 to F47 over HTTP: frames wait for the producer's log, in order and within
-// bounds, and those that the log has lost are never seen.
+// bounds, and those that the log has lost are never seen. Covers F52.
 func TestFramesWaitForTheLog(t *testing.T) {
 	dir := t.TempDir()
 	p := start(t, dir, countFromOne, "FIREHOSE_REPLAY_FRAMES=4", "FIREHOSE_REPLAY_BYTES=10000")
@@ -138,7 +138,7 @@ func TestConsumersWaitForTheProducer(t *testing.T) {
 
 var runMember = regexp.MustCompile(`"run":"\w+"`)
 
-// The manual's producer example prints what its comments say.
+// The manual's producer example prints what its comments say. Covers F52.
 func TestManualsProducerExample(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")

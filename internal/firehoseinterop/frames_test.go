@@ -39,7 +39,7 @@ func watch(t *testing.T, url, query string) *client {
 
 // TestFramesAreCanonical is F9 to F15, F52, F61: two independent decoders read
 // every frame that the relay sends, bytes and fields are those of the vectors
-// but for the number, and dag-cbor writes the same bytes.
+// but for the number, and dag-cbor writes the same bytes. Covers F13.
 func TestFramesAreCanonical(t *testing.T) {
 	v, s := readVectors(t), startSource(t, 1)
 	c := watch(t, s.url(), "?cursor=0") // nothing is held: simply live (F20)

@@ -154,7 +154,7 @@ func TestR241PublishedDownlevel(t *testing.T) {
 	checkLowered(t, cases)
 }
 
-// TestR242Levels is the table of R242.
+// TestR242Levels is the table of R242. Also covers R196, R241, R243 and W8.
 func TestR242Levels(t *testing.T) {
 	t.Parallel()
 	result := map[string]map[string]string{ // ceiling -> event level -> result, "" is unchanged
@@ -236,6 +236,7 @@ func TestR245Payloads(t *testing.T) {
 
 // TestR248NoPayloadSurvivesByShape throws odd shapes at every text-carrying
 // member and looks for the text (R253: and for a relay that still lives).
+// Also covers W10.
 func TestR248NoPayloadSurvivesByShape(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

@@ -71,7 +71,7 @@ func (f *fixture) claims(t *testing.T, w *socket) []string {
 }
 
 // TestR145Claims covers R145, R146 and R334: what makes and ends a claim, seen
-// through the roster, /connections and command routing.
+// through the roster, /connections and command routing. Also covers R391.
 func TestR145Claims(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, nil)

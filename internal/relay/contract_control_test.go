@@ -62,6 +62,7 @@ func TestR390NoToken(t *testing.T) {
 }
 
 // TestR391Routing is the table of section 14, with what each step fans out.
+// Also covers R141, R396 and R400.
 func TestR391Routing(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, nil)

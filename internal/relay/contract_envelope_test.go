@@ -16,6 +16,7 @@ import (
 const base = `{"aep":"0.1","id":"e","time":"t","source":"s","agent":"a"`
 
 // TestEnvelopeVerdicts covers section 5 (R100 to R118, W25) on both bindings.
+// Covers R340.
 func TestEnvelopeVerdicts(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -181,6 +182,7 @@ func wantInvalidEvent(t *testing.T, event, frame string) {
 }
 
 // TestR119PublishedVerdicts runs the published invalid cases on both bindings.
+// Also covers W25.
 func TestR119PublishedVerdicts(t *testing.T) {
 	t.Parallel()
 	var published struct {
@@ -304,7 +306,7 @@ func bySession(t *testing.T, all []string) map[string][]string {
 }
 
 // TestR194Fidelity covers R194, R195, W17, C68, C74 and C76: what comes in goes
-// out as the same text, on both bindings, live and replayed.
+// out as the same text, on both bindings, live and replayed. Also covers R328.
 func TestR194Fidelity(t *testing.T) {
 	t.Parallel()
 	line := func(extra, data string) string {
@@ -388,7 +390,7 @@ func normalSeqs(all []string) []string {
 }
 
 // TestR194Golden sends the published golden events over a WebSocket that is its
-// own command target, and by HTTP without the commands.
+// own command target, and by HTTP without the commands. Also covers W17.
 func TestR194Golden(t *testing.T) {
 	t.Parallel()
 	golden := strings.Split(strings.TrimSuffix(string(fixtureFile(t, "conformance/fixtures/golden/golden.jsonl")), "\n"), "\n")

@@ -24,7 +24,7 @@ func filterRefused(t *testing.T, f *fixture, w *socket, name, filter string) {
 	}
 }
 
-// TestR210FilterValidity covers R210 to R217 on both bindings.
+// TestR210FilterValidity covers R210 to R217 on both bindings. Covers R211.
 func TestR210FilterValidity(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

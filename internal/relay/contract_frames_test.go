@@ -98,7 +98,7 @@ func TestR333FrameRules(t *testing.T) {
 	f.awaitHealth(t, "R334", func(h health) bool { return h.Connections == 1 })
 }
 
-// TestR332PreHelloLimit: 64 KiB before hello.
+// TestR332PreHelloLimit: 64 KiB before hello. Also covers W26.
 func TestR332PreHelloLimit(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -113,7 +113,7 @@ func TestR332PreHelloLimit(t *testing.T) {
 	}
 }
 
-// TestR332Limit: the larger of AEP_MAX_BODY and 1 MiB, exactly.
+// TestR332Limit: the larger of AEP_MAX_BODY and 1 MiB, exactly. Also covers W26.
 func TestR332Limit(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -102,7 +102,7 @@ func TestR302Subprotocols(t *testing.T) {
 	}
 }
 
-// TestC18BytesAfterTheUpgrade: what is glued to the handshake counts.
+// TestC18BytesAfterTheUpgrade: what is glued to the handshake counts. Covers R309.
 func TestC18BytesAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, nil)

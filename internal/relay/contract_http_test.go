@@ -74,6 +74,7 @@ func TestR47HeadSize(t *testing.T) {
 	}
 }
 
+// Also covers W31.
 func TestR47FullFromFitsInAQuery(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -239,6 +240,7 @@ func (f *fixture) fill(t *testing.T, session string, n, size int) {
 
 // TestC01SmugglingIsRefused covers C01, C03, C09 and plain syntax faults: the
 // request is refused, the connection ends, and what follows is not answered.
+// Covers R32.
 func TestC01SmugglingIsRefused(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -388,7 +390,7 @@ func TestC04Expect(t *testing.T) {
 	}
 }
 
-// TestC12KeepAlive: when a connection outlives its answer.
+// TestC12KeepAlive: when a connection outlives its answer. Covers R16.
 func TestC12KeepAlive(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -428,7 +430,7 @@ func TestC12KeepAlive(t *testing.T) {
 }
 
 // TestC12Streams10: a stream for HTTP/1.0 is plain and ends with the
-// connection (R271, R272a).
+// connection (R271, R272a). Also covers R16.
 func TestC12Streams10(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

@@ -289,7 +289,7 @@ func TestR472RefusalCost(t *testing.T) {
 }
 
 // TestR15AccessLog: a line for each request has its path and never its query,
-// in whatever form the target comes, nor a header.
+// in whatever form the target comes, nor a header. Also covers W33.
 func TestR15AccessLog(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, map[string]string{"SLUICE_ACCESS_LOG": "on"})

@@ -214,6 +214,7 @@ func (f *fixture) join(t *testing.T, binding, query, frame string) func() (strin
 
 // TestR192JoinRace: twelve consumers join while one session is written; each
 // sees every position exactly once, replay first and then in ingest order.
+// Also covers R193.
 func TestR192JoinRace(t *testing.T) {
 	t.Parallel()
 	joinRace(t, 3000, 12, func(int) string { return "s" }, query("from", `[{"session":"s"}]`),
@@ -295,6 +296,7 @@ func joined(got, order []int, name func(int) string) error {
 
 // TestR192FirstLiveEvent: what is ingested after the opening block of a stream,
 // or after "subscribed", is delivered, whoever else is there and leaves.
+// Also covers R78.
 func TestR192FirstLiveEvent(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, query, frame string }{

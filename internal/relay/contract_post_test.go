@@ -76,6 +76,7 @@ func duplexOnly(line int) string {
 }
 
 // TestR70Precedence: the first failed check answers (R70, R72, W20).
+// Also covers R48, R77 and W16.
 func TestR70Precedence(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, map[string]string{"AEP_MAX_BODY": "4000", "AEP_MAX_BATCH": "5"})
@@ -142,6 +143,7 @@ func TestR70VersionAndType(t *testing.T) {
 }
 
 // TestR75Bodies covers R73, R74, R75 and C73: what a body may hold.
+// Also covers R100.
 func TestR75Bodies(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, map[string]string{"AEP_MAX_BATCH": "3"})
@@ -335,6 +337,7 @@ func TestR76BodyLimit(t *testing.T) {
 }
 
 // TestW16CharacterAcrossReads: multi-byte characters cut anywhere stay whole.
+// Also covers R48.
 func TestW16CharacterAcrossReads(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

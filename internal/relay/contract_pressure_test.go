@@ -352,6 +352,7 @@ func TestR426Memory(t *testing.T) {
 }
 
 // TestR470DescendingBatch: order costs no more than a search and a move.
+// Also covers W28.
 func TestR470DescendingBatch(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

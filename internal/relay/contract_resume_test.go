@@ -200,7 +200,7 @@ func TestR162EqualPositionsKeepArrivalOrder(t *testing.T) {
 	wantTexts(t, "R165: strictly after", texts(f.replay(t, query("from", `[{"session":"s","seq":5}]`))), []string{e("c", 9)})
 }
 
-// TestR164DroppedSessions covers R164, R170 and R171.
+// TestR164DroppedSessions covers R164, R170 and R171. Also covers W14.
 func TestR164DroppedSessions(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, map[string]string{"AEP_MAX_SESSIONS": "2"})
@@ -296,6 +296,7 @@ var badFrom = []string{
 	`{}`, `null`, `5`, `true`, `"s"`, `"ALL"`,
 }
 
+// Also covers R270 and W4.
 func TestR174BadFrom(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -320,6 +321,7 @@ func TestR174BadFrom(t *testing.T) {
 }
 
 // TestR175BufferBytes: retention is bounded in bytes, oldest session first.
+// Also covers W27.
 func TestR175BufferBytes(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, map[string]string{"AEP_BUFFER_BYTES": "200000"})

@@ -117,6 +117,7 @@ func TestR36Preflight(t *testing.T) {
 	}
 }
 
+// Covers R35.
 func TestC64CORSOnRefusals(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, nil)
@@ -254,6 +255,7 @@ func TestR44UpgradeElsewhere(t *testing.T) {
 }
 
 // TestR38WebPageGuards: a relay without a token is closed to foreign pages.
+// Also covers W32.
 func TestR38WebPageGuards(t *testing.T) {
 	t.Parallel()
 	loopback := startRelay(t, nil)

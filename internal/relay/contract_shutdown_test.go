@@ -186,6 +186,7 @@ func TestR461UnfinishedReplay(t *testing.T) {
 }
 
 // TestR462Sockets: what is queued, closing with positions, Close 1001.
+// Also covers R430 and W23.
 func TestR462Sockets(t *testing.T) { rounds(t, endsSockets) }
 
 func endsSockets(t *testing.T) {
@@ -384,6 +385,7 @@ func (f *fixture) openBody(t *testing.T, spaces int) *relaytest.Conn {
 }
 
 // TestR12Run: the line on stdout, and a regular end (R11, R12).
+// Also covers W29 and W32.
 func TestR12Run(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -12,6 +12,7 @@ import (
 )
 
 // TestR306BeforeHello is the left column of the table of R306 (W3).
+// Also covers R307.
 func TestR306BeforeHello(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -53,7 +54,7 @@ func TestR306BeforeHello(t *testing.T) {
 	}
 }
 
-// TestR306AfterHello is the right column.
+// TestR306AfterHello is the right column. Also covers R305 and R340.
 func TestR306AfterHello(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -153,7 +154,7 @@ func TestR311Hello(t *testing.T) {
 	}
 }
 
-// TestR312HelloLimits: what is kept of a hello is bounded.
+// TestR312HelloLimits: what is kept of a hello is bounded. Also covers W35.
 func TestR312HelloLimits(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

@@ -53,7 +53,7 @@ func TestR321CheckOrder(t *testing.T) {
 	}
 }
 
-// TestR323Identity: what names a subscription.
+// TestR323Identity: what names a subscription. Also covers W21.
 func TestR323Identity(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -219,6 +219,7 @@ func TestR322Order(t *testing.T) {
 }
 
 // TestR325Limits: 256 subscriptions, filters of 64 KiB and 1 MiB in all.
+// Also covers R320 and R321.
 func TestR325Limits(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

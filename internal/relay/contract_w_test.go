@@ -50,7 +50,7 @@ import (
 //	W38  TestW38StubbornPeers
 
 // TestW5OptionsOfNull: odd payloads reach subscribers under a ceiling and those
-// without, and the post is a 202.
+// without, and the post is a 202. Also covers R253.
 func TestW5OptionsOfNull(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -82,7 +82,7 @@ func TestW20CommandsByPost(t *testing.T) {
 }
 
 // TestC62NoSecretInTheLog sends the token wherever a client can put it. The
-// fixture reads the log when the test ends.
+// fixture reads the log when the test ends. Covers W33.
 func TestC62NoSecretInTheLog(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, map[string]string{"AEP_MAX_BODY": "1000"})

@@ -36,6 +36,7 @@ func (f *fixture) postTo(t *testing.T, path, body string, headers ...string) *re
 	return f.do(t, "POST", f.request("POST", path, headers...)+body)
 }
 
+// Covers R31.
 func TestHeadAnswersLikeGet(t *testing.T) {
 	t.Parallel()
 	f := startAllSurfaces(t)
@@ -66,6 +67,7 @@ func TestHeadAnswersLikeGet(t *testing.T) {
 	wantStatusText(t, "last request", exchangeHead(t, c, f.request("HEAD", "/healthz")), 200, "")
 }
 
+// Covers R48.
 func TestGzipOnEveryPostRoute(t *testing.T) {
 	t.Parallel()
 	f := startAllSurfaces(t, "AEP_MAX_BODY", "1000000")
@@ -96,6 +98,7 @@ func TestGzipOnEveryPostRoute(t *testing.T) {
 	wantTexts(t, "held", f.held(t), []string{event})
 }
 
+// Covers R40.
 func TestRepeatedAuthorization(t *testing.T) {
 	t.Parallel()
 	f := startAllSurfaces(t)
@@ -130,6 +133,7 @@ func (f *fixture) handshakeHead(t *testing.T, target string, headers ...string) 
 	return exchangeHead(t, f.connect(t), relaytest.HandshakeRequest(f.addr, target, o))
 }
 
+// Covers R33.
 func TestRepeatedQueryParameter(t *testing.T) {
 	t.Parallel()
 	f := startAllSurfaces(t)
@@ -142,6 +146,7 @@ func TestRepeatedQueryParameter(t *testing.T) {
 	wantReadable(t, "capture", f.get(t, "/stream?live=0&capture=full&capture=none"), 400, "capture")
 }
 
+// Covers R31.
 func TestWebSocketRoutesRequireUpgrade(t *testing.T) {
 	t.Parallel()
 	f := startAllSurfaces(t)

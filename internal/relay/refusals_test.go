@@ -68,6 +68,7 @@ func TestR35PagesReadDiscovery(t *testing.T) {
 	}
 }
 
+// Covers R70.
 func TestRefusalsNameTheirLimit(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, map[string]string{
@@ -83,6 +84,7 @@ func TestRefusalsNameTheirLimit(t *testing.T) {
 	wantReadable(t, "head", f.get(t, "/stream?"+strings.Repeat("a", 140<<10)), 431, "139264 bytes (fixed limit)")
 }
 
+// Covers R70.
 func TestRefusedEventsAreLogged(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

@@ -26,6 +26,7 @@ func (f *fixture) push(t *testing.T, path string) int {
 
 // S2: the surface's rules hold on its own paths, before and apart from those of
 // the AEP relay, whose token and route table are none of its business.
+// Also covers S1.
 func TestSyncPaths(t *testing.T) {
 	data := filepath.Join(t.TempDir(), "made", "later")
 	f := startTokenRelay(t, map[string]string{
@@ -56,7 +57,7 @@ func TestSyncPaths(t *testing.T) {
 }
 
 // Paths of a surface that is off follow the AEP route table, and without the AEP
-// surface only the probes are served.
+// surface only the probes are served. Covers S2.
 func TestSurfaces(t *testing.T) {
 	f := startRelay(t, map[string]string{"SLUICE_SURFACES": "aep"})
 	if got := f.push(t, "/v1/events"); got == http.StatusOK {

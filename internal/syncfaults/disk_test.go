@@ -171,7 +171,7 @@ func TestFileLimit(t *testing.T) {
 
 // TestLockedDatabase: another process holds the database: a push waits and is
 // told to come again (S4), reads and the AEP relay go on meanwhile, and once the
-// lock is gone pushes do.
+// lock is gone pushes do. Also covers S48.
 func TestLockedDatabase(t *testing.T) {
 	const owner = "o"
 	dir := t.TempDir()
@@ -245,7 +245,7 @@ func lockDatabase(t *testing.T, path string) (unlock func()) {
 }
 
 // TestBrokenDatabase: what is no database, or a broken one, stops the start with
-// the file's name; the file is left as it is.
+// the file's name; the file is left as it is. Covers S48.
 func TestBrokenDatabase(t *testing.T) {
 	for name, content := range map[string]string{
 		"text":    strings.Repeat("this is no database\n", 1000),

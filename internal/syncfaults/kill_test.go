@@ -286,7 +286,7 @@ func (acc *account) verifyStreams(t *testing.T, got pulled) {
 
 // TestKillDuringEverything: hard case 19 and SYNCFAULTS-1 to SYNCFAULTS-5: the
 // program is killed at random moments of pushes, uploads, deletions,
-// compactions and closes.
+// compactions and closes. Covers S21, S25, S27, S34, S42 and S49.
 func TestKillDuringEverything(t *testing.T) {
 	kills := 200
 	if testing.Short() || testrelay.Race {

@@ -172,7 +172,7 @@ func TestStranded(t *testing.T) {
 
 // TestRestoreBeforePull is the exception of SYNCMODEL-2: a device pushed, the
 // relay lost that, and the device's cursor is from before. Nothing tells the
-// device; it stays so until the device repairs or writes the row again.
+// device; it stays so until the device repairs or writes the row again. Covers S35.
 func TestRestoreBeforePull(t *testing.T) {
 	for _, pulled := range []bool{false, true} {
 		s := newSite(t, "SEQ_FLOOR=clock")

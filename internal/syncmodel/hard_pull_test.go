@@ -110,6 +110,7 @@ func TestHardCase16PullOfNothing(t *testing.T) {
 	a.wantStale("7")
 }
 
+// Covers S33.
 func TestHardCase17StaleAfterWipe(t *testing.T) {
 	s := newSite(t, "SEQ_FLOOR=clock")
 	a := s.account("o")
@@ -129,6 +130,7 @@ func TestHardCase17StaleAfterWipe(t *testing.T) {
 	wantCode(t, "beyond 2^63", a.get("/v1/events", "&after=99999999999999999999"), 404, "stale_cursor")
 }
 
+// Covers S33.
 func TestHardCase18StaleAfterRestore(t *testing.T) {
 	for _, live := range []bool{false, true} {
 		s := newSite(t, "SEQ_FLOOR=clock")

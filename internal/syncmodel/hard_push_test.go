@@ -176,7 +176,7 @@ func TestHardCase44RelayFull(t *testing.T) {
 }
 
 // TestHardCase42PowerCut: what a 200 was sent for is in the files at that
-// moment; nothing that a process does later is needed.
+// moment; nothing that a process does later is needed. Covers S25.
 func TestHardCase42PowerCut(t *testing.T) {
 	s := startSite(t, true)
 	a := s.account("o")

@@ -62,6 +62,7 @@ type realRelay struct {
 func (r *realRelay) url() string { return "http://" + r.host }
 
 // TestRealModel: SYNCMODEL-7 to SYNCMODEL-10 with relays in this process.
+// Covers D38.
 func TestRealModel(t *testing.T) { realModels(t, testrelay.Scale(6, 2), 90, realFaults{}) }
 
 // TestRealModelKill is TestRealModel with relays that end by SIGKILL too.

@@ -40,7 +40,7 @@ type copied struct {
 	tick int
 }
 
-// TestModel runs the model with clock floors in this process.
+// TestModel runs the model with clock floors in this process. Covers S33 and S34.
 func TestModel(t *testing.T) {
 	models(t, testrelay.Scale(8, 3), 90, false, "SEQ_FLOOR=clock")
 }
@@ -55,7 +55,7 @@ func TestModelAuto(t *testing.T) {
 }
 
 // TestModelKill is TestModel with a relay in a process of its own, which is
-// also ended by SIGKILL.
+// also ended by SIGKILL. Covers S34.
 func TestModelKill(t *testing.T) {
 	models(t, testrelay.Scale(3, 1), 60, true, "SEQ_FLOOR=clock")
 }

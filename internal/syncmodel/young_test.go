@@ -57,6 +57,7 @@ func TestYoungStoreLost(t *testing.T) {
 }
 
 // S34: the cursors of a store that counted from 1 stay valid under the default.
+// Also covers S33.
 func TestSmallCursorsStayValid(t *testing.T) {
 	s := newSite(t, "SEQ_FLOOR=auto")
 	a := s.account("o")

@@ -38,6 +38,7 @@ func TestUnsortedKeys(t *testing.T) {
 }
 
 // Hard case 30 (F58, F59): an invalid frame is skipped, and the next one read.
+// Also covers F54.
 func TestInvalidFrames(t *testing.T) {
 	for _, vector := range readVectors(t).Invalid {
 		t.Run(vector.Name, func(t *testing.T) {
@@ -153,7 +154,7 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// Hard case 34 (F64): the same commit from two hosts.
+// Hard case 34 (F64): the same commit from two hosts. Also covers F65.
 func TestTwoHosts(t *testing.T) {
 	x, y := newOrigin(t, nil), newOrigin(t, nil)
 	r := newRig(t, newMemory(t), []string{x.url(), y.url()}, nil)

@@ -139,7 +139,7 @@ func TestLineReader(t *testing.T) {
 }
 
 // B18 to B24, B28: what a line leaves out is filled in, once; what is no event
-// or would be obeyed is refused.
+// or would be obeyed is refused. Covers B19, B20, B21, B22 and B23.
 func TestFill(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 6e6, time.UTC)
 	f := func(mode aepws.Mode, in, want string, needsAck bool) {

@@ -27,6 +27,7 @@ func chunk(p string) string { return fmt.Sprintf("%x\r\n%s\r\n", len(p), p) }
 
 // TestR46Bodies: a body that needs more memory than there is, in one line, in
 // many, of one event or of many, is answered 503, and all is given back.
+// Also covers R71.
 func TestR46Bodies(t *testing.T) {
 	const asJSON = "Content-Type: application/json"
 	small := strings.Repeat(notice(1, 1000)+"\n", 100)

@@ -12,6 +12,7 @@ import (
 // TestR424StalledSocket: a socket whose kernel takes no byte for 90 s is told
 // so, with its positions, and reset 5 s later, whether it reads or not (R428).
 // It says something all the time, so that silence is not the reason.
+// Also covers R430 and W24.
 func TestR424StalledSocket(t *testing.T) {
 	for name, c := range map[string]struct {
 		reads  bool // again after it was given up

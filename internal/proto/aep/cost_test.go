@@ -21,6 +21,7 @@ const patience = time.Minute
 // TestR401TargetLocksOneShard: looking for the target of a command waits for
 // nobody but the shard of its session: neither for other sessions nor for the
 // list of sockets, so that its cost does not grow with their number.
+// Also covers W28.
 func TestR401TargetLocksOneShard(t *testing.T) {
 	s := New(Config{})
 	want, one, other := &socket{}, &socket{}, &socket{}
@@ -70,7 +71,7 @@ func TestR401TargetLocksOneShard(t *testing.T) {
 
 // TestR471ResumeCost: a resume that delivers one event costs about as much in a
 // buffer of 400,000 events as in one of 400. A scan would cost a thousand times
-// as much.
+// as much. Also covers W28.
 func TestR471ResumeCost(t *testing.T) {
 	cost := func(events int) time.Duration {
 		log := stream.NewLog(16, math.MaxInt64)
@@ -105,7 +106,7 @@ func TestR471ResumeCost(t *testing.T) {
 
 // TestR197OneTextALevel: an event has one frame for each wire and level that
 // results, whatever the ceiling that leads to it, and the frame that it came
-// with where nothing is rewritten.
+// with where nothing is rewritten. Also covers W28.
 func TestR197OneTextALevel(t *testing.T) {
 	ceiling := map[string]aep.Ceiling{"": aep.NoCeiling}
 	for _, name := range []string{"none", "metadata", "redacted", "full"} {

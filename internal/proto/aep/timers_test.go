@@ -79,7 +79,7 @@ func TestR274StreamPings(t *testing.T) {
 
 // TestR308HelloDeadline: 10 s from the upgrade for a complete hello, whatever
 // else comes; the first frame is the error (R307), and all that counts the
-// connection goes at once (R334).
+// connection goes at once (R334). Also covers W24.
 func TestR308HelloDeadline(t *testing.T) {
 	hello := clientFrame(relaytest.OpText, helloText)
 	const badJSON = `{"type":"error","code":"bad-json"`
@@ -138,7 +138,7 @@ func TestR308HelloInTime(t *testing.T) {
 }
 
 // TestR331Silence: a peer from which nothing has come for 90 s is told its
-// positions, closed with 1001, and cut if it does not answer.
+// positions, closed with 1001, and cut if it does not answer. Also covers W24.
 func TestR331Silence(t *testing.T) {
 	for name, heard := range map[string]string{
 		"nothing":       "",

@@ -59,6 +59,8 @@ type feedModel struct {
 // B45 to B62: any sequence of publishes, partial writes, joins with and without
 // cursors, cancels, acknowledgements and evictions gives each subscription what
 // the contract says: each event once and in order, or told that it is missing.
+// Covers B46, B47, B48, B49, B50, B51, B52, B53, B54, B55, B56, B57, B59, B60 and
+// B61.
 func TestFeedModel(t *testing.T) {
 	rounds := uint64(120)
 	if testing.Short() {

@@ -43,7 +43,7 @@ func offering(headers ...string) string {
 	return relaytest.HandshakeRequest("localhost", "/aep", relaytest.WSOptions{Headers: headers})
 }
 
-// B1 to B5, cases 1 to 4.
+// B1 to B5, cases 1 to 4. Covers B2, B3 and B4.
 func TestSubprotocol(t *testing.T) {
 	r := newRig(t, rigConfig{})
 	for name, headers := range map[string][]string{

@@ -17,6 +17,7 @@ func (w *wire) wantText(text string) {
 	}
 }
 
+// Covers B14.
 func TestRefusalsNameTheirLimit(t *testing.T) {
 	r := newRig(t, rigConfig{settings: func(s *Settings) {
 		s.MaxMessageBytes, s.MaxConnections, s.StrictTypes, s.Heartbeat = 2000, 1, true, time.Second

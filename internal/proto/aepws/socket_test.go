@@ -114,7 +114,7 @@ func TestStrictTypes(t *testing.T) {
 	}
 }
 
-// B10 to B16, cases 9 to 14: what ends the connection, and how.
+// B10 to B16, cases 9 to 14: what ends the connection, and how. Covers B11.
 func TestMessageFaults(t *testing.T) {
 	limit := strings.Repeat("x", 2000)
 	const protocol, ends = "session.error s protocol_error", "close 1002"

@@ -226,7 +226,7 @@ var windowScripts = []struct {
 		@0 reject 1 -> dead after 2 at 7000`},
 }
 
-// TestWindowScripts plays B57 to B60 on a window.
+// TestWindowScripts plays B57 to B60 on a window. Covers B59.
 func TestWindowScripts(t *testing.T) {
 	for _, c := range windowScripts {
 		t.Run(c.name, func(t *testing.T) {

@@ -79,7 +79,7 @@ func TestAnyRoom(t *testing.T) {
 
 // F29 to F32, F34, F49, cases 13 and 14: what an open stream has not sent is
 // kept up to twice the bound, and it is told when its next frame is gone, not
-// before. Others get everything.
+// before. Others get everything. Covers F30 and F31.
 func TestTooSlow(t *testing.T) {
 	f := func(name string, cfg rigConfig, size int) {
 		t.Helper()

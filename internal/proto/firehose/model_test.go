@@ -44,6 +44,7 @@ type model struct {
 // F19 to F24, F29 to F35, F37, F38: any sequence of publishes, partial writes,
 // joins and leaves gives each consumer a gapless run of what it does not
 // exclude, or tells it what is missing exactly when that is so.
+// Covers F20, F21, F30, F31, F33 and F34.
 func TestDeliveryModel(t *testing.T) {
 	rounds := uint64(150)
 	if testing.Short() {

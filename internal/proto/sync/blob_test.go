@@ -24,7 +24,7 @@ const (
 	duplicateAnswer = `{"stored":false,"duplicate":true}`
 )
 
-// TestBlobRoundTrip: S45 and hard cases 33, 35, 36.
+// TestBlobRoundTrip: S45 and hard cases 33, 35, 36. Also covers S4.
 func TestBlobRoundTrip(t *testing.T) {
 	r := newRig(t)
 	large := strings.Repeat("0123456789abcdef", 1<<16) + strings.Repeat("z", 1024)
@@ -85,7 +85,7 @@ func TestBlobIfNoneMatch(t *testing.T) {
 	r.want("unknown", r.do("GET", blobPath(hashOf("y")), tokenA, "", "If-None-Match: *"), 404, "unknown_blob")
 }
 
-// TestBlobFaults: hard cases 30 and 32, and the order of S16.
+// TestBlobFaults: hard cases 30 and 32, and the order of S16. Also covers S45.
 func TestBlobFaults(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxBlobBytes = 1000 })
 	good := hashOf("x")
@@ -140,7 +140,7 @@ func TestBlobEarly(t *testing.T) {
 	r.want("Expect, too large", r.raw("PUT", strings.Replace(declared(hashOf("z")), "\r\n\r\n", "\r\nExpect: 100-continue\r\n\r\n", 1)), 413, "blob_too_large")
 }
 
-// TestBlobAborted: hard case 34, at each stage of the early question.
+// TestBlobAborted: hard case 34, at each stage of the early question. Covers S45.
 func TestBlobAborted(t *testing.T) {
 	r := newRig(t)
 	release := r.gate.hold()

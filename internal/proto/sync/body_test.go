@@ -72,7 +72,7 @@ func TestBodyTimeout(t *testing.T) {
 
 // TestHeldEvents: what is held comes out in order however it is laid out over
 // memory, file and tail, in each run from the start, and a broken file is an
-// error and no event.
+// error and no event. Covers S20a.
 func TestHeldEvents(t *testing.T) {
 	var want []string
 	var memory, tail, inFile []byte
@@ -129,7 +129,7 @@ func TestHeldEvents(t *testing.T) {
 }
 
 // TestSpoolDir: the directory of spool files is made when it is needed; a file
-// that cannot be made is an error.
+// that cannot be made is an error. Covers S20a.
 func TestSpoolDir(t *testing.T) {
 	dir := t.TempDir() + "/missing"
 	sp := spool{dir: dir}

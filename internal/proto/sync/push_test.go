@@ -33,7 +33,7 @@ func TestPushDuplicates(t *testing.T) {
 }
 
 // TestPushFaults: what is refused stores nothing and registers nobody (S14, S21;
-// hard cases 4 to 7, 40).
+// hard cases 4 to 7, 40). Also covers S20.
 func TestPushFaults(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.MaxEventsPerPush, c.MaxEventBytes = 1000, 2000 })
 	many := make([]string, 1001)
@@ -202,6 +202,7 @@ func TestPushSpool(t *testing.T) {
 }
 
 // TestPushSpoolFull: beyond the spool of the whole relay the answer is busy.
+// Covers S20a.
 func TestPushSpoolFull(t *testing.T) {
 	r := newLimitedRig(t, func(s *Surface) { s.spool = serve.NewBudget(600_000) })
 	var events []string
@@ -218,7 +219,7 @@ func TestPushSpoolFull(t *testing.T) {
 }
 
 // TestPushLost: a push whose client goes away stores nothing and keeps nothing,
-// wherever it was (the rig's end looks).
+// wherever it was (the rig's end looks). Covers S20a.
 func TestPushLost(t *testing.T) {
 	r := newRig(t)
 	body := pushBody(event("1", "", strings.Repeat("x", 200_000)), event("2", "", strings.Repeat("y", 200_000)))
@@ -256,7 +257,7 @@ func TestPushStoreFails(t *testing.T) {
 	}
 }
 
-// TestQuota: hard cases 11 and 44 of S20 and S23, and MAX_OWNERS.
+// TestQuota: hard cases 11 and 44 of S20 and S23, and MAX_OWNERS. Also covers S5.
 func TestQuota(t *testing.T) {
 	first, second := event("1", "", strings.Repeat("x", 300)), event("2", "", strings.Repeat("y", 300))
 	r := newRig(t, func(c *Config) { c.MaxOwnerBytes = int64(len(first)) + 10 })

@@ -13,7 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
-// TestRoutes: S1 to S4 and hard cases 37 to 39.
+// TestRoutes: S1 to S4 and hard cases 37 to 39. Covers S3.
 func TestRoutes(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.BasePaths = []string{"/v2", "/a/b"} })
 	for path, allow := range map[string]string{
@@ -90,7 +90,7 @@ func TestBearer(t *testing.T) {
 	r.want("before the body", r.raw("POST", waits), 401, "unauthorized")
 }
 
-// TestPull: hard cases 12 to 16 and 20.
+// TestPull: hard cases 12 to 16 and 20. Covers S32.
 func TestPull(t *testing.T) {
 	r := newRig(t, func(c *Config) { c.DefaultEventsPerPull, c.MaxEventsPerPull = 2, 3 })
 	r.want("12: no token", r.do("GET", "/v1/events"+query, "", ""), 401, "unauthorized")
@@ -290,7 +290,7 @@ func TestCompact(t *testing.T) {
 	r.want("too long", r.do("POST", "/v1/streams/compact", tokenA, strings.Repeat(" ", 64<<10)), 413, "body_too_large")
 }
 
-// TestClose: hard cases 27 and 28 of S42 and S43.
+// TestClose: hard cases 27 and 28 of S42 and S43. Also covers S15.
 func TestClose(t *testing.T) {
 	r := newRig(t)
 	closing := `{"ownerId":"` + owner + `"}`

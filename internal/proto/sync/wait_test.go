@@ -88,7 +88,7 @@ func (r *rig) unknownWait(what, token, params string, status int, code string) {
 }
 
 // TestWaitEnds: closing the owner ends a wait with the usual answer, so does the
-// end of the relay, and the loss of a connection frees its seat.
+// end of the relay, and the loss of a connection frees its seat. Covers S52.
 func TestWaitEnds(t *testing.T) {
 	r := newRig(t)
 	r.pushed(0, 0)
@@ -138,7 +138,7 @@ func TestWaitSeats(t *testing.T) {
 }
 
 // TestWaitMissesNothing: SYNC-3: whoever waits again and again sees every event once
-// while others push, and is never left asleep past one.
+// while others push, and is never left asleep past one. Covers S52.
 func TestWaitMissesNothing(t *testing.T) {
 	r := newRig(t)
 	r.pushed(0, 0)

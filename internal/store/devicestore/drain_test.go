@@ -18,7 +18,7 @@ func drain(t testing.TB, s *Store, id int64) (again, withheld int) {
 }
 
 // DEVICESTORE-5, case 8: what was acknowledged and does not come back is pushed again,
-// three times; then the relay is said to withhold it.
+// three times; then the relay is said to withhold it. Covers D31.
 func TestEndDrain(t *testing.T) {
 	s := fresh(t)
 	a, b := addRelay(t, s, "http://a"), addRelay(t, s, "http://b")
@@ -57,7 +57,7 @@ func TestEndDrain(t *testing.T) {
 }
 
 // Only what was acknowledged before the pull began is missing, and only in the
-// generation that it began in.
+// generation that it began in. Covers D31.
 func TestEndDrainMark(t *testing.T) {
 	s := fresh(t)
 	a := addRelay(t, s, "http://a")
@@ -321,7 +321,7 @@ func TestPurge(t *testing.T) {
 	wantErr(t, "nothing", err, nil)
 }
 
-// A full queue of streams stops purging, not the device.
+// A full queue of streams stops purging, not the device. Covers D36.
 func TestPurgeBound(t *testing.T) {
 	s := fresh(t)
 	a := addRelay(t, s, "http://a")

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 )
 
+// Covers D53.
 func TestGarbageQueue(t *testing.T) {
 	s := fresh(t)
 	owner := must(s.state())(t).owner

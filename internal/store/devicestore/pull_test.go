@@ -161,7 +161,7 @@ func TestSeenBound(t *testing.T) {
 	}
 }
 
-// Bad pages change nothing.
+// Bad pages change nothing. Covers D32.
 func TestPageRefused(t *testing.T) {
 	s := fresh(t, func(o *Options) { o.DeferredMax, o.DeferredMaxBytes = 3, 20 })
 	id := addRelay(t, s, "http://a")
@@ -322,7 +322,7 @@ func TestDeferredTriedOnce(t *testing.T) {
 	wantRow(t, s, "y", "none")
 }
 
-// Many due ones are applied in slices, in the order of their ids.
+// Many due ones are applied in slices, in the order of their ids. Covers D20.
 func TestDeferredSlices(t *testing.T) {
 	s := fresh(t)
 	id := addRelay(t, s, "http://a")

@@ -66,6 +66,7 @@ func TestSeal(t *testing.T) {
 
 // What was sealed for an owner who was replaced is not stored: it would be
 // pushed to the new one. Who knows the new one may seal, whenever it was opened.
+// Covers D30.
 func TestSealForOldOwner(t *testing.T) {
 	s := fresh(t)
 	addRelay(t, s, "http://a")
@@ -163,7 +164,7 @@ func TestAddRelay(t *testing.T) {
 }
 
 // What a new or wiped relay is owed of a row that another relay then has a
-// newer event of: that event, since nobody else may bring it there.
+// newer event of: that event, since nobody else may bring it there. Covers D31.
 func TestSeedFollowsItsRow(t *testing.T) {
 	s := fresh(t)
 	put(t, s, "x", "1")

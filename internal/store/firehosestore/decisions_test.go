@@ -10,6 +10,7 @@ import (
 )
 
 // F67: another relay's batch undoes neither a takedown nor a newer revision.
+// Also covers F71.
 func TestDecisionsSurviveBatches(t *testing.T) {
 	a := fresh(t)
 	row := state.Repo{DID: "did:plc:a", HostID: saved(t, a, host("a.example")), Announced: true, Rev: "2", UpstreamStatus: "deleted"}

@@ -168,7 +168,7 @@ func TestMarksInvalid(t *testing.T) {
 }
 
 // FIREHOSESTORE-2: relays that share a database take turns at starting, numbering, reading
-// the others' reservations and stopping. No number comes twice.
+// the others' reservations and stopping. No number comes twice. Covers F25.
 func TestTwoRelays(t *testing.T) {
 	path := fresh(t).cfg.Path
 	random := rand.New(rand.NewPCG(1, 2))

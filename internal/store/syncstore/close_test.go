@@ -25,7 +25,7 @@ func swept(t testing.TB, s *Store) {
 	t.Fatal("rows of a closed owner stay")
 }
 
-// Cases 27 and 28; S42, S43.
+// Cases 27 and 28; S42, S43. Also covers S15 and S44.
 func TestClose(t *testing.T) {
 	s := open(t)
 	push(t, s, alice, 2, 0, ev("1", "s"), ev("2", ""))

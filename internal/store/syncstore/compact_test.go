@@ -18,7 +18,7 @@ func compactAllNow(t testing.TB, s *Store) Reclaimed {
 	return r
 }
 
-// Cases 21, 22 and 23; S37, S24, S34.
+// Cases 21, 22 and 23; S37, S24, S34. Also covers S27.
 func TestCompaction(t *testing.T) {
 	s := open(t)
 	push(t, s, alice, 5, 0, ev("10", "s"), ev("100", "s"), ev("9", "s"), ev("1", ""), ev("0", ""))

@@ -259,6 +259,7 @@ func TestLockedFromOutside(t *testing.T) {
 }
 
 // Another process writes to the database, even numbers: nothing is issued twice.
+// Covers S28.
 func TestTwoWriters(t *testing.T) {
 	s := open(t)
 	other := reopen(t, s.cfg.Path)
@@ -325,7 +326,7 @@ func TestDiskFull(t *testing.T) {
 }
 
 // Case 19: killed at any byte of the write-ahead log, each push is wholly there
-// or wholly not, in order, and S49 holds.
+// or wholly not, in order, and S49 holds. Also covers S25.
 func TestCutLog(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t)
@@ -374,7 +375,7 @@ func TestCutLog(t *testing.T) {
 const killPath = "STORE_TEST_KILL_PATH"
 
 // Case 19: kill -9 during pushes from several goroutines, with compactions and
-// checkpoints: what was answered is there, no push is there in part.
+// checkpoints: what was answered is there, no push is there in part. Covers S25.
 func TestKill(t *testing.T) {
 	if path := os.Getenv(killPath); path != "" {
 		killChild(t, path)
@@ -450,7 +451,7 @@ func killChild(t *testing.T, path string) {
 	select {} // until the parent kills
 }
 
-// The write-ahead log stays bounded under steady pushes.
+// The write-ahead log stays bounded under steady pushes. Covers S48.
 func TestLogIsBounded(t *testing.T) {
 	s := open(t)
 	for i := range 60 {

@@ -38,7 +38,7 @@ func TestPushAndPull(t *testing.T) {
 	check(t, s)
 }
 
-// Case 12, S13, S15, S16: who may do what.
+// Case 12, S13, S15, S16: who may do what. Also covers S12 and S17.
 func TestAuthorization(t *testing.T) {
 	s := open(t, func(c *Config) { c.Owners = 1 })
 	wantErr(t, "admit unknown", s.Admit(alice), nil)
@@ -122,7 +122,7 @@ func TestPushFailsWhole(t *testing.T) {
 	check(t, s)
 }
 
-// Case 11, S23: the quota counts new events only.
+// Case 11, S23: the quota counts new events only. Also covers S20.
 func TestQuota(t *testing.T) {
 	s := open(t, func(c *Config) { c.OwnerBytes = 1000 })
 	_, err := s.Push(pushOf(alice, sized("big", "", 1001)))
@@ -173,7 +173,7 @@ func sizedAll(events []Event, n int) []Event {
 	return events
 }
 
-// Case 44: the relay is full of others' data.
+// Case 44: the relay is full of others' data. Covers S5 and S20.
 func TestRelayFull(t *testing.T) {
 	s := open(t, func(c *Config) { c.TotalBytes = 500 })
 	push(t, s, alice, 1, 0, sized("1", "", 300))
@@ -217,6 +217,7 @@ func TestPageBounds(t *testing.T) {
 }
 
 // Case 15: a drain with limit 1 during pushes sees every event once, ascending.
+// Covers S28.
 func TestDrainWhilePushing(t *testing.T) {
 	s := open(t)
 	push(t, s, alice, 0, 0)

@@ -120,7 +120,7 @@ func TestPragmas(t *testing.T) {
 	}
 }
 
-// A broken invariant is found and named.
+// A broken invariant is found and named. Covers S49.
 func TestCheckFinds(t *testing.T) {
 	for _, q := range []string{
 		"UPDATE owners SET stored_bytes = stored_bytes + 1",

@@ -96,6 +96,7 @@ func TestWipedStore(t *testing.T) {
 }
 
 // Case 18, S30: a backup of an hour ago is restored; a copy made by Backup.
+// Also covers S33.
 func TestRestoredBackup(t *testing.T) {
 	clock := newClock()
 	dir := t.TempDir()
@@ -154,7 +155,7 @@ func copyFile(t testing.TB, from, to string) {
 	}
 }
 
-// Case 19, S27, S34: numbers and cursors over restarts.
+// Case 19, S27, S34: numbers and cursors over restarts. Also covers S30.
 func TestRestarts(t *testing.T) {
 	for _, mode := range []FloorMode{FloorAuto, FloorClock, FloorFixed} {
 		clock := newClock()
