@@ -97,8 +97,12 @@ tidy-check: ## fail if go.mod or go.sum is not what the code needs
 	$(GO) mod verify
 
 .PHONY: arch
-arch: ## import rules, doc.go files, paths named in documents
+arch: ## import rules, doc.go files, paths named in documents, a test for each protocol rule
 	$(GO) test ./internal/archtest
+
+.PHONY: rules
+rules: ## list where code and tests cite each protocol rule; fail if one has no test
+	@$(GO) test -v -run '^TestEveryRuleHasATest$$' ./internal/archtest
 
 # "go test -list" prints the names of a package's targets before its "ok". The
 # toolchain now and then reports the end of FUZZTIME itself as a failure

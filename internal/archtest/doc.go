@@ -1,15 +1,19 @@
-// Package archtest holds the repository to its own rules. It has tests only
+// Package archtest checks the structure of the repository. It has tests only
 // and is imported by nothing.
 //
 // It checks:
 //
 //   - Import arrows: cmd -> internal -> engine, codec. The allowed arrows,
 //     the packages with narrower rules and the one home of each third-party
-//     library stand as tables in rules_test.go, with the same content as the
+//     library are tables in rules_test.go, with the same content as the
 //     package map of ARCHITECTURE.md. A new arrow is a change to both.
 //   - Documents: every path that README.md, ARCHITECTURE.md, CHANGELOG.md or
 //     a file under docs names exists.
-//   - doc.go: every package has one, with a package comment.
+//   - Contracts: a test cites every rule of docs/protocols. A page defines a rule
+//     by starting a list item or table row with its number in bold. "make rules"
+//     prints all citations.
+//   - doc.go: every package has one, with a package comment. Its invariants are
+//     named PACKAGE-n, so that they cannot be mistaken for rules.
 //
 // The graph is read from the source with go/parser, all build tags and test
 // files included, so that an import for another operating system counts too.
