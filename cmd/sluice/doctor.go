@@ -80,7 +80,7 @@ func (a *app) doctorCommand() *cli.Command {
 				Usage:       "`URL` or host:port of the relay's admin listener, or off",
 				DefaultText: doctor.DefaultAdmin + " for a relay of this machine, else off",
 			},
-			&cli.StringFlag{Name: flagDoctorBinding, Usage: "`PATH` of the aep-0.1 binding, as in the relay's AEPWS_PATH", Value: doctor.DefaultBindingPath},
+			&cli.StringFlag{Name: flagDoctorBinding, Usage: "`PATH` of the aep-0.1 binding, as in the relay's AEPWS_PATH", Value: doctor.DefaultAEPWSPath},
 			&cli.DurationFlag{Name: flagDoctorTimeout, Usage: "how `LONG` each check may take", Value: doctor.DefaultTimeout},
 			&cli.BoolFlag{Name: flagDoctorJSON, Usage: "print one JSON object with all findings"},
 		),
@@ -95,12 +95,12 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	}
 	o := doctor.Options{
 		Relay: relay, Timeout: cmd.Duration(flagDoctorTimeout), Admin: cmd.String(flagDoctorAdmin), AdminGiven: cmd.IsSet(flagDoctorAdmin),
-		Quick: cmd.Bool(flagDoctorQuick), Publish: cmd.Bool(flagDoctorPublish), BindingPath: cmd.String(flagDoctorBinding),
+		Quick: cmd.Bool(flagDoctorQuick), Publish: cmd.Bool(flagDoctorPublish), AEPWSPath: cmd.String(flagDoctorBinding),
 	}
 	switch {
 	case o.Timeout < 100*time.Millisecond || o.Timeout > time.Minute:
 		return cmdline.UsageError{Err: fmt.Errorf("--%s is not between 100ms and 1m", flagDoctorTimeout)}
-	case !strings.HasPrefix(o.BindingPath, "/"):
+	case !strings.HasPrefix(o.AEPWSPath, "/"):
 		return cmdline.UsageError{Err: fmt.Errorf("--%s must begin with a slash", flagDoctorBinding)}
 	case o.Admin == "off":
 		o.Admin = ""

@@ -24,7 +24,7 @@ type FirehoseStats struct {
 	Frames          int64            // read
 	Sequenced       int64            // of them, renumbered and published
 	Dropped         map[string]int64 // by reason
-	Misfits         map[string]int64 // commits inconsistent with the stored state (F64)
+	Mismatches      map[string]int64 // commits inconsistent with the stored state (F64)
 	Failures        map[string]int64 // connections that failed, by reason
 	PublishFailures int64
 	StateWrites     int64
@@ -70,7 +70,7 @@ var firehoseScalars = []scalar[FirehoseStats]{
 var firehoseReasons = []byReason[FirehoseStats]{
 	{"sluice_firehose_refused_total", "Requests refused on the firehose's paths.", func(s *FirehoseStats) map[string]int64 { return s.Refused }},
 	{"sluice_firehose_upstream_dropped_total", "Frames of the hosts that were not passed on.", func(s *FirehoseStats) map[string]int64 { return s.Dropped }},
-	{"sluice_firehose_upstream_misfits_total", "Commits passed on that do not fit what is known of their repository.", func(s *FirehoseStats) map[string]int64 { return s.Misfits }},
+	{"sluice_firehose_upstream_misfits_total", "Commits passed on that do not fit what is known of their repository.", func(s *FirehoseStats) map[string]int64 { return s.Mismatches }},
 	{"sluice_firehose_upstream_failures_total", "Connections to the hosts that failed or were lost.", func(s *FirehoseStats) map[string]int64 { return s.Failures }},
 }
 

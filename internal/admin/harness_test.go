@@ -88,7 +88,7 @@ func fullSnapshot() *Snapshot {
 			Connected: 401, TooSlow: 402, Future: 403, Outdated: 404, Stalled: 405, Unanswered: 406, Published: 407,
 			Refused:   map[string]int64{"cursor": 9, "not-listening": 10},
 			Consumers: 408, HeldFrames: 409, HeldBytes: 410, HeldCommits: 411, LastSeq: 412, OutdatedSeq: 413,
-			Frames: 414, Sequenced: 415, Dropped: map[string]int64{"old_rev": 11}, Misfits: map[string]int64{"since": 12},
+			Frames: 414, Sequenced: 415, Dropped: map[string]int64{"old_rev": 11}, Mismatches: map[string]int64{"since": 12},
 			Failures: map[string]int64{"lost": 13}, PublishFailures: 416, StateWrites: 417, StateFailures: 418,
 			Hosts: []FirehoseHost{{"a.example", true, 419}, {"localhost:2583", false, -1}},
 		},

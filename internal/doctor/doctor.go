@@ -72,8 +72,8 @@ type Options struct {
 	Quick bool
 	// Publish allows a test event in a session of its own.
 	Publish bool
-	// BindingPath is the path of the aepws surface; DefaultBindingPath if empty.
-	BindingPath string
+	// AEPWSPath is the path of the aepws surface; DefaultAEPWSPath if empty.
+	AEPWSPath string
 	// Admin is the admin listener's base URL; "" skips its checks.
 	Admin string
 	// AdminGiven reports whether the user set Admin explicitly.

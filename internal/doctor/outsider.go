@@ -15,8 +15,8 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 )
 
-// DefaultBindingPath is the default of AEPWS_PATH.
-const DefaultBindingPath = "/aep"
+// DefaultAEPWSPath is the default of AEPWS_PATH.
+const DefaultAEPWSPath = "/aep"
 
 // outsider returns a doctor for the same address that has no token.
 func (d *doctor) outsider() *doctor {
@@ -82,7 +82,7 @@ func (d *doctor) tryRoute(ctx context.Context, path string) error {
 // checkOutsiderAEPWS opens an aepws session without a token. The handshake
 // alone proves nothing, since the token may follow it (B7).
 func (d *doctor) checkOutsiderAEPWS(ctx context.Context) finding {
-	path := cmp.Or(d.BindingPath, DefaultBindingPath)
+	path := cmp.Or(d.AEPWSPath, DefaultAEPWSPath)
 	admitted, err := d.outsider().trySession(ctx, path)
 	path = quote(path)
 	switch status := statusOf(err); {

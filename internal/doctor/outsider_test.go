@@ -30,7 +30,7 @@ func TestOutsiderAtOpenBinding(t *testing.T) {
 	data := t.TempDir()
 	relay := startRelay(t, "AEP_TOKEN="+testToken, "AEPWS_ALLOW_OPEN=1", "AEPWS_PATH=/agents", "SLUICE_DATA="+data)
 	for _, token := range []string{testToken, ""} {
-		want(t, examine(t, relay, token, Options{BindingPath: "/agents"}), "aepws", Warn, "/agents", "publish", "AEPWS_ALLOW_OPEN")
+		want(t, examine(t, relay, token, Options{AEPWSPath: "/agents"}), "aepws", Warn, "/agents", "publish", "AEPWS_ALLOW_OPEN")
 	}
 	want(t, examine(t, relay, testToken, Options{}), "aepws", Skip, "--aepws-path")
 	if files, err := os.ReadDir(data); err != nil || len(files) > 0 {

@@ -122,7 +122,7 @@ func (r *Relay) aepwsStats() *admin.AEPWSStats {
 		KeptEvents: st.Log.Events, KeptBytes: st.Log.Bytes, FileBytes: st.FileBytes, WALBytes: st.WALBytes,
 		Newest: st.Log.Newest, EvictedSeq: st.Log.Evicted,
 		Created: d.Created, Delivered: d.Delivered, Replayed: d.Replayed, Redelivered: d.Redelivered,
-		Dropped: d.Dropped, TooSlow: d.TooSlow, LogFailed: d.Failed, Pages: d.Pages, LettersSkipped: d.Unmade, LettersUndelivered: d.Unheard,
+		Dropped: d.Dropped, TooSlow: d.TooSlow, LogFailed: d.Failed, Pages: d.Pages, LettersSkipped: d.LettersSkipped, LettersUndelivered: d.LettersUndelivered,
 		Subscriptions: d.Subscriptions,
 	}
 }

@@ -60,13 +60,13 @@ func requestError(err error) error {
 func upstreamStats(s *admin.FirehoseStats, m *upstream.Manager) {
 	st := m.Stats()
 	s.PublishFailures, s.StateWrites, s.StateFailures = st.PublishFailures, st.Writes, st.WriteFailures
-	s.Dropped, s.Misfits, s.Failures = map[string]int64{}, map[string]int64{}, map[string]int64{}
+	s.Dropped, s.Mismatches, s.Failures = map[string]int64{}, map[string]int64{}, map[string]int64{}
 	for i := range st.Hosts {
 		h := &st.Hosts[i]
 		s.Frames += h.Frames
 		s.Sequenced += h.Published
 		for _, sum := range []struct{ to, from map[string]int64 }{
-			{s.Dropped, h.Dropped}, {s.Misfits, h.Misfits}, {s.Failures, h.Failures},
+			{s.Dropped, h.Dropped}, {s.Mismatches, h.Mismatches}, {s.Failures, h.Failures},
 		} {
 			for reason, n := range sum.from {
 				sum.to[reason] += n

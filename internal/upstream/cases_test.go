@@ -149,7 +149,7 @@ func TestKilled(t *testing.T) {
 	p.send(frames[50:]...) // a host that replays more than was asked for
 	p.send(commit(t, 101, did('a'), 101))
 	r2.want("F64", append(slices.Clone(lines[60:]), "commit 101")...)
-	if h := r2.of(o.name); h.Dropped[dropOldRev] != 10 || total(h.Misfits) != 0 || h.AccountCount != 1 {
+	if h := r2.of(o.name); h.Dropped[dropOldRev] != 10 || total(h.Mismatches) != 0 || h.AccountCount != 1 {
 		t.Errorf("%+v", h)
 	}
 }
@@ -309,7 +309,7 @@ func TestMisfits(t *testing.T) {
 	o.next().send(commit(t, 1, did('a'), 1), commit(t, 2, did('a'), 3), commit(t, 3, did('a'), 4))
 	r.want("F64", "commit 1", "commit 2", "commit 3")
 	r.at(o.name, 3)
-	if h := r.of(o.name); h.Misfits[mismatchSince] != 1 || h.Misfits[mismatchPrevData] != 1 || total(h.Misfits) != 2 {
+	if h := r.of(o.name); h.Mismatches[mismatchSince] != 1 || h.Mismatches[mismatchPrevData] != 1 || total(h.Mismatches) != 2 {
 		t.Errorf("%+v", h)
 	}
 }

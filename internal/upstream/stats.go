@@ -42,12 +42,12 @@ type HostStats struct {
 	AccountCount  int64
 	FailuresInRow int // since the last progress (F55)
 
-	Frames    int64            // messages received, including refused ones
-	Published int64            // passed on with a new number
-	Infos     int64            // #info frames (F62)
-	Dropped   map[string]int64 // frames, by reason: codec/firehose's and those of F60, F64, F67
-	Misfits   map[string]int64 // published commits that did not fit the stored state (F64)
-	Failures  map[string]int64 // connections and attempts, by reason
+	Frames     int64            // messages received, including refused ones
+	Published  int64            // passed on with a new number
+	Infos      int64            // #info frames (F62)
+	Dropped    map[string]int64 // frames, by reason: codec/firehose's and those of F60, F64, F67
+	Mismatches map[string]int64 // published commits that did not fit the stored state (F64)
+	Failures   map[string]int64 // connections and attempts, by reason
 }
 
 // Stats is a snapshot of a Manager.
@@ -83,7 +83,7 @@ func (m *Manager) Stats() Stats {
 		to := &s.Hosts[i]
 		to.Frames, to.Published, to.Infos = h.counts.frames.Load(), h.counts.published.Load(), h.counts.infos.Load()
 		h.counts.mu.Lock()
-		to.Dropped, to.Misfits, to.Failures = maps.Clone(h.counts.dropped), maps.Clone(h.counts.mismatches), maps.Clone(h.counts.failures)
+		to.Dropped, to.Mismatches, to.Failures = maps.Clone(h.counts.dropped), maps.Clone(h.counts.mismatches), maps.Clone(h.counts.failures)
 		h.counts.mu.Unlock()
 	}
 	slices.SortFunc(s.Hosts, func(x, y HostStats) int { return strings.Compare(x.Hostname, y.Hostname) })

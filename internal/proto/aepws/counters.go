@@ -51,18 +51,18 @@ type Counters struct {
 // Deliveries has the subscription counters. All but Subscriptions are totals
 // since the start.
 type Deliveries struct {
-	Subscriptions int64 // now
-	Created       int64
-	Refused       int64 // subscription requests (B47)
-	Delivered     int64 // events, per subscription and attempt
-	Replayed      int64 // deliveries in replays (B52)
-	Redelivered   int64 // repeated deliveries (B58)
-	Dropped       int64 // events that best_effort subscriptions skipped (B60)
-	TooSlow       int64 // subscriptions whose next event had left the log (B60)
-	Failed        int64 // subscriptions ended because the log failed
-	Pages         int64 // read from the log
-	Unmade        int64 // dead letters counted but not stored (B58)
-	Unheard       int64 // dead letters that a subscription had no room for
+	Subscriptions      int64 // now
+	Created            int64
+	Refused            int64 // subscription requests (B47)
+	Delivered          int64 // events, per subscription and attempt
+	Replayed           int64 // deliveries in replays (B52)
+	Redelivered        int64 // repeated deliveries (B58)
+	Dropped            int64 // events that best_effort subscriptions skipped (B60)
+	TooSlow            int64 // subscriptions whose next event had left the log (B60)
+	Failed             int64 // subscriptions ended because the log failed
+	Pages              int64 // read from the log
+	LettersSkipped     int64 // dead letters counted but not stored (B58)
+	LettersUndelivered int64 // dead letters that a subscription had no room for
 }
 
 func (h *hub) deliveries() Deliveries {
@@ -71,7 +71,7 @@ func (h *hub) deliveries() Deliveries {
 		Subscriptions: n.subscriptions.Load(), Created: n.created.Load(), Refused: n.rejected.Load(),
 		Delivered: n.delivered.Load(), Replayed: n.replayed.Load(), Redelivered: n.redelivered.Load(),
 		Dropped: n.dropped.Load(), TooSlow: n.tooSlow.Load(), Failed: n.failed.Load(), Pages: n.pages.Load(),
-		Unmade: n.lettersSkipped.Load(), Unheard: n.lettersUndelivered.Load(),
+		LettersSkipped: n.lettersSkipped.Load(), LettersUndelivered: n.lettersUndelivered.Load(),
 	}
 }
 

@@ -87,20 +87,20 @@ type action func(u Upstream, body []byte) error
 
 // hostAction implements POST /admin/firehose/host.
 func hostAction(u Upstream, body []byte) error {
-	var respondFromJob struct{ Hostname, Action string }
-	if err := json.Unmarshal(body, &respondFromJob); err != nil || respondFromJob.Hostname == "" {
+	var request struct{ Hostname, Action string }
+	if err := json.Unmarshal(body, &request); err != nil || request.Hostname == "" {
 		return &RequestError{Name: "InvalidRequest", Message: `the body is not {"hostname","action"}`}
 	}
-	return u.Host(respondFromJob.Hostname, respondFromJob.Action)
+	return u.Host(request.Hostname, request.Action)
 }
 
 // accountAction implements POST /admin/firehose/account.
 func accountAction(u Upstream, body []byte) error {
-	var respondFromJob struct{ DID, Action string }
-	if err := json.Unmarshal(body, &respondFromJob); err != nil || respondFromJob.DID == "" {
+	var request struct{ DID, Action string }
+	if err := json.Unmarshal(body, &request); err != nil || request.DID == "" {
 		return &RequestError{Name: "InvalidRequest", Message: `the body is not {"did","action"}`}
 	}
-	return u.Account(respondFromJob.DID, respondFromJob.Action)
+	return u.Account(request.DID, request.Action)
 }
 
 // admin reads the body of an admin route and acts.
