@@ -1,10 +1,11 @@
 package firehose
 
 import (
-	"encoding/json"
 	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
+
+	"github.com/bytedance/sonic"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -166,7 +167,7 @@ func (s *Surface) response(status int, body []byte, more ...http1.Field) http1.R
 
 // errorBody encodes an XRPC error.
 func errorBody(name, message string) []byte {
-	body, _ := json.Marshal(struct {
+	body, _ := sonic.ConfigStd.Marshal(struct {
 		Error   string `json:"error"`
 		Message string `json:"message"`
 	}{name, message}) // encoding two strings cannot fail
