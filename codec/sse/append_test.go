@@ -62,8 +62,8 @@ func TestR272R274Blocks(t *testing.T) {
 	}
 }
 
-// TestE1NothingBreaksOut covers what callers should not pass. Covers R273.
-func TestE1NothingBreaksOut(t *testing.T) {
+// TestNothingBreaksOut covers what callers should not pass. Covers R273.
+func TestNothingBreaksOut(t *testing.T) {
 	f := func(typ, data, id, want string) {
 		t.Helper()
 		if got := AppendEvent([]byte("<"), typ, []byte(data), []byte(id)); string(got) != "<"+want {

@@ -81,7 +81,7 @@ func TestCREndsTheLineAtOnce(t *testing.T) {
 	}
 }
 
-func TestE3Bounds(t *testing.T) {
+func TestBounds(t *testing.T) {
 	f := func(name, stream string, want error, items ...string) {
 		t.Helper()
 		for _, size := range []int{1, 3, len(stream)} {

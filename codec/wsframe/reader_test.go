@@ -275,9 +275,9 @@ func TestC19NothingIsAllocated(t *testing.T) {
 	}
 }
 
-// TestW1HeldFollowsWhatArrived feeds a message in pieces and looks at the bound
+// TestHeldFollowsWhatArrived feeds a message in pieces and looks at the bound
 // after each.
-func TestW1HeldFollowsWhatArrived(t *testing.T) {
+func TestHeldFollowsWhatArrived(t *testing.T) {
 	const size = 1 << 20
 	for _, piece := range []int{1000, 1447, 64 << 10} {
 		r, s := &Reader{Limit: 4 * size}, new(Scratch)
@@ -298,7 +298,7 @@ func TestW1HeldFollowsWhatArrived(t *testing.T) {
 	}
 }
 
-func TestW2ReaderIsSmall(t *testing.T) {
+func TestReaderIsSmall(t *testing.T) {
 	if size := unsafe.Sizeof(Reader{}); size > 96 {
 		t.Errorf("a reader takes %d bytes", size)
 	}
