@@ -56,7 +56,7 @@ type Relay struct {
 	surface *aep.Surface
 	// sync and syncStore are nil when the surface is off.
 	sync      *sync.Surface
-	syncStore *syncstore.Lazy
+	syncStore *syncstore.Store
 	firehose  *firehoseParts // nil when the surface is off
 	aepws     *aepwsParts    // nil when the surface is off
 	auth      *auth.Auth

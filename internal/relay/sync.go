@@ -32,9 +32,9 @@ func (r *Relay) openSync(version string) error {
 		return err
 	}
 	r.sync, r.syncStore = surface, db
-	if s := db.Opened(); s != nil {
-		stats := s.Stats()
-		r.log.Info("sync store opened", "path", sc.Path, "store", s.StoreID(),
+	if id := db.StoreID(); id != "" {
+		stats := db.Stats()
+		r.log.Info("sync store opened", "path", sc.Path, "store", id,
 			"owners", stats.Owners, "bytes", stats.TotalBytes, "last_seq", stats.LastSeq)
 	}
 	return nil

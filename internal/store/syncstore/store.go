@@ -226,14 +226,3 @@ func (s *Store) StoreID() string {
 	defer s.mu.Unlock()
 	return s.id
 }
-
-// Lazy is the former type of a store from OpenLazily.
-type Lazy = Store
-
-// Opened returns s, or nil if there is no database yet.
-func (s *Store) Opened() *Store {
-	if s.db.Load() == nil {
-		return nil
-	}
-	return s
-}
