@@ -33,7 +33,7 @@
 //
 // Signals: SIGTERM or SIGINT ends the relay, a second one skips what is left
 // of the shutdown delay and the drain window (R460). SIGHUP reads the token file
-// again (C101); it never ends the process. Nor does a closed stderr.
+// again; it never ends the process. Nor does a closed stderr.
 //
 // Thread rule: everything runs in main's goroutine, except signal forwarding
 // and the relay's log writer.

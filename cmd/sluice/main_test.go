@@ -227,7 +227,7 @@ func TestErrorLines(t *testing.T) {
 	f("token file with a bad line", "line 2", nil, "serve", "--token-file", tokenFile(t, "a\n"+secret+" "+secret))
 	f("token too long", "line 1", nil, "serve", "--token-file", tokenFile(t, strings.Repeat(secret, 9999)))
 	f("token file with print-config", "AEP_TOKEN_FILE", nil, "serve", "--print-config", "--token-file", tokenFile(t, ""))
-	f("C54 cap without effect", "SLUICE_MAX_CONNS_PER_IP (--max-conns-per-ip): ", []string{"SLUICE_MAX_CONNS=5"},
+	f("cap without effect", "SLUICE_MAX_CONNS_PER_IP (--max-conns-per-ip): ", []string{"SLUICE_MAX_CONNS=5"},
 		"serve", "--max-conns-per-ip", "6")
 }
 

@@ -255,7 +255,7 @@ func farewellOfSocket(t *testing.T, w *relaytest.WS) {
 }
 
 // TestFewDescriptors: 150 dials to a relay with 64 descriptors neither end it
-// nor make it spin, and it serves again after (R14, C51).
+// nor make it spin, and it serves again after (R14).
 func TestFewDescriptors(t *testing.T) {
 	p := startProcess(t, "ulimit -n 64;")
 	var conns []net.Conn

@@ -13,7 +13,7 @@ import (
 //
 //   - The first SIGTERM or SIGINT ends the returned context (R460).
 //   - The second closes Hurry; further ones change nothing.
-//   - SIGHUP sends to Reload (C101). Signals that arrive while a reload is
+//   - SIGHUP sends to Reload. Signals that arrive while a reload is
 //     pending share that reload.
 //
 // Until release is called, none of these signals ends the process.

@@ -79,10 +79,10 @@ func TestSignals(t *testing.T) {
 	}
 }
 
-// C101: SIGHUP asks for a reload. Of those that come while one is asked for
+// SIGHUP asks for a reload. Of those that come while one is asked for
 // nothing is kept, and one that comes after it was taken asks again, so that
 // the last change of the file is always read.
-func TestC101Reload(t *testing.T) {
+func TestReload(t *testing.T) {
 	reloading := func(ctx context.Context, _ *slog.Logger, _ io.Writer, ctl relay.Control) error {
 		for range 3 {
 			raise(t, syscall.SIGHUP)
@@ -111,9 +111,9 @@ func TestC101Reload(t *testing.T) {
 	}
 }
 
-// C101: a SIGHUP that comes before the relay is up does not kill the process
+// A SIGHUP that comes before the relay is up does not kill the process
 // and is not lost.
-func TestC101EarlyHangup(t *testing.T) {
+func TestEarlyHangup(t *testing.T) {
 	raised := false
 	a := app{
 		lookup: func(string) (string, bool) { // while the environment is read
@@ -151,9 +151,9 @@ func TestSignalsAreReleased(t *testing.T) {
 	eventually(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+2 })
 }
 
-// C101, in a process of its own: a token is rotated without a restart. Streams
+// In a process of its own: a token is rotated without a restart. Streams
 // end with their token, others stay, and a file that is wrong changes nothing.
-func TestC101RotateToken(t *testing.T) {
+func TestRotateToken(t *testing.T) {
 	path := tokenFile(t, "old\n")
 	p := startProcess(t, "", "AEP_TOKEN_FILE="+path)
 	status := func(token string) int {
@@ -229,7 +229,7 @@ func TestC101RotateToken(t *testing.T) {
 	for {
 		b, err := stream.Next(patience)
 		if err != nil {
-			t.Fatalf("C101: the stream did not outlive the reloads: %v", err)
+			t.Fatalf("the stream did not outlive the reloads: %v", err)
 		}
 		if strings.Contains(fmt.Sprint(b), event) {
 			break
@@ -243,9 +243,9 @@ func TestC101RotateToken(t *testing.T) {
 	}
 }
 
-// C101 and R460: signals without pause, from the first line to the last
+// R460: signals without pause, from the first line to the last
 // breath, do not change how the process ends.
-func TestC101HangupNeverKills(t *testing.T) {
+func TestHangupNeverKills(t *testing.T) {
 	for range 5 {
 		p := startProcess(t, "", "AEP_TOKEN_FILE="+tokenFile(t, "x"))
 		stop := make(chan struct{})

@@ -144,7 +144,7 @@ func TestEscapes(t *testing.T) {
 	}
 }
 
-// TestOneLine is R194 and C74: line breaks and the white space around them go,
+// TestOneLine is R194: line breaks and the white space around them go,
 // nothing else changes.
 func TestOneLine(t *testing.T) {
 	inner := `"aep" : "0.1",  "id":"a  \n b\\" ,"type":"run.started","time":"t",` +
@@ -207,7 +207,7 @@ func TestFrame(t *testing.T) {
 	}
 }
 
-// TestByteFidelity is C68: what is written is what is delivered. Covers R194.
+// TestByteFidelity: what is written is what is delivered. Covers R194.
 func TestByteFidelity(t *testing.T) {
 	for _, number := range []string{
 		"9007199254740993", "18446744073709551616", "1.0", "1E2", "-0", "0.6667",

@@ -33,7 +33,7 @@ func TestScanValid(t *testing.T) {
 	}
 }
 
-// badValues are values that no place of a text may hold (C69).
+// badValues are values that no place of a text may hold.
 var badValues = []string{
 	`1e2e3`, `01`, `-01`, `+1`, `.5`, `1.`, `1.e1`, `1e`, `1e+`, `-`, `--1`, `0x1`, `1_0`,
 	`NaN`, `Infinity`, `-Infinity`, `nul`, `nulll`, `True`, `tru`, `fals`, `undefined`,
@@ -46,7 +46,7 @@ var badValues = []string{
 	"1\v", "\f1", "1 2", "{}{}", "[]]", `"a""b"`,
 }
 
-// TestScanInvalid is R70 check 7 and C69: bad values are found at the top, in
+// TestScanInvalid is R70 check 7: bad values are found at the top, in
 // a member, and 20 levels deep, though nobody will look at them there.
 func TestScanInvalid(t *testing.T) {
 	deepArray := strings.Repeat("[", 20) + "%s" + strings.Repeat("]", 20)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestChunked is C09, R48 and RFC 9112 section 7.1. Each body is fed whole and
+// TestChunked is R48 and RFC 9112 section 7.1. Each body is fed whole and
 // octet by octet.
 func TestChunked(t *testing.T) {
 	head := post("Transfer-Encoding: chunked")
@@ -79,7 +79,7 @@ func TestChunked(t *testing.T) {
 	}
 }
 
-// TestNothingHiddenIsRead is C01: after a refusal the octets behind it are
+// TestNothingHiddenIsRead: after a refusal the octets behind it are
 // never taken for a request, not even when they come later.
 func TestNothingHiddenIsRead(t *testing.T) {
 	s := NewScratch()

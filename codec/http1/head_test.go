@@ -10,13 +10,13 @@ func TestKeepAlive(t *testing.T) {
 		rule, version, lines string
 		want                 bool
 	}{
-		{"C12: 1.1 goes on", "1.1", "", true},
-		{"C12: 1.1 with close", "1.1", "Connection: close\r\n", false},
+		{"1.1 goes on", "1.1", "", true},
+		{"1.1 with close", "1.1", "Connection: close\r\n", false},
 		{"close in a list", "1.1", "Connection: x , CLOSE\r\n", false},
 		{"close in a second field", "1.1", "Connection: x\r\nconnection: close\r\n", false},
 		{"not a token", "1.1", "Connection: closed\r\n", true},
-		{"C12: 1.0 ends", "1.0", "", false},
-		{"C12: 1.0 with keep-alive", "1.0", "Connection: Keep-Alive\r\n", true},
+		{"1.0 ends", "1.0", "", false},
+		{"1.0 with keep-alive", "1.0", "Connection: Keep-Alive\r\n", true},
 		{"1.0 with both", "1.0", "Connection: keep-alive, close\r\n", false},
 		{"1.0 with close", "1.0", "Connection: close\r\n", false},
 	} {
@@ -33,8 +33,8 @@ func TestExpectContinue(t *testing.T) {
 		rule, in string
 		want     bool
 	}{
-		{"C04: length", "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n" + expect + "\r\n", true},
-		{"C04: chunked", "POST / HTTP/1.1\r\nHost: a\r\n" + expect + "Transfer-Encoding: chunked\r\n\r\n", true},
+		{"length", "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n" + expect + "\r\n", true},
+		{"chunked", "POST / HTTP/1.1\r\nHost: a\r\n" + expect + "Transfer-Encoding: chunked\r\n\r\n", true},
 		{"no body", "POST / HTTP/1.1\r\nHost: a\r\n" + expect + "\r\n", false},
 		{"1.0", "POST / HTTP/1.0\r\nContent-Length: 1\r\n" + expect + "\r\n", false},
 		{"not asked", "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n", false},

@@ -23,7 +23,7 @@ POST "/events" path="/events" query="" 1.1 host="a"/true length=3 keep=false exp
 GET "/healthz" path="/healthz" query="" 1.0 host=""/false length=0 keep=false expect=false ws=false body="" done=true
 idle=true head=false body=false err=<nil>`
 
-// TestSplits is C07 and HTTP1-1: every cut into two pieces, every piece size,
+// TestSplits is HTTP1-1: every cut into two pieces, every piece size,
 // and every cut into three give the same requests.
 func TestSplits(t *testing.T) {
 	in, s := []byte(pipeline), NewScratch()
@@ -111,7 +111,7 @@ func TestBodyIsBorrowed(t *testing.T) {
 	}
 }
 
-// TestHeadLimit is R47 and C06: a head of HeadBytes passes, one octet more is
+// TestHeadLimit is R47: a head of HeadBytes passes, one octet more is
 // 431, whichever part is long and however it comes.
 func TestHeadLimit(t *testing.T) {
 	s := NewScratch()

@@ -30,7 +30,7 @@ func TestRefused(t *testing.T) {
 		rule, in string
 		want     *Error
 	}{
-		// Framing: C01, C03, RFC 9112 section 6.
+		// Framing: RFC 9112 section 6.
 		{"length, then chunked", post("Content-Length: 6", "Transfer-Encoding: chunked") + hidden, ErrLengthAndEncoding},
 		{"chunked, then length", post("Transfer-Encoding: chunked", "Content-Length: 6") + hidden, ErrLengthAndEncoding},
 		{"zero length and chunked", post("Content-Length: 0", "Transfer-Encoding: chunked"), ErrLengthAndEncoding},
@@ -183,7 +183,7 @@ func TestRefused(t *testing.T) {
 func TestAccepted(t *testing.T) {
 	for _, c := range []struct{ rule, in, path, query, host string }{
 		{"plain", line("GET /healthz HTTP/1.1"), "/healthz", "", "a"},
-		{"C64 query", line("GET /stream?access_token=a%20b&x=/?y HTTP/1.1"), "/stream", "access_token=a%20b&x=/?y", "a"},
+		{"query", line("GET /stream?access_token=a%20b&x=/?y HTTP/1.1"), "/stream", "access_token=a%20b&x=/?y", "a"},
 		{"R32 escapes stay", line("GET /%68ealthz/.. HTTP/1.1"), "/%68ealthz/..", "", "a"},
 		{"R32 broken escape stays", line("GET /%zz HTTP/1.1"), "/%zz", "", "a"},
 		{"R32 absolute form", line("GET http://x/healthz?q HTTP/1.1"), "/healthz", "q", "x"},
@@ -211,7 +211,7 @@ func TestAccepted(t *testing.T) {
 		{"empty value", get("X:"), "/events", "", "a"},
 		{"value of white space", get("X: \t "), "/events", "", "a"},
 		{"every tchar in a name", get("!#$%&'*+-.^_`|~09azAZ: v"), "/events", "", "a"},
-		{"C19 length is not believed", post("Content-Length: 9223372036854775807"), "/events", "", "a"},
+		{"length is not believed", post("Content-Length: 9223372036854775807"), "/events", "", "a"},
 		{"length with zeros", post("Content-Length: 0005"), "/events", "", "a"},
 		{"chunked in capitals", post("Transfer-Encoding: \tCHUNKED "), "/events", "", "a"},
 		{"h2c offer, R44", get("Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAMAAABkAAQAAP__"), "/events", "", "a"},

@@ -23,7 +23,7 @@ func TestRFC6455Section5Point7(t *testing.T) {
 }
 
 // conversation holds everything a client may send, with control frames between
-// fragments (C21) and empty fragments.
+// fragments and empty fragments.
 func conversation() (wire []byte, items []string) {
 	long := strings.Repeat("é", 200)
 	wire = join(
@@ -88,9 +88,9 @@ func brokenStreams() []broken {
 	mask := string(testMask[:])
 	big := func(length string) []byte { return []byte("\x82\xff" + length + mask) }
 	list := []broken{
-		{"C22 unmasked", []byte("\x81\x05Hello"), ErrUnmasked, nil},
-		{"C22 unmasked empty", []byte("\x81\x00"), ErrUnmasked, nil},
-		{"C22 RSV1", header(0xc1, 0x80, testMask[:]...), ErrReservedBits, nil},
+		{"unmasked", []byte("\x81\x05Hello"), ErrUnmasked, nil},
+		{"unmasked empty", []byte("\x81\x00"), ErrUnmasked, nil},
+		{"RSV1", header(0xc1, 0x80, testMask[:]...), ErrReservedBits, nil},
 		{"RSV2", header(0xa1, 0x80, testMask[:]...), ErrReservedBits, nil},
 		{"RSV3", header(0x91, 0x80, testMask[:]...), ErrReservedBits, nil},
 		{"RSV1 on a ping", header(0xc9, 0x80, testMask[:]...), ErrReservedBits, nil},
@@ -98,27 +98,27 @@ func brokenStreams() []broken {
 			"RSV1 on a continuation", join(frame(OpText, false, "a"), header(0xc0, 0x80, testMask[:]...)),
 			ErrReservedBits, nil,
 		},
-		{"C21 fragmented ping", frame(OpPing, false, "x"), ErrControlFragmented, nil},
-		{"C21 ping of 126", frame(OpPing, true, strings.Repeat("x", 126)), ErrControlTooLong, nil},
-		{"C21 close of 126", frame(OpClose, true, "\x03\xe8"+strings.Repeat("x", 124)), ErrControlTooLong, nil},
+		{"fragmented ping", frame(OpPing, false, "x"), ErrControlFragmented, nil},
+		{"ping of 126", frame(OpPing, true, strings.Repeat("x", 126)), ErrControlTooLong, nil},
+		{"close of 126", frame(OpClose, true, "\x03\xe8"+strings.Repeat("x", 124)), ErrControlTooLong, nil},
 		{"pong of 2^16", frame(OpPong, true, strings.Repeat("x", 1<<16)), ErrControlTooLong, nil},
-		{"C22 continuation first", frame(OpContinuation, true, "x"), ErrContinuationFirst, nil},
+		{"continuation first", frame(OpContinuation, true, "x"), ErrContinuationFirst, nil},
 		{
 			"continuation after the end", join(frame(OpText, true, "x"), frame(OpContinuation, false, "y")),
 			ErrContinuationFirst,
 			[]string{`text "x"`},
 		},
 		{
-			"C22 text inside a message", join(frame(OpText, false, "x"), frame(OpPing, true, ""), frame(OpText, true, "y")),
+			"text inside a message", join(frame(OpText, false, "x"), frame(OpPing, true, ""), frame(OpText, true, "y")),
 			ErrMessageOpen,
 			[]string{`ping ""`},
 		},
 		{"binary inside a message", join(frame(OpText, false, ""), frame(OpBinary, false, "")), ErrMessageOpen, nil},
-		{"C19 MSB", big("\x80\x00\x00\x00\x00\x00\x00\x00"), ErrLengthMSB, nil},
-		{"C19 all bits", big("\xff\xff\xff\xff\xff\xff\xff\xff"), ErrLengthMSB, nil},
-		{"C19 2^34", big("\x00\x00\x00\x04\x00\x00\x00\x00"), ErrMessageTooBig, nil},
-		{"C19 2^40", big("\x00\x00\x01\x00\x00\x00\x00\x00"), ErrMessageTooBig, nil},
-		{"C19 2^63-1", big("\x7f\xff\xff\xff\xff\xff\xff\xff"), ErrMessageTooBig, nil},
+		{"MSB", big("\x80\x00\x00\x00\x00\x00\x00\x00"), ErrLengthMSB, nil},
+		{"all bits", big("\xff\xff\xff\xff\xff\xff\xff\xff"), ErrLengthMSB, nil},
+		{"2^34", big("\x00\x00\x00\x04\x00\x00\x00\x00"), ErrMessageTooBig, nil},
+		{"2^40", big("\x00\x00\x01\x00\x00\x00\x00\x00"), ErrMessageTooBig, nil},
+		{"2^63-1", big("\x7f\xff\xff\xff\xff\xff\xff\xff"), ErrMessageTooBig, nil},
 		{"one over the limit", frame(OpText, true, strings.Repeat("x", 1001)), ErrMessageTooBig, nil},
 		{
 			"fragments over the limit",
@@ -144,7 +144,7 @@ func brokenStreams() []broken {
 		{"close reason not UTF-8", frame(OpClose, true, "\x03\xe8\xe2\x82"), ErrCloseReasonUTF8, nil},
 	}
 	for _, op := range []Op{3, 4, 5, 6, 7, 0xb, 0xc, 0xd, 0xe, 0xf} {
-		list = append(list, broken{fmt.Sprint("C22 opcode ", op), frame(op, true, ""), ErrReservedOpcode, nil})
+		list = append(list, broken{fmt.Sprint("opcode ", op), frame(op, true, ""), ErrReservedOpcode, nil})
 	}
 	for _, code := range []int{0, 999, 1004, 1005, 1006, 1015, 1016, 2999, 5000, 65535} {
 		payload := string([]byte{byte(code >> 8), byte(code)})
@@ -244,9 +244,9 @@ func TestR332DecidedBeforeTheMask(t *testing.T) {
 	}
 }
 
-// TestC19NothingIsAllocated covers WSFRAME-1: a declared length costs nothing,
+// TestNothingIsAllocated covers WSFRAME-1: a declared length costs nothing,
 // in the limit or over it.
-func TestC19NothingIsAllocated(t *testing.T) {
+func TestNothingIsAllocated(t *testing.T) {
 	s := new(Scratch)
 	for shift := range 63 {
 		length := uint64(1)<<shift - 1

@@ -19,7 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// NETLOOP-1, C53, C54: the cap follows from the limit, and nothing else grows with it.
+// NETLOOP-1: the cap follows from the limit, and nothing else grows with it.
 func TestDeriveLimits(t *testing.T) {
 	for name, tc := range map[string]struct {
 		limit   uint64
@@ -33,11 +33,11 @@ func TestDeriveLimits(t *testing.T) {
 		"small":        {limit: 64, open: 8, cfg: Config{Loops: 1}, reserve: 8 + 4 + 2 + 3 + 4 + 8, conns: 35, slots: 2},
 		"usual":        {limit: 1024, open: 10, cfg: Config{Loops: 2}, reserve: 10 + 8 + 2 + 3 + 64 + 128, conns: 809, slots: 32},
 		"large":        {limit: 1 << 20, open: 10, cfg: Config{Loops: 2}, reserve: 10 + 8 + 2 + 3 + 128 + 256, conns: 1<<20 - 407, slots: 64},
-		"C53 huge":     {limit: 1_073_741_816, open: 10, cfg: Config{Loops: 2}, reserve: 407, conns: 1_073_741_816 - 407, slots: 64},
+		"huge":         {limit: 1_073_741_816, open: 10, cfg: Config{Loops: 2}, reserve: 407, conns: 1_073_741_816 - 407, slots: 64},
 		"unlimited":    {limit: ^uint64(0), open: 10, cfg: Config{Loops: 2}, reserve: 407, conns: 1<<31 - 1 - 407, slots: 64},
 		"own reserve":  {limit: 1024, open: 10, cfg: Config{Loops: 2, Reserve: 24}, reserve: 24, conns: 1000, slots: 32},
 		"own cap":      {limit: 1024, open: 10, cfg: Config{Loops: 2, MaxConns: 100}, reserve: 215, conns: 100, slots: 32},
-		"C54 cap":      {limit: 1024, open: 10, cfg: Config{Loops: 2, MaxConns: 810}, err: ErrMaxConns},
+		"cap":          {limit: 1024, open: 10, cfg: Config{Loops: 2, MaxConns: 810}, err: ErrMaxConns},
 		"nothing left": {limit: 24, open: 8, cfg: Config{Loops: 1}, err: ErrFewDescriptors},
 		"all reserved": {limit: 100, open: 8, cfg: Config{Loops: 1, Reserve: 100}, err: ErrFewDescriptors},
 	} {
@@ -79,7 +79,7 @@ func raiseChild() {
 	fmt.Println(errors.Is(err, ErrFewDescriptors))
 }
 
-// C53: the soft limit is raised to the hard one; too low a limit is an error.
+// The soft limit is raised to the hard one; too low a limit is an error.
 func TestRaisesLimit(t *testing.T) {
 	out, err := child(t, "raise").CombinedOutput()
 	if err != nil || string(out) != "400 400\ntrue\n" {
@@ -268,7 +268,7 @@ func (e *exhausting) dialMany(n int) (served []net.Conn) {
 	return served
 }
 
-// C51: far more connections than descriptors. Exactly the cap is served, the
+// Far more connections than descriptors. Exactly the cap is served, the
 // others are answered, and all is well afterwards.
 func TestMoreConnectionsThanDescriptors(t *testing.T) {
 	e := startExhausting(t)
@@ -292,7 +292,7 @@ func TestMoreConnectionsThanDescriptors(t *testing.T) {
 	}
 }
 
-// C51: no descriptor at all is left, the reserve included: connections are
+// No descriptor at all is left, the reserve included: connections are
 // refused over the spare one, accept backs off, and serving goes on when there
 // are descriptors again.
 func TestDescriptorsExhausted(t *testing.T) {

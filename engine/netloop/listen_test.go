@@ -85,7 +85,7 @@ func onlyOnSix(t *testing.T) (six net.Listener, port int) {
 	return lns[1], lns[1].Addr().(*net.TCPAddr).Port
 }
 
-// C57: two live copies on one port or path are refused.
+// Two live copies on one port or path are refused.
 func TestTwoCopiesRefused(t *testing.T) {
 	sock := filepath.Join(t.TempDir(), "s")
 	s := serve(t, Config{Addrs: []string{"127.0.0.1:0", "unix:" + sock}}, echo)

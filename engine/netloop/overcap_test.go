@@ -38,7 +38,7 @@ func TestRefusalDependsOnRequest(t *testing.T) {
 	f("no slot and silent", 0, "", "")
 }
 
-// C51: the refusal over the spare descriptor also depends on the request.
+// The refusal over the spare descriptor also depends on the request.
 func TestRefusalWithoutDescriptors(t *testing.T) {
 	const head = "GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 	r := refuser{respond: func(input []byte, atCap bool) []byte { return fmt.Appendf(nil, "%v %s", atCap, input) }}

@@ -21,21 +21,21 @@ func TestConfigErrors(t *testing.T) {
 		cfg  Config
 		want error
 	}{
-		"no address":             {Config{}, ErrConfig},
-		"negative loops":         {Config{Addrs: ok, Loops: -1}, ErrConfig},
-		"too many loops":         {Config{Addrs: ok, Loops: 256}, ErrConfig},
-		"negative cap":           {Config{Addrs: ok, MaxConns: -1}, ErrConfig},
-		"negative reserve":       {Config{Addrs: ok, Reserve: -1}, ErrConfig},
-		"small send buffer":      {Config{Addrs: ok, SendBufferBytes: 16<<10 - 1}, ErrConfig},
-		"large send buffer":      {Config{Addrs: ok, SendBufferBytes: 4<<20 + 1}, ErrConfig},
-		"negative send buffer":   {Config{Addrs: ok, SendBufferBytes: -1}, ErrConfig},
-		"no port":                {Config{Addrs: []string{"127.0.0.1"}}, ErrAddress},
-		"empty port":             {Config{Addrs: []string{"127.0.0.1:"}}, ErrAddress},
-		"port too large":         {Config{Addrs: []string{"127.0.0.1:65536"}}, ErrAddress},
-		"named port":             {Config{Addrs: []string{"127.0.0.1:http"}}, ErrAddress},
-		"no path":                {Config{Addrs: []string{"unix:"}}, ErrAddress},
-		"C54 cap without effect": {Config{Addrs: ok, MaxConns: 1 << 30}, ErrMaxConns},
-		"C54 reserve too large":  {Config{Addrs: ok, Reserve: 1 << 31}, ErrFewDescriptors},
+		"no address":           {Config{}, ErrConfig},
+		"negative loops":       {Config{Addrs: ok, Loops: -1}, ErrConfig},
+		"too many loops":       {Config{Addrs: ok, Loops: 256}, ErrConfig},
+		"negative cap":         {Config{Addrs: ok, MaxConns: -1}, ErrConfig},
+		"negative reserve":     {Config{Addrs: ok, Reserve: -1}, ErrConfig},
+		"small send buffer":    {Config{Addrs: ok, SendBufferBytes: 16<<10 - 1}, ErrConfig},
+		"large send buffer":    {Config{Addrs: ok, SendBufferBytes: 4<<20 + 1}, ErrConfig},
+		"negative send buffer": {Config{Addrs: ok, SendBufferBytes: -1}, ErrConfig},
+		"no port":              {Config{Addrs: []string{"127.0.0.1"}}, ErrAddress},
+		"empty port":           {Config{Addrs: []string{"127.0.0.1:"}}, ErrAddress},
+		"port too large":       {Config{Addrs: []string{"127.0.0.1:65536"}}, ErrAddress},
+		"named port":           {Config{Addrs: []string{"127.0.0.1:http"}}, ErrAddress},
+		"no path":              {Config{Addrs: []string{"unix:"}}, ErrAddress},
+		"cap without effect":   {Config{Addrs: ok, MaxConns: 1 << 30}, ErrMaxConns},
+		"reserve too large":    {Config{Addrs: ok, Reserve: 1 << 31}, ErrFewDescriptors},
 	} {
 		if _, err := New(tc.cfg, loop.SystemClock{}, echo); !errors.Is(err, tc.want) {
 			t.Errorf("%s: New = %v, want %v", name, err, tc.want)
@@ -64,7 +64,7 @@ func TestPhases(t *testing.T) {
 	}
 }
 
-// C57: serve, stop and start again on the same port, twenty times.
+// Serve, stop and start again on the same port, twenty times.
 func TestPortReuse(t *testing.T) {
 	checkLeaks(t)
 	addr := "127.0.0.1:0"

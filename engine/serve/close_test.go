@@ -45,7 +45,7 @@ func TestPeerClosesWhileOwed(t *testing.T) {
 }
 
 // TestR333ProtocolErrors: one Close with the right code, then a FIN; others do
-// not suffer (C19, C21, C22).
+// not suffer.
 func TestR333ProtocolErrors(t *testing.T) {
 	long := strings.Repeat("x", 126)
 	for _, c := range []struct {

@@ -77,9 +77,9 @@ func TestHeadBehindKeptAnswer(t *testing.T) {
 	s.wantAnswers(headTimeout)
 }
 
-// TestC16FirstAndIdle: a connection without a request is closed after 30 s, one
+// TestFirstAndIdle: a connection without a request is closed after 30 s, one
 // between requests after 75 s.
-func TestC16FirstAndIdle(t *testing.T) {
+func TestFirstAndIdle(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	silent, blank, used, waiting, replay := r.dial(), r.dial(), r.dial(), r.dial(), r.dial()
@@ -143,8 +143,8 @@ func TestIdleWhileReadingAnswer(t *testing.T) {
 	s.wantState("closed")
 }
 
-// TestC16BodyRate: a body has to come with 4 KiB each 10 s at least.
-func TestC16BodyRate(t *testing.T) {
+// TestMinimumBodyRate: a body has to come with 4 KiB each 10 s at least.
+func TestMinimumBodyRate(t *testing.T) {
 	const head = "POST /echo HTTP/1.1\r\nHost: x\r\nContent-Length: 100000\r\n\r\n"
 	a := &app{}
 	r := newRig(t, a)

@@ -34,9 +34,9 @@ func (g oneEach) Client(peer netip.Addr, forwarded [][]byte) (netip.Addr, bool) 
 	return addr, err == nil
 }
 
-// TestC54AtAccept: a peer that is no proxy is counted when it connects, and gets
+// TestAtAccept: a peer that is no proxy is counted when it connects, and gets
 // 429 even if it asks for nothing.
-func TestC54AtAccept(t *testing.T) {
+func TestAtAccept(t *testing.T) {
 	g := oneEach{}
 	r := newRigConfig(t, Config{Handler: &app{}, Budget: NewBudget(1 << 20), Gate: g})
 	first, second := r.dial(), r.dial()
@@ -51,10 +51,10 @@ func TestC54AtAccept(t *testing.T) {
 	third.wantAnswers("OK /now|")
 }
 
-// TestC54PerAddress: a client with too many connections gets 429, and its place
+// TestPerAddress: a client with too many connections gets 429, and its place
 // is free again when one closes; behind a trusted proxy it is the client that
 // the request names, also over a Unix socket, whose peers have no address.
-func TestC54PerAddress(t *testing.T) {
+func TestPerAddress(t *testing.T) {
 	g := oneEach{}
 	a := &app{}
 	r := newRigConfig(t, Config{Handler: a, Budget: NewBudget(1 << 20), Gate: g})
@@ -88,9 +88,9 @@ func TestC54PerAddress(t *testing.T) {
 	}
 }
 
-// TestC54Head: the answer to HEAD has no body, whoever gives it (RFC 9110
+// TestHead: the answer to HEAD has no body, whoever gives it (RFC 9110
 // section 9.3.2).
-func TestC54Head(t *testing.T) {
+func TestHead(t *testing.T) {
 	g := oneEach{}
 	r := newRigConfig(t, Config{Handler: &app{}, Budget: NewBudget(1 << 20), Gate: g})
 	r.unix = true

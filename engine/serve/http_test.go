@@ -90,8 +90,8 @@ func TestAnswerFromAnotherRequest(t *testing.T) {
 	s.wantAnswers("OK kept|OK /now?a-rather-long-target-that-takes-the-place|OK /now?last|")
 }
 
-// TestC07SplitAtEveryByte: the outcome does not depend on where input is cut.
-func TestC07SplitAtEveryByte(t *testing.T) {
+// TestSplitAtEveryByte: the outcome does not depend on where input is cut.
+func TestSplitAtEveryByte(t *testing.T) {
 	input := map[string]string{
 		"two posts":      post("/echo", "first body") + post("/echo", "second"),
 		"chunked":        chunked("/echo", "a body in several chunks", 5) + get("/now"),
@@ -143,8 +143,8 @@ func TestC07SplitAtEveryByte(t *testing.T) {
 	}
 }
 
-// TestC12KeepAlive: RFC 9112 section 9.3, R16.
-func TestC12KeepAlive(t *testing.T) {
+// TestKeepAlive: RFC 9112 section 9.3, R16.
+func TestKeepAlive(t *testing.T) {
 	for _, c := range []struct {
 		name, in  string
 		goesOn    bool
@@ -191,9 +191,9 @@ func TestC12KeepAlive(t *testing.T) {
 	}
 }
 
-// TestC04ExpectContinue: 100 Continue goes out when the body is asked for, and
+// TestExpectContinue: 100 Continue goes out when the body is asked for, and
 // never when the head alone is refused (RFC 9110 section 10.1.1).
-func TestC04ExpectContinue(t *testing.T) {
+func TestExpectContinue(t *testing.T) {
 	const expect = "Expect: 100-continue"
 	r := newRig(t, &app{})
 	s := r.dial()
@@ -314,7 +314,7 @@ func TestBodyNobodyReads(t *testing.T) {
 }
 
 // TestParserRefusals: what is no HTTP is answered once and the connection
-// closed (R47, H3, C01, C06).
+// closed (R47).
 func TestParserRefusals(t *testing.T) {
 	for _, c := range []struct {
 		name, in string

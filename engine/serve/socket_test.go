@@ -68,9 +68,9 @@ func TestR300Upgrade(t *testing.T) {
 	}
 }
 
-// TestC18GluedToUpgrade: frames behind the request, whole or in part, are not
+// TestGluedToUpgrade: frames behind the request, whole or in part, are not
 // lost, wherever the input is cut.
-func TestC18GluedToUpgrade(t *testing.T) {
+func TestGluedToUpgrade(t *testing.T) {
 	in := get("/now") + upgradeHead + textFrame("hello") + pingFrame("p") +
 		frame(wsframe.OpText, false, "two ") + pingFrame("q") + frame(wsframe.OpContinuation, true, "parts") +
 		textFrame(strings.Repeat("long ", 30))
@@ -124,8 +124,8 @@ func TestUpgradeWaitsItsTurn(t *testing.T) {
 	}
 }
 
-// TestC21Pong: a ping is answered with the same payload, between frames.
-func TestC21Pong(t *testing.T) {
+// TestPong: a ping is answered with the same payload, between frames.
+func TestPong(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)
 	s, p := openSocket(r, a)
@@ -146,7 +146,7 @@ func TestC21Pong(t *testing.T) {
 }
 
 // TestPongsOwed: at most 16 pongs wait for a peer that does not read; one that
-// reads, however slowly, goes on getting them (C26).
+// reads, however slowly, goes on getting them.
 func TestPongsOwed(t *testing.T) {
 	a := &app{}
 	r := newRig(t, a)

@@ -24,7 +24,7 @@
 //     Unix socket counts as loopback: its file mode says who may connect.
 //   - Inherited sockets replace AEP_HOST and AEP_PORT in all these rules (R18).
 //   - A limit that could never take effect is an error, because the operator
-//     relies on it (C54).
+//     relies on it.
 //
 // Thread rule: Config and Secret are values without mutable state; every
 // function may be called from any goroutine.

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrNoEffect marks a setting that another one makes ineffective. The relay
-// refuses to start, because the operator relies on its protection (C54).
+// refuses to start, because the operator relies on its protection.
 var ErrNoEffect = errors.New("has no effect")
 
 // checkEffect fails for settings that cannot have an effect.

@@ -15,8 +15,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/limit"
 )
 
-// C54: a setting that has no effect stops the start, and says what takes it.
-func TestC54SettingWithoutEffect(t *testing.T) {
+// A setting that has no effect stops the start, and says what takes it.
+func TestSettingWithoutEffect(t *testing.T) {
 	f := func(name, why string, pairs ...string) {
 		t.Helper()
 		_, err := FromEnv(env(pairs...))

@@ -9,7 +9,7 @@ import (
 
 // TestAliasing: 16 publishers of events of 100 B to 256 KiB which carry their
 // own hash, and 20 consumers, some of them slow: not an octet of any event is
-// another's, live, queued, and in replays (CORE-3, R194, C92).
+// another's, live, queued, and in replays (CORE-3, R194).
 func TestAliasing(t *testing.T) {
 	t.Parallel()
 	const publishers, consumers, slow = 16, 20, 8

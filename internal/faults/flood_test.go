@@ -34,7 +34,7 @@ func floodLevel(seq uint64) string {
 // TestFlood: 200 MB pass 200 consumers that have a receive buffer of 4 KiB and
 // never read. The publisher is not refused or held up, the one who reads gets
 // all, the memory is bounded, those whom events may be dropped for stay, the
-// others are cut (R420 to R426, C41).
+// others are cut (R420 to R426).
 func TestFlood(t *testing.T) {
 	p := startRelay(t, "AEP_BUFFER=100")
 	for i := range floodStalled {
@@ -76,7 +76,7 @@ func TestFlood(t *testing.T) {
 	must(t, "memory", err)
 	shed, err := p.Metric("sluice_shed_events_total")
 	must(t, "metric", err)
-	t.Logf("C41: %d MB past %d stalled consumers in %v, peak memory %d MiB, %.0f events shed, %d subscriptions left",
+	t.Logf("%d MB past %d stalled consumers in %v, peak memory %d MiB, %.0f events shed, %d subscriptions left",
 		events*floodEvent/1_000_000, floodStalled, took, peak>>20, shed, h.Subscribers)
 	if peak > floodMemory && !testrelay.Race {
 		t.Errorf("R426: peak memory %d MiB, want at most %d", peak>>20, floodMemory>>20)
@@ -105,7 +105,7 @@ func awaitShed(t *testing.T, p *faults.Process) {
 
 // TestShedding: a stream and a socket that stop reading while thousands of events
 // of every severity come miss debug and info events only; the relay counts each
-// of them, and tells (R420, R421, R424a, C45).
+// of them, and tells (R420, R421, R424a).
 func TestShedding(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t, "AEP_BUFFER=100")
@@ -154,7 +154,7 @@ func TestShedding(t *testing.T) {
 		if r.view.Missing != r.view.Shed {
 			t.Errorf("R424a: %d events are missing and %d were told to be shed", r.view.Missing, r.view.Shed)
 		}
-		t.Logf("C45: %d events came, %d were shed", r.view.Events, r.view.Missing)
+		t.Logf("%d events came, %d were shed", r.view.Events, r.view.Missing)
 	}
 	if counted, err := p.Metric("sluice_shed_events_total"); err != nil || uint64(counted) != shed {
 		t.Errorf("%d events were told to be shed, the metric says %v (%v)", shed, counted, err)

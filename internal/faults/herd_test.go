@@ -119,7 +119,7 @@ func (m *herdMember) leave() {
 // TestReconnectHerd: consumers by the thousand are dropped at once and all come
 // back at once with their positions, streams and sockets. Each gets each event
 // exactly once; others are not disturbed; /healthz answers all the time (R165,
-// R192, R425, C48).
+// R192, R425).
 func TestReconnectHerd(t *testing.T) {
 	p := startRelay(t)
 	base := gauges(t, p)
@@ -150,14 +150,14 @@ func TestReconnectHerd(t *testing.T) {
 	h.publish(herdAfter)
 	h.each(len(h.members), func(m *herdMember) error { return m.read(herdBefore + herdAway + herdAfter) })
 	p99 := probe.end(t)
-	t.Logf("C48: %d of %d resumed in %v", back.Load(), len(h.members), took)
+	t.Logf("%d of %d resumed in %v", back.Load(), len(h.members), took)
 	if err := h.failure.get(); err != nil {
 		t.Error(err)
 	}
-	untouched.pulse.check(t, "C48: p99 of /healthz", p99, 5*time.Second)
+	untouched.pulse.check(t, "p99 of /healthz", p99, 5*time.Second)
 	h.each(len(h.members), func(m *herdMember) error { m.leave(); return nil })
 	untouched.end()
-	untouched.checkDelay("C48", 5*time.Second)
+	untouched.checkDelay("herd", 5*time.Second)
 	for _, pub := range h.pubs {
 		pub.Close()
 	}

@@ -9,7 +9,7 @@ import (
 
 // TestJoinRace: consumers that leave and come back at any moment, from where
 // they stand, while 5,000 events a second come, meet neither a hole nor an
-// overlap of replay and live, nor another order (R165, R192, R193, C30).
+// overlap of replay and live, nor another order (R165, R192, R193).
 func TestJoinRace(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t, "AEP_BUFFER=100000") // far more than ever come

@@ -29,7 +29,7 @@ const (
 // TestLeak: after tens of thousands of connections that came, subscribed and
 // left in every way there is, the relay has the goroutines, descriptors and
 // gauges that it had before, and the memory that it had after the first tenth
-// (R281, R334, R473, C89).
+// (R281, R334, R473).
 func TestLeak(t *testing.T) {
 	p := startRelay(t, "AEP_BUFFER=500")
 	seed := seedFlag.Seed(t)
@@ -53,11 +53,11 @@ func TestLeak(t *testing.T) {
 		t.Logf("%d cycles in %v", tenth, time.Since(begin))
 	}
 	h.end()
-	must(t, "C89", p.AwaitBaseline(base, patience))
+	must(t, "return to the baseline", p.AwaitBaseline(base, patience))
 	last := settled(t, p)
-	t.Logf("C89: %d KiB after the first %d cycles, %d KiB after %d", first>>10, tenth, last>>10, 10*tenth)
+	t.Logf("%d KiB after the first %d cycles, %d KiB after %d", first>>10, tenth, last>>10, 10*tenth)
 	if last > first+first/leakShare+leakSlack && !testrelay.Race {
-		t.Errorf("C89: memory grew from %d KiB to %d KiB", first>>10, last>>10)
+		t.Errorf("memory grew from %d KiB to %d KiB", first>>10, last>>10)
 	}
 }
 

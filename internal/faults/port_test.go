@@ -11,7 +11,7 @@ import (
 )
 
 // TestPortAfterKill: a relay that was killed with clients connected leaves a
-// port that the next one binds at once, and serves (C57).
+// port that the next one binds at once, and serves.
 func TestPortAfterKill(t *testing.T) {
 	t.Parallel()
 	port := testrelay.FixedPort(t)
@@ -49,7 +49,7 @@ func TestPortAfterKill(t *testing.T) {
 		p.Kill()
 		begin := time.Now()
 		p, err = testrelay.Spawn("AEP_PORT=" + port)
-		must(t, "C57: start on the port of the one that was killed", err)
+		must(t, "start on the port of the one that was killed", err)
 		t.Logf("round %d: served again %v after the kill", round, time.Since(begin))
 		for _, c := range clients {
 			c.Close()
@@ -60,7 +60,7 @@ func TestPortAfterKill(t *testing.T) {
 }
 
 // TestTwoOnOnePort: a second relay on a port that is taken ends at once and
-// says so; the first one is not disturbed (C57).
+// says so; the first one is not disturbed.
 func TestTwoOnOnePort(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t)
@@ -71,10 +71,10 @@ func TestTwoOnOnePort(t *testing.T) {
 		second, err := testrelay.Spawn("AEP_PORT=" + port)
 		if err == nil {
 			second.Kill()
-			t.Fatal("C57: two relays listen on one port")
+			t.Fatal("two relays listen on one port")
 		}
 		if !strings.Contains(err.Error(), "address already in use") {
-			t.Errorf("C57: a relay on a taken port says %v", err)
+			t.Errorf("a relay on a taken port says %v", err)
 		}
 	}
 	h.end()

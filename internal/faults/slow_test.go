@@ -51,7 +51,7 @@ func startTrickler(tb testing.TB, addr, first, rest string) *trickler {
 
 // TestSlowloris: 2,000 heads and 500 bodies that come an octet at a time, and
 // 500 connections that say nothing, disturb no stream. A head has 10 s from its
-// first octet, not from its last, and a body has to have a rate (R47, C16).
+// first octet, not from its last, and a body has to have a rate (R47).
 func TestSlowloris(t *testing.T) {
 	t.Parallel()
 	p := startRelay(t)
@@ -83,7 +83,7 @@ func TestSlowloris(t *testing.T) {
 	close(stop)
 	trickle.Wait()
 	h.end()
-	h.checkDelay("C16", 5*time.Second)
+	h.checkDelay("slow clients", 5*time.Second)
 	for _, c := range all {
 		_ = c.nc.Close()
 	}

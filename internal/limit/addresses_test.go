@@ -38,9 +38,9 @@ func TestKey(t *testing.T) {
 	f("64:ff9b::1", "::1", false)
 }
 
-// C54: with a cap of ten the eleventh of one address is refused, and others
+// With a cap of ten the eleventh of one address is refused, and others
 // do not feel it.
-func TestC54CapPerAddress(t *testing.T) {
+func TestCapPerAddress(t *testing.T) {
 	a := NewAddresses(10)
 	one, other := ip("2001:db8::1"), ip("192.0.2.1")
 	for i := range 10 {

@@ -305,7 +305,7 @@ func bySession(t *testing.T, all []string) map[string][]string {
 	return out
 }
 
-// TestR194Fidelity covers R194, R195, W17, C68, C74 and C76: what comes in goes
+// TestR194Fidelity covers R194, R195, W17: what comes in goes
 // out as the same text, on both bindings, live and replayed. Also covers R328.
 func TestR194Fidelity(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
-// TestR333FrameRules covers R303, R333, W2, C19, C21 and C22: each broken rule
+// TestR333FrameRules covers R303, R333, W2: each broken rule
 // closes this connection with its code, and only this one.
 func TestR333FrameRules(t *testing.T) {
 	t.Parallel()
@@ -32,22 +32,22 @@ func TestR333FrameRules(t *testing.T) {
 		bytes []byte
 		code  int
 	}{
-		{"C22 unmasked text", frames(relaytest.Frame{Opcode: text, Payload: ping, Unmasked: true}), 1002},
-		{"C22 unmasked ping", frames(relaytest.Frame{Opcode: pingOp, Unmasked: true}), 1002},
-		{"C22 opcode 3", frames(relaytest.Frame{Opcode: 3, Payload: ping}), 1002},
-		{"C22 opcode 7", frames(relaytest.Frame{Opcode: 7, Payload: ping}), 1002},
-		{"C22 opcode 0xB", frames(relaytest.Frame{Opcode: 0xB}), 1002},
-		{"C22 opcode 0xF", frames(relaytest.Frame{Opcode: 0xF}), 1002},
-		{"C22 RSV1", frames(relaytest.Frame{Opcode: text, Payload: ping, RSV: 4}), 1002},
-		{"C22 RSV2", frames(relaytest.Frame{Opcode: text, Payload: ping, RSV: 2}), 1002},
-		{"C22 RSV3 on a ping", frames(relaytest.Frame{Opcode: pingOp, RSV: 1}), 1002},
-		{"C22 RSV1 on a continuation", frames(relaytest.Frame{Opcode: text, Payload: ping[:3], NotFinal: true}, relaytest.Frame{Payload: ping[3:], RSV: 4}), 1002},
-		{"C22 continuation first", frames(relaytest.Frame{Opcode: cont, Payload: ping}), 1002},
-		{"C22 new text inside a message", frames(relaytest.Frame{Opcode: text, Payload: ping[:3], NotFinal: true}, relaytest.Frame{Opcode: text, Payload: ping}), 1002},
-		{"C22 binary inside a message", frames(relaytest.Frame{Opcode: text, Payload: ping[:3], NotFinal: true}, relaytest.Frame{Opcode: binary, Payload: ping}), 1002},
-		{"C21 fragmented ping", frames(relaytest.Frame{Opcode: pingOp, NotFinal: true}), 1002},
-		{"C21 ping of 126 bytes", frames(relaytest.Frame{Opcode: pingOp, Payload: make([]byte, 126)}), 1002},
-		{"C21 Close of 126 bytes", frames(closeWith(1000, strings.Repeat("x", 124))), 1002},
+		{"unmasked text", frames(relaytest.Frame{Opcode: text, Payload: ping, Unmasked: true}), 1002},
+		{"unmasked ping", frames(relaytest.Frame{Opcode: pingOp, Unmasked: true}), 1002},
+		{"opcode 3", frames(relaytest.Frame{Opcode: 3, Payload: ping}), 1002},
+		{"opcode 7", frames(relaytest.Frame{Opcode: 7, Payload: ping}), 1002},
+		{"opcode 0xB", frames(relaytest.Frame{Opcode: 0xB}), 1002},
+		{"opcode 0xF", frames(relaytest.Frame{Opcode: 0xF}), 1002},
+		{"RSV1", frames(relaytest.Frame{Opcode: text, Payload: ping, RSV: 4}), 1002},
+		{"RSV2", frames(relaytest.Frame{Opcode: text, Payload: ping, RSV: 2}), 1002},
+		{"RSV3 on a ping", frames(relaytest.Frame{Opcode: pingOp, RSV: 1}), 1002},
+		{"RSV1 on a continuation", frames(relaytest.Frame{Opcode: text, Payload: ping[:3], NotFinal: true}, relaytest.Frame{Payload: ping[3:], RSV: 4}), 1002},
+		{"continuation first", frames(relaytest.Frame{Opcode: cont, Payload: ping}), 1002},
+		{"new text inside a message", frames(relaytest.Frame{Opcode: text, Payload: ping[:3], NotFinal: true}, relaytest.Frame{Opcode: text, Payload: ping}), 1002},
+		{"binary inside a message", frames(relaytest.Frame{Opcode: text, Payload: ping[:3], NotFinal: true}, relaytest.Frame{Opcode: binary, Payload: ping}), 1002},
+		{"fragmented ping", frames(relaytest.Frame{Opcode: pingOp, NotFinal: true}), 1002},
+		{"ping of 126 bytes", frames(relaytest.Frame{Opcode: pingOp, Payload: make([]byte, 126)}), 1002},
+		{"Close of 126 bytes", frames(closeWith(1000, strings.Repeat("x", 124))), 1002},
 		{"Close of one byte", frames(relaytest.Frame{Opcode: cls, Payload: []byte{3}}), 1002},
 		{"Close 999", frames(closeWith(999, "")), 1002},
 		{"Close 1004", frames(closeWith(1004, "")), 1002},
@@ -60,10 +60,10 @@ func TestR333FrameRules(t *testing.T) {
 		{"overlong UTF-8", frames(relaytest.Frame{Opcode: text, Payload: []byte("\"\xc0\xaf\"")}), 1007},
 		{"character cut at the end", frames(relaytest.Frame{Opcode: text, Payload: []byte("\"\xe2\x82")}), 1007},
 		{"character cut at the end of the last fragment", frames(relaytest.Frame{Opcode: text, NotFinal: true, Payload: []byte("\"\xe2")}, relaytest.Frame{Payload: []byte("\x82")}), 1007},
-		{"C19 length 2^34", frames(relaytest.Frame{Opcode: text, Declared: 1 << 34}), 1009},
-		{"C19 length 2^40", frames(relaytest.Frame{Opcode: text, Declared: 1 << 40}), 1009},
-		{"C19 length 2^63-1", frames(relaytest.Frame{Opcode: text, Declared: 1<<63 - 1}), 1009},
-		{"C19 length 2^63", frames(relaytest.Frame{Opcode: text, Declared: 1 << 63}), 1002},
+		{"length 2^34", frames(relaytest.Frame{Opcode: text, Declared: 1 << 34}), 1009},
+		{"length 2^40", frames(relaytest.Frame{Opcode: text, Declared: 1 << 40}), 1009},
+		{"length 2^63-1", frames(relaytest.Frame{Opcode: text, Declared: 1<<63 - 1}), 1009},
+		{"length 2^63", frames(relaytest.Frame{Opcode: text, Declared: 1 << 63}), 1002},
 		{"R332 one over", frames(relaytest.Frame{Opcode: text, Declared: 1<<20 + 1}), 1009},
 		{"R332 fragments summed", frames(relaytest.Frame{Opcode: text, Payload: bytes.Repeat([]byte(" "), 1<<19), NotFinal: true}, relaytest.Frame{Declared: 1<<19 + 1}), 1009},
 	}
@@ -151,7 +151,7 @@ func TestR303Fragments(t *testing.T) {
 		_ = w.SendFrame(relaytest.Frame{NotFinal: true})
 		_ = w.SendFrame(relaytest.Frame{Payload: []byte(text[cut:])})
 		if m := w.next(); m.Opcode != relaytest.OpPong || string(m.Data) != payload {
-			t.Fatalf("C21: cut at %d: got %+v, want the pong", cut, m)
+			t.Fatalf("cut at %d: got %+v, want the pong", cut, m)
 		}
 		if e := w.frame("pong"); string(e.T) != `"é€😀"` {
 			t.Fatalf("cut at %d: t %s", cut, e.T)

@@ -102,8 +102,8 @@ func TestR302Subprotocols(t *testing.T) {
 	}
 }
 
-// TestC18BytesAfterTheUpgrade: what is glued to the handshake counts. Covers R309.
-func TestC18BytesAfterTheUpgrade(t *testing.T) {
+// TestBytesAfterTheUpgrade: what is glued to the handshake counts. Covers R309.
+func TestBytesAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, nil)
 	hello := relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(helloBoth)}.Bytes()

@@ -40,7 +40,7 @@ func reads(t *testing.T, c *relaytest.Conn, method string) *relaytest.Response {
 	return r
 }
 
-// TestR47HeadSize covers R47, W31 and C06: heads up to 128 KiB, then 431.
+// TestR47HeadSize covers R47, W31: heads up to 128 KiB, then 431.
 func TestR47HeadSize(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -134,7 +134,7 @@ func TestR49PipelineOrder(t *testing.T) {
 	}
 }
 
-// TestR49PipelineSplit covers C07: two requests cut at each byte.
+// TestR49PipelineSplit: two requests cut at each byte.
 func TestR49PipelineSplit(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, map[string]string{"AEP_BUFFER": "10"})
@@ -238,10 +238,10 @@ func (f *fixture) fill(t *testing.T, session string, n, size int) {
 	}
 }
 
-// TestC01SmugglingIsRefused covers C01, C03, C09 and plain syntax faults: the
+// TestSmugglingIsRefused covers bad framing and plain syntax faults: the
 // request is refused, the connection ends, and what follows is not answered.
 // Covers R32.
-func TestC01SmugglingIsRefused(t *testing.T) {
+func TestSmugglingIsRefused(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
 	post := func(framing, body string) string {
@@ -251,26 +251,26 @@ func TestC01SmugglingIsRefused(t *testing.T) {
 	hidden := "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
 	head := func(s string) string { return s + hidden }
 	cases := []struct{ name, request string }{
-		{"C01 length and chunked", post("Content-Length: 6\r\nTransfer-Encoding: chunked", "0\r\n\r\n"+hidden)},
-		{"C01 chunked and length", post("Transfer-Encoding: chunked\r\nContent-Length: 6", "0\r\n\r\n"+hidden)},
-		{"C03 conflict", post("Content-Length: 37\r\nContent-Length: 0", hidden)},
-		{"C03 conflict", post("Content-Length: 0\r\nContent-Length: 37", hidden)},
-		{"C03 list", post("Content-Length: 0, 37", hidden)},
-		{"C03 plus", post("Content-Length: +5", hidden)},
-		{"C03 minus", post("Content-Length: -1", hidden)},
-		{"C03 hex", post("Content-Length: 0x5", hidden)},
-		{"C03 letters", post("Content-Length: 5a", hidden)},
-		{"C03 empty", post("Content-Length: ", hidden)},
-		{"C03 20 digits", post("Content-Length: 99999999999999999999", hidden)},
-		{"C09 overflow", te("ffffffffffffffff\r\n" + hidden)},
-		{"C09 overflow", te("10000000000000000\r\n" + hidden)},
-		{"C09 negative", te("-1\r\n" + hidden)},
-		{"C09 leading space", te(" 5\r\nabcde\r\n0\r\n\r\n" + hidden)},
-		{"C09 trailing space", te("5 \r\nabcde\r\n0\r\n\r\n" + hidden)},
-		{"C09 empty", te("\r\n\r\n" + hidden)},
-		{"C09 prefix", te("0x5\r\nabcde\r\n0\r\n\r\n" + hidden)},
-		{"C09 data overruns", te("1\r\n\n\n0\r\n\r\n" + hidden)},
-		{"C09 bare LF", te("1\n\n\r\n0\r\n\r\n" + hidden)},
+		{"length and chunked", post("Content-Length: 6\r\nTransfer-Encoding: chunked", "0\r\n\r\n"+hidden)},
+		{"chunked and length", post("Transfer-Encoding: chunked\r\nContent-Length: 6", "0\r\n\r\n"+hidden)},
+		{"conflict", post("Content-Length: 37\r\nContent-Length: 0", hidden)},
+		{"conflict", post("Content-Length: 0\r\nContent-Length: 37", hidden)},
+		{"list", post("Content-Length: 0, 37", hidden)},
+		{"plus", post("Content-Length: +5", hidden)},
+		{"minus", post("Content-Length: -1", hidden)},
+		{"hex", post("Content-Length: 0x5", hidden)},
+		{"letters", post("Content-Length: 5a", hidden)},
+		{"empty", post("Content-Length: ", hidden)},
+		{"20 digits", post("Content-Length: 99999999999999999999", hidden)},
+		{"overflow", te("ffffffffffffffff\r\n" + hidden)},
+		{"overflow", te("10000000000000000\r\n" + hidden)},
+		{"negative", te("-1\r\n" + hidden)},
+		{"leading space", te(" 5\r\nabcde\r\n0\r\n\r\n" + hidden)},
+		{"trailing space", te("5 \r\nabcde\r\n0\r\n\r\n" + hidden)},
+		{"empty", te("\r\n\r\n" + hidden)},
+		{"prefix", te("0x5\r\nabcde\r\n0\r\n\r\n" + hidden)},
+		{"data overruns", te("1\r\n\n\n0\r\n\r\n" + hidden)},
+		{"bare LF", te("1\n\n\r\n0\r\n\r\n" + hidden)},
 		{"coding before chunked", post("Transfer-Encoding: gzip, chunked", "0\r\n\r\n"+hidden)},
 		{"chunked not last", post("Transfer-Encoding: chunked, gzip", "0\r\n\r\n"+hidden)},
 		{"chunked twice", post("Transfer-Encoding: chunked\r\nTransfer-Encoding: chunked", "0\r\n\r\n"+hidden)},
@@ -312,7 +312,7 @@ func TestC01SmugglingIsRefused(t *testing.T) {
 	}
 }
 
-func TestC03EqualLengthsAreTreatedAlike(t *testing.T) {
+func TestEqualLengthsAreTreatedAlike(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
 	body := relaytest.Event{Session: "s"}.JSON()
@@ -344,9 +344,9 @@ func TestW1StrangeTargets(t *testing.T) {
 	f.health(t)
 }
 
-// TestC04Expect: 100 Continue when a body is wanted, the refusal at once when
+// TestExpect: 100 Continue when a body is wanted, the refusal at once when
 // the head alone decides.
-func TestC04Expect(t *testing.T) {
+func TestExpect(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, map[string]string{"AEP_MAX_BODY": "4194304"})
 	body := relaytest.NDJSON(relaytest.Padded("s", 0, "info", 1<<20).JSON(), relaytest.Padded("s", 1, "info", 1<<20).JSON())
@@ -390,8 +390,8 @@ func TestC04Expect(t *testing.T) {
 	}
 }
 
-// TestC12KeepAlive: when a connection outlives its answer. Covers R16.
-func TestC12KeepAlive(t *testing.T) {
+// TestKeepAlive: when a connection outlives its answer. Covers R16.
+func TestKeepAlive(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
 	for _, c := range []struct {
@@ -429,9 +429,9 @@ func TestC12KeepAlive(t *testing.T) {
 	}
 }
 
-// TestC12Streams10: a stream for HTTP/1.0 is plain and ends with the
+// TestStreams10: a stream for HTTP/1.0 is plain and ends with the
 // connection (R271, R272a). Also covers R16.
-func TestC12Streams10(t *testing.T) {
+func TestStreams10(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
 	a, b := relaytest.Event{Session: "s"}.JSON(), relaytest.Event{Session: "s", Seq: 1}.JSON()

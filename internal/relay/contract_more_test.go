@@ -360,9 +360,9 @@ func TestR460Hurry(t *testing.T) {
 	drained(t, done)
 }
 
-// TestC61DrainIsSpread: with a drain window few streams, too, are told evenly
+// TestDrainIsSpread: with a drain window few streams, too, are told evenly
 // over it: neither all at once nor all at its end.
-func TestC61DrainIsSpread(t *testing.T) {
+func TestDrainIsSpread(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("drains for 3 s")

@@ -142,7 +142,7 @@ func TestR70VersionAndType(t *testing.T) {
 	}
 }
 
-// TestR75Bodies covers R73, R74, R75 and C73: what a body may hold.
+// TestR75Bodies covers R73, R74, R75: what a body may hold.
 // Also covers R100.
 func TestR75Bodies(t *testing.T) {
 	t.Parallel()
@@ -170,13 +170,13 @@ func TestR75Bodies(t *testing.T) {
 		{name: "R74 no final LF", body: e() + "\n" + e(), status: 202},
 		{name: "R74 CRLF", body: e() + "\r\n\r\n" + e() + "\r\n", status: 202},
 		{name: "R74 space and tab around", body: " \t" + e() + "\t \r\n", status: 202},
-		{name: "C73 one event as NDJSON", body: e(), status: 202},
-		{name: "C73 two on a line", body: e() + e() + "\n", status: 400, answer: invalidLine(0)},
-		{name: "C73 two on a line", body: e() + "\n" + e() + " " + e() + "\n", status: 400, answer: invalidLine(1)},
-		{name: "C73 junk", body: e() + "\n" + e() + " junk\n", status: 400, answer: invalidLine(1)},
-		{name: "C73 byte order mark", body: "\ufeff" + e() + "\n", status: 400, answer: invalidLine(0)},
-		{name: "C73 lone CR does not end a line", body: e() + "\r" + e() + "\n", status: 400, answer: invalidLine(0)},
-		{name: "C73 event over two lines", body: "{\n" + e()[1:], status: 400, answer: invalidLine(0)},
+		{name: "one event as NDJSON", body: e(), status: 202},
+		{name: "two on a line", body: e() + e() + "\n", status: 400, answer: invalidLine(0)},
+		{name: "two on a line", body: e() + "\n" + e() + " " + e() + "\n", status: 400, answer: invalidLine(1)},
+		{name: "junk", body: e() + "\n" + e() + " junk\n", status: 400, answer: invalidLine(1)},
+		{name: "byte order mark", body: "\ufeff" + e() + "\n", status: 400, answer: invalidLine(0)},
+		{name: "lone CR does not end a line", body: e() + "\r" + e() + "\n", status: 400, answer: invalidLine(0)},
+		{name: "event over two lines", body: "{\n" + e()[1:], status: 400, answer: invalidLine(0)},
 		{name: "array line", body: "[]\n", status: 400, answer: invalidEvent(0)},
 		{name: "null line", body: e() + "\nnull\n", status: 400, answer: invalidEvent(1)},
 		{name: "no-break space is not white space", body: "\u00a0" + e() + "\n", status: 400, answer: invalidLine(0)},
@@ -192,8 +192,8 @@ func TestR75Bodies(t *testing.T) {
 	}
 }
 
-// TestC69SkippedValuesAreValidated: a fault deep inside data refuses the body.
-func TestC69SkippedValuesAreValidated(t *testing.T) {
+// TestSkippedValuesAreValidated: a fault deep inside data refuses the body.
+func TestSkippedValuesAreValidated(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
 	j := []string{"AEP-Version: 0.1", "Content-Type: application/json"}
@@ -383,8 +383,8 @@ func TestR78VisibleAt202(t *testing.T) {
 	}
 }
 
-// TestC39IdempotentPublish: many copies at once, one held (R161, R190).
-func TestC39IdempotentPublish(t *testing.T) {
+// TestIdempotentPublish: many copies at once, one held (R161, R190).
+func TestIdempotentPublish(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
 	s := f.stream(t, "", relaytest.StreamOptions{})

@@ -169,7 +169,7 @@ func TestR427StalledStream(t *testing.T) {
 }
 
 // TestR420Shedding: stalled and over SOFT, debug and info go, notice and above
-// stay, and the consumer is told how many (R420, R421, R424a, C45).
+// stay, and the consumer is told how many (R420, R421, R424a).
 func TestR420Shedding(t *testing.T) {
 	t.Parallel()
 	for _, binding := range []string{"SSE", "WebSocket"} {

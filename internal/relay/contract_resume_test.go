@@ -73,7 +73,7 @@ func seqs(epoch uint64, from, to uint64) []at {
 }
 
 // TestR166Exhaustion is the table of R166 with its neighbours (R163, R165,
-// R167, R168, W14, C27).
+// R167, R168, W14).
 func TestR166Exhaustion(t *testing.T) {
 	t.Parallel()
 	cases := []struct {

@@ -87,7 +87,7 @@ func TestR31RouteTable(t *testing.T) {
 		}
 	}
 	if h := f.health(t); h.Subscribers != 0 || h.Connections != 0 {
-		t.Errorf("C14: after refused requests: %+v", h)
+		t.Errorf("after refused requests: %+v", h)
 	}
 }
 
@@ -118,7 +118,7 @@ func TestR36Preflight(t *testing.T) {
 }
 
 // Covers R35.
-func TestC64CORSOnRefusals(t *testing.T) {
+func TestCORSOnRefusals(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, nil)
 	r := f.do(t, "GET", f.request("GET", "/stream", "Origin: https://elsewhere.example"))

@@ -133,7 +133,7 @@ func rounds(t *testing.T, test func(*testing.T)) {
 }
 
 // TestR461Streams: what is queued, that is all that was acknowledged before
-// the signal (R78), then the comment and a regular end (C56).
+// the signal (R78), then the comment and a regular end.
 func TestR461Streams(t *testing.T) { rounds(t, endsStreams) }
 
 func endsStreams(t *testing.T) {

@@ -40,7 +40,7 @@ func TestR270RefusalOrder(t *testing.T) {
 	}
 }
 
-// TestR271Opening covers R271, R274, W18, C93 and C94: the head and the first
+// TestR271Opening covers R271, R274, W18: the head and the first
 // block come at once on an idle relay.
 func TestR271Opening(t *testing.T) {
 	t.Parallel()
@@ -164,7 +164,7 @@ func TestR275Order(t *testing.T) {
 	wantTexts(t, "live after replay", got[:min(5, len(got))], []string{c, ": replay-exhausted b 0:9", b, ": replay-exhausted a 0:9", a})
 }
 
-// TestR276LastEventID covers R276 to R278, W22 and C36.
+// TestR276LastEventID covers R276 to R278, W22.
 func TestR276LastEventID(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

@@ -148,7 +148,7 @@ func TestR326UnsubscribeDuringReplay(t *testing.T) {
 }
 
 // TestR327RepliesDuringReplay: a connection that replays to a slow reader still
-// gets answers, between the replayed events (R329, C26).
+// gets answers, between the replayed events (R329).
 func TestR327RepliesDuringReplay(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)

@@ -10,7 +10,7 @@ import (
 
 // Where each row of section 18 of the contract is tested.
 //
-//	W1   TestW1StrangeTargets, TestC01SmugglingIsRefused
+//	W1   TestW1StrangeTargets, TestSmugglingIsRefused
 //	W2   TestR333FrameRules
 //	W3   TestR306BeforeHello, TestR306AfterHello
 //	W4   TestR174BadFrom
@@ -42,7 +42,7 @@ import (
 //	W30  TestR44UpgradeElsewhere, TestR300Handshake
 //	W31  TestR47HeadSize, TestR47FullFromFitsInAQuery
 //	W32  TestR38WebPageGuards, TestR12Run
-//	W33  TestC62NoSecretInTheLog (and the end of every test with a token)
+//	W33  TestNoSecretInTheLog (and the end of every test with a token)
 //	W34  package auth: it cannot be seen from outside
 //	W35  TestR146ClaimBound, TestR312HelloLimits, TestR381RosterBound
 //	W36  TestR172From
@@ -81,9 +81,9 @@ func TestW20CommandsByPost(t *testing.T) {
 	}
 }
 
-// TestC62NoSecretInTheLog sends the token wherever a client can put it. The
+// TestNoSecretInTheLog sends the token wherever a client can put it. The
 // fixture reads the log when the test ends. Covers W33.
-func TestC62NoSecretInTheLog(t *testing.T) {
+func TestNoSecretInTheLog(t *testing.T) {
 	t.Parallel()
 	f := startTokenRelay(t, map[string]string{"AEP_MAX_BODY": "1000"})
 	q := "access_token=" + testToken

@@ -23,7 +23,7 @@ type Control struct {
 	// Version is the build version, shown by the admin listener and the sync
 	// surface.
 	Version string
-	// Reload signals a SIGHUP, which rereads the token file (C101). Simultaneous
+	// Reload signals a SIGHUP, which rereads the token file. Simultaneous
 	// signals are coalesced.
 	Reload <-chan struct{}
 	// Hurry is closed at the second termination signal, to skip the rest of the

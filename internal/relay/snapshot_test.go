@@ -9,9 +9,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
-// TestC97Snapshot: the snapshot of all loops has each consumer once, in the
+// TestSnapshot: the snapshot of all loops has each consumer once, in the
 // buckets that the admin page documents.
-func TestC97Snapshot(t *testing.T) {
+func TestSnapshot(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, map[string]string{"SLUICE_LOOPS": "2"})
 	const count = 3

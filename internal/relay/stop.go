@@ -148,7 +148,7 @@ func (r *Relay) post(f func(*serve.Worker)) {
 }
 
 // drain disconnects peers in steps, spreading the remaining ones evenly over
-// the rest of the drain window (C61).
+// the rest of the drain window.
 func (r *Relay) drain(ctx context.Context) {
 	if r.cfg.Drain <= 0 {
 		return
