@@ -177,6 +177,24 @@ func (s *Server) Serve() error {
 	return s.endErr
 }
 
+// AwaitDrained waits until no connection is left. If ctx ends first, it returns
+// notDrained, wrapped with the number of connections. If the server ends first,
+// it returns the result of Serve.
+func (s *Server) AwaitDrained(ctx context.Context, notDrained error) error {
+	tick := time.NewTicker(5 * time.Millisecond)
+	defer tick.Stop()
+	for s.Conns() > 0 {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return fmt.Errorf("%w (%d)", notDrained, s.Conns())
+		case <-s.ended:
+			return s.endErr
+		}
+	}
+	return nil
+}
+
 // start starts all components. On error it closes them all, including the
 // listeners, and the server cannot be reused.
 func (s *Server) start() error {

@@ -169,24 +169,8 @@ func (s *Server) shutdown(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainTime)
 	defer cancel()
-	err := s.awaitDrained(ctx)
+	err := s.server.AwaitDrained(ctx, ErrNotDrained)
 	stopCtx, cancelStop := context.WithTimeout(context.Background(), stopTime)
 	defer cancelStop()
 	return errors.Join(err, s.server.Stop(stopCtx))
-}
-
-// awaitDrained waits until no connection is left.
-func (s *Server) awaitDrained(ctx context.Context) error {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for s.server.Conns() > 0 {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%w (%d)", ErrNotDrained, s.server.Conns())
-		case <-s.served:
-			return s.serveErr
-		}
-	}
-	return nil
 }

@@ -3,7 +3,6 @@ package relay
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"time"
 
@@ -72,7 +71,7 @@ func (r *Relay) shutdown(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	err := r.awaitDrained(ctx)
+	err := r.server.AwaitDrained(ctx, ErrNotDrained)
 	stopCtx, cancelStop := context.WithTimeout(context.Background(), stopTime)
 	defer cancelStop()
 	if stopErr := r.server.Stop(stopCtx); stopErr != nil && err == nil {
@@ -178,20 +177,4 @@ func (r *Relay) drain(ctx context.Context) {
 			*share -= math.Trunc(*share)
 		})
 	}
-}
-
-// awaitDrained waits until no connection is left.
-func (r *Relay) awaitDrained(ctx context.Context) error {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for r.server.Conns() > 0 {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%w (%d)", ErrNotDrained, r.server.Conns())
-		case <-r.served:
-			return r.serveErr
-		}
-	}
-	return nil
 }
