@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/internal/strlist"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
@@ -123,18 +124,18 @@ func (f *Filter) Sessions() []string { return f.sessions }
 func (p *predicate) match(e *Event) bool {
 	switch p.attr {
 	case attrID:
-		return hasText(p.texts, e.ID())
+		return strlist.Contains(p.texts, e.ID())
 	case attrSession:
-		return hasText(p.texts, e.Session())
+		return strlist.Contains(p.texts, e.Session())
 	case attrSource:
-		return hasText(p.texts, e.Source())
+		return strlist.Contains(p.texts, e.Source())
 	case attrAgent:
-		return hasText(p.texts, e.Agent())
+		return strlist.Contains(p.texts, e.Agent())
 	case attrSubject:
 		subject, ok := e.Subject()
-		return ok && hasText(p.texts, subject)
+		return ok && strlist.Contains(p.texts, subject)
 	case attrType:
-		return hasText(p.texts, e.Type()) || hasPrefix(p.prefixes, e.Type())
+		return strlist.Contains(p.texts, e.Type()) || hasPrefix(p.prefixes, e.Type())
 	case attrEpoch:
 		return hasNumber(p.numbers, e.Epoch())
 	case attrSeverity:
@@ -150,7 +151,7 @@ func (p *predicate) match(e *Event) bool {
 func (p *predicate) matchValue(v Value) bool {
 	switch v.kind {
 	case KindString:
-		return hasText(p.texts, v.text)
+		return strlist.Contains(p.texts, v.text)
 	case KindBool:
 		return p.bools&boolBit(v.Bool()) != 0
 	}
@@ -170,18 +171,6 @@ func boolBit(b bool) uint8 {
 		return 2
 	}
 	return 1
-}
-
-// linearLimit is the length up to which a scan beats a binary search: most
-// strings differ in length, which a scan sees first.
-const linearLimit = 8
-
-func hasText(texts []string, s string) bool {
-	if len(texts) > linearLimit {
-		_, ok := slices.BinarySearch(texts, s)
-		return ok
-	}
-	return slices.Contains(texts, s)
 }
 
 func hasNumber(numbers []int64, n int64) bool {

@@ -3,6 +3,8 @@ package aepws
 import (
 	"crypto/sha256"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/internal/strlist"
 )
 
 // Length limits (B20).
@@ -157,21 +159,14 @@ var fieldNames = [fieldCount]string{
 
 // Texts of faults, by field.
 var (
-	missingReasons = reasons(" is missing")
-	twiceReasons   = reasons(" occurs twice")
-	textReasons    = reasons(" is not a non-empty string")
-	longReasons    = reasons(" is longer than 512 bytes (fixed limit)")
-	objectReasons  = reasons(" is not an object")
-	timeReasons    = reasons(" is not an RFC 3339 time with a zone")
-	versionReasons = reasons(" is not 0.1")
+	missingReasons = strlist.WithSuffix(fieldNames[:], " is missing")
+	twiceReasons   = strlist.WithSuffix(fieldNames[:], " occurs twice")
+	textReasons    = strlist.WithSuffix(fieldNames[:], " is not a non-empty string")
+	longReasons    = strlist.WithSuffix(fieldNames[:], " is longer than 512 bytes (fixed limit)")
+	objectReasons  = strlist.WithSuffix(fieldNames[:], " is not an object")
+	timeReasons    = strlist.WithSuffix(fieldNames[:], " is not an RFC 3339 time with a zone")
+	versionReasons = strlist.WithSuffix(fieldNames[:], " is not 0.1")
 )
-
-func reasons(suffix string) (all [fieldCount]string) {
-	for f, name := range fieldNames {
-		all[f] = name + suffix
-	}
-	return all
-}
 
 // fieldOf looks up a decoded name, case-sensitively (B17).
 func fieldOf(name []byte) field {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/internal/strlist"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
@@ -51,7 +52,7 @@ func (f *Filter) MatchDeadLetter(a *Attributes) bool {
 
 func (f *Filter) matchMembers(a *Attributes) bool {
 	for i := range f.members {
-		if m := &f.members[i]; !hasText(m.values, a.get(m.attr)) {
+		if m := &f.members[i]; !strlist.Contains(m.values, a.get(m.attr)) {
 			return false
 		}
 	}
@@ -59,7 +60,7 @@ func (f *Filter) matchMembers(a *Attributes) bool {
 }
 
 func (f *Filter) matchType(typ string) bool {
-	if f.anyType || hasText(f.types, typ) {
+	if f.anyType || strlist.Contains(f.types, typ) {
 		return true
 	}
 	for i := range f.patterns {
@@ -68,18 +69,6 @@ func (f *Filter) matchType(typ string) bool {
 		}
 	}
 	return false
-}
-
-// linearLimit is the length up to which a scan beats a binary search: most
-// strings differ in length, which a scan sees first.
-const linearLimit = 8
-
-func hasText(texts []string, s string) bool {
-	if len(texts) > linearLimit {
-		_, ok := slices.BinarySearch(texts, s)
-		return ok
-	}
-	return slices.Contains(texts, s)
 }
 
 // Canonical returns the filter's normalized text, including the tenant. Members

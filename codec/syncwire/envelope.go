@@ -3,6 +3,7 @@ package syncwire
 import (
 	"bytes"
 
+	"github.com/sluice-relay/sluice/codec/internal/strlist"
 	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
@@ -49,17 +50,10 @@ var fieldNames = [fieldCount]string{
 
 // Reasons of bad_envelope, by field.
 var (
-	absentReasons = reasons(" is missing")
-	twiceReasons  = reasons(" occurs twice")
-	stringReasons = reasons(" is not a non-empty string")
+	absentReasons = strlist.WithSuffix(fieldNames[:], " is missing")
+	twiceReasons  = strlist.WithSuffix(fieldNames[:], " occurs twice")
+	stringReasons = strlist.WithSuffix(fieldNames[:], " is not a non-empty string")
 )
-
-func reasons(suffix string) (all [fieldCount]string) {
-	for f, name := range fieldNames {
-		all[f] = name + suffix
-	}
-	return all
-}
 
 func fieldOf(name []byte) field {
 	switch string(name) {
