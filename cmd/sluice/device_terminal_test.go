@@ -145,7 +145,8 @@ func TestStatusText(t *testing.T) {
 			Refused: []refusedText{{Reason: "bad_tag", Count: 3, LastEvent: "e\x1b", LastAt: &at}},
 		})
 	none := string(deviceStatus{Deferred: 2, NextDue: &at}.text(render.Options{}, at))
-	if !strings.Contains(none, "deferred   2, the next until 2026-01-02T15:04:05Z; a clock is or was wrongrelay      none: ") {
+	if !strings.Contains(none, "deferred   2, the next until 2026-01-02T15:04:05Z; a clock is or was wrong") ||
+		!strings.Contains(none, "\nrelay      none: ") {
 		t.Errorf("%s", none)
 	}
 	if text := string(deviceStatus{Deferred: 2}.text(render.Options{}, at)); !strings.Contains(text, "2, until a newer version") {
