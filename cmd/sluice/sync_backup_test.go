@@ -5,14 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
-	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // The continuous backup of docs/sync-backup.md survives the loss of the disk,
@@ -23,9 +21,7 @@ func TestBackupWithLitestream(t *testing.T) {
 		t.Skip(`this test needs Litestream: run "make test-backup"`)
 	}
 	r := newBackupRig(t, tools)
-	if err := os.WriteFile(filepath.Join(r.dir, "litestream.yml"), []byte(r.block("Continuous backup", "yaml")), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	r.save("litestream.yml", r.block("Continuous backup", "yaml").text)
 	kill := r.replicate() // before there is a database
 	for range 2 {
 		r.disaster(func() {
@@ -35,7 +31,7 @@ func TestBackupWithLitestream(t *testing.T) {
 			r.awaitBackup()
 			kill()
 		}, func() {
-			r.run("Restore")
+			r.runSection("Restore")
 			kill = r.replicate()
 		})
 	}
@@ -43,24 +39,21 @@ func TestBackupWithLitestream(t *testing.T) {
 
 func TestBackupWithSnapshot(t *testing.T) {
 	r := newBackupRig(t)
-	r.disaster(func() { r.run("Snapshots") }, func() { r.run("Restore a snapshot") })
+	r.disaster(func() { r.runSection("Snapshots") }, func() { r.runSection("Restore a snapshot") })
 }
 
 // backupRig is a relay, a device, and a shell for the commands of the page.
 type backupRig struct {
-	t                            *testing.T
-	dir, data, port, url, laptop string
-	env                          []string
-	relay                        *process
+	*exampleRunner
+	data, url, laptop string
 }
 
 func newBackupRig(t *testing.T, path ...string) *backupRig {
-	dir := t.TempDir()
-	installProgram(t, dir)
-	r := &backupRig{t: t, dir: dir, data: filepath.Join(dir, "data"), port: "AEP_PORT=" + testrelay.FixedPort(t)}
-	path = append(path, filepath.Join(dir, "bin"), os.Getenv("PATH"))
-	r.env = []string{"PATH=" + strings.Join(path, ":"), "SLUICE_DATA=" + r.data, "BACKUP_URL=file://" + dir + "/backup"}
-	r.relay, r.url = syncRelay(t, r.data, r.port)
+	r := &backupRig{exampleRunner: newExampleRunner(t, "SLUICE_SURFACES=sync")}
+	r.data, r.url = filepath.Join(r.dir, "data"), r.rewrite("http://127.0.0.1:8787")
+	path = append(path, filepath.Join(r.dir, "bin"), os.Getenv("PATH"))
+	r.env = append(r.env, "PATH="+strings.Join(path, ":"), "SLUICE_DATA="+r.data, "BACKUP_URL=file://"+r.dir+"/backup")
+	r.serve("sluice serve")
 	r.laptop = restored(t, "laptop", r.url)
 	return r
 }
@@ -74,15 +67,14 @@ func (r *backupRig) disaster(backUp, restore func()) {
 	stopLoad := r.load()
 	backUp()
 	wantEverything := r.write()
-	_ = r.relay.cmd.Process.Kill()
-	_ = r.relay.cmd.Wait()
+	r.stopRelay()
 	stopLoad()
 	if err := os.RemoveAll(r.data); err != nil {
 		t.Fatal(err)
 	}
 
 	restore()
-	r.relay, _ = syncRelay(t, r.data, r.port)
+	r.serve("sluice serve")
 	phone := restored(t, "phone", r.url)
 	wantBackedUp(phone)
 	mustDevice(t, r.laptop, "", "sync")
@@ -127,18 +119,7 @@ func (r *backupRig) load() (stop func()) {
 }
 
 func (r *backupRig) replicate() (kill func()) {
-	cmd := r.shell("exec " + r.block("Continuous backup", "sh"))
-	cmd.Stdout = r.t.Output()
-	cmd.Stderr = cmd.Stdout
-	if err := cmd.Start(); err != nil {
-		r.t.Fatal(err)
-	}
-	kill = func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	}
-	r.t.Cleanup(kill)
-	return kill
+	return r.start(r.block("Continuous backup", "sh"))
 }
 
 // awaitBackup waits until the backup has all that the relay has now. Every
@@ -149,7 +130,7 @@ func (r *backupRig) awaitBackup() {
 		if files, _ := filepath.Glob(r.dir + "/backup/ltx/*/*.ltx"); len(files) < 2 {
 			return false // the first file may predate the relay's tables
 		}
-		r.run("Test the backup")
+		r.runSection("Test the backup")
 		return r.summary(filepath.Join(r.dir, "drill.db")).LastSeq >= want
 	})
 }
@@ -162,25 +143,9 @@ func (r *backupRig) summary(data string) (s syncstore.Summary) {
 	return s
 }
 
-// run runs the commands under a heading of the page.
-func (r *backupRig) run(heading string) {
-	if out, err := r.shell(r.block(heading, "sh")).CombinedOutput(); err != nil {
-		r.t.Fatalf("%s: %v\n%s", heading, err, out)
-	}
-}
+// runSection runs the commands under a heading of the page.
+func (r *backupRig) runSection(heading string) { r.run(r.block(heading, "sh")) }
 
-func (r *backupRig) shell(script string) *exec.Cmd {
-	cmd := exec.CommandContext(r.t.Context(), "/bin/sh", "-e", "-c", script)
-	cmd.Dir, cmd.Env, cmd.WaitDelay = r.dir, r.env, patience
-	return cmd
-}
-
-func (r *backupRig) block(heading, language string) string {
-	_, text, _ := strings.Cut(manualPage(r.t, "sync-backup.md"), "\n## "+heading+"\n")
-	_, text, _ = strings.Cut(text, "```"+language+"\n")
-	text, _, found := strings.Cut(text, "```")
-	if !found {
-		r.t.Fatalf("the page has no %s block under %q", language, heading)
-	}
-	return text
+func (r *backupRig) block(heading, language string) example {
+	return exampleUnder(r.t, "sync-backup.md", heading, language)
 }
