@@ -1,6 +1,4 @@
-# Needs Go and make; "make race" also a C compiler, "make benchcmp" also git,
-# "make conformance" also Node, "make check-js" Node and npm, and
-# "make test-clients" these, Chromium, nginx and HAProxy.
+# Every target needs Go and make. "make help" says which need more.
 # CI calls these targets and nothing else.
 
 GO       ?= go
@@ -22,12 +20,19 @@ ONLY   ?=
 ROUNDS ?= 0
 BENCH_OUT ?= bench/out
 
-# What the compiler is told of the relay's hot paths; "make profile" makes it
-# anew, and with "make build PGO=off" it is left out.
-PGO ?= $(CURDIR)/profiles/pgo/relay.pgo
+# All targets, and the tests that build the program, use the same flags so that
+# they share compiled packages. Tests skip vet because "make vet" runs it.
+export CGO_ENABLED := 0
+export GOFLAGS := -trimpath -buildvcs=false -pgo=off -vet=off $(shell $(GO) env GOFLAGS)
 
-# A release archive has no git directory: then the binary says "dev".
+# Only build, install and dist use the profile cmd/sluice/default.pgo, because
+# it recompiles every package. PGO=off leaves it out.
+PGO ?= auto
+
+# Outside a git checkout the version is "dev" and the commit is unknown.
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+COMMIT  ?= $(shell git rev-parse HEAD 2>/dev/null)
+STAMP    = -X main.buildVersion=$(VERSION) -X main.buildCommit=$(COMMIT)
 
 .DEFAULT_GOAL := help
 
@@ -38,26 +43,42 @@ help: ## list the targets
 	@echo "  Variables: PKG=$(PKG) FUZZTIME=$(FUZZTIME) BENCH=$(BENCH) BENCHTIME=$(BENCHTIME) COUNT=$(COUNT)"
 
 .PHONY: run
-run: build ## build and run the relay: bin/sluice serve
+run: sluice ## build and run the relay: bin/sluice serve
 	bin/sluice serve
 
-# On a socket of its own, so that it is in nobody's way. A question of an agent
-# is answered from another terminal with the two variables that it prints.
 .PHONY: demo
-demo: build ## a relay, a fleet of agents and a tail, side by side; ^C ends it
+demo: sluice ## run a relay, simulated agents and a tail until Ctrl-C
 	@.ci/demo
 
-# Static, without paths of the machine that builds it. The version goes in by
-# the linker, so that building asks nothing of git.
-.PHONY: build
-build: ## build bin/sluice and bin/sluicebench
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -pgo='$(PGO)' -ldflags '-X main.buildVersion=$(VERSION)' -o bin/sluice ./cmd/sluice
-	CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -o bin/sluicebench ./cmd/sluicebench
+.PHONY: sluice
+sluice: ## build bin/sluice quickly, without profile-guided optimization
+	@echo 'Building bin/sluice (first build: about 2 minutes on two cores, 110 MB of downloads)' >&2
+	@$(GO) build -ldflags '-s $(STAMP)' -o bin/sluice ./cmd/sluice
 
-# A module of its own, so that the relay's go.mod has nothing of them.
+.PHONY: build
+build: ## build the optimized bin/sluice with debug symbols, and bin/sluicebench
+	$(GO) build -pgo='$(PGO)' -ldflags '$(STAMP)' -o bin/sluice ./cmd/sluice
+	$(GO) build -o bin/sluicebench ./cmd/sluicebench
+
+.PHONY: install
+install: ## install the optimized sluice in GOBIN (default ~/go/bin)
+	$(GO) install -pgo='$(PGO)' -ldflags '-s $(STAMP)' ./cmd/sluice
+
+# The programs are discarded, so optimization is off to save time.
+CROSS ?= darwin/arm64 darwin/amd64 windows/amd64 linux/arm64
+
+.PHONY: cross
+cross: ## check that sluice compiles and links for macOS, Windows and Linux on Arm
+	@for platform in $(CROSS); do \
+		echo "== $$platform"; \
+		GOOS=$${platform%/*} GOARCH=$${platform#*/} \
+			$(GO) build -gcflags='all=-N -l -dwarf=false' -ldflags=-s -o /dev/null ./cmd/sluice || exit 1; \
+	done
+
+# A module of its own, to keep their dependencies out of the relay's go.mod.
 .PHONY: rivals
 rivals: ## build bin/benchrivals, the servers that the suite compares with
-	cd bench/rivals && CGO_ENABLED=0 $(GO) build -trimpath -buildvcs=false -o ../../bin/benchrivals .
+	cd bench/rivals && $(GO) build -o ../../bin/benchrivals .
 
 .PHONY: test
 test: ## run all tests
@@ -66,6 +87,24 @@ test: ## run all tests
 .PHONY: race
 race: ## run all tests with the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -timeout $(TIMEOUT) $(PKG)
+
+# The packages whose goroutines share memory, except the slow fault and model tests.
+CONCURRENT := ./engine/... ./internal/proto/... ./internal/client ./internal/client/follow \
+	$(addprefix ./internal/,admin auth limit relay upstream store/sqldb) \
+	$(addprefix ./internal/client/,publish aepwsclient firehoseclient)
+
+.PHONY: race-short
+race-short: ## run the concurrent packages' short tests with the race detector
+	CGO_ENABLED=1 $(GO) test -race -short -timeout $(TIMEOUT) $(CONCURRENT)
+
+.PHONY: test-slow
+test-slow: ## run what CI has no time for; do this before a release (about an hour)
+	$(MAKE) race TIMEOUT=20m
+	$(MAKE) fuzz
+	$(MAKE) microbench BENCHTIME=1x
+	$(MAKE) test-rivals
+	$(MAKE) bench-quick
+	$(MAKE) test-backup
 
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
@@ -143,7 +182,7 @@ bench-aepws: build ## measure the aep-0.1 binding (8 minutes)
 	bin/sluicebench aepws --out '$(BENCH_OUT)'
 
 .PHONY: bench-quick
-bench-quick: build rivals ## a smoke of the suite: everything works, no figure counts
+bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(VERSION)'
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'
@@ -169,7 +208,7 @@ kills: ## kill relays and devices SLUICE_KILLS times: the firehose, aep-0.1, syn
 
 # Both revisions are measured by the same command on the same machine.
 .PHONY: benchcmp
-benchcmp: ## compare benchmarks with those of revision BASE (benchstat)
+benchcmp: ## compare benchmarks with those of revision BASE (needs git)
 	@test -n "$(BASE)" || { echo "usage: make benchcmp BASE=<revision> [PKG=./engine/fanout] [BENCH=.] [COUNT=10]"; exit 2; }
 	@mkdir -p bench/out
 	@tree=$$(mktemp -d) && trap 'git worktree remove --force "$$tree" >/dev/null 2>&1; rm -rf "$$tree"' EXIT && \
@@ -181,7 +220,7 @@ benchcmp: ## compare benchmarks with those of revision BASE (benchstat)
 	$(GO) tool benchstat bench/out/old.txt bench/out/new.txt
 
 .PHONY: conformance
-conformance: build ## run the public live checker against bin/sluice (needs Node)
+conformance: sluice ## run the public live checker against bin/sluice (needs Node)
 	@if checker=$$(.ci/live-checker); then \
 		SLUICE_BIN='$(CURDIR)/bin/sluice' AEP_LIVE_JS="$$checker" $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/conformance; \
 	elif [ $$? -eq 3 ]; then echo "conformance: skipped, for the reason above"; \
@@ -211,16 +250,15 @@ $(LITESTREAM_DIR)/litestream:
 test-backup: $(LITESTREAM_DIR)/litestream ## run the recipes of docs/sync-backup.md (builds Litestream once)
 	SLUICE_LITESTREAM='$(abspath $(LITESTREAM_DIR))' $(GO) test -count=1 -timeout $(TIMEOUT) -run '^TestBackupWith' ./cmd/sluice
 
-# A profile names the file that was run: the relay runs from a directory that
-# says nothing of the machine.
+# A profile records the program's path, so the relay runs from a neutral directory.
 .PHONY: profile
 profile: build ## record CPU, heap, lock and wait profiles and refresh the PGO input
-	@mkdir -p /tmp/sluice-profile profiles/pgo && cp bin/sluice /tmp/sluice-profile/
+	@mkdir -p /tmp/sluice-profile && cp bin/sluice /tmp/sluice-profile/
 	rm -f profiles/out/*.pprof
 	bin/sluicebench profile --relay /tmp/sluice-profile/sluice --out profiles/out $(ONLY:%=--only '%')
 	@rm -r /tmp/sluice-profile
-	$(GO) tool pprof -proto -output profiles/pgo/relay.pgo profiles/out/*.cpu.pprof
-	$(GO) tool pprof -top -nodecount 25 bin/sluice profiles/pgo/relay.pgo
+	$(GO) tool pprof -proto -output cmd/sluice/default.pgo profiles/out/*.cpu.pprof
+	$(GO) tool pprof -top -nodecount 25 bin/sluice cmd/sluice/default.pgo
 
 .PHONY: cover
 cover: ## test coverage per function, into coverage.out

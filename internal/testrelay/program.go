@@ -23,7 +23,7 @@ func MainWithProgram(m *testing.M, program *string) int {
 	}
 	defer os.RemoveAll(dir)
 	*program = filepath.Join(dir, "sluice")
-	build := exec.Command("go", "build", "-o", *program, "../../cmd/sluice")
+	build := exec.Command("go", "build", "-pgo=off", "-ldflags=-s", "-o", *program, "../../cmd/sluice")
 	if out, err := build.CombinedOutput(); err != nil {
 		fmt.Fprintf(os.Stderr, "building the program: %v\n%s", err, out)
 		return 1
