@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"syscall"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/device"
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 const (
@@ -139,7 +139,7 @@ func (a *app) deviceSubcommand(name, usage, arguments, description string,
 			switch _, usage := errors.AsType[cmdline.UsageError](err); {
 			case err == nil || usage || err.Error() == "":
 				return err
-			case errors.Is(r.out.err, syscall.EPIPE) && !errors.Is(err, errHidden):
+			case platform.BrokenPipe(r.out.err) && !errors.Is(err, errHidden):
 				return nil // the pipe's reader has exited
 			case ctx.Err() != nil && errors.Is(err, context.Canceled):
 				return fmt.Errorf("%s: interrupted; what was written stays, the rest goes on with the next run", r.name())

@@ -19,7 +19,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
@@ -159,7 +158,7 @@ func (a *app) syncPath(cmd *cli.Command) (string, error) {
 	}
 	path := dir
 	if info, err := os.Stat(dir); err != nil || info.IsDir() {
-		path = filepath.Join(dir, relay.SyncFile)
+		path = filepath.Join(dir, syncstore.FileName)
 	}
 	return path, nil
 }

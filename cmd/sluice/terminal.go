@@ -10,12 +10,14 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
-// terminal returns the file behind w if it is a terminal, else nil.
+// terminal returns the file behind w if it is a terminal that interprets escape
+// sequences, else nil.
 func terminal(w io.Writer) *os.File {
 	f, ok := w.(*os.File)
-	if !ok || !isatty.IsTerminal(f.Fd()) {
+	if !ok || !isatty.IsTerminal(f.Fd()) || !platform.EnableEscapes(f) {
 		return nil
 	}
 	return f

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 // SaveEvery is the shortest time between two writes of a cursor or state file.
@@ -45,7 +47,7 @@ func ReadFile(path string, limit int, parse func([]byte) error) error {
 }
 
 // rename is replaced in tests, which cannot mount a file.
-var rename = os.Rename
+var rename = platform.Rename
 
 // WriteFile replaces a cursor or state file by a rename, so that a crash leaves
 // the old or the new content. A file that is mounted by itself, or is in a
@@ -94,9 +96,7 @@ func replace(path string, text []byte) error {
 	}
 	// Syncing the directory makes the rename survive a power failure. Some file
 	// systems cannot do that; the file is written all the same.
-	if d, err := os.Open(dir); err == nil {
-		_, _ = d.Sync(), d.Close()
-	}
+	_ = platform.Sync(dir)
 	return nil
 }
 

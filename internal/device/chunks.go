@@ -11,12 +11,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
-	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
 const (
@@ -37,6 +36,9 @@ var (
 // chunkStore is a directory of sealed chunks, named by their hashes. Every read
 // verifies the hash, so there is no other metadata. Chunks appear atomically,
 // by rename. Any goroutine, any process.
+//
+// A file system that ignores case leaves over 200 bits of a name, so names do
+// not collide there either.
 type chunkStore string
 
 func (c chunkStore) path(hash string) string { return filepath.Join(string(c), hash) }
@@ -115,7 +117,7 @@ func (c chunkStore) put(hash string, sealed []byte) (err error) {
 	_, err = f.Write(sealed)
 	err = errors.Join(err, f.Sync(), f.Close())
 	if err == nil {
-		err = os.Rename(f.Name(), c.path(hash))
+		err = platform.Rename(f.Name(), c.path(hash))
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
@@ -133,19 +135,19 @@ func (c chunkStore) drop(chunks []synccrypt.Chunk) {
 }
 
 // flush syncs the directory. Call it before recording that chunks are stored.
-func (c chunkStore) flush() error { return sqldb.SyncFile(string(c)) }
+func (c chunkStore) flush() error { return platform.Sync(string(c)) }
 
 // use blocks sweeps while a blob is being built, because no manifest names its
 // chunks yet.
 func (c chunkStore) use() (done func(), err error) {
-	return lockPath(string(c), syscall.LOCK_SH, lockTimeout)
+	return lockPath(string(c), platform.Shared, lockTimeout)
 }
 
 // sweep removes chunks and partial files older than sweepAge, except those that
 // spare deletes from the bounded candidate set. It does nothing while a blob is
 // being built.
 func (c chunkStore) sweep(now time.Time, spare func(candidates map[string]struct{}) error) (removed int, err error) {
-	unlock, err := lockPath(string(c), syscall.LOCK_EX, 0)
+	unlock, err := lockPath(string(c), platform.Exclusive, 0)
 	if errors.Is(err, ErrBusy) {
 		return 0, nil
 	}
@@ -174,7 +176,7 @@ func (c chunkStore) sweep(now time.Time, spare func(candidates map[string]struct
 			return removed, err
 		}
 		for name := range old {
-			if err := os.Remove(c.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if err := platform.Remove(c.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return removed, err
 			}
 			removed++

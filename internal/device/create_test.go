@@ -7,10 +7,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -263,15 +263,15 @@ func TestSettleAfterCut(t *testing.T) {
 
 func TestLock(t *testing.T) {
 	dir := t.TempDir()
-	unlock, err := lockPath(dir, syscall.LOCK_SH, 0)
+	unlock, err := lockPath(dir, platform.Shared, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	shared, err := lockPath(dir, syscall.LOCK_SH, 0)
+	shared, err := lockPath(dir, platform.Shared, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := lockPath(dir, syscall.LOCK_EX, 0); !errors.Is(err, ErrBusy) {
+	if _, err := lockPath(dir, platform.Exclusive, 0); !errors.Is(err, ErrBusy) {
 		t.Errorf("locked twice: %v", err)
 	}
 	shared()
@@ -281,7 +281,7 @@ func TestLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer alone()
-	if _, err := lockPath(dir, syscall.LOCK_SH, 0); !errors.Is(err, ErrBusy) {
+	if _, err := lockPath(dir, platform.Shared, 0); !errors.Is(err, ErrBusy) {
 		t.Errorf("shared with who is alone: %v", err)
 	}
 }

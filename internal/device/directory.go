@@ -7,11 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
-	"github.com/sluice-relay/sluice/internal/store/sqldb"
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 // The files of a device's directory. The credentials change only under the
@@ -44,31 +43,19 @@ func (p directory) path(name string) string { return filepath.Join(string(p), na
 // lock excludes other processes and goroutines from changing the credentials.
 // It returns ErrBusy after lockTimeout.
 func (p directory) lock() (unlock func(), err error) {
-	return lockPath(string(p), syscall.LOCK_EX, lockTimeout)
+	return lockPath(string(p), platform.Exclusive, lockTimeout)
 }
 
-// lockPath locks a file or directory with flock(2). The lock ends with the
-// process, and also excludes other callers in the same process.
-func lockPath(path string, how int, patience time.Duration) (unlock func(), err error) {
-	f, err := os.Open(path)
+// lockPath locks a file or directory, or returns ErrBusy after the timeout.
+func lockPath(path string, mode platform.LockMode, timeout time.Duration) (unlock func(), err error) {
+	unlock, err = platform.LockPath(path, mode, timeout)
+	if errors.Is(err, platform.ErrLocked) {
+		err = ErrBusy
+	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("locking %q: %w", path, err)
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(5 * time.Millisecond) {
-		err = syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB)
-		if err == nil {
-			return func() { _ = f.Close() }, nil // which unlocks it
-		}
-		if !errors.Is(err, syscall.EWOULDBLOCK) && !errors.Is(err, syscall.EINTR) {
-			break
-		}
-		if !time.Now().Before(deadline) {
-			err = ErrBusy
-			break
-		}
-	}
-	_ = f.Close()
-	return nil, fmt.Errorf("locking %q: %w", path, err)
+	return unlock, nil
 }
 
 func (p directory) has(name string) bool {
@@ -81,15 +68,14 @@ func (p directory) has(name string) bool {
 // credential.
 func (p directory) read(name string) (*synccrypt.Identity, string, error) {
 	path := p.path(name)
-	info, err := os.Stat(path)
+	exposure, err := platform.Exposure(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil
 	case err != nil:
 		return nil, "", err
-	case info.Mode().Perm()&0o077 != 0:
-		return nil, "", fmt.Errorf("%w: %q has mode %04o; run chmod 600 on it, and re-key if somebody may have read it",
-			ErrMode, path, info.Mode().Perm())
+	case exposure != "":
+		return nil, "", fmt.Errorf("%w: %q %s, and re-key if somebody may have read it", ErrMode, path, exposure)
 	}
 	text, err := ReadCredential(path, nil)
 	if err != nil {
@@ -115,10 +101,10 @@ func (p directory) write(name, credential string) error {
 
 // rename renames a file durably.
 func (p directory) rename(from, to string) error {
-	if err := os.Rename(p.path(from), p.path(to)); err != nil {
+	if err := platform.Rename(p.path(from), p.path(to)); err != nil {
 		return err
 	}
-	return sqldb.SyncFile(string(p))
+	return platform.Sync(string(p))
 }
 
 // remove deletes a file durably, if it exists.
@@ -126,10 +112,10 @@ func (p directory) remove(name string) error {
 	if !p.has(name) {
 		return nil
 	}
-	if err := ignoreAbsent(os.Remove(p.path(name))); err != nil {
+	if err := ignoreAbsent(platform.Remove(p.path(name))); err != nil {
 		return err
 	}
-	return sqldb.SyncFile(string(p))
+	return platform.Sync(string(p))
 }
 
 // writeSynced creates or overwrites a private file and syncs it.
@@ -138,7 +124,9 @@ func writeSynced(path string, data []byte) error {
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
+	if err = platform.MakePrivate(path); err == nil {
+		_, err = f.Write(data)
+	}
 	return errors.Join(err, f.Sync(), f.Close())
 }
 

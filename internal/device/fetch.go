@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
-	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
 // Errors of fetching.
@@ -99,12 +99,12 @@ func (d *Device) FetchFile(ctx context.Context, blob, path string, progress func
 		err = out.Sync()
 	}
 	if err = errors.Join(err, out.Close()); err == nil {
-		err = os.Rename(part, path)
+		err = platform.Rename(part, path)
 	}
 	if err != nil {
-		return errors.Join(err, ignoreAbsent(os.Remove(part)))
+		return errors.Join(err, ignoreAbsent(platform.Remove(part)))
 	}
-	return sqldb.SyncFile(filepath.Dir(path))
+	return platform.Sync(filepath.Dir(path))
 }
 
 // fetchMissing downloads the missing chunks of all blobs. It continues after a

@@ -3,10 +3,10 @@ package device
 import (
 	"context"
 	"errors"
-	"os"
 	"slices"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -101,7 +101,7 @@ func (d *Device) collectBatch(queue int64, batch []devicestore.Garbage, remove f
 // removeChunks removes chunk files. One that cannot be removed is left to Purge.
 func (d *Device) removeChunks(hashes []string) error {
 	for _, hash := range hashes {
-		if err := ignoreAbsent(os.Remove(d.chunks().path(hash))); err != nil {
+		if err := ignoreAbsent(platform.Remove(d.chunks().path(hash))); err != nil {
 			d.o.Log.Warn("cannot remove an unused chunk", "err", err)
 		}
 	}

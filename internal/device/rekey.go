@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"syscall"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 // rekeyRounds bounds the syncs under the new owner. The first sends the rows;
@@ -106,7 +106,7 @@ func (d *Device) fetchAll(ctx context.Context, progress func(Progress)) error {
 // crash at any point. It waits for a running Attach, whose chunks are sealed
 // for the old owner.
 func (d *Device) changeOwner(from, to *synccrypt.Identity, credential string) error {
-	attached, err := lockPath(string(d.chunks()), syscall.LOCK_EX, lockTimeout)
+	attached, err := lockPath(string(d.chunks()), platform.Exclusive, lockTimeout)
 	if err != nil {
 		return err
 	}

@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -136,7 +136,7 @@ func TestRekeyKeepsCredentialForBlobs(t *testing.T) {
 	if err := d.changeOwner(old, next, now); err != nil {
 		t.Fatal(err)
 	}
-	unlock, err := lockPath(d.directory().path(oldFile), syscall.LOCK_EX, 0)
+	unlock, err := lockPath(d.directory().path(oldFile), platform.Exclusive, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,9 +5,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"syscall"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -50,7 +50,7 @@ func (d *Device) finishRekey(ctx context.Context, relay devicestore.Relay) error
 // blob is done when its row is written; after a crash it starts over and its
 // partial chunks are swept. It returns at once if another process is resealing.
 func (d *Device) resealBlobs(ctx context.Context, old *synccrypt.Identity) error {
-	done, err := lockPath(d.directory().path(oldFile), syscall.LOCK_EX, 0)
+	done, err := lockPath(d.directory().path(oldFile), platform.Exclusive, 0)
 	if errors.Is(err, ErrBusy) || ignoreAbsent(err) == nil && err != nil {
 		return nil
 	}

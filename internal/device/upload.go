@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -146,7 +146,7 @@ func (d *Device) blobLane(relay int64) devicestore.Lane {
 // is nil. The file need not survive a crash.
 func (d *Device) pauseBlobs(relay int64, refusal error) error {
 	if refusal == nil {
-		return ignoreAbsent(os.Remove(d.pausedPath(relay)))
+		return ignoreAbsent(platform.Remove(d.pausedPath(relay)))
 	}
 	text, err := json.Marshal(d.laneAfter(refusal, d.blobLane(relay)))
 	if err != nil {
@@ -158,7 +158,7 @@ func (d *Device) pauseBlobs(relay int64, refusal error) error {
 	}
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), d.pausedPath(relay))
+		err = platform.Rename(f.Name(), d.pausedPath(relay))
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
@@ -170,15 +170,12 @@ func (d *Device) pauseBlobs(relay int64, refusal error) error {
 // retryBlobs ends the pauses of all relays, as a local write and an explicit
 // sync do (D34).
 func (d *Device) retryBlobs() {
-	names, _ := filepath.Glob(filepath.Join(escapeGlob(d.dir), pausedPrefix+"*")) // the pattern is good
-	for _, name := range names {
-		_ = os.Remove(name)
+	entries, _ := os.ReadDir(d.dir) // on an error the pauses expire by themselves
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), pausedPrefix) {
+			_ = os.Remove(d.directory().path(e.Name()))
+		}
 	}
-}
-
-// escapeGlob makes a path match itself.
-func escapeGlob(path string) string {
-	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(path)
 }
 
 func (d *Device) pausedPath(relay int64) string {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
@@ -142,7 +143,7 @@ func Create(path, owner, device string, o Options) (*Store, error) {
 	}
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
 	if err == nil {
-		err = errors.Join(f.Close(), sqldb.SyncFile(filepath.Dir(path)))
+		err = errors.Join(f.Close(), platform.MakePrivate(path), platform.Sync(filepath.Dir(path)))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("device store: %w", err)

@@ -5,6 +5,7 @@ import (
 	"database/sql"
 	"errors"
 	"net/url"
+	"runtime"
 	"strconv"
 	"time"
 
@@ -25,8 +26,11 @@ type Conn struct {
 // Source returns a data source name for path, escaping special characters. The
 // pragmas run on each connection. busy is how long to wait for a lock.
 func Source(path string, busy time.Duration, pragmas ...string) string {
-	name := "file:" + (&url.URL{Path: path}).EscapedPath() +
-		"?_pragma=busy_timeout(" + strconv.FormatInt(busy.Milliseconds(), 10) + ")"
+	// With its separators escaped, no path (C:\x, //host/share) looks like a URI's host.
+	name := "file:" + url.PathEscape(path) + "?_pragma=busy_timeout(" + strconv.FormatInt(busy.Milliseconds(), 10) + ")"
+	if runtime.GOOS == "darwin" {
+		name += "&_pragma=fullfsync(1)" // plain fsync leaves the data in the drive's cache
+	}
 	for _, p := range pragmas {
 		name += "&_pragma=" + url.QueryEscape(p)
 	}

@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 // Size is a file's size in bytes, 0 when there is none.
@@ -36,7 +38,7 @@ func MakeDir(path string) error {
 	var named []string // directories that get a new entry
 	for at := path; ; at = filepath.Dir(at) {
 		_, err := os.Stat(at)
-		if !errors.Is(err, fs.ErrNotExist) {
+		if !errors.Is(err, fs.ErrNotExist) || at == filepath.Dir(at) {
 			break // it exists, or MkdirAll reports the error
 		}
 		named = append(named, filepath.Dir(at))
@@ -44,19 +46,15 @@ func MakeDir(path string) error {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return err
 	}
+	if len(named) > 0 {
+		if err := platform.MakePrivate(path); err != nil {
+			return err
+		}
+	}
 	for _, dir := range named {
-		if err := SyncFile(dir); err != nil {
+		if err := platform.Sync(dir); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// SyncFile flushes a file or directory to disk.
-func SyncFile(path string) error {
-	f, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

@@ -1,18 +1,15 @@
 package sqldb
 
 import (
-	"errors"
 	"os"
-	"syscall"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
-const (
-	// turnstileWait bounds the wait for a process that is suspended while it
-	// holds the turnstile.
-	turnstileWait  = time.Second
-	turnstileRetry = 500 * time.Microsecond
-)
+// turnstileWait bounds the wait for a process that is suspended while it holds
+// the turnstile.
+const turnstileWait = time.Second
 
 // Turnstile makes the writers of several processes take turns. SQLite's write
 // lock has no queue: a busy writer takes it again before a waiting one wakes up.
@@ -34,16 +31,9 @@ func OpenTurnstile(database string) Turnstile {
 
 // Pass runs f while holding the turnstile.
 func (t Turnstile) Pass(f func() error) error {
-	if t.file == nil {
-		return f()
+	if t.file != nil && platform.Lock(t.file, platform.Exclusive, turnstileWait) == nil {
+		defer func() { _ = platform.Unlock(t.file) }()
 	}
-	fd := int(t.file.Fd())
-	for end := time.Now().Add(turnstileWait); time.Now().Before(end); time.Sleep(turnstileRetry) {
-		if err := syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
-			break
-		}
-	}
-	defer func() { _ = syscall.Flock(fd, syscall.LOCK_UN) }()
 	return f()
 }
 

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
@@ -41,14 +42,14 @@ func copyTo(ctx context.Context, db *sqldb.Conn, path string, verify func() erro
 		return fmt.Errorf("store: backup: %w", err)
 	}
 	part := f.Name()
-	if err = f.Close(); err == nil {
+	if err = errors.Join(f.Close(), platform.MakePrivate(part)); err == nil {
 		_, err = db.SQL().ExecContext(ctx, "VACUUM INTO ?", part)
 		err = sqldb.Classify(err)
 	}
 	for _, step := range []func() error{
-		func() error { return sqldb.SyncFile(part) }, verify,
+		func() error { return platform.Sync(part) }, verify,
 		func() error { return place(part, path) },
-		func() error { return sqldb.SyncFile(filepath.Dir(path)) },
+		func() error { return platform.Sync(filepath.Dir(path)) },
 	} {
 		if err == nil {
 			err = step()
@@ -76,7 +77,7 @@ func absent(path string) error {
 func place(part, path string) error {
 	err := os.Link(part, path)
 	if err == nil {
-		return os.Remove(part)
+		return platform.Remove(part)
 	}
 	if errors.Is(err, fs.ErrExist) {
 		return err
@@ -84,11 +85,11 @@ func place(part, path string) error {
 	if err := absent(path); err != nil {
 		return err
 	}
-	return os.Rename(part, path)
+	return platform.Rename(part, path)
 }
 
 func removeIfThere(path string) error {
-	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+	if err := platform.Remove(path); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil

@@ -24,6 +24,9 @@ var (
 	ErrInUse = errors.New("store: another process has the database open")
 )
 
+// FileName is the name of the database in a relay's data directory.
+const FileName = "sync.db"
+
 // Inspector reads a database, whether or not a relay is using it. It never
 // migrates, issues sequence numbers, compacts or checkpoints. Except in Backup
 // and Summary, a snapshot lasts for one query. Pushes never wait for it.

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/engine/netloop"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/relay"
+)
+
+// relayControl and runRelay keep package relay out of the builds for other systems.
+type relayControl = relay.Control
+
+var runRelay = relay.Run
+
+var errNoTokenFile = errors.New("names no file")
+
+// runServe reads the configuration and runs the relay until a signal.
+func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
+	// Do this first: an early SIGHUP must not end the process.
+	ctx, ctl, release := catchSignals(ctx)
+	if !a.exits {
+		defer release()
+	}
+	if err := cmdline.NoArguments(cmd); err != nil {
+		return err
+	}
+	cfg, err := a.configure(cmd)
+	if err != nil {
+		return cmdline.UsageError{Err: err}
+	}
+	if cmd.Bool(flagPrintConfig) {
+		_, err := fmt.Fprint(a.stdout, cfg)
+		return err
+	}
+	a.surviveClosedStdout()
+	log, flush := a.relayLogger(cfg)
+	defer flush()
+	warn(log, cfg)
+	err = a.serve(ctx, cfg, log, a.stdout, ctl)
+	if wrong, ok := errors.AsType[*config.VariableError](err); ok { // detected only at startup
+		return cmdline.UsageError{Err: wrong}
+	}
+	return err
+}
+
+// warn logs settings that are valid but risky.
+func warn(log *slog.Logger, cfg config.Config) {
+	for _, name := range cfg.ServiceLinks {
+		log.Warn(name+" is ignored: Kubernetes set it to the address of a Service with a matching name; "+
+			"set it yourself, or set enableServiceLinks: false in the pod", "port", cfg.Port)
+	}
+	if cfg.Exposed() {
+		log.Warn("no token is set and the bind address is not loopback: anyone who reaches it may read and publish; "+
+			"set AEP_TOKEN, or bind loopback", "listen", strings.Join(cfg.ListenAddrs(), " "))
+	}
+	if cfg.MemoryTight() {
+		log.Warn("the replay buffers and the live window alone would fill the memory limit, and the collector would run "+
+			"without a pause: lower AEP_BUFFER_BYTES, or raise GOMEMLIMIT",
+			"buffer_bytes", cfg.BufferBytes, "memory_limit_bytes", cfg.MemoryLimitBytes)
+	}
+	if cfg.TokenFile == "" {
+		return
+	}
+	if err := auth.TokenFileWarning(cfg.TokenFile); err != nil {
+		log.Warn("the token file is not private", "error", err)
+	}
+}
+
+// configure reads the configuration; flags override the environment. It also
+// reads the token file, so that a bad one prevents startup (R11).
+func (a *app) configure(cmd *cli.Command) (config.Config, error) {
+	over := map[string]string{}
+	flagOf := map[string]string{}
+	for _, v := range config.Variables() {
+		if v.Flag != "" && cmd.IsSet(v.Flag) {
+			over[v.Env] = cmd.String(v.Flag)
+			flagOf[v.Env] = "--" + v.Flag
+		}
+	}
+	// An empty flag normally clears its variable. Here it is more likely an unset
+	// shell variable, and would silently open the relay.
+	if file, set := over[config.EnvTokenFile]; set && file == "" {
+		return config.Config{}, nameFlag(&config.VariableError{Env: config.EnvTokenFile, Err: errNoTokenFile}, flagOf)
+	}
+	sockets, err := netloop.InheritedListeners(a.variable)
+	if err != nil {
+		return config.Config{}, err
+	}
+	cfg, err := config.FromEnv(func(name string) (string, bool) {
+		if value, ok := over[name]; ok {
+			return value, true
+		}
+		return a.lookup(name)
+	}, sockets...)
+	if err == nil {
+		_, err = cfg.Tokens()
+	}
+	for _, name := range cfg.ServiceLinks {
+		if flagOf[name] != "" { // Kubernetes sets no flags
+			err = &config.VariableError{Env: name, Err: config.ErrNotNumber}
+		}
+	}
+	return cfg, nameFlag(err, flagOf)
+}
+
+// nameFlag adds the flag's name to a variable's error if the value came from
+// that flag.
+func nameFlag(err error, flagOf map[string]string) error {
+	wrong, ok := errors.AsType[*config.VariableError](err)
+	if !ok || flagOf[wrong.Env] == "" {
+		return err
+	}
+	return &config.VariableError{Env: wrong.Env + " (" + flagOf[wrong.Env] + ")", Err: wrong.Err}
+}
+
+// catchSignals handles the relay's signals:
+//
+//   - The first SIGTERM or SIGINT ends the returned context (R460).
+//   - The second closes Hurry; further ones change nothing.
+//   - SIGHUP sends to Reload. Signals that arrive while a reload is
+//     pending share that reload.
+//
+// Until release is called, none of these signals ends the process.
+func catchSignals(parent context.Context) (ctx context.Context, ctl relay.Control, release func()) {
+	ctx, cancel := context.WithCancel(parent)
+	// Each kind has its own buffered channel, so that a flood of one cannot
+	// displace the other.
+	end := make(chan os.Signal, 2)
+	hangup := make(chan os.Signal, 1)
+	signal.Notify(end, syscall.SIGTERM, syscall.SIGINT)
+	signal.Notify(hangup, syscall.SIGHUP)
+
+	reload := make(chan struct{}, 1)
+	hurry := make(chan struct{})
+	released := make(chan struct{})
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for ends := 0; ; {
+			select {
+			case <-end:
+				switch ends++; ends {
+				case 1:
+					cancel()
+				case 2:
+					close(hurry)
+				}
+			case <-hangup:
+				select {
+				case reload <- struct{}{}:
+				default:
+				}
+			case <-released:
+				return
+			}
+		}
+	}()
+	return ctx, relay.Control{Version: version(), Reload: reload, Hurry: hurry}, func() {
+		signal.Stop(end)
+		signal.Stop(hangup)
+		close(released)
+		<-done
+		cancel()
+	}
+}
