@@ -15,16 +15,16 @@ import (
 const (
 	maxAEPWSConnections = 1 << 20
 	maxRetentionEvents  = 1 << 40
-	maxRetentionMillis  = 10 * 365 * 24 * 60 * 60 * 1000
-	minHeartbeatMillis  = 1000
-	maxHeartbeatMillis  = 300_000
+	maxRetentionAge     = 10 * 365 * 24 * time.Hour
+	minHeartbeat        = time.Second
+	maxHeartbeat        = 5 * time.Minute
 	maxAEPWSAttempts    = 10
 	maxMultiplier       = 1000
 	maxExtraTypes       = 1000
 )
 
 var (
-	errHeartbeat  = errors.New("is neither 0 nor 1000 to 300000")
+	errHeartbeat  = errors.New("must be 0, or from 1s to 5m; a bare number is in milliseconds")
 	errMultiplier = errors.New("is not a decimal number from 1 to 1000")
 	errExtraTypes = errors.New("names more than 1,000 types")
 )
@@ -43,9 +43,6 @@ var otherPaths = []string{
 // returned separately, so that printing the settings cannot leak it.
 func (r *reader) aepws() (c aepws.Settings, token Secret) {
 	c = aepws.DefaultSettings()
-	millis := func(env string, value time.Duration, least, most int64) time.Duration {
-		return time.Duration(r.integer(env, value.Milliseconds(), least, most)) * time.Millisecond
-	}
 	if s := r.text(EnvAEPWSPath); s != "" {
 		if err := aepws.ValidatePath(s, otherPaths...); err != nil {
 			r.fail(EnvAEPWSPath, fmt.Errorf("%s %w", quote(s), err))
@@ -53,21 +50,21 @@ func (r *reader) aepws() (c aepws.Settings, token Secret) {
 		c.Path = s
 	}
 	c.AllowOpen = r.choice(EnvAEPWSOpen, "0", "1") == "1"
-	c.MaxMessageBytes = r.integer(EnvAEPWSMessage, c.MaxMessageBytes, aepws.MinMessageBytes, aepws.MaxMessageBytes)
-	c.Heartbeat = millis(EnvAEPWSHeartbeat, c.Heartbeat, 0, maxHeartbeatMillis)
-	if c.Heartbeat > 0 && c.Heartbeat < minHeartbeatMillis*time.Millisecond {
+	c.MaxMessageBytes = r.size(EnvAEPWSMessage, c.MaxMessageBytes, aepws.MinMessageBytes, aepws.MaxMessageBytes)
+	c.Heartbeat = r.millis(EnvAEPWSHeartbeat, c.Heartbeat, 0, maxHeartbeat)
+	if c.Heartbeat > 0 && c.Heartbeat < minHeartbeat {
 		r.fail(EnvAEPWSHeartbeat, errHeartbeat)
 	}
-	c.OpenTimeout = millis(EnvAEPWSOpenTimeout, c.OpenTimeout, 1, maxMillis)
+	c.OpenTimeout = r.millis(EnvAEPWSOpenTimeout, c.OpenTimeout, time.Millisecond, maxInterval)
 	c.MaxConnections = r.number(EnvAEPWSConns, c.MaxConnections, 1, maxAEPWSConnections)
 	c.RetentionEvents = r.integer(EnvRetentionEvents, c.RetentionEvents, 1, maxRetentionEvents)
-	c.RetentionAge = millis(EnvRetentionAge, c.RetentionAge, 1, maxRetentionMillis)
+	c.RetentionAge = r.millis(EnvRetentionAge, c.RetentionAge, time.Millisecond, maxRetentionAge)
 	c.RetentionBytes = r.bytes(EnvRetentionBytes, c.RetentionBytes, 1)
-	c.AckTimeout = millis(EnvAckTimeout, c.AckTimeout, 1, maxMillis)
+	c.AckTimeout = r.millis(EnvAckTimeout, c.AckTimeout, time.Millisecond, maxInterval)
 	c.MaxAttempts = r.number(EnvMaxAttempts, c.MaxAttempts, 1, maxAEPWSAttempts)
-	c.Backoff = millis(EnvBackoff, c.Backoff, 0, maxMillis)
+	c.Backoff = r.millis(EnvBackoff, c.Backoff, 0, maxInterval)
 	c.BackoffMultiplier = r.multiplier(EnvMultiplier, c.BackoffMultiplier)
-	c.MaxBackoff = millis(EnvMaxBackoff, c.MaxBackoff, 0, maxMillis)
+	c.MaxBackoff = r.millis(EnvMaxBackoff, c.MaxBackoff, 0, maxInterval)
 	c.StrictTypes = r.choice(EnvStrictTypes, "0", "1") == "1"
 	c.ExtraTypes = r.extraTypes(EnvExtraTypes)
 	c.AcceptFragments = r.choice(EnvFragments, "accept", "refuse") == "accept"

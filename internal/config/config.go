@@ -182,7 +182,7 @@ func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Confi
 	c.IngestBurst = r.number(EnvIngestBurst, 2*c.IngestRate, 0, limit.MaxBurst)
 	c.LogLevel = logLevels[r.choice(EnvLogLevel, "info", "debug", "warn", "error")]
 	c.AccessLog = r.choice(EnvAccessLog, "off", "on") == "on"
-	c.SendBufferBytes = r.number(EnvSendBuffer, 256<<10, minSendBuffer, maxSendBuffer)
+	c.SendBufferBytes = int(r.size(EnvSendBuffer, 256<<10, minSendBuffer, maxSendBuffer))
 	c.GCPercent = r.gcPercent(EnvGCPercent)
 	c.MemoryLimitBytes = r.memory(EnvMemoryLimit)
 	c.Preset, c.ServiceLinks = r.given, r.links

@@ -197,11 +197,15 @@ func TestNumberErrors(t *testing.T) {
 		{EnvGCPercent, 1, math.MaxInt32},
 	}
 	for _, n := range numbers {
+		malformed := ErrNotNumber
+		if isSize(n.name) {
+			malformed = ErrSize
+		}
 		for _, bad := range []string{
 			"x", " 5", "5 ", "+5", "-1", "-0", "5.0", "5e3", "0x10", "1_000", "1,000", "5\n", "\u0665", "10k", " ",
 			strings.Repeat("x", 5000), "a\r\nb",
 		} {
-			f(n.name, bad, ErrNotNumber)
+			f(n.name, bad, malformed)
 		}
 		f(n.name, strconv.FormatUint(n.most+1, 10), ErrRange)
 		f(n.name, "9223372036854775808", ErrRange) // 2^63

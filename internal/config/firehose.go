@@ -15,7 +15,7 @@ import (
 // fields; a longer interval is probably in the wrong unit.
 const (
 	minFrameBytes  = 1 << 10
-	maxMillis      = 24 * 60 * 60 * 1000
+	maxInterval    = 24 * time.Hour
 	maxReserve     = 1 << 40
 	maxUpstreams   = 1000
 	maxServerBytes = 200
@@ -34,7 +34,7 @@ var (
 func (r *reader) firehose() (c proto.Settings, publish, admin Secret) {
 	c = proto.DefaultSettings()
 	millis := func(env string, value time.Duration) time.Duration {
-		return time.Duration(r.number(env, int(value.Milliseconds()), 1, maxMillis)) * time.Millisecond
+		return r.millis(env, value, time.Millisecond, maxInterval)
 	}
 	c.ReplayFrames = r.number(EnvReplayFrames, c.ReplayFrames, 1, math.MaxInt32)
 	c.ReplayBytes = r.bytes(EnvReplayBytes, c.ReplayBytes, 1)
@@ -48,7 +48,7 @@ func (r *reader) firehose() (c proto.Settings, publish, admin Secret) {
 	c.MaxConsumers = r.number(EnvMaxConsumers, c.MaxConsumers, 1, math.MaxInt32)
 	c.WriteTimeout = millis(EnvWriteTimeout, c.WriteTimeout)
 	c.PingInterval = millis(EnvPing, c.PingInterval)
-	c.MaxFrameBytes = r.number(EnvMaxFrameBytes, c.MaxFrameBytes, minFrameBytes, firehose.MaxFrameBytes)
+	c.MaxFrameBytes = int(r.size(EnvMaxFrameBytes, int64(c.MaxFrameBytes), minFrameBytes, firehose.MaxFrameBytes))
 	c.Server = r.text(EnvServerHeader)
 	if len(c.Server) > maxServerBytes || strings.ContainsFunc(c.Server, func(c rune) bool { return c < ' ' || c > '~' }) {
 		r.fail(EnvServerHeader, errServerField)

@@ -93,7 +93,7 @@ func TestDrain(t *testing.T) {
 		checkError(t, EnvDrain, value, err, want)
 	}
 	for _, value := range []string{
-		"x", " 5", "5 ", "+5", "-5", "+5s", "-5s", "-0", "1.5", "1e3s", "0x10", "5 s", "s", "1d",
+		"x", " 5", "5 ", "+5", "-5", "+5s", "-5s", "-0", "1.5", "1e3s", "0x10", "5 s", "s", "1w",
 	} {
 		bad(value, ErrDuration)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/limit"
+	"github.com/sluice-relay/sluice/internal/units"
 )
 
 // VariableError says which variable is wrong and why.
@@ -32,12 +33,13 @@ func (e *VariableError) Unwrap() error { return e.Err }
 // Causes that a caller may tell apart.
 var (
 	ErrNotNumber = errors.New("not a plain decimal integer")
-	ErrRange     = errors.New("out of range")
+	ErrRange     = units.ErrRange
 	ErrHost      = errors.New("not an IP address or host name")
 	ErrChoice    = errors.New("not one of the known values")
 	ErrPath      = errors.New("not a usable path")
 	ErrAdmin     = errors.New("not host:port or off")
-	ErrDuration  = errors.New("not a duration such as 90s or 2m, or a number of seconds")
+	ErrDuration  = units.ErrDuration
+	ErrSize      = units.ErrSize
 )
 
 // reader reads variables one by one and keeps the first error.
@@ -96,27 +98,67 @@ func (r *reader) number(env string, unset, least, most int) int {
 	return int(r.integer(env, int64(unset), int64(least), int64(most)))
 }
 
-// bytes reads a size in bytes with a lower bound.
-func (r *reader) bytes(env string, unset, least int64) int64 {
-	return r.integer(env, unset, least, math.MaxInt64)
+func (r *reader) integer(env string, unset, least, most int64) int64 {
+	return bounded(r, env, unset, least, most, parseInteger, func(n int64) string { return strconv.FormatInt(n, 10) })
 }
 
-func (r *reader) integer(env string, unset, least, most int64) int64 {
+// parseInteger accepts digits only: no sign, space, prefix or underscore.
+func parseInteger(s string) (int64, error) {
+	n, err := strconv.ParseUint(s, 10, 63)
+	switch {
+	case errors.Is(err, strconv.ErrSyntax):
+		return 0, ErrNotNumber
+	case err != nil:
+		return 0, ErrRange
+	}
+	return int64(n), nil
+}
+
+// bytes reads a size that has only a lower bound.
+func (r *reader) bytes(env string, unset, least int64) int64 {
+	return r.size(env, unset, least, math.MaxInt64)
+}
+
+// size reads a size; a bare number is in bytes.
+func (r *reader) size(env string, unset, least, most int64) int64 {
+	return bounded(r, env, unset, least, most, units.ParseSize, units.FormatSize)
+}
+
+// duration reads a duration; a bare number is in seconds.
+func (r *reader) duration(env string, unset, least, most time.Duration) time.Duration {
+	parse := func(s string) (time.Duration, error) { return units.ParseDuration(s, time.Second) }
+	return bounded(r, env, unset, least, most, parse, units.FormatDuration)
+}
+
+// millis reads a duration; a bare number is in milliseconds. A finer value is
+// an error, because these settings are printed and sent as integers.
+func (r *reader) millis(env string, unset, least, most time.Duration) time.Duration {
+	parse := func(s string) (time.Duration, error) {
+		d, err := units.ParseDuration(s, time.Millisecond)
+		if d%time.Millisecond != 0 {
+			return 0, errors.New("not a whole number of milliseconds")
+		}
+		return d, err
+	}
+	return bounded(r, env, unset, least, most, parse, units.FormatDuration)
+}
+
+// bounded reads a value from least to most. format writes a bound in an error.
+func bounded[T ~int64](r *reader, env string, unset, least, most T, parse func(string) (T, error), format func(T) string) T {
 	s := r.text(env)
 	if s == "" {
 		return unset
 	}
-	// Base 10 takes digits only: no sign, space, prefix or underscore.
-	n, err := strconv.ParseUint(s, 10, 63)
+	n, err := parse(s)
 	switch {
-	case errors.Is(err, strconv.ErrSyntax):
-		r.fail(env, fmt.Errorf("%s is %w", quote(s), ErrNotNumber))
-	case err != nil, int64(n) > most:
-		r.fail(env, fmt.Errorf("%s is %w: at most %d", quote(s), ErrRange, most))
-	case int64(n) < least:
-		r.fail(env, fmt.Errorf("%s is %w: at least %d", quote(s), ErrRange, least))
+	case errors.Is(err, ErrRange), n > most:
+		r.fail(env, fmt.Errorf("%s is %w: at most %s", quote(s), ErrRange, format(most)))
+	case err != nil:
+		r.fail(env, fmt.Errorf("%s is %w", quote(s), err))
+	case n < least:
+		r.fail(env, fmt.Errorf("%s is %w: at least %s", quote(s), ErrRange, format(least)))
 	}
-	return int64(n)
+	return n
 }
 
 // choice reads one of a few words, without regard to case. The first is the
@@ -152,28 +194,6 @@ func (r *reader) proxies(env string) []string {
 		r.fail(env, err)
 	}
 	return list
-}
-
-// duration reads a time span from least to most: plain decimal
-// seconds, or what time.ParseDuration reads, without a sign.
-func (r *reader) duration(env string, unset, least, most time.Duration) time.Duration {
-	s := r.text(env)
-	if s == "" {
-		return unset
-	}
-	if strings.Trim(s, "0123456789") == "" {
-		return time.Duration(r.number(env, 0, int(least/time.Second), int(most/time.Second))) * time.Second
-	}
-	d, err := time.ParseDuration(s)
-	switch {
-	case err != nil, s[0] == '+', s[0] == '-':
-		r.fail(env, fmt.Errorf("%s is %w", quote(s), ErrDuration))
-	case d < least:
-		r.fail(env, fmt.Errorf("%s is %w: at least %v", quote(s), ErrRange, least))
-	case d > most:
-		r.fail(env, fmt.Errorf("%s is %w: at most %v", quote(s), ErrRange, most))
-	}
-	return d
 }
 
 func (r *reader) path(env string) string {

@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/proto/sync"
 )
@@ -64,7 +63,7 @@ func (r *reader) sync(aepwsPath string) (c sync.Config, adminToken Secret) {
 	c = sync.DefaultConfig()
 	c.MaxOwnerBytes = r.bytes(EnvMaxOwnerBytes, c.MaxOwnerBytes, 1)
 	c.MaxEventsPerPush = r.number(EnvMaxEventsPerPush, c.MaxEventsPerPush, 1, math.MaxInt)
-	c.MaxEventBytes = r.number(EnvMaxEventBytes, c.MaxEventBytes, 1, math.MaxInt)
+	c.MaxEventBytes = int(r.size(EnvMaxEventBytes, int64(c.MaxEventBytes), 1, math.MaxInt))
 	c.MaxBlobBytes = r.bytes(EnvMaxBlobBytes, c.MaxBlobBytes, 1)
 	c.MaxEventsPerPull = r.number(EnvMaxEventsPerPull, c.MaxEventsPerPull, 1, math.MaxInt)
 	// A low maximum also lowers the default page size.
@@ -74,8 +73,7 @@ func (r *reader) sync(aepwsPath string) (c sync.Config, adminToken Secret) {
 	c.MaxTotalBytes = r.bytes(EnvMaxTotalBytes, c.MaxTotalBytes, 0)
 	c.MaxOwners = r.number(EnvMaxOwners, c.MaxOwners, 0, math.MaxInt)
 	c.WritesDisabled = r.choice(EnvWritesDisabled, "0", "1") == "1"
-	c.CompactionInterval = time.Duration(r.integer(EnvCompaction, c.CompactionInterval.Milliseconds(), 0,
-		math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	c.CompactionInterval = r.millis(EnvCompaction, c.CompactionInterval, 0, math.MaxInt64)
 	if s := r.text(EnvBasePaths); s != "" {
 		for base := range strings.SplitSeq(s, ",") {
 			c.BasePaths = append(c.BasePaths, strings.TrimSpace(base))

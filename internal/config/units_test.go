@@ -1,0 +1,48 @@
+package config
+
+import (
+	"strings"
+	"testing"
+)
+
+// R11: a value with a unit gives the same configuration as the bare number.
+func TestEveryTimeAndSizeAcceptsUnits(t *testing.T) {
+	f := func(name, withUnit, bare string) {
+		t.Helper()
+		got := mustRead(t, name+"="+withUnit).String()
+		if got != mustRead(t, name+"="+bare).String() || got == mustRead(t).String() {
+			t.Errorf("%s=%s does not mean %s", name, withUnit, bare)
+		}
+	}
+	for _, v := range Variables() {
+		switch {
+		case strings.HasSuffix(v.Env, "_MS"):
+			f(v.Env, "2m", "120000")
+		case v.Env == EnvIdleTimeout, v.Env == EnvDelay, v.Env == EnvDrain:
+			f(v.Env, "2m", "120")
+		case isSize(v.Env):
+			f(v.Env, "1.5MiB", "1572864")
+		}
+	}
+	f(EnvRetentionAge, "7d", "604800000")
+}
+
+func isSize(env string) bool {
+	return strings.HasSuffix(env, "_BYTES") || env == EnvMaxBody || env == EnvSendBuffer
+}
+
+func TestUnitErrorsSayWhatIsExpected(t *testing.T) {
+	f := func(setting, want string) {
+		t.Helper()
+		if _, err := FromEnv(env(setting)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", setting, err, want)
+		}
+	}
+	f("AEP_MAX_BODY=10m", `"10m" is not a size such as`)
+	f("AEP_BUFFER=1GiB", "not a plain decimal integer")
+	f("SLUICE_SEND_BUFFER=1GiB", "at most 4MiB")
+	f("SLUICE_SEND_BUFFER=1kB", "at least 16KiB")
+	f("FIREHOSE_PING_MS=soon", "not a duration such as")
+	f("FIREHOSE_PING_MS=2d", "at most 1d")
+	f("COMPACTION_INTERVAL_MS=500us", "not a whole number of milliseconds")
+}
