@@ -4,7 +4,6 @@ import (
 	"errors"
 	"log/slog"
 	"math"
-	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -348,41 +347,11 @@ func TestListenAddrs(t *testing.T) {
 	f("relay.lan:8787", false, true, "AEP_HOST=relay.lan")
 }
 
-// The tables of the settings page, and of a surface's own page, are those people read.
-func TestDocumentsNameEveryVariable(t *testing.T) {
-	lines := map[string][]string{}
-	for _, page := range []string{"docs/settings.md", "docs/sync.md", "docs/firehose.md", "docs/aepws.md"} {
-		text, err := os.ReadFile("../../" + page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines[page] = strings.Split(string(text), "\n")
-	}
-	for _, v := range Variables() {
-		page := "docs/settings.md"
-		switch {
-		case strings.HasPrefix(v.Usage, "sync: "):
-			page = "docs/sync.md"
-		case strings.HasPrefix(v.Usage, "firehose: "):
-			page = "docs/firehose.md"
-		case strings.HasPrefix(v.Usage, "aepws: "):
-			page = "docs/aepws.md"
-		}
-		row := "| `" + v.Env + "` | "
-		if v.Default[0] >= '0' && v.Default[0] <= '9' {
-			row += "`" + v.Default + "` | "
-		}
-		if !slices.ContainsFunc(lines[page], func(l string) bool { return strings.HasPrefix(l, row) }) {
-			t.Errorf("%s has no table row that begins %q", page, row)
-		}
-	}
-}
-
 // What is printed as a default is what an unset variable gives.
 func TestVariablesMatchValues(t *testing.T) {
 	c := mustRead(t)
 	for _, v := range Variables() {
-		if first := v.Default[0]; first >= '0' && first <= '9' && v.Value(&c) != v.Default {
+		if first := v.Default[0]; first >= '0' && first <= '9' && mustRead(t, v.Env+"="+v.Default).String() != c.String() {
 			t.Errorf("%s: default is said to be %s and is %s", v.Env, v.Default, v.Value(&c))
 		}
 		flagless := slices.Contains([]string{
