@@ -2,8 +2,9 @@
 // terminal, optionally coloured, and truncated to its width.
 //
 // Parse reads an event leniently, Summary describes the payload of each
-// registered type, and Pen writes untrusted text. The package does no I/O and
-// no validation: an invalid event gets a line too.
+// registered type, Fit chooses the fields that a terminal has room for, and Pen
+// writes untrusted text. The package does no I/O and no validation: an invalid
+// event gets a line too.
 //
 // Events are untrusted (AEP-0001, section 12), so all their text is escaped:
 //

@@ -19,8 +19,8 @@ type Options struct {
 	Location *time.Location
 }
 
-// Minimum column widths. Longer names are not shortened, because users copy
-// them into the next command.
+// Minimum column widths. Longer names are shortened only to keep the summary
+// visible, because users copy them into the next command.
 const (
 	timeColumns    = len("15:04:05.000")
 	sessionColumns = 12
@@ -30,40 +30,33 @@ const (
 
 // Line appends one line about an event to dst, without a line end: time of
 // day, severity (D I N W E C), session, agent, type, run and step, and the
-// summary. text is the event's JSON, borrowed until return; what is no JSON
+// summary. A narrow terminal gets fewer fields, but always type and summary.
+// text is the event's JSON, borrowed until return; what is no JSON
 // object is shown as it is. It never fails and the line is safe for a terminal
 // (RENDER-1 to RENDER-4). Any goroutine.
 func Line(dst, text []byte, o Options) []byte {
-	p := NewPen(dst, o.Width, o.Color)
 	e, ok := Parse(text)
 	if !ok {
-		p.Put(Alarm, "not an event:")
-		p.Word(Plain, strings.TrimSpace(string(text)))
-		return p.End()
+		return Fit(dst, o, nil, Field{Style: Alarm, Text: "not an event:"}, Field{Text: strings.TrimSpace(string(text))})
 	}
-	p.Put(Dim, clock(e, o.Location))
-	p.Pad(timeColumns)
+	at := Field{Dim, clock(e, o.Location), timeColumns, Medium}
+	if !o.Fits(Wide) {
+		at.Text, _, _ = strings.Cut(at.Text, ".")
+		at.Columns = len(time.TimeOnly)
+	}
 	mark, style := Mark(e.Severity)
-	p.Word(style, mark)
-	column := func(style Style, text string, columns int) {
-		start := p.Columns() + 1
-		p.Word(style, dash(text))
-		p.Pad(start + columns)
-	}
-	column(Cyan, e.Session, sessionColumns)
-	column(Magenta, e.Agent, agentColumns)
+	typeStyle := style
 	if style == Plain || style == Dim {
-		style = Bold
+		typeStyle = Bold
 	}
-	summary := e.Summary()
-	if e.Run+e.Step+summary == "" {
-		p.Word(style, dash(e.Type)) // no spaces at the end of a line
-		return p.End()
-	}
-	column(style, e.Type, typeColumns)
-	p.Word(Dim, slash(e.Run, e.Step))
-	p.Word(Plain, summary)
-	return p.End()
+	return Fit(dst, o, []Field{
+		at,
+		{style, mark, 1, 0},
+		{Cyan, dash(e.Session), sessionColumns, Medium},
+		{Magenta, dash(e.Agent), agentColumns, Wide},
+		{typeStyle, dash(e.Type), typeColumns, 0},
+		{Dim, slash(e.Run, e.Step), 0, Wide},
+	}, Field{Text: e.Summary()})
 }
 
 // clock returns the time of day, or the raw text of an invalid time.

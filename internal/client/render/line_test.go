@@ -108,7 +108,7 @@ func TestLineAppends(t *testing.T) {
 		if width > 0 && Columns(line) > width {
 			t.Errorf("width %d: %q has %d columns", width, line, Columns(line))
 		}
-		if cut := strings.HasSuffix(line, "…"); cut != (width > 0 && width < Columns(string(Line(nil, event, Options{})))) {
+		if cut := strings.HasSuffix(line, "…"); cut != (width > 0 && width < len("I progress.status hello")) {
 			t.Errorf("width %d: %q", width, line)
 		}
 	}
@@ -140,5 +140,18 @@ func TestTellersAreTheRegistry(t *testing.T) {
 	}
 	if len(known) < 40 {
 		t.Errorf("%d types", len(known))
+	}
+}
+
+func TestTypeAndGistStayVisible(t *testing.T) {
+	for _, name := range []string{"s", "0b8f6c1e-52a4-4c0e-9d53-7e1f0a6b2c44", strings.Repeat("界", 200)} {
+		event := strings.ReplaceAll(`{"type":"progress.status","time":"2026-07-03T10:00:00Z","session":"@",`+
+			`"agent":"@","run":"@","step":"@","data":{"message":"compiling @"}}`, "@", name)
+		for width := 40; width <= 200; width++ {
+			line := string(Line(nil, []byte(event), Options{Width: width}))
+			if Columns(line) > width || !strings.Contains(line, "progress.status") || !strings.Contains(line, "compiling") {
+				t.Fatalf("width %d: %q", width, line)
+			}
+		}
 	}
 }
