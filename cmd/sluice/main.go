@@ -69,25 +69,7 @@ func (a *app) command() *cli.Command {
 			a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
 			a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
 		},
-		Action: func(ctx context.Context, cmd *cli.Command) error {
-			switch name := cmd.Args().First(); {
-			case name == "help" && cmd.Args().Len() == 2:
-				return cli.ShowCommandHelp(ctx, cmd, cmd.Args().Get(1))
-			case name != "" && name != "help":
-				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see sluice --help", name)}
-			}
-			return cli.ShowRootCommandHelp(cmd)
-		},
-	}
-}
-
-// requireSubcommand is the action of a command that only groups the named ones.
-func requireSubcommand(names string) cli.ActionFunc {
-	return func(_ context.Context, cmd *cli.Command) error {
-		if name := cmd.Args().First(); name != "" {
-			return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see %s --help", name, cmd.FullName())}
-		}
-		return cmdline.UsageError{Err: fmt.Errorf("say which command: %s: see %s --help", names, cmd.FullName())}
+		Action: helpOrUnknown,
 	}
 }
 
@@ -104,7 +86,7 @@ func configureCompletion(c *cli.Command) {
 	c.HideHelpCommand = true
 	c.Action = func(_ context.Context, cmd *cli.Command) error {
 		if shell := cmd.Args().First(); shell != "" {
-			return cmdline.UsageError{Err: fmt.Errorf("no completion for %q: see sluice completion --help", shell)}
+			return cmdline.UsageError{Err: fmt.Errorf("no completion for %q%s: see sluice completion --help", shell, cmdline.SuggestCommand(cmd, shell))}
 		}
 		return cli.ShowSubcommandHelp(cmd)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/urfave/cli/v3"
 )
@@ -18,9 +19,12 @@ func (e UsageError) Error() string { return e.Err.Error() }
 // Unwrap returns the marked error.
 func (e UsageError) Unwrap() error { return e.Err }
 
-// OnUsageError keeps the library from printing its help on an error. It is a
-// command's OnUsageError.
+// OnUsageError keeps the library from printing its help on an error, and
+// suggests the nearest flag for an unknown one. It is a command's OnUsageError.
 func OnUsageError(_ context.Context, cmd *cli.Command, err error, _ bool) error {
+	if name, ok := strings.CutPrefix(err.Error(), "flag provided but not defined: -"); ok {
+		err = fmt.Errorf("%w%s", err, suggestFlag(cmd, name))
+	}
 	return UsageError{fmt.Errorf("%w: see %s --help", err, cmd.FullName())}
 }
 

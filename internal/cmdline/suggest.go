@@ -1,0 +1,83 @@
+package cmdline
+
+import (
+	"strings"
+
+	"github.com/urfave/cli/v3"
+)
+
+// maxTypo is the length of the longest text that is compared with names.
+const maxTypo = 64
+
+// SuggestCommand returns ` (did you mean "name"?)` for the subcommand of cmd
+// that is nearest to typed, or "" if none is near. It never repeats typed.
+func SuggestCommand(cmd *cli.Command, typed string) string {
+	var names, deeper []string
+	for _, c := range cmd.VisibleCommands() {
+		names = append(names, c.Name)
+		if c.Command(typed) != nil {
+			deeper = append(deeper, c.Name+" "+typed)
+		}
+	}
+	name := strings.Join(deeper, `" or "`)
+	if name == "" {
+		name = nearest(typed, names)
+	}
+	if name == "" {
+		return ""
+	}
+	return ` (did you mean "` + name + `"?)`
+}
+
+// suggestFlag is SuggestCommand for a flag, given without its dashes.
+func suggestFlag(cmd *cli.Command, typed string) string {
+	var names []string
+	for _, f := range append(cmd.VisibleFlags(), cmd.VisiblePersistentFlags()...) {
+		names = append(names, f.Names()[0])
+	}
+	if name := nearest(typed, names); name != "" {
+		return " (did you mean --" + name + "?)"
+	}
+	return ""
+}
+
+// nearest returns the name that takes the fewest edits to reach from typed. A
+// name must contain typed or differ in at most a third of its letters; the
+// library's own suggestions have no such threshold.
+func nearest(typed string, names []string) string {
+	if len(typed) < 2 || len(typed) > maxTypo {
+		return ""
+	}
+	typed = strings.ToLower(typed)
+	best, least := "", maxTypo
+	for _, name := range names {
+		d := editDistance(typed, name)
+		near := d <= max(len(typed), len(name))/3 || len(typed) > 2 && strings.Contains(name, typed)
+		if near && d < least {
+			best, least = name, d
+		}
+	}
+	return best
+}
+
+// editDistance counts insertions, deletions, substitutions and swaps of
+// adjacent bytes.
+func editDistance(a, b string) int {
+	d := make([][]int, len(a)+1)
+	for i := range d {
+		d[i] = make([]int, len(b)+1)
+		for j := range d[i] {
+			switch {
+			case i == 0 || j == 0:
+				d[i][j] = i + j
+			case a[i-1] == b[j-1]:
+				d[i][j] = d[i-1][j-1]
+			case i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]:
+				d[i][j] = 1 + min(d[i-1][j], d[i][j-1], d[i-2][j-2])
+			default:
+				d[i][j] = 1 + min(d[i-1][j], d[i][j-1], d[i-1][j-1])
+			}
+		}
+	}
+	return d[len(a)][len(b)]
+}
