@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
 	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
@@ -119,7 +119,7 @@ func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.
 		fmt.Fprintf(a.stderr, "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			cmd.FullName(), stats.Gaps, stats.Dropped, stats.Malformed)
 	}
-	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, client.ErrCursorFile) {
+	if err == nil || platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
 	return withTokenHint(cmd, commandName(cmd), err)

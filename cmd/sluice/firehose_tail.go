@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/urfave/cli/v3"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
 	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/platform"
 	"github.com/sluice-relay/sluice/internal/termsafe"
 )
 
@@ -93,7 +93,7 @@ func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehosec
 		fmt.Fprintf(a.stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
 			stats.Malformed, stats.NotRising)
 	}
-	if err == nil || errors.Is(err, syscall.EPIPE) && !errors.Is(err, client.ErrCursorFile) {
+	if err == nil || platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
 	return fmt.Errorf("firehose tail: %w", err)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/relay"
 )
 
 // Exit codes.
@@ -27,7 +26,7 @@ func main() {
 		lookup: os.LookupEnv,
 		stdout: os.Stdout,
 		stderr: os.Stderr,
-		serve:  relay.Run,
+		serve:  runRelay,
 		exits:  true,
 	}
 	os.Exit(a.main(context.Background(), os.Args))
@@ -38,7 +37,7 @@ type app struct {
 	lookup         func(string) (string, bool) // os.LookupEnv
 	stdout, stderr io.Writer
 	// serve runs the relay until the context ends and everything is drained.
-	serve func(context.Context, config.Config, *slog.Logger, io.Writer, relay.Control) error
+	serve func(context.Context, config.Config, *slog.Logger, io.Writer, relayControl) error
 	// exits is set if the process exits right after main. Signals then stay
 	// caught, so that a late one cannot change the exit code (R460).
 	exits bool
@@ -54,7 +53,7 @@ func (a *app) command() *cli.Command {
 	return &cli.Command{
 		Name:    "sluice",
 		Usage:   "relay agents' events to everyone who follows them",
-		Version: version(),
+		Version: describeBuild(version(), commit()),
 		Description: "Start with \"sluice serve\"; \"sluice serve --help\" shows how to publish and\n" +
 			"watch events with curl, and every setting.",
 		Writer:                          a.stdout,

@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/follow"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 // Flags of tail.
@@ -114,7 +114,7 @@ func (a *app) tailCommand() *cli.Command {
 func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) error {
 	err := follow.Follow(ctx, o, a.tailSink(cmd))
 	switch {
-	case err == nil, errors.Is(err, syscall.EPIPE) && !errors.Is(err, follow.ErrGaveUp):
+	case err == nil, platform.BrokenPipe(err) && !errors.Is(err, follow.ErrGaveUp):
 		return nil
 	case errors.Is(err, follow.ErrOptions):
 		return cmdline.UsageError{Err: fmt.Errorf("tail: %w", err)}

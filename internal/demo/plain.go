@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 var errSilent = errors.New("the relay does not answer")
@@ -16,7 +17,7 @@ var errSilent = errors.New("the relay does not answer")
 // gone reports whether nothing is listening: the port is closed or the socket
 // file is missing.
 func gone(err error) bool {
-	return errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ENOENT)
+	return platform.ConnRefused(err) || errors.Is(err, syscall.ENOENT)
 }
 
 // plain describes a network error in plain words, without its wrappers. Other

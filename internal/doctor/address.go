@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 const (
@@ -85,9 +87,9 @@ func adviceDial(err error, local bool) string {
 		return "there is no such socket: is the relay running, with AEP_HOST=unix:/path?"
 	case errors.Is(err, syscall.EACCES):
 		return "this user may not open the socket: see its owner and mode"
-	case errors.Is(err, syscall.ECONNREFUSED) && local:
+	case platform.ConnRefused(err) && local:
 		return "nothing listens there: start the relay (sluice serve), or give its port"
-	case errors.Is(err, syscall.ECONNREFUSED):
+	case platform.ConnRefused(err):
 		return "nothing listens there: is the relay running and bound to this address (AEP_HOST, AEP_PORT)?"
 	}
 	return "no way there: check the address, routes and firewalls"
