@@ -69,9 +69,15 @@ func ReadTokenFile(path string) ([]string, error) {
 	if !info.Mode().IsRegular() {
 		return nil, &TokenFileError{Path: path, Err: ErrTokenFileKind}
 	}
-	tokens, line, err := parseTokens(f)
+	return ReadTokens(path, f)
+}
+
+// ReadTokens reads the format of [ReadTokenFile] from r. Errors refer to the
+// input as name.
+func ReadTokens(name string, r io.Reader) ([]string, error) {
+	tokens, line, err := parseTokens(r)
 	if err != nil {
-		return nil, &TokenFileError{Path: path, Line: line, Err: bare(err)}
+		return nil, &TokenFileError{Path: name, Line: line, Err: bare(err)}
 	}
 	return tokens, nil
 }
