@@ -12,7 +12,7 @@ import (
 )
 
 // SyncFile is the name of the sync relay's database in the data directory.
-const SyncFile = "sync.db"
+const SyncFile = syncstore.FileName
 
 // openSync creates the sync surface and opens its store, if enabled. An
 // unreadable database is a startup error, because it may hold acknowledged
