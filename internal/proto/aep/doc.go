@@ -13,5 +13,8 @@
 // Events that the buffers lose to the session limit or a reused id are counted
 // and logged (retention).
 //
+// The session list and a session's last events are read from the buffers on
+// demand, off the loops (queries).
+//
 // The contract is AEP 0.1; rules are cited as R<n>.
 package aep

@@ -70,6 +70,10 @@ func (s *Surface) get(x *serve.Exchange, path string, cred auth.Credential) {
 		if s.guarded(x) {
 			s.connections(x)
 		}
+	case "/sessions":
+		s.sessions(x)
+	case "/sessions/events":
+		s.lastEvents(x)
 	case "/stream":
 		if s.guarded(x) && !refuseRepeated(x, "filter", "capture") {
 			s.stream(x, cred)
@@ -86,7 +90,7 @@ func respond(x *serve.Exchange, status int, fields []http1.Field, body []byte) {
 // isPreflight reports whether h is OPTIONS on a route that web pages may read.
 func isPreflight(h *http1.Head) bool {
 	switch string(h.Path) {
-	case "/stream", "/connections", "/events", "/.well-known/aep":
+	case "/stream", "/connections", "/sessions", "/sessions/events", "/events", "/.well-known/aep":
 		return string(h.Method) == "OPTIONS"
 	}
 	return false

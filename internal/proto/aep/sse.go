@@ -68,15 +68,8 @@ func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refu
 		v, _ := http1.QueryValue(h.RawQuery, name)
 		return v
 	}
-	var err error
-	if req.filter, err = w.parseFilter([]byte(get("filter"))); err != nil {
-		if errors.Is(err, aep.ErrFilterSyntax) {
-			return req, "bad filter JSON"
-		}
-		return req, err.Error()
-	}
-	if req.ceiling, err = aep.ParseCeilingQuery([]byte(get("capture"))); err != nil {
-		return req, err.Error()
+	if req.filter, req.ceiling, refusal = w.parseView(h); refusal != "" {
+		return req, refusal
 	}
 	positions, all, entries, err := aep.ParseFromQuery([]byte(get("from")), s.cfg.MaxFrom)
 	switch {
@@ -101,6 +94,23 @@ func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refu
 		req.plan.Extra = extraSessions(req.filter.Sessions(), positions)
 	}
 	return req, ""
+}
+
+// parseView reads the parameters filter and capture.
+func (w *worker) parseView(h *http1.Head) (filter *aep.Filter, ceiling aep.Ceiling, refusal string) {
+	text, _ := http1.QueryValue(h.RawQuery, "filter")
+	filter, err := w.parseFilter([]byte(text))
+	if err == nil {
+		text, _ = http1.QueryValue(h.RawQuery, "capture")
+		ceiling, err = aep.ParseCeilingQuery([]byte(text))
+	}
+	switch {
+	case errors.Is(err, aep.ErrFilterSyntax):
+		refusal = "bad filter JSON"
+	case err != nil:
+		refusal = err.Error()
+	}
+	return filter, ceiling, refusal
 }
 
 func planOf(positions []aep.Position, all bool) fanout.Plan {

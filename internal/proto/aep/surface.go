@@ -54,6 +54,7 @@ type Surface struct {
 	sockets      registry
 	replayers    replayers
 	retention    retention
+	queries      queries
 
 	// Atomic.
 	shut          atomic.Bool  // requests are not acknowledged any more
@@ -106,6 +107,7 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 func New(cfg Config) *Surface {
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.retention.init()
+	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.capabilities = aep.AppendCapabilities(nil, cfg.BufferEvents, cfg.Boot)
 	s.discovery = aep.AppendDiscovery(nil, cfg.BufferEvents, cfg.Boot)
 	s.hello = text(aep.AppendHelloReply(nil, s.capabilities))
