@@ -30,14 +30,14 @@ func (r *Relay) owners() (list []owner) {
 	return list
 }
 
-// handler routes a request to the surface that owns its path, or to /readyz, or
-// else to the aep surface.
+// handler routes a request to the home page, to the surface that owns its path,
+// to /readyz, or else to the aep surface.
 func (r *Relay) handler() serve.Handler {
 	var rest serve.Handler = noSurface{}
 	if r.cfg.Serves(config.SurfaceAEP) {
 		rest = r.surface
 	}
-	return &router{owners: r.owners(), ready: r.serveReady, rest: rest}
+	return &router{owners: r.owners(), ready: r.serveReady, home: r.serveHome, rest: rest}
 }
 
 // refusals implements serve.Config.Refusals.
@@ -78,11 +78,16 @@ func isProbe(h *http1.Head, path string) bool {
 type router struct {
 	owners []owner
 	ready  func(*serve.Exchange)
+	home   func(*serve.Exchange)
 	rest   serve.Handler
 }
 
 // Serve implements serve.Handler.
 func (m *router) Serve(x *serve.Exchange) {
+	if wantsHome(x.Head) {
+		m.home(x)
+		return
+	}
 	for _, o := range m.owners {
 		if o.Owns(x.Head.Path) {
 			o.Serve(x)

@@ -1,0 +1,70 @@
+package relay
+
+import (
+	_ "embed" // for the page
+	"errors"
+	"html"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/config"
+)
+
+//go:embed home.html
+var homePage string
+
+var homeFields = []http1.Field{
+	{Name: "Content-Type", Value: "text/html; charset=utf-8"},
+	{Name: "Cache-Control", Value: "no-store"},
+	{Name: "Vary", Value: "Accept"},
+	{Name: "Content-Security-Policy", Value: "default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'"},
+	{Name: "Referrer-Policy", Value: "no-referrer"},
+}
+
+// wantsHome reports whether a browser asks for the home page. Java's
+// HttpURLConnection also accepts text/html by default, but lists image/gif
+// beside it, which current browsers do not.
+func wantsHome(h *http1.Head) bool {
+	return isProbe(h, "/") && h.Lists("Accept", "text/html") && !h.Lists("Accept", "image/gif") && !h.IsWebSocketUpgrade()
+}
+
+// serveHome answers with the home page (R62). It needs no token, so the page
+// shows only what anyone can learn from /readyz and by trying the routes.
+func (r *Relay) serveHome(x *serve.Exchange) {
+	class, status := "ready", "The relay is running and ready."
+	if err := r.Ready(); err != nil {
+		reason := err.Error()
+		if failed, ok := errors.AsType[*storeError](err); ok {
+			reason = failed.summary()
+		}
+		class, status = "unready", "The relay is running but not ready: "+reason+"."
+	}
+	page := strings.NewReplacer(
+		"{class}", class,
+		"{status}", html.EscapeString(status),
+		"{surfaces}", strings.Join(r.servedSurfaces(), ", "),
+		"{access}", r.dashboardAccess(),
+	).Replace(homePage)
+	x.Respond(&http1.Response{Status: 200, Fields: homeFields, Body: []byte(page), KeepAlive: true})
+}
+
+// servedSurfaces returns the names of the surfaces that are running.
+func (r *Relay) servedSurfaces() []string {
+	off := map[string]bool{
+		config.SurfaceAEPWS: r.aepws == nil, config.SurfaceSync: r.sync == nil, config.SurfaceFirehose: r.firehose == nil,
+	}
+	return slices.DeleteFunc(slices.Clone(r.cfg.Surfaces), func(name string) bool { return off[name] })
+}
+
+// dashboardAccess says, in HTML, what a dashboard needs to read from this relay.
+func (r *Relay) dashboardAccess() string {
+	switch {
+	case !r.cfg.Serves(config.SurfaceAEP):
+		return "Both need the <code>aep</code> surface, which is off. To turn it on, add it to <code>SLUICE_SURFACES</code>."
+	case r.auth.Enabled():
+		return "Both need this relay's address and its token."
+	}
+	return "Both need only this relay's address, because no token is set."
+}
