@@ -34,7 +34,7 @@ var (
 	// ErrUnreachable: there is no relay at that address.
 	ErrUnreachable = errors.New("cannot reach the relay")
 	// ErrSilent: nothing came for a minute (see silence).
-	ErrSilent = errors.New("the relay has fallen silent in the replay")
+	ErrSilent = errors.New("the relay stopped sending during the replay")
 )
 
 // Fetch adds the session's events from a relay, with a finite GET /stream

@@ -1,13 +1,13 @@
 package timeline
 
 import (
-	"bufio"
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
+	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
@@ -31,40 +31,41 @@ type Read struct {
 	Others []string
 }
 
-// Read adds a file's events, one JSON object per line, and skips other
-// sessions. It returns a read error, or ErrLineTooLong with the line number.
-func (b *Builder) Read(r io.Reader) (Read, error) {
-	in := bufio.NewScanner(r)
-	in.Buffer(nil, MaxLineBytes)
-	var found Read
+// Read adds a file's events, in any format that package input reads, and skips
+// other sessions. Events before an error are kept.
+func (b *Builder) Read(r io.Reader) (found Read, err error) {
+	in := input.NewReader(r, MaxLineBytes)
 	others := map[string]struct{}{}
-	line := 0
-	for in.Scan() {
-		line++
-		text := bytes.TrimSpace(in.Bytes())
-		if len(text) == 0 {
-			continue
+	for {
+		rec, err := nextRecord(in)
+		if errors.Is(err, io.EOF) {
+			found.Others = slices.Sorted(maps.Keys(others))
+			return found, nil
 		}
-		e, ok := render.Parse(text)
-		switch {
+		if err != nil {
+			return found, err
+		}
+		switch e, ok := render.Parse(rec.Text); {
 		case !ok:
 			if found.Bad++; found.FirstBad == 0 {
-				found.FirstBad = line
+				found.FirstBad = int(rec.Line)
 			}
-		case !b.add(e) && e.Session != "" && len(others) < maxOthers:
+		case e.Session != "" && !b.add(e) && len(others) < maxOthers:
 			others[keep(e.Session)] = struct{}{}
 		}
 	}
-	for name := range others {
-		found.Others = append(found.Others, name)
+}
+
+// nextRecord returns the next record, or an error that names the line.
+func nextRecord(in *input.Reader) (input.Record, error) {
+	rec, err := in.Next()
+	switch _, located := errors.AsType[*input.FormatError](err); {
+	case err != nil && !located:
+		err = fmt.Errorf("line %d: %w", in.Line(), err)
+	case errors.Is(rec.Err, input.ErrTooLong):
+		err = fmt.Errorf("line %d: %w", rec.Line, ErrLineTooLong)
+	case rec.Err != nil:
+		err = fmt.Errorf("line %d: %w", rec.Line, rec.Err)
 	}
-	slices.Sort(found.Others)
-	err := in.Err()
-	if errors.Is(err, bufio.ErrTooLong) {
-		err = ErrLineTooLong
-	}
-	if err != nil {
-		err = fmt.Errorf("line %d: %w", line+1, err)
-	}
-	return found, err
+	return rec, err
 }

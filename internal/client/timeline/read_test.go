@@ -19,6 +19,17 @@ func TestRead(t *testing.T) {
 	}
 }
 
+func TestReadAcceptsArraysAndExplainsUTF16(t *testing.T) {
+	b := New("s")
+	found, err := b.Read(strings.NewReader("\ufeff[\r\n" + event("run.started", 0, 0, "\r\n") + "\r\n]"))
+	if err != nil || b.Len() != 1 || found.Bad != 0 {
+		t.Errorf("%d events, %+v, %v", b.Len(), found, err)
+	}
+	if _, err := b.Read(strings.NewReader("\xff\xfe{\x00}\x00")); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		t.Errorf("UTF-16: %v", err)
+	}
+}
+
 // Reading that fails says at which line; what came before is in.
 func TestReadFails(t *testing.T) {
 	first := event("run.started", 0, 0, "") + "\n"
@@ -28,7 +39,7 @@ func TestReadFails(t *testing.T) {
 		t.Errorf("%v, %d events", err, b.Len())
 	}
 	b = New("s")
-	_, err = b.Read(strings.NewReader(first + strings.Repeat(" ", MaxLineBytes+1)))
+	_, err = b.Read(strings.NewReader(first + strings.Repeat("x", MaxLineBytes+1)))
 	if !errors.Is(err, ErrLineTooLong) || b.Len() != 1 {
 		t.Errorf("%v, %d events", err, b.Len())
 	}

@@ -22,8 +22,8 @@ type TextOptions struct {
 const (
 	// fewAlike is the longest run of one type that is shown in full.
 	fewAlike = 4
-	// timeColumns is the width of the time of day.
-	timeColumns = len("15:04:05.000")
+	// wideColumns is the least width at which times have milliseconds.
+	wideColumns = 60
 	// dateTime is the format of a session's start and end.
 	dateTime = "2006-01-02 15:04:05.000"
 )
@@ -34,6 +34,10 @@ func (t *Timeline) AppendText(dst []byte, o TextOptions) []byte {
 		o.Location = time.UTC
 	}
 	w := &writer{dst: dst, o: o, date: t.Start.In(o.Location).Format(time.DateOnly)}
+	w.clock = "15:04:05.000"
+	if o.Width > 0 && o.Width < wideColumns {
+		w.clock = time.TimeOnly
+	}
 	w.head(t)
 	w.nodes(t.Children, 0)
 	w.foot(t)
@@ -42,24 +46,32 @@ func (t *Timeline) AppendText(dst []byte, o TextOptions) []byte {
 
 // writer writes the lines of one timeline.
 type writer struct {
-	dst  []byte
-	o    TextOptions
-	date string // of the last time written
+	dst   []byte
+	o     TextOptions
+	clock string // format of the time of day
+	date  string // of the last time written
 }
 
-func (w *writer) line(draw func(p *render.Pen)) {
-	p := render.NewPen(w.dst, w.o.Width, w.o.Color)
-	draw(p)
-	w.dst = append(p.End(), '\n')
+func (w *writer) line(draw func(f *flow)) {
+	f := flow{pen: render.NewPen(w.dst, w.o.Width, w.o.Color), o: w.o.Options}
+	draw(&f)
+	w.dst = append(f.pen.End(), '\n')
+}
+
+// indent moves to the column of a node at depth.
+func (w *writer) indent(f *flow, depth int) {
+	column := len(w.clock) + 2*depth
+	f.pen.Pad(column)
+	f.indent = column + 2
 }
 
 func (w *writer) head(t *Timeline) {
-	w.line(func(p *render.Pen) {
-		p.Put(render.Plain, "session")
-		p.Word(render.Cyan, t.Session)
-		p.Word(render.Plain, "of "+strings.Join(t.Agents, ", "))
+	w.line(func(f *flow) {
+		f.sentence(render.Plain, "session")
+		f.word(render.Cyan, t.Session)
+		f.word(render.Plain, "of "+strings.Join(t.Agents, ", "))
 	})
-	w.line(func(p *render.Pen) {
+	w.line(func(f *flow) {
 		words := []string{plural(t.Events, "event")}
 		if !t.Start.IsZero() {
 			words = append(words, t.Start.In(w.o.Location).Format(dateTime)+" to "+
@@ -70,7 +82,7 @@ func (w *writer) head(t *Timeline) {
 		} else {
 			words = append(words, "still open")
 		}
-		p.Put(render.Plain, strings.Join(words, ", "))
+		f.sentence(render.Plain, strings.Join(words, ", "))
 	})
 }
 
@@ -101,12 +113,12 @@ func (w *writer) foot(t *Timeline) {
 		words = append(words, plural(t.Repeated, "repetition")+" passed over")
 	}
 	if len(words) > 0 {
-		w.line(func(p *render.Pen) { p.Put(render.Plain, strings.Join(words, ", ")) })
+		w.line(func(f *flow) { f.sentence(render.Plain, strings.Join(words, ", ")) })
 	}
 	if t.LeftOut > 0 {
 		text := fmt.Sprintf("%s left out: a timeline keeps the last %d events, within %d MiB (fixed limit)",
 			plural(t.LeftOut, "earlier event"), maxEvents, maxTextBytes>>20)
-		w.line(func(p *render.Pen) { p.Put(render.Plain, text) })
+		w.line(func(f *flow) { f.sentence(render.Plain, text) })
 	}
 }
 
@@ -151,9 +163,9 @@ func (w *writer) nodes(nodes []*Node, depth int) {
 			continue
 		}
 		w.node(n, depth)
-		w.line(func(p *render.Pen) {
-			p.Pad(timeColumns + 2*depth)
-			p.Word(render.Dim, fmt.Sprintf("… %d more %s", alike-2, n.Name))
+		w.line(func(f *flow) {
+			w.indent(f, depth)
+			f.word(render.Dim, fmt.Sprintf("… %d more %s", alike-2, n.Name))
 		})
 		w.node(nodes[at+alike-1], depth)
 		at += alike
@@ -169,21 +181,21 @@ func (n *Node) alike(m *Node) bool {
 // node writes a node and its children.
 func (w *writer) node(n *Node, depth int) {
 	if n.Kind == KindGap || n.Kind == KindRestart {
-		w.line(func(p *render.Pen) { w.marker(p, n, depth) })
+		w.line(func(f *flow) { w.marker(f, n, depth) })
 		return
 	}
 	w.day(n)
-	w.line(func(p *render.Pen) {
+	w.line(func(f *flow) {
 		if n.Start.IsZero() {
-			p.Put(render.Dim, "-")
+			f.word(render.Dim, "-")
 		} else {
-			p.Put(render.Dim, n.Start.In(w.o.Location).Format("15:04:05.000"))
+			f.word(render.Dim, n.Start.In(w.o.Location).Format(w.clock))
 		}
-		p.Pad(timeColumns + 2*depth)
+		w.indent(f, depth)
 		if n.Kind == KindEvent {
-			eventLine(p, n)
+			eventLine(f, n)
 		} else {
-			spanLine(p, n)
+			spanLine(f, n)
 		}
 	})
 	w.nodes(n.Children, depth+1)
@@ -196,57 +208,50 @@ func (w *writer) day(n *Node) {
 	}
 	if date := n.Start.In(w.o.Location).Format(time.DateOnly); date != w.date {
 		w.date = date
-		w.line(func(p *render.Pen) { p.Put(render.Dim, "-- "+date+" --") })
+		w.line(func(f *flow) { f.word(render.Dim, "-- "+date+" --") })
 	}
 }
 
-func (w *writer) marker(p *render.Pen, n *Node, depth int) {
-	p.Pad(timeColumns + 2*depth)
+func (w *writer) marker(f *flow, n *Node, depth int) {
+	w.indent(f, depth)
 	if n.Kind == KindRestart {
-		p.Word(render.Magenta, "--- restart: epoch "+strconv.FormatInt(n.Epoch, 10)+" ---")
+		f.word(render.Magenta, "--- restart: epoch "+strconv.FormatInt(n.Epoch, 10)+" ---")
 		return
 	}
 	said := ""
 	if n.Announced && n.Missing > 0 {
 		said = ", as the relay has said"
 	}
-	p.Word(render.Yellow, "--- gap: "+n.Name+said+" ---")
+	f.sentence(render.Yellow, "--- gap: "+n.Name+said+" ---")
 }
 
-func eventLine(p *render.Pen, n *Node) {
+func eventLine(f *flow, n *Node) {
 	severity, _ := aep.ParseSeverity(n.Severity)
 	_, style := render.Mark(severity)
 	if n.Severity == "" {
 		style = render.Plain
 	}
-	p.Word(style, n.Name)
-	p.Word(render.Plain, n.Detail)
+	f.word(style, n.Name)
+	f.gist("", n.Detail)
 }
 
-// spanLine writes kind, name, status, duration, outcome and detail. The
-// outcome precedes the detail so that a narrow terminal still shows it.
-func spanLine(p *render.Pen, n *Node) {
-	p.Word(render.Plain, string(n.Kind))
-	p.Word(render.Bold, n.Name)
+// spanLine writes kind, name, status, duration, outcome and detail.
+func spanLine(f *flow, n *Node) {
+	f.word(render.Plain, string(n.Kind))
+	f.word(render.Bold, n.Name)
 	if words := statusWords(n.Status); words != "" {
-		p.Word(statusStyle(n.Status), words)
+		f.word(statusStyle(n.Status), words)
 	}
 	if n.DurationMillis != nil {
-		p.Word(render.Plain, render.FormatMillis(*n.DurationMillis))
+		f.word(render.Plain, render.FormatMillis(*n.DurationMillis))
 	}
 	if n.StartMissing {
-		p.Word(render.Yellow, "(start not seen)")
+		f.word(render.Yellow, "(start not seen)")
 	}
-	if n.Outcome != "" {
-		p.Word(render.Dim, "->")
-		p.Word(render.Plain, n.Outcome)
-	}
-	if n.Detail != "" {
-		p.Word(render.Dim, "|")
-		p.Word(render.Plain, n.Detail)
-	}
+	f.gist("-> ", n.Outcome)
+	f.gist("| ", n.Detail)
 	if n.Kind == KindAttention && n.Status == StatusOpen {
-		p.Word(render.Dim, "id="+n.ID) // a response must quote this ID
+		f.word(render.Dim, "id="+n.ID) // a response must quote this ID
 	}
 }
 
