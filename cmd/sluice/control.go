@@ -50,16 +50,19 @@ prints the decision: accepted or rejected.
    AEP_TOKEN=secret sluice control cancel --session s1 --run r1 --wait
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --option allow
 
-The relay routes commands only when it was started with a token, and only to an
-agent that is connected over a WebSocket. The command is sent again until it is
-acknowledged; an agent obeys it once. With --wait the event that tells how it
-ended is waited for as well, and its type printed: for a run its own end, for
---scope session only session.ended. Pause and resume take no --wait, since no
-event is defined to tell their end.
+Without --session, each command lists the sessions and open questions to choose
+from.
 
-Exit codes: 0 accepted, 1 failed or no agent to route it to, 3 rejected,
-4 no acknowledgement within --timeout or, with --wait, no end within
---wait-timeout, 78 usage.`
+The relay routes commands only if it was started with a token, and only to an
+agent that is connected over a WebSocket. The command is resent until it is
+acknowledged; the agent runs it only once.
+
+--wait also waits for the event that completes the command, and prints its type.
+For a run, that is the run's end; for --scope session, it is session.ended.
+Pause and resume take no --wait, because AEP defines no completion event for them.
+
+Exit codes: 0 accepted, 1 failed or no agent connected, 3 rejected, 4 not
+acknowledged within --timeout or not completed within --wait-timeout, 78 usage.`
 
 func (a *app) controlCommand() *cli.Command {
 	return &cli.Command{
@@ -69,17 +72,17 @@ func (a *app) controlCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands: []*cli.Command{
-			a.controlSubcommand(publish.TypeCancel, "cancel", "end a run, or all of the session", []cli.Flag{
-				&cli.StringFlag{Name: orderRun, Usage: "the `ID` of the run to end"},
-				&cli.StringFlag{Name: orderScope, Usage: "what to end: `run or session`; a run needs --run", DefaultText: "run"},
-				&cli.StringFlag{Name: orderReason, Usage: "a `TEXT` that tells why"},
+			a.controlSubcommand(publish.TypeCancel, "cancel", "cancel a run or the whole session", []cli.Flag{
+				&cli.StringFlag{Name: orderRun, Usage: "the `ID` of the run to cancel"},
+				&cli.StringFlag{Name: orderScope, Usage: "`SCOPE` to cancel: run (needs --run) or session", DefaultText: "run"},
+				&cli.StringFlag{Name: orderReason, Usage: "the reason, as free `TEXT`"},
 			}),
-			a.controlSubcommand(publish.TypePause, "pause", "make the session pause", nil),
-			a.controlSubcommand(publish.TypeResume, "resume", "let the session go on", nil),
+			a.controlSubcommand(publish.TypePause, "pause", "pause the session", nil),
+			a.controlSubcommand(publish.TypeResume, "resume", "resume a paused session", nil),
 			a.controlSubcommand(publish.TypeRespond, "respond", "answer an attention request", []cli.Flag{
-				&cli.StringFlag{Name: orderAttention, Usage: "the `ID` of the event attention.requested"},
-				&cli.StringFlag{Name: orderOption, Aliases: []string{"decision"}, Usage: "the `ID` of the option that is chosen"},
-				&cli.StringFlag{Name: orderText, Usage: "a `TEXT` as the answer"},
+				&cli.StringFlag{Name: orderAttention, Usage: "the `ID` of the attention.requested event"},
+				&cli.StringFlag{Name: orderOption, Aliases: []string{"decision"}, Usage: "the `ID` of the chosen option"},
+				&cli.StringFlag{Name: orderText, Usage: "the answer, as free `TEXT`"},
 				&cli.StringFlag{Name: orderValues, Usage: "the answer to a form: a `JSON` object of field ids and values"},
 				&cli.StringFlag{Name: orderData, Usage: "the whole payload as a `JSON` object, instead of the above"},
 			}),
@@ -93,20 +96,20 @@ func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.
 	flags = append([]cli.Flag{&cli.StringFlag{Name: orderSession, Usage: "the `NAME` of the session"}}, flags...)
 	flags = append(
 		append(flags, relayFlags()...),
-		&cli.DurationFlag{Name: orderTimeout, Usage: "how `LONG` to wait for the acknowledgement", Value: publish.DefaultWindow},
-		&cli.BoolFlag{Name: orderWait, Usage: "wait for the end of what is asked for, too", Hidden: hasNoCompletion(typ)},
-		&cli.DurationFlag{
-			Name: orderWaitTimeout, Usage: "with --wait: how `LONG`", Value: 10 * time.Minute, Hidden: hasNoCompletion(typ),
+		&cmdline.DurationFlag{Name: orderTimeout, Usage: "maximum `DURATION` to wait for the acknowledgement", Value: publish.DefaultWindow},
+		&cli.BoolFlag{Name: orderWait, Usage: "also wait for the command to complete", Hidden: hasNoCompletion(typ)},
+		&cmdline.DurationFlag{
+			Name: orderWaitTimeout, Usage: "maximum `DURATION` of --wait", Value: 10 * time.Minute, Hidden: hasNoCompletion(typ),
 		},
 		&cli.StringFlag{
-			Name: orderID, Usage: "`ID` of the command: that of an earlier one asks what became of it", DefaultText: "a new one",
+			Name: orderID, Usage: "`ID` of the command; reuse an earlier ID to get its result", DefaultText: "a new one",
 		},
 		&cli.StringFlag{Name: orderAgent, Usage: "`NAME` of the sender in the audit trail", Value: "sluice"},
-		&cli.BoolFlag{Name: orderJSON, Usage: "print each message about the command as it came, one JSON text a line"},
+		&cli.BoolFlag{Name: orderJSON, Usage: "print each message about the command as received, one line of JSON each"},
 	)
 	var description string
 	if hasNoCompletion(typ) {
-		description = "It takes no --wait: no event is defined to tell its end."
+		description = "It takes no --wait: AEP defines no completion event for it."
 	}
 	return &cli.Command{
 		Name:            name,
@@ -130,6 +133,9 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
+	if cmd.String(orderSession) == "" {
+		return a.offerSessions(ctx, cmd, "--"+orderSession+" is missing")
+	}
 	relay, err := a.relay(cmd)
 	if err != nil {
 		return err
@@ -149,7 +155,7 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	r, err := publish.Command(ctx, relay, o)
 	switch {
 	case errors.Is(err, context.Canceled):
-		return fmt.Errorf("control: interrupted; to ask what became of it: --%s %s", orderID, r.ID)
+		return fmt.Errorf("control: interrupted; to get the result, repeat the command with --%s %s", orderID, r.ID)
 	case err != nil:
 		return fmt.Errorf("control: %w", err)
 	}
@@ -180,10 +186,10 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 	case r.Decision == publish.Rejected:
 		return cli.Exit("", exitRejected)
 	case r.Decision == publish.Unanswered:
-		return cli.Exit(fmt.Sprintf("control: the agent did not acknowledge the command within %v; it may still obey: "+
-			"to ask again what became of it: --%s %s", o.Window, orderID, r.ID), exitUnanswered)
+		return cli.Exit(fmt.Sprintf("control: the agent did not acknowledge the command within %v; it may still run it; "+
+			"to get the result, repeat the command with --%s %s", o.Window, orderID, r.ID), exitUnanswered)
 	case o.Wait > 0 && r.End == nil:
-		return cli.Exit(fmt.Sprintf("control: accepted, but no end of it within %v", o.Wait), exitUnanswered)
+		return cli.Exit(fmt.Sprintf("control: accepted, but not completed within %v", o.Wait), exitUnanswered)
 	}
 	return nil
 }
@@ -195,14 +201,12 @@ func orderOf(cmd *cli.Command, typ string) (publish.Order, error) {
 		Window: cmd.Duration(orderTimeout),
 	}
 	switch {
-	case o.Session == "":
-		return o, fmt.Errorf("--%s is missing", orderSession)
 	case o.Agent == "":
 		return o, fmt.Errorf("--%s is empty", orderAgent)
 	case hasNoCompletion(typ) && cmd.Bool(orderWait):
-		return o, fmt.Errorf("%s takes no --%s: no event is defined to tell its end", typ, orderWait)
+		return o, fmt.Errorf("%s takes no --%s: AEP defines no completion event for it", typ, orderWait)
 	case o.Window <= 0 || cmd.Duration(orderWaitTimeout) <= 0:
-		return o, fmt.Errorf("--%s and --%s are more than 0", orderTimeout, orderWaitTimeout)
+		return o, fmt.Errorf("--%s and --%s must be greater than 0", orderTimeout, orderWaitTimeout)
 	}
 	o.Source = sourceOf(o.Agent)
 	if cmd.Bool(orderWait) {
@@ -237,10 +241,10 @@ func cancelOf(cmd *cli.Command, o *publish.Order) error {
 	case scope == "":
 		scope = "run"
 	case scope != "run" && scope != "session":
-		return fmt.Errorf("--%s is run or session, not %q", orderScope, scope)
+		return fmt.Errorf("--%s must be run or session, not %q", orderScope, scope)
 	}
 	if (scope == "run") != (o.Run != "") {
-		return fmt.Errorf("--%s goes with --%s run, and only with that", orderRun, orderScope)
+		return fmt.Errorf("--%s is required with --%s run, and allowed only with that scope", orderRun, orderScope)
 	}
 	data := map[string]string{"scope": scope}
 	if reason := cmd.String(orderReason); reason != "" {
@@ -271,7 +275,7 @@ func respondOf(cmd *cli.Command, o *publish.Order) error {
 	data := cmd.String(orderData)
 	switch {
 	case data != "" && len(answer) > 0:
-		return fmt.Errorf("--%s is the whole payload: --%s, --%s and --%s do not go with it",
+		return fmt.Errorf("--%s is the whole payload and cannot be combined with --%s, --%s or --%s",
 			orderData, orderOption, orderText, orderValues)
 	case data != "":
 		raw, err := jsonObject(data)

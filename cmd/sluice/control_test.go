@@ -65,12 +65,12 @@ func TestControl(t *testing.T) {
 	last(`"data":{"answer":{},"x":1}}`)
 	f("rejected", exitRejected, "rejected: unsupported.*\n", "", "resume --session s")
 	// The agent tells run.cancelled, which is not the end of the session.
-	f("no end", exitUnanswered, "accepted\n", "no end of it within 50ms", "cancel --session s --scope session --wait --wait-timeout 50ms")
+	f("no end", exitUnanswered, "accepted\n", "not completed within 50ms", "cancel --session s --scope session --wait --wait-timeout 50ms")
 	f("no route", exitFailed, "", "no-route", "pause --session nobody")
 
 	f("usage: session", exitUsage, "", "--session is missing: see sluice control pause --help", "pause")
 	for _, name := range []string{"pause", "resume"} {
-		f("usage: wait for "+name, exitUsage, "", "control."+name+" takes no --wait: no event is defined to tell its end", name+" --session s --wait")
+		f("usage: wait for "+name, exitUsage, "", "control."+name+" takes no --wait: AEP defines no completion event for it", name+" --session s --wait")
 		f(name+" help", exitOK, "(?s).*takes no --wait.*", "^$", name+" --help")
 	}
 	f("usage: no command", exitUsage, "", "say which command: cancel, pause, resume or respond: see sluice control --help", "")
@@ -128,7 +128,7 @@ func TestControlInterrupted(t *testing.T) {
 	raise(t, syscall.SIGINT)
 	select {
 	case err := <-done:
-		if err == nil || !strings.Contains(err.Error(), "control: interrupted; to ask what became of it: --id c1") {
+		if err == nil || !strings.Contains(err.Error(), "control: interrupted; to get the result, repeat the command with --id c1") {
 			t.Errorf("%v", err)
 		}
 	case <-time.After(patience):

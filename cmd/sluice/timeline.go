@@ -26,36 +26,32 @@ const (
 	flagTimelineUTC  = "utc"
 )
 
-// namedSessions is how many sessions are listed when a file lacks the requested
-// one.
-const namedSessions = 10
-
 const timelineHelp = `Show what happened in one session, as far as the relay still holds it:
 
    sluice timeline SESSION
    sluice timeline SESSION --url https://relay.example
 
-The same from a file of events, one a line, or from standard input:
+Without SESSION, it lists the sessions to choose from. It can also read a file
+or standard input (JSON lines or a JSON array, optionally gzipped):
 
    sluice timeline SESSION --file events.ndjson
    zcat events.ndjson.gz | sluice timeline SESSION --file -
 
-Runs hold their steps, tool calls, questions and events, each with the time of
-its beginning, how it stands, and how long it took:
+Each run contains its steps, tool calls, questions and events, with their start
+time, status and duration:
 
    10:15:12.000 run r_0043 failed 2s -> tool_error: io_error | user
    10:15:13.000   step turn-1
    10:15:13.000     tool Write failed 310ms -> io_error: no space left on device
    10:15:21.000   attention permission still open | May I? [allow|deny] id=01JX
 
-What begins and does not end is "still open", or "no end seen" when what it
-belongs to is over. A restart of the agent (a new epoch) and events that are
-missing are said where they are. Commands are not held by a relay, so only a
-file may have them. Of a longer session the last 200,000 events are shown, and
-the last line says how many are left out.
+An item without an end is "still open", or "no end seen" once its parent has
+ended. Agent restarts (new epochs) and missing events are marked where they
+occur. Commands appear only when reading a file, because the relay does not
+keep them. Only the last 200,000 events are shown; the last line says how many
+were left out.
 
-Exit status: 0 shown, 1 the session or the relay is not there, 78 the command
-line is wrong.`
+Exit codes: 0 shown, 1 session not found or relay unreachable, 78 usage.`
 
 func (a *app) timelineCommand() *cli.Command {
 	return &cli.Command{
@@ -68,11 +64,11 @@ func (a *app) timelineCommand() *cli.Command {
 		Flags: append(
 			relayFlags(),
 			&cli.StringFlag{
-				Name: flagTimelineFile, Usage: "read the events from a file instead, - for standard input",
+				Name: flagTimelineFile, Usage: "read the events from `FILE` instead of the relay; - is standard input",
 				DefaultText: "none",
 			},
 			&cli.BoolFlag{Name: flagTimelineJSON, Usage: "print the tree as JSON"},
-			&cli.BoolFlag{Name: flagTimelineAll, Usage: "print each of many events of one type in a row"},
+			&cli.BoolFlag{Name: flagTimelineAll, Usage: "print every event instead of collapsing repeats of one type"},
 			&cli.BoolFlag{Name: flagTimelineUTC, Usage: "print times in UTC, not in local time"},
 		),
 		Action: a.runTimeline,
@@ -83,12 +79,12 @@ func (a *app) timelineCommand() *cli.Command {
 func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	session := cmd.Args().First()
 	switch {
-	case session == "":
-		return cmdline.UsageError{Err: fmt.Errorf("which session: see %s --help", cmd.FullName())}
+	case session == "" && !cmd.IsSet(flagTimelineFile):
+		return a.offerSessions(ctx, cmd, "say which session to show")
 	case cmd.Args().Len() > 1:
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one session, got %q too", cmd.FullName(), cmd.Args().Get(1))}
 	case cmd.IsSet(flagTimelineFile) && cmd.IsSet(flagURL):
-		return cmdline.UsageError{Err: fmt.Errorf("--%s and --%s exclude each other", flagTimelineFile, flagURL)}
+		return cmdline.UsageError{Err: fmt.Errorf("--%s and --%s cannot be used together", flagTimelineFile, flagURL)}
 	}
 	b := timeline.New(session)
 	var err error
@@ -122,11 +118,11 @@ func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.B
 	defer stop()
 	switch err = b.Fetch(ctx, relay); {
 	case err != nil && b.Len() > 0 && !errors.Is(err, context.Canceled):
-		fmt.Fprintf(a.stderr, "sluice timeline: not all of it: %v\n", err)
+		fmt.Fprintf(a.stderr, "sluice timeline: the timeline is incomplete: %v\n", err)
 	case err != nil:
 		return fmt.Errorf("timeline: %w", err)
 	case b.Len() == 0:
-		return fmt.Errorf("timeline: %s holds nothing of session %q", relay, session)
+		return fmt.Errorf("timeline: %s holds no events of session %q: see sluice sessions", relay, session)
 	}
 	return nil
 }
@@ -147,18 +143,21 @@ func (a *app) timelineFile(b *timeline.Builder, session, name string, stdin io.R
 		return fmt.Errorf("timeline: %s: %w", shown, err)
 	}
 	if found.Bad > 0 {
-		fmt.Fprintf(a.stderr, "sluice timeline: %s: %d lines are no events, the first is line %d: see sluice validate\n",
-			render.Escape(shown), found.Bad, found.FirstBad)
+		fmt.Fprintf(a.stderr, "sluice timeline: %s: line %d is not an event (%d skipped in total): see sluice validate\n",
+			render.Escape(shown), found.FirstBad, found.Bad)
 	}
 	if b.Len() > 0 {
 		return nil
 	}
 	others := ""
 	if n := len(found.Others); n > 0 {
-		others = "; it has " + render.Escape(strings.Join(found.Others[:min(n, namedSessions)], ", "))
-		if n > namedSessions {
+		others = "; it has " + render.Escape(strings.Join(found.Others[:min(n, offeredSessions)], ", "))
+		if n > offeredSessions {
 			others += " and others"
 		}
 	}
-	return fmt.Errorf("timeline: %s has nothing of session %q%s", shown, session, others)
+	if session == "" {
+		return cmdline.UsageError{Err: fmt.Errorf("say which session of %s to show%s", shown, others)}
+	}
+	return fmt.Errorf("timeline: %s has no events of session %q%s", shown, session, others)
 }

@@ -35,16 +35,16 @@ func TestTimelineCommand(t *testing.T) {
 	}
 	const shown = "session demo of demo\n1 event, 2026-01-01 00:00:00.000"
 	f("a relay", "", exitOK, shown, "", "demo", "--url", server.URL)
-	f("a replay that is cut off", "", exitOK, shown, "not all of it", "--url", server.URL,
+	f("a replay that is cut off", "", exitOK, shown, "is incomplete", "--url", server.URL,
 		"--token-file", tokenFile(t, "cut"), "demo")
-	f("nothing held", "", exitFailed, "", `holds nothing of session "other"`, "other", "--url", server.URL)
+	f("nothing held", "", exitFailed, "", `holds no events of session "other"`, "other", "--url", server.URL)
 	f("a file", "", exitOK, shown, "", "--file", write(t, exampleEvent), "demo")
-	f("standard input", exampleEvent+"\nx", exitOK, shown, "1 lines are no events, the first is line 2", "--file", "-", "demo")
-	f("another session", exampleEvent, exitFailed, "", `nothing of session "x"; it has demo`, "x", "--file", "-")
+	f("standard input", exampleEvent+"\nx", exitOK, shown, "line 2 is not an event (1 skipped", "--file", "-", "demo")
+	f("another session", exampleEvent, exitFailed, "", `no events of session "x"; it has demo`, "x", "--file", "-")
 	f("no such file", "", exitFailed, "", "absent", "demo", "--file", "/absent/file")
-	f("no session", "", exitUsage, "", "which session")
+	f("no session", "", exitUsage, "", "which session", "--url", server.URL)
 	f("two sessions", "", exitUsage, "", "one session", "a", "b")
-	f("file and relay", "", exitUsage, "", "exclude", "demo", "--file", "-", "--url", server.URL)
+	f("file and relay", "", exitUsage, "", "used together", "demo", "--file", "-", "--url", server.URL)
 	f("a bad address", "", exitUsage, "", "not http", "demo", "--url", "ftp://x")
 
 	o := runOne(t, (*app).timelineCommand, exampleEvent, "--json", "demo", "--file", "-")

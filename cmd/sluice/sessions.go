@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/client/sessions"
+	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/termsafe"
+)
+
+// Flags of sessions.
+const (
+	flagSessionsJSON  = "json"
+	flagSessionsLimit = "limit"
+)
+
+const (
+	// offeredSessions is how many sessions an error about a missing one lists.
+	offeredSessions = 10
+	offerTimeout    = 5 * time.Second
+	sessionsTimeout = time.Minute
+)
+
+const sessionsHelp = `List the sessions that the relay holds, the most recently active first:
+
+   sluice sessions
+   sluice sessions --json --limit 10
+
+AGE is the time since the last event, by that event's own timestamp. Open
+questions appear below their session, with the ID that "sluice control respond"
+needs. STATE is one of:
+
+   waiting  a question is open
+   idle     all runs have ended
+   ended    the session has ended
+   active   none of the above
+
+Exit codes: 0 listed (even if there are no sessions), 1 failed, 78 usage.`
+
+func (a *app) sessionsCommand() *cli.Command {
+	return &cli.Command{
+		Name:            "sessions",
+		Usage:           "list the relay's sessions and their open questions",
+		Description:     sessionsHelp,
+		HideHelpCommand: true,
+		OnUsageError:    cmdline.OnUsageError,
+		Flags: append(
+			relayFlags(),
+			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON"},
+			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit},
+		),
+		Action: a.runSessions,
+	}
+}
+
+func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
+	if err := cmdline.NoArguments(cmd); err != nil {
+		return err
+	}
+	limit := cmd.Int(flagSessionsLimit)
+	if limit < 1 || limit > sessions.MaxLimit {
+		return cmdline.UsageError{Err: fmt.Errorf("--%s must be from 1 to %d (fixed limit)", flagSessionsLimit, sessions.MaxLimit)}
+	}
+	list, err := a.fetchSessions(ctx, cmd, limit, sessionsTimeout)
+	switch {
+	case err != nil:
+		return fmt.Errorf("sessions: %w", err)
+	case len(list.Sessions) == 0:
+		fmt.Fprintln(a.stderr, "sluice sessions: the relay holds no sessions; they appear when an agent publishes events")
+	case cmd.Bool(flagSessionsJSON):
+		err = a.printSessionsJSON(list)
+	default:
+		_, err = a.stdout.Write(list.AppendTable(nil, a.look(false), time.Now()))
+	}
+	if list.More {
+		fmt.Fprintf(a.stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
+	}
+	return err
+}
+
+func (a *app) printSessionsJSON(list sessions.List) error {
+	var out []byte
+	for _, s := range list.Sessions {
+		text, err := json.Marshal(s)
+		if err != nil {
+			return err
+		}
+		out = append(termsafe.AppendJSON(out, text), '\n')
+	}
+	_, err := a.stdout.Write(out)
+	return err
+}
+
+func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, limit int, timeout time.Duration) (sessions.List, error) {
+	relay, err := a.relay(cmd)
+	if err != nil {
+		return sessions.List{}, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
+	defer cancel()
+	return sessions.Fetch(ctx, relay, limit)
+}
+
+// offerSessions lists the most recent sessions on standard error and returns
+// the usage error of a command that needs one.
+func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, problem string) error {
+	switch list, err := a.fetchSessions(ctx, cmd, offeredSessions, offerTimeout); {
+	case err != nil:
+		fmt.Fprintf(a.stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
+	case len(list.Sessions) == 0:
+		fmt.Fprintf(a.stderr, "%s: the relay holds no sessions\n", cmd.FullName())
+	default:
+		onStderr := app{lookup: a.lookup, stdout: a.stderr}
+		table := list.AppendTable(nil, onStderr.look(false), time.Now())
+		if list.More {
+			table = append(table, "To see the others, run \"sluice sessions\".\n"...)
+		}
+		fmt.Fprintf(a.stderr, "%s\n", table)
+	}
+	return cmdline.UsageError{Err: fmt.Errorf("%s: see %s --help", problem, cmd.FullName())}
+}

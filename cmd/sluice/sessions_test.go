@@ -1,0 +1,50 @@
+package main
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/relaytest"
+)
+
+func TestSessionsAreListedAndOffered(t *testing.T) {
+	p := startProcess(t, "", "AEP_TOKEN="+secret)
+	env := []string{"SLUICE_URL=http://" + p.addr, "AEP_TOKEN=" + secret}
+	commands := map[string]func(*app) *cli.Command{
+		"sessions": (*app).sessionsCommand, "timeline": (*app).timelineCommand,
+		"control": (*app).controlCommand, "emit": (*app).emitCommand,
+	}
+	events := relaytest.NDJSON(exampleEvent, relaytest.Event{Type: "attention.requested", Session: "asks"}.JSON())
+	f := func(line string, code int, stdout, stderr string) {
+		t.Helper()
+		args := strings.Fields(line)
+		o := runClient(t, strings.NewReader(events), env, commands[args[0]], args...)
+		if o.code != code || !regexp.MustCompile(stdout).MatchString(o.stdout) || !regexp.MustCompile(stderr).MatchString(o.stderr) {
+			t.Errorf("%s: exit %d, stdout %q, stderr %q", line, o.code, o.stdout, o.stderr)
+		}
+	}
+	f("sessions", exitOK, "^$", "holds no sessions")
+	f("timeline", exitUsage, "^$", "holds no sessions")
+	f("emit", exitOK, "", "")
+	const table = `(?s)^SESSION +AGENT.*\nasks .* waiting +1 .*attention.requested.*\ndemo +demo +active +0 `
+	f("sessions", exitOK, table, "^$")
+	f("sessions --json --limit 1", exitOK, `^\{"session":"asks",.*"open_questions":1,.*\}\n$`, "more sessions than the 1 shown")
+	f("timeline", exitUsage, "^$", table+".*which session")
+	f("timeline --file -", exitUsage, "^$", "which session.*asks, demo")
+	f("control pause", exitUsage, "^$", table+".*--session is missing")
+	f("sessions --limit 0", exitUsage, "^$", "from 1 to 10000")
+	f("sessions --token-file "+tokenFile(t, "wrong"), exitFailed, "^$", "401")
+
+	mux := http.NewServeMux()
+	mux.HandleFunc("/site/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) })
+	other := httptest.NewServer(mux)
+	defer other.Close()
+	f("sessions --url "+other.URL, exitFailed, "^$", "has no session list.*older Sluice")
+	f("timeline --url "+other.URL, exitUsage, "^$", "(?s)has no session list.*which session")
+	f("sessions --url "+other.URL+"/site", exitFailed, "^$", "did not answer with a session list")
+}

@@ -1,0 +1,3 @@
+// Package sessions fetches a relay's session list (GET /sessions, R57) and
+// formats it as a table that is safe for a terminal. Any goroutine.
+package sessions

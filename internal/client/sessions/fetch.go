@@ -1,0 +1,69 @@
+package sessions
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+// MaxLimit is the largest number of sessions that a relay lists (R60).
+const MaxLimit = 10_000
+
+// maxListBytes is twice what a relay sends at most (R60).
+const maxListBytes = 16 << 20
+
+const noRoute = `it has no session list (GET /sessions). It may be an older Sluice or another relay, ` +
+	`or its aep surface is off. "sluice tail" shows the session of each event`
+
+// List holds a relay's sessions, the most recently written first.
+type List struct {
+	Sessions []Session `json:"sessions"`
+	More     bool      `json:"more"` // some were left out
+}
+
+// Session is one element of the list.
+type Session struct {
+	Name          string            `json:"session"`
+	Agent         string            `json:"agent"`
+	State         string            `json:"state"`
+	Events        int               `json:"events"`
+	Position      json.RawMessage   `json:"position"`
+	LastEvent     json.RawMessage   `json:"last_event"`
+	OpenQuestions int               `json:"open_questions"`
+	Questions     []json.RawMessage `json:"questions"`
+	Connected     bool              `json:"connected"`
+}
+
+// Fetch returns up to limit sessions.
+func Fetch(ctx context.Context, r *client.Relay, limit int) (list List, err error) {
+	req, err := r.Request(ctx, http.MethodGet, "/sessions", url.Values{"limit": {strconv.Itoa(limit)}}, nil)
+	if err != nil {
+		return list, err
+	}
+	resp, err := r.HTTP.Do(req)
+	if err != nil {
+		return list, fmt.Errorf("cannot reach the relay at %s: %w", r, client.WithoutURL(err))
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		advice := r.AEPAdvice()
+		advice[http.StatusNotFound], advice[http.StatusMethodNotAllowed] = noRoute, noRoute
+		return list, client.AnswerError(resp, client.ReadAnswer(resp), advice)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxListBytes+1))
+	switch {
+	case err != nil:
+		return list, fmt.Errorf("reading the session list: %w", err)
+	case len(body) > maxListBytes:
+		return list, fmt.Errorf("the session list is larger than %d bytes (fixed limit)", maxListBytes)
+	case json.Unmarshal(body, &list) != nil || list.Sessions == nil:
+		return List{}, fmt.Errorf("%s did not answer with a session list: is this a Sluice relay?", r)
+	}
+	return list, nil
+}

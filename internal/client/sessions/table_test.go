@@ -1,0 +1,32 @@
+package sessions
+
+import (
+	"encoding/json"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+func TestTableKeepsEssentialsAtAnyWidth(t *testing.T) {
+	const name = "0b6f2a1e-7c1d-4f0e-9a55-3d2c8e41b7aa"
+	list := List{Sessions: []Session{{
+		Name: name, Agent: "a\x1b[2J", State: "waiting", OpenQuestions: 3,
+		LastEvent: []byte(`{"type":"x.acme.job.note","time":"2026-01-01T00:00:00Z","data":{"k":"gist"}}`),
+		Questions: []json.RawMessage{[]byte(`{"type":"attention.requested","id":"q1","data":{"prompt":"May I?"}}`), []byte("null")},
+	}, {Name: "large", LastEvent: []byte("null")}}}
+	for _, width := range []int{0, 40, 80, 160} {
+		text := string(list.AppendTable(nil, render.Options{Width: width}, time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)))
+		for _, want := range []string{name, "waiting", "5m", "x.acme.job.note", "gist", "May I?", "id=q1", "2 more", "large"} {
+			if strings.Count(text, want) != 1 {
+				t.Errorf("width %d: want %q once in\n%s", width, want, text)
+			}
+		}
+		for line := range strings.SplitSeq(text, "\n") {
+			if width > 0 && render.Columns(line) > width || strings.Contains(line, "\x1b") {
+				t.Errorf("width %d: %q", width, line)
+			}
+		}
+	}
+}
