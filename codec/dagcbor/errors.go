@@ -31,11 +31,11 @@ var (
 var (
 	ErrCIDTruncated = errors.New("CID is cut short")
 	ErrCIDTrailing  = errors.New("bytes after the CID")
-	ErrCIDVersion   = errors.New("CID is not of version 1")
+	ErrCIDVersion   = errors.New("CID version is not 1")
 	ErrCIDVarint    = errors.New("CID has a varint that is too long")
-	ErrCIDDigest    = errors.New("CID has a digest of a wrong length")
+	ErrCIDDigest    = errors.New("CID digest has the wrong length")
 	ErrCIDText      = errors.New("CID is not lower-case base32 with the prefix b")
-	ErrCIDHash      = errors.New("CID is of a hash function that is not SHA-256")
+	ErrCIDHash      = errors.New("CID hash function is not SHA-256")
 	ErrCIDMismatch  = errors.New("content does not hash to the CID")
 )
 

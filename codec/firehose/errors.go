@@ -21,7 +21,7 @@ var (
 // Errors in a single field (F14, F15), wrapped in a FieldError.
 var (
 	ErrMissing    = errors.New("required field is missing")
-	ErrType       = errors.New("field is of the wrong type")
+	ErrType       = errors.New("field has the wrong type")
 	ErrSeq        = errors.New("number is not within 1 to 2^53-1")
 	ErrDID        = errors.New("not a DID")
 	ErrTID        = errors.New("not a TID")
@@ -39,14 +39,14 @@ var (
 )
 
 // ErrKind is returned if a call does not apply to the frame's kind.
-var ErrKind = errors.New("firehose: frame is of another kind")
+var ErrKind = errors.New("firehose: unexpected frame kind")
 
 // Errors in the blocks of a #commit or #sync (F66), wrapped in a FieldError.
 var (
 	ErrCARTruncated  = errors.New("CAR is cut short")
-	ErrCARVarint     = errors.New("CAR has a length that is too long")
+	ErrCARVarint     = errors.New("CAR length prefix is too long")
 	ErrCARHeader     = errors.New("CAR header is malformed")
-	ErrCARVersion    = errors.New("CAR is not of version 1")
+	ErrCARVersion    = errors.New("CAR version is not 1")
 	ErrCARRoots      = errors.New("CAR has no root")
 	ErrCARBlock      = errors.New("CAR block has a malformed CID")
 	ErrRootMissing   = errors.New("root is not a block of the CAR")
@@ -54,9 +54,9 @@ var (
 	ErrRootHash      = errors.New("root block does not hash to its CID")
 	ErrCommitRoot    = errors.New("commit is not the root of the CAR")
 	ErrCommitBlock   = errors.New("commit block is malformed")
-	ErrCommitVersion = errors.New("commit block is not of version 3")
-	ErrCommitDID     = errors.New("commit block is of another repository")
-	ErrCommitRev     = errors.New("commit block is of another revision")
+	ErrCommitVersion = errors.New("commit block version is not 3")
+	ErrCommitDID     = errors.New("commit block belongs to a different repository")
+	ErrCommitRev     = errors.New("commit block has a different revision")
 )
 
 // FieldError reports which field of a message is invalid, and why.

@@ -87,7 +87,7 @@ func (m *Manager) setOwn(did, status string) error {
 		return fmt.Errorf("upstream: storing the status of %s: %w", did, err)
 	}
 	if err := m.announce(repo); err != nil {
-		return fmt.Errorf("upstream: the status of %s is stored, and not announced: %w", did, err)
+		return fmt.Errorf("upstream: the status of %s was stored but not announced: %w", did, err)
 	}
 	return nil
 }

@@ -135,7 +135,7 @@ func (c *connection) handle(ctx context.Context) error {
 		c.h.counts.infos.Add(1)
 		if !c.infoLogged {
 			c.infoLogged = true
-			c.m.cfg.Log.Info("upstream tells", "host", c.h.name, "name", client.Clean(string(f.Name)), "message", client.Clean(string(f.Message)))
+			c.m.cfg.Log.Info("upstream sent an info frame", "host", c.h.name, "name", client.Clean(string(f.Name)), "message", client.Clean(string(f.Message)))
 		}
 		return nil
 	case firehose.KindError:

@@ -7,7 +7,7 @@ import (
 
 // Errors of operator requests, wrapped with the offending value.
 var (
-	ErrBadHostname    = errors.New("upstream: not the name of a host")
+	ErrBadHostname    = errors.New("upstream: invalid host name")
 	ErrBadDID         = errors.New("upstream: not a DID")
 	ErrBadAction      = errors.New("upstream: action is not known")
 	ErrUnknownHost    = errors.New("upstream: host is not known")

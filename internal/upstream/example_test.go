@@ -48,5 +48,5 @@ func ExampleParseUpstream() {
 	// Output:
 	// pds.example.com false <nil>
 	// localhost:2583 true <nil>
-	//  false upstream: not the name of a host: "ws://pds.example.com": only localhost goes without TLS
+	//  false upstream: invalid host name: "ws://pds.example.com": TLS is required except for localhost
 }

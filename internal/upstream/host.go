@@ -111,7 +111,7 @@ func (h *host) giveUp(l *runner, status string, why error) {
 	h.running = false
 	h.row.Status, h.unsaved = status, true
 	m.mu.Unlock()
-	m.cfg.Log.Warn("upstream given up", "host", h.name, "status", status, "error", client.Clean(why.Error()))
+	m.cfg.Log.Warn("stopped reconnecting to upstream", "host", h.name, "status", status, "error", client.Clean(why.Error()))
 	m.noteWrite(m.saveHostsWriting())
 }
 
@@ -143,7 +143,7 @@ func (m *Manager) storeHostWriting(h *host, change func(*state.Host)) error {
 	row.UpdatedAt = m.cfg.Now()
 	id, err := m.cfg.Store.SaveHost(row)
 	if err == nil && id == 0 {
-		err = errors.New("store gave a host no ID")
+		err = errors.New("the store returned no ID for the host")
 	}
 	if err != nil {
 		return err

@@ -29,9 +29,9 @@ func ParseUpstream(text string) (hostname string, noSSL bool, err error) {
 	case !local && !firehose.ValidHandle(host):
 		return bad("a host name is needed, without a path")
 	case !local && hasPort:
-		return bad("only localhost has a port")
+		return bad("a port is allowed only for localhost")
 	case !local && noSSL:
-		return bad("only localhost goes without TLS")
+		return bad("TLS is required except for localhost")
 	case noSSL && !hasPort:
 		return bad("localhost without TLS needs a port")
 	case hasPort && !validPort(port):

@@ -176,7 +176,7 @@ func (m *Manager) list(l listedHost) error {
 		return nil
 	}
 	if was.Status == state.Banned || was.Status == state.Idle {
-		m.cfg.Log.Warn("upstream is connected because it is listed", "host", l.name, "status", was.Status)
+		m.cfg.Log.Warn("connecting to upstream despite its status, because FIREHOSE_UPSTREAMS lists it", "host", l.name, "status", was.Status)
 	}
 	return m.storeHost(h, func(row *state.Host) { row.Status, row.NoSSL = state.Active, l.noSSL })
 }

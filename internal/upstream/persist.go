@@ -117,7 +117,7 @@ func (m *Manager) noteWrite(err error) {
 	case err != nil:
 		m.cfg.Log.Error("upstream state cannot be stored, trying again", "error", err)
 	default:
-		m.cfg.Log.Info("upstream state is stored again")
+		m.cfg.Log.Info("upstream state can be stored again")
 	}
 }
 
@@ -134,6 +134,6 @@ func (m *Manager) notePublish(host string, err error) {
 	case err != nil:
 		m.cfg.Log.Error("upstream frame cannot be published, trying again", "host", host, "error", err)
 	default:
-		m.cfg.Log.Info("upstream frames are published again")
+		m.cfg.Log.Info("upstream frames can be published again")
 	}
 }

@@ -20,7 +20,7 @@ import (
 
 const (
 	again     = "# connection lost: the relay has ended the connection; connecting again"
-	connected = "# connected, after number "
+	connected = "# connected, resuming after seq "
 )
 
 func want(t *testing.T, c *collector, lines ...string) {
@@ -59,9 +59,9 @@ func TestResume(t *testing.T) {
 	if err := r.end(t); err != nil {
 		t.Error(err)
 	}
-	want(t, c, "identity 10", "# left out number 9, which came after 10", "# left out number 10, which came after 10",
+	want(t, c, "identity 10", "# skipped seq 9, which arrived after seq 10", "# skipped seq 10, which arrived after seq 10",
 		"identity 11", again, connected+"11",
-		"# left out number 11, which came after 11", "identity 12", again, connected+"12", again, connected+"12", "identity 20")
+		"# skipped seq 11, which arrived after seq 11", "identity 12", again, connected+"12", again, connected+"12", "identity 20")
 	if r.got != (Stats{Frames: 4, NotRising: 3, Connected: 4}) {
 		t.Errorf("%+v", r.got)
 	}
@@ -84,7 +84,7 @@ func TestLostBeforeTheFirstFrame(t *testing.T) {
 	if err := r.end(t); err != nil {
 		t.Error(err)
 	}
-	want(t, c, again, "# connected; there was no number to resume from, so frames may be missing", "identity 1")
+	want(t, c, again, "# connected; there was no cursor to resume from, so frames may be missing", "identity 1")
 }
 
 // F32, F49, hard case 14: a consumer that was too slow comes back with its last
@@ -157,7 +157,7 @@ func TestOutdatedCursor(t *testing.T) {
 		t.Error(err)
 	}
 	const told = "# frames after the cursor are gone: OutdatedCursor: not held"
-	want(t, c, told, "info 0", "identity 1", "identity 2", told, "info 0", "# left out number 2, which came after 2",
+	want(t, c, told, "info 0", "identity 1", "identity 2", told, "info 0", "# skipped seq 2, which arrived after seq 2",
 		"# the relay says Other", "info 0", again, connected+"2", "identity 3")
 }
 
@@ -273,7 +273,7 @@ func TestMessagesThatCannotBeRead(t *testing.T) {
 	if err := r.end(t); err != nil {
 		t.Error(err)
 	}
-	const left = "# left out a message that cannot be read: "
+	const left = "# skipped an unreadable message: "
 	head := strings.Split(c.lines(), "\n")[:9]
 	wantHead := []string{
 		left + "it is text, not binary",
@@ -343,7 +343,7 @@ func TestLongestFrame(t *testing.T) {
 	if err := r.wait(t); err != nil {
 		t.Error(err)
 	}
-	want(t, c, "identity 1", "# left out a message that cannot be read: it is longer than 5000000 bytes (fixed limit)", "identity 3")
+	want(t, c, "identity 1", "# skipped an unreadable message: it is longer than 5000000 bytes (fixed limit)", "identity 3")
 }
 
 // A relay that answers no ping is dead. The next one is asked again until it
@@ -363,7 +363,7 @@ func TestDeadRelay(t *testing.T) {
 	if err := r.end(t); err != nil {
 		t.Error(err)
 	}
-	const dead = "# connection lost: the relay answers no ping; connecting again"
+	const dead = "# connection lost: the relay does not answer pings; connecting again"
 	for i, line := range strings.Split(c.lines(), "\n") {
 		if i == 0 && line != dead || line != dead && !strings.HasPrefix(line, "# connected") && !strings.HasPrefix(line, "identity ") {
 			t.Errorf("line %d of\n%s", i+1, c.lines())

@@ -56,17 +56,17 @@ func (n Notice) String() string {
 		return client.OutageText(n.Kind, n.Text)
 	case Connected:
 		if n.Seq < 0 {
-			return "connected; there was no number to resume from, so frames may be missing"
+			return "connected; there was no cursor to resume from, so frames may be missing"
 		}
-		return "connected, after number " + strconv.FormatInt(n.Seq, 10)
+		return "connected, resuming after seq " + strconv.FormatInt(n.Seq, 10)
 	case Outdated:
 		return "frames after the cursor are gone: " + n.Text
 	case Told:
 		return "the relay says " + n.Text
 	case Malformed:
-		return "left out a message that cannot be read: " + n.Text
+		return "skipped an unreadable message: " + n.Text
 	case NotRising:
-		return fmt.Sprintf("left out number %d, which came after %d", n.Seq, n.Last)
+		return fmt.Sprintf("skipped seq %d, which arrived after seq %d", n.Seq, n.Last)
 	case Unsaved:
 		return "the cursor cannot be saved: " + n.Text
 	}

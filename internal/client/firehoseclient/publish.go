@@ -32,8 +32,8 @@ const (
 
 // publishAdvice says what statuses of a publish mean (F52).
 var publishAdvice = client.Advice{
-	http.StatusUnauthorized: "the relay wants its publish token",
-	http.StatusNotFound:     "nothing can be published here: has the relay a publish token set?",
+	http.StatusUnauthorized: "the publish token is missing or wrong",
+	http.StatusNotFound:     "publishing is not enabled: start the relay with a publish token (FIREHOSE_PUBLISH_TOKEN)",
 }
 
 // PublishOptions say where frames go. Immutable while Publish runs.
@@ -144,7 +144,7 @@ func (p *publisher) deliver(ctx context.Context, r read) error {
 		seq, err := p.post(ctx, r.frame)
 		if err == nil {
 			if try > 0 {
-				p.o.Notice("the relay takes frames again")
+				p.o.Notice("the relay is accepting frames again")
 			}
 			p.stats.Frames++
 			p.stats.Bytes += int64(len(r.frame))
@@ -155,7 +155,7 @@ func (p *publisher) deliver(ctx context.Context, r read) error {
 		again := isBusy && (busy.Status == http.StatusServiceUnavailable || busy.Status == http.StatusTooManyRequests)
 		if !again && !undelivered(err) {
 			if !client.Refused(err) {
-				err = fmt.Errorf("%w: the relay may have taken the frame or not", err)
+				err = fmt.Errorf("%w: the frame may or may not have been published", err)
 			}
 			return &InputError{Place: r.place, Err: err}
 		}
@@ -211,7 +211,7 @@ func (p *publisher) post(ctx context.Context, frame []byte) (int64, error) {
 		return 0, nil
 	}
 	if err != nil || answer.Seq < 1 || answer.Seq > firehose.MaxSeq {
-		return 0, &client.Refusal{Status: resp.StatusCode, Text: "the answer has no number: is this a relay?"}
+		return 0, &client.Refusal{Status: resp.StatusCode, Text: "the response has no sequence number; check that the URL points to a Sluice relay"}
 	}
 	return answer.Seq, nil
 }

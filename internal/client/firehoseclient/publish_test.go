@@ -112,11 +112,11 @@ func TestPublishRefused(t *testing.T) {
 		}
 	}
 	f(400, "InvalidRequest", "did: not a DID\n", "400 Bad Request: InvalidRequest: did: not a DID")
-	f(401, "AuthenticationRequired", "", "401 Unauthorized: AuthenticationRequired: the relay wants its publish token")
-	f(404, "", "", "404 Not Found: nothing can be published here: has the relay a publish token set?")
+	f(401, "AuthenticationRequired", "", "401 Unauthorized: AuthenticationRequired: the publish token is missing or wrong")
+	f(404, "", "", "404 Not Found: publishing is not enabled: start the relay with a publish token (FIREHOSE_PUBLISH_TOKEN)")
 	f(413, "FrameTooBig", "use #sync", "413 Request Entity Too Large: FrameTooBig: use #sync")
 	f(307, "", "", "307 Temporary Redirect: redirected to , which is not followed")
-	f(200, "", "", "200 OK: the answer has no number: is this a relay?")
+	f(200, "", "", "200 OK: the response has no sequence number; check that the URL points to a Sluice relay")
 }
 
 // F28, F46: a relay that takes nothing at the moment is tried again, as often
@@ -140,8 +140,8 @@ func TestPublishAgain(t *testing.T) {
 		t.Errorf("waited %v", p.waits)
 	}
 	want := []string{
-		"the relay answers 503 Service Unavailable (NotListening: booting); trying again", "the relay takes frames again",
-		"the relay answers 429 Too Many Requests (Busy); trying again", "the relay takes frames again",
+		"the relay answers 503 Service Unavailable (NotListening: booting); trying again", "the relay is accepting frames again",
+		"the relay answers 429 Too Many Requests (Busy); trying again", "the relay is accepting frames again",
 	}
 	if !slices.Equal(p.notices, want) {
 		t.Errorf("notices %q", p.notices)
@@ -184,7 +184,7 @@ func TestPublishNotTwice(t *testing.T) {
 		})
 		var p published
 		_, err := Publish(t.Context(), NewSplitter(bytes.NewReader(append(identity(t, 1), identity(t, 2)...))), p.options(t, s.URL))
-		if err == nil || !strings.Contains(err.Error(), "may have taken the frame or not") || s.asked.Load() != 2 || len(p.waits) > 0 {
+		if err == nil || !strings.Contains(err.Error(), "may or may not have been published") || s.asked.Load() != 2 || len(p.waits) > 0 {
 			t.Errorf("%s: %v, asked %d times, waited %v", name, err, s.asked.Load(), p.waits)
 		}
 	}

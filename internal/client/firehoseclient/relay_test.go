@@ -107,7 +107,7 @@ func TestRestarts(t *testing.T) {
 	c.await(t, "# connection lost: ")
 
 	p := testrelay.SpawnKilled(t, set...)
-	c.await(t, fmt.Sprintf("# connected, after number %d", first[0]))
+	c.await(t, fmt.Sprintf("# connected, resuming after seq %d", first[0]))
 	second := publishTo(t, url, identity(t, 1))
 	c.await(t, fmt.Sprintf("identity %d", second[0]))
 	if strings.Contains(c.lines(), "cursor are gone") {
@@ -116,7 +116,7 @@ func TestRestarts(t *testing.T) {
 	p.Kill()
 
 	testrelay.SpawnKilled(t, set...)
-	c.await(t, fmt.Sprintf("# connected, after number %d", second[0]))
+	c.await(t, fmt.Sprintf("# connected, resuming after seq %d", second[0]))
 	c.await(t, "# frames after the cursor are gone: OutdatedCursor")
 	third := publishTo(t, url, identity(t, 1))
 	if err := f.wait(t); err != nil {

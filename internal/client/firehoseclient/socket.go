@@ -23,7 +23,7 @@ const (
 	pingEvery = 20 * time.Second
 )
 
-var errSilent = errors.New("the relay answers no ping")
+var errSilent = errors.New("the relay does not answer pings")
 
 // subscribeAdvice explains the statuses of a failed upgrade (F2).
 var subscribeAdvice = client.Advice{

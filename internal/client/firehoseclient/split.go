@@ -22,7 +22,7 @@ var (
 	// frames.
 	ErrTooLong = errors.New("frame is longer than " + strconv.Itoa(firehose.MaxFrameBytes) + " bytes (fixed limit)")
 	// ErrNotFrame means that a header or body is not a map (F9, F14).
-	ErrNotFrame = errors.New("not a frame: header and body are maps")
+	ErrNotFrame = errors.New("not a frame: header and body must be maps")
 )
 
 // Place is a frame's location in its input.

@@ -107,7 +107,7 @@ func (f *follower) failed(text []byte) error {
 		return err
 	}
 	if name == firehose.FutureCursor {
-		return &client.Refusal{Name: name, Text: client.Join(message, "the cursor is of another stream, or of one that lost its state")}
+		return &client.Refusal{Name: name, Text: client.Join(message, "the cursor belongs to another stream, or the relay has lost its state")}
 	}
 	return errors.New("the relay says " + client.Join(name, message)) // retried (F32)
 }

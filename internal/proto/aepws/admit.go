@@ -17,9 +17,9 @@ const (
 
 var denialErrors = [...]aepws.Error{
 	denyNotReady:  {Code: aepws.ProtocolError, Message: "the session is not open", State: stateOpened.String()},
-	denyOtherID:   {Code: aepws.ProtocolError, Message: "the session has another id"},
-	denyRelayOnly: {Code: aepws.ProtocolError, Message: "this event is the relay's to send"},
-	denyForeign:   {Code: aepws.Unauthorized, Message: "the tenant is not the session's, or the source is the relay's"},
+	denyOtherID:   {Code: aepws.ProtocolError, Message: "the session is already open with a different id"},
+	denyRelayOnly: {Code: aepws.ProtocolError, Message: "only the relay may send this event type"},
+	denyForeign:   {Code: aepws.Unauthorized, Message: "tenant_id differs from the session's tenant, or source is reserved for the relay"},
 }
 
 // admit decides whether the client may send e in the session's current state.

@@ -32,11 +32,11 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	repeated := http1.RepeatedQuery(h.RawQuery, "access_token", "session_id")
 	switch {
 	case h.RouteMethod() != "GET":
-		s.refuse(x, refusedRequest, 405, aepws.ProtocolError, "the method is not GET", allowField)
+		s.refuse(x, refusedRequest, 405, aepws.ProtocolError, "the method must be GET", allowField)
 	case string(h.Method) == "HEAD" || !h.IsWebSocketUpgrade():
 		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, serve.UpgradeRequired, upgradeField)
 	case string(h.Header("Sec-WebSocket-Version")) != versionField.Value:
-		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "the WebSocket version is not 13", upgradeField, versionField)
+		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "the WebSocket version must be 13", upgradeField, versionField)
 	case repeated != "":
 		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "the query has "+repeated+" more than once")
 	case shown == proofWrong:
@@ -74,7 +74,7 @@ func offers(h *http1.Head, protocol string) bool {
 func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential) {
 	session, _ := http1.QueryValue(x.Head.RawQuery, "session_id")
 	if session != "" && !aepws.ValidSessionID(session) {
-		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "session_id is not 1 to 128 visible ASCII characters (fixed limit)")
+		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "session_id must be 1 to 128 visible ASCII characters (fixed limit)")
 		return
 	}
 	if s.open.Add(1) > int64(s.cfg.MaxConnections) {

@@ -103,7 +103,7 @@ const (
 	oldestTries = 8
 )
 
-var errNoEvents = errors.New("the log has no events where some must be")
+var errNoEvents = errors.New("expected events are missing from the log")
 
 // page reads the events that follow a number. It blocks. Without an error there
 // is at least one.

@@ -60,7 +60,7 @@ func (a *answers) take(empty []*publication) []*publication {
 // publish appends an admitted event to the log (B46, B55).
 func (k *socket) publish(e *aepws.Envelope) {
 	if k.s.sealed.Load() {
-		k.reject(aepws.Error{Code: aepws.InternalError, Message: "the relay is going down"})
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: "the relay is shutting down"})
 		return
 	}
 	names := make([]byte, 0, len(e.Source)+len(e.ID)+len(e.Type))
@@ -226,7 +226,7 @@ func (k *socket) answer(p *publication) []byte {
 	x := aepws.Error{Code: aepws.InternalError, Message: k.s.storeFaultText(p)}
 	if errors.Is(p.err, aepwsstore.ErrDuplicateID) {
 		k.logReusedID(&p.event)
-		x = aepws.Error{Code: aepws.InvalidEnvelope, Message: "the id is taken by another event", Reason: aepws.ReasonDuplicateID}
+		x = aepws.Error{Code: aepws.InvalidEnvelope, Message: "a different event already has this id", Reason: aepws.ReasonDuplicateID}
 	} else if now := l.w.Loop().Now(); !errors.Is(p.err, aepwsstore.ErrStopped) && now.Sub(l.failedAt) >= failureLog {
 		l.failedAt = now
 		k.s.parts.Log.Error("aepws events are not stored", "error", p.err)

@@ -32,7 +32,7 @@ func scanFaultText(err error) string {
 func (s *Surface) storeFaultText(p *publication) string {
 	switch {
 	case s.sealed.Load():
-		return "the relay is going down"
+		return "the relay is shutting down"
 	case p.overflowed:
 		return fmt.Sprintf("more than %d bytes of events are waiting for the log's queue (fixed limit)", maxBusyBytes)
 	case errors.Is(p.err, aepwsstore.ErrBusy):

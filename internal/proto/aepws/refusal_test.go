@@ -61,7 +61,7 @@ func TestStoreFaultsAreExplained(t *testing.T) {
 	f(aepwsstore.ErrDiskFull, "the event could not be stored: the relay's disk is full")
 	f(aepwsstore.ErrTakenAway, "the event could not be stored, try again")
 	s.Seal()
-	f(aepwsstore.ErrStopped, "the relay is going down")
+	f(aepwsstore.ErrStopped, "the relay is shutting down")
 }
 
 func TestSubscriptionLimitIsNamed(t *testing.T) {

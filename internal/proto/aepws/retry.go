@@ -45,7 +45,7 @@ type retryPlan struct {
 func newRetryPlan(p retryPolicy) (*retryPlan, error) {
 	switch {
 	case p.ackTimeout <= 0 || p.ackTimeout > maxRetryWait:
-		return nil, fmt.Errorf("ack timeout %v is not more than 0 and at most %v", p.ackTimeout, maxRetryWait)
+		return nil, fmt.Errorf("ack timeout %v must be greater than 0 and at most %v", p.ackTimeout, maxRetryWait)
 	case p.backoff < 0 || p.backoff > maxRetryWait:
 		return nil, fmt.Errorf("backoff %v is not between 0 and %v", p.backoff, maxRetryWait)
 	case p.maxBackoff < 0 || p.maxBackoff > maxRetryWait:

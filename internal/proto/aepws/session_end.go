@@ -62,9 +62,9 @@ var faultEnd = [faultCount]struct {
 	message string
 	code    uint16
 }{
-	faultBinary:    {"binary frames are not taken, events are text", closeProtocol},
+	faultBinary:    {"binary frames are not supported; send events as text", closeProtocol},
 	faultFragment:  {"fragmented messages are refused (AEPWS_FRAGMENTS=refuse)", closeProtocol},
-	faultNotObject: {"a message is one JSON object", closeProtocol},
+	faultNotObject: {"a message must be one JSON object", closeProtocol},
 	faultUTF8:      {"", closeInvalidText},
 	faultTooBig:    {"", closeTooBig},
 	faultFrame:     {"", closeProtocol},

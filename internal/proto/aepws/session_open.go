@@ -38,7 +38,7 @@ func (s *session) open(in *input, do []action) []action {
 	switch {
 	case in.wrongVersion:
 		do = s.leave(stateError, recordUnsupportedVersion, do)
-		return fault(do, aepws.UnsupportedVersion, "the version of this session is 0.1", closeProtocol)
+		return fault(do, aepws.UnsupportedVersion, "only version 0.1 is supported", closeProtocol)
 	case s.settings.tokenRequired && (in.proof == proofWrong || in.proof == proofNone && !s.authorized):
 		return s.unauthorized(do)
 	case s.registering:

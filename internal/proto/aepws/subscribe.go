@@ -200,7 +200,7 @@ func (f *feed) expire(s *sub, x *aepws.Error) {
 // tooSlow ends a subscription whose next event has left the log (B60).
 func (f *feed) tooSlow(s *sub) {
 	f.h.counts.tooSlow.Add(1)
-	f.abort(s, aepws.Error{Code: aepws.SubscriptionError, Message: "the next event has left the log" + f.h.cfg.retention, Reason: aepws.ReasonTooSlow})
+	f.abort(s, aepws.Error{Code: aepws.SubscriptionError, Message: "the next event is no longer in the log" + f.h.cfg.retention, Reason: aepws.ReasonTooSlow})
 }
 
 // fail ends a subscription after a failed log read.

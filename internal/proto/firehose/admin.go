@@ -46,7 +46,7 @@ var adminTooLarge = fmt.Sprintf("request body is larger than %d bytes (fixed lim
 func (s *Surface) repoStatus(x *serve.Exchange) {
 	did, ok := http1.QueryValue(x.Head.RawQuery, "did")
 	if !ok || did == "" || http1.RepeatedQuery(x.Head.RawQuery, "did") != "" {
-		s.refuse(x, refusedRequest, 400, "InvalidRequest", "the query needs one did")
+		s.refuse(x, refusedRequest, 400, "InvalidRequest", "the query must have exactly one did parameter")
 		return
 	}
 	x.Keep()
@@ -56,7 +56,7 @@ func (s *Surface) repoStatus(x *serve.Exchange) {
 		case err != nil:
 			return nil, err
 		case !known:
-			return nil, &RequestError{Name: "RepoNotFound", Message: "no such repository here"}
+			return nil, &RequestError{Name: "RepoNotFound", Message: "repository not found"}
 		}
 		return sonic.ConfigStd.Marshal(status)
 	})
@@ -90,7 +90,7 @@ type action func(u Upstream, body []byte) error
 func hostAction(u Upstream, body []byte) error {
 	var request struct{ Hostname, Action string }
 	if err := sonic.ConfigStd.Unmarshal(body, &request); err != nil || request.Hostname == "" {
-		return &RequestError{Name: "InvalidRequest", Message: `the body is not {"hostname","action"}`}
+		return &RequestError{Name: "InvalidRequest", Message: `the body must be a JSON object with {"hostname","action"}`}
 	}
 	return u.Host(request.Hostname, request.Action)
 }
@@ -99,7 +99,7 @@ func hostAction(u Upstream, body []byte) error {
 func accountAction(u Upstream, body []byte) error {
 	var request struct{ DID, Action string }
 	if err := sonic.ConfigStd.Unmarshal(body, &request); err != nil || request.DID == "" {
-		return &RequestError{Name: "InvalidRequest", Message: `the body is not {"did","action"}`}
+		return &RequestError{Name: "InvalidRequest", Message: `the body must be a JSON object with {"did","action"}`}
 	}
 	return u.Account(request.DID, request.Action)
 }

@@ -68,11 +68,11 @@ func (c *consumer) begin(pos stream.Pos, answer stream.Answer) {
 	switch answer {
 	case stream.Future:
 		c.s.future.Add(1)
-		c.end(firehose.FutureCursor, "the cursor is above every number of this stream")
+		c.end(firehose.FutureCursor, "the cursor is ahead of the stream's latest sequence number")
 		return
 	case stream.Outdated:
 		c.s.outdated.Add(1)
-		info := firehose.Info{Name: firehose.OutdatedCursor, Message: "frames behind the cursor are not held any more"}
+		info := firehose.Info{Name: firehose.OutdatedCursor, Message: "some frames after the cursor are no longer available"}
 		c.peer.Send(asMessage(info.Append(nil)))
 	}
 	c.peer.SetTimer(cfg.PingInterval / pingSteps)

@@ -26,7 +26,7 @@ const (
 // Errors returned by Numbers.
 var (
 	ErrStopped   = errors.New("firehose: stopped")
-	ErrExhausted = errors.New("firehose: no number below 2^53 is left")
+	ErrExhausted = errors.New("firehose: all sequence numbers below 2^53 are used")
 	ErrState     = errors.New("firehose: stored numbers are out of range")
 )
 

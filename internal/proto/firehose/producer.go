@@ -22,10 +22,10 @@ const (
 // Errors of the producer. A call that returns one has published nothing.
 var (
 	ErrPhase       = errors.New("firehose: wrong phase")
-	ErrKind        = errors.New("firehose: body is of another kind")
+	ErrKind        = errors.New("firehose: the body does not match the frame kind")
 	ErrFrameTooBig = errors.New("firehose: frame is too big, use #sync")
-	ErrHeldFull    = errors.New("firehose: too much is waiting for the producer's log")
-	ErrLogBehind   = errors.New("firehose: the synced log is behind a commit held before")
+	ErrHeldFull    = errors.New("firehose: too many frames are waiting for the producer to sync its log")
+	ErrLogBehind   = errors.New("firehose: the log is not yet synced through an earlier held commit")
 )
 
 // Body is a message that has no number yet. Once handed over it must not

@@ -19,7 +19,7 @@ func (s *Surface) publish(x *serve.Exchange, position uint64) {
 	h := x.Head
 	switch contentType := h.Header("Content-Type"); {
 	case len(contentType) > 0 && !bytes.EqualFold(contentType, []byte(frameType)):
-		s.refuse(x, refusedRequest, 400, "InvalidRequest", "the content type is not "+frameType)
+		s.refuse(x, refusedRequest, 400, "InvalidRequest", "the content type must be "+frameType)
 	case h.ContentLength > int64(s.cfg.MaxFrameBytes):
 		s.refuseTooBig(x)
 	default:
@@ -77,7 +77,7 @@ func (b *publishBody) Done() {
 	b.taken, b.frame = 0, nil
 }
 
-var errFrame = errors.New("firehose: not a frame to publish")
+var errFrame = errors.New("firehose: this frame cannot be published")
 
 // publishMessage checks and submits one frame. seq is 0 if it is held.
 func (s *Surface) publishMessage(message []byte, position uint64) (seq int64, err error) {

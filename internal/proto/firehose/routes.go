@@ -82,7 +82,7 @@ func (s *Surface) allow(x *serve.Exchange, methods ...string) bool {
 		}
 		list += method
 	}
-	s.refuse(x, refusedRequest, 405, "InvalidRequest", "the route has another method", http1.Field{Name: "Allow", Value: list})
+	s.refuse(x, refusedRequest, 405, "InvalidRequest", "method not allowed for this route", http1.Field{Name: "Allow", Value: list})
 	return false
 }
 
@@ -105,7 +105,7 @@ func (s *Surface) authorized(x *serve.Exchange, token string) bool {
 	if agree && bytes.EqualFold(scheme, []byte("Bearer")) && subtle.ConstantTimeCompare(bytes.TrimSpace(sent), []byte(token)) == 1 {
 		return true
 	}
-	s.refuse(x, refusedToken, 401, "AuthenticationRequired", "the route's token is needed",
+	s.refuse(x, refusedToken, 401, "AuthenticationRequired", "the bearer token is missing or wrong",
 		http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
 	return false
 }
@@ -144,7 +144,7 @@ func (s *Surface) health(x *serve.Exchange) {
 		return func(x *serve.Exchange) {
 			if err != nil {
 				if skipped, ok := s.failures.Allow(x.Now()); ok {
-					s.parts.Log.Error("firehose health", "error", err, "lines_left_out", skipped)
+					s.parts.Log.Error("firehose health check failed", "error", err, "lines_left_out", skipped)
 				}
 				s.answer(x, 500, []byte(`{"status":"error"}`))
 				return

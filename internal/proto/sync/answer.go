@@ -20,13 +20,13 @@ type storeCode struct {
 func storeCodes(c *Config) []storeCode {
 	return []storeCode{
 		{syncstore.ErrUnknownOwner, syncwire.UnknownOwner, "this relay does not know the owner"},
-		{syncstore.ErrUnauthorized, syncwire.Unauthorized, "the token is not the owner's"},
+		{syncstore.ErrUnauthorized, syncwire.Unauthorized, "the token is not valid for this owner"},
 		{syncstore.ErrOwnerClosed, syncwire.OwnerClosed, "the owner was closed"},
 		{syncstore.ErrOwnerLimit, syncwire.OwnerLimit, fmt.Sprintf("the relay already has %d owners (MAX_OWNERS)", c.MaxOwners)},
 		{syncstore.ErrQuota, syncwire.QuotaExceeded, fmt.Sprintf("the owner would store more than %d bytes (MAX_OWNER_BYTES)", c.MaxOwnerBytes)},
 		{syncstore.ErrRelayFull, syncwire.RelayFull, fmt.Sprintf("the relay would store more than %d bytes (MAX_TOTAL_BYTES)", c.MaxTotalBytes)},
-		{syncstore.ErrUnknownBlob, syncwire.UnknownBlob, "the owner has no such chunk here"},
-		{syncstore.ErrStaleCursor, syncwire.StaleCursor, "the cursor is not of this store"},
+		{syncstore.ErrUnknownBlob, syncwire.UnknownBlob, "chunk not found for this owner"},
+		{syncstore.ErrStaleCursor, syncwire.StaleCursor, "the cursor was not issued by this database"},
 		{syncstore.ErrBusy, syncwire.Busy, fmt.Sprintf(
 			"the database was locked for %v, or more than %d writes or %d bytes are waiting for it (fixed limit)",
 			syncstore.DefaultBusyTimeout, syncstore.DefaultQueueCount, syncstore.DefaultQueueBytes)},

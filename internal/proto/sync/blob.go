@@ -15,7 +15,7 @@ import (
 // 400 (S45).
 func (s *Surface) withHash(rq *request) bool {
 	if !syncwire.ValidHash(rq.tail) {
-		s.refuse(rq.x, syncwire.BadHash, "the hash is not 43 base64url characters in their canonical spelling")
+		s.refuse(rq.x, syncwire.BadHash, "the hash must be 43 characters of canonical base64url")
 		return false
 	}
 	return s.withOwner(rq)
@@ -165,7 +165,7 @@ func (b *upload) advance() {
 		b.s.refuse(b.x, syncwire.BlobTooLarge, fmt.Sprintf("the chunk is larger than %d bytes (MAX_BLOB_BYTES)", b.s.cfg.MaxBlobBytes))
 	case b.coded:
 		b.drop()
-		b.s.refuse(b.x, syncwire.BadRequest, "a chunk has no content encoding")
+		b.s.refuse(b.x, syncwire.BadRequest, "chunks must be sent without Content-Encoding")
 	case b.ended:
 		b.verify()
 	default:
@@ -204,7 +204,7 @@ func (b *upload) verify() {
 	s.job(b.x, func() func(*serve.Exchange) {
 		if syncwire.HashString(sha256.Sum256(body)) != hash {
 			return func(x *serve.Exchange) {
-				s.refuse(x, syncwire.HashMismatch, "the body has another SHA-256 than the path says")
+				s.refuse(x, syncwire.HashMismatch, "the body's SHA-256 does not match the hash in the path")
 			}
 		}
 		s.store.PutBlobAsync(auth, hash, body, func(stored bool, err error) {

@@ -114,7 +114,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	handler := r.serve[method]
 	if handler == nil {
 		fields := with(jsonFields, http1.Field{Name: "Allow", Value: r.allow})
-		s.refusedWith(x, syncwire.MethodNotAllowed, fields, "the route has other methods: "+r.allow)
+		s.refusedWith(x, syncwire.MethodNotAllowed, fields, "method not allowed; use one of: "+r.allow)
 		return
 	}
 	rq := &request{x: x, head: h, tail: tail}
@@ -155,7 +155,7 @@ func (s *Surface) withOwner(rq *request) bool {
 // adminCompact compacts all owners at an operator's request (S47).
 func (s *Surface) adminCompact(rq *request) {
 	if subtle.ConstantTimeCompare(rq.token, []byte(s.cfg.AdminToken)) != 1 {
-		s.refuse(rq.x, syncwire.Unauthorized, "the token is not the administrator's")
+		s.refuse(rq.x, syncwire.Unauthorized, "the admin token is wrong")
 		return
 	}
 	x, l := rq.x, rq.x.Loop()
