@@ -185,11 +185,11 @@ func (s *suite) floods(ctx context.Context) error {
 		}
 	}
 	name := fmt.Sprintf("%d publishers, %d events of %d bytes unanswered each", f.Publishers, f.Window, eventBytes)
-	s.Add(name, "events/s acknowledged by the relay; its CPU of one", "%.0f; %.2f us", harness.Median(relayed), harness.Median(micros))
+	s.Add(name, "events/s acknowledged by the relay; CPU per event", "%.0f; %.2f us", harness.Median(relayed), harness.Median(micros))
 	name = fmt.Sprintf("the event log alone, %d events unanswered", f.Publishers*f.Window)
-	s.Add(name, "events/s, group commit; a commit for each", "%.0f; %.0f", harness.Median(grouped), harness.Median(alone))
-	s.Add(name, "ratio of one round", "%s", harness.Spread(ratios(grouped, alone)))
-	s.Add(name, "events of a group commit", "%.1f", harness.Median(size))
+	s.Add(name, "events/s, group commit; one commit per event", "%.0f; %.0f", harness.Median(grouped), harness.Median(alone))
+	s.Add(name, "per-round ratio", "%s", harness.Spread(ratios(grouped, alone)))
+	s.Add(name, "events per group commit", "%.1f", harness.Median(size))
 	return nil
 }
 

@@ -55,11 +55,11 @@ func (s *suite) fanOut(ctx context.Context, f Fan) error {
 					return fmt.Errorf("%s: %w", surfaces[i].name, err)
 				}
 				all[i] = append(all[i], c)
-				s.Logf("%d sessions, round %d, %s: CPU of a delivery: one in flight %.3f us, bursts %.3f us, shared target %.3f us, own target %.2f us, of an event for nobody %.2f us; %.0f bytes",
+				s.Logf("%d sessions, round %d, %s: CPU per delivery: one in flight %.3f us, bursts %.3f us, shared target %.3f us, own target %.2f us, event without subscribers %.2f us; %.0f bytes",
 					f.Sessions, round+1, surfaces[i].name, c.single, c.burst, c.shared, c.own, c.ingest, c.bytes)
 			}
 			if a, b := all[0][round].bytes, all[1][round].bytes; math.Abs(a/b-1) > sizeTolerance {
-				return fmt.Errorf("%w: %.1f bytes of a delivery are not the other surface's %.1f", errWrong, a, b)
+				return fmt.Errorf("%w: a delivery has %.1f bytes, but %.1f on the other surface", errWrong, a, b)
 			}
 		}
 		return nil
@@ -179,15 +179,15 @@ func (s *suite) reportFan(f Fan, b, n []cost) {
 		name, goal string
 		value      func(*cost) float64
 	}{
-		{"`types:[\"*\"]`, one event in flight: CPU of a delivery", " (goal: 1.15)", func(c *cost) float64 { return c.single }},
-		{fmt.Sprintf("`types:[\"*\"]`, %d in flight: CPU of a delivery", burstEvents), " (goal: 1.15)", func(c *cost) float64 { return c.burst }},
-		{fmt.Sprintf("one of %d targets, %d in flight: CPU of a delivery", targets, burstEvents), " (goal: 1.15)", func(c *cost) float64 { return c.shared }},
-		{fmt.Sprintf("a target of its own, %d in flight: CPU of an event and its one delivery", burstEvents), "", func(c *cost) float64 { return c.own }},
-		{"CPU of an event that nobody asked for, the commit included", "", func(c *cost) float64 { return c.ingest }},
+		{"`types:[\"*\"]`, one event in flight: CPU per delivery", " (goal: 1.15)", func(c *cost) float64 { return c.single }},
+		{fmt.Sprintf("`types:[\"*\"]`, %d in flight: CPU per delivery", burstEvents), " (goal: 1.15)", func(c *cost) float64 { return c.burst }},
+		{fmt.Sprintf("one of %d targets, %d in flight: CPU per delivery", targets, burstEvents), " (goal: 1.15)", func(c *cost) float64 { return c.shared }},
+		{fmt.Sprintf("one target per session, %d in flight: CPU of an event and its one delivery", burstEvents), "", func(c *cost) float64 { return c.own }},
+		{"CPU per event without subscribers, including the commit", "", func(c *cost) float64 { return c.ingest }},
 	} {
 		mine, others := of(b, m.value), of(n, m.value)
 		s.Add(name, m.name+", aepws; AEP", "%.3f us; %.3f us", harness.Median(mine), harness.Median(others))
-		s.Add(name, "ratio of one round"+m.goal, "%s", harness.Spread(ratios(mine, others)))
+		s.Add(name, "per-round ratio"+m.goal, "%s", harness.Spread(ratios(mine, others)))
 	}
 }
 

@@ -20,7 +20,7 @@ const ioTimeout = 60 * time.Second
 
 // errWrong marks a run whose figures are invalid (AEPWSLOAD-1, AEPWSLOAD-2,
 // AEPWSLOAD-3).
-var errWrong = errors.New("aepwsload: the relay did not deliver what it owes")
+var errWrong = errors.New("aepwsload: the relay delivered events incorrectly")
 
 // relay adds this suite's loads to a relay process.
 type relay struct{ *harness.Relay }
@@ -62,7 +62,7 @@ func (r *relay) awaitIdle(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.New("aepwsload: the relay does not come to rest")
+	return errors.New("aepwsload: the relay did not become idle")
 }
 
 // run is the result of one load.

@@ -94,13 +94,13 @@ func (s *suite) replays(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("replay of %d events of %d bytes to one subscriber", o.Events, eventBytes)
-	s.Add(name, "events/s; CPU of the relay for one", "%.0f; %.2f us", harness.Median(alone), harness.Median(cpu))
-	s.Add(name, "events/s beside the live ones, one replay after another", "%.0f", harness.Median(beside))
+	s.Add(name, "events/s; relay CPU per event", "%.0f; %.2f us", harness.Median(alone), harness.Median(cpu))
+	s.Add(name, "events/s of back-to-back replays during live traffic", "%.0f", harness.Median(beside))
 	name = fmt.Sprintf("%d live subscribers, %.0f events/s", o.Live, o.Rate)
 	for by, what := range [neighbours]string{"alone", "beside replays", "beside replays of another relay"} {
-		s.Add(name, "latency, the commit included, "+what+": p50, p99", "%.2f ms, %.2f ms", harness.Median(live[by].p50), harness.Median(live[by].p99))
+		s.Add(name, "latency including the commit, "+what+": p50, p99", "%.2f ms, %.2f ms", harness.Median(live[by].p50), harness.Median(live[by].p99))
 	}
-	s.Add(name, "beside replays, to beside another relay's: p50", "%s", harness.Spread(ratios(live[besideReplays].p50, live[besideAnother].p50)))
+	s.Add(name, "latency ratio, replays on this relay to replays on another: p50", "%s", harness.Spread(ratios(live[besideReplays].p50, live[besideAnother].p50)))
 	s.Add(name, "the same: p99", "%s", harness.Spread(ratios(live[besideReplays].p99, live[besideAnother].p99)))
 	return nil
 }
@@ -232,7 +232,7 @@ func (r *relay) replay(events int) (perSecond float64, err error) {
 		return 0, err
 	}
 	if n := number(k.text, "events_replayed"); n != int64(events) {
-		return 0, fmt.Errorf("%w: %d of %d events replayed, says the relay", errWrong, n, events)
+		return 0, fmt.Errorf("%w: the relay reports %d of %d events replayed", errWrong, n, events)
 	}
 	return float64(events) / took, nil
 }

@@ -66,5 +66,5 @@ func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) err
 		}
 	}
 	return s.WriteReport(out, "The aep-0.1 binding", fmt.Sprintf(
-		"Medians of %d rounds unless said otherwise, ratios of one round; client and relay share the\nmachine.", o.Rounds))
+		"Medians of %d rounds unless noted. Ratios are computed within each round; client and relay share the\nmachine.", o.Rounds))
 }

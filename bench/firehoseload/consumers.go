@@ -30,7 +30,7 @@ const (
 var (
 	errStream  = errors.New("firehoseload: a consumer's stream is wrong")
 	errLost    = errors.New("firehoseload: a consumer lost its connection")
-	errTimeout = errors.New("firehoseload: deliveries did not come")
+	errTimeout = errors.New("firehoseload: expected deliveries did not arrive")
 	errAnswer  = errors.New("firehoseload: unexpected answer")
 )
 
@@ -229,7 +229,7 @@ func (c *consumers) take(r *consumer, message []byte) error {
 			return fmt.Errorf("%w: number %d: %w", errStream, r.next, err)
 		}
 	} else if !bytes.Equal(message[:s.at], s.message[:s.at]) || !bytes.Equal(message[s.at+8:], s.message[s.at+8:]) {
-		return fmt.Errorf("%w: number %d has other bytes", errStream, r.next)
+		return fmt.Errorf("%w: number %d has the wrong content", errStream, r.next)
 	}
 	r.next++
 	c.missing--

@@ -47,15 +47,15 @@ func (s *suite) stalls(ctx context.Context) error {
 		s.Logf("stalled, round %d: %.0f frames/s, alone %.0f; live heap + %.1f MiB, resident + %.1f MiB, after the cut + %.1f MiB",
 			round+1, beside.rate, alone.rate, beside.heap/mib, beside.resident/mib, beside.after/mib)
 	}
-	name := fmt.Sprintf("%d that stall beside %d that read", s.o.Stalled, s.o.Healthy)
-	s.Add(name, "frames/s in bursts, with them; without them", "%.0f; %.0f", harness.Median(with), harness.Median(without))
-	s.Add(name, "ratio of one round", "%s", harness.Spread(ratio))
-	s.Add(name, "memory limit: twice the bound and a frame each", "%.1f MiB", s.bound()/mib)
-	s.Add(name, "held by the ring's count; growth of the live heap; ratio", "%.1f MiB; %.1f MiB; %.3f",
+	name := fmt.Sprintf("%d stalled consumers and %d that read", s.o.Stalled, s.o.Healthy)
+	s.Add(name, "frames/s in bursts, with stalled consumers; without", "%.0f; %.0f", harness.Median(with), harness.Median(without))
+	s.Add(name, "per-round ratio", "%s", harness.Spread(ratio))
+	s.Add(name, "memory limit: twice the replay limit plus one frame per consumer", "%.1f MiB", s.bound()/mib)
+	s.Add(name, "bytes in the replay buffer; growth of the live heap; ratio", "%.1f MiB; %.1f MiB; %.3f",
 		harness.Median(held)/mib, harness.Median(heap)/mib, harness.Median(heap)/harness.Median(held))
-	s.Add(name, "growth of the live heap as part of that limit", "%.3f", harness.Median(heap)/s.bound())
+	s.Add(name, "growth of the live heap relative to that limit", "%.3f", harness.Median(heap)/s.bound())
 	s.Add(name, "growth of the resident memory meanwhile, GOGC=100", "%.1f MiB", harness.Median(resident)/mib)
-	s.Add(name, "cut by ConsumerTooSlow past that; growth of the live heap then", "%.0f; %.1f MiB", harness.Median(slow), harness.Median(after)/mib)
+	s.Add(name, "consumers disconnected with ConsumerTooSlow beyond the limit; heap growth afterwards", "%.0f; %.1f MiB", harness.Median(slow), harness.Median(after)/mib)
 	return nil
 }
 
@@ -112,7 +112,7 @@ func (s *suite) stallCost(ctx context.Context, stalled int) (m stall, err error)
 		return m, err
 	}
 	if m.slow > 0 {
-		return m, fmt.Errorf("firehoseload: %.0f consumers were cut before twice the bound", m.slow)
+		return m, fmt.Errorf("firehoseload: %.0f consumers were disconnected before reaching twice the replay limit", m.slow)
 	}
 	heapHeld, residentHeld, err := memory(r)
 	if err != nil {

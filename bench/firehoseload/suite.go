@@ -67,5 +67,5 @@ func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) err
 		}
 	}
 	return s.WriteReport(out, "The firehose", fmt.Sprintf(
-		"Medians of %d rounds unless said otherwise, ratios of one round; client, relay and source share the\nmachine.", o.Rounds))
+		"Medians of %d rounds unless noted. Ratios are computed within each round; client, relay and source share the\nmachine.", o.Rounds))
 }

@@ -30,7 +30,7 @@ func (s *suite) upstreams(ctx context.Context) error {
 	}
 	name := fmt.Sprintf("stream of a host, %d commits of %d repositories", s.o.Upstream, repositories)
 	for i, mode := range modes {
-		s.Add(name, "frames/s; CPU of a frame, `FIREHOSE_VERIFY="+mode+"`", "%.0f; %.2f us", harness.Median(rates[i]), harness.Median(cpus[i]))
+		s.Add(name, "frames/s; CPU per frame, `FIREHOSE_VERIFY="+mode+"`", "%.0f; %.2f us", harness.Median(rates[i]), harness.Median(cpus[i]))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func TestConnectReady(t *testing.T) {
 		}
 		h.wg.Go(func() {
 			if first, body, err := readMasked(p.in); err != nil || first != 0x81 || string(body) != "sub" {
-				t.Errorf("behind the head: %x %q %v", first, body, err)
+				t.Errorf("after the response head: %x %q %v", first, body, err)
 			}
 			h.set(func() { p.send(join(frame(0x81, []byte(`{"subscribed":1}`)), event(0), event(1))) })
 		})

@@ -27,7 +27,7 @@ func (h *hello) advance(cn *consumer, cl *Class) error {
 		}
 		if len(cl.After) > 0 {
 			if n, e := rawWrite(int(cn.fd), cl.After); n < len(cl.After) {
-				return fmt.Errorf("%w: byte %d of %d behind the head: %w", ErrRefused, n, len(cl.After), e)
+				return fmt.Errorf("%w: byte %d of %d after the response head: %w", ErrRefused, n, len(cl.After), e)
 			}
 		}
 		cn.state = stateReady

@@ -197,7 +197,7 @@ func (g *ingest) act(p *poster) error {
 		case e != 0:
 			return e
 		case n == 0:
-			return fmt.Errorf("closed by the server behind %q", excerpt(p.in))
+			return fmt.Errorf("closed by the server after %q", excerpt(p.in))
 		}
 		p.in = append(p.in, g.buf[:n]...)
 		if err := g.answered(p); err != nil {

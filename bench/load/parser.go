@@ -36,7 +36,7 @@ var (
 	errFragments    = errors.New("fragments out of place (RFC 6455, 5.4)")
 	errFrameLength  = errors.New("frame length of more than 63 bits (RFC 6455, 5.2)")
 	errChunkSize    = errors.New("malformed chunk size (RFC 9112, 7.1)")
-	errChunkEnd     = errors.New("no line end behind a chunk (RFC 9112, 7.1)")
+	errChunkEnd     = errors.New("no line ending after a chunk (RFC 9112, 7.1)")
 	errChunkLine    = errors.New("chunk size line over 256 bytes")
 	errUnknownFrame = errors.New("unknown kind of stream")
 )

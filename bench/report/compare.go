@@ -18,9 +18,9 @@ func Compare(old, now *Report) string {
 	fmt.Fprintf(&b, "old: %s, %s\nnew: %s, %s\n\n",
 		code(old.Revision), inline(old.Machine.String()), code(now.Revision), inline(now.Machine.String()))
 	if old.Machine != now.Machine {
-		b.WriteString("The machines differ: read the ratios to the floor in the reports instead.\n\n")
+		b.WriteString("The machines differ: compare each report's ratios to the floor instead.\n\n")
 	}
-	b.WriteString("Medians, old to new, and new/old. ~ marks ranges over the rounds that overlap: no significant change.\n\n")
+	b.WriteString("Each cell shows the old median, the new median and new/old. ~ means that the ranges overlap, so the change is not significant.\n\n")
 	keys, onlyOld, onlyNew := pairs(old, now)
 	t := table{heads: []string{"Scenario", "Target"}, left: 2}
 	for _, key := range keys {

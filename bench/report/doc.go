@@ -6,9 +6,9 @@
 // It never starts a server, never measures anything, and never decides what
 // is run: package bench/scenario does, and package bench/load counts.
 //
-//	r, err := report.ReadFile("bench/baseline/report.json")
+//	r, err := report.ReadFile("bench/baseline/results.json")
 //	report.WriteMarkdown(w, r) // machine, goals, one table a group, plots
-//	report.WriteHeadline(w, r) // the goals alone, for the README
+//	report.WriteHeadline(w, r) // only the table of goals
 //	report.WritePlots(dir, r)  // SVG files, named as the Markdown links them
 //	report.Compare(old, r)     // ratio per scenario and target
 //

@@ -13,7 +13,7 @@ import (
 
 // Errors for unusable reports.
 var (
-	ErrFormat  = errors.New("report: not a report of this format")
+	ErrFormat  = errors.New("report: unsupported report format")
 	ErrTooBig  = errors.New("report: file too big")
 	ErrInvalid = errors.New("report: invalid result")
 )
@@ -94,7 +94,7 @@ const maxNumber = 1e15
 // named, numbered, once in the report, and without impossible numbers.
 func (r *Report) validate() error {
 	if r.Format != Format {
-		return fmt.Errorf("%w: format %d, this is %d", ErrFormat, r.Format, Format)
+		return fmt.Errorf("%w: format %d, expected %d", ErrFormat, r.Format, Format)
 	}
 	type id struct {
 		scenario, target string
@@ -108,7 +108,7 @@ func (r *Report) validate() error {
 			return fmt.Errorf("%w %d (%s, %s, round %d): %w", ErrInvalid, i, x.Scenario, x.Target, x.Round, err)
 		}
 		if seen[at] {
-			return fmt.Errorf("%w %d (%s, %s, round %d): a second time", ErrInvalid, i, x.Scenario, x.Target, x.Round)
+			return fmt.Errorf("%w %d (%s, %s, round %d): duplicate result", ErrInvalid, i, x.Scenario, x.Target, x.Round)
 		}
 		seen[at] = true
 	}
@@ -139,7 +139,7 @@ func (r *Result) validate() error {
 	}
 	for _, p := range []*float64{r.AllocsPerDelivery, r.IdleBytesPerConn} {
 		if p != nil && !(math.Abs(*p) <= maxNumber) {
-			return fmt.Errorf("no sensible number: %v", *p)
+			return fmt.Errorf("invalid number: %v", *p)
 		}
 	}
 	quantiles := []*Quantiles{&r.Latency, &r.LastLatency}

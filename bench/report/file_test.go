@@ -153,8 +153,8 @@ func TestReadFileRefuses(t *testing.T) {
 	f("not JSON", "{", ErrFormat, "")
 	f("two values", "{} {}", ErrFormat, "")
 	f("wrong type", `{"format":"1"}`, ErrFormat, "")
-	f("no format", `{}`, ErrFormat, "format 0, this is 1")
-	f("later format", `{"format":2}`, ErrFormat, "format 2, this is 1")
+	f("no format", `{}`, ErrFormat, "format 0, expected 1")
+	f("later format", `{"format":2}`, ErrFormat, "format 2, expected 1")
 	f("no scenario", `{"format":1,"results":[{"target":"a","round":1}]}`, ErrInvalid, "no scenario")
 	f("no target", `{"format":1,"results":[{"scenario":"a","round":1}]}`, ErrInvalid, "no target")
 	f("no round", `{"format":1,"results":[{"scenario":"s","target":"a"}]}`, ErrInvalid, "count from 1")
@@ -164,9 +164,9 @@ func TestReadFileRefuses(t *testing.T) {
 	f("negative latency", one(`,"latency":{"count":1,"p50_ns":-1}`), ErrInvalid, "negative quantile")
 	f("negative maximum", one(`,"last_latency":{"count":1,"max_ns":-1}`), ErrInvalid, "negative quantile")
 	f("probe counted below zero", one(`,"probe":{"count":-1}`), ErrInvalid, "negative quantile")
-	f("absurd number", one(`,"idle_bytes_per_conn":1e300`), ErrInvalid, "no sensible number")
+	f("absurd number", one(`,"idle_bytes_per_conn":1e300`), ErrInvalid, "invalid number")
 	f("same round twice", `{"format":1,"results":[{"scenario":"s","target":"a","round":1},{"scenario":"s","target":"a","round":1}]}`,
-		ErrInvalid, "result 1 (s, a, round 1): a second time")
+		ErrInvalid, "result 1 (s, a, round 1): duplicate result")
 	if _, err := ReadFile(filepath.Join(dir, "absent")); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("absent: %v", err)
 	}

@@ -10,7 +10,7 @@ func Goals() []Goal {
 	return []Goal{
 		newGoal("one event in flight, 1k/10k/19k", "server CPU per delivery against the write(2) floor",
 			"at most 1.10x", atMost(1.10), textRatio, oneAgainstFloor(TargetSluice)),
-		newGoal("one event in flight, 1k/10k/19k", "the same, writing by io_uring where it exists",
+		newGoal("one event in flight, 1k/10k/19k", "the same, using io_uring where available",
 			"at most 0.75x", atMost(0.75), textRatio, oneAgainstFloor(TargetSluiceUring)),
 		newGoal("32 in flight, 10k", "deliveries/s against the coalesced floor",
 			"at least 0.95x", atLeast(0.95), textRatio, []part{
@@ -36,15 +36,15 @@ func Goals() []Goal {
 				median("WebSocket", Key{IdleWS10k, TargetSluice}, IdleBytesPerConn),
 				median("SSE", Key{IdleSSE10k, TargetSluice}, IdleBytesPerConn),
 			}),
-		newGoal("NDJSON ingest, 100 x 600 B", "CPU per event, all in",
+		newGoal("NDJSON ingest, 100 x 600 B", "total CPU per event",
 			"at most 3 us", atMost(3e3), textNanos, []part{median("", Key{IngestNDJSON, TargetSluice}, CPUPerEvent)}),
-		newGoal("NDJSON ingest, 100 x 600 B", "CPU per event against each rival, so the best",
+		newGoal("NDJSON ingest, 100 x 600 B", "CPU per event against each rival",
 			"at most 0.5x", atMost(0.5), textRatio, againstRivals(ingestRivals, IngestNDJSON, CPUPerEvent)),
 		newGoal("20 stalled among 200", "healthy p99 against none stalled",
 			"at most 1.5x", atMost(1.5), textRatio, []part{
 				against("", Key{Stalled20, TargetSluice}, Key{StalledNone, TargetSluice}, P99),
 			}),
-		newGoal("all readers slightly behind, 5k", "server CPU per delivery against room in the buffers",
+		newGoal("all readers slightly behind, 5k", "server CPU per delivery against readers that keep up",
 			"at most 1.5x", atMost(1.5), textRatio, []part{
 				against("", Key{Behind5k, TargetSluice}, Key{Behind5kRoom, TargetSluice}, CPUPerDelivery),
 			}),

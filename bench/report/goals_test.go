@@ -134,11 +134,11 @@ var goalCases = []struct {
 		[]Key{{IdleWS10k, TargetSluice}, {IdleSSE10k, TargetSluice}},
 	},
 	{
-		"NDJSON ingest", "all in", change(Key{IngestNDJSON, TargetSluice}, scaleCPU(2)), "missed by 66.7 %",
+		"NDJSON ingest", "total CPU", change(Key{IngestNDJSON, TargetSluice}, scaleCPU(2)), "missed by 66.7 %",
 		[]Key{{IngestNDJSON, TargetSluice}},
 	},
 	{
-		"NDJSON ingest", "best", change(Key{IngestNDJSON, TargetGobwas}, scaleCPU(0.5)), "missed by 66.7 %",
+		"NDJSON ingest", "each rival", change(Key{IngestNDJSON, TargetGobwas}, scaleCPU(0.5)), "missed by 66.7 %",
 		[]Key{{IngestNDJSON, TargetCentrifuge}, {IngestNDJSON, TargetGobwas}},
 	},
 	{

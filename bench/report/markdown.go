@@ -25,11 +25,11 @@ func WriteMarkdown(w io.Writer, r *Report) error {
 	return b.Flush()
 }
 
-// WriteHeadline writes the goals alone, as a short table for the project's
-// README. The error is the writer's.
+// WriteHeadline writes only the goals, as a short table. It returns any write
+// error.
 func WriteHeadline(w io.Writer, r *Report) error {
 	b := bufio.NewWriter(w)
-	t := table{heads: []string{"Scenario", "Measure", "Reach", "Measured", "Verdict"}}
+	t := table{heads: []string{"Scenario", "Measure", "Goal", "Measured", "Verdict"}}
 	for _, v := range Judge(r) {
 		t.add(v.Goal.Name, v.Goal.Measure, v.Goal.Reach, dash(v.Reading.Text), v.Text)
 	}
@@ -47,16 +47,16 @@ func writeHead(w io.Writer, r *Report) {
 	t.add("Took", r.Took.Round(time.Second).String())
 	t.add("Machine", inline(r.Machine.String()))
 	t.write(w)
-	fmt.Fprint(w, "\nValues are medians over the rounds, ratios the medians of the ratios of equal rounds, "+
-		"with the smallest and the largest in brackets. Latency counts from the intended time of sending. "+
-		"CPU is the server process's, user and system.\n\n")
+	fmt.Fprint(w, "\nValues are medians over the rounds. Ratios are computed within each round and shown as the median, "+
+		"with the smallest and the largest in brackets. Latency is measured from the scheduled send time. "+
+		"CPU is the user and system time of the server process.\n\n")
 }
 
 // writeGoals writes each goal with its verdict.
 func writeGoals(w io.Writer, r *Report) {
 	verdicts := Judge(r)
 	var count [3]int
-	t := table{heads: []string{"Scenario", "Measure", "Reach", "Measured", "Verdict"}}
+	t := table{heads: []string{"Scenario", "Measure", "Goal", "Measured", "Verdict"}}
 	for _, v := range verdicts {
 		count[v.Outcome]++
 		verdict := v.Text

@@ -87,7 +87,7 @@ type group struct {
 var groups = []group{
 	{
 		title:     "Fan-out, one event in flight",
-		about:     "The next event is sent when the last consumer has the one before. The floor is a loop of write(2).",
+		about:     "The next event is sent once every consumer has received the previous one. The floor is a loop of write(2).",
 		scenarios: []string{FanoutWS1kOne, FanoutWS5kOne, FanoutWS10kOne, FanoutWS19kOne, FanoutSSE1kOne, FanoutSSE10kOne},
 		floor:     TargetFloor,
 	},
@@ -104,7 +104,7 @@ var groups = []group{
 	},
 	{
 		title:     "Paced and light load",
-		about:     "Sent by a schedule; latency counts from the intended time.",
+		about:     "Events are sent at a fixed rate. Latency is measured from the scheduled send time.",
 		scenarios: []string{Paced1k, Light1k},
 		floor:     TargetFloorCat,
 	},
@@ -124,7 +124,7 @@ var groups = []group{
 	},
 	{
 		title:     "Ingest",
-		about:     "Nobody listens; latency is that of a request's answer.",
+		about:     "There are no consumers. Latency is the response time of a request.",
 		scenarios: []string{IngestNDJSON, IngestSingle},
 		perEvent:  true,
 	},

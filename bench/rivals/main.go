@@ -56,12 +56,12 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("benchrivals", flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	addr := flags.String("addr", "", "address to listen on")
-	loops := flags.Int("loops", defaultLoops, "threads of a floor")
+	loops := flags.Int("loops", defaultLoops, "number of writer threads (floors only)")
 	if err := flags.Parse(args[1:]); err != nil {
 		return fmt.Errorf("%w: %w", errUsage, err)
 	}
 	if flags.NArg() > 0 {
-		return fmt.Errorf("%w: what is %q?", errUsage, flags.Arg(0))
+		return fmt.Errorf("%w: unexpected argument %q", errUsage, flags.Arg(0))
 	}
 	if name == "list" {
 		for _, r := range rivals {
@@ -74,7 +74,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	if *addr == "" || *loops < 1 {
-		return fmt.Errorf("%w: -addr is needed, -loops is at least 1", errUsage)
+		return fmt.Errorf("%w: -addr is required, and -loops must be at least 1", errUsage)
 	}
 	return serve(ctx, *addr, func() (rival, error) { return start(options{loops: *loops}) })
 }

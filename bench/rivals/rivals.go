@@ -30,13 +30,13 @@ var rivals = []struct {
 	about string
 	start starter
 }{
-	{"floor", "write(2) an event and consumer, on locked threads", floors(false, false)},
+	{"floor", "one write(2) per event and consumer, on locked threads", floors(false, false)},
 	{"floorcat", "as floor, waiting events joined in one write", floors(true, false)},
-	{"floor-uring", "as floor, by SENDs of io_uring", floors(false, true)},
-	{"floorcat-uring", "as floorcat, by SENDs of io_uring", floors(true, true)},
-	{"gobwas", "net/http and gobwas/ws, two goroutines a connection", startGobwas},
+	{"floor-uring", "as floor, using io_uring", floors(false, true)},
+	{"floorcat-uring", "as floorcat, using io_uring", floors(true, true)},
+	{"gobwas", "net/http and gobwas/ws, two goroutines per connection", startGobwas},
 	{"gws", "net/http and lxzan/gws with its Broadcaster", startGws},
-	{"centrifuge", "centrifugal/centrifuge, one push a frame", centrifuges(false)},
+	{"centrifuge", "centrifugal/centrifuge, one push per frame", centrifuges(false)},
 	{"centrifuge-joined", "centrifugal/centrifuge, pushes joined in frames", centrifuges(true)},
 }
 

@@ -32,10 +32,10 @@ func newTemplate(sizeBytes, sessions int) (*template, error) {
 	const middle, tail = `,"data":{"text":"`, `"}}`
 	pad := sizeBytes - len(head) - len(middle) - len(tail)
 	if pad < 0 {
-		return nil, fmt.Errorf("scenario: an event has at least %d bytes, not %d", sizeBytes-pad, sizeBytes)
+		return nil, fmt.Errorf("scenario: an event needs at least %d bytes, not %d", sizeBytes-pad, sizeBytes)
 	}
 	if sessions < 1 || sessions >= 100_000 {
-		return nil, fmt.Errorf("scenario: %d sessions are not 1 to 99999", sessions)
+		return nil, fmt.Errorf("scenario: the number of sessions must be 1 to 99999, not %d", sessions)
 	}
 	return &template{
 		text:     []byte(head + middle + strings.Repeat("x", pad) + tail),

@@ -230,12 +230,12 @@ func (s *suite) devices(ctx context.Context) error {
 		return err
 	}
 	name := fmt.Sprintf("events of rows of %d bytes", rowBytes)
-	s.Add(name, "sealed a second on one core", "%.0f", harness.Median(seal))
-	s.Add(name, "opened a second on one core; on all", "%.0f; %.0f", harness.Median(open), harness.Median(openAll))
+	s.Add(name, "encrypted per second on one core", "%.0f", harness.Median(seal))
+	s.Add(name, "decrypted per second on one core; on all cores", "%.0f; %.0f", harness.Median(open), harness.Median(openAll))
 	name = fmt.Sprintf("first sync of %d rows", s.o.Events)
-	s.Add(name, "pulled and opened alone", "%.2f s", harness.Median(bare))
+	s.Add(name, "pull and decrypt only", "%.2f s", harness.Median(bare))
 	s.Add(name, "a device with an empty store", "%.2f s", harness.Median(first))
-	s.Add(name, "ratio of one round", "%.2f", harness.Median(ratio))
+	s.Add(name, "per-round ratio", "%.2f", harness.Median(ratio))
 	return nil
 }
 

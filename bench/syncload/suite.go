@@ -53,7 +53,7 @@ func Run(ctx context.Context, p Program, o Options, out, progress io.Writer) err
 		}
 	}
 	return s.WriteReport(out, "The sync relay", fmt.Sprintf(
-		"Medians of %d rounds, ratios of one round; client, prober and relay share the\nmachine.", o.Rounds))
+		"Medians of %d rounds. Ratios are computed within each round; client, prober and relay share the\nmachine.", o.Rounds))
 }
 
 const milli = float64(time.Millisecond)
@@ -95,10 +95,10 @@ func (s *suite) pushesOf(ctx context.Context, batch int) error {
 		}
 		ratios = append(ratios, grouped[round]/alone[round])
 	}
-	name := fmt.Sprintf("64 owners, %d events of 1 KB a push", batch)
+	name := fmt.Sprintf("64 owners, %d events of 1 KB per push", batch)
 	s.Add(name, "events/s, group commit, `FULL`", "%.0f", harness.Median(grouped))
-	s.Add(name, "events/s, a transaction a push, `FULL`", "%.0f", harness.Median(alone))
-	s.Add(name, "ratio of one round", "%.2f", harness.Median(ratios))
+	s.Add(name, "events/s, one transaction per push, `FULL`", "%.0f", harness.Median(alone))
+	s.Add(name, "per-round ratio", "%.2f", harness.Median(ratios))
 	s.Add(name, "p99 of a push, group commit / a transaction each", "%.0f ms / %.0f ms", harness.Median(p99), harness.Median(alone99))
 	s.Add(name, "pushes in one commit", "%.1f", harness.Median(size))
 	return nil
@@ -139,8 +139,8 @@ func (s *suite) reads(ctx context.Context) error {
 	s.Add(name, "events/s; MiB/s", "%.0f; %.0f", harness.Median(events), harness.Median(mib))
 	s.Add(name, "p99 of a page", "%.1f ms", harness.Median(p99))
 	name = fmt.Sprintf("%d chunks of 256 KiB over 8 connections", s.o.Chunks)
-	s.Add(name, "stored a second; MiB/s", "%.0f; %.0f", harness.Median(put), harness.Median(put)/4)
-	s.Add(name, "read a second; MiB/s", "%.0f; %.0f", harness.Median(get), harness.Median(get)/4)
+	s.Add(name, "stored per second; MiB/s", "%.0f; %.0f", harness.Median(put), harness.Median(put)/4)
+	s.Add(name, "read per second; MiB/s", "%.0f; %.0f", harness.Median(get), harness.Median(get)/4)
 	return nil
 }
 
@@ -161,7 +161,7 @@ func (s *suite) waits(ctx context.Context) error {
 		}
 	}
 	name := fmt.Sprintf("%d devices wait, 64 pushes wake them all", s.o.Devices)
-	s.Add(name, "resident memory of one that waits, beside its connection's", "%.0f B", harness.Median(memory))
+	s.Add(name, "resident memory per waiting device, excluding its connection", "%.0f B", harness.Median(memory))
 	s.Add(name, "woken after: median, p99, last", "%.0f ms, %.0f ms, %.0f ms", harness.Median(p50), harness.Median(p99), harness.Median(last))
 	return nil
 }
@@ -245,7 +245,7 @@ func (s *suite) neighbours(ctx context.Context) error {
 			p50, p99 = append(p50, float64(got.P50)/milli), append(p99, float64(got.P99)/milli)
 			ratio = append(ratio, float64(got.P99)/float64(s.probes["nothing"][i].P99))
 		}
-		s.Add("AEP subscriber, 200 events/s, beside "+l.name, "latency p50, p99; p99 against nothing beside it",
+		s.Add("AEP subscriber, 200 events/s, beside "+l.name, "latency p50, p99; p99 relative to no other load",
 			"%.2f ms, %.2f ms; %.2f", harness.Median(p50), harness.Median(p99), harness.Median(ratio))
 	}
 	return nil

@@ -9,11 +9,11 @@ import (
 	"github.com/sluice-relay/sluice/bench/aepwsload"
 )
 
-const aepwsHelp = `Events to 1,000 and 10,000 sessions of the aep-0.1 binding beside as many of the
-AEP surface of the same relay, events that are acknowledged, with group commit
-and with a commit for each, the heartbeats of 10,000 idle sessions, and a replay
-of 100,000 events beside live ones. The relay runs in a process of its own. The
-report is aepws.md in the directory of --out.`
+const aepwsHelp = `Measures delivery to 1,000 and 10,000 aep-0.1 sessions and compares it with the
+same relay's AEP surface. Also measures acknowledged publishing with and without
+group commit, heartbeats for 10,000 idle sessions, and a replay of 100,000 events
+during live traffic. The relay runs in a separate process. The report is written
+to aepws.md in the --out directory.`
 
 func (a *app) aepwsCommand() *cli.Command {
 	return &cli.Command{

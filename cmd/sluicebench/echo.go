@@ -23,15 +23,15 @@ const (
 // defaultListen has the port that conformance suites conventionally use.
 const defaultListen = "127.0.0.1:9001"
 
-const echoHelp = `Every path is a WebSocket; text and binary messages come back as they are,
-each as one frame. The frames, the handshake and the closing are the relay's
-own code, so that a conformance suite can judge it:
+const echoHelp = `Accepts a WebSocket on any path and echoes each text or binary message as one
+frame. It uses the relay's code for the handshake, framing and closing, so you can
+test that code with a conformance suite:
 
    sluicebench echo --listen 127.0.0.1:9001
    wstest -m fuzzingclient -s fuzzingclient.json
 
-Port 0 takes a free port; the line on standard output says which. SIGTERM or
-SIGINT closes the sockets with 1001 and ends within 5 s.`
+Port 0 picks a free port, which is printed on standard output. On SIGTERM or
+SIGINT the server closes its sockets with code 1001 and exits within 5 s.`
 
 func (a *app) echoCommand() *cli.Command {
 	return &cli.Command{
@@ -42,7 +42,7 @@ func (a *app) echoCommand() *cli.Command {
 			&cli.StringFlag{Name: flagListen, Value: defaultListen, Usage: "`ADDR` to listen on, host:port or unix:path"},
 			&cli.Int64Flag{
 				Name: flagLimit, Value: echo.DefaultLimitBytes,
-				Usage: fmt.Sprintf("largest message in `BYTES`, fragments summed, at most %d", echo.MaxLimitBytes),
+				Usage: fmt.Sprintf("maximum message size in `BYTES`, counting all fragments; at most %d", echo.MaxLimitBytes),
 			},
 		},
 		Action: a.runEcho,
@@ -74,7 +74,7 @@ func (a *app) runEcho(ctx context.Context, cmd *cli.Command) error {
 	select {
 	case <-ctx.Done():
 	case <-s.Failed():
-		return errors.Join(errors.New("serving ended by itself"), s.Err())
+		return errors.Join(errors.New("the server stopped unexpectedly"), s.Err())
 	}
 	release() // from here on a second signal ends the process
 	return s.Shutdown(context.WithoutCancel(ctx))

@@ -19,11 +19,11 @@ const (
 	flagCount      = "count"
 )
 
-const firehoseHelp = `Commits of 1.2 KB to 1,000 and 10,000 consumers of the repository event stream
-beside the floor of bare writes, 1,000 consumers that stall beside 100 that
-read, and the stream of another host. The relay runs in a process of its own,
-and so do the floor and the host. The report is firehose.md in the directory of
---out.`
+const firehoseHelp = `Measures delivery of 1.2 KB commits to 1,000 and 10,000 consumers and compares it
+with a bare write loop (the floor). Also measures 100 readers alongside 1,000
+stalled consumers, and relaying an upstream host's stream. The relay, the floor
+and the host run in separate processes. The report is written to firehose.md in
+the --out directory.`
 
 func (a *app) firehoseCommand() *cli.Command {
 	return &cli.Command{

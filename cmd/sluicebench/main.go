@@ -37,7 +37,7 @@ func (a *app) main(ctx context.Context, args []string) int {
 func (a *app) command() *cli.Command {
 	root := &cli.Command{
 		Name:            "sluicebench",
-		Usage:           "measure the relay, and put it in front of judges",
+		Usage:           "benchmark, profile and conformance-test the relay",
 		Writer:          a.stdout,
 		ErrWriter:       a.stderr,
 		HideHelpCommand: true,
@@ -76,7 +76,7 @@ func interruptible(action cli.ActionFunc) cli.ActionFunc {
 }
 
 func relayFlag() cli.Flag {
-	return &cli.StringFlag{Name: flagRelay, Value: "bin/sluice", Usage: "`PATH` of the relay"}
+	return &cli.StringFlag{Name: flagRelay, Value: "bin/sluice", Usage: "`PATH` to the sluice binary"}
 }
 
 func outFlag() cli.Flag {
@@ -84,13 +84,13 @@ func outFlag() cli.Flag {
 }
 
 func envFlag() cli.Flag {
-	return &cli.StringSliceFlag{Name: flagEnv, Usage: "`NAME=VALUE` for the relay, may be repeated"}
+	return &cli.StringSliceFlag{Name: flagEnv, Usage: "set `NAME=VALUE` in the relay's environment; may be repeated"}
 }
 
 func quickFlag() cli.Flag {
-	return &cli.BoolFlag{Name: flagQuick, Usage: "only a smoke of each kind of load"}
+	return &cli.BoolFlag{Name: flagQuick, Usage: "run a short smoke test of each kind of load"}
 }
 
 func roundsFlag() cli.Flag {
-	return &cli.IntFlag{Name: flagRounds, Usage: "`N` rounds instead of its own"}
+	return &cli.IntFlag{Name: flagRounds, Usage: "run `N` rounds instead of the default"}
 }

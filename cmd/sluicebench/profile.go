@@ -38,7 +38,7 @@ func (a *app) profileCommand() *cli.Command {
 		Description: profileHelp,
 		Flags: []cli.Flag{
 			relayFlag(),
-			&cli.StringSliceFlag{Name: flagOnly, Value: profiled, Usage: "`PATTERN` of scenarios, may be repeated"},
+			&cli.StringSliceFlag{Name: flagOnly, Value: profiled, Usage: "run only scenarios that match `PATTERN`; may be repeated"},
 			envFlag(),
 			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
 			&cli.DurationFlag{Name: flagLength, Value: 8 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
@@ -65,7 +65,7 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		Length: length + time.Second,
 	})
 	if errors.Is(err, scenario.ErrNothing) {
-		return cmdline.UsageError{Err: fmt.Errorf("%w: sluicebench list names the scenarios", err)}
+		return cmdline.UsageError{Err: fmt.Errorf("%w: run sluicebench list to see the scenarios", err)}
 	}
 	return errors.Join(err, r.err)
 }

@@ -34,19 +34,18 @@ const (
 	markdownFile = "report.md"
 )
 
-const runHelp = `Each scenario of the suite is run against the relay and its rivals, every server
-in a process of its own, the same client in front of all. Results go to
-results.json, report.md and plots in the directory of --out, the table of goals
-to standard output.
+const runHelp = `Runs each scenario against the relay and its rivals, using the same client. Each
+server runs in a separate process. Writes results.json, report.md and plots to the
+--out directory, and prints the table of goals.
 
    sluicebench run --out bench/out
    sluicebench run --only 'fanout-ws-10k-*' --targets sluice,floor --rounds 5
 
-The exit code is 1 when an event was lost, repeated or out of order at the
-relay, or when a load failed. Missing a goal is no failure.`
+The exit code is 1 if the relay lost, repeated or reordered an event, or if a load
+failed. A missed goal does not count as a failure.`
 
 // errWrong means that the relay delivered incorrectly, not just slowly.
-var errWrong = errors.New("the relay did not deliver as it must: see the report")
+var errWrong = errors.New("a load failed or the relay delivered events incorrectly: see the report")
 
 func (a *app) runCommand() *cli.Command {
 	return &cli.Command{
@@ -66,10 +65,10 @@ func (a *app) runCommand() *cli.Command {
 func programFlags() []cli.Flag {
 	return []cli.Flag{
 		relayFlag(),
-		&cli.StringFlag{Name: flagRivals, Value: "bin/benchrivals", Usage: "`PATH` of the rivals, empty for none"},
-		&cli.StringSliceFlag{Name: flagOnly, Usage: "`PATTERN` of scenarios, may be repeated"},
-		&cli.StringSliceFlag{Name: flagTargets, Usage: "comma list of `TARGETS`"},
-		&cli.IntFlag{Name: flagRounds, Usage: "`N` rounds instead of the scenarios' own"},
+		&cli.StringFlag{Name: flagRivals, Value: "bin/benchrivals", Usage: "`PATH` to the benchrivals binary; empty skips the rivals"},
+		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only scenarios that match `PATTERN`; may be repeated"},
+		&cli.StringSliceFlag{Name: flagTargets, Usage: "comma-separated `TARGETS` to measure"},
+		&cli.IntFlag{Name: flagRounds, Usage: "run `N` rounds instead of each scenario's default"},
 		envFlag(),
 	}
 }
@@ -114,7 +113,7 @@ func (a *app) runSuite(ctx context.Context, cmd *cli.Command) error {
 	results, failed := scenario.Run(ctx, o)
 	switch {
 	case errors.Is(failed, scenario.ErrNothing):
-		return cmdline.UsageError{Err: fmt.Errorf("%w: sluicebench list names the scenarios", failed)}
+		return cmdline.UsageError{Err: fmt.Errorf("%w: run sluicebench list to see the scenarios", failed)}
 	case failed != nil && !errors.Is(failed, scenario.ErrFailed):
 		return failed
 	}
@@ -158,7 +157,7 @@ func (a *app) render(dir string, rep *report.Report) (err error) {
 	if err := report.WriteHeadline(a.stdout, rep); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(a.stdout, "\n%s has everything, with %s on %d cores.\n",
+	_, err = fmt.Fprintf(a.stdout, "\nFull report: %s (%s, %d cores)\n",
 		filepath.Join(dir, markdownFile), runtime.Version(), rep.Machine.Cores)
 	return err
 }
@@ -187,7 +186,7 @@ func (a *app) listCommand() *cli.Command {
 func (a *app) reportCommand() *cli.Command {
 	return &cli.Command{
 		Name:      "report",
-		Usage:     "render the report of a results.json again, next to it",
+		Usage:     "regenerate the report and plots next to a results.json",
 		ArgsUsage: "FILE",
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			names, err := arguments(cmd, 1)

@@ -25,11 +25,11 @@ const (
 	flagFor   = "for"
 )
 
-const syncHelp = `Pushes of 64 owners with group commit and with a transaction each, a pull of
-100,000 events, 1,000 chunks of 256 KiB, 10,000 devices that wait, sealing and
-opening of events and the first sync of a device with 100,000 rows, and the
-latency of the AEP relay beside each load. The relay, this program's own code,
-runs in a process of its own. The report is sync.md in the directory of --out.`
+const syncHelp = `Measures pushes from 64 owners with and without group commit, a pull of 100,000
+events, 1,000 chunks of 256 KiB, 10,000 waiting devices, event encryption and
+decryption, and a device's first sync of 100,000 rows. Also measures AEP latency
+under sync load. The relay is built into this program and runs in a separate
+process. The report is written to sync.md in the --out directory.`
 
 func (a *app) syncCommand() *cli.Command {
 	return &cli.Command{
@@ -84,7 +84,7 @@ func (a *app) syncProbeCommand() *cli.Command {
 		Flags:  []cli.Flag{&cli.StringFlag{Name: flagAddr}, &cli.DurationFlag{Name: flagFor, Value: time.Second}},
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			if cmd.String(flagAddr) == "" {
-				return cmdline.UsageError{Err: fmt.Errorf("--%s names no relay", flagAddr)}
+				return cmdline.UsageError{Err: fmt.Errorf("--%s is required", flagAddr)}
 			}
 			return syncload.Probe(ctx, cmd.String(flagAddr), cmd.Duration(flagFor), a.stdout)
 		},
