@@ -29,32 +29,35 @@ const (
 // have an unknown type. The time is shown as sent, whatever o.Location is. The
 // line is safe for a terminal (FIREHOSECLIENT-3).
 func Line(dst []byte, f *firehose.Frame, o render.Options) []byte {
-	p := render.NewPen(dst, o.Width, o.Color)
-	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }
-	column := func(style render.Style, text string, columns int) {
-		p.Column(style, client.Shorten(cmp.Or(text, "-"), maxWord), columns)
-	}
-	number := ""
+	number := "-"
 	if f.Seq > 0 {
 		number = strconv.FormatInt(f.Seq, 10)
 	}
-	column(render.Bold, number, seqColumns)
-	column(render.Dim, string(f.Time), timeColumns)
 	kind := f.Kind()
-	column(kindStyle(kind), firehose.KindName(kind), kindColumns)
-	switch kind {
+	head := []render.Field{
+		{Style: render.Bold, Text: number, Columns: seqColumns, MinWidth: render.Medium},
+		{Style: render.Dim, Text: client.Shorten(cmp.Or(string(f.Time), "-"), maxWord), Columns: timeColumns, MinWidth: render.Wide},
+		{Style: kindStyle(kind), Text: cmp.Or(firehose.KindName(kind), "-"), Columns: kindColumns},
+		{Style: render.Cyan, Text: client.Shorten(string(f.DID), maxWord), MinWidth: render.Medium},
+	}
+	return render.Fit(dst, o, head, gist(f, o)...)
+}
+
+// gist returns the fields that depend on the frame's kind.
+func gist(f *firehose.Frame, o render.Options) (fields []render.Field) {
+	put := func(style render.Style, text string) {
+		fields = append(fields, render.Field{Style: style, Text: client.Shorten(text, maxWord)})
+	}
+	switch f.Kind() {
 	case firehose.KindInfo, firehose.KindError:
 		put(render.Plain, string(f.Name))
 		put(render.Dim, string(f.Message))
-		return p.End()
 	case firehose.KindUnknown:
 		put(render.Plain, string(f.Type))
-		return p.End()
-	}
-	put(render.Cyan, string(f.DID))
-	switch kind {
 	case firehose.KindCommit:
-		put(render.Magenta, string(f.Rev))
+		if o.Fits(render.Wide) {
+			put(render.Magenta, string(f.Rev))
+		}
 		put(render.Dim, counted(f.OpsCount, "op"))
 		putOps(put, f)
 		put(render.Dim, counted(len(f.Blocks), "byte"))
@@ -71,7 +74,7 @@ func Line(dst []byte, f *firehose.Frame, o render.Options) []byte {
 		}
 		put(render.Yellow, string(f.Status))
 	}
-	return p.End()
+	return fields
 }
 
 // opMarks are shown for the actions.

@@ -42,7 +42,7 @@ func TestLine(t *testing.T) {
 	if want := "42               2024-07-09T10:00:00Z identity " + did + " note.example"; line != want {
 		t.Errorf("columns\ngot  %q\nwant %q", line, want)
 	}
-	if cut := lineOf(t, identity(t, 42), render.Options{Width: 30}); render.Columns(cut) > 30 || !strings.HasSuffix(cut, "…") {
+	if cut := lineOf(t, identity(t, 42), render.Options{Width: 30}); cut != "identity note.example" {
 		t.Errorf("cut to 30: %q", cut)
 	}
 }
