@@ -40,7 +40,7 @@ func (a *app) echoCommand() *cli.Command {
 		Description: echoHelp,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: flagListen, Value: defaultListen, Usage: "`ADDR` to listen on, host:port or unix:path"},
-			&cli.Int64Flag{
+			&cmdline.SizeFlag{
 				Name: flagLimit, Value: echo.DefaultLimitBytes,
 				Usage: fmt.Sprintf("maximum message size in `BYTES`, counting all fragments; at most %d", echo.MaxLimitBytes),
 			},
@@ -56,7 +56,7 @@ func (a *app) runEcho(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, release := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer release()
-	limit := cmd.Int64(flagLimit)
+	limit := int64(cmd.Int(flagLimit))
 	if limit == 0 { // would mean the default
 		return cmdline.UsageError{Err: fmt.Errorf("%w: 0", echo.ErrLimit)}
 	}

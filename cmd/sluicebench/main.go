@@ -51,7 +51,7 @@ func (a *app) command() *cli.Command {
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {
-				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q: see sluicebench --help", name)}
+				return cmdline.UsageError{Err: fmt.Errorf("unknown command %q%s: see sluicebench --help", name, cmdline.SuggestCommand(cmd, name))}
 			}
 			return cli.ShowRootCommandHelp(cmd)
 		},

@@ -86,8 +86,10 @@ func TestCommandLine(t *testing.T) {
 	f("report /nonexistent", exitFailed, "", "no such file")
 	f("compare x", exitUsage, "", "takes OLD NEW")
 	f("compare /nonexistent /nonexistent", exitFailed, "", "no such file")
+	f("compare ../../bench/baseline/results.json ../../bench/baseline/results.json", 0, "fanout-ws-10k-one", "")
 
 	f("nothing", exitUsage, "", `unknown command "nothing"`)
+	f("comapre", exitUsage, "", `did you mean "compare"?`)
 	f("--nothing", exitUsage, "", "nothing")
 	f("echo --nothing", exitUsage, "", "see sluicebench echo --help")
 	f("echo 127.0.0.1:0", exitUsage, "", "takes no argument")

@@ -41,7 +41,7 @@ func (a *app) profileCommand() *cli.Command {
 			&cli.StringSliceFlag{Name: flagOnly, Value: profiled, Usage: "run only scenarios that match `PATTERN`; may be repeated"},
 			envFlag(),
 			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
-			&cli.DurationFlag{Name: flagLength, Value: 8 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
+			&cmdline.DurationFlag{Name: flagLength, Value: 8 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
 		},
 		Action: interruptible(a.runProfile),
 	}
