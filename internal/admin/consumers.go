@@ -131,7 +131,7 @@ func writeConsumersJSON(w http.ResponseWriter, list []Consumer) {
 // last.
 func consumersText(list []Consumer) string {
 	if len(list) == 0 {
-		return "no consumer owes its reader anything\n"
+		return "no consumer has a backlog\n"
 	}
 	var b strings.Builder
 	tw := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)

@@ -45,43 +45,43 @@ const maxHosts = 100
 var labelHost = []string{"host"}
 
 var firehoseScalars = []scalar[FirehoseStats]{
-	{"sluice_firehose_connected_total", "Consumers of the firehose that connected.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Connected) }},
-	{"sluice_firehose_too_slow_total", "Consumers ended with ConsumerTooSlow.", isCounter, func(s *FirehoseStats) float64 { return float64(s.TooSlow) }},
-	{"sluice_firehose_future_cursor_total", "Consumers ended with FutureCursor.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Future) }},
-	{"sluice_firehose_outdated_cursor_total", "Consumers told that their cursor is outdated.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Outdated) }},
-	{"sluice_firehose_stalled_total", "Consumers cut because they took nothing for the write timeout.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Stalled) }},
-	{"sluice_firehose_unanswered_total", "Consumers cut because they answered no ping.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Unanswered) }},
+	{"sluice_firehose_connected_total", "Consumer connections opened.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Connected) }},
+	{"sluice_firehose_too_slow_total", "Consumers disconnected with ConsumerTooSlow.", isCounter, func(s *FirehoseStats) float64 { return float64(s.TooSlow) }},
+	{"sluice_firehose_future_cursor_total", "Consumers disconnected with FutureCursor. Their cursors may come from another relay.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Future) }},
+	{"sluice_firehose_outdated_cursor_total", "Consumers sent OutdatedCursor. If it rises without a restart, the replay buffer may be too small.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Outdated) }},
+	{"sluice_firehose_stalled_total", "Consumers disconnected because they read nothing for FIREHOSE_WRITE_TIMEOUT_MS.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Stalled) }},
+	{"sluice_firehose_unanswered_total", "Consumers disconnected because they did not answer pings.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Unanswered) }},
 	{"sluice_firehose_published_total", "Frames accepted over HTTP.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Published) }},
 
-	{"sluice_firehose_consumers", "Consumers of the firehose.", isGauge, func(s *FirehoseStats) float64 { return float64(s.Consumers) }},
-	{"sluice_firehose_held_frames", "Frames held for replay.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldFrames) }},
-	{"sluice_firehose_held_bytes", "Bytes of the frames held for replay.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldBytes) }},
-	{"sluice_firehose_held_commits", "Frames that wait for the producer's log to be synced.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldCommits) }},
-	{"sluice_firehose_last_seq", "Highest number taken.", isGauge, func(s *FirehoseStats) float64 { return float64(s.LastSeq) }},
-	{"sluice_firehose_outdated_seq", "Highest number that a consumer may have missed.", isGauge, func(s *FirehoseStats) float64 { return float64(s.OutdatedSeq) }},
+	{"sluice_firehose_consumers", "Connected consumers. At FIREHOSE_MAX_CONSUMERS, new ones get 429.", isGauge, func(s *FirehoseStats) float64 { return float64(s.Consumers) }},
+	{"sluice_firehose_held_frames", "Frames kept for replay. Exceeds FIREHOSE_REPLAY_FRAMES while a slow consumer needs them.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldFrames) }},
+	{"sluice_firehose_held_bytes", "Bytes kept for replay. Exceeds FIREHOSE_REPLAY_BYTES while a slow consumer needs them.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldBytes) }},
+	{"sluice_firehose_held_commits", "Frames of any kind waiting for the producer's POST /firehose/synced.", isGauge, func(s *FirehoseStats) float64 { return float64(s.HeldCommits) }},
+	{"sluice_firehose_last_seq", "Highest sequence number assigned.", isGauge, func(s *FirehoseStats) float64 { return float64(s.LastSeq) }},
+	{"sluice_firehose_outdated_seq", "Highest sequence number that cannot be replayed. Consumers can resume from here on.", isGauge, func(s *FirehoseStats) float64 { return float64(s.OutdatedSeq) }},
 
-	{"sluice_firehose_upstream_frames_total", "Frames read from the hosts that are followed.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Frames) }},
-	{"sluice_firehose_upstream_published_total", "Frames of these hosts that were published.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Sequenced) }},
-	{"sluice_firehose_upstream_publish_failures_total", "Times that a frame of these hosts could not be published; it is tried again.", isCounter, func(s *FirehoseStats) float64 { return float64(s.PublishFailures) }},
-	{"sluice_firehose_upstream_writes_total", "Batches of cursors and repositories that were stored.", isCounter, func(s *FirehoseStats) float64 { return float64(s.StateWrites) }},
-	{"sluice_firehose_upstream_write_failures_total", "Batches of cursors and repositories that could not be stored; they are tried again.", isCounter, func(s *FirehoseStats) float64 { return float64(s.StateFailures) }},
+	{"sluice_firehose_upstream_frames_total", "Frames read from upstream hosts.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Frames) }},
+	{"sluice_firehose_upstream_published_total", "Upstream frames published.", isCounter, func(s *FirehoseStats) float64 { return float64(s.Sequenced) }},
+	{"sluice_firehose_upstream_publish_failures_total", "Failed attempts to publish an upstream frame. The relay retries; check the disk.", isCounter, func(s *FirehoseStats) float64 { return float64(s.PublishFailures) }},
+	{"sluice_firehose_upstream_writes_total", "Saves of upstream cursors and repository state.", isCounter, func(s *FirehoseStats) float64 { return float64(s.StateWrites) }},
+	{"sluice_firehose_upstream_write_failures_total", "Failed saves of upstream cursors and repository state. The relay retries; check the disk.", isCounter, func(s *FirehoseStats) float64 { return float64(s.StateFailures) }},
 }
 
 var firehoseReasons = []byReason[FirehoseStats]{
-	{"sluice_firehose_refused_total", "Requests refused on the firehose's paths.", func(s *FirehoseStats) map[string]int64 { return s.Refused }},
-	{"sluice_firehose_upstream_dropped_total", "Frames of the hosts that were not passed on.", func(s *FirehoseStats) map[string]int64 { return s.Dropped }},
-	{"sluice_firehose_upstream_misfits_total", "Commits passed on that do not fit what is known of their repository.", func(s *FirehoseStats) map[string]int64 { return s.Mismatches }},
-	{"sluice_firehose_upstream_failures_total", "Connections to the hosts that failed or were lost.", func(s *FirehoseStats) map[string]int64 { return s.Failures }},
+	{"sluice_firehose_refused_total", "Requests refused. The reason publish means that sequence numbers cannot be stored; see the log.", func(s *FirehoseStats) map[string]int64 { return s.Refused }},
+	{"sluice_firehose_upstream_dropped_total", "Upstream frames dropped, including unreadable and oversized ones. old_rev is normal after a reconnect.", func(s *FirehoseStats) map[string]int64 { return s.Dropped }},
+	{"sluice_firehose_upstream_misfits_total", "Commits forwarded although they are inconsistent with their repository's stored state.", func(s *FirehoseStats) map[string]int64 { return s.Mismatches }},
+	{"sluice_firehose_upstream_failures_total", "Upstream connections that failed or were lost.", func(s *FirehoseStats) map[string]int64 { return s.Failures }},
 }
 
 var firehoseHosts = []scalar[FirehoseHost]{
-	{"sluice_firehose_upstream_connected", "1 while the host is connected, else 0.", isGauge, func(h *FirehoseHost) float64 {
+	{"sluice_firehose_upstream_connected", "1 while the host is connected, otherwise 0. Reported for the first 100 hosts.", isGauge, func(h *FirehoseHost) float64 {
 		if h.Connected {
 			return 1
 		}
 		return 0
 	}},
-	{"sluice_firehose_upstream_seq", "The host's own number through which all is done, -1 for none.", isGauge, func(h *FirehoseHost) float64 { return float64(h.LastSeq) }},
+	{"sluice_firehose_upstream_seq", "The host's last fully processed sequence number, or -1. Reported for the first 100 hosts.", isGauge, func(h *FirehoseHost) float64 { return float64(h.LastSeq) }},
 }
 
 // addFirehose adds the firehose's metrics, with per-host series for the first

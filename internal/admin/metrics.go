@@ -15,7 +15,7 @@ import (
 // logEvery is the minimum interval between log lines about failed pages.
 const logEvery = time.Minute
 
-var readyDesc = prometheus.NewDesc("sluice_ready", "1 when the relay may be sent traffic, else 0.", nil, nil)
+var readyDesc = prometheus.NewDesc("sluice_ready", "1 if the relay is ready for traffic, otherwise 0.", nil, nil)
 
 // exporter serves the metrics page and counts its failures.
 type exporter struct {
@@ -34,7 +34,7 @@ func newExporter(s *Server) (*exporter, error) {
 	e := &exporter{s: s, registry: prometheus.NewRegistry()}
 	e.failures = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "sluice_admin_failures_total",
-		Help: "Pages that could not be made, by page.",
+		Help: "Requests to the admin listener that failed.",
 	}, []string{"page"})
 	for _, page := range []string{"metrics", "consumers"} {
 		e.failures.WithLabelValues(page)
@@ -45,7 +45,7 @@ func newExporter(s *Server) (*exporter, error) {
 	})
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name:        "sluice_build_info",
-		Help:        "Always 1; the labels tell the build.",
+		Help:        "Always 1; the labels identify the build.",
 		ConstLabels: prometheus.Labels{"version": clean(s.cfg.Version, maxNameBytes), "goversion": runtime.Version()},
 	})
 	build.Set(1)
@@ -53,7 +53,7 @@ func newExporter(s *Server) (*exporter, error) {
 		e.failures, e.refusals, build,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "sluice_admin_connections",
-			Help: "Open connections of the admin listener, of at most 32.",
+			Help: "Open connections of the admin listener (at most 32).",
 		}, func() float64 { return float64(s.gate.open.Load()) }),
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),

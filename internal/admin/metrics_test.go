@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden text from what is served")
+var update = flag.Bool("update", false, "rewrite the golden text and docs/metrics.md from what is served")
 
 // ownMetrics is all that a full snapshot gives, without runtime and build.
 var ownMetrics = filepath.Join("testdata", "metrics.txt")
@@ -73,8 +72,7 @@ func TestMetricsLint(t *testing.T) {
 	}
 }
 
-// Each metric that a scrape gives is in the golden text, and has its line in
-// the operations page.
+// Each metric that a scrape gives is in the golden text.
 func TestMetricsAreWrittenDown(t *testing.T) {
 	golden, err := os.ReadFile(ownMetrics)
 	if err != nil {
@@ -82,43 +80,15 @@ func TestMetricsAreWrittenDown(t *testing.T) {
 	}
 	known := append(namesIn(string(golden)), "sluice_build_info", "sluice_admin_connections")
 	f := serveSource(t, &fakeSource{}, timing{})
-	var served []string
 	for _, name := range namesIn(f.get("/metrics").body) {
 		if strings.HasPrefix(name, "go_") || strings.HasPrefix(name, "process_") {
 			continue
 		}
-		served = append(served, name)
 		if !slices.Contains(known, name) {
 			t.Errorf("%s is served and not in %s", name, ownMetrics)
 		}
 	}
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operations.md"))
-	if errors.Is(err, os.ErrNotExist) {
-		t.Skip("docs/operations.md does not exist")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	var documented []string
-	for _, name := range metricName.FindAllString(string(page), -1) {
-		documented = append(documented, seriesSuffix.ReplaceAllString(name, ""))
-	}
-	for _, name := range served {
-		if !slices.Contains(documented, name) {
-			t.Errorf("docs/operations.md does not tell of %s", name)
-		}
-	}
-	for _, name := range documented {
-		if !slices.Contains(served, name) {
-			t.Errorf("docs/operations.md tells of %s, which does not exist", name)
-		}
-	}
 }
-
-var (
-	metricName   = regexp.MustCompile(`\bsluice_[a-z0-9_]+`)
-	seriesSuffix = regexp.MustCompile(`_(bucket|sum|count)$`)
-)
 
 // namesIn returns the metrics of an exposition.
 func namesIn(text string) []string {

@@ -19,8 +19,8 @@ const (
 	textHost = "This listener is bound to loopback and answers only to loopback host names.\n" +
 		"Use http://localhost or the address, or tunnel to it.\n"
 	textOrigin   = "This listener does not answer web pages of other origins.\n"
-	textNotFound = "There is no such page. See / for those there are.\n"
-	textMethod   = "This page does not take that method.\n"
+	textNotFound = "Page not found. See / for a list of pages.\n"
+	textMethod   = "This page does not support that method.\n"
 )
 
 var errNoSnapshot = errors.New("admin: source returned no snapshot and no error")
@@ -40,7 +40,7 @@ func (s *Server) makePages() map[string]page {
 	pages := map[string]page{
 		"/":          {readOnly, "", s.index},
 		"/metrics":   {readOnly, "metrics as Prometheus text", s.metrics.serve},
-		"/readyz":    {readOnly, "200 when the relay may be sent traffic, else 503 and why", s.readyz},
+		"/readyz":    {readOnly, "200 if the relay is ready for traffic, otherwise 503 and the reason", s.readyz},
 		"/livez":     {readOnly, "200 as long as the process answers", s.livez},
 		"/consumers": {readOnly, "the slowest consumers; ?format=json", s.consumers},
 	}

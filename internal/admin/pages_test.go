@@ -166,7 +166,7 @@ func TestHostCheckOffLoopback(t *testing.T) {
 	check("relay.example:8788", "", "")
 	check("relay.example:8788", "http://relay.example:8788", "")
 	check("relay.example:8788", "https://evil.example", textOrigin)
-	if !strings.Contains(log.String(), "asks for no token") {
+	if !strings.Contains(log.String(), "without authentication") {
 		t.Errorf("no warning in the log: %q", log)
 	}
 }

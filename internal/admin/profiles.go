@@ -23,7 +23,7 @@ const (
 	blockNanoseconds = 10_000
 	mutexFraction    = 10
 
-	textSampled   = "This is recorded only while it is asked for: add ?seconds=30.\n"
+	textSampled   = "This profile is sampled only on request: add ?seconds=30.\n"
 	textSeconds   = "seconds must be a number up to 300 (fixed limit).\n"
 	textCrossSite = "This page does not answer other web sites.\n"
 )
@@ -44,7 +44,7 @@ func addProfiles(pages map[string]page) {
 	add("heap", pprof.Handler("heap"), "live allocations; ?gc=1 collects first")
 	add("mutex", sampled("mutex", func(on bool) { runtime.SetMutexProfileFraction(rate(on, mutexFraction)) }),
 		"holders of contended locks; ?seconds=30")
-	add("threadcreate", pprof.Handler("threadcreate"), "where threads were made")
+	add("threadcreate", pprof.Handler("threadcreate"), "where threads were created")
 
 	index := func(w http.ResponseWriter, _ *http.Request) {
 		var b strings.Builder

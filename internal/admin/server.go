@@ -124,7 +124,7 @@ func newServer(cfg Config, limits timing, ln net.Listener) (*Server, error) {
 		return nil, fmt.Errorf("admin: %w", err)
 	}
 	if !loopback {
-		cfg.Log.Warn("admin listener can be reached from other hosts and asks for no token", "addr", ln.Addr().String())
+		cfg.Log.Warn("admin listener is reachable from other hosts without authentication", "addr", ln.Addr().String())
 	}
 	base, cancel := context.WithCancel(context.Background())
 	s := &Server{
@@ -196,6 +196,6 @@ func (s *Server) Close(ctx context.Context) error {
 	case <-s.drained:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("admin: requests still under way: %w", ctx.Err())
+		return fmt.Errorf("admin: requests still in progress: %w", ctx.Err())
 	}
 }

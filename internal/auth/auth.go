@@ -20,7 +20,7 @@ const queryStackBytes = 512
 
 // ErrNoToken is returned by [Auth.Set] for a set that would turn
 // authentication off.
-var ErrNoToken = errors.New("no token: a running relay does not give up its authentication")
+var ErrNoToken = errors.New("no token given: authentication cannot be turned off while the relay runs")
 
 // Auth compares presented tokens with the valid ones, of which there may be
 // several at once, so that a token can be rotated. The zero value has none

@@ -10,7 +10,7 @@ import (
 
 // Errors of origin parsing. Callers that report them add the text.
 var (
-	errOriginScheme = errors.New("no scheme: write it as in https://dash.example")
+	errOriginScheme = errors.New("the scheme is missing; for example, write https://dash.example")
 	errOriginHost   = errors.New("no valid host after the scheme")
 	errOriginPort   = errors.New("the port is not a number from 1 to 65535")
 	errOriginTail   = errors.New("an origin has no user, path or query: only scheme, host and port")
@@ -51,7 +51,7 @@ func ParseOrigins(list string) (origins []string, anyOrigin bool, err error) {
 	}
 	if anyOrigin {
 		if len(origins) > 0 {
-			return nil, false, &OriginError{Entry: "*", Err: errors.New("stands alone: it already allows every origin")}
+			return nil, false, &OriginError{Entry: "*", Err: errors.New("it allows every origin, so it must be the only entry")}
 		}
 		return nil, true, nil
 	}

@@ -22,12 +22,12 @@ const (
 
 // Causes of a [TokenFileError].
 var (
-	ErrTokenFileKind  = errors.New("not a regular file, so it could not be read again")
+	ErrTokenFileKind  = errors.New("not a regular file, so it cannot be reloaded")
 	ErrTokenFileSize  = fmt.Errorf("longer than %d bytes (fixed limit)", maxTokenFileBytes)
-	ErrTokenFileEmpty = errors.New("holds no token")
+	ErrTokenFileEmpty = errors.New("contains no token")
 	ErrTokenFileCount = fmt.Errorf("more than %d tokens (fixed limit)", MaxFileTokens)
 	ErrTokenLength    = fmt.Errorf("the token is longer than %d bytes (fixed limit)", MaxFileTokenBytes)
-	ErrTokenText      = errors.New("the token is not visible ASCII without spaces")
+	ErrTokenText      = errors.New("the token must be visible ASCII without spaces")
 	ErrTokenFileMode  = errors.New("the file's mode lets other users read or change it")
 )
 

@@ -26,12 +26,12 @@ const (
 var (
 	errHeartbeat  = errors.New("must be 0, or from 1s to 5m; a bare number is in milliseconds")
 	errMultiplier = errors.New("is not a decimal number from 1 to 1000")
-	errExtraTypes = errors.New("names more than 1,000 types")
+	errExtraTypes = errors.New("lists more than 1000 types (fixed limit)")
 )
 
 // ErrExposed means that aepws would be reachable beyond loopback without a
 // token, and AEPWS_ALLOW_OPEN does not permit that.
-var ErrExposed = errors.New("without it or AEP_TOKEN the relay must be bound to loopback, or AEPWS_ALLOW_OPEN be 1")
+var ErrExposed = errors.New("aepws needs a token beyond loopback: set this or AEP_TOKEN, bind loopback, or set AEPWS_ALLOW_OPEN=1")
 
 // otherPaths belong to the other surfaces, so AEPWS_PATH must avoid them.
 var otherPaths = []string{

@@ -46,3 +46,24 @@ func TestSettingsPageIsCurrent(t *testing.T) {
 		t.Errorf("%s is out of date: run %s", path, command)
 	}
 }
+
+func TestOperationsPageShowsThePresets(t *testing.T) {
+	page, err := os.ReadFile("../../docs/operations.md")
+	_, section, _ := strings.Cut(string(page), "### Presets")
+	section, _, _ = strings.Cut(section, "\n## ")
+	rows := regexp.MustCompile("`(\\w+)`"+strings.Repeat(` \| (\w+)`, 3)).FindAllStringSubmatch(section, -1)
+	if len(rows) == 0 {
+		t.Fatalf("found no table of presets: %v", err)
+	}
+	for column, preset := range []string{"", "edge", "large-node"} {
+		var settings []string
+		for _, row := range rows {
+			settings = append(settings, row[1]+"="+row[2+column])
+		}
+		got := mustRead(t, settings...)
+		got.Profile = preset
+		if got.String() != mustRead(t, EnvProfile+"="+preset).String() {
+			t.Errorf("preset %q differs from the page's %v", preset, settings)
+		}
+	}
+}

@@ -16,7 +16,7 @@ var ErrNoEffect = errors.New("has no effect")
 func (c Config) checkEffect(r *reader) {
 	refuse := func(env, why string) { r.fail(env, fmt.Errorf("%w: %s", ErrNoEffect, why)) }
 	trustsUnix := slices.Contains(c.TrustedProxies, limit.UnixPeer)
-	noAddress := "peers on a Unix socket have no address; " + EnvProxies + "=unix takes it from their X-Forwarded-For"
+	noAddress := "peers on a Unix socket have no address; set " + EnvProxies + "=unix to read it from X-Forwarded-For"
 	switch {
 	case c.MaxConns > 0 && c.MaxConnsPerIP > c.MaxConns:
 		refuse(EnvConnsPerIP, fmt.Sprintf("%d is more than the %d connections of %s", c.MaxConnsPerIP, c.MaxConns, EnvMaxConns))
@@ -29,8 +29,8 @@ func (c Config) checkEffect(r *reader) {
 	case c.IngestRate == 0 && c.IngestBurst > 0:
 		refuse(EnvIngestBurst, EnvIngestRate+" sets no limit")
 	case len(c.TrustedProxies) > 0 && c.Unix() && !trustsUnix:
-		refuse(EnvProxies, "every peer is on a Unix socket, and unix is not in the list")
+		refuse(EnvProxies, "the relay listens only on Unix sockets, so add unix to the list")
 	case trustsUnix && !slices.ContainsFunc(c.ListenAddrs(), isUnix):
-		refuse(EnvProxies, "unix is in the list, and no peer is on a Unix socket")
+		refuse(EnvProxies, "the list contains unix, but the relay does not listen on a Unix socket")
 	}
 }

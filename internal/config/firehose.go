@@ -23,10 +23,10 @@ const (
 )
 
 var (
-	errServerField = errors.New("is not a header value")
-	errToken       = errors.New("is not up to 512 visible ASCII characters")
+	errServerField = errors.New("must be at most 200 printable ASCII characters")
+	errToken       = errors.New("must be at most 512 visible ASCII characters")
 	errNoProducer  = errors.New("needs " + EnvPublishToken + ": without it no producer can open the stream")
-	errUpstreams   = errors.New("names more than 1,000 hosts")
+	errUpstreams   = errors.New("lists more than 1000 hosts (fixed limit)")
 )
 
 // firehose reads the firehose settings (its contract, section 1). The tokens

@@ -31,9 +31,9 @@ func TestSettingWithoutEffect(t *testing.T) {
 	const unix = "AEP_HOST=unix:/run/s"
 	f(EnvConnsPerIP, "=unix", unix, "SLUICE_MAX_CONNS_PER_IP=5")
 	f(EnvIngestRate, "=unix", unix, "SLUICE_INGEST_RATE=5")
-	f(EnvProxies, "unix is not in the list", unix, "SLUICE_TRUSTED_PROXIES=10.0.0.0/8")
-	f(EnvProxies, "no peer is on a Unix socket", "SLUICE_TRUSTED_PROXIES=unix")
-	f(EnvProxies, "no peer is on a Unix socket", "AEP_HOST=0.0.0.0", "SLUICE_TRUSTED_PROXIES=127.0.0.1,unix")
+	f(EnvProxies, "add unix to the list", unix, "SLUICE_TRUSTED_PROXIES=10.0.0.0/8")
+	f(EnvProxies, "does not listen on a Unix socket", "SLUICE_TRUSTED_PROXIES=unix")
+	f(EnvProxies, "does not listen on a Unix socket", "AEP_HOST=0.0.0.0", "SLUICE_TRUSTED_PROXIES=127.0.0.1,unix")
 
 	mustRead(t, "SLUICE_MAX_CONNS=100", "SLUICE_MAX_CONNS_PER_IP=100")
 	mustRead(t, "SLUICE_MAX_CONNS=0", "SLUICE_MAX_CONNS_PER_IP=1000000")

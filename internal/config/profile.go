@@ -27,7 +27,7 @@ const (
 )
 
 // ErrMemory means that GOMEMLIMIT is not a valid size.
-var ErrMemory = errors.New("not a number of bytes, which may end in KiB, MiB, GiB or TiB, or off")
+var ErrMemory = errors.New("neither off nor an integer with an optional unit: B, KiB, MiB, GiB or TiB")
 
 // FromPreset reports whether the value of a variable was given by the profile:
 // neither the environment nor a flag set it.

@@ -216,7 +216,7 @@ func unusablePath(path string, mostBytes int) string {
 	case len(path) > mostBytes:
 		return fmt.Sprintf("longer than %d bytes (fixed limit)", mostBytes)
 	case !utf8.ValidString(path) || strings.ContainsFunc(path, unicode.IsControl):
-		return "it holds control characters or is not UTF-8"
+		return "it contains control characters or is not UTF-8"
 	}
 	return ""
 }

@@ -28,9 +28,9 @@ const UnixPeer = "unix"
 // Causes of a [ProxyError].
 var (
 	ErrProxyEntry  = errors.New("not an IP address, a range such as 10.0.0.0/8, or unix")
-	ErrProxyZone   = errors.New("an address with a zone cannot be a proxy's")
-	ErrProxyMapped = errors.New("write the IPv4 range itself")
-	ErrProxyCount  = fmt.Errorf("more than %d entries", maxProxies)
+	ErrProxyZone   = errors.New("IPv6 zones are not supported")
+	ErrProxyMapped = errors.New("write an IPv4-mapped range in IPv4 notation")
+	ErrProxyCount  = fmt.Errorf("more than %d entries (fixed limit)", maxProxies)
 )
 
 // ProxyError describes an invalid entry in the list of proxies.
@@ -46,7 +46,7 @@ func (e *ProxyError) Error() string {
 	if len(entry) > most {
 		entry = entry[:most] + "..."
 	}
-	return strconv.Quote(entry) + " is no proxy: " + e.Err.Error()
+	return strconv.Quote(entry) + " is not a valid proxy: " + e.Err.Error()
 }
 
 // Unwrap returns the cause.

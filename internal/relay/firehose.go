@@ -135,11 +135,11 @@ func (r *Relay) stopFirehose() {
 		ctx, cancel := context.WithTimeout(context.Background(), upstreamStopTime)
 		defer cancel()
 		if err := f.upstream.Stop(ctx); err != nil && !errors.Is(err, upstream.ErrState) {
-			r.log.Error("state of the hosts is not stored completely", "error", err)
+			r.log.Error("could not save all upstream state", "error", err)
 		}
 	}
 	if err := f.producer.Stop(nil, nil); err != nil && !errors.Is(err, firehose.ErrPhase) {
-		r.log.Error("firehose stopped without a clean mark", "error", err)
+		r.log.Error("firehose could not record a clean shutdown", "error", err)
 	}
 }
 

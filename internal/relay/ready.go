@@ -20,9 +20,9 @@ const (
 
 var (
 	errDraining = errors.New("draining")
-	errIngest   = errors.New("ingest has no room: a loop is behind")
-	errBudget   = errors.New("ingest has no memory left for bodies")
-	errLoop     = errors.New("a loop does not turn")
+	errIngest   = errors.New("publishing is paused because an event loop is behind")
+	errBudget   = errors.New("the memory for request bodies is used up")
+	errLoop     = errors.New("an event loop is not responding")
 )
 
 // Ready implements admin.Source. It never blocks, so loops may call it.

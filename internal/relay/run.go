@@ -32,14 +32,14 @@ type Control struct {
 }
 
 // reload reads the token file again and ends the connections whose token is
-// gone. On an error the tokens stay as they are.
+// gone. On an error keeping the previous tokens.
 func (r *Relay) reload() {
 	tokens, err := r.cfg.Tokens()
 	if err == nil {
 		err = r.auth.Set(tokens)
 	}
 	if err != nil {
-		r.log.Error("reload failed, the tokens stay as they are", "error", err)
+		r.log.Error("reload failed, keeping the previous tokens", "error", err)
 		return
 	}
 	r.post((*serve.Worker).EndRevoked)
@@ -78,7 +78,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 			return r.end(context.WithoutCancel(ctx), ctl)
 		case <-r.Failed():
 			if r.Err() == nil {
-				return errors.New("relay: serving ended by itself")
+				return errors.New("relay: the server stopped unexpectedly")
 			}
 			return r.Err()
 		}

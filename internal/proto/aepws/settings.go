@@ -59,8 +59,8 @@ const (
 
 // Errors of ValidatePath.
 var (
-	errPath       = errors.New("is not / and visible ASCII characters without ? and #, at most 200")
-	errPathOwners = errors.New("is a path of another surface")
+	errPath       = errors.New("must start with / and have at most 200 visible ASCII characters, without ? or #")
+	errPathOwners = errors.New("is used by another surface")
 )
 
 // ValidatePath checks the surface's path, which must not equal or lie below
@@ -84,7 +84,7 @@ func (s *Settings) registry() (*aepws.Registry, error) {
 	r, bad := aepws.NewRegistry(s.ExtraTypes...)
 	switch {
 	case len(bad) > 0:
-		return nil, fmt.Errorf("%q is no domain type", bad[0])
+		return nil, fmt.Errorf("%q is not a valid domain event type", bad[0])
 	case !s.StrictTypes:
 		return nil, nil
 	}

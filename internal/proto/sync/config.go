@@ -93,7 +93,7 @@ func (c *Config) Validate(reserved ...string) error {
 		{"COMPACTION_INTERVAL_MS", c.CompactionInterval.Milliseconds(), 0},
 	} {
 		if n.value < n.min {
-			return bad(n.name, "is %d, at least %d is needed", n.value, n.min)
+			return bad(n.name, "%d is out of range: at least %d", n.value, n.min)
 		}
 	}
 	for _, n := range []struct {
@@ -108,29 +108,29 @@ func (c *Config) Validate(reserved ...string) error {
 		{"MAX_STREAMS_PER_COMPACT", int64(c.MaxStreamsPerCompact), 1 << 16},
 	} {
 		if n.value > n.max {
-			return bad(n.name, "is %d, at most %d is possible", n.value, n.max)
+			return bad(n.name, "%d is out of range: at most %d", n.value, n.max)
 		}
 	}
 	if c.DefaultEventsPerPull > c.MaxEventsPerPull {
-		return bad("DEFAULT_EVENTS_PER_PULL", "is more than MAX_EVENTS_PER_PULL")
+		return bad("DEFAULT_EVENTS_PER_PULL", "must not exceed MAX_EVENTS_PER_PULL")
 	}
 	if c.MaxPushBytes() > maxSizeBytes {
-		return bad("MAX_EVENTS_PER_PUSH", "times MAX_EVENT_BYTES is more than %d", int64(maxSizeBytes))
+		return bad("MAX_EVENTS_PER_PUSH", "multiplied by MAX_EVENT_BYTES must not exceed %d bytes", int64(maxSizeBytes))
 	}
 	if !validFloor(c.SeqFloor) {
-		return bad("SEQ_FLOOR", "is neither auto, clock nor a number below 2^53")
+		return bad("SEQ_FLOOR", "must be auto, clock or a number below 2^53")
 	}
 	switch c.Synchronous {
 	case "OFF", "NORMAL", "FULL", "EXTRA":
 	default:
-		return bad("SQLITE_SYNCHRONOUS", "is none of OFF, NORMAL, FULL and EXTRA")
+		return bad("SQLITE_SYNCHRONOUS", "must be OFF, NORMAL, FULL or EXTRA")
 	}
 	if len(c.AdminToken) > 512 || !visible(c.AdminToken) {
-		return bad("SYNC_ADMIN_TOKEN", "is not up to 512 visible ASCII characters")
+		return bad("SYNC_ADMIN_TOKEN", "must be at most 512 visible ASCII characters")
 	}
 	for i, base := range c.BasePaths {
 		if why := badBasePath(base, c.BasePaths[:i], reserved); why != "" {
-			return bad("SYNC_BASE_PATHS", "has %q: %s", base, why)
+			return bad("SYNC_BASE_PATHS", "%q is not a valid base path: %s", base, why)
 		}
 	}
 	return nil
@@ -163,10 +163,10 @@ func visible(s string) bool {
 // badBasePath returns why base is not a valid base path, or "".
 func badBasePath(base string, before, reserved []string) string {
 	if len(base) < 2 || base[0] != '/' || base[len(base)-1] == '/' || strings.Contains(base, "//") {
-		return "a base path is /name, without a slash at its end"
+		return "write it as /name, without a trailing slash"
 	}
 	if !visible(base) || strings.ContainsAny(base, "%?#\\\"<>^`{|}") {
-		return "it has characters that a path cannot have"
+		return "it contains characters that are not allowed in a path"
 	}
 	for _, own := range []string{"/v1", "/health"} {
 		if overlaps(base, own) {
@@ -175,7 +175,7 @@ func badBasePath(base string, before, reserved []string) string {
 	}
 	for _, other := range before {
 		if base == other {
-			return "it is there twice"
+			return "it is listed twice"
 		}
 	}
 	for _, other := range reserved {
