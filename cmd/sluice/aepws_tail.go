@@ -114,7 +114,10 @@ func (a *app) aepwsTailCommand() *cli.Command {
 
 // runAEPWSTail follows a subscription until ctx ends or --count is reached.
 func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.Options) error {
-	stats, err := aepwsclient.Follow(ctx, o, a.aepwsSink(cmd))
+	out := a.aepwsSink(cmd)
+	out.explainSilence(o.Peer.Relay, "--cursor start:0", o.Cursor == "" && o.CursorFile == "")
+	stats, err := aepwsclient.Follow(ctx, o, out)
+	out.endSilence()
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
 		fmt.Fprintf(a.stderr, "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			cmd.FullName(), stats.Gaps, stats.Dropped, stats.Malformed)
@@ -169,7 +172,7 @@ func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 	return o, nil
 }
 
-func (a *app) aepwsSink(cmd *cli.Command) aepwsclient.Sink {
+func (a *app) aepwsSink(cmd *cli.Command) *tailOutput[*aepwsclient.Event, aepwsclient.Notice] {
 	o := newTailOutput[*aepwsclient.Event, aepwsclient.Notice](a, cmd, true)
 	line := func(dst []byte, e *aepwsclient.Event) []byte { return aepwsclient.Line(dst, e, o.look) }
 	if cmd.Bool(flagAEPWSJSON) {

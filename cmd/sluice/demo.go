@@ -82,7 +82,7 @@ func (a *app) demoCommand() *cli.Command {
 				Name: flagDemoRate, Value: 5,
 				Usage: "events a `SECOND`, of all together, at most " + strconv.Itoa(fleet.MaxRate),
 			},
-			&cli.DurationFlag{Name: flagDemoDuration, Usage: "how `LONG` to play", DefaultText: "until it is ended"},
+			&cmdline.DurationFlag{Name: flagDemoDuration, Usage: "how `LONG` to play", DefaultText: "until it is ended"},
 			&cli.Uint64Flag{Name: flagDemoSeed, Usage: "the `NUMBER` that decides all that is drawn", DefaultText: "another each time"},
 			&cli.BoolFlag{Name: flagDemoHTTP, Usage: "send by POST instead of WebSockets"},
 		),

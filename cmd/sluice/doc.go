@@ -4,6 +4,7 @@
 //	sluice tail       print events as they happen
 //	sluice emit       send events, one JSON text a line
 //	sluice control    send a command to the agent of a session
+//	sluice sessions   list the sessions that a relay holds
 //	sluice timeline   show one session as a tree of runs, steps and tools
 //	sluice validate   check files of events against the rules of the envelope
 //	sluice demo       let made-up agents publish to a relay
@@ -35,6 +36,6 @@
 // of the shutdown delay and the drain window (R460). SIGHUP reads the token file
 // again; it never ends the process. Nor does a closed stderr.
 //
-// Thread rule: everything runs in main's goroutine, except signal forwarding
-// and the relay's log writer.
+// Thread rule: everything runs in main's goroutine, except signal forwarding,
+// the timers that explain a silence, and the relay's log writer.
 package main

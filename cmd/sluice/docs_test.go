@@ -1,26 +1,46 @@
 package main
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
 var update = flag.Bool("update", false, "write docs/cli.md anew")
 
-// docs/cli.md is made of the help texts, so that it says what they say.
+const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamplesParse -->\n\n" +
+	"This page is generated from `--help` by `go test ./cmd/sluice -run CLIDocument -update`.\n\n" +
+	"- Times and sizes accept [units](settings.md#units), such as `10m`, `7d` and `1GiB`.\n" +
+	"- An input file named `-` is standard input. This does not apply to databases, state and\n" +
+	"  cursor files, or the token file of `serve`, which are rewritten or read again.\n" +
+	"- Results go to standard output; notices and errors go to standard error.\n" +
+	"- On a narrow terminal, the `tail` commands omit or shorten other fields to keep each\n" +
+	"  event's type and summary visible. A pipe gets every field.\n\n" +
+	"| Command | Purpose |\n|---|---|\n"
+
+// docs/cli.md is generated from the help of every command and subcommand.
 func TestCLIDocument(t *testing.T) {
 	const file = "../../docs/cli.md"
-	text := "# The command line\n\nWhat `--help` says, command by command. Made by\n" +
-		"`go test ./cmd/sluice -run CLIDocument -update`.\n"
-	text += section(t, "sluice")
-	for _, c := range helpOnly().command().VisibleCommands() {
-		text += section(t, "sluice", c.Name)
+	root := helpOnly().command()
+	if err := root.Run(t.Context(), []string{"sluice"}); err != nil { // adds the completion command
+		t.Fatal(err)
 	}
+	root.Command("completion").Commands = nil // one per shell, without flags
+	text, sections := cliIntroduction, ""
+	for _, top := range root.VisibleCommands() {
+		eachCommand(top, "sluice "+top.Name, func(c *cli.Command, name string) {
+			text += fmt.Sprintf("| [%s](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), c.Usage)
+			sections += section(t, name)
+		})
+	}
+	text += sections
 	if *update {
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
@@ -35,22 +55,31 @@ func TestCLIDocument(t *testing.T) {
 	}
 }
 
-// section is the help of one command under its name.
-func section(t *testing.T, command ...string) string {
-	t.Helper()
-	var out bytes.Buffer
-	a := helpOnly()
-	a.stdout = &out
-	if code := a.main(t.Context(), append(command, "--help")); code != exitOK {
-		t.Fatalf("%v --help: exit %d", command, code)
+// eachCommand visits c and all visible commands below it, with their full names.
+func eachCommand(c *cli.Command, name string, visit func(*cli.Command, string)) {
+	visit(c, name)
+	for _, sub := range c.VisibleCommands() {
+		eachCommand(sub, name+" "+sub.Name, visit)
 	}
+}
+
+// helpOf returns the help of the command with the given full name.
+func helpOf(t *testing.T, name string) string {
+	t.Helper()
+	o := run(t, nil, append(strings.Fields(name)[1:], "--help")...)
+	if o.code != exitOK {
+		t.Fatalf("%s --help: exit %d", name, o.code)
+	}
+	return o.stdout
+}
+
+// section returns the help of one command under a heading.
+func section(t *testing.T, name string) string {
+	t.Helper()
 	var b strings.Builder
-	fmt.Fprintf(&b, "\n## %s\n\n```\n", strings.Join(command, " "))
-	for line := range strings.Lines(strings.TrimSpace(out.String())) {
-		// The version is of a build, not of the commands.
-		if line = strings.TrimRight(line, " \n"); strings.TrimSpace(line) != version() {
-			b.WriteString(line + "\n")
-		}
+	fmt.Fprintf(&b, "\n%s %s\n\n```text\n", strings.Repeat("#", len(strings.Fields(name))), name)
+	for line := range strings.Lines(strings.TrimSpace(cmdline.WrapHelp(helpOf(t, name), maxHelpColumns))) {
+		b.WriteString(strings.TrimRight(line, " \n") + "\n")
 	}
 	return b.String() + "```\n"
 }

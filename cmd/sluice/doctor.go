@@ -81,7 +81,7 @@ func (a *app) doctorCommand() *cli.Command {
 				DefaultText: doctor.DefaultAdmin + " for a relay of this machine, else off",
 			},
 			&cli.StringFlag{Name: flagDoctorBinding, Usage: "`PATH` of the aep-0.1 binding, as in the relay's AEPWS_PATH", Value: doctor.DefaultAEPWSPath},
-			&cli.DurationFlag{Name: flagDoctorTimeout, Usage: "how `LONG` each check may take", Value: doctor.DefaultTimeout},
+			&cmdline.DurationFlag{Name: flagDoctorTimeout, Usage: "how `LONG` each check may take", Value: doctor.DefaultTimeout},
 			&cli.BoolFlag{Name: flagDoctorJSON, Usage: "print one JSON object with all findings"},
 		),
 		Action: a.runDoctor,
@@ -96,6 +96,9 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	o := doctor.Options{
 		Relay: relay, Timeout: cmd.Duration(flagDoctorTimeout), Admin: cmd.String(flagDoctorAdmin), AdminGiven: cmd.IsSet(flagDoctorAdmin),
 		Quick: cmd.Bool(flagDoctorQuick), Publish: cmd.Bool(flagDoctorPublish), AEPWSPath: cmd.String(flagDoctorBinding),
+		Waiting: func(interval time.Duration) {
+			fmt.Fprintf(a.stderr, "sluice doctor: waiting about %v for a heartbeat (--quick skips this check)\n", interval)
+		},
 	}
 	switch {
 	case o.Timeout < 100*time.Millisecond || o.Timeout > time.Minute:

@@ -88,7 +88,10 @@ func (a *app) firehoseTailCommand() *cli.Command {
 
 // runFirehoseTail follows a stream until ctx ends or --count is reached.
 func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehoseclient.Options) error {
-	stats, err := firehoseclient.Follow(ctx, o, a.frameSink(cmd))
+	out := a.frameSink(cmd)
+	out.explainSilence(o.Relay, "--cursor 0", !o.HasCursor && o.CursorFile == "")
+	stats, err := firehoseclient.Follow(ctx, o, out)
+	out.endSilence()
 	if stats.Malformed+stats.NotRising > 0 {
 		fmt.Fprintf(a.stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
 			stats.Malformed, stats.NotRising)

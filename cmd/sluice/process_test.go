@@ -26,6 +26,7 @@ import (
 const asProgram = "SLUICE_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
+	quietAfter = time.Hour // stderr must not depend on the machine's speed
 	if os.Getenv(asProgram) != "" {
 		main()
 		return

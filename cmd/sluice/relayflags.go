@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/urfave/cli/v3"
 
@@ -67,8 +68,10 @@ func (a *app) token(cmd *cli.Command) (string, error) {
 // variables that is not empty, else "". An empty flag is an error: it is most
 // likely an unset shell variable.
 func (a *app) tokenFrom(cmd *cli.Command, variables ...string) (string, error) {
-	if file := cmd.String(flagTokenFile); file != "" {
-		return firstToken(file)
+	if file := cmd.String(flagTokenFile); file == "-" {
+		return stdinToken(cmd)
+	} else if file != "" {
+		return firstToken(auth.ReadTokenFile(file))
 	}
 	if cmd.IsSet(flagTokenFile) {
 		return "", fmt.Errorf("--%s %w", flagTokenFile, errNoTokenFile)
@@ -77,7 +80,7 @@ func (a *app) tokenFrom(cmd *cli.Command, variables ...string) (string, error) {
 		switch value := a.variable(name); {
 		case value == "":
 		case name == config.EnvTokenFile:
-			return firstToken(value)
+			return firstToken(auth.ReadTokenFile(value))
 		default:
 			return a.tokenVariable(name)
 		}
@@ -85,8 +88,18 @@ func (a *app) tokenFrom(cmd *cli.Command, variables ...string) (string, error) {
 	return "", nil
 }
 
-func firstToken(file string) (string, error) {
-	tokens, err := auth.ReadTokenFile(file)
+// stdinToken reads the token from standard input, unless the command's events
+// come from there.
+func stdinToken(cmd *cli.Command) (string, error) {
+	files := cmd.Args().Slice()
+	publishes := cmd.Name == "emit" || cmd.Name == "publish"
+	if publishes && (len(files) == 0 || slices.Contains(files, "-")) {
+		return "", fmt.Errorf("--%s: standard input cannot hold both the token and the events", flagTokenFile)
+	}
+	return firstToken(auth.ReadTokens("on standard input", cmd.Root().Reader))
+}
+
+func firstToken(tokens []string, err error) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("token file %w", err)
 	}

@@ -112,7 +112,10 @@ func (a *app) tailCommand() *cli.Command {
 
 // runTail follows a relay until a signal, or the end of the replay.
 func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) error {
-	err := follow.Follow(ctx, o, a.tailSink(cmd))
+	out := a.tailSink(cmd)
+	out.explainSilence(o.Relay, "--since all", !o.Once && !cmd.IsSet(flagTailSince) && o.State == "")
+	err := follow.Follow(ctx, o, out)
+	out.endSilence()
 	switch {
 	case err == nil, platform.BrokenPipe(err) && !errors.Is(err, follow.ErrGaveUp):
 		return nil
@@ -170,7 +173,7 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	return o, nil
 }
 
-func (a *app) tailSink(cmd *cli.Command) follow.Sink {
+func (a *app) tailSink(cmd *cli.Command) *tailOutput[[]byte, follow.Notice] {
 	o := newTailOutput[[]byte, follow.Notice](a, cmd, cmd.Bool(flagTailUTC))
 	o.format = func(dst, text []byte) []byte { return append(render.Line(dst, text, o.look), '\n') }
 	if cmd.Bool(flagTailJSON) {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
@@ -15,6 +16,10 @@ import (
 
 // keptLineBytes is the largest line buffer that is reused for the next line.
 const keptLineBytes = 1 << 20
+
+// quietAfter is how long a tail stays silent before it says what it is waiting
+// for. Only tests change it.
+var quietAfter = 1500 * time.Millisecond
 
 // tailOutput is the sink of all three tail commands. It prints events of type E
 // to standard output and notices of type N to standard error.
@@ -27,6 +32,8 @@ type tailOutput[E any, N fmt.Stringer] struct {
 	onTerminal bool
 	out        *bufio.Writer
 	line       []byte
+	quiet      *time.Timer   // prints the hint of explainSilence; nil after endSilence
+	hinted     chan struct{} // closed once the hint is printed
 }
 
 // newTailOutput returns an output whose format the caller must set.
@@ -37,8 +44,31 @@ func newTailOutput[E any, N fmt.Stringer](a *app, cmd *cli.Command, utc bool) *t
 	}
 }
 
+// explainSilence prints a hint unless an event, a notice or endSilence comes
+// first. With liveOnly, the hint names the flag that replays earlier events.
+func (o *tailOutput[E, N]) explainSilence(relay fmt.Stringer, replayFlag string, liveOnly bool) {
+	hint := fmt.Sprintf("waiting for matching events from %s (Ctrl-C to stop)", relay)
+	if liveOnly {
+		hint += "; to see earlier events, add " + replayFlag
+	}
+	o.hinted = make(chan struct{})
+	o.quiet = time.AfterFunc(quietAfter, func() {
+		defer close(o.hinted)
+		fmt.Fprintf(o.app.stderr, "%s: %s\n", o.command, hint)
+	})
+}
+
+// endSilence cancels the hint, or waits until it is printed.
+func (o *tailOutput[E, N]) endSilence() {
+	if o.quiet != nil && !o.quiet.Stop() {
+		<-o.hinted
+	}
+	o.quiet = nil
+}
+
 // Event buffers the output for one event.
 func (o *tailOutput[E, N]) Event(event E) error {
+	o.endSilence()
 	o.line = o.format(o.line[:0], event)
 	_, err := o.out.Write(o.line)
 	if cap(o.line) > keptLineBytes {
@@ -49,6 +79,7 @@ func (o *tailOutput[E, N]) Event(event E) error {
 
 // Notice flushes first, so that a terminal shows events and notices in order.
 func (o *tailOutput[E, N]) Notice(n N) {
+	o.endSilence()
 	_ = o.out.Flush() // the next Event or Flush returns the same error
 	fmt.Fprintf(o.app.stderr, "%s: %s\n", o.command, n)
 }

@@ -226,3 +226,16 @@ func TestTailRestart(t *testing.T) {
 		}
 	}
 }
+
+func TestTokenFromStandardInput(t *testing.T) {
+	env := []string{"SLUICE_URL=" + startProcess(t, "", "AEP_TOKEN="+secret).addr}
+	for stdin, want := range map[string]int{secret + "\r\n": exitOK, "other": exitFailed, "": exitUsage} {
+		if o := runClient(t, strings.NewReader(stdin), env, (*app).tailCommand, "tail", "--token-file", "-", "--no-follow"); o.code != want {
+			t.Errorf("%q: exit %d, %q", stdin, o.code, o.stderr)
+		}
+	}
+	o := runClient(t, strings.NewReader(secret), env, (*app).emitCommand, "emit", "--token-file", "-")
+	if o.code != exitUsage || !strings.Contains(o.stderr, "both the token and the events") {
+		t.Errorf("emit: exit %d, %q", o.code, o.stderr)
+	}
+}

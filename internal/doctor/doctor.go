@@ -80,6 +80,8 @@ type Options struct {
 	AdminGiven bool
 	// Each is called with each finding when it is made, unless nil.
 	Each func(Finding)
+	// Waiting is called before the wait for a heartbeat, unless nil.
+	Waiting func(interval time.Duration)
 
 	// heartbeatInterval, heartbeatSlack and slowAnswer unless a test sets them.
 	heartbeat, slack, slow time.Duration

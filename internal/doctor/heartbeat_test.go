@@ -104,7 +104,11 @@ func TestHeartbeat(t *testing.T) {
 			t.Parallel()
 			server := httptest.NewServer(fakeRelay(c.stream, c.socket, c.cut))
 			t.Cleanup(func() { server.CloseClientConnections(); server.Close() })
-			found := examine(t, server.URL, "", Options{heartbeat: time.Second, slack: shortTimeout})
+			var announced time.Duration
+			found := examine(t, server.URL, "", Options{heartbeat: time.Second, slack: shortTimeout, Waiting: func(d time.Duration) { announced += d }})
+			if announced != time.Second {
+				t.Errorf("announced a wait of %v", announced)
+			}
 			want(t, found, "websocket", OK)
 			want(t, found, "heartbeat", c.v, c.text)
 		})

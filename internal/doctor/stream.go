@@ -253,6 +253,8 @@ func (d *doctor) checkHeartbeat(context.Context) finding {
 		return skip("it takes half a minute, and --quick was given")
 	case d.stream == nil && d.socket == nil:
 		return skip("there is no stream and no WebSocket to wait on")
+	case d.Waiting != nil:
+		d.Waiting(d.heartbeat)
 	}
 	const adviceCut = "something in front cuts what is quiet: let it wait for longer than 25 s " +
 		"(proxy_read_timeout 120s with nginx, timeout client, server and tunnel with HAProxy)"

@@ -1,0 +1,140 @@
+package main
+
+import (
+	"context"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/cmdline"
+)
+
+func TestTyposGetSuggestions(t *testing.T) {
+	for args, want := range map[string]string{
+		"tial":                  `unknown command "tial" (did you mean "tail"?)`,
+		"help Serve":            `"serve"?`,
+		"doktor --help":         `"doctor"?`,
+		"status":                `"sync status" or "device status"?`,
+		"control cancle":        `"cancel"?`,
+		"device relay remvoe":   `no such command (did you mean "remove"?)`,
+		"completion bsah":       `"bash"?`,
+		"--verison":             "--version?",
+		"serve --prot=1":        "--port?",
+		"tail --token x":        "--token-file?",
+		"device status --jsno":  "--json?",
+		"device status --dri x": "--dir?",
+		"banana":                `"banana": see`,
+		"tail --banana":         "-banana: see",
+	} {
+		if o := run(t, nil, strings.Fields(args)...); o.code != exitUsage || !strings.Contains(o.stderr, want) {
+			t.Errorf("%s: exit %d, %q, want %q", args, o.code, o.stderr, want)
+		}
+	}
+}
+
+func TestD5TyposDoNotEchoAPhrase(t *testing.T) {
+	word := strings.Fields(testPhrase)[0]
+	for _, args := range [][]string{
+		{testPhrase},
+		{"devcie", testPhrase},
+		{"device", word},
+		{"help", "device", word},
+		{"device", testPhrase, "--help"},
+		{"device", "restore", testPhrase, "--help"},
+		{"device", "--" + testPhrase},
+		{"device", "relay", "--" + testPhrase},
+	} {
+		if o := run(t, nil, args...); strings.Contains(o.stdout+o.stderr, word) {
+			t.Errorf("%q: %s", args, o.stderr)
+		}
+	}
+}
+
+func TestWaysToAskForHelp(t *testing.T) {
+	want := helpOf(t, "sluice sync backup")
+	for _, args := range []string{"help sync backup", "sync help backup", "sync -h backup", "sync backup x.db --help"} {
+		if o := run(t, nil, strings.Fields(args)...); o.code != exitOK || o.stdout != want {
+			t.Errorf("%s: exit %d\n%s%s", args, o.code, o.stdout, o.stderr)
+		}
+	}
+}
+
+var (
+	// exampleLine matches a command line in a description, with its continuations.
+	exampleLine = regexp.MustCompile(`(?m)^ +(\w+=\S* )*(\w+=\$\(|.*\| )?(sluice |curl )(.*\\\n)*.*`)
+	// exampleCall matches one call of the program, up to a shell operator.
+	exampleCall = regexp.MustCompile(`[ (](sluice ('[^']*'|"[^"]*"|[^|<>#&;)])*)`)
+	exampleWord = regexp.MustCompile(`('[^']*'|"[^"]*"|[^\s\\])+`)
+)
+
+// parseOnly parses a command line without running the command.
+func parseOnly(ctx context.Context, args []string) error {
+	root := helpOnly().command()
+	eachCommand(root, "sluice", func(c *cli.Command, _ string) {
+		if len(c.Commands) > 0 {
+			return
+		}
+		c.Action = func(_ context.Context, c *cli.Command) error {
+			if c.ArgsUsage == "" {
+				return cmdline.NoArguments(c)
+			}
+			return nil
+		}
+	})
+	return root.Run(ctx, args)
+}
+
+func TestHelpExamplesParse(t *testing.T) {
+	calls := 0
+	eachCommand(helpOnly().command(), "sluice", func(c *cli.Command, name string) {
+		for _, line := range exampleLine.FindAllString(c.Description, -1) {
+			for _, call := range exampleCall.FindAllStringSubmatch(line, -1) {
+				calls++
+				if err := parseOnly(t.Context(), exampleWord.FindAllString(call[1], -1)); err != nil {
+					t.Errorf("help of %s: %s: %v", name, call[1], err)
+				}
+			}
+		}
+	})
+	if calls < 80 || parseOnly(t.Context(), []string{"sluice", "tail", "--none"}) == nil {
+		t.Errorf("found only %d examples, or a wrong one parses", calls)
+	}
+}
+
+func TestHelpWrapsAllButExamples(t *testing.T) {
+	eachCommand(helpOnly().command(), "sluice", func(c *cli.Command, name string) {
+		help := helpOf(t, name)
+		for _, width := range []int{40, 80} {
+			text := cmdline.WrapHelp(help, width)
+			for line := range strings.Lines(strings.Join(exampleLine.FindAllString(c.Description, -1), "\n")) {
+				if !strings.Contains(text, line) {
+					t.Errorf("%s at %d columns: broken example %q", name, width, line)
+				}
+			}
+			for line := range strings.SplitSeq(text, "\n") {
+				verbatim := strings.Contains(c.Description, "   "+strings.TrimSpace(line))
+				if len([]rune(line)) > width && len(strings.Fields(line)) > 2 && !verbatim {
+					t.Errorf("%s at %d columns: %q", name, width, line)
+				}
+			}
+		}
+	})
+}
+
+func TestTimeAndSizeFlagsAcceptUnits(t *testing.T) {
+	eachCommand(helpOnly().command(), "sluice", func(c *cli.Command, name string) {
+		for _, f := range c.Flags {
+			flag, value := "--"+f.Names()[0], "1GiB"
+			if f.(cli.DocGenerationFlag).TypeName() == "duration" {
+				value = "7d"
+			} else if !strings.HasSuffix(flag, "-bytes") {
+				continue
+			}
+			if err := parseOnly(t.Context(), append(strings.Fields(name), flag, value)); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}
