@@ -27,15 +27,15 @@ const (
 	flagAEPWSMode      = "mode"
 )
 
-const aepwsHelp = `Follows and publishes the events of agents at a relay with the aepws surface: JSON
-over a WebSocket with the subprotocol aep-0.1.
+const aepwsHelp = `Reads and publishes agents' events on a relay's aepws surface: JSON over a
+WebSocket with the subprotocol aep-0.1.
 
    sluice aepws tail
    sluice aepws tail --type 'task.*' --target planner --cursor-file cursor
    sluice aepws emit events.ndjson
 
-The commands "sluice tail" and "sluice emit" are for the relay's other surface.
-"sluice agent" is another name for "sluice aepws".`
+For the main AEP surface, use "sluice tail" and "sluice emit". "sluice agent"
+is another name for "sluice aepws".`
 
 func (a *app) aepwsCommand() *cli.Command {
 	return &cli.Command{
@@ -68,17 +68,17 @@ func aepwsFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name: flagURL,
-			Usage: "the relay's address: ws, wss, http, https or unix:/path [" + envURL + "]; without a path it gets " +
+			Usage: "the relay's `URL`: ws, wss, http, https or unix:/path [" + envURL + "]; the default path is " +
 				aepwsclient.DefaultPath,
 			DefaultText: defaultAEPWSURL,
 		},
 		&cli.StringFlag{
-			Name: flagTokenFile, Usage: "`FILE` whose first token is sent, in place of " + envAEPWSToken,
+			Name: flagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + envAEPWSToken,
 			DefaultText: "none",
 		},
 		&cli.StringFlag{Name: flagAEPWSTenant, Usage: "`TENANT` of the session", DefaultText: "none"},
 		&cli.StringFlag{
-			Name: flagAEPWSSessionID, Usage: "`ID` of the session; who opens one last has it",
+			Name: flagAEPWSSessionID, Usage: "`ID` of the session; a new connection with the same ID takes it over",
 			DefaultText: "the relay's choice",
 		},
 	}
@@ -93,7 +93,7 @@ func (a *app) aepwsPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
 		return usage(err)
 	}
 	if p.SessionID != "" && !aepws.ValidSessionID(p.SessionID) {
-		return usage(fmt.Errorf("--%s is 1 to 128 visible ASCII characters, got %q", flagAEPWSSessionID, p.SessionID))
+		return usage(fmt.Errorf("--%s must be 1 to 128 visible ASCII characters, got %q", flagAEPWSSessionID, p.SessionID))
 	}
 	address := cmd.String(flagURL)
 	if !cmd.IsSet(flagURL) {
@@ -134,7 +134,7 @@ func aepwsMode(cmd *cli.Command) (aepws.Mode, error) {
 			return m, nil
 		}
 	}
-	return 0, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is none of %s, %s, %s", flagAEPWSMode, name, aepwsModes[0], aepwsModes[1], aepwsModes[2])}
+	return 0, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is not one of %s, %s, %s", flagAEPWSMode, name, aepwsModes[0], aepwsModes[1], aepwsModes[2])}
 }
 
 // withTokenHint prefixes err with what. After a 401 it points to --token-file.

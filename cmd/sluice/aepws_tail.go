@@ -30,53 +30,53 @@ const (
 	flagAEPWSCount        = "count"
 )
 
-const aepwsTailHelp = `Prints the events of agents, one line an event, as they come:
+const aepwsTailHelp = `Prints agents' events as they arrive, one per line:
 
    sluice aepws tail
    sluice aepws tail --type 'task.*' --type tool.call.failed --target planner
 
-Values of one flag are alternatives, flags hold together. In a type * is one
-segment, at the end one or more; alone it is every type. Without --type, --source,
---target and --topic every type is meant.
+A repeated flag matches any of its values; an event must match all the flags
+given. In a type, * matches one segment, or one or more at the end; alone it
+matches every type. Without --type, --source, --target or --topic, all types
+match.
 
-A line has the event's number, its time, type, source and target, what it belongs
-to, and the first members of the payload.
+A line shows the event's sequence number, time, type, source, target, context
+IDs and the first members of its payload.
 
-Everything that the relay still holds first, or what came after a cursor:
+Start with all stored events, or after a cursor:
 
    sluice aepws tail --cursor start:0
    sluice aepws tail --cursor evt_01JZ0000000000000000000000:42 --count 10
 
-Go on tomorrow where it ended today:
+Resume where the previous run stopped:
 
    sluice aepws tail --mode replayable --cursor-file cursor --json >> events.ndjson
 
-With --json each event is printed as it was delivered. Its member delivery has the
-cursor. On a terminal, characters that it would act on are spelled out.
+--json prints each event as delivered, with the cursor in its "delivery"
+member. On a terminal, control characters are escaped.
 
-A connection that is lost is made again, and what was missed is asked for by the
-cursor of the last event. What is missing all the same is said on standard error:
-a gap, when the relay no longer holds the events behind the cursor, or does not
-know it; events that it left out of a live stream of mode best_effort because this
-reader is too slow; messages that cannot be read. A subscription that expires is
-made again behind its last cursor.
+After a disconnect or an expired subscription, tail resumes from the last
+cursor received. It reports losses on standard error: a gap if the cursor is
+too old or unknown, best_effort events that the relay dropped for a slow
+reader, and unreadable messages.
 
-With --mode at_least_once or replayable, events that were published so too are
-acknowledged after they were written. An event that the relay sends again because
-that came late is not printed twice. What has no acknowledgement after some
-attempts becomes a dead letter: --type event.dead_lettered shows those.
+With --mode at_least_once or replayable, tail acknowledges events published
+in those modes after writing them. An event that is redelivered after a late
+acknowledgement is not printed twice. An event that stays unacknowledged
+after several attempts becomes a dead letter; --type event.dead_lettered
+shows those.
 
-The cursor file has one cursor and is replaced whole, at most once a second and at
-the end, after the event was written. It goes before --cursor once it is there. If
-tail is killed, what was printed in the last second comes again.
+The cursor file holds one cursor. It is replaced atomically after the output
+is written, at most once a second and on exit. If it exists, it overrides
+--cursor. If tail is killed, the next run repeats the last second of output.
 
-The token comes from the first that is set of --token-file, AEPWS_TOKEN,
-AEP_TOKEN and AEP_TOKEN_FILE.
+The token comes from --token-file, AEPWS_TOKEN, AEP_TOKEN or AEP_TOKEN_FILE,
+in that order of precedence.
 
-Exit status: 0 ended by a signal, by --count or by the reader of a pipe; 1 refused
-or failed, as by a filter that the relay rejects, or when another connection opens
-the same session; 78 the command line is wrong. A relay that is not there, or full
-(503), is tried again for ever.`
+Exit codes: 0 stopped by a signal, by --count or by a closed pipe; 1 refused
+or failed, for example because the relay rejects the filter or another
+connection takes over the session; 78 invalid command line. An unreachable or
+full (503) relay is retried indefinitely.`
 
 func (a *app) aepwsTailCommand() *cli.Command {
 	values := func(name, usage string) cli.Flag {
@@ -84,7 +84,7 @@ func (a *app) aepwsTailCommand() *cli.Command {
 	}
 	return &cli.Command{
 		Name:            "tail",
-		Usage:           "print events as they come",
+		Usage:           "print events as they arrive",
 		Description:     aepwsTailHelp,
 		HideHelpCommand: true,
 		// A name may hold commas.
@@ -103,10 +103,10 @@ func (a *app) aepwsTailCommand() *cli.Command {
 				Name: flagAEPWSMode, Usage: "`MODE` of delivery: best_effort, at_least_once or replayable",
 				DefaultText: "each event's own",
 			},
-			&cli.StringFlag{Name: flagAEPWSCursor, Usage: "begin after this `CURSOR`; start:0 is with everything held", DefaultText: "what is new"},
-			&cli.StringFlag{Name: flagAEPWSCursorFile, Usage: "`FILE` that keeps the cursor from one run to the next", DefaultText: "none"},
-			&cli.BoolFlag{Name: flagAEPWSJSON, Usage: "print the events as they are, one a line"},
-			&cli.Int64Flag{Name: flagAEPWSCount, Usage: "end after `N` events", DefaultText: "never"},
+			&cli.StringFlag{Name: flagAEPWSCursor, Usage: "start after `CURSOR`; start:0 replays all stored events", DefaultText: "live events only"},
+			&cli.StringFlag{Name: flagAEPWSCursorFile, Usage: "`FILE` that stores the cursor between runs", DefaultText: "none"},
+			&cli.BoolFlag{Name: flagAEPWSJSON, Usage: "print each event's JSON, one per line"},
+			&cli.Int64Flag{Name: flagAEPWSCount, Usage: "exit after `N` events", DefaultText: "never"},
 		),
 		Action: tailAction(a, a.aepwsTailOptions, a.runAEPWSTail),
 	}
@@ -167,7 +167,7 @@ func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 		}
 	}
 	if o.Count = cmd.Int64(flagAEPWSCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagAEPWSCount) {
-		return usage("--%s is at least 1", flagAEPWSCount)
+		return usage("--%s must be at least 1", flagAEPWSCount)
 	}
 	return o, nil
 }

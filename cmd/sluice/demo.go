@@ -26,64 +26,66 @@ const (
 	flagDemoHTTP     = "http"
 )
 
-const demoHelp = `A fleet of made-up agents works at a relay: they have sessions with runs, steps
-and tool calls (some fail, some take long), tell of their progress, ask humans,
-fail, hand work to sub-agents, and now and then one starts anew, in a new epoch.
-All events are valid, and none is of a real agent.
+const demoHelp = `Publishes valid events from a fleet of simulated agents. Their sessions have
+runs, steps and tool calls, some slow and some failing. The agents report
+progress, ask questions, delegate to sub-agents, and occasionally fail or
+restart in a new epoch.
 
-Two terminals:
+Run these in two terminals:
 
    sluice serve
    sluice demo
 
-and see it in a third:
+Watch the events in a third:
 
    sluice tail
 
-Only what this fleet publishes (the tag is told at the start):
+Watch only this fleet (demo prints its tag when it starts):
 
    sluice tail --filter '{"demofleet":"7f3a"}'
 
-With a token on relay and fleet the agents obey commands. Some of their questions
-then wait for you, until they expire; the line of status tells how to answer:
+If the relay and the fleet have a token, the agents obey commands. Some
+questions then wait for your answer until they expire; the status line shows
+how to answer:
 
    AEP_TOKEN=secret sluice serve
    AEP_TOKEN=secret sluice demo
    AEP_TOKEN=secret sluice control pause --session coder-1.7f3a.1
 
-More of it, for half a minute, the same each time:
+Run a larger, reproducible fleet for 30 seconds:
 
    sluice demo --agents 50 --rate 500 --duration 30s --seed 1
 
-The same seed gives the same events, ids too, so that a relay and its followers
-take a second run for a repetition of the first.
+The same seed produces the same events and IDs, so the relay and its
+subscribers treat a second run as duplicates.
 
-Events go over a WebSocket for each agent, or by POST with --http (then no
-command reaches them). While the relay is away the fleet waits for it. It ends
-after --duration or at SIGINT or SIGTERM: the agents end their sessions first,
-if the relay is there.
+Each agent uses a WebSocket. With --http the agents use POST and receive no
+commands. If the relay is unreachable, the fleet waits for it. demo stops
+after --duration or on SIGINT or SIGTERM; connected agents end their sessions
+first.
 
-While it plays and at its end it tells how many events the relay has taken.
+demo reports how many events the relay has accepted, while it runs and on
+exit.
 
-Exit codes: 0 played, 1 the relay refuses or took no event, 78 command line or
-environment.`
+Exit codes: 0 success; 1 the relay refused the fleet or accepted no event; 78
+invalid command line or environment.`
 
 func (a *app) demoCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "demo",
-		Usage:           "let made-up agents publish to a relay",
+		Usage:           "publish events from simulated agents",
 		Description:     demoHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
 			relayFlags(),
-			&cli.IntFlag{Name: flagDemoAgents, Usage: "how `MANY` agents, 1 to " + strconv.Itoa(fleet.MaxAgents), Value: 6},
+			&cli.IntFlag{Name: flagDemoAgents, Usage: "`NUMBER` of agents, 1 to " + strconv.Itoa(fleet.MaxAgents), Value: 6},
 			&cli.FloatFlag{
 				Name: flagDemoRate, Value: 5,
-				Usage: "events a `SECOND`, of all together, at most " + strconv.Itoa(fleet.MaxRate),
+				Usage: "total `RATE` in events per second, at most " + strconv.Itoa(fleet.MaxRate),
 			},
-			&cmdline.DurationFlag{Name: flagDemoDuration, Usage: "how `LONG` to play", DefaultText: "until it is ended"},
-			&cli.Uint64Flag{Name: flagDemoSeed, Usage: "the `NUMBER` that decides all that is drawn", DefaultText: "another each time"},
+			&cmdline.DurationFlag{Name: flagDemoDuration, Usage: "stop after this `DURATION`", DefaultText: "until interrupted"},
+			&cli.Uint64Flag{Name: flagDemoSeed, Usage: "`NUMBER` that seeds the simulation", DefaultText: "random"},
 			&cli.BoolFlag{Name: flagDemoHTTP, Usage: "send by POST instead of WebSockets"},
 		),
 		Action: a.runDemo,

@@ -27,7 +27,7 @@ func TestDemo(t *testing.T) {
 	f("by POST", env, exitOK, `{"demofleet":"0005"}`, "--http", "--rate", "200", "--seed", "5", "--duration", "1s")
 	f("no token", []string{at}, exitFailed, "it wants a token: set AEP_TOKEN or --token-file", "--duration", "5s")
 	f("wrong token", []string{at, "AEP_TOKEN=wrong"}, exitFailed, "it wants another token: set", "--duration", "5s")
-	const nobody = "no event got in: cannot reach the relay: connection refused"
+	const nobody = "the relay accepted no event: cannot reach the relay: connection refused"
 	f("nobody", env, exitFailed, nobody, "--duration", "1s", "--url", "http://"+relaytest.RefusingAddr(t))
 	f("nobody by POST", env, exitFailed, nobody, "--duration", "1s", "--http", "--url", "http://"+relaytest.RefusingAddr(t))
 	f("too many agents", env, exitUsage, "2000 agents, want 1 to 1000", "--agents", "2000")

@@ -2,15 +2,15 @@
 //
 //	sluice serve      run the relay
 //	sluice tail       print events as they happen
-//	sluice emit       send events, one JSON text a line
+//	sluice emit       publish events from files or standard input
 //	sluice control    send a command to the agent of a session
 //	sluice sessions   list the sessions that a relay holds
 //	sluice timeline   show one session as a tree of runs, steps and tools
 //	sluice validate   check files of events against the rules of the envelope
-//	sluice demo       let made-up agents publish to a relay
+//	sluice demo       publish events from simulated agents
 //	sluice doctor     check a running relay
 //	sluice aepws      follow and publish on the aepws surface (also: sluice agent)
-//	sluice firehose   follow and feed a repository event stream
+//	sluice firehose   read and publish to a repository event stream
 //	sluice sync       look after the database of the encrypted sync relay
 //	sluice device     keep rows and files in sync, encrypted, over sync relays
 //	sluice version    print the version

@@ -34,54 +34,55 @@ const (
 	flagDoctorJSON    = "json"
 )
 
-const doctorHelp = `Checks a running relay from outside and says what to do about what it finds: the
-address, TLS and its certificate, health, who may use it, its protocol, clocks,
-connections that are kept, web pages, and whether streams and WebSockets come
-through what is in front of it at once: not buffered, not compressed, not cut.
+const doctorHelp = `Checks a running relay from outside and suggests a fix for each problem. It
+covers the address, TLS and its certificate, health, authentication, protocol
+version, clock skew, keep-alive and CORS, and whether a proxy buffers,
+compresses or disconnects streams and WebSockets.
 
 The checks aep, aepws, sync and firehose report what a client without a token
-reaches at this address; pass the public URL to see what outsiders see. With the
-admin listener, doctor also reports evicted sessions and dropped events.
+reaches at this address; pass the public URL to see what outsiders see. With
+the admin listener, doctor also reports evicted sessions and dropped events.
 
-The relay of this machine, then one behind a proxy:
+Check the local relay, or one behind a proxy:
 
    sluice doctor
    AEP_TOKEN=secret sluice doctor https://relay.example
 
-Without the wait of half a minute for a heartbeat:
+Skip the half-minute wait for a heartbeat:
 
    sluice doctor --quick
 
-With a test event, in a session of its own named sluice-doctor-..., that is timed
-on its way through:
+Publish a test event in a new session named sluice-doctor-..., and measure
+its latency:
 
    sluice doctor --publish
 
-Each check prints a line: ok, warn, fail, or skip for one that was not made.
-Nothing is changed at the relay, and nothing is published without --publish.
+Each check prints one line: ok, warn, fail or skip. doctor changes nothing on
+the relay, and publishes nothing without --publish.
 
-Exit codes: 0 nothing failed (warnings may be there), 1 the checks could not be
-made or their findings not be written, 3 something failed, 78 command line or environment.`
+Exit codes: 0 no check failed (there may be warnings); 1 the checks could not
+run or the findings could not be written; 3 a check failed; 78 invalid
+command line or environment.`
 
 func (a *app) doctorCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "doctor",
-		Usage:           "check a running relay, and say what to do",
+		Usage:           "check a running relay and suggest fixes",
 		ArgsUsage:       "[URL]",
 		Description:     doctorHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
 			relayFlags(),
-			&cli.BoolFlag{Name: flagDoctorQuick, Usage: "leave out the heartbeat, which takes half a minute"},
-			&cli.BoolFlag{Name: flagDoctorPublish, Usage: "publish a test event, and time it"},
+			&cli.BoolFlag{Name: flagDoctorQuick, Usage: "skip the heartbeat check, which takes half a minute"},
+			&cli.BoolFlag{Name: flagDoctorPublish, Usage: "publish a test event and measure its latency"},
 			&cli.StringFlag{
 				Name:        flagDoctorAdmin,
 				Usage:       "`URL` or host:port of the relay's admin listener, or off",
-				DefaultText: doctor.DefaultAdmin + " for a relay of this machine, else off",
+				DefaultText: doctor.DefaultAdmin + " for a local relay, otherwise off",
 			},
 			&cli.StringFlag{Name: flagDoctorBinding, Usage: "`PATH` of the aep-0.1 binding, as in the relay's AEPWS_PATH", Value: doctor.DefaultAEPWSPath},
-			&cmdline.DurationFlag{Name: flagDoctorTimeout, Usage: "how `LONG` each check may take", Value: doctor.DefaultTimeout},
+			&cmdline.DurationFlag{Name: flagDoctorTimeout, Usage: "maximum `DURATION` of each check", Value: doctor.DefaultTimeout},
 			&cli.BoolFlag{Name: flagDoctorJSON, Usage: "print one JSON object with all findings"},
 		),
 		Action: a.runDoctor,

@@ -7,14 +7,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
-const firehoseHelp = `Reads and feeds a repository event stream, com.atproto.sync.subscribeRepos: that
-of a relay with the firehose surface, or of any other host that has one.
+const firehoseHelp = `Reads and publishes to a repository event stream
+(com.atproto.sync.subscribeRepos). tail works with a relay's firehose surface
+and with any other host that serves such a stream.
 
    sluice firehose tail
    sluice firehose tail --url wss://relay.example --cursor-file cursor --json
    sluice firehose publish frames.cbor
 
-From one relay to another, by the frame:
+Copy frames from one relay to another:
 
    sluice firehose tail --url wss://one.example --raw |
       sluice firehose publish --url https://two.example -`
@@ -22,7 +23,7 @@ From one relay to another, by the frame:
 func (a *app) firehoseCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "firehose",
-		Usage:           "follow and feed a repository event stream (atproto)",
+		Usage:           "read and publish to a repository event stream (atproto)",
 		Description:     firehoseHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
@@ -36,7 +37,7 @@ func (a *app) firehoseCommand() *cli.Command {
 func firehoseURLFlag() cli.Flag {
 	return &cli.StringFlag{
 		Name:        flagURL,
-		Usage:       "the relay's address: ws, wss, http, https or unix:/path [" + envURL + "]",
+		Usage:       "the relay's `URL`: ws, wss, http, https or unix:/path [" + envURL + "]",
 		DefaultText: client.DefaultURL,
 	}
 }

@@ -27,60 +27,60 @@ const (
 	flagFirehoseCount      = "count"
 )
 
-const firehoseTailHelp = `Prints the frames of a repository event stream, one line a frame, as they come:
+const firehoseTailHelp = `Prints the frames of a repository event stream as they arrive, one per line:
 
    sluice firehose tail
    sluice firehose tail --url wss://relay.example --exclude commit,sync
 
-A line has the number, the time, the kind, the repository, and of a commit its
-revision and operations: + create, ~ update, - delete.
+A line shows the sequence number, time, kind and repository. For a commit it
+adds the revision and operations: + create, ~ update, - delete.
 
-Everything that the relay still holds first, or what came after a number:
+Start with all buffered frames, or after a sequence number:
 
    sluice firehose tail --cursor 0
    sluice firehose tail --cursor 81237 --count 10
 
-Go on tomorrow where it ended today:
+Resume where the previous run stopped:
 
    sluice firehose tail --cursor-file cursor --json >> frames.ndjson
 
-With --json a line is {"header":...,"body":...}, with links as {"$link":"b..."}
-and bytes as {"$bytes":"..."} in base64. With --raw the frames are written as they
-are, one behind the other: each ends where its body ends. That is what "sluice
+With --json a line is {"header":...,"body":...}, with links as
+{"$link":"b..."} and bytes as {"$bytes":"..."} in base64. --raw writes the
+frames unchanged and without separators, which is the format that "sluice
 firehose publish" reads.
 
-A connection that is lost is made again, and what was missed is asked for by the
-number of the last frame. What is missing all the same is said on standard error:
-an #info OutdatedCursor tells that the relay no longer holds the frames behind the
-cursor. #info and error frames are not among the lines, but with --json; with
---raw frames of unknown types are not either. Messages that cannot be read and
-frames whose number does not rise are left out, told and counted.
+After a disconnect, tail resumes from the last sequence number received. If
+the relay no longer holds the frames after it (#info OutdatedCursor), tail
+says so on standard error. Only --json prints #info and error frames; --raw
+also omits frames of unknown types. Unreadable messages and frames whose
+sequence number does not increase are skipped, reported and counted.
 
-The cursor file has one number and is replaced whole, at most once a second and at
-the end, after the frame was written. It goes before --cursor once it is there.
-If tail is killed, what was printed in the last second comes again. With --exclude
-the number may lag so far behind that the relay calls it outdated.
+The cursor file holds one sequence number. It is replaced atomically after
+the output is written, at most once a second and on exit. If it exists, it
+overrides --cursor. If tail is killed, the next run repeats the last second
+of output. With --exclude, the cursor can fall so far behind that the relay
+reports it as outdated.
 
-Exit status: 0 ended by a signal, by --count or by the reader of a pipe; 1 refused
-or failed, as by a cursor above all numbers of the stream (FutureCursor); 78 the
-command line is wrong. A relay that is not there, busy (503) or full (429) is tried
-again for ever.`
+Exit codes: 0 stopped by a signal, by --count or by a closed pipe; 1 refused
+or failed, for example because the cursor is ahead of the stream
+(FutureCursor); 78 invalid command line. An unreachable, busy (503) or full
+(429) relay is retried indefinitely.`
 
 func (a *app) firehoseTailCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "tail",
-		Usage:           "print the frames of a stream as they come",
+		Usage:           "print the frames of a stream as they arrive",
 		Description:     firehoseTailHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
-			&cli.StringFlag{Name: flagFirehoseCursor, Usage: "begin after this `NUMBER`; 0 is with everything held", DefaultText: "what is new"},
-			&cli.StringFlag{Name: flagFirehoseCursorFile, Usage: "`FILE` that keeps the number from one run to the next", DefaultText: "none"},
+			&cli.StringFlag{Name: flagFirehoseCursor, Usage: "start after this sequence `NUMBER`; 0 replays all buffered frames", DefaultText: "live events only"},
+			&cli.StringFlag{Name: flagFirehoseCursorFile, Usage: "`FILE` that stores the cursor between runs", DefaultText: "none"},
 			&cli.StringSliceFlag{Name: flagFirehoseExclude, Usage: "leave out `KINDS`: commit, sync, identity, account; may be repeated"},
-			&cli.BoolFlag{Name: flagFirehoseJSON, Usage: "print JSON, one line a frame"},
-			&cli.BoolFlag{Name: flagFirehoseRaw, Usage: "write the frames as they are"},
-			&cli.Int64Flag{Name: flagFirehoseCount, Usage: "end after `N` frames with a number", DefaultText: "never"},
+			&cli.BoolFlag{Name: flagFirehoseJSON, Usage: "print JSON, one frame per line"},
+			&cli.BoolFlag{Name: flagFirehoseRaw, Usage: "write the binary frames unchanged"},
+			&cli.Int64Flag{Name: flagFirehoseCount, Usage: "exit after `N` numbered frames", DefaultText: "never"},
 		},
 		Action: tailAction(a, a.firehoseTailOptions, a.runFirehoseTail),
 	}
@@ -122,20 +122,20 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, err
 	kinds := []string{"commit", "sync", "identity", "account"}
 	for _, kind := range cmd.StringSlice(flagFirehoseExclude) {
 		if !slices.Contains(kinds, kind) {
-			return usage("--%s: %q is none of %s", flagFirehoseExclude, kind, strings.Join(kinds, ", "))
+			return usage("--%s: %q is not one of %s", flagFirehoseExclude, kind, strings.Join(kinds, ", "))
 		}
 		if !slices.Contains(o.Exclude, kind) {
 			o.Exclude = append(o.Exclude, kind)
 		}
 	}
 	if o.Count = cmd.Int64(flagFirehoseCount); o.Count < 0 || o.Count == 0 && cmd.IsSet(flagFirehoseCount) {
-		return usage("--%s is at least 1", flagFirehoseCount)
+		return usage("--%s must be at least 1", flagFirehoseCount)
 	}
 	if cmd.Bool(flagFirehoseJSON) && cmd.Bool(flagFirehoseRaw) {
-		return usage("--%s or --%s", flagFirehoseJSON, flagFirehoseRaw)
+		return usage("use either --%s or --%s", flagFirehoseJSON, flagFirehoseRaw)
 	}
 	if cmd.Bool(flagFirehoseRaw) && terminal(a.stdout) != nil {
-		return usage("--%s is not for a terminal", flagFirehoseRaw)
+		return usage("--%s writes binary data: redirect it to a file or a pipe", flagFirehoseRaw)
 	}
 	if o.Relay, err = a.firehoseRelay(cmd, ""); err != nil {
 		return o, err

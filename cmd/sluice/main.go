@@ -52,10 +52,10 @@ func (a *app) main(ctx context.Context, args []string) int {
 func (a *app) command() *cli.Command {
 	return &cli.Command{
 		Name:    "sluice",
-		Usage:   "relay agents' events to everyone who follows them",
+		Usage:   "relay events from AI agents to their subscribers",
 		Version: describeBuild(version(), commit()),
 		Description: "Start with \"sluice serve\"; \"sluice serve --help\" shows how to publish and\n" +
-			"watch events with curl, and every setting.",
+			"watch events with curl, and lists every setting.",
 		Writer:                          a.stdout,
 		ErrWriter:                       a.stderr,
 		HideHelpCommand:                 true,
@@ -64,7 +64,7 @@ func (a *app) command() *cli.Command {
 		OnUsageError:                    cmdline.OnUsageError,
 		ExitErrHandler:                  func(context.Context, *cli.Command, error) {}, // main reports
 		Commands: []*cli.Command{
-			a.serveCommand(), a.tailCommand(), a.emitCommand(), a.controlCommand(), a.timelineCommand(),
+			a.serveCommand(), a.tailCommand(), a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
 			a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
 			a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
 		},

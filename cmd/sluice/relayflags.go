@@ -29,12 +29,12 @@ func relayFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
 			Name:        flagURL,
-			Usage:       "the relay's address: http, https or unix:/path [" + envURL + "]",
+			Usage:       "the relay's `URL`: http, https or unix:/path [" + envURL + "]",
 			DefaultText: client.DefaultURL,
 		},
 		&cli.StringFlag{
 			Name: flagTokenFile,
-			Usage: "file whose first token is sent; else the token is taken from " + config.EnvToken +
+			Usage: "send the first token in `FILE` (- for standard input) instead of " + config.EnvToken +
 				" [" + config.EnvTokenFile + "]",
 			DefaultText: "none",
 		},

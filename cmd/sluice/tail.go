@@ -31,50 +31,50 @@ const (
 	flagTailUTC      = "utc"
 )
 
-const tailHelp = `Print what a relay's agents do, one line an event, as it happens:
+const tailHelp = `Prints a relay's events as they arrive, one per line:
 
    sluice tail
    sluice tail --url https://relay.example --token-file ~/.sluice-token
 
-Of one session only, of failures only, of all tools:
+Filter by session, severity or type:
 
    sluice tail --session demo
    sluice tail --severity warning
    sluice tail --type 'tool.*' --type run.failed
 
-Everything that the relay still holds first, or one session from a place on:
+Start with all buffered events, or after a position in one session:
 
    sluice tail --since all
    sluice tail --since demo:0:41
 
-What it holds now, for another program, and no more:
+Print the buffered events as JSON, then exit:
 
    sluice tail --no-follow --json | jq .type
 
-Go on tomorrow where it ended today:
+Resume where the previous run stopped:
 
    sluice tail --state ~/.sluice-tail --json >> events.ndjson
 
-After a disconnect, and when the relay left events out because the reader was
-too slow, tail fetches what it missed, as far as the relay still holds it.
-Nothing is printed twice: the last 100,000 events are remembered by source and
-id. Gaps and restarts of the relay are reported on standard error. Without
---since, tail judges by an event's own time, give or take a minute, whether it
-missed that event of a session that it has not seen yet.
+After a disconnect, or when the relay drops events for a slow reader, tail
+fetches the missed events that are still buffered. It removes duplicates by
+the source and id of the last 100,000 events. Gaps and relay restarts are
+reported on standard error. Without --since, tail uses an event's own time,
+give or take a minute, to decide whether it missed that event in a session
+that it has not seen yet.
 
-Values of one flag are alternatives, flags hold together. --filter takes the
-relay's own filter language in their place. --capture is the level of detail
-that is asked for: what an event has above it is left out.
+A repeated flag matches any of its values; an event must match all the flags
+given. Alternatively, pass a JSON filter with --filter. --capture limits the
+level of detail: the relay removes content above that level.
 
-The state file has a position for each source and session. It belongs to one
-relay and to one tail at a time, and may be an empty file that is mounted by
-itself. After a restart the relay is asked for all that it holds of these
-sessions, and the last 4,096 events printed are recognised. If tail is killed,
-the events of the last second are printed again.
+The state file holds a position for each source and session. Use it with one
+relay and one tail at a time. It may start empty and may be a bind-mounted
+file. After a relay restart, tail requests these sessions in full and skips
+the last 4,096 events that it printed. If tail is killed, the next run
+repeats the last second of output.
 
-Exit status: 0 ended by a signal, the end of --no-follow or of the reader of a
-pipe; 1 refused or failed; 78 the command line is wrong. Without --no-follow a
-relay that is not there is tried again for ever, with it five times in a row.`
+Exit codes: 0 stopped by a signal or a closed pipe, or --no-follow finished;
+1 refused or failed; 78 invalid command line. An unreachable relay is retried
+indefinitely, or tried five times in a row with --no-follow.`
 
 func (a *app) tailCommand() *cli.Command {
 	return &cli.Command{
@@ -87,23 +87,23 @@ func (a *app) tailCommand() *cli.Command {
 		OnUsageError:              cmdline.OnUsageError,
 		Flags: append(
 			relayFlags(),
-			&cli.StringSliceFlag{Name: flagTailSession, Usage: "only this session; may be repeated"},
-			&cli.StringSliceFlag{Name: flagTailAgent, Usage: "only this agent; may be repeated"},
-			&cli.StringSliceFlag{Name: flagTailType, Usage: "only this type, or all below it as in 'tool.*'; may be repeated"},
-			&cli.StringFlag{Name: flagTailSeverity, Usage: "only this severity and above: debug, info, notice, warning, error or critical"},
-			&cli.StringFlag{Name: flagTailFilter, Usage: "only what this filter matches, in JSON; in place of the flags above"},
+			&cli.StringSliceFlag{Name: flagTailSession, Usage: "only this `SESSION`; may be repeated"},
+			&cli.StringSliceFlag{Name: flagTailAgent, Usage: "only this `AGENT`; may be repeated"},
+			&cli.StringSliceFlag{Name: flagTailType, Usage: "only this `TYPE`, or a pattern such as 'tool.*'; may be repeated"},
+			&cli.StringFlag{Name: flagTailSeverity, Usage: "minimum severity `LEVEL`: debug, info, notice, warning, error or critical"},
+			&cli.StringFlag{Name: flagTailFilter, Usage: "`JSON` filter to use instead of --session, --agent, --type and --severity"},
 			&cli.StringFlag{
-				Name: flagTailCapture, Usage: "no more detail than this level: none, metadata, redacted or full",
-				DefaultText: "as it was sent",
+				Name: flagTailCapture, Usage: "maximum `LEVEL` of detail: none, metadata, redacted or full",
+				DefaultText: "as published",
 			},
 			&cli.StringSliceFlag{
-				Name: flagTailSince, Usage: "begin with what the relay holds: all, or SESSION:EPOCH:SEQ for what is after that; may be repeated",
-				DefaultText: "what is new",
+				Name: flagTailSince, Usage: "first replay the events after `POSITION` (SESSION:EPOCH:SEQ), or \"all\"; may be repeated",
+				DefaultText: "live events only",
 			},
-			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "end after what the relay holds (of everything, without --since)"},
-			&cli.StringFlag{Name: flagTailState, Usage: "file that keeps the positions from one run to the next", DefaultText: "none"},
-			&cli.BoolFlag{Name: flagTailSocket, Usage: "over a WebSocket, not SSE"},
-			&cli.BoolFlag{Name: flagTailJSON, Usage: "print the events as they are, one a line"},
+			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "exit after the buffered events (all of them, unless --since is given)"},
+			&cli.StringFlag{Name: flagTailState, Usage: "`FILE` that stores the positions between runs", DefaultText: "none"},
+			&cli.BoolFlag{Name: flagTailSocket, Usage: "use a WebSocket instead of SSE"},
+			&cli.BoolFlag{Name: flagTailJSON, Usage: "print each event's JSON, one per line"},
 			&cli.BoolFlag{Name: flagTailUTC, Usage: "print times in UTC, not in local time"},
 		),
 		Action: tailAction(a, a.tailOptions, a.runTail),
@@ -153,7 +153,7 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	}
 	if selected != "" {
 		if o.Filter != "" {
-			return o, cmdline.UsageError{Err: fmt.Errorf("--%s takes the place of --%s, --%s, --%s and --%s",
+			return o, cmdline.UsageError{Err: fmt.Errorf("--%s cannot be combined with --%s, --%s, --%s or --%s",
 				flagTailFilter, flagTailSession, flagTailAgent, flagTailType, flagTailSeverity)}
 		}
 		o.Filter = selected
@@ -168,7 +168,7 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 		}
 	}
 	if o.All && len(o.From) > 0 {
-		return o, cmdline.UsageError{Err: fmt.Errorf("--%s all has the sessions of every other --%s", flagTailSince, flagTailSince)}
+		return o, cmdline.UsageError{Err: fmt.Errorf("--%s all cannot be combined with another --%s", flagTailSince, flagTailSince)}
 	}
 	return o, nil
 }

@@ -27,12 +27,12 @@ func TestTailUsage(t *testing.T) {
 	}
 	f(`takes no argument, got "demo"`, "demo")
 	f("neither all nor SESSION:EPOCH:SEQ", "--since", "demo")
-	f("--since all has the sessions", "--since", "all", "--since", "demo:0:1")
+	f("--since all cannot be combined", "--since", "all", "--since", "demo:0:1")
 	f("severity", "--severity", "loud")
 	f("invalid filter", "--type", "tool*")
 	f("invalid filter", "--filter", `{"data":1}`)
 	f("filter is not JSON", "--filter", `{`)
-	f("--filter takes the place", "--filter", `{}`, "--session", "s")
+	f("--filter cannot be combined", "--filter", `{}`, "--session", "s")
 	f("--filter is empty", "--filter", "")
 	f("--state is empty", "--state", "")
 	f("--session is empty", "--session", "")
@@ -219,7 +219,7 @@ func TestTailRestart(t *testing.T) {
 	}
 	for _, want := range []string{
 		"sluice tail: connection lost: ", "\nsluice tail: connected\n",
-		"\nsluice tail: the relay was restarted: events that it had and that were not read before are lost\n",
+		"\nsluice tail: the relay was restarted: any events not yet received from it are lost\n",
 	} {
 		if !strings.Contains(stderr.String(), want) {
 			t.Errorf("no %q in\n%s", want, stderr)

@@ -79,7 +79,7 @@ func TestNothingGotIn(t *testing.T) {
 				Relay: newClient(t, address, ""), Fleet: fleet.Config{Agents: 3, Rate: 100}, HTTP: http,
 				Duration: time.Second, Status: status, last: 10 * patience,
 			})
-			want := "no event got in: cannot reach the relay: " + want
+			want := "the relay accepted no event: cannot reach the relay: " + want
 			if err := wait(); !errors.Is(err, ErrNothing) || err.Error() != want {
 				t.Errorf("%s, HTTP %v: %v, want %s", address, http, err, want)
 			}

@@ -99,7 +99,7 @@ func TestEndsWhateverTheRelayDoes(t *testing.T) {
 				})
 				begin := time.Now()
 				if err := wait(); !client.Refused(err) && !errors.Is(err, ErrNothing) {
-					t.Errorf("%v, though no event got in", err)
+					t.Errorf("%v, though the relay accepted no event", err)
 				}
 				// Every other timeout that could end it is at least 10 s.
 				if took := time.Since(begin); took >= 10*time.Second {

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrNothing means that the relay accepted no event.
-var ErrNothing = errors.New("no event got in")
+var ErrNothing = errors.New("the relay accepted no event")
 
 // Options configures Run.
 type Options struct {

@@ -8,7 +8,7 @@ import (
 
 // greet prints the fleet's parameters and how to watch it.
 func (p *player) greet() {
-	p.say("seed %d: %d agents, %g events a second together", p.opts.Fleet.Seed, p.opts.Fleet.Agents, p.opts.Fleet.Rate)
+	p.say("seed %d: %d agents, %g events per second in total", p.opts.Fleet.Seed, p.opts.Fleet.Agents, p.opts.Fleet.Rate)
 	p.say(`watch with: sluice tail --filter '{"demofleet":"%s"}'`, p.fleet.Tag())
 }
 

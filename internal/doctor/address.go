@@ -30,7 +30,7 @@ func (d *doctor) checkAddress(ctx context.Context) finding {
 	request := &http.Request{URL: d.Relay.Base}
 	if via, err := http.ProxyFromEnvironment(request); err == nil && via != nil {
 		return warn("connections go through the HTTP proxy "+quote(via.Redacted()),
-			"what follows is about that proxy too; unset HTTP_PROXY and HTTPS_PROXY, or set NO_PROXY, to leave it out")
+			"the checks include that proxy; to connect directly, unset HTTP_PROXY and HTTPS_PROXY, or set NO_PROXY")
 	}
 	host, port := d.Relay.Base.Hostname(), d.Relay.Base.Port()
 	if port == "" {
@@ -92,7 +92,7 @@ func adviceDial(err error, local bool) string {
 	case platform.ConnRefused(err):
 		return "nothing listens there: is the relay running and bound to this address (AEP_HOST, AEP_PORT)?"
 	}
-	return "no way there: check the address, routes and firewalls"
+	return "the host is unreachable: check the address, routes and firewalls"
 }
 
 // checkTLS makes a handshake and looks at the certificate.
@@ -117,7 +117,7 @@ func (d *doctor) checkTLS(ctx context.Context) finding {
 	end := state.PeerCertificates[0].NotAfter
 	seen := fmt.Sprintf("%s, certificate valid until %s", tls.VersionName(state.Version), end.UTC().Format("2006-01-02 15:04 MST"))
 	if left := time.Until(end); left < expiryNotice {
-		return warn(fmt.Sprintf("%s: %.1f days", seen, left.Hours()/24), "renew the certificate now, and see why it was not renewed by itself")
+		return warn(fmt.Sprintf("%s: %.1f days", seen, left.Hours()/24), "renew the certificate now, and check why automatic renewal failed")
 	}
 	return ok("%s", seen)
 }
@@ -147,11 +147,11 @@ func adviceTLS(err error) string {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return "renew the certificate; if it is fresh, the clock of this machine is wrong"
 	case errors.As(err, &unknown):
-		return "no authority that this machine knows has signed it: serve the whole chain, or name your authority in SSL_CERT_FILE"
+		return "the certificate authority is not trusted here: serve the whole chain, or name your authority in SSL_CERT_FILE"
 	case errors.As(err, &host):
-		return "the certificate is for another name: use that name, or get one for this"
+		return "the certificate is for another name: use that name, or get a certificate for this one"
 	case errors.As(err, &plain), strings.Contains(err.Error(), "server gave HTTP response"):
 		return "the port does not speak TLS: use http://, or the port of the proxy that does"
 	}
-	return "check the TLS configuration of the proxy in front"
+	return "check the TLS configuration of the reverse proxy"
 }

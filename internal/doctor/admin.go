@@ -51,14 +51,14 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	case d.Admin == "" && d.AdminGiven:
 		return skip("the admin listener was turned off, by --admin off")
 	case d.Admin == "":
-		return skip("the admin listener was not asked: by default it is for a relay of this machine, see --admin")
+		return skip("the relay is not local: pass --admin to check its admin listener")
 	}
 	base := strings.TrimRight(d.Admin, "/")
 	ready, err := d.askAdmin(ctx, base+"/readyz")
 	switch {
 	case err != nil && d.AdminGiven:
 		return warn(fmt.Sprintf("no admin listener at %s: %s", quote(base), err),
-			"give the listener's address with --admin, as SLUICE_ADMIN has it, or --admin off")
+			"pass the address in SLUICE_ADMIN as --admin, or --admin off")
 	case err != nil:
 		return skip("no admin listener at %s: %s", quote(base), err)
 	}
@@ -66,7 +66,7 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	case ready.status == http.StatusServiceUnavailable:
 		return fail("not ready: "+quote(strings.TrimSpace(string(ready.body))), adviceUnready)
 	case ready.status != http.StatusOK:
-		return warn(base+"/readyz: "+ready.summary(), "something else listens there: give the listener's address with --admin, as SLUICE_ADMIN has it")
+		return warn(base+"/readyz: "+ready.summary(), "something else listens there: pass the address in SLUICE_ADMIN as --admin")
 	}
 	a, err := d.askAdmin(ctx, base+"/metrics")
 	if err != nil || a.status != http.StatusOK {
@@ -74,7 +74,7 @@ func (d *doctor) checkAdmin(ctx context.Context) finding {
 	}
 	m := readMetrics(string(a.body))
 	if _, sluice := m["sluice_ready"]; !sluice {
-		return warn("what listens at "+quote(base)+" is no relay", "give the listener's address with --admin, as SLUICE_ADMIN has it")
+		return warn("the server at "+quote(base)+" is not a relay", "pass the address in SLUICE_ADMIN as --admin")
 	}
 	d.metrics = m
 	return judgeMetrics(m)
@@ -91,13 +91,13 @@ func judgeMetrics(m map[string]float64) finding {
 	const raise = "raise LimitNOFILE of the unit, or --ulimit nofile of the container (docs/operations.md, Descriptors)"
 	switch {
 	case limit > 0 && fds > nearLimit*limit:
-		return warn(seen, "descriptors run out: "+raise)
+		return warn(seen, "descriptors are running out: "+raise)
 	case most > 0 && conns > nearLimit*most:
 		return warn(seen, "connections near their limit: raise SLUICE_MAX_CONNS or the descriptors: "+raise)
 	case m["sluice_loop_panics"] > 0:
 		return warn(fmt.Sprintf("%s; %.0f panics were contained", seen, m["sluice_loop_panics"]), "that is a bug: please report it, with the log")
 	case limit > 0 && limit < fewDescriptors:
-		return warn(seen, "that is room for few consumers: "+raise)
+		return warn(seen, "the limit allows few consumers: "+raise)
 	}
 	return ok("%s", seen)
 }

@@ -293,11 +293,11 @@ func adviceStatus(status int) string {
 	case status == http.StatusForbidden:
 		return "a relay without a token answers loopback names only: set AEP_TOKEN at the relay, or AEP_ORIGINS"
 	case status == http.StatusBadGateway, status == http.StatusServiceUnavailable, status == http.StatusGatewayTimeout:
-		return "the proxy in front does not reach the relay, or the relay is full: is it running and ready (/readyz), and does the proxy's upstream name its address?"
+		return "the reverse proxy does not reach the relay, or the relay is full: is it running and ready (/readyz), and does the proxy's upstream name its address?"
 	case status == http.StatusNotFound:
 		return "something else listens there, or a proxy has the relay below another path: check the URL"
 	case status == http.StatusTooManyRequests:
-		return "a limit of requests is in force, of the relay (SLUICE_MAX_CONNS_PER_IP) or of a proxy"
+		return "the relay (SLUICE_MAX_CONNS_PER_IP) or a proxy is limiting requests"
 	}
-	return "see the log of the relay, and of the proxy in front"
+	return "see the logs of the relay and the reverse proxy"
 }

@@ -85,9 +85,9 @@ func TestTokens(t *testing.T) {
 	}{
 		{"none given", withToken, "", Fail, "set AEP_TOKEN or --token-file"},
 		{"a wrong one", withToken, "wrong", Fail, "refuses the token"},
-		{"given and not asked for", open, testToken, Warn, "none is asked for"},
+		{"given and not asked for", open, testToken, Warn, "none is required"},
 		{"a proxy puts the right one in place", replace, testToken, Fail, "a wrong token is answered 200"},
-		{"a proxy adds it", add, testToken, Warn, "a proxy in front adds it"},
+		{"a proxy adds it", add, testToken, Warn, "a reverse proxy adds it"},
 		{"a proxy drops it", drop, testToken, Fail, "pass Authorization on"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -160,21 +160,21 @@ func TestProxies(t *testing.T) {
 			}
 			found := examine(t, p.start(t, relay), "", o)
 			want(t, found, check, v, texts...)
-			// A stream that does not come through cannot be published to either.
+			// A stream that does not reach the relay cannot be published to either.
 			onlyThese(t, found, check, "publish")
 		})
 	}
 	f("passes all on", front{}, "stream", OK)
 	f("holds the body until 8 KB", front{response: onStream(func(r *http.Response) {
 		r.Body = &holding{ReadCloser: r.Body, size: 8 << 10}
-	})}, "stream", Fail, "nothing else in", "proxy_buffering off")
+	})}, "stream", Fail, "no data within", "proxy_buffering off")
 	f("holds the whole answer", front{respond: func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Path != "/stream" || r.Method != http.MethodGet || r.Header.Get("Origin") != "" {
 			return false
 		}
 		<-r.Context().Done()
 		return true
-	}}, "stream", Fail, "not even the head", "proxy_buffering off")
+	}}, "stream", Fail, "no response headers", "proxy_buffering off")
 	f("compresses unasked", front{response: onStream(func(r *http.Response) {
 		r.Header.Set("Content-Encoding", "gzip")
 		r.Body = zipped(r.Body)

@@ -121,7 +121,7 @@ func onlyThese(t *testing.T, found map[string]Finding, checks ...string) {
 	}
 }
 
-// front is a proxy in front of a relay. Request and response may be changed;
+// front is a reverse proxy of a relay. Request and response may be changed;
 // respond may answer by itself and return true.
 type front struct {
 	request  func(*http.Request)

@@ -146,11 +146,11 @@ func TestAdmin(t *testing.T) {
 		{"well", "", metrics(healthy...), OK, "10 of 1000000 descriptors, 3 of 900000 connections"},
 		{"not ready", "draining", "", Fail, "draining"},
 		{"few descriptors", "", metrics(append(healthy, "sluice_descriptors_limit 1024")...), Warn, "LimitNOFILE"},
-		{"descriptors run out", "", metrics(append(healthy, "sluice_descriptors_open 900000")...), Warn, "run out"},
+		{"descriptors are running out", "", metrics(append(healthy, "sluice_descriptors_open 900000")...), Warn, "running out"},
 		{"full", "", metrics(append(healthy, "sluice_connections 899999")...), Warn, "SLUICE_MAX_CONNS"},
-		{"older metrics", "", metrics("sluice_ready 1", "process_open_fds 9", "process_max_fds 10"), Warn, "run out"},
+		{"older metrics", "", metrics("sluice_ready 1", "process_open_fds 9", "process_max_fds 10"), Warn, "running out"},
 		{"panics", "", metrics(append(healthy, `sluice_loop_panics_total{loop="1"} 2`)...), Warn, "2 panics"},
-		{"not one of a relay", "", "node_cpu 1\n", Warn, "no relay"},
+		{"not one of a relay", "", "node_cpu 1\n", Warn, "not a relay"},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if r.Header.Get("Authorization") != "" {

@@ -99,14 +99,14 @@ func TestNginx(t *testing.T) {
 			// With HTTP/1.0 to the relay, which is the default: chunks are passed on.
 			"buffering, and the relay's word ignored", relay, "proxy_ignore_headers X-Accel-Buffering;", false,
 			"stream", Fail,
-			[]string{"not even the head", "proxy_buffering off"},
+			[]string{"no response headers", "proxy_buffering off"},
 			[]string{"websocket", "publish"},
 		},
 		{
 			"gzip and buffering", relay, strings.Replace(passOn, "proxy_buffering off;", "proxy_ignore_headers X-Accel-Buffering;", 1) +
 				"gzip on; gzip_types text/event-stream; gzip_proxied any; gzip_min_length 0;", false,
 			"compression", Fail,
-			[]string{"does not come", "gzip off"},
+			[]string{"stalls", "gzip off"},
 			nil,
 		},
 		{

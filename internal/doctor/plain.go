@@ -25,7 +25,7 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 	d.got = time.Now()
 	if err != nil {
 		d.dead = "there is no answer to GET /healthz"
-		return fail("GET /healthz: "+err.Error(), "the port takes connections but does not answer: see the log of the relay, and of the proxy in front")
+		return fail("GET /healthz: "+err.Error(), "the port accepts connections but does not answer: see the logs of the relay and the reverse proxy")
 	}
 	d.date = a.header
 	var health struct {
@@ -37,14 +37,14 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 	}
 	switch err := json.Unmarshal(a.body, &health); {
 	case a.status != http.StatusOK:
-		d.dead = "it does not answer as a relay"
+		d.dead = "the server does not answer like a relay"
 		return fail("GET /healthz: "+a.summary(), adviceStatus(a.status))
 	case err != nil || !health.OK:
-		d.dead = "it does not answer as a relay"
-		return fail("GET /healthz says "+quote(string(a.body))+`, and not {"ok":true}`,
+		d.dead = "the server does not answer like a relay"
+		return fail("GET /healthz says "+quote(string(a.body))+`, not {"ok":true}`,
 			"something else listens there, or a proxy answers by itself: check the URL")
 	case health.Sessions == nil:
-		return ok("it is well")
+		return ok("the relay is healthy")
 	}
 	return ok("up for %v, %d sessions, %d subscribers, %d WebSockets",
 		time.Duration(health.Uptime)*time.Second, *health.Sessions, health.Subscribers, health.Connections)
@@ -56,7 +56,7 @@ const adviceUnready = "the relay is shutting down, is overloaded, or cannot writ
 func (d *doctor) checkReady(ctx context.Context) finding {
 	switch a, err := d.ask(ctx, http.MethodGet, "/readyz", d.Relay.Token, nil); {
 	case err != nil:
-		return fail("GET /readyz: "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("GET /readyz: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	case a.status == http.StatusServiceUnavailable:
 		return fail("GET /readyz: "+a.summary(), adviceUnready)
 	case a.status != http.StatusOK:
@@ -70,53 +70,53 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 	const path = "/.well-known/aep"
 	without, err := d.ask(ctx, http.MethodGet, path, "", nil)
 	if err != nil {
-		return fail("GET "+path+": "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("GET "+path+": "+err.Error(), "see the logs of the relay and the reverse proxy")
 	}
 	d.open = without.status == http.StatusOK
 	if without.status != http.StatusOK && without.status != http.StatusUnauthorized {
-		d.dead = "it does not answer as a relay"
+		d.dead = "the server does not answer like a relay"
 		return fail("GET "+path+" without a token: "+without.summary(), adviceStatus(without.status))
 	}
 	if d.Relay.Token == "" {
 		switch {
 		case !d.open:
-			d.dead = "the relay wants a token"
-			return fail("the relay wants a token, and none was given", "set AEP_TOKEN or --token-file")
+			d.dead = "the relay requires a token"
+			return fail("the relay requires a token, and none was given", "set AEP_TOKEN or --token-file")
 		case d.Relay.Local():
-			return ok("none is asked for: whoever is on this machine may read and publish; commands are off")
+			return ok("no token required: anyone on this machine can read and publish; commands are off")
 		}
-		return warn("none is asked for at an address that is not loopback: whoever reaches it may read and publish",
+		return warn("no token required at an address that is not loopback: anyone who reaches it can read and publish",
 			"set AEP_TOKEN or AEP_TOKEN_FILE at the relay, or bind loopback")
 	}
 	with, err := d.ask(ctx, http.MethodGet, path, d.Relay.Token, nil)
 	switch {
 	case err != nil:
-		return fail("GET "+path+" with the token: "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("GET "+path+" with the token: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	case with.status == http.StatusUnauthorized:
 		d.dead = "the relay refuses the token"
-		return fail("the relay refuses the token", "get the current one; at the relay, SIGHUP reads AEP_TOKEN_FILE again. "+
-			"A proxy in front must pass Authorization on")
+		return fail("the relay refuses the token", "use the current token; SIGHUP makes the relay reload AEP_TOKEN_FILE. "+
+			"A reverse proxy must pass Authorization on")
 	case with.status != http.StatusOK:
 		return fail("GET "+path+" with the token: "+with.summary(), adviceStatus(with.status))
 	case d.open:
-		return warn("a token was given, and none is asked for: whoever reaches the relay may read and publish",
-			"set AEP_TOKEN or AEP_TOKEN_FILE at the relay; if it is set, a proxy in front adds it for everyone")
+		return warn("a token was given, but none is required: anyone who reaches the relay can read and publish",
+			"set AEP_TOKEN or AEP_TOKEN_FILE at the relay; if it is set, a reverse proxy adds it for everyone")
 	}
 	wrong, err := d.ask(ctx, http.MethodGet, path, "wrong-"+rand.Text(), nil)
 	switch {
 	case err != nil:
-		return fail("GET "+path+" with a wrong token: "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("GET "+path+" with a wrong token: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	case wrong.status != http.StatusUnauthorized:
-		return fail("a wrong token is answered "+wrong.summary(), "a proxy in front puts the right one in its place, or caches answers: stop it from doing so")
+		return fail("a wrong token is answered "+wrong.summary(), "a reverse proxy replaces the token or caches responses: turn that off")
 	}
-	return ok("the token is taken, none and a wrong one are refused")
+	return ok("the token is accepted; a missing or wrong token is refused")
 }
 
 // checkDiscovery reads the discovery document (R55).
 func (d *doctor) checkDiscovery(ctx context.Context) finding {
 	a, err := d.ask(ctx, http.MethodGet, "/.well-known/aep", d.Relay.Token, nil)
 	if err != nil {
-		return fail("GET /.well-known/aep: "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("GET /.well-known/aep: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	}
 	var document struct {
 		AEP          []string          `json:"aep"`
@@ -135,17 +135,17 @@ func (d *doctor) checkDiscovery(ctx context.Context) finding {
 	case a.status != http.StatusOK:
 		return fail("GET /.well-known/aep: "+a.summary(), adviceStatus(a.status))
 	case err != nil:
-		return fail("GET /.well-known/aep is no discovery document: "+quote(string(a.body)), "something else answers there: check the URL")
+		return fail("GET /.well-known/aep is not a discovery document: "+quote(string(a.body)), "something else answers there: check the URL")
 	case !slices.Contains(document.AEP, "0.1"):
-		return fail(fmt.Sprintf("it speaks AEP %s, and not 0.1", quote(fmt.Sprint(document.AEP))), "use a client for that version, or another relay")
+		return fail(fmt.Sprintf("it speaks AEP %s, not 0.1", quote(fmt.Sprint(document.AEP))), "use a client for that version, or another relay")
 	}
 	d.boot = document.Capabilities.Experimental.Boot
 	for name, path := range map[string]string{"events": "/events", "stream": "/stream", "socket": "/socket"} {
 		if got := document.Endpoints[name]; got != path {
-			return warn(fmt.Sprintf("its %s is at %s, and not at %s", name, quote(got), path), "clients of this program look at "+path)
+			return warn(fmt.Sprintf("its %s is at %s, not at %s", name, quote(got), path), "the sluice commands use "+path)
 		}
 	}
-	return ok("AEP 0.1, role %s, %d events a session for replays, boot %s",
+	return ok("AEP 0.1, role %s, %d events per session for replay, boot %s",
 		quote(document.Role), document.Capabilities.Replay.Buffer, quote(d.boot))
 }
 
@@ -153,9 +153,9 @@ func (d *doctor) checkDiscovery(ctx context.Context) finding {
 func (d *doctor) checkClock(context.Context) finding {
 	date, err := http.ParseTime(d.date.Get("Date"))
 	if err != nil {
-		return skip("the answers have no Date")
+		return skip("the responses have no Date header")
 	}
-	return skew(date, date.Add(time.Second), d.sent, d.got, "by the header Date")
+	return skew(date, date.Add(time.Second), d.sent, d.got, "by the Date header")
 }
 
 // skew compares a remote time in [from, to] with a local time in [sent, got].
@@ -164,7 +164,7 @@ func skew(from, to, sent, got time.Time, by string) finding {
 	between := (least + most) / 2
 	if least > maxSkew || most < -maxSkew {
 		return warn(fmt.Sprintf("the clocks are %v apart, %s", between.Abs().Round(100*time.Millisecond), by),
-			"let both machines keep time with NTP: events are shown with the emitters' clocks, and tokens and certificates expire by them")
+			"run NTP on both machines: event times and the expiry of tokens and certificates depend on their clocks")
 	}
 	return ok("less than %v apart, %s", max(least.Abs(), most.Abs()).Round(100*time.Millisecond)+100*time.Millisecond, by)
 }
@@ -176,14 +176,14 @@ func (d *doctor) checkKeepAlive(ctx context.Context) finding {
 	for range 3 { // the first may find no idle connection
 		a, err := d.ask(httptrace.WithClientTrace(ctx, trace), http.MethodGet, "/healthz", d.Relay.Token, nil)
 		if err != nil {
-			return fail("GET /healthz: "+err.Error(), "see the log of the relay, and of the proxy in front")
+			return fail("GET /healthz: "+err.Error(), "see the logs of the relay and the reverse proxy")
 		}
 		if reused {
-			return ok("connections are used again, %s", a.full.Proto)
+			return ok("connections are reused, %s", a.full.Proto)
 		}
 	}
-	return warn("each request takes a connection of its own",
-		"publishers get slow: let the proxy in front keep connections open (keepalive_timeout above 0 with nginx)")
+	return warn("each request needs a new connection",
+		"this slows publishers: let the reverse proxy keep connections open (keepalive_timeout above 0 with nginx)")
 }
 
 // checkOrigin finds out what web pages may do (R36, R38).
@@ -194,32 +194,32 @@ func (d *doctor) checkOrigin(ctx context.Context) finding {
 			"Origin": {foreignOrigin}, "Access-Control-Request-Method": {"GET"}, "Access-Control-Request-Headers": {"authorization"},
 		})
 		if err != nil {
-			return fail("OPTIONS "+path+": "+err.Error(), "see the log of the relay, and of the proxy in front")
+			return fail("OPTIONS "+path+": "+err.Error(), "see the logs of the relay and the reverse proxy")
 		}
 		if a.status != http.StatusNoContent || a.header.Get("Access-Control-Allow-Origin") != "*" {
-			return warn("OPTIONS "+path+": "+a.summary()+", and not 204 with Access-Control-Allow-Origin: *",
-				"web pages of other origins cannot follow: let the proxy in front pass OPTIONS on, and the headers Access-Control-* back")
+			return warn("OPTIONS "+path+": "+a.summary()+", not 204 with Access-Control-Allow-Origin: *",
+				"web pages of other origins cannot subscribe: let the reverse proxy pass OPTIONS on, and the headers Access-Control-* back")
 		}
 	}
 	a, err := d.ask(ctx, http.MethodGet, "/connections", d.Relay.Token, http.Header{"Origin": {foreignOrigin}})
 	switch {
 	case err != nil:
-		return fail("GET /connections: "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("GET /connections: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	case d.open && a.status == http.StatusOK:
-		return warn("no token is asked for, and web pages of any origin are served",
-			"any page that a browser here shows may read and publish: set AEP_TOKEN, or list origins instead of AEP_ORIGINS=*")
+		return warn("no token is required, and web pages of any origin are served",
+			"any page open in a local browser can read and publish: set AEP_TOKEN, or list origins instead of AEP_ORIGINS=*")
 	case d.open && a.status == http.StatusForbidden:
 		return ok("web pages of other origins are refused")
 	case a.status != http.StatusOK:
 		return fail("GET /connections: "+a.summary(), adviceStatus(a.status))
 	case a.header.Get("Access-Control-Allow-Origin") != "*":
 		return warn("GET /connections lacks Access-Control-Allow-Origin: *",
-			"web pages of other origins cannot follow: let the proxy in front pass the headers Access-Control-* on")
+			"web pages of other origins cannot subscribe: let the reverse proxy pass the headers Access-Control-* on")
 	}
 	return ok("web pages of all origins are served if they have the token")
 }
 
-// notes describes headers that reveal a proxy in front of the relay.
+// notes describes headers that reveal a reverse proxy of the relay.
 func (d *doctor) notes(h http.Header) string {
 	var signs []string
 	for _, name := range []string{"Via", "Server", "X-Cache", "Cf-Ray"} {

@@ -17,7 +17,7 @@ import (
 // and on a WebSocket.
 func (d *doctor) checkPublish(ctx context.Context) finding {
 	if !d.Publish {
-		return skip("it sends an event, and --publish was not given")
+		return skip("pass --publish to send a test event")
 	}
 	ctx, cancel := context.WithTimeout(ctx, 4*d.Timeout) // for the whole check
 	defer cancel()
@@ -26,7 +26,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	filter := `{"session":"` + session + `"}`
 	s, err := d.openStream(ctx, url.Values{"filter": {filter}}, nil)
 	if err != nil {
-		return fail("GET /stream: "+err.Error(), "see the check of the stream")
+		return fail("GET /stream: "+err.Error(), "see the stream check")
 	}
 	defer s.stop()
 	if s.status != http.StatusOK {
@@ -46,7 +46,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	a, err := d.post(ctx, testEvent(id, session, begin))
 	switch {
 	case err != nil:
-		return fail("POST /events: "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("POST /events: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	case a.status != http.StatusAccepted:
 		return fail("POST /events: "+a.summary(), advicePost(a.status))
 	}
@@ -59,22 +59,22 @@ func (d *doctor) awaitEvent(begin time.Time, id string, s *stream, w *socket) fi
 	item, err := s.next(deadline, func(i streamItem) bool { return !i.comment && strings.Contains(i.text, id) })
 	switch {
 	case errors.Is(err, errTimeout):
-		return fail(fmt.Sprintf("the event was taken, and did not come on the stream in %v", d.Timeout), adviceBuffering)
+		return fail(fmt.Sprintf("the event was accepted but did not arrive on the stream in %v", d.Timeout), adviceBuffering)
 	case err != nil:
-		return fail("the event was taken, and did not come on the stream: "+err.Error(), adviceBuffering)
+		return fail("the event was accepted but did not arrive on the stream: "+err.Error(), adviceBuffering)
 	}
 	onStream := item.at.Sub(begin)
 	if w == nil {
-		return warn(fmt.Sprintf("on the stream after %v; there is no WebSocket", onStream.Round(10*time.Microsecond)), "see the check of the WebSocket")
+		return warn(fmt.Sprintf("on the stream after %v; there is no WebSocket", onStream.Round(10*time.Microsecond)), "see the websocket check")
 	}
 	f, err := w.next(deadline, "progress.status")
 	if err != nil {
-		return fail("the event came on the stream, and not on the WebSocket: "+err.Error(), "something in front holds messages back: see the proxy's settings for WebSockets")
+		return fail("the event arrived on the stream but not on the WebSocket: "+err.Error(), "a proxy buffers messages: see the proxy's settings for WebSockets")
 	}
 	onSocket := f.at.Sub(begin)
 	seen := fmt.Sprintf("on the stream after %v, on the WebSocket after %v", onStream.Round(10*time.Microsecond), onSocket.Round(10*time.Microsecond))
 	if max(onStream, onSocket) > d.slow {
-		return warn(seen, "the relay is busy, the way is long, or a proxy holds events back for a while")
+		return warn(seen, "the relay is busy, the network is slow, or a proxy holds events back for a while")
 	}
 	return ok("%s", seen)
 }
@@ -108,11 +108,11 @@ func testEvent(id, session string, now time.Time) []byte {
 func advicePost(status int) string {
 	switch status {
 	case http.StatusRequestEntityTooLarge:
-		return "the proxy in front refuses small bodies already: client_max_body_size 0 with nginx, the relay has its own limit"
+		return "the reverse proxy refuses even small bodies: with nginx, set client_max_body_size 0; the relay has its own limit"
 	case http.StatusUpgradeRequired:
-		return "the header AEP-Version does not come through: let the proxy in front pass it on"
+		return "the header AEP-Version does not reach the relay: let the reverse proxy pass it on"
 	case http.StatusMethodNotAllowed:
-		return "the proxy in front does not let POST pass"
+		return "the reverse proxy blocks POST"
 	}
 	return adviceStatus(status)
 }

@@ -40,7 +40,7 @@ type socketFrame struct {
 func (f socketFrame) clock() finding {
 	var millis int64
 	if json.Unmarshal(f.T, &millis) != nil {
-		return skip("the ping has no time")
+		return skip("the ping has no timestamp")
 	}
 	t := time.UnixMilli(millis)
 	return skew(t, t.Add(time.Millisecond), f.at, f.at, "by the relay's ping")
@@ -171,7 +171,7 @@ func (d *doctor) checkSocket(ctx context.Context) finding {
 		_, err = s.next(time.Now().Add(d.Timeout), "pong")
 	}
 	if err != nil {
-		return fail("no pong on the WebSocket: "+err.Error(), "something in front holds messages back: see the proxy's settings for WebSockets")
+		return fail("no pong on the WebSocket: "+err.Error(), "a proxy buffers messages: see the proxy's settings for WebSockets")
 	}
 	d.socket = s
 	return ok("upgraded, hello answered, ping and pong in %v", time.Since(begin).Round(10*time.Microsecond))
@@ -179,12 +179,12 @@ func (d *doctor) checkSocket(ctx context.Context) finding {
 
 // adviceUpgrade explains a refused upgrade.
 func adviceUpgrade(a *answer) string {
-	const passOn = "let the proxy in front pass the upgrade on: with nginx proxy_http_version 1.1 and the headers Upgrade and Connection (docs/deploy/nginx.conf)"
+	const passOn = "let the reverse proxy pass the upgrade on: with nginx proxy_http_version 1.1 and the headers Upgrade and Connection (docs/deploy/nginx.conf)"
 	switch {
 	case a == nil:
 		return passOn
 	case a.status == http.StatusUnauthorized:
-		return "the token does not come through: let the proxy in front pass Authorization on"
+		return "the token does not reach the relay: let the reverse proxy pass Authorization on"
 	case a.status == http.StatusUpgradeRequired:
 		return "a proxy drops the Upgrade header; " + passOn
 	case a.status == http.StatusForbidden, a.status == http.StatusTooManyRequests:

@@ -24,9 +24,9 @@ const (
 )
 
 const (
-	adviceBuffering = "something in front holds the stream back until it has enough of it: proxy_buffering off and proxy_http_version 1.1 with nginx, " +
-		"and the like elsewhere (docs/operations.md, Proxies)"
-	adviceCompression = "something in front compresses the stream, and so holds it back: gzip off for it with nginx; " +
+	adviceBuffering = "a proxy buffers the stream: set proxy_buffering off and proxy_http_version 1.1 with nginx, " +
+		"or your proxy's equivalent (docs/operations.md, Proxies)"
+	adviceCompression = "a proxy compresses the stream, which delays it: set gzip off for it with nginx; " +
 		"a proxy should obey Cache-Control: no-transform"
 )
 
@@ -168,9 +168,9 @@ func (d *doctor) checkStream(ctx context.Context) finding {
 	s, err := d.openStream(ctx, quietFilter(), nil)
 	switch {
 	case errors.Is(err, errTimeout):
-		return fail(fmt.Sprintf("GET /stream: not even the head came in %v, and other requests are answered", d.Timeout), adviceBuffering)
+		return fail(fmt.Sprintf("GET /stream: no response headers within %v, although other requests are answered", d.Timeout), adviceBuffering)
 	case err != nil:
-		return fail("GET /stream: "+err.Error(), "see the log of the relay, and of the proxy in front")
+		return fail("GET /stream: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	}
 	d.close = append(d.close, s.stop)
 	if f := judgeHead(s); f.verdict == Fail {
@@ -179,9 +179,9 @@ func (d *doctor) checkStream(ctx context.Context) finding {
 	first, err := s.next(time.Now().Add(d.Timeout), func(i streamItem) bool { return i.comment })
 	switch {
 	case errors.Is(err, errTimeout):
-		return fail(fmt.Sprintf("the head came after %v, and nothing else in %v", s.head.Round(time.Millisecond), d.Timeout), adviceBuffering)
+		return fail(fmt.Sprintf("the headers arrived after %v, but no data within %v", s.head.Round(time.Millisecond), d.Timeout), adviceBuffering)
 	case err != nil:
-		return fail("GET /stream: "+err.Error()+" before its first block", "see the log of the relay, and of the proxy in front")
+		return fail("GET /stream: "+err.Error()+" before its first block", "see the logs of the relay and the reverse proxy")
 	}
 	d.stream = s
 	took := s.head + first.at.Sub(s.opened)
@@ -189,14 +189,14 @@ func (d *doctor) checkStream(ctx context.Context) finding {
 	behind := d.notes(s.header)
 	switch {
 	case !opens:
-		return warn("its first block is "+quote(first.text)+", and not open with a boot id"+behind,
-			"this is no sluice relay: clients cannot tell that it was restarted")
+		return warn("its first block is "+quote(first.text)+", not an open comment with a boot id"+behind,
+			"this is not a Sluice relay: clients cannot detect its restarts")
 	case d.boot != "" && boot != d.boot:
-		return warn("its boot id is "+quote(boot)+", that of the discovery document "+quote(d.boot),
+		return warn("its boot id is "+quote(boot)+", but the discovery document has "+quote(d.boot),
 			"more than one relay answers here, or it was restarted just now: a proxy must send all clients to one relay, since they share no events")
 	case took > d.slow:
 		return warn(fmt.Sprintf("its first block came after %v", took.Round(time.Millisecond))+behind,
-			"the relay is busy, the way is long, or a proxy holds the stream back for a while")
+			"the relay is busy, the network is slow, or a proxy holds the stream back for a while")
 	}
 	f := judgeHead(s)
 	f.seen = fmt.Sprintf("first block after %v%s%s", took.Round(100*time.Microsecond), f.seen, behind)
@@ -212,13 +212,13 @@ func judgeHead(s *stream) finding {
 	case s.status != http.StatusOK:
 		return fail("GET /stream: "+s.summary(), adviceStatus(s.status))
 	case contentType != "text/event-stream":
-		return fail("GET /stream has the Content-Type "+quote(s.header.Get("Content-Type"))+", and not text/event-stream",
-			"browsers refuse it: let the proxy in front pass the header on, or check the URL")
+		return fail("GET /stream has the Content-Type "+quote(s.header.Get("Content-Type"))+", not text/event-stream",
+			"browsers refuse it: let the reverse proxy pass the header on, or check the URL")
 	case encoding != "" && encoding != "identity":
-		return fail("the stream is compressed with "+quote(encoding)+", unasked", adviceCompression)
+		return fail("the stream is compressed with "+quote(encoding)+", although the client did not request it", adviceCompression)
 	case !strings.Contains(cache, "no-transform"):
 		return warn(", but with Cache-Control "+quote(`"`+cache+`"`)+" instead of no-cache, no-transform",
-			"let the proxy in front pass the header on, or those behind it may buffer and compress")
+			"let the reverse proxy pass the header on, or other proxies may buffer and compress")
 	}
 	return finding{verdict: OK}
 }
@@ -231,9 +231,9 @@ func (d *doctor) checkCompression(ctx context.Context) finding {
 	s, err := d.openStream(ctx, quietFilter(), http.Header{"Accept-Encoding": {"gzip, deflate, br, zstd"}})
 	switch {
 	case errors.Is(err, errTimeout):
-		return fail("a stream does not come when the client takes compressed ones", adviceCompression)
+		return fail("the stream stalls when the client accepts compression", adviceCompression)
 	case err != nil:
-		return fail("GET /stream: "+err.Error(), "see the check of the stream")
+		return fail("GET /stream: "+err.Error(), "see the stream check")
 	}
 	defer s.stop()
 	switch encoding := s.header.Get("Content-Encoding"); {
@@ -250,20 +250,20 @@ func (d *doctor) checkCompression(ctx context.Context) finding {
 func (d *doctor) checkHeartbeat(context.Context) finding {
 	switch {
 	case d.Quick:
-		return skip("it takes half a minute, and --quick was given")
+		return skip("--quick skips this half-minute check")
 	case d.stream == nil && d.socket == nil:
 		return skip("there is no stream and no WebSocket to wait on")
 	case d.Waiting != nil:
 		d.Waiting(d.heartbeat)
 	}
-	const adviceCut = "something in front cuts what is quiet: let it wait for longer than 25 s " +
+	const adviceCut = "a proxy closes idle connections: raise its timeout above 25 s " +
 		"(proxy_read_timeout 120s with nginx, timeout client, server and tunnel with HAProxy)"
 	var seen []string
 	wait := d.heartbeat + d.slack
 	late := func(what string, opened time.Time, err error) finding {
 		after := time.Since(opened).Round(time.Second)
 		if errors.Is(err, errTimeout) {
-			return fail(fmt.Sprintf("no ping on %s in %v", what, after), "pings are held back on the way: "+adviceBuffering)
+			return fail(fmt.Sprintf("no ping on %s in %v", what, after), "pings are delayed: "+adviceBuffering)
 		}
 		return fail(fmt.Sprintf("%s after %v on %s", err, after, what), adviceCut)
 	}

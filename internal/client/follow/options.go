@@ -71,7 +71,7 @@ func (o *Options) resolve() error {
 		return fmt.Errorf("%w: capture: %w", ErrOptions, err)
 	}
 	if o.All && len(o.From) > 0 {
-		return fmt.Errorf("%w: everything, and positions", ErrOptions)
+		return fmt.Errorf("%w: cannot replay both everything and from positions", ErrOptions)
 	}
 	for _, p := range o.From {
 		if p.Session == "" || p.Epoch < 0 || p.Seq < -1 {
@@ -108,7 +108,7 @@ func (s Selection) Filter() (string, error) {
 	}
 	if s.Severity != "" {
 		if _, ok := aep.ParseSeverity(s.Severity); !ok {
-			return "", fmt.Errorf("%w: severity %s is none of debug, info, notice, warning, error, critical",
+			return "", fmt.Errorf("%w: severity %s is not one of debug, info, notice, warning, error, critical",
 				ErrOptions, strconv.Quote(s.Severity))
 		}
 		f["severity"] = map[string]string{"gte": s.Severity}

@@ -17,7 +17,7 @@ var (
 	// ErrTooLong means that an event is longer than MaxEventBytes.
 	ErrTooLong = errors.New("an event is too large")
 	// ErrGaveUp means that the replay of Options.Once failed repeatedly.
-	ErrGaveUp = errors.New("the replay does not come to its end")
+	ErrGaveUp = errors.New("the replay did not finish")
 )
 
 // unreachable is an ErrGaveUp of a relay to which no connection could be made.
@@ -45,7 +45,7 @@ func gaveUp(err error) error {
 var (
 	errEnded  = errors.New("the relay has ended the stream")
 	errTorn   = errors.New("the connection was cut inside a message")
-	errSilent = errors.New("nothing was heard for three heartbeats")
+	errSilent = errors.New("no data received for three heartbeat intervals")
 	// errTooMany means that a request had more positions than the relay takes
 	// (R173).
 	errTooMany = errors.New("the relay takes fewer positions")

@@ -92,7 +92,7 @@ func TestOnceWithState(t *testing.T) {
 // session may begin anew in the same epoch. What was read does not come again,
 // and is no gap.
 func TestStateOfAnotherRelay(t *testing.T) {
-	const said = "# another relay, or one that was restarted: events that it had and that were not read before are lost"
+	const said = "# another relay, or one that was restarted: any events not yet received from it are lost"
 	event := func(id, session string, seq uint64) string {
 		return relaytest.Event{ID: id, Session: session, Seq: seq}.JSON()
 	}

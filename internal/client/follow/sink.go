@@ -78,7 +78,7 @@ func (n Notice) String() string {
 	case Connected:
 		return "connected"
 	case Restarted:
-		return cmp.Or(n.Text, "the relay was restarted") + ": events that it had and that were not read before are lost"
+		return cmp.Or(n.Text, "the relay was restarted") + ": any events not yet received from it are lost"
 	case Gap:
 		return fmt.Sprintf("gap in session %s: events before %d:%d are gone", strconv.Quote(n.Session), n.Epoch, n.Seq)
 	case Unknown:
@@ -88,14 +88,14 @@ func (n Notice) String() string {
 	case Skipped:
 		return fmt.Sprintf("skipped %d older events that may include some of those missed; --since all prints them", n.Count)
 	case Closing:
-		return "the relay ends the connection: " + n.Text
+		return "the relay is closing the connection: " + n.Text
 	case Forgotten:
-		return fmt.Sprintf("more than %d sessions: positions of the oldest are forgotten, they may come again or be missing"+
+		return fmt.Sprintf("more than %d sessions (fixed limit): forgetting the oldest positions, so events may be repeated or missed"+
 			" after a reconnect", maxSessions)
 	case Incomplete:
-		return "the relay holds too much to look for new sessions: some that began without a connection may be missing"
+		return "the relay holds too many events to search for new sessions: some that began during the outage may be missing"
 	case Malformed:
-		return "the relay sent something that is no event: " + n.Text
+		return "the relay sent something that is not an event: " + n.Text
 	case Unsaved:
 		return "the state cannot be saved: " + n.Text
 	}
