@@ -64,6 +64,27 @@ build: ## build the optimized bin/sluice with debug symbols, and bin/sluicebench
 install: ## install the optimized sluice in GOBIN (default ~/go/bin)
 	$(GO) install -pgo='$(PGO)' -ldflags '-s $(STAMP)' ./cmd/sluice
 
+# nfpm writes the .deb and the .rpm. It is built once, outside go.mod, and mostly
+# without optimization to save time.
+NFPM_VERSION := v2.48.0
+NFPM      ?= bench/out/nfpm-$(NFPM_VERSION)/nfpm
+PLATFORMS ?= linux/amd64 linux/arm64
+CA_BUNDLE ?= /etc/ssl/certs/ca-certificates.crt
+
+$(NFPM):
+	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s \
+		-gcflags='github.com/...=-N -l -dwarf=false' -gcflags='github.com/klauspost/...=' \
+		github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
+
+.PHONY: dist
+dist: $(NFPM) ## build archives, .deb, .rpm and container root in dist/ (needs GNU tar)
+	@GO='$(GO)' PGO='$(PGO)' VERSION='$(VERSION)' STAMP='$(STAMP)' PLATFORMS='$(PLATFORMS)' \
+		CA_BUNDLE='$(CA_BUNDLE)' NFPM='$(abspath $(NFPM))' packaging/dist
+
+.PHONY: test-install
+test-install: $(NFPM) ## install in every documented way and relay an event (needs git)
+	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' $(GO) test -count=1 -v -timeout 30m ./internal/installtest
+
 # The programs are discarded, so optimization is off to save time.
 CROSS ?= darwin/arm64 darwin/amd64 windows/amd64 linux/arm64
 
@@ -105,6 +126,7 @@ test-slow: ## run what CI has no time for; do this before a release (about an ho
 	$(MAKE) test-rivals
 	$(MAKE) bench-quick
 	$(MAKE) test-backup
+	$(MAKE) dist
 
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
@@ -267,4 +289,4 @@ cover: ## test coverage per function, into coverage.out
 
 .PHONY: clean
 clean: ## remove what the targets made
-	rm -rf bin bench/out profiles/out coverage.out
+	rm -rf bin dist bench/out profiles/out coverage.out

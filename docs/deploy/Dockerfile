@@ -1,28 +1,31 @@
 # Image of the sluice relay: one static binary and the certificate authorities,
 # run as an unprivileged user. From the top of the repository:
 #
-#   docker build -f docs/deploy/Dockerfile --build-arg VERSION=v1.0.0 -t sluice .
+#   docker build -f docs/deploy/Dockerfile --build-arg VERSION=v1.0.0 \
+#     --build-arg COMMIT="$(git rev-parse HEAD)" -t sluice .
 #   docker run --rm -p 8787:8787 --ulimit nofile=65536 \
 #     -v "$PWD/tokens:/tokens:ro" -e AEP_TOKEN_FILE=/tokens sluice
 #
-# A relay without a token binds loopback, which in a container nobody else
-# reaches: give it a token (AEP_TOKEN_FILE, AEP_TOKEN), or, behind something
-# that protects it, AEP_HOST=0.0.0.0. The token file has to be readable to user
-# 65532. "docker kill -s HUP" reads it again, if it was changed in place or its
-# directory is mounted: a mounted file that was replaced stays the old one.
+# Without a token the relay listens on loopback, which is unreachable from outside
+# the container. Set AEP_TOKEN_FILE or AEP_TOKEN, or AEP_HOST=0.0.0.0 if something
+# else controls access. User 65532 must be able to read the token file.
+# "docker kill -s HUP" reloads it. Edit it in place or mount its directory: a
+# container does not see that a mounted file was replaced.
 #
-# For a build that gives the same bytes next year too, pin the builder:
+# For a reproducible build, pin the builder:
 #   --build-arg BUILDER=golang:1.26.8-bookworm@sha256:...
 
 ARG BUILDER=golang:1.26.8-bookworm
 
 FROM ${BUILDER} AS build
 WORKDIR /src
-# Neither another toolchain nor another version than go.mod and go.sum name.
+# Use the builder's toolchain and exactly the versions in go.mod and go.sum.
 ENV CGO_ENABLED=0 GOTOOLCHAIN=local GOFLAGS=-mod=readonly
 COPY . .
 ARG VERSION=dev
-RUN go build -trimpath -buildvcs=false -ldflags "-X main.buildVersion=${VERSION}" -o /sluice ./cmd/sluice && mkdir /data
+ARG COMMIT=
+# Go finds the profile cmd/sluice/default.pgo by itself.
+RUN go build -trimpath -buildvcs=false -ldflags "-s -X main.buildVersion=${VERSION} -X main.buildCommit=${COMMIT}" -o /sluice ./cmd/sluice && mkdir /data
 
 FROM scratch
 COPY --from=build /sluice /sluice
@@ -36,10 +39,10 @@ ENV SLUICE_DATA=/data
 VOLUME /data
 USER 65532:65532
 EXPOSE 8787
-# The farewell takes up to 10 s, which is what "docker stop" waits. With
+# A graceful shutdown takes up to 10 s, the default of "docker stop". With
 # SLUICE_SHUTDOWN_DELAY or SLUICE_DRAIN give it more: docker stop -t 75.
 STOPSIGNAL SIGTERM
-# There is no HEALTHCHECK, since there is nothing here to run one with: ask
+# There is no HEALTHCHECK, because the image has no curl or shell. Probe
 # GET /healthz (alive) and GET /readyz (ready) from outside.
 ENTRYPOINT ["/sluice"]
 CMD ["serve"]

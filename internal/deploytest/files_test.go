@@ -155,7 +155,8 @@ func TestDockerfile(t *testing.T) {
 	t.Parallel()
 	dockerfile := readDeploy(t, "Dockerfile")
 	makefile, gomod := readDeploy(t, "../../Makefile"), readDeploy(t, "../../go.mod")
-	for _, flag := range []string{"CGO_ENABLED=0", "-trimpath", "-buildvcs=false", "-X main.buildVersion=", "./cmd/sluice"} {
+	makefile = strings.ReplaceAll(makefile, " := ", "=")
+	for _, flag := range []string{"CGO_ENABLED=0", "-trimpath", "-buildvcs=false", "-X main.buildVersion=", "-X main.buildCommit=", "./cmd/sluice"} {
 		if !strings.Contains(dockerfile, flag) || !strings.Contains(makefile, flag) {
 			t.Errorf("%s is not in both Dockerfile and Makefile", flag)
 		}

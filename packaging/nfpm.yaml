@@ -1,0 +1,38 @@
+# The .deb and the .rpm. Source paths are relative to the directory that
+# packaging/dist stages.
+name: sluice
+version: ${RELEASE}
+arch: ${GOARCH}
+section: net
+maintainer: The Sluice Authors
+homepage: https://github.com/sluice-relay/sluice
+license: Apache-2.0
+description: |
+  Event relay for AI agents
+  Adapters publish events over HTTP or WebSocket. Dashboards follow them live
+  and resume without gaps after a disconnect.
+recommends: [ca-certificates]
+contents:
+  - { src: sluice, dst: /usr/bin/sluice }
+  - { src: sluice.service, dst: /usr/lib/systemd/system/sluice.service }
+  - { src: docs/deploy/sluice.socket, dst: /usr/lib/systemd/system/sluice.socket }
+  - { dst: /etc/sluice, type: dir }
+  - src: docs/deploy/sluice.env
+    dst: /etc/sluice/sluice.env
+    type: config|noreplace
+    file_info: { mode: 0640 }
+  - { src: LICENSE, dst: /usr/share/doc/sluice/copyright }
+  - { src: "{README.md,CHANGELOG.md,NOTICE,THIRD_PARTY_LICENSES}", dst: /usr/share/doc/sluice/ }
+  - { src: docs, dst: /usr/share/doc/sluice/docs, type: tree }
+scripts:
+  postinstall: packaging/postinstall
+  preremove: packaging/preremove
+  postremove: packaging/postremove
+# For useradd, and for the /bin/kill that the unit runs on reload.
+overrides:
+  deb:
+    depends: [passwd, procps]
+  rpm:
+    depends: [/usr/sbin/useradd, /usr/bin/kill]
+rpm:
+  buildhost: localhost
