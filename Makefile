@@ -135,6 +135,12 @@ check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go
 check-js: ## lint the JavaScript and check its types (needs Node, npm)
 	.ci/check-js
 
+.PHONY: check-py
+check-py: ## lint the Python examples and check their types (needs Python or micromamba)
+	.ci/python ruff check --no-cache --target-version py310 docs/examples
+	.ci/python ruff format --no-cache --check --target-version py310 docs/examples
+	.ci/python mypy --strict --python-version 3.10 --cache-dir /dev/null docs/examples
+
 .PHONY: fmt
 fmt: ## format all Go files
 	$(GO) tool gofumpt -l -w .
@@ -251,11 +257,13 @@ conformance: sluice ## run the public live checker against bin/sluice (needs Nod
 # The tests install the clients once, at pinned versions, and say why if they are
 # skipped: that is why -v is there.
 .PHONY: test-clients
-test-clients: ## run public clients and a browser against the relay (needs Node, npm, Chromium, proxies)
+test-clients: ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/nodetest ./internal/firehoseinterop ./internal/aepwsinterop
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/deploytest
+	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 
 # Litestream is built once, outside go.mod. The test uses none of its cloud SDKs,
 # so most packages are compiled without optimization to save time.
