@@ -3,6 +3,7 @@ package aep
 import (
 	"bytes"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 	"unsafe"
 
@@ -73,17 +74,21 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 		if string(value) != "0.1" {
 			return refuse("R101", `aep is not the string "0.1"`)
 		}
-	case coreID, coreType, coreTime, coreSource, coreAgent:
+	case coreTime:
+		if !ok {
+			return refuse("R102", `time is not a non-empty string; use RFC 3339, such as "2026-01-01T10:00:00Z"`)
+		}
+	case coreID, coreType, coreSource, coreAgent:
 		if !ok {
 			return refuse("R102", coreNames[c]+" is not a non-empty string")
 		}
 	case coreSeverity:
 		if e.severity, ok = ParseSeverity(value); !ok {
-			return refuse("R110", "severity "+s.echo(m)+" is not known")
+			return refuse("R110", "severity "+s.echo(m)+" is not one of "+strings.Join(severityNames[:], ", "))
 		}
 	case coreCapture:
 		if e.capture, ok = ParseLevel(value); !ok {
-			return refuse("R110", "capture "+s.echo(m)+" is not known")
+			return refuse("R110", "capture "+s.echo(m)+" is not one of "+strings.Join(levelNames[:], ", "))
 		}
 	case coreTraceparent:
 		if !validTraceparent(value) {
@@ -112,6 +117,9 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 func (s *Scanner) admitPosition(m *jsontext.Member, c core) *EnvelopeError {
 	e := &s.draft.event
 	raw := s.raw(m)
+	if raw[0] == '"' {
+		return refuse("R108", coreNames[c]+" "+s.echo(m)+" is a string; use an integer from 0 to 2^63-1, without quotes")
+	}
 	n, ok := parsePlain(raw)
 	if !ok && (raw[0] == '-' || jsontext.IsDigit(raw[0])) {
 		var exact Integer
@@ -275,7 +283,13 @@ func validTraceparent(p []byte) bool {
 }
 
 // echo returns the raw value of a member for a refusal.
-func (s *Scanner) echo(m *jsontext.Member) string { return quote(s.raw(m)) }
+func (s *Scanner) echo(m *jsontext.Member) string {
+	raw := s.raw(m)
+	if raw[0] == '"' {
+		raw = raw[1 : len(raw)-1]
+	}
+	return quote(raw)
+}
 
 // quote returns the start of p, quoted so that it is safe in any log line.
 func quote(p []byte) string {

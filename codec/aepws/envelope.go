@@ -164,7 +164,7 @@ var (
 	textReasons    = strlist.WithSuffix(fieldNames[:], " is not a non-empty string")
 	longReasons    = strlist.WithSuffix(fieldNames[:], " is longer than 512 bytes (fixed limit)")
 	objectReasons  = strlist.WithSuffix(fieldNames[:], " is not an object")
-	timeReasons    = strlist.WithSuffix(fieldNames[:], " is not an RFC 3339 time with a zone")
+	timeReasons    = strlist.WithSuffix(fieldNames[:], " is not an RFC 3339 time with a zone, such as 2026-01-01T10:00:00Z")
 	versionReasons = strlist.WithSuffix(fieldNames[:], " is not 0.1")
 )
 
