@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"os/signal"
@@ -43,63 +42,66 @@ const (
 	emitBatchBytes = "batch-bytes"
 )
 
-const emitHelp = `Reads events, one JSON text a line, from files one after the other or from
-standard input, and sends them in the order read:
+const emitHelp = `Sends AEP events from files, or from standard input, in the order read:
 
    sluice emit events.ndjson
    tail -f session.jsonl | sluice emit
 
-A relay that is away or busy is tried again, with pauses of up to 10 s, for
-ever or as long as --timeout says. Sending a batch twice does no harm: the relay
-takes an event in once (by source and id, while it holds it).
+` + inputHelp + `
 
-A line that the relay refuses is reported on standard error as FILE:LINE: reason
-and left out; the rest is sent. With --strict it ends there, with every line
-before it sent; later lines may be accepted too, over a WebSocket or by a relay
-that answers 207 with a result for each line.
+If the relay is unreachable or busy, emit retries with pauses of up to 10 s,
+forever or until --timeout. Resending is safe: the relay ignores an event whose
+source and id it still holds.
 
-With --ws the events go over a WebSocket, which claims their sessions: commands
-for them are routed to this process. It refuses them, but for the types named by
---accept: these are printed on standard output, one JSON text a line, for you to
-obey and to acknowledge with an event control.accepted or control.rejected on
-the input. One that was not acknowledged may be sent, and printed, again with
-the same id: obey an id once, and repeat its acknowledgement. Only with --ws can
-commands be sent; "sluice control" is easier.
+A refused event is reported on standard error as FILE:LINE: reason, and the others
+are sent. With --strict, emit stops there, after sending every earlier event.
+Later events may be accepted too, over a WebSocket or by a relay that answers 207
+with a result for each line.
+
+With --ws, emit uses a WebSocket and claims the events' sessions, so the relay
+routes their commands to this process. Commands of the types given with --accept
+are printed on standard output, one JSON object per line; all others are rejected.
+Acknowledge each with a control.accepted or control.rejected event on the input.
+An unacknowledged command may be printed again with the same id: carry it out once,
+and repeat the acknowledgement. Sending commands also needs --ws, but "sluice
+control" is easier.
 
    agent | sluice emit --ws --agent builder --accept control.cancel | agent-control
 
-The first SIGINT or SIGTERM ends the input, and what was read is sent within 5 s;
-a second one ends it at once.
+` + emitSignalsHelp + `
 
-Exit codes: 0 all events are in, 1 failed, 3 some lines were refused and all
-others are in, 78 usage.`
+Exit status: 0 all events were accepted, 1 failure, 3 some events were refused and
+all others accepted, 78 usage error.`
+
+const emitSignalsHelp = `The first SIGINT or SIGTERM stops reading and allows 5 s to send what was read. A
+second one exits at once.`
 
 func (a *app) emitCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "emit",
-		Usage:           "send events, one JSON text a line",
+		Usage:           "send events from files or standard input",
 		ArgsUsage:       "[FILE...]",
 		Description:     emitHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
 			relayFlags(),
-			&cli.BoolFlag{Name: emitStrict, Usage: "end at the first line that is refused"},
+			&cli.BoolFlag{Name: emitStrict, Usage: "stop at the first refused event"},
 			&cli.DurationFlag{
-				Name: emitTimeout, Usage: "give up when the relay took nothing for so `LONG`", DefaultText: "never",
+				Name: emitTimeout, Usage: "give up when the relay has accepted nothing for this `DURATION`", DefaultText: "never",
 			},
 			&cli.DurationFlag{
-				Name: emitLinger, Usage: "how `LONG` a line waits for others to go with", Value: publish.DefaultLinger,
+				Name: emitLinger, Usage: "maximum `DURATION` to wait before sending an incomplete batch", Value: publish.DefaultLinger,
 			},
 			&cli.IntFlag{
-				Name: emitBatch, Usage: "most `LINES` of a request", Value: publish.DefaultBatchLines,
+				Name: emitBatch, Usage: "send at most `N` events per request", Value: publish.DefaultBatchLines,
 			},
 			&cli.IntFlag{
-				Name: emitBatchBytes, Usage: "most `BYTES` of a request", Value: publish.DefaultBatchBytes,
+				Name: emitBatchBytes, Usage: "maximum `SIZE` of a request", Value: publish.DefaultBatchBytes,
 			},
-			&cli.BoolFlag{Name: emitWS, Usage: "send over a WebSocket, and so claim the sessions"},
+			&cli.BoolFlag{Name: emitWS, Usage: "send over a WebSocket and claim the sessions"},
 			&cli.StringFlag{Name: emitAgent, Usage: "with --ws: `NAME` of the agent in the relay's roster", Value: "sluice-emit"},
-			&cli.StringFlag{Name: emitInstance, Usage: "with --ws: `NAME` of this instance of it", DefaultText: "none"},
+			&cli.StringFlag{Name: emitInstance, Usage: "with --ws: `NAME` of this instance of the agent", DefaultText: "none"},
 			&cli.StringSliceFlag{
 				Name: emitAccept, Usage: "with --ws: `TYPE` of commands to print, such as control.cancel; may be repeated",
 			},
@@ -130,7 +132,7 @@ func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, stop, release := catchEmitSignals(ctx)
 	defer release()
-	e.options.Stop = stop
+	e.options.Stop, e.options.Warning = stop, e.warning
 	e.options.Refused, e.options.Notice, e.options.Progress = e.refused, e.notice, e.progress
 
 	begun := time.Now()
@@ -139,7 +141,7 @@ func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
 		names = []string{"-"}
 	}
 	for _, name := range names {
-		if err = e.send(ctx, name, cmd.Root().Reader); err != nil || isClosed(stop) {
+		if err = e.send(ctx, cmd, name); err != nil || isClosed(stop) {
 			break
 		}
 	}
@@ -160,9 +162,9 @@ func (a *app) emitOptions(cmd *cli.Command) (publish.Options, error) {
 	}
 	switch {
 	case o.BatchLines < 1 || o.BatchBytes < 1:
-		return o, cmdline.UsageError{Err: fmt.Errorf("--%s and --%s are at least 1", emitBatch, emitBatchBytes)}
+		return o, cmdline.UsageError{Err: fmt.Errorf("--%s and --%s must be at least 1", emitBatch, emitBatchBytes)}
 	case o.Linger < 0 || o.Timeout < 0:
-		return o, cmdline.UsageError{Err: fmt.Errorf("--%s and --%s are not negative", emitLinger, emitTimeout)}
+		return o, cmdline.UsageError{Err: fmt.Errorf("--%s and --%s must not be negative", emitLinger, emitTimeout)}
 	case o.Linger == 0:
 		o.Linger = time.Nanosecond // 0 would be the default
 	}
@@ -191,22 +193,15 @@ func (a *app) printCommand(text []byte) {
 	_, _ = a.stdout.Write(b.Bytes()) // stdout may be closed
 }
 
-func (e *emission) send(ctx context.Context, name string, stdin io.Reader) error {
-	input, size := stdin, int64(-1)
-	e.name = "stdin"
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return errors.New("emit: " + render.Escape(err.Error()))
-		}
-		defer func() { _ = f.Close() }()
-		input, e.name = f, render.Escape(name)
-		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
-			size = info.Size()
-		}
+func (e *emission) send(ctx context.Context, cmd *cli.Command, name string) error {
+	in, err := e.app.openInput(cmd, name)
+	if err != nil {
+		return err
 	}
-	e.startBar(size)
-	stats, err := publish.Run(ctx, e.relay, input, e.options)
+	defer func() { _ = in.Close() }() // read-only
+	e.name = in.name
+	e.startBar(in.size)
+	stats, err := publish.Run(ctx, e.relay, in, e.options)
 	e.clearBar()
 	e.bar = nil
 	e.total.Events += stats.Events
@@ -261,6 +256,11 @@ func (e *emission) refused(r publish.Refusal) {
 		return
 	}
 	fmt.Fprintf(e.app.stderr, "%s:%d: %s\n", e.name, r.Line, r.Reason)
+}
+
+func (e *emission) warning(line int64, text string) {
+	e.clearBar()
+	fmt.Fprintf(e.app.stderr, "%s:%d: warning: %s\n", e.name, line, text)
 }
 
 func (e *emission) summary(took time.Duration) {

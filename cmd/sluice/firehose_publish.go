@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +14,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/firehoseclient"
+	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/config"
@@ -19,8 +22,8 @@ import (
 
 const flagFirehoseHex = "hex"
 
-const firehosePublishHelp = `Publishes the frames of a file, or of standard input, in their order. The relay
-gives each a number, which is printed, one a line:
+const firehosePublishHelp = `Publishes the frames of a file, or of standard input, in order, and prints
+the sequence number that the relay assigns to each:
 
    FIREHOSE_PUBLISH_TOKEN=secret sluice firehose publish frames.cbor
    sluice firehose publish --token-file token --hex frames.txt
@@ -29,28 +32,27 @@ gives each a number, which is printed, one a line:
 A frame that waits behind a producer's held commits has no number yet; its line
 is "held".
 
-The relay must have been started with the same FIREHOSE_PUBLISH_TOKEN. The token
-comes from that variable or from a file, since everyone sees the arguments of a
-process.
+The relay must run with the same FIREHOSE_PUBLISH_TOKEN. The token comes from that
+variable or from a file, because other users can see a process's arguments.
 
-The frames stand one behind the other, each a header and a body, as "sluice
-firehose tail --raw" writes them. With --hex each is a line in hexadecimal. A
-number in a frame is not looked at. A frame has at most 5,000,000 bytes.
+The input is concatenated frames, each a header and a body, as "sluice firehose
+tail --raw" writes them. With --hex, each frame is one line of hexadecimal. Either
+form may be compressed with gzip. Sequence numbers in the input are ignored. A
+frame has at most 5,000,000 bytes.
 
-A file is read through before anything is sent: if it is cut short or not of
-frames, nothing is published. The first frame that the relay refuses ends it, with
-its place, the name of the error and the relay's words on standard error; all
-before it are published, and nothing after it.
+A file is checked first: if it is truncated or contains anything but frames, nothing
+is published. The command stops at the first frame that the relay refuses, and prints
+its position and the relay's error on standard error. All earlier frames are
+published, and no later ones.
 
-A relay that is not there, or takes nothing at the moment (503, 429), is tried
-again 12 times. A connection that is lost while an answer is waited for is not:
-the relay may have taken the frame.
+If the relay is unreachable or busy (503, 429), the command retries 12 times. It
+does not retry if the connection drops before the response, because the relay may
+have accepted the frame.
 
-The first SIGINT or SIGTERM ends a file behind the frame that is under way;
-standard input is read on to its end for up to 5 s. A second one ends it at once.
+The first SIGINT or SIGTERM stops a file after the current frame; standard input
+is read for up to 5 s more. A second one exits at once.
 
-Exit status: 0 everything is published, 1 it is not, 78 the command line is
-wrong.`
+Exit status: 0 everything was published, 1 failure, 78 usage error.`
 
 func (a *app) firehosePublishCommand() *cli.Command {
 	return &cli.Command{
@@ -66,7 +68,7 @@ func (a *app) firehosePublishCommand() *cli.Command {
 				Name: flagTokenFile, Usage: "`FILE` whose first token is sent, in place of " + config.EnvPublishToken,
 				DefaultText: "none",
 			},
-			&cli.BoolFlag{Name: flagFirehoseHex, Usage: "read hexadecimal, one frame a line"},
+			&cli.BoolFlag{Name: flagFirehoseHex, Usage: "read hexadecimal, one frame per line"},
 		},
 		Action: a.runFirehosePublish,
 	}
@@ -89,27 +91,20 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	}
 	ctx, stop, release := catchEmitSignals(ctx)
 	defer release()
-	frames := func(r io.Reader) firehoseclient.Frames {
-		if cmd.Bool(flagFirehoseHex) {
-			return firehoseclient.NewLines(r)
-		}
-		return firehoseclient.NewSplitter(r)
+	frames := func(r io.Reader) firehoseclient.Frames { return newFrameInput(r, cmd.Bool(flagFirehoseHex)) }
+	in, err := a.openInput(cmd, cmd.Args().First())
+	if err != nil {
+		return err
 	}
-	name, input := "stdin", cmd.Root().Reader
-	if file := cmd.Args().First(); file != "-" {
-		name = render.Escape(file)
-		f, err := os.Open(file)
-		if err != nil {
-			return errors.New("firehose publish: " + render.Escape(err.Error()))
-		}
-		defer func() { _ = f.Close() }() // read-only
-		input = f
-		if ctx, err = checkFrames(ctx, f, frames, stop); err != nil {
+	defer func() { _ = in.Close() }() // read-only
+	name := in.name
+	if in.regular != nil {
+		if ctx, err = checkFrames(ctx, in.regular, frames, stop); err != nil {
 			return fmt.Errorf("firehose publish %s: nothing is published: %s", name, render.Escape(err.Error()))
 		}
 	}
 	begun := time.Now()
-	stats, err := firehoseclient.Publish(ctx, frames(input), firehoseclient.PublishOptions{
+	stats, err := firehoseclient.Publish(ctx, frames(in), firehoseclient.PublishOptions{
 		Relay: relay,
 		Published: func(seq int64) error {
 			line := "held"
@@ -133,14 +128,45 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	return fmt.Errorf("firehose publish %s: %s", name, render.Escape(err.Error()))
 }
 
+// frameSniffBytes is the most input that is examined for another protocol's events.
+const frameSniffBytes = 64 << 10
+
+// frameInput reads frames. If the input has something else, its error names the
+// right command.
+type frameInput struct {
+	firehoseclient.Frames
+	start *bufio.Reader // nil after the first call of Next
+}
+
+func newFrameInput(r io.Reader, hex bool) *frameInput {
+	in := bufio.NewReaderSize(input.Decode(r), frameSniffBytes)
+	if hex {
+		return &frameInput{firehoseclient.NewLines(in), in}
+	}
+	return &frameInput{firehoseclient.NewSplitter(in), in}
+}
+
+// Next implements firehoseclient.Frames.
+func (f *frameInput) Next() ([]byte, firehoseclient.Place, error) {
+	if f.start == nil {
+		return f.Frames.Next()
+	}
+	_, _ = f.start.Peek(1) // the next read repeats an error
+	head, _ := f.start.Peek(f.start.Buffered())
+	f.start = nil
+	first, _ := input.NewReader(bytes.NewReader(head), frameSniffBytes).Next()
+	frame, place, err := f.Frames.Next()
+	_, hex := f.Frames.(*firehoseclient.Lines)
+	if p := input.ProtocolOf(first.Text); err != nil && p != "" && (!hex || p != input.FirehoseHex) {
+		err = fmt.Errorf("%w; %s", err, p)
+	}
+	return frame, place, err
+}
+
 // checkFrames validates a seekable file and rewinds it. The context for such a
 // file ends at the first signal, because, unlike a pipe, it will not end soon
 // by itself.
 func checkFrames(ctx context.Context, f *os.File, frames func(io.Reader) firehoseclient.Frames, stop <-chan struct{}) (context.Context, error) {
-	info, err := f.Stat()
-	if err != nil || !info.Mode().IsRegular() {
-		return ctx, nil
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
 		defer cancel()
@@ -152,6 +178,6 @@ func checkFrames(ctx context.Context, f *os.File, frames func(io.Reader) firehos
 	if err := firehoseclient.Check(frames(f)); err != nil {
 		return ctx, err
 	}
-	_, err = f.Seek(0, io.SeekStart)
+	_, err := f.Seek(0, io.SeekStart)
 	return ctx, err
 }

@@ -29,39 +29,42 @@ const (
 	flagValidateMaxBytes   = "max-bytes"
 )
 
-const validateHelp = `Check a file, and what another program writes:
+const validateHelp = `Checks AEP events with the relay's own rules, without sending them:
 
    sluice validate events.ndjson
-   jq -c '.[]' events.json | sluice validate -
+   my-adapter | sluice validate -
 
-One event a line; blank lines are passed over. A file that is one JSON object
-over several lines is one event. A line of the answer names the place and
-the reason:
+` + inputHelp + `
+
+Each problem is printed with its location:
 
    events.ndjson:3: id is missing
    events.ndjson:7:12: not JSON: expected a colon
    events.ndjson:9: warning: same source and id as line 2: ...
 
-Warnings are of what a relay takes: an event that was there before, and a seq
-or epoch that goes back within a session. The payload in data is not looked at.
+Warnings cover likely mistakes that the relay accepts: a duplicate, a seq or epoch
+that decreases within a session, or a time that is not RFC 3339. They also cover
+what "sluice emit" can send but POST /events refuses: an array, a byte order mark,
+a pretty-printed batch, or a command (which needs --ws). The payload in data is not
+checked.
 
-Exit status: 0 all lines are events, 3 some are not, 1 a file cannot be read,
-78 the command line is wrong. Warnings do not change it.`
+Exit status: 0 all events are valid, 3 some are not, 1 a file cannot be read,
+78 usage error. Warnings do not change it.`
 
 func (a *app) validateCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "validate",
-		Usage:           "check files of events against the rules of the envelope",
+		Usage:           "check files of events without sending them",
 		ArgsUsage:       "FILE... (- for standard input)",
 		Description:     validateHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: flagValidateJSON, Usage: "print one JSON object for each problem"},
-			&cli.BoolFlag{Name: flagValidateNoWarnings, Usage: "report only what a relay refuses"},
+			&cli.BoolFlag{Name: flagValidateNoWarnings, Usage: "report only invalid events"},
 			&cli.IntFlag{
 				Name: flagValidateMaxBytes, Value: validate.DefaultMaxBytes,
-				Usage: "longest line in bytes, as the relay's --max-body",
+				Usage: "maximum `SIZE` of an event, like the relay's --max-body",
 			},
 		},
 		Action: a.runValidate,
@@ -82,9 +85,9 @@ func (a *app) runValidate(_ context.Context, cmd *cli.Command) error {
 	maxBytes := cmd.Int(flagValidateMaxBytes)
 	switch {
 	case len(files) == 0:
-		return cmdline.UsageError{Err: fmt.Errorf("no file to check, - is standard input: see %s --help", cmd.FullName())}
+		return cmdline.UsageError{Err: fmt.Errorf("no file to check (use - for standard input): see %s --help", cmd.FullName())}
 	case maxBytes < 1:
-		return cmdline.UsageError{Err: fmt.Errorf("--%s is not 1 or more", flagValidateMaxBytes)}
+		return cmdline.UsageError{Err: fmt.Errorf("--%s must be at least 1", flagValidateMaxBytes)}
 	}
 	v := &validation{app: a, json: cmd.Bool(flagValidateJSON)}
 	v.startProgress(files)
@@ -95,7 +98,7 @@ func (a *app) runValidate(_ context.Context, cmd *cli.Command) error {
 	begin := time.Now()
 	unread := 0
 	for _, name := range files {
-		if err := v.check(checker, name, cmd.Root().Reader); err != nil {
+		if err := v.check(checker, cmd, name); err != nil {
 			v.clear()
 			fmt.Fprintf(a.stderr, "sluice validate: %s\n", render.Escape(err.Error()))
 			unread++
@@ -121,9 +124,9 @@ func (v *validation) verdict(n validate.Counts, files, unread int, took time.Dur
 	return nil
 }
 
-func (v *validation) check(c *validate.Checker, name string, stdin io.Reader) error {
+func (v *validation) check(c *validate.Checker, cmd *cli.Command, name string) error {
 	if name == "-" {
-		return c.Check("stdin", stdin)
+		return c.Check("stdin", v.announcedStdin(cmd))
 	}
 	f, err := os.Open(name)
 	if err != nil {

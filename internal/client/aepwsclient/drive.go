@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 // drive is the publisher's loop for one connection.
@@ -128,16 +129,16 @@ func (p *publisher) accept(l line, open bool) {
 	case l.err != nil:
 		p.drained, p.input = true, l.err
 		return
-	case l.long:
-		p.refuse(&flight{line: l.number}, fmt.Sprintf("longer than %d bytes (fixed limit)", maxLineBytes))
+	case l.Err == input.ErrTooLong:
+		p.refuse(&flight{line: l.Line}, fmt.Sprintf("longer than %d bytes (fixed limit)", maxLineBytes))
 		return
 	}
-	text, id, needsAck, err := p.filler.fill(l.text, time.Now())
+	text, id, needsAck, err := p.filler.fill(l.Text, time.Now())
 	if err != nil {
-		p.refuse(&flight{line: l.number}, client.Clean(err.Error()))
+		p.refuse(&flight{line: l.Line}, l.Explain(input.AEPWS, client.Clean(err.Error())))
 		return
 	}
-	p.queue = append(p.queue, &flight{line: l.number, id: id, text: text, needsAck: needsAck})
+	p.queue = append(p.queue, &flight{line: l.Line, id: id, text: text, needsAck: needsAck})
 }
 
 // inFlightIndex returns the index in p.out of the line with this id, or -1.

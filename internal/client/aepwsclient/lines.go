@@ -1,73 +1,23 @@
 package aepwsclient
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 // maxLineBytes is the longest line accepted, whatever the relay's limit.
 const maxLineBytes = 16 << 20
 
-// line is one line of the input that is not empty.
+// line is one record of the input. The receiver owns its Text.
 type line struct {
-	number int64
-	text   []byte // trimmed; owned by the receiver
-	long   bool   // longer than maxLineBytes; text is nil
-	err    error  // read error after the last line
-}
-
-// lineReader cuts an input into lines. One goroutine.
-type lineReader struct {
-	in     *bufio.Reader
-	number int64
-	most   int
-}
-
-func newLineReader(r io.Reader, most int) *lineReader {
-	return &lineReader{in: bufio.NewReaderSize(r, 64<<10), most: most}
-}
-
-// next returns the next line; io.EOF at the end.
-func (r *lineReader) next() (l line, err error) {
-	for {
-		text, long, err := r.read()
-		r.number++
-		if text = bytes.TrimSpace(text); len(text) > 0 || long {
-			l = line{number: r.number, text: text, long: long || len(text) > r.most}
-			if l.long {
-				l.text = nil
-			}
-			if err != nil && !errors.Is(err, io.EOF) {
-				return line{}, err // the line is incomplete
-			}
-			return l, nil
-		}
-		if err != nil {
-			return line{}, err
-		}
-	}
-}
-
-// read consumes one line and keeps at most r.most bytes.
-func (r *lineReader) read() (text []byte, long bool, err error) {
-	for {
-		part, err := r.in.ReadSlice('\n')
-		if len(text)+len(part) > r.most+1 {
-			long, text = true, nil
-		} else if !long {
-			text = append(text, part...)
-		}
-		if !errors.Is(err, bufio.ErrBufferFull) {
-			return text, long, err
-		}
-	}
+	input.Record
+	err error // read error after the last record
 }
 
 // filler completes the envelopes of lines. One goroutine.

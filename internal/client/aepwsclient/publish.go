@@ -1,6 +1,7 @@
 package aepwsclient
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 const (
@@ -171,15 +173,15 @@ func (p *publisher) result(ctx context.Context) error {
 // readLines sends r's lines to the channel until r or ctx ends.
 func readLines(ctx context.Context, r io.Reader, lines chan<- line) {
 	defer close(lines)
-	in := newLineReader(r, maxLineBytes)
+	in := input.NewReader(r, maxLineBytes)
 	for {
-		l, err := in.next()
+		rec, err := in.Next()
 		if errors.Is(err, io.EOF) {
 			return
 		}
-		l.err = err
+		rec.Text, rec.Raw = bytes.Clone(rec.Text), nil
 		select {
-		case lines <- l:
+		case lines <- line{rec, err}:
 		case <-ctx.Done():
 			return
 		}

@@ -38,8 +38,8 @@ func publishing(tb testing.TB, s *script, in io.Reader, o PublishOptions) (Publi
 	return stats, p, err
 }
 
-// input has n lines with the ids e1 to en.
-func input(n int) string {
+// inputOf has n lines with the ids e1 to en.
+func inputOf(n int) string {
 	var b strings.Builder
 	for i := 1; i <= n; i++ {
 		fmt.Fprintf(&b, `{"id":"e%d","type":"task.progress","payload":{"n":%d}}`+"\n", i, i)
@@ -83,7 +83,7 @@ func TestPublish(t *testing.T) {
 		})
 	})
 	const lines = 3 * windowLines
-	stats, p, err := publishing(t, s, strings.NewReader("\n"+input(lines)), PublishOptions{})
+	stats, p, err := publishing(t, s, strings.NewReader("\n"+inputOf(lines)), PublishOptions{})
 	if err != nil || stats.Acknowledged != lines || stats.Refused+stats.Retries+stats.BestEffort != 0 || len(p.notices)+len(p.refused) > 0 {
 		t.Errorf("%+v, %v, %v", stats, err, p)
 	}
@@ -136,7 +136,7 @@ func TestWindow(t *testing.T) {
 			t.Errorf("%s: %d, %+v, %v", name, got, stats, err)
 		}
 	}
-	f("lines", input(windowLines+10), windowLines)
+	f("lines", inputOf(windowLines+10), windowLines)
 	long := fmt.Sprintf(`{"type":"a.b","payload":{"x":"%s"}}`+"\n", strings.Repeat("x", windowBytes/4))
 	f("bytes", strings.Repeat(long, 5), 3)
 	longer := fmt.Sprintf(`{"type":"a.b","payload":{"x":"%s"}}`+"\n", strings.Repeat("x", windowBytes))
@@ -171,11 +171,11 @@ func TestResend(t *testing.T) {
 			}
 		}
 	})
-	stats, p, err := publishing(t, s, strings.NewReader(input(8)), PublishOptions{})
+	stats, p, err := publishing(t, s, strings.NewReader(inputOf(8)), PublishOptions{})
 	if err != nil || stats.Acknowledged != 8 || stats.Refused != 0 {
 		t.Errorf("%+v, %v, %v", stats, err, p)
 	}
-	if stats.Retries == 0 || stats.Bytes > int64(len(input(8)))+8*200 {
+	if stats.Retries == 0 || stats.Bytes > int64(len(inputOf(8)))+8*200 {
 		t.Errorf("%+v", stats)
 	}
 	first := map[string]string{}
@@ -214,7 +214,7 @@ func TestRefusedLines(t *testing.T) {
 			}
 		})
 	})
-	in := input(2) + "{\n" + `{"type":"session.closed","payload":{}}` + "\n" + strings.Repeat("x", maxLineBytes+2) + "\n" +
+	in := inputOf(2) + "{\n" + `{"type":"session.closed","payload":{}}` + "\n" + strings.Repeat("x", maxLineBytes+2) + "\n" +
 		`{"id":"b9","type":"a.b","payload":{"n":9},"delivery":{"mode":"best_effort"}}` + "\n" + `{"type":"a.b","payload":{"n":10}}`
 	stats, p, err := publishing(t, s, strings.NewReader(in), PublishOptions{})
 	if err != nil || stats.Acknowledged != 2 || stats.Refused != 5 || stats.BestEffort != 0 {
@@ -248,7 +248,7 @@ func TestRetryableRefusal(t *testing.T) {
 			w.acknowledge(h)
 		})
 	})
-	stats, p, err := publishing(t, s, strings.NewReader(input(2)), PublishOptions{})
+	stats, p, err := publishing(t, s, strings.NewReader(inputOf(2)), PublishOptions{})
 	if err != nil || stats.Acknowledged != 2 || stats.Retries != 3 || sent[1] != 4 || sent[2] != 1 {
 		t.Errorf("%+v, %v, %v, %v", stats, err, p, sent)
 	}
@@ -267,7 +267,7 @@ func TestRetryableRefusal(t *testing.T) {
 // limit, else found by its close with 1009, one by one.
 func TestTooLong(t *testing.T) {
 	long := `{"id":"long","type":"a.b","payload":{"x":"` + strings.Repeat("x", 5000) + `"}}` + "\n"
-	in := input(3) + long + `{"id":"b","type":"a.b","payload":{},"delivery":{"mode":"best_effort"}}` + "\n" + input(6)[len(input(3)):]
+	in := inputOf(3) + long + `{"id":"b","type":"a.b","payload":{},"delivery":{"mode":"best_effort"}}` + "\n" + inputOf(6)[len(inputOf(3)):]
 	f := func(limit int64, reason string) {
 		t.Helper()
 		acked := map[string]bool{}
@@ -313,9 +313,9 @@ func TestBestEffort(t *testing.T) {
 	})
 	in, feed := io.Pipe()
 	go func() {
-		_, _ = io.WriteString(feed, input(3))
+		_, _ = io.WriteString(feed, inputOf(3))
 		<-cut
-		_, _ = io.WriteString(feed, `{"type":"a.b","payload":{},"delivery":{"mode":"replayable"}}`+"\n"+input(1))
+		_, _ = io.WriteString(feed, `{"type":"a.b","payload":{},"delivery":{"mode":"replayable"}}`+"\n"+inputOf(1))
 		_ = feed.Close()
 	}()
 	stats, p, err := publishing(t, s, in, PublishOptions{Mode: aepws.BestEffort})
@@ -353,8 +353,8 @@ func TestSameID(t *testing.T) {
 			w.reject(h, aepws.Error{Code: aepws.InvalidEnvelope, Message: "twice", Reason: aepws.ReasonDuplicateID})
 		})
 	})
-	same := strings.Replace(input(1), `"n":1`, `"n":2`, 1)
-	stats, p, err := publishing(t, s, strings.NewReader(input(1)+same), PublishOptions{})
+	same := strings.Replace(inputOf(1), `"n":1`, `"n":2`, 1)
+	stats, p, err := publishing(t, s, strings.NewReader(inputOf(1)+same), PublishOptions{})
 	if err != nil || stats.Acknowledged != 1 || len(p.refused) != 1 || p.refused[0] != "2 invalid_envelope: duplicate_id: twice" {
 		t.Errorf("%+v, %v, %q", stats, err, p.refused)
 	}
@@ -373,7 +373,7 @@ func TestNoAcknowledgement(t *testing.T) {
 		w.events(func(heard) { came++ })
 		silent = came < 2
 	})
-	stats, p, err := publishing(t, s, strings.NewReader(input(2)), PublishOptions{ackWait: 100 * time.Millisecond})
+	stats, p, err := publishing(t, s, strings.NewReader(inputOf(2)), PublishOptions{ackWait: 100 * time.Millisecond})
 	if err != nil || stats.Acknowledged != 2 || !strings.Contains(strings.Join(p.notices, "\n"), "the relay acknowledges nothing") ||
 		!slices.Contains(p.notices, "2 lines not acknowledged, sent again") {
 		t.Errorf("%+v, %v, %q", stats, err, p.notices)
@@ -395,7 +395,7 @@ func TestStop(t *testing.T) {
 	})
 	in, feed := io.Pipe()
 	defer func() { _ = feed.Close() }()
-	go func() { _, _ = io.WriteString(feed, input(1)) }()
+	go func() { _, _ = io.WriteString(feed, inputOf(1)) }()
 	stats, _, err := publishing(t, s, in, PublishOptions{Stop: stop})
 	if err != nil || stats.Acknowledged != 1 {
 		t.Errorf("%+v, %v", stats, err)
@@ -411,7 +411,7 @@ func TestPublishEnds(t *testing.T) {
 		w.say(w.a.AppendClosed(nil, w.head(""), "replaced"))
 		w.hold()
 	})
-	stats, _, err := publishing(t, s, strings.NewReader(input(3)), PublishOptions{})
+	stats, _, err := publishing(t, s, strings.NewReader(inputOf(3)), PublishOptions{})
 	if !errors.Is(err, ErrReplaced) || stats.Acknowledged != 1 {
 		t.Errorf("B44: %+v, %v", stats, err)
 	}
@@ -421,7 +421,7 @@ func TestPublishEnds(t *testing.T) {
 		w.ready(aepws.Capabilities{})
 		w.events(w.acknowledge)
 	})
-	stats, _, err = publishing(t, s, io.MultiReader(strings.NewReader(input(2)), iotest.ErrReader(broken)), PublishOptions{})
+	stats, _, err = publishing(t, s, io.MultiReader(strings.NewReader(inputOf(2)), iotest.ErrReader(broken)), PublishOptions{})
 	if !errors.Is(err, ErrInput) || !errors.Is(err, broken) || stats.Acknowledged != 2 {
 		t.Errorf("input: %+v, %v", stats, err)
 	}
@@ -433,7 +433,7 @@ func TestPublishEnds(t *testing.T) {
 		cancel()
 		w.hold()
 	})
-	stats, err = Publish(ctx, strings.NewReader(input(2)), PublishOptions{Peer: at(t, s.URL), Refused: func(int64, string) {}, Notice: func(Notice) {}})
+	stats, err = Publish(ctx, strings.NewReader(inputOf(2)), PublishOptions{Peer: at(t, s.URL), Refused: func(int64, string) {}, Notice: func(Notice) {}})
 	if !errors.Is(err, context.Canceled) || stats.Acknowledged != 0 {
 		t.Errorf("cancelled: %+v, %v", stats, err)
 	}

@@ -60,12 +60,12 @@ func TestPublishToARelay(t *testing.T) {
 	r := testrelay.Start(t, set...)
 	defer testrelay.Stop(t, r)
 	for range 2 {
-		stats, refused := publishTo(t, url, strings.NewReader(input(2000)), PublishOptions{})
+		stats, refused := publishTo(t, url, strings.NewReader(inputOf(2000)), PublishOptions{})
 		if stats.Acknowledged != 2000 || len(refused) > 0 {
 			t.Errorf("%+v, %v", stats, refused)
 		}
 	}
-	in := strings.ReplaceAll(input(2), `{"n":1}`, `{"n":7}`) +
+	in := strings.ReplaceAll(inputOf(2), `{"n":1}`, `{"n":7}`) +
 		`{"type":"a.b","payload":"` + strings.Repeat("x", 4096) + `"}` + "\n" +
 		`{"type":"a.b","payload":1,"tenant_id":"other"}` + "\n" +
 		`{"type":"a.b","payload":1,"delivery":{"mode":"best_effort"},"tenant_id":"other"}` + "\n" +
@@ -83,12 +83,12 @@ func TestPublishToARelay(t *testing.T) {
 
 	p := real(t, url)
 	p.Relay.Token = "wrong"
-	_, err := Publish(t.Context(), strings.NewReader(input(1)), PublishOptions{Peer: p})
+	_, err := Publish(t.Context(), strings.NewReader(inputOf(1)), PublishOptions{Peer: p})
 	if refusal, ok := errors.AsType[*client.Refusal](err); !ok || refusal.Status != 401 {
 		t.Errorf("B7: %v", err)
 	}
 	p.Relay.Token = ""
-	_, err = Publish(t.Context(), strings.NewReader(input(1)), PublishOptions{Peer: p})
+	_, err = Publish(t.Context(), strings.NewReader(inputOf(1)), PublishOptions{Peer: p})
 	if _, ok := errors.AsType[*client.Refusal](err); !ok || !strings.Contains(err.Error(), "unauthorized") {
 		t.Errorf("B31: %v", err)
 	}
@@ -104,7 +104,7 @@ func TestPublishThroughRestarts(t *testing.T) {
 	fed := make(chan struct{})
 	go func() {
 		defer func() { _ = feed.Close() }()
-		for n, part := range strings.SplitAfter(strings.TrimSuffix(input(lines), "\n"), "\n") {
+		for n, part := range strings.SplitAfter(strings.TrimSuffix(inputOf(lines), "\n"), "\n") {
 			if _, err := io.WriteString(feed, part); err != nil {
 				return
 			}
@@ -239,9 +239,9 @@ func TestFollowOneRelay(t *testing.T) {
 	}
 	f := startFollow(t, Options{Peer: real(t, url), Cursor: "start:0", Filter: Filter{Mode: aepws.AtLeastOnce}}, c)
 	c.await(t, "# 0 events replayed")
-	publishTo(t, url, strings.NewReader(input(1)), PublishOptions{})
+	publishTo(t, url, strings.NewReader(inputOf(1)), PublishOptions{})
 	c.await(t, "1")
-	publishTo(t, url, strings.NewReader(strings.ReplaceAll(input(1), "e1", "f1")), PublishOptions{})
+	publishTo(t, url, strings.NewReader(strings.ReplaceAll(inputOf(1), "e1", "f1")), PublishOptions{})
 	c.await(t, "2")
 	// The first event may have come again too, before its acknowledgement did.
 	enough := redelivered(t, r) + 3

@@ -3,13 +3,10 @@ package aepwsclient
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 	"unicode"
 
@@ -94,48 +91,6 @@ func TestInboxBounds(t *testing.T) {
 	f(0, maxWaiting)
 	f(1<<10, client.InboxBytes>>10)
 	f(3*client.InboxBytes, 1)
-}
-
-func TestLineReader(t *testing.T) {
-	f := func(in string, most int, want ...string) {
-		t.Helper()
-		for _, r := range []io.Reader{strings.NewReader(in), iotest.OneByteReader(strings.NewReader(in))} {
-			lines, got := newLineReader(r, most), []string(nil)
-			for {
-				l, err := lines.next()
-				if err != nil {
-					if err != io.EOF {
-						t.Error(err)
-					}
-					break
-				}
-				text := string(l.text)
-				if l.long {
-					text = "long"
-				}
-				got = append(got, fmt.Sprintf("%d:%s", l.number, text))
-			}
-			if strings.Join(got, " ") != strings.Join(want, " ") {
-				t.Errorf("%.100q: %.300q", in, got)
-			}
-		}
-	}
-	f("", 10)
-	f("\n \r\n\t", 10)
-	f("a\nb", 10, "1:a", "2:b")
-	f("\n a \r\n\nb\n", 10, "2:a", "4:b")
-	f("aaa\naaaa\nb\n", 3, "1:aaa", "2:long", "3:b")
-	long := strings.Repeat("x", 200_000) // longer than what is read at once
-	f(long+"\na\n"+long+"y\n"+long+"y", 200_000, "1:"+long, "2:a", "3:long", "4:long")
-
-	broken := errors.New("broken")
-	lines := newLineReader(io.MultiReader(strings.NewReader("a\ncut"), iotest.ErrReader(broken)), 10)
-	if l, err := lines.next(); err != nil || string(l.text) != "a" {
-		t.Errorf("%q, %v", l.text, err)
-	}
-	if l, err := lines.next(); !errors.Is(err, broken) {
-		t.Errorf("a cut line is given out: %q, %v", l.text, err)
-	}
 }
 
 // B18 to B24, B28: what a line leaves out is filled in, once; what is no event

@@ -31,7 +31,7 @@ func (r *Reader) seekElement() (bool, error) {
 			if c != '[' || !r.startsArray() {
 				return false, nil
 			}
-			r.array = afterBracket
+			r.array, r.index = afterBracket, 0
 		case c == ']' && r.array != afterComma:
 			r.array = outside
 		case c == ',' && r.array == afterElement:
@@ -65,7 +65,8 @@ func (r *Reader) startsArray() bool {
 // element reads one array element. It does not read by line, because a whole
 // array may be on one.
 func (r *Reader) element() (Record, error) {
-	rec := Record{Line: r.line, Column: r.column}
+	r.index++
+	rec := Record{Line: r.line, Column: r.column, Element: r.index}
 	r.array, r.piece = afterElement, r.piece[:0]
 	for n := (nesting{}); ; {
 		p, err := r.buffered()

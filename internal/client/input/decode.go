@@ -38,6 +38,8 @@ type decoder struct {
 	r                io.Reader
 	head             []byte // read from r, not yet returned
 	started, gzipped bool
+	text             bool // refuse firehose frames
+	marked           bool // a byte order mark was skipped
 	err              error
 }
 
@@ -69,7 +71,10 @@ func (d *decoder) start() {
 	if err := checkMagic(string(d.head[:min(len(d.head), magicBytes)])); err != nil {
 		d.head, d.err = nil, &FormatError{Reason: err.Error()}
 	}
-	d.head = bytes.TrimPrefix(d.head, []byte(byteOrderMark))
+	if d.text && bytes.HasPrefix(d.head, []byte(frameMagic)) {
+		d.head, d.err = nil, &FormatError{Reason: string(Firehose)}
+	}
+	d.head, d.marked = bytes.CutPrefix(d.head, []byte(byteOrderMark))
 }
 
 // readHead reads at least magicBytes, unless the first line is shorter (INPUT-1).

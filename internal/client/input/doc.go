@@ -4,7 +4,8 @@
 // [Decode] removes gzip compression and a UTF-8 byte order mark, and refuses
 // UTF-16. A [Reader] also splits the text into records: lines (NDJSON),
 // pretty-printed objects, or the elements of arrays. It only finds where
-// records start and end; the caller validates them.
+// records start and end; the caller validates them, and [Record.Explain] adds
+// advice to a refusal.
 //
 // Once a line has held a whole object, the input counts as NDJSON. From then on
 // each line is a record, however broken, except that a lone opening brace still

@@ -43,6 +43,7 @@ func (r *Reader) skipSpace() (byte, error) {
 			return c, nil
 		}
 		_, _ = r.in.Discard(len(p))
+		r.decoder.marked = true
 	}
 }
 

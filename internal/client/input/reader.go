@@ -27,6 +27,8 @@ type Record struct {
 	// Line and Column, in bytes, say where the record starts. Both count from 1.
 	Line   int64
 	Column int
+	// Element is the place in an array, from 1; 0 outside an array.
+	Element int64
 	// Err is nil, ErrComma, or ErrTooLong without text. Later records can still
 	// be read.
 	Err error
@@ -43,6 +45,7 @@ func (r Record) Position(offset int) (line int64, column int) {
 
 // Reader splits an input into records.
 type Reader struct {
+	decoder  *decoder
 	in       *bufio.Reader
 	maxBytes int
 	line     int64 // of the next byte of in
@@ -51,6 +54,7 @@ type Reader struct {
 	started bool // a record has been returned
 	ndjson  bool // a line has held a whole object
 	array   arrayState
+	index   int64   // of the last array element
 	unread  *Record // a line, or its rest, that was read but starts the next record
 	ahead   *Record // the second record, if Next had to look at it
 	err     error
@@ -63,11 +67,15 @@ type Reader struct {
 // NewReader returns a reader of the records of [Decode](r). A record may have
 // up to maxBytes, not counting the white space around it.
 func NewReader(r io.Reader, maxBytes int) *Reader {
-	return &Reader{in: bufio.NewReaderSize(Decode(r), readBytes), maxBytes: maxBytes, line: 1, column: 1}
+	d := &decoder{r: r, text: true}
+	return &Reader{decoder: d, in: bufio.NewReaderSize(d, readBytes), maxBytes: maxBytes, line: 1, column: 1}
 }
 
 // Line returns the number of the line being read, for reporting a read error.
 func (r *Reader) Line() int64 { return r.line }
+
+// SawByteOrderMark reports whether a byte order mark has been skipped.
+func (r *Reader) SawByteOrderMark() bool { return r.decoder.marked }
 
 // Next returns the next record. The error is io.EOF, a [*FormatError] or a read
 // error, and later calls repeat it.
@@ -116,7 +124,9 @@ func (r *Reader) record() (Record, error) {
 	return rec, nil
 }
 
-func (r Record) tooLong() Record { return Record{Line: r.Line, Column: r.Column, Err: ErrTooLong} }
+func (r Record) tooLong() Record {
+	return Record{Line: r.Line, Column: r.Column, Element: r.Element, Err: ErrTooLong}
+}
 
 func hasStrayComma(text []byte) bool {
 	if len(text) == 0 || text[0] != ',' && text[len(text)-1] != ',' {

@@ -1,7 +1,8 @@
 // Package publish sends events to a relay: lines of JSON by HTTP or over a
 // WebSocket, and single commands to agents.
 //
-// It splits a stream of lines into batches, retries each batch until the relay
+// Package input turns each record of the input into one line.
+// This package groups the lines into batches, retries each batch until the relay
 // confirms it, and reports refused lines. Over HTTP it leaves all validation to
 // the relay. Over a WebSocket it checks only that a line is an event with an
 // id, not a protocol frame.

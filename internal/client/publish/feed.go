@@ -1,15 +1,16 @@
 package publish
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 const (
-	// The read buffer is as large as a batch, within these bounds.
+	// A read is as large as a batch, within these bounds.
 	minReadBytes = 4 << 10
 	maxReadBytes = 256 << 10
 	// spareBytes is the largest batch whose memory is used again.
@@ -20,6 +21,7 @@ const (
 type line struct {
 	start, end int
 	number     int64 // in the input, from 1
+	element    int64 // as in input.Record
 }
 
 // batch holds consecutive input lines, ready to be sent.
@@ -35,6 +37,12 @@ func (b *batch) empty() bool { return len(b.lines)+len(b.refused) == 0 }
 
 // text returns a line. Borrowed from the batch.
 func (b *batch) text(i int) []byte { return b.body[b.lines[i].start:b.lines[i].end] }
+
+// refusal returns the refusal of a line, with advice added to the reason.
+func (b *batch) refusal(i int, reason string) Refusal {
+	rec := input.Record{Text: b.text(i), Element: b.lines[i].element}
+	return Refusal{Line: b.lines[i].number, Reason: rec.Explain(input.AEP, reason)}
+}
 
 // bytes returns the lines of [from, to) as NDJSON. Borrowed from the batch.
 func (b *batch) bytes(from, to int) []byte {
@@ -52,11 +60,6 @@ type feed struct {
 	// Immutable after construction.
 	limits limits
 
-	// Owned by read.
-	part   []byte // the beginning of a line
-	skip   bool   // the line is too long: it has more than white space beyond part
-	number int64  // of the line that is being read
-
 	// Guarded by mu.
 	mu      sync.Mutex
 	changed sync.Cond
@@ -68,11 +71,8 @@ type feed struct {
 	err     error // of the input
 }
 
-// blanks are the octets of white space around a line.
-const blanks = " \t\r"
-
 func newFeed(l limits) *feed {
-	f := &feed{limits: l, open: new(batch), number: 1}
+	f := &feed{limits: l, open: new(batch)}
 	f.changed.L = &f.mu
 	return f
 }
@@ -80,79 +80,43 @@ func newFeed(l limits) *feed {
 // read consumes r until it ends. After end or stop, it returns when the current
 // Read does.
 func (f *feed) read(r io.Reader) {
-	buf := make([]byte, min(max(f.limits.bytes, minReadBytes), maxReadBytes))
-	for {
-		n, err := r.Read(buf)
-		if !f.take(buf[:n]) {
-			return
-		}
-		if err != nil {
-			f.finish(err)
-			return
-		}
-	}
-}
-
-// take splits p, borrowed, into lines. It blocks while the batch is full, and
-// reports whether to keep reading.
-func (f *feed) take(p []byte) bool {
+	records := input.NewReader(feedSource{f, r}, f.limits.lineBytes)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for len(p) > 0 {
-		if f.ended {
-			return false
-		}
-		i := bytes.IndexByte(p, '\n')
-		if i < 0 {
-			f.open.input += int64(len(p))
-			f.keep(p)
-			return true
-		}
-		text := p[:i]
-		if len(f.part) > 0 {
-			f.keep(text)
-			text = f.part
-		}
-		if !f.addLocked(text) {
-			return false
-		}
-		f.open.input += int64(i + 1)
-		f.newline()
-		p = p[i+1:]
+	rec, err := records.Next()
+	for err == nil && f.addLocked(rec) {
+		rec, err = records.Next()
 	}
-	return !f.ended
+	if err != io.EOF && !f.ended {
+		f.err = err
+	}
+	f.ended = true
+	f.changed.Broadcast()
 }
 
-// keep appends p to the partial line, up to the line limit. Leading and
-// trailing white space does not count towards the limit.
-func (f *feed) keep(p []byte) {
-	if len(f.part) == 0 {
-		p = bytes.TrimLeft(p, blanks)
-	}
-	if room := max(f.limits.lineBytes+1-len(f.part), 0); len(p) > room {
-		f.skip = f.skip || len(bytes.Trim(p[room:], blanks)) > 0
-		p = p[:room]
-	}
-	f.part = append(f.part, p...)
+// feedSource counts the input's bytes, and releases the feed's lock while it
+// reads. So the lines of one read share one lock operation and, if they fit, one
+// batch.
+type feedSource struct {
+	*feed
+	r io.Reader
 }
 
-// newline begins the next line.
-func (f *feed) newline() {
-	f.number++
-	f.skip = false
-	if f.part = f.part[:0]; cap(f.part) > spareBytes {
-		f.part = nil
+func (s feedSource) Read(p []byte) (int, error) {
+	if s.ended {
+		return 0, io.EOF
 	}
+	s.mu.Unlock()
+	n, err := s.r.Read(p[:min(len(p), max(s.limits.bytes, minReadBytes), maxReadBytes)])
+	s.mu.Lock()
+	s.open.input += int64(n)
+	return n, err
 }
 
-// addLocked adds a line, borrowed, to the batch, and reports whether to keep
-// reading. It trims white space and skips blank lines (R74).
-func (f *feed) addLocked(text []byte) bool {
-	text = bytes.Trim(text, blanks)
-	if len(text) == 0 {
-		return true
-	}
-	long := f.skip || len(text) > f.limits.lineBytes
+// addLocked adds a record, borrowed, to the batch, and reports whether to keep
+// reading. It blocks while the batch is full.
+func (f *feed) addLocked(rec input.Record) bool {
+	text, long := rec.Text, rec.Err == input.ErrTooLong
 	for !f.ended && f.crowdedLocked(len(text), long) {
 		f.full = true
 		f.changed.Broadcast()
@@ -167,10 +131,10 @@ func (f *feed) addLocked(text []byte) bool {
 		f.changed.Broadcast()
 	}
 	if long {
-		b.refused = append(b.refused, Refusal{Line: f.number, Reason: fmt.Sprintf("longer than %d bytes (fixed limit)", f.limits.lineBytes)})
+		b.refused = append(b.refused, Refusal{Line: rec.Line, Reason: fmt.Sprintf("longer than %d bytes (fixed limit)", f.limits.lineBytes)})
 		return true
 	}
-	b.lines = append(b.lines, line{start: len(b.body), end: len(b.body) + len(text), number: f.number})
+	b.lines = append(b.lines, line{start: len(b.body), end: len(b.body) + len(text), number: rec.Line, element: rec.Element})
 	b.body = append(append(b.body, text...), '\n')
 	if len(b.lines) == f.limits.lines {
 		f.full = true
@@ -185,20 +149,6 @@ func (f *feed) crowdedLocked(n int, long bool) bool {
 	b := f.open
 	return len(b.lines)+len(b.refused) >= f.limits.lines ||
 		!long && len(b.lines) > 0 && len(b.body)+n+1 > f.limits.bytes
-}
-
-// finish records Read's final error and adds a last line that has no LF.
-func (f *feed) finish(err error) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if len(f.part) > 0 {
-		f.addLocked(f.part)
-	}
-	if err != io.EOF && !f.ended {
-		f.err = err
-	}
-	f.ended = true
-	f.changed.Broadcast()
 }
 
 // end ends the input here: what was read is still handed out. Any goroutine.

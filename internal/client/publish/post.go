@@ -85,7 +85,7 @@ func (p *poster) send(ctx context.Context, b *batch) error {
 			most = n / 2
 		default:
 			bad := w.from + a.line
-			r := Refusal{Line: b.lines[bad].number, Reason: a.reason}
+			r := b.refusal(bad, a.reason)
 			p.refuse(r)
 			if most = 2 * a.line; most == 0 {
 				most = max(n/4, 1)
@@ -126,6 +126,9 @@ func (p *poster) deliver(ctx context.Context, body []byte, n int) (answer, error
 			return a, ctx.Err()
 		case errors.Is(err, ErrFinal):
 			return a, err
+		case err == nil && n == 1 && a.maxBytes == int64(len(body)-1) && body[len(body)-1] == '\n':
+			body = body[:len(body)-1] // the event fits without its newline
+			continue
 		case err == nil:
 			p.outage.over()
 			p.learn(a)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 // Defaults of Options.
@@ -78,6 +79,8 @@ type Options struct {
 	Refused  func(Refusal)
 	Notice   func(string)
 	Progress func(bytes int64)
+	// Warning, if set, gets the first line whose time is not RFC 3339.
+	Warning func(line int64, text string)
 	// Totals, if set, gets the statistics so far after each batch.
 	Totals func(Stats)
 }
@@ -107,7 +110,7 @@ func setDefault(v *int, to int) {
 	}
 }
 
-// Run sends each line of r, and returns when all are accepted or refused. It
+// Run sends each record of r, and returns when all are accepted or refused. It
 // ends early with ErrFinal, ErrGaveUp, ErrRefusedLine, ErrInput, or the error
 // of ctx or Options.Wait. The Stats are always valid.
 //
@@ -159,6 +162,12 @@ type sender struct {
 
 // finish reports a completed batch and recycles it.
 func (s *sender) finish(b *batch) {
+	for i := 0; s.o.Warning != nil && i < len(b.lines); i++ {
+		if text := input.TimeWarning(b.text(i)); text != "" {
+			s.o.Warning(b.lines[i].number, text)
+			s.o.Warning = nil
+		}
+	}
 	s.o.Progress(b.input)
 	if s.o.Totals != nil {
 		s.o.Totals(s.stats)

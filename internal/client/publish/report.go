@@ -111,7 +111,7 @@ func (r *lineResult) outcome() (accepted, known bool) {
 func (p *poster) settleReport(b *batch, s span, failures map[int]string) (strict error) {
 	for i := s.from; i < s.to; i++ {
 		if reason, failed := failures[i-s.from]; failed {
-			r := Refusal{Line: b.lines[i].number, Reason: reason}
+			r := b.refusal(i, reason)
 			p.refuse(r)
 			strict = cmp.Or(strict, p.strict(r))
 			continue

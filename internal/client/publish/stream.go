@@ -239,7 +239,7 @@ func (s *stream) screen(b *batch) {
 			if s.o.Strict {
 				b.refused = b.refused[:0] // those lines come later
 			}
-			b.refused = append(b.refused, Refusal{Line: l.number, Reason: reason})
+			b.refused = append(b.refused, b.refusal(i, reason))
 			continue
 		}
 		if session != "" {
@@ -334,7 +334,7 @@ func (s *stream) count(f flight, errs []*message) error {
 	for _, m := range errs {
 		r := Refusal{Reason: m.why()}
 		if at := lines[m.cause()]; len(at) > 0 {
-			r.Line, refused[at[0]] = f.batch.lines[at[0]].number, true
+			r, refused[at[0]] = f.batch.refusal(at[0], r.Reason), true
 			lines[m.cause()] = at[1:]
 		} else if cause := m.cause(); cause != "" {
 			// A late error for an undeliverable command (R397), whose line was already

@@ -7,17 +7,15 @@ import (
 	"io"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 // DefaultMaxBytes is what a relay takes in one body by default (AEP_MAX_BODY).
 const DefaultMaxBytes = 16 << 20
 
-// blank is what may surround an event on its line (R74).
-const blank = " \t\r"
-
 // Options say what is checked. The zero value is the default.
 type Options struct {
-	// MaxBytes is the longest line, without its end; 0 for DefaultMaxBytes.
+	// MaxBytes is the size of the largest event; 0 for DefaultMaxBytes.
 	MaxBytes int
 	// NoWarnings disables warnings and saves the memory that they need.
 	NoWarnings bool
@@ -33,14 +31,15 @@ type Counts struct {
 // Checker checks files in sequence. Its warnings compare events across all of
 // them. One goroutine uses it.
 type Checker struct {
-	options   Options
-	report    func(Problem)
-	scanner   aep.Scanner
-	counts    Counts
-	file      string
-	files     []string
-	events    *recent[place]    // by source and id
-	positions *recent[position] // by source and session
+	options                Options
+	report                 func(Problem)
+	scanner                aep.Scanner
+	counts                 Counts
+	file                   string
+	files                  []string
+	warnedForm, warnedTime bool              // in this file
+	events                 *recent[place]    // by source and id
+	positions              *recent[position] // by source and session
 }
 
 // place is where an event was seen.
@@ -75,43 +74,56 @@ func (c *Checker) Counts() Counts { return c.counts }
 func (c *Checker) Check(file string, r io.Reader) error {
 	c.file = file
 	c.files = append(c.files, file)
-	in := newLines(r, c.options.MaxBytes)
-	for first := true; ; {
-		line, fits, err := in.next()
-		if err == nil && fits && first && len(bytes.Trim(line, blank)) > 0 {
-			first = false
-			line, fits, err = c.begin(in, line)
+	c.warnedForm, c.warnedTime = false, false
+	in := input.NewReader(r, c.options.MaxBytes)
+	pretty := false
+	for first := true; ; first = false {
+		rec, err := in.Next()
+		if err == io.EOF {
+			return nil
 		}
-		if errors.Is(err, io.EOF) {
+		if format, ok := errors.AsType[*input.FormatError](err); ok {
+			c.bad(Problem{Line: max(format.Line, 1), Rule: "R70", Reason: format.Reason})
 			return nil
 		}
 		if err != nil {
-			return fmt.Errorf("read %s, line %d: %w", file, in.number+1, err)
+			return fmt.Errorf("read %s, line %d: %w", file, in.Line(), err)
 		}
-		c.line(line, fits, in.number)
+		pretty = pretty || bytes.IndexByte(rec.Raw, '\n') >= 0
+		switch {
+		case c.warnedForm, c.options.NoWarnings:
+		case rec.Element > 0:
+			c.warnForm(rec.Line, "R75", "a JSON array")
+		case in.SawByteOrderMark():
+			c.warnForm(rec.Line, "R70", "a byte order mark")
+		case pretty && !first: // a single one is a valid application/json body
+			c.warnForm(rec.Line, "R70", "a batch of pretty-printed events")
+		}
+		c.record(rec)
 	}
 }
 
-func (c *Checker) line(line []byte, fits bool, number int64) {
-	if !fits {
-		c.bad(Problem{Line: number, Rule: "R76", Reason: fmt.Sprintf("line is longer than %d bytes (--max-bytes)", c.options.MaxBytes)})
+// warnForm warns that the file cannot be posted as it is.
+func (c *Checker) warnForm(line int64, rule, form string) {
+	c.warnedForm = true
+	c.warn(line, rule, `POST /events refuses %s; send this file with "sluice emit", which converts it`, form)
+}
+
+func (c *Checker) record(rec input.Record) {
+	if rec.Err == input.ErrTooLong {
+		c.bad(Problem{Line: rec.Line, Rule: "R76", Reason: fmt.Sprintf("line is longer than %d bytes (--max-bytes)", c.options.MaxBytes)})
 		return
 	}
-	text := bytes.Trim(line, blank)
-	if len(text) == 0 {
-		return
-	}
-	event, err := c.admit(text)
+	event, err := c.admit(rec.Raw)
 	if err != nil {
-		p := Problem{Line: number}
-		p.explain(err, text)
-		if p.Column > 0 {
-			p.Column += bytes.Index(line, text[:1])
-		}
-		c.bad(p)
+		c.bad(problemOf(rec, err))
 		return
 	}
-	c.good(event, number)
+	c.counts.Events++
+	if !c.options.NoWarnings {
+		c.warnContent(event, rec)
+		c.remember(event, rec.Line)
+	}
 }
 
 func (c *Checker) admit(text []byte) (*aep.Event, error) {
@@ -132,12 +144,22 @@ func (c *Checker) warn(line int64, rule, format string, args ...any) {
 	c.report(Problem{File: c.file, Line: line, Rule: rule, Reason: fmt.Sprintf(format, args...), Warning: true})
 }
 
-// good counts a valid event and reports its warnings.
-func (c *Checker) good(e *aep.Event, line int64) {
-	c.counts.Events++
-	if c.options.NoWarnings {
+// warnContent reports the warnings that do not depend on other events.
+func (c *Checker) warnContent(e *aep.Event, rec input.Record) {
+	if e.Class() == aep.ClassCommand {
+		c.warn(rec.Line, "R70", `POST /events refuses commands; use "sluice emit --ws" or "sluice control"`)
+	}
+	if c.warnedTime {
 		return
 	}
+	if text := input.TimeWarning(rec.Text); text != "" {
+		c.warnedTime = true
+		c.warn(rec.Line, "R115", "%s", text)
+	}
+}
+
+// remember records an event, and warns if it is a duplicate or out of order.
+func (c *Checker) remember(e *aep.Event, line int64) {
 	here := place{line: line, file: int32(len(c.files) - 1)}
 	before, again := c.events.get(e.Source(), e.ID())
 	if again {

@@ -34,7 +34,7 @@ func check(t testing.TB, o Options, text string) (string, Counts) {
 
 // event returns a valid event.
 func event(session, id string, epoch, seq int) string {
-	return fmt.Sprintf(`{"aep":"0.1","id":%q,"type":"progress.status","time":"t","source":"s","agent":"a",`+
+	return fmt.Sprintf(`{"aep":"0.1","id":%q,"type":"progress.status","time":"2026-01-01T10:00:00Z","source":"s","agent":"a",`+
 		`"session":%q,"epoch":%d,"seq":%d}`, id, session, epoch, seq)
 }
 
@@ -80,8 +80,9 @@ func TestDocuments(t *testing.T) {
 	f("one bad event", "\n"+strings.Replace(pretty, `"0.1"`, `"9"`, 1), "f:2: R101: aep is not the string \"0.1\"\n", 0)
 	f("one torn event", pretty[:len(pretty)-1], "f:10:10: R70: not JSON: unexpected end of text\n", 0)
 	f("a fault within", strings.Replace(pretty, `"source":`, `"source"`, 1), "f:6:11: R70: not JSON: expected a colon\n", 0)
-	f("an array", "[\n"+event("x", "1", 0, 0)+",\n"+event("x", "2", 0, 1)+"\n]\n", "f:1: R100: an event is a JSON object"+arrayHint+"\n", 0)
-	f("an array on a line", "["+event("x", "1", 0, 0)+"]\n", "f:1: R100: an event is a JSON object"+arrayHint+"\n", 0)
+	const array = ": warning: R75: POST /events refuses a JSON array; send this file with \"sluice emit\", which converts it\n"
+	f("an array", "[\n"+event("x", "1", 0, 0)+",\n"+event("x", "2", 0, 1)+"\n]\n", "f:2"+array, 2)
+	f("an array on a line", "["+event("x", "1", 0, 0)+",{}]\n", "f:1"+array+"f:1: R101: aep is missing (array element 2)\n", 1)
 	torn := "f:1:8: R70: not JSON: unexpected end of text\n"
 	f("a torn first line", "{\"aep\":\n"+event("x", "1", 0, 0)+"\n"+event("x", "2", 0, 1)+"\n", torn, 2)
 	f("a torn first line, then space", "{\"aep\":\n  "+event("x", "1", 0, 0)+"\n", torn, 1)
@@ -250,7 +251,9 @@ func FuzzCheck(f *testing.F) {
 					lines++
 				}
 			}
-			if n := c.Counts(); n.Events+n.Bad > lines || lines > 0 && limit == 1<<20 && n.Events+n.Bad == 0 {
+			if n := c.Counts(); bytes.ContainsAny(text, "[}\x1f\ufeff") {
+				continue // records and lines may differ
+			} else if n.Events+n.Bad > lines || lines > 0 && limit == 1<<20 && n.Events+n.Bad == 0 {
 				t.Errorf("limit %d: %+v for %d lines", limit, n, lines)
 			}
 		}

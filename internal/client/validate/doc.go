@@ -1,14 +1,14 @@
 // Package validate checks files of events against the AEP 0.1 envelope rules,
 // and reports each violation with its location.
 //
-// A file has one JSON text per line (NDJSON), ending in LF or CRLF; blank lines
-// are skipped (R74). A file that is a single multi-line object is one event. An
-// array is rejected (R75) with advice on converting it.
+// Package input splits a file into events, as it does for sluice emit.
 //
 // Errors are lines that a relay refuses: invalid JSON (R70, R80), an oversized
 // line (R76) or an invalid envelope (R100 to R114). Warnings are accepted but
-// probably unintended: a duplicate (R161), or a seq or epoch that decreases
-// (R162). Payloads are not checked (R115).
+// probably unintended: a duplicate (R161), a seq or epoch that decreases
+// (R162), or a time that is not RFC 3339. Other warnings name what sluice emit can
+// send but POST /events refuses: a command, an array (R75), a byte order mark or
+// a pretty-printed batch. Payloads are not checked (R115).
 //
 // The envelope check is the relay's own, codec/aep, so the two cannot differ.
 // This package only reads, counts and remembers events.

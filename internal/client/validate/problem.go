@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 // Problem is what is wrong with one line.
@@ -18,7 +19,7 @@ type Problem struct {
 	// programs, which messages leave out.
 	Rule   string `json:"rule"`
 	Reason string `json:"reason"`
-	// Warning is set if a relay would still accept the event.
+	// Warning is set if the event can still be sent.
 	Warning bool `json:"warning,omitempty"`
 }
 
@@ -36,28 +37,27 @@ func (p Problem) String() string {
 	return fmt.Sprintf("%s: %s%s", place, kind, p.Reason)
 }
 
-// arrayHint tells what to do with an array of events.
-const arrayHint = ": this is an array; write its elements one a line (jq -c '.[]')"
+// arrayHint tells what to do with an array among lines of events.
+const arrayHint = ": this is an array; write its elements one per line (jq -c '.[]')"
 
-// explain fills rule, reason and column of a refusal. text is what was
-// refused.
-func (p *Problem) explain(err error, text []byte) {
+// problemOf describes the scanner's refusal of rec.Raw.
+func problemOf(rec input.Record, err error) Problem {
+	p := Problem{Line: rec.Line, Rule: "R70", Reason: err.Error()}
 	if syntax, ok := errors.AsType[*aep.SyntaxError](err); ok {
-		p.Rule, p.Reason = "R70", "not JSON: "+syntax.Reason
+		p.Reason = "not JSON: " + syntax.Reason
 		if syntax.Reason == reasonDepth {
 			p.Rule = "R80"
 		}
-		p.Column = syntax.Offset + 1
-		return
+		p.Line, p.Column = rec.Position(syntax.Offset)
 	}
 	if broken, ok := errors.AsType[*aep.EnvelopeError](err); ok {
-		p.Rule, p.Reason = broken.Rule, broken.Detail
-		if broken.Rule == "R100" && len(text) > 0 && text[0] == '[' {
+		p.Rule = broken.Rule
+		if rec.Text[0] == '[' {
 			p.Reason += arrayHint
 		}
-		return
 	}
-	p.Rule, p.Reason = "R70", err.Error()
+	p.Reason = rec.Explain(input.AEP, p.Reason)
+	return p
 }
 
 // reasonDepth is the reason of a text that is nested too deep.

@@ -1,0 +1,151 @@
+package main
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/relaytest"
+)
+
+const aepwsSample = `{"type":"task.progress","payload":{"percent":5}}`
+
+// inputRelay starts a relay, and returns its address and a function that runs a
+// command against it with text on standard input.
+func inputRelay(t *testing.T, settings ...string) (string, func(command, text string) outcome) {
+	const token = "FIREHOSE_PUBLISH_TOKEN=" + publishToken
+	p := startProcess(t, "", append(settings, "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir(), token)...)
+	return p.addr, func(command, text string) outcome {
+		args := append(strings.Fields(command), "-")
+		build := (*app).emitCommand
+		switch args[0] {
+		case "validate":
+			build = (*app).validateCommand
+		case "aepws":
+			build = (*app).aepwsCommand
+		case "firehose":
+			build = (*app).firehoseCommand
+		}
+		return runClient(t, strings.NewReader(text), []string{"SLUICE_URL=http://" + p.addr, token}, build, args...)
+	}
+}
+
+func gzipText(text string) string {
+	var b bytes.Buffer
+	w := gzip.NewWriter(&b)
+	_, _ = w.Write([]byte(text))
+	_ = w.Close()
+	return b.String()
+}
+
+// fileForms returns two copies of an event in the forms other than plain NDJSON.
+func fileForms(event string) []string {
+	pretty, _ := json.MarshalIndent(json.RawMessage(event), "", "  ")
+	return []string{
+		"\ufeff" + event + "\r\n" + event + "\r\n",
+		"[" + event + "," + event + "]",
+		fmt.Sprintf("%s\n%[1]s\n", pretty),
+		gzipText(fmt.Sprintf("[\n%s,\n%[1]s\n]", pretty)),
+	}
+}
+
+func TestInputFormsAndAdvice(t *testing.T) {
+	_, run := inputRelay(t)
+	f := func(command, text string, code int, once string) {
+		t.Helper()
+		if o := run(command, text); o.code != code || strings.Count(o.stdout+o.stderr, once) != 1 {
+			t.Errorf("%s of %q: %+v, want exit %d and %q once", command, text, o, code, once)
+		}
+	}
+	event, frame := relaytest.Event{Session: "s", Seq: 3, Time: "2026-01-01T10:00:00Z"}.JSON(), identityFrame(t, "a.example")
+	for _, c := range []struct {
+		command, event, two string
+		unreadable          int
+	}{
+		{"emit", event, "2 events in", exitFailed},
+		{"emit --ws", event, "2 events in", exitFailed},
+		{"validate", event, "events: 2", exitInvalid},
+		{"aepws emit", aepwsSample, "2 events acknowledged", exitFailed},
+	} {
+		for _, text := range fileForms(c.event) {
+			f(c.command, text, exitOK, c.two)
+		}
+		f(c.command, "\xff\xfe{\x00\n\x00}\x00\n\x00", c.unreadable, "iconv -f UTF-16")
+		f(c.command, strings.Repeat(c.event+",\n", 5), c.unreadable, "stray comma")
+		f(c.command, c.event+"\n"+c.event+",\n"+c.event, exitRefused, "stray comma")
+		f(c.command, "["+c.event+",{}]", exitRefused, "(array element 2)")
+		f(c.command, string(frame), c.unreadable, `use "sluice firehose publish"`)
+		f(c.command, `{"table":"t","id":"1","row":{}}`, exitRefused, `use "sluice device put --lines"`)
+	}
+	for _, command := range []string{"emit", "emit --ws", "validate"} {
+		f(command, aepwsSample, exitRefused, `use "sluice aepws emit"`)
+		f(command, `{"aep_version":"0.1","id":"1","type":"a.b"}`, exitRefused, `use "sluice aepws emit"`)
+		f(command, strings.Replace(event, `"seq":3`, `"seq":"3"`, 1), exitRefused, `seq "3" is a string; use an integer`)
+		f(command, strings.Replace(event, `"2026-01-01T10:00:00Z"`, "1767225600", 1), exitRefused, "use RFC 3339")
+		f(command, strings.ReplaceAll(event+"\n"+event, "T10:00:00Z", " 10:00:00"), exitOK, "should be RFC 3339")
+	}
+	f("aepws emit", event, exitRefused, `use "sluice emit"`)
+	f("firehose publish", event, exitFailed, `use "sluice emit"`)
+	f("firehose publish", hex.EncodeToString(frame), exitFailed, `use "sluice firehose publish --hex"`)
+	f("firehose publish", gzipText(string(frame)), exitOK, "1 frames in")
+	f("firehose publish --hex", "\ufeff"+hex.EncodeToString(frame)+"\r\n", exitOK, "1 frames in")
+}
+
+// validate reports exactly the lines that a relay refuses, among the envelope
+// vectors, damaged copies of an event and events around the size limit.
+func TestValidateAgreesWithRelay(t *testing.T) {
+	addr, run := inputRelay(t, "AEP_MAX_BODY=4096")
+	vectors, err := os.ReadFile("../../codec/aep/testdata/envelope.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	event := relaytest.Event{Session: "s"}.JSON()
+	lines := []string{event}
+	for _, m := range regexp.MustCompile(`(?m)^(?:accept|reject) .*\n(.+)`).FindAllSubmatch(vectors, -1) {
+		lines = append(lines, string(m[1]))
+	}
+	for i := range event {
+		lines = append(lines, event[:i]+event[i+1:], event[:i+1], event[:i]+"\xff"+event[i:])
+	}
+	for size := 4095; size <= 4097; size++ {
+		lines = append(lines, "{"+strings.Repeat(" ", size-len(event))+event[1:])
+	}
+	text := strings.Join(lines, "\n")
+	refused, reported := refusedLines(run("emit --batch 1", text).stderr), refusedLines(run("validate --max-bytes 4096", text).stdout)
+	if !slices.Equal(refused, reported) || len(refused) < len(lines)/2 {
+		t.Errorf("the relay refuses lines\n%v\nvalidate reports\n%v", refused, reported)
+	}
+	t.Logf("%d of %d lines refused", len(refused), len(lines))
+
+	// The same holds for whole files that are posted without emit.
+	for _, body := range append(fileForms(event), event+"\r\n\r\n"+event) {
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+addr+"/events", strings.NewReader(body))
+		req.Header, req.Close = http.Header{"Aep-Version": {"0.1"}, "Content-Type": {"application/x-ndjson"}}, true
+		res, err := http.DefaultClient.Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = res.Body.Close()
+		if report := run("validate", body).stdout; (res.StatusCode == http.StatusAccepted) != (len(refusedLines(report)) == 0) {
+			t.Errorf("%q: the relay answers %s, validate says %q", body, res.Status, report)
+		}
+	}
+}
+
+// refusedLines returns the numbers of the lines that a report calls refused.
+func refusedLines(report string) (numbers []string) {
+	for line := range strings.Lines(report) {
+		if strings.HasPrefix(line, "stdin:") && (!strings.Contains(line, ": warning: ") || strings.Contains(line, "POST /events refuses")) {
+			numbers = append(numbers, strings.Split(line, ":")[1])
+		}
+	}
+	return numbers
+}
