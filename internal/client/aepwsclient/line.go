@@ -29,12 +29,13 @@ const (
 // Line appends one line for an event to dst, without a newline: number, time,
 // type, source, target, context IDs and the first payload members. Times are in
 // UTC, whatever o.Location is. The line is safe for a terminal (AEPWSCLIENT-3).
+// A narrow terminal gets fewer fields, but always type and payload.
 func Line(dst []byte, e *Event, o render.Options) []byte {
-	p := render.NewPen(dst, o.Width, o.Color)
-	put := func(style render.Style, text string) { p.Word(style, client.Shorten(text, maxWord)) }
-	column := func(style render.Style, text string, columns int) {
-		p.Column(style, client.Shorten(cmp.Or(text, "-"), maxWord), columns)
+	var head []render.Field
+	column := func(style render.Style, text string, columns, minWidth int) {
+		head = append(head, render.Field{Style: style, Text: client.Shorten(text, maxWord), Columns: columns, MinWidth: minWidth})
 	}
+	put := func(style render.Style, text string) { column(style, text, 0, render.Wide) }
 	x := e.Envelope
 	number, at := "", ""
 	if e.Delivery.Sequence > 0 {
@@ -43,10 +44,10 @@ func Line(dst []byte, e *Event, o render.Options) []byte {
 	if !x.CreatedAt.IsZero() {
 		at = timeText(x.CreatedAt)
 	}
-	column(render.Bold, number, numberColumns)
-	column(render.Dim, at, timeColumns)
-	column(typeStyle(x), string(x.Type), typeColumns)
-	put(render.Cyan, string(x.Source))
+	column(render.Bold, cmp.Or(number, "-"), numberColumns, render.Medium)
+	column(render.Dim, cmp.Or(at, "-"), timeColumns, render.Wide)
+	column(typeStyle(x), cmp.Or(string(x.Type), "-"), typeColumns, 0)
+	column(render.Cyan, string(x.Source), 0, render.Medium)
 	if len(x.Target) > 0 {
 		put(render.Dim, "->")
 		put(render.Cyan, string(x.Target))
@@ -67,8 +68,7 @@ func Line(dst []byte, e *Event, o render.Options) []byte {
 	if e.Delivery.Attempt > 1 {
 		put(render.Yellow, "attempt="+strconv.Itoa(e.Delivery.Attempt))
 	}
-	put(render.Plain, summary(x.Payload))
-	return p.End()
+	return render.Fit(dst, o, head, render.Field{Text: client.Shorten(summary(x.Payload), maxWord)})
 }
 
 // typeStyle highlights failures.

@@ -160,7 +160,7 @@ func TestLine(t *testing.T) {
 		`"created_at":"2026-01-02T15:04:05.5+02:00","payload":"why","delivery":{"sequence":7,"cursor":"e:7","attempt":2}}`,
 		`7        2026-01-02T13:04:05.500Z tool.call.failed     a -> b topic=t session=s conversation=c task=k attempt=2 "why"`)
 	f(`{"type":"event.dead_lettered","source":"relay:x","payload":{"attempts":3}}`, "-        -                        event.dead_lettered  relay:x attempts=3")
-	f(`{"type":"a.b","payload":null}`, "-        -                        a.b                 ")
+	f(`{"type":"a.b","payload":null}`, "-        -                        a.b")
 	f(`{"type":"a.b","payload":"`+strings.Repeat("x", maxPayload)+`"}`, "-        -                        a.b                  65538 bytes of payload")
 }
 
