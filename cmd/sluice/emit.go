@@ -87,16 +87,16 @@ func (a *app) emitCommand() *cli.Command {
 		Flags: append(
 			relayFlags(),
 			&cli.BoolFlag{Name: emitStrict, Usage: "stop at the first refused event"},
-			&cli.DurationFlag{
+			&cmdline.DurationFlag{
 				Name: emitTimeout, Usage: "give up when the relay has accepted nothing for this `DURATION`", DefaultText: "never",
 			},
-			&cli.DurationFlag{
+			&cmdline.DurationFlag{
 				Name: emitLinger, Usage: "maximum `DURATION` to wait before sending an incomplete batch", Value: publish.DefaultLinger,
 			},
 			&cli.IntFlag{
 				Name: emitBatch, Usage: "send at most `N` events per request", Value: publish.DefaultBatchLines,
 			},
-			&cli.IntFlag{
+			&cmdline.SizeFlag{
 				Name: emitBatchBytes, Usage: "maximum `SIZE` of a request", Value: publish.DefaultBatchBytes,
 			},
 			&cli.BoolFlag{Name: emitWS, Usage: "send over a WebSocket and claim the sessions"},

@@ -62,7 +62,7 @@ func (a *app) validateCommand() *cli.Command {
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: flagValidateJSON, Usage: "print one JSON object for each problem"},
 			&cli.BoolFlag{Name: flagValidateNoWarnings, Usage: "report only invalid events"},
-			&cli.IntFlag{
+			&cmdline.SizeFlag{
 				Name: flagValidateMaxBytes, Value: validate.DefaultMaxBytes,
 				Usage: "maximum `SIZE` of an event, like the relay's --max-body",
 			},
