@@ -77,7 +77,7 @@ func TestAEPWSRefused(t *testing.T) {
 	}))
 	defer s.Close()
 	env := []string{"SLUICE_URL=" + s.URL, "AEPWS_TOKEN=" + secret}
-	const refused = `: the relay refuses with 401 Unauthorized: unauthorized: bad\x1b[2J: the relay wants its token; see --token-file in sluice agent `
+	const refused = `: the relay refuses with 401 Unauthorized: unauthorized: bad\x1b[2J: the relay requires a valid token; see --token-file in sluice agent `
 	f := func(want string, args ...string) {
 		t.Helper()
 		o := agentOf(t, `{"type":"a.b","payload":1}`, env, args...)

@@ -91,7 +91,7 @@ func TestEmit(t *testing.T) {
 	f("named standard input", exitOK, `4 events in`, event(6), good, "-")
 	f("nothing", exitOK, `^sluice emit: 0 events in, 0 refused`+rest, "", empty)
 	f("socket", exitRefused, `^.*/bad\.ndjson:3: invalid-event: .*\nsluice emit: 2 events in, 1 refused`+rest, "", "--ws", bad)
-	f("strict", exitFailed, `(?s)/bad\.ndjson:3: .* 1 events in, 1 refused.*emit .*bad\.ndjson: a line is refused, line 3`, "", "--strict", bad, good)
+	f("strict", exitFailed, `(?s)/bad\.ndjson:3: .* 1 events in, 1 refused.*emit .*bad\.ndjson: stopped at a refused event, line 3`, "", "--strict", bad, good)
 	f("missing", exitFailed, `(?s)3 events in.*\nemit: open .*/missing: no such file`, "", good, missing)
 	odd := filepath.Join(t.TempDir(), "odd\x1b[2J\u202e")
 	const oddShown = `odd\\x1b\[2J\\u202e`
@@ -99,11 +99,11 @@ func TestEmit(t *testing.T) {
 	if err := os.WriteFile(odd, []byte("x\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f("an odd name", exitFailed, `(?s)^[^\n]*/`+oddShown+`:1: .*\nemit .*/`+oddShown+`: a line is refused`, "", "--strict", odd)
-	f("strict by socket", exitFailed, `(?s)/mixed\.ndjson:3: .* 2 events in, 1 refused.*a line is refused, line 3`, "", "--ws", "--strict",
+	f("an odd name", exitFailed, `(?s)^[^\n]*/`+oddShown+`:1: .*\nemit .*/`+oddShown+`: stopped at a refused event`, "", "--strict", odd)
+	f("strict by socket", exitFailed, `(?s)/mixed\.ndjson:3: .* 2 events in, 1 refused.*stopped at a refused event, line 3`, "", "--ws", "--strict",
 		writeFile(t, "mixed.ndjson", event(7)+event(8)+"x\n"+event(9)))
 	f("usage: batch", exitUsage, `at least 1`, "", "--batch", "0", good)
-	f("usage: timeout", exitUsage, `not negative`, "", "--timeout", "-1s", good)
+	f("usage: timeout", exitUsage, `not be negative`, "", "--timeout", "-1s", good)
 	f("usage: accept", exitUsage, `--accept needs --ws`, "", "--accept", "control.cancel", good)
 	f("usage: flag", exitUsage, `see sluice emit --help`, "", "--nonsense")
 	env[1] = "AEP_TOKEN=wrong"

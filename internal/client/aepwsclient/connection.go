@@ -130,7 +130,7 @@ func (s *connection) dial(ctx context.Context) error {
 	switch {
 	case err == nil && conn.Subprotocol() != aepws.Subprotocol:
 		_ = conn.CloseNow()
-		return &client.Refusal{Text: "what is at this address does not speak " + aepws.Subprotocol}
+		return &client.Refusal{Text: "the server at this address does not speak " + aepws.Subprotocol}
 	case err == nil:
 		conn.SetReadLimit(maxMessageBytes)
 		s.conn = conn

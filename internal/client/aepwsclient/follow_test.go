@@ -80,9 +80,9 @@ func TestResume(t *testing.T) {
 	if err := r.end(t); err != nil {
 		t.Error(err)
 	}
-	c.want(t, "10", "# left out an event that was there already: e9:9, which came after number 10",
-		"# left out an event that was there already: e10:10, which came after number 10", "11",
-		again, connected+"e11:11", "# left out an event that was there already: e11:11, which came after number 11", "12",
+	c.want(t, "10", "# skipped a duplicate event: e9:9, which came after number 10",
+		"# skipped a duplicate event: e10:10, which came after number 10", "11",
+		again, connected+"e11:11", "# skipped a duplicate event: e11:11, which came after number 11", "12",
 		"# 1 event replayed, live from here", again, connected+"e12:12", again, connected+"e12:12", "20")
 	if r.got != (Stats{Events: 4, NotRising: 3, Connected: 4}) {
 		t.Errorf("%+v", r.got)
@@ -126,9 +126,9 @@ func TestGaps(t *testing.T) {
 		}
 		c.want(t, append([]string{"# events after the cursor are missing: " + notice}, lines...)...)
 	}
-	left := "# left out an event that was there already: e3:3, which came after number 50"
+	left := "# skipped a duplicate event: e3:3, which came after number 50"
 	f(aepws.Replay{Gap: true, OldestCursor: "e51:51"}, "the oldest held is e51:51", left, "51", "52")
-	f(aepws.Replay{Gap: true}, "they are not held any more", left, "51", "52")
+	f(aepws.Replay{Gap: true}, "the relay no longer holds them", left, "51", "52")
 	f(aepws.Replay{Gap: true, Reason: "cursor_unknown", OldestCursor: "e3:3"}, "cursor_unknown: the oldest held is e3:3", "3", "51", "52")
 	f(aepws.Replay{Gap: true, Reason: "cursor_in_future"}, "cursor_in_future", "3", "51", "52")
 }
@@ -171,7 +171,7 @@ func TestAcknowledge(t *testing.T) {
 	if strings.Join(got, " ") != "e1 e3 e1 e4" {
 		t.Errorf("acknowledged %v", got)
 	}
-	c.want(t, "1", "2", "3", "# the relay sends again: e1, attempt 2", "4")
+	c.want(t, "1", "2", "3", "# redelivered: e1, attempt 2", "4")
 	if r.got.Redelivered != 1 || r.got.NotRising != 1 {
 		t.Errorf("%+v", r.got)
 	}
@@ -195,7 +195,7 @@ func TestNoAcknowledgementWithoutFlush(t *testing.T) {
 	}
 }
 
-// B60: what the relay left out is told; a subscription that expires is made
+// B60: what the relay dropped is told; a subscription that expires is made
 // anew behind what the relay names as its last, if that is further.
 func TestSlowReader(t *testing.T) {
 	expired := func(w *wire, last string) []byte {
@@ -226,8 +226,8 @@ func TestSlowReader(t *testing.T) {
 		t.Error(err)
 	}
 	const slow = "# the subscription has expired: subscription_error: consumer_too_slow: too slow; subscribing again"
-	c.want(t, "# the relay left out 3 events: too slow for it", "5", slow, "# events after the cursor are missing: the oldest held is e12:12",
-		"12", slow, "13", "# the subscription has expired: it came to its time; subscribing again", "14")
+	c.want(t, "# the relay dropped 3 events because this client reads too slowly", "5", slow, "# events after the cursor are missing: the oldest held is e12:12",
+		"12", slow, "13", "# the subscription has expired: it reached its expiry time; subscribing again", "14")
 	if r.got != (Stats{Events: 4, Dropped: 3, Gaps: 1, Connected: 1}) {
 		t.Errorf("%+v", r.got)
 	}
@@ -257,7 +257,7 @@ func TestExpiresAgainAndAgain(t *testing.T) {
 	if got := strings.Count(c.lines(), "has expired"); got != maxExpiries {
 		t.Errorf("%d times\n%s", got, c.lines())
 	}
-	c.await(t, "# connection lost: the subscription expires again and again: it came to its time; connecting again")
+	c.await(t, "# connection lost: the subscription keeps expiring: it reached its expiry time; connecting again")
 }
 
 // AEPWSCLIENT-3: what cannot be read, or is hostile, is left out and told, escaped; the

@@ -48,7 +48,7 @@ const (
 	Gap
 	// Replayed: a replay of Count events is over, what follows is live (B52).
 	Replayed
-	// Dropped: the relay left out Count events (B60).
+	// Dropped: the relay dropped Count events (B60).
 	Dropped
 	// Redelivered: the relay sends an event again (B58).
 	Redelivered
@@ -90,17 +90,17 @@ func (n Notice) String() string {
 	case Replayed:
 		return counted64(n.Count, "event") + " replayed, live from here"
 	case Dropped:
-		return "the relay left out " + counted64(n.Count, "event") + ": too slow for it"
+		return "the relay dropped " + counted64(n.Count, "event") + " because this client reads too slowly"
 	case Redelivered:
-		return "the relay sends again: " + n.Text
+		return "redelivered: " + n.Text
 	case NotRising:
-		return "left out an event that was there already: " + n.Text
+		return "skipped a duplicate event: " + n.Text
 	case Expired:
 		return "the subscription has expired: " + n.Text + "; subscribing again"
 	case Told:
 		return "the relay says " + n.Text
 	case Malformed:
-		return "left out a message that cannot be read: " + n.Text
+		return "skipped an unreadable message: " + n.Text
 	case Unsaved:
 		return "the cursor cannot be saved: " + n.Text
 	}

@@ -252,7 +252,7 @@ func TestFollowOneRelay(t *testing.T) {
 		}
 	}
 	close(hold)
-	c.await(t, "# the relay sends again: f1, attempt 2")
+	c.await(t, "# redelivered: f1, attempt 2")
 	if err := f.end(t); err != nil || f.got.Events != 2 || f.got.Redelivered == 0 {
 		t.Errorf("%v, %+v\n%s", err, f.got, c.lines())
 	}

@@ -130,7 +130,7 @@ func (f *follower) created(a *answer) {
 		text = client.Join(text, "the oldest held is "+a.Replay.OldestCursor)
 	}
 	if text == "" {
-		text = "they are not held any more"
+		text = "the relay no longer holds them"
 	}
 	f.sink.Notice(Notice{Kind: Gap, Text: client.Clean(text)})
 	switch a.Replay.Reason {
@@ -144,10 +144,10 @@ func (f *follower) created(a *answer) {
 func (f *follower) expired(a *answer) error {
 	text := a.Error.words()
 	if text == "" {
-		text = "it came to its time"
+		text = "it reached its expiry time"
 	}
 	if f.expiries++; f.expiries > maxExpiries {
-		return errors.New("the subscription expires again and again: " + text)
+		return errors.New("the subscription keeps expiring: " + text)
 	}
 	f.sink.Notice(Notice{Kind: Expired, Text: text})
 	if last := a.Error.Details.LastCursor; numberOf(last) > f.last {

@@ -68,7 +68,7 @@ func judge(res *http.Response, body []byte, n int, advice client.Advice) (answer
 
 func refusalText(b refusalBody) string {
 	if b.Error == "control-requires-duplex" {
-		return "a command, which travels on a WebSocket only: see --ws and sluice control"
+		return "commands need a WebSocket: use --ws or sluice control"
 	}
 	return client.Clean(client.Join(b.Error, b.Detail))
 }

@@ -36,7 +36,7 @@ var (
 	// ErrNoRoute means that no agent, or more than one, claims the session.
 	ErrNoRoute = errors.New("the command has no target")
 	// ErrUnauthorized means that the relay does not route commands.
-	ErrUnauthorized = errors.New("the relay takes no commands")
+	ErrUnauthorized = errors.New("the relay does not accept commands")
 )
 
 // Decision is what became of a command.
@@ -241,7 +241,7 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 			}
 		case <-alarm.C:
 			if time.Since(heard) > silence {
-				return false, fmt.Errorf("the relay has said nothing for %v", silence)
+				return false, fmt.Errorf("no message from the relay for %v", silence)
 			}
 			err = conn.write(ctx, []byte(`{"type":"ping"}`))
 		case <-c.window.C:

@@ -54,7 +54,7 @@ func (o *outage) wait(ctx context.Context, failure error) error {
 // over ends the outage and resets the back-off.
 func (o *outage) over() {
 	if !o.begun.IsZero() {
-		o.notice(fmt.Sprintf("the relay takes events again, after %v", time.Since(o.begun).Round(time.Millisecond)))
+		o.notice(fmt.Sprintf("the relay accepts events again after %v", time.Since(o.begun).Round(time.Millisecond)))
 	}
 	o.begun = time.Time{}
 	o.backoff.Reset()

@@ -260,7 +260,7 @@ func TestRetries(t *testing.T) {
 	if wait := at[4].Sub(at[3]); wait < time.Second {
 		t.Errorf("came back after %v, was asked for 1 s", wait)
 	}
-	if len(l.notices) != 2 || !strings.Contains(l.notices[0], "trying again") || !strings.Contains(l.notices[1], "takes events again") {
+	if len(l.notices) != 2 || !strings.Contains(l.notices[0], "trying again") || !strings.Contains(l.notices[1], "accepts events again") {
 		t.Errorf("an outage is told once, and its end: %q", l.notices)
 	}
 	if l.progress != int64(len(strings.Join(numbers(30), "\n"))+1) {

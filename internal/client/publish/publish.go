@@ -30,7 +30,7 @@ var (
 	// ErrGaveUp means that the relay accepted nothing for Options.Timeout.
 	ErrGaveUp = errors.New("gave up")
 	// ErrRefusedLine means that a line was refused and Options.Strict is set.
-	ErrRefusedLine = errors.New("a line is refused")
+	ErrRefusedLine = errors.New("stopped at a refused event")
 	// ErrInput means that the input could not be read to its end.
 	ErrInput = errors.New("cannot read the input")
 )

@@ -185,7 +185,7 @@ func (s *stream) drive(ctx context.Context, conn *socketConn, in *inbox) (done b
 		case <-alarm.C:
 			switch quiet := time.Since(heard); {
 			case quiet > silence+idlePing, !idle && quiet > silence:
-				return false, fmt.Errorf("the relay has said nothing for %v", quiet.Round(time.Second))
+				return false, fmt.Errorf("no message from the relay for %v", quiet.Round(time.Second))
 			case idle && quiet > idlePing:
 				if err := conn.write(ctx, []byte(`{"type":"ping"}`)); err != nil {
 					return false, s.broken(in, err)
@@ -261,11 +261,11 @@ func (s *stream) inspect(text []byte) (session, reason string) {
 	}
 	typ, ok := s.scanner.Type()
 	if !ok || !strings.Contains(string(typ), ".") {
-		return "", "invalid-event: type is no string with a dot"
+		return "", "invalid-event: type must be a string with a dot, such as run.started"
 	}
 	ordinary := aep.ClassOf(string(typ)) == aep.ClassOrdinary
 	if id, ok := s.scanner.StringMember("id"); !ok || id == "" {
-		return "", "invalid-event: id is missing or no string"
+		return "", "invalid-event: id must be a non-empty string"
 	}
 	if ordinary {
 		session, _ = s.scanner.StringMember("session")
