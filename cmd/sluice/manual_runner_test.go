@@ -25,7 +25,17 @@ var (
 	}
 	examplePorts = regexp.MustCompile(`\b(87[89]\d|8000)\b`)
 	exampleTools = regexp.MustCompile(`\b(curl|gzip|jq|node|openssl|python3)\s`)
+	// tooOld reports whether an interpreter lacks what the examples use.
+	tooOld = map[string]func() bool{
+		"node":    cachedFailure("node", "--experimental-websocket", "-e", "WebSocket"),
+		"python3": cachedFailure("python3", "-c", "import sys; assert sys.version_info >= (3, 10)"),
+	}
 )
+
+// cachedFailure returns a function that reports whether a command fails.
+func cachedFailure(name string, args ...string) func() bool {
+	return sync.OnceValue(func() bool { return exec.Command(name, args...).Run() != nil })
+}
 
 // programScript runs the test binary as sluice. No variable tells doctor where
 // the admin listener is, so it gets a flag.
@@ -58,7 +68,7 @@ func newExampleRunner(t *testing.T, env ...string) *exampleRunner {
 	r.env = []string{"TEST_BINARY=" + self, "HOME=" + r.dir, "PATH=" + r.dir + "/bin:" + os.Getenv("PATH")}
 	defaults := []string{
 		"AEP_HOST=127.0.0.1", "AEP_PORT=8787", "SLUICE_ADMIN=127.0.0.1:8788", "SLUICE_URL=http://127.0.0.1:8787",
-		"PYTHONUNBUFFERED=1", "GORACE=atexit_sleep_ms=0",
+		"PYTHONUNBUFFERED=1", "NODE_OPTIONS=--experimental-websocket --no-warnings", "GORACE=atexit_sleep_ms=0",
 	}
 	for _, variable := range append(defaults, env...) {
 		r.env = append(r.env, r.rewrite(variable))
@@ -140,8 +150,8 @@ func (r *exampleRunner) serve(script string) {
 func (r *exampleRunner) launch(ctx context.Context, e example) *exec.Cmd {
 	args := append(slices.Clone(interpreters[e.language]), r.rewrite(e.text))
 	for _, tool := range exampleTools.FindAllStringSubmatch(strings.Join(args, " "), -1) {
-		if _, err := exec.LookPath(tool[1]); err != nil {
-			r.t.Skipf("the example in line %d needs %s", e.line, tool[1])
+		if _, err := exec.LookPath(tool[1]); err != nil || tooOld[tool[1]] != nil && tooOld[tool[1]]() {
+			r.t.Skipf("the example in line %d needs a recent %s", e.line, tool[1])
 		}
 	}
 	out, err := os.CreateTemp(r.dir, ".output")

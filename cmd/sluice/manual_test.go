@@ -112,3 +112,23 @@ func exampleUnder(t *testing.T, page, heading, language string) example {
 	t.Fatalf("%s has no %s block under %q", page, language, heading)
 	return example{}
 }
+
+// A page shows a program of docs/examples, where the linters check it, exactly as
+// it is there. With -update, the test copies the programs into the pages.
+func TestManualShowsCurrentPrograms(t *testing.T) {
+	for _, name := range manualPages(t) {
+		page := manualPage(t, name)
+		for _, e := range examplesOf(page) {
+			program, err := os.ReadFile(filepath.Join(repository, "docs/examples", e.argument))
+			if e.mode != "file" || err != nil || string(program) == e.text {
+				continue
+			}
+			page = strings.Replace(page, e.text, string(program), 1)
+			if !*update {
+				t.Errorf("%s:%d differs from docs/examples/%s: run this test with -update", name, e.line, e.argument)
+			} else if err := os.WriteFile(filepath.Join(repository, "docs", name), []byte(page), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
