@@ -1,0 +1,83 @@
+package main
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// Every fenced block of the manual is run, names its test, or says why it cannot
+// run. See [example] for the marks.
+func TestManualCoversEveryExample(t *testing.T) {
+	tests := declaredTests(t)
+	for _, name := range manualPages(t) {
+		page := manualPage(t, name)
+		for _, e := range examplesOf(page) {
+			if !isCovered(page, e, tests) {
+				t.Errorf("docs/%s:%d: no test covers this block (mode %q, argument %q): see manual_test.go", name, e.line, e.mode, e.argument)
+			}
+		}
+	}
+}
+
+func TestManualCoverageRules(t *testing.T) {
+	f := func(pageMode, mode, language string, want bool) {
+		t.Helper()
+		page := "<!-- examples: " + pageMode + " -->\n  <!-- example: " + mode + " -->\n  ```" + language + "\n  x\n  ```\n"
+		if got := isCovered(page, examplesOf(page)[0], map[string]bool{"TestA": true}); got != want {
+			t.Errorf("covered = %v:\n%s", got, page)
+		}
+	}
+	f("run", "", "sh", true)
+	f("run", "", "yaml", false)
+	f("run", "output", "text", true)
+	f("run", "typo", "sh", false)
+	f("", "", "sh", false)
+	f("", "output", "text", false)
+	f("", "skip needs root", "sh", true)
+	f("", "skip", "sh", false)
+	f("", "test TestA", "sh", true)
+	f("run", "test TestGone", "sh", false)
+	f("test TestA", "", "text", true)
+	f("test TestGone", "", "text", false)
+}
+
+func isCovered(page string, e example, tests map[string]bool) bool {
+	mark := pageMark.FindStringSubmatch(page)
+	runs := mark != nil && mark[1] == "run"
+	tested := mark != nil && mark[1] == "test" && tests[mark[2]]
+	switch e.mode {
+	case "skip":
+		return e.argument != ""
+	case "test":
+		return tests[e.argument]
+	case "file", "output":
+		return tested || runs
+	case "", "run", "serve", "background":
+		return tested || runs && interpreters[e.language] != nil
+	}
+	return false
+}
+
+// declaredTests returns the names of the repository's Go tests.
+func declaredTests(t *testing.T) map[string]bool {
+	declaration := regexp.MustCompile(`\nfunc (Test\w+)\(`)
+	tests := map[string]bool{}
+	err := filepath.WalkDir(repository, func(file string, _ fs.DirEntry, _ error) error {
+		if !strings.HasSuffix(file, "_test.go") {
+			return nil
+		}
+		text, err := os.ReadFile(file)
+		for _, match := range declaration.FindAllSubmatch(text, -1) {
+			tests[string(match[1])] = true
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tests
+}
