@@ -116,7 +116,7 @@ func TestFirehose(t *testing.T) {
 	tail("elsewhere", exitFailed, "", `404 Not Found: there is no repository stream`, "--url", strings.TrimPrefix(env[0], "SLUICE_URL=")+"/none")
 	tail("usage: cursor", exitUsage, "", `--cursor: cursor is not a decimal number .*"-1"`, "--cursor=-1")
 	tail("usage: empty", exitUsage, "", `--cursor is empty`, "--cursor", "")
-	tail("usage: exclude", exitUsage, "", `"info" is none of commit, sync, identity, account`, "--exclude", "sync,info")
+	tail("usage: exclude", exitUsage, "", `"info" is not one of commit, sync, identity, account`, "--exclude", "sync,info")
 	tail("usage: both", exitUsage, "", `--json or --raw`, "--json", "--raw")
 	tail("usage: count", exitUsage, "", `at least 1`, "--count", "0")
 	tail("usage: argument", exitUsage, "", `takes no argument`, "x")
