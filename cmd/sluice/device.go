@@ -63,7 +63,8 @@ func (a *app) deviceCommand() *cli.Command {
 		Usage:           "keep rows and files in sync, encrypted, over sync relays",
 		Description:     deviceHelp,
 		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		OnUsageError:    deviceUsageError,
+		Flags:           []cli.Flag{deviceDirFlag()},
 		Commands: []*cli.Command{
 			a.deviceInitCommand(), a.deviceRestoreCommand(), a.deviceRelayCommand(),
 			a.devicePutCommand(), a.deviceGetCommand(), a.deviceListCommand(), a.deviceDeleteCommand(),
@@ -72,19 +73,25 @@ func (a *app) deviceCommand() *cli.Command {
 			a.deviceExportCommand(), a.devicePurgeCommand(), a.deviceRekeyCommand(),
 			a.deviceSchemaCommand(), a.deviceRepairClockCommand(),
 		},
-		Action: sayWhichCommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, repair-clock, purge or rekey"),
+		Action: requireSubcommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, repair-clock, purge or rekey"),
 	}
 }
 
-// sayWhichCommand is like requireSubcommand but does not echo the argument,
-// which may be a recovery phrase.
-func sayWhichCommand(names string) cli.ActionFunc {
-	return func(_ context.Context, cmd *cli.Command) error {
-		what := "say which command"
-		if cmd.Args().Present() {
-			what = "there is no such command"
+func deviceDirFlag() cli.Flag {
+	return &cli.StringFlag{Name: flagDeviceDir, Usage: "the device's `DIR` [" + envDevice + "]", DefaultText: "./" + defaultDevice}
+}
+
+// inheritFlags lets the named flags stand before a subcommand as well as after
+// it. Both commands declare them, so that both list them in their help.
+func inheritFlags(names ...string) cli.BeforeFunc {
+	return func(ctx context.Context, cmd *cli.Command) (_ context.Context, err error) {
+		parent := cmd.Lineage()[1]
+		for _, name := range names {
+			if parent.IsSet(name) && !cmd.IsSet(name) {
+				err = errors.Join(err, cmd.Set(name, fmt.Sprint(parent.Value(name))))
+			}
 		}
-		return cmdline.UsageError{Err: fmt.Errorf("%s: %s: see %s --help", what, names, cmd.FullName())}
+		return ctx, err
 	}
 }
 
@@ -126,11 +133,8 @@ func (a *app) deviceSubcommand(name, usage, arguments, description string,
 		// An address or a name may hold commas.
 		DisableSliceFlagSeparator: true,
 		OnUsageError:              deviceUsageError,
-		Flags: append([]cli.Flag{
-			&cli.StringFlag{
-				Name: flagDeviceDir, Usage: "the device's `DIR` [" + envDevice + "]", DefaultText: "./" + defaultDevice,
-			},
-		}, flags...),
+		Flags:                     append([]cli.Flag{deviceDirFlag()}, flags...),
+		Before:                    inheritFlags(flagDeviceDir),
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			ctx, stop := a.untilSignal(ctx)
 			defer stop()

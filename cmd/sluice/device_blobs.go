@@ -77,7 +77,7 @@ func (r *deviceRun) attach(ctx context.Context) error {
 	if err := notEmpty(r.cmd, flagDeviceMIME); err != nil {
 		return r.usage("%s", err)
 	}
-	input, name := r.stdin(ctx), "stdin"
+	input, name := stoppableStdin(ctx, r.cmd), "stdin"
 	if args[0] != "-" {
 		f, err := os.Open(args[0])
 		if err != nil {

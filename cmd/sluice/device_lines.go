@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -14,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/device"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
@@ -33,7 +33,7 @@ const (
 // these into transactions.
 type rowLines struct {
 	name    string // of the input
-	in      *bufio.Reader
+	in      *input.Reader
 	put     func(...devicestore.Edit) ([]devicestore.Row, error)
 	line    int64 // number of the line that was read last
 	batch   []devicestore.Edit
@@ -52,17 +52,17 @@ func (r *deviceRun) putLines(ctx context.Context) error {
 	case file == "":
 		return r.usage("--%s is empty", flagDeviceLines)
 	}
-	name, input := "stdin", r.stdin(ctx)
+	name, source := "stdin", stoppableStdin(ctx, r.cmd)
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = f.Close() }() // read-only
-		name, input = file, f
+		name, source = file, f
 	}
 	return r.with(func(d *device.Device) error {
-		l := &rowLines{name: name, in: bufio.NewReaderSize(input, maxLineBytes), put: d.Put}
+		l := &rowLines{name: name, in: input.NewReader(source, maxLineBytes), put: d.Put}
 		err := l.run(ctx)
 		if l.blobs > 0 {
 			r.say("%d rows of the table %s left out: attach their files", l.blobs, blobTable)
@@ -104,6 +104,9 @@ func (l *rowLines) run(ctx context.Context) error {
 
 // stopped returns the error for the line at which writing stopped.
 func (l *rowLines) stopped(line int64, err error) error {
+	if _, format := errors.AsType[*input.FormatError](err); format {
+		return fmt.Errorf("%s: %w", l.name, err) // it names the line itself
+	}
 	return fmt.Errorf("%s:%d: %w; the lines before it are written", l.name, line, err)
 }
 
@@ -133,21 +136,18 @@ func (l *rowLines) flush() error {
 // next returns the next row, or io.EOF.
 func (l *rowLines) next() (devicestore.Edit, error) {
 	for {
-		text, err := l.in.ReadSlice('\n')
-		l.line++
+		record, err := l.in.Next()
+		l.line = record.Line
 		switch {
-		case errors.Is(err, bufio.ErrBufferFull):
-			return devicestore.Edit{}, fmt.Errorf("the line has more than %d bytes (fixed limit)", maxLineBytes)
-		case err != nil && !errors.Is(err, io.EOF):
+		case err != nil:
+			l.line = l.in.Line()
 			return devicestore.Edit{}, err
-		case err != nil && len(text) == 0:
-			l.line--
-			return devicestore.Edit{}, io.EOF
+		case errors.Is(record.Err, input.ErrTooLong):
+			return devicestore.Edit{}, fmt.Errorf("the line has more than %d bytes (fixed limit)", maxLineBytes)
+		case record.Err != nil:
+			return devicestore.Edit{}, record.Err
 		}
-		if text = bytes.TrimSpace(text); len(text) == 0 {
-			continue
-		}
-		edit, err := parseRowLine(text)
+		edit, err := parseRowLine(record.Text)
 		if err == nil && edit.Table == blobTable {
 			l.blobs++
 			continue

@@ -33,7 +33,7 @@ func (a *app) deviceRelayCommand() *cli.Command {
 			a.deviceSubcommand("remove", "sync over a relay no more", "URL", deviceRelayHelp, (*deviceRun).relayRemove),
 			a.deviceSubcommand("list", "print the relays, one a line", "", deviceRelayHelp, (*deviceRun).relayList),
 		},
-		Action: sayWhichCommand("add, remove or list"),
+		Action: requireSubcommand("add, remove or list"),
 	}
 }
 

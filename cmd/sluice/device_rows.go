@@ -11,6 +11,8 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/input"
+	"github.com/sluice-relay/sluice/internal/cmdline"
 	"github.com/sluice-relay/sluice/internal/device"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
@@ -107,7 +109,7 @@ func (a *app) deviceExportCommand() *cli.Command {
 
 func (a *app) devicePurgeCommand() *cli.Command {
 	return a.deviceSubcommand("purge", "forget rows that were deleted long ago", "", devicePurgeHelp, (*deviceRun).purge,
-		&cli.DurationFlag{Name: flagDeviceOlder, Usage: "`AGE` of the deletion, at least", Value: defaultPurgeAge},
+		&cmdline.DurationFlag{Name: flagDeviceOlder, Usage: "`AGE` of the deletion, at least", Value: defaultPurgeAge},
 		deviceSyncFlag())
 }
 
@@ -121,7 +123,7 @@ func (r *deviceRun) put(ctx context.Context) error {
 	}
 	row := []byte(args[2])
 	if args[2] == "-" {
-		if row, err = readBounded(r.stdin(ctx), maxLineBytes); err != nil {
+		if row, err = readBounded(input.Decode(stoppableStdin(ctx, r.cmd)), maxLineBytes); err != nil {
 			return fmt.Errorf("standard input: %w", err)
 		}
 	}

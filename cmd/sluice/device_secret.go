@@ -80,7 +80,7 @@ func (r *deviceRun) secret(ctx context.Context) (string, error) {
 	case file == "" && r.cmd.IsSet(flagDevicePhraseFile):
 		return "", r.usage("--%s is empty", flagDevicePhraseFile)
 	case file != "":
-		return device.ReadCredential(file, r.stdin(ctx))
+		return device.ReadCredential(file, stoppableStdin(ctx, r.cmd))
 	}
 	switch text, err := cleanPhrase(r.variable(envDevicePhrase)); {
 	case err != nil:

@@ -3,15 +3,17 @@ package main
 import (
 	"context"
 	"io"
+
+	"github.com/urfave/cli/v3"
 )
 
 // stdinBytes is how much of standard input is read at once.
 const stdinBytes = 64 << 10
 
-// stdin returns standard input as a reader that ctx can interrupt while it
-// blocks.
-func (r *deviceRun) stdin(ctx context.Context) io.Reader {
-	return &stoppable{ctx: ctx, in: r.cmd.Root().Reader, done: make(chan readResult, 1)}
+// stoppableStdin returns standard input as a reader that ctx can interrupt while
+// it blocks.
+func stoppableStdin(ctx context.Context, cmd *cli.Command) io.Reader {
+	return &stoppable{ctx: ctx, in: cmd.Root().Reader, done: make(chan readResult, 1)}
 }
 
 // stoppable reads until its context ends. It then abandons a pending read and

@@ -85,6 +85,7 @@ func (a *app) syncCommand() *cli.Command {
 		Description:     syncHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
+		Flags:           syncFlags(),
 		Commands: []*cli.Command{
 			syncSubcommand("status", "print owners, bytes, sequence numbers and epochs", "", a.runSyncStatus,
 				&cli.IntFlag{Name: flagSyncOwners, Usage: "list the `N` owners with the most bytes"},
@@ -98,6 +99,17 @@ func (a *app) syncCommand() *cli.Command {
 	}
 }
 
+// syncFlags returns the flags that all subcommands of sync take.
+func syncFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{
+			Name: flagSyncData, Usage: "the relay's data `DIR`, a database file, or - for standard input [" + config.EnvData + "]",
+			DefaultText: defaultData(),
+		},
+		&cli.BoolFlag{Name: flagSyncJSON, Usage: "print one JSON object"},
+	}
+}
+
 // syncSubcommand builds a subcommand of sync that takes no arguments.
 func syncSubcommand(name, usage, description string, run func(context.Context, *cli.Command) error, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
@@ -106,17 +118,12 @@ func syncSubcommand(name, usage, description string, run func(context.Context, *
 		Description:     description,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
-		Flags: append([]cli.Flag{
-			&cli.StringFlag{
-				Name: flagSyncData, Usage: "the relay's data `DIR`, or a database file [" + config.EnvData + "]",
-				DefaultText: defaultData(),
-			},
-			&cli.BoolFlag{Name: flagSyncJSON, Usage: "print one JSON object"},
-		}, flags...),
+		Flags:           append(syncFlags(), flags...),
+		Before:          inheritFlags(flagSyncData, flagSyncJSON),
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 			defer stop()
-			err := run(ctx, cmd)
+			err := withSyncData(ctx, cmd, run)
 			if _, usage := errors.AsType[cmdline.UsageError](err); err == nil || usage || err.Error() == "" {
 				return err
 			}

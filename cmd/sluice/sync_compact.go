@@ -47,7 +47,7 @@ func (a *app) syncCompactCommand() *cli.Command {
 		&cli.StringFlag{
 			Name: flagURL, Usage: "the relay's address: http, https or unix:/path [" + envURL + "]", DefaultText: client.DefaultURL,
 		},
-		&cli.DurationFlag{Name: flagSyncTimeout, Usage: "how `LONG` to wait for the relay's answer", Value: 10 * time.Minute},
+		&cmdline.DurationFlag{Name: flagSyncTimeout, Usage: "how `LONG` to wait for the relay's answer", Value: 10 * time.Minute},
 		&cli.BoolFlag{Name: flagSyncOffline, Usage: "compact the database of a stopped relay, without one"})
 }
 

@@ -6,6 +6,21 @@ import (
 	"strings"
 )
 
+// buildVersion is set by the linker (make build).
+var buildVersion string
+
+// version returns the version set by the linker, else the module's version,
+// else "dev".
+func version() string {
+	if buildVersion != "" {
+		return buildVersion
+	}
+	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" && info.Main.Version != "(devel)" {
+		return info.Main.Version
+	}
+	return "dev"
+}
+
 // buildCommit is set by the linker (see the Makefile).
 var buildCommit string
 
