@@ -31,36 +31,34 @@ const (
 	flagDeviceSync = "sync"
 )
 
-const deviceHelp = `A device of the encrypted sync relay: a directory that holds all rows and files of
-one owner, readable here, encrypted everywhere else. Relays only pass on what they
-cannot read; each device has a full copy.
+const deviceHelp = `A device is a directory with a full copy of one owner's rows and files. Devices sync
+through relays, which see only encrypted data.
 
    sluice device init --relay https://relay.example > phrase.txt
    sluice device put notes today '{"text":"hello"}'
    sluice device sync
    sluice device status
 
-Another machine of the same owner:
+On the owner's other machines:
 
    sluice device restore --phrase-file phrase.txt --relay https://relay.example
    sluice device sync
    sluice device get notes today
    sluice device watch
 
-Rows are JSON objects, named by a table and an id. Commands write to the directory
-and return, with or without a network; sync exchanges with the relays once, watch
-does it all the time. Several commands may use one directory at once. Of two edits
-of one row, the later one wins on every device.
+Rows are JSON objects, named by a table and an id. Writes work offline. "sync" exchanges
+changes with the relays once, and "watch" does so continuously. Several commands may
+use one directory at once. If two devices edit a row, the later edit wins everywhere.
 
 The directory is --dir, or ` + envDevice + `, or ./` + defaultDevice + `. Its rows and its
-key are not encrypted: it is for the owner's eyes, as any home directory.
+key are not encrypted, so keep it private.
 
 Exit codes: 0 done, 1 failed, 78 the command line is wrong.`
 
 func (a *app) deviceCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "device",
-		Usage:           "keep rows and files in sync, encrypted, over sync relays",
+		Usage:           "sync rows and files with end-to-end encryption",
 		Description:     deviceHelp,
 		HideHelpCommand: true,
 		OnUsageError:    deviceUsageError,
@@ -146,7 +144,7 @@ func (a *app) deviceSubcommand(name, usage, arguments, description string,
 			case platform.BrokenPipe(r.out.err) && !errors.Is(err, errHidden):
 				return nil // the pipe's reader has exited
 			case ctx.Err() != nil && errors.Is(err, context.Canceled):
-				return fmt.Errorf("%s: interrupted; what was written stays, the rest goes on with the next run", r.name())
+				return fmt.Errorf("%s: interrupted; completed work is saved, and the next run continues from there", r.name())
 			}
 			return fmt.Errorf("%s: %s", r.name(), render.Escape(r.explain(err)))
 		},

@@ -29,8 +29,8 @@ func absentDevice(dir string, err error) error {
 	if _, failed := os.Stat(filepath.Join(dir, "device.db")); failed == nil {
 		return fmt.Errorf("%w: write the owner's phrase to %s, as one line and with mode 0600", err, credential)
 	}
-	return fmt.Errorf("there is no device in %s: \"sluice device init\" makes one for a new owner, "+
-		"\"sluice device restore\" one more of an owner; --%s or %s names another directory", dir, flagDeviceDir, envDevice)
+	return fmt.Errorf("there is no device in %s: \"sluice device init\" creates one for a new owner, "+
+		"\"sluice device restore\" creates one for an existing owner; --%s or %s names another directory", dir, flagDeviceDir, envDevice)
 }
 
 // presentDevice adds advice to the error for a device that already exists.
@@ -57,7 +57,7 @@ func deviceAdvice(err error) string {
 		return `every sync tries them again; "sluice device damaged" lists them, and with --accept gives up on them`
 	}
 	if errors.Is(err, device.ErrRekeyUnready) {
-		return "try again when the relay is there, or use --" + flagDeviceForce + " and lose what only it has"
+		return "try again when the relay is reachable, or use --" + flagDeviceForce + " and lose any data that only this relay has"
 	}
 	if refusal, ok := errors.AsType[*device.Refusal](err); ok {
 		return refusalAdvice(refusal)
@@ -70,18 +70,18 @@ func deviceAdvice(err error) string {
 	case errors.Is(err, devicestore.ErrNewerRow):
 		return "upgrade the app, then run \"sluice device schema VERSION\""
 	case errors.Is(err, sqldb.ErrBusy):
-		return "another process is writing to this device for long; try again"
+		return "timed out waiting for another process to finish writing; try again"
 	case errors.Is(err, sqldb.ErrNewerSchema):
-		return "a newer sluice wrote it: use that one"
+		return "upgrade sluice to open it"
 	case errors.Is(err, devicestore.ErrOwnerChanged):
 		return "another command has just re-keyed it; run this one again"
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return "the relay speaks http there, not https"
 	case errors.Is(err, os.ErrPermission):
-		return "run the command as the user whose device this is"
+		return "run the command as the user who owns the device's directory"
 	}
 	if isNetworkError(err) {
-		return "is the relay up, and the network? nothing is lost, and the next sync goes on"
+		return "check the relay and the network; nothing is lost, and the next sync continues"
 	}
 	return ""
 }
@@ -104,21 +104,21 @@ func refusalAdvice(r *device.Refusal) string {
 	}
 	switch r.Status {
 	case http.StatusUnauthorized:
-		return "this owner was first at that relay with another token, or something between asks for one; is it the right address?"
+		return "the relay knows this owner by another token, or a proxy requires authentication; check the address"
 	case http.StatusForbidden:
-		return "the relay takes no more owners, or not this one: ask who runs it, or use another"
+		return "the relay does not accept this owner, or any new ones: ask its operator, or use another relay"
 	case http.StatusGone:
-		return "the owner is closed there, by a re-key on another device: \"sluice device rekey --phrase-file FILE\" with the " +
-			"new phrase follows it, \"sluice device rekey\" makes a new owner"
+		return "a re-key on another device closed this owner: run \"sluice device rekey --phrase-file FILE\" with the " +
+			"new phrase, or \"sluice device rekey\" to create a new owner"
 	case http.StatusRequestEntityTooLarge:
-		return "the relay has no room for it: delete files, delete rows and purge, or ask who runs it for a higher limit; what is there stays readable"
+		return "the relay has no room for it: delete files, delete rows and purge, or ask its operator for a higher limit; stored data stays readable"
 	case http.StatusTooManyRequests:
-		return "the relay asks for a pause: it is tried again in some minutes"
+		return "the relay's rate limit was reached: the device retries in a few minutes"
 	case http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusNotImplemented:
 		return "is it the address of a sync relay?"
 	}
 	if r.Status >= http.StatusInternalServerError {
-		return "the relay is in trouble: nothing is lost, try again later"
+		return "the relay has a server error: nothing is lost, try again later"
 	}
 	return ""
 }

@@ -30,13 +30,12 @@ const (
 // sniffBytes is how much of a file is used to detect its content type.
 const sniffBytes = 512
 
-const deviceAttachHelp = `Takes a file into the device, and prints the id under which every device of the
-owner can fetch it:
+const deviceAttachHelp = `Stores a file and prints its ID, which the owner's other devices use to fetch it:
 
    sluice device attach picture.jpg
    tar c photos | sluice device attach --mime application/x-tar -
 
-The content is encrypted in pieces of 256 KiB, and goes to the relays with the next
+The content is encrypted in chunks of 256 KiB, and goes to the relays with the next
 sync. It is described by a row of the table blob: "sluice device list blob" shows
 those, and "sluice device delete blob ID" deletes a file. The next sync frees its space,
 here and at the relays. A file has no name; to give it one, store its id in a row:
@@ -53,13 +52,12 @@ const deviceFetchHelp = `Writes an attached file:
    sluice device fetch BLOB picture.jpg
    sluice device fetch BLOB > picture.jpg
 
-Pieces that are not here are fetched from the relays, and kept: an interrupted fetch
-goes on where it ended. Each is checked before it is decrypted, and the whole before
-anything is written. A FILE that is there is replaced when all is well. On a terminal
-a FILE is needed, or - to write there.`
+Missing chunks are downloaded and kept, so an interrupted fetch resumes. Each chunk
+and the whole file are verified before anything is written or an existing FILE is
+replaced. If standard output is a terminal, pass a FILE, or - to print it anyway.`
 
 func (a *app) deviceAttachCommand() *cli.Command {
-	return a.deviceSubcommand("attach", "take a file into the device", "FILE|-", deviceAttachHelp, (*deviceRun).attach,
+	return a.deviceSubcommand("attach", "store a file and print its ID", "FILE|-", deviceAttachHelp, (*deviceRun).attach,
 		&cli.StringFlag{Name: flagDeviceMIME, Usage: "`TYPE` of the content", DefaultText: "by name or content"},
 		&cli.BoolFlag{Name: flagDeviceReuse, Usage: "return an existing attachment with the same content, if there is one"},
 		deviceJSONFlag("print the row that describes it"), deviceSyncFlag())

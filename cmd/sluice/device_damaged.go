@@ -33,7 +33,7 @@ to restore one, write it again on a device that has it.`
 func (a *app) deviceDamagedCommand() *cli.Command {
 	return a.deviceSubcommand("damaged", "list missing events, or accept their loss", "", deviceDamagedHelp, (*deviceRun).damaged,
 		&cli.BoolFlag{Name: flagDeviceAccept, Usage: "accept the loss of all missing events"},
-		deviceJSONFlag("print one object a line"))
+		deviceJSONFlag("print one JSON object per line"))
 }
 
 func (r *deviceRun) damaged(context.Context) error {

@@ -22,56 +22,55 @@ const (
 	flagDeviceSchema = "schema-version"
 )
 
-const deviceInitHelp = `Makes a new owner and its first device, and prints the phrase:
+const deviceInitHelp = `Creates an owner and its first device, and prints the recovery phrase:
 
    sluice device init > phrase.txt
    sluice device init --words 24 --name laptop --relay https://relay.example
 
-The phrase alone goes to standard output. It is the only way back to the data, and
-whoever has it can read all of it: write it down and keep it apart. It is also in
-the file "credential" of the directory, which only its user may read.
+Only the phrase goes to standard output. Keep it safe: it is the only way to recover
+the data, and anyone who has it can read the data. It is also stored in the
+directory's "credential" file, which only you can read.
 
-Nothing is asked of a relay yet: "sluice device sync" does that.
+No relay is contacted until you run "sluice device sync".
 
-Rows, clocks and streams have forms of this program's own: a device of another
-program must not share this owner, even if it takes the same phrase.`
+Sluice has its own format for rows, clocks and streams. Do not share this owner with
+a program that uses another format, even if it accepts the phrase.`
 
-const deviceRestoreHelp = `Makes one more device of an owner, or brings the only one back:
+const deviceRestoreHelp = `Creates a device for an existing owner, to add a machine or replace a lost one:
 
    sluice device restore --phrase-file phrase.txt --relay https://relay.example
    sluice device sync --blobs
 
 The phrase comes from a file, from standard input with --phrase-file -, from
-` + envDevicePhrase + `, or is asked for on a terminal without being shown. It is never
-an argument, since everyone on the machine sees those. Case and blanks between the
-words do not matter. With a wrong word or a wrong checksum nothing is made.
+` + envDevicePhrase + `, or from a hidden prompt. It is never an argument, because
+other users can see arguments. Case and spacing do not matter. If a word or the
+checksum is wrong, nothing is created.
 
 Without --name the device gets a random name. Devices may share a name: each also
 has its own installation id, which "sluice device status" shows.`
 
-const deviceRekeyHelp = `Gives the owner a new phrase, and closes the old owner at the relays: for when a
-phrase became known, or a device was stolen.
+const deviceRekeyHelp = `Gives the owner a new phrase, and closes the old owner at the relays. Use it if
+the phrase has leaked or a device was stolen.
 
    sluice device rekey > new-phrase.txt
 
-First everything is fetched under the old phrase; a relay that does not answer stops
-it, unless --force. Then all rows and files are encrypted and sent again under the
-new owner. The old one is closed at a relay once that relay has all of the new: now,
-or with the next sync if it cannot be reached.
+The command first downloads everything under the old phrase. Without --force, it
+stops if a relay is unreachable. It then encrypts and sends all rows and files under
+the new owner. It closes the old owner at each relay that has all the new data; the
+next sync does that for a relay that is unreachable.
 
 Deferred events are carried over. If a lost device dated them in the future, run
 "sluice device repair-clock" afterwards.
 
-Every other device is told by its relay that the owner is closed, and follows with
-the same phrase:
+Other devices stop syncing until you give them the new phrase:
 
    sluice device rekey --phrase-file new-phrase.txt
 
-What the old phrase could read before, it could have read: a re-key protects what is
-written from now on. If it is interrupted, the next command finishes it.`
+A re-key protects only future writes: anyone with the old phrase may already have
+read the existing data. If it is interrupted, the next command finishes it.`
 
 func deviceNameFlag() cli.Flag {
-	return &cli.StringFlag{Name: flagDeviceName, Usage: "the device's `NAME`: 1 to 64 of a-z, 0-9 and -", DefaultText: "a random one"}
+	return &cli.StringFlag{Name: flagDeviceName, Usage: "the device's `NAME`: 1 to 64 characters from a-z, 0-9 and -", DefaultText: "a random one"}
 }
 
 func deviceRelayFlag() cli.Flag {
@@ -91,19 +90,19 @@ func devicePhraseFlag(otherwise string) cli.Flag {
 }
 
 func (a *app) deviceInitCommand() *cli.Command {
-	return a.deviceSubcommand("init", "make a new owner and its first device, and print the phrase", "", deviceInitHelp,
+	return a.deviceSubcommand("init", "create an owner and its first device, and print the phrase", "", deviceInitHelp,
 		(*deviceRun).init, append(newSecretFlags(), deviceNameFlag(), deviceRelayFlag(), deviceSchemaFlag())...)
 }
 
 func (a *app) deviceRestoreCommand() *cli.Command {
-	return a.deviceSubcommand("restore", "make a device of an owner whose phrase is known", "", deviceRestoreHelp,
-		(*deviceRun).restore, devicePhraseFlag("asked for"), deviceNameFlag(), deviceRelayFlag(), deviceSchemaFlag())
+	return a.deviceSubcommand("restore", "create a device from an existing recovery phrase", "", deviceRestoreHelp,
+		(*deviceRun).restore, devicePhraseFlag("prompt for it"), deviceNameFlag(), deviceRelayFlag(), deviceSchemaFlag())
 }
 
 func (a *app) deviceRekeyCommand() *cli.Command {
 	return a.deviceSubcommand("rekey", "give the owner a new phrase and close the old one", "", deviceRekeyHelp, (*deviceRun).rekey,
 		append(newSecretFlags(), devicePhraseFlag("a new one, which is printed"),
-			&cli.BoolFlag{Name: flagDeviceForce, Usage: "also if a relay cannot be asked for what is missing here"})...)
+			&cli.BoolFlag{Name: flagDeviceForce, Usage: "continue even if some data cannot be downloaded first"})...)
 }
 
 // deviceLabel shows an installation id as the device's name, followed by the id
@@ -133,8 +132,8 @@ func (r *deviceRun) init(context.Context) error {
 	if err := r.show(secret, dir); err != nil {
 		return err
 	}
-	r.say("the line on standard output is the only way back to the data, and lets everyone read it who has it: " +
-		"write it down and keep it apart")
+	r.say("the line on standard output is the only way to recover the data, and anyone who has it can read the data: " +
+		"write it down and keep it safe")
 	r.say("use it with this program only: a device of another program must not share this owner")
 	return nil
 }
@@ -162,7 +161,7 @@ func (r *deviceRun) create(secret string) (dir string, err error) {
 	}
 	name := r.cmd.String(flagDeviceName)
 	if r.cmd.IsSet(flagDeviceName) && !synccrypt.ValidDeviceID(name) {
-		return dir, r.usage("--%s is 1 to 64 of a-z, 0-9 and -", flagDeviceName)
+		return dir, r.usage("--%s must be 1 to 64 characters from a-z, 0-9 and -", flagDeviceName)
 	}
 	version, err := r.parseSchemaVersion(r.cmd.String(flagDeviceSchema))
 	if err != nil {
@@ -184,7 +183,7 @@ func (r *deviceRun) create(secret string) (dir string, err error) {
 	}
 	for _, url := range relays {
 		if err := d.AddRelay(url); err != nil {
-			err = fmt.Errorf("the device is made, but not with all its relays: %w: go on with \"sluice device relay add\"", err)
+			err = fmt.Errorf("the device was created without some of its relays: %w: add them with \"sluice device relay add\"", err)
 			return dir, errors.Join(err, d.Close())
 		}
 	}
@@ -210,7 +209,7 @@ func (r *deviceRun) checkRelay(url string) error {
 		return r.usage("%s", err)
 	}
 	if relay.Base.Scheme == "http" && !relay.Local() {
-		r.say("warning: %s is not encrypted: everyone on the way sees the token, and can close the owner or fill its quota "+
+		r.say("warning: %s is not encrypted: anyone on the network path can see the token, and can close the owner or fill its quota "+
 			"with it, though not read the rows; use https", relay)
 	}
 	return nil
@@ -246,10 +245,10 @@ func (r *deviceRun) rekey(ctx context.Context) error {
 		}
 		// Print this even after an error: only the new phrase can now recover the
 		// data.
-		r.say("owner %s follows %s", d.OwnerID(), old)
+		r.say("owner %s replaces %s", d.OwnerID(), old)
 		if !given {
 			err = errors.Join(r.show(secret, dir), err)
-			r.say("the line on standard output is from now on the only way back to the data: write it down and keep it apart")
+			r.say("the line on standard output is now the only way to recover the data: write it down and keep it safe")
 		}
 		r.say("next, on each other device: \"sluice device rekey\" with the same phrase")
 		return err

@@ -48,7 +48,7 @@ func (r *deviceRun) putLines(ctx context.Context) error {
 	file := r.cmd.String(flagDeviceLines)
 	switch {
 	case r.cmd.Args().Present():
-		return r.usage("with --%s there is no TABLE, ID or ROW", flagDeviceLines)
+		return r.usage("--%s takes no TABLE, ID or ROW", flagDeviceLines)
 	case file == "":
 		return r.usage("--%s is empty", flagDeviceLines)
 	}
@@ -214,7 +214,7 @@ func splitRowLine(text []byte) (map[string]json.RawMessage, error) {
 	if begin, err := dec.Token(); err != nil {
 		return nil, err
 	} else if begin != json.Delim('{') {
-		return nil, errors.New("it is no object")
+		return nil, errors.New("it is not an object")
 	}
 	members := make(map[string]json.RawMessage, len(lineMembers))
 	for dec.More() {
@@ -239,7 +239,7 @@ func splitRowLine(text []byte) (map[string]json.RawMessage, error) {
 		return nil, err
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("there is more behind it")
+		return nil, errors.New("unexpected text after the object")
 	}
 	return members, nil
 }

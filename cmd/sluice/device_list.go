@@ -22,15 +22,15 @@ const (
 // listRows is the page size.
 const listRows = 1000
 
-const deviceListHelp = `Prints rows in order of table and id, one a line:
+const deviceListHelp = `Prints rows in order of table and id, one per line:
 
    sluice device list
    sluice device list notes --limit 20 --after today
    sluice device list --deleted --json
 
---after needs a TABLE and is an id, which need not be there. With --deleted the rows
-that were deleted and are still remembered are printed instead, in the order in which
-this device got to know of it. With --json each line is an object as "sluice device
+--after takes an ID, which need not exist, and requires a TABLE. --deleted prints the
+deleted rows that have not been purged, in the order in which this device learned of
+their deletion. With --json each line is an object as "sluice device
 get --json" prints it; a deleted row has "deleted":true and no row.`
 
 func (a *app) deviceListCommand() *cli.Command {
@@ -38,7 +38,7 @@ func (a *app) deviceListCommand() *cli.Command {
 		&cli.IntFlag{Name: flagDeviceLimit, Usage: "end after `N` rows", DefaultText: "all"},
 		&cli.StringFlag{Name: flagDeviceAfter, Usage: "begin after this `ID`", DefaultText: "the first"},
 		&cli.BoolFlag{Name: flagDeviceDeleted, Usage: "print the deleted rows instead"},
-		deviceJSONFlag("print one object a line"))
+		deviceJSONFlag("print one JSON object per line"))
 }
 
 func (r *deviceRun) list(context.Context) error {
@@ -57,12 +57,12 @@ func (r *deviceRun) list(context.Context) error {
 	}
 	switch {
 	case limit < 0 || limit == 0 && r.cmd.IsSet(flagDeviceLimit):
-		return r.usage("--%s is at least 1", flagDeviceLimit)
+		return r.usage("--%s must be at least 1", flagDeviceLimit)
 	case r.cmd.IsSet(flagDeviceAfter) && table == "":
-		return r.usage("--%s is an id of a table: name the table", flagDeviceAfter)
+		return r.usage("--%s takes a row ID, so name the table too", flagDeviceAfter)
 	}
 	if deleted := r.cmd.Bool(flagDeviceDeleted); deleted && r.cmd.IsSet(flagDeviceAfter) {
-		return r.usage("--%s is in the order of deletion: leave out --%s", flagDeviceDeleted, flagDeviceAfter)
+		return r.usage("--%s lists rows in order of deletion: leave out --%s", flagDeviceDeleted, flagDeviceAfter)
 	} else if deleted {
 		return r.with(func(d *device.Device) error { return r.listDeleted(d, table, limit) })
 	}

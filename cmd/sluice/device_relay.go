@@ -11,15 +11,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/device"
 )
 
-const deviceRelayHelp = `Says over which relays the device syncs:
+const deviceRelayHelp = `Manages the relays that the device syncs with:
 
    sluice device relay add https://relay.example
    sluice device relay list
    sluice device relay remove https://relay.example
 
-With several, each gets everything, and one that is down is caught up later. A new
-one gets all current rows with the next sync. Nothing is asked of a relay by these
-commands. Removing one deletes nothing there.`
+Every relay gets all data, and one that is down catches up later. A new relay gets
+all current rows at the next sync. These commands do not contact the relays, so
+removing one does not delete its data.`
 
 func (a *app) deviceRelayCommand() *cli.Command {
 	return &cli.Command{
@@ -29,9 +29,9 @@ func (a *app) deviceRelayCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    deviceUsageError,
 		Commands: []*cli.Command{
-			a.deviceSubcommand("add", "sync over one more relay", "URL", deviceRelayHelp, (*deviceRun).relayAdd),
-			a.deviceSubcommand("remove", "sync over a relay no more", "URL", deviceRelayHelp, (*deviceRun).relayRemove),
-			a.deviceSubcommand("list", "print the relays, one a line", "", deviceRelayHelp, (*deviceRun).relayList),
+			a.deviceSubcommand("add", "add a relay", "URL", deviceRelayHelp, (*deviceRun).relayAdd),
+			a.deviceSubcommand("remove", "stop syncing with a relay", "URL", deviceRelayHelp, (*deviceRun).relayRemove),
+			a.deviceSubcommand("list", "print the relays, one per line", "", deviceRelayHelp, (*deviceRun).relayList),
 		},
 		Action: requireSubcommand("add, remove or list"),
 	}

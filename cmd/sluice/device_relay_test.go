@@ -244,7 +244,7 @@ func TestDeviceRekey(t *testing.T) {
 	mustDevice(t, two, "", "sync")
 	old := statusOf(t, one).Owner
 	o := deviceIn(t, one, "", "rekey", "--words", "15")
-	wantDevice(t, "rekey", o, exitOK, `^([a-z]+ ){14}[a-z]+\n$`, "follows "+old)
+	wantDevice(t, "rekey", o, exitOK, `^([a-z]+ ){14}[a-z]+\n$`, "replaces "+old)
 	if strings.Contains(o.stderr, o.stdout[:20]) {
 		t.Error("D5: the phrase is on standard error")
 	}
@@ -255,7 +255,7 @@ func TestDeviceRekey(t *testing.T) {
 	wantDevice(t, "status", deviceIn(t, two, "", "status"), exitOK, url+": closed", "^$")
 	wantDevice(t, "same", deviceIn(t, two, testPhrase, "rekey", "--phrase-file", "-"), exitFailed, "^$", "")
 	wantDevice(t, "both", deviceIn(t, two, o.stdout, "rekey", "--phrase-file", "-", "--words", "12"), exitUsage, "^$", "leave out")
-	wantDevice(t, "follow", deviceIn(t, two, o.stdout, "rekey", "--phrase-file", "-"), exitOK, "^$", "follows "+old)
+	wantDevice(t, "follow", deviceIn(t, two, o.stdout, "rekey", "--phrase-file", "-"), exitOK, "^$", "replaces "+old)
 	mustDevice(t, two, "", "put", "notes", "b", `{"n":2}`, "--sync")
 	mustDevice(t, one, "", "sync")
 	if s := mustDevice(t, one, "", "get", "notes", "b"); s != "{\"n\":2}\n" {
@@ -280,7 +280,7 @@ func TestDeviceRekeyUnready(t *testing.T) {
 		t.Errorf("owner %s, want %s", owner, old)
 	}
 	o := deviceIn(t, dir, "", "rekey", "--force")
-	wantDevice(t, "forced", o, exitFailed, `^([a-z]+ ){11}[a-z]+\n$`, "(?s)follows "+old+".*next sync")
+	wantDevice(t, "forced", o, exitFailed, `^([a-z]+ ){11}[a-z]+\n$`, "(?s)replaces "+old+".*next sync")
 	if owner := statusOf(t, dir).Owner; owner == old {
 		t.Error("the owner is the old one")
 	}

@@ -36,48 +36,47 @@ const devicePutHelp = `Writes one row, or many:
    sluice device put notes today - < row.json
    sluice device put --lines - < rows.ndjson
 
-A row is a JSON object. It replaces the row that is there as a whole; members are
-not merged. TABLE is 1 to 64 of letters, digits, _, . and -; ID is up to 256 bytes.
+A row is a JSON object. It replaces the whole existing row; members are
+not merged. TABLE is 1 to 64 letters, digits, _, . or -; ID is up to 256 bytes.
 The table blob belongs to "sluice device attach".
 
 With --lines each line is {"table":"...","id":"...","row":{...}}, as "sluice device
-export" writes them; "row":null deletes. Up to 1000 lines are one transaction. At a
-line that cannot be written it stops, and says which lines were written.
+export" writes them; "row":null deletes. Each transaction holds up to 1000 lines. The
+command stops at the first invalid line and reports how many rows it wrote. It also
+accepts gzip, a UTF-8 BOM, CRLF, a JSON array and pretty-printed objects.
 
-Rows are written here and wait for the next sync, a running watch, or --sync.`
+Rows are stored locally and sent by the next sync, a running watch, or --sync.`
 
 const deviceGetHelp = `Prints one row:
 
    sluice device get notes today
    sluice device get notes today --json
 
-The row is printed as it travels: members in order, no blanks. With --json it is in
-an object with its table, its id and the time of its last edit. A row that is not
-there, or deleted, is an error.`
+The row is printed as canonical JSON, with sorted members and no spaces. --json adds
+its table, ID and the time of its last edit. A missing or deleted row is an error.`
 
 const deviceDeleteHelp = `Deletes rows:
 
    sluice device delete notes today
    sluice device delete notes today tomorrow --sync
 
-All of them or none, if one is not there. A deleted row is remembered, so that older
-edits which come later do not bring it back: see "sluice device purge".`
+If any row does not exist, none is deleted. The device remembers a deletion, so that
+an older edit that arrives late cannot restore the row: see "sluice device purge".`
 
-const deviceExportHelp = `Writes all current rows to standard output, one JSON object a line:
+const deviceExportHelp = `Writes all current rows to standard output, one JSON object per line:
 
    sluice device export > rows.ndjson
 
 Each has table, id, hlc and row. "sluice device put --lines -" reads them. Rows of
-the table blob describe attached files, whose content is not written: fetch those.`
+the table blob describe attached files. To get their content, use "sluice device fetch".`
 
 const devicePurgeHelp = `Forgets deleted rows, and asks the relays to do so too:
 
-   sluice device purge --older-than 2160h
+   sluice device purge --older-than 90d
 
-Until then a deleted row costs some bytes here and at each relay. Only rows whose
-deletion every relay has are forgotten. A device that was away for longer than
---older-than, and edited such a row before, brings it back: take more than the
-longest absence.
+A deleted row takes a little space on the device and at each relay until it is purged.
+Only deletions that every relay has received are purged. Set --older-than above the
+longest time that a device stays offline, or its old edits can restore purged rows.
 
 The relays are asked for the time first. If none confirms this machine's clock, ages
 are counted from the last confirmed time.`
@@ -85,7 +84,7 @@ are counted from the last confirmed time.`
 func deviceJSONFlag(usage string) cli.Flag { return &cli.BoolFlag{Name: flagDeviceJSON, Usage: usage} }
 
 func deviceSyncFlag() cli.Flag {
-	return &cli.BoolFlag{Name: flagDeviceSync, Usage: "sync after it, as \"sluice device sync\" does"}
+	return &cli.BoolFlag{Name: flagDeviceSync, Usage: "sync afterwards, as \"sluice device sync\" does"}
 }
 
 func (a *app) devicePutCommand() *cli.Command {
@@ -109,7 +108,7 @@ func (a *app) deviceExportCommand() *cli.Command {
 
 func (a *app) devicePurgeCommand() *cli.Command {
 	return a.deviceSubcommand("purge", "forget rows that were deleted long ago", "", devicePurgeHelp, (*deviceRun).purge,
-		&cmdline.DurationFlag{Name: flagDeviceOlder, Usage: "`AGE` of the deletion, at least", Value: defaultPurgeAge},
+		&cmdline.DurationFlag{Name: flagDeviceOlder, Usage: "minimum `AGE` of the deletions to purge", Value: defaultPurgeAge},
 		deviceSyncFlag())
 }
 
@@ -209,7 +208,7 @@ func (r *deviceRun) purge(ctx context.Context) error {
 	}
 	age := r.cmd.Duration(flagDeviceOlder)
 	if age <= 0 {
-		return r.usage("--%s is more than 0, as 720h", flagDeviceOlder)
+		return r.usage("--%s must be positive, such as 30d", flagDeviceOlder)
 	}
 	return r.with(func(d *device.Device) error {
 		n, err := d.PurgeOlder(ctx, age)

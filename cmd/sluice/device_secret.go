@@ -32,15 +32,15 @@ var errHidden = errors.New("the phrase could not be printed")
 
 // errSecretArgument rejects a secret on the command line without echoing it
 // (D5).
-var errSecretArgument = fmt.Errorf("a phrase or key is never an argument, since everyone on the machine sees those: "+
-	"use --%s FILE, --%s - for standard input, or %s; if this one was in use, it is known now: re-key",
+var errSecretArgument = fmt.Errorf("a phrase or key is never an argument, because other users can see arguments: "+
+	"use --%s FILE, --%s - for standard input, or %s; if this one is in use, treat it as leaked and re-key",
 	flagDevicePhraseFile, flagDevicePhraseFile, envDevicePhrase)
 
 // newSecretFlags are the flags of a command that makes a new phrase.
 func newSecretFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.IntFlag{Name: flagDeviceWords, Usage: "`COUNT` of words: 12, 15, 18, 21 or 24", Value: defaultWords},
-		&cli.BoolFlag{Name: flagDeviceNative, Usage: "a key in place of a phrase: sf1_ and 43 characters"},
+		&cli.BoolFlag{Name: flagDeviceNative, Usage: "create a key instead of a phrase: sf1_ and 43 characters"},
 	}
 }
 
@@ -53,7 +53,7 @@ func (r *deviceRun) newSecret() (string, error) {
 	case r.cmd.Bool(flagDeviceNative):
 		return synccrypt.NewNativeKey(rand.Reader)
 	case words < 12 || words > 24 || words%3 != 0:
-		return "", r.usage("--%s is 12, 15, 18, 21 or 24", flagDeviceWords)
+		return "", r.usage("--%s must be 12, 15, 18, 21 or 24", flagDeviceWords)
 	}
 	return synccrypt.NewPhrase(words, rand.Reader)
 }

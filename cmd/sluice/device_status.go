@@ -13,18 +13,18 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-const deviceStatusHelp = `Prints what the device holds, and how it is with each relay:
+const deviceStatusHelp = `Prints the device's contents and its sync state with each relay:
 
    sluice device status
    sluice device status --json
 
-No relay is asked: it is what the last exchange left. A relay is
+The state is that of the last sync; no relay is contacted. The states are:
 
-   synced       it has all, and this device has all of it
-   pending      so many events or files wait to be sent, or it was never synced;
-                sync or watch does it
-   backing off  the last attempt failed; watch tries again at the time that is said,
-                sync at once
+   synced       the relay and this device have the same data
+   pending      events or files are unsent, or the relay was never synced;
+                run sync or watch
+   backing off  the last attempt failed; watch retries at the time shown, and sync
+                retries immediately
    reseeding    it lost its data and gets everything again
    incomplete   events are missing: see "sluice device damaged --help"
    deferred     some events wait for their time, or for a higher schema version
@@ -32,13 +32,12 @@ No relay is asked: it is what the last exchange left. A relay is
                 repair-clock --help"
    closed       the owner is closed there: see "sluice device rekey --help"
 
-Refused are events that were not applied: of another owner, changed on the way, or
-not to be understood; withheld ones are events that the relay took and does not give
-back. One that is refused does not hold up the others. These counts include events
-that were recovered later.`
+"Refused" counts events that were not applied because they were damaged, malformed
+or from another owner. "Withheld" events were acknowledged by the relay but never
+returned. Neither blocks other events. The counts include events recovered later.`
 
 func (a *app) deviceStatusCommand() *cli.Command {
-	return a.deviceSubcommand("status", "print what is held, and how it is with each relay", "", deviceStatusHelp, (*deviceRun).status,
+	return a.deviceSubcommand("status", "print row counts and the sync state of each relay", "", deviceStatusHelp, (*deviceRun).status,
 		deviceJSONFlag("print one JSON object"))
 }
 

@@ -18,19 +18,18 @@ import (
 // lineEvery is the minimum interval between updates of the progress line.
 const lineEvery = 100 * time.Millisecond
 
-const deviceSyncHelp = `Sends what the relays do not have, and fetches what is new there, until both are
-done:
+const deviceSyncHelp = `Sends local changes to the relays and fetches new ones, until none are left:
 
    sluice device sync
    sluice device sync --blobs --json
 
-It tries at once, also when a relay asked for a pause. With several relays all are
-asked at the same time, and one's failure does not stop the others. With --blobs the
+It starts immediately, even during a back-off. All relays are synced in parallel, and
+a failure at one does not stop the others. With --blobs the
 content of attached files is fetched too, not just their rows.
 
 A relay that lost its data, or was restored from a copy, gets everything again.
 
-Events that cannot be decrypted, or are of another owner, are requested again by
+Events that cannot be decrypted, or belong to another owner, are requested again by
 every sync until they arrive intact or you accept their loss: see "sluice device
 damaged --help".
 
@@ -38,7 +37,7 @@ Exit codes: 0 all relays are in sync, 1 one failed or events are missing (the
 message says what to do), 78 the command line is wrong.`
 
 func (a *app) deviceSyncCommand() *cli.Command {
-	return a.deviceSubcommand("sync", "exchange with the relays once", "", deviceSyncHelp, (*deviceRun).sync,
+	return a.deviceSubcommand("sync", "sync with the relays once", "", deviceSyncHelp, (*deviceRun).sync,
 		&cli.BoolFlag{Name: flagDeviceBlobs, Usage: "fetch the content of all attached files too"},
 		deviceJSONFlag("print one JSON object"))
 }

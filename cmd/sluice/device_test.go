@@ -108,10 +108,10 @@ func TestDeviceUsage(t *testing.T) {
 	f(never, "rekey", "--phrase-file="+testPhrase)
 	f("--phrase-file is empty", "restore", "--phrase-file", "")
 	f("give the phrase with --phrase-file FILE, --phrase-file - or SLUICE_DEVICE_PHRASE", "restore")
-	f("--name is 1 to 64 of a-z, 0-9 and -", "init", "--name", testPhrase)
-	f("--name is 1 to 64", "init", "--name", "")
-	f("--words is 12, 15, 18, 21 or 24", "init", "--words", "13")
-	f("--words is 12, 15, 18, 21 or 24", "init", "--words", "27")
+	f("--name must be 1 to 64 characters from a-z, 0-9 and -", "init", "--name", testPhrase)
+	f("--name must be 1 to 64", "init", "--name", "")
+	f("--words must be 12, 15, 18, 21 or 24", "init", "--words", "13")
+	f("--words must be 12, 15, 18, 21 or 24", "init", "--words", "27")
 	f("--native-key has no words", "init", "--words", "12", "--native-key")
 	f("bad relay URL", "init", "--relay", "ftp://x")
 	f("bad relay URL", "init", "--relay", "http://127.0.0.1:1", "--relay", "http://u:"+secret+"@h/")
@@ -119,22 +119,22 @@ func TestDeviceUsage(t *testing.T) {
 	f("--dir is empty", "init", "--dir", "")
 	f("takes TABLE ID ROW|-", "put", "t", "i")
 	f("takes TABLE ID ROW|-", "put", "t", "i", "{}", "x")
-	f("there is no TABLE, ID or ROW", "put", "--lines", "-", "t")
+	f("takes no TABLE, ID or ROW", "put", "--lines", "-", "t")
 	f("--lines is empty", "put", "--lines", "")
 	f("takes TABLE ID", "get", "t")
 	f("takes TABLE ID", "delete", "t")
 	f(`takes \[TABLE\]`, "list", "t", "i")
 	f("the table's name is empty", "list", "")
-	f("--limit is at least 1", "list", "--limit", "0")
+	f("--limit must be at least 1", "list", "--limit", "0")
 	f("name the table", "list", "--after", "x")
 	f("leave out --after", "list", "t", "--after", "x", "--deleted")
 	f("takes no argument", "export", "x")
 	f("takes no argument", "status", "x")
 	f("takes no argument", "sync", "x")
 	f("takes no argument", "watch", "x")
-	f("--after is at least 0", "watch", "--after", "-1")
+	f("--after must be at least 0", "watch", "--after", "-1")
 	f("takes no argument", "purge", "x")
-	f("--older-than is more than 0", "purge", "--older-than", "-1h")
+	f("--older-than must be positive", "purge", "--older-than", "-1h")
 	f("takes URL", "relay", "add")
 	f("bad relay URL", "relay", "add", "ftp://x")
 	f("bad relay URL: port 99999", "relay", "add", "http://127.0.0.1:99999")
@@ -177,7 +177,7 @@ func TestDeviceAbsent(t *testing.T) {
 	} {
 		o := deviceIn(t, dir, "", args...)
 		wantDevice(t, fmt.Sprint(args), o, exitFailed, "^$",
-			`^device (relay )?[a-z]+: there is no device in .*none: "sluice device init" makes one.*restore.*--dir or SLUICE_DEVICE`)
+			`^device (relay )?[a-z]+: there is no device in .*none: "sluice device init" creates one.*restore.*--dir or SLUICE_DEVICE`)
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("it was made: %v", err)
@@ -196,7 +196,7 @@ func TestDevicePart(t *testing.T) {
 	if err := os.WriteFile(credentialPath(dir), []byte(testPhrase+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	wantDevice(t, "mode", deviceIn(t, dir, "", "list"), exitFailed, "^$", "others than its user can read")
+	wantDevice(t, "mode", deviceIn(t, dir, "", "list"), exitFailed, "^$", "other users can read")
 	if err := os.Chmod(credentialPath(dir), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -231,7 +231,7 @@ func TestDeviceInitRestore(t *testing.T) {
 		if o.code != exitOK || len(strings.Fields(phrase)) != of.words || strings.Contains(phrase, "\n") {
 			t.Fatalf("%q: exit %d, %q", of.args, o.code, o.stderr)
 		}
-		for _, want := range []string{"device one of owner ", "no relay yet: ", "the only way back", "must not share this owner"} {
+		for _, want := range []string{"device one of owner ", "no relay yet: ", "the only way to recover", "must not share this owner"} {
 			if !strings.Contains(o.stderr, want) {
 				t.Errorf("%q is not said: %q", want, o.stderr)
 			}
@@ -350,10 +350,10 @@ func TestDeviceRefused(t *testing.T) {
 		}
 	}
 	f(401, "unauthorized", "another token")
-	f(403, "owner_limit", "takes no more owners")
+	f(403, "owner_limit", "does not accept this owner")
 	f(410, "owner_closed", "rekey --phrase-file FILE")
 	f(413, "quota_exceeded", "no room for it")
-	f(429, "rate_limited", "asks for a pause")
+	f(429, "rate_limited", "rate limit was reached")
 	f(404, "", "is it the address of a sync relay")
 	f(404, "unknown_blob", "a device that has the file")
 	f(501, "", "is it the address of a sync relay")

@@ -10,33 +10,31 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
-const deviceWatchHelp = `Keeps the device in sync until it is interrupted, and prints each change of a row as
-it comes, from here or from elsewhere:
+const deviceWatchHelp = `Syncs until interrupted, and prints every local or remote change to a row:
 
    sluice device watch
    sluice device watch --json | jq .row
 
 A line has the time of the edit, the table, the id and the row, or "deleted". With
---json each line is an object, whose member change counts what this device applied.
-To print also what changed since a run that ended:
+--json each line is an object, and its "change" member numbers the changes on this
+device. To resume, pass the last number received:
 
    sluice device watch --json --after 4711
 
 A row that changes several times in between is printed with its last state.
 
 Rows that other commands write to the same directory are sent at once. A relay that
-is down, or asks for a pause, is tried again for ever; what goes wrong is said on
-standard error, the same every five minutes at most. A relay that lost its data gets
-everything again.
+is down or rate-limited is retried indefinitely. Errors go to standard error, and
+repeat at most every five minutes. A relay that lost its data gets everything again.
 
-Exit codes: 0 ended by a signal or by the reader of a pipe, 1 failed, 78 the command
+Exit codes: 0 stopped by a signal or a closed pipe, 1 failed, 78 the command
 line is wrong.`
 
 func (a *app) deviceWatchCommand() *cli.Command {
-	return a.deviceSubcommand("watch", "keep in sync, and print changes as they come", "", deviceWatchHelp, (*deviceRun).watch,
+	return a.deviceSubcommand("watch", "sync continuously and print changes", "", deviceWatchHelp, (*deviceRun).watch,
 		&cli.BoolFlag{Name: flagDeviceBlobs, Usage: "fetch the content of all attached files too"},
-		&cli.Int64Flag{Name: flagDeviceAfter, Usage: "begin after this `CHANGE`; 0 is with all rows", DefaultText: "what is new"},
-		deviceJSONFlag("print one object a line"))
+		&cli.Int64Flag{Name: flagDeviceAfter, Usage: "begin after this `CHANGE`; 0 prints all rows first", DefaultText: "new changes only"},
+		deviceJSONFlag("print one JSON object per line"))
 }
 
 func (r *deviceRun) watch(ctx context.Context) error {
@@ -46,7 +44,7 @@ func (r *deviceRun) watch(ctx context.Context) error {
 	after := int64(-1) // only new changes
 	if r.cmd.IsSet(flagDeviceAfter) {
 		if after = r.cmd.Int64(flagDeviceAfter); after < 0 {
-			return r.usage("--%s is at least 0", flagDeviceAfter)
+			return r.usage("--%s must be at least 0", flagDeviceAfter)
 		}
 	}
 	return r.with(func(d *device.Device) error {
@@ -54,7 +52,7 @@ func (r *deviceRun) watch(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.say("relays followed: %d; interrupt to end", len(s.Relays))
+		r.say("relays followed: %d; press Ctrl-C to stop", len(s.Relays))
 		return r.follow(ctx, d, after)
 	})
 }

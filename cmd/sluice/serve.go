@@ -19,13 +19,13 @@ const serveHelp = `Publish an event, and watch what is published:
      -H 'AEP-Version: 0.1' -H 'Content-Type: application/json' \
      -d '` + exampleEvent + `'
 
-Watch one session only, from its first event that is still held:
+Watch one session only, from its oldest buffered event:
 
    curl -NG http://127.0.0.1:8787/stream \
      --data-urlencode 'filter={"session":"demo"}' \
      --data-urlencode 'from=[{"session":"demo"}]'
 
-Many events in one request, one JSON text a line:
+Publish many events in one request, one per line:
 
    curl http://127.0.0.1:8787/events -H 'AEP-Version: 0.1' \
      -H 'Content-Type: application/x-ndjson' --data-binary @events.ndjson
@@ -41,11 +41,13 @@ Behind a proxy on the same host, bind loopback only:
 
 Sockets passed by systemd (socket activation) replace --host and --port.
 
-Each flag has a variable, named in brackets; the flag wins. A profile gives
-what neither sets; GOGC and GOMEMLIMIT are variables only. Tokens come from
-AEP_TOKEN and the token file, never from the command line; all are valid.
+Each flag overrides the variable named in brackets, which overrides the profile.
+GOGC and GOMEMLIMIT have no flags. Times and sizes accept units: 10m, 1GiB. A bare
+number means bytes, seconds, or milliseconds for flags that end in -ms.
+
+The relay accepts AEP_TOKEN and every token in the token file. Tokens have no flags.
 SYNC_ADMIN_TOKEN, FIREHOSE_PUBLISH_TOKEN, FIREHOSE_ADMIN_TOKEN and AEPWS_TOKEN
-are those of the other surfaces, each for routes of its own.
+protect the routes of the other surfaces.
 SIGHUP reads the token file again and disconnects clients whose token is gone.
 
 On SIGTERM or SIGINT /readyz fails, and the relay keeps serving for

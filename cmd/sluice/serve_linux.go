@@ -66,8 +66,8 @@ func warn(log *slog.Logger, cfg config.Config) {
 			"set AEP_TOKEN, or bind loopback", "listen", strings.Join(cfg.ListenAddrs(), " "))
 	}
 	if cfg.MemoryTight() {
-		log.Warn("the replay buffers and the live window alone would fill the memory limit, and the collector would run "+
-			"without a pause: lower AEP_BUFFER_BYTES, or raise GOMEMLIMIT",
+		log.Warn("the replay buffers and the live window alone would fill the memory limit, and the garbage collector would run "+
+			"constantly: lower AEP_BUFFER_BYTES, or raise GOMEMLIMIT",
 			"buffer_bytes", cfg.BufferBytes, "memory_limit_bytes", cfg.MemoryLimitBytes)
 	}
 	if cfg.TokenFile == "" {

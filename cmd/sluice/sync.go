@@ -36,8 +36,8 @@ const (
 // maxSyncList bounds --owners and --epochs: they are held in memory.
 const maxSyncList = 10_000
 
-const syncHelp = `Looks after the database of the encrypted sync relay, sync.db in the data
-directory, while a relay runs on it or after it ended:
+const syncHelp = `Maintains the sync relay's database, sync.db in the data directory. The relay may
+be running or stopped:
 
    sluice sync status --owners 10
    sluice sync check
@@ -46,42 +46,41 @@ directory, while a relay runs on it or after it ended:
 
 status, check and backup only read: they change nothing, and a relay's pushes do
 not wait for them. Run them as the relay's user. --data may also name a database
-file, such as a backup.
+file, such as a backup, or - to read one (gzipped or not) from standard input.
 
 To restore a backup: stop the relay, put the file in place of sync.db, remove
 sync.db-wal and sync.db-shm if they are there, start the relay. Devices that
-hold newer cursors are told so and send again what is missing.
+synced after the backup notice the loss and send the missing data again.
 
 Exit codes: 0 done, 1 failed or an invariant is broken, 78 command line or
 environment.`
 
-const syncBackupHelp = `Writes a consistent copy to a new file, while the relay goes on:
+const syncBackupHelp = `Writes a consistent copy to a new file, while the relay keeps running:
 
    sluice sync backup /backups/sync-2026-11-30.db
    sluice sync check --data /backups/sync-2026-11-30.db
 
-An existing file is never overwritten. The name appears when the copy is whole
-and on the disk; until then it is FILE.*.part, which may be deleted should it be
-left by a crash. The relay's write-ahead log grows meanwhile by what is pushed.
+An existing file is never overwritten. The copy is named FILE.*.part until it is
+complete and on disk; you can delete one that a crash left behind. Pushes during the
+backup make the relay's write-ahead log grow.
 
 To restore: stop the relay, put the file in place of sync.db, remove sync.db-wal
 and sync.db-shm if they are there, start the relay.`
 
-const syncCheckHelp = `Tests what always holds: sums and counts of each owner, the total, and that each
+const syncCheckHelp = `Checks the invariants: each owner's sums and counts, the total, and that each
 sequence number was issued. Each broken invariant is printed, with the first
 rows that break it, and the exit code is 1.
 
    sluice sync check
    sluice sync check --quick-check
 
-It reads all events, one query after the other, beside a running relay. With
---quick-check SQLite also looks at the structure of the whole file, chunks
-included: as long again as reading the file takes.`
+It reads all events and is safe while the relay runs. With --quick-check, SQLite also
+checks the file's structure, which reads the whole file again, including the chunks.`
 
 func (a *app) syncCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "sync",
-		Usage:           "look after the database of the encrypted sync relay",
+		Usage:           "inspect, back up and compact the sync relay's database",
 		Description:     syncHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
@@ -91,7 +90,7 @@ func (a *app) syncCommand() *cli.Command {
 				&cli.IntFlag{Name: flagSyncOwners, Usage: "list the `N` owners with the most bytes"},
 				&cli.IntFlag{Name: flagSyncEpochs, Usage: "list the newest `N` epochs", Value: 5}),
 			syncSubcommand("check", "test the database's invariants", syncCheckHelp, a.runSyncCheck,
-				&cli.BoolFlag{Name: flagSyncQuickCheck, Usage: "also let SQLite look at the whole file"}),
+				&cli.BoolFlag{Name: flagSyncQuickCheck, Usage: "also run SQLite's check of the file structure"}),
 			a.syncCompactCommand(),
 			a.syncBackupCommand(),
 		},
@@ -183,7 +182,7 @@ func (a *app) openSync(cmd *cli.Command) (*syncstore.Inspector, error) {
 // absentSync adds advice to the error for a missing database.
 func absentSync(path string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("there is no database %s: a relay makes it at the first push; --%s or %s names its directory",
+		return fmt.Errorf("there is no database %s: a relay creates it at the first push; --%s or %s names its directory",
 			path, flagSyncData, config.EnvData)
 	}
 	return err

@@ -24,31 +24,30 @@ const compactPath = "/v1/admin/compact"
 // maxCompactAnswer bounds what is read of an answer.
 const maxCompactAnswer = 64 << 10
 
-const syncCompactHelp = `Deletes events that a newer one of their stream replaces, of all owners, as the
-relay does by itself every six hours. A running relay is asked to do it:
+const syncCompactHelp = `Deletes all events that a newer event of the same stream has replaced. By default the
+relay does this every six hours. To make a running relay do it now:
 
    SYNC_ADMIN_TOKEN=secret sluice sync compact --url https://relay.example
 
 The relay must have been started with the same SYNC_ADMIN_TOKEN. The token is
-taken from that variable only, since everyone sees the arguments of a process.
+taken from that variable only, because other users can see arguments.
 
-A stopped relay's database is compacted by this command itself:
+To compact the database of a stopped relay:
 
    sluice sync compact --offline --data /var/lib/sluice
 
-It refuses a database that a process has open: a relay beside it would answer its
-devices that it is busy.
+--offline refuses a database that another process has open, because compacting it
+would block a running relay's writes.
 
-The file does not get smaller: what is free in it is used again. A backup is a
-copy without the free space.`
+The file does not shrink, but its free space is reused. A backup omits free space.`
 
 func (a *app) syncCompactCommand() *cli.Command {
 	return syncSubcommand("compact", "delete events that newer ones replace", syncCompactHelp, a.runSyncCompact,
 		&cli.StringFlag{
 			Name: flagURL, Usage: "the relay's address: http, https or unix:/path [" + envURL + "]", DefaultText: client.DefaultURL,
 		},
-		&cmdline.DurationFlag{Name: flagSyncTimeout, Usage: "how `LONG` to wait for the relay's answer", Value: 10 * time.Minute},
-		&cli.BoolFlag{Name: flagSyncOffline, Usage: "compact the database of a stopped relay, without one"})
+		&cmdline.DurationFlag{Name: flagSyncTimeout, Usage: "maximum `DURATION` to wait for the relay's answer", Value: 10 * time.Minute},
+		&cli.BoolFlag{Name: flagSyncOffline, Usage: "compact the database of a stopped relay"})
 }
 
 func (a *app) runSyncCompact(ctx context.Context, cmd *cli.Command) error {
@@ -78,7 +77,7 @@ type reclaimed struct {
 
 func (a *app) compactOffline(ctx context.Context, cmd *cli.Command) (reclaimed, error) {
 	if cmd.IsSet(flagURL) || cmd.IsSet(flagSyncTimeout) {
-		return reclaimed{}, cmdline.UsageError{Err: fmt.Errorf("--%s asks no relay: --%s and --%s do not go with it",
+		return reclaimed{}, cmdline.UsageError{Err: fmt.Errorf("--%s cannot be combined with --%s or --%s",
 			flagSyncOffline, flagURL, flagSyncTimeout)}
 	}
 	path, err := a.syncPath(cmd)
@@ -99,9 +98,9 @@ func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed,
 	case err != nil:
 		return r, cmdline.UsageError{Err: err}
 	case cmd.IsSet(flagSyncData):
-		return r, cmdline.UsageError{Err: fmt.Errorf("--%s goes with --%s only: the relay knows its own", flagSyncData, flagSyncOffline)}
+		return r, cmdline.UsageError{Err: fmt.Errorf("--%s requires --%s: a running relay compacts its own database", flagSyncData, flagSyncOffline)}
 	case timeout <= 0:
-		return r, cmdline.UsageError{Err: fmt.Errorf("--%s is not more than 0", flagSyncTimeout)}
+		return r, cmdline.UsageError{Err: fmt.Errorf("--%s must be positive", flagSyncTimeout)}
 	case token == "":
 		return r, cmdline.UsageError{Err: fmt.Errorf("%s is not set: give it to the relay and to this command, "+
 			"or stop the relay and use --%s: see %s --help", config.EnvSyncAdmin, flagSyncOffline, cmd.FullName())}
@@ -114,7 +113,7 @@ func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed,
 	if err != nil {
 		return r, cmdline.UsageError{Err: err}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v; the relay goes on", timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v; the relay continues compacting", timeout))
 	defer cancel()
 	r, err = askToCompact(ctx, relay)
 	if cause := context.Cause(ctx); err != nil && cause != nil {
@@ -134,7 +133,7 @@ func askToCompact(ctx context.Context, relay *client.Relay) (r reclaimed, err er
 	}
 	answer, err := relay.HTTP.Do(req)
 	if err != nil {
-		return r, fmt.Errorf("%w: for the database of a stopped relay: --%s", err, flagSyncOffline)
+		return r, fmt.Errorf("%w: if the relay is stopped, use --%s", err, flagSyncOffline)
 	}
 	defer answer.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxCompactAnswer))
@@ -149,7 +148,7 @@ func askToCompact(ctx context.Context, relay *client.Relay) (r reclaimed, err er
 		return r, fmt.Errorf("%s: %s: %s", relay, answer.Status, reasonIn(body))
 	}
 	if err := json.Unmarshal(body, &r); err != nil {
-		return r, fmt.Errorf("%s: the answer is no sync relay's: %w", relay, err)
+		return r, fmt.Errorf("%s: the response is not from a sync relay: %w", relay, err)
 	}
 	return r, nil
 }

@@ -19,7 +19,7 @@ func (a *app) runSyncStatus(_ context.Context, cmd *cli.Command) error {
 	}
 	owners, epochs := cmd.Int(flagSyncOwners), cmd.Int(flagSyncEpochs)
 	if min(owners, epochs) < 0 || max(owners, epochs) > maxSyncList {
-		return cmdline.UsageError{Err: fmt.Errorf("--%s and --%s are 0 to %d", flagSyncOwners, flagSyncEpochs, maxSyncList)}
+		return cmdline.UsageError{Err: fmt.Errorf("--%s and --%s must be 0 to %d", flagSyncOwners, flagSyncEpochs, maxSyncList)}
 	}
 	db, err := a.openSync(cmd)
 	if err != nil {

@@ -92,7 +92,7 @@ func TestSyncUsage(t *testing.T) {
 	f("files", exitUsage, "takes one FILE", "backup", "a", "b")
 	f("stdout", exitUsage, "standard output", "backup", "-")
 	f("no token", exitUsage, "SYNC_ADMIN_TOKEN is not set: give it to the relay and to this command, or stop the relay", "compact")
-	f("offline and url", exitUsage, "do not go with it", "compact", "--offline", "--url", "http://x")
+	f("offline and url", exitUsage, "cannot be combined", "compact", "--offline", "--url", "http://x")
 	for _, command := range [][]string{{"status"}, {"check"}, {"backup", filepath.Join(t.TempDir(), "x")}, {"compact", "--offline"}} {
 		f(command[0], exitFailed, "there is no database "+filepath.Join(absent, relay.SyncFile)+": ", append(command, "--data", absent)...)
 	}
@@ -100,8 +100,8 @@ func TestSyncUsage(t *testing.T) {
 		t.Errorf("it was made: %v", err)
 	}
 	token := map[string]string{config.EnvSyncAdmin: "SECRET"}
-	wantSync(t, "data", runSync(t, token, "compact", "--data", "x"), exitUsage, "", "goes with --offline only")
-	wantSync(t, "timeout", runSync(t, token, "compact", "--timeout", "0"), exitUsage, "", "not more than 0")
+	wantSync(t, "data", runSync(t, token, "compact", "--data", "x"), exitUsage, "", "requires --offline")
+	wantSync(t, "timeout", runSync(t, token, "compact", "--timeout", "0"), exitUsage, "", "must be positive")
 	wantSync(t, "url", runSync(t, token, "compact", "--url", "ftp://x"), exitUsage, "", "bad relay URL")
 	wantSync(t, "token", runSync(t, map[string]string{config.EnvSyncAdmin: "SEC RET"}, "compact", "--url", "ftp://x"), exitUsage, "", "visible ASCII")
 	for _, command := range []string{"status", "check", "compact", "backup"} {
@@ -180,7 +180,7 @@ func TestSyncCheckBroken(t *testing.T) {
 	if err := os.WriteFile(path, []byte("text"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	wantSync(t, "no database", runSync(t, nil, "check", "--data", dir), exitFailed, "", "holds no sync store")
+	wantSync(t, "no database", runSync(t, nil, "check", "--data", dir), exitFailed, "", "not a sync database")
 }
 
 // S47: what the relay answers, and what to do about it.
@@ -205,12 +205,12 @@ func TestSyncCompactAnswers(t *testing.T) {
 	const done = `{"deletedEvents":7,"reclaimedBytes":12345}`
 	f("done", 200, done, exitOK, "deleted events: 7, reclaimed: 12.3 kB (12345 bytes)\n", "")
 	f("JSON", 200, done, exitOK, `"reclaimedBytes": 12345`, "", "--json")
-	f("no JSON", 200, "<html>", exitFailed, "", "no sync relay's")
+	f("no JSON", 200, "<html>", exitFailed, "", "not from a sync relay")
 	f("token", 401, "", exitFailed, "", "another SYNC_ADMIN_TOKEN")
 	f("route", 404, "", exitFailed, "", "was it started with SYNC_ADMIN_TOKEN")
 	f("busy", 503, `{"error":"busy","message":"try\u001b again"}`, exitFailed, "", `503 Service Unavailable: try\x1b again`)
-	f("slow", 0, "", exitFailed, "", "no answer within 10ms; the relay goes on", "--timeout", "10ms")
-	wantSync(t, "nobody", runSync(t, env, "compact", "--url", "unix:"+filepath.Join(t.TempDir(), "none")), exitFailed, "", "of a stopped relay: --offline")
+	f("slow", 0, "", exitFailed, "", "no answer within 10ms; the relay continues", "--timeout", "10ms")
+	wantSync(t, "nobody", runSync(t, env, "compact", "--url", "unix:"+filepath.Join(t.TempDir(), "none")), exitFailed, "", "is stopped, use --offline")
 }
 
 // Case 19, S47: the commands beside a relay's process, and on what it leaves

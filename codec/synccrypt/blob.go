@@ -65,7 +65,7 @@ func checkChunk(size int, blob string, index int) error {
 	case index < 0 || index >= MaxChunks:
 		return fmt.Errorf("synccrypt: chunk %d: %w: a blob has up to %d", index, ErrChunk, MaxChunks)
 	case !ValidRowID(blob):
-		return fmt.Errorf("synccrypt: chunk %d: %w: the blob id is no row id", index, ErrChunk)
+		return fmt.Errorf("synccrypt: chunk %d: %w: the blob id is not a valid row id", index, ErrChunk)
 	}
 	return nil
 }

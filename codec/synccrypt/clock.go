@@ -69,7 +69,7 @@ func ParseHLC(s string) (HLC, error) {
 		h.Counter = h.Counter<<4 | uint16(c)
 	}
 	if !ValidDeviceID(h.Device) {
-		return HLC{}, fmt.Errorf("synccrypt: clock: %w: the device id is not 1 to 64 of a-z, 0-9 and -", ErrClock)
+		return HLC{}, fmt.Errorf("synccrypt: clock: %w: the device id is not 1 to 64 characters from a-z, 0-9 and -", ErrClock)
 	}
 	return h, nil
 }
@@ -81,7 +81,7 @@ func ParseHLC(s string) (HLC, error) {
 // out of range, or the time needs more than 13 digits.
 func Tick(last HLC, wall time.Time, device string) (HLC, error) {
 	if !ValidDeviceID(device) {
-		return HLC{}, fmt.Errorf("synccrypt: tick: %w: the device id is not 1 to 64 of a-z, 0-9 and -", ErrClock)
+		return HLC{}, fmt.Errorf("synccrypt: tick: %w: the device id is not 1 to 64 characters from a-z, 0-9 and -", ErrClock)
 	}
 	if last.Millis < 0 {
 		return HLC{}, fmt.Errorf("synccrypt: tick: %w: the last time is negative", ErrClock)

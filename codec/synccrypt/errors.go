@@ -15,7 +15,7 @@ var (
 	// (D12, D13).
 	ErrPayload = errors.New("invalid payload")
 	// ErrUnknown: the data is authentic but in a newer format (D32).
-	ErrUnknown = errors.New("form of a later version")
+	ErrUnknown = errors.New("format of a later version")
 	// ErrEnvelope: an envelope is malformed (D10).
 	ErrEnvelope = errors.New("invalid envelope")
 	// ErrOtherOwner: an envelope of another owner, which was not decrypted (D11).

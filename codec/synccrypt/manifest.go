@@ -120,7 +120,7 @@ func (s *scratch) decodeManifest(row []byte) (m Manifest, err error) {
 			m.CreatedAt, ok = text(value)
 		}
 		if !ok {
-			return fmt.Errorf("%w: %s is of another type", ErrManifest, name)
+			return fmt.Errorf("%w: %s has the wrong type", ErrManifest, name)
 		}
 		return nil
 	})
@@ -148,7 +148,7 @@ func decodeChunks(list []byte) ([]Chunk, error) {
 			return fmt.Errorf("%w: more than %d chunks", ErrManifest, MaxChunks)
 		}
 		if value[0] != '{' {
-			return fmt.Errorf("%w: chunk %d is no object", ErrManifest, len(chunks))
+			return fmt.Errorf("%w: chunk %d is not an object", ErrManifest, len(chunks))
 		}
 		var c Chunk
 		err := eachMember(value, func(name, value []byte) error {
@@ -162,7 +162,7 @@ func decodeChunks(list []byte) ([]Chunk, error) {
 				c.PlaintextSize, ok = integer(value)
 			}
 			if !ok {
-				return fmt.Errorf("%w: %s of chunk %d is of another type", ErrManifest, name, len(chunks))
+				return fmt.Errorf("%w: %s of chunk %d has the wrong type", ErrManifest, name, len(chunks))
 			}
 			return nil
 		})
@@ -181,7 +181,7 @@ func (m *Manifest) check() error {
 	case !printable(m.OwnerID, 1, maxOwnerChars):
 		wrong = "the owner id is not 1 to 128 printable characters"
 	case !ValidRowID(m.BlobID):
-		wrong = "the blob id is no row id"
+		wrong = "the blob id is not a valid row id"
 	case !printable(m.MimeType, 0, maxMimeBytes):
 		wrong = "the MIME type is not 0 to 255 printable characters"
 	case m.ChunkSize < 1 || m.ChunkSize > ChunkBytes:
@@ -191,7 +191,7 @@ func (m *Manifest) check() error {
 	case !validHash(m.SHA256):
 		wrong = "sha256 is not 43 characters of base64url"
 	case !validTime(m.CreatedAt):
-		wrong = "createdAt is no time of RFC 3339"
+		wrong = "createdAt is not an RFC 3339 time"
 	}
 	if wrong != "" {
 		return fmt.Errorf("%w: %s", ErrManifest, wrong)
@@ -209,9 +209,9 @@ func (m *Manifest) checkChunks() error {
 		case c.PlaintextSize < 0 || c.PlaintextSize > m.ChunkSize,
 			i < last && c.PlaintextSize != m.ChunkSize,
 			i > 0 && c.PlaintextSize == 0:
-			wrong = "the plain text is not of the chunk size"
+			wrong = "the plaintext size is not the chunk size"
 		case c.Size != c.PlaintextSize+SealedExtra:
-			wrong = "the size is not that of its plain text and 28"
+			wrong = "the size is not the plaintext size plus 28"
 		}
 		if wrong != "" {
 			return fmt.Errorf("%w: chunk %d: %s", ErrManifest, i, wrong)

@@ -53,7 +53,7 @@ func (p *Payload) append(dst []byte, c *canon) ([]byte, error) {
 			return dst, fmt.Errorf("%w: row: %w", ErrPayload, err)
 		}
 		if out[row] != '{' {
-			return dst, fmt.Errorf("%w: the row is no object", ErrPayload)
+			return dst, fmt.Errorf("%w: the row is not an object", ErrPayload)
 		}
 	}
 	out = append(out, `,"schemaVersion":`...)
@@ -68,7 +68,7 @@ func (p *Payload) check() error {
 	case p.SchemaVersion < 1 || p.SchemaVersion > math.MaxInt32:
 		return fmt.Errorf("%w: the schema version is out of range", ErrPayload)
 	case !ValidTable(p.Table):
-		return fmt.Errorf("%w: the table is not 1 to 64 of A-Z, a-z, 0-9, _, . and -", ErrPayload)
+		return fmt.Errorf("%w: the table is not 1 to 64 characters from A-Z, a-z, 0-9, _, . and -", ErrPayload)
 	case !ValidRowID(p.ID):
 		return fmt.Errorf("%w: the row id is not 1 to 256 bytes of text without control characters", ErrPayload)
 	case err != nil:
@@ -143,7 +143,7 @@ func (m *payloadMembers) payload() (Payload, error) {
 		version, ok = integer(m.version)
 	}
 	if !ok || version < 1 || version > math.MaxInt32 {
-		return Payload{}, fmt.Errorf("%w: schemaVersion is no positive integer", ErrPayload)
+		return Payload{}, fmt.Errorf("%w: schemaVersion is not a positive integer", ErrPayload)
 	}
 	p := Payload{
 		SchemaVersion: int(version),
@@ -163,11 +163,11 @@ func (m *payloadMembers) payload() (Payload, error) {
 	case isText && op != "upsert" && op != "delete":
 		return p, fmt.Errorf("%w: an op that version 1 does not have", ErrUnknown)
 	case !isText:
-		return Payload{}, fmt.Errorf("%w: op is missing or no string", ErrPayload)
+		return Payload{}, fmt.Errorf("%w: op is missing or not a string", ErrPayload)
 	case (op == "upsert") != (m.row != nil):
 		return Payload{}, fmt.Errorf("%w: an upsert without a row, or a delete with one", ErrPayload)
 	case m.row != nil && m.row[0] != '{':
-		return Payload{}, fmt.Errorf("%w: the row is no object", ErrPayload)
+		return Payload{}, fmt.Errorf("%w: the row is not an object", ErrPayload)
 	}
 	p.Deleted, p.Row = op == "delete", m.row
 	if err := p.check(); err != nil {

@@ -60,7 +60,7 @@ func (id *Identity) Seal(dst []byte, p *Payload, device string, created time.Tim
 // seal encrypts s.bytes under the header that belongs to p.
 func (id *Identity) seal(dst []byte, s *scratch, p *Payload, device string, created time.Time, random io.Reader) ([]byte, error) {
 	if !ValidDeviceID(device) {
-		return dst, fmt.Errorf("%w: the device id is not 1 to 64 of a-z, 0-9 and -", ErrHeader)
+		return dst, fmt.Errorf("%w: the device id is not 1 to 64 characters from a-z, 0-9 and -", ErrHeader)
 	}
 	if year := created.Year(); year < 0 || year > 9999 {
 		return dst, fmt.Errorf("%w: the year has more than four digits", ErrHeader)
@@ -152,7 +152,7 @@ func (id *Identity) open(dst []byte, s *scratch, envelope []byte) ([]byte, Heade
 	}
 	sealed, ok := appendDecoded(dst, p.cipher)
 	if !ok {
-		return dst, Header{}, fmt.Errorf("%w: the ciphertext is no base64url", ErrEnvelope)
+		return dst, Header{}, fmt.Errorf("%w: the ciphertext is not base64url", ErrEnvelope)
 	}
 	if len(sealed)-len(dst) < tagBytes {
 		return dst, Header{}, fmt.Errorf("%w: the ciphertext is shorter than its tag", ErrEnvelope)
@@ -202,7 +202,7 @@ func (id *Identity) OpenPayload(envelope []byte) (Payload, Header, []byte, error
 	case p.HLC != "" && p.HLC != h.EventID:
 		return Payload{}, h, plain, fmt.Errorf("synccrypt: open: %w: its clock is not the event's id", ErrPayload)
 	case h.StreamID != "" && p.Table != "" && p.ID != "" && !id.isStream(h.StreamID, p.Table, p.ID):
-		return Payload{}, h, plain, fmt.Errorf("synccrypt: open: %w: its row is not of the event's stream", ErrPayload)
+		return Payload{}, h, plain, fmt.Errorf("synccrypt: open: %w: its row does not belong to the event's stream", ErrPayload)
 	}
 	return p, h, plain, err
 }

@@ -174,7 +174,7 @@ func (s *Server) registerFailed(c *conn, err error) {
 	} else {
 		s.refused.failed.Add(1)
 	}
-	s.log.Debug("connection not enrolled", "error", err)
+	s.log.Debug("cannot register a connection with its event loop", "error", err)
 }
 
 // takeAddr converts a and clears its zone. Otherwise gnet would put the zone

@@ -33,7 +33,7 @@ func (s *Server) checkLiveness() {
 			if now != turns[i] {
 				turns[i], missed[i] = now, 0
 			} else if missed[i]++; missed[i] >= s.deadChecks {
-				s.fail(fmt.Errorf("%w: loop %d made no turn in %d checks, one each %v",
+				s.fail(fmt.Errorf("%w: loop %d made no progress in %d checks, %v apart",
 					ErrLoopDied, r.loop.ID, missed[i], s.checkEvery))
 				return
 			}

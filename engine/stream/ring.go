@@ -16,7 +16,7 @@ const MaxBootBytes = 1 << 30
 
 // Errors of Publish. The ring is unchanged after any of them.
 var (
-	ErrBootFull  = errors.New("stream: the frames published while booting pass 1 GiB")
+	ErrBootFull  = errors.New("stream: the frames published during startup exceed 1 GiB (fixed limit)")
 	ErrNumber    = errors.New("stream: number is not above the last one")
 	ErrKind      = errors.New("stream: kind of frame is out of range")
 	ErrNoBytes   = errors.New("stream: frame has no bytes")

@@ -98,7 +98,7 @@ func (d *Device) sealInto(ctx context.Context, id *synccrypt.Identity, m *synccr
 		}
 		n, err := io.ReadFull(r, plain)
 		if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
-			return fmt.Errorf("reading what is to be attached: %w", err)
+			return fmt.Errorf("reading the file to attach: %w", err)
 		}
 		if n > 0 {
 			if len(m.Chunks) == synccrypt.MaxChunks {
@@ -150,7 +150,7 @@ func (d *Device) keepManifest(m *synccrypt.Manifest) error {
 		return err
 	}
 	if err := d.store.OweBlob(m.BlobID); err != nil {
-		d.o.Log.Warn("owing an attachment a second time", "err", err) // it is already queued
+		d.o.Log.Warn("cannot queue an attachment for upload again", "err", err) // it is already queued
 	}
 	d.wrote()
 	return nil

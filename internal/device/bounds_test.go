@@ -283,7 +283,7 @@ func TestNoSecretIsTold(t *testing.T) {
 			t.Errorf("%q is in %s", secret, text)
 		}
 	}
-	if !strings.Contains(text, "refused") || !strings.Contains(text, "no status of the relay") {
+	if !strings.Contains(text, "refused") || !strings.Contains(text, "cannot get the relay's status") {
 		t.Errorf("little was told: %s", text)
 	}
 }

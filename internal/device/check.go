@@ -40,7 +40,7 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 	case errors.Is(err, ErrOwnerClosed):
 		return s, err
 	case err != nil && answered(err):
-		l.d.o.Log.Debug("no status of the relay", "relay", l.url, "err", err)
+		l.d.o.Log.Debug("cannot get the relay's status", "relay", l.url, "err", err)
 		return s, nil
 	case err != nil:
 		return s, err
@@ -125,7 +125,7 @@ func (l *link) forget(rel devicestore.Relay) error {
 	l.guard.reset()
 	if done {
 		l.report.Reseeded = true
-		l.d.o.Log.Warn("the relay has lost the owner and gets every row anew", "relay", l.url)
+		l.d.o.Log.Warn("the relay has lost the owner's data; sending all rows again", "relay", l.url)
 	}
 	return nil
 }

@@ -30,7 +30,7 @@ const (
 // Errors of a locally stored chunk.
 var (
 	errNoChunk      = errors.New("the chunk is not here")
-	errChunkDamaged = errors.New("the chunk's bytes do not have its hash")
+	errChunkDamaged = errors.New("the chunk's bytes do not match its hash")
 )
 
 // chunkStore is a directory of sealed chunks, named by their hashes. Every read
@@ -121,7 +121,7 @@ func (c chunkStore) put(hash string, sealed []byte) (err error) {
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
-		return fmt.Errorf("keeping a chunk: %w", err)
+		return fmt.Errorf("storing a chunk: %w", err)
 	}
 	return nil
 }
@@ -236,7 +236,7 @@ func (d *Device) eachManifest(f func(devicestore.Row, *synccrypt.Manifest) error
 			after = r.Key
 			m, err := synccrypt.DecodeManifest(r.Data)
 			if err != nil || m.BlobID != r.ID {
-				d.o.Log.Warn("a row of the table blob is no manifest", "id", r.ID)
+				d.o.Log.Warn("a row of the blob table is not a valid manifest", "id", r.ID)
 				continue
 			}
 			if err := f(r, &m); err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrClockUnconfirmed refuses a repair while it is unclear which clock is right.
-var ErrClockUnconfirmed = errors.New("no relay's clock is within 5 minutes of this machine's; set the wrong one right first")
+var ErrClockUnconfirmed = errors.New("no relay's clock is within 5 minutes of this machine's; correct the wrong one first")
 
 // checkClock compares the device's clock with the time that the relay reported,
 // and restamps unsent edits from the future (D22).
@@ -30,7 +30,7 @@ func (l *link) checkClock(relayTime time.Time) error {
 	warning := ""
 	switch {
 	case !l.report.ClockConfirmed:
-		warning = "this machine's clock and the relay's differ by more than 5 minutes; set the wrong one right"
+		warning = "this machine's clock and the relay's differ by more than 5 minutes; correct the wrong one"
 	case c.Ahead:
 		warning = "this device has sent edits dated in the future, so other devices defer all its edits; sluice device repair-clock replaces them"
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // ErrDeviceName reports an invalid device name (D12).
-var ErrDeviceName = errors.New("a device's name is 1 to 64 of a-z, 0-9 and -")
+var ErrDeviceName = errors.New("a device's name is 1 to 64 characters from a-z, 0-9 and -")
 
 // Create creates and opens a device in dir, creating the directory if
 // necessary. The credential is a phrase or a native key (D2, D3), in any
@@ -100,7 +100,7 @@ func Open(dir string, o Options) (*Device, error) {
 	p := directory(dir)
 	if _, err := os.Stat(p.path(databaseFile)); err != nil {
 		if errors.Is(err, fs.ErrNotExist) && p.has(credentialFile) {
-			return nil, fmt.Errorf("the device in %q has a credential and no database, as a creation that was cut leaves it: %w", dir, fs.ErrNotExist)
+			return nil, fmt.Errorf("the device in %q has a credential but no database, so its creation may have been interrupted: %w", dir, fs.ErrNotExist)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("no device in %q: %w", dir, fs.ErrNotExist)

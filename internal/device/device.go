@@ -17,10 +17,10 @@ var (
 	ErrNoRelays = errors.New("the device has no relay: add one first")
 	// ErrOwnerClosed means that a relay has closed the owner (D34). Only a re-key
 	// helps.
-	ErrOwnerClosed = errors.New("the owner is closed at the relay: re-key the device to go on")
+	ErrOwnerClosed = errors.New("the owner is closed at the relay: re-key the device to continue")
 	// ErrLostAgain means that a relay lost the owner again right after a re-seed
 	// (D35).
-	ErrLostAgain = errors.New("the relay was sent every row anew and has lost the owner again")
+	ErrLostAgain = errors.New("the relay has lost the owner's data again after all rows were resent")
 )
 
 // Options configure a device. Zero fields take their defaults.

@@ -31,8 +31,8 @@ const lockTimeout = 5 * time.Second
 // Errors of a device's directory.
 var (
 	ErrBusy  = errors.New("another process is changing this device")
-	ErrOwner = errors.New("the credential is not of the owner whose data the database holds")
-	ErrMode  = errors.New("others than its user can read the credential")
+	ErrOwner = errors.New("the credential and the database belong to different owners")
+	ErrMode  = errors.New("other users can read the credential")
 )
 
 // directory is the path of a device. Its methods manage the credential files.
@@ -159,7 +159,7 @@ func (p directory) settle(owner string) (*synccrypt.Identity, error) {
 	}
 	switch {
 	case current == nil:
-		return nil, fmt.Errorf("%q: %w; without it the device cannot open its owner's events", p.path(credentialFile), fs.ErrNotExist)
+		return nil, fmt.Errorf("%q: %w; without it the device cannot decrypt its owner's events", p.path(credentialFile), fs.ErrNotExist)
 	case current.OwnerID != owner:
 		return nil, fmt.Errorf("%q: %w (%s, not %s)", string(p), ErrOwner, brief(current.OwnerID), brief(owner))
 	}

@@ -18,10 +18,10 @@ import (
 
 // Errors of fetching.
 var (
-	ErrNoBlob   = errors.New("no such attachment here: it may come with a sync")
-	ErrOldBlob  = errors.New("the attachment is sealed for an earlier owner; a device that holds it must sync first")
-	ErrBlobHash = errors.New("the whole does not have the SHA-256 of its manifest")
-	ErrChunk    = errors.New("a chunk could not be had")
+	ErrNoBlob   = errors.New("no such attachment here: sync and try again")
+	ErrOldBlob  = errors.New("the attachment is encrypted for an earlier owner; a device that holds it must sync first")
+	ErrBlobHash = errors.New("the file does not match the SHA-256 in its manifest")
+	ErrChunk    = errors.New("cannot download a chunk")
 )
 
 // ChunkError identifies a chunk that was unavailable or failed verification
@@ -47,8 +47,8 @@ func (e *ChunkError) Unwrap() []error { return []error{ErrChunk, e.Err} }
 
 // Reasons to reject a chunk, besides a wrong hash or tag.
 var (
-	errChunkHash = errors.New("its bytes do not have its hash")
-	errChunkSize = errors.New("its size is not the manifest's")
+	errChunkHash = errors.New("its bytes do not match its hash")
+	errChunkSize = errors.New("its size does not match the manifest")
 )
 
 // Fetch writes a blob to w. It downloads missing chunks, trying the relays in
@@ -132,7 +132,7 @@ func (d *Device) fetchMissing(ctx context.Context, progress func(Progress)) erro
 		return ctx.Err()
 	})
 	if missed > told {
-		failed = append(failed, fmt.Errorf("and %d attachments more", missed-told))
+		failed = append(failed, fmt.Errorf("and %d more attachments", missed-told))
 	}
 	return errors.Join(append(failed, err)...)
 }
@@ -280,9 +280,9 @@ func (f *fetcher) recordFailure(s *source, i int, err error) error {
 	}
 	switch {
 	case bad:
-		f.d.o.Log.Warn("a relay's chunk is refused", "relay", s.relay.URL, "blob", f.m.BlobID, "index", i, "hash", chunk.Hash, "err", err)
+		f.d.o.Log.Warn("a relay returned an invalid chunk", "relay", s.relay.URL, "blob", f.m.BlobID, "index", i, "hash", chunk.Hash, "err", err)
 		if err := f.d.store.Refuse(s.relay.ID, devicestore.Refusal{Reason: reasonBadChunk, Event: fmt.Sprintf("%s#%d", chunk.Hash, i)}); err != nil {
-			f.d.o.Log.Warn("counting a refused chunk", "err", err)
+			f.d.o.Log.Warn("cannot record a refused chunk", "err", err)
 		}
 	default:
 		if _, absent := refused(err, http.StatusNotFound); !absent {

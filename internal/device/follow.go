@@ -236,7 +236,7 @@ func (f *follower) watch(ctx context.Context) {
 	for {
 		rows, err := f.d.store.Changes(after, watchRows)
 		if err != nil {
-			f.d.o.Log.Error("reading what has changed", "err", err)
+			f.d.o.Log.Error("cannot read the changed rows", "err", err)
 		}
 		for _, row := range rows {
 			if ctx.Err() != nil {

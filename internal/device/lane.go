@@ -99,7 +99,7 @@ func (l *link) settle(ctx context.Context, push bool, err error) error {
 	lane := l.d.laneAfter(err, before)
 	if wait, ok := errors.AsType[*waitReseed](err); ok {
 		lane.Until = wait.until
-		lane.Reason = "waits before it sends every row anew"
+		lane.Reason = "waiting before sending all rows again"
 	}
 	if stored = errors.Join(stored, l.d.store.SetLane(l.relay, push, lane)); stored != nil {
 		return errors.Join(err, local(stored))
@@ -121,7 +121,7 @@ func (d *Device) remaining(until time.Time) time.Duration {
 type waitReseed struct{ until time.Time }
 
 func (w *waitReseed) Error() string {
-	return "the relay has lost the owner; it gets every row anew later"
+	return "the relay has lost the owner's data; all rows will be sent again later"
 }
 
 // reseedAt returns the earliest time for a relay's next automatic re-seed. The

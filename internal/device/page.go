@@ -67,7 +67,7 @@ func (s *splitter) page() (p page, err error) {
 		switch string(name) {
 		case `"events"`:
 			if haveEvents {
-				return p, s.fail("events a second time")
+				return p, s.fail("events occurs twice")
 			}
 			haveEvents = true
 			if p.events, err = s.array(); err != nil {
@@ -75,7 +75,7 @@ func (s *splitter) page() (p page, err error) {
 			}
 		case `"nextCursor"`:
 			if haveNext {
-				return p, s.fail("nextCursor a second time")
+				return p, s.fail("nextCursor occurs twice")
 			}
 			haveNext = true
 			text, err := s.value()
@@ -93,7 +93,7 @@ func (s *splitter) page() (p page, err error) {
 	}
 	s.blank()
 	if s.i != len(s.b) || !haveEvents || !haveNext {
-		return p, s.fail("no page of events and nextCursor")
+		return p, s.fail("expected a page with events and nextCursor")
 	}
 	return p, nil
 }
@@ -102,10 +102,10 @@ func (s *splitter) page() (p page, err error) {
 func readCursor(text []byte) (string, error) {
 	var cursor string
 	if len(text) > 6*maxCursorChars+2 || json.Unmarshal(text, &cursor) != nil {
-		return "", &fault{reasonBadCursor, "it is no string of 1 to 256 characters"}
+		return "", &fault{reasonBadCursor, "it is not a string of 1 to 256 characters"}
 	}
 	if len(cursor) == 0 || len(cursor) > maxCursorChars {
-		return "", &fault{reasonBadCursor, "it is no string of 1 to 256 characters"}
+		return "", &fault{reasonBadCursor, "it is not a string of 1 to 256 characters"}
 	}
 	for i := range len(cursor) {
 		if cursor[i] <= ' ' || cursor[i] > '~' {
@@ -161,7 +161,7 @@ func (s *splitter) value() ([]byte, error) {
 		switch s.b[s.i] {
 		case '"':
 			if !s.text() {
-				return nil, s.fail("a string without an end")
+				return nil, s.fail("unterminated string")
 			}
 			if depth == 0 {
 				return s.b[start:s.i], nil

@@ -42,7 +42,7 @@ func (g *loopGuard) step(after, next string) error {
 	g.had[maphash.String(cursorSeed, after)] = struct{}{}
 	hash := maphash.String(cursorSeed, next)
 	if _, again := g.had[hash]; again {
-		return &fault{reasonBadCursor, "it leads to where the pull has been"}
+		return &fault{reasonBadCursor, "it repeats an earlier cursor"}
 	}
 	g.had[hash] = struct{}{}
 	return nil
@@ -58,7 +58,7 @@ func (g *loopGuard) count(a devicestore.Applied) error {
 		return nil
 	}
 	g.idle = 0
-	return &fault{reasonNoProgress, "many pages bring nothing new"}
+	return &fault{reasonNoProgress, "too many pages contain no new events"}
 }
 
 // fetched is a decrypted page, or the error of its request.
@@ -221,7 +221,7 @@ func (l *link) endDrain(rel devicestore.Relay, mark int64) (again int, err error
 		return 0, local(err)
 	}
 	if again > 0 || withheld > 0 {
-		l.d.o.Log.Warn("the relay does not give back what it took", "relay", l.url, "again", again, "withheld", withheld)
+		l.d.o.Log.Warn("the relay does not return events that it acknowledged", "relay", l.url, "again", again, "withheld", withheld)
 	}
 	return again, nil
 }

@@ -17,9 +17,9 @@ const rekeyRounds = 3
 
 // Errors of a re-key.
 var (
-	ErrSameOwner     = errors.New("the new phrase or key is the one that the device has")
-	ErrRekeyUnready  = errors.New("the device was not re-keyed, or something could be lost")
-	ErrRekeyPending  = errors.New("the device is re-keyed; what is left of it is done by the next sync")
+	ErrSameOwner     = errors.New("the new phrase or key is the same as the current one")
+	ErrRekeyUnready  = errors.New("the device was not re-keyed, because data could be lost")
+	ErrRekeyPending  = errors.New("the device is re-keyed; the next sync finishes the remaining steps")
 	ErrRekeyUnclosed = errors.New("an earlier re-key is not finished: its old owner is still to be closed")
 )
 
@@ -62,7 +62,7 @@ func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) e
 		if !o.Force || ctx.Err() != nil {
 			return fmt.Errorf("%w: %w", ErrRekeyUnready, err)
 		}
-		d.o.Log.Warn("re-keying although something is missing", "err", err)
+		d.o.Log.Warn("re-keying although some data could not be downloaded", "err", err)
 	}
 	if err := d.changeOwner(id, next, text); err != nil {
 		return err

@@ -137,7 +137,7 @@ func printable(text string) string { return termsafe.Printable(text, 196) }
 
 func decode(body []byte, into any) error {
 	if err := json.Unmarshal(body, into); err != nil {
-		return &fault{reasonBadPage, "it is not the JSON that belongs there"}
+		return &fault{reasonBadPage, "it is not the expected JSON"}
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (r *remote) push(ctx context.Context, envelopes [][]byte) error {
 		return err
 	}
 	if counts.Accepted < 0 || counts.Duplicate < 0 || counts.Accepted+counts.Duplicate != int64(len(envelopes)) {
-		return &fault{reasonBadPage, fmt.Sprintf("it counts %d and %d events of %d", counts.Accepted, counts.Duplicate, len(envelopes))}
+		return &fault{reasonBadPage, fmt.Sprintf("it reports %d accepted and %d duplicate events for a push of %d", counts.Accepted, counts.Duplicate, len(envelopes))}
 	}
 	return nil
 }

@@ -155,9 +155,9 @@ func (d *Device) dropUnreadable(m *synccrypt.Manifest, chunks []synccrypt.Chunk,
 	case errors.Is(cause, errNoChunk):
 		return nil // deleted meanwhile
 	case !useless:
-		return fmt.Errorf("sealing attachment %q anew: %w", shorten(m.BlobID), cause)
+		return fmt.Errorf("re-encrypting attachment %q: %w", shorten(m.BlobID), cause)
 	}
-	d.o.Log.Warn("an attachment cannot be sealed anew: the copy here is damaged", "blob", m.BlobID, "err", cause)
+	d.o.Log.Warn("cannot re-encrypt an attachment: the local copy is damaged", "blob", m.BlobID, "err", cause)
 	d.chunks().drop(chunks)
 	return nil
 }

@@ -28,9 +28,9 @@ const (
 
 // Reasons to refuse a Put. None of its edits is stored.
 var (
-	ErrRow      = errors.New("a row is a JSON object")
+	ErrRow      = errors.New("a row must be a JSON object")
 	ErrRowSize  = fmt.Errorf("a row is at most %d bytes of canonical JSON, so that its envelope fits into a relay's MAX_EVENT_BYTES", maxRowBytes)
-	ErrTable    = errors.New("a table is named by 1 to 64 of A-Z, a-z, 0-9, _, . and -")
+	ErrTable    = errors.New("a table name must be 1 to 64 characters from A-Z, a-z, 0-9, _, . and -")
 	ErrRowID    = errors.New("a row's id is 1 to 256 bytes of UTF-8 without control characters")
 	ErrReserved = errors.New(`the table "blob" is for attachments`)
 	ErrEdits    = fmt.Errorf("one call takes 1 to %d edits", maxEdits)

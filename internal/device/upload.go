@@ -120,7 +120,7 @@ func (v delivery) chunks(ctx context.Context, m *synccrypt.Manifest) error {
 		}
 		sealed, err := chunks.get(*buf, chunk.Hash)
 		if errors.Is(err, errNoChunk) || errors.Is(err, errChunkDamaged) {
-			d.o.Log.Warn("a chunk cannot be delivered", "blob", m.BlobID, "index", i, "err", err)
+			d.o.Log.Warn("cannot upload a chunk", "blob", m.BlobID, "index", i, "err", err)
 			return nil
 		}
 		if err != nil {
@@ -162,7 +162,7 @@ func (d *Device) pauseBlobs(relay int64, refusal error) error {
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
-		return local(fmt.Errorf("keeping the pause of blobs: %w", err))
+		return local(fmt.Errorf("saving the back-off for uploads: %w", err))
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ var (
 	// ErrInvalid: a value is not allowed in a row. Nothing was stored.
 	ErrInvalid = errors.New("event log: invalid value")
 	// ErrEvicted: retention has deleted a requested event (B60, B62).
-	ErrEvicted = errors.New("event log: the event has left the log")
+	ErrEvicted = errors.New("event log: the event is no longer retained")
 	// ErrStopped: the log is closed.
 	ErrStopped = errors.New("event log: closed")
 )

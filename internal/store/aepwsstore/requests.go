@@ -68,7 +68,7 @@ func (a *appendRequest) find(w *writer) error {
 	err := w.db.Writer.Row(selectNamed, []any{[]byte(a.event.Tenant), []byte(a.event.Source), []byte(a.event.ID)},
 		&a.result.Seq, &digest)
 	if errors.Is(err, sql.ErrNoRows) {
-		return fmt.Errorf("%w: an index names an event that is not there", ErrUnreadable)
+		return fmt.Errorf("%w: an index names a missing event", ErrUnreadable)
 	}
 	if err != nil {
 		return err

@@ -8,8 +8,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-const damageAdvice = "numbers would repeat without it; put a copy in its place, " +
-	"or move it away with the files beside it, -wal and -shm"
+const damageAdvice = "numbers would repeat without it; restore it from a backup, " +
+	"or move it away with its -wal and -shm files"
 
 // schema has the events, one row of sums and the dead letters. In events, the
 // columns that retention reads precede those that may spill to overflow pages.
@@ -85,7 +85,7 @@ func load(c *sqldb.Conn) (counters, error) {
 	var n counters
 	err := c.Row(selectSums, nil, &n.last, &n.evicted, &n.events, &n.bytes, &n.deadLast, &n.dead, &n.deadBytes)
 	if errors.Is(err, sql.ErrNoRows) {
-		return n, fmt.Errorf("%w: the row of sums is gone", ErrUnreadable)
+		return n, fmt.Errorf("%w: the row of totals is missing", ErrUnreadable)
 	}
 	if err == nil {
 		err = c.Row(selectOldest, nil, &n.oldest, &n.oldestAt)

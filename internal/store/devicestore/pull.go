@@ -68,9 +68,9 @@ func (e *Event) examine(now time.Time) (ahead bool, err error) {
 	case e.Defer != Apply:
 		return ahead, nil
 	case ahead: // otherwise a later local edit would lose to it
-		return false, fmt.Errorf("%w: event %s is of the future", ErrInvalid, e.ID)
+		return false, fmt.Errorf("%w: event %s is dated in the future", ErrInvalid, e.ID)
 	case e.Deleted != (e.Data == nil):
-		return false, fmt.Errorf("%w: event %s has a row and deletes it, or none", ErrInvalid, e.ID)
+		return false, fmt.Errorf("%w: event %s must either have a row or be a deletion", ErrInvalid, e.ID)
 	}
 	return false, e.Key.check()
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-const damageAdvice = "put a copy in its place, or move it away with the files beside it, " +
-	"-wal and -shm, and restore the device from its credential"
+const damageAdvice = "restore it from a backup, or move it away with its " +
+	"-wal and -shm files and restore the device from its credential"
 
 // schema keys rows by change number, so that data is written sequentially and
 // found by number; owed refers to rows the same way. owed.seed says whether the
@@ -152,7 +152,7 @@ func upgrade(c *sqldb.Conn) error {
 		return err
 	}
 	if v == 0 {
-		return fmt.Errorf("%w: no device was made in it", fs.ErrNotExist)
+		return fmt.Errorf("%w: it contains no device", fs.ErrNotExist)
 	}
 	if v > len(schema.Scripts) {
 		return fmt.Errorf("%w: version %d, known %d", ErrNewerSchema, v, len(schema.Scripts))

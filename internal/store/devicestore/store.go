@@ -37,7 +37,7 @@ var (
 	// ErrNoRelay: no such relay is configured.
 	ErrNoRelay = errors.New("device store: no such relay")
 	// ErrRelayExists: the relay is configured already.
-	ErrRelayExists = errors.New("device store: relay is there already")
+	ErrRelayExists = errors.New("device store: relay was already added")
 	// ErrTooMany: there are too many relays, or owners to close.
 	ErrTooMany = errors.New("device store: too many")
 	// ErrDeferredFull: a page would defer more than Options allow.
@@ -136,7 +136,7 @@ func Create(path, owner, device string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("%w: owner of %d bytes", ErrInvalid, len(owner))
 	}
 	if !synccrypt.ValidDeviceID(device) {
-		return nil, fmt.Errorf("%w: device %q: 1 to 64 of a-z, 0-9 and -", ErrInvalid, device)
+		return nil, fmt.Errorf("%w: device %q: 1 to 64 characters from a-z, 0-9 and -", ErrInvalid, device)
 	}
 	if err := sqldb.MakeDir(filepath.Dir(path)); err != nil {
 		return nil, fmt.Errorf("device store: %w", err)
@@ -151,7 +151,7 @@ func Create(path, owner, device string, o Options) (*Store, error) {
 	s, err := open(path, o, func(c *sqldb.Conn) error {
 		v, err := schema.Identify(c)
 		if err == nil && v > 0 {
-			err = fmt.Errorf("%w: it is a device's", fs.ErrExist)
+			err = fmt.Errorf("%w: it belongs to a device", fs.ErrExist)
 		}
 		if err != nil {
 			return err
@@ -172,7 +172,7 @@ func Open(path string, o Options) (*Store, error) {
 	case err != nil:
 		return nil, fmt.Errorf("device store: %w", err)
 	case !info.Mode().IsRegular():
-		return nil, fmt.Errorf("%w: %s is no file", ErrUnreadable, path)
+		return nil, fmt.Errorf("%w: %s is not a file", ErrUnreadable, path)
 	}
 	if err := schema.CheckOrphanWAL(path); err != nil {
 		return nil, err

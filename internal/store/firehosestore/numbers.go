@@ -155,7 +155,7 @@ func readState(c *sqldb.Conn) (st firehose.State, err error) {
 		st.Clean, st.Last, st.Outdated = true, found[keyCleanLast], found[keyCleanOutdated]
 		st.At = time.UnixMilli(found[keyCleanAt])
 	default:
-		return firehose.State{}, fmt.Errorf("%w: firehose_meta: half of a clean stop", ErrUnreadable)
+		return firehose.State{}, fmt.Errorf("%w: firehose_meta: incomplete record of a clean stop", ErrUnreadable)
 	}
 	return st, nil
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/store/sqldb"
 )
 
-const damageAdvice = "numbers would repeat without it; put a copy in its place, " +
-	"or move it away with the files beside it, -wal and -shm"
+const damageAdvice = "numbers would repeat without it; restore it from a backup, " +
+	"or move it away with its -wal and -shm files"
 
 // schema follows F71. repos.host_id may be NULL, because an operator can take
 // down an account that no host has announced.

@@ -15,7 +15,7 @@ func (s Schema) Identify(c *Conn) (int, error) {
 	}
 	version, err := s.Version(c)
 	if err == nil && version == 0 && tables != 0 {
-		err = fmt.Errorf("%w: it has tables of something else", s.ErrUnreadable)
+		err = fmt.Errorf("%w: it has another program's tables", s.ErrUnreadable)
 	}
 	return version, err
 }

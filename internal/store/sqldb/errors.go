@@ -16,9 +16,9 @@ var (
 	ErrDiskFull = errors.New("store: disk full")
 	// ErrTakenAway: the database or its log was removed, replaced or cannot be
 	// reached at its path.
-	ErrTakenAway = errors.New("store: database was taken away")
+	ErrTakenAway = errors.New("store: database was removed or replaced")
 	// ErrNewerSchema: the database has tables that this program does not know.
-	ErrNewerSchema = errors.New("store: database is of a newer program")
+	ErrNewerSchema = errors.New("store: database was written by a newer version")
 )
 
 // Classify wraps SQLite's lock and space errors in ErrBusy and ErrDiskFull. It

@@ -14,7 +14,7 @@ var (
 	// ErrUnknownOwner is 404 unknown_owner.
 	ErrUnknownOwner = errors.New("store: unknown owner")
 	// ErrUnauthorized is 401 unauthorized: the token does not match (S15).
-	ErrUnauthorized = errors.New("store: hash of another token")
+	ErrUnauthorized = errors.New("store: token does not match")
 	// ErrOwnerClosed is 410 owner_closed.
 	ErrOwnerClosed = errors.New("store: owner is closed")
 	// ErrOwnerLimit is 403 owner_limit: a new owner beyond Config.Owners.
@@ -26,7 +26,7 @@ var (
 	// ErrUnknownBlob is 404 unknown_blob.
 	ErrUnknownBlob = errors.New("store: unknown blob")
 	// ErrStaleCursor is 404 stale_cursor (S33).
-	ErrStaleCursor = errors.New("store: cursor of no epoch")
+	ErrStaleCursor = errors.New("store: cursor is outside all epochs")
 	// ErrBusy is 503 busy: too many writes wait, or another process holds the
 	// database's lock for longer than the busy timeout.
 	ErrBusy = sqldb.ErrBusy

@@ -14,10 +14,10 @@ import (
 // Errors of Inspector and CompactOffline. Each may be wrapped.
 var (
 	// ErrNoStore: the file is not a sync store, or not initialized yet.
-	ErrNoStore = errors.New("store: holds no sync store")
+	ErrNoStore = errors.New("store: not a sync database")
 	// ErrOlderSchema: the operation needs the current schema. A relay migrates the
 	// database when it starts (S50).
-	ErrOlderSchema = errors.New("store: database is of an older program")
+	ErrOlderSchema = errors.New("store: database was written by an older version")
 	// ErrChanged: a database that seemed unused changed during every read attempt.
 	ErrChanged = errors.New("store: database was written while it was read")
 	// ErrInUse: another process has the database open.
@@ -101,7 +101,7 @@ func (i *Inspector) identify() (err error) {
 func explain(err error) error {
 	switch {
 	case sqldb.Unreachable(err):
-		return fmt.Errorf("%w: the file and what is beside it, -wal and -shm, must be readable, and -shm there or writable: "+
+		return fmt.Errorf("%w: the database and its -wal and -shm files must be readable, and without -shm the directory must be writable: "+
 			"try it as the relay's user", err)
 	case sqldb.NotDatabase(err):
 		return fmt.Errorf("%w: %w", ErrNoStore, err)
