@@ -3,7 +3,6 @@ package main
 import (
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -17,10 +16,13 @@ func TestDeviceWalkThrough(t *testing.T) {
 	}
 	r := newExampleRunner(t)
 	dir, data := r.dir, filepath.Join(r.dir, "sluice-data")
-	r.serve("sluice serve")
-	r.runAll(slices.DeleteFunc(examplesOf(walk), func(e example) bool {
-		return e.mode == "" && (strings.Contains(e.text, "make run") || strings.Contains(e.text, "device watch"))
-	}))
+	for _, e := range examplesOf(walk) {
+		if e.mode == "background" {
+			wantWatching(r, e) // left running, it would race with the later examples
+		} else {
+			r.runAll([]example{e})
+		}
+	}
 	r.stopRelay()
 	if err := os.RemoveAll(data); err != nil {
 		t.Fatal(err)
@@ -35,4 +37,19 @@ func TestDeviceWalkThrough(t *testing.T) {
 			t.Errorf("%s: %s", name, state)
 		}
 	}
+}
+
+func TestDeviceUnitRuns(t *testing.T) {
+	unit := exampleUnder(t, "sync-device.md", "Keeping a full copy on a server", "ini")
+	_, command, _ := strings.Cut(unit.text, "ExecStart=/usr/local/bin/")
+	command, _, _ = strings.Cut(command, "\n")
+	home := filepath.Dir(restored(t, "sluice-device"))
+	wantWatching(newExampleRunner(t), example{language: "sh", text: strings.ReplaceAll(command, "%h", home)})
+}
+
+// wantWatching runs an example of "device watch" until it has started.
+func wantWatching(r *exampleRunner, e example) {
+	e.argument = "relays followed"
+	stop := r.start(e)
+	stop()
 }
