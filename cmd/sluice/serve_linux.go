@@ -24,8 +24,6 @@ type relayControl = relay.Control
 
 var runRelay = relay.Run
 
-var errNoTokenFile = errors.New("names no file")
-
 // runServe reads the configuration and runs the relay until a signal.
 func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	// Do this first: an early SIGHUP must not end the process.
