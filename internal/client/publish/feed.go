@@ -31,6 +31,9 @@ type batch struct {
 	refused []Refusal // lines refused locally
 	input   int64     // input bytes consumed
 	begun   time.Time // when its first line was read
+
+	warning     string // for Options.Warning; usually empty
+	warningLine int64
 }
 
 func (b *batch) empty() bool { return len(b.lines)+len(b.refused) == 0 }
@@ -59,6 +62,9 @@ type limits struct {
 type feed struct {
 	// Immutable after construction.
 	limits limits
+
+	// Owned by read.
+	checkTimes bool // until the first warning
 
 	// Guarded by mu.
 	mu      sync.Mutex
@@ -133,6 +139,10 @@ func (f *feed) addLocked(rec input.Record) bool {
 	if long {
 		b.refused = append(b.refused, Refusal{Line: rec.Line, Reason: fmt.Sprintf("longer than %d bytes (fixed limit)", f.limits.lineBytes)})
 		return true
+	}
+	if f.checkTimes {
+		b.warning, b.warningLine = input.TimeWarning(text), rec.Line
+		f.checkTimes = b.warning == ""
 	}
 	b.lines = append(b.lines, line{start: len(b.body), end: len(b.body) + len(text), number: rec.Line, element: rec.Element})
 	b.body = append(append(b.body, text...), '\n')

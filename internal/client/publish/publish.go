@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/client/input"
 )
 
 // Defaults of Options.
@@ -124,6 +123,7 @@ func Run(ctx context.Context, relay *client.Relay, r io.Reader, o Options) (Stat
 		l.linger, l.lines, l.bytes = 0, min(l.lines, socketBatchLines), min(l.bytes, socketBatchBytes)
 	}
 	f := newFeed(l)
+	f.checkTimes = o.Warning != nil
 	defer f.stop()
 	defer context.AfterFunc(ctx, f.stop)()
 	if o.Stop != nil {
@@ -162,11 +162,8 @@ type sender struct {
 
 // finish reports a completed batch and recycles it.
 func (s *sender) finish(b *batch) {
-	for i := 0; s.o.Warning != nil && i < len(b.lines); i++ {
-		if text := input.TimeWarning(b.text(i)); text != "" {
-			s.o.Warning(b.lines[i].number, text)
-			s.o.Warning = nil
-		}
+	if b.warning != "" {
+		s.o.Warning(b.warningLine, b.warning)
 	}
 	s.o.Progress(b.input)
 	if s.o.Totals != nil {
