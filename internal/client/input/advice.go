@@ -3,7 +3,9 @@ package input
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -43,11 +45,11 @@ func ProtocolOf(text []byte) Protocol {
 }
 
 // Explain extends the reason why a command for the protocol own refused r. It
-// adds the cure for a stray comma or another protocol's record, and the place in
+// adds the cure for a syntax error or another protocol's record, and the place in
 // an array, where the line number may not be enough.
 func (r Record) Explain(own Protocol, reason string) string {
-	if hasStrayComma(r.Text) {
-		reason += ": " + ErrComma.Error()
+	if advice := syntaxAdvice(r.Text); advice != "" {
+		reason += ": " + advice
 	} else if p := ProtocolOf(r.Text); p != "" && p != own {
 		reason += "; " + string(p)
 	}
@@ -55,6 +57,33 @@ func (r Record) Explain(own Protocol, reason string) string {
 		reason += fmt.Sprintf(" (array element %d)", r.Element)
 	}
 	return reason
+}
+
+// syntaxAdvice names a common cause of invalid JSON, or returns "".
+func syntaxAdvice(text []byte) string {
+	syntax, ok := errors.AsType[*aep.SyntaxError](new(aep.Scanner).Scan(text))
+	if !ok {
+		return ""
+	}
+	before, rest := text[:syntax.Offset], text[syntax.Offset:]
+	at := func(words ...string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return bytes.HasPrefix(rest, []byte(w)) })
+	}
+	switch {
+	case hasStrayComma(text):
+		return ErrComma.Error()
+	case at("}", "]") && bytes.HasSuffix(trimRight(before), []byte(",")):
+		return "remove the comma before the closing bracket"
+	case at("{") && bytes.HasSuffix(before, []byte("\r")):
+		return "the lines end in CR; use LF or CRLF"
+	case at("NaN", "Infinity", "-Infinity"):
+		return "JSON has no NaN or Infinity"
+	case at("//", "/*", "#", "```"):
+		return "remove comments and Markdown fences"
+	case at("'", "“"):
+		return "JSON strings need straight double quotes"
+	}
+	return ""
 }
 
 // TimeWarning returns a warning if text is a valid AEP event whose time is not
