@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "write docs/cli.md anew")
 const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamplesParse -->\n\n" +
 	"This page is generated from `--help` by `go test ./cmd/sluice -run CLIDocument -update`.\n\n" +
 	"- Times and sizes accept [units](settings.md#units), such as `10m`, `7d` and `1GiB`.\n" +
-	"- An input file named `-` is standard input. This does not apply to databases, state and\n" +
+	"- An input file named `-` is standard input. This does not apply to state and\n" +
 	"  cursor files, or the token file of `serve`, which are rewritten or read again.\n" +
 	"- Results go to standard output; notices and errors go to standard error.\n" +
 	"- On a narrow terminal, the `tail` commands omit or shorten other fields to keep each\n" +
