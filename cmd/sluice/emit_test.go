@@ -116,7 +116,7 @@ func TestEmit(t *testing.T) {
 // The help tells what the reader of printed commands has to reckon with.
 func TestEmitHelp(t *testing.T) {
 	o := runClient(t, nil, nil, (*app).emitCommand, "emit", "--help")
-	if text := strings.Join(strings.Fields(o.stdout), " "); !strings.Contains(text, "printed, again with the same id") {
+	if text := strings.Join(strings.Fields(o.stdout), " "); !strings.Contains(text, "printed again with the same id") {
 		t.Errorf("%q", o.stdout)
 	}
 }
