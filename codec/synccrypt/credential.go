@@ -63,7 +63,7 @@ func ParseCredential(text string) (*Identity, string, error) {
 func parseNative(words []string) (*Identity, string, error) {
 	key := words[0]
 	if len(words) > 1 {
-		return nil, "", &CredentialError{Reason: "a native key must not contain blanks"}
+		return nil, "", &CredentialError{Reason: "a native key must contain no blanks"}
 	}
 	if !strings.HasPrefix(key, nativePrefix) {
 		return nil, "", &CredentialError{Reason: "a native key begins with " + nativePrefix + " in lower case"}
