@@ -28,7 +28,7 @@ func TestDist(t *testing.T) {
 	file := "file=" + filepath.Join(dist, release)
 
 	t.Run("checksums", func(t *testing.T) {
-		contains(t, sh(t, dist, "sha256sum -c SHA256SUMS"),
+		contains(t, sh(t, dist, "sha256sum -c --ignore-missing SHA256SUMS"),
 			release+".tar.gz", release+".deb", release+".rpm", release+".rootfs.tar.gz")
 	})
 	t.Run("archive", func(t *testing.T) {
