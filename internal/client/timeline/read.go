@@ -64,8 +64,6 @@ func nextRecord(in *input.Reader) (input.Record, error) {
 		err = fmt.Errorf("line %d: %w", in.Line(), err)
 	case errors.Is(rec.Err, input.ErrTooLong):
 		err = fmt.Errorf("line %d: %w", rec.Line, ErrLineTooLong)
-	case rec.Err != nil:
-		err = fmt.Errorf("line %d: %w", rec.Line, rec.Err)
 	}
 	return rec, err
 }

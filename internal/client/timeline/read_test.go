@@ -30,6 +30,14 @@ func TestReadAcceptsArraysAndExplainsUTF16(t *testing.T) {
 	}
 }
 
+func TestReadSkipsALineWithAStrayComma(t *testing.T) {
+	b := New("s")
+	found, err := b.Read(strings.NewReader("{}\n{},\n" + event("run.started", 0, 0, "")))
+	if err != nil || b.Len() != 1 || found.Bad != 1 || found.FirstBad != 2 {
+		t.Errorf("%d events, %+v, %v", b.Len(), found, err)
+	}
+}
+
 // Reading that fails says at which line; what came before is in.
 func TestReadFails(t *testing.T) {
 	first := event("run.started", 0, 0, "") + "\n"
