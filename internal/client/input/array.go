@@ -49,15 +49,23 @@ func (r *Reader) seekElement() (bool, error) {
 }
 
 // startsArray reports whether the bracket that comes next opens an array of
-// objects, unlike that of a log line such as "[INFO] started".
+// objects, unlike that of a log line such as "[INFO] started" or "[{a 1}]".
 func (r *Reader) startsArray() bool {
-	for i := 1; ; i++ {
+	for i, inObject := 1, false; ; i++ {
 		p, err := r.in.Peek(i + 1)
 		if err != nil {
 			return false
 		}
-		if c := p[i]; c == '\n' || !jsontext.IsSpace(c) {
-			return c == '\n' || c == '{' || c == ']'
+		switch c := p[i]; {
+		case c == '\n':
+			return true
+		case jsontext.IsSpace(c):
+		case inObject:
+			return c == '"' || c == '}'
+		case c == '{':
+			inObject = true
+		default:
+			return c == ']'
 		}
 	}
 }

@@ -54,6 +54,7 @@ func TestForms(t *testing.T) {
 	f("lines", "{ \"a\": 1.0 }\r\n\r\n  {}\t\r\nx", `1:{ "a": 1.0 } | 3:{} | 4:x`)
 	f("byte order marks", "\ufeff{}\n\ufeff{}", "1:{} | 2:{}")
 	f("log line", "[INFO] hi\n{}", "1:[INFO] hi | 2:{}")
+	f("log line with braces", "[{a 1} {b 2}]\n{}", "1:[{a 1} {b 2}] | 2:{}")
 	f("array in NDJSON", "{}\n[{}]\n{}", "1:{} | 2:[{}] | 3:{}")
 	f("pretty", "{\r\n \"a\": \"<\\u00e9 \\\"}\",\r\n\r\n \"b\": 1e0\r\n}\r\n{\n}", `1:{"a":"<\u00e9 \"}","b":1e0} | 6:{}`)
 	f("pretty after NDJSON", "{}\n{\n \"a\": 1\n}\n{}", `1:{} | 2:{"a":1} | 5:{}`)
