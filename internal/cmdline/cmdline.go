@@ -28,12 +28,18 @@ func OnUsageError(_ context.Context, cmd *cli.Command, err error, _ bool) error 
 	return UsageError{fmt.Errorf("%w: see %s --help", err, cmd.FullName())}
 }
 
-// NoArguments refuses arguments that would be ignored, with a UsageError.
+// NoArguments refuses arguments that would be ignored, with a UsageError. If the
+// command has an unused --session flag, the error suggests it.
 func NoArguments(cmd *cli.Command) error {
-	if arg := cmd.Args().First(); arg != "" {
-		return UsageError{fmt.Errorf("%s takes no argument, got %q", cmd.FullName(), arg)}
+	arg := cmd.Args().First()
+	if arg == "" {
+		return nil
 	}
-	return nil
+	err := fmt.Errorf("%s takes no argument, got %q", cmd.FullName(), arg)
+	if definesFlag(cmd, "session") && !cmd.IsSet("session") {
+		err = fmt.Errorf("%w; to select a session, use --session %q", err, arg)
+	}
+	return UsageError{err}
 }
 
 // Exit prints err as one line on stderr and returns the exit code: 0 for nil,

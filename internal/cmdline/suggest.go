@@ -1,6 +1,7 @@
 package cmdline
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
@@ -31,6 +32,9 @@ func SuggestCommand(cmd *cli.Command, typed string) string {
 
 // suggestFlag is SuggestCommand for a flag, given without its dashes.
 func suggestFlag(cmd *cli.Command, typed string) string {
+	if definesFlag(cmd, typed) {
+		return " (put --" + typed + " after the command's full name)"
+	}
 	var names []string
 	for _, f := range append(cmd.VisibleFlags(), cmd.VisiblePersistentFlags()...) {
 		names = append(names, f.Names()[0])
@@ -39,6 +43,12 @@ func suggestFlag(cmd *cli.Command, typed string) string {
 		return " (did you mean --" + name + "?)"
 	}
 	return ""
+}
+
+// definesFlag reports whether cmd or any command below it has the flag.
+func definesFlag(cmd *cli.Command, name string) bool {
+	return slices.ContainsFunc(cmd.Flags, func(f cli.Flag) bool { return slices.Contains(f.Names(), name) }) ||
+		slices.ContainsFunc(cmd.Commands, func(c *cli.Command) bool { return definesFlag(c, name) })
 }
 
 // nearest returns the name that takes the fewest edits to reach from typed. A
