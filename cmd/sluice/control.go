@@ -51,7 +51,7 @@ prints the decision: accepted or rejected.
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --option allow
 
 Without --session, each command lists the sessions and open questions to choose
-from.
+from. Without --attention, respond lists the session's open questions.
 
 The relay routes commands only if it was started with a token, and only to an
 agent that is connected over a WebSocket. The command is resent until it is
@@ -134,7 +134,10 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 		return err
 	}
 	if cmd.String(orderSession) == "" {
-		return a.offerSessions(ctx, cmd, "--"+orderSession+" is missing")
+		return a.offerSessions(ctx, cmd, "", "--"+orderSession+" is missing")
+	}
+	if typ == publish.TypeRespond && cmd.String(orderAttention) == "" {
+		return a.offerSessions(ctx, cmd, cmd.String(orderSession), "--"+orderAttention+" is missing")
 	}
 	relay, err := a.relay(cmd)
 	if err != nil {
@@ -156,6 +159,8 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("control: interrupted; to get the result, repeat the command with --%s %s", orderID, r.ID)
+	case errors.Is(err, publish.ErrNoRoute):
+		return fmt.Errorf(`control: %w; to check the session's name, run "sluice sessions"`, err)
 	case err != nil:
 		return fmt.Errorf("control: %w", err)
 	}
@@ -255,9 +260,7 @@ func cancelOf(cmd *cli.Command, o *publish.Order) error {
 
 // respondOf reads an answer.
 func respondOf(cmd *cli.Command, o *publish.Order) error {
-	if o.Subject = cmd.String(orderAttention); o.Subject == "" {
-		return fmt.Errorf("--%s is missing", orderAttention)
-	}
+	o.Subject = cmd.String(orderAttention)
 	answer := map[string]any{}
 	if option := cmd.String(orderOption); option != "" {
 		answer["option"] = option

@@ -66,7 +66,7 @@ func TestControl(t *testing.T) {
 	f("rejected", exitRejected, "rejected: unsupported.*\n", "", "resume --session s")
 	// The agent tells run.cancelled, which is not the end of the session.
 	f("no end", exitUnanswered, "accepted\n", "not completed within 50ms", "cancel --session s --scope session --wait --wait-timeout 50ms")
-	f("no route", exitFailed, "", "no-route", "pause --session nobody")
+	f("no route", exitFailed, "", "no-route.*sluice sessions", "pause --session nobody")
 
 	f("usage: session", exitUsage, "", "--session is missing: see sluice control pause --help", "pause")
 	for _, name := range []string{"pause", "resume"} {

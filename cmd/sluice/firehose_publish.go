@@ -65,7 +65,7 @@ func (a *app) firehosePublishCommand() *cli.Command {
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
 			&cli.StringFlag{
-				Name: flagTokenFile, Usage: "`FILE` whose first token is sent, in place of " + config.EnvPublishToken,
+				Name: flagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + config.EnvPublishToken,
 				DefaultText: "none",
 			},
 			&cli.BoolFlag{Name: flagFirehoseHex, Usage: "read hexadecimal, one frame per line"},

@@ -66,7 +66,7 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	if limit < 1 || limit > sessions.MaxLimit {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s must be from 1 to %d (fixed limit)", flagSessionsLimit, sessions.MaxLimit)}
 	}
-	list, err := a.fetchSessions(ctx, cmd, limit, sessionsTimeout)
+	list, err := a.fetchSessions(ctx, cmd, "", limit, sessionsTimeout)
 	switch {
 	case err != nil:
 		return fmt.Errorf("sessions: %w", err)
@@ -96,22 +96,27 @@ func (a *app) printSessionsJSON(list sessions.List) error {
 	return err
 }
 
-func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, limit int, timeout time.Duration) (sessions.List, error) {
+func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, only string, limit int, timeout time.Duration) (sessions.List, error) {
 	relay, err := a.relay(cmd)
 	if err != nil {
 		return sessions.List{}, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
 	defer cancel()
-	return sessions.Fetch(ctx, relay, limit)
+	return sessions.Fetch(ctx, relay, only, limit)
 }
 
 // offerSessions lists the most recent sessions on standard error and returns
-// the usage error of a command that needs one.
-func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, problem string) error {
-	switch list, err := a.fetchSessions(ctx, cmd, offeredSessions, offerTimeout); {
+// the usage error of a command that needs one. If asking names a session, it
+// lists only that one, for its open questions.
+func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, problem string) error {
+	switch list, err := a.fetchSessions(ctx, cmd, asking, offeredSessions, offerTimeout); {
 	case err != nil:
 		fmt.Fprintf(a.stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
+	case asking != "" && len(list.Sessions) == 0:
+		fmt.Fprintf(a.stderr, "%s: the relay holds no session %q: see sluice sessions\n", cmd.FullName(), asking)
+	case asking != "" && list.Sessions[0].OpenQuestions == 0:
+		fmt.Fprintf(a.stderr, "%s: session %q has no open questions\n", cmd.FullName(), asking)
 	case len(list.Sessions) == 0:
 		fmt.Fprintf(a.stderr, "%s: the relay holds no sessions\n", cmd.FullName())
 	default:

@@ -37,6 +37,11 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 	f("timeline", exitUsage, "^$", table+".*which session")
 	f("timeline --file -", exitUsage, "^$", "which session.*asks, demo")
 	f("control pause", exitUsage, "^$", table+".*--session is missing")
+	f("control respond --session asks", exitUsage, "^$", `^SESSION.*\nasks .*\n  \? .*\n    id=.*\n\n.*--attention is missing`)
+	f("control respond --session demo", exitUsage, "^$", `session "demo" has no open questions\n.*--attention is missing`)
+	f("control respond --session typo", exitUsage, "^$", `no session "typo": see sluice sessions`)
+	f("timeline --session demo", exitOK, "^session demo", "^$")
+	f("timeline --session demo asks", exitUsage, "^$", "takes one session")
 	f("sessions --limit 0", exitUsage, "^$", "from 1 to 10000")
 	f("sessions --token-file "+tokenFile(t, "wrong"), exitFailed, "^$", "401")
 

@@ -1,12 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -20,10 +19,11 @@ import (
 
 // Flags of timeline.
 const (
-	flagTimelineFile = "file"
-	flagTimelineJSON = "json"
-	flagTimelineAll  = "all"
-	flagTimelineUTC  = "utc"
+	flagTimelineSession = "session"
+	flagTimelineFile    = "file"
+	flagTimelineJSON    = "json"
+	flagTimelineAll     = "all"
+	flagTimelineUTC     = "utc"
 )
 
 const timelineHelp = `Show what happened in one session, as far as the relay still holds it:
@@ -63,6 +63,7 @@ func (a *app) timelineCommand() *cli.Command {
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
 			relayFlags(),
+			&cli.StringFlag{Name: flagTimelineSession, Usage: "the `SESSION` to show, instead of the argument"},
 			&cli.StringFlag{
 				Name: flagTimelineFile, Usage: "read the events from `FILE` instead of the relay; - is standard input",
 				DefaultText: "none",
@@ -77,10 +78,12 @@ func (a *app) timelineCommand() *cli.Command {
 
 // runTimeline reads one session and prints it.
 func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
-	session := cmd.Args().First()
+	session := cmp.Or(cmd.String(flagTimelineSession), cmd.Args().First())
 	switch {
 	case session == "" && !cmd.IsSet(flagTimelineFile):
-		return a.offerSessions(ctx, cmd, "say which session to show")
+		return a.offerSessions(ctx, cmd, "", "say which session to show")
+	case cmd.IsSet(flagTimelineSession) && cmd.Args().Present():
+		return cmdline.UsageError{Err: fmt.Errorf("%s takes one session: use the argument or --%s", cmd.FullName(), flagTimelineSession)}
 	case cmd.Args().Len() > 1:
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one session, got %q too", cmd.FullName(), cmd.Args().Get(1))}
 	case cmd.IsSet(flagTimelineFile) && cmd.IsSet(flagURL):
@@ -89,7 +92,7 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	b := timeline.New(session)
 	var err error
 	if cmd.IsSet(flagTimelineFile) {
-		err = a.timelineFile(b, session, cmd.String(flagTimelineFile), cmd.Root().Reader)
+		err = a.timelineFile(cmd, b, session)
 	} else {
 		err = a.timelineRelay(ctx, cmd, b, session)
 	}
@@ -128,23 +131,19 @@ func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.B
 }
 
 // timelineFile reads the session from a file.
-func (a *app) timelineFile(b *timeline.Builder, session, name string, stdin io.Reader) error {
-	in, shown := stdin, "stdin"
-	if name != "-" {
-		f, err := os.Open(name)
-		if err != nil {
-			return fmt.Errorf("timeline: %w", err)
-		}
-		defer f.Close()
-		in, shown = f, name
+func (a *app) timelineFile(cmd *cli.Command, b *timeline.Builder, session string) error {
+	in, err := a.openInput(cmd, cmd.String(flagTimelineFile))
+	if err != nil {
+		return err
 	}
+	defer func() { _ = in.Close() }() // read-only
 	found, err := b.Read(in)
 	if err != nil {
-		return fmt.Errorf("timeline: %s: %w", shown, err)
+		return fmt.Errorf("timeline: %s: %w", in.name, err)
 	}
 	if found.Bad > 0 {
 		fmt.Fprintf(a.stderr, "sluice timeline: %s: line %d is not an event (%d skipped in total): see sluice validate\n",
-			render.Escape(shown), found.FirstBad, found.Bad)
+			in.name, found.FirstBad, found.Bad)
 	}
 	if b.Len() > 0 {
 		return nil
@@ -157,7 +156,7 @@ func (a *app) timelineFile(b *timeline.Builder, session, name string, stdin io.R
 		}
 	}
 	if session == "" {
-		return cmdline.UsageError{Err: fmt.Errorf("say which session of %s to show%s", shown, others)}
+		return cmdline.UsageError{Err: fmt.Errorf("say which session of %s to show%s", in.name, others)}
 	}
-	return fmt.Errorf("timeline: %s has no events of session %q%s", shown, session, others)
+	return fmt.Errorf("timeline: %s has no events of session %q%s", in.name, session, others)
 }

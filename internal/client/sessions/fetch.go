@@ -40,9 +40,14 @@ type Session struct {
 	Connected     bool              `json:"connected"`
 }
 
-// Fetch returns up to limit sessions.
-func Fetch(ctx context.Context, r *client.Relay, limit int) (list List, err error) {
-	req, err := r.Request(ctx, http.MethodGet, "/sessions", url.Values{"limit": {strconv.Itoa(limit)}}, nil)
+// Fetch returns up to limit sessions, or just the one named only if that is set.
+func Fetch(ctx context.Context, r *client.Relay, only string, limit int) (list List, err error) {
+	query := url.Values{"limit": {strconv.Itoa(limit)}}
+	if only != "" {
+		filter, _ := json.Marshal(map[string]string{"session": only}) // strings always marshal
+		query.Set("filter", string(filter))
+	}
+	req, err := r.Request(ctx, http.MethodGet, "/sessions", query, nil)
 	if err != nil {
 		return list, err
 	}
