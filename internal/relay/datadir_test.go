@@ -83,6 +83,11 @@ func TestR17UnwritableStoreFailsReadiness(t *testing.T) {
 		t.Fatal("a push succeeded")
 	}
 	r.awaitProbe(t, "GET", "/readyz", 503, "sync: the store cannot be written\n") // without the path
+	home := r.do(t, "GET", r.request("GET", "/", "Accept: text/html"))
+	wantStatusText(t, "home page", home, 200, `class="unready"><strong>The relay is running but not ready: `)
+	if strings.Contains(string(home.Body), data) {
+		t.Error("the home page shows the data directory")
+	}
 	if err := os.Remove(data); err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package relay
 
 import (
 	_ "embed" // for the page
-	"errors"
 	"html"
 	"slices"
 	"strings"
@@ -35,11 +34,7 @@ func wantsHome(h *http1.Head) bool {
 func (r *Relay) serveHome(x *serve.Exchange) {
 	class, status := "ready", "The relay is running and ready."
 	if err := r.Ready(); err != nil {
-		reason := err.Error()
-		if failed, ok := errors.AsType[*storeError](err); ok {
-			reason = failed.summary()
-		}
-		class, status = "unready", "The relay is running but not ready: "+reason+"."
+		class, status = "unready", "The relay is running but not ready: "+publicReason(err)+"."
 	}
 	page := strings.NewReplacer(
 		"{class}", class,

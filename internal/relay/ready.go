@@ -80,6 +80,14 @@ func (r *Relay) storesReady() error {
 	return &failed
 }
 
+// publicReason describes an error of Ready for clients that have no token.
+func publicReason(err error) string {
+	if failed, ok := errors.AsType[*storeError](err); ok {
+		return failed.summary()
+	}
+	return err.Error()
+}
+
 var readyFields = []http1.Field{
 	{Name: "Content-Type", Value: "text/plain; charset=utf-8"},
 	{Name: "Cache-Control", Value: "no-store"},
@@ -89,10 +97,7 @@ var readyFields = []http1.Field{
 func (r *Relay) serveReady(x *serve.Exchange) {
 	status, text := 200, "ready"
 	if err := r.Ready(); err != nil {
-		status, text = 503, err.Error()
-		if failed, ok := errors.AsType[*storeError](err); ok {
-			text = failed.summary()
-		}
+		status, text = 503, publicReason(err)
 	}
 	x.Respond(&http1.Response{Status: status, Fields: readyFields, Body: []byte(text + "\n"), KeepAlive: true})
 }
