@@ -71,7 +71,7 @@ func (s *Surface) parseQuery(x *serve.Exchange, countName string, count int) (q 
 // sessions implements GET /sessions (R57).
 func (s *Surface) sessions(x *serve.Exchange) {
 	if q, ok := s.parseQuery(x, "limit", defaultSessions); ok {
-		s.queries.run(x, func() []byte { return s.sessionsLocked(q) })
+		s.runQuery(x, func() []byte { return s.sessionsLocked(q) })
 	}
 }
 
@@ -111,7 +111,7 @@ func (s *Surface) lastEvents(x *serve.Exchange) {
 		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
 		return
 	}
-	s.queries.run(x, func() []byte { return s.lastEventsBody(name, q) })
+	s.runQuery(x, func() []byte { return s.lastEventsBody(name, q) })
 }
 
 func (s *Surface) lastEventsBody(name string, q query) []byte {
@@ -161,9 +161,10 @@ func (p *page) add(item []byte) bool {
 
 func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 
-// run answers x with the body that build returns. It calls build off the loop,
-// with mu held. Loop only.
-func (qs *queries) run(x *serve.Exchange, build func() []byte) {
+// runQuery answers x with the body that build returns. It calls build off the
+// loop, with queries.mu held. Loop only.
+func (s *Surface) runQuery(x *serve.Exchange, build func() []byte) {
+	qs := &s.queries
 	if qs.pending.Add(1) > maxQueries {
 		qs.pending.Add(-1)
 		unavailable(x, fmt.Sprintf("more than %d session queries are waiting (fixed limit)", maxQueries))
@@ -173,19 +174,25 @@ func (qs *queries) run(x *serve.Exchange, build func() []byte) {
 	l := x.Loop()
 	go func() {
 		var body []byte
-		defer l.Later(func() { qs.answer(x, body) })
+		defer l.Later(func() { s.answerQuery(x, body) })
 		defer l.Recover()
 		qs.mu.Lock()
 		defer qs.mu.Unlock()
-		body = build()
+		if !s.shut.Load() {
+			body = build()
+		}
 	}()
 }
 
-// answer sends a query's body, which is nil after a panic. Loop only.
-func (qs *queries) answer(x *serve.Exchange, body []byte) {
+// answerQuery sends a query's body, which is nil after a panic or at shutdown.
+// Loop only.
+func (s *Surface) answerQuery(x *serve.Exchange, body []byte) {
+	qs := &s.queries
 	qs.pending.Add(-1)
 	size := min(int64(len(body)), maxUnsentBytes) // one event may be larger
 	switch {
+	case s.shut.Load():
+		unavailable(x, "shutting down")
 	case body == nil:
 		respond(x, 500, textCORSFields, []byte("cannot read the sessions\n"))
 	case !qs.unsent.Take(size):

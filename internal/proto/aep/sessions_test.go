@@ -189,3 +189,14 @@ func TestSessionQueriesAreRefused(t *testing.T) {
 		r.get(target+"&access_token=token", " 200 ")
 	}
 }
+
+// A long queue must not outlast the drain time. Covers R60.
+func TestWaitingSessionQueriesAreRefusedAtShutdown(t *testing.T) {
+	r := newQueryRig(t)
+	r.surface.queries.mu.Lock()
+	w := r.ask("GET /sessions")
+	r.surface.shut.Store(true)
+	r.surface.queries.mu.Unlock()
+	r.awaitQueries()
+	w.wantResponse(" 503 ", "shutting down")
+}
