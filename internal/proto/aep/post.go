@@ -205,7 +205,7 @@ func (b *body) admit(x *serve.Exchange, text []byte) bool {
 		if !utf8.Valid(text) {
 			b.notUTF8.record(line, "body is not UTF-8")
 		}
-		b.notJSON.record(line, err.Error())
+		b.notJSON.record(line, b.syntaxDetail(text, err))
 		b.dropEvents(b.sender())
 		return true
 	}
@@ -229,6 +229,16 @@ func (b *body) admit(x *serve.Exchange, text []byte) bool {
 		b.events = append(b.events, ev)
 	}
 	return true
+}
+
+// syntaxDetail describes invalid JSON, with a hint if it looks like the first
+// line of a pretty-printed value.
+func (b *body) syntaxDetail(text []byte, err error) string {
+	syntax, ok := errors.AsType[*aep.SyntaxError](err)
+	if ok && b.ndjson && syntax.Offset == len(text) && bytes.ContainsAny(text[len(text)-1:], "{[,") {
+		return err.Error() + ": NDJSON needs each event on one line; send one pretty-printed event as application/json"
+	}
+	return err.Error()
 }
 
 // dropEvents forgets what was admitted: the request will be refused.
