@@ -78,6 +78,7 @@ func TestManualClientsAgentsReconnect(t *testing.T) {
 			r := programRunner(t, "AEP_TOKEN=secret", "SESSION="+script[strings.LastIndex(script, " ")+1:])
 			output := r.startScript(script, "disconnected")
 			for i, step := range []struct{ command, want string }{
+				{"! node answer.mjs $SESSION maybe", "control.rejected invalid"},
 				{"node answer.mjs $SESSION allow", "control.accepted"},
 				{"! sluice control cancel --session $SESSION --run r1", "rejected"}, // the run has finished
 			} {
@@ -110,7 +111,7 @@ func TestManualClientsPageResumes(t *testing.T) {
 	proxy, url := r.proxy()
 	r.save("page.js", strings.Replace(manualPage(t, "examples/page.js"), "http://127.0.0.1:8787", url, 1))
 	r.save("index.html", manualPage(t, "examples/index.html")+pageReporter)
-	r.start(exampleUnder(t, "reading.md", "In a browser", "sh"))
+	r.start(exampleUnder(t, "reading.md", "A first page", "sh"))
 	log := r.last
 
 	r.runScript("python3 adapter.py earlier")
@@ -130,4 +131,32 @@ func TestManualClientsPageResumes(t *testing.T) {
 	r.runScript("python3 adapter.py restarted")
 	proxy.Release()
 	r.await("live-24-rows", log)
+}
+
+// firstPageReporter makes the web server log each connection and the number of rows.
+const firstPageReporter = `
+stream.onopen = () => fetch("/?connected");
+stream.addEventListener("run.finished", () => fetch("/?" + events.textContent.trim().split("\n").length + "-rows"));
+</script>`
+
+func TestManualClientsFirstPageResumes(t *testing.T) {
+	nodetest.Chromium(t)
+	r := programRunner(t)
+	r.serve("sluice serve")
+	proxy, url := r.proxy()
+	page := exampleUnder(t, "reading.md", "A first page", "html").text
+	// The reporter joins the page's script, so that no event can come between them.
+	page = strings.Replace(page, "</script>", firstPageReporter, 1)
+	r.save("live.html", strings.Replace(page, "http://127.0.0.1:8787", url, 1))
+	r.start(exampleUnder(t, "reading.md", "A first page", "sh"))
+	log := r.last
+
+	nodetest.OpenPage(t, r.rewrite("http://127.0.0.1:8000/live.html"))
+	r.await("?connected", log)
+	r.runScript("python3 adapter.py live")
+	r.await("?3-rows", log)
+	proxy.Drop(true)
+	r.runScript("python3 adapter.py missed")
+	proxy.Release()
+	r.await("?6-rows", log)
 }

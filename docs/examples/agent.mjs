@@ -29,13 +29,14 @@ function emit(type, fields, key = "") {
 	return id;
 }
 
-/** @param {{type: string, source: string, id: string, subject?: string, data?: {answer?: object}}} command */
+/** @param {{type: string, source: string, id: string, subject?: string, data?: {answer?: {option?: string}}}} command */
 function handle({ type, source, id: cause, subject, data }) {
 	const key = JSON.stringify([source, cause]);
 	const acknowledgement = recent.find((e) => e.key === key);
 	if (acknowledgement) return socket?.send(acknowledgement.text); // a retry: do not act again
 	const cancel = type === "control.cancel";
-	if (!waiting || !(cancel || (subject === question && data?.answer))) {
+	const answers = subject === question && options.some((o) => o.id === data?.answer?.option);
+	if (!waiting || !(cancel || answers)) {
 		emit("control.rejected", { cause, data: { reason: "invalid" } }, key);
 		return;
 	}

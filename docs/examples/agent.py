@@ -18,6 +18,7 @@ import websockets
 RELAY = os.environ.get("SLUICE_URL", "http://127.0.0.1:8787").replace("http", "ws", 1)
 URL = f"{RELAY}/socket?access_token={quote(os.environ['AEP_TOKEN'])}"
 ACCEPTS = ["control.attention.respond", "control.cancel"]
+OPTIONS = [{"id": "allow", "label": "Allow"}, {"id": "deny", "label": "Deny"}]
 HELLO = {
     "type": "hello",
     "versions": ["0.1"],
@@ -37,8 +38,7 @@ class Agent:
         self.recent: deque[tuple[str, object]] = deque(maxlen=1000)
         self.waiting = True
         self.question = str(uuid.uuid4())
-        options = [{"id": "allow", "label": "Allow"}, {"id": "deny", "label": "Deny"}]
-        data = {"kind": "permission", "prompt": "Deploy?", "options": options}
+        data = {"kind": "permission", "prompt": "Deploy?", "options": OPTIONS}
         self.event("session.started")
         self.event("run.started", run="r1")
         self.event(
@@ -67,7 +67,10 @@ class Agent:
         if acknowledgement := [text for text, k in self.recent if k == key]:
             return acknowledgement  # a retry: do not act again
         cancel = command["type"] == "control.cancel"
-        answers = command.get("subject") == self.question and "answer" in data
+        answer = data.get("answer")
+        option = answer.get("option") if isinstance(answer, dict) else None
+        offered = any(o["id"] == option for o in OPTIONS)
+        answers = command.get("subject") == self.question and offered
         if not self.waiting or not (cancel or answers):
             reason = {"reason": "invalid"}
             return [self.event("control.rejected", key, cause=cause, data=reason)]
