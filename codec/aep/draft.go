@@ -46,7 +46,7 @@ func (d *draft) shrink() {
 // three with extension attributes.
 func (s *Scanner) Event() (*Event, error) {
 	if !s.object {
-		return nil, refuse("R100", "an event is a JSON object")
+		return nil, refuse("R100", "an event must be a JSON object")
 	}
 	if bytes.IndexByte(s.text[s.start:s.end], '\n') >= 0 ||
 		bytes.IndexByte(s.text[s.start:s.end], '\r') >= 0 {

@@ -39,7 +39,7 @@ func (s *Scanner) admit(m *jsontext.Member) *EnvelopeError {
 	c := coreOf(viewString(name))
 	if c == coreNone && !validName(name) {
 		return refuse("R111", "member name "+quote(name)+
-			" is not 1 to 20 of a-z and 0-9")
+			" must be 1 to 20 characters from a-z and 0-9")
 	}
 	if s.text[m.Value.Start] == 'n' {
 		return refuse("R113", "member "+quote(name)+" is null")
@@ -92,7 +92,7 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 		}
 	case coreTraceparent:
 		if !validTraceparent(value) {
-			return refuse("R110", "traceparent is not 2-32-16-2 lower-case hex digits")
+			return refuse("R110", "traceparent must be groups of 2, 32, 16 and 2 lower-case hex digits, joined by hyphens")
 		}
 	default: // subject, session, run, step, cause
 		if !ok {
@@ -220,7 +220,7 @@ func (d *draft) checkPresence() *EnvelopeError {
 	case ClassLiveness:
 		for _, c := range [...]core{coreSession, coreRun, coreStep, coreSeq} {
 			if d.has(c) {
-				return refuse("R104", "an agent event has no "+coreNames[c])
+				return refuse("R104", "an agent event must not have "+coreNames[c])
 			}
 		}
 		return nil
@@ -243,7 +243,7 @@ func (d *draft) checkForeign(rule, what string) *EnvelopeError {
 		return refuse(rule, what+" needs a session")
 	}
 	if d.has(coreSeq) {
-		return refuse(rule, what+" has no seq")
+		return refuse(rule, what+" must not have seq")
 	}
 	return nil
 }

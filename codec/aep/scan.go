@@ -101,7 +101,7 @@ func (s *Scanner) scanText() int {
 	}
 	s.end = i
 	if i = jsontext.SkipSpace(b, i); i < len(b) {
-		return s.json.Fail(i, "text goes on after its value")
+		return s.json.Fail(i, "unexpected text after the value")
 	}
 	return i
 }

@@ -143,7 +143,7 @@ func (x *filterReader) readTypes(raw []byte) (fault *Fault) {
 	x.types, fault = x.values("types", raw)
 	for _, p := range x.types {
 		if !legalPattern(p) {
-			return refuse("types: a segment is empty, or has a star that is not the whole of it")
+			return refuse("types: a segment is empty, or mixes * with other characters")
 		}
 	}
 	return fault

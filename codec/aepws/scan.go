@@ -85,7 +85,7 @@ func (s *Scanner) scanText() int {
 		return -1
 	}
 	if i = jsontext.SkipSpace(b, i); i < len(b) {
-		return s.json.Fail(i, "text goes on after its object")
+		return s.json.Fail(i, "unexpected text after the object")
 	}
 	return start
 }
@@ -117,7 +117,7 @@ func (s *Scanner) identify(name []byte, escaped bool) field {
 		s.foundTwice(twiceReasons[f])
 		f = fieldOther
 	case f == fieldOther && !s.names.Add(name):
-		s.foundTwice("a member beside the known ones occurs twice")
+		s.foundTwice("an unknown member occurs twice")
 	}
 	return f
 }

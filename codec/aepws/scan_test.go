@@ -28,14 +28,14 @@ func TestMessageFaults(t *testing.T) {
 			t.Errorf("%s: %.80q: %+v", rule, text, e)
 		}
 	}
-	f("case 11", `{"a":1}{"b":2}`, "text goes on after its object", 7)
+	f("case 11", `{"a":1}{"b":2}`, "unexpected text after the object", 7)
 	f("case 12", `[]`, "not an object", 0)
 	for _, scalar := range []string{"1", `"x"`, "null", "true", "\ufeff{}"} {
 		f("B15", scalar, "not an object", 0)
 	}
 	f("B15", "", "empty text", 0)
 	f("B15", " \r\n\t", "empty text", 4)
-	f("B15", "{}x", "text goes on after its object", 2)
+	f("B15", "{}x", "unexpected text after the object", 2)
 	f("B15", nested(MaxDepth+1), "nested too deep", 4+MaxDepth)
 	f("B15", `{"a":`+strings.Repeat(`{"a":`, 70), "nested too deep", 5*MaxDepth)
 	f("B15", `{"a":1,}`, "expected a member name", 7)

@@ -49,7 +49,7 @@ func (c *canon) canonical(dst, src []byte, depth int) ([]byte, error) {
 		return dst, err
 	}
 	if c.space(); c.i < len(src) {
-		return dst, c.fail("the text goes on after its value")
+		return dst, c.fail("unexpected text after the value")
 	}
 	return c.out, nil
 }

@@ -53,7 +53,7 @@ func ParseHLC(s string) (HLC, error) {
 	h := HLC{Device: s[clockHead:]}
 	for i := range 13 {
 		if !jsontext.IsDigit(s[i]) {
-			return HLC{}, fmt.Errorf("synccrypt: clock: %w: the time is not of 13 digits", ErrClock)
+			return HLC{}, fmt.Errorf("synccrypt: clock: %w: the time is not 13 digits", ErrClock)
 		}
 		h.Millis = h.Millis*10 + int64(s[i]-'0')
 	}
@@ -64,7 +64,7 @@ func ParseHLC(s string) (HLC, error) {
 		case c-'a' < 6:
 			c -= 'a' - 10
 		default:
-			return HLC{}, fmt.Errorf("synccrypt: clock: %w: the counter is not of 4 lower case hexadecimal digits", ErrClock)
+			return HLC{}, fmt.Errorf("synccrypt: clock: %w: the counter is not 4 lower-case hexadecimal digits", ErrClock)
 		}
 		h.Counter = h.Counter<<4 | uint16(c)
 	}

@@ -41,7 +41,7 @@ func (s *scratch) parse(envelope []byte) (p parts, err error) {
 	err = s.parseMembers(&p)
 	if err == nil {
 		if c.space(); c.i < len(envelope) {
-			err = c.fail("the text goes on after its value")
+			err = c.fail("unexpected text after the value")
 		}
 	}
 	s.text = c.out

@@ -196,7 +196,7 @@ func (x *lexer) punctuation(c byte) mark {
 	case wantNext:
 		return x.next(c)
 	}
-	return x.fail("the text goes on after its value")
+	return x.fail("unexpected text after the value")
 }
 
 // next consumes the byte after a value inside a container.

@@ -264,7 +264,7 @@ func (d *PushDecoder) endEnvelope(raw []byte) error {
 		return d.fault(BadEnvelope, reason)
 	}
 	if !d.sameOwner(d.checker.owner) {
-		return d.fault(BadEnvelope, "ownerId is not the request's")
+		return d.fault(BadEnvelope, "ownerId differs from the request's ownerId")
 	}
 	return d.sink.Envelope(e)
 }
@@ -298,7 +298,7 @@ func (d *PushDecoder) endOwner(raw []byte) error {
 		return d.held
 	}
 	if len(d.claimed) > 0 && string(d.claimed) != d.owner {
-		return &Error{Code: BadEnvelope, Index: 0, Reason: "ownerId is not the request's"}
+		return &Error{Code: BadEnvelope, Index: 0, Reason: "ownerId differs from the request's ownerId"}
 	}
 	return nil
 }

@@ -8,7 +8,7 @@ import "github.com/sluice-relay/sluice/internal/store/devicestore"
 func (d *Device) warnIfOutdated(rows []devicestore.Row) {
 	agreed, err := d.store.AgreedAt()
 	if err == nil && agreed.Sub(d.o.Now()) > devicestore.MaxAhead && !d.warnedBehind.Swap(true) {
-		d.o.Log.Warn("this machine's clock is behind its last sync, so its edits can lose against older ones; set it right")
+		d.o.Log.Warn("this machine's clock is behind its last sync, so its edits can lose against older ones; correct the clock")
 	}
 	if keys, err := d.store.Outdated(rows); err == nil && len(keys) > 0 {
 		d.o.Log.Warn("an edit with a later date is deferred and will replace this one; "+

@@ -38,7 +38,7 @@ type field struct{ id, kind, label string }
 
 var form = []field{
 	{"staged", "boolean", "Deploy to staging first?"},
-	{"percent", "number", "How many percent of the hosts?"},
+	{"percent", "number", "What percentage of the hosts?"},
 	{"note", "string", "A note for the log"},
 }
 
@@ -237,15 +237,15 @@ func (q *question) check(w *answer) string {
 	case w == nil:
 		return "no answer"
 	case q.kind == "form" && w.Values == nil:
-		return "a form wants answer.values"
+		return "a form needs answer.values"
 	case q.kind == "form":
 		for _, f := range form {
 			if raw, present := w.Values[f.id]; present && !f.fits(raw) {
-				return f.id + " wants a " + f.kind
+				return f.id + " must be a " + f.kind
 			}
 		}
 	case !slices.Contains(q.options, w.Option):
-		return "answer.option is none of the options"
+		return "answer.option is not one of the options"
 	}
 	return ""
 }

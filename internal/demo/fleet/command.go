@@ -117,7 +117,7 @@ func (a *agent) obey(c *command, s *scope) (reason, detail string, follow []task
 	case !s.open:
 		return "invalid", "the session has ended", nil
 	case s != a.main && c.Type != typeRespond:
-		return "refused", "a sub-agent obeys its parent only: session " + a.main.name, nil
+		return "refused", "send commands for a sub-agent to its parent: session " + a.main.name, nil
 	}
 	switch c.Type {
 	case typeRespond:
@@ -132,7 +132,7 @@ func (a *agent) obey(c *command, s *scope) (reason, detail string, follow []task
 			return "invalid", "the session is not paused", nil
 		}
 		a.held = false
-		return "", "", []task{{do: func() []byte { return a.status(s, "goes on", 0, "notice") }}}
+		return "", "", []task{{do: func() []byte { return a.status(s, "resumed", 0, "notice") }}}
 	}
 }
 

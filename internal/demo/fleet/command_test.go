@@ -113,7 +113,7 @@ func TestRespondToAForm(t *testing.T) {
 	r := newCommandRig(t, 1)
 	q := r.question("form")
 	r.send(typeRespond, "c0", q.Session, q.ID, `{"answer":{"values":{"staged":"yes"}}}`)
-	if e := r.want("control.rejected")[0]; e.Data["detail"] != "staged wants a boolean" && e.Data["detail"] != nil {
+	if e := r.want("control.rejected")[0]; e.Data["detail"] != "staged must be a boolean" && e.Data["detail"] != nil {
 		t.Errorf("%s", e.text)
 	}
 	r.send(typeRespond, "c1", q.Session, q.ID, `{"answer":{"values":{"staged":false,"percent":50,"other":1}}}`)

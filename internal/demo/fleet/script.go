@@ -143,7 +143,7 @@ func (a *agent) planRestart(s *scope) {
 	})
 	a.add(0.5, func() []byte {
 		s.epoch, s.seq, s.step = s.epoch+1, 0, ""
-		return a.failRun(s, "agent_restarted", fault{"process_ended", "the agent ended without a word"})
+		return a.failRun(s, "agent_restarted", fault{"process_ended", "the agent exited unexpectedly"})
 	})
 	a.resume = true
 }

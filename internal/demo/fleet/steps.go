@@ -74,7 +74,7 @@ func (a *agent) call(s *scope, t tool) []task {
 	if t.long && a.chance(0.4) {
 		for i := range 3 {
 			tasks = append(tasks, task{wait: 3 + 3*a.rng.Float64(), do: func() []byte {
-				return a.status(s, t.name+" is still at it", float64(25*(i+1)), "debug")
+				return a.status(s, t.name+" is still running", float64(25*(i+1)), "debug")
 			}})
 		}
 	}
@@ -104,7 +104,7 @@ func (a *agent) denied(s *scope, t tool, by string) []byte {
 }
 
 func (a *agent) planRetrieval(s *scope) {
-	const query = "what do the notes of last month say?"
+	const query = "what do last month's notes say?"
 	cause, began := "", a.now
 	a.add(1, func() []byte {
 		began = a.now

@@ -72,7 +72,7 @@ func (k *socket) onRoster() {
 	raw, _ := k.w.scanner.RawMember("id")
 	idRaw := append([]byte(nil), raw...)
 	if k.greeting.Load().Role == aep.RoleEmitter {
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: "emitters get no roster"})
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: "a connection with the role emitter cannot request the roster"})
 		return
 	}
 	var entries []aep.RosterEntry

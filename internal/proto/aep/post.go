@@ -220,7 +220,7 @@ func (b *body) admit(x *serve.Exchange, text []byte) bool {
 		b.dropEvents(senderOf(&b.w.scanner))
 	case b.command.set:
 	case ev.Class() == aep.ClassCommand:
-		b.command.record(line, "commands travel on a WebSocket only")
+		b.command.record(line, "commands must be sent over the WebSocket at /socket")
 		b.dropEvents(senderOf(&b.w.scanner))
 	default:
 		if !b.take(x, int64(ev.SizeBytes())) {

@@ -31,7 +31,7 @@ func TestRefusalsNameTheirLimit(t *testing.T) {
 		r.run()
 	}
 	f(strings.Repeat(`{"a":`, 65), "nested too deep at offset 320: more than 64 levels (fixed limit)")
-	f(`{"a":1}{}`, "text goes on after its object at offset 7")
+	f(`{"a":1}{}`, "unexpected text after the object at offset 7")
 	f(strings.Repeat(" ", 2001), "larger than 2000 bytes (AEPWS_MAX_MESSAGE_BYTES)")
 	f(event("e", `,"topic":"`+strings.Repeat("x", 513)+`"`), "topic is longer than 512 bytes (fixed limit)")
 	f(strings.Replace(event("e"), "task.progress", "log.emitted", 1), "AEPWS_EXTRA_TYPES")

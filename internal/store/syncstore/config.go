@@ -39,7 +39,7 @@ func (c Config) withDefaults() (Config, error) {
 		}
 	}
 	if c.OwnerBytes < 0 || c.PullBytes < 0 || c.QueueBytes < 0 || c.QueueCount < 0 || c.Readers < 0 {
-		return c, errors.New("store: a limit that cannot be unlimited is negative")
+		return c, errors.New("store: a required limit is negative")
 	}
 	if c.QueueCount == 0 {
 		c.QueueCount = DefaultQueueCount
