@@ -141,6 +141,9 @@ func (a *app) timelineFile(cmd *cli.Command, b *timeline.Builder, session string
 	if err != nil {
 		return fmt.Errorf("timeline: %s: %w", in.name, err)
 	}
+	if found.Warning != "" {
+		fmt.Fprintf(a.stderr, "sluice timeline: %s: warning: %s\n", in.name, render.Escape(found.Warning))
+	}
 	if found.Bad > 0 {
 		fmt.Fprintf(a.stderr, "sluice timeline: %s: line %d is not an event (%d skipped in total): see sluice validate\n",
 			in.name, found.FirstBad, found.Bad)

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/input"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
@@ -26,6 +27,8 @@ type Read struct {
 	// Bad counts the lines that are not JSON objects. FirstBad is the first one's
 	// number, from 1.
 	Bad, FirstBad int
+	// Warning describes the first event that may be shown wrongly, if any.
+	Warning string
 	// Others has the names of other sessions in the file, sorted, at most
 	// 1,000.
 	Others []string
@@ -45,7 +48,11 @@ func (b *Builder) Read(r io.Reader) (found Read, err error) {
 		if err != nil {
 			return found, err
 		}
-		switch e, ok := render.Parse(rec.Text); {
+		e, ok := render.Parse(rec.Text)
+		if ok && found.Warning == "" && (e.Time.IsZero() || !e.HasSeq) {
+			found.Warning = warning(rec)
+		}
+		switch {
 		case !ok:
 			if found.Bad++; found.FirstBad == 0 {
 				found.FirstBad = int(rec.Line)
@@ -54,6 +61,23 @@ func (b *Builder) Read(r io.Reader) (found Read, err error) {
 			others[keep(e.Session)] = struct{}{}
 		}
 	}
+}
+
+// warning says why an event has no usable time or seq, or "" if it needs no seq.
+func warning(rec input.Record) string {
+	var s aep.Scanner
+	err := s.Scan(rec.Text)
+	if err == nil {
+		_, err = s.Event()
+	}
+	text := input.TimeWarning(rec.Text)
+	if err != nil {
+		text = rec.Explain(input.AEP, err.Error())
+	}
+	if text == "" {
+		return ""
+	}
+	return fmt.Sprintf("line %d: %s", rec.Line, text)
 }
 
 // nextRecord returns the next record, or an error that names the line.

@@ -52,3 +52,18 @@ func TestReadFails(t *testing.T) {
 		t.Errorf("%v, %d events", err, b.Len())
 	}
 }
+
+// An unusable time or seq is explained, and one stray comma costs one line.
+func TestReadWarns(t *testing.T) {
+	const event = `{"aep":"0.1","id":"1","type":"run.started","source":"s","agent":"a","session":"x",`
+	for end, want := range map[string]string{
+		`"seq":"3","time":"2026-01-01T10:00:00Z"}`: "without quotes",
+		`"seq":3,"time":"2026-01-01 10:00:00"}`:    "RFC 3339",
+		`"seq":3,"time":1767225600}`:               "RFC 3339",
+	} {
+		found, err := New("x").Read(strings.NewReader(event + end + "\n{},\n"))
+		if err != nil || found.Bad != 1 || !strings.Contains(found.Warning, want) {
+			t.Errorf("%s: %+v, %v", end, found, err)
+		}
+	}
+}
