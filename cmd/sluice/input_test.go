@@ -76,7 +76,11 @@ func TestInputFormsAndAdvice(t *testing.T) {
 		{"aepws emit", aepwsSample, "2 events acknowledged", exitFailed},
 	} {
 		for _, text := range fileForms(c.event) {
-			f(c.command, text, exitOK, c.two)
+			code := exitOK
+			if c.command == "validate" {
+				code = exitInvalid // POST /events takes none of these forms
+			}
+			f(c.command, text, code, c.two)
 		}
 		f(c.command, "\xff\xfe{\x00\n\x00}\x00\n\x00", c.unreadable, "iconv -f UTF-16")
 		f(c.command, strings.Repeat(c.event+",\n", 5), c.unreadable, "stray comma")

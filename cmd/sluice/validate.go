@@ -42,11 +42,10 @@ Each problem is printed with its location:
    events.ndjson:7:12: not JSON: expected a colon
    events.ndjson:9: warning: same source and id as line 2: ...
 
-Warnings cover likely mistakes that the relay accepts: a duplicate, a seq or epoch
-that decreases within a session, or a time that is not RFC 3339. They also cover
-what "sluice emit" can send but POST /events refuses: an array, a byte order mark,
-a pretty-printed batch, or a command (which needs --ws). The payload in data is not
-checked.
+An array, a byte order mark or a pretty-printed batch is an error, because POST /events
+refuses it; "sluice emit" converts such files. Warnings cover likely mistakes: a
+duplicate, a seq or epoch that decreases within a session, a time that is not RFC 3339,
+or a command (which needs "emit --ws"). The payload in data is not checked.
 
 Exit status: 0 all events are valid, 3 some are not, 1 a file cannot be read,
 78 usage error. Warnings do not change it.`

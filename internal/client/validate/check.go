@@ -31,15 +31,15 @@ type Counts struct {
 // Checker checks files in sequence. Its warnings compare events across all of
 // them. One goroutine uses it.
 type Checker struct {
-	options                Options
-	report                 func(Problem)
-	scanner                aep.Scanner
-	counts                 Counts
-	file                   string
-	files                  []string
-	warnedForm, warnedTime bool              // in this file
-	events                 *recent[place]    // by source and id
-	positions              *recent[position] // by source and session
+	options                 Options
+	report                  func(Problem)
+	scanner                 aep.Scanner
+	counts                  Counts
+	file                    string
+	files                   []string
+	refusedForm, warnedTime bool              // in this file
+	events                  *recent[place]    // by source and id
+	positions               *recent[position] // by source and session
 }
 
 // place is where an event was seen.
@@ -74,7 +74,7 @@ func (c *Checker) Counts() Counts { return c.counts }
 func (c *Checker) Check(file string, r io.Reader) error {
 	c.file = file
 	c.files = append(c.files, file)
-	c.warnedForm, c.warnedTime = false, false
+	c.refusedForm, c.warnedTime = false, false
 	in := input.NewReader(r, c.options.MaxBytes)
 	pretty := false
 	for first := true; ; first = false {
@@ -91,22 +91,22 @@ func (c *Checker) Check(file string, r io.Reader) error {
 		}
 		pretty = pretty || bytes.IndexByte(rec.Raw, '\n') >= 0
 		switch {
-		case c.warnedForm, c.options.NoWarnings:
+		case c.refusedForm:
 		case rec.Element > 0:
-			c.warnForm(rec.Line, "R75", "a JSON array")
+			c.refuseForm(rec.Line, "R75", "a JSON array")
 		case in.SawByteOrderMark():
-			c.warnForm(rec.Line, "R70", "a byte order mark")
+			c.refuseForm(rec.Line, "R70", "a byte order mark")
 		case pretty && !first: // a single one is a valid application/json body
-			c.warnForm(rec.Line, "R70", "a batch of pretty-printed events")
+			c.refuseForm(rec.Line, "R70", "a batch of pretty-printed events")
 		}
 		c.record(rec)
 	}
 }
 
-// warnForm warns that the file cannot be posted as it is.
-func (c *Checker) warnForm(line int64, rule, form string) {
-	c.warnedForm = true
-	c.warn(line, rule, `POST /events refuses %s; send this file with "sluice emit", which converts it`, form)
+// refuseForm reports, once, that the file cannot be posted as it is.
+func (c *Checker) refuseForm(line int64, rule, form string) {
+	c.refusedForm = true
+	c.bad(Problem{Line: line, Rule: rule, Reason: "POST /events refuses " + form + `; send this file with "sluice emit", which converts it`})
 }
 
 func (c *Checker) record(rec input.Record) {

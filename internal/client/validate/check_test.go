@@ -80,7 +80,7 @@ func TestDocuments(t *testing.T) {
 	f("one bad event", "\n"+strings.Replace(pretty, `"0.1"`, `"9"`, 1), "f:2: R101: aep is not the string \"0.1\"\n", 0)
 	f("one torn event", pretty[:len(pretty)-1], "f:10:10: R70: not JSON: unexpected end of text\n", 0)
 	f("a fault within", strings.Replace(pretty, `"source":`, `"source"`, 1), "f:6:11: R70: not JSON: expected a colon\n", 0)
-	const array = ": warning: R75: POST /events refuses a JSON array; send this file with \"sluice emit\", which converts it\n"
+	const array = ": R75: POST /events refuses a JSON array; send this file with \"sluice emit\", which converts it\n"
 	f("an array", "[\n"+event("x", "1", 0, 0)+",\n"+event("x", "2", 0, 1)+"\n]\n", "f:2"+array, 2)
 	f("an array on a line", "["+event("x", "1", 0, 0)+",{}]\n", "f:1"+array+"f:1: R101: aep is missing (array element 2)\n", 1)
 	torn := "f:1:8: R70: not JSON: unexpected end of text\n"
