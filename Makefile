@@ -79,7 +79,7 @@ $(NFPM):
 .PHONY: dist
 dist: $(NFPM) ## build archives, .deb, .rpm and container root in dist/ (needs GNU tar)
 	@GO='$(GO)' PGO='$(PGO)' VERSION='$(VERSION)' STAMP='$(STAMP)' PLATFORMS='$(PLATFORMS)' \
-		CA_BUNDLE='$(CA_BUNDLE)' NFPM='$(abspath $(NFPM))' packaging/dist
+		CA_BUNDLE='$(CA_BUNDLE)' NFPM='$(abspath $(NFPM))' .ci/packaging/dist
 
 .PHONY: test-install
 test-install: $(NFPM) ## install in every documented way and relay an event (needs git)

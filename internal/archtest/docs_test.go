@@ -16,7 +16,7 @@ var rootDocuments = []string{"README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CO
 
 // topNames begin a path of this repository. Other texts with a slash are
 // import paths, media types or request targets.
-var topNames = []string{"cmd", "codec", "engine", "internal", "bench", "profiles", "docs", "packaging", ".ci"}
+var topNames = []string{"cmd", "codec", "engine", "internal", "bench", "profiles", "docs", ".ci"}
 
 // generated paths exist only after a target ran.
 var generated = []string{"bench/out", "profiles/out"}

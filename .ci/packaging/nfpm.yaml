@@ -1,5 +1,5 @@
 # The .deb and the .rpm. Source paths are relative to the directory that
-# packaging/dist stages.
+# .ci/packaging/dist stages.
 name: sluice
 version: ${RELEASE}
 arch: ${GOARCH}
