@@ -49,6 +49,7 @@ prints the decision: accepted or rejected.
 
    AEP_TOKEN=secret sluice control cancel --session s1 --run r1 --wait
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --option allow
+   AEP_TOKEN=secret sluice control respond --session s1 --attention ID --values '{"1":"2"}'
 
 Without --session, each command lists the sessions and open questions to choose
 from. Without --attention, respond lists the session's open questions.

@@ -95,11 +95,33 @@ func (t *table) questions(s Session) {
 		if q, ok := render.Parse(text); ok {
 			hidden--
 			t.line(t.o.Width, render.Plain, "  ? "+strings.TrimSuffix(q.Summary(), " id="+q.ID))
+			for _, field := range q.Data.List("fields") {
+				if object, ok := field.(map[string]any); ok {
+					t.field(object)
+				}
+			}
 			t.line(0, render.Dim, "    id="+q.ID)
 		}
 	}
 	if hidden > 0 {
 		t.line(t.o.Width, render.Dim, fmt.Sprintf("  ? %d more: see sluice timeline", hidden))
+	}
+}
+
+// field writes a form's field and its choices, with the IDs that an answer needs.
+func (t *table) field(f render.Payload) {
+	traits := f.Text("type")
+	for _, name := range []string{"multi", "required"} {
+		if f.Text(name) == "true" {
+			traits += ", " + name
+		}
+	}
+	t.line(t.o.Width, render.Plain, fmt.Sprintf("    field %s (%s): %s", f.Text("id"), traits, f.Text("label")))
+	for _, choice := range f.List("choices") {
+		if object, ok := choice.(map[string]any); ok {
+			c := render.Payload(object)
+			t.line(t.o.Width, render.Plain, "      "+c.Text("id")+": "+c.Text("label"))
+		}
 	}
 }
 

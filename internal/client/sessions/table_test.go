@@ -30,3 +30,14 @@ func TestTableKeepsEssentialsAtAnyWidth(t *testing.T) {
 		}
 	}
 }
+
+func TestTableShowsFormFields(t *testing.T) {
+	form := `{"type":"attention.requested","id":"q","data":{"fields":[7,
+		{"id":"1","type":"select","label":"Where?","multi":true,"choices":[null,{"id":"2","label":"EU"}]},
+		{"id":"n","type":"number","label":"How many?","required":true}]}}`
+	list := List{Sessions: []Session{{OpenQuestions: 1, Questions: []json.RawMessage{[]byte(form)}}}}
+	want := "\n    field 1 (select, multi): Where?\n      2: EU\n    field n (number, required): How many?\n    id=q\n"
+	if text := string(list.AppendTable(nil, render.Options{}, time.Now())); !strings.HasSuffix(text, want) {
+		t.Errorf("got\n%s\nwant it to end with%s", text, want)
+	}
+}
