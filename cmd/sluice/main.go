@@ -66,7 +66,7 @@ func (a *app) command() *cli.Command {
 		Commands: []*cli.Command{
 			a.serveCommand(), a.tailCommand(), a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
 			a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
-			a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
+			a.adapterCommand(), a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
 		},
 		Action: helpOrUnknown,
 	}

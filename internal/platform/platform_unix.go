@@ -64,3 +64,7 @@ func ConnRefused(err error) bool { return errors.Is(err, syscall.ECONNREFUSED) }
 // EnableEscapes makes a terminal interpret escape sequences, and reports whether
 // it does. Unix terminals always do.
 func EnableEscapes(*os.File) bool { return true }
+
+// Detached returns the attributes of a child process that outlives its parent
+// and gets no signals from the parent's terminal.
+func Detached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setsid: true} }

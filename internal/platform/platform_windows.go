@@ -100,3 +100,9 @@ func EnableEscapes(f *os.File) bool {
 	var mode uint32
 	return windows.GetConsoleMode(console, &mode) == nil && windows.SetConsoleMode(console, mode|escapes) == nil
 }
+
+// Detached returns the attributes of a child process that outlives its parent
+// and has no console.
+func Detached() *windows.SysProcAttr {
+	return &windows.SysProcAttr{CreationFlags: windows.DETACHED_PROCESS | windows.CREATE_NEW_PROCESS_GROUP}
+}

@@ -1,0 +1,140 @@
+package adapter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"net/textproto"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/platform"
+	"github.com/sluice-relay/sluice/internal/termsafe"
+)
+
+const (
+	// LogFile is the log of a detached adapter, in its state directory.
+	LogFile = "adapter.log"
+
+	maxPayloadBytes = 32 << 20
+	startTimeout    = 5 * time.Second
+	// replyTimeout bounds the wait for an adapter that hangs. One that holds a
+	// question lifts it with a 102 response.
+	replyTimeout = 2 * time.Second
+)
+
+// Start runs cmd, which is an adapter for dir, in the background and waits until
+// it listens. If several start at once, all return the one that got the lock.
+func Start(ctx context.Context, dir string, cmd *exec.Cmd) (Instance, error) {
+	if err := makeDir(dir); err != nil {
+		return Instance{}, err
+	}
+	log, err := OpenLog(dir)
+	if err != nil {
+		return Instance{}, err
+	}
+	defer func() { _ = log.Close() }()
+	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = dir, log.file, platform.Detached()
+	if err := cmd.Start(); err != nil {
+		return Instance{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	go func() {
+		if cmd.Wait() != nil {
+			cancel()
+		}
+	}()
+	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		if in, err := Find(dir); !errors.Is(err, ErrNotRunning) {
+			return in, err
+		}
+	}
+	return Instance{}, fmt.Errorf("the adapter did not start: see %s", log.file.Name())
+}
+
+// Stop shuts down the adapter in dir and waits for it, or returns ErrNotRunning.
+func Stop(ctx context.Context, dir string) error {
+	in, err := Find(dir)
+	if err != nil {
+		return err
+	}
+	if _, err := in.request(ctx, http.MethodPost, "/stop", nil); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(stopTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+		if now, _ := Find(dir); now != in {
+			return nil
+		}
+	}
+	return fmt.Errorf("process %d did not stop within %s (fixed limit)", in.PID, stopTimeout)
+}
+
+// Hook posts a hook's payload and returns the reply for the tool, which is empty
+// unless there is a decision.
+func (in Instance) Hook(ctx context.Context, tool string, payload io.Reader) ([]byte, error) {
+	return in.request(ctx, http.MethodPost, "/hooks/"+url.PathEscape(tool), payload)
+}
+
+func (in Instance) request(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(replyTimeout, func() { cancel(fmt.Errorf("the adapter (process %d) does not respond", in.PID)) })
+	defer timer.Stop()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
+		timer.Reset(HookTimeout)
+		return nil
+	}})
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+in.Address+path, body)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Authorization", "Bearer "+in.Key)
+	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // no proxy, no redirects
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	reply, err := io.ReadAll(io.LimitReader(resp.Body, maxPayloadBytes))
+	if resp.StatusCode != http.StatusOK {
+		return nil, errors.New(termsafe.Printable(strings.TrimSpace(string(reply)), 512))
+	}
+	return reply, err
+}
+
+// maxLogBytes is the size at which the log starts over.
+const maxLogBytes = 1 << 20
+
+// Log is the size-limited log file of a detached adapter.
+type Log struct{ file *os.File }
+
+// OpenLog opens the log in dir for appending.
+func OpenLog(dir string) (Log, error) {
+	f, err := os.OpenFile(filepath.Join(dir, LogFile), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	if err == nil {
+		Log{f}.trim()
+	}
+	return Log{f}, err
+}
+
+// Write implements io.Writer.
+func (l Log) Write(line []byte) (int, error) {
+	l.trim()
+	return l.file.Write(line)
+}
+
+// Close implements io.Closer.
+func (l Log) Close() error { return l.file.Close() }
+
+func (l Log) trim() {
+	if info, err := l.file.Stat(); err == nil && info.Size() > maxLogBytes {
+		_ = os.Truncate(l.file.Name(), 0)
+	}
+}

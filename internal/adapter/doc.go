@@ -1,0 +1,23 @@
+// Package adapter is the process between coding agents and a relay. It receives
+// the tools' hooks on loopback, publishes them as events, and holds a hook that
+// asks a question until an answer arrives (AEP-0002 section 7, AEP-0004).
+//
+// A hook passes through package hooks (payload to events), package redact
+// (capture level and secrets) and package outbox (local log and relay socket).
+//
+// # Concurrency
+//
+// Each tool has one worker goroutine, which owns its mapping state and its open
+// questions. Hooks, commands and timeouts reach it through one bounded queue, so
+// events keep the order of their hooks and every question ends exactly once. A
+// hook that cannot be a question gets its reply before it is parsed.
+//
+// # Other local users
+//
+// Every request needs a key. The hook key is in the tools' settings and permits
+// only hooks. The instance key is new at each start, stays in the state
+// directory, and also permits status and stop. [Find] trusts the recorded
+// address only while the directory is locked, so the hook command does not talk
+// to a program that took the port of a dead adapter. A tool that posts its hooks
+// itself cannot make that check.
+package adapter

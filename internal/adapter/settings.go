@@ -1,0 +1,124 @@
+package adapter
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"fmt"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/platform"
+	"github.com/sluice-relay/sluice/internal/units"
+)
+
+const (
+	// HookTimeout is how long a tool must let a hook wait for an answer.
+	HookTimeout = 10 * time.Minute
+
+	maxQuestionTimeout = HookTimeout - time.Minute
+	settingsFile       = "settings.json"
+	maxFileBytes       = 64 << 10
+)
+
+// Settings configure an adapter. They are saved in its state directory.
+type Settings struct {
+	URL    string `json:"url"`             // the relay's
+	Token  string `json:"token,omitempty"` // the relay's
+	Listen string `json:"listen"`          // loopback address and port
+	// HookKey is the bearer token of HTTP hooks. It keeps other local users out,
+	// and permits nothing but posting hooks.
+	HookKey          string   `json:"hook_key"`
+	Capture          string   `json:"capture"`
+	AttentionCapture string   `json:"attention_capture"`
+	QuestionTimeout  Duration `json:"question_timeout"` // 0 holds no question
+}
+
+// DefaultSettings returns the defaults, which have no hook key.
+func DefaultSettings() Settings {
+	return Settings{
+		URL: client.DefaultURL, Listen: "127.0.0.1:8790",
+		Capture: "metadata", AttentionCapture: "redacted", QuestionTimeout: Duration(time.Minute),
+	}
+}
+
+// LoadSettings returns the settings saved in dir, or the defaults with a new
+// hook key. It writes nothing.
+func LoadSettings(dir string) (Settings, error) {
+	s := DefaultSettings()
+	err := readJSON(filepath.Join(dir, settingsFile), &s)
+	if s.HookKey == "" {
+		s.HookKey = rand.Text()
+	}
+	return s, err
+}
+
+// Validate returns an error that names the flag of the first invalid setting.
+func (s Settings) Validate() error {
+	if address, err := netip.ParseAddrPort(s.Listen); err != nil || !address.Addr().IsLoopback() {
+		return fmt.Errorf("--listen: %q is not a loopback address with a port, such as %s", s.Listen, DefaultSettings().Listen)
+	}
+	for _, flag := range [][2]string{{"capture", s.Capture}, {"attention-capture", s.AttentionCapture}} {
+		if _, ok := aep.ParseLevel(flag[1]); !ok {
+			return fmt.Errorf("--%s: %q is not none, metadata, redacted or full", flag[0], flag[1])
+		}
+	}
+	if s.QuestionTimeout < 0 || s.QuestionTimeout > Duration(maxQuestionTimeout) {
+		return fmt.Errorf("--question-timeout: %s is not between 0 and %s (fixed limit)", s.QuestionTimeout, Duration(maxQuestionTimeout))
+	}
+	_, err := client.New(s.URL, s.Token)
+	return err
+}
+
+// Save writes the settings to a file in dir that only the user can read.
+func (s Settings) Save(dir string) error {
+	if err := makeDir(dir); err != nil {
+		return err
+	}
+	return writeJSON(filepath.Join(dir, settingsFile), s)
+}
+
+// HookURL returns the URL to which a tool posts its hooks.
+func (s Settings) HookURL(tool string) string { return "http://" + s.Listen + "/hooks/" + tool }
+
+// Duration is a time.Duration that is saved as text, such as "90s".
+type Duration time.Duration
+
+// String implements fmt.Stringer.
+func (d Duration) String() string { return units.FormatDuration(time.Duration(d)) }
+
+// MarshalText implements encoding.TextMarshaler.
+func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Duration) UnmarshalText(text []byte) error {
+	parsed, err := units.ParseDuration(string(text), time.Second)
+	*d = Duration(parsed)
+	return err
+}
+
+func makeDir(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return err
+	}
+	return platform.MakePrivate(dir)
+}
+
+// readJSON leaves v unchanged if the file is missing.
+func readJSON(path string, v any) error {
+	return client.ReadFile(path, maxFileBytes, func(text []byte) error { return json.Unmarshal(text, v) })
+}
+
+func writeJSON(path string, v any) error {
+	text, err := json.MarshalIndent(v, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := client.WriteFile(path, append(text, '\n')); err != nil {
+		return err
+	}
+	return platform.MakePrivate(path)
+}
