@@ -74,10 +74,11 @@ var fieldRules = map[string]fieldRule{
 }
 
 // fieldTable is the payload schema of one type: paths in ascending order, and
-// the rule of each.
+// the rule and level of each.
 type fieldTable struct {
-	paths []string
-	rules []fieldRule
+	paths  []string
+	rules  []fieldRule
+	levels []Level
 }
 
 //go:embed capture-fields.json
@@ -108,6 +109,7 @@ func mustCaptureFields(text []byte) map[string]*fieldTable {
 				panic("aep: capture-fields.json: " + typ + " " + path)
 			}
 			table.rules = append(table.rules, rule)
+			table.levels = append(table.levels, contentLevel(fields[path]))
 		}
 		tables[typ] = table
 	}

@@ -1,0 +1,52 @@
+package redact
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// field is the part of a form field that decides how its answer is treated.
+type field struct {
+	ID, Type, Label string
+	Choices         []choice
+}
+
+type choice struct{ ID string }
+
+// formValues reduces the answers to a form (AEP-0006). Numbers, booleans and
+// offered choices are metadata; anything else is free text. Answers to fields
+// that the form does not have are dropped.
+func (g *gate) formValues(v any) map[string]any {
+	out := map[string]any{}
+	var fields []field
+	if json.Unmarshal(encode(g.Fields), &fields) != nil {
+		return out
+	}
+	values, _ := generic(v).(map[string]any)
+	c := copier{g.redactor, maxRedactedBytes}
+	for _, f := range fields {
+		switch value := generic(values[f.ID]); {
+		case f.isStructural(value):
+			out[f.ID] = value
+		case value != nil && g.level == aep.LevelRedacted:
+			out[f.ID] = c.named(value, isCredential(f.ID) || isCredential(f.Label), 0)
+		}
+	}
+	return out
+}
+
+func (f field) isStructural(value any) bool {
+	switch v := value.(type) {
+	case bool:
+		return f.Type == "boolean"
+	case int, int64, float64, json.Number:
+		return f.Type == "number"
+	case string:
+		return slices.Contains(f.Choices, choice{v})
+	case []any:
+		return f.Type == "select" && !slices.ContainsFunc(v, func(e any) bool { return !f.isStructural(e) })
+	}
+	return false
+}

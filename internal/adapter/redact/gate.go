@@ -1,0 +1,153 @@
+package redact
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// Event is a payload with its full content, and the facts needed to reduce it.
+type Event struct {
+	Type, Agent, Subject string
+
+	// Data holds any values that have a JSON form. Digests and redacted copies
+	// are derived from a tool call's "args" or "result".
+	Data map[string]any
+
+	// Metadata and Redacted give that level to members outside the schema, by
+	// dotted path.
+	Metadata, Redacted []string
+
+	// Placeholder is a question's prompt at level metadata. It must be free of
+	// content. The default is "{agent} requests {kind}: {subject}".
+	Placeholder string
+
+	// Fields is the "fields" member of the form that the event answers.
+	Fields any
+}
+
+// toolContent names the member that has "_digest" and "_redacted" siblings.
+var toolContent = map[string]string{"tool.requested": "args", "tool.completed": "result"}
+
+// Data returns a copy of e's payload that honours level. It is nil only at
+// level none.
+func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
+	if level == aep.LevelNone {
+		return nil
+	}
+	g := gate{e, r, level}
+	out := g.object(e.Data, "")
+	if name, ok := toolContent[e.Type]; ok {
+		g.addToolContent(out, name)
+	}
+	return out
+}
+
+// gate reduces one event.
+type gate struct {
+	Event
+	redactor *Redactor
+	level    aep.Level
+}
+
+func (g *gate) addToolContent(out map[string]any, name string) {
+	delete(out, name)
+	v := generic(g.Data[name])
+	if v == nil {
+		return
+	}
+	out[name+"_digest"] = Digest(v)
+	// The schemas allow an object, and for a result also a string.
+	_, isObject := v.(map[string]any)
+	if _, isText := v.(string); !isObject && (!isText || name != "result") {
+		v = map[string]any{"value": v}
+	}
+	switch g.level {
+	case aep.LevelRedacted:
+		out[name+"_redacted"] = g.redactor.value(v)
+	case aep.LevelFull:
+		out[name] = verbatim(v)
+	}
+}
+
+func (g *gate) object(in map[string]any, prefix string) map[string]any {
+	out := map[string]any{}
+	for name, v := range in {
+		if kept := g.member(in, prefix+name, v); kept != nil {
+			out[name] = kept
+		}
+	}
+	return out
+}
+
+// member returns what is sent for a member of parent, or nil for nothing.
+func (g *gate) member(parent map[string]any, path string, v any) any {
+	needs := g.levelOf(path)
+	switch {
+	case g.level == aep.LevelFull:
+		return verbatim(v)
+	case needs == aep.LevelFull:
+		return nil
+	case needs == aep.LevelMetadata:
+		return g.structure(v, path)
+	case path == "answer.values":
+		return g.formValues(v)
+	case g.level == aep.LevelRedacted:
+		return g.redactor.value(v)
+	case g.Type != "attention.requested":
+		return nil
+	case path == "prompt":
+		return cmp.Or(g.Placeholder, g.defaultPrompt())
+	case strings.HasSuffix(path, "[].label"):
+		return g.structure(parent["id"], path)
+	}
+	return nil
+}
+
+func (g *gate) levelOf(path string) aep.Level {
+	level, listed := aep.FieldLevel(g.Type, path)
+	switch {
+	case listed:
+		return level
+	case slices.Contains(g.Redacted, path):
+		return aep.LevelRedacted
+	case slices.Contains(g.Metadata, path):
+		return aep.LevelMetadata
+	}
+	return aep.LevelFull // REDACT-1
+}
+
+// structure copies a member of level metadata. Members inside it have levels
+// of their own.
+func (g *gate) structure(v any, path string) any {
+	switch v := generic(v).(type) {
+	case map[string]any:
+		return g.object(v, path+".")
+	case []any:
+		out := make([]any, len(v))
+		for i, element := range v {
+			out[i] = g.structure(element, path+"[]")
+		}
+		return out
+	case string:
+		// A tool may put a message where a code belongs. Ids stay as they are,
+		// because answers and later events refer to them.
+		if strings.HasSuffix(path, ".id") || strings.HasSuffix(path, "_id") {
+			return verbatim(v)
+		}
+		return g.redactor.Text(v)
+	default:
+		return v
+	}
+}
+
+func (g *gate) defaultPrompt() string {
+	kind, _ := g.Data["kind"].(string)
+	prompt := g.Agent + " requests " + cmp.Or(kind, "attention")
+	if g.Subject != "" {
+		prompt += ": " + g.Subject
+	}
+	return prompt
+}
