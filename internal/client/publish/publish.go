@@ -82,6 +82,9 @@ type Options struct {
 	Warning func(line int64, text string)
 	// Totals, if set, gets the statistics so far after each batch.
 	Totals func(Stats)
+	// Settled, if set, gets the number of the last line sent in each completed
+	// batch. That line and all earlier ones are accepted or refused.
+	Settled func(line int64)
 }
 
 func (o Options) withDefaults() Options {
@@ -168,6 +171,9 @@ func (s *sender) finish(b *batch) {
 	s.o.Progress(b.input)
 	if s.o.Totals != nil {
 		s.o.Totals(s.stats)
+	}
+	if s.o.Settled != nil && len(b.lines) > 0 {
+		s.o.Settled(b.lines[len(b.lines)-1].number)
 	}
 	s.feed.recycle(b)
 }

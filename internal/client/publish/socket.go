@@ -35,6 +35,12 @@ type Socket struct {
 	OnCommand func(text []byte)
 	// OnConnect, if set, is called after each exchange of hellos.
 	OnConnect func()
+	// OnBoot, if set, gets the relay's boot id, or "" if it has none, before
+	// anything is sent on a connection. A new id means that its buffers are lost.
+	OnBoot func(id string)
+	// Claims, if set, returns the sessions that each hello claims. It replaces
+	// both ways of claiming described at HelloClaims.
+	Claims func() []string
 	// HelloClaims is how many of the latest sessions the hello claims after a
 	// reconnect, which is an extension of this relay. With 0, the last event of
 	// each session is resent instead, which works with any relay.
@@ -61,6 +67,15 @@ type message struct {
 
 // cause returns the cause, "" when it is no string.
 func (m *message) cause() string { return stringOf(m.Cause) }
+
+// boot returns the boot id in a hello, or "".
+func (m *message) boot() string {
+	var h struct {
+		Capabilities struct{ Experimental struct{ Boot string } }
+	}
+	_ = json.Unmarshal(m.text, &h) // other relays may have other extensions
+	return h.Capabilities.Experimental.Boot
+}
 
 // why returns the code and detail of an error frame.
 func (m *message) why() string {
@@ -102,7 +117,10 @@ func newHello(role, agent, instance string, accepts []string) hello {
 
 // socketConn is a WebSocket that has exchanged its hellos. One goroutine calls
 // read; any may call the rest.
-type socketConn struct{ ws *websocket.Conn }
+type socketConn struct {
+	ws   *websocket.Conn
+	boot string // from the relay's hello
+}
 
 // dial opens a WebSocket and exchanges hellos. After ErrFinal, do not retry.
 func dial(ctx context.Context, relay *client.Relay, h hello) (*socketConn, error) {
@@ -138,6 +156,7 @@ func (c *socketConn) greet(ctx context.Context, h hello) error {
 		}
 		switch m.Type {
 		case "hello":
+			c.boot = m.boot()
 			return nil
 		case "error":
 			return fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())

@@ -100,12 +100,19 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	agent := s.o.Socket
 	accepts := append([]string{}, agent.Accepts...)
 	h := newHello("emitter", agent.Agent, agent.Instance, accepts)
-	if sessions := s.claims.latest(agent.HelloClaims); len(sessions) > 0 {
+	sessions := s.claims.latest(agent.HelloClaims)
+	if agent.Claims != nil {
+		sessions = agent.Claims()
+	}
+	if len(sessions) > 0 {
 		h.Capabilities["experimental"] = map[string]any{"sessions": sessions}
 	}
 	conn, err := dial(ctx, s.relay, h)
 	if err != nil {
 		return false, err
+	}
+	if agent.OnBoot != nil {
+		agent.OnBoot(conn.boot)
 	}
 	if agent.OnConnect != nil {
 		agent.OnConnect()
@@ -242,7 +249,7 @@ func (s *stream) screen(b *batch) {
 			b.refused = append(b.refused, b.refusal(i, reason))
 			continue
 		}
-		if session != "" {
+		if session != "" && s.o.Socket.Claims == nil {
 			s.claims.add(session, text)
 		}
 		kept = append(kept, l)
@@ -373,6 +380,13 @@ func (s *stream) linesOf(f flight, errs []*message) map[string][]int {
 	return lines
 }
 
+// TooLong reports whether a connection failed because the relay found a line too
+// long. If Options.Wait retries, Run finds that line and refuses it.
+func TooLong(failure error) bool {
+	closed, ok := errors.AsType[*client.Closed](failure)
+	return ok && closed.Code == websocket.StatusMessageTooBig
+}
+
 // broken returns why a connection ended. If a message was too long and only one
 // line was in flight, that line is refused; with more, the next connection
 // finds it.
@@ -389,7 +403,7 @@ func (s *stream) broken(in *inbox, err error) error {
 	}
 	err = client.SocketError(err)
 	closed, ok := errors.AsType[*client.Closed](err)
-	if !ok || closed.Code != websocket.StatusMessageTooBig {
+	if !ok || !TooLong(err) {
 		return err
 	}
 	s.oneByOne = true
