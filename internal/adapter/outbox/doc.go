@@ -1,0 +1,28 @@
+// Package outbox stamps the events of one tool, logs them on disk and sends them
+// to a relay over one WebSocket.
+//
+// The log is a private directory of segments: numbered files that each hold JSON
+// lines of one session. Appending writes to a file without syncing it, so an
+// event survives the death of the process, but perhaps not a power failure. A
+// segment is never written again after a restart or a failed write, so a torn
+// line can only be its last, and is ignored.
+//
+// The file state.json records how much of each segment the relay has
+// acknowledged, and under which boot id. It is saved in the background. If it is
+// stale or lost, events are sent twice, and the relay deduplicates them.
+//
+// Package publish does the sending. Each connection claims the open sessions in
+// its hello and reads the log from the first unacknowledged event. If the relay
+// shows a new boot id, or none, the whole log is sent again.
+//
+// Thread rule: all methods may be called from any goroutine. The one mutex is
+// never held during network I/O, a sync or Config.OnCommand.
+//
+// Invariants:
+//
+//   - OUTBOX-1: (epoch, seq) rises within a session (AEP-0001, section 7). A
+//     session gets a new epoch after a restart and after its log was removed.
+//   - OUTBOX-2: only a pong that follows an event acknowledges it.
+//   - OUTBOX-3: the log is bounded. Acknowledged segments are evicted first, and
+//     the loss of an unacknowledged event is counted and logged.
+package outbox

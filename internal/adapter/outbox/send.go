@@ -1,0 +1,215 @@
+package outbox
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/publish"
+)
+
+const (
+	// The waits between connections are short, because a question may be waiting.
+	firstWait = 100 * time.Millisecond
+	maxWait   = 3 * time.Second
+	// maxClaimBytes keeps the hello below the relay's limit of 64 KiB.
+	maxClaimBytes = 56 << 10
+)
+
+var errRestarted = errors.New("the relay has restarted")
+
+// send reconnects until ctx ends. It also retries after a refusal such as a wrong
+// token, because the relay may be restarted with other settings.
+func (o *Outbox) send(ctx context.Context) {
+	retry := client.NewReconnector(client.Pause, func(kind client.NoticeKind, reason string) {
+		o.cfg.Log.Warn(client.OutageText(kind, reason))
+	})
+	retry.Backoff = client.Backoff{First: firstWait, Longest: maxWait}
+	for {
+		err := o.attempt(ctx, retry)
+		o.update(func() { o.status.Connected, o.status.Error = false, client.Clean(err.Error()) })
+		if ctx.Err() != nil || retry.Wait(ctx, err) != nil {
+			return
+		}
+	}
+}
+
+// attempt sends the log until the connection fails, and returns why.
+func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	context.AfterFunc(ctx, o.wake)
+	r := &reader{o: o, ctx: ctx, cancel: cancel}
+	sent := o.Status().Sent
+	_, err := publish.Run(ctx, o.cfg.Relay, r, publish.Options{
+		Socket: &publish.Socket{
+			Agent: o.cfg.Agent, Instance: o.cfg.Instance, Accepts: o.cfg.Accepts,
+			OnCommand: o.cfg.OnCommand, Claims: o.claims, OnBoot: r.start,
+			OnConnect: func() {
+				retry.Connected()
+				o.cfg.Log.Info("connected to the relay")
+			},
+		},
+		Wait: func(ctx context.Context, failure error) error {
+			if publish.TooLong(failure) {
+				return client.Pause(ctx, firstWait)
+			}
+			return failure
+		},
+		Refused: func(refusal publish.Refusal) {
+			o.cfg.Log.Warn("the relay refused an event", "reason", refusal.Reason)
+			o.update(func() { o.status.Refused++ })
+		},
+		Totals:  func(s publish.Stats) { o.update(func() { o.status.Sent = sent + s.Events }) },
+		Settled: func(line int64) { o.update(func() { r.settleLocked(line) }) },
+	})
+	cancel(err)
+	return context.Cause(ctx)
+}
+
+// claims returns the most recently active open sessions that fit into a hello.
+// The others are claimed by their next event.
+func (o *Outbox) claims() (names []string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	open, size := o.openSessionsLocked(), 0
+	slices.SortFunc(open, func(a, b *session) int { return b.written.Compare(a.written) })
+	for _, s := range open {
+		quoted, _ := json.Marshal(s.name) // a string always encodes
+		if n := size + len(quoted) + 1; n <= maxClaimBytes {
+			names, size = append(names, s.name), n
+		}
+	}
+	return names
+}
+
+// reader is the endless input of one call of publish.Run: the unacknowledged
+// events, then new ones as they are appended.
+type reader struct {
+	// Immutable after construction.
+	o      *Outbox
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+
+	// Owned by Read.
+	buffer bytes.Buffer
+	lines  int64
+
+	// Guarded by o.mu.
+	started bool   // the relay's hello has arrived
+	marks   []mark // bounded by the batches that package publish holds
+	settled int64
+}
+
+// mark says how much of a segment is acknowledged once a line is settled.
+type mark struct {
+	line    int64
+	segment *segment
+	end     position
+}
+
+// start decides where reading begins, given the relay's boot id.
+func (r *reader) start(boot string) {
+	o := r.o
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if r.started { // package publish has reconnected to find an oversized event
+		if boot != o.state.Boot {
+			r.cancel(errRestarted)
+		}
+		return
+	}
+	for _, g := range o.segments {
+		if boot == "" || boot != o.state.Boot {
+			g.acked = position{}
+		}
+		g.read = g.acked
+	}
+	r.started, o.state.Boot, o.unsaved = true, boot, true
+	o.status.Connected, o.status.Error = true, ""
+	o.changed.Broadcast()
+}
+
+// Read blocks until there are events to send or the attempt ends.
+func (r *reader) Read(p []byte) (int, error) {
+	for r.buffer.Len() == 0 {
+		g, from, to := r.next()
+		if g == nil {
+			return 0, r.ctx.Err()
+		}
+		switch err := r.fill(g, from, to); {
+		case errors.Is(err, fs.ErrNotExist), errors.Is(err, io.EOF):
+			r.o.update(func() { r.o.removeLocked(g, fmt.Errorf("a file of the event log was deleted or truncated: %w", err)) })
+		case err != nil:
+			r.cancel(fmt.Errorf("cannot read the event log: %w", err))
+		}
+	}
+	return r.buffer.Read(p)
+}
+
+// next waits for unread events and takes those of the oldest segment, which
+// keeps each session in order. It returns nil when the attempt ends.
+func (r *reader) next() (g *segment, from, to position) {
+	r.o.mu.Lock()
+	defer r.o.mu.Unlock()
+	for r.ctx.Err() == nil {
+		for _, g := range r.o.segments {
+			if r.started && g.read != g.end {
+				from, g.read = g.read, g.end
+				return g, from, g.end
+			}
+		}
+		r.o.changed.Wait()
+	}
+	return nil, from, to
+}
+
+// fill buffers a part of a segment, without its damaged lines.
+func (r *reader) fill(g *segment, from, to position) error {
+	f, err := os.Open(r.o.path(g.number))
+	if err != nil {
+		return err
+	}
+	text := make([]byte, to.bytes-from.bytes)
+	_, err = f.ReadAt(text, from.bytes)
+	if err = errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	var marks []mark
+	damaged := to.events - from.events
+	for line := range bytes.Lines(wholeLines(text)) {
+		from = from.after(line)
+		if line[0] == '{' && utf8.Valid(line) && json.Valid(line) {
+			r.buffer.Write(line)
+			r.lines++
+			damaged--
+			marks = append(marks, mark{r.lines, g, from})
+		}
+	}
+	r.o.update(func() {
+		r.marks = append(r.marks, marks...)
+		if damaged > 0 {
+			r.o.dropLocked(g.session.name, damaged, errDamaged)
+			r.marks = append(r.marks, mark{r.lines, g, to})
+			r.settleLocked(r.settled)
+		}
+	})
+	return nil
+}
+
+// settleLocked acknowledges the events up to a line (OUTBOX-2).
+func (r *reader) settleLocked(line int64) {
+	r.settled, r.o.unsaved = line, true
+	for r.ctx.Err() == nil && len(r.marks) > 0 && r.marks[0].line <= line {
+		r.marks[0].segment.acked = r.marks[0].end
+		r.marks = r.marks[1:]
+	}
+}
