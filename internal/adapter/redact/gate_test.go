@@ -1,0 +1,87 @@
+package redact
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+func checkData(t *testing.T, e Event, data string, level aep.Level, want string) {
+	t.Helper()
+	e.Data = generic(json.RawMessage(data)).(map[string]any)
+	before := Digest(e.Data)
+	if got := encode(New(Options{}).Data(e, level)); string(got) != want {
+		t.Errorf("%s at %s:\n got %s\nwant %s", e.Type, level, got, want)
+	}
+	if Digest(e.Data) != before {
+		t.Error("the input changed")
+	}
+}
+
+func TestToolArgumentsAtEachLevel(t *testing.T) {
+	const args = `["--token","abc",9007199254740993]`
+	e, data := Event{Type: "tool.requested"}, `{"args":`+args+`}`
+	digest := `"args_digest":"` + Digest(json.RawMessage(args)) + `"`
+	checkData(t, e, data, aep.LevelNone, `null`)
+	checkData(t, e, data, aep.LevelMetadata, `{`+digest+`}`)
+	checkData(t, e, data, aep.LevelRedacted, `{`+digest+`,"args_redacted":{"value":["--token","[REDACTED:secret]",9007199254740993]}}`)
+	checkData(t, e, data, aep.LevelFull, `{"args":{"value":`+args+`},`+digest+`}`)
+}
+
+func TestDigestIgnoresKeyOrderAndSpacing(t *testing.T) {
+	if got := Digest(json.RawMessage(`{"output": "total 0", "exit_code": 0}`)); got != "23b8f930346a70ec5e43f5c98cc78c5e" {
+		t.Error(got)
+	}
+}
+
+func TestUnclassifiedMembersNeedLevelFull(t *testing.T) {
+	const data = `{"error":{"message":"m","stack":"s"},"mode":"a","note":"/home/me","other":1}`
+	e := Event{Type: "run.failed", Metadata: []string{"mode", "error.message"}, Redacted: []string{"note"}}
+	checkData(t, e, data, aep.LevelMetadata, `{"error":{},"mode":"a"}`)
+	checkData(t, e, data, aep.LevelRedacted, `{"error":{"message":"m"},"mode":"a","note":"~"}`)
+	checkData(t, e, data, aep.LevelFull, data)
+	checkData(t, Event{Type: "x.tool.session.new"}, data, aep.LevelRedacted, `{}`)
+}
+
+func TestQuestionsGetPlaceholdersAtMetadata(t *testing.T) {
+	const data = `{"kind":"form","prompt":"p","context":{},"fields":[{"id":"1","label":"l","choices":[{"id":"2","label":"c"}]}]}`
+	const want = `{"fields":[{"choices":[{"id":"2","label":"2"}],"id":"1","label":"1"}],"kind":"form","prompt":`
+	e := Event{Type: "attention.requested", Agent: "a", Subject: "s"}
+	checkData(t, e, data, aep.LevelMetadata, want+`"a requests form: s"}`)
+	e.Placeholder = "a asks"
+	checkData(t, e, data, aep.LevelMetadata, want+`"a asks"}`)
+}
+
+func TestAnswersHideFreeTextAndCredentials(t *testing.T) {
+	e := Event{Type: "attention.answered", Fields: []field{
+		{ID: "1", Type: "select", Choices: []choice{{"a"}}},
+		{ID: "password", Type: "string"},
+	}}
+	const data = `{"answer":{"values":{"1":["a","mine"],"password":"abc"}}}`
+	checkData(t, e, data, aep.LevelMetadata, `{"answer":{"values":{}}}`)
+	checkData(t, e, data, aep.LevelRedacted, strings.Replace(data, "abc", replacements[secret], 1))
+}
+
+func TestLargeResultsFitAnEvent(t *testing.T) {
+	var deep any
+	for range 2 * maxDepth {
+		deep = []any{deep}
+	}
+	wide := map[string]any{}
+	for i := range 20000 {
+		wide[strconv.Itoa(i)] = nil
+	}
+	text := strings.Repeat("\x01", 200<<10)
+	for i, result := range []any{text, map[string]any{text: 1}, slices.Repeat([]any{""}, 40000), deep, wide} {
+		for _, level := range []aep.Level{aep.LevelRedacted, aep.LevelFull} {
+			got := encode(New(Options{}).Data(Event{Type: "tool.completed", Data: map[string]any{"result": result}}, level))
+			if len(got) > 800<<10 || !strings.Contains(string(got), truncated) {
+				t.Errorf("result %d at %s has %d bytes: %.80s", i, level, len(got), got)
+			}
+		}
+	}
+}
