@@ -1,0 +1,88 @@
+package hooks
+
+// claudeCode is Annex A.1.
+var claudeCode = &Tool{
+	Name:  "claude-code",
+	Title: "Claude Code",
+	Hooks: []Hook{
+		{Name: "SessionStart", mapping: sessionStarted, Command: true},
+		{Name: "SessionEnd", mapping: sessionEnded},
+		{Name: "UserPromptSubmit", mapping: runStarted},
+		{Name: "Stop", mapping: runFinished},
+		{Name: "StopFailure", mapping: runFailed},
+		{Name: "PreToolUse", mapping: toolRequested},
+		{Name: "PostToolUse", mapping: toolCompleted},
+		{Name: "PostToolUseFailure", mapping: toolFailed},
+		{Name: "PermissionDenied", mapping: toolDenied},
+		{Name: "PermissionRequest", mapping: claudePermission, Blocks: true},
+		{Name: "Elicitation", mapping: elicitation, Blocks: true},
+		{Name: "ElicitationResult", mapping: elicitationResult},
+		{Name: "Notification", mapping: claudeNotification},
+		{Name: "SubagentStart", mapping: subagentStarted},
+		{Name: "SubagentStop", mapping: subagentStopped},
+		{Name: "TaskCreated", mapping: taskEvent("progress.task.planned")},
+		{Name: "TaskCompleted", mapping: taskEvent("progress.task.completed")},
+		{Name: "TeammateIdle", mapping: teammateIdle},
+		{Name: "PreCompact", Optional: true},
+		{Name: "PostCompact", mapping: sessionCompacted},
+
+		{Name: "Setup", mapping: vendorEvent([]string{"trigger"}), Command: true, Optional: true},
+		vendorHook("InstructionsLoaded", []string{"memory_type", "load_reason"}, "file_path"),
+		vendorHook("UserPromptExpansion", []string{"expansion_type", "command_source"}, "command_name", "command_args"),
+		vendorHook("MessageDisplay", []string{"message_id", "index", "final"}, "delta"),
+		vendorHook("PostToolBatch", nil),
+		vendorHook("ConfigChange", []string{"source"}, "file_path"),
+		vendorHook("CwdChanged", nil, "old_cwd", "new_cwd"),
+		vendorHook("DirectoryAdded", []string{"source"}, "directory"),
+		vendorHook("FileChanged", []string{"event"}, "file_path"),
+		// Installing this hook would replace the tool's own worktree creation.
+		vendorHook("WorktreeCreate", nil, "name"),
+		vendorHook("WorktreeRemove", nil, "worktree_path"),
+	},
+}
+
+func vendorHook(name string, metadata []string, content ...string) Hook {
+	return Hook{Name: name, mapping: vendorEvent(metadata, content...), Optional: true}
+}
+
+func claudePermission(c *call) {
+	switch c.text("tool_name") {
+	case "AskUserQuestion":
+		askUserQuestion(c)
+	case "ExitPlanMode": // an approval counts only if it repeats the input
+		c.askPermission(permissionReply(object{"behavior": "allow", "updatedInput": c.child("tool_input")}), denialReply)
+	default:
+		permissionRequested(c)
+	}
+}
+
+// claudeNotification publishes a dialog as a question, unless a hook that can
+// be answered has already announced it.
+func claudeNotification(c *call) {
+	subtype, kind := c.text("notification_type"), "input"
+	switch subtype {
+	case "permission_prompt":
+		kind = "permission"
+	case "elicitation_url_dialog":
+		kind = "auth"
+	case "elicitation_dialog", "agent_needs_input":
+	default:
+		notification(c)
+		return
+	}
+	if !c.session.asked && len(c.session.Questions) == 0 {
+		c.ask(&question{topic: noticeTopic}, subtype, object{"kind": kind, "prompt": c.text("message")})
+	}
+}
+
+func taskEvent(eventType string) func(*call) {
+	return func(c *call) {
+		id := c.name("task_id")
+		c.emit(eventType, id, object{"task": prune(object{"id": id, "title": c.text("task_subject")})})
+	}
+}
+
+func teammateIdle(c *call) {
+	d := c.emit("agent.idle", "", object{"reason": "teammate_idle"})
+	d.Session, d.Run = "", "" // agent events belong to no session
+}

@@ -1,0 +1,166 @@
+package hooks
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// askUserQuestion publishes all questions of the call as one form. IDs are
+// positions, so that an answer reveals no content.
+func askUserQuestion(c *call) {
+	c.ensureRun()
+	input := c.child("tool_input")
+	questions := member[[]payload](input, "questions")
+	if len(questions) == 0 {
+		c.ask(&question{topic: c.toolTopic()}, c.toolName(), object{"kind": "input"})
+		return
+	}
+	fields := make(form, len(questions))
+	for i, q := range questions {
+		fields[i] = questionField(strconv.Itoa(i+1), q)
+	}
+	prompt := fmt.Sprintf("%s asks %d questions", c.mapper.tool.Name, len(questions))
+	if len(questions) == 1 {
+		prompt = questions[0].text("question")
+	}
+	c.askForm(c.toolTopic(), c.toolName(), prompt, fields, func(values object) []byte {
+		answers := object{}
+		for i, f := range fields {
+			answers[questions[i].text("question")] = f.describe(values[f.ID])
+		}
+		input["answers"] = encode(answers)
+		return permissionReply(object{"behavior": "allow", "updatedInput": input})
+	})
+}
+
+func questionField(id string, q payload) field {
+	f := field{ID: id, Type: "string", Label: q.text("question"), Required: true}
+	if header := q.text("header"); header != "" {
+		f.Label = header + ": " + f.Label
+	}
+	for i, option := range member[[]payload](q, "options") {
+		f.Choices = append(f.Choices, choice{strconv.Itoa(i + 1), option.text("label")})
+	}
+	if f.Choices != nil {
+		f.Type, f.Other, f.Multi = "select", true, member[bool](q, "multiSelect")
+	}
+	return f
+}
+
+// elicitation publishes an MCP server's request for input. A browser login, or
+// a schema that no form can express, is left to the tool's own dialog.
+func elicitation(c *call) {
+	server, prompt, topic := c.name("mcp_server_name"), c.text("message"), c.elicitationTopic()
+	schema := c.child("requested_schema")
+	if len(schema) == 0 {
+		schema = c.child("requestedSchema") // MCP's own spelling
+	}
+	fields, supported := schemaForm(schema)
+	switch {
+	case c.text("mode") == "url":
+		c.ask(&question{topic: topic}, server, object{
+			"kind": "auth", "prompt": prompt, "context": object{"url": c.text("url")},
+		})
+	case !supported:
+		c.ask(&question{topic: topic}, server, object{"kind": "input", "prompt": prompt})
+	case len(fields) == 0:
+		c.ask(&question{topic: topic, decide: decideConfirmation}, server, object{
+			"kind": "input", "prompt": prompt, "options": []choice{{"accept", "Accept"}, {"decline", "Decline"}},
+		})
+	default:
+		c.askForm(topic, server, prompt, fields, func(values object) []byte { return elicitationReply("accept", values) })
+	}
+}
+
+func (c *call) elicitationTopic() string {
+	return "elicitation " + c.name("mcp_server_name") + " " + c.name("elicitation_id")
+}
+
+// decideConfirmation answers an elicitation that has no fields.
+func decideConfirmation(a answer) (object, []byte, error) {
+	action := cmp.Or(a.Option, strings.ToLower(strings.TrimSpace(a.Text)))
+	if action != "accept" && action != "decline" {
+		return nil, nil, errors.New(`answer with the option "accept" or "decline"`)
+	}
+	return object{"option": action}, elicitationReply(action, object{}), nil
+}
+
+func elicitationReply(action string, content object) []byte {
+	return encode(object{"hookSpecificOutput": object{"hookEventName": "Elicitation", "action": action, "content": content}})
+}
+
+// elicitationResult closes a question that the user answered in the tool. The
+// values may be credentials, so only the action is published.
+func elicitationResult(c *call) {
+	topic := c.elicitationTopic()
+	withoutID := strings.TrimSuffix(topic, c.name("elicitation_id"))
+	i := slices.IndexFunc(c.session.Questions, func(q *question) bool { return q.topic == topic || q.topic == withoutID })
+	if i < 0 {
+		return
+	}
+	q, action := c.session.Questions[i], c.text("action")
+	if action != "accept" && action != "decline" {
+		c.resolve(q, "dismissed", q.ID, nil)
+		return
+	}
+	d := c.emitAbout(q, "attention.answered", q.ID, object{"answer": object{"option": action}, "via": "oob"})
+	c.resolve(q, "answered", d.ID, nil)
+}
+
+// schemaForm converts MCP's flat subset of JSON Schema, and reports whether
+// every property has a matching type of field.
+func schemaForm(schema payload) (fields form, supported bool) {
+	properties, required := schema.child("properties"), member[[]string](schema, "required")
+	for _, key := range schema.keys("properties") {
+		f, ok := schemaField(properties.child(key))
+		if !ok {
+			return nil, false
+		}
+		f.ID, f.Label, f.Required = key, cmp.Or(f.Label, key), slices.Contains(required, key)
+		fields = append(fields, f)
+	}
+	return fields, len(schema) > 0
+}
+
+func schemaField(p payload) (f field, supported bool) {
+	limit := func(key string) *float64 { return member[*float64](p, key) }
+	f = field{Type: p.text("type"), Label: cmp.Or(p.text("title"), p.text("description")), Choices: schemaChoices(p)}
+	switch {
+	case f.Choices != nil:
+		f.Type = "select"
+	case p["enum"] != nil || p["oneOf"] != nil || p["anyOf"] != nil: // not strings
+		return f, false
+	case f.Type == "array":
+		f.Type, f.Multi, f.Choices = "select", true, schemaChoices(p.child("items"))
+		f.minLength, f.maxLength = limit("minItems"), limit("maxItems")
+		return f, f.Choices != nil
+	case f.Type == "number" || f.Type == "integer":
+		f.Type, f.integer = "number", f.Type == "integer"
+		f.Min, f.Max = limit("minimum"), limit("maximum")
+	case f.Type == "string":
+		f.minLength, f.maxLength = limit("minLength"), limit("maxLength")
+	case f.Type != "boolean":
+		return f, false
+	}
+	return f, true
+}
+
+func schemaChoices(p payload) (choices []choice) {
+	names := member[[]string](p, "enumNames")
+	for i, value := range member[[]string](p, "enum") {
+		choices = append(choices, choice{value, value})
+		if i < len(names) {
+			choices[i].Label = names[i]
+		}
+	}
+	for _, option := range slices.Concat(member[[]payload](p, "oneOf"), member[[]payload](p, "anyOf")) {
+		if value := option.text("const"); value != "" {
+			choices = append(choices, choice{value, cmp.Or(option.text("title"), value)})
+		}
+	}
+	return choices
+}

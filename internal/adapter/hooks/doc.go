@@ -1,0 +1,28 @@
+// Package hooks turns the hooks of coding tools into AEP events, and answers
+// into hook replies. It follows AEP-0002, Annex A.
+//
+// A [Tool] is a table with one mapping per hook. A [Mapper] applies the table
+// and tracks sessions, runs, tool calls and questions. It does no I/O, reads no
+// clock and is not safe for concurrent use. Its drafts have full content, so
+// the caller must redact them.
+//
+// # Invariants
+//
+//   - HOOK-1 A session or run starts before it ends, and ends at most once.
+//   - HOOK-2 A question closes exactly once, and before its session ends.
+//   - HOOK-3 Only an answer that names the option "allow" grants a permission.
+//   - HOOK-4 A rejected answer leaves its question open.
+//
+// # Additions to Annex A
+//
+// The mapper supplies the start of a session or run that began before the
+// adapter did. A session that resumes after its end continues as ID.2, ID.3 and
+// so on, because AEP allows only one session.ended. What a user types into the
+// tool's own elicitation dialog is not published.
+//
+// # Sources
+//
+// The tables follow the hooks reference of Claude Code 2.1.240 and the
+// specification's fixtures. Replies to Codex follow the hook schemas in
+// github.com/openai/codex at commit 0b9770e.
+package hooks

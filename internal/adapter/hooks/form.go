@@ -1,0 +1,194 @@
+package hooks
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// form is the list of fields in a question of the kind "form" (AEP-0006).
+type form []field
+
+type field struct {
+	ID       string   `json:"id"`
+	Type     string   `json:"type"`
+	Label    string   `json:"label"`
+	Required bool     `json:"required"`
+	Multi    bool     `json:"multi,omitempty"`
+	Other    bool     `json:"other,omitempty"` // free text may replace a choice
+	Choices  []choice `json:"choices,omitempty"`
+	Min      *float64 `json:"min,omitempty"`
+	Max      *float64 `json:"max,omitempty"`
+
+	// An elicitation can have constraints that AEP cannot express.
+	integer              bool
+	minLength, maxLength *float64 // in characters or choices
+}
+
+type choice struct {
+	ID    string `json:"id"`
+	Label string `json:"label"`
+}
+
+// askForm publishes a form. reply turns checked values into the hook's reply.
+func (c *call) askForm(topic, subject, prompt string, f form, reply func(values object) []byte) {
+	decide := func(a answer) (object, []byte, error) {
+		values := f.values(a)
+		if err := f.check(values); err != nil {
+			return nil, nil, err
+		}
+		return object{"values": values}, reply(values), nil
+	}
+	c.ask(&question{topic: topic, decide: decide}, subject, object{"kind": "form", "prompt": prompt, "fields": f})
+}
+
+// values returns an answer's values, or nil. A form with one field also takes
+// an option or text, for clients that cannot show forms.
+func (f form) values(a answer) object {
+	values, text := a.Values, strings.TrimSpace(a.Text)
+	if values == nil && len(f) == 1 {
+		if _, offered := f[0].label(a.Option); offered && a.Option != "" {
+			values = object{f[0].ID: a.Option}
+		} else if a.Option == "" && text != "" {
+			values = object{f[0].ID: f[0].parse(text)}
+		}
+	}
+	for _, field := range f {
+		if s, ok := values[field.ID].(string); ok && field.Multi && s != "" {
+			values[field.ID] = []any{s}
+		}
+	}
+	return prune(values)
+}
+
+func (f form) check(values object) error {
+	if values == nil {
+		return errors.New("answer with values for the form's fields")
+	}
+	unknown := maps.Clone(values)
+	for _, field := range f {
+		if err := field.check(values[field.ID]); err != nil {
+			return fmt.Errorf("field %q %w", field.ID, err)
+		}
+		delete(unknown, field.ID)
+	}
+	if len(unknown) > 0 {
+		return fmt.Errorf("the form has no field %.64q", slices.Sorted(maps.Keys(unknown))[0])
+	}
+	return nil
+}
+
+// parse converts a text answer to the field's type, if it can.
+func (f field) parse(text string) any {
+	var value any
+	if (f.Type == "number" || f.Type == "boolean") && json.Unmarshal([]byte(text), &value) == nil {
+		return value
+	}
+	// A label wins over an ID: among the labels 2, 4 and 8, "2" means 2.
+	for _, c := range f.Choices {
+		if strings.EqualFold(c.Label, text) {
+			return c.ID
+		}
+	}
+	return text
+}
+
+// label returns the label of a choice, and reports whether the field has it.
+func (f field) label(id string) (string, bool) {
+	for _, c := range f.Choices {
+		if c.ID == id {
+			return c.Label, true
+		}
+	}
+	return "", false
+}
+
+var errRequired = errors.New("is required")
+
+func (f field) check(value any) error {
+	switch v := value.(type) {
+	case nil:
+		if f.Required {
+			return errRequired
+		}
+		return nil
+	case bool:
+		if f.Type == "boolean" {
+			return nil
+		}
+	case float64:
+		if f.integer && v != math.Trunc(v) {
+			return errors.New("must be an integer")
+		}
+		if f.Type == "number" {
+			return checkRange(v, f.Min, f.Max, "")
+		}
+	case string:
+		if f.Type == "string" {
+			return checkRange(float64(utf8.RuneCountInString(v)), f.minLength, f.maxLength, " characters")
+		}
+	case []any:
+		if f.Multi {
+			return f.checkChoices(v)
+		}
+	}
+	if f.Type == "select" {
+		return f.checkChoice(value)
+	}
+	return errors.New("must be a " + f.Type)
+}
+
+func (f field) checkChoices(list []any) error {
+	if len(list) == 0 && f.Required {
+		return errRequired
+	}
+	seen := map[any]bool{}
+	for _, v := range list {
+		if err := f.checkChoice(v); err != nil {
+			return err
+		}
+		if seen[v] {
+			return errors.New("repeats a choice")
+		}
+		seen[v] = true
+	}
+	return checkRange(float64(len(list)), f.minLength, f.maxLength, " choices")
+}
+
+func (f field) checkChoice(value any) error {
+	s, isText := value.(string)
+	if _, offered := f.label(s); isText && offered || f.Other && strings.TrimSpace(s) != "" {
+		return nil
+	}
+	return errors.New("must be the ID of a choice, as a string")
+}
+
+func checkRange(n float64, low, high *float64, unit string) error {
+	switch {
+	case low != nil && n < *low:
+		return fmt.Errorf("must be at least %v%s", *low, unit)
+	case high != nil && n > *high:
+		return fmt.Errorf("must be at most %v%s", *high, unit)
+	}
+	return nil
+}
+
+// describe returns a checked value as text, with labels in place of IDs.
+func (f field) describe(value any) string {
+	if list, ok := value.([]any); ok {
+		labels := make([]string, len(list))
+		for i, v := range list {
+			labels[i] = f.describe(v)
+		}
+		return strings.Join(labels, ", ")
+	}
+	text := fmt.Sprint(value)
+	label, _ := f.label(text)
+	return cmp.Or(label, text)
+}

@@ -1,0 +1,143 @@
+package hooks
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Draft is an event before redaction and numbering.
+type Draft struct {
+	ID, Type, Session, Run, Cause, Subject, Severity string
+
+	Data     map[string]any
+	Fields   any      // for attention.answered, the fields of the form
+	Metadata []string // members of Data that are structural, but in no schema
+}
+
+// Reply releases the hook that waits for a question.
+type Reply struct {
+	Question string
+	Body     []byte // nil makes no decision, so the tool asks in its own window
+}
+
+// Result is what the caller of a Mapper must do next.
+type Result struct {
+	Events   []Draft // to publish, in this order
+	Question string  // if set, hold the hook until a Reply has this ID
+	Replies  []Reply // for hooks that are being held
+	Changed  bool    // whether a saved Snapshot is out of date
+}
+
+// Options configures a Mapper.
+type Options struct {
+	// NewID returns a unique ID. It is required.
+	NewID func() string
+	// Wait is how long the caller holds a hook. If it is zero, questions are
+	// published but can be answered only in the tool.
+	Wait time.Duration
+}
+
+// Mapper maps the hooks of one tool.
+type Mapper struct {
+	tool     *Tool
+	options  Options
+	sessions map[string]*session // by the tool's session ID
+}
+
+// NewMapper returns a Mapper that knows no sessions.
+func NewMapper(tool *Tool, options Options) *Mapper {
+	return &Mapper{tool: tool, options: options, sessions: map[string]*session{}}
+}
+
+// Hook maps a hook's JSON payload, which is borrowed until return. Unless the
+// result has a Question, the reply to the hook is empty.
+func (m *Mapper) Hook(text []byte, now time.Time) (Result, error) {
+	c := &call{mapper: m, now: now}
+	if err := json.Unmarshal(text, &c.payload); err != nil {
+		return Result{}, errors.New("hook payload is not a JSON object")
+	}
+	c.hook, c.sessionID = c.name("hook_event_name"), c.text("session_id")
+	if m.tool.identify != nil {
+		c.hook, c.sessionID = m.tool.identify(c.payload)
+	}
+	switch {
+	case c.hook == "":
+		return Result{}, errors.New("hook payload has no hook_event_name")
+	case c.sessionID == "":
+		return Result{}, errors.New("hook payload has no session_id")
+	case len(c.sessionID) > maxNameBytes:
+		return Result{}, fmt.Errorf("session_id is longer than %d bytes (fixed limit)", maxNameBytes)
+	}
+	if mapping := m.tool.mapping(c.hook); mapping != nil {
+		c.findSession()
+		mapping(c)
+	}
+	return c.result, nil
+}
+
+// Snapshot encodes the IDs and times of sessions, runs and questions.
+func (m *Mapper) Snapshot() []byte { return encode(m.sessions) }
+
+// Restore loads a Snapshot into a new Mapper. The result dismisses the
+// questions that were open, because their hooks no longer wait.
+func (m *Mapper) Restore(snapshot []byte, now time.Time) (Result, error) {
+	var saved map[string]session
+	if err := json.Unmarshal(snapshot, &saved); err != nil {
+		return Result{}, fmt.Errorf("read saved sessions: %w", err)
+	}
+	for id, s := range saved {
+		if s.valid() && len(m.sessions) < maxSessions {
+			m.sessions[id] = &s
+		}
+	}
+	return m.Close(now), nil
+}
+
+// call collects the result of one hook, command or timeout.
+type call struct {
+	payload
+	mapper    *Mapper
+	hook      string
+	sessionID string // the tool's name for the session
+	session   *session
+	now       time.Time
+	result    Result
+}
+
+// emit adds an event to the current run, after starting the session if needed.
+// The pointer is valid until the next event is added.
+func (c *call) emit(eventType, subject string, data object) *Draft {
+	if c.session.Started.IsZero() {
+		c.startSession(object{})
+	}
+	c.result.Events = append(c.result.Events, Draft{
+		ID: c.mapper.options.NewID(), Type: eventType, Session: c.session.ID, Run: c.session.Run.ID,
+		Subject: subject, Severity: severities[eventType], Data: prune(data),
+	})
+	return &c.result.Events[len(c.result.Events)-1]
+}
+
+// severities lists the types above "info". A relay never drops those for a
+// slow reader, who would otherwise show a closed question as open.
+var severities = map[string]string{
+	"attention.requested": "notice",
+	"attention.resolved":  "notice",
+	"attention.timeout":   "warning",
+	"control.rejected":    "warning",
+	"run.failed":          "error",
+	"tool.denied":         "warning",
+	"tool.failed":         "warning",
+}
+
+// since returns the milliseconds since t, or 0 if the clock went back.
+func (c *call) since(t time.Time) int64 { return max(0, c.now.Sub(t).Milliseconds()) }
+
+// duration is like since, but nil if no time has passed.
+func (c *call) duration(t time.Time) any {
+	if ms := c.since(t); ms > 0 {
+		return ms
+	}
+	return nil
+}

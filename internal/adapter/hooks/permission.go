@@ -1,0 +1,73 @@
+package hooks
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+)
+
+func permissionRequested(c *call) {
+	c.askPermission(permissionReply(object{"behavior": "allow"}), denialReply)
+}
+
+func permissionReply(decision object) []byte {
+	return encode(object{"hookSpecificOutput": object{"hookEventName": "PermissionRequest", "decision": decision}})
+}
+
+func denialReply(guidance string) []byte {
+	return permissionReply(object{"behavior": "deny", "message": cmp.Or(guidance, "The user denied this request.")})
+}
+
+// askPermission asks whether a tool call may run, given the two hook replies.
+func (c *call) askPermission(allow []byte, deny func(guidance string) []byte) {
+	c.ensureRun()
+	decide := func(a answer) (object, []byte, error) {
+		allowed, guidance, err := a.permission()
+		switch {
+		case err != nil:
+			return nil, nil, err
+		case allowed:
+			return object{"option": "allow"}, allow, nil
+		}
+		return prune(object{"option": "deny", "text": guidance}), deny(guidance), nil
+	}
+	c.ask(&question{topic: c.toolTopic(), decide: decide}, c.toolName(), object{
+		"kind":    "permission",
+		"prompt":  c.permissionPrompt(),
+		"options": []any{object{"id": "allow", "label": "Allow"}, object{"id": "deny", "label": "Deny"}},
+		"context": c.content("tool_input", "{"),
+	})
+}
+
+// permission interprets an answer by AEP-0008: text that is an option's name
+// selects it, and any other text denies (HOOK-3).
+func (a answer) permission() (allowed bool, guidance string, err error) {
+	option, text := a.Option, strings.TrimSpace(a.Text)
+	if option == "" && text != "" {
+		option = "deny"
+		if word := strings.ToLower(text); word == "allow" || word == "deny" {
+			option, text = word, ""
+		}
+	}
+	if option != "allow" && option != "deny" || len(a.Values) > 0 {
+		return false, "", errors.New(`answer with the option "allow" or "deny", or with text`)
+	}
+	return option == "allow", text, nil
+}
+
+func (c *call) permissionPrompt() string {
+	prompt, input := "Permission requested: "+c.toolName(), c.child("tool_input")
+	if len(input) == 0 {
+		return prompt
+	}
+	target := cmp.Or(input.text("command"), input.text("file_path"), input.text("notebook_path"),
+		input.text("url"), input.text("plan"))
+	// Any argument of an unfamiliar tool may matter to the decision.
+	if target == "" || strings.HasPrefix(c.toolName(), "mcp__") {
+		return prompt + " — " + string(c.payload["tool_input"])
+	}
+	if description := input.text("description"); description != "" {
+		target += " (" + description + ")"
+	}
+	return prompt + " — " + target
+}

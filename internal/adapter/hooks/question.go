@@ -1,0 +1,186 @@
+package hooks
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"slices"
+	"time"
+)
+
+const (
+	respondCommand = "control.attention.respond"
+	// maxQuestions bounds the open questions of a session. One more hands the
+	// oldest back to the tool.
+	maxQuestions = 32
+	// noticeTopic marks a question that any progress of the agent closes.
+	noticeTopic = "notice"
+)
+
+// question is an open attention.requested. A Snapshot has its exported fields.
+type question struct {
+	ID    string    `json:"id"`
+	Run   string    `json:"run,omitempty"`
+	Asked time.Time `json:"asked"`
+
+	topic    string // matches the hook that shows the question is settled
+	subagent string
+	fields   any
+	// decide checks an answer. It returns the answer as applied and the hook's
+	// reply. It is nil if only the tool can take the answer.
+	decide func(answer) (applied object, reply []byte, err error)
+}
+
+type answer struct {
+	Option string `json:"option"`
+	Text   string `json:"text"`
+	Values object `json:"values"`
+}
+
+// Command handles a command event. The first event of the result accepts or
+// rejects it. The result is empty if the command has no ID or session.
+func (m *Mapper) Command(text []byte, now time.Time) Result {
+	c := &call{mapper: m, now: now}
+	if json.Unmarshal(text, &c.payload) != nil || c.text("id") == "" || c.text("session") == "" {
+		return Result{}
+	}
+	c.session = &session{ID: c.text("session"), Started: now}
+	if c.text("type") != respondCommand {
+		c.reject("unsupported", m.tool.Title+" does not support this command; use its own window")
+	} else if err := c.respond(); err != nil {
+		c.reject("invalid", err.Error())
+	}
+	return c.result
+}
+
+// Timeout closes a question that nobody answered in time, if it is still open.
+func (m *Mapper) Timeout(id string, now time.Time) Result {
+	s, q := m.findQuestion(id)
+	c := &call{mapper: m, session: s, now: now}
+	if q != nil {
+		c.emitAbout(q, "attention.timeout", q.ID, object{"after_ms": c.since(q.Asked)})
+		c.release(q, nil)
+	}
+	return c.result
+}
+
+// Dismiss closes a question whose hook stopped waiting, if it is still open.
+func (m *Mapper) Dismiss(id string, now time.Time) Result {
+	s, q := m.findQuestion(id)
+	c := &call{mapper: m, session: s, now: now}
+	if q != nil {
+		c.resolve(q, "dismissed", q.ID, nil)
+	}
+	return c.result
+}
+
+// Close dismisses all questions. Sessions and runs outlive the adapter.
+func (m *Mapper) Close(now time.Time) Result {
+	c := &call{mapper: m, now: now}
+	for _, c.session = range m.sessions {
+		c.dismissAll()
+	}
+	return c.result
+}
+
+func (m *Mapper) findQuestion(id string) (*session, *question) {
+	for _, s := range m.sessions {
+		for _, q := range s.Questions {
+			if q.ID == id {
+				return s, q
+			}
+		}
+	}
+	return nil, nil
+}
+
+// ask publishes a question, and holds the hook if a command can answer it.
+func (c *call) ask(q *question, subject string, data object) {
+	c.ensureSession()
+	s := c.session
+	if len(s.Questions) >= maxQuestions {
+		c.resolve(s.Questions[0], "dismissed", s.Questions[0].ID, nil)
+	}
+	if wait := c.mapper.options.Wait; wait > 0 && q.decide != nil {
+		data["respond_via"] = []any{"control"}
+		data["expires_at"] = c.now.Add(wait).UTC().Format(time.RFC3339)
+	} else {
+		data["respond_via"], q.decide = []any{"oob"}, nil
+	}
+	prompt, _ := data["prompt"].(string)
+	data["prompt"] = cmp.Or(prompt, c.mapper.tool.Name+" requests input")
+	d := c.emit("attention.requested", subject, data)
+	for _, open := range s.calls {
+		if open.topic == q.topic {
+			d.Cause = open.event
+		}
+	}
+	q.ID, q.Run, q.Asked, q.subagent, q.fields = d.ID, d.Run, c.now, c.subagent(), data["fields"]
+	s.Questions, s.asked, c.result.Changed = append(s.Questions, q), true, true
+	if q.decide != nil {
+		c.result.Question = q.ID
+	}
+}
+
+func (c *call) reject(reason, detail string) {
+	c.emit("control.rejected", "", object{"reason": reason, "detail": detail}).Cause = c.text("id")
+}
+
+// respond applies an answer. If it fails, nothing has changed (HOOK-4).
+func (c *call) respond() error {
+	s, q := c.mapper.findQuestion(c.text("subject"))
+	if q == nil || s.ID != c.session.ID {
+		return errors.New("the session has no open question with this ID")
+	}
+	if q.decide == nil {
+		return errors.New("this question can be answered only in " + c.mapper.tool.Title)
+	}
+	applied, reply, err := q.decide(member[answer](c.child("data"), "answer"))
+	if err != nil {
+		return err
+	}
+	c.session = s
+	command := c.text("id")
+	c.emit("control.accepted", "", object{}).Cause = command
+	data := object{"answer": applied, "by": c.name("agent"), "via": "control"}
+	c.emitAbout(q, "attention.answered", command, data).Fields = q.fields
+	c.resolve(q, "answered", command, reply)
+	return nil
+}
+
+// progress records that the agent has moved on. It dismisses notices and the
+// questions that match.
+func (c *call) progress(match func(*question) bool) {
+	c.session.asked = false
+	c.dismiss(func(q *question) bool { return q.topic == noticeTopic || match(q) })
+}
+
+func (c *call) dismissAll() { c.dismiss(func(*question) bool { return true }) }
+
+func (c *call) dismiss(match func(*question) bool) {
+	for _, q := range slices.Clone(c.session.Questions) {
+		if match(q) {
+			c.resolve(q, "dismissed", q.ID, nil)
+		}
+	}
+}
+
+func (c *call) resolve(q *question, resolution, cause string, reply []byte) {
+	c.emitAbout(q, "attention.resolved", cause, object{"resolution": resolution, "latency_ms": c.since(q.Asked)})
+	c.release(q, reply)
+}
+
+func (c *call) emitAbout(q *question, eventType, cause string, data object) *Draft {
+	d := c.emit(eventType, q.ID, data)
+	d.Run, d.Cause = q.Run, cause
+	return d
+}
+
+// release forgets a question and replies to its hook.
+func (c *call) release(q *question, reply []byte) {
+	c.session.Questions = slices.DeleteFunc(c.session.Questions, func(open *question) bool { return open == q })
+	c.result.Changed = true
+	if q.decide != nil {
+		c.result.Replies = append(c.result.Replies, Reply{Question: q.ID, Body: reply})
+	}
+}

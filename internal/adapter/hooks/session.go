@@ -1,0 +1,230 @@
+package hooks
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Beyond each of these limits, the oldest entry is forgotten.
+const (
+	maxSessions   = 512
+	maxEndedTurns = 8   // per session
+	maxOpenCalls  = 256 // per session
+)
+
+// session is the state of one session. A Snapshot has its exported fields.
+type session struct {
+	ID         string      `json:"id"`
+	Resumes    int         `json:"resumes,omitzero"`
+	Started    time.Time   `json:"started,omitzero"`
+	Seen       time.Time   `json:"seen"`
+	Ended      bool        `json:"ended,omitzero"`
+	Runs       int         `json:"runs,omitzero"`
+	Run        run         `json:"run,omitzero"` // zero between runs
+	EndedTurns []string    `json:"ended_turns,omitempty"`
+	Questions  []*question `json:"questions,omitempty"`
+
+	calls []openCall
+	asked bool // a question was published since the agent last made progress
+}
+
+type run struct {
+	ID      string    `json:"id"`
+	Event   string    `json:"event"` // the ID of run.started
+	Started time.Time `json:"started"`
+}
+
+func (s *session) valid() bool { return s.ID != "" && !slices.Contains(s.Questions, nil) }
+
+// appendBounded appends to a list, dropping its first element if it is full.
+func appendBounded[T any](list []T, v T, limit int) []T {
+	if len(list) >= limit {
+		list = slices.Delete(list, 0, 1)
+	}
+	return append(list, v)
+}
+
+func (c *call) findSession() {
+	sessions := c.mapper.sessions
+	if sessions[c.sessionID] == nil {
+		if len(sessions) >= maxSessions {
+			c.forgetOldestSession()
+		}
+		sessions[c.sessionID] = &session{ID: c.sessionID}
+	}
+	c.session = sessions[c.sessionID]
+	c.session.Seen = c.now
+}
+
+func (c *call) forgetOldestSession() {
+	var oldest string
+	for id, s := range c.mapper.sessions {
+		if oldest == "" || s.Seen.Before(c.session.Seen) {
+			oldest, c.session = id, s
+		}
+	}
+	c.dismissAll()
+	delete(c.mapper.sessions, oldest)
+}
+
+// startSession publishes session.started with the given members. An ended
+// session continues under a new ID (HOOK-1).
+func (c *call) startSession(data object) *Draft {
+	s := c.session
+	if s.Ended {
+		data["parent"] = object{"session": s.ID}
+		*s = session{ID: fmt.Sprintf("%s.%d", c.sessionID, s.Resumes+2), Resumes: s.Resumes + 1, Seen: c.now}
+	}
+	if s.Started.IsZero() {
+		s.Started = c.now
+	}
+	c.result.Changed = true
+	data["client"] = object{"name": c.mapper.tool.Name}
+	data["gen_ai.request.model"] = c.name("model")
+	data["cwd"] = c.text("cwd")
+	d := c.emit("session.started", "", data)
+	d.Metadata = []string{"trigger", "permission_mode", "agent_type"}
+	return d
+}
+
+// ensureSession starts or resumes a session whose start hook was missed.
+func (c *call) ensureSession() {
+	if c.session.Started.IsZero() || c.session.Ended {
+		c.startSession(object{})
+	}
+}
+
+func sessionStarted(c *call) {
+	source := c.name("source")
+	if source == "compact" { // the session and its run continue
+		c.ensureSession()
+		return
+	}
+	if !c.session.Started.IsZero() && !c.session.Ended {
+		if source == "resume" { // the tool exited without a hook
+			c.dismissAll()
+			c.cancelRun("shutdown")
+			c.emit("progress.status", "", object{"phase": "resumed"})
+		}
+		return
+	}
+	c.startSession(object{
+		"trigger": source, "label": c.text("session_title"),
+		"permission_mode": c.name("permission_mode"), "agent_type": c.name("agent_type"),
+	})
+}
+
+func sessionEnded(c *call) {
+	s := c.session
+	if s.Ended {
+		return
+	}
+	c.ensureSession()
+	c.dismissAll()
+	c.cancelRun("shutdown")
+	data := object{"reason": "normal", "duration_ms": c.duration(s.Started)}
+	if s.Runs > 0 {
+		data["runs"] = s.Runs
+	}
+	c.emit("session.ended", "", data)
+	s.Ended, s.calls, s.EndedTurns, c.result.Changed = true, nil, nil, true
+}
+
+func sessionCompacted(c *call) {
+	c.emit("session.compacted", "", object{"trigger": c.name("trigger")})
+}
+
+// turn returns the tool's own ID for the run, if it has one.
+func (c *call) turn() string { return c.name(c.mapper.tool.turnKey) }
+
+// subagent returns the ID of the subagent that fired the hook, if any.
+func (c *call) subagent() string { return c.name("agent_id") }
+
+// startRun starts a run, unless the hook belongs to a subagent or to a known
+// turn. An interrupt fires no hook, so a run that is still open is cancelled.
+func (c *call) startRun(data object) {
+	c.ensureSession()
+	s, turn := c.session, c.turn()
+	if c.subagent() != "" || turn != "" && (turn == s.Run.ID || slices.Contains(s.EndedTurns, turn)) {
+		return
+	}
+	c.cancelRun("user")
+	s.Runs++
+	s.Run = run{ID: cmp.Or(turn, c.mapper.options.NewID()), Started: c.now}
+	s.Run.Event = c.emit("run.started", "", data).ID
+	c.result.Changed = true
+}
+
+// ensureRun starts a run for work whose prompt the adapter did not see.
+func (c *call) ensureRun() {
+	if c.session.Run.ID == "" || c.turn() != "" {
+		c.startRun(object{})
+	}
+}
+
+// endRun ends the hook's run, unless it has already ended (HOOK-1).
+func (c *call) endRun(eventType string, data object) {
+	s, turn := c.session, c.turn()
+	if !s.Ended && (s.Runs == 0 || turn != "") {
+		c.ensureRun()
+	}
+	if turn == "" || turn == s.Run.ID {
+		c.closeRun(eventType, data)
+	}
+}
+
+func (c *call) cancelRun(by string) { c.closeRun("run.cancelled", object{"by": by}) }
+
+// closeRun ends the open run, if any. Subagents can outlive it, so their
+// questions stay open.
+func (c *call) closeRun(eventType string, data object) {
+	s := c.session
+	c.progress(func(q *question) bool { return q.subagent == "" })
+	if s.Run.ID == "" {
+		return
+	}
+	if eventType != "run.cancelled" { // the time of an interrupt is unknown
+		data["duration_ms"] = c.duration(s.Run.Started)
+	}
+	c.emit(eventType, "", data).Cause = s.Run.Event
+	if c.mapper.tool.turnKey != "" {
+		s.EndedTurns = appendBounded(s.EndedTurns, s.Run.ID, maxEndedTurns)
+	}
+	s.Run, c.result.Changed = run{}, true
+}
+
+func runStarted(c *call) { c.startRun(object{"trigger": "user", "prompt": c.text("prompt")}) }
+
+func runFinished(c *call) {
+	c.endRun("run.finished", object{
+		"summary":                    c.text("last_assistant_message"),
+		"gen_ai.usage.input_tokens":  c.count("input_tokens"),
+		"gen_ai.usage.output_tokens": c.count("output_tokens"),
+	})
+}
+
+// runFailed also reports a failure between runs, as a run of its own.
+func runFailed(c *call) {
+	if c.subagent() != "" { // the parent's run continues
+		c.emit("error.raised", c.subagent(), object{"code": errorCode(c.text("error"))})
+		return
+	}
+	if !c.session.Ended {
+		c.ensureRun()
+	}
+	data := object{"reason": errorCode(c.text("error"))}
+	if details := c.text("error_details"); details != "" {
+		data["error"] = object{"message": details}
+	}
+	c.endRun("run.failed", data)
+}
+
+// errorCode keeps free text out of a member that is published as metadata.
+func errorCode(s string) string {
+	if len(s) > 64 || s != snakeCase(s) {
+		return "unknown"
+	}
+	return s
+}

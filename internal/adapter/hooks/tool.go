@@ -1,0 +1,55 @@
+package hooks
+
+// Tool describes the hooks of one coding tool.
+type Tool struct {
+	Name  string // the agent in events, such as "claude-code"
+	Title string // the product's name
+	Hooks []Hook
+
+	// turnKey is the payload member that identifies the run. Without one, the
+	// mapper generates run IDs.
+	turnKey string
+	// identify, if set, finds the hook's name and session in a payload that
+	// may lack hook_event_name or session_id.
+	identify func(payload) (hook, session string)
+}
+
+// Hook is one row of a tool's table.
+type Hook struct {
+	Name     string
+	Blocks   bool // may wait for an answer, so it needs a long timeout
+	Command  bool // must be a command, even if the tool can post other hooks
+	Optional bool // mapped if it arrives, but not installed
+
+	mapping func(*call) // nil publishes nothing
+}
+
+// Lookup returns the tool with the given name, or nil.
+func Lookup(name string) *Tool {
+	for _, t := range Tools() {
+		if t.Name == name {
+			return t
+		}
+	}
+	return nil
+}
+
+// Accepts returns the commands that the tool obeys. No tool obeys
+// control.cancel, because a hook cannot interrupt work in progress.
+func (t *Tool) Accepts() []string {
+	for _, h := range t.Hooks {
+		if h.Blocks {
+			return []string{respondCommand}
+		}
+	}
+	return nil
+}
+
+func (t *Tool) mapping(hook string) func(*call) {
+	for _, h := range t.Hooks {
+		if h.Name == hook {
+			return h.mapping
+		}
+	}
+	return vendorEvent(nil)
+}

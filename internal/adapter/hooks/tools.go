@@ -1,0 +1,4 @@
+package hooks
+
+// Tools returns the supported tools. Callers must not modify them.
+func Tools() []*Tool { return []*Tool{claudeCode, codex} }
