@@ -152,12 +152,13 @@ func (f *follower) revealsGap(t *track, e *event) bool {
 	return f.fromLimit == 0 && !e.at.follows(t.done)
 }
 
-// output passes an event to the sink unless it is a duplicate.
+// output passes the event just parsed to the sink, unless it is a duplicate or
+// too old.
 func (f *follower) output(e *event, text []byte) error {
 	if f.memory.has(e.id) {
 		return nil
 	}
-	if f.tracks.get(e.key).has(e.id) || f.tracks.base(e.session).has(e.id) {
+	if f.tracks.get(e.key).has(e.id) || f.tracks.base(e.session).has(e.id) || f.skipOld() {
 		return nil
 	}
 	if err := f.sink.Event(text); err != nil {
@@ -165,7 +166,26 @@ func (f *follower) output(e *event, text []byte) error {
 	}
 	f.unflushed, f.dirty, f.conn.progress = true, true, true
 	f.memory.add(e.id)
+	if f.o.SaveEach {
+		return f.saveSoon()
+	}
 	return nil
+}
+
+// skipOld reports whether the event just parsed is dated before notBefore, and
+// tells the sink so at most once a minute.
+func (f *follower) skipOld() bool {
+	if f.notBefore.IsZero() {
+		return false
+	}
+	if at, ok := f.eventTime(); !ok || !at.Before(f.notBefore) {
+		return false
+	}
+	if now := f.now(); now.Sub(f.saidOld) >= time.Minute {
+		f.saidOld = now
+		f.notice(Notice{Kind: Old, Text: f.notBefore.UTC().Format(time.RFC3339)})
+	}
+	return true
 }
 
 // record advances the position of e's session, starting it at begin if it is

@@ -32,6 +32,8 @@
 //   - A new boot ID (R55) means that the relay lost its buffers and the
 //     positions are void. Their sessions are fetched from the start and
 //     deduplicated.
+//   - With Options.All and Options.NotBefore, one fixed time separates history
+//     from wanted events, however late or often an emitter sends them.
 //
 // Remembered events, positions, held events, the size of an event and the bytes
 // read by a search are all bounded. Reaching a bound is reported if it can lose

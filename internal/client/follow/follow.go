@@ -39,6 +39,9 @@ type follower struct {
 	resumed      bool      // there was an earlier connection, possibly in another run
 	heard        time.Time // when the relay last sent anything
 
+	notBefore time.Time // Options.NotBefore, or the state file's
+	saidOld   time.Time // of the last Old notice
+
 	unflushed     bool
 	dirty         bool // the state file is out of date
 	saidForgotten bool
@@ -77,7 +80,7 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	f := &follower{
 		o: o, sink: markingSink{sink}, now: time.Now, hides: hides,
 		tracks: newTracks(window, memory.put), memory: memory, fromLimit: maxFrom,
-		heard: time.Now(),
+		heard: time.Now(), notBefore: o.NotBefore,
 	}
 	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	if err := f.begin(); err != nil {

@@ -50,6 +50,12 @@ type Options struct {
 	// State names a file that keeps the positions between runs; "" for none. All
 	// and From apply only to sessions that are not in it.
 	State string
+	// SaveEach writes State after every event, for a slow sink whose output
+	// should not be repeated.
+	SaveEach bool
+	// NotBefore, if set, skips the events whose own time is earlier. State keeps
+	// the first run's value for as long as Filter stays the same.
+	NotBefore time.Time
 
 	// Bounds and times; zero stands for the default.
 	MaxEventBytes int           // of an event's text; 64 MiB

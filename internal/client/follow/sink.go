@@ -58,6 +58,8 @@ const (
 	// Skipped: while fetching what the relay left out, Count events were taken for
 	// history because of their time. Some may have been among those left out.
 	Skipped
+	// Old: events are skipped because of Options.NotBefore. Text has that time.
+	Old
 )
 
 // Notice is a status message for the user. Text and String are safe for a
@@ -87,6 +89,8 @@ func (n Notice) String() string {
 		return fmt.Sprintf("the relay left out %d events of severity debug or info: reading is too slow; fetching them", n.Count)
 	case Skipped:
 		return fmt.Sprintf("skipped %d older events that may include some of those missed; --since all prints them", n.Count)
+	case Old:
+		return "skipping events whose time is before " + n.Text
 	case Closing:
 		return "the relay is closing the connection: " + n.Text
 	case Forgotten:

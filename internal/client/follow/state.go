@@ -29,6 +29,9 @@ type state struct {
 	Sessions []stateTrack `json:"sessions"`
 	// Recent has the newest identities, oldest first.
 	Recent []byte `json:"recent,omitempty"`
+	// NotBefore is Options.NotBefore of the first run with Filter.
+	NotBefore time.Time `json:"not_before,omitzero"`
+	Filter    string    `json:"filter,omitempty"`
 }
 
 // stateTrack is a track in the state file.
@@ -112,6 +115,9 @@ func (f *follower) load(s *state) {
 	for ids := s.Recent; len(ids) > 0; ids = ids[identityBytes:] {
 		f.memory.add(identity(ids[:identityBytes]))
 	}
+	if !f.notBefore.IsZero() && !s.NotBefore.IsZero() && s.Filter == f.o.Filter {
+		f.notBefore = s.NotBefore
+	}
 	f.boot, f.bootFromFile, f.outage.lostAt, f.resumed = s.Boot, true, s.Alive, true
 }
 
@@ -126,6 +132,9 @@ func (f *follower) save() error {
 	s := state{Format: stateFormat, Boot: f.boot, Alive: f.outage.lostAt, Recent: f.memory.appendRecent(nil)}
 	if s.Alive.IsZero() {
 		s.Alive = f.heard
+	}
+	if !f.notBefore.IsZero() {
+		s.NotBefore, s.Filter = f.notBefore, f.o.Filter
 	}
 	for _, t := range f.tracks.newest() {
 		st := stateTrack{Session: t.session, Source: t.source, Own: t.own, Unknown: t.unknown, Epoch: t.done.epoch, Seq: t.done.seq}
