@@ -1,0 +1,18 @@
+// Package forward posts a relay's events to a webhook, at least once.
+//
+// It is a sink of package follow, which owns the connection to the relay and
+// the state file. The sink blocks until an event is settled, so the relay's
+// buffers are the only queue. format.go builds a message, webhook.go makes one
+// attempt, and forward.go paces and repeats the attempts.
+//
+// Thread rule: Run does all its work in the caller's goroutine.
+//
+// Invariants:
+//
+//   - FORWARD-1: the state file passes an event only after the webhook accepted
+//     it or the file of undelivered events has it.
+//   - FORWARD-2: no error or log line holds the webhook's URL or token.
+//   - FORWARD-3: the webhook shares no client and no header with the relay, and
+//     its redirects are not followed.
+//   - FORWARD-4: an event's text never becomes markup, a mention or a header.
+package forward
