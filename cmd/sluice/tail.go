@@ -86,16 +86,7 @@ func (a *app) tailCommand() *cli.Command {
 		DisableSliceFlagSeparator: true,
 		OnUsageError:              cmdline.OnUsageError,
 		Flags: append(
-			relayFlags(),
-			&cli.StringSliceFlag{Name: flagTailSession, Usage: "only this `SESSION`; may be repeated"},
-			&cli.StringSliceFlag{Name: flagTailAgent, Usage: "only this `AGENT`; may be repeated"},
-			&cli.StringSliceFlag{Name: flagTailType, Usage: "only this `TYPE`, or a pattern such as 'tool.*'; may be repeated"},
-			&cli.StringFlag{Name: flagTailSeverity, Usage: "minimum severity `LEVEL`: debug, info, notice, warning, error or critical"},
-			&cli.StringFlag{Name: flagTailFilter, Usage: "`JSON` filter to use instead of --session, --agent, --type and --severity"},
-			&cli.StringFlag{
-				Name: flagTailCapture, Usage: "maximum `LEVEL` of detail: none, metadata, redacted or full",
-				DefaultText: "as published",
-			},
+			followFlags(),
 			&cli.StringSliceFlag{
 				Name: flagTailSince, Usage: "first replay the events after `POSITION` (SESSION:EPOCH:SEQ), or \"all\"; may be repeated",
 				DefaultText: "live events only",
@@ -108,6 +99,22 @@ func (a *app) tailCommand() *cli.Command {
 		),
 		Action: tailAction(a, a.tailOptions, a.runTail),
 	}
+}
+
+// followFlags returns the flags that choose a relay and select its events.
+func followFlags() []cli.Flag {
+	return append(
+		relayFlags(),
+		&cli.StringSliceFlag{Name: flagTailSession, Usage: "only this `SESSION`; may be repeated"},
+		&cli.StringSliceFlag{Name: flagTailAgent, Usage: "only this `AGENT`; may be repeated"},
+		&cli.StringSliceFlag{Name: flagTailType, Usage: "only this `TYPE`, or a pattern such as 'tool.*'; may be repeated"},
+		&cli.StringFlag{Name: flagTailSeverity, Usage: "minimum severity `LEVEL`: debug, info, notice, warning, error or critical"},
+		&cli.StringFlag{Name: flagTailFilter, Usage: "`JSON` filter to use instead of --session, --agent, --type and --severity"},
+		&cli.StringFlag{
+			Name: flagTailCapture, Usage: "maximum `LEVEL` of detail: none, metadata, redacted or full",
+			DefaultText: "as published",
+		},
+	)
 }
 
 // runTail follows a relay until a signal, or the end of the replay.
@@ -125,8 +132,9 @@ func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) e
 	return withTokenHint(cmd, "tail", err)
 }
 
-// tailOptions reads the flags. Any error is a cmdline.UsageError.
-func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
+// followOptions reads the flags that tail and forward share, and adds types to
+// those of --type. Any error is a cmdline.UsageError.
+func (a *app) followOptions(cmd *cli.Command, types ...string) (follow.Options, error) {
 	o := follow.Options{
 		Socket: cmd.Bool(flagTailSocket), Once: cmd.Bool(flagTailNoFollow), State: cmd.String(flagTailState),
 		Filter: cmd.String(flagTailFilter), Ceiling: cmd.String(flagTailCapture),
@@ -145,7 +153,7 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	}
 	s := follow.Selection{
 		Sessions: cmd.StringSlice(flagTailSession), Agents: cmd.StringSlice(flagTailAgent),
-		Types: cmd.StringSlice(flagTailType), Severity: cmd.String(flagTailSeverity),
+		Types: slices.Concat(types, cmd.StringSlice(flagTailType)), Severity: cmd.String(flagTailSeverity),
 	}
 	selected, err := s.Filter()
 	if err != nil {
@@ -157,6 +165,15 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 				flagTailFilter, flagTailSession, flagTailAgent, flagTailType, flagTailSeverity)}
 		}
 		o.Filter = selected
+	}
+	return o, nil
+}
+
+// tailOptions reads the flags. Any error is a cmdline.UsageError.
+func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
+	o, err := a.followOptions(cmd)
+	if err != nil {
+		return o, err
 	}
 	for _, text := range cmd.StringSlice(flagTailSince) {
 		p, all, err := follow.ParseSince(text)
