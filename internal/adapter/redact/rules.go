@@ -36,9 +36,14 @@ func (r rule) mayMatch(lower string) bool {
 const (
 	credentialHints = "pass secret key token credential"
 	credentialName  = `(?:pass(?:word|wd|phrase)|secret|(?:api|access|private|secret)[_-]?key|token|credentials?)`
-	assignment      = `[\\"'\]]*\s*[=:][=>]*\s*`
+	// These further names mark a credential only as the key of an object.
+	credentialKeyHints = credentialHints + " authorization cookie"
+	credentialKeyName  = `(?:` + credentialName + `|secrets|passwords|authorization|cookie)`
+
+	assignment = `\s*[=:][=>]*\s*`
+	quoted     = `"(?:[^"\\\n]|\\.)*"|\\"[^"\n]*"|'[^'\n]*'`
 	// credentialValue is a quoted string, which may contain spaces, or a word.
-	credentialValue = `((?:"(?:[^"\\\n]|\\.)*"|\\"[^"\n]*"|'[^'\n]*'|\S)\S*)`
+	credentialValue = `((?:` + quoted + `|\S)\S*)`
 	// wordStart also accepts an escaped line break or tab in embedded JSON.
 	wordStart = `(?:\b|\\[nrt])`
 
@@ -48,7 +53,7 @@ const (
 )
 
 var (
-	credentialKey  = newRule(secret, credentialHints+" authorization cookie", `(?i)(`+credentialName+`|secrets|passwords|authorization|cookie)$`)
+	credentialKey  = newRule(secret, credentialKeyHints, `(?i)(`+credentialKeyName+`)$`)
 	credentialFlag = regexp.MustCompile(`(?i)^--?[\w-]*` + credentialName + `$`)
 )
 
@@ -62,6 +67,8 @@ var secretRules = []rule{
 	// The repetition covers nested keys, as in YAML's "secret:\n  token: x".
 	newRule(secret, credentialHints, `(?i)`+credentialName+assignment+`((?:\S*`+credentialName+assignment+`)*`+credentialValue+`)`),
 	newRule(secret, credentialHints, `--(?i)[\w-]*`+credentialName+` +`+credentialValue),
+	// After a quoted key, the rest of a compact JSON text stays readable.
+	newRule(secret, credentialKeyHints, `(?i)`+credentialKeyName+`[\\"'\]]+`+assignment+`(`+quoted+`|\{[^}]*\}?|\[[^\]]*\]?|\S+)`),
 	newRule(secret, "eyj", `(eyJ[\w-]*(?:\.[\w-]*){2,})`),
 	newRule(secret, "://", `://[^\s/:]*:([^\s/]+)@`),
 	newRule(secret, "curl", `\s(?:-u|--user)[ =]?[^\s:]+:(\S+)`),

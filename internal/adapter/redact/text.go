@@ -42,9 +42,11 @@ func New(o Options) *Redactor {
 	}
 	for _, s := range o.Secrets {
 		if s = strings.TrimSpace(s); s != "" {
-			r.secrets = append(r.secrets, s)
+			escaped := encode(s) // prompts may embed a tool's JSON input
+			r.secrets = append(r.secrets, s, string(escaped[1:len(escaped)-1]))
 		}
 	}
+	r.secrets = slices.Compact(r.secrets)
 	return r
 }
 

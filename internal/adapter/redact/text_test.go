@@ -7,11 +7,11 @@ import (
 )
 
 func TestTextReplacesSensitiveParts(t *testing.T) {
-	r := New(Options{Home: "/srv/me/", Secrets: []string{"", "one token=two three", "abab"}})
+	r := New(Options{Home: "/srv/me/", Secrets: []string{"", "one token=two three", "abab", `x"y`}})
 	short := strings.NewReplacer(replacements[secret], "§", replacements[pii], "¶")
 	for in, want := range map[string]string{
 		`PASSWORD="two words" make`:         `PASSWORD=§ make`,
-		`{\"token\": \"a b\"} sent`:         `{\"token\": § sent`,
+		`{\"token\": \"a b\"} sent`:         `{\"token\": §} sent`,
 		`env["API_KEY"] = 'a b'`:            `env["API_KEY"] = §`,
 		`token := "abc"`:                    `token := §`,
 		"secret:\n  db_password: abc\nnext": "secret:\n  §\nnext",
@@ -24,6 +24,9 @@ func TestTextReplacesSensitiveParts(t *testing.T) {
 		`-H 'Cookie: a=b; c=d' x`:           `-H 'Cookie: §' x`,
 		"a -----BEGIN PRIVATE KEY-----\nMI": "a §",
 		`say one token=two three now`:       `say § now`,
+		`{"token":"a","run":"rm"}`:          `{"token":§,"run":"rm"}`,
+		`{"Cookie":"a","b":"x\"y"}`:         `{"Cookie":§,"b":"§"}`,
+		`{"secrets": ["a", "b"]}`:           `{"secrets": §}`,
 		`ababab`:                            `§`,
 		`/srv/me/a:/srv/me /srv/media`:      `~/a:~ /srv/media`,
 		`C:\Users\zoë\a`:                    `~\a`,
