@@ -1,0 +1,149 @@
+package install
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/aymanbagabas/go-udiff"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/platform"
+	"github.com/sluice-relay/sluice/internal/termsafe"
+)
+
+// receipt records what uninstalling cannot tell from the settings file.
+type receipt struct {
+	// Created counts the missing path elements: 1 for the file alone, 2 with its
+	// directory, and so on.
+	Created int               `json:"created"`
+	Seed    string            `json:"seed"`  // appended to a file without a value
+	Empty   map[string]string `json:"empty"` // the text of empty containers, by path
+}
+
+// Change is a planned edit of a settings file.
+type Change struct {
+	Notes []string // what the user should know once it is applied
+
+	before      file
+	after       string
+	installs    bool
+	receipt     receipt
+	receiptPath string
+}
+
+// Install plans adding the hooks, or updating them.
+func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
+	return t.plan(stateDir, func(c *Change, e editor) error {
+		err := e.install(endpoint)
+		c.installs, c.after, c.Notes = true, e.text, t.notes(e.document, c.before)
+		return err
+	})
+}
+
+// Uninstall plans removing the hooks.
+func (t *Target) Uninstall(stateDir string) (*Change, error) {
+	return t.plan(stateDir, func(c *Change, e editor) error {
+		err := e.uninstall()
+		c.after = e.text
+		if e.source(e.root) == "{}" {
+			c.after = strings.TrimSuffix(c.after, c.receipt.Seed)
+		}
+		return err
+	})
+}
+
+func (t *Target) plan(stateDir string, edit func(*Change, editor) error) (_ *Change, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w; nothing was changed", t.Path, err)
+		}
+	}()
+	f, err := readFile(t.Path)
+	if err != nil {
+		return nil, err
+	}
+	d, seed, err := parseSettings(f.text)
+	if err != nil {
+		return nil, err
+	}
+	c := &Change{
+		before:      f,
+		receipt:     receipt{Created: f.missing, Seed: seed, Empty: map[string]string{}},
+		receiptPath: filepath.Join(stateDir, "installed", fmt.Sprintf("%s-%.8x.json", t.Tool.Name, sha256.Sum256([]byte(f.path)))),
+	}
+	e := editor{d, t, &c.receipt}
+	if len(e.entries()) > 0 { // otherwise any receipt is stale
+		c.loadReceipt()
+	}
+	return c, edit(c, e)
+}
+
+// loadReceipt ignores a lost or damaged receipt, which costs only formatting.
+func (c *Change) loadReceipt() {
+	var r receipt
+	if text, err := os.ReadFile(c.receiptPath); err == nil && json.Unmarshal(text, &r) == nil && r.Empty != nil {
+		c.receipt = r
+	}
+}
+
+// Empty reports whether the file stays as it is.
+func (c *Change) Empty() bool { return c.after == c.before.text }
+
+// Diff returns the change as a unified diff that is safe for a terminal, with
+// bearer tokens hidden.
+func (c *Change) Diff() string {
+	diff := udiff.Unified(c.before.path, c.before.path, c.before.text, c.after)
+	diff = strings.NewReplacer("\r\n", "\n", "\t", "    ", byteOrderMark, "").Replace(diff)
+	diff = regexp.MustCompile(`"Bearer [^"\n]+"`).ReplaceAllString(diff, `"Bearer (hidden)"`)
+	lines := strings.Split(diff, "\n")
+	for i, line := range lines {
+		lines[i] = termsafe.Replace(line, '?')
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Apply writes the change, unless the file has changed since it was planned.
+func (c *Change) Apply() error {
+	if c.Empty() {
+		return nil
+	}
+	switch now, err := readFile(c.before.path); {
+	case err != nil:
+		return fmt.Errorf("%s: %w", c.before.path, err)
+	case now.text != c.before.text:
+		return fmt.Errorf("%s was changed by another program; run the command again", now.path)
+	case now.mode&0o200 == 0:
+		return fmt.Errorf("%s is read-only; make it writable, or make the change by hand", now.path)
+	case c.installs:
+		return c.applyInstall()
+	}
+	return c.applyUninstall()
+}
+
+func (c *Change) applyInstall() error {
+	if err := os.MkdirAll(filepath.Dir(c.receiptPath), 0o700); err != nil {
+		return err
+	}
+	text, _ := json.Marshal(c.receipt) // only strings and integers
+	if err := client.WriteFile(c.receiptPath, text); err != nil {
+		return err
+	}
+	return c.before.write(c.after)
+}
+
+func (c *Change) applyUninstall() (err error) {
+	if c.after == "" && c.receipt.Created > 0 {
+		err = c.before.remove(c.receipt.Created - 1)
+	} else {
+		err = c.before.write(c.after)
+	}
+	if err == nil {
+		_ = platform.Remove(c.receiptPath) // a stale receipt is ignored
+	}
+	return err
+}

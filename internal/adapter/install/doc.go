@@ -1,0 +1,16 @@
+// Package install adds the adapter's hooks to a tool's settings file and
+// removes them again.
+//
+// [Locate] finds the file. [Target.Install] and [Target.Uninstall] plan a
+// [Change], and nothing is written before [Change.Apply].
+//
+// The file is edited as text, so comments, order, indentation and line endings
+// survive. Our entries are recognised by their content: a command that only
+// runs "adapter hook TOOL", or a URL that ends in "?via=sluice". They are
+// appended, and later updated in place, so other hooks keep their positions.
+//
+// Removing an entry is the inverse of adding it. The file cannot tell whether
+// it, its directory or an empty "hooks" object existed before, so a receipt in
+// the adapter's state directory records that. The receipt holds no settings,
+// which may include secrets. Without it, uninstalling still removes all entries.
+package install

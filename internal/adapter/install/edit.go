@@ -1,0 +1,168 @@
+package install
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+
+	"github.com/tailscale/hujson"
+)
+
+// editor adds and removes a target's entries in a document.
+type editor struct {
+	*document
+	target  *Target
+	receipt *receipt
+}
+
+// entries returns our handlers, skipping anything of an unknown shape.
+func (e editor) entries() (list []node) {
+	for _, all := range e.root.members("hooks") {
+		for _, event := range all.children() {
+			for _, n := range handlers(event) {
+				if e.target.owns(n) {
+					list = append(list, n)
+				}
+			}
+		}
+	}
+	return list
+}
+
+// handlers returns an event's elements and those of its matcher groups.
+func handlers(event node) (list []node) {
+	for _, group := range event.children() {
+		list = append(list, group)
+		for _, inner := range group.members("hooks") {
+			list = append(list, inner.children()...)
+		}
+	}
+	return list
+}
+
+// install adds or updates the handler for each hook that is not optional.
+func (e editor) install(endpoint Endpoint) error {
+	for _, hook := range e.target.Tool.Hooks {
+		if hook.Optional {
+			continue
+		}
+		if err := e.set(hook.Name, e.target.handler(hook, endpoint)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// set updates our handler of an event, or adds it.
+func (e editor) set(event string, h handler) error {
+	list, err := e.eventList(event)
+	if err != nil {
+		return err
+	}
+	for _, n := range handlers(list) {
+		if !e.target.owns(n) {
+			continue
+		}
+		var old handler
+		if n.decode(&old) == nil && reflect.DeepEqual(old, h) {
+			return nil
+		}
+		return e.replace(n, e.format(*n.parent, h))
+	}
+	if e.target.flat {
+		return e.add(list, "", h)
+	}
+	return e.add(list, "", map[string][]handler{"hooks": {h}})
+}
+
+// eventList returns the array of an event, creating it if necessary.
+func (e editor) eventList(event string) (node, error) {
+	e.remember(e.root)
+	all, err := e.container(func() node { return e.root }, "hooks", '{')
+	if err != nil {
+		return node{}, err
+	}
+	return e.container(func() node { return e.root.children()[all.index] }, event, '[')
+}
+
+// container returns a member that is an object or array, creating it if
+// necessary. The parent is a function because an edit invalidates nodes.
+func (e editor) container(parent func() node, name string, kind hujson.Kind) (node, error) {
+	empty, want := any(struct{}{}), "an object"
+	if kind == '[' {
+		empty, want = []any{}, "an array"
+	}
+	switch found := parent().members(name); {
+	case len(found) > 1:
+		return node{}, fmt.Errorf("line %d: %q appears twice; merge the two", e.line(found[1]), name)
+	case len(found) == 1 && found[0].kind() != kind:
+		return node{}, fmt.Errorf("line %d: %q must be %s", e.line(found[0]), name, want)
+	case len(found) == 1:
+		e.remember(found[0])
+		return found[0], nil
+	}
+	if err := e.add(parent(), name, empty); err != nil {
+		return node{}, err
+	}
+	return parent().members(name)[0], nil
+}
+
+func (e editor) line(n node) int { return 1 + strings.Count(e.text[:n.first.StartOffset], "\n") }
+
+// remember records an empty container that the user wrote.
+func (e editor) remember(n node) {
+	if bare(e.source(n)) {
+		e.receipt.Empty[n.path()] = e.source(n)
+	}
+}
+
+// bare reports whether an object or array holds only white space.
+func bare(source string) bool { return strings.Trim(source[1:len(source)-1], whiteSpace) == "" }
+
+// uninstall removes all our handlers.
+func (e editor) uninstall() error {
+	for list := e.entries(); len(list) > 0; list = e.entries() {
+		if err := e.prune(list[0]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// prune removes n and the containers that existed only to hold it.
+func (e editor) prune(n node) error {
+	parent := *n.parent
+	if isGroup := n.name == "hooks" && parent.parent != nil; isGroup {
+		return e.prune(parent) // a matcher without hooks is invalid
+	}
+	rest := e.text[parent.value.StartOffset:n.first.StartOffset] + e.text[n.value.EndOffset:parent.value.EndOffset]
+	original, existed := e.receipt.Empty[parent.path()]
+	switch {
+	case !bare(strings.Replace(rest, ",", "", 1)):
+		return e.remove(n)
+	case existed:
+		return e.replace(parent, original)
+	case parent.parent == nil:
+		return e.replace(parent, "{}")
+	}
+	return e.prune(parent)
+}
+
+// parseSettings parses a settings file. If it has no value yet, an empty object
+// is appended and returned as the seed.
+func parseSettings(text string) (d *document, seed string, err error) {
+	if d, err = parse(text); err == nil {
+		if d.root.kind() != '{' {
+			return nil, "", errors.New("the settings must be a JSON object")
+		}
+		return d, "", nil
+	}
+	for _, separator := range []string{"", newline(text)} {
+		seed = separator + "{}" + newline(text)
+		if seeded, invalid := parse(text + seed); invalid == nil {
+			return seeded, seed, nil
+		}
+	}
+	return nil, "", err
+}
