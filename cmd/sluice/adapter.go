@@ -45,7 +45,7 @@ Without a command, the adapter runs in the foreground. It uses the settings that
 		Action:          helpOrUnknown,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
-		Commands:        []*cli.Command{},
+		Commands:        []*cli.Command{a.adapterInstallCommand(), a.adapterUninstallCommand()},
 	}
 }
 
