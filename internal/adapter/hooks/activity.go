@@ -68,7 +68,7 @@ func (c *call) link(d *Draft, open openCall) {
 
 func toolRequested(c *call) {
 	c.ensureRun()
-	d := c.emitTool("tool.requested", object{"args": c.content("tool_input", "{")})
+	d := c.emitTool("tool.requested", object{"args": c.content("tool_input")})
 	topic := c.toolTopic()
 	c.remember(cmp.Or(c.name("tool_use_id"), topic), topic, d)
 }
@@ -93,7 +93,7 @@ func (c *call) endTool(eventType string, data object) {
 }
 
 func toolCompleted(c *call) {
-	c.endTool("tool.completed", object{"result": c.content("tool_response", `{"`)})
+	c.endTool("tool.completed", object{"result": c.content("tool_response")})
 }
 
 func toolFailed(c *call) {
@@ -134,7 +134,8 @@ func vendorEvent(metadata []string, content ...string) func(*call) {
 		for _, key := range slices.Concat(metadata, content) {
 			data[key] = member[any](c.payload, key)
 		}
-		c.emit("x."+c.mapper.tool.Name+".session."+snakeCase(c.hook), "", data).Metadata = metadata
+		d := c.emit("x."+c.mapper.tool.Name+".session."+snakeCase(c.hook), "", data)
+		d.Metadata, d.Redacted = metadata, content
 	}
 }
 

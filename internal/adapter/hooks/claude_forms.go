@@ -23,11 +23,12 @@ func askUserQuestion(c *call) {
 	for i, q := range questions {
 		fields[i] = questionField(strconv.Itoa(i+1), q)
 	}
-	prompt := fmt.Sprintf("%s asks %d questions", c.mapper.tool.Name, len(questions))
+	placeholder := c.mapper.tool.Name + " asks " + plural(len(questions), "question")
+	prompt := placeholder
 	if len(questions) == 1 {
 		prompt = questions[0].text("question")
 	}
-	c.askForm(c.toolTopic(), c.toolName(), prompt, fields, func(values object) []byte {
+	d := c.askForm(c.toolTopic(), c.toolName(), prompt, fields, func(values object) []byte {
 		answers := object{}
 		for i, f := range fields {
 			answers[questions[i].text("question")] = f.describe(values[f.ID])
@@ -35,6 +36,14 @@ func askUserQuestion(c *call) {
 		input["answers"] = encode(answers)
 		return permissionReply(object{"behavior": "allow", "updatedInput": input})
 	})
+	d.Placeholder = placeholder
+}
+
+func plural(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
 }
 
 func questionField(id string, q payload) field {
@@ -72,7 +81,8 @@ func elicitation(c *call) {
 			"kind": "input", "prompt": prompt, "options": []choice{{"accept", "Accept"}, {"decline", "Decline"}},
 		})
 	default:
-		c.askForm(topic, server, prompt, fields, func(values object) []byte { return elicitationReply("accept", values) })
+		d := c.askForm(topic, server, prompt, fields, func(values object) []byte { return elicitationReply("accept", values) })
+		d.Placeholder = c.mapper.tool.Name + " requests input (" + plural(len(fields), "field") + ")"
 	}
 }
 

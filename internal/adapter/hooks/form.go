@@ -37,7 +37,7 @@ type choice struct {
 }
 
 // askForm publishes a form. reply turns checked values into the hook's reply.
-func (c *call) askForm(topic, subject, prompt string, f form, reply func(values object) []byte) {
+func (c *call) askForm(topic, subject, prompt string, f form, reply func(values object) []byte) *Draft {
 	decide := func(a answer) (object, []byte, error) {
 		values := f.values(a)
 		if err := f.check(values); err != nil {
@@ -45,7 +45,7 @@ func (c *call) askForm(topic, subject, prompt string, f form, reply func(values 
 		}
 		return object{"values": values}, reply(values), nil
 	}
-	c.ask(&question{topic: topic, decide: decide}, subject, object{"kind": "form", "prompt": prompt, "fields": f})
+	return c.ask(&question{topic: topic, decide: decide}, subject, object{"kind": "form", "prompt": prompt, "fields": f})
 }
 
 // values returns an answer's values, or nil. A form with one field also takes

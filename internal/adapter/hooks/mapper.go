@@ -11,9 +11,11 @@ import (
 type Draft struct {
 	ID, Type, Session, Run, Cause, Subject, Severity string
 
-	Data     map[string]any
-	Fields   any      // for attention.answered, the fields of the form
-	Metadata []string // members of Data that are structural, but in no schema
+	Data        map[string]any
+	Fields      any      // for attention.answered, the fields of the form
+	Metadata    []string // members of Data that are structural, but in no schema
+	Redacted    []string // members of Data that are free text, but in no schema
+	Placeholder string   // a form's prompt at the capture level metadata
 }
 
 // Reply releases the hook that waits for a question.
@@ -51,17 +53,20 @@ func NewMapper(tool *Tool, options Options) *Mapper {
 	return &Mapper{tool: tool, options: options, sessions: map[string]*session{}}
 }
 
+// SetWait changes Options.Wait for later questions.
+func (m *Mapper) SetWait(d time.Duration) { m.options.Wait = d }
+
 // Hook maps a hook's JSON payload, which is borrowed until return. Unless the
 // result has a Question, the reply to the hook is empty.
 func (m *Mapper) Hook(text []byte, now time.Time) (Result, error) {
 	c := &call{mapper: m, now: now}
-	if err := json.Unmarshal(text, &c.payload); err != nil {
+	if err := json.Unmarshal(text, &c.payload); err != nil || c.payload == nil {
 		return Result{}, errors.New("hook payload is not a JSON object")
 	}
-	c.hook, c.sessionID = c.name("hook_event_name"), c.text("session_id")
-	if m.tool.identify != nil {
-		c.hook, c.sessionID = m.tool.identify(c.payload)
+	if m.tool.normalize != nil {
+		m.tool.normalize(c.payload)
 	}
+	c.hook, c.sessionID = c.name("hook_event_name"), c.text("session_id")
 	switch {
 	case c.hook == "":
 		return Result{}, errors.New("hook payload has no hook_event_name")

@@ -12,8 +12,8 @@ const maxNameBytes = 256
 
 type object = map[string]any
 
-// payload is a JSON object from a tool. Members stay encoded, because digests
-// and forms depend on the order of keys.
+// payload is a JSON object from a tool. Members stay encoded, because most are
+// never read and forms depend on the order of keys.
 type payload map[string]json.RawMessage
 
 // member decodes one member. Tools change their payloads between versions, so
@@ -53,17 +53,12 @@ func (p payload) count(key string) any {
 	return nil
 }
 
-// content returns a member as it is if its JSON text starts with one of the
-// given characters. It wraps other values in an object to satisfy the schemas.
-func (p payload) content(key, starts string) any {
-	raw := p[key]
-	switch {
-	case len(raw) == 0 || string(raw) == "null":
-		return nil
-	case strings.IndexByte(starts, raw[0]) >= 0:
+// content returns a member without decoding it, or nil.
+func (p payload) content(key string) any {
+	if raw := p[key]; len(raw) > 0 && string(raw) != "null" {
 		return raw
 	}
-	return json.RawMessage(`{"value":` + string(raw) + `}`)
+	return nil
 }
 
 // keys returns the keys of an object member in their written order.

@@ -35,7 +35,7 @@ func (c *call) askPermission(allow []byte, deny func(guidance string) []byte) {
 		"kind":    "permission",
 		"prompt":  c.permissionPrompt(),
 		"options": []any{object{"id": "allow", "label": "Allow"}, object{"id": "deny", "label": "Deny"}},
-		"context": c.content("tool_input", "{"),
+		"context": c.child("tool_input"),
 	})
 }
 

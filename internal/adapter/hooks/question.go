@@ -95,7 +95,7 @@ func (m *Mapper) findQuestion(id string) (*session, *question) {
 }
 
 // ask publishes a question, and holds the hook if a command can answer it.
-func (c *call) ask(q *question, subject string, data object) {
+func (c *call) ask(q *question, subject string, data object) *Draft {
 	c.ensureSession()
 	s := c.session
 	if len(s.Questions) >= maxQuestions {
@@ -120,6 +120,7 @@ func (c *call) ask(q *question, subject string, data object) {
 	if q.decide != nil {
 		c.result.Question = q.ID
 	}
+	return d
 }
 
 func (c *call) reject(reason, detail string) {

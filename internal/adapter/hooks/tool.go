@@ -1,5 +1,10 @@
 package hooks
 
+import (
+	"bytes"
+	"slices"
+)
+
 // Tool describes the hooks of one coding tool.
 type Tool struct {
 	Name  string // the agent in events, such as "claude-code"
@@ -9,9 +14,8 @@ type Tool struct {
 	// turnKey is the payload member that identifies the run. Without one, the
 	// mapper generates run IDs.
 	turnKey string
-	// identify, if set, finds the hook's name and session in a payload that
-	// may lack hook_event_name or session_id.
-	identify func(payload) (hook, session string)
+	// normalize, if set, gives a payload the member names of Claude Code.
+	normalize func(payload)
 }
 
 // Hook is one row of a tool's table.
@@ -43,6 +47,14 @@ func (t *Tool) Accepts() []string {
 		}
 	}
 	return nil
+}
+
+// MayAsk reports, without parsing, whether a hook may have to wait for an
+// answer. If not, the caller can reply before it maps the payload.
+func (t *Tool) MayAsk(payload []byte) bool {
+	return slices.ContainsFunc(t.Hooks, func(h Hook) bool {
+		return h.Blocks && bytes.Contains(payload, []byte(h.Name+`"`))
+	})
 }
 
 func (t *Tool) mapping(hook string) func(*call) {
