@@ -13,6 +13,7 @@ import (
 )
 
 const (
+	// maxEventBytes is what the relay accepts with any AEP_MAX_BODY (R332).
 	maxEventBytes = 1 << 20
 	sessionEnded  = "session.ended"
 )
@@ -77,10 +78,10 @@ func (o *Outbox) encode(e Event) ([]byte, error) {
 		text = merge(text, extra)
 	}
 	// Invalid UTF-8 in raw data would make the relay close the connection.
-	return o.fit(bytes.ToValidUTF8(text, []byte("\uFFFD")), e)
+	return bytes.ToValidUTF8(text, []byte("\uFFFD")), nil
 }
 
-// fit lowers the capture level of an oversized event until it fits.
+// fit lowers the capture level of a stamped event until it fits.
 func (o *Outbox) fit(text []byte, e Event) ([]byte, error) {
 	if len(text) <= maxEventBytes {
 		return text, nil

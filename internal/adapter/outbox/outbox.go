@@ -117,6 +117,10 @@ func (o *Outbox) Append(e Event) ([]byte, error) {
 		text = merge(text, fmt.Appendf(nil, `{"epoch":%d,"seq":%d}`, s.epoch, s.seq))
 		s.seq++
 	}
+	if text, err = o.fit(text, e); err != nil {
+		o.dropLocked(e.Session, 1, err)
+		return nil, err
+	}
 	if err := o.appendLocked(s, text); err != nil {
 		return nil, err
 	}

@@ -107,6 +107,9 @@ func (o *Outbox) load() error {
 		return err
 	}
 	for _, entry := range entries {
+		if unfinished, _ := filepath.Match(stateFile+".*.new", entry.Name()); unfinished {
+			_ = os.Remove(filepath.Join(o.cfg.Dir, entry.Name())) // left by a kill during save
+		}
 		number, err := strconv.ParseInt(strings.TrimSuffix(entry.Name(), segmentSuffix), 10, 64)
 		if err != nil || entry.Name() != filepath.Base(o.path(number)) {
 			continue
