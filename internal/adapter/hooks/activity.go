@@ -99,7 +99,7 @@ func toolCompleted(c *call) {
 func toolFailed(c *call) {
 	kind := "tool_error"
 	if member[bool](c.payload, "is_interrupt") {
-		kind = "interrupted"
+		kind = "interrupt"
 	}
 	c.endTool("tool.failed", object{"error": prune(object{"type": kind, "message": c.text("error")})})
 }

@@ -39,6 +39,9 @@ type choice struct {
 // askForm publishes a form. reply turns checked values into the hook's reply.
 func (c *call) askForm(topic, subject, prompt string, f form, reply func(values object) []byte) *Draft {
 	decide := func(a answer) (object, []byte, error) {
+		if len(f) == 1 && a.Values == nil && a.Option == "" && f[0].ambiguous(strings.TrimSpace(a.Text)) {
+			return nil, nil, errors.New("the text is also the ID of a choice; send it as an option, or add a word")
+		}
 		values := f.values(a)
 		if err := f.check(values); err != nil {
 			return nil, nil, err
@@ -82,6 +85,12 @@ func (f form) check(values object) error {
 		return fmt.Errorf("the form has no field %.64q", slices.Sorted(maps.Keys(unknown))[0])
 	}
 	return nil
+}
+
+// ambiguous reports whether free text would be mistaken for a choice's ID.
+func (f field) ambiguous(text string) bool {
+	label, isID := f.label(text)
+	return f.Other && isID && label != text && f.parse(text) == text
 }
 
 // parse converts a text answer to the field's type, if it can.

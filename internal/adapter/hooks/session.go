@@ -27,7 +27,8 @@ type session struct {
 	Questions  []*question `json:"questions,omitempty"`
 
 	calls []openCall
-	asked bool // a question was published since the agent last made progress
+	todos map[string]bool // the latest task list: whether each task is completed
+	asked bool            // a question was published since the agent last made progress
 }
 
 type run struct {
