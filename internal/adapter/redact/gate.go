@@ -17,7 +17,7 @@ type Event struct {
 	Data map[string]any
 
 	// Metadata and Redacted give that level to members outside the schema, by
-	// dotted path.
+	// dotted path. Redacted can also raise a member's level.
 	Metadata, Redacted []string
 
 	// Placeholder is a question's prompt at level metadata. It must be free of
@@ -109,10 +109,10 @@ func (g *gate) member(parent map[string]any, path string, v any) any {
 func (g *gate) levelOf(path string) aep.Level {
 	level, listed := aep.FieldLevel(g.Type, path)
 	switch {
+	case slices.Contains(g.Redacted, path) && (!listed || level == aep.LevelMetadata):
+		return aep.LevelRedacted
 	case listed:
 		return level
-	case slices.Contains(g.Redacted, path):
-		return aep.LevelRedacted
 	case slices.Contains(g.Metadata, path):
 		return aep.LevelMetadata
 	}
