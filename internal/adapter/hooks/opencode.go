@@ -1,0 +1,174 @@
+package hooks
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"strings"
+)
+
+// maxTodos is how many entries of a task list are followed.
+const maxTodos = 256
+
+// openCode is Annex A.7. OpenCode has no command hooks: the plugin in
+// docs/examples sends these payloads. The mappings rename their members to
+// those of the other tools.
+var openCode = &Tool{
+	Name:      "opencode",
+	Title:     "OpenCode",
+	turnKey:   "turn_id",
+	normalize: normalizeOpenCode,
+	Hooks: []Hook{
+		{Name: "bus", mapping: openCodeEvent},
+		{Name: "tool.before", mapping: openCodeTool(toolRequested)},
+		{Name: "tool.after", mapping: openCodeTool(toolCompleted)},
+		{Name: "permission.ask", mapping: openCodePermission, Blocks: true},
+	},
+}
+
+func normalizeOpenCode(p payload) {
+	properties := p.child("event").child("properties")
+	info := properties.child("info")
+	p["hook_event_name"] = p["kind"]
+	p["session_id"] = encode(cmp.Or(properties.text("sessionID"), info.text("sessionID"), info.text("id"),
+		p.child("permission").text("sessionID"), p.child("input").text("sessionID"), "unknown"))
+}
+
+func openCodeTool(mapping func(*call)) func(*call) {
+	return func(c *call) {
+		in, out := c.child("input"), c.child("output")
+		c.payload = payload{
+			"tool_name": in["tool"], "tool_use_id": in["callID"],
+			"tool_input": out["args"], "tool_response": out["output"],
+		}
+		mapping(c)
+	}
+}
+
+// openCodePermission holds the hook, whose reply cannot carry guidance.
+func openCodePermission(c *call) {
+	p := c.child("permission")
+	c.payload = payload{"tool_name": p["type"], "tool_input": encode(object{"command": p.text("title")})}
+	c.askPermission([]byte(`{"status":"allow"}`), func(string) []byte { return []byte(`{"status":"deny"}`) })
+	c.session.Questions[len(c.session.Questions)-1].topic = "permission " + p.name("id")
+}
+
+func openCodeEvent(c *call) {
+	event := c.child("event")
+	c.hook, c.payload = event.name("type"), event.child("properties")
+	switch c.hook {
+	case "session.created":
+		openCodeSession(c)
+	case "session.deleted":
+		sessionEnded(c)
+	case "session.idle":
+		runFinished(c)
+	case "session.compacted":
+		sessionCompacted(c)
+	case "session.status":
+		status := c.child("status")
+		c.emit("progress.status", status.name("type"), object{"message": status.text("message")})
+	case "session.error":
+		failure := c.child("error")
+		data := object{"type": failure.name("name"), "message": failure.child("data").text("message")}
+		c.emitOpenCode(data, "type").Severity = "error"
+	case "message.updated":
+		openCodeMessage(c)
+	case "permission.updated": // the permission.ask hook has announced it
+	case "permission.asked":
+		openCodeAsked(c)
+	case "permission.replied":
+		openCodeReplied(c)
+	case "todo.updated":
+		openCodeTodos(c)
+	case "file.edited":
+		c.emitOpenCode(object{"file": c.text("file")})
+	case "command.executed":
+		c.emitOpenCode(object{"name": c.name("name"), "arguments": c.text("arguments")}, "name")
+	default:
+		c.emitOpenCode(object{})
+	}
+}
+
+// emitOpenCode publishes a bus event under its own name.
+func (c *call) emitOpenCode(data object, metadata ...string) *Draft {
+	eventType := "x.opencode"
+	if !strings.Contains(c.hook, ".") {
+		eventType += ".session"
+	}
+	for _, segment := range strings.SplitN(c.hook, ".", 3) {
+		eventType += "." + snakeCase(segment)
+	}
+	d := c.emit(eventType, "", data)
+	d.Metadata, d.Redacted = metadata, []string{"message", "file", "arguments"}
+	return d
+}
+
+func openCodeSession(c *call) {
+	if !c.session.Started.IsZero() && !c.session.Ended {
+		return
+	}
+	info := c.child("info")
+	c.payload = payload{"cwd": info["directory"]}
+	data := c.startSession(object{"label": info.text("title")}).Data
+	data["client"] = prune(object{"name": c.mapper.tool.Name, "version": info.name("version")})
+	if parent := info.name("parentID"); parent != "" {
+		data["parent"] = object{"session": parent}
+	}
+}
+
+// openCodeMessage starts a run at a user's message. The message's ID serves as
+// the turn, so that a later update of the message starts no second run.
+func openCodeMessage(c *call) {
+	info, s := c.child("info"), c.session
+	c.payload = payload{"turn_id": info["id"]}
+	switch {
+	case info.text("role") != "user":
+		const input, output = "gen_ai.usage.input_tokens", "gen_ai.usage.output_tokens"
+		tokens := info.child("tokens")
+		data := object{"role": info.name("role"), input: tokens.count("input"), output: tokens.count("output")}
+		c.emitOpenCode(data, "role", input, output).Severity = "debug"
+	case s.Run.ID == "":
+		runStarted(c)
+	case c.turn() != s.Run.ID && !slices.Contains(s.EndedTurns, c.turn()): // it steers the open run
+		s.EndedTurns = appendBounded(s.EndedTurns, c.turn(), maxEndedTurns)
+	}
+}
+
+// openCodeAsked shows a question that only OpenCode's window can answer. Annex A
+// lacks this event, but versions that send it do not call permission.ask.
+func openCodeAsked(c *call) {
+	name, patterns := c.name("permission"), member[[]string](c.payload, "patterns")
+	c.ask(&question{topic: "permission " + c.name("id")}, name, object{
+		"kind": "permission", "prompt": "Permission requested: " + name + " — " + strings.Join(patterns, ", "),
+	})
+}
+
+// openCodeReplied closes a question that the user answered in OpenCode.
+func openCodeReplied(c *call) {
+	topic := "permission " + cmp.Or(c.name("permissionID"), c.name("requestID"))
+	for _, q := range slices.Clone(c.session.Questions) {
+		if q.topic == topic {
+			c.resolve(q, "answered", q.ID, nil)
+		}
+	}
+}
+
+// openCodeTodos publishes the tasks that are new or newly completed in a list.
+func openCodeTodos(c *call) {
+	list, before := member[[]payload](c.payload, "todos"), c.session.todos
+	c.session.todos = map[string]bool{}
+	for _, todo := range list[:min(len(list), maxTodos)] {
+		title, done := todo.text("content"), todo.text("status") == "completed"
+		id := cmp.Or(todo.name("id"), fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(title))))
+		wasDone, known := before[id]
+		if !known {
+			c.emitTodo("progress.task.planned", id, title)
+		}
+		if done && !wasDone {
+			c.emitTodo("progress.task.completed", id, title)
+		}
+		c.session.todos[id] = done
+	}
+}

@@ -1,0 +1,71 @@
+package hooks
+
+import "testing"
+
+// bus sends an OpenCode event of the session "s", with members as JSON text.
+func (r *rig) bus(eventType, members string) Result {
+	r.t.Helper()
+	return r.post([]byte(`{"kind":"bus","event":{"type":"` + eventType + `","properties":{"sessionID":"s",` + members + `}}}`))
+}
+
+func TestOpenCodeFixture(t *testing.T) {
+	fixture := mappingFixture(t, openCode)
+	cases := decode[map[string]payload](t, fixture["moments"])
+	cases["fallback"] = fixture.child("fallback")
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			r, want := newRig(t, openCode), c.child("expected")
+			subject, level := want.text("subject"), "metadata"
+			switch name {
+			case "todo_updated": // only an unchanged list is silent
+				r.post(c["input"])
+			case "permission_ask":
+				level = "redacted"
+			case "permission_replied": // readers match the request's event ID, not OpenCode's
+				subject = r.post(cases["permission_ask"]["input"]).Question
+			}
+			result := r.post(c["input"])
+			if len(want) == 0 {
+				r.expect(result, "")
+				return
+			}
+			d := lastEvent(result)
+			delete(d.Data, "latency_ms") // the fixtures have no clock
+			wantJSON(t, d.Type+" "+d.Subject, `"`+want.text("type")+" "+subject+`"`)
+			wantPinned(t, d, level, want["data"])
+		})
+	}
+}
+
+func TestOpenCodeTodoFixture(t *testing.T) {
+	r, pin := newRig(t, openCode), mappingFixture(t, openCode).child("todos")
+	r.bus("todo.updated", `"todos":`+string(pin.child("input")["prev"]))
+	var got []object
+	for _, d := range r.bus("todo.updated", `"todos":`+string(pin.child("input")["next"])).Events {
+		got = append(got, object{"type": d.Type, "subject": d.Subject, "data": published(d, "metadata")})
+	}
+	wantJSON(t, got, string(pin["expected"]))
+}
+
+func TestOpenCodeMessageUpdatesStartNoSecondRun(t *testing.T) {
+	r := newRig(t, openCode)
+	say := func(id string) Result { return r.bus("message.updated", `"info":{"role":"user","id":"`+id+`"}`) }
+	r.expect(say("a"), "session.started run.started")
+	r.expect(say("b"), "")
+	r.expect(r.bus("session.idle", `"time":1`), "run.finished")
+	r.expect(say("a"), "")
+	r.expect(say("b"), "")
+	r.expect(say("c"), "run.started")
+}
+
+func TestOpenCodePermissions(t *testing.T) {
+	r := newRig(t, openCode)
+	for answer, reply := range map[string]string{`{"option":"allow"}`: `{"status":"allow"}`, `{"text":"later"}`: `{"status":"deny"}`} {
+		asked := r.post([]byte(`{"kind":"permission.ask","permission":{"id":"p","sessionID":"s","type":"bash","title":"ls"}}`))
+		wantJSON(t, decode[any](t, r.answer(asked.Question, answer).Replies[0].Body), reply)
+		r.expect(r.bus("permission.replied", `"permissionID":"p"`), "")
+	}
+	shown := r.expect(r.bus("permission.asked", `"id":"q","permission":"bash","patterns":["ls"]`), "attention.requested")
+	wantJSON(t, shown.Data, `{"kind":"permission","prompt":"Permission requested: bash — ls","respond_via":["oob"]}`)
+	r.expect(r.bus("permission.replied", `"requestID":"q"`), "attention.resolved")
+}

@@ -1,0 +1,62 @@
+package hooks
+
+// qwenCode is Annex A.4.
+var qwenCode = &Tool{
+	Name:  "qwen-code",
+	Title: "Qwen Code",
+	Hooks: []Hook{
+		{Name: "SessionStart", mapping: sessionStarted, Command: true},
+		{Name: "SessionEnd", mapping: sessionEnded},
+		{Name: "UserPromptSubmit", mapping: qwenPrompt},
+		{Name: "Stop", mapping: runFinished},
+		{Name: "StopFailure", mapping: qwenRunFailed},
+		{Name: "PreToolUse", mapping: toolRequested},
+		{Name: "PostToolUse", mapping: toolCompleted},
+		{Name: "PostToolUseFailure", mapping: toolFailed},
+		{Name: "PermissionRequest", mapping: permissionRequested, Blocks: true},
+		{Name: "Notification", mapping: qwenNotification},
+		{Name: "SubagentStart", mapping: subagentStarted},
+		{Name: "SubagentStop", mapping: subagentStopped},
+		{Name: "TodoCreated", mapping: qwenTodo("progress.task.planned")},
+		{Name: "TodoCompleted", mapping: qwenTodo("progress.task.completed")},
+		{Name: "PreCompact", Optional: true},
+		{Name: "PostCompact", mapping: sessionCompacted},
+	},
+}
+
+// qwenPrompt starts a run. The hook also fires when tool results go back to the
+// model, so only a prompt that the user typed replaces an open run.
+func qwenPrompt(c *call) {
+	if c.session.Run.ID == "" || c.text("submitted_prompt") != "" {
+		runStarted(c)
+	}
+}
+
+// qwenRunFailed omits "error" at level metadata, where it would be empty.
+func qwenRunFailed(c *call) {
+	runFailed(c)
+	if n := len(c.result.Events); n > 0 {
+		c.result.Events[n-1].Redacted = []string{"error"}
+	}
+}
+
+// qwenNotification skips the prompt that PermissionRequest has announced.
+func qwenNotification(c *call) {
+	if c.text("notification_type") != "permission_prompt" {
+		notification(c)
+	}
+}
+
+// qwenTodo skips the first of the two hooks that fire for each change.
+func qwenTodo(eventType string) func(*call) {
+	return func(c *call) {
+		if c.text("phase") != "validation" {
+			c.emitTodo(eventType, c.name("todo_id"), c.text("todo_content"))
+		}
+	}
+}
+
+// emitTodo publishes a task. At level metadata, only the subject names it.
+func (c *call) emitTodo(eventType, id, title string) {
+	c.emit(eventType, id, object{"task": prune(object{"id": id, "title": title})}).Redacted = []string{"task"}
+}
