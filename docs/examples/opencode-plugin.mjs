@@ -1,0 +1,48 @@
+// An OpenCode 1.x plugin that passes sessions to `sluice adapter`.
+// Copy it to ~/.config/opencode/plugins/sluice.js. `sluice` must be on the PATH.
+import { execFile } from "node:child_process";
+
+const FORWARDED = /^(session\.(created|deleted|idle|compacted|status|error)|permission\.(asked|replied)|todo\.updated|command\.executed)$/;
+const MAX_QUEUED = 256;
+
+let queue = Promise.resolve("");
+let queued = 0;
+
+/**
+ * Runs the hook command once. A failure yields an empty reply.
+ * @param {string} payload
+ * @param {number} timeout in milliseconds
+ * @returns {Promise<string>}
+ */
+function run(payload, timeout) {
+  return new Promise((resolve) => {
+    const child = execFile("sluice", ["adapter", "hook", "opencode"], { timeout }, (error, reply) => resolve(error ? "" : reply));
+    child.stdin?.on("error", () => resolve("")).end(payload);
+  });
+}
+
+/**
+ * Sends a payload in the background, in order. Drops it if the queue is full.
+ * @param {object} payload
+ */
+function send(payload) {
+  if (queued >= MAX_QUEUED) return;
+  const text = JSON.stringify(payload);
+  queued++;
+  queue = queue.then(() => run(text, 10_000)).catch(() => "").finally(() => queued--);
+}
+
+/** @type {import("@opencode-ai/plugin").Plugin} */
+export const Sluice = async () => ({
+  event: async ({ event }) => {
+    const isPrompt = event.type === "message.updated" && event.properties.info.role === "user";
+    if (isPrompt || FORWARDED.test(event.type)) send({ kind: "bus", event });
+  },
+  "tool.execute.before": async (input, output) => send({ kind: "tool.before", input, output }),
+  "tool.execute.after": async (input, output) => send({ kind: "tool.after", input, output }),
+  "permission.ask": async (permission, output) => {
+    await queue;
+    const reply = await run(JSON.stringify({ kind: "permission.ask", permission }), 600_000);
+    if (reply) output.status = JSON.parse(reply).status;
+  },
+});
