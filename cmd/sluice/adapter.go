@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v3"
@@ -42,11 +43,44 @@ Without a command, the adapter runs in the foreground. It uses the settings that
 			},
 			&cli.BoolFlag{Name: flagDetached, Hidden: true, Local: true},
 		),
-		Action:          helpOrUnknown,
+		Action:          a.runAdapter,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
-		Commands:        []*cli.Command{a.adapterInstallCommand(), a.adapterUninstallCommand()},
+		Commands: []*cli.Command{
+			a.adapterInstallCommand(), a.adapterUninstallCommand(), a.adapterStatusCommand(), a.adapterStopCommand(), a.adapterHookCommand(),
+		},
 	}
+}
+
+func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
+	if cmd.Args().Present() {
+		return helpOrUnknown(ctx, cmd)
+	}
+	dir, settings, err := a.adapterSettings(cmd)
+	if err != nil {
+		return err
+	}
+	out, detached := a.stderr, cmd.Bool(flagDetached)
+	if detached {
+		file, err := adapter.OpenLog(dir)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = file.Close() }()
+		out = file
+	}
+	ctx, stop := a.untilSignal(ctx)
+	defer stop()
+	err = adapter.Run(ctx, adapter.Config{
+		Settings: settings, Dir: dir, Getenv: a.variable, Log: slog.New(slog.NewTextHandler(out, nil)), AnyPort: detached,
+	})
+	switch {
+	case !errors.Is(err, adapter.ErrRunning):
+		return err
+	case detached:
+		return nil // another hook started one first
+	}
+	return fmt.Errorf(`%w: stop it with "sluice adapter stop"`, err)
 }
 
 // adapterFlags returns the flags that [app.adapterSettings] reads. Subcommands
@@ -66,6 +100,10 @@ func adapterFlags() []cli.Flag {
 	return append(flags, &cmdline.DurationFlag{
 		Name: "question-timeout", Value: time.Duration(defaults.QuestionTimeout), Local: true,
 		Usage: "wait this `TIME` for an answer before the tool asks in its own window; 0 never waits",
+	}, &cli.StringSliceFlag{
+		Name: "secret-env", Usage: "also redact the value of the environment variable `NAME`", Local: true,
+	}, &cli.BoolFlag{
+		Name: "keep-pii", Usage: "do not redact email addresses and phone numbers", Local: true,
 	})
 }
 
@@ -74,14 +112,7 @@ func (a *app) adapterDir(cmd *cli.Command) (string, error) {
 	if dir := cmp.Or(cmd.String(flagStateDir), a.variable(envAdapterDir)); dir != "" {
 		return filepath.Abs(dir)
 	}
-	base := a.variable("XDG_STATE_HOME")
-	switch home := a.variable("HOME"); {
-	case filepath.IsAbs(base):
-	case runtime.GOOS == "windows":
-		base = a.variable("LOCALAPPDATA")
-	case home != "":
-		base = filepath.Join(home, ".local", "state")
-	}
+	base := a.stateHome()
 	if base == "" {
 		return "", cmdline.UsageError{Err: fmt.Errorf("no home directory: set --%s or %s", flagStateDir, envAdapterDir)}
 	}
@@ -117,6 +148,12 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 	s.Listen = cmp.Or(cmd.String("listen"), s.Listen)
 	s.Capture = cmp.Or(cmd.String("capture"), s.Capture)
 	s.AttentionCapture = cmp.Or(cmd.String("attention-capture"), s.AttentionCapture)
+	if cmd.IsSet("secret-env") {
+		s.SecretVariables = strings.Join(cmd.StringSlice("secret-env"), ",")
+	}
+	if cmd.IsSet("keep-pii") {
+		s.KeepPII = cmd.Bool("keep-pii")
+	}
 	if cmd.IsSet("question-timeout") {
 		s.QuestionTimeout = adapter.Duration(cmd.Duration("question-timeout"))
 	}

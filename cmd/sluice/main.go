@@ -64,9 +64,10 @@ func (a *app) command() *cli.Command {
 		OnUsageError:                    cmdline.OnUsageError,
 		ExitErrHandler:                  func(context.Context, *cli.Command, error) {}, // main reports
 		Commands: []*cli.Command{
-			a.serveCommand(), a.tailCommand(), a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
+			a.serveCommand(), a.adapterCommand(), a.tailCommand(), a.forwardCommand(),
+			a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
 			a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
-			a.adapterCommand(), a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
+			a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
 		},
 		Action: helpOrUnknown,
 	}

@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -25,9 +26,6 @@ const (
 
 	maxPayloadBytes = 32 << 20
 	startTimeout    = 5 * time.Second
-	// replyTimeout bounds the wait for an adapter that hangs. One that holds a
-	// question lifts it with a 102 response.
-	replyTimeout = 2 * time.Second
 )
 
 // Start runs cmd, which is an adapter for dir, in the background and waits until
@@ -77,13 +75,26 @@ func Stop(ctx context.Context, dir string) error {
 	return fmt.Errorf("process %d did not stop within %s (fixed limit)", in.PID, stopTimeout)
 }
 
+var errTooLarge = fmt.Errorf("hook payload is larger than %d bytes (fixed limit)", maxPayloadBytes)
+
+// ReadHook reads a hook's payload. It reads all of one that is too large, so
+// that the tool's write does not fail.
+func ReadHook(r io.Reader) ([]byte, error) {
+	payload, err := io.ReadAll(io.LimitReader(r, maxPayloadBytes+1))
+	if len(payload) > maxPayloadBytes {
+		_, _ = io.Copy(io.Discard, r)
+		return nil, errTooLarge
+	}
+	return payload, err
+}
+
 // Hook posts a hook's payload and returns the reply for the tool, which is empty
 // unless there is a decision.
-func (in Instance) Hook(ctx context.Context, tool string, payload io.Reader) ([]byte, error) {
+func (in Instance) Hook(ctx context.Context, tool string, payload []byte) ([]byte, error) {
 	return in.request(ctx, http.MethodPost, "/hooks/"+url.PathEscape(tool), payload)
 }
 
-func (in Instance) request(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
+func (in Instance) request(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(replyTimeout, func() { cancel(fmt.Errorf("the adapter (process %d) does not respond", in.PID)) })
@@ -92,11 +103,12 @@ func (in Instance) request(ctx context.Context, method, path string, body io.Rea
 		timer.Reset(HookTimeout)
 		return nil
 	}})
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+in.Address+path, body)
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+in.Address+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+in.Key)
+	req.Header.Set(headerProgress, "1")
 	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // no proxy, no redirects
 	if err != nil {
 		return nil, err

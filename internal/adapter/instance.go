@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"time"
@@ -11,12 +12,14 @@ import (
 
 const (
 	instanceFile = "running.json"
-	lockTimeout  = 200 * time.Millisecond // outlasts the shared lock that Find takes
 	stopTimeout  = 15 * time.Second
 )
 
 // ErrNotRunning means that no adapter uses the state directory.
 var ErrNotRunning = errors.New("the adapter is not running")
+
+// ErrRunning means that another adapter uses the state directory.
+var ErrRunning = errors.New("the adapter is already running")
 
 // Instance is a running adapter, as recorded in its state directory.
 type Instance struct {
@@ -31,6 +34,7 @@ func Find(dir string) (Instance, error) {
 	unlock, err := platform.LockPath(dir, platform.Shared, 0)
 	switch {
 	case err == nil:
+		_ = platform.Remove(filepath.Join(dir, instanceFile)) // left by a crash
 		unlock()
 	case errors.Is(err, platform.ErrLocked):
 		err = readJSON(filepath.Join(dir, instanceFile), &in)
@@ -39,4 +43,21 @@ func Find(dir string) (Instance, error) {
 		err = ErrNotRunning
 	}
 	return in, err
+}
+
+// lockDir makes this process the adapter of dir, or returns ErrRunning.
+func lockDir(dir string) (unlock func(), err error) {
+	if err := makeDir(dir); err != nil {
+		return nil, err
+	}
+	// The holder may be a call of Find, or an adapter that is about to listen.
+	for deadline := time.Now().Add(startTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if in, err := Find(dir); err == nil {
+			return nil, fmt.Errorf("%w (process %d, on %s)", ErrRunning, in.PID, in.Address)
+		}
+		if unlock, err := platform.LockPath(dir, platform.Exclusive, 0); !errors.Is(err, platform.ErrLocked) {
+			return unlock, err
+		}
+	}
+	return nil, fmt.Errorf("%s: %w", dir, platform.ErrLocked)
 }

@@ -35,6 +35,9 @@ type Settings struct {
 	Capture          string   `json:"capture"`
 	AttentionCapture string   `json:"attention_capture"`
 	QuestionTimeout  Duration `json:"question_timeout"` // 0 holds no question
+	// SecretVariables names environment variables whose values are redacted.
+	SecretVariables string `json:"secret_env,omitempty"` // comma-separated
+	KeepPII         bool   `json:"keep_pii,omitempty"`   // do not redact email addresses and phone numbers
 }
 
 // DefaultSettings returns the defaults, which have no hook key.
@@ -79,6 +82,17 @@ func (s Settings) Save(dir string) error {
 		return err
 	}
 	return writeJSON(filepath.Join(dir, settingsFile), s)
+}
+
+// saveHookKey saves the key with the defaults if dir has no settings, so that
+// hooks written by hand can use it.
+func saveHookKey(dir, key string) error {
+	if _, err := os.Stat(filepath.Join(dir, settingsFile)); !os.IsNotExist(err) {
+		return err
+	}
+	s := DefaultSettings()
+	s.HookKey = key
+	return s.Save(dir)
 }
 
 // HookURL returns the URL to which a tool posts its hooks.

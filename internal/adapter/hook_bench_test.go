@@ -1,0 +1,37 @@
+//go:build linux
+
+package adapter
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// BenchmarkHook measures how long a tool waits for a hook on a new connection.
+// The adapter catches up between hooks, as it does while the model thinks.
+func BenchmarkHook(b *testing.B) {
+	for _, relay := range []string{"up", "down"} {
+		for _, size := range []int{1 << 10, 100 << 10, 1 << 20, 5 << 20} {
+			b.Run(fmt.Sprintf("relay=%s/bytes=%d", relay, size), func(b *testing.B) {
+				r := newRig(b)
+				if relay == "up" {
+					must(b, r.withRelay(testToken).operator.Close())
+				}
+				r.start()
+				text := payload("PreToolUse", strings.Repeat("x", size))
+				b.ReportAllocs()
+				for b.Loop() {
+					_, err := r.Hook(b.Context(), testTool, text)
+					b.StopTimer()
+					must(b, err)
+					for r.status().Tools[0].QueuedBytes > 0 {
+						time.Sleep(time.Millisecond)
+					}
+					b.StartTimer()
+				}
+			})
+		}
+	}
+}

@@ -1,0 +1,157 @@
+package adapter
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+const (
+	// outageChecks is how many checks in a row a held question survives without
+	// a connection: enough for the relay to restart.
+	outageChecks = 15
+	maxAcks      = 1024
+)
+
+// hold is a hook that waits for an answer.
+type hold struct {
+	reply    chan []byte // receives once; nil leaves the decision to the tool
+	question string      // owned by the worker's run
+}
+
+// ask submits a hook that may be a question, and returns the reply for the tool.
+// ctx ends when the tool hangs up.
+func (w *worker) ask(ctx context.Context, payload []byte) ([]byte, error) {
+	if !w.answerable(ctx) {
+		return nil, w.submit(payload, nil)
+	}
+	h := &hold{reply: make(chan []byte, 1)}
+	if err := w.submit(payload, h); err != nil {
+		return nil, err
+	}
+	// The worker decides a race between an answer and the timeout, so the tool
+	// always gets the outcome that was published.
+	expire := func() { w.apply(w.mapper.Timeout(h.question, time.Now())) }
+	timeout, tick := time.After(time.Duration(w.server.cfg.QuestionTimeout)), time.Tick(outageCheck)
+	for outage := 0; ; {
+		select {
+		case reply := <-h.reply:
+			return reply, nil
+		case <-timeout:
+			w.post(expire)
+		case <-tick:
+			if outage++; w.box.Status().Connected {
+				outage = 0
+			} else if outage == outageChecks {
+				w.post(expire)
+			}
+		case <-ctx.Done():
+			w.post(func() { w.apply(w.mapper.Dismiss(h.question, time.Now())) })
+			return nil, nil
+		case <-w.done:
+			if len(h.reply) == 0 {
+				return nil, nil
+			}
+		}
+	}
+}
+
+// answerable reports whether an answer could arrive now. It waits briefly for
+// the first connection attempt, because a question may be a tool's first hook.
+func (w *worker) answerable(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
+		if status := w.box.Status(); status.Connected || status.Error != "" {
+			return status.Connected && w.server.whyUnanswerable(ctx) == ""
+		}
+	}
+	return false
+}
+
+// whyUnanswerable returns the setting that prevents answers, or "".
+func (s *server) whyUnanswerable(ctx context.Context) string {
+	switch {
+	case s.cfg.QuestionTimeout == 0:
+		return "--question-timeout is 0"
+	case s.cfg.Token == "":
+		return "the adapter has no token; set AEP_TOKEN for the relay and install again with it"
+	case s.relayRefusesCommands(ctx):
+		return "the relay has no token; restart it with AEP_TOKEN"
+	}
+	return ""
+}
+
+// relayRefusesCommands reports whether the relay says that it has no token. Such
+// a relay accepts any connection, and its hello does not differ.
+func (s *server) relayRefusesCommands(ctx context.Context) bool {
+	req, err := s.relay.Request(ctx, http.MethodGet, "/connections", nil, nil)
+	if err != nil {
+		return false
+	}
+	resp, err := s.relay.WithoutRedirects().HTTP.Do(req)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = resp.Body.Close() }()
+	var page struct{ Relay struct{ Control *bool } }
+	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&page)
+	return err == nil && page.Relay.Control != nil && !*page.Relay.Control
+}
+
+// onCommand queues a command from the relay. text is borrowed until return.
+func (w *worker) onCommand(text []byte) {
+	text = bytes.Clone(text)
+	w.post(func() { w.command(text) })
+}
+
+// command acts on a command once, and answers its retries with the same
+// acknowledgement (AEP-0004 section 3).
+func (w *worker) command(text []byte) {
+	var command struct{ Source, ID string }
+	if json.Unmarshal(text, &command) != nil {
+		return
+	}
+	key := sha256.Sum256(fmt.Appendf(nil, "%q%q", command.Source, command.ID))
+	if ack := w.acks.find(key); ack != nil {
+		if err := w.box.Repeat(ack.session, ack.text); err != nil {
+			w.log.Warn("cannot acknowledge a retried command", "error", err)
+		}
+		return
+	}
+	now := time.Now()
+	result := w.mapper.Command(text, now)
+	if len(result.Events) > 0 {
+		if text := w.publish(result.Events[0], now); text != nil {
+			w.acks.add(ack{key, result.Events[0].Session, text})
+		}
+		result.Events = result.Events[1:]
+	}
+	w.applyAt(result, now)
+}
+
+// ack is the published acknowledgement of a command.
+type ack struct {
+	command [sha256.Size]byte
+	session string
+	text    []byte
+}
+
+// ackCache holds the latest maxAcks acknowledgements, oldest first.
+type ackCache []ack
+
+func (c *ackCache) add(a ack) { *c = append((*c)[max(len(*c)-maxAcks+1, 0):], a) }
+
+func (c *ackCache) find(command [sha256.Size]byte) *ack {
+	for _, a := range *c {
+		if a.command == command {
+			return &a
+		}
+	}
+	return nil
+}

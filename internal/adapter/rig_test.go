@@ -1,0 +1,136 @@
+//go:build linux
+
+package adapter
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
+)
+
+const (
+	testToken = "relay-credential"
+	testTool  = "claude-code"
+)
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}
+
+func payload(hook, command string) []byte {
+	return fmt.Appendf(nil, `{"session_id":"s1","hook_event_name":%q,"tool_name":"Bash","tool_input":{"command":%q}}`, hook, command)
+}
+
+// rig is an adapter in this process and, optionally, a relay with a subscriber.
+type rig struct {
+	testing.TB
+	Instance
+	cfg       Config
+	stop      func()
+	stopRelay func()
+	operator  *relaytest.WS
+}
+
+// newRig configures an adapter whose relay is down.
+func newRig(tb testing.TB) *rig {
+	dir := tb.TempDir()
+	s, err := LoadSettings(dir)
+	must(tb, err)
+	s.URL, s.Token, s.Listen, s.QuestionTimeout = relaytest.RefusingAddr(tb), testToken, "127.0.0.1:0", Duration(maxQuestionTimeout)
+	return &rig{TB: tb, cfg: Config{Settings: s, Dir: dir, Log: slog.New(slog.DiscardHandler)}}
+}
+
+func (r *rig) withRelay(token string) *rig {
+	relay := testrelay.Start(r, "AEP_TOKEN="+token)
+	r.stopRelay = func() { testrelay.Stop(r, relay) }
+	r.Cleanup(r.stopRelay)
+	ws, err := relaytest.DialWS(relay.Addr(), "/socket", relaytest.WSOptions{Token: token})
+	must(r, err)
+	r.Cleanup(func() { _ = ws.Close() })
+	r.cfg.URL, r.operator = relay.Addr(), ws
+	r.send(`{"type":"hello","versions":["0.1"],"role":"consumer"}`)
+	r.send(`{"type":"subscribe","id":"all","filter":{"type":["attention.*","control.*","tool.*"]},"capture":"full"}`)
+	r.expect("hello", "")
+	r.expect("subscribed", "")
+	return r
+}
+
+// start runs the adapter and opens the session.
+func (r *rig) start() *rig {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- Run(ctx, r.cfg) }()
+	r.stop = sync.OnceFunc(func() { cancel(); must(r, <-ended) })
+	r.Cleanup(r.stop)
+	testrelay.Await(r, "the adapter", func() bool { r.Instance, _ = Find(r.cfg.Dir); return r.PID != 0 })
+	r.hook("SessionStart", "")
+	testrelay.Await(r, "the connection", func() bool { return r.operator == nil || r.status().Tools[0].Connected })
+	return r
+}
+
+func (r *rig) status() Status {
+	status, err := ReadStatus(r.Context(), r.cfg.Dir)
+	must(r, err)
+	return status
+}
+
+// hook posts a hook that must get no decision.
+func (r *rig) hook(name, command string) {
+	r.Helper()
+	if reply, err := r.Hook(r.Context(), testTool, payload(name, command)); err != nil || len(reply) > 0 {
+		r.Fatalf("%s: reply %q, error %v", name, reply, err)
+	}
+}
+
+// ask posts a permission request and returns the ID of its question.
+func (r *rig) ask(ctx context.Context) (string, <-chan string) {
+	r.Helper()
+	replies := make(chan string, 1)
+	go func() {
+		reply, err := r.Hook(ctx, testTool, payload("PermissionRequest", "make"))
+		if err != nil {
+			reply = []byte(err.Error())
+		}
+		replies <- string(reply)
+	}()
+	event, err := relaytest.ParseEnvelope(r.expect("attention.requested", `["control"]`))
+	must(r, err)
+	return event.IDString(), replies
+}
+
+func answer(question, option string) string {
+	command := relaytest.Command("control.attention.respond", "s1")
+	command.Subject, command.Data = question, `{"answer":{"option":"`+option+`"}}`
+	return command.JSON()
+}
+
+func (r *rig) send(text string) { must(r, r.operator.SendText(text)) }
+
+// expect returns the subscriber's next message other than a command, which must
+// have the type and contain part.
+func (r *rig) expect(eventType, part string) string {
+	r.Helper()
+	for {
+		message, err := r.operator.Next(time.Minute)
+		must(r, err)
+		text := string(message.Data)
+		event, err := relaytest.ParseEnvelope(text)
+		if err != nil || relaytest.IsCommand(event.Type) {
+			continue
+		}
+		if event.Type != eventType || !strings.Contains(text, part) {
+			r.Fatalf("got %s, want %s with %s", text, eventType, part)
+		}
+		return text
+	}
+}

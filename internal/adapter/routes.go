@@ -1,0 +1,93 @@
+package adapter
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// headerProgress asks for a 102 response before a wait. The hook command sends
+// it; the tools' own HTTP clients might not expect that response.
+const headerProgress = "Sluice-Progress"
+
+func (s *server) routes() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("POST /hooks/{tool}", s.admit(s.serveHook, s.self.Key, s.cfg.HookKey))
+	mux.Handle("GET /status", s.admit(func(w http.ResponseWriter, r *http.Request) {
+		_ = json.NewEncoder(w).Encode(s.status(r.Context()))
+	}, s.self.Key))
+	mux.Handle("POST /stop", s.admit(func(http.ResponseWriter, *http.Request) { s.stop() }, s.self.Key))
+	return mux
+}
+
+// admit passes on the requests that pass the guard and have one of the keys.
+func (s *server) admit(next http.HandlerFunc, keys ...string) http.HandlerFunc {
+	valid := auth.New(keys...)
+	return func(w http.ResponseWriter, r *http.Request) {
+		_, hasOrigin := r.Header["Origin"]
+		_, hasKey := valid.Check([]byte(r.Header.Get("Authorization")), "")
+		switch {
+		case s.guard.Check([]byte(r.Header.Get("Origin")), hasOrigin, []byte(r.Host), r.Host != "") != nil:
+			refuse(w, http.StatusForbidden, "the adapter answers only to loopback host names and origins")
+		case !hasKey:
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			refuse(w, http.StatusUnauthorized, `missing or wrong hook key: run "sluice adapter install" again, with --listen if another user has this port`)
+		default:
+			next(w, r)
+		}
+	}
+}
+
+// refuse also ends the connection, without waiting long for an unread body.
+func refuse(w http.ResponseWriter, status int, reason string) {
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(readTimeout))
+	w.Header().Set("Connection", "close")
+	http.Error(w, reason, status)
+}
+
+func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
+	tool := hooks.Lookup(r.PathValue("tool"))
+	if tool == nil {
+		refuse(w, http.StatusNotFound, `unknown tool: see "sluice adapter install --help"`)
+		return
+	}
+	payload, ok := readPayload(w, r)
+	if !ok {
+		return
+	}
+	var reply []byte
+	worker, err := s.worker(tool)
+	switch {
+	case err != nil:
+	case tool.MayAsk(payload):
+		if r.Header.Get(headerProgress) != "" {
+			w.WriteHeader(http.StatusProcessing)
+		}
+		reply, err = worker.ask(r.Context(), payload)
+	default:
+		err = worker.submit(payload, nil)
+	}
+	if err != nil {
+		s.cfg.Log.Warn("hook dropped", "tool", tool.Name, "error", err)
+		refuse(w, http.StatusServiceUnavailable, err.Error())
+	} else if len(reply) > 0 {
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write(reply)
+	}
+}
+
+func readPayload(w http.ResponseWriter, r *http.Request) ([]byte, bool) {
+	payload := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), maxPayloadBytes)+bytes.MinRead))
+	_, err := payload.ReadFrom(http.MaxBytesReader(w, r.Body, maxPayloadBytes))
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
+		refuse(w, http.StatusRequestEntityTooLarge, errTooLarge.Error())
+	} else if err != nil {
+		refuse(w, http.StatusBadRequest, "incomplete hook payload")
+	}
+	return payload.Bytes(), err == nil
+}

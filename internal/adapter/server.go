@@ -1,0 +1,197 @@
+package adapter
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/adapter/redact"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/platform"
+)
+
+const readTimeout = 10 * time.Second
+
+// Times that tests change.
+var (
+	replyTimeout = 2 * time.Second // for the adapter to reply, or to announce a wait
+	probeTimeout = time.Second     // for finding out whether anyone can answer
+	outageCheck  = time.Second     // between checks of the connection while a question is held
+	drainTimeout = 2 * time.Second // for the last replies, and for the relay's acknowledgements
+)
+
+var errStopping = errors.New("the adapter is shutting down")
+
+// Config configures [Run].
+type Config struct {
+	Settings // must be valid
+
+	Dir    string              // state directory
+	Getenv func(string) string // looks up SecretVariables
+	Log    *slog.Logger
+	// AnyPort picks a free port if Listen is taken, so that command hooks, which
+	// look up the address, keep working.
+	AnyPort bool
+}
+
+type server struct {
+	// immutable after construction
+	cfg      Config
+	self     Instance
+	relay    *client.Relay
+	redactor *redact.Redactor
+	guard    *auth.Guard
+	stop     context.CancelFunc
+
+	mu sync.Mutex
+	// guarded by mu
+	workers map[string]*worker // by tool; nil after shutdown
+}
+
+// Run runs an adapter until ctx ends or [Stop] is called. It returns ErrRunning
+// if the state directory has an adapter already.
+func Run(ctx context.Context, cfg Config) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	s, err := newServer(cfg, stop)
+	if err != nil {
+		return err
+	}
+	unlock, err := lockDir(cfg.Dir)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	listener, err := listen(cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = listener.Close() }()
+	s.self = Instance{PID: os.Getpid(), Address: listener.Addr().String(), Key: rand.Text()}
+	record := filepath.Join(cfg.Dir, instanceFile)
+	if err := errors.Join(saveHookKey(cfg.Dir, cfg.HookKey), writeJSON(record, s.self)); err != nil {
+		return err
+	}
+	defer func() { _ = platform.Remove(record) }()
+	return s.serve(ctx, listener)
+}
+
+func newServer(cfg Config, stop context.CancelFunc) (*server, error) {
+	relay, err := client.New(cfg.URL, cfg.Token)
+	if err != nil {
+		return nil, err
+	}
+	guard, err := auth.NewGuard(nil, false, true)
+	return &server{cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop, workers: map[string]*worker{}}, err
+}
+
+func newRedactor(cfg Config) *redact.Redactor {
+	secrets := []string{cfg.Token, cfg.HookKey}
+	for name := range strings.FieldsSeq(strings.ReplaceAll(cfg.SecretVariables, ",", " ")) {
+		value := cfg.Getenv(name)
+		if value == "" {
+			cfg.Log.Warn("a secret variable is not set in the adapter's environment, so its value cannot be redacted", "name", name)
+		}
+		secrets = append(secrets, value)
+	}
+	home, _ := os.UserHomeDir()
+	return redact.New(redact.Options{Home: home, Secrets: secrets, KeepPII: cfg.KeepPII})
+}
+
+func listen(cfg Config) (net.Listener, error) {
+	listener, err := net.Listen("tcp", cfg.Listen)
+	switch {
+	case err == nil:
+		return listener, nil
+	case cfg.AnyPort:
+		cfg.Log.Error(portTaken(cfg.Listen), "error", err)
+		return net.Listen("tcp", "127.0.0.1:0")
+	}
+	return nil, fmt.Errorf("%w; choose another port with --listen", err)
+}
+
+func portTaken(address string) string {
+	return "another program had " + address + " when the adapter started, and HTTP hooks go there: install again with another --listen"
+}
+
+func (s *server) serve(ctx context.Context, listener net.Listener) error {
+	web := &http.Server{
+		Handler: s.routes(), ReadHeaderTimeout: readTimeout, IdleTimeout: time.Hour, MaxHeaderBytes: 16 << 10,
+		ErrorLog: slog.NewLogLogger(s.cfg.Log.Handler(), slog.LevelWarn),
+	}
+	failed := make(chan error, 1)
+	go func() { failed <- web.Serve(listener) }()
+	s.cfg.Log.Info("adapter listening", "address", s.self.Address, "relay", s.relay.String())
+	s.resume()
+	var err error
+	select {
+	case err = <-failed:
+	case <-ctx.Done():
+	}
+	s.closeWorkers()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
+	defer cancel()
+	if web.Shutdown(ctx) != nil {
+		_ = web.Close()
+	}
+	s.relay.HTTP.CloseIdleConnections()
+	s.cfg.Log.Info("adapter stopped")
+	return err
+}
+
+// resume starts the workers of the tools used before, which may have events to
+// send.
+func (s *server) resume() {
+	for _, tool := range hooks.Tools() {
+		if _, err := os.Stat(s.outboxDir(tool)); err != nil {
+			continue
+		}
+		if _, err := s.worker(tool); err != nil {
+			s.cfg.Log.Error("cannot open the saved events", "tool", tool.Name, "error", err)
+		}
+	}
+}
+
+func (s *server) outboxDir(tool *hooks.Tool) string {
+	return filepath.Join(s.cfg.Dir, "outbox", tool.Name)
+}
+
+// worker returns the worker of a tool, and starts it on first use.
+func (s *server) worker(tool *hooks.Tool) (*worker, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.workers == nil {
+		return nil, errStopping
+	}
+	if w := s.workers[tool.Name]; w != nil {
+		return w, nil
+	}
+	w, err := startWorker(s, tool)
+	if err == nil {
+		s.workers[tool.Name] = w
+	}
+	return w, err
+}
+
+func (s *server) closeWorkers() {
+	s.mu.Lock()
+	workers := s.workers
+	s.workers = nil
+	s.mu.Unlock()
+	var closing sync.WaitGroup
+	for _, w := range workers {
+		closing.Go(w.close)
+	}
+	closing.Wait()
+}

@@ -1,0 +1,189 @@
+package adapter
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/adapter/outbox"
+	"github.com/sluice-relay/sluice/internal/adapter/redact"
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+const (
+	maxQueuedJobs    = 4096
+	maxQueuedBytes   = 128 << 20
+	maxSnapshotBytes = 16 << 20
+)
+
+var errQueueFull = fmt.Errorf("more than %d hooks or %d bytes wait to be processed (fixed limit)", maxQueuedJobs, maxQueuedBytes)
+
+// worker turns one tool's hooks and commands into events, in order of arrival.
+type worker struct {
+	// immutable after construction
+	server   *server
+	agent    string
+	log      *slog.Logger
+	box      *outbox.Outbox
+	snapshot string      // path of the mapper's saved state
+	jobs     chan func() // nil ends run
+	done     chan struct{}
+
+	// owned by run
+	mapper *hooks.Mapper
+	held   map[string]*hold // by question; the mapper bounds open questions
+	acks   ackCache
+
+	// atomic
+	queuedBytes, hookCount, ignoredCount, heldCount atomic.Int64
+}
+
+func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
+	w = &worker{
+		server: s, agent: tool.Name, log: s.cfg.Log.With("tool", tool.Name), snapshot: filepath.Join(s.cfg.Dir, tool.Name+".sessions.json"),
+		jobs: make(chan func(), maxQueuedJobs), done: make(chan struct{}),
+		mapper: hooks.NewMapper(tool, hooks.Options{NewID: outbox.NewID}), held: map[string]*hold{},
+	}
+	host, _ := os.Hostname()
+	source := url.URL{Scheme: "aep", Host: cmp.Or(host, "localhost"), Path: "/agent/" + tool.Name}
+	w.box, err = outbox.Open(outbox.Config{
+		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source.String(), Instance: host,
+		Accepts: tool.Accepts(), OnCommand: w.onCommand, Log: w.log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	go w.run()
+	return w, nil
+}
+
+func (w *worker) run() {
+	defer close(w.done)
+	w.restore()
+	for job := <-w.jobs; job != nil; job = <-w.jobs {
+		job()
+	}
+	w.apply(w.mapper.Close(time.Now()))
+}
+
+// restore continues the sessions and runs of the previous process, and dismisses
+// the questions that it left open.
+func (w *worker) restore() {
+	err := client.ReadFile(w.snapshot, maxSnapshotBytes, func(text []byte) error {
+		result, err := w.mapper.Restore(text, time.Now())
+		w.apply(result)
+		return err
+	})
+	if err != nil {
+		w.log.Warn("cannot restore the open sessions", "error", err)
+	}
+}
+
+// close finishes the queued jobs, dismisses all questions and sends the last
+// events.
+func (w *worker) close() {
+	w.jobs <- nil
+	<-w.done
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	if err := w.box.Close(ctx); err != nil {
+		w.log.Warn("cannot finish sending", "error", err)
+	}
+}
+
+// post queues a job, waiting for room if necessary.
+func (w *worker) post(job func()) {
+	select {
+	case w.jobs <- job:
+	case <-w.done:
+	}
+}
+
+// submit queues a hook without waiting. h is nil unless the caller can wait for
+// an answer.
+func (w *worker) submit(payload []byte, h *hold) error {
+	now, size := time.Now(), int64(len(payload))
+	w.hookCount.Add(1)
+	if w.queuedBytes.Add(size) <= maxQueuedBytes {
+		select {
+		case w.jobs <- func() { w.mapHook(payload, now, h); w.queuedBytes.Add(-size) }:
+			return nil
+		default:
+		}
+	}
+	w.queuedBytes.Add(-size)
+	w.ignoredCount.Add(1)
+	return errQueueFull
+}
+
+func (w *worker) mapHook(payload []byte, received time.Time, h *hold) {
+	w.mapper.SetWait(0)
+	if h != nil {
+		w.mapper.SetWait(time.Duration(w.server.cfg.QuestionTimeout))
+	}
+	result, err := w.mapper.Hook(payload, received)
+	if err != nil {
+		w.ignoredCount.Add(1)
+		w.log.Warn("hook ignored", "error", err)
+	}
+	switch {
+	case h == nil:
+	case result.Question == "":
+		h.reply <- nil
+	default:
+		h.question, w.held[result.Question] = result.Question, h
+	}
+	w.applyAt(result, received)
+}
+
+func (w *worker) apply(result hooks.Result) { w.applyAt(result, time.Now()) }
+
+// applyAt publishes a result's events, and then releases the hooks that it
+// answers, so that a decision is in the log before the tool acts on it.
+func (w *worker) applyAt(result hooks.Result, at time.Time) {
+	for _, draft := range result.Events {
+		w.publish(draft, at)
+	}
+	for _, reply := range result.Replies {
+		if h := w.held[reply.Question]; h != nil {
+			delete(w.held, reply.Question)
+			h.reply <- reply.Body
+		}
+	}
+	w.heldCount.Store(int64(len(w.held)))
+	if result.Changed {
+		if err := client.WriteFile(w.snapshot, w.mapper.Snapshot()); err != nil {
+			w.log.Warn("cannot save the open sessions", "error", err)
+		}
+	}
+}
+
+// publish reduces a draft to its capture level and returns the event's text.
+func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
+	event := outbox.Event{
+		ID: d.ID, Type: d.Type, Session: d.Session, Run: d.Run, Cause: d.Cause, Subject: d.Subject,
+		Severity: d.Severity, Capture: w.server.cfg.Capture, Time: at,
+	}
+	if strings.HasPrefix(d.Type, "attention.") {
+		event.Capture = w.server.cfg.AttentionCapture
+	}
+	level, _ := aep.ParseLevel(event.Capture)
+	content := redact.Event{
+		Type: d.Type, Agent: w.agent, Subject: d.Subject, Data: d.Data, Fields: d.Fields,
+		Metadata: d.Metadata, Redacted: d.Redacted, Placeholder: d.Placeholder,
+	}
+	if data := w.server.redactor.Data(content, level); data != nil {
+		event.Data = data
+	}
+	text, _ := w.box.Append(event) // the outbox logs and counts its errors
+	return text
+}
