@@ -122,7 +122,7 @@ func (d *document) add(parent node, name string, value any) error {
 	if name != "" {
 		item += `"` + name + `": `
 	}
-	item += d.format(parent, value)
+	item += format(value)
 	if len(siblings) == 0 {
 		if d.lineBreak(parent) != "" && !strings.Contains(d.source(parent), "\n") {
 			item += newline(d.text) + d.indent(parent)
@@ -160,17 +160,13 @@ func endsInLineComment(extra hujson.Extra) bool {
 	return err != nil
 }
 
-// format encodes a value in the style of parent's children.
-func (d *document) format(parent node, value any) string {
+// format encodes a value on one line, which keeps the diff short enough to read.
+func format(value any) string {
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
-	lineBreak := d.lineBreak(parent)
-	if lineBreak != "" {
-		encoder.SetIndent("", d.indentStep())
-	}
 	_ = encoder.Encode(value) // only strings and integers
-	return strings.ReplaceAll(strings.TrimSpace(text.String()), "\n", lineBreak)
+	return strings.TrimSpace(text.String())
 }
 
 // lineBreak returns the newline and indentation that precede a child of n, or

@@ -68,7 +68,7 @@ func (e editor) set(event string, h handler) error {
 		if n.decode(&old) == nil && reflect.DeepEqual(old, h) {
 			return nil
 		}
-		return e.replace(n, e.format(*n.parent, h))
+		return e.replace(n, format(h))
 	}
 	if e.target.flat {
 		return e.add(list, "", h)

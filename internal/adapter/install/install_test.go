@@ -1,7 +1,6 @@
 package install
 
 import (
-	"bytes"
 	"encoding/json"
 	"os"
 	"os/exec"
@@ -146,9 +145,10 @@ func TestInstallFollowsIndentationAndLineEndings(t *testing.T) {
 	r := newRig(t, "codex")
 	r.write("{\r\n\t\"description\": \"mine\"\r\n}")
 	r.install()
-	var want bytes.Buffer
-	r.must(json.Indent(&want, []byte(r.read()), "", "\t"))
-	r.want(strings.ReplaceAll(want.String(), "\n", "\r\n"))
+	const head = "{\r\n\t\"description\": \"mine\",\r\n\t\"hooks\": {\r\n\t\t\"SessionStart\": [\r\n\t\t\t{"
+	if got := r.read(); !strings.HasPrefix(got, head) || !strings.HasSuffix(got, "}\r\n\t\t]\r\n\t}\r\n}") {
+		t.Errorf("installed %q", got)
+	}
 }
 
 func TestLaterChangesSurvive(t *testing.T) {
