@@ -16,7 +16,19 @@ var codex = &Tool{
 		{Name: "SubagentStop", mapping: subagentStopped},
 		{Name: "PreCompact", Optional: true},
 		{Name: "PostCompact", mapping: sessionCompacted},
-		// Annex A lacks this hook, and so do some versions of Codex.
-		{Name: "SessionEnd", mapping: sessionEnded, Optional: true},
+		// These are newer than Annex A. Codex ignores hooks that it does not know.
+		{Name: "SessionEnd", mapping: sessionEnded},
+		{Name: "Interrupt", mapping: codexInterrupt},
 	},
+}
+
+func codexInterrupt(c *call) {
+	by := "user"
+	switch c.text("reason") {
+	case "shutdown":
+		by = "shutdown"
+	case "auto_review":
+		by = "policy"
+	}
+	c.endRun("run.cancelled", object{"by": by})
 }

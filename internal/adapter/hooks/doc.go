@@ -9,6 +9,7 @@
 // # Invariants
 //
 //   - HOOK-1 A session or run starts before it ends, and ends at most once.
+//     This holds for the latest maxSessions sessions and their maxEndedTurns turns.
 //   - HOOK-2 A question closes exactly once, and before its session ends.
 //   - HOOK-3 Only an answer that names the option "allow" grants a permission.
 //   - HOOK-4 A rejected answer leaves its question open.
@@ -18,7 +19,8 @@
 // The mapper supplies the start of a session or run that began before the
 // adapter did. A session that resumes after its end continues as ID.2, ID.3 and
 // so on, because AEP allows only one session.ended. What a user types into the
-// tool's own elicitation dialog is not published.
+// tool's own elicitation dialog is not published. Codex's SessionEnd and
+// Interrupt hooks end the session and cancel the run.
 //
 // # Sources
 //

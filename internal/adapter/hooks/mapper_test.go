@@ -54,6 +54,8 @@ func TestCodexTurnsAreRuns(t *testing.T) {
 	r.expect(r.fire("Stop", first), "")
 	wantJSON(t, r.expect(r.fire("Stop", second), "run.finished").Run, `"t2"`)
 	r.expect(r.fire("Stop", second), "")
+	interrupted := r.fire("Interrupt", `"turn_id":"t3","reason":"auto_review"`)
+	wantJSON(t, r.expect(interrupted, "run.started run.cancelled").Data, `{"by":"policy"}`)
 }
 
 func (r *rig) restart() Result {

@@ -10,7 +10,7 @@ import (
 // Beyond each of these limits, the oldest entry is forgotten.
 const (
 	maxSessions   = 512
-	maxEndedTurns = 8   // per session
+	maxEndedTurns = 16  // per session
 	maxOpenCalls  = 256 // per session
 )
 
@@ -22,8 +22,8 @@ type session struct {
 	Seen       time.Time   `json:"seen"`
 	Ended      bool        `json:"ended,omitzero"`
 	Runs       int         `json:"runs,omitzero"`
-	Run        run         `json:"run,omitzero"` // zero between runs
-	EndedTurns []string    `json:"ended_turns,omitempty"`
+	Run        run         `json:"run,omitzero"`    // zero between runs
+	EndedTurns []string    `json:"turns,omitempty"` // recent turns, which must not start again
 	Questions  []*question `json:"questions,omitempty"`
 
 	calls []openCall
@@ -144,14 +144,17 @@ func (c *call) turn() string { return c.name(c.mapper.tool.turnKey) }
 func (c *call) subagent() string { return c.name("agent_id") }
 
 // startRun starts a run, unless the hook belongs to a subagent or to a known
-// turn. An interrupt fires no hook, so a run that is still open is cancelled.
+// turn. A run that is still open was interrupted, so it is cancelled.
 func (c *call) startRun(data object) {
 	c.ensureSession()
 	s, turn := c.session, c.turn()
-	if c.subagent() != "" || turn != "" && (turn == s.Run.ID || slices.Contains(s.EndedTurns, turn)) {
+	if c.subagent() != "" || slices.Contains(s.EndedTurns, turn) {
 		return
 	}
 	c.cancelRun("user")
+	if turn != "" {
+		s.EndedTurns = appendBounded(s.EndedTurns, turn, maxEndedTurns)
+	}
 	s.Runs++
 	s.Run = run{ID: cmp.Or(turn, c.mapper.options.NewID()), Started: c.now}
 	s.Run.Event = c.emit("run.started", "", data).ID
@@ -186,13 +189,10 @@ func (c *call) closeRun(eventType string, data object) {
 	if s.Run.ID == "" {
 		return
 	}
-	if eventType != "run.cancelled" { // the time of an interrupt is unknown
+	if eventType != "run.cancelled" { // the time of an interrupt is often unknown
 		data["duration_ms"] = c.duration(s.Run.Started)
 	}
 	c.emit(eventType, "", data).Cause = s.Run.Event
-	if c.mapper.tool.turnKey != "" {
-		s.EndedTurns = appendBounded(s.EndedTurns, s.Run.ID, maxEndedTurns)
-	}
 	s.Run, c.result.Changed = run{}, true
 }
 
