@@ -137,7 +137,7 @@ func (g *gate) structure(v any, path string) any {
 		if strings.HasSuffix(path, ".id") || strings.HasSuffix(path, "_id") {
 			return verbatim(v)
 		}
-		return g.redactor.Text(v)
+		return g.redactor.code(v)
 	default:
 		return v
 	}

@@ -85,3 +85,11 @@ func TestLargeResultsFitAnEvent(t *testing.T) {
 		}
 	}
 }
+
+func TestShortSecretLeavesProtocolWordsIntact(t *testing.T) {
+	e := Event{Type: "attention.requested", Data: map[string]any{"kind": "permission", "prompt": "miss"}}
+	got := New(Options{Secrets: []string{"miss"}}).Data(e, aep.LevelRedacted)
+	if got["kind"] != "permission" || got["prompt"] != replacements[secret] {
+		t.Error(got)
+	}
+}

@@ -54,6 +54,14 @@ func New(o Options) *Redactor {
 // follows the first 8 KiB of s is replaced with "[TRUNCATED]".
 func (r *Redactor) Text(s string) string { return r.text(s, maxTextBytes) }
 
+// code is Text for a member of level metadata. It ignores configured secrets
+// short enough to occur by chance in a timestamp or a word of the protocol.
+func (r *Redactor) code(s string) string {
+	const minBytes = 13
+	long := slices.DeleteFunc(slices.Clone(r.secrets), func(v string) bool { return len(v) < minBytes })
+	return (&Redactor{r.rules, long}).Text(s)
+}
+
 // text redacts the first limit bytes of s.
 func (r *Redactor) text(s string, limit int) string {
 	end := min(max(limit, 0), len(s))
