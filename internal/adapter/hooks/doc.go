@@ -9,7 +9,7 @@
 // # Invariants
 //
 //   - HOOK-1 A session or run starts before it ends, and ends at most once.
-//     This holds for the latest maxSessions sessions and their maxEndedTurns turns.
+//     This holds for the latest maxSessions sessions and their maxTurns turns.
 //   - HOOK-2 A question closes exactly once, and before its session ends.
 //   - HOOK-3 Only an answer that names the option "allow" grants a permission.
 //   - HOOK-4 A rejected answer leaves its question open.

@@ -131,8 +131,8 @@ func openCodeMessage(c *call) {
 		c.emitOpenCode(data, "role", input, output).Severity = "debug"
 	case s.Run.ID == "":
 		runStarted(c)
-	case c.turn() != s.Run.ID && !slices.Contains(s.EndedTurns, c.turn()): // it steers the open run
-		s.EndedTurns = appendBounded(s.EndedTurns, c.turn(), maxEndedTurns)
+	case !slices.Contains(s.Turns, c.turn()): // it steers the open run
+		s.Turns = appendBounded(s.Turns, c.turn(), maxTurns)
 	}
 }
 

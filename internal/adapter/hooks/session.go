@@ -9,22 +9,22 @@ import (
 
 // Beyond each of these limits, the oldest entry is forgotten.
 const (
-	maxSessions   = 512
-	maxEndedTurns = 16  // per session
-	maxOpenCalls  = 256 // per session
+	maxSessions  = 512
+	maxTurns     = 16  // per session
+	maxOpenCalls = 256 // per session
 )
 
 // session is the state of one session. A Snapshot has its exported fields.
 type session struct {
-	ID         string      `json:"id"`
-	Resumes    int         `json:"resumes,omitzero"`
-	Started    time.Time   `json:"started,omitzero"`
-	Seen       time.Time   `json:"seen"`
-	Ended      bool        `json:"ended,omitzero"`
-	Runs       int         `json:"runs,omitzero"`
-	Run        run         `json:"run,omitzero"`    // zero between runs
-	EndedTurns []string    `json:"turns,omitempty"` // recent turns, which must not start again
-	Questions  []*question `json:"questions,omitempty"`
+	ID        string      `json:"id"`
+	Resumes   int         `json:"resumes,omitzero"`
+	Started   time.Time   `json:"started,omitzero"`
+	Seen      time.Time   `json:"seen"`
+	Ended     bool        `json:"ended,omitzero"`
+	Runs      int         `json:"runs,omitzero"`
+	Run       run         `json:"run,omitzero"`    // zero between runs
+	Turns     []string    `json:"turns,omitempty"` // recent turns, which must not start again
+	Questions []*question `json:"questions,omitempty"`
 
 	calls []openCall
 	todos map[string]bool // the latest task list: whether each task is completed
@@ -130,7 +130,7 @@ func sessionEnded(c *call) {
 		data["runs"] = s.Runs
 	}
 	c.emit("session.ended", "", data)
-	s.Ended, s.calls, s.EndedTurns, c.result.Changed = true, nil, nil, true
+	s.Ended, s.calls, s.Turns, c.result.Changed = true, nil, nil, true
 }
 
 func sessionCompacted(c *call) {
@@ -148,12 +148,12 @@ func (c *call) subagent() string { return c.name("agent_id") }
 func (c *call) startRun(data object) {
 	c.ensureSession()
 	s, turn := c.session, c.turn()
-	if c.subagent() != "" || slices.Contains(s.EndedTurns, turn) {
+	if c.subagent() != "" || slices.Contains(s.Turns, turn) {
 		return
 	}
 	c.cancelRun("user")
 	if turn != "" {
-		s.EndedTurns = appendBounded(s.EndedTurns, turn, maxEndedTurns)
+		s.Turns = appendBounded(s.Turns, turn, maxTurns)
 	}
 	s.Runs++
 	s.Run = run{ID: cmp.Or(turn, c.mapper.options.NewID()), Started: c.now}
