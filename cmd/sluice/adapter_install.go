@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -90,6 +91,10 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	// A running tool may fire the hooks at once, and they need the settings.
 	if err := a.saveAdapterSettings(ctx, dir, saved, s); err != nil {
 		return err
+	}
+	if change.Empty() {
+		fmt.Fprintf(a.stdout, "Saved the settings. The hooks in %s are unchanged.\n", target.Path)
+		return nil
 	}
 	if err := change.Apply(); err != nil {
 		return fmt.Errorf("saved the adapter's settings, but not the hooks: %w", err)
@@ -196,8 +201,10 @@ Adapter settings for all tools, in %s:
   capture            %s
   attention capture  %s
   question timeout   %s
+  secret variables   %s
+  keep PII           %t
 
-`, dir, s.URL, token, s.Listen, s.Capture, s.AttentionCapture, s.QuestionTimeout)
+`, dir, s.URL, token, s.Listen, s.Capture, s.AttentionCapture, s.QuestionTimeout, cmp.Or(s.SecretVariables, "none"), s.KeepPII)
 }
 
 func (a *app) printInstallNotes(change *install.Change, s adapter.Settings) {

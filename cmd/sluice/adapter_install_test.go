@@ -32,7 +32,7 @@ func TestInstallWritesOnlyWhenConfirmed(t *testing.T) {
 	f("install codex --yes", 0, "type /hooks", 2)
 	f("install codex --capture full", exitUsage, "confirm with --yes", 2)
 	f("install codex", 0, "already installed", 2)
-	f("install codex --capture none --yes", 0, "Installed", 2)
+	f("install codex --capture none --yes", 0, "Saved the settings", 2)
 	if s, err := adapter.LoadSettings(state); err != nil || s.Token != secret || s.Capture != "none" {
 		t.Errorf("saved %+v, %v", s, err)
 	}
