@@ -63,9 +63,10 @@ type (
 	}
 )
 
-func init() {
-	// Compile the decoders now so that the first client does not wait. Any error
-	// recurs at the first decode.
+// CompileDecoders compiles the frame decoders, which otherwise happens at first
+// use. A server calls it at start so that its first client does not wait. Any
+// error recurs at the first decode.
+func CompileDecoders() {
 	for _, v := range []any{
 		helloWire{},
 		identityWire{},

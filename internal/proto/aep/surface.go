@@ -105,6 +105,7 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 
 // New returns the surface. Attach must be called before it serves.
 func New(cfg Config) *Surface {
+	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.retention.init()
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
