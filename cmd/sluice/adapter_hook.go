@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/urfave/cli/v3"
 
@@ -30,15 +31,17 @@ func (a *app) adapterHookCommand() *cli.Command {
 	}
 }
 
-func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) error {
+func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) {
 	tool := cmd.Args().First()
 	if hooks.Lookup(tool) == nil {
 		return fmt.Errorf("unknown tool %q: see sluice adapter install --help", tool)
 	}
-	payload, err := adapter.ReadHook(cmd.Root().Reader)
-	if err != nil {
-		return err
-	}
+	payload := io.NopCloser(cmd.Root().Reader)
+	defer func() {
+		if err != nil {
+			_, _ = io.Copy(io.Discard, payload) // or the tool's write would fail
+		}
+	}()
 	dir, err := a.adapterDir(cmd)
 	if err != nil {
 		return err

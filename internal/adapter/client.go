@@ -1,7 +1,6 @@
 package adapter
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -75,43 +74,30 @@ func Stop(ctx context.Context, dir string) error {
 	return fmt.Errorf("process %d did not stop within %s (fixed limit)", in.PID, stopTimeout)
 }
 
-var errTooLarge = fmt.Errorf("hook payload is larger than %d bytes (fixed limit)", maxPayloadBytes)
-
-// ReadHook reads a hook's payload. It reads all of one that is too large, so
-// that the tool's write does not fail.
-func ReadHook(r io.Reader) ([]byte, error) {
-	payload, err := io.ReadAll(io.LimitReader(r, maxPayloadBytes+1))
-	if len(payload) > maxPayloadBytes {
-		_, _ = io.Copy(io.Discard, r)
-		return nil, errTooLarge
-	}
-	return payload, err
-}
-
-// Hook posts a hook's payload and returns the reply for the tool, which is empty
+// Hook streams a hook's payload and returns the reply for the tool, which is empty
 // unless there is a decision.
-func (in Instance) Hook(ctx context.Context, tool string, payload []byte) ([]byte, error) {
+func (in Instance) Hook(ctx context.Context, tool string, payload io.Reader) ([]byte, error) {
 	return in.request(ctx, http.MethodPost, "/hooks/"+url.PathEscape(tool), payload)
 }
 
-func (in Instance) request(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+func (in Instance) request(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	timer := time.AfterFunc(replyTimeout, func() { cancel(fmt.Errorf("the adapter (process %d) does not respond", in.PID)) })
+	timer := time.AfterFunc(replyTimeout, func() { cancel(os.ErrDeadlineExceeded) })
 	defer timer.Stop()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
 		timer.Reset(HookTimeout)
 		return nil
 	}})
-	req, err := http.NewRequestWithContext(ctx, method, "http://"+in.Address+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, "http://"+in.Address+path, body)
 	if err != nil {
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+in.Key)
 	req.Header.Set(headerProgress, "1")
-	resp, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(req) // no proxy, no redirects
+	resp, err := (&http.Transport{DisableKeepAlives: true, WriteBufferSize: 64 << 10}).RoundTrip(req) // no proxy, no redirects
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("no reply from the adapter (process %d): %w", in.PID, err)
 	}
 	defer func() { _ = resp.Body.Close() }()
 	reply, err := io.ReadAll(io.LimitReader(resp.Body, maxPayloadBytes))

@@ -23,7 +23,8 @@ func BenchmarkHook(b *testing.B) {
 				text := payload("PreToolUse", strings.Repeat("x", size))
 				b.ReportAllocs()
 				for b.Loop() {
-					_, err := r.Hook(b.Context(), testTool, text)
+					unread := *text
+					_, err := r.Hook(b.Context(), testTool, &unread)
 					b.StopTimer()
 					must(b, err)
 					for r.status().Tools[0].QueuedBytes > 0 {

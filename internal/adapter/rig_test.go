@@ -3,6 +3,7 @@
 package adapter
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -27,8 +28,8 @@ func must(tb testing.TB, err error) {
 	}
 }
 
-func payload(hook, command string) []byte {
-	return fmt.Appendf(nil, `{"session_id":"s1","hook_event_name":%q,"tool_name":"Bash","tool_input":{"command":%q}}`, hook, command)
+func payload(hook, command string) *bytes.Reader {
+	return bytes.NewReader(fmt.Appendf(nil, `{"session_id":"s1","hook_event_name":%q,"tool_name":"Bash","tool_input":{"command":%q}}`, hook, command))
 }
 
 // rig is an adapter in this process and, optionally, a relay with a subscriber.

@@ -2,8 +2,10 @@ package adapter
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -14,6 +16,8 @@ import (
 // headerProgress asks for a 102 response before a wait. The hook command sends
 // it; the tools' own HTTP clients might not expect that response.
 const headerProgress = "Sluice-Progress"
+
+const maxSpareBytes = 8 << 20
 
 func (s *server) routes() http.Handler {
 	mux := http.NewServeMux()
@@ -56,7 +60,7 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, `unknown tool: see "sluice adapter install --help"`)
 		return
 	}
-	payload, ok := readPayload(w, r)
+	payload, ok := s.readPayload(w, r)
 	if !ok {
 		return
 	}
@@ -81,11 +85,20 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func readPayload(w http.ResponseWriter, r *http.Request) ([]byte, bool) {
-	payload := bytes.NewBuffer(make([]byte, 0, min(max(r.ContentLength, 0), maxPayloadBytes)+bytes.MinRead))
+// recycle keeps a processed payload's buffer for the next hook. Fresh memory
+// for a large payload costs more than receiving it.
+func (s *server) recycle(payload []byte) {
+	if cap(payload) <= maxSpareBytes {
+		s.spare.Store(bytes.NewBuffer(payload[:0]))
+	}
+}
+
+func (s *server) readPayload(w http.ResponseWriter, r *http.Request) ([]byte, bool) {
+	payload := cmp.Or(s.spare.Swap(nil), new(bytes.Buffer))
+	payload.Grow(int(min(max(r.ContentLength, 0), maxPayloadBytes)) + bytes.MinRead)
 	_, err := payload.ReadFrom(http.MaxBytesReader(w, r.Body, maxPayloadBytes))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		refuse(w, http.StatusRequestEntityTooLarge, errTooLarge.Error())
+		refuse(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("hook payload is larger than %d bytes (fixed limit)", maxPayloadBytes))
 	} else if err != nil {
 		refuse(w, http.StatusBadRequest, "incomplete hook payload")
 	}

@@ -1,6 +1,7 @@
 package adapter
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
@@ -53,6 +55,9 @@ type server struct {
 	redactor *redact.Redactor
 	guard    *auth.Guard
 	stop     context.CancelFunc
+
+	// atomic
+	spare atomic.Pointer[bytes.Buffer] // see recycle
 
 	mu sync.Mutex
 	// guarded by mu

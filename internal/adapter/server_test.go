@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -85,7 +86,7 @@ func TestHookGivesUpOnAnAdapterThatHangs(t *testing.T) {
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	_, err = Instance{Address: silent.Addr().String()}.Hook(t.Context(), testTool, nil)
-	if err == nil || !strings.Contains(err.Error(), "does not respond") {
+	if err == nil || !strings.Contains(err.Error(), "no reply from the adapter") {
 		t.Errorf("Hook: %v", err)
 	}
 	must(t, silent.Close())
@@ -103,10 +104,10 @@ func TestQueueIsBounded(t *testing.T) {
 	}
 }
 
-func TestOversizedHookIsReadToItsEnd(t *testing.T) {
-	input := bytes.NewReader(make([]byte, maxPayloadBytes+100))
-	if _, err := ReadHook(input); !errors.Is(err, errTooLarge) || input.Len() > 0 {
-		t.Errorf("error %v, %d bytes unread", err, input.Len())
+func TestOversizedHookIsRefused(t *testing.T) {
+	w, body := httptest.NewRecorder(), bytes.NewReader(make([]byte, maxPayloadBytes+1))
+	if _, ok := new(server).readPayload(w, httptest.NewRequest(http.MethodPost, "/", body)); ok || w.Code != http.StatusRequestEntityTooLarge {
+		t.Errorf("status %d: %s", w.Code, w.Body)
 	}
 }
 

@@ -109,9 +109,9 @@ func (w *worker) post(job func()) {
 }
 
 // submit queues a hook without waiting. h is nil unless the caller can wait for
-// an answer.
+// an answer. payload is transferred.
 func (w *worker) submit(payload []byte, h *hold) error {
-	now, size := time.Now(), int64(len(payload))
+	now, size := time.Now(), int64(cap(payload))
 	w.hookCount.Add(1)
 	if w.queuedBytes.Add(size) <= maxQueuedBytes {
 		select {
@@ -143,6 +143,7 @@ func (w *worker) mapHook(payload []byte, received time.Time, h *hold) {
 		h.question, w.held[result.Question] = result.Question, h
 	}
 	w.applyAt(result, received)
+	w.server.recycle(payload)
 }
 
 func (w *worker) apply(result hooks.Result) { w.applyAt(result, time.Now()) }
