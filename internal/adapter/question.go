@@ -127,8 +127,12 @@ func (w *worker) command(text []byte) {
 	now := time.Now()
 	result := w.mapper.Command(text, now)
 	if len(result.Events) > 0 {
-		if text := w.publish(result.Events[0], now); text != nil {
-			w.acks.add(ack{key, result.Events[0].Session, text})
+		verdict := result.Events[0]
+		if detail, ok := verdict.Data["detail"].(string); ok { // not published at level metadata
+			w.log.Info("command rejected", "session", verdict.Session, "detail", w.server.redactor.Text(detail))
+		}
+		if text := w.publish(verdict, now); text != nil {
+			w.acks.add(ack{key, verdict.Session, text})
 		}
 		result.Events = result.Events[1:]
 	}

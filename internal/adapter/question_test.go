@@ -4,14 +4,18 @@ package adapter
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
 func TestQuestionIsAnsweredOnce(t *testing.T) {
-	r := newRig(t).withRelay(testToken).start()
-	question, reply := r.ask(t.Context())
+	r, log := newRig(t).withRelay(testToken), new(relaytest.LogBuffer)
+	r.cfg.Log = slog.New(slog.NewTextHandler(log, nil))
+	question, reply := r.start().ask(t.Context())
 	r.send(answer(question, "perhaps"))
 	r.expect("control.rejected", "invalid")
 
@@ -28,6 +32,9 @@ func TestQuestionIsAnsweredOnce(t *testing.T) {
 	r.expect("control.accepted", accepted)
 	r.send(answer(question, "deny"))
 	r.expect("control.rejected", "invalid")
+	if !strings.Contains(log.String(), "no open question") {
+		t.Errorf("the log does not say why: %s", log)
+	}
 }
 
 func wantNoDecision(t *testing.T, reply <-chan string) {
