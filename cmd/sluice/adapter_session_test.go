@@ -1,12 +1,15 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"path/filepath"
 	"reflect"
 	"strings"
+	"syscall"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/client/timeline"
 )
@@ -72,7 +75,7 @@ func TestAdapterShowsClaudeCodeSession(t *testing.T) {
 	s.finish("Done")
 	s.notify("SessionEnd", hookFields{"reason": "prompt_input_exit"})
 	s.published("session.ended")
-	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 499, "unended": 1}, "attention": {"answered": 3}})
+	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 499, "denied": 1}, "attention": {"answered": 3}})
 }
 
 func TestAdapterShowsCodexSession(t *testing.T) {
@@ -85,7 +88,7 @@ func TestAdapterShowsCodexSession(t *testing.T) {
 		t.Errorf("cancel: %s", out)
 	}
 	s.finish("Done")
-	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": *codexCalls - 2, "unended": 2}, "attention": {"answered": 3}})
+	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": *codexCalls - 2, "denied": 2}, "attention": {"answered": 3}})
 }
 
 func TestAdapterRefillsKilledRelay(t *testing.T) {
@@ -95,9 +98,9 @@ func TestAdapterRefillsKilledRelay(t *testing.T) {
 	call := s.shellCall("make clean")
 	decision := s.ask(call)
 	before := s.published("attention.requested")
-	s.work(50)
+	s.work(90)
 	s.stopRelay() // SIGKILL
-	s.work(50)
+	s.work(10)
 	s.serve("sluice serve")
 	s.runScript(s.openQuestion("make clean") + "--option allow")
 	wantPermission(t, decision(), "allow", "")
@@ -106,6 +109,29 @@ func TestAdapterRefillsKilledRelay(t *testing.T) {
 		t.Error("the new relay does not have the old relay's events, byte for byte")
 	}
 	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 151}, "attention": {"answered": 1}})
+}
+
+func TestAdapterContinuesSessionAfterKill(t *testing.T) {
+	s := installTool(t, "codex", "")
+	s.begin("Fix the tests")
+	s.work(1)
+	s.published("tool.completed")
+	dir := filepath.Join(s.dir, ".local/state/sluice/adapter")
+	running, err := adapter.Find(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := syscall.Kill(running.PID, syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the adapter is gone", func() bool {
+		_, err := adapter.Find(dir)
+		return errors.Is(err, adapter.ErrNotRunning)
+	})
+	s.serve("sluice serve") // now only the adapter's log has the events
+	s.work(1)
+	s.finish("Done")
+	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 2}, "restart": {"": 1}})
 }
 
 func TestAdapterReturnsUnansweredQuestionToTool(t *testing.T) {

@@ -227,3 +227,20 @@ func TestKeepsTheLastEvents(t *testing.T) {
 		}
 	}
 }
+
+func TestCallDeniedByUser(t *testing.T) {
+	f := func(option, last string, want Status) {
+		t.Helper()
+		b := New("s")
+		b.Add([]byte(event("tool.requested", 0, 0, "")))
+		b.Add([]byte(event("attention.requested", 0, 1, `,"cause":"e0-0"`)))
+		b.Add([]byte(event("attention.answered", 0, 2, `,"subject":"e0-1","data":{"answer":{"option":"`+option+`"}}`)))
+		b.Add([]byte(event(last, 0, 3, "")))
+		if got := b.Timeline().Children[0].Status; got != want {
+			t.Errorf("%s, then %s: the call is %q, want %q", option, last, got, want)
+		}
+	}
+	f("deny", "session.ended", StatusDenied)
+	f("allow", "session.ended", StatusUnended)
+	f("deny", "tool.completed", StatusFinished)
+}

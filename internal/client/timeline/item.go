@@ -24,7 +24,7 @@ type item struct {
 	arrival                int // breaks ties
 
 	name     string // of the tool, question or delegation
-	key      string // call id of a tool, session of a child
+	key      string // call id of a tool, session of a child, option of an answer
 	duration int64  // milliseconds; -1 if not reported
 	words    string // the rest of the payload
 }
@@ -60,6 +60,7 @@ func newItem(e render.Event) item {
 	case "attention":
 		take("latency_ms")
 		i.name = keep(e.Data.Text("kind") + e.Data.Text("resolution"))
+		i.key = keep(e.Data.Text("answer", "option"))
 		delete(e.Data, "kind")
 		delete(e.Data, "resolution")
 		e.Subject = ""

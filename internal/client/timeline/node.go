@@ -67,6 +67,7 @@ type Node struct {
 
 	begun bool // its start event was seen
 	ended bool
+	call  *Node // the tool call that a question is about
 }
 
 // Timeline is what happened in one session.

@@ -138,6 +138,7 @@ func (w *treeBuilder) question(i *item) {
 		switch {
 		case n == nil:
 			w.attention[i.id] = w.add(w.parent(i), KindAttention, i)
+			w.attention[i.id].call = w.tools[i.cause]
 		case n.begun:
 			w.event(n, i)
 		default:
@@ -155,6 +156,10 @@ func (w *treeBuilder) question(i *item) {
 	switch i.typ {
 	case "attention.answered":
 		w.endOnce(n, i, StatusAnswered)
+		// A call that the user denies may get no end event. If it does, that wins.
+		if i.key == "deny" && n.call != nil && !n.call.ended {
+			n.call.Status = StatusDenied
+		}
 	case "attention.timeout":
 		w.endOnce(n, i, StatusTimeout)
 	case "attention.resolved":
