@@ -102,7 +102,11 @@ func TestAdapterRefillsKilledRelay(t *testing.T) {
 	s.stopRelay() // SIGKILL
 	s.work(10)
 	s.serve("sluice serve")
-	s.runScript(s.openQuestion("make clean") + "--option allow")
+	respond := s.openQuestion("make clean")
+	if out := s.runScript("! " + respond + "--option yes"); !strings.Contains(out, "does not fit") {
+		t.Errorf("an option that was not offered: %s", out)
+	}
+	s.runScript(respond + "--option allow")
 	wantPermission(t, decision(), "allow", "")
 	s.complete(call, "")
 	if after := s.finish("Done"); !strings.HasPrefix(after, before) {
