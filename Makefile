@@ -110,7 +110,7 @@ race: ## run all tests with the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -timeout $(TIMEOUT) $(PKG)
 
 # The packages whose goroutines share memory, except the slow fault and model tests.
-CONCURRENT := ./engine/... ./internal/proto/... ./internal/client ./internal/client/follow \
+CONCURRENT := ./engine/... ./internal/proto/... ./internal/adapter/... ./internal/client ./internal/client/follow \
 	$(addprefix ./internal/,admin auth limit relay upstream store/sqldb) \
 	$(addprefix ./internal/client/,publish aepwsclient firehoseclient)
 
