@@ -159,7 +159,7 @@ func TestR275Order(t *testing.T) {
 	wantTexts(t, "filter", texts(f.replay(t, query("from", from, "filter", `{"session":"a"}`))),
 		[]string{": replay-exhausted b 0:9", ": replay-exhausted a 0:9", a})
 	s := f.stream(t, query("from", from), relaytest.StreamOptions{})
-	live := post("a")
+	live := post("d") // one more of a would evict its event before the replay reads it
 	got := texts(s.until(live))
 	wantTexts(t, "live after replay", got[:min(5, len(got))], []string{c, ": replay-exhausted b 0:9", b, ": replay-exhausted a 0:9", a})
 }
