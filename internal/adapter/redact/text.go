@@ -29,12 +29,14 @@ type Options struct {
 type Redactor struct {
 	rules   []rule
 	secrets []string
+	home    string
 }
 
 // New returns a Redactor. It ignores blank secrets.
 func New(o Options) *Redactor {
 	r := &Redactor{rules: append(slices.Clone(secretRules), homeRule)}
 	if dir := strings.ToValidUTF8(strings.TrimRight(o.Home, `/\`), "\uFFFD"); dir != "" {
+		r.home = dir
 		r.rules = append(r.rules, newRule(home, strings.ToLower(dir), `(`+regexp.QuoteMeta(dir)+`)(?:$|[^\w-])`))
 	}
 	if !o.KeepPII {
@@ -59,7 +61,7 @@ func (r *Redactor) Text(s string) string { return r.text(s, maxTextBytes) }
 func (r *Redactor) code(s string) string {
 	const minBytes = 13
 	long := slices.DeleteFunc(slices.Clone(r.secrets), func(v string) bool { return len(v) < minBytes })
-	return (&Redactor{r.rules, long}).Text(s)
+	return (&Redactor{rules: r.rules, secrets: long}).Text(s)
 }
 
 // text redacts the first limit bytes of s.
