@@ -60,6 +60,9 @@ func (c *call) permissionPrompt() string {
 	if len(input) == 0 {
 		return prompt
 	}
+	if member[bool](input, "dangerouslyDisableSandbox") {
+		prompt += " outside the sandbox"
+	}
 	target := cmp.Or(input.text("command"), input.text("file_path"), input.text("notebook_path"),
 		input.text("url"), input.text("plan"))
 	// Any argument of an unfamiliar tool may matter to the decision.
