@@ -94,7 +94,8 @@ func (t *table) questions(s Session) {
 	for _, text := range s.Questions {
 		if q, ok := render.Parse(text); ok {
 			hidden--
-			t.line(t.o.Width, render.Plain, "  ? "+strings.TrimSuffix(q.Summary(), " id="+q.ID))
+			// Never cut: the user may be about to approve this command.
+			t.line(0, render.Plain, "  ? "+strings.TrimSuffix(q.Summary(), " id="+q.ID))
 			for _, field := range q.Data.List("fields") {
 				if object, ok := field.(map[string]any); ok {
 					t.field(object)

@@ -41,3 +41,12 @@ func TestTableShowsFormFields(t *testing.T) {
 		t.Errorf("got\n%s\nwant it to end with%s", text, want)
 	}
 }
+
+func TestTableNeverCutsAQuestion(t *testing.T) {
+	command := strings.Repeat("ls; ", 2000) + "reboot"
+	question := `{"type":"attention.requested","id":"q","data":{"prompt":"` + command + `"}}`
+	list := List{Sessions: []Session{{OpenQuestions: 1, Questions: []json.RawMessage{[]byte(question)}}}}
+	if text := string(list.AppendTable(nil, render.Options{Width: 80}, time.Now())); !strings.Contains(text, command) {
+		t.Errorf("the end of the command is hidden:\n%s", text)
+	}
+}
