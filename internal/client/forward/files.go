@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
@@ -48,6 +49,9 @@ func appendUndelivered(path string, text []byte) error {
 		return fmt.Errorf("move or remove %s: it is larger than %d bytes (fixed limit)", path, maxUndeliveredBytes)
 	}
 	var line bytes.Buffer
+	if endsMidLine(path) {
+		line.WriteByte('\n')
+	}
 	if err := json.Compact(&line, text); err != nil {
 		return err
 	}
@@ -57,4 +61,19 @@ func appendUndelivered(path string, text []byte) error {
 	}
 	_, err = f.Write(append(line.Bytes(), '\n'))
 	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// endsMidLine reports whether a file's last line is incomplete, as it is after
+// a write to a full disk.
+func endsMidLine(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	var last [1]byte
+	if _, err = f.Seek(-1, io.SeekEnd); err == nil {
+		_, err = f.Read(last[:])
+	}
+	return err == nil && last[0] != '\n'
 }

@@ -145,3 +145,20 @@ func FuzzTextStaysText(f *testing.F) {
 		}
 	})
 }
+
+func TestUndeliveredEventSurvivesAnEarlierPartialWrite(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "undelivered")
+	const torn, event = `{"id":`, `{"id":"a"}`
+	if err := os.WriteFile(path, []byte(torn), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if err := appendUndelivered(path, []byte(event)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	want := torn + "\n" + event + "\n" + event + "\n"
+	if got, err := os.ReadFile(path); err != nil || string(got) != want {
+		t.Errorf("file holds %q (%v), want %q", got, err, want)
+	}
+}
