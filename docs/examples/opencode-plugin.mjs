@@ -32,10 +32,20 @@ function send(payload) {
   queue = queue.then(() => run(text, 10_000)).catch(() => "").finally(() => queued--);
 }
 
-/** @type {import("@opencode-ai/plugin").Plugin} */
+/**
+ * The part of OpenCode's plugin interface that this file uses.
+ * @typedef {{
+ *   event: (input: {event: {type: string, properties: {info?: {role?: string}}}}) => Promise<void>,
+ *   "tool.execute.before": (input: object, output: object) => Promise<void>,
+ *   "tool.execute.after": (input: object, output: object) => Promise<void>,
+ *   "permission.ask": (permission: object, output: {status: string}) => Promise<void>,
+ * }} Hooks
+ */
+
+/** @type {() => Promise<Hooks>} */
 export const Sluice = async () => ({
   event: async ({ event }) => {
-    const isPrompt = event.type === "message.updated" && event.properties.info.role === "user";
+    const isPrompt = event.type === "message.updated" && event.properties.info?.role === "user";
     if (isPrompt || FORWARDED.test(event.type)) send({ kind: "bus", event });
   },
   "tool.execute.before": async (input, output) => send({ kind: "tool.before", input, output }),
