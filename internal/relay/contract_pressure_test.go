@@ -21,11 +21,24 @@ type flood struct {
 	sent     int
 }
 
+// awaitLive waits until new subscribers have joined their groups. One that a flood
+// meets while it still catches up reads the log instead, and nothing is shed or cut
+// (R423). A snapshot runs on every loop, so three span a whole turn.
+func (f *fixture) awaitLive(t *testing.T) {
+	t.Helper()
+	for range 3 {
+		if _, err := f.relay.Snapshot(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // newFlood starts the healthy consumer.
 func newFlood(t *testing.T, f *fixture) *flood {
 	t.Helper()
 	fl := &flood{f: f}
 	next := f.join(t, "WebSocket", "", `{"type":"subscribe","id":"healthy"}`)
+	f.awaitLive(t)
 	go func() {
 		for {
 			text, err := next()
@@ -186,6 +199,7 @@ func TestR420Shedding(t *testing.T) {
 			w.subscribe(`{"type":"subscribe","id":"q"}`)
 			next = w.text
 		}
+		f.awaitLive(t)
 		const total = 5000
 		severities := []string{"info", "debug", "", "notice", "info", "warning", "info", "info", "info", "critical"}
 		var batch []string
