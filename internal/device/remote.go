@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -90,15 +89,6 @@ func (d *Device) forgetPeers(keep func(url string) bool) {
 			delete(d.peers, url)
 		}
 	}
-}
-
-// withoutURL strips the URL, whose query only clutters the message, from a
-// transport error.
-func withoutURL(err error) error {
-	if e, ok := errors.AsType[*url.Error](err); ok {
-		return e.Err
-	}
-	return err
 }
 
 // readBounded reads a body of limit bytes at most. If reading fails, it also

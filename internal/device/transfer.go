@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 const (
@@ -126,12 +128,12 @@ func (r *remote) exchange(ctx context.Context, q request, closeAfter bool) ([]by
 	defer w.timer.Stop()
 	req, err := r.newRequest(ctx, q, w)
 	if err != nil {
-		return nil, withoutURL(err)
+		return nil, client.WithoutURL(err)
 	}
 	req.Close = closeAfter
 	resp, err := r.http.Do(req)
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), withoutURL(err))
+		return nil, cmp.Or(context.Cause(ctx), client.WithoutURL(err))
 	}
 	body := resp.Body
 	defer func() { _ = body.Close() }()
