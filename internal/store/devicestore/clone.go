@@ -45,14 +45,7 @@ func (t *tx) reissueAfter(h synccrypt.HLC, e *Event) error {
 	if _, err := t.apply(e, 0); err != nil {
 		return err
 	}
-	for i := range t.relays {
-		n, err := t.Change(insertOwed, t.relays[i].id, e.ID, t.lastChange, true)
-		if err != nil {
-			return err
-		}
-		t.relays[i].owed += n
-	}
-	return nil
+	return t.oweAll(insertOwed, e.ID, t.lastChange, true)
 }
 
 const selectDisplaced = `SELECT r.tbl, r.id, r.deleted, r.data, r.schema FROM owed o

@@ -118,15 +118,8 @@ func (s *Store) ApplyRetractions() error {
 // resendPurged owes every relay the rows that a scrub may have purged: those
 // stamped since the repair that were here before the retraction.
 func (t *tx) resendPurged(r retraction) error {
-	for i := range t.relays {
-		n, err := t.Change(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?",
-			t.relays[i].id, resend, before(r.Since), r.change)
-		if err != nil {
-			return err
-		}
-		t.relays[i].owed += n
-	}
-	return nil
+	return t.oweAll(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?",
+		resend, before(r.Since), r.change)
 }
 
 // dropRetracted forgets retracted events. It also drops the author's deferred events

@@ -139,8 +139,14 @@ func (t *tx) publish(old Row, r *Row, now time.Time) error {
 	}
 	t.outbox++
 	t.unsealed++
+	return t.oweAll(insertOwed, r.HLC, r.Change, false)
+}
+
+// oweAll runs an insert into owed for each relay, whose id is its first
+// parameter, and counts the new entries (DEVICESTORE-8).
+func (t *tx) oweAll(insert string, args ...any) error {
 	for i := range t.relays {
-		n, err := t.Change(insertOwed, t.relays[i].id, r.HLC, r.Change, false)
+		n, err := t.Change(insert, append([]any{t.relays[i].id}, args...)...)
 		if err != nil {
 			return err
 		}
