@@ -66,12 +66,7 @@ func (w *worker) ask(ctx context.Context, payload []byte) ([]byte, error) {
 func (w *worker) answerable(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	for ; ctx.Err() == nil; time.Sleep(time.Millisecond) {
-		if status := w.box.Status(); status.Connected || status.Error != "" {
-			return status.Connected && w.server.whyUnanswerable(ctx) == ""
-		}
-	}
-	return false
+	return w.box.AwaitConnection(ctx) && w.server.whyUnanswerable(ctx) == ""
 }
 
 // whyUnanswerable returns the setting that prevents answers, or "".

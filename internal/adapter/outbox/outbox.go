@@ -150,6 +150,18 @@ func (o *Outbox) Status() Status {
 	return status
 }
 
+// AwaitConnection waits until the first connection attempt or ctx ends, and
+// reports whether the relay is connected.
+func (o *Outbox) AwaitConnection(ctx context.Context) bool {
+	defer context.AfterFunc(ctx, o.wake)()
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for !o.status.Connected && o.status.Error == "" && ctx.Err() == nil {
+		o.changed.Wait()
+	}
+	return o.status.Connected && ctx.Err() == nil
+}
+
 // Close waits until all events are acknowledged, the relay is unreachable or ctx
 // ends, and then stops. The next Open sends what remains.
 func (o *Outbox) Close(ctx context.Context) error {
