@@ -24,7 +24,7 @@ var (
 		"python": {"python3", "-c"},
 	}
 	examplePorts = regexp.MustCompile(`\b(87[89]\d|8000)\b`)
-	exampleTools = regexp.MustCompile(`\b(curl|gzip|jq|node|openssl|python3)\s`)
+	exampleTools = regexp.MustCompile(`\b(cmp|curl|gzip|jq|node|openssl|python3)\s`)
 	// tooOld reports whether an interpreter lacks what the examples use.
 	tooOld = map[string]func() bool{
 		"node":    cachedFailure("node", "--experimental-websocket", "-e", "WebSocket"),
