@@ -32,6 +32,10 @@ type Auth struct {
 
 	// Atomic; written under mu.
 	valid atomic.Pointer[tokenSet] // nil without a token
+
+	// Each has its own lock.
+	usage  usage
+	counts counterTable
 }
 
 // Credential identifies the token that a request presented, so that its
@@ -43,6 +47,8 @@ type Credential uint32
 type tokenSet struct {
 	digests     digests
 	credentials []Credential // of digests[i], ascending
+	grants      []*Grant     // of digests[i]
+	access      *Access      // never nil
 }
 
 // digest is the SHA-256 of a token in four words: comparing words takes 2 to
@@ -62,45 +68,88 @@ func New(tokens ...string) *Auth {
 	return a
 }
 
-// Set replaces the valid tokens atomically, ignoring empty ones. If that would
-// turn authentication off, it returns ErrNoToken and changes nothing. tokens is
-// borrowed until return.
+// Set is [Auth.Load] without an access file.
 func (a *Auth) Set(tokens []string) error {
-	added := make(map[digest]bool, len(tokens))
-	for _, token := range tokens {
-		if token != "" {
-			added[digestOf([]byte(token))] = true
-		}
+	_, err := a.Load(tokens, nil)
+	return err
+}
+
+// Changes names the grants that a Load has added, changed and removed.
+type Changes struct{ Added, Changed, Removed []string }
+
+// Load atomically replaces the plain tokens, ignoring empty ones, and the access
+// file, which may be nil. Unchanged grants stay valid. An access file turns
+// authentication on even if it is empty. If the call would turn authentication
+// off, it returns ErrNoToken and changes nothing. tokens is borrowed until
+// return.
+func (a *Auth) Load(tokens []string, access *Access) (Changes, error) {
+	set := &tokenSet{access: cmp.Or(access, &noAccess)}
+	wanted, err := set.access.withPlain(tokens)
+	if err != nil {
+		return Changes{}, err
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	old := a.valid.Load()
-	if len(added) == 0 {
+	if len(wanted) == 0 && access == nil {
 		if old != nil {
-			return ErrNoToken
+			return Changes{}, ErrNoToken
 		}
-		return nil
+		return Changes{}, nil
 	}
-	set := &tokenSet{}
-	if old != nil {
-		for i, d := range old.digests {
-			if added[d] { // it keeps its credential
-				delete(added, d)
-				set.add(d, old.credentials[i])
-			}
-		}
-	}
-	for d := range added {
-		a.last++
-		set.add(d, a.last)
-	}
+	changes := a.fillLocked(set, cmp.Or(old, &tokenSet{}), wanted)
 	a.valid.Store(set)
-	return nil
+	return changes, nil
 }
 
-func (s *tokenSet) add(d digest, c Credential) {
+// fillLocked gives set the wanted grants, taking the unchanged ones from old.
+func (a *Auth) fillLocked(set, old *tokenSet, wanted []tokenGrant) (changes Changes) {
+	missing := make(map[digest]*Grant, len(wanted))
+	for _, w := range wanted {
+		missing[w.digest] = w.grant
+	}
+	for i, d := range old.digests {
+		switch was, next := old.grants[i], missing[d]; {
+		case next == nil:
+			changes.Removed = append(changes.Removed, was.Name)
+		case !next.equal(was):
+			changes.Changed = append(changes.Changed, next.Name)
+		default:
+			delete(missing, d)
+			set.add(d, was)
+		}
+	}
+	for _, w := range wanted {
+		if missing[w.digest] == nil {
+			continue
+		}
+		delete(missing, w.digest)
+		if !slices.Contains(old.digests, w.digest) {
+			changes.Added = append(changes.Added, w.grant.Name)
+		}
+		a.last++
+		g := *w.grant
+		g.credential = a.last
+		set.add(w.digest, a.issue(g))
+	}
+	return changes
+}
+
+// issue returns g connected to its limits and counters.
+func (a *Auth) issue(g Grant) *Grant {
+	g.usage, g.counters = &a.usage, a.counts.of(&g)
+	if g.AllFleets { // a plain token, which may have been in URLs and their logs
+		inURL := g
+		inURL.May &^= Operate
+		g.inURL = &inURL
+	}
+	return &g
+}
+
+func (s *tokenSet) add(d digest, g *Grant) {
 	s.digests = append(s.digests, d)
-	s.credentials = append(s.credentials, c)
+	s.credentials = append(s.credentials, g.credential)
+	s.grants = append(s.grants, g)
 }
 
 func digestOf(token []byte) (d digest) {

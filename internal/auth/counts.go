@@ -1,0 +1,88 @@
+package auth
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// Counter names something that is counted for each grant.
+type Counter uint8
+
+// The counters.
+const (
+	Published   Counter = iota // events accepted
+	Refused                    // requests, frames and events refused for a right or a limit
+	Commands                   // commands sent
+	Connections                // open streams and sockets; Connect and Disconnect count them
+	counterKinds
+)
+
+// MaxCountedNames bounds the names with their own counters. It applies once to
+// the access file and once to signed tokens, so that neither displaces the
+// other. Further grants are counted as OtherGrants, without a fleet.
+const (
+	MaxCountedNames = 250
+	OtherGrants     = "(other)"
+)
+
+type counters [counterKinds]atomic.Int64
+
+// GrantCounts is the counters of the grants with one fleet and name.
+type GrantCounts struct {
+	Fleet, Name string
+	Counts      [counterKinds]int64 // by Counter
+}
+
+type counterTable struct {
+	mu sync.Mutex
+	// Guarded by mu.
+	byHolder       map[holder]*counters
+	listed, signed int // names in byHolder, by the kind of token
+}
+
+// Count adds n to one of the grant's counters.
+func (g *Grant) Count(kind Counter, n int) {
+	if g.counters != nil {
+		g.counters[kind].Add(int64(n))
+	}
+}
+
+func (t *counterTable) of(g *Grant) *counters {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byHolder == nil {
+		t.byHolder = map[holder]*counters{}
+	}
+	h, names := g.holder(), &t.listed
+	if g.credential == 0 {
+		names = &t.signed
+	}
+	if t.byHolder[h] == nil && *names >= MaxCountedNames {
+		h = holder{name: OtherGrants}
+	}
+	if t.byHolder[h] == nil {
+		t.byHolder[h] = &counters{}
+		*names++
+	}
+	return t.byHolder[h]
+}
+
+// Counts returns all counters, sorted by fleet and name.
+func (a *Auth) Counts() []GrantCounts {
+	a.counts.mu.Lock()
+	defer a.counts.mu.Unlock()
+	var all []GrantCounts
+	for h, c := range a.counts.byHolder {
+		row := GrantCounts{Fleet: h.fleet, Name: h.name}
+		for kind := range c {
+			row.Counts[kind] = c[kind].Load()
+		}
+		all = append(all, row)
+	}
+	slices.SortFunc(all, func(a, b GrantCounts) int {
+		return cmp.Or(cmp.Compare(a.Fleet, b.Fleet), cmp.Compare(a.Name, b.Name))
+	})
+	return all
+}

@@ -1,0 +1,152 @@
+package auth
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+)
+
+const (
+	// burstSpan is how many seconds' worth of events a grant may publish at once.
+	burstSpan = 2 * time.Second
+	// maxBuckets bounds the holders whose event rate is tracked at one time.
+	maxBuckets = 1 << 16
+	// maxDebt keeps the cost of a huge batch from overflowing.
+	maxDebt = 365 * 24 * time.Hour
+)
+
+// holder identifies the grants that share limits and counters, across reloads
+// and renewals.
+type holder struct{ fleet, name string }
+
+func (g *Grant) holder() holder { return holder{g.Fleet, g.Name} }
+
+// tally counts by key and keeps no zeros. The zero value is empty.
+type tally[K comparable] map[K]int
+
+func (t *tally[K]) add(key K, n int) {
+	if *t == nil {
+		*t = tally[K]{}
+	}
+	if (*t)[key] += n; (*t)[key] <= 0 {
+		delete(*t, key)
+	}
+}
+
+// usage tracks what the holders of limited or expiring grants are using. Other
+// grants never take its lock.
+type usage struct {
+	mu sync.Mutex
+	// Guarded by mu.
+	connections tally[holder]
+	expiries    tally[int64]         // connections by the Unix second of their expiry
+	buckets     map[holder]time.Time // when each token bucket is full again
+	swept       time.Time            // when full buckets were last removed
+}
+
+// Connect registers a stream or socket, and reports whether the grant's limit
+// admits it. Each success needs one Disconnect. Only registered connections are
+// ended at expiry.
+func (g *Grant) Connect() bool { return g.addConnections(1, 0) }
+
+// Disconnect undoes one successful Connect.
+func (g *Grant) Disconnect() { g.addConnections(-1, 0) }
+
+// Renew moves a connection from g to next, and reports whether next's limit
+// admits it. If not, the connection stays with g.
+func (g *Grant) Renew(next *Grant) bool {
+	leaving := 0
+	if g.holder() == next.holder() && g.MaxConnections > 0 {
+		leaving = 1
+	}
+	if !next.addConnections(1, leaving) {
+		return false
+	}
+	g.Disconnect()
+	return true
+}
+
+// addConnections adds n connections unless that exceeds the limit, which does
+// not count those that are leaving.
+func (g *Grant) addConnections(n, leaving int) bool {
+	if u := g.usage; u != nil && (g.MaxConnections > 0 || !g.Expires.IsZero()) {
+		u.mu.Lock()
+		defer u.mu.Unlock()
+		if g.MaxConnections > 0 {
+			if n > 0 && u.connections[g.holder()]+n-leaving > g.MaxConnections {
+				return false
+			}
+			u.connections.add(g.holder(), n)
+		}
+		if !g.Expires.IsZero() {
+			u.expiries.add(g.Expires.Unix(), n)
+		}
+	}
+	g.Count(Connections, n)
+	return true
+}
+
+// ExpiryDue reports whether the grant of a connection expires in the second of
+// now or has expired before. Loops must not call it.
+func (a *Auth) ExpiryDue(now time.Time) bool {
+	a.usage.mu.Lock()
+	defer a.usage.mu.Unlock()
+	for second := range a.usage.expiries {
+		if second <= now.Unix() {
+			return true
+		}
+	}
+	return false
+}
+
+// AllowEvents takes n events from the grant's token bucket, or takes none and
+// returns how long to wait. A full bucket admits a batch of any size and goes
+// into debt.
+func (g *Grant) AllowEvents(n int, now time.Time) (retryAfter time.Duration, ok bool) {
+	u := g.usage
+	if u == nil || g.EventsPerSecond == 0 || n <= 0 {
+		return 0, true
+	}
+	cost := time.Duration(min(float64(n)*float64(time.Second)/g.EventsPerSecond, float64(maxDebt)))
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	full, known := u.buckets[g.holder()]
+	if !known {
+		u.makeRoomLocked(now)
+	}
+	owed := max(full.Sub(now), 0)
+	if owed > 0 && owed+cost > burstSpan {
+		return owed + min(cost, burstSpan) - burstSpan, false
+	}
+	u.buckets[g.holder()] = now.Add(owed + cost)
+	return 0, true
+}
+
+// makeRoomLocked makes room for one bucket. It removes the full ones, which
+// changes nothing, and an arbitrary one if that is not enough.
+func (u *usage) makeRoomLocked(now time.Time) {
+	if u.buckets == nil {
+		u.buckets = map[holder]time.Time{}
+	}
+	if now.Sub(u.swept) >= burstSpan {
+		u.swept = now
+		maps.DeleteFunc(u.buckets, func(_ holder, full time.Time) bool { return !full.After(now) })
+	}
+	for h := range u.buckets {
+		if len(u.buckets) < maxBuckets {
+			break
+		}
+		delete(u.buckets, h)
+	}
+}
+
+// ConnectReason returns what to tell a client that Connect or Renew refused.
+func (g *Grant) ConnectReason() string {
+	return fmt.Sprintf("too many connections for this grant: the limit is %d (max_connections)", g.MaxConnections)
+}
+
+// RateReason returns what to tell a client that AllowEvents refused.
+func (g *Grant) RateReason() string {
+	return fmt.Sprintf("too many events for this grant: the limit is %.10g per second (events_per_second)", g.EventsPerSecond)
+}
