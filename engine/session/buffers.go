@@ -144,6 +144,9 @@ func (b *Buffers) Insert(e *stream.Entry, key Key) Outcome {
 	return o
 }
 
+// Config returns the bounds. Any goroutine.
+func (b *Buffers) Config() Config { return b.cfg }
+
 // SessionLimit returns how many sessions there are at most. Any goroutine.
 func (b *Buffers) SessionLimit() int { return b.cfg.Sessions }
 

@@ -51,7 +51,7 @@ func (k *socket) claim(session string) {
 	if len(c.sessions) >= maxClaims {
 		last := c.recent.Remove(c.recent.Back()).(string)
 		delete(c.sessions, last)
-		k.s.claims.remove(last, k)
+		k.fleet.claims.remove(last, k)
 	}
 	// The name lies in the event's text; a claim must not keep that alive.
 	name := strings.Clone(session)
@@ -61,15 +61,15 @@ func (k *socket) claim(session string) {
 
 // enterClaim adds a claim to the shared map and probes the other claimants.
 func (k *socket) enterClaim(session string) {
-	if k.s.claims.add(session, k) > 1 {
-		k.s.probeClaimants(session, k)
+	if k.fleet.claims.add(session, k) > 1 {
+		k.fleet.probeClaimants(session, k)
 	}
 }
 
 // probeClaimants pings the claimants of a session, except one that is known to
 // be alive.
-func (s *Surface) probeClaimants(session string, alive *socket) {
-	for _, k := range s.claims.startProbes(session, alive) {
+func (f *fleet) probeClaimants(session string, alive *socket) {
+	for _, k := range f.claims.startProbes(session, alive) {
 		k.w.Loop().PostOrLater(k.probe) // at most one waits for each socket
 	}
 }
@@ -117,7 +117,7 @@ func (k *socket) heard() {
 
 func (k *socket) withdrawClaims() {
 	for session := range k.claimed.sessions {
-		k.s.claims.remove(session, k)
+		k.fleet.claims.remove(session, k)
 	}
 }
 

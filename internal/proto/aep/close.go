@@ -123,5 +123,5 @@ func (k *socket) OnClose() {
 	k.countSubscriptions(-k.subscriptions.Load())
 	k.releaseClaims()
 	k.subs = nil
-	k.s.open.Add(-1)
+	k.fleet.open.Add(-1)
 }

@@ -14,13 +14,13 @@ func (k *socket) onCommand(ev *aep.Event, msg []byte) {
 		k.refuseCommand(ev.ID(), aep.CodeUnauthorized, "a relay without a token routes no commands")
 		return
 	}
-	target, count := k.s.claims.target(ev.Session())
+	target, count := k.fleet.claims.target(ev.Session())
 	switch {
 	case count == 0:
 		k.refuseCommand(ev.ID(), aep.CodeNoRoute, "no connection claims this session")
 		return
 	case count > 1:
-		k.s.probeClaimants(ev.Session(), k)
+		k.fleet.probeClaimants(ev.Session(), k)
 		k.refuseCommand(ev.ID(), aep.CodeAmbiguous, "more than one connection claims this session")
 		return
 	}
@@ -77,7 +77,7 @@ func (k *socket) onRoster() {
 	}
 	var entries []aep.RosterEntry
 	size := 0
-	k.s.claims.each(func(session string, other *socket) bool {
+	k.fleet.claims.each(func(session string, other *socket) bool {
 		h := other.greeting.Load()
 		if h.Role == aep.RoleConsumer {
 			return true

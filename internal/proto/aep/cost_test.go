@@ -24,29 +24,30 @@ const patience = time.Minute
 // Also covers W28.
 func TestR401TargetLocksOneShard(t *testing.T) {
 	s := New(Config{})
+	f := s.fleets.all()[0]
 	want, one, other := &socket{}, &socket{}, &socket{}
 	for i := range 10_000 {
-		s.claims.add(fmt.Sprint("s", i), other)
+		f.claims.add(fmt.Sprint("s", i), other)
 		s.sockets.add(&socket{})
 	}
-	s.claims.add("target", want)
-	s.claims.add("twice", one)
-	s.claims.add("twice", other)
+	f.claims.add("target", want)
+	f.claims.add("twice", one)
+	f.claims.add("twice", other)
 	for _, c := range []struct {
 		session string
 		target  *socket
 		count   int
 	}{{"target", want, 1}, {"twice", nil, 2}, {"nobody", nil, 0}} {
-		mine := s.claims.shard(c.session)
-		for i := range s.claims.shards {
-			if sh := &s.claims.shards[i]; sh != mine {
+		mine := f.claims.shard(c.session)
+		for i := range f.claims.shards {
+			if sh := &f.claims.shards[i]; sh != mine {
 				sh.mu.Lock()
 			}
 		}
 		s.sockets.mu.Lock()
 		found := make(chan bool, 1)
 		go func() {
-			target, count := s.claims.target(c.session)
+			target, count := f.claims.target(c.session)
 			found <- target == c.target && count == c.count
 		}()
 		select {
@@ -58,13 +59,13 @@ func TestR401TargetLocksOneShard(t *testing.T) {
 			t.Fatalf("%s: the search waits for other sessions", c.session)
 		}
 		s.sockets.mu.Unlock()
-		for i := range s.claims.shards {
-			if sh := &s.claims.shards[i]; sh != mine {
+		for i := range f.claims.shards {
+			if sh := &f.claims.shards[i]; sh != mine {
 				sh.mu.Unlock()
 			}
 		}
 	}
-	if n := testing.AllocsPerRun(100, func() { s.claims.target("target") }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { f.claims.target("target") }); n != 0 {
 		t.Errorf("%v allocations for a search", n)
 	}
 }

@@ -10,14 +10,14 @@ import (
 // ingest appends an admitted event to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
-func (s *Surface) ingest(ev *aep.Event) bool {
+func (s *Surface) ingest(f *fleet, ev *aep.Event) bool {
 	e := newEntry(ev)
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
 	if ev.Class() == aep.ClassOrdinary {
-		s.noteOutcome(ev, s.cfg.Buffers.Insert(e, dedupeKey(ev)))
+		s.noteOutcome(f, ev, f.buffers.Insert(e, dedupeKey(ev)))
 	} else {
 		s.cfg.Events.Append(e)
 	}
@@ -70,6 +70,7 @@ func (s *Surface) ring() {
 type batch struct {
 	s      *Surface
 	w      *worker
+	fleet  *fleet
 	events []*aep.Event
 	next   int
 	done   func(ok bool)
@@ -96,7 +97,7 @@ func (b *batch) slice() bool {
 	defer b.s.ring()
 	deadline := b.w.Loop().Now().Add(loop.PassBudget)
 	for i := 1; b.next < len(b.events); i++ {
-		if !b.s.ingest(b.events[b.next]) {
+		if !b.s.ingest(b.fleet, b.events[b.next]) {
 			b.s.whenRoom(b.w, b.start)
 			return false
 		}

@@ -68,9 +68,12 @@ type Counters struct {
 func (s *Surface) Counters() Counters {
 	c := Counters{
 		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
-		Cuts: make(map[string]int64, len(cutReasons)), Claims: s.claims.count.Load(),
+		Cuts:            make(map[string]int64, len(cutReasons)),
 		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
 		EventsTrimmed: s.retention.trimmed.Load(), IDConflicts: s.retention.conflicts.Load(),
+	}
+	for _, f := range s.fleets.all() {
+		c.Claims += f.claims.count.Load()
 	}
 	for i, reason := range cutReasons {
 		c.Cuts[reason] = s.cuts[i].Load()

@@ -13,7 +13,7 @@ import (
 
 // post runs the checks of POST /events that need only the head (R70 checks 2 to
 // 4).
-func (s *Surface) post(x *serve.Exchange, cred auth.Credential) {
+func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	h := x.Head
 	if h.HeaderCount("AEP-Version") != 1 || string(h.Header("AEP-Version")) != "0.1" {
 		s.logPost(x, sender{}, "AEP-Version must be 0.1")
@@ -30,11 +30,16 @@ func (s *Surface) post(x *serve.Exchange, cred auth.Credential) {
 		s.tooLarge(x, sender{})
 		return
 	}
+	f, err := s.fleet(grant.Fleet)
+	if err != nil {
+		unavailable(x, err.Error())
+		return
+	}
 	declared := h.ContentLength
 	if h.Header("Content-Encoding") != nil {
 		declared = -1
 	}
-	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), cred: cred, ndjson: ndjson, declared: declared})
+	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f, ndjson: ndjson, declared: declared})
 }
 
 // mediaType reports whether a Content-Type is one of the two accepted. It
@@ -68,7 +73,8 @@ func (s *Surface) logPost(x *serve.Exchange, from sender, reason string) {
 type body struct {
 	s        *Surface
 	w        *worker
-	cred     auth.Credential
+	grant    *auth.Grant
+	fleet    *fleet
 	ndjson   bool
 	declared int64 // size after decoding, -1 if unknown
 
@@ -266,7 +272,7 @@ func (b *body) End(x *serve.Exchange) {
 		}
 	}
 	switch {
-	case b.s.cfg.Auth.Revoked(b.cred): // while the body arrived
+	case b.s.cfg.Auth.Ended(b.grant, x.Now()) != nil: // while the body arrived
 		respond(x, 401, unauthorizedFields, nil)
 	case b.verdict(x) || b.overRate(x):
 	case b.s.shut.Load():
@@ -330,7 +336,7 @@ func (b *body) jsonLine(f fault) int {
 // ingest takes in all events and answers when the last one is in (R78).
 func (b *body) ingest(x *serve.Exchange) {
 	x.Keep()
-	in := &batch{s: b.s, w: b.w, events: b.events}
+	in := &batch{s: b.s, w: b.w, fleet: b.fleet, events: b.events}
 	in.done = func(ok bool) {
 		switch {
 		case !ok:

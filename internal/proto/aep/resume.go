@@ -81,9 +81,9 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 // a claimed session that begins here with that event, in mid-sequence: after a
 // restart, agents resend their last event to claim their session (R145).
 // Emitters count from 0 or 1.
-func (s *Surface) mayBeResent(r *fanout.Resume, p stream.Pos) bool {
-	_, claimants := s.claims.target(r.Last.Session)
-	return claimants > 0 && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == s.cfg.Buffers.Began(r.Last.Session)
+func (f *fleet) mayBeResent(r *fanout.Resume, p stream.Pos) bool {
+	_, claimants := f.claims.target(r.Last.Session)
+	return claimants > 0 && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == f.buffers.Began(r.Last.Session)
 }
 
 func (req *streamRequest) reader(addr netip.Addr) reader {

@@ -8,7 +8,7 @@ import (
 // EndIfRevoked implements serve.RevocableHandler. Queued events are dropped;
 // the closing frame says where to resume with another token.
 func (k *socket) EndIfRevoked() {
-	if !k.s.cfg.Auth.Revoked(k.cred) {
+	if k.s.cfg.Auth.Ended(k.grant, k.peer.Now()) == nil {
 		return
 	}
 	k.s.cut(k.peer, "websocket", cutRevoked)
@@ -18,7 +18,7 @@ func (k *socket) EndIfRevoked() {
 
 // EndIfRevoked implements serve.RevocableHandler. Queued events are dropped.
 func (st *eventStream) EndIfRevoked() {
-	if !st.s.cfg.Auth.Revoked(st.cred) {
+	if st.s.cfg.Auth.Ended(st.grant, st.peer.Now()) == nil {
 		return
 	}
 	st.s.cut(st.peer, "sse", cutRevoked)

@@ -35,7 +35,7 @@ var (
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := h.RouteMethod(), string(h.Path)
-	cred, authorized := s.authorized(h)
+	grant, authorized := s.authorized(x)
 	switch {
 	case method == "GET" && path == "/healthz":
 		s.healthz(x, authorized)
@@ -47,20 +47,20 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		x.Respond(&http1.Response{Status: 401, Fields: unauthorizedFields, KeepAlive: !h.IsWebSocketUpgrade()})
 	case path == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
-			s.upgrade(x, cred)
+			s.upgrade(x, grant)
 		}
 	case method == "GET":
-		s.get(x, path, cred)
+		s.get(x, path, grant)
 	case method == "POST" && path == "/events":
 		if s.guarded(x) {
-			s.post(x, cred)
+			s.post(x, grant)
 		}
 	default:
 		respond(x, 404, corsFields, nil)
 	}
 }
 
-func (s *Surface) get(x *serve.Exchange, path string, cred auth.Credential) {
+func (s *Surface) get(x *serve.Exchange, path string, grant *auth.Grant) {
 	switch path {
 	case "/events", "/.well-known/aep":
 		s.discover(x)
@@ -71,12 +71,12 @@ func (s *Surface) get(x *serve.Exchange, path string, cred auth.Credential) {
 			s.connections(x)
 		}
 	case "/sessions":
-		s.sessions(x)
+		s.sessions(x, grant)
 	case "/sessions/events":
-		s.lastEvents(x)
+		s.lastEvents(x, grant)
 	case "/stream":
 		if s.guarded(x) && !refuseRepeated(x, "filter", "capture") {
-			s.stream(x, cred)
+			s.stream(x, grant)
 		}
 	default:
 		respond(x, 404, corsFields, nil)
@@ -108,16 +108,15 @@ func refuseRepeated(x *serve.Exchange, names ...string) bool {
 }
 
 // authorized checks the token of a request (R40).
-func (s *Surface) authorized(h *http1.Head) (auth.Credential, bool) {
-	if !s.cfg.Auth.Enabled() {
-		return 0, true
-	}
+func (s *Surface) authorized(x *serve.Exchange) (*auth.Grant, bool) {
+	h := x.Head
 	header, ok := h.Authorization()
-	if !ok || http1.RepeatedQuery(h.RawQuery, "access_token") != "" {
-		return 0, false
+	if s.cfg.Auth.Enabled() && (!ok || http1.RepeatedQuery(h.RawQuery, "access_token") != "") {
+		return nil, false
 	}
 	token, _ := http1.QueryValue(h.RawQuery, "access_token")
-	return s.cfg.Auth.Check(header, token)
+	grant, err := s.cfg.Auth.Authenticate(header, token, x.Now())
+	return grant, err == nil
 }
 
 // guarded applies the origin guard of a relay without a token. On failure it
@@ -197,7 +196,7 @@ type connectionJSON struct {
 
 func (s *Surface) connectionsBody(c Counts) ([]byte, error) {
 	list := s.sockets.greeted()
-	sessions := s.claims.bySocket()
+	sessions := s.fleets.all()[0].claims.bySocket()
 	body := append([]byte(`{"ok":true,"relay":{`), appendCounts(nil, c)...)
 	body = append(body, `,"control":`...)
 	body = strconv.AppendBool(body, s.cfg.Auth.Enabled())

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // Limits of GET /sessions and GET /sessions/events (R60).
@@ -69,7 +70,7 @@ func (s *Surface) parseQuery(x *serve.Exchange, countName string, count int) (q 
 }
 
 // sessions implements GET /sessions (R57).
-func (s *Surface) sessions(x *serve.Exchange) {
+func (s *Surface) sessions(x *serve.Exchange, _ *auth.Grant) {
 	if q, ok := s.parseQuery(x, "limit", defaultSessions); ok {
 		s.runQuery(x, func() []byte { return s.sessionsLocked(q) })
 	}
@@ -92,7 +93,7 @@ func (s *Surface) sessionsLocked(q query) []byte {
 			summary = summarize(entries, q.ceiling)
 		}
 		s.queries.summaries[info] = summary
-		_, claimants := s.claims.target(info.Name)
+		_, claimants := s.fleets.all()[0].claims.target(info.Name)
 		if summary != nil && !p.add(fmt.Appendf(nil, `{%s,"connected":%t}`, summary, claimants > 0)) {
 			break
 		}
@@ -101,7 +102,7 @@ func (s *Surface) sessionsLocked(q query) []byte {
 }
 
 // lastEvents implements GET /sessions/events (R59).
-func (s *Surface) lastEvents(x *serve.Exchange) {
+func (s *Surface) lastEvents(x *serve.Exchange, _ *auth.Grant) {
 	q, ok := s.parseQuery(x, "last", defaultLast)
 	if !ok {
 		return

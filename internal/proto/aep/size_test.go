@@ -12,9 +12,9 @@ func TestSizes(t *testing.T) {
 		name      string
 		got, most uintptr
 	}{
-		{"socket", unsafe.Sizeof(socket{}), 80},
+		{"socket", unsafe.Sizeof(socket{}), 96},
 		{"subscription, the engine's Sub included", unsafe.Sizeof(subscription{}), 112},
-		{"eventStream", unsafe.Sizeof(eventStream{}), 24},
+		{"eventStream", unsafe.Sizeof(eventStream{}), 48},
 	} {
 		if c.got > c.most {
 			t.Errorf("%s has %d bytes, at most %d", c.name, c.got, c.most)

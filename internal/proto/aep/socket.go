@@ -49,12 +49,13 @@ type subscription struct {
 // socket is one WebSocket of the AEP surface. It implements serve.ControlHandler.
 type socket struct {
 	// Immutable after construction.
-	s    *Surface
-	w    *worker
-	peer *serve.Peer
-	cred auth.Credential
+	s     *Surface
+	w     *worker
+	peer  *serve.Peer
+	fleet *fleet // that it publishes to and claims in
 
 	// Owned by the loop.
+	grant       *auth.Grant
 	filterBytes int32         // of all subscriptions
 	subs        *subscription // newest first; usually just one
 	claimed     *claimed      // nil while it has claimed nothing
@@ -69,11 +70,16 @@ type socket struct {
 }
 
 // upgrade implements GET /socket.
-func (s *Surface) upgrade(x *serve.Exchange, cred auth.Credential) {
-	k := &socket{s: s, w: s.worker(x.Worker()), cred: cred}
-	s.open.Add(1) // before the 101, so that a connected client is always counted
+func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
+	f, err := s.fleet(grant.Fleet)
+	if err != nil {
+		unavailable(x, err.Error())
+		return
+	}
+	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}
+	f.open.Add(1) // before the 101, so that a connected client is always counted
 	if k.peer = x.Upgrade(k); k.peer == nil {
-		s.open.Add(-1)
+		f.open.Add(-1)
 		return
 	}
 	k.peer.SetLimit(helloLimitBytes)
@@ -232,7 +238,7 @@ func (k *socket) onEvent(msg []byte) {
 // take ingests one event. If the log is full, it holds the event and further
 // input until there is room.
 func (k *socket) take(ev *aep.Event) (taken bool) {
-	if k.s.ingest(ev) {
+	if k.s.ingest(k.fleet, ev) {
 		k.s.ingested.Add(1)
 		// Ring once per read. Otherwise another loop would start on the first event
 		// and need an extra write for each consumer.

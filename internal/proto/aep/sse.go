@@ -48,7 +48,7 @@ type streamRequest struct {
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
-func (s *Surface) stream(x *serve.Exchange, cred auth.Credential) {
+func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 	req, refusal := s.parseStream(s.worker(x.Worker()), x.Head)
 	if refusal != "" {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
@@ -58,7 +58,12 @@ func (s *Surface) stream(x *serve.Exchange, cred auth.Credential) {
 	if x.HTTP10() {
 		fields = streamFields10
 	}
-	st := &eventStream{s: s, cred: cred, live: req.live, notices: req.notices}
+	f, err := s.fleet(grant.Fleet)
+	if err != nil {
+		unavailable(x, err.Error())
+		return
+	}
+	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}
 	x.Stream(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
 }
 
@@ -145,7 +150,8 @@ func extraSessions(wanted []string, positions []aep.Position) (extra []string) {
 type eventStream struct {
 	s       *Surface
 	peer    *serve.Peer
-	cred    auth.Credential
+	grant   *auth.Grant
+	fleet   *fleet
 	live    bool
 	notices bool // open, replay-exhausted and shed also go out as events
 	ending  bool // the timer is now the shutdown deadline
@@ -155,7 +161,7 @@ type eventStream struct {
 func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	st.peer = p
 	if st.live {
-		st.s.streams.Add(1)
+		st.fleet.streams.Add(1)
 		p.SetTimer(pingInterval)
 	}
 	wire := wirePlain
@@ -164,7 +170,7 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	}
 	if r := req.plan.Resume; r != nil {
 		r.Unordered = func(at stream.Pos) bool {
-			return st.s.mayBeResent(r, at) || st.s.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
+			return st.fleet.mayBeResent(r, at) || st.s.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
 		}
 	}
 	p.Subscribe(&fanout.Sub{Selector: selector{req.filter}, Form: formOf(req.ceiling, wire)}, req.plan, nil)
@@ -272,6 +278,6 @@ func (st *eventStream) OnDrained() {
 func (st *eventStream) OnClose() {
 	if st.live {
 		st.live = false
-		st.s.streams.Add(-1)
+		st.fleet.streams.Add(-1)
 	}
 }

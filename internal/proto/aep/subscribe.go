@@ -33,7 +33,7 @@ func (w *worker) parseFilter(text []byte) (*aep.Filter, error) {
 
 func (k *socket) countSubscriptions(n int32) {
 	k.subscriptions.Add(n)
-	k.s.subscriptions.Add(int64(n))
+	k.fleet.subscriptions.Add(int64(n))
 }
 
 // find returns the subscription with that ID, nil if there is none. There are

@@ -27,13 +27,14 @@ type Config struct {
 	Guard   *auth.Guard
 	Log     *slog.Logger
 	Events  *stream.Log
-	Rate    *limit.Rate // ingest limit per client address, or nil
-	Buffers *session.Buffers
+	Rate    *limit.Rate      // ingest limit per client address, or nil
+	Buffers *session.Buffers // of the default fleet; other fleets inherit its bounds
 
 	BufferEvents   int   // advertised (R55)
 	MaxBodyBytes   int64 // of one POST /events
 	MaxBatchEvents int
 	MaxFrom        int
+	MaxFleets      int    // including the default fleet; 0 for 256
 	Boot           string // id of this start (R55)
 	Started        time.Time
 }
@@ -50,25 +51,22 @@ type Surface struct {
 	refusalLines *refusalLimits
 	opened       []byte // data of the notice that opens a stream
 	workers      []*worker
-	claims       claims
+	fleets       fleets
 	sockets      registry
 	replayers    replayers
 	retention    retention
 	queries      queries
 
 	// Atomic.
-	shut          atomic.Bool  // requests are not acknowledged any more
-	sealed        atomic.Bool  // pings are not answered any more either
-	streams       atomic.Int64 // live SSE streams
-	subscriptions atomic.Int64 // of WebSockets
-	open          atomic.Int64 // WebSockets
-	waiting       atomic.Int64 // loops on which ingest waits for room
-	reserved      atomic.Int64 // bytes of events that are being appended
-	ingested      atomic.Int64
-	refused       atomic.Int64
-	overRate      atomic.Int64
-	cuts          cutCounters
-	dropped       atomic.Int64 // bytes owed to connections that were ended
+	shut     atomic.Bool  // requests are not acknowledged any more
+	sealed   atomic.Bool  // pings are not answered any more either
+	waiting  atomic.Int64 // loops on which ingest waits for room
+	reserved atomic.Int64 // bytes of events that are being appended
+	ingested atomic.Int64
+	refused  atomic.Int64
+	overRate atomic.Int64
+	cuts     cutCounters
+	dropped  atomic.Int64 // bytes owed to connections that were ended
 
 	lines limit.Log
 }
@@ -107,6 +105,7 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
+	s.fleets.addLocked(auth.DefaultFleet, cfg.Buffers)
 	s.retention.init()
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.capabilities = aep.AppendCapabilities(nil, cfg.BufferEvents, cfg.Boot)
@@ -151,14 +150,27 @@ type Counts struct {
 	UptimeS     int64
 }
 
-// Counts returns the current numbers. Any goroutine.
-func (s *Surface) Counts() Counts {
-	live := s.streams.Load()
-	return Counts{
-		Sessions:    s.cfg.Buffers.Sessions(),
-		Streams:     live,
-		Subscribers: live + s.subscriptions.Load(),
-		Connections: s.open.Load(),
-		UptimeS:     int64(time.Since(s.cfg.Started) / time.Second),
+// Counts returns the current numbers of all fleets. Any goroutine.
+func (s *Surface) Counts() Counts { return s.count(s.fleets.all()) }
+
+// CountsFor returns the numbers of the fleets that g sees. They cannot be
+// narrowed by a filter, so a filtered grant gets only the uptime and false, as
+// does one that may neither observe nor operate. Any goroutine.
+func (s *Surface) CountsFor(g *auth.Grant) (Counts, bool) {
+	if g.Filter != nil || !g.Can(auth.Observe) && !g.Can(auth.Operate) {
+		return s.count(nil), false
 	}
+	return s.count(s.fleetsOf(g)), true
+}
+
+func (s *Surface) count(fleets []*fleet) Counts {
+	c := Counts{UptimeS: int64(time.Since(s.cfg.Started) / time.Second)}
+	for _, f := range fleets {
+		live := f.streams.Load()
+		c.Sessions += f.buffers.Sessions()
+		c.Streams += live
+		c.Subscribers += live + f.subscriptions.Load()
+		c.Connections += f.open.Load()
+	}
+	return c
 }

@@ -1,0 +1,98 @@
+package aep
+
+import (
+	"cmp"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// defaultMaxFleets applies when Config.MaxFleets is zero.
+const defaultMaxFleets = 256
+
+// fleet is the state that one fleet shares with no other. It is created on first
+// use and lasts until the relay stops. Any goroutine.
+type fleet struct {
+	// Immutable after construction.
+	name    string
+	buffers *session.Buffers
+
+	claims claims
+
+	// Atomic. A connection counts in the fleet that its grant publishes to.
+	streams       atomic.Int64 // live SSE streams
+	subscriptions atomic.Int64 // of WebSockets
+	open          atomic.Int64 // WebSockets
+}
+
+// fleets is the table of fleets. Lookups take no lock.
+type fleets struct {
+	mu     sync.Mutex // held while a fleet is added
+	byName sync.Map
+	list   atomic.Pointer[[]*fleet] // append-only; the default fleet is first
+}
+
+func (t *fleets) all() []*fleet {
+	if list := t.list.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+func (t *fleets) find(name string) *fleet {
+	v, _ := t.byName.Load(name)
+	f, _ := v.(*fleet)
+	return f
+}
+
+// addLocked lists the fleet before publishers can find it, so that a reader of
+// all fleets misses none that has events.
+func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
+	f := &fleet{name: name, buffers: buffers}
+	list := append(t.all(), f)
+	t.list.Store(&list)
+	t.byName.Store(name, f)
+	return f
+}
+
+// fleet returns the named fleet, creating it if necessary. The error is a
+// message for the client. Any goroutine.
+func (s *Surface) fleet(name string) (*fleet, error) {
+	if f := s.fleets.find(name); f != nil {
+		return f, nil
+	}
+	s.fleets.mu.Lock()
+	defer s.fleets.mu.Unlock()
+	if f := s.fleets.find(name); f != nil {
+		return f, nil
+	}
+	if most := cmp.Or(s.cfg.MaxFleets, defaultMaxFleets); len(s.fleets.all()) >= most {
+		return nil, fmt.Errorf("relay would hold more than %d fleets (SLUICE_MAX_FLEETS)", most)
+	}
+	return s.fleets.addLocked(name, session.New(s.cfg.Buffers.Config(), s.cfg.Events)), nil
+}
+
+// fleetsOf returns the existing fleets that g sees, oldest first: shared,
+// immutable. Any goroutine.
+func (s *Surface) fleetsOf(g *auth.Grant) []*fleet {
+	if g.AllFleets {
+		return s.fleets.all()
+	}
+	if f := s.fleets.find(g.Fleet); f != nil {
+		return []*fleet{f}
+	}
+	return nil
+}
+
+// Buffered returns what the session buffers of all fleets hold. Any goroutine.
+func (s *Surface) Buffered() (sessions int, events, bytes int64) {
+	for _, f := range s.fleets.all() {
+		sessions += f.buffers.Sessions()
+		events += f.buffers.Events()
+		bytes += f.buffers.Bytes()
+	}
+	return sessions, events, bytes
+}
