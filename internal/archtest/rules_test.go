@@ -82,6 +82,7 @@ var homes = func() map[string]home {
 		"github.com/schollz/progressbar/v3":   {code: []string{"cmd/sluice"}},
 		"github.com/rivo/uniseg":              {code: []string{"internal/client/render"}},
 		"github.com/tailscale/hujson":         {code: []string{"internal/adapter/install"}},
+		"github.com/go-jose/go-jose/v4":       {code: []string{"internal/auth/signed"}},
 		"github.com/aymanbagabas/go-udiff":    {code: []string{"internal/adapter/install"}},
 		"github.com/tyler-smith/go-bip39":     {code: []string{"codec/synccrypt"}},
 		"golang.org/x/text":                   {code: []string{"codec/synccrypt", "internal/device"}},
