@@ -137,7 +137,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 	values := map[string]string{
 		"host": "relay.lan", "origins": "https://dash.example", "log-format": "json", "log-level": "error",
 		"token-file": tokenFile(t, secret), "admin": "127.0.0.1:7", "drain": "7s", "trusted-proxies": "10.0.0.0/8",
-		"access-log": "on", "profile": "edge", "send-buffer": "65537",
+		"access": tokenFile(t, "# no grants"), "access-log": "on", "profile": "edge", "send-buffer": "65537",
 		"surfaces": "sync", "writes-disabled": "1", "sync-base-paths": "/v2,/b", "sqlite-synchronous": "EXTRA",
 		"firehose-max-frame-bytes": "7777", "firehose-upstreams": "a.example,wss://b.example", "firehose-verify": "off",
 		"aepws-path": "/a", "aepws-allow-open": "1", "aepws-max-message-bytes": "7777", "aepws-heartbeat-ms": "7777",
@@ -226,6 +226,8 @@ func TestErrorLines(t *testing.T) {
 		"serve", "--token-file=")
 	f("token file with a bad line", "line 2", nil, "serve", "--token-file", tokenFile(t, "a\n"+secret+" "+secret))
 	f("token too long", "line 1", nil, "serve", "--token-file", tokenFile(t, strings.Repeat(secret, 9999)))
+	f("access file flag empty", "--access", nil, "serve", "--access=")
+	f("access file with print-config", "line 2: unknown key", nil, "serve", "--print-config", "--access", tokenFile(t, "\nx = 1"))
 	f("token file with print-config", "AEP_TOKEN_FILE", nil, "serve", "--print-config", "--token-file", tokenFile(t, ""))
 	f("cap without effect", "SLUICE_MAX_CONNS_PER_IP (--max-conns-per-ip): ", []string{"SLUICE_MAX_CONNS=5"},
 		"serve", "--max-conns-per-ip", "6")

@@ -54,6 +54,11 @@ SYNC_ADMIN_TOKEN, FIREHOSE_PUBLISH_TOKEN, FIREHOSE_ADMIN_TOKEN and AEPWS_TOKEN
 protect the routes of the other surfaces.
 SIGHUP reads the token file again and disconnects clients whose token is gone.
 
+The access file (--access) gives tokens a fleet and narrower rights; see
+docs/security.md. The relay reloads it when it changes. To check it first:
+
+   sluice serve --access access.toml --print-config
+
 On SIGTERM or SIGINT /readyz fails, and the relay keeps serving for
 --shutdown-delay. Then it sends what is queued, ends the streams over the window
 of --drain, and exits within 5 s. A second signal skips the delay and the window.`

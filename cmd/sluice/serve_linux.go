@@ -63,13 +63,13 @@ func warn(log *slog.Logger, cfg config.Config) {
 		log.Warn("no token is set and the bind address is not loopback: anyone who reaches it may read and publish; "+
 			"set AEP_TOKEN, or bind loopback", "listen", strings.Join(cfg.ListenAddrs(), " "))
 	}
-	if cfg.MemoryTight() {
+	if cfg.MemoryTight() && cfg.AccessFile == "" { // with fleets, the relay checks at each load
 		log.Warn("the replay buffers and the live window alone would fill the memory limit, and the garbage collector would run "+
 			"constantly: lower AEP_BUFFER_BYTES, or raise GOMEMLIMIT",
 			"buffer_bytes", cfg.BufferBytes, "memory_limit_bytes", cfg.MemoryLimitBytes)
 	}
-	if cfg.TokenFile == "" {
-		return
+	if err := auth.AccessFileWarning(cfg.AccessFile); err != nil {
+		log.Warn("the access file is not private", "error", err)
 	}
 	if err := auth.TokenFileWarning(cfg.TokenFile); err != nil {
 		log.Warn("the token file is not private", "error", err)
@@ -77,7 +77,7 @@ func warn(log *slog.Logger, cfg config.Config) {
 }
 
 // configure reads the configuration; flags override the environment. It also
-// reads the token file, so that a bad one prevents startup (R11).
+// reads the token and access files, so that a bad one prevents startup (R11).
 func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	over := map[string]string{}
 	flagOf := map[string]string{}
@@ -89,8 +89,10 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	}
 	// An empty flag normally clears its variable. Here it is more likely an unset
 	// shell variable, and would silently open the relay.
-	if file, set := over[config.EnvTokenFile]; set && file == "" {
-		return config.Config{}, nameFlag(&config.VariableError{Env: config.EnvTokenFile, Err: errNoTokenFile}, flagOf)
+	for _, env := range []string{config.EnvTokenFile, config.EnvAccess} {
+		if file, set := over[env]; set && file == "" {
+			return config.Config{}, nameFlag(&config.VariableError{Env: env, Err: errNoTokenFile}, flagOf)
+		}
 	}
 	sockets, err := netloop.InheritedListeners(a.variable)
 	if err != nil {
@@ -103,7 +105,7 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 		return a.lookup(name)
 	}, sockets...)
 	if err == nil {
-		_, err = cfg.Tokens()
+		err = cfg.CheckAccess()
 	}
 	for _, name := range cfg.ServiceLinks {
 		if flagOf[name] != "" { // Kubernetes sets no flags

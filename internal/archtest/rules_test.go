@@ -80,6 +80,7 @@ var homes = func() map[string]home {
 		"github.com/mattn/go-isatty":          {code: []string{"cmd/sluice"}},
 		"golang.org/x/term":                   {code: []string{"cmd/sluice"}},
 		"github.com/schollz/progressbar/v3":   {code: []string{"cmd/sluice"}},
+		"github.com/pelletier/go-toml/v2":     {code: []string{"internal/auth"}},
 		"github.com/rivo/uniseg":              {code: []string{"internal/client/render"}},
 		"github.com/tailscale/hujson":         {code: []string{"internal/adapter/install"}},
 		"github.com/go-jose/go-jose/v4":       {code: []string{"internal/auth/signed"}},

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
 // DefaultMaxFleets bounds the fleets of a relay unless the access file does.
@@ -15,8 +17,11 @@ type Access struct {
 	MaxFleets     int                    // including DefaultFleet; 0 for DefaultMaxFleets
 	FleetDefaults FleetLimits            // for every fleet but DefaultFleet
 	Fleets        map[string]FleetLimits // overrides FleetDefaults
+	Issuers       []*signed.Issuer
 
-	grants []tokenGrant
+	grants       []tokenGrant
+	clearTokens  bool     // the file has a token that is not hashed
+	issuerFleets []string // of each issuer; "" for any fleet
 }
 
 // tokenGrant is a token's digest with its grant, not yet issued.
@@ -40,6 +45,9 @@ func (c *Access) Add(token string, spec GrantSpec) error {
 	}
 	return err
 }
+
+// Grants returns the number of grants.
+func (c *Access) Grants() int { return len(c.grants) }
 
 // plainGrant is the grant of AEP_TOKEN and of the lines of AEP_TOKEN_FILE.
 var plainGrant = &Grant{Name: "(plain)", Fleet: DefaultFleet, AllFleets: true, May: AllRights}

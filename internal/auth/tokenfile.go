@@ -31,8 +31,8 @@ var (
 	ErrTokenFileMode  = errors.New("the file's mode lets other users read or change it")
 )
 
-// TokenFileError says what is wrong with a token file. It never holds a
-// token (R15).
+// TokenFileError says what is wrong with a token file or an access file. It
+// never holds a token (R15).
 type TokenFileError struct {
 	Path string
 	Line int // counts from 1; 0 when it is not about one line
@@ -56,20 +56,30 @@ func (e *TokenFileError) Unwrap() error { return e.Err }
 // a pipe cannot be reread and might never end. The error is a
 // [*TokenFileError]. Loops must not call it.
 func ReadTokenFile(path string) ([]string, error) {
+	f, err := openRegular(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // only read from
+	return ReadTokens(path, f)
+}
+
+// openRegular opens a regular file. The error is a [*TokenFileError].
+func openRegular(path string) (*os.File, error) {
 	// Without O_NONBLOCK opening a named pipe would wait for its writer.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, &TokenFileError{Path: path, Err: bare(err)}
 	}
-	defer func() { _ = f.Close() }() // only read from
 	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = ErrTokenFileKind
+	}
 	if err != nil {
+		_ = f.Close() // never used
 		return nil, &TokenFileError{Path: path, Err: bare(err)}
 	}
-	if !info.Mode().IsRegular() {
-		return nil, &TokenFileError{Path: path, Err: ErrTokenFileKind}
-	}
-	return ReadTokens(path, f)
+	return f, nil
 }
 
 // ReadTokens reads the format of [ReadTokenFile] from r. Errors refer to the
@@ -87,9 +97,24 @@ func ReadTokens(name string, r io.Reader) ([]string, error) {
 // container the operator may not control the mode, and there may be no other
 // users. Loops must not call it.
 func TokenFileWarning(path string) error {
-	const othersReadOrWrite, groupWrites = 0o006, 0o020
+	return modeWarning(path, othersRead|othersWrite)
+}
+
+// AccessFileWarning is [TokenFileWarning] for an access file, which others may
+// read if it has only digests of tokens.
+func AccessFileWarning(path string) error {
+	if access, err := ReadAccessFile(path); err == nil && !access.clearTokens {
+		return modeWarning(path, othersWrite)
+	}
+	return TokenFileWarning(path)
+}
+
+// Permission bits. The group may read, but not write.
+const othersRead, othersWrite = 0o004, 0o022
+
+func modeWarning(path string, unwanted fs.FileMode) error {
 	info, err := os.Stat(path)
-	if err != nil || info.Mode().Perm()&(othersReadOrWrite|groupWrites) == 0 {
+	if err != nil || info.Mode().Perm()&unwanted == 0 {
 		return nil
 	}
 	return &TokenFileError{Path: path, Err: fmt.Errorf("%w: %04o", ErrTokenFileMode, info.Mode().Perm())}
@@ -118,13 +143,11 @@ func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 			return nil, 0, ErrTokenFileSize
 		}
 		token := trimSecret(text)
-		switch {
+		switch wrong := checkToken(token); {
 		case len(token) == 0 || token[0] == '#':
 			continue
-		case len(token) > MaxFileTokenBytes:
-			return nil, line, ErrTokenLength
-		case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
-			return nil, line, ErrTokenText
+		case wrong != nil:
+			return nil, line, wrong
 		case len(tokens) == MaxFileTokens:
 			return nil, line, ErrTokenFileCount
 		}
@@ -134,4 +157,15 @@ func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 		return nil, 0, ErrTokenFileEmpty
 	}
 	return tokens, 0, nil
+}
+
+// checkToken fails for a token that a client could not send in a header.
+func checkToken(token string) error {
+	switch {
+	case len(token) > MaxFileTokenBytes:
+		return ErrTokenLength
+	case strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
+		return ErrTokenText
+	}
+	return nil
 }

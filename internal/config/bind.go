@@ -67,8 +67,9 @@ func (c Config) HostCheck() bool { return c.Loopback() && !c.Unix() }
 // machine, which deserves a warning at start (R13).
 func (c Config) Exposed() bool { return !c.HasToken() && !c.Loopback() }
 
-// HasToken reports whether a token or a token file is configured.
-func (c Config) HasToken() bool { return c.Token.IsSet() || c.TokenFile != "" }
+// HasToken reports whether a token, a token file or an access file is
+// configured (R600).
+func (c Config) HasToken() bool { return c.Token.IsSet() || c.TokenFile != "" || c.AccessFile != "" }
 
 // Tokens returns AEP_TOKEN and the current contents of the token file, if set.
 // The error is a [*VariableError] wrapping an [*auth.TokenFileError]. It reads

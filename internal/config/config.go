@@ -44,6 +44,8 @@ type Config struct {
 	// there are no commands; see [Config.HasToken] and [Config.Tokens].
 	Token     Secret
 	TokenFile string
+	// AccessFile is the path of the file of fleets, grants and issuers.
+	AccessFile string
 
 	// BufferEvents is the number of events kept per session, 0 for none.
 	BufferEvents int
@@ -155,6 +157,7 @@ func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Confi
 		Sockets:        sockets,
 		Token:          NewSecret(r.text(EnvToken)),
 		TokenFile:      r.path(EnvTokenFile),
+		AccessFile:     r.path(EnvAccess),
 		BufferEvents:   r.number(EnvBuffer, 10_000, 0, math.MaxInt),
 		MaxSessions:    r.number(EnvMaxSessions, 500, 1, math.MaxInt),
 		MaxBodyBytes:   r.bytes(EnvMaxBody, 16<<20, 1),

@@ -82,6 +82,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		"AEP_TOKEN=t0p", "AEP_BUFFER=1", "AEP_MAX_SESSIONS=2", "AEP_MAX_BODY=3", "AEP_MAX_BATCH=4",
 		"AEP_MAX_FROM=5", "AEP_BUFFER_BYTES=6", "SLUICE_MAX_CONNS=7", "SLUICE_LOOPS=8",
 		"SLUICE_LOG_FORMAT=JSON", "SLUICE_LOG_LEVEL=Warn", "AEP_TOKEN_FILE=/run/tokens", "SLUICE_ADMIN=[::1]:9",
+		"SLUICE_ACCESS=/run/access",
 		"SLUICE_MAX_CONNS_PER_IP=6", "SLUICE_INGEST_RATE=10", "SLUICE_INGEST_BURST=11", "SLUICE_DRAIN=12s",
 		"SLUICE_TRUSTED_PROXIES=10.1.2.3/8,::1", "SLUICE_ACCESS_LOG=On", "SLUICE_SEND_BUFFER=16384", "GOGC=13",
 		"GOMEMLIMIT=14KiB", "SLUICE_PROFILE=edge", "SLUICE_SURFACES= Sync ,aep,AEPWS,sync,Firehose", "SLUICE_DATA=/srv/data",
@@ -121,6 +122,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		Port: 0, Host: "relay.lan", Origins: []string{"https://dash.example", "http://host:8080"},
 		BufferEvents: 1, MaxSessions: 2, MaxBodyBytes: 3, MaxBatchEvents: 4, MaxFrom: 5, BufferBytes: 6,
 		MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
+		AccessFile:    "/run/access",
 		MaxConnsPerIP: 6, IngestRate: 10, IngestBurst: 11, Drain: 12 * time.Second,
 		TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, SendBufferBytes: 16384, GCPercent: 13,
 		MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second, IdleTimeout: 16 * time.Minute,
@@ -334,6 +336,7 @@ func TestListenAddrs(t *testing.T) {
 	f("localhost:0", true, false, "AEP_PORT=0")
 	f("localhost:8787", true, false, "AEP_TOKEN=", "AEP_TOKEN_FILE=", "AEP_HOST=")
 	f(":8787", false, false, "AEP_TOKEN=t")
+	f(":8787", false, false, "SLUICE_ACCESS=/run/access")
 	f(":8787", false, false, "AEP_TOKEN_FILE=/run/tokens")
 	f("0.0.0.0:8787", false, false, "AEP_HOST=0.0.0.0", "AEP_TOKEN_FILE=/run/tokens")
 	f("unix:/run/s", true, false, "AEP_HOST=unix:/run/s", "AEP_PORT=7")

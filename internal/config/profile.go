@@ -40,7 +40,11 @@ const windowBytes = 64 << 20
 // would exceed the memory limit, making the collector run constantly. The relay
 // warns of this at startup.
 func (c Config) MemoryTight() bool {
-	return c.MemoryLimitBytes != NoMemoryLimit && c.BufferEvents > 0 && c.BufferBytes > c.MemoryLimitBytes-windowBytes
+	return c.BufferEvents > 0 && c.exceedsMemory(c.BufferBytes)
+}
+
+func (c Config) exceedsMemory(bufferBytes int64) bool {
+	return c.MemoryLimitBytes != NoMemoryLimit && bufferBytes > c.MemoryLimitBytes-windowBytes
 }
 
 // profile reads the name of a preset and loads its values as defaults.

@@ -15,6 +15,7 @@ const (
 	EnvOrigins     = "AEP_ORIGINS"
 	EnvToken       = "AEP_TOKEN" // the name of the variable, not a token
 	EnvTokenFile   = "AEP_TOKEN_FILE"
+	EnvAccess      = "SLUICE_ACCESS"
 	EnvBuffer      = "AEP_BUFFER"
 	EnvMaxSessions = "AEP_MAX_SESSIONS"
 	EnvMaxBody     = "AEP_MAX_BODY"
@@ -123,6 +124,7 @@ func Variables() []Variable {
 		{EnvOrigins, "origins", "none", func(c *Config) any { return either(c.AnyOrigin, "*", strings.Join(c.Origins, ",")) }, "comma-separated web origins allowed when no token is set, or * for all"},
 		{EnvToken, "", "none", func(c *Config) any { return c.Token }, "shared bearer token; without a token, the relay needs no authentication and refuses commands"},
 		{EnvTokenFile, "token-file", "none", func(c *Config) any { return c.TokenFile }, "file of bearer tokens, one per line; reloaded on SIGHUP"},
+		{EnvAccess, "access", "none", func(c *Config) any { return c.AccessFile }, "TOML file of fleets, grants and token issuers; reloaded when it changes"},
 		{EnvBuffer, "buffer", "10000", func(c *Config) any { return c.BufferEvents }, "maximum events kept for replay per session"},
 		{EnvMaxSessions, "max-sessions", "500", func(c *Config) any { return c.MaxSessions }, "maximum sessions kept for replay"},
 		{EnvMaxBody, "max-body", "16MiB", func(c *Config) any { return c.MaxBodyBytes }, "maximum size of a POST /events body"},

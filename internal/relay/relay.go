@@ -60,6 +60,7 @@ type Relay struct {
 	firehose  *firehoseParts // nil when the surface is off
 	aepws     *aepwsParts    // nil when the surface is off
 	auth      *auth.Auth
+	access    *accessLoader
 	events    *stream.Log
 	buffers   *session.Buffers
 	budget    *serve.Budget
@@ -114,11 +115,10 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 	if err != nil {
 		return nil, err
 	}
-	tokens, err := cfg.Tokens()
-	if err != nil {
+	if r.access, err = newAccessLoader(cfg, log); err != nil {
 		return nil, err
 	}
-	r.auth = auth.New(tokens...)
+	r.auth = r.access.auth
 	r.surface = aep.New(aep.Config{
 		Auth:           r.auth,
 		Guard:          guard,
@@ -240,6 +240,9 @@ func (r *Relay) Start() error {
 		close(r.served)
 	}()
 	go r.reclaim()
+	if r.cfg.AccessFile != "" {
+		go r.watchAccess()
+	}
 	return err
 }
 

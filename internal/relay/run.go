@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/config"
 )
@@ -23,27 +22,12 @@ type Control struct {
 	// Version is the build version, shown by the admin listener and the sync
 	// surface.
 	Version string
-	// Reload signals a SIGHUP, which rereads the token file. Simultaneous
-	// signals are coalesced.
+	// Reload signals a SIGHUP, which rereads the token and access files.
+	// Simultaneous signals are coalesced.
 	Reload <-chan struct{}
 	// Hurry is closed at the second termination signal, to skip the rest of the
 	// shutdown delay and drain window.
 	Hurry <-chan struct{}
-}
-
-// reload reads the token file again and ends the connections whose token is
-// gone. On an error keeping the previous tokens.
-func (r *Relay) reload() {
-	tokens, err := r.cfg.Tokens()
-	if err == nil {
-		err = r.auth.Set(tokens)
-	}
-	if err != nil {
-		r.log.Error("reload failed, keeping the previous tokens", "error", err)
-		return
-	}
-	r.post((*serve.Worker).EndRevoked)
-	r.log.Info("reloaded", "tokens", len(tokens))
 }
 
 // Run serves until ctx ends and then shuts down. It writes the line that says

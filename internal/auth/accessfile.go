@@ -1,0 +1,203 @@
+package auth
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/auth/signed"
+	"github.com/sluice-relay/sluice/internal/units"
+)
+
+// Limits of an access file. Each request is compared with every grant's token.
+const (
+	maxFileGrants = 4096
+	maxMaxFleets  = 65536
+)
+
+// errAccessEmpty keeps a failed write from disconnecting everybody.
+var errAccessEmpty = errors.New("the file is empty; to have no grants, leave a comment in it")
+
+// ReadAccessFile is [ReadAccessText] followed by [ParseAccess].
+func ReadAccessFile(path string) (*Access, error) {
+	text, err := ReadAccessText(path)
+	if err != nil {
+		return nil, err
+	}
+	return ParseAccess(path, text)
+}
+
+// ReadAccessText returns the bytes of an access file. The error is a
+// [*TokenFileError]. Loops must not call it.
+func ReadAccessText(path string) ([]byte, error) {
+	f, err := openRegular(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // only read from
+	text, err := io.ReadAll(io.LimitReader(f, maxTokenFileBytes+1))
+	if len(text) > maxTokenFileBytes {
+		err = ErrTokenFileSize
+	}
+	if err != nil {
+		return nil, &TokenFileError{Path: path, Err: bare(err)}
+	}
+	return text, nil
+}
+
+// ParseAccess parses the text of the access file at path (R601). The error is a
+// [*TokenFileError]. It reads key files, so loops must not call it.
+func ParseAccess(path string, text []byte) (*Access, error) {
+	text = bytes.TrimPrefix(text, []byte(byteOrderMark))
+	if len(bytes.TrimSpace(text)) == 0 {
+		return nil, &TokenFileError{Path: path, Err: errAccessEmpty}
+	}
+	root := parseTOML(text)
+	root.only("max_fleets", "fleet_defaults", "fleet", "grant", "issuer")
+	c := &Access{
+		MaxFleets:     root.number("max_fleets", 1, maxMaxFleets),
+		FleetDefaults: readFleetLimits(root.table("fleet_defaults")),
+		Fleets:        readFleets(root.table("fleet")),
+	}
+	for _, t := range root.tables("grant") {
+		c.readGrant(t)
+	}
+	for _, t := range root.tables("issuer") {
+		c.readIssuer(t, filepath.Dir(path))
+	}
+	if named, most := len(c.namedFleets()), cmp.Or(c.MaxFleets, DefaultMaxFleets); named > most {
+		root.failAt("max_fleets", fmt.Errorf("%d fleets, including %q, are more than %d (max_fleets)", named, DefaultFleet, most))
+	}
+	if root.doc.err != nil {
+		return nil, &TokenFileError{Path: path, Line: root.doc.line, Err: root.doc.err}
+	}
+	return c, nil
+}
+
+func readFleets(t table) map[string]FleetLimits {
+	fleets := map[string]FleetLimits{}
+	for _, name := range t.keys() {
+		if _, ok := t.values[name].(map[string]any); !ok {
+			t.failAt(name, errors.New("a fleet's bounds belong under [fleet.NAME]"))
+		} else if !fleetName.MatchString(name) {
+			t.failAt(name, &FieldError{"fleet", errFleetName})
+		}
+		fleets[name] = readFleetLimits(t.table(name))
+	}
+	return fleets
+}
+
+func readFleetLimits(t table) FleetLimits {
+	t.only("buffer", "max_sessions", "buffer_bytes")
+	limits := FleetLimits{
+		BufferEvents: t.number("buffer", 1, math.MaxInt32),
+		MaxSessions:  t.number("max_sessions", 1, math.MaxInt32),
+	}
+	if size := t.values["buffer_bytes"]; size != nil {
+		var err error
+		if limits.BufferBytes, err = units.ParseSize(fmt.Sprint(size)); err != nil || limits.BufferBytes <= 0 {
+			t.fail("buffer_bytes", `must be a size above 0, such as "64MiB"`)
+		}
+	}
+	return limits
+}
+
+func (c *Access) readGrant(t table) {
+	t.only("name", "token", "token_sha256", "fleet", "may", "filter", "capture", "expires", "max_connections", "events_per_second")
+	g, err := GrantSpec{
+		Name: t.text("name"), Fleet: t.text("fleet"), May: t.texts("may"),
+		Filter: readFilter(t), Capture: t.text("capture"), Expires: t.time("expires"),
+		MaxConnections: t.number("max_connections", 0, math.MaxInt32), EventsPerSecond: t.float("events_per_second"),
+	}.Grant()
+	if wrong, ok := errors.AsType[*FieldError](err); ok {
+		t.failAt(wrong.Field, wrong)
+	}
+	d := readToken(t)
+	if t.doc.err != nil {
+		return
+	}
+	if other := c.grantOf(d); other != nil {
+		t.fail("token", "grant %q has the same token", other.Name)
+	}
+	if len(c.grants) == maxFileGrants {
+		t.failAt("", fmt.Errorf("more than %d grants (fixed limit)", maxFileGrants))
+	}
+	c.grants = append(c.grants, tokenGrant{d, g})
+	c.clearTokens = c.clearTokens || t.values["token"] != nil
+}
+
+// readFilter returns a grant's filter as JSON.
+func readFilter(t table) string {
+	if members, ok := t.values["filter"].(map[string]any); ok && len(members) > 0 {
+		if text, err := json.Marshal(members); err == nil {
+			return string(text)
+		}
+	}
+	return value[string](t, "filter", "a table of attributes, or JSON in a string")
+}
+
+// readToken returns the digest of a grant's token.
+func readToken(t table) (d digest) {
+	token, hashed := t.text("token"), t.text("token_sha256")
+	if (token == "") == (hashed == "") {
+		t.failAt("token", errors.New("a grant needs exactly one of token and token_sha256"))
+	}
+	if hashed == "" {
+		if err := checkToken(token); err != nil {
+			t.failAt("token", err)
+		}
+		return digestOf([]byte(token))
+	}
+	sum, err := hex.DecodeString(hashed)
+	if err != nil || len(sum) != sha256.Size {
+		t.fail("token_sha256", "must be 64 hexadecimal digits")
+		return d
+	}
+	_, _ = binary.Decode(sum, binary.NativeEndian, d[:]) // the size is right
+	if d == digestOf(nil) || d == digestOf([]byte("\n")) {
+		t.fail("token_sha256", "is the digest of an empty token")
+	}
+	return d
+}
+
+// readIssuer adds an issuer, whose key file is relative to dir.
+func (c *Access) readIssuer(t table, dir string) {
+	t.only("keys", "issuer", "audience", "skew", "fleet", "may", "claims", "revoked_ids", "revoked_before")
+	spec := signed.IssuerSpec{
+		Keys: t.text("keys"), Issuer: t.text("issuer"), Audience: t.text("audience"), Skew: t.text("skew"),
+		Fleet: t.text("fleet"), May: t.texts("may"), Claims: map[string]string{},
+		RevokedIDs: t.texts("revoked_ids"), RevokedBefore: t.time("revoked_before"),
+	}
+	for ours, theirs := range t.table("claims").values {
+		spec.Claims[ours], _ = theirs.(string) // NewIssuer refuses ""
+	}
+	switch {
+	case strings.ContainsAny(spec.Keys, "\n{") || strings.Contains(spec.Keys, "-----"):
+		t.fail("keys", "must be a path or an address, not the key itself")
+	case spec.Fleet != "" && !fleetName.MatchString(spec.Fleet):
+		t.fail("fleet", "%w", errFleetName)
+	case t.values["may"] != nil && parseRights(spec.May) == 0:
+		t.fail("may", "must list one or more of %s", strings.Join(rightNames, ", "))
+	}
+	issuer, err := signed.NewIssuer(spec, dir)
+	if err != nil {
+		key, _, _ := strings.Cut(err.Error(), " ") // its errors start with the key
+		t.failAt(strings.TrimSuffix(key, ":"), err)
+		return
+	}
+	if slices.ContainsFunc(c.Issuers, func(other *signed.Issuer) bool { return other.Name() == issuer.Name() }) {
+		t.fail("issuer", "another [[issuer]] has this name; to trust several keys of one issuer, put them in one key file")
+	}
+	c.Issuers = append(c.Issuers, issuer)
+	c.issuerFleets = append(c.issuerFleets, spec.Fleet)
+}

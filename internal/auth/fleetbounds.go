@@ -1,0 +1,58 @@
+package auth
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+)
+
+// namedFleets returns the default fleet and those that the file mentions.
+func (c *Access) namedFleets() map[string]bool {
+	names := map[string]bool{DefaultFleet: true}
+	for name := range c.Fleets {
+		names[name] = true
+	}
+	for _, t := range c.grants {
+		names[t.grant.Fleet] = true
+	}
+	for _, name := range c.issuerFleets {
+		names[cmp.Or(name, DefaultFleet)] = true
+	}
+	return names
+}
+
+// BufferBound returns how many fleets the file's tokens can fill, and how many
+// bytes their replay buffers can then hold. relay has the relay's settings.
+func (c *Access) BufferBound(relay FleetLimits) (fleets int, bytes int64) {
+	add := func(own FleetLimits) {
+		fleets++
+		if cmp.Or(own.BufferEvents, relay.BufferEvents) > 0 {
+			bytes += min(cmp.Or(own.BufferBytes, relay.BufferBytes), math.MaxInt64-bytes)
+		}
+	}
+	for name := range c.namedFleets() {
+		add(c.limits(name))
+	}
+	if slices.Contains(c.issuerFleets, "") {
+		for fleets < cmp.Or(c.MaxFleets, DefaultMaxFleets) {
+			add(c.FleetDefaults)
+		}
+	}
+	return fleets, bytes
+}
+
+// ChangesBounds reports whether c changes the bounds of a fleet that can be in
+// use under old.
+func (c *Access) ChangesBounds(old *Access) bool {
+	names := old.namedFleets()
+	if slices.Contains(old.issuerFleets, "") {
+		maps.Copy(names, c.namedFleets())
+	}
+	for name := range names {
+		if c.limits(name) != old.limits(name) {
+			return true
+		}
+	}
+	return c.FleetDefaults != old.FleetDefaults
+}

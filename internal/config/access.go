@@ -1,0 +1,32 @@
+package config
+
+import "github.com/sluice-relay/sluice/internal/auth"
+
+// CheckAccess reads the token file and the access file, if set, and validates
+// them together. The error is a [*VariableError]. Loops must not call it.
+func (c Config) CheckAccess() error {
+	tokens, err := c.Tokens()
+	if err != nil || c.AccessFile == "" {
+		return err
+	}
+	access, err := auth.ReadAccessFile(c.AccessFile)
+	if err == nil {
+		_, err = auth.New().Load(tokens, access)
+	}
+	if err != nil {
+		return &VariableError{Env: EnvAccess, Err: err}
+	}
+	return nil
+}
+
+// BufferBound returns how many fleets an access file allows for, and how many
+// bytes their replay buffers can hold together.
+func (c Config) BufferBound(access *auth.Access) (fleets int, bytes int64) {
+	return access.BufferBound(auth.FleetLimits{BufferEvents: c.BufferEvents, BufferBytes: c.BufferBytes})
+}
+
+// FleetsTight is [Config.MemoryTight] for all the fleets of an access file.
+func (c Config) FleetsTight(access *auth.Access) bool {
+	_, bytes := c.BufferBound(access)
+	return bytes > 0 && c.exceedsMemory(bytes)
+}
