@@ -17,9 +17,10 @@ const (
 	otherReason = "other"
 )
 
-// Label names. Their values come from the relay or, for hosts, the operator.
+// Label names. Their values come from the relay, the operator or a token issuer.
 var (
 	labelLoop   = []string{"loop"}
+	labelsGrant = []string{"fleet", "grant"}
 	labelReason = []string{"reason"}
 )
 
@@ -45,6 +46,10 @@ func metricsOf(s *Snapshot) scrape {
 	out = addScalars(out, relayScalars, s, nil)
 	out = addDistributions(out, relayDistributions, s, nil)
 	out = addReasons(out, relayReasons, s)
+	for i := range s.Grants {
+		g := &s.Grants[i]
+		out = addScalars(out, grantScalars, g, labelsGrant, g.Fleet, g.Name)
+	}
 	if s.Sync != nil {
 		out = addScalars(out, syncScalars, s.Sync, nil)
 		out = addReasons(out, syncReasons, s.Sync)

@@ -22,7 +22,7 @@ const (
 	maxFilterBytes = 200
 	// maxFilters bounds the filters of one consumer in the JSON form.
 	maxFilters = 16
-	// maxNameBytes bounds a remote address and a kind.
+	// maxNameBytes bounds a remote address, a kind, a fleet and a grant.
 	maxNameBytes = 100
 
 	textFormat = "format must be text or json.\n"
@@ -32,6 +32,8 @@ const (
 type consumerJSON struct {
 	Remote         string   `json:"remote"`
 	Kind           string   `json:"kind"`
+	Fleet          string   `json:"fleet,omitempty"`
+	Grant          string   `json:"grant,omitempty"`
 	Filters        []string `json:"filters"`
 	Subscriptions  int      `json:"subscriptions"`
 	LagEvents      int64    `json:"lag_events"`
@@ -110,6 +112,8 @@ func writeConsumersJSON(w http.ResponseWriter, list []Consumer) {
 		rows[i] = consumerJSON{
 			Remote:         clean(c.Remote, maxNameBytes),
 			Kind:           clean(c.Kind, maxNameBytes),
+			Fleet:          clean(c.Fleet, maxNameBytes),
+			Grant:          clean(c.Grant, maxNameBytes),
 			Filters:        filters,
 			Subscriptions:  len(c.Filters),
 			LagEvents:      c.LagEvents,
@@ -135,13 +139,14 @@ func consumersText(list []Consumer) string {
 	}
 	var b strings.Builder
 	tw := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "REMOTE\tKIND\tLAG_EVENTS\tUNSENT_BYTES\tUNACKED_BYTES\tSHED_EVENTS\tSTALLED\tAGE\tFILTER")
+	fmt.Fprintln(tw, "REMOTE\tKIND\tLAG_EVENTS\tUNSENT_BYTES\tUNACKED_BYTES\tSHED_EVENTS\tSTALLED\tAGE\tFLEET\tGRANT\tFILTER")
 	for i := range list {
 		c := &list[i]
-		fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%d\t%d\t%v\t%v\t%s\n",
+		fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%d\t%d\t%v\t%v\t%s\t%s\t%s\n",
 			clean(c.Remote, maxNameBytes), clean(c.Kind, maxNameBytes),
 			c.LagEvents, c.QueuedBytes, c.UnackedBytes, c.Shed,
-			c.Stalled.Round(time.Second/10), c.Age.Round(time.Second/10), filterText(c.Filters))
+			c.Stalled.Round(time.Second/10), c.Age.Round(time.Second/10),
+			clean(cmp.Or(c.Fleet, "-"), maxNameBytes), clean(cmp.Or(c.Grant, "-"), maxNameBytes), filterText(c.Filters))
 	}
 	_ = tw.Flush() // a Builder does not fail
 	return b.String()

@@ -15,9 +15,9 @@ func TestConsumersText(t *testing.T) {
 	f := serveSource(t, &fakeSource{}, timing{})
 	got := f.get("/consumers")
 	want := "" +
-		"REMOTE          KIND       LAG_EVENTS  UNSENT_BYTES  UNACKED_BYTES  SHED_EVENTS  STALLED  AGE     FILTER\n" +
-		"192.0.2.2:2000  websocket  7           4096          512            3            1.5s     1h0m0s  * | type=slow\n" +
-		"192.0.2.1:1000  sse        0           1             0              0            0s       1m0s    type=quick\n"
+		"REMOTE          KIND       LAG_EVENTS  UNSENT_BYTES  UNACKED_BYTES  SHED_EVENTS  STALLED  AGE     FLEET  GRANT  FILTER\n" +
+		"192.0.2.2:2000  websocket  7           4096          512            3            1.5s     1h0m0s  blue   wall   * | type=slow\n" +
+		"192.0.2.1:1000  sse        0           1             0              0            0s       1m0s    -      -      type=quick\n"
 	if got.status != 200 || got.body != want {
 		t.Errorf("%d\n%s\nwant\n%s", got.status, got.body, want)
 	}
@@ -30,7 +30,7 @@ func TestConsumersJSON(t *testing.T) {
 	f := serveSource(t, &fakeSource{}, timing{})
 	got := f.get("/consumers?format=json")
 	want := `{"consumers":[` +
-		`{"remote":"192.0.2.2:2000","kind":"websocket","filters":["","type=slow"],"subscriptions":2,"lag_events":7,` +
+		`{"remote":"192.0.2.2:2000","kind":"websocket","fleet":"blue","grant":"wall","filters":["","type=slow"],"subscriptions":2,"lag_events":7,` +
 		`"unsent_bytes":4096,"unacked_bytes":512,"shed_events":3,"stalled_seconds":1.5,"age_seconds":3600},` +
 		`{"remote":"192.0.2.1:1000","kind":"sse","filters":["type=quick"],"subscriptions":1,"lag_events":0,` +
 		`"unsent_bytes":1,"unacked_bytes":0,"shed_events":0,"stalled_seconds":0,"age_seconds":60}]}` + "\n"

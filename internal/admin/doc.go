@@ -25,7 +25,7 @@
 //   - ADMIN-2: every request ends: headers, bodies, answers, idle time,
 //     snapshots and profiles have a time limit each.
 //   - ADMIN-3: no label has a value that a client chose; the number of series
-//     is bounded by loops and by maxReasons.
+//     is bounded by loops, maxReasons and [auth.MaxCountedNames].
 //   - ADMIN-4: after Close returned nil no goroutine and no descriptor is left.
 //
 // There is no authentication, so the default address is loopback. [auth.Guard]

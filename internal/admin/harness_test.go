@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/auth"
+
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
@@ -56,6 +58,7 @@ func fullSnapshot() *Snapshot {
 		EventsIn: 108, EventsRefused: 109, Requests: 110, Upgrades: 111, BadRequests: 112,
 		Cuts:        map[string]int64{"hard": 1, "stalled": 2},
 		Disconnects: map[string]int64{"protocol-error": 3, "reset": 0},
+		Grants:      []auth.GrantCounts{{Fleet: "blue", Name: "wall", Counts: [...]int64{31, 32, 33, 34}}},
 		Timeouts:    map[string]int64{"head": 4},
 		Refusals:    map[string]int64{"cap": 5, "rate": 6},
 		Sessions:    113, BufferedEvents: 114, BufferedBytes: 115, LogPosition: 116,
@@ -95,7 +98,7 @@ func fullSnapshot() *Snapshot {
 		Slowest: []Consumer{
 			{Remote: "192.0.2.1:1000", Kind: "sse", Filters: []string{"type=quick"}, QueuedBytes: 1, Age: time.Minute},
 			{
-				Remote: "192.0.2.2:2000", Kind: "websocket", Filters: []string{"", "type=slow"},
+				Remote: "192.0.2.2:2000", Kind: "websocket", Fleet: "blue", Grant: "wall", Filters: []string{"", "type=slow"},
 				LagEvents: 7, QueuedBytes: 4096, UnackedBytes: 512, Shed: 3, Age: time.Hour, Stalled: 1500 * time.Millisecond,
 			},
 		},

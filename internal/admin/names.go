@@ -1,6 +1,10 @@
 package admin
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+)
 
 // The metrics, grouped by type. Names include the unit, and counters end in
 // _total. After a change, go test -update regenerates docs/metrics.md.
@@ -45,14 +49,14 @@ var relayScalars = []scalar[Snapshot]{
 	{"sluice_upgrades_total", "Requests upgraded to a WebSocket.", isCounter, func(s *Snapshot) float64 { return float64(s.Upgrades) }},
 	{"sluice_bad_requests_total", "Requests that were not valid HTTP.", isCounter, func(s *Snapshot) float64 { return float64(s.BadRequests) }},
 
-	{"sluice_sessions", "Sessions kept for replay.", isGauge, func(s *Snapshot) float64 { return float64(s.Sessions) }},
-	{"sluice_sessions_limit", "Maximum sessions kept for replay (AEP_MAX_SESSIONS).", isGauge, func(s *Snapshot) float64 { return float64(s.SessionLimit) }},
+	{"sluice_sessions", "Sessions kept for replay in all fleets.", isGauge, func(s *Snapshot) float64 { return float64(s.Sessions) }},
+	{"sluice_sessions_limit", "Maximum sessions kept for replay: the sum of AEP_MAX_SESSIONS over the fleets in use.", isGauge, func(s *Snapshot) float64 { return float64(s.SessionLimit) }},
 	{"sluice_sessions_evicted_total", "Sessions evicted from replay to make room. This is normal as sessions finish.", isCounter, func(s *Snapshot) float64 { return float64(s.SessionsEvicted) }},
 	{"sluice_sessions_returned_total", "Evicted sessions that were written again. If it grows, raise AEP_MAX_SESSIONS.", isCounter, func(s *Snapshot) float64 { return float64(s.SessionsReturned) }},
 	{"sluice_trimmed_events_total", "Events dropped from replay to stay within AEP_BUFFER_BYTES.", isCounter, func(s *Snapshot) float64 { return float64(s.EventsTrimmed) }},
 	{"sluice_event_id_conflicts_total", "Events that reused an id with other content and are missing from replay.", isCounter, func(s *Snapshot) float64 { return float64(s.IDConflicts) }},
 	{"sluice_buffered_events", "Events kept for replay in all sessions.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedEvents) }},
-	{"sluice_buffered_bytes", "Bytes of the events kept for replay. At AEP_BUFFER_BYTES, old events are dropped.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedBytes) }},
+	{"sluice_buffered_bytes", "Bytes of the events kept for replay in all fleets. A fleet that reaches AEP_BUFFER_BYTES drops its old events.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedBytes) }},
 	{"sluice_log_position", "Position of the next entry in the live log.", isGauge, func(s *Snapshot) float64 { return float64(s.LogPosition) }},
 
 	{"sluice_connections", "Open client connections.", isGauge, func(s *Snapshot) float64 { return float64(s.Connections) }},
@@ -80,6 +84,18 @@ var relayReasons = []byReason[Snapshot]{
 var relayDistributions = []distribution[Snapshot]{
 	{"sluice_consumer_unsent_bytes", "Current backlog in bytes, with one observation per consumer. The counts can decrease.", func(s *Snapshot) *Histogram { return &s.Unsent }},
 	{"sluice_consumer_lag_events", "Current backlog in events, with one observation per consumer. The counts can decrease.", func(s *Snapshot) *Histogram { return &s.Lag }},
+}
+
+// The metrics of one grant have the labels fleet and grant.
+var grantScalars = []scalar[auth.GrantCounts]{
+	{"sluice_grant_published_events_total", "Events accepted from a grant.", isCounter, grantCount(auth.Published)},
+	{"sluice_grant_refusals_total", "Requests, frames and events refused for a grant's rights, filter or limits.", isCounter, grantCount(auth.Refused)},
+	{"sluice_grant_commands_total", "Commands sent with a grant.", isCounter, grantCount(auth.Commands)},
+	{"sluice_grant_connections", "Open streams and WebSockets of a grant.", isGauge, grantCount(auth.Connections)},
+}
+
+func grantCount(kind auth.Counter) func(*auth.GrantCounts) float64 {
+	return func(g *auth.GrantCounts) float64 { return float64(g.Counts[kind]) }
 }
 
 // The metrics of one loop have the label loop.

@@ -3,6 +3,8 @@ package admin
 import (
 	"context"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // Source is the relay as this package sees it. Its methods may be called by
@@ -61,7 +63,7 @@ type Snapshot struct {
 	EventsTrimmed    int64 // events dropped from replay for the byte limit
 	IDConflicts      int64 // events that reused an id with other content
 
-	// State of the buffers now.
+	// State of the buffers now, summed over the fleets.
 	SessionLimit   int    // most session buffers at once
 	Sessions       int    // session buffers held
 	BufferedEvents int64  // events in them
@@ -86,6 +88,9 @@ type Snapshot struct {
 	// bytes and in events.
 	Unsent Histogram
 	Lag    Histogram
+
+	// Grants has one element per fleet and name. Package auth bounds their number.
+	Grants []auth.GrantCounts
 
 	// Sync has the numbers of the sync relay, nil when it is off.
 	Sync *SyncStats
@@ -128,6 +133,8 @@ type Descriptors struct {
 type Consumer struct {
 	Remote string // address of the client, host:port
 	Kind   string // "sse" or "websocket"
+	// Grant and Fleet are "" on a surface without grants. Fleet is "*" for all.
+	Grant, Fleet string
 
 	// Filters are the subscriptions' filters as the client wrote them; "" matches
 	// everything. They never contain a whole query (R15).

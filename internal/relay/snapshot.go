@@ -84,6 +84,7 @@ func (r *Relay) base() *admin.Snapshot {
 		EventsIn:      counters.EventsIn,
 		EventsRefused: counters.EventsRefused,
 		Cuts:          counters.Cuts,
+		Grants:        r.auth.Counts(),
 		Timeouts:      map[string]int64{},
 		Disconnects:   map[string]int64{},
 		Refusals: map[string]int64{
