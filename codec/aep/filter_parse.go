@@ -47,11 +47,13 @@ func ParseFilter(raw []byte) (*Filter, error) {
 			return nil, err
 		}
 	}
-	slices.SortFunc(f.predicates, func(a, b predicate) int {
-		return cmp.Or(cmp.Compare(a.attr, b.attr), strings.Compare(a.name, b.name))
-	})
+	slices.SortFunc(f.predicates, comparePredicates)
 	f.canonical = string(f.appendCanonical(nil))
 	return f, nil
+}
+
+func comparePredicates(a, b predicate) int {
+	return cmp.Or(cmp.Compare(a.attr, b.attr), strings.Compare(a.name, b.name))
 }
 
 // add compiles one member.
