@@ -1,6 +1,9 @@
 package fanout
 
-import "github.com/sluice-relay/sluice/engine/stream"
+import (
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
 
 // Cut is why a member was ended by the engine.
 type Cut uint8
@@ -91,8 +94,16 @@ type Plan struct {
 	All   bool // every session from its earliest entry
 	From  []From
 	Extra []string // sessions from their earliest entry, without a gap frame (R279)
-	// Resume, when set, is used instead of the other fields.
+	// Resume, when set, is used instead of the fields above.
 	Resume *Resume
+
+	// Sources, when set, returns the buffers to replay instead of the Set's: at
+	// least one, all on the Set's log. Subscribe calls it after fixing where live
+	// delivery starts, so buffers created meanwhile are not missed. A position for
+	// a name that several of them know replays each such session whole.
+	Sources func() []*session.Buffers
+	// Permit, when set, hides sessions from gap frames and from Resume.
+	Permit Permit
 }
 
 // From asks for all buffered entries of Session that follow After.

@@ -15,22 +15,25 @@ type task struct {
 	sub   *Sub
 	from  []resume // still to do
 	all   bool
-	shard int            // with all: the next shard to list
+	shard int            // with all: the next shard to list, counted through all sources
 	names []string       // with all: the remaining sessions of the listed shard
 	merge *session.Merge // replayed after the sessions in from
 
-	name   string // of the current session
-	cur    session.Replay
+	sources []*session.Buffers
+	permit  Permit
+	visible map[string]bool // with permit: sessions known to be visible
+
+	cur    resume
 	active bool // cur is in progress
-	// exhausted: the session begins with a gap frame that names earliest.
-	exhausted bool
-	earliest  stream.Sequence
 }
 
-// resume is the replay of one session that was asked for by name.
+// resume is the replay of one session.
 type resume struct {
-	name      string
-	replay    session.Replay
+	buffers *session.Buffers
+	name    string
+	replay  session.Replay
+	after   stream.Sequence // the peer's position; Seq is negative if none is left to answer
+	// exhausted: the session begins with a gap frame that names earliest.
 	exhausted bool
 	earliest  stream.Sequence
 }
@@ -42,16 +45,24 @@ func (m *Member) plan(sub *Sub, p Plan) {
 	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 && p.Resume == nil {
 		return
 	}
-	t := &task{sub: sub}
+	t := &task{sub: sub, permit: p.Permit}
+	if p.Sources != nil {
+		t.sources = p.Sources()
+	} else {
+		t.sources = []*session.Buffers{m.set.buffers}
+	}
+	if p.Permit != nil {
+		t.visible = make(map[string]bool)
+	}
 	if p.Resume != nil {
 		m.planResume(t, p.Resume)
 	} else {
 		t.all = p.All
 		for _, f := range p.From {
-			t.add(m.set.buffers, f, sub.from)
+			t.add(f, sub.from)
 		}
 		for _, name := range p.Extra {
-			t.add(m.set.buffers, From{name, stream.Sequence{Seq: -1}}, sub.from)
+			t.add(From{name, stream.Sequence{Seq: -1}}, sub.from)
 		}
 	}
 	if t.all || len(t.from) > 0 || t.merge != nil {
@@ -63,12 +74,18 @@ func (m *Member) plan(sub *Sub, p Plan) {
 	}
 }
 
-// add adds a session if it has entries to replay or a gap to report.
-func (t *task) add(b *session.Buffers, f From, before stream.Pos) {
-	r := resume{name: f.Session}
-	r.replay, r.exhausted, r.earliest = b.Start(f.Session, f.After, before)
-	if r.exhausted || r.replay != (session.Replay{}) {
-		t.from = append(t.from, r)
+// add adds a session if it has entries to replay or may have a gap to report.
+func (t *task) add(f From, before stream.Pos) {
+	holders := t.holders(f.Session)
+	for _, b := range holders {
+		r := resume{buffers: b, name: f.Session, after: f.After}
+		r.replay, r.exhausted, r.earliest = b.Start(f.Session, f.After, before)
+		if len(holders) > 1 {
+			r.widen(before)
+		}
+		if r.exhausted || r.replay != (session.Replay{}) || t.permit != nil {
+			t.from = append(t.from, r)
+		}
 	}
 }
 
@@ -243,23 +260,20 @@ func (m *Member) replayStep() {
 func (m *Member) nextSession(t *task) bool {
 	switch {
 	case len(t.from) > 0:
-		r := &t.from[0]
-		t.name, t.cur = r.name, r.replay
-		t.exhausted, t.earliest = r.exhausted, r.earliest
-		t.from[0] = resume{}
+		t.cur, t.from[0] = t.from[0], resume{}
 		t.from = t.from[1:]
 	case t.all:
 		for len(t.names) == 0 {
-			if t.shard == session.Shards {
+			if t.shard == len(t.sources)*session.Shards {
 				return false
 			}
-			t.names = m.set.buffers.AppendNames(nil, t.shard)
+			t.names = t.sources[t.shard/session.Shards].AppendNames(nil, t.shard%session.Shards)
 			t.shard++
 		}
 		// A session is read when its turn comes, without a gap frame (R171).
-		t.name = t.names[0]
+		t.cur = resume{buffers: t.sources[(t.shard-1)/session.Shards], name: t.names[0], after: stream.Sequence{Seq: -1}}
 		t.names = t.names[1:]
-		t.cur, _, _ = m.set.buffers.Start(t.name, stream.Sequence{Seq: -1}, t.sub.from)
+		t.cur.replay, _, _ = t.cur.buffers.Start(t.cur.name, t.cur.after, t.sub.from)
 	default:
 		return false
 	}
@@ -271,22 +285,42 @@ func (m *Member) nextSession(t *task) bool {
 // examined.
 func (m *Member) replaySession(t *task, b *Batch) int {
 	room := max(m.set.limits.WindowBytes-len(b.bytes), 1)
-	list, gap, goesOn, done := m.set.buffers.Next(&t.cur, m.set.entries[:0], feedEntries/8, room)
-	switch {
-	case gap: // also covers a gap at the start
-		m.appendGap(b, t.sub, t.name, goesOn)
-	case t.exhausted:
-		m.appendGap(b, t.sub, t.name, t.earliest)
+	list, gap, goesOn, done := t.cur.buffers.Next(&t.cur.replay, m.set.entries[:0], feedEntries/8, room)
+	if gap { // also covers a gap at the start
+		t.cur.exhausted, t.cur.earliest = true, goesOn
 	}
-	t.exhausted = false
+	n := len(list) + m.reportGap(t, b, &t.cur)
 	for _, e := range list {
-		if t.sub.Selector.Match(e.Event) {
-			m.appendEntry(b, e, t.sub, false)
-		}
+		m.replayEntry(t, b, e)
 	}
-	n := len(list)
 	clear(list)
 	m.set.entries = list[:0]
 	t.active = !done
 	return n
+}
+
+// reportGap appends the gap frame that r owes, if any, and returns the cost in
+// entries. A hidden session is answered like an unknown one (R169, R623).
+func (m *Member) reportGap(t *task, b *Batch, r *resume) int {
+	if !r.exhausted && r.after.Seq < 0 {
+		return 0
+	}
+	visible, cost := t.reveals(r.name)
+	switch {
+	case visible && r.exhausted:
+		m.appendGap(b, t.sub, r.name, r.earliest)
+	case !visible && r.after.Seq >= 0:
+		m.appendGap(b, t.sub, r.name, r.after.Next())
+	}
+	r.exhausted, r.after.Seq = false, -1
+	return cost
+}
+
+// replayEntry appends e if the subscription selects it.
+func (m *Member) replayEntry(t *task, b *Batch, e *stream.Entry) {
+	if !t.sub.Selector.Match(e.Event) {
+		return
+	}
+	m.appendEntry(b, e, t.sub, false)
+	t.markVisible(e.Session)
 }

@@ -1,6 +1,9 @@
 package fanout
 
-import "github.com/sluice-relay/sluice/engine/stream"
+import (
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
 
 // Resume continues all sessions in arrival order after one event (R276). If the
 // buffers no longer hold that event, everything held is replayed.
@@ -19,40 +22,41 @@ type Resume struct {
 // planResume fills t, or moves the member back in the log where that still
 // holds all that the peer has missed.
 func (m *Member) planResume(t *task, r *Resume) {
-	buffers, h := m.set.buffers, t.sub.from
-	at := buffers.Locate(r.Last.Session, r.Last.After)
+	at, h := t.locate(r.Last), t.sub.from
 	if at == 0 || at >= h || r.Unordered != nil && r.Unordered(at) {
-		t.merge = buffers.Merge(1, h, r.Sessions)
+		t.merge = session.MergeAll(t.sources, 1, h, r.Sessions)
 		// The peer's position decides more exactly whether this session has a gap.
 		t.merge.Include(r.Last.Session)
-		if _, exhausted, earliest := buffers.Start(r.Last.Session, r.Last.After, h); exhausted {
-			t.from = append(t.from, resume{name: r.Last.Session, exhausted: true, earliest: earliest})
+		t.add(r.Last, h)
+		for i := range t.from {
+			t.from[i].replay = session.Replay{} // the merge delivers the entries
 		}
 		return
 	}
 	// Higher positions of the named session that arrived earlier (R165).
-	t.add(buffers, r.Last, at+1)
+	t.add(r.Last, at+1)
 	// Subscriptions share the cursor, so only a first one may move it back.
 	alone := len(m.subs) == 1 && m.replies.count() == 0 && !m.finite
 	if alone && at+1 >= m.set.log.Oldest() {
 		t.sub.from, m.cursor = at+1, at+1
 		return
 	}
-	t.merge = buffers.Merge(at+1, h, r.Sessions)
+	t.merge = session.MergeAll(t.sources, at+1, h, r.Sessions)
 }
 
 // mergeStep appends the next entry or gap of t.merge and returns its cost in
 // entries.
 func (m *Member) mergeStep(t *task, b *Batch) int {
 	step, ok := t.merge.Next()
+	const scansPerEntry = 32
+	cost := 1 + step.Scanned/scansPerEntry
 	switch {
 	case !ok:
 		t.merge = nil
 	case step.Gap:
-		m.appendGap(b, t.sub, step.Session, step.Earliest)
-	case step.Entry != nil && t.sub.Selector.Match(step.Entry.Event):
-		m.appendEntry(b, step.Entry, t.sub, false)
+		cost += m.reportGap(t, b, &resume{name: step.Session, after: stream.Sequence{Seq: -1}, exhausted: true, earliest: step.Earliest})
+	case step.Entry != nil:
+		m.replayEntry(t, b, step.Entry)
 	}
-	const scansPerEntry = 32
-	return 1 + step.Scanned/scansPerEntry
+	return cost
 }

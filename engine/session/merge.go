@@ -11,13 +11,8 @@ import (
 // Locate returns the log position of the held entry at seq, the earliest if
 // there are several, and 0 if there is none. Any goroutine.
 func (b *Buffers) Locate(session string, seq stream.Sequence) stream.Pos {
-	sh := b.shard(session)
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	if s := sh.sessions[session]; s != nil {
-		for sl := range s.order.equal(seq) {
-			return sl.entry.Pos()
-		}
+	if e := b.Entry(session, seq); e != nil {
+		return e.Pos()
 	}
 	return 0
 }
@@ -38,7 +33,8 @@ func (b *Buffers) Began(session string) stream.Pos {
 // session and no entry, so a reader that stalls pins no events. It belongs to
 // one reader and needs no cleanup.
 type Merge struct {
-	b            *Buffers
+	sources      []*Buffers // the first is being opened
+	sessions     []string   // nil for all
 	from, before stream.Pos
 
 	included string   // opened by Include
@@ -63,6 +59,7 @@ type Step struct {
 
 // cursor tracks one session's remaining entries.
 type cursor struct {
+	shard  *shard
 	name   string
 	next   point // the first to have arrived
 	lowest point // the first to be trimmed (SESSION-3)
@@ -73,18 +70,32 @@ type cursor struct {
 // given sessions or, if there are none, of all. from is at least 1, before at
 // most the log's Next. Any goroutine.
 func (b *Buffers) Merge(from, before stream.Pos, sessions []string) *Merge {
-	m := &Merge{b: b, from: from, before: before}
-	if len(sessions) > 0 {
-		m.names, m.shard = slices.Compact(slices.Sorted(slices.Values(sessions))), Shards
-	}
+	return MergeAll([]*Buffers{b}, from, before, sessions)
+}
+
+// MergeAll is Buffers.Merge over one or more Buffers that share a log. It retains
+// sources.
+func MergeAll(sources []*Buffers, from, before stream.Pos, sessions []string) *Merge {
+	m := &Merge{sessions: slices.Compact(slices.Sorted(slices.Values(sessions))), from: from, before: before}
+	m.begin(sources)
 	return m
+}
+
+// begin prepares to open the sessions of the first source.
+func (m *Merge) begin(sources []*Buffers) {
+	m.sources, m.names, m.shard = sources, m.sessions, 0
+	if len(m.sessions) > 0 {
+		m.shard = Shards
+	}
 }
 
 // Include adds a session without reporting what it has lost so far. Call it at
 // most once, before Next.
 func (m *Merge) Include(session string) {
 	m.included = session
-	m.open(session)
+	for _, b := range m.sources {
+		m.open(b, session)
+	}
 }
 
 // Next does one bounded step, and returns false when nothing is left. Gaps that
@@ -96,12 +107,14 @@ func (m *Merge) Next() (step Step, ok bool) {
 		name := m.names[0]
 		m.names = m.names[1:]
 		if name != m.included || name == "" {
-			step = m.open(name)
+			step = m.open(m.sources[0], name)
 		}
 	case m.shard < Shards:
-		m.names = m.b.shards[m.shard].knownNames()
+		m.names = m.sources[0].shards[m.shard].knownNames()
 		m.shard++
 		step.Scanned = len(m.names)
+	case len(m.sources) > 1:
+		m.begin(m.sources[1:])
 	case len(m.cursors) > 0:
 		step = m.advance()
 	default:
@@ -120,8 +133,8 @@ func (sh *shard) knownNames() []string {
 }
 
 // open adds the cursor of a session and reports what it has already lost.
-func (m *Merge) open(name string) Step {
-	sh := m.b.shard(name)
+func (m *Merge) open(b *Buffers, name string) Step {
+	sh := b.shard(name)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	s := sh.sessions[name]
@@ -136,7 +149,7 @@ func (m *Merge) open(name string) Step {
 	next, lowest, scanned := s.order.arrived(m.from, m.before)
 	if step.Scanned = scanned; next != nil {
 		last := s.order.lastOwed(m.before).Sequence
-		heap.Push(&m.cursors, &cursor{name, pointOf(next), pointOf(lowest), last})
+		heap.Push(&m.cursors, &cursor{sh, name, pointOf(next), pointOf(lowest), last})
 	}
 	return step
 }
@@ -144,7 +157,7 @@ func (m *Merge) open(name string) Step {
 // advance takes the earliest entry of all, unless its session has lost something.
 func (m *Merge) advance() (step Step) {
 	c := m.cursors[0]
-	sh := m.b.shard(c.name)
+	sh := c.shard
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	order := new(ordered)

@@ -1,0 +1,54 @@
+package session
+
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// Knows reports whether a session is held or remembered as evicted. Any
+// goroutine.
+func (b *Buffers) Knows(session string) bool {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	_, evicted := sh.evicted.lookup(session)
+	return evicted || sh.sessions[session] != nil
+}
+
+// Entry returns the held entry at seq, the earliest if there are several, and nil
+// if there is none. Any goroutine.
+func (b *Buffers) Entry(session string, seq stream.Sequence) *stream.Entry {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	if s := sh.sessions[session]; s != nil {
+		for sl := range s.order.equal(seq) {
+			return sl.entry
+		}
+	}
+	return nil
+}
+
+// Contains reports whether one of a session's limit highest entries matches, and
+// how many it tried. match runs under a lock and must not use the buffers. Any
+// goroutine.
+func (b *Buffers) Contains(session string, limit int, match func(stream.Event) bool) (found bool, tried int) {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	s := sh.sessions[session]
+	if s == nil {
+		return false, 0
+	}
+	for _, c := range slices.Backward(s.order.chunks) {
+		for _, sl := range slices.Backward(c.live()) {
+			if found || tried >= limit {
+				return found, tried
+			}
+			found = match(sl.entry.Event)
+			tried++
+		}
+	}
+	return found, tried
+}
