@@ -23,8 +23,8 @@ const patience = time.Minute
 // list of sockets, so that its cost does not grow with their number.
 // Also covers W28.
 func TestR401TargetLocksOneShard(t *testing.T) {
-	s := New(Config{})
-	f := s.fleets.all()[0]
+	s := newRig(t, 1<<20).surface
+	f := new(fleet)
 	want, one, other := &socket{}, &socket{}, &socket{}
 	for i := range 10_000 {
 		f.claims.add(fmt.Sprint("s", i), other)

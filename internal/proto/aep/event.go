@@ -145,6 +145,7 @@ var _ fanout.Selector = selector{}
 
 // Match implements fanout.Selector: the filter sees the event as received
 // (R225).
-func (s selector) Match(ev stream.Event) bool {
-	return s.Filter.Match((*aep.Event)(ev.(*logged)))
+func (s selector) Match(e stream.Event) bool {
+	ev, _ := unwrap(e)
+	return s.Filter.Match(ev)
 }

@@ -10,17 +10,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// defaultMaxFleets applies when Config.MaxFleets is zero.
-const defaultMaxFleets = 256
-
 // fleet is the state that one fleet shares with no other. It is created on first
 // use and lasts until the relay stops. Any goroutine.
 type fleet struct {
 	// Immutable after construction.
 	name    string
+	key     fleetKey
 	buffers *session.Buffers
 
-	claims claims
+	claims    claims
+	replayers replayers
 
 	// Atomic. A connection counts in the fleet that its grant publishes to.
 	streams       atomic.Int64 // live SSE streams
@@ -51,7 +50,7 @@ func (t *fleets) find(name string) *fleet {
 // addLocked lists the fleet before publishers can find it, so that a reader of
 // all fleets misses none that has events.
 func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
-	f := &fleet{name: name, buffers: buffers}
+	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
 	list := append(t.all(), f)
 	t.list.Store(&list)
 	t.byName.Store(name, f)
@@ -69,10 +68,24 @@ func (s *Surface) fleet(name string) (*fleet, error) {
 	if f := s.fleets.find(name); f != nil {
 		return f, nil
 	}
-	if most := cmp.Or(s.cfg.MaxFleets, defaultMaxFleets); len(s.fleets.all()) >= most {
-		return nil, fmt.Errorf("relay would hold more than %d fleets (SLUICE_MAX_FLEETS)", most)
+	if most := s.cfg.Auth.MaxFleets(); len(s.fleets.all()) >= most {
+		return nil, fmt.Errorf("relay would hold more than %d fleets (max_fleets in SLUICE_ACCESS)", most)
 	}
-	return s.fleets.addLocked(name, session.New(s.cfg.Buffers.Config(), s.cfg.Events)), nil
+	return s.fleets.addLocked(name, s.buffersFor(name)), nil
+}
+
+// buffersFor returns the buffers of a new fleet, with the relay's bounds except
+// where the access file sets others.
+func (s *Surface) buffersFor(name string) *session.Buffers {
+	limits := s.cfg.Auth.FleetLimits(name)
+	if name == auth.DefaultFleet && limits == (auth.FleetLimits{}) {
+		return s.cfg.Buffers
+	}
+	cfg := s.cfg.Buffers.Config()
+	cfg.EventsPerSession = cmp.Or(limits.BufferEvents, cfg.EventsPerSession)
+	cfg.Sessions = cmp.Or(limits.MaxSessions, cfg.Sessions)
+	cfg.Bytes = cmp.Or(limits.BufferBytes, cfg.Bytes)
+	return session.New(cfg, s.cfg.Events)
 }
 
 // fleetsOf returns the existing fleets that g sees, oldest first: shared,
@@ -85,6 +98,14 @@ func (s *Surface) fleetsOf(g *auth.Grant) []*fleet {
 		return []*fleet{f}
 	}
 	return nil
+}
+
+// SessionLimit returns the sum of the fleets' session limits. Any goroutine.
+func (s *Surface) SessionLimit() (sessions int) {
+	for _, f := range s.fleets.all() {
+		sessions += f.buffers.SessionLimit()
+	}
+	return sessions
 }
 
 // Buffered returns what the session buffers of all fleets hold. Any goroutine.

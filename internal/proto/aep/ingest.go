@@ -7,11 +7,12 @@ import (
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// ingest appends an admitted event to the log and, if it is an ordinary event,
+// ingest appends an event of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
 func (s *Surface) ingest(f *fleet, ev *aep.Event) bool {
 	e := newEntry(ev)
+	f.mark(e)
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}

@@ -10,7 +10,8 @@ import (
 
 func TestNoisySourceDoesNotHideOtherRefusals(t *testing.T) {
 	var log strings.Builder
-	s := New(Config{Log: slog.New(slog.NewTextHandler(&log, nil))})
+	s := newRig(t, 1<<20).surface
+	s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
 	refuse := func(source string, second int64) {
 		s.logRefusal(sender{source: source}, "http", netip.Addr{}, time.Unix(second, 0), "invalid")
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"hash/maphash"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"time"
 
@@ -49,7 +50,7 @@ type streamRequest struct {
 
 // stream implements GET /stream: refusals come before any output (R270).
 func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
-	req, refusal := s.parseStream(s.worker(x.Worker()), x.Head)
+	req, refusal := s.parseStream(s.worker(x.Worker()), x.Head, grant)
 	if refusal != "" {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return
@@ -63,12 +64,19 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		unavailable(x, err.Error())
 		return
 	}
+	if !grant.Connect() {
+		respond(x, 429, retryFields(time.Second), []byte(grant.ConnectReason()+"\n"))
+		return
+	}
 	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}
 	x.Stream(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
+	if st.peer == nil { // HEAD, or the connection is ending
+		grant.Disconnect()
+	}
 }
 
 // parseStream reads the parameters in the order of R270.
-func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refusal string) {
+func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req streamRequest, refusal string) {
 	get := func(name string) string {
 		v, _ := http1.QueryValue(h.RawQuery, name)
 		return v
@@ -76,6 +84,8 @@ func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refu
 	if req.filter, req.ceiling, refusal = w.parseView(h); refusal != "" {
 		return req, refusal
 	}
+	named := req.filter.Sessions() // only the client's own filter asks for a replay
+	req.filter, req.ceiling = narrow(grant, req.filter, req.ceiling)
 	positions, all, entries, err := aep.ParseFromQuery([]byte(get("from")), s.cfg.MaxFrom)
 	switch {
 	case errors.Is(err, aep.ErrFromTooLarge):
@@ -96,7 +106,7 @@ func (s *Surface) parseStream(w *worker, h *http1.Head) (req streamRequest, refu
 		req.plan = fanout.Plan{Resume: &fanout.Resume{Last: req.plan.From[0], Sessions: req.filter.Sessions()}}
 	}
 	if !req.live && !all {
-		req.plan.Extra = extraSessions(req.filter.Sessions(), positions)
+		req.plan.Extra = extraSessions(named, positions)
 	}
 	return req, ""
 }
@@ -170,12 +180,14 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	}
 	if r := req.plan.Resume; r != nil {
 		r.Unordered = func(at stream.Pos) bool {
-			return st.fleet.mayBeResent(r, at) || st.s.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
+			resent := slices.ContainsFunc(st.s.fleetsOf(st.grant), func(f *fleet) bool { return f.mayBeResent(r, at) })
+			return resent || st.fleet.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
 		}
 	}
-	p.Subscribe(&fanout.Sub{Selector: selector{req.filter}, Form: formOf(req.ceiling, wire)}, req.plan, nil)
+	selects, plan := st.s.confine(st.grant, st.fleet, req.filter, req.plan)
+	p.Subscribe(&fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire)}, plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
-		st.s.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
+		st.fleet.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}
 	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.cfg.Boot, retryMillis()))
 	return st.appendNotice(first, "open", st.s.opened)
@@ -276,6 +288,7 @@ func (st *eventStream) OnDrained() {
 
 // OnClose implements serve.StreamHandler (R281).
 func (st *eventStream) OnClose() {
+	st.grant.Disconnect()
 	if st.live {
 		st.live = false
 		st.fleet.streams.Add(-1)

@@ -108,10 +108,12 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	}
 	ids := id + string(req.IDRaw) // one allocation for both
 	sub := &subscription{idRaw: ids[len(id):], filterBytes: int32(len(req.Filter))}
+	filter, ceiling = narrow(k.grant, filter, ceiling)
+	selects, plan := k.s.confine(k.grant, k.fleet, filter, planOf(positions, all))
 	sub.Sub = fanout.Sub{
-		ID: ids[:len(id)], Selector: selector{filter}, Form: formOf(ceiling, wireSocket), Track: true, Data: sub,
+		ID: ids[:len(id)], Selector: selects, Form: formOf(ceiling, wireSocket), Track: true, Data: sub,
 	}
-	return sub, planOf(positions, all), nil
+	return sub, plan, nil
 }
 
 // onUnsubscribe always replies, even for an unknown id (R326).

@@ -34,7 +34,6 @@ type Config struct {
 	MaxBodyBytes   int64 // of one POST /events
 	MaxBatchEvents int
 	MaxFrom        int
-	MaxFleets      int    // including the default fleet; 0 for 256
 	Boot           string // id of this start (R55)
 	Started        time.Time
 }
@@ -53,7 +52,6 @@ type Surface struct {
 	workers      []*worker
 	fleets       fleets
 	sockets      registry
-	replayers    replayers
 	retention    retention
 	queries      queries
 
@@ -105,7 +103,7 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
-	s.fleets.addLocked(auth.DefaultFleet, cfg.Buffers)
+	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
 	s.retention.init()
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.capabilities = aep.AppendCapabilities(nil, cfg.BufferEvents, cfg.Boot)
