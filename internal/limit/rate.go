@@ -84,6 +84,11 @@ func (r *Rate) cost(n int) time.Duration {
 // loop, only makes the bucket look emptier. It allocates only when the table
 // grows.
 func (r *Rate) Allow(addr netip.Addr, n int, now time.Time) (ok bool, retryAfter time.Duration) {
+	return r.allow(addr, n, now, true)
+}
+
+// allow is Allow, but leaves the events in the bucket unless take is set.
+func (r *Rate) allow(addr netip.Addr, n int, now time.Time, take bool) (ok bool, retryAfter time.Duration) {
 	if r == nil || n <= 0 || !addr.IsValid() {
 		return true, 0
 	}
@@ -99,7 +104,9 @@ func (r *Rate) Allow(addr netip.Addr, n int, now time.Time) (ok bool, retryAfter
 		// A batch larger than the burst needs a full bucket.
 		return false, owed + min(cost, r.refill) - r.refill
 	}
-	b.full = at + owed + cost
+	if take {
+		b.full = at + owed + cost
+	}
 	return true, 0
 }
 
