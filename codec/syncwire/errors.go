@@ -31,6 +31,7 @@ const (
 	TooManyWaiting
 	WritesDisabled
 	Busy
+	RegistrationRefused
 	codeCount
 )
 
@@ -62,6 +63,8 @@ var codes = [codeCount]struct {
 	TooManyWaiting:   {"too_many_waiting", 429},
 	WritesDisabled:   {"writes_disabled", 503},
 	Busy:             {"busy", 503},
+
+	RegistrationRefused: {"registration_refused", 403},
 }
 
 // String returns the code as it appears in an error body.

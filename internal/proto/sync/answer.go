@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
@@ -23,6 +24,9 @@ func storeCodes(c *Config) []storeCode {
 		{syncstore.ErrUnauthorized, syncwire.Unauthorized, "the token is not valid for this owner"},
 		{syncstore.ErrOwnerClosed, syncwire.OwnerClosed, "the owner was closed"},
 		{syncstore.ErrOwnerLimit, syncwire.OwnerLimit, fmt.Sprintf("the relay already has %d owners (MAX_OWNERS)", c.MaxOwners)},
+		{errNoRegistration, syncwire.RegistrationRefused, errNoRegistration.Error()},
+		{errTokenMissing, syncwire.RegistrationRefused, errTokenMissing.Error()},
+		{errTokenWrong, syncwire.RegistrationRefused, errTokenWrong.Error()},
 		{syncstore.ErrQuota, syncwire.QuotaExceeded, fmt.Sprintf("the owner would store more than %d bytes (MAX_OWNER_BYTES)", c.MaxOwnerBytes)},
 		{syncstore.ErrRelayFull, syncwire.RelayFull, fmt.Sprintf("the relay would store more than %d bytes (MAX_TOTAL_BYTES)", c.MaxTotalBytes)},
 		{syncstore.ErrUnknownBlob, syncwire.UnknownBlob, "chunk not found for this owner"},
@@ -142,9 +146,14 @@ func (s *Surface) refuseFault(x *serve.Exchange, fault error) {
 	s.refuse(x, code, fault.Error())
 }
 
-// fail answers with the code for a store error. It logs unexpected errors, but
-// never the request's content (S8).
+// fail answers with the code for a store or quota error. It logs unexpected
+// errors, but never the request's content (S8).
 func (s *Surface) fail(x *serve.Exchange, err error) {
+	if over, ok := errors.AsType[*limit.QuotaError](err); ok {
+		// Not 429, after which a device pauses for five minutes.
+		s.refusedWith(x, syncwire.Busy, with(jsonFields, http1.Field{Name: "Retry-After", Value: over.RetryAfter()}), over.Error())
+		return
+	}
 	for i := range s.storeCodes {
 		if c := &s.storeCodes[i]; errors.Is(err, c.err) {
 			s.refuse(x, c.code, c.message)

@@ -115,6 +115,11 @@ func (s *Surface) putBlob(rq *request) {
 	if !s.withHash(rq) {
 		return
 	}
+	if err := s.uploads.Check(rq.x.ClientAddr(), rq.x.Now()); err != nil {
+		s.fail(rq.x, err)
+		return
+	}
+	rq.auth.Registrar = s.registrar(rq)
 	b := &upload{
 		auth: rq.auth, hash: rq.tail,
 		tooLarge: rq.head.ContentLength > s.cfg.MaxBlobBytes, coded: isEncoded(rq.head),
@@ -199,6 +204,13 @@ func (b *upload) End(*serve.Exchange) {
 
 // verify compares the hash off the loop, and then stores the chunk.
 func (b *upload) verify() {
+	// Only complete uploads count. A device cancels its other uploads when one
+	// is refused, and would otherwise spend its quota without storing anything.
+	if err := b.s.uploads.Take(b.x.ClientAddr(), b.x.Now()); err != nil {
+		b.drop()
+		b.s.fail(b.x, err)
+		return
+	}
 	b.storing = true
 	s, auth, hash, body, l := b.s, b.auth, b.hash, b.body, b.w.Loop()
 	s.job(b.x, func() func(*serve.Exchange) {

@@ -37,6 +37,11 @@ type Config struct {
 	SeqFloor             string        // SEQ_FLOOR: auto, clock or a number (S29)
 	Synchronous          string        // SQLITE_SYNCHRONOUS
 	AdminToken           string        // SYNC_ADMIN_TOKEN, empty for no admin route (S47)
+	Registration         string        // SYNC_REGISTRATION: who may register an owner (S54)
+	RegistrationToken    string        // SYNC_REGISTRATION_TOKEN
+	PushesPerMinute      int           // SYNC_PUSHES_PER_MINUTE: per address, 0 for no limit (S55)
+	UploadsPerMinute     int           // SYNC_UPLOADS_PER_MINUTE, likewise
+	RegistrationsPerHour int           // SYNC_REGISTRATIONS_PER_HOUR, likewise
 	// GroupCount is for benchmarks alone: see syncstore.Config.
 	GroupCount int
 }
@@ -57,6 +62,7 @@ func DefaultConfig() Config {
 		CompactionInterval:   6 * time.Hour,
 		SeqFloor:             "clock",
 		Synchronous:          "FULL",
+		Registration:         RegisterAnyone,
 	}
 }
 
@@ -133,7 +139,7 @@ func (c *Config) Validate(reserved ...string) error {
 			return bad("SYNC_BASE_PATHS", "%q is not a valid base path: %s", base, why)
 		}
 	}
-	return nil
+	return c.validateRegistration()
 }
 
 // validFloor reports whether s is a value of SEQ_FLOOR (S29).

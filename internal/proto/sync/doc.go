@@ -2,8 +2,9 @@
 // codec/syncwire encodes and decodes the bodies, and internal/store/syncstore
 // stores the data and enforces the storage rules.
 //
-// It owns the paths /v1/ and /health, and both under each base path (S2), and
-// decides everything on them: methods, CORS, errors, authentication.
+// It owns the paths /v1/ and /health, and both under each base path (S2) and
+// under /register/TOKEN (S54). It decides everything on them: methods, CORS,
+// errors, authentication.
 //
 // Nothing here blocks a loop. Bodies are parsed on their loop as they arrive,
 // and the store is read in jobs. Writes go to the store's queue, whose writer
@@ -12,8 +13,8 @@
 //
 // Thread rule: Serve is called on the loops; a request, a body and a waiter
 // belong to the loop of their connection. Notify, StopWaiting, Owns and Counters
-// may be called by any goroutine. The one structure shared between loops is the
-// list of waiters, by owner, under one mutex that is held for a walk of one list
+// may be called by any goroutine. Loops share the per-address quotas and the
+// list of waiters, by owner. The list's mutex is held for a walk of one list
 // and never during anything that blocks.
 //
 // Invariants:

@@ -41,9 +41,13 @@ const (
 
 // push handles the request head of POST /v1/events.
 func (s *Surface) push(rq *request) {
+	if err := s.pushes.Take(rq.x.ClientAddr(), rq.x.Now()); err != nil {
+		s.fail(rq.x, err)
+		return
+	}
 	b := &push{oversize: rq.head.ContentLength > s.cfg.MaxPushBytes()}
 	b.begin(s, rq.x)
-	b.auth.Hash = syncwire.TokenHash(rq.token)
+	b.auth = syncstore.Auth{Hash: syncwire.TokenHash(rq.token), Registrar: s.registrar(rq)}
 	b.records.init(&b.bodyState, b.onWritten)
 	b.decoder = b.w.decoder()
 	b.decoder.Reset(syncwire.Limits{MaxEvents: s.cfg.MaxEventsPerPush, MaxEventBytes: s.cfg.MaxEventBytes}, b)

@@ -28,6 +28,8 @@ type request struct {
 	token []byte
 	auth  syncstore.Auth
 	tail  string // the hash of a chunk's path
+
+	registration []byte // the registration token in the path, or nil
 }
 
 var (
@@ -55,21 +57,24 @@ const (
 // Owns reports whether a raw request path belongs to this surface, even if it
 // has no route (S2). Any goroutine.
 func (s *Surface) Owns(path []byte) bool {
-	_, ok := s.trimBasePath(path)
-	return ok
+	rest, _ := s.trimBasePath(path)
+	return rest != nil
 }
 
-// trimBasePath strips the base path from path.
-func (s *Surface) trimBasePath(path []byte) (rest []byte, ok bool) {
-	if own(path) {
-		return path, true
-	}
+// trimBasePath strips the base path and the registration token from path. rest
+// is nil if the path is not this surface's.
+func (s *Surface) trimBasePath(path []byte) (rest, registration []byte) {
 	for _, base := range s.cfg.BasePaths {
-		if rest, found := bytes.CutPrefix(path, []byte(base)); found && own(rest) {
-			return rest, true
+		if after, found := bytes.CutPrefix(path, []byte(base)); found {
+			if rest, registration = cutRegistration(after); own(rest) {
+				return rest, registration
+			}
 		}
 	}
-	return nil, false
+	if rest, registration = cutRegistration(path); own(rest) {
+		return rest, registration
+	}
+	return nil, nil
 }
 
 func own(path []byte) bool {
@@ -105,7 +110,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		x.Respond(&http1.Response{Status: 204, Fields: fields, KeepAlive: true})
 		return
 	}
-	path, _ := s.trimBasePath(h.Path)
+	path, registration := s.trimBasePath(h.Path)
 	r, tail := s.find(path)
 	if r == nil {
 		s.refuse(x, syncwire.NotFound, "no such route")
@@ -117,7 +122,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		s.refusedWith(x, syncwire.MethodNotAllowed, fields, "method not allowed; use one of: "+r.allow)
 		return
 	}
-	rq := &request{x: x, head: h, tail: tail}
+	rq := &request{x: x, head: h, tail: tail, registration: registration}
 	if !r.open {
 		if rq.token = bearer(h); rq.token == nil {
 			s.refuse(x, syncwire.Unauthorized, "a bearer token is needed")

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
 )
 
@@ -58,6 +59,8 @@ type Surface struct {
 	workers    []*worker
 	blank      []byte // as long as the largest chunk, never touched
 
+	pushes, uploads, registrations *limit.Quota // per client address (S55)
+
 	waits waits
 	spool *serve.Budget // spooled bytes of all push bodies
 	lent  *serve.Budget // bytes of responses still being sent
@@ -89,6 +92,10 @@ func New(cfg Config, parts Parts) *Surface {
 		blank: make([]byte, cfg.MaxBlobBytes), spool: serve.NewBudget(spoolBytes),
 		lent: serve.NewBudget(lentBytes),
 	}
+	now := time.Now()
+	s.pushes = limit.NewQuota(cfg.PushesPerMinute, limit.PerMinute, "pushes", "SYNC_PUSHES_PER_MINUTE", now)
+	s.uploads = limit.NewQuota(cfg.UploadsPerMinute, limit.PerMinute, "uploads", "SYNC_UPLOADS_PER_MINUTE", now)
+	s.registrations = limit.NewQuota(cfg.RegistrationsPerHour, limit.PerHour, "new owners", "SYNC_REGISTRATIONS_PER_HOUR", now)
 	s.waits.init(MaxWaiting)
 	return s
 }

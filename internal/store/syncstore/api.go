@@ -130,6 +130,18 @@ type Notice struct {
 type Auth struct {
 	Owner string
 	Hash  string
+	// Registrar is asked if a push or upload names an unknown owner. Nil allows it.
+	Registrar Registrar
+}
+
+// Registrar decides whether a request may register its owner (S54, S55). Its
+// errors become the request's. Its methods must not block.
+type Registrar interface {
+	// Check is the early check of Admit. Any goroutine.
+	Check() error
+	// Register is called by the writer before it inserts the owner, and again if
+	// it retries the request.
+	Register() error
 }
 
 // Event is one envelope of a push, checked by S18. The slice and strings are

@@ -48,8 +48,8 @@ func (w *writer) known(auth Auth) (account, error) {
 	return a, a.check(auth.Hash)
 }
 
-// admit is like known, but registers an unknown owner if the owner limit
-// allows. Pushes and uploads use it (S13, S14).
+// admit is like known, but registers an unknown owner if the owner limit and
+// the Registrar allow. Pushes and uploads use it (S13, S14).
 func (w *writer) admit(auth Auth) (account, error) {
 	a, err := w.known(auth)
 	if !errors.Is(err, ErrUnknownOwner) {
@@ -57,6 +57,11 @@ func (w *writer) admit(auth Auth) (account, error) {
 	}
 	if limit := w.s.cfg.Owners; limit != Unlimited && w.cur.owners >= limit {
 		return a, ErrOwnerLimit
+	}
+	if auth.Registrar != nil {
+		if err := auth.Registrar.Register(); err != nil {
+			return a, err
+		}
 	}
 	w.cur.owners++
 	w.pages += 2

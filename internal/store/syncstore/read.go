@@ -75,7 +75,7 @@ func (s *Store) AuthorizeClose(auth Auth) error {
 
 // Admit is the early check of a push or upload (S16), which the transaction
 // repeats. It accepts an unknown owner that may register. Errors:
-// ErrUnauthorized, ErrOwnerClosed, ErrOwnerLimit.
+// ErrUnauthorized, ErrOwnerClosed, ErrOwnerLimit and the Registrar's.
 func (s *Store) Admit(auth Auth) error {
 	err := s.Authorize(auth)
 	if !errors.Is(err, ErrUnknownOwner) {
@@ -83,6 +83,9 @@ func (s *Store) Admit(auth Auth) error {
 	}
 	if limit := s.cfg.Owners; limit != Unlimited && s.stats.owners.Load() >= limit {
 		return ErrOwnerLimit
+	}
+	if auth.Registrar != nil {
+		return auth.Registrar.Check()
 	}
 	return nil
 }
