@@ -16,6 +16,10 @@ const frameType = "application/vnd.ipld.dag-cbor"
 
 // publish handles the request head of POST /firehose/publish (F52).
 func (s *Surface) publish(x *serve.Exchange, position uint64) {
+	if err := s.frames.Take(x.ClientAddr(), x.Now()); err != nil {
+		s.refuse(x, refusedRate, 429, "RateLimitExceeded", err.Error(), retryField)
+		return
+	}
 	h := x.Head
 	switch contentType := h.Header("Content-Type"); {
 	case len(contentType) > 0 && !bytes.EqualFold(contentType, []byte(frameType)):

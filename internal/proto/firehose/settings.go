@@ -26,6 +26,7 @@ type Settings struct {
 	PersistInterval time.Duration // FIREHOSE_CURSOR_PERSIST_MS (F63)
 	Verify          string        // FIREHOSE_VERIFY: off or structure (F66)
 	WaitForProducer bool          // FIREHOSE_WAIT_FOR_PRODUCER (F40)
+	FramesPerSecond int           // FIREHOSE_FRAMES_PER_SECOND: per address, 0 for no limit (F52)
 }
 
 // Values of Settings.Verify.

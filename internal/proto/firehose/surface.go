@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync/atomic"
+	"time"
 
 	"github.com/bytedance/sonic"
 
@@ -36,6 +37,7 @@ type Surface struct {
 	fields []http1.Field // added to every response (F8)
 	feeds  []*feed       // indexed by loop ID
 	run    uint64        // random: shows a producer that the relay has restarted
+	frames *limit.Quota  // published frames per client address
 
 	// Rate limits of log lines, each with its own lock.
 	refusals, failures limit.Log
@@ -61,11 +63,12 @@ const (
 	refusedToken
 	refusedFrame
 	refusedPublish
+	refusedRate
 	reasons
 )
 
 var reasonNames = [reasons]string{
-	"request", "cursor", "consumers", "not-listening", "token", "frame", "publish",
+	"request", "cursor", "consumers", "not-listening", "token", "frame", "publish", "rate",
 }
 
 // Counters is a snapshot. All fields but Consumers are totals since the start.
@@ -85,6 +88,7 @@ type Counters struct {
 func NewSurface(cfg Settings, parts Parts) *Surface {
 	return &Surface{
 		cfg: cfg, parts: parts, run: rand.Uint64(),
+		frames: limit.NewQuota(cfg.FramesPerSecond, limit.PerSecond, "frames", "FIREHOSE_FRAMES_PER_SECOND", time.Now()),
 		fields: []http1.Field{{Name: "Server", Value: cfg.ServerField()}},
 	}
 }
