@@ -98,7 +98,12 @@ func isNetworkError(err error) bool {
 
 // refusalAdvice says what to do about a relay's answer (D34).
 func refusalAdvice(r *device.Refusal) string {
-	if r.Code == "unknown_blob" {
+	switch r.Code {
+	case "registration_refused":
+		return `ask the relay's operator for a registration URL, and pass it to "sluice device relay add"; your data stays on this device`
+	case "busy":
+		return "nothing is lost, try again later: the next sync continues from here"
+	case "unknown_blob":
 		return `the file was deleted, is not uploaded yet, or was lost by the relay: sync a device that has the file; ` +
 			`if that does not help, run "sluice device relay remove", "relay add" and "sync" there`
 	}

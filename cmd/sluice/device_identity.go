@@ -210,7 +210,7 @@ func (r *deviceRun) checkRelay(url string) error {
 	}
 	if relay.Base.Scheme == "http" && !relay.Local() {
 		r.say("warning: %s is not encrypted: anyone on the network path can see the token, and can close the owner or fill its quota "+
-			"with it, though not read the rows; use https", relay)
+			"with it, though not read the rows; use https", devicestore.MaskURL(url))
 	}
 	return nil
 }

@@ -19,7 +19,10 @@ const deviceRelayHelp = `Manages the relays that the device syncs with:
 
 Every relay gets all data, and one that is down catches up later. A new relay gets
 all current rows at the next sync. These commands do not contact the relays, so
-removing one does not delete its data.`
+removing one does not delete its data.
+
+If a relay needs a registration token, add https://relay.example/register/TOKEN.
+For a relay that is already listed, this only replaces the token.`
 
 func (a *app) deviceRelayCommand() *cli.Command {
 	return &cli.Command{

@@ -1,13 +1,16 @@
 package device
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"path/filepath"
 	"strconv"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
 // RelayURL normalizes a relay's address, so that a device cannot add one relay
@@ -20,7 +23,9 @@ func RelayURL(address string) (string, error) {
 	}
 	r, err := client.New(address, "")
 	if err != nil {
-		return "", err
+		// The error may quote the address.
+		_, masked := client.New(devicestore.MaskURL(address), "")
+		return "", cmp.Or(masked, fmt.Errorf("%w: the registration token has invalid characters", client.ErrURL))
 	}
 	u := *r.Base
 	host, port := strings.ToLower(u.Hostname()), u.Port()
@@ -40,6 +45,32 @@ func RelayURL(address string) (string, error) {
 		u.Host = host
 	}
 	return u.String(), nil
+}
+
+// splitRegistration splits a normalized address into the relay's own address and
+// the registration token, if it has one.
+func splitRegistration(url string) (relay, token string) {
+	if !strings.HasSuffix(devicestore.MaskURL(url), syncwire.RegistrationPrefix+syncwire.MaskedToken) {
+		return url, ""
+	}
+	i := strings.LastIndex(url, syncwire.RegistrationPrefix)
+	return url[:i], url[i+len(syncwire.RegistrationPrefix):]
+}
+
+// findRelay returns the relay with a normalized address, or else one that
+// differs only in its registration token, or else the zero Relay.
+func (d *Device) findRelay(url string) (found devicestore.Relay, err error) {
+	relays, err := d.store.Relays()
+	want, _ := splitRegistration(url)
+	for _, rel := range relays {
+		if rel.URL == url {
+			return rel, nil
+		}
+		if got, _ := splitRegistration(rel.URL); got == want {
+			found = rel
+		}
+	}
+	return found, err
 }
 
 func socketURL(path string) (string, error) {

@@ -16,7 +16,13 @@ import (
 var ErrMissing = errors.New("events are missing")
 
 // Damaged lists the missing events and those whose loss was accepted.
-func (d *Device) Damaged() ([]devicestore.Damaged, error) { return d.store.Damaged() }
+func (d *Device) Damaged() ([]devicestore.Damaged, error) {
+	list, err := d.store.Damaged()
+	for i := range list {
+		list[i].Relay = devicestore.MaskURL(list[i].Relay)
+	}
+	return list, err
+}
 
 // AcceptDamaged gives up on all missing events and returns their number. They
 // are not requested again, but an intact copy that arrives is still applied.

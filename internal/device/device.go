@@ -1,6 +1,7 @@
 package device
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/codec/syncwire"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
 )
 
@@ -135,27 +138,44 @@ func (d *Device) identity() (*synccrypt.Identity, error) {
 }
 
 // AddRelay adds a relay by its http, https or unix URL, as RelayURL spells it:
-// every current row is owed to it (D31). The errors are client.ErrURL and
+// every current row is owed to it (D31). A known relay only gets the URL's new
+// registration token (D56). The errors are client.ErrURL and
 // devicestore.ErrRelayExists.
 func (d *Device) AddRelay(url string) error {
 	url, err := RelayURL(url)
 	if err != nil {
 		return err
 	}
-	if _, err = d.store.AddRelay(url); err == nil {
+	known, err := d.findRelay(url)
+	switch _, token := splitRegistration(url); {
+	case err != nil:
+	case token == syncwire.MaskedToken:
+		err = fmt.Errorf("%w: replace %s with the registration token", client.ErrURL, token)
+	case known.URL == "":
+		_, err = d.store.AddRelay(url)
+	case known.URL == url || token == "":
+		err = fmt.Errorf("%w: %s", devicestore.ErrRelayExists, known.Name())
+	default:
+		err = d.store.SetRelayURL(known.ID, url)
+	}
+	if err == nil {
 		d.wrote()
 	}
 	return err
 }
 
-// RemoveRelay forgets a relay and all that was owed to it. The errors are
-// client.ErrURL and devicestore.ErrNoRelay.
+// RemoveRelay forgets a relay and all that was owed to it. url needs no
+// registration token. The errors are client.ErrURL and devicestore.ErrNoRelay.
 func (d *Device) RemoveRelay(url string) error {
 	url, err := RelayURL(url)
 	if err != nil {
 		return err
 	}
-	err = d.store.RemoveRelay(url)
+	known, err := d.findRelay(url)
+	if err != nil {
+		return err
+	}
+	err = d.store.RemoveRelay(cmp.Or(known.URL, url))
 	d.wrote()
 	return err
 }

@@ -280,7 +280,7 @@ func (f *fetcher) recordFailure(s *source, i int, err error) error {
 	}
 	switch {
 	case bad:
-		f.d.o.Log.Warn("a relay returned an invalid chunk", "relay", s.relay.URL, "blob", f.m.BlobID, "index", i, "hash", chunk.Hash, "err", err)
+		f.d.o.Log.Warn("a relay returned an invalid chunk", "relay", s.relay.Name(), "blob", f.m.BlobID, "index", i, "hash", chunk.Hash, "err", err)
 		if err := f.d.store.Refuse(s.relay.ID, devicestore.Refusal{Reason: reasonBadChunk, Event: fmt.Sprintf("%s#%d", chunk.Hash, i)}); err != nil {
 			f.d.o.Log.Warn("cannot record a refused chunk", "err", err)
 		}
@@ -289,7 +289,7 @@ func (f *fetcher) recordFailure(s *source, i int, err error) error {
 			s.gone.Store(true)
 		}
 	}
-	return &ChunkError{Blob: f.m.BlobID, Index: i, Hash: chunk.Hash, Relay: s.relay.URL, Err: err}
+	return &ChunkError{Blob: f.m.BlobID, Index: i, Hash: chunk.Hash, Relay: s.relay.Name(), Err: err}
 }
 
 // stream writes and verifies the blob. It downloads locally damaged chunks

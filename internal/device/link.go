@@ -48,8 +48,8 @@ func (d *Device) newLink(rel devicestore.Relay, explicit bool, progress func(Pro
 		progress = func(Progress) {}
 	}
 	return &link{
-		d: d, relay: rel.ID, url: rel.URL, explicit: explicit, progress: progress, sealed: func() {},
-		report: RelayReport{Relay: rel.URL},
+		d: d, relay: rel.ID, url: rel.Name(), explicit: explicit, progress: progress, sealed: func() {},
+		report: RelayReport{Relay: rel.Name()},
 	}
 }
 

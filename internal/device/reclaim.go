@@ -121,7 +121,7 @@ type collector struct {
 func (f *follower) collect(ctx context.Context, rel devicestore.Relay, p *relaySignals) {
 	c := collector{f: f, link: f.d.newLink(rel, false, nil)}
 	c.link.sealed = func() { poke(f.sealed) }
-	failure := errorLog{what: "cannot free space", relay: rel.URL}
+	failure := errorLog{what: "cannot free space", relay: rel.Name()}
 	for {
 		pause, err := c.once(ctx, p)
 		wake := p.free

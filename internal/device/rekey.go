@@ -199,7 +199,7 @@ func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
 			continue
 		}
 		if err := d.closeOld(ctx, relay.ID, relay.URL, old); err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", relay.URL, err))
+			failed = append(failed, fmt.Errorf("%s: %w", relay.Name(), err))
 		}
 	}
 	if err := errors.Join(failed...); err != nil && (!o.Force || ctx.Err() != nil) {
@@ -273,7 +273,7 @@ func (d *Device) forgetOld(old *synccrypt.Identity, force bool) error {
 			return err
 		}
 		if len(owners) > 0 {
-			waiting = append(waiting, relay.URL)
+			waiting = append(waiting, relay.Name())
 		}
 		for _, owner := range owners {
 			if !force {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/termsafe"
 )
@@ -116,6 +117,10 @@ func (r *remote) refusal(resp *http.Response) *Refusal {
 	if json.Unmarshal(text, &body) == nil {
 		if len(body.Error) <= 64 && strings.Trim(body.Error, "abcdefghijklmnopqrstuvwxyz_") == "" {
 			f.Code = body.Error
+		}
+		if _, token := splitRegistration(r.relay.Base.String()); token != "" {
+			// A proxy may repeat the path.
+			body.Message = strings.ReplaceAll(body.Message, "/"+token+"/", "/"+syncwire.MaskedToken+"/")
 		}
 		f.Message = printable(withoutToken(body.Message, r.id))
 	}

@@ -99,7 +99,7 @@ func (d *Device) Status() (Status, error) {
 	}
 	for _, rel := range relays {
 		r := RelayStatus{
-			URL: rel.URL, State: d.state(rel, &s), Owed: rel.Owed, Unseen: rel.Unseen, Blobs: rel.Blobs,
+			URL: rel.Name(), State: d.state(rel, &s), Owed: rel.Owed, Unseen: rel.Unseen, Blobs: rel.Blobs,
 			Push: rel.Push, Pull: rel.Pull, BlobPause: d.blobLane(rel.ID), SyncedAt: rel.SyncedAt, Reseeds: rel.Reseeds,
 			UsedBytes: rel.UsedBytes, QuotaBytes: rel.QuotaBytes, Missing: rel.Missing,
 		}

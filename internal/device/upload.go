@@ -62,7 +62,7 @@ func (d *Device) deliverBlobs(ctx context.Context, r *remote, relay devicestore.
 			}
 			delivered++
 			if progress != nil {
-				progress(Progress{Relay: relay.URL, Phase: "blobs", Done: delivered, Total: max(relay.Blobs, delivered)})
+				progress(Progress{Relay: relay.Name(), Phase: "blobs", Done: delivered, Total: max(relay.Blobs, delivered)})
 			}
 		}
 		if delivered == before || len(owed) < owedBlobs {

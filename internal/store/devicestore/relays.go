@@ -102,8 +102,8 @@ func haveRelay(c *sqldb.Conn, id int64) error {
 // and every blob. Errors: ErrRelayExists, ErrTooMany beyond MaxRelays,
 // ErrInvalid.
 func (s *Store) AddRelay(url string) (Relay, error) {
-	if url == "" || len(url) > maxURLBytes {
-		return Relay{}, fmt.Errorf("%w: relay address of %d bytes", ErrInvalid, len(url))
+	if err := checkURL(url); err != nil {
+		return Relay{}, err
 	}
 	var id int64
 	err := s.write(func(t *tx) error {
@@ -112,7 +112,7 @@ func (s *Store) AddRelay(url string) (Relay, error) {
 			return err
 		}
 		if n > 0 {
-			return fmt.Errorf("%w: %s", ErrRelayExists, url)
+			return fmt.Errorf("%w: %s", ErrRelayExists, MaskURL(url))
 		}
 		if len(t.relays) >= MaxRelays {
 			return fmt.Errorf("%w: %d relays", ErrTooMany, MaxRelays)
@@ -131,6 +131,22 @@ func (s *Store) AddRelay(url string) (Relay, error) {
 		return Relay{}, err
 	}
 	return s.Relay(id)
+}
+
+// SetRelayURL changes a relay's address and keeps its state. Errors: ErrNoRelay,
+// ErrInvalid.
+func (s *Store) SetRelayURL(relay int64, url string) error {
+	if err := checkURL(url); err != nil {
+		return err
+	}
+	return s.set(relay, "url = ?", url)
+}
+
+func checkURL(url string) error {
+	if url == "" || len(url) > maxURLBytes {
+		return fmt.Errorf("%w: relay address of %d bytes", ErrInvalid, len(url))
+	}
+	return nil
 }
 
 // seedRelay owes the relay all rows, deferred events and blobs.
@@ -157,7 +173,7 @@ func (s *Store) RemoveRelay(url string) error {
 	return s.write(func(t *tx) error {
 		id, err := t.Int("SELECT id FROM relays WHERE url = ?", url)
 		if errors.Is(err, sql.ErrNoRows) {
-			return fmt.Errorf("%w: %s", ErrNoRelay, url)
+			return fmt.Errorf("%w: %s", ErrNoRelay, MaskURL(url))
 		}
 		if err != nil {
 			return err
