@@ -87,8 +87,9 @@ type Config struct {
 	DataSet bool
 	// Sync holds the sync settings. Its admin route exists only if SyncAdminToken
 	// is set (S47).
-	Sync           sync.Config
-	SyncAdminToken Secret
+	Sync                  sync.Config
+	SyncAdminToken        Secret
+	SyncRegistrationToken Secret
 
 	// Firehose holds the firehose settings. Its publish and admin routes exist
 	// only if their tokens are set (F52, F70).
@@ -178,7 +179,7 @@ func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Confi
 	c.Data = cmp.Or(r.path(EnvData), defaultData)
 	c.DataSet = r.text(EnvData) != ""
 	c.AEPWS, c.AEPWSToken = r.aepws()
-	c.Sync, c.SyncAdminToken = r.sync(c.AEPWS.Path)
+	c.Sync, c.SyncAdminToken, c.SyncRegistrationToken = r.sync(c.AEPWS.Path)
 	c.Firehose, c.FirehosePublishToken, c.FirehoseAdminToken = r.firehose()
 	c.Origins, c.AnyOrigin = r.origins(EnvOrigins)
 	c.MaxFrom = r.number(EnvMaxFrom, c.MaxSessions, 0, math.MaxInt)

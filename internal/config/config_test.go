@@ -90,7 +90,8 @@ func TestEveryVariableIsRead(t *testing.T) {
 		"MAX_OWNER_BYTES=1", "MAX_EVENTS_PER_PUSH=2", "MAX_EVENT_BYTES=3", "MAX_BLOB_BYTES=4", "MAX_EVENTS_PER_PULL=6",
 		"DEFAULT_EVENTS_PER_PULL=5", "MAX_PULL_BYTES=7", "MAX_STREAMS_PER_COMPACT=8", "MAX_TOTAL_BYTES=9", "MAX_OWNERS=10",
 		"WRITES_DISABLED=1", "COMPACTION_INTERVAL_MS=11", "SYNC_BASE_PATHS=/v2, /b", "SEQ_FLOOR=Clock",
-		"SQLITE_SYNCHRONOUS=normal", "SYNC_ADMIN_TOKEN=adm1n",
+		"SQLITE_SYNCHRONOUS=normal", "SYNC_ADMIN_TOKEN=adm1n", "SYNC_REGISTRATION=Nobody",
+		"SYNC_REGISTRATIONS_PER_HOUR=1", "SYNC_PUSHES_PER_MINUTE=2", "SYNC_UPLOADS_PER_MINUTE=3", "FIREHOSE_FRAMES_PER_SECOND=4",
 		"FIREHOSE_REPLAY_FRAMES=1", "FIREHOSE_REPLAY_BYTES=2", "FIREHOSE_SYNC_INTERVAL_MS=3", "FIREHOSE_SEQ_FLOOR=4",
 		"FIREHOSE_SEQ_RESERVE=5", "FIREHOSE_MAX_CONSUMERS=6", "FIREHOSE_WRITE_TIMEOUT_MS=7", "FIREHOSE_PING_MS=8",
 		"FIREHOSE_MAX_FRAME_BYTES=1024", "FIREHOSE_SERVER_HEADER=x", "FIREHOSE_PUBLISH_TOKEN=p",
@@ -132,9 +133,10 @@ func TestEveryVariableIsRead(t *testing.T) {
 			DefaultEventsPerPull: 5, MaxPullBytes: 7, MaxStreamsPerCompact: 8, MaxTotalBytes: 9, MaxOwners: 10,
 			WritesDisabled: true, CompactionInterval: 11 * time.Millisecond, BasePaths: []string{"/v2", "/b"},
 			SeqFloor: "clock", Synchronous: "NORMAL",
+			Registration: "nobody", RegistrationsPerHour: 1, PushesPerMinute: 2, UploadsPerMinute: 3,
 		},
 		Firehose: firehose.Settings{
-			ReplayFrames: 1, ReplayBytes: 2, SyncInterval: 3 * time.Millisecond, FloorMode: firehose.FloorNumber, Floor: 4,
+			ReplayFrames: 1, ReplayBytes: 2, SyncInterval: 3 * time.Millisecond, FloorMode: firehose.FloorNumber, Floor: 4, FramesPerSecond: 4,
 			Reserve: 5, MaxConsumers: 6, WriteTimeout: 7 * time.Millisecond, PingInterval: 8 * time.Millisecond,
 			MaxFrameBytes: 1024, Server: "x", Upstreams: []string{"a.example", "ws://localhost:2583"},
 			PersistInterval: 9 * time.Millisecond, Verify: "off", WaitForProducer: true,
@@ -358,7 +360,7 @@ func TestVariablesMatchValues(t *testing.T) {
 			t.Errorf("%s: default is said to be %s and is %s", v.Env, v.Default, v.Value(&c))
 		}
 		flagless := slices.Contains([]string{
-			EnvToken, EnvSyncAdmin, EnvPublishToken, EnvFirehoseAdmin, EnvAEPWSToken, EnvGCPercent, EnvMemoryLimit,
+			EnvToken, EnvSyncAdmin, EnvRegistrationToken, EnvPublishToken, EnvFirehoseAdmin, EnvAEPWSToken, EnvGCPercent, EnvMemoryLimit,
 		}, v.Env)
 		if (v.Flag == "") != flagless {
 			t.Errorf("%s: flag %q; secrets and Go's own have none, all others have one", v.Env, v.Flag)

@@ -20,10 +20,8 @@ func (c Config) checkEffect(r *reader) {
 	switch {
 	case c.MaxConns > 0 && c.MaxConnsPerIP > c.MaxConns:
 		refuse(EnvConnsPerIP, fmt.Sprintf("%d is more than the %d connections of %s", c.MaxConnsPerIP, c.MaxConns, EnvMaxConns))
-	case c.MaxConnsPerIP > 0 && c.Unix() && !trustsUnix:
-		refuse(EnvConnsPerIP, noAddress)
-	case c.IngestRate > 0 && c.Unix() && !trustsUnix:
-		refuse(EnvIngestRate, noAddress)
+	case c.addressLimit() != "" && c.Unix() && !trustsUnix:
+		refuse(c.addressLimit(), noAddress)
 	case c.IngestRate > 0 && c.IngestBurst == 0:
 		r.fail(EnvIngestBurst, fmt.Errorf("\"0\" is %w: at least 1 with %s", ErrRange, EnvIngestRate))
 	case c.IngestRate == 0 && c.IngestBurst > 0:
@@ -33,4 +31,23 @@ func (c Config) checkEffect(r *reader) {
 	case trustsUnix && !slices.ContainsFunc(c.ListenAddrs(), isUnix):
 		refuse(EnvProxies, "the list contains unix, but the relay does not listen on a Unix socket")
 	}
+}
+
+// addressLimit returns the name of the first per-address limit that is set, or "".
+func (c Config) addressLimit() string {
+	switch {
+	case c.MaxConnsPerIP > 0:
+		return EnvConnsPerIP
+	case c.IngestRate > 0:
+		return EnvIngestRate
+	case c.Sync.RegistrationsPerHour > 0:
+		return EnvRegistrationRate
+	case c.Sync.PushesPerMinute > 0:
+		return EnvPushRate
+	case c.Sync.UploadsPerMinute > 0:
+		return EnvUploadRate
+	case c.Firehose.FramesPerSecond > 0:
+		return EnvFrameRate
+	}
+	return ""
 }

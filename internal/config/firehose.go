@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/limit"
 	proto "github.com/sluice-relay/sluice/internal/proto/firehose"
 	"github.com/sluice-relay/sluice/internal/upstream"
 )
@@ -56,6 +57,7 @@ func (r *reader) firehose() (c proto.Settings, publish, admin Secret) {
 	c.Upstreams = r.upstreams(EnvUpstreams)
 	c.PersistInterval = millis(EnvCursorPersist, c.PersistInterval)
 	c.Verify = r.choice(EnvVerify, proto.VerifyStructure, proto.VerifyOff)
+	c.FramesPerSecond = r.number(EnvFrameRate, 0, 0, limit.MaxRate)
 	publish = r.bearer(EnvPublishToken)
 	c.WaitForProducer = r.choice(EnvWaitForProducer, "0", "1") == "1"
 	if c.WaitForProducer && publish.Reveal() == "" {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/proto/sync"
 )
 
@@ -57,9 +58,9 @@ func (r *reader) surfaces(env string) (list []string, named bool) {
 // sync reads the sync settings (its contract, section 1). Base paths must avoid
 // aepwsPath and reservedPaths.
 //
-// The token is returned separately, so that printing the settings cannot leak
-// it.
-func (r *reader) sync(aepwsPath string) (c sync.Config, adminToken Secret) {
+// The tokens are returned separately, so that printing the settings cannot leak
+// them.
+func (r *reader) sync(aepwsPath string) (c sync.Config, admin, registration Secret) {
 	c = sync.DefaultConfig()
 	c.MaxOwnerBytes = r.bytes(EnvMaxOwnerBytes, c.MaxOwnerBytes, 1)
 	c.MaxEventsPerPush = r.number(EnvMaxEventsPerPush, c.MaxEventsPerPush, 1, math.MaxInt)
@@ -84,10 +85,19 @@ func (r *reader) sync(aepwsPath string) (c sync.Config, adminToken Secret) {
 	}
 	c.Synchronous = strings.ToUpper(r.choice(EnvSynchronous, "full", "off", "normal", "extra"))
 	c.AdminToken = r.text(EnvSyncAdmin)
+	c.RegistrationToken = r.text(EnvRegistrationToken)
+	modes := []string{sync.RegisterAnyone, sync.RegisterNobody, sync.RegisterToken}
+	if c.RegistrationToken != "" {
+		slices.Reverse(modes) // the first is the default
+	}
+	c.Registration = r.choice(EnvRegistration, modes...)
+	c.RegistrationsPerHour = r.number(EnvRegistrationRate, 0, 0, limit.MaxRate)
+	c.PushesPerMinute = r.number(EnvPushRate, 0, 0, limit.MaxRate)
+	c.UploadsPerMinute = r.number(EnvUploadRate, 0, 0, limit.MaxRate)
 	if bad, ok := errors.AsType[*sync.SettingError](c.Validate(append(slices.Clone(reservedPaths), aepwsPath)...)); ok {
 		r.fail(bad.Name, errors.New(bad.Reason))
 	}
-	adminToken = NewSecret(c.AdminToken)
-	c.AdminToken = ""
-	return c, adminToken
+	admin, registration = NewSecret(c.AdminToken), NewSecret(c.RegistrationToken)
+	c.AdminToken, c.RegistrationToken = "", ""
+	return c, admin, registration
 }

@@ -61,6 +61,12 @@ const (
 	EnvSeqFloor         = "SEQ_FLOOR"
 	EnvSynchronous      = "SQLITE_SYNCHRONOUS"
 	EnvSyncAdmin        = "SYNC_ADMIN_TOKEN" // the name of the variable, not a token
+
+	EnvRegistration      = "SYNC_REGISTRATION"
+	EnvRegistrationToken = "SYNC_REGISTRATION_TOKEN" // the name of the variable, not a token
+	EnvRegistrationRate  = "SYNC_REGISTRATIONS_PER_HOUR"
+	EnvPushRate          = "SYNC_PUSHES_PER_MINUTE"
+	EnvUploadRate        = "SYNC_UPLOADS_PER_MINUTE"
 )
 
 // Names of the firehose's variables, as its contract defines them (section 1).
@@ -76,6 +82,7 @@ const (
 	EnvMaxFrameBytes = "FIREHOSE_MAX_FRAME_BYTES"
 	EnvServerHeader  = "FIREHOSE_SERVER_HEADER"
 	EnvPublishToken  = "FIREHOSE_PUBLISH_TOKEN" // the name of the variable, not a token
+	EnvFrameRate     = "FIREHOSE_FRAMES_PER_SECOND"
 	EnvUpstreams     = "FIREHOSE_UPSTREAMS"
 	EnvCursorPersist = "FIREHOSE_CURSOR_PERSIST_MS"
 	EnvVerify        = "FIREHOSE_VERIFY"
@@ -166,6 +173,11 @@ func Variables() []Variable {
 		{EnvSeqFloor, "seq-floor", "clock", func(c *Config) any { return c.Sync.SeqFloor }, "sync: where event numbers start: clock, auto (a new store counts from 1) or a number"},
 		{EnvSynchronous, "sqlite-synchronous", "FULL", func(c *Config) any { return c.Sync.Synchronous }, "sync: durability of commits: OFF, NORMAL, FULL or EXTRA; below FULL, a power cut can lose acknowledged events"},
 		{EnvSyncAdmin, "", "none", func(c *Config) any { return c.SyncAdminToken }, "sync: bearer token that enables POST /v1/admin/compact"},
+		{EnvRegistration, "sync-registration", "anyone, or token if one is set", func(c *Config) any { return c.Sync.Registration }, "sync: who may register an owner: anyone, token or nobody"},
+		{EnvRegistrationToken, "", "none", func(c *Config) any { return c.SyncRegistrationToken }, "sync: token that new owners need, as /register/TOKEN at the end of the relay's URL"},
+		{EnvRegistrationRate, "sync-registrations-per-hour", "0", func(c *Config) any { return c.Sync.RegistrationsPerHour }, "sync: maximum new owners per hour per client address; 0 means no limit"},
+		{EnvPushRate, "sync-pushes-per-minute", "0", func(c *Config) any { return c.Sync.PushesPerMinute }, "sync: maximum pushes per minute per client address; 0 means no limit"},
+		{EnvUploadRate, "sync-uploads-per-minute", "0", func(c *Config) any { return c.Sync.UploadsPerMinute }, "sync: maximum chunk uploads per minute per client address; 0 means no limit"},
 		{EnvReplayFrames, "firehose-replay-frames", "65536", func(c *Config) any { return c.Firehose.ReplayFrames }, "firehose: frames kept for replay; up to twice as many while a slow consumer needs them"},
 		{EnvReplayBytes, "firehose-replay-bytes", "128MiB", func(c *Config) any { return c.Firehose.ReplayBytes }, "firehose: total size of the frames kept for replay; up to twice as much while a slow consumer needs them"},
 		{EnvSyncInterval, "firehose-sync-interval-ms", "100ms", func(c *Config) any { return c.Firehose.SyncInterval.Milliseconds() }, "firehose: interval between syncs of an in-process producer's log; no effect on publishing over HTTP"},
@@ -177,6 +189,7 @@ func Variables() []Variable {
 		{EnvMaxFrameBytes, "firehose-max-frame-bytes", "5MB", func(c *Config) any { return c.Firehose.MaxFrameBytes }, "firehose: maximum size of a frame, received or sent"},
 		{EnvServerHeader, "firehose-server-header", "automatic", func(c *Config) any { return c.Firehose.Server }, "firehose: value of the Server header; the default contains atproto-relay only if there are upstream hosts"},
 		{EnvPublishToken, "", "none", func(c *Config) any { return c.FirehosePublishToken }, "firehose: bearer token that enables the producer's routes, such as POST /firehose/publish"},
+		{EnvFrameRate, "firehose-frames-per-second", "0", func(c *Config) any { return c.Firehose.FramesPerSecond }, "firehose: maximum published frames per second per client address; 0 means no limit"},
 		{EnvUpstreams, "firehose-upstreams", "none", func(c *Config) any { return c.Firehose.Upstreams }, "firehose: comma-separated upstream hosts to follow: host, wss://host or ws://localhost:port"},
 		{EnvCursorPersist, "firehose-cursor-persist-ms", "4s", func(c *Config) any { return c.Firehose.PersistInterval.Milliseconds() }, "firehose: time between saves of upstream cursors and revisions"},
 		{EnvVerify, "firehose-verify", "structure", func(c *Config) any { return c.Firehose.Verify }, "firehose: how to check published and upstream commits: structure (their blocks) or off (only the framing)"},

@@ -23,6 +23,7 @@ func (r *Relay) openSync(version string) error {
 	}
 	settings := r.cfg.Sync
 	settings.AdminToken = r.cfg.SyncAdminToken.Reveal()
+	settings.RegistrationToken = r.cfg.SyncRegistrationToken.Reveal()
 	surface := sync.New(settings, sync.Parts{Log: r.log, Version: version, SpoolDir: r.cfg.Data})
 	sc := settings.StoreConfig()
 	sc.Path = filepath.Join(r.cfg.Data, SyncFile)
