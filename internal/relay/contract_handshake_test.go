@@ -58,7 +58,7 @@ func TestR300Handshake(t *testing.T) {
 		}
 		if r.Status == 401 {
 			wantCORS(t, c.name, r, true)
-			if len(r.Body) != 0 || r.CloseDelimited {
+			if len(r.Body) == 0 || r.CloseDelimited {
 				t.Errorf("W30: the 401 to an upgrade is not complete: %q", r.Head)
 			}
 		}

@@ -22,6 +22,9 @@ const probeTimeout = 5 * time.Second
 // probes: it sends a ping, and takes the claims of a socket that stays silent
 // out of the shared map until that socket is heard again.
 type claimed struct {
+	// Immutable: the filter of the socket's grant, for other loops to read.
+	filter *aep.Filter
+
 	// Owned by the loop.
 	sessions  map[string]*list.Element
 	recent    list.List // session names, most recently active first
@@ -40,7 +43,7 @@ func (k *socket) claim(session string) {
 		return
 	}
 	if k.claimed == nil {
-		k.claimed = &claimed{sessions: make(map[string]*list.Element)}
+		k.claimed = &claimed{filter: k.grant.Filter, sessions: make(map[string]*list.Element)}
 		k.claimed.deadline.Fire = k.onProbeTimeout
 	}
 	c := k.claimed
@@ -57,6 +60,19 @@ func (k *socket) claim(session string) {
 	name := strings.Clone(session)
 	c.sessions[name] = c.recent.PushFront(name)
 	k.enterClaim(name)
+}
+
+// claimListed claims the sessions of a hello and returns how many of them the
+// grant does not allow.
+func (k *socket) claimListed(h *aep.Hello) (refused int) {
+	for _, session := range h.Sessions {
+		if k.mayClaim(session) {
+			k.claim(session)
+		} else {
+			refused++
+		}
+	}
+	return refused
 }
 
 // enterClaim adds a claim to the shared map and probes the other claimants.

@@ -96,14 +96,15 @@ func (c *claims) target(session string) (k *socket, count int) {
 	return nil, len(list)
 }
 
-// each calls f for every claim until it returns false. f must not use the
-// claims.
-func (c *claims) each(f func(session string, k *socket) bool) {
+// each calls f for every claim until it returns false, and reports whether it
+// never did. f must not use the claims.
+func (c *claims) each(f func(session string, k *socket) bool) bool {
 	for i := range c.shards {
 		if !c.shards[i].each(f) {
-			return
+			return false
 		}
 	}
+	return true
 }
 
 func (sh *claimShard) each(f func(session string, k *socket) bool) bool {
@@ -119,14 +120,17 @@ func (sh *claimShard) each(f func(session string, k *socket) bool) bool {
 	return true
 }
 
-// bySocket returns the sessions that each socket claims.
-func (c *claims) bySocket() map[*socket][]string {
-	all := make(map[*socket][]string)
-	c.each(func(session string, k *socket) bool {
-		all[k] = append(all[k], session)
-		return true
-	})
-	return all
+// eachOf calls f for the claimants of one session until it returns false. f must
+// not use the claims.
+func (c *claims) eachOf(session string, f func(k *socket) bool) {
+	sh := c.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	for _, k := range sh.sessions[session] {
+		if !f(k) {
+			return
+		}
+	}
 }
 
 // registry lists the sockets that finished hello. Any goroutine.

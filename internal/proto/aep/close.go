@@ -123,5 +123,6 @@ func (k *socket) OnClose() {
 	k.countSubscriptions(-k.subscriptions.Load())
 	k.releaseClaims()
 	k.subs = nil
+	k.grant.Disconnect()
 	k.fleet.open.Add(-1)
 }

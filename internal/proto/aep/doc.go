@@ -2,8 +2,9 @@
 // SSE and WebSocket. The parts without I/O (envelope, filters, down-leveling,
 // frames) are in codec/aep.
 //
-// Surface holds one relay's state: the engine's session buffers and log, the
-// claims, and the sockets that have sent hello. socket, eventStream and body
+// Surface holds one relay's state: the engine's log, the sockets that have sent
+// hello, and a fleet's session buffers and claims for each fleet.
+// socket, eventStream and body
 // hold the state of one connection or request and are loop only. The claims
 // (sharded by session) and the socket registry are shared between loops under
 // locks. A command for a socket on another loop is posted to that loop.
@@ -12,6 +13,10 @@
 // that are half a window behind (hasRoom), but never for a consumer (R425).
 // Events that the buffers lose to the session limit or a reused id are counted
 // and logged (retention).
+//
+// Every request has a grant. rights.go decides what it may publish, claim,
+// command and list; revoke.go ends and renews it on open connections. A
+// session's buffer may be read under a claim's lock, never the reverse.
 //
 // The session list and a session's last events are read from the buffers on
 // demand, off the loops (queries).

@@ -21,12 +21,13 @@ const (
 	cutBigHello = "hello-too-large"
 	cutOverload = "overload" // no memory for its input (R46)
 	cutRevoked  = "token-revoked"
+	cutExpired  = "token-expired"
 	cutShutdown = "shutdown"
 )
 
 var cutReasons = [...]string{
 	cutHard, cutOverrun, cutStalled, cutPanic, cutSilent, cutNoHello, cutVersion, cutBinary, cutBigHello, cutOverload,
-	cutRevoked, cutShutdown,
+	cutRevoked, cutExpired, cutShutdown,
 }
 
 // cutCounters counts by reason. Any goroutine.

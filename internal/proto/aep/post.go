@@ -14,20 +14,26 @@ import (
 // post runs the checks of POST /events that need only the head (R70 checks 2 to
 // 4).
 func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
+	if !grant.Can(auth.Publish) {
+		s.refused.Add(1)
+		s.logPost(x, grant, sender{}, missingRight(auth.Publish))
+		forbid(x, -1, missingRight(auth.Publish))
+		return
+	}
 	h := x.Head
 	if h.HeaderCount("AEP-Version") != 1 || string(h.Header("AEP-Version")) != "0.1" {
-		s.logPost(x, sender{}, "AEP-Version must be 0.1")
+		s.logPost(x, grant, sender{}, "AEP-Version must be 0.1")
 		respond(x, 426, jsonCORSFields, aep.AppendVersions(nil))
 		return
 	}
 	ndjson, ok := mediaType(h.Header("Content-Type"))
 	if !ok {
-		s.logPost(x, sender{}, "Content-Type must be application/json or application/x-ndjson")
+		s.logPost(x, grant, sender{}, "Content-Type must be application/json or application/x-ndjson")
 		respond(x, 415, corsFields, nil)
 		return
 	}
 	if h.ContentLength > s.cfg.MaxBodyBytes {
-		s.tooLarge(x, sender{})
+		s.tooLarge(x, grant, sender{})
 		return
 	}
 	f, err := s.fleet(grant.Fleet)
@@ -57,14 +63,14 @@ func mediaType(v []byte) (ndjson, ok bool) {
 }
 
 // tooLarge answers 413 and closes; the client can still read it (R76).
-func (s *Surface) tooLarge(x *serve.Exchange, from sender) {
-	s.logPost(x, from, aep.TooLargeReason(s.cfg.MaxBodyBytes))
+func (s *Surface) tooLarge(x *serve.Exchange, grant *auth.Grant, from sender) {
+	s.logPost(x, grant, from, aep.TooLargeReason(s.cfg.MaxBodyBytes))
 	x.Respond(&http1.Response{Status: 413, Fields: jsonCORSFields, Body: aep.AppendTooLarge(nil, s.cfg.MaxBodyBytes)})
 }
 
 // logPost logs the refusal of a request. It is called before the answer.
-func (s *Surface) logPost(x *serve.Exchange, from sender, reason string) {
-	s.logRefusal(from, "http", x.ClientAddr(), x.Now(), reason)
+func (s *Surface) logPost(x *serve.Exchange, grant *auth.Grant, from sender, reason string) {
+	s.logRefusal(grant, from, "http", x.ClientAddr(), x.Now(), reason)
 }
 
 // body admits a request body line by line while it arrives. It keeps verdicts
@@ -106,7 +112,7 @@ func (f *fault) record(line int, detail string) {
 // Data implements serve.Body.
 func (b *body) Data(x *serve.Exchange, p []byte) {
 	if b.size += int64(len(p)); b.size > b.s.cfg.MaxBodyBytes {
-		b.s.tooLarge(x, b.sender())
+		b.s.tooLarge(x, b.grant, b.sender())
 		return
 	}
 	if !b.ndjson {
@@ -173,7 +179,7 @@ func (b *body) dropLine() {
 // take reserves memory or answers 503 (R46).
 func (b *body) take(x *serve.Exchange, n int64) bool {
 	if !x.TakeBudget(n) {
-		b.s.logPost(x, b.sender(), b.w.BudgetReason())
+		b.s.logPost(x, b.grant, b.sender(), b.w.BudgetReason())
 		unavailable(x, b.w.BudgetReason())
 		return false
 	}
@@ -255,7 +261,10 @@ func (b *body) sender() sender {
 	if len(b.events) == 0 {
 		return b.from
 	}
-	ev := b.events[0]
+	return senderOfEvent(b.events[0])
+}
+
+func senderOfEvent(ev *aep.Event) sender {
 	return sender{ev.Source(), ev.Agent(), ev.Session()}.clipped()
 }
 
@@ -271,10 +280,11 @@ func (b *body) End(x *serve.Exchange) {
 			return
 		}
 	}
-	switch {
-	case b.s.cfg.Auth.Ended(b.grant, x.Now()) != nil: // while the body arrived
-		respond(x, 401, unauthorizedFields, nil)
-	case b.verdict(x) || b.overRate(x):
+	switch err := b.s.cfg.Auth.Ended(b.grant, x.Now()); {
+	case err != nil: // while the body arrived
+		b.s.logPost(x, b.grant, b.sender(), err.Error())
+		refuseToken(x, err, true)
+	case b.verdict(x) || b.outsideGrant(x) || b.overRate(x):
 	case b.s.shut.Load():
 		unavailable(x, "shutting down")
 	default:
@@ -306,21 +316,39 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 		return false
 	}
 	b.s.refused.Add(1)
-	b.s.logPost(x, b.sender(), f.detail)
+	b.s.logPost(x, b.grant, b.sender(), f.detail)
 	respond(x, status, jsonCORSFields, answer)
 	return true
 }
 
-// overRate refuses a request that exceeds its client's rate limit. The whole
-// batch is charged at once, so it is never partly accepted.
+// outsideGrant refuses the request if the grant forbids one of its events. It
+// runs at the end, because a session may get an owner while the body arrives.
+func (b *body) outsideGrant(x *serve.Exchange) bool {
+	for line, ev := range b.events {
+		if reason := b.fleet.publishRefusal(b.grant, ev); reason != "" {
+			b.s.refused.Add(1)
+			b.s.logPost(x, b.grant, senderOfEvent(ev), reason)
+			forbid(x, line, reason)
+			return true
+		}
+	}
+	return false
+}
+
+// overRate refuses a request over the rate limit of its address or grant. The
+// whole batch is charged at once, so it is never partly accepted.
 func (b *body) overRate(x *serve.Exchange) bool {
 	ok, wait := b.s.cfg.Rate.Allow(x.ClientAddr(), len(b.events), x.Now())
-	if ok {
+	var reason string
+	if !ok {
+		reason = b.s.cfg.Rate.Reason()
+	} else if wait, ok = b.grant.AllowEvents(len(b.events), x.Now()); !ok {
+		reason = b.grant.RateReason()
+	} else {
 		return false
 	}
 	b.s.overRate.Add(1)
-	reason := b.s.cfg.Rate.Reason()
-	b.s.logPost(x, b.sender(), reason)
+	b.s.logPost(x, b.grant, b.sender(), reason)
 	respond(x, 429, retryFields(wait), []byte(reason+"\n"))
 	return true
 }
@@ -336,6 +364,7 @@ func (b *body) jsonLine(f fault) int {
 // ingest takes in all events and answers when the last one is in (R78).
 func (b *body) ingest(x *serve.Exchange) {
 	x.Keep()
+	b.grant.Count(auth.Published, len(b.events))
 	in := &batch{s: b.s, w: b.w, fleet: b.fleet, events: b.events}
 	in.done = func(ok bool) {
 		switch {

@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/termsafe"
 )
@@ -45,6 +46,16 @@ func unavailable(x *serve.Exchange, reason string) {
 	x.Respond(&http1.Response{Status: 503, Fields: retryFields(time.Second), Body: []byte(reason + "\n")})
 }
 
+// retryLater refuses a request in a way that its client retries, EventSource
+// included, and closes.
+func retryLater(x *serve.Exchange, status int, reason string) {
+	res := Busy(x.Head, reason)
+	if res == nil {
+		res = &http1.Response{Status: status, Fields: retryFields(time.Second), Body: []byte(reason + "\n")}
+	}
+	x.Respond(res)
+}
+
 // retryFields are the fields of a refusal that the client may retry after wait.
 func retryFields(wait time.Duration) []http1.Field {
 	return []http1.Field{
@@ -69,31 +80,48 @@ func senderOf(sc *aep.Scanner) (from sender) {
 
 // clipped shortens the values to what a log line shows.
 func (from sender) clipped() sender {
-	const maxBytes = 128
-	clip := func(s string) string { return termsafe.Truncate(s, maxBytes, "...") }
-	return sender{clip(from.source), clip(from.agent), clip(from.session)}
+	return sender{clipForLog(from.source), clipForLog(from.agent), clipForLog(from.session)}
 }
 
-// refusalLimits limits the log lines about refused events. Sources are spread
-// over its elements, so that one noisy source does not hide all others.
-type refusalLimits [16]limit.Log
+func clipForLog(s string) string {
+	const maxBytes = 128
+	return termsafe.Truncate(s, maxBytes, "...")
+}
+
+// refusalLimits limits the log lines about refusals. Senders are spread over
+// several limits, so that a noisy one does not hide all others.
+type refusalLimits struct {
+	sources [16]limit.Log // for plain tokens, which all have one name
+	grants  [64]limit.Log
+}
 
 func newRefusalLimits() *refusalLimits {
 	l := new(refusalLimits)
-	for i := range l {
-		l[i].Count, l[i].Interval = 5, 10*time.Second
+	for i := range l.sources {
+		l.sources[i].Count, l.sources[i].Interval = 5, 10*time.Second
 	}
 	return l
 }
 
 func (l *refusalLimits) of(source string) *limit.Log {
-	return &l[crc32.ChecksumIEEE([]byte(source))%uint32(len(l))]
+	return &l.sources[crc32.ChecksumIEEE([]byte(source))%uint32(len(l.sources))]
 }
 
-// logRefusal logs, at a limited rate, whose events are dropped and why.
-func (s *Surface) logRefusal(from sender, transport string, client netip.Addr, now time.Time, reason string) {
-	if skipped, ok := s.refusalLines.of(from.source).Allow(now); ok {
+func (l *refusalLimits) ofGrant(g *auth.Grant) *limit.Log {
+	return &l.grants[crc32.ChecksumIEEE([]byte(g.Fleet+"/"+g.Name))%uint32(len(l.grants))]
+}
+
+// logRefusal counts a refusal and logs, at a limited rate, whose events are
+// dropped and why (R652).
+func (s *Surface) logRefusal(g *auth.Grant, from sender, transport string, client netip.Addr, now time.Time, reason string) {
+	g.Count(auth.Refused, 1)
+	lines := s.refusalLines.ofGrant(g)
+	if g.AllFleets {
+		lines = s.refusalLines.of(from.source)
+	}
+	if skipped, ok := lines.Allow(now); ok {
 		s.cfg.Log.Warn("events refused", "reason", reason, "source", from.source, "agent", from.agent,
-			"session", from.session, "transport", transport, "client", client.String(), "lines_left_out", skipped)
+			"session", from.session, "transport", transport, "client", client.String(), "lines_left_out", skipped,
+			"grant", g.Name, "fleet", g.Fleet)
 	}
 }

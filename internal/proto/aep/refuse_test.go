@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 func TestNoisySourceDoesNotHideOtherRefusals(t *testing.T) {
@@ -13,7 +15,7 @@ func TestNoisySourceDoesNotHideOtherRefusals(t *testing.T) {
 	s := newRig(t, 1<<20).surface
 	s.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
 	refuse := func(source string, second int64) {
-		s.logRefusal(sender{source: source}, "http", netip.Addr{}, time.Unix(second, 0), "invalid")
+		s.logRefusal(&auth.Grant{AllFleets: true}, sender{source: source}, "http", netip.Addr{}, time.Unix(second, 0), "invalid")
 	}
 	for range 100 {
 		refuse("noisy", 0)

@@ -1,29 +1,83 @@
 package aep
 
 import (
+	"bytes"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// EndIfRevoked implements serve.RevocableHandler. Queued events are dropped;
-// the closing frame says where to resume with another token.
+// Grant returns the socket's current grant. Loop only.
+func (k *socket) Grant() *auth.Grant { return k.grant }
+
+// Grant returns the stream's grant.
+func (st *eventStream) Grant() *auth.Grant { return st.grant }
+
+// EndIfRevoked implements serve.RevocableHandler, also for expiry (R650). Queued
+// events are dropped; the closing frame says where to resume with another token.
 func (k *socket) EndIfRevoked() {
-	if k.s.cfg.Auth.Ended(k.grant, k.peer.Now()) == nil {
+	err := k.s.cfg.Auth.Ended(k.grant, k.peer.Now())
+	if err == nil {
 		return
 	}
-	k.s.cut(k.peer, "websocket", cutRevoked)
-	refusal := text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: "the token was revoked"}))
-	k.closeWith(1008, cutRevoked, serve.CloseTimeout, refusal, k.stopDelivery(cutRevoked, ""))
+	why := tokenFault(err)
+	k.s.cut(k.peer, "websocket", why)
+	refusal := text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: err.Error()}))
+	k.closeWith(1008, why, serve.CloseTimeout, refusal, k.stopDelivery(why, ""))
 }
 
-// EndIfRevoked implements serve.RevocableHandler. Queued events are dropped.
+// EndIfRevoked implements serve.RevocableHandler, also for expiry (R650). Queued
+// events are dropped.
 func (st *eventStream) EndIfRevoked() {
-	if st.s.cfg.Auth.Ended(st.grant, st.peer.Now()) == nil {
+	err := st.s.cfg.Auth.Ended(st.grant, st.peer.Now())
+	if err == nil {
 		return
 	}
-	st.s.cut(st.peer, "sse", cutRevoked)
+	why := tokenFault(err)
+	st.s.cut(st.peer, "sse", why)
 	st.peer.Member().StopLive()
 	st.peer.DropUnsent()
-	st.peer.Send(st.comment(cutRevoked))
+	st.peer.Send(st.comment(why))
 	st.peer.EndStream()
+}
+
+// onRefresh replaces the socket's token (R651). Input waits for the check, which
+// keeps messages in order and allows one check at a time.
+func (k *socket) onRefresh() {
+	raw, _ := k.w.scanner.RawMember("id")
+	idRaw := bytes.Clone(raw)
+	token, _ := k.w.scanner.StringMember("token")
+	k.peer.Hold()
+	k.s.cfg.Auth.Verify(token, func(next *auth.Grant, err error) {
+		k.w.Loop().PostOrLater(func() {
+			if k.peer.Gone() {
+				return
+			}
+			if code, detail := k.renew(next, err); code != "" {
+				k.refuse(&aep.ErrorFrame{Code: code, IDRaw: idRaw, Detail: detail})
+			} else {
+				k.peer.Reply(text(aep.AppendRefreshed(nil, idRaw, next.Expires)))
+			}
+			k.peer.Release()
+		})
+	})
+}
+
+// renew applies the result of a token check, or returns why it does not.
+// Subscriptions and claims stay, so the new grant must allow the same.
+func (k *socket) renew(next *auth.Grant, err error) (code, detail string) {
+	if err == nil {
+		err = k.s.cfg.Auth.Ended(next, k.peer.Now()) // a reload may have come in between
+	}
+	switch {
+	case err != nil:
+		return aep.CodeUnauthorized, err.Error()
+	case !k.grant.SameView(next) || k.grant.May&^auth.Operate != next.May&^auth.Operate:
+		return aep.CodeUnauthorized, "the new token differs in fleet, rights, filter or capture level; open a new connection with it"
+	case !k.grant.Renew(next):
+		return aep.CodeLimitExceeded, next.ConnectReason()
+	}
+	k.grant = next
+	return "", ""
 }

@@ -2,7 +2,9 @@ package aep
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"slices"
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -22,7 +24,7 @@ var (
 		{Name: "Access-Control-Allow-Headers", Value: "authorization, accept, content-type, last-event-id"},
 		{Name: "Access-Control-Max-Age", Value: "86400"},
 	}
-	unauthorizedFields = []http1.Field{corsField, {Name: "WWW-Authenticate", Value: "Bearer"}}
+	unauthorizedFields = []http1.Field{jsonType, corsField, {Name: "WWW-Authenticate", Value: "Bearer"}}
 	jsonFields         = []http1.Field{jsonType}
 	jsonCORSFields     = []http1.Field{jsonType, corsField}
 	corsFields         = []http1.Field{corsField}
@@ -35,16 +37,16 @@ var (
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := h.RouteMethod(), string(h.Path)
-	grant, authorized := s.authorized(x)
+	grant, err := s.authenticate(x)
 	switch {
 	case method == "GET" && path == "/healthz":
-		s.healthz(x, authorized)
+		s.healthz(x, grant)
 	case isPreflight(h):
 		respond(x, 204, preflightFields, nil)
 	case refuseRepeated(x, "access_token"):
-	case !authorized:
+	case err != nil:
 		// An upgrade that is refused ends its connection (R300).
-		x.Respond(&http1.Response{Status: 401, Fields: unauthorizedFields, KeepAlive: !h.IsWebSocketUpgrade()})
+		refuseToken(x, err, !h.IsWebSocketUpgrade())
 	case path == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
 			s.upgrade(x, grant)
@@ -63,19 +65,23 @@ func (s *Surface) Serve(x *serve.Exchange) {
 func (s *Surface) get(x *serve.Exchange, path string, grant *auth.Grant) {
 	switch path {
 	case "/events", "/.well-known/aep":
-		s.discover(x)
+		s.discover(x, grant)
 	case "/socket":
 		respond(x, 426, upgradeFields, []byte(serve.UpgradeRequired+"\n"))
 	case "/connections":
-		if s.guarded(x) {
-			s.connections(x)
+		if s.guarded(x) && permitted(x, grant, auth.Observe) {
+			s.connections(x, grant)
 		}
 	case "/sessions":
-		s.sessions(x, grant)
+		if permitted(x, grant, auth.Observe) {
+			s.sessions(x, grant)
+		}
 	case "/sessions/events":
-		s.lastEvents(x, grant)
+		if permitted(x, grant, auth.Observe) {
+			s.lastEvents(x, grant)
+		}
 	case "/stream":
-		if s.guarded(x) && !refuseRepeated(x, "filter", "capture") {
+		if s.guarded(x) && permitted(x, grant, auth.Observe) && !refuseRepeated(x, "filter", "capture") {
 			s.stream(x, grant)
 		}
 	default:
@@ -107,18 +113,6 @@ func refuseRepeated(x *serve.Exchange, names ...string) bool {
 	return name != ""
 }
 
-// authorized checks the token of a request (R40).
-func (s *Surface) authorized(x *serve.Exchange) (*auth.Grant, bool) {
-	h := x.Head
-	header, ok := h.Authorization()
-	if s.cfg.Auth.Enabled() && (!ok || http1.RepeatedQuery(h.RawQuery, "access_token") != "") {
-		return nil, false
-	}
-	token, _ := http1.QueryValue(h.RawQuery, "access_token")
-	grant, err := s.cfg.Auth.Authenticate(header, token, x.Now())
-	return grant, err == nil
-}
-
 // guarded applies the origin guard of a relay without a token. On failure it
 // answers 403 and names the setting to change (R38).
 func (s *Surface) guarded(x *serve.Exchange) bool {
@@ -139,20 +133,31 @@ func (s *Surface) checkGuard(h *http1.Head) error {
 
 // discover serves the discovery document (R55). A page that the guard refuses
 // gets it without the boot id, by which any site could recognise the visitor.
-func (s *Surface) discover(x *serve.Exchange) {
+func (s *Surface) discover(x *serve.Exchange, grant *auth.Grant) {
 	document := s.discovery
 	if x.Head.Header("Origin") != nil && s.checkGuard(x.Head) != nil {
 		document = aep.AppendDiscovery(nil, s.cfg.BufferEvents, "")
+	} else if buffer := s.bufferEventsOf(grant); buffer != s.cfg.BufferEvents {
+		document = aep.AppendDiscovery(nil, buffer, s.cfg.Boot)
 	}
 	respond(x, 200, jsonCORSFields, document)
 }
 
-// healthz implements R50. Only authorized clients see the counts.
-func (s *Surface) healthz(x *serve.Exchange, authorized bool) {
+// bufferEventsOf returns how many events a session keeps in g's fleet.
+func (s *Surface) bufferEventsOf(g *auth.Grant) int {
+	if f := s.fleets.find(g.Fleet); f != nil {
+		return f.buffers.Config().EventsPerSession
+	}
+	return cmp.Or(s.cfg.Auth.FleetLimits(g.Fleet).BufferEvents, s.cfg.BufferEvents)
+}
+
+// healthz implements R50. grant is nil without a valid token.
+func (s *Surface) healthz(x *serve.Exchange, grant *auth.Grant) {
 	body := []byte(`{"ok":true`)
-	if authorized {
-		body = append(body, ',')
-		body = appendCounts(body, s.Counts())
+	if grant != nil {
+		if counts, shown := s.CountsFor(grant); shown {
+			body = appendCounts(append(body, ','), counts)
+		}
 	}
 	respond(x, 200, jsonFields, append(body, '}'))
 }
@@ -169,10 +174,10 @@ func appendCounts(dst []byte, c Counts) []byte {
 }
 
 // connections implements R52. The list may be long, so it is made off the loop.
-func (s *Surface) connections(x *serve.Exchange) {
-	counts := s.Counts()
+func (s *Surface) connections(x *serve.Exchange, grant *auth.Grant) {
+	counts, _ := s.CountsFor(grant)
 	err := x.Go(func() func(*serve.Exchange) {
-		body, err := s.connectionsBody(counts)
+		body, err := s.connectionsBody(grant, counts)
 		return func(x *serve.Exchange) {
 			if err != nil {
 				respond(x, 500, textCORSFields, []byte("cannot list connections\n"))
@@ -192,14 +197,29 @@ type connectionJSON struct {
 	Accepts       json.RawMessage `json:"accepts"`
 	Sessions      []string        `json:"sessions"`
 	Subscriptions int64           `json:"subscriptions"`
+	Fleet         string          `json:"fleet,omitempty"`
 }
 
-func (s *Surface) connectionsBody(c Counts) ([]byte, error) {
-	list := s.sockets.greeted()
-	sessions := s.fleets.all()[0].claims.bySocket()
+// visibleSockets returns the sockets and claims that g may see (R648).
+func (s *Surface) visibleSockets(g *auth.Grant) ([]*socket, map[*socket][]string) {
+	list, sessions := s.sockets.greeted(), make(map[*socket][]string)
+	s.eachClaim(g, func(session string, k *socket) bool {
+		sessions[k] = append(sessions[k], session)
+		return true
+	})
+	return slices.DeleteFunc(list, func(k *socket) bool {
+		return !g.Sees(k.fleet.name) || g.Filter != nil && sessions[k] == nil
+	}), sessions
+}
+
+func (s *Surface) connectionsBody(g *auth.Grant, c Counts) ([]byte, error) {
+	list, sessions := s.visibleSockets(g)
+	if g.Filter != nil {
+		c.Connections = int64(len(list))
+	}
 	body := append([]byte(`{"ok":true,"relay":{`), appendCounts(nil, c)...)
 	body = append(body, `,"control":`...)
-	body = strconv.AppendBool(body, s.cfg.Auth.Enabled())
+	body = strconv.AppendBool(body, s.cfg.Auth.Enabled() && g.Can(auth.Control))
 	body = append(body, `},"connections":[`...)
 	for i, k := range list {
 		if i > 0 {
@@ -219,6 +239,7 @@ func (s *Surface) connectionsBody(c Counts) ([]byte, error) {
 func encodeConnection(k *socket, sessions []string) ([]byte, error) {
 	h := k.greeting.Load()
 	c := connectionJSON{Role: h.Role, Identity: h.Identity, Sessions: sessions, Subscriptions: int64(k.subscriptions.Load())}
+	c.Fleet = k.listedFleet()
 	if sessions == nil {
 		c.Sessions = []string{}
 	}

@@ -2,6 +2,8 @@ package aep
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -10,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -20,6 +23,8 @@ const (
 	// socketDrainTimeout is how long a socket may take to read what is queued when
 	// the relay shuts down (R462).
 	socketDrainTimeout = 2 * time.Second
+	// throttleCheck is how often the backlog of a throttled socket is checked.
+	throttleCheck = 100 * time.Millisecond
 
 	helloLimitBytes = 64 << 10 // R332
 	leastLimitBytes = 1 << 20
@@ -76,9 +81,14 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 		unavailable(x, err.Error())
 		return
 	}
+	if !grant.Connect() {
+		retryLater(x, 429, grant.ConnectReason())
+		return
+	}
 	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}
 	f.open.Add(1) // before the 101, so that a connected client is always counted
 	if k.peer = x.Upgrade(k); k.peer == nil {
+		grant.Disconnect()
 		f.open.Add(-1)
 		return
 	}
@@ -104,9 +114,9 @@ func (k *socket) refuse(f *aep.ErrorFrame) {
 }
 
 // refuseEvent sends an error frame and logs whose event is dropped. sc is nil
-// if the message was not JSON.
+// if the message was no event.
 func (k *socket) refuseEvent(sc *aep.Scanner, f *aep.ErrorFrame) {
-	k.s.logRefusal(senderOf(sc), "websocket", k.peer.ClientAddr(), k.peer.Now(), f.Detail)
+	k.s.logRefusal(k.grant, senderOf(sc), "websocket", k.peer.ClientAddr(), k.peer.Now(), f.Detail)
 	k.refuse(f)
 }
 
@@ -174,12 +184,26 @@ func (k *socket) onHello(msg []byte) {
 	}
 	k.greeting.Store(h)
 	k.s.sockets.add(k)
-	for _, session := range h.Sessions {
-		k.claim(session)
-	}
+	refused := k.claimListed(h)
 	k.peer.SetLimit(max(k.s.cfg.MaxBodyBytes, leastLimitBytes))
-	k.peer.Reply(k.s.hello)
+	k.peer.Reply(k.helloReply())
 	k.peer.SetTimer(pingInterval)
+	if refused > 0 {
+		k.refuseEvent(nil, &aep.ErrorFrame{
+			Code: aep.CodeUnauthorized, Detail: fmt.Sprintf("the token may not claim %d of the sessions listed in hello", refused),
+		})
+	}
+}
+
+// helloReply returns the relay's hello, with the fleet's buffer size and a grant's
+// rights (R642).
+func (k *socket) helloReply() []byte {
+	buffer := k.s.bufferEventsOf(k.grant)
+	if k.grant.AllFleets && buffer == k.s.cfg.BufferEvents {
+		return k.s.hello
+	}
+	may := strings.Split(k.grant.May.String(), ",")
+	return text(aep.AppendHelloReply(nil, aep.AppendGrantedCapabilities(nil, buffer, k.s.cfg.Boot, may)))
 }
 
 func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
@@ -193,11 +217,17 @@ func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
 func (k *socket) onFrame(typ, msg []byte) {
 	switch string(typ) {
 	case "subscribe":
-		k.onSubscribe(msg)
+		if k.mayObserve() {
+			k.onSubscribe(msg)
+		}
 	case "unsubscribe":
 		k.onUnsubscribe()
 	case "roster":
-		k.onRoster()
+		if k.mayObserve() {
+			k.onRoster()
+		}
+	case "refresh":
+		k.onRefresh()
 	case "ping":
 		if k.s.sealed.Load() {
 			return // a pong would acknowledge the preceding events
@@ -229,16 +259,54 @@ func (k *socket) onEvent(msg []byte) {
 		k.onCommand(ev, msg)
 		return
 	}
+	k.publish(ev)
+}
+
+// publish ingests or refuses an event that is no command. It returns false if
+// the event, and with it further input, has to wait.
+func (k *socket) publish(ev *aep.Event) (done bool) {
+	if reason := k.fleet.publishRefusal(k.grant, ev); reason != "" {
+		k.s.refused.Add(1)
+		k.s.logRefusal(k.grant, senderOfEvent(ev), "websocket", k.peer.ClientAddr(), k.peer.Now(), reason)
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, Cause: ev.ID(), HasCause: true, Detail: reason})
+		return true
+	}
+	if wait, ok := k.grant.AllowEvents(1, k.peer.Now()); !ok {
+		k.throttle(ev, wait)
+		return false
+	}
+	k.grant.Count(auth.Published, 1)
 	if ev.Class() == aep.ClassOrdinary {
 		k.claim(ev.Session())
 	}
-	k.take(ev)
+	return k.take(k.fleet, ev)
+}
+
+// throttle holds an event and further input until the grant's rate admits the
+// event (R649). Held input uses memory that all fleets share, so a sender that
+// runs further ahead than one largest message is disconnected.
+func (k *socket) throttle(ev *aep.Event, wait time.Duration) {
+	k.peer.Hold()
+	retry := &loop.Timer{Fire: func() {
+		switch {
+		case k.peer.Gone() || k.ending: // no pong has acknowledged ev
+		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
+			reason := k.grant.RateReason()
+			k.s.overRate.Add(1)
+			k.s.logRefusal(k.grant, senderOfEvent(ev), "websocket", k.peer.ClientAddr(), k.peer.Now(), reason)
+			k.s.cut(k.peer, "websocket", cutOverload)
+			k.closeWith(1013, aep.ReasonBackpressure, serve.CloseTimeout, k.stopDelivery(aep.ReasonBackpressure, reason))
+		case k.publish(ev):
+			k.peer.Release()
+		}
+	}}
+	k.w.Loop().Schedule(retry, k.peer.Now().Add(min(wait, throttleCheck)))
 }
 
 // take ingests one event. If the log is full, it holds the event and further
 // input until there is room.
-func (k *socket) take(ev *aep.Event) (taken bool) {
-	if k.s.ingest(k.fleet, ev) {
+func (k *socket) take(f *fleet, ev *aep.Event) (taken bool) {
+	if k.s.ingest(f, ev) {
 		k.s.ingested.Add(1)
 		// Ring once per read. Otherwise another loop would start on the first event
 		// and need an extra write for each consumer.
@@ -249,7 +317,7 @@ func (k *socket) take(ev *aep.Event) (taken bool) {
 	k.peer.Hold()
 	k.s.whenRoom(k.w, func() {
 		// An admitted event is ingested even if its sender has disconnected.
-		if k.take(ev) {
+		if k.take(f, ev) {
 			k.peer.Release()
 		}
 	})
