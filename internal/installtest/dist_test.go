@@ -33,7 +33,7 @@ func TestDist(t *testing.T) {
 	})
 	t.Run("archive", func(t *testing.T) {
 		dir := t.TempDir()
-		contains(t, sh(t, dir, `tar -xvzf "$file.tar.gz"`, file), "/LICENSE", "/docs/deploy/sluice.service")
+		contains(t, sh(t, dir, `tar -xvzf "$file.tar.gz"`, file), "/LICENSE", "/docs/deploy/sluice.service", "/docs/deploy/access.toml")
 		contains(t, sh(t, dir, "grep ===== */THIRD_PARTY_LICENSES"), "modernc.org/sqlite")
 		checkProgram(t, filepath.Join(dir, release, "sluice"), version)
 	})
@@ -69,7 +69,8 @@ func checkDeb(t *testing.T, file, version string) {
 	contains(t, sh(t, root, "cat usr/lib/systemd/system/sluice.service"), "\nExecStart=/usr/bin/sluice serve\n")
 	group := sh(t, root, "grep ^sluice: etc/passwd | cut -d: -f4")
 	contains(t, sh(t, root, "stat -c '%a %u:%g' etc/sluice/tokens"), "640 0:"+group)
-	checkProgram(t, filepath.Join(root, "usr/bin/sluice"), version, "AEP_TOKEN_FILE="+filepath.Join(root, "etc/sluice/tokens"))
+	checkProgram(t, filepath.Join(root, "usr/bin/sluice"), version, "AEP_TOKEN_FILE="+filepath.Join(root, "etc/sluice/tokens"),
+		"SLUICE_ACCESS="+filepath.Join(root, "etc/sluice/access.toml.example"))
 
 	before := sh(t, root, "echo AEP_PORT=9000 >>etc/sluice/sluice.env; cat etc/sluice/*")
 	sh(t, root, dpkg+`-i "$file.deb"`, file)
