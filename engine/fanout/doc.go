@@ -26,7 +26,8 @@
 // Replay and live are divided by one position H, read when a subscription is
 // registered: what the buffers hold below H is replayed, what the log holds
 // from H on is live (R192). A Resume moves H back in the log, or merges the
-// buffers in arrival order.
+// buffers in arrival order. A Plan may replay other buffers than the Set's, and
+// may hide sessions from its reader (Permit).
 //
 // An Output is a sequence of whole frames: replies, urgent frames and the last
 // frame go in between frames. Replies keep their own order.

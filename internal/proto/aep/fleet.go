@@ -20,6 +20,7 @@ type fleet struct {
 
 	claims    claims
 	replayers replayers
+	lines     retentionLines
 
 	// Atomic. A connection counts in the fleet that its grant publishes to.
 	streams       atomic.Int64 // live SSE streams
@@ -51,6 +52,7 @@ func (t *fleets) find(name string) *fleet {
 // all fleets misses none that has events.
 func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
 	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
+	f.lines.init()
 	list := append(t.all(), f)
 	t.list.Store(&list)
 	t.byName.Store(name, f)

@@ -10,37 +10,44 @@ import (
 	"github.com/sluice-relay/sluice/internal/limit"
 )
 
-// retention counts and logs the ways in which accepted events go missing from
+// retention counts the ways in which accepted events go missing from
 // replay. Any goroutine.
 type retention struct {
 	evicted, returned, trimmed, conflicts atomic.Int64
-
-	evictedLines, returnedLines, trimmedLines, conflictLines limit.Log
 }
 
-func (r *retention) init() {
+// retentionLines limits one fleet's warnings, so that they hide no other's.
+type retentionLines struct {
+	evicted, returned, trimmed, conflicts limit.Log
+}
+
+func (r *retentionLines) init() {
 	// Every relay that runs long enough evicts or trims finished sessions.
-	r.evictedLines = limit.Log{Count: 1, Interval: time.Hour}
-	r.trimmedLines = limit.Log{Count: 1, Interval: time.Hour}
-	r.returnedLines = limit.Log{Count: 1, Interval: time.Minute}
+	r.evicted = limit.Log{Count: 1, Interval: time.Hour}
+	r.trimmed = limit.Log{Count: 1, Interval: time.Hour}
+	r.returned = limit.Log{Count: 1, Interval: time.Minute}
 }
 
 // noteOutcome reports what buffering ev has cost. Any goroutine.
 func (s *Surface) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
 	r := &s.retention
 	if o.Evicted {
-		s.warnOfSessionLimit(f, &r.evictedLines,
-			"session limit reached, evicting sessions from replay; raise AEP_MAX_SESSIONS to keep more", r.evicted.Add(1))
+		s.warnOfSessionLimit(f, &f.lines.evicted,
+			"session limit reached, evicting sessions from replay; raise %s to keep more", r.evicted.Add(1))
 	}
 	if o.Returned {
 		r.returned.Add(1)
-		s.warnOfSessionLimit(f, &r.returnedLines,
-			"active sessions are evicted from replay; raise AEP_MAX_SESSIONS above the number of sessions in use", r.evicted.Load())
+		s.warnOfSessionLimit(f, &f.lines.returned,
+			"active sessions are evicted from replay; raise %s above the number of sessions in use", r.evicted.Load())
 	}
 	if o.Trimmed > 0 {
 		total := r.trimmed.Add(int64(o.Trimmed))
-		if _, ok := r.trimmedLines.Allow(time.Now()); ok {
-			s.cfg.Log.Warn("buffer byte limit reached, trimming events from replay; raise AEP_BUFFER_BYTES to keep more",
+		if _, ok := f.lines.trimmed.Allow(time.Now()); ok {
+			setting := "AEP_BUFFER_BYTES"
+			if s.cfg.Auth.FleetLimits(f.name).BufferBytes != 0 {
+				setting = "buffer_bytes in SLUICE_ACCESS"
+			}
+			s.cfg.Log.Warn("buffer byte limit reached, trimming events from replay; raise "+setting+" to keep more",
 				"limit", f.buffers.ByteLimit(), "trimmed", total, "fleet", f.name)
 		}
 	}
@@ -50,15 +57,19 @@ func (s *Surface) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
 	if o.Conflicts != 1 {
 		return
 	}
-	if skipped, ok := r.conflictLines.Allow(time.Now()); ok {
+	if skipped, ok := f.lines.conflicts.Allow(time.Now()); ok {
 		s.cfg.Log.Warn("event reuses an id with other content and is missing from replay; give each event its own id",
 			"session", ev.Session(), "event_source", fmt.Sprintf("%.200s", ev.Source()), "id", fmt.Sprintf("%.200s", ev.ID()),
 			"lines_left_out", skipped, "fleet", f.name)
 	}
 }
 
-func (s *Surface) warnOfSessionLimit(f *fleet, lines *limit.Log, msg string, evicted int64) {
+func (s *Surface) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, evicted int64) {
 	if _, ok := lines.Allow(time.Now()); ok {
-		s.cfg.Log.Warn(msg, "limit", f.buffers.SessionLimit(), "evicted", evicted, "fleet", f.name)
+		setting := "AEP_MAX_SESSIONS"
+		if s.cfg.Auth.FleetLimits(f.name).MaxSessions != 0 {
+			setting = "max_sessions in SLUICE_ACCESS"
+		}
+		s.cfg.Log.Warn(fmt.Sprintf(format, setting), "limit", f.buffers.SessionLimit(), "evicted", evicted, "fleet", f.name)
 	}
 }

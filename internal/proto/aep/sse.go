@@ -61,11 +61,11 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 	}
 	f, err := s.fleet(grant.Fleet)
 	if err != nil {
-		unavailable(x, err.Error())
+		retryLater(x, 503, err.Error())
 		return
 	}
 	if !grant.Connect() {
-		respond(x, 429, retryFields(time.Second), []byte(grant.ConnectReason()+"\n"))
+		retryLater(x, 429, grant.ConnectReason())
 		return
 	}
 	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}

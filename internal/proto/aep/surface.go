@@ -104,7 +104,6 @@ func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
-	s.retention.init()
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.capabilities = aep.AppendCapabilities(nil, cfg.BufferEvents, cfg.Boot)
 	s.discovery = aep.AppendDiscovery(nil, cfg.BufferEvents, cfg.Boot)
