@@ -2,7 +2,6 @@ package relay
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -73,10 +72,12 @@ func (l *accessLoader) reload() {
 	}
 	attrs, err := l.readLocked(tokens)
 	if err != nil {
-		l.failure = err.Error()
 		var conflict error
-		attrs, conflict = l.applyLocked(tokens, l.access)
-		tokensErr = cmp.Or(tokensErr, conflict)
+		if attrs, conflict = l.applyLocked(tokens, l.access); conflict != nil {
+			tokensErr, err = conflict, nil // the next poll reports on the access file
+		} else {
+			l.failure = err.Error()
+		}
 	}
 	l.report("SIGHUP", attrs, tokensErr, err)
 }
@@ -94,7 +95,9 @@ func (l *accessLoader) poll() bool {
 		return false
 	}
 	if err == nil && endsInsideTable(text, l.text) {
-		err = errTruncated
+		if _, err = auth.ParseAccess(l.cfg.AccessFile, text); err == nil { // prefer an error with a line
+			err = errTruncated
+		}
 	}
 	var attrs []any
 	if err == nil {
@@ -110,8 +113,8 @@ func (l *accessLoader) poll() bool {
 	return err == nil
 }
 
-// endsInsideTable reports whether text is whole, cut off within a table. That can
-// be valid TOML in which a grant has lost its restrictions.
+// endsInsideTable reports whether text is a prefix of whole that ends within a
+// table. That can be valid TOML in which a grant has lost its restrictions.
 func endsInsideTable(text, whole []byte) bool {
 	lost, isPrefix := bytes.CutPrefix(whole, text)
 	if !isPrefix || len(text) == 0 {

@@ -1,0 +1,137 @@
+package relay
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/config"
+)
+
+func grantText(name string) string {
+	return "[[grant]]\nname = '" + name + "'\ntoken = 'secret-" + name + "'\nmay = ['observe']\ncapture = 'none'\n"
+}
+
+// loaderRig is an accessLoader with grant a and plain token p. Its access file is
+// behind a link to a directory, as in a Kubernetes volume.
+type loaderRig struct {
+	*accessLoader
+	t      *testing.T
+	dir    string
+	logged strings.Builder
+}
+
+func newLoaderRig(t *testing.T) *loaderRig {
+	r := &loaderRig{t: t, dir: t.TempDir()}
+	cfg := config.Config{
+		AccessFile: filepath.Join(r.dir, "data", "access.toml"), TokenFile: filepath.Join(r.dir, "tokens"),
+		BufferEvents: 1, BufferBytes: 1 << 30, MemoryLimitBytes: 2 << 30,
+	}
+	r.swap(grantText("a"))
+	r.write(cfg.TokenFile, "secret-p")
+	var err error
+	r.accessLoader, err = newAccessLoader(cfg, slog.New(slog.NewTextHandler(&r.logged, nil)))
+	r.must(err)
+	r.want("ap", "grants=1")
+	return r
+}
+
+func (r *loaderRig) must(errs ...error) {
+	r.t.Helper()
+	if err := errors.Join(errs...); err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+func (r *loaderRig) write(path, text string) { r.must(os.WriteFile(path, []byte(text), 0o600)) }
+
+func (r *loaderRig) swap(text string) {
+	version, link := r.t.TempDir(), filepath.Join(r.dir, "data")
+	r.write(filepath.Join(version, "access.toml"), text)
+	r.must(os.Symlink(version, link+".new"), os.Rename(link+".new", link))
+}
+
+// want polls, then checks which tokens are valid and what each new log line contains.
+func (r *loaderRig) want(valid string, lines ...string) {
+	r.t.Helper()
+	for range 4 {
+		r.poll()
+	}
+	for _, name := range "abpq" {
+		if _, err := r.auth.Authenticate(nil, "secret-"+string(name), time.Now()); (err == nil) != strings.ContainsRune(valid, name) {
+			r.t.Errorf("token %c: %v, want only %q valid", name, err, valid)
+		}
+	}
+	log := r.logged.String()
+	r.logged.Reset()
+	ok := strings.Count(log, "\n") == len(lines) && !strings.Contains(log, "secret-")
+	for _, text := range lines {
+		ok = ok && strings.Contains(log, text)
+	}
+	if !ok {
+		r.t.Errorf("want lines with %q, got:\n%s", lines, log)
+	}
+}
+
+func TestR604AccessFileIsReloadedWhenItChanges(t *testing.T) {
+	r := newLoaderRig(t)
+	path := r.cfg.AccessFile
+	r.write(path, grantText("b"))
+	if r.poll() {
+		t.Error("loaded a file that may still be changing")
+	}
+	r.want("bp", "added=b removed=a")
+	r.write(path+".new", grantText("a")+grantText("b"))
+	r.must(os.Rename(path+".new", path))
+	r.want("abp", "added=a")
+	r.swap(grantText("a"))
+	r.want("ap", "removed=b")
+	r.swap(grantText("a"))
+	r.want("ap")
+	r.swap("[fleet.blue]\n[fleet.default]\nbuffer = 5")
+	r.want("p", "fill the memory limit", "until a restart")
+}
+
+func TestR604BrokenAccessFileKeepsTheGrants(t *testing.T) {
+	r := newLoaderRig(t)
+	for whole, n := grantText("a"), 0; n < len(whole)-1; n++ {
+		r.write(r.cfg.AccessFile, whole[:n])
+		for range 2 {
+			if r.poll() {
+				t.Fatalf("loaded %q", whole[:n])
+			}
+		}
+	}
+	r.logged.Reset()
+	unrestricted := strings.TrimSuffix(grantText("a"), "capture = 'none'\n")
+	for text, want := range map[string]string{"": "is empty", "[[gra": "line 1", unrestricted: "half-written"} {
+		r.swap(text)
+		r.want("ap", want)
+	}
+	r.must(os.Remove(r.cfg.AccessFile))
+	r.want("ap", "no such file")
+	r.swap(grantText("a"))
+	r.want("ap", "msg=reloaded")
+	r.swap(unrestricted)
+	r.reload()
+	r.want("ap", "changed=a")
+}
+
+func TestR604OneBrokenFileDoesNotBlockTheOther(t *testing.T) {
+	r := newLoaderRig(t)
+	r.swap(grantText("b") + "typo = 1")
+	r.write(r.cfg.TokenFile, "secret-q")
+	r.reload()
+	r.want("aq", "line 6")
+	r.swap(grantText("b"))
+	r.write(r.cfg.TokenFile, "")
+	r.reload()
+	r.want("bq", "previous tokens")
+	r.write(r.cfg.TokenFile, "secret-b")
+	r.reload()
+	r.want("bq", "is also in AEP_TOKEN")
+}
