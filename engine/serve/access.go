@@ -28,6 +28,9 @@ func (x *Exchange) logAccess(status, bodyBytes int) {
 	}
 	x.access = nil
 	w := x.conn.w
+	if w.cfg.LogPath != nil {
+		n.path = w.cfg.LogPath(n.path)
+	}
 	w.cfg.Log.Info("request", "method", n.method, "path", n.path, "status", status, "bytes", bodyBytes,
 		"client", x.ClientAddr().String(), "took", w.loop.Now().Sub(n.at))
 }

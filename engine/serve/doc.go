@@ -20,7 +20,8 @@
 // Thread rule: a Worker, its connections, exchanges and peers belong to one
 // loop; every method is loop only unless it says otherwise. Budget may be used
 // by any goroutine. Work that may block goes through Exchange.Go; its result is
-// dropped when the exchange is over by then.
+// dropped when the exchange is over by then. Exchange.Park postpones a whole
+// request, and is the one case in which a body is buffered.
 //
 // Byte ownership: input is borrowed until return, and so are the slices that
 // handlers get. Frames handed to a Peer are shared and must not change.

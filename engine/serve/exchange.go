@@ -36,7 +36,8 @@ type Exchange struct {
 
 	conn      *Conn
 	body      Body
-	length    int64 // of the body, -1 chunked
+	parked    *parked // nil unless input queues for the handler
+	length    int64   // of the body, -1 chunked
 	http10    bool
 	isHead    bool // the answer has no body
 	proxied   bool // see http1.Head.Proxied
@@ -235,9 +236,18 @@ func (x *Exchange) settle() {
 	c.afterWrite()
 }
 
-// data passes on body bytes. Unwanted bytes are dropped; beyond drainBody, the
-// connection closes after the response.
+// data takes body bytes from the parser.
 func (x *Exchange) data(p []byte) {
+	if x.parked != nil {
+		x.queueBody(p)
+		return
+	}
+	x.deliver(p)
+}
+
+// deliver passes on body bytes. Unwanted bytes are dropped; beyond drainBody, the
+// connection closes after the response.
+func (x *Exchange) deliver(p []byte) {
 	if x.responded || !x.reading {
 		if x.dropped += int64(len(p)); x.dropped > drainBody {
 			x.keepAlive = false
@@ -251,6 +261,10 @@ func (x *Exchange) data(p []byte) {
 
 // end is called when the request is complete.
 func (x *Exchange) end() {
+	if x.parked != nil {
+		x.parked.ended = true
+		return
+	}
 	x.ended = true
 	if x.responded {
 		x.settle()
@@ -264,6 +278,7 @@ func (x *Exchange) end() {
 
 // lost calls Body.Done.
 func (x *Exchange) lost() {
+	x.dropParked()
 	if b := x.body; b != nil {
 		x.body = nil
 		x.conn.w.done(b)

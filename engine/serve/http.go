@@ -27,7 +27,7 @@ func (c *Conn) feedHTTP(p []byte) {
 // blocked reports whether the next request has to wait.
 func (c *Conn) blocked() bool {
 	if c.x != nil {
-		return c.x.ended // the body is complete but not yet answered
+		return c.x.ended || c.x.parked != nil && c.x.parked.ended // the body is complete but not yet answered
 	}
 	return c.out.OwedBytes() > owedAnswer
 }
@@ -125,9 +125,13 @@ func (c *Conn) begin(h *http1.Head) {
 		return
 	}
 	x.recordAccess(h)
+	c.serve(c.w.cfg.Handler, x)
+}
+
+func (c *Conn) serve(h Handler, x *Exchange) {
 	c.w.serving = true
 	defer c.served()
-	c.w.cfg.Handler.Serve(x)
+	h.Serve(x)
 	if c.x == x {
 		x.Head = nil
 	}

@@ -82,14 +82,7 @@ func (z *inflater) Data(x *Exchange, p []byte) {
 		return
 	}
 	z.takenBytes += int64(len(p))
-	for len(p) > 0 {
-		if len(z.queue) == 0 || len(z.queue[len(z.queue)-1]) == inflateInBytes {
-			z.queue = append(z.queue, nil)
-		}
-		last := &z.queue[len(z.queue)-1]
-		n := min(len(p), inflateInBytes-len(*last))
-		*last, p = append(*last, p[:n]...), p[n:]
-	}
+	z.queue = appendPieces(z.queue, p, inflateInBytes)
 	z.run()
 }
 

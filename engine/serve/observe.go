@@ -18,6 +18,8 @@ type Consumer struct {
 	Stalled      time.Duration // time since its output last made progress, 0 if not stalled
 	// Filters are the canonical texts of its subscriptions' selectors.
 	Filters []string
+	// Handler is the peer's handler. Loop only.
+	Handler any
 }
 
 // maxFilters limits the length of Consumer.Filters.
@@ -54,7 +56,7 @@ func (w *Worker) EachConsumer(top int, observe func(fanout.State)) []Consumer {
 func (c *Conn) consumer(s fanout.State) Consumer {
 	now := c.w.loop.Now()
 	out := Consumer{
-		Remote: c.tr.RemoteAddr(), WebSocket: c.socket != nil, State: s,
+		Remote: c.tr.RemoteAddr(), WebSocket: c.socket != nil, State: s, Handler: c.peer.handler,
 		UnackedBytes: int64(c.tr.UnackedBytes()), Age: max(now.Sub(c.w.timeOf(c.opened)), 0),
 	}
 	if s.QueuedBytes > 0 && c.owes != nil {

@@ -113,6 +113,8 @@ type Config struct {
 	DecodeBodies bool
 	// AccessLog writes one line per request: never a query (R15).
 	AccessLog bool
+	// LogPath, if set, masks secrets in a path for the access log.
+	LogPath func(path string) string
 }
 
 // Refusal builds the response, from a status and a short reason, for a request

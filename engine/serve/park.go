@@ -1,0 +1,122 @@
+package serve
+
+import (
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+)
+
+// parkedPiece is how much of a parked body its handler gets in one turn.
+const parkedPiece = 64 << 10
+
+// parked is a request that waits for its handler. The transport cannot stop
+// reading, so the body queues here until the handler has caught up. Owned by the
+// loop.
+type parked struct {
+	head   *http1.Head
+	budget *Budget
+	pieces [][]byte // taken from budget
+	ended  bool     // the request is complete
+}
+
+// Park postpones the request until resume is called, and then lets next serve it
+// as if it had just arrived. It is called inside Handler.Serve, at most once per
+// request, in place of any other method. Later requests wait behind it.
+//
+// A body that arrives meanwhile is buffered within bodies, or else refused with
+// 503. resume must be called once, on any goroutine.
+func (x *Exchange) Park(next Handler, bodies *Budget) (resume func()) {
+	w := x.conn.w
+	x.kept, x.parked = true, &parked{head: x.Head.Clone(), budget: bodies}
+	return func() {
+		w.loop.PostOrLater(func() {
+			w.yield(func() { x.unpark(next) }) // so that a herd cannot delay deliveries
+		})
+	}
+}
+
+// RefuseBusy tells the client to retry, with what Config.Busy answers or a 503.
+// It is called inside Handler.Serve.
+func (x *Exchange) RefuseBusy(reason string) {
+	if x.Alive() {
+		x.refuseBusy(503, reason)
+	}
+}
+
+// queueBody keeps a copy of body bytes for a parked request.
+func (x *Exchange) queueBody(data []byte) {
+	p := x.parked
+	if !p.budget.Take(int64(len(data))) {
+		x.dropParked()
+		x.refuse(503, fmt.Sprintf("waiting request bodies are larger than %d bytes in total (fixed limit)", p.budget.limit))
+		return
+	}
+	p.pieces = appendPieces(p.pieces, data, parkedPiece)
+}
+
+// appendPieces copies p to the end of a queue of pieces of at most size bytes.
+func appendPieces(queue [][]byte, p []byte, size int) [][]byte {
+	for len(p) > 0 {
+		if len(queue) == 0 || len(queue[len(queue)-1]) == size {
+			queue = append(queue, nil)
+		}
+		last := &queue[len(queue)-1]
+		n := min(len(p), size-len(*last))
+		*last, p = append(*last, p[:n]...), p[n:]
+	}
+	return queue
+}
+
+func (x *Exchange) dropParked() {
+	if p := x.parked; p != nil {
+		x.parked = nil
+		for _, piece := range p.pieces {
+			p.budget.Give(int64(len(piece)))
+		}
+	}
+}
+
+// unpark does what a read would have done: it runs the handler, unless next is
+// nil, and passes on one piece of the body. The rest follows in later turns.
+func (x *Exchange) unpark(next Handler) {
+	if x.parked == nil {
+		return
+	}
+	c := x.conn
+	c.w.reading, c.w.inflateWork = true, 0
+	defer c.w.inputDone()
+	defer c.contain()
+	c.busy = true
+	if next != nil {
+		x.Head = x.parked.head
+		c.serve(next, x)
+	}
+	x.replayPiece()
+	c.busy = false
+	if c.phase == phaseSocket && c.held != nil { // frames that followed the upgrade request
+		frames := c.held.bytes
+		c.dropHeld()
+		c.feedSocket(frames)
+	}
+	c.resume()
+}
+
+func (x *Exchange) replayPiece() {
+	p := x.parked
+	if p != nil && len(p.pieces) > 0 {
+		piece := p.pieces[0]
+		p.pieces[0], p.pieces = nil, p.pieces[1:]
+		p.budget.Give(int64(len(piece)))
+		x.deliver(piece)
+	}
+	switch {
+	case x.parked == nil: // the exchange is over
+	case len(p.pieces) > 0:
+		x.conn.w.yield(func() { x.unpark(nil) })
+	default:
+		x.parked = nil
+		if p.ended {
+			x.end()
+		}
+	}
+}
