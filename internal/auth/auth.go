@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
 // bearerPrefix is the scheme of RFC 6750 with its one space. The scheme is
@@ -36,6 +38,7 @@ type Auth struct {
 	// Each has its own lock.
 	usage  usage
 	counts counterTable
+	pool   pool
 }
 
 // Credential identifies the token that a request presented, so that its
@@ -49,6 +52,7 @@ type tokenSet struct {
 	credentials []Credential // of digests[i], ascending
 	grants      []*Grant     // of digests[i]
 	access      *Access      // never nil
+	issuers     signed.Issuers
 }
 
 // digest is the SHA-256 of a token in four words: comparing words takes 2 to
@@ -98,6 +102,7 @@ func (a *Auth) Load(tokens []string, access *Access) (Changes, error) {
 		return Changes{}, nil
 	}
 	changes := a.fillLocked(set, cmp.Or(old, &tokenSet{}), wanted)
+	set.issuers = a.issuers().Replace(set.access.Issuers)
 	a.valid.Store(set)
 	return changes, nil
 }

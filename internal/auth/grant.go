@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/limit"
 )
 
@@ -70,10 +71,11 @@ type Grant struct {
 	MaxConnections  int
 	EventsPerSecond float64
 
-	credential Credential // 0 unless the token is in a tokenSet
-	inURL      *Grant     // replaces this grant if the token came in a URL
-	usage      *usage     // nil if no Auth issued the grant
-	counters   *counters  // likewise
+	credential Credential    // 0 unless the token is in a tokenSet
+	token      *signed.Token // nil unless the token is signed
+	inURL      *Grant        // replaces this grant if the token came in a URL
+	usage      *usage        // nil if no Auth issued the grant
+	counters   *counters     // likewise
 }
 
 // openGrant is everybody's grant on a relay without tokens.

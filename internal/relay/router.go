@@ -33,11 +33,18 @@ func (r *Relay) owners() (list []owner) {
 // handler routes a request to the home page, to the surface that owns its path,
 // to /readyz, or else to the aep surface.
 func (r *Relay) handler() serve.Handler {
+	v := verifier{r.auth, serve.NewBudget(parkedBodyBytes)}
 	var rest serve.Handler = noSurface{}
 	if r.cfg.Serves(config.SurfaceAEP) {
-		rest = r.surface
+		rest = v.before(r.surface)
 	}
-	return &router{owners: r.owners(), ready: r.serveReady, home: r.serveHome, rest: rest}
+	owners := r.owners()
+	for i, o := range owners {
+		if r.aepws != nil && o == r.aepws.surface { // the others have their own tokens
+			owners[i] = verifiedOwner{o, v}
+		}
+	}
+	return &router{owners: owners, ready: r.serveReady, home: v.before(handlerFunc(r.serveHome)), rest: rest}
 }
 
 // refusals implements serve.Config.Refusals.

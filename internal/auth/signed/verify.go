@@ -1,12 +1,12 @@
 package signed
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -59,7 +59,7 @@ type Token struct {
 }
 
 // Shaped reports whether text looks like a signed token.
-func Shaped(text string) bool { return strings.HasPrefix(text, "e") && strings.Count(text, ".") == 2 }
+func Shaped(text []byte) bool { return bytes.Count(text, []byte(".")) == 2 && text[0] == 'e' }
 
 func parse(text string) (*jose.JSONWebSignature, members, error) {
 	if len(text) > MaxTokenBytes {

@@ -1,0 +1,139 @@
+package auth
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth/signed"
+)
+
+const (
+	keyPollInterval = 500 * time.Millisecond
+	sweepInterval   = time.Minute
+)
+
+// SpecOf returns the grant that a token's claims describe.
+func SpecOf(c *signed.Claims) GrantSpec {
+	return GrantSpec{
+		Name: cmp.Or(c.Subject, c.ID, "(unnamed)"), Fleet: c.Fleet, May: c.May, Filter: c.Filter, Capture: c.Capture,
+		Expires: c.Expires, MaxConnections: c.MaxConnections, EventsPerSecond: c.EventsPerSecond,
+	}
+}
+
+// Claims returns the claims of a signed token's grant, or nil.
+func (g *Grant) Claims() *signed.Claims {
+	if g.token == nil {
+		return nil
+	}
+	return &g.token.Claims
+}
+
+// HasIssuers reports whether signed tokens are accepted.
+func (a *Auth) HasIssuers() bool { return len(a.issuers()) > 0 }
+
+func (a *Auth) issuers() signed.Issuers {
+	if valid := a.valid.Load(); valid != nil {
+		return valid.issuers
+	}
+	return nil
+}
+
+// Unverified returns those of a request's tokens that must go through
+// [Auth.Verify] before [Auth.Authenticate], which takes the same arguments, can
+// judge them. It never blocks.
+func (a *Auth) Unverified(authorization []byte, query string, now time.Time) (tokens []string) {
+	header, _ := bearerToken(authorization)
+	for _, token := range [][]byte{header, []byte(query)} {
+		if a.needsCheck(token, now) {
+			tokens = append(tokens, string(token))
+		}
+	}
+	return tokens
+}
+
+func (a *Auth) needsCheck(token []byte, now time.Time) bool {
+	if !a.HasIssuers() || !signed.Shaped(token) || len(token) > signed.MaxTokenBytes {
+		return false
+	}
+	valid, d := a.valid.Load(), digestOf(token)
+	if valid.digests.match(d) > 0 {
+		return false
+	}
+	v := a.pool.verdict(d)
+	return v == nil || !now.Before(v.until) || a.Ended(v.grant, now) != nil
+}
+
+// remembered returns the latest verdict on a signed token.
+func (a *Auth) remembered(d digest, now time.Time) (*Grant, error) {
+	switch v := a.pool.verdict(d); {
+	case v == nil:
+		return nil, ErrBusy
+	case v.err != nil:
+		return nil, v.err
+	case v.grant.expired(now):
+		return nil, ErrExpired
+	case a.issuers().Ended(v.grant.token): // it may still be valid under the new settings
+		return nil, ErrBusy
+	default:
+		return v.grant, nil
+	}
+}
+
+// verifySigned runs in the pool.
+func (a *Auth) verifySigned(text string) (*Grant, error) {
+	token, err := a.issuers().Verify(text, time.Now())
+	if _, retry := errors.AsType[*signed.KeysError](err); retry {
+		return nil, fmt.Errorf("%w: %w", ErrBusy, err)
+	} else if err != nil {
+		return nil, err
+	}
+	g, err := SpecOf(&token.Claims).Grant()
+	if err != nil {
+		return nil, fmt.Errorf("the token's grant is not valid: %w", err)
+	}
+	g.token, g.Expires = token, token.Until
+	return a.issue(*g), nil
+}
+
+// WatchKeys keeps the issuers' keys up to date until stop is called. It calls
+// changed on its own goroutine when a key may have been removed.
+func (a *Auth) WatchKeys(log *slog.Logger, changed func()) (stop func()) {
+	var running sync.WaitGroup
+	stopped := make(chan struct{})
+	running.Go(func() {
+		poll, sweep := time.Tick(keyPollInterval), time.Tick(sweepInterval)
+		for {
+			a.pollKeys(time.Now(), log, changed)
+			select {
+			case <-poll:
+			case now := <-sweep:
+				a.pool.sweep(now.Add(-sweepInterval))
+			case <-stopped:
+				return
+			}
+		}
+	})
+	return sync.OnceFunc(func() {
+		close(stopped)
+		running.Wait()
+	})
+}
+
+func (a *Auth) pollKeys(now time.Time, log *slog.Logger, changed func()) {
+	for name, issuer := range a.issuers() {
+		keys, differs, err := issuer.Poll(now)
+		if !differs {
+			continue
+		}
+		if err != nil {
+			log.Warn("cannot load signing keys; keeping the previous ones", "issuer", name, "keys", keys, "err", err)
+		} else {
+			log.Info("signing keys loaded", "issuer", name, "keys", keys)
+		}
+		changed()
+	}
+}

@@ -1,0 +1,62 @@
+package auth
+
+import (
+	"maps"
+	"time"
+)
+
+const (
+	// generationBytes bounds each half of a verdictCache. A verdict counts as its
+	// token's length plus verdictBytes.
+	generationBytes = 32 << 20
+	verdictBytes    = 1 << 10
+)
+
+// verdict is the outcome of checking a signed token.
+type verdict struct {
+	grant *Grant
+	err   error
+	until time.Time // when a new request needs a new check
+	bytes int
+}
+
+// verdictCache keeps the recently used verdicts in two generations, so that a
+// new verdict outlasts the requests that waited for it. The zero value is empty.
+type verdictCache struct {
+	recent, older map[digest]*verdict
+	recentBytes   int
+}
+
+func (c *verdictCache) get(d digest) *verdict {
+	if v := c.older[d]; v != nil {
+		c.put(d, v)
+	}
+	return c.recent[d]
+}
+
+func (c *verdictCache) put(d digest, v *verdict) {
+	c.remove(d)
+	if c.recent == nil || c.recentBytes+v.bytes > generationBytes {
+		c.older, c.recent, c.recentBytes = c.recent, map[digest]*verdict{}, 0
+	}
+	c.recent[d] = v
+	c.recentBytes += v.bytes
+}
+
+func (c *verdictCache) remove(d digest) {
+	if v := c.recent[d]; v != nil {
+		c.recentBytes -= v.bytes
+	}
+	delete(c.recent, d)
+	delete(c.older, d)
+}
+
+// sweep removes the verdicts that ran out before t.
+func (c *verdictCache) sweep(t time.Time) {
+	maps.DeleteFunc(c.older, func(_ digest, v *verdict) bool { return v.until.Before(t) })
+	for d, v := range c.recent {
+		if v.until.Before(t) {
+			c.remove(d)
+		}
+	}
+}
