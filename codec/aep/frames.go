@@ -160,7 +160,6 @@ type RosterEntry struct {
 	Session         string
 	Agent, Instance string
 	Control, Emits  []byte // raw JSON as declared in the hello
-	Fleet           string
 }
 
 // AppendRoster appends the response to a roster request. The caller refuses
@@ -185,9 +184,6 @@ func (r *RosterEntry) append(dst []byte) []byte {
 	}
 	if r.Instance != "" {
 		dst = appendStringMember(dst, "instance", r.Instance)
-	}
-	if r.Fleet != "" {
-		dst = appendStringMember(dst, "fleet", r.Fleet)
 	}
 	dst = appendRawMember(dst, "control", r.Control)
 	dst = appendRawMember(dst, "emits", r.Emits)

@@ -151,7 +151,6 @@ func (k *socket) onRoster() {
 		}
 		entries = append(entries, aep.RosterEntry{
 			Session: session, Agent: h.Agent, Instance: h.Instance, Control: h.Control, Emits: h.Emits,
-			Fleet: other.listedFleet(),
 		})
 		size += len(session) + len(h.Agent) + len(h.Instance) + len(h.Control) + len(h.Emits)
 		return size <= maxRosterBytes
