@@ -87,7 +87,7 @@ func TestR70Precedence(t *testing.T) {
 	huge := strings.Repeat("\xff\n", 3000)
 	tooLarge := `{"error":"payload-too-large","max_bytes":4000}`
 	cases := []postCase{
-		{name: "1 token before version", headers: []string{"AEP-Version: 9", "Content-Type: x/y"}, body: huge, status: 401},
+		{name: "1 token before version", headers: []string{"AEP-Version: 9", "Content-Type: x/y"}, body: huge, status: 401, answer: `{"error":"unauthorized"}`},
 		{name: "2 version before type", headers: []string{tok, "Content-Type: x/y"}, body: huge, status: 426, answer: versions},
 		{name: "3 type before size", headers: []string{tok, ver, "Content-Type: x/y"}, body: huge, status: 415},
 		{name: "4 size before UTF-8", body: huge, status: 413, answer: tooLarge},

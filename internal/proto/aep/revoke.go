@@ -2,6 +2,7 @@ package aep
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -71,6 +72,8 @@ func (k *socket) renew(next *auth.Grant, err error) (code, detail string) {
 		err = k.s.cfg.Auth.Ended(next, k.peer.Now()) // a reload may have come in between
 	}
 	switch {
+	case errors.Is(err, auth.ErrBusy):
+		return aep.CodeLimitExceeded, err.Error()
 	case err != nil:
 		return aep.CodeUnauthorized, err.Error()
 	case !k.grant.SameView(next) || k.grant.May&^auth.Operate != next.May&^auth.Operate:

@@ -156,11 +156,3 @@ func (s *Surface) eachClaim(g *auth.Grant, visit func(session string, k *socket)
 		}
 	}
 }
-
-// listedFleet returns the fleet's name as lists show it: "" for the default.
-func (k *socket) listedFleet() string {
-	if k.fleet.name == auth.DefaultFleet {
-		return ""
-	}
-	return k.fleet.name
-}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
 
@@ -44,6 +45,8 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	case isPreflight(h):
 		respond(x, 204, preflightFields, nil)
 	case refuseRepeated(x, "access_token"):
+	case errors.Is(err, auth.ErrBusy):
+		retryLater(x, 503, err.Error())
 	case err != nil:
 		// An upgrade that is refused ends its connection (R300).
 		refuseToken(x, err, !h.IsWebSocketUpgrade())
@@ -239,7 +242,9 @@ func (s *Surface) connectionsBody(g *auth.Grant, c Counts) ([]byte, error) {
 func encodeConnection(k *socket, sessions []string) ([]byte, error) {
 	h := k.greeting.Load()
 	c := connectionJSON{Role: h.Role, Identity: h.Identity, Sessions: sessions, Subscriptions: int64(k.subscriptions.Load())}
-	c.Fleet = k.listedFleet()
+	if k.fleet.name != auth.DefaultFleet {
+		c.Fleet = k.fleet.name
+	}
 	if sessions == nil {
 		c.Sessions = []string{}
 	}
