@@ -23,7 +23,7 @@ var (
 	// ErrUnreadable prevents startup: the file is damaged or foreign
 	// (AEPWSSTORE-7).
 	ErrUnreadable = errors.New("event log: the file cannot be read")
-	// ErrDuplicateID: the log has an event with the same tenant, source and id but
+	// ErrDuplicateID: the fleet has an event with the same tenant, source and id but
 	// a different type or payload (B56). Nothing was stored.
 	ErrDuplicateID = errors.New("event log: the id is taken by another event")
 	// ErrInvalid: a value is not allowed in a row. Nothing was stored.
@@ -51,8 +51,10 @@ const MaxSeq = 1<<53 - 1
 
 // Event is a published event in its stored form.
 type Event struct {
-	// Tenant, Source and ID identify the event (B56) and may contain any bytes.
-	// Tenant may be empty (B46).
+	// Fleet is empty for the default fleet (B65).
+	Fleet string
+	// Tenant, Source and ID identify the event in its fleet (B56) and may contain
+	// any bytes. Tenant may be empty (B46).
 	Tenant, Source, ID, Type string
 	// Text is the stored form, opaque here. It is transferred with the event, and
 	// shared and immutable from then on.
@@ -86,8 +88,8 @@ type Result struct {
 
 // DeadLetter is an event.dead_lettered that the relay has made (B58).
 type DeadLetter struct {
-	// Tenant is the original event's tenant. ID identifies the dead letter.
-	Tenant, ID string
+	// Fleet and Tenant are the original event's. ID identifies the dead letter.
+	Fleet, Tenant, ID string
 	// Original and OriginalSeq identify the event that Subscription failed to
 	// acknowledge.
 	Original     string
@@ -211,6 +213,8 @@ func fill[T int | int64 | time.Duration](value *T, def T) {
 
 func (e *Event) check() error {
 	switch {
+	case !validFleet(e.Fleet):
+		return fmt.Errorf("%w: fleet %q", ErrInvalid, e.Fleet)
 	case len(e.Tenant) > MaxNameBytes, e.Source == "" || len(e.Source) > MaxNameBytes,
 		e.ID == "" || len(e.ID) > MaxIDBytes, e.Type == "" || len(e.Type) > MaxTypeBytes:
 		return fmt.Errorf("%w: tenant of %d, source of %d, id of %d, type of %d bytes", ErrInvalid,
@@ -223,6 +227,8 @@ func (e *Event) check() error {
 
 func (d *DeadLetter) check() error {
 	switch {
+	case !validFleet(d.Fleet):
+		return fmt.Errorf("%w: dead letter: fleet %q", ErrInvalid, d.Fleet)
 	case len(d.Tenant) > MaxNameBytes, d.ID == "" || len(d.ID) > MaxIDBytes,
 		len(d.Original) > MaxIDBytes, len(d.Subscription) > MaxNameBytes, d.OriginalSeq < 0:
 		return fmt.Errorf("%w: dead letter: tenant of %d, id of %d, original of %d, subscription of %d bytes, number %d",
@@ -238,9 +244,9 @@ const rowOverhead = 96
 
 // charge is what MaxBytes counts: names are in the row and in the index.
 func (e *Event) charge() int64 {
-	return int64(len(e.Text)+len(e.Type)+2*(len(e.Tenant)+len(e.Source)+len(e.ID))) + rowOverhead
+	return int64(len(e.Text)+len(e.Type)+2*(len(e.Fleet)+len(e.Tenant)+len(e.Source)+len(e.ID))) + rowOverhead
 }
 
 func (d *DeadLetter) charge() int64 {
-	return int64(len(d.Text)+len(d.Tenant)+len(d.ID)+len(d.Original)+len(d.Subscription)) + rowOverhead
+	return int64(len(d.Text)+len(d.Fleet)+len(d.Tenant)+len(d.ID)+len(d.Original)+len(d.Subscription)) + rowOverhead
 }

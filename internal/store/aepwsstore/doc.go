@@ -1,5 +1,5 @@
 // Package aepwsstore stores the events of the aepws surface in SQLite. All
-// tenants share one ordered log, bounded by count, age and bytes, whose
+// fleets and tenants share one ordered log, bounded by count, age and bytes, whose
 // sequence numbers are never reused. Dead letters have a separate table.
 //
 // The caller validates events; types, filters and text are opaque here. The
@@ -39,7 +39,8 @@
 //     (B62).
 //   - AEPWSSTORE-5: a page has no gaps after its start, or fails with
 //     ErrEvicted. The check and the read use one snapshot (B60).
-//   - AEPWSSTORE-6: (tenant, source, id) is unique among the events kept (B56).
+//   - AEPWSSTORE-6: (fleet, tenant, source, id) is unique among the events kept
+//     (B56).
 //   - AEPWSSTORE-7: an unreadable file prevents startup, because numbers would
 //     repeat.
 package aepwsstore

@@ -124,7 +124,8 @@ func scan(r *sql.Rows) (s Stored, err error) {
 		s.ExpiresAt = time.UnixMilli(expires.Int64).UTC()
 	}
 	copy(s.Digest[:], digest)
-	s.Tenant, s.Source, s.ID, s.Type = string(tenant), string(source), string(id), string(kind)
+	s.Fleet, s.Tenant = splitTenantColumn(string(tenant))
+	s.Source, s.ID, s.Type = string(source), string(id), string(kind)
 	return s, nil
 }
 
@@ -166,6 +167,7 @@ func (l *Log) DeadLetters(limit int) ([]StoredDeadLetter, error) {
 func scanDead(r *sql.Rows) (s StoredDeadLetter, err error) {
 	var at int64
 	err = r.Scan(&s.Number, &at, &s.Tenant, &s.ID, &s.Original, &s.OriginalSeq, &s.Subscription, &s.Text)
+	s.Fleet, s.Tenant = splitTenantColumn(s.Tenant)
 	s.StoredAt = time.UnixMilli(at).UTC()
 	return s, err
 }

@@ -43,7 +43,7 @@ func (a *appendRequest) apply(w *writer) error {
 		expires, e.ExpiresAt = ms, time.UnixMilli(ms).UTC()
 	}
 	n, err := w.db.Writer.Change(insertEvent, seq, charge, w.now, expires, int64(e.Mode), e.Digest[:],
-		[]byte(e.Tenant), []byte(e.Source), []byte(e.ID), []byte(e.Type), e.Text)
+		tenantColumn(e.Fleet, e.Tenant), []byte(e.Source), []byte(e.ID), []byte(e.Type), e.Text)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (a *appendRequest) apply(w *writer) error {
 // find compares the event with the stored one of the same identity (B56).
 func (a *appendRequest) find(w *writer) error {
 	var digest []byte
-	err := w.db.Writer.Row(selectNamed, []any{[]byte(a.event.Tenant), []byte(a.event.Source), []byte(a.event.ID)},
+	err := w.db.Writer.Row(selectNamed, []any{tenantColumn(a.event.Fleet, a.event.Tenant), []byte(a.event.Source), []byte(a.event.ID)},
 		&a.result.Seq, &digest)
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("%w: an index names a missing event", ErrUnreadable)
@@ -100,7 +100,7 @@ func (d *deadRequest) answer(err error) { d.done(err) }
 func (d *deadRequest) apply(w *writer) error {
 	l, charge := &d.letter, d.letter.charge()
 	number := w.cur.deadLast + 1
-	err := w.db.Writer.Exec(insertDead, number, charge, w.now, []byte(l.Tenant), []byte(l.ID),
+	err := w.db.Writer.Exec(insertDead, number, charge, w.now, tenantColumn(l.Fleet, l.Tenant), []byte(l.ID),
 		[]byte(l.Original), l.OriginalSeq, []byte(l.Subscription), l.Text)
 	if err != nil {
 		return err
