@@ -37,7 +37,7 @@ func (r *Relay) openAEPWS() error {
 	if err != nil {
 		return err
 	}
-	parts := aepws.Parts{Log: r.log, Tokens: tokens, Guard: guard}
+	parts := aepws.Parts{Log: r.log, Tokens: tokens, Guard: guard, DefaultFleetOnly: c.AEPWSToken.IsSet()}
 	p := &aepwsParts{}
 	path := filepath.Join(c.Data, AEPWSFile)
 	log, err := aepwsstore.New(aepwsstore.Config{

@@ -26,11 +26,11 @@ func final(err error) bool {
 	return client.Refused(err) || errors.Is(err, ErrReplaced)
 }
 
-// advice explains the statuses of a failed upgrade (B3, B4, B7, B8).
+// advice explains the statuses of a failed upgrade (B3, B4, B7). The relay
+// explains a 403 itself.
 var advice = client.Advice{
 	http.StatusBadRequest:   "the relay does not speak " + aepws.Subprotocol + " at this address",
 	http.StatusUnauthorized: "the relay requires a valid token",
-	http.StatusForbidden:    "a relay without a token is only for clients on its own machine",
 	http.StatusNotFound:     "there is no agents' WebSocket at this address",
 }
 

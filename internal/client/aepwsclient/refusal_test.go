@@ -105,7 +105,7 @@ func TestRefusedHandshake(t *testing.T) {
 		"the relay refuses with 400 Bad Request: unsupported_version: only aep-0.1: the relay does not speak aep-0.1 at this address")
 	f(401, string(aepws.AppendRefusal(nil, aepws.Unauthorized, "bad token")),
 		"the relay refuses with 401 Unauthorized: unauthorized: bad token: the relay requires a valid token")
-	f(403, "no\x1b[2J\nmore", `the relay refuses with 403 Forbidden: no\x1b[2J: a relay without a token is only for clients on its own machine`)
+	f(403, "no\x1b[2J\nmore", `the relay refuses with 403 Forbidden: no\x1b[2J`)
 	f(404, "<html>", "the relay refuses with 404 Not Found: there is no agents' WebSocket at this address")
 	f(426, "", "the relay refuses with 426 Upgrade Required: does a proxy drop the Upgrade header?")
 	f(200, "", "the relay refuses with 200 OK: unexpected answer: is this a relay?")

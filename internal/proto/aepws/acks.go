@@ -213,7 +213,7 @@ func (f *feed) writeLetter(s *sub, e *entry, o overdue, why letterCause) {
 	}
 	text := author.AppendDeadLettered(nil, aepws.Head{Now: f.w.Loop().Now(), TenantID: tenant}, &d)
 	f.h.storeLetter(aepwsstore.DeadLetter{
-		Tenant: tenant, ID: letterID(text), Original: e.id, OriginalSeq: e.number,
+		Fleet: e.fleet, Tenant: tenant, ID: letterID(text), Original: e.id, OriginalSeq: e.number,
 		Subscription: d.SubscriptionID, Text: text,
 	})
 }
@@ -229,9 +229,13 @@ func letterID(text []byte) string {
 // dead letters. They are not in the log, so they must be queued or dropped.
 const maxLetterBacklog = 256 << 10
 
-// deliverLetter sends a dead letter to a tenant's subscribers (B58).
-func (f *feed) deliverLetter(tenant string, frame []byte) {
+// deliverLetter sends a dead letter to the subscribers of its fleet and tenant
+// (B58).
+func (f *feed) deliverLetter(fleet, tenant string, frame []byte) {
 	for _, s := range f.letterSubs[tenant] {
+		if !s.group.key.scope.sees(fleet) {
+			continue
+		}
 		if s.replay != nil || s.peer.QueuedBytes() > maxLetterBacklog {
 			f.h.counts.lettersUndelivered.Add(1)
 			continue

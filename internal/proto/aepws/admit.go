@@ -56,8 +56,7 @@ func (k *socket) deny(why denial) {
 	case denyEnded:
 		k.s.counts.discarded.Add(1)
 	case denyEnvelope:
-		k.s.counts.rejected.Add(1)
-		k.logRefusedEvent(l.envelope.Faults[0].Text)
+		k.noteRejected(l.envelope.Faults[0].Text)
 		k.sendText(l.author.AppendFaults(l.buf[:0], k.machine.name(), l.w.Loop().Now(), &l.envelope))
 	default:
 		k.reject(denialErrors[why])

@@ -83,7 +83,7 @@ func TestSteadyStateAllocs(t *testing.T) {
 	})
 
 	d := newDirectory[int](10)
-	key := sessionKey{"x", "s1"}
+	key := sessionKey{"", "x", "s1"}
 	d.open(key, 1, 1)
 	f("directory", func() { d.open(key, 1, 2); d.close(key, 2); d.open(key, 1, 1) })
 }
@@ -165,7 +165,7 @@ func BenchmarkDirectory(b *testing.B) {
 	d := newDirectory[int](20_000)
 	keys := make([]sessionKey, 10_000)
 	for i := range keys {
-		keys[i] = sessionKey{"", fmt.Sprintf("sess_%026d", i)}
+		keys[i] = sessionKey{"", "", fmt.Sprintf("sess_%026d", i)}
 		d.open(keys[i], 1, i)
 	}
 	b.ReportAllocs()

@@ -16,30 +16,30 @@ type start struct {
 
 // startOf resolves a cursor from memory. If known is false, call readStart in a
 // job.
-func (h *hub) startOf(id string, n int64) (s start, known bool) {
+func (h *hub) startOf(in scope, id string, n int64) (s start, known bool) {
 	evicted := h.evicted()
 	newest := h.tail.next() - 1
 	switch {
 	case n == 0 && evicted == 0:
 		return start{from: 1}, true
 	case n > newest:
-		return h.gapStart(evicted, aepws.ReasonCursorInFuture)
+		return h.gapStart(in, evicted, aepws.ReasonCursorInFuture)
 	case n < evicted:
-		return h.gapStart(evicted, "")
+		return h.gapStart(in, evicted, "")
 	case n == evicted: // its id cannot be checked any more
 		return start{from: n + 1}, true
 	}
 	switch e := h.tail.at(n); {
 	case e == nil:
 		return start{}, false
-	case e.id != id:
-		return h.gapStart(evicted, aepws.ReasonCursorUnknown)
+	case !in.hasID(e, id):
+		return h.gapStart(in, evicted, aepws.ReasonCursorUnknown)
 	}
 	return start{from: n + 1}, true
 }
 
 // gapStart begins at the oldest event kept, if it is in memory or there is none.
-func (h *hub) gapStart(evicted int64, reason string) (s start, known bool) {
+func (h *hub) gapStart(in scope, evicted int64, reason string) (s start, known bool) {
 	s = start{from: evicted + 1, replay: aepws.Replay{Gap: true, Reason: reason}}
 	if s.from == h.tail.next() {
 		return s, true
@@ -48,20 +48,20 @@ func (h *hub) gapStart(evicted int64, reason string) (s start, known bool) {
 	if e == nil {
 		return s, false
 	}
-	s.replay.OldestCursor = cursorOf(e.id, e.number)
+	s.replay.OldestCursor = in.cursor(e)
 	return s, true
 }
 
 // readStart resolves a cursor from the log. It blocks. The result includes the
 // first page, which retention might remove before a second read.
-func (h *hub) readStart(id string, n int64) (start, error) {
+func (h *hub) readStart(in scope, id string, n int64) (start, error) {
 	if n >= h.tail.next() {
 		if err := h.store.Refresh(); err != nil {
 			return start{}, err
 		}
 	}
 	for range oldestTries {
-		s, known := h.startOf(id, n)
+		s, known := h.startOf(in, id, n)
 		if known {
 			return s, nil
 		}
@@ -72,10 +72,10 @@ func (h *hub) readStart(id string, n int64) (start, error) {
 				continue
 			case err != nil:
 				return s, err
-			case list[0].number == n && list[0].id == id:
+			case list[0].number == n && in.hasID(list[0], id):
 				return start{from: n + 1, page: list[1:]}, nil
 			}
-			if s, known = h.gapStart(h.evicted(), aepws.ReasonCursorUnknown); known {
+			if s, known = h.gapStart(in, h.evicted(), aepws.ReasonCursorUnknown); known {
 				return s, nil
 			}
 		}
@@ -87,7 +87,7 @@ func (h *hub) readStart(id string, n int64) (start, error) {
 			return s, err
 		}
 		s.from, s.page = list[0].number, list
-		s.replay.OldestCursor = cursorOf(list[0].id, list[0].number)
+		s.replay.OldestCursor = in.cursor(list[0])
 		return s, nil
 	}
 	return start{}, aepwsstore.ErrEvicted

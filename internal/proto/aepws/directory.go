@@ -8,9 +8,9 @@ import (
 
 const directoryShards = 64
 
-// sessionKey names a session. The same id under another tenant is another
-// session.
-type sessionKey struct{ tenant, id string }
+// sessionKey names a session. The same id under another tenant or owner (see
+// ownerOf) is another session.
+type sessionKey struct{ owner, tenant, id string }
 
 // holder is the connection that holds a session, and its credential.
 type holder[C comparable] struct {

@@ -13,13 +13,13 @@ func TestDirectory(t *testing.T) {
 	d := newDirectory[int](3)
 	open := func(name, tenant, id string, c credential, conn int, wantOld int, want verdict) {
 		t.Helper()
-		if old, v := d.open(sessionKey{tenant, id}, c, conn); v != want || old != wantOld {
+		if old, v := d.open(sessionKey{"", tenant, id}, c, conn); v != want || old != wantOld {
 			t.Errorf("%s: got %d, %d, want %d, %d", name, old, v, wantOld, want)
 		}
 	}
 	held := func(name, tenant, id string, want int) {
 		t.Helper()
-		if conn, ok := d.holder(sessionKey{tenant, id}); conn != want || ok != (want != 0) {
+		if conn, ok := d.holder(sessionKey{"", tenant, id}); conn != want || ok != (want != 0) {
 			t.Errorf("%s: held by %d, %v, want %d", name, conn, ok, want)
 		}
 	}
@@ -28,7 +28,7 @@ func TestDirectory(t *testing.T) {
 	held("B44 the old one is untouched", "", "s", 10)
 	open("B44 same credential", "", "s", 1, 12, 10, verdictReplaced)
 	held("B44 the new one wins", "", "s", 12)
-	if d.close(sessionKey{"", "s"}, 10) {
+	if d.close(sessionKey{"", "", "s"}, 10) {
 		t.Error("the one that was replaced gave the session up")
 	}
 	held("the one that was replaced leaves", "", "s", 12)
@@ -38,7 +38,7 @@ func TestDirectory(t *testing.T) {
 	open("full", "x", "u", 1, 15, 0, verdictFull)
 	open("full, but a known one is replaced", "x", "t", 1, 16, 14, verdictReplaced)
 	open("again by itself", "x", "t", 1, 16, 16, verdictReplaced)
-	if !d.close(sessionKey{"", "s"}, 12) || d.close(sessionKey{"", "s"}, 12) {
+	if !d.close(sessionKey{"", "", "s"}, 12) || d.close(sessionKey{"", "", "s"}, 12) {
 		t.Error("the holder gives the session up once")
 	}
 	held("given up", "", "s", 0)
@@ -56,7 +56,7 @@ func TestDirectoryProperty(t *testing.T) {
 		limit := 1 + rnd.IntN(8)
 		d, model := newDirectory[int](limit), map[sessionKey]holder[int]{}
 		for range 400 {
-			key := sessionKey{[]string{"", "x"}[rnd.IntN(2)], fmt.Sprint("s", rnd.IntN(8))}
+			key := sessionKey{"", []string{"", "x"}[rnd.IntN(2)], fmt.Sprint("s", rnd.IntN(8))}
 			conn, c := rnd.IntN(6), credential(rnd.IntN(2))
 			h, ok := model[key]
 			if rnd.IntN(3) == 0 {

@@ -22,6 +22,11 @@
 // backlog takes no memory: it is the group's match count minus the
 // subscription's. A window tracks a subscription's unacknowledged deliveries.
 //
+// A socket's grant gives it a scope: the fleets that it uses. The log stores each
+// event's fleet beside its text, and the scope is part of a group's key, so fleets
+// cost nothing per delivery. A session.opened with an unverified token holds the
+// socket's input, and is handled again after the check.
+//
 // Thread rule: feeds, subscriptions, sockets, sessions, windows, budgets and
 // loopStates belong to their loop; loopState.answers has a mutex. Any goroutine
 // may use the hub and the tail, but only the log's goroutine calls append and
@@ -52,6 +57,7 @@
 //     one frame, or of one redelivery and its announcement (B60).
 //   - AEPWS-11: a loop has at most maxReads reads in flight, and at most one
 //     queued read per subscription and per connection.
+//   - AEPWS-12: a session's scope and rights never change once it is READY (B69).
 //
 // Decisions where the contract is silent:
 //

@@ -15,6 +15,7 @@ type subscriber interface {
 	peer() *serve.Peer
 	session() string
 	tenant() string
+	scope() scope
 	author() *aepws.Author // shared by the loop
 	subs() *subscriptions  // the feed's state, initially zero
 	inflight() *budget     // shared by the session's windows

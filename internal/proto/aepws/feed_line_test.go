@@ -35,6 +35,7 @@ type line struct {
 
 func (n *line) peer() *serve.Peer     { return n.conn }
 func (n *line) session() string       { return n.id }
+func (n *line) scope() scope          { return scope{} }
 func (n *line) tenant() string        { return n.of }
 func (n *line) author() *codec.Author { return n.writer }
 func (n *line) subs() *subscriptions  { return &n.kept }

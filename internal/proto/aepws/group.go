@@ -9,6 +9,7 @@ import (
 // groupKey identifies subscriptions that get the same bytes. The filter's text
 // includes the tenant.
 type groupKey struct {
+	scope     scope
 	filter    string
 	requested aepws.Mode
 	id        string
@@ -53,7 +54,9 @@ type member struct {
 type bookmark struct{ ord, number int64 }
 
 // selects reports whether an event is for the group's subscriptions (B48, B61).
-func (g *group) selects(e *entry) bool { return !e.stale && g.filter.Match(&e.attributes) }
+func (g *group) selects(e *entry) bool {
+	return !e.stale && g.key.scope.sees(e.fleet) && g.filter.Match(&e.attributes)
+}
 
 // isReliable reports whether the group gets e in a mode other than best_effort,
 // and so may not drop it (B57, B60).

@@ -28,7 +28,8 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		s.refuse(x, refusedOrigin, 403, aepws.Unauthorized, err.Error())
 		return
 	}
-	shown, token := s.proofOf(h)
+	grant, err := s.authenticate(h, x.Loop().Now())
+	unusable := checkUsable(grant)
 	repeated := http1.RepeatedQuery(h.RawQuery, "access_token", "session_id")
 	switch {
 	case h.RouteMethod() != "GET":
@@ -39,13 +40,15 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "the WebSocket version must be 13", upgradeField, versionField)
 	case repeated != "":
 		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "the query has "+repeated+" more than once")
-	case shown == proofWrong:
-		s.refuse(x, refusedToken, 401, aepws.Unauthorized, "the credential is not valid", bearerField)
+	case err != nil:
+		s.refuse(x, refusedToken, 401, aepws.Unauthorized, invalidCredential(err), bearerField)
+	case unusable != nil:
+		s.refuse(x, refusedToken, 403, aepws.Unauthorized, unusable.Error())
 	case !offers(h, aepws.Subprotocol):
 		s.refuse(x, refusedSubprotocol, 400, aepws.UnsupportedVersion,
 			"the subprotocol "+aepws.Subprotocol+" is not offered", subprotocolField)
 	default:
-		s.upgrade(x, shown, token)
+		s.upgrade(x, grant)
 	}
 }
 
@@ -71,7 +74,7 @@ func offers(h *http1.Head, protocol string) bool {
 }
 
 // upgrade opens the socket, and the session if the query names it (B1, B6, B9).
-func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential) {
+func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 	session, _ := http1.QueryValue(x.Head.RawQuery, "session_id")
 	if session != "" && !aepws.ValidSessionID(session) {
 		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "session_id must be 1 to 128 visible ASCII characters (fixed limit)")
@@ -82,7 +85,12 @@ func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential)
 		s.refuse(x, refusedConnections, 503, aepws.InternalError, tooManyConnections(s.cfg.MaxConnections), retryField)
 		return
 	}
-	k := &socket{s: s, l: s.loops[x.Loop().ID], token: token}
+	if grant != nil && !grant.Connect() {
+		s.open.Add(-1)
+		s.refuse(x, refusedConnections, 429, aepws.InternalError, grant.ConnectReason(), retryField)
+		return
+	}
+	k := &socket{s: s, l: s.loops[x.Loop().ID], grant: grant}
 	k.machine.settings = &s.sessions
 	k.conn = x.UpgradeWith(k, serve.UpgradeOptions{
 		Protocol: func([]byte) string { return aepws.Subprotocol },
@@ -92,12 +100,16 @@ func (s *Surface) upgrade(x *serve.Exchange, shown proof, token auth.Credential)
 		},
 	})
 	if k.conn == nil { // the refusal is already sent
-		s.open.Add(-1)
+		k.release()
 		return
 	}
 	s.counts.connected.Add(1)
 	k.conn.SetLimit(s.cfg.MaxMessageBytes)
 	k.conn.SetStallTimeout(s.cfg.WriteTimeout)
+	shown := proofNone
+	if grant != nil {
+		shown = proofRight
+	}
 	k.step(&input{kind: inUpgraded, session: session, proof: shown, credential: credentialOf(shown)})
 }
 

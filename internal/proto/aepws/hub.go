@@ -138,15 +138,15 @@ func (h *hub) storeLetter(d aepwsstore.DeadLetter) {
 			h.counts.lettersSkipped.Add(1)
 			return
 		}
+		h.announceLetter(d.Fleet, d.Tenant, frame)
 		h.counts.letters.Add(1)
-		h.announceLetter(d.Tenant, frame)
 	})
 }
 
 // announceLetter hands the frame of a stored dead letter to all loops.
-func (h *hub) announceLetter(tenant string, frame []byte) {
+func (h *hub) announceLetter(fleet, tenant string, frame []byte) {
 	for _, f := range h.feeds {
-		if f.w.Loop().Post(func() { f.deliverLetter(tenant, frame) }) != nil {
+		if f.w.Loop().Post(func() { f.deliverLetter(fleet, tenant, frame) }) != nil {
 			h.counts.lettersUndelivered.Add(1)
 		}
 	}

@@ -83,6 +83,7 @@ type input struct {
 	credential credential
 	heartbeat  time.Duration // as requested, not yet clamped (B36)
 
-	// message replaces the general text of inMessageFault and inInternalFault.
+	// message replaces the general text of inMessageFault, inInternalFault,
+	// inRevoked and proofWrong.
 	message string
 }

@@ -42,6 +42,7 @@ type loopState struct {
 	// Owned by the loop.
 	scanner     aepws.Scanner
 	envelope    aepws.Envelope // the current message
+	message     []byte         // its text, borrowed
 	inMessage   bool           // envelope is valid, and replies cite it as their cause
 	ids         *aepws.IDs
 	author      *aepws.Author

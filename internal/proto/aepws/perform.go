@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 var pingFrame = wsframe.AppendPing(nil, nil)
@@ -52,7 +53,7 @@ func (k *socket) perform(a *action) {
 	case actRegister:
 		k.register(a)
 	case actUnregister:
-		k.s.holders.close(sessionKey{a.tenant, a.session}, k)
+		k.s.holders.close(sessionKey{k.owner, a.tenant, a.session}, k)
 	case actSetTimer:
 		k.conn.SetTimer(a.at - l.now())
 	case actStopTimer: // a spurious tick is harmless
@@ -114,8 +115,7 @@ func (k *socket) sendText(text []byte) {
 
 // reject answers the current message with event.rejected.
 func (k *socket) reject(x aepws.Error) {
-	k.s.counts.rejected.Add(1)
-	k.logRefusedEvent(x.Message)
+	k.noteRejected(x.Message)
 	h := k.head()
 	k.sendText(k.l.author.AppendRejected(k.l.buf[:0], h, h.CausationID, x, nil))
 }
@@ -129,6 +129,10 @@ func (k *socket) subscribe() {
 	l, req := k.l, new(aepws.FilterRequest)
 	if fault := l.scanner.ReadFilter(&l.envelope, k.machine.tenant, l.w.Loop().Now(), req); fault != nil {
 		k.sendText(l.author.AppendSubscriptionRejected(l.buf[:0], k.head(), req.Raw, fault.Answer()))
+		return
+	}
+	if !k.grant.Can(auth.Observe) {
+		k.sendText(l.author.AppendSubscriptionRejected(l.buf[:0], k.head(), req.Raw, missingRight(auth.Observe)))
 		return
 	}
 	l.feed.subscribe(k, req, k.currentCause())
@@ -159,7 +163,8 @@ func (k *socket) register(a *action) {
 	if id == "" {
 		id = string(k.l.ids.AppendSession(nil, k.l.w.Loop().Now()))
 	}
-	old, verdict := k.s.holders.open(sessionKey{a.tenant, id}, a.credential, k)
+	k.owner = ownerOf(k.grant)
+	old, verdict := k.s.holders.open(sessionKey{k.owner, a.tenant, id}, a.credential, k)
 	if verdict == verdictReplaced && old != k {
 		old.l.w.Loop().PostOrLater(old.replaced)
 	}

@@ -63,11 +63,14 @@ func (k *socket) publish(e *aepws.Envelope) {
 		k.reject(aepws.Error{Code: aepws.InternalError, Message: "the relay is shutting down"})
 		return
 	}
+	if !k.mayPublish(e) {
+		return
+	}
 	names := make([]byte, 0, len(e.Source)+len(e.ID)+len(e.Type))
 	all := string(append(append(append(names, e.Source...), e.ID...), e.Type...))
 	id, typ := len(e.Source), len(e.Source)+len(e.ID)
 	p := &publication{k: k, event: aepwsstore.Event{
-		Tenant: k.machine.tenant, Source: all[:id], ID: all[id:typ], Type: all[typ:],
+		Fleet: k.scope().fleet, Tenant: k.machine.tenant, Source: all[:id], ID: all[id:typ], Type: all[typ:],
 		Text:   aepws.StoredForm(make([]byte, 0, e.StoredBytes()), e),
 		Digest: e.Digest(), ExpiresAt: e.ExpiresAt, Mode: uint8(e.Mode),
 	}}
@@ -113,6 +116,7 @@ func (l *loopState) settle(p *publication) {
 		k.busy--
 		p.overflowed = true
 	}
+	k.account(p)
 	k.pending--
 	k.pendingBytes -= p.bytes
 	l.s.pending.Add(-1)

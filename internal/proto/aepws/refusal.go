@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
 )
 
@@ -43,9 +44,13 @@ func (s *Surface) storeFaultText(p *publication) string {
 	return "the event could not be stored, try again"
 }
 
-// logRefusedEvent logs the rejection of the current message.
-func (k *socket) logRefusedEvent(reason string) {
+// noteRejected counts and logs the rejection of the current message.
+func (k *socket) noteRejected(reason string) {
 	now, e := k.l.now(), &k.l.envelope
+	k.s.counts.rejected.Add(1)
+	if k.grant != nil && !e.Kind.Control() {
+		k.grant.Count(auth.Refused, 1)
+	}
 	if now < k.nextLogAt {
 		return
 	}
@@ -70,7 +75,11 @@ func (k *socket) warn(message string, args ...any) bool {
 	skipped, ok := k.s.lines.Allow(k.conn.Now())
 	if ok {
 		log := k.s.parts.Log.With("session", k.machine.name(), "remote", k.conn.ClientAddr().String())
-		log.Warn(message, append(args, "lines_left_out", skipped)...)
+		args = append(args, "lines_left_out", skipped)
+		if g := k.grant; g != nil && k.s.tokens.Enabled() {
+			args = append(args, "grant", g.Name, "fleet", g.Fleet)
+		}
+		log.Warn(message, args...)
 	}
 	return ok
 }

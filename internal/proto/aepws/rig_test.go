@@ -56,6 +56,7 @@ type rigConfig struct {
 	settings func(*Settings)
 	token    string
 	log      aepwsstore.Config
+	deliver  bool // use real feeds
 	gated    bool // each commit waits for one of rig.gate before anybody is told
 }
 
@@ -99,14 +100,23 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 		r.workers = append(r.workers, serve.NewWorker(shared, l.Loop, fanout.NewSet(l.Loop, events, buffers, fanout.Limits{})))
 	}
 	r.surface.Attach(r.workers, nil)
+	t.Cleanup(r.finish)
+	if cfg.deliver {
+		r.surface.hub.jobs = inlineJobs{}
+		return r
+	}
 	for _, l := range r.surface.loops {
 		f := &feedDouble{}
 		l.feed = f
 		r.feeds = append(r.feeds, f)
 	}
-	t.Cleanup(r.finish)
 	return r
 }
+
+// inlineJobs does the work at once and posts its completion.
+type inlineJobs struct{}
+
+func (inlineJobs) Submit(l *loop.Loop, work func() func()) error { return l.Post(work()) }
 
 // finish ends everything and checks that all was given back.
 func (r *rig) finish() {

@@ -88,7 +88,13 @@ func event(id string, more ...string) string {
 
 // frames reads what the peer has received since it last looked, as summary says,
 // and control frames as "ping", "pong text" and "close code".
-func (w *wire) frames() (all []string) {
+func (w *wire) frames() []string {
+	w.r.t.Helper()
+	return w.framesAs(w.summary)
+}
+
+// framesAs is frames with another summary of text frames.
+func (w *wire) framesAs(summary func([]byte) string) (all []string) {
 	w.r.t.Helper()
 	for in := w.Received(); ; {
 		rest := in[w.read:]
@@ -100,7 +106,7 @@ func (w *wire) frames() (all []string) {
 		w.read += head + size
 		switch rest[0] {
 		case 0x80 | relaytest.OpText:
-			all = append(all, w.summary(payload))
+			all = append(all, summary(payload))
 		case 0x80 | relaytest.OpPing:
 			all = append(all, "ping")
 		case 0x80 | relaytest.OpPong:

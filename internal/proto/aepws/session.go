@@ -1,10 +1,6 @@
 package aepws
 
-import (
-	"time"
-
-	"github.com/sluice-relay/sluice/codec/aepws"
-)
+import "time"
 
 // sessionState is a state of the contract's section 6.
 type sessionState uint8
@@ -124,8 +120,7 @@ func (s *session) stepLive(in *input, do []action) []action {
 	case inReplaced:
 		return s.replaced(do)
 	case inRevoked:
-		do = s.leave(stateError, recordUnauthorized, do)
-		return fault(do, aepws.Unauthorized, "the token was revoked", closeUnauthorized)
+		return s.unauthorized(in.message, do)
 	case inShutdown:
 		do = s.leave(stateClosed, recordShutdown, do)
 		return closeSession(do, reasonPeerDisconnected, closeGoingAway)

@@ -36,9 +36,9 @@ func fault(do []action, code aepws.Code, message string, closeCode uint16) []act
 		action{kind: actClose, closeCode: closeCode})
 }
 
-func (s *session) unauthorized(do []action) []action {
+func (s *session) unauthorized(message string, do []action) []action {
 	do = s.leave(stateError, recordUnauthorized, do)
-	return fault(do, aepws.Unauthorized, "the credential is missing or not valid for this session", closeUnauthorized)
+	return fault(do, aepws.Unauthorized, cmp.Or(message, "the credential is missing or not valid for this session"), closeUnauthorized)
 }
 
 func (s *session) failed(message string, do []action) []action {

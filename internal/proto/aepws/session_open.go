@@ -15,7 +15,7 @@ func (s *session) upgraded(in *input, do []action) []action {
 	s.openBy = s.now + s.settings.openTimeout
 	do = append(do, action{kind: actSetTimer, at: s.openBy})
 	if s.settings.tokenRequired && in.proof == proofWrong {
-		return s.unauthorized(do)
+		return s.unauthorized(in.message, do)
 	}
 	s.authorize(in)
 	if s.authorized && s.query != "" {
@@ -40,7 +40,7 @@ func (s *session) open(in *input, do []action) []action {
 		do = s.leave(stateError, recordUnsupportedVersion, do)
 		return fault(do, aepws.UnsupportedVersion, "only version 0.1 is supported", closeProtocol)
 	case s.settings.tokenRequired && (in.proof == proofWrong || in.proof == proofNone && !s.authorized):
-		return s.unauthorized(do)
+		return s.unauthorized(in.message, do)
 	case s.registering:
 		return append(do, action{kind: actSendRejected, denial: denyNotReady})
 	case s.state == stateReady && in.session != "" && in.session != s.id:
@@ -87,7 +87,7 @@ func (s *session) registered(in *input, do []action) []action {
 	}
 	switch {
 	case in.verdict == verdictTaken:
-		return s.unauthorized(do)
+		return s.unauthorized(in.message, do)
 	case in.verdict == verdictFull:
 		return s.failed("", do)
 	case in.session != "":

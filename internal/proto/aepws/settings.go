@@ -18,6 +18,7 @@ type Settings struct {
 	Heartbeat         time.Duration // AEPWS_HEARTBEAT_MS (B36); 0 is none
 	OpenTimeout       time.Duration // AEPWS_OPEN_TIMEOUT_MS (B40)
 	MaxConnections    int           // AEPWS_MAX_CONNECTIONS (B9)
+	EventsPerSecond   int           // AEPWS_EVENTS_PER_SECOND (B70), per address; 0 is no limit
 	MaxSubscriptions  int           // per session
 	RetentionEvents   int64         // AEPWS_RETENTION_EVENTS (B62)
 	RetentionAge      time.Duration // AEPWS_RETENTION_MS

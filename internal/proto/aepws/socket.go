@@ -36,9 +36,11 @@ type socket struct {
 
 	// Owned by the loop.
 	machine      session
-	token        auth.Credential // the valid token presented last
-	subscribed   subscriptions   // managed by the feed
-	unacked      *budget         // nil until the feed asks for it
+	grant        *auth.Grant   // of the token accepted last; never nil once READY
+	check        *tokenCheck   // nil unless a token is being verified
+	owner        string        // of the session in the directory
+	subscribed   subscriptions // managed by the feed
+	unacked      *budget       // nil until the feed asks for it
 	answers      []*publication
 	pending      int   // appends without an answer
 	pendingBytes int64 // their size
@@ -62,6 +64,7 @@ type socket struct {
 func (k *socket) peer() *serve.Peer     { return k.conn }
 func (k *socket) session() string       { return k.machine.name() }
 func (k *socket) tenant() string        { return k.machine.tenant }
+func (k *socket) scope() scope          { return k.s.scopeOf(k.grant) }
 func (k *socket) author() *aepws.Author { return k.l.author }
 func (k *socket) subs() *subscriptions  { return &k.subscribed }
 
@@ -85,7 +88,7 @@ func (k *socket) OnText(msg []byte) {
 		k.step(&input{kind: inMessageFault, fault: faultNotObject, message: scanFaultText(err)})
 		return
 	}
-	l.inMessage = true
+	l.inMessage, l.message = true, msg
 	k.handle(&l.envelope)
 	if !k.leaving {
 		k.holdIfOverfull()
@@ -94,7 +97,7 @@ func (k *socket) OnText(msg []byte) {
 
 // contain is deferred for each message. A panic ends only this session (B43).
 func (k *socket) contain() {
-	k.l.inMessage = false
+	k.l.inMessage, k.l.message = false, nil
 	if r := recover(); r != nil {
 		k.l.w.Loop().CountPanic(r)
 		k.step(&input{kind: inInternalFault})
@@ -147,12 +150,8 @@ func (k *socket) open(e *aepws.Envelope) {
 		session: string(r.SessionID), tenant: string(r.TenantID),
 		hasHeartbeat: r.HasHeartbeat, heartbeat: time.Duration(r.HeartbeatMillis) * time.Millisecond,
 	}
-	if k.s.tokens.Enabled() && r.Token != nil {
-		in.proof = proofWrong
-		if token, ok := k.s.tokens.Check(nil, string(r.Token)); ok {
-			in.proof, k.token = proofRight, token
-		}
-		in.credential = credentialOf(in.proof)
+	if k.s.tokens.Enabled() && r.Token != nil && !k.prove(string(r.Token), &in) {
+		return
 	}
 	k.step(&in)
 }
@@ -230,7 +229,7 @@ func (k *socket) holdIfOverfull() {
 
 // overfull reports whether input has to wait.
 func (k *socket) overfull() bool {
-	return k.backlogged || k.busy > 0 || k.pending >= maxAppends || k.pendingBytes >= maxAppendBytes
+	return k.check != nil || k.backlogged || k.busy > 0 || k.pending >= maxAppends || k.pendingBytes >= maxAppendBytes
 }
 
 // wake schedules the release of held input for the loop's next turn.

@@ -53,7 +53,15 @@ func (k *socket) Stalled() {
 func (k *socket) OnClose() {
 	k.gone = true
 	k.step(&input{kind: inLost})
+	k.release()
+}
+
+// release takes the socket out of the connection counts.
+func (k *socket) release() {
 	k.s.open.Add(-1)
+	if k.grant != nil {
+		k.grant.Disconnect()
+	}
 }
 
 // Cut implements fanout.Owner: the peer takes no control frames.

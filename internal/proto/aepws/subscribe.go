@@ -13,6 +13,7 @@ import (
 
 // request holds a subscription.requested while its cursor is resolved.
 type request struct {
+	scope   scope
 	filter  *aepws.Filter
 	raw     []byte
 	why     cause
@@ -39,7 +40,7 @@ func (f *feed) subscribe(k subscriber, req *aepws.FilterRequest, why cause) {
 		return
 	}
 	r := &request{
-		filter: req.Filter, raw: req.Raw, why: why, mode: req.Mode, expires: req.ExpiresAt,
+		scope: k.scope(), filter: req.Filter, raw: req.Raw, why: why, mode: req.Mode, expires: req.ExpiresAt,
 		hasCursor: req.HasCursor, cursor: req.Cursor, id: req.CursorID, number: req.CursorSequence,
 	}
 	if len(su.list)+len(su.queued) >= f.h.cfg.maxSubscriptions {
@@ -73,7 +74,7 @@ func (f *feed) answer(k subscriber, r *request) (done bool) {
 	if r.number >= f.h.tail.next() {
 		return false // another relay may just have given this number
 	}
-	st, known := f.h.startOf(r.id, r.number)
+	st, known := f.h.startOf(r.scope, r.id, r.number)
 	if known {
 		f.create(k, r, &st)
 	}
@@ -85,7 +86,7 @@ func (f *feed) resolve(k subscriber, r *request) {
 	f.read(read{
 		wanted: func() bool { return !k.subs().closed },
 		work: func() func() {
-			st, err := f.h.readStart(r.id, r.number)
+			st, err := f.h.readStart(r.scope, r.id, r.number)
 			return func() { f.resolved(k, r, &st, err) }
 		},
 	})
@@ -138,7 +139,7 @@ func (f *feed) create(k subscriber, r *request, st *start) {
 	su.list = append(su.list, s)
 	f.h.counts.subscriptions.Add(1)
 	f.h.counts.created.Add(1)
-	f.attach(s, groupKey{filter: r.filter.Canonical(), requested: r.mode, id: id}, r.filter)
+	f.attach(s, groupKey{scope: r.scope, filter: r.filter.Canonical(), requested: r.mode, id: id}, r.filter)
 	f.arm(s)
 	if st == nil {
 		f.join(s)
@@ -167,7 +168,7 @@ func (f *feed) attach(s *sub, key groupKey, filter *aepws.Filter) {
 	if g == nil {
 		g = &group{key: key, filter: filter}
 		f.groups[key] = g
-		g.item = f.index.Add(g, g.filter.Candidates())
+		g.item = f.index.Add(g, key.scope.candidates(filter))
 	}
 	g.subs++
 	s.group = g

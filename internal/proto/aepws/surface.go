@@ -26,6 +26,9 @@ type Parts struct {
 	Guard  *auth.Guard     // for a relay without a token (B8); nil allows all
 	Tokens *auth.Auth      // the valid tokens (B7); nil asks for none
 	Name   string          // empty is DefaultName
+
+	// DefaultFleetOnly keeps plain tokens from reading other fleets (B65).
+	DefaultFleetOnly bool
 }
 
 // Surface serves aepws on the configured path. It implements serve.Handler.
@@ -42,6 +45,7 @@ type Surface struct {
 	began    time.Time    // zero of the sessions' clock
 	loops    []*loopState // indexed by loop ID
 	hub      *hub
+	events   *limit.Quota // published events per address
 
 	holders *directory[*socket]
 	lines   limit.Log // rate limit for logged refusals
@@ -105,6 +109,7 @@ func (s *Surface) Attach(workers []*serve.Worker, jobs *loop.Jobs) {
 		}
 		s.loops[w.Loop().ID] = newLoopState(s, w)
 	}
+	s.events = limit.NewQuota(s.cfg.EventsPerSecond, limit.PerSecond, "events", "AEPWS_EVENTS_PER_SECOND", s.began)
 	s.parts.Events.Start()
 }
 
@@ -116,7 +121,7 @@ func (s *Surface) Skipped(last int64) { s.hub.skipped(last) }
 
 // ForeignDeadLetter implements aepwsstore.Config.ForeignDeadLetter.
 func (s *Surface) ForeignDeadLetter(d aepwsstore.DeadLetter) {
-	s.hub.announceLetter(d.Tenant, textFrame(d.Text))
+	s.hub.announceLetter(d.Fleet, d.Tenant, textFrame(d.Text))
 }
 
 // Seal rejects further publishes as retryable. Earlier ones are still answered.

@@ -15,6 +15,7 @@ import (
 type entry struct {
 	number     int64
 	id         string
+	fleet      string // empty for the default fleet
 	text       []byte // the stored form
 	attributes aepws.Attributes
 	key        uint64 // hash of the id, for windows
@@ -36,7 +37,7 @@ func keyOf[T string | []byte](id T) uint64 { return maphash.String(idSeed, strin
 func newEntry(s *aepws.Scanner, e *aepwsstore.Stored) *entry {
 	attributes, err := s.ReadStored(e.Text, e.Tenant)
 	n := &entry{
-		number: e.Seq, id: e.ID, text: e.Text, attributes: attributes,
+		number: e.Seq, id: e.ID, fleet: e.Fleet, text: e.Text, attributes: attributes,
 		key: keyOf(e.ID), mode: aepws.Mode(e.Mode), stale: err != nil,
 	}
 	if !e.ExpiresAt.IsZero() {
@@ -51,8 +52,17 @@ func (e *entry) expired(now time.Time) bool {
 	return e.expires != 0 && e.expires <= now.UnixMilli()
 }
 
-// AppendKeys implements stream.Event.
-func (e *entry) AppendKeys(dst []uint64) []uint64 { return e.attributes.AppendKeys(dst) }
+// AppendKeys implements stream.Event. An event of a named fleet has each key
+// twice: for the readers of all fleets, and for its own.
+func (e *entry) AppendKeys(dst []uint64) []uint64 {
+	start := len(dst)
+	dst = e.attributes.AppendKeys(dst)
+	if end := len(dst); e.fleet != "" {
+		dst = append(dst, dst[start:]...)
+		mixFleet(dst[end:], e.fleet)
+	}
+	return dst
+}
 
 // Resolve implements stream.Event: there is one form, which the log keeps.
 func (e *entry) Resolve(stream.Form) (form, base stream.Form) { return 0, 0 }
