@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -67,6 +68,9 @@ func (k *socket) prove(token string, in *input) bool {
 		}
 	}
 	switch unusable := checkUsable(g); {
+	case errors.Is(err, auth.ErrBusy):
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error()})
+		return false
 	case err != nil:
 		in.proof, in.message = proofWrong, invalidCredential(err)
 	case unusable != nil:

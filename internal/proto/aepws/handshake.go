@@ -2,6 +2,7 @@ package aepws
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
@@ -40,6 +41,8 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "the WebSocket version must be 13", upgradeField, versionField)
 	case repeated != "":
 		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "the query has "+repeated+" more than once")
+	case errors.Is(err, auth.ErrBusy):
+		s.refuse(x, refusedToken, 503, aepws.InternalError, err.Error(), retryField)
 	case err != nil:
 		s.refuse(x, refusedToken, 401, aepws.Unauthorized, invalidCredential(err), bearerField)
 	case unusable != nil:

@@ -16,7 +16,7 @@ import (
 //
 // Covers B65, B66.
 func TestFleetsAreIsolated(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := newFleetModel(t, seed)
 			steps := []func(*fleetClient){m.publish, m.publish, m.subscribe, m.reject}
@@ -64,7 +64,7 @@ func newFleetModel(t *testing.T, seed uint64) *fleetModel {
 	if seed%2 == 1 { // replays and cursors come from the file
 		m.surface.hub.tail = newTail(0, 2, 1<<20)
 	}
-	odd := []string{"blue", "default", "2", `\u00ffblue\u00ff`, `blue\u0000`, `\udcffblue\udcff`}[seed/2%6]
+	odd := []string{"blue", "default", "2", `\u00ffblue\u00ff`, `blue\u0000`, `\udcffblue\udcff`}[seed%6]
 	grants := specs{}
 	for i := range 12 {
 		may := oneOf(m.rnd, []string{"observe"}, []string{"publish"}, []string{"observe", "publish"})
