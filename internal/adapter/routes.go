@@ -34,11 +34,11 @@ func (s *server) admit(next http.HandlerFunc, keys ...string) http.HandlerFunc {
 	valid := auth.New(keys...)
 	return func(w http.ResponseWriter, r *http.Request) {
 		_, hasOrigin := r.Header["Origin"]
-		_, hasKey := valid.Check([]byte(r.Header.Get("Authorization")), "")
+		_, keyErr := valid.Authenticate([]byte(r.Header.Get("Authorization")), "", time.Now())
 		switch {
 		case s.guard.Check([]byte(r.Header.Get("Origin")), hasOrigin, []byte(r.Host), r.Host != "") != nil:
 			refuse(w, http.StatusForbidden, "the adapter answers only to loopback host names and origins")
-		case !hasKey:
+		case keyErr != nil:
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			refuse(w, http.StatusUnauthorized, `missing or wrong hook key: run "sluice adapter install" again, with --listen if another user has this port`)
 		default:

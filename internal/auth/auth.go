@@ -30,7 +30,7 @@ var ErrNoToken = errors.New("no token given: authentication cannot be turned off
 type Auth struct {
 	mu sync.Mutex
 	// Guarded by mu.
-	last Credential // the latest one given out
+	last credential // the latest one given out
 
 	// Atomic; written under mu.
 	valid atomic.Pointer[tokenSet] // nil without a token
@@ -41,15 +41,14 @@ type Auth struct {
 	pool   pool
 }
 
-// Credential identifies the token that a request presented, so that its
-// connection can be ended when the token is revoked. The zero value stands for
-// no token and is never revoked.
-type Credential uint32
+// credential numbers the grants of listed tokens, and is never reused. Other
+// grants have the zero value.
+type credential uint32
 
 // tokenSet is the valid tokens. Immutable.
 type tokenSet struct {
 	digests     digests
-	credentials []Credential // of digests[i], ascending
+	credentials []credential // of digests[i], ascending
 	grants      []*Grant     // of digests[i]
 	access      *Access      // never nil
 	issuers     signed.Issuers
@@ -168,40 +167,9 @@ func digestOf(token []byte) (d digest) {
 // Enabled reports whether there is a token. Once true it stays so.
 func (a *Auth) Enabled() bool { return a.valid.Load() != nil }
 
-// Check reports whether a request may pass (R40), and returns the credential of
-// the matching token: the header's if both match.
-//
-// authorization is the trimmed Authorization header, nil if absent. query is
-// the decoded first access_token parameter, "" if absent or empty (R34). One
-// match is enough: a wrong header with a correct query passes.
-//
-// Both are compared as SHA-256 digests in constant time with every valid
-// token, so that the time taken depends on what the caller sent and on how
-// many tokens there are, but not on which of them matches, on a token or on
-// its length (R42). authorization is borrowed until return. Does not
-// allocate, unless the query value is longer than any sensible token.
-func (a *Auth) Check(authorization []byte, query string) (Credential, bool) {
-	valid := a.valid.Load()
-	if valid == nil {
-		return 0, true
-	}
-	var inHeader, inQuery uint64
-	if presented, found := bearerToken(authorization); found {
-		inHeader = valid.digests.match(digestOf(presented))
-	}
-	if query != "" {
-		var buf [queryStackBytes]byte
-		inQuery = valid.digests.match(digestOf(append(buf[:0], query...)))
-	}
-	if n := cmp.Or(inHeader, inQuery); n > 0 {
-		return valid.credentials[n-1], true
-	}
-	return 0, false
-}
-
-// Revoked reports whether the token behind a credential from [Auth.Check] has
-// been removed since. It stays revoked if the token is added again.
-func (a *Auth) Revoked(c Credential) bool {
+// revoked reports whether a Load has removed or changed the grant with this
+// credential. It stays revoked if the grant is added again.
+func (a *Auth) revoked(c credential) bool {
 	if c == 0 {
 		return false
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 )
 
 func TestAllow(t *testing.T) {
@@ -209,13 +210,14 @@ func FuzzAllow(f *testing.F) {
 
 func TestRevoked(t *testing.T) {
 	a := New("a", "b")
-	first, _ := a.Check([]byte("Bearer a"), "b") // the header counts
-	second, _ := a.Check([]byte("Bearer wrong"), "b")
+	first, _ := a.Authenticate([]byte("Bearer a"), "b", time.Time{}) // the header counts
+	second, _ := a.Authenticate([]byte("Bearer wrong"), "b", time.Time{})
+	ended := func(g *Grant) bool { return a.Ended(g, time.Time{}) != nil }
 	f := func(wantFirst, wantSecond bool, tokens ...string) {
 		t.Helper()
 		_ = a.Set(tokens) // an empty set is refused and revokes nothing
-		if a.Revoked(first) != wantFirst || a.Revoked(second) != wantSecond || a.Revoked(0) {
-			t.Errorf("%q: revoked a %v, b %v, none %v", tokens, a.Revoked(first), a.Revoked(second), a.Revoked(0))
+		if ended(first) != wantFirst || ended(second) != wantSecond || ended(nil) {
+			t.Errorf("%q: revoked a %v, b %v, none %v", tokens, ended(first), ended(second), ended(nil))
 		}
 	}
 	f(false, false, "c", "b", "a", "b")
@@ -225,6 +227,6 @@ func TestRevoked(t *testing.T) {
 }
 
 func allows(a *Auth, authorization []byte, query string) bool {
-	_, ok := a.Check(authorization, query)
-	return ok
+	_, err := a.Authenticate(authorization, query, time.Time{})
+	return err == nil
 }

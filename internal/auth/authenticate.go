@@ -72,7 +72,7 @@ func (a *Auth) Ended(g *Grant, now time.Time) error {
 	switch {
 	case g == nil:
 		return nil
-	case a.Revoked(g.credential), g.token != nil && a.issuers().Ended(g.token):
+	case a.revoked(g.credential), g.token != nil && a.issuers().Ended(g.token):
 		return ErrRevoked
 	case g.expired(now):
 		return ErrExpired

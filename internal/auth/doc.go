@@ -11,6 +11,7 @@
 // A token is plain, with all rights ([ReadTokenFile]), listed in the access file
 // ([ParseAccess]), or signed by one of that file's issuers (package signed).
 // [Auth.Load] replaces them at run time, but cannot turn authentication off.
+// [Auth.Verify] checks signatures in a pool of its own and remembers the results.
 //
 // A connection keeps its grant and registers with [Grant.Connect]. After a reload,
 // and when [Auth.ExpiryDue] says so, the relay has each connection ask

@@ -71,7 +71,7 @@ type Grant struct {
 	MaxConnections  int
 	EventsPerSecond float64
 
-	credential Credential    // 0 unless the token is in a tokenSet
+	credential credential    // 0 unless the token is in a tokenSet
 	token      *signed.Token // nil unless the token is signed
 	inURL      *Grant        // replaces this grant if the token came in a URL
 	usage      *usage        // nil if no Auth issued the grant
