@@ -67,7 +67,7 @@ func (a *app) command() *cli.Command {
 			a.serveCommand(), a.adapterCommand(), a.tailCommand(), a.forwardCommand(),
 			a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
 			a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
-			a.aepwsCommand(), a.agentCommand(), a.versionCommand(),
+			a.aepwsCommand(), a.tokenCommand(), a.agentCommand(), a.versionCommand(),
 		},
 		Action: helpOrUnknown,
 	}
