@@ -218,6 +218,7 @@ func (r *Relay) endRevoked() { r.post((*serve.Worker).EndRevoked) }
 // watchAccess follows the access file and ends expired connections until the
 // relay stops. The two are separate, so that a hung disk cannot delay expiry.
 func (r *Relay) watchAccess() {
+	defer r.auth.WatchKeys(r.log, r.endRevoked)()
 	go r.every(accessPoll, func() {
 		if r.access.poll() {
 			r.endRevoked()

@@ -1,0 +1,75 @@
+package auth
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/auth/signed"
+)
+
+// Covers R615 and R616.
+func TestEqualTokensShareACheckAndAFullPoolIsBusy(t *testing.T) {
+	a := New()
+	a.valid.Store(&tokenSet{issuers: signed.Issuers{"any": nil}})
+	var checks atomic.Int32
+	var answered sync.WaitGroup
+	release := make(chan struct{})
+	verify := func() (*Grant, error) {
+		checks.Add(1)
+		<-release
+		return &Grant{}, nil
+	}
+	answered.Add(maxWaiting)
+	for range maxWaiting {
+		if err := a.pool.submit(&tokenCheck{verify: verify}, func(*Grant, error) { answered.Done() }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	result := make(chan error, 1)
+	a.Verify("e.x.y", func(_ *Grant, err error) { result <- err })
+	if _, err := a.Authenticate([]byte("Bearer e.x.y"), "wrong", time.Now()); !errors.Is(err, ErrBusy) || !errors.Is(<-result, ErrBusy) {
+		t.Errorf("with a full pool: %v", err)
+	}
+	close(release)
+	answered.Wait()
+	a.Verify("e.x.y", func(_ *Grant, err error) { result <- err })
+	if err := <-result; err == nil || errors.Is(err, ErrBusy) || checks.Load() != 1 {
+		t.Errorf("afterwards: %v, %d checks", err, checks.Load())
+	}
+}
+
+func TestWaitingForKeysOccupiesNoWorker(t *testing.T) {
+	var p pool
+	fetched, result := make(chan struct{}), make(chan error)
+	done := func(_ *Grant, err error) { result <- err }
+	slow := &signed.KeysError{Fetched: fetched}
+	for i := range maxWorkers {
+		_ = p.submit(&tokenCheck{digest: digest{1, uint64(i)}, verify: func() (*Grant, error) { return nil, slow }}, done)
+	}
+	_ = p.submit(&tokenCheck{verify: func() (*Grant, error) { panic("parser") }}, done)
+	if err := <-result; !errors.Is(err, ErrInvalid) {
+		t.Errorf("first result: %v", err)
+	}
+	close(fetched)
+	for range maxWorkers {
+		if err := <-result; !errors.Is(err, slow) {
+			t.Errorf("after the fetch: %v", err)
+		}
+	}
+}
+
+func TestVerdictCacheIsBoundedAndKeepsWhatIsUsed(t *testing.T) {
+	var c verdictCache
+	for i := range uint64(100) {
+		c.put(digest{i}, &verdict{bytes: generationBytes / 4})
+		if held := len(c.recent) + len(c.older); c.get(digest{0}) == nil || held > 8 {
+			t.Fatalf("step %d: holds %d, the used one is %v", i, held, c.get(digest{0}))
+		}
+	}
+	if c.sweep(time.Now()); len(c.recent)+len(c.older)+c.recentBytes != 0 {
+		t.Errorf("after the sweep: %+v", c)
+	}
+}
