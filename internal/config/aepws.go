@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/proto/aepws"
 )
 
@@ -57,6 +58,7 @@ func (r *reader) aepws() (c aepws.Settings, token Secret) {
 	}
 	c.OpenTimeout = r.millis(EnvAEPWSOpenTimeout, c.OpenTimeout, time.Millisecond, maxInterval)
 	c.MaxConnections = r.number(EnvAEPWSConns, c.MaxConnections, 1, maxAEPWSConnections)
+	c.EventsPerSecond = r.number(EnvAEPWSRate, 0, 0, limit.MaxRate)
 	c.RetentionEvents = r.integer(EnvRetentionEvents, c.RetentionEvents, 1, maxRetentionEvents)
 	c.RetentionAge = r.millis(EnvRetentionAge, c.RetentionAge, time.Millisecond, maxRetentionAge)
 	c.RetentionBytes = r.bytes(EnvRetentionBytes, c.RetentionBytes, 1)

@@ -48,6 +48,8 @@ func (c Config) addressLimit() string {
 		return EnvUploadRate
 	case c.Firehose.FramesPerSecond > 0:
 		return EnvFrameRate
+	case c.AEPWS.EventsPerSecond > 0:
+		return EnvAEPWSRate
 	}
 	return ""
 }

@@ -24,7 +24,7 @@ func TestS54RegistrationSettings(t *testing.T) {
 	f("no effect", "SYNC_REGISTRATION=anyone", token)
 	f("16 to 128", EnvRegistrationToken+"=hidden")
 	f("16 to 128", token+"/x")
-	for _, name := range []string{EnvRegistrationRate, EnvPushRate, EnvUploadRate, EnvFrameRate} {
+	for _, name := range []string{EnvRegistrationRate, EnvPushRate, EnvUploadRate, EnvFrameRate, EnvAEPWSRate} {
 		f(name+": has no effect", name+"=1", "AEP_HOST=unix:/run/s")
 	}
 }

@@ -100,6 +100,7 @@ const (
 	EnvAEPWSHeartbeat   = "AEPWS_HEARTBEAT_MS"
 	EnvAEPWSOpenTimeout = "AEPWS_OPEN_TIMEOUT_MS"
 	EnvAEPWSConns       = "AEPWS_MAX_CONNECTIONS"
+	EnvAEPWSRate        = "AEPWS_EVENTS_PER_SECOND"
 	EnvRetentionEvents  = "AEPWS_RETENTION_EVENTS"
 	EnvRetentionAge     = "AEPWS_RETENTION_MS"
 	EnvRetentionBytes   = "AEPWS_RETENTION_BYTES"
@@ -202,6 +203,7 @@ func Variables() []Variable {
 		{EnvAEPWSHeartbeat, "aepws-heartbeat-ms", "30s", func(c *Config) any { return c.AEPWS.Heartbeat.Milliseconds() }, "aepws: interval of pings and heartbeats, 1s to 5m, unless the client asks for another; 0 turns them off"},
 		{EnvAEPWSOpenTimeout, "aepws-open-timeout-ms", "10s", func(c *Config) any { return c.AEPWS.OpenTimeout.Milliseconds() }, "aepws: time that a new connection has to open its session"},
 		{EnvAEPWSConns, "aepws-max-connections", "10000", func(c *Config) any { return c.AEPWS.MaxConnections }, "aepws: maximum open connections; further ones get 503"},
+		{EnvAEPWSRate, "aepws-events-per-second", "0", func(c *Config) any { return c.AEPWS.EventsPerSecond }, "aepws: maximum published events per second per client address; 0 means no limit"},
 		{EnvRetentionEvents, "aepws-retention-events", "1000000", func(c *Config) any { return c.AEPWS.RetentionEvents }, "aepws: maximum events kept for replay"},
 		{EnvRetentionAge, "aepws-retention-ms", "24h", func(c *Config) any { return c.AEPWS.RetentionAge.Milliseconds() }, "aepws: maximum age of the events kept for replay"},
 		{EnvRetentionBytes, "aepws-retention-bytes", "1GiB", func(c *Config) any { return c.AEPWS.RetentionBytes }, "aepws: maximum total size of the events kept for replay"},
