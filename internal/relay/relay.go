@@ -203,6 +203,7 @@ func (r *Relay) makeWorkers() {
 		Gate:         r.gate,
 		IdleTimeout:  r.cfg.IdleTimeout,
 		AccessLog:    r.cfg.AccessLog,
+		LogPath:      r.logPath,
 		DecodeBodies: true,
 	}
 	r.setCapRefusals(&shared)

@@ -4,7 +4,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 
+	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/proto/sync"
@@ -39,6 +41,15 @@ func (r *Relay) openSync(version string) error {
 			"owners", stats.Owners, "bytes", stats.TotalBytes, "last_seq", stats.LastSeq)
 	}
 	return nil
+}
+
+// logPath implements serve.Config.LogPath. It masks any registration token, and
+// the current one even where a mistyped URL has put it.
+func (r *Relay) logPath(path string) string {
+	if token := r.cfg.SyncRegistrationToken; token.IsSet() {
+		path = strings.ReplaceAll(path, token.Reveal(), syncwire.MaskedToken)
+	}
+	return syncwire.MaskRegistration(path)
 }
 
 // storeProcessors is added to GOMAXPROCS once there is a store. Its writer and

@@ -1,0 +1,75 @@
+package relay_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Covers S2, S47, S54, F52 and F70.
+func TestS2GrantsOpenNoSyncOrFirehoseRoute(t *testing.T) {
+	t.Parallel()
+	const grant = "token-with-every-right"
+	file := filepath.Join(t.TempDir(), "access.toml")
+	text := `grant = [{name = "all", token = "` + grant + `", may = ["observe", "publish", "control", "operate"]}]`
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	host := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(host.Close)
+	// Without a token of their own, the routes do not exist.
+	for own, status := range map[string]int{adminSecret: 401, "": 404} {
+		f := startAllSurfaces(t, "SLUICE_ACCESS", file, "FIREHOSE_UPSTREAMS", "ws://"+host.Listener.Addr().String(),
+			"FIREHOSE_ADMIN_TOKEN", own, "FIREHOSE_PUBLISH_TOKEN", own, "SYNC_ADMIN_TOKEN", own,
+			"SYNC_REGISTRATION_TOKEN", "0123456789abcdef")
+		for _, token := range []string{grant, testToken} {
+			want := func(method, path, body string, status int) {
+				t.Helper()
+				wantStatusText(t, path, f.do(t, method, f.bearing(method, path+"?access_token="+token, "Bearer "+token, body)), status, "")
+			}
+			want("GET", "/.well-known/aep", "", 200)
+			want("POST", "/register/"+grant+"/v1/events", pushBody, 403)
+			for _, path := range []string{
+				"/v1/admin/compact", "/register/0123456789abcdef/v1/admin/compact", "/admin/firehose/host", "/admin/firehose/account",
+				"/firehose/publish", "/firehose/synced", "/firehose/reset", "/firehose/listening",
+			} {
+				want("POST", path, "{}", status)
+			}
+		}
+	}
+}
+
+// Covers S54.
+func TestS54RegistrationTokenIsNotLogged(t *testing.T) {
+	t.Parallel()
+	const token = "hidden-0123456789"
+	f := startAllSurfaces(t, "SLUICE_ACCESS_LOG", "on", "SYNC_REGISTRATION_TOKEN", token, "SYNC_BASE_PATHS", "/b")
+	paths := []string{"/register/" + token + "/v1/events", "/b/register/hidden-old/v1/events", "/register/" + token, "/" + token + "/v1/events"}
+	for _, path := range paths {
+		f.postTo(t, path, pushBody, "Authorization: Bearer owner")
+	}
+	for deadline := time.Now().Add(patience); strings.Count(f.log.String(), "method=POST") < len(paths) && time.Now().Before(deadline); {
+		time.Sleep(time.Millisecond) // a request is logged after its response
+	}
+	if text := f.log.String(); strings.Contains(text, "hidden") || !strings.Contains(text, "path=/b/register/***/v1/events status=200") {
+		t.Errorf("the log is not masked:\n%s", text)
+	}
+}
+
+// Covers F52.
+func TestF52FramesAreLimitedPerAddress(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, firehoseEnv("FIREHOSE_FRAMES_PER_SECOND", "1", "FIREHOSE_PUBLISH_TOKEN", publishSecret))
+	publish := f.bearing("POST", "/firehose/publish", "Bearer "+publishSecret, sizedIdentity(t, 0))
+	wantStatusText(t, "a stranger uses no quota", f.postTo(t, "/firehose/publish", "x"), 401, "")
+	r := f.do(t, "POST", publish)
+	wantStatusText(t, "the first frame", r, 200, "")
+	for i := 0; i < 100 && r.Status == 200; i++ {
+		r = f.do(t, "POST", publish)
+	}
+	wantStatusText(t, "over the limit", r, 429, "1 per second (FIREHOSE_FRAMES_PER_SECOND)")
+}
