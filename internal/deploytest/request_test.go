@@ -201,6 +201,7 @@ func TestNoTokenInLogs(t *testing.T) {
 		}
 		get("/connections", http.StatusOK)
 		get("/nothing-here", http.StatusNotFound)
+		get("/register/SECRET123/health", http.StatusOK)
 		if err := f.shutdown(); err != nil {
 			t.Error(err)
 		}
