@@ -1,10 +1,11 @@
 // Package limit enforces connection and event limits per client address, and
 // finds that address behind a proxy.
 //
-// It has four small types and does no I/O:
+// It has five small types and does no I/O:
 //
 //   - [Addresses] counts what each address holds, against a cap.
 //   - [Rate] is a token bucket for each address.
+//   - [Quota] is a Rate of requests per second, minute or hour.
 //   - [Proxies] finds the client's address in X-Forwarded-For, trusting only
 //     configured proxies.
 //   - [Log] limits the log lines that all clients together can cause.

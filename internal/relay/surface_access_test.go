@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -72,4 +73,21 @@ func TestF52FramesAreLimitedPerAddress(t *testing.T) {
 		r = f.do(t, "POST", publish)
 	}
 	wantStatusText(t, "over the limit", r, 429, "1 per second (FIREHOSE_FRAMES_PER_SECOND)")
+}
+
+// Covers B70.
+func TestB70EventsAreLimitedPerAddress(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, map[string]string{"SLUICE_SURFACES": "aepws", "SLUICE_DATA": t.TempDir(), "AEPWS_EVENTS_PER_SECOND": "1"})
+	for i := range 100 {
+		id := strconv.Itoa(i)
+		w := f.aepwsSocket(t, id) // new connections share the address's limit
+		w.say(aepwsDomain("agent:a", id))
+		if e, _ := w.next(); i > 0 && e.Payload.Error.Code == "internal_error" {
+			return
+		} else if e.Type != "event.acknowledged" {
+			t.Fatalf("event %d: %+v", i, e)
+		}
+	}
+	t.Error("no event was refused")
 }
