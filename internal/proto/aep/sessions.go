@@ -2,10 +2,12 @@ package aep
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -23,8 +25,8 @@ const (
 	defaultLast     = 100
 	maxQueryCount   = 10_000
 	maxQueryBytes   = 8 << 20  // of one response
-	maxUnsentBytes  = 64 << 20 // of all responses
-	maxQueries      = 256      // running or waiting
+	maxUnsentBytes  = 64 << 20 // of the responses of one lane
+	maxQueries      = 256      // running or waiting in one lane
 	entriesPerLock  = 128
 )
 
@@ -34,26 +36,44 @@ var queryFields = []http1.Field{jsonType, corsField, {Name: "Cache-Control", Val
 // no work for them. They run one at a time, outside the shared job pool and
 // byte budget, so that dashboards cannot starve publishers or other surfaces.
 type queries struct {
+	lane               // for readers of all fleets
+	lanes   sync.Map   // of the other readers, by *fleet
+	running sync.Mutex // taken after a lane's mu, so that the lanes take turns
+}
+
+// lane holds the queries of one fleet, so that no fleet uses up another's limits.
+type lane struct {
 	pending atomic.Int64
 	unsent  *serve.Budget
 
 	mu sync.Mutex // held while a query runs, never on a loop
 	// Guarded by mu: the summaries of the latest list, and its filter and ceiling.
-	summaries map[session.Info][]byte
+	// An Info holds a log position, so it is unique across fleets.
+	summaries map[session.Info]listing
 	view      string
+}
+
+// listing is one session of the list.
+type listing struct {
+	session.Info
+	fleet   *fleet
+	summary []byte     // nil if no event matches
+	latest  stream.Pos // of the matching events
 }
 
 // query holds the parameters that both routes take.
 type query struct {
+	grant   *auth.Grant
+	fleets  []*fleet
 	filter  *aep.Filter
 	ceiling aep.Ceiling
 	count   int
 }
 
-// parseQuery reads the filter, the ceiling and the named count. If it returns
-// false, it has refused the request.
-func (s *Surface) parseQuery(x *serve.Exchange, countName string, count int) (q query, ok bool) {
-	if !s.guarded(x) || refuseRepeated(x, "filter", "capture", "session") {
+// parseQuery reads the fleet, the filter, the ceiling and the named count, and
+// narrows them to the grant. If it returns false, it has refused the request.
+func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string, count int) (q query, ok bool) {
+	if !s.guarded(x) || refuseRepeated(x, "filter", "capture", "session", "fleet") {
 		return q, false
 	}
 	filter, ceiling, refusal := s.worker(x.Worker()).parseView(x.Head)
@@ -65,45 +85,90 @@ func (s *Surface) parseQuery(x *serve.Exchange, countName string, count int) (q 
 	}
 	if refusal != "" {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
+		return q, false
 	}
-	return query{filter, ceiling, count}, refusal == ""
+	q = query{grant: g, fleets: s.fleetsOf(g), count: count}
+	q.filter, q.ceiling = narrow(g, filter, ceiling)
+	if name, _ := http1.QueryValue(x.Head.RawQuery, "fleet"); name != "" {
+		q.fleets = slices.DeleteFunc(slices.Clone(q.fleets), func(f *fleet) bool { return f.name != name })
+	}
+	return q, true
 }
 
 // sessions implements GET /sessions (R57).
-func (s *Surface) sessions(x *serve.Exchange, _ *auth.Grant) {
-	if q, ok := s.parseQuery(x, "limit", defaultSessions); ok {
-		s.runQuery(x, func() []byte { return s.sessionsLocked(q) })
+func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
+	if q, ok := s.parseQuery(x, g, "limit", defaultSessions); ok {
+		s.runQuery(x, g, func(ln *lane) []byte { return s.sessionsLocked(ln, q) })
 	}
 }
 
 // sessionsLocked builds the list. It reads only the sessions that have changed
-// since the previous list.
-func (s *Surface) sessionsLocked(q query) []byte {
-	known := s.queries.summaries
-	if view := q.ceiling.String() + " " + q.filter.Canonical(); view != s.queries.view {
-		known, s.queries.view = nil, view
+// since the lane's previous list.
+func (s *Surface) sessionsLocked(ln *lane, q query) []byte {
+	known := ln.summaries
+	if view := q.ceiling.String() + " " + q.filter.Canonical(); view != ln.view {
+		known, ln.view = nil, view
 	}
-	s.queries.summaries = make(map[session.Info][]byte, len(known))
+	ln.summaries = make(map[session.Info]listing, len(known))
 	var entries []*stream.Entry
-	p := page{limit: q.count}
-	for _, info := range s.cfg.Buffers.List() {
-		summary, ok := known[info]
-		if !ok {
-			entries = s.held(entries, info.Name, q.filter)
-			summary = summarize(entries, q.ceiling)
+	read := func(l listing) listing {
+		if cached, ok := known[l.Info]; ok {
+			l = cached
+		} else {
+			entries = s.held(entries, l.fleet, l.Name, q.filter)
+			l.summary = summarize(entries, q.ceiling)
+			for _, e := range entries {
+				l.latest = max(l.latest, e.Pos())
+			}
 		}
-		s.queries.summaries[info] = summary
-		_, claimants := s.fleets.all()[0].claims.target(info.Name)
-		if summary != nil && !p.add(fmt.Appendf(nil, `{%s,"connected":%t}`, summary, claimants > 0)) {
+		ln.summaries[l.Info] = l
+		return l
+	}
+	list := byRecency(q.fleets)
+	if q.grant.Filter != nil { // the order must not reveal hidden events
+		for i, l := range list {
+			list[i] = read(l)
+		}
+		slices.SortFunc(list, func(a, b listing) int { return cmp.Compare(b.latest, a.latest) })
+		known = ln.summaries
+	}
+	p := page{limit: q.count}
+	for _, l := range list {
+		if l = read(l); l.summary != nil && !p.add(l.text()) {
 			break
 		}
 	}
 	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.cfg.Boot, p.join(), p.more)
 }
 
+// byRecency returns the fleets' sessions without summaries, the most recently
+// written first.
+func byRecency(fleets []*fleet) (list []listing) {
+	for _, f := range fleets {
+		for _, info := range f.buffers.List() {
+			list = append(list, listing{Info: info, fleet: f})
+		}
+	}
+	slices.SortFunc(list, func(a, b listing) int { return cmp.Compare(b.Written, a.Written) })
+	return list
+}
+
+func (l listing) text() []byte {
+	_, claimants := l.fleet.claims.target(l.Name)
+	return fmt.Appendf(nil, `{%s,"connected":%t%s}`, l.summary, claimants > 0, fleetText(l.fleet))
+}
+
+// fleetText returns the JSON member that names f, or "" for the default fleet.
+func fleetText(f *fleet) string {
+	if f.name == auth.DefaultFleet {
+		return ""
+	}
+	return `,"fleet":` + strconv.Quote(f.name)
+}
+
 // lastEvents implements GET /sessions/events (R59).
-func (s *Surface) lastEvents(x *serve.Exchange, _ *auth.Grant) {
-	q, ok := s.parseQuery(x, "last", defaultLast)
+func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
+	q, ok := s.parseQuery(x, g, "last", defaultLast)
 	if !ok {
 		return
 	}
@@ -112,11 +177,12 @@ func (s *Surface) lastEvents(x *serve.Exchange, _ *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
 		return
 	}
-	s.runQuery(x, func() []byte { return s.lastEventsBody(name, q) })
+	s.runQuery(x, g, func(*lane) []byte { return s.lastEventsBody(name, q) })
 }
 
 func (s *Surface) lastEventsBody(name string, q query) []byte {
-	entries, at := s.held(nil, name, q.filter), stream.Sequence{Seq: -1}
+	entries, origin := s.firstHeld(name, q)
+	at := stream.Sequence{Seq: -1}
 	if len(entries) > 0 {
 		at = entries[len(entries)-1].Sequence
 	}
@@ -127,17 +193,36 @@ func (s *Surface) lastEventsBody(name string, q query) []byte {
 		}
 	}
 	slices.Reverse(p.items)
-	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t}`,
-		s.cfg.Boot, p.join(), positionText(name, at), p.more)
+	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t%s}`,
+		s.cfg.Boot, p.join(), positionText(name, at), p.more, origin)
+}
+
+// firstHeld returns a session's matching entries from the first fleet that has
+// any, and the JSON members that name that fleet and the others (R671).
+func (s *Surface) firstHeld(name string, q query) (entries []*stream.Entry, members string) {
+	var others []string
+	for _, f := range q.fleets {
+		switch held := s.held(nil, f, name, q.filter); {
+		case len(held) == 0:
+		case entries == nil:
+			entries, members = held, fleetText(f)
+		default:
+			others = append(others, strconv.Quote(f.name))
+		}
+	}
+	if others != nil {
+		members += `,"other_fleets":[` + strings.Join(others, ",") + "]"
+	}
+	return entries, members
 }
 
 // held returns a session's entries that match, in order. It reuses buf.
-func (s *Surface) held(buf []*stream.Entry, name string, filter *aep.Filter) []*stream.Entry {
-	replay, _, _ := s.cfg.Buffers.Start(name, stream.Sequence{Seq: -1}, s.cfg.Events.Next())
+func (s *Surface) held(buf []*stream.Entry, f *fleet, name string, filter *aep.Filter) []*stream.Entry {
+	replay, _, _ := f.buffers.Start(name, stream.Sequence{Seq: -1}, s.cfg.Events.Next())
 	entries := buf[:0]
 	for gap, done := false, false; !done; {
 		read := len(entries)
-		if entries, gap, _, done = s.cfg.Buffers.Next(&replay, entries, entriesPerLock, math.MaxInt); gap {
+		if entries, gap, _, done = f.buffers.Next(&replay, entries, entriesPerLock, math.MaxInt); gap {
 			entries = entries[read:] // the earlier ones have been trimmed too
 		}
 	}
@@ -162,12 +247,29 @@ func (p *page) add(item []byte) bool {
 
 func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
 
+// laneOf returns the lane for g's queries. The error is a message for the client.
+func (s *Surface) laneOf(g *auth.Grant) (*lane, error) {
+	if g.AllFleets {
+		return &s.queries.lane, nil
+	}
+	f, err := s.fleet(g.Fleet)
+	if err != nil {
+		return nil, err
+	}
+	ln, _ := s.queries.lanes.LoadOrStore(f, &lane{unsent: serve.NewBudget(maxUnsentBytes)})
+	return ln.(*lane), nil
+}
+
 // runQuery answers x with the body that build returns. It calls build off the
-// loop, with queries.mu held. Loop only.
-func (s *Surface) runQuery(x *serve.Exchange, build func() []byte) {
-	qs := &s.queries
-	if qs.pending.Add(1) > maxQueries {
-		qs.pending.Add(-1)
+// loop, with the lane's mu held. Loop only.
+func (s *Surface) runQuery(x *serve.Exchange, g *auth.Grant, build func(*lane) []byte) {
+	ln, err := s.laneOf(g)
+	if err != nil {
+		unavailable(x, err.Error())
+		return
+	}
+	if ln.pending.Add(1) > maxQueries {
+		ln.pending.Add(-1)
 		unavailable(x, fmt.Sprintf("more than %d session queries are waiting (fixed limit)", maxQueries))
 		return
 	}
@@ -175,30 +277,31 @@ func (s *Surface) runQuery(x *serve.Exchange, build func() []byte) {
 	l := x.Loop()
 	go func() {
 		var body []byte
-		defer l.Later(func() { s.answerQuery(x, body) })
+		defer l.Later(func() { s.answerQuery(x, ln, body) })
 		defer l.Recover()
-		qs.mu.Lock()
-		defer qs.mu.Unlock()
+		ln.mu.Lock()
+		defer ln.mu.Unlock()
+		s.queries.running.Lock()
+		defer s.queries.running.Unlock()
 		if !s.shut.Load() {
-			body = build()
+			body = build(ln)
 		}
 	}()
 }
 
 // answerQuery sends a query's body, which is nil after a panic or at shutdown.
 // Loop only.
-func (s *Surface) answerQuery(x *serve.Exchange, body []byte) {
-	qs := &s.queries
-	qs.pending.Add(-1)
+func (s *Surface) answerQuery(x *serve.Exchange, ln *lane, body []byte) {
+	ln.pending.Add(-1)
 	size := min(int64(len(body)), maxUnsentBytes) // one event may be larger
 	switch {
 	case s.shut.Load():
 		unavailable(x, "shutting down")
 	case body == nil:
 		respond(x, 500, textCORSFields, []byte("cannot read the sessions\n"))
-	case !qs.unsent.Take(size):
+	case !ln.unsent.Take(size):
 		unavailable(x, fmt.Sprintf("unread responses to session queries exceed %d bytes (fixed limit)", maxUnsentBytes))
 	default:
-		x.Lend(&http1.Response{Status: 200, Fields: queryFields, Body: body, KeepAlive: true}, func() { qs.unsent.Give(size) })
+		x.Lend(&http1.Response{Status: 200, Fields: queryFields, Body: body, KeepAlive: true}, func() { ln.unsent.Give(size) })
 	}
 }

@@ -200,3 +200,29 @@ func TestWaitingSessionQueriesAreRefusedAtShutdown(t *testing.T) {
 	r.awaitQueries()
 	w.wantResponse(" 503 ", "shutting down")
 }
+
+// Covers R672.
+func TestSessionQueriesOfOneFleetLeaveRoomForAnother(t *testing.T) {
+	r := newQueryRig(t)
+	var access auth.Access
+	for _, name := range []string{"blue", "green"} {
+		if err := access.Add(name+"-token-of-the-test", auth.GrantSpec{Name: name, Fleet: name, May: []string{"observe"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	r.surface.cfg.Auth.Load(nil, &access)
+	const request = "GET /sessions?access_token=%s-token-of-the-test"
+	for range maxQueries {
+		r.ask(fmt.Sprintf(request, "blue"))
+	}
+	r.ask(fmt.Sprintf(request, "blue")).wantResponse(" 503 ")
+	green := r.ask(fmt.Sprintf(request, "green"))
+	if got := green.text(); got != "" {
+		t.Fatalf("the query was not queued: %s", got)
+	}
+	for range maxQueries + 1 {
+		(<-r.hops)()
+		r.run()
+	}
+	green.wantResponse(" 200 ")
+}

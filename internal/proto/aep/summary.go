@@ -127,7 +127,10 @@ func positionText(name string, at stream.Sequence) []byte {
 	return fmt.Appendf(jsontext.AppendQuoted([]byte(`{"session":`), name), `,"epoch":%d,"seq":%d}`, at.Epoch, at.Seq)
 }
 
-func eventOf(e *stream.Entry) *aep.Event { return (*aep.Event)(e.Event.(*logged)) }
+func eventOf(e *stream.Entry) *aep.Event {
+	ev, _ := unwrap(e.Event)
+	return ev
+}
 
 func runOf(ev *aep.Event) string {
 	run, _ := ev.Lookup("run")
