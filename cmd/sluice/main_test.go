@@ -142,7 +142,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"firehose-max-frame-bytes": "7777", "firehose-upstreams": "a.example,wss://b.example", "firehose-verify": "off",
 		"aepws-path": "/a", "aepws-allow-open": "1", "aepws-max-message-bytes": "7777", "aepws-heartbeat-ms": "7777",
 		"aepws-strict-types": "1", "aepws-extra-types": "a.b,c.d", "aepws-fragments": "refuse",
-		"idle-timeout": "7s", "shutdown-delay": "7s", "firehose-wait-for-producer": "1",
+		"idle-timeout": "7s", "shutdown-delay": "7s", "firehose-wait-for-producer": "1", "sync-registration": "nobody",
 	}
 	env := map[string][]string{ // what a flag has no effect without
 		"ingest-burst":               {"SLUICE_INGEST_RATE=1"},

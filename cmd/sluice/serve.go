@@ -50,8 +50,8 @@ GOGC and GOMEMLIMIT have no flags. Times and sizes accept units: 10m, 1GiB. A ba
 number means bytes, seconds, or milliseconds for flags that end in -ms.
 
 The relay accepts AEP_TOKEN and every token in the token file. Tokens have no flags.
-SYNC_ADMIN_TOKEN, FIREHOSE_PUBLISH_TOKEN, FIREHOSE_ADMIN_TOKEN and AEPWS_TOKEN
-protect the routes of the other surfaces.
+SYNC_ADMIN_TOKEN, SYNC_REGISTRATION_TOKEN, FIREHOSE_PUBLISH_TOKEN,
+FIREHOSE_ADMIN_TOKEN and AEPWS_TOKEN protect the routes of the other surfaces.
 SIGHUP reads the token file again and disconnects clients whose token is gone.
 
 The access file (--access) gives tokens a fleet and narrower rights; see
