@@ -59,6 +59,7 @@ const (
 	ReasonCursorInFuture  = "cursor_in_future"   // B51
 	ReasonTooSlow         = "consumer_too_slow"  // B60
 	ReasonMaxAttempts     = "max_attempts"       // B58
+	ReasonRateLimited     = "rate_limited"       // B70
 )
 
 // Fault is a validation error in an event. It is reported to the client and

@@ -192,7 +192,7 @@ func (p *publisher) handle(m message) error {
 }
 
 // rejected handles a rejection (B25, B29). A retryable one is retried a limited
-// number of times (B27).
+// number of times (B27). A rate limit only slows the publisher down (B70).
 func (p *publisher) rejected(a *answer) {
 	reason := a.Error.words()
 	at := p.inFlightIndex(a.Acknowledged)
@@ -209,11 +209,16 @@ func (p *publisher) rejected(a *answer) {
 		return
 	}
 	f := p.settle(at)
-	if f.tries++; a.Error.Retryable && f.tries < lineTries {
-		p.later = time.Now().Add(client.Jitter(f.tries-1, firstWait, maxWait))
-		p.queue = append(p.queue, f)
-		p.sort()
+	switch {
+	case a.Error.Retryable && a.Error.Details.Reason == aepws.ReasonRateLimited:
+		p.later = time.Now().Add(rateWait)
+	case a.Error.Retryable && f.tries+1 < lineTries:
+		p.later = time.Now().Add(client.Jitter(f.tries, firstWait, maxWait))
+		f.tries++
+	default:
+		p.refuse(f, reason)
 		return
 	}
-	p.refuse(f, reason)
+	p.queue = append(p.queue, f)
+	p.sort()
 }

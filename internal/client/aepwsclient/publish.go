@@ -33,6 +33,8 @@ const (
 	lineTries = 10
 	firstWait = 100 * time.Millisecond
 	maxWait   = 10 * time.Second
+	// rateWait is the pause after a rate limit rejects a line.
+	rateWait = 250 * time.Millisecond
 	// recentLines is how many best_effort lines are remembered, to map a rejection
 	// to its line number.
 	recentLines = 1024

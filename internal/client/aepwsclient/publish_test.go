@@ -263,6 +263,17 @@ func TestRetryableRefusal(t *testing.T) {
 	}
 }
 
+// Covers B70.
+func TestRateLimitUsesUpNoTries(t *testing.T) {
+	x := &publisher{link: new(client.Reconnector), o: PublishOptions{Refused: func(int64, string) {}}}
+	x.out = []*flight{{id: "e", tries: lineTries - 1}}
+	a := answer{Acknowledged: "e", Error: errorBody{Retryable: true}}
+	a.Error.Details.Reason = aepws.ReasonRateLimited
+	if x.rejected(&a); len(x.queue) != 1 || x.queue[0].tries != lineTries-1 || x.later.IsZero() {
+		t.Errorf("queued %+v until %v, want the line again after a pause", x.queue, x.later)
+	}
+}
+
 // B14: lines longer than the relay takes are refused here when it says its
 // limit, else found by its close with 1009, one by one.
 func TestTooLong(t *testing.T) {

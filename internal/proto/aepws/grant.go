@@ -83,11 +83,11 @@ func (k *socket) mayPublish(e *aepws.Envelope) bool {
 		return false
 	}
 	if err := k.s.events.Take(k.conn.ClientAddr(), k.conn.Now()); err != nil {
-		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error()})
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error(), Reason: aepws.ReasonRateLimited})
 		return false
 	}
 	if _, ok := k.grant.AllowEvents(1, k.conn.Now()); !ok {
-		k.reject(aepws.Error{Code: aepws.InternalError, Message: k.grant.RateReason()})
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: k.grant.RateReason(), Reason: aepws.ReasonRateLimited})
 		return false
 	}
 	return true

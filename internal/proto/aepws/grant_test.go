@@ -130,7 +130,7 @@ func TestGrantLimits(t *testing.T) {
 	r.wantRefused("t", "max_connections", "429", "event.rejected internal_error")
 	w.tell(event("a"), openedWith("s", "t"), event("b"))
 	r.answered()
-	w.want("over the rate", "session.ready s", "event.rejected b internal_error", "event.acknowledged a:1")
+	w.want("over the rate", "session.ready s", "event.rejected b internal_error rate_limited", "event.acknowledged a:1")
 	w.Reset()
 	r.pass(2 * time.Second)
 	w = r.openAs("s", "t")
