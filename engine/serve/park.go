@@ -35,14 +35,6 @@ func (x *Exchange) Park(next Handler, bodies *Budget) (resume func()) {
 	}
 }
 
-// RefuseBusy tells the client to retry, with what Config.Busy answers or a 503.
-// It is called inside Handler.Serve.
-func (x *Exchange) RefuseBusy(reason string) {
-	if x.Alive() {
-		x.refuseBusy(503, reason)
-	}
-}
-
 // queueBody keeps a copy of body bytes for a parked request.
 func (x *Exchange) queueBody(data []byte) {
 	p := x.parked

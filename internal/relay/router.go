@@ -44,7 +44,7 @@ func (r *Relay) handler() serve.Handler {
 			owners[i] = verifiedOwner{o, v}
 		}
 	}
-	return &router{owners: owners, ready: r.serveReady, home: v.before(handlerFunc(r.serveHome)), rest: rest}
+	return &router{owners: owners, ready: r.serveReady, home: r.serveHome, rest: rest}
 }
 
 // refusals implements serve.Config.Refusals.

@@ -1,8 +1,6 @@
 package relay
 
 import (
-	"errors"
-
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -25,18 +23,17 @@ type handlerFunc func(*serve.Exchange)
 // Serve implements serve.Handler.
 func (f handlerFunc) Serve(x *serve.Exchange) { f(x) }
 
-// park reports whether the request has to wait. If so, next serves it later.
-func (v verifier) park(x *serve.Exchange, next serve.Handler) bool {
-	if !v.auth.HasIssuers() {
-		return false
+// serve passes a request to next, at once or after the check.
+func (v verifier) serve(x *serve.Exchange, next serve.Handler) {
+	if v.auth.HasIssuers() {
+		header, _ := x.Head.Authorization()
+		query, _ := http1.QueryValue(x.Head.RawQuery, "access_token")
+		if tokens := v.auth.Unverified(header, query, x.Now()); len(tokens) > 0 {
+			v.verifyAll(tokens, x.Park(next, v.bodies))
+			return
+		}
 	}
-	header, query := credentials(x.Head)
-	tokens := v.auth.Unverified(header, query, x.Now())
-	if len(tokens) == 0 {
-		return false
-	}
-	v.verifyAll(tokens, x.Park(next, v.bodies))
-	return true
+	next.Serve(x)
 }
 
 func (v verifier) verifyAll(tokens []string, done func()) {
@@ -47,42 +44,16 @@ func (v verifier) verifyAll(tokens []string, done func()) {
 	v.auth.Verify(tokens[0], func(*auth.Grant, error) { v.verifyAll(tokens[1:], done) })
 }
 
-// before returns next with the wait in front. A client whose token could not be
-// checked is told to retry (R616).
+// before returns next with the check in front.
 func (v verifier) before(next serve.Handler) handlerFunc {
-	checked := handlerFunc(func(x *serve.Exchange) {
-		header, query := credentials(x.Head)
-		if _, err := v.auth.Authenticate(header, query, x.Now()); errors.Is(err, auth.ErrBusy) && !isProbe(x.Head, "/healthz") {
-			x.RefuseBusy(err.Error())
-			return
-		}
-		next.Serve(x)
-	})
-	return func(x *serve.Exchange) {
-		if !v.auth.HasIssuers() || string(x.Head.Method) == "OPTIONS" {
-			next.Serve(x)
-		} else if !v.park(x, checked) {
-			checked(x)
-		}
-	}
+	return func(x *serve.Exchange) { v.serve(x, next) }
 }
 
-// verifiedOwner is an owner whose requests wait for their tokens. It refuses
-// them itself, because it may not use the relay's tokens at all.
+// verifiedOwner is an owner with the check in front.
 type verifiedOwner struct {
 	owner
 	verifier verifier
 }
 
 // Serve implements serve.Handler.
-func (o verifiedOwner) Serve(x *serve.Exchange) {
-	if !o.verifier.park(x, o.owner) {
-		o.owner.Serve(x)
-	}
-}
-
-func credentials(h *http1.Head) (authorization []byte, query string) {
-	authorization, _ = h.Authorization()
-	query, _ = http1.QueryValue(h.RawQuery, "access_token")
-	return authorization, query
-}
+func (o verifiedOwner) Serve(x *serve.Exchange) { o.verifier.serve(x, o.owner) }
