@@ -8,6 +8,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // maxSlowest bounds the slowest consumers reported.
@@ -20,7 +21,7 @@ type loopReport struct {
 	serve   serve.Stats
 	unsent  admin.Histogram
 	lag     admin.Histogram
-	slowest []serve.Consumer
+	slowest []admin.Consumer
 }
 
 // Snapshot implements admin.Source.
@@ -58,11 +59,33 @@ func report(w *serve.Worker) *loopReport {
 		Panics: l.Panics(), LastTurn: l.LastTurn(), PassSeconds: passSeconds(set.PassDurations()),
 		Conns: w.Conns(), Members: set.Members(), Groups: set.Groups(),
 	}
-	r.slowest = w.EachConsumer(maxSlowest, func(s fanout.State) {
+	slowest := w.EachConsumer(maxSlowest, func(s fanout.State) {
 		r.unsent.Observe(float64(s.QueuedBytes))
 		r.lag.Observe(float64(s.LagEvents))
 	})
+	for i := range slowest {
+		r.slowest = append(r.slowest, consumerRow(&slowest[i]))
+	}
 	return r
+}
+
+// consumerRow describes a consumer for the admin listener. Loop only.
+func consumerRow(c *serve.Consumer) admin.Consumer {
+	row := admin.Consumer{
+		Remote: c.Remote.String(), Kind: "sse", Filters: c.Filters,
+		LagEvents: c.LagEvents, QueuedBytes: c.QueuedBytes, UnackedBytes: c.UnackedBytes,
+		Shed: c.ShedEvents, Age: c.Age, Stalled: c.Stalled,
+	}
+	if c.WebSocket {
+		row.Kind = "websocket"
+	}
+	if h, ok := c.Handler.(interface{ Grant() *auth.Grant }); ok && h.Grant() != nil {
+		g := h.Grant()
+		if row.Grant, row.Fleet = g.Name, g.Fleet; g.AllFleets {
+			row.Fleet = "*"
+		}
+	}
+	return row
 }
 
 func passSeconds(d fanout.Durations) admin.Histogram {
@@ -80,6 +103,7 @@ func passSeconds(d fanout.Durations) admin.Histogram {
 func (r *Relay) base() *admin.Snapshot {
 	counts, counters := r.surface.Counts(), r.surface.Counters()
 	refused, limits := r.server.Refused(), r.server.Limits()
+	sessions, events, bytes := r.surface.Buffered()
 	return &admin.Snapshot{
 		EventsIn:      counters.EventsIn,
 		EventsRefused: counters.EventsRefused,
@@ -91,14 +115,14 @@ func (r *Relay) base() *admin.Snapshot {
 			"cap": refused.Cap, "descriptors": refused.Descriptors, "failed": refused.Failed,
 			"accept_errors": refused.AcceptErrors, "rate": counters.RateRefused, "per_address": 0,
 		},
-		Sessions:         r.buffers.Sessions(),
-		SessionLimit:     r.buffers.SessionLimit(),
+		Sessions:         sessions,
+		SessionLimit:     r.surface.SessionLimit(),
 		SessionsEvicted:  counters.SessionsEvicted,
 		SessionsReturned: counters.SessionsReturned,
 		EventsTrimmed:    counters.EventsTrimmed,
 		IDConflicts:      counters.IDConflicts,
-		BufferedEvents:   r.buffers.Events(),
-		BufferedBytes:    r.buffers.Bytes(),
+		BufferedEvents:   events,
+		BufferedBytes:    bytes,
 		LogPosition:      uint64(r.events.Next()),
 		Connections:      r.server.Conns(),
 		Streams:          counts.Streams,
@@ -149,16 +173,6 @@ func addReport(s *admin.Snapshot, r *loopReport) error {
 	s.Disconnects["held-input"] += r.serve.OverLimit
 	s.Disconnects["websocket-protocol"] += r.serve.ProtocolErrors
 	s.Refusals["per_address"] += r.serve.PerAddress
-	for _, c := range r.slowest {
-		kind := "sse"
-		if c.WebSocket {
-			kind = "websocket"
-		}
-		s.Slowest = append(s.Slowest, admin.Consumer{
-			Remote: c.Remote.String(), Kind: kind, Filters: c.Filters,
-			LagEvents: c.LagEvents, QueuedBytes: c.QueuedBytes, UnackedBytes: c.UnackedBytes,
-			Shed: c.ShedEvents, Age: c.Age, Stalled: c.Stalled,
-		})
-	}
+	s.Slowest = append(s.Slowest, r.slowest...)
 	return errors.Join(s.Unsent.Merge(r.unsent), s.Lag.Merge(r.lag))
 }
