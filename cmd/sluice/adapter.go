@@ -141,10 +141,14 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 		return err
 	}
 	if saved, err := client.New(s.URL, ""); err != nil || saved.String() != relay.String() {
-		s.URL, s.Token = relay.String(), "" // the saved token is another relay's
+		s.URL, s.Token, s.TokenFile = relay.String(), "", "" // the saved token is another relay's
 	}
 	token, err := a.token(cmd)
-	s.Token = cmp.Or(token, s.Token)
+	if token != "" {
+		if s.Token, s.TokenFile = token, a.tokenFile(cmd); s.TokenFile != "" {
+			s.TokenFile, err = filepath.Abs(s.TokenFile)
+		}
+	}
 	s.Listen = cmp.Or(cmd.String("listen"), s.Listen)
 	s.Capture = cmp.Or(cmd.String("capture"), s.Capture)
 	s.AttentionCapture = cmp.Or(cmd.String("attention-capture"), s.AttentionCapture)

@@ -56,7 +56,18 @@ func (a *app) relay(cmd *cli.Command) (*client.Relay, error) {
 	if err != nil {
 		return nil, cmdline.UsageError{Err: err}
 	}
-	return r, nil
+	return r.WithTokenFile(a.tokenFile(cmd)), nil
+}
+
+// tokenFile returns the file that [app.token] reads, "" if there is none.
+func (a *app) tokenFile(cmd *cli.Command) string {
+	switch file := cmd.String(flagTokenFile); {
+	case file == "-":
+		return ""
+	case file != "", a.variable(config.EnvToken) != "":
+		return file
+	}
+	return a.variable(config.EnvTokenFile)
 }
 
 // token returns the token for the AEP routes, "" for none.

@@ -97,6 +97,7 @@ func newServer(cfg Config, stop context.CancelFunc) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+	relay = relay.WithTokenFile(cfg.TokenFile)
 	guard, err := auth.NewGuard(nil, false, true)
 	return &server{cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop, workers: map[string]*worker{}}, err
 }

@@ -29,6 +29,8 @@ type Settings struct {
 	URL    string `json:"url"`             // the relay's
 	Token  string `json:"token,omitempty"` // the relay's
 	Listen string `json:"listen"`          // loopback address and port
+	// TokenFile is where Token came from. Each connection reads it again.
+	TokenFile string `json:"token_file,omitempty"`
 	// HookKey is the bearer token of HTTP hooks. It keeps other local users out,
 	// and permits nothing but posting hooks.
 	HookKey          string   `json:"hook_key"`

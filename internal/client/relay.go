@@ -30,7 +30,8 @@ type Relay struct {
 	// a context.
 	HTTP *http.Client
 
-	socket string // path of a Unix socket, "" for TCP
+	socket    string     // path of a Unix socket, "" for TCP
+	tokenFile *tokenFile // overrides Token, unless nil
 }
 
 // New returns the relay at an http, https or unix URL (unix:/path). A host
@@ -125,8 +126,12 @@ func (r *Relay) Header() http.Header {
 }
 
 func (r *Relay) authorize(h http.Header) {
-	if r.Token != "" {
-		h.Set("Authorization", "Bearer "+r.Token)
+	token := r.Token
+	if r.tokenFile != nil {
+		token = r.tokenFile.read()
+	}
+	if token != "" {
+		h.Set("Authorization", "Bearer "+token)
 	}
 }
 

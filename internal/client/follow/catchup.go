@@ -9,10 +9,11 @@ const maxHeldBytes = 8 << 20
 // It is discarded when the replays finish or the connection ends; the zero value
 // means that no catch-up is in progress.
 type catchUp struct {
-	known         map[string]bool // session names that had a position at the start
-	searching     bool            // a replay looks for sessions without a position
-	searchAborted bool            // that search hit its byte limit
-	late          bool            // sessions that it finds may have lost their first events
+	known         map[string]bool  // session names that had a position at the start
+	from          map[string]point // those positions, until the relay ignores one
+	searching     bool             // a replay looks for sessions without a position
+	searchAborted bool             // that search hit its byte limit
+	late          bool             // sessions that it finds may have lost their first events
 
 	held       [][]byte // live events that wait for their session's replay
 	heldBytes  int
@@ -23,7 +24,7 @@ type catchUp struct {
 // Options.Once. It marks the sessions that wait for a separate replay, and
 // decides whether to search for sessions without a position.
 func (f *follower) plan() (live *request, replays []*request) {
-	f.catchUp = catchUp{known: map[string]bool{}, late: f.resumed && !f.o.Once && !f.hides}
+	f.catchUp = catchUp{known: map[string]bool{}, from: map[string]point{}, late: f.resumed && !f.o.Once && !f.hides}
 	single, shared := f.resumePoints()
 	if !f.o.Once {
 		live = &request{live: true, all: f.o.All && len(f.catchUp.known) == 0}
@@ -60,15 +61,17 @@ func (f *follower) plan() (live *request, replays []*request) {
 // shared.
 func (f *follower) resumePoints() (single, shared []*track) {
 	for _, t := range f.tracks.newest() {
-		t.asked, t.waiting, t.holes = true, 0, nil
+		t.asked, t.waiting, t.holes, t.planned = true, 0, nil, t.done
 		switch {
 		case f.catchUp.known[t.session]:
+			continue
 		case len(f.tracks.bySession[t.session]) == 1:
 			single = append(single, t)
 		default:
 			shared = append(shared, f.tracks.lowest(t.session))
 		}
 		f.catchUp.known[t.session] = true
+		f.catchUp.from[t.session] = f.tracks.lowest(t.session).done
 	}
 	return single, shared
 }
@@ -113,10 +116,14 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 	}
 	t, base := f.tracks.get(e.key), f.tracks.base(e.session)
 	resumed := t != nil && t.born < f.conn.number
+	if from, ok := f.catchUp.from[e.session]; ok && !r.all && e.at.compare(from) <= 0 {
+		delete(f.catchUp.from, e.session)
+	}
 	searched := r.all && f.catchUp.searching && (f.catchUp.known[e.session] || f.o.All || !f.o.Once)
 	switch {
 	case resumed && t.waiting != r.index, !resumed && !searched && (base == nil || base.waiting != r.index):
 		return nil // another request covers it
+	case resumed && base == nil && !r.all && !f.seenBefore(t, &e):
 	case t != nil && (resumed || base != nil) && e.at.compare(t.done) <= 0:
 		t.asked = false
 		return nil // seen before
@@ -140,6 +147,14 @@ func (f *follower) takeReplay(r *request, text []byte) error {
 		f.notice(Notice{Kind: Gap, Session: e.session, Epoch: e.at.epoch, Seq: e.at.seq})
 	}
 	return f.deliver(&e, text)
+}
+
+// seenBefore reports whether t's position proves that an earlier connection
+// received e. It proves nothing if the relay ignored it: several fleets then use
+// the session's name, and perhaps its source, each with its own numbers.
+func (f *follower) seenBefore(t *track, e *event) bool {
+	_, valid := f.catchUp.from[e.session]
+	return valid && e.at.compare(t.planned) <= 0
 }
 
 // wanted reports whether to deliver the event just parsed, whose session has no

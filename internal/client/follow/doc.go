@@ -15,6 +15,8 @@
 //   - A session is identified by source and name, but a relay resumes by name
 //     alone. A shared name is resumed from its lowest position, and duplicates
 //     are dropped.
+//   - If several fleets use a name, the relay ignores its position and replays
+//     them all. Only the remembered identities then drop duplicates.
 //   - The first event seen of a session may have overtaken others. If these are
 //     wanted, the position starts before the epoch's first event.
 //   - The relay reports no gap for such a position or for from=all (R168,

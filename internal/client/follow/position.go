@@ -56,6 +56,7 @@ type track struct {
 	done  point
 	above []seen
 
+	planned point  // done when this connection began
 	stamp   uint64 // of the last event; newer is higher
 	born    int    // number of the connection that created it
 	waiting int    // index of the replay that it waits for, or 0

@@ -95,6 +95,8 @@ type socketReader struct {
 	req   *request
 	emit  emitter
 	scan  aep.Scanner
+
+	subscribed bool
 }
 
 // next reads one message and emits it as a batch.
@@ -155,6 +157,7 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 			it = item{what: isBoot, text: boot}
 		}
 	case "subscribed":
+		s.subscribed = true
 		b.add(item{what: isUp})
 	case "replay-exhausted":
 		it = item{what: isGap, session: m.Session, at: point{m.Earliest.Epoch, m.Earliest.Seq}}
@@ -173,6 +176,9 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 	case "error":
 		if m.Code == "limit-exceeded" && len(s.req.from) > 0 {
 			return errTooMany
+		}
+		if m.Code == "unauthorized" && s.subscribed {
+			break // the token has ended (R650); the next connection may have a new one
 		}
 		return &client.Refusal{Text: client.Clean(m.Code + ": " + m.Detail)}
 	}

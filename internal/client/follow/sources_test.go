@@ -28,9 +28,9 @@ func emitAs(t *testing.T, addr, source string, seqs ...uint64) {
 	}
 }
 
-// wantRun runs Follow until the wanted events are there, and checks that nothing
-// else came. It then drops the state's identities, as many later events would.
-func wantRun(t *testing.T, o Options, want ...string) {
+// wantOnly runs Follow until the wanted events are there, and checks that nothing
+// else came.
+func wantOnly(t *testing.T, o Options, want ...string) {
 	t.Helper()
 	c := newCollector()
 	r := startFollow(t, o, c)
@@ -42,6 +42,13 @@ func wantRun(t *testing.T, o Options, want ...string) {
 	if got := slices.Sorted(slices.Values(c.lines())); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("%+v: got %q, want %q: %v", o, got, want, err)
 	}
+}
+
+// wantRun is wantOnly, and then drops the state's identities, as many later
+// events would.
+func wantRun(t *testing.T, o Options, want ...string) {
+	t.Helper()
+	wantOnly(t, o, want...)
 	s, _, err := readState(o.State)
 	if s.Recent = nil; err != nil || s.write(o.State) != nil {
 		t.Fatal("cannot rewrite the state: ", err)

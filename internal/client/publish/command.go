@@ -354,12 +354,15 @@ func (t *commandConn) refused(m *message) (done bool, err error) {
 		t.order.Decided(t.result)
 		return true, nil
 	case "unauthorized":
+		if t.conn.hello.May != nil {
+			break // the reason names what the grant lacks
+		}
 		return false, fmt.Errorf("%w (%s): it routes them only when it has a token: "+
 			"start it with AEP_TOKEN, and give the same to this command", ErrUnauthorized, m.why())
 	case "no-route":
 		return false, fmt.Errorf("%w (%s): the agent of the session is not connected over a WebSocket", ErrNoRoute, m.why())
 	case "ambiguous":
-		return false, fmt.Errorf("%w (%s): more than one connection sends events of the session", ErrNoRoute, m.why())
+		return false, fmt.Errorf("%w (%s): more than one connection or fleet sends events of the session", ErrNoRoute, m.why())
 	}
 	return false, fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())
 }

@@ -21,7 +21,8 @@
 // order and replies keep that order (R309, R329). A ping after each batch
 // therefore acts as a barrier: its pong means that every earlier event was
 // accepted or refused, and the errors before the pong refer to those events.
-// Batches without a pong are resent on the next connection.
+// Batches without a pong are resent on the next connection. Under a grant, whose
+// rate limit delays the pong, a batch is sent in parts (grant.go).
 //
 // Thread rule: Run and Command may be called from any goroutine; the callbacks
 // of one call come one at a time.

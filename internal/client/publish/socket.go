@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/coder/websocket"
@@ -68,13 +69,21 @@ type message struct {
 // cause returns the cause, "" when it is no string.
 func (m *message) cause() string { return stringOf(m.Cause) }
 
-// boot returns the boot id in a hello, or "".
-func (m *message) boot() string {
+// extensions are what this relay adds to its hello.
+type extensions struct {
+	Boot string
+	May  []string // the token's rights; nil unless it has a grant
+}
+
+func (e extensions) lacks(right string) bool { return e.May != nil && !slices.Contains(e.May, right) }
+
+// extensions returns those of a hello.
+func (m *message) extensions() extensions {
 	var h struct {
-		Capabilities struct{ Experimental struct{ Boot string } }
+		Capabilities struct{ Experimental extensions }
 	}
 	_ = json.Unmarshal(m.text, &h) // other relays may have other extensions
-	return h.Capabilities.Experimental.Boot
+	return h.Capabilities.Experimental
 }
 
 // why returns the code and detail of an error frame.
@@ -118,8 +127,8 @@ func newHello(role, agent, instance string, accepts []string) hello {
 // socketConn is a WebSocket that has exchanged its hellos. One goroutine calls
 // read; any may call the rest.
 type socketConn struct {
-	ws   *websocket.Conn
-	boot string // from the relay's hello
+	ws    *websocket.Conn
+	hello extensions
 }
 
 // dial opens a WebSocket and exchanges hellos. After ErrFinal, do not retry.
@@ -156,7 +165,7 @@ func (c *socketConn) greet(ctx context.Context, h hello) error {
 		}
 		switch m.Type {
 		case "hello":
-			c.boot = m.boot()
+			c.hello = m.extensions()
 			return nil
 		case "error":
 			return fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())

@@ -32,8 +32,9 @@ type flight struct {
 	batch *batch
 	span
 	ping  uint64
-	again bool // sent before
-	claim bool // only renews claims; its events are not counted
+	at    time.Time // when it was sent
+	again bool      // sent before
+	claim bool      // only renews claims; its events are not counted
 }
 
 // stream sends the input over a WebSocket, reconnecting as needed.
@@ -54,6 +55,8 @@ type stream struct {
 	// oneByOne sends one line at a time, to find the oversized line that made the
 	// relay close (R332). It lasts until the backlog is confirmed.
 	oneByOne bool
+	// flightLines bounds a flight under a grant, and is 0 otherwise; see pace.
+	flightLines int
 }
 
 func (s *sender) overSocket(ctx context.Context) (Stats, error) {
@@ -111,8 +114,12 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	if err := s.adopt(conn.hello); err != nil {
+		conn.abandon()
+		return false, err
+	}
 	if agent.OnBoot != nil {
-		agent.OnBoot(conn.boot)
+		agent.OnBoot(conn.hello.Boot)
 	}
 	if agent.OnConnect != nil {
 		agent.OnConnect()
@@ -283,16 +290,20 @@ func (s *stream) inspect(text []byte) (session, reason string) {
 // launch sends the first flight of the queue and its ping.
 func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 	f := s.queue[0]
-	if s.oneByOne && !f.claim && f.to-f.from > 1 {
+	most := s.flightLines
+	if s.oneByOne && !f.claim {
+		most = 1
+	}
+	if most > 0 && f.to-f.from > most {
 		rest := f
-		rest.from++
-		f.to = f.from + 1
+		rest.from += most
+		f.to = rest.from
 		s.queue[0] = rest
 	} else {
 		s.queue = s.queue[1:]
 	}
 	s.pings++
-	f.ping = s.pings
+	f.ping, f.at = s.pings, time.Now()
 	s.sent = append(s.sent, f)
 	s.stats.Requests++
 	if f.again {
@@ -315,6 +326,7 @@ func (s *stream) settle(r settled) error {
 		f := s.sent[0]
 		s.sent = s.sent[1:]
 		s.outage.over()
+		s.pace(f.to-f.from, time.Since(f.at))
 		if f.claim {
 			continue
 		}

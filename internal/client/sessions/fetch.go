@@ -30,6 +30,7 @@ type List struct {
 // Session is one element of the list.
 type Session struct {
 	Name          string            `json:"session"`
+	Fleet         string            `json:"fleet,omitempty"` // "" for the default fleet
 	Agent         string            `json:"agent"`
 	State         string            `json:"state"`
 	Events        int               `json:"events"`

@@ -24,7 +24,8 @@ var heading = row{"SESSION", "AGENT", "STATE", "QUESTIONS", "AGE"}
 
 // AppendTable appends the list as a table with each session's open questions
 // below it. Session names and question IDs are never cut, because other
-// commands need them. Ages are relative to now.
+// commands need them. Ages are relative to now. A fleet other than the default
+// follows the agent.
 func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	t := table{dst: dst, o: o}
 	t.measure(heading)
@@ -32,6 +33,9 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	for i, s := range l.Sessions {
 		last, _ := render.Parse(s.LastEvent)
 		rows[i] = row{s.Name, s.Agent, s.State, strconv.Itoa(s.OpenQuestions), age(last.Time, now)}
+		if s.Fleet != "" {
+			rows[i][1] += " (" + s.Fleet + ")"
+		}
 		gists[i] = cmp.Or(last.Type, "-")
 		if summary := last.Summary(); summary != "" {
 			gists[i] += " " + summary
