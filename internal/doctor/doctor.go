@@ -98,6 +98,7 @@ type doctor struct {
 
 	wantsToken   bool // an AEP route answered 401 to an outsider
 	noAEP        bool // every AEP route answered 404
+	noObserve    bool // the token may not read events
 	otherSurface bool // another surface answered
 
 	metrics map[string]float64 // of the admin listener, nil if they were not read
@@ -156,9 +157,9 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"discovery", d.ifAEP(d.checkDiscovery)},
 		{"clock", d.checkClock},
 		{"keep-alive", d.checkKeepAlive},
-		{"origin", d.ifAEP(d.checkOrigin)},
-		{"stream", d.ifAEP(d.checkStream)},
-		{"compression", d.ifAEP(d.checkCompression)},
+		{"origin", d.ifObserver(d.checkOrigin)},
+		{"stream", d.ifObserver(d.checkStream)},
+		{"compression", d.ifObserver(d.checkCompression)},
 		{"websocket", d.ifAEP(d.checkSocket)},
 		{"publish", d.ifAEP(d.checkPublish)},
 		{"admin", d.checkAdmin},

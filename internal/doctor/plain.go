@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // maxSkew is how far the clocks may be apart.
@@ -94,7 +96,7 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 		return fail("GET "+path+" with the token: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	case with.status == http.StatusUnauthorized:
 		d.dead = "the relay refuses the token"
-		return fail("the relay refuses the token", "use the current token; SIGHUP makes the relay reload AEP_TOKEN_FILE. "+
+		return fail(client.Join("the relay refuses the token", with.tokenRefusal()), "use the current token; SIGHUP makes the relay reload AEP_TOKEN_FILE. "+
 			"A reverse proxy must pass Authorization on")
 	case with.status != http.StatusOK:
 		return fail("GET "+path+" with the token: "+with.summary(), adviceStatus(with.status))
@@ -108,6 +110,9 @@ func (d *doctor) checkToken(ctx context.Context) finding {
 		return fail("GET "+path+" with a wrong token: "+err.Error(), "see the logs of the relay and the reverse proxy")
 	case wrong.status != http.StatusUnauthorized:
 		return fail("a wrong token is answered "+wrong.summary(), "a reverse proxy replaces the token or caches responses: turn that off")
+	}
+	if a, err := d.ask(ctx, http.MethodGet, "/connections", d.Relay.Token, nil); err == nil {
+		d.noObserve = a.status == http.StatusForbidden && a.tokenRefusal() != ""
 	}
 	return ok("the token is accepted; a missing or wrong token is refused")
 }

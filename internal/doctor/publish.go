@@ -23,6 +23,9 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	defer cancel()
 	id := strings.ToLower(rand.Text()[:12])
 	session := "sluice-doctor-" + id
+	if d.noObserve {
+		return d.postEvent(ctx, testEvent(id, session, time.Now()))
+	}
 	filter := `{"session":"` + session + `"}`
 	s, err := d.openStream(ctx, url.Values{"filter": {filter}}, nil)
 	if err != nil {
@@ -43,14 +46,24 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 		w = nil // checkSocket reports this
 	}
 	begin := time.Now()
-	a, err := d.post(ctx, testEvent(id, session, begin))
+	if f := d.postEvent(ctx, testEvent(id, session, begin)); f.verdict != OK {
+		return f
+	}
+	return d.awaitEvent(begin, id, s, w)
+}
+
+// postEvent checks that the relay accepts an event.
+func (d *doctor) postEvent(ctx context.Context, event []byte) finding {
+	a, err := d.post(ctx, event)
 	switch {
 	case err != nil:
 		return fail("POST /events: "+err.Error(), "see the logs of the relay and the reverse proxy")
+	case a.tokenRefusal() != "":
+		return fail("POST /events: "+a.tokenRefusal(), "use a token that may publish any event, or leave out --publish")
 	case a.status != http.StatusAccepted:
 		return fail("POST /events: "+a.summary(), advicePost(a.status))
 	}
-	return d.awaitEvent(begin, id, s, w)
+	return ok("the event was accepted; its delivery was not checked")
 }
 
 // awaitEvent waits for the event on the stream and the WebSocket.
