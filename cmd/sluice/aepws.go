@@ -106,6 +106,9 @@ func (a *app) aepwsPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
 	if err != nil {
 		return usage(err)
 	}
+	if cmd.IsSet(flagTokenFile) || a.variable(envAEPWSToken) == "" {
+		p.Relay = p.Relay.WithTokenFile(a.tokenFile(cmd))
+	}
 	return p, nil
 }
 
