@@ -1,0 +1,73 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/nodetest"
+)
+
+const (
+	firstGrant  = "[[grant]]\nname = 'page'\ntoken = 'first'\nmay = ['observe']\n"
+	laterGrants = "[[grant]]\nname = 'page'\ntoken = 'second'\nmay = ['observe']\n" +
+		"[[grant]]\nname = 'page'\ntoken = 'old'\nmay = ['observe']\nexpires = 2020-01-01T00:00:00Z\n"
+)
+
+// renewingPage renews its first token at once, and also tries an expired one. It
+// makes the web server log what happens.
+const renewingPage = `<script type="module">
+import { follow } from "./renew.mjs";
+const url = "http://127.0.0.1:8787/stream", types = ["session.ended"], log = [];
+const report = (text) => log.push(text) && fetch("/?" + log.join() + ";");
+const tokens = [{access_token: "first", expires_in: 0}, {access_token: "second", expires_in: 3600}];
+follow({url, types, getToken: async () => tokens.shift(), onEvent: (e) => report(e.session), onState: report});
+follow({url, types, getToken: async () => ({access_token: "old", expires_in: 3600}), onState: (s) => fetch("/?" + s)});
+</script>`
+
+func TestManualClientsPageRenewsItsToken(t *testing.T) {
+	nodetest.Chromium(t)
+	r := programRunner(t, "AEP_TOKEN=secret")
+	r.save("access.toml", firstGrant+laterGrants)
+	r.serve("sluice serve --access access.toml")
+	relayLog := r.last
+	r.save("index.html", renewingPage)
+	r.start(exampleUnder(t, "reading.md", "A first page", "sh"))
+	log := r.last
+
+	nodetest.OpenPage(t, r.rewrite("http://127.0.0.1:8000/"))
+	r.await("?live,live;\n?failed:...expired", log)
+	r.runScript("python3 adapter.py overlap")
+	r.save("next.toml", laterGrants)
+	r.runScript("mv next.toml access.toml")
+	r.await("token-revoked", relayLog)
+	r.runScript("python3 adapter.py renewed")
+	r.await("?live,live,overlap,renewed;", log)
+}
+
+// A reader whose token ends continues with the one now in its file. A reader
+// without a new token exits with the relay's reason.
+func TestTailRereadsItsTokenFile(t *testing.T) {
+	r := programRunner(t, "AEP_TOKEN=secret")
+	r.save("access.toml", firstGrant+laterGrants)
+	r.serve("sluice serve --access access.toml")
+	r.runScript("echo first >renewed; echo first >stale; python3 adapter.py before")
+	outputs := map[string]string{}
+	for _, flags := range []string{"renewed", "renewed --ws", "stale", "stale --ws"} {
+		outputs[flags] = r.startScript("sluice tail --since all --token-file "+flags+" || echo exited", "before")
+	}
+	r.save("next.toml", laterGrants)
+	r.runScript("curl -fsS http://127.0.0.1:8788/consumers")
+	r.await("sse...default page\nwebsocket...default page", r.last)
+	r.runScript("echo second >renewed; echo old >stale; mv next.toml access.toml")
+	for _, output := range outputs {
+		r.await("token-revoked", output)
+	}
+	r.runScript("python3 adapter.py afterwards")
+	for flags, output := range outputs {
+		if strings.HasPrefix(flags, "renewed") {
+			r.await("afterwards", output)
+		} else {
+			r.await("401...expired\nexited", output)
+		}
+	}
+}
