@@ -123,10 +123,15 @@ test-slow: ## run what CI has no time for; do this before a release (about an ho
 	$(MAKE) race TIMEOUT=20m
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x
+	$(MAKE) test-mutations
 	$(MAKE) test-rivals
 	$(MAKE) bench-quick
 	$(MAKE) test-backup
 	$(MAKE) dist
+
+.PHONY: test-mutations
+test-mutations: ## drop each access check in turn; the property test must fail (2 minutes)
+	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/accesstest -access.mutate
 
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
