@@ -34,7 +34,7 @@ type tokenGrant struct {
 type FleetLimits struct {
 	BufferEvents int   // AEP_BUFFER
 	MaxSessions  int   // AEP_MAX_SESSIONS
-	BufferBytes  int64 // AEP_BUFFER_BYTES
+	BufferBytes  int64 // see DefaultBufferBytes
 }
 
 // Add gives a token a grant. The error is a [*FieldError].

@@ -132,6 +132,14 @@ func TestBufferBoundCountsEveryFleet(t *testing.T) {
 	}
 }
 
+// Covers R607.
+func TestOtherFleetsGetSmallBuffersByDefault(t *testing.T) {
+	_, got := mustParseAccess(t, jwksIssuer).BufferBound(FleetLimits{BufferEvents: 1, BufferBytes: 1 << 30})
+	if want := int64(1<<30 + 255*(16<<20)); got != want {
+		t.Errorf("%d bytes, want %d", got, want)
+	}
+}
+
 func TestReadableAccessFileWarnsOnlyWithClearTokens(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "access.toml")
 	for text, want := range map[string]error{wallGrant: ErrTokenFileMode, jwksIssuer: nil} {

@@ -7,6 +7,22 @@ import (
 	"slices"
 )
 
+// By default a fleet gets a fraction of AEP_BUFFER_BYTES, so that
+// DefaultMaxFleets fleets together hold less than five times that setting.
+const (
+	fleetBytesDivisor = 64
+	minFleetBytes     = 1 << 20
+)
+
+// DefaultBufferBytes returns the byte limit of a fleet for which the access file
+// sets none. relayBytes is AEP_BUFFER_BYTES.
+func DefaultBufferBytes(fleet string, relayBytes int64) int64 {
+	if fleet == DefaultFleet {
+		return relayBytes
+	}
+	return min(max(relayBytes/fleetBytesDivisor, minFleetBytes), relayBytes)
+}
+
 // namedFleets returns the default fleet and those that the file mentions.
 func (c *Access) namedFleets() map[string]bool {
 	names := map[string]bool{DefaultFleet: true}
@@ -25,18 +41,19 @@ func (c *Access) namedFleets() map[string]bool {
 // BufferBound returns how many fleets the file's tokens can fill, and how many
 // bytes their replay buffers can then hold. relay has the relay's settings.
 func (c *Access) BufferBound(relay FleetLimits) (fleets int, bytes int64) {
-	add := func(own FleetLimits) {
+	add := func(name string) {
+		own := c.limits(name)
 		fleets++
 		if cmp.Or(own.BufferEvents, relay.BufferEvents) > 0 {
-			bytes += min(cmp.Or(own.BufferBytes, relay.BufferBytes), math.MaxInt64-bytes)
+			bytes += min(cmp.Or(own.BufferBytes, DefaultBufferBytes(name, relay.BufferBytes)), math.MaxInt64-bytes)
 		}
 	}
 	for name := range c.namedFleets() {
-		add(c.limits(name))
+		add(name)
 	}
 	if slices.Contains(c.issuerFleets, "") {
 		for fleets < cmp.Or(c.MaxFleets, DefaultMaxFleets) {
-			add(c.FleetDefaults)
+			add("")
 		}
 	}
 	return fleets, bytes

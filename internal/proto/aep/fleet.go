@@ -76,7 +76,7 @@ func (s *Surface) fleet(name string) (*fleet, error) {
 	return s.fleets.addLocked(name, s.buffersFor(name)), nil
 }
 
-// buffersFor returns the buffers of a new fleet, with the relay's bounds except
+// buffersFor returns the buffers of a new fleet, with the default bounds except
 // where the access file sets others.
 func (s *Surface) buffersFor(name string) *session.Buffers {
 	limits := s.cfg.Auth.FleetLimits(name)
@@ -86,7 +86,7 @@ func (s *Surface) buffersFor(name string) *session.Buffers {
 	cfg := s.cfg.Buffers.Config()
 	cfg.EventsPerSession = cmp.Or(limits.BufferEvents, cfg.EventsPerSession)
 	cfg.Sessions = cmp.Or(limits.MaxSessions, cfg.Sessions)
-	cfg.Bytes = cmp.Or(limits.BufferBytes, cfg.Bytes)
+	cfg.Bytes = cmp.Or(limits.BufferBytes, auth.DefaultBufferBytes(name, cfg.Bytes))
 	return session.New(cfg, s.cfg.Events)
 }
 

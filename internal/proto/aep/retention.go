@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/limit"
 )
 
@@ -44,7 +45,7 @@ func (s *Surface) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
 		total := r.trimmed.Add(int64(o.Trimmed))
 		if _, ok := f.lines.trimmed.Allow(time.Now()); ok {
 			setting := "AEP_BUFFER_BYTES"
-			if s.cfg.Auth.FleetLimits(f.name).BufferBytes != 0 {
+			if f.name != auth.DefaultFleet || s.cfg.Auth.FleetLimits(f.name).BufferBytes != 0 {
 				setting = "buffer_bytes in SLUICE_ACCESS"
 			}
 			s.cfg.Log.Warn("buffer byte limit reached, trimming events from replay; raise "+setting+" to keep more",
