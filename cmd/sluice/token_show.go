@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -91,7 +92,7 @@ func verifyToken(access *auth.Access, token string) (g *auth.Grant, err error) {
 		return nil, err
 	}
 	done := make(chan struct{})
-	verifier.Verify(token, func(grant *auth.Grant, reason error) {
+	verifier.Verify(netip.Addr{}, token, func(grant *auth.Grant, reason error) {
 		g, err = grant, reason
 		close(done)
 	})

@@ -3,6 +3,7 @@ package auth
 import (
 	"cmp"
 	"errors"
+	"net/netip"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
@@ -52,15 +53,16 @@ func (a *Auth) Authenticate(authorization []byte, query string, now time.Time) (
 
 // Verify checks a token of any kind without blocking. It calls done once,
 // possibly before it returns and possibly on another goroutine. done must not
-// block. Concurrent calls for one signed token share a check.
-func (a *Auth) Verify(token string, done func(*Grant, error)) {
+// block. Concurrent calls for one signed token share a check. Client addresses
+// take turns.
+func (a *Auth) Verify(client netip.Addr, token string, done func(*Grant, error)) {
 	text, now := []byte(token), time.Now()
 	if !a.needsCheck(text, now) {
 		done(a.Authenticate([]byte(bearerPrefix+token), "", now))
 		return
 	}
 	own := string(text) // token may be a view of a frame
-	c := &tokenCheck{digest: digestOf(text), bytes: len(text), verify: func() (*Grant, error) { return a.verifySigned(own) }}
+	c := &tokenCheck{digest: digestOf(text), client: client, bytes: len(text), verify: func() (*Grant, error) { return a.verifySigned(own) }}
 	if err := a.pool.submit(c, done); err != nil {
 		done(nil, err)
 	}

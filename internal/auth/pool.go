@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net/netip"
 	"runtime"
 	"sync"
 	"time"
@@ -12,11 +13,14 @@ import (
 )
 
 const (
-	// maxWaiting bounds the requests and frames that wait for a check.
-	maxWaiting = 1 << 14
-	// maxAwaitingKeys is their number above which no check waits for an issuer's
-	// keys, so that a slow issuer leaves room for the others.
-	maxAwaitingKeys = maxWaiting / 4
+	// maxWaiting bounds the requests and frames that wait for a check. An address
+	// may hold as many places as are still free: half of them if it is alone, which
+	// is enough for a herd behind one proxy.
+	maxWaiting = 1 << 15
+	// Above these numbers, in total and for its address, no check waits for an
+	// issuer's keys, so that a slow issuer leaves room for the others.
+	maxAwaitingKeys     = maxWaiting * 3 / 4
+	maxLaneAwaitingKeys = maxWaiting / 8
 	// refusalSpan is how long a refused token is not checked again.
 	refusalSpan = time.Second
 )
@@ -25,7 +29,7 @@ const (
 // the token, and the client should retry. Test for it with errors.Is.
 var ErrBusy = errors.New("the token cannot be checked right now")
 
-var errPoolFull = fmt.Errorf("%w: more than %d requests are waiting (fixed limit)", ErrBusy, maxWaiting)
+var errPoolFull = fmt.Errorf("%w: this address has used its share of %d waiting requests (fixed limit)", ErrBusy, maxWaiting)
 
 // pool checks signed tokens off the loops and remembers the outcome. Its
 // goroutines exist only while there is work. The zero value is ready.
@@ -35,19 +39,41 @@ type pool struct {
 	accepted verdictCache
 	refused  verdictCache           // separate, so that invalid tokens evict no valid ones
 	pending  map[digest]*tokenCheck // queued, running or waiting for keys
-	queue    []*tokenCheck
-	waiting  int // callbacks in pending
+	lanes    map[netip.Prefix]*lane // those with a callback in pending
+	turns    []*lane                // those with a queued check, served round-robin
+	waiting  int                    // callbacks in pending
 	workers  int
+}
+
+// lane is one address's share of the pool. Guarded by pool.mu.
+type lane struct {
+	key     netip.Prefix
+	queue   []*tokenCheck
+	waiting int
+}
+
+// laneKey treats an IPv6 /64 as one address, as the per-address limits do.
+func laneKey(client netip.Addr) netip.Prefix {
+	client = client.Unmap()
+	key, _ := client.Prefix(min(client.BitLen(), 64)) // the length is in range
+	return key
+}
+
+// waiter is a request or frame that waits for a check.
+type waiter struct {
+	lane *lane
+	done func(*Grant, error)
 }
 
 // tokenCheck is the verification of one token, for everybody who presented it.
 type tokenCheck struct {
 	digest digest
+	client netip.Addr
 	bytes  int
 	verify func() (*Grant, error)
 
 	// Guarded by pool.mu.
-	done        []func(*Grant, error)
+	waiters     []waiter // the check queues in the lane of the first
 	awaitedKeys bool
 }
 
@@ -65,25 +91,42 @@ func (p *pool) verdict(d digest) *verdict {
 func (p *pool) submit(c *tokenCheck, done func(*Grant, error)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	running := p.pending[c.digest]
-	if p.waiting >= maxWaiting {
+	key := laneKey(c.client)
+	l := p.lanes[key]
+	if l == nil {
+		l = &lane{key: key}
+	}
+	if l.waiting >= maxWaiting-p.waiting {
 		p.refused.put(c.digest, &verdict{err: errPoolFull, until: time.Now(), bytes: verdictBytes})
 		return errPoolFull
 	}
-	if running == nil {
-		if p.pending == nil {
-			p.pending = map[digest]*tokenCheck{}
-		}
-		running, p.pending[c.digest] = c, c
+	if p.pending == nil {
+		p.pending, p.lanes = map[digest]*tokenCheck{}, map[netip.Prefix]*lane{}
+	}
+	p.lanes[key] = l
+	l.waiting++
+	p.waiting++
+	running := cmp.Or(p.pending[c.digest], c)
+	running.waiters = append(running.waiters, waiter{l, done})
+	if running == c {
+		p.pending[c.digest] = c
 		p.queueLocked(c)
 	}
-	running.done = append(running.done, done)
-	p.waiting++
 	return nil
 }
 
+// Checking reports whether a token from this address is waiting for its check.
+func (a *Auth) Checking(client netip.Addr) bool {
+	a.pool.mu.Lock()
+	defer a.pool.mu.Unlock()
+	return a.pool.lanes[laneKey(client)] != nil
+}
+
 func (p *pool) queueLocked(c *tokenCheck) {
-	p.queue = append(p.queue, c)
+	l := c.waiters[0].lane
+	if l.queue = append(l.queue, c); len(l.queue) == 1 {
+		p.turns = append(p.turns, l)
+	}
 	if p.workers < maxWorkers {
 		p.workers++
 		go p.work()
@@ -94,25 +137,30 @@ func (p *pool) work() {
 	for c := p.next(); c != nil; c = p.next() {
 		g, err := c.run()
 		if !p.awaitKeys(c, err) {
-			for _, done := range p.finish(c, g, err) {
-				done(g, err)
+			for _, w := range p.finish(c, g, err) {
+				w.done(g, err)
 			}
 		}
 		runtime.Gosched() // a loop may be waiting for this processor
 	}
 }
 
-// next returns the oldest check, or nil after retiring the worker.
+// next returns the next address's oldest check, or nil after retiring the worker.
 func (p *pool) next() *tokenCheck {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.queue) == 0 {
-		p.queue = nil
+	if len(p.turns) == 0 {
+		p.turns = nil
 		p.workers--
 		return nil
 	}
-	c := p.queue[0]
-	p.queue[0], p.queue = nil, p.queue[1:]
+	l := p.turns[0]
+	c := l.queue[0]
+	p.turns[0], p.turns = nil, p.turns[1:]
+	l.queue[0], l.queue = nil, l.queue[1:]
+	if len(l.queue) > 0 {
+		p.turns = append(p.turns, l)
+	}
 	return c
 }
 
@@ -135,7 +183,7 @@ func (p *pool) awaitKeys(c *tokenCheck, err error) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.awaitedKeys || p.waiting > maxAwaitingKeys {
+	if c.awaitedKeys || p.waiting > maxAwaitingKeys || c.waiters[0].lane.waiting > maxLaneAwaitingKeys {
 		return false
 	}
 	c.awaitedKeys = true
@@ -149,11 +197,16 @@ func (p *pool) awaitKeys(c *tokenCheck, err error) bool {
 }
 
 // finish records a check's outcome and returns its callbacks.
-func (p *pool) finish(c *tokenCheck, g *Grant, err error) []func(*Grant, error) {
+func (p *pool) finish(c *tokenCheck, g *Grant, err error) []waiter {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.pending, c.digest)
-	p.waiting -= len(c.done)
+	p.waiting -= len(c.waiters)
+	for _, w := range c.waiters {
+		if w.lane.waiting--; w.lane.waiting == 0 {
+			delete(p.lanes, w.lane.key)
+		}
+	}
 	if err != nil {
 		p.accepted.remove(c.digest)
 		p.refused.put(c.digest, &verdict{err: err, until: time.Now().Add(refusalSpan), bytes: verdictBytes})
@@ -161,7 +214,7 @@ func (p *pool) finish(c *tokenCheck, g *Grant, err error) []func(*Grant, error) 
 		p.refused.remove(c.digest)
 		p.accepted.put(c.digest, &verdict{grant: g, until: g.Expires, bytes: verdictBytes + c.bytes})
 	}
-	return c.done
+	return c.waiters
 }
 
 // sweep forgets the verdicts that ran out before t.

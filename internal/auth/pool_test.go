@@ -2,6 +2,7 @@ package auth
 
 import (
 	"errors"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,22 +23,51 @@ func TestEqualTokensShareACheckAndAFullPoolIsBusy(t *testing.T) {
 		<-release
 		return &Grant{}, nil
 	}
-	answered.Add(maxWaiting)
-	for range maxWaiting {
+	answered.Add(maxWaiting / 2)
+	for range maxWaiting / 2 {
 		if err := a.pool.submit(&tokenCheck{verify: verify}, func(*Grant, error) { answered.Done() }); err != nil {
 			t.Fatal(err)
 		}
 	}
 	result := make(chan error, 1)
-	a.Verify("e.x.y", func(_ *Grant, err error) { result <- err })
+	a.Verify(netip.Addr{}, "e.x.y", func(_ *Grant, err error) { result <- err })
 	if _, err := a.Authenticate([]byte("Bearer e.x.y"), "wrong", time.Now()); !errors.Is(err, ErrBusy) || !errors.Is(<-result, ErrBusy) {
 		t.Errorf("with a full pool: %v", err)
 	}
 	close(release)
 	answered.Wait()
-	a.Verify("e.x.y", func(_ *Grant, err error) { result <- err })
+	a.Verify(netip.Addr{}, "e.x.y", func(_ *Grant, err error) { result <- err })
 	if err := <-result; err == nil || errors.Is(err, ErrBusy) || checks.Load() != 1 {
 		t.Errorf("afterwards: %v, %d checks", err, checks.Load())
+	}
+}
+
+// Covers R615 and R616.
+func TestOneAddressCannotKeepOthersFromThePool(t *testing.T) {
+	p := pool{workers: maxWorkers} // so that none starts
+	var n uint64
+	submit := func(client string) error {
+		n++
+		return p.submit(&tokenCheck{digest: digest{n}, client: netip.MustParseAddr(client)}, nil)
+	}
+	for range maxWaiting {
+		_ = submit("2001:db8::1")
+	}
+	if err := submit("2001:db8::2"); !errors.Is(err, ErrBusy) || p.waiting != maxWaiting/2 {
+		t.Fatalf("same network: %v with %d waiting", err, p.waiting)
+	}
+	if err := submit("192.0.2.1"); err != nil {
+		t.Fatalf("another address: %v", err)
+	}
+	for turn := range p.waiting {
+		c := p.next()
+		if c.client.Is4() && turn != 1 {
+			t.Errorf("the other address waited for %d checks", turn)
+		}
+		p.finish(c, nil, ErrInvalid)
+	}
+	if len(p.lanes)+len(p.turns)+p.waiting != 0 {
+		t.Errorf("%d lanes, %d turns and %d waiters remain", len(p.lanes), len(p.turns), p.waiting)
 	}
 }
 

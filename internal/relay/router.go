@@ -33,7 +33,7 @@ func (r *Relay) owners() (list []owner) {
 // handler routes a request to the home page, to the surface that owns its path,
 // to /readyz, or else to the aep surface.
 func (r *Relay) handler() serve.Handler {
-	v := verifier{r.auth, serve.NewBudget(parkedBodyBytes)}
+	v := newVerifier(r.auth)
 	var rest serve.Handler = noSurface{}
 	if r.cfg.Serves(config.SurfaceAEP) {
 		rest = v.before(r.surface)

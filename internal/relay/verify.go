@@ -1,6 +1,8 @@
 package relay
 
 import (
+	"net/netip"
+
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -13,8 +15,14 @@ const parkedBodyBytes = 64 << 20
 // verifier makes requests wait until their signed tokens are checked, so that
 // surfaces can authenticate without blocking (R615). Immutable.
 type verifier struct {
-	auth   *auth.Auth
-	bodies *serve.Budget
+	auth *auth.Auth
+	// An address's first waiting request has a separate budget, which another
+	// address's backlog cannot use up.
+	firstBodies, laterBodies *serve.Budget
+}
+
+func newVerifier(a *auth.Auth) verifier {
+	return verifier{a, serve.NewBudget(parkedBodyBytes), serve.NewBudget(parkedBodyBytes)}
 }
 
 // handlerFunc is a function as a serve.Handler.
@@ -29,19 +37,23 @@ func (v verifier) serve(x *serve.Exchange, next serve.Handler) {
 		header, _ := x.Head.Authorization()
 		query, _ := http1.QueryValue(x.Head.RawQuery, "access_token")
 		if tokens := v.auth.Unverified(header, query, x.Now()); len(tokens) > 0 {
-			v.verifyAll(tokens, x.Park(next, v.bodies))
+			client, bodies := x.ClientAddr(), v.firstBodies
+			if v.auth.Checking(client) {
+				bodies = v.laterBodies
+			}
+			v.verifyAll(client, tokens, x.Park(next, bodies))
 			return
 		}
 	}
 	next.Serve(x)
 }
 
-func (v verifier) verifyAll(tokens []string, done func()) {
+func (v verifier) verifyAll(client netip.Addr, tokens []string, done func()) {
 	if len(tokens) == 0 {
 		done()
 		return
 	}
-	v.auth.Verify(tokens[0], func(*auth.Grant, error) { v.verifyAll(tokens[1:], done) })
+	v.auth.Verify(client, tokens[0], func(*auth.Grant, error) { v.verifyAll(client, tokens[1:], done) })
 }
 
 // before returns next with the check in front.

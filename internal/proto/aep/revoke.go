@@ -50,7 +50,7 @@ func (k *socket) onRefresh() {
 	idRaw := bytes.Clone(raw)
 	token, _ := k.w.scanner.StringMember("token")
 	k.peer.Hold()
-	k.s.cfg.Auth.Verify(token, func(next *auth.Grant, err error) {
+	k.s.cfg.Auth.Verify(k.peer.ClientAddr(), token, func(next *auth.Grant, err error) {
 		k.w.Loop().PostOrLater(func() {
 			if k.peer.Gone() {
 				return

@@ -86,7 +86,7 @@ func (k *socket) prove(token string, in *input) bool {
 func (k *socket) verify(token string) {
 	c := &tokenCheck{message: bytes.Clone(k.l.message)}
 	k.check = c
-	k.s.tokens.Verify(token, func(g *auth.Grant, err error) {
+	k.s.tokens.Verify(k.conn.ClientAddr(), token, func(g *auth.Grant, err error) {
 		c.grant, c.err = g, err
 		k.l.w.Loop().PostOrLater(k.verified)
 	})
