@@ -1,8 +1,10 @@
 package aep
 
 import (
+	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/internal/strlist"
@@ -38,6 +40,42 @@ func (f *Filter) MatchClaim(session, agent string) bool {
 		}
 	}
 	return true
+}
+
+// AllowsSource reports whether the filter allows the agent and the session that a
+// source of the form aep://HOST/agent/AGENT[/session/SESSION] names. Other forms
+// name nobody and are allowed. If the filter tests source, that test alone decides.
+func (f *Filter) AllowsSource(source string) bool {
+	rest, isAEP := strings.CutPrefix(source, "aep://")
+	_, path, _ := strings.Cut(rest, "/")
+	agent, path := cutName(path, "agent/")
+	session, _ := cutName(path, "session/")
+	allowed := true
+	for _, p := range f.predicates {
+		switch {
+		case p.attr == attrSource:
+			return p.hasText(source)
+		case p.attr == attrAgent && agent != "":
+			allowed = allowed && p.hasText(agent)
+		case p.attr == attrSession && session != "":
+			allowed = allowed && p.hasText(session)
+		}
+	}
+	return allowed || !isAEP
+}
+
+// cutName returns the decoded path segment after prefix, and the rest of the path.
+// Both are empty if path does not start with prefix.
+func cutName(path, prefix string) (name, rest string) {
+	path, ok := strings.CutPrefix(path, prefix)
+	if !ok {
+		return "", ""
+	}
+	name, rest, _ = strings.Cut(path, "/")
+	if decoded, err := url.PathUnescape(name); err == nil {
+		name = decoded
+	}
+	return name, rest
 }
 
 // MatchType is Match for the attribute type alone.

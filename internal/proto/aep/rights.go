@@ -84,6 +84,8 @@ func (f *fleet) publishRefusal(g *auth.Grant, ev *aep.Event) string {
 	case g.Filter == nil:
 	case !g.Filter.Match(ev):
 		return "the event does not match the token's filter"
+	case !g.Filter.AllowsSource(ev.Source()):
+		return "the event's source names an agent or session outside the token's filter"
 	case f.isForeign(g.Filter, ev.Session()):
 		return "the session belongs to an agent outside the token's filter"
 	}

@@ -256,3 +256,17 @@ func TestTrailNamesTheGrant(t *testing.T) {
 		t.Errorf("want 50 routed commands, 20 refused ones and no token:\n%s", got)
 	}
 }
+
+const annOnline = `{"aep":"0.1","id":"up","type":"agent.online","time":"2026-01-01T00:00:00Z","source":"aep://ann","agent":"ann"}`
+
+// Covers R643.
+func TestSourceCannotNameAnotherAgent(t *testing.T) {
+	r := newRightsRig(t)
+	for _, ev := range []string{startOf("ann", "a"), annOnline, sentBy("ann", "a", "control.accepted")} {
+		forged := strings.Replace(ev, "aep://ann", "aep://host/agent/bob", 1)
+		wantInOrder(t, r.answerToPost("ann", forged), " 403 ", "source")
+		wantInOrder(t, r.joinAs("ann").answers(forged), `"unauthorized"`, "source")
+		wantInOrder(t, r.answerToPost("ann", strings.Replace(forged, "bob", "ann", 1)), " 202 ")
+		wantInOrder(t, r.answerToPost("plain", forged), " 202 ")
+	}
+}
