@@ -270,3 +270,14 @@ func TestSourceCannotNameAnotherAgent(t *testing.T) {
 		wantInOrder(t, r.answerToPost("plain", forged), " 202 ")
 	}
 }
+
+// Covers R652.
+func TestEventsLostWhileThrottledAreLogged(t *testing.T) {
+	r := newRightsRig(t)
+	var log bytes.Buffer
+	r.surface.cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
+	ev := startOf("ann", "a")
+	r.joinAs("slow", ev, ev, ev).Reset()
+	r.pass(throttleCheck + 2*tick)
+	wantInOrder(t, log.String(), "events refused", "events_per_second")
+}

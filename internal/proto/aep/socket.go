@@ -290,6 +290,9 @@ func (k *socket) throttle(ev *aep.Event, wait time.Duration) {
 	retry := &loop.Timer{Fire: func() {
 		switch {
 		case k.peer.Gone() || k.ending: // no pong has acknowledged ev
+			k.s.overRate.Add(1)
+			k.s.logRefusal(k.grant, senderOfEvent(ev), "websocket", k.peer.ClientAddr(), k.peer.Now(),
+				"the connection ended while events were waiting: "+k.grant.RateReason())
 		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
 			reason := k.grant.RateReason()
 			k.s.overRate.Add(1)
