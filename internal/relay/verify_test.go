@@ -103,3 +103,26 @@ func TestUnavailableKeysAreRetryable(t *testing.T) {
 		t.Errorf("EventSource got %d %s", res.Status, res.Body)
 	}
 }
+
+// Covers R651.
+func TestRefreshWithSignedTokenOutlivesTheOldOne(t *testing.T) {
+	t.Parallel()
+	f := startIssuerRelay(t, issuerTable)
+	old := f.as("old")
+	stale, renewed := old.socket(t, ""), old.socket(t, "")
+	renewed.subscribe(`{"type":"subscribe"}`)
+	refresh := func(token string) string { return `{"type":"refresh","token":"` + token + `"}` }
+	renewed.send(refresh(old.token+"AA"), `{"type":"refresh"}`, refresh(f.as("new").token), `{"type":"ping"}`)
+	renewed.refused("unauthorized")
+	renewed.refused("unauthorized")
+	renewed.frame("refreshed")
+	renewed.frame("pong")
+
+	f.write("access.toml", issuerTable+"revoked_ids = ['old']\n")
+	stale.refused("unauthorized")
+	f.as("publisher").post(t, relaytest.Event{Session: "s", Type: "session.started"}.JSON())
+	renewed.frame("session.started")
+
+	f.write("access.toml", issuerTable+"revoked_ids = ['old', 'new']\n")
+	renewed.refused("unauthorized")
+}
