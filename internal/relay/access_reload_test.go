@@ -92,7 +92,7 @@ func TestR604AccessFileIsReloadedWhenItChanges(t *testing.T) {
 	r.want("ap", "removed=b")
 	r.swap(grantText("a"))
 	r.want("ap")
-	r.swap("[fleet.blue]\n[fleet.default]\nbuffer = 5")
+	r.swap("[fleet.blue]\nbuffer_bytes = '1GiB'\n[fleet.default]\nbuffer = 5")
 	r.want("p", "fill the memory limit", "until a restart")
 }
 
