@@ -15,7 +15,11 @@ func (w *world) request(g *grant, method, target, body string) *relaytest.Respon
 	w.note("%s: %s %s %s", g.name, method, target, body)
 	text := fmt.Sprintf("%s %s HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer %s\r\nAccept: text/html\r\n"+
 		"AEP-Version: 0.1\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n%s", method, target, g.token, len(body), body)
-	r, err := relaytest.Do(w.relay.Addr(), method, text, *patience)
+	conn, err := relaytest.Dial(w.relay.Addr())
+	w.check(err)
+	defer conn.Reset() // thousands of ports in TIME_WAIT would hinder other tests
+	w.check(conn.SendString(text))
+	r, err := conn.ReadResponse(method, *patience)
 	w.check(err)
 	return r
 }
@@ -140,7 +144,7 @@ func (w *world) fetchReplay(g *grant) {
 		}
 	}
 	if c := w.stream(g, w.query(v)+w.fromQuery(from)+"&live=0", ""); c != nil {
-		defer c.conn.Close()
+		defer c.conn.Reset()
 		c.expect(append(replay, "replay-complete")...)
 	}
 }

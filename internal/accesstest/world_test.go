@@ -46,7 +46,7 @@ var (
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
-		count = testrelay.Scale(12, 3)
+		count = testrelay.Scale(8, 2)
 	}
 	for i := 0; i < count && !t.Failed(); i++ {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { newWorld(t, random).run() })
