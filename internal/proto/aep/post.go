@@ -38,6 +38,7 @@ func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	}
 	f, err := s.fleet(grant.Fleet)
 	if err != nil {
+		s.logPost(x, grant, sender{}, err.Error())
 		unavailable(x, err.Error())
 		return
 	}

@@ -281,3 +281,14 @@ func TestEventsLostWhileThrottledAreLogged(t *testing.T) {
 	r.pass(throttleCheck + 2*tick)
 	wantInOrder(t, log.String(), "events refused", "events_per_second")
 }
+
+// Covers R652.
+func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
+	r := newRightsRig(t)
+	log := r.recordWarnings()
+	for i := range r.surface.cfg.Auth.MaxFleets() {
+		_, _ = r.surface.fleet(fmt.Sprint("f", i))
+	}
+	wantInOrder(t, r.answerToPost("red", startOf("ann", "a")), " 503 ")
+	wantInOrder(t, log.String(), "events refused", "max_fleets")
+}
