@@ -38,6 +38,10 @@ func (c *Access) namedFleets() map[string]bool {
 	return names
 }
 
+// NamedFleets returns the default fleet and those that the access file mentions,
+// in a new map.
+func (a *Auth) NamedFleets() map[string]bool { return a.access().namedFleets() }
+
 // BufferBound returns how many fleets the file's tokens can fill, and how many
 // bytes their replay buffers can then hold. relay has the relay's settings.
 func (c *Access) BufferBound(relay FleetLimits) (fleets int, bytes int64) {

@@ -70,10 +70,23 @@ func (s *Surface) fleet(name string) (*fleet, error) {
 	if f := s.fleets.find(name); f != nil {
 		return f, nil
 	}
-	if most := s.cfg.Auth.MaxFleets(); len(s.fleets.all()) >= most {
+	if most := s.cfg.Auth.MaxFleets(); s.placesTaken(name) >= most {
 		return nil, fmt.Errorf("relay would hold more than %d fleets (max_fleets in SLUICE_ACCESS)", most)
 	}
 	return s.fleets.addLocked(name, s.buffersFor(name)), nil
+}
+
+// placesTaken returns how many places a new fleet cannot have. The fleets that
+// the access file names keep theirs, so that signed tokens cannot crowd them out.
+func (s *Surface) placesTaken(name string) int {
+	taken := s.cfg.Auth.NamedFleets()
+	if taken[name] {
+		clear(taken)
+	}
+	for _, f := range s.fleets.all() {
+		taken[f.name] = true
+	}
+	return len(taken)
 }
 
 // buffersFor returns the buffers of a new fleet, with the default bounds except

@@ -234,3 +234,17 @@ func TestEqualViewsShareAGroup(t *testing.T) {
 		t.Errorf("%d groups, want one for each fleet", n)
 	}
 }
+
+// Covers R607.
+func TestNamedFleetKeepsItsPlace(t *testing.T) {
+	s := newRightsRig(t).surface
+	loadObservers(t, s.cfg.Auth, &auth.Access{MaxFleets: 3, Fleets: map[string]auth.FleetLimits{"named": {}}})
+	for _, c := range []struct {
+		fleet string
+		fits  bool
+	}{{"first", true}, {"second", false}, {"named", true}} {
+		if _, err := s.fleet(c.fleet); (err == nil) != c.fits {
+			t.Errorf("fleet %q: error %v, want it to fit: %v", c.fleet, err, c.fits)
+		}
+	}
+}
