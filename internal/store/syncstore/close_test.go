@@ -42,7 +42,7 @@ func TestClose(t *testing.T) {
 	f(Closed{2, 1})
 	f(Closed{})
 	wantErr(t, "authorize to close", s.AuthorizeClose(alice), nil)
-	for _, auth := range []Auth{alice, {alice.Owner, "other"}} {
+	for _, auth := range []Auth{alice, {Owner: alice.Owner, Hash: "other"}} {
 		want := ErrOwnerClosed
 		if auth != alice {
 			want = ErrUnauthorized

@@ -63,7 +63,7 @@ func TestCompactionModel(t *testing.T) {
 	loose := 0
 	each := scale(900)
 	for b := range 8 {
-		auth := Auth{fmt.Sprint("owner", b%3), "h"}
+		auth := Auth{Owner: fmt.Sprint("owner", b%3), Hash: "h"}
 		var events []Event
 		for i := range each {
 			stream := fmt.Sprint("s", rnd.IntN(300))
@@ -87,7 +87,7 @@ func TestCompactionModel(t *testing.T) {
 	}
 	kept := make(map[string]bool)
 	for b := range 3 {
-		got, _ := pulled(t, s, Auth{fmt.Sprint("owner", b), "h"}, 0, 10_000)
+		got, _ := pulled(t, s, Auth{Owner: fmt.Sprint("owner", b), Hash: "h"}, 0, 10_000)
 		for _, e := range got {
 			kept[fmt.Sprint("owner", b)+e] = true
 		}

@@ -116,7 +116,7 @@ func TestBadRequestInGroup(t *testing.T) {
 		s := open(t, func(c *Config) { c.OwnerBytes = 1000 })
 		push(t, s, alice, 1, 0, ev("0", "s"))
 		release := hold(t, s)
-		first := answers(s, pushOf(alice, ev("1", "s"), ev("0", "s")), pushOf(Auth{alice.Owner, "x"}, ev("2", "")))
+		first := answers(s, pushOf(alice, ev("1", "s"), ev("0", "s")), pushOf(Auth{Owner: alice.Owner, Hash: "x"}, ev("2", "")))
 		bad := script(t, s, c.do)
 		second := answers(s, pushOf(bob, sized("1", "s", 1001)), pushOf(bob, ev("2", "s")), pushOf(alice, ev("3", "t")))
 		release()
@@ -272,7 +272,7 @@ func TestTwoWriters(t *testing.T) {
 			}
 			last = n
 		}
-		push(t, []*Store{s, other}[i%2], Auth{fmt.Sprint("owner", i), "h"}, 0, 0)
+		push(t, []*Store{s, other}[i%2], Auth{Owner: fmt.Sprint("owner", i), Hash: "h"}, 0, 0)
 	}
 	if _, err := other.CloseOwner(alice); err != nil {
 		t.Fatal(err)
@@ -387,7 +387,7 @@ func TestKill(t *testing.T) {
 		s := reopen(t, path)
 		check(t, s)
 		for owner, n := range acked {
-			st := status(t, s, Auth{owner, "h"})
+			st := status(t, s, Auth{Owner: owner, Hash: "h"})
 			if int(st.Events) < n*10 || st.Events%10 != 0 {
 				t.Fatalf("%s: %d events, %d pushes were answered", owner, st.Events, n)
 			}
@@ -436,7 +436,7 @@ func killChild(t *testing.T, path string) {
 	s := reopen(t, path, func(c *Config) { c.Synchronous = "NORMAL" })
 	run := rand.Uint64()
 	for g := range 4 {
-		auth := Auth{fmt.Sprintf("owner%d-%d", g, run), "h"}
+		auth := Auth{Owner: fmt.Sprintf("owner%d-%d", g, run), Hash: "h"}
 		go func() {
 			for i := 0; ; i++ {
 				events := sizedAll(ids(fmt.Sprint(i, "-"), 10, ""), 3000)

@@ -50,7 +50,7 @@ func TestAuthorization(t *testing.T) {
 	wantErr(t, "compact unknown", err, ErrUnknownOwner)
 	wantErr(t, "nobody was registered", s.Authorize(alice), ErrUnknownOwner)
 	push(t, s, alice, 1, 0, ev("1", ""))
-	stranger := Auth{alice.Owner, "other"}
+	stranger := Auth{Owner: alice.Owner, Hash: "other"}
 	wantErr(t, "authorize", s.Authorize(stranger), ErrUnauthorized)
 	wantErr(t, "admit", s.Admit(stranger), ErrUnauthorized)
 	_, err = s.Push(pushOf(stranger, ev("2", "")))
@@ -79,7 +79,7 @@ func TestFirstPushRace(t *testing.T) {
 	for range 20 {
 		var wg sync.WaitGroup
 		errs := make([]error, 2)
-		auths := []Auth{{alice.Owner, "A"}, {alice.Owner, "B"}}
+		auths := []Auth{{Owner: alice.Owner, Hash: "A"}, {Owner: alice.Owner, Hash: "B"}}
 		for i, auth := range auths {
 			wg.Go(func() { _, errs[i] = s.Push(pushOf(auth)) })
 		}

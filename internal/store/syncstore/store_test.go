@@ -48,8 +48,8 @@ func reopen(t testing.TB, path string, change ...func(*Config)) *Store {
 }
 
 var (
-	alice = Auth{"alice", "hash-a"}
-	bob   = Auth{"bob", "hash-b"}
+	alice = Auth{Owner: "alice", Hash: "hash-a"}
+	bob   = Auth{Owner: "bob", Hash: "hash-b"}
 )
 
 // ev is an event of 100 bytes.
