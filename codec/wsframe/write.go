@@ -8,8 +8,12 @@ import (
 	"github.com/gobwas/ws"
 )
 
-// finBit marks the last frame of a message (RFC 6455, section 5.2).
-const finBit = 0x80
+// First byte of a header, RFC 6455, section 5.2.
+const (
+	finBit  = 0x80 // the last frame of a message
+	rsv1Bit = 0x40 // the message is compressed
+	opBits  = 0x0f
+)
 
 // HeaderLen returns the size in bytes of the header that AppendHeader writes
 // for a payload of payloadLen bytes: 2, 4 or 10. payloadLen is not negative.
@@ -106,4 +110,24 @@ func AppendMasked(dst []byte, op Op, fin bool, mask [4]byte, payload []byte) []b
 	dst = append(dst, payload...)
 	ws.Cipher(dst[from:], mask, 0)
 	return dst
+}
+
+// AppendCompressed appends a server's frame with RSV1 set. payload is already
+// compressed (RFC 7692, section 6).
+func AppendCompressed(dst []byte, op Op, payload []byte) []byte {
+	return append(appendHeader(dst, finBit|rsv1Bit|byte(op), 0, len(payload)), payload...)
+}
+
+// Cut splits the first frame off a run of whole unmasked frames. It is for
+// frames that this package wrote, and may panic on others.
+func Cut(frames []byte) (op Op, payload, rest []byte) {
+	n := int(frames[1] & lengthBits)
+	switch n {
+	case length16:
+		n = int(binary.BigEndian.Uint16(frames[2:]))
+	case length64:
+		n = int(binary.BigEndian.Uint64(frames[2:]))
+	}
+	body := frames[headerBytes(frames[1]):]
+	return Op(frames[0] & opBits), body[:n], body[n:]
 }

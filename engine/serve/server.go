@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -111,6 +112,8 @@ type Config struct {
 	// other content codings with 415. Each Body must then limit the bytes it
 	// takes: Head.ContentLength is the compressed size.
 	DecodeBodies bool
+	// Compress is the compression policy of the routes that negotiate it.
+	Compress fanout.Compress
 	// AccessLog writes one line per request: never a query (R15).
 	AccessLog bool
 	// LogPath, if set, masks secrets in a path for the access log.
@@ -148,6 +151,8 @@ type Worker struct {
 	readers    pool[wsframe.Reader]
 	progresses pool[progress]
 
+	compressor deflate.Compressor
+
 	spareCoalescer *coalescer // nil while it is in use
 	yielded        *yielded   // nil until the first yield
 	// inflateWork counts towards inflateShare. The requests that are pipelined
@@ -172,6 +177,9 @@ type Stats struct {
 	OverLimit      int64 // connections that held too much input
 	PerAddress     int64 // refused by the Gate
 	ProtocolErrors int64 // WebSockets that broke the protocol
+
+	SavedSentBytes     int64 // see Worker.CountSaved
+	SavedReceivedBytes int64 // by compressed WebSocket messages
 }
 
 // NewWorker returns the HTTP side of l, whose fan-out state is set.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 )
 
@@ -30,7 +31,9 @@ type socket struct {
 	input      *unread         // nil when all input was handled
 	pongs      *pongs          // nil when none is owed
 	heardAt    instant
-	whole      bool // messages come in one frame each
+	whole      bool         // messages come in one frame each
+	mode       deflate.Mode // of the output
+	deflate    bool         // the peer may send compressed messages
 	holding    bool
 	resuming   bool // resumeBacklog is scheduled
 	closing    bool // our Close frame is out or owed

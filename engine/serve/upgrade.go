@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"errors"
 
+	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/fanout"
 )
 
 // errUpgradeBody refuses a handshake with a body, because the start of the
@@ -51,6 +53,9 @@ type UpgradeOptions struct {
 	Refuse func(x *Exchange, status int, why string, field http1.Field)
 	// Whole refuses messages in fragments with wsframe.ErrFragmented.
 	Whole bool
+	// Deflate accepts permessage-deflate unless Config.Compress is off. The handler
+	// gets inflated messages; Peer.Compression says what it may send.
+	Deflate bool
 }
 
 // UpgradeWith is Upgrade with options.
@@ -86,6 +91,13 @@ func (x *Exchange) UpgradeWith(h SocketHandler, o UpgradeOptions) *Peer {
 		protocol = o.Protocol(req.Protocols)
 	}
 	c.w.buf = wsframe.AppendSwitching(c.w.buf[:0], req.Key, protocol)
+	extension, mode := "", deflate.None
+	if o.Deflate && c.w.cfg.Compress != fanout.CompressOff {
+		extension, mode = deflate.Negotiate(joined(head, "Sec-WebSocket-Extensions"))
+	}
+	if extension != "" {
+		o.Fields = withField(o.Fields, "Sec-WebSocket-Extensions", extension)
+	}
 	if len(o.Fields) > 0 {
 		c.w.buf = http1.AppendFields(c.w.buf[:len(c.w.buf)-len("\r\n")], o.Fields)
 		c.w.buf = append(c.w.buf, "\r\n"...)
@@ -97,7 +109,7 @@ func (x *Exchange) UpgradeWith(h SocketHandler, o UpgradeOptions) *Peer {
 	c.dropParser()
 	c.clearDeadline(dueBody)
 	c.tr.StreamBuffers()
-	c.socket = &socket{heardAt: c.w.instantAt(c.w.loop.Now()), whole: o.Whole}
+	c.socket = &socket{heardAt: c.w.instantAt(c.w.loop.Now()), whole: o.Whole, mode: mode, deflate: extension != ""}
 	c.phase = phaseSocket
 	p := c.newPeer(h, false)
 	c.out.SendBorrowed(c.w.buf)

@@ -22,7 +22,7 @@ var arrows = map[string][]string{
 // extraArrows are single arrows that the layers do not allow.
 var extraArrows = map[string][]string{
 	// The HTTP connection machine needs the wire packages of its transport.
-	"engine/serve": {"codec/http1", "codec/wsframe", "codec/sse"},
+	"engine/serve": {"codec/http1", "codec/wsframe", "codec/sse", "codec/deflate"},
 }
 
 // onlyOurs narrows what a package may import of ours, and leaves it nothing
@@ -69,6 +69,7 @@ var homes = func() map[string]home {
 		"github.com/go-analyze/charts":        {code: []string{"bench/report"}},
 		"github.com/valyala/fasthttp":         {code: []string{"codec/http1"}},
 		"github.com/gobwas/ws":                {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},
+		"github.com/klauspost/compress":       {code: []string{"codec/deflate"}},
 		"github.com/gobwas/httphead":          {code: []string{"codec/wsframe"}},
 		"github.com/bytedance/sonic":          jsonCodecs,
 		"github.com/oklog/ulid/v2":            {code: []string{"codec/aepws"}},

@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/proto/aepws"
 	"github.com/sluice-relay/sluice/internal/proto/firehose"
@@ -129,6 +130,8 @@ type Config struct {
 	LogLevel slog.Level
 	// AccessLog enables a log line per request.
 	AccessLog bool
+	// Compress says when events are compressed for consumers.
+	Compress fanout.Compress
 }
 
 const (
@@ -187,6 +190,7 @@ func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Confi
 	c.LogLevel = logLevels[r.choice(EnvLogLevel, "info", "debug", "warn", "error")]
 	c.AccessLog = r.choice(EnvAccessLog, "off", "on") == "on"
 	c.SendBufferBytes = int(r.size(EnvSendBuffer, 256<<10, minSendBuffer, maxSendBuffer))
+	c.Compress = compressPolicies[r.choice(EnvCompress, "auto", "on", "off")]
 	c.GCPercent = r.gcPercent(EnvGCPercent)
 	c.MemoryLimitBytes = r.memory(EnvMemoryLimit)
 	c.Preset, c.ServiceLinks = r.given, r.links
@@ -203,3 +207,5 @@ var logLevels = map[string]slog.Level{
 	"warn":  slog.LevelWarn,
 	"error": slog.LevelError,
 }
+
+var compressPolicies = map[string]fanout.Compress{"auto": fanout.CompressAuto, "on": fanout.CompressOn, "off": fanout.CompressOff}

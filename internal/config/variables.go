@@ -36,6 +36,7 @@ const (
 	EnvIdleTimeout = "SLUICE_IDLE_TIMEOUT"
 	EnvLoops       = "SLUICE_LOOPS"
 	EnvSendBuffer  = "SLUICE_SEND_BUFFER"
+	EnvCompress    = "SLUICE_COMPRESS"
 	EnvAccessLog   = "SLUICE_ACCESS_LOG"
 	EnvLogFormat   = "SLUICE_LOG_FORMAT"
 	EnvLogLevel    = "SLUICE_LOG_LEVEL"
@@ -152,6 +153,7 @@ func Variables() []Variable {
 		{EnvDelay, "shutdown-delay", "0s", func(c *Config) any { return c.ShutdownDelay }, "time to keep serving after SIGTERM while /readyz fails, at most 10m"},
 		{EnvDrain, "drain", "0s", func(c *Config) any { return c.Drain }, "time over which a shutdown spreads its disconnects, at most 10m"},
 		{EnvLoops, "loops", "0", func(c *Config) any { return c.Loops }, "number of event loops; 0 means one per core"},
+		{EnvCompress, "compress", "auto", func(c *Config) any { return c.Compress.String() }, "compress events for consumers that accept it: auto (where many get the same events), on or off"},
 		{EnvSendBuffer, "send-buffer", "256KiB", func(c *Config) any { return c.SendBufferBytes }, "size of the kernel's send buffer for each stream, 16KiB to 4MiB"},
 		{EnvLogFormat, "log-format", "text", func(c *Config) any { return c.LogFormat }, "format of the log on stderr: text or json"},
 		{EnvLogLevel, "log-level", "info", func(c *Config) any { return strings.ToLower(c.LogLevel.String()) }, "lowest level to log: debug, info, warn or error"},

@@ -205,6 +205,7 @@ func (r *Relay) makeWorkers() {
 		AccessLog:    r.cfg.AccessLog,
 		LogPath:      r.logPath,
 		DecodeBodies: true,
+		Compress:     r.cfg.Compress,
 	}
 	r.setCapRefusals(&shared)
 	for _, l := range r.server.Loops() {
