@@ -36,9 +36,15 @@
 // pending flag before it reads the log's next position. So an append that is not
 // in the replay sees the set active and rings.
 //
-// Thread rule: everything is loop only, except Set.Active and Set.Reached.
-// Selectors and events are called on the loop. If one panics, only the members
-// of the affected group are ended.
+// A Waker rings only the loops that have indexed one of a new entry's keys, or
+// have a selector without keys. It records its findings, so a pass skips other
+// entries unread. One lock orders routing and index changes: an entry is either
+// routed with a new group's keys, or read by that group's loop unaided. A loop
+// also wakes when a member parks, and after each eighth of the log's window.
+//
+// Thread rule: everything is loop only, except Waker.Ring, Set.Active and
+// Set.Reached. If a selector or an event panics, only the members of the
+// affected group are ended.
 //
 // Specification: the relay contract, sections 8, 12.4 (R324 to R329) and 15.
 //

@@ -76,7 +76,7 @@ func (m *Member) Reply(frame []byte) {
 		m.out.sendOrdered(frame)
 	case m.replays || m.paced || m.behind():
 		m.out.sendReply(frame)
-	case m.state == stateLive && m.set.servedUpTo(m) >= h,
+	case m.state == stateLive && m.set.owedFrom(m, h) >= h,
 		m.state == stateCatchUp && m.cursor >= h:
 		m.out.sendOrdered(frame)
 	default:

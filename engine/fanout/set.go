@@ -75,6 +75,8 @@ type Set struct {
 	buffers *session.Buffers
 	limits  Limits
 	lp      *loop.Loop
+	router  *router // nil without a Waker
+	bit     uint64  // of this set in the router's masks
 
 	// Owned by the loop.
 	groups  map[string]*Group
@@ -83,6 +85,8 @@ type Set struct {
 	pass    pass
 	ready   []*Member // in CatchUp and able to write
 	waiting []*Member // ahead of the cursor, or with a reply ahead of it
+
+	routedFrom stream.Pos // routes from here on cover the whole index
 
 	catching     map[*Member]struct{} // members in CatchUp
 	skims        []*Member            // still to do in this round of skimming
@@ -133,8 +137,8 @@ func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Lim
 	return s
 }
 
-// Active reports whether the loop has to be rung when an entry was appended.
-// Any goroutine, after the append.
+// Active reports whether the loop follows the log. Without a Waker, it then has
+// to be rung when an entry was appended. Any goroutine, after the append.
 func (s *Set) Active() bool { return s.active.Load() }
 
 // Reached returns how far the loop has read the log, as a position and in
@@ -255,6 +259,7 @@ func (s *Set) join(m *Member) {
 		for i, sub := range g.subs {
 			g.track = g.track || sub.Track
 			g.indexed = append(g.indexed, s.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
+			s.announce(g.indexed[i], true)
 		}
 		s.groups[g.key] = g
 	}
@@ -281,6 +286,7 @@ func (s *Set) dropGroup(g *Group) {
 	delete(s.groups, g.key)
 	for _, it := range g.indexed {
 		s.index.Remove(it)
+		s.announce(it, false)
 	}
 }
 

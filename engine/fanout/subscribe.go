@@ -55,7 +55,7 @@ func (m *Member) beginChange(h stream.Pos) {
 	case stateIdle:
 		m.cursor = h
 	case stateLive:
-		m.cursor = m.set.servedUpTo(m)
+		m.cursor = m.set.owedFrom(m, h)
 		m.leaveGroup(nil)
 	}
 	m.state, m.paced = stateCatchUp, false

@@ -1,0 +1,258 @@
+package fanout
+
+import (
+	"math/bits"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// Waker rings only the loops that may have a match for new entries of a log.
+type Waker struct{ routers []*router }
+
+// NewWaker returns the waker of sets, which share one log. Call it once, before
+// they have subscriptions.
+func NewWaker(sets []*Set) *Waker {
+	w := new(Waker)
+	for some := range slices.Chunk(slices.Clone(sets), routerSets) {
+		w.routers = append(w.routers, newRouter(some))
+	}
+	return w
+}
+
+// Ring wakes the loops for everything appended so far, by whatever means. Any
+// goroutine, after one or more appends.
+func (w *Waker) Ring() {
+	for _, r := range w.routers {
+		r.routeTo(r.log.Next())
+		for due := r.due.Swap(0); due != 0; due &= due - 1 {
+			if s := r.sets[bits.TrailingZeros64(due)]; s.Active() {
+				s.lp.Ring()
+			}
+		}
+	}
+}
+
+const (
+	routerSets  = 64 // one bit each in a mask
+	blockRoutes = 64
+	routeKeys   = 3 // if more of an event's keys are indexed, loops hash it again
+)
+
+// router follows the log for up to 64 sets. It hashes each entry's keys once and
+// records which sets have indexed them. Sets read the records without a lock.
+type router struct {
+	// Immutable after construction.
+	log    *stream.Log
+	sets   []*Set
+	all    uint64
+	blocks []atomic.Pointer[routeBlock] // a ring that covers the log's window
+
+	// Guarded by mu.
+	mu       sync.Mutex
+	byKey    map[uint64]uint64 // the sets that have indexed a key
+	scanning uint64            // the sets with a selector that has no keys
+	keys     []uint64          // scratch
+	entries  int               // routed since all sets were due
+	bytes    int64             // likewise
+
+	// Atomic.
+	routed atomic.Uint64 // routes before this position are final
+	due    atomic.Uint64 // the sets to ring; updated before routed
+}
+
+// routeBlock holds the routes of consecutive entries. Each is written once.
+type routeBlock struct {
+	number stream.Pos    // position / blockRoutes
+	sets   atomic.Uint64 // union of the routes' sets
+	routes [blockRoutes]route
+	before [blockRoutes + 1]int64 // bytes of the block's entries before each
+}
+
+// route says which sets have indexed an entry's keys, and which keys those are.
+type route struct {
+	sets  uint64
+	count int // above routeKeys if keys is incomplete
+	keys  [routeKeys]uint64
+}
+
+// AppendKeys lets a route stand in for its event in Index.Lookup.
+func (t *route) AppendKeys(dst []uint64) []uint64 { return append(dst, t.keys[:t.count]...) }
+
+func newRouter(sets []*Set) *router {
+	r := &router{log: sets[0].log, sets: sets, byKey: map[uint64]uint64{}}
+	entries, _ := r.log.Capacity()
+	r.blocks = make([]atomic.Pointer[routeBlock], entries/blockRoutes+2)
+	r.routed.Store(uint64(r.log.Next()))
+	for i, s := range sets {
+		s.router, s.bit = r, 1<<i
+		r.all |= s.bit
+	}
+	return r
+}
+
+func (r *router) next() stream.Pos { return stream.Pos(r.routed.Load()) }
+
+func (r *router) slot(p stream.Pos) *atomic.Pointer[routeBlock] {
+	return &r.blocks[p/blockRoutes%stream.Pos(len(r.blocks))]
+}
+
+// block returns the block of p, or nil if it is not held.
+func (r *router) block(p stream.Pos) *routeBlock {
+	if b := r.slot(p).Load(); b != nil && b.number == p/blockRoutes {
+		return b
+	}
+	return nil
+}
+
+func blockEnd(p stream.Pos) stream.Pos { return p - p%blockRoutes + blockRoutes }
+
+// routeTo routes the entries before end, holding the lock for one block at a time.
+func (r *router) routeTo(end stream.Pos) {
+	for r.next() < end {
+		r.mu.Lock()
+		if p := r.next(); p < end {
+			r.routeLocked(p, min(r.log.Next(), blockEnd(p)))
+		}
+		r.mu.Unlock()
+	}
+}
+
+// routeLocked routes [p, end), which lie in one block.
+func (r *router) routeLocked(p, end stream.Pos) {
+	b := r.block(p)
+	if b == nil {
+		b = &routeBlock{number: p / blockRoutes}
+		r.slot(p).Store(b)
+	}
+	var sets uint64
+	for ; p < end; p++ {
+		i := p % blockRoutes
+		// If the entry is gone or its event panics, each set finds that out itself.
+		b.routes[i] = route{sets: r.all, count: routeKeys + 1}
+		var size int64
+		if e, err := r.log.At(p); err == nil {
+			size = int64(e.SizeBytes)
+			r.findLocked(e.Event, &b.routes[i])
+		}
+		b.before[i+1] = b.before[i] + size
+		sets |= b.routes[i].sets
+		r.entries++
+		r.bytes += size
+	}
+	b.sets.Or(sets)
+	// Sleeping loops must move on too: ingest waits for them, and they skim.
+	if entries, bytes := r.log.Capacity(); r.entries >= entries/skimShare || r.bytes >= bytes/skimShare {
+		sets, r.entries, r.bytes = r.all, 0, 0
+	}
+	r.due.Or(sets | r.scanning)
+	r.routed.Store(uint64(end))
+}
+
+// findLocked stores the route of ev in dst, unless ev panics.
+func (r *router) findLocked(ev stream.Event, dst *route) {
+	defer func() { _ = recover() }()
+	var t route
+	if r.keys = r.keys[:0]; len(r.byKey) > 0 {
+		r.keys = ev.AppendKeys(r.keys)
+	}
+	for _, k := range r.keys {
+		if sets := r.byKey[k]; sets != 0 {
+			if t.count < routeKeys {
+				t.keys[t.count] = k
+			}
+			t.sets |= sets
+			t.count++
+		}
+	}
+	*dst = t
+}
+
+// announce tells the router that it was added to the index or removed from it.
+// Entries routed earlier did not see a new item, so the set reads them itself.
+func (s *Set) announce(it *IndexItem[groupSub], added bool) {
+	r := s.router
+	if r == nil {
+		return
+	}
+	r.mu.Lock()
+	if r.scanning &^= s.bit; len(s.index.scan) > 0 {
+		r.scanning |= s.bit
+	}
+	for _, k := range it.keys {
+		if len(s.index.byKey[k]) > 0 {
+			r.byKey[k] |= s.bit
+		} else if r.byKey[k] &^= s.bit; r.byKey[k] == 0 {
+			delete(r.byKey, k)
+		}
+	}
+	routed := r.next()
+	r.mu.Unlock()
+	if added {
+		if s.routedFrom = routed; s.cursor < routed {
+			s.lp.Ring()
+		}
+	}
+}
+
+// routesAt returns the block with the route of p, which must be below the log's
+// next position. It returns nil if the set has to look at the entry itself.
+func (s *Set) routesAt(p stream.Pos) *routeBlock {
+	if s.router == nil || p < s.routedFrom {
+		return nil
+	}
+	s.router.routeTo(p + 1)
+	return s.router.block(p)
+}
+
+// skip returns the first position in [p, end) that a group may select, or else
+// end, and the size of the entries before it. It reads no routed entry, and
+// passes a block without a match in one step.
+func (s *Set) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
+	for p < end && len(s.index.scan) == 0 {
+		b := s.routesAt(p)
+		if b == nil {
+			break
+		}
+		from, stop := p, min(end, blockEnd(p), s.router.next())
+		if b.sets.Load()&s.bit == 0 {
+			p = stop
+		}
+		for p < stop && b.routes[p%blockRoutes].sets&s.bit == 0 {
+			p++
+		}
+		i := from % blockRoutes
+		bytes += b.before[i+p-from] - b.before[i]
+		if p < stop {
+			break
+		}
+	}
+	return p, bytes
+}
+
+// passOver is skip for the pass that is being started.
+func (s *Set) passOver(p, end stream.Pos) stream.Pos {
+	p, bytes := s.skip(p, end)
+	s.pass.bytes += bytes
+	return p
+}
+
+// owedFrom returns the first position before h that a live member may still be
+// owed, or else h. A sleeping loop's cursor can be far behind that.
+func (s *Set) owedFrom(m *Member, h stream.Pos) stream.Pos {
+	p, _ := s.skip(s.servedUpTo(m), h)
+	return p
+}
+
+// candidates looks e up in the index, with the router's keys where possible.
+func (s *Set) candidates(e *stream.Entry) []groupSub {
+	if len(s.index.byKey) > 0 {
+		i := e.Pos() % blockRoutes
+		if b := s.routesAt(e.Pos()); b != nil && b.routes[i].count <= routeKeys {
+			return s.index.Lookup(&b.routes[i])
+		}
+	}
+	return s.index.Lookup(e.Event)
+}
