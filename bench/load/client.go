@@ -44,6 +44,10 @@ type Class struct {
 	// subscribed. If empty, the head is enough.
 	Ready string
 
+	// Packed WebSocket messages may hold several events, or part of one, as those
+	// of NATS and Centrifugo do. An event counts as soon as its marker arrives.
+	Packed bool
+
 	// RecvBytes is SO_RCVBUF, set before connect; 0 is the kernel's default.
 	// The kernel doubles it (socket(7)).
 	RecvBytes int

@@ -82,7 +82,7 @@ func (c *Client) admit(classes []Class) error {
 	for _, cl := range classes {
 		c.classes = append(c.classes, class{Class: cl})
 		for range cl.Count {
-			c.consumers = append(c.consumers, consumer{fd: -1, class: int32(len(c.classes) - 1)})
+			c.consumers = append(c.consumers, consumer{fd: -1, class: int32(len(c.classes) - 1), parser: parser{packed: cl.Packed}})
 		}
 	}
 	c.stats = ConnectStats{Latency: new(Histogram)}

@@ -108,6 +108,34 @@ func (s *scan) feed(m []byte) {
 	if s.look(m); s.event {
 		return
 	}
+	s.keep(m)
+}
+
+// feedPacked takes the next piece of a text with any number of events, and
+// reports each marker that ends in it.
+func (s *scan) feedPacked(m []byte, out *found) {
+	var seam [2*markerBytes - 2]byte // neither half can hold a whole marker
+	n := copy(seam[:], s.tail[:s.kept])
+	n += copy(seam[n:], m[:min(len(m), markerBytes-1)])
+	out.markers(seam[:n])
+	out.markers(m)
+	s.keep(m)
+}
+
+// markers counts each whole marker in text as an event.
+func (f *found) markers(text []byte) {
+	for {
+		i := bytes.Index(text, marker)
+		if i < 0 || i+markerBytes > len(text) {
+			return
+		}
+		f.message(numberAt(text[i:]))
+		text = text[i+markerBytes:]
+	}
+}
+
+// keep remembers the end of the text, which may begin a marker.
+func (s *scan) keep(m []byte) {
 	if len(m) >= len(s.tail) {
 		s.kept = uint8(copy(s.tail[:], m[len(m)-len(s.tail):]))
 		return

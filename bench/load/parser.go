@@ -62,6 +62,7 @@ type parser struct {
 	headLen uint8    // bytes of the head, or of the size line, seen
 	head    [10]byte // WebSocket: the frame's head
 	inside  bool     // WebSocket: between the fragments of a message; SSE: within an event
+	packed  bool     // WebSocket: see Class.Packed
 	line    lineKind // SSE: what the current line is
 	scan    scan     // the text of the current message or event
 	control *controlFrame

@@ -34,7 +34,7 @@ type controlFrame struct {
 // webSocket takes the next bytes of a stream of frames.
 func (p *parser) webSocket(b []byte, s *shape, out *found) error {
 	for len(b) > 0 {
-		if p.stage == atHead && p.headLen == 0 && !p.inside {
+		if p.stage == atHead && p.headLen == 0 && !p.inside && !p.packed {
 			// The usual case: a whole data frame, with a length of 7 or 16 bits.
 			if head, end := wholeFrame(b); end > 0 {
 				n, isEvent := s.find(b[head:end])
@@ -90,6 +90,8 @@ func (p *parser) frame(b []byte, out *found) ([]byte, error) {
 	piece := b[:n]
 	p.left -= uint64(n)
 	switch {
+	case p.head[0]&opcodeBits < opClose && p.packed:
+		p.scan.feedPacked(piece, out)
 	case p.head[0]&opcodeBits < opClose:
 		p.scan.feed(piece)
 	case n > 0 && (p.left > 0 || p.control != nil && p.control.n > 0):
@@ -165,7 +167,7 @@ func (p *parser) endFrame(payload []byte, out *found) error {
 	case opPong:
 	default:
 		p.inside = p.head[0]&finBit == 0
-		if !p.inside {
+		if !p.inside && !p.packed {
 			n, isEvent := p.scan.end()
 			out.message(n, isEvent)
 		}
