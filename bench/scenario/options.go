@@ -16,6 +16,8 @@ type Options struct {
 	// Relay and Rivals are the paths of the programs. Without Rivals only the
 	// relay is measured.
 	Relay, Rivals string
+	// Peers is the directory that "make peers" fills.
+	Peers string
 	// Only are patterns (path.Match) of scenario names; none means all.
 	Only []string
 	// Targets are the targets that are measured; none means all.
@@ -93,7 +95,7 @@ func (o *Options) planGroup(steps []step, group []Scenario) []step {
 				case round > 1 && slices.Contains(s.Once, t):
 				case round%2 == 0 && slices.Contains(s.Alternate, t):
 				case len(o.Targets) > 0 && !slices.Contains(o.Targets, t):
-				case o.Rivals == "" && t != report.TargetSluice:
+				case o.Rivals == "" && t != report.TargetSluice && peers[t] == nil:
 				default:
 					steps = append(steps, step{s: s, target: t, round: round})
 				}

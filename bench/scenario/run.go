@@ -119,6 +119,9 @@ func (r *runner) run(ctx context.Context) (err error) {
 		return err
 	}
 	for _, l := range s.Loads {
+		if l.Lasts > 0 {
+			l.Events = l.longer(r.results[len(r.results)-1].Wall, l.Lasts).Events
+		}
 		if err := r.load(ctx, l); err != nil {
 			return fmt.Errorf("%s: %w", l.Name, err)
 		}

@@ -72,6 +72,9 @@ type Load struct {
 	SizeBytes int
 	// Events are measured, after Warmup unmeasured ones.
 	Events, Warmup int
+	// Lasts, if nonzero, multiplies Events so that the load takes about that long.
+	// The previous load sets the pace; it needs a name and the same Events.
+	Lasts time.Duration
 	// Window is the number of events in flight, and Batch the number published at
 	// once. Rate schedules events per second.
 	Window, Batch int

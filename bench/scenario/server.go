@@ -24,7 +24,8 @@ const (
 	logBytes = 8 << 10
 )
 
-// ErrUnavailable means that a server cannot run on this machine (exit code 3).
+// ErrUnavailable means that a server is not installed, or cannot run on this
+// machine (exit code 3).
 var ErrUnavailable = errors.New("scenario: not available here")
 
 // server is a server in its own process.
@@ -55,8 +56,10 @@ func start(ctx context.Context, o *Options, t target, env []string) (*server, er
 		}
 	}
 	s.cmd.Env = append(append(s.cmd.Env, own...), env...)
-	s.cmd.Stderr = s.log
-	if err := s.cmd.Start(); err != nil {
+	s.cmd.Stdout, s.cmd.Stderr = s.log, s.log
+	if err := s.cmd.Start(); errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %s is not installed", ErrUnavailable, args[0])
+	} else if err != nil {
 		return nil, err
 	}
 	go func() {

@@ -34,6 +34,9 @@ func targetOf(name string) target {
 	if name == report.TargetSluice {
 		return sluiceTarget{}
 	}
+	if p := peers[name]; p != nil {
+		return p
+	}
 	return rival(name)
 }
 

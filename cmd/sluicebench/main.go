@@ -44,7 +44,7 @@ func (a *app) command() *cli.Command {
 		OnUsageError:    cmdline.OnUsageError,
 		ExitErrHandler:  func(context.Context, *cli.Command, error) {}, // main reports
 		Commands: []*cli.Command{
-			a.runCommand(), a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.echoCommand(),
+			a.runCommand(), a.peersCommand(), a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.echoCommand(),
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
 			a.aepwsCommand(),

@@ -1,0 +1,74 @@
+package scenario
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/report"
+)
+
+// peers are other projects' servers, configured by the files in
+// bench/rivals/peers. They serve only unfiltered WebSocket consumers. Immutable.
+var peers = map[string]target{"bun": bun{}, "nats": nats{}, "centrifugo": centrifugo{}}
+
+// bun speaks the same protocol as the rivals.
+type bun struct{ rival }
+
+func (bun) command(o *Options, port, _ int) (args, env []string) {
+	return []string{filepath.Join(o.Peers, "node_modules/.bin/bun"), filepath.Join(o.Peers, "bun.js")},
+		[]string{fmt.Sprint("BENCH_PORT=", port), "DO_NOT_TRACK=1"}
+}
+
+// nats is core NATS over WebSocket.
+type nats struct{}
+
+const natsConnect = `CONNECT {"verbose":false,"pedantic":false}` + "\r\n"
+
+func (nats) command(o *Options, port, _ int) (args, env []string) {
+	return []string{filepath.Join(o.Peers, "nats-server"), "--config", filepath.Join(o.Peers, "nats.conf")},
+		[]string{fmt.Sprint("BENCH_PORT=", port)}
+}
+
+func (nats) consumer(c *load.Class, _ ask) {
+	c.Request, c.After = upgrade("/"), message(natsConnect+"SUB all 1\r\nPING\r\n")
+	c.Ready, c.Packed = "PONG", true
+}
+
+func (nats) publisher(s *template, _ bool) load.Publisher {
+	return load.Publisher{
+		Request: upgrade("/"), After: message(natsConnect + "PING\r\n"), Ready: "PONG",
+		Encode: func(dst []byte, event int) []byte {
+			return append(dst, message(fmt.Sprintf("PUB all %d\r\n%s\r\n", len(s.text), s.appendText(nil, event)))...)
+		},
+	}
+}
+
+// centrifugo is the open-source server with its JSON client protocol.
+type centrifugo struct{}
+
+const centrifugoPath = "/connection/websocket"
+
+func (centrifugo) command(o *Options, port, _ int) (args, env []string) {
+	return []string{filepath.Join(o.Peers, "centrifugo"), "--config", filepath.Join(o.Peers, "centrifugo.json")},
+		// Centrifugo starts even without its file, so these do not depend on it.
+		[]string{
+			fmt.Sprint("CENTRIFUGO_HTTP_SERVER_PORT=", port), "CENTRIFUGO_HTTP_SERVER_ADDRESS=127.0.0.1",
+			"CENTRIFUGO_USAGE_STATS_DISABLED=true",
+		}
+}
+
+func (centrifugo) consumer(c *load.Class, a ask) {
+	rival(report.TargetCentrifuge).consumer(c, a)
+	c.Request, c.Packed = upgrade(centrifugoPath), true
+}
+
+func (centrifugo) publisher(s *template, _ bool) load.Publisher {
+	return load.Publisher{
+		Request: upgrade(centrifugoPath), After: message(`{"id":1,"connect":{}}`), Ready: `"connect"`,
+		Encode: func(dst []byte, event int) []byte {
+			const publish = `{"id":%d,"publish":{"channel":"all","data":%s}}`
+			return append(dst, message(fmt.Sprintf(publish, event+2, s.appendText(nil, event)))...)
+		},
+	}
+}
