@@ -199,8 +199,26 @@ fuzz: ## run each fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: build rivals ## run the benchmark suite beside its rivals (15 minutes)
+bench: build rivals ## run the benchmark suite beside its rivals and peers (20 minutes)
 	bin/sluicebench run --out '$(BENCH_OUT)' --revision '$(VERSION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
+	$(if $(ONLY),,$(MAKE) bench-peers)
+
+# Later versions of NATS need a newer Go.
+NATS_VERSION       := v2.14.10
+CENTRIFUGO_VERSION := v6.9.1
+BUN_VERSION        := 1.5.0
+PEERS ?= bin/peers
+
+.PHONY: peers
+peers: ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
+	mkdir -p '$(PEERS)' && cp bench/rivals/peers/* '$(PEERS)'
+	GOBIN='$(abspath $(PEERS))' $(GO) install github.com/nats-io/nats-server/v2@$(NATS_VERSION) || echo 'could not install NATS'
+	GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
+	npm install --prefix '$(PEERS)' --no-save --no-audit --no-fund bun@$(BUN_VERSION) || echo 'could not install Bun'
+
+.PHONY: bench-peers
+bench-peers: build peers ## compare the relay with NATS, Centrifugo and Bun (4 minutes)
+	bin/sluicebench peers --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 
 .PHONY: bench-sync
 bench-sync: build ## measure the encrypted sync relay and its device (7 minutes)
