@@ -48,6 +48,7 @@ func (a *app) command() *cli.Command {
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
 			a.aepwsCommand(),
+			a.compressCommand(),
 			a.tokensCommand(),
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {

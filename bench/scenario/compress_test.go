@@ -1,0 +1,17 @@
+package scenario
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
+)
+
+func TestCompressionReportsEachTransportAndBurst(t *testing.T) {
+	var out strings.Builder
+	err := QuickCompression.Run(t.Context(), testrelay.Spawn, &out, io.Discard)
+	if err != nil || strings.Count(out.String(), "| on / off | bytes ") != 4 {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
