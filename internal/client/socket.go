@@ -40,8 +40,9 @@ func Dial(ctx context.Context, address string, o *websocket.DialOptions, advice 
 	return nil, nil, AnswerError(resp, ReadAnswer(resp), all)
 }
 
-// strictUpgrades makes upgraded connections end with io.ErrUnexpectedEOF. Package
-// websocket takes io.EOF inside a message for the end of that message.
+// strictUpgrades makes upgraded connections end with ErrEnded. Package websocket
+// takes io.EOF inside a message, and io.ErrUnexpectedEOF inside a compressed
+// one, for the end of that message.
 type strictUpgrades struct{ base http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
@@ -60,15 +61,15 @@ type strictConn struct{ io.ReadWriteCloser }
 
 func (c strictConn) Read(p []byte) (int, error) {
 	n, err := c.ReadWriteCloser.Read(p)
-	if err == io.EOF {
-		err = io.ErrUnexpectedEOF
+	if err == io.EOF || err == io.ErrUnexpectedEOF {
+		err = ErrEnded
 	}
 	return n, err
 }
 
 // Dial opens a WebSocket at one of the relay's paths; see the function Dial.
 func (r *Relay) Dial(ctx context.Context, path string, query url.Values, advice Advice) (*websocket.Conn, error) {
-	conn, _, err := Dial(ctx, r.URL(path, query), &websocket.DialOptions{HTTPClient: r.HTTP, HTTPHeader: r.Header()}, advice)
+	conn, _, err := Dial(ctx, r.URL(path, query), r.DialOptions(), advice)
 	return conn, err
 }
 
@@ -100,7 +101,7 @@ func SocketError(err error) error {
 	if closed, ok := errors.AsType[websocket.CloseError](err); ok {
 		return &Closed{Code: closed.Code, Reason: Clean(closed.Reason)}
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if errors.Is(err, ErrEnded) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return ErrEnded
 	}
 	return err

@@ -120,13 +120,13 @@ func (p *Peer) begin(ctx context.Context) (*connection, error) {
 // dial makes the connection (B1).
 func (s *connection) dial(ctx context.Context) error {
 	relay := s.peer.Relay.WithoutRedirects()
-	conn, upgraded, err := client.Dial(ctx, relay.URL("", nil), &websocket.DialOptions{
-		HTTPClient: relay.HTTP, HTTPHeader: relay.Header(), Subprotocols: []string{aepws.Subprotocol},
-		OnPingReceived: func(context.Context, []byte) bool {
-			s.steps.Add(2)
-			return true
-		},
-	}, advice)
+	options := relay.DialOptions()
+	options.Subprotocols = []string{aepws.Subprotocol}
+	options.OnPingReceived = func(context.Context, []byte) bool {
+		s.steps.Add(2)
+		return true
+	}
+	conn, upgraded, err := client.Dial(ctx, relay.URL("", nil), options, advice)
 	switch {
 	case err == nil && conn.Subprotocol() != aepws.Subprotocol:
 		_ = conn.CloseNow()

@@ -53,7 +53,7 @@ func (w *watch) end(err error) error {
 func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	req, err := f.o.Relay.Request(ctx, http.MethodGet, "/stream", f.query(r), nil)
+	req, err := f.o.Relay.StreamRequest(ctx, f.query(r))
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrOptions, err)
 	}
@@ -78,7 +78,7 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	}
 	w := newWatch(cancel, f.o.Silence)
 	defer w.timer.Stop()
-	return f.readStream(resp.Body, r, w, emit)
+	return f.readStream(client.StreamBody(resp), r, w, emit)
 }
 
 func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter) error {

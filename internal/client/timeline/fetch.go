@@ -54,7 +54,7 @@ func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 		"from":   {fmt.Sprintf(`[{"session":%s}]`, session)},
 		"live":   {"0"},
 	}
-	req, err := r.Request(ctx, http.MethodGet, "/stream", query, nil)
+	req, err := r.StreamRequest(ctx, query)
 	if err != nil {
 		return err
 	}
@@ -66,7 +66,7 @@ func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 	if answer.StatusCode != http.StatusOK {
 		return client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
 	}
-	done, err := b.stream(answer.Body, func() { watch.Reset(b.silence) })
+	done, err := b.stream(client.StreamBody(answer), func() { watch.Reset(b.silence) })
 	switch {
 	case done:
 		return nil
