@@ -1,18 +1,20 @@
 package fanout
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Group is the live members of one loop that have equal subscription lists. One
-// match and one batch serve them all. Owned by the loop.
+// Group is the live members of one loop that have equal subscription lists and
+// codings. One match and one batch serve them all. Owned by the loop.
 type Group struct {
 	key     string
-	subs    []*Sub // from the first member; only selector and form matter
-	track   bool   // positions are kept, for closing frames
+	subs    []*Sub  // from the first member; only selector and form matter
+	track   bool    // positions are kept, for closing frames
+	coding  *Coding // of all members; nil for none
 	members []*Member
 	holes   int // tombstones in members
 	lagging int // members whose output or queue is not empty
@@ -22,10 +24,11 @@ type Group struct {
 	last positions[groupPosKey]
 
 	// During a pass.
-	stamp stream.Pos // the pass's end, when the group is touched by it
-	batch *Batch
-	size  int
-	done  bool
+	stamp    stream.Pos // the pass's end, when the group is touched by it
+	batch    *Batch
+	size     int
+	done     bool
+	compress bool
 
 	// recent caches the latest batches built for lagging members.
 	recent   [8]*Batch
@@ -38,9 +41,10 @@ type groupSub struct {
 	sub uint16
 }
 
-// appendGroupKey appends the name of the group of a subscription list.
-func appendGroupKey(b []byte, subs []*Sub) []byte {
-	for _, s := range subs {
+// appendGroupKey appends the name of m's group.
+func appendGroupKey(b []byte, m *Member) []byte {
+	b = binary.AppendUvarint(b, uint64(m.out.coding))
+	for _, s := range m.subs {
 		c := s.Selector.Canonical()
 		b = append(b, byte(s.Form), boolByte(s.Track))
 		b = binary.AppendUvarint(b, uint64(len(c)))
@@ -69,9 +73,13 @@ func (g *Group) add(e *stream.Entry, sub uint16) {
 }
 
 // build concatenates the frames of the pass into one run of bytes. A batch of
-// one frame is the entry's own bytes.
+// one frame is the entry's own bytes. A batch to be encoded starts empty.
 func (g *Group) build() {
 	b := g.batch
+	if g.coding.encodes(g.compress) {
+		b.bytes = b.buf[:0]
+		return
+	}
 	if len(b.recs) == 1 {
 		b.bytes = b.recs[0].entry.Frame(g.subs[b.recs[0].sub].Form)
 		return
@@ -99,24 +107,34 @@ func (g *Group) lagBatch(q *runQueue, maxBytes int) *Batch {
 			return b
 		}
 	}
-	b := q.build(g.subs, maxBytes)
+	b := q.build(g.subs, g.coding, maxBytes)
 	g.recent[g.recentAt] = b
 	g.recentAt = (g.recentAt + 1) % len(g.recent)
 	return b
 }
 
 // build pops records from q into a batch of at most maxBytes, but at least one
-// record.
-func (q *runQueue) build(subs []*Sub, maxBytes int) *Batch {
+// record or unit. It compresses nothing: it joins the units of the passes, and
+// records that have none go uncompressed.
+func (q *runQueue) build(subs []*Sub, c *Coding, maxBytes int) *Batch {
 	b := &Batch{}
 	for q.count > 0 {
-		r := q.first()
-		if len(b.bytes) > 0 && len(b.bytes)+int(r.size) > maxBytes {
+		r := &q.runs[q.head]
+		u, encoded := r.nextUnit()
+		if len(b.bytes) > 0 && len(b.bytes)+cmp.Or(len(encoded), int(r.recs[0].size)) > maxBytes {
 			break
 		}
-		b.recs = append(b.recs, *r)
-		b.appendFrames(b.recs[len(b.recs)-1:], subs)
-		q.pop(1)
+		recs := r.recs[:max(u.count, 1)]
+		switch {
+		case encoded != nil:
+			b.copyUnit(r.encoded, u, encoded)
+		case c.encodes(false):
+			b.appendStored(c, recs[0].entry.Frame(subs[recs[0].sub].Form), 1)
+		default:
+			b.appendFrames(recs, subs)
+		}
+		b.recs = append(b.recs, recs...)
+		q.pop(len(recs))
 	}
 	return b
 }

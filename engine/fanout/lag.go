@@ -17,11 +17,11 @@ func (m *Member) enqueue(b *Batch) {
 	}
 	lim := &m.set.limits
 	m.watch()
-	after := m.QueuedBytes() + int64(len(b.bytes))
+	after := m.QueuedBytes() + int64(m.group.size)
 	sheds := after > lim.SoftBytes && m.stalled()
 	if after <= lim.HardBytes && !sheds && len(m.lag.dropped) == 0 {
 		b.recsHeld = true
-		m.lag.queue.push(b.recs, int64(len(b.bytes)))
+		m.lag.queue.push(b.recs, int64(m.group.size), b.keep())
 		return
 	}
 	for i := range b.recs {
@@ -54,7 +54,7 @@ func (m *Member) push(one []Record) {
 			one = []Record{fixed}
 		}
 	}
-	m.lag.queue.push(one, int64(r.size))
+	m.lag.queue.push(one, int64(r.size), nil)
 }
 
 func (m *Member) shedRecord(r *Record) {
@@ -110,7 +110,7 @@ func (m *Member) sendLagBatch() {
 	if l := m.lag; m.group != nil && l.shed == 0 && len(l.dropped) == 0 {
 		b = m.group.lagBatch(&l.queue, m.set.limits.LagBytes)
 	} else {
-		b = l.queue.build(m.joined(), m.set.limits.LagBytes)
+		b = l.queue.build(m.joined(), m.coding(), m.set.limits.LagBytes)
 	}
 	m.set.count(b)
 	m.out.writeBatch(b)

@@ -11,6 +11,10 @@ type Batch struct {
 	buf   []byte   // pooled memory of bytes, kept for the next use
 	recs  []Record // recs[i] describes frame i; nil if the frames are not events
 
+	units []unit // empty unless bytes are in a Coding
+	saved int    // bytes that compression saved
+	kept  *Batch // see keep
+
 	home     *Set // the Set that recycles it, or nil
 	refs     int
 	own      bool // one output's buffer of small frames; may grow while unshared
@@ -65,6 +69,9 @@ type Output struct {
 	owed  *owed // nil when everything is written, the usual case
 	taken int64 // total bytes written to the kernel
 	dead  bool
+
+	streams bool   // tr is a *streamSink
+	coding  uint16 // 1 + the index in Set.codings; 0 for none
 }
 
 // owed is what the kernel has not taken yet: at least one byte.
@@ -110,6 +117,12 @@ func (o *Output) Send(frame []byte) {
 		return
 	}
 	q := o.owed
+	if q == nil && o.streams {
+		b := new(Batch)
+		o.appendText(b, frame)
+		o.writeBatch(b)
+		return
+	}
 	if q == nil {
 		if n := o.write(frame); n < len(frame) && !o.dead {
 			o.push(&Batch{bytes: frame}, n)
@@ -124,6 +137,10 @@ func (o *Output) Send(frame []byte) {
 // whatever the kernel does not accept immediately.
 func (o *Output) SendBorrowed(frame []byte) {
 	if o.dead || len(frame) == 0 {
+		return
+	}
+	if o.streams {
+		o.Send(frame) // encoding copies it
 		return
 	}
 	n := 0
@@ -146,6 +163,10 @@ func (o *Output) SendFrames(batch []byte, frames [][]byte) (accepted int) {
 	}
 	if o.owed != nil || len(frames) == 0 {
 		return 0
+	}
+	if o.streams {
+		o.Send(batch) // as one frame
+		return len(frames)
 	}
 	n := o.write(batch)
 	if n == len(batch) || o.dead {
@@ -244,27 +265,23 @@ const (
 // frames.
 func (o *Output) insert(at int, frame []byte, merge bool) (end int) {
 	q := o.owed
-	q.bytes += int64(len(frame))
 	if merge && at > 0 && len(frame) <= smallFrame {
 		if s := &q.segs[at-1]; s.b.own && s.b.refs == 1 && s.end == len(s.b.bytes) && s.end < ownBytes {
-			s.b.appendFrame(frame)
+			o.appendText(s.b, frame)
 			s.end = len(s.b.bytes)
 			return at
 		}
 	}
-	b := &Batch{bytes: frame, refs: 1}
-	if len(frame) <= smallFrame {
-		b = &Batch{refs: 1, own: true}
-		b.appendFrame(frame)
+	b := &Batch{refs: 1, own: len(frame) <= smallFrame || o.streams}
+	if b.own {
+		o.appendText(b, frame)
+	} else {
+		b.bytes = frame
+		q.bytes += int64(len(frame))
 	}
 	q.segs = slices.Insert(q.segs, at, segment{b: b, end: len(b.bytes)})
 	o.tr.WantWritable()
 	return at + 1
-}
-
-func (b *Batch) appendFrame(frame []byte) {
-	b.bytes = append(b.bytes, frame...)
-	b.ends = append(b.ends, uint32(len(b.bytes)))
 }
 
 // writeBatch writes b if nothing is owed and queues the remainder. It reports
@@ -275,7 +292,11 @@ func (o *Output) writeBatch(b *Batch) bool {
 	}
 	n := 0
 	if o.owed == nil {
-		if n = o.write(b.bytes); n == len(b.bytes) || o.dead {
+		n = o.write(b.bytes)
+		if o.streams {
+			o.stream().add(b, 0, n)
+		}
+		if n == len(b.bytes) || o.dead {
 			return true
 		}
 	}
@@ -336,6 +357,9 @@ func (o *Output) Flush() bool {
 		n := o.write(s.b.bytes[s.off:s.end])
 		if o.dead {
 			break
+		}
+		if o.streams {
+			o.stream().add(s.b, s.off, s.off+n)
 		}
 		q.count(s.b, -n)
 		if s.off += n; s.off < s.end {
@@ -410,7 +434,7 @@ func (o *Output) unsent(f func(*Record)) {
 			first = b.frameAt(s.off)
 		}
 		if s.startsInside() {
-			first++
+			first = max(b.frameAt(b.frameEnd(s.off)), 1) // frames of a unit may share their end
 		}
 		for i := first; i < len(b.recs) && (len(b.ends) == 0 || int(b.ends[i]) <= s.end); i++ {
 			f(&b.recs[i])

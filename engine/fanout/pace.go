@@ -118,7 +118,7 @@ func (m *Member) queueEntry(e *stream.Entry, i int) bool {
 	default:
 		r := m.ownRecord(e, m.subs[i], len(e.Frame(m.subs[i].Form)))
 		r.sub = uint16(i)
-		m.lag.queue.push([]Record{r}, int64(r.size))
+		m.lag.queue.push([]Record{r}, int64(r.size), nil)
 	}
 	return true
 }
@@ -155,6 +155,6 @@ func (m *Member) shedQueue() {
 	}
 	m.lag.queue.clear()
 	if len(kept) > 0 {
-		m.lag.queue.push(kept, bytes)
+		m.lag.queue.push(kept, bytes, nil)
 	}
 }

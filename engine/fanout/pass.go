@@ -160,8 +160,12 @@ func (s *Set) serveGroup(g *Group, deadline time.Time) (served bool) {
 	defer s.contain(g, &served)
 	b := g.batch
 	if b.refs == 0 {
+		g.compress = s.worthCompressing(len(g.members) - g.holes)
 		g.build()
 		b.refs++ // the pass's own reference
+	}
+	if g.coding.encodes(g.compress) && !s.encodeGroup(g, deadline) {
+		return false
 	}
 	for s.pass.mi < len(g.members) {
 		m := g.members[s.pass.mi]
@@ -217,6 +221,7 @@ func (s *Set) deliver(g *Group, m *Member, b *Batch) {
 
 func (s *Set) count(b *Batch) {
 	s.stats.Writes++
+	s.stats.SavedBytes += int64(b.saved)
 	s.stats.Deliveries += int64(len(b.recs))
 	s.stats.Bytes += int64(len(b.bytes))
 }

@@ -79,7 +79,9 @@ func (p positions[K]) prune() {
 // run is a stretch of records that a lagging member is owed.
 type run struct {
 	recs  []Record
-	bytes int64
+	bytes int64 // before encoding
+	// encoded, if set, holds the units of the pass whose last records are recs.
+	encoded *Batch
 }
 
 // runQueue is a FIFO of runs: references, never bytes.
@@ -90,13 +92,13 @@ type runQueue struct {
 	count int // records
 }
 
-func (q *runQueue) push(recs []Record, bytes int64) {
+func (q *runQueue) push(recs []Record, bytes int64, encoded *Batch) {
 	if q.head > 32 && q.head*2 > len(q.runs) {
 		n := copy(q.runs, q.runs[q.head:])
 		clear(q.runs[n:])
 		q.runs, q.head = q.runs[:n], 0
 	}
-	q.runs = append(q.runs, run{recs, bytes})
+	q.runs = append(q.runs, run{recs, bytes, encoded})
 	q.bytes += bytes
 	q.count += len(recs)
 }

@@ -162,7 +162,7 @@ func (m *Member) removeEnded(p stream.Pos) {
 func (m *Member) readLog(limit stream.Pos) {
 	b := m.fill()
 	p := m.cursor
-	for n := 0; p < limit && n < feedEntries && len(b.bytes) < m.set.limits.WindowBytes; p++ {
+	for n := 0; p < limit && n < feedEntries && len(b.bytes) < m.windowBytes(); p++ {
 		e, err := m.set.log.At(p)
 		if err != nil && p == m.cursor {
 			m.set.cut(m, CutOverrun)
@@ -224,8 +224,9 @@ func (m *Member) fill() *Batch {
 
 // write hands the batch that was filled to the output.
 func (m *Member) write(b *Batch) {
-	m.filling = nil
 	b.buf = b.bytes
+	b = m.encodeOwn(b)
+	m.filling = nil
 	if len(b.bytes) == 0 {
 		m.set.recycle(b)
 		return
@@ -240,7 +241,7 @@ func (m *Member) write(b *Batch) {
 func (m *Member) replayStep() {
 	b := m.fill()
 	t := m.tasks
-	for n := 0; n < feedEntries && len(b.bytes) < m.set.limits.WindowBytes; {
+	for n := 0; n < feedEntries && len(b.bytes) < m.windowBytes(); {
 		if !t.active && len(t.from) == 0 && t.merge != nil {
 			n += m.mergeStep(t, b)
 			continue
@@ -284,7 +285,7 @@ func (m *Member) nextSession(t *task) bool {
 // replaySession appends entries of the current session and returns how many it
 // examined.
 func (m *Member) replaySession(t *task, b *Batch) int {
-	room := max(m.set.limits.WindowBytes-len(b.bytes), 1)
+	room := max(m.windowBytes()-len(b.bytes), 1)
 	list, gap, goesOn, done := t.cur.buffers.Next(&t.cur.replay, m.set.entries[:0], feedEntries/8, room)
 	if gap { // also covers a gap at the start
 		t.cur.exhausted, t.cur.earliest = true, goesOn

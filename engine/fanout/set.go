@@ -23,6 +23,9 @@ type Limits struct {
 	// StallAfter is how long a socket must have taken nothing for its member to
 	// count as stalled. With zero, every member that lags counts as stalled.
 	StallAfter time.Duration
+	// CompressFrom is the smallest group whose events are compressed, if its members
+	// have a Coding. With 1, replay and catch-up are compressed too.
+	CompressFrom int
 }
 
 func (l Limits) withDefaults() Limits {
@@ -101,6 +104,8 @@ type Set struct {
 	entries []*stream.Entry // scratch of replays
 	key     []byte          // scratch of join
 	lags    []*lag          // free list
+	text    []byte          // scratch of compression
+	codings []Coding        // those that members have used
 	members int
 	stats   Stats
 
@@ -125,6 +130,8 @@ type Stats struct {
 	Cut        int64
 	Passes     int64
 	Gaps       int64
+	Compressed int64 // events compressed, however many members got them
+	SavedBytes int64 // what compression took off Bytes
 }
 
 // NewSet returns the fan-out state of lp, which reads log and replays from
@@ -252,10 +259,10 @@ func (s *Set) feedContained(m *Member, deadline time.Time) {
 // join adds m, whose cursor must be at s.edge(), to the group of its
 // subscriptions.
 func (s *Set) join(m *Member) {
-	s.key = appendGroupKey(s.key[:0], m.subs)
+	s.key = appendGroupKey(s.key[:0], m)
 	g := s.groups[string(s.key)]
 	if g == nil {
-		g = &Group{key: string(s.key), subs: append([]*Sub(nil), m.subs...)}
+		g = &Group{key: string(s.key), coding: m.coding(), subs: append([]*Sub(nil), m.subs...)}
 		for i, sub := range g.subs {
 			g.track = g.track || sub.Track
 			g.indexed = append(g.indexed, s.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
@@ -312,6 +319,6 @@ func (s *Set) recycle(b *Batch) {
 		recs = nil
 	}
 	clear(recs)
-	*b = Batch{buf: b.buf[:0], ends: b.ends[:0], recs: recs[:0], home: s}
+	*b = Batch{buf: b.buf[:0], ends: b.ends[:0], units: b.units[:0], recs: recs[:0], home: s}
 	s.spare = append(s.spare, b)
 }

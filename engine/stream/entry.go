@@ -96,8 +96,16 @@ type Entry struct {
 
 // derived holds the forms that were built for an entry while it is live.
 type derived struct {
-	mu     sync.Mutex
-	frames [MaxForms][]byte
+	mu      sync.Mutex
+	frames  [MaxForms][]byte
+	encoded []encoded
+}
+
+// encoded is the frame of a resolved form in a format of compression.
+type encoded struct {
+	form   Form
+	format uint8
+	frame  []byte
 }
 
 // NewEntry returns an entry for ev whose base frame is frame. The frame is
@@ -123,17 +131,42 @@ func (e *Entry) Frame(f Form) []byte {
 	if form == 0 {
 		return e.frame
 	}
-	d := e.derived.Load()
-	if d == nil {
-		e.derived.CompareAndSwap(nil, new(derived))
-		d = e.derived.Load()
-	}
+	d := e.derive()
 	if d == retired {
 		return e.AppendFrame(nil, f)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.frameLocked(e, form, base)
+}
+
+// derive returns the entry's derived frames, or retired.
+func (e *Entry) derive() *derived {
+	if e.derived.Load() == nil {
+		e.derived.CompareAndSwap(nil, new(derived))
+	}
+	return e.derived.Load()
+}
+
+// Encoded returns encode(e.Frame(f)): shared, immutable. While the entry is live,
+// encode runs once per resolved form and format; it must not call e. Any
+// goroutine.
+func (e *Entry) Encoded(f Form, format uint8, encode func(frame []byte) []byte) []byte {
+	d := e.derive()
+	if d == retired {
+		return encode(e.Frame(f))
+	}
+	form, base := e.Event.Resolve(f)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, c := range d.encoded {
+		if c.form == form && c.format == format {
+			return c.frame
+		}
+	}
+	frame := encode(d.frameLocked(e, form, base))
+	d.encoded = append(d.encoded, encoded{form, format, frame})
+	return frame
 }
 
 func (d *derived) frameLocked(e *Entry, form, base Form) []byte {

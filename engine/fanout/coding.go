@@ -1,0 +1,124 @@
+package fanout
+
+import "slices"
+
+// Encoder compresses frames for one wire format. Loop only.
+type Encoder interface {
+	// Compress appends a run of whole frames to dst as one unit, which refers to
+	// nothing before it. ends[i] is the end of frame i in frames; Compress replaces
+	// it with the frame's end in the result. The peer must tolerate uncompressed
+	// frames between them.
+	Compress(dst, frames []byte, ends []uint32) []byte
+}
+
+// StreamEncoder is an Encoder for a format that covers every byte of the
+// connection, such as gzip. Nothing is ever sent inside one of its units, so
+// Compress may ignore ends.
+type StreamEncoder interface {
+	Encoder
+	// Store appends text to dst as one unit, without compressing it.
+	Store(dst, text []byte) []byte
+	// Sum returns the checksum of text.
+	Sum(text []byte) Sum
+	// Join returns the checksum of a's text followed by b's.
+	Join(a, b Sum) Sum
+}
+
+// Sum is a StreamEncoder's checksum. The zero value is that of no text.
+type Sum struct {
+	CRC, Size uint32
+	Shift     uint32 // computed once by Sum, to make Join cheap
+}
+
+// Coding is the compression that a peer has agreed to.
+type Coding struct {
+	// Format identifies the Encoder's output on all loops: codings with the same
+	// Format share the compressed frames of single entries.
+	Format uint8
+	// Alone forbids a frame to refer to the frames before it.
+	Alone   bool
+	Encoder Encoder
+}
+
+// SetCoding lets the member receive compressed events. Call it once, before the
+// loop's first turn after Subscribe. With a StreamEncoder, the output encodes
+// every frame that it is given from now until Output.EndCoding.
+func (m *Member) SetCoding(c Coding) {
+	s, o := m.set, m.out
+	i := slices.IndexFunc(s.codings, func(k Coding) bool { return k.Format == c.Format && k.Alone == c.Alone })
+	if i < 0 {
+		i, s.codings = len(s.codings), append(s.codings, c)
+	}
+	o.coding = uint16(i + 1)
+	if enc, ok := c.Encoder.(StreamEncoder); ok {
+		o.tr, o.streams = &streamSink{Sink: o.tr, enc: enc, skip: o.OwedBytes()}, true
+	}
+}
+
+// coding returns the member's coding, or nil.
+func (m *Member) coding() *Coding {
+	if m.out.coding == 0 {
+		return nil
+	}
+	return &m.set.codings[m.out.coding-1]
+}
+
+// streamSink holds the state of an Output with a StreamEncoder, so that other
+// outputs need no room for it.
+type streamSink struct {
+	Sink
+	enc StreamEncoder
+	sum Sum // of the units that are completely written
+	// skip is what remains of the bytes owed when the stream began. They may hold
+	// units of an earlier stream on this connection.
+	skip int64
+}
+
+func (o *Output) stream() *streamSink { return o.tr.(*streamSink) }
+
+// add counts the units of b that end within (from, to]. Units are counted when
+// written, because queued ones can still be overtaken or dropped.
+func (s *streamSink) add(b *Batch, from, to int) {
+	n := min(s.skip, int64(to-from))
+	s.skip -= n
+	from += int(n)
+	for _, u := range b.units {
+		if from < u.end && u.end <= to {
+			s.sum = s.enc.Join(s.sum, u.sum)
+		}
+	}
+}
+
+// appendText appends a frame that is not an event to b.
+func (o *Output) appendText(b *Batch, frame []byte) {
+	before := len(b.bytes)
+	if o.streams {
+		enc := o.stream().enc
+		b.bytes = enc.Store(b.bytes, frame)
+		b.units = append(b.units, unit{end: len(b.bytes), sum: enc.Sum(frame)})
+	} else {
+		b.bytes = append(b.bytes, frame...)
+	}
+	b.ends = append(b.ends, uint32(len(b.bytes)))
+	if q := o.owed; q != nil {
+		q.bytes += int64(len(b.bytes) - before)
+	}
+}
+
+// EndCoding makes the output send frames unchanged again. Its member must
+// deliver nothing more. With a StreamEncoder it returns the checksum and size of
+// all text that is written or owed, for the stream's trailer.
+func (o *Output) EndCoding() (crc, size uint32) {
+	o.coding = 0
+	if !o.streams {
+		return 0, 0
+	}
+	s := o.stream()
+	if q := o.owed; q != nil {
+		for _, seg := range q.segs {
+			s.add(seg.b, seg.off, seg.end)
+		}
+	}
+	o.tr, o.streams = s.Sink, false
+	return s.sum.CRC, s.sum.Size
+}

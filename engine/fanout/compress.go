@@ -1,0 +1,208 @@
+package fanout
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+const (
+	// compressFrom is the default of Limits.CompressFrom. Compressing an event
+	// costs about as much as one or two writes, so it adds some 5 % to 32 of them.
+	compressFrom = 32
+	// A unit of several frames is at most this large, so that compressing it takes
+	// about half a turn (FANOUT-2).
+	unitBytes  = 32 << 10
+	unitFrames = 64
+	// A frame above maxCompressed is not compressed: it would hold up the loop for
+	// several milliseconds.
+	maxCompressed = 256 << 10
+)
+
+// unit is a run of a batch's frames that was encoded together. A peer can start
+// at any unit, but never inside one. With a StreamEncoder all its frames end
+// where the unit ends, so an Output treats them as one.
+type unit struct {
+	first, count int // its frames
+	end          int // in the batch's bytes
+	saved        int // bytes, by compression
+	sum          Sum
+}
+
+// worthCompressing reports whether to compress for so many recipients.
+func (s *Set) worthCompressing(members int) bool {
+	return members >= cmp.Or(s.limits.CompressFrom, compressFrom)
+}
+
+// encodes reports whether frames need encoding. c may be nil.
+func (c *Coding) encodes(compress bool) bool {
+	if c == nil {
+		return false
+	}
+	_, streams := c.Encoder.(StreamEncoder)
+	return compress || streams
+}
+
+// nextUnit returns how many of recs form the next unit, and their size.
+func (c *Coding) nextUnit(recs []Record) (n, size int) {
+	n, size = 1, int(recs[0].size)
+	if c.Alone || recs[0].entry == nil {
+		return n, size
+	}
+	for ; n < min(len(recs), unitFrames) && recs[n].entry != nil && size+int(recs[n].size) <= unitBytes; n++ {
+		size += int(recs[n].size)
+	}
+	return n, size
+}
+
+// encodeGroup builds the group's batch unit by unit. It returns false when the
+// deadline came first; the next call continues.
+func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
+	b, c := g.batch, g.coding
+	for len(b.ends) < len(b.recs) {
+		recs := b.recs[len(b.ends):]
+		n, size := c.nextUnit(recs)
+		form := g.subs[recs[0].sub].Form
+		text := recs[0].entry.Frame(form)
+		if n > 1 {
+			s.text = s.text[:0]
+			for i := range recs[:n] {
+				s.text = append(s.text, recs[i].entry.Frame(g.subs[recs[i].sub].Form)...)
+			}
+			text = s.text
+		}
+		switch {
+		case !g.compress || size > maxCompressed:
+			b.appendStored(c, text, n)
+		case n > 1:
+			s.appendCompressed(b, c, text, recs[:n])
+		default:
+			frame := recs[0].entry.Encoded(form, c.Format, func(frame []byte) []byte {
+				s.stats.Compressed++
+				s.text = c.Encoder.Compress(s.text[:0], frame, []uint32{uint32(len(frame))})
+				return slices.Clone(s.text)
+			})
+			b.bytes = append(b.bytes, frame...)
+			b.ends = append(b.ends, uint32(len(b.bytes)))
+			b.endUnit(c, text, 1, size-len(frame))
+		}
+		b.buf = b.bytes
+		if g.compress && !s.lp.Now().Before(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// encodeOwn returns a batch of catch-up in the member's coding, and recycles
+// plain if that is another batch.
+func (m *Member) encodeOwn(plain *Batch) *Batch {
+	s, c := m.set, m.coding()
+	compress := s.worthCompressing(1)
+	if !c.encodes(compress) {
+		return plain
+	}
+	b := s.newBatch()
+	b.bytes = b.buf[:0]
+	for start := uint32(0); len(b.ends) < len(plain.recs); {
+		recs := plain.recs[len(b.ends):]
+		n, size := c.nextUnit(recs)
+		end := plain.ends[len(b.ends)+n-1]
+		if text := plain.bytes[start:end]; compress && recs[0].entry != nil && size <= maxCompressed {
+			s.appendCompressed(b, c, text, recs[:n])
+		} else {
+			b.appendStored(c, text, n)
+		}
+		start = end
+	}
+	b.buf = b.bytes
+	b.recs, plain.recs = plain.recs, b.recs
+	s.recycle(plain)
+	return b
+}
+
+// windowBytes is the size of one step of catch-up.
+func (m *Member) windowBytes() int {
+	if m.out.coding != 0 && m.set.worthCompressing(1) {
+		return min(m.set.limits.WindowBytes, unitBytes)
+	}
+	return m.set.limits.WindowBytes
+}
+
+// appendCompressed appends text, the frames of recs, to b as one unit.
+func (s *Set) appendCompressed(b *Batch, c *Coding, text []byte, recs []Record) {
+	first, start := len(b.ends), len(b.bytes)
+	end := uint32(0)
+	for i := range recs {
+		end += recs[i].size
+		b.ends = append(b.ends, end)
+	}
+	b.bytes = c.Encoder.Compress(b.bytes, text, b.ends[first:])
+	b.endUnit(c, text, len(recs), len(text)-(len(b.bytes)-start))
+	s.stats.Compressed += int64(len(recs))
+}
+
+// appendStored appends n frames without compressing them. Only a StreamEncoder
+// gets more than one.
+func (b *Batch) appendStored(c *Coding, text []byte, n int) {
+	if enc, ok := c.Encoder.(StreamEncoder); ok {
+		b.bytes = enc.Store(b.bytes, text)
+	} else {
+		b.bytes = append(b.bytes, text...)
+	}
+	for range n {
+		b.ends = append(b.ends, uint32(len(b.bytes)))
+	}
+	b.endUnit(c, text, n, 0)
+}
+
+// endUnit makes a unit of the last n frames, which encode text.
+func (b *Batch) endUnit(c *Coding, text []byte, n, saved int) {
+	u := unit{first: len(b.ends) - n, count: n, end: len(b.bytes), saved: max(saved, 0)}
+	if enc, ok := c.Encoder.(StreamEncoder); ok {
+		u.sum = enc.Sum(text)
+		for i := range n {
+			b.ends[u.first+i] = uint32(u.end)
+		}
+	}
+	b.units = append(b.units, u)
+	b.saved += u.saved
+}
+
+// keep returns a copy of the pass's units for the queues of lagging members, or
+// nil if the batch is plain. All of them share one copy.
+func (b *Batch) keep() *Batch {
+	if b.kept == nil && len(b.units) > 0 {
+		b.kept = &Batch{bytes: slices.Clone(b.bytes), ends: slices.Clone(b.ends), units: slices.Clone(b.units)}
+	}
+	return b.kept
+}
+
+// nextUnit returns the unit that begins with the run's first record, if there is
+// one, and its bytes.
+func (r *run) nextUnit() (u unit, encoded []byte) {
+	if r.encoded == nil {
+		return u, nil
+	}
+	units := r.encoded.units
+	i, ok := slices.BinarySearchFunc(units, len(r.encoded.ends)-len(r.recs), func(u unit, first int) int { return u.first - first })
+	if !ok {
+		return u, nil
+	}
+	start := 0
+	if i > 0 {
+		start = units[i-1].end
+	}
+	return units[i], r.encoded.bytes[start:units[i].end]
+}
+
+// copyUnit appends u, a unit of from whose bytes are encoded.
+func (b *Batch) copyUnit(from *Batch, u unit, encoded []byte) {
+	b.bytes = append(b.bytes, encoded...)
+	for _, end := range from.ends[u.first:][:u.count] {
+		b.ends = append(b.ends, uint32(len(b.bytes)-u.end+int(end)))
+	}
+	u.first, u.end = len(b.ends)-u.count, len(b.bytes)
+	b.units = append(b.units, u)
+	b.saved += u.saved
+}
