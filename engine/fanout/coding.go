@@ -36,8 +36,11 @@ type Coding struct {
 	// Format share the compressed frames of single entries.
 	Format uint8
 	// Alone forbids a frame to refer to the frames before it.
-	Alone   bool
-	Encoder Encoder
+	Alone bool
+	// MinMembers is the smallest group whose events are compressed. With 1, replay
+	// and catch-up are compressed too.
+	MinMembers int
+	Encoder    Encoder
 }
 
 // SetCoding lets the member receive compressed events. Call it once, before the
@@ -45,7 +48,9 @@ type Coding struct {
 // every frame that it is given from now until Output.EndCoding.
 func (m *Member) SetCoding(c Coding) {
 	s, o := m.set, m.out
-	i := slices.IndexFunc(s.codings, func(k Coding) bool { return k.Format == c.Format && k.Alone == c.Alone })
+	i := slices.IndexFunc(s.codings, func(k Coding) bool {
+		return k.Format == c.Format && k.Alone == c.Alone && k.MinMembers == c.MinMembers
+	})
 	if i < 0 {
 		i, s.codings = len(s.codings), append(s.codings, c)
 	}

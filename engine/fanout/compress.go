@@ -1,15 +1,12 @@
 package fanout
 
 import (
-	"cmp"
+	"math"
 	"slices"
 	"time"
 )
 
 const (
-	// compressFrom is the default of Limits.CompressFrom. Compressing an event
-	// costs about as much as one or two writes, so it adds some 5 % to 32 of them.
-	compressFrom = 32
 	// A unit of several frames is at most this large, so that compressing it takes
 	// about half a turn (FANOUT-2).
 	unitBytes  = 32 << 10
@@ -29,10 +26,18 @@ type unit struct {
 	sum          Sum
 }
 
-// worthCompressing reports whether to compress for so many recipients.
-func (s *Set) worthCompressing(members int) bool {
-	return members >= cmp.Or(s.limits.CompressFrom, compressFrom)
+// autoMembers is the smallest group that CompressAuto compresses for. Compressing
+// an event costs as much as one or two writes, so it adds some 5 % to 32 of them.
+const autoMembers = 32
+
+// MinMembers returns how many recipients on one loop must share a frame for it to
+// be compressed.
+func (c Compress) MinMembers() int {
+	return [...]int{CompressOff: math.MaxInt, CompressAuto: autoMembers, CompressOn: 1}[c]
 }
+
+// pays reports whether to compress for so many recipients. c may be nil.
+func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMembers }
 
 // encodes reports whether frames need encoding. c may be nil.
 func (c *Coding) encodes(compress bool) bool {
@@ -98,7 +103,7 @@ func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
 // plain if that is another batch.
 func (m *Member) encodeOwn(plain *Batch) *Batch {
 	s, c := m.set, m.coding()
-	compress := s.worthCompressing(1)
+	compress := c.pays(1)
 	if !c.encodes(compress) {
 		return plain
 	}
@@ -123,7 +128,7 @@ func (m *Member) encodeOwn(plain *Batch) *Batch {
 
 // windowBytes is the size of one step of catch-up.
 func (m *Member) windowBytes() int {
-	if m.out.coding != 0 && m.set.worthCompressing(1) {
+	if m.coding().pays(1) {
 		return min(m.set.limits.WindowBytes, unitBytes)
 	}
 	return m.set.limits.WindowBytes

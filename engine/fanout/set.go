@@ -23,9 +23,6 @@ type Limits struct {
 	// StallAfter is how long a socket must have taken nothing for its member to
 	// count as stalled. With zero, every member that lags counts as stalled.
 	StallAfter time.Duration
-	// CompressFrom is the smallest group whose events are compressed, if its members
-	// have a Coding. With 1, replay and catch-up are compressed too.
-	CompressFrom int
 }
 
 func (l Limits) withDefaults() Limits {
