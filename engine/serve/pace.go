@@ -1,0 +1,52 @@
+package serve
+
+import "time"
+
+const (
+	// openingsPerTurn is about as many consumers as a loop can greet and send a
+	// short replay within one turn.
+	openingsPerTurn = 16
+	// maxOpenings bounds the queue, which may hold requests of closed connections.
+	// Further requests are served at once.
+	maxOpenings = 1 << 14
+)
+
+// openings is a loop's queue of requests for a stream or WebSocket. Owned by the
+// loop.
+type openings struct {
+	queue    []opening
+	turn     int64 // that direct counts for
+	direct   int   // requests served without waiting
+	draining bool  // added to the loop's drainers
+}
+
+type opening struct {
+	x    *Exchange
+	next Handler
+}
+
+// mustWait counts a request and reports whether it has to join the queue.
+func (o *openings) mustWait(turn int64) bool {
+	if len(o.queue) > 0 {
+		return len(o.queue) < maxOpenings
+	}
+	if o.turn != turn {
+		o.turn, o.direct = turn, 0
+	}
+	o.direct++
+	return o.direct > openingsPerTurn
+}
+
+// Drain implements loop.Drainer. It ignores the deadline, so that a loop that is
+// busy with deliveries still admits consumers.
+func (o *openings) Drain(time.Time) (more bool) {
+	for range min(len(o.queue), openingsPerTurn) {
+		first := o.queue[0]
+		o.queue[0], o.queue = opening{}, o.queue[1:]
+		first.x.unpark(first.next)
+	}
+	if len(o.queue) == 0 {
+		o.queue = nil
+	}
+	return len(o.queue) > 0
+}
