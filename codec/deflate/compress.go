@@ -91,7 +91,8 @@ func (c *Compressor) compress(p []byte) []byte {
 }
 
 // AppendStored appends text as uncompressed blocks, for use between the batches
-// of a gzip stream (RFC 1951, section 3.2.4).
+// of a gzip stream (RFC 1951, section 3.2.4). An empty block follows, without
+// which Go's inflater withholds the text.
 func AppendStored(dst, text []byte) []byte {
 	for len(text) > 0 {
 		n := min(len(text), math.MaxUint16)
@@ -99,5 +100,5 @@ func AppendStored(dst, text []byte) []byte {
 		dst = binary.LittleEndian.AppendUint16(dst, ^uint16(n))
 		dst, text = append(dst, text[:n]...), text[n:]
 	}
-	return dst
+	return append(dst, "\x00"+flushTail...)
 }

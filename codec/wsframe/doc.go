@@ -5,8 +5,8 @@
 // 5.2), size limits enforced from the header, non-blocking reassembly, and
 // UTF-8 validation across fragments.
 //
-// It does no I/O, starts no goroutine, accepts no extension and never panics on
-// what a peer sent.
+// It does no I/O, starts no goroutine and never panics on what a peer sent. It
+// marks compressed messages; codec/deflate negotiates and inflates them.
 //
 // Thread rule: functions are pure. A Reader belongs to one connection and a
 // Scratch to one loop; both are loop only.

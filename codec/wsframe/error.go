@@ -86,6 +86,9 @@ var (
 	// Section 8.1: text is UTF-8.
 	ErrTextUTF8 = &Error{CloseInvalidPayload, "text is not UTF-8"}
 
+	// RFC 7692, section 7.2.2. Reported by whoever inflates the message.
+	ErrCompressedData = &Error{CloseInvalidPayload, "compressed message is not valid DEFLATE data"}
+
 	// Section 10.4 and R332: the limit on one message, fragments summed.
 	ErrMessageTooBig = &Error{CloseTooBig, "message is larger than the limit"}
 )

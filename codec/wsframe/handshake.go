@@ -113,7 +113,7 @@ func FirstSubprotocol(header []byte) string {
 
 // AppendSwitching appends the complete 101 answer to a request that passed
 // Check (RFC 6455, section 4.2.2). subprotocol is what FirstSubprotocol
-// returned; anything but a token is omitted. No extension is ever named (R302).
+// returned; anything but a token is omitted. It names no extension.
 // key is borrowed until return.
 func AppendSwitching(dst, key []byte, subprotocol string) []byte {
 	dst = append(dst, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\n"+

@@ -71,7 +71,7 @@ func (r *Reader) openFrame(b []byte, s *Scratch) *Error {
 	r.open, r.fin, r.frame = true, h.Fin, Op(h.OpCode)
 	r.mask, r.maskPos, r.left = h.Mask, 0, h.Length
 	if h.OpCode.IsData() && h.OpCode != ws.OpContinuation {
-		r.message = r.frame
+		r.message, r.rsv1 = r.frame, b[0]&rsv1Bit != 0
 	}
 	return nil
 }
@@ -80,6 +80,9 @@ func (r *Reader) openFrame(b []byte, s *Scratch) *Error {
 func (r *Reader) checkHeader(b []byte, s *Scratch) (ws.Header, *Error) {
 	s.headers.Reset(b)
 	h, err := ws.ReadHeaderBuffer(&s.headers, s.header[:])
+	if r.Deflate && h.Rsv == ws.Rsv(true, false, false) && (h.OpCode == ws.OpText || h.OpCode == ws.OpBinary) {
+		h.Rsv = 0
+	}
 	if err == nil {
 		err = ws.CheckHeader(h, r.state())
 	}

@@ -16,6 +16,9 @@ type Message struct {
 	// Op is OpText, OpBinary, OpPing, OpPong or OpClose; OpContinuation, the
 	// zero value, says that no item was complete.
 	Op Op
+	// Compressed says that the payload is yet to be inflated and, if it is text,
+	// checked for UTF-8.
+	Compressed bool
 	// Code is the close code of an OpClose, 0 when the frame carried none.
 	Code int
 	// Payload is the data, or the reason of an OpClose. It is valid until the next
@@ -40,9 +43,13 @@ type Reader struct {
 	// Whole refuses messages in fragments with ErrFragmented. Set it before the
 	// first Feed.
 	Whole bool
+	// Deflate allows RSV1 on the first frame of a data message (RFC 7692). Set it
+	// before the first Feed.
+	Deflate bool
 
 	open    bool  // a header has been read; left payload bytes remain
 	fin     bool  // that frame is the last of its message
+	rsv1    bool  // the unfinished message is compressed
 	closed  bool  // a close frame was delivered
 	frame   Op    // that frame's opcode
 	message Op    // opcode of the unfinished message, OpContinuation if none
@@ -61,7 +68,7 @@ type Reader struct {
 
 // AtRest reports whether the reader is in its initial state: no partial frame
 // or message, no Close and no error. It can then be replaced by a new Reader
-// with the same Limit, Client and Whole. Loop only.
+// with the same exported fields. Loop only.
 func (r *Reader) AtRest() bool {
 	return !r.open && !r.closed && r.message == OpContinuation && r.partLen == 0 && r.failed == nil && r.HeldBytes() == 0
 }
@@ -157,7 +164,7 @@ func (r *Reader) readPayload(chunk []byte, s *Scratch) (Message, *Error) {
 	if r.pending > 0 {
 		return Message{}, ErrTextUTF8
 	}
-	msg := Message{Op: r.message, Payload: r.held}
+	msg := Message{Op: r.message, Compressed: r.rsv1, Payload: r.held}
 	r.message = OpContinuation
 	r.release(s) // the payload stays valid: only a later Feed can reuse it
 	return msg, nil
@@ -166,9 +173,9 @@ func (r *Reader) readPayload(chunk []byte, s *Scratch) (Message, *Error) {
 // wholeMessage returns a message that is entirely in chunk, without buffering
 // it.
 func (r *Reader) wholeMessage(chunk []byte, s *Scratch) (Message, *Error) {
-	msg := Message{Op: r.message, Payload: r.unmask(chunk, s)}
+	msg := Message{Op: r.message, Compressed: r.rsv1, Payload: r.unmask(chunk, s)}
 	r.message = OpContinuation
-	if msg.Op == OpText && !utf8.Valid(msg.Payload) {
+	if msg.Op == OpText && !r.rsv1 && !utf8.Valid(msg.Payload) {
 		return Message{}, ErrTextUTF8
 	}
 	return msg, nil
@@ -208,7 +215,7 @@ func (r *Reader) hold(chunk []byte, s *Scratch) *Error {
 	from := len(r.held)
 	r.held = append(r.held, chunk...)
 	r.cipher(r.held[from:])
-	if r.message != OpText {
+	if r.message != OpText || r.rsv1 {
 		return nil
 	}
 	pending, ok := checkPrefix(r.held[from-int(r.pending):])

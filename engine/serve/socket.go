@@ -42,8 +42,9 @@ type socket struct {
 
 // unread is input that was not handed over yet.
 type unread struct {
-	held  []byte
-	taken int64 // budget reserved for this input and an unfinished message
+	held      []byte
+	taken     int64      // budget reserved for this input and an unfinished message
+	inflation *inflation // the message before held; nil if none
 }
 
 // pongs tracks possibly unsent pongs by the output offset at which each is
@@ -115,7 +116,7 @@ func (p *Peer) Release() {
 
 // hasBacklog reports whether input waits although the handler does not hold it.
 func (s *socket) hasBacklog() bool {
-	return !s.holding && s.input != nil && len(s.input.held) > 0
+	return !s.holding && s.input != nil && (len(s.input.held) > 0 || s.inflating())
 }
 
 // readBacklog handles up to n bytes of held input and schedules the rest.
@@ -129,7 +130,11 @@ func (c *Conn) readBacklog(n int) {
 	}
 	s.hold(held[n:], true) // no copy: a handler may hold again at each message
 	c.chargeSocket()
-	if s.hasBacklog() && !s.resuming {
+	c.scheduleBacklog()
+}
+
+func (c *Conn) scheduleBacklog() {
+	if s := c.socket; s.hasBacklog() && !s.resuming {
 		s.resuming = true
 		c.w.yield(c.resumeBacklog)
 	}
@@ -146,8 +151,9 @@ func (c *Conn) resumeBacklog() {
 // finishBacklog handles the whole backlog of a connection that has ended: a
 // publisher may disconnect right after its last message.
 func (c *Conn) finishBacklog() {
-	if s := c.socket; s != nil && s.hasBacklog() {
-		defer c.contain()
+	defer c.contain()
+	s := c.socket
+	for i := 0; i < lastShares && s != nil && s.hasBacklog(); i++ {
 		c.readBacklog(len(s.input.held))
 	}
 }
@@ -200,18 +206,22 @@ func (c *Conn) feedSocket(p []byte) {
 	}
 	s.hold(rest, false)
 	c.chargeSocket()
+	c.scheduleBacklog()
 }
 
-// readFrames handles the messages in p. If the handler calls Hold, it returns
-// the rest.
+// readFrames handles the messages in p. If the handler calls Hold, or inflation
+// uses up its share of the turn, it returns the rest.
 func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 	defer c.flushCoalesced()
 	s := c.socket
-	first := true
-	for len(p) > 0 && c.phase == phaseSocket && !s.holding {
+	first, share := true, inflateShare
+	if s.inflating() && !s.holding {
+		share = c.inflate(share)
+	}
+	for len(p) > 0 && c.phase == phaseSocket && !s.holding && !s.inflating() {
 		if s.reader == nil {
 			s.reader = c.w.readers.get()
-			s.reader.Limit, s.reader.Whole = s.limit, s.whole
+			s.reader.Limit, s.reader.Whole, s.reader.Deflate = s.limit, s.whole, s.deflate
 		}
 		n, msg, err := s.reader.Feed(p, frames)
 		p = p[n:]
@@ -225,7 +235,12 @@ func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 				c.coalesce()
 			}
 			first = false
-			c.onMessage(msg)
+			if msg.Compressed {
+				s.startInflating(msg)
+				share = c.inflate(share)
+			} else {
+				c.onMessage(msg)
+			}
 		}
 	}
 	if s.reader != nil && s.reader.AtRest() {
@@ -251,6 +266,9 @@ func (c *Conn) chargeSocket() {
 	}
 	if s.reader != nil {
 		part = int64(s.reader.HeldBytes())
+	}
+	if s.inflating() {
+		part += int64(s.input.inflation.HeldBytes())
 	}
 	now := held + part
 	if held > c.w.cfg.Budget.limit/socketShare || now > taken && !c.w.cfg.Budget.Take(now-taken) {
@@ -278,6 +296,9 @@ func (c *Conn) chargeSocket() {
 // releaseSocket discards all buffered input.
 func (c *Conn) releaseSocket() {
 	s := c.socket
+	if s.inflating() {
+		s.input.inflation.free()
+	}
 	if s.input != nil {
 		c.w.cfg.Budget.Give(s.input.taken)
 		s.input = nil

@@ -25,5 +25,5 @@
 //     An idle peer may stay silent forever: the server sends no pings, which a
 //     test suite would have to answer.
 //
-// Specification: RFC 6455.
+// Specification: RFC 6455, and RFC 7692 for permessage-deflate.
 package echo

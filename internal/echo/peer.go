@@ -1,6 +1,7 @@
 package echo
 
 import (
+	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -9,13 +10,17 @@ import (
 // OwedBytes is what a peer may be owed before its input waits (ECHO-1).
 const OwedBytes = 1 << 20
 
+// compressBytes is the longest echo that is compressed. A longer one would hold
+// the loop.
+const compressBytes = 128 << 10
+
 // handler upgrades every request. Immutable.
 type handler struct{ limitBytes int64 }
 
 // Serve implements serve.Handler. Other requests get the handshake's error.
 func (h handler) Serve(x *serve.Exchange) {
 	k := &peer{}
-	if k.peer = x.Upgrade(k); k.peer != nil {
+	if k.peer = x.UpgradeWith(k, serve.UpgradeOptions{Protocol: wsframe.FirstSubprotocol, Deflate: true}); k.peer != nil {
 		k.peer.SetLimit(h.limitBytes)
 	}
 }
@@ -38,6 +43,9 @@ func (k *peer) OnBinary(data []byte) { k.echo(wsframe.OpBinary, data) }
 func (k *peer) echo(op wsframe.Op, message []byte) {
 	frame := make([]byte, 0, wsframe.HeaderLen(len(message))+len(message))
 	frame = append(wsframe.AppendHeader(frame, op, len(message)), message...)
+	if k.peer.Compression() != deflate.None && len(message) <= compressBytes {
+		frame = k.peer.Worker().Compressor().AppendFrame(nil, frame)
+	}
 	k.peer.Send(frame)
 	if k.peer.Member().QueuedBytes() > OwedBytes {
 		k.peer.Hold()

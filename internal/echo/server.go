@@ -105,7 +105,7 @@ func New(cfg Config) (*Server, error) {
 func (s *Server) makeWorkers() {
 	events := stream.NewLog(1, 1)
 	buffers := session.New(session.Config{}, events)
-	shared := serve.Config{Handler: handler{s.cfg.LimitBytes}, Budget: s.budget, Log: s.cfg.Log}
+	shared := serve.Config{Handler: handler{s.cfg.LimitBytes}, Budget: s.budget, Log: s.cfg.Log, Compress: fanout.CompressOn}
 	// ECHO-1 keeps a peer below this limit. The slack is for pongs.
 	limits := fanout.Limits{HardBytes: OwedBytes + s.cfg.LimitBytes + 64<<10}
 	for _, l := range s.server.Loops() {
