@@ -3,6 +3,7 @@ package aepwsinterop
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -98,7 +99,7 @@ func (c *client) opened() {
 	for l.Event == "error" || l.Event == "closed" {
 		l = c.next()
 	}
-	if l.Event != "open" || l.Protocol != subprotocol || l.Extensions != "" {
+	if l.Event != "open" || l.Protocol != subprotocol || !strings.HasPrefix(l.Extensions, "permessage-deflate") {
 		c.t.Fatalf("B1, B5: %+v", l)
 	}
 	c.want("session.ready")

@@ -2,6 +2,7 @@ package aepws
 
 import (
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
@@ -21,10 +22,18 @@ const (
 // bytes. Its memory is reused unless a frame was only partly written. Owned by
 // the loop.
 type batch struct {
+	encoding // uncompressed
 	marks    []mark
-	frames   [][]byte // one per mark
-	joined   []byte   // all frames; aliases the chunk if there is only one
-	reliable int      // frames that have to be acknowledged
+	reliable int // frames that have to be acknowledged
+
+	alone, linked encoding  // for deflate.Alone and deflate.Batches; built on first use
+	receivers     receivers // the members that share the batch; zero outside a pass
+}
+
+// encoding holds a batch's frames in one wire format.
+type encoding struct {
+	frames [][]byte // one per mark
+	joined []byte   // all frames; may alias the only chunk
 
 	chunks [][]byte // chunks[:used] hold frames; the last of them has room
 	used   int
@@ -38,13 +47,19 @@ type mark struct {
 	e             *entry
 	ord, reliable int32
 	mode          aepws.Mode
-	end           int // end offset in batch.joined
 }
 
 func (b *batch) reset() {
 	clear(b.marks)
+	b.marks, b.reliable = b.marks[:0], 0
+	b.encoding.reset()
+	b.alone.reset()
+	b.linked.reset()
+}
+
+func (b *encoding) reset() {
 	clear(b.frames)
-	b.marks, b.frames, b.joined, b.reliable, b.used = b.marks[:0], b.frames[:0], nil, 0, 0
+	b.frames, b.joined, b.used = b.frames[:0], nil, 0
 	if b.lent || len(b.chunks) > batchBytes/chunkBytes {
 		clear(b.chunks)
 		b.chunks, b.lent = b.chunks[:0], false
@@ -55,7 +70,7 @@ func (b *batch) reset() {
 }
 
 // room returns a chunk with at least the given free space.
-func (b *batch) room(bytes int) *[]byte {
+func (b *encoding) room(bytes int) *[]byte {
 	if b.used > 0 {
 		if c := &b.chunks[b.used-1]; cap(*c)-len(*c) >= bytes {
 			return c
@@ -85,7 +100,6 @@ func (b *batch) add(e *entry, requested aepws.Mode, ord, reliable int32) {
 // build encodes the frames for a subscription id. The first frame reports
 // dropped (B60).
 func (b *batch) build(id string, dropped int64) {
-	size := 0
 	for i := range b.marks {
 		m := &b.marks[i]
 		d := aepws.Delivery{Mode: m.mode, Sequence: m.e.number, ID: m.e.id, SubscriptionID: id, Dropped: dropped}
@@ -94,8 +108,6 @@ func (b *batch) build(id string, dropped int64) {
 		start := len(*c)
 		*c = aepws.AppendDeliveryFrame(*c, m.e.text, &d)
 		b.frames = append(b.frames, (*c)[start:len(*c):len(*c)])
-		size += len(*c) - start
-		m.end = size
 	}
 	switch b.used {
 	case 0:
@@ -138,16 +150,37 @@ func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
 	if first == to {
 		return to
 	}
-	begin := 0
-	if first > 0 {
-		begin = b.marks[first-1].end
-	}
-	end = first + peer.SendFrames(b.joined[begin:b.marks[to-1].end], b.frames[first:to])
-	if end > first && peer.Owes() {
-		b.lent = true
-	}
+	end = b.write(f, peer, peer.Compression(), first, to)
 	if b.reliable > 0 {
 		f.track(s, b.marks[first:end])
 	}
 	return end
+}
+
+// write offers frames[first:to] to a peer that accepts mode, and returns the
+// index of the first unsent frame.
+func (b *batch) write(f *feed, peer *serve.Peer, mode deflate.Mode, first, to int) (end int) {
+	e := &b.encoding
+	if mode != deflate.None && first == 0 { // AEPWS-13
+		e = b.encodingFor(f, mode, to)
+	}
+	end = first + peer.SendFrames(e.joined[e.offset(first):e.offset(to)], e.frames[first:to])
+	if end > first && peer.Owes() {
+		e.lent = true
+	}
+	if e != &b.encoding {
+		f.w.CountSaved(b.offset(end) - e.offset(end))
+	}
+	return end
+}
+
+// offset returns where frame i starts in joined.
+func (b *encoding) offset(i int) (bytes int) {
+	if i == len(b.frames) {
+		return len(b.joined)
+	}
+	for _, frame := range b.frames[:i] {
+		bytes += len(frame)
+	}
+	return bytes
 }

@@ -22,6 +22,9 @@
 // backlog takes no memory: it is the group's match count minus the
 // subscription's. A window tracks a subscription's unacknowledged deliveries.
 //
+// A batch is compressed at most once for each deflate.Mode, when the first member
+// needs it (B5). Replies and redeliveries are never compressed.
+//
 // A socket's grant gives it a scope: the fleets that it uses. The log stores each
 // event's fleet beside its text, and the scope is part of a group's key, so fleets
 // cost nothing per delivery. A session.opened with an unverified token holds the
@@ -58,6 +61,8 @@
 //   - AEPWS-11: a loop has at most maxReads reads in flight, and at most one
 //     queued read per subscription and per connection.
 //   - AEPWS-12: a session's scope and rights never change once it is READY (B69).
+//   - AEPWS-13: a socket gets a compressed batch from its first frame, in one
+//     write. What it does not accept comes later in a new batch.
 //
 // Decisions where the contract is silent:
 //

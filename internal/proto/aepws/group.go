@@ -2,6 +2,7 @@ package aepws
 
 import (
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 )
@@ -18,11 +19,12 @@ type groupKey struct {
 // group holds a loop's subscriptions with the same key. The live ones are its
 // members, which share each batch of a pass. Owned by the loop.
 type group struct {
-	key     groupKey
-	filter  *aepws.Filter
-	item    *fanout.IndexItem[*group] // in feed.index
-	subs    int                       // live or not
-	members []member
+	key       groupKey
+	filter    *aepws.Filter
+	item      *fanout.IndexItem[*group] // in feed.index
+	subs      int                       // live or not
+	members   []member
+	receivers receivers
 
 	// matched counts the events matched so far, and reliable counts those among
 	// them that may not be dropped (B60). A subscription's backlog is the
@@ -47,6 +49,7 @@ type member struct {
 	s     *sub
 	start int64 // first number that it needs
 	alone bool  // its next event cannot come from the shared batch
+	mode  deflate.Mode
 }
 
 // bookmark records that the group matched ord events before number. The zero
@@ -117,7 +120,9 @@ func (f *feed) removeBehind(s *sub) {
 func (f *feed) join(s *sub) {
 	g := s.group
 	s.live, s.at = true, len(g.members)
-	g.members = append(g.members, member{peer: s.peer, s: s, start: s.next, alone: s.dropped > 0})
+	mode := s.peer.Compression()
+	g.receivers[mode]++
+	g.members = append(g.members, member{peer: s.peer, s: s, start: s.next, alone: s.dropped > 0, mode: mode})
 }
 
 func (f *feed) removeMember(s *sub) {
@@ -128,6 +133,7 @@ func (f *feed) removeMember(s *sub) {
 	}
 	last := len(g.members) - 1
 	g.swap(s.at, last)
+	g.receivers[g.members[last].mode]--
 	g.members[last] = member{}
 	g.members = g.members[:last]
 	s.live = false

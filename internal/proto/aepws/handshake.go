@@ -97,6 +97,7 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 	k.machine.settings = &s.sessions
 	k.conn = x.UpgradeWith(k, serve.UpgradeOptions{
 		Protocol: func([]byte) string { return aepws.Subprotocol },
+		Deflate:  true,
 		Whole:    !s.cfg.AcceptFragments,
 		Refuse: func(x *serve.Exchange, _ int, why string, _ http1.Field) {
 			s.refuse(x, refusedRequest, 400, aepws.ProtocolError, why)

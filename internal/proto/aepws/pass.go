@@ -162,6 +162,7 @@ func (f *feed) buildPass(g *group) {
 		}
 	}
 	b.build(g.key.id, 0)
+	b.receivers = g.receivers
 	if f.pass.built, g.served = true, 0; len(b.marks) > 0 {
 		f.pass.first = b.marks[0].e.number
 	}
@@ -181,10 +182,7 @@ func (f *feed) deliver(g *group, m *member) (delivered int) {
 	switch {
 	case m.alone || first == len(b.frames):
 	case b.reliable == 0 && first == 0: // the common case
-		end = m.peer.SendFrames(b.joined, b.frames)
-		if end > 0 && m.peer.Owes() {
-			b.lent = true
-		}
+		end = b.write(f, m.peer, m.mode, 0, len(b.frames))
 	default:
 		end = b.send(f, m.peer, m.s, first)
 	}

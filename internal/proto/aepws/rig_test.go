@@ -55,6 +55,7 @@ type rigConfig struct {
 	loops    int
 	settings func(*Settings)
 	token    string
+	compress fanout.Compress
 	log      aepwsstore.Config
 	deliver  bool // use real feeds
 	gated    bool // each commit waits for one of rig.gate before anybody is told
@@ -91,7 +92,7 @@ func newRig(t testing.TB, cfg rigConfig) *rig {
 	}
 	events := stream.NewLog(64, 1<<20)
 	buffers := sessions.New(sessions.Config{EventsPerSession: 1, Sessions: 1}, events)
-	shared := serve.Config{Handler: r.surface, Budget: r.budget, Refusals: r.surface.Refusals}
+	shared := serve.Config{Handler: r.surface, Budget: r.budget, Refusals: r.surface.Refusals, Compress: cfg.compress}
 	for i := range max(cfg.loops, 1) {
 		l := simloop.NewLoop(i, r.clock)
 		l.Bind(r.ring)
