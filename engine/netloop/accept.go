@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -128,6 +129,20 @@ func (s *Server) admit(nc net.Conn) {
 		return
 	}
 	s.registering <- registration{c, result} // bounds pending registrations
+}
+
+// acceptFirst makes a loop yield its processor once a turn while connections
+// are being registered. Busy loops occupy all processors, so each of the
+// goroutines that a new connection passes through would otherwise wait 10 ms
+// for the runtime to preempt one.
+type acceptFirst struct{ srv *Server }
+
+// Drain implements loop.Drainer.
+func (a acceptFirst) Drain(time.Time) (more bool) {
+	if len(a.srv.registering) > 0 {
+		runtime.Gosched()
+	}
+	return false
 }
 
 // chooseLoop picks the loop with the fewest connections and increments its

@@ -23,6 +23,18 @@ func raiseLimit() (uint64, error) {
 	return r.Cur, nil
 }
 
+// maxPresized bounds presizeDescriptors. The kernel needs 8 bytes a descriptor.
+const maxPresized = 1 << 16
+
+// presizeDescriptors grows the kernel's descriptor table in one step. Otherwise
+// it doubles as connections arrive, and each doubling blocks accept(2) for an
+// RCU grace period: 10 ms or more. If this fails, the table grows on demand.
+func presizeDescriptors(open, count int) {
+	if fd, err := unix.FcntlInt(uintptr(open), unix.F_DUPFD_CLOEXEC, min(count, maxPresized)-1); err == nil {
+		closeDescriptor(fd)
+	}
+}
+
 // guessedDescriptors stands in where /proc is not mounted.
 const guessedDescriptors = 32
 

@@ -108,6 +108,7 @@ func New(cfg Config, clock loop.Clock, accept loop.AcceptFunc) (*Server, error) 
 		r := &reactor{srv: s, loop: loop.New(i, clock, s.fail), reasons: map[*conn]error{}}
 		r.loop.Bind(r.execute)
 		r.loop.AddDrainer(r)
+		r.loop.AddDrainer(acceptFirst{s})
 		s.reactors = append(s.reactors, r)
 	}
 	return s, nil
@@ -218,6 +219,7 @@ func (s *Server) start() error {
 	}
 	s.phase = serving
 	s.spare.fill()
+	s.background.Go(func() { presizeDescriptors(s.keepers[0].peer, s.limits.Conns+s.limits.Reserve) })
 	s.background.Go(s.collect)
 	s.background.Go(s.checkLiveness)
 	for _, ln := range s.listeners {

@@ -52,6 +52,15 @@ func setSendBuffer(fd, bytes int) {
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_SNDBUF, bytes)
 }
 
+// setKeepAlive enables keep-alive with the defaults of package net.
+func setKeepAlive(fd int) {
+	const seconds, probes = 15, 9
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, seconds)
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, seconds)
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_KEEPCNT, probes)
+}
+
 // localAddr returns the address that a TCP socket is bound to, the zero value
 // for others.
 func localAddr(fd int) netip.AddrPort {

@@ -1,0 +1,36 @@
+package netloop
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestDescriptorTableGrowsBeforeConnectionsArrive(t *testing.T) {
+	s := serve(t, Config{}, echo)
+	eventually(t, "a table for all connections", func() bool {
+		status, _ := os.ReadFile("/proc/self/status")
+		_, rest, _ := strings.Cut(string(status), "FDSize:")
+		var size int
+		if _, err := fmt.Sscan(rest, &size); err != nil {
+			t.Skipf("cannot read the table's size: %v", err)
+		}
+		return size >= min(s.Limits().Conns, maxPresized)
+	})
+}
+
+func TestConnectionsInheritKeepAliveTimes(t *testing.T) {
+	peers := make(chan *peer, 1)
+	serve(t, Config{}, with(peers, nil)).dial(t)
+	p := recv(t, "connection", peers)
+	onLoop(t, p.l, func() {
+		for _, opt := range []int{unix.TCP_KEEPIDLE, unix.TCP_KEEPINTVL} {
+			if v, err := unix.GetsockoptInt(p.Transport.(*conn).g.Fd(), unix.IPPROTO_TCP, opt); v != 15 {
+				t.Errorf("option %d is %d, %v, want 15", opt, v, err)
+			}
+		}
+	})
+}
