@@ -2,6 +2,7 @@ package serve
 
 import (
 	"github.com/sluice-relay/sluice/codec/deflate"
+	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/fanout"
 )
 
@@ -20,5 +21,32 @@ func (p *Peer) Compression() deflate.Mode {
 	if s := p.c.socket; s != nil {
 		return s.mode
 	}
+	if p.gzip {
+		return deflate.Gzip
+	}
 	return deflate.None
+}
+
+// StreamGzip is Stream for an HTTP/1.1 response whose fields announce gzip. The
+// peer's frames, and the result of begin, are bare text.
+func (x *Exchange) StreamGzip(fields []http1.Field, h StreamHandler, finite bool, begin func(*Peer) []byte) *Peer {
+	var first []byte
+	p := x.Stream(fields, h, finite, func(p *Peer) []byte {
+		p.gzip = true
+		first = begin(p)
+		return gzipHeader
+	})
+	if p != nil && !p.gone {
+		p.compressStream()
+		p.Send(first)
+	}
+	return p
+}
+
+var gzipHeader = http1.AppendChunk(nil, []byte(deflate.GzipHeader))
+
+// endGzip queues the trailer. Later output is sent as it is.
+func (p *Peer) endGzip() {
+	crc, size := p.c.out.EndCoding()
+	p.c.out.Send(http1.AppendChunk(nil, deflate.AppendEnd(nil, deflate.Sum{CRC: crc, Size: size})))
 }

@@ -73,6 +73,7 @@ type Peer struct {
 	c         *Conn
 	handler   StreamHandler
 	chunked   bool // SSE over HTTP/1.1
+	gzip      bool // the output compresses and chunks what it is given
 	keepAlive bool // the connection serves requests after the stream
 	drain     bool // NotifyDrained was called
 	gone      bool
@@ -101,8 +102,9 @@ func (p *Peer) Now() time.Time { return p.c.w.loop.Now() }
 // RemoteAddr returns the peer's address.
 func (p *Peer) RemoteAddr() netip.AddrPort { return p.c.tr.RemoteAddr() }
 
-// Chunked reports whether an SSE stream is sent as HTTP chunks.
-func (p *Peer) Chunked() bool { return p.chunked }
+// Chunked reports whether the frames of an SSE stream must be HTTP chunks. Those
+// of a gzip stream are bare text.
+func (p *Peer) Chunked() bool { return p.chunked && !p.gzip }
 
 // Gone reports whether OnClose was called.
 func (p *Peer) Gone() bool { return p.gone }
@@ -239,6 +241,9 @@ func (p *Peer) EndStream() {
 		return
 	}
 	c := p.c
+	if p.gzip {
+		p.endGzip()
+	}
 	if p.chunked {
 		c.out.Send(lastChunk)
 	}

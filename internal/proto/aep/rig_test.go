@@ -56,7 +56,7 @@ func newRig(t *testing.T, budget int64) *rig {
 		Boot: "boot", Started: r.clock.Now(),
 	})
 	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{StallAfter: StallAfter})
-	r.worker = serve.NewWorker(serve.Config{Handler: r.surface, Budget: r.budget}, r.loop.Loop, set)
+	r.worker = serve.NewWorker(serve.Config{Handler: r.surface, Budget: r.budget, Compress: fanout.CompressOn}, r.loop.Loop, set)
 	r.surface.Attach([]*serve.Worker{r.worker})
 	t.Cleanup(r.finish)
 	return r

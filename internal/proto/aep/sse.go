@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -36,6 +37,8 @@ var (
 		corsField,
 	}
 	streamFields10 = append(streamFields[:3:3], corsField)
+	varyFields     = append(slices.Clip(streamFields), http1.Field{Name: "Vary", Value: "Accept-Encoding"})
+	gzipFields     = append(slices.Clip(varyFields), http1.Field{Name: "Content-Encoding", Value: "gzip"})
 )
 
 // streamRequest is what GET /stream asks for.
@@ -55,10 +58,7 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return
 	}
-	fields := streamFields
-	if x.HTTP10() {
-		fields = streamFields10
-	}
+	fields, gzip := negotiateStream(x)
 	f, err := s.fleet(grant.Fleet)
 	if err != nil {
 		retryLater(x, 503, err.Error())
@@ -69,10 +69,30 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		return
 	}
 	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}
-	x.Stream(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
+	open := x.Stream
+	if gzip {
+		open = x.StreamGzip
+	}
+	open(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
 	if st.peer == nil { // HEAD, or the connection is ending
 		grant.Disconnect()
 	}
+}
+
+// negotiateStream returns the response's fields, and whether they announce gzip
+// (R720). Accept-Encoding alone is not enough: HTTP libraries send it for
+// programs that read the raw body.
+func negotiateStream(x *serve.Exchange) (fields []http1.Field, gzip bool) {
+	compress, _ := http1.QueryValue(x.Head.RawQuery, "compress")
+	switch accepted := x.Head.Header("Accept-Encoding"); {
+	case x.HTTP10():
+		return streamFields10, false
+	case compress != "1" || x.Worker().Compress() == fanout.CompressOff:
+		return streamFields, false
+	case accepted != nil && !deflate.AcceptsGzip(accepted):
+		return varyFields, false
+	}
+	return gzipFields, true
 }
 
 // parseStream reads the parameters in the order of R270.
