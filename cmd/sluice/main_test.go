@@ -137,7 +137,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 	values := map[string]string{
 		"host": "relay.lan", "origins": "https://dash.example", "log-format": "json", "log-level": "error",
 		"token-file": tokenFile(t, secret), "admin": "127.0.0.1:7", "drain": "7s", "trusted-proxies": "10.0.0.0/8",
-		"access": tokenFile(t, "# no grants"), "access-log": "on", "profile": "edge", "send-buffer": "65537",
+		"access": tokenFile(t, "# no grants"), "access-log": "on", "profile": "edge", "send-buffer": "65537", "compress": "on",
 		"surfaces": "sync", "writes-disabled": "1", "sync-base-paths": "/v2,/b", "sqlite-synchronous": "EXTRA",
 		"firehose-max-frame-bytes": "7777", "firehose-upstreams": "a.example,wss://b.example", "firehose-verify": "off",
 		"aepws-path": "/a", "aepws-allow-open": "1", "aepws-max-message-bytes": "7777", "aepws-heartbeat-ms": "7777",

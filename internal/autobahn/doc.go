@@ -21,5 +21,6 @@
 //   - AUTOBAHN-4: the server ends the TCP connection, within dropTime.
 //
 // If installed, the public suite itself and the npm package ws also run
-// (judges_test.go).
+// (judges_test.go). Both also cover permessage-deflate, the suite in its groups
+// 12 and 13.
 package autobahn

@@ -33,7 +33,8 @@ var suiteOptions = map[string]any{
 }
 
 // TestPublicSuite: the Autobahn test suite itself passes strictly, where it is
-// installed. All of it takes some minutes; -short leaves group 9 out.
+// installed. All of it takes many minutes (pass -timeout 1h); -short leaves out
+// groups 9, 12 and 13.
 func TestPublicSuite(t *testing.T) {
 	wstest := os.Getenv(envSuite)
 	if wstest == "" {
@@ -43,7 +44,7 @@ func TestPublicSuite(t *testing.T) {
 	cases := []string{"1.*", "2.*", "3.*", "4.*", "5.*", "6.*", "7.*", "10.*"}
 	least := 247
 	if !testing.Short() {
-		cases, least = append(cases, "9.*"), 301
+		cases, least = append(cases, "9.*", "12.*", "13.*"), 517
 	}
 	spec, err := json.Marshal(map[string]any{
 		"outdir":              dir,

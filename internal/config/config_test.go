@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/proto/aepws"
 	"github.com/sluice-relay/sluice/internal/proto/firehose"
@@ -61,6 +62,7 @@ func TestDefaults(t *testing.T) {
 		LogLevel:       slog.LevelInfo,
 
 		SendBufferBytes:  262_144,
+		Compress:         fanout.CompressAuto,
 		GCPercent:        100,
 		MemoryLimitBytes: NoMemoryLimit,
 	}
@@ -84,7 +86,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		"SLUICE_LOG_FORMAT=JSON", "SLUICE_LOG_LEVEL=Warn", "AEP_TOKEN_FILE=/run/tokens", "SLUICE_ADMIN=[::1]:9",
 		"SLUICE_ACCESS=/run/access",
 		"SLUICE_MAX_CONNS_PER_IP=6", "SLUICE_INGEST_RATE=10", "SLUICE_INGEST_BURST=11", "SLUICE_DRAIN=12s",
-		"SLUICE_TRUSTED_PROXIES=10.1.2.3/8,::1", "SLUICE_ACCESS_LOG=On", "SLUICE_SEND_BUFFER=16384", "GOGC=13",
+		"SLUICE_TRUSTED_PROXIES=10.1.2.3/8,::1", "SLUICE_ACCESS_LOG=On", "SLUICE_COMPRESS=on", "SLUICE_SEND_BUFFER=16384", "GOGC=13",
 		"GOMEMLIMIT=14KiB", "SLUICE_PROFILE=edge", "SLUICE_SURFACES= Sync ,aep,AEPWS,sync,Firehose", "SLUICE_DATA=/srv/data",
 		"SLUICE_SHUTDOWN_DELAY=15", "SLUICE_IDLE_TIMEOUT=16m",
 		"MAX_OWNER_BYTES=1", "MAX_EVENTS_PER_PUSH=2", "MAX_EVENT_BYTES=3", "MAX_BLOB_BYTES=4", "MAX_EVENTS_PER_PULL=6",
@@ -125,7 +127,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
 		AccessFile:    "/run/access",
 		MaxConnsPerIP: 6, IngestRate: 10, IngestBurst: 11, Drain: 12 * time.Second,
-		TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, SendBufferBytes: 16384, GCPercent: 13,
+		TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, Compress: fanout.CompressOn, SendBufferBytes: 16384, GCPercent: 13,
 		MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second, IdleTimeout: 16 * time.Minute,
 		Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
 		Sync: sync.Config{

@@ -76,7 +76,7 @@ func TestR300Handshake(t *testing.T) {
 	}
 }
 
-// TestR302Subprotocols: the first offer comes back, and no extension ever.
+// TestR302Subprotocols: the first offer comes back, and no unknown extension.
 func TestR302Subprotocols(t *testing.T) {
 	t.Parallel()
 	f := startRelay(t, nil)
@@ -89,7 +89,7 @@ func TestR302Subprotocols(t *testing.T) {
 		{[]string{"Sec-WebSocket-Protocol: a.b-c, aep"}, "a.b-c"},
 		{[]string{"Sec-WebSocket-Protocol:  first ,second"}, "first"},
 		{[]string{"Sec-WebSocket-Protocol: first", "Sec-WebSocket-Protocol: second"}, "first"},
-		{[]string{"Sec-WebSocket-Extensions: permessage-deflate; client_max_window_bits"}, ""},
+		{[]string{"Sec-WebSocket-Extensions: x-webkit-deflate-frame"}, ""},
 	} {
 		w := f.dial(t, relaytest.WSOptions{Headers: c.headers})
 		got := w.Response.Header.Values("Sec-WebSocket-Protocol")

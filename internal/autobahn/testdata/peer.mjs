@@ -16,13 +16,13 @@ const WebSocket = createRequire(import.meta.url)('ws');
 const url = process.argv[2];
 const deadline = 60_000;
 
-// open connects. Compression is offered and must not be taken.
+// open connects. Compression is offered and must be accepted.
 /** @param {string[]} protocols */
 async function open(protocols = []) {
   const ws = new WebSocket(url, protocols, { perMessageDeflate: true, maxPayload: 64 << 20 });
   ws.on('error', () => {}); // shows as a close
   await once(ws, 'open');
-  assert.equal(ws.extensions, '');
+  assert.equal(ws.extensions, 'permessage-deflate');
   return ws;
 }
 
