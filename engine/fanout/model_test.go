@@ -33,6 +33,7 @@ type modelConn struct {
 	replies []modelReply
 	urgents int
 	finite  bool
+	coding  fanout.Coding // zero for none
 
 	written  int64 // to its socket, at the last wait
 	idle     int   // waits in a row with nothing written
@@ -211,7 +212,7 @@ func (m *model) reply(c *modelConn) {
 // stop ends live delivery and notes what the peer is told it got. Answers that
 // wait for events which will not come any more are let go.
 func (m *model) stop(c *modelConn) {
-	frames, _, _ := simloop.ParseFrames(c.Socket.Received())
+	frames, _, _ := c.received()
 	answered := 0
 	for _, f := range frames {
 		if slices.Contains([]string{"subscribed", "unsubscribed", "reply"}, f.Fields[0]) {

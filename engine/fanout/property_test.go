@@ -58,7 +58,13 @@ type shape struct {
 	first   int  // connections at the beginning
 	tagged  bool // several subscriptions a connection, told apart by form
 	fragile bool // selectors that panic, and events that make them
+
+	codings    []fanout.Coding // given to the connections in turn
+	minMembers int
 }
+
+// codingMixes are the codings of a run. The zero value is none.
+var codingMixes = [][]fanout.Coding{{{}}, {{}}, {{}}, {inBatches}, {asStream}, {{}, inBatches, eachAlone, asStream}}
 
 // newShape draws a shape.
 func newShape(rng *rand.Rand) shape {
@@ -87,6 +93,9 @@ func newShape(rng *rand.Rand) shape {
 		first:   1 + rng.IntN(10),
 		tagged:  rng.IntN(3) > 0,
 		fragile: rng.IntN(8) == 0,
+
+		codings:    codingMixes[rng.IntN(len(codingMixes))],
+		minMembers: pick(1, 1, 2),
 	}
 }
 
@@ -178,6 +187,10 @@ func (r *run) connect(o op) {
 	finite := !r.tagged && o.c%6 == 5
 	c := &modelConn{finite: finite, mayStall: r.cfg.Limits.StallAfter == 0}
 	c.Conn = r.engine.Connect(fmt.Sprintf("c%d", len(r.conns)), o.a%len(r.engine.Loops), room, finite)
+	if c.coding = r.codings[len(r.conns)%len(r.codings)]; c.coding.Encoder != nil {
+		c.coding.MinMembers = r.minMembers
+		c.Member.SetCoding(c.coding)
+	}
 	c.OnCut = func(fanout.Cut) { c.oldest = r.engine.Log.Oldest() }
 	r.conns = append(r.conns, c)
 }
@@ -353,7 +366,7 @@ func report(t *testing.T, seed uint64, sh shape, ops []op, err error) {
 // compares what the peers received with a naive model: every selected entry
 // exactly once and in order, replay before live, or a gap, a shed notice, or a
 // cut with the positions that the peer really has (FANOUT-1, FANOUT-4, R192, R193, R329,
-// R420 to R430). Covers R422 and R424a.
+// R420 to R430). Half of the runs use compression. Covers R422, R424a and R712.
 func TestProperty(t *testing.T) {
 	if *seedFlag != 0 {
 		playSeed(t, *seedFlag)

@@ -59,7 +59,7 @@ func (m *model) verify(c *modelConn, held map[*stream.Entry]bool) error {
 			}
 		}
 	}
-	frames, rest, err := simloop.ParseFrames(c.Socket.Received())
+	frames, rest, err := c.received()
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func (m *model) verify(c *modelConn, held map[*stream.Entry]bool) error {
 	if len(rest) > 0 {
 		return fmt.Errorf("part of a frame at the end: %q", rest)
 	}
-	return v.end()
+	return errors.Join(v.end(), c.checkSum())
 }
 
 func (v *verifier) frame(f simloop.Frame) error {
@@ -342,8 +342,9 @@ func (v *verifier) end() error {
 		return v.endOfCut()
 	}
 	var atStop []delivery
+	stoppedAt := len(c.textBefore(c.stoppedAt))
 	for _, d := range v.events {
-		if d.start < c.stoppedAt {
+		if d.start < stoppedAt {
 			atStop = append(atStop, d)
 		}
 	}
@@ -423,6 +424,9 @@ func (c *modelConn) otherBytes() int64 {
 	n := c.urgents * len("[urgent 999]")
 	for _, r := range c.replies {
 		n += len(r.text)
+	}
+	if c.coding.Encoder == asStream.Encoder {
+		n += (c.urgents + len(c.replies)) * storeOverhead
 	}
 	return int64(n)
 }
