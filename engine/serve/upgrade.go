@@ -112,6 +112,7 @@ func (x *Exchange) UpgradeWith(h SocketHandler, o UpgradeOptions) *Peer {
 	c.socket = &socket{heardAt: c.w.instantAt(c.w.loop.Now()), whole: o.Whole, mode: mode, deflate: extension != ""}
 	c.phase = phaseSocket
 	p := c.newPeer(h, false)
+	p.compressSocket(mode)
 	c.out.SendBorrowed(c.w.buf)
 	return p
 }
