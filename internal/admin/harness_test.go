@@ -55,6 +55,7 @@ func blocked(ctx context.Context) (*Snapshot, error) {
 func fullSnapshot() *Snapshot {
 	s := &Snapshot{
 		Deliveries: 101, DeliveredBytes: 102, Writes: 103, ShortWrites: 104, Shed: 105, Gaps: 106, Passes: 107,
+		SavedSentBytes: 701, SavedReceivedBytes: 702,
 		EventsIn: 108, EventsRefused: 109, Requests: 110, Upgrades: 111, BadRequests: 112,
 		Cuts:        map[string]int64{"hard": 1, "stalled": 2},
 		Disconnects: map[string]int64{"protocol-error": 3, "reset": 0},

@@ -35,7 +35,9 @@ const (
 
 var relayScalars = []scalar[Snapshot]{
 	{"sluice_deliveries_total", "Events sent to consumers. Divide by sluice_writes_total for the mean batch size.", isCounter, func(s *Snapshot) float64 { return float64(s.Deliveries) }},
-	{"sluice_delivered_bytes_total", "Bytes of events sent to consumers.", isCounter, func(s *Snapshot) float64 { return float64(s.DeliveredBytes) }},
+	{"sluice_delivered_bytes_total", "Bytes of events sent to consumers, after compression.", isCounter, func(s *Snapshot) float64 { return float64(s.DeliveredBytes) }},
+	{"sluice_compression_saved_sent_bytes_total", "Bytes that compression saved on events sent to consumers.", isCounter, func(s *Snapshot) float64 { return float64(s.SavedSentBytes) }},
+	{"sluice_compression_saved_received_bytes_total", "Bytes that compression saved on WebSocket messages from clients.", isCounter, func(s *Snapshot) float64 { return float64(s.SavedReceivedBytes) }},
 	{"sluice_writes_total", "Batches written to sockets.", isCounter, func(s *Snapshot) float64 { return float64(s.Writes) }},
 	{"sluice_short_writes_total", "Writes that a socket accepted only in part, because its consumer is falling behind.", isCounter, func(s *Snapshot) float64 { return float64(s.ShortWrites) }},
 	{"sluice_shed_events_total", "Events of severity debug or info dropped for slow consumers, which are notified.", isCounter, func(s *Snapshot) float64 { return float64(s.Shed) }},

@@ -32,13 +32,15 @@ type Snapshot struct {
 	Loops []LoopStats
 
 	// Counters of delivery.
-	Deliveries     int64 // frames of events handed to a connection
-	DeliveredBytes int64 // bytes of these
-	Writes         int64 // batches written to a socket
-	ShortWrites    int64 // of these, taken only in part by the kernel
-	Shed           int64 // events left out for a slow consumer (R420)
-	Gaps           int64 // gaps reported to consumers (R166, R423)
-	Passes         int64 // passes over new entries of the log
+	Deliveries         int64 // frames of events handed to a connection
+	DeliveredBytes     int64 // bytes of these
+	SavedSentBytes     int64 // by compression
+	SavedReceivedBytes int64 // by compression
+	Writes             int64 // batches written to a socket
+	ShortWrites        int64 // of these, taken only in part by the kernel
+	Shed               int64 // events left out for a slow consumer (R420)
+	Gaps               int64 // gaps reported to consumers (R166, R423)
+	Passes             int64 // passes over new entries of the log
 
 	// Counters of ingest.
 	EventsIn      int64 // events admitted

@@ -158,6 +158,8 @@ func addReport(s *admin.Snapshot, r *loopReport) error {
 	s.Loops = append(s.Loops, r.stats)
 	s.Deliveries += r.fanout.Deliveries
 	s.DeliveredBytes += r.fanout.Bytes
+	s.SavedSentBytes += r.fanout.SavedBytes + r.serve.SavedSentBytes
+	s.SavedReceivedBytes += r.serve.SavedReceivedBytes
 	s.Writes += r.fanout.Writes
 	s.ShortWrites += r.fanout.ShortWrite
 	s.Shed += r.fanout.Shed
