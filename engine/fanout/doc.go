@@ -32,6 +32,12 @@
 // An Output is a sequence of whole frames: replies, urgent frames and the last
 // frame go in between frames. Replies keep their own order.
 //
+// Members with the same Coding form groups of their own. Such a group's batch is
+// encoded once, in units that each start with an empty history. A unit of one
+// frame is cached in its entry for all loops. Lagging members get whole units, or
+// else uncompressed frames. Other frames are never compressed, so they may go
+// inside a unit; with a StreamEncoder they are stored between units instead.
+//
 // Doorbell: a set becomes active before it reads H, and the loop clears its
 // pending flag before it reads the log's next position. So an append that is not
 // in the replay sees the set active and rings.
@@ -54,8 +60,9 @@
 //     in order (session order for replay, ingest order for live and Resume), or
 //     a gap, shed events or a cut is reported. A subscription whose replay is
 //     interrupted receives nothing more.
-//   - FANOUT-2 (CORE-4): a pass checks the clock every LookWrites writes and
-//     every few hundred selectors; a catch-up checks it after each window.
+//   - FANOUT-2 (CORE-4): a pass checks the clock every LookWrites writes, every
+//     few hundred selectors and after each compressed unit; a catch-up checks it
+//     after each window.
 //   - FANOUT-3 (CORE-5): a member holds at most HardBytes plus one item and one
 //     window; SoftBytes of other frames; one cursor per session in a Resume;
 //     2,048 positions, of which it reports 1,024; and 256 ended subscriptions
@@ -64,4 +71,7 @@
 //     member is cut and its owner notified. For each subscription and session,
 //     Delivered returns the last event that was at least partly written: a
 //     partly written frame is always finished.
+//   - FANOUT-5: a peer receives a unit from its first frame on, with none skipped
+//     and nothing compressed in between. A unit holds only frames that each of
+//     its recipients may see.
 package fanout
