@@ -323,6 +323,7 @@ func (m *Member) park() {
 	if !m.parked {
 		m.parked = true
 		m.set.waiting = append(m.set.waiting, m)
+		m.set.lp.Ring() // the entries ahead may not have woken the loop
 	}
 }
 

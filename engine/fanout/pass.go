@@ -49,6 +49,9 @@ func (s *Set) startPass(deadline time.Time) bool {
 	next := min(s.log.Next(), p+passEntries)
 	tried := 0
 	for full := false; p < next && !full; p++ {
+		if p = s.passOver(p, next); p == next {
+			break
+		}
 		e, err := s.log.At(p)
 		if err != nil && p == s.cursor {
 			s.overrun()
@@ -102,7 +105,7 @@ func (s *Set) lookup(e *stream.Entry) (candidates []groupSub) {
 			candidates = s.index.found
 		}
 	}()
-	return s.index.Lookup(e.Event)
+	return s.candidates(e)
 }
 
 func (s *Set) selects(c groupSub, e *stream.Entry) bool {

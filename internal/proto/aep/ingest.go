@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // ingest appends an event of fleet f to the log and, if it is an ordinary event,
@@ -33,18 +34,31 @@ func (s *Surface) reserve(size int64) bool {
 	ahead := s.reserved.Add(size)
 	entries, bytes := s.cfg.Events.Capacity()
 	next, total := s.cfg.Events.Next(), s.cfg.Events.TotalBytes()
+	fits := func(at stream.Pos, passed int64) bool {
+		return int64(next-at) < int64(entries/2) && total-passed+ahead <= max(bytes/2, size)
+	}
+	// Loops only move forward, so an old reading is safe and usually enough.
+	if fits(stream.Pos(s.slowestAt.Load()), s.slowestPassed.Load()) {
+		return true
+	}
+	room, slowestAt, slowestPassed := true, next, total
 	for _, w := range s.workers {
 		at, passed, ok := w.Set().Reached()
 		if !ok {
 			continue
 		}
-		behind := total - passed
-		if int64(next-at) >= int64(entries/2) || behind+ahead > bytes/2 && behind+ahead > size {
-			s.reserved.Add(-size)
-			return false
+		slowestAt, slowestPassed = min(slowestAt, at), min(slowestPassed, passed)
+		if !fits(at, passed) {
+			room = false
+			w.Loop().Ring() // it may be asleep, with no match in what it has not read
 		}
 	}
-	return true
+	s.slowestAt.Store(uint64(slowestAt))
+	s.slowestPassed.Store(slowestPassed)
+	if !room {
+		s.reserved.Add(-size)
+	}
+	return room
 }
 
 // hasRoom reports whether the log would take a small event now. Any goroutine.
@@ -56,14 +70,9 @@ func (s *Surface) hasRoom() bool {
 	return true
 }
 
-// ring wakes the loops that follow the log. Any goroutine, after ingest.
-func (s *Surface) ring() {
-	for _, w := range s.workers {
-		if w.Set().Active() {
-			w.Loop().Ring()
-		}
-	}
-}
+// ring wakes the loops that may have a match for the new events. Any goroutine,
+// after ingest.
+func (s *Surface) ring() { s.waker.Ring() }
 
 // batch holds the admitted events of one request. They are ingested in slices
 // that fit a loop's time budget. A started batch is finished even if the
@@ -119,6 +128,7 @@ const roomRetry = 50 * time.Millisecond
 // whenRoom calls f on w's loop once the log has room. Loop only.
 func (s *Surface) whenRoom(w *worker, f func()) {
 	if len(w.room) == 0 {
+		w.waits.Store(true)
 		s.waiting.Add(1)
 	}
 	w.room = append(w.room, f)
@@ -133,6 +143,9 @@ func (s *Surface) onProgress() {
 		return
 	}
 	for _, w := range s.workers {
+		if !w.waits.Load() {
+			continue
+		}
 		// A full mailbox does no harm: the loop's own timer looks again.
 		_ = w.Loop().Post(func() { s.resumeWaiting(w) })
 	}
@@ -147,6 +160,7 @@ func (s *Surface) resumeWaiting(w *worker) {
 	if s.hasRoom() {
 		list := w.room
 		w.room = nil
+		w.waits.Store(false)
 		s.waiting.Add(-1)
 		for _, f := range list {
 			w.Loop().Contain(f)

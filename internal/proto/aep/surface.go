@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
@@ -50,6 +51,7 @@ type Surface struct {
 	refusalLines *refusalLimits
 	opened       []byte // data of the notice that opens a stream
 	workers      []*worker
+	waker        *fanout.Waker
 	fleets       fleets
 	sockets      registry
 	retention    retention
@@ -66,6 +68,10 @@ type Surface struct {
 	cuts     cutCounters
 	dropped  atomic.Int64 // bytes owed to connections that were ended
 
+	// Atomic. How far every loop had read the log when reserve last looked.
+	slowestAt     atomic.Uint64
+	slowestPassed atomic.Int64
+
 	lines limit.Log
 }
 
@@ -75,9 +81,10 @@ type worker struct {
 	scanner aep.Scanner
 	hello   parseCache[aep.Hello]
 	filter  parseCache[aep.Filter]
-	ring    func()     // Surface.ring
-	room    []func()   // callbacks waiting for room in the log
-	retry   loop.Timer // polls for room
+	ring    func()      // Surface.ring
+	room    []func()    // callbacks waiting for room in the log
+	waits   atomic.Bool // room is not empty; read by other loops
+	retry   loop.Timer  // polls for room
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -128,12 +135,15 @@ func (s *Surface) Seal() {
 // serving.
 func (s *Surface) Attach(workers []*serve.Worker) {
 	s.workers = make([]*worker, len(workers))
+	var sets []*fanout.Set
 	for _, w := range workers {
+		sets = append(sets, w.Set())
 		own := &worker{Worker: w, ring: s.ring}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		s.workers[w.Loop().ID] = own
 		w.Set().OnProgress = s.onProgress
 	}
+	s.waker = fanout.NewWaker(sets)
 }
 
 func (s *Surface) worker(w *serve.Worker) *worker { return s.workers[w.Loop().ID] }
