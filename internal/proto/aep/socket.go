@@ -87,7 +87,7 @@ func (s *Surface) upgrade(x *serve.Exchange, grant *auth.Grant) {
 	}
 	k := &socket{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f}
 	f.open.Add(1) // before the 101, so that a connected client is always counted
-	if k.peer = x.Upgrade(k); k.peer == nil {
+	if k.peer = x.UpgradeWith(k, serve.UpgradeOptions{Protocol: wsframe.FirstSubprotocol, Deflate: true}); k.peer == nil {
 		grant.Disconnect()
 		f.open.Add(-1)
 		return
@@ -283,8 +283,8 @@ func (k *socket) publish(ev *aep.Event) (done bool) {
 }
 
 // throttle holds an event and further input until the grant's rate admits the
-// event (R649). Held input uses memory that all fleets share, so a sender that
-// runs further ahead than one largest message is disconnected.
+// event (R649). Held input uses memory that all fleets share, so where reads
+// cannot pause, a sender more than one largest message ahead is disconnected.
 func (k *socket) throttle(ev *aep.Event, wait time.Duration) {
 	k.peer.Hold()
 	retry := &loop.Timer{Fire: func() {
