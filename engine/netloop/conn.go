@@ -27,10 +27,21 @@ type conn struct {
 	shut    bool // a FIN was sent
 	armed   bool // WantWritable not yet answered
 	watched bool // in the watcher's set
+	input   inputState
 	fd      int
 	g       gnet.Conn
 	h       loop.Handler
 }
+
+// inputState says whether a connection is being read.
+type inputState uint8
+
+const (
+	inputOpen   inputState = iota
+	inputPaused            // out of gnet's epoll set
+	inputBroken            // broke while paused; read to its end without pausing
+	inputEnded             // half-closed by the peer; see detach
+)
 
 // Write implements loop.Transport: write(2), never the reactor's buffer.
 func (c *conn) Write(p []byte) (int, error) {
@@ -53,6 +64,10 @@ func (c *conn) WantWritable() {
 		return
 	}
 	c.armed = true
+	c.arm()
+}
+
+func (c *conn) arm() {
 	if err := c.r.srv.watch.arm(c); err != nil {
 		c.fail(err) // it would otherwise stall forever
 	}
@@ -156,8 +171,7 @@ func (c *conn) traffic(g gnet.Conn) gnet.Action {
 }
 
 const (
-	// readBytes is the size of one read. The reactor cannot pause a socket, so
-	// whatever it has read must be handled.
+	// readBytes is the size of one read.
 	readBytes = 16 << 10
 	// shareReads and shareTime bound what one connection gets before the loop
 	// serves the others. The rest of its input waits in the kernel.
@@ -173,7 +187,7 @@ func (c *conn) readShare(buf []byte) {
 		if !c.callData(buf[:n]) {
 			c.Abort()
 		}
-		if c.doomed || n < len(buf) || reads == shareReads || !c.r.loop.Now().Before(deadline) {
+		if c.doomed || c.ReadsPaused() || n < len(buf) || reads == shareReads || !c.r.loop.Now().Before(deadline) {
 			return
 		}
 		var err error
@@ -192,16 +206,21 @@ func (c *conn) action() gnet.Action {
 
 // becameWritable passes on an event of the watcher.
 func (c *conn) becameWritable() {
-	if c.closed || c.doomed || !c.armed {
+	if c.closed || c.doomed {
 		return
 	}
-	c.armed = false
-	if !c.callWritable() {
-		c.Abort()
+	if c.armed {
+		c.armed = false
+		if !c.callWritable() {
+			c.Abort()
+		}
+	}
+	if c.ReadsPaused() && !c.doomed {
+		c.checkHangUp()
 	}
 }
 
-// end is the reactor's OnClose; the reactor closes the descriptor after it.
+// end releases the connection. The caller closes the descriptor afterwards.
 func (c *conn) end(err error) {
 	c.closed = true
 	s := c.r.srv

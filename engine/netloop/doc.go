@@ -26,9 +26,12 @@
 // may be called by any goroutine. Deferred work on a connection goes through
 // its loop's lists, which hold each connection at most once.
 //
-// Half-close: the reactor reports a peer's FIN as the end of the connection.
-// What the peer sent before is delivered first, then OnClose(nil) follows, and
-// output that is not yet with the kernel is lost.
+// Pausing: connections implement loop.Pauser by leaving gnet's epoll set. If the
+// set is not found at the start, they keep reading.
+//
+// Half-close: a peer's FIN ends the connection after its input is delivered,
+// unless a loop.HalfCloseHandler keeps it open. The watcher reports when a
+// paused or half-closed connection breaks.
 //
 // Invariants:
 //

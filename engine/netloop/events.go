@@ -3,6 +3,7 @@ package netloop
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 
@@ -22,7 +23,7 @@ func (e *events) OnOpen(g gnet.Conn) ([]byte, gnet.Action) {
 	case *conn:
 		return nil, c.open(g)
 	case *keeper:
-		c.opened = true
+		c.opened, c.fd = true, g.Fd()
 	}
 	return nil, gnet.None
 }
@@ -44,8 +45,13 @@ func (e *events) OnTraffic(g gnet.Conn) gnet.Action {
 func (e *events) OnClose(g gnet.Conn, err error) gnet.Action {
 	switch c := g.Context().(type) {
 	case *conn:
-		c.end(err)
+		if !errors.Is(err, io.EOF) || !c.detach() {
+			c.end(err)
+		}
 	case *keeper:
+		for d := range c.reactor.detached {
+			d.closeDetached()
+		}
 		if !e.srv.stopping.Load() {
 			e.srv.fail(fmt.Errorf("%w: loop %d ended", ErrLoopDied, c.reactor.loop.ID))
 		}
@@ -64,6 +70,7 @@ type keeper struct {
 	reactor *reactor
 	peer    int  // descriptor of the other end
 	opened  bool // written by the loop, read once registered
+	fd      int  // gnet's descriptor; set with opened
 }
 
 // registerKeepers gives each reactor its event loop. The library places a socket
@@ -91,6 +98,7 @@ func (s *Server) registerKeepers() error {
 		r.el, r.bell = el, peer
 		s.bell.Unlock()
 	}
+	s.enablePausing()
 	return nil
 }
 

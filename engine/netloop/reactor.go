@@ -24,18 +24,20 @@ type reactor struct {
 	// Owned by the loop.
 	waking   []*conn // taken from writable, being handled
 	wakingAt int
-	doomed   []*conn         // to be closed, each at most once
-	closing  bool            // Run is scheduled
-	current  *conn           // inside its OnOpen or OnTraffic
-	reasons  map[*conn]error // errors for OnClose; none for an orderly close
-	scratch  []byte          // for input that nobody reads
+	doomed   []*conn            // to be closed, each at most once
+	closing  bool               // Run is scheduled
+	current  *conn              // inside its OnOpen or OnTraffic
+	reasons  map[*conn]error    // errors for OnClose; none for an orderly close
+	detached map[*conn]struct{} // half-closed, and unknown to gnet
+	scratch  []byte             // for input that nobody reads
 
 	// Guarded by mu.
 	mu       sync.Mutex
-	writable []*conn // each at most once: events are one-shot
+	writable []*conn // once for each arming: events are one-shot
 
 	// Atomic.
-	conns atomic.Int64 // including pending registrations
+	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause
+	conns atomic.Int64        // including pending registrations
 }
 
 const (
@@ -158,8 +160,12 @@ func (r *reactor) closeDoomed() {
 	if last == 0 && cap(r.doomed) > keptList {
 		r.doomed = nil
 	}
-	if !c.closed {
-		_ = r.el.Close(c.g)
+	switch {
+	case c.closed:
+	case c.input == inputEnded:
+		c.closeDetached()
+	default:
+		_ = r.el.Close(c.g) // closes a paused socket too, but reports an error
 	}
 }
 

@@ -23,7 +23,7 @@ type watcher struct {
 	done  chan struct{}
 	fatal func(error)
 
-	// Guarded by mu. Only connections that have owed bytes are here.
+	// Guarded by mu. Only connections that were ever armed are here.
 	mu    sync.Mutex
 	conns map[int32]*conn
 }
@@ -51,9 +51,13 @@ func newWatcher(fatal func(error)) (*watcher, error) {
 	}, nil
 }
 
-// arm asks for one event. Loop only.
+// arm asks for one event: a hang-up, or writability if c waits for it. Loop
+// only.
 func (w *watcher) arm(c *conn) error {
-	ev := unix.EpollEvent{Events: unix.EPOLLOUT | unix.EPOLLONESHOT, Fd: int32(c.fd), Pad: c.gen}
+	ev := unix.EpollEvent{Events: unix.EPOLLONESHOT, Fd: int32(c.fd), Pad: c.gen}
+	if c.armed {
+		ev.Events |= unix.EPOLLOUT
+	}
 	if c.watched {
 		return os.NewSyscallError("epoll_ctl mod", unix.EpollCtl(w.epoll, unix.EPOLL_CTL_MOD, c.fd, &ev))
 	}

@@ -1,0 +1,21 @@
+package loop
+
+// Pauser is a Transport that can stop reading, so that TCP holds the peer back.
+// Loop only.
+type Pauser interface {
+	// PauseReads stops or resumes reading. It is a request: one more OnData may
+	// follow, and the transport may decline, so the caller must still bound what
+	// it buffers. A connection that breaks while paused is read to its end.
+	PauseReads(pause bool)
+	// ReadsPaused reports whether the transport is not reading, because of
+	// PauseReads or a half-close.
+	ReadsPaused() bool
+}
+
+// HalfCloseHandler is a Handler that can go on writing after the peer has
+// finished sending.
+type HalfCloseHandler interface {
+	// OnInputEnd is called at most once, after the last OnData. If it returns
+	// true, the connection stays open until the handler closes it or it breaks.
+	OnInputEnd() (keepOpen bool)
+}
