@@ -105,6 +105,7 @@ func (c *Conn) OnData(p []byte) {
 			c.hold(p)
 		}
 	}
+	c.pace()
 }
 
 // OnWritable implements loop.Handler.
@@ -204,6 +205,7 @@ func (c *Conn) closeAfterFlush() {
 	if c.socket != nil {
 		c.releaseSocket()
 	}
+	c.pace()
 	c.clearDeadline(dueHead)
 	c.clearDeadline(dueBody)
 	c.clearDeadline(dueIdle)

@@ -234,7 +234,7 @@ func (c *Conn) checkBodyRate() {
 	if c.x == nil || !c.inBody() || c.phase != phaseHTTP {
 		return
 	}
-	if n := c.x.windowBytes; n < c.x.minBytes && (!c.w.stopping || n == 0) {
+	if n := c.x.windowBytes; n < c.x.minBytes && (!c.w.stopping || n == 0) && !c.paused() {
 		c.w.stats.BodyTimeouts++
 		c.refuseSlow(fmt.Sprintf("request body is slower than %d bytes in %v", c.x.minBytes, c.x.window))
 		return

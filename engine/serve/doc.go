@@ -51,6 +51,10 @@
 //   - SERVE-8: the answers to one read are joined into few writes. Work that
 //     the size of a read does not bound (inflating, released input) is spread
 //     over turns.
+//   - SERVE-9: reading pauses while input waits, and no deadline counts the pause
+//     against the peer. The Budget bounds a transport that cannot pause.
+//   - SERVE-10: a half-closed connection stays open until its complete requests
+//     and messages are answered.
 //
 // Specifications: RFC 9110 (Expect, Upgrade), RFC 9112 (keep-alive, pipelining,
 // closing), RFC 6455 (handshake, control frames, closing), and rules R30 to

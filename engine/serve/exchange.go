@@ -51,6 +51,7 @@ type Exchange struct {
 	dropped   int64
 	refusal   Refusal // from Config.Refusals
 
+	bodyPaused  bool          // see PauseBody
 	windowBytes int64         // body bytes received in the current window
 	window      time.Duration // see BodyRate
 	minBytes    int64         // minimum per window
@@ -223,6 +224,7 @@ func (x *Exchange) settle() {
 	if c.x != x || !x.responded {
 		return
 	}
+	defer c.pace()
 	keepAlive := x.keepAlive && !c.w.stopping
 	if keepAlive && !x.ended {
 		return
@@ -324,6 +326,7 @@ func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, be
 	p := c.newPeer(h, finite)
 	p.chunked, p.keepAlive = chunked, keepAlive
 	c.phase = phaseStream
+	c.pace()
 	first := begin(p)
 	res := http1.Response{Status: 200, Fields: fields, Stream: true, Chunked: chunked, KeepAlive: keepAlive || !finite, HTTP10: http10}
 	c.w.buf = http1.AppendResponse(c.w.buf[:0], &res, c.w.date())

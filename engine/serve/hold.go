@@ -67,6 +67,7 @@ func (c *Conn) resume() {
 		c.w.loop.Later(c.resume)
 		return
 	}
+	defer c.pace()
 	if c.held == nil {
 		c.feedHTTP(nil)
 		return

@@ -133,6 +133,7 @@ func (z *inflater) resume() {
 		return
 	}
 	defer z.x.conn.contain()
+	defer z.x.conn.pace()
 	z.paused, z.w.inflateWork = false, 0
 	z.run()
 }

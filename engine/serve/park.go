@@ -9,9 +9,8 @@ import (
 // parkedPiece is how much of a parked body its handler gets in one turn.
 const parkedPiece = 64 << 10
 
-// parked is a request that waits for its handler. The transport cannot stop
-// reading, so the body queues here until the handler has caught up. Owned by the
-// loop.
+// parked is a request that waits for its handler. What is read of its body
+// before the transport pauses queues here. Owned by the loop.
 type parked struct {
 	head   *http1.Head
 	budget *Budget
@@ -91,6 +90,7 @@ func (x *Exchange) unpark(next Handler) {
 		c.feedSocket(frames)
 	}
 	c.resume()
+	c.pace()
 }
 
 func (x *Exchange) replayPiece() {

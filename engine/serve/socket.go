@@ -35,6 +35,7 @@ type socket struct {
 	mode       deflate.Mode // of the output
 	deflate    bool         // the peer may send compressed messages
 	holding    bool
+	wasPaused  bool // see Peer.WasPaused
 	resuming   bool // resumeBacklog is scheduled
 	closing    bool // our Close frame is out or owed
 	peerClosed bool // the peer's Close has come
@@ -65,8 +66,14 @@ func (p *Peer) SetLimit(bytes int64) {
 }
 
 // LastHeard returns when input last arrived, including held input, rounded up
-// to loop.WheelTick. WebSocket only.
-func (p *Peer) LastHeard() time.Time { return p.c.w.timeOf(p.c.socket.heardAt) }
+// to loop.WheelTick. A peer counts as heard while reading is paused. WebSocket
+// only.
+func (p *Peer) LastHeard() time.Time {
+	if p.c.paused() {
+		return p.Now()
+	}
+	return p.c.w.timeOf(p.c.socket.heardAt)
+}
 
 // takeHeld removes and returns the held input.
 func (s *socket) takeHeld() []byte {
@@ -94,8 +101,9 @@ func (s *socket) hold(p []byte, given bool) {
 	s.input.held = append(s.input.held, p...)
 }
 
-// Hold pauses message delivery until Release. Input is buffered meanwhile, up
-// to a quarter of the budget (R46). WebSocket only.
+// Hold pauses message delivery until Release. Reading pauses too (R730). If the
+// transport cannot pause, input is buffered up to a quarter of the budget (R46).
+// WebSocket only.
 func (p *Peer) Hold() {
 	if s := p.c.socket; s != nil && !p.gone {
 		s.holding = true
@@ -259,6 +267,7 @@ func (c *Conn) dropReader() {
 // chargeSocket adjusts the socket's budget reservation to the input it holds
 // (R46).
 func (c *Conn) chargeSocket() {
+	defer c.pace()
 	s := c.socket
 	var held, part, taken int64
 	if s.input != nil {

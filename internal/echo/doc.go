@@ -17,8 +17,7 @@
 // Invariants:
 //
 //   - ECHO-1: at most OwedBytes plus one message is queued for a peer. Beyond
-//     that its input is held until it has read everything. Held input above a
-//     quarter of the budget closes it with 1013.
+//     that reading pauses until it has read everything.
 //   - ECHO-2: the unfinished messages and held input of all peers fit in the
 //     budget, max(64 MiB, 16 times the message limit).
 //   - ECHO-3: a peer that reads none of its pending output for 90 s is closed.

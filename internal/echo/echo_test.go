@@ -201,48 +201,30 @@ func TestLateReader(t *testing.T) {
 	wantClose(t, w, 1000)
 }
 
-// TestNeverReads: a peer that sends and never reads is closed with 1013 once a
-// quarter of the budget waits, and disturbs no other (ECHO-1, ECHO-2). What it is told
-// comes at a frame boundary.
-func TestNeverReads(t *testing.T) {
+// TestSenderIsHeldBack: a peer that sends without reading is held back, loses nothing
+// and disturbs no other (ECHO-1, ECHO-2).
+func TestSenderIsHeldBack(t *testing.T) {
 	s := start(t, 1<<20) // a budget of 64 MiB
-	w := dial(t, s, relaytest.WSOptions{RecvBytes: 16 << 10})
+	w := dial(t, s, relaytest.WSOptions{})
 	other := dial(t, s, relaytest.WSOptions{})
-	frame := relaytest.Frame{Opcode: relaytest.OpBinary, Payload: bytes.Repeat([]byte("n"), 256<<10)}.Bytes()
-	for range 4 * minBudget / 4 / len(frame) { // four times what may wait
-		if held := s.HeldBytes(); held > minBudget/4 {
-			t.Fatalf("%d bytes wait, more than a quarter of the budget", held)
+	payload := bytes.Repeat([]byte("n"), 256<<10)
+	frame := relaytest.Frame{Opcode: relaytest.OpBinary, Payload: payload}.Bytes()
+	count := minBudget / 2 / len(frame) // twice what could be buffered
+	go func() {
+		for range count {
+			_ = w.Send(frame) // a failure shows as a missing echo
 		}
-		if err := w.Send(frame); err != nil {
-			break // reset, by its own fault
-		}
-	}
+	}()
+	await(t, "input waits", func() bool { return s.HeldBytes() > 0 })
 	if err := other.SendText("still here"); err != nil {
 		t.Fatal(err)
 	}
 	wantMessage(t, other, relaytest.OpText, "still here")
-	if err := other.SendClose(1000, ""); err != nil {
-		t.Fatal(err)
-	}
-	wantClose(t, other, 1000)
-	await(t, "the waiting input is given up", func() bool { return s.HeldBytes() == 0 })
-	for {
-		m, err := w.Next(patience)
-		if err != nil {
-			// It did not read within the 5 s that it had: the reset may come
-			// before what the kernel still had for it.
-			t.Logf("cut: %v", err)
-			break
+	for range count {
+		if held := s.HeldBytes(); held > 1<<20 {
+			t.Fatalf("%d bytes of input are buffered", held)
 		}
-		if m.Opcode == relaytest.OpClose {
-			if m.Code != 1013 {
-				t.Errorf("close %d, want 1013", m.Code)
-			}
-			break
-		}
-		if len(m.Data) != 256<<10 {
-			t.Fatalf("an echo of %d octets", len(m.Data))
-		}
+		wantMessage(t, w, relaytest.OpBinary, string(payload))
 	}
 }
 

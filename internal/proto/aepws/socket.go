@@ -198,11 +198,14 @@ func (k *socket) OnTimer() {
 		k.finishLeaving()
 		return
 	}
-	if k.holding {
+	if k.conn.WasPaused() || k.holding {
 		k.step(&input{kind: inPong}) // the held input may contain one
 	}
 	k.step(&input{kind: inTick})
 }
+
+// AnswersPending implements serve.PendingHandler.
+func (k *socket) AnswersPending() bool { return k.pending > 0 || len(k.answers) > 0 }
 
 // OnDrained implements serve.StreamHandler.
 func (k *socket) OnDrained() {

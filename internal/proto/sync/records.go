@@ -13,10 +13,10 @@ import (
 
 var errPanicked = errors.New("sync: spool: the write panicked")
 
-// held buffers the envelopes of a push as records: in memory up to memoryBytes,
-// then in a spool file. The connection cannot be paused, so records that wait
-// for the disk stay in memory too. They count against both the relay's budget
-// and the spool quota.
+// recordBuffer buffers a push's envelopes: in memory up to memoryBytes,
+// then in a spool file. Reading pauses while a piece waits behind a write.
+// Records on their way to the disk count against both the relay's budget and the
+// spool quota.
 //
 // Owned by the loop, except for the file: it belongs to the running job while
 // writing is set, and to the store's writer while that reads it.
@@ -69,6 +69,7 @@ func (rb *recordBuffer) add(e *syncwire.Envelope) error {
 
 // write starts a job that writes the queued pieces, unless one is running.
 func (rb *recordBuffer) write() error {
+	rb.in.x.PauseBody(rb.writing && len(rb.waiting) > 0)
 	if rb.writing || len(rb.waiting) == 0 {
 		return nil
 	}
@@ -109,6 +110,9 @@ func (rb *recordBuffer) wrote(pieces [][]byte, err error) {
 // drop discards all records. The file is closed after any write in progress.
 func (rb *recordBuffer) drop() {
 	rb.dropped = true
+	if len(rb.waiting) > 0 {
+		rb.in.x.PauseBody(false)
+	}
 	rb.memory, rb.tail, rb.waiting = nil, nil, nil
 	rb.in.give(rb.in.taken)
 	if !rb.writing {

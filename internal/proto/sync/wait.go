@@ -44,7 +44,7 @@ func (s *Surface) wait(rq *request) {
 		return
 	}
 	wt := &waiter{s: s, x: rq.x, w: s.worker(rq.x), auth: q.Auth, after: q.After, limit: int32(q.Limit)}
-	wt.timer.Fire = wt.onTimeout
+	wt.timer.Fire = wt.EndWait
 	if wt.late = patience <= 0; !wt.late {
 		wt.w.Loop().Schedule(&wt.timer, rq.x.Now().Add(patience))
 	}
@@ -114,8 +114,9 @@ func (wt *waiter) onEmptyPage() {
 	}
 }
 
-// onTimeout ends the wait with 204, unless a read is pending.
-func (wt *waiter) onTimeout() {
+// EndWait implements serve.LongPoll and is also the timeout. It answers 204,
+// unless a read is pending.
+func (wt *waiter) EndWait() {
 	wt.late = true
 	if wt.s.waits.cancelSleep(wt) {
 		wt.answerNothing()

@@ -1,0 +1,64 @@
+package serve
+
+import "github.com/sluice-relay/sluice/engine/loop"
+
+// PendingHandler is a SocketHandler that answers messages later without holding
+// its input.
+type PendingHandler interface {
+	// AnswersPending reports whether a message is still unanswered, which keeps a
+	// half-closed connection open.
+	AnswersPending() bool
+}
+
+// LongPoll is a Body that delays its answer on purpose.
+type LongPoll interface {
+	// EndWait asks for a prompt answer, because the client has half-closed or left;
+	// TCP does not say which. It may be called repeatedly.
+	EndWait()
+}
+
+// OnInputEnd implements loop.HalfCloseHandler: the connection stays open until
+// its input is answered (R732). A timer checks for that, so that the paths that
+// write, such as a fan-out pass, need not.
+func (c *Conn) OnInputEnd() (keepOpen bool) {
+	if c.endLongPoll(); !c.answering() {
+		return false
+	}
+	l, check := c.w.loop, new(loop.Timer)
+	check.Fire = func() {
+		defer c.contain()
+		if c.endLongPoll(); c.answering() {
+			l.Schedule(check, l.Now().Add(loop.WheelTick))
+		} else {
+			c.close()
+		}
+	}
+	l.Schedule(check, l.Now())
+	return true
+}
+
+func (c *Conn) endLongPoll() {
+	if c.x != nil {
+		if poll, ok := c.x.body.(LongPoll); ok {
+			poll.EndWait()
+		}
+	}
+}
+
+// answering reports whether complete input is unanswered, or an answer unsent.
+func (c *Conn) answering() bool {
+	switch {
+	case c.out.Dead() || c.phase > phaseFlush:
+		return false
+	case c.phase == phaseStream:
+		return c.peer != nil && c.peer.member.Finite()
+	case c.owed() > 0:
+		return true
+	case c.phase == phaseHTTP:
+		return c.blocked() || c.held != nil
+	case c.socket == nil || c.peer == nil:
+		return false
+	}
+	h, ok := c.peer.handler.(PendingHandler)
+	return c.socket.holding || c.socket.hasBacklog() || ok && h.AnswersPending()
+}
