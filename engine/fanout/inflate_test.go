@@ -6,10 +6,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 
-	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/simloop"
 )
@@ -19,7 +19,8 @@ import (
 // history, so one in the wrong place yields wrong text.
 const (
 	packetHead    = 5
-	storeOverhead = packetHead + 10
+	storeOverhead = packetHead + 5
+	finalBlock    = "\x01\x00\x00\xff\xff"
 )
 
 func appendPacket(dst, blocks []byte) []byte {
@@ -55,7 +56,12 @@ func (streamEncoder) Compress(dst, text []byte, _ []uint32) []byte {
 }
 
 func (streamEncoder) Store(dst, text []byte) []byte {
-	return appendPacket(dst, deflate.AppendStored(nil, text))
+	var blocks []byte
+	for part := range slices.Chunk(text, 1<<16-1) {
+		n := len(part)
+		blocks = append(append(blocks, 0, byte(n), byte(n>>8), ^byte(n), ^byte(n>>8)), part...)
+	}
+	return appendPacket(dst, blocks)
 }
 
 // Sum is a polynomial hash, which depends on the order of the text.
@@ -101,7 +107,7 @@ func inflate(c fanout.Coding, wire []byte, limit int) (text, rest []byte, err er
 		if n > len(wire) {
 			break
 		}
-		_ = r.(flate.Resetter).Reset(strings.NewReader(string(wire[packetHead:n])+deflate.FinalBlock), history)
+		_ = r.(flate.Resetter).Reset(strings.NewReader(string(wire[packetHead:n])+finalBlock), history)
 		part, err := io.ReadAll(r)
 		if err != nil {
 			return nil, nil, err
