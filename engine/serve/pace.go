@@ -25,6 +25,28 @@ type opening struct {
 	next Handler
 }
 
+// Pace lets next serve a request for a stream or WebSocket: at once, or, if many
+// arrive together, in a later turn and in order of arrival. Other requests then
+// pass the herd, and its first consumers catch up before the last are greeted.
+//
+// It is called inside Handler.Serve in place of any other method. next must not
+// call Park or Pace.
+func (x *Exchange) Pace(next Handler) {
+	w := x.conn.w
+	o := &w.openings
+	if x.length != 0 || !o.mustWait(w.loop.Turns()) {
+		next.Serve(x)
+		return
+	}
+	if !o.draining { // added now, so that it comes after the deliveries
+		o.draining = true
+		w.loop.AddDrainer(o)
+	}
+	x.kept, x.parked = true, &parked{head: x.Head.Clone()}
+	o.queue = append(o.queue, opening{x, next})
+	w.loop.Ring()
+}
+
 // mustWait counts a request and reports whether it has to join the queue.
 func (o *openings) mustWait(turn int64) bool {
 	if len(o.queue) > 0 {

@@ -155,6 +155,7 @@ type Worker struct {
 
 	spareCoalescer *coalescer // nil while it is in use
 	yielded        *yielded   // nil until the first yield
+	openings       openings   // see Exchange.Pace
 	// inflateWork counts towards inflateShare. The requests that are pipelined
 	// in one read have one share together.
 	inflateWork int

@@ -31,7 +31,8 @@ type handlerFunc func(*serve.Exchange)
 // Serve implements serve.Handler.
 func (f handlerFunc) Serve(x *serve.Exchange) { f(x) }
 
-// serve passes a request to next, at once or after the check.
+// serve passes a request to next, at once or after the check. Consumers that
+// need no check are paced instead.
 func (v verifier) serve(x *serve.Exchange, next serve.Handler) {
 	if v.auth.HasIssuers() {
 		header, _ := x.Head.Authorization()
@@ -44,6 +45,10 @@ func (v verifier) serve(x *serve.Exchange, next serve.Handler) {
 			v.verifyAll(client, tokens, x.Park(next, bodies))
 			return
 		}
+	}
+	if x.Head.IsWebSocketUpgrade() || string(x.Head.Path) == "/stream" {
+		x.Pace(next)
+		return
 	}
 	next.Serve(x)
 }
