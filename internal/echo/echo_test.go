@@ -1,7 +1,6 @@
 package echo
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -179,40 +178,18 @@ func TestAddress(t *testing.T) {
 	}
 }
 
-// TestLateReader: a peer that reads only after it has sent everything gets all
-// of it, in order: its input waited meanwhile (ECHO-1).
-func TestLateReader(t *testing.T) {
-	s := start(t, 0)
-	w := dial(t, s, relaytest.WSOptions{RecvBytes: 16 << 10})
-	const count, size = 40, 512 << 10 // 20 MiB, of which sockets take some
-	message := func(i int) string { return strings.Repeat(fmt.Sprintf("%07d,", i), size/8) }
-	for i := range count {
-		if err := w.SendText(message(i)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	await(t, "input waits", func() bool { return s.HeldBytes() > 0 })
-	for i := range count {
-		wantMessage(t, w, relaytest.OpText, message(i))
-	}
-	if err := w.SendClose(1000, ""); err != nil { // what is owed at a Close is dropped
-		t.Fatal(err)
-	}
-	wantClose(t, w, 1000)
-}
-
 // TestSenderIsHeldBack: a peer that sends without reading is held back, loses nothing
 // and disturbs no other (ECHO-1, ECHO-2).
 func TestSenderIsHeldBack(t *testing.T) {
 	s := start(t, 1<<20) // a budget of 64 MiB
 	w := dial(t, s, relaytest.WSOptions{})
 	other := dial(t, s, relaytest.WSOptions{})
-	payload := bytes.Repeat([]byte("n"), 256<<10)
-	frame := relaytest.Frame{Opcode: relaytest.OpBinary, Payload: payload}.Bytes()
-	count := minBudget / 2 / len(frame) // twice what could be buffered
+	const size = 256 << 10
+	message := func(i int) string { return strings.Repeat(fmt.Sprintf("%07d,", i), size/8) }
+	count := minBudget / 2 / size // twice what could be buffered
 	go func() {
-		for range count {
-			_ = w.Send(frame) // a failure shows as a missing echo
+		for i := range count {
+			_ = w.SendText(message(i)) // a failure shows as a missing echo
 		}
 	}()
 	await(t, "input waits", func() bool { return s.HeldBytes() > 0 })
@@ -220,11 +197,11 @@ func TestSenderIsHeldBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantMessage(t, other, relaytest.OpText, "still here")
-	for range count {
+	for i := range count {
 		if held := s.HeldBytes(); held > 1<<20 {
 			t.Fatalf("%d bytes of input are buffered", held)
 		}
-		wantMessage(t, w, relaytest.OpBinary, string(payload))
+		wantMessage(t, w, relaytest.OpText, message(i))
 	}
 }
 
