@@ -20,7 +20,7 @@ const (
 	lineBytes = 1 << 20
 )
 
-// Script is a running Node program. Owned by the test.
+// Script is a running program. Owned by the test.
 type Script struct {
 	t     testing.TB
 	name  string
@@ -33,8 +33,12 @@ type Script struct {
 // ends.
 func Run(t testing.TB, modules string, argument any, files ...string) *Script {
 	t.Helper()
-	script := files[0]
-	cmd := command(t, modules, argument, files)
+	return Start(t, files[0], command(t, modules, argument, files))
+}
+
+// Start is Run for a script in any language, which cmd runs.
+func Start(t testing.TB, script string, cmd *exec.Cmd) *Script {
+	t.Helper()
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	stdout, err := cmd.StdoutPipe()

@@ -1,7 +1,7 @@
 // A page that a test controls (page_test.go). It polls its server for commands
 // and posts what it sees. It never reconnects a stream: that is EventSource's job.
 
-/** @typedef {{id: number, action: "listen" | "fetch" | "roster" | "close", url: string, headers?: Record<string, string>}} Command */
+/** @typedef {{id: number, action: "listen" | "fetch" | "roster" | "follow" | "close", url: string, headers?: Record<string, string>}} Command */
 /** @typedef {{id: number, kind: string, data?: string, lastEventId?: string, status?: number}} Report */
 
 /** @type {Map<number, EventSource>} */
@@ -56,11 +56,29 @@ function roster({ id, url }) {
 	socket.onerror = () => report({ id, kind: "blocked" });
 }
 
+/**
+ * Follows all events on a WebSocket, which must be compressed.
+ * @param {Command} command
+ */
+function follow({ id, url }) {
+	const socket = new WebSocket(url);
+	socket.onopen = () => {
+		if (!socket.extensions.includes("permessage-deflate")) report({ id, kind: "not-compressed" });
+		socket.send(JSON.stringify({ type: "hello", versions: ["0.1"], role: "consumer" }));
+		socket.send(JSON.stringify({ type: "subscribe", id: "s", from: "all" }));
+	};
+	socket.onmessage = ({ data }) => {
+		if (JSON.parse(data).type === "progress.status") report({ id, kind: "progress.status", data });
+	};
+	socket.onclose = ({ code }) => report({ id, kind: code === 1001 ? "ended" : `closed with ${code}` });
+}
+
 for (;;) {
 	/** @type {Command} */
 	const command = await (await fetch("commands", { method: "POST" })).json();
 	if (command.action === "listen") listen(command);
 	else if (command.action === "fetch") get(command);
 	else if (command.action === "roster") roster(command);
+	else if (command.action === "follow") follow(command);
 	else sources.get(command.id)?.close();
 }
