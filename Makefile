@@ -284,7 +284,7 @@ test-clients: ## run public clients and a browser against the relay (needs Node,
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/nodetest ./internal/firehoseinterop ./internal/aepwsinterop
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		$(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/deploytest
+		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/deploytest
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 
