@@ -26,8 +26,9 @@ type unit struct {
 	sum          Sum
 }
 
-// autoMembers is the smallest group that CompressAuto compresses for. Compressing
-// an event costs as much as one or two writes, so it adds some 5 % to 32 of them.
+// autoMembers is the smallest group that CompressAuto compresses for. At this size
+// compression adds about 15 % of CPU time for single events and 65 % for bursts;
+// at a quarter of it, bursts cost 2.5 times as much ("sluicebench compress").
 const autoMembers = 32
 
 // MinMembers returns how many recipients on one loop must share a frame for it to
