@@ -132,7 +132,7 @@ const cases = {
     /** @type {[string, number[], number][]} */
     const faults = [
       ['unmasked', [0x81, 0x01, 0x61], 1002],
-      ['reserved bit', [0xc1, 0x80, 0, 0, 0, 0], 1002],
+      ['reserved bit', [0xa1, 0x80, 0, 0, 0, 0], 1002],
       ['reserved opcode', [0x83, 0x80, 0, 0, 0, 0], 1002],
       ['not UTF-8', [0x81, 0x81, 0, 0, 0, 0, 0xff], 1007],
       ['too big', [0x82, 0xff, 0x7f, 0, 0, 0, 0, 0, 0, 0], 1009],

@@ -1,0 +1,66 @@
+package relay_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/deflate"
+	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/internal/relaytest"
+)
+
+// Covers R700, R702.
+func TestCompressSettingDecidesNegotiation(t *testing.T) {
+	t.Parallel()
+	hello := helloBoth + strings.Repeat(" ", 1000)
+	frame := compressedText(hello)
+	for setting, want := range map[string]string{"auto": "permessage-deflate; client_no_context_takeover", "off": ""} {
+		t.Run(setting, func(t *testing.T) {
+			f := startRelay(t, map[string]string{"SLUICE_COMPRESS": setting})
+			w := f.dial(t, relaytest.WSOptions{Headers: []string{"Sec-WebSocket-Extensions: permessage-deflate"}})
+			if got := w.Response.Header.Get("Sec-WebSocket-Extensions"); got != want {
+				t.Fatalf("extensions %q, want %q", got, want)
+			}
+			if err := w.SendFrame(frame); err != nil {
+				t.Fatal(err)
+			}
+			if want == "" {
+				w.closes(1002)
+				return
+			}
+			w.frame("hello")
+			s, err := f.relay.Snapshot(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if saved := int64(len(hello) - len(frame.Payload)); s.SavedReceivedBytes != saved {
+				t.Errorf("saved %d bytes, want %d", s.SavedReceivedBytes, saved)
+			}
+		})
+	}
+}
+
+// Covers R703.
+func TestCompressedInputSurvivesDisconnect(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, nil)
+	consumer := f.socket(t, "")
+	consumer.subscribe(`{"type":"subscribe","id":"all"}`)
+	w := f.socketWith(t, "", relaytest.WSOptions{Headers: []string{"Sec-WebSocket-Extensions: permessage-deflate"}})
+	const event = `{"aep":"0.1","id":"last","type":"agent.presence","time":"2026-01-01T00:00:00Z","source":"aep://h/agent/a","agent":"a"}`
+	// More than is inflated for a lost connection, with little input behind it.
+	input := compressedText("{}" + strings.Repeat(" ", 12<<20)).Bytes()
+	if err := w.Send(append(input, compressedText(event).Bytes()...)); err != nil {
+		t.Fatal(err)
+	}
+	_ = w.Close()
+	if got := consumer.text(); !strings.Contains(got, `"id":"last"`) {
+		t.Errorf("got %s", got)
+	}
+}
+
+func compressedText(text string) relaytest.Frame {
+	frame, _ := new(deflate.Compressor).AppendFrames(nil, nil, wsframe.AppendText(nil, []byte(text)))
+	_, payload, _ := wsframe.Cut(frame)
+	return relaytest.Frame{Opcode: 1, RSV: 4, Payload: payload}
+}
