@@ -14,18 +14,16 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// wakeRig has a Waker, and on each loop i one consumer of the session s<i>.
+// wakeRig has, on each loop i, one consumer of the session s<i>.
 type wakeRig struct {
 	*simloop.Engine
 	t      *testing.T
-	waker  *fanout.Waker
 	conns  []*counting
 	hashed int
 }
 
 func newWakeRig(t *testing.T, cfg simloop.Config) *wakeRig {
 	r := &wakeRig{Engine: simloop.New(cfg), t: t}
-	r.waker = fanout.NewWaker(r.Sets)
 	for i, set := range r.Sets {
 		r.conns = append(r.conns, new(counting))
 		r.conns[i].open(set)
@@ -62,7 +60,7 @@ func (r *wakeRig) publish(session string, attrs ...string) (woken []int) {
 		e.Event = hashCounter{ev, &r.hashed}
 	}
 	r.Log.Append(e)
-	r.waker.Ring()
+	r.Waker.Ring()
 	for i, l := range r.Loops {
 		if l.Busy() {
 			woken = append(woken, i)
@@ -154,7 +152,7 @@ func TestEventRoutedWhileAGroupFormsIsDelivered(t *testing.T) {
 	sub := subscription(t, "own", "session:new")
 	sub.Selector = hookSelector{sub.Selector, func() {
 		r.Log.Append((&simloop.Event{Session: "new", Name: "e"}).Entry())
-		r.waker.Ring()
+		r.Waker.Ring()
 	}}
 	r.conns[0].Member.Subscribe(sub, fanout.Plan{}, nil)
 	if settle(t, r.Engine); r.conns[0].seen.Load() != 1 {

@@ -45,6 +45,7 @@ type Engine struct {
 	Clock   *Clock
 	Log     *stream.Log
 	Buffers *session.Buffers
+	Waker   *fanout.Waker
 	Loops   []*Loop
 	Sets    []*fanout.Set // of the loop with the same index
 	Conns   []*Conn       // in the order in which they were made
@@ -60,10 +61,11 @@ func New(cfg Config) *Engine {
 		e.Loops = append(e.Loops, l)
 		e.Sets = append(e.Sets, fanout.NewSet(l.Loop, e.Log, e.Buffers, cfg.Limits))
 	}
+	e.Waker = fanout.NewWaker(e.Sets)
 	return e
 }
 
-// Append ingests ev and rings the loops that follow the log. An unnamed event
+// Append ingests ev and rings the loops that may select it. An unnamed event
 // is named after its position, such as e7.
 func (e *Engine) Append(ev *Event) *stream.Entry {
 	if ev.Name == "" {
@@ -71,11 +73,7 @@ func (e *Engine) Append(ev *Event) *stream.Entry {
 	}
 	entry := ev.Entry()
 	e.Buffers.Put(entry, ev.Key())
-	for i, s := range e.Sets {
-		if s.Active() {
-			e.Loops[i].Ring()
-		}
-	}
+	e.Waker.Ring()
 	return entry
 }
 
