@@ -131,7 +131,7 @@ func (s *Server) admit(nc net.Conn) {
 	s.registering <- registration{c, result} // bounds pending registrations
 }
 
-// acceptFirst makes a loop yield its processor once a turn while connections
+// acceptFirst makes a loop yield its processor in each turn while connections
 // are being registered. Busy loops occupy all processors, so each of the
 // goroutines that a new connection passes through would otherwise wait 10 ms
 // for the runtime to preempt one.
@@ -139,7 +139,10 @@ type acceptFirst struct{ srv *Server }
 
 // Drain implements loop.Drainer.
 func (a acceptFirst) Drain(time.Time) (more bool) {
-	if len(a.srv.registering) > 0 {
+	// The runtime resumes a goroutine that yielded after 61 others at the latest,
+	// which is enough for about 15 connections.
+	const yields = 8
+	for i := 0; i < yields && len(a.srv.registering) > 0; i++ {
 		runtime.Gosched()
 	}
 	return false
