@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -17,13 +18,14 @@ type ProberOutcome struct {
 }
 
 // Prober polls a path, such as /healthz while a herd connects, over a new
-// connection each time. It is open-loop: a delayed probe's latency counts from
-// its scheduled time.
+// connection each time. It is open-loop: no probe waits for an earlier one, and
+// latency counts from the scheduled time. The timeout bounds how many overlap.
 type Prober struct {
 	addr, path        string
 	interval, timeout time.Duration
 	stop, done        chan struct{}
-	outcome           ProberOutcome // owned by the goroutine until done
+	mu                sync.Mutex
+	outcome           ProberOutcome // guarded by mu until done
 }
 
 // StartProber begins to GET path from addr (HOST:PORT) every interval, each
@@ -38,7 +40,7 @@ func StartProber(addr, path string, interval, timeout time.Duration) *Prober {
 	return p
 }
 
-// Stop ends the prober, waits for a probe in progress, and returns what was
+// Stop ends the prober, waits for probes in progress, and returns what was
 // found. Call it once.
 func (p *Prober) Stop() ProberOutcome {
 	close(p.stop)
@@ -48,19 +50,27 @@ func (p *Prober) Stop() ProberOutcome {
 
 func (p *Prober) probeAll() {
 	defer close(p.done)
+	var probes sync.WaitGroup
+	defer probes.Wait()
 	for intended := time.Now(); ; intended = intended.Add(p.interval) {
 		select {
 		case <-p.stop:
 			return
 		case <-time.After(time.Until(intended)):
 		}
-		if err := p.probe(); err != nil {
-			p.outcome.Failed++
-			p.outcome.Err = err
-			continue
-		}
-		p.outcome.Latency.Record(time.Since(intended))
+		probes.Go(func() { p.record(intended, p.probe()) })
 	}
+}
+
+func (p *Prober) record(intended time.Time, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil {
+		p.outcome.Failed++
+		p.outcome.Err = err
+		return
+	}
+	p.outcome.Latency.Record(time.Since(intended))
 }
 
 func (p *Prober) probe() error {
