@@ -31,14 +31,24 @@ type unit struct {
 // at a quarter of it, bursts cost 2.5 times as much ("sluicebench compress").
 const autoMembers = 32
 
-// MinMembers returns how many recipients on one loop must share a frame for it to
-// be compressed.
+// MinMembers returns how many recipients must share a frame for it to be
+// compressed.
 func (c Compress) MinMembers() int {
 	return [...]int{CompressOff: math.MaxInt, CompressAuto: autoMembers, CompressOn: 1}[c]
 }
 
 // pays reports whether to compress for so many recipients. c may be nil.
 func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMembers }
+
+// chooseCompression decides how the pass encodes g's batch. A group that is too
+// small to pay for a batch of its own can share single events with its equals on
+// other loops. Connections are spread evenly, so their number is estimated from
+// g's. One member is left out, because even a unique subscription has one.
+func (s *Set) chooseCompression(g *Group) {
+	members := len(g.members) - g.holes
+	g.compress = g.coding.pays(members + (members-1)*s.others)
+	g.singly = g.compress && !g.coding.pays(members)
+}
 
 // encodes reports whether frames need encoding. c may be nil.
 func (c *Coding) encodes(compress bool) bool {
@@ -67,6 +77,9 @@ func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
 	b, c := g.batch, g.coding
 	for len(b.ends) < len(b.recs) {
 		recs := b.recs[len(b.ends):]
+		if g.singly {
+			recs = recs[:1]
+		}
 		n, size := c.nextUnit(recs)
 		form := g.subs[recs[0].sub].Form
 		text := recs[0].entry.Frame(form)

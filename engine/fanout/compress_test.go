@@ -108,6 +108,33 @@ func TestAutoCompressesOnlyForLargeGroups(t *testing.T) {
 }
 
 // Covers R710.
+func TestAutoCompressesOnceForSmallGroupsOnManyLoops(t *testing.T) {
+	const loops = 32
+	for _, coding := range []fanout.Coding{inBatches, asStream} {
+		coding.MinMembers = fanout.CompressAuto.MinMembers()
+		e := simloop.New(simloop.Config{Loops: loops})
+		conns := codedGroup(t, e, 0, 1, coding)
+		text := burst(e, 1, 200)
+		settle(t, e)
+		wantCompressed(t, e, 0)
+		for loop := range loops {
+			conns = append(conns, codedGroup(t, e, loop, 2, coding)...)
+		}
+		for _, n := range []int{1, 5} {
+			text = append(text, burst(e, n, 200)...)
+			settle(t, e)
+		}
+		wantCompressed(t, e, 6)
+		for _, c := range conns {
+			wantText(t, c, text)
+			if c.Socket.Written >= int64(len(text)) {
+				t.Fatalf("%d bytes were sent as %d", len(text), c.Socket.Written)
+			}
+		}
+	}
+}
+
+// Covers R710.
 func TestOnCompressesReplayButNoHugeEvent(t *testing.T) {
 	for _, coding := range []fanout.Coding{inBatches, asStream} {
 		coding.MinMembers = fanout.CompressOn.MinMembers()

@@ -38,6 +38,9 @@
 // else uncompressed frames. Other frames are never compressed, so they may go
 // inside a unit; with a StreamEncoder they are stored between units instead.
 //
+// A group below Coding.MinMembers gets units of one frame if all loops together
+// are likely to have that many such members.
+//
 // Doorbell: a set becomes active before it reads H, and the loop clears its
 // pending flag before it reads the log's next position. So an append that is not
 // in the replay sees the set active and rings.

@@ -29,6 +29,7 @@ type Group struct {
 	size     int
 	done     bool
 	compress bool
+	singly   bool // compress each event on its own, once for all loops
 
 	// recent caches the latest batches built for lagging members.
 	recent   [8]*Batch

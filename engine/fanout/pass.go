@@ -163,7 +163,7 @@ func (s *Set) serveGroup(g *Group, deadline time.Time) (served bool) {
 	defer s.contain(g, &served)
 	b := g.batch
 	if b.refs == 0 {
-		g.compress = g.coding.pays(len(g.members) - g.holes)
+		s.chooseCompression(g)
 		g.build()
 		b.refs++ // the pass's own reference
 	}

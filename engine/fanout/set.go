@@ -77,6 +77,7 @@ type Set struct {
 	lp      *loop.Loop
 	router  *router // nil without a Waker
 	bit     uint64  // of this set in the router's masks
+	others  int     // how many other sets share the Waker
 
 	// Owned by the loop.
 	groups  map[string]*Group

@@ -15,6 +15,9 @@ type Waker struct{ routers []*router }
 // NewWaker returns the waker of sets, which share one log. Call it once, before
 // they have subscriptions.
 func NewWaker(sets []*Set) *Waker {
+	for _, s := range sets {
+		s.others = len(sets) - 1
+	}
 	w := new(Waker)
 	for some := range slices.Chunk(slices.Clone(sets), routerSets) {
 		w.routers = append(w.routers, newRouter(some))
