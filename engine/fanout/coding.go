@@ -110,6 +110,9 @@ func (o *Output) appendText(b *Batch, frame []byte) {
 	}
 }
 
+// EncodesStream reports whether the output has a StreamEncoder.
+func (o *Output) EncodesStream() bool { return o.streams }
+
 // EndCoding makes the output send frames unchanged again. Its member must
 // deliver nothing more. With a StreamEncoder it returns the checksum and size of
 // all text that is written or owed, for the stream's trailer.

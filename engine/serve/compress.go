@@ -21,7 +21,7 @@ func (p *Peer) Compression() deflate.Mode {
 	if s := p.c.socket; s != nil {
 		return s.mode
 	}
-	if p.gzip {
+	if p.c.out.EncodesStream() {
 		return deflate.Gzip
 	}
 	return deflate.None
@@ -32,7 +32,7 @@ func (p *Peer) Compression() deflate.Mode {
 func (x *Exchange) StreamGzip(fields []http1.Field, h StreamHandler, finite bool, begin func(*Peer) []byte) *Peer {
 	var first []byte
 	p := x.Stream(fields, h, finite, func(p *Peer) []byte {
-		p.gzip = true
+		p.chunked = false // the output makes the chunks
 		first = begin(p)
 		return gzipHeader
 	})
@@ -45,8 +45,9 @@ func (x *Exchange) StreamGzip(fields []http1.Field, h StreamHandler, finite bool
 
 var gzipHeader = http1.AppendChunk(nil, []byte(deflate.GzipHeader))
 
-// endGzip queues the trailer. Later output is sent as it is.
+// endGzip queues the trailer and the last chunk. Later output is sent as it is.
 func (p *Peer) endGzip() {
 	crc, size := p.c.out.EndCoding()
-	p.c.out.Send(http1.AppendChunk(nil, deflate.AppendEnd(nil, deflate.Sum{CRC: crc, Size: size})))
+	end := http1.AppendChunk(nil, deflate.AppendEnd(nil, deflate.Sum{CRC: crc, Size: size}))
+	p.c.out.Send(append(end, lastChunk...))
 }

@@ -72,8 +72,7 @@ type LimitHandler interface {
 type Peer struct {
 	c         *Conn
 	handler   StreamHandler
-	chunked   bool // SSE over HTTP/1.1
-	gzip      bool // the output compresses and chunks what it is given
+	chunked   bool // SSE over HTTP/1.1, without gzip
 	keepAlive bool // the connection serves requests after the stream
 	drain     bool // NotifyDrained was called
 	gone      bool
@@ -104,7 +103,7 @@ func (p *Peer) RemoteAddr() netip.AddrPort { return p.c.tr.RemoteAddr() }
 
 // Chunked reports whether the frames of an SSE stream must be HTTP chunks. Those
 // of a gzip stream are bare text.
-func (p *Peer) Chunked() bool { return p.chunked && !p.gzip }
+func (p *Peer) Chunked() bool { return p.chunked }
 
 // Gone reports whether OnClose was called.
 func (p *Peer) Gone() bool { return p.gone }
@@ -241,10 +240,9 @@ func (p *Peer) EndStream() {
 		return
 	}
 	c := p.c
-	if p.gzip {
+	if c.out.EncodesStream() {
 		p.endGzip()
-	}
-	if p.chunked {
+	} else if p.chunked {
 		c.out.Send(lastChunk)
 	}
 	c.peer = nil
