@@ -138,7 +138,7 @@ func (a *audience) grow(size int) (float64, error) {
 		}
 		a.counters = append(a.counters, c)
 	}
-	if _, err := a.deliver(1); err != nil { // include what the first event allocates
+	if _, err := a.deliver(1); err != nil { // include what events allocate, such as the loops' compressors
 		return 0, err
 	}
 	after, err := a.heap()
@@ -150,6 +150,22 @@ func (a *audience) heap() (float64, error) {
 		return 0, err
 	}
 	return a.relay.Metric("go_memstats_heap_alloc_bytes")
+}
+
+// keepAlive sends a pong on each WebSocket that does not answer pings.
+func (a *audience) keepAlive() error {
+	pong := []byte("\x8a\x80\x00\x00\x00\x00")
+	sockets := []net.Conn{a.publisher}
+	if a.kind == load.WebSocket {
+		sockets = append(sockets, a.counters...)
+	}
+	for _, c := range sockets {
+		if err := a.exchange(c, pong, ""); err != nil {
+			return err
+		}
+	}
+	_, err := a.deliver(1) // keeps the cost of the pongs out of the next measurement
+	return err
 }
 
 // measure returns the relay's CPU time and the bytes received, per delivery.

@@ -21,14 +21,14 @@ type Compression struct {
 
 // The full measurement, and a smoke test with meaningless CPU figures.
 var (
-	StandardCompression = Compression{Rounds: 9, Groups: []int{2, 16, 64, 256, 1000, 3000}, Writes: 8000}
+	StandardCompression = Compression{Rounds: 9, Groups: []int{2, 64, 256, 1000, 3000}, Writes: 8000}
 	QuickCompression    = Compression{Rounds: 1, Groups: []int{4}, Writes: 16}
 )
 
 const (
 	burstEvents = 32
 	// minBursts and maxBursts bound the length of a round.
-	minBursts, maxBursts = 4, 40
+	minBursts, maxBursts = 4, 16
 )
 
 // WithRounds returns a copy of c that runs n times.
@@ -39,6 +39,9 @@ func (c Compression) WithRounds(n int) Compression {
 
 // Run writes a Markdown report to out and logs each step to progress.
 func (c Compression) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) error {
+	if slices.Min(c.Groups) < 2 {
+		return errors.New("a group needs at least 2 consumers")
+	}
 	sheet := &harness.Sheet{Progress: progress}
 	for _, kind := range []load.Kind{load.WebSocket, load.SSE} {
 		if err := c.runKind(ctx, launch, kind, sheet); err != nil {
@@ -88,6 +91,11 @@ func (c Compression) runKind(ctx context.Context, launch harness.Launcher, kind 
 // compare adds a row for each side. The first side is the baseline.
 func (c Compression) compare(sides []*audience, bursts, events int, sheet *harness.Sheet, name string) error {
 	cpu, bytes := make([][]float64, len(sides)), make([]float64, len(sides))
+	for _, a := range sides {
+		if err := a.keepAlive(); err != nil {
+			return err
+		}
+	}
 	for round := range c.Rounds {
 		for turn := range sides {
 			i := (round + turn) % len(sides)

@@ -11,7 +11,7 @@ import (
 func TestCompressionReportsEachTransportAndBurst(t *testing.T) {
 	var out strings.Builder
 	err := QuickCompression.Run(t.Context(), testrelay.Spawn, &out, io.Discard)
-	if err != nil || strings.Count(out.String(), "| on / off | bytes ") != 4 {
+	if err != nil || strings.Count(out.String(), "| on / off | bytes 0.") != 4 {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

@@ -18,9 +18,16 @@ func (a *app) compressCommand() *cli.Command {
 		Name:        "compress",
 		Usage:       "measure what compression saves and costs",
 		Description: compressHelp,
-		Flags:       []cli.Flag{relayFlag(), outFlag(), envFlag(), quickFlag(), roundsFlag()},
+		Flags: []cli.Flag{
+			relayFlag(), outFlag(), envFlag(), quickFlag(), roundsFlag(),
+			&cli.IntFlag{Name: "consumers", Usage: "measure only a group of `N` consumers, at least 2", HideDefault: true},
+		},
 		Action: a.sheetAction(func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
-			return sheetOptions(cmd, scenario.StandardCompression, scenario.QuickCompression).Run(ctx, launcher(cmd), out, a.stderr)
+			c := sheetOptions(cmd, scenario.StandardCompression, scenario.QuickCompression)
+			if cmd.IsSet("consumers") {
+				c.Groups = []int{cmd.Int("consumers")}
+			}
+			return c.Run(ctx, launcher(cmd), out, a.stderr)
 		}),
 	}
 }
