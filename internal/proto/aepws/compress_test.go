@@ -139,3 +139,23 @@ func TestAutoCompressesWhileTheGroupIsLarge(t *testing.T) {
 		t.Errorf("%d of %d events were compressed, want the first 32 of 64", w.compressed, len(w.events))
 	}
 }
+
+// Covers B13 and B14.
+func TestCompressedInput(t *testing.T) {
+	r := newRig(t, rigConfig{compress: fanout.CompressAuto, settings: func(s *Settings) { s.MaxMessageBytes = 64 << 10 }})
+	var c deflate.Compressor
+	compress := func(text string) string {
+		return strings.TrimSuffix(string(c.AppendBlocks(nil, []byte(text))), "\x00\x00\xff\xff")
+	}
+	for want, payload := range map[string]string{
+		"event.acknowledged e:1": compress(event("e")),
+		"close 1009":             compress(event("large") + strings.Repeat(" ", 64<<10)),
+		"close 1007":             "\xff\xff",
+	} {
+		w := r.subscribeOffering(offerBatches, "best_effort")
+		w.say("\xc1" + text(payload)[1:])
+		r.pass(step)
+		r.answered()
+		w.want("a compressed message", want)
+	}
+}
