@@ -53,7 +53,7 @@ func (a *audience) open(ctx context.Context) (err error) {
 }
 
 func (a *audience) watchStream(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+a.relay.Addr+"/stream?capture=full", nil)
+	req, err := http.NewRequestWithContext(ctx, "GET", "http://"+a.relay.Addr+"/stream?compress=1&capture=full", nil)
 	if err != nil {
 		return err
 	}
@@ -126,6 +126,7 @@ func (a *audience) grow(size int) (float64, error) {
 	var class load.Class
 	sluiceTarget{}.consumer(&class, ask{kind: a.kind, capture: "full"})
 	request := bytes.Replace(class.Request, []byte("\r\n"), []byte(compressionOffers), 1)
+	request = bytes.Replace(request, []byte("/stream?"), []byte("/stream?compress=1&"), 1)
 	added := size - 1 - len(a.counters)
 	before, err := a.heap()
 	if err != nil {
@@ -138,7 +139,7 @@ func (a *audience) grow(size int) (float64, error) {
 		}
 		a.counters = append(a.counters, c)
 	}
-	if _, err := a.deliver(1); err != nil { // include what events allocate, such as the loops' compressors
+	if _, err := a.deliver(burstEvents); err != nil { // include what the first events allocate
 		return 0, err
 	}
 	after, err := a.heap()

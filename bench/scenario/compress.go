@@ -70,6 +70,9 @@ func (c Compression) runKind(ctx context.Context, launch harness.Launcher, kind 
 	for _, size := range slices.Sorted(slices.Values(c.Groups)) {
 		name := fmt.Sprintf("%v, %d consumers", kind, size)
 		for _, a := range sides {
+			if _, err := a.grow(size / 2); err != nil { // the first half pays for the loops' compressors
+				return err
+			}
 			idle, err := a.grow(size)
 			if err != nil {
 				return err
