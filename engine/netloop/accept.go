@@ -69,14 +69,16 @@ func (s *Server) Limits() Limits { return s.limits }
 
 // acceptFrom accepts until ln is closed. It retries other errors with back-off.
 func (s *Server) acceptFrom(ln net.Listener) {
-	wait := minBackoff
+	wait, queue := minBackoff, newBacklog(ln, &s.backlogs)
 	for {
 		nc, err := ln.Accept()
 		if err == nil {
 			wait = minBackoff
+			queue.measure()
 			s.admit(nc)
 			continue
 		}
+		queue.set(false)
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -33,4 +34,26 @@ func TestConnectionsInheritKeepAliveTimes(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestBacklogFollowsTheAcceptQueue(t *testing.T) {
+	ln, err := listenTCP("127.0.0.1", "0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = ln.Close() })
+	var long atomic.Int32
+	b := newBacklog(ln, &long)
+	for range longBacklog {
+		dialTo(t, ln.Addr())
+	}
+	eventually(t, "a long queue", func() bool { b.measure(); return long.Load() == 1 })
+	nc, err := ln.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = nc.Close()
+	if b.measure(); long.Load() != 0 {
+		t.Error("the queue still counts as long")
+	}
 }

@@ -64,6 +64,7 @@ type Server struct {
 	stopping  atomic.Bool
 	conns     atomic.Int64
 	acceptors atomic.Int32 // goroutines in acceptFrom
+	backlogs  atomic.Int32 // listeners with a long accept queue
 	gens      atomic.Int32
 	refused   refusals
 }

@@ -1,6 +1,10 @@
 package serve
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+)
 
 const (
 	// openingsPerTurn is about as many consumers as a loop can greet and send a
@@ -9,15 +13,26 @@ const (
 	// maxOpenings bounds the queue, which may hold requests of closed connections.
 	// Further requests are served at once.
 	maxOpenings = 1 << 14
+	// openingsRest is the least time between admissions while accepting is behind.
+	// Accepting comes first, because no request can pass another in the kernel's
+	// queue.
+	openingsRest = 20 * time.Millisecond
 )
+
+// acceptor is a transport that knows its server's accept queue.
+type acceptor interface{ AcceptIsBehind() bool }
 
 // openings is a loop's queue of requests for a stream or WebSocket. Owned by the
 // loop.
 type openings struct {
-	queue    []opening
-	turn     int64 // that direct counts for
-	direct   int   // requests served without waiting
-	draining bool  // added to the loop's drainers
+	queue  []opening
+	turn   int64 // that direct counts for
+	direct int   // requests served without waiting
+
+	loop     *loop.Loop // nil until a request has waited
+	acceptor acceptor   // nil if the transport is none
+	restEnd  time.Time
+	rest     loop.Timer
 }
 
 type opening struct {
@@ -34,12 +49,15 @@ type opening struct {
 func (x *Exchange) Pace(next Handler) {
 	w := x.conn.w
 	o := &w.openings
+	if o.acceptor == nil {
+		o.acceptor, _ = x.conn.tr.(acceptor)
+	}
 	if x.length != 0 || !o.mustWait(w.loop.Turns()) {
 		next.Serve(x)
 		return
 	}
-	if !o.draining { // added now, so that it comes after the deliveries
-		o.draining = true
+	if o.loop == nil { // added now, so that it comes after the deliveries
+		o.loop, o.rest.Fire = w.loop, w.loop.Ring
 		w.loop.AddDrainer(o)
 	}
 	x.kept, x.parked = true, &parked{head: x.Head.Clone()}
@@ -56,12 +74,22 @@ func (o *openings) mustWait(turn int64) bool {
 		o.turn, o.direct = turn, 0
 	}
 	o.direct++
-	return o.direct > openingsPerTurn
+	return o.direct > openingsPerTurn || o.acceptIsBehind()
 }
+
+func (o *openings) acceptIsBehind() bool { return o.acceptor != nil && o.acceptor.AcceptIsBehind() }
 
 // Drain implements loop.Drainer. It ignores the deadline, so that a loop that is
 // busy with deliveries still admits consumers.
 func (o *openings) Drain(time.Time) (more bool) {
+	if len(o.queue) > 0 && o.acceptIsBehind() {
+		now := o.loop.Now()
+		if now.Before(o.restEnd) {
+			o.loop.Schedule(&o.rest, o.restEnd)
+			return false
+		}
+		o.restEnd = now.Add(openingsRest)
+	}
 	for range min(len(o.queue), openingsPerTurn) {
 		first := o.queue[0]
 		o.queue[0], o.queue = opening{}, o.queue[1:]

@@ -3,6 +3,7 @@ package serve
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // newHerd opens n connections and requests paced streams, but runs no turn.
@@ -60,4 +61,18 @@ func TestFullHerdQueueServesAtOnce(t *testing.T) {
 	if o.mustWait(0) {
 		t.Error("the queue grows past its bound")
 	}
+}
+
+type behindAcceptor struct{}
+
+func (behindAcceptor) AcceptIsBehind() bool { return true }
+
+func TestHerdSlowsWhileAcceptingIsBehind(t *testing.T) {
+	r, socks := newHerd(t, 3*openingsPerTurn)
+	herd := socks[2:]
+	r.worker.openings.acceptor = behindAcceptor{}
+	r.run()
+	wantGreeted(t, herd, 2*openingsPerTurn)
+	r.pass(time.Second)
+	wantGreeted(t, herd, len(herd))
 }
