@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
+	"github.com/sluice-relay/sluice/internal/platform"
 )
 
 const (
@@ -134,6 +135,7 @@ func (p *pool) queueLocked(c *tokenCheck) {
 }
 
 func (p *pool) work() {
+	platform.RunInBackground() // deliveries come first
 	for c := p.next(); c != nil; c = p.next() {
 		g, err := c.run()
 		if !p.awaitKeys(c, err) {
@@ -141,7 +143,6 @@ func (p *pool) work() {
 				w.done(g, err)
 			}
 		}
-		runtime.Gosched() // a loop may be waiting for this processor
 	}
 }
 

@@ -58,8 +58,8 @@ func (r *Relay) logPath(path string) string {
 // them instead.
 const storeProcessors = 2
 
-// raiseMaxProcs raises GOMAXPROCS for the store, unless the environment sets
-// it. A relay that stores nothing does not call it.
+// raiseMaxProcs raises GOMAXPROCS for work beside the loops, unless the
+// environment sets it. A relay without such work does not call it.
 func raiseMaxProcs() {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), runtime.NumCPU()+storeProcessors))

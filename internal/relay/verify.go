@@ -2,6 +2,7 @@ package relay
 
 import (
 	"net/netip"
+	"sync"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
@@ -11,6 +12,10 @@ import (
 // parkedBodyBytes bounds the bodies that arrive while their tokens are checked.
 // The budget is separate, so that strangers cannot use up the publishers'.
 const parkedBodyBytes = 64 << 20
+
+// raiseMaxProcsOnce gives the checks a processor. Otherwise they wait for one that
+// a loop holds in epoll_wait, and a herd takes three times as long.
+var raiseMaxProcsOnce = sync.OnceFunc(raiseMaxProcs)
 
 // verifier makes requests wait until their signed tokens are checked, so that
 // surfaces can authenticate without blocking (R615). Immutable.
@@ -38,6 +43,7 @@ func (v verifier) serve(x *serve.Exchange, next serve.Handler) {
 		header, _ := x.Head.Authorization()
 		query, _ := http1.QueryValue(x.Head.RawQuery, "access_token")
 		if tokens := v.auth.Unverified(header, query, x.Now()); len(tokens) > 0 {
+			raiseMaxProcsOnce()
 			client, bodies := x.ClientAddr(), v.firstBodies
 			if v.auth.Checking(client) {
 				bodies = v.laterBodies

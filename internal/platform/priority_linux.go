@@ -1,0 +1,18 @@
+package platform
+
+import (
+	"runtime"
+
+	"golang.org/x/sys/unix"
+)
+
+// backgroundNice gets a tenth of a core that an ordinary thread also wants.
+const backgroundNice = 10
+
+// RunInBackground lowers the calling goroutine's CPU priority, if permitted. The
+// goroutine keeps its thread, which ends with it: raising the priority again
+// would need privileges.
+func RunInBackground() {
+	runtime.LockOSThread()
+	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), backgroundNice)
+}
