@@ -1,0 +1,200 @@
+package history
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/klauspost/compress/s2"
+)
+
+// Version is the format of the groups that this program writes:
+//
+//	group  = version:1 writer:8 serial:8 unixNanoseconds:8 s2(record...)
+//	record = kind:1 position:uvarint fleet session text
+//
+// Fixed numbers are big-endian; each string follows its length as a uvarint.
+// Writer and serial identify the batch. Position is the record's place in the
+// batch, whose transient and durable records go into separate groups.
+const Version = 1
+
+const (
+	headerBytes      = 25
+	maxUnpackedBytes = 1 << 30 // bounds what a damaged length can allocate
+)
+
+// Errors of Unpack and Filter.
+var (
+	ErrVersion = errors.New("unknown history format")
+	ErrDamaged = errors.New("damaged group of events")
+)
+
+// Kind says what a record is. The values are stored.
+type Kind uint8
+
+// The kinds of records.
+const (
+	KindEvent     Kind = iota // an ordinary event
+	KindTransient             // an agent.* event or a command's copy; never read back
+	KindDelete                // drops the earlier events of Session in Fleet
+)
+
+// Record is one event or marker.
+type Record struct {
+	Kind     Kind
+	position uint32
+	Fleet    string
+	Session  string // lets a store erase a session without parsing events
+	Text     []byte
+	// Time is when the record's batch was formed. The Journal sets it.
+	Time time.Time
+	// Parsed is not stored. The Sink gets it back with this node's own records,
+	// and nil with all others.
+	Parsed any
+}
+
+// Group is one row or message.
+type Group struct {
+	Data          []byte
+	UnpackedBytes int
+	Transient     bool // holds transient records only
+	Deletes       bool // holds a delete marker
+}
+
+// batchID identifies a batch among those of all writers.
+type batchID struct{ writer, serial uint64 }
+
+func (id batchID) String() string { return fmt.Sprintf("%016x-%d", id.writer, id.serial) }
+
+type header struct {
+	id   batchID
+	time time.Time
+}
+
+// Pack returns the records as one group that belongs to no Journal.
+func Pack(records []Record) Group {
+	return packAll(header{time: time.Now()}, records)
+}
+
+func packAll(h header, records []Record) Group {
+	var p packer
+	for i := range records {
+		p.add(&records[i])
+	}
+	return p.finish(h)
+}
+
+// packer builds one group after another in the same buffers.
+type packer struct {
+	plain, packed    []byte
+	durable, deletes bool
+}
+
+func (p *packer) add(r *Record) {
+	b := binary.AppendUvarint(append(p.plain, byte(r.Kind)), uint64(r.position))
+	p.plain = appendField(appendField(appendField(b, r.Fleet), r.Session), r.Text)
+	p.durable = p.durable || r.Kind != KindTransient
+	p.deletes = p.deletes || r.Kind == KindDelete
+}
+
+func appendField[T string | []byte](b []byte, field T) []byte {
+	return append(binary.AppendUvarint(b, uint64(len(field))), field...)
+}
+
+func (p *packer) finish(h header) Group {
+	p.packed = s2.Encode(p.packed[:cap(p.packed)], p.plain)
+	data := append(make([]byte, 0, headerBytes+len(p.packed)), Version)
+	data = binary.BigEndian.AppendUint64(data, h.id.writer)
+	data = binary.BigEndian.AppendUint64(data, h.id.serial)
+	data = binary.BigEndian.AppendUint64(data, uint64(h.time.UnixNano()))
+	g := Group{
+		Data:          append(data, p.packed...),
+		UnpackedBytes: len(p.plain),
+		Transient:     !p.durable && len(p.plain) > 0,
+		Deletes:       p.deletes,
+	}
+	*p = packer{plain: p.plain[:0], packed: p.packed}
+	return g
+}
+
+func readHeader(data []byte) (header, error) {
+	if len(data) > 0 && data[0] != Version {
+		return header{}, fmt.Errorf("%w: found version %d, but this program reads version %d; upgrade sluice",
+			ErrVersion, data[0], Version)
+	}
+	if len(data) < headerBytes {
+		return header{}, ErrDamaged
+	}
+	return header{
+		id:   batchID{binary.BigEndian.Uint64(data[1:]), binary.BigEndian.Uint64(data[9:])},
+		time: time.Unix(0, int64(binary.BigEndian.Uint64(data[17:]))),
+	}, nil
+}
+
+// Unpack returns a group's records. Their texts share one new buffer.
+func Unpack(data []byte) ([]Record, error) { return appendUnpacked(nil, data) }
+
+func appendUnpacked(records []Record, data []byte) ([]Record, error) {
+	h, err := readHeader(data)
+	if err != nil {
+		return nil, err
+	}
+	if n, err := s2.DecodedLen(data[headerBytes:]); err != nil || n > maxUnpackedBytes {
+		return nil, ErrDamaged
+	}
+	plain, err := s2.Decode(nil, data[headerBytes:])
+	if err != nil {
+		return nil, ErrDamaged
+	}
+	for r := (Record{Time: h.time}); len(plain) > 0; {
+		if plain, err = r.read(plain); err != nil {
+			return nil, err
+		}
+		records = append(records, r)
+	}
+	return records, nil
+}
+
+// read overwrites r with the first record of b, keeping equal strings.
+func (r *Record) read(b []byte) (rest []byte, err error) {
+	position, n := binary.Uvarint(b[1:])
+	if Kind(b[0]) > KindDelete || n <= 0 || position > math.MaxUint32 {
+		return nil, ErrDamaged
+	}
+	r.Kind, r.position, b = Kind(b[0]), uint32(position), b[1+n:]
+	var fields [3][]byte
+	for i := range fields {
+		size, n := binary.Uvarint(b)
+		if n <= 0 || size > uint64(len(b)-n) {
+			return nil, ErrDamaged
+		}
+		fields[i], b = b[n:][:size:size], b[n:][size:]
+	}
+	if r.Fleet != string(fields[0]) {
+		r.Fleet = string(fields[0])
+	}
+	if r.Session != string(fields[1]) {
+		r.Session = string(fields[1])
+	}
+	r.Text = fields[2]
+	return b, nil
+}
+
+// Filter rewrites a group without the records that drop selects, which it sees
+// once each, in order. The group keeps its time and its batch, and may become
+// empty. If nothing is dropped, the returned Group is zero.
+func Filter(data []byte, drop func(Record) bool) (g Group, dropped int, err error) {
+	records, err := Unpack(data)
+	if err != nil {
+		return Group{}, 0, err
+	}
+	kept := slices.DeleteFunc(records, drop)
+	if len(kept) == len(records) {
+		return Group{}, 0, nil
+	}
+	h, err := readHeader(data)
+	return packAll(h, kept), len(records) - len(kept), err
+}

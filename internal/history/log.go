@@ -1,0 +1,60 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"time"
+)
+
+// Errors of a Log. The Journal retries after any other.
+var (
+	// ErrLost means that retention removed batches that the follower has not read.
+	ErrLost = errors.New("the history no longer holds the events that this relay needs next")
+	// ErrReplaced means that the log is not the one that the follower has read.
+	ErrReplaced = errors.New("the history was restored or recreated")
+	// ErrRejected means that a batch is not stored and that a repeat cannot help.
+	ErrRejected = errors.New("the history cannot store these events")
+)
+
+// Log is a durable sequence of batches. Numbers start at 1 and grow, not
+// always by one. Append, Follow and State may run at the same time.
+type Log interface {
+	// Append stores all parts or none, and returns the number under which
+	// Follow delivers them, or a later one. After an error the outcome is
+	// unknown; repeating the latest id stores nothing twice.
+	Append(ctx context.Context, id string, parts []Group) (last uint64, err error)
+	// Follow delivers whole batches in order, this writer's too, starting at
+	// number from, or with the oldest if from is 0. It runs until ctx ends,
+	// deliver fails, or the log fails (ErrLost, ErrReplaced). A call without
+	// parts only advances the number, which must reach State's Last even if
+	// that batch is gone. The parts are valid during the call.
+	Follow(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error) error
+	// State reflects every append that any writer completed before the call.
+	State(ctx context.Context) (State, error)
+	Close() error
+}
+
+// State describes a Log.
+type State struct {
+	Boot         string        // changes only when the log is replaced
+	First, Last  uint64        // Last is 0 if nothing was ever appended
+	MaxPartBytes int           // limit on len(Group.Data); 0 for none
+	MaxBytes     int64         // retention by size; 0 for none
+	MaxAge       time.Duration // retention by age; 0 for none
+	// CarriesTransient says that the log passes transient groups on to other
+	// nodes. Otherwise it is never given any.
+	CarriesTransient bool
+}
+
+// Sink is the memory that a Journal keeps in step with its Log. Calls never
+// overlap, and never run on an event loop.
+type Sink interface {
+	// Reset starts a read-back, the first one too: the sink ends its streams,
+	// forgets all events and shows state.Boot.
+	Reset(state State)
+	// Apply takes records in log order. It may block until ctx ends. It may
+	// keep Record.Parsed and the strings, but must copy Record.Text.
+	Apply(ctx context.Context, records []Record)
+	// Restored ends a read-back.
+	Restored()
+}
