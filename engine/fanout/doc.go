@@ -62,7 +62,8 @@
 //   - FANOUT-1 (CORE-2): a subscription receives each selected entry once and
 //     in order (session order for replay, ingest order for live and Resume), or
 //     a gap, shed events or a cut is reported. A subscription whose replay is
-//     interrupted receives nothing more.
+//     interrupted receives nothing more. A member in CatchUp skips withdrawn
+//     entries without a report.
 //   - FANOUT-2 (CORE-4): a pass checks the clock every LookWrites writes, every
 //     few hundred selectors and after each compressed unit; a catch-up checks it
 //     after each window.

@@ -174,7 +174,7 @@ func (m *Member) readLog(limit stream.Pos) {
 		}
 		n += max(len(m.subs), 1)
 		for _, s := range m.subs {
-			if s.from <= p && p < s.until && s.Selector.Match(e.Event) {
+			if s.from <= p && p < s.until && s.Selector.Match(e.Event) && !e.Withdrawn() {
 				m.appendEntry(b, e, s, true)
 			}
 		}

@@ -58,14 +58,20 @@ func (b *Buffers) dropOldestLocked() { b.withOldestLocked(everySession, b.dropLo
 // dropLocked drops a session whole and leaves its name and its highest position
 // in the record (R170). The caller holds evict and sh.mu.
 func (b *Buffers) dropLocked(sh *shard, s *buffer) {
+	b.removeLocked(sh, s)
+	b.dropped.add(s.name, s.highest())
+	b.rememberLocked(sh, s)
+}
+
+// removeLocked takes a session out of its shard and out of the totals. The caller
+// holds evict and sh.mu.
+func (b *Buffers) removeLocked(sh *shard, s *buffer) {
 	delete(sh.sessions, s.name)
 	for l := range sh.lists {
 		sh.lists[l].remove(s)
 	}
 	b.countLocked(s.size(), size{})
 	b.sessions.Add(-1)
-	b.dropped.add(s.name, s.highest())
-	b.rememberLocked(sh, s)
 	if b.returner == s {
 		b.returner = nil
 	}

@@ -49,6 +49,13 @@ func (r *record) forget(name string) {
 	}
 }
 
+func (r *record) clear() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	clear(r.byName)
+	r.order.Init()
+}
+
 // lookup returns the record of a name, if there is one.
 func (r *record) lookup(name string) (highest stream.Sequence, ok bool) {
 	r.mu.Lock()

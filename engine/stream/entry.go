@@ -90,7 +90,7 @@ type Entry struct {
 	pos   Pos    // set by Log.Append before publication
 
 	// Atomic. Nil while nothing is derived, retired after the entry has left
-	// the live window.
+	// the live window, withdrawn after Log.Withdraw.
 	derived atomic.Pointer[derived]
 }
 
@@ -132,7 +132,7 @@ func (e *Entry) Frame(f Form) []byte {
 		return e.frame
 	}
 	d := e.derive()
-	if d == retired {
+	if !d.caches() {
 		return e.AppendFrame(nil, f)
 	}
 	d.mu.Lock()
@@ -140,7 +140,7 @@ func (e *Entry) Frame(f Form) []byte {
 	return d.frameLocked(e, form, base)
 }
 
-// derive returns the entry's derived frames, or retired.
+// derive returns the entry's derived frames, or retired or withdrawn.
 func (e *Entry) derive() *derived {
 	if e.derived.Load() == nil {
 		e.derived.CompareAndSwap(nil, new(derived))
@@ -153,7 +153,7 @@ func (e *Entry) derive() *derived {
 // goroutine.
 func (e *Entry) Encoded(f Form, format uint8, encode func(frame []byte) []byte) []byte {
 	d := e.derive()
-	if d == retired {
+	if !d.caches() {
 		return encode(e.Frame(f))
 	}
 	form, base := e.Event.Resolve(f)
@@ -197,7 +197,7 @@ func (e *Entry) AppendFrame(dst []byte, f Form) []byte {
 	if form == 0 {
 		return append(dst, e.frame...)
 	}
-	if d := e.derived.Load(); d != nil && d != retired {
+	if d := e.derived.Load(); d != nil && d.caches() {
 		return append(dst, e.Frame(f)...)
 	}
 	var from []byte
@@ -214,5 +214,18 @@ func (e *Entry) AppendFrame(dst []byte, f Form) []byte {
 // retired marks entries that left the live window: nothing is kept for them.
 var retired = new(derived)
 
+// withdrawn is like retired, for entries that Log.Withdraw has matched. A flag of
+// its own would move Entry to the next size class.
+var withdrawn = new(derived)
+
+func (d *derived) caches() bool { return d != retired && d != withdrawn }
+
+// Withdrawn reports whether Log.Withdraw has matched the entry. Any goroutine.
+func (e *Entry) Withdrawn() bool { return e.derived.Load() == withdrawn }
+
 // retire drops the derived frames of an entry that leaves the live window.
-func (e *Entry) retire() { e.derived.Store(retired) }
+func (e *Entry) retire() {
+	if !e.Withdrawn() { // a reader may still hold it
+		e.derived.Store(retired)
+	}
+}

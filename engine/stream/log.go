@@ -91,3 +91,14 @@ func (l *Log) At(p Pos) (*Entry, error) {
 	}
 	return nil, ErrOverrun
 }
+
+// Withdraw marks the held entries below before that match, so that replays skip
+// them. They keep their positions and bytes. It takes time in proportion to the
+// window, but no lock. Any goroutine.
+func (l *Log) Withdraw(before Pos, match func(*Entry) bool) {
+	for p := l.Oldest(); p < before; p++ {
+		if e, err := l.At(p); err == nil && match(e) {
+			e.derived.Store(withdrawn)
+		}
+	}
+}
