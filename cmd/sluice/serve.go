@@ -43,6 +43,11 @@ Behind a proxy on the same host, bind loopback only:
 
    AEP_TOKEN=secret AEP_HOST=127.0.0.1 sluice serve
 
+Keep events across restarts, or share them between relays through NATS JetStream:
+
+   sluice serve --history 1GiB
+   sluice serve --cluster nats://a:4222,b:4222,c:4222
+
 Sockets passed by systemd (socket activation) replace --host and --port.
 
 Each flag overrides the variable named in brackets, which overrides the profile.
@@ -52,6 +57,7 @@ number means bytes, seconds, or milliseconds for flags that end in -ms.
 The relay accepts AEP_TOKEN and every token in the token file. Tokens have no flags.
 SYNC_ADMIN_TOKEN, SYNC_REGISTRATION_TOKEN, FIREHOSE_PUBLISH_TOKEN,
 FIREHOSE_ADMIN_TOKEN and AEPWS_TOKEN protect the routes of the other surfaces.
+SLUICE_CLUSTER_PASSWORD or SLUICE_CLUSTER_TOKEN authenticates the relay to NATS.
 SIGHUP reads the token file again and disconnects clients whose token is gone.
 
 The access file (--access) gives tokens a fleet and narrower rights; see

@@ -86,6 +86,10 @@ type Config struct {
 	// SLUICE_DATA was set; if so, an unusable directory is a startup error.
 	Data    string
 	DataSet bool
+	// History is the durable log of the aep surface. It is in NATS if Cluster is
+	// enabled, otherwise in Data.
+	History History
+	Cluster Cluster
 	// Sync holds the sync settings. Its admin route exists only if SyncAdminToken
 	// is set (S47).
 	Sync                  sync.Config
@@ -181,6 +185,8 @@ func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Confi
 	c.Surfaces, c.Named = r.surfaces(EnvSurfaces)
 	c.Data = cmp.Or(r.path(EnvData), defaultData)
 	c.DataSet = r.text(EnvData) != ""
+	c.Cluster = r.cluster()
+	c.History = r.history(c.Cluster.Enabled())
 	c.AEPWS, c.AEPWSToken = r.aepws()
 	c.Sync, c.SyncAdminToken, c.SyncRegistrationToken = r.sync(c.AEPWS.Path)
 	c.Firehose, c.FirehosePublishToken, c.FirehoseAdminToken = r.firehose()

@@ -46,6 +46,8 @@ func TestDefaults(t *testing.T) {
 	want := Config{
 		Surfaces:       []string{"aep", "aepws", "sync", "firehose"},
 		Data:           "sluice-data",
+		History:        History{MaxAge: defaultHistoryAge, Sync: true},
+		Cluster:        Cluster{Name: "sluice"},
 		Sync:           sync.DefaultConfig(),
 		Firehose:       firehose.DefaultSettings(),
 		AEPWS:          aepws.DefaultSettings(),
@@ -130,6 +132,8 @@ func TestEveryVariableIsRead(t *testing.T) {
 		TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, Compress: fanout.CompressOn, SendBufferBytes: 16384, GCPercent: 13,
 		MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second, IdleTimeout: 16 * time.Minute,
 		Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
+		History: History{MaxAge: defaultHistoryAge, Sync: true},
+		Cluster: Cluster{Name: "sluice"},
 		Sync: sync.Config{
 			MaxOwnerBytes: 1, MaxEventsPerPush: 2, MaxEventBytes: 3, MaxBlobBytes: 4, MaxEventsPerPull: 6,
 			DefaultEventsPerPull: 5, MaxPullBytes: 7, MaxStreamsPerCompact: 8, MaxTotalBytes: 9, MaxOwners: 10,
@@ -363,6 +367,7 @@ func TestVariablesMatchValues(t *testing.T) {
 		}
 		flagless := slices.Contains([]string{
 			EnvToken, EnvSyncAdmin, EnvRegistrationToken, EnvPublishToken, EnvFirehoseAdmin, EnvAEPWSToken, EnvGCPercent, EnvMemoryLimit,
+			EnvClusterPassword, EnvClusterToken,
 		}, v.Env)
 		if (v.Flag == "") != flagless {
 			t.Errorf("%s: flag %q; secrets and Go's own have none, all others have one", v.Env, v.Flag)

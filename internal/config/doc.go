@@ -16,8 +16,8 @@
 //
 //   - A set but empty variable counts as unset (R11). So does a Kubernetes
 //     service link, such as AEP_PORT=tcp://10.96.12.7:8787.
-//   - A variable whose name ends in _TOKEN is trimmed. White space alone, or a
-//     control character inside, is an error (R11).
+//   - A variable whose name ends in _TOKEN or _PASSWORD is trimmed. White space
+//     alone, or a control character inside, is an error (R11).
 //   - A number is plain decimal digits, within its bounds and 63 bits. A time or
 //     a size may have a unit (package units). Any invalid value yields a
 //     one-line error that names the variable (R11).

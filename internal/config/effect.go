@@ -30,6 +30,12 @@ func (c Config) checkEffect(r *reader) {
 		refuse(EnvProxies, "the relay listens only on Unix sockets, so add unix to the list")
 	case trustsUnix && !slices.ContainsFunc(c.ListenAddrs(), isUnix):
 		refuse(EnvProxies, "the list contains unix, but the relay does not listen on a Unix socket")
+	case c.History.Enabled() && !c.Serves(SurfaceAEP):
+		refuse(either(c.Cluster.Enabled(), EnvCluster, EnvHistory), "it applies to the aep surface, which "+EnvSurfaces+" leaves out")
+	case !c.History.Enabled() && c.History.MaxAge != defaultHistoryAge:
+		refuse(EnvHistoryAge, "neither "+EnvHistory+" nor "+EnvCluster+" is set")
+	case !c.Cluster.Enabled() && c.Cluster.Name != defaultClusterName:
+		refuse(EnvClusterName, EnvCluster+" is not set")
 	}
 }
 

@@ -63,7 +63,7 @@ func (r *reader) fail(env string, err error) {
 func (r *reader) text(env string) string {
 	s, _ := r.lookup(env)
 	switch {
-	case strings.HasSuffix(env, "_TOKEN"):
+	case strings.HasSuffix(env, "_TOKEN"), strings.HasSuffix(env, "_PASSWORD"):
 		secret, err := auth.CleanSecret(s)
 		if err != nil {
 			r.fail(env, err)
