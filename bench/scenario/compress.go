@@ -99,9 +99,10 @@ func (c Compression) compare(sides []*audience, bursts, events int, sheet *harne
 			return err
 		}
 	}
-	for round := range c.Rounds {
-		for turn := range sides {
-			i := (round + turn) % len(sides)
+	for range c.Rounds {
+		// A fixed order gives each relay the same pause. After a longer one, writes
+		// cost up to 1.4 times as much.
+		for i := range sides {
 			micros, size, err := sides[i].measure(bursts, events)
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", name, sides[i].mode, err)
