@@ -1,0 +1,22 @@
+// Package cluster joins relays through NATS JetStream. It is the only package
+// that imports nats.go.
+//
+// It owns:
+//
+//   - Log: a history.Log in one stream with one subject. A group is a message,
+//     and a batch of several groups is published atomically.
+//   - Nodes: the list of live nodes, made from the heartbeats in the stream, and
+//     requests between nodes.
+//
+// Heartbeats and transient groups expire early and leave holes in the numbers.
+// To tell those from lost events, the nodes keep a durable message in the stream:
+// an empty anchor if there is no recent event. The stream's first number then
+// passes a follower only when the stream is trimmed or purged.
+//
+// The boot id comes from the stream's metadata: an id chosen at creation, and a
+// generation that the nodes raise when they find the stream restored. A restore
+// while no node runs goes unnoticed.
+//
+// Thread rule: a Log may be used from any goroutine. Its methods wait for the
+// network, so a loop never calls them.
+package cluster
