@@ -391,7 +391,7 @@ func FuzzFromEnv(f *testing.F) {
 			}
 			return
 		}
-		again, err := FromEnv(env(strings.Split(strings.ReplaceAll(c.String(), "_TOKEN=(unset)\n", "_TOKEN=\n"), "\n")...))
+		again, err := FromEnv(env(strings.Split(strings.ReplaceAll(c.String(), "=(unset)\n", "=\n"), "\n")...))
 		// Where a value came from is not printed.
 		again.Named, again.DataSet = c.Named, c.DataSet
 		if err != nil || !reflect.DeepEqual(again, c) {
