@@ -50,6 +50,19 @@ run: sluice ## build and run the relay: bin/sluice serve
 demo: sluice ## run a relay, simulated agents and a tail until Ctrl-C
 	@.ci/demo
 
+# nats-server is built once, outside go.mod. Later versions need a newer Go.
+NATS_VERSION := v2.14.10
+NATS := $(or $(SLUICE_NATS_SERVER),bench/out/nats-$(NATS_VERSION)/nats-server)
+WITH_NATS = SLUICE_NATS_SERVER='$(abspath $(NATS))'
+
+bench/out/nats-%/nats-server:
+	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/nats-io/nats-server/v2@$*
+
+.PHONY: cluster
+cluster: sluice $(NATS) ## run three NATS servers, three relays, a proxy and the demo until Ctrl-C
+	@$(GO) build -o bin/localcluster ./internal/localcluster
+	@exec bin/localcluster '$(CURDIR)/bin/sluice' '$(abspath $(NATS))'
+
 .PHONY: sluice
 sluice: ## build bin/sluice quickly, without profile-guided optimization
 	@echo 'Building bin/sluice (first build: about 2 minutes on two cores, 110 MB of downloads)' >&2
@@ -104,6 +117,15 @@ rivals: ## build bin/benchrivals, the servers that the suite compares with
 .PHONY: test
 test: ## run all tests
 	$(GO) test -timeout $(TIMEOUT) $(PKG)
+
+# Outside internal/cluster, a test that needs NATS has "Cluster" in its name.
+CLUSTER_TESTS = $(filter-out ./internal/cluster/,$(sort $(dir \
+	$(shell grep -rl --include='*_test.go' '/internal/natstest"' ./bench ./cmd ./internal))))
+
+.PHONY: test-cluster
+test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-server once)
+	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) ./internal/cluster
+	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) -run Cluster $(CLUSTER_TESTS)
 
 .PHONY: race
 race: ## run all tests with the race detector (needs a C compiler)
@@ -203,8 +225,6 @@ bench: build rivals ## run the benchmark suite beside its rivals and peers (20 m
 	bin/sluicebench run --out '$(BENCH_OUT)' --revision '$(VERSION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
 	$(if $(ONLY),,$(MAKE) bench-peers)
 
-# Later versions of NATS need a newer Go.
-NATS_VERSION       := v2.14.10
 CENTRIFUGO_VERSION := v6.9.1
 BUN_VERSION        := 1.5.0
 PEERS ?= bin/peers
@@ -212,7 +232,7 @@ PEERS ?= bin/peers
 .PHONY: peers
 peers: ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
 	mkdir -p '$(PEERS)' && cp bench/rivals/peers/* '$(PEERS)'
-	GOBIN='$(abspath $(PEERS))' $(GO) install github.com/nats-io/nats-server/v2@$(NATS_VERSION) || echo 'could not install NATS'
+	$(MAKE) '$(NATS)' && cp '$(NATS)' '$(PEERS)/nats-server' || echo 'could not install NATS'
 	GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
 	npm install --prefix '$(PEERS)' --no-save --no-audit --no-fund bun@$(BUN_VERSION) || echo 'could not install Bun'
 
@@ -254,8 +274,9 @@ soak: ## churn, stalls, faults and restarts for SLUICE_SOAK, every view checked
 	SLUICE_SOAK='$(SLUICE_SOAK)' $(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/faults
 
 .PHONY: kills
-kills: ## kill relays and devices SLUICE_KILLS times: the firehose, aep-0.1, sync
-	SLUICE_KILLS='$(SLUICE_KILLS)' $(GO) test -count=1 -v -timeout 60m -run 'Kill|Chain|PowerCuts' ./internal/firehosefaults ./internal/aepwsfaults ./internal/devicefaults
+kills: $(NATS) ## kill relays, devices and NATS SLUICE_KILLS times, on every surface
+	$(WITH_NATS) SLUICE_KILLS='$(SLUICE_KILLS)' $(GO) test -count=1 -v -timeout 60m -run 'Kill|Chain|PowerCuts' \
+		./internal/historyfaults ./internal/firehosefaults ./internal/aepwsfaults ./internal/devicefaults
 
 # Both revisions are measured by the same command on the same machine.
 .PHONY: benchcmp

@@ -77,7 +77,7 @@ var homes = func() map[string]home {
 		"github.com/fxamacker/cbor/v2":        {code: []string{"codec/dagcbor"}, tests: []string{"codec/firehose"}},
 		"github.com/urfave/cli/v3":            {code: []string{"cmd/sluice", "cmd/sluicebench", "internal/cmdline"}},
 		"github.com/prometheus/client_golang": {code: []string{"internal/admin"}},
-		"github.com/coder/websocket":          {code: []string{"bench/scenario", "internal/client", "internal/demo", "internal/doctor", "internal/upstream"}, tests: []string{"internal/deploytest"}},
+		"github.com/coder/websocket":          {code: []string{"bench/scenario", "internal/client", "internal/demo", "internal/doctor", "internal/upstream"}, tests: []string{"internal/deploytest", "internal/historyfaults"}},
 		"github.com/fatih/color":              {code: []string{"internal/client", "internal/doctor", "cmd/sluice"}},
 		"github.com/mattn/go-isatty":          {code: []string{"cmd/sluice"}},
 		"golang.org/x/term":                   {code: []string{"cmd/sluice"}},
