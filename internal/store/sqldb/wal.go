@@ -67,3 +67,25 @@ func (d *DB) BoundWAL() {
 		d.pauseAt = d.CheckpointPaused() + LongWALPages
 	}
 }
+
+// truncateWait bounds how long TruncateWAL holds up writers while it waits for
+// another process.
+const truncateWait = 50 * time.Millisecond
+
+// TruncateWAL copies the WAL into the database and empties it, so that neither
+// holds old versions of pages. It returns ErrBusy while another process needs them.
+func (d *DB) TruncateWAL() error {
+	d.reading.Lock()
+	defer d.reading.Unlock()
+	if err := d.Writer.setBusyTimeout(truncateWait); err != nil {
+		return err
+	}
+	var busy, pages, moved int64
+	err := d.Turnstile.Pass(func() error {
+		return d.Writer.Row("PRAGMA wal_checkpoint(TRUNCATE)", nil, &busy, &pages, &moved)
+	})
+	if err == nil && busy != 0 {
+		err = fmt.Errorf("%w: another process is using the write-ahead log", ErrBusy)
+	}
+	return errors.Join(err, d.Writer.setBusyTimeout(d.opt.Busy))
+}

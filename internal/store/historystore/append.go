@@ -1,0 +1,83 @@
+package historystore
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+
+	"github.com/sluice-relay/sluice/internal/history"
+	"github.com/sluice-relay/sluice/internal/store/sqldb"
+)
+
+// newRow is a batch that has no number yet.
+type newRow struct {
+	id      string
+	parts   []byte
+	bytes   int64
+	deletes bool
+}
+
+func rowOf(id string, groups []history.Group) newRow {
+	row := newRow{id: id}
+	var parts [][]byte
+	for _, g := range groups {
+		if !g.Transient {
+			parts = append(parts, g.Data)
+			row.bytes += int64(g.UnpackedBytes)
+			row.deletes = row.deletes || g.Deletes
+		}
+	}
+	row.parts = encodeParts(parts)
+	return row
+}
+
+// Append implements history.Log.
+func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (number uint64, err error) {
+	row := rowOf(id, groups)
+	err = l.asWriter(ctx, func() error {
+		latest := &appended{superseded: make(chan struct{})}
+		err := l.writeLocked(func(c *sqldb.Conn, t *totals) error {
+			if err := c.Row("SELECT number FROM batches WHERE id = ?", []any{id}, &number); !errors.Is(err, sql.ErrNoRows) {
+				return err
+			}
+			number = t.last + 1
+			latest.number = number
+			latest.parts, _ = decodeParts(row.parts)
+			return l.insert(c, t, row)
+		})
+		l.failure.Store(&err)
+		if err != nil {
+			l.probeBytes = int64(len(row.parts))
+			return err
+		}
+		close(l.latest.Swap(latest).superseded)
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	if row.deletes {
+		select {
+		case l.deleted <- struct{}{}:
+		default:
+		}
+	}
+	return number, nil
+}
+
+// insert trims first, so that the row reuses the freed pages and they are
+// written once, not zeroed now and filled later.
+func (l *Log) insert(c *sqldb.Conn, t *totals, row newRow) error {
+	t.last++
+	t.bytes += row.bytes
+	if l.tooLarge(*t) {
+		if err := l.trim(c, t, row.bytes+sliceBytes); err != nil {
+			return err
+		}
+	}
+	err := c.Exec("INSERT INTO batches VALUES (?, ?, ?, ?, ?)", t.last, row.id, row.bytes, l.cfg.Now().UnixMilli(), row.parts)
+	if err == nil && row.deletes {
+		err = c.Exec("INSERT INTO deletions VALUES (?)", t.last)
+	}
+	return err
+}

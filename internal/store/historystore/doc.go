@@ -1,0 +1,21 @@
+// Package historystore is the history.Log of a single node: a SQLite file with
+// one row for each batch, bounded by unpacked size and by age.
+//
+// Append writes on the caller's goroutine. One background goroutine removes old
+// rows and erases deleted sessions, in short transactions between the appends.
+// Several relays on one host may share the file: their writers take turns, and
+// their followers poll for the others' rows.
+//
+// The contract is docs/protocols/history.md.
+//
+// Thread rule: any goroutine may call any method. All but Failure block.
+//
+// Invariants:
+//
+//   - HISTORYSTORE-1: numbers increase by one and are never reused. Retention
+//     removes only the oldest rows.
+//   - HISTORYSTORE-2: transient groups are never written.
+//   - HISTORYSTORE-3: a deletion is recorded in its marker's transaction, and
+//     stays recorded until its events are in neither the file nor the WAL.
+//   - HISTORYSTORE-4: no append succeeds once the file was removed or replaced.
+package historystore
