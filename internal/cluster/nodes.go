@@ -1,0 +1,165 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	// silentBeats is how many heartbeats a node may miss before it leaves the list.
+	silentBeats = 3
+	maxNodes    = 1024
+)
+
+// Node is a relay of the cluster, as of its last heartbeat.
+type Node struct {
+	ID       string    `json:"id"`
+	Version  string    `json:"version"`
+	LastBeat time.Time `json:"last_beat,omitzero"` // by the stream's clock
+	Reached  uint64    `json:"reached"`            // the last number that it has applied
+	Self     bool      `json:"self,omitempty"`
+}
+
+// presence is the payload of a heartbeat, and an entry of the list.
+type presence struct {
+	Node
+	Leaving bool `json:"leaving,omitempty"`
+	missed  int  // our own heartbeats since this one
+}
+
+// Nodes is the list of live nodes, and sends requests to them (R816). Any
+// goroutine.
+//
+// Another node's silence is counted in our own heartbeats. While the stream fails
+// over nobody's arrive, and a list that aged by the clock would lose live nodes.
+type Nodes struct {
+	// Immutable after construction.
+	conn                *nats.Conn
+	prefix, id, version string
+	interval            time.Duration
+	answerTimeout       time.Duration
+
+	handler atomic.Pointer[func(request []byte, reply func([]byte))]
+	leaving atomic.Bool
+
+	mu sync.Mutex
+	// Guarded by mu.
+	known      map[string]*presence
+	ownBeat    time.Time // when it last came back
+	overflowed time.Time // when a node last did not fit in known
+}
+
+// newNodes returns an empty list. It answers requests until conn closes.
+func newNodes(conn *nats.Conn, prefix, id, version string, interval time.Duration) (*Nodes, error) {
+	n := &Nodes{
+		conn: conn, prefix: prefix, id: id, version: version, interval: interval,
+		answerTimeout: answerTimeout, known: make(map[string]*presence),
+	}
+	for subject, handle := range map[string]nats.MsgHandler{n.subjectOf(id): n.onRequest, n.leaveSubject(): n.onLeave} {
+		if _, err := conn.Subscribe(subject, handle); err != nil {
+			return nil, fmt.Errorf("subscribe to %s: %w", subject, err)
+		}
+	}
+	return n, nil
+}
+
+func (n *Nodes) subjectOf(id string) string { return n.prefix + ".node." + id }
+func (n *Nodes) leaveSubject() string       { return n.prefix + ".leave" }
+
+// beat returns the payload of this node's next heartbeat.
+func (n *Nodes) beat(reached uint64) []byte {
+	p := presence{Node: Node{ID: n.id, Version: n.version, Reached: reached}, Leaving: n.leaving.Load()}
+	payload, _ := json.Marshal(p) // cannot fail for this type
+	return payload
+}
+
+// heard takes each heartbeat in the stream's order, with the stream's timestamp.
+func (n *Nodes) heard(payload []byte, stored time.Time) {
+	p := new(presence)
+	if json.Unmarshal(payload, p) != nil || p.ID == "" {
+		return
+	}
+	p.LastBeat, p.Self = stored, p.ID == n.id
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if p.Self {
+		n.dropSilentLocked(stored)
+		n.ownBeat = time.Now()
+	}
+	if old := n.known[p.ID]; old != nil {
+		p.Leaving = p.Leaving || old.Leaving // the notice can overtake a heartbeat
+	} else if len(n.known) >= maxNodes {
+		n.overflowed = time.Now()
+		return
+	}
+	n.known[p.ID] = p
+}
+
+// dropSilentLocked runs at each of our own heartbeats. At the first, only age can
+// tell which of the nodes that were read back are gone.
+func (n *Nodes) dropSilentLocked(now time.Time) {
+	for id, p := range n.known {
+		p.missed++
+		if now.Sub(p.LastBeat) >= silentBeats*n.interval && (p.missed >= silentBeats || n.ownBeat.IsZero()) {
+			delete(n.known, id)
+		}
+	}
+}
+
+// Leave takes this node off every node's list. It still answers requests that
+// are on their way.
+func (n *Nodes) Leave() {
+	if !n.leaving.Swap(true) {
+		_ = n.conn.Publish(n.leaveSubject(), []byte(n.id)) // the next heartbeat says it too
+	}
+}
+
+func (n *Nodes) onLeave(m *nats.Msg) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if p := n.known[string(m.Data)]; p != nil {
+		p.Leaving = true
+	}
+}
+
+// List returns the live nodes, including this one, ordered by ID.
+func (n *Nodes) List() []Node {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	list := make([]Node, 0, len(n.known))
+	for _, p := range n.known {
+		if !p.Leaving {
+			list = append(list, p.Node)
+		}
+	}
+	slices.SortFunc(list, func(a, b Node) int { return strings.Compare(a.ID, b.ID) })
+	return list
+}
+
+// Silence returns the time since this node's heartbeat last came back. Before the
+// first, it is the longest duration.
+func (n *Nodes) Silence() time.Duration {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return time.Since(n.ownBeat)
+}
+
+// Check returns an error if the list may be incomplete (R814).
+func (n *Nodes) Check() error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch limit := silentBeats * n.interval; {
+	case time.Since(n.ownBeat) >= limit:
+		return fmt.Errorf("node %s has had no contact with the cluster for %v or longer", n.id, limit)
+	case time.Since(n.overflowed) < limit:
+		return fmt.Errorf("the cluster has more than %d nodes (fixed limit)", maxNodes)
+	}
+	return nil
+}
