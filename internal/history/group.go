@@ -18,12 +18,20 @@ import (
 //
 // Fixed numbers are big-endian; each string follows its length as a uvarint.
 // Writer and serial identify the batch. Position is the record's place in the
-// batch, whose transient and durable records go into separate groups.
+// batch, whose transient and durable records go into separate groups. A text that
+// is too long for one group is cut into pieces, marked in the kind's high bits.
 const Version = 1
 
 const (
 	headerBytes      = 25
 	maxUnpackedBytes = 1 << 30 // bounds what a damaged length can allocate
+)
+
+// Marks on the pieces of a record.
+const (
+	hasNext     = 0x80
+	hasPrevious = 0x40
+	pieceMarks  = hasNext | hasPrevious
 )
 
 // Errors of Unpack and Filter.
@@ -45,6 +53,7 @@ const (
 // Record is one event or marker.
 type Record struct {
 	Kind     Kind
+	piece    uint8
 	position uint32
 	Fleet    string
 	Session  string // lets a store erase a session without parsing events
@@ -94,7 +103,7 @@ type packer struct {
 }
 
 func (p *packer) add(r *Record) {
-	b := binary.AppendUvarint(append(p.plain, byte(r.Kind)), uint64(r.position))
+	b := binary.AppendUvarint(append(p.plain, byte(r.Kind)|r.piece), uint64(r.position))
 	p.plain = appendField(appendField(appendField(b, r.Fleet), r.Session), r.Text)
 	p.durable = p.durable || r.Kind != KindTransient
 	p.deletes = p.deletes || r.Kind == KindDelete
@@ -161,10 +170,11 @@ func appendUnpacked(records []Record, data []byte) ([]Record, error) {
 // read overwrites r with the first record of b, keeping equal strings.
 func (r *Record) read(b []byte) (rest []byte, err error) {
 	position, n := binary.Uvarint(b[1:])
-	if Kind(b[0]) > KindDelete || n <= 0 || position > math.MaxUint32 {
+	r.Kind, r.piece = Kind(b[0]&^pieceMarks), b[0]&pieceMarks
+	if r.Kind > KindDelete || n <= 0 || position > math.MaxUint32 {
 		return nil, ErrDamaged
 	}
-	r.Kind, r.position, b = Kind(b[0]), uint32(position), b[1+n:]
+	r.position, b = uint32(position), b[1+n:]
 	var fields [3][]byte
 	for i := range fields {
 		size, n := binary.Uvarint(b)

@@ -1,0 +1,160 @@
+package history
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// startWaits is how many times Config.Wait the first read-back may fail without
+// progress before Start gives up.
+const startWaits = 5
+
+// follower is the goroutine that reads the log into the sink.
+type follower struct {
+	*Journal
+	next         uint64 // 0 for the oldest
+	restoreTo    uint64 // the last number of the current read-back
+	hasState     bool   // the current read-back has begun
+	live         bool   // and is complete
+	wasLive      bool
+	failingSince time.Time
+	buf          []Record
+}
+
+func (f *follower) run() {
+	for {
+		switch err := f.follow(); {
+		case f.ctx.Err() != nil:
+			return
+		case errors.Is(err, ErrVersion):
+			f.stop(err)
+			return
+		case f.hasState && (errors.Is(err, ErrLost) || errors.Is(err, ErrReplaced)):
+			f.cfg.Logger.Warn("ending all streams to read the history back", "reason", err)
+			f.next, f.hasState, f.live = 0, false, false
+			f.update(func() {
+				f.stats.Applied, f.stats.Restoring = 0, true
+				f.stats.Resets++
+			})
+		case f.failingSince.IsZero():
+			f.failingSince = time.Now()
+			f.cfg.Logger.Warn("cannot read the history; trying again", "error", err)
+		case !f.wasLive && time.Since(f.failingSince) > startWaits*f.cfg.Wait:
+			f.stop(fmt.Errorf("cannot read the history: %w", err))
+			return
+		}
+		f.pause()
+	}
+}
+
+// follow reads until the log fails. It starts a read-back if one is due.
+func (f *follower) follow() error {
+	if !f.hasState {
+		state, err := f.cfg.Log.State(f.ctx)
+		if err != nil {
+			return err
+		}
+		f.hasState, f.restoreTo = true, state.Last
+		f.update(func() { f.state = state })
+		f.sinkMu.Lock()
+		f.sink.Reset(state)
+		f.sinkMu.Unlock()
+		if state.Last == 0 {
+			f.advance(0, nil)
+		}
+	}
+	return f.cfg.Log.Follow(f.ctx, f.next, f.deliver)
+}
+
+func (f *follower) deliver(number uint64, parts [][]byte) error {
+	f.failingSince = time.Time{}
+	own := f.ownBatch(parts)
+	if own != nil {
+		f.apply(own.records)
+	} else if err := f.applyPacked(number, parts); errors.Is(err, ErrDamaged) {
+		f.skip(number)
+	} else if err != nil {
+		return fmt.Errorf("batch %d: %w", number, err)
+	}
+	if err := f.ctx.Err(); err != nil {
+		return err // the sink may have stopped halfway
+	}
+	f.advance(number, own)
+	return nil
+}
+
+// ownBatch returns the batch in flight if the parts are its own.
+func (f *follower) ownBatch(parts [][]byte) *batch {
+	if len(parts) == 0 {
+		return nil
+	}
+	h, err := readHeader(parts[0])
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if b := f.flight; err == nil && b != nil && b.id == h.id && !b.seen {
+		return b
+	}
+	return nil
+}
+
+func (f *follower) applyPacked(number uint64, parts [][]byte) (err error) {
+	if f.buf, err = unpackBatch(f.buf, parts); err != nil {
+		return err
+	}
+	if number <= f.restoreTo {
+		f.buf = slices.DeleteFunc(f.buf, func(r Record) bool { return r.Kind == KindTransient })
+	}
+	f.apply(f.buf)
+	clear(f.buf)
+	return nil
+}
+
+// skip counts a damaged batch. Stopping instead would keep every node down
+// until retention removes it.
+func (f *follower) skip(number uint64) {
+	f.update(func() { f.stats.Damaged++ })
+	if n := f.Stats().Damaged; n&(n-1) == 0 { // the 1st, 2nd, 4th, ...
+		f.cfg.Logger.Error("skipped a damaged batch of the history; its events are lost", "number", number, "skipped", n)
+	}
+}
+
+// advance records that the sink has everything up to number.
+func (f *follower) advance(number uint64, own *batch) {
+	f.next = number + 1
+	if !f.live && number >= f.restoreTo {
+		f.live, f.wasLive = true, true
+		f.sinkMu.Lock()
+		f.sink.Restored()
+		f.sinkMu.Unlock()
+		defer f.restored.send()
+	}
+	f.update(func() {
+		f.stats.Applied, f.stats.Restoring = number, !f.live
+		if own != nil {
+			own.seen = true
+		}
+	})
+}
+
+// update runs change under mu and wakes the goroutines that may wait for it.
+func (f *follower) update(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	change()
+	if f.flight != nil || len(f.queue) > 0 {
+		f.wakeWriter.send()
+	}
+	if len(f.asked)+len(f.barriers) > 0 {
+		f.wakeBarriers.send()
+	}
+}
+
+func (j *Journal) apply(records []Record) {
+	if len(records) > 0 {
+		j.sinkMu.Lock()
+		defer j.sinkMu.Unlock()
+		j.sink.Apply(j.ctx, records)
+	}
+}

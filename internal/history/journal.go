@@ -1,0 +1,243 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Defaults of Config.
+const (
+	DefaultWait        = 12 * time.Second
+	DefaultBudgetBytes = 64 << 20
+	defaultRetry       = 100 * time.Millisecond
+)
+
+// Errors of a Journal. Records that were in flight at ErrTimeout or ErrClosed
+// may still be stored, all or none.
+var (
+	ErrFull    = errors.New("too much is waiting for the history")
+	ErrTimeout = errors.New("the history did not answer in time")
+	ErrClosed  = errors.New("the history is closed")
+)
+
+// Config configures a Journal. Only Log is required.
+type Config struct {
+	Log         Log
+	Logger      *slog.Logger
+	Wait        time.Duration // how long Submit and Barrier wait
+	BudgetBytes int64         // memory for the records that wait
+	Retry       time.Duration // pause after an error of the log
+}
+
+// Stats is a snapshot of a Journal's gauges and counters.
+type Stats struct {
+	Applied      uint64 // the last number that the sink has
+	WaitingBytes int64  // the part of the budget in use
+	Batches      int64  // batches that this journal completed
+	Records      int64  // records in those batches
+	AppendErrors int64
+	Timeouts     int64
+	Refused      int64 // calls that returned ErrFull
+	Resets       int64 // read-backs after the first
+	Damaged      int64 // unreadable batches that were skipped
+	Restoring    bool
+	StalledFor   time.Duration // age of the batch in flight
+}
+
+// Journal batches submissions into a Log and follows the Log into a Sink. Its
+// methods may be called from any goroutine; only Start and Close block.
+// Callbacks run on the journal's goroutines and must not block.
+type Journal struct {
+	cfg      Config
+	writer   uint64
+	ctx      context.Context
+	stop     context.CancelCauseFunc
+	restored signal
+	stopped  chan struct{}
+
+	wakeWriter, wakeBarriers signal
+
+	sinkMu sync.Mutex // serializes the calls of sink; taken before mu
+	sink   Sink
+
+	mu       sync.Mutex
+	state    State
+	stats    Stats
+	queue    []*waiter
+	flight   *batch
+	barriers []*waiter // wait for the next reading of the log's last number
+	asked    []*waiter // wait for the current one
+	held     map[string]int64
+	onRoom   func()
+	wantRoom bool
+	expiry   *time.Timer // nil unless armed
+	started  bool
+	closing  bool
+}
+
+// New returns a Journal that does nothing until Start.
+func New(cfg Config) *Journal {
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	cfg.Wait = cmp.Or(cfg.Wait, DefaultWait)
+	cfg.BudgetBytes = cmp.Or(cfg.BudgetBytes, DefaultBudgetBytes)
+	cfg.Retry = cmp.Or(cfg.Retry, defaultRetry)
+	j := &Journal{
+		cfg:          cfg,
+		writer:       rand.Uint64(),
+		restored:     make(signal, 1),
+		stopped:      make(chan struct{}),
+		wakeWriter:   make(signal, 1),
+		wakeBarriers: make(signal, 1),
+		stats:        Stats{Restoring: true},
+		held:         make(map[string]int64),
+	}
+	j.ctx, j.stop = context.WithCancelCause(context.Background())
+	return j
+}
+
+// Start reads the log back into sink and returns when that is complete. ctx
+// bounds only this call. After an error the journal has stopped.
+func (j *Journal) Start(ctx context.Context, sink Sink) error {
+	j.mu.Lock()
+	j.sink, j.started = sink, true
+	j.mu.Unlock()
+	go j.run()
+	select {
+	case <-j.restored:
+		return nil
+	case <-j.stopped:
+		return context.Cause(j.ctx)
+	case <-ctx.Done():
+		j.stop(ErrClosed)
+		<-j.stopped
+		return ctx.Err()
+	}
+}
+
+func (j *Journal) run() {
+	defer close(j.stopped)
+	var wg sync.WaitGroup
+	wg.Go(j.write)
+	wg.Go(j.passBarriers)
+	wg.Go((&follower{Journal: j}).run)
+	wg.Wait()
+	j.abandon()
+}
+
+// abandon fails everything that still waits.
+func (j *Journal) abandon() {
+	j.mu.Lock()
+	j.closing = true
+	calls := takeCallbacks(j.waiters())
+	j.flight, j.queue, j.barriers, j.asked, j.stats.WaitingBytes = nil, nil, nil, nil, 0
+	if j.expiry != nil {
+		j.expiry.Stop()
+	}
+	j.mu.Unlock()
+	calls.run(ErrClosed)
+}
+
+// waiters returns everything that waits, submissions in their order. It needs mu.
+func (j *Journal) waiters() []*waiter {
+	var inFlight []*waiter
+	if j.flight != nil {
+		inFlight = j.flight.waiters
+	}
+	return slices.Concat(inFlight, j.queue, j.asked, j.barriers)
+}
+
+// Close refuses new submissions, appends the waiting ones until ctx ends, and
+// stops. It returns ctx's error if it gave up on any. The Log stays open.
+func (j *Journal) Close(ctx context.Context) (err error) {
+	j.mu.Lock()
+	j.closing = true
+	started := j.started
+	j.mu.Unlock()
+	if !started {
+		j.stop(ErrClosed)
+		j.abandon()
+		return nil
+	}
+	j.wakeWriter.send()
+	select {
+	case <-j.stopped:
+	case <-ctx.Done():
+		if j.Stats().WaitingBytes > 0 {
+			err = ctx.Err()
+		}
+		j.stop(ErrClosed)
+		<-j.stopped
+	}
+	return err
+}
+
+// Done is closed when the journal stops, after Close or a fatal error.
+func (j *Journal) Done() <-chan struct{} { return j.ctx.Done() }
+
+// Err returns the fatal error that stopped the journal, or nil.
+func (j *Journal) Err() error {
+	if err := context.Cause(j.ctx); !errors.Is(err, ErrClosed) {
+		return err
+	}
+	return nil
+}
+
+// State returns the log's state as of the latest read-back or barrier.
+func (j *Journal) State() State {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.state
+}
+
+// Stats returns the current figures.
+func (j *Journal) Stats() Stats {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	stats := j.stats
+	if j.flight != nil {
+		stats.StalledFor = time.Since(j.flight.time)
+	}
+	return stats
+}
+
+// signal wakes one goroutine. Its capacity is 1.
+type signal chan struct{}
+
+func (s signal) send() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// await calls ready under mu, now and after each signal, until it returns true.
+// It returns false if ctx ends first.
+func (j *Journal) await(ctx context.Context, wake signal, ready func() bool) bool {
+	for ctx.Err() == nil {
+		j.mu.Lock()
+		ok := ready()
+		j.mu.Unlock()
+		if ok {
+			return true
+		}
+		select {
+		case <-wake:
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+// pause waits before a retry.
+func (j *Journal) pause() {
+	select {
+	case <-time.After(j.cfg.Retry):
+	case <-j.ctx.Done():
+	}
+}

@@ -1,0 +1,94 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+)
+
+const (
+	maxPartBytes = 512 << 10
+	// partOverhead covers the header and what s2 adds to incompressible data.
+	partOverhead = headerBytes + 16
+	// recordOverhead covers a record's kind, position and three lengths.
+	recordOverhead = 21
+)
+
+func (r *Record) size() int { return recordOverhead + len(r.Fleet) + len(r.Session) + len(r.Text) }
+
+// packBatch stamps the records and returns the groups for a log in the given
+// state, transient ones first. There are none if the log takes no record.
+func (p *packer) packBatch(h header, records []Record, state State) (parts []Group) {
+	for i := range records {
+		records[i].position, records[i].Time = uint32(i), h.time
+	}
+	limit := min(cmp.Or(state.MaxPartBytes, maxPartBytes), maxPartBytes) - partOverhead
+	if state.CarriesTransient {
+		parts = p.packParts(h, records, true, limit)
+	}
+	return append(parts, p.packParts(h, records, false, limit)...)
+}
+
+// packParts packs either the transient records or the others.
+func (p *packer) packParts(h header, records []Record, transient bool, limit int) (parts []Group) {
+	flush := func() {
+		if len(p.plain) > 0 {
+			parts = append(parts, p.finish(h))
+		}
+	}
+	for _, r := range records {
+		if (r.Kind == KindTransient) != transient {
+			continue
+		}
+		if len(p.plain)+r.size() > limit {
+			flush()
+		}
+		// Every piece repeats the names. If they leave little room, the record
+		// stays whole and the log may reject it.
+		room := limit - (r.size() - len(r.Text))
+		for len(r.Text) > room && room > limit/2 {
+			head := r
+			head.Text, head.piece = r.Text[:room], r.piece|hasNext
+			p.add(&head)
+			flush()
+			r.Text, r.piece = r.Text[room:], hasPrevious
+		}
+		p.add(&r)
+	}
+	flush()
+	return parts
+}
+
+// unpackBatch returns a batch's records in the order of their submission. It
+// overwrites buf.
+func unpackBatch(buf []Record, parts [][]byte) (records []Record, err error) {
+	records = buf[:0]
+	for _, part := range parts {
+		if records, err = appendUnpacked(records, part); err != nil {
+			return nil, err
+		}
+	}
+	if len(parts) > 1 {
+		slices.SortStableFunc(records, func(a, b Record) int { return cmp.Compare(a.position, b.position) })
+	}
+	return joinPieces(records), nil
+}
+
+// joinPieces reassembles cut records, and drops those that lost a piece to
+// expiry or deletion.
+func joinPieces(records []Record) []Record {
+	whole := records[:0]
+	var open Record
+	for _, r := range records {
+		if r.piece&hasPrevious != 0 {
+			if open.piece&hasNext == 0 || open.position != r.position {
+				continue
+			}
+			r.Text, r.piece = append(open.Text, r.Text...), r.piece&hasNext
+		}
+		if open = r; r.piece == 0 {
+			whole = append(whole, r)
+		}
+	}
+	clear(records[len(whole):])
+	return whole
+}

@@ -1,0 +1,165 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// recordCost estimates the memory of a waiting record beyond its text.
+const recordCost = 512
+
+// waiter is a submission or a barrier.
+type waiter struct {
+	records  []Record
+	bytes    int
+	deadline time.Time   // zero for none
+	done     func(error) // nil once it is taken to be called
+}
+
+func (w *waiter) cost() int64 { return int64(w.bytes + len(w.records)*recordCost) }
+
+func (w *waiter) fleet() string {
+	if len(w.records) == 0 {
+		return ""
+	}
+	return w.records[0].Fleet
+}
+
+// callbacks are taken under the journal's lock and run outside it.
+type callbacks []func(error)
+
+func takeCallbacks(waiters []*waiter) callbacks {
+	calls := make(callbacks, 0, len(waiters))
+	for _, w := range waiters {
+		if w.done != nil {
+			calls, w.done = append(calls, w.done), nil
+		}
+	}
+	return calls
+}
+
+func (c callbacks) run(err error) {
+	for _, done := range c {
+		done(err)
+	}
+}
+
+// Submit appends the records of one fleet, all or none. It copies the slice but
+// not the texts. Unless it returns an error (ErrFull, ErrClosed), it calls done
+// once: with nil when the records are stored and applied, or with ErrTimeout,
+// ErrRejected or ErrClosed. Successes are reported in the order of submission.
+func (j *Journal) Submit(records []Record, done func(error)) error {
+	return j.submit(records, time.Now().Add(j.cfg.Wait), done)
+}
+
+// Enqueue is Submit for a socket, whose events must have no holes: it never
+// times out and never returns ErrFull. The caller must stop reading while
+// HasRoom is false.
+func (j *Journal) Enqueue(records []Record, done func(error)) error {
+	return j.submit(records, time.Time{}, done)
+}
+
+func (j *Journal) submit(records []Record, deadline time.Time, done func(error)) error {
+	w := &waiter{records: slices.Clone(records), deadline: deadline, done: done}
+	for i := range records {
+		w.bytes += records[i].size()
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.closing {
+		return ErrClosed
+	}
+	if !deadline.IsZero() {
+		if !j.hasRoom(w.fleet()) {
+			j.stats.Refused++
+			return fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", ErrFull, j.cfg.BudgetBytes)
+		}
+		j.expireIn(j.cfg.Wait)
+	}
+	j.held[w.fleet()] += w.cost()
+	j.stats.WaitingBytes += w.cost()
+	j.queue = append(j.queue, w)
+	if j.flight == nil {
+		j.wakeWriter.send()
+	}
+	return nil
+}
+
+// HasRoom reports whether the budget admits another submission of the fleet.
+func (j *Journal) HasRoom(fleet string) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.hasRoom(fleet)
+}
+
+// hasRoom admits a fleet while it holds less than is free, so one fleet gets
+// half of the budget, plus one submission of any size.
+func (j *Journal) hasRoom(fleet string) bool {
+	room := j.held[fleet] < j.cfg.BudgetBytes-j.stats.WaitingBytes
+	j.wantRoom = j.wantRoom || !room
+	return room
+}
+
+// OnRoom sets the function that is called when budget is freed after ErrFull or
+// a false HasRoom.
+func (j *Journal) OnRoom(f func()) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.onRoom = f
+}
+
+// release returns a submission's budget, and adds onRoom to calls if it is due.
+// It needs mu.
+func (j *Journal) release(w *waiter, calls callbacks) callbacks {
+	j.stats.WaitingBytes -= w.cost()
+	if j.held[w.fleet()] -= w.cost(); j.held[w.fleet()] == 0 {
+		delete(j.held, w.fleet())
+	}
+	if onRoom := j.onRoom; j.wantRoom && onRoom != nil {
+		j.wantRoom = false
+		calls = append(calls, func(error) { onRoom() })
+	}
+	return calls
+}
+
+// expireIn arms the one timer for all deadlines, unless it is armed. It needs mu.
+func (j *Journal) expireIn(d time.Duration) {
+	if j.expiry == nil {
+		j.expiry = time.AfterFunc(d, j.expire)
+	}
+}
+
+// expire fails the waiters whose time is up. Those in flight keep their budget,
+// because their batch is repeated until its outcome is known.
+func (j *Journal) expire() {
+	j.mu.Lock()
+	j.expiry = nil
+	now := time.Now()
+	late := func(w *waiter) bool { return !w.deadline.IsZero() && !w.deadline.After(now) }
+	var expired []*waiter
+	var next time.Time
+	for _, w := range j.waiters() {
+		if late(w) {
+			expired = append(expired, w)
+		} else if !w.deadline.IsZero() && (next.IsZero() || w.deadline.Before(next)) {
+			next = w.deadline
+		}
+	}
+	if !next.IsZero() {
+		j.expireIn(max(next.Sub(now), j.cfg.Wait/100)) // bounds the rate of these scans
+	}
+	calls := takeCallbacks(expired)
+	j.stats.Timeouts += int64(len(calls))
+	for _, w := range j.queue {
+		if late(w) {
+			calls = j.release(w, calls)
+		}
+	}
+	j.queue = slices.DeleteFunc(j.queue, late)
+	j.barriers = slices.DeleteFunc(j.barriers, late)
+	j.asked = slices.DeleteFunc(j.asked, late)
+	j.mu.Unlock()
+	j.wakeWriter.send() // Close may wait for an empty queue
+	calls.run(fmt.Errorf("%w: waited %s (fixed limit)", ErrTimeout, j.cfg.Wait))
+}
