@@ -9,11 +9,13 @@ import (
 // Config says how to reach the NATS servers and which stream to create there.
 // Only URL is required.
 type Config struct {
-	// URL lists the servers: "nats://user:password@a:4222,b:4222". An entry
-	// without a scheme takes the scheme and credentials of the entry before it.
+	// URL lists the servers: "nats://a:4222,b:4222". If an entry starts with
+	// "tls://", all servers must use TLS.
 	URL string
 	// Name separates clusters of relays that share servers. Default: "sluice".
 	Name string
+	// User and Password, or Token, authenticate this node.
+	User, Password, Token string
 	// CredentialsFile is a NATS .creds file.
 	CredentialsFile string
 	// CAFile verifies the servers. CertFile and KeyFile identify this node.

@@ -1,61 +1,71 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"net/url"
+	"io"
+	"net"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 )
 
-// errURL does not quote the value, which may hold a password.
-var errURL = errors.New("SLUICE_CLUSTER must look like nats://host:4222,host:4222 or tls://user:password@host:4222, " +
-	"with special characters in the password percent-encoded")
-
-// parseServers returns the full URLs in a list of servers, and their addresses
-// without credentials. Only the addresses may be shown.
-func parseServers(list string) (urls, addrs []string, err error) {
-	var previous url.URL
-	for entry := range strings.SplitSeq(list, ",") {
-		entry = strings.TrimSpace(entry)
-		inherits := !strings.Contains(entry, "://")
-		if inherits {
-			entry = previous.Scheme + "://" + entry
-		}
-		u, err := url.Parse(strings.TrimSuffix(entry, "/"))
-		if err != nil || u.Scheme != "nats" && u.Scheme != "tls" || u.Hostname() == "" || u.Path+u.RawQuery+u.Fragment != "" {
-			return nil, nil, errURL
-		}
-		if inherits {
-			if u.User != nil { // probably the rest of a secret with a comma
-				return nil, nil, errURL
-			}
-			u.User = previous.User
-		}
-		previous = *u
-		urls, addrs = append(urls, u.String()), append(addrs, u.Host)
-	}
-	return urls, addrs, nil
-}
+// ErrUnavailable means that Open may succeed later: the servers are down, or
+// have no leader.
+var ErrUnavailable = errors.New("NATS is unavailable")
 
 // connect returns a connection that reconnects until it is closed.
 func connect(cfg Config) (*nats.Conn, error) {
-	urls, addrs, err := parseServers(cfg.URL)
-	if err != nil {
-		return nil, err
+	if strings.Contains(cfg.URL, "@") { // errors quote the URL
+		return nil, errors.New("SLUICE_CLUSTER must not contain credentials: use SLUICE_CLUSTER_USER and SLUICE_CLUSTER_PASSWORD")
 	}
-	nc, err := nats.Connect(strings.Join(urls, ","), connectOptions(cfg)...)
+	nc, err := nats.Connect(cfg.URL, connectOptions(cfg)...)
 	if err != nil {
-		return nil, fmt.Errorf("connect to NATS at %s (SLUICE_CLUSTER): %w", strings.Join(addrs, ","), err)
+		return nil, fmt.Errorf("connect to %s (SLUICE_CLUSTER): %w", cfg.URL, markUnavailable(err))
 	}
 	return nc, nil
+}
+
+// markUnavailable adds ErrUnavailable to an error that may pass by itself.
+func markUnavailable(err error) error {
+	passes := slices.ContainsFunc([]error{
+		nats.ErrNoServers, nats.ErrNoResponders, nats.ErrTimeout, nats.ErrReconnectBufExceeded,
+		jetstream.ErrNoStreamResponse, jetstream.ErrStreamNotFound, context.DeadlineExceeded, io.EOF,
+	}, func(target error) bool { return errors.Is(err, target) })
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		passes = op.Op != "remote error" // a TLS alert
+	}
+	if code := errorCode(err); passes || code == codeNoLeader || code == codeNoPeers {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return err
+}
+
+// Error codes of JetStream.
+const (
+	codeNoPeers        = 10005
+	codeNoLeader       = 10008
+	codeMessageTooLong = 10054
+	codeBatchTooLong   = 10199
+	codeAlreadyStored  = 10201
+)
+
+func errorCode(err error) jetstream.ErrorCode {
+	if api, ok := errors.AsType[*jetstream.APIError](err); ok && api != nil {
+		return api.ErrorCode
+	}
+	return 0
 }
 
 func connectOptions(cfg Config) []nats.Option {
 	options := []nats.Option{
 		nats.Name("sluice " + cfg.Name),
+		nats.UserInfo(cfg.User, cfg.Password),
+		nats.Token(cfg.Token),
 		nats.MaxReconnects(-1),
 		nats.IgnoreAuthErrorAbort(),
 		nats.ReconnectWait(250 * time.Millisecond),

@@ -1,0 +1,147 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// Keys of the stream's metadata.
+const (
+	keyID         = "sluice.id"
+	keyGeneration = "sluice.generation"
+)
+
+// identity tells a stream from one that was recreated or restored in its place.
+type identity struct {
+	id         string
+	generation int
+}
+
+func identify(info *jetstream.StreamInfo) identity {
+	generation, _ := strconv.Atoi(info.Config.Metadata[keyGeneration]) // absent until the first restore
+	// A stream that an operator created has no id.
+	return identity{cmp.Or(info.Config.Metadata[keyID], info.Created.UTC().String()), generation}
+}
+
+func (i identity) boot() string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d", i.id, i.generation))
+	return hex.EncodeToString(sum[:8])
+}
+
+// lookUp asks the leader for the stream's state. It creates a missing stream.
+func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	stream, err := l.js.Stream(ctx, l.stream)
+	if errors.Is(err, jetstream.ErrStreamNotFound) {
+		stream, err = l.create(ctx)
+	}
+	if errors.Is(err, nats.ErrNoResponders) {
+		return nil, fmt.Errorf("JetStream is starting or is not enabled (nats-server --jetstream): %w", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// During an election a replica may answer, with a state that is behind.
+	info := stream.CachedInfo()
+	if info.Config.Replicas > 1 && (info.Cluster == nil || info.Cluster.Leader == "") {
+		return nil, fmt.Errorf("%w: the stream has no leader", ErrUnavailable)
+	}
+	return info, nil
+}
+
+func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
+	stream, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
+		Name:               l.stream,
+		Description:        "History of a Sluice cluster",
+		Subjects:           []string{l.subject()},
+		Storage:            jetstream.FileStorage,
+		MaxBytes:           l.cfg.MaxBytes,
+		MaxAge:             l.cfg.MaxAge,
+		Replicas:           l.replicas(),
+		RePublish:          &jetstream.RePublish{Source: l.subject(), Destination: l.liveSubject()},
+		AllowDirect:        true,
+		AllowAtomicPublish: true,
+		AllowMsgTTL:        true,
+		DenyDelete:         true, // a hole must mean that a message expired
+		Metadata:           map[string]string{keyID: rand.Text()},
+	})
+	if errors.Is(err, jetstream.ErrStreamNameAlreadyInUse) { // another node was faster
+		return l.js.Stream(ctx, l.stream)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("create it with %d bytes (SLUICE_HISTORY) and %d replicas (SLUICE_CLUSTER_REPLICAS) on NATS %s (2.12 or later is needed): %w",
+			l.cfg.MaxBytes, l.replicas(), l.nc.ConnectedServerVersion(), err)
+	}
+	l.cfg.Logger.Info("created the JetStream stream", "stream", l.stream, "replicas", stream.CachedInfo().Config.Replicas)
+	return stream, nil
+}
+
+func (l *Log) replicas() int {
+	// The name is also empty while the client is disconnected.
+	if l.nc.ConnectedClusterName() == "" && l.nc.IsConnected() {
+		return cmp.Or(l.cfg.Replicas, 1)
+	}
+	return cmp.Or(l.cfg.Replicas, 3)
+}
+
+// checkFeatures refuses a stream that cannot serve as the log.
+func (l *Log) checkFeatures(have jetstream.StreamConfig) error {
+	for _, feature := range []struct {
+		name    string
+		present bool
+	}{
+		{"the single subject " + l.subject(), slices.Equal(have.Subjects, []string{l.subject()})},
+		{"republish to " + l.liveSubject(), have.RePublish != nil && have.RePublish.Destination == l.liveSubject() && !have.RePublish.HeadersOnly},
+		{"file storage", have.Storage == jetstream.FileStorage},
+		{"limits that discard old messages", have.Retention == jetstream.LimitsPolicy && have.Discard == jetstream.DiscardOld},
+		{"allow_direct", have.AllowDirect},
+		{"allow_atomic (NATS 2.12 or later)", have.AllowAtomicPublish},
+		{"allow_msg_ttl", have.AllowMsgTTL},
+	} {
+		if !feature.present {
+			return fmt.Errorf("it needs %s: edit the stream, or choose another SLUICE_CLUSTER_NAME", feature.name)
+		}
+	}
+	return nil
+}
+
+// warnOfSettings logs the settings that the relay cannot put into effect.
+func (l *Log) warnOfSettings(have jetstream.StreamConfig) {
+	compare := func(setting string, configured, actual any) {
+		if configured != actual {
+			l.cfg.Logger.Warn(`the existing stream keeps its own value; to change it, use "nats stream edit"`,
+				"stream", l.stream, "setting", setting, "configured", configured, "actual", actual)
+		}
+	}
+	compare("SLUICE_HISTORY", l.cfg.MaxBytes, have.MaxBytes)
+	compare("SLUICE_HISTORY_AGE", l.cfg.MaxAge, have.MaxAge)
+	compare("SLUICE_CLUSTER_REPLICAS", l.replicas(), have.Replicas)
+	if l.cfg.Sync { // only NATS's system account may read a server's configuration
+		l.cfg.Logger.Warn(`acknowledged events survive a power cut only if every NATS server has "sync_interval: always", ` +
+			"which the relay can neither set nor check; SLUICE_HISTORY_SYNC=off hides this reminder")
+	}
+}
+
+// raiseGeneration gives a restored stream the identity that follows old. Every
+// node that notices the restore writes the same value, and later nodes read it.
+func (l *Log) raiseGeneration(ctx context.Context, config jetstream.StreamConfig, old identity) error {
+	if config.Metadata == nil {
+		config.Metadata = map[string]string{}
+	}
+	config.Metadata[keyGeneration] = strconv.Itoa(old.generation + 1)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	_, err := l.js.UpdateStream(ctx, config)
+	return err
+}
