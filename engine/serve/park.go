@@ -16,17 +16,21 @@ type parked struct {
 	budget *Budget
 	pieces [][]byte // taken from budget
 	ended  bool     // the request is complete
+	waits  bool     // for resume
 }
 
 // Park postpones the request until resume is called, and then lets next serve it
-// as if it had just arrived. It is called inside Handler.Serve, at most once per
-// request, in place of any other method. Later requests wait behind it.
+// as if it had just arrived. It is called inside Handler.Serve, in place of any
+// other method; next may park it again. Later requests wait behind it.
 //
 // A body that arrives meanwhile is buffered within bodies, or else refused with
 // 503. resume must be called once, on any goroutine.
 func (x *Exchange) Park(next Handler, bodies *Budget) (resume func()) {
 	w := x.conn.w
-	x.kept, x.parked = true, &parked{head: x.Head.Clone(), budget: bodies}
+	if x.parked == nil {
+		x.parked = &parked{head: x.Head.Clone(), budget: bodies}
+	}
+	x.kept, x.parked.waits = true, true
 	return func() {
 		w.loop.PostOrLater(func() {
 			w.yield(func() { x.unpark(next) }) // so that a herd cannot delay deliveries
@@ -79,10 +83,12 @@ func (x *Exchange) unpark(next Handler) {
 	defer c.contain()
 	c.busy = true
 	if next != nil {
-		x.Head = x.parked.head
+		x.Head, x.parked.waits = x.parked.head, false
 		c.serve(next, x)
 	}
-	x.replayPiece()
+	if x.parked != nil && !x.parked.waits {
+		x.replayPiece()
+	}
 	c.busy = false
 	if c.phase == phaseSocket && c.held != nil { // frames that followed the upgrade request
 		frames := c.held.bytes

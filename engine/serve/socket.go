@@ -44,8 +44,9 @@ type socket struct {
 // unread is input that was not handed over yet.
 type unread struct {
 	held      []byte
-	taken     int64      // budget reserved for this input and an unfinished message
-	inflation *inflation // the message before held; nil if none
+	taken     int64            // budget reserved for this input and an unfinished message
+	inflation *inflation       // the message before held; nil if none
+	postponed *wsframe.Message // likewise; see Peer.Postpone
 }
 
 // pongs tracks possibly unsent pongs by the output offset at which each is
@@ -124,7 +125,7 @@ func (p *Peer) Release() {
 
 // hasBacklog reports whether input waits although the handler does not hold it.
 func (s *socket) hasBacklog() bool {
-	return !s.holding && s.input != nil && (len(s.input.held) > 0 || s.inflating())
+	return !s.holding && s.input != nil && (len(s.input.held) > 0 || s.inflating() || s.hasPostponed())
 }
 
 // readBacklog handles up to n bytes of held input and schedules the rest.
@@ -190,7 +191,7 @@ func (c *Conn) skipHeld() {
 	s := c.socket
 	held := s.takeHeld()
 	s.holding = false
-	if len(held) == 0 {
+	if len(held) == 0 && !s.hasPostponed() {
 		return
 	}
 	c.readFrames(held, new(wsframe.Scratch))
@@ -223,6 +224,9 @@ func (c *Conn) readFrames(p []byte, frames *wsframe.Scratch) (rest []byte) {
 	defer c.flushCoalesced()
 	s := c.socket
 	first, share := true, inflateShare
+	if s.hasPostponed() && !s.holding {
+		c.handlePostponed()
+	}
 	if s.inflating() && !s.holding {
 		share = c.inflate(share)
 	}
@@ -279,6 +283,9 @@ func (c *Conn) chargeSocket() {
 	if s.inflating() {
 		part += int64(s.input.inflation.HeldBytes())
 	}
+	if s.hasPostponed() {
+		part += 1 + int64(len(s.input.postponed.Payload)) // an empty frame must keep s.input too
+	}
 	now := held + part
 	if held > c.w.cfg.Budget.limit/socketShare || now > taken && !c.w.cfg.Budget.Take(now-taken) {
 		c.w.stats.OverLimit++
@@ -332,14 +339,18 @@ func (c *Conn) controlHandler() ControlHandler {
 func (c *Conn) onMessage(msg wsframe.Message) {
 	switch msg.Op {
 	case wsframe.OpPing:
-		c.pong(msg.Payload)
+		if !c.postponeAck(msg) {
+			c.pong(msg.Payload)
+		}
 	case wsframe.OpPong:
 		if h := c.controlHandler(); h != nil {
 			defer c.contain()
 			h.OnPong()
 		}
 	case wsframe.OpClose:
-		c.onPeerClose(msg.Code)
+		if !c.postponeAck(msg) {
+			c.onPeerClose(msg.Code)
+		}
 	case wsframe.OpText:
 		if c.peer != nil {
 			defer c.contain()

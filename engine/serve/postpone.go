@@ -1,0 +1,52 @@
+package serve
+
+import (
+	"bytes"
+
+	"github.com/sluice-relay/sluice/codec/wsframe"
+)
+
+// AckHandler is a SocketHandler for which the answer to a Ping or a Close
+// acknowledges the messages before it.
+type AckHandler interface {
+	// PostponeAck is called before such an answer. If it returns true, the frame and
+	// all later input wait for Peer.Release, and then it is called again.
+	PostponeAck() bool
+}
+
+// Postpone is Hold, except that Release first passes a copy of text to OnText.
+// Call it inside OnText, at most once.
+func (p *Peer) Postpone(text []byte) {
+	if !p.gone {
+		p.c.socket.postpone(wsframe.Message{Op: wsframe.OpText, Payload: text})
+	}
+}
+
+func (s *socket) postpone(msg wsframe.Message) {
+	if s.input == nil {
+		s.input = new(unread)
+	}
+	kept := msg
+	kept.Payload = bytes.Clone(msg.Payload)
+	s.input.postponed, s.holding = &kept, true
+}
+
+func (s *socket) hasPostponed() bool { return s.input != nil && s.input.postponed != nil }
+
+// postponeAck postpones a Ping or Close if the handler asks for it.
+func (c *Conn) postponeAck(msg wsframe.Message) bool {
+	if c.peer == nil {
+		return false
+	}
+	if h, ok := c.peer.handler.(AckHandler); !ok || !h.PostponeAck() {
+		return false
+	}
+	c.socket.postpone(msg)
+	return true
+}
+
+func (c *Conn) handlePostponed() {
+	msg := *c.socket.input.postponed
+	c.socket.input.postponed = nil
+	c.onMessage(msg)
+}
