@@ -101,3 +101,15 @@ func TestParkedRequestEndsAtShutdownOrPanic(t *testing.T) {
 		t.Errorf("got %q", stream.text())
 	}
 }
+
+func TestARequestCanBeParkedTwice(t *testing.T) {
+	r, bodies := &parkRig{}, NewBudget(1<<10)
+	parkFor := func(next Handler) Handler {
+		return handlerFunc(func(x *Exchange) { r.waiting = append(r.waiting, x.Park(next, bodies)) })
+	}
+	r.rig = newRig(t, parkFor(parkFor(&app{})))
+	s := r.dial()
+	s.send(post("/echo", "one") + get("/now?2"))
+	r.resumeAll()
+	s.wantAnswers("OK one|OK /now?2|")
+}

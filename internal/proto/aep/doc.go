@@ -14,6 +14,10 @@
 // Events that the buffers lose to the session limit or a reused id are counted
 // and logged (retention).
 //
+// With a history, admitted events first go to the journal (journal.go), whose
+// goroutine ingests all nodes' events in the history's order (sink.go). Answers
+// to publishers wait for that, as do consumers that may be ahead (catchup.go).
+//
 // Every request has a grant. rights.go decides what it may publish, claim,
 // command and list; revoke.go ends and renews it on open connections. A
 // session's buffer may be read under a claim's lock, never the reverse.

@@ -19,6 +19,7 @@ type fleet struct {
 	buffers *session.Buffers
 
 	claims    claims
+	opening   opening
 	replayers replayers
 	lines     retentionLines
 
@@ -74,6 +75,17 @@ func (s *Surface) fleet(name string) (*fleet, error) {
 		return nil, fmt.Errorf("relay would hold more than %d fleets (max_fleets in SLUICE_ACCESS)", most)
 	}
 	return s.fleets.addLocked(name, s.buffersFor(name)), nil
+}
+
+// storedFleet is fleet without the limit, for events that the history has
+// already accepted.
+func (s *Surface) storedFleet(name string) *fleet {
+	s.fleets.mu.Lock()
+	defer s.fleets.mu.Unlock()
+	if f := s.fleets.find(name); f != nil {
+		return f
+	}
+	return s.fleets.addLocked(name, s.buffersFor(name))
 }
 
 // placesTaken returns how many places a new fleet cannot have. The fleets that

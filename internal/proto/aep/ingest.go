@@ -139,6 +139,10 @@ func (s *Surface) whenRoom(w *worker, f func()) {
 
 // onProgress is called by a loop that has finished a pass.
 func (s *Surface) onProgress() {
+	select {
+	case s.progress <- struct{}{}:
+	default:
+	}
 	if s.waiting.Load() == 0 || !s.hasRoom() {
 		return
 	}

@@ -285,6 +285,8 @@ func (b *body) End(x *serve.Exchange) {
 	case err != nil: // while the body arrived
 		b.s.logPost(x, b.grant, b.sender(), err.Error())
 		refuseToken(x, err, true)
+	case b.s.restoring.Load(): // the owners of sessions are not known
+		unavailable(x, restoringReason)
 	case b.verdict(x) || b.outsideGrant(x) || b.overRate(x):
 	case b.s.shut.Load():
 		unavailable(x, "shutting down")
@@ -366,6 +368,10 @@ func (b *body) jsonLine(f fault) int {
 func (b *body) ingest(x *serve.Exchange) {
 	x.Keep()
 	b.grant.Count(auth.Published, len(b.events))
+	if b.s.journal != nil && len(b.events) > 0 {
+		b.store(x)
+		return
+	}
 	in := &batch{s: b.s, w: b.w, fleet: b.fleet, events: b.events}
 	in.done = func(ok bool) {
 		switch {

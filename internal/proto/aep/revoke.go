@@ -37,6 +37,11 @@ func (st *eventStream) EndIfRevoked() {
 	}
 	why := tokenFault(err)
 	st.s.cut(st.peer, "sse", why)
+	st.endWith(why)
+}
+
+// endWith drops queued events and ends the stream with a comment.
+func (st *eventStream) endWith(why string) {
 	st.peer.Member().StopLive()
 	st.peer.DropUnsent()
 	st.peer.Send(st.comment(why))

@@ -65,15 +65,21 @@ func (k *socket) mayObserve() bool {
 	return false
 }
 
-// firstEvent returns the lowest buffered event of a session, or nil. It decides
-// whose the session is (R644): publishers write every attribute, so a later
-// event or a command proves nothing.
+// firstEvent returns the lowest buffered event of a session, else the first that
+// waits for the history, or nil. It decides whose the session is (R644):
+// publishers write every attribute, so a later event or a command proves nothing.
 func (f *fleet) firstEvent(session string) *aep.Event {
-	if e := f.buffers.First(session); e != nil {
-		ev, _ := unwrap(e.Event)
-		return ev
+	e := f.buffers.First(session)
+	if e == nil {
+		if ev := f.opening.first(session); ev != nil {
+			return ev
+		}
+		if e = f.buffers.First(session); e == nil { // it may just have been stored
+			return nil
+		}
 	}
-	return nil
+	ev, _ := unwrap(e.Event)
+	return ev
 }
 
 // publishRefusal returns why g may not publish ev, or "" (R643).

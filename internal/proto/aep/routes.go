@@ -50,6 +50,8 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	case err != nil:
 		// An upgrade that is refused ends its connection (R300).
 		refuseToken(x, err, !h.IsWebSocketUpgrade())
+	case s.restoring.Load():
+		retryLater(x, 503, restoringReason)
 	case path == "/socket" && h.IsWebSocketUpgrade():
 		if s.guarded(x) {
 			s.upgrade(x, grant)
@@ -137,11 +139,11 @@ func (s *Surface) checkGuard(h *http1.Head) error {
 // discover serves the discovery document (R55). A page that the guard refuses
 // gets it without the boot id, by which any site could recognise the visitor.
 func (s *Surface) discover(x *serve.Exchange, grant *auth.Grant) {
-	document := s.discovery
+	document := s.boot.Load().discovery
 	if x.Head.Header("Origin") != nil && s.checkGuard(x.Head) != nil {
 		document = aep.AppendDiscovery(nil, s.cfg.BufferEvents, "")
 	} else if buffer := s.bufferEventsOf(grant); buffer != s.cfg.BufferEvents {
-		document = aep.AppendDiscovery(nil, buffer, s.cfg.Boot)
+		document = aep.AppendDiscovery(nil, buffer, s.Boot())
 	}
 	respond(x, 200, jsonCORSFields, document)
 }

@@ -60,11 +60,14 @@ type socket struct {
 	fleet *fleet // that it publishes to and claims in
 
 	// Owned by the loop.
-	grant       *auth.Grant
-	filterBytes int32         // of all subscriptions
-	subs        *subscription // newest first; usually just one
-	claimed     *claimed      // nil while it has claimed nothing
-	ending      bool
+	grant         *auth.Grant
+	filterBytes   int32         // of all subscriptions
+	unstoredBytes int32         // of its events in the journal
+	subs          *subscription // newest first; usually just one
+	claimed       *claimed      // nil while it has claimed nothing
+	ending        bool
+	awaitsStore   bool // input is held until unstoredBytes is 0
+	caughtUp      bool // the postponed subscribe frame may proceed
 
 	// Atomic.
 	subscriptions atomic.Int32
@@ -152,7 +155,7 @@ func (k *socket) OnText(msg []byte) {
 		k.onHello(msg)
 	case isEventType(typ):
 		k.onEvent(msg)
-	default:
+	case !k.waitsForStore(msg):
 		k.onFrame(typ, msg)
 	}
 }
@@ -200,10 +203,10 @@ func (k *socket) onHello(msg []byte) {
 func (k *socket) helloReply() []byte {
 	buffer := k.s.bufferEventsOf(k.grant)
 	if k.grant.AllFleets && buffer == k.s.cfg.BufferEvents {
-		return k.s.hello
+		return k.s.boot.Load().hello
 	}
 	may := strings.Split(k.grant.May.String(), ",")
-	return text(aep.AppendHelloReply(nil, aep.AppendGrantedCapabilities(nil, buffer, k.s.cfg.Boot, may)))
+	return text(aep.AppendHelloReply(nil, aep.AppendGrantedCapabilities(nil, buffer, k.s.Boot(), may)))
 }
 
 func (w *worker) decodeHello(msg []byte) (*aep.Hello, error) {
@@ -246,6 +249,9 @@ func (k *socket) onEvent(msg []byte) {
 		f.Cause, f.HasCause = sc.StringMember("id") // R340
 		k.s.refused.Add(1)
 		k.refuseEvent(sc, f)
+		return
+	}
+	if k.eventWaits(ev, msg) {
 		return
 	}
 	if ok, _ := k.s.cfg.Rate.Allow(k.peer.ClientAddr(), 1, k.peer.Now()); !ok {
@@ -306,10 +312,13 @@ func (k *socket) throttle(ev *aep.Event, wait time.Duration) {
 	k.w.Loop().Schedule(retry, k.peer.Now().Add(min(wait, throttleCheck)))
 }
 
-// take ingests one event. If the log is full, it holds the event and further
-// input until there is room.
+// take ingests one event. If the log or the journal is full, it holds the event
+// and further input until there is room.
 func (k *socket) take(f *fleet, ev *aep.Event) (taken bool) {
-	if k.s.ingest(f, ev) {
+	if k.s.journal != nil && k.store(f, ev) {
+		return true
+	}
+	if k.s.journal == nil && k.s.ingest(f, ev) {
 		k.s.ingested.Add(1)
 		// Ring once per read. Otherwise another loop would start on the first event
 		// and need an extra write for each consumer.

@@ -58,6 +58,14 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return
 	}
+	if s.journal != nil && !req.live || s.mayBeAhead(grant, req.plan) {
+		s.parkStream(x, grant, req)
+		return
+	}
+	s.openStream(x, grant, req)
+}
+
+func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
 	fields, gzip := negotiateStream(x)
 	f, err := s.fleet(grant.Fleet)
 	if err != nil {
@@ -209,8 +217,8 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.fleet.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}
-	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.cfg.Boot, retryMillis()))
-	return st.appendNotice(first, "open", st.s.opened)
+	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis()))
+	return st.appendNotice(first, "open", st.s.boot.Load().opened)
 }
 
 // retryMillis draws the wait before a reconnect, so that pages do not return

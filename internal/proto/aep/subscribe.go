@@ -19,6 +19,9 @@ func (k *socket) onSubscribe(msg []byte) {
 		k.refuse(refusal)
 		return
 	}
+	if k.waitsToCatchUp(msg, plan) {
+		return
+	}
 	if !k.remove(sub.ID) {
 		k.countSubscriptions(1)
 	}

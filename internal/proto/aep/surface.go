@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/history"
 	"github.com/sluice-relay/sluice/internal/limit"
 )
 
@@ -35,7 +36,7 @@ type Config struct {
 	MaxBodyBytes   int64 // of one POST /events
 	MaxBatchEvents int
 	MaxFrom        int
-	Boot           string // id of this start (R55)
+	Boot           string // id of this start (R55), until a history sets its own
 	Started        time.Time
 }
 
@@ -45,11 +46,10 @@ type Config struct {
 type Surface struct {
 	// Immutable after construction.
 	cfg          Config
-	capabilities []byte
-	discovery    []byte
-	hello        []byte // text frame
 	refusalLines *refusalLimits
-	opened       []byte // data of the notice that opens a stream
+	journal      *history.Journal // nil without history
+	progress     chan struct{}    // wakes a sink that waits for the loops
+	parkedBodies *serve.Budget
 	workers      []*worker
 	waker        *fanout.Waker
 	fleets       fleets
@@ -58,15 +58,17 @@ type Surface struct {
 	queries      queries
 
 	// Atomic.
-	shut     atomic.Bool  // requests are not acknowledged any more
-	sealed   atomic.Bool  // pings are not answered any more either
-	waiting  atomic.Int64 // loops on which ingest waits for room
-	reserved atomic.Int64 // bytes of events that are being appended
-	ingested atomic.Int64
-	refused  atomic.Int64
-	overRate atomic.Int64
-	cuts     cutCounters
-	dropped  atomic.Int64 // bytes owed to connections that were ended
+	boot      atomic.Pointer[bootTexts]
+	restoring atomic.Bool  // the history is being read back
+	shut      atomic.Bool  // requests are not acknowledged any more
+	sealed    atomic.Bool  // pings are not answered any more either
+	waiting   atomic.Int64 // loops on which ingest waits for room
+	reserved  atomic.Int64 // bytes of events that are being appended
+	ingested  atomic.Int64
+	refused   atomic.Int64
+	overRate  atomic.Int64
+	cuts      cutCounters
+	dropped   atomic.Int64 // bytes owed to connections that were ended
 
 	// Atomic. How far every loop had read the log when reserve last looked.
 	slowestAt     atomic.Uint64
@@ -85,6 +87,7 @@ type worker struct {
 	room    []func()    // callbacks waiting for room in the log
 	waits   atomic.Bool // room is not empty; read by other loops
 	retry   loop.Timer  // polls for room
+	results results     // filled by the journal
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -112,12 +115,30 @@ func New(cfg Config) *Surface {
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
-	s.capabilities = aep.AppendCapabilities(nil, cfg.BufferEvents, cfg.Boot)
-	s.discovery = aep.AppendDiscovery(nil, cfg.BufferEvents, cfg.Boot)
-	s.hello = text(aep.AppendHelloReply(nil, s.capabilities))
-	s.opened = []byte(`{"type":"open","boot":` + strconv.Quote(cfg.Boot) + `}`)
+	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
+	s.setBoot(cfg.Boot)
 	return s
 }
+
+// bootTexts are the boot id and the answers that contain it. Immutable.
+type bootTexts struct {
+	id        string
+	discovery []byte
+	hello     []byte // text frame
+	opened    []byte // data of the notice that opens a stream
+}
+
+func (s *Surface) setBoot(id string) {
+	s.boot.Store(&bootTexts{
+		id:        id,
+		discovery: aep.AppendDiscovery(nil, s.cfg.BufferEvents, id),
+		hello:     text(aep.AppendHelloReply(nil, aep.AppendCapabilities(nil, s.cfg.BufferEvents, id))),
+		opened:    []byte(`{"type":"open","boot":` + strconv.Quote(id) + `}`),
+	})
+}
+
+// Boot returns the id of this start, or of the history (R55, R804). Any goroutine.
+func (s *Surface) Boot() string { return s.boot.Load().id }
 
 // SealRequests stops acknowledging requests: unfinished ones get 503. Streams
 // are about to end, so a 202 could no longer promise delivery. Events
