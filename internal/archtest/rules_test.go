@@ -69,7 +69,7 @@ var homes = func() map[string]home {
 		"github.com/go-analyze/charts":        {code: []string{"bench/report"}},
 		"github.com/valyala/fasthttp":         {code: []string{"codec/http1"}},
 		"github.com/gobwas/ws":                {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},
-		"github.com/klauspost/compress":       {code: []string{"codec/deflate", "internal/history"}},
+		"github.com/klauspost/compress":       {code: []string{"codec/deflate", "internal/history", "internal/cluster"}},
 		"github.com/gobwas/httphead":          {code: []string{"codec/wsframe"}},
 		"github.com/nats-io/nats.go":          {code: []string{"internal/cluster"}},
 		"github.com/bytedance/sonic":          jsonCodecs,

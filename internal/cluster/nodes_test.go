@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func offlineNodes(id string) *Nodes {
+	return &Nodes{id: id, version: "v1", interval: 2 * time.Second, known: make(map[string]*presence)}
+}
+
+// round lets one interval pass and then delivers heartbeats of the named nodes.
+func (n *Nodes) round(ids ...string) {
+	time.Sleep(n.interval)
+	for _, id := range ids {
+		n.heard(offlineNodes(id).beat(7), time.Now())
+	}
+}
+
+func wantListed(t *testing.T, n *Nodes, want string) {
+	t.Helper()
+	var ids []string
+	for _, node := range n.List() {
+		ids = append(ids, node.ID)
+	}
+	if got := strings.Join(ids, " "); got != want {
+		t.Errorf("listed %q, want %q", got, want)
+	}
+}
+
+// Covers R816.
+func TestSilentNodeLeavesTheList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := offlineNodes("a")
+		n.heard(offlineNodes("read-back").beat(1), time.Now().Add(-5*time.Second))
+		n.heard([]byte("not a heartbeat"), time.Now())
+		n.round("a", "b")
+		if got, want := n.List()[1], (Node{ID: "b", Version: "v1", LastBeat: time.Now(), Reached: 7}); got != want {
+			t.Errorf("node %+v, want %+v", got, want)
+		}
+		for range 3 {
+			wantListed(t, n, "a b")
+			n.round("a")
+		}
+		wantListed(t, n, "a")
+	})
+}
+
+// Covers R814 and R816.
+func TestFailoverRefusesRequestsAndKeepsTheList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := offlineNodes("a")
+		wantRefusal := func(want bool) {
+			t.Helper()
+			if err := n.Check(); (err != nil) != want {
+				t.Errorf("Check after %v: %v", n.Silence(), err)
+			}
+		}
+		wantRefusal(true)
+		n.round("b", "a")
+		for range 3 {
+			wantRefusal(false)
+			n.round()
+		}
+		if _, err := n.AskAll(nil); err == nil {
+			t.Error("AskAll works without heartbeats")
+		}
+		n.round("a")
+		wantRefusal(false)
+		wantListed(t, n, "a b")
+
+		for i := range maxNodes {
+			n.heard(offlineNodes(fmt.Sprint(i)).beat(0), time.Now())
+		}
+		wantRefusal(true)
+	})
+}
