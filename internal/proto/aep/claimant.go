@@ -75,8 +75,10 @@ func (k *socket) claimListed(h *aep.Hello) (refused int) {
 	return refused
 }
 
-// enterClaim adds a claim to the shared map and probes the other claimants.
+// enterClaim adds a claim to the shared map and probes the other claimants, on
+// all nodes.
 func (k *socket) enterClaim(session string) {
+	k.s.routing.announce(k.fleet.name, session)
 	if k.fleet.claims.add(session, k) > 1 {
 		k.fleet.probeClaimants(session, k)
 	}

@@ -68,6 +68,7 @@ type query struct {
 	filter  *aep.Filter
 	ceiling aep.Ceiling
 	count   int
+	remote  remoteClaims // for the session list
 }
 
 // parseQuery reads the fleet, the filter, the ceiling and the named count, and
@@ -98,7 +99,8 @@ func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string,
 // sessions implements GET /sessions (R57).
 func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
 	if q, ok := s.parseQuery(x, g, "limit", defaultSessions); ok {
-		s.runQuery(x, g, func(ln *lane) []byte { return s.sessionsLocked(ln, q) })
+		prepare := func() { q.remote = s.claimsElsewhere(g) }
+		s.runPreparedQuery(x, g, prepare, func(ln *lane) []byte { return s.sessionsLocked(ln, q) })
 	}
 }
 
@@ -134,11 +136,11 @@ func (s *Surface) sessionsLocked(ln *lane, q query) []byte {
 	}
 	p := page{limit: q.count}
 	for _, l := range list {
-		if l = read(l); l.summary != nil && !p.add(l.text()) {
+		if l = read(l); l.summary != nil && !p.add(l.text(q.remote)) {
 			break
 		}
 	}
-	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.cfg.Boot, p.join(), p.more)
+	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.Boot(), p.join(), p.more)
 }
 
 // byRecency returns the fleets' sessions without summaries, the most recently
@@ -153,9 +155,8 @@ func byRecency(fleets []*fleet) (list []listing) {
 	return list
 }
 
-func (l listing) text() []byte {
-	_, claimants := l.fleet.claims.target(l.Name)
-	return fmt.Appendf(nil, `{%s,"connected":%t%s}`, l.summary, claimants > 0, fleetText(l.fleet))
+func (l listing) text(remote remoteClaims) []byte {
+	return fmt.Appendf(nil, `{%s,"connected":%t%s}`, l.summary, l.fleet.connected(l.Name, remote), fleetText(l.fleet))
 }
 
 // fleetText returns the JSON member that names f, or "" for the default fleet.
@@ -194,7 +195,7 @@ func (s *Surface) lastEventsBody(name string, q query) []byte {
 	}
 	slices.Reverse(p.items)
 	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t%s}`,
-		s.cfg.Boot, p.join(), positionText(name, at), p.more, origin)
+		s.Boot(), p.join(), positionText(name, at), p.more, origin)
 }
 
 // firstHeld returns a session's matching entries from the first fleet that has
@@ -263,6 +264,12 @@ func (s *Surface) laneOf(g *auth.Grant) (*lane, error) {
 // runQuery answers x with the body that build returns. It calls build off the
 // loop, with the lane's mu held. Loop only.
 func (s *Surface) runQuery(x *serve.Exchange, g *auth.Grant, build func(*lane) []byte) {
+	s.runPreparedQuery(x, g, func() {}, build)
+}
+
+// runPreparedQuery is runQuery with a first step that may wait for other nodes.
+// Only the queries of the same lane wait with it.
+func (s *Surface) runPreparedQuery(x *serve.Exchange, g *auth.Grant, prepare func(), build func(*lane) []byte) {
 	ln, err := s.laneOf(g)
 	if err != nil {
 		unavailable(x, err.Error())
@@ -281,6 +288,7 @@ func (s *Surface) runQuery(x *serve.Exchange, g *auth.Grant, build func(*lane) [
 		defer l.Recover()
 		ln.mu.Lock()
 		defer ln.mu.Unlock()
+		prepare()
 		s.queries.running.Lock()
 		defer s.queries.running.Unlock()
 		if !s.shut.Load() {

@@ -56,6 +56,7 @@ type Surface struct {
 	sockets      registry
 	retention    retention
 	queries      queries
+	routing      routing
 
 	// Atomic.
 	boot      atomic.Pointer[bootTexts]
