@@ -105,6 +105,9 @@ func (n *Nodes) heard(payload []byte, stored time.Time) {
 // dropSilentLocked runs at each of our own heartbeats. At the first, only age can
 // tell which of the nodes that were read back are gone.
 func (n *Nodes) dropSilentLocked(now time.Time) {
+	if own := n.known[n.id]; own != nil && now.Sub(own.LastBeat) < n.interval/2 {
+		return // heartbeats that were held up arrive together, and count once
+	}
 	for id, p := range n.known {
 		p.missed++
 		if now.Sub(p.LastBeat) >= silentBeats*n.interval && (p.missed >= silentBeats || n.ownBeat.IsZero()) {

@@ -68,7 +68,7 @@ func TestFailoverRefusesRequestsAndKeepsTheList(t *testing.T) {
 		if _, err := n.AskAll(nil); err == nil {
 			t.Error("AskAll works without heartbeats")
 		}
-		n.round("a")
+		n.round("a", "a", "a")
 		wantRefusal(false)
 		wantListed(t, n, "a b")
 
