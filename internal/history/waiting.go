@@ -54,8 +54,7 @@ func (j *Journal) Submit(records []Record, done func(error)) error {
 }
 
 // Enqueue is Submit for a socket, whose events must have no holes: it never
-// times out and never returns ErrFull. The caller must stop reading while
-// HasRoom is false.
+// times out. After ErrFull the caller must offer the same records again.
 func (j *Journal) Enqueue(records []Record, done func(error)) error {
 	return j.submit(records, time.Time{}, done)
 }
@@ -70,11 +69,11 @@ func (j *Journal) submit(records []Record, deadline time.Time, done func(error))
 	if j.closing {
 		return ErrClosed
 	}
+	if !j.hasRoom(w.fleet()) {
+		j.stats.Refused++
+		return fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", ErrFull, j.cfg.BudgetBytes)
+	}
 	if !deadline.IsZero() {
-		if !j.hasRoom(w.fleet()) {
-			j.stats.Refused++
-			return fmt.Errorf("%w: this fleet has used its share of %d bytes (fixed limit)", ErrFull, j.cfg.BudgetBytes)
-		}
 		j.expireIn(j.cfg.Wait)
 	}
 	j.held[w.fleet()] += w.cost()
