@@ -50,6 +50,12 @@ func metricsOf(s *Snapshot) scrape {
 		g := &s.Grants[i]
 		out = addScalars(out, grantScalars, g, labelsGrant, g.Fleet, g.Name)
 	}
+	if s.History != nil {
+		out = addScalars(out, historyScalars, s.History, nil)
+	}
+	if s.Cluster != nil {
+		out = addScalars(out, clusterScalars, s.Cluster, nil)
+	}
 	if s.Sync != nil {
 		out = addScalars(out, syncScalars, s.Sync, nil)
 		out = addReasons(out, syncReasons, s.Sync)

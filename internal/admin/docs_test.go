@@ -19,7 +19,7 @@ var (
 
 // metricTables turns a scrape into Markdown, with a table per surface.
 func metricTables(exposition string) string {
-	sections := []string{"Relay and aep", "aepws", "sync", "firehose"}
+	sections := []string{"Relay and aep", "history", "cluster", "aepws", "sync", "firehose"}
 	rows := make([]string, len(sections))
 	for _, m := range family.FindAllStringSubmatch(exposition, -1) {
 		var labels []string

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/history"
 
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
@@ -68,6 +69,11 @@ func fullSnapshot() *Snapshot {
 		Descriptors: Descriptors{Open: 124, Limit: 125, Reserve: 126, Conns: 127},
 		Unsent:      NewHistogram([]float64{10, 20}),
 		Lag:         NewHistogram([]float64{1}),
+		History: &HistoryStats{
+			history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, StalledFor: 809 * time.Second},
+			history.State{MaxBytes: 810, MaxAge: 811 * time.Second},
+		},
+		Cluster: &ClusterStats{Nodes: []Node{{ID: "a", Self: true}, {ID: "b\x1b"}}, Silence: 812 * time.Second},
 		Sync: &SyncStats{
 			Requests: 301, Pages: 302, Refused: map[string]int64{"busy": 7, "relay_full": 8},
 			Pushes: 303, Duplicates: 304, Events: 305, EventBytes: 306, Blobs: 307, BlobBytes: 308,

@@ -94,6 +94,10 @@ type Snapshot struct {
 	// Grants has one element per fleet and name. Package auth bounds their number.
 	Grants []auth.GrantCounts
 
+	// History is nil without a durable log, Cluster outside a cluster.
+	History *HistoryStats
+	Cluster *ClusterStats
+
 	// Sync has the numbers of the sync relay, nil when it is off.
 	Sync *SyncStats
 	// AEPWS has the numbers of the aepws surface, nil when it is off.
