@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/store/historystore"
 )
 
 // storingSurface is a surface with a database in the data directory.
@@ -20,18 +21,24 @@ type storingSurface struct {
 
 // openStores checks the data directory and opens the surfaces that use it. After
 // an error the caller closes those that were opened.
-func (r *Relay) openStores(version string) error {
+func (r *Relay) openStores() error {
 	surfaces := slices.DeleteFunc([]storingSurface{
-		{config.SurfaceSync, SyncFile, func() error { return r.openSync(version) }},
+		{config.SurfaceSync, SyncFile, func() error { return r.openSync(r.version) }},
 		{config.SurfaceFirehose, FirehoseFile, r.openFirehose},
 		{config.SurfaceAEPWS, AEPWSFile, r.openAEPWS},
 	}, func(s storingSurface) bool { return !r.cfg.Serves(s.name) })
+	if r.cfg.History.Enabled() && !r.cfg.Cluster.Enabled() {
+		// Unlike the surfaces below, a history is never on by default.
+		if err := checkDataDir(r.cfg.Data, []storingSurface{{file: historystore.FileName}}); err != nil && !isFull(err) {
+			return &config.VariableError{Env: config.EnvData, Err: err}
+		}
+	}
 	if len(surfaces) == 0 {
 		return nil
 	}
 	switch err := checkDataDir(r.cfg.Data, surfaces); {
 	case err == nil:
-	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
+	case isFull(err):
 		// What is stored can still be served, and space may come back.
 		r.log.Warn("the data directory is full", "error", err)
 	case r.cfg.DataSet:
@@ -81,6 +88,8 @@ func checkDataDir(dir string, surfaces []storingSurface) error {
 	}
 	return nil
 }
+
+func isFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 func notWritable(path string, err error) error {
 	if withPath, ok := errors.AsType[*fs.PathError](err); ok {

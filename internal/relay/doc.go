@@ -1,6 +1,6 @@
 // Package relay is the composition root: it makes the log, the session buffers,
-// the loops with their fan-out and HTTP side, the job pool and the surfaces,
-// starts them, and ends them in order.
+// the loops with their fan-out and HTTP side, the job pool, the surfaces and the
+// durable history, starts them, and ends them in order.
 //
 // It owns nothing but the wiring, the order of starting and stopping, and what
 // concerns all surfaces: readiness and the check of the data directory. It is

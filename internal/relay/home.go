@@ -30,7 +30,8 @@ func wantsHome(h *http1.Head) bool {
 }
 
 // serveHome answers with the home page (R62). It needs no token, so the page
-// shows only what anyone can learn from /readyz and by trying the routes.
+// shows only what anyone can learn from /readyz and by trying the routes, and
+// whether events survive a restart.
 func (r *Relay) serveHome(x *serve.Exchange) {
 	class, status := "ready", "The relay is running and ready."
 	if err := r.Ready(); err != nil {
@@ -40,6 +41,7 @@ func (r *Relay) serveHome(x *serve.Exchange) {
 		"{class}", class,
 		"{status}", html.EscapeString(status),
 		"{surfaces}", strings.Join(r.servedSurfaces(), ", "),
+		"{history}", r.historyLine(),
 		"{access}", r.dashboardAccess(),
 	).Replace(homePage)
 	x.Respond(&http1.Response{Status: 200, Fields: homeFields, Body: []byte(page), KeepAlive: true})
@@ -51,6 +53,17 @@ func (r *Relay) servedSurfaces() []string {
 		config.SurfaceAEPWS: r.aepws == nil, config.SurfaceSync: r.sync == nil, config.SurfaceFirehose: r.firehose == nil,
 	}
 	return slices.DeleteFunc(slices.Clone(r.cfg.Surfaces), func(name string) bool { return off[name] })
+}
+
+// historyLine says, in HTML, whether there is a durable log.
+func (r *Relay) historyLine() string {
+	switch {
+	case r.cfg.Cluster.Enabled():
+		return "<br>This relay is a node of a cluster. Events survive a restart."
+	case r.cfg.History.Enabled():
+		return "<br>Events are stored on disk and survive a restart."
+	}
+	return ""
 }
 
 // dashboardAccess says, in HTML, what a dashboard needs to read from this relay.

@@ -27,9 +27,11 @@ var (
 
 // Ready implements admin.Source. It never blocks, so loops may call it.
 func (r *Relay) Ready() error {
-	switch {
+	switch behind := r.historyReady(); {
 	case r.draining.Load():
 		return errDraining
+	case behind != nil:
+		return behind
 	case !r.surface.Ready():
 		return errIngest
 	case r.budget.UsedBytes() >= heldBytes:
@@ -71,6 +73,7 @@ func (r *Relay) storesReady() error {
 			failed.cause = cmp.Or(failed.cause, err)
 		}
 	}
+	check(config.SurfaceAEP, r.historyStoreReady())
 	check(config.SurfaceAEPWS, r.aepwsReady())
 	check(config.SurfaceSync, r.syncReady())
 	check(config.SurfaceFirehose, r.firehoseReady())

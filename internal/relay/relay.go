@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"context"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -50,6 +51,7 @@ type Relay struct {
 	// Immutable after construction.
 	cfg     config.Config
 	log     *slog.Logger
+	version string
 	server  *netloop.Server
 	workers []*serve.Worker
 	jobs    *loop.Jobs
@@ -76,7 +78,9 @@ type Relay struct {
 	admin *admin.Server
 
 	// Atomic.
-	draining atomic.Bool
+	draining  atomic.Bool
+	listening atomic.Bool
+	history   atomic.Pointer[historyParts] // nil without a log, and until it is open
 
 	hurry     chan struct{}
 	hurryOnce stdsync.Once
@@ -89,11 +93,23 @@ type Relay struct {
 	stopErr error
 }
 
-// New creates a relay and binds its addresses, which resolves port 0. Call
-// Start to serve. version is the build version.
+// New creates a relay, reads its history back and binds its addresses, which
+// resolves port 0. Call Start to serve. version is the build version.
 func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
+	r, err := build(cfg, log, version)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.listen(context.Background()); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// build creates the surfaces, their stores and the loops.
+func build(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 	r := &Relay{
-		cfg: cfg, log: log, served: make(chan struct{}), hurry: make(chan struct{}),
+		cfg: cfg, log: log, version: version, served: make(chan struct{}), hurry: make(chan struct{}),
 		events: stream.NewLog(windowEntries, windowBytes),
 		budget: serve.NewBudget(heldBytes), started: time.Now(),
 	}
@@ -134,17 +150,33 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 		Started:        r.started,
 	})
 
-	if err := r.openStores(version); err != nil {
+	if err := r.openStores(); err != nil {
 		return nil, errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())
 	}
-	if err := r.bind(); err != nil {
+	if err := r.makeLoops(); err != nil {
 		return nil, errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())
 	}
 	return r, nil
 }
 
-// bind makes loops and workers and binds the addresses.
-func (r *Relay) bind() (err error) {
+// listen reads the history back and then binds the addresses (R804). Until then,
+// connections to an inherited socket wait in the kernel. After an error the
+// relay is closed.
+func (r *Relay) listen(ctx context.Context) error {
+	err := r.restore(ctx)
+	if err == nil {
+		err = r.server.Listen()
+	}
+	if err != nil {
+		close(r.served)
+		return errors.Join(err, r.release())
+	}
+	r.listening.Store(true)
+	return nil
+}
+
+// makeLoops makes the loops and their workers.
+func (r *Relay) makeLoops() (err error) {
 	addrs := r.cfg.ListenAddrs()
 	if len(r.cfg.Sockets) > 0 {
 		r.log.Info("socket activation: AEP_HOST and AEP_PORT are not used")
@@ -169,10 +201,6 @@ func (r *Relay) bind() (err error) {
 	}
 	r.jobs = loop.NewJobs(jobWorkers, jobWaiting)
 	r.makeWorkers()
-	if err := r.server.Listen(); err != nil {
-		r.jobs.Close()
-		return err
-	}
 	return nil
 }
 

@@ -35,11 +35,18 @@ type Control struct {
 // shutdown.
 func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Writer, ctl Control) error {
 	tuneCollector(cfg, log)
-	r, err := New(cfg, log, ctl.Version)
+	r, err := build(cfg, log, ctl.Version)
 	if err != nil {
 		return err
 	}
-	retryAdmin := r.startAdmin(ctl.Version, true)
+	retryAdmin, err := r.open(ctx)
+	if errors.Is(err, context.Canceled) {
+		log.Info("stopped while starting")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
 	if err := r.Start(); err != nil {
 		return err
 	}
@@ -56,10 +63,14 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		case <-ctl.Reload:
 			r.reload()
 		case <-retryAdmin:
-			retryAdmin = r.startAdmin(ctl.Version, false)
+			retryAdmin = r.startAdmin(false)
 		case <-ctx.Done():
 			log.Info("shutting down", "delay", cfg.ShutdownDelay, "drain", cfg.Drain)
 			return r.end(context.WithoutCancel(ctx), ctl)
+		case <-r.historyFailed():
+			cause := fmt.Errorf("follow the history: %w", r.history.Load().journal.Err())
+			r.Hurry() // consumers get nothing more here (R810)
+			return errors.Join(cause, r.end(context.WithoutCancel(ctx), ctl))
 		case <-r.Failed():
 			if r.Err() == nil {
 				return errors.New("relay: the server stopped unexpectedly")
@@ -67,6 +78,18 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 			return r.Err()
 		}
 	}
+}
+
+// open binds the relay's and the admin listener's addresses. With a history, the
+// admin listener comes first, to answer probes during the read-back.
+func (r *Relay) open(ctx context.Context) (retryAdmin <-chan time.Time, err error) {
+	if r.cfg.History.Enabled() {
+		return r.startAdmin(true), r.listen(ctx)
+	}
+	if err := r.listen(ctx); err != nil {
+		return nil, err
+	}
+	return r.startAdmin(true), nil
 }
 
 // logReachable names the bound addresses that are not loopback, because setting a
@@ -130,11 +153,11 @@ const adminRetry = time.Second
 // startAdmin starts the admin listener; the relay serves without one if that
 // fails. If the address is taken, as by the old relay in a rolling update, retry
 // fires when it is time to call again. Only the first failure is logged.
-func (r *Relay) startAdmin(version string, first bool) (retry <-chan time.Time) {
+func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 	if r.cfg.Admin == "" {
 		return nil
 	}
-	srv, err := admin.Start(admin.Config{Addr: r.cfg.Admin, Source: r, Log: r.log, Version: version})
+	srv, err := admin.Start(admin.Config{Addr: r.cfg.Admin, Source: r, Log: r.log, Version: r.version})
 	if err == nil {
 		r.admin = srv
 		r.beating()

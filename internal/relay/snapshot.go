@@ -26,6 +26,9 @@ type loopReport struct {
 
 // Snapshot implements admin.Source.
 func (r *Relay) Snapshot(ctx context.Context) (*admin.Snapshot, error) {
+	if !r.listening.Load() {
+		return r.base(), nil // the loops are not running yet
+	}
 	reports := make(chan *loopReport, len(r.workers))
 	for _, w := range r.workers {
 		if err := w.Loop().Post(func() { reports <- report(w) }); err != nil {
@@ -137,6 +140,7 @@ func (r *Relay) base() *admin.Snapshot {
 		Unsent: admin.NewHistogram(admin.UnsentBounds),
 		Lag:    admin.NewHistogram(admin.LagBounds),
 		Sync:   r.syncStats(), Firehose: r.firehoseStats(), AEPWS: r.aepwsStats(),
+		History: r.historyStats(), Cluster: r.clusterStats(),
 	}
 }
 

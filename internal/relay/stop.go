@@ -62,6 +62,9 @@ func (r *Relay) shutdown(ctx context.Context) error {
 	r.surface.SealRequests()
 	left := drainTime - time.Since(began)
 	r.drain(ctx)
+	if nodes := r.nodes(); nodes != nil {
+		nodes.Leave() // no earlier: agents that were still connected needed their commands (R816)
+	}
 	r.surface.Seal()
 	r.sealAEPWS()
 	r.stopFirehose()
@@ -71,16 +74,19 @@ func (r *Relay) shutdown(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	err := r.server.AwaitDrained(ctx, ErrNotDrained)
-	stopCtx, cancelStop := context.WithTimeout(context.Background(), stopTime)
-	defer cancelStop()
-	if stopErr := r.server.Stop(stopCtx); stopErr != nil && err == nil {
-		err = stopErr
-	}
+	return errors.Join(r.server.AwaitDrained(ctx, ErrNotDrained), r.release())
+}
+
+// release stops the loops and closes the stores and the admin listener.
+func (r *Relay) release() error {
+	err := r.closeHistory()
+	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
+	defer cancel()
+	err = errors.Join(err, r.server.Stop(ctx))
 	r.jobs.Close()
 	err = errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())
 	if r.admin != nil {
-		err = errors.Join(err, r.admin.Close(stopCtx))
+		err = errors.Join(err, r.admin.Close(ctx))
 	}
 	return err
 }
