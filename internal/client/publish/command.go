@@ -359,6 +359,9 @@ func (t *commandConn) refused(m *message) (done bool, err error) {
 		}
 		return false, fmt.Errorf("%w (%s): it routes them only when it has a token: "+
 			"start it with AEP_TOKEN, and give the same to this command", ErrUnauthorized, m.why())
+	case "unavailable", "unconfirmed":
+		// A failover. Reconnect and resend, since another node may be healthy.
+		return false, fmt.Errorf("the relay says %s", m.why())
 	case "no-route":
 		return false, fmt.Errorf("%w (%s): the agent of the session is not connected over a WebSocket", ErrNoRoute, m.why())
 	case "ambiguous":
