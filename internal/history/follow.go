@@ -28,7 +28,7 @@ func (f *follower) run() {
 		switch err := f.follow(); {
 		case f.ctx.Err() != nil:
 			return
-		case errors.Is(err, ErrVersion):
+		case errors.Is(err, ErrVersion), errors.Is(err, ErrDamaged):
 			f.stop(err)
 			return
 		case f.hasState && (errors.Is(err, ErrLost) || errors.Is(err, ErrReplaced)):
@@ -111,8 +111,8 @@ func (f *follower) applyPacked(number uint64, parts [][]byte) (err error) {
 	return nil
 }
 
-// skip counts a damaged batch. Stopping instead would keep every node down
-// until retention removes it.
+// skip counts a batch that the log holds intact but that does not unpack.
+// Stopping instead would keep every node down until retention removes it.
 func (f *follower) skip(number uint64) {
 	f.update(func() { f.stats.Damaged++ })
 	if n := f.Stats().Damaged; n&(n-1) == 0 { // the 1st, 2nd, 4th, ...

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Errors of a Log. The Journal retries after any other.
+// Errors of a Log. The Journal stops if Follow reports damaged storage with
+// ErrDamaged, and retries after any other error.
 var (
 	// ErrLost means that retention removed batches that the follower has not read.
 	ErrLost = errors.New("the history no longer holds the events that this relay needs next")

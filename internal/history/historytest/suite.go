@@ -22,6 +22,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() history.Log)) {
 		"WritersShareOneOrder": (*suite).writersShareOneOrder,
 		"RepeatIsStoredOnce":   (*suite).repeatIsStoredOnce,
 		"ReopenKeepsAll":       (*suite).reopenKeepsAll,
+		"BuffersMatchTheModel": (*suite).buffersMatchTheModel,
 	} {
 		t.Run(name, func(t *testing.T) {
 			connect := create(t)
