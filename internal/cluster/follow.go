@@ -145,15 +145,19 @@ func (f *follower) fill(ctx context.Context, last uint64) error {
 	return nil
 }
 
-// fetch returns stored messages from f.next on. A replica that finds none may be
-// lagging, so only the leader can say that there are none.
+// fetch returns stored messages from f.next on. A replica may be lagging, so
+// only the leader can say that f.next is gone.
 func (f *follower) fetch(ctx context.Context) ([]message, error) {
-	if messages := f.askReplica(ctx); len(messages) > 0 {
+	messages := f.askReplica(ctx)
+	if len(messages) > 0 && messages[0].number == f.next {
 		return messages, nil
 	}
 	m, err := f.askLeader(ctx, max(f.next, 1))
 	if err != nil || m.number == 0 {
 		return nil, err
+	}
+	if len(messages) > 0 && messages[0].number <= m.number {
+		return messages, nil
 	}
 	return []message{m}, nil
 }
