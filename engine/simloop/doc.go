@@ -22,5 +22,6 @@
 // The commands of the driver are listed at Driver.
 //
 // Thread rule: an Engine and all that belongs to it is used by one goroutine.
+// Others may only call a loop's Ring, Post and Later.
 // Nothing starts a goroutine, sleeps or reads the machine's clock.
 package simloop

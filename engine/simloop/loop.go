@@ -1,6 +1,7 @@
 package simloop
 
 import (
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -13,15 +14,17 @@ type Loop struct {
 
 	// Executes counts the turns that were scheduled.
 	Executes int
-	// Refuse,, if set, is the error returned by attempts to schedule a turn.
+	// Refuse, if set, is the error returned by attempts to schedule a turn.
 	Refuse error
 	// Fatal is the loop's fatal error, if any.
 	Fatal error
 
 	clock   *Clock
-	queued  int
-	hops    []func()
 	pending []*Socket // with an event that was not delivered
+
+	mu     sync.Mutex // also guards the writes to Executes
+	queued int
+	hops   []func()
 }
 
 // NewLoop returns a loop on clock.
@@ -29,7 +32,11 @@ func NewLoop(id int, clock *Clock) *Loop {
 	l := &Loop{clock: clock}
 	l.Loop = loop.New(id, clock, func(err error) { l.Fatal = err })
 	l.Bind(l.execute)
-	l.BindHop(func(f func()) { l.hops = append(l.hops, f) })
+	l.BindHop(func(f func()) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.hops = append(l.hops, f)
+	})
 	return l
 }
 
@@ -37,13 +44,19 @@ func (l *Loop) execute() error {
 	if l.Refuse != nil {
 		return l.Refuse
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.Executes++
 	l.queued++
 	return nil
 }
 
 // Rung reports whether a turn or a function from Later is pending.
-func (l *Loop) Rung() bool { return l.queued > 0 || len(l.hops) > 0 }
+func (l *Loop) Rung() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.queued > 0 || len(l.hops) > 0
+}
 
 // Busy reports whether the loop has anything to do.
 func (l *Loop) Busy() bool { return l.Rung() || len(l.pending) > 0 }
@@ -52,15 +65,20 @@ func (l *Loop) Busy() bool { return l.Rung() || len(l.pending) > 0 }
 // runs out after budget clock readings, not counting the initial one. Zero or
 // less means no limit.
 func (l *Loop) Turn(budget int) bool {
+	l.mu.Lock()
 	hops := l.hops
 	l.hops = nil
+	l.mu.Unlock()
 	for _, f := range hops {
 		f()
 	}
-	if l.queued == 0 {
+	l.mu.Lock()
+	queued := l.queued
+	l.queued = max(queued-1, 0)
+	l.mu.Unlock()
+	if queued == 0 {
 		return false
 	}
-	l.queued--
 	if budget > 0 {
 		n := time.Duration(budget)
 		l.clock.SetLook((loop.PassBudget + n - 1) / n)
