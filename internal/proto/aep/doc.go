@@ -22,6 +22,9 @@
 // command and list; revoke.go ends and renews it on open connections. A
 // session's buffer may be read under a claim's lock, never the reverse.
 //
+// In a cluster, claims stay on their node. Commands (control.go) and lists of
+// claims (roster.go) ask the other nodes, off the loops (cluster.go).
+//
 // The session list and a session's last events are read from the buffers on
 // demand, off the loops (queries).
 //

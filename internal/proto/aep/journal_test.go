@@ -264,3 +264,30 @@ func TestASessionHasAnOwnerWhileItsFirstEventWaits(t *testing.T) {
 		}
 	})
 }
+
+// Covers R276, R804.
+func TestAResentEventInTheHistoryHidesNoOthers(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		r.joinAs("blue", startOf("ann", "missed"), notice(5, 0)) // the original of 5 has expired
+		r.settle()
+		other := newHistoryRig(t, history.Config{Log: log})
+		other.startStream("blue", "", "Last-Event-ID: s:0:5\r\n").wantSoon(`"missed"`)
+	})
+}
+
+// Covers R650, R803.
+func TestAWaitingReplayIsRefused(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		slow := laggingLog{log, make(chan struct{})}
+		behind := newHistoryRig(t, history.Config{Log: slow})
+		r.startPost("blue", notice(1, 0), notice(2, 0))
+		expiring, finite := behind.startStream("brief", "live=0", ""), behind.startStream("blue", "live=0", "")
+		w := behind.joinAs("blue", `{"type":"subscribe","from":[{"session":"s","seq":1}]}`)
+		time.Sleep(history.DefaultWait)
+		expiring.wantSoon("HTTP/1.1 401")
+		finite.wantSoon("HTTP/1.1 503", "Retry-After")
+		w.wantSilence()
+		close(slow.proceed)
+		w.wantSoon("subscribed", `"seq":2`)
+	})
+}

@@ -80,10 +80,12 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 // another relay, and so may lack the other sessions' events before p. The sign is
 // a claimed session that begins here with that event, in mid-sequence: after a
 // restart, agents resend their last event to claim their session (R145).
-// Emitters count from 0 or 1.
-func (f *fleet) mayBeResent(r *fanout.Resume, p stream.Pos) bool {
+// Emitters count from 0 or 1. With a history, the claim may have been made on
+// another node or before this start.
+func (s *Surface) mayBeResent(f *fleet, r *fanout.Resume, p stream.Pos) bool {
 	_, claimants := f.claims.target(r.Last.Session)
-	return claimants > 0 && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == f.buffers.Began(r.Last.Session)
+	claimed := claimants > 0 || s.journal != nil
+	return claimed && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == f.buffers.Began(r.Last.Session)
 }
 
 func (req *streamRequest) reader(addr netip.Addr) reader {

@@ -208,7 +208,7 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	}
 	if r := req.plan.Resume; r != nil {
 		r.Unordered = func(at stream.Pos) bool {
-			resent := slices.ContainsFunc(st.s.fleetsOf(st.grant), func(f *fleet) bool { return f.mayBeResent(r, at) })
+			resent := slices.ContainsFunc(st.s.fleetsOf(st.grant), func(f *fleet) bool { return st.s.mayBeResent(f, r, at) })
 			return resent || st.fleet.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
 		}
 	}
