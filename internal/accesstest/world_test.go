@@ -49,7 +49,7 @@ func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 		count = testrelay.Scale(8, 2)
 	}
 	for i := 0; i < count && !t.Failed(); i++ {
-		t.Run(fmt.Sprint(i), func(t *testing.T) { newWorld(t, random).run() })
+		t.Run(fmt.Sprint(i), func(t *testing.T) { newWorld(t, random, i%2 == 1).run() })
 	}
 }
 
@@ -66,7 +66,7 @@ type world struct {
 	trace   []string
 }
 
-func newWorld(t *testing.T, random *rand.Rand) *world {
+func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 	w := &world{Rand: random, t: t}
 	for _, name := range []string{"default", "blue", "blue.2", "green"}[:2+w.IntN(3)] {
 		w.fleets = append(w.fleets, &fleet{name: name, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
@@ -83,7 +83,12 @@ func newWorld(t *testing.T, random *rand.Rand) *world {
 		w.note("grant %s: fleet %s, may %v, view %v", g.name, g.fleet.name, g.may, g.view)
 		w.grants = append(w.grants, g)
 	}
+	historySize := "0"
+	if durable {
+		historySize = "16MiB"
+	}
 	w.relay = testrelay.Start(t, "AEP_TOKEN="+w.grants[0].token, "SLUICE_ACCESS="+w.issueTokens(), "SLUICE_SURFACES=aep",
+		"SLUICE_HISTORY="+historySize, "SLUICE_HISTORY_SYNC=off", "SLUICE_DATA="+t.TempDir(),
 		fmt.Sprint("AEP_BUFFER=", bufferEvents), fmt.Sprint("AEP_MAX_SESSIONS=", maxSessions), "AEP_MAX_FROM=10", fmt.Sprint("SLUICE_LOOPS=", 1+w.IntN(3)))
 	t.Cleanup(func() {
 		for _, c := range w.clients {
