@@ -27,6 +27,7 @@ func (r *Relay) joinCluster(ctx context.Context) (*historyParts, error) {
 		log, err := cluster.Open(ctx, r.clusterConfig())
 		switch {
 		case err == nil:
+			r.surface.Join(log.Nodes())
 			r.log.Info("joined the cluster", "name", r.cfg.Cluster.Name, "servers", strings.Join(r.cfg.Cluster.Servers, ","))
 			return &historyParts{log: log, cluster: log}, nil
 		case ctx.Err() != nil:
