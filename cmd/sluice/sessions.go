@@ -46,15 +46,17 @@ func (a *app) sessionsCommand() *cli.Command {
 	return &cli.Command{
 		Name:            "sessions",
 		Usage:           "list the relay's sessions and their open questions",
+		UsageText:       "sluice sessions [options] [command]",
 		Description:     sessionsHelp,
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
 			relayFlags(),
-			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON"},
-			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit},
+			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON", Local: true},
+			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit, Local: true},
 		),
-		Action: a.runSessions,
+		Action:   a.runSessions,
+		Commands: []*cli.Command{a.sessionsDeleteCommand()},
 	}
 }
 
@@ -101,9 +103,13 @@ func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, only string, 
 	if err != nil {
 		return sessions.List{}, err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
+	ctx, cancel := withResponseTimeout(ctx, timeout)
 	defer cancel()
 	return sessions.Fetch(ctx, relay, only, limit)
+}
+
+func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
 }
 
 // offerSessions lists the most recent sessions on standard error and returns

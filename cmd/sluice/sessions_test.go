@@ -45,11 +45,20 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 	f("sessions --limit 0", exitUsage, "^$", "from 1 to 10000")
 	f("sessions --token-file "+tokenFile(t, "wrong"), exitFailed, "^$", "401")
 
+	f("sessions delete", exitUsage, "^$", table+".*which session")
+	f("sessions delete demo asks", exitUsage, "^$", "takes one session")
+	f("sessions delete demo --fleet typo", exitFailed, "^$", `no events of fleet "typo"`)
+	f("sessions delete demo", exitOK, `^Deleted session "demo" of fleet default.\n.*no history`, "^$")
+	f("sessions delete --session demo", exitFailed, "^$", `no session "demo" in fleet default`)
+	f("sessions --json", exitOK, `^\{"session":"asks",.*\n$`, "^$")
+
 	mux := http.NewServeMux()
 	mux.HandleFunc("/site/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) })
 	other := httptest.NewServer(mux)
 	defer other.Close()
 	f("sessions --url "+other.URL, exitFailed, "^$", "has no session list.*older Sluice")
+	f("sessions delete a --url "+other.URL, exitFailed, "^$", "cannot delete sessions.*older Sluice")
+	f("sessions --url "+other.URL+"/site delete a", exitFailed, "^$", "did not confirm the deletion")
 	f("timeline --url "+other.URL, exitUsage, "^$", "(?s)has no session list.*which session")
 	f("sessions --url "+other.URL+"/site", exitFailed, "^$", "did not answer with a session list")
 }

@@ -3,22 +3,21 @@ package session
 import "github.com/sluice-relay/sluice/engine/stream"
 
 // Delete removes a session, which is then unknown rather than evicted. A running
-// replay of it reports a gap and ends. Delete returns how many entries were held,
-// and the log position that divides the deleted entries from later ones: pass it
-// to the log's Withdraw. Any goroutine.
-func (b *Buffers) Delete(session string) (entries int, before stream.Pos) {
+// replay of it reports a gap and ends. Delete returns the log position that
+// divides the deleted entries from later ones: pass it to the log's Withdraw. Any
+// goroutine.
+func (b *Buffers) Delete(session string) (before stream.Pos) {
 	b.evict.Lock()
 	defer b.evict.Unlock()
 	sh := b.shard(session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
 	if s := sh.sessions[session]; s != nil {
-		entries = s.order.count
 		b.removeLocked(sh, s)
 	}
 	b.dropped.forget(session)
 	b.forgetLocked(sh, session)
-	return entries, b.log.Next()
+	return b.log.Next()
 }
 
 // Clear deletes all sessions and forgets the evicted ones. Any goroutine.

@@ -1,3 +1,4 @@
 // Package sessions fetches a relay's session list (GET /sessions, R57) and
-// formats it as a table that is safe for a terminal. Any goroutine.
+// formats it as a table that is safe for a terminal. It also deletes sessions
+// (DELETE /sessions, R820). Any goroutine.
 package sessions

@@ -48,28 +48,36 @@ func Fetch(ctx context.Context, r *client.Relay, only string, limit int) (list L
 		filter, _ := json.Marshal(map[string]string{"session": only}) // strings always marshal
 		query.Set("filter", string(filter))
 	}
-	req, err := r.Request(ctx, http.MethodGet, "/sessions", query, nil)
+	body, err := ask(ctx, r, http.MethodGet, query, noRoute)
+	if err == nil && (json.Unmarshal(body, &list) != nil || list.Sessions == nil) {
+		return List{}, fmt.Errorf("%s did not answer with a session list: is this a Sluice relay?", r)
+	}
+	return list, err
+}
+
+// ask returns the body of a successful request to /sessions. missing is the
+// advice if the relay lacks the route.
+func ask(ctx context.Context, r *client.Relay, method string, query url.Values, missing string) ([]byte, error) {
+	req, err := r.Request(ctx, method, "/sessions", query, nil)
 	if err != nil {
-		return list, err
+		return nil, err
 	}
 	resp, err := r.HTTP.Do(req)
 	if err != nil {
-		return list, fmt.Errorf("cannot reach the relay at %s: %w", r, client.WithoutURL(err))
+		return nil, fmt.Errorf("cannot reach the relay at %s: %w", r, client.WithoutURL(err))
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
 		advice := r.AEPAdvice()
-		advice[http.StatusNotFound], advice[http.StatusMethodNotAllowed] = noRoute, noRoute
-		return list, client.AnswerError(resp, client.ReadAnswer(resp), advice)
+		advice[http.StatusNotFound], advice[http.StatusMethodNotAllowed] = missing, missing
+		return nil, client.AnswerError(resp, client.ReadAnswer(resp), advice)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxListBytes+1))
 	switch {
 	case err != nil:
-		return list, fmt.Errorf("reading the session list: %w", err)
+		return nil, fmt.Errorf("reading the relay's response: %w", err)
 	case len(body) > maxListBytes:
-		return list, fmt.Errorf("the session list is larger than %d bytes (fixed limit)", maxListBytes)
-	case json.Unmarshal(body, &list) != nil || list.Sessions == nil:
-		return List{}, fmt.Errorf("%s did not answer with a session list: is this a Sluice relay?", r)
+		return nil, fmt.Errorf("the relay's response is larger than %d bytes (fixed limit)", maxListBytes)
 	}
-	return list, nil
+	return body, nil
 }

@@ -58,6 +58,8 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		}
 	case method == "GET":
 		s.get(x, path, grant)
+	case method == "DELETE" && path == "/sessions":
+		s.deleteSession(x, grant)
 	case method == "POST" && path == "/events":
 		if s.guarded(x) {
 			s.post(x, grant)

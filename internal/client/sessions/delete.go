@@ -1,0 +1,53 @@
+package sessions
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+const noDeleteRoute = "it cannot delete sessions (DELETE /sessions). It may be an older Sluice or another relay, " +
+	"or its aep surface is off"
+
+// Deletion is the relay's response to Delete.
+type Deletion struct {
+	Fleet       string    `json:"fleet"`
+	Found       bool      `json:"found"`        // in the relay's memory
+	OtherFleets []string  `json:"other_fleets"` // they keep a session of the same name
+	History     string    `json:"history"`      // none, file or cluster
+	ErasedBy    time.Time `json:"erased_by"`    // in a cluster with an age limit
+}
+
+// Delete deletes a session of a fleet, or of the token's own fleet if that is "".
+func Delete(ctx context.Context, r *client.Relay, fleet, session string) (d Deletion, err error) {
+	query := url.Values{"session": {session}}
+	if fleet != "" {
+		query.Set("fleet", fleet)
+	}
+	body, err := ask(ctx, r, http.MethodDelete, query, noDeleteRoute)
+	if err == nil && (json.Unmarshal(body, &d) != nil || d.History == "") {
+		return Deletion{}, fmt.Errorf("%s did not confirm the deletion: is this a Sluice relay?", r)
+	}
+	return d, err
+}
+
+// Durable reports whether the relay keeps a history.
+func (d Deletion) Durable() bool { return d.History != "none" }
+
+// Erasure returns a sentence that says when the session's bytes leave the disk.
+func (d Deletion) Erasure() string {
+	switch {
+	case !d.Durable():
+		return "This relay keeps no history on disk."
+	case d.History == "file":
+		return "The relay is erasing the events from history.db now, in the background."
+	case d.ErasedBy.IsZero():
+		return "The events stay on the NATS servers' disks until newer ones replace them: the stream has no age limit."
+	}
+	return "The events stay on the NATS servers' disks until they expire, by " + d.ErasedBy.UTC().Format(time.DateTime) + " UTC."
+}
