@@ -6,6 +6,8 @@
 // proxy is not installed. A replacement that matches nothing fails, which keeps
 // snippets and tests in step.
 //
+// The test of nats.conf needs NATS servers and runs under "make test-cluster".
+//
 // A tunnel lets the TCP-only clients of package relaytest reach a TLS port.
 //
 // TestBrowser controls a page of another origin in headless Chromium, with the

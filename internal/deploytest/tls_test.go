@@ -34,6 +34,7 @@ func writeCertificate(t *testing.T, dir string) {
 		SerialNumber: big.NewInt(1),
 		Subject:      pkix.Name{CommonName: serverName},
 		DNSNames:     []string{serverName},
+		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
 		NotBefore:    time.Now().Add(-time.Hour),
 		NotAfter:     time.Now().Add(24 * time.Hour),
 		IsCA:         true, BasicConstraintsValid: true,
