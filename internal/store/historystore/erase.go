@@ -3,6 +3,7 @@ package historystore
 import (
 	"context"
 	"database/sql"
+	"errors"
 	"slices"
 
 	"github.com/sluice-relay/sluice/internal/history"
@@ -28,6 +29,7 @@ type eraser struct {
 	log        *Log
 	markers    map[session]place // each session's latest
 	next, last uint64            // the rows left to rewrite; last is 0 between passes
+	scrubbed   bool
 }
 
 // run starts or continues a pass, if a deletion is pending.
@@ -42,6 +44,12 @@ func (e *eraser) run(ctx context.Context) error {
 		if err := e.rewriteSlice(ctx); err != nil {
 			return err
 		}
+	}
+	if !e.scrubbed {
+		if err := l.scrub(ctx); err != nil {
+			return err
+		}
+		e.scrubbed = true
 	}
 	if err := l.asWriter(ctx, l.db.TruncateWAL); err != nil {
 		return err
@@ -102,9 +110,9 @@ func (e *eraser) rewriteSlice(ctx context.Context) error {
 	}
 	var numbers []uint64
 	for _, b := range batches {
-		if _, freed, err := filter(b, e.erases); err != nil {
+		if parts, freed, err := filter(b, e.erases); err != nil {
 			return err
-		} else if freed > 0 {
+		} else if freed > 0 || len(parts) != len(b.parts) {
 			numbers = append(numbers, b.number)
 		}
 	}
@@ -140,7 +148,7 @@ func (e *eraser) rewrite(c *sqldb.Conn, t *totals, numbers []uint64) error {
 }
 
 // filter returns b's parts without the records that drop selects, and the size
-// of those records' fields.
+// of those records' fields. A damaged batch loses all parts: it may hold any session.
 func filter(b batch, drop func(history.Record, place) bool) (parts [][]byte, freed int64, err error) {
 	at := place{number: b.number}
 	parts = slices.Clone(b.parts)
@@ -155,7 +163,9 @@ func filter(b batch, drop func(history.Record, place) bool) (parts [][]byte, fre
 			}
 			return false
 		})
-		if err != nil {
+		if errors.Is(err, history.ErrDamaged) {
+			return nil, 0, nil
+		} else if err != nil {
 			return nil, 0, err
 		}
 		if dropped > 0 {

@@ -3,7 +3,6 @@ package historystore
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -55,23 +54,35 @@ func TestDeletionErasesOnlyTheSessionsEarlierEvents(t *testing.T) {
 	wantErased(t, l, gone...)
 }
 
-// Covers R808. SQLite moves small rows between pages as they shrink.
-func TestDeletionLeavesNoCopyOfMovedRows(t *testing.T) {
-	l, random := open(t, testConfig(t)), rand.New(rand.NewPCG(1, 2))
-	var sessions [8][]history.Record
-	for range 1500 {
-		i := random.IntN(len(sessions))
-		e := event(fmt.Sprint(i), 30+random.IntN(900))
-		sessions[i] = append(sessions[i], e)
-		wantErr(t, add(l, e), nil)
-	}
-	for i, events := range sessions[:7] {
-		wantErr(t, add(l, marker(fmt.Sprint(i))), nil)
-		awaitErasure(t, l)
-		wantErased(t, l, events...)
-	}
-	wantEvents(t, l, sessions[7]...)
+// Covers R808. SQLite leaves such a copy only rarely, so the test plants one.
+func TestDeletionLeavesNoCopyInUnallocatedSpace(t *testing.T) {
+	l, secret, kept := open(t, testConfig(t)), event("a", 50), event("b", 50)
+	wantErr(t, add(l, secret, kept), nil)
+	wantErr(t, l.write(t.Context(), func(c *sqldb.Conn, _ *totals) error {
+		const root = " WHERE pgno = (SELECT rootpage FROM sqlite_schema WHERE name = 'batches')"
+		var page []byte
+		err := c.Row("SELECT data FROM sqlite_dbpage"+root, nil, &page)
+		copy(page[1000:], secret.Text)
+		return errors.Join(err, c.Exec("UPDATE sqlite_dbpage SET data = ?"+root, page))
+	}), nil)
+	wantErr(t, add(l, marker("a")), nil)
+	awaitErasure(t, l)
+	wantErased(t, l, secret)
+	wantEvents(t, l, kept)
 	wantErr(t, l.db.Read(func(c *sqldb.Conn) error { return schema.QuickCheck(c, "batches") }), nil)
+}
+
+// Covers R808.
+func TestDamagedRowIsNoticedAndErased(t *testing.T) {
+	l, secret, kept := open(t, testConfig(t)), event("a", 50), event("b", 50)
+	wantErr(t, errors.Join(add(l, secret), add(l, kept)), nil)
+	script(t, l, fmt.Sprintf("UPDATE batches SET parts = unhex(replace(hex(parts), '%X', hex('damage')))", secret.Text[20:26]))
+	_, err := follow(l, 0, 2)
+	wantErr(t, err, history.ErrDamaged)
+	wantErr(t, add(l, marker("a")), nil)
+	awaitErasure(t, l)
+	wantErased(t, l, secret)
+	wantEvents(t, l, kept)
 }
 
 // Covers R808.

@@ -236,15 +236,13 @@ func TestRemovedFileRefusesAppends(t *testing.T) {
 	wantErr(t, add(l, event("a", 50)), sqldb.ErrTakenAway)
 }
 
-func TestDamagedRowsEndTheFollower(t *testing.T) {
-	for _, damage := range []string{"UPDATE batches SET parts = unhex(replace(hex(parts), hex('text'), hex('test')))", "DELETE FROM batches"} {
-		for number := 1; number <= 2; number++ {
-			l, e := open(t, testConfig(t)), history.Record{Text: []byte("text")}
-			wantErr(t, errors.Join(add(l, e), add(l, e)), nil)
-			script(t, l, fmt.Sprint(damage, " WHERE number = ", number))
-			if _, err := follow(l, 0, 2); !errors.Is(err, history.ErrDamaged) || !strings.Contains(err.Error(), fmt.Sprint("row ", number)) {
-				t.Errorf("%s, row %d: %v", damage, number, err)
-			}
+func TestMissingRowEndsTheFollower(t *testing.T) {
+	for number := 1; number <= 2; number++ {
+		l, e := open(t, testConfig(t)), event("a", 50)
+		wantErr(t, errors.Join(add(l, e), add(l, e)), nil)
+		script(t, l, fmt.Sprint("DELETE FROM batches WHERE number = ", number))
+		if _, err := follow(l, 0, 2); !errors.Is(err, history.ErrDamaged) || !strings.Contains(err.Error(), fmt.Sprint("row ", number)) {
+			t.Errorf("row %d: %v", number, err)
 		}
 	}
 }

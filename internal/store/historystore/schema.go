@@ -45,7 +45,7 @@ func prepare(db *sqldb.DB) (boot string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if err := errors.Join(c.EnableWAL(), c.Script("PRAGMA secure_delete = ON")); err != nil {
+	if err := errors.Join(c.EnableWAL(), c.Script(fmt.Sprint("PRAGMA secure_delete = ON; PRAGMA max_page_count = ", maxPages))); err != nil {
 		return "", err
 	}
 	if version != len(schema.Scripts) {
@@ -132,9 +132,12 @@ func readSlice(c *sqldb.Conn, from, last uint64) (batches []batch, err error) {
 		if err := rows.Scan(&number, &size, &row); err != nil {
 			return err
 		}
-		parts, ok := decodeParts(row)
-		if !ok || number != from {
+		if number != from {
 			return history.ErrDamaged
+		}
+		parts, ok := decodeParts(row)
+		if !ok {
+			parts = [][]byte{nil} // not a valid group, so the Journal reports and skips it
 		}
 		batches, total, from = append(batches, batch{number, parts}), total+max(size, len(row)), from+1
 		if total >= sliceBytes || from > last {
