@@ -1,0 +1,26 @@
+package scenario
+
+import (
+	"io"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/natstest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
+)
+
+func wantHistoryFigures(t *testing.T, nats string, want int) {
+	t.Helper()
+	h := QuickHistoryCost
+	h.NATS = nats
+	var out strings.Builder
+	err := h.Run(t.Context(), testrelay.Spawn, &out, io.Discard)
+	if got := regexp.MustCompile(`(difference|ratio) -?\d+\.\d+ `).FindAllString(out.String(), -1); err != nil || len(got) != want {
+		t.Errorf("want %d figures: %v\n%s", want, err, &out)
+	}
+}
+
+func TestHistoryCostReportsIngest(t *testing.T) { wantHistoryFigures(t, "", 2) }
+
+func TestHistoryCostReportsClusterFanOut(t *testing.T) { wantHistoryFigures(t, natstest.Program(t), 4) }
