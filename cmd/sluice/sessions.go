@@ -61,8 +61,8 @@ func (a *app) sessionsCommand() *cli.Command {
 }
 
 func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
-		return err
+	if arg := cmd.Args().First(); arg != "" {
+		return cmdline.UsageError{Err: fmt.Errorf("%s takes no argument, got %q%s", cmd.FullName(), arg, cmdline.SuggestCommand(cmd, arg))}
 	}
 	limit := cmd.Int(flagSessionsLimit)
 	if limit < 1 || limit > sessions.MaxLimit {

@@ -45,6 +45,7 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 	f("sessions --limit 0", exitUsage, "^$", "from 1 to 10000")
 	f("sessions --token-file "+tokenFile(t, "wrong"), exitFailed, "^$", "401")
 
+	f("sessions delte demo", exitUsage, "^$", `did you mean "delete"`)
 	f("sessions delete", exitUsage, "^$", table+".*which session")
 	f("sessions delete demo asks", exitUsage, "^$", "takes one session")
 	f("sessions delete demo --fleet typo", exitFailed, "^$", `no events of fleet "typo"`)

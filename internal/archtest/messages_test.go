@@ -36,6 +36,7 @@ func TestTroubleshootingQuotesRealMessages(t *testing.T) {
 // relaySource returns the code that has the relay's messages, without tests.
 func relaySource(t *testing.T, tree fs.FS) (source []byte) {
 	for _, dir := range expand("{cmd/sluice,codec/aep,engine/*,internal/admin,internal/auth,internal/config," +
+		"internal/cluster,internal/history,internal/store/historystore," +
 		"internal/limit,internal/proto/*,internal/relay,internal/upstream}") {
 		names, _ := fs.Glob(tree, dir+"/*.go") // the pattern is valid
 		for _, name := range names {

@@ -93,7 +93,7 @@ func TestClusterFromTheDeploymentFiles(t *testing.T) {
 		r = request(t, f.front, "DELETE", "/sessions?session=secret", tokenHeader)
 		return r.Status < http.StatusInternalServerError
 	})
-	if !strings.Contains(string(r.Body), `"history":"cluster","erased_by":"`) {
+	if !strings.Contains(string(r.Body), `"history":"cluster","expires":"`) {
 		t.Errorf("DELETE: %d %s", r.Status, r.Body)
 	}
 	for _, node := range nodes[1:] {

@@ -20,7 +20,7 @@ type Deletion struct {
 	Found       bool      `json:"found"`        // in the relay's memory
 	OtherFleets []string  `json:"other_fleets"` // they keep a session of the same name
 	History     string    `json:"history"`      // none, file or cluster
-	ErasedBy    time.Time `json:"erased_by"`    // in a cluster with an age limit
+	Expires     time.Time `json:"expires"`      // in a cluster with an age limit
 }
 
 // Delete deletes a session of a fleet, or of the token's own fleet if that is "".
@@ -46,8 +46,9 @@ func (d Deletion) Erasure() string {
 		return "This relay keeps no history on disk."
 	case d.History == "file":
 		return "The relay is erasing the events from history.db now, in the background."
-	case d.ErasedBy.IsZero():
+	case d.Expires.IsZero():
 		return "The events stay on the NATS servers' disks until newer ones replace them: the stream has no age limit."
 	}
-	return "The events stay on the NATS servers' disks until they expire, by " + d.ErasedBy.UTC().Format(time.DateTime) + " UTC."
+	return "The events expire in NATS by " + d.Expires.UTC().Format(time.DateTime) + " UTC. " +
+		"Their bytes stay on its disks until it then removes or compacts their file."
 }

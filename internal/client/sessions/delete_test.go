@@ -12,7 +12,7 @@ func TestDeletionSaysWhenBytesLeaveTheDisk(t *testing.T) {
 		`{"history":"none"}`:    "no history",
 		`{"history":"file"}`:    "history.db now",
 		`{"history":"cluster"}`: "no age limit",
-		`{"history":"cluster","erased_by":"2027-01-01T06:00:00Z"}`: "by 2027-01-01 06:00:00 UTC",
+		`{"history":"cluster","expires":"2027-01-01T06:00:00Z"}`: "by 2027-01-01 06:00:00 UTC",
 	} {
 		var d Deletion
 		if err := json.Unmarshal([]byte(body), &d); err != nil || !strings.Contains(d.Erasure(), want) {

@@ -123,7 +123,7 @@ func erasure(log history.State, now time.Time) string {
 	case log.MaxAge == 0:
 		return `"history":"cluster"`
 	}
-	return fmt.Sprintf(`"history":"cluster","erased_by":%q`, now.Add(log.MaxAge).UTC().Format(time.RFC3339))
+	return fmt.Sprintf(`"history":"cluster","expires":%q`, now.Add(log.MaxAge).UTC().Format(time.RFC3339))
 }
 
 // finish logs the deletion and returns the body of the response.
