@@ -52,7 +52,7 @@ func (d *doctor) checkHealth(ctx context.Context) finding {
 		time.Duration(health.Uptime)*time.Second, *health.Sessions, health.Subscribers, health.Connections)
 }
 
-const adviceUnready = "the relay is shutting down, is overloaded, or cannot write a store: see its log and the disk of SLUICE_DATA"
+const adviceUnready = "the relay is starting or shutting down, is overloaded, or cannot write a store: see its log, the disk of SLUICE_DATA and, in a cluster, NATS"
 
 // checkReady asks for readiness on the relay's own port.
 func (d *doctor) checkReady(ctx context.Context) finding {
