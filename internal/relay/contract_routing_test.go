@@ -473,7 +473,7 @@ func (f *fixture) boot(t *testing.T) string {
 			Experimental struct{ Boot string } `json:"experimental"`
 		} `json:"capabilities"`
 	}
-	if err := json.Unmarshal(f.get(t, "/events").Body, &doc); err != nil {
+	if err := json.Unmarshal(f.get(t, "/events", f.auth()...).Body, &doc); err != nil {
 		t.Fatal(err)
 	}
 	return doc.Capabilities.Experimental.Boot
