@@ -292,9 +292,9 @@ benchcmp: ## compare benchmarks with those of revision BASE (needs git)
 	$(GO) tool benchstat bench/out/old.txt bench/out/new.txt
 
 .PHONY: conformance
-conformance: sluice ## run the public live checker against bin/sluice (needs Node)
+conformance: sluice $(NATS) ## run the public live checker against bin/sluice (needs Node)
 	@if checker=$$(.ci/live-checker); then \
-		SLUICE_BIN='$(CURDIR)/bin/sluice' AEP_LIVE_JS="$$checker" $(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/conformance; \
+		$(WITH_NATS) SLUICE_BIN='$(CURDIR)/bin/sluice' AEP_LIVE_JS="$$checker" $(GO) test -count=1 -v -parallel 3 -timeout $(TIMEOUT) ./internal/conformance; \
 	elif [ $$? -eq 3 ]; then echo "conformance: skipped, for the reason above"; \
 	else exit 1; fi
 

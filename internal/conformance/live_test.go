@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/natstest"
 	"github.com/sluice-relay/sluice/internal/relaytest"
 )
 
@@ -34,11 +35,37 @@ type report struct {
 }
 
 func TestLiveChecker(t *testing.T) {
+	checkAllModes(t, func(t *testing.T, env []string) (string, string) {
+		addr := startRelay(t, env)
+		return addr, addr
+	})
+}
+
+func TestLiveCheckerWithHistory(t *testing.T) {
+	checkAllModes(t, func(t *testing.T, env []string) (string, string) {
+		addr := startRelay(t, append([]string{"SLUICE_HISTORY=64MiB", "SLUICE_DATA=" + t.TempDir()}, env...))
+		return addr, addr
+	})
+}
+
+// The control target is on another node than the checker (R816).
+func TestLiveCheckerOnAClusterNode(t *testing.T) {
+	need(t, "AEP_LIVE_JS")
+	checkAllModes(t, func(t *testing.T, env []string) (string, string) {
+		env = append([]string{"SLUICE_HISTORY=64MiB", "SLUICE_CLUSTER=" + natstest.Start(t, 1).URL()}, env...)
+		return startRelay(t, env), startRelay(t, env)
+	})
+}
+
+// checkAllModes runs the checker in its three modes. start returns the addresses
+// for the checker and for the control target.
+func checkAllModes(t *testing.T, start func(t *testing.T, env []string) (addr, targetAddr string)) {
+	t.Parallel()
 	f := func(name string, env, args []string, pass, skip int) {
 		t.Run(name, func(t *testing.T) {
-			addr := startRelay(t, env)
+			addr, targetAddr := start(t, env)
 			if slices.Contains(args, "--control-session") {
-				startTarget(t, addr)
+				startTarget(t, targetAddr)
 			}
 			r, output := check(t, append([]string{"http://" + addr}, args...))
 			t.Logf("%d passed, %d failed, %d skipped", r.Summary.Pass, r.Summary.Fail, r.Summary.Skip)
@@ -77,7 +104,7 @@ func startRelay(t *testing.T, env []string) string {
 	// cleanups run, and so before the control target has left.
 	ctx, stop := context.WithCancel(context.Background())
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, need(t, "SLUICE_BIN"), "serve", "--port", "0", "--host", "127.0.0.1")
+	cmd := exec.CommandContext(ctx, need(t, "SLUICE_BIN"), "serve", "--port", "0", "--host", "127.0.0.1", "--admin", "off")
 	cmd.Env = append([]string{}, env...) // nil would mean that of the test
 	cmd.Stderr = &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
