@@ -31,17 +31,27 @@ func rowOf(id string, groups []history.Group) newRow {
 	return row
 }
 
+// attempt says where the latest batch is if its commit succeeded. Only that batch
+// is ever repeated, so ids need no index, which would cost each commit two pages.
+type attempt struct {
+	id     string
+	number uint64
+}
+
 // Append implements history.Log.
 func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (number uint64, err error) {
 	row := rowOf(id, groups)
 	err = l.asWriter(ctx, func() error {
 		latest := &appended{superseded: make(chan struct{})}
 		err := l.writeLocked(func(c *sqldb.Conn, t *totals) error {
-			if err := c.Row("SELECT number FROM batches WHERE id = ?", []any{id}, &number); !errors.Is(err, sql.ErrNoRows) {
-				return err
+			if id == l.attempt.id {
+				err := c.Row("SELECT number FROM batches WHERE number = ? AND id = ?", []any{l.attempt.number, id}, &number)
+				if !errors.Is(err, sql.ErrNoRows) {
+					return err
+				}
 			}
 			number = t.last + 1
-			latest.number = number
+			l.attempt, latest.number = attempt{id, number}, number
 			latest.parts, _ = decodeParts(row.parts)
 			return l.insert(c, t, row)
 		})

@@ -55,6 +55,7 @@ type Log struct {
 	// Guarded by writing, as is the write side of db.
 	writing    sync.Mutex
 	closed     bool
+	attempt    attempt
 	probeBytes int64     // the size of the latest append that failed
 	trimmedAt  time.Time // of the first trim since the WAL was emptied, or zero
 }
