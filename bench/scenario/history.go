@@ -108,21 +108,23 @@ func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harnes
 			return err
 		}
 	}
-	micros, err := h.alternate(func(side int) (float64, error) {
-		cpu, _, err := h.post(ctx, relays[side], sources[side], Load{Lines: 100, Conns: 4})
-		return cpu.Seconds() * 1e6 / float64(h.Events), err
-	})
-	if err != nil {
-		return err
+	for _, conns := range []int{1, 16} { // alone, each request pays for a sync
+		micros, err := h.alternate(func(side int) (float64, error) {
+			cpu, _, err := h.post(ctx, relays[side], sources[side], Load{Lines: 100, Conns: conns})
+			return cpu.Seconds() * 1e6 / float64(h.Events), err
+		})
+		if err != nil {
+			return err
+		}
+		sheet.Add(fmt.Sprint("batches of 100, publishers: ", conns), "CPU per event, with history - without (goal: at most 6 us)",
+			"%s", micros.format("%.1f - %.1f us, difference %s", difference))
 	}
-	sheet.Add("4 publishers, batches of 100", "CPU per event, with history - without (goal: at most 6 us)",
-		"%s", micros.format("%.1f - %.1f us, difference %s", difference))
 	rates, err := h.alternate(func(side int) (float64, error) {
 		_, wall, err := h.post(ctx, relays[side], sources[side], Load{Lines: 1, Conns: 200})
 		return float64(h.Events) / wall.Seconds(), err
 	})
 	if err == nil {
-		sheet.Add("200 publishers, single events", "events per second, with history / without (goal: at least 0.5)",
+		sheet.Add("single events, publishers: 200", "events per second, with history / without (goal: at least 0.5)",
 			"%s", rates.format("%.0f / %.0f, ratio %s", quotient))
 	}
 	return err

@@ -21,6 +21,6 @@ func wantHistoryFigures(t *testing.T, nats string, want int) {
 	}
 }
 
-func TestHistoryCostReportsIngest(t *testing.T) { wantHistoryFigures(t, "", 2) }
+func TestHistoryCostReportsIngest(t *testing.T) { wantHistoryFigures(t, "", 3) }
 
-func TestHistoryCostReportsClusterFanOut(t *testing.T) { wantHistoryFigures(t, natstest.Program(t), 4) }
+func TestHistoryCostReportsClusterFanOut(t *testing.T) { wantHistoryFigures(t, natstest.Program(t), 5) }
