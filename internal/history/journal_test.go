@@ -19,8 +19,8 @@ import (
 func TestWaitingRequestsShareABatch(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		n, release := start(t, log), log.Hold()
-		word := strings.Repeat("x", 20<<10) + " "
-		for _, words := range []int{1, 1, 1, 1, 2, 5, 1} {
+		word := strings.Repeat("x", 41<<10) + " "
+		for _, words := range []int{1, 1, 1, 1, 2, 4, 1} {
 			n.submit(strings.Repeat(word, words))
 		}
 		release()
@@ -29,8 +29,24 @@ func TestWaitingRequestsShareABatch(t *testing.T) {
 		for _, parts := range log.Batches() {
 			got = append(got, parts[0].UnpackedBytes/len(word))
 		}
-		if want := []int{1, 3, 2, 5, 1}; !slices.Equal(got, want) {
+		if want := []int{1, 3, 2, 4, 1}; !slices.Equal(got, want) {
 			t.Errorf("events per batch: %v, want %v", got, want)
+		}
+	})
+}
+
+// Covers R802.
+func TestEnqueuedRecordsShareABatch(t *testing.T) {
+	simulate(t, func(t *testing.T, log *historytest.Memory) {
+		n := start(t, log)
+		for _, word := range []string{"one", "two"} {
+			synctest.Wait()
+			n.call(func(done func(error)) error { return n.Enqueue(records(word), done) })
+		}
+		n.Flush()
+		n.saw("[ ] one two")
+		if got := len(log.Batches()); got != 1 {
+			t.Errorf("%d batches, want 1", got)
 		}
 	})
 }
@@ -98,7 +114,10 @@ func TestRequestsTimeOutButSocketsWait(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		n, release := start(t, log), log.Hold()
 		first := n.submit("in-flight")
-		socket := n.call(func(done func(error)) error { return n.Enqueue(records("socket"), done) })
+		socket := n.call(func(done func(error)) error {
+			defer n.Flush()
+			return n.Enqueue(records("socket"), done)
+		})
 		time.Sleep(5 * time.Second)
 		second := n.submit("queued")
 		time.Sleep(5500 * time.Millisecond)

@@ -50,11 +50,13 @@ func (c callbacks) run(err error) {
 // once: with nil when the records are stored and applied, or with ErrTimeout,
 // ErrRejected or ErrClosed. Successes are reported in the order of submission.
 func (j *Journal) Submit(records []Record, done func(error)) error {
+	defer j.Flush()
 	return j.submit(records, time.Now().Add(j.cfg.Wait), done)
 }
 
 // Enqueue is Submit for a socket, whose events must have no holes: it never
-// times out. After ErrFull the caller must offer the same records again.
+// times out. After ErrFull the caller must offer the same records again. The
+// caller must call Flush after the last records that it has at hand.
 func (j *Journal) Enqueue(records []Record, done func(error)) error {
 	return j.submit(records, time.Time{}, done)
 }
@@ -79,10 +81,17 @@ func (j *Journal) submit(records []Record, deadline time.Time, done func(error))
 	j.held[w.fleet()] += w.cost()
 	j.stats.WaitingBytes += w.cost()
 	j.queue = append(j.queue, w)
+	return nil
+}
+
+// Flush starts a batch unless one is in flight. It does not wait. If Enqueue did
+// this, a burst's first event would go alone, and cost every consumer a write.
+func (j *Journal) Flush() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
 	if j.flight == nil {
 		j.wakeWriter.send()
 	}
-	return nil
 }
 
 // HasRoom reports whether the budget admits another submission of the fleet.

@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// maxBatchBytes bounds a batch, unless it is a single larger submission.
-const maxBatchBytes = 64 << 10
+// maxBatchBytes bounds a batch, unless it is a single larger submission. It
+// counts unpacked bytes; typical events pack to about 64 KiB.
+const maxBatchBytes = 160 << 10
 
 // batch is the submissions in flight.
 type batch struct {

@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/history"
 )
 
-// maxUnstoredBytes is how far one socket may be ahead of the history: a few
+// maxUnstoredBytes is how far one socket may be ahead of the history: about two
 // batches, so that it cannot fill the journal's budget alone.
 const maxUnstoredBytes = 256 << 10
 
@@ -22,6 +22,8 @@ func (s *Surface) UseJournal(j *history.Journal) { s.journal = j }
 type results struct {
 	mu    sync.Mutex
 	queue []func()
+
+	flushDue bool // owned by the loop
 }
 
 // onLoop returns a callback for the journal that runs done on w's loop.
@@ -45,6 +47,19 @@ func (w *worker) runResults() {
 	for _, f := range queue {
 		w.Loop().Contain(f)
 	}
+}
+
+// flushSoon flushes j after the loop's current reads, so that a burst forms one
+// batch even if it takes several reads.
+func (w *worker) flushSoon(j *history.Journal) {
+	if w.results.flushDue {
+		return
+	}
+	w.results.flushDue = true
+	w.Loop().PostOrLater(func() {
+		w.results.flushDue = false
+		j.Flush()
+	})
 }
 
 func recordsOf(fleet string, events ...*aep.Event) []history.Record {
@@ -101,6 +116,7 @@ func (k *socket) store(f *fleet, ev *aep.Event) bool {
 	}))
 	if err == nil {
 		k.unstoredBytes += size
+		k.w.flushSoon(k.s.journal)
 		return true
 	}
 	f.opening.release(opened)
