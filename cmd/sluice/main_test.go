@@ -143,8 +143,13 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"aepws-path": "/a", "aepws-allow-open": "1", "aepws-max-message-bytes": "7777", "aepws-heartbeat-ms": "7777",
 		"aepws-strict-types": "1", "aepws-extra-types": "a.b,c.d", "aepws-fragments": "refuse",
 		"idle-timeout": "7s", "shutdown-delay": "7s", "firehose-wait-for-producer": "1", "sync-registration": "nobody",
+		"history": "7777777", "history-age": "7m0s", "history-sync": "off", "cluster": "tls://a.example:7", "cluster-replicas": "5",
 	}
 	env := map[string][]string{ // what a flag has no effect without
+		"history-age":                {"SLUICE_HISTORY=1GiB"},
+		"cluster-name":               {"SLUICE_CLUSTER=a.example"},
+		"cluster-cert":               {"SLUICE_CLUSTER_KEY=k"},
+		"cluster-key":                {"SLUICE_CLUSTER_CERT=c"},
 		"ingest-burst":               {"SLUICE_INGEST_RATE=1"},
 		"firehose-wait-for-producer": {"FIREHOSE_PUBLISH_TOKEN=x"},
 	}

@@ -12,6 +12,7 @@
 //	/metrics         Prometheus text, names sluice_*, go_* and process_*
 //	/readyz, /livez  200, or 503 with the reason
 //	/consumers       the slowest consumers, as a table or as JSON
+//	/nodes           the live nodes of the cluster
 //	/debug/pprof/    profiles; without cmdline, since flags may hold secrets
 //
 // Thread rule: [Start], [Server.Addr] and [Server.Close] may be called by any
