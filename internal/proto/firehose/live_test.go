@@ -260,7 +260,7 @@ func TestPublishBounds(t *testing.T) {
 	}
 	r.eventually("all eight are counted", func() bool { return r.budget.UsedBytes() == int64(8*len(body)) })
 	for _, c := range clients {
-		_ = c.Close()
+		_ = c.Reset() // after a FIN the relay would wait to answer (R732)
 	}
 	r.eventually("their clients are gone", func() bool { return r.server.Conns() == 0 })
 	r.wantError("the queue is full", r.do("POST", publishPath, publishToken, body), 503, "NotListening")
