@@ -1,6 +1,8 @@
 package fanout
 
 import (
+	"slices"
+
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
@@ -37,7 +39,8 @@ func (m *Member) planResume(t *task, r *Resume) {
 	t.add(r.Last, at+1)
 	// Subscriptions share the cursor, so only a first one may move it back.
 	alone := len(m.subs) == 1 && m.replies.count() == 0 && !m.finite
-	if alone && at+1 >= m.set.log.Oldest() {
+	lossSince := slices.ContainsFunc(t.sources, func(b *session.Buffers) bool { return b.LastLoss() > at })
+	if alone && !lossSince && at+1 >= m.set.log.Oldest() {
 		t.sub.from, m.cursor = at+1, at+1
 		return
 	}

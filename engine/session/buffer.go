@@ -28,6 +28,9 @@ type buffer struct {
 	// lost is at least the Pos of every entry that the session no longer holds.
 	lost stream.Pos
 
+	pendingLoss stream.Pos // of a loss that may have hit this session, or 0
+	holes       holes      // usually nil
+
 	conflicts int // entries that reused a held key with other content
 
 	order ordered
@@ -69,6 +72,7 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 	if s.order.count >= limit {
 		s.trimFirst()
 	}
+	s.settleLoss(e)
 	s.order.insert(slot{e, key})
 	s.bytes += entryBytes(e)
 	return true
@@ -79,6 +83,7 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 func (s *buffer) trimFirst() {
 	sl := s.order.removeFirst()
 	s.keys.remove(sl.key)
+	delete(s.holes, sl.entry.Pos())
 	s.bytes -= entryBytes(sl.entry)
 	s.raiseFloor(sl.entry)
 }

@@ -82,6 +82,8 @@ type Buffers struct {
 	sessions atomic.Int64
 	events   atomic.Int64
 	bytes    atomic.Int64
+
+	lastLoss atomic.Uint64 // a stream.Pos; changed under evict
 }
 
 // shard holds the sessions whose names hash to it.

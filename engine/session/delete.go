@@ -34,5 +34,6 @@ func (b *Buffers) Clear() {
 		sh.mu.Unlock()
 	}
 	b.dropped.clear()
+	b.lastLoss.Store(0)
 	b.young, b.pressure = 0, 0
 }

@@ -64,6 +64,7 @@ type cursor struct {
 	next   point // the first to have arrived
 	lowest point // the first to be trimmed (SESSION-3)
 	last   stream.Sequence
+	told   stream.Pos // the entry whose hole was last reported
 }
 
 // Merge begins a replay of the held entries with from <= Pos < before, of the
@@ -149,7 +150,7 @@ func (m *Merge) open(b *Buffers, name string) Step {
 	next, lowest, scanned := s.order.arrived(m.from, m.before)
 	if step.Scanned = scanned; next != nil {
 		last := s.order.lastOwed(m.before).Sequence
-		heap.Push(&m.cursors, &cursor{sh, name, pointOf(next), pointOf(lowest), last})
+		heap.Push(&m.cursors, &cursor{shard: sh, name: name, next: pointOf(next), lowest: pointOf(lowest), last: last})
 	}
 	return step
 }
@@ -163,6 +164,10 @@ func (m *Merge) advance() (step Step) {
 	order := new(ordered)
 	if s := sh.sessions[c.name]; s != nil {
 		order = &s.order
+		if s.holes[c.next.pos] >= m.from && c.told != c.next.pos {
+			c.told = c.next.pos
+			return Step{Gap: true, Session: c.name, Earliest: c.next.Sequence}
+		}
 	}
 	from := c.next.pos
 	if _, held := order.find(c.lowest); held {

@@ -18,6 +18,7 @@ type Replay struct {
 	before  stream.Pos
 	next    point // pos 0: nothing is owed any more
 	last    point
+	follows stream.Pos // of the entry that directly follows the reader's position, or 0
 }
 
 // Start begins a replay of the session's entries with Sequence > after (R165)
@@ -57,6 +58,9 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 	at, _ := s.order.find(point{after, math.MaxUint64})
 	if _, e := s.order.owed(at, before); e != nil {
 		r.next, r.last = pointOf(e), pointOf(s.order.lastOwed(before))
+		if e.Sequence == after.Next() {
+			r.follows = e.Pos()
+		}
 	}
 	return r, exhausted, earliest
 }
@@ -81,7 +85,7 @@ func lost(after, highest stream.Sequence, known bool) (bool, stream.Sequence) {
 // call (R423), even if the session has been recreated. Announce resumeAt before
 // this call's entries: it is the position of the first of them or, if none is
 // left, the one after the replay's last. Losing entries beyond the replay's
-// bound is not a gap.
+// bound is not a gap. A hole that NoteLoss explains is one.
 //
 // Any goroutine, one at a time for one Replay. The entries are shared,
 // immutable.
@@ -94,32 +98,30 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 	sh := b.shard(r.session)
 	sh.mu.Lock()
 	defer sh.mu.Unlock()
-	var order *ordered
-	if s := sh.sessions[r.session]; s != nil {
-		order = &s.order
-	} else {
-		order = new(ordered)
+	s := sh.sessions[r.session]
+	if s == nil {
+		s = new(buffer)
 	}
-	at, held := order.find(r.next)
-	at, e := order.owed(at, r.before)
-	if !held {
+	at, held := s.order.find(r.next)
+	at, e := s.order.owed(at, r.before)
+	if !held || s.holes[r.next.pos] != 0 && r.next.pos != r.follows {
 		gap, resumeAt = true, r.last.Next()
 		if e != nil {
 			resumeAt = e.Sequence
 		}
 	}
-	entries = r.take(order, at, e, dst, maxEntries, maxBytes)
+	entries = r.take(s, at, e, dst, maxEntries, maxBytes)
 	return entries, gap, resumeAt, r.next.pos == 0
 }
 
 // take appends the remaining entries, starting with e at place at, and advances
-// next. It stops at the replay's last entry.
-func (r *Replay) take(order *ordered, at place, e *stream.Entry,
+// next. It stops at the replay's last entry, and before a hole.
+func (r *Replay) take(s *buffer, at place, e *stream.Entry,
 	dst []*stream.Entry, maxEntries, maxBytes int,
 ) []*stream.Entry {
 	for taken := 0; e != nil; taken++ {
 		maxBytes -= len(e.Base())
-		if taken > 0 && (taken >= maxEntries || maxBytes < 0) {
+		if taken > 0 && (taken >= maxEntries || maxBytes < 0 || s.holes[e.Pos()] != 0) {
 			r.next = pointOf(e)
 			return dst
 		}
@@ -128,7 +130,7 @@ func (r *Replay) take(order *ordered, at place, e *stream.Entry,
 			break
 		}
 		at.slot++
-		at, e = order.owed(at, r.before)
+		at, e = s.order.owed(at, r.before)
 	}
 	r.next = point{}
 	return dst

@@ -111,9 +111,12 @@ func (f *follower) applyPacked(number uint64, parts [][]byte) (err error) {
 	return nil
 }
 
-// skip counts a batch that the log holds intact but that does not unpack.
+// skip reports a batch that the log holds intact but that does not unpack.
 // Stopping instead would keep every node down until retention removes it.
 func (f *follower) skip(number uint64) {
+	f.sinkMu.Lock()
+	f.sink.Skipped()
+	f.sinkMu.Unlock()
 	f.update(func() { f.stats.Damaged++ })
 	if n := f.Stats().Damaged; n&(n-1) == 0 { // the 1st, 2nd, 4th, ...
 		f.cfg.Logger.Error("skipped a damaged batch of the history; its events are lost", "number", number, "skipped", n)

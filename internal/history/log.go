@@ -56,6 +56,8 @@ type Sink interface {
 	// Apply takes records in log order. It may block until ctx ends. It may
 	// keep Record.Parsed and the strings, but must copy Record.Text.
 	Apply(ctx context.Context, records []Record)
+	// Skipped takes the place of Apply for a damaged batch.
+	Skipped()
 	// Restored ends a read-back.
 	Restored()
 }

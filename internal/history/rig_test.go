@@ -44,6 +44,7 @@ func (n *node) note(text string) {
 }
 
 func (n *node) Reset(history.State) { n.note("[") }
+func (n *node) Skipped()            { n.note("?") }
 func (n *node) Restored()           { n.note("]") }
 func (n *node) Apply(_ context.Context, records []history.Record) {
 	for _, r := range records {

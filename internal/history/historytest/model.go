@@ -73,6 +73,8 @@ func (n *node) Reset(history.State) {
 	n.buffers = session.New(session.Config{EventsPerSession: modelBuffer, Sessions: modelSessions}, n.log)
 }
 
+func (n *node) Skipped() {} // checkOrder misses the records
+
 func (n *node) Restored() { n.takeLive() }
 
 func (n *node) Apply(_ context.Context, records []history.Record) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/history"
 )
 
@@ -19,8 +20,9 @@ const (
 
 // sink applies the history to the surface's memory (R801). Owned by the journal.
 type sink struct {
-	s       *Surface
-	scanner aep.Scanner
+	s        *Surface
+	scanner  aep.Scanner
+	lastLoss stream.Pos // where events of the history were last missing, or 0
 }
 
 // Sink returns what the surface's journal applies its records to. Call it after
@@ -38,6 +40,18 @@ func (k *sink) Reset(state history.State) {
 	}
 	k.s.dropSessions()
 	k.s.setBoot(state.Boot)
+	k.lastLoss = 0
+	if state.First > 1 { // retention has removed batches
+		k.Skipped()
+	}
+}
+
+// Skipped implements history.Sink (R817).
+func (k *sink) Skipped() {
+	k.lastLoss = k.s.cfg.Events.Next()
+	for _, f := range k.s.fleets.all() {
+		f.buffers.NoteLoss(k.lastLoss)
+	}
 }
 
 // Restored implements history.Sink.
@@ -71,6 +85,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		r := &records[i]
 		if f == nil || f.name != r.Fleet {
 			f = k.s.storedFleet(r.Fleet)
+			f.buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
 		}
 		if r.Kind == history.KindDelete {
 			k.s.dropSession(f, r.Session)
@@ -79,6 +94,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		ev, err := k.event(r)
 		if err != nil {
 			k.logSkipped(r, err)
+			k.Skipped()
 			continue
 		}
 		for !k.s.ingest(f, ev) {
