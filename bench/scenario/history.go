@@ -27,7 +27,7 @@ type HistoryCost struct {
 
 // The full measurement, and a smoke test with meaningless figures.
 var (
-	StandardHistoryCost = HistoryCost{Rounds: 9, Events: 40_000, Consumers: 5000}
+	StandardHistoryCost = HistoryCost{Rounds: 7, Events: 40_000, Consumers: 5000}
 	QuickHistoryCost    = HistoryCost{Rounds: 1, Events: 400, Consumers: 10}
 )
 
@@ -119,6 +119,7 @@ func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harnes
 		sheet.Add(fmt.Sprint("batches of 100, publishers: ", conns), "CPU per event, with history - without (goal: at most 6 us)",
 			"%s", micros.format("%.1f - %.1f us, difference %s", difference))
 	}
+	h.Events /= 4 // a request for each takes much longer
 	rates, err := h.alternate(func(side int) (float64, error) {
 		_, wall, err := h.post(ctx, relays[side], sources[side], Load{Lines: 1, Conns: 200})
 		return float64(h.Events) / wall.Seconds(), err
