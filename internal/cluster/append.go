@@ -27,6 +27,9 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 	if len(parts) == 0 || len(parts) > maxParts {
 		return 0, fmt.Errorf("%w: a batch must have 1 to %d parts (fixed limit)", history.ErrRejected, maxParts)
 	}
+	if err := l.checkSize(parts); err != nil {
+		return 0, err
+	}
 	messages, named := l.newBatch(parts)
 	messages[named].Header.Set(jetstream.MsgIDHeader, id)
 	ack, err := l.publish(ctx, messages...)
@@ -46,6 +49,19 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 		return ack.Sequence + uint64(len(parts)-1-named), nil
 	}
 	return ack.Sequence, nil
+}
+
+// checkSize refuses a batch that would fill the stream. NATS would acknowledge it,
+// and then trim all earlier batches and this one's head.
+func (l *Log) checkSize(parts []history.Group) error {
+	var size int64
+	for _, part := range parts {
+		size += int64(len(part.Data))
+	}
+	if limit := l.maxBytes.Load() / 2; limit > 0 && size > limit {
+		return fmt.Errorf("%w: compressed, they are larger than %d bytes (half of SLUICE_HISTORY)", history.ErrTooLarge, limit)
+	}
+	return nil
 }
 
 // newBatch returns a message for each part, and the index of the one to carry

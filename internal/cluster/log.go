@@ -32,7 +32,8 @@ type Log struct {
 	stream string // its name
 	prefix string // of all subjects
 
-	reached atomic.Uint64 // the last number that Follow delivered
+	reached  atomic.Uint64 // the last number that Follow delivered
+	maxBytes atomic.Int64  // the stream's size limit at the last lookUp; -1 for none
 	// shown is the first identity that State has reported since Follow last
 	// returned. The next Follow holds the stream to it.
 	shown atomic.Pointer[identity]
@@ -107,9 +108,13 @@ func (l *Log) State(ctx context.Context) (history.State, error) {
 	}
 	id := identify(info)
 	l.shown.CompareAndSwap(nil, &id)
+	payload := l.nc.MaxPayload()
+	if limit := int64(info.Config.MaxMsgSize); limit > 0 {
+		payload = min(payload, limit)
+	}
 	return history.State{
 		Boot: id.boot(), First: info.State.FirstSeq, Last: info.State.LastSeq,
-		MaxPartBytes: int(min(maxPartBytes, l.nc.MaxPayload()-headerRoom)),
+		MaxPartBytes: int(min(maxPartBytes, payload-headerRoom)),
 		MaxBytes:     max(info.Config.MaxBytes, 0), MaxAge: info.Config.MaxAge,
 		CarriesTransient: true,
 	}, nil

@@ -99,6 +99,38 @@ func TestAppendKeepsToTheServersLimits(t *testing.T) {
 	r.follow(0).expect(largest)
 }
 
+// Covers R812.
+func TestAppendRefusesABatchThatTheStreamCannotKeep(t *testing.T) {
+	t.Parallel()
+	r := openRig(t, testConfig(natstest.Start(t, 1)))
+	r.add("kept")
+	part := history.Group{Data: make([]byte, maxPartBytes)}
+	_, err := r.Append(t.Context(), "large", []history.Group{part, part, part})
+	if !errors.Is(err, history.ErrTooLarge) || !strings.Contains(err.Error(), "SLUICE_HISTORY") {
+		t.Errorf("Append returned %v, want a refusal that names the setting", err)
+	}
+	r.follow(0).expect("kept")
+}
+
+// Covers R812.
+func TestPartsFitTheStreamsMessageSize(t *testing.T) {
+	t.Parallel()
+	r := openRig(t, testConfig(natstest.Start(t, 1)))
+	r.admin(func(s jetstream.Stream) error {
+		config := s.CachedInfo().Config
+		config.MaxMsgSize = 64 << 10
+		_, err := r.js.UpdateStream(t.Context(), config)
+		return err
+	})
+	size := r.state().MaxPartBytes
+	if size > 64<<10 {
+		t.Fatalf("a part may have %d bytes, more than the stream accepts", size)
+	}
+	largest := strings.Repeat("x", size) + " tail"
+	r.add(largest)
+	r.follow(0).expect(largest)
+}
+
 // Covers R812, R814.
 func TestNodeOutlastsAServerCrash(t *testing.T) {
 	t.Parallel()

@@ -57,6 +57,7 @@ func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 	if info.Config.Replicas > 1 && (info.Cluster == nil || info.Cluster.Leader == "") {
 		return nil, fmt.Errorf("%w: the stream has no leader", ErrUnavailable)
 	}
+	l.maxBytes.Store(info.Config.MaxBytes)
 	return info, nil
 }
 

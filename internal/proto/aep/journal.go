@@ -1,6 +1,7 @@
 package aep
 
 import (
+	"encoding/json"
 	"errors"
 	"sync"
 
@@ -97,12 +98,22 @@ func (b *body) store(x *serve.Exchange) {
 			respond(x, 202, nil, nil)
 		} else if x.Alive() {
 			b.s.logPost(x, b.grant, from, err.Error())
-			unavailable(x, err.Error())
+			refuseUnstored(x, err)
 		}
 	}
 	if err := b.s.journal.Submit(recordsOf(b.fleet.name, b.events...), b.w.onLoop(answer)); err != nil {
 		answer(err)
 	}
+}
+
+// refuseUnstored tells the client whether to repeat its request or to split it (R812).
+func refuseUnstored(x *serve.Exchange, err error) {
+	if !errors.Is(err, history.ErrTooLarge) {
+		unavailable(x, err.Error())
+		return
+	}
+	answer, _ := json.Marshal(map[string]string{"error": "payload-too-large", "detail": err.Error()}) // strings cannot fail
+	respond(x, 413, jsonCORSFields, answer)
 }
 
 // store hands an event to the journal without waiting for the append. It returns

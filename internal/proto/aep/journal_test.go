@@ -138,7 +138,15 @@ func TestAnOutageRefusesRequestsAndHoldsSockets(t *testing.T) {
 type rejectingLog struct{ history.Log }
 
 func (rejectingLog) Append(context.Context, string, []history.Group) (uint64, error) {
-	return 0, history.ErrRejected
+	return 0, history.ErrTooLarge
+}
+
+// Covers R812.
+func TestRequestTooLargeForTheHistoryGets413(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newHistoryRig(t, history.Config{Log: rejectingLog{historytest.NewMemory()}})
+		r.startPost("blue", notice(1, 0)).wantSoon("HTTP/1.1 413", history.ErrTooLarge.Error(), "payload-too-large")
+	})
 }
 
 // Covers R803.
