@@ -18,6 +18,7 @@ func TestKillsLoseNothingInCluster(t *testing.T) {
 		s.Kill()
 		b.burst.Store(false)
 		b.awaitProgress(1) // the other two must manage without it
+		b.awaitCommand()
 		s.Start()
 	}}
 	everything := fault{"everything", func() {

@@ -74,14 +74,26 @@ func newBed(t *testing.T, nodes int, settings ...string) *bed {
 	return b
 }
 
-func (b *bed) startRelay(i int) {
-	b.relays[i] = testrelay.SpawnKilled(b.t,
-		append([]string{"AEP_PORT=" + b.ports[i], "AEP_TOKEN=" + token, "AEP_BUFFER=1000000"}, b.settings...)...)
-}
-
+// startRelays starts the relays that are not running, all at once.
 func (b *bed) startRelays() {
-	for i := range b.relays {
-		b.startRelay(i)
+	var starts sync.WaitGroup
+	for i, port := range b.ports {
+		if b.relays[i] != nil {
+			continue
+		}
+		starts.Go(func() {
+			p, err := testrelay.Spawn(append([]string{"AEP_PORT=" + port, "AEP_TOKEN=" + token, "AEP_BUFFER=1000000"}, b.settings...)...)
+			if err != nil {
+				b.t.Error(err)
+				return
+			}
+			b.t.Cleanup(p.Kill)
+			b.relays[i] = p
+		})
+	}
+	starts.Wait()
+	if b.t.Failed() {
+		b.t.FailNow()
 	}
 }
 
@@ -90,7 +102,8 @@ func (b *bed) killRelay() {
 	b.relays[i].Kill()
 	b.burst.Store(false)
 	testrelay.CheckLog(b.t, b.relays[i])
-	b.startRelay(i)
+	b.relays[i] = nil
+	b.startRelays()
 }
 
 // killRelays kills all relays and calls each of others at the same moment.
@@ -107,6 +120,7 @@ func (b *bed) killRelays(others ...func()) {
 	for _, p := range b.relays {
 		testrelay.CheckLog(b.t, p)
 	}
+	clear(b.relays)
 }
 
 func (b *bed) newFollower(name string) *follower {
@@ -144,6 +158,11 @@ func (b *bed) awaitProgress(n int64) {
 	}
 }
 
+func (b *bed) awaitCommand() {
+	before := b.delivered.Load()
+	testrelay.Await(b.t, "a delivered command", func() bool { return b.delivered.Load() > before })
+}
+
 func (b *bed) awaitFollowers() {
 	want := b.acknowledged.load()
 	for _, f := range b.followers {
@@ -159,18 +178,20 @@ func (b *bed) run(kills int, cycle ...fault) {
 	b.startClients()
 	b.awaitProgress(1)
 	b.awaitFollowers()
+	b.burst.Store(true)
 	for i := range kills {
-		b.burst.Store(true)
-		b.awaitProgress(5 + rand.Int64N(20))
+		b.awaitProgress(1 + rand.Int64N(10))
 		f, start := cycle[i%len(cycle)], time.Now()
 		f.inject()
+		b.burst.Store(true)
 		b.awaitProgress(1)
 		b.t.Logf("kill %d, %s: recovered after %v", i+1, f.victim, time.Since(start).Round(time.Millisecond))
 	}
-	before := b.delivered.Load()
-	testrelay.Await(b.t, "a command after the last kill", func() bool { return b.delivered.Load() > before })
+	b.burst.Store(false)
+	b.awaitCommand()
 	b.awaitFollowers()
-	b.awaitProgress(5)
+	b.burst.Store(true)
+	b.awaitProgress(20)
 	b.ending.Store(true)
 	b.publishers.Wait()
 	b.awaitFollowers()
@@ -198,6 +219,8 @@ func (b *bed) showLogs() {
 	}
 	b.t.Logf("written %v, acknowledged %v", b.written.load(), b.acknowledged.load())
 	for _, p := range b.relays {
-		b.t.Logf("log of %s:\n%s", p.Addr, p.Tail())
+		if p != nil {
+			b.t.Logf("log of %s:\n%s", p.Addr, p.Tail())
+		}
 	}
 }

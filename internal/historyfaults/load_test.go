@@ -114,17 +114,18 @@ func (l *load) publish(relay *client.Relay, session int) {
 	}
 }
 
-// write makes events slowly, except in the burst around a kill.
+// write makes events slowly, except in the burst around a kill, because every
+// restart reads all of them back.
 func (l *load) write(w io.Writer, session int) error {
 	for !l.ending.Load() {
-		pause := 50 * time.Millisecond
+		pause, skip := 50*time.Millisecond, rand.N(6) > 0
 		if l.burst.Load() {
-			pause = time.Millisecond
+			pause, skip = time.Millisecond, false
 		}
 		if err := client.Pause(l.ctx, pause); err != nil {
 			return err
 		}
-		if l.written[session].Load()-l.acknowledged[session].Load() >= maxUnacknowledged {
+		if skip || l.written[session].Load()-l.acknowledged[session].Load() >= maxUnacknowledged {
 			continue
 		}
 		seq := l.written[session].Add(1) - 1
