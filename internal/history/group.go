@@ -58,8 +58,6 @@ type Record struct {
 	Fleet    string
 	Session  string // lets a store erase a session without parsing events
 	Text     []byte
-	// Time is when the record's batch was formed. The Journal sets it.
-	Time time.Time
 	// Parsed is not stored. The Sink gets it back with this node's own records,
 	// and nil with all others.
 	Parsed any
@@ -147,8 +145,7 @@ func readHeader(data []byte) (header, error) {
 func Unpack(data []byte) ([]Record, error) { return appendUnpacked(nil, data) }
 
 func appendUnpacked(records []Record, data []byte) ([]Record, error) {
-	h, err := readHeader(data)
-	if err != nil {
+	if _, err := readHeader(data); err != nil {
 		return nil, err
 	}
 	if n, err := s2.DecodedLen(data[headerBytes:]); err != nil || n > maxUnpackedBytes {
@@ -158,7 +155,7 @@ func appendUnpacked(records []Record, data []byte) ([]Record, error) {
 	if err != nil {
 		return nil, ErrDamaged
 	}
-	for r := (Record{Time: h.time}); len(plain) > 0; {
+	for r := (Record{}); len(plain) > 0; {
 		if plain, err = r.read(plain); err != nil {
 			return nil, err
 		}

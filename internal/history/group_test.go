@@ -14,14 +14,13 @@ import (
 // version1 returns a stored group and its records. Never regenerate the file:
 // it stands for what is on users' disks.
 func version1(t testing.TB) ([]byte, []Record) {
-	at := time.Unix(1_790_000_000, 5)
 	records := []Record{
-		{Session: "s1", Text: []byte(`{"id":"a","type":"run.started","source":"agent"}`), Time: at},
-		{position: 1, Fleet: "red", Session: "s2", Text: []byte(`{"id":"b","type":"run.started","source":"agent"}`), Time: at},
-		{position: 2, Kind: KindTransient, Fleet: "red", Text: []byte(`{"id":"c"}`), Time: at},
-		{position: 300, Kind: KindDelete, Session: "s1", Text: []byte{}, Time: at},
-		{position: 301, piece: hasNext, Session: "s3", Text: []byte(`{"id":`), Time: at},
-		{position: 301, piece: hasPrevious, Session: "s3", Text: []byte(`"d"}`), Time: at},
+		{Session: "s1", Text: []byte(`{"id":"a","type":"run.started","source":"agent"}`)},
+		{position: 1, Fleet: "red", Session: "s2", Text: []byte(`{"id":"b","type":"run.started","source":"agent"}`)},
+		{position: 2, Kind: KindTransient, Fleet: "red", Text: []byte(`{"id":"c"}`)},
+		{position: 300, Kind: KindDelete, Session: "s1", Text: []byte{}},
+		{position: 301, piece: hasNext, Session: "s3", Text: []byte(`{"id":`)},
+		{position: 301, piece: hasPrevious, Session: "s3", Text: []byte(`"d"}`)},
 	}
 	data, err := os.ReadFile("testdata/version1.group")
 	if err != nil {

@@ -74,8 +74,6 @@ type Journal struct {
 	barriers []*waiter // wait for the next reading of the log's last number
 	asked    []*waiter // wait for the current one
 	held     map[string]int64
-	onRoom   func()
-	wantRoom bool
 	expiry   *time.Timer // nil unless armed
 	started  bool
 	closing  bool

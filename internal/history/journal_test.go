@@ -152,10 +152,6 @@ func TestBarrierTimesOut(t *testing.T) {
 func TestOneFleetGetsHalfOfTheBudget(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
 		n, release := start(t, log), log.Hold()
-		room := n.call(func(done func(error)) error {
-			n.OnRoom(func() { done(nil) })
-			return nil
-		})
 		for range 4 {
 			n.submit(strings.Repeat("x", 128<<10)).is(errWaiting)
 		}
@@ -163,9 +159,9 @@ func TestOneFleetGetsHalfOfTheBudget(t *testing.T) {
 		if err := n.Enqueue(records("more"), nil); !errors.Is(err, history.ErrFull) || !n.HasRoom("other") {
 			t.Errorf("Enqueue = %v; room for another fleet: %v", err, n.HasRoom("other"))
 		}
-		room.is(errWaiting)
 		release()
-		room.is(nil)
+		time.Sleep(time.Second)
+		n.submit("more").is(nil)
 	})
 }
 
@@ -230,6 +226,7 @@ func TestDamagedBatchIsSkippedAndCounted(t *testing.T) {
 		_, _ = log.Append(t.Context(), "damaged", []history.Group{{Data: []byte{history.Version}}})
 		n := start(t, log)
 		n.submit("a").is(nil)
+		n.saw("[ ? ] a")
 		if got := n.Stats().Damaged; got != 1 {
 			t.Errorf("%d damaged batches, want 1", got)
 		}

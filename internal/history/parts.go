@@ -15,11 +15,11 @@ const (
 
 func (r *Record) size() int { return recordOverhead + len(r.Fleet) + len(r.Session) + len(r.Text) }
 
-// packBatch stamps the records and returns the groups for a log in the given
+// packBatch numbers the records and returns the groups for a log in the given
 // state, transient ones first. There are none if the log takes no record.
 func (p *packer) packBatch(h header, records []Record, state State) (parts []Group) {
 	for i := range records {
-		records[i].position, records[i].Time = uint32(i), h.time
+		records[i].position = uint32(i)
 	}
 	limit := min(cmp.Or(state.MaxPartBytes, maxPartBytes), maxPartBytes) - partOverhead
 	if state.CarriesTransient {

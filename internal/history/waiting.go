@@ -104,31 +104,15 @@ func (j *Journal) HasRoom(fleet string) bool {
 // hasRoom admits a fleet while it holds less than is free, so one fleet gets
 // half of the budget, plus one submission of any size.
 func (j *Journal) hasRoom(fleet string) bool {
-	room := j.held[fleet] < j.cfg.BudgetBytes-j.stats.WaitingBytes
-	j.wantRoom = j.wantRoom || !room
-	return room
+	return j.held[fleet] < j.cfg.BudgetBytes-j.stats.WaitingBytes
 }
 
-// OnRoom sets the function that is called when budget is freed after ErrFull or
-// a false HasRoom.
-func (j *Journal) OnRoom(f func()) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.onRoom = f
-}
-
-// release returns a submission's budget, and adds onRoom to calls if it is due.
-// It needs mu.
-func (j *Journal) release(w *waiter, calls callbacks) callbacks {
+// release returns a submission's budget. It needs mu.
+func (j *Journal) release(w *waiter) {
 	j.stats.WaitingBytes -= w.cost()
 	if j.held[w.fleet()] -= w.cost(); j.held[w.fleet()] == 0 {
 		delete(j.held, w.fleet())
 	}
-	if onRoom := j.onRoom; j.wantRoom && onRoom != nil {
-		j.wantRoom = false
-		calls = append(calls, func(error) { onRoom() })
-	}
-	return calls
 }
 
 // expireIn arms the one timer for all deadlines, unless it is armed. It needs mu.
@@ -161,7 +145,7 @@ func (j *Journal) expire() {
 	j.stats.Timeouts += int64(len(calls))
 	for _, w := range j.queue {
 		if late(w) {
-			calls = j.release(w, calls)
+			j.release(w)
 		}
 	}
 	j.queue = slices.DeleteFunc(j.queue, late)

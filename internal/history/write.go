@@ -136,7 +136,7 @@ func (j *Journal) finish(b *batch, records int, err error) {
 	}
 	calls := takeCallbacks(b.waiters)
 	for _, w := range b.waiters {
-		calls = j.release(w, calls)
+		j.release(w)
 	}
 	clear(b.waiters) // the queue still holds this array
 	j.mu.Unlock()
