@@ -112,7 +112,7 @@ func (e *eraser) rewriteSlice(ctx context.Context) error {
 	for _, b := range batches {
 		if parts, freed, err := filter(b, e.erases); err != nil {
 			return err
-		} else if freed > 0 || len(parts) != len(b.parts) {
+		} else if freed > 0 || len(parts) == 1 && parts[0] == nil {
 			numbers = append(numbers, b.number)
 		}
 	}
@@ -148,7 +148,8 @@ func (e *eraser) rewrite(c *sqldb.Conn, t *totals, numbers []uint64) error {
 }
 
 // filter returns b's parts without the records that drop selects, and the size
-// of those records' fields. A damaged batch loses all parts: it may hold any session.
+// of those records' fields. A damaged batch may hold any session, so it becomes
+// one nil part, which still reads as damaged.
 func filter(b batch, drop func(history.Record, place) bool) (parts [][]byte, freed int64, err error) {
 	at := place{number: b.number}
 	parts = slices.Clone(b.parts)
@@ -164,7 +165,7 @@ func filter(b batch, drop func(history.Record, place) bool) (parts [][]byte, fre
 			return false
 		})
 		if errors.Is(err, history.ErrDamaged) {
-			return nil, 0, nil
+			return [][]byte{nil}, 0, nil
 		} else if err != nil {
 			return nil, 0, err
 		}

@@ -82,7 +82,11 @@ func TestDamagedRowIsNoticedAndErased(t *testing.T) {
 	wantErr(t, add(l, marker("a")), nil)
 	awaitErasure(t, l)
 	wantErased(t, l, secret)
-	wantEvents(t, l, kept)
+	_, err = follow(l, 0, 2)
+	wantErr(t, err, history.ErrDamaged) // so that replays still report the gap (R817)
+	if rest, err := follow(l, 2, 3); err != nil || len(rest) != 1 {
+		t.Errorf("%d events after the damaged row, %v; want 1", len(rest), err)
+	}
 }
 
 // Covers R808.
