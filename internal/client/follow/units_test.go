@@ -151,6 +151,7 @@ func TestComment(t *testing.T) {
 	f("shed 12", item{what: isShed, n: 12})
 	f("shed many", other)
 	f("token-revoked", item{what: isClosing, text: "token-revoked"})
+	f("history-reset", item{what: isClosing, text: "history-reset"})
 	f("shutting-down", item{what: isClosing, text: "shutting-down"})
 	f("replay-exhausted s 1:8", item{what: isGap, session: "s", at: point{1, 8}})
 	f("replay-exhausted a b: c 0:0", item{what: isGap, session: "a b: c"})
