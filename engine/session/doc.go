@@ -29,7 +29,8 @@
 //     then reads the buffers sees every held entry with Pos < H.
 //   - SESSION-2: a buffer is ordered by (Sequence, Pos), strictly ascending.
 //   - SESSION-3: a buffer loses its lowest entry only, or all of them. So while
-//     an entry is held, no entry above it has been lost.
+//     an entry is held, no entry above it has been lost. Entries that never
+//     arrived are another matter: see Buffers.NoteLoss.
 //   - SESSION-4: the keys of a buffer are exactly those of the entries it
 //     holds.
 //   - SESSION-5: at no moment are there more than Config.Sessions sessions, nor
