@@ -275,6 +275,12 @@ func TestR423Overtaken(t *testing.T) {
 			from = `"all"`
 		}
 		w.subscribe(`{"type":"subscribe","id":"q","from":` + from + `}`)
+		// With all, a session's replay is fixed only when it begins (R192).
+		for _, first := range []string{s.block().Data, w.text()} {
+			if e, err := relaytest.ParseEnvelope(first); err != nil || e.SeqNumber() != 0 {
+				t.Fatalf("from=%s: the replay begins with %.120s (%v)", from, first, err)
+			}
+		}
 		var batch []string
 		for i := range more {
 			if batch = append(batch, relaytest.Padded("s", uint64(held+i), "notice", 1000).JSON()); len(batch) == 100 {
@@ -284,7 +290,7 @@ func TestR423Overtaken(t *testing.T) {
 		}
 		read := func(binding string, next func() string) {
 			t.Helper()
-			want, gaps := 0, 0
+			want, gaps := 1, 0
 			for want < held+more {
 				text := next()
 				var marked int
