@@ -46,6 +46,7 @@ func (s *Server) makePages() map[string]page {
 		"/nodes":     {readOnly, "the nodes of the cluster", s.nodes},
 	}
 	addProfiles(pages)
+	s.addAPI(pages)
 	return pages
 }
 

@@ -61,6 +61,8 @@ type Config struct {
 	Addr string
 	// Source is required unless the server is disabled.
 	Source Source
+	// Auth checks the tokens of operators. It may be nil if there are none.
+	Auth *auth.Auth
 	// Log may be nil.
 	Log *slog.Logger
 	// Version is the build version.

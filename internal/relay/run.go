@@ -157,7 +157,7 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 	if r.cfg.Admin == "" {
 		return nil
 	}
-	srv, err := admin.Start(admin.Config{Addr: r.cfg.Admin, Source: r, Log: r.log, Version: r.version})
+	srv, err := admin.Start(admin.Config{Addr: r.cfg.Admin, Source: r, Auth: r.auth, Log: r.log, Version: r.version})
 	if err == nil {
 		r.admin = srv
 		r.beating()

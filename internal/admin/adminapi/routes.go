@@ -1,0 +1,39 @@
+package adminapi
+
+// Paths on the admin listener.
+const (
+	PathViewer  = "/api/viewer"
+	PathSeries  = "/api/series"
+	PathTables  = "/api/tables"
+	PathActions = "/api/actions/" // followed by an action's name
+)
+
+// Names of the actions.
+const (
+	Disconnect  = "disconnect"   // the target is a consumer's ID from its row
+	Compact     = "compact"      // the sync store; no target
+	ConnectHost = "connect-host" // the target is a firehose host
+	BanHost     = "ban-host"     // the target is a firehose host
+)
+
+// Viewer says who is looking, and at what.
+type Viewer struct {
+	Version string `json:"version"`
+	// Grant is the name of the token's grant, "" if no token is needed.
+	Grant string `json:"grant"`
+	// Fleet is the only fleet that the viewer operates, "" for the whole relay.
+	// The viewer of one fleet gets no series.
+	Fleet string `json:"fleet"`
+	// NotReady is why the relay takes no traffic, "" if it does.
+	NotReady string `json:"not_ready"`
+}
+
+// ActionRequest is the body of an action.
+type ActionRequest struct {
+	Target string `json:"target"`
+}
+
+// Result says what an action did.
+type Result struct {
+	Message string `json:"message"`
+}

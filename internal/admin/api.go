@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"strconv"
+
+	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+)
+
+// HourSource is a Source that records the last hour.
+type HourSource interface {
+	// Hour returns the samples and moments after since, in Unix milliseconds.
+	Hour(since int64) adminapi.Hour
+}
+
+// TableSource is a Source that has tables for the operator's page.
+type TableSource interface {
+	// Tables returns the tables of one fleet, or of the whole relay for "".
+	Tables(ctx context.Context, fleet string) (adminapi.Tables, error)
+}
+
+// addAPI adds the routes of package adminapi that the source supports.
+func (s *Server) addAPI(pages map[string]page) {
+	pages[adminapi.PathViewer] = page{readOnly, "", s.operated(s.serveViewer)}
+	if source, ok := s.cfg.Source.(HourSource); ok {
+		pages[adminapi.PathSeries] = page{readOnly, "", s.operated(serveSeries(source))}
+	}
+	if source, ok := s.cfg.Source.(TableSource); ok {
+		pages[adminapi.PathTables] = page{readOnly, "", s.operated(s.serveTables(source))}
+	}
+}
+
+func (s *Server) serveViewer(w http.ResponseWriter, _ *http.Request, who Operator) {
+	viewer := adminapi.Viewer{Version: s.cfg.Version, Grant: who.Grant, Fleet: who.Fleet}
+	if err := s.cfg.Source.Ready(); err != nil {
+		viewer.NotReady = err.Error()
+	}
+	writeJSON(w, viewer)
+}
+
+func serveSeries(source HourSource) operatorHandler {
+	return func(w http.ResponseWriter, r *http.Request, who Operator) {
+		since, err := strconv.ParseInt(cmp.Or(r.URL.Query().Get("since"), "0"), 10, 64)
+		switch {
+		case who.Fleet != "":
+			writeText(w, http.StatusForbidden, textOneFleet)
+		case err != nil || since < 0:
+			writeText(w, http.StatusBadRequest, "since must be a time in Unix milliseconds.\n")
+		default:
+			writeJSON(w, source.Hour(since))
+		}
+	}
+}
+
+func (s *Server) serveTables(source TableSource) operatorHandler {
+	return func(w http.ResponseWriter, r *http.Request, who Operator) {
+		ctx, cancel := context.WithTimeout(r.Context(), s.timing.snapshot)
+		defer cancel()
+		tables, err := source.Tables(ctx, who.Fleet)
+		if err != nil {
+			writeText(w, http.StatusServiceUnavailable, err.Error()+"\n")
+			return
+		}
+		writeJSON(w, tables)
+	}
+}
+
+func writeJSON(w http.ResponseWriter, value any) {
+	body, err := json.Marshal(value)
+	if err != nil {
+		writeText(w, http.StatusInternalServerError, err.Error()+"\n")
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	_, _ = w.Write(body) // only the connection can fail
+}
