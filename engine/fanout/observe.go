@@ -45,10 +45,8 @@ func (m *Member) State() State {
 			s.LagEvents++
 		}
 	})
-	if m.state == stateCatchUp {
-		s.CatchingUp = true
-		s.LagEvents += int64(m.set.log.Next() - min(m.cursor, m.set.log.Next()))
-	}
+	s.CatchingUp = m.state == stateCatchUp
+	s.LagEvents += m.unread()
 	return s
 }
 

@@ -10,6 +10,7 @@ import (
 // pass is the progress of delivering the entries [cursor, to).
 type pass struct {
 	to     stream.Pos // 0: none is in progress
+	oldest stream.Pos // the first entry that matched
 	bytes  int64
 	groups []*Group
 	gi     int // group being served
@@ -61,6 +62,9 @@ func (s *Set) startPass(deadline time.Time) bool {
 			break // what was read is served first
 		}
 		s.pass.bytes += int64(e.SizeBytes)
+		if len(s.pass.groups) == 0 {
+			s.pass.oldest = p
+		}
 		hits := s.match(e)
 		for _, h := range hits {
 			full = s.addHit(e, h) || full
@@ -243,6 +247,9 @@ func (s *Set) endPass() {
 		s.pass.groups[i] = nil
 	}
 	s.durations.observe(s.lp.Now().Sub(s.pass.began))
+	if s.pass.writes > 0 {
+		s.ObserveDelay(s.log.Age(s.pass.oldest))
+	}
 	s.passed.Add(s.pass.bytes)
 	s.pass = pass{groups: s.pass.groups[:0]}
 	s.setCursor(to)

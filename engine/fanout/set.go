@@ -107,7 +107,9 @@ type Set struct {
 	members int
 	stats   Stats
 
-	durations Durations
+	durations    Durations
+	delays       Durations
+	longestDelay time.Duration
 
 	// Atomic.
 	active  atomic.Bool   // the loop has subscriptions: ring it on append

@@ -52,6 +52,7 @@ func (c *conn) Write(p []byte) (int, error) {
 		return 0, nil
 	}
 	n, err := writeSocket(c.fd, p)
+	c.r.meter.SentBytes += int64(n)
 	if err != nil {
 		c.fail(err)
 	}
@@ -140,6 +141,8 @@ func (c *conn) fail(err error) {
 
 // open is the reactor's OnOpen.
 func (c *conn) open(g gnet.Conn) gnet.Action {
+	c.r.meter.enter()
+	defer c.r.meter.leave()
 	c.g, c.fd, c.opened = g, g.Fd(), true
 	forgetAddrs(g)
 	c.r.current = c
@@ -153,6 +156,8 @@ func (c *conn) open(g gnet.Conn) gnet.Action {
 // traffic is the reactor's OnTraffic. Everything that was read is handed on, so
 // that the reactor's inbound buffer stays empty and is never allocated.
 func (c *conn) traffic(g gnet.Conn) gnet.Action {
+	c.r.meter.enter()
+	defer c.r.meter.leave()
 	p, _ := g.Next(-1)
 	if c.doomed {
 		return gnet.Close
@@ -222,6 +227,8 @@ func (c *conn) becameWritable() {
 
 // end releases the connection. The caller closes the descriptor afterwards.
 func (c *conn) end(err error) {
+	c.r.meter.enter()
+	defer c.r.meter.leave()
 	c.closed = true
 	s := c.r.srv
 	s.watch.remove(c)

@@ -22,6 +22,7 @@ type reactor struct {
 	bell int // the keeper socket's other end; a write schedules a turn
 
 	// Owned by the loop.
+	meter    meter
 	waking   []*conn // taken from writable, being handled
 	wakingAt int
 	doomed   []*conn            // to be closed, each at most once
@@ -67,6 +68,8 @@ func (r *reactor) execute() error {
 
 // run runs one turn when the keeper socket is readable. Loop only.
 func (r *reactor) run() {
+	r.meter.enter()
+	defer r.meter.leave()
 	r.turn()
 	r.closeSoon() // connections marked after Drain ran
 }
@@ -109,6 +112,8 @@ func (r *reactor) closeSoon() {
 // events, could leave later events pointing at a closed connection. It always
 // returns nil, because a task's error could stop the reactor. Loop only.
 func (r *reactor) Run(context.Context) error {
+	r.meter.enter()
+	defer r.meter.leave()
 	r.closing = false
 	deadline := r.loop.Now().Add(loop.PassBudget)
 	for n := 1; len(r.doomed) > 0; n++ {

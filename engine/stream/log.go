@@ -19,6 +19,7 @@ var ErrOverrun = errors.New("stream: position is no longer held")
 type Log struct {
 	// Immutable after construction.
 	slots    []atomic.Pointer[Entry]
+	stamps   []atomic.Uint32 // when each slot was filled; Entry has no room for it
 	mask     Pos
 	maxBytes int64
 
@@ -36,7 +37,7 @@ type Log struct {
 // bytes. A single entry may exceed bytes.
 func NewLog(entries int, bytes int64) *Log {
 	n := 1 << bits.Len(uint(max(entries, 2)-1))
-	l := &Log{slots: make([]atomic.Pointer[Entry], n), mask: Pos(n - 1), maxBytes: bytes}
+	l := &Log{slots: make([]atomic.Pointer[Entry], n), stamps: make([]atomic.Uint32, n), mask: Pos(n - 1), maxBytes: bytes}
 	l.next.Store(1)
 	l.oldest.Store(1)
 	return l
@@ -45,6 +46,7 @@ func NewLog(entries int, bytes int64) *Log {
 // Append gives e the next position and publishes it. Any goroutine. An entry
 // is appended once.
 func (l *Log) Append(e *Entry) Pos {
+	now := stampNow()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	p := Pos(l.next.Load())
@@ -55,6 +57,7 @@ func (l *Log) Append(e *Entry) Pos {
 	}
 	l.bytes += size
 	l.total.Add(size)
+	l.stamps[p&l.mask].Store(uint32(now))
 	l.slots[p&l.mask].Store(e)
 	l.next.Store(uint64(p) + 1)
 	return p
@@ -79,6 +82,13 @@ func (l *Log) Oldest() Pos { return Pos(l.oldest.Load()) }
 // TotalBytes returns the bytes ever appended. The difference of two readings
 // is what was appended in between. Any goroutine.
 func (l *Log) TotalBytes() int64 { return l.total.Load() }
+
+// HeldBytes returns the size of the entries held. Any goroutine.
+func (l *Log) HeldBytes() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.bytes
+}
 
 // Capacity returns how many entries and bytes the log holds at most.
 func (l *Log) Capacity() (entries int, bytes int64) { return len(l.slots), l.maxBytes }

@@ -29,6 +29,8 @@ type Frame struct {
 	Seq   int64  // ascending, not dense
 	Pos   Pos    // dense
 	Kind  uint8  // below MaxKinds
+
+	published stamp
 }
 
 // Bounds is how much a ring holds when no stream needs more (F29). Both are
@@ -109,7 +111,7 @@ func (r *Ring) Publish(seq int64, kind uint8, frame []byte) (Pos, error) {
 	case len(frame) == 0:
 		return 0, ErrNoBytes
 	}
-	f := &Frame{Bytes: frame, Seq: seq, Kind: kind}
+	f := &Frame{Bytes: frame, Seq: seq, Kind: kind, published: stampNow()}
 	size := int64(len(frame))
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -34,6 +34,7 @@ type Snapshot struct {
 	// Counters of delivery.
 	Deliveries         int64 // frames of events handed to a connection
 	DeliveredBytes     int64 // bytes of these
+	SentBytes          int64 // all bytes written to clients, on every surface
 	SavedSentBytes     int64 // by compression
 	SavedReceivedBytes int64 // by compression
 	Writes             int64 // batches written to a socket
@@ -70,6 +71,9 @@ type Snapshot struct {
 	Sessions       int    // session buffers held
 	BufferedEvents int64  // events in them
 	BufferedBytes  int64  // bytes of these events
+	BufferLimit    int64  // bound of BufferedBytes
+	WindowBytes    int64  // bytes of the live window
+	WindowLimit    int64  // their bound
 	LogPosition    uint64 // position that the next entry of the log gets
 
 	// State of the connections now.
@@ -94,6 +98,9 @@ type Snapshot struct {
 	// Grants has one element per fleet and name. Package auth bounds their number.
 	Grants []auth.GrantCounts
 
+	// Commits has an element for each store in use: sync, aepws, firehose, history.
+	Commits map[string]CommitStats
+
 	// History is nil without a durable log, Cluster outside a cluster.
 	History *HistoryStats
 	Cluster *ClusterStats
@@ -115,16 +122,24 @@ type LoopStats struct {
 	ID       int           // from 0, below the number of loops
 	Turns    int64         // counter
 	Wakes    int64         // counter: turns asked for from outside the loop
-	Busy     time.Duration // counter: time spent in turns
+	Busy     time.Duration // counter: time spent on turns, reads, new connections and closes
 	Panics   int64         // counter: panics that were contained
 	LastTurn time.Time     // when it turned last; zero for never
 
 	// PassSeconds has the duration of each fan-out pass since the start.
 	PassSeconds Histogram
+	// DeliverySeconds has the age of each pass's oldest event at its last write.
+	DeliverySeconds Histogram
 
 	Conns   int64 // connections now
 	Members int   // connections with a subscription now
 	Groups  int   // groups of equal listeners now
+}
+
+// CommitStats counts a store's commits and their total duration.
+type CommitStats struct {
+	Count int64
+	Time  time.Duration
 }
 
 // Descriptors counts the process's file descriptors.

@@ -1,0 +1,82 @@
+package fanout
+
+import "time"
+
+// EachBehind calls f once for each member that lags or catches up, without
+// visiting the others. It finds lagging members only if Limits.StallAfter is set.
+// Loop only.
+func (s *Set) EachBehind(f func(*Member)) {
+	for m := range s.watched {
+		if m.state == stateLive && m.behind() {
+			f(m)
+		}
+	}
+	for m := range s.catching {
+		f(m)
+	}
+}
+
+// Owner returns the member's owner.
+func (m *Member) Owner() Owner { return m.owner }
+
+// Sink returns what the member's output was initialised with.
+func (m *Member) Sink() Sink {
+	if m.out.streams {
+		return m.out.stream().Sink
+	}
+	return m.out.tr
+}
+
+// Backlog sums up the members that are behind.
+type Backlog struct {
+	Members   int
+	Bytes     int64   // sum of QueuedBytes; members share most of this memory
+	LagEvents int64   // the highest State.LagEvents, to within one batch
+	Largest   *Member // the one with the most QueuedBytes; nil if none has any
+}
+
+// Backlog takes constant time for each member that is behind. Loop only.
+func (s *Set) Backlog() (b Backlog) {
+	var most int64
+	s.EachBehind(func(m *Member) {
+		queued := m.QueuedBytes()
+		b.Members++
+		b.Bytes += queued
+		b.LagEvents = max(b.LagEvents, int64(m.records())+m.unread())
+		if queued > most {
+			most, b.Largest = queued, m
+		}
+	})
+	if b.Largest != nil {
+		b.LagEvents = max(b.LagEvents, b.Largest.State().LagEvents)
+	}
+	return b
+}
+
+// unread returns how many entries of the log a member in CatchUp has yet to read.
+func (m *Member) unread() int64 {
+	if m.state != stateCatchUp {
+		return 0
+	}
+	next := m.set.log.Next()
+	return int64(next - min(m.cursor, next))
+}
+
+// Limits returns the limits in force. Any goroutine.
+func (s *Set) Limits() Limits { return s.limits }
+
+// ObserveDelay records the age of a pass's oldest event at its last write.
+// Protocols that run their own passes call it too. Loop only.
+func (s *Set) ObserveDelay(d time.Duration) {
+	s.delays.observe(d)
+	s.longestDelay = max(s.longestDelay, d)
+}
+
+// Delays returns what ObserveDelay has recorded. Loop only.
+func (s *Set) Delays() Durations { return s.delays }
+
+// TakeLongestDelay returns the longest delay since its last call. Loop only.
+func (s *Set) TakeLongestDelay() (d time.Duration) {
+	d, s.longestDelay = s.longestDelay, 0
+	return d
+}

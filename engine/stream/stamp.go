@@ -1,0 +1,21 @@
+package stream
+
+import "time"
+
+// stamp is a monotonic time in microseconds. Four bytes fit the padding of a
+// Frame. Ages wrap after 71 minutes.
+type stamp uint32
+
+var stampOrigin = time.Now()
+
+func stampNow() stamp { return stamp(time.Since(stampOrigin) / time.Microsecond) }
+
+func (s stamp) age() time.Duration { return time.Duration(stampNow()-s) * time.Microsecond }
+
+// Age returns the time since the entry at p was appended, modulo 71 minutes. p
+// must be below Next. If the entry's slot was reused, the result is too low. Any
+// goroutine.
+func (l *Log) Age(p Pos) time.Duration { return stamp(l.stamps[p&l.mask].Load()).age() }
+
+// Age returns the time since the frame was published, modulo 71 minutes.
+func (f *Frame) Age() time.Duration { return f.published.age() }
