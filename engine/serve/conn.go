@@ -241,6 +241,7 @@ func (c *Conn) abort() {
 	if c.phase == phaseGone {
 		return
 	}
+	c.noteEnd("reset-by-relay")
 	c.flushCoalesced()
 	c.tr.Abort()
 	c.gone()

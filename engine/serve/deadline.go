@@ -222,8 +222,10 @@ func (c *Conn) checkStall() {
 	if now.Sub(p.at) >= c.stallTimeout() {
 		c.w.stats.Stalled++
 		if c.peer != nil && c.phase < phaseFlush {
+			c.noteEnd("stalled")
 			c.peer.handler.Stalled()
 		} else {
+			c.w.disconnects.Add("stalled", c.example("the client stopped reading a response"))
 			c.abort()
 		}
 	}

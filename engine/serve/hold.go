@@ -25,6 +25,8 @@ func (c *Conn) hold(p []byte) {
 	}
 	if len(h.bytes)+len(p) > HeldBytes || h.countRequests(c.w.heads, p) > HeldRequests || !c.w.cfg.Budget.Take(int64(len(p))) {
 		c.w.stats.OverLimit++
+		c.w.ending = c.peer
+		c.w.disconnects.Add("held-input", c.example(""))
 		c.abort()
 		return
 	}

@@ -38,7 +38,7 @@ func (w *Worker) EachConsumer(top int, observe func(fanout.State)) []Consumer {
 		if c.peer == nil {
 			continue
 		}
-		s := c.peer.member.State()
+		s := c.peer.state()
 		observe(s)
 		if len(list) < top || s.QueuedBytes > list[len(list)-1].state.QueuedBytes {
 			at, _ := slices.BinarySearchFunc(list, ranked{state: s}, bySize)
@@ -61,6 +61,10 @@ func (c *Conn) consumer(s fanout.State) Consumer {
 	}
 	if s.QueuedBytes > 0 && c.owes != nil {
 		out.Stalled = now.Sub(c.owes.at)
+	}
+	if h, ok := c.peer.handler.(FeedHandler); ok {
+		filters := h.Filters()
+		out.Filters = filters[:min(len(filters), maxFilters)]
 	}
 	c.peer.member.EachSub(func(sub *fanout.Sub) {
 		if len(out.Filters) < maxFilters {

@@ -240,6 +240,7 @@ func (p *Peer) EndStream() {
 		return
 	}
 	c := p.c
+	p.NoteEnd("stream-complete")
 	if c.out.EncodesStream() {
 		p.endGzip()
 	} else if p.chunked {
@@ -270,6 +271,7 @@ func (p *Peer) Abort() {
 // kernel has is still sent.
 func (p *Peer) Cut() {
 	if !p.gone {
+		p.NoteEnd("closed-by-relay")
 		p.c.close()
 	}
 }
@@ -287,6 +289,9 @@ func (p *Peer) closed() {
 	if p.gone {
 		return
 	}
+	p.NoteEnd("closed-by-client")
+	p.c.w.ending = nil
+	delete(p.c.w.listed.peers, p)
 	p.gone = true
 	p.member.Close()
 	p.c.clearDeadline(dueOwner)

@@ -160,6 +160,12 @@ type Worker struct {
 	// in one read have one share together.
 	inflateWork int
 
+	listed listings
+	ending *Peer // its end is already in disconnects
+
+	// Safe for concurrent use.
+	disconnects, refusals Tally
+
 	// Atomic.
 	conns atomic.Int64
 }

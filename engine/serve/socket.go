@@ -175,6 +175,7 @@ func (p *Peer) CloseSocket(code int, reason string, timeout time.Duration) {
 		return
 	}
 	c := p.c
+	p.NoteEnd("closed-by-relay")
 	c.socket.closing = true
 	c.peer = nil
 	p.closed() // replies that waited go out first
@@ -289,6 +290,7 @@ func (c *Conn) chargeSocket() {
 	now := held + part
 	if held > c.w.cfg.Budget.limit/socketShare || now > taken && !c.w.cfg.Budget.Take(now-taken) {
 		c.w.stats.OverLimit++
+		c.noteEnd("overload")
 		if c.peer != nil {
 			c.peer.socketHandler().Overloaded()
 		} else {
@@ -436,6 +438,7 @@ func (c *Conn) notifyFault(err *wsframe.Error) (last []byte) {
 // unaffected (R333).
 func (c *Conn) failSocket(err error) {
 	c.w.stats.ProtocolErrors++
+	c.noteEnd("websocket-protocol")
 	code, reason := 1002, ""
 	if errors.Is(err, wsframe.ErrMessageTooBig) {
 		reason = c.tooBigReason()
