@@ -20,8 +20,17 @@ func (x *Exchange) recordAccess(h *http1.Head) {
 	}
 }
 
-// logAccess logs a request when its response starts.
-func (x *Exchange) logAccess(status, bodyBytes int) {
+// countResponse counts a response, and keeps an example of it if it is a refusal.
+// detail must not quote the client's input.
+func (c *Conn) countResponse(route *Route, status int, detail string) {
+	if label := route.count(status); status >= 400 {
+		c.noteRefusal(label, detail)
+	}
+}
+
+// responding counts and logs a request when its response starts.
+func (x *Exchange) responding(status, bodyBytes int) {
+	x.conn.countResponse(x.route, status, "")
 	n := x.access
 	if n == nil {
 		return

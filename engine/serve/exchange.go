@@ -50,6 +50,7 @@ type Exchange struct {
 	access    *accessRecord
 	dropped   int64
 	refusal   Refusal // from Config.Refusals
+	route     *Route  // from Config.Route
 
 	bodyPaused  bool          // see PauseBody
 	windowBytes int64         // body bytes received in the current window
@@ -204,9 +205,9 @@ func (x *Exchange) respond(r *http1.Response, headOnly bool) {
 	if res.Status == 426 {
 		res.Fields = x.upgradeFields(res.Fields)
 	}
+	x.responding(r.Status, len(r.Body))
 	c.w.buf = http1.AppendResponse(c.w.buf[:0], &res, c.w.date())
 	c.out.SendBorrowed(c.w.buf)
-	x.logAccess(r.Status, len(r.Body))
 	if cap(c.w.buf) > 64<<10 {
 		c.w.buf = nil
 	}
@@ -311,7 +312,7 @@ func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, be
 	chunked := !x.http10
 	keepAlive := x.keepAlive && chunked && finite && x.length == 0
 	http10 := x.http10
-	x.logAccess(200, 0)
+	x.responding(200, 0)
 	c.x = nil
 	x.lost()
 	c.w.freeExchange(x)

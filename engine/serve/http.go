@@ -114,7 +114,7 @@ func (c *Conn) begin(h *http1.Head) {
 	x.expects = h.ExpectContinue
 	x.length = h.ContentLength
 	x.window, x.minBytes = BodyWindow, BodyWindowBytes
-	x.refusal = c.w.cfg.refusalOf(h.Path)
+	x.refusal, x.route = c.w.cfg.refusalOf(h.Path), c.w.cfg.routeOf(h.Path)
 	c.x = x
 	if h.ContentLength != 0 {
 		c.setDeadline(dueBody, BodyWindow)

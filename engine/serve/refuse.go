@@ -39,13 +39,16 @@ func (cfg *Config) Unavailable(input []byte, reason string) []byte {
 	defer offLoopScratch.Put(scratch)
 	var parser http1.Parser
 	var res http1.Response
+	var path []byte
 	if _, step, _, _ := parser.Feed(scratch, input); step == http1.GotHead {
 		h := parser.Head()
+		path = h.Path
 		res = cfg.busyResponse(h, cfg.refusalOf(h.Path), 503, reason)
 		res.NoBody = string(h.Method) == "HEAD"
 	} else {
 		res = cfg.refusalOf(nil).response(503, reason)
 	}
+	cfg.routeOf(path).count(res.Status)
 	return http1.AppendResponse(nil, &res, nil)
 }
 
@@ -124,9 +127,9 @@ func (c *Conn) refuse(status int, reason string) {
 		return
 	}
 	answered, isHead := false, false
-	refusal := c.w.cfg.refusalOf(nil)
+	refusal, route := c.w.cfg.refusalOf(nil), c.w.cfg.routeOf(nil)
 	if x := c.x; x != nil {
-		answered, isHead, refusal = x.responded, x.isHead, x.refusal
+		answered, isHead, refusal, route = x.responded, x.isHead, x.refusal, x.route
 		c.x = nil
 		x.lost()
 		c.w.freeExchange(x)
@@ -134,6 +137,7 @@ func (c *Conn) refuse(status int, reason string) {
 	if !answered {
 		res := refusal.response(status, reason)
 		res.NoBody = isHead
+		c.countResponse(route, res.Status, reason)
 		c.w.buf = http1.AppendResponse(c.w.buf[:0], &res, c.w.date())
 		c.out.SendBorrowed(c.w.buf)
 	}

@@ -98,6 +98,9 @@ type Config struct {
 	// is nil if unknown. It is called on the loops and by Unavailable. A nil
 	// function or result selects plain text.
 	Refusals func(path []byte) Refusal
+	// Route chooses where the responses for a path are counted. It is called like
+	// Refusals. A nil function or result counts nothing.
+	Route func(path []byte) *Route
 	// Busy may replace the 429 or 503 of a request that meets a connection cap
 	// or a shutdown. It is called like Refusals. Nil, or a nil result, keeps the
 	// refusal.

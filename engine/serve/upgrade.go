@@ -102,7 +102,7 @@ func (x *Exchange) UpgradeWith(h SocketHandler, o UpgradeOptions) *Peer {
 		c.w.buf = http1.AppendFields(c.w.buf[:len(c.w.buf)-len("\r\n")], o.Fields)
 		c.w.buf = append(c.w.buf, "\r\n"...)
 	}
-	x.logAccess(101, 0)
+	x.responding(101, 0)
 	c.x = nil
 	x.lost()
 	c.w.freeExchange(x)

@@ -46,6 +46,7 @@ func metricsOf(s *Snapshot) scrape {
 	out = addScalars(out, relayScalars, s, nil)
 	out = addDistributions(out, relayDistributions, s, nil)
 	out = addReasons(out, relayReasons, s)
+	out = addResponses(out, s.Responses)
 	for i := range s.Grants {
 		g := &s.Grants[i]
 		out = addScalars(out, grantScalars, g, labelsGrant, g.Fleet, g.Name)

@@ -61,6 +61,7 @@ func fullSnapshot() *Snapshot {
 		Cuts:        map[string]int64{"hard": 1, "stalled": 2},
 		Disconnects: map[string]int64{"protocol-error": 3, "reset": 0},
 		Grants:      []auth.GrantCounts{{Fleet: "blue", Name: "wall", Counts: [...]int64{31, 32, 33, 34}}},
+		Responses:   map[Response]int64{{"aep", "/events", 401}: 17},
 		Timeouts:    map[string]int64{"head": 4},
 		Refusals:    map[string]int64{"cap": 5, "rate": 6},
 		Sessions:    113, BufferedEvents: 114, BufferedBytes: 115, LogPosition: 116,

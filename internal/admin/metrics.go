@@ -26,12 +26,15 @@ type exporter struct {
 	refusals prometheus.Counter
 	scrapes  promhttp.HandlerOpts
 
+	responses responseCounts
+
 	// Atomic.
 	loggedAt atomic.Int64 // unix nanoseconds of the last line on a failure
 }
 
 func newExporter(s *Server) (*exporter, error) {
 	e := &exporter{s: s, registry: prometheus.NewRegistry()}
+	e.responses.counts = map[Response]int64{}
 	e.failures = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "sluice_admin_failures_total",
 		Help: "Requests to the admin listener that failed.",
@@ -81,6 +84,7 @@ func (e *exporter) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	metrics := addValue(metricsOf(snap), readyDesc, isGauge, e.ready())
+	metrics = addResponses(metrics, e.responses.clone())
 	once := prometheus.NewRegistry()
 	once.MustRegister(metrics) // it describes nothing that could clash
 	promhttp.HandlerFor(prometheus.Gatherers{e.registry, once}, e.scrapes).ServeHTTP(w, r)

@@ -17,7 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 )
 
-var update = flag.Bool("update", false, "rewrite the golden text and docs/metrics.md from what is served")
+var update = flag.Bool("update", false, "rewrite the golden text, docs/metrics.md, the dashboard and the alerts from what is served")
 
 // ownMetrics is all that a full snapshot gives, without runtime and build.
 var ownMetrics = filepath.Join("testdata", "metrics.txt")
@@ -27,7 +27,7 @@ var ownMetrics = filepath.Join("testdata", "metrics.txt")
 func TestMetricsGolden(t *testing.T) {
 	f := serveSource(t, &fakeSource{}, timing{})
 	if *update {
-		if err := os.WriteFile(ownMetrics, []byte(stable(f.get("/metrics").body)), 0o644); err != nil {
+		if err := os.WriteFile(ownMetrics, []byte(stable(serveSource(t, &fakeSource{}, timing{}).get("/metrics").body)), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -144,7 +144,7 @@ func newServer(cfg Config, limits timing, ln net.Listener) (*Server, error) {
 	}
 	s.pages = s.makePages()
 	s.http = &http.Server{
-		Handler:                      s,
+		Handler:                      http.HandlerFunc(s.serveCounted),
 		ReadHeaderTimeout:            limits.header,
 		ReadTimeout:                  limits.read,
 		WriteTimeout:                 limits.write,

@@ -51,6 +51,7 @@ type Snapshot struct {
 	Requests    int64 // requests read
 	Upgrades    int64 // of these, upgraded to a WebSocket
 	BadRequests int64 // inputs that were not valid HTTP
+	Responses   map[Response]int64
 
 	// Counters by reason.
 	Cuts        map[string]int64 // consumers cut off by the relay (R422 to R424)

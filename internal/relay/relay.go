@@ -55,6 +55,7 @@ type Relay struct {
 	server  *netloop.Server
 	workers []*serve.Worker
 	jobs    *loop.Jobs
+	routes  routeSets
 	surface *aep.Surface
 	// sync and syncStore are nil when the surface is off.
 	sync      *sync.Surface
@@ -222,9 +223,11 @@ func bootID() string {
 }
 
 func (r *Relay) makeWorkers() {
+	r.makeRoutes()
 	shared := serve.Config{
 		Handler:      r.handler(),
 		Refusals:     r.refusals,
+		Route:        r.route,
 		Budget:       r.budget,
 		Jobs:         r.jobs,
 		Log:          r.log,

@@ -112,6 +112,7 @@ func (r *Relay) base() *admin.Snapshot {
 		EventsRefused: counters.EventsRefused,
 		Cuts:          counters.Cuts,
 		Grants:        r.auth.Counts(),
+		Responses:     r.responses(),
 		Timeouts:      map[string]int64{},
 		Disconnects:   map[string]int64{},
 		Refusals: map[string]int64{

@@ -1,0 +1,56 @@
+package relay_test
+
+import (
+	"fmt"
+	"maps"
+	"testing"
+)
+
+func (f *fixture) wantResponses(t *testing.T, want map[string]int64) {
+	t.Helper()
+	s, err := f.relay.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]int64{}
+	for r, n := range s.Responses {
+		if n > 0 {
+			got[fmt.Sprintf("%s %s %d", r.Surface, r.Route, r.Status)] = n
+		}
+	}
+	if !maps.Equal(got, want) {
+		t.Errorf("responses:\n got %v\nwant %v", got, want)
+	}
+}
+
+func TestResponsesAreCountedByRoute(t *testing.T) {
+	t.Parallel()
+	f := startAllSurfaces(t)
+	for _, path := range []string{"/readyz", "/secret", "/aep", "/health", "/v1/blobs/a", "/v1/blobs/b", "/v1/secret", "/xrpc/_health", "/xrpc/secret"} {
+		f.get(t, path)
+	}
+	bearer := "Authorization: Bearer " + f.token
+	for _, request := range []string{
+		f.request("GET", "/stream", bearer),
+		f.request("GET", "/socket", bearer, "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="),
+		f.request("POST", "/events", bearer, "AEP-Version: 0.1", "Content-Type: application/json", "Transfer-Encoding: chunked") + "no chunk\r\n",
+		"no request\r\n\r\n",
+	} {
+		exchangeHead(t, f.connect(t), request)
+	}
+	f.wantResponses(t, map[string]int64{
+		"relay /readyz 200": 1, "relay other 404": 1, "relay other 400": 1,
+		"aep /stream 200": 1, "aep /socket 101": 1, "aep /events 400": 1, "aepws /aep 426": 1,
+		"sync /health 200": 1, "sync /v1/blobs/{hash} 400": 2, "sync other 404": 1,
+		"firehose /xrpc/_health 200": 1, "firehose other 404": 1,
+	})
+}
+
+func TestResponsesAtTheAddressCapAreCounted(t *testing.T) {
+	t.Parallel()
+	f := startTokenRelay(t, map[string]string{"SLUICE_MAX_CONNS_PER_IP": "1"})
+	for range 2 {
+		exchangeHead(t, f.connect(t), "GET /sessions HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	}
+	f.wantResponses(t, map[string]int64{"aep /sessions 401": 1, "aep /sessions 429": 1})
+}
