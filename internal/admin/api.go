@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"strconv"
 
@@ -31,6 +32,11 @@ func (s *Server) addAPI(pages map[string]page) {
 	if source, ok := s.cfg.Source.(TableSource); ok {
 		pages[adminapi.PathTables] = page{readOnly, "", s.operated(s.serveTables(source))}
 	}
+	if source, ok := s.cfg.Source.(ActionSource); ok {
+		for _, name := range []string{adminapi.Disconnect, adminapi.Compact, adminapi.ConnectHost, adminapi.BanHost, adminapi.UnbanHost} {
+			pages[adminapi.PathActions+name] = page{[]string{http.MethodPost}, "", s.operated(s.serveAction(source, name))}
+		}
+	}
 }
 
 func (s *Server) serveViewer(w http.ResponseWriter, _ *http.Request, who Operator) {
@@ -56,16 +62,29 @@ func serveSeries(source HourSource) operatorHandler {
 }
 
 func (s *Server) serveTables(source TableSource) operatorHandler {
-	return func(w http.ResponseWriter, r *http.Request, who Operator) {
-		ctx, cancel := context.WithTimeout(r.Context(), s.timing.snapshot)
-		defer cancel()
-		tables, err := source.Tables(ctx, who.Fleet)
+	return func(w http.ResponseWriter, _ *http.Request, who Operator) {
+		tables, err := s.tables.get(who.Fleet, s.timing.share, func() (adminapi.Tables, error) {
+			// Not the request's context: other viewers wait for the same result.
+			ctx, cancel := context.WithTimeout(s.base, s.timing.snapshot)
+			defer cancel()
+			return source.Tables(ctx, who.Fleet)
+		})
 		if err != nil {
-			writeText(w, http.StatusServiceUnavailable, err.Error()+"\n")
+			writeUnavailable(w, err)
 			return
 		}
 		writeJSON(w, tables)
 	}
+}
+
+// writeUnavailable tells a client to try again.
+func writeUnavailable(w http.ResponseWriter, err error) {
+	text := err.Error()
+	if errors.Is(err, context.DeadlineExceeded) {
+		text = "the relay did not answer in time"
+	}
+	w.Header().Set("Retry-After", "1")
+	writeText(w, http.StatusServiceUnavailable, text+"\n")
 }
 
 func writeJSON(w http.ResponseWriter, value any) {

@@ -8,7 +8,8 @@
 //
 // Pages:
 //
-//	/                what there is
+//	/                the operator's page for a browser, otherwise an index
+//	/api/            the page's data and actions; see package adminapi
 //	/metrics         Prometheus text, names sluice_*, go_* and process_*
 //	/readyz, /livez  200, or 503 with the reason
 //	/consumers       the slowest consumers, as a table or as JSON
@@ -28,11 +29,14 @@
 //   - ADMIN-3: no label has a value that a client chose; the number of series
 //     is bounded by loops, maxReasons and [auth.MaxCountedNames].
 //   - ADMIN-4: after Close returned nil no goroutine and no descriptor is left.
+//   - ADMIN-5: viewers of the page leave connections and all snapshot slots to
+//     scrapers and probes.
 //
-// There is no authentication, so the default address is loopback. [auth.Guard]
+// Only /api/ needs a token, so the default address is loopback. [auth.Guard]
 // keeps web pages out (R38): on loopback, Host must name loopback, and Origin
-// must be loopback or the server itself. No response has a CORS header.
+// must be loopback or the server itself. /api/ answers only its own origin. No
+// response has a CORS header.
 //
-// Specification: the AEP 0.1 relay contract, rules R15 and R38; the
-// Prometheus text exposition format 0.0.4.
+// Specification: the AEP 0.1 relay contract, rules R15 and R38; the access
+// contract, rules R680 to R684; the Prometheus text exposition format 0.0.4.
 package admin

@@ -10,8 +10,6 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
-
-	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // Refusals never echo client input (R15).
@@ -55,6 +53,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Content-Type-Options", "nosniff")
+	h.Set("Content-Security-Policy", "default-src 'none'; frame-ancestors 'none'") // the page sets its own
+	h.Set("X-Frame-Options", "DENY")
+	h.Set("Cross-Origin-Resource-Policy", "same-origin")
+	if s.mustClose(r) {
+		h.Set("Connection", "close")
+	}
 	if text := s.refusal(r); text != "" {
 		s.metrics.refusals.Inc()
 		writeText(w, http.StatusForbidden, text)
@@ -69,26 +73,6 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		writeText(w, http.StatusMethodNotAllowed, textMethod)
 	default:
 		p.serve(w, r)
-	}
-}
-
-// refusal returns why a request is not served, or "" (R38).
-func (s *Server) refusal(r *http.Request) string {
-	// The server refuses HTTP/1.1 without Host, so only HTTP/1.0 can lack it.
-	host, hasHost := []byte(r.Host), r.Host != "" || r.ProtoAtLeast(1, 1)
-	err := s.guard.Check(nil, false, host, hasHost)
-	for _, origin := range r.Header.Values("Origin") {
-		if err == nil {
-			err = s.guard.Check([]byte(origin), true, host, hasHost)
-		}
-	}
-	switch {
-	case err == nil:
-		return ""
-	case errors.Is(err, auth.ErrHost):
-		return textHost
-	default:
-		return textOrigin
 	}
 }
 

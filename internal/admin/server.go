@@ -31,6 +31,10 @@ const (
 	// work of each.
 	snapshotCount = 4
 
+	// shareTime is how long viewers share one result of TableSource.Tables. It is
+	// below the page's polling interval, so a single viewer always gets a new one.
+	shareTime = 750 * time.Millisecond
+
 	// graceTime is how long Close lets requests finish before it cuts them.
 	graceTime = 500 * time.Millisecond
 
@@ -41,7 +45,7 @@ const (
 // timing has the limits that tests shorten.
 type timing struct {
 	header, read, write, idle time.Duration
-	snapshot                  time.Duration
+	snapshot, share           time.Duration
 }
 
 // defaultTiming: the idle time is above the usual scrape intervals of 15 and
@@ -52,6 +56,7 @@ var defaultTiming = timing{
 	write:    10 * time.Second,
 	idle:     60 * time.Second,
 	snapshot: snapshotTime,
+	share:    shareTime,
 }
 
 // Config configures a Server.
@@ -63,6 +68,9 @@ type Config struct {
 	Source Source
 	// Auth checks the tokens of operators. It may be nil if there are none.
 	Auth *auth.Auth
+	// OtherSecrets says that the relay has tokens that Auth does not know. Nobody
+	// operates it without a token then.
+	OtherSecrets bool
 	// Log may be nil.
 	Log *slog.Logger
 	// Version is the build version.
@@ -78,12 +86,15 @@ type Server struct {
 	gate    *gate
 	guard   *auth.Guard
 	http    *http.Server
+	base    context.Context    // of all requests
 	cancel  context.CancelFunc // ends requests under way
 	drained chan struct{}      // closed when all connections have ended
 	pages   map[string]page
 	metrics *exporter
 
-	snapshots chan struct{} // semaphore
+	snapshots   chan struct{} // semaphore
+	apiRequests chan struct{} // semaphore
+	tables      sharedTables
 }
 
 // Start binds the address and serves in the background. It returns nil, nil if
@@ -128,15 +139,20 @@ func newServer(cfg Config, limits timing, ln net.Listener) (*Server, error) {
 	if !loopback {
 		cfg.Log.Warn("admin listener is reachable from other hosts without authentication", "addr", ln.Addr().String())
 	}
+	if cfg.Auth == nil {
+		cfg.Auth = auth.New()
+	}
 	base, cancel := context.WithCancel(context.Background())
 	s := &Server{
-		cfg:       cfg,
-		timing:    limits,
-		gate:      newGate(ln, maxConns),
-		guard:     guard,
-		cancel:    cancel,
-		drained:   make(chan struct{}),
-		snapshots: make(chan struct{}, snapshotCount),
+		cfg:         cfg,
+		timing:      limits,
+		gate:        newGate(ln, maxConns),
+		guard:       guard,
+		base:        base,
+		cancel:      cancel,
+		drained:     make(chan struct{}),
+		snapshots:   make(chan struct{}, snapshotCount),
+		apiRequests: make(chan struct{}, maxAPIRequests),
 	}
 	if s.metrics, err = newExporter(s); err != nil {
 		cancel()

@@ -157,7 +157,10 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 	if r.cfg.Admin == "" {
 		return nil
 	}
-	srv, err := admin.Start(admin.Config{Addr: r.cfg.Admin, Source: r, Auth: r.auth, Log: r.log, Version: r.version})
+	srv, err := admin.Start(admin.Config{
+		Addr: r.cfg.Admin, Source: r, Log: r.log, Version: r.version,
+		Auth: r.auth, OtherSecrets: r.hasOtherSecrets(),
+	})
 	if err == nil {
 		r.admin = srv
 		r.beating()
@@ -172,4 +175,12 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 		}
 	}
 	return time.After(adminRetry)
+}
+
+// hasOtherSecrets reports whether a surface has a token of its own. Such a relay
+// is not meant to be operated by every local user (R681).
+func (r *Relay) hasOtherSecrets() bool {
+	c := &r.cfg
+	return c.AEPWSToken.IsSet() || c.SyncAdminToken.IsSet() || c.SyncRegistrationToken.IsSet() ||
+		c.FirehosePublishToken.IsSet() || c.FirehoseAdminToken.IsSet()
 }

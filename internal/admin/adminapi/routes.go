@@ -14,6 +14,7 @@ const (
 	Compact     = "compact"      // the sync store; no target
 	ConnectHost = "connect-host" // the target is a firehose host
 	BanHost     = "ban-host"     // the target is a firehose host
+	UnbanHost   = "unban-host"   // the target is a firehose host
 )
 
 // Viewer says who is looking, and at what.

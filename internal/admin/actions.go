@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+
+	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+)
+
+// maxActionBytes bounds an action's body, and its outcome in answers and logs.
+const maxActionBytes = 1 << 10
+
+// ActionSource is a Source on which operators can act.
+type ActionSource interface {
+	// Act runs an action of package adminapi and says what it did. The operator of
+	// one fleet gets here only with adminapi.Disconnect. An error other than a
+	// [RefusedError] means that the relay cannot act right now.
+	Act(ctx context.Context, who Operator, action, target string) (string, error)
+}
+
+// RefusedError says why an action does not apply to its target or to this relay.
+type RefusedError string
+
+// Error implements error.
+func (e RefusedError) Error() string { return string(e) }
+
+// serveAction runs an action and logs its outcome (R683).
+func (s *Server) serveAction(source ActionSource, action string) operatorHandler {
+	return func(w http.ResponseWriter, r *http.Request, who Operator) {
+		if who.Fleet != "" && action != adminapi.Disconnect {
+			writeText(w, http.StatusForbidden, textOneFleet)
+			return
+		}
+		target, ok := readTarget(w, r)
+		if !ok {
+			return
+		}
+		// Not the request's context: the log must be right even if the client leaves.
+		ctx, cancel := context.WithTimeout(s.base, s.timing.write/2)
+		defer cancel()
+		outcome, err := source.Act(ctx, who, action, target)
+		s.tables.forget(who.Fleet)
+		if err != nil {
+			outcome = err.Error()
+		}
+		outcome = clean(outcome, maxActionBytes)
+		s.cfg.Log.Info("operator action", "action", action, "grant", who.Name(), "fleet", cmp.Or(who.Fleet, "(all)"),
+			"client", r.RemoteAddr, "ok", err == nil, "outcome", outcome)
+		switch _, refused := errors.AsType[RefusedError](err); {
+		case refused:
+			writeText(w, http.StatusConflict, outcome+"\n")
+		case err != nil:
+			writeUnavailable(w, err)
+		default:
+			writeJSON(w, adminapi.Result{Message: outcome})
+		}
+	}
+}
+
+// readTarget reads an action's body, or answers the request. Requiring JSON
+// keeps out HTML forms, even those of a browser that sends no Origin.
+func readTarget(w http.ResponseWriter, r *http.Request) (target string, ok bool) {
+	var request adminapi.ActionRequest
+	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
+	switch body, err := io.ReadAll(io.LimitReader(r.Body, maxActionBytes+1)); {
+	case media != "application/json":
+		writeText(w, http.StatusUnsupportedMediaType, "Content-Type must be application/json.\n")
+	case len(body) > maxActionBytes:
+		writeText(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("request body is larger than %d bytes (fixed limit)\n", maxActionBytes))
+	case err != nil || json.Unmarshal(body, &request) != nil:
+		writeText(w, http.StatusBadRequest, "The body must be a JSON object such as {\"target\":\"\"}.\n")
+	default:
+		return request.Target, true
+	}
+	return "", false
+}

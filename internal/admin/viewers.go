@@ -1,0 +1,89 @@
+package admin
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/admin/webui"
+)
+
+const (
+	// Together, these leave a quarter of the connections to scrapers and probes
+	// (ADMIN-5).
+	maxAPIRequests = maxConns / 2
+	maxKeptViewers = maxConns / 4
+
+	// maxSharedTables bounds the fleets whose tables are kept at once.
+	maxSharedTables = 64
+)
+
+var errAPIBusy = fmt.Errorf("more than %d operator requests are in progress (fixed limit)", maxAPIRequests)
+
+// limited refuses a request if maxAPIRequests are in progress. Making it wait
+// would occupy a connection.
+func (s *Server) limited(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case s.apiRequests <- struct{}{}:
+			defer func() { <-s.apiRequests }()
+			next(w, r)
+		default:
+			writeUnavailable(w, errAPIBusy)
+		}
+	}
+}
+
+// mustClose reports whether a request comes from a viewer whose connection the
+// listener cannot afford to keep open.
+func (s *Server) mustClose(r *http.Request) bool {
+	path := r.URL.Path
+	viewer := strings.HasPrefix(path, apiPrefix) || strings.HasPrefix(path, assetsPrefix) || webui.Wanted(r)
+	return viewer && s.gate.open.Load() > maxKeptViewers
+}
+
+// sharedTables gives the viewers of a fleet one result, so that the loops' work
+// does not grow with their number. Any goroutine.
+type sharedTables struct {
+	mu      sync.Mutex
+	byFleet map[string]*sharedResult
+}
+
+type sharedResult struct {
+	once   sync.Once
+	tables adminapi.Tables
+	err    error
+}
+
+// get returns the result of a call of load that is in progress or ended less
+// than keep ago, and otherwise calls load.
+func (s *sharedTables) get(fleet string, keep time.Duration, load func() (adminapi.Tables, error)) (adminapi.Tables, error) {
+	result := s.result(fleet)
+	result.once.Do(func() {
+		defer time.AfterFunc(keep, func() { s.forget(fleet) }) // also after a panic
+		result.tables, result.err = load()
+	})
+	return result.tables, result.err
+}
+
+func (s *sharedTables) result(fleet string) *sharedResult {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byFleet[fleet] == nil {
+		if s.byFleet == nil || len(s.byFleet) >= maxSharedTables {
+			s.byFleet = map[string]*sharedResult{}
+		}
+		s.byFleet[fleet] = &sharedResult{}
+	}
+	return s.byFleet[fleet]
+}
+
+// forget makes the next get for a fleet load again.
+func (s *sharedTables) forget(fleet string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.byFleet, fleet)
+}
