@@ -53,7 +53,7 @@ type sharedTables struct {
 }
 
 type sharedResult struct {
-	once   sync.Once
+	done   chan struct{} // closed when the rest is set
 	tables adminapi.Tables
 	err    error
 }
@@ -61,24 +61,29 @@ type sharedResult struct {
 // get returns the result of a call of load that is in progress or ended less
 // than keep ago, and otherwise calls load.
 func (s *sharedTables) get(fleet string, keep time.Duration, load func() (adminapi.Tables, error)) (adminapi.Tables, error) {
-	result := s.result(fleet)
-	result.once.Do(func() {
-		defer time.AfterFunc(keep, func() { s.forget(fleet) }) // also after a panic
+	result, first := s.result(fleet)
+	if first {
+		defer close(result.done)
+		defer time.AfterFunc(keep, func() { s.forget(fleet) })
 		result.tables, result.err = load()
-	})
+	} else {
+		<-result.done
+	}
 	return result.tables, result.err
 }
 
-func (s *sharedTables) result(fleet string) *sharedResult {
+func (s *sharedTables) result(fleet string) (result *sharedResult, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byFleet[fleet] == nil {
-		if s.byFleet == nil || len(s.byFleet) >= maxSharedTables {
-			s.byFleet = map[string]*sharedResult{}
-		}
-		s.byFleet[fleet] = &sharedResult{}
+	if result = s.byFleet[fleet]; result != nil {
+		return result, false
 	}
-	return s.byFleet[fleet]
+	if s.byFleet == nil || len(s.byFleet) >= maxSharedTables {
+		s.byFleet = map[string]*sharedResult{}
+	}
+	result = &sharedResult{done: make(chan struct{})}
+	s.byFleet[fleet] = result
+	return result, true
 }
 
 // forget makes the next get for a fleet load again.
