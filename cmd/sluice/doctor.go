@@ -32,6 +32,7 @@ const (
 	flagDoctorTimeout = "timeout"
 	flagDoctorBinding = "aepws-path"
 	flagDoctorJSON    = "json"
+	flagDoctorHour    = "last-hour"
 )
 
 const doctorHelp = `Checks a running relay from outside and suggests a fix for each problem. It
@@ -60,6 +61,15 @@ its latency:
 Each check prints one line: ok, warn, fail or skip. doctor changes nothing on
 the relay, and publishes nothing without --publish.
 
+With --last-hour, doctor runs no checks. It prints what the operator's page
+shows, for a ticket: the last hour's series, notable moments and the tables.
+
+   sluice doctor --last-hour
+
+This sends the token, which needs the right operate, to the admin listener.
+Unless the relay has the default URL, name that listener with --admin. The
+report has client addresses and names, but no tokens or payloads.
+
 Exit codes: 0 no check failed (there may be warnings); 1 the checks could not
 run or the findings could not be written; 3 a check failed; 78 invalid
 command line or environment.`
@@ -76,6 +86,7 @@ func (a *app) doctorCommand() *cli.Command {
 			relayFlags(),
 			&cli.BoolFlag{Name: flagDoctorQuick, Usage: "skip the heartbeat check, which takes half a minute"},
 			&cli.BoolFlag{Name: flagDoctorPublish, Usage: "publish a test event and measure its latency"},
+			&cli.BoolFlag{Name: flagDoctorHour, Usage: "print the relay's last hour instead of running checks"},
 			&cli.StringFlag{
 				Name:        flagDoctorAdmin,
 				Usage:       "`URL` or host:port of the relay's admin listener, or off",
@@ -116,6 +127,9 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 		o.Admin = doctor.DefaultAdmin
 	}
 	asJSON := cmd.Bool(flagDoctorJSON)
+	if cmd.Bool(flagDoctorHour) {
+		return a.runLastHour(ctx, o, asJSON)
+	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	ctx, unwritten := context.WithCancelCause(ctx)

@@ -106,19 +106,28 @@ func judgeMetrics(m map[string]float64) finding {
 func (d *doctor) askAdmin(ctx context.Context, address string) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
+	response, err := getAdmin(ctx, address, "")
+	if err != nil {
+		return nil, err
+	}
+	return readAnswer(response)
+}
+
+// getAdmin sends a GET, with token unless that is empty. It uses no proxy and
+// follows no redirect.
+func getAdmin(ctx context.Context, address, token string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, reason(err)
 	}
-	client := &http.Client{
-		Transport:     &http.Transport{DisableKeepAlives: true},
-		CheckRedirect: d.http.CheckRedirect,
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := client.Do(request)
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
 		return nil, reason(err)
 	}
-	return readAnswer(response)
+	return response, nil
 }
 
 // readMetrics returns the unlabelled samples and the sum of the panic counters.

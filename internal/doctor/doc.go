@@ -4,8 +4,11 @@
 // lost events.
 //
 // It changes nothing on the relay, except for the test event that
-// [Options.Publish] allows, and sends its token only to the relay. Findings
+// [Options.Publish] allows. Checks send the token only to the relay. Findings
 // escape all external text and never contain the token.
+//
+// [ReadLastHour] runs no checks. It reads what the operator's page shows, and is
+// the only function that sends the token to the admin listener.
 //
 // Thread rule: [Run] runs one check after the other and starts goroutines of
 // its own, which have ended when it returns. Options.Each is called by Run's
@@ -15,8 +18,8 @@
 //
 //   - DOCTOR-1: every check ends within Options.Timeout, or, for a heartbeat,
 //     within its interval plus heartbeatSlack.
-//   - DOCTOR-2: a response is bounded by maxBody, and a stream by its decoder's
-//     limit.
+//   - DOCTOR-2: a response is bounded by maxBody or maxHourBody, and a stream by
+//     its decoder's limit.
 //   - DOCTOR-3: redirects are reported, never followed.
 //   - DOCTOR-4: a surface is reported as closed only after a definite refusal.
 //     After a timeout or a proxy's error the check is skipped.

@@ -1,0 +1,104 @@
+package doctor
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+// maxHourBody bounds a response of the operator's API (DOCTOR-2).
+const maxHourBody = 16 << 20
+
+var errUnauthorized = errors.New("set AEP_TOKEN or --token-file to a token that may operate")
+
+// LastHour is what the operator's page shows.
+type LastHour struct {
+	Admin  string          `json:"admin"`
+	Viewer adminapi.Viewer `json:"viewer"`
+	// Hour is nil for the operator of one fleet.
+	Hour *adminapi.Hour `json:"hour,omitempty"`
+	adminapi.Tables
+}
+
+// UsesDefaultAdmin reports whether DefaultAdmin can be taken for the relay's own
+// admin listener. For a relay on any other address, it may be someone else's.
+func UsesDefaultAdmin(relay *client.Relay) bool {
+	return relay.String() == client.DefaultURL || relay.String() == "http://localhost:8787"
+}
+
+// ReadLastHour reads from the admin listener at the base URL admin. It sends the
+// token only if the listener asks for one. The timeout applies to each request.
+//
+// If only the tables fail, as they do while a loop is stuck, it returns the rest
+// along with the error.
+func ReadLastHour(ctx context.Context, admin, token string, timeout time.Duration) (*LastHour, error) {
+	api, h := operatorAPI{base: admin, timeout: timeout}, &LastHour{Admin: admin}
+	err := api.get(ctx, adminapi.PathViewer, &h.Viewer)
+	if errors.Is(err, errUnauthorized) && token != "" {
+		api.token = token
+		err = api.get(ctx, adminapi.PathViewer, &h.Viewer)
+	}
+	if err == nil && h.Viewer.Fleet == "" {
+		h.Hour = new(adminapi.Hour)
+		err = api.get(ctx, adminapi.PathSeries, h.Hour)
+		h.Now = h.Hour.Now
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := api.get(ctx, adminapi.PathTables, &h.Tables); err != nil {
+		return h, fmt.Errorf("the report lacks its tables: %w", err)
+	}
+	return h, nil
+}
+
+type operatorAPI struct {
+	base, token string
+	timeout     time.Duration
+}
+
+func (o operatorAPI) get(ctx context.Context, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	address := o.base + path
+	response, err := getAdmin(ctx, address, o.token)
+	switch {
+	case errors.Is(err, errTimeout):
+		return fmt.Errorf("%s: no answer within %v (--timeout)", address, o.timeout)
+	case err != nil:
+		return fmt.Errorf("no admin listener at %s: %w; pass the address in SLUICE_ADMIN as --admin", o.base, err)
+	case response.StatusCode != http.StatusOK:
+		return fmt.Errorf("%s: %w", address, explainRefusal(response))
+	}
+	defer func() { _ = response.Body.Close() }()
+	body := &io.LimitedReader{R: response.Body, N: maxHourBody}
+	switch err := json.NewDecoder(body).Decode(into); {
+	case err != nil && body.N == 0:
+		return fmt.Errorf("%s: response is larger than %d bytes (fixed limit)", address, maxHourBody)
+	case err != nil:
+		return fmt.Errorf("%s: cannot read the response: %w; check --admin", address, reason(err))
+	}
+	return nil
+}
+
+func explainRefusal(response *http.Response) error {
+	a, err := readAnswer(response)
+	switch {
+	case err != nil:
+		return err
+	case a.header.Get("AEP-Version") != "":
+		return errors.New("this is the relay's main port; pass the address in SLUICE_ADMIN as --admin")
+	case a.status == http.StatusUnauthorized:
+		return fmt.Errorf("%s; %w", a.summary(), errUnauthorized)
+	case a.status == http.StatusNotFound:
+		return errors.New("404 Not Found: the relay is too old to record its last hour, or this is not its admin listener; upgrade it, or check --admin")
+	}
+	return errors.New(a.summary())
+}
