@@ -30,7 +30,6 @@ func (m *Member) Sink() Sink {
 // Backlog sums up the members that are behind.
 type Backlog struct {
 	Members   int
-	Bytes     int64   // sum of QueuedBytes; members share most of this memory
 	LagEvents int64   // the highest State.LagEvents, to within one batch
 	Largest   *Member // the one with the most QueuedBytes; nil if none has any
 }
@@ -41,7 +40,6 @@ func (s *Set) Backlog() (b Backlog) {
 	s.EachBehind(func(m *Member) {
 		queued := m.QueuedBytes()
 		b.Members++
-		b.Bytes += queued
 		b.LagEvents = max(b.LagEvents, int64(m.records())+m.unread())
 		if queued > most {
 			most, b.Largest = queued, m

@@ -47,6 +47,7 @@ type Stats struct {
 	Resets       int64 // read-backs after the first
 	Damaged      int64 // unreadable batches that were skipped
 	Restoring    bool
+	CommitTime   time.Duration // total duration of Batches
 	StalledFor   time.Duration // age of the batch in flight
 }
 
@@ -68,6 +69,7 @@ type Journal struct {
 
 	mu       sync.Mutex
 	state    State
+	longest  time.Duration // see TakeLongestCommit
 	stats    Stats
 	queue    []*waiter
 	flight   *batch
@@ -238,4 +240,13 @@ func (j *Journal) pause() {
 	case <-time.After(j.cfg.Retry):
 	case <-j.ctx.Done():
 	}
+}
+
+// TakeLongestCommit returns the duration of the slowest batch completed since
+// its last call.
+func (j *Journal) TakeLongestCommit() (d time.Duration) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	d, j.longest = j.longest, 0
+	return d
 }

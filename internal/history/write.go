@@ -131,6 +131,9 @@ func (j *Journal) finish(b *batch, records int, err error) {
 	j.mu.Lock()
 	j.flight = nil
 	if err == nil {
+		took := time.Since(b.time)
+		j.stats.CommitTime += took
+		j.longest = max(j.longest, took)
 		j.stats.Batches++
 		j.stats.Records += int64(records)
 	}

@@ -32,6 +32,9 @@ var errTruncated = errors.New("the access file looks half-written, because its l
 // accessLoader keeps an Auth up to date with the token file and the access file.
 // Any goroutine but a loop.
 type accessLoader struct {
+	// note records a moment of the last hour. It may be nil; set before use.
+	note func(kind, text string)
+
 	// Immutable after construction.
 	cfg  config.Config
 	log  *slog.Logger
@@ -206,6 +209,7 @@ func namesAttr(key string, names []string) slog.Attr {
 // report writes the one log line of a reload.
 func (l *accessLoader) report(cause string, attrs []any, tokensErr, accessErr error) {
 	attrs = append(attrs, "cause", cause)
+	text := "A reload failed; the log says why"
 	failed := append([]any{"error", errors.Join(tokensErr, accessErr)}, attrs...)
 	switch {
 	case tokensErr != nil:
@@ -214,6 +218,10 @@ func (l *accessLoader) report(cause string, attrs []any, tokensErr, accessErr er
 		l.log.Error("reload failed, keeping the previous grants", failed...)
 	default:
 		l.log.Info("reloaded", attrs...)
+		text = "Tokens and grants were reloaded"
+	}
+	if l.note != nil {
+		l.note("reload", text+" ("+cause+").")
 	}
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/lasthour"
 	"github.com/sluice-relay/sluice/internal/limit"
 	"github.com/sluice-relay/sluice/internal/proto/aep"
 	"github.com/sluice-relay/sluice/internal/proto/sync"
@@ -83,6 +84,9 @@ type Relay struct {
 	listening atomic.Bool
 	history   atomic.Pointer[historyParts] // nil without a log, and until it is open
 
+	hour   lasthour.Recorder
+	tables tableState
+
 	hurry     chan struct{}
 	hurryOnce stdsync.Once
 
@@ -135,7 +139,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (*Relay, error) 
 	if r.access, err = newAccessLoader(cfg, log); err != nil {
 		return nil, err
 	}
-	r.auth = r.access.auth
+	r.auth, r.access.note = r.access.auth, r.note
 	r.surface = aep.New(aep.Config{
 		Auth:           r.auth,
 		Guard:          guard,
@@ -268,10 +272,12 @@ func (r *Relay) accept(l *loop.Loop, t loop.Transport) loop.Handler {
 // Start begins serving in the background.
 func (r *Relay) Start() error {
 	err := r.startFirehose() // first: connections may be waiting already
+	sampler := r.newSampler()
 	go func() {
 		r.serveErr = r.server.Serve()
 		close(r.served)
 	}()
+	go sampler.run()
 	go r.reclaim()
 	if r.cfg.AccessFile != "" {
 		go r.watchAccess()

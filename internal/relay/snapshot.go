@@ -6,6 +6,7 @@ import (
 	"os"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -19,6 +20,7 @@ type loopReport struct {
 	stats   admin.LoopStats
 	fanout  fanout.Stats
 	serve   serve.Stats
+	sent    int64
 	unsent  admin.Histogram
 	lag     admin.Histogram
 	slowest []admin.Consumer
@@ -31,7 +33,7 @@ func (r *Relay) Snapshot(ctx context.Context) (*admin.Snapshot, error) {
 	}
 	reports := make(chan *loopReport, len(r.workers))
 	for _, w := range r.workers {
-		if err := w.Loop().Post(func() { reports <- report(w) }); err != nil {
+		if err := w.Loop().Post(func() { reports <- report(w, r.server.Usage(w.Loop().ID)) }); err != nil {
 			return nil, err
 		}
 	}
@@ -50,17 +52,18 @@ func (r *Relay) Snapshot(ctx context.Context) (*admin.Snapshot, error) {
 }
 
 // report gathers one loop's numbers. Loop only.
-func report(w *serve.Worker) *loopReport {
+func report(w *serve.Worker, usage netloop.Usage) *loopReport {
 	l, set := w.Loop(), w.Set()
 	r := &loopReport{
-		fanout: set.Stats(), serve: w.Stats(),
+		fanout: set.Stats(), serve: w.Stats(), sent: usage.SentBytes,
 		unsent: admin.NewHistogram(admin.UnsentBounds), lag: admin.NewHistogram(admin.LagBounds),
 	}
 	stats := l.Stats()
 	r.stats = admin.LoopStats{
-		ID: l.ID, Turns: stats.Turns, Wakes: stats.Wakes, Busy: stats.BusyTime,
+		ID: l.ID, Turns: stats.Turns, Wakes: stats.Wakes, Busy: usage.Busy,
 		Panics: l.Panics(), LastTurn: l.LastTurn(), PassSeconds: passSeconds(set.PassDurations()),
-		Conns: w.Conns(), Members: set.Members(), Groups: set.Groups(),
+		DeliverySeconds: passSeconds(set.Delays()),
+		Conns:           w.Conns(), Members: set.Members(), Groups: set.Groups(),
 	}
 	slowest := w.EachConsumer(maxSlowest, func(s fanout.State) {
 		r.unsent.Observe(float64(s.QueuedBytes))
@@ -127,6 +130,10 @@ func (r *Relay) base() *admin.Snapshot {
 		IDConflicts:      counters.IDConflicts,
 		BufferedEvents:   events,
 		BufferedBytes:    bytes,
+		BufferLimit:      r.surface.BufferLimit(),
+		WindowBytes:      r.events.HeldBytes(),
+		WindowLimit:      windowBytes,
+		Commits:          r.commitStats(),
 		LogPosition:      uint64(r.events.Next()),
 		Connections:      r.server.Conns(),
 		Streams:          counts.Streams,
@@ -143,6 +150,27 @@ func (r *Relay) base() *admin.Snapshot {
 		Sync:   r.syncStats(), Firehose: r.firehoseStats(), AEPWS: r.aepwsStats(),
 		History: r.historyStats(), Cluster: r.clusterStats(),
 	}
+}
+
+func (r *Relay) commitStats() map[string]admin.CommitStats {
+	stores := map[string]admin.CommitStats{}
+	if r.sync != nil {
+		s := r.syncStore.Stats()
+		stores["sync"] = admin.CommitStats{Count: int64(s.Groups), Time: s.CommitTime}
+	}
+	if r.aepws != nil {
+		s := r.aepws.log.Stats()
+		stores["aepws"] = admin.CommitStats{Count: int64(s.Groups), Time: s.CommitTime}
+	}
+	if r.firehose != nil {
+		s := r.firehose.store.Stats()
+		stores["firehose"] = admin.CommitStats{Count: int64(s.Commits), Time: s.CommitTime}
+	}
+	if h := r.history.Load(); h != nil {
+		s := h.journal.Stats()
+		stores["history"] = admin.CommitStats{Count: s.Batches, Time: s.CommitTime}
+	}
+	return stores
 }
 
 // openDescriptors counts the descriptors in use, or returns 0 if it cannot.
@@ -165,6 +193,7 @@ func addReport(s *admin.Snapshot, r *loopReport) error {
 	s.DeliveredBytes += r.fanout.Bytes
 	s.SavedSentBytes += r.fanout.SavedBytes + r.serve.SavedSentBytes
 	s.SavedReceivedBytes += r.serve.SavedReceivedBytes
+	s.SentBytes += r.sent
 	s.Writes += r.fanout.Writes
 	s.ShortWrites += r.fanout.ShortWrite
 	s.Shed += r.fanout.Shed

@@ -54,6 +54,9 @@ func (f *feed) runPasses(deadline time.Time) (more bool) {
 			}
 			f.pass.gi++
 		}
+		if age, ok := f.h.tail.age(f.next); ok && f.pass.writes > 0 {
+			f.w.Set().ObserveDelay(age)
+		}
 		clear(f.pass.groups)
 		f.next, f.pass.to = f.pass.to, 0
 		f.pass.groups, f.pass.gi, f.pass.writes = f.pass.groups[:0], 0, 0

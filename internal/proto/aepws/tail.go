@@ -147,3 +147,10 @@ func (t *tail) at(number int64) *entry {
 	n, _ := e.Event.(*entry)
 	return n
 }
+
+// age returns the time since the commit of an event below next, if it is in the
+// current run.
+func (t *tail) age(number int64) (age time.Duration, ok bool) {
+	r := t.run.Load()
+	return r.log.Age(stream.Pos(number - r.base)), number > r.base
+}

@@ -39,6 +39,8 @@ type feed struct {
 	ready, spare []*consumer
 
 	batch batch // for the consumer being served
+
+	deliveries int64
 }
 
 func newFeed(w *serve.Worker, ring *stream.Ring) *feed {
@@ -143,7 +145,9 @@ func (f *feed) catchUp(c *consumer) {
 		c.tooSlow()
 		return
 	}
-	c.pos = f.batch.after(c.peer.SendFrames(f.batch.joined, f.batch.bytes), next)
+	accepted := c.peer.SendFrames(f.batch.joined, f.batch.bytes)
+	f.deliveries += int64(accepted)
+	c.pos = f.batch.after(accepted, next)
 	f.batch.release()
 	c.peer.NotifyDrained() // fires at once if the socket is drained
 }

@@ -127,11 +127,15 @@ func (g *group) serve(deadline time.Time) (over bool) {
 		}
 		m := &g.members[g.served]
 		accepted := m.peer.SendFrames(b.joined, b.bytes)
+		g.f.deliveries += int64(accepted)
 		if accepted == len(b.bytes) && !m.peer.Owes() {
 			g.served++
 			continue
 		}
 		g.fallBehind(m.c, b.after(accepted, g.next))
+	}
+	if len(b.bytes) > 0 && g.served > 0 {
+		g.f.w.Set().ObserveDelay(b.frames[0].Age())
 	}
 	g.pos, g.passing = g.next, false // even if every frame was excluded (F38)
 	b.release()

@@ -42,6 +42,8 @@ type Stats struct {
 // counts backs Stats. Only the writer changes the fields, except for those on
 // the last line.
 type counts struct {
+	peak sqldb.Peak
+
 	groups, requests, events, eventBytes, duplicates atomic.Uint64
 	evicted, slices, deadLetters, checkpoints        atomic.Uint64
 	maxGroup, commitTime, maxCommit, dead            atomic.Int64
@@ -49,6 +51,7 @@ type counts struct {
 }
 
 func (c *counts) group(requests int, took time.Duration) {
+	c.peak.Observe(took)
 	c.groups.Add(1)
 	c.requests.Add(uint64(requests))
 	c.commitTime.Add(int64(took))
@@ -102,4 +105,13 @@ func (l *Log) Stats() Stats {
 		st.FileBytes, st.WALBytes = sqldb.Size(l.cfg.Path), sqldb.Size(l.cfg.Path+"-wal")
 	}
 	return st
+}
+
+// TakeLoad returns the load and resets its longest commit.
+func (l *Log) TakeLoad() sqldb.Load {
+	_, queued := l.queue.Load()
+	return sqldb.Load{
+		Commits: l.stats.groups.Load(), Events: l.stats.events.Load(), LongestCommit: l.stats.peak.Take(),
+		QueuedBytes: queued, QueueLimit: l.cfg.QueueBytes,
+	}
 }

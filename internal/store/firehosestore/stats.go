@@ -30,11 +30,14 @@ type Stats struct {
 // counts are the sources of Stats. All are atomic; max is written with Store.mu
 // held.
 type counts struct {
+	peak sqldb.Peak
+
 	commits, repos, cursors, checkpoints, busy, failed atomic.Uint64
 	total, max                                         atomic.Int64
 }
 
 func (c *counts) committed(took time.Duration) {
+	c.peak.Observe(took)
 	c.commits.Add(1)
 	c.total.Add(int64(took))
 	c.max.Store(max(c.max.Load(), int64(took)))
@@ -63,4 +66,9 @@ func (s *Store) Stats() Stats {
 		st.FileBytes, st.WALBytes = sqldb.Size(s.cfg.Path), sqldb.Size(s.cfg.Path+"-wal")
 	}
 	return st
+}
+
+// TakeLoad returns the load and resets its longest commit.
+func (s *Store) TakeLoad() sqldb.Load {
+	return sqldb.Load{Commits: s.stats.commits.Load(), LongestCommit: s.stats.peak.Take()}
 }

@@ -11,6 +11,8 @@ import (
 // counts are the sources of Stats. All are atomic; the writer adds, anyone
 // reads.
 type counts struct {
+	peak sqldb.Peak
+
 	pushes, duplicates, events, eventBytes atomic.Uint64
 	blobs, blobBytes                       atomic.Uint64
 	deletedBlobs, deletedBlobBytes         atomic.Uint64
@@ -44,6 +46,7 @@ func (c *counts) compacted(events, bytes int64) {
 // group counts a commit. Only the writer calls it, so the maxima need no
 // compare-and-swap.
 func (c *counts) group(requests int, took time.Duration) {
+	c.peak.Observe(took)
 	c.groups.Add(1)
 	c.requests.Add(uint64(requests))
 	c.commitTime.Add(int64(took))
@@ -91,4 +94,13 @@ func (s *Store) Stats() Stats {
 	st.QueueCount, st.QueueBytes = s.queue.Load()
 	st.WALBytes = sqldb.Size(s.cfg.Path + "-wal")
 	return st
+}
+
+// TakeLoad returns the load and resets its longest commit.
+func (s *Store) TakeLoad() sqldb.Load {
+	_, queued := s.queue.Load()
+	return sqldb.Load{
+		Commits: s.stats.groups.Load(), Events: s.stats.events.Load(), LongestCommit: s.stats.peak.Take(),
+		QueuedBytes: queued, QueueLimit: s.cfg.QueueBytes,
+	}
 }

@@ -1,0 +1,141 @@
+package relay
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/lasthour"
+)
+
+// The least growth that is worth a moment.
+const (
+	processStep = 16 << 20
+	holderStep  = 16 << 20
+	buffersStep = 4 << 20
+	backlogStep = 512 << 10
+	lagStep     = 1000 // events
+	herdStep    = 200  // connections
+	slowStep    = int64(900 * time.Millisecond)
+)
+
+// rose reports whether the value with this ID has grown notably, and from where.
+// What the relay starts with is no growth.
+func (s *sampler) rose(id string, v, step int64) (from int64, ok bool) {
+	rise := s.rises[id]
+	if rise == nil {
+		rise = &lasthour.Rise{Base: v}
+		s.rises[id] = rise
+	}
+	return rise.Observe(s.now, v, step)
+}
+
+func (s *sampler) notef(kind, format string, args ...any) {
+	s.r.note(kind, fmt.Sprintf(format, args...))
+}
+
+func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
+
+func riseText(what string, from, to int64) string {
+	return fmt.Sprintf("%s rose from %s to %s.", what, mebibytes(from), mebibytes(to))
+}
+
+func (s *sampler) noteBuffers(sessions int, bytes int64) {
+	from, ok := s.rose("buffers", bytes, buffersStep)
+	if ok {
+		text := riseText("Session buffers", from, bytes)
+		if top := s.r.surface.TopSource(s.buffersFrom); top.Share > 0 {
+			text += fmt.Sprintf(" Session %.100q of fleet %s wrote the most, about %.1f%% (sessions: %d).",
+				top.Session, top.Fleet, 100*top.Share, sessions)
+		}
+		s.r.note("memory", text)
+	}
+	if ok || bytes == from {
+		s.buffersFrom = s.r.events.Next()
+	}
+}
+
+// noteMemory explains a rise of the process by what grew in the same time.
+func (s *sampler) noteMemory(resident int64) {
+	from, ok := s.rose("resident", resident, processStep)
+	if ok {
+		s.notef("memory", "%s Meanwhile: %s.", riseText("Process memory", from, resident),
+			cmp.Or(grownHolders(s.memoryFrom, s.points), "no plotted holder grew; see /debug/pprof/heap"))
+	}
+	if ok || resident == from {
+		s.memoryFrom = append(s.memoryFrom[:0], s.points...)
+	}
+}
+
+// grownHolders lists the users of memory that grew between two samples.
+func grownHolders(before, after []lasthour.Point) string {
+	var list []string
+	for i, p := range before {
+		switch n := int64(after[i].Value - p.Value); {
+		case p.Plot == plotMemory.title && n >= backlogStep:
+			list = append(list, p.Label+" +"+mebibytes(n))
+		case p.Plot == plotQueues.title && n >= backlogStep:
+			list = append(list, p.Label+" queue +"+mebibytes(n))
+		case p.ID == plotConns.id+".all" && n >= herdStep:
+			list = append(list, fmt.Sprintf("connections +%d", n))
+		case p.Plot == plotBehind.title && n > 0:
+			list = append(list, fmt.Sprintf("%s consumers behind +%d", p.Label, n))
+		}
+	}
+	return strings.Join(list, ", ")
+}
+
+func laggardName(c *admin.Consumer) string {
+	if c.Grant == "" {
+		return c.Remote
+	}
+	return fmt.Sprintf("%s (grant %.60q, fleet %s)", c.Remote, c.Grant, c.Fleet)
+}
+
+func (s *sampler) noteBacklog(l *lagReading) {
+	if _, ok := s.rose("backlog", l.worst.QueuedBytes, backlogStep); ok {
+		s.notef("backlog", "Consumer %s has the largest backlog, %s (consumers behind: %d).",
+			laggardName(&l.worst), mebibytes(l.worst.QueuedBytes), l.count)
+	}
+}
+
+func (s *sampler) noteLag(surface string, l *lagReading) {
+	if _, ok := s.rose("lag."+surface, l.events, lagStep); ok {
+		s.notef("backlog", "The %s consumer %s is %d events behind (consumers behind: %d).",
+			surface, laggardName(&l.worst), l.events, l.count)
+	}
+}
+
+func (s *sampler) noteCuts(surface, reason string, total int64) {
+	id := "cuts." + surface + reason
+	n := s.growth(id, total)
+	if _, ok := s.rose(id, n, 1); ok {
+		s.notef("disconnect", "The relay ended %d of its %s consumers: %s.", n, surface, reason)
+	}
+}
+
+func (s *sampler) noteConnections(conns int64) {
+	if from, ok := s.rose("opened", conns, herdStep); ok {
+		s.notef("connections", "Connections rose from %d to %d.", from, conns)
+	}
+	closed := max(-s.growth("connections", conns), 0)
+	if _, ok := s.rose("closed", closed, herdStep); ok {
+		s.notef("connections", "Connections fell from %d to %d.", conns+closed, conns)
+	}
+}
+
+func (s *sampler) noteCommit(store string, took time.Duration) {
+	if _, ok := s.rose("commit."+store, int64(took), slowStep); ok {
+		s.notef("store", "A commit of the %s store took at least %v.", store, took.Truncate(time.Millisecond))
+	}
+}
+
+func (s *sampler) noteStuck(p *loopProbe) {
+	id, silent := strconv.Itoa(p.w.Loop().ID), s.now.Sub(cmp.Or(p.askedAt, s.now))
+	if _, ok := s.rose("loop."+id, int64(silent), slowStep); ok {
+		s.notef("loop", "Loop %s has not responded for %v.", id, silent.Round(time.Second))
+	}
+}
