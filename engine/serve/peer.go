@@ -289,7 +289,7 @@ func (p *Peer) closed() {
 	if p.gone {
 		return
 	}
-	p.NoteEnd("closed-by-client")
+	p.NoteEnd(ReasonClient)
 	p.c.w.ending = nil
 	delete(p.c.w.listed.peers, p)
 	p.gone = true

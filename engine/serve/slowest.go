@@ -9,9 +9,6 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 )
 
-// ReasonOperator is the reason for ending a peer at an operator's request.
-const ReasonOperator = "disconnected-by-operator"
-
 // FeedHandler is a StreamHandler that delivers without fanout subscriptions.
 type FeedHandler interface {
 	// Lag returns how many events wait for the peer, and whether it subscribes to

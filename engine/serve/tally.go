@@ -16,6 +16,12 @@ const (
 	maxTextBytes  = 256
 )
 
+// Reasons for Peer.NoteEnd that all protocols share.
+const (
+	ReasonClient   = "closed-by-client"
+	ReasonOperator = "disconnected-by-operator"
+)
+
 // Identity says who is on a connection. Unknown fields are empty.
 type Identity struct {
 	Surface      string

@@ -56,6 +56,7 @@ func (k *socket) disconnect(why string, code int, reason string, timeout time.Du
 // closeWith finishes a partly written frame, drops the remaining output, sends
 // the last frames and closes the socket (R428).
 func (k *socket) closeWith(code int, reason string, timeout time.Duration, last ...[]byte) {
+	k.peer.NoteEnd(reason)
 	k.peer.DropUnsent()
 	for _, frame := range last {
 		k.peer.Send(frame)

@@ -23,11 +23,12 @@ const (
 	cutRevoked  = "token-revoked"
 	cutExpired  = "token-expired"
 	cutShutdown = "shutdown"
+	cutOperator = serve.ReasonOperator
 )
 
 var cutReasons = [...]string{
 	cutHard, cutOverrun, cutStalled, cutPanic, cutSilent, cutNoHello, cutVersion, cutBinary, cutBigHello, cutOverload,
-	cutRevoked, cutExpired, cutShutdown,
+	cutRevoked, cutExpired, cutShutdown, cutOperator,
 }
 
 // cutCounters counts by reason. Any goroutine.
@@ -85,6 +86,7 @@ func (s *Surface) Counters() Counters {
 // cut counts a connection that the relay ends, and logs it unless the reason is
 // a shutdown. The line has no query or token (R15).
 func (s *Surface) cut(p *serve.Peer, kind, why string) {
+	p.NoteEnd(why)
 	s.cuts.add(why)
 	s.dropped.Add(p.Member().QueuedBytes())
 	if why == cutShutdown {

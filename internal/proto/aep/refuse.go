@@ -1,10 +1,12 @@
 package aep
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"net/netip"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -93,6 +95,7 @@ func clipForLog(s string) string {
 type refusalLimits struct {
 	sources [16]limit.Log // for plain tokens, which all have one name
 	grants  [64]limit.Log
+	tally   serve.Tally // also has the refusals that are not logged
 }
 
 func newRefusalLimits() *refusalLimits {
@@ -115,6 +118,8 @@ func (l *refusalLimits) ofGrant(g *auth.Grant) *limit.Log {
 // dropped and why (R652).
 func (s *Surface) logRefusal(g *auth.Grant, from sender, transport string, client netip.Addr, now time.Time, reason string) {
 	g.Count(auth.Refused, 1)
+	who := identityOf(g, strings.Clone(cmp.Or(from.agent, from.source))) // must not keep the event alive
+	s.refusalLines.tally.Add("aep events over "+transport, serve.Example{At: now, Client: client, Identity: who, Detail: reason})
 	lines := s.refusalLines.ofGrant(g)
 	if g.AllFleets {
 		lines = s.refusalLines.of(from.source)

@@ -42,6 +42,7 @@ func (st *eventStream) EndIfRevoked() {
 
 // endWith drops queued events and ends the stream with a comment.
 func (st *eventStream) endWith(why string) {
+	st.peer.NoteEnd(why)
 	st.peer.Member().StopLive()
 	st.peer.DropUnsent()
 	st.peer.Send(st.comment(why))

@@ -113,6 +113,7 @@ func (k *socket) fail(why string, f *aep.ErrorFrame, code int, reason string) {
 
 // refuse sends an error frame.
 func (k *socket) refuse(f *aep.ErrorFrame) {
+	k.peer.NoteRefusal("aep error "+f.Code, "")
 	k.peer.Reply(text(aep.AppendError(nil, f)))
 }
 

@@ -66,6 +66,7 @@ func (k *socket) perform(a *action) {
 // logged above debug level (B42).
 func (k *socket) record(a *action) {
 	k.s.counts.records[a.what].Add(1)
+	k.noteEnd(a.what)
 	level := slog.LevelDebug
 	if a.what == recordInternalFault {
 		level = slog.LevelError

@@ -48,6 +48,7 @@ func (s *Surface) storeFaultText(p *publication) string {
 func (k *socket) noteRejected(reason string) {
 	now, e := k.l.now(), &k.l.envelope
 	k.s.counts.rejected.Add(1)
+	k.conn.NoteRefusal("aepws event", reason)
 	if k.grant != nil && !e.Kind.Control() {
 		k.grant.Count(auth.Refused, 1)
 	}
@@ -61,7 +62,10 @@ func (k *socket) noteRejected(reason string) {
 }
 
 // logRefusedSession logs why the relay ends the connection.
-func (k *socket) logRefusedSession(reason string) { k.warn("aepws session refused", "reason", reason) }
+func (k *socket) logRefusedSession(reason string) {
+	k.conn.NoteRefusal("aepws session", reason)
+	k.warn("aepws session refused", "reason", reason)
+}
 
 // logReusedID logs the connection's first event that reuses an id for other
 // content (B56).

@@ -201,6 +201,7 @@ func (f *feed) expire(s *sub, x *aepws.Error) {
 // tooSlow ends a subscription whose next event has left the log (B60).
 func (f *feed) tooSlow(s *sub) {
 	f.h.counts.tooSlow.Add(1)
+	s.peer.NoteRefusal("aepws subscription too slow", "")
 	f.abort(s, aepws.Error{Code: aepws.SubscriptionError, Message: "the next event is no longer in the log" + f.h.cfg.retention, Reason: aepws.ReasonTooSlow})
 }
 

@@ -93,6 +93,7 @@ func (c *consumer) tooSlow() {
 
 // end sends an error frame and closes.
 func (c *consumer) end(name, message string) {
+	c.peer.NoteEnd(name)
 	c.f.remove(c)
 	e := firehose.Error{Name: name, Message: message}
 	c.peer.Send(asMessage(e.Append(nil)))
@@ -125,6 +126,7 @@ func (c *consumer) OnTimer() {
 	}
 	if c.missed == missedPings {
 		c.s.unanswered.Add(1)
+		c.peer.NoteEnd("pong-timeout")
 		c.peer.Abort()
 		return
 	}

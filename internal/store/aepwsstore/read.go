@@ -14,7 +14,9 @@ const (
 	selectPage      = "SELECT " + columns + " FROM events WHERE seq > ? ORDER BY seq LIMIT ?"
 	selectOne       = "SELECT " + columns + " FROM events WHERE seq = ?"
 	selectEvicted   = "SELECT evicted FROM sums WHERE id = 1"
-	deadColumns     = "number, stored_at, tenant, event_id, original_id, original_seq, subscription, text"
+	deadHead        = "number, stored_at, tenant, event_id, original_id, original_seq, subscription"
+	deadColumns     = deadHead + ", text"
+	selectDeadHeads = "SELECT " + deadHead + ", NULL FROM dead_letters ORDER BY number DESC LIMIT ?"
 	selectDead      = "SELECT " + deadColumns + " FROM dead_letters ORDER BY number DESC LIMIT ?"
 	selectDeadAfter = "SELECT " + deadColumns + " FROM dead_letters WHERE number > ? ORDER BY number"
 )
@@ -133,6 +135,15 @@ func scan(r *sql.Rows) (s Stored, err error) {
 // no more than 16 MiB of text unless the first alone is longer. They are the
 // caller's. It blocks as Page does.
 func (l *Log) DeadLetters(limit int) ([]StoredDeadLetter, error) {
+	return l.readDead(selectDead, limit)
+}
+
+// DeadLetterHeads is DeadLetters without the texts.
+func (l *Log) DeadLetterHeads(limit int) ([]StoredDeadLetter, error) {
+	return l.readDead(selectDeadHeads, limit)
+}
+
+func (l *Log) readDead(query string, limit int) ([]StoredDeadLetter, error) {
 	d := l.opened.Load()
 	if d == nil || limit <= 0 {
 		return nil, nil
@@ -140,7 +151,7 @@ func (l *Log) DeadLetters(limit int) ([]StoredDeadLetter, error) {
 	var got []StoredDeadLetter
 	size := 0
 	err := d.Snapshot(func(c *sqldb.Conn) error {
-		err := c.Rows(selectDead, []any{limit}, func(r *sql.Rows) error {
+		err := c.Rows(query, []any{limit}, func(r *sql.Rows) error {
 			s, err := scanDead(r)
 			if err != nil {
 				return err

@@ -117,12 +117,30 @@ func (i *Inspector) summarizeOwners(s *Summary, owners int) error {
 	if err != nil || owners == 0 {
 		return err
 	}
-	return i.db.Rows(`SELECT owner_id, stored_bytes, event_count, stream_count, blob_count, created_at,
-		coalesce(closed_at, '') FROM owners ORDER BY stored_bytes DESC, owner_id LIMIT ?`, []any{owners},
+	s.Largest, err = largestOwners(i.db, owners)
+	return err
+}
+
+// LargestOwners returns the n owners with the most bytes. It reads every owner's
+// row, and never creates the database.
+func (s *Store) LargestOwners(n int) (list []OwnerSummary, err error) {
+	if db := s.db.Load(); db != nil {
+		err = db.Snapshot(func(c *sqldb.Conn) (err error) {
+			list, err = largestOwners(c, n)
+			return err
+		})
+	}
+	return list, err
+}
+
+func largestOwners(c *sqldb.Conn, n int) (list []OwnerSummary, err error) {
+	err = c.Rows(`SELECT owner_id, stored_bytes, event_count, stream_count, blob_count, created_at,
+		coalesce(closed_at, '') FROM owners ORDER BY stored_bytes DESC, owner_id LIMIT ?`, []any{n},
 		func(r *sql.Rows) error {
 			var o OwnerSummary
 			err := r.Scan(&o.ID, &o.Bytes, &o.Events, &o.Streams, &o.Blobs, &o.CreatedAt, &o.ClosedAt)
-			s.Largest = append(s.Largest, o)
+			list = append(list, o)
 			return err
 		})
+	return list, err
 }
