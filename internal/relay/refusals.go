@@ -2,6 +2,7 @@ package relay
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/config"
@@ -20,10 +21,14 @@ func (r *Relay) setCapRefusals(cfg *serve.Config) {
 	if r.cfg.MaxConns == 0 {
 		setting += ", derived from ulimit -n"
 	}
+	full := fmt.Sprintf("too many connections: the limit is %d (%s)", limits.Conns, setting)
+	noFiles := fmt.Sprintf("too many open files: the limit is %d (ulimit -n)", limits.Descriptors)
 	r.server.SetRefusal(func(input []byte, atCap bool) []byte {
+		reason := noFiles
 		if atCap {
-			return cfg.Unavailable(input, fmt.Sprintf("too many connections: the limit is %d (%s)", limits.Conns, setting))
+			reason = full
 		}
-		return cfg.Unavailable(input, fmt.Sprintf("too many open files: the limit is %d (ulimit -n)", limits.Descriptors))
+		r.tables.overCap.Add("connection limit", serve.Example{At: time.Now(), Detail: reason})
+		return cfg.Unavailable(input, reason)
 	})
 }
