@@ -1,0 +1,76 @@
+// Action buttons and the dialog that confirms them.
+
+import { request } from "./api.mjs";
+import { find, renderList, setText } from "./dom.mjs";
+
+/** @import {Action} from "./api.mjs" */
+
+export const dialog = /** @type {HTMLDialogElement} */ (find("#confirm"));
+const input = /** @type {HTMLInputElement} */ (find("#confirm-input"));
+const ok = /** @type {HTMLButtonElement} */ (find("#confirm-ok"));
+const cancel = find("#confirm-cancel");
+const resultTime = 15_000;
+
+let opened = 0; // counts dialogs, so that a late answer leaves a newer one alone
+let resultTimer = 0;
+
+/** @param {HTMLElement} parent @param {Action[]} [actions] */
+export function showActions(parent, actions = []) {
+	renderList(parent, "action", actions, (action) => action.name, (button, action) => {
+		button.dataset.action = action.name;
+		setText(button, action.label);
+		button.onclick = () => ask(action);
+	});
+}
+
+/** @param {Action} action */
+function ask(action) {
+	opened++;
+	setText(find("#confirm-title"), action.label);
+	setText(find("#confirm-text"), action.confirm);
+	setText(find("#confirm-field span"), action.input ?? "");
+	find("#confirm-field").hidden = input.disabled = !action.input;
+	input.value = "";
+	showProgress(action, false);
+	find("#confirm-form").onsubmit = (event) => {
+		event.preventDefault();
+		void run(action);
+	};
+	dialog.showModal();
+	(action.input ? input : cancel).focus();
+}
+
+/** @param {Action} action @param {boolean} running */
+function showProgress(action, running, error = "") {
+	ok.disabled = running;
+	setText(ok, running ? "Working…" : action.label);
+	setText(cancel, running ? "Close" : "Cancel");
+	setText(find("#confirm-error"), error);
+}
+
+/** @param {Action} action */
+async function run(action) {
+	const id = opened;
+	const stillOpen = () => dialog.open && id === opened;
+	showProgress(action, true);
+	try {
+		/** @type {{message: string}} */
+		const result = await request(`actions/${action.name}`, { target: action.input ? input.value.trim() : (action.target ?? "") });
+		if (stillOpen()) dialog.close();
+		showResult(result.message);
+	} catch (error) {
+		const { message } = /** @type {Error} */ (error);
+		if (!stillOpen()) return showResult(`${action.label}: ${message}`);
+		showProgress(action, false, message);
+		(action.input ? input : cancel).focus();
+	}
+}
+
+/** @param {string} text */
+function showResult(text) {
+	setText(find("#result"), text);
+	clearTimeout(resultTimer);
+	resultTimer = window.setTimeout(() => setText(find("#result"), ""), resultTime);
+}
+
+cancel.onclick = () => dialog.close();
