@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"github.com/sluice-relay/sluice/internal/admin/webui"
 )
 
 // Refusals never echo client input (R15).
@@ -42,6 +44,9 @@ func (s *Server) makePages() map[string]page {
 		"/livez":     {readOnly, "200 as long as the process answers", s.livez},
 		"/consumers": {readOnly, "the slowest consumers; ?format=json", s.consumers},
 		"/nodes":     {readOnly, "the nodes of the cluster", s.nodes},
+	}
+	for _, path := range webui.Paths() {
+		pages[path] = page{readOnly, "", webui.Serve}
 	}
 	addProfiles(pages)
 	s.addAPI(pages)
@@ -102,7 +107,11 @@ func (s *Server) takeSnapshot(ctx context.Context) (*Snapshot, error) {
 	return snap, err
 }
 
-func (s *Server) index(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) index(w http.ResponseWriter, r *http.Request) {
+	if webui.Wanted(r) {
+		webui.Serve(w, r)
+		return
+	}
 	var b strings.Builder
 	b.WriteString("sluice " + s.cfg.Version + "\n\n")
 	writeIndex(&b, s.pages, "/")

@@ -38,5 +38,10 @@ export function sampleAt(hour, time) {
 	return Math.min(hour.times.findLastIndex((t) => t < time) + 1, hour.times.length - 1);
 }
 
-/** Returns the share of its bound that a sample uses. @param {Series} series @param {number} index */
-export const usage = (series, index) => (series.bound ? (series.values.at(index) ?? 0) / series.bound : 0);
+/** These drop their oldest entries to make room, so they are full on a healthy relay. */
+const windows = new Set(["memory.buffers", "memory.window", "memory.aepws", "memory.firehose"]);
+
+/** Returns the share of its bound that a sample uses, or 0 for a window. @param {Series} series @param {number} index */
+export function usage(series, index) {
+	return series.bound && !windows.has(series.id) ? (series.values.at(index) ?? 0) / series.bound : 0;
+}

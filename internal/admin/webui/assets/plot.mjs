@@ -77,7 +77,7 @@ export function drawPlot(figure, view, all) {
 		item.title = series.label;
 		item.style.setProperty("--colour", `var(--c${i % colours})`);
 		setText(find(".label", item), series.label);
-		setText(find(".quiet", item), series.bound ? `of ${format(series.bound, series.unit)}` : "");
+		setText(find(".quiet", item), series.bound && series.unit !== "ratio" ? `of ${format(series.bound, series.unit)}` : "");
 		find("button", item).ariaPressed = String(series === only);
 		item.onclick = () => {
 			figure.dataset.only = series === only ? "" : series.id;

@@ -83,8 +83,12 @@ function showRows(body, columns, rows, held) {
 		renderList(line, "cell", [...columns, null], byIndex, (cell, column, i) => {
 			cell.className = cellClass(column);
 			if (!column) return showActions(cell, row.actions);
-			setText(find("bdi", cell), format(row.cells[i], column.unit));
-			if (column.unit === "text") cell.title = cell.textContent ?? "";
+			const text = format(row.cells[i], column.unit);
+			cell.dataset.column = column.id;
+			renderList(cell, "text", column.id === "examples" ? text.split("\n") : [text], byIndex, (part, value) => {
+				setText(part, value);
+				if (column.unit === "text") part.title = part.textContent ?? "";
+			});
 		});
 	});
 }
