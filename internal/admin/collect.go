@@ -21,6 +21,7 @@ const (
 var (
 	labelLoop   = []string{"loop"}
 	labelsGrant = []string{"fleet", "grant"}
+	labelStore  = []string{"store"}
 	labelReason = []string{"reason"}
 )
 
@@ -50,6 +51,9 @@ func metricsOf(s *Snapshot) scrape {
 	for i := range s.Grants {
 		g := &s.Grants[i]
 		out = addScalars(out, grantScalars, g, labelsGrant, g.Fleet, g.Name)
+	}
+	for store, commits := range s.Commits {
+		out = addScalars(out, storeScalars, &commits, labelStore, store)
 	}
 	if s.History != nil {
 		out = addScalars(out, historyScalars, s.History, nil)

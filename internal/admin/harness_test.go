@@ -56,6 +56,8 @@ func blocked(ctx context.Context) (*Snapshot, error) {
 func fullSnapshot() *Snapshot {
 	s := &Snapshot{
 		Deliveries: 101, DeliveredBytes: 102, Writes: 103, ShortWrites: 104, Shed: 105, Gaps: 106, Passes: 107,
+		SentBytes: 901, BufferLimit: 902, WindowBytes: 903, WindowLimit: 904,
+		Commits:        map[string]CommitStats{"sync": {Count: 905, Time: 906 * time.Second}},
 		SavedSentBytes: 701, SavedReceivedBytes: 702,
 		EventsIn: 108, EventsRefused: 109, Requests: 110, Upgrades: 111, BadRequests: 112,
 		Cuts:        map[string]int64{"hard": 1, "stalled": 2},
@@ -122,6 +124,8 @@ func fullSnapshot() *Snapshot {
 			Conns: 204, Members: 205, Groups: 206,
 		}
 		l.PassSeconds.Observe(0.75)
+		l.DeliverySeconds = NewHistogram([]float64{2})
+		l.DeliverySeconds.Observe(1.25)
 		s.Loops = append(s.Loops, l)
 	}
 	return s

@@ -7,7 +7,8 @@ import (
 )
 
 // The metrics, grouped by type. Names include the unit, and counters end in
-// _total. After a change, go test -update regenerates docs/metrics.md.
+// _total. After a change, go test -update regenerates docs/metrics.md and the
+// dashboard and alert rules in docs/deploy.
 
 // scalar is a metric with one value.
 type scalar[T any] struct {
@@ -36,6 +37,7 @@ const (
 var relayScalars = []scalar[Snapshot]{
 	{"sluice_deliveries_total", "Events sent to consumers. Divide by sluice_writes_total for the mean batch size.", isCounter, func(s *Snapshot) float64 { return float64(s.Deliveries) }},
 	{"sluice_delivered_bytes_total", "Bytes of events sent to consumers, after compression.", isCounter, func(s *Snapshot) float64 { return float64(s.DeliveredBytes) }},
+	{"sluice_sent_bytes_total", "Bytes written to clients on all surfaces.", isCounter, func(s *Snapshot) float64 { return float64(s.SentBytes) }},
 	{"sluice_compression_saved_sent_bytes_total", "Bytes that compression saved on events sent to consumers.", isCounter, func(s *Snapshot) float64 { return float64(s.SavedSentBytes) }},
 	{"sluice_compression_saved_received_bytes_total", "Bytes that compression saved on WebSocket messages from clients.", isCounter, func(s *Snapshot) float64 { return float64(s.SavedReceivedBytes) }},
 	{"sluice_writes_total", "Batches written to sockets.", isCounter, func(s *Snapshot) float64 { return float64(s.Writes) }},
@@ -59,6 +61,9 @@ var relayScalars = []scalar[Snapshot]{
 	{"sluice_event_id_conflicts_total", "Events that reused an id with other content and are missing from replay.", isCounter, func(s *Snapshot) float64 { return float64(s.IDConflicts) }},
 	{"sluice_buffered_events", "Events kept for replay in all sessions.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedEvents) }},
 	{"sluice_buffered_bytes", "Bytes of the events kept for replay in all fleets. A fleet that reaches AEP_BUFFER_BYTES drops its old events.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferedBytes) }},
+	{"sluice_buffered_limit_bytes", "Limit of sluice_buffered_bytes, summed over the fleets in use.", isGauge, func(s *Snapshot) float64 { return float64(s.BufferLimit) }},
+	{"sluice_window_bytes", "Bytes of recent events in the live log, from which consumers catch up.", isGauge, func(s *Snapshot) float64 { return float64(s.WindowBytes) }},
+	{"sluice_window_limit_bytes", "Limit of sluice_window_bytes. A full window is normal.", isGauge, func(s *Snapshot) float64 { return float64(s.WindowLimit) }},
 	{"sluice_log_position", "Position of the next entry in the live log.", isGauge, func(s *Snapshot) float64 { return float64(s.LogPosition) }},
 
 	{"sluice_connections", "Open client connections.", isGauge, func(s *Snapshot) float64 { return float64(s.Connections) }},
@@ -100,11 +105,17 @@ func grantCount(kind auth.Counter) func(*auth.GrantCounts) float64 {
 	return func(g *auth.GrantCounts) float64 { return float64(g.Counts[kind]) }
 }
 
+// The metrics of one store have the label store.
+var storeScalars = []scalar[CommitStats]{
+	{"sluice_store_commits_total", "Commits of a store: sync, aepws, firehose or history.", isCounter, func(c *CommitStats) float64 { return float64(c.Count) }},
+	{"sluice_store_commit_seconds_total", "Time that a store spent in commits.", isCounter, func(c *CommitStats) float64 { return c.Time.Seconds() }},
+}
+
 // The metrics of one loop have the label loop.
 var loopScalars = []scalar[LoopStats]{
 	{"sluice_loop_turns_total", "Iterations of the event loop.", isCounter, func(l *LoopStats) float64 { return float64(l.Turns) }},
 	{"sluice_loop_wakes_total", "Times that another goroutine woke the loop.", isCounter, func(l *LoopStats) float64 { return float64(l.Wakes) }},
-	{"sluice_loop_busy_seconds_total", "Time that the loop spent working.", isCounter, func(l *LoopStats) float64 { return l.Busy.Seconds() }},
+	{"sluice_loop_busy_seconds_total", "Time that the loop spent on fan-out, timers, input, and opening and closing connections.", isCounter, func(l *LoopStats) float64 { return l.Busy.Seconds() }},
 	{"sluice_loop_panics_total", "Panics recovered. Each is a bug; please report it.", isCounter, func(l *LoopStats) float64 { return float64(l.Panics) }},
 	{"sluice_loop_last_turn_timestamp_seconds", "Unix time of the loop's last iteration, or 0 before the first.", isGauge, func(l *LoopStats) float64 { return unixSeconds(l.LastTurn) }},
 	{"sluice_loop_connections", "Open client connections of the loop.", isGauge, func(l *LoopStats) float64 { return float64(l.Conns) }},
@@ -114,6 +125,7 @@ var loopScalars = []scalar[LoopStats]{
 
 var loopDistributions = []distribution[LoopStats]{
 	{"sluice_loop_pass_seconds", "Duration of fan-out passes.", func(l *LoopStats) *Histogram { return &l.PassSeconds }},
+	{"sluice_loop_delivery_seconds", "Time from the ingest of a pass's oldest event to the pass's last write.", func(l *LoopStats) *Histogram { return &l.DeliverySeconds }},
 }
 
 func unixSeconds(t time.Time) float64 {
