@@ -3,6 +3,9 @@ package relay_test
 import (
 	"fmt"
 	"maps"
+	"os"
+	"regexp"
+	"strings"
 	"testing"
 )
 
@@ -53,4 +56,29 @@ func TestResponsesAtTheAddressCapAreCounted(t *testing.T) {
 		exchangeHead(t, f.connect(t), "GET /sessions HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	}
 	f.wantResponses(t, map[string]int64{"aep /sessions 401": 1, "aep /sessions 429": 1})
+}
+
+// An alert on a reason that is misspelt, or absent until it occurs, stays silent.
+func TestAlertedReasonsExistFromTheStart(t *testing.T) {
+	t.Parallel()
+	rules, err := os.ReadFile("../../docs/deploy/alerts.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := startAllSurfaces(t).relay.Snapshot(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	served := map[string]map[string]int64{"sluice_cuts_total": s.Cuts, "sluice_sync_refused_total": s.Sync.Refused}
+	uses := regexp.MustCompile(`(\w+)\{reason=~?"(.*?)"`).FindAllStringSubmatch(string(rules), -1)
+	if len(uses) == 0 {
+		t.Fatal("no rule selects a reason")
+	}
+	for _, use := range uses {
+		for reason := range strings.SplitSeq(use[2], "|") {
+			if _, ok := served[use[1]][reason]; !ok {
+				t.Errorf("%s has no reason %s", use[1], reason)
+			}
+		}
+	}
 }

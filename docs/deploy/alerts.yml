@@ -1,0 +1,237 @@
+# Generated: go test ./internal/admin -update
+groups:
+  - name: sluice
+    rules:
+      - alert: SluiceDown
+        expr: 'up{job="sluice"} == 0'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The relay is down, unreachable or has a stuck loop."
+          description: "up: 1 if the last scrape succeeded."
+
+      - alert: SluiceNotScraped
+        expr: 'absent(up{job="sluice"})'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Prometheus has no target in the job sluice."
+          description: "up: 1 if the last scrape succeeded."
+
+      - alert: SluiceNotReady
+        expr: 'sluice_ready == 0'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The relay is not ready. /readyz on the admin listener says why."
+          description: "sluice_ready: 1 if the relay is ready for traffic, otherwise 0."
+
+      - alert: SluiceRestarting
+        expr: 'changes(process_start_time_seconds{job="sluice"}[15m]) > 2'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay keeps restarting."
+          description: "process_start_time_seconds: Start time of the process since unix epoch in seconds."
+
+      - alert: SluicePanic
+        expr: 'increase(sluice_loop_panics_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Loop {{ $labels.loop }} recovered from a panic. The log has the stack."
+          description: "sluice_loop_panics_total: Panics recovered. Each is a bug; please report it."
+
+      - alert: SluiceLoopSaturated
+        expr: 'rate(sluice_loop_busy_seconds_total[5m]) > 0.9'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Loop {{ $labels.loop }} is over 90% busy."
+          description: "sluice_loop_busy_seconds_total: Time that the loop spent on fan-out, timers, input, and opening and closing connections."
+
+      - alert: SluiceDeliverySlow
+        expr: 'rate(sluice_loop_delivery_seconds_sum[5m]) / rate(sluice_loop_delivery_seconds_count[5m]) > 0.5'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Loop {{ $labels.loop }} takes over 0.5 s on average to deliver events."
+          description: "sluice_loop_delivery_seconds: Time from the ingest of a pass's oldest event to the pass's last write."
+
+      - alert: SluiceConnectionsNearLimit
+        expr: 'sluice_connections / sluice_connections_limit > 0.8'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Connections are above 80% of SLUICE_MAX_CONNS."
+          description: "sluice_connections: Open client connections. sluice_connections_limit: Maximum client connections (SLUICE_MAX_CONNS, or derived from the descriptor limit)."
+
+      - alert: SluiceDescriptorsNearLimit
+        expr: 'sluice_descriptors_open / sluice_descriptors_limit > 0.8'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Open files are above 80% of ulimit -n."
+          description: "sluice_descriptors_open: File descriptors in use. sluice_descriptors_limit: Limit on open file descriptors."
+
+      - alert: SluiceInputNearLimit
+        expr: 'sluice_held_bytes / sluice_held_limit_bytes > 0.8'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Pending input is above 80% of its limit. Posts will get 503."
+          description: "sluice_held_bytes: Bytes buffered for incomplete or waiting requests. sluice_held_limit_bytes: Limit of sluice_held_bytes, beyond which posts get 503."
+
+      - alert: SluiceServerErrors
+        expr: 'sum without (status) (rate(sluice_http_responses_total{status=~"5..",surface!="admin",route!="/readyz"}[5m])) > 0.05'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests to {{ $labels.route }} ({{ $labels.surface }}) keep failing with 5xx."
+          description: "sluice_http_responses_total: HTTP responses, counted when they start: a stream as 200, a WebSocket as 101."
+
+      - alert: SluiceUnauthorized
+        expr: 'sum without (status) (rate(sluice_http_responses_total{status=~"401|403",route!="other"}[5m])) > 0.1'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Requests to {{ $labels.route }} ({{ $labels.surface }}) keep getting 401 or 403."
+          description: "sluice_http_responses_total: HTTP responses, counted when they start: a stream as 200, a WebSocket as 101."
+
+      - alert: SluiceEventsRefused
+        expr: 'rate(sluice_refused_events_total[5m]) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A publisher keeps sending events that are refused. The log names it."
+          description: "sluice_refused_events_total: Events refused as invalid or unauthorised, or for exceeding AEP_MAX_BATCH. A refused batch counts once."
+
+      - alert: SluiceEventsShed
+        expr: 'rate(sluice_shed_events_total[5m]) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Slow consumers keep missing events. The admin listener lists them."
+          description: "sluice_shed_events_total: Events of severity debug or info dropped for slow consumers, which are notified."
+
+      - alert: SluiceConsumersDisconnected
+        expr: 'rate(sluice_cuts_total{reason=~"hard-limit|log-overrun|stalled"}[5m]) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay keeps disconnecting slow consumers ({{ $labels.reason }})."
+          description: "sluice_cuts_total: Consumers that the relay disconnected."
+
+      - alert: SluiceActiveSessionsEvicted
+        expr: 'increase(sluice_sessions_returned_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Sessions are evicted while still in use."
+          description: "sluice_sessions_returned_total: Evicted sessions that were written again. If it grows, raise AEP_MAX_SESSIONS."
+
+      - alert: SluiceCommitsSlow
+        expr: 'rate(sluice_store_commit_seconds_total[5m]) / rate(sluice_store_commits_total[5m]) > 0.5'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Commits of the {{ $labels.store }} store take over 0.5 s on average."
+          description: "sluice_store_commit_seconds_total: Time that a store spent in commits. sluice_store_commits_total: Commits of a store: sync, aepws, firehose or history."
+
+      - alert: SluiceHistoryStalled
+        expr: 'sluice_history_stalled_seconds > 12'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The history cannot be written. Check the disk or NATS."
+          description: "sluice_history_stalled_seconds: How long the current append has been waiting."
+
+      - alert: SluiceHistoryDamaged
+        expr: 'increase(sluice_history_damaged_batches_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Part of the history is unreadable."
+          description: "sluice_history_damaged_batches_total: Unreadable batches that were skipped. Their events are lost."
+
+      - alert: SluiceNodeIsolated
+        expr: 'sluice_cluster_silence_seconds > 12'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node has lost contact with NATS."
+          description: "sluice_cluster_silence_seconds: Time since this node's heartbeat last came back from NATS. At 6 s it refuses commands, at 12 s it is unready."
+
+      - alert: SluiceAEPWSStoreFailing
+        expr: 'increase(sluice_aepws_failed_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The aepws store is failing. Check the disk."
+          description: "sluice_aepws_failed_total: Requests that failed with a disk or database error."
+
+      - alert: SluiceDeadLetters
+        expr: 'increase(sluice_aepws_dead_letters_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Subscribers of aepws do not acknowledge events."
+          description: "sluice_aepws_dead_letters_total: Dead letters stored."
+
+      - alert: SluiceSyncStoreFailing
+        expr: 'increase(sluice_sync_refused_total{reason="internal"}[10m]) > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The sync store is failing. Check the disk."
+          description: "sluice_sync_refused_total: Requests refused, by error code: for example busy (the disk or the writer is behind), relay_full or internal (a disk error)."
+
+      - alert: SluiceSyncFull
+        expr: 'increase(sluice_sync_refused_total{reason="relay_full"}[10m]) > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The sync store is full."
+          description: "sluice_sync_refused_total: Requests refused, by error code: for example busy (the disk or the writer is behind), relay_full or internal (a disk error)."
+
+      - alert: SluiceFirehoseStoreFailing
+        expr: 'increase(sluice_firehose_upstream_write_failures_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The firehose cannot save its state."
+          description: "sluice_firehose_upstream_write_failures_total: Failed saves of upstream cursors and repository state. The relay retries; check the disk."
+
+      - alert: SluiceUpstreamDown
+        expr: 'sluice_firehose_upstream_connected == 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The firehose is not connected to {{ $labels.host }}."
+          description: "sluice_firehose_upstream_connected: 1 while the host is connected, otherwise 0. Reported for the first 100 hosts."
