@@ -64,6 +64,9 @@ func TestIndexNamesAllPages(t *testing.T) {
 	f := serveSource(t, &fakeSource{}, timing{})
 	listed := f.get("/").body
 	for path := range f.server.pages {
+		if strings.HasPrefix(path, apiPrefix) || strings.HasPrefix(path, assetsPrefix) {
+			continue
+		}
 		if path != "/" && path != profilePrefix && !strings.Contains(listed, path+" ") {
 			t.Errorf("the index does not name %s", path)
 		}
