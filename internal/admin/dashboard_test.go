@@ -88,7 +88,7 @@ var dashboardRows = []struct {
 // behind counts the consumers that lag by more than one of LagBounds. Prometheus 3
 // stores the bound with a decimal point.
 func behind(events int) string {
-	return fmt.Sprintf(`sluice_consumer_lag_events_count - on (job, instance) sluice_consumer_lag_events_bucket{le=~"%d|%[1]d.0"}`, events)
+	return fmt.Sprintf(`sluice_consumer_lag_events_count - on (job, instance) sluice_consumer_lag_events_bucket{le=~"%d([.]0)?"}`, events)
 }
 
 // expand returns the complete query and legend, for the selected relays.
@@ -180,4 +180,20 @@ func TestDashboardIsCurrent(t *testing.T) {
 		"schemaVersion": 36, "editable": true, "graphTooltip": 1, "refresh": "30s", "time": object{"from": "now-1h", "to": "now"},
 		"templating": object{"list": choices}, "panels": queryableMetrics(t).panels(),
 	}))
+}
+
+func TestLagQuerySelectsOneBucket(t *testing.T) {
+	var tests []object
+	for _, format := range []string{"%.0f", "%.1f"} { // Prometheus 2 and 3
+		input := []object{{"series": "sluice_consumer_lag_events_count", "values": "100000"}}
+		for _, bound := range LagBounds {
+			le := fmt.Sprintf(format, bound)
+			input = append(input, object{"series": `sluice_consumer_lag_events_bucket{le="` + le + `"}`, "values": le})
+		}
+		tests = append(tests, object{
+			"interval": "1m", "input_series": input,
+			"promql_expr_test": []object{{"expr": behind(100), "exp_samples": []object{{"labels": "{}", "value": 99900}}}},
+		})
+	}
+	promtool(t, "", "test", "rules", tempYAML(t, object{"tests": tests}))
 }
