@@ -55,6 +55,8 @@
 //     against the peer. The Budget bounds a transport that cannot pause.
 //   - SERVE-10: a half-closed connection stays open until its complete requests
 //     and messages are answered.
+//   - SERVE-11: an ID from Worker.Slowest never names another peer. The tallies
+//     of disconnects and refusals are bounded.
 //
 // Specifications: RFC 9110 (Expect, Upgrade), RFC 9112 (keep-alive, pipelining,
 // closing), RFC 6455 (handshake, control frames, closing), and rules R30 to

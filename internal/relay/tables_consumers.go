@@ -56,14 +56,11 @@ func (r *Relay) consumerTable(ctx context.Context, fleet string) adminapi.Table 
 	}
 	for _, c := range list[:min(len(list), tableRows)] {
 		id := r.consumerPrefix(c.loop) + strconv.FormatUint(c.ID, 10)
-		for i, filter := range c.Filters {
-			c.Filters[i] = textCell(filter)
-		}
 		t.Rows = append(t.Rows, adminapi.Row{
 			Key: id,
 			Cells: []any{
 				clientText(c.Client, c.Remote), textCell(c.Name), c.LagEvents, c.QueuedBytes, c.UnackedBytes, c.Stalled.Seconds(),
-				listedKind(c.Listed), grantText(c.Identity), textCell(strings.Join(c.Filters, " | ")), c.Age.Seconds(),
+				listedKind(c.Listed), grantText(c.Identity), listedFilters(c.Listed), c.Age.Seconds(),
 			},
 			Actions: []adminapi.Action{{
 				Name: adminapi.Disconnect, Label: "Disconnect", Target: id,
@@ -156,4 +153,15 @@ func listedKind(c *serve.Listed) string {
 
 func listedText(c *serve.Listed) string {
 	return clientText(c.Client, c.Remote) + " (" + joinKnown(", ", listedKind(c), textCell(c.Name), grantText(c.Identity)) + ")"
+}
+
+func listedFilters(c *serve.Listed) string {
+	texts := make([]string, len(c.Filters))
+	for i, filter := range c.Filters {
+		// A selector of one fleet begins with its name, which has a column of its own.
+		if texts[i] = textCell(strings.TrimPrefix(filter, c.Fleet)); texts[i] == "{}" {
+			texts[i] = "all"
+		}
+	}
+	return textCell(strings.Join(texts, " | "))
 }

@@ -1,0 +1,108 @@
+package serve
+
+import (
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// feedPeer is a stream whose fleet is the path of its request.
+type feedPeer struct {
+	StreamHandler
+	fleet string
+	lag   int64
+}
+
+func (h *feedPeer) Identity() Identity { return Identity{Fleet: h.fleet} }
+func (h *feedPeer) Lag() (int64, bool) { return h.lag, true }
+func (h *feedPeer) Filters() []string  { return nil }
+func (h *feedPeer) OnClose()           {}
+
+type feedServer struct{}
+
+func (feedServer) Serve(x *Exchange) {
+	x.Stream(nil, &feedPeer{fleet: string(x.Head.Path[1:])}, false, func(*Peer) []byte { return []byte(":\n\n") })
+}
+
+func (r *rig) feed(fleet string, lag int64) *sock {
+	s := r.dial()
+	s.send("GET /" + fleet + " HTTP/1.1\r\nHost: h\r\n\r\n")
+	s.conn().peer.handler.(*feedPeer).lag = lag
+	return s
+}
+
+func TestSlowestRanksWithinAFleet(t *testing.T) {
+	r := newRig(t, feedServer{})
+	for _, lag := range []int64{3, 0, 9, 1, 7, 2} {
+		r.feed("a", lag)
+	}
+	r.feed("b", 8)
+	for fleet, second := range map[string]int64{"": 8, "a": 7} {
+		if got := r.w.Slowest(2, 1, fleet); len(got) != 2 || got[0].LagEvents != 9 || got[1].LagEvents != second {
+			t.Errorf("fleet %q: %+v", fleet, got)
+		}
+	}
+}
+
+func TestSlowestFindsAndKeepsABacklogInTheKernel(t *testing.T) {
+	r := newRig(t, feedServer{})
+	stuck := r.feed("a", 0)
+	stuck.unacked = 5
+	for range 9 {
+		r.feed("a", 0)
+	}
+	for range 4 {
+		r.w.Slowest(1, 3, "")
+	}
+	for i := range time.Duration(4) {
+		if got := r.w.Slowest(1, 3, "")[0]; got.UnackedBytes != 5 || got.Stalled != i*time.Second {
+			t.Fatalf("after %d s: %+v", i, got)
+		}
+		r.pass(time.Second)
+	}
+	stuck.unacked--
+	if got := r.w.Slowest(1, 3, "")[0]; got.Stalled != 0 {
+		t.Errorf("stalled for %v despite progress", got.Stalled)
+	}
+}
+
+func TestDisconnectEndsOnlyTheListedPeer(t *testing.T) {
+	r := newRig(t, feedServer{})
+	first := r.feed("a", 0)
+	id := r.w.Slowest(1, 1, "")[0].ID
+	if _, ok := r.w.Disconnect(id, "b"); ok || first.aborted {
+		t.Error("another fleet ended the peer")
+	}
+	if _, ok := r.w.Disconnect(id, "a"); !ok || !first.aborted || len(r.w.listed.peers) != 0 {
+		t.Error("the peer is still open or listed")
+	}
+	r.feed("a", 0)
+	r.w.Slowest(1, 1, "")
+	if _, ok := r.w.Disconnect(id, ""); ok {
+		t.Error("the ID named a later peer")
+	}
+	if got := r.w.Disconnects().Reasons(); len(got) != 1 || got[0].Name != ReasonOperator || got[0].Count != 1 {
+		t.Errorf("disconnects: %+v", got)
+	}
+}
+
+func TestTallyIsBounded(t *testing.T) {
+	var tally Tally
+	for i := range 2 * maxReasons {
+		tally.Add(strconv.Itoa(i), Example{Detail: strings.Repeat("é", 1000)})
+	}
+	var sum int64
+	reasons := tally.Reasons()
+	for _, r := range reasons {
+		if sum += r.Count; len(r.Examples) > TallyExamples || len(r.Examples[0].Detail) > maxTextBytes+len("…") {
+			t.Fatalf("too large: %+v", r)
+		}
+	}
+	if len(reasons) != maxReasons+1 || sum != 2*maxReasons {
+		t.Errorf("%d reasons count %d", len(reasons), sum)
+	}
+	if n := testing.AllocsPerRun(100, func() { tally.Add("0", Example{Detail: "d"}) }); n != 0 {
+		t.Errorf("%v allocations for a known reason", n)
+	}
+}
