@@ -39,7 +39,7 @@ func TestSlowestRanksWithinAFleet(t *testing.T) {
 	}
 	r.feed("b", 8)
 	for fleet, second := range map[string]int64{"": 8, "a": 7} {
-		if got := r.w.Slowest(2, 1, fleet); len(got) != 2 || got[0].LagEvents != 9 || got[1].LagEvents != second {
+		if got := r.worker.Slowest(2, 1, fleet); len(got) != 2 || got[0].LagEvents != 9 || got[1].LagEvents != second {
 			t.Errorf("fleet %q: %+v", fleet, got)
 		}
 	}
@@ -53,16 +53,16 @@ func TestSlowestFindsAndKeepsABacklogInTheKernel(t *testing.T) {
 		r.feed("a", 0)
 	}
 	for range 4 {
-		r.w.Slowest(1, 3, "")
+		r.worker.Slowest(1, 3, "")
 	}
 	for i := range time.Duration(4) {
-		if got := r.w.Slowest(1, 3, "")[0]; got.UnackedBytes != 5 || got.Stalled != i*time.Second {
+		if got := r.worker.Slowest(1, 3, "")[0]; got.UnackedBytes != 5 || got.Stalled != i*time.Second {
 			t.Fatalf("after %d s: %+v", i, got)
 		}
 		r.pass(time.Second)
 	}
 	stuck.unacked--
-	if got := r.w.Slowest(1, 3, "")[0]; got.Stalled != 0 {
+	if got := r.worker.Slowest(1, 3, "")[0]; got.Stalled != 0 {
 		t.Errorf("stalled for %v despite progress", got.Stalled)
 	}
 }
@@ -70,19 +70,19 @@ func TestSlowestFindsAndKeepsABacklogInTheKernel(t *testing.T) {
 func TestDisconnectEndsOnlyTheListedPeer(t *testing.T) {
 	r := newRig(t, feedServer{})
 	first := r.feed("a", 0)
-	id := r.w.Slowest(1, 1, "")[0].ID
-	if _, ok := r.w.Disconnect(id, "b"); ok || first.aborted {
+	id := r.worker.Slowest(1, 1, "")[0].ID
+	if _, ok := r.worker.Disconnect(id, "b"); ok || first.aborted {
 		t.Error("another fleet ended the peer")
 	}
-	if _, ok := r.w.Disconnect(id, "a"); !ok || !first.aborted || len(r.w.listed.peers) != 0 {
+	if _, ok := r.worker.Disconnect(id, "a"); !ok || !first.aborted || len(r.worker.listed.peers) != 0 {
 		t.Error("the peer is still open or listed")
 	}
 	r.feed("a", 0)
-	r.w.Slowest(1, 1, "")
-	if _, ok := r.w.Disconnect(id, ""); ok {
+	r.worker.Slowest(1, 1, "")
+	if _, ok := r.worker.Disconnect(id, ""); ok {
 		t.Error("the ID named a later peer")
 	}
-	if got := r.w.Disconnects().Reasons(); len(got) != 1 || got[0].Name != ReasonOperator || got[0].Count != 1 {
+	if got := r.worker.Disconnects().Reasons(); len(got) != 1 || got[0].Name != ReasonOperator || got[0].Count != 1 {
 		t.Errorf("disconnects: %+v", got)
 	}
 }

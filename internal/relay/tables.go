@@ -128,11 +128,11 @@ func exampleText(e *serve.Example) string {
 	if e.QueuedBytes > 0 {
 		unsent = fmt.Sprintf("%d bytes unsent", e.QueuedBytes)
 	}
-	return joinKnown(": ", joinKnown(", ", client, e.Surface, textCell(e.Name), grantText(e.Identity), unsent), textCell(e.Detail))
+	return joinKnown(": ", joinKnown(", ", client, e.Surface, textCell(e.Name), grantCell(e.Identity), unsent), textCell(e.Detail))
 }
 
-// grantText returns "fleet/grant", or only the name of a grant for all fleets.
-func grantText(who serve.Identity) string {
+// grantCell returns "fleet/grant", or only the name of a grant for all fleets.
+func grantCell(who serve.Identity) string {
 	return textCell(joinKnown("/", strings.TrimPrefix(who.Fleet, "*"), who.Grant))
 }
 

@@ -60,7 +60,7 @@ func (r *Relay) consumerTable(ctx context.Context, fleet string) adminapi.Table 
 			Key: id,
 			Cells: []any{
 				clientText(c.Client, c.Remote), textCell(c.Name), c.LagEvents, c.QueuedBytes, c.UnackedBytes, c.Stalled.Seconds(),
-				listedKind(c.Listed), grantText(c.Identity), listedFilters(c.Listed), c.Age.Seconds(),
+				listedKind(c.Listed), grantCell(c.Identity), listedFilters(c.Listed), c.Age.Seconds(),
 			},
 			Actions: []adminapi.Action{{
 				Name: adminapi.Disconnect, Label: "Disconnect", Target: id,
@@ -152,7 +152,7 @@ func listedKind(c *serve.Listed) string {
 }
 
 func listedText(c *serve.Listed) string {
-	return clientText(c.Client, c.Remote) + " (" + joinKnown(", ", listedKind(c), textCell(c.Name), grantText(c.Identity)) + ")"
+	return clientText(c.Client, c.Remote) + " (" + joinKnown(", ", listedKind(c), textCell(c.Name), grantCell(c.Identity)) + ")"
 }
 
 func listedFilters(c *serve.Listed) string {

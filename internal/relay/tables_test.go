@@ -110,7 +110,7 @@ func TestTablesShowStoresWithoutCreatingThem(t *testing.T) {
 	if files, err := os.ReadDir(data); err != nil || len(files) > 0 {
 		t.Errorf("looking created %v, %v", files, err)
 	}
-	f.push(t, "/push")
+	f.push(t, "/v1/events")
 	f.fill(t, "busy", 3, 500)
 	f.awaitTableRow(t, "owners", "owner=o bytes=[1-9].* events=1 ")
 	f.awaitTableRow(t, "sessions", "session=busy .*events=3 bytes=[1-9].* last=[1-9]")
