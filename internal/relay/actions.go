@@ -12,7 +12,12 @@ import (
 	"github.com/sluice-relay/sluice/internal/upstream"
 )
 
-var _ admin.ActionSource = (*Relay)(nil)
+// The admin listener leaves out the routes of an interface that is missing.
+var _ interface {
+	admin.ActionSource
+	admin.HourSource
+	admin.TableSource
+} = (*Relay)(nil)
 
 // Act implements admin.ActionSource. During a shutdown it only disconnects
 // consumers, because the stores are about to close.
