@@ -1,6 +1,7 @@
 package relay
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -88,8 +89,11 @@ func (r *Relay) syncStats() *admin.SyncStats {
 		return nil
 	}
 	c, st := r.sync.Counters(), r.syncStore.Stats()
+	// Alerts need a series before the first failure to see it as an increase.
+	refused := map[string]int64{syncwire.Internal.String(): 0, syncwire.RelayFull.String(): 0, syncwire.Busy.String(): 0}
+	maps.Copy(refused, c.Refused)
 	return &admin.SyncStats{
-		Requests: c.Requests, Pages: c.Pages, Refused: c.Refused,
+		Requests: c.Requests, Pages: c.Pages, Refused: refused,
 		Waiting: c.Waiting, SpoolBytes: c.SpoolBytes, LentBytes: c.LentBytes,
 		Pushes: st.Pushes, Duplicates: st.Duplicates, Events: st.Events, EventBytes: st.EventBytes,
 		Blobs: st.Blobs, BlobBytes: st.BlobBytes, DeletedBlobs: st.DeletedBlobs, DeletedBlobBytes: st.DeletedBlobBytes,
