@@ -31,7 +31,7 @@ export const clock = (time) => new Date(time).toTimeString().slice(0, 8);
 /** Returns the time zone's offset, such as "UTC+1". */
 export function zone() {
 	const name = offset.formatToParts().find((part) => part.type === "timeZoneName");
-	return name?.value.replace("GMT", "UTC") ?? "local time";
+	return name?.value.replace(/GMT(\+0$)?/, "UTC") ?? "local time";
 }
 
 /** @param {number} time */

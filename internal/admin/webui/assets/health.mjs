@@ -12,7 +12,7 @@ const headlines = [
 	{ title: "Events in", ids: /^events\.(?!refused)/, sum: true },
 	{ title: "Connections", ids: /^connections\.all$/, sum: true },
 	{ title: "Consumers behind", ids: /^behind\./, sum: true, warnAt: 1 },
-	{ title: "Ingest to last consumer", ids: /^delay\./, warnAt: 1 },
+	{ title: "Delivery time", detail: "longest", ids: /^delay\./, warnAt: 1 },
 	{ title: "Busiest loop", ids: /^busy\./, warnAt: nearBound },
 	{ title: "Memory", ids: /^process\.resident$/ },
 ];
@@ -25,16 +25,16 @@ export function showHealth(viewer, hour) {
 	const uptime = hour.started ? `started ${format(hour.started, "time")}` : "";
 	/** @type {Tile[]} */
 	const tiles = [{ title: "Relay", value: viewer.not_ready ? "Not ready" : "Ready", detail: uptime, warn: viewer.not_ready !== "" }];
-	for (const { title, ids, sum, warnAt = Infinity } of headlines) {
+	for (const { title, detail, ids, sum, warnAt = Infinity } of headlines) {
 		const all = hour.series.filter((s) => ids.test(s.id)).sort((a, b) => latest(b) - latest(a));
 		if (all.length === 0) continue;
 		const value = sum ? all.reduce((total, s) => total + latest(s), 0) : latest(all[0]);
-		tiles.push({ title, value: format(value, all[0].unit), detail: sum ? "all surfaces" : all[0].label, warn: value >= warnAt });
+		tiles.push({ title, value: format(value, all[0].unit), detail: detail ?? (sum ? "all surfaces" : all[0].label), warn: value >= warnAt });
 	}
 	const [fullest] = hour.series.filter((s) => s.bound && s.unit !== "ratio").sort((a, b) => usage(b, -1) - usage(a, -1));
 	if (fullest) {
 		const share = usage(fullest, -1);
-		tiles.push({ title: "Closest to its bound", value: format(share, "ratio"), detail: fullest.label, warn: share >= nearBound });
+		tiles.push({ title: "Nearest bound", value: format(share, "ratio"), detail: fullest.label, warn: share >= nearBound });
 	}
 	renderList(find("#health"), "health", viewer.fleet ? [] : tiles, byIndex, (item, tile) => {
 		[tile.title, tile.value, tile.detail].forEach((text, i) => setText(children(item)[i], text));

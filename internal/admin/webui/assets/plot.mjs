@@ -57,8 +57,11 @@ function drawAxes(figure, view, top, unit) {
 
 /** @param {HTMLElement} figure @param {View} view @param {Series[]} all */
 export function drawPlot(figure, view, all) {
-	const only = all.find((s) => s.id === figure.dataset.only);
-	const lines = (only ? [only] : all).map((series) => ({ series, points: peaks(view, series.values) }));
+	// Leave out unused surfaces, unless that would empty the plot.
+	const active = all.filter((s) => s.bound || s.values.some(Boolean));
+	const used = active.length ? active : all;
+	const only = used.find((s) => s.id === figure.dataset.only);
+	const lines = (only ? [only] : used).map((series) => ({ series, points: peaks(view, series.values) }));
 	const peak = Math.max(0, ...lines.map((line) => Math.max(...line.points.map((p) => p.value))));
 	// A distant bound would flatten the lines, so only the legend has it.
 	const bounds = lines.map((line) => line.series.bound ?? 0).filter((bound) => bound <= 2 * peak);
@@ -74,6 +77,7 @@ export function drawPlot(figure, view, all) {
 	});
 	renderList(find(".legend", figure), "legend", all, (s) => s.id, (item, series, i) => {
 		item.dataset.series = series.id;
+		item.hidden = !used.includes(series);
 		item.title = series.label;
 		item.style.setProperty("--colour", `var(--c${i % colours})`);
 		setText(find(".label", item), series.label);

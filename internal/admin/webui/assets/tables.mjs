@@ -43,7 +43,7 @@ function showTable(section, table) {
 	const held = element.matches(".pointed, :has(:focus-visible)") || (selection?.type === "Range" && element.contains(selection.anchorNode));
 	const count = (table.total ?? 0) > rows.length ? `${rows.length} of ${format(table.total, "count")}` : String(rows.length || "None");
 	setText(find("h2", section), table.title);
-	setText(find(".count", section), held ? `${count} · order held, new rows at the end` : count);
+	setText(find(".count", section), held ? "Order held; new rows go to the end" : count);
 	setText(find(".note", section), table.note ?? "");
 	showActions(find(".buttons", section), table.actions);
 	holdColumns(element, held);

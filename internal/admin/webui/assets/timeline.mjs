@@ -40,8 +40,14 @@ function showCursor() {
 	setText(find("#cursor-time"), time === null ? "Latest moments" : `Around ${clock(time)}`);
 	find("#cursor-clear").hidden = held === null;
 	find("aside").classList.toggle("held", held !== null);
+	showMoments(time);
+}
+
+/** Lists the moments near a time, nearest first, or all of them if it is null. @param {number | null} time */
+function showMoments(time) {
 	const reach = Math.max(30_000, view.range / 30);
 	const moments = view.hour.moments.filter((m) => time === null || Math.abs(m.time - time) <= reach).reverse();
+	if (time !== null) moments.sort((a, b) => Math.abs(a.time - time) - Math.abs(b.time - time));
 	renderList(find("#moments"), "moment", moments, (m) => `${m.time} ${m.text}`, (item, moment) => {
 		setText(find("time", item), `${clock(moment.time)} · ${moment.kind}`);
 		setText(find("span", item), moment.text);
@@ -54,6 +60,7 @@ function hold(time) {
 	held = time;
 	pointed = null;
 	showTimeline();
+	find("#moments").scrollTop = 0;
 }
 
 /**
