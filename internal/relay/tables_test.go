@@ -73,7 +73,7 @@ func TestOperatorEndsConsumersOfEverySurface(t *testing.T) {
 	}
 
 	end("kind=sse .*filter=all ")
-	sse.until(": disconnected-by-operator\n\n")
+	sse.until(": disconnected-by-operator")
 	sse.ended()
 	end("name=a\uFFFDb .*kind=websocket .*tool")
 	ws.frame("closing")

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -42,12 +43,15 @@ func (st *eventStream) Disconnect() {
 // Refusals returns whose events were refused, and why. Any goroutine.
 func (s *Surface) Refusals() *serve.Tally { return &s.refusalLines.tally }
 
+// maxRescanBytes bounds the events that are parsed again to read their time.
+const maxRescanBytes = 64 << 10
+
 // RecentSession describes a buffered session for operators.
 type RecentSession struct {
 	session.Usage
 	Fleet string
-	// Agent, Type and Time are those of its last event. Time is zero if it cannot
-	// be parsed.
+	// Agent, Type and Time are those of its last event. Time is zero if that event
+	// is very large or has no valid time.
 	Agent, Type string
 	Time        time.Time
 }
@@ -63,11 +67,14 @@ func (s *Surface) RecentSessions(fleet string, n int) (list []RecentSession, tot
 		slices.SortFunc(list, func(a, b RecentSession) int { return cmp.Compare(b.Written, a.Written) })
 		list = list[:min(len(list), n)]
 	}
+	var scanner aep.Scanner
 	for i := range list {
 		r, ev := &list[i], eventOf(list[i].Last)
-		at, _ := ev.Lookup("time")
 		r.Agent, r.Type = ev.Agent(), ev.Type()
-		r.Time, _ = time.Parse(time.RFC3339, string(at.AppendString(nil)))
+		if len(ev.Text()) <= maxRescanBytes && scanner.Scan(ev.Text()) == nil {
+			at, _ := scanner.StringMember("time")
+			r.Time, _ = time.Parse(time.RFC3339, at)
+		}
 	}
 	return list, total
 }

@@ -1,0 +1,34 @@
+package relay
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/cluster"
+	"github.com/sluice-relay/sluice/internal/upstream"
+	"github.com/sluice-relay/sluice/internal/upstream/state"
+)
+
+func TestHostRowOffersWhatApplies(t *testing.T) {
+	f := func(status string, connected bool, want ...string) {
+		t.Helper()
+		row := hostRow(&upstream.HostStats{Hostname: "h", Status: status, Connected: connected})
+		var got []string
+		for _, a := range row.Actions {
+			got = append(got, a.Name+" "+a.Target)
+		}
+		if !slices.Equal(got, want) || len(row.Cells) != len(hostTable.Columns) {
+			t.Errorf("row is %+v, want the actions %q", row, want)
+		}
+	}
+	f(state.Active, true, "ban-host h")
+	f(state.Idle, false, "connect-host h", "ban-host h")
+	f(state.Banned, false, "unban-host h")
+}
+
+func TestNodeTableMarksThisNode(t *testing.T) {
+	table := nodeTable([]cluster.Node{{ID: "a", Version: "1", Reached: 7, Self: true}})
+	if got := table.Rows[0].Cells; !slices.Equal(got, []any{"a (this node)", "1", "7", int64(0)}) {
+		t.Errorf("cells are %v", got)
+	}
+}
