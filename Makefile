@@ -133,7 +133,7 @@ race: ## run all tests with the race detector (needs a C compiler)
 
 # The packages whose goroutines share memory, except the slow fault and model tests.
 CONCURRENT := ./engine/... ./internal/proto/... ./internal/adapter/... ./internal/client ./internal/client/follow \
-	$(addprefix ./internal/,admin auth limit relay upstream store/sqldb) \
+	$(addprefix ./internal/,admin auth auth/signed history lasthour limit relay upstream store/sqldb store/historystore) \
 	$(addprefix ./internal/client/,publish aepwsclient firehoseclient)
 
 .PHONY: race-short
