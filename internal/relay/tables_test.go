@@ -118,3 +118,31 @@ func TestTablesShowStoresWithoutCreatingThem(t *testing.T) {
 		t.Errorf("another fleet sees:\n%s", lines)
 	}
 }
+
+func TestTablesShowTheLagOfStalledFeeds(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, map[string]string{
+		"SLUICE_SURFACES": "aepws,firehose", "FIREHOSE_PUBLISH_TOKEN": testToken, "SLUICE_SEND_BUFFER": "16384",
+	})
+	fill := func(kind string, publish func(n int64)) {
+		t.Helper()
+		behind := regexp.MustCompile("lag=[1-9].*kind=" + kind)
+		for n, end := int64(1), time.Now().Add(patience); !behind.MatchString(f.tableLines(t, "")); n++ {
+			if time.Now().After(end) {
+				t.Fatalf("%s has no lag after %d events", kind, n)
+			}
+			publish(n)
+		}
+	}
+	reader, writer := f.aepwsSocket(t, "reader"), f.aepwsSocket(t, "writer")
+	reader.say(`{"type":"subscription.requested","id":"r","payload":{"types":"task.*"}}`)
+	reader.want("subscription.created")
+	fill("aepws", func(n int64) {
+		writer.say(fmt.Sprintf(`{"aep_version":"0.1","id":"e%d","type":"task.progress","source":"agent:a",`+
+			`"created_at":"2026-01-01T00:00:00Z","payload":{"text":%q}}`, n, strings.Repeat("x", 60000)))
+		writer.want("event.acknowledged")
+	})
+	f.postTo(t, "/firehose/synced", "", publishAuth)
+	f.follow(t, "", relaytest.WSOptions{RecvBytes: 4096})
+	fill("firehose", func(int64) { f.postTo(t, "/firehose/publish", identityFrame(t, 1), publishAuth) })
+}
