@@ -61,13 +61,15 @@ func TestLeak(t *testing.T) {
 	}
 }
 
-// settled returns the resident memory once garbage is collected.
+// settled returns the live heap. Resident memory varies by several MiB with the
+// timing of the last collections.
 func settled(t *testing.T, p *faults.Process) int64 {
 	t.Helper()
 	must(t, "collect", p.Collect())
-	now, _, err := p.Memory()
+	must(t, "collect", p.Collect()) // empties the pools
+	heap, err := p.Metric("go_memstats_heap_alloc_bytes")
 	must(t, "memory", err)
-	return now
+	return int64(heap)
 }
 
 // cycles has n connections come, subscribe and leave.
