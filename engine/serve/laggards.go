@@ -1,7 +1,5 @@
 package serve
 
-import "github.com/sluice-relay/sluice/engine/fanout"
-
 // Laggards sums up peers that are behind. The zero value is empty. Loop only.
 type Laggards struct {
 	Count  int
@@ -26,12 +24,4 @@ func (w *Worker) Laggards() Laggards {
 		l.Worst = b.Largest.Sink().(*connSink).peer
 	}
 	return l
-}
-
-// Describe returns the worst peer, if there is one.
-func (l *Laggards) Describe() (c Consumer, ok bool) {
-	if l.Worst == nil || l.Worst.gone {
-		return c, false
-	}
-	return l.Worst.c.consumer(fanout.State{QueuedBytes: l.Worst.QueuedBytes(), LagEvents: l.Events}), true
 }

@@ -2,12 +2,12 @@ package relay
 
 import (
 	"context"
+	"net/netip"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/admin"
 )
 
 // loopPatience is how long a sample waits for all loops together.
@@ -16,13 +16,24 @@ const loopPatience = 200 * time.Millisecond
 // lagReading sums up one surface's consumers that are behind.
 type lagReading struct {
 	count, events int64
-	worst         admin.Consumer
+	worst         laggard
+}
+
+// laggard is a copy of what identifies a consumer, for use off its loop.
+type laggard struct {
+	serve.Identity
+	remote      netip.AddrPort
+	client      netip.Addr // differs from remote behind a trusted proxy
+	queuedBytes int64
 }
 
 func readLag(l serve.Laggards) lagReading {
 	r := lagReading{count: int64(l.Count), events: l.Events}
-	if c, ok := l.Describe(); ok {
-		r.worst = consumerRow(&c)
+	if p := l.Worst; p != nil && !p.Gone() {
+		r.worst = laggard{remote: p.RemoteAddr(), client: p.ClientAddr(), queuedBytes: p.QueuedBytes()}
+		if h, ok := p.Member().Owner().(serve.IdentityHandler); ok {
+			r.worst.Identity = h.Identity()
+		}
 	}
 	return r
 }
@@ -51,7 +62,7 @@ func (l *loopReading) add(o *loopReading) {
 	l.frames += o.frames
 	l.shed += o.shed
 	l.delay = max(l.delay, o.delay)
-	l.aep.add(&o.aep, o.aep.worst.QueuedBytes > l.aep.worst.QueuedBytes)
+	l.aep.add(&o.aep, o.aep.worst.queuedBytes > l.aep.worst.queuedBytes)
 	l.aepws.add(&o.aepws, o.aepws.events > l.aepws.events)
 	l.firehose.add(&o.firehose, o.firehose.events > l.firehose.events)
 }

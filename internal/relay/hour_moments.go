@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/lasthour"
 )
 
@@ -88,24 +87,35 @@ func grownHolders(before, after []lasthour.Point) string {
 	return strings.Join(list, ", ")
 }
 
-func laggardName(c *admin.Consumer) string {
-	if c.Grant == "" {
-		return c.Remote
+func (l laggard) String() string {
+	text := l.remote.String()
+	if l.client != l.remote.Addr().Unmap() {
+		text = l.client.String()
 	}
-	return fmt.Sprintf("%s (grant %.60q, fleet %s)", c.Remote, c.Grant, c.Fleet)
+	if !l.client.IsValid() {
+		text = "a Unix socket"
+	}
+	text = "at " + text
+	if l.Name != "" {
+		text = fmt.Sprintf("%.60q %s", l.Name, text)
+	}
+	if l.Grant != "" {
+		text += fmt.Sprintf(" (grant %.60q, fleet %s)", l.Grant, l.Fleet)
+	}
+	return text
 }
 
 func (s *sampler) noteBacklog(l *lagReading) {
-	if _, ok := s.rose("backlog", l.worst.QueuedBytes, backlogStep); ok {
-		s.notef("backlog", "Consumer %s has the largest backlog, %s (consumers behind: %d).",
-			laggardName(&l.worst), mebibytes(l.worst.QueuedBytes), l.count)
+	if _, ok := s.rose("backlog", l.worst.queuedBytes, backlogStep); ok {
+		s.notef("backlog", "The consumer %s has the largest backlog, %s (consumers behind: %d).",
+			l.worst, mebibytes(l.worst.queuedBytes), l.count)
 	}
 }
 
 func (s *sampler) noteLag(surface string, l *lagReading) {
 	if _, ok := s.rose("lag."+surface, l.events, lagStep); ok {
 		s.notef("backlog", "The %s consumer %s is %d events behind (consumers behind: %d).",
-			surface, laggardName(&l.worst), l.events, l.count)
+			surface, l.worst, l.events, l.count)
 	}
 }
 

@@ -118,7 +118,7 @@ func (s *sampler) sampleAEP(loops *loopReading) {
 	s.put(plotMemory, "buffers", "session buffers", float64(buffered), r.surface.BufferLimit())
 	s.noteBuffers(sessions, buffered)
 	s.holder(plotMemory, "window", "live window", r.events.HeldBytes(), windowBytes)
-	s.put(plotMemory, "backlog", "largest backlog", float64(loops.aep.worst.QueuedBytes), r.workers[0].Set().Limits().HardBytes)
+	s.put(plotMemory, "backlog", "largest backlog", float64(loops.aep.worst.queuedBytes), r.workers[0].Set().Limits().HardBytes)
 }
 
 func (s *sampler) sampleLoops() {

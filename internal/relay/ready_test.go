@@ -10,10 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/config"
 )
 
-// R17: a stuck loop makes the relay unready until it turns again.
-func TestR17StuckLoopIsNotReady(t *testing.T) {
-	t.Parallel()
-	env := map[string]string{"AEP_HOST": "127.0.0.1", "AEP_PORT": "0", "SLUICE_SURFACES": "aep"}
+// startTwoLoops starts a relay for tests that reach into its loops.
+func startTwoLoops(t *testing.T) *Relay {
+	t.Helper()
+	env := map[string]string{"AEP_HOST": "127.0.0.1", "AEP_PORT": "0", "SLUICE_SURFACES": "aep", "SLUICE_LOOPS": "2"}
 	cfg, err := config.FromEnv(func(name string) (string, bool) { return env[name], env[name] != "" })
 	if err != nil {
 		t.Fatal(err)
@@ -30,6 +30,13 @@ func TestR17StuckLoopIsNotReady(t *testing.T) {
 			t.Error(err)
 		}
 	})
+	return r
+}
+
+// R17: a stuck loop makes the relay unready until it turns again.
+func TestR17StuckLoopIsNotReady(t *testing.T) {
+	t.Parallel()
+	r := startTwoLoops(t)
 	await := func(want error) {
 		t.Helper()
 		for end := time.Now().Add(time.Minute); !errors.Is(r.Ready(), want); time.Sleep(10 * time.Millisecond) {

@@ -21,8 +21,8 @@ type Hour struct {
 	// another process.
 	Started int64 `json:"started"`
 	Now     int64 `json:"now"`
-	// Times has the end of each sample, oldest first. Older samples may be
-	// further apart.
+	// Times has the end of each sample, oldest first. Older samples are further
+	// apart, and hold the highest value of their span.
 	Times   []int64  `json:"times"`
 	Series  []Series `json:"series"`
 	Moments []Moment `json:"moments"`

@@ -1,0 +1,12 @@
+package stream
+
+import (
+	"testing"
+	"unsafe"
+)
+
+func TestEntriesAndFramesKeepTheirSizeClass(t *testing.T) {
+	if entry, frame := unsafe.Sizeof(Entry{}), unsafe.Sizeof(Frame{}); entry > 96 || frame > 48 {
+		t.Errorf("an Entry takes %d bytes and a Frame %d, want at most 96 and 48", entry, frame)
+	}
+}

@@ -1,0 +1,78 @@
+package relay_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/relaytest"
+)
+
+// awaitRecorded waits until each of wanted is the ID of a series that has left
+// zero, or part of a moment.
+func (f *fixture) awaitRecorded(t *testing.T, wanted ...string) {
+	t.Helper()
+	for end := time.Now().Add(patience); len(wanted) > 0; time.Sleep(20 * time.Millisecond) {
+		h := f.relay.Hour(0)
+		if time.Now().After(end) {
+			t.Fatalf("the hour lacks %q; moments: %v", wanted, h.Moments)
+		}
+		wanted = slices.DeleteFunc(wanted, func(w string) bool {
+			return slices.ContainsFunc(h.Series, func(s adminapi.Series) bool { return s.ID == w && slices.Max(s.Values) > 0 }) ||
+				slices.ContainsFunc(h.Moments, func(m adminapi.Moment) bool { return strings.Contains(m.Text, w) })
+		})
+	}
+}
+
+func TestHourRecordsEverySurface(t *testing.T) {
+	t.Parallel()
+	for surface, use := range map[string]func(*testing.T, *fixture){
+		"aep": func(t *testing.T, f *fixture) {
+			f.stream(t, "", relaytest.StreamOptions{})
+			f.awaitLive(t)
+			f.fill(t, "s", 1, 500)
+			f.awaitRecorded(t, "deliveries.aep", "delay.longest", "memory.window", "commits.history", "commit_time.history")
+		},
+		"aepws": func(t *testing.T, f *fixture) {
+			sub := f.aepwsSocket(t, "sub")
+			sub.say(`{"type":"subscription.requested","id":"r","payload":{"types":"task.*"}}`)
+			sub.want("subscription.created")
+			f.awaitLive(t)
+			f.aepwsSocket(t, "pub").say(aepwsDomain("p", "e"))
+			f.awaitRecorded(t, "deliveries.aepws", "delay.longest", "memory.aepws", "commits.aepws", "commit_time.aepws")
+		},
+		"firehose": func(t *testing.T, f *fixture) {
+			f.follow(t, "", relaytest.WSOptions{})
+			f.awaitLive(t)
+			f.publishFrame(t, 1)
+			f.awaitRecorded(t, "deliveries.firehose", "delay.longest", "memory.firehose", "commit_time.firehose")
+		},
+		"sync": func(t *testing.T, f *fixture) {
+			if got := f.push(t, "/v1/events"); got != http.StatusOK {
+				t.Fatalf("push: %d", got)
+			}
+			f.awaitRecorded(t, "commits.sync", "commit_time.sync")
+		},
+	} {
+		t.Run(surface, func(t *testing.T) {
+			t.Parallel()
+			f := startRelay(t, firehoseEnv("SLUICE_SURFACES", "aep,aepws,sync,firehose", "SLUICE_HISTORY", "8MiB", "SLUICE_LOOPS", "1"))
+			use(t, f)
+			f.awaitRecorded(t, "events."+surface, "sent.all", "busy.0", "process.resident")
+		})
+	}
+}
+
+func TestHourNamesWhatHoldsMemory(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, nil)
+	f.stream(t, "", relaytest.StreamOptions{RecvBytes: 4096}) // never read
+	f.awaitLive(t)
+	f.fill(t, "quiet", 200, 500)
+	f.fill(t, "loud", 120, 50_000)
+	f.awaitRecorded(t, "memory.buffers", `Session "loud" of fleet default`,
+		"memory.backlog", "lag.aep", "behind.aep", "consumer at 127.0.0.1:")
+}
