@@ -71,6 +71,7 @@ func TestRise(t *testing.T) {
 		"jump":     {func(n int) int { return min(n/5, 1) * 500 }, []int{5}},
 		"creep":    {func(n int) int { return n }, []int{100}},
 		"sawtooth": {func(n int) int { return n % 2 * 500 }, []int{1, 61}},
+		"plateau":  {func(n int) int { return min(n, 7) * 100 }, []int{1, 2, 4, 8}},
 		"doubling": {func(n int) int { return min(n, 4) * 100 }, []int{1, 2, 4}},
 	} {
 		var r Rise

@@ -69,15 +69,20 @@ func (s *sampler) noteMemory(resident int64) {
 	}
 }
 
+func holderName(plotTitle, label string) string {
+	if plotTitle == plotQueues.title {
+		return label + " queue"
+	}
+	return label
+}
+
 // grownHolders lists the users of memory that grew between two samples.
 func grownHolders(before, after []lasthour.Point) string {
 	var list []string
 	for i, p := range before {
 		switch n := int64(after[i].Value - p.Value); {
-		case p.Plot == plotMemory.title && n >= backlogStep:
-			list = append(list, p.Label+" +"+mebibytes(n))
-		case p.Plot == plotQueues.title && n >= backlogStep:
-			list = append(list, p.Label+" queue +"+mebibytes(n))
+		case (p.Plot == plotMemory.title || p.Plot == plotQueues.title) && n >= backlogStep:
+			list = append(list, holderName(p.Plot, p.Label)+" +"+mebibytes(n))
 		case p.ID == plotConns.id+".all" && n >= herdStep:
 			list = append(list, fmt.Sprintf("connections +%d", n))
 		case p.Plot == plotBehind.title && n > 0:

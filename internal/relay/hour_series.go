@@ -72,7 +72,7 @@ func (s *sampler) rate(p plot, name, label string, total int64) {
 func (s *sampler) holder(p plot, name, label string, used, limit int64) {
 	s.put(p, name, label, float64(used), limit)
 	if from, ok := s.rose(p.id+"."+name, used, holderStep); ok {
-		s.r.note("memory", riseText(p.title+": "+label, from, used))
+		s.r.note("memory", riseText("Memory for the "+holderName(p.title, label), from, used))
 	}
 }
 
