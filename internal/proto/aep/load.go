@@ -33,7 +33,7 @@ func (s *Surface) TopSource(from stream.Pos) Source {
 	for i := range min(count, sourceSamples) {
 		// A large prime stride does not fall in step with sessions that take turns.
 		e, err := log.At(from + i*2654435761%count)
-		if err != nil {
+		if err != nil || e.Session == "" || !e.Sequenced { // not in a buffer
 			continue
 		}
 		_, fleet := unwrap(e.Event)
