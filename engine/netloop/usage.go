@@ -1,9 +1,6 @@
 package netloop
 
-import (
-	"sync/atomic"
-	"time"
-)
+import "time"
 
 // awakeGap is the longest pause between two events that counts as work. The
 // reactor polls and reads in these pauses, where we cannot time it.
@@ -19,19 +16,17 @@ type Usage struct {
 	SentBytes int64
 }
 
-// meter times a reactor's events. Owned by the loop, except for events.
+// meter times a reactor's events. Owned by the loop.
 type meter struct {
 	Usage
-	depth  int           // a close happens inside another event
-	mark   time.Duration // when the last event began or ended
-	events atomic.Int64
+	depth int           // a close happens inside another event
+	mark  time.Duration // when the last event began or ended
 }
 
 func (m *meter) enter() { m.enterAt(time.Since(meterOrigin)) }
 func (m *meter) leave() { m.leaveAt(time.Since(meterOrigin)) }
 
 func (m *meter) enterAt(now time.Duration) {
-	m.events.Add(1)
 	if m.depth++; m.depth == 1 && now-m.mark > awakeGap {
 		m.mark = now
 	}
@@ -53,7 +48,3 @@ func (s *Server) Usage(loopID int) Usage {
 	}
 	return u
 }
-
-// Events returns a number that grows whenever a loop begins any work. Any
-// goroutine.
-func (s *Server) Events(loopID int) int64 { return s.reactors[loopID].meter.events.Load() }
