@@ -1,6 +1,9 @@
 package netloop
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // awakeGap is the longest pause between two events that counts as work. The
 // reactor polls and reads in these pauses, where we cannot time it.
@@ -16,17 +19,19 @@ type Usage struct {
 	SentBytes int64
 }
 
-// meter times a reactor's events. Owned by the loop.
+// meter times a reactor's events. Owned by the loop, except for events.
 type meter struct {
 	Usage
-	depth int           // a close happens inside another event
-	mark  time.Duration // when the last event began or ended
+	depth  int           // a close happens inside another event
+	mark   time.Duration // when the last event began or ended
+	events atomic.Int64
 }
 
 func (m *meter) enter() { m.enterAt(time.Since(meterOrigin)) }
 func (m *meter) leave() { m.leaveAt(time.Since(meterOrigin)) }
 
 func (m *meter) enterAt(now time.Duration) {
+	m.events.Add(1)
 	if m.depth++; m.depth == 1 && now-m.mark > awakeGap {
 		m.mark = now
 	}
@@ -48,3 +53,7 @@ func (s *Server) Usage(loopID int) Usage {
 	}
 	return u
 }
+
+// Events returns a number that grows whenever a loop begins any work. Any
+// goroutine.
+func (s *Server) Events(loopID int) int64 { return s.reactors[loopID].meter.events.Load() }

@@ -50,6 +50,7 @@ func (l *lagReading) add(o *lagReading, worse bool) {
 type loopReading struct {
 	netloop.Usage
 	at                       time.Time
+	events                   int64 // see netloop.Server.Events
 	deliveries, frames, shed int64 // frames are the firehose's deliveries
 	delay                    time.Duration
 	aep, aepws, firehose     lagReading
@@ -66,8 +67,8 @@ func (l *loopReading) add(o *loopReading) {
 	l.firehose.add(&o.firehose, o.firehose.events > l.firehose.events)
 }
 
-// loopProbe reads one loop for the sampler. A stuck loop has only one request
-// waiting.
+// loopProbe reads one loop for the sampler. An idle loop is not woken, and a
+// stuck one has only one request waiting.
 type loopProbe struct {
 	r      *Relay
 	w      *serve.Worker
@@ -94,7 +95,7 @@ func (p *loopProbe) Drain(time.Time) (more bool) {
 	r, id, set := p.r, p.w.Loop().ID, p.w.Set()
 	stats := set.Stats()
 	l := loopReading{
-		Usage: r.server.Usage(id), at: time.Now(),
+		Usage: r.server.Usage(id), at: time.Now(), events: r.server.Events(id),
 		deliveries: stats.Deliveries, shed: stats.Shed, delay: set.TakeLongestDelay(),
 		aep: readLag(p.w.Laggards()),
 	}
@@ -110,13 +111,17 @@ func (p *loopProbe) Drain(time.Time) (more bool) {
 	return false
 }
 
-// ask requests a reading, unless one is still due.
+// ask requests a reading, unless the last one still holds.
 func (p *loopProbe) ask(now time.Time) {
 	p.last.delay, p.busy = 0, 0
 	if len(p.answer) > 0 {
 		p.accept(<-p.answer) // too late for the previous sample
 	}
-	if p.askedAt.IsZero() {
+	switch {
+	case !p.askedAt.IsZero():
+	case p.r.server.Events(p.w.Loop().ID) == p.last.events && p.last.aep.count == 0:
+		p.last.at = now
+	default:
 		p.askedAt = now
 		p.wanted.Store(true)
 		p.w.Loop().Ring()

@@ -17,6 +17,11 @@ func TestHourShowsAStuckLoopAndItsRecovery(t *testing.T) {
 	if _, err := r.Snapshot(t.Context()); err != nil { // the loops run
 		t.Fatal(err)
 	}
+	for _, s := range r.Hour(0).Series {
+		if s.Plot == plotBusy.title && s.Values[0] != 0 {
+			t.Errorf("%s starts at %v: the first sample waited for a loop that was not running", s.ID, s.Values[0])
+		}
+	}
 	await := func(id string, want float64, moment string) {
 		t.Helper()
 		for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
