@@ -292,3 +292,14 @@ func TestPostBeyondMaxFleetsIsLogged(t *testing.T) {
 	wantInOrder(t, r.answerToPost("red", startOf("ann", "a")), " 503 ")
 	wantInOrder(t, log.String(), "events refused", "max_fleets")
 }
+
+// Covers R52. An adapter reads this to learn whether its questions can be
+// answered, and its own token need not have the right to control.
+func TestConnectionsSayThatTheRelayRoutesCommands(t *testing.T) {
+	adapter := &auth.Grant{Fleet: "blue", May: auth.Observe | auth.Publish}
+	body, err := newRightsRig(t).surface.connectionsBody(adapter, Counts{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantInOrder(t, string(body), `"control":true`)
+}

@@ -226,7 +226,7 @@ func (s *Surface) connectionsBody(g *auth.Grant, c Counts) ([]byte, error) {
 	}
 	body := append([]byte(`{"ok":true,"relay":{`), appendCounts(nil, c)...)
 	body = append(body, `,"control":`...)
-	body = strconv.AppendBool(body, s.cfg.Auth.Enabled() && g.Can(auth.Control))
+	body = strconv.AppendBool(body, s.cfg.Auth.Enabled())
 	body = append(body, `},"connections":[`...)
 	for i, k := range list {
 		if i > 0 {
