@@ -93,14 +93,10 @@ func grownHolders(before, after []lasthour.Point) string {
 }
 
 func (l laggard) String() string {
-	text := l.remote.String()
-	if l.client != l.remote.Addr().Unmap() {
-		text = l.client.String()
+	text := "at a Unix socket"
+	if l.client.IsValid() {
+		text = "at " + clientText(l.client, l.remote)
 	}
-	if !l.client.IsValid() {
-		text = "a Unix socket"
-	}
-	text = "at " + text
 	if l.Name != "" {
 		text = fmt.Sprintf("%.60q %s", l.Name, text)
 	}

@@ -9,7 +9,6 @@ import (
 	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // maxSlowest bounds the slowest consumers reported.
@@ -85,11 +84,9 @@ func consumerRow(c *serve.Consumer) admin.Consumer {
 	if c.WebSocket {
 		row.Kind = "websocket"
 	}
-	if h, ok := c.Handler.(interface{ Grant() *auth.Grant }); ok && h.Grant() != nil {
-		g := h.Grant()
-		if row.Grant, row.Fleet = g.Name, g.Fleet; g.AllFleets {
-			row.Fleet = "*"
-		}
+	if h, ok := c.Handler.(serve.IdentityHandler); ok {
+		who := h.Identity()
+		row.Grant, row.Fleet = who.Grant, who.Fleet
 	}
 	return row
 }

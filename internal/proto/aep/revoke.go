@@ -9,12 +9,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// Grant returns the socket's current grant. Loop only.
-func (k *socket) Grant() *auth.Grant { return k.grant }
-
-// Grant returns the stream's grant.
-func (st *eventStream) Grant() *auth.Grant { return st.grant }
-
 // EndIfRevoked implements serve.RevocableHandler, also for expiry (R650). Queued
 // events are dropped; the closing frame says where to resume with another token.
 func (k *socket) EndIfRevoked() {

@@ -106,6 +106,3 @@ func (k *socket) account(p *publication) {
 		g.Count(auth.Published, 1)
 	}
 }
-
-// Grant returns the socket's grant, or nil if it has none yet. Loop only.
-func (k *socket) Grant() *auth.Grant { return k.grant }
