@@ -47,9 +47,7 @@ func TestAskAllNodes(t *testing.T) {
 
 	overtaken := b.beat(0)
 	b.Leave()
-	for deadline := time.Now().Add(time.Minute); len(a.List()) > 2 && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond)
-	}
+	until(t, "b has left", func() bool { return len(a.List()) <= 2 })
 	a.heard(overtaken, time.Now())
 	wantListed(t, a, "a starting")
 
