@@ -13,6 +13,7 @@
 // TestBrowser controls a page of another origin in headless Chromium, with the
 // relay alone and behind both proxies. It runs under "make test-clients" only.
 // So does TestBrowserNodeAndPythonInflate, which reads compressed connections.
+// TestBrowserAdminPage uses the operator's page through Playwright.
 //
 // Thread rule: a fixture belongs to its test; tests run in parallel, each with
 // a relay and a proxy of its own.

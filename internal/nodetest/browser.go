@@ -3,6 +3,8 @@ package nodetest
 import (
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -33,6 +35,27 @@ func Chromium(t testing.TB) string {
 // self-signed certificates of test servers.
 func OpenPage(t testing.TB, url string) {
 	t.Helper()
+	launch(t, url)
+}
+
+// OpenBrowser is like OpenPage for a browser that a script controls. It returns
+// the URL of the DevTools endpoint.
+func OpenBrowser(t testing.TB) string {
+	t.Helper()
+	dir := launch(t, "--remote-debugging-port=0", "about:blank")
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		text, _ := os.ReadFile(filepath.Join(dir, "DevToolsActivePort")) // missing until it listens
+		if port, _, complete := strings.Cut(string(text), "\n"); complete {
+			return "http://127.0.0.1:" + port
+		}
+	}
+	t.Fatalf("Chromium did not start within %v", waitTimeout)
+	return ""
+}
+
+// launch starts Chromium and returns its profile directory.
+func launch(t testing.TB, extra ...string) string {
+	t.Helper()
 	path := Chromium(t)
 	dir, err := os.MkdirTemp("", "sluice-browser")
 	if err != nil {
@@ -47,7 +70,7 @@ func OpenPage(t testing.TB, url string) {
 	if os.Geteuid() == 0 { // Chromium does not start as root with its sandbox
 		args = append(args, "--no-sandbox")
 	}
-	cmd := exec.Command(path, append(args, url)...)
+	cmd := exec.Command(path, append(args, extra...)...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+dir) // a killed browser leaves files there
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	if err := cmd.Start(); err != nil {
@@ -61,4 +84,5 @@ func OpenPage(t testing.TB, url string) {
 			time.Sleep(20 * time.Millisecond)
 		}
 	})
+	return dir
 }

@@ -1,0 +1,193 @@
+// Uses the operator's page as an operator does (admin_page_test.go). Runs one
+// scenario, prints its log as JSON strings, and ends with "passed".
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { admin, context, foreign, log, metric, page, problems, publish, scenario, subscribe, until } from "./admin-fixture.mjs";
+
+const consumers = page.locator("[data-table=consumers] tbody tr");
+
+/** @param {string} state */
+const awaitState = (state) => page.locator(`body[data-state=${state}]`).waitFor();
+
+const nextPoll = () => page.waitForResponse(`${admin}/api/tables`);
+
+async function open() {
+	await page.goto(admin);
+	await awaitState("live");
+}
+
+/** @param {import("ws").WebSocket} socket */
+async function assertConnected(socket) {
+	socket.ping();
+	await Promise.race([once(socket, "pong"), once(socket, "close")]);
+	assert.equal(socket.readyState, socket.OPEN);
+}
+
+async function plotsMove() {
+	await subscribe("wall");
+	await open();
+	for (const series of ["events.aep", "deliveries.aep", "sent.all"]) {
+		const shapes = new Set();
+		await until(async () => {
+			await publish();
+			const value = await page.locator(`li[data-series="${series}"] .value`).innerText();
+			if (parseFloat(value) > 0) shapes.add(await page.locator(`path[data-series="${series}"]`).getAttribute("d"));
+			return shapes.size > 1;
+		});
+	}
+}
+
+async function stalledConsumerIsEnded() {
+	// The table has fewer rows than there are consumers on either side of it.
+	const crowd = () => Promise.all(Array.from({ length: 50 }, () => subscribe("healthy", { session: "quiet" })));
+	const healthy = await crowd();
+	const stalled = await subscribe("sleepy");
+	healthy.push(...(await crowd()));
+	await open();
+	const row = consumers.filter({ hasText: "sleepy" });
+	assert.equal(await row.count(), 0);
+
+	stalled.pause();
+	await until(async () => {
+		await publish({ capture: "full", data: { text: "x".repeat(50_000) } });
+		return (await metric("sluice_consumer_lag_events_sum")) > 0;
+	});
+	const began = Date.now();
+	const shown = consumers.first().filter({ hasText: "sleepy" }).waitFor().then(() => Date.now() - began);
+	// The answer to the first poll may predate the stall.
+	await nextPoll();
+	assert.match(await (await nextPoll()).text(), /sleepy/);
+	log(`the stalled consumer was the first row after ${await shown} ms`);
+
+	let actions = 0;
+	page.on("request", (request) => (actions += Number(request.method() === "POST")));
+	const button = row.locator("[data-action=disconnect]");
+	await button.click();
+	await page.click("#confirm-cancel");
+	await nextPoll();
+	assert.equal(actions, 0, "the page acted without confirmation");
+
+	await button.click();
+	await page.click("#confirm-ok");
+	await page.locator("#result", { hasText: /disconnected/i }).waitFor();
+	await page.click("#status"); // a table keeps its rows while it has the pointer or the focus
+	await row.waitFor({ state: "detached" });
+	await page.locator("#moments li", { hasText: /disconnect/i }).first().waitFor();
+	stalled.resume();
+	await until(() => stalled.readyState === stalled.CLOSED);
+	await Promise.all(healthy.map(assertConnected));
+	assert.equal(actions, 1);
+}
+
+async function namesStayTextAndFit() {
+	const markup = "<img id=x src=x onerror=ran=1><script>ran=1</script>";
+	await subscribe(markup);
+	await subscribe("W".repeat(120));
+	await publish({ agent: markup, session: "W".repeat(120) });
+	await open();
+	await page.locator("[data-table=sessions] tbody tr", { hasText: markup }).waitFor();
+	await consumers.filter({ hasText: markup }).locator("[data-action=disconnect]").click();
+	await page.click("#confirm-ok");
+	await page.locator("#moments li", { hasText: /disconnect/i }).first().waitFor();
+	assert.equal(await page.locator("img#x").count(), 0);
+	assert.equal(await page.evaluate(() => "ran" in window), false);
+
+	await consumers.filter({ hasText: "WWW" }).locator("[data-action=disconnect]").click();
+	for (const width of [1400, 400]) {
+		await page.setViewportSize({ width, height: 900 });
+		await nextPoll();
+		for (const selector of ["html", "#confirm"]) {
+			const overflow = await page.locator(selector).evaluate((e) => e.scrollWidth - e.clientWidth);
+			assert.equal(overflow, 0, `${selector} overflows by ${overflow} px at ${width} px`);
+		}
+	}
+}
+
+/**
+ * Runs in a page: asks for data and for a disconnect, and returns the requests
+ * whose success the page could see.
+ * @param {{base: string, target: string}} _
+ */
+async function readAndAct({ base, target }) {
+	const post = { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify({ target }) };
+	/** @type {[string, RequestInit?][]} */
+	const requests = [
+		["series"],
+		["tables"],
+		[`actions/disconnect?target=${encodeURIComponent(target)}`, { mode: "no-cors" }],
+		["actions/disconnect", { ...post, mode: "no-cors" }],
+		["actions/disconnect", post],
+	];
+	const succeeded = [];
+	for (const [path, init] of requests) {
+		const response = await fetch(`${base}/api/${path}`, init).catch(() => null);
+		if (response?.ok) succeeded.push(path);
+	}
+	return succeeded;
+}
+
+// The relay has no credentials here, so only its Origin and Host checks protect it.
+async function foreignPageIsRefused() {
+	const socket = await subscribe("wall");
+	/** @type {{tables: {id: string, rows: {actions: {target: string}[]}[]}[]}} */
+	const { tables } = await (await fetch(`${admin}/api/tables`)).json();
+	const target = tables.find((table) => table.id === "consumers")?.rows[0].actions[0].target;
+	assert(target);
+
+	const tab = await context.newPage();
+	const rename = (/** @type {string} */ url) => url.replace("127.0.0.1", "other.example");
+	for (const site of [foreign, rename(foreign)]) {
+		await tab.goto(site);
+		assert.deepEqual(await tab.evaluate(readAndAct, { base: admin, target }), [], site);
+		await tab.setContent(`<iframe src="${admin}"></iframe>`);
+		assert.equal(await tab.frameLocator("iframe").locator("#token-form").count(), 0, `${site} framed the page`);
+	}
+	// After DNS rebinding, the site's own name leads to the admin listener.
+	// The error page stands in for the site's own, which has no policy against fetch.
+	const session = await context.newCDPSession(tab);
+	await session.send("Page.enable");
+	await session.send("Page.setBypassCSP", { enabled: true });
+	await tab.goto(`${rename(admin)}/missing`);
+	const answer = tab.waitForResponse("**/api/tables");
+	assert.deepEqual(await tab.evaluate(readAndAct, { base: "", target }), []);
+	assert.equal((await answer).status(), 403);
+	await assertConnected(socket);
+
+	await open();
+	assert.deepEqual(await page.evaluate(readAndAct, { base: admin, target }), ["series", "tables", "actions/disconnect"]);
+	await until(() => socket.readyState === socket.CLOSED);
+}
+
+async function tokenForm() {
+	const plots = page.locator("figure[data-plot]:visible");
+	const enter = async (/** @type {string} */ token) => {
+		await awaitState("locked");
+		assert.equal(await page.locator("figure[data-plot]:visible, [data-table]:visible").count(), 0);
+		await page.fill("#token", token);
+		await page.press("#token", "Enter");
+	};
+	await page.goto(admin);
+	await enter("secret-wrong");
+	await page.locator("#token-error", { hasText: /token/ }).waitFor();
+	await enter("secret-wall");
+	await page.locator("#token-error", { hasText: /does not have the right "operate"/ }).waitFor();
+	await enter("secret-ops");
+	await awaitState("live");
+	await page.reload();
+	await plots.first().waitFor();
+	assert.deepEqual(await context.storageState(), { cookies: [], origins: [] }, "the token outlives the tab");
+
+	await page.click("#sign-out");
+	await awaitState("locked");
+	assert.equal(await page.evaluate(() => sessionStorage.getItem("sluice-token")), null);
+	await enter("secret-blue");
+	await page.locator("[data-table=consumers]").waitFor();
+	assert.equal(await plots.count(), 0, "the operator of one fleet sees the whole relay");
+}
+
+/** @type {Record<string, () => Promise<void>>} */
+const scenarios = { plotsMove, stalledConsumerIsEnded, namesStayTextAndFit, foreignPageIsRefused, tokenForm };
+await scenarios[scenario]();
+assert.deepEqual(problems, []);
+await context.close();
+log("passed");
