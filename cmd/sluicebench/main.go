@@ -49,7 +49,7 @@ func (a *app) command() *cli.Command {
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(),
 			a.compressCommand(),
-			a.tokensCommand(), a.historyCommand(),
+			a.tokensCommand(), a.historyCommand(), a.adminCommand(),
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {

@@ -1,0 +1,17 @@
+package scenario
+
+import (
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/testrelay"
+)
+
+func TestAdminCostReportsEachState(t *testing.T) {
+	var out strings.Builder
+	err := QuickAdminCost.Run(t.Context(), testOptions(t, testrelay.Environ()), &out, io.Discard)
+	if err != nil || strings.Count(out.String(), "% of a core") != 4 {
+		t.Errorf("%v\n%s", err, &out)
+	}
+}
