@@ -72,6 +72,8 @@ type Output struct {
 
 	streams bool   // tr is a *streamSink
 	coding  uint16 // 1 + the index in Set.codings; 0 for none
+
+	confirmed uint32 // see Confirm; modulo 4 GiB, so that it fits the padding
 }
 
 // owed is what the kernel has not taken yet: at least one byte.
@@ -106,6 +108,12 @@ func (o *Output) OwedBytes() int64 {
 
 // TakenBytes returns how many bytes the kernel has taken so far.
 func (o *Output) TakenBytes() int64 { return o.taken }
+
+// Confirm records how many of TakenBytes the peer has acknowledged.
+func (o *Output) Confirm(bytes int64) { o.confirmed = uint32(bytes) }
+
+// UnconfirmedBytes returns the most that the kernel can still hold, modulo 4 GiB.
+func (o *Output) UnconfirmedBytes() uint32 { return uint32(o.taken) - o.confirmed }
 
 // Dead reports whether the transport has failed or was closed.
 func (o *Output) Dead() bool { return o.dead }

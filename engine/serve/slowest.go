@@ -38,7 +38,6 @@ type Listed struct {
 type listings struct {
 	peers  map[*Peer]*listing
 	lastID uint64
-	round  int
 }
 
 type listing struct {
@@ -58,25 +57,23 @@ func CompareBacklog(a, b *Consumer) int {
 // is "". top and probes are positive.
 //
 // A backlog that still fits the kernel's buffer takes a system call to find. Each
-// call checks about probes peers in turn, and those found before. Loop only.
+// call checks those found before and up to probes others; see probePlan. Loop only.
 func (w *Worker) Slowest(top, probes int, fleet string) []Listed {
 	type ranked struct {
 		Consumer
 		peer *Peer
 	}
 	list := make([]*ranked, 0, top+1)
-	w.listed.round++
-	stride, turn := int(w.Conns())/probes+1, w.listed.round
+	plan := w.planProbes(probes, fleet)
 	next := new(ranked)
 	for c := w.first; c != nil; c = c.next {
 		p := c.peer
-		if p == nil || fleet != "" && p.identity().Fleet != fleet {
+		if p == nil || !p.inFleet(fleet) {
 			continue
 		}
-		turn++
 		next.peer, next.State, next.UnackedBytes = p, p.state(), 0
 		if next.QueuedBytes == 0 {
-			next.UnackedBytes = p.probe(turn%stride == 0)
+			next.UnackedBytes = p.probe(&plan)
 		}
 		at := len(list)
 		for at > 0 && CompareBacklog(&next.Consumer, &list[at-1].Consumer) < 0 {
@@ -115,19 +112,8 @@ func (p *Peer) subscribed() (yes bool) {
 	return yes
 }
 
-// probe returns what the kernel holds for the peer, if that is due or the kernel
-// held something at the last look.
-func (p *Peer) probe(due bool) int64 {
-	l := p.c.w.listed.peers[p]
-	if !due && (l == nil || !l.inKernel) {
-		return 0
-	}
-	n := p.c.tr.UnackedBytes()
-	if l != nil {
-		l.inKernel = n > 0
-	}
-	return int64(n)
-}
+// inFleet reports whether the peer belongs to fleet. All belong to "".
+func (p *Peer) inFleet(fleet string) bool { return fleet == "" || p.identity().Fleet == fleet }
 
 // list describes the peer and gives it an ID if it has none. It tracks progress
 // from call to call, because checkStall looks only every RetryInterval.
@@ -160,7 +146,7 @@ func (p *Peer) list(s fanout.State) Listed {
 // only.
 func (w *Worker) Disconnect(id uint64, fleet string) (ended Listed, ok bool) {
 	for p, l := range w.listed.peers {
-		if l.id != id || fleet != "" && p.identity().Fleet != fleet {
+		if l.id != id || !p.inFleet(fleet) {
 			continue
 		}
 		ended = p.list(p.state())

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -64,6 +65,32 @@ func TestSlowestFindsAndKeepsABacklogInTheKernel(t *testing.T) {
 	stuck.unacked--
 	if got := r.worker.Slowest(1, 3, "")[0]; got.Stalled != 0 {
 		t.Errorf("stalled for %v despite progress", got.Stalled)
+	}
+}
+
+func TestSlowestProbesThePeersWithTheMostUnconfirmedOutput(t *testing.T) {
+	r := newRig(t, feedServer{})
+	var socks []*sock
+	for range 50 {
+		socks = append(socks, r.feed("a", 0))
+	}
+	for i, stuck := range socks[20:25] {
+		stuck.conn().peer.Send(make([]byte, 1000-i)) // less than the previous one, which has caught up
+		stuck.unacked = 700 + i
+		if got := r.worker.Slowest(1, 1, "")[0]; got.UnackedBytes != int64(stuck.unacked) {
+			t.Fatalf("stall %d is not found at the first look: %+v", i, got)
+		}
+		stuck.unacked = 0
+	}
+}
+
+func TestProbePlanKeepsItsBudget(t *testing.T) {
+	for probes, want := range map[int][]uint32{1: {9}, 3: {5, 9, 5}, 5: {5, 1, 9, 5, 5}, 6: {5, 1, 9, 5, 5}} {
+		sizes := []uint32{5, 0, 1, 9, 5, 5}
+		plan := newProbePlan(slices.Clone(sizes), probes)
+		if got := slices.DeleteFunc(sizes, func(n uint32) bool { return !plan.take(n) }); !slices.Equal(got, want) {
+			t.Errorf("%d probes go to %v, want %v", probes, got, want)
+		}
 	}
 }
 
