@@ -14,18 +14,28 @@ import (
 )
 
 // AdminCost measures what the operator's page costs a relay with many consumers.
-// They are idle, because fan-out varies by more than the page costs.
+// No events flow while it measures, because fan-out varies by more than the page
+// costs.
 type AdminCost struct {
 	Rounds, Consumers int
-	// A measurement lasts Polls intervals. Two of them must end before the first
+	// A measurement lasts Polls intervals. Three of them must end before the first
 	// heartbeats, 25 s after the consumers connect.
 	Polls    int
 	Interval time.Duration
 }
 
+// viewing is how the page is used during a measurement.
+type viewing int
+
+const (
+	notViewed  viewing = iota
+	viewedIdle         // the consumers receive nothing
+	viewedBusy         // each receives an event before each poll
+)
+
 // The full measurement, and a smoke test with meaningless figures.
 var (
-	StandardAdminCost = AdminCost{Rounds: 3, Consumers: 19_000, Polls: 6, Interval: time.Second}
+	StandardAdminCost = AdminCost{Rounds: 3, Consumers: 19_000, Polls: 4, Interval: time.Second}
 	QuickAdminCost    = AdminCost{Rounds: 1, Consumers: 20, Polls: 2, Interval: 10 * time.Millisecond}
 )
 
@@ -38,18 +48,18 @@ func (c AdminCost) WithRounds(n int) AdminCost {
 // Run writes a Markdown report to out and logs each round to progress.
 func (c AdminCost) Run(ctx context.Context, o Options, out, progress io.Writer) error {
 	sheet := harness.Sheet{Progress: progress}
-	var off, unwatched, watched, added []float64
+	var off, unwatched, watched, added, busy []float64
 	for round := range c.Rounds {
-		without, err := c.measure(ctx, &o, append([]string{"SLUICE_ADMIN=off"}, o.Env...), false)
+		without, err := c.measure(ctx, &o, append([]string{"SLUICE_ADMIN=off"}, o.Env...), notViewed)
 		if err != nil {
 			return err
 		}
-		with, err := c.measure(ctx, &o, o.Env, false, true)
+		with, err := c.measure(ctx, &o, o.Env, notViewed, viewedIdle, viewedBusy)
 		if err != nil {
 			return err
 		}
 		off, unwatched, watched = append(off, without[0]), append(unwatched, with[0]), append(watched, with[1])
-		added = append(added, with[1]-without[0])
+		added, busy = append(added, with[1]-without[0]), append(busy, with[2]-without[0])
 		sheet.Logf("round %d: off %.3f %%, unwatched %.3f %%, watched %.3f %%", round+1, without[0], with[0], with[1])
 	}
 	const measure = "relay's CPU, % of a core"
@@ -57,15 +67,16 @@ func (c AdminCost) Run(ctx context.Context, o Options, out, progress io.Writer) 
 	sheet.Add("unwatched", measure, "%s", harness.Spread(unwatched))
 	sheet.Add("watched", measure, "%s", harness.Spread(watched))
 	sheet.Add("watched minus off (goal: under 1)", measure, "%s", harness.Spread(added))
+	sheet.Add("the same, if every consumer gets an event before each poll", measure, "%s", harness.Spread(busy))
 	return sheet.WriteReport(out, "Cost of the operator's page", fmt.Sprintf(
-		"%d idle WebSocket consumers, each of its own session, which holds one event.\n"+
+		"%d WebSocket consumers, each of its own session. Delivering their events is not counted.\n"+
 			"A viewer sends the page's requests %d times, %v apart. Medians and ranges of %d rounds.",
 		c.Consumers, c.Polls, c.Interval, c.Rounds))
 }
 
 // measure starts a relay and returns its CPU use, in percent of a core, for each
-// element of watched.
-func (c AdminCost) measure(ctx context.Context, o *Options, env []string, watched ...bool) (percent []float64, err error) {
+// element of views.
+func (c AdminCost) measure(ctx context.Context, o *Options, env []string, views ...viewing) (percent []float64, err error) {
 	relay, err := start(ctx, o, sluiceTarget{}, env)
 	if err != nil {
 		return nil, err
@@ -76,33 +87,44 @@ func (c AdminCost) measure(ctx context.Context, o *Options, env []string, watche
 		return nil, err
 	}
 	defer consumers.Close()
-	if err := c.populate(ctx, consumers); err != nil {
+	r := runner{t: sluiceTarget{}, client: consumers}
+	r.step.s = Scenario{Consumers: c.Consumers, Filters: c.Consumers}
+	if _, err := consumers.Connect(ctx, r.classes()); err != nil {
 		return nil, err
 	}
-	for _, watch := range watched {
-		began := time.Now()
-		cpu, err := harness.CPUDuring(relay.pid(), func() error { return c.wait(ctx, relay.admin, watch) })
-		if err != nil {
-			return nil, err
+	if err := c.deliver(ctx, &r); err != nil {
+		return nil, err
+	}
+	if err := harness.Sleep(ctx, 3*c.Interval); err != nil { // it returns memory up to 2 s after a herd
+		return nil, err
+	}
+	for _, view := range views {
+		var total time.Duration
+		for range c.Polls {
+			if view == viewedBusy {
+				if err := c.deliver(ctx, &r); err != nil {
+					return nil, err
+				}
+			}
+			cpu, err := harness.CPUDuring(relay.pid(), func() error { return c.wait(ctx, relay.admin, view) })
+			if err != nil {
+				return nil, err
+			}
+			total += cpu
 		}
-		percent = append(percent, 100*cpu.Seconds()/time.Since(began).Seconds())
+		percent = append(percent, 100*total.Seconds()/c.Interval.Seconds()/float64(c.Polls))
 	}
 	return percent, nil
 }
 
-// populate connects the consumers, creates their sessions and lets the relay settle.
-func (c AdminCost) populate(ctx context.Context, consumers *load.Client) error {
-	r := runner{t: sluiceTarget{}}
-	r.step.s = Scenario{Consumers: c.Consumers, Filters: c.Consumers}
-	if _, err := consumers.Connect(ctx, r.classes()); err != nil {
-		return err
-	}
+// deliver sends one event to each consumer.
+func (c AdminCost) deliver(ctx context.Context, r *runner) error {
 	events, err := newTemplate(usual, c.Consumers)
 	if err != nil {
 		return err
 	}
-	outcome, err := consumers.Run(ctx, load.Load{
-		Publisher: r.t.publisher(events, true), Events: c.Consumers, Window: burst, Batch: burst,
+	outcome, err := r.client.Run(ctx, load.Load{
+		Publisher: r.t.publisher(events, true), First: r.events, Events: c.Consumers, Window: burst, Batch: burst,
 		Owners: r.step.s.owners(), Timeout: loadTimeout,
 	})
 	if err != nil {
@@ -111,28 +133,22 @@ func (c AdminCost) populate(ctx context.Context, consumers *load.Client) error {
 	if int(outcome.Deliveries) != c.Consumers {
 		return fmt.Errorf("%w: %d of %d consumers received their event", ErrFailed, outcome.Deliveries, c.Consumers)
 	}
-	return harness.Sleep(ctx, 3*c.Interval) // it returns memory up to 2 s after a herd
+	r.events += c.Consumers
+	return harness.Sleep(ctx, c.Interval/2) // for a garbage collection that the events began
 }
 
-// wait lets one measurement pass. With watch, it polls as the page does.
-func (c AdminCost) wait(ctx context.Context, admin string, watch bool) error {
-	if !watch {
-		return harness.Sleep(ctx, time.Duration(c.Polls)*c.Interval)
-	}
-	var since int64
-	for range c.Polls {
-		series := fmt.Sprint(adminapi.PathSeries, "?since=", since)
-		since = time.Now().UnixMilli()
+// wait lets one interval pass, in which a viewer polls as the page does.
+func (c AdminCost) wait(ctx context.Context, admin string, view viewing) error {
+	began := time.Now()
+	if view != notViewed {
+		series := fmt.Sprint(adminapi.PathSeries, "?since=", began.Add(-c.Interval).UnixMilli())
 		for _, path := range []string{adminapi.PathViewer, series, adminapi.PathTables} {
 			if err := discardResponse(ctx, "http://"+admin+path); err != nil {
 				return err
 			}
 		}
-		if err := harness.Sleep(ctx, c.Interval); err != nil {
-			return err
-		}
 	}
-	return nil
+	return harness.Sleep(ctx, c.Interval-time.Since(began))
 }
 
 func discardResponse(ctx context.Context, url string) error {

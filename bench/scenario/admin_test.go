@@ -11,7 +11,7 @@ import (
 func TestAdminCostReportsEachState(t *testing.T) {
 	var out strings.Builder
 	err := QuickAdminCost.Run(t.Context(), testOptions(t, testrelay.Environ()), &out, io.Discard)
-	if err != nil || strings.Count(out.String(), "% of a core") != 4 {
+	if err != nil || strings.Count(out.String(), "% of a core") != 5 {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

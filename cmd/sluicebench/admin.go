@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/bench/scenario"
 )
 
-const adminHelp = `Measures the CPU use of a relay with 19,000 idle consumers: with the admin
+const adminHelp = `Measures the CPU use of a relay with 19,000 consumers: with the admin
 listener off, with nobody watching the operator's page, and with one viewer. The
 report is written to admin.md in the --out directory.`
 
