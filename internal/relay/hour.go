@@ -43,8 +43,12 @@ type sampler struct {
 	memoryFrom  []lasthour.Point
 }
 
-// newSampler takes the first sample. Call it before the loops run.
-func (r *Relay) newSampler() *sampler {
+// startSampler takes the first sample, and goes on in the background. Call it
+// before the loops run.
+func (r *Relay) startSampler() {
+	if r.cfg.Admin == "" {
+		return // only the admin listener reads the hour
+	}
 	s := &sampler{r: r, totals: map[string]int64{}, rises: map[string]*lasthour.Rise{}}
 	s.statm, _ = os.Open("/proc/self/statm") // processMemory has a fallback
 	for _, w := range r.workers {
@@ -52,7 +56,7 @@ func (r *Relay) newSampler() *sampler {
 	}
 	r.note("start", "The relay started, version "+r.version+".")
 	s.sample()
-	return s
+	go s.run()
 }
 
 // run samples until the relay has stopped.

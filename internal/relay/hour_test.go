@@ -2,7 +2,9 @@ package relay_test
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -59,7 +61,8 @@ func TestHourRecordsEverySurface(t *testing.T) {
 	} {
 		t.Run(surface, func(t *testing.T) {
 			t.Parallel()
-			f := startRelay(t, firehoseEnv("SLUICE_SURFACES", "aep,aepws,sync,firehose", "SLUICE_HISTORY", "8MiB", "SLUICE_LOOPS", "1"))
+			f := startRelay(t, firehoseEnv("SLUICE_SURFACES", "aep,aepws,sync,firehose", "SLUICE_HISTORY", "8MiB",
+				"SLUICE_LOOPS", "1", "SLUICE_ADMIN", "127.0.0.1:0"))
 			use(t, f)
 			f.awaitRecorded(t, "events."+surface, "sent.all", "busy.0", "process.resident")
 		})
@@ -68,11 +71,46 @@ func TestHourRecordsEverySurface(t *testing.T) {
 
 func TestHourNamesWhatHoldsMemory(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
 	f.stream(t, "", relaytest.StreamOptions{RecvBytes: 4096}) // never read
 	f.awaitLive(t)
 	f.fill(t, "quiet", 200, 500)
 	f.fill(t, "loud", 120, 50_000)
 	f.awaitRecorded(t, "memory.buffers", `Session "loud" of fleet default`,
 		"memory.backlog", "lag.aep", "behind.aep", "consumer at 127.0.0.1:")
+}
+
+func TestHourNamesAConsumerWithItsGrant(t *testing.T) {
+	t.Parallel()
+	f := startTokenRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0", "SLUICE_SEND_BUFFER": "16384"})
+	ws := f.socket(t, `{"type":"hello","versions":["0.1"],"role":"both","identity":{"agent":"wall\u001b[2J"}}`)
+	ws.subscribe(`{"type":"subscribe","id":"q"}`) // never read again
+	f.awaitLive(t)
+	backlog := regexp.MustCompile(`unsent=\d{7}`)
+	for n := 0; !backlog.MatchString(f.tableLines(t, "")); n++ {
+		if n == 200 {
+			t.Fatal("the consumer has no backlog")
+		}
+		f.fill(t, "s"+strconv.Itoa(n), 5, 50_000)
+	}
+	f.awaitRecorded(t, `The consumer "wall\x1b[2J" at 127.0.0.1:`, `(grant "(plain)", fleet *)`)
+}
+
+func TestHourBlamesBufferGrowthOnASession(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
+	for seq := range uint64(100) {
+		unbuffered := relaytest.Padded("", 0, "notice", 60_000)
+		unbuffered.Type, unbuffered.NoSeq = "agent.heartbeat", true
+		f.post(t, relaytest.Padded("a\nb", seq, "notice", 50_000).JSON(), unbuffered.JSON())
+	}
+	f.awaitRecorded(t, `Session "a\nb" of fleet default wrote the most, about 100.0%`)
+}
+
+func TestHourIsNotSampledWithoutAnAdminListener(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "off"})
+	if h := f.relay.Hour(0); len(h.Times) > 0 { // Start would take the first sample
+		t.Errorf("%d series are sampled", len(h.Series))
+	}
 }

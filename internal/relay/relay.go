@@ -272,12 +272,11 @@ func (r *Relay) accept(l *loop.Loop, t loop.Transport) loop.Handler {
 // Start begins serving in the background.
 func (r *Relay) Start() error {
 	err := r.startFirehose() // first: connections may be waiting already
-	sampler := r.newSampler()
+	r.startSampler()
 	go func() {
 		r.serveErr = r.server.Serve()
 		close(r.served)
 	}()
-	go sampler.run()
 	go r.reclaim()
 	if r.cfg.AccessFile != "" {
 		go r.watchAccess()
