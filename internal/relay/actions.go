@@ -71,6 +71,7 @@ func (r *Relay) compactSync(ctx context.Context) (string, error) {
 		} else {
 			r.log.Info("sync store compacted", "events", result.DeletedEvents, "bytes", result.ReclaimedBytes)
 		}
+		r.tables.owners.expire()
 		freed = result
 		done <- err
 	})
@@ -90,7 +91,12 @@ func (r *Relay) actOnHost(host string, do func(*upstream.Manager, string) error,
 	if r.firehose == nil || r.firehose.upstream == nil {
 		return "", admin.RefusedError("This relay follows no firehose hosts (FIREHOSE_UPSTREAMS).")
 	}
+	if _, _, err := upstream.ParseUpstream(host); err != nil {
+		// The outcome is logged, and err would quote a pasted URL with its password.
+		return "", admin.RefusedError("That is not a valid host. Enter NAME, wss://NAME or ws://localhost:PORT, without a user or a path.")
+	}
 	err := requestError(do(r.firehose.upstream, host))
+	r.tables.hosts.expire()
 	switch refused, ok := errors.AsType[*firehose.RequestError](err); {
 	case errors.Is(err, firehose.ErrPhase):
 		return "", errors.New("the firehose is not running")

@@ -44,7 +44,12 @@ func TestActionsOnHosts(t *testing.T) {
 	operator.wantAction(t, adminapi.ConnectHost, name, 409, "banned")
 	operator.wantAction(t, adminapi.UnbanHost, name, 200, name)
 	operator.wantAction(t, adminapi.ConnectHost, name, 200, "Connecting to "+name)
-	operator.wantAction(t, adminapi.ConnectHost, host.URL, 409, "not ws or wss")
+	for _, invalid := range []string{host.URL, "ws://user:SECRET@" + name, "ws://" + name + "/?key=SECRET"} {
+		operator.wantAction(t, adminapi.ConnectHost, invalid, 409, "not a valid host")
+	}
+	if log := r.log.String(); strings.Contains(log, "SECRET") {
+		t.Errorf("a secret is in:\n%s", log)
+	}
 	operator.wantAction(t, adminapi.Compact, "", 409, "SLUICE_SURFACES")
 	r.awaitLog(t, "action=ban-host grant=(plain)")
 }

@@ -66,6 +66,13 @@ func (c *cachedRows) fill(ctx context.Context, t adminapi.Table, read readRows) 
 	return t
 }
 
+// expire makes the next fill read again, unless a read is in progress.
+func (c *cachedRows) expire() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.expires = time.Time{}
+}
+
 // refresh starts a read if one is due. Otherwise it returns nil.
 func (c *cachedRows) refresh(read readRows) <-chan struct{} {
 	c.mu.Lock()

@@ -28,5 +28,10 @@ func TestSlowTableIsReadRarelyAndDelaysLittle(t *testing.T) {
 		if table.Total != 3 || table.Note == "" {
 			t.Errorf("%d reads in five minutes, note %q; want 3 and the age", table.Total, table.Note)
 		}
+		cache.expire()
+		table = cache.fill(t.Context(), adminapi.Table{}, func() ([]adminapi.Row, int, error) { return nil, 0, nil })
+		if table.Total != 0 {
+			t.Error("an expired table was reused")
+		}
 	})
 }
