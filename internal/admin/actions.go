@@ -9,6 +9,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"strings"
 
 	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 )
@@ -33,7 +34,9 @@ func (e RefusedError) Error() string { return string(e) }
 // serveAction runs an action and logs its outcome (R683).
 func (s *Server) serveAction(source ActionSource, action string) operatorHandler {
 	return func(w http.ResponseWriter, r *http.Request, who Operator) {
+		log := s.cfg.Log.With("action", action, "grant", who.Name(), "fleet", cmp.Or(who.Fleet, "(all)"), "client", r.RemoteAddr)
 		if who.Fleet != "" && action != adminapi.Disconnect {
+			log.Info("operator action", "ok", false, "outcome", strings.TrimSpace(textOneFleet))
 			writeText(w, http.StatusForbidden, textOneFleet)
 			return
 		}
@@ -45,19 +48,18 @@ func (s *Server) serveAction(source ActionSource, action string) operatorHandler
 		ctx, cancel := context.WithTimeout(s.base, s.timing.write/2)
 		defer cancel()
 		outcome, err := source.Act(ctx, who, action, target)
-		s.tables.forget(who.Fleet)
 		if err != nil {
 			outcome = err.Error()
 		}
 		outcome = clean(outcome, maxActionBytes)
-		s.cfg.Log.Info("operator action", "action", action, "grant", who.Name(), "fleet", cmp.Or(who.Fleet, "(all)"),
-			"client", r.RemoteAddr, "ok", err == nil, "outcome", outcome)
+		log.Info("operator action", "ok", err == nil, "outcome", outcome)
 		switch _, refused := errors.AsType[RefusedError](err); {
 		case refused:
 			writeText(w, http.StatusConflict, outcome+"\n")
 		case err != nil:
 			writeUnavailable(w, err)
 		default:
+			s.tables.forget(who.Fleet)
 			writeJSON(w, adminapi.Result{Message: outcome})
 		}
 	}

@@ -146,6 +146,9 @@ func TestAPIConfinesAnOperatorToItsFleet(t *testing.T) {
 	a.want(getSeries, 403, textOneFleet, tenant...)
 	for _, name := range []string{adminapi.Compact, adminapi.ConnectHost, adminapi.BanHost, adminapi.UnbanHost} {
 		a.want("POST /api/actions/"+name+" {}", 403, textOneFleet, tenant...)
+		if log := a.log.String(); !strings.Contains(log, "action="+name+" grant=tenant") {
+			t.Errorf("the attempt to %s is not in:\n%s", name, log)
+		}
 	}
 }
 
@@ -235,7 +238,14 @@ func TestAPIViewersShareTables(t *testing.T) {
 		wantLoads(1)
 		time.Sleep(time.Second) // simulated time
 		wantLoads(2)
+		a.delay = 0
+		time.Sleep(shareTime * 2 / 3)
 		a.want(postDisconnect, 200, "")
+		wantLoads(3)
+		time.Sleep(shareTime * 2 / 3) // only the result from before the action expires
+		wantLoads(3)
+		a.actErr = RefusedError("gone")
+		a.want(postDisconnect, 409, "")
 		wantLoads(3)
 	})
 }

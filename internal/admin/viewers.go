@@ -64,7 +64,7 @@ func (s *sharedTables) get(fleet string, keep time.Duration, load func() (admina
 	result, first := s.result(fleet)
 	if first {
 		defer close(result.done)
-		defer time.AfterFunc(keep, func() { s.forget(fleet) })
+		defer time.AfterFunc(keep, func() { s.expire(fleet, result) })
 		result.tables, result.err = load()
 	} else {
 		<-result.done
@@ -84,6 +84,15 @@ func (s *sharedTables) result(fleet string) (result *sharedResult, first bool) {
 	result = &sharedResult{done: make(chan struct{})}
 	s.byFleet[fleet] = result
 	return result, true
+}
+
+// expire forgets result, but not a newer one that has replaced it.
+func (s *sharedTables) expire(fleet string, result *sharedResult) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byFleet[fleet] == result {
+		delete(s.byFleet, fleet)
+	}
 }
 
 // forget makes the next get for a fleet load again.
