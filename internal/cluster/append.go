@@ -35,10 +35,7 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 	ack, err := l.publish(ctx, messages...)
 	switch code := errorCode(err); {
 	case code == codeAlreadyStored:
-		// That error has no number, but the answer to a single duplicate does.
-		probe := l.newMessage(kindAnchor, nil)
-		probe.Header.Set(jetstream.MsgIDHeader, id)
-		ack, err = l.publish(ctx, probe)
+		ack, err = l.locate(ctx, id)
 	case code == codeMessageTooLong, code == codeBatchTooLong, errors.Is(err, nats.ErrMaxPayload):
 		return 0, fmt.Errorf("%w: %w", history.ErrRejected, err)
 	}
@@ -49,6 +46,24 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 		return ack.Sequence + uint64(len(parts)-1-named), nil
 	}
 	return ack.Sequence, nil
+}
+
+// locate asks for the number of the message that has id. The refusal of a repeated
+// batch has no number, but the answer to a single duplicate does.
+//
+// A stream that lacks id must neither store the probe nor remember its id. An
+// invalid rollup ensures both. An expected sequence would not do, because a single
+// server checks it before the id; nor would an expected id, which a replicated
+// stream checks after it has recorded the new one.
+func (l *Log) locate(ctx context.Context, id string) (jetstream.PubAck, error) {
+	probe := l.newMessage(kindAnchor, nil)
+	probe.Header.Set(jetstream.MsgIDHeader, id)
+	probe.Header.Set(jetstream.MsgRollup, "invalid")
+	ack, err := l.publish(ctx, probe)
+	if err != nil {
+		return ack, fmt.Errorf("confirm a repeated batch: %w", err)
+	}
+	return ack, nil
 }
 
 // checkSize refuses a batch that would fill the stream. NATS would acknowledge it,
