@@ -54,3 +54,19 @@ func TestAskAllNodes(t *testing.T) {
 	a.heard(offlineNodes("killed").beat(0), time.Now())
 	wantFailure("node killed did not answer")
 }
+
+// Covers R816.
+func TestNodeThatStartsAfterHeartbeatsExpiredWaitsForThem(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(natstest.Start(t, 1))
+	cfg.TransientAge, cfg.Heartbeat = time.Second, time.Hour
+	other := openRig(t, cfg)
+	other.awaitExpiry(other.state().Last)
+	n, now := openRig(t, cfg).Nodes(), time.Now()
+	for i := range silentBeats + 1 {
+		n.heard(n.beat(0), now.Add(time.Duration(i)*cfg.Heartbeat))
+		if err := n.Check(); (err == nil) != (i == silentBeats) {
+			t.Errorf("Check after %d intervals: %v", i, err)
+		}
+	}
+}

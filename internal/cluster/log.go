@@ -82,6 +82,7 @@ func (l *Log) join(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	l.nodes.beatsGone = info.State.Msgs < info.State.LastSeq
 	return l.beat(ctx) // the read-back then ends with this node in the list
 }
 

@@ -30,21 +30,22 @@ type Node struct {
 // presence is the payload of a heartbeat, and an entry of the list.
 type presence struct {
 	Node
-	Leaving bool `json:"leaving,omitempty"`
-	missed  int  // our own heartbeats since this one
+	Leaving bool          `json:"leaving,omitempty"`
+	heardAt time.Duration // Nodes.uptime at this heartbeat
 }
 
 // Nodes is the list of live nodes, and sends requests to them (R816). Any
 // goroutine.
 //
-// Another node's silence is counted in our own heartbeats. While the stream fails
-// over nobody's arrive, and a list that aged by the clock would lose live nodes.
+// Another node's silence counts only while heartbeats arrive. During an outage
+// nobody's do, and a list that aged by the clock would lose live nodes.
 type Nodes struct {
 	// Immutable after construction.
 	conn                *nats.Conn
 	prefix, id, version string
 	interval            time.Duration
 	answerTimeout       time.Duration
+	beatsGone           bool // the stream may have dropped the last heartbeat of a live node
 
 	handler atomic.Pointer[func(request []byte, reply func([]byte))]
 	leaving atomic.Bool
@@ -52,8 +53,10 @@ type Nodes struct {
 	mu sync.Mutex
 	// Guarded by mu.
 	known      map[string]*presence
-	ownBeat    time.Time // when it last came back
-	overflowed time.Time // when a node last did not fit in known
+	uptime     time.Duration // the span of all heartbeats; an outage counts as one interval
+	anyBeat    time.Time     // the last of any node, by the stream's clock
+	ownBeat    time.Time     // when it last came back
+	overflowed time.Time     // when a node last did not fit in known
 }
 
 // newNodes returns an empty list. It answers requests until conn closes.
@@ -89,6 +92,10 @@ func (n *Nodes) heard(payload []byte, stored time.Time) {
 	p.LastBeat, p.Self = stored, p.ID == n.id
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if !n.anyBeat.IsZero() {
+		n.uptime += min(max(stored.Sub(n.anyBeat), 0), n.interval)
+	}
+	n.anyBeat, p.heardAt = stored, n.uptime
 	if p.Self {
 		n.dropSilentLocked(stored)
 		n.ownBeat = time.Now()
@@ -102,15 +109,11 @@ func (n *Nodes) heard(payload []byte, stored time.Time) {
 	n.known[p.ID] = p
 }
 
-// dropSilentLocked runs at each of our own heartbeats. At the first, only age can
-// tell which of the nodes that were read back are gone.
+// dropSilentLocked runs at each of our own heartbeats. It also checks the age,
+// because a second read-back adds old heartbeats to uptime again.
 func (n *Nodes) dropSilentLocked(now time.Time) {
-	if own := n.known[n.id]; own != nil && now.Sub(own.LastBeat) < n.interval/2 {
-		return // heartbeats that were held up arrive together, and count once
-	}
 	for id, p := range n.known {
-		p.missed++
-		if now.Sub(p.LastBeat) >= silentBeats*n.interval && (p.missed >= silentBeats || n.ownBeat.IsZero()) {
+		if min(n.uptime-p.heardAt, now.Sub(p.LastBeat)) >= silentBeats*n.interval {
 			delete(n.known, id)
 		}
 	}
@@ -161,6 +164,8 @@ func (n *Nodes) Check() error {
 	switch limit := silentBeats * n.interval; {
 	case time.Since(n.ownBeat) >= limit:
 		return fmt.Errorf("node %s has had no contact with the cluster for %v or longer", n.id, limit)
+	case n.beatsGone && n.uptime < limit:
+		return fmt.Errorf("node %s has just started and waits up to %v to hear from other nodes", n.id, limit)
 	case time.Since(n.overflowed) < limit:
 		return fmt.Errorf("the cluster has more than %d nodes (fixed limit)", maxNodes)
 	}

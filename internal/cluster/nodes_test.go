@@ -35,7 +35,9 @@ func wantListed(t *testing.T, n *Nodes, want string) {
 func TestSilentNodeLeavesTheList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := offlineNodes("a")
-		n.heard(offlineNodes("read-back").beat(1), time.Now().Add(-5*time.Second))
+		n.round("read-back")
+		n.round("b")
+		n.round("b")
 		n.heard([]byte("not a heartbeat"), time.Now())
 		n.round("a", "b")
 		if got, want := n.List()[1], (Node{ID: "b", Version: "v1", LastBeat: time.Now(), Reached: 7}); got != want {
@@ -76,5 +78,19 @@ func TestFailoverRefusesRequestsAndKeepsTheList(t *testing.T) {
 			n.heard(offlineNodes(fmt.Sprint(i)).beat(0), time.Now())
 		}
 		wantRefusal(true)
+	})
+}
+
+// Covers R816.
+func TestNodeThatStartsAfterAnOutageListsTheOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := offlineNodes("a")
+		n.round("b", "c", "killed")
+		time.Sleep(30 * time.Second)
+		n.round("b", "a")
+		wantListed(t, n, "a b c killed")
+		n.round("a", "b", "c")
+		n.round("a")
+		wantListed(t, n, "a b c")
 	})
 }
