@@ -45,9 +45,9 @@ func (f *follower) compare(ctx context.Context) (*jetstream.StreamInfo, error) {
 // differs reports whether the stream, which ends at last, has lost or changed a
 // message that f has read. An expired or trimmed message is no difference.
 func (f *follower) differs(ctx context.Context, last uint64) (bool, error) {
-	if last < f.last.number {
+	if last+1 < f.next {
 		// A replica can be a moment ahead of its leader. A write settles it.
-		if number, err := f.anchor(ctx); err != nil || number <= f.last.number {
+		if number, err := f.anchor(ctx); err != nil || number < f.next {
 			return err == nil, err
 		}
 	}
@@ -60,12 +60,25 @@ func (f *follower) differs(ctx context.Context, last uint64) (bool, error) {
 			return false, err
 		}
 		if m.number == known.number {
-			return !m.stored.Equal(known.stored), nil
+			if !m.stored.Equal(known.stored) {
+				return true, nil
+			}
+			return f.reusedAfter(ctx, known.number)
 		}
 	}
 	// The durable message is gone. If it was trimmed, so are all before it.
 	info, err := f.lookUp(ctx)
 	return err == nil && info.State.FirstSeq < f.durable.number, err
+}
+
+// reusedAfter reports whether a new message stands between number and f.next,
+// where f knows only of expired ones.
+func (f *follower) reusedAfter(ctx context.Context, number uint64) (bool, error) {
+	if number+1 >= f.next {
+		return false, nil
+	}
+	m, err := f.askLeader(ctx, number+1)
+	return m.number < f.next && m.stored.After(f.last.stored), err
 }
 
 // askLeader returns the first message from number on, or the zero message. The

@@ -124,9 +124,9 @@ func (f *follower) fill(ctx context.Context, last uint64) error {
 	if f.nc.Stats().Reconnects != f.reconnects {
 		return nats.ErrConnectionReconnecting
 	}
-	// A server reads one answer under a lock, so the holes within it are expired
-	// messages. A hole before it may have been trimmed.
-	if f.next > 0 && (len(messages) == 0 || messages[0].number > f.next) {
+	// A hole is either expired messages or a trim. The age limit can trim even while
+	// a server writes its answer.
+	if n := uint64(len(messages)); f.next > 0 && (n == 0 || messages[n-1].number >= f.next+n) {
 		now, err := f.compare(ctx)
 		if err != nil {
 			return err

@@ -69,6 +69,31 @@ func TestLaggingReplicaMakesNoHole(t *testing.T) {
 	r.follow(0).expect("one", "two parts")
 }
 
+// Covers R813. A server's age limit does not wait for a direct get to end.
+func TestTrimWithinAnAnswerIsALoss(t *testing.T) {
+	t.Parallel()
+	r := openRig(t, testConfig(natstest.Start(t, 1)))
+	r.disableDirectGet()
+	first, _, last := r.add("one"), r.add("two"), r.add("three")
+	r.admin(func(s jetstream.Stream) error { return s.Purge(t.Context(), jetstream.WithPurgeSequence(last)) })
+	_, err := r.nc.Subscribe("$JS.API.DIRECT.GET."+r.stream, func(m *nats.Msg) {
+		for _, pair := range [][2]uint64{{0, first}, {first, last}} {
+			m.RespondMsg(&nats.Msg{Header: nats.Header{
+				jetstream.LastSequenceHeader: {fmt.Sprint(pair[0])},
+				jetstream.SequenceHeader:     {fmt.Sprint(pair[1])},
+				jetstream.TimeStampHeaer:     {time.Now().Format(time.RFC3339Nano)},
+			}})
+		}
+		m.Respond(nil)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := r.follow(first).reach(last); !errors.Is(err, history.ErrLost) {
+		t.Errorf("Follow returned %v, want ErrLost", err)
+	}
+}
+
 // Covers R813.
 func TestSlowFollowerFetchesWhatWasDropped(t *testing.T) {
 	t.Parallel()
@@ -129,7 +154,7 @@ func TestNodesAgreeOnANewBootAfterTheStreamIsReplaced(t *testing.T) {
 func TestComparisonOfAStreamThatIsLongEnough(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(natstest.Start(t, 1))
-	cfg.TransientAge = time.Second
+	cfg.TransientAge, cfg.Heartbeat = time.Second, time.Hour
 	r := openRig(t, cfg)
 	kept, err := r.askLeader(t.Context(), r.add("kept"))
 	if err != nil {
@@ -137,9 +162,10 @@ func TestComparisonOfAStreamThatIsLongEnough(t *testing.T) {
 	}
 	other, gone := mark{kept.number, kept.stored.Add(-time.Second)}, mark{number: r.add("~gone")}
 	r.awaitExpiry(gone.number)
+	next := gone.number + 1
 	f := func(name string, last, durable mark, want bool) {
 		t.Helper()
-		got, err := (&follower{Log: r.Log, last: last, durable: durable}).differs(t.Context(), r.state().Last)
+		got, err := (&follower{Log: r.Log, next: next, last: last, durable: durable}).differs(t.Context(), r.state().Last)
 		if got != want || err != nil {
 			t.Errorf("%s: differs returned %t and %v, want %t", name, got, err, want)
 		}
@@ -149,4 +175,11 @@ func TestComparisonOfAStreamThatIsLongEnough(t *testing.T) {
 	f("expired after the same message", gone, kept.mark, false)
 	f("expired after another message", gone, other, true)
 	f("hole in place of a durable message", gone, gone, true)
+
+	r.add("unread")
+	gone = mark{r.add("~later"), kept.stored}
+	r.awaitExpiry(gone.number)
+	next = gone.number + 1
+	f("new message before the expired one", gone, kept.mark, true)
+	f("new message among skipped numbers", kept.mark, kept.mark, true)
 }
