@@ -57,6 +57,9 @@ func (f *follower) follow() error {
 			return err
 		}
 		f.hasState, f.restoreTo = true, state.Last
+		if state.First <= 1 {
+			f.next = 1 // the sink expects the whole log, so a trim from now on is ErrLost
+		}
 		f.update(func() { f.state = state })
 		f.sinkMu.Lock()
 		f.sink.Reset(state)

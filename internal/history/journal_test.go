@@ -289,3 +289,19 @@ type deadLog struct {
 }
 
 func (l deadLog) Follow(context.Context, uint64, func(uint64, [][]byte) error) error { return l.err }
+
+// trimmingLog is trimmed between State and Follow.
+type trimmingLog struct{ *historytest.Memory }
+
+func (l trimmingLog) State(ctx context.Context) (history.State, error) {
+	defer l.Trim()
+	return l.Memory.State(ctx)
+}
+
+// Covers R817. Only Reset tells the sink that the log is trimmed.
+func TestFirstTrimRestartsAReadBack(t *testing.T) {
+	simulate(t, func(t *testing.T, log *historytest.Memory) {
+		start(t, log).submit("a").is(nil)
+		start(t, trimmingLog{log}).saw("[ [ ]")
+	})
+}
