@@ -28,8 +28,7 @@ type buffer struct {
 	// lost is at least the Pos of every entry that the session no longer holds.
 	lost stream.Pos
 
-	pendingLoss stream.Pos // of a loss that may have hit this session, or 0
-	holes       holes      // usually nil
+	loss loss // see Buffers.NoteLoss
 
 	conflicts int // entries that reused a held key with other content
 
@@ -83,7 +82,6 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 func (s *buffer) trimFirst() {
 	sl := s.order.removeFirst()
 	s.keys.remove(sl.key)
-	delete(s.holes, sl.entry.Pos())
 	s.bytes -= entryBytes(sl.entry)
 	s.raiseFloor(sl.entry)
 }

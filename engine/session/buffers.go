@@ -84,6 +84,7 @@ type Buffers struct {
 	bytes    atomic.Int64
 
 	lastLoss atomic.Uint64 // a stream.Pos; changed under evict
+	lastHole atomic.Uint64 // a stream.Pos; see noteHole
 }
 
 // shard holds the sessions whose names hash to it.
@@ -212,6 +213,7 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	b.sessions.Add(1)
 	o := b.putLocked(sh, s, e, key)
 	s.created = e.Pos()
+	b.inheritLoss(s, e, past, returned)
 	o.Evicted, o.Returned = full, returned
 	return o
 }
@@ -225,6 +227,9 @@ func (b *Buffers) putLocked(sh *shard, s *buffer, e *stream.Entry, key Key) (o O
 	if !o.Buffered && s.conflictsWith(e, key) {
 		s.conflicts++
 		o.Conflicts = s.conflicts
+	}
+	if s.holeBefore(pointOf(e)) {
+		b.noteHole(e)
 	}
 	b.countLocked(before, s.size())
 	sh.refreshLocked(s)

@@ -1,48 +1,93 @@
 package session
 
-import "github.com/sluice-relay/sluice/engine/stream"
+import (
+	"cmp"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
 
 // NoteLoss records that entries of unknown sessions never reached the buffers,
 // and would have come just before log position at. Replays then report a gap
 // where a session next skips a position, or begins in mid-sequence. Call it before
 // any later entry is put; repeating it is cheap. Any goroutine.
 func (b *Buffers) NoteLoss(at stream.Pos) {
-	if at <= b.LastLoss() {
+	if uint64(at) <= b.lastLoss.Load() {
 		return
 	}
 	b.evict.Lock()
 	defer b.evict.Unlock()
-	at = max(at, b.LastLoss())
+	at = max(at, stream.Pos(b.lastLoss.Load()))
 	b.lastLoss.Store(uint64(at))
 	for i := range b.shards {
 		sh := &b.shards[i]
 		sh.mu.Lock()
 		sh.evicted.forgotten = max(sh.evicted.forgotten, at)
 		for _, s := range sh.sessions {
-			s.pendingLoss = at
+			s.loss.since, s.loss.pending = cmp.Or(s.loss.since, at), at
 		}
 		sh.mu.Unlock()
 	}
 }
 
-// LastLoss returns the highest position given to NoteLoss, or 0. Any goroutine.
-func (b *Buffers) LastLoss() stream.Pos { return stream.Pos(b.lastLoss.Load()) }
-
-// settleLoss decides whether a loss hit this session, if e is its first new
-// position since then. Call it just before e is inserted.
-func (s *buffer) settleLoss(e *stream.Entry) {
-	if s.pendingLoss == 0 || !s.highest().Less(e.Sequence) {
-		return
-	}
-	if e.Sequence != s.highest().Next() {
-		if s.holes == nil {
-			s.holes = make(holes)
-		}
-		s.holes[e.Pos()] = s.pendingLoss
-	}
-	s.pendingLoss = 0
+// LastLoss returns the highest position that was given to NoteLoss or whose entry
+// revealed such a loss, or 0. Any goroutine.
+func (b *Buffers) LastLoss() stream.Pos {
+	return stream.Pos(max(b.lastLoss.Load(), b.lastHole.Load()))
 }
 
-// holes maps the position of each held entry whose predecessor was lost to the
-// position of that loss.
-type holes map[stream.Pos]stream.Pos
+// noteHole raises LastLoss to the position of e.
+func (b *Buffers) noteHole(e *stream.Entry) {
+	for at := uint64(e.Pos()); ; {
+		if old := b.lastHole.Load(); old >= at || b.lastHole.CompareAndSwap(old, at) {
+			return
+		}
+	}
+}
+
+// loss bounds the entries of a session that may follow lost ones. Consecutive
+// entries prove nothing, since they may be resent, so a loss is pending until the
+// session skips a position. Later skips are taken to be the publisher's own.
+type loss struct {
+	since   stream.Pos      // of the first loss, or 0
+	pending stream.Pos      // of the last loss, or 0 after a skip
+	upTo    stream.Sequence // where that skip ended, or the session began
+}
+
+// inheritLoss applies earlier losses to the buffer that e has just created. past
+// is the session's eviction, if it has returned. The caller holds evict and the
+// shard's lock.
+func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returned bool) {
+	at := stream.Pos(b.lastLoss.Load())
+	s.loss = loss{since: at, pending: at, upTo: e.Sequence}
+	if returned && past.written < at && past.highest.Next().Less(e.Sequence) {
+		s.lost = e.Pos()
+		b.noteHole(e)
+	}
+}
+
+// settleLoss ends a pending loss if e skips a position. The start of an epoch
+// counts only directly after the loss. Call it just before e is inserted.
+func (s *buffer) settleLoss(e *stream.Entry) {
+	if s.loss.pending == 0 || !s.highest().Next().Less(e.Sequence) {
+		return
+	}
+	if last := s.order.last(); e.Seq > 0 || last == nil || last.entry.Pos() < s.loss.pending {
+		s.loss.pending, s.loss.upTo = 0, e.Sequence
+	}
+}
+
+// holeBefore reports whether the entry at p is held and a loss may have taken its
+// predecessor.
+func (s *buffer) holeBefore(p point) bool {
+	if s.loss.since == 0 || p.pos < s.loss.since || s.loss.upTo.Less(p.Sequence) {
+		return false
+	}
+	if _, held := s.order.find(p); !held {
+		return false
+	}
+	previous := s.floor
+	if at := s.order.above(point{p.Sequence, p.pos - 1}); at.slot > 0 {
+		previous = s.order.chunks[at.chunk].live()[at.slot-1].entry.Sequence
+	}
+	return previous.Next().Less(p.Sequence)
+}

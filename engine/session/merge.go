@@ -164,7 +164,7 @@ func (m *Merge) advance() (step Step) {
 	order := new(ordered)
 	if s := sh.sessions[c.name]; s != nil {
 		order = &s.order
-		if s.holes[c.next.pos] >= m.from && c.told != c.next.pos {
+		if s.holeBefore(c.next) && c.told != c.next.pos {
 			c.told = c.next.pos
 			return Step{Gap: true, Session: c.name, Earliest: c.next.Sequence}
 		}

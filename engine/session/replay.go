@@ -104,7 +104,7 @@ func (b *Buffers) Next(r *Replay, dst []*stream.Entry, maxEntries, maxBytes int)
 	}
 	at, held := s.order.find(r.next)
 	at, e := s.order.owed(at, r.before)
-	if !held || s.holes[r.next.pos] != 0 && r.next.pos != r.follows {
+	if !held || s.holeBefore(r.next) && r.next.pos != r.follows {
 		gap, resumeAt = true, r.last.Next()
 		if e != nil {
 			resumeAt = e.Sequence
@@ -121,7 +121,7 @@ func (r *Replay) take(s *buffer, at place, e *stream.Entry,
 ) []*stream.Entry {
 	for taken := 0; e != nil; taken++ {
 		maxBytes -= len(e.Base())
-		if taken > 0 && (taken >= maxEntries || maxBytes < 0 || s.holes[e.Pos()] != 0) {
+		if taken > 0 && (taken >= maxEntries || maxBytes < 0 || s.holeBefore(pointOf(e))) {
 			r.next = pointOf(e)
 			return dst
 		}

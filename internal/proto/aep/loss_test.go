@@ -73,7 +73,25 @@ func TestResumeReportsADamagedBatch(t *testing.T) {
 			"from a3":  "a4 a6",
 			"from b0":  "b1",
 			"after b0": "!c1 a1 b1 !a4 a4 c1 a6",
-			"after b1": "a4 c1 a6",
+			"after b1": "!a4 a4 c1 a6",
+			"after a4": "c1 a6",
+		})
+	})
+}
+
+// Covers R817.
+func TestResentEventHidesNoGap(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		r.postBatch("a0 a1 a2 a3 b0 b1 b2 b3 c0 c1 c2 d0 d1")
+		log.Trim()
+		r.postBatch("a1 a2 a4 b4 b0 b2 c0 c3 d0 d2 d1")
+		newHistoryRig(t, history.Config{Log: log}).wantResumes(map[string]string{
+			"from a1":  "a2 !a4 a4",
+			"from a3":  "a4",
+			"from b0":  "!b2 b2 !b4 b4",
+			"from c1":  "!c3 c3",
+			"from d0":  "d1 d2",
+			"after c0": "!c3 c3 d0 d2 d1",
 		})
 	})
 }
