@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/admin/adminapi"
@@ -93,15 +94,19 @@ func (r *Relay) actOnHost(host string, do func(*upstream.Manager, string) error,
 	}
 	if _, _, err := upstream.ParseUpstream(host); err != nil {
 		// The outcome is logged, and err would quote a pasted URL with its password.
-		return "", admin.RefusedError("That is not a valid host. Enter NAME, wss://NAME or ws://localhost:PORT, without a user or a path.")
+		return "", admin.RefusedError("That is not a valid host name. Enter NAME, wss://NAME or ws://localhost:PORT, without a user or a path.")
 	}
-	err := requestError(do(r.firehose.upstream, host))
+	err := do(r.firehose.upstream, host)
 	r.tables.hosts.expire()
+	if errors.Is(err, upstream.ErrBanned) {
+		return "", admin.RefusedError(host + " is banned. Unban it first.")
+	}
+	err = requestError(err)
 	switch refused, ok := errors.AsType[*firehose.RequestError](err); {
 	case errors.Is(err, firehose.ErrPhase):
 		return "", errors.New("the firehose is not running")
 	case ok:
-		return "", admin.RefusedError(refused.Message)
+		return "", admin.RefusedError(strings.ReplaceAll(refused.Message, "upstream: ", ""))
 	case err != nil:
 		return "", err
 	}

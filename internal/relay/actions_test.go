@@ -41,7 +41,7 @@ func TestActionsOnHosts(t *testing.T) {
 	name := host.Listener.Addr().String()
 	r, operator := runOperated(t, firehoseEnv("AEP_TOKEN", testToken, "FIREHOSE_UPSTREAMS", "ws://"+name))
 	operator.wantAction(t, adminapi.BanHost, name, 200, "Banned "+name)
-	operator.wantAction(t, adminapi.ConnectHost, name, 409, "banned")
+	operator.wantAction(t, adminapi.ConnectHost, name, 409, name+" is banned. Unban it first.")
 	operator.wantAction(t, adminapi.UnbanHost, name, 200, name)
 	operator.wantAction(t, adminapi.ConnectHost, name, 200, "Connecting to "+name)
 	for _, invalid := range []string{host.URL, "ws://user:SECRET@" + name, "ws://" + name + "/?key=SECRET"} {

@@ -70,8 +70,8 @@ var hostTable = adminapi.Table{
 		{ID: "accounts", Label: "Accounts", Unit: adminapi.Count},
 	},
 	Actions: []adminapi.Action{
-		{Name: adminapi.ConnectHost, Label: "Connect a host", Confirm: "Follow this host?", Input: "Host"},
-		{Name: adminapi.BanHost, Label: "Ban a host", Confirm: "Disconnect and ban this host?", Input: "Host"},
+		{Name: adminapi.ConnectHost, Label: "Connect a host", Confirm: "Follow this host?", Input: "Host name"},
+		{Name: adminapi.BanHost, Label: "Ban a host", Confirm: "Disconnect and ban this host?", Input: "Host name"},
 	},
 }
 
@@ -94,6 +94,7 @@ func hostRow(h *upstream.HostStats) adminapi.Row {
 	switch {
 	case h.Status == state.Banned:
 		actions = []adminapi.Action{button(adminapi.UnbanHost, "Unban")}
+		actions[0].Confirm += " It stays offline until you connect it or the relay restarts."
 	case h.Connected:
 		status, actions = status+", connected", actions[1:]
 	default:
