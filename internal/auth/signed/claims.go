@@ -1,6 +1,7 @@
 package signed
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,17 +36,26 @@ type members map[string]json.RawMessage
 
 // find returns the member with a name or, failing that, at a dotted path. Names
 // such as "https://example.com/fleet" contain dots themselves.
-func (m members) find(name string) json.RawMessage {
+//
+// An absent member is nil. A path through anything but an object or null is an
+// error, because the value may hold a restriction.
+func (m members) find(name string) (_ json.RawMessage, err error) {
 	if value, ok := m[name]; ok {
-		return value
+		return value, nil
 	}
 	for i, c := range name {
-		var inner members
-		if c == '.' && json.Unmarshal(m[name[:i]], &inner) == nil {
-			return inner.find(name[i+1:])
+		if c != '.' || m[name[:i]] == nil {
+			continue
 		}
+		var inner members
+		outerErr := decodeClaim(m[name[:i]], &inner)
+		value, innerErr := inner.find(name[i+1:])
+		if value != nil {
+			return value, nil
+		}
+		err = cmp.Or(err, outerErr, innerErr)
 	}
-	return nil
+	return nil, err
 }
 
 // claims reads all claims; names holds those that the issuer renames.
@@ -54,8 +64,8 @@ func (m members) claims(names map[string]string) (c Claims, err error) {
 		if theirs, ok := names[name]; ok {
 			name = theirs
 		}
-		if raw := m.find(name); raw != nil && decodeClaim(raw, into) != nil {
-			err = fmt.Errorf("the token's claim %q has the wrong type", name)
+		if raw, pathErr := m.find(name); pathErr != nil || raw != nil && decodeClaim(raw, into) != nil {
+			err = fmt.Errorf("the token's claim %q is empty or has the wrong type", name)
 		}
 	}
 	var issued, notBefore, expires *jwt.NumericDate
@@ -70,7 +80,7 @@ func (m members) claims(names map[string]string) (c Claims, err error) {
 	read("fleet", &c.Fleet)
 	read("scope", &scopes)
 	read("filter", (*jsonText)(&c.Filter))
-	read("capture", &c.Capture)
+	read("capture", (*nonEmpty)(&c.Capture))
 	read("max_connections", &c.MaxConnections)
 	read("events_per_second", &c.EventsPerSecond)
 	c.IssuedAt, c.NotBefore, c.Expires = issued.Time(), notBefore.Time(), expires.Time()
@@ -102,6 +112,18 @@ func (t *jsonText) UnmarshalJSON(raw []byte) error {
 		return errors.New("not an object")
 	}
 	*t = jsonText(raw)
+	return nil
+}
+
+// nonEmpty is a string that must not be "" or null: an attribute that is unset at
+// the provider must not lift a restriction.
+type nonEmpty string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *nonEmpty) UnmarshalJSON(raw []byte) error {
+	if json.Unmarshal(raw, (*string)(s)) != nil || *s == "" {
+		return errors.New("empty or not a string")
+	}
 	return nil
 }
 

@@ -89,11 +89,20 @@ func TestClaims(t *testing.T) {
 	f(`"filter":"{\"agent\":\"a\"}","max_connections":"2"`, `{"agent":"a"} 2`)
 	f(`"filter":""`, "wrong type")
 	f(`"filter":null`, "wrong type")
+	f(`"capture":""`, "wrong type")
+	f(`"capture":null`, "wrong type")
 	f(`"pad":"`+strings.Repeat("x", MaxTokenBytes)+`"`, "longer than")
 
 	spec = IssuerSpec{Claims: map[string]string{"fleet": "https://a.example/org.name", "scope": "realm_access.roles"}}
 	f(`"https://a.example/org":{"name":"red"},"realm_access":{"roles":["x","sluice:control"]}`, "red [control]")
 	f(``, "no fleet")
+
+	spec = IssuerSpec{Claims: map[string]string{"filter": "app.relay.filter"}}
+	f(`"app":{"relay":null}`, "blue [observe]  0")
+	f(`"app":{"relay":"{\"filter\":{\"agent\":\"a\"}}"}`, `{"agent":"a"}`)
+	f(`"app":{},"app.relay":{"filter":{"agent":"a"}}`, `{"agent":"a"}`)
+	f(`"app":1,"app.relay":{"filter":{"agent":"a"}}`, `{"agent":"a"}`)
+	f(`"app":{"relay":[{"filter":{"agent":"a"}}]}`, "wrong type")
 
 	spec = IssuerSpec{Fleet: "red", May: []string{"observe"}}
 	f(`"fleet":"-","scope":"sluice:operate sluice:observe"`, "red [observe]")
