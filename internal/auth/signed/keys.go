@@ -12,6 +12,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 
 	"github.com/go-jose/go-jose/v4"
 )
@@ -59,6 +60,7 @@ func algorithmOf(public crypto.PublicKey) jose.SignatureAlgorithm {
 
 // parseKeys reads a JSON Web Key Set, or PEM public keys and certificates.
 func parseKeys(text []byte) ([]key, error) {
+	text = bytes.TrimPrefix(text, []byte("\ufeff")) // a byte order mark
 	parse := parsePEM
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		parse = parseKeySet
@@ -92,6 +94,9 @@ func parseKeySet(text []byte) (keys []key, err error) {
 	return keys, nil
 }
 
+// pemBegin matches the start of a block, also of one that pem.Decode silently skips.
+var pemBegin = regexp.MustCompile(`(?m)^[\s\x{feff}]*-----BEGIN `)
+
 func parsePEM(text []byte) (keys []key, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		public, err := publicKeyOf(block)
@@ -103,6 +108,9 @@ func parsePEM(text []byte) (keys []key, err error) {
 			return nil, err
 		}
 		keys = append(keys, k)
+	}
+	if len(keys) < len(pemBegin.FindAllIndex(text, len(keys)+1)) {
+		return nil, errors.New("a PEM block is incomplete or damaged; its BEGIN and END markers must each start a line")
 	}
 	if len(keys) == 0 {
 		return nil, errors.New("neither PEM public keys nor a JSON Web Key Set")
