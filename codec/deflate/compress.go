@@ -30,18 +30,6 @@ type Compressor struct {
 	out    bytes.Buffer
 }
 
-// AppendFrames appends frames, a run of whole unmasked WebSocket frames, to dst
-// as one compressed batch. For each frame it appends len(dst) after that frame
-// to ends. Control frames stay as they are.
-func (c *Compressor) AppendFrames(dst []byte, ends []int, frames []byte) ([]byte, []int) {
-	c.Reset()
-	for len(frames) > 0 {
-		dst, frames = c.AppendNext(dst, frames)
-		ends = append(ends, len(dst))
-	}
-	return dst, ends
-}
-
 // AppendFrame appends one frame, compressed on its own, or unchanged if that is
 // no longer.
 func (c *Compressor) AppendFrame(dst, frame []byte) []byte {
@@ -61,8 +49,9 @@ func (c *Compressor) Reset() {
 	c.writer.Reset(&c.out)
 }
 
-// AppendNext appends the first of frames as the next frame of the batch that
-// Reset started, and returns the other frames.
+// AppendNext appends the first of frames, a run of whole unmasked WebSocket
+// frames, to the batch that Reset started, and returns the other frames. A
+// control frame stays as it is.
 func (c *Compressor) AppendNext(dst, frames []byte) (out, rest []byte) {
 	op, payload, rest := wsframe.Cut(frames)
 	if op.IsControl() {

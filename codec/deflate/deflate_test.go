@@ -58,17 +58,18 @@ func TestBatchNeedsNoEarlierHistory(t *testing.T) {
 		frames = wsframe.AppendPing(wsframe.AppendText(frames, []byte(text)), []byte("ping"))
 	}
 	var c Compressor
-	c.AppendFrames(nil, nil, frames)
-	batch, ends := c.AppendFrames(nil, nil, frames)
-	from := 0
-	for _, end := range ends {
-		_, payload, _ := wsframe.Cut(batch[from:end])
+	c.AppendFrame(nil, wsframe.AppendText(nil, []byte(event)))
+	c.Reset()
+	var batch []byte
+	for rest := frames; len(rest) > 0; {
+		from := len(batch)
+		batch, rest = c.AppendNext(batch, rest)
+		_, payload, _ := wsframe.Cut(batch[from:])
 		if batch[from] == 0xc1 {
 			blocks = append(append(blocks, payload...), flushTail...)
-		} else if string(batch[from:end]) != "\x89\x04ping" {
-			t.Errorf("unexpected frame % x", batch[from:end])
+		} else if string(batch[from:]) != "\x89\x04ping" {
+			t.Errorf("unexpected frame % x", batch[from:])
 		}
-		from = end
 	}
 	if got, err := referenceInflate(blocks); err != nil || got != strings.Join(texts, "") || len(batch) > len(frames)/10 {
 		t.Errorf("%d bytes inflate to %d (%v)", len(batch), len(got), err)

@@ -60,7 +60,9 @@ func TestCompressedInputSurvivesDisconnect(t *testing.T) {
 }
 
 func compressedText(text string) relaytest.Frame {
-	frame, _ := new(deflate.Compressor).AppendFrames(nil, nil, wsframe.AppendText(nil, []byte(text)))
+	var c deflate.Compressor
+	c.Reset()
+	frame, _ := c.AppendNext(nil, wsframe.AppendText(nil, []byte(text)))
 	_, payload, _ := wsframe.Cut(frame)
 	return relaytest.Frame{Opcode: 1, RSV: 4, Payload: payload}
 }
