@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/client/timeline"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 var codexCalls = flag.Int("codex-calls", 8, "tool calls in the simulated Codex session; each starts two processes")
@@ -128,7 +129,7 @@ func TestAdapterContinuesSessionAfterKill(t *testing.T) {
 	if err := syscall.Kill(running.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the adapter is gone", func() bool {
+	testrelay.Await(t, "the adapter is gone", func() bool {
 		_, err := adapter.Find(dir)
 		return errors.Is(err, adapter.ErrNotRunning)
 	})

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // toolSettingsFiles are where the tools look for hooks, relative to HOME.
@@ -163,7 +164,7 @@ func (s *simulatedTool) finish(message string) string {
 // published returns all events in the relay, once one of them has the given type.
 func (s *simulatedTool) published(eventType string) (lines string) {
 	s.t.Helper()
-	eventually(s.t, "the relay has "+eventType, func() bool {
+	testrelay.Await(s.t, "the relay has "+eventType, func() bool {
 		lines = s.runScript("sluice tail --no-follow --json 2>/dev/null")
 		return strings.Contains(lines, `"type":"`+eventType+`"`)
 	})
@@ -220,7 +221,7 @@ func (s *simulatedTool) openQuestion(text string) string {
 	s.t.Helper()
 	listed := regexp.MustCompile(`(?s)\n  \? .*?` + regexp.QuoteMeta(text) + `.*?\n +id=(\S+)`)
 	var match []string
-	eventually(s.t, "a question about "+text, func() bool {
+	testrelay.Await(s.t, "a question about "+text, func() bool {
 		match = listed.FindStringSubmatch(s.runScript("sluice sessions"))
 		return match != nil
 	})

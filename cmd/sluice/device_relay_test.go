@@ -12,25 +12,12 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/device"
 	"github.com/sluice-relay/sluice/internal/testrelay"
 )
-
-// eventually polls until ok holds.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(patience)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
-}
 
 // D30 to D32, D38: rows go from one device to another over a real relay, also
 // with --sync, and a deletion with them.
@@ -220,7 +207,7 @@ func TestDeviceWatchBrokenPipe(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	n := 0
-	eventually(t, "watch ends", func() bool {
+	testrelay.Await(t, "watch ends", func() bool {
 		n++
 		mustDevice(t, dir, "", "put", "t", fmt.Sprint(n), "{}")
 		select {

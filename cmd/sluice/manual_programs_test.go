@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/nodetest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // adapterTypes are the types that the example adapters publish, in order.
@@ -56,7 +57,7 @@ func TestExampleAdaptersRetryAndReadersResume(t *testing.T) {
 			r.runScript(adapter + " s") // a new epoch, which the reader misses
 			proxy.Release()
 			var got []string
-			eventually(t, "the reader catches up", func() bool {
+			testrelay.Await(t, "the reader catches up", func() bool {
 				got = regexp.MustCompile(`(session|run|tool)\.\w+ed`).FindAllString(r.read(output), -1)
 				return len(got) >= 2*len(adapterTypes)
 			})
@@ -83,7 +84,7 @@ func TestManualClientsAgentsReconnect(t *testing.T) {
 				{"! sluice control cancel --session $SESSION --run r1", "rejected"}, // the run has finished
 			} {
 				r.serve("sluice serve")
-				eventually(t, "the agent connects", func() bool { return strings.Count(r.read(output), "ready for commands") > i })
+				testrelay.Await(t, "the agent connects", func() bool { return strings.Count(r.read(output), "ready for commands") > i })
 				if got := r.runScript(step.command); !strings.Contains(got, step.want) {
 					t.Errorf("%s: got %q, want %q", step.command, got, step.want)
 				}

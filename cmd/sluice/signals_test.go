@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // raise sends a signal to this process.
@@ -148,7 +149,7 @@ func TestSignalsAreReleased(t *testing.T) {
 		}
 	}
 	// Package os/signal starts one of its own, once.
-	eventually(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+2 })
+	testrelay.Await(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+2 })
 }
 
 // In a process of its own: a token is rotated without a restart. Streams

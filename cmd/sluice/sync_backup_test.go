@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/store/syncstore"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // The continuous backup of docs/sync-backup.md survives the loss of the disk,
@@ -27,7 +28,7 @@ func TestBackupWithLitestream(t *testing.T) {
 		r.disaster(func() {
 			// Enough for Litestream to checkpoint while the relay writes.
 			goal := r.summary(r.data).StoredBytes + 6<<20
-			eventually(t, "load", func() bool { return r.summary(r.data).StoredBytes >= goal })
+			testrelay.Await(t, "load", func() bool { return r.summary(r.data).StoredBytes >= goal })
 			r.awaitBackup()
 			kill()
 		}, func() {
@@ -126,7 +127,7 @@ func (r *backupRig) replicate() (kill func()) {
 // restore on the way must succeed.
 func (r *backupRig) awaitBackup() {
 	want := r.summary(r.data).LastSeq
-	eventually(r.t, "the backup catches up", func() bool {
+	testrelay.Await(r.t, "the backup catches up", func() bool {
 		if files, _ := filepath.Glob(r.dir + "/backup/ltx/*/*.ltx"); len(files) < 2 {
 			return false // the first file may predate the relay's tables
 		}

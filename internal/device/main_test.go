@@ -140,16 +140,6 @@ func refusals(tb testing.TB, d *Device, reason string) int64 {
 	return 0
 }
 
-// eventually polls until ok.
-func eventually(tb testing.TB, what string, ok func() bool) {
-	tb.Helper()
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			tb.Fatalf("not within %v: %s", patience, what)
-		}
-	}
-}
-
 // site is where a real relay lives. Its URL stays over restarts.
 type site struct {
 	tb       testing.TB

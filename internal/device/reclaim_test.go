@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // sharedFile is a file that device a attached and synced. b has its manifest.
@@ -111,7 +112,7 @@ func TestFullQuotaCanBeFreed(t *testing.T) {
 				syncAll(t, s.a)
 			} else {
 				follow(t, s.a, -1)
-				eventually(t, "everything is sent", done)
+				testrelay.Await(t, "everything is sent", done)
 			}
 			s.want(false, false)
 			if !done() || !s.atRelay(next) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 func repair(t *testing.T, d *Device, wantRows int) {
@@ -139,11 +140,11 @@ func TestD24FollowDropsRetractedEvents(t *testing.T) {
 	w.follow(a)
 	w.follow(b)
 	repair(t, a, 3)
-	eventually(t, "nothing is deferred", func() bool {
+	testrelay.Await(t, "nothing is deferred", func() bool {
 		st, err := b.Status()
 		return err == nil && st.Relays[0].State == StateSynced
 	})
-	eventually(t, "the row arrives", holdsText(b, "x", "of a"))
+	testrelay.Await(t, "the row arrives", holdsText(b, "x", "of a"))
 }
 
 func TestD23RepairKeepsAttachments(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 func TestD26OlderVersionDoesNotOverwrite(t *testing.T) {
@@ -44,7 +45,7 @@ func TestD26FollowSeesARaisedVersion(t *testing.T) {
 	if err := older.store.SetSchemaVersion(2); err != nil { // as another process would
 		t.Fatal(err)
 	}
-	eventually(t, "the deferred event is applied", holdsText(older, "x", "first"))
+	testrelay.Await(t, "the deferred event is applied", holdsText(older, "x", "first"))
 
 	if err := older.SetSchemaVersion(1); err != nil {
 		t.Fatal(err)

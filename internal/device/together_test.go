@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/testrelay"
 )
 
 // D39: another process re-keys the device; this one goes on under the new
@@ -59,7 +60,7 @@ func TestFollowBlobs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "every chunk at the other device", func() bool { return b.chunks().holdsAll(&m) })
+	testrelay.Await(t, "every chunk at the other device", func() bool { return b.chunks().holdsAll(&m) })
 	cancel()
 	for range 2 {
 		if err := <-done; err != nil {
