@@ -16,7 +16,8 @@ let resultTimer = 0;
 
 /** @param {HTMLElement} parent @param {Action[]} [actions] */
 export function showActions(parent, actions = []) {
-	renderList(parent, "action", actions, (action) => action.name, (button, action) => {
+	// Keys count from the right, so that Ban keeps the focus when it turns into Unban.
+	renderList(parent, "action", actions, (_, i) => actions.length - i, (button, action) => {
 		button.dataset.action = action.name;
 		setText(button, action.label);
 		button.onclick = () => ask(action);
@@ -26,6 +27,7 @@ export function showActions(parent, actions = []) {
 /** @param {Action} action */
 function ask(action) {
 	opened++;
+	showResult("");
 	setText(find("#confirm-title"), action.label);
 	setText(find("#confirm-text"), action.confirm);
 	setText(find("#confirm-field span"), action.input ?? "");

@@ -41,9 +41,8 @@ function showTable(section, table) {
 	const element = find("table", section);
 	const selection = getSelection();
 	const held = element.matches(".pointed, :has(:focus-visible)") || (selection?.type === "Range" && element.contains(selection.anchorNode));
-	const count = (table.total ?? 0) > rows.length ? `${rows.length} of ${format(table.total, "count")}` : String(rows.length || "None");
 	setText(find("h2", section), table.title);
-	setText(find(".count", section), held ? "Order held; new rows go to the end" : count);
+	setText(find(".count", section), held ? "Order held; new rows go to the end" : rowCount(rows.length, table.total));
 	setText(find(".note", section), table.note ?? "");
 	showActions(find(".buttons", section), table.actions);
 	holdColumns(element, held);
@@ -56,13 +55,22 @@ function showTable(section, table) {
 	find(".scroll", section).hidden = find(".expand", section).hidden = rows.length === 0 && !held;
 }
 
+/** @param {number} shown */
+function rowCount(shown, total = 0) {
+	if (total > shown) return `${shown} of ${format(total, "count")}`;
+	return ["None", "1 row"][shown] ?? `${shown} rows`;
+}
+
 /** @param {Column | null} column */
 function cellClass(column) {
 	if (!column) return "actions";
-	return column.unit === "text" ? "" : "number";
+	return column.unit === "text" || column.unit === "time" ? "text" : "number";
 }
 
-/** Fixes the columns at their present widths, or releases them. @param {HTMLElement} table @param {boolean} held */
+/**
+ * Keeps the columns at their present widths while their values fit, or releases them.
+ * @param {HTMLElement} table @param {boolean} held
+ */
 function holdColumns(table, held) {
 	if (table.classList.contains("held") === held) return;
 	const cells = children(find("thead tr", table));
@@ -85,6 +93,7 @@ function showRows(body, columns, rows, held) {
 			if (!column) return showActions(cell, row.actions);
 			const text = format(row.cells[i], column.unit);
 			cell.dataset.column = column.id;
+			cell.dataset.label = column.label;
 			renderList(cell, "text", column.id === "examples" ? text.split("\n") : [text], byIndex, (part, value) => {
 				setText(part, value);
 				if (column.unit === "text") part.title = part.textContent ?? "";
