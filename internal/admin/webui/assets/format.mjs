@@ -46,7 +46,7 @@ export function format(value, unit) {
 	if (typeof value === "string") return value;
 	if (value === undefined || !Number.isFinite(value)) return "–";
 	switch (unit) {
-		case "1/s": return `${number(value)}/s`;
+		case "1/s": return `${number(Math.round(value * 10) / 10 || value)}/s`;
 		case "bytes": return bytes(value);
 		case "bytes/s": return `${bytes(value)}/s`;
 		case "seconds": return duration(value);

@@ -13,6 +13,7 @@ const headlines = [
 	{ title: "Connections", ids: /^connections\.all$/, sum: true },
 	{ title: "Consumers behind", ids: /^behind\./, sum: true, warnAt: 1 },
 	{ title: "Delivery time", detail: "longest", ids: /^delay\./, warnAt: 1 },
+	{ title: "Longest commit", ids: /^commit_time\./, warnAt: 1 },
 	{ title: "Busiest loop", ids: /^busy\./, warnAt: nearBound },
 	{ title: "Memory", ids: /^process\.resident$/ },
 ];
@@ -20,8 +21,14 @@ const headlines = [
 /** @param {Series} series */
 const latest = (series) => series.values.at(-1) ?? 0;
 
+/** Names a series outside its plot, where a label such as "all" says too little. @param {Series} series */
+function boundName({ id, label }) {
+	if (id === "connections.all") return "connections";
+	return id.startsWith("queue.") ? `${label} queue` : label;
+}
+
 /** @param {Viewer} viewer @param {Hour} hour */
-export function showHealth(viewer, hour) {
+export function healthTiles(viewer, hour) {
 	const uptime = hour.started ? `started ${format(hour.started, "time")}` : "";
 	/** @type {Tile[]} */
 	const tiles = [{ title: "Relay", value: viewer.not_ready ? "Not ready" : "Ready", detail: uptime, warn: viewer.not_ready !== "" }];
@@ -34,9 +41,14 @@ export function showHealth(viewer, hour) {
 	const [fullest] = hour.series.filter((s) => s.bound && s.unit !== "ratio").sort((a, b) => usage(b, -1) - usage(a, -1));
 	if (fullest) {
 		const share = usage(fullest, -1);
-		tiles.push({ title: "Nearest bound", value: format(share, "ratio"), detail: fullest.label, warn: share >= nearBound });
+		tiles.push({ title: "Nearest bound", value: format(share, "ratio"), detail: boundName(fullest), warn: share >= nearBound });
 	}
-	renderList(find("#health"), "health", viewer.fleet ? [] : tiles, byIndex, (item, tile) => {
+	return tiles;
+}
+
+/** @param {Viewer} viewer @param {Hour} hour */
+export function showHealth(viewer, hour) {
+	renderList(find("#health"), "health", viewer.fleet ? [] : healthTiles(viewer, hour), byIndex, (item, tile) => {
 		[tile.title, tile.value, tile.detail].forEach((text, i) => setText(children(item)[i], text));
 		item.title = tile.detail;
 		item.classList.toggle("warn", tile.warn);

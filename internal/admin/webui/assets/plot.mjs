@@ -11,6 +11,10 @@ import { nearBound, sampleAt, usage } from "./hour.mjs";
 const width = 300;
 const height = 100;
 const colours = 8;
+const maxLegendRows = 11;
+
+/** Returns the bound to show, or 0. A line at 100% would look like a saturated loop. @param {Series} series */
+const boundOf = (series) => (series.unit === "ratio" ? 0 : (series.bound ?? 0));
 
 /** @param {View} view @param {number} time */
 const xOf = (view, time) => ((time - view.start) / view.range) * width;
@@ -41,6 +45,17 @@ export function peaks(view, values) {
 	return [...points.values()];
 }
 
+/**
+ * Returns what to draw for a series. A distant bound is left to the legend: it
+ * would flatten the plot, or seem to be exceeded by another line.
+ * @param {View} view @param {Series} series
+ */
+export function lineOf(view, series) {
+	const points = peaks(view, series.values);
+	const peak = Math.max(0, ...points.map((p) => p.value));
+	return { series, points, peak, bound: boundOf(series) <= 2 * peak ? boundOf(series) : 0 };
+}
+
 /** @param {HTMLElement} figure @param {View} view @param {number} top @param {string} unit */
 function drawAxes(figure, view, top, unit) {
 	renderList(find(".y-axis", figure), "tick", [top, top / 2, 0], byIndex, (label, value) => setText(label, tick(value, unit)));
@@ -52,7 +67,7 @@ function drawAxes(figure, view, top, unit) {
 		label.style.left = `${(xOf(view, time) / width) * 100}%`;
 	});
 	const marks = view.hour.moments.filter((m) => m.time >= view.start && m.time <= view.start + view.range);
-	find(".marks", figure).setAttribute("d", marks.map((m) => `M${xOf(view, m.time)} -6v3`).join(""));
+	find(".marks", figure).setAttribute("d", marks.map((m) => `M${xOf(view, m.time)} -3v3`).join(""));
 }
 
 /** @param {HTMLElement} figure @param {View} view @param {Series[]} all */
@@ -61,27 +76,25 @@ export function drawPlot(figure, view, all) {
 	const active = all.filter((s) => s.bound || s.values.some(Boolean));
 	const used = active.length ? active : all;
 	const only = used.find((s) => s.id === figure.dataset.only);
-	const lines = (only ? [only] : used).map((series) => ({ series, points: peaks(view, series.values) }));
-	const peak = Math.max(0, ...lines.map((line) => Math.max(...line.points.map((p) => p.value))));
-	// A distant bound would flatten the lines, so only the legend has it.
-	const bounds = lines.map((line) => line.series.bound ?? 0).filter((bound) => bound <= 2 * peak);
-	const top = axisTop(Math.max(peak, ...bounds), all[0].unit);
+	const lines = (only ? [only] : used).map((series) => lineOf(view, series));
+	const top = axisTop(Math.max(...lines.flatMap((line) => [line.peak, line.bound])), all[0].unit);
 	const yOf = (/** @type {number} */ value) => (height * (1 - value / top)).toFixed(1);
 	drawAxes(figure, view, top, all[0].unit);
-	renderList(find(".lines", figure), "line", lines.toReversed(), (line) => line.series.id, (group, { series, points }) => {
+	renderList(find(".lines", figure), "line", lines.toReversed(), (line) => line.series.id, (group, { series, points, bound }) => {
 		group.style.setProperty("--colour", `var(--c${all.indexOf(series) % colours})`);
 		const path = find(".line", group);
 		path.dataset.series = series.id;
 		path.setAttribute("d", points.map((p, i) => `${i ? "L" : "M"}${xOf(view, p.time).toFixed(1)} ${yOf(p.value)}`).join(""));
-		find(".bound", group).setAttribute("d", series.bound && series.bound <= top ? `M0 ${yOf(series.bound)}H${width}` : "");
+		find(".bound", group).setAttribute("d", bound ? `M0 ${yOf(bound)}H${width}` : "");
 	});
+	find(".legend", figure).classList.toggle("dense", used.length > maxLegendRows);
 	renderList(find(".legend", figure), "legend", all, (s) => s.id, (item, series, i) => {
 		item.dataset.series = series.id;
 		item.hidden = !used.includes(series);
 		item.title = series.label;
 		item.style.setProperty("--colour", `var(--c${i % colours})`);
 		setText(find(".label", item), series.label);
-		setText(find(".quiet", item), series.bound && series.unit !== "ratio" ? `of ${format(series.bound, series.unit)}` : "");
+		setText(find(".quiet", item), boundOf(series) ? `of ${format(series.bound, series.unit)}` : "");
 		find("button", item).ariaPressed = String(series === only);
 		item.onclick = () => {
 			figure.dataset.only = series === only ? "" : series.id;

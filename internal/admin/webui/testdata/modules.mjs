@@ -3,8 +3,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { format, visible } from "../assets/format.mjs";
+import { healthTiles } from "../assets/health.mjs";
 import { emptyHour, hourLength, merge, sampleAt, usage } from "../assets/hour.mjs";
-import { axisTop, peaks } from "../assets/plot.mjs";
+import { axisTop, lineOf, peaks } from "../assets/plot.mjs";
 
 /** Returns an hour whose values equal its times. @param {number[]} times */
 function hourOf(times, ids = ["a"]) {
@@ -41,8 +42,18 @@ test("an axis is never empty and holds the peak", () => {
 	}
 });
 
+test("a bound is drawn once its own line reaches half of it", () => {
+	const bounds = [hourOf([4]), hourOf([5])].map((hour) => lineOf({ hour, start: 0, range: 10 }, hour.series[0]).bound);
+	assert.deepEqual(bounds, [0, 10]);
+});
+
 test("a full window raises no warning", () => {
 	assert.deepEqual(hourOf([10], ["memory.window", "memory.input"]).series.map((s) => usage(s, 0)), [0, 1]);
+});
+
+test("a stuck store raises a warning while the relay is still ready", () => {
+	const tiles = healthTiles({ version: "", grant: "", fleet: "", not_ready: "" }, hourOf([2], ["commit_time.history"]));
+	assert.deepEqual(tiles.filter((tile) => tile.warn).map((tile) => tile.title), ["Longest commit"]);
 });
 
 test("values have units", () => {
