@@ -36,8 +36,11 @@ func TestBrowserAdminPage(t *testing.T) {
 	}
 	run("plotsMove")
 	run("stalledConsumerIsEnded", "SLUICE_SEND_BUFFER=16KiB")
-	run("namesStayTextAndFit")
+	run("namesStayTextAndFit", "SLUICE_LOOPS=32")
 	run("foreignPageIsRefused")
+	run("storesAreListedAndCompacted", "AEPWS_MAX_ATTEMPTS=1", "AEPWS_ACK_TIMEOUT_MS=100")
+	upstream := testrelay.SpawnKilled(t, "SLUICE_DATA="+t.TempDir())
+	run("hostIsBannedAndConnected", "FIREHOSE_UPSTREAMS=ws://"+upstream.Addr)
 	run("tokenForm", testrelay.Access(t, `grant = [
 		{name = "ops", token = "secret-ops", may = ["operate"]},
 		{name = "blue", token = "secret-blue", fleet = "blue", may = ["operate"]},

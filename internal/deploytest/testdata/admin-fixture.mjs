@@ -80,6 +80,34 @@ export async function subscribe(agent, filter) {
 }
 
 /**
+ * Pushes two sync events, of which the second supersedes the first.
+ * @param {string} ownerId
+ */
+export async function pushTwice(ownerId) {
+	const event = { version: 1, ownerId, deviceId: "phone", streamId: "row", createdAt: new Date(), nonce: "AAAA", ciphertext: "AAAA" };
+	const response = await fetch(`http://${relay}/v1/events`, {
+		method: "POST",
+		headers: { Authorization: "Bearer secret-of-the-owner" },
+		body: JSON.stringify({ ownerId, events: ["e1", "e2"].map((eventId) => ({ ...event, eventId })) }),
+	});
+	assert(response.ok, await response.text());
+}
+
+/**
+ * Publishes an aepws event to a subscriber that never acknowledges it.
+ * @param {string} id
+ */
+export async function leaveUnacknowledged(id) {
+	const socket = new WebSocket(`ws://${relay}/aep?session_id=billing`, "aep-0.1");
+	await once(socket, "open");
+	socket.send(JSON.stringify({ type: "subscription.requested", payload: { types: "task.*", delivery_mode: "at_least_once" } }));
+	for await (const [message] of on(socket, "message")) {
+		if (JSON.parse(message).type === "subscription.created") break;
+	}
+	socket.send(JSON.stringify({ aep_version: "0.1", id, type: "task.progress", source: "agent:7", created_at: new Date(), payload: {} }));
+}
+
+/**
  * Returns the sum of a metric's samples.
  * @param {string} name
  */

@@ -2,7 +2,9 @@
 // scenario, prints its log as JSON strings, and ends with "passed".
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { admin, context, foreign, log, metric, page, problems, publish, scenario, subscribe, until } from "./admin-fixture.mjs";
+import {
+	admin, context, foreign, leaveUnacknowledged, log, metric, page, problems, publish, pushTwice, scenario, subscribe, until,
+} from "./admin-fixture.mjs";
 
 const consumers = page.locator("[data-table=consumers] tbody tr");
 
@@ -96,11 +98,51 @@ async function namesStayTextAndFit() {
 	for (const width of [1400, 400]) {
 		await page.setViewportSize({ width, height: 900 });
 		await nextPoll();
-		for (const selector of ["html", "#confirm"]) {
+		for (const selector of ["html", "#confirm", "[data-table=sessions] .scroll"]) {
 			const overflow = await page.locator(selector).evaluate((e) => e.scrollWidth - e.clientWidth);
 			assert.equal(overflow, 0, `${selector} overflows by ${overflow} px at ${width} px`);
 		}
 	}
+	const legend = page.locator(".legend", { hasText: "loop 31" });
+	assert.equal(await legend.evaluate((e) => e.scrollHeight - e.clientHeight), 0, "the legend hides loops");
+}
+
+async function storesAreListedAndCompacted() {
+	await pushTwice("ada");
+	await leaveUnacknowledged("<b>invoice</b>");
+	await open();
+	await page.locator("[data-table=dead-letters] td", { hasText: "<b>invoice</b>" }).waitFor();
+	await page.locator("[data-table=owners] tr", { hasText: "ada" }).locator("[data-column=events]", { hasText: "2" }).waitFor();
+	for (const store of ["sync", "aepws"]) await page.locator(`li[data-series="commits.${store}"]`).waitFor();
+	await page.click("[data-action=compact]");
+	await page.click("#confirm-ok");
+	await page.locator("#result", { hasText: "Events deleted: 1," }).waitFor();
+}
+
+async function hostIsBannedAndConnected() {
+	const row = page.locator("[data-table=hosts] tbody tr");
+	const awaitStatus = (/** @type {string} */ hasText) => row.locator("[data-column=status]", { hasText }).waitFor();
+	const actByKeyboard = async (/** @type {string} */ action) => {
+		await row.locator(`[data-action=${action}]`).focus();
+		for (const key of ["Enter", "Tab", "Enter"]) await page.keyboard.press(key);
+		await page.locator("#confirm").waitFor({ state: "hidden" });
+	};
+	await open();
+	await awaitStatus("active, connected");
+	await actByKeyboard("ban-host");
+	await awaitStatus("banned");
+	assert.equal(await row.locator(":focus").count(), 1, "the row lost the focus");
+
+	await page.click(".heading [data-action=connect-host]");
+	await page.fill("#confirm-input", await row.locator("[data-column=host]").innerText());
+	await page.keyboard.press("Enter");
+	await page.locator("#confirm-error", { hasText: /banned/i }).waitFor();
+	assert.equal(await page.textContent("#result"), "", "an earlier success shows beside the failure");
+	await page.keyboard.press("Escape");
+
+	await actByKeyboard("unban-host");
+	await actByKeyboard("connect-host");
+	await awaitStatus("active, connected");
 }
 
 /**
@@ -186,7 +228,9 @@ async function tokenForm() {
 }
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { plotsMove, stalledConsumerIsEnded, namesStayTextAndFit, foreignPageIsRefused, tokenForm };
+const scenarios = {
+	plotsMove, stalledConsumerIsEnded, namesStayTextAndFit, storesAreListedAndCompacted, hostIsBannedAndConnected, foreignPageIsRefused, tokenForm,
+};
 await scenarios[scenario]();
 assert.deepEqual(problems, []);
 await context.close();
