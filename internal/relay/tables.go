@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -152,9 +153,17 @@ func joinKnown(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
 }
 
-// textCell makes a client's text one short, printable line.
+// The parts of a URL that may hold credentials. Truncation may have removed the "@".
+var (
+	urlUser  = regexp.MustCompile(`://[^/?\s"]*(@|\.\.\.|…)`)
+	urlQuery = regexp.MustCompile(`(://[^?\s"]*\?)[^\s"]*`)
+)
+
+// textCell makes a client's text one short, printable line, and masks the
+// credentials of URLs such as an event's source.
 func textCell(s string) string {
-	return termsafe.Replace(termsafe.Truncate(s, cellBytes, "…"), utf8.RuneError)
+	s = termsafe.Replace(termsafe.Truncate(s, cellBytes, "…"), utf8.RuneError)
+	return urlQuery.ReplaceAllString(urlUser.ReplaceAllString(s, "://***$1"), "$1***")
 }
 
 func timeCell(t time.Time) int64 { return max(t.UnixMilli(), 0) }

@@ -95,8 +95,10 @@ func TestTablesHoldNoSecrets(t *testing.T) {
 	f.do(t, "GET", f.request("GET", "/stream?token=SECRET", "Authorization: Bearer SECRET"))
 	f.get(t, "/SECRET")
 	f.postBody(t, "application/json", `{"agent":"careless","data":"SECRET"}`)
+	f.postBody(t, "application/json", `{"source":"https://u:SECRET@ci.example/job?key=SECRET"}`)
+	f.postBody(t, "application/json", `{"source":"https://`+strings.Repeat("SECRET", 50)+`@ci.example/"}`)
 	f.awaitTableRow(t, "refusals", "reason=401 /stream count=1 .*127.0.0.1")
-	f.awaitTableRow(t, "refusals", "reason=aep events over http .*careless")
+	f.awaitTableRow(t, "refusals", "(?s)reason=aep events over http .*ci.example/job.*careless")
 	if lines := f.tableLines(t, ""); strings.Contains(lines, "SECRET") || strings.Contains(lines, testToken) {
 		t.Errorf("a secret is in:\n%s", lines)
 	}
