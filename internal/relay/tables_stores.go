@@ -68,6 +68,7 @@ var hostTable = adminapi.Table{
 		{ID: "frames", Label: "Received", Unit: adminapi.Count},
 		{ID: "published", Label: "Published", Unit: adminapi.Count},
 		{ID: "accounts", Label: "Accounts", Unit: adminapi.Count},
+		{ID: "error", Label: "Last error", Unit: adminapi.Text},
 	},
 	Actions: []adminapi.Action{
 		{Name: adminapi.ConnectHost, Label: "Connect a host", Confirm: "Follow this host?", Input: "Host name"},
@@ -102,7 +103,7 @@ func hostRow(h *upstream.HostStats) adminapi.Row {
 	}
 	return adminapi.Row{
 		Key: h.Hostname, Actions: actions,
-		Cells: []any{textCell(h.Hostname), status, h.FailuresInRow, h.Frames, h.Published, h.AccountCount},
+		Cells: []any{textCell(h.Hostname), status, h.FailuresInRow, h.Frames, h.Published, h.AccountCount, textCell(h.LastError)},
 	}
 }
 

@@ -35,6 +35,7 @@ type host struct {
 	accounts      int64   // current value; row has the stored one
 	moved         bool    // lastSeq or accounts changed since the last snapshot
 	failuresInRow int     // failures since the last progress
+	lastError     string  // of the last failure
 }
 
 // runner is one goroutine of a host. Its successor waits for it to exit.
@@ -71,7 +72,7 @@ func (h *host) run(ctx context.Context, l, before *runner) {
 			backoff.Reset()
 		}
 		failures++
-		h.setFailuresInRow(failures)
+		h.noteFailure(failures, err)
 		reason := reasonOf(err)
 		h.counts.failure(reason)
 		switch {
@@ -115,10 +116,10 @@ func (h *host) giveUp(l *runner, status string, why error) {
 	m.noteWrite(m.saveHostsWriting())
 }
 
-func (h *host) setFailuresInRow(failures int) {
+func (h *host) noteFailure(failures int, err error) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
-	h.failuresInRow = failures
+	h.failuresInRow, h.lastError = failures, client.Clean(err.Error())
 }
 
 // target returns the scheme and cursor for the next connection (F54).

@@ -40,7 +40,8 @@ type HostStats struct {
 	LastSeq       int64 // the host's last processed number, or -1
 	StoredSeq     int64 // the stored cursor (F63)
 	AccountCount  int64
-	FailuresInRow int // since the last progress (F55)
+	FailuresInRow int    // since the last progress (F55)
+	LastError     string // of the last failure, even if the host has recovered
 
 	Frames     int64            // messages received, including refused ones
 	Published  int64            // passed on with a new number
@@ -76,6 +77,7 @@ func (m *Manager) Stats() Stats {
 		s.Hosts = append(s.Hosts, HostStats{
 			Hostname: h.name, Status: h.row.Status, Listed: h.listed, Connected: h.connected.Load(),
 			LastSeq: h.lastSeq, StoredSeq: h.row.LastSeq, AccountCount: h.accounts, FailuresInRow: h.failuresInRow,
+			LastError: h.lastError,
 		})
 	}
 	m.mu.Unlock()
