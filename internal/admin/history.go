@@ -24,10 +24,10 @@ type ClusterStats struct {
 
 // Node is a relay of the cluster that is alive.
 type Node struct {
-	ID, Version string
-	LastBeat    time.Time
-	Reached     uint64 // its position in the log at that heartbeat
-	Self        bool
+	ID, Host, Version string
+	LastBeat          time.Time
+	Reached           uint64 // its position in the log at that heartbeat
+	Self              bool
 }
 
 var historyScalars = []scalar[HistoryStats]{
@@ -66,13 +66,14 @@ func (s *Server) nodes(w http.ResponseWriter, r *http.Request) {
 func nodesText(nodes []Node) string {
 	var b strings.Builder
 	tw := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "NODE\tVERSION\tPOSITION\tHEARTBEAT")
+	fmt.Fprintln(tw, "NODE\tVERSION\tPOSITION\tHEARTBEAT\tHOST")
 	for _, n := range nodes {
 		id := clean(n.ID, maxNameBytes)
 		if n.Self {
 			id += " (this node)"
 		}
-		fmt.Fprintf(tw, "%s\t%s\t%d\t%s\n", id, clean(n.Version, maxNameBytes), n.Reached, n.LastBeat.UTC().Format(time.RFC3339))
+		fmt.Fprintf(tw, "%s\t%s\t%d\t%s\t%s\n", id, clean(n.Version, maxNameBytes), n.Reached,
+			n.LastBeat.UTC().Format(time.RFC3339), clean(n.Host, maxNameBytes))
 	}
 	_ = tw.Flush() // a Builder does not fail
 	return b.String()

@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ const (
 // Node is a relay of the cluster, as of its last heartbeat.
 type Node struct {
 	ID       string    `json:"id"`
+	Host     string    `json:"host,omitempty"` // the name of its machine or container
 	Version  string    `json:"version"`
 	LastBeat time.Time `json:"last_beat,omitzero"` // by the stream's clock
 	Reached  uint64    `json:"reached"`            // the last number that it has applied
@@ -43,6 +45,7 @@ type Nodes struct {
 	// Immutable after construction.
 	conn                *nats.Conn
 	prefix, id, version string
+	host                string
 	interval            time.Duration
 	answerTimeout       time.Duration
 	beatsGone           bool // the stream may have dropped the last heartbeat of a live node
@@ -61,8 +64,9 @@ type Nodes struct {
 
 // newNodes returns an empty list. It answers requests until conn closes.
 func newNodes(conn *nats.Conn, prefix, id, version string, interval time.Duration) (*Nodes, error) {
+	host, _ := os.Hostname() // only shown to operators
 	n := &Nodes{
-		conn: conn, prefix: prefix, id: id, version: version, interval: interval,
+		conn: conn, prefix: prefix, id: id, host: host, version: version, interval: interval,
 		answerTimeout: answerTimeout, known: make(map[string]*presence),
 	}
 	for subject, handle := range map[string]nats.MsgHandler{n.subjectOf(id): n.onRequest, n.leaveSubject(): n.onLeave} {
@@ -78,7 +82,7 @@ func (n *Nodes) leaveSubject() string       { return n.prefix + ".leave" }
 
 // beat returns the payload of this node's next heartbeat.
 func (n *Nodes) beat(reached uint64) []byte {
-	p := presence{Node: Node{ID: n.id, Version: n.version, Reached: reached}, Leaving: n.leaving.Load()}
+	p := presence{Node: Node{ID: n.id, Host: n.host, Version: n.version, Reached: reached}, Leaving: n.leaving.Load()}
 	payload, _ := json.Marshal(p) // cannot fail for this type
 	return payload
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func offlineNodes(id string) *Nodes {
-	return &Nodes{id: id, version: "v1", interval: 2 * time.Second, known: make(map[string]*presence)}
+	return &Nodes{id: id, host: "host-" + id, version: "v1", interval: 2 * time.Second, known: make(map[string]*presence)}
 }
 
 // round lets one interval pass and then delivers heartbeats of the named nodes.
@@ -40,7 +40,7 @@ func TestSilentNodeLeavesTheList(t *testing.T) {
 		n.round("b")
 		n.heard([]byte("not a heartbeat"), time.Now())
 		n.round("a", "b")
-		if got, want := n.List()[1], (Node{ID: "b", Version: "v1", LastBeat: time.Now(), Reached: 7}); got != want {
+		if got, want := n.List()[1], (Node{ID: "b", Host: "host-b", Version: "v1", LastBeat: time.Now(), Reached: 7}); got != want {
 			t.Errorf("node %+v, want %+v", got, want)
 		}
 		for range 3 {

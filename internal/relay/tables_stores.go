@@ -133,6 +133,7 @@ func nodeTable(nodes []cluster.Node) adminapi.Table {
 		ID: "nodes", Title: "Cluster nodes", Total: len(nodes), Note: "As of each node's last heartbeat.",
 		Columns: []adminapi.Column{
 			{ID: "node", Label: "Node", Unit: adminapi.Text},
+			{ID: "host", Label: "Host", Unit: adminapi.Text},
 			{ID: "version", Label: "Version", Unit: adminapi.Text},
 			{ID: "reached", Label: "Log position", Unit: adminapi.Text}, // never rounded
 			{ID: "last", Label: "Heartbeat", Unit: adminapi.Time},
@@ -144,7 +145,7 @@ func nodeTable(nodes []cluster.Node) adminapi.Table {
 			name += " (this node)"
 		}
 		t.Rows = append(t.Rows, adminapi.Row{Key: n.ID, Cells: []any{
-			name, textCell(n.Version), strconv.FormatUint(n.Reached, 10), timeCell(n.LastBeat),
+			name, textCell(n.Host), textCell(n.Version), strconv.FormatUint(n.Reached, 10), timeCell(n.LastBeat),
 		}})
 	}
 	return t

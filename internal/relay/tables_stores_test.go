@@ -27,8 +27,8 @@ func TestHostRowOffersWhatApplies(t *testing.T) {
 }
 
 func TestNodeTableMarksThisNode(t *testing.T) {
-	table := nodeTable([]cluster.Node{{ID: "a", Version: "1", Reached: 7, Self: true}})
-	if got := table.Rows[0].Cells; !slices.Equal(got, []any{"a (this node)", "1", "7", int64(0)}) {
+	table := nodeTable([]cluster.Node{{ID: "a", Host: "h", Version: "1", Reached: 7, Self: true}})
+	if got := table.Rows[0].Cells; !slices.Equal(got, []any{"a (this node)", "h", "1", "7", int64(0)}) {
 		t.Errorf("cells are %v", got)
 	}
 }
