@@ -47,8 +47,8 @@ func (s *sampler) noteBuffers(sessions int, bytes int64) {
 	if ok {
 		text := riseText("Session buffers", from, bytes)
 		if top := s.r.surface.TopSource(s.buffersFrom); top.Share > 0 {
-			text += fmt.Sprintf(" Session %.100q of fleet %s wrote the most, about %.1f%% (sessions: %d).",
-				top.Session, top.Fleet, 100*top.Share, sessions)
+			text += fmt.Sprintf(" Agent %.60q of fleet %s wrote the most, about %.0f%%; its busiest session, %.100q, wrote %.0f%% (sessions held: %d).",
+				top.Agent, top.Fleet, 100*top.Share, top.Session, 100*top.SessionShare, sessions)
 		}
 		s.r.note("memory", text)
 	}

@@ -76,7 +76,7 @@ func TestHourNamesWhatHoldsMemory(t *testing.T) {
 	f.awaitLive(t)
 	f.fill(t, "quiet", 200, 500)
 	f.fill(t, "loud", 120, 50_000)
-	f.awaitRecorded(t, "memory.buffers", `Session "loud" of fleet default`,
+	f.awaitRecorded(t, "memory.buffers", `its busiest session, "loud"`,
 		"memory.backlog", "lag.aep", "behind.aep", "consumer at 127.0.0.1:")
 }
 
@@ -104,7 +104,18 @@ func TestHourBlamesBufferGrowthOnASession(t *testing.T) {
 		unbuffered.Type, unbuffered.NoSeq = "agent.heartbeat", true
 		f.post(t, relaytest.Padded("a\nb", seq, "notice", 50_000).JSON(), unbuffered.JSON())
 	}
-	f.awaitRecorded(t, `Session "a\nb" of fleet default wrote the most, about 100.0%`)
+	f.awaitRecorded(t, `its busiest session, "a\nb", wrote 100%`)
+}
+
+func TestHourBlamesManySmallSessionsOnTheirAgent(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
+	for i := range 100 {
+		e := relaytest.Padded(strings.Repeat("s", i+1), 0, "notice", 50_000)
+		e.Agent = "crawler"
+		f.post(t, e.JSON())
+	}
+	f.awaitRecorded(t, `Agent "crawler" of fleet default wrote the most, about 100%`)
 }
 
 func TestHourIsNotSampledWithoutAnAdminListener(t *testing.T) {

@@ -13,18 +13,19 @@ func (s *Surface) BufferLimit() (bytes int64) {
 	return bytes
 }
 
-// Source is a session and its share of some ingested bytes.
+// Source is an agent and its busiest session, with their shares of some ingested
+// bytes.
 type Source struct {
-	Fleet, Session string
-	Share          float64
+	Fleet, Agent, Session string
+	Share, SessionShare   float64
 }
 
-// TopSource estimates which session wrote the most bytes of the live window from
+// TopSource estimates which agent wrote the most bytes of the live window from
 // a position on. Share is 0 if there are none. Any goroutine.
 func (s *Surface) TopSource(from stream.Pos) Source {
 	type key struct {
-		fleet   fleetKey
-		session string
+		fleet          fleetKey
+		agent, session string // no session stands for all of the agent's
 	}
 	log := s.cfg.Events
 	from = max(from, log.Oldest())
@@ -36,14 +37,20 @@ func (s *Surface) TopSource(from stream.Pos) Source {
 		if err != nil || e.Session == "" || !e.Sequenced { // not in a buffer
 			continue
 		}
-		_, fleet := unwrap(e.Event)
-		k := key{fleet, e.Session}
+		event, fleet := unwrap(e.Event)
+		k := key{fleet, event.Agent(), ""}
+		bytes[key{fleet, k.agent, e.Session}] += float64(e.SizeBytes)
 		total += float64(e.SizeBytes)
 		if bytes[k] += float64(e.SizeBytes); bytes[k] > bytes[top] {
 			top = k
 		}
 	}
-	source := Source{Session: top.session, Share: bytes[top] / max(total, 1)}
+	source := Source{Agent: top.agent, Share: bytes[top] / max(total, 1)}
+	for k, n := range bytes {
+		if k != top && k.fleet == top.fleet && k.agent == top.agent && n/total > source.SessionShare {
+			source.Session, source.SessionShare = k.session, n/total
+		}
+	}
 	for _, f := range s.fleets.all() {
 		if f.key == top.fleet {
 			source.Fleet = f.name
