@@ -3,6 +3,7 @@ package upstream
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -87,7 +88,7 @@ func (h *host) run(ctx context.Context, l, before *runner) {
 			return
 		}
 		pause := backoff.Next(client.AskedWait(err))
-		h.m.cfg.Log.Info("upstream lost", "host", h.name, "reason", reason, "error", client.Clean(err.Error()), "failures", failures, "retry_in", pause)
+		h.m.cfg.Log.Info("upstream lost", "host", h.name, "reason", reason, "error", errorText(err), "failures", failures, "retry_in", pause)
 		select {
 		case <-h.m.cfg.Pause(pause):
 		case <-h.kick:
@@ -112,14 +113,20 @@ func (h *host) giveUp(l *runner, status string, why error) {
 	h.running = false
 	h.row.Status, h.unsaved = status, true
 	m.mu.Unlock()
-	m.cfg.Log.Warn("stopped reconnecting to upstream", "host", h.name, "status", status, "error", client.Clean(why.Error()))
+	m.cfg.Log.Warn("stopped reconnecting to upstream", "host", h.name, "status", status, "error", errorText(why))
 	m.noteWrite(m.saveHostsWriting())
 }
 
 func (h *host) noteFailure(failures int, err error) {
 	h.m.mu.Lock()
 	defer h.m.mu.Unlock()
-	h.failuresInRow, h.lastError = failures, client.Clean(err.Error())
+	h.failuresInRow, h.lastError = failures, errorText(err)
+}
+
+// errorText describes a failure. Package client calls every server "the relay",
+// which an operator would take to mean this one.
+func errorText(err error) string {
+	return client.Clean(strings.Replace(err.Error(), "the relay ", "the host ", 1))
 }
 
 // target returns the scheme and cursor for the next connection (F54).

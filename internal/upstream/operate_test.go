@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ func TestPauses(t *testing.T) {
 		r.until("failures", o.name, func(h HostStats) bool { return h.Failures[failRefused] == int64(attempts) })
 		if !listed {
 			r.until("offline", o.name, func(h HostStats) bool { return h.Status == state.Offline })
-		} else if h := r.of(o.name); h.Status != state.Active || h.FailuresInRow != attempts || h.LastError == "" {
+		} else if h := r.of(o.name); h.Status != state.Active || h.FailuresInRow != attempts || !strings.Contains(h.LastError, "the host ") {
 			t.Errorf("%+v", h)
 		}
 	}
