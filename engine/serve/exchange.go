@@ -49,6 +49,7 @@ type Exchange struct {
 	kept      bool // a job or a caller refers to it
 	access    *accessRecord
 	dropped   int64
+	reserved  int64   // by TakeBudget, including what was given back
 	refusal   Refusal // from Config.Refusals
 	route     *Route  // from Config.Route
 
@@ -118,7 +119,13 @@ var continueFrame = []byte(http1.Continue)
 
 // TakeBudget reserves n bytes for buffering a body and reports whether it
 // succeeded (R46). Release them with Worker.GiveBudget.
-func (x *Exchange) TakeBudget(n int64) bool { return x.conn != nil && x.conn.w.cfg.Budget.Take(n) }
+func (x *Exchange) TakeBudget(n int64) bool {
+	ok := x.conn != nil && x.conn.w.cfg.Budget.Take(n)
+	if ok {
+		x.reserved += n
+	}
+	return ok
+}
 
 // Keep prevents reuse of the exchange, so that it can be answered after Serve
 // and Body.End have returned.

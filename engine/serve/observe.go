@@ -73,3 +73,29 @@ func (c *Conn) consumer(s fanout.State) Consumer {
 	})
 	return out
 }
+
+// Upload is a connection with a request or message that is not yet handled.
+type Upload struct {
+	Client netip.Addr // see Peer.ClientAddr
+	Bytes  int64      // the most that it holds of the Budget
+}
+
+// Uploads returns the worker's uploads. Loop only.
+func (w *Worker) Uploads() (list []Upload) {
+	for c := w.first; c != nil; c = c.next {
+		var n int64
+		if c.x != nil {
+			n += c.x.reserved
+		}
+		if c.held != nil {
+			n += c.held.taken
+		}
+		if c.socket != nil && c.socket.input != nil {
+			n += c.socket.input.taken
+		}
+		if n > 0 {
+			list = append(list, Upload{c.clientAddr(), n})
+		}
+	}
+	return list
+}

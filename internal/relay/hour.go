@@ -25,8 +25,8 @@ func (r *Relay) Hour(since int64) adminapi.Hour {
 // note records a notable moment. text must hold no secret or payload.
 func (r *Relay) note(kind, text string) { r.hour.Note(time.Now(), kind, text) }
 
-// sampler records the last hour. It reads counters, and touches neither a disk
-// nor a connection that is up to date. Owned by its goroutine.
+// sampler records the last hour. It reads counters, never a disk, and visits all
+// connections only to explain a rise of their input. Owned by its goroutine.
 type sampler struct {
 	r      *Relay
 	probes []*loopProbe

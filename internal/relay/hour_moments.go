@@ -2,11 +2,14 @@ package relay
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/lasthour"
 )
 
@@ -18,6 +21,7 @@ const (
 	backlogStep = 512 << 10
 	lagStep     = 1000 // events
 	herdStep    = 200  // connections
+	behindStep  = 10   // consumers; fewer are explained by the largest backlog
 	slowStep    = int64(900 * time.Millisecond)
 )
 
@@ -57,6 +61,31 @@ func (s *sampler) noteBuffers(sessions int, bytes int64) {
 	}
 }
 
+func (s *sampler) noteInput(bytes int64) {
+	if from, ok := s.rose("input", bytes, holderStep); ok {
+		uploads, _ := gather(context.Background(), s.r.workers, loopWait, (*serve.Worker).Uploads)
+		s.r.note("memory", riseText("Unfinished input", from, bytes)+topUploader(uploads))
+	}
+}
+
+// topUploader returns a sentence about the address that holds the most, or "".
+func topUploader(uploads []serve.Upload) string {
+	if len(uploads) == 0 {
+		return ""
+	}
+	bytes, conns := map[netip.Addr]int64{}, map[netip.Addr]int{}
+	top, total := uploads[0].Client, int64(0)
+	for _, u := range uploads {
+		total += u.Bytes
+		conns[u.Client]++
+		if bytes[u.Client] += u.Bytes; bytes[u.Client] > bytes[top] {
+			top = u.Client
+		}
+	}
+	return fmt.Sprintf(" The largest share, about %d%%, comes from %s (connections: %d).",
+		100*bytes[top]/total, clientText(top, netip.AddrPort{}), conns[top])
+}
+
 // noteMemory explains a rise of the process by what grew in the same time.
 func (s *sampler) noteMemory(resident int64) {
 	from, ok := s.rose("resident", resident, processStep)
@@ -85,7 +114,7 @@ func grownHolders(before, after []lasthour.Point) string {
 			list = append(list, holderName(p.Plot, p.Label)+" +"+mebibytes(n))
 		case p.ID == plotConns.id+".all" && n >= herdStep:
 			list = append(list, fmt.Sprintf("connections +%d", n))
-		case p.Plot == plotBehind.title && n > 0:
+		case p.Plot == plotBehind.title && n >= behindStep:
 			list = append(list, fmt.Sprintf("%s consumers behind +%d", p.Label, n))
 		}
 	}

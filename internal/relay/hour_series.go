@@ -97,7 +97,9 @@ func (s *sampler) sampleShared(loops *loopReading) {
 	s.noteConnections(conns)
 	s.rate(plotSent, "all", "all surfaces", loops.SentBytes)
 	s.put(plotDelay, "longest", "longest, of those that keep up", loops.delay.Seconds(), 0)
-	s.holder(plotMemory, "input", "unfinished input", s.r.budget.UsedBytes(), heldBytes)
+	input := s.r.budget.UsedBytes()
+	s.put(plotMemory, "input", "unfinished input", float64(input), heldBytes)
+	s.noteInput(input)
 }
 
 func (s *sampler) sampleAEP(loops *loopReading) {

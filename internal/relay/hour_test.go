@@ -1,6 +1,8 @@
 package relay_test
 
 import (
+	"io"
+	"net"
 	"net/http"
 	"regexp"
 	"slices"
@@ -116,6 +118,21 @@ func TestHourBlamesManySmallSessionsOnTheirAgent(t *testing.T) {
 		f.post(t, e.JSON())
 	}
 	f.awaitRecorded(t, `Agent "crawler" of fleet default wrote the most, about 100%`)
+}
+
+func TestHourNamesTheSenderOfUnfinishedInput(t *testing.T) {
+	t.Parallel()
+	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0", "SLUICE_LOOPS": "1"})
+	half := f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: application/json", "Content-Length: 1000000") +
+		`{"data":"` + strings.Repeat("x", 500_000)
+	for range 40 {
+		conn, err := net.Dial("tcp", f.relay.Addr())
+		noError(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		_, err = io.WriteString(conn, half)
+		noError(t, err)
+	}
+	f.awaitRecorded(t, "about 100%, comes from 127.0.0.1 (")
 }
 
 func TestHourIsNotSampledWithoutAnAdminListener(t *testing.T) {

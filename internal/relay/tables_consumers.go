@@ -74,31 +74,12 @@ func (r *Relay) consumerTable(ctx context.Context, fleet string) adminapi.Table 
 // askSlowest returns each loop's slowest consumers, and how many loops did not
 // answer.
 func (r *Relay) askSlowest(ctx context.Context, fleet string) (list []listedConsumer, missing int) {
-	ctx, cancel := context.WithTimeout(ctx, loopWait)
-	defer cancel()
-	type answer struct {
-		loop    int
-		slowest []serve.Listed
-	}
-	answers := make(chan answer, len(r.workers))
-	for i, w := range r.workers {
-		_ = w.Loop().Post(func() { // a loop that refuses counts as missing
-			if ctx.Err() == nil {
-				answers <- answer{i, w.Slowest(tableRows, kernelProbes/len(r.workers)+1, fleet)}
-			}
-		})
-	}
-	for missing = len(r.workers); missing > 0; missing-- {
-		select {
-		case a := <-answers:
-			for i := range a.slowest {
-				list = append(list, listedConsumer{&a.slowest[i], a.loop})
-			}
-		case <-ctx.Done():
-			return list, missing
+	return gather(ctx, r.workers, loopWait, func(w *serve.Worker) (part []listedConsumer) {
+		for _, c := range w.Slowest(tableRows, kernelProbes/len(r.workers)+1, fleet) {
+			part = append(part, listedConsumer{&c, w.Loop().ID})
 		}
-	}
-	return list, 0
+		return part
+	})
 }
 
 // consumerPrefix begins the IDs of a loop's consumers. It includes the relay's
