@@ -37,6 +37,9 @@ async function plotsMove() {
 			return shapes.size > 1;
 		});
 	}
+	await page.click("#range-1h");
+	const [first, second] = await page.locator(".x-axis span").allInnerTexts();
+	assert.equal((Number(second.slice(3)) - Number(first.slice(3)) + 60) % 60, 5, "a new relay's hour is not shortened");
 }
 
 async function stalledConsumerIsEnded() {
@@ -79,6 +82,11 @@ async function stalledConsumerIsEnded() {
 	await until(() => stalled.readyState === stalled.CLOSED);
 	await Promise.all(healthy.map(assertConnected));
 	assert.equal(actions, 1);
+
+	await consumers.first().hover();
+	await page.locator("[data-table=consumers] .held").waitFor();
+	for (const socket of healthy) socket.close();
+	await consumers.first().locator("button:disabled").waitFor();
 }
 
 async function namesStayTextAndFit() {

@@ -15,6 +15,12 @@ export const emptyHour = () => ({ started: 0, now: 0, times: [], series: [], mom
 /** Returns the time of the newest sample, or 0. @param {Hour} hour */
 export const newest = (hour) => hour.times.at(-1) ?? 0;
 
+/** Returns the time since the relay started, rounded up to a quarter of an hour. @param {Hour} hour */
+export function recordedRange(hour) {
+	const quarter = hourLength / 4;
+	return Math.max(Math.ceil((hour.now - hour.started) / quarter), 1) * quarter;
+}
+
 /**
  * Appends the answer to a request for everything since newest(old), and drops what has expired.
  * @param {Hour} old @param {Hour} update

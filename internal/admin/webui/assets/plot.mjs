@@ -59,7 +59,7 @@ export function lineOf(view, series) {
 /** @param {HTMLElement} figure @param {View} view @param {number} top @param {string} unit */
 function drawAxes(figure, view, top, unit) {
 	renderList(find(".y-axis", figure), "tick", [top, top / 2, 0], byIndex, (label, value) => setText(label, tick(value, unit)));
-	const step = view.range > 300_000 ? 900_000 : 60_000;
+	const step = view.range > 300_000 ? Math.min(view.range / 3, 900_000) : 60_000;
 	const times = [];
 	for (let t = Math.ceil(view.start / step) * step; xOf(view, t) < width * 0.97; t += step) times.push(t);
 	renderList(find(".x-axis", figure), "tick", times, byIndex, (label, time) => {

@@ -42,7 +42,7 @@ function showTable(section, table) {
 	const selection = getSelection();
 	const held = element.matches(".pointed, :has(:focus-visible)") || (selection?.type === "Range" && element.contains(selection.anchorNode));
 	setText(find("h2", section), table.title);
-	setText(find(".count", section), held ? "Order held; new rows go to the end" : rowCount(rows.length, table.total));
+	setText(find(".count", section), held ? "Not sorted while you use the table" : rowCount(rows.length, table.total));
 	setText(find(".note", section), table.note ?? "");
 	showActions(find(".buttons", section), table.actions);
 	holdColumns(element, held);
@@ -87,6 +87,7 @@ function showRows(body, columns, rows, held) {
 	renderList(body, "row", keys, String, (line, key) => {
 		const row = current.get(key);
 		line.classList.toggle("gone", !row);
+		for (const button of line.querySelectorAll("button")) button.disabled = !row;
 		if (!row) return;
 		renderList(line, "cell", [...columns, null], byIndex, (cell, column, i) => {
 			cell.className = cellClass(column);

@@ -2,13 +2,14 @@
 
 import { children, find, renderList, setText } from "./dom.mjs";
 import { clock } from "./format.mjs";
-import { emptyHour, hourLength, sampleAt } from "./hour.mjs";
+import { emptyHour, hourLength, recordedRange, sampleAt } from "./hour.mjs";
 import { drawCursor, drawPlot } from "./plot.mjs";
 
 /** @import {Hour, Series} from "./api.mjs" */
 
 const ranges = { "#range-5m": 300_000, "#range-1h": hourLength };
-const view = { hour: emptyHour(), start: 0, range: ranges["#range-5m"] };
+let chosenRange = ranges["#range-5m"];
+const view = { hour: emptyHour(), start: 0, range: chosenRange };
 
 /** @type {number | null} The time under the pointer. */
 let pointed = null;
@@ -21,6 +22,7 @@ const seriesOf = (plot) => view.hour.series.filter((s) => s.plot === plot);
 /** @param {Hour} [hour] */
 export function showTimeline(hour = view.hour) {
 	view.hour = hour;
+	view.range = Math.min(chosenRange, recordedRange(hour));
 	if (held !== null && (held < Math.max(hour.started, hour.now - hourLength) || held > hour.now)) held = null;
 	// A held time stays in view; the range stops following the present if it must.
 	view.start = hour.now - view.range;
@@ -105,7 +107,7 @@ function setUpPlot(figure, plot) {
 
 for (const [selector, range] of Object.entries(ranges)) {
 	find(selector).onclick = () => {
-		view.range = range;
+		chosenRange = range;
 		for (const button of children(find("#ranges"))) button.ariaPressed = String(button.matches(selector));
 		showTimeline();
 	};
