@@ -16,6 +16,9 @@ func (s *Set) EachBehind(f func(*Member)) {
 	}
 }
 
+// UpToDate reports whether the member neither lags nor catches up. Loop only.
+func (m *Member) UpToDate() bool { return m.state != stateCatchUp && !m.behind() }
+
 // Owner returns the member's owner.
 func (m *Member) Owner() Owner { return m.owner }
 

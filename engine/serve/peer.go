@@ -292,6 +292,7 @@ func (p *Peer) closed() {
 	p.NoteEnd(ReasonClient)
 	p.c.w.ending = nil
 	delete(p.c.w.listed.peers, p)
+	delete(p.c.w.listed.inKernel, p)
 	p.gone = true
 	p.member.Close()
 	p.c.clearDeadline(dueOwner)

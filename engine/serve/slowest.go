@@ -36,15 +36,15 @@ type Listed struct {
 // listings is what a worker remembers of the open peers that Slowest has
 // returned. Other peers need no memory for it.
 type listings struct {
-	peers  map[*Peer]*listing
-	lastID uint64
+	peers    map[*Peer]*listing
+	inKernel map[*Peer]bool // the kernel held bytes for them at the last look
+	lastID   uint64
 }
 
 type listing struct {
 	id       uint64
 	received int64     // bytes that the peer had acknowledged at the last look
 	moved    time.Time // when it last made progress or was up to date
-	inKernel bool      // the kernel held bytes for it at the last look
 }
 
 // CompareBacklog orders consumers, the one that is furthest behind first.
@@ -57,42 +57,72 @@ func CompareBacklog(a, b *Consumer) int {
 // is "". top and probes are positive.
 //
 // A backlog that still fits the kernel's buffer takes a system call to find. Each
-// call checks those found before and up to probes others; see probePlan. Loop only.
+// call checks those listed before and about probes others; see probePlan. Loop only.
 func (w *Worker) Slowest(top, probes int, fleet string) []Listed {
-	type ranked struct {
-		Consumer
-		peer *Peer
-	}
-	list := make([]*ranked, 0, top+1)
-	plan := w.planProbes(probes, fleet)
-	next := new(ranked)
+	rank, plan := ranking{top: top}, probePlan{limit: probes}
+	// Cache misses dominate this walk. Keep the path of an up-to-date peer short.
 	for c := w.first; c != nil; c = c.next {
-		p := c.peer
-		if p == nil || !p.inFleet(fleet) {
-			continue
-		}
-		next.peer, next.State, next.UnackedBytes = p, p.state(), 0
-		if next.QueuedBytes == 0 {
-			next.UnackedBytes = p.probe(&plan)
-		}
-		at := len(list)
-		for at > 0 && CompareBacklog(&next.Consumer, &list[at-1].Consumer) < 0 {
-			at--
-		}
-		if at == top || next.QueuedBytes == 0 && !p.subscribed() {
-			continue
-		}
-		if list = slices.Insert(list, at, next); len(list) > top {
-			list, next = list[:top], list[top]
-		} else {
-			next = new(ranked)
+		switch p := c.peer; {
+		case p == nil || !p.inFleet(fleet):
+		case p.behind():
+			rank.offer(p, 0)
+		case len(rank.list) < top && p.subscribed():
+			rank.offer(p, p.probe())
+		default:
+			plan.offer(p, c.out.UnconfirmedBytes())
 		}
 	}
-	out := make([]Listed, len(list))
-	for i, r := range list {
+	for p := range w.listed.inKernel {
+		if p.inFleet(fleet) {
+			delete(w.listed.inKernel, p)
+			rank.offer(p, p.probe())
+		}
+	}
+	for _, next := range plan.trim() {
+		if n := next.peer.probe(); n > 0 {
+			rank.offer(next.peer, n)
+		}
+	}
+	out := make([]Listed, len(rank.list))
+	for i, r := range rank.list {
 		out[i] = r.peer.list(r.State)
 	}
 	return out
+}
+
+// ranking keeps the top consumers by CompareBacklog.
+type ranking struct {
+	top  int
+	list []rankedPeer
+}
+
+type rankedPeer struct {
+	Consumer
+	peer *Peer
+}
+
+// offer ranks a peer, unless it is in the list already or is no consumer.
+func (r *ranking) offer(p *Peer, unackedBytes int64) {
+	next := rankedPeer{Consumer{State: p.state(), UnackedBytes: unackedBytes}, p}
+	at := len(r.list)
+	for at > 0 && CompareBacklog(&next.Consumer, &r.list[at-1].Consumer) < 0 {
+		at--
+	}
+	if at == r.top || next.QueuedBytes == 0 && !p.subscribed() ||
+		slices.ContainsFunc(r.list, func(o rankedPeer) bool { return o.peer == p }) {
+		return
+	}
+	r.list = slices.Insert(r.list[:min(len(r.list), r.top-1)], at, next)
+}
+
+// behind reports whether anything waits for the peer in the relay.
+func (p *Peer) behind() bool {
+	if h, ok := p.handler.(FeedHandler); ok {
+		if events, _ := h.Lag(); events > 0 {
+			return true
+		}
+	}
+	return !p.member.UpToDate()
 }
 
 // state is the member's state, with the lag of a FeedHandler.
@@ -124,7 +154,7 @@ func (p *Peer) list(s fanout.State) Listed {
 	l := all.peers[p]
 	if l == nil {
 		if all.peers == nil {
-			all.peers = map[*Peer]*listing{}
+			all.peers, all.inKernel = map[*Peer]*listing{}, map[*Peer]bool{}
 		}
 		all.lastID++
 		l = &listing{id: all.lastID, moved: now}
@@ -136,7 +166,9 @@ func (p *Peer) list(s fanout.State) Listed {
 	if c.owes == nil || c.owes.taken != c.takenBytes() {
 		out.Stalled = 0
 	}
-	l.inKernel = out.UnackedBytes > 0
+	if out.UnackedBytes > 0 {
+		all.inKernel[p] = true
+	}
 	out.ID, out.Stalled = l.id, max(out.Stalled, now.Sub(l.moved))
 	return out
 }

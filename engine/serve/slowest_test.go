@@ -85,12 +85,32 @@ func TestSlowestProbesThePeersWithTheMostUnconfirmedOutput(t *testing.T) {
 }
 
 func TestProbePlanKeepsItsBudget(t *testing.T) {
-	for probes, want := range map[int][]uint32{1: {9}, 3: {5, 9, 5}, 5: {5, 1, 9, 5, 5}, 6: {5, 1, 9, 5, 5}} {
-		sizes := []uint32{5, 0, 1, 9, 5, 5}
-		plan := newProbePlan(slices.Clone(sizes), probes)
-		if got := slices.DeleteFunc(sizes, func(n uint32) bool { return !plan.take(n) }); !slices.Equal(got, want) {
-			t.Errorf("%d probes go to %v, want %v", probes, got, want)
+	for limit, want := range map[int][]uint32{1: {9}, 2: {6, 9}, 3: {5, 6, 9}, 6: {1, 5, 5, 6, 9}} {
+		plan := probePlan{limit: limit}
+		for _, n := range []uint32{5, 0, 1, 9, 5, 6} {
+			plan.offer(nil, n)
 		}
+		var got []uint32
+		for _, p := range plan.trim() {
+			got = append(got, p.unconfirmed)
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%d probes go to %v, want %v", limit, got, want)
+		}
+	}
+}
+
+func TestSlowestListsAPeerOnceAndForgetsItWhenItCloses(t *testing.T) {
+	r := newRig(t, feedServer{})
+	r.feed("a", 0).unacked = 5
+	r.worker.Slowest(3, 3, "")
+	got := r.worker.Slowest(3, 3, "")
+	if len(got) != 1 {
+		t.Fatalf("listed %+v", got)
+	}
+	r.worker.Disconnect(got[0].ID, "")
+	if got := r.worker.Slowest(3, 3, ""); len(got) > 0 {
+		t.Errorf("still listed: %+v", got)
 	}
 }
 
