@@ -63,7 +63,7 @@ func (c AdminCost) Run(ctx context.Context, o Options, out, progress io.Writer) 
 		sheet.Logf("round %d: off %.3f %%, unwatched %.3f %%, watched %.3f %%", round+1, without[0], with[0], with[1])
 	}
 	const measure = "relay's CPU, % of a core"
-	sheet.Add("admin listener off", measure, "%s", harness.Spread(off))
+	sheet.Add("admin listener off, readiness check on", measure, "%s", harness.Spread(off))
 	sheet.Add("unwatched", measure, "%s", harness.Spread(unwatched))
 	sheet.Add("watched", measure, "%s", harness.Spread(watched))
 	sheet.Add("watched minus off (goal: under 1)", measure, "%s", harness.Spread(added))
@@ -82,6 +82,10 @@ func (c AdminCost) measure(ctx context.Context, o *Options, env []string, views 
 		return nil, err
 	}
 	defer relay.stop()
+	// The admin listener starts the readiness check. Without it, the first probe does.
+	if err := discardResponse(ctx, "http://"+relay.addr+"/readyz"); err != nil {
+		return nil, err
+	}
 	consumers, err := load.New(load.Options{Addr: relay.addr, Timeout: loadTimeout})
 	if err != nil {
 		return nil, err
