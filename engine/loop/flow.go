@@ -12,6 +12,14 @@ type Pauser interface {
 	ReadsPaused() bool
 }
 
+// BurstHandler is a Handler that learns when input arrives in several reads in a
+// row, so that it can do some work once for all of them.
+type BurstHandler interface {
+	// OnBurst is called with true before the first OnData of such a row, and with
+	// false after the last. The loop reads no other connection in between.
+	OnBurst(begins bool)
+}
+
 // HalfCloseHandler is a Handler that can go on writing after the peer has
 // finished sending.
 type HalfCloseHandler interface {

@@ -187,6 +187,8 @@ const (
 // readShare hands on buf, a full read, and reads more into it while the
 // connection has not used up its share.
 func (c *conn) readShare(buf []byte) {
+	c.noteBurst(true)
+	defer c.noteBurst(false)
 	deadline := c.r.loop.Now().Add(shareTime)
 	for n, reads := len(buf), 1; n > 0; reads++ {
 		if !c.callData(buf[:n]) {
@@ -199,6 +201,12 @@ func (c *conn) readShare(buf []byte) {
 		if n, err = readSocket(c.fd, buf); err != nil {
 			c.fail(err)
 		}
+	}
+}
+
+func (c *conn) noteBurst(begins bool) {
+	if !c.callBurst(begins) {
+		c.Abort()
 	}
 }
 
@@ -270,6 +278,14 @@ func (c *conn) callAccept() (ok bool) {
 func (c *conn) callData(p []byte) (ok bool) {
 	defer c.r.loop.Recover()
 	c.h.OnData(p)
+	return true
+}
+
+func (c *conn) callBurst(begins bool) (ok bool) {
+	defer c.r.loop.Recover()
+	if h, ok := c.h.(loop.BurstHandler); ok {
+		h.OnBurst(begins)
+	}
 	return true
 }
 

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
 )
 
 // A connection whose input is slow to handle gets one read in each round of the
@@ -28,5 +30,32 @@ func TestSlowInputYieldsAfterEachRead(t *testing.T) {
 	send(t, s.dial(t), strings.Repeat("a", total))
 	if n := recv(t, "all input", done); n > 2*readBytes {
 		t.Errorf("%d bytes were handled between two turns", n)
+	}
+}
+
+type burstPeer struct {
+	*peer
+	calls chan<- bool
+}
+
+func (p burstPeer) OnBurst(begins bool) { p.calls <- begins }
+
+func TestFullReadIsABurst(t *testing.T) {
+	calls, peers := make(chan bool, 2), make(chan *peer, 1)
+	s := serve(t, Config{}, func(l *loop.Loop, tr loop.Transport) loop.Handler {
+		p := newPeer(l, tr)
+		p.data = func(*peer, []byte) {
+			if len(calls) != 1 {
+				t.Errorf("%d calls before the data, want 1", len(calls))
+			}
+		}
+		peers <- p
+		return burstPeer{p, calls}
+	})
+	s.dial(t)
+	p := recv(t, "accepted", peers)
+	onLoop(t, p.l, func() { p.Transport.(*conn).readShare(make([]byte, readBytes)) })
+	if !recv(t, "beginning", calls) || recv(t, "end", calls) {
+		t.Error("the calls are out of order")
 	}
 }

@@ -86,11 +86,21 @@ func (c *Conn) unlink() {
 	c.w.conns.Add(-1)
 }
 
+// OnBurst implements loop.BurstHandler.
+func (c *Conn) OnBurst(begins bool) {
+	w := c.w
+	w.inBurst = begins
+	if f := w.afterBurst; f != nil {
+		w.afterBurst = nil
+		f()
+	}
+}
+
 // OnData implements loop.Handler.
 func (c *Conn) OnData(p []byte) {
 	c.w.loop.ReadMail()
 	c.w.reading, c.w.inflateWork = true, 0
-	defer c.w.inputDone()
+	defer c.w.readDone()
 	switch {
 	case c.out.Dead():
 		// No more responses are possible, and this input would overtake held input.

@@ -34,6 +34,14 @@ func TestAfterInput(t *testing.T) {
 	s.conn().w.AfterInput(func() { done = append(done, "at once") })
 	check("outside of input", "at once")
 
+	s.conn().OnBurst(true)
+	s.send(mark)
+	s.send(mark)
+	s.conn().w.AfterInput(func() { done = append(done, "mail") })
+	s.send("GET /none HTTP/1.1\r\nHost: x\r\n\r\n")
+	s.conn().OnBurst(false)
+	check("a burst", "served", "served", "mail", "after")
+
 	broken = true
 	r.faults = 1
 	s.send(mark)

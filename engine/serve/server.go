@@ -137,17 +137,19 @@ type Worker struct {
 	began time.Time // ticks count from here
 
 	// Owned by the loop.
-	heads    *http1.Scratch
-	frames   wsframe.Scratch
-	buf      []byte // of a response being built
-	first    *Conn  // list of connections
-	dateText []byte
-	dateAt   int64
-	serving  bool // inside Handler.Serve; heads is in use
-	reading  bool // OnData of a connection runs
-	after    func()
-	stopping bool
-	stats    Stats
+	heads      *http1.Scratch
+	frames     wsframe.Scratch
+	buf        []byte // of a response being built
+	first      *Conn  // list of connections
+	dateText   []byte
+	dateAt     int64
+	serving    bool   // inside Handler.Serve; heads is in use
+	reading    bool   // OnData of a connection runs
+	inBurst    bool   // see loop.BurstHandler
+	afterBurst func() // apart from after, which mail between the reads may use
+	after      func()
+	stopping   bool
+	stats      Stats
 
 	exchanges  pool[Exchange]
 	parsers    pool[http1.Parser]
@@ -229,13 +231,22 @@ func (w *Worker) Loop() *loop.Loop { return w.loop }
 
 // AfterInput calls f after the current read has been handled, or immediately
 // outside a read. Only the last f registered during a read runs, so a protocol
-// can do work once per read instead of once per message. Loop only.
+// can do work once per read instead of once per message. A burst counts as one
+// read. Loop only.
 func (w *Worker) AfterInput(f func()) {
 	if w.reading {
 		w.after = f
 		return
 	}
 	f()
+}
+
+// readDone is inputDone, but leaves the function to the end of a burst.
+func (w *Worker) readDone() {
+	if w.inBurst && w.after != nil {
+		w.afterBurst, w.after = w.after, nil
+	}
+	w.inputDone()
 }
 
 // inputDone runs the function given to AfterInput, even if the handler
