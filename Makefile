@@ -60,7 +60,7 @@ bench/out/nats-%/nats-server:
 
 .PHONY: cluster
 cluster: sluice $(NATS) ## run three NATS servers, three relays, a proxy and the demo until Ctrl-C
-	@$(GO) build -o bin/localcluster ./internal/localcluster
+	@$(GO) build -o bin/localcluster ./internal/test/localcluster
 	@exec bin/localcluster '$(CURDIR)/bin/sluice' '$(abspath $(NATS))'
 
 .PHONY: sluice
@@ -96,7 +96,7 @@ dist: $(NFPM) ## build archives, .deb, .rpm and container root in dist/ (needs G
 
 .PHONY: test-install
 test-install: $(NFPM) ## install in every documented way and relay an event (needs git)
-	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' $(GO) test -count=1 -v -timeout 30m ./internal/installtest
+	PGO='$(PGO)' SLUICE_NFPM='$(abspath $(NFPM))' $(GO) test -count=1 -v -timeout 30m ./internal/test/install
 
 # The programs are discarded, so optimization is off to save time.
 CROSS ?= darwin/arm64 darwin/amd64 windows/amd64 linux/arm64
@@ -118,13 +118,13 @@ rivals: ## build bin/benchrivals, the servers that the suite compares with
 test: ## run all tests
 	$(GO) test -timeout $(TIMEOUT) $(PKG)
 
-# Outside internal/cluster, a test that needs NATS has "Cluster" in its name.
-CLUSTER_TESTS = $(filter-out ./internal/cluster/,$(sort $(dir \
-	$(shell grep -rl --include='*_test.go' '/internal/natstest"' ./bench ./cmd ./internal))))
+# Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
+CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
+	$(shell grep -rl --include='*_test.go' '/internal/test/natstest"' ./bench ./cmd ./internal))))
 
 .PHONY: test-cluster
 test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-server once)
-	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) ./internal/cluster
+	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) ./internal/aep/history/cluster
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) -run Cluster $(CLUSTER_TESTS)
 
 .PHONY: race
@@ -132,9 +132,9 @@ race: ## run all tests with the race detector (needs a C compiler)
 	CGO_ENABLED=1 $(GO) test -race -timeout $(TIMEOUT) $(PKG)
 
 # The packages whose goroutines share memory, except the slow fault and model tests.
-CONCURRENT := ./engine/... ./internal/proto/... ./internal/adapter/... ./internal/client ./internal/client/follow \
-	$(addprefix ./internal/,admin auth auth/signed history lasthour limit relay upstream store/sqldb store/historystore) \
-	$(addprefix ./internal/client/,publish aepwsclient firehoseclient)
+CONCURRENT := ./engine/... ./internal/adapter/... $(addprefix ./internal/,aep/aepserver aepws/aepwsserver sync/syncserver \
+	firehose/firehoseserver client aep/follow admin auth auth/signed aep/history admin/lasthour lib/limit relay firehose/upstream \
+	lib/sqldb aep/history/historystore aep/publish aepws/aepwsclient firehose/firehoseclient)
 
 .PHONY: race-short
 race-short: ## run the concurrent packages' short tests with the race detector
@@ -153,7 +153,7 @@ test-slow: ## run what CI has no time for; do this before a release (about an ho
 
 .PHONY: test-mutations
 test-mutations: ## drop each access check in turn; the property test must fail (2 minutes)
-	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/accesstest -access.mutate
+	$(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestEachDroppedCheckIsNoticed$$' ./internal/aep/e2e/access -access.mutate
 
 .PHONY: check
 check: fmt-check vet lint tidy-check arch ## format, vet, lint, import rules, go.mod, documents
@@ -192,11 +192,11 @@ tidy-check: ## fail if go.mod or go.sum is not what the code needs
 
 .PHONY: arch
 arch: ## import rules, doc.go files, paths named in documents, a test for each protocol rule
-	$(GO) test ./internal/archtest
+	$(GO) test ./internal/test/arch
 
 .PHONY: rules
 rules: ## list where code and tests cite each protocol rule; fail if one has no test
-	@$(GO) test -v -run '^TestEveryRuleHasATest$$' ./internal/archtest
+	@$(GO) test -v -run '^TestEveryRuleHasATest$$' ./internal/test/arch
 
 # "go test -list" prints the names of a package's targets before its "ok". The
 # toolchain now and then reports the end of FUZZTIME itself as a failure
@@ -271,12 +271,12 @@ microbench: ## run the functions' own benchmarks matching BENCH
 # SLUICE_SOAK at most.
 .PHONY: soak
 soak: ## churn, stalls, faults and restarts for SLUICE_SOAK, every view checked
-	SLUICE_SOAK='$(SLUICE_SOAK)' $(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/faults
+	SLUICE_SOAK='$(SLUICE_SOAK)' $(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./internal/test/faults
 
 .PHONY: kills
 kills: $(NATS) ## kill relays, devices and NATS SLUICE_KILLS times, on every surface
 	$(WITH_NATS) SLUICE_KILLS='$(SLUICE_KILLS)' $(GO) test -count=1 -v -timeout 60m -run 'Kill|Chain|PowerCuts' \
-		./internal/historyfaults ./internal/firehosefaults ./internal/aepwsfaults ./internal/devicefaults
+		./internal/aep/e2e/historyfaults ./internal/firehose/e2e/faults ./internal/aepws/e2e/faults ./internal/sync/e2e/devicefaults
 
 # Both revisions are measured by the same command on the same machine.
 .PHONY: benchcmp
@@ -294,7 +294,7 @@ benchcmp: ## compare benchmarks with those of revision BASE (needs git)
 .PHONY: conformance
 conformance: sluice $(NATS) ## run the public live checker against bin/sluice (needs Node)
 	@if checker=$$(.ci/live-checker); then \
-		$(WITH_NATS) SLUICE_BIN='$(CURDIR)/bin/sluice' AEP_LIVE_JS="$$checker" $(GO) test -count=1 -v -parallel 3 -timeout $(TIMEOUT) ./internal/conformance; \
+		$(WITH_NATS) SLUICE_BIN='$(CURDIR)/bin/sluice' AEP_LIVE_JS="$$checker" $(GO) test -count=1 -v -parallel 3 -timeout $(TIMEOUT) ./internal/aep/e2e/conformance; \
 	elif [ $$? -eq 3 ]; then echo "conformance: skipped, for the reason above"; \
 	else exit 1; fi
 
@@ -303,9 +303,9 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 .PHONY: test-clients
 test-clients: ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/nodetest ./internal/firehoseinterop ./internal/aepwsinterop
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/deploytest
+		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 

@@ -4,7 +4,7 @@
 // A preset is a file NAME.env in this directory, embedded in the program and
 // selected with --profile NAME or SLUICE_PROFILE. It sets variables of the
 // relay, and GOGC and GOMEMLIMIT. The environment overrides a preset, and flags
-// override both. internal/config validates the values, and its tests read every
+// override both. internal/relay/config validates the values, and its tests read every
 // preset.
 //
 // Format, checked line by line:

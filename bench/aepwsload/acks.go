@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 )
 
 // Flood sets the number of publishers and of unacknowledged events for each.

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/bench/harness"
-	"github.com/sluice-relay/sluice/internal/faults"
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // asFloor and asSource make this test binary one of the children; the value is

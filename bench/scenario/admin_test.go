@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 func TestAdminCostReportsEachState(t *testing.T) {

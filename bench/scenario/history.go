@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
 )
 
 // historySize is small, so that the warm-up fills it and every append also trims.

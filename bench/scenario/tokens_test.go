@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 func TestTokenHerdReportsItsRatio(t *testing.T) {

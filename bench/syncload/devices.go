@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/codec/synccrypt"
-	syncdevice "github.com/sluice-relay/sluice/internal/device"
+	syncdevice "github.com/sluice-relay/sluice/internal/sync/device"
 )
 
 // rowBytes is the approximate size of a row. Its envelope takes about 570

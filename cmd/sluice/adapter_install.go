@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/adapter/install"
-	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 func (a *app) adapterInstallCommand() *cli.Command {

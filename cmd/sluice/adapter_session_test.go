@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/aep/timeline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/client/timeline"
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 var codexCalls = flag.Int("codex-calls", 8, "tool calls in the simulated Codex session; each starts two processes")

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // toolSettingsFiles are where the tools look for hooks, relative to HOME.

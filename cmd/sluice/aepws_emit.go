@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwsclient"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
 const aepwsEmitHelp = `Publishes the events of a file, or of standard input:

@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
-	"github.com/sluice-relay/sluice/internal/client/aepwsclient"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwsclient"
 )
 
 // agentOf runs a subcommand of aepws under the name "agent".

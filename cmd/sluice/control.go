@@ -15,8 +15,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/client/publish"
-	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 // Exit codes of control.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/cmdline"
-	"github.com/sluice-relay/sluice/internal/demo"
-	"github.com/sluice-relay/sluice/internal/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/aep/demo"
+	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 // Flags of demo.

@@ -17,7 +17,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
-	"github.com/sluice-relay/sluice/internal/device"
+	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
 // Flags of the commands about files.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/device"
+	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
 const deviceRepairClockHelp = `Replaces edits that a wrong clock dated in the future. Use it when status says

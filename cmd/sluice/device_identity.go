@@ -10,8 +10,8 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/device"
-	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/sync/device"
+	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
 // Flags of the commands about identity.

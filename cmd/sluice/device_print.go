@@ -8,8 +8,8 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/store/devicestore"
-	"github.com/sluice-relay/sluice/internal/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
 // Minimum column widths.

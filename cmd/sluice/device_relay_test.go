@@ -15,8 +15,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/device"
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/sync/device"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // D30 to D32, D38: rows go from one device to another over a real relay, also

@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/device"
-	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/sync/device"
+	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
 const deviceSchemaHelp = `Prints or sets the schema version of your app's rows. It starts at 1.

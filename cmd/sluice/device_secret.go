@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
-	"github.com/sluice-relay/sluice/internal/device"
+	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
 // Flags about the credential of an owner.

@@ -9,8 +9,8 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/device"
-	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/sync/device"
+	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
 const deviceStatusHelp = `Prints the device's contents and its sync state with each relay:

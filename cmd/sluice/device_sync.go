@@ -12,7 +12,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/device"
+	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
 // lineEvery is the minimum interval between updates of the progress line.

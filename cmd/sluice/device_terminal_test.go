@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/device"
+	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
 // The line of progress tells of each relay, is as wide as the terminal, has

@@ -6,8 +6,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/device"
-	"github.com/sluice-relay/sluice/internal/store/devicestore"
+	"github.com/sluice-relay/sluice/internal/sync/device"
+	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
 const deviceWatchHelp = `Syncs until interrupted, and prints every local or remote change to a row:

@@ -18,8 +18,8 @@
 // It owns the command line: the precedence of settings (flag over environment
 // over profile), the token file, the log handler, signals, terminal output and
 // exit codes. Package config interprets the settings and package relay runs the
-// relay. The other commands are implemented in internal/client, internal/demo,
-// internal/device, internal/doctor and internal/store/syncstore.
+// relay. The other commands are implemented in internal/client, internal/aep/demo,
+// internal/sync/device, internal/admin/doctor and internal/sync/syncstore.
 //
 // Every setting has a variable and a matching flag. Secrets come only from
 // variables or files, because other users can see a command line. An empty flag

@@ -13,9 +13,9 @@ import (
 	"github.com/fatih/color"
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/admin/doctor"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/cmdline"
-	"github.com/sluice-relay/sluice/internal/doctor"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 // exitChecksFailed means that the checks ran and some failed.

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/sluice-relay/sluice/internal/cmdline"
-	"github.com/sluice-relay/sluice/internal/doctor"
-	"github.com/sluice-relay/sluice/internal/termsafe"
+	"github.com/sluice-relay/sluice/internal/admin/doctor"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 func (a *app) runLastHour(ctx context.Context, o doctor.Options, asJSON bool) error {

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/admin/doctor"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/doctor"
-	"github.com/sluice-relay/sluice/internal/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 func TestDoctorLastHour(t *testing.T) {

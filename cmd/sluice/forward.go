@@ -13,11 +13,11 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/aep/follow"
+	"github.com/sluice-relay/sluice/internal/aep/forward"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/client/follow"
-	"github.com/sluice-relay/sluice/internal/client/forward"
-	"github.com/sluice-relay/sluice/internal/cmdline"
-	"github.com/sluice-relay/sluice/internal/units"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Flags and variables of forward, besides those of tail.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"log/slog"
 
-	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // relayLogger returns the relay's logger and a function to call before the exit.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/nodetest"
 )
 
 const (

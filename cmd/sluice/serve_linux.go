@@ -14,9 +14,9 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/cmdline"
-	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // relayControl and runRelay keep package relay out of the builds for other systems.

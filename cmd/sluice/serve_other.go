@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 var errNeedsLinux = errors.New("the relay needs Linux: run it on a Linux host, in a container or in WSL; all other commands work here")

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/store/syncstore"
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // The continuous backup of docs/sync-backup.md survives the loss of the disk,

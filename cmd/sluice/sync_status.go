@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/cmdline"
-	"github.com/sluice-relay/sluice/internal/store/syncstore"
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
 func (a *app) runSyncStatus(_ context.Context, cmd *cli.Command) error {

@@ -10,8 +10,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/input"
-	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
 // withSyncData calls run. For --data - it first copies standard input to a

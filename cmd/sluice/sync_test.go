@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/store/syncstore"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
 // runSync runs "sluice sync" with variables and returns what it leaves.

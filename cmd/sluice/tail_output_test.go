@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/client/follow"
+	"github.com/sluice-relay/sluice/internal/aep/follow"
 )
 
 // cancelingWriter cancels a context at the first write.

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/relaytest"
-	"github.com/sluice-relay/sluice/internal/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // A command line that cannot be meant is refused before anything is asked.

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/platform"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 // terminal returns the file behind w if it is a terminal that interprets escape

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/client/timeline"
+	"github.com/sluice-relay/sluice/internal/aep/timeline"
 )
 
 // The exit status and the output of sluice timeline.

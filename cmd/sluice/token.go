@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 const envSigningKey = "SLUICE_SIGNING_KEY"

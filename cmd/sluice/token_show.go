@@ -14,8 +14,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
 const tokenShowHelp = `Prints a signed token's claims. Without TOKEN it reads standard input, which keeps

@@ -11,9 +11,9 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/aep/validate"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/client/validate"
-	"github.com/sluice-relay/sluice/internal/cmdline"
 )
 
 // exitInvalid means that all files were read and some lines are invalid.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/client/validate"
-	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/aep/validate"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 // runOne runs one command with standard input and returns what it leaves.

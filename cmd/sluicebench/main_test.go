@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/report"
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // asProgram makes the test binary run the program instead of the tests.

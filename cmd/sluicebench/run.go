@@ -16,7 +16,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/report"
 	"github.com/sluice-relay/sluice/bench/scenario"
-	"github.com/sluice-relay/sluice/internal/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/platform"
-	"github.com/sluice-relay/sluice/internal/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 const (

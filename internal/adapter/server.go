@@ -20,7 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter/redact"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/platform"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const readTimeout = 10 * time.Second

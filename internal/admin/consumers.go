@@ -11,7 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/internal/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/history"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
 // HistoryStats is a snapshot of the durable log.

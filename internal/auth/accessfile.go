@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/units"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Limits of an access file. Each request is compared with every grant's token.

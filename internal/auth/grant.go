@@ -13,7 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
-	"github.com/sluice-relay/sluice/internal/limit"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 // DefaultFleet is the fleet of plain tokens, of an open relay and of grants that

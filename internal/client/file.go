@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/platform"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 // SaveEvery is the shortest time between two writes of a cursor or state file.

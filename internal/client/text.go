@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 // MaxCleanBytes is how much of a peer's text Clean keeps.

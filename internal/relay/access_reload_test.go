@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 func grantText(name string) string {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/admin/adminapi"
-	"github.com/sluice-relay/sluice/internal/proto/firehose"
-	"github.com/sluice-relay/sluice/internal/store/syncstore"
-	"github.com/sluice-relay/sluice/internal/upstream"
+	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
+	"github.com/sluice-relay/sluice/internal/firehose/upstream"
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
 // The admin listener leaves out the routes of an interface that is missing.
@@ -102,8 +102,8 @@ func (r *Relay) actOnHost(host string, do func(*upstream.Manager, string) error,
 		return "", admin.RefusedError(host + " is banned. Unban it first.")
 	}
 	err = requestError(err)
-	switch refused, ok := errors.AsType[*firehose.RequestError](err); {
-	case errors.Is(err, firehose.ErrPhase):
+	switch refused, ok := errors.AsType[*firehoseserver.RequestError](err); {
+	case errors.Is(err, firehoseserver.ErrPhase):
 		return "", errors.New("the firehose is not running")
 	case ok:
 		return "", admin.RefusedError(strings.ReplaceAll(refused.Message, "upstream: ", ""))

@@ -4,17 +4,17 @@ import (
 	"path/filepath"
 
 	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwsserver"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/proto/aepws"
-	"github.com/sluice-relay/sluice/internal/store/aepwsstore"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // AEPWSFile is the name of the aepws event log in the data directory.
 const AEPWSFile = "aepws.db"
 
 type aepwsParts struct {
-	surface *aepws.Surface
+	surface *aepwsserver.Surface
 	log     *aepwsstore.Log
 }
 
@@ -37,7 +37,7 @@ func (r *Relay) openAEPWS() error {
 	if err != nil {
 		return err
 	}
-	parts := aepws.Parts{Log: r.log, Tokens: tokens, Guard: guard, DefaultFleetOnly: c.AEPWSToken.IsSet()}
+	parts := aepwsserver.Parts{Log: r.log, Tokens: tokens, Guard: guard, DefaultFleetOnly: c.AEPWSToken.IsSet()}
 	p := &aepwsParts{}
 	path := filepath.Join(c.Data, AEPWSFile)
 	log, err := aepwsstore.New(aepwsstore.Config{
@@ -51,7 +51,7 @@ func (r *Relay) openAEPWS() error {
 		return err
 	}
 	parts.Events, p.log = log, log
-	if p.surface, err = aepws.New(c.AEPWS, parts); err != nil {
+	if p.surface, err = aepwsserver.New(c.AEPWS, parts); err != nil {
 		_ = log.Close() // nothing was stored
 		return err
 	}

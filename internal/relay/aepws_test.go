@@ -13,9 +13,9 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/config"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // aepws is a client of the aep-0.1 binding.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 func TestEventSourceRetriesAtConnectionCap(t *testing.T) {

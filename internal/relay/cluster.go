@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/cluster"
+	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/natstest"
+	"github.com/sluice-relay/sluice/internal/test/natstest"
 )
 
 func clusterEnv(nats *natstest.Cluster) map[string]string {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // TestR190Redelivery: live delivery is once per ingest, replay once per event.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // postCase is one POST /events. Empty fields take what is right.

@@ -9,10 +9,10 @@ import (
 	codec "github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/proto/firehose"
-	"github.com/sluice-relay/sluice/internal/store/firehosestore"
-	"github.com/sluice-relay/sluice/internal/upstream"
+	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
+	"github.com/sluice-relay/sluice/internal/firehose/firehosestore"
+	"github.com/sluice-relay/sluice/internal/firehose/upstream"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // FirehoseFile is the name of the firehose's database in the data directory.
@@ -33,9 +33,9 @@ const (
 )
 
 type firehoseParts struct {
-	surface  *firehose.Surface
-	producer *firehose.Producer
-	numbers  *firehose.Numbers
+	surface  *firehoseserver.Surface
+	producer *firehoseserver.Producer
+	numbers  *firehoseserver.Numbers
 	ring     *stream.Ring
 	store    *firehosestore.Store
 	upstream *upstream.Manager // nil when no host is followed
@@ -55,17 +55,17 @@ func (r *Relay) openFirehose() error {
 		return err
 	}
 	f.store = db
-	f.numbers, err = firehose.OpenNumbers(db, firehose.NumbersConfig{Mode: c.FloorMode, Floor: c.Floor, Block: c.Reserve})
+	f.numbers, err = firehoseserver.OpenNumbers(db, firehoseserver.NumbersConfig{Mode: c.FloorMode, Floor: c.Floor, Block: c.Reserve})
 	if err != nil {
 		return errors.Join(err, db.Close())
 	}
-	f.producer = firehose.NewProducer(firehose.Config{
+	f.producer = firehoseserver.NewProducer(firehoseserver.Config{
 		Ring: f.ring, Numbers: f.numbers,
 		SyncInterval: c.SyncInterval, HeldBytes: c.ReplayBytes, HeldFrames: c.ReplayFrames, MaxFrameBytes: c.MaxFrameBytes,
 		Published: func() { f.surface.Ring() },
 		Failed:    func(err error) { r.log.Error("firehose", "error", err) },
 	})
-	parts := firehose.Parts{
+	parts := firehoseserver.Parts{
 		Log: r.log, Producer: f.producer, Ring: f.ring,
 		PublishToken: r.cfg.FirehosePublishToken.Reveal(),
 		AdminToken:   r.cfg.FirehoseAdminToken.Reveal(),
@@ -88,7 +88,7 @@ func (r *Relay) openFirehose() error {
 			return nil // already started
 		}
 	}
-	f.surface = firehose.NewSurface(*c, parts)
+	f.surface = firehoseserver.NewSurface(*c, parts)
 	r.firehose = f
 	return nil
 }
@@ -138,7 +138,7 @@ func (r *Relay) stopFirehose() {
 			r.log.Error("could not save all upstream state", "error", err)
 		}
 	}
-	if err := f.producer.Stop(nil, nil); err != nil && !errors.Is(err, firehose.ErrPhase) {
+	if err := f.producer.Stop(nil, nil); err != nil && !errors.Is(err, firehoseserver.ErrPhase) {
 		r.log.Error("firehose could not record a clean shutdown", "error", err)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	codec "github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/limit"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 // gate implements serve.Gate: connections are counted for the client that a

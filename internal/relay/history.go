@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/cluster"
-	"github.com/sluice-relay/sluice/internal/history"
-	"github.com/sluice-relay/sluice/internal/store/historystore"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 )
 
 // flushTime is how long a shutdown waits for events that are not stored yet.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/admin/adminapi"
-	"github.com/sluice-relay/sluice/internal/lasthour"
+	"github.com/sluice-relay/sluice/internal/admin/lasthour"
 )
 
 // Hour returns the samples and moments after since, in Unix milliseconds. It

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/lasthour"
+	"github.com/sluice-relay/sluice/internal/admin/lasthour"
 )
 
 // The least growth that is worth a moment.

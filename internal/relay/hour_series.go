@@ -5,9 +5,9 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/internal/admin/adminapi"
-	"github.com/sluice-relay/sluice/internal/history"
-	"github.com/sluice-relay/sluice/internal/lasthour"
-	"github.com/sluice-relay/sluice/internal/store/sqldb"
+	"github.com/sluice-relay/sluice/internal/admin/lasthour"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
 // plot is a group of series. A series' ID is that of its plot, a dot and a name.

@@ -5,15 +5,15 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/proto/aep"
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // setCapRefusals sets what clients are told at the connection caps. cfg is the
 // workers' configuration, which must not change afterwards.
 func (r *Relay) setCapRefusals(cfg *serve.Config) {
 	if r.cfg.Serves(config.SurfaceAEP) {
-		cfg.Busy = aep.Busy
+		cfg.Busy = aepserver.Busy
 	}
 	cfg.GateLimit = fmt.Sprintf("the limit is %d (SLUICE_MAX_CONNS_PER_IP)", r.cfg.MaxConnsPerIP)
 

@@ -10,7 +10,7 @@ import (
 	"net"
 	"runtime/debug"
 	"strconv"
-	stdsync "sync"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -21,13 +21,13 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/admin/lasthour"
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/lasthour"
-	"github.com/sluice-relay/sluice/internal/limit"
-	"github.com/sluice-relay/sluice/internal/proto/aep"
-	"github.com/sluice-relay/sluice/internal/proto/sync"
-	"github.com/sluice-relay/sluice/internal/store/syncstore"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/sync/syncserver"
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
 const (
@@ -57,9 +57,9 @@ type Relay struct {
 	workers []*serve.Worker
 	jobs    *loop.Jobs
 	routes  routeSets
-	surface *aep.Surface
+	surface *aepserver.Surface
 	// sync and syncStore are nil when the surface is off.
-	sync      *sync.Surface
+	sync      *syncserver.Surface
 	syncStore *syncstore.Store
 	firehose  *firehoseParts // nil when the surface is off
 	aepws     *aepwsParts    // nil when the surface is off
@@ -88,13 +88,13 @@ type Relay struct {
 	tables tableState
 
 	hurry     chan struct{}
-	hurryOnce stdsync.Once
+	hurryOnce sync.Once
 
 	// served is closed when the server stops, after serveErr is set.
 	served   chan struct{}
 	serveErr error
 
-	stop    stdsync.Once
+	stop    sync.Once
 	stopErr error
 }
 
@@ -118,7 +118,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (*Relay, error) 
 		events: stream.NewLog(windowEntries, windowBytes),
 		budget: serve.NewBudget(heldBytes), started: time.Now(),
 	}
-	r.beating = stdsync.OnceValue(r.startBeat)
+	r.beating = sync.OnceValue(r.startBeat)
 	r.buffers = session.New(session.Config{
 		EventsPerSession: cfg.BufferEvents,
 		Sessions:         cfg.MaxSessions,
@@ -140,7 +140,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (*Relay, error) 
 		return nil, err
 	}
 	r.auth, r.access.note = r.access.auth, r.note
-	r.surface = aep.New(aep.Config{
+	r.surface = aepserver.New(aepserver.Config{
 		Auth:           r.auth,
 		Guard:          guard,
 		Log:            log,
@@ -244,7 +244,7 @@ func (r *Relay) makeWorkers() {
 	}
 	r.setCapRefusals(&shared)
 	for _, l := range r.server.Loops() {
-		set := fanout.NewSet(l, r.events, r.buffers, fanout.Limits{StallAfter: aep.StallAfter})
+		set := fanout.NewSet(l, r.events, r.buffers, fanout.Limits{StallAfter: aepserver.StallAfter})
 		r.workers = append(r.workers, serve.NewWorker(shared, l, set))
 	}
 	r.surface.Attach(r.workers)

@@ -3,10 +3,10 @@ package relay
 import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/proto/aep"
-	"github.com/sluice-relay/sluice/internal/proto/firehose"
-	"github.com/sluice-relay/sluice/internal/proto/sync"
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/sync/syncserver"
 )
 
 // aepwsRoute names the only route of aepws, wherever it is mounted.
@@ -38,16 +38,16 @@ type routeSets struct{ relay, aep, aepws, sync, firehose routeSet }
 func (r *Relay) makeRoutes() {
 	r.routes.relay = newRouteSet("/", "/healthz", "/readyz", admin.OtherRoute)
 	if r.cfg.Serves(config.SurfaceAEP) {
-		r.routes.aep = newRouteSet(aep.RouteNames()...)
+		r.routes.aep = newRouteSet(aepserver.RouteNames()...)
 	}
 	if r.aepws != nil {
 		r.routes.aepws = newRouteSet(aepwsRoute)
 	}
 	if r.sync != nil {
-		r.routes.sync = newRouteSet(append(sync.RouteNames(), admin.OtherRoute)...)
+		r.routes.sync = newRouteSet(append(syncserver.RouteNames(), admin.OtherRoute)...)
 	}
 	if r.firehose != nil {
-		r.routes.firehose = newRouteSet(append(firehose.RouteNames(), admin.OtherRoute)...)
+		r.routes.firehose = newRouteSet(append(firehoseserver.RouteNames(), admin.OtherRoute)...)
 	}
 }
 

@@ -3,7 +3,7 @@ package relay
 import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // owner is a surface that has paths of its own.

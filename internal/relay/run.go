@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/config"
+	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // Control carries the version and signals from the program to Run. Channels may

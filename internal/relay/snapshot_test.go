@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // TestSnapshot: the snapshot of all loops has each consumer once, in the

@@ -9,9 +9,9 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/config"
-	"github.com/sluice-relay/sluice/internal/proto/sync"
-	"github.com/sluice-relay/sluice/internal/store/syncstore"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/sync/syncserver"
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
 // SyncFile is the name of the sync relay's database in the data directory.
@@ -27,7 +27,7 @@ func (r *Relay) openSync(version string) error {
 	settings := r.cfg.Sync
 	settings.AdminToken = r.cfg.SyncAdminToken.Reveal()
 	settings.RegistrationToken = r.cfg.SyncRegistrationToken.Reveal()
-	surface := sync.New(settings, sync.Parts{Log: r.log, Version: version, SpoolDir: r.cfg.Data})
+	surface := syncserver.New(settings, syncserver.Parts{Log: r.log, Version: version, SpoolDir: r.cfg.Data})
 	sc := settings.StoreConfig()
 	sc.Path = filepath.Join(r.cfg.Data, SyncFile)
 	sc.Notify = surface.Notify

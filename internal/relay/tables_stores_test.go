@@ -4,9 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/cluster"
-	"github.com/sluice-relay/sluice/internal/upstream"
-	"github.com/sluice-relay/sluice/internal/upstream/state"
+	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
+	"github.com/sluice-relay/sluice/internal/firehose/upstream"
+	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
 )
 
 func TestHostRowOffersWhatApplies(t *testing.T) {

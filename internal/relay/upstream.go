@@ -4,26 +4,26 @@ import (
 	"errors"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/proto/firehose"
-	"github.com/sluice-relay/sluice/internal/upstream"
+	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
+	"github.com/sluice-relay/sluice/internal/firehose/upstream"
 )
 
-// upstreamRoutes implements firehose.Upstream, translating the manager's errors
+// upstreamRoutes implements firehoseserver.Upstream, translating the manager's errors
 // for the client (F70).
 type upstreamRoutes struct{ m *upstream.Manager }
 
-// RepoStatus implements firehose.Upstream.
-func (u upstreamRoutes) RepoStatus(did string) (firehose.RepoStatus, bool, error) {
+// RepoStatus implements firehoseserver.Upstream.
+func (u upstreamRoutes) RepoStatus(did string) (firehoseserver.RepoStatus, bool, error) {
 	s, known, err := u.m.RepoStatus(did)
-	return firehose.RepoStatus{DID: s.DID, Active: s.Active, Status: s.Status, Rev: s.Rev}, known, requestError(err)
+	return firehoseserver.RepoStatus{DID: s.DID, Active: s.Active, Status: s.Status, Rev: s.Rev}, known, requestError(err)
 }
 
-// Account implements firehose.Upstream.
+// Account implements firehoseserver.Upstream.
 func (u upstreamRoutes) Account(did, action string) error {
 	return requestError(u.m.Account(did, action))
 }
 
-// Host implements firehose.Upstream.
+// Host implements firehoseserver.Upstream.
 func (u upstreamRoutes) Host(hostname, action string) error {
 	return requestError(u.m.Host(hostname, action))
 }
@@ -43,14 +43,14 @@ var faults = []struct {
 }
 
 // requestError converts an error caused by the client to a
-// firehose.RequestError.
+// firehoseserver.RequestError.
 func requestError(err error) error {
 	if errors.Is(err, upstream.ErrState) {
-		return firehose.ErrPhase
+		return firehoseserver.ErrPhase
 	}
 	for _, f := range faults {
 		if errors.Is(err, f.err) {
-			return &firehose.RequestError{Name: f.name, Message: err.Error()}
+			return &firehoseserver.RequestError{Name: f.name, Message: err.Error()}
 		}
 	}
 	return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tailscale/hujson"
 
-	"github.com/sluice-relay/sluice/internal/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 
 	"github.com/rivo/uniseg"
 
-	"github.com/sluice-relay/sluice/internal/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 // Style is an SGR parameter of a terminal (ECMA-48, section 8.3.117), "" for

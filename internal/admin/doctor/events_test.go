@@ -1,0 +1,41 @@
+package doctor
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+// The doctor reads from a real relay's metrics which events it lost or refused.
+func TestLostEvents(t *testing.T) {
+	t.Parallel()
+	r := testrelay.SpawnKilled(t, "AEP_MAX_SESSIONS=2", "SLUICE_SURFACES=aep")
+	c, err := client.New(r.Addr, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	after := func(status int, events ...relaytest.Event) map[string]Finding {
+		t.Helper()
+		for _, e := range events {
+			if a, err := newDoctor(t, c).post(t.Context(), []byte(e.JSON())); err != nil || a.status != status {
+				t.Fatalf("%+v, %v", a, err)
+			}
+		}
+		return examineClient(t, c, Options{Admin: "http://" + r.Admin})
+	}
+	round := func(seq uint64) []relaytest.Event {
+		return []relaytest.Event{{Session: "a", Seq: seq}, {Session: "b", Seq: seq}, {Session: "c", Seq: seq}}
+	}
+	found := after(http.StatusAccepted, round(0)...)
+	want(t, found, "evictions", OK, "evicted: 1")
+	want(t, found, "events", OK)
+	want(t, after(http.StatusAccepted, round(1)...), "evictions", Warn, "2 sessions (AEP_MAX_SESSIONS)", "raise")
+	want(t, after(http.StatusBadRequest, relaytest.Event{Session: "c", Type: "log.emitted"}), "events", Warn, "invalid: 1", "log")
+	reused := []relaytest.Event{{ID: "x", Session: "c", Seq: 2}, {ID: "x", Session: "c", Seq: 3}}
+	want(t, after(http.StatusAccepted, reused...), "events", Warn, "reused id: 1")
+
+	want(t, examineClient(t, c, Options{}), "evictions", Skip, "--admin")
+}

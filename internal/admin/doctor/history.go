@@ -1,0 +1,46 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
+
+// stallSeconds is when a node starts to refuse commands (R814).
+const stallSeconds = 6
+
+const adviceHistory = "see the relay's log, and the disk of SLUICE_DATA or the NATS servers of SLUICE_CLUSTER"
+
+// checkHistory says where the relay keeps events, and whether that works.
+func (d *doctor) checkHistory(context.Context) finding {
+	m := d.metrics
+	size, durable := m["sluice_history_limit_bytes"]
+	switch {
+	case m == nil:
+		return skip(needsMetrics)
+	case !durable:
+		return ok("in memory only; SLUICE_HISTORY keeps events across restarts")
+	}
+	seen := "on disk"
+	if nodes, clustered := m["sluice_cluster_nodes"]; clustered {
+		seen = fmt.Sprintf("in NATS, nodes alive: %.0f", nodes)
+	}
+	if size > 0 {
+		seen += ", up to " + units.FormatSize(int64(size))
+	}
+	if age := m["sluice_history_limit_seconds"]; age > 0 {
+		seen += ", for " + units.FormatDuration(time.Duration(age)*time.Second)
+	}
+	if stalled := max(m["sluice_history_stalled_seconds"], m["sluice_cluster_silence_seconds"]); stalled >= stallSeconds {
+		return fail(fmt.Sprintf("%s; nothing could be stored for %.0f s", seen, stalled), adviceHistory)
+	}
+	if damaged := m["sluice_history_damaged_batches_total"]; damaged > 0 {
+		return warn(fmt.Sprintf("%s; unreadable batches: %.0f", seen, damaged), adviceHistory)
+	}
+	if timeouts, resets := m["sluice_history_timeouts_total"], m["sluice_history_resets_total"]; timeouts+resets > 0 {
+		return warn(fmt.Sprintf("%s; since the start, requests timed out: %.0f, forced read-backs: %.0f", seen, timeouts, resets), adviceHistory)
+	}
+	return ok("%s", seen)
+}

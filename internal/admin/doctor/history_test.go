@@ -1,0 +1,32 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+func TestHistoryOfARealRelay(t *testing.T) {
+	t.Parallel()
+	r := testrelay.SpawnKilled(t, "SLUICE_HISTORY=8MiB", "SLUICE_HISTORY_AGE=2h", "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir())
+	found := examine(t, r.Addr, "", Options{Admin: "http://" + r.Admin, Publish: true})
+	want(t, found, "history", OK, "on disk, up to 8MiB, for 2h")
+	want(t, found, "publish", OK)
+}
+
+func TestHistoryVerdicts(t *testing.T) {
+	f := func(metrics string, verdict Verdict, seen string) {
+		t.Helper()
+		d := &doctor{metrics: readMetrics(metrics)}
+		if got := d.checkHistory(t.Context()); got.verdict != verdict || !strings.Contains(got.seen, seen) {
+			t.Errorf("%q: %+v, want %v with %q", metrics, got, verdict, seen)
+		}
+	}
+	const durable = "sluice_history_limit_bytes 1024\n"
+	f(durable+"sluice_history_damaged_batches_total 1", Warn, "unreadable")
+	f("", OK, "in memory only")
+	f(durable+"sluice_cluster_nodes 3", OK, "nodes alive: 3")
+	f(durable+"sluice_cluster_silence_seconds 8", Fail, "for 8 s")
+	f(durable+"sluice_history_timeouts_total 2", Warn, "timed out: 2")
+}

@@ -1,0 +1,88 @@
+package aepserver
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	// catchUpRetry is how long a subscription waits after the history did not answer.
+	catchUpRetry = time.Second
+	// maxParkedBodyBytes bounds the bodies of waiting GET requests, which need none.
+	maxParkedBodyBytes = 1 << 20
+)
+
+// mayBeAhead reports whether a consumer resumes from an event that this node may
+// not have applied yet. Replaying at once would report a gap that is none (R803).
+func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
+	if s.journal == nil {
+		return false
+	}
+	unknown := func(at fanout.From) bool {
+		held := func(f *fleet) bool { return f.buffers.Locate(at.Session, at.After) != 0 }
+		// Whether it waits must not tell a grant about events outside its filter.
+		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.fleetsOf(g), held))
+	}
+	return plan.Resume != nil && unknown(plan.Resume.Last) || slices.ContainsFunc(plan.From, unknown)
+}
+
+// catchUp calls done, on any goroutine, once the history's last event is applied.
+func (s *Surface) catchUp(done func(error)) {
+	if err := s.journal.Barrier(done); err != nil {
+		done(err)
+	}
+}
+
+// parkedStream is a GET /stream that waits for catchUp.
+type parkedStream struct {
+	s     *Surface
+	grant *auth.Grant
+	req   streamRequest
+	err   error
+}
+
+func (s *Surface) parkStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
+	p := &parkedStream{s: s, grant: grant, req: req}
+	resume := x.Park(p, s.parkedBodies)
+	s.catchUp(func(err error) {
+		p.err = err
+		resume()
+	})
+}
+
+// Serve implements serve.Handler.
+func (p *parkedStream) Serve(x *serve.Exchange) {
+	switch ended := p.s.cfg.Auth.Ended(p.grant, x.Now()); {
+	case ended != nil:
+		refuseToken(x, ended, true)
+	case p.err != nil:
+		retryLater(x, 503, p.err.Error())
+	case p.s.restoring.Load():
+		retryLater(x, 503, restoringReason)
+	default:
+		p.s.openStream(x, p.grant, p.req)
+	}
+}
+
+// waitsToCatchUp postpones a subscribe frame that may be ahead of this node, and
+// reports whether it did.
+func (k *socket) waitsToCatchUp(msg []byte, plan fanout.Plan) bool {
+	if k.caughtUp || !k.s.mayBeAhead(k.grant, plan) {
+		k.caughtUp = false
+		return false
+	}
+	k.peer.Postpone(msg)
+	k.s.catchUp(k.w.onLoop(func(err error) {
+		if k.caughtUp = err == nil; k.caughtUp {
+			k.peer.Release()
+		} else {
+			k.w.Loop().Schedule(&loop.Timer{Fire: k.peer.Release}, k.peer.Now().Add(catchUpRetry))
+		}
+	}))
+	return true
+}

@@ -1,0 +1,158 @@
+package aepserver
+
+import (
+	"container/list"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/loop"
+)
+
+// probeTimeout is how long a socket that shares a session with another may
+// leave a ping unanswered before its claims are suspended (R392).
+const probeTimeout = 5 * time.Second
+
+// claimed is the sessions that a socket claims.
+//
+// After a half-open drop, an agent's dead connection and its new one both claim
+// its sessions. The relay cannot tell them apart by their identity, so it
+// probes: it sends a ping, and takes the claims of a socket that stays silent
+// out of the shared map until that socket is heard again.
+type claimed struct {
+	// Immutable: the filter of the socket's grant, for other loops to read.
+	filter *aep.Filter
+
+	// Owned by the loop.
+	sessions  map[string]*list.Element
+	recent    list.List // session names, most recently active first
+	heardAt   time.Time // Peer.LastHeard at the unanswered ping; else zero
+	deadline  loop.Timer
+	suspended bool
+
+	// Atomic: a probe is on its way to the loop, or unanswered.
+	probing atomic.Bool
+}
+
+// claim adds or refreshes a claim (R145). Consumers have none. Beyond
+// maxClaims, the least recently active claim is dropped (R146).
+func (k *socket) claim(session string) {
+	if k.greeting.Load().Role == aep.RoleConsumer {
+		return
+	}
+	if k.claimed == nil {
+		k.claimed = &claimed{filter: k.grant.Filter, sessions: make(map[string]*list.Element)}
+		k.claimed.deadline.Fire = k.onProbeTimeout
+	}
+	c := k.claimed
+	if el := c.sessions[session]; el != nil {
+		c.recent.MoveToFront(el)
+		return
+	}
+	if len(c.sessions) >= maxClaims {
+		last := c.recent.Remove(c.recent.Back()).(string)
+		delete(c.sessions, last)
+		k.fleet.claims.remove(last, k)
+	}
+	// The name lies in the event's text; a claim must not keep that alive.
+	name := strings.Clone(session)
+	c.sessions[name] = c.recent.PushFront(name)
+	k.enterClaim(name)
+}
+
+// claimListed claims the sessions of a hello and returns how many of them the
+// grant does not allow.
+func (k *socket) claimListed(h *aep.Hello) (refused int) {
+	for _, session := range h.Sessions {
+		if k.mayClaim(session) {
+			k.claim(session)
+		} else {
+			refused++
+		}
+	}
+	return refused
+}
+
+// enterClaim adds a claim to the shared map and probes the other claimants, on
+// all nodes.
+func (k *socket) enterClaim(session string) {
+	k.s.routing.announce(k.fleet.name, session)
+	if k.fleet.claims.add(session, k) > 1 {
+		k.fleet.probeClaimants(session, k)
+	}
+}
+
+// probeClaimants pings the claimants of a session, except one that is known to
+// be alive.
+func (f *fleet) probeClaimants(session string, alive *socket) {
+	for _, k := range f.claims.startProbes(session, alive) {
+		k.w.Loop().PostOrLater(k.probe) // at most one waits for each socket
+	}
+}
+
+func (k *socket) probe() {
+	c := k.claimed
+	if c == nil { // closed meanwhile
+		return
+	}
+	c.heardAt = k.peer.LastHeard()
+	k.w.Loop().Schedule(&c.deadline, k.peer.Now().Add(probeTimeout))
+	k.peer.Urgent(wsframe.AppendPing(nil, nil))
+}
+
+func (k *socket) onProbeTimeout() {
+	c := k.claimed
+	if k.peer.LastHeard().After(c.heardAt) { // part of a message, for example
+		k.heard()
+		return
+	}
+	c.suspended = true
+	k.withdrawClaims()
+	if skipped, ok := k.s.lines.Allow(k.peer.Now()); ok {
+		k.s.cfg.Log.Info("claims of a silent connection are suspended",
+			"client", k.peer.ClientAddr().String(), "sessions", len(c.sessions), "lines_left_out", skipped)
+	}
+}
+
+// heard ends a probe and restores suspended claims.
+func (k *socket) heard() {
+	c := k.claimed
+	if c == nil || c.heardAt.IsZero() {
+		return
+	}
+	k.w.Loop().Cancel(&c.deadline)
+	c.heardAt = time.Time{}
+	c.probing.Store(false)
+	if c.suspended {
+		c.suspended = false
+		for session := range c.sessions {
+			k.enterClaim(session)
+		}
+	}
+}
+
+func (k *socket) withdrawClaims() {
+	for session := range k.claimed.sessions {
+		k.fleet.claims.remove(session, k)
+	}
+}
+
+// releaseClaims forgets the claims of a socket that has closed.
+func (k *socket) releaseClaims() {
+	if k.claimed != nil {
+		k.w.Loop().Cancel(&k.claimed.deadline)
+		k.withdrawClaims()
+		k.claimed = nil
+	}
+}
+
+// OnPong implements serve.ControlHandler.
+func (k *socket) OnPong() { k.heard() }
+
+// OnPeerClose implements serve.ControlHandler.
+func (k *socket) OnPeerClose(int) {}
+
+// OnFault implements serve.ControlHandler.
+func (k *socket) OnFault(*wsframe.Error) []byte { return nil }

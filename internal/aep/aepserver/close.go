@@ -1,0 +1,129 @@
+package aepserver
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// AppendGap implements fanout.Owner (R322).
+func (k *socket) AppendGap(dst []byte, sub *fanout.Sub, session string, at stream.Sequence) []byte {
+	return wsframe.AppendText(dst, aep.AppendReplayExhausted(nil, idRawOf(sub), session, at.Epoch, at.Seq))
+}
+
+// AppendShed implements fanout.Owner (R424a).
+func (k *socket) AppendShed(dst []byte, n int64) []byte {
+	return wsframe.AppendText(dst, aep.AppendShed(nil, n))
+}
+
+// Replayed implements fanout.Owner. No socket is finite.
+func (k *socket) Replayed() {}
+
+// Cut implements fanout.Owner (R428).
+func (k *socket) Cut(c fanout.Cut) {
+	if c == fanout.CutPanic {
+		k.disconnect(cutPanic, 1011, cutPanic, serve.BackpressureTimeout)
+		return
+	}
+	k.disconnect(reasonOf(c), 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
+}
+
+// Overloaded implements serve.SocketHandler (R46).
+func (k *socket) Overloaded() {
+	k.disconnect(cutOverload, 1013, aep.ReasonBackpressure, serve.CloseTimeout)
+}
+
+// Stalled implements serve.StreamHandler (R424).
+func (k *socket) Stalled() {
+	k.disconnect(cutStalled, 1013, aep.ReasonBackpressure, serve.BackpressureTimeout)
+}
+
+// disconnect counts and logs why the relay drops the socket, and closes it.
+func (k *socket) disconnect(why string, code int, reason string, timeout time.Duration) {
+	var detail string
+	if why == cutOverload {
+		detail = k.w.BudgetReason()
+	}
+	closing := k.stopDelivery(reason, detail)
+	k.s.cut(k.peer, "websocket", why)
+	k.closeWith(code, reason, timeout, closing)
+}
+
+// closeWith finishes a partly written frame, drops the remaining output, sends
+// the last frames and closes the socket (R428).
+func (k *socket) closeWith(code int, reason string, timeout time.Duration, last ...[]byte) {
+	k.peer.NoteEnd(reason)
+	k.peer.DropUnsent()
+	for _, frame := range last {
+		k.peer.Send(frame)
+	}
+	k.peer.CloseSocket(code, reason, timeout)
+}
+
+// stopDelivery stops replay and live delivery. It returns the closing frame, which
+// lists the positions delivered (R430).
+func (k *socket) stopDelivery(reason, detail string) []byte {
+	k.peer.Member().StopLive()
+	var delivered []aep.Delivered
+	for _, p := range k.peer.Member().Delivered() {
+		delivered = append(delivered, aep.Delivered{IDRaw: idRawOf(p.Sub), Session: p.Session, Epoch: p.Epoch, Seq: p.Seq})
+	}
+	return text(aep.AppendClosingDetail(nil, reason, detail, delivered))
+}
+
+// OnTimer implements serve.StreamHandler: it sends pings and enforces the
+// hello, silence and shutdown timeouts.
+func (k *socket) OnTimer() {
+	switch {
+	case k.ending:
+		k.shutDown()
+	case k.greeting.Load() == nil:
+		k.helloRequired()
+	case k.peer.Now().Sub(k.peer.LastHeard()) >= silence:
+		k.disconnect(cutSilent, 1001, "timeout", serve.CloseTimeout)
+	default:
+		now := k.peer.Now()
+		k.peer.Urgent(text(aep.AppendPing(nil, now.UnixMilli())))
+		k.peer.Urgent(wsframe.AppendPing(nil, nil))
+		// Wake up in time for the silence timeout.
+		next := min(pingInterval, max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
+		k.peer.SetTimer(next)
+	}
+}
+
+// OnShutdown implements serve.StreamHandler (R462).
+func (k *socket) OnShutdown() {
+	if k.greeting.Load() == nil {
+		k.peer.CloseSocket(1001, "shutting down", serve.CloseTimeout)
+		return
+	}
+	k.ending = true
+	k.peer.SetTimer(socketDrainTimeout)
+	k.peer.Member().Finish()
+}
+
+// Finished implements fanout.Owner.
+func (k *socket) Finished() { k.peer.NotifyDrained() }
+
+// OnDrained implements serve.StreamHandler.
+func (k *socket) OnDrained() { k.shutDown() }
+
+func (k *socket) shutDown() {
+	k.closeWith(1001, "shutting down", serve.CloseTimeout, k.stopDelivery(aep.ReasonShuttingDown, ""))
+}
+
+// OnClose implements serve.StreamHandler. It releases subscriptions and claims
+// immediately (R334). The socket count falls last, so a lower count implies
+// finished cleanup.
+func (k *socket) OnClose() {
+	k.s.sockets.remove(k)
+	k.countSubscriptions(-k.subscriptions.Load())
+	k.releaseClaims()
+	k.subs = nil
+	k.grant.Disconnect()
+	k.fleet.open.Add(-1)
+}

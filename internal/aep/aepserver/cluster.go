@@ -1,0 +1,252 @@
+package aepserver
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/gob"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	maxAsking        = 1024      // commands and roster requests of one fleet that wait for other nodes
+	maxListing       = 4         // lists of claims that are collected at the same time
+	maxAnnounceBytes = 256 << 10 // of the claims that wait to be announced
+)
+
+// Cluster reaches the other nodes of a cluster (R816). Its errors are messages for
+// clients. Only Check may be called on a loop.
+type Cluster interface {
+	// Serve sets the handler for other nodes' requests. reply does not block.
+	Serve(handle func(request []byte, reply func([]byte)))
+	// Check returns an error while this node has no contact with the cluster.
+	Check() error
+	// Ask sends a request to one node, at most once.
+	Ask(node string, request []byte) ([]byte, error)
+	// AskAll returns the other nodes' answers, and an error if any is missing.
+	AskAll(request []byte) (map[string][]byte, error)
+	MaxRequestBytes() int
+}
+
+// routing is the surface's state for requests to other nodes.
+type routing struct {
+	// Immutable after Join; nil outside a cluster.
+	cluster Cluster
+	listing chan struct{} // semaphore
+
+	mu sync.Mutex
+	// Guarded by mu.
+	asking      map[*fleet]int
+	unannounced map[string][]string // sessions by fleet
+	queuedBytes int
+	announcing  bool
+}
+
+// Join makes the surface a node of a cluster. Call it once, after Attach and
+// before serving. The surface needs a journal too.
+func (s *Surface) Join(c Cluster) {
+	r := &s.routing
+	r.cluster, r.listing, r.asking = c, make(chan struct{}, maxListing), make(map[*fleet]int)
+	c.Serve(s.serveNode)
+}
+
+// The operations of a nodeRequest.
+const (
+	opFind      = "find"
+	opDeliver   = "deliver"
+	opProbe     = "probe"
+	opRoster    = "roster"
+	opConnected = "connected"
+)
+
+// nodeRequest and nodeAnswer travel as gob, which keeps names and texts byte for
+// byte. Nodes of different versions exchange them: fields may be added, also to
+// the types within, but not renamed.
+type nodeRequest struct {
+	Op string
+
+	// What the client's grant covers. The node that asks has checked its rights.
+	Fleet     string
+	AllFleets bool
+	Filter    string
+
+	Command command
+	Target  claimants           // opDeliver: the node's answer to opFind
+	Claims  map[string][]string // opProbe: sessions by fleet
+}
+
+type nodeAnswer struct {
+	node      string
+	Failure   string // the request was not understood
+	Found     claimants
+	Refusal   commandRefusal
+	Roster    roster
+	Connected []claimKey
+}
+
+func requestFor(op string, g *auth.Grant) *nodeRequest {
+	r := &nodeRequest{Op: op, Fleet: g.Fleet, AllFleets: g.AllFleets}
+	if g.Filter != nil {
+		r.Filter = g.Filter.Canonical()
+	}
+	return r
+}
+
+func encodeGob[T nodeRequest | nodeAnswer](message *T) []byte {
+	var b bytes.Buffer
+	_ = gob.NewEncoder(&b).Encode(message) // cannot fail for these types
+	return b.Bytes()
+}
+
+func decodeRequest(data []byte) (r nodeRequest, g *auth.Grant, err error) {
+	err = gob.NewDecoder(bytes.NewReader(data)).Decode(&r)
+	g = &auth.Grant{Fleet: r.Fleet, AllFleets: r.AllFleets}
+	if err == nil && r.Filter != "" {
+		g.Filter, err = aep.ParseFilter([]byte(r.Filter))
+	}
+	return r, g, err
+}
+
+func decodeAnswer(node string, data []byte) (nodeAnswer, error) {
+	a := nodeAnswer{node: node}
+	if len(data) == 0 { // the node is starting and has no connections
+		return a, nil
+	}
+	if err := gob.NewDecoder(bytes.NewReader(data)).Decode(&a); err != nil {
+		return a, fmt.Errorf("cannot read the answer of node %s: %w", node, err)
+	}
+	if a.Failure != "" {
+		return a, fmt.Errorf("node %s cannot read the request: %s", node, a.Failure)
+	}
+	return a, nil
+}
+
+// serveNode answers another node. It runs off the loops.
+func (s *Surface) serveNode(data []byte, reply func([]byte)) {
+	var a nodeAnswer
+	switch r, g, err := decodeRequest(data); {
+	case err != nil:
+		a.Failure = err.Error()
+	case r.Op == opFind:
+		a.Found = s.findClaimants(g, r.Command)
+		a.Found.Uptime = time.Since(s.cfg.Started)
+	case r.Op == opDeliver:
+		s.deliverForwarded(g, r.Command, r.Target, func(why commandRefusal) { reply(encodeGob(&nodeAnswer{Refusal: why})) })
+		return
+	case r.Op == opProbe:
+		s.probeAnnounced(r.Claims)
+	case r.Op == opRoster:
+		a.Roster = s.localRoster(g)
+	case r.Op == opConnected:
+		a.Connected = s.connectedSessions(g)
+	default:
+		a.Failure = fmt.Sprintf("unknown operation %q", r.Op)
+	}
+	reply(encodeGob(&a))
+}
+
+// askAll returns the other nodes' answers, and an error if any is missing. It blocks.
+func (r *routing) askAll(request *nodeRequest) (answers []nodeAnswer, failed error) {
+	raw, failed := r.cluster.AskAll(encodeGob(request))
+	for _, node := range slices.Sorted(maps.Keys(raw)) {
+		a, err := decodeAnswer(node, raw[node])
+		if failed = cmp.Or(failed, err); err == nil {
+			answers = append(answers, a)
+		}
+	}
+	return answers, failed
+}
+
+// collect is askAll for requests with large answers.
+func (r *routing) collect(request *nodeRequest) ([]nodeAnswer, error) {
+	r.listing <- struct{}{}
+	defer func() { <-r.listing }()
+	return r.askAll(request)
+}
+
+var tooManyAsking = fmt.Sprintf("more than %d commands and roster requests are waiting for other nodes (fixed limit)", maxAsking)
+
+// countAsking changes the number of a fleet's requests, unless it would exceed
+// maxAsking.
+func (r *routing) countAsking(f *fleet, delta int) (ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if ok = r.asking[f]+delta <= maxAsking; ok {
+		r.asking[f] += delta
+	}
+	return ok
+}
+
+// askNodes runs ask off the loop, and then its result on the loop. It returns
+// false, and runs neither, if too many of the fleet's requests are waiting.
+func (k *socket) askNodes(ask func() (then func())) bool {
+	if !k.s.routing.countAsking(k.fleet, 1) {
+		return false
+	}
+	go func() {
+		then := ask()
+		k.w.Loop().PostOrLater(func() {
+			k.s.routing.countAsking(k.fleet, -1)
+			then()
+		})
+	}()
+	return true
+}
+
+// announce makes the other nodes probe their claimants of a session (R392). It
+// does not block. An announcement may be lost: a command that is refused as
+// ambiguous repeats it.
+func (r *routing) announce(fleet, session string) {
+	if r.cluster == nil {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	size := len(fleet) + len(session)
+	if r.queuedBytes+size > maxAnnounceBytes {
+		return
+	}
+	if r.unannounced == nil {
+		r.unannounced = make(map[string][]string)
+	}
+	r.unannounced[fleet] = append(r.unannounced[fleet], session)
+	r.queuedBytes += size
+	if !r.announcing {
+		r.announcing = true
+		go r.sendAnnouncements()
+	}
+}
+
+// sendAnnouncements sends one batch at a time until none is left.
+func (r *routing) sendAnnouncements() {
+	for {
+		r.mu.Lock()
+		batch := r.unannounced
+		r.unannounced, r.queuedBytes, r.announcing = nil, 0, batch != nil
+		r.mu.Unlock()
+		if batch == nil {
+			return
+		}
+		_, _ = r.cluster.AskAll(encodeGob(&nodeRequest{Op: opProbe, Claims: batch}))
+		time.Sleep(announcePause)
+	}
+}
+
+// announcePause keeps a burst of new sessions from costing a request each.
+const announcePause = 50 * time.Millisecond
+
+func (s *Surface) probeAnnounced(claims map[string][]string) {
+	for name, sessions := range claims {
+		if f := s.fleets.find(name); f != nil {
+			for _, session := range sessions {
+				f.probeClaimants(session, nil)
+			}
+		}
+	}
+}

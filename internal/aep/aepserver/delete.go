@@ -1,0 +1,154 @@
+package aepserver
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// maxDeletedNameBytes is the longest session that an event can have (R109).
+const maxDeletedNameBytes = 1024
+
+// deletion is a permitted DELETE /sessions.
+type deletion struct {
+	fleet   *fleet
+	session string
+	members string       // of the response: what the relay held when the request came
+	log     *slog.Logger // says who asked for what
+}
+
+// deleteSession implements DELETE /sessions (R808, R820 to R822). Loop only.
+func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
+	switch d := s.parseDeletion(x, g); {
+	case d == nil:
+	case s.journal != nil:
+		s.appendMarker(x, d)
+	default:
+		s.runQuery(x, g, func(*lane) []byte {
+			s.dropSession(d.fleet, d.session)
+			return d.finish(`"history":"none"`)
+		})
+	}
+}
+
+// parseDeletion returns nil if it has refused the request.
+func (s *Surface) parseDeletion(x *serve.Exchange, g *auth.Grant) *deletion {
+	if !s.guarded(x) || refuseRepeated(x, "session", "fleet") {
+		return nil
+	}
+	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
+	fleetName, _ := http1.QueryValue(x.Head.RawQuery, "fleet")
+	fleetName = cmp.Or(fleetName, g.Fleet)
+	switch f, reason := s.fleets.find(fleetName), s.deletionRefusal(x.Head, g, fleetName, name); {
+	case reason != "":
+		forbid(x, -1, reason)
+	case name == "" || len(name) > maxDeletedNameBytes:
+		respond(x, 400, textCORSFields,
+			fmt.Appendf(nil, "the query parameter session must have 1 to %d bytes (fixed limit)\n", maxDeletedNameBytes))
+	case f == nil:
+		respond(x, 400, textCORSFields, fmt.Appendf(nil, "the relay holds no events of fleet %.64q\n", fleetName))
+	default:
+		return &deletion{
+			fleet: f, session: name, members: s.whereHeld(g, f, name),
+			log: s.cfg.Log.With("grant", g.Name, "fleet", f.name, "session", clipForLog(name), "client", x.ClientAddr().String()),
+		}
+	}
+	return nil
+}
+
+// deletionRefusal returns why a request may not delete a session, or "". The
+// reason does not depend on what the relay holds.
+func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session string) string {
+	_, tokenInURL := http1.QueryValue(h.RawQuery, "access_token")
+	switch {
+	case !s.cfg.Auth.Enabled() && h.Header("Origin") != nil: // AEP_ORIGINS does not go that far
+		return "this relay has no token, so web pages cannot delete sessions"
+	case s.cfg.Auth.Enabled() && tokenInURL:
+		return "to delete a session, send the token in the Authorization header, not in the URL"
+	case !g.Can(auth.Operate):
+		return missingRight(auth.Operate)
+	case !g.Sees(fleet):
+		return "the token can delete only sessions of fleet " + g.Fleet
+	case g.Filter != nil && !g.Filter.MatchesWholeSession(session):
+		return "the token's filter does not cover the whole session"
+	}
+	return ""
+}
+
+// whereHeld returns the JSON members that say whether f knows a session, and
+// which of g's other fleets do.
+func (s *Surface) whereHeld(g *auth.Grant, f *fleet, name string) string {
+	var others []string
+	for _, other := range s.fleetsOf(g) {
+		if other != f && other.buffers.Knows(name) {
+			others = append(others, strconv.Quote(other.name))
+		}
+	}
+	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.name, f.buffers.Knows(name), strings.Join(others, ","))
+}
+
+// appendMarker deletes through the history, even a session that memory no longer
+// holds. Every relay drops the session when it reads the marker. Loop only.
+func (s *Surface) appendMarker(x *serve.Exchange, d *deletion) {
+	x.Keep()
+	w := s.worker(x.Worker())
+	answer := func(err error) {
+		if err != nil {
+			d.log.Warn("session deletion not confirmed", "error", err)
+			unavailable(x, err.Error())
+			return
+		}
+		respond(x, 200, queryFields, d.finish(erasure(s.journal.State(), w.Loop().Now())))
+	}
+	marker := []history.Record{{Kind: history.KindDelete, Fleet: d.fleet.name, Session: d.session}}
+	if err := s.journal.Submit(marker, w.onLoop(answer)); err != nil {
+		unavailable(x, err.Error())
+	}
+}
+
+// erasure returns the JSON members that say when deleted events leave the disk.
+func erasure(log history.State, now time.Time) string {
+	switch {
+	case !log.CarriesTransient: // only a cluster's stream does
+		return `"history":"file"`
+	case log.MaxAge == 0:
+		return `"history":"cluster"`
+	}
+	return fmt.Sprintf(`"history":"cluster","expires":%q`, now.Add(log.MaxAge).UTC().Format(time.RFC3339))
+}
+
+// finish logs the deletion and returns the body of the response.
+func (d *deletion) finish(erasure string) []byte {
+	d.log.Info("session deleted")
+	return fmt.Appendf(nil, "{%s,%s}", d.members, erasure)
+}
+
+// dropSession removes a session from f's buffers and from the live window, the
+// copies of its commands included. It reads the whole window, so call it off the
+// loops.
+func (s *Surface) dropSession(f *fleet, name string) {
+	s.cfg.Events.Withdraw(f.buffers.Delete(name), func(e *stream.Entry) bool {
+		if e.Session != name {
+			return false
+		}
+		_, key := unwrap(e.Event)
+		return key == f.key
+	})
+}
+
+// dropSessions is dropSession for every session of every fleet.
+func (s *Surface) dropSessions() {
+	for _, f := range s.fleets.all() {
+		f.buffers.Clear()
+	}
+	s.cfg.Events.Withdraw(s.cfg.Events.Next(), func(*stream.Entry) bool { return true })
+}

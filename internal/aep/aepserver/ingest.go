@@ -1,0 +1,176 @@
+package aepserver
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// ingest appends an event of fleet f to the log and, if it is an ordinary event,
+// atomically to its session's buffer (R141 to R144). It returns false if the
+// log has no room. The caller must ring afterwards. Any goroutine.
+func (s *Surface) ingest(f *fleet, ev *aep.Event) bool {
+	e := newEntry(ev)
+	f.mark(e)
+	if !s.reserve(int64(e.SizeBytes)) {
+		return false
+	}
+	defer s.reserved.Add(-int64(e.SizeBytes))
+	if ev.Class() == aep.ClassOrdinary {
+		s.noteOutcome(f, ev, f.buffers.Insert(e, dedupeKey(ev)))
+	} else {
+		s.cfg.Events.Append(e)
+	}
+	return true
+}
+
+// reserve reports whether size more bytes fit in the log without overtaking a
+// loop that follows it: ingest waits for loops, never the reverse. Half the
+// window is kept for members that are catching up. Concurrent ingests count
+// too. An event of any size fits once all loops have read everything.
+func (s *Surface) reserve(size int64) bool {
+	ahead := s.reserved.Add(size)
+	entries, bytes := s.cfg.Events.Capacity()
+	next, total := s.cfg.Events.Next(), s.cfg.Events.TotalBytes()
+	fits := func(at stream.Pos, passed int64) bool {
+		return int64(next-at) < int64(entries/2) && total-passed+ahead <= max(bytes/2, size)
+	}
+	// Loops only move forward, so an old reading is safe and usually enough.
+	if fits(stream.Pos(s.slowestAt.Load()), s.slowestPassed.Load()) {
+		return true
+	}
+	room, slowestAt, slowestPassed := true, next, total
+	for _, w := range s.workers {
+		at, passed, ok := w.Set().Reached()
+		if !ok {
+			continue
+		}
+		slowestAt, slowestPassed = min(slowestAt, at), min(slowestPassed, passed)
+		if !fits(at, passed) {
+			room = false
+			w.Loop().Ring() // it may be asleep, with no match in what it has not read
+		}
+	}
+	s.slowestAt.Store(uint64(slowestAt))
+	s.slowestPassed.Store(slowestPassed)
+	if !room {
+		s.reserved.Add(-size)
+	}
+	return room
+}
+
+// hasRoom reports whether the log would take a small event now. Any goroutine.
+func (s *Surface) hasRoom() bool {
+	if !s.reserve(entryBytes) {
+		return false
+	}
+	s.reserved.Add(-entryBytes)
+	return true
+}
+
+// ring wakes the loops that may have a match for the new events. Any goroutine,
+// after ingest.
+func (s *Surface) ring() { s.waker.Ring() }
+
+// batch holds the admitted events of one request. They are ingested in slices
+// that fit a loop's time budget. A started batch is finished even if the
+// publisher disconnects (R71, R79).
+type batch struct {
+	s      *Surface
+	w      *worker
+	fleet  *fleet
+	events []*aep.Event
+	next   int
+	done   func(ok bool)
+}
+
+// start ingests one slice now and the rest later. done is called on the loop
+// after the last event, possibly immediately, or with false after an internal
+// failure.
+func (b *batch) start() {
+	defer func() {
+		if r := recover(); r != nil {
+			b.w.Loop().CountPanic(r)
+			b.done(false)
+		}
+	}()
+	if b.slice() {
+		b.done(true)
+	}
+}
+
+// slice ingests events until the budget is used up or the log has no room, and
+// reports whether all are in.
+func (b *batch) slice() bool {
+	defer b.s.ring()
+	deadline := b.w.Loop().Now().Add(loop.PassBudget)
+	for i := 1; b.next < len(b.events); i++ {
+		if !b.s.ingest(b.fleet, b.events[b.next]) {
+			b.s.whenRoom(b.w, b.start)
+			return false
+		}
+		b.events[b.next] = nil
+		b.next++
+		if i&15 == 0 && b.next < len(b.events) && !b.w.Loop().Now().Before(deadline) {
+			b.w.Loop().Later(b.start)
+			return false
+		}
+	}
+	b.s.ingested.Add(int64(len(b.events)))
+	return true
+}
+
+// roomRetry is how often a loop polls for room in the log.
+const roomRetry = 50 * time.Millisecond
+
+// whenRoom calls f on w's loop once the log has room. Loop only.
+func (s *Surface) whenRoom(w *worker, f func()) {
+	if len(w.room) == 0 {
+		w.waits.Store(true)
+		s.waiting.Add(1)
+	}
+	w.room = append(w.room, f)
+	if !w.retry.Scheduled() {
+		w.Loop().Schedule(&w.retry, w.Loop().Now().Add(roomRetry))
+	}
+}
+
+// onProgress is called by a loop that has finished a pass.
+func (s *Surface) onProgress() {
+	select {
+	case s.progress <- struct{}{}:
+	default:
+	}
+	if s.waiting.Load() == 0 || !s.hasRoom() {
+		return
+	}
+	for _, w := range s.workers {
+		if !w.waits.Load() {
+			continue
+		}
+		// A full mailbox does no harm: the loop's own timer looks again.
+		_ = w.Loop().Post(func() { s.resumeWaiting(w) })
+	}
+}
+
+// resumeWaiting resumes the publishers that wait for room, and schedules a
+// retry if any remain. Loop only.
+func (s *Surface) resumeWaiting(w *worker) {
+	if len(w.room) == 0 {
+		return
+	}
+	if s.hasRoom() {
+		list := w.room
+		w.room = nil
+		w.waits.Store(false)
+		s.waiting.Add(-1)
+		for _, f := range list {
+			w.Loop().Contain(f)
+		}
+	}
+	if len(w.room) > 0 && !w.retry.Scheduled() {
+		w.Loop().Schedule(&w.retry, w.Loop().Now().Add(roomRetry))
+	}
+}

@@ -1,0 +1,97 @@
+package aepserver
+
+import (
+	"fmt"
+	"net/url"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// postBatch publishes words such as "a3", for seq 3 of session a.
+func (r *rig) postBatch(words string) {
+	var events []string
+	for word := range strings.FieldsSeq(words) {
+		events = append(events, relaytest.Event{Session: word[:1], Seq: uint64(word[1] - '0')}.JSON())
+	}
+	r.startPost("blue", events...).wantSoon("HTTP/1.1 202")
+}
+
+var eventOrGap = regexp.MustCompile(`id: (\w):0:(\d)|: replay-exhausted (\w) 0:(\d)`)
+
+// wantResumes resumes with each key, "from a3" or "after a3" (Last-Event-ID). In
+// the wanted words, "!a5" is a marker whose earliest position is a5.
+func (r *rig) wantResumes(cases map[string]string) {
+	r.t.Helper()
+	for resume, want := range cases {
+		kind, at, _ := strings.Cut(resume, " ")
+		query, header := "", fmt.Sprintf("Last-Event-ID: %c:0:%c\r\n", at[0], at[1])
+		if kind == "from" {
+			query, header = "from="+url.QueryEscape(fmt.Sprintf(`[{"session":"%c","seq":%c}]`, at[0], at[1])), ""
+		}
+		text := r.startStream("wall", query, header).text()
+		var got []string
+		for _, m := range eventOrGap.FindAllStringSubmatch(text, -1) {
+			got = append(got, strings.Repeat("!", len(m[3]))+strings.Join(m[1:], ""))
+		}
+		if got := strings.Join(got, " "); got != want {
+			r.t.Errorf("%s: got %q, want %q", resume, got, want)
+		}
+	}
+}
+
+// Covers R817.
+func TestResumeReportsWhatRetentionRemoved(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		r.postBatch("a0 b0 b1 g0")
+		log.Trim()
+		r.postBatch("a1 b2 c0")
+		newHistoryRig(t, history.Config{Log: log}).wantResumes(map[string]string{
+			"from b0":  "!b2 b2",
+			"from b1":  "b2",
+			"from g0":  "!g1",
+			"after a0": "!b2 a1 b2 c0",
+			"after a1": "b2 c0",
+		})
+	})
+}
+
+// Covers R810 and R817.
+func TestResumeReportsADamagedBatch(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		r.postBatch("a0 b0 a1")
+		r.postBatch("a2 a3 c0")
+		r.postBatch("b1 a4 c1 a6")
+		log.Batches()[1][0].Data = nil
+		newHistoryRig(t, history.Config{Log: log}).wantResumes(map[string]string{
+			"from a0":  "a1 !a4 a4 a6",
+			"from a2":  "!a4 a4 a6",
+			"from a3":  "a4 a6",
+			"from b0":  "b1",
+			"after b0": "!c1 a1 b1 !a4 a4 c1 a6",
+			"after b1": "!a4 a4 c1 a6",
+			"after a4": "c1 a6",
+		})
+	})
+}
+
+// Covers R817.
+func TestResentEventHidesNoGap(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		r.postBatch("a0 a1 a2 a3 b0 b1 b2 b3 c0 c1 c2 d0 d1")
+		log.Trim()
+		r.postBatch("a1 a2 a4 b4 b0 b2 c0 c3 d0 d2 d1")
+		newHistoryRig(t, history.Config{Log: log}).wantResumes(map[string]string{
+			"from a1":  "a2 !a4 a4",
+			"from a3":  "a4",
+			"from b0":  "!b2 b2 !b4 b4",
+			"from c1":  "!c3 c3",
+			"from d0":  "d1 d2",
+			"after c0": "!c3 c3 d0 d2 d1",
+		})
+	})
+}

@@ -1,0 +1,109 @@
+package aepserver
+
+import (
+	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/serve"
+)
+
+// Reasons for which the relay ends a consumer: a fixed set, so that they can be
+// labels.
+const (
+	cutHard     = "hard-limit"  // owes more than the hard limit (R422)
+	cutOverrun  = "log-overrun" // the log has moved past it (R423)
+	cutStalled  = "stalled"     // took nothing for 90 s (R424)
+	cutPanic    = "internal-error"
+	cutSilent   = "silent"         // nothing heard for 90 s (R331)
+	cutNoHello  = "hello-required" // no hello, or something else first (R306, R308)
+	cutVersion  = "version-unsupported"
+	cutBinary   = "binary-unsupported"
+	cutBigHello = "hello-too-large"
+	cutOverload = "overload" // no memory for its input (R46)
+	cutRevoked  = "token-revoked"
+	cutExpired  = "token-expired"
+	cutShutdown = "shutdown"
+	cutOperator = serve.ReasonOperator
+)
+
+var cutReasons = [...]string{
+	cutHard, cutOverrun, cutStalled, cutPanic, cutSilent, cutNoHello, cutVersion, cutBinary, cutBigHello, cutOverload,
+	cutRevoked, cutExpired, cutShutdown, cutOperator,
+}
+
+// cutCounters counts by reason. Any goroutine.
+type cutCounters [len(cutReasons)]atomic.Int64
+
+func (c *cutCounters) add(why string) {
+	for i, reason := range cutReasons {
+		if reason == why {
+			c[i].Add(1)
+		}
+	}
+}
+
+func reasonOf(c fanout.Cut) string {
+	switch c {
+	case fanout.CutHard:
+		return cutHard
+	case fanout.CutOverrun:
+		return cutOverrun
+	}
+	return cutPanic
+}
+
+// Counters are what the surface has counted since it was made.
+type Counters struct {
+	EventsIn      int64
+	EventsRefused int64
+	RateRefused   int64            // requests and events over an address's rate
+	Cuts          map[string]int64 // has an entry for every reason
+	Claims        int64            // gauge
+
+	SessionsEvicted  int64
+	SessionsReturned int64 // evicted sessions that were written again
+	EventsTrimmed    int64 // events dropped from replay for the byte limit
+	IDConflicts      int64 // events that reused an id with other content
+}
+
+// Counters returns the current values. Any goroutine.
+func (s *Surface) Counters() Counters {
+	c := Counters{
+		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
+		Cuts:            make(map[string]int64, len(cutReasons)),
+		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
+		EventsTrimmed: s.retention.trimmed.Load(), IDConflicts: s.retention.conflicts.Load(),
+	}
+	for _, f := range s.fleets.all() {
+		c.Claims += f.claims.count.Load()
+	}
+	for i, reason := range cutReasons {
+		c.Cuts[reason] = s.cuts[i].Load()
+	}
+	return c
+}
+
+// cut counts a connection that the relay ends, and logs it unless the reason is
+// a shutdown. The line has no query or token (R15).
+func (s *Surface) cut(p *serve.Peer, kind, why string) {
+	p.NoteEnd(why)
+	s.cuts.add(why)
+	s.dropped.Add(p.Member().QueuedBytes())
+	if why == cutShutdown {
+		return
+	}
+	skipped, ok := s.lines.Allow(p.Now())
+	if !ok {
+		return
+	}
+	s.cfg.Log.Info("connection ended by the relay", "kind", kind, "reason", why, "client", p.ClientAddr().String(),
+		"queued_bytes", p.Member().QueuedBytes(), "lines_left_out", skipped)
+}
+
+// DroppedBytes returns how many bytes were owed to connections when they were
+// ended. Any goroutine.
+func (s *Surface) DroppedBytes() int64 { return s.dropped.Load() }
+
+// Ready reports whether ingest would succeed now: the log has room. Any
+// goroutine.
+func (s *Surface) Ready() bool { return s.hasRoom() }

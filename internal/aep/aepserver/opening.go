@@ -1,0 +1,70 @@
+package aepserver
+
+import (
+	"sync"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// opening holds the first event of each session that is on its way through the
+// journal, so that the session has an owner (R644) before it has a buffer. The
+// journal's budget bounds it. Any goroutine.
+type opening struct {
+	mu       sync.Mutex
+	sessions map[string]openingSession
+}
+
+type openingSession struct {
+	first *aep.Event
+	holds int
+}
+
+// openSessions notes the sessions that events begin, and returns them for release.
+func (s *Surface) openSessions(f *fleet, events ...*aep.Event) (opened []string) {
+	if !s.cfg.Auth.Enabled() {
+		return nil
+	}
+	var last string
+	for _, ev := range events {
+		if ev.Class() != aep.ClassOrdinary || ev.Session() == last {
+			continue
+		}
+		if last = ev.Session(); f.buffers.First(last) == nil {
+			f.opening.hold(ev)
+			opened = append(opened, last)
+		}
+	}
+	return opened
+}
+
+func (o *opening) hold(ev *aep.Event) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.sessions == nil {
+		o.sessions = make(map[string]openingSession)
+	}
+	session := o.sessions[ev.Session()]
+	if session.holds++; session.first == nil {
+		session.first = ev
+	}
+	o.sessions[ev.Session()] = session
+}
+
+func (o *opening) release(names []string) {
+	for _, name := range names {
+		o.mu.Lock()
+		if session := o.sessions[name]; session.holds > 1 {
+			o.sessions[name] = openingSession{session.first, session.holds - 1}
+		} else {
+			delete(o.sessions, name)
+		}
+		o.mu.Unlock()
+	}
+}
+
+// first returns nil if no event of the session is held.
+func (o *opening) first(session string) *aep.Event {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.sessions[session].first
+}

@@ -1,0 +1,393 @@
+package aepserver
+
+import (
+	"bytes"
+	"errors"
+	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// post runs the checks of POST /events that need only the head (R70 checks 2 to
+// 4).
+func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
+	if !grant.Can(auth.Publish) {
+		s.refused.Add(1)
+		s.logPost(x, grant, sender{}, missingRight(auth.Publish))
+		forbid(x, -1, missingRight(auth.Publish))
+		return
+	}
+	h := x.Head
+	if h.HeaderCount("AEP-Version") != 1 || string(h.Header("AEP-Version")) != "0.1" {
+		s.logPost(x, grant, sender{}, "AEP-Version must be 0.1")
+		respond(x, 426, jsonCORSFields, aep.AppendVersions(nil))
+		return
+	}
+	ndjson, ok := mediaType(h.Header("Content-Type"))
+	if !ok {
+		s.logPost(x, grant, sender{}, "Content-Type must be application/json or application/x-ndjson")
+		respond(x, 415, corsFields, nil)
+		return
+	}
+	if h.ContentLength > s.cfg.MaxBodyBytes {
+		s.tooLarge(x, grant, sender{})
+		return
+	}
+	f, err := s.fleet(grant.Fleet)
+	if err != nil {
+		s.logPost(x, grant, sender{}, err.Error())
+		unavailable(x, err.Error())
+		return
+	}
+	declared := h.ContentLength
+	if h.Header("Content-Encoding") != nil {
+		declared = -1
+	}
+	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f, ndjson: ndjson, declared: declared})
+}
+
+// mediaType reports whether a Content-Type is one of the two accepted. It
+// ignores parameters, surrounding space and case (R70 check 3).
+func mediaType(v []byte) (ndjson, ok bool) {
+	v, _, _ = bytes.Cut(v, []byte{';'})
+	v = bytes.TrimSpace(v)
+	switch {
+	case bytes.EqualFold(v, []byte("application/json")):
+		return false, true
+	case bytes.EqualFold(v, []byte("application/x-ndjson")):
+		return true, true
+	}
+	return false, false
+}
+
+// tooLarge answers 413 and closes; the client can still read it (R76).
+func (s *Surface) tooLarge(x *serve.Exchange, grant *auth.Grant, from sender) {
+	s.logPost(x, grant, from, aep.TooLargeReason(s.cfg.MaxBodyBytes))
+	x.Respond(&http1.Response{Status: 413, Fields: jsonCORSFields, Body: aep.AppendTooLarge(nil, s.cfg.MaxBodyBytes)})
+}
+
+// logPost logs the refusal of a request. It is called before the answer.
+func (s *Surface) logPost(x *serve.Exchange, grant *auth.Grant, from sender, reason string) {
+	s.logRefusal(grant, from, "http", x.ClientAddr(), x.Now(), reason)
+}
+
+// body admits a request body line by line while it arrives. It keeps verdicts
+// and admitted events; nothing is ingested before the last line has passed all
+// checks (R71).
+type body struct {
+	s        *Surface
+	w        *worker
+	grant    *auth.Grant
+	fleet    *fleet
+	ndjson   bool
+	declared int64 // size after decoding, -1 if unknown
+
+	size     int64
+	line     []byte // an incomplete line
+	taken    int64  // bytes reserved from the budget
+	lines    int    // not blank
+	events   []*aep.Event
+	notUTF8  fault
+	notJSON  fault
+	notEvent fault
+	command  fault
+	from     sender // for the log, once events are dropped
+}
+
+// fault is the first line that breaks one check.
+type fault struct {
+	set    bool
+	line   int
+	detail string
+}
+
+func (f *fault) record(line int, detail string) {
+	if !f.set {
+		*f = fault{true, line, detail}
+	}
+}
+
+// Data implements serve.Body.
+func (b *body) Data(x *serve.Exchange, p []byte) {
+	if b.size += int64(len(p)); b.size > b.s.cfg.MaxBodyBytes {
+		b.s.tooLarge(x, b.grant, b.sender())
+		return
+	}
+	if !b.ndjson {
+		b.whole(x, p)
+		return
+	}
+	for {
+		i := bytes.IndexByte(p, '\n')
+		if i < 0 {
+			b.keep(x, p)
+			return
+		}
+		line := p[:i]
+		if len(b.line) > 0 {
+			if !b.keep(x, line) {
+				return
+			}
+			line = b.line
+		}
+		ok := b.admitLine(x, line)
+		b.dropLine()
+		if !ok {
+			return
+		}
+		p = p[i+1:]
+	}
+}
+
+// whole receives part of a single-event body. A body that arrives in one piece
+// is not copied.
+func (b *body) whole(x *serve.Exchange, p []byte) {
+	if b.size == b.declared && len(b.line) == 0 {
+		b.admit(x, p)
+		return
+	}
+	b.keep(x, p)
+}
+
+// keep holds a piece of an incomplete line.
+func (b *body) keep(x *serve.Exchange, p []byte) bool {
+	if len(p) == 0 {
+		return true
+	}
+	if !b.take(x, int64(len(p))) {
+		return false
+	}
+	if b.line == nil && b.declared > 0 && !b.ndjson {
+		b.line = make([]byte, 0, min(b.declared, 64<<10))
+	}
+	b.line = append(b.line, p...)
+	return true
+}
+
+func (b *body) dropLine() {
+	if n := int64(len(b.line)); n > 0 {
+		b.give(n)
+		b.line = b.line[:0]
+	}
+	if cap(b.line) > 64<<10 {
+		b.line = nil
+	}
+}
+
+// take reserves memory or answers 503 (R46).
+func (b *body) take(x *serve.Exchange, n int64) bool {
+	if !x.TakeBudget(n) {
+		b.s.logPost(x, b.grant, b.sender(), b.w.BudgetReason())
+		unavailable(x, b.w.BudgetReason())
+		return false
+	}
+	b.taken += n
+	return true
+}
+
+func (b *body) give(n int64) {
+	b.w.GiveBudget(n)
+	b.taken -= n
+}
+
+// admitLine checks one line of NDJSON. White space around it is ignored, blank
+// lines are skipped (R74).
+func (b *body) admitLine(x *serve.Exchange, line []byte) bool {
+	line = bytes.Trim(line, " \t\r")
+	if len(line) == 0 {
+		return true
+	}
+	return b.admit(x, line)
+}
+
+// admit runs checks 5 to 9 on one event. After a failure it runs only the
+// checks that take precedence under R70.
+func (b *body) admit(x *serve.Exchange, text []byte) bool {
+	line := b.lines
+	b.lines++
+	if b.notJSON.set || b.ndjson && b.lines > b.s.cfg.MaxBatchEvents {
+		if !utf8.Valid(text) {
+			b.notUTF8.record(line, "body is not UTF-8")
+		}
+		return true
+	}
+	if err := b.w.scanner.Scan(text); err != nil {
+		if !utf8.Valid(text) {
+			b.notUTF8.record(line, "body is not UTF-8")
+		}
+		b.notJSON.record(line, b.syntaxDetail(text, err))
+		b.dropEvents(b.sender())
+		return true
+	}
+	if b.notEvent.set {
+		return true
+	}
+	ev, err := b.w.scanner.Event()
+	var refused *aep.EnvelopeError
+	switch {
+	case errors.As(err, &refused):
+		b.notEvent.record(line, refused.Error())
+		b.dropEvents(senderOf(&b.w.scanner))
+	case b.command.set:
+	case ev.Class() == aep.ClassCommand:
+		b.command.record(line, "commands must be sent over the WebSocket at /socket")
+		b.dropEvents(senderOf(&b.w.scanner))
+	default:
+		if !b.take(x, int64(ev.SizeBytes())) {
+			return false
+		}
+		b.events = append(b.events, ev)
+	}
+	return true
+}
+
+// syntaxDetail describes invalid JSON, with a hint if it looks like the first
+// line of a pretty-printed value.
+func (b *body) syntaxDetail(text []byte, err error) string {
+	syntax, ok := errors.AsType[*aep.SyntaxError](err)
+	if ok && b.ndjson && syntax.Offset == len(text) && bytes.ContainsAny(text[len(text)-1:], "{[,") {
+		return err.Error() + ": NDJSON needs each event on one line; send one pretty-printed event as application/json"
+	}
+	return err.Error()
+}
+
+// dropEvents forgets what was admitted: the request will be refused.
+func (b *body) dropEvents(from sender) { b.events, b.from = nil, from }
+
+// sender returns the sender of the refused event, or else of the first one.
+func (b *body) sender() sender {
+	if len(b.events) == 0 {
+		return b.from
+	}
+	return senderOfEvent(b.events[0])
+}
+
+func senderOfEvent(ev *aep.Event) sender {
+	return sender{ev.Source(), ev.Agent(), ev.Session()}.clipped()
+}
+
+// End implements serve.Body.
+func (b *body) End(x *serve.Exchange) {
+	switch {
+	case b.ndjson && len(b.line) > 0:
+		if !b.admitLine(x, b.line) {
+			return
+		}
+	case !b.ndjson && b.lines == 0:
+		if !b.admit(x, b.line) {
+			return
+		}
+	}
+	switch err := b.s.cfg.Auth.Ended(b.grant, x.Now()); {
+	case err != nil: // while the body arrived
+		b.s.logPost(x, b.grant, b.sender(), err.Error())
+		refuseToken(x, err, true)
+	case b.s.restoring.Load(): // the owners of sessions are not known
+		unavailable(x, restoringReason)
+	case b.verdict(x) || b.outsideGrant(x) || b.overRate(x):
+	case b.s.shut.Load():
+		unavailable(x, "shutting down")
+	default:
+		b.ingest(x)
+	}
+}
+
+// verdict refuses the request for its first failed check, if any.
+func (b *body) verdict(x *serve.Exchange) (refused bool) {
+	var f fault
+	status, answer := 400, []byte(nil)
+	switch most := b.s.cfg.MaxBatchEvents; {
+	case b.notUTF8.set:
+		f = b.notUTF8
+		answer = aep.AppendInvalidJSON(nil, b.jsonLine(f), f.detail)
+	case b.ndjson && b.lines > most:
+		f.detail = aep.TooManyReason(most)
+		status, answer = 413, aep.AppendTooMany(nil, most, b.lines)
+	case b.notJSON.set:
+		f = b.notJSON
+		answer = aep.AppendInvalidJSON(nil, b.jsonLine(f), f.detail)
+	case b.notEvent.set:
+		f = b.notEvent
+		answer = aep.AppendInvalidEvent(nil, f.line, f.detail)
+	case b.command.set:
+		f = b.command
+		status, answer = 403, aep.AppendControlRefused(nil, f.line, f.detail)
+	default:
+		return false
+	}
+	b.s.refused.Add(1)
+	b.s.logPost(x, b.grant, b.sender(), f.detail)
+	respond(x, status, jsonCORSFields, answer)
+	return true
+}
+
+// outsideGrant refuses the request if the grant forbids one of its events. It
+// runs at the end, because a session may get an owner while the body arrives.
+func (b *body) outsideGrant(x *serve.Exchange) bool {
+	for line, ev := range b.events {
+		if reason := b.fleet.publishRefusal(b.grant, ev); reason != "" {
+			b.s.refused.Add(1)
+			b.s.logPost(x, b.grant, senderOfEvent(ev), reason)
+			forbid(x, line, reason)
+			return true
+		}
+	}
+	return false
+}
+
+// overRate refuses a request over the rate limit of its address or grant. The
+// whole batch is charged at once, so it is never partly accepted.
+func (b *body) overRate(x *serve.Exchange) bool {
+	ok, wait := b.s.cfg.Rate.Allow(x.ClientAddr(), len(b.events), x.Now())
+	var reason string
+	if !ok {
+		reason = b.s.cfg.Rate.Reason()
+	} else if wait, ok = b.grant.AllowEvents(len(b.events), x.Now()); !ok {
+		reason = b.grant.RateReason()
+	} else {
+		return false
+	}
+	b.s.overRate.Add(1)
+	b.s.logPost(x, b.grant, b.sender(), reason)
+	respond(x, 429, retryFields(wait), []byte(reason+"\n"))
+	return true
+}
+
+// jsonLine is the line named by invalid-json: for NDJSON only (R73).
+func (b *body) jsonLine(f fault) int {
+	if b.ndjson {
+		return f.line
+	}
+	return -1
+}
+
+// ingest takes in all events and answers when the last one is in (R78).
+func (b *body) ingest(x *serve.Exchange) {
+	x.Keep()
+	b.grant.Count(auth.Published, len(b.events))
+	if b.s.journal != nil && len(b.events) > 0 {
+		b.store(x)
+		return
+	}
+	in := &batch{s: b.s, w: b.w, fleet: b.fleet, events: b.events}
+	in.done = func(ok bool) {
+		switch {
+		case !ok:
+			respond(x, 500, textCORSFields, []byte("internal error\n"))
+		case b.s.shut.Load(): // streams may have missed it; the client will resend
+			unavailable(x, "shutting down")
+		default:
+			respond(x, 202, nil, nil)
+		}
+	}
+	in.start()
+}
+
+// Done implements serve.Body.
+func (b *body) Done() {
+	b.w.GiveBudget(b.taken)
+	b.taken, b.line, b.events = 0, nil, nil
+}

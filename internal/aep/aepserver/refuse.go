@@ -1,0 +1,132 @@
+package aepserver
+
+import (
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"net/netip"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+)
+
+// Busy implements serve.Config.Busy. EventSource never reconnects after a status
+// other than 200, so it gets an empty stream that says when to retry. A
+// preflight succeeds, or the page could not read the refusal that follows.
+// Neither answer reveals more than a refusal, so neither needs a token. Any
+// goroutine.
+func Busy(h *http1.Head, reason string) *http1.Response {
+	switch {
+	case isPreflight(h) && h.Header("Access-Control-Request-Method") != nil:
+		return &http1.Response{Status: 204, Fields: preflightFields}
+	case isEventSource(h):
+		body := fmt.Appendf(nil, "retry: %d\n", retryMillis())
+		return &http1.Response{Status: 200, Fields: streamFields10, Body: sse.AppendComment(body, reason)}
+	}
+	return nil
+}
+
+// isEventSource reports whether h asks for a live stream as a browser does. A
+// client with live=0 would mistake an empty stream for an empty replay.
+func isEventSource(h *http1.Head) bool {
+	live, _ := http1.QueryValue(h.RawQuery, "live")
+	return string(h.Method) == "GET" && string(h.Path) == "/stream" && live != "0" &&
+		h.Lists("Accept", "text/event-stream") && h.Lists("Cache-Control", "no-cache")
+}
+
+// unavailable answers 503 and closes: a body that is still to come must not keep
+// its part of the budget (R46).
+func unavailable(x *serve.Exchange, reason string) {
+	x.Respond(&http1.Response{Status: 503, Fields: retryFields(time.Second), Body: []byte(reason + "\n")})
+}
+
+// retryLater refuses a request in a way that its client retries, EventSource
+// included, and closes.
+func retryLater(x *serve.Exchange, status int, reason string) {
+	res := Busy(x.Head, reason)
+	if res == nil {
+		res = &http1.Response{Status: status, Fields: retryFields(time.Second), Body: []byte(reason + "\n")}
+	}
+	x.Respond(res)
+}
+
+// retryFields are the fields of a refusal that the client may retry after wait.
+func retryFields(wait time.Duration) []http1.Field {
+	return []http1.Field{
+		textType, corsField,
+		{Name: "Retry-After", Value: strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)},
+		{Name: "Access-Control-Expose-Headers", Value: "Retry-After"},
+	}
+}
+
+// sender is who an event says it is from. The values are unchecked client input.
+type sender struct{ source, agent, session string }
+
+// senderOf returns the sender of the text that sc scanned last. sc may be nil.
+func senderOf(sc *aep.Scanner) (from sender) {
+	if sc != nil && sc.IsObject() {
+		from.source, _ = sc.StringMember("source")
+		from.agent, _ = sc.StringMember("agent")
+		from.session, _ = sc.StringMember("session")
+	}
+	return from.clipped()
+}
+
+// clipped shortens the values to what a log line shows.
+func (from sender) clipped() sender {
+	return sender{clipForLog(from.source), clipForLog(from.agent), clipForLog(from.session)}
+}
+
+func clipForLog(s string) string {
+	const maxBytes = 128
+	return termsafe.Truncate(s, maxBytes, "...")
+}
+
+// refusalLimits limits the log lines about refusals. Senders are spread over
+// several limits, so that a noisy one does not hide all others.
+type refusalLimits struct {
+	sources [16]limit.Log // for plain tokens, which all have one name
+	grants  [64]limit.Log
+	tally   serve.Tally // also has the refusals that are not logged
+}
+
+func newRefusalLimits() *refusalLimits {
+	l := new(refusalLimits)
+	for i := range l.sources {
+		l.sources[i].Count, l.sources[i].Interval = 5, 10*time.Second
+	}
+	return l
+}
+
+func (l *refusalLimits) of(source string) *limit.Log {
+	return &l.sources[crc32.ChecksumIEEE([]byte(source))%uint32(len(l.sources))]
+}
+
+func (l *refusalLimits) ofGrant(g *auth.Grant) *limit.Log {
+	return &l.grants[crc32.ChecksumIEEE([]byte(g.Fleet+"/"+g.Name))%uint32(len(l.grants))]
+}
+
+// logRefusal counts a refusal and logs, at a limited rate, whose events are
+// dropped and why (R652).
+func (s *Surface) logRefusal(g *auth.Grant, from sender, transport string, client netip.Addr, now time.Time, reason string) {
+	g.Count(auth.Refused, 1)
+	who := identityOf(g, strings.Clone(cmp.Or(from.agent, from.source))) // must not keep the event alive
+	s.refusalLines.tally.Add("aep events over "+transport, serve.Example{At: now, Client: client, Identity: who, Detail: reason})
+	lines := s.refusalLines.ofGrant(g)
+	if g.AllFleets {
+		lines = s.refusalLines.of(from.source)
+	}
+	if skipped, ok := lines.Allow(now); ok {
+		s.cfg.Log.Warn("events refused", "reason", reason, "source", from.source, "agent", from.agent,
+			"session", from.session, "transport", transport, "client", client.String(), "lines_left_out", skipped,
+			"grant", g.Name, "fleet", g.Fleet)
+	}
+}

@@ -1,0 +1,76 @@
+package aepserver
+
+import (
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+)
+
+// retention counts the ways in which accepted events go missing from
+// replay. Any goroutine.
+type retention struct {
+	evicted, returned, trimmed, conflicts atomic.Int64
+}
+
+// retentionLines limits one fleet's warnings, so that they hide no other's.
+type retentionLines struct {
+	evicted, returned, trimmed, conflicts limit.Log
+}
+
+func (r *retentionLines) init() {
+	// Every relay that runs long enough evicts or trims finished sessions.
+	r.evicted = limit.Log{Count: 1, Interval: time.Hour}
+	r.trimmed = limit.Log{Count: 1, Interval: time.Hour}
+	r.returned = limit.Log{Count: 1, Interval: time.Minute}
+}
+
+// noteOutcome reports what buffering ev has cost. Any goroutine.
+func (s *Surface) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
+	r := &s.retention
+	if o.Evicted {
+		s.warnOfSessionLimit(f, &f.lines.evicted,
+			"session limit reached, evicting sessions from replay; raise %s to keep more", r.evicted.Add(1))
+	}
+	if o.Returned {
+		r.returned.Add(1)
+		s.warnOfSessionLimit(f, &f.lines.returned,
+			"active sessions are evicted from replay; raise %s above the number of sessions in use", r.evicted.Load())
+	}
+	if o.Trimmed > 0 {
+		total := r.trimmed.Add(int64(o.Trimmed))
+		if _, ok := f.lines.trimmed.Allow(time.Now()); ok {
+			setting := "AEP_BUFFER_BYTES"
+			if f.name != auth.DefaultFleet || s.cfg.Auth.FleetLimits(f.name).BufferBytes != 0 {
+				setting = "buffer_bytes in SLUICE_ACCESS"
+			}
+			s.cfg.Log.Warn("buffer byte limit reached, trimming events from replay; raise "+setting+" to keep more",
+				"limit", f.buffers.ByteLimit(), "trimmed", total, "fleet", f.name)
+		}
+	}
+	if o.Conflicts > 0 {
+		r.conflicts.Add(1)
+	}
+	if o.Conflicts != 1 {
+		return
+	}
+	if skipped, ok := f.lines.conflicts.Allow(time.Now()); ok {
+		s.cfg.Log.Warn("event reuses an id with other content and is missing from replay; give each event its own id",
+			"session", ev.Session(), "event_source", fmt.Sprintf("%.200s", ev.Source()), "id", fmt.Sprintf("%.200s", ev.ID()),
+			"lines_left_out", skipped, "fleet", f.name)
+	}
+}
+
+func (s *Surface) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, evicted int64) {
+	if _, ok := lines.Allow(time.Now()); ok {
+		setting := "AEP_MAX_SESSIONS"
+		if s.cfg.Auth.FleetLimits(f.name).MaxSessions != 0 {
+			setting = "max_sessions in SLUICE_ACCESS"
+		}
+		s.cfg.Log.Warn(fmt.Sprintf(format, setting), "limit", f.buffers.SessionLimit(), "evicted", evicted, "fleet", f.name)
+	}
+}

@@ -1,0 +1,86 @@
+package aepserver
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// EndIfRevoked implements serve.RevocableHandler, also for expiry (R650). Queued
+// events are dropped; the closing frame says where to resume with another token.
+func (k *socket) EndIfRevoked() {
+	err := k.s.cfg.Auth.Ended(k.grant, k.peer.Now())
+	if err == nil {
+		return
+	}
+	why := tokenFault(err)
+	k.s.cut(k.peer, "websocket", why)
+	refusal := text(aep.AppendError(nil, &aep.ErrorFrame{Code: aep.CodeUnauthorized, Detail: err.Error()}))
+	k.closeWith(1008, why, serve.CloseTimeout, refusal, k.stopDelivery(why, ""))
+}
+
+// EndIfRevoked implements serve.RevocableHandler, also for expiry (R650). Queued
+// events are dropped.
+func (st *eventStream) EndIfRevoked() {
+	err := st.s.cfg.Auth.Ended(st.grant, st.peer.Now())
+	if err == nil {
+		return
+	}
+	why := tokenFault(err)
+	st.s.cut(st.peer, "sse", why)
+	st.endWith(why)
+}
+
+// endWith drops queued events and ends the stream with a comment.
+func (st *eventStream) endWith(why string) {
+	st.peer.NoteEnd(why)
+	st.peer.Member().StopLive()
+	st.peer.DropUnsent()
+	st.peer.Send(st.comment(why))
+	st.peer.EndStream()
+}
+
+// onRefresh replaces the socket's token (R651). Input waits for the check, which
+// keeps messages in order and allows one check at a time.
+func (k *socket) onRefresh() {
+	raw, _ := k.w.scanner.RawMember("id")
+	idRaw := bytes.Clone(raw)
+	token, _ := k.w.scanner.StringMember("token")
+	k.peer.Hold()
+	k.s.cfg.Auth.Verify(k.peer.ClientAddr(), token, func(next *auth.Grant, err error) {
+		k.w.Loop().PostOrLater(func() {
+			if k.peer.Gone() {
+				return
+			}
+			if code, detail := k.renew(next, err); code != "" {
+				k.refuse(&aep.ErrorFrame{Code: code, IDRaw: idRaw, Detail: detail})
+			} else {
+				k.peer.Reply(text(aep.AppendRefreshed(nil, idRaw, next.Expires)))
+			}
+			k.peer.Release()
+		})
+	})
+}
+
+// renew applies the result of a token check, or returns why it does not.
+// Subscriptions and claims stay, so the new grant must allow the same.
+func (k *socket) renew(next *auth.Grant, err error) (code, detail string) {
+	if err == nil {
+		err = k.s.cfg.Auth.Ended(next, k.peer.Now()) // a reload may have come in between
+	}
+	switch {
+	case errors.Is(err, auth.ErrBusy):
+		return aep.CodeLimitExceeded, err.Error()
+	case err != nil:
+		return aep.CodeUnauthorized, err.Error()
+	case !k.grant.SameView(next) || k.grant.May&^auth.Operate != next.May&^auth.Operate:
+		return aep.CodeUnauthorized, "the new token differs in fleet, rights, filter or capture level; open a new connection with it"
+	case !k.grant.Renew(next):
+		return aep.CodeLimitExceeded, next.ConnectReason()
+	}
+	k.grant = next
+	return "", ""
+}

@@ -1,0 +1,139 @@
+package aepserver
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// roster is a list of claims. It has no entries once Bytes exceeds maxRosterBytes.
+type roster struct {
+	Entries []aep.RosterEntry
+	Bytes   int // at most the size of the entries' JSON
+}
+
+// add appends entries and reports whether they fit.
+func (r *roster) add(size int, entries ...aep.RosterEntry) bool {
+	if r.Bytes += size; r.Bytes > maxRosterBytes {
+		r.Entries = nil
+		return false
+	}
+	r.Entries = append(r.Entries, entries...)
+	return true
+}
+
+// frame returns the reply to a roster request.
+func (r *roster) frame(idRaw []byte) []byte {
+	reply := aep.AppendRoster(nil, idRaw, r.Entries)
+	if max(r.Bytes, len(reply)) > maxRosterBytes {
+		reply = aep.AppendError(nil, &aep.ErrorFrame{
+			Code: aep.CodeLimitExceeded, IDRaw: idRaw,
+			Detail: fmt.Sprintf("the roster is larger than %d bytes (fixed limit)", maxRosterBytes),
+		})
+	}
+	return text(reply)
+}
+
+// onRoster lists the claims, in a cluster those of all nodes (R380 to R383).
+func (k *socket) onRoster() {
+	raw, _ := k.w.scanner.RawMember("id")
+	idRaw, g := bytes.Clone(raw), k.grant
+	if k.greeting.Load().Role == aep.RoleEmitter {
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, IDRaw: idRaw, Detail: "a connection with the role emitter cannot request the roster"})
+		return
+	}
+	if k.s.routing.cluster == nil {
+		list := k.s.localRoster(g)
+		k.peer.Reply(list.frame(idRaw))
+		return
+	}
+	asked := k.askNodes(func() func() {
+		frame := k.s.clusterRoster(g, idRaw)
+		return func() {
+			if !k.peer.Gone() {
+				k.peer.Reply(frame)
+			}
+			k.peer.Release()
+		}
+	})
+	if !asked {
+		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: tooManyAsking})
+		return
+	}
+	k.peer.Hold()
+}
+
+// localRoster returns this node's claims that g may see. Any goroutine.
+func (s *Surface) localRoster(g *auth.Grant) (list roster) {
+	s.eachClaim(g, func(session string, k *socket) bool {
+		h := k.greeting.Load()
+		return list.add(len(`{"session":""}`)+len(session)+len(h.Agent)+len(h.Instance)+len(h.Control)+len(h.Emits),
+			aep.RosterEntry{Session: session, Agent: h.Agent, Instance: h.Instance, Control: h.Control, Emits: h.Emits})
+	})
+	return list
+}
+
+// clusterRoster returns the reply to a roster request. A partial list would show
+// connected agents as gone, so a missing answer is an error. It blocks.
+func (s *Surface) clusterRoster(g *auth.Grant, idRaw []byte) (frame []byte) {
+	answers, err := s.routing.collect(requestFor(opRoster, g))
+	if err != nil {
+		return text(aep.AppendError(nil, &aep.ErrorFrame{Code: codeUnavailable, IDRaw: idRaw, Detail: err.Error()}))
+	}
+	list := s.localRoster(g)
+	for _, a := range answers {
+		list.add(a.Roster.Bytes, a.Roster.Entries...)
+	}
+	return list.frame(idRaw)
+}
+
+// claimKey stands for a fleet's session in few bytes, the same on every node.
+type claimKey uint64
+
+func (f *fleet) claimKey(session string) claimKey {
+	sum := sha256.Sum256([]byte(f.name + "\x00" + session))
+	return claimKey(binary.BigEndian.Uint64(sum[:]))
+}
+
+// connectedSessions returns the buffered sessions of g's fleets that are claimed
+// on this node.
+func (s *Surface) connectedSessions(g *auth.Grant) (keys []claimKey) {
+	for _, f := range s.fleetsOf(g) {
+		for _, info := range f.buffers.List() {
+			if _, count := f.claims.target(info.Name); count > 0 {
+				keys = append(keys, f.claimKey(info.Name))
+			}
+		}
+	}
+	return keys
+}
+
+// remoteClaims is a set of sessions that are claimed on other nodes.
+type remoteClaims map[claimKey]bool
+
+// claimsElsewhere asks the other nodes, if any, for the session list. That list
+// must work during a failure, so a node that does not answer has no claims. It
+// blocks.
+func (s *Surface) claimsElsewhere(g *auth.Grant) remoteClaims {
+	if s.routing.cluster == nil {
+		return nil
+	}
+	answers, _ := s.routing.collect(requestFor(opConnected, g))
+	set := make(remoteClaims)
+	for _, a := range answers {
+		for _, key := range a.Connected {
+			set[key] = true
+		}
+	}
+	return set
+}
+
+// connected reports whether a session is claimed, here or on another node.
+func (f *fleet) connected(session string, elsewhere remoteClaims) bool {
+	_, count := f.claims.target(session)
+	return count > 0 || len(elsewhere) > 0 && elsewhere[f.claimKey(session)]
+}

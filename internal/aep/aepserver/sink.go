@@ -1,0 +1,135 @@
+package aepserver
+
+import (
+	"context"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+const (
+	// reasonReset ends streams and sockets before the history is read back.
+	reasonReset     = "history-reset"
+	restoringReason = "the relay is reading its history back"
+	// resetTimeout bounds the wait for a loop that may have stopped.
+	resetTimeout = 5 * time.Second
+)
+
+// sink applies the history to the surface's memory (R801). Owned by the journal.
+type sink struct {
+	s        *Surface
+	scanner  aep.Scanner
+	lastLoss stream.Pos // where events of the history were last missing, or 0
+}
+
+// Sink returns what the surface's journal applies its records to. Call it after
+// Attach.
+func (s *Surface) Sink() history.Sink { return &sink{s: s} }
+
+// Reset implements history.Sink. Peers end first, and no new ones are admitted
+// until Restored, or they would receive the read-back as live events.
+func (k *sink) Reset(state history.State) {
+	k.s.restoring.Store(true)
+	for _, w := range k.s.workers {
+		if w.Conns() > 0 {
+			w.endPeers()
+		}
+	}
+	k.s.dropSessions()
+	k.s.setBoot(state.Boot)
+	k.lastLoss = 0
+	if state.First > 1 { // retention has removed batches
+		k.Skipped()
+	}
+}
+
+// Skipped implements history.Sink (R817).
+func (k *sink) Skipped() {
+	k.lastLoss = k.s.cfg.Events.Next()
+	for _, f := range k.s.fleets.all() {
+		f.buffers.NoteLoss(k.lastLoss)
+	}
+}
+
+// Restored implements history.Sink.
+func (k *sink) Restored() { k.s.restoring.Store(false) }
+
+// endPeers ends the surface's streams and sockets on w's loop, and waits for that.
+func (w *worker) endPeers() {
+	ended := make(chan struct{})
+	w.Loop().PostOrLater(func() {
+		defer close(ended)
+		w.EachPeer(func(h serve.StreamHandler) {
+			switch h := h.(type) {
+			case *socket:
+				h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, restoringReason))
+			case *eventStream:
+				h.endWith(reasonReset)
+			}
+		})
+	})
+	select {
+	case <-ended:
+	case <-time.After(resetTimeout):
+	}
+}
+
+// Apply implements history.Sink.
+func (k *sink) Apply(ctx context.Context, records []history.Record) {
+	defer k.s.ring()
+	var f *fleet
+	for i := range records {
+		r := &records[i]
+		if f == nil || f.name != r.Fleet {
+			f = k.s.storedFleet(r.Fleet)
+			f.buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
+		}
+		if r.Kind == history.KindDelete {
+			k.s.dropSession(f, r.Session)
+			continue
+		}
+		ev, err := k.event(r)
+		if err != nil {
+			k.logSkipped(r, err)
+			k.Skipped()
+			continue
+		}
+		for !k.s.ingest(f, ev) {
+			if !k.awaitRoom(ctx) {
+				return
+			}
+		}
+	}
+}
+
+func (k *sink) event(r *history.Record) (*aep.Event, error) {
+	if ev, ok := r.Parsed.(*aep.Event); ok {
+		return ev, nil
+	}
+	if err := k.scanner.Scan(r.Text); err != nil {
+		return nil, err
+	}
+	return k.scanner.Event()
+}
+
+func (k *sink) logSkipped(r *history.Record, err error) {
+	if skipped, ok := k.s.lines.Allow(time.Now()); ok {
+		k.s.cfg.Log.Error("skipping an invalid event in the history", "error", err,
+			"session", clipForLog(r.Session), "fleet", clipForLog(r.Fleet), "lines_left_out", skipped)
+	}
+}
+
+// awaitRoom waits until the loops may have caught up. It returns false if ctx ends.
+func (k *sink) awaitRoom(ctx context.Context) bool {
+	k.s.ring()
+	select {
+	case <-k.s.progress:
+	case <-time.After(roomRetry):
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}

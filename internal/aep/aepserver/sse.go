@@ -1,0 +1,324 @@
+package aepserver
+
+import (
+	"errors"
+	"hash/maphash"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/deflate"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	pingInterval = 25 * time.Second // R274, R330
+	// streamDrainTimeout is how long a stream may take to read what is queued when
+	// the relay shuts down; it leaves room for the end within R464's 5 s.
+	streamDrainTimeout = 3 * time.Second
+
+	retryMinMillis = 1000 // R274
+	retryMaxMillis = 5000
+)
+
+var (
+	streamFields = []http1.Field{
+		{Name: "Content-Type", Value: "text/event-stream"},
+		{Name: "Cache-Control", Value: "no-cache, no-transform"},
+		{Name: "X-Accel-Buffering", Value: "no"},
+		{Name: "Connection", Value: "keep-alive"},
+		corsField,
+	}
+	streamFields10 = append(streamFields[:3:3], corsField)
+	varyFields     = append(slices.Clip(streamFields), http1.Field{Name: "Vary", Value: "Accept-Encoding"})
+	gzipFields     = append(slices.Clip(varyFields), http1.Field{Name: "Content-Encoding", Value: "gzip"})
+)
+
+// streamRequest is what GET /stream asks for.
+type streamRequest struct {
+	filter    *aep.Filter
+	ceiling   aep.Ceiling
+	plan      fanout.Plan
+	live      bool
+	notices   bool
+	userAgent uint64 // hash of User-Agent
+}
+
+// stream implements GET /stream: refusals come before any output (R270).
+func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
+	req, refusal := s.parseStream(s.worker(x.Worker()), x.Head, grant)
+	if refusal != "" {
+		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
+		return
+	}
+	if s.journal != nil && !req.live || s.mayBeAhead(grant, req.plan) {
+		s.parkStream(x, grant, req)
+		return
+	}
+	s.openStream(x, grant, req)
+}
+
+func (s *Surface) openStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
+	fields, gzip := negotiateStream(x)
+	f, err := s.fleet(grant.Fleet)
+	if err != nil {
+		retryLater(x, 503, err.Error())
+		return
+	}
+	if !grant.Connect() {
+		retryLater(x, 429, grant.ConnectReason())
+		return
+	}
+	st := &eventStream{s: s, grant: grant, fleet: f, live: req.live, notices: req.notices}
+	open := x.Stream
+	if gzip {
+		open = x.StreamGzip
+	}
+	open(fields, st, !req.live, func(p *serve.Peer) []byte { return st.begin(p, req) })
+	if st.peer == nil { // HEAD, or the connection is ending
+		grant.Disconnect()
+	}
+}
+
+// negotiateStream returns the response's fields, and whether they announce gzip
+// (R720). Accept-Encoding alone is not enough: HTTP libraries send it for
+// programs that read the raw body.
+func negotiateStream(x *serve.Exchange) (fields []http1.Field, gzip bool) {
+	compress, _ := http1.QueryValue(x.Head.RawQuery, "compress")
+	switch accepted := x.Head.Header("Accept-Encoding"); {
+	case x.HTTP10():
+		return streamFields10, false
+	case compress != "1" || x.Worker().Compress() == fanout.CompressOff:
+		return streamFields, false
+	case accepted != nil && !deflate.AcceptsGzip(accepted):
+		return varyFields, false
+	}
+	return gzipFields, true
+}
+
+// parseStream reads the parameters in the order of R270.
+func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req streamRequest, refusal string) {
+	get := func(name string) string {
+		v, _ := http1.QueryValue(h.RawQuery, name)
+		return v
+	}
+	if req.filter, req.ceiling, refusal = w.parseView(h); refusal != "" {
+		return req, refusal
+	}
+	named := req.filter.Sessions() // only the client's own filter asks for a replay
+	req.filter, req.ceiling = narrow(grant, req.filter, req.ceiling)
+	positions, all, entries, err := aep.ParseFromQuery([]byte(get("from")), s.cfg.MaxFrom)
+	switch {
+	case errors.Is(err, aep.ErrFromTooLarge):
+		return req, "from too large: " + aep.FromTooLargeReason(s.cfg.MaxFrom)
+	case err != nil:
+		return req, "bad from JSON"
+	}
+	req.live, req.notices = get("live") != "0", get("notices") == "1"
+	req.userAgent = maphash.Bytes(keySeeds[0], h.Header("User-Agent"))
+	if entries == 0 && !all {
+		// Last-Event-ID applies only in this case (R276 to R278).
+		if name, epoch, seq, ok := sse.ParseLastEventID(h.Header("Last-Event-ID")); ok {
+			positions = []aep.Position{{Session: name, Epoch: epoch, Seq: seq}}
+		}
+	}
+	req.plan = planOf(positions, all)
+	if req.live && entries == 0 && len(positions) > 0 {
+		req.plan = fanout.Plan{Resume: &fanout.Resume{Last: req.plan.From[0], Sessions: req.filter.Sessions()}}
+	}
+	if !req.live && !all {
+		req.plan.Extra = extraSessions(named, positions)
+	}
+	return req, ""
+}
+
+// parseView reads the parameters filter and capture.
+func (w *worker) parseView(h *http1.Head) (filter *aep.Filter, ceiling aep.Ceiling, refusal string) {
+	text, _ := http1.QueryValue(h.RawQuery, "filter")
+	filter, err := w.parseFilter([]byte(text))
+	if err == nil {
+		text, _ = http1.QueryValue(h.RawQuery, "capture")
+		ceiling, err = aep.ParseCeilingQuery([]byte(text))
+	}
+	switch {
+	case errors.Is(err, aep.ErrFilterSyntax):
+		refusal = "bad filter JSON"
+	case err != nil:
+		refusal = err.Error()
+	}
+	return filter, ceiling, refusal
+}
+
+func planOf(positions []aep.Position, all bool) fanout.Plan {
+	p := fanout.Plan{All: all}
+	for _, at := range positions {
+		p.From = append(p.From, fanout.From{
+			Session: at.Session,
+			After:   stream.Sequence{Epoch: at.Epoch, Seq: at.Seq},
+		})
+	}
+	return p
+}
+
+// extraSessions are the sessions that a finite replay adds: those that the
+// filter names and from does not (R279).
+func extraSessions(wanted []string, positions []aep.Position) (extra []string) {
+	named := make(map[string]bool, len(positions))
+	for _, p := range positions {
+		named[p.Session] = true
+	}
+	for _, name := range wanted {
+		if !named[name] {
+			named[name] = true
+			extra = append(extra, name)
+		}
+	}
+	return extra
+}
+
+// eventStream is one SSE stream. It implements serve.StreamHandler. Owned by
+// its loop.
+type eventStream struct {
+	s       *Surface
+	peer    *serve.Peer
+	grant   *auth.Grant
+	fleet   *fleet
+	live    bool
+	notices bool // open, replay-exhausted and shed also go out as events
+	ending  bool // the timer is now the shutdown deadline
+}
+
+// begin registers the stream and returns its first block (R274).
+func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
+	st.peer = p
+	if st.live {
+		st.fleet.streams.Add(1)
+		p.SetTimer(pingInterval)
+	}
+	wire := wirePlain
+	if p.Chunked() {
+		wire = wireChunked
+	}
+	if r := req.plan.Resume; r != nil {
+		r.Unordered = func(at stream.Pos) bool {
+			resent := slices.ContainsFunc(st.s.fleetsOf(st.grant), func(f *fleet) bool { return st.s.mayBeResent(f, r, at) })
+			return resent || st.fleet.replayers.covers(req.reader(p.ClientAddr()), at, p.Now())
+		}
+	}
+	selects, plan := st.s.confine(st.grant, st.fleet, req.filter, req.plan)
+	p.Subscribe(&fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire)}, plan, nil)
+	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
+		st.fleet.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
+	}
+	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis()))
+	return st.appendNotice(first, "open", st.s.boot.Load().opened)
+}
+
+// retryMillis draws the wait before a reconnect, so that pages do not return
+// together.
+func retryMillis() int { return retryMinMillis + rand.IntN(retryMaxMillis-retryMinMillis+1) }
+
+// appendNotice appends a named event if the stream asked for notices. It has no
+// id, so that it leaves the browser's resume position alone.
+func (st *eventStream) appendNotice(dst []byte, name string, data []byte) []byte {
+	if !st.notices {
+		return dst
+	}
+	return append(dst, st.block(sse.AppendEvent(nil, name, data, nil))...)
+}
+
+// block makes one frame of one SSE block.
+func (st *eventStream) block(text []byte) []byte {
+	if st.peer.Chunked() {
+		return http1.AppendChunk(nil, text)
+	}
+	return text
+}
+
+func (st *eventStream) comment(text string) []byte { return st.block(sse.AppendComment(nil, text)) }
+
+// AppendGap implements fanout.Owner (R274).
+func (st *eventStream) AppendGap(dst []byte, _ *fanout.Sub, name string, at stream.Sequence) []byte {
+	dst = append(dst, st.comment("replay-exhausted "+name+" "+
+		strconv.FormatInt(at.Epoch, 10)+":"+strconv.FormatInt(at.Seq, 10))...)
+	return st.appendNotice(dst, "replay-exhausted", aep.AppendReplayExhausted(nil, nil, name, at.Epoch, at.Seq))
+}
+
+// AppendShed implements fanout.Owner (R424a).
+func (st *eventStream) AppendShed(dst []byte, n int64) []byte {
+	dst = append(dst, st.comment("shed "+strconv.FormatInt(n, 10))...)
+	return st.appendNotice(dst, "shed", aep.AppendShed(nil, n))
+}
+
+// WantsShedEarly implements fanout.EarlyShedOwner: after a later event, a page's
+// Last-Event-ID is past the shed ones (R424a).
+func (st *eventStream) WantsShedEarly() bool { return st.notices }
+
+// Replayed implements fanout.Owner: live=0 ends here (R275).
+func (st *eventStream) Replayed() {
+	st.peer.Send(st.comment("replay-complete"))
+	st.peer.EndStream()
+}
+
+// Cut implements fanout.Owner. It drops queued output and resets the connection
+// (R427). A reader that the log overtakes with nothing queued is notified
+// instead, and its stream ends normally (R423).
+func (st *eventStream) Cut(c fanout.Cut) {
+	st.s.cut(st.peer, "sse", reasonOf(c))
+	if c == fanout.CutOverrun && st.peer.QueuedBytes() == 0 {
+		st.peer.Send(st.comment("overrun"))
+		st.peer.EndStream()
+		return
+	}
+	st.peer.Abort()
+}
+
+// Stalled implements serve.StreamHandler.
+func (st *eventStream) Stalled() {
+	st.s.cut(st.peer, "sse", cutStalled)
+	st.peer.Abort()
+}
+
+// OnTimer implements serve.StreamHandler.
+func (st *eventStream) OnTimer() {
+	if st.ending {
+		st.s.cuts.add(cutShutdown)
+		st.peer.Abort()
+		return
+	}
+	st.peer.Urgent(st.comment("ping"))
+	st.peer.SetTimer(pingInterval)
+}
+
+// OnShutdown implements serve.StreamHandler. The stream sends its queued events
+// and a comment, and then ends normally (R461).
+func (st *eventStream) OnShutdown() {
+	st.ending = true
+	st.peer.SetTimer(streamDrainTimeout)
+	st.peer.Member().Finish()
+}
+
+// Finished implements fanout.Owner.
+func (st *eventStream) Finished() { st.peer.NotifyDrained() }
+
+// OnDrained implements serve.StreamHandler.
+func (st *eventStream) OnDrained() {
+	st.peer.Send(st.comment("shutting-down"))
+	st.peer.EndStream()
+}
+
+// OnClose implements serve.StreamHandler (R281).
+func (st *eventStream) OnClose() {
+	st.grant.Disconnect()
+	if st.live {
+		st.live = false
+		st.fleet.streams.Add(-1)
+	}
+}

@@ -1,0 +1,25 @@
+package aepserver
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestR325RefusalsNameTheLimit(t *testing.T) {
+	f := func(subscriptions int, members, want string) {
+		t.Helper()
+		w := newRig(t, 64<<20).socket()
+		for i := range subscriptions {
+			w.say(fmt.Sprintf(`{"type":"subscribe","id":"%d",%s}`, i, members))
+		}
+		if got := w.frames(); !strings.Contains(got[len(got)-1], want) {
+			t.Errorf("got %s, want %q", got[len(got)-1], want)
+		}
+	}
+	filter := func(n int) string { return `"filter":{"agent":"` + strings.Repeat("a", n) + `"}` }
+	f(1, filter(65536), "65536 bytes (fixed limit)")
+	f(17, filter(65000), "1048576 bytes in all (fixed limit)")
+	f(256, filter(1), "256 subscriptions (fixed limit)")
+	f(1, `"from":[`+strings.Repeat("{},", 10)+`{}]`, "10 positions (AEP_MAX_FROM)")
+}

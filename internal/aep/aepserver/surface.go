@@ -1,0 +1,205 @@
+package aepserver
+
+import (
+	"bytes"
+	"log/slog"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+)
+
+// StallAfter is the fanout.Limits.StallAfter that the contract asks for (R420):
+// longer than a collector's pause or a few TCP retransmissions.
+const StallAfter = 5 * time.Second
+
+// Config is what the surface needs to know. All fields are required, except
+// that a nil Guard lets every origin pass.
+type Config struct {
+	Auth    *auth.Auth
+	Guard   *auth.Guard
+	Log     *slog.Logger
+	Events  *stream.Log
+	Rate    *limit.Rate      // ingest limit per client address, or nil
+	Buffers *session.Buffers // of the default fleet; other fleets inherit its bounds
+
+	BufferEvents   int   // advertised (R55)
+	MaxBodyBytes   int64 // of one POST /events
+	MaxBatchEvents int
+	MaxFrom        int
+	Boot           string // id of this start (R55), until a history sets its own
+	Started        time.Time
+}
+
+// Surface is the AEP relay's behaviour: routes, ingest, streams, sockets. It
+// implements serve.Handler. Serve is called on the loops; the counters may be
+// read by any goroutine.
+type Surface struct {
+	// Immutable after construction.
+	cfg          Config
+	refusalLines *refusalLimits
+	journal      *history.Journal // nil without history
+	progress     chan struct{}    // wakes a sink that waits for the loops
+	parkedBodies *serve.Budget
+	workers      []*worker
+	waker        *fanout.Waker
+	fleets       fleets
+	sockets      registry
+	retention    retention
+	queries      queries
+	routing      routing
+
+	// Atomic.
+	boot      atomic.Pointer[bootTexts]
+	restoring atomic.Bool  // the history is being read back
+	shut      atomic.Bool  // requests are not acknowledged any more
+	sealed    atomic.Bool  // pings are not answered any more either
+	waiting   atomic.Int64 // loops on which ingest waits for room
+	reserved  atomic.Int64 // bytes of events that are being appended
+	ingested  atomic.Int64
+	refused   atomic.Int64
+	overRate  atomic.Int64
+	cuts      cutCounters
+	dropped   atomic.Int64 // bytes owed to connections that were ended
+
+	// Atomic. How far every loop had read the log when reserve last looked.
+	slowestAt     atomic.Uint64
+	slowestPassed atomic.Int64
+
+	lines limit.Log
+}
+
+// worker is what the surface has per loop. Owned by that loop.
+type worker struct {
+	*serve.Worker
+	scanner aep.Scanner
+	hello   parseCache[aep.Hello]
+	filter  parseCache[aep.Filter]
+	ring    func()      // Surface.ring
+	room    []func()    // callbacks waiting for room in the log
+	waits   atomic.Bool // room is not empty; read by other loops
+	retry   loop.Timer  // polls for room
+	results results     // filled by the journal
+}
+
+// parseCache remembers the last text parsed, so that consecutive clients with the
+// same hello or filter, as after a restart, share one value.
+type parseCache[T any] struct {
+	text  []byte
+	value *T
+}
+
+// get returns the parsed value of text, which is borrowed until return.
+func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, error) {
+	if c.value == nil || !bytes.Equal(text, c.text) {
+		v, err := parse(text)
+		if err != nil {
+			return nil, err
+		}
+		c.text, c.value = append(c.text[:0], text...), v
+	}
+	return c.value, nil
+}
+
+// New returns the surface. Attach must be called before it serves.
+func New(cfg Config) *Surface {
+	aep.CompileDecoders()
+	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
+	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
+	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
+	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
+	s.setBoot(cfg.Boot)
+	return s
+}
+
+// bootTexts are the boot id and the answers that contain it. Immutable.
+type bootTexts struct {
+	id        string
+	discovery []byte
+	hello     []byte // text frame
+	opened    []byte // data of the notice that opens a stream
+}
+
+func (s *Surface) setBoot(id string) {
+	s.boot.Store(&bootTexts{
+		id:        id,
+		discovery: aep.AppendDiscovery(nil, s.cfg.BufferEvents, id),
+		hello:     text(aep.AppendHelloReply(nil, aep.AppendCapabilities(nil, s.cfg.BufferEvents, id))),
+		opened:    []byte(`{"type":"open","boot":` + strconv.Quote(id) + `}`),
+	})
+}
+
+// Boot returns the id of this start, or of the history (R55, R804). Any goroutine.
+func (s *Surface) Boot() string { return s.boot.Load().id }
+
+// SealRequests stops acknowledging requests: unfinished ones get 503. Streams
+// are about to end, so a 202 could no longer promise delivery. Events
+// acknowledged earlier are already in the log. Any goroutine.
+func (s *Surface) SealRequests() { s.shut.Store(true) }
+
+// Seal is SealRequests, and also stops answering pings on sockets, because a
+// pong acknowledges the events before it. Any goroutine.
+func (s *Surface) Seal() {
+	s.shut.Store(true)
+	s.sealed.Store(true)
+}
+
+// Attach sets the surface's workers, indexed by loop ID. Call it once, before
+// serving.
+func (s *Surface) Attach(workers []*serve.Worker) {
+	s.workers = make([]*worker, len(workers))
+	var sets []*fanout.Set
+	for _, w := range workers {
+		sets = append(sets, w.Set())
+		own := &worker{Worker: w, ring: s.ring}
+		own.retry.Fire = func() { s.resumeWaiting(own) }
+		s.workers[w.Loop().ID] = own
+		w.Set().OnProgress = s.onProgress
+	}
+	s.waker = fanout.NewWaker(sets)
+}
+
+func (s *Surface) worker(w *serve.Worker) *worker { return s.workers[w.Loop().ID] }
+
+// Counts are the numbers of /healthz and /connections (R50, R52).
+type Counts struct {
+	Sessions    int
+	Streams     int64 // live SSE streams
+	Subscribers int64 // streams plus WebSocket subscriptions
+	Connections int64 // WebSockets, including those before hello
+	UptimeS     int64
+}
+
+// Counts returns the current numbers of all fleets. Any goroutine.
+func (s *Surface) Counts() Counts { return s.count(s.fleets.all()) }
+
+// CountsFor returns the numbers of the fleets that g sees. They cannot be
+// narrowed by a filter, so a filtered grant gets only the uptime and false, as
+// does one that may neither observe nor operate. Any goroutine.
+func (s *Surface) CountsFor(g *auth.Grant) (Counts, bool) {
+	if g.Filter != nil || !g.Can(auth.Observe) && !g.Can(auth.Operate) {
+		return s.count(nil), false
+	}
+	return s.count(s.fleetsOf(g)), true
+}
+
+func (s *Surface) count(fleets []*fleet) Counts {
+	c := Counts{UptimeS: int64(time.Since(s.cfg.Started) / time.Second)}
+	for _, f := range fleets {
+		live := f.streams.Load()
+		c.Sessions += f.buffers.Sessions()
+		c.Streams += live
+		c.Subscribers += live + f.subscriptions.Load()
+		c.Connections += f.open.Load()
+	}
+	return c
+}

@@ -1,0 +1,194 @@
+package access
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var mutate = flag.Bool("access.mutate", false, "run the mutation check")
+
+// mutation removes one check. code is found once in its file, and marks an
+// expression as «this». That expression is replaced by without.
+type mutation struct{ name, code, without string }
+
+// allFleets is a grant without restrictions, declared in switchSource.
+const allFleets = "allFleets"
+
+var mutations = map[string][]mutation{
+	"internal/aep/aepserver/view.go": {
+		{"capture ceiling", "«g.Capture != aep.NoCeiling»", "false"},
+		{"capture ceiling when none is asked for", "«ceiling == aep.NoCeiling»", "false"},
+		{"capture ceiling when more is asked for", "«g.Capture < ceiling»", "false"},
+		{"filter", "filter.And(«g.Filter»)", "nil"},
+		{"fleet of a replay", "s.fleetsOf(«g»)", allFleets},
+		{"fleet of a subscription", "if «g.AllFleets»", "true"},
+		{"fleet of a group", "«own.name» + filter", `""`},
+		{"fleet of a match", "«key == s.key»", "true"},
+		{"fleet of an event", "«f.key != defaultFleetKey»", "false"},
+	},
+	"engine/fanout/scope.go": {
+		{"filter of gaps", "«t.permit == nil» ||", "true"},
+		{"filter of Last-Event-ID", "«!t.permit.Match(e.Event)»", "false"},
+		{"ambiguous Last-Event-ID", "«len(holders) > 1»", "false"},
+	},
+	"internal/aep/aepserver/fleet.go":     {{"buffers per fleet", "«name == auth.DefaultFleet» &&", "true"}},
+	"internal/aep/aepserver/sse.go":       {{"view of a stream", "narrow(«grant»,", allFleets}},
+	"internal/aep/aepserver/subscribe.go": {{"view of a subscription", "narrow(«k.grant»,", allFleets}},
+	"internal/aep/aepserver/sessions.go": {
+		{"fleet of a session query", "s.fleetsOf(«g»)", allFleets},
+		{"view of a session query", "narrow(«g»,", allFleets},
+		{"view of cached summaries", "«view != ln.view»", "false"},
+		{"order of the session list", "«q.grant.Filter != nil»", "false"},
+	},
+	"internal/aep/aepserver/surface.go": {
+		{"fleet of counts", "s.fleetsOf(«g»)", allFleets},
+		{"filter of counts", "«g.Filter != nil»", "false"},
+		{"right to counts", "«!g.Can(auth.Observe)»", "false"},
+	},
+	"internal/aep/aepserver/routes.go": {
+		{"right to connections", "permitted(x, grant, «auth.Observe») {\n\t\t\ts.connections", "grant.May"},
+		{"right to sessions", "permitted(x, grant, «auth.Observe») {\n\t\t\ts.sessions", "grant.May"},
+		{"right to last events", "permitted(x, grant, «auth.Observe») {\n\t\t\ts.lastEvents", "grant.May"},
+		{"right to stream", "permitted(x, grant, «auth.Observe») &&", "grant.May"},
+		{"fleet of connections", "«!g.Sees(k.fleet.name)»", "false"},
+		{"filter of connections", "«sessions[k] == nil»", "false"},
+	},
+	"internal/aep/aepserver/post.go":   {{"refusal of a POST", "«b.fleet.publishRefusal(b.grant, ev)»", `""`}},
+	"internal/aep/aepserver/socket.go": {{"refusal on a socket", "«k.fleet.publishRefusal(k.grant, ev)»", `""`}},
+	"internal/aep/aepserver/rights.go": {
+		{"right to observe on a socket", "«k.grant.Can(auth.Observe)»", "true"},
+		{"right to publish", "«!g.Can(auth.Publish)»", "false"},
+		{"filter of a publisher", "«!g.Filter.Match(ev)»", "false"},
+		{"owner of a buffered session", "«!filter.MatchOwner(first)»", "false"},
+		{"owner of a claimed session", "«!k.claimWithin(filter, session)»", "false"},
+		{"right to claim", "«!k.grant.Can(auth.Publish)»", "false"},
+		{"filter of a new claim", "«k.fleet.firstEvent(session) == nil»", "false"},
+		{"owner of a listed session", "«!k.fleet.isForeign(filter, session)»", "true"},
+		{"reach of an unused session", "«filter == nil» || k.claimWithin", "true"},
+		{"reach of a buffered session", "«filter == nil» || filter.MatchOwner", "true"},
+		{"filter of a claimant", "«own == nil»", "true"},
+		{"kind of a listed session", "«!filter.TestsKind()»", "true"},
+		{"fleet of listed claims", "s.fleetsOf(«g»)", allFleets},
+		{"filter of listed claims", "k.visibleTo(«g.Filter»,", "nil"},
+	},
+	"internal/aep/aepserver/control.go": {
+		{"right to control", "«!g.Can(auth.Control)»", "false"},
+		{"type of a command", "«!g.Filter.MatchType(ev)»", "false"},
+		{"fleet of a target", "fleetsOf(«g») {\n\t\tfirst", allFleets},
+		{"filter of a target", "reachableBy(«g.Filter»,", "nil"},
+		{"ambiguous command", "«f.name != claimed»", "false"},
+		{"fleet of an ambiguity", "fleetsOf(«g»), func", allFleets},
+		{"fleet of an audit copy", "k.take(«found.socket.fleet»,", "k.fleet"},
+	},
+	"internal/aep/aepserver/roster.go": {{"view of the roster", "eachClaim(«g»,", allFleets}},
+	"internal/aep/aepserver/revoke.go": {
+		{"view of a refresh", "«!k.grant.SameView(next)»", "false"},
+		{"rights of a refresh", "«k.grant.May&^auth.Operate != next.May&^auth.Operate»", "false"},
+	},
+}
+
+// switchSource is added to each mutated package, so that one build holds all
+// mutations and a variable selects one.
+const switchSource = `package %s
+
+import (
+	"os"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+var allFleets = &auth.Grant{AllFleets: true}
+
+var mutation = os.Getenv("ACCESS_MUTATION")
+
+func mutated[T any](name string, with, without T) T {
+	if name == mutation {
+		return without
+	}
+	return with
+}
+`
+
+// mutatedSources returns the contents of the overlay, by absolute path.
+func mutatedSources(t *testing.T) map[string]string {
+	sources := map[string]string{}
+	for file, list := range mutations {
+		path, err := filepath.Abs(filepath.Join("..", "..", "..", "..", file))
+		check(t, err)
+		data, err := os.ReadFile(path)
+		check(t, err)
+		text, dir := string(data), filepath.Dir(path)
+		for _, m := range list {
+			original := strings.NewReplacer("«", "", "»", "").Replace(m.code)
+			if n := strings.Count(text, original); n != 1 {
+				t.Fatalf("%s has %q %d times, want once: update the mutation %q", file, original, n, m.name)
+			}
+			call := strings.NewReplacer("«", fmt.Sprintf("mutated(%q, ", m.name), "»", ", "+m.without+")")
+			text = strings.Replace(text, original, call.Replace(m.code), 1)
+		}
+		sources[path], sources[filepath.Join(dir, "mutation.go")] = text, fmt.Sprintf(switchSource, filepath.Base(dir))
+	}
+	return sources
+}
+
+// buildMutant builds this package's tests with the mutated sources.
+func buildMutant(t *testing.T) string {
+	dir, replace := t.TempDir(), map[string]string{}
+	for path, text := range mutatedSources(t) {
+		file := filepath.Join(dir, fmt.Sprint(len(replace)))
+		check(t, os.WriteFile(file, []byte(text), 0o600))
+		replace[path] = file
+	}
+	text, err := json.Marshal(object{"Replace": replace})
+	check(t, err)
+	overlay, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "mutant")
+	check(t, os.WriteFile(overlay, text, 0o600))
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlay, "-o", program).CombinedOutput(); err != nil {
+		t.Fatalf("cannot build the mutant: %v\n%s", err, out)
+	}
+	return program
+}
+
+func TestMutationsMatchTheCode(t *testing.T) { mutatedSources(t) }
+
+func TestEachDroppedCheckIsNoticed(t *testing.T) {
+	if !*mutate {
+		t.Skip("run make test-mutations")
+	}
+	program := buildMutant(t)
+	run := func(name string) (string, error) {
+		cmd := exec.CommandContext(t.Context(), program, "-test.run=^TestClientsGet", "-access.seed=1", "-access.relays=40", "-access.timeout=3s")
+		cmd.Env = append(os.Environ(), "ACCESS_MUTATION="+name)
+		out, err := cmd.CombinedOutput()
+		return string(out), err
+	}
+	if out, err := run(""); err != nil {
+		t.Fatalf("without a mutation: %v\n%s", err, out)
+	}
+	for _, list := range mutations {
+		for _, m := range list {
+			t.Run(m.name, func(t *testing.T) {
+				out, _ := run(m.name)
+				_, difference, noticed := strings.Cut(out, violation+": ")
+				if !noticed {
+					t.Fatalf("the property test found no difference:\n%s", out)
+				}
+				first, _, _ := strings.Cut(difference, "\n")
+				t.Logf("%.120s", first)
+			})
+		}
+	}
+}
+
+func check(t *testing.T, err error) {
+	if err != nil {
+		t.Helper()
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,247 @@
+package access
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+const (
+	stepsPerRelay  = 400
+	grantsPerRelay = 12
+	maxClients     = 16
+)
+
+var (
+	seeds    = testrelay.SeedFlag("access.seed")
+	relays   = flag.Int("access.relays", 0, "number of relays to try, 0 for a few")
+	patience = flag.Duration("access.timeout", time.Minute, "how long to wait for a message")
+
+	rights       = []string{"observe", "publish", "control"}
+	sessionNames = []string{"s0", "s1", "s2", "s3"}
+	agents       = []string{"ann", "bob"}
+	severities   = []string{"info", "warning"}
+	eventTypes   = []string{"message.user", "message.agent", "attention.requested", "control.accepted", "agent.heartbeat"}
+	commandTypes = []string{"control.pause", "x.test.control.poke"}
+	everything   = view{filter{}, len(levels) - 1}
+)
+
+// Covers R620, R622, R623, R641, R643, R646, R648, R670, R671.
+func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
+	random, count := seeds.Rand(t), *relays
+	if count == 0 {
+		count = testrelay.Scale(8, 2)
+	}
+	for i := 0; i < count && !t.Failed(); i++ {
+		t.Run(fmt.Sprint(i), func(t *testing.T) { newWorld(t, random, i%2 == 1).run() })
+	}
+}
+
+// world is a relay, its clients and the model of both.
+type world struct {
+	*rand.Rand
+	t       *testing.T
+	relay   *relay.Relay
+	fleets  []*fleet // the default fleet is first
+	grants  []*grant // the plain token is first
+	clients []*client
+	history []*event // the accepted events
+	serial  int
+	trace   []string
+}
+
+func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
+	w := &world{Rand: random, t: t}
+	for _, name := range []string{"default", "blue", "blue.2", "green"}[:2+w.IntN(3)] {
+		w.fleets = append(w.fleets, &fleet{name: name, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
+	}
+	w.grants = []*grant{{view: everything, name: "plain", token: "plain-token-of-the-test", fleet: w.fleets[0], plain: true, may: rights}}
+	for i := range grantsPerRelay {
+		g := &grant{view: everything, name: fmt.Sprint("g", i), fleet: w.fleets[i%len(w.fleets)], may: rights}
+		if i >= len(w.fleets) {
+			g.view = w.randomView()
+			if g.may = where(rights, func(string) bool { return !w.oneIn(5) }); len(g.may) == 0 || w.oneIn(4) {
+				g.may = append(g.may, "operate")
+			}
+		}
+		w.note("grant %s: fleet %s, may %v, view %v", g.name, g.fleet.name, g.may, g.view)
+		w.grants = append(w.grants, g)
+	}
+	historySize := "0"
+	if durable {
+		historySize = "16MiB"
+	}
+	w.relay = testrelay.Start(t, "AEP_TOKEN="+w.grants[0].token, "SLUICE_ACCESS="+w.issueTokens(), "SLUICE_SURFACES=aep",
+		"SLUICE_HISTORY="+historySize, "SLUICE_HISTORY_SYNC=off", "SLUICE_DATA="+t.TempDir(),
+		fmt.Sprint("AEP_BUFFER=", bufferEvents), fmt.Sprint("AEP_MAX_SESSIONS=", maxSessions), "AEP_MAX_FROM=10", fmt.Sprint("SLUICE_LOOPS=", 1+w.IntN(3)))
+	t.Cleanup(func() {
+		for _, c := range w.clients {
+			c.conn.Close()
+		}
+		testrelay.Stop(t, w.relay)
+	})
+	return w
+}
+
+// issueTokens gives each grant a listed, hashed or signed token, and returns the
+// path of the access file.
+func (w *world) issueTokens() string {
+	dir, key := w.t.TempDir(), ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	w.check(err)
+	w.check(os.WriteFile(filepath.Join(dir, "key.pub"), pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600))
+	file := []byte("[[issuer]]\nkeys = 'key.pub'\n")
+	for _, g := range w.grants[1:] {
+		if w.oneIn(3) {
+			g.token = w.sign(g, key)
+			continue
+		}
+		g.token = g.name + "-token-of-the-test"
+		token := pick(w, fmt.Sprintf("token = %q", g.token), fmt.Sprintf("token_sha256 = '%x'", sha256.Sum256([]byte(g.token))))
+		file = fmt.Appendf(file, "[[grant]]\n%s\nname = %q\nfleet = %q\nmay = %s\nfilter = '%s'\ncapture = %q\n",
+			token, g.name, g.fleet.name, w.json(g.may), w.json(g.filter), levels[g.ceiling])
+	}
+	path := filepath.Join(dir, "access.toml")
+	w.check(os.WriteFile(path, file, 0o600))
+	return path
+}
+
+func (w *world) sign(g *grant, key ed25519.PrivateKey) string {
+	encode := base64.RawURLEncoding.EncodeToString
+	text := encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode([]byte(w.json(object{
+		"iss": "sluice", "aud": "sluice", "exp": time.Now().Add(time.Hour).Unix(), "sub": "same-name",
+		"fleet": g.fleet.name, "scope": "sluice:" + strings.Join(g.may, " sluice:"), "filter": g.filter, "capture": levels[g.ceiling],
+	})))
+	return text + "." + encode(ed25519.Sign(key, []byte(text)))
+}
+
+func (w *world) run() {
+	byGrant := []func(*grant){
+		w.post, w.post, w.post, w.dial, w.dial, w.openStream, w.resumeStream, w.fetchReplay, w.fetchReplay,
+		w.listSessions, w.lastEvents, w.listConnections, w.health, w.publicPages,
+	}
+	bySocket := []func(*client){w.publish, w.publish, w.publish, w.command, w.command, w.subscribe, w.roster, w.refresh}
+	for range stepsPerRelay {
+		switch sockets := w.sockets(); {
+		case len(w.clients) > maxClients:
+			w.leave(pick(w, w.clients...))
+		case len(sockets) > 0 && w.oneIn(2):
+			c := pick(w, sockets...)
+			pick(w, bySocket...)(c)
+			c.sync()
+		default:
+			pick(w, byGrant...)(pick(w, w.grants...))
+		}
+		for _, c := range w.clients {
+			if c.collect(); len(c.claims) > 0 {
+				c.sync() // a silent socket would lose its shared claims (R392)
+			}
+		}
+	}
+	// A graceful shutdown sends all that is still on its way.
+	stopped := make(chan error, 1)
+	go func() { stopped <- w.relay.Shutdown(w.t.Context()) }()
+	for _, c := range w.clients {
+		c.expect("shutting-down")
+		c.conn.Close()
+	}
+	w.check(<-stopped)
+}
+
+func (w *world) sockets() []*client {
+	return where(w.clients, func(c *client) bool { return c.socket != nil })
+}
+
+func (w *world) oneIn(n int) bool { return w.IntN(n) == 0 }
+
+func pick[T any](w *world, from ...T) T { return from[w.IntN(len(from))] }
+
+func sourceOf(agent string) string { return "aep://test/agent/" + agent }
+
+func (w *world) randomView() view {
+	v := view{filter{}, pick(w, 0, 1, 2, 3, 3)}
+	for range pick(w, 0, 0, 1, 1, 1, 2) {
+		switch name := pick(w, "session", "agent", "source", "severity", "type"); name {
+		case "session":
+			v.filter[name] = slices.Compact(sorted([]string{pick(w, sessionNames...), pick(w, sessionNames...)}))
+		case "agent":
+			v.filter[name] = []string{pick(w, agents...)}
+		case "source":
+			v.filter[name] = []string{sourceOf(pick(w, agents...))}
+		case "severity":
+			v.filter[name] = []string{pick(w, severities...)}
+		case "type":
+			v.filter[name] = []string{pick(w, "message.*", "message.user", "attention.*", "agent.heartbeat"), pick(w, "control.*", "control.pause", "x.*", "x.test.*")}
+		}
+	}
+	return v
+}
+
+// randomEvent returns an event for f whose attribute fleet names any fleet.
+func (w *world) randomEvent(f *fleet, types []string) *event {
+	w.serial++
+	e := &event{serial: w.serial, fleet: f, Event: relaytest.Event{
+		ID: fmt.Sprint("id", w.IntN(8)), Type: pick(w, types...), Agent: pick(w, agents...), Session: pick(w, sessionNames...),
+		Severity: pick(w, severities...), Capture: pick(w, levels[1:]...),
+		Extra: fmt.Sprintf(`"serial":%d,"fleet":%q`, w.serial, pick(w, w.fleets...).name),
+	}}
+	for f.evictions == maxEvictions && f.held(e.Session) == nil {
+		e.Session = pick(w, sessionNames...)
+	}
+	e.Source, e.Seq, e.NoSeq = sourceOf(e.Agent), f.nextSeq[e.Session], relaytest.IsCommand(e.Type)
+	if e.Type == "agent.heartbeat" {
+		e.Session, e.NoSeq = "", true
+	} else if !strings.HasPrefix(e.Type, "control.") {
+		e.Data = w.json(object{"kind": "input", "prompt": secret})
+	}
+	return e
+}
+
+type object = map[string]any
+
+func (w *world) json(v any) string {
+	text, err := json.Marshal(v)
+	w.check(err)
+	return string(text)
+}
+
+func (w *world) note(format string, args ...any) {
+	w.trace = append(w.trace, fmt.Sprintf(format, args...))
+}
+
+// violation marks a difference between relay and model in the test's output.
+const violation = "the relay differs from the model"
+
+func (w *world) fail(format string, args ...any) {
+	w.t.Helper()
+	w.t.Fatalf("\n%s\n%s: %s", strings.Join(w.trace, "\n"), violation, fmt.Sprintf(format, args...))
+}
+
+// equal compares values by their printed form.
+func (w *world) equal(what string, got, want any) {
+	w.t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		w.fail("%s is %+v, want %+v", what, got, want)
+	}
+}
+
+func (w *world) check(err error) {
+	w.t.Helper()
+	check(w.t, err)
+}

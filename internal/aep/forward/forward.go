@@ -1,0 +1,116 @@
+package forward
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/follow"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
+
+// Options say what to forward and where. Immutable while Run runs.
+type Options struct {
+	// Follow selects the events. It needs State and NotBefore, and no From.
+	Follow  follow.Options
+	Webhook *Webhook
+	// Interval is the shortest time between two requests.
+	Interval time.Duration
+	// RetryFor is how long one event is retried before it is set aside.
+	RetryFor time.Duration
+	// KeepGoing sets an event aside where a refusal would otherwise end Run.
+	KeepGoing bool
+	// Log receives status lines that are safe for a terminal.
+	Log func(line string)
+}
+
+// Run forwards events until ctx ends or, with Follow.Once, the replay ends. With
+// Follow.Once it fails if any event was set aside.
+func Run(ctx context.Context, o Options) error {
+	unlock, err := lockState(o.Follow.State)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	defer o.Webhook.transport.CloseIdleConnections()
+	o.Log(fmt.Sprintf("forwarding from %s in %s format; state file %s", o.Follow.Relay, o.Webhook.Format, o.Follow.State))
+	o.Follow.All, o.Follow.SaveEach = true, true
+	s := &sender{Options: o, ctx: ctx, now: time.Now, pause: client.Pause}
+	switch err := follow.Follow(ctx, o.Follow, s); {
+	case err != nil && !errors.Is(err, ctx.Err()):
+		return err
+	case o.Follow.Once && s.incomplete:
+		return fmt.Errorf("some events were not delivered: see %s", o.Follow.State+undeliveredSuffix)
+	}
+	return nil
+}
+
+// sender is the follow.Sink of one Run.
+type sender struct {
+	Options
+	ctx   context.Context
+	now   func() time.Time
+	pause func(context.Context, time.Duration) error
+
+	next       time.Time // earliest start of the next request
+	incomplete bool      // an event was set aside
+}
+
+// Event returns nil once the event is delivered or set aside (FORWARD-1).
+func (s *sender) Event(text []byte) error {
+	e, _ := render.Parse(text)
+	name := client.Clean(fmt.Sprintf("%s %q", e.Type, e.ID))
+	r, err := s.deliver(&e, bytes.Clone(text)) // a transport may read a body after it has answered
+	switch {
+	case err != nil:
+		return err
+	case r.outcome == accepted:
+		s.Log("sent " + name)
+		return nil
+	case r.outcome == badWebhook && !s.KeepGoing:
+		return fmt.Errorf("%s: check its URL and token; the next run retries %s, and --keep-going sets it aside", r.reason, name)
+	}
+	path := s.Follow.State + undeliveredSuffix
+	if err := appendUndelivered(path, text); err != nil {
+		return fmt.Errorf("%s, and %s cannot be set aside: %w", r.reason, name, err)
+	}
+	s.incomplete = true
+	s.Log(fmt.Sprintf("could not deliver %s: %s; saved in %s", name, r.reason, path))
+	return nil
+}
+
+// deliver returns the result of the last attempt, or the context's error.
+func (s *sender) deliver(e *render.Event, text []byte) (result, error) {
+	backoff := client.Backoff{First: time.Second, Longest: time.Minute}
+	for start, logged := s.now(), ""; ; {
+		if err := s.pause(s.ctx, max(s.next.Sub(s.now()), 0)); err != nil {
+			return result{}, err
+		}
+		s.next = s.now().Add(s.Interval)
+		r := s.Webhook.post(s.ctx, e, text)
+		if r.outcome != temporary {
+			return r, nil
+		}
+		s.next = s.now().Add(max(s.Interval, backoff.Next(r.retryAfter)))
+		switch {
+		case s.ctx.Err() != nil:
+			return r, s.ctx.Err()
+		case s.now().Sub(start) >= s.RetryFor:
+			r.reason += "; retried for " + units.FormatDuration(s.RetryFor) + " (--retry-for)"
+			return r, nil
+		case r.reason != logged:
+			logged = r.reason
+			s.Log(r.reason + "; trying again")
+		}
+	}
+}
+
+// Notice implements follow.Sink.
+func (s *sender) Notice(n follow.Notice) { s.Log(n.String()) }
+
+// Flush implements follow.Sink. Event buffers nothing.
+func (*sender) Flush() error { return nil }

@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// compare returns the stream's state if it is still the stream that f has read.
+// Otherwise it ends Follow, once the stream has a new identity.
+func (f *follower) compare(ctx context.Context) (*jetstream.StreamInfo, error) {
+	reconnects := f.nc.Stats().Reconnects
+	info, err := f.lookUp(ctx)
+	if err != nil {
+		return nil, err
+	}
+	now := identify(info)
+	if f.identity == nil {
+		f.identity = &now
+	}
+	if now == *f.identity && !f.restored {
+		if f.restored, err = f.differs(ctx, info.State.LastSeq); err != nil {
+			return nil, err
+		}
+		if !f.restored {
+			f.reconnects = reconnects
+			return info, nil
+		}
+	}
+	if now.id == f.identity.id && now.generation <= f.identity.generation {
+		if err := f.raiseGeneration(ctx, info.Config, *f.identity); err != nil {
+			return nil, fmt.Errorf("%w: %w", history.ErrReplaced, err)
+		}
+	}
+	f.fail(history.ErrReplaced)
+	return nil, history.ErrReplaced
+}
+
+// differs reports whether the stream, which ends at last, has lost or changed a
+// message that f has read. An expired or trimmed message is no difference.
+func (f *follower) differs(ctx context.Context, last uint64) (bool, error) {
+	if last+1 < f.next {
+		// A replica can be a moment ahead of its leader. A write settles it.
+		if number, err := f.anchor(ctx); err != nil || number < f.next {
+			return err == nil, err
+		}
+	}
+	for _, known := range []mark{f.last, f.durable} {
+		if known.number == 0 {
+			return false, nil
+		}
+		m, err := f.askLeader(ctx, known.number)
+		if err != nil {
+			return false, err
+		}
+		if m.number == known.number {
+			if !m.stored.Equal(known.stored) {
+				return true, nil
+			}
+			return f.reusedAfter(ctx, known.number)
+		}
+	}
+	// The durable message is gone. If it was trimmed, so are all before it.
+	info, err := f.lookUp(ctx)
+	return err == nil && info.State.FirstSeq < f.durable.number, err
+}
+
+// reusedAfter reports whether a new message stands between number and f.next,
+// where f knows only of expired ones.
+func (f *follower) reusedAfter(ctx context.Context, number uint64) (bool, error) {
+	if number+1 >= f.next {
+		return false, nil
+	}
+	m, err := f.askLeader(ctx, number+1)
+	return m.number < f.next && m.stored.After(f.last.stored), err
+}
+
+// askLeader returns the first message from number on, or the zero message. The
+// client's GetMsg would ask any replica.
+func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, l.subject())
+	reply, err := l.nc.RequestWithContext(ctx, "$JS.API.STREAM.MSG.GET."+l.stream, request)
+	if err != nil {
+		return message{}, err
+	}
+	var answer struct {
+		Error   *jetstream.APIError
+		Message struct {
+			Seq        uint64
+			Time       time.Time
+			Hdrs, Data []byte
+		}
+	}
+	if err := json.Unmarshal(reply.Data, &answer); err != nil {
+		return message{}, err
+	}
+	if answer.Error != nil && answer.Error.ErrorCode != jetstream.JSErrCodeMessageNotFound {
+		return message{}, answer.Error
+	}
+	m := answer.Message
+	header, _ := nats.DecodeHeadersMsg(m.Hdrs) // a message without headers only advances the number
+	return message{mark{m.Seq, m.Time}, header, m.Data}, nil
+}

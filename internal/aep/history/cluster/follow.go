@@ -1,0 +1,248 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+const (
+	// Republished messages beyond these limits are dropped and fetched later.
+	maxLiveMessages = 8192
+	maxLiveBytes    = 32 << 20
+	// Limits of one direct get.
+	maxFetchMessages = 2048
+	maxFetchBytes    = 4 << 20
+)
+
+// follower is the state of one call of Follow.
+type follower struct {
+	*Log
+	deliver func(number uint64, parts [][]byte) error
+	fail    context.CancelCauseFunc // ends Follow; all other errors are retried
+
+	identity      *identity
+	next          uint64 // the number to accept; 0 for the oldest
+	last, durable mark   // the last message accepted, and the last without a lifetime
+	reconnects    uint64 // the connection's count at the last comparison
+	restored      bool   // a comparison found a difference
+	batch         batch
+}
+
+// batch collects the parts of one append.
+type batch struct {
+	end     uint64 // the number of the last part; 0 between batches
+	missing int    // durable parts not yet seen
+	parts   [][]byte
+}
+
+// Follow reads what the stream republishes and fetches gaps by number. It
+// outlasts failovers and disconnects.
+func (l *Log) Follow(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error) error {
+	live, err := l.nc.SubscribeSync(l.liveSubject())
+	if err != nil {
+		return err
+	}
+	defer live.Unsubscribe()
+	if err := live.SetPendingLimits(maxLiveMessages, maxLiveBytes); err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	defer l.shown.Store(nil)
+	f := follower{Log: l, deliver: deliver, fail: fail, next: from, identity: l.shown.Load()}
+	for trusted := false; ctx.Err() == nil; {
+		if l.nc.IsClosed() {
+			return nats.ErrConnectionClosed
+		}
+		// A routine comparison that fails does not stop live delivery: the
+		// stream works on while the servers elect the leader of their API.
+		if err := f.catchUp(ctx); err != nil && (!trusted || errors.Is(err, history.ErrReplaced)) {
+			l.cfg.Logger.Debug("cannot read the JetStream stream", "error", err)
+			trusted = false
+			sleep(ctx, retryPause)
+			continue
+		}
+		trusted = f.readLive(ctx, live)
+	}
+	return context.Cause(ctx)
+}
+
+// readLive accepts republished messages for one heartbeat interval. It returns
+// false as soon as there is a gap, or a reason to compare the stream.
+func (f *follower) readLive(ctx context.Context, live *nats.Subscription) bool {
+	interval, cancel := context.WithTimeout(ctx, f.cfg.Heartbeat)
+	defer cancel()
+	for {
+		raw, err := live.NextMsgWithContext(interval)
+		if f.nc.Stats().Reconnects != f.reconnects {
+			return false
+		}
+		if err != nil {
+			return interval.Err() != nil
+		}
+		switch m := received(raw); {
+		case m.number == 0: // not from the stream
+		case m.number == f.next:
+			f.accept(ctx, m)
+		case m.number > f.next, m.stored.After(f.last.stored): // a gap, or a number used again
+			return false
+		}
+	}
+}
+
+// catchUp compares the stream and reads it up to the leader's last number.
+func (f *follower) catchUp(ctx context.Context) error {
+	info, err := f.compare(ctx)
+	if err != nil {
+		return err
+	}
+	for f.next <= info.State.LastSeq && ctx.Err() == nil {
+		if err := f.fill(ctx, info.State.LastSeq); err != nil {
+			return err
+		}
+	}
+	aged := info.Config.MaxAge > 0 && f.last.stored.Sub(f.durable.stored) > info.Config.MaxAge/2
+	if aged || f.durable.number < max(info.State.FirstSeq, 1) {
+		_, _ = f.anchor(ctx) // tried again at the next comparison
+	}
+	return nil
+}
+
+// fill accepts the next messages, or passes over the end of the stream if it has
+// expired.
+func (f *follower) fill(ctx context.Context, last uint64) error {
+	messages, err := f.fetch(ctx)
+	if err != nil {
+		return err
+	}
+	if f.nc.Stats().Reconnects != f.reconnects {
+		return nats.ErrConnectionReconnecting
+	}
+	// A hole is either expired messages or a trim. The age limit can trim even while
+	// a server writes its answer.
+	if n := uint64(len(messages)); f.next > 0 && (n == 0 || messages[n-1].number >= f.next+n) {
+		now, err := f.compare(ctx)
+		if err != nil {
+			return err
+		}
+		if now.State.FirstSeq > f.next {
+			f.fail(history.ErrLost)
+			return history.ErrLost
+		}
+	}
+	if len(messages) == 0 {
+		f.skipTo(ctx, last)
+	}
+	for _, m := range messages {
+		f.accept(ctx, m)
+	}
+	return nil
+}
+
+// fetch returns stored messages from f.next on. A replica may be lagging, so
+// only the leader can say that f.next is gone.
+func (f *follower) fetch(ctx context.Context) ([]message, error) {
+	messages := f.askReplica(ctx)
+	if len(messages) > 0 && messages[0].number == f.next {
+		return messages, nil
+	}
+	m, err := f.askLeader(ctx, max(f.next, 1))
+	if err != nil || m.number == 0 {
+		return nil, err
+	}
+	if len(messages) > 0 && messages[0].number <= m.number {
+		return messages, nil
+	}
+	return []message{m}, nil
+}
+
+// askReplica makes a direct get and returns what arrives before any error.
+func (f *follower) askReplica(ctx context.Context) (messages []message) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	inbox, err := f.nc.SubscribeSync(f.nc.NewInbox())
+	if err != nil {
+		return nil
+	}
+	defer inbox.Unsubscribe()
+	request := fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d}`, max(f.next, 1), maxFetchMessages, maxFetchBytes)
+	if f.nc.PublishRequest("$JS.API.DIRECT.GET."+f.stream, inbox.Subject, request) != nil {
+		return nil
+	}
+	for previous := uint64(0); len(messages) < maxFetchMessages; {
+		raw, err := inbox.NextMsgWithContext(ctx)
+		if err != nil {
+			break
+		}
+		// Each message names the one before it, so one that was dropped on the
+		// way does not pass for a hole.
+		m := received(raw)
+		if m.number == 0 || headerNumber(m.header, jetstream.LastSequenceHeader) != previous {
+			break
+		}
+		messages, previous = append(messages, m), m.number
+	}
+	return messages
+}
+
+// accept takes the message that follows the last, apart from expired ones.
+func (f *follower) accept(ctx context.Context, m message) {
+	if f.batch.end != 0 && m.number > f.batch.end { // its last parts expired
+		f.flush(ctx)
+	}
+	if f.batch.end == 0 {
+		f.batch.end = m.number + min(headerNumber(m.header, headerRest), maxParts)
+		f.batch.missing = int(headerNumber(m.header, headerDurable))
+	}
+	kind := m.header.Get(headerKind)
+	switch kind {
+	case kindDurable:
+		f.batch.missing--
+		fallthrough
+	case kindTransient:
+		f.batch.parts = append(f.batch.parts, m.data)
+	case kindHeartbeat:
+		f.nodes.heard(m.data, m.stored)
+	}
+	f.next, f.last = m.number+1, m.mark
+	if kind == kindDurable || kind == kindAnchor {
+		f.durable = m.mark
+	}
+	if m.number == f.batch.end {
+		f.flush(ctx)
+	}
+}
+
+// skipTo passes over expired messages up to number.
+func (f *follower) skipTo(ctx context.Context, number uint64) {
+	f.next = number + 1
+	if f.batch.end != 0 && f.batch.end < number {
+		f.flush(ctx)
+	}
+	if number > 0 && f.batch.end <= number {
+		f.batch.end = number
+		f.flush(ctx)
+	}
+}
+
+func (f *follower) flush(ctx context.Context) {
+	b := f.batch
+	f.batch = batch{}
+	if ctx.Err() != nil {
+		return
+	}
+	if b.missing > 0 { // its head was trimmed
+		b.parts = nil
+	}
+	if err := f.deliver(b.end, b.parts); err != nil {
+		f.fail(err)
+		return
+	}
+	f.reached.Store(b.end)
+}

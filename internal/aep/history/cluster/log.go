@@ -1,0 +1,171 @@
+package cluster
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+const (
+	requestTimeout = 2 * time.Second
+	retryPause     = 100 * time.Millisecond
+	// unreadyBeats is how many heartbeats a ready node may miss: more than in a
+	// failover.
+	unreadyBeats = 6
+)
+
+// Log is a history.Log in a JetStream stream. The node list and Ready are
+// current only while Follow runs.
+type Log struct {
+	cfg    Config
+	nc     *nats.Conn
+	js     jetstream.JetStream
+	nodes  *Nodes
+	stream string // its name
+	prefix string // of all subjects
+
+	reached  atomic.Uint64 // the last number that Follow delivered
+	maxBytes atomic.Int64  // the stream's size limit at the last lookUp; -1 for none
+	// shown is the first identity that State has reported since Follow last
+	// returned. The next Follow holds the stream to it.
+	shown atomic.Pointer[identity]
+
+	stop    context.CancelFunc
+	beating sync.WaitGroup
+	closing sync.Once
+}
+
+var _ history.Log = (*Log)(nil)
+
+// Open connects, creates the stream if there is none, and starts the heartbeat.
+// Call it again if the error is ErrUnavailable.
+func Open(ctx context.Context, cfg Config) (*Log, error) {
+	cfg = cfg.withDefaults()
+	nc, err := connect(cfg)
+	if err != nil {
+		return nil, err
+	}
+	l := &Log{cfg: cfg, nc: nc, stream: cfg.Name, prefix: "sluice." + cfg.Name}
+	if err := l.join(ctx); err != nil {
+		nc.Close()
+		return nil, fmt.Errorf("open the JetStream stream %q: %w", l.stream, markUnavailable(err))
+	}
+	ctx, l.stop = context.WithCancel(context.WithoutCancel(ctx))
+	l.beating.Go(func() { l.keepBeating(ctx) })
+	return l, nil
+}
+
+func (l *Log) join(ctx context.Context) (err error) {
+	if l.js, err = jetstream.New(l.nc); err != nil {
+		return err
+	}
+	info, err := l.lookUp(ctx)
+	if err != nil {
+		return err
+	}
+	if err := l.checkFeatures(info.Config); err != nil {
+		return err
+	}
+	if _, err := l.anchor(ctx); err != nil {
+		return err
+	}
+	l.warnOfSettings(info.Config)
+	l.nodes, err = newNodes(l.nc, l.prefix, rand.Text()[:12], l.cfg.Version, l.cfg.Heartbeat)
+	if err != nil {
+		return err
+	}
+	l.nodes.beatsGone = info.State.Msgs < info.State.LastSeq
+	return l.beat(ctx) // the read-back then ends with this node in the list
+}
+
+func (l *Log) subject() string     { return l.prefix + ".log" }
+func (l *Log) liveSubject() string { return l.prefix + ".live" }
+
+// Nodes returns the list of live nodes.
+func (l *Log) Nodes() *Nodes { return l.nodes }
+
+// Ready returns an error if this node's heartbeats have stopped coming back. It
+// does not block.
+func (l *Log) Ready() error {
+	if limit := unreadyBeats * l.cfg.Heartbeat; l.nodes.Silence() > limit {
+		return fmt.Errorf("this node's heartbeat has not come back from NATS for %v", limit)
+	}
+	return nil
+}
+
+// State asks the stream's leader.
+func (l *Log) State(ctx context.Context) (history.State, error) {
+	info, err := l.lookUp(ctx)
+	if err != nil {
+		return history.State{}, fmt.Errorf("look up the JetStream stream %q: %w", l.stream, err)
+	}
+	id := identify(info)
+	l.shown.CompareAndSwap(nil, &id)
+	payload := l.nc.MaxPayload()
+	if limit := int64(info.Config.MaxMsgSize); limit > 0 {
+		payload = min(payload, limit)
+	}
+	return history.State{
+		Boot: id.boot(), First: info.State.FirstSeq, Last: info.State.LastSeq,
+		MaxPartBytes: int(min(maxPartBytes, payload-headerRoom)),
+		MaxBytes:     max(info.Config.MaxBytes, 0), MaxAge: info.Config.MaxAge,
+		CarriesTransient: true,
+	}, nil
+}
+
+// Close leaves the node list and disconnects.
+func (l *Log) Close() error {
+	l.closing.Do(func() {
+		l.stop()
+		l.beating.Wait()
+		l.nodes.Leave()
+		_ = l.beat(context.Background()) // without it, the others notice the silence
+		l.nc.Close()
+	})
+	return nil
+}
+
+func (l *Log) keepBeating(ctx context.Context) {
+	failing := false
+	for pause := l.cfg.Heartbeat; sleep(ctx, pause); {
+		err := l.beat(ctx)
+		switch {
+		case err != nil && !failing && ctx.Err() == nil:
+			l.cfg.Logger.Warn("cannot write the heartbeat to NATS", "error", err)
+		case err == nil && failing:
+			l.cfg.Logger.Info("NATS accepts heartbeats again")
+		}
+		if failing, pause = err != nil, l.cfg.Heartbeat; failing {
+			pause /= 8 // a failover leaves little time before the node is unready
+		}
+	}
+}
+
+func (l *Log) beat(ctx context.Context) error {
+	_, err := l.publish(ctx, l.newMessage(kindHeartbeat, l.nodes.beat(l.reached.Load())))
+	return err
+}
+
+// anchor stores an empty durable message and returns its number.
+func (l *Log) anchor(ctx context.Context) (uint64, error) {
+	ack, err := l.publish(ctx, l.newMessage(kindAnchor, nil))
+	return ack.Sequence, err
+}
+
+// sleep reports whether d passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

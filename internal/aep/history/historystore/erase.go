@@ -1,0 +1,177 @@
+package historystore
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"slices"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+)
+
+// maxDeletions bounds the rows with markers that one pass over the log serves.
+const maxDeletions = 1024
+
+type session struct{ fleet, name string }
+
+// place is a record's position in the log. It counts the markers before it in
+// its row, so it stays the same when another relay rewrites that row.
+type place struct {
+	number  uint64
+	markers int
+}
+
+// eraser removes the events of deleted sessions from the disk. It keeps its
+// progress over errors; after a restart it repeats the pass. Owned by the
+// background goroutine.
+type eraser struct {
+	log        *Log
+	markers    map[session]place // each session's latest
+	next, last uint64            // the rows left to rewrite; last is 0 between passes
+	scrubbed   bool
+}
+
+// run starts or continues a pass, if a deletion is pending.
+func (e *eraser) run(ctx context.Context) error {
+	l := e.log
+	if e.last == 0 {
+		if err := l.read(e.plan); err != nil || e.last == 0 {
+			return err
+		}
+	}
+	for e.next <= e.last {
+		if err := e.rewriteSlice(ctx); err != nil {
+			return err
+		}
+	}
+	if !e.scrubbed {
+		if err := l.scrub(ctx); err != nil {
+			return err
+		}
+		e.scrubbed = true
+	}
+	if err := l.asWriter(ctx, l.db.TruncateWAL); err != nil {
+		return err
+	}
+	err := l.write(ctx, func(c *sqldb.Conn, _ *totals) error {
+		return c.Exec("DELETE FROM deletions WHERE number <= ?", e.last)
+	})
+	if err == nil {
+		l.cfg.Logger.Info("erased deleted sessions from the history", "sessions", len(e.markers))
+		*e = eraser{log: l}
+	}
+	return err
+}
+
+// plan collects the pending markers.
+func (e *eraser) plan(c *sqldb.Conn, t totals) error {
+	e.markers = map[session]place{}
+	var number uint64
+	err := c.Rows("SELECT number FROM deletions ORDER BY number LIMIT ?", []any{maxDeletions}, func(rows *sql.Rows) error {
+		if err := rows.Scan(&number); err != nil || number <= t.trimmed {
+			return err
+		}
+		batches, err := readSlice(c, number, number)
+		if err != nil {
+			return err
+		}
+		_, _, err = filter(batches[0], func(r history.Record, at place) bool {
+			if r.Kind == history.KindDelete {
+				e.markers[session{r.Fleet, r.Session}] = at
+			}
+			return false
+		})
+		return err
+	})
+	if err == nil {
+		e.last = number
+	}
+	return err
+}
+
+// erases reports whether a marker follows the event.
+func (e *eraser) erases(r history.Record, at place) bool {
+	marker := e.markers[session{r.Fleet, r.Session}]
+	return r.Kind != history.KindDelete && (at.number < marker.number || at.number == marker.number && at.markers <= marker.markers)
+}
+
+// rewriteSlice searches the next rows without the write lock, and rewrites those
+// that have events to erase.
+func (e *eraser) rewriteSlice(ctx context.Context) error {
+	var batches []batch
+	err := e.log.read(func(c *sqldb.Conn, t totals) (err error) {
+		e.next = max(e.next, t.trimmed+1)
+		batches, err = readSlice(c, e.next, e.last)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var numbers []uint64
+	for _, b := range batches {
+		if parts, freed, err := filter(b, e.erases); err != nil {
+			return err
+		} else if freed > 0 || len(parts) == 1 && parts[0] == nil {
+			numbers = append(numbers, b.number)
+		}
+	}
+	if len(numbers) > 0 {
+		if err := e.log.write(ctx, func(c *sqldb.Conn, t *totals) error { return e.rewrite(c, t, numbers) }); err != nil {
+			return err
+		}
+	}
+	e.next += uint64(len(batches))
+	return ctx.Err()
+}
+
+// rewrite reads the rows again, because another relay may have changed them.
+func (e *eraser) rewrite(c *sqldb.Conn, t *totals, numbers []uint64) error {
+	for _, number := range numbers {
+		if number <= t.trimmed {
+			continue
+		}
+		batches, err := readSlice(c, number, number)
+		if err != nil {
+			return err
+		}
+		parts, freed, err := filter(batches[0], e.erases)
+		if err != nil {
+			return err
+		}
+		if err := c.Exec("UPDATE batches SET parts = ?, bytes = bytes - ? WHERE number = ?", encodeParts(parts), freed, number); err != nil {
+			return err
+		}
+		t.bytes -= freed
+	}
+	return nil
+}
+
+// filter returns b's parts without the records that drop selects, and the size
+// of those records' fields. A damaged batch may hold any session, so it becomes
+// one nil part, which still reads as damaged.
+func filter(b batch, drop func(history.Record, place) bool) (parts [][]byte, freed int64, err error) {
+	at := place{number: b.number}
+	parts = slices.Clone(b.parts)
+	for i, part := range parts {
+		g, dropped, err := history.Filter(part, func(r history.Record) bool {
+			if drop(r, at) {
+				freed += int64(len(r.Fleet) + len(r.Session) + len(r.Text))
+				return true
+			}
+			if r.Kind == history.KindDelete {
+				at.markers++
+			}
+			return false
+		})
+		if errors.Is(err, history.ErrDamaged) {
+			return [][]byte{nil}, 0, nil
+		} else if err != nil {
+			return nil, 0, err
+		}
+		if dropped > 0 {
+			parts[i] = g.Data
+		}
+	}
+	return parts, freed, nil
+}

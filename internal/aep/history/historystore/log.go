@@ -1,0 +1,193 @@
+package historystore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+)
+
+// FileName is the name of the log in the data directory.
+const FileName = "history.db"
+
+// busyTimeout bounds one wait for another process's write lock.
+const busyTimeout = 2 * time.Second
+
+var errClosed = errors.New("the history is closed")
+
+// Config configures a Log. Only Path is required.
+type Config struct {
+	Path     string
+	MaxBytes int64         // unpacked; 0 for no limit
+	MaxAge   time.Duration // 0 for no limit
+	// NoSync acknowledges appends before they are on the disk. They survive a
+	// crash of the process; a power cut may lose the latest ones.
+	NoSync bool
+	Logger *slog.Logger
+
+	PollInterval   time.Duration    // between looks for other relays' rows, default 50 ms
+	UpkeepInterval time.Duration    // between rounds of background work, default 1 s
+	Now            func() time.Time // default time.Now
+}
+
+// Log implements history.Log.
+type Log struct {
+	// Immutable after construction.
+	cfg     Config
+	db      *sqldb.DB
+	boot    string
+	deleted chan struct{} // holds one token to wake the background goroutine
+	stop    context.CancelFunc
+	stopped chan struct{}
+
+	latest  atomic.Pointer[appended]
+	failure atomic.Pointer[error]
+
+	// Guarded by writing, as is the write side of db.
+	writing    sync.Mutex
+	closed     bool
+	attempt    attempt
+	probeBytes int64     // the size of the latest append that failed
+	trimmedAt  time.Time // of the first trim since the WAL was emptied, or zero
+}
+
+// Open opens or creates the file and its directory.
+func Open(cfg Config) (*Log, error) {
+	cfg.PollInterval = cmp.Or(cfg.PollInterval, 50*time.Millisecond)
+	cfg.UpkeepInterval = cmp.Or(cfg.UpkeepInterval, time.Second)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
+	if cfg.Now == nil {
+		cfg.Now = time.Now
+	}
+	l := &Log{cfg: cfg, deleted: make(chan struct{}, 1), stopped: make(chan struct{})}
+	l.trimmedAt = cfg.Now() // a crash may have left trimmed rows in the WAL
+	l.latest.Store(&appended{superseded: make(chan struct{})})
+	if err := l.openFile(); err != nil {
+		return nil, fmt.Errorf("open %s: %w", cfg.Path, schema.Explain(err))
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	l.stop = stop
+	_ = l.retain(ctx) // before the read-back; upkeep retries and logs a failure
+	go l.upkeep(ctx)
+	return l, nil
+}
+
+func (l *Log) openFile() (err error) {
+	path := l.cfg.Path
+	if err := errors.Join(schema.CheckOrphanWAL(path), sqldb.MakeDir(filepath.Dir(path))); err != nil {
+		return err
+	}
+	// SQLite would make the file readable by everyone. OpenDB reports any error.
+	if f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
+		_ = f.Close()
+	}
+	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2, ReaderCacheKiB: 256}
+	if l.cfg.NoSync {
+		o.Synchronous = "NORMAL"
+	}
+	l.db, err = sqldb.OpenDB(o, func(db *sqldb.DB) (err error) {
+		l.boot, err = prepare(db)
+		return err
+	})
+	return err
+}
+
+// State implements history.Log.
+func (l *Log) State(context.Context) (history.State, error) {
+	s := history.State{Boot: l.boot, MaxBytes: l.cfg.MaxBytes, MaxAge: l.cfg.MaxAge}
+	err := l.read(func(_ *sqldb.Conn, t totals) error {
+		s.First, s.Last = t.trimmed+1, t.last
+		return nil
+	})
+	return s, err
+}
+
+// Failure returns why the log cannot be written, or nil. The log retries by
+// itself, so a failure clears without any append.
+func (l *Log) Failure() error {
+	if err := l.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Close closes the file. An unfinished deletion continues after the next Open.
+func (l *Log) Close() error {
+	l.stop()
+	<-l.stopped
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if l.closed {
+		return nil
+	}
+	l.closed = true
+	return l.db.Close()
+}
+
+// read runs f on one snapshot.
+func (l *Log) read(f func(*sqldb.Conn, totals) error) error {
+	return l.db.Snapshot(func(c *sqldb.Conn) error {
+		t, err := loadTotals(c)
+		if err != nil {
+			return err
+		}
+		return f(c, t)
+	})
+}
+
+// asWriter runs f as the owner of the write connection.
+func (l *Log) asWriter(ctx context.Context, f func() error) error {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if l.closed {
+		return errClosed
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := l.db.Guard.Check(); err != nil {
+		err = fmt.Errorf("%w: restart the relay", err)
+		l.failure.Store(&err)
+		return err
+	}
+	err := f()
+	if errors.Is(err, sqldb.ErrDiskFull) {
+		l.db.CheckpointPaused() // lets the next write reuse the WAL's space
+	}
+	return err
+}
+
+// write runs f in a transaction, and saves its changes to the totals.
+func (l *Log) write(ctx context.Context, f func(*sqldb.Conn, *totals) error) error {
+	return l.asWriter(ctx, func() error { return l.writeLocked(f) })
+}
+
+func (l *Log) writeLocked(f func(*sqldb.Conn, *totals) error) error {
+	c := l.db.Writer
+	if err := l.db.Turnstile.Pass(c.Begin); err != nil {
+		return err
+	}
+	t, err := loadTotals(c)
+	if err == nil {
+		err = f(c, &t)
+	}
+	if err == nil {
+		err = c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?", t.trimmed, t.last, t.bytes)
+	}
+	if err == nil {
+		err = c.Exec("COMMIT")
+	}
+	if err != nil {
+		c.Rollback()
+	}
+	return err
+}

@@ -1,0 +1,59 @@
+package publish
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+func TestGrantRefusesALineOrTheWholeRun(t *testing.T) {
+	r := testrelay.Start(t, testrelay.Access(t, `grant = [
+		{name = "narrow", token = "narrow", may = ["publish"], filter = '{"session":"mine"}'},
+		{name = "wall", token = "wall", may = ["observe"]},
+	]`))
+	t.Cleanup(func() { testrelay.Stop(t, r) })
+	var input strings.Builder
+	for seq, session := range []string{"mine", "mine", "other", "mine", "mine"} {
+		input.WriteString(relaytest.Event{Session: session, Seq: uint64(seq)}.JSON() + "\n")
+	}
+	for _, socket := range []*Socket{nil, {}} {
+		var refused []Refusal
+		run := func(token string) (Stats, error) {
+			to, err := client.New(r.Addr(), token)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer to.HTTP.CloseIdleConnections()
+			o := Options{Socket: socket, Refused: func(r Refusal) { refused = append(refused, r) }}
+			return Run(t.Context(), to, strings.NewReader(input.String()), o)
+		}
+		if _, err := run("wall"); !errors.Is(err, ErrFinal) || !strings.Contains(err.Error(), "publish") {
+			t.Errorf("socket %v, without the right: %v", socket, err)
+		}
+		stats, err := run("narrow")
+		if err != nil || stats.Events != 4 || len(refused) != 1 || refused[0].Line != 3 || !strings.Contains(refused[0].Reason, "filter") {
+			t.Errorf("socket %v: %+v, refused %+v: %v", socket, stats, refused, err)
+		}
+	}
+}
+
+func TestFlightsFitAGrantsRate(t *testing.T) {
+	for _, perEvent := range []time.Duration{10 * time.Millisecond, time.Second, 10 * time.Second} {
+		s := stream{flightLines: 1}
+		var took time.Duration
+		for range 20 {
+			if took = time.Duration(s.flightLines) * perEvent; window*took > silence {
+				t.Fatalf("%v per event: a flight of %d lines times out", perEvent, s.flightLines)
+			}
+			s.pace(s.flightLines, took)
+		}
+		if took < slowFlight/2 {
+			t.Errorf("%v per event: flights stay at %d lines", perEvent, s.flightLines)
+		}
+	}
+}

@@ -1,0 +1,186 @@
+package aepwsserver
+
+import (
+	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/codec/deflate"
+	"github.com/sluice-relay/sluice/engine/serve"
+)
+
+const (
+	// batchFrames and batchBytes limit one write to a socket, and so the batch
+	// that a pass builds for a group.
+	batchFrames = 64
+	batchBytes  = 128 << 10
+	// chunkBytes is the size of the buffers that hold frames. It is small because
+	// a partly written frame keeps its whole chunk alive.
+	chunkBytes = 4 << 10
+	// frameBytes estimates a frame's size without its text and two ids.
+	frameBytes = 160
+)
+
+// batch holds whole frames, in order, for subscriptions that get the same
+// bytes. Its memory is reused unless a frame was only partly written. Owned by
+// the loop.
+type batch struct {
+	encoding // uncompressed
+	marks    []mark
+	reliable int // frames that have to be acknowledged
+
+	alone, linked encoding  // for deflate.Alone and deflate.Batches; built on first use
+	receivers     receivers // the members that share the batch; zero outside a pass
+}
+
+// encoding holds a batch's frames in one wire format.
+type encoding struct {
+	frames [][]byte // one per mark
+	joined []byte   // all frames; may alias the only chunk
+
+	chunks [][]byte // chunks[:used] hold frames; the last of them has room
+	used   int
+	memory []byte
+	lent   bool // a socket still references a partly written frame
+}
+
+// mark describes one frame. ord counts the batch's events before it, and
+// reliable counts those among them that may not be dropped.
+type mark struct {
+	e             *entry
+	ord, reliable int32
+	mode          aepws.Mode
+}
+
+func (b *batch) reset() {
+	clear(b.marks)
+	b.marks, b.reliable = b.marks[:0], 0
+	b.encoding.reset()
+	b.alone.reset()
+	b.linked.reset()
+}
+
+func (b *encoding) reset() {
+	clear(b.frames)
+	b.frames, b.joined, b.used = b.frames[:0], nil, 0
+	if b.lent || len(b.chunks) > batchBytes/chunkBytes {
+		clear(b.chunks)
+		b.chunks, b.lent = b.chunks[:0], false
+	}
+	if cap(b.memory) > 2*batchBytes {
+		b.memory = nil
+	}
+}
+
+// room returns a chunk with at least the given free space.
+func (b *encoding) room(bytes int) *[]byte {
+	if b.used > 0 {
+		if c := &b.chunks[b.used-1]; cap(*c)-len(*c) >= bytes {
+			return c
+		}
+	}
+	switch {
+	case b.used == len(b.chunks):
+		b.chunks = append(b.chunks, nil)
+		fallthrough
+	case cap(b.chunks[b.used]) < bytes, cap(b.chunks[b.used]) > chunkBytes:
+		b.chunks[b.used] = make([]byte, 0, max(chunkBytes, bytes))
+	}
+	b.chunks[b.used] = b.chunks[b.used][:0]
+	b.used++
+	return &b.chunks[b.used-1]
+}
+
+// add queues an event; build encodes it.
+func (b *batch) add(e *entry, requested aepws.Mode, ord, reliable int32) {
+	mode := aepws.Effective(e.mode, requested)
+	b.marks = append(b.marks, mark{e: e, ord: ord, reliable: reliable, mode: mode})
+	if mode != aepws.BestEffort {
+		b.reliable++
+	}
+}
+
+// build encodes the frames for a subscription id. The first frame reports
+// dropped (B60).
+func (b *batch) build(id string, dropped int64) {
+	for i := range b.marks {
+		m := &b.marks[i]
+		d := aepws.Delivery{Mode: m.mode, Sequence: m.e.number, ID: m.e.id, SubscriptionID: id, Dropped: dropped}
+		dropped = 0
+		c := b.room(len(m.e.text) + len(m.e.id) + len(id) + frameBytes)
+		start := len(*c)
+		*c = aepws.AppendDeliveryFrame(*c, m.e.text, &d)
+		b.frames = append(b.frames, (*c)[start:len(*c):len(*c)])
+	}
+	switch b.used {
+	case 0:
+	case 1:
+		b.joined = b.chunks[0]
+	default:
+		b.memory = b.memory[:0]
+		for _, frame := range b.frames {
+			b.memory = append(b.memory, frame...)
+		}
+		b.joined = b.memory
+	}
+}
+
+// cut returns the largest end for which frames[first:end] needs at most room
+// acknowledgements.
+func (b *batch) cut(first, room int) int {
+	if b.reliable <= room {
+		return len(b.frames)
+	}
+	for i := first; i < len(b.marks); i++ {
+		if b.marks[i].mode == aepws.BestEffort {
+			continue
+		}
+		if room--; room < 0 {
+			return i
+		}
+	}
+	return len(b.marks)
+}
+
+// send writes frames[first:] to one subscription, as far as its socket and its
+// session's budget allow, and returns the index of the first unsent frame. If
+// it stops early with a drained socket, the client must acknowledge first.
+func (b *batch) send(f *feed, peer *serve.Peer, s *sub, first int) (end int) {
+	to := len(b.frames)
+	if b.reliable > 0 {
+		to = b.cut(first, s.room())
+	}
+	if first == to {
+		return to
+	}
+	end = b.write(f, peer, peer.Compression(), first, to)
+	if b.reliable > 0 {
+		f.track(s, b.marks[first:end])
+	}
+	return end
+}
+
+// write offers frames[first:to] to a peer that accepts mode, and returns the
+// index of the first unsent frame.
+func (b *batch) write(f *feed, peer *serve.Peer, mode deflate.Mode, first, to int) (end int) {
+	e := &b.encoding
+	if mode != deflate.None && first == 0 { // AEPWS-13
+		e = b.encodingFor(f, mode, to)
+	}
+	end = first + peer.SendFrames(e.joined[e.offset(first):e.offset(to)], e.frames[first:to])
+	if end > first && peer.Owes() {
+		e.lent = true
+	}
+	if e != &b.encoding {
+		f.w.CountSaved(b.offset(end) - e.offset(end))
+	}
+	return end
+}
+
+// offset returns where frame i starts in joined.
+func (b *encoding) offset(i int) (bytes int) {
+	if i == len(b.frames) {
+		return len(b.joined)
+	}
+	for _, frame := range b.frames[:i] {
+		bytes += len(frame)
+	}
+	return bytes
+}

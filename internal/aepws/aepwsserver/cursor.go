@@ -1,0 +1,98 @@
+package aepwsserver
+
+import (
+	"errors"
+
+	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
+)
+
+// start is where a subscription with a cursor begins (B51).
+type start struct {
+	from   int64 // number of the first event that it may get
+	replay aepws.Replay
+	page   []*entry // events starting at from, if already read
+}
+
+// startOf resolves a cursor from memory. If known is false, call readStart in a
+// job.
+func (h *hub) startOf(in scope, id string, n int64) (s start, known bool) {
+	evicted := h.evicted()
+	newest := h.tail.next() - 1
+	switch {
+	case n == 0 && evicted == 0:
+		return start{from: 1}, true
+	case n > newest:
+		return h.gapStart(in, evicted, aepws.ReasonCursorInFuture)
+	case n < evicted:
+		return h.gapStart(in, evicted, "")
+	case n == evicted: // its id cannot be checked any more
+		return start{from: n + 1}, true
+	}
+	switch e := h.tail.at(n); {
+	case e == nil:
+		return start{}, false
+	case !in.hasID(e, id):
+		return h.gapStart(in, evicted, aepws.ReasonCursorUnknown)
+	}
+	return start{from: n + 1}, true
+}
+
+// gapStart begins at the oldest event kept, if it is in memory or there is none.
+func (h *hub) gapStart(in scope, evicted int64, reason string) (s start, known bool) {
+	s = start{from: evicted + 1, replay: aepws.Replay{Gap: true, Reason: reason}}
+	if s.from == h.tail.next() {
+		return s, true
+	}
+	e := h.tail.at(s.from)
+	if e == nil {
+		return s, false
+	}
+	s.replay.OldestCursor = in.cursor(e)
+	return s, true
+}
+
+// readStart resolves a cursor from the log. It blocks. The result includes the
+// first page, which retention might remove before a second read.
+func (h *hub) readStart(in scope, id string, n int64) (start, error) {
+	if n >= h.tail.next() {
+		if err := h.store.Refresh(); err != nil {
+			return start{}, err
+		}
+	}
+	for range oldestTries {
+		s, known := h.startOf(in, id, n)
+		if known {
+			return s, nil
+		}
+		if !s.replay.Gap { // the id has to be checked
+			list, err := h.page(n-1, pageEvents)
+			switch {
+			case errors.Is(err, aepwsstore.ErrEvicted):
+				continue
+			case err != nil:
+				return s, err
+			case list[0].number == n && in.hasID(list[0], id):
+				return start{from: n + 1, page: list[1:]}, nil
+			}
+			if s, known = h.gapStart(in, h.evicted(), aepws.ReasonCursorUnknown); known {
+				return s, nil
+			}
+		}
+		list, err := h.page(s.from-1, pageEvents)
+		switch {
+		case errors.Is(err, aepwsstore.ErrEvicted):
+			continue
+		case err != nil:
+			return s, err
+		}
+		s.from, s.page = list[0].number, list
+		s.replay.OldestCursor = in.cursor(list[0])
+		return s, nil
+	}
+	return start{}, aepwsstore.ErrEvicted
+}
+
+func cursorOf(id string, number int64) string {
+	return string(aepws.AppendCursor(nil, id, number))
+}

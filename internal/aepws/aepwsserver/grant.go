@@ -1,0 +1,108 @@
+package aepwsserver
+
+import (
+	"errors"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// usedRights are the rights that have a meaning on this surface.
+const usedRights = auth.Observe | auth.Publish | auth.Control
+
+// commandType is the event type that needs the control right (B67).
+const commandType = "command.requested"
+
+// checkUsable refuses a grant whose restrictions this protocol cannot enforce
+// (B68). g may be nil.
+func checkUsable(g *auth.Grant) error {
+	if g == nil {
+		return nil
+	}
+	switch level, limited := g.Capture.Level(); {
+	case g.May&usedRights == 0:
+		return errors.New("the token needs the observe, publish or control right")
+	case g.Filter != nil:
+		return errors.New("the token's filter cannot be applied to aep-0.1 events: use a token without a filter")
+	case limited && level < aep.LevelFull && g.Can(auth.Observe):
+		return errors.New("the token's capture level cannot be applied to aep-0.1 events: use a token with full capture")
+	}
+	return nil
+}
+
+// scopeOf returns the fleets of a grant (B65). Without tokens that is only the
+// default fleet, because the log may hold other fleets' events from earlier runs.
+func (s *Surface) scopeOf(g *auth.Grant) scope {
+	switch {
+	case g.AllFleets:
+		return scope{all: s.tokens.Enabled() && !s.parts.DefaultFleetOnly}
+	case g.Fleet == auth.DefaultFleet:
+		return scope{}
+	}
+	return scope{fleet: g.Fleet}
+}
+
+// ownerOf returns the namespace of a grant's session ids (B44). All plain tokens
+// share one. Neither fleets nor rights contain a space.
+func ownerOf(g *auth.Grant) string {
+	if g.AllFleets {
+		return ""
+	}
+	return g.Fleet + " " + (g.May & usedRights).String() + " " + g.Name
+}
+
+// adopt moves the connection to a grant, or rejects the current message and
+// keeps the old one (B69, B70).
+func (k *socket) adopt(g *auth.Grant) bool {
+	switch old := k.grant; {
+	case k.machine.state == stateReady && (k.s.scopeOf(g) != k.scope() || g.May&usedRights != old.May&usedRights):
+		k.reject(aepws.Error{Code: aepws.Unauthorized, Message: "the new token must have the same fleet and rights as the session's"})
+		return false
+	case old == nil && !g.Connect(), old != nil && !old.Renew(g):
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: g.ConnectReason()})
+		return false
+	}
+	k.grant = g
+	return true
+}
+
+func missingRight(r auth.Right) aepws.Error {
+	return aepws.Error{Code: aepws.Unauthorized, Message: "the token does not have the " + r.String() + " right"}
+}
+
+// mayPublish applies the grant's rights and the rate limits to the current
+// message, and rejects it if they refuse it (B67, B70).
+func (k *socket) mayPublish(e *aepws.Envelope) bool {
+	right := auth.Publish
+	if string(e.Type) == commandType {
+		right = auth.Control
+	}
+	if !k.grant.Can(right) {
+		k.reject(missingRight(right))
+		return false
+	}
+	if err := k.s.events.Take(k.conn.ClientAddr(), k.conn.Now()); err != nil {
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: err.Error(), Reason: aepws.ReasonRateLimited})
+		return false
+	}
+	if _, ok := k.grant.AllowEvents(1, k.conn.Now()); !ok {
+		k.reject(aepws.Error{Code: aepws.InternalError, Message: k.grant.RateReason(), Reason: aepws.ReasonRateLimited})
+		return false
+	}
+	return true
+}
+
+// account counts a completed publication for the grant, and logs a command.
+func (k *socket) account(p *publication) {
+	switch g, e := k.grant, &p.event; {
+	case p.err != nil:
+		g.Count(auth.Refused, 1)
+	case e.Type == commandType:
+		g.Count(auth.Commands, 1)
+		k.s.parts.Log.Info("aepws command", "grant", g.Name, "fleet", g.Fleet, "session", k.machine.name(),
+			"source", e.Source, "id", e.ID, "sequence", p.result.Seq)
+	default:
+		g.Count(auth.Published, 1)
+	}
+}

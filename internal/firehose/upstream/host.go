@@ -1,0 +1,185 @@
+package upstream
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+)
+
+// host is an upstream host's row and runtime state.
+type host struct {
+	// Immutable after construction.
+	m    *Manager
+	name string
+	kick chan struct{} // interrupts the back-off
+
+	listed bool // in Config.Upstreams; immutable after Start
+
+	counts    counts
+	skips     limit.Log // lines about skipped frames
+	connected atomic.Bool
+
+	// Written under the Manager's writing and mu, read under either.
+	row state.Host // as stored, unless unsaved is set
+
+	// Guarded by the Manager's mu.
+	unsaved       bool    // the row has changed since it was stored
+	running       bool    // runner has not been told to stop
+	runner        *runner // the newest goroutine; nil if there was none
+	lastSeq       int64   // current value; row has the stored one
+	accounts      int64   // current value; row has the stored one
+	moved         bool    // lastSeq or accounts changed since the last snapshot
+	failuresInRow int     // failures since the last progress
+	lastError     string  // of the last failure
+}
+
+// runner is one goroutine of a host. Its successor waits for it to exit.
+type runner struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+func newHost(m *Manager, row state.Host) *host {
+	h := &host{
+		m: m, name: row.Hostname, kick: make(chan struct{}, 1),
+		row: row, lastSeq: row.LastSeq, accounts: row.AccountCount,
+		skips: limit.Log{Count: 10, Interval: time.Minute},
+	}
+	h.counts.dropped, h.counts.mismatches, h.counts.failures = map[string]int64{}, map[string]int64{}, map[string]int64{}
+	return h
+}
+
+// run reconnects until ctx ends or it gives up on the host (F55).
+func (h *host) run(ctx context.Context, l, before *runner) {
+	defer close(l.done)
+	defer l.cancel()
+	if before != nil {
+		<-before.done
+	}
+	backoff := client.Backoff{First: firstPause, Longest: longestPause}
+	for failures := 0; ctx.Err() == nil; {
+		progressed, err := h.connect(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		if progressed {
+			failures = 0
+			backoff.Reset()
+		}
+		failures++
+		h.noteFailure(failures, err)
+		reason := reasonOf(err)
+		h.counts.failure(reason)
+		switch {
+		case reason == failFuture:
+			h.giveUp(l, state.Idle, err)
+			return
+		case reason == failLoop:
+			h.giveUp(l, state.Banned, err)
+			return
+		case failures >= maxFailures && !h.listed:
+			h.giveUp(l, state.Offline, err)
+			return
+		}
+		pause := backoff.Next(client.AskedWait(err))
+		h.m.cfg.Log.Info("upstream lost", "host", h.name, "reason", reason, "error", errorText(err), "failures", failures, "retry_in", pause)
+		select {
+		case <-h.m.cfg.Pause(pause):
+		case <-h.kick:
+			failures = 0
+			backoff.Reset()
+		case <-ctx.Done():
+		}
+	}
+}
+
+// giveUp stops the calling runner and sets a status, which is stored now or at
+// a later tick.
+func (h *host) giveUp(l *runner, status string, why error) {
+	m := h.m
+	m.writing.Lock()
+	defer m.writing.Unlock()
+	m.mu.Lock()
+	if h.runner != l || !h.running { // an operator stopped it first
+		m.mu.Unlock()
+		return
+	}
+	h.running = false
+	h.row.Status, h.unsaved = status, true
+	m.mu.Unlock()
+	m.cfg.Log.Warn("stopped reconnecting to upstream", "host", h.name, "status", status, "error", errorText(why))
+	m.noteWrite(m.saveHostsWriting())
+}
+
+func (h *host) noteFailure(failures int, err error) {
+	h.m.mu.Lock()
+	defer h.m.mu.Unlock()
+	h.failuresInRow, h.lastError = failures, errorText(err)
+}
+
+// errorText describes a failure. Package client calls every server "the relay",
+// which an operator would take to mean this one.
+func errorText(err error) string {
+	return client.Clean(strings.Replace(err.Error(), "the relay ", "the host ", 1))
+}
+
+// target returns the scheme and cursor for the next connection (F54).
+func (h *host) target() (noSSL bool, cursor int64) {
+	h.m.mu.Lock()
+	defer h.m.mu.Unlock()
+	return h.row.NoSSL, h.lastSeq
+}
+
+// storeHost changes and stores a host's row, and registers the host if it is
+// new. An error leaves the row unchanged.
+func (m *Manager) storeHost(h *host, change func(*state.Host)) error {
+	m.writing.Lock()
+	defer m.writing.Unlock()
+	return m.storeHostWriting(h, change)
+}
+
+// storeHostWriting is storeHost with writing held.
+func (m *Manager) storeHostWriting(h *host, change func(*state.Host)) error {
+	row := h.row
+	change(&row)
+	row.UpdatedAt = m.cfg.Now()
+	id, err := m.cfg.Store.SaveHost(row)
+	if err == nil && id == 0 {
+		err = errors.New("the store returned no ID for the host")
+	}
+	if err != nil {
+		return err
+	}
+	row.ID = id
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h.row, h.unsaved = row, false
+	m.addLocked(h)
+	return nil
+}
+
+// saveHostsWriting stores the rows that giveUp could not store, and those that
+// the start has changed. It goes on after an error and returns the last one.
+func (m *Manager) saveHostsWriting() error {
+	m.mu.Lock()
+	var unsaved []*host
+	for _, h := range m.hosts {
+		if h.unsaved {
+			unsaved = append(unsaved, h)
+		}
+	}
+	m.mu.Unlock()
+	var last error
+	for _, h := range unsaved {
+		if err := m.storeHostWriting(h, func(*state.Host) {}); err != nil {
+			last = err
+		}
+	}
+	return last
+}

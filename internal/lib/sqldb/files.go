@@ -1,0 +1,60 @@
+package sqldb
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+)
+
+// Size is a file's size in bytes, 0 when there is none.
+func Size(path string) int64 {
+	info, err := os.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+// Exists reports whether there is a database to open. An empty file, which a
+// full disk leaves behind, does not count.
+func Exists(path string) (bool, error) {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && (!info.Mode().IsRegular() || info.Size() > 0), err
+}
+
+// MakeDir creates path and its parents with mode 0700, and syncs the new
+// directory entries: a database is durable only if its directory is.
+func MakeDir(path string) error {
+	path, err := filepath.Abs(path)
+	if err != nil {
+		return err
+	}
+	var named []string // directories that get a new entry
+	for at := path; ; at = filepath.Dir(at) {
+		_, err := os.Stat(at)
+		if !errors.Is(err, fs.ErrNotExist) || at == filepath.Dir(at) {
+			break // it exists, or MkdirAll reports the error
+		}
+		named = append(named, filepath.Dir(at))
+	}
+	if err := os.MkdirAll(path, 0o700); err != nil {
+		return err
+	}
+	if len(named) > 0 {
+		if err := platform.MakePrivate(path); err != nil {
+			return err
+		}
+	}
+	for _, dir := range named {
+		if err := platform.Sync(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,69 @@
+package config
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var update = flag.Bool("update", false, "rewrite the table in docs/settings.md")
+
+// literal matches the variables, routes and addresses in a help text.
+var literal = regexp.MustCompile(`[A-Z]+_[A-Z_]+|(POST )?[\w.:]*/[\w/:]+|\*`)
+
+func settingsTable() string {
+	var b strings.Builder
+	b.WriteString("\n| Variable and flag | Default | Meaning |\n|---|---|---|\n")
+	for _, v := range Variables() {
+		name := "`" + v.Env + "`"
+		if v.Flag != "" {
+			name += "<br>`--" + v.Flag + "`"
+		}
+		fmt.Fprintf(&b, "| %s | %s |\n", name, literal.ReplaceAllString(v.Default+" | "+v.Usage, "`$0`"))
+	}
+	return b.String()
+}
+
+func TestSettingsPageIsCurrent(t *testing.T) {
+	const (
+		path    = "../../../docs/settings.md"
+		command = "go test ./internal/relay/config -update"
+		marker  = "<!-- The rest is generated: " + command + " -->\n"
+	)
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	prose, table, _ := strings.Cut(string(page), marker)
+	if *update {
+		if err := os.WriteFile(path, []byte(prose+marker+settingsTable()), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if table != settingsTable() {
+		t.Errorf("%s is out of date: run %s", path, command)
+	}
+}
+
+func TestOperationsPageShowsThePresets(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/operations.md")
+	_, section, _ := strings.Cut(string(page), "### Presets")
+	section, _, _ = strings.Cut(section, "\n## ")
+	rows := regexp.MustCompile("`(\\w+)`"+strings.Repeat(` \| (\w+)`, 3)).FindAllStringSubmatch(section, -1)
+	if len(rows) == 0 {
+		t.Fatalf("found no table of presets: %v", err)
+	}
+	for column, preset := range []string{"", "edge", "large-node"} {
+		var settings []string
+		for _, row := range rows {
+			settings = append(settings, row[1]+"="+row[2+column])
+		}
+		got := mustRead(t, settings...)
+		got.Profile = preset
+		if got.String() != mustRead(t, EnvProfile+"="+preset).String() {
+			t.Errorf("preset %q differs from the page's %v", preset, settings)
+		}
+	}
+}

@@ -1,0 +1,18 @@
+package device
+
+import "github.com/sluice-relay/sluice/internal/sync/device/devicestore"
+
+// warnIfOutdated warns of edits that a wrong clock lets lose against earlier
+// ones (D22). The next sync may be too late for that: the clock can be right
+// again by then. The edits are stored, so a failed read only costs the warning.
+func (d *Device) warnIfOutdated(rows []devicestore.Row) {
+	agreed, err := d.store.AgreedAt()
+	if err == nil && agreed.Sub(d.o.Now()) > devicestore.MaxAhead && !d.warnedBehind.Swap(true) {
+		d.o.Log.Warn("this machine's clock is behind its last sync, so its edits can lose against older ones; correct the clock")
+	}
+	if keys, err := d.store.Outdated(rows); err == nil && len(keys) > 0 {
+		d.o.Log.Warn("an edit with a later date is deferred and will replace this one; "+
+			"correct this machine's clock or run sluice device repair-clock, then write the row again",
+			"table", keys[0].Table, "id", keys[0].ID, "rows", len(keys))
+	}
+}

@@ -1,0 +1,298 @@
+package device
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+)
+
+// rekeyRounds bounds the syncs under the new owner. The first sends the rows;
+// the second sends the resealed blobs and closes the old owner.
+const rekeyRounds = 3
+
+// Errors of a re-key.
+var (
+	ErrSameOwner     = errors.New("the new phrase or key is the same as the current one")
+	ErrRekeyUnready  = errors.New("the device was not re-keyed, because data could be lost")
+	ErrRekeyPending  = errors.New("the device is re-keyed; the next sync finishes the remaining steps")
+	ErrRekeyUnclosed = errors.New("an earlier re-key is not finished: its old owner is still to be closed")
+)
+
+// RekeyOptions configure Rekey.
+type RekeyOptions struct {
+	// Force re-keys even if a relay or a blob is unavailable, or an earlier re-key
+	// cannot be finished. Data that only such a relay has is lost, and the old
+	// owner may stay open there.
+	Force bool
+	// Progress is as in SyncOptions.
+	Progress func(Progress)
+}
+
+// Rekey moves the device to a new owner, or to the one that another device has
+// already moved to (D39). It first fetches everything from the relays that have
+// not closed the old owner. One transaction then changes the owner and owes
+// every relay everything. Finally it reseals the blobs, and closes the old
+// owner at each relay that has everything. Later calls of Sync finish what it
+// cannot.
+//
+// Before the owner changes, the errors are those of the credential,
+// ErrSameOwner, ErrRekeyUnclosed, ErrBusy and ErrRekeyUnready. Afterwards the
+// error wraps ErrRekeyPending. Any goroutine.
+func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) error {
+	next, text, err := synccrypt.ParseCredential(credential)
+	if err != nil {
+		return err
+	}
+	id, err := d.identity()
+	if err != nil {
+		return err
+	}
+	if next.OwnerID == id.OwnerID {
+		return ErrSameOwner
+	}
+	if err := d.finishEarlier(ctx, o); err != nil {
+		return err
+	}
+	if err := d.fetchAll(ctx, o.Progress); err != nil {
+		if !o.Force || ctx.Err() != nil {
+			return fmt.Errorf("%w: %w", ErrRekeyUnready, err)
+		}
+		d.o.Log.Warn("re-keying although some data could not be downloaded", "err", err)
+	}
+	if err := d.changeOwner(id, next, text); err != nil {
+		return err
+	}
+	d.retryBlobs()
+	d.wrote()
+	if err := d.pushUnderNewOwner(ctx, o.Progress); err != nil {
+		return fmt.Errorf("%w: %w", ErrRekeyPending, err)
+	}
+	return nil
+}
+
+// fetchAll downloads everything that closing the owner would lose. It skips
+// relays that have already closed it.
+func (d *Device) fetchAll(ctx context.Context, progress func(Progress)) error {
+	report, err := d.Sync(ctx, SyncOptions{Progress: progress})
+	if err != nil && !errors.Is(err, ErrNoRelays) && len(report.Relays) == 0 {
+		return err
+	}
+	var missing []error
+	open := 0
+	for _, r := range report.Relays {
+		if errors.Is(r.Err, ErrOwnerClosed) {
+			continue
+		}
+		open++
+		if r.Err != nil {
+			missing = append(missing, fmt.Errorf("%s: %w", r.Relay, r.Err))
+		}
+	}
+	if err := d.store.AdoptManifests(d.reopen); err != nil {
+		return err
+	}
+	if open > 0 {
+		missing = append(missing, d.fetchMissing(ctx, progress))
+	}
+	return errors.Join(missing...)
+}
+
+// changeOwner switches the credential and the database; settle recovers from a
+// crash at any point. It waits for a running Attach, whose chunks are sealed
+// for the old owner.
+func (d *Device) changeOwner(from, to *synccrypt.Identity, credential string) error {
+	attached, err := lockPath(string(d.chunks()), platform.Exclusive, lockTimeout)
+	if err != nil {
+		return err
+	}
+	defer attached()
+	p := d.directory()
+	unlock, err := p.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	owner, err := d.store.Owner()
+	switch {
+	case err != nil:
+		return err
+	case owner != from.OwnerID:
+		return fmt.Errorf("%w: another process has re-keyed the device meanwhile", ErrBusy)
+	case p.has(oldFile):
+		return ErrRekeyUnclosed
+	}
+	if err := p.write(nextFile, credential); err != nil {
+		return err
+	}
+	failed := d.store.Rekey(from.OwnerID, to.OwnerID)
+	if owner, err = d.store.Owner(); err != nil { // the database decides, whatever Rekey returned
+		return errors.Join(failed, err)
+	}
+	id, err := p.settle(owner)
+	if err != nil {
+		return errors.Join(failed, err)
+	}
+	d.id.Store(id)
+	if owner == to.OwnerID {
+		return nil
+	}
+	return failed
+}
+
+// pushUnderNewOwner sends everything and closes the old owner, as far as the
+// relays allow.
+func (d *Device) pushUnderNewOwner(ctx context.Context, progress func(Progress)) error {
+	for range rekeyRounds {
+		_, err := d.Sync(ctx, SyncOptions{Progress: progress})
+		if errors.Is(err, ErrNoRelays) {
+			return d.finishAlone(ctx)
+		}
+		if err != nil || !d.directory().has(oldFile) {
+			return err
+		}
+	}
+	return nil // a relay has no room for the blobs, or another process is resealing them
+}
+
+// finishAlone finishes the re-key of a device without relays.
+func (d *Device) finishAlone(ctx context.Context) error {
+	old, _, err := d.directory().read(oldFile)
+	if err != nil || old == nil {
+		return err
+	}
+	if err := d.resealBlobs(ctx, old); err != nil {
+		return err
+	}
+	return d.forgetOld(old, false)
+}
+
+// finishEarlier finishes a previous re-key, so that at most one old credential
+// exists. It closes the old owner at relays that have everything (DEVICE-11) or
+// that have closed the current owner too. Other relays need Force.
+func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
+	old, _, err := d.directory().read(oldFile)
+	if err != nil || old == nil {
+		return err
+	}
+	missing := d.pushUnderNewOwner(ctx, o.Progress)
+	if missing != nil && ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", ErrRekeyUnclosed, missing)
+	}
+	if !d.directory().has(oldFile) {
+		return nil
+	}
+	if err := d.resealBlobs(ctx, old); err != nil {
+		return err
+	}
+	relays, err := d.store.Relays()
+	if err != nil {
+		return err
+	}
+	var failed []error
+	for _, relay := range relays {
+		if !relay.Closed && !o.Force {
+			continue
+		}
+		if err := d.closeOld(ctx, relay.ID, relay.URL, old); err != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", relay.Name(), err))
+		}
+	}
+	if err := errors.Join(failed...); err != nil && (!o.Force || ctx.Err() != nil) {
+		return fmt.Errorf("%w: %w", ErrRekeyUnclosed, err)
+	}
+	if err := d.forgetOld(old, o.Force); err != nil || !d.directory().has(oldFile) {
+		return err
+	}
+	if missing == nil {
+		missing = ErrRekeyPending
+	}
+	return fmt.Errorf("%w: %w", ErrRekeyUnclosed, missing)
+}
+
+// closeOld closes the old owner at a relay, even if the relay no longer knows
+// it.
+func (d *Device) closeOld(ctx context.Context, relay int64, url string, old *synccrypt.Identity) error {
+	owners, err := d.store.OldOwners(relay)
+	if err != nil {
+		return err
+	}
+	for _, owner := range owners {
+		if owner == old.OwnerID {
+			r, err := d.remote(url, old)
+			if err != nil {
+				return err
+			}
+			if err := r.closeOwner(ctx); err != nil && !closedAnyway(err) {
+				return fmt.Errorf("closing the old owner: %w", err)
+			}
+		} // we have no credential for any other owner
+		if err := d.store.OldClosed(relay, owner); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// closedAnyway reports whether a refusal means that there is nothing to close:
+// the owner is unknown, belongs to someone else, or is already closed at a
+// relay that does not follow S43.
+func closedAnyway(err error) bool {
+	for _, status := range []int{http.StatusNotFound, http.StatusUnauthorized, http.StatusGone} {
+		if _, yes := refused(err, status); yes {
+			return true
+		}
+	}
+	return false
+}
+
+// forgetOld removes the old credential once no relay or blob needs it, or if
+// forced. It is safe to repeat after a crash.
+func (d *Device) forgetOld(old *synccrypt.Identity, force bool) error {
+	p := d.directory()
+	unlock, err := p.lock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	if now, _, err := p.read(oldFile); err != nil || now == nil || now.OwnerID != old.OwnerID {
+		return err // another process was faster
+	}
+	relays, err := d.store.Relays()
+	if err != nil {
+		return err
+	}
+	var waiting []string
+	for _, relay := range relays {
+		owners, err := d.store.OldOwners(relay.ID)
+		if err != nil {
+			return err
+		}
+		if len(owners) > 0 {
+			waiting = append(waiting, relay.Name())
+		}
+		for _, owner := range owners {
+			if !force {
+				break
+			}
+			if err := d.store.OldClosed(relay.ID, owner); err != nil {
+				return err
+			}
+		}
+	}
+	if len(waiting) > 0 && !force {
+		return nil
+	}
+	if len(waiting) > 0 {
+		d.o.Log.Warn("an old owner stays open", "relays", strings.Join(waiting, " "))
+	}
+	held, err := d.oldBlobs(old)
+	if err != nil || len(held) > 0 && !force {
+		return err
+	}
+	return p.remove(oldFile)
+}

@@ -1,0 +1,183 @@
+package device
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
+)
+
+// owedBlobs is how many queued blobs are read at a time.
+const owedBlobs = 500
+
+// pausedPrefix plus a relay's id names the file through which processes share
+// its upload back-off.
+const pausedPrefix = "blobs-paused-"
+
+// delivery uploads blobs to one relay. Immutable.
+type delivery struct {
+	d     *Device
+	r     *remote
+	relay devicestore.Relay
+}
+
+// deliverBlobs uploads the locally stored chunks of the blobs that a relay is
+// owed (D52). It skips chunks that the relay has, so an interrupted upload
+// resumes. progress counts blobs and may be nil.
+//
+// If the relay refuses chunks for their size or its quota, uploads pause,
+// status shows the reason, and the result is nil so that rows still sync.
+// explicit overrides the pause.
+func (d *Device) deliverBlobs(ctx context.Context, r *remote, relay devicestore.Relay, explicit bool, progress func(Progress)) error {
+	if relay.Blobs == 0 || !explicit && d.remaining(d.blobLane(relay.ID).Until) > 0 {
+		return nil
+	}
+	v := delivery{d, r, relay}
+	var refusal error
+	for delivered := int64(0); ; {
+		owed, err := d.store.BlobsOwed(relay.ID, owedBlobs)
+		if err != nil {
+			return local(err)
+		}
+		before := delivered
+		for _, blob := range owed {
+			err := v.deliver(ctx, blob)
+			if f, full := refused(err, http.StatusRequestEntityTooLarge); full {
+				if refusal = err; f.Code != "blob_too_large" {
+					return d.pauseBlobs(relay.ID, refusal)
+				}
+				continue // another one may have smaller chunks
+			}
+			if err != nil {
+				return err
+			}
+			delivered++
+			if progress != nil {
+				progress(Progress{Relay: relay.Name(), Phase: "blobs", Done: delivered, Total: max(relay.Blobs, delivered)})
+			}
+		}
+		if delivered == before || len(owed) < owedBlobs {
+			return d.pauseBlobs(relay.ID, refusal)
+		}
+	}
+}
+
+// deliver uploads one blob and removes it from the queue.
+func (v delivery) deliver(ctx context.Context, blob string) error {
+	d := v.d
+	m, err := d.manifest(blob)
+	var wrong *manifestError
+	switch {
+	case errors.Is(err, ErrNoBlob), errors.As(err, &wrong):
+		// There is nothing to upload.
+	case err != nil:
+		return local(err)
+	case m.OwnerID != v.r.id.OwnerID:
+		// It is sealed for an earlier owner. finishRekey reseals and queues it, on a
+		// device that holds it.
+	default:
+		if err := errors.Join(v.chunks(ctx, m), d.discardIfOutdated(m)); err != nil {
+			return err
+		}
+	}
+	// If the relay was re-seeded meanwhile, it may have lost this upload.
+	now, err := d.store.Relay(v.relay.ID)
+	if err != nil || now.Generation != v.relay.Generation {
+		return local(err)
+	}
+	return local(d.store.BlobDelivered(v.relay.ID, blob))
+}
+
+// discardIfOutdated queues the chunks of a manifest that was deleted or replaced
+// during its upload: some may have arrived after their deletion.
+func (d *Device) discardIfOutdated(m *synccrypt.Manifest) error {
+	if now, err := d.manifest(m.BlobID); err == nil && slices.Equal(now.Chunks, m.Chunks) {
+		return nil
+	}
+	return local(d.store.Discard(m))
+}
+
+// chunks uploads the local chunks that the relay lacks.
+func (v delivery) chunks(ctx context.Context, m *synccrypt.Manifest) error {
+	d, r, chunks := v.d, v.r, v.d.chunks()
+	return inParallel(ctx, len(m.Chunks), func(ctx context.Context, i int, buf *[]byte) error {
+		chunk := m.Chunks[i]
+		if !chunks.holds(chunk) {
+			return nil // a device that holds it will upload it
+		}
+		there, err := r.headBlob(ctx, chunk.Hash)
+		if err != nil || there {
+			return err
+		}
+		sealed, err := chunks.get(*buf, chunk.Hash)
+		if errors.Is(err, errNoChunk) || errors.Is(err, errChunkDamaged) {
+			d.o.Log.Warn("cannot upload a chunk", "blob", m.BlobID, "index", i, "err", err)
+			return nil
+		}
+		if err != nil {
+			return local(err)
+		}
+		*buf = sealed[:0]
+		return r.putBlob(ctx, chunk.Hash, sealed)
+	})
+}
+
+// blobLane returns the back-off of a relay's blobs, as pauseBlobs left it.
+func (d *Device) blobLane(relay int64) devicestore.Lane {
+	var lane devicestore.Lane
+	text, err := os.ReadFile(d.pausedPath(relay))
+	if err != nil || json.Unmarshal(text, &lane) != nil {
+		return devicestore.Lane{}
+	}
+	lane.Reason = printable(lane.Reason)
+	return lane
+}
+
+// pauseBlobs records why a relay refuses blobs, or clears the pause if refusal
+// is nil. The file need not survive a crash.
+func (d *Device) pauseBlobs(relay int64, refusal error) error {
+	if refusal == nil {
+		return ignoreAbsent(platform.Remove(d.pausedPath(relay)))
+	}
+	text, err := json.Marshal(d.laneAfter(refusal, d.blobLane(relay)))
+	if err != nil {
+		return local(err)
+	}
+	f, err := os.CreateTemp(d.dir, pausedPrefix+"*.tmp")
+	if err != nil {
+		return local(err)
+	}
+	_, err = f.Write(text)
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = platform.Rename(f.Name(), d.pausedPath(relay))
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
+		return local(fmt.Errorf("saving the back-off for uploads: %w", err))
+	}
+	return nil
+}
+
+// retryBlobs ends the pauses of all relays, as a local write and an explicit
+// sync do (D34).
+func (d *Device) retryBlobs() {
+	entries, _ := os.ReadDir(d.dir) // on an error the pauses expire by themselves
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), pausedPrefix) {
+			_ = os.Remove(d.directory().path(e.Name()))
+		}
+	}
+}
+
+func (d *Device) pausedPath(relay int64) string {
+	return d.directory().path(pausedPrefix + strconv.FormatInt(relay, 10))
+}

@@ -1,0 +1,23 @@
+// Package arch checks the structure of the repository. It has tests only
+// and is imported by nothing.
+//
+// It checks:
+//
+//   - Import arrows: cmd -> internal -> engine, codec. The allowed arrows,
+//     the packages with narrower rules and the one home of each third-party
+//     library are tables in rules_test.go, with the same content as the
+//     package map of ARCHITECTURE.md. A new arrow is a change to both.
+//   - Documents: every path that README.md, ARCHITECTURE.md, CHANGELOG.md or
+//     a file under docs names exists.
+//   - Contracts: a test cites every rule of docs/protocols. A page defines a rule
+//     by starting a list item or table row with its number in bold. "make rules"
+//     prints all citations.
+//   - doc.go: every package has one, with a package comment. Its invariants are
+//     named PACKAGE-n, so that they cannot be mistaken for rules.
+//
+// The graph is read from the source with go/parser, all build tags and test
+// files included, so that an import for another operating system counts too.
+// The checker is itself tested with graphs that are wrong on purpose.
+//
+// Thread rule: tests only; no state.
+package arch

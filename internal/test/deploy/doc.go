@@ -1,0 +1,22 @@
+// Package deploy runs the proxy snippets of docs/deploy between real
+// clients and a relay, replacing only ports and paths.
+//
+// It has tests only. nginx and HAProxy run as child processes, never as
+// services, on loopback ports with a test certificate. A test is skipped if its
+// proxy is not installed. A replacement that matches nothing fails, which keeps
+// snippets and tests in step.
+//
+// The test of nats.conf needs NATS servers and runs under "make test-cluster".
+//
+// A tunnel lets the TCP-only clients of package relaytest reach a TLS port.
+//
+// TestBrowser controls a page of another origin in headless Chromium, with the
+// relay alone and behind both proxies. It runs under "make test-clients" only.
+// So does TestBrowserNodeAndPythonInflate, which reads compressed connections.
+// TestBrowserAdminPage uses the operator's page through Playwright.
+//
+// Thread rule: a fixture belongs to its test; tests run in parallel, each with
+// a relay and a proxy of its own.
+//
+// Specification: the AEP 0.1 relay contract, sections 2, 11, 12, 15 and 16.
+package deploy

@@ -1,0 +1,7 @@
+// Package install installs Sluice in each way that docs/install.md
+// describes, and relays an event with the installed program.
+//
+// The tests work on a tagged copy of the work tree and install only into
+// temporary directories. They take minutes on an empty build cache, so they run
+// only under "make test-install", which sets SLUICE_NFPM.
+package install

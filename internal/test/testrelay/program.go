@@ -1,0 +1,54 @@
+package testrelay
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/faults"
+)
+
+// MainWithProgram builds cmd/sluice, stores its path in program and runs
+// the tests. It returns the exit code for TestMain.
+func MainWithProgram(m *testing.M, program *string) int {
+	flag.Parse()
+	dir, err := os.MkdirTemp("", "sluice-program")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer os.RemoveAll(dir)
+	*program = filepath.Join(dir, "sluice")
+	build := exec.Command("go", "build", "-pgo=off", "-ldflags=-s", "-o", *program, "github.com/sluice-relay/sluice/cmd/sluice")
+	if out, err := build.CombinedOutput(); err != nil {
+		fmt.Fprintf(os.Stderr, "building the program: %v\n%s", err, out)
+		return 1
+	}
+	return m.Run()
+}
+
+// Exec is like faults.Start, but kills the relay when the test ends.
+func Exec(tb testing.TB, name string, args []string, settings ...string) *faults.Process {
+	tb.Helper()
+	p, err := faults.Start(name, args, settings...)
+	must(tb, err)
+	tb.Cleanup(p.Kill)
+	return p
+}
+
+// StartFails checks that program refuses to serve from the data directory, with
+// exit code 1, and returns its output.
+func StartFails(tb testing.TB, program, dir string, settings ...string) string {
+	tb.Helper()
+	cmd := exec.Command(program, "serve", "--port", "0", "--admin", "off", "--data", dir)
+	cmd.Env = append(os.Environ(), settings...)
+	out, err := cmd.CombinedOutput()
+	if exit, ok := errors.AsType[*exec.ExitError](err); !ok || exit.ExitCode() != 1 {
+		tb.Errorf("the relay started, or failed otherwise: %v\n%s", err, out)
+	}
+	return string(out)
+}
