@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 	"github.com/sluice-relay/sluice/profiles"
 )
 
@@ -13,8 +14,8 @@ const (
 	EnvPort        = "AEP_PORT"
 	EnvHost        = "AEP_HOST"
 	EnvOrigins     = "AEP_ORIGINS"
-	EnvToken       = "AEP_TOKEN" // the name of the variable, not a token
-	EnvTokenFile   = "AEP_TOKEN_FILE"
+	EnvToken       = settings.EnvToken
+	EnvTokenFile   = settings.EnvTokenFile
 	EnvAccess      = "SLUICE_ACCESS"
 	EnvBuffer      = "AEP_BUFFER"
 	EnvMaxSessions = "AEP_MAX_SESSIONS"
@@ -23,7 +24,7 @@ const (
 	EnvMaxFrom     = "AEP_MAX_FROM"
 	EnvBufferBytes = "AEP_BUFFER_BYTES"
 	EnvSurfaces    = "SLUICE_SURFACES"
-	EnvData        = "SLUICE_DATA"
+	EnvData        = settings.EnvData
 	EnvProfile     = "SLUICE_PROFILE"
 	EnvAdmin       = "SLUICE_ADMIN"
 	EnvMaxConns    = "SLUICE_MAX_CONNS"
