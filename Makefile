@@ -142,7 +142,8 @@ race-short: ## run the concurrent packages' short tests with the race detector
 
 .PHONY: test-slow
 test-slow: ## run what CI has no time for; do this before a release (about an hour)
-	$(MAKE) race TIMEOUT=20m
+	SLUICE_SLOW=1 $(MAKE) test TIMEOUT=20m
+	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x
 	$(MAKE) test-mutations

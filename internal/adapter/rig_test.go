@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -73,9 +74,9 @@ func (r *rig) start() *rig {
 	go func() { ended <- Run(ctx, r.cfg) }()
 	r.stop = sync.OnceFunc(func() { cancel(); must(r, <-ended) })
 	r.Cleanup(r.stop)
-	testrelay.Await(r, "the adapter", func() bool { r.Instance, _ = Find(r.cfg.Dir); return r.PID != 0 })
+	poll.Until(r, "the adapter", func() bool { r.Instance, _ = Find(r.cfg.Dir); return r.PID != 0 })
 	r.hook("SessionStart", "")
-	testrelay.Await(r, "the connection", func() bool { return r.operator == nil || r.status().Tools[0].Connected })
+	poll.Until(r, "the connection", func() bool { return r.operator == nil || r.status().Tools[0].Connected })
 	return r
 }
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func TestAdmission(t *testing.T) {
@@ -43,7 +43,7 @@ func TestAdmission(t *testing.T) {
 	f(path, key, "", "https://site.example", 403)
 	f("/hooks/other", key, "", "", 404)
 	f(path, key, "localhost", "", 200)
-	testrelay.Await(t, "one ignored hook", func() bool { return r.status().Tools[0].Ignored == 1 })
+	poll.Until(t, "one ignored hook", func() bool { return r.status().Tools[0].Ignored == 1 })
 }
 
 func TestCaptureLevelsAndSecrets(t *testing.T) {

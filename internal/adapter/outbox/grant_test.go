@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -24,7 +25,7 @@ func TestEventsWaitForATokenThatMayPublish(t *testing.T) {
 	]`))
 	want := r.progress("s", 5)
 	for _, step := range []struct{ reason, next string }{{"expired", "people"}, {"may not publish", "agent"}} {
-		testrelay.Await(t, step.reason, func() bool { return strings.Contains(r.Status().Error, step.reason) })
+		poll.Until(t, step.reason, func() bool { return strings.Contains(r.Status().Error, step.reason) })
 		r.must(os.WriteFile(file, []byte(step.next), 0o600))
 	}
 	r.awaitSent(5)

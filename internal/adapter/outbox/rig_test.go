@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -130,7 +131,7 @@ func (r *rig) progress(session string, n int) (texts []string) {
 // awaitSent waits until n events are accepted and none is pending.
 func (r *rig) awaitSent(n int64) {
 	r.t.Helper()
-	testrelay.Await(r.t, "acknowledgements", func() bool {
+	poll.Until(r.t, "acknowledgements", func() bool {
 		s := r.Status()
 		return s.Connected && s.Sent >= n && s.Pending == 0
 	})

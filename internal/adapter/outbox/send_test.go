@@ -8,8 +8,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/publish"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 func TestNewBootGetsOpenSessionsOfAnIdleAgent(t *testing.T) {
@@ -37,7 +37,7 @@ func TestOnlyEventsWithoutAPongAreResent(t *testing.T) {
 	r.awaitSent(3)
 	r.discard.Store(true)
 	want = append(want, r.progress("s", 2)...)
-	testrelay.Await(t, "a lost write", func() bool { return r.link.Load() != nil })
+	poll.Until(t, "a lost write", func() bool { return r.link.Load() != nil })
 	if s := r.Status(); s.Pending != 2 {
 		t.Fatalf("status %+v, want 2 pending", s)
 	}
@@ -58,11 +58,11 @@ func TestRestartClaimsSessionsWithoutResending(t *testing.T) {
 	r.must(err)
 	command := relaytest.Command("control.cancel", "s").JSON()
 	// The command is ambiguous until the relay notices the old connection's end.
-	testrelay.Await(t, "a route", func() bool {
+	poll.Until(t, "a route", func() bool {
 		stats, err := publish.Run(t.Context(), operator, strings.NewReader(command), publish.Options{Socket: &publish.Socket{}})
 		return err == nil && stats.Refused == 0
 	})
-	testrelay.Await(t, "the command", func() bool { return len(r.commands) > 0 })
+	poll.Until(t, "the command", func() bool { return len(r.commands) > 0 })
 	if got := <-r.commands; got != command {
 		t.Fatalf("got %s, want %s", got, command)
 	}
@@ -81,7 +81,7 @@ func TestWrongTokenIsReportedAndRetried(t *testing.T) {
 	r := newRig(t)
 	r.startRelay("AEP_TOKEN=another")
 	want := r.progress("s", 1)
-	testrelay.Await(t, "the refusal", func() bool { return strings.Contains(r.Status().Error, "token") })
+	poll.Until(t, "the refusal", func() bool { return strings.Contains(r.Status().Error, "token") })
 	r.startRelay()
 	r.awaitSent(1)
 	r.wantHeld(want)

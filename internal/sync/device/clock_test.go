@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func TestD22UnsentEditsAreRestamped(t *testing.T) {
@@ -46,7 +46,7 @@ func TestD22FollowRestampsAfterAJump(t *testing.T) {
 	for i, skew := range []time.Duration{0, year, year, 0} {
 		skewA(skew)
 		put(t, a, "x", fmt.Sprint("edit ", i))
-		testrelay.Await(t, "the edit arrives", holdsText(b, "x", fmt.Sprint("edit ", i)))
+		poll.Until(t, "the edit arrives", holdsText(b, "x", fmt.Sprint("edit ", i)))
 	}
 }
 

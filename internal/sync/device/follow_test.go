@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // followed is one Follow in a goroutine of its own.
@@ -72,27 +72,27 @@ func TestFollow(t *testing.T) {
 	put(t, a, "before", "1")
 	first, other := follow(t, a, 0), follow(t, b, -1)
 	put(t, b, "x", "of b")
-	testrelay.Await(t, "a row of b at a", func() bool { return first.told("x") == `{"text":"of b"}` })
+	poll.Until(t, "a row of b at a", func() bool { return first.told("x") == `{"text":"of b"}` })
 	put(t, a, "x", "of a")
-	testrelay.Await(t, "a row of a at b", func() bool { return other.told("x") == `{"text":"of a"}` })
-	testrelay.Await(t, "a row of before", func() bool { return other.told("before") != "" && first.told("before") != "" })
+	poll.Until(t, "a row of a at b", func() bool { return other.told("x") == `{"text":"of a"}` })
+	poll.Until(t, "a row of before", func() bool { return other.told("before") != "" && first.told("before") != "" })
 
 	process, err := Open(a.dir, a.o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, process, "y", "of another process")
-	testrelay.Await(t, "a row of another process", func() bool { return other.told("y") != "" && first.told("y") != "" })
+	poll.Until(t, "a row of another process", func() bool { return other.told("y") != "" && first.told("y") != "" })
 	if err := process.Close(); err != nil {
 		t.Fatal(err)
 	}
 
 	clockA.advance(time.Hour)
 	put(t, a, "later", "1")
-	testrelay.Await(t, "a deferred event", func() bool { st, err := b.Status(); return err == nil && st.Deferred == 1 })
+	poll.Until(t, "a deferred event", func() bool { st, err := b.Status(); return err == nil && st.Deferred == 1 })
 	clockB.advance(time.Hour)
-	testrelay.Await(t, "an event that is due", func() bool { return other.told("later") != "" })
-	testrelay.Await(t, "both in sync", func() bool { return relayOf(t, a).Unseen == 0 && relayOf(t, b).Unseen == 0 })
+	poll.Until(t, "an event that is due", func() bool { return other.told("later") != "" })
+	poll.Until(t, "both in sync", func() bool { return relayOf(t, a).Unseen == 0 && relayOf(t, b).Unseen == 0 })
 	for _, f := range []*followed{first, other} {
 		if err := f.stop(); err != nil {
 			t.Error(err)
@@ -118,7 +118,7 @@ func TestFollowRelaysThatChange(t *testing.T) {
 	follow(t, a, -1)
 	other := follow(t, b, -1)
 	put(t, a, "x", "1")
-	testrelay.Await(t, "x by the first relay", func() bool { return other.told("x") != "" })
+	poll.Until(t, "x by the first relay", func() bool { return other.told("x") != "" })
 
 	process, err := Open(a.dir, o)
 	if err != nil {
@@ -133,7 +133,7 @@ func TestFollowRelaysThatChange(t *testing.T) {
 	}
 	join(t, b, two.url)
 	put(t, a, "y", "1")
-	testrelay.Await(t, "y by the second relay", func() bool { return other.told("y") != "" })
+	poll.Until(t, "y by the second relay", func() bool { return other.told("y") != "" })
 	join(t, a, one.url)
 
 	one.stop()
@@ -141,12 +141,12 @@ func TestFollowRelaysThatChange(t *testing.T) {
 	put(t, a, "z", "written while both are down")
 	// The other has to have seen that the first was away: a look at its account
 	// that finds it made anew comes after a failure.
-	testrelay.Await(t, "back-offs", func() bool { return relayOf(t, a).Push.Fails > 0 && relayOf(t, b).Pull.Fails > 0 })
+	poll.Until(t, "back-offs", func() bool { return relayOf(t, a).Push.Fails > 0 && relayOf(t, b).Pull.Fails > 0 })
 	one.wipe()
 	one.start()
-	testrelay.Await(t, "z by the relay that was wiped", func() bool { return other.told("z") != "" })
+	poll.Until(t, "z by the relay that was wiped", func() bool { return other.told("z") != "" })
 	put(t, b, "w", "1")
-	testrelay.Await(t, "every row at the relay that was wiped", func() bool {
+	poll.Until(t, "every row at the relay that was wiped", func() bool {
 		rel := relayOf(t, b)
 		return rel.Owed == 0 && rel.Unseen == 0 && rel.Reseeds > 0
 	})
@@ -167,17 +167,17 @@ func TestFollowPushesWrites(t *testing.T) {
 	s.on("push", say(401, `{"error":"unauthorized"}`))
 	put(t, d, "x", "1")
 	follow(t, d, -1)
-	testrelay.Await(t, "a first push", func() bool { return laneOf(t, d, true).Fails >= 1 })
+	poll.Until(t, "a first push", func() bool { return laneOf(t, d, true).Fails >= 1 })
 	fails := laneOf(t, d, true).Fails
 	put(t, d, "y", "1")
-	testrelay.Await(t, "a second push", func() bool { return laneOf(t, d, true).Fails > fails })
+	poll.Until(t, "a second push", func() bool { return laneOf(t, d, true).Fails > fails })
 	fails = laneOf(t, d, true).Fails
 	process, err := Open(d.dir, d.o)
 	if err != nil {
 		t.Fatal(err)
 	}
 	put(t, process, "z", "1")
-	testrelay.Await(t, "a push for another process", func() bool { return laneOf(t, d, true).Fails > fails })
+	poll.Until(t, "a push for another process", func() bool { return laneOf(t, d, true).Fails > fails })
 	if err := process.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -284,7 +284,7 @@ func TestSealedIsUrgent(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() { ended <- f.run(ctx) }()
-	testrelay.Await(t, "a push in the back-off", func() bool { return s.count("push") > 0 })
+	poll.Until(t, "a push in the back-off", func() bool { return s.count("push") > 0 })
 	cancel()
 	if err := <-ended; err != nil {
 		t.Error(err)
@@ -372,7 +372,7 @@ func TestFollowNothing(t *testing.T) {
 	d := makeDevice(t, owner(t), "a", Options{})
 	f := follow(t, d, 0)
 	put(t, d, "x", "1")
-	testrelay.Await(t, "a change", func() bool { return f.told("x") != "" })
+	poll.Until(t, "a change", func() bool { return f.told("x") != "" })
 	if _, err := d.Sync(t.Context(), SyncOptions{}); !errors.Is(err, ErrNoRelays) {
 		t.Error(err)
 	}

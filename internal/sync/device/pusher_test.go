@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // A delivery of chunks that takes long holds up no row, and is not begun a second
@@ -29,7 +29,7 @@ func TestRowsPassChunks(t *testing.T) {
 	<-held
 	putRow(t, a, "t", "1", `{}`)
 	putRow(t, a, "t", "2", `{}`)
-	testrelay.Await(t, "both rows at the relay", func() bool {
+	poll.Until(t, "both rows at the relay", func() bool {
 		syncAll(t, b)
 		_, err := b.Get(devicestore.Key{Table: "t", ID: "2"})
 		return err == nil
@@ -39,9 +39,9 @@ func TestRowsPassChunks(t *testing.T) {
 	}
 	close(release)
 	delivered := func() bool { rel := soleRelay(t, a); return rel.Blobs == 0 && rel.Owed == 0 }
-	testrelay.Await(t, "the chunks at the relay", delivered)
+	poll.Until(t, "the chunks at the relay", delivered)
 	other := attach(t, a, bytesOf(6, chunk))
-	testrelay.Await(t, "a later blob and then its manifest at the relay", delivered)
+	poll.Until(t, "a later blob and then its manifest at the relay", delivered)
 	h.set(nil, nil)
 	if _, err := b.Sync(t.Context(), SyncOptions{Blobs: true}); err != nil {
 		t.Fatal(err)

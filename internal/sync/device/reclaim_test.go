@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // sharedFile is a file that device a attached and synced. b has its manifest.
@@ -112,7 +112,7 @@ func TestFullQuotaCanBeFreed(t *testing.T) {
 				syncAll(t, s.a)
 			} else {
 				follow(t, s.a, -1)
-				testrelay.Await(t, "everything is sent", done)
+				poll.Until(t, "everything is sent", done)
 			}
 			s.want(false, false)
 			if !done() || !s.atRelay(next) {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func repair(t *testing.T, d *Device, wantRows int) {
@@ -140,11 +140,11 @@ func TestD24FollowDropsRetractedEvents(t *testing.T) {
 	w.follow(a)
 	w.follow(b)
 	repair(t, a, 3)
-	testrelay.Await(t, "nothing is deferred", func() bool {
+	poll.Until(t, "nothing is deferred", func() bool {
 		st, err := b.Status()
 		return err == nil && st.Relays[0].State == StateSynced
 	})
-	testrelay.Await(t, "the row arrives", holdsText(b, "x", "of a"))
+	poll.Until(t, "the row arrives", holdsText(b, "x", "of a"))
 }
 
 func TestD23RepairKeepsAttachments(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func TestD26OlderVersionDoesNotOverwrite(t *testing.T) {
@@ -45,7 +45,7 @@ func TestD26FollowSeesARaisedVersion(t *testing.T) {
 	if err := older.store.SetSchemaVersion(2); err != nil { // as another process would
 		t.Fatal(err)
 	}
-	testrelay.Await(t, "the deferred event is applied", holdsText(older, "x", "first"))
+	poll.Until(t, "the deferred event is applied", holdsText(older, "x", "first"))
 
 	if err := older.SetSchemaVersion(1); err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // D39: another process re-keys the device; this one goes on under the new
@@ -60,7 +60,7 @@ func TestFollowBlobs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	testrelay.Await(t, "every chunk at the other device", func() bool { return b.chunks().holdsAll(&m) })
+	poll.Until(t, "every chunk at the other device", func() bool { return b.chunks().holdsAll(&m) })
 	cancel()
 	for range 2 {
 		if err := <-done; err != nil {

@@ -25,11 +25,16 @@ var extraArrows = map[string][]string{
 	"engine/serve": {"codec/http1", "codec/wsframe", "codec/sse", "codec/deflate"},
 }
 
+// testTools may be imported by the tests of any package.
+var testTools = []string{"internal/test/poll", "internal/test/slow"}
+
 // onlyOurs narrows what a package may import of ours, and leaves it nothing
 // but the standard library besides.
 var onlyOurs = map[string][]string{
 	"engine/stream":           {},
 	"engine/session":          {"engine/stream"},
+	"internal/test/poll":      {},
+	"internal/test/slow":      {},
 	"internal/test/relaytest": {}, // or a fault could hide by being on both sides
 }
 
@@ -130,7 +135,7 @@ func checkArrow(name, imported string, test bool) string {
 	switch {
 	case !ours(imported), slices.Contains(allowed, layer(imported)):
 		return ""
-	case withinAny(imported, extraArrows[name]), test && imported == name:
+	case withinAny(imported, extraArrows[name]), test && imported == name, test && slices.Contains(testTools, imported):
 		return ""
 	}
 	return fmt.Sprintf("%s may import of ours only %v %v", name, allowed, extraArrows[name])

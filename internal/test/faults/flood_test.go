@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 const (
@@ -62,7 +63,7 @@ func TestFlood(t *testing.T) {
 		if err := pub.Publish(floodBatch); err != nil {
 			t.Fatalf("R425: %v", err)
 		}
-		testrelay.Await(t, "R425: the consumer that reads", func() bool {
+		poll.Until(t, "R425: the consumer that reads", func() bool {
 			return healthy.failure.get() != nil || healthy.seen.Load()+floodAhead >= pub.Acked()
 		})
 	}
@@ -78,14 +79,14 @@ func TestFlood(t *testing.T) {
 	must(t, "metric", err)
 	t.Logf("%d MB past %d stalled consumers in %v, peak memory %d MiB, %.0f events shed, %d subscriptions left",
 		events*floodEvent/1_000_000, floodStalled, took, peak>>20, shed, h.Subscribers)
-	if peak > floodMemory && !testrelay.Race {
+	if peak > floodMemory && !slow.Race {
 		t.Errorf("R426: peak memory %d MiB, want at most %d", peak>>20, floodMemory>>20)
 	}
 	if want := floodStalled/2 + 1; h.Subscribers < want && !testing.Short() && time.Since(begin) < floodTime {
 		t.Errorf("R420: %d subscriptions left, want at least %d: those who get only debug and info", h.Subscribers, want)
 	}
 	// A quarter of the flood is 50 MB: more than anyone may owe.
-	testrelay.Await(t, "R422: those who get warnings are cut", func() bool {
+	poll.Until(t, "R422: those who get warnings are cut", func() bool {
 		h, err := p.Health()
 		must(t, "health", err)
 		return testing.Short() || h.Subscribers <= floodStalled/2+1
@@ -96,7 +97,7 @@ func TestFlood(t *testing.T) {
 // awaitShed waits until the relay has found a consumer stalled and shed for it.
 func awaitShed(t *testing.T, p *faults.Process) {
 	t.Helper()
-	testrelay.Await(t, "R420: events are shed", func() bool {
+	poll.Until(t, "R420: events are shed", func() bool {
 		shed, err := p.Metric("sluice_shed_events_total")
 		must(t, "metric", err)
 		return shed > 0
@@ -137,7 +138,7 @@ func TestShedding(t *testing.T) {
 	hurry.Store(true)
 	// One that is up to date again is told before what comes next. What is
 	// published before that may be shed too, so that more has to come.
-	testrelay.Await(t, "slow consumers have caught up", func() bool {
+	poll.Until(t, "slow consumers have caught up", func() bool {
 		must(t, "publish", pub.Publish(1))
 		for range 200 {
 			if !slices.ContainsFunc(slow, func(r *reader) bool { return r.behind(pub.Acked()) }) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 const (
@@ -56,7 +56,7 @@ func TestLeak(t *testing.T) {
 	must(t, "return to the baseline", p.AwaitBaseline(base, patience))
 	last := settled(t, p)
 	t.Logf("%d KiB after the first %d cycles, %d KiB after %d", first>>10, tenth, last>>10, 10*tenth)
-	if last > first+first/leakShare+leakSlack && !testrelay.Race {
+	if last > first+first/leakShare+leakSlack && !slow.Race {
 		t.Errorf("memory grew from %d KiB to %d KiB", first>>10, last>>10)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // reader is a consumer that stays, and checks every item.
@@ -73,7 +73,7 @@ func (r *reader) behind(n uint64) bool {
 // await waits until n events were seen.
 func (r *reader) await(tb testing.TB, what string, n uint64) {
 	tb.Helper()
-	testrelay.Await(tb, what, func() bool { return r.seen.Load() >= n || r.failure.get() != nil })
+	poll.Until(tb, what, func() bool { return r.seen.Load() >= n || r.failure.get() != nil })
 }
 
 // end closes the connection and reports what was wrong with it.

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -210,7 +212,7 @@ func (s *soak) checkFarewell() {
 		if c.Gaps() > 0 {
 			continue // was too slow for that at some time
 		}
-		testrelay.Await(s.t, fmt.Sprintf("R461, R462: consumer %d: all that was acknowledged", i), func() bool {
+		poll.Until(s.t, fmt.Sprintf("R461, R462: consumer %d: all that was acknowledged", i), func() bool {
 			return c.Seen() >= int64(s.fleet.published()) || s.fleet.failure.get() != nil
 		})
 	}
@@ -301,7 +303,7 @@ func (s *soak) checkMemory(warm time.Duration) {
 		early, late := middle(life[first:first+span]), middle(life[len(life)-span:])
 		s.t.Logf("run %d: %d s, memory %d MiB after %v, %d MiB at the end, most %d MiB",
 			i, len(life), early>>20, warm, late>>20, slices.Max(life)>>20)
-		if late > early+early/10+16<<20 && !testrelay.Race {
+		if late > early+early/10+16<<20 && !slow.Race {
 			s.t.Errorf("run %d: memory is not flat: %d MiB, then %d MiB", i, early>>20, late>>20)
 		}
 	}

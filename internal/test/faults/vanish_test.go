@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // vanishEvents is the size of a batch whose publisher vanishes.
@@ -172,7 +172,7 @@ func (w *vanishWatcher) take(it faults.Item, err error) bool {
 // count waits until a session has come as far as it is held.
 func (w *vanishWatcher) count(session string, atLeast int) (n int) {
 	w.tb.Helper()
-	testrelay.Await(w.tb, "watcher: what is held of "+session, func() bool {
+	poll.Until(w.tb, "watcher: what is held of "+session, func() bool {
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if w.err != nil {

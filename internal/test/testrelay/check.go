@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // timeout bounds waits that only run out when a test fails.
@@ -14,11 +15,7 @@ const timeout = time.Minute
 // Await polls until done returns true. It fails the test after a minute.
 func Await(tb testing.TB, what string, done func() bool) {
 	tb.Helper()
-	for deadline := time.Now().Add(timeout); !done(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			tb.Fatalf("%s: not within %v", what, timeout)
-		}
-	}
+	poll.Until(tb, what, done)
 }
 
 // CheckLog fails the test if the relay has logged an error.

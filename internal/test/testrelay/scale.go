@@ -2,10 +2,10 @@ package testrelay
 
 import (
 	"os"
-	"runtime/debug"
-	"slices"
 	"strconv"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // killsVariable sets how often tests kill: see `make kills`.
@@ -25,16 +25,9 @@ func Kills(tb testing.TB, few int) int {
 	return n
 }
 
-// Race reports whether the test binary has the race detector. It slows SQLite
-// down about 50 times, and its own memory makes bounds on memory meaningless.
-var Race = func() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-}()
-
 // Scale returns full, or less under -short and with the race detector.
 func Scale[T any](full, less T) T {
-	if testing.Short() || Race {
+	if testing.Short() || slow.Race {
 		return less
 	}
 	return full

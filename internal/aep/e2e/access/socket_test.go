@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // dial opens a socket whose hello tries to claim a session.
@@ -34,7 +34,7 @@ func (w *world) leave(c *client) {
 	}
 	c.conn.Close()
 	w.clients = where(w.clients, func(o *client) bool { return o != c })
-	testrelay.Await(w.t, "the relay notices the disconnect", func() bool {
+	poll.Until(w.t, "the relay notices the disconnect", func() bool {
 		var got counts
 		w.get(w.grants[0], "/healthz", &got)
 		want := w.counts(w.grants[0])

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -40,7 +41,7 @@ func TestClientsOutlastAClusterWithoutQuorum(t *testing.T) {
 		nats.Servers[0].Kill()
 		nats.Servers[1].Kill()
 		b.burst.Store(false)
-		testrelay.Await(t, "a response with Retry-After", b.busy.Load)
+		poll.Until(t, "a response with Retry-After", b.busy.Load)
 		nats.Servers[0].Start()
 		nats.Servers[1].Start()
 	}})

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/follow"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/roundrobin"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -152,7 +153,7 @@ func (b *bed) awaitProgress(n int64) {
 	for i := range want {
 		want[i] += n
 	}
-	testrelay.Await(b.t, "acknowledgements", func() bool { return b.t.Failed() || b.acknowledged.reached(want) })
+	poll.Until(b.t, "acknowledgements", func() bool { return b.t.Failed() || b.acknowledged.reached(want) })
 	if b.t.Failed() {
 		b.t.FailNow()
 	}
@@ -160,13 +161,13 @@ func (b *bed) awaitProgress(n int64) {
 
 func (b *bed) awaitCommand() {
 	before := b.delivered.Load()
-	testrelay.Await(b.t, "a delivered command", func() bool { return b.delivered.Load() > before })
+	poll.Until(b.t, "a delivered command", func() bool { return b.delivered.Load() > before })
 }
 
 func (b *bed) awaitFollowers() {
 	want := b.acknowledged.load()
 	for _, f := range b.followers {
-		testrelay.Await(b.t, f.name+" catching up", func() bool { return f.next.reached(want) })
+		poll.Until(b.t, f.name+" catching up", func() bool { return f.next.reached(want) })
 	}
 }
 

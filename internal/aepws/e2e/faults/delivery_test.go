@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -37,7 +38,7 @@ func TestDeadLetter(t *testing.T) {
 	}
 	last := pub.mustPublish(t, plain("last"))
 	mute.want(t, "B58", fmt.Sprint("task.progress last ", last))
-	testrelay.Await(t, "the last event", func() bool { return good.last() == last })
+	poll.Until(t, "the last event", func() bool { return good.last() == last })
 	good.stop()
 	wantRun(t, "who acknowledges", good.end(t), n, last)
 	testrelay.CheckLog(t, p)
@@ -56,7 +57,7 @@ func TestExpired(t *testing.T) {
 		t.Errorf("number %d", n)
 	}
 	pub.mustPublish(t, plain("next"))
-	testrelay.Await(t, "the next event", func() bool { return live.last() == 2 })
+	poll.Until(t, "the next event", func() bool { return live.last() == 2 })
 	live.stop()
 	wantRun(t, "case 39", live.end(t), 2, 2)
 	stop(t, p)
@@ -94,7 +95,7 @@ func TestStalled(t *testing.T) {
 			careful.take(t)
 		}
 	}
-	testrelay.Await(t, "all events", func() bool { return reader.last() == last })
+	poll.Until(t, "all events", func() bool { return reader.last() == last })
 	reader.stop()
 	wantRun(t, "who reads", reader.end(t), 1, rounds*events)
 	_, peak, err := p.Memory()
@@ -172,7 +173,7 @@ func TestTooSlow(t *testing.T) {
 	if r := f.created.Payload.Replay; r == nil || r.Status != "gap" {
 		t.Errorf("B51: replay %+v", r)
 	}
-	testrelay.Await(t, "the last event", func() bool { return f.last() == last })
+	poll.Until(t, "the last event", func() bool { return f.last() == last })
 	f.stop()
 	wantRun(t, "after the gap", f.end(t), last-99, last)
 	testrelay.CheckLog(t, p)

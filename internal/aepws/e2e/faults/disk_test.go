@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -60,7 +61,7 @@ func TestFullDisk(t *testing.T) {
 		}
 		last = n
 	}
-	testrelay.Await(t, "all events", func() bool { return live.last() == last })
+	poll.Until(t, "all events", func() bool { return live.last() == last })
 
 	ballast := testrelay.FillDisk(t, dir)
 	last += untilRefused(t, pub, "killed-", last, 3000)
@@ -112,7 +113,7 @@ func TestFileLimit(t *testing.T) {
 	p := startAs(t, "/bin/sh", []string{"-c", `ulimit -f 2048 && exec "$0" serve`, program}, dir)
 	live := mustFollow(t, p.Addr, "live", filterFrom("", "at_least_once"))
 	last := untilRefused(t, join(t, p.Addr, "publisher"), "e", 0, 5000)
-	testrelay.Await(t, "all events", func() bool { return live.last() == last })
+	poll.Until(t, "all events", func() bool { return live.last() == last })
 	p.Kill()
 	wantRun(t, "at the limit", live.end(t), 1, last)
 	p = start(t, dir)

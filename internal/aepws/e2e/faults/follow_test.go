@@ -7,8 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // fromStart is a cursor of which everything that is kept follows (B51).
@@ -176,7 +176,7 @@ func (f *follower) end(t *testing.T) []event {
 func whole(t *testing.T, addr string, last int64) []event {
 	t.Helper()
 	f := mustFollow(t, addr, "whole", filterFrom(fromStart, "best_effort"))
-	testrelay.Await(t, fmt.Sprintf("the whole log up to %d", last), func() bool {
+	poll.Until(t, fmt.Sprintf("the whole log up to %d", last), func() bool {
 		select {
 		case <-f.done:
 			return true

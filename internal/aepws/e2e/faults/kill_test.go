@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -102,7 +103,7 @@ func (l *lives) one(t *testing.T, n int) {
 
 	crowd := startCrowd(p.Addr, l.writers[:1+l.random.IntN(len(l.writers))])
 	if away && l.retention > 0 { // what it has seen last leaves the log
-		testrelay.Await(t, "more than is kept", func() bool { return l.ledger.top() > first+2*int64(l.retention) })
+		poll.Until(t, "more than is kept", func() bool { return l.ledger.top() > first+2*int64(l.retention) })
 	}
 	time.Sleep(time.Duration(l.random.IntN(120)) * time.Millisecond) // the moment of the kill
 	if l.random.IntN(8) == 0 {
@@ -173,7 +174,7 @@ func (l *lives) last(t *testing.T) {
 		w.flush(t, p.Addr)
 	}
 	end := join(t, p.Addr, "probe").mustPublish(t, plain("the-end"))
-	testrelay.Await(t, "the end", func() bool {
+	poll.Until(t, "the end", func() bool {
 		select {
 		case <-resumed.done:
 			return true

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -43,7 +44,7 @@ func TestOverlap(t *testing.T) {
 		t.Errorf("B56: %v, %v", e, err)
 	}
 	for i, f := range followers {
-		testrelay.Await(t, "the events of both relays", func() bool { return f.last() == last })
+		poll.Until(t, "the events of both relays", func() bool { return f.last() == last })
 		f.stop()
 		wantRun(t, "live", f.end(t), 1, 2*each+1)
 		if _, body := testrelay.Readiness(t, relays[i]); strings.Contains(body, "aepws") {
@@ -112,14 +113,14 @@ func TestReadinessFollowsTheLog(t *testing.T) {
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	testrelay.Await(t, "unready", func() bool {
+	poll.Until(t, "unready", func() bool {
 		status, body := testrelay.Readiness(t, p)
 		return status == http.StatusServiceUnavailable && strings.Contains(body, "aepws")
 	})
 	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
 	}
-	testrelay.Await(t, "ready", func() bool {
+	poll.Until(t, "ready", func() bool {
 		status, _ := testrelay.Readiness(t, p)
 		return status == http.StatusOK
 	})

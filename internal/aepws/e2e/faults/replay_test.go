@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -24,7 +25,7 @@ func TestCursors(t *testing.T) {
 		if r == nil || r.Status != status || r.Reason != reason || r.OldestCursor != oldest {
 			t.Fatalf("%s: %s: replay %+v, want %s %q, oldest %q", rule, cursor, r, status, reason, oldest)
 		}
-		testrelay.Await(t, "event.replayed", f.isReplayed)
+		poll.Until(t, "event.replayed", f.isReplayed)
 		last := int64(10)
 		if got := f.got(); int64(len(got)) != last-first+1 {
 			t.Fatalf("%s: %s: %d events before event.replayed, want from number %d on", rule, cursor, len(got), first)
@@ -46,11 +47,11 @@ func TestCursors(t *testing.T) {
 	}
 	// Case 25 goes on live.
 	reader := mustFollow(t, p.Addr, "reader", filterFrom("e9:10", ""))
-	testrelay.Await(t, "event.replayed", reader.isReplayed)
+	poll.Until(t, "event.replayed", reader.isReplayed)
 	if n := join(t, p.Addr, "publisher").mustPublish(t, plain("live")); n != 11 {
 		t.Errorf("number %d, want 11", n)
 	}
-	testrelay.Await(t, "the live event", func() bool { return reader.last() == 11 })
+	poll.Until(t, "the live event", func() bool { return reader.last() == 11 })
 	stop(t, p)
 	wantRun(t, "case 25", reader.end(t), 11, 11)
 }
@@ -60,7 +61,7 @@ func TestCursors(t *testing.T) {
 func oldestOf(t *testing.T, addr string) string {
 	t.Helper()
 	f := mustFollow(t, addr, "oldest", filterFrom(fromStart, ""))
-	testrelay.Await(t, "event.replayed", f.isReplayed)
+	poll.Until(t, "event.replayed", f.isReplayed)
 	f.stop()
 	return f.end(t)[0].Delivery.Cursor
 }
@@ -132,7 +133,7 @@ func TestReplayUnderLoad(t *testing.T) {
 	check := func(name string, list []*follower, first func([]event) int64) {
 		t.Helper()
 		for _, f := range list {
-			testrelay.Await(t, name, func() bool { return f.last() == last })
+			poll.Until(t, name, func() bool { return f.last() == last })
 			f.stop()
 			items := f.end(t)
 			wantRun(t, name, items, first(items), last)

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -65,7 +66,7 @@ func TestLostAnswer(t *testing.T) {
 		t.Errorf("case 35: %v, %v", e, err)
 	}
 	last := pub.mustPublish(t, plain("last"))
-	testrelay.Await(t, "the last event", func() bool { return live.last() == last })
+	poll.Until(t, "the last event", func() bool { return live.last() == last })
 	stop(t, p)
 	wantRun(t, "case 34", live.end(t), 1, 2)
 }
@@ -137,7 +138,7 @@ func TestStop(t *testing.T) {
 		writers = append(writers, &writer{name: fmt.Sprint("w", i), random: seed, ledger: book})
 	}
 	crowd := startCrowd(p.Addr, writers)
-	testrelay.Await(t, "1,000 events", func() bool { return readers[0].last() > 1000 })
+	poll.Until(t, "1,000 events", func() bool { return readers[0].last() > 1000 })
 	began := time.Now()
 	if err := p.Terminate(); err != nil {
 		t.Fatal(err)

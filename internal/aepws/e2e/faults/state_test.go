@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -41,7 +42,7 @@ func TestTakenAway(t *testing.T) {
 		t.Errorf("B51: number %d after %d: what was refused took one", n, last)
 	}
 	_, last = pub.mustPublishMany(t, "after-", 10, 0)
-	testrelay.Await(t, "all events", func() bool { return live.last() == last })
+	poll.Until(t, "all events", func() bool { return live.last() == last })
 	p.Kill()
 	wantRun(t, "live", live.end(t), first, last)
 	p = start(t, dir)
@@ -64,7 +65,7 @@ func TestLogDeleted(t *testing.T) {
 	if n := join(t, p.Addr, "publisher").mustPublish(t, plain("new")); n != 1 {
 		t.Errorf("number %d in a new log", n)
 	}
-	testrelay.Await(t, "the new event", func() bool { return f.last() == 1 })
+	poll.Until(t, "the new event", func() bool { return f.last() == 1 })
 	stop(t, p)
 	wantRun(t, "the new log", f.end(t), 1, 1)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -77,8 +78,8 @@ func startChain(t *testing.T, random *rand.Rand, persist time.Duration, strict b
 	c.a.start(t)
 	c.b.start(t)
 	c.tail = startTail(t, c.b.addr(), c.source, strict)
-	testrelay.Await(t, "A is connected", func() bool { return c.source.connections() == 1 })
-	testrelay.Await(t, "B is connected", func() bool { return metric(t, c.a.p, "sluice_firehose_consumers") == 1 })
+	poll.Until(t, "A is connected", func() bool { return c.source.connections() == 1 })
+	poll.Until(t, "B is connected", func() bool { return metric(t, c.a.p, "sluice_firehose_consumers") == 1 })
 	stop := make(chan struct{})
 	var producing sync.WaitGroup
 	producing.Go(func() { c.source.produce(random, c.tail.soFar, stop) })
@@ -87,7 +88,7 @@ func startChain(t *testing.T, random *rand.Rand, persist time.Duration, strict b
 		producing.Wait()
 	})
 	t.Cleanup(c.settle)
-	testrelay.Await(t, "first cursors", func() bool {
+	poll.Until(t, "first cursors", func() bool {
 		return metric(t, c.a.p, "sluice_firehose_upstream_writes_total") > 0 && metric(t, c.b.p, "sluice_firehose_upstream_writes_total") > 0
 	})
 	return c

@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -62,7 +63,7 @@ func TestFullDisk(t *testing.T) {
 			t.Errorf("round %d: number %d after %d and %d frames: a refused one took a number", round, seq, before, taken)
 		}
 	}
-	testrelay.Await(t, "all frames", func() bool { return f.last() == book.top() })
+	poll.Until(t, "all frames", func() bool { return f.last() == book.top() })
 
 	ballast := testrelay.FillDisk(t, dir)
 	untilRefused(t, pub, book, 2000)
@@ -81,7 +82,7 @@ func TestFullDisk(t *testing.T) {
 	if seq := pub.must(t, book, newRepo(0).identity()); seq <= before {
 		t.Errorf("FIREHOSEFAULTS-1: number %d after %d", seq, before)
 	}
-	testrelay.Await(t, "the frames after the start", func() bool { return f.last() == book.top() })
+	poll.Until(t, "the frames after the start", func() bool { return f.last() == book.top() })
 	if err := p.Stop(); err != nil {
 		t.Error(err)
 	}
@@ -101,7 +102,7 @@ func TestFileLimit(t *testing.T) {
 	defer pub.close()
 	f := follow(t, p.Addr, noCursor)
 	taken := untilRefused(t, pub, book, 5000)
-	testrelay.Await(t, "all frames", func() bool { return f.last() == book.top() })
+	poll.Until(t, "all frames", func() bool { return f.last() == book.top() })
 	p.Kill()
 	book.run(t, "a consumer at the limit", f.end(t), false, 1)
 	publishSome(t, book, dir, "auto", 20)

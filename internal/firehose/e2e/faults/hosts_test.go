@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // F67: the last #account of the host that an account has left does not silence it.
@@ -13,7 +13,7 @@ func TestMovedAccountKeepsFlowing(t *testing.T) {
 	from, to := startSource(t), startSource(t)
 	p := start(t, t.TempDir(), "FIREHOSE_UPSTREAMS=ws://"+from.addr+",ws://"+to.addr)
 	f, r := follow(t, p.Addr, noCursor), newRepo(0)
-	testrelay.Await(t, "both hosts", func() bool { return from.connections()+to.connections() == 2 })
+	poll.Until(t, "both hosts", func() bool { return from.connections()+to.connections() == 2 })
 	before, active, left, identity, after := r.commit(10), r.account(), r.account(), r.identity(), r.commit(10)
 	account := left.firehoseBody.(*firehose.Account)
 	account.Active, account.Status = false, firehose.StatusDeactivated
@@ -32,10 +32,10 @@ func TestRefusedFramesDoNotStopAHost(t *testing.T) {
 	host := startSource(t)
 	p := start(t, t.TempDir(), "FIREHOSE_UPSTREAMS=ws://"+host.addr)
 	f, r := follow(t, p.Addr, noCursor), newRepo(0)
-	testrelay.Await(t, "the host", func() bool { return host.connections() == 1 })
+	poll.Until(t, "the host", func() bool { return host.connections() == 1 })
 	first, broken, last := r.commit(10), r.identity(), r.commit(10)
 	broken.firehoseBody.(*firehose.Identity).Handle = "\xff"
 	host.add(first, newRepo(1).commit(firehose.MaxFrameBytes), broken, last)
 	f.want(t, first, last)
-	testrelay.Await(t, "two log lines", func() bool { return strings.Count(p.Tail(), "upstream frame skipped") == 2 })
+	poll.Until(t, "two log lines", func() bool { return strings.Count(p.Tail(), "upstream frame skipped") == 2 })
 }

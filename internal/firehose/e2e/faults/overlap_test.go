@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -30,7 +31,7 @@ func TestOverlapNeverRepeatsANumber(t *testing.T) {
 		}
 		for i, p := range pair {
 			from := crowds[i].soFar()
-			testrelay.Await(t, "several blocks of numbers", func() bool { return crowds[i].soFar() > from+40 })
+			poll.Until(t, "several blocks of numbers", func() bool { return crowds[i].soFar() > from+40 })
 			if status, text := testrelay.Readiness(t, p); strings.Contains(text, "firehose") { // a busy machine may delay a loop
 				t.Errorf("readiness: %d %s", status, text)
 			}
@@ -51,9 +52,9 @@ func TestOverlapKnowsTheOthersCursors(t *testing.T) {
 	pub := newPublisher(old.Addr)
 	defer pub.close()
 	seq := pub.must(t, newLedger(), newRepo(0).identity())
-	testrelay.Await(t, "the other's numbers", func() bool { return metric(t, next, "sluice_firehose_last_seq") > float64(seq) })
+	poll.Until(t, "the other's numbers", func() bool { return metric(t, next, "sluice_firehose_last_seq") > float64(seq) })
 	f := follow(t, next.Addr, seq)
-	testrelay.Await(t, "an answer", func() bool { return f.count() > 0 })
+	poll.Until(t, "an answer", func() bool { return f.count() > 0 })
 	if got := f.got()[0]; !got.isInfo() {
 		t.Errorf("got %v, want OutdatedCursor", got)
 	}
@@ -65,15 +66,15 @@ func TestOverlapLosesNoCommitOfTheSlowerRelay(t *testing.T) {
 	dir, host := t.TempDir(), startSource(t)
 	settings := []string{"FIREHOSE_UPSTREAMS=ws://" + host.addr}
 	fast := start(t, dir, settings...)
-	testrelay.Await(t, "the first relay", func() bool { return host.connections() == 1 })
+	poll.Until(t, "the first relay", func() bool { return host.connections() == 1 })
 	release := host.hold(t)
 	f := follow(t, start(t, dir, settings...).Addr, noCursor)
-	testrelay.Await(t, "the second relay", func() bool { return host.connections() == 2 })
+	poll.Until(t, "the second relay", func() bool { return host.connections() == 2 })
 
 	r := newRepo(0)
 	first, sync, second, end := r.commit(10), r.sync(), r.commit(10), r.identity()
 	host.add(first, sync, second, first, end) // a real repeat is still dropped
-	testrelay.Await(t, "the frames", func() bool { return metric(t, fast, "sluice_firehose_upstream_published_total") == 4 })
+	poll.Until(t, "the frames", func() bool { return metric(t, fast, "sluice_firehose_upstream_published_total") == 4 })
 	if err := fast.Stop(); err != nil { // which stores the revisions
 		t.Fatal(err)
 	}
@@ -94,7 +95,7 @@ func TestUnwritableStoreIsNotReady(t *testing.T) {
 		if err := os.Rename(from, to); err != nil {
 			t.Fatal(err)
 		}
-		testrelay.Await(t, part, func() bool {
+		poll.Until(t, part, func() bool {
 			got, text := testrelay.Readiness(t, p)
 			return got == status && strings.Contains(text, part)
 		})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -23,7 +24,7 @@ func TestPowerCutBeforeSync(t *testing.T) {
 	if err := p.commit(r); err != nil {
 		t.Fatal(err)
 	}
-	testrelay.Await(t, "F45: the commit", func() bool { p.look(t); return len(p.seen) == 1 })
+	poll.Until(t, "F45: the commit", func() bool { p.look(t); return len(p.seen) == 1 })
 	p.log.mu.Lock() // the disk has not answered when the power goes
 	m := r.commit(60)
 	position := p.log.end + 1

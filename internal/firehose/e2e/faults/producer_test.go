@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -39,7 +40,7 @@ func (p *publisher) call(t *testing.T, route string, body []byte, status int, pa
 // want waits for as many frames as there are messages, and compares them.
 func (f *follower) want(t *testing.T, messages ...message) {
 	t.Helper()
-	testrelay.Await(t, "the frames", func() bool { return f.count() >= len(messages) })
+	poll.Until(t, "the frames", func() bool { return f.count() >= len(messages) })
 	if got := f.got(); !slices.EqualFunc(got, messages, func(i item, m message) bool { return i.id == m.id }) {
 		t.Fatalf("got %v, want %d other frames", got, len(messages))
 	}
@@ -123,13 +124,13 @@ func TestConsumersWaitForTheProducer(t *testing.T) {
 	if _, err := subscribe(p.Addr, 0, 0); err == nil || !strings.Contains(err.Error(), "503") || host.connections() != 0 {
 		t.Fatalf("while booting: consumer %v, %d connections to the host", err, host.connections())
 	}
-	testrelay.Await(t, "readiness", func() bool { status, _ := testrelay.Readiness(t, p); return status == http.StatusOK })
+	poll.Until(t, "readiness", func() bool { status, _ := testrelay.Readiness(t, p); return status == http.StatusOK })
 	pub.call(t, "publish?position=1", r.commit(10).frame(1), 202, `"listening":false`)
 	for range 2 {
 		pub.call(t, "listening", nil, 200, `"listening":true,"synced":0,"held":1`)
 	}
 	f := follow(t, p.Addr, 0)
-	testrelay.Await(t, "the host's connection", func() bool { return host.connections() == 1 })
+	poll.Until(t, "the host's connection", func() bool { return host.connections() == 1 })
 	forwarded := newRepo(1).commit(10)
 	host.add(forwarded)
 	f.want(t, append(all, forwarded)...)

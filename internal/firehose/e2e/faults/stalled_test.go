@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -33,7 +35,7 @@ const (
 // before (F32, F34, F36).
 func TestStalledConsumers(t *testing.T) {
 	count := stalledCount
-	if testing.Short() || testrelay.Race {
+	if testing.Short() || slow.Race {
 		count = 200
 	}
 	p := start(t, t.TempDir(), "FIREHOSE_SEQ_FLOOR=1", "FIREHOSE_MAX_CONSUMERS=2000",
@@ -66,7 +68,7 @@ func TestStalledConsumers(t *testing.T) {
 	const most = 40 * stalledBound // far more than any socket takes
 	for last < most && slow < count {
 		last = pub.must(t, book, r.commit(stalledRecord)) // F36: each is answered
-		testrelay.Await(t, "the consumers that read", func() bool {
+		poll.Until(t, "the consumers that read", func() bool {
 			return !slices.ContainsFunc(readers, func(f *follower) bool { return f.last() < last })
 		})
 		if slow == 0 && last%16 != 0 {

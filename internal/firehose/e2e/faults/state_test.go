@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/firehose/firehosestore"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -119,7 +120,7 @@ func TestStateDeleted(t *testing.T) {
 	wantFuture(t, follow(t, p.Addr, 99)) // case 37: not of a lost state
 	wantFuture(t, follow(t, p.Addr, 1<<52))
 	f := follow(t, p.Addr, old)
-	testrelay.Await(t, "#info", func() bool { return f.count() > 0 })
+	poll.Until(t, "#info", func() bool { return f.count() > 0 })
 	again := follow(t, p.Addr, old) // the numbers are above it now
 	first := pub.must(t, book, newRepo(0).identity())
 	if first <= old {
@@ -128,7 +129,7 @@ func TestStateDeleted(t *testing.T) {
 	for range 20 {
 		pub.must(t, book, newRepo(0).identity())
 	}
-	testrelay.Await(t, "the frames", func() bool { return f.last() == first+20 && again.last() == first+20 })
+	poll.Until(t, "the frames", func() bool { return f.last() == first+20 && again.last() == first+20 })
 	p.Kill()
 	testrelay.CheckLog(t, p)
 	book.run(t, "F26: cursor of the lost state", f.end(t), true, first)
@@ -167,7 +168,7 @@ func TestStateTakenAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := pub.must(t, book, newRepo(0).identity())
-	testrelay.Await(t, "all frames", func() bool { return f.last() == last })
+	poll.Until(t, "all frames", func() bool { return f.last() == last })
 	p.Kill()
 	if last = book.top(); len(f.end(t)) != int(last) {
 		t.Errorf("FIREHOSEFAULTS-2: %d frames up to number %d", len(f.end(t)), last)

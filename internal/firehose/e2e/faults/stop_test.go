@@ -3,6 +3,7 @@ package faults
 import (
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -23,9 +24,9 @@ func TestCleanStop(t *testing.T) {
 	live := follow(t, p.Addr, noCursor)
 	zero := follow(t, p.Addr, 0)
 	crowd := startCrowd(pub, book, 4, 1)
-	testrelay.Await(t, "500 frames", func() bool { return crowd.soFar() >= 500 })
+	poll.Until(t, "500 frames", func() bool { return crowd.soFar() >= 500 })
 	middle := follow(t, p.Addr, 250)
-	testrelay.Await(t, "1,500 frames", func() bool { return crowd.soFar() >= 1500 })
+	poll.Until(t, "1,500 frames", func() bool { return crowd.soFar() >= 1500 })
 	if err := p.Terminate(); err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +60,7 @@ func TestCleanStop(t *testing.T) {
 		t.Errorf("F25: numbers up to %d after 10 frames and a clean stop at %d", book.top(), last)
 	}
 	for _, f := range []*follower{resumed, older, oldest} {
-		testrelay.Await(t, "the frames after the start", func() bool { return f.last() == last+10 })
+		poll.Until(t, "the frames after the start", func() bool { return f.last() == last+10 })
 	}
 	if err := p.Stop(); err != nil {
 		t.Error(err)

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // writer is a device of one owner at a time, and what it knows to be stored.
@@ -289,7 +289,7 @@ func (acc *account) verifyStreams(t *testing.T, got pulled) {
 // compactions and closes. Covers S21, S25, S27, S34, S42 and S49.
 func TestKillDuringEverything(t *testing.T) {
 	kills := 200
-	if testing.Short() || testrelay.Race {
+	if testing.Short() || slow.Race {
 		kills = 20
 	}
 	random := seedFlag.Rand(t)

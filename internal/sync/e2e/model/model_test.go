@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -48,7 +49,7 @@ func TestModel(t *testing.T) {
 // TestModelAuto is TestModel with the default floor, for stores that were
 // raised to it (S29): 10,000 numbers were issued before the devices see one.
 func TestModelAuto(t *testing.T) {
-	if testrelay.Race {
+	if slow.Race {
 		t.Skip("10,000 numbers take minutes with the race detector; TestAutoRaised issues them too")
 	}
 	models(t, testrelay.Scale(3, 1), 60, false, "SEQ_FLOOR=auto")
