@@ -16,7 +16,7 @@ const (
 )
 
 // noUring says why no relay writes by io_uring.
-const noUring = "the relay has no io_uring writer: a prototype was 1.2x cheaper per delivery, short of the 1.3x goal (ARCHITECTURE.md, Rejected)"
+const noUring = "the relay has no io_uring writer: a prototype was 1.2x cheaper per delivery, short of the 1.3x goal (engine/netloop/doc.go)"
 
 // burst is how many events a saturating load publishes at once.
 const burst = 32

@@ -36,5 +36,11 @@
 //   - AEPCODEC-4: attributes that a filter may see are stored decoded, so that
 //     a lookup neither decodes nor allocates (R118).
 //
+// Rejected designs:
+//
+//   - Re-encoding events: numbers, order and escapes would change (R194).
+//   - Validating forwarded bytes with sonic: its skipping paths accept bad
+//     escapes and control characters.
+//
 // Rule numbers refer to the AEP relay's wire contract.
 package aep

@@ -14,7 +14,7 @@
 //     against 14 ms.
 //   - The raw head is checked strictly: line ends, names, values, target, Host
 //     and framing. On its own, fasthttp would accept Content-Length with
-//     chunked coding, bare LF, folded lines and HTTP/2.0.
+//     chunked coding, unknown codings, bare LF, folded lines and HTTP/2.0.
 //   - fasthttp then parses the same bytes. If the two parsers disagree, the
 //     request is rejected, because a proxy might disagree too.
 //   - The body is a state machine: fixed length, or chunked with extensions

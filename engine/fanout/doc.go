@@ -49,7 +49,10 @@
 // have a selector without keys. It records its findings, so a pass skips other
 // entries unread. One lock orders routing and index changes: an entry is either
 // routed with a new group's keys, or read by that group's loop unaided. A loop
-// also wakes when a member parks, and after each eighth of the log's window.
+// also wakes when a member parks, and after each eighth of the log's window. So
+// a sleeping loop's cursor trails by up to an eighth of the window, and
+// whatever waits for that cursor must ring. The table of keys has a mutex per
+// 64 loops, which is taken with no other lock.
 //
 // Thread rule: everything is loop only, except Waker.Ring, Set.Active and
 // Set.Reached. If a selector or an event panics, only the members of the
@@ -78,4 +81,24 @@
 //   - FANOUT-5: a peer receives a unit from its first frame on, with none skipped
 //     and nothing compressed in between. A unit holds only frames that each of
 //     its recipients may see.
+//
+// Surprises:
+//
+//   - A batch of one frame is the entry's own bytes, so Batch.bytes must not be
+//     reused.
+//   - A member that joins during a pass starts at the pass's end. One that
+//     leaves before its turn stays at the start, and its slot is a tombstone
+//     until the pass ends.
+//   - A lagging member is still matched with its group; it has only left the
+//     batch.
+//
+// Rejected designs:
+//
+//   - Positions per connection and delivery: 10,000 map writes for one event.
+//   - A cursor per subscription: two subscriptions of a connection would lose
+//     ingest order (R193).
+//   - Continuing an overtaken reader from the session buffers: events without a
+//     sequence are not buffered and would vanish (CORE-7).
+//   - A Bloom filter of each loop's keys: keys could not be removed, and the
+//     exact table causes under 1 % of the waiting for locks.
 package fanout

@@ -70,7 +70,8 @@ const (
 	maxLoops = 255 // the reactor's own bound on its loop index
 
 	// Bounds of SendBufferBytes. With autotuned buffers, which grow to 4 MiB,
-	// EPOLLOUT came 97 s late to a reader of 20 KB/s (measured).
+	// EPOLLOUT came 97 s late to a reader of 20 KB/s (measured). So streams have
+	// a fixed send buffer.
 	minSendBuffer     = 16 << 10
 	defaultSendBuffer = 256 << 10
 	maxSendBuffer     = 4 << 20

@@ -10,8 +10,9 @@
 // Division of work:
 //
 //   - Plain net.Listeners and one accept goroutine each. The reactor's own
-//     accept ends the whole engine on EMFILE, cannot stop, and with
-//     SO_REUSEPORT hides a second live copy on the same port.
+//     accept ends the whole engine on EMFILE, cannot stop, turns port 0 into
+//     one port per loop, and with SO_REUSEPORT hides a second live copy on the
+//     same port.
 //   - A gnet.Client whose event loops read. Each accepted socket is registered
 //     with the loop that has the fewest connections. This package does the
 //     counting, so that pending registrations are included.
@@ -26,8 +27,11 @@
 // may be called by any goroutine. Deferred work on a connection goes through
 // its loop's lists, which hold each connection at most once.
 //
-// Pausing: connections implement loop.Pauser by leaving gnet's epoll set. If the
-// set is not found at the start, they keep reading.
+// Pausing: gnet cannot pause reads, so connections implement loop.Pauser by
+// leaving its epoll set. If the set is not found at the start, they keep reading.
+//
+// Refusing: a connection over a cap is refused only after its request head has
+// arrived, because an EventSource retries only after a 200.
 //
 // Half-close: a peer's FIN ends the connection after its input is delivered,
 // unless a loop.HalfCloseHandler keeps it open. The watcher reports when a
@@ -47,4 +51,20 @@
 //   - CORE-4, CORE-5 and R14: no panic, descriptor shortage or peer ends the
 //     process. A loop that dies or hangs does: Serve returns an error, since
 //     the reactor would not report it.
+//
+// Rejected designs:
+//
+//   - gnet's outbound buffer: it copies per connection and has no limit.
+//   - AsyncWrite or Writev for fan-out: three allocations a delivery. Writev
+//     also edits the caller's vector, and closes the connection at 1,025 parts.
+//   - EventLoop.Execute as the doorbell: two allocations a ring, and a pass
+//     that reschedules itself starves reads (700 ms against 2 ms). A byte
+//     through a socket pair allocates nothing and queues behind the other
+//     sockets.
+//   - An io_uring writer with up to 256 sends a call: 1.2 times cheaper with
+//     one event in flight and 1.1 times when saturated, against a goal of 1.3.
+//     Docker's default filter and our systemd unit block it.
+//   - Loops locked to threads, for IORING_SETUP_DEFER_TASKRUN: sends that never
+//     wait have nothing to defer, and one event took 28 us of CPU instead of
+//     21.
 package netloop

@@ -58,6 +58,16 @@
 //   - SERVE-11: an ID from Worker.Slowest never names another peer. The tallies
 //     of disconnects and refusals are bounded.
 //
+// Surprises:
+//
+//   - Reply, Subscribe and Urgent can call fanout.Owner.Cut before they return.
+//     Check Peer.Gone after each.
+//   - Peer.CloseSocket ends the peer and its callbacks at once, and then awaits
+//     the handshake.
+//   - A Close frame drops whatever the peer is still owed.
+//   - A connection over a cap is refused only after its request head, because
+//     an EventSource retries only after a 200.
+//
 // Specifications: RFC 9110 (Expect, Upgrade), RFC 9112 (keep-alive, pipelining,
 // closing), RFC 6455 (handshake, control frames, closing), and rules R30 to
 // R49, R76, R271, R300 to R303, R329 to R334, R420 to R430 and R460 to R464 of

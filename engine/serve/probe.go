@@ -6,7 +6,8 @@ import (
 )
 
 // probePlan chooses the peers whose send queue Slowest reads from the kernel.
-// Reading 19,000 takes about 27 ms, so it picks those with the most unconfirmed
+// Reading 19,000 takes about 27 ms, which for the operator's page is 2.7 % of a
+// core against a budget of 1 %. So it picks those with the most unconfirmed
 // output. The others' output accumulates until it is their turn.
 type probePlan struct {
 	limit  int

@@ -8,7 +8,9 @@
 //
 // Thread rule: appending, and joining a ring, take a mutex; reading does not.
 // Entries and frames are immutable once appended, and the garbage collector
-// frees them.
+// frees them. An entry's derived frames are built once under its own lock, and
+// dropped when it leaves the window. A withdrawn entry, such as one of a deleted
+// session, keeps its place in the window.
 //
 // Invariants:
 //

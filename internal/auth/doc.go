@@ -25,7 +25,9 @@
 //
 // Thread rule: any goroutine may call any function, but loops must not call those
 // that read files. [Auth.Authenticate] and [Guard.Check] normally do not allocate
-// (an IPv6 literal other than [::1] costs one small allocation).
+// (an IPv6 literal other than [::1] costs one small allocation). Tokens, grants
+// and signing keys are immutable sets that a reload replaces. The checks of
+// signed tokens, their cache and a grant's usage have one mutex each.
 //
 // Specification: docs/protocols/access.md; the AEP 0.1 relay contract, rules R15,
 // R38, R40, R42 and R43; RFC 6454 section 6 (serialised origins), RFC 6761 section

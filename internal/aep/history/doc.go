@@ -6,5 +6,7 @@
 // and hands every writer's records to a Sink in the log's order. A submission
 // is done when it is both stored and applied.
 //
+// Thread rule: one mutex guards a Journal's queue and its batch in flight.
+//
 // The contract is docs/protocols/history.md.
 package history

@@ -1,6 +1,6 @@
 // Package signed makes and verifies JSON Web Tokens. It is the only home of
 // go-jose, which covers signatures, claims and key sets in one module without
-// dependencies.
+// dependencies. golang-jwt with keyfunc, and jwx, are maintained too, but do not.
 //
 // An [Issuer] is one [[issuer]] table of the access file: public keys, the
 // expected audience, bounds on what it may grant, and revocations. Package auth

@@ -40,8 +40,9 @@
 // goroutine, which reads, checks and publishes one frame after the other, and
 // one that pings while it is connected; one more writes the state. While
 // publishing blocks, nothing is read. Publish and the Store's methods may
-// block, and are called without the lock that Stats takes. Lock order: admin,
-// stripe of a DID, writing, mu.
+// block, and are called without the lock that Stats takes. The manager's mu
+// guards hosts and repositories, with a striped lock per repository. Lock order:
+// admin, stripe of a DID, writing, mu.
 //
 // Invariants:
 //

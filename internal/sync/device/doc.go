@@ -62,4 +62,13 @@
 //   - DEVICE-11: an old owner is closed at a relay only when the relay has all
 //     rows and all blobs that fit, and no local blob needs the old key. Before a
 //     further re-key it is also closed if the new owner is, or by force.
+//
+// Rejected designs:
+//
+//   - Stopping a cursor at a damaged event: one broken event would block all
+//     later ones.
+//   - Moving the clock forward to a relay's: one wrong relay would date every
+//     edit in the future.
+//   - Deleting all chunks that no local manifest names: another device's chunks
+//     arrive before their manifest.
 package device

@@ -11,11 +11,12 @@
 // but a short lock, so a loop may call them; they answer through a callback
 // on the writer's goroutine.
 //
-// One goroutine, the writer, owns the write connection. It takes waiting
-// requests in groups: one transaction, a savepoint for each request, one
-// commit, then the answers. Work that may touch many rows (compaction, deletion
-// after a close) is cut into slices which take turns with the groups. Reads use
-// their own connections and snapshots and do not wait for the writer.
+// One goroutine, the writer, owns the write connection, the counters and the
+// epochs. It takes waiting requests in groups: one transaction, a savepoint for
+// each request, one commit, then the answers. Work that may touch many rows
+// (compaction, deletion after a close) is cut into slices which take turns with
+// the groups. Reads use their own connections and snapshots and do not wait for
+// the writer.
 //
 // Two relays may share the database. Their writers take turns, and each looks
 // for the other's commits before each transaction and four times a second.
@@ -37,4 +38,13 @@
 //     by the one writer, so a reader that saw n never finds a new event below n
 //     (S28).
 //   - SYNCSTORE-5: success is reported only after the commit (S25).
+//
+// Rejected designs:
+//
+//   - One transaction per push: a third of the throughput for single events,
+//     since each waits for its own fsync.
+//   - A second writer that relies on SQLite's lock: it starves pushes for the
+//     whole busy timeout.
+//   - Sequence numbers from the rowid, or from 1: SQLite reuses a deleted
+//     maximum (S27), and a wiped store's successor would reissue old cursors.
 package syncstore

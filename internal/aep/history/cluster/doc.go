@@ -17,6 +17,10 @@
 // generation that the nodes raise when they find the stream restored. A restore
 // while no node runs goes unnoticed.
 //
+// A Log does not follow with nats.go's ordered consumer, which hides trimmed,
+// shortened and recreated streams, and was silent for up to 37 s after a
+// failover.
+//
 // Thread rule: a Log may be used from any goroutine. Its methods wait for the
-// network, so a loop never calls them.
+// network, so a loop never calls them. One mutex guards the list of nodes.
 package cluster

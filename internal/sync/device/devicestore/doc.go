@@ -47,4 +47,14 @@
 //     change in the same transaction.
 //   - DEVICESTORE-9: a cursor never passes a damaged event without an entry in
 //     damaged: its own, or the relay's Unlisted entry.
+//
+// Surprises:
+//
+//   - SQLite may scan a whole table for a simple join, so TestPlans pins the
+//     query plans.
+//   - SetClosed stores a relay's 410 only if the database still has that owner:
+//     another process may have re-keyed it during the request.
+//   - A copied device is recognised by its database's inode, because paths and
+//     host names change with containers. A clone with the same inode is
+//     recognised by its events.
 package devicestore
