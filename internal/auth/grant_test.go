@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 // Covers R603.
@@ -91,17 +93,17 @@ func TestGrantLimitsSurviveRotation(t *testing.T) {
 
 func TestCountersAndBucketsAreBounded(t *testing.T) {
 	a, now := New(), time.Now()
-	for i := range maxBuckets + 1 {
+	for i := range limit.MaxBuckets + 1 {
 		g := a.issue(Grant{Name: strconv.Itoa(i), Fleet: "blue", EventsPerSecond: 1})
 		g.AllowEvents(1, now)
 		g.Count(Published, 1)
 	}
 	loadAccess(t, a, wallGrant)
 	all := a.Counts()
-	if len(all) != MaxCountedNames+2 || all[0].Counts[Published] != maxBuckets+1-MaxCountedNames || all[len(all)-1].Name != "wall" {
+	if len(all) != MaxCountedNames+2 || all[0].Counts[Published] != limit.MaxBuckets+1-MaxCountedNames || all[len(all)-1].Name != "wall" {
 		t.Errorf("%d names, from %v to %v", len(all), all[0], all[len(all)-1])
 	}
-	if n := len(a.usage.buckets); n != maxBuckets {
+	if n := a.usage.buckets.Len(); n != limit.MaxBuckets {
 		t.Errorf("%d buckets", n)
 	}
 }

@@ -2,16 +2,15 @@ package auth
 
 import (
 	"fmt"
-	"maps"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 const (
 	// burstSpan is how many seconds' worth of events a grant may publish at once.
 	burstSpan = 2 * time.Second
-	// maxBuckets bounds the holders whose event rate is tracked at one time.
-	maxBuckets = 1 << 16
 	// maxDebt keeps the cost of a huge batch from overflowing.
 	maxDebt = 365 * 24 * time.Hour
 )
@@ -35,14 +34,14 @@ func (t *tally[K]) add(key K, n int) {
 }
 
 // usage tracks what the holders of limited or expiring grants are using. Other
-// grants never take its lock.
+// grants never take its locks.
 type usage struct {
+	buckets limit.Buckets[holder] // of events; has its own lock
+
 	mu sync.Mutex
 	// Guarded by mu.
 	connections tally[holder]
-	expiries    tally[int64]         // connections by the Unix second of their expiry
-	buckets     map[holder]time.Time // when each token bucket is full again
-	swept       time.Time            // when full buckets were last removed
+	expiries    tally[int64] // connections by the Unix second of their expiry
 }
 
 // Connect registers a stream or socket, and reports whether the grant's limit
@@ -109,36 +108,8 @@ func (g *Grant) AllowEvents(n int, now time.Time) (retryAfter time.Duration, ok 
 		return 0, true
 	}
 	cost := time.Duration(min(float64(n)*float64(time.Second)/g.EventsPerSecond, float64(maxDebt)))
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	full, known := u.buckets[g.holder()]
-	if !known {
-		u.makeRoomLocked(now)
-	}
-	owed := max(full.Sub(now), 0)
-	if owed > 0 && owed+cost > burstSpan {
-		return owed + min(cost, burstSpan) - burstSpan, false
-	}
-	u.buckets[g.holder()] = now.Add(owed + cost)
-	return 0, true
-}
-
-// makeRoomLocked makes room for one bucket. It removes the full ones, which
-// changes nothing, and an arbitrary one if that is not enough.
-func (u *usage) makeRoomLocked(now time.Time) {
-	if u.buckets == nil {
-		u.buckets = map[holder]time.Time{}
-	}
-	if now.Sub(u.swept) >= burstSpan {
-		u.swept = now
-		maps.DeleteFunc(u.buckets, func(_ holder, full time.Time) bool { return !full.After(now) })
-	}
-	for h := range u.buckets {
-		if len(u.buckets) < maxBuckets {
-			break
-		}
-		delete(u.buckets, h)
-	}
+	ok, retryAfter = u.buckets.Allow(g.holder(), cost, burstSpan, now)
+	return retryAfter, ok
 }
 
 // ConnectReason returns what to tell a client that Connect or Renew refused.

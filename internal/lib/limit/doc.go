@@ -1,10 +1,11 @@
 // Package limit enforces connection and event limits per client address, and
 // finds that address behind a proxy.
 //
-// It has five small types and does no I/O:
+// It has six small types and does no I/O:
 //
 //   - [Addresses] counts what each address holds, against a cap.
-//   - [Rate] is a token bucket for each address.
+//   - [Buckets] is a token bucket for each key. Grants use it too.
+//   - [Rate] is Buckets for addresses, all with one rate and burst.
 //   - [Quota] is a Rate of requests per second, minute or hour.
 //   - [Proxies] finds the client's address in X-Forwarded-For, trusting only
 //     configured proxies.
@@ -21,8 +22,8 @@
 //   - LIMIT-1: an address has an entry in Addresses exactly while its count is
 //     above 0, so entries <= the sum of all counts.
 //   - LIMIT-2: no count in Addresses exceeds the cap.
-//   - LIMIT-3: entries of Rate <= 65,536. Refilled buckets are evicted first,
-//     which changes nothing, then the least recently used.
+//   - LIMIT-3: entries of a Buckets or Rate <= 65,536. Refilled buckets are
+//     evicted first, which changes nothing, then the least recently used.
 //   - LIMIT-4: in any span t an address is granted at most max(burst, n) + t *
 //     rate events, n being its largest batch.
 //   - LIMIT-5: the client's address comes from a header only if the peer that

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"net/netip"
-	"sync"
 	"time"
 )
 
@@ -16,20 +15,14 @@ const (
 	MaxBurst = 2 * MaxRate
 
 	// shardCount reduces lock contention between loops. Together the shards hold
-	// at most 65,536 buckets, about 6 MiB (LIMIT-3).
+	// at most MaxBuckets, about 6 MiB (LIMIT-3).
 	shardCount   = 16
-	shardBuckets = 65_536 / shardCount
-
-	// spanBound keeps sums of three spans within 63 bits: 73 years.
-	spanBound = time.Duration(1) << 61
+	shardBuckets = MaxBuckets / shardCount
 )
 
 // Rate is a token bucket for each address: burst events at once, and rate
 // events per second from then on. A nil Rate allows everything. Any
 // goroutine.
-//
-// A bucket is one number: the time at which it is full again. It holds
-// burst - (full-now) * rate events.
 type Rate struct {
 	// immutable after construction
 	rate, burst int
@@ -38,7 +31,7 @@ type Rate struct {
 	refill      time.Duration // time to fill an empty bucket
 	seed        maphash.Seed
 
-	shards [shardCount]shard
+	shards [shardCount]Buckets[key]
 }
 
 // NewRate returns buckets that hold burst events (1 to MaxBurst) and refill at
@@ -62,7 +55,7 @@ func newRate(rate, burst int, start time.Time, buckets int) *Rate {
 	}
 	r.refill = r.cost(r.burst)
 	for i := range r.shards {
-		r.shards[i].init(buckets)
+		r.shards[i].most = buckets
 	}
 	return r
 }
@@ -94,20 +87,7 @@ func (r *Rate) allow(addr netip.Addr, n int, now time.Time, take bool) (ok bool,
 	}
 	k := keyOf(addr)
 	at := min(max(now.Sub(r.start), 0), spanBound)
-	cost := r.cost(n)
-	s := &r.shards[maphash.Bytes(r.seed, k[:])%shardCount]
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	b := s.touchLocked(k, at)
-	owed := max(b.full-at, 0)
-	if owed > 0 && owed+cost > r.refill {
-		// A batch larger than the burst needs a full bucket.
-		return false, owed + min(cost, r.refill) - r.refill
-	}
-	if take {
-		b.full = at + owed + cost
-	}
-	return true, 0
+	return r.shards[maphash.Bytes(r.seed, k[:])%shardCount].allow(k, r.cost(n), r.refill, at, take)
 }
 
 // Reason returns what to tell a client that Allow has refused.
@@ -123,93 +103,7 @@ func (r *Rate) Len() int {
 	}
 	n := 0
 	for i := range r.shards {
-		n += r.shards[i].len()
+		n += r.shards[i].Len()
 	}
 	return n
-}
-
-type shard struct {
-	// immutable after construction
-	most int
-
-	mu sync.Mutex
-
-	// guarded by mu
-	index map[key]int32 // into buckets
-	// buckets has no pointers, so the collector does not scan it. Element 0 is the
-	// sentinel of the LRU list: next is the most recently used bucket, prev the
-	// least.
-	buckets []bucket
-	free    int32 // first of the unused elements, linked by next; 0 is none
-}
-
-// bucket is the state of one address.
-type bucket struct {
-	full       time.Duration // when it is full again, since Rate.start
-	next, prev int32
-	key        key
-}
-
-func (s *shard) init(most int) {
-	s.most = most
-	s.index = map[key]int32{}
-	s.buckets = make([]bucket, 1)
-}
-
-func (s *shard) len() int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return len(s.index)
-}
-
-// touchLocked returns a key's bucket, creating a full one if needed, and marks
-// it most recently used. The pointer is valid until the next call.
-func (s *shard) touchLocked(k key, at time.Duration) *bucket {
-	i, found := s.index[k]
-	if found {
-		s.unlinkLocked(i)
-	} else {
-		s.evictLocked(at)
-		i = s.takeLocked()
-		s.index[k] = i
-		s.buckets[i].key, s.buckets[i].full = k, at
-	}
-	first := s.buckets[0].next
-	s.buckets[i].next, s.buckets[i].prev = first, 0
-	s.buckets[first].prev = i
-	s.buckets[0].next = i
-	return &s.buckets[i]
-}
-
-// evictLocked makes room for one bucket. It evicts up to two refilled buckets,
-// so that the table shrinks without a timer, and the least recently used one if
-// the shard is full.
-func (s *shard) evictLocked(at time.Duration) {
-	for range 2 {
-		oldest := s.buckets[0].prev
-		full := len(s.index) >= s.most
-		if oldest == 0 || !full && s.buckets[oldest].full > at {
-			return
-		}
-		s.unlinkLocked(oldest)
-		delete(s.index, s.buckets[oldest].key)
-		s.buckets[oldest].next = s.free
-		s.free = oldest
-	}
-}
-
-// takeLocked returns an unused element.
-func (s *shard) takeLocked() int32 {
-	if i := s.free; i != 0 {
-		s.free = s.buckets[i].next
-		return i
-	}
-	s.buckets = append(s.buckets, bucket{})
-	return int32(len(s.buckets) - 1)
-}
-
-func (s *shard) unlinkLocked(i int32) {
-	next, prev := s.buckets[i].next, s.buckets[i].prev
-	s.buckets[next].prev = prev
-	s.buckets[prev].next = next
 }
