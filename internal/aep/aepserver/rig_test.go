@@ -33,7 +33,7 @@ const (
 // rig is a surface on one simulated loop, with a clock and sockets that the
 // test drives.
 type rig struct {
-	t       *testing.T
+	t       testing.TB
 	clock   *simloop.Clock
 	loop    *simloop.Loop
 	surface *Surface
@@ -44,7 +44,7 @@ type rig struct {
 
 // newRig returns a rig whose connections together may hold budget bytes. Its
 // end checks that all was given back.
-func newRig(t *testing.T, budget int64) *rig {
+func newRig(t testing.TB, budget int64) *rig {
 	t.Helper()
 	r := &rig{t: t, clock: simloop.NewClock(), budget: serve.NewBudget(budget)}
 	r.loop = simloop.NewLoop(0, r.clock)

@@ -85,7 +85,7 @@ func (r *rig) answerToGet(name, path string) string {
 }
 
 // wantInOrder wants got to contain the parts in order.
-func wantInOrder(t *testing.T, got string, parts ...string) {
+func wantInOrder(t testing.TB, got string, parts ...string) {
 	t.Helper()
 	rest, ok := got, false
 	for _, part := range parts {
