@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -13,20 +15,20 @@ func TestAEPWSTokens(t *testing.T) {
 	check := func(env map[string]string, admitted map[string]bool) {
 		t.Helper()
 		env["AEP_HOST"], env["SLUICE_SURFACES"] = "127.0.0.1", "aep,aepws"
-		f := startRelay(t, env)
+		f := fixture.Start(t, env)
 		for token, want := range admitted {
-			w := f.aepwsSocket(t, "")
+			w := f.AEPWSSocket(t, "")
 			if token == "" {
-				w.say(`{"type":"session.opened"}`)
+				w.Say(`{"type":"session.opened"}`)
 			} else {
-				w.say(`{"type":"session.opened","authorization":{"scheme":"bearer","token":"` + token + `"}}`)
+				w.Say(`{"type":"session.opened","authorization":{"scheme":"bearer","token":"` + token + `"}}`)
 			}
-			if e, _ := w.next(); (e.Type == "session.ready") != want {
+			if e, _ := w.Receive(); (e.Type == "session.ready") != want {
 				t.Errorf("%v, token %q: %+v", env, token, e)
 			}
 			_ = w.Close()
 		}
-		if warned := strings.Contains(f.log.String(), "binding is open without a token"); warned != admitted[""] {
+		if warned := strings.Contains(f.Log.String(), "binding is open without a token"); warned != admitted[""] {
 			t.Errorf("%v: warned %t", env, warned)
 		}
 	}
@@ -41,9 +43,9 @@ func TestAEPWSTokens(t *testing.T) {
 func TestAEPWSHostGuard(t *testing.T) {
 	check := func(name, value string, want int) {
 		t.Helper()
-		f := startRelay(t, map[string]string{"SLUICE_SURFACES": "aepws", name: value})
+		f := fixture.Start(t, map[string]string{"SLUICE_SURFACES": "aepws", name: value})
 		for origin, want := range map[string]int{"": want, "Origin: https://other.example\r\n": http.StatusForbidden} {
-			r, err := relaytest.Do(f.addr, "GET", "GET /aep HTTP/1.1\r\nHost: relay.example\r\n"+origin+"\r\n", patience)
+			r, err := relaytest.Do(f.Addr, "GET", "GET /aep HTTP/1.1\r\nHost: relay.example\r\n"+origin+"\r\n", poll.Patience)
 			if err != nil || r.Status != want {
 				t.Errorf("%s=%s %q: %+v, %v, want %d", name, value, origin, r, err, want)
 			}

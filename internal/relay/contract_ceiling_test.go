@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -21,20 +22,20 @@ type lowered struct {
 // enter by WebSocket, which is also their target.
 func checkLowered(t *testing.T, cases []lowered) {
 	t.Helper()
-	f := startTokenRelay(t, nil)
-	emitter := f.socket(t, "")
-	w := f.socket(t, "")
-	streams := map[string]*stream{}
+	f := fixture.StartWithToken(t, nil)
+	emitter := f.Socket(t, "")
+	w := f.Socket(t, "")
+	streams := map[string]*fixture.Stream{}
 	for _, c := range cases {
 		if streams[c.ceiling] == nil {
-			streams[c.ceiling] = f.stream(t, query("capture", c.ceiling), relaytest.StreamOptions{})
+			streams[c.ceiling] = f.Stream(t, query("capture", c.ceiling), relaytest.StreamOptions{})
 		}
 	}
 	same := func(where string, c lowered, got string) {
 		t.Helper()
 		if c.want == c.event && got != c.event {
 			t.Errorf("R194: %s, %s under %s:\ngot  %s\nwant %s", where, c.name, c.ceiling, got, c.want)
-		} else if !reflect.DeepEqual(decode(t, got), decode(t, c.want)) {
+		} else if !reflect.DeepEqual(fixture.Decode(t, got), fixture.Decode(t, c.want)) {
 			t.Errorf("%s, %s under %s:\ngot  %s\nwant %s", where, c.name, c.ceiling, got, c.want)
 		}
 	}
@@ -43,26 +44,26 @@ func checkLowered(t *testing.T, cases []lowered) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.subscribe(fmt.Sprintf(`{"type":"subscribe","id":"q","capture":%q}`, c.ceiling))
+		w.Subscribe(fmt.Sprintf(`{"type":"subscribe","id":"q","capture":%q}`, c.ceiling))
 		if relaytest.IsCommand(e.Type) {
-			emitter.send(relaytest.Event{Session: e.Session, Seq: 1 << 40, ID: "claim"}.JSON())
-			emitter.barrier()
-			if got := w.barrier(); len(got) != 1 {
+			emitter.Say(relaytest.Event{Session: e.Session, Seq: 1 << 40, ID: "claim"}.JSON())
+			emitter.Barrier()
+			if got := w.Barrier(); len(got) != 1 {
 				t.Fatalf("claim event came %d times", len(got))
 			}
 			for _, s := range streams {
-				s.event()
+				s.Event()
 			}
-			emitter.send(c.event)
-			if got := emitter.barrier(); len(got) != 1 || got[0] != c.event {
+			emitter.Say(c.event)
+			if got := emitter.Barrier(); len(got) != 1 || got[0] != c.event {
 				t.Errorf("R241: the target's copy of %s: %q", c.name, got)
 			}
 		} else {
-			f.post(t, c.event)
+			f.Post(t, c.event)
 		}
-		same("live WebSocket", c, w.text())
+		same("live WebSocket", c, w.Text())
 		for ceiling, s := range streams {
-			if got := s.event().Data; ceiling == c.ceiling {
+			if got := s.Event().Data; ceiling == c.ceiling {
 				same("live SSE", c, got)
 			}
 		}
@@ -76,22 +77,22 @@ func checkLowered(t *testing.T, cases []lowered) {
 			"SSE from=all":      query("from", "all", "filter", filter, "capture", c.ceiling),
 			"SSE R279":          query("filter", `{"id":`+string(e.ID)+`,"session":`+relaytest.Quote(e.Session)+`}`, "capture", c.ceiling),
 		} {
-			got := f.replay(t, q)
+			got := f.Replay(t, q)
 			if len(got) != 1 || !got[0].IsEvent() {
-				t.Fatalf("%s, case %d %s: %q", where, i, c.name, texts(got))
+				t.Fatalf("%s, case %d %s: %q", where, i, c.name, fixture.Texts(got))
 			}
 			same(where, c, got[0].Data)
 		}
 		for _, from := range []string{`"all"`, before} {
-			w2 := f.socket(t, "")
-			w2.subscribe(fmt.Sprintf(`{"type":"subscribe","id":"q","filter":%s,"capture":%q,"from":%s}`, filter, c.ceiling, from))
-			same("WebSocket from="+from, c, w2.text())
+			w2 := f.Socket(t, "")
+			w2.Subscribe(fmt.Sprintf(`{"type":"subscribe","id":"q","filter":%s,"capture":%q,"from":%s}`, filter, c.ceiling, from))
+			same("WebSocket from="+from, c, w2.Text())
 			_ = w2.Close()
 		}
 		if seq := e.SeqNumber(); seq > 0 {
-			got := f.replay(t, query("filter", filter, "capture", c.ceiling), fmt.Sprintf("Last-Event-ID: %s:0:%d", e.Session, seq-1))
+			got := f.Replay(t, query("filter", filter, "capture", c.ceiling), fmt.Sprintf("Last-Event-ID: %s:0:%d", e.Session, seq-1))
 			if len(got) != 1 || !got[0].IsEvent() {
-				t.Fatalf("Last-Event-ID, %s: %q", c.name, texts(got))
+				t.Fatalf("Last-Event-ID, %s: %q", c.name, fixture.Texts(got))
 			}
 			same("SSE Last-Event-ID", c, got[0].Data)
 		}
@@ -239,9 +240,9 @@ func TestR245Payloads(t *testing.T) {
 // Also covers W10.
 func TestR248NoPayloadSurvivesByShape(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
-	w.subscribe(`{"type":"subscribe","id":"q","capture":"metadata"}`)
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
+	w.Subscribe(`{"type":"subscribe","id":"q","capture":"metadata"}`)
 	members := map[string][]string{
 		"run.started": {"prompt"}, "tool.failed": {"error"}, "attention.requested": {"prompt", "options", "fields"},
 		"attention.answered": {"answer"}, "resource.retrieval.returned": {"documents"},
@@ -259,9 +260,9 @@ func TestR248NoPayloadSurvivesByShape(t *testing.T) {
 				if keptByR247(name, shape) {
 					continue
 				}
-				f.post(t, relaytest.Event{Type: typ, Session: "s", Seq: seq, Capture: "full", Data: `{"` + name + `":` + shape + `}`}.JSON())
+				f.Post(t, relaytest.Event{Type: typ, Session: "s", Seq: seq, Capture: "full", Data: `{"` + name + `":` + shape + `}`}.JSON())
 				seq++
-				if got := w.text(); strings.Contains(got, "TELLTALE") {
+				if got := w.Text(); strings.Contains(got, "TELLTALE") {
 					t.Errorf("%s, %s of shape %s: %s", typ, name, shape, got)
 				}
 			}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -14,10 +15,10 @@ import (
 // an id, and are neither held nor a claim (R142, R143, R272).
 func TestR142UnsequencedClasses(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
-	s, w := f.stream(t, "", relaytest.StreamOptions{}), f.socket(t, "")
-	w.subscribe(`{"type":"subscribe","id":"a"}`)
-	emitter := f.socket(t, "")
+	f := fixture.StartWithToken(t, nil)
+	s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
+	w.Subscribe(`{"type":"subscribe","id":"a"}`)
+	emitter := f.Socket(t, "")
 	events := []string{
 		relaytest.AgentEvent().JSON(),
 		relaytest.Event{Type: "attention.routed", Session: "s", NoSeq: true}.JSON(),
@@ -26,40 +27,40 @@ func TestR142UnsequencedClasses(t *testing.T) {
 	}
 	ids := []string{"", "", "s:0:4", "s:2:5"}
 	for round, publish := range []func(...string){
-		func(e ...string) { f.post(t, e...) },
-		func(e ...string) { emitter.send(e...) },
+		func(e ...string) { f.Post(t, e...) },
+		func(e ...string) { emitter.Say(e...) },
 	} {
 		publish(events[:2]...)
 		for i, want := range events[:2] {
-			b := s.event()
-			if b.Data != want || b.HasID || w.text() != want {
+			b := s.Event()
+			if b.Data != want || b.HasID || w.Text() != want {
 				t.Errorf("round %d: event %d: block %q, want no id", round, i, b.Raw)
 			}
 		}
-		if got := f.claims(t, emitter); len(got) != 0 {
+		if got := claimsOf(t, f, emitter); len(got) != 0 {
 			t.Errorf("R143: claims %q after agent and foreign events", got)
 		}
 	}
-	wantTexts(t, "R142: held", f.held(t), nil)
-	emitter.send(events[2:]...)
+	fixture.WantTexts(t, "R142: held", f.Held(t), nil)
+	emitter.Say(events[2:]...)
 	for i, want := range events[2:] {
-		if b := s.event(); b.Data != want || b.ID != ids[i+2] || w.text() != want {
+		if b := s.Event(); b.Data != want || b.ID != ids[i+2] || w.Text() != want {
 			t.Errorf("event %d: block %q, want id %s", i, b.Raw, ids[i+2])
 		}
 	}
-	wantTexts(t, "R144: held", f.held(t), events[2:])
-	wantTexts(t, "R144: claims", f.claims(t, emitter), []string{"s"})
+	fixture.WantTexts(t, "R144: held", f.Held(t), events[2:])
+	fixture.WantTexts(t, "R144: claims", claimsOf(t, f, emitter), []string{"s"})
 }
 
-// claims is the sorted list of claimed sessions over all connections that
+// claimsOf is the sorted list of claimed sessions over all connections that
 // /connections lists, after everything sent on w was processed.
-func (f *fixture) claims(t *testing.T, w *socket) []string {
+func claimsOf(t *testing.T, f *fixture.Relay, w *fixture.Socket) []string {
 	t.Helper()
-	w.barrier()
+	w.Barrier()
 	var body struct {
 		Connections []struct{ Sessions []string }
 	}
-	if err := json.Unmarshal(f.get(t, "/connections").Body, &body); err != nil {
+	if err := json.Unmarshal(f.Get(t, "/connections").Body, &body); err != nil {
 		t.Fatal(err)
 	}
 	var all []string
@@ -74,11 +75,11 @@ func (f *fixture) claims(t *testing.T, w *socket) []string {
 // through the roster, /connections and command routing. Also covers R391.
 func TestR145Claims(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
-	sender := f.socket(t, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
+	f := fixture.StartWithToken(t, nil)
+	sender := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
 	routed := func(session string) string {
-		sender.send(relaytest.Command("control.pause", session).JSON())
-		answers := sender.barrier()
+		sender.Say(relaytest.Command("control.pause", session).JSON())
+		answers := sender.Barrier()
 		if len(answers) == 0 {
 			return "routed"
 		}
@@ -95,58 +96,58 @@ func TestR145Claims(t *testing.T) {
 		}
 	}
 	e := relaytest.Event{Session: "http"}.JSON()
-	f.post(t, e)
+	f.Post(t, e)
 	expect("R145: posted over HTTP", "http", "no-route")
 
-	emitter := f.socket(t, `{"type":"hello","versions":["0.1"],"role":"emitter"}`)
-	emitter.send(e)
-	emitter.barrier()
+	emitter := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"emitter"}`)
+	emitter.Say(e)
+	emitter.Barrier()
 	expect("R145: an event the buffer already has", "http", "routed")
 
-	consumer := f.socket(t, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
-	consumer.send(relaytest.Event{Session: "consumer"}.JSON())
-	consumer.barrier()
+	consumer := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"consumer"}`)
+	consumer.Say(relaytest.Event{Session: "consumer"}.JSON())
+	consumer.Barrier()
 	expect("R145: claim of a consumer", "consumer", "no-route")
-	if got := f.held(t); len(got) != 2 {
+	if got := f.Held(t); len(got) != 2 {
 		t.Errorf("a consumer's event is ordinary: held %q", got)
 	}
 
-	emitter.send(relaytest.Event{Session: "two"}.JSON(), relaytest.Event{Session: "two", Seq: 1, Type: "session.ended"}.JSON())
-	emitter.barrier()
+	emitter.Say(relaytest.Event{Session: "two"}.JSON(), relaytest.Event{Session: "two", Seq: 1, Type: "session.ended"}.JSON())
+	emitter.Barrier()
 	expect("R146: session.ended", "two", "routed")
 
-	second := f.socket(t, "")
-	second.send(relaytest.Event{Session: "two", Seq: 2}.JSON())
-	second.barrier()
+	second := f.Socket(t, "")
+	second.Say(relaytest.Event{Session: "two", Seq: 2}.JSON())
+	second.Barrier()
 	expect("R392", "two", "ambiguous")
 	_ = second.SendClose(1000, "")
-	second.closes(1000)
+	second.Closes(1000)
 	expect("R334: one of two claimants closed", "two", "routed")
 	_ = emitter.Reset()
-	f.awaitHealth(t, "R334: emitter reset", func(h health) bool { return h.Connections == 2 })
+	f.AwaitHealth(t, "R334: emitter reset", func(h fixture.Health) bool { return h.Connections == 2 })
 	expect("R334: claimant reset", "two", "no-route")
 }
 
 // TestR146ClaimBound: a connection keeps 10,000 claims, the freshest (W35).
 func TestR146ClaimBound(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.StartWithToken(t, nil)
+	w := f.Socket(t, "")
 	name := func(i int) string { return fmt.Sprintf("s%05d", i) }
 	send := func(i int) {
-		w.send(relaytest.Event{Session: name(i), ID: "i", Source: "s", Agent: "a"}.JSON())
+		w.Say(relaytest.Event{Session: name(i), ID: "i", Source: "s", Agent: "a"}.JSON())
 	}
 	for i := range 10_000 {
 		send(i)
 	}
 	send(0) // refreshes the oldest
 	send(10_000)
-	got := f.claims(t, w)
+	got := claimsOf(t, f, w)
 	if len(got) != 10_000 || slices.Contains(got, name(1)) || !slices.Contains(got, name(0)) || !slices.Contains(got, name(10_000)) {
 		t.Errorf("%d claims, from %q to %q; want 10,000 without %s", len(got), got[:2], got[len(got)-1], name(1))
 	}
-	w.send(relaytest.Command("control.pause", name(1)).JSON())
-	if answers := w.barrier(); len(answers) != 1 || !strings.Contains(answers[0], "no-route") {
+	w.Say(relaytest.Command("control.pause", name(1)).JSON())
+	if answers := w.Barrier(); len(answers) != 1 || !strings.Contains(answers[0], "no-route") {
 		t.Errorf("command for a dropped claim: %q", answers)
 	}
 }
@@ -154,10 +155,10 @@ func TestR146ClaimBound(t *testing.T) {
 // TestR148OwnEventsComeBack: a connection sees its own events.
 func TestR148OwnEventsComeBack(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
-	w.subscribe(`{"type":"subscribe","id":"a","filter":{"type":"tool.*"}}`)
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
+	w.Subscribe(`{"type":"subscribe","id":"a","filter":{"type":"tool.*"}}`)
 	in := relaytest.Event{Session: "s", Type: "tool.completed"}.JSON()
-	w.send(relaytest.Event{Session: "s"}.JSON(), in)
-	wantTexts(t, "own events", w.barrier(), []string{in})
+	w.Say(relaytest.Event{Session: "s"}.JSON(), in)
+	fixture.WantTexts(t, "own events", w.Barrier(), []string{in})
 }

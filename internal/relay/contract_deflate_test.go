@@ -6,18 +6,19 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/deflate"
 	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // Covers R700, R702.
 func TestCompressSettingDecidesNegotiation(t *testing.T) {
 	t.Parallel()
-	hello := helloBoth + strings.Repeat(" ", 1000)
+	hello := fixture.HelloBoth + strings.Repeat(" ", 1000)
 	frame := compressedText(hello)
 	for setting, want := range map[string]string{"auto": "permessage-deflate; client_no_context_takeover", "off": ""} {
 		t.Run(setting, func(t *testing.T) {
-			f := startRelay(t, map[string]string{"SLUICE_COMPRESS": setting})
-			w := f.dial(t, relaytest.WSOptions{Headers: []string{"Sec-WebSocket-Extensions: permessage-deflate"}})
+			f := fixture.Start(t, map[string]string{"SLUICE_COMPRESS": setting})
+			w := f.Dial(t, relaytest.WSOptions{Headers: []string{"Sec-WebSocket-Extensions: permessage-deflate"}})
 			if got := w.Response.Header.Get("Sec-WebSocket-Extensions"); got != want {
 				t.Fatalf("extensions %q, want %q", got, want)
 			}
@@ -25,11 +26,11 @@ func TestCompressSettingDecidesNegotiation(t *testing.T) {
 				t.Fatal(err)
 			}
 			if want == "" {
-				w.closes(1002)
+				w.Closes(1002)
 				return
 			}
-			w.frame("hello")
-			s, err := f.relay.Snapshot(t.Context())
+			w.Frame("hello")
+			s, err := f.Server.Snapshot(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -43,10 +44,10 @@ func TestCompressSettingDecidesNegotiation(t *testing.T) {
 // Covers R703.
 func TestCompressedInputSurvivesDisconnect(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	consumer := f.socket(t, "")
-	consumer.subscribe(`{"type":"subscribe","id":"all"}`)
-	w := f.socketWith(t, "", relaytest.WSOptions{Headers: []string{"Sec-WebSocket-Extensions: permessage-deflate"}})
+	f := fixture.Start(t, nil)
+	consumer := f.Socket(t, "")
+	consumer.Subscribe(`{"type":"subscribe","id":"all"}`)
+	w := f.SocketWith(t, "", relaytest.WSOptions{Headers: []string{"Sec-WebSocket-Extensions: permessage-deflate"}})
 	const event = `{"aep":"0.1","id":"last","type":"agent.presence","time":"2026-01-01T00:00:00Z","source":"aep://h/agent/a","agent":"a"}`
 	// More than is inflated for a lost connection, with little input behind it.
 	input := compressedText("{}" + strings.Repeat(" ", 12<<20)).Bytes()
@@ -54,7 +55,7 @@ func TestCompressedInputSurvivesDisconnect(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = w.Close()
-	if got := consumer.text(); !strings.Contains(got, `"id":"last"`) {
+	if got := consumer.Text(); !strings.Contains(got, `"id":"last"`) {
 		t.Errorf("got %s", got)
 	}
 }

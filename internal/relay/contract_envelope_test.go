@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -19,8 +20,8 @@ const base = `{"aep":"0.1","id":"e","time":"t","source":"s","agent":"a"`
 // Covers R340.
 func TestEnvelopeVerdicts(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	run := base + `,"type":"run.started"`
 	ord := run + `,"session":"s","seq":1`
 	cases := []struct {
@@ -145,11 +146,11 @@ func TestEnvelopeVerdicts(t *testing.T) {
 		if c.ok {
 			want = 202
 		}
-		if r := f.postBody(t, ndjson, c.event+"\n"); r.Status != want || want == 400 && !strings.Contains(string(r.Body), `invalid-event`) {
+		if r := f.PostBody(t, fixture.NDJSON, c.event+"\n"); r.Status != want || want == 400 && !strings.Contains(string(r.Body), `invalid-event`) {
 			t.Errorf("%s: %.300s: %d %q, want %d", c.rule, c.event, r.Status, r.Body, want)
 		}
-		w.send(c.event)
-		got := w.barrier()
+		w.Say(c.event)
+		got := w.Barrier()
 		if c.ok != (len(got) == 0) {
 			t.Errorf("%s: %.300s on WebSocket: answers %q, want ok: %v", c.rule, c.event, got, c.ok)
 		}
@@ -206,8 +207,8 @@ func TestR119PublishedVerdicts(t *testing.T) {
 	if len(published.Cases) != 35 || len(verdicts.Cases) != 35 {
 		t.Fatalf("%d cases, %d verdicts, want 35 each", len(published.Cases), len(verdicts.Cases))
 	}
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	for i, c := range published.Cases {
 		v := verdicts.Cases[i]
 		if v.Name != c.Name {
@@ -226,11 +227,11 @@ func TestR119PublishedVerdicts(t *testing.T) {
 		case v.HasCommand:
 			want = 403
 		}
-		if r := f.postBody(t, ndjson, relaytest.NDJSON(events...)); r.Status != want {
+		if r := f.PostBody(t, fixture.NDJSON, relaytest.NDJSON(events...)); r.Status != want {
 			t.Errorf("%s: HTTP %d %q, want %d (%s)", c.Name, r.Status, r.Body, want, v.Rule)
 		}
-		w.send(events...)
-		answers := w.barrier()
+		w.Say(events...)
+		answers := w.Barrier()
 		if v.Verdict == "reject" && len(answers) == 0 && c.Name != "single-segment type" {
 			t.Errorf("%s: WebSocket takes it", c.Name)
 		}
@@ -344,33 +345,33 @@ func TestR194Fidelity(t *testing.T) {
 	cases = append(cases, sent{"{ \n" + lone[1:], strings.ReplaceAll(lone, ": ", ":")}) // one LF: all white space goes
 
 	for _, binding := range []string{"HTTP", "WebSocket"} {
-		f := startRelay(t, nil)
-		s, w := f.stream(t, "", relaytest.StreamOptions{}), f.socket(t, "")
-		w.subscribe(`{"type":"subscribe","id":"a"}`)
-		emitter := f.socket(t, "")
+		f := fixture.Start(t, nil)
+		s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
+		w.Subscribe(`{"type":"subscribe","id":"a"}`)
+		emitter := f.Socket(t, "")
 		var all []string
 		for _, c := range cases {
 			if binding == "HTTP" {
-				if r := f.postBody(t, jsonType, c.in); r.Status != 202 {
+				if r := f.PostBody(t, fixture.JSON, c.in); r.Status != 202 {
 					t.Fatalf("%.200q: %d %q", c.in, r.Status, r.Body)
 				}
 			} else {
-				emitter.send(c.in)
+				emitter.Say(c.in)
 			}
-			if got := s.event().Data; got != c.out {
+			if got := s.Event().Data; got != c.out {
 				t.Errorf("%s, live SSE:\ngot  %.300q\nwant %.300q", binding, got, c.out)
 			}
-			if got := w.text(); got != c.out {
+			if got := w.Text(); got != c.out {
 				t.Errorf("%s, live WebSocket:\ngot  %.300q\nwant %.300q", binding, got, c.out)
 			}
 			all = append(all, c.out)
 		}
 		want := replayOrder(t, normalSeqs(all))["s"]
-		got := f.held(t)
-		wantTexts(t, "replay SSE from "+binding, normalSeqs(got), want)
-		w2 := f.socket(t, "")
-		w2.subscribe(`{"type":"subscribe","id":"a","from":"all"}`)
-		wantTexts(t, "replay WebSocket from "+binding, w2.replayed(len(got)), got)
+		got := f.Held(t)
+		fixture.WantTexts(t, "replay SSE from "+binding, normalSeqs(got), want)
+		w2 := f.Socket(t, "")
+		w2.Subscribe(`{"type":"subscribe","id":"a","from":"all"}`)
+		fixture.WantTexts(t, "replay WebSocket from "+binding, w2.Replayed(len(got)), got)
 		for _, text := range got {
 			if !slices.Contains(all, text) {
 				t.Errorf("replayed text was never sent: %.300q", text)
@@ -398,9 +399,9 @@ func TestR194Golden(t *testing.T) {
 		t.Fatalf("%d golden events, want 64", len(golden))
 	}
 	for _, binding := range []string{"HTTP", "WebSocket"} {
-		f := startTokenRelay(t, nil)
-		s, w := f.stream(t, "", relaytest.StreamOptions{}), f.socket(t, "")
-		w.subscribe(`{"type":"subscribe","id":"a"}`)
+		f := fixture.StartWithToken(t, nil)
+		s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
+		w.Subscribe(`{"type":"subscribe","id":"a"}`)
 		sent := golden
 		if binding == "HTTP" {
 			sent = slices.DeleteFunc(slices.Clone(golden), func(line string) bool {
@@ -410,12 +411,12 @@ func TestR194Golden(t *testing.T) {
 			if len(sent) != 62 {
 				t.Fatalf("%d golden events are no commands, want 62", len(sent))
 			}
-			f.post(t, sent...)
+			f.Post(t, sent...)
 		} else {
-			emitter := f.socket(t, "")
-			emitter.send(sent...)
+			emitter := f.Socket(t, "")
+			emitter.Say(sent...)
 			var routed []string
-			for _, text := range emitter.barrier() {
+			for _, text := range emitter.Barrier() {
 				if !slices.Contains(sent, text) {
 					t.Errorf("emitter of golden events got %s", text)
 				}
@@ -426,19 +427,19 @@ func TestR194Golden(t *testing.T) {
 			}
 		}
 		for i, want := range sent {
-			if got := s.event().Data; got != want {
+			if got := s.Event().Data; got != want {
 				t.Fatalf("%s, live SSE, line %d:\ngot  %s\nwant %s", binding, i, got, want)
 			}
-			if got := w.text(); got != want {
+			if got := w.Text(); got != want {
 				t.Fatalf("%s, live WebSocket, line %d:\ngot  %s\nwant %s", binding, i, got, want)
 			}
 		}
-		w2 := f.socket(t, "")
-		w2.subscribe(`{"type":"subscribe","id":"a","from":"all"}`)
-		held := f.held(t)
-		for where, got := range map[string][]string{"SSE": held, "WebSocket": w2.replayed(len(held))} {
+		w2 := f.Socket(t, "")
+		w2.Subscribe(`{"type":"subscribe","id":"a","from":"all"}`)
+		held := f.Held(t)
+		for where, got := range map[string][]string{"SSE": held, "WebSocket": w2.Replayed(len(held))} {
 			for session, want := range replayOrder(t, sent) {
-				wantTexts(t, binding+", replay "+where+", session "+session, bySession(t, got)[session], want)
+				fixture.WantTexts(t, binding+", replay "+where+", session "+session, bySession(t, got)[session], want)
 			}
 		}
 	}

@@ -7,19 +7,20 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // filterRefused wants filter refused on both bindings.
-func filterRefused(t *testing.T, f *fixture, w *socket, name, filter string) {
+func filterRefused(t *testing.T, f *fixture.Relay, w *fixture.Socket, name, filter string) {
 	t.Helper()
-	r := f.get(t, "/stream?"+query("filter", filter))
+	r := f.Get(t, "/stream?"+query("filter", filter))
 	if r.Status != 400 || len(r.Body) == 0 {
 		t.Errorf("%s: SSE filter=%s: %d %q, want 400", name, filter, r.Status, r.Body)
 	}
 	wantCORS(t, name, r, true)
-	w.send(`{"type":"subscribe","id":"q","filter":` + filter + `}`)
-	if e := w.refused("invalid-filter"); e.IDString() != "q" || e.Detail == "" {
+	w.Say(`{"type":"subscribe","id":"q","filter":` + filter + `}`)
+	if e := w.Refused("invalid-filter"); e.IDString() != "q" || e.Detail == "" {
 		t.Errorf("%s: WebSocket filter %s: %+v", name, filter, e)
 	}
 }
@@ -27,8 +28,8 @@ func filterRefused(t *testing.T, f *fixture, w *socket, name, filter string) {
 // TestR210FilterValidity covers R210 to R217 on both bindings. Covers R211.
 func TestR210FilterValidity(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	for _, c := range []struct {
 		rule    string
 		filters []string
@@ -45,7 +46,7 @@ func TestR210FilterValidity(t *testing.T) {
 		}
 	}
 	for _, filter := range []string{`null`, `x`, `{`, `{}{}`, `{"a":01}`} {
-		r := f.get(t, "/stream?"+query("filter", filter))
+		r := f.Get(t, "/stream?"+query("filter", filter))
 		if r.Status != 400 || filter != "null" && strings.TrimSpace(string(r.Body)) != "bad filter JSON" {
 			t.Errorf("R210, R270: SSE filter=%s: %d %q", filter, r.Status, r.Body)
 		}
@@ -55,13 +56,13 @@ func TestR210FilterValidity(t *testing.T) {
 		`{"severity":{}}`, `{"severity":{"lte":"error"}}`, `{"x1":[1,"a",true]}`, `{"epoch":1.0}`, `{"epoch":10e-1}`,
 		`{"id":"a","type":"a","subject":"a","source":"a","agent":"a","session":"a","run":"a","step":"a","epoch":1,"cause":"a","severity":"info","capture":"full"}`,
 	} {
-		if r := f.get(t, "/stream?live=0&"+query("filter", filter)); r.Status != 200 {
+		if r := f.Get(t, "/stream?live=0&"+query("filter", filter)); r.Status != 200 {
 			t.Errorf("SSE filter=%s: %d %q, want 200", filter, r.Status, r.Body)
 		}
-		w.subscribe(`{"type":"subscribe","id":"q","filter":` + filter + `}`)
+		w.Subscribe(`{"type":"subscribe","id":"q","filter":` + filter + `}`)
 	}
-	w.subscribe(`{"type":"subscribe","id":"q","filter":null}`)
-	if r := f.get(t, "/stream?live=0&filter="); r.Status != 200 {
+	w.Subscribe(`{"type":"subscribe","id":"q","filter":null}`)
+	if r := f.Get(t, "/stream?live=0&filter="); r.Status != 200 {
 		t.Errorf("R34: empty filter: %d", r.Status)
 	}
 }
@@ -87,14 +88,14 @@ func TestR210PublishedFilters(t *testing.T) {
 	if len(cases.Match) != 14 || len(cases.Invalid) != 10 {
 		t.Fatalf("%d verdicts and %d refusals, want 14 and 10", len(cases.Match), len(cases.Invalid))
 	}
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	for _, c := range cases.Invalid {
 		filterRefused(t, f, w, c.Name, string(c.Filter))
 	}
 	for i, c := range cases.Match {
-		w.subscribe(`{"type":"subscribe","id":"q","filter":` + string(c.Filter) + `}`)
-		s := f.stream(t, query("filter", string(c.Filter)), relaytest.StreamOptions{})
+		w.Subscribe(`{"type":"subscribe","id":"q","filter":` + string(c.Filter) + `}`)
+		s := f.Stream(t, query("filter", string(c.Filter)), relaytest.StreamOptions{})
 		e := map[string]any{"aep": "0.1", "id": fmt.Sprint("m", i), "time": "t", "source": "s", "agent": "other"}
 		if typ, _ := c.Event["type"].(string); !strings.HasPrefix(typ, "agent.") {
 			e["session"], e["seq"] = "other", 0
@@ -106,12 +107,12 @@ func TestR210PublishedFilters(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f.post(t, string(text))
-		if got := w.barrier(); c.Match != (len(got) == 1) {
+		f.Post(t, string(text))
+		if got := w.Barrier(); c.Match != (len(got) == 1) {
 			t.Errorf("%s: WebSocket got %q, want a match: %v", c.Name, got, c.Match)
 		}
 		if c.Match {
-			if got := s.event().Data; got != string(text) {
+			if got := s.Event().Data; got != string(text) {
 				t.Errorf("%s: SSE got %s", c.Name, got)
 			}
 		}
@@ -122,7 +123,7 @@ func TestR210PublishedFilters(t *testing.T) {
 // TestR220Matching covers R220 to R225, replayed and live, on both bindings.
 func TestR220Matching(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	events := map[string]string{}
 	var all []string
 	add := func(id string, e relaytest.Event) {
@@ -143,7 +144,7 @@ func TestR220Matching(t *testing.T) {
 	add("huge", relaytest.Event{Type: "run.started", Extra: `"x1":123456789012345678901234567890`})
 	add("star", relaytest.Event{Type: "x.acme.tool.run", Subject: "é"})
 	add("deep", relaytest.Event{Type: "x.acme.tool.run.more"})
-	f.post(t, values(events, all)...)
+	f.Post(t, values(events, all)...)
 	cases := []struct{ rule, filter, want string }{
 		{"R210", `{}`, strings.Join(all, " ")},
 		{"R220 severity", `{"severity":"info"}`, "plain epoch1 five fivepoint fivetext one true huge star deep"},
@@ -180,27 +181,27 @@ func TestR220Matching(t *testing.T) {
 		{"several", `{"type":"tool.*","severity":["debug","warning"],"session":["a","s"]}`, "warn debug"},
 		{"id", `{"id":["one","star","nothing"]}`, "one star"},
 	}
-	live := f.socket(t, "")
+	live := f.Socket(t, "")
 	for i, c := range cases {
-		live.subscribe(fmt.Sprintf(`{"type":"subscribe","id":%d,"filter":{"session":"none"}}`, i))
+		live.Subscribe(fmt.Sprintf(`{"type":"subscribe","id":%d,"filter":{"session":"none"}}`, i))
 		want := values(events, slices.DeleteFunc(strings.Split(c.want, " "), func(s string) bool { return s == "" }))
 		slices.Sort(want)
-		got := texts(f.replay(t, query("from", "all", "filter", c.filter, "capture", "full")))
+		got := fixture.Texts(f.Replay(t, query("from", "all", "filter", c.filter, "capture", "full")))
 		slices.Sort(got)
-		wantTexts(t, c.rule+": SSE replay "+c.filter, got, want)
-		got = texts(f.replay(t, query("from", `[{"session":"s"}]`, "filter", c.filter, "capture", "metadata")))
+		fixture.WantTexts(t, c.rule+": SSE replay "+c.filter, got, want)
+		got = fixture.Texts(f.Replay(t, query("from", `[{"session":"s"}]`, "filter", c.filter, "capture", "metadata")))
 		if len(got) != len(want) {
 			t.Errorf("R225: %s under a ceiling gives %d events, want %d", c.filter, len(got), len(want))
 		}
-		w := f.socket(t, "")
-		w.subscribe(`{"type":"subscribe","id":"q","from":"all","filter":` + c.filter + `}`)
-		got = w.replayed(len(want))
+		w := f.Socket(t, "")
+		w.Subscribe(`{"type":"subscribe","id":"q","from":"all","filter":` + c.filter + `}`)
+		got = w.Replayed(len(want))
 		slices.Sort(got)
-		wantTexts(t, c.rule+": WebSocket replay "+c.filter, got, want)
-		f.post(t, values(events, all)...)
-		got = w.replayed(len(want))
+		fixture.WantTexts(t, c.rule+": WebSocket replay "+c.filter, got, want)
+		f.Post(t, values(events, all)...)
+		got = w.Replayed(len(want))
 		slices.Sort(got)
-		wantTexts(t, c.rule+": WebSocket live "+c.filter, got, want)
+		fixture.WantTexts(t, c.rule+": WebSocket live "+c.filter, got, want)
 		_ = w.Close()
 	}
 }
@@ -216,25 +217,25 @@ func values(events map[string]string, ids []string) []string {
 // TestR240Ceiling: one of four names, or nothing (W9).
 func TestR240Ceiling(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	for _, c := range []string{"bogus", "Metadata", "none ", "all", "0"} {
-		if r := f.get(t, "/stream?"+query("capture", c)); r.Status != 400 || len(r.Body) == 0 {
+		if r := f.Get(t, "/stream?"+query("capture", c)); r.Status != 400 || len(r.Body) == 0 {
 			t.Errorf("SSE capture=%s: %d %q", c, r.Status, r.Body)
 		}
 	}
 	for _, c := range []string{`"bogus"`, `""`, `5`, `["full"]`, `true`, `{}`} {
-		w.send(`{"type":"subscribe","id":"q","capture":` + c + `}`)
-		w.refused("invalid-filter")
+		w.Say(`{"type":"subscribe","id":"q","capture":` + c + `}`)
+		w.Refused("invalid-filter")
 	}
 	for _, c := range []string{"none", "metadata", "redacted", "full", ""} {
-		if r := f.get(t, "/stream?live=0&capture="+c); r.Status != 200 {
+		if r := f.Get(t, "/stream?live=0&capture="+c); r.Status != 200 {
 			t.Errorf("SSE capture=%s: %d", c, r.Status)
 		}
 		value := relaytest.Quote(c)
 		if c == "" {
 			value = "null"
 		}
-		w.subscribe(`{"type":"subscribe","id":"q","capture":` + value + `}`)
+		w.Subscribe(`{"type":"subscribe","id":"q","capture":` + value + `}`)
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -13,8 +15,8 @@ import (
 // closes this connection with its code, and only this one.
 func TestR333FrameRules(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_MAX_BODY": "1000"})
-	bystander := f.socket(t, "")
+	f := fixture.Start(t, map[string]string{"AEP_MAX_BODY": "1000"})
+	bystander := f.Socket(t, "")
 	ping := []byte(`{"type":"ping","t":1}`)
 	frames := func(fs ...relaytest.Frame) []byte {
 		var b []byte
@@ -72,43 +74,43 @@ func TestR333FrameRules(t *testing.T) {
 			if !greeted && c.code == 1009 && strings.HasPrefix(c.name, "R332") {
 				continue
 			}
-			var w *socket
+			var w *fixture.Socket
 			if greeted {
-				w = f.socket(t, "")
+				w = f.Socket(t, "")
 			} else {
-				w = f.dial(t, relaytest.WSOptions{})
+				w = f.Dial(t, relaytest.WSOptions{})
 			}
 			if err := w.Send(c.bytes); err != nil {
 				t.Errorf("%s: %v", c.name, err)
 			}
-			m := w.next()
+			m := w.Receive()
 			if m.Opcode != cls || m.Code != c.code {
 				t.Errorf("%s (after hello: %v): got opcode %d %q, close %d; want Close %d", c.name, greeted, m.Opcode, m.Data, m.Code, c.code)
 				continue
 			}
 			_ = w.SendClose(m.Code, "")
-			if _, err := w.Drain(patience); relaytest.IsTimeout(err) {
+			if _, err := w.Drain(poll.Patience); relaytest.IsTimeout(err) {
 				t.Errorf("%s: connection stays open", c.name)
 			}
 		}
 	}
-	if got := bystander.barrier(); len(got) != 0 {
+	if got := bystander.Barrier(); len(got) != 0 {
 		t.Errorf("bystander got %q", got)
 	}
-	f.awaitHealth(t, "R334", func(h health) bool { return h.Connections == 1 })
+	f.AwaitHealth(t, "R334", func(h fixture.Health) bool { return h.Connections == 1 })
 }
 
 // TestR332PreHelloLimit: 64 KiB before hello. Also covers W26.
 func TestR332PreHelloLimit(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	hello := func(size int) string { return helloBoth + strings.Repeat(" ", size-len(helloBoth)) }
-	w := f.dial(t, relaytest.WSOptions{})
-	w.send(hello(64 << 10))
-	w.frame("hello")
-	w = f.dial(t, relaytest.WSOptions{})
-	w.send(hello(64<<10 + 1))
-	if m := w.next(); m.Code != 1009 {
+	f := fixture.Start(t, nil)
+	hello := func(size int) string { return fixture.HelloBoth + strings.Repeat(" ", size-len(fixture.HelloBoth)) }
+	w := f.Dial(t, relaytest.WSOptions{})
+	w.Say(hello(64 << 10))
+	w.Frame("hello")
+	w = f.Dial(t, relaytest.WSOptions{})
+	w.Say(hello(64<<10 + 1))
+	if m := w.Receive(); m.Code != 1009 {
 		t.Errorf("64 KiB + 1 before hello: %+v, want Close 1009", m)
 	}
 }
@@ -120,19 +122,19 @@ func TestR332Limit(t *testing.T) {
 		env   string
 		limit int
 	}{{"1000", 1 << 20}, {"2000000", 2_000_000}} {
-		f := startRelay(t, map[string]string{"AEP_MAX_BODY": c.env})
-		w := f.socket(t, "")
+		f := fixture.Start(t, map[string]string{"AEP_MAX_BODY": c.env})
+		w := f.Socket(t, "")
 		ping := `{"type":"ping","t":1}`
 		text := ping + strings.Repeat(" ", c.limit-len(ping))
-		w.send(text)
-		w.frame("pong")
+		w.Say(text)
+		w.Frame("pong")
 		third := c.limit / 3
 		_ = w.SendFrame(relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(text[:third]), NotFinal: true})
 		_ = w.SendFrame(relaytest.Frame{Payload: []byte(text[third : 2*third]), NotFinal: true})
 		_ = w.SendFrame(relaytest.Frame{Payload: []byte(text[2*third:])})
-		w.frame("pong")
+		w.Frame("pong")
 		_ = w.SendText(text + " ")
-		if m := w.next(); m.Code != 1009 {
+		if m := w.Receive(); m.Code != 1009 {
 			t.Errorf("AEP_MAX_BODY=%s: %d bytes: %+v, want Close 1009", c.env, c.limit+1, m)
 		}
 	}
@@ -141,8 +143,8 @@ func TestR332Limit(t *testing.T) {
 // TestR303Fragments: fragments, pings between them, and characters across them.
 func TestR303Fragments(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	text := `{"type":"ping","t":"é€😀"}`
 	for cut := range len(text) {
 		payload := fmt.Sprint("p", cut)
@@ -150,80 +152,80 @@ func TestR303Fragments(t *testing.T) {
 		_ = w.SendFrame(relaytest.Frame{Opcode: relaytest.OpPing, Payload: []byte(payload)})
 		_ = w.SendFrame(relaytest.Frame{NotFinal: true})
 		_ = w.SendFrame(relaytest.Frame{Payload: []byte(text[cut:])})
-		if m := w.next(); m.Opcode != relaytest.OpPong || string(m.Data) != payload {
+		if m := w.Receive(); m.Opcode != relaytest.OpPong || string(m.Data) != payload {
 			t.Fatalf("cut at %d: got %+v, want the pong", cut, m)
 		}
-		if e := w.frame("pong"); string(e.T) != `"é€😀"` {
+		if e := w.Frame("pong"); string(e.T) != `"é€😀"` {
 			t.Fatalf("cut at %d: t %s", cut, e.T)
 		}
 	}
 	_ = w.SendFrame(relaytest.Frame{Opcode: relaytest.OpPing, Payload: bytes.Repeat([]byte("x"), 125)})
-	if m := w.next(); m.Opcode != relaytest.OpPong || len(m.Data) != 125 {
+	if m := w.Receive(); m.Opcode != relaytest.OpPong || len(m.Data) != 125 {
 		t.Errorf("ping of 125 bytes: %+v", m)
 	}
 	_ = w.SendFrame(relaytest.Frame{Opcode: relaytest.OpPong, Payload: []byte("unasked")})
-	wantTexts(t, "an unasked pong", w.barrier(), nil)
+	fixture.WantTexts(t, "an unasked pong", w.Barrier(), nil)
 	for i := range len(text) { // one byte a frame
 		_ = w.SendFrame(relaytest.Frame{Opcode: byte(1 - min(i, 1)), Payload: []byte(text[i : i+1]), NotFinal: i < len(text)-1})
 	}
-	w.frame("pong")
+	w.Frame("pong")
 }
 
 // TestR303Close: a close is answered with a close of the same code.
 func TestR303Close(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	for _, c := range []struct {
 		code   int
 		reason string
 	}{{0, ""}, {1000, ""}, {1000, "bye é"}, {1001, strings.Repeat("x", 123)}, {3000, ""}, {4999, "x"}} {
 		for _, greeted := range []bool{true, false} {
-			w := f.dial(t, relaytest.WSOptions{})
+			w := f.Dial(t, relaytest.WSOptions{})
 			if greeted {
-				w.send(helloBoth)
-				w.frame("hello")
+				w.Say(fixture.HelloBoth)
+				w.Frame("hello")
 			}
 			if err := w.SendClose(c.code, c.reason); err != nil {
 				t.Fatal(err)
 			}
-			m := w.next()
+			m := w.Receive()
 			if m.Opcode != relaytest.OpClose || c.code != 0 && m.Code != c.code {
 				t.Errorf("Close %d %q answered with opcode %d, code %d", c.code, c.reason, m.Opcode, m.Code)
 			}
-			if err := w.AwaitEOF(patience); err != nil {
+			if err := w.AwaitEOF(poll.Patience); err != nil {
 				t.Errorf("after the closing handshake: %v", err)
 			}
 		}
 	}
-	f.awaitHealth(t, "R334", func(h health) bool { return h.Connections == 0 })
+	f.AwaitHealth(t, "R334", func(h fixture.Health) bool { return h.Connections == 0 })
 }
 
 // TestR334GaugesFall: whatever way a connection ends, its state goes.
 func TestR334GaugesFall(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
-	for name, leave := range map[string]func(*socket) error{
-		"FIN": func(w *socket) error { return w.Close() }, "RST": func(w *socket) error { return w.Reset() },
-		"Close":          func(w *socket) error { return w.SendClose(1000, "") },
-		"half close":     func(w *socket) error { return w.CloseWrite() },
-		"protocol error": func(w *socket) error { return w.SendFrame(relaytest.Frame{Opcode: 3}) },
+	f := fixture.StartWithToken(t, nil)
+	for name, leave := range map[string]func(*fixture.Socket) error{
+		"FIN": func(w *fixture.Socket) error { return w.Close() }, "RST": func(w *fixture.Socket) error { return w.Reset() },
+		"Close":          func(w *fixture.Socket) error { return w.SendClose(1000, "") },
+		"half close":     func(w *fixture.Socket) error { return w.CloseWrite() },
+		"protocol error": func(w *fixture.Socket) error { return w.SendFrame(relaytest.Frame{Opcode: 3}) },
 	} {
-		w := f.socket(t, "")
-		w.subscribe(`{"type":"subscribe","id":1}`)
-		w.subscribe(`{"type":"subscribe","id":2}`)
-		w.subscribe(`{"type":"subscribe","id":2}`)
-		w.send(relaytest.Event{Session: "s"}.JSON())
-		w.barrier()
-		if h := f.health(t); h.Connections != 1 || h.Subscribers != 2 {
+		w := f.Socket(t, "")
+		w.Subscribe(`{"type":"subscribe","id":1}`)
+		w.Subscribe(`{"type":"subscribe","id":2}`)
+		w.Subscribe(`{"type":"subscribe","id":2}`)
+		w.Say(relaytest.Event{Session: "s"}.JSON())
+		w.Barrier()
+		if h := f.Health(t); h.Connections != 1 || h.Subscribers != 2 {
 			t.Errorf("%+v, want one connection with two subscriptions (W21)", h)
 		}
 		if err := leave(w); err != nil {
 			t.Fatal(err)
 		}
-		f.awaitHealth(t, "R334 "+name, func(h health) bool { return h.Connections == 0 && h.Subscribers == 0 })
+		f.AwaitHealth(t, "R334 "+name, func(h fixture.Health) bool { return h.Connections == 0 && h.Subscribers == 0 })
 		_ = w.Close()
 	}
-	probe := f.socket(t, "")
-	probe.send(relaytest.Command("control.pause", "s").JSON())
-	probe.refused("no-route")
+	probe := f.Socket(t, "")
+	probe.Say(relaytest.Command("control.pause", "s").JSON())
+	probe.Refused("no-route")
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -12,14 +14,14 @@ import (
 // which order.
 func TestR300Handshake(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
+	f := fixture.StartWithToken(t, nil)
 	const (
 		upgrade = "Upgrade: websocket"
 		conn    = "Connection: Upgrade"
 		version = "Sec-WebSocket-Version: 13"
 		key     = "Sec-WebSocket-Key: " + relaytest.WSKey
 	)
-	tok := f.auth()[0]
+	tok := f.Auth()[0]
 	all := []string{tok, upgrade, conn, version, key}
 	without := func(drop string, add ...string) []string {
 		return append(slices.DeleteFunc(slices.Clone(all), func(h string) bool { return h == drop }), add...)
@@ -49,7 +51,7 @@ func TestR300Handshake(t *testing.T) {
 		{"R31 no upgrade", "GET", "/socket", without(upgrade), []int{426}},
 		{"R31 upgrade to something else", "GET", "/socket", without(upgrade, "Upgrade: h2c"), []int{400, 404, 426}},
 	} {
-		r := f.do(t, c.method, f.request(c.method, c.target, c.headers...))
+		r := f.Do(t, c.method, f.Request(c.method, c.target, c.headers...))
 		if !slices.Contains(c.status, r.Status) {
 			t.Errorf("%s: status %d, want %d", c.name, r.Status, c.status)
 		}
@@ -63,14 +65,14 @@ func TestR300Handshake(t *testing.T) {
 			}
 		}
 	}
-	c := f.raw(t, 0)
-	if r := answer(t, c, "GET", f.request("GET", "/socket", without(tok)...)); r.Status != 401 {
+	c := dialRaw(t, f, 0)
+	if r := answer(t, c, "GET", f.Request("GET", "/socket", without(tok)...)); r.Status != 401 {
 		t.Fatalf("status %d", r.Status)
 	}
-	if err := c.AwaitEOF(patience); err != nil {
+	if err := c.AwaitEOF(poll.Patience); err != nil {
 		t.Errorf("R300: after the 401: %v, want close", err)
 	}
-	r, err := relaytest.Do(f.addr, "GET", "GET /socket HTTP/1.0\r\n"+lines(all)+"\r\n", patience)
+	r, err := relaytest.Do(f.Addr, "GET", "GET /socket HTTP/1.0\r\n"+fixture.Lines(all)+"\r\n", poll.Patience)
 	if err != nil || r.Status == 101 {
 		t.Errorf("R300: upgrade in HTTP/1.0: %+v, %v", r, err)
 	}
@@ -79,7 +81,7 @@ func TestR300Handshake(t *testing.T) {
 // TestR302Subprotocols: the first offer comes back, and no unknown extension.
 func TestR302Subprotocols(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	for _, c := range []struct {
 		headers []string
 		want    string
@@ -91,7 +93,7 @@ func TestR302Subprotocols(t *testing.T) {
 		{[]string{"Sec-WebSocket-Protocol: first", "Sec-WebSocket-Protocol: second"}, "first"},
 		{[]string{"Sec-WebSocket-Extensions: x-webkit-deflate-frame"}, ""},
 	} {
-		w := f.dial(t, relaytest.WSOptions{Headers: c.headers})
+		w := f.Dial(t, relaytest.WSOptions{Headers: c.headers})
 		got := w.Response.Header.Values("Sec-WebSocket-Protocol")
 		if c.want == "" && len(got) != 0 || c.want != "" && (len(got) != 1 || got[0] != c.want) {
 			t.Errorf("%q: protocol %q, want %q", c.headers, got, c.want)
@@ -105,32 +107,32 @@ func TestR302Subprotocols(t *testing.T) {
 // TestBytesAfterTheUpgrade: what is glued to the handshake counts. Covers R309.
 func TestBytesAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
-	hello := relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(helloBoth)}.Bytes()
-	w := f.dial(t, relaytest.WSOptions{Glued: hello})
-	w.frame("hello")
+	f := fixture.StartWithToken(t, nil)
+	hello := relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(fixture.HelloBoth)}.Bytes()
+	w := f.Dial(t, relaytest.WSOptions{Glued: hello})
+	w.Frame("hello")
 
 	ten := slices.Clone(hello)
 	for i := range 10 {
 		ten = append(ten, relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(`{"type":"ping","t":` + string(rune('0'+i)) + `}`)}.Bytes()...)
 	}
-	w = f.dial(t, relaytest.WSOptions{Glued: ten})
-	w.frame("hello")
+	w = f.Dial(t, relaytest.WSOptions{Glued: ten})
+	w.Frame("hello")
 	for i := range 10 {
-		if e := w.frame("pong"); string(e.T) != string(rune('0'+i)) {
+		if e := w.Frame("pong"); string(e.T) != string(rune('0'+i)) {
 			t.Errorf("pong %d has t %s", i, e.T)
 		}
 	}
 
-	head := relaytest.HandshakeRequest(f.addr, "/socket", relaytest.WSOptions{Token: testToken})
+	head := relaytest.HandshakeRequest(f.Addr, "/socket", relaytest.WSOptions{Token: fixture.Token})
 	text := head + string(hello)
 	for cut := 1; cut < len(text); cut++ {
-		c := f.raw(t, 0)
+		c := dialRaw(t, f, 0)
 		if err := c.SendString(text[:cut]); err != nil {
 			t.Fatal(err)
 		}
 		if cut >= len(head) { // the first half is certainly read alone
-			if _, err := c.Upgraded(patience); err != nil {
+			if _, err := c.Upgraded(poll.Patience); err != nil {
 				t.Fatalf("cut at %d: %v", cut, err)
 			}
 		}
@@ -140,11 +142,11 @@ func TestBytesAfterTheUpgrade(t *testing.T) {
 		ws := &relaytest.WS{Conn: c}
 		if cut < len(head) {
 			var err error
-			if ws, err = c.Upgraded(patience); err != nil {
+			if ws, err = c.Upgraded(poll.Patience); err != nil {
 				t.Fatalf("cut at %d: %v", cut, err)
 			}
 		}
-		(&socket{WS: ws, t: t}).frame("hello")
+		(&fixture.Socket{WS: ws, T: t}).Frame("hello")
 		_ = c.Close()
 	}
 }

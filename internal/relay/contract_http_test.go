@@ -8,13 +8,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// raw opens a connection of the test.
-func (f *fixture) raw(t *testing.T, recvBytes int) *relaytest.Conn {
+// dialRaw opens a connection of the test.
+func dialRaw(t *testing.T, f *fixture.Relay, recvBytes int) *relaytest.Conn {
 	t.Helper()
-	c, err := relaytest.DialRecvBuf(f.addr, recvBytes)
+	c, err := relaytest.DialRecvBuf(f.Addr, recvBytes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +35,7 @@ func answer(t *testing.T, c *relaytest.Conn, method, text string) *relaytest.Res
 
 func reads(t *testing.T, c *relaytest.Conn, method string) *relaytest.Response {
 	t.Helper()
-	r, err := c.ReadResponse(method, patience)
+	r, err := c.ReadResponse(method, poll.Patience)
 	if err != nil {
 		t.Fatalf("answer to %s: %v", method, err)
 	}
@@ -43,31 +45,31 @@ func reads(t *testing.T, c *relaytest.Conn, method string) *relaytest.Response {
 // TestR47HeadSize covers R47, W31: heads up to 128 KiB, then 431.
 func TestR47HeadSize(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	long := func(n int) string { return strings.Repeat("x", n) }
 	many := func(n int) string { return strings.TrimSuffix(strings.Repeat("X-Many: yes\r\n", n), "\r\n") }
 	for _, c := range []struct {
 		name, request string
 		status        int
 	}{
-		{"64 KiB header", f.request("GET", "/healthz", "X-Long: "+long(64<<10)), 200},
-		{"127 KiB header", f.request("GET", "/healthz", "X-Long: "+long(127<<10)), 200},
-		{"64 KiB request line", f.request("GET", "/healthz?q="+long(64<<10)), 200},
-		{"127 KiB request line", f.request("GET", "/healthz?q="+long(127<<10)), 200},
-		{"1 MiB header", f.request("GET", "/healthz", "X-Long: "+long(1<<20)), 431},
-		{"1 MiB request line", f.request("GET", "/healthz?q="+long(1<<20)), 431},
-		{"1 MiB of small headers", f.request("GET", "/healthz", many(80_000)), 431},
+		{"64 KiB header", f.Request("GET", "/healthz", "X-Long: "+long(64<<10)), 200},
+		{"127 KiB header", f.Request("GET", "/healthz", "X-Long: "+long(127<<10)), 200},
+		{"64 KiB request line", f.Request("GET", "/healthz?q="+long(64<<10)), 200},
+		{"127 KiB request line", f.Request("GET", "/healthz?q="+long(127<<10)), 200},
+		{"1 MiB header", f.Request("GET", "/healthz", "X-Long: "+long(1<<20)), 431},
+		{"1 MiB request line", f.Request("GET", "/healthz?q="+long(1<<20)), 431},
+		{"1 MiB of small headers", f.Request("GET", "/healthz", many(80_000)), 431},
 		{"head without an end", "GET /healthz HTTP/1.1\r\nX: " + long(1<<20), 431},
 	} {
-		conn := f.raw(t, 0)
+		conn := dialRaw(t, f, 0)
 		_ = conn.SendString(c.request) // the relay may cut a long one short
-		r, err := conn.ReadResponse("GET", patience)
+		r, err := conn.ReadResponse("GET", poll.Patience)
 		if err != nil || r.Status != c.status {
 			t.Errorf("%s: %+v, %v; want %d", c.name, r, err, c.status)
 			continue
 		}
 		if c.status == 431 {
-			if _, err := conn.Drain(patience); relaytest.IsTimeout(err) {
+			if _, err := conn.Drain(poll.Patience); relaytest.IsTimeout(err) {
 				t.Errorf("%s: connection stays open after 431", c.name)
 			}
 		}
@@ -77,13 +79,13 @@ func TestR47HeadSize(t *testing.T) {
 // Also covers W31.
 func TestR47FullFromFitsInAQuery(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	var from []string
 	for i := range 500 {
 		from = append(from, fmt.Sprintf(`{"session":"01JX9YB0AAAA000000000000000-%03d","epoch":1767225600000,"seq":123456}`, i))
 	}
-	if got := f.replay(t, query("from", "["+strings.Join(from, ",")+"]")); len(got) != len(from) {
-		t.Errorf("R169: unknown sessions gave %q", texts(got))
+	if got := f.Replay(t, query("from", "["+strings.Join(from, ",")+"]")); len(got) != len(from) {
+		t.Errorf("R169: unknown sessions gave %q", fixture.Texts(got))
 	}
 }
 
@@ -92,8 +94,8 @@ func TestR47SlowHeadIsCut(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes 10 s")
 	}
-	f := startRelay(t, nil)
-	c := f.raw(t, 0)
+	f := fixture.Start(t, nil)
+	c := dialRaw(t, f, 0)
 	begin := time.Now()
 	for _, b := range "GET /healthz HTTP/1.1\r\nHost: x\r\nX-Slow: " + strings.Repeat("z", 100) {
 		if c.SendString(string(b)) != nil {
@@ -111,19 +113,19 @@ func TestR47SlowHeadIsCut(t *testing.T) {
 
 func TestR49PipelineOrder(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	c := f.raw(t, 0)
+	f := fixture.Start(t, nil)
+	c := dialRaw(t, f, 0)
 	e := relaytest.Event{Session: "s"}
 	var all strings.Builder
 	want := []int{200, 202, 404, 200, 202, 400, 204, 200}
-	all.WriteString(f.request("GET", "/healthz"))
-	all.WriteString(f.postRequest(jsonType, e.JSON()))
-	all.WriteString(f.request("GET", "/nope"))
-	all.WriteString(f.request("GET", "/stream?live=0&from=all"))
-	all.WriteString(f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+jsonType, "Transfer-Encoding: chunked") + chunks(e.JSON()))
-	all.WriteString(f.postRequest(jsonType, "{"))
-	all.WriteString(f.request("OPTIONS", "/stream"))
-	all.WriteString(f.request("GET", "/connections"))
+	all.WriteString(f.Request("GET", "/healthz"))
+	all.WriteString(f.PostRequest(fixture.JSON, e.JSON()))
+	all.WriteString(f.Request("GET", "/nope"))
+	all.WriteString(f.Request("GET", "/stream?live=0&from=all"))
+	all.WriteString(f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+fixture.JSON, "Transfer-Encoding: chunked") + chunks(e.JSON()))
+	all.WriteString(f.PostRequest(fixture.JSON, "{"))
+	all.WriteString(f.Request("OPTIONS", "/stream"))
+	all.WriteString(f.Request("GET", "/connections"))
 	if err := c.SendString(all.String()); err != nil {
 		t.Fatal(err)
 	}
@@ -137,11 +139,11 @@ func TestR49PipelineOrder(t *testing.T) {
 // TestR49PipelineSplit: two requests cut at each byte.
 func TestR49PipelineSplit(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "10"})
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "10"})
 	e := relaytest.Event{Session: "s"}
-	text := f.postRequest(ndjson, e.JSON()) +
-		f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+ndjson, "Transfer-Encoding: chunked") + chunks(e.JSON()+"\n")
-	c := f.raw(t, 0)
+	text := f.PostRequest(fixture.NDJSON, e.JSON()) +
+		f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+fixture.NDJSON, "Transfer-Encoding: chunked") + chunks(e.JSON()+"\n")
+	c := dialRaw(t, f, 0)
 	two := func(what string) {
 		for i := range 2 {
 			if r := reads(t, c, "POST"); r.Status != 202 {
@@ -169,44 +171,44 @@ func TestR49PipelineSplit(t *testing.T) {
 
 func TestR49BehindStreams(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	f.post(t, relaytest.Event{Session: "s"}.JSON())
-	c := f.raw(t, 0)
-	text := f.request("GET", "/stream?live=0&from=all") + f.request("GET", "/healthz") +
-		relaytest.HandshakeRequest(f.addr, "/socket", relaytest.WSOptions{}) +
-		string(relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(helloBoth)}.Bytes())
+	f := fixture.Start(t, nil)
+	f.Post(t, relaytest.Event{Session: "s"}.JSON())
+	c := dialRaw(t, f, 0)
+	text := f.Request("GET", "/stream?live=0&from=all") + f.Request("GET", "/healthz") +
+		relaytest.HandshakeRequest(f.Addr, "/socket", relaytest.WSOptions{}) +
+		string(relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(fixture.HelloBoth)}.Bytes())
 	if r := answer(t, c, "GET", text); !strings.HasSuffix(string(r.Body), ": replay-complete\n\n") {
 		t.Errorf("first answer %q", r.Body)
 	}
 	if r := reads(t, c, "GET"); r.Status != 200 || !strings.Contains(string(r.Body), `"ok":true`) {
 		t.Errorf("second answer %d %q", r.Status, r.Body)
 	}
-	w, err := c.Upgraded(patience)
+	w, err := c.Upgraded(poll.Patience)
 	if err != nil {
 		t.Fatalf("the upgrade has to wait its turn: %v", err)
 	}
-	if e := (&socket{WS: w, t: t}).frame("hello"); e.Role != "both" {
+	if e := (&fixture.Socket{WS: w, T: t}).Frame("hello"); e.Role != "both" {
 		t.Errorf("hello %+v", e)
 	}
 
-	live := f.stream(t, "", relaytest.StreamOptions{})
-	if err := live.SendString(f.request("GET", "/healthz") + "junk"); err != nil {
+	live := f.Stream(t, "", relaytest.StreamOptions{})
+	if err := live.SendString(f.Request("GET", "/healthz") + "junk"); err != nil {
 		t.Fatal(err)
 	}
-	f.post(t, relaytest.Event{Session: "s", Seq: 1}.JSON())
-	live.event()
+	f.Post(t, relaytest.Event{Session: "s", Seq: 1}.JSON())
+	live.Event()
 }
 
 func TestR49PipelineBound(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	f.fill(t, "s", 6000, 1000)
+	f := fixture.Start(t, nil)
+	f.Fill(t, "s", 6000, 1000)
 	const waiting = 200
-	s := f.stream(t, "live=0&from=all", relaytest.StreamOptions{RecvBytes: 4 << 10})
-	_ = s.SendString(strings.Repeat(f.request("GET", "/nope"), waiting)) // may be cut
+	s := f.Stream(t, "live=0&from=all", relaytest.StreamOptions{RecvBytes: 4 << 10})
+	_ = s.SendString(strings.Repeat(f.Request("GET", "/nope"), waiting)) // may be cut
 	var err error
 	for err == nil {
-		_, err = s.Next(patience)
+		_, err = s.Next(poll.Patience)
 	}
 	if relaytest.IsTimeout(err) {
 		t.Fatal("more than 64 requests behind an unfinished answer: neither served nor cut")
@@ -216,7 +218,7 @@ func TestR49PipelineBound(t *testing.T) {
 	}
 	served := 0
 	for ; served < waiting; served++ {
-		if _, err = s.ReadResponse("GET", patience); err != nil {
+		if _, err = s.ReadResponse("GET", poll.Patience); err != nil {
 			break
 		}
 	}
@@ -225,27 +227,14 @@ func TestR49PipelineBound(t *testing.T) {
 	}
 }
 
-// fill posts n events of about size bytes to session, from sequence 0 on.
-func (f *fixture) fill(t *testing.T, session string, n, size int) {
-	t.Helper()
-	var batch []string
-	for i := range n {
-		batch = append(batch, relaytest.Padded(session, uint64(i), "notice", size).JSON())
-		if len(batch) == 500 || i == n-1 {
-			f.post(t, batch...)
-			batch = batch[:0]
-		}
-	}
-}
-
 // TestSmugglingIsRefused covers bad framing and plain syntax faults: the
 // request is refused, the connection ends, and what follows is not answered.
 // Covers R32.
 func TestSmugglingIsRefused(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	post := func(framing, body string) string {
-		return "POST /events HTTP/1.1\r\nHost: " + f.addr + "\r\nAEP-Version: 0.1\r\nContent-Type: application/x-ndjson\r\n" + framing + "\r\n\r\n" + body
+		return "POST /events HTTP/1.1\r\nHost: " + f.Addr + "\r\nAEP-Version: 0.1\r\nContent-Type: application/x-ndjson\r\n" + framing + "\r\n\r\n" + body
 	}
 	te := func(body string) string { return post("Transfer-Encoding: chunked", body) }
 	hidden := "GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n"
@@ -290,12 +279,12 @@ func TestSmugglingIsRefused(t *testing.T) {
 		{"not HTTP", head("\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03\r\n\r\n")},
 	}
 	for _, c := range cases {
-		conn := f.raw(t, 0)
+		conn := dialRaw(t, f, 0)
 		if err := conn.SendString(c.request); err != nil {
 			t.Errorf("%s: send: %v", c.name, err)
 			continue
 		}
-		r, err := conn.ReadResponse("POST", patience)
+		r, err := conn.ReadResponse("POST", poll.Patience)
 		if err != nil || r.Status < 400 || r.Status > 505 || r.Status == 500 {
 			t.Errorf("%s: %+v, %v; want a refusal", c.name, r, err)
 			continue
@@ -303,23 +292,23 @@ func TestSmugglingIsRefused(t *testing.T) {
 		if (c.name[0] == 'C' || c.name[0] == 'W') && r.Status != 400 {
 			t.Errorf("%s: status %d, want 400", c.name, r.Status)
 		}
-		if err := conn.AwaitEOF(patience); err != nil {
+		if err := conn.AwaitEOF(poll.Patience); err != nil {
 			t.Errorf("%s: after the refusal: %v, want the end of the connection", c.name, err)
 		}
 	}
-	if got := f.held(t); len(got) != 0 {
+	if got := f.Held(t); len(got) != 0 {
 		t.Errorf("refused requests left %q", got)
 	}
 }
 
 func TestEqualLengthsAreTreatedAlike(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	body := relaytest.Event{Session: "s"}.JSON()
 	var seen []int
 	for _, framing := range []string{"Content-Length: %[1]d\r\nContent-Length: %[1]d", "Content-Length: %[1]d, %[1]d"} {
 		for range 3 {
-			r := f.do(t, "POST", f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+jsonType,
+			r := f.Do(t, "POST", f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+fixture.JSON,
 				fmt.Sprintf(framing, len(body)))+body)
 			seen = append(seen, r.Status)
 		}
@@ -334,30 +323,30 @@ func TestEqualLengthsAreTreatedAlike(t *testing.T) {
 // TestW1StrangeTargets: whatever the target, the relay answers and lives.
 func TestW1StrangeTargets(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
+	f := fixture.StartWithToken(t, nil)
 	for _, target := range []string{"//", "///", "/\\", "*", "http://", "http:///", "://x", "?", "/%", "/%zz", "/%00", "/..", "http://[::1/healthz", "x"} {
-		r, err := relaytest.Do(f.addr, "GET", f.request("GET", target), patience)
+		r, err := relaytest.Do(f.Addr, "GET", f.Request("GET", target), poll.Patience)
 		if err != nil || r.Status != 400 && r.Status != 401 && r.Status != 404 {
 			t.Errorf("GET %s: %+v, %v", target, r, err)
 		}
 	}
-	f.health(t)
+	f.Health(t)
 }
 
 // TestExpect: 100 Continue when a body is wanted, the refusal at once when
 // the head alone decides.
 func TestExpect(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, map[string]string{"AEP_MAX_BODY": "4194304"})
+	f := fixture.StartWithToken(t, map[string]string{"AEP_MAX_BODY": "4194304"})
 	body := relaytest.NDJSON(relaytest.Padded("s", 0, "info", 1<<20).JSON(), relaytest.Padded("s", 1, "info", 1<<20).JSON())
 	length := func(n int) string { return fmt.Sprintf("Content-Length: %d", n) }
-	good := []string{"Authorization: Bearer " + testToken, "AEP-Version: 0.1", "Content-Type: " + ndjson}
+	good := []string{"Authorization: Bearer " + fixture.Token, "AEP-Version: 0.1", "Content-Type: " + fixture.NDJSON}
 	for _, c := range []struct {
 		name    string
 		headers []string
 		status  int
 	}{
-		{"bad token", []string{"Authorization: Bearer no", "AEP-Version: 0.1", "Content-Type: " + ndjson, length(len(body))}, 401},
+		{"bad token", []string{"Authorization: Bearer no", "AEP-Version: 0.1", "Content-Type: " + fixture.NDJSON, length(len(body))}, 401},
 		{"no version", []string{good[0], good[2], length(len(body))}, 426},
 		{"bad type", []string{good[0], good[1], "Content-Type: text/plain", length(len(body))}, 415},
 		{"too long", append(good[:3:3], length(4194305)), 413},
@@ -367,14 +356,14 @@ func TestExpect(t *testing.T) {
 		if c.status == 404 {
 			target, c.headers = "/nope", append(good[:3:3], length(len(body)))
 		}
-		r := answer(t, f.raw(t, 0), "POST", f.request("POST", target, append(c.headers, "Expect: 100-continue")...))
+		r := answer(t, dialRaw(t, f, 0), "POST", f.Request("POST", target, append(c.headers, "Expect: 100-continue")...))
 		if r.Status != c.status {
 			t.Errorf("%s: first answer %d, want %d and no 100", c.name, r.Status, c.status)
 		}
 	}
 	for _, framing := range []string{length(len(body)), "Transfer-Encoding: chunked"} {
-		c := f.raw(t, 0)
-		if r := answer(t, c, "POST", f.request("POST", "/events", append(good[:3:3], framing, "Expect: 100-continue")...)); r.Status != 100 {
+		c := dialRaw(t, f, 0)
+		if r := answer(t, c, "POST", f.Request("POST", "/events", append(good[:3:3], framing, "Expect: 100-continue")...)); r.Status != 100 {
 			t.Fatalf("%s: first answer %d, want 100", framing, r.Status)
 		}
 		sent := body
@@ -385,7 +374,7 @@ func TestExpect(t *testing.T) {
 			t.Errorf("%s: after the body: %d %q", framing, r.Status, r.Body)
 		}
 	}
-	if r := f.postBody(t, ndjson, body, "Expect: 100-continue"); r.Status != 100 && r.Status != 202 {
+	if r := f.PostBody(t, fixture.NDJSON, body, "Expect: 100-continue"); r.Status != 100 && r.Status != 202 {
 		t.Errorf("body sent without waiting: %d", r.Status)
 	}
 }
@@ -393,7 +382,7 @@ func TestExpect(t *testing.T) {
 // TestKeepAlive: when a connection outlives its answer. Covers R16.
 func TestKeepAlive(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	for _, c := range []struct {
 		name, version, connection string
 		keeps                     bool
@@ -407,11 +396,11 @@ func TestKeepAlive(t *testing.T) {
 		{"HTTP/1.0 close", "HTTP/1.0", "close", false},
 	} {
 		for _, target := range []string{"/healthz", "/events", "/nope"} {
-			request := "GET " + target + " " + c.version + "\r\nHost: " + f.addr + "\r\n"
+			request := "GET " + target + " " + c.version + "\r\nHost: " + f.Addr + "\r\n"
 			if c.connection != "" {
 				request += "Connection: " + c.connection + "\r\n"
 			}
-			conn := f.raw(t, 0)
+			conn := dialRaw(t, f, 0)
 			r := answer(t, conn, "GET", request+"\r\n")
 			if target != "/nope" && (r.Status != 200 || len(r.Body) == 0 || r.Chunked) {
 				t.Errorf("%s %s: %+v", c.name, target, r)
@@ -422,7 +411,7 @@ func TestKeepAlive(t *testing.T) {
 				}
 				continue
 			}
-			if err := conn.AwaitEOF(patience); err != nil {
+			if err := conn.AwaitEOF(poll.Patience); err != nil {
 				t.Errorf("%s %s: %v, want the end of the connection", c.name, target, err)
 			}
 		}
@@ -433,23 +422,23 @@ func TestKeepAlive(t *testing.T) {
 // connection (R271, R272a). Also covers R16.
 func TestStreams10(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	a, b := relaytest.Event{Session: "s"}.JSON(), relaytest.Event{Session: "s", Seq: 1}.JSON()
-	f.post(t, a)
+	f.Post(t, a)
 	for _, headers := range [][]string{nil, {"Connection: close"}, {"Connection: keep-alive"}} {
-		s := f.stream(t, "live=0&from=all", relaytest.StreamOptions{HTTP10: true, Headers: headers})
+		s := f.Stream(t, "live=0&from=all", relaytest.StreamOptions{HTTP10: true, Headers: headers})
 		if te := s.Response.Header.Get("Transfer-Encoding"); te != "" || s.Response.Header.Get("Content-Length") != "" {
 			t.Errorf("head %q", s.Response.Head)
 		}
-		wantTexts(t, "live=0 in HTTP/1.0", texts(s.until(": replay-complete")), []string{a})
-		s.ended()
+		fixture.WantTexts(t, "live=0 in HTTP/1.0", fixture.Texts(s.Until(": replay-complete")), []string{a})
+		s.Ended()
 	}
-	live := f.stream(t, query("from", `[{"session":"s"}]`), relaytest.StreamOptions{HTTP10: true})
-	if live.event().Data != a {
+	live := f.Stream(t, query("from", `[{"session":"s"}]`), relaytest.StreamOptions{HTTP10: true})
+	if live.Event().Data != a {
 		t.Error("HTTP/1.0: no replay")
 	}
-	f.post(t, b)
-	if live.event().Data != b {
+	f.Post(t, b)
+	if live.Event().Data != b {
 		t.Error("HTTP/1.0: no live event")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -34,23 +35,23 @@ func TestLiveChecker(t *testing.T) {
 		{"plain", nil, nil, false, 12, 7},
 		{
 			"token and evict",
-			map[string]string{"AEP_TOKEN": testToken, "AEP_BUFFER": "64"},
-			[]string{"--token", testToken, "--evict"},
+			map[string]string{"AEP_TOKEN": fixture.Token, "AEP_BUFFER": "64"},
+			[]string{"--token", fixture.Token, "--evict"},
 			false, 14, 5,
 		},
 		{
 			"control",
-			map[string]string{"AEP_TOKEN": testToken, "AEP_BUFFER": "64"},
-			[]string{"--token", testToken, "--evict", "--control-session", session, "--control-cancel", run, "--ack-window", "2500"},
+			map[string]string{"AEP_TOKEN": fixture.Token, "AEP_BUFFER": "64"},
+			[]string{"--token", fixture.Token, "--evict", "--control-session", session, "--control-cancel", run, "--ack-window", "2500"},
 			true, 18, 1,
 		},
 	} {
 		t.Run(mode.name, func(t *testing.T) {
 			t.Parallel()
-			f := startRelay(t, mode.env)
+			f := fixture.Start(t, mode.env)
 			if mode.control {
 				target, err := relaytest.StartControlTarget(relaytest.TargetConfig{
-					Addr: f.addr, Token: testToken, Session: session,
+					Addr: f.Addr, Token: fixture.Token, Session: session,
 					Accepts: []string{"control.attention.respond", "control.cancel"},
 				})
 				if err != nil {
@@ -62,7 +63,7 @@ func TestLiveChecker(t *testing.T) {
 					}
 				}()
 			}
-			report, output := runChecker(t, node, script, "http://"+f.addr, mode.args)
+			report, output := runChecker(t, node, script, "http://"+f.Addr, mode.args)
 			s := report.Summary
 			if !report.OK || s.Pass != mode.pass || s.Fail != 0 || s.Skip != mode.skip || s.Total != 19 {
 				t.Errorf("%d passed, %d failed, %d skipped; want %d, 0, %d\n%s", s.Pass, s.Fail, s.Skip, mode.pass, mode.skip, output)

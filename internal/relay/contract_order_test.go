@@ -9,40 +9,42 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // TestR190Redelivery: live delivery is once per ingest, replay once per event.
 func TestR190Redelivery(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	s, w := f.stream(t, "", relaytest.StreamOptions{}), f.socket(t, "")
-	w.subscribe(`{"type":"subscribe","id":"a"}`)
+	f := fixture.Start(t, nil)
+	s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
+	w.Subscribe(`{"type":"subscribe","id":"a"}`)
 	e := relaytest.Event{Session: "s"}.JSON()
-	emitter := f.socket(t, "")
-	f.post(t, e, e)
-	f.post(t, e)
-	emitter.send(e, e)
+	emitter := f.Socket(t, "")
+	f.Post(t, e, e)
+	f.Post(t, e)
+	emitter.Say(e, e)
 	for i := range 5 {
-		if got := s.event().Data; got != e {
+		if got := s.Event().Data; got != e {
 			t.Errorf("SSE %d: %s", i, got)
 		}
-		if got := w.text(); got != e {
+		if got := w.Text(); got != e {
 			t.Errorf("WebSocket %d: %s", i, got)
 		}
 	}
-	wantTexts(t, "replay", f.held(t), []string{e})
-	wantTexts(t, "no sixth copy", w.barrier(), nil)
+	fixture.WantTexts(t, "replay", f.Held(t), []string{e})
+	fixture.WantTexts(t, "no sixth copy", w.Barrier(), nil)
 }
 
 // TestR191TwoSubscriptions: one copy for each that matches, all in ingest order
 // (R191, R193).
 func TestR191TwoSubscriptions(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
-	w.subscribe(`{"type":"subscribe","id":"tools","filter":{"type":"tool.*"},"capture":"metadata"}`)
-	w.subscribe(`{"type":"subscribe","id":"s","filter":{"session":"s"}}`)
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
+	w.Subscribe(`{"type":"subscribe","id":"tools","filter":{"type":"tool.*"},"capture":"metadata"}`)
+	w.Subscribe(`{"type":"subscribe","id":"s","filter":{"session":"s"}}`)
 	var want, batch []string
 	for i := range 300 {
 		e := relaytest.Event{Session: []string{"s", "t"}[i/2%2], Type: []string{"tool.completed", "run.started"}[i%2], Seq: uint64(i), Capture: "full"}
@@ -58,11 +60,11 @@ func TestR191TwoSubscriptions(t *testing.T) {
 		}
 		batch = append(batch, text)
 		if len(batch) == 7 || i == 299 {
-			f.post(t, batch...)
+			f.Post(t, batch...)
 			batch = nil
 		}
 	}
-	got := w.barrier()
+	got := w.Barrier()
 	if len(got) != len(want) {
 		t.Fatalf("%d copies, want %d", len(got), len(want))
 	}
@@ -76,34 +78,34 @@ func TestR191TwoSubscriptions(t *testing.T) {
 // TestR329Replies: a reply follows what was ingested before its request.
 func TestR329Replies(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	for i := range 200 {
-		w.subscribe(`{"type":"subscribe","id":"a"}`)
+		w.Subscribe(`{"type":"subscribe","id":"a"}`)
 		e := relaytest.Event{Session: "s", Seq: uint64(i)}.JSON()
-		f.post(t, e)
+		f.Post(t, e)
 		switch i % 3 {
 		case 0: // unsubscribe loses nothing acknowledged before it, and ends it
-			w.send(`{"type":"unsubscribe","id":"a"}`)
-			if got := w.text(); got != e {
+			w.Say(`{"type":"unsubscribe","id":"a"}`)
+			if got := w.Text(); got != e {
 				t.Fatalf("R329: got %s before the event acknowledged before", got)
 			}
-			w.frame("unsubscribed")
-			f.post(t, relaytest.Event{Session: "s", Seq: uint64(i)}.JSON())
+			w.Frame("unsubscribed")
+			f.Post(t, relaytest.Event{Session: "s", Seq: uint64(i)}.JSON())
 		case 1: // so does a replacement
-			w.send(`{"type":"subscribe","id":"a","filter":{"session":"none"}}`)
-			if got := w.text(); got != e {
+			w.Say(`{"type":"subscribe","id":"a","filter":{"session":"none"}}`)
+			if got := w.Text(); got != e {
 				t.Fatalf("R329: got %s before the event acknowledged before", got)
 			}
-			w.frame("subscribed")
-			f.post(t, relaytest.Event{Session: "s", Seq: uint64(i)}.JSON())
+			w.Frame("subscribed")
+			f.Post(t, relaytest.Event{Session: "s", Seq: uint64(i)}.JSON())
 		default:
-			if got := w.barrier(); len(got) != 1 || got[0] != e {
+			if got := w.Barrier(); len(got) != 1 || got[0] != e {
 				t.Fatalf("R329: before the pong: %q", got)
 			}
 		}
 		if i%3 < 2 {
-			if got := w.barrier(); len(got) != 0 {
+			if got := w.Barrier(); len(got) != 0 {
 				t.Fatalf("R324, R326: after the end of a subscription: %q", got)
 			}
 		}
@@ -125,7 +127,7 @@ func (p *published) await(n int) {
 
 // write publishes total events, by HTTP in small batches and by two WebSocket
 // emitters at once. name and number give the session and sequence of event i.
-func (p *published) write(t *testing.T, f *fixture, name func(int) string) {
+func (p *published) write(t *testing.T, f *fixture.Relay, name func(int) string) {
 	var next atomic.Int64
 	text := func(i int) string {
 		return relaytest.Event{Session: name(i), Seq: uint64(i), ID: fmt.Sprint("e", i), Severity: "notice"}.JSON()
@@ -151,14 +153,14 @@ func (p *published) write(t *testing.T, f *fixture, name func(int) string) {
 	}
 	wg.Add(3)
 	go publish(5, func(texts []string) error {
-		r, err := relaytest.Do(f.addr, "POST", f.postRequest(ndjson, relaytest.NDJSON(texts...)), patience)
+		r, err := relaytest.Do(f.Addr, "POST", f.PostRequest(fixture.NDJSON, relaytest.NDJSON(texts...)), poll.Patience)
 		if err == nil && r.Status != 202 {
 			err = fmt.Errorf("status %d", r.Status)
 		}
 		return err
 	})
 	for range 2 {
-		w := f.socket(t, "")
+		w := f.Socket(t, "")
 		go publish(1, func(texts []string) error {
 			time.Sleep(50 * time.Microsecond) // pacing: leave joiners time to join
 			return w.SendText(texts[0])
@@ -184,13 +186,13 @@ func collect(total int, next func() (string, error)) ([]int, error) {
 	return got, nil
 }
 
-// join opens a consumer of query or subscribe frame and returns how to read it.
-func (f *fixture) join(t *testing.T, binding, query, frame string) func() (string, error) {
+// joinOver opens a consumer of query or subscribe frame and returns how to read it.
+func joinOver(t *testing.T, f *fixture.Relay, binding, query, frame string) func() (string, error) {
 	if binding == "SSE" {
-		s := f.stream(t, query, relaytest.StreamOptions{})
+		s := f.Stream(t, query, relaytest.StreamOptions{})
 		return func() (string, error) {
 			for {
-				b, err := s.Next(patience)
+				b, err := s.Next(poll.Patience)
 				if err != nil || b.IsEvent() {
 					return b.Data, err
 				}
@@ -200,12 +202,12 @@ func (f *fixture) join(t *testing.T, binding, query, frame string) func() (strin
 			}
 		}
 	}
-	w := f.socket(t, "")
-	w.subscribe(frame)
+	w := f.Socket(t, "")
+	w.Subscribe(frame)
 	return func() (string, error) {
 		for {
-			m, err := w.Next(patience)
-			if err != nil || m.Opcode == relaytest.OpText && !isFrame(string(m.Data), "ping") {
+			m, err := w.Next(poll.Patience)
+			if err != nil || m.Opcode == relaytest.OpText && !fixture.IsFrame(string(m.Data), "ping") {
 				return string(m.Data), err
 			}
 		}
@@ -229,8 +231,8 @@ func TestR192JoinRaceAll(t *testing.T) {
 }
 
 func joinRace(t *testing.T, total, consumers int, name func(int) string, query, frame string) {
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "100000"})
-	witness := f.join(t, "WebSocket", "", `{"type":"subscribe","id":"w"}`)
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100000"})
+	witness := joinOver(t, f, "WebSocket", "", `{"type":"subscribe","id":"w"}`)
 	p := &published{total: total}
 	results := make([][]int, consumers)
 	var wg sync.WaitGroup
@@ -241,7 +243,7 @@ func joinRace(t *testing.T, total, consumers int, name func(int) string, query, 
 			defer wg.Done()
 			p.await(at)
 			binding := []string{"SSE", "WebSocket"}[c%2]
-			got, err := collect(total, f.join(t, binding, query, frame))
+			got, err := collect(total, joinOver(t, f, binding, query, frame))
 			if err != nil {
 				t.Errorf("consumer %d (%s, joined at about %d of %d): %d events, then %v", c, binding, at, total, len(got), err)
 				return
@@ -304,17 +306,17 @@ func TestR192FirstLiveEvent(t *testing.T) {
 		{"a filter", query("filter", `{"session":"s"}`), `{"type":"subscribe","id":"q","filter":{"session":"s"}}`},
 		{"replay first", query("from", `[{"session":"t"}]`), `{"type":"subscribe","id":"q","from":[{"session":"t"}]}`},
 	} {
-		f := startRelay(t, nil)
-		w := f.socket(t, "")
+		f := fixture.Start(t, nil)
+		w := f.Socket(t, "")
 		for i := range 1000 {
-			w.subscribe(c.frame)
-			s := f.stream(t, c.query, relaytest.StreamOptions{})
+			w.Subscribe(c.frame)
+			s := f.Stream(t, c.query, relaytest.StreamOptions{})
 			e := relaytest.Event{Session: "s", Seq: uint64(i)}.JSON()
-			f.post(t, e)
-			if b, err := s.Next(patience); err != nil || b.Data != e {
+			f.Post(t, e)
+			if b, err := s.Next(poll.Patience); err != nil || b.Data != e {
 				t.Fatalf("%s, round %d: stream got %q, %v", c.name, i, b.Raw, err)
 			}
-			if got := w.text(); got != e {
+			if got := w.Text(); got != e {
 				t.Fatalf("%s, round %d: socket got %s", c.name, i, got)
 			}
 			_ = s.Close()

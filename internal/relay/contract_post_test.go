@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -20,18 +22,18 @@ type postCase struct {
 }
 
 // run sends c and compares status, type and body.
-func (c postCase) run(t *testing.T, f *fixture) *relaytest.Response {
+func (c postCase) run(t *testing.T, f *fixture.Relay) *relaytest.Response {
 	t.Helper()
 	headers, body := slices.Clone(c.headers), c.body
 	if headers == nil {
-		headers = append(f.auth(), "AEP-Version: 0.1", "Content-Type: "+ndjson)
+		headers = append(f.Auth(), "AEP-Version: 0.1", "Content-Type: "+fixture.NDJSON)
 	}
 	if c.chunked {
 		headers, body = append(headers, "Transfer-Encoding: chunked"), chunks(body)
 	} else {
 		headers = append(headers, fmt.Sprintf("Content-Length: %d", len(body)))
 	}
-	r := f.do(t, "POST", f.request("POST", "/events", headers...)+body)
+	r := f.Do(t, "POST", f.Request("POST", "/events", headers...)+body)
 	if r.Status != c.status {
 		t.Errorf("%s: status %d %q, want %d", c.name, r.Status, r.Body, c.status)
 		return r
@@ -43,11 +45,11 @@ func (c postCase) run(t *testing.T, f *fixture) *relaytest.Response {
 		}
 		return r
 	}
-	if ct := r.Header.Get("Content-Type"); ct != jsonType {
+	if ct := r.Header.Get("Content-Type"); ct != fixture.JSON {
 		t.Errorf("%s: Content-Type %q", c.name, ct)
 	}
-	got, _ := decode(t, string(r.Body)).(map[string]any)
-	want := decode(t, c.answer).(map[string]any)
+	got, _ := fixture.Decode(t, string(r.Body)).(map[string]any)
+	want := fixture.Decode(t, c.answer).(map[string]any)
 	kind, _ := want["error"].(string)
 	if d, _ := got["detail"].(string); d == "" && (strings.HasPrefix(kind, "invalid-") || strings.HasPrefix(kind, "control-")) {
 		t.Errorf("%s: no detail in %s", c.name, r.Body)
@@ -79,11 +81,11 @@ func duplexOnly(line int) string {
 // Also covers R48, R77 and W16.
 func TestR70Precedence(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, map[string]string{"AEP_MAX_BODY": "4000", "AEP_MAX_BATCH": "5"})
+	f := fixture.StartWithToken(t, map[string]string{"AEP_MAX_BODY": "4000", "AEP_MAX_BATCH": "5"})
 	good := func() string { return relaytest.Event{Session: "s"}.JSON() }
 	bad := `{"aep":"0.1","id":"x"}`
 	command := relaytest.Command("control.cancel", "s").JSON()
-	tok, ver := "Authorization: Bearer "+testToken, "AEP-Version: 0.1"
+	tok, ver := "Authorization: Bearer "+fixture.Token, "AEP-Version: 0.1"
 	huge := strings.Repeat("\xff\n", 3000)
 	tooLarge := `{"error":"payload-too-large","max_bytes":4000}`
 	cases := []postCase{
@@ -109,14 +111,14 @@ func TestR70Precedence(t *testing.T) {
 	for _, c := range cases {
 		c.run(t, f)
 	}
-	if got := f.held(t); len(got) != 7 {
+	if got := f.Held(t); len(got) != 7 {
 		t.Errorf("R71: relay holds %d events, want the 7 of accepted bodies", len(got))
 	}
 }
 
 func TestR70VersionAndType(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	body := relaytest.Event{Session: "s"}.JSON()
 	ct, ver := "Content-Type: application/json", "AEP-Version: 0.1"
 	for _, c := range []postCase{
@@ -146,7 +148,7 @@ func TestR70VersionAndType(t *testing.T) {
 // Also covers R100.
 func TestR75Bodies(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_MAX_BATCH": "3"})
+	f := fixture.Start(t, map[string]string{"AEP_MAX_BATCH": "3"})
 	j := []string{"AEP-Version: 0.1", "Content-Type: application/json"}
 	e := func() string { return relaytest.Event{Session: "s"}.JSON() }
 	held := 0
@@ -187,7 +189,7 @@ func TestR75Bodies(t *testing.T) {
 			held += strings.Count(c.body, `"aep"`)
 		}
 	}
-	if got := f.held(t); len(got) != held {
+	if got := f.Held(t); len(got) != held {
 		t.Errorf("R71: relay holds %d events, want %d", len(got), held)
 	}
 }
@@ -195,7 +197,7 @@ func TestR75Bodies(t *testing.T) {
 // TestSkippedValuesAreValidated: a fault deep inside data refuses the body.
 func TestSkippedValuesAreValidated(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	j := []string{"AEP-Version: 0.1", "Content-Type: application/json"}
 	deep := func(v string) string { return strings.Repeat(`[{"a":`, 10) + v + strings.Repeat("}]", 10) }
 	for _, v := range []string{
@@ -210,7 +212,7 @@ func TestSkippedValuesAreValidated(t *testing.T) {
 			postCase{name: "NDJSON " + body, body: relaytest.Event{Session: "s"}.JSON() + "\n" + strings.ReplaceAll(body, "\n", "") + "\n", status: 400, answer: invalidLine(1)}.skipIf(strings.Contains(v, "\n")).run(t, f)
 		}
 	}
-	if got := f.held(t); len(got) != 0 {
+	if got := f.Held(t); len(got) != 0 {
 		t.Errorf("R71: refused bodies left %q", got)
 	}
 }
@@ -225,7 +227,7 @@ func (c postCase) skipIf(b bool) postCase {
 
 func TestR80Depth(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	j := []string{"AEP-Version: 0.1", "Content-Type: application/json"}
 	nested := func(levels int) string { // the envelope and data are two levels
 		return relaytest.Event{Session: "s", Data: `{"v":` + strings.Repeat("[", levels-2) + strings.Repeat("]", levels-2) + "}"}.JSON()
@@ -239,17 +241,17 @@ func TestR80Depth(t *testing.T) {
 	} {
 		c.run(t, f)
 	}
-	w := f.socket(t, "")
-	w.send(nested(1001))
-	w.refused("bad-json")
+	w := f.Socket(t, "")
+	w.Say(nested(1001))
+	w.Refused("bad-json")
 }
 
 // TestR71AllOrNothing covers R71 and W15 on live subscribers and replay.
 func TestR71AllOrNothing(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_MAX_BODY": "100000"})
-	s, w := f.stream(t, "", relaytest.StreamOptions{}), f.socket(t, "")
-	w.subscribe(`{"type":"subscribe","id":"a"}`)
+	f := fixture.Start(t, map[string]string{"AEP_MAX_BODY": "100000"})
+	s, w := f.Stream(t, "", relaytest.StreamOptions{}), f.Socket(t, "")
+	w.Subscribe(`{"type":"subscribe","id":"a"}`)
 	var prefix []string
 	for i := range 20 {
 		prefix = append(prefix, relaytest.Event{Session: "s", Seq: uint64(i)}.JSON())
@@ -258,30 +260,30 @@ func TestR71AllOrNothing(t *testing.T) {
 		"{", "[]", `{"aep":"0.1"}`, "\"\xff\"", relaytest.Command("control.cancel", "s").JSON(),
 		relaytest.Event{Session: "s", Data: `"text"`}.JSON(), strings.Repeat("x", 100_000),
 	} {
-		if r := f.postBody(t, ndjson, relaytest.NDJSON(append(prefix, bad)...)); r.Status < 400 {
+		if r := f.PostBody(t, fixture.NDJSON, relaytest.NDJSON(append(prefix, bad)...)); r.Status < 400 {
 			t.Errorf("%.50q: status %d", bad, r.Status)
 		}
 	}
 	// A body that never ends is no request.
-	c := f.raw(t, 0)
+	c := dialRaw(t, f, 0)
 	body := relaytest.NDJSON(prefix...)
-	if err := c.SendString(strings.TrimSuffix(f.postRequest(ndjson, body+"\n"), "\n")); err != nil {
+	if err := c.SendString(strings.TrimSuffix(f.PostRequest(fixture.NDJSON, body+"\n"), "\n")); err != nil {
 		t.Fatal(err)
 	}
 	_ = c.CloseWrite()
-	if _, err := c.Drain(patience); relaytest.IsTimeout(err) {
+	if _, err := c.Drain(poll.Patience); relaytest.IsTimeout(err) {
 		t.Error("half a body and FIN: the connection stays")
 	}
 	after := relaytest.Event{Session: "other"}.JSON()
-	f.post(t, after)
-	if got := s.event().Data; got != after {
+	f.Post(t, after)
+	if got := s.Event().Data; got != after {
 		t.Errorf("SSE got %s of a refused batch", got)
 	}
-	if got := w.text(); got != after {
+	if got := w.Text(); got != after {
 		t.Errorf("WebSocket got %s of a refused batch", got)
 	}
-	wantTexts(t, "replay", f.held(t), []string{after})
-	if h := f.health(t); h.Sessions != 1 {
+	fixture.WantTexts(t, "replay", f.Held(t), []string{after})
+	if h := f.Health(t); h.Sessions != 1 {
 		t.Errorf("refused batches made %d sessions", h.Sessions-1)
 	}
 }
@@ -290,14 +292,14 @@ func TestR71AllOrNothing(t *testing.T) {
 func TestR76BodyLimit(t *testing.T) {
 	t.Parallel()
 	const limit = 2000
-	f := startRelay(t, map[string]string{"AEP_MAX_BODY": fmt.Sprint(limit)})
+	f := fixture.Start(t, map[string]string{"AEP_MAX_BODY": fmt.Sprint(limit)})
 	sized := func(n int) string { // two-byte characters: octets count, not UTF-16 units (W26)
 		e := relaytest.Event{Session: "s", Data: `{"v":""}`}.JSON()
 		room := n - len(e)
 		return e[:len(e)-3] + strings.Repeat("é", room/2) + strings.Repeat("x", room%2) + e[len(e)-3:]
 	}
 	for _, chunked := range []bool{false, true} {
-		for _, ct := range []string{jsonType, ndjson} {
+		for _, ct := range []string{fixture.JSON, fixture.NDJSON} {
 			h := []string{"AEP-Version: 0.1", "Content-Type: " + ct}
 			postCase{name: "at the limit", headers: h, body: sized(limit), chunked: chunked, status: 202}.run(t, f)
 			r := postCase{name: "one over", headers: h, body: sized(limit + 1), chunked: chunked, status: 413, answer: `{"error":"payload-too-large","max_bytes":2000}`}.run(t, f)
@@ -306,19 +308,19 @@ func TestR76BodyLimit(t *testing.T) {
 			}
 		}
 	}
-	head := f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+ndjson, "Content-Length: 2001")
-	if r := answer(t, f.raw(t, 0), "POST", head); r.Status != 413 {
+	head := f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+fixture.NDJSON, "Content-Length: 2001")
+	if r := answer(t, dialRaw(t, f, 0), "POST", head); r.Status != 413 {
 		t.Errorf("declared length alone: %d, want 413", r.Status)
 	}
-	open := f.raw(t, 0)
-	head = f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+ndjson, "Transfer-Encoding: chunked")
+	open := dialRaw(t, f, 0)
+	head = f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+fixture.NDJSON, "Transfer-Encoding: chunked")
 	if r := answer(t, open, "POST", head+"7d1\r\n"+strings.Repeat(" ", 2001)); r.Status != 413 {
 		t.Errorf("unfinished chunk over the limit: %d, want 413", r.Status)
 	}
 	// The answer survives a client that writes on.
 	for _, framing := range []string{"Content-Length: 3000000", "Transfer-Encoding: chunked"} {
-		c := f.raw(t, 0)
-		head := f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+ndjson, framing)
+		c := dialRaw(t, f, 0)
+		head := f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+fixture.NDJSON, framing)
 		if framing[0] == 'T' {
 			head += "2dc6c0\r\n"
 		}
@@ -330,7 +332,7 @@ func TestR76BodyLimit(t *testing.T) {
 		if r.Status != 413 {
 			t.Errorf("%s: %d", framing, r.Status)
 		}
-		if _, err := c.Drain(patience); relaytest.IsTimeout(err) {
+		if _, err := c.Drain(poll.Patience); relaytest.IsTimeout(err) {
 			t.Errorf("%s: connection stays open after 413", framing)
 		}
 	}
@@ -340,14 +342,14 @@ func TestR76BodyLimit(t *testing.T) {
 // Also covers R48.
 func TestW16CharacterAcrossReads(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	e := relaytest.Event{Session: "sé😀", Data: `{"v":"äöü€😀"}`}.JSON()
 	body := ""
 	for i := range len(e) {
 		body += "1\r\n" + e[i:i+1] + "\r\n"
 	}
-	c := f.raw(t, 0)
-	head := f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+jsonType, "Transfer-Encoding: chunked")
+	c := dialRaw(t, f, 0)
+	head := f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: "+fixture.JSON, "Transfer-Encoding: chunked")
 	for _, piece := range strings.SplitAfter(head+body+"0\r\n\r\n", "\n") {
 		if err := c.SendString(piece); err != nil {
 			t.Fatal(err)
@@ -356,14 +358,14 @@ func TestW16CharacterAcrossReads(t *testing.T) {
 	if r := reads(t, c, "POST"); r.Status != 202 {
 		t.Fatalf("status %d %q", r.Status, r.Body)
 	}
-	wantTexts(t, "replay", f.held(t), []string{e})
+	fixture.WantTexts(t, "replay", f.Held(t), []string{e})
 }
 
 // TestR78VisibleAt202 covers R78 and R79.
 func TestR78VisibleAt202(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	s := f.stream(t, "", relaytest.StreamOptions{})
+	f := fixture.Start(t, nil)
+	s := f.Stream(t, "", relaytest.StreamOptions{})
 	var all []string
 	for i := range 50 {
 		var batch []string
@@ -371,13 +373,13 @@ func TestR78VisibleAt202(t *testing.T) {
 			batch = append(batch, relaytest.Event{Session: "s", Seq: uint64(4*i + k)}.JSON())
 		}
 		all = append(all, batch...)
-		f.post(t, batch...)
-		if got := f.held(t); len(got) != len(all) {
+		f.Post(t, batch...)
+		if got := f.Held(t); len(got) != len(all) {
 			t.Fatalf("after the 202 of batch %d a replay shows %d events, want %d", i, len(got), len(all))
 		}
 	}
 	for i, want := range all {
-		if got := s.event().Data; got != want {
+		if got := s.Event().Data; got != want {
 			t.Fatalf("R79: live event %d: got %s, want %s", i, got, want)
 		}
 	}
@@ -386,13 +388,13 @@ func TestR78VisibleAt202(t *testing.T) {
 // TestIdempotentPublish: many copies at once, one held (R161, R190).
 func TestIdempotentPublish(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	s := f.stream(t, "", relaytest.StreamOptions{})
+	f := fixture.Start(t, nil)
+	s := f.Stream(t, "", relaytest.StreamOptions{})
 	e := relaytest.Event{ID: "same", Session: "s"}.JSON()
 	errs := make(chan error, 50)
 	for range cap(errs) {
 		go func() {
-			r, err := relaytest.Do(f.addr, "POST", f.postRequest(jsonType, e), patience)
+			r, err := relaytest.Do(f.Addr, "POST", f.PostRequest(fixture.JSON, e), poll.Patience)
 			if err == nil && r.Status != 202 {
 				err = fmt.Errorf("status %d", r.Status)
 			}
@@ -405,9 +407,9 @@ func TestIdempotentPublish(t *testing.T) {
 		}
 	}
 	for range cap(errs) {
-		if got := s.event().Data; got != e {
+		if got := s.Event().Data; got != e {
 			t.Fatalf("live: %s", got)
 		}
 	}
-	wantTexts(t, "R161: replay", f.held(t), []string{e})
+	fixture.WantTexts(t, "R161: replay", f.Held(t), []string{e})
 }

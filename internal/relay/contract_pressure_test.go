@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -15,30 +17,18 @@ import (
 // reads; each batch waits until that consumer has the one before, so that only
 // consumers that do not read can lag.
 type flood struct {
-	f        *fixture
+	f        *fixture.Relay
 	received atomic.Int64 // by the healthy consumer
 	failure  atomic.Value // string
 	sent     int
 }
 
-// awaitLive waits until new subscribers have joined their groups. One that a flood
-// meets while it still catches up reads the log instead, and nothing is shed or cut
-// (R423). A snapshot runs on every loop, so three span a whole turn.
-func (f *fixture) awaitLive(t *testing.T) {
-	t.Helper()
-	for range 3 {
-		if _, err := f.relay.Snapshot(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // newFlood starts the healthy consumer.
-func newFlood(t *testing.T, f *fixture) *flood {
+func newFlood(t *testing.T, f *fixture.Relay) *flood {
 	t.Helper()
 	fl := &flood{f: f}
-	next := f.join(t, "WebSocket", "", `{"type":"subscribe","id":"healthy"}`)
-	f.awaitLive(t)
+	next := joinOver(t, f, "WebSocket", "", `{"type":"subscribe","id":"healthy"}`)
+	f.AwaitLive(t)
 	go func() {
 		for {
 			text, err := next()
@@ -62,11 +52,11 @@ func (fl *flood) publishUntil(t *testing.T, left, n, size int) {
 	const step = 256 << 10
 	for sent := 0; sent < n; sent += step {
 		fl.publish(t, step, size)
-		if fl.f.health(t).Subscribers == left {
+		if fl.f.Health(t).Subscribers == left {
 			return
 		}
 	}
-	fl.f.awaitHealth(t, "R422", func(h health) bool { return h.Subscribers == left })
+	fl.f.AwaitHealth(t, "R422", func(h fixture.Health) bool { return h.Subscribers == left })
 }
 
 // publish sends about n bytes in events of about size bytes.
@@ -78,9 +68,9 @@ func (fl *flood) publish(t *testing.T, n, size int) {
 			batch = append(batch, relaytest.Padded("s", uint64(fl.sent+len(batch)), "notice", size).JSON())
 			left -= size
 		}
-		fl.f.post(t, batch...)
+		fl.f.Post(t, batch...)
 		fl.sent += len(batch)
-		deadline := time.Now().Add(patience)
+		deadline := time.Now().Add(poll.Patience)
 		for fl.received.Load() < int64(fl.sent) {
 			if time.Now().After(deadline) {
 				t.Fatalf("R425: healthy consumer has %d of %d events", fl.received.Load(), fl.sent)
@@ -99,16 +89,16 @@ func (fl *flood) publish(t *testing.T, n, size int) {
 func TestR428StalledSocket(t *testing.T) {
 	t.Parallel()
 	// A small send buffer, so that what it holds is read in good time.
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "100", "SLUICE_SEND_BUFFER": "32768"})
-	stalled := f.socketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
-	stalled.subscribe(`{"type":"subscribe","id":"slow"}`)
-	stalled.subscribe(`{"type":"subscribe","id":"idle","filter":{"session":"none"}}`)
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100", "SLUICE_SEND_BUFFER": "32768"})
+	stalled := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
+	stalled.Subscribe(`{"type":"subscribe","id":"slow"}`)
+	stalled.Subscribe(`{"type":"subscribe","id":"idle","filter":{"session":"none"}}`)
 	fl := newFlood(t, f)
 	fl.publishUntil(t, 1, 14<<20, 4000)
 	got := 0
 	for {
-		text := stalled.text()
-		if isFrame(text[:min(len(text), 40)], "closing") || strings.Contains(text[:min(len(text), 40)], `"closing"`) {
+		text := stalled.Text()
+		if fixture.IsFrame(text[:min(len(text), 40)], "closing") || strings.Contains(text[:min(len(text), 40)], `"closing"`) {
 			e, err := relaytest.ParseEnvelope(text)
 			if err != nil || e.Type != "closing" || e.Reason != "backpressure" {
 				t.Fatalf("R428: %s (%v)", text, err)
@@ -127,23 +117,23 @@ func TestR428StalledSocket(t *testing.T) {
 	if got == fl.sent {
 		t.Error("all events came: nothing was bounded")
 	}
-	if reason := stalled.closes(1013); reason != "backpressure" {
+	if reason := stalled.Closes(1013); reason != "backpressure" {
 		t.Errorf("close reason %q", reason)
 	}
-	f.awaitHealth(t, "R334", func(h health) bool { return h.Connections == 1 && h.Subscribers == 1 })
+	f.AwaitHealth(t, "R334", func(h fixture.Health) bool { return h.Connections == 1 && h.Subscribers == 1 })
 	fl.publish(t, 1<<20, 4000)
 }
 
 // TestR428NeverReads: such a peer is reset at most 5 s later.
 func TestR428NeverReads(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "100"})
-	stalled := f.socketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
-	stalled.subscribe(`{"type":"subscribe","id":"slow"}`)
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100"})
+	stalled := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
+	stalled.Subscribe(`{"type":"subscribe","id":"slow"}`)
 	fl := newFlood(t, f)
 	fl.publish(t, 14<<20, 4000)
 	begin := time.Now()
-	f.awaitHealth(t, "R428", func(h health) bool { return h.Connections == 1 && h.Subscribers == 1 })
+	f.AwaitHealth(t, "R428", func(h fixture.Health) bool { return h.Connections == 1 && h.Subscribers == 1 })
 	// Without a limit of its own it would be 90 s (R424).
 	if took := time.Since(begin); took > 30*time.Second {
 		t.Errorf("cut %v after the flood, want at most 5 s", took)
@@ -155,14 +145,14 @@ func TestR428NeverReads(t *testing.T) {
 func TestR427StalledStream(t *testing.T) {
 	t.Parallel()
 	for _, http10 := range []bool{false, true} {
-		f := startRelay(t, map[string]string{"AEP_BUFFER": "100"})
-		s := f.stream(t, "", relaytest.StreamOptions{RecvBytes: 4 << 10, HTTP10: http10})
+		f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100"})
+		s := f.Stream(t, "", relaytest.StreamOptions{RecvBytes: 4 << 10, HTTP10: http10})
 		fl := newFlood(t, f)
 		fl.publish(t, 14<<20, 4000)
-		f.awaitHealth(t, "R427: subscriber gone while its peer does not read", func(h health) bool { return h.Subscribers == 1 })
+		f.AwaitHealth(t, "R427: subscriber gone while its peer does not read", func(h fixture.Health) bool { return h.Subscribers == 1 })
 		got := 0
 		for {
-			b, err := s.Next(patience)
+			b, err := s.Next(poll.Patience)
 			if relaytest.IsTimeout(err) {
 				t.Fatal("R427: stream neither goes on nor ends")
 			}
@@ -186,20 +176,20 @@ func TestR427StalledStream(t *testing.T) {
 func TestR420Shedding(t *testing.T) {
 	t.Parallel()
 	for _, binding := range []string{"SSE", "WebSocket"} {
-		f := startRelay(t, nil)
+		f := fixture.Start(t, nil)
 		var next func() string
 		if binding == "SSE" {
-			s := f.stream(t, "", relaytest.StreamOptions{RecvBytes: 4 << 10})
+			s := f.Stream(t, "", relaytest.StreamOptions{RecvBytes: 4 << 10})
 			next = func() string {
-				b := s.block()
+				b := s.Block()
 				return b.Raw[max(0, strings.Index(b.Raw, "{")):]
 			}
 		} else {
-			w := f.socketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
-			w.subscribe(`{"type":"subscribe","id":"q"}`)
-			next = w.text
+			w := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
+			w.Subscribe(`{"type":"subscribe","id":"q"}`)
+			next = w.Text
 		}
-		f.awaitLive(t)
+		f.AwaitLive(t)
 		const total = 5000
 		severities := []string{"info", "debug", "", "notice", "info", "warning", "info", "info", "info", "critical"}
 		var batch []string
@@ -209,12 +199,12 @@ func TestR420Shedding(t *testing.T) {
 				size = 100
 			}
 			if batch = append(batch, relaytest.Padded("s", uint64(i), severities[i%10], size).JSON()); len(batch) == 250 {
-				f.post(t, batch...)
+				f.Post(t, batch...)
 				batch = nil
 			}
 		}
-		f.awaitHealth(t, "R420: nothing is shed", func(health) bool {
-			s, err := f.relay.Snapshot(t.Context())
+		f.AwaitHealth(t, "R420: nothing is shed", func(fixture.Health) bool {
+			s, err := f.Server.Snapshot(t.Context())
 			return err == nil && s.Shed > 0
 		})
 		var lost, high uint64
@@ -251,11 +241,11 @@ func TestR420Shedding(t *testing.T) {
 			t.Errorf("R420: %s: %d of %d events of notice and above", binding, high, total/10*3)
 		}
 		after := relaytest.Event{Session: "after"}.JSON()
-		f.post(t, after)
+		f.Post(t, after)
 		if got := next(); !strings.Contains(got, after) {
 			t.Errorf("%s: after the shed notice: %.200s", binding, got)
 		}
-		if got := len(f.held(t)); got != total+1 {
+		if got := len(f.Held(t)); got != total+1 {
 			t.Errorf("R421: %d events held, want %d", got, total+1)
 		}
 	}
@@ -267,16 +257,16 @@ func TestR423Overtaken(t *testing.T) {
 	t.Parallel()
 	const held, more = 2000, 1700
 	for _, from := range []string{`[{"session":"s"}]`, "all"} {
-		f := startRelay(t, map[string]string{"AEP_BUFFER": fmt.Sprint(held)})
-		f.fill(t, "s", held, 2000)
-		s := f.stream(t, query("from", from), relaytest.StreamOptions{RecvBytes: 4 << 10})
-		w := f.socketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
+		f := fixture.Start(t, map[string]string{"AEP_BUFFER": fmt.Sprint(held)})
+		f.Fill(t, "s", held, 2000)
+		s := f.Stream(t, query("from", from), relaytest.StreamOptions{RecvBytes: 4 << 10})
+		w := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
 		if from == "all" {
 			from = `"all"`
 		}
-		w.subscribe(`{"type":"subscribe","id":"q","from":` + from + `}`)
+		w.Subscribe(`{"type":"subscribe","id":"q","from":` + from + `}`)
 		// With all, a session's replay is fixed only when it begins (R192).
-		for _, first := range []string{s.block().Data, w.text()} {
+		for _, first := range []string{s.Block().Data, w.Text()} {
 			if e, err := relaytest.ParseEnvelope(first); err != nil || e.SeqNumber() != 0 {
 				t.Fatalf("from=%s: the replay begins with %.120s (%v)", from, first, err)
 			}
@@ -284,7 +274,7 @@ func TestR423Overtaken(t *testing.T) {
 		var batch []string
 		for i := range more {
 			if batch = append(batch, relaytest.Padded("s", uint64(held+i), "notice", 1000).JSON()); len(batch) == 100 {
-				f.post(t, batch...)
+				f.Post(t, batch...)
 				batch = nil
 			}
 		}
@@ -314,14 +304,14 @@ func TestR423Overtaken(t *testing.T) {
 			}
 		}
 		read("SSE", func() string {
-			b := s.block()
+			b := s.Block()
 			if b.IsEvent() {
 				return b.Data
 			}
 			return b.Raw
 		})
 		read("WebSocket", func() string {
-			text := w.text()
+			text := w.Text()
 			if e, err := relaytest.ParseEnvelope(text); err == nil && e.Type == "replay-exhausted" && string(e.Sub) == `"q"` && e.Earliest != nil {
 				return fmt.Sprintf(": replay-exhausted %s %s:%s", e.Session, e.Earliest.Epoch, e.Earliest.Seq)
 			}
@@ -348,10 +338,10 @@ func TestR426Memory(t *testing.T) {
 				t.Fatalf("R473: heap is %d MiB a minute after the relay was shut down", heap())
 			}
 		}
-		f := startRelay(t, map[string]string{"AEP_BUFFER": "100"})
+		f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100"})
 		for range stalled {
-			w := f.socketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
-			w.subscribe(`{"type":"subscribe","id":"slow"}`)
+			w := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
+			w.Subscribe(`{"type":"subscribe","id":"slow"}`)
 		}
 		fl := newFlood(t, f)
 		for range 10 {
@@ -375,7 +365,7 @@ func TestR426Memory(t *testing.T) {
 // Also covers W28.
 func TestR470DescendingBatch(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	const n = 10_000
 	var down []string
 	timed := func(session string, seq func(int) int) time.Duration {
@@ -384,7 +374,7 @@ func TestR470DescendingBatch(t *testing.T) {
 			down = append(down, relaytest.Event{Session: session, Seq: uint64(seq(i))}.JSON())
 		}
 		begin := time.Now()
-		f.post(t, down...)
+		f.Post(t, down...)
 		return time.Since(begin)
 	}
 	// Whatever else the machine does, it is not in the way each time.
@@ -397,9 +387,9 @@ func TestR470DescendingBatch(t *testing.T) {
 		if try == 5 {
 			t.Fatalf("10,000 events descending took %v, ascending %v", descending, ascending)
 		}
-		f = startRelay(t, nil)
+		f = fixture.Start(t, nil)
 	}
-	got := texts(f.replay(t, query("from", `[{"session":"down"}]`)))
+	got := fixture.Texts(f.Replay(t, query("from", `[{"session":"down"}]`)))
 	if len(got) != n || got[0] != down[n-1] || got[n-1] != down[0] {
 		t.Errorf("replay of %d events is not ascending", len(got))
 	}

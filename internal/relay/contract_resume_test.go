@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -28,7 +29,7 @@ type row struct {
 }
 
 // check asks for r on each binding that can ask it, replaying only and live.
-func (r row) check(t *testing.T, f *fixture, session string) {
+func (r row) check(t *testing.T, f *fixture.Relay, session string) {
 	t.Helper()
 	from := r.from
 	if !strings.HasPrefix(from, "[") {
@@ -41,25 +42,25 @@ func (r row) check(t *testing.T, f *fixture, session string) {
 	for _, p := range r.want {
 		want = append(want, p.event(session))
 	}
-	wantTexts(t, r.name+": SSE live=0 from="+from, texts(f.replay(t, query("from", from))), want)
+	fixture.WantTexts(t, r.name+": SSE live=0 from="+from, fixture.Texts(f.Replay(t, query("from", from))), want)
 	if r.cursor != "" {
-		wantTexts(t, r.name+": SSE Last-Event-ID "+r.cursor, texts(f.replay(t, "", "Last-Event-ID: "+r.cursor)), want)
+		fixture.WantTexts(t, r.name+": SSE Last-Event-ID "+r.cursor, fixture.Texts(f.Replay(t, "", "Last-Event-ID: "+r.cursor)), want)
 	}
-	live := f.stream(t, query("from", from), relaytest.StreamOptions{})
-	w := f.socket(t, "")
-	w.subscribe(`{"type":"subscribe","id":"q","from":` + from + `}`)
+	live := f.Stream(t, query("from", from), relaytest.StreamOptions{})
+	w := f.Socket(t, "")
+	w.Subscribe(`{"type":"subscribe","id":"q","from":` + from + `}`)
 	mark := relaytest.AgentEvent().JSON()
-	f.post(t, mark)
-	wantTexts(t, r.name+": SSE live from="+from, texts(live.until(mark)), want)
+	f.Post(t, mark)
+	fixture.WantTexts(t, r.name+": SSE live from="+from, fixture.Texts(live.Until(mark)), want)
 	var got []string
-	for text := w.text(); text != mark; text = w.text() {
+	for text := w.Text(); text != mark; text = w.Text() {
 		e, err := relaytest.ParseEnvelope(text)
 		if err == nil && e.Type == "replay-exhausted" && string(e.Sub) == `"q"` && e.Earliest != nil {
 			text = fmt.Sprintf(": replay-exhausted %s %s:%s", e.Session, e.Earliest.Epoch, e.Earliest.Seq)
 		}
 		got = append(got, text)
 	}
-	wantTexts(t, r.name+": WebSocket from="+from, got, want)
+	fixture.WantTexts(t, r.name+": WebSocket from="+from, got, want)
 	_ = live.Close()
 	_ = w.Close()
 }
@@ -135,23 +136,23 @@ func TestR166Exhaustion(t *testing.T) {
 		}},
 	}
 	for _, c := range cases {
-		f := startRelay(t, map[string]string{"AEP_BUFFER": "3"})
+		f := fixture.Start(t, map[string]string{"AEP_BUFFER": "3"})
 		for _, p := range c.posted {
-			f.post(t, p.event("s"))
+			f.Post(t, p.event("s"))
 		}
 		for _, r := range c.rows {
 			r.name = c.name + ", " + r.name
 			r.check(t, f, "s")
 		}
 	}
-	row{"R169 unknown session", `{"session":"t","epoch":1,"seq":0}`, "t:1:0", "1:1", nil}.check(t, startRelay(t, nil), "t")
+	row{"R169 unknown session", `{"session":"t","epoch":1,"seq":0}`, "t:1:0", "1:1", nil}.check(t, fixture.Start(t, nil), "t")
 }
 
 // TestR167EmptyBuffer: with nothing held the marker names what comes next.
 func TestR167EmptyBuffer(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "0"})
-	f.post(t, at{2, 7}.event("s"), at{2, 8}.event("s"))
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "0"})
+	f.Post(t, at{2, 7}.event("s"), at{2, 8}.event("s"))
 	for _, r := range []row{
 		{"before", `{"session":"s","epoch":2,"seq":3}`, "s:2:3", "2:9", nil},
 		{"one before the last", `{"session":"s","epoch":2,"seq":7}`, "s:2:7", "2:9", nil},
@@ -160,10 +161,10 @@ func TestR167EmptyBuffer(t *testing.T) {
 	} {
 		r.check(t, f, "s")
 	}
-	if got := f.held(t); len(got) != 0 {
+	if got := f.Held(t); len(got) != 0 {
 		t.Errorf("R163: AEP_BUFFER=0 holds %q", got)
 	}
-	if h := f.health(t); h.Sessions > 1 {
+	if h := f.Health(t); h.Sessions > 1 {
 		t.Errorf("%d sessions", h.Sessions)
 	}
 }
@@ -171,46 +172,46 @@ func TestR167EmptyBuffer(t *testing.T) {
 // TestR161Dedupe: the pair (source, id), among held events of one session.
 func TestR161Dedupe(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "3"})
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "3"})
 	e := func(session, source, id string, seq uint64) string {
 		return relaytest.Event{Session: session, Source: source, ID: id, Seq: seq}.JSON()
 	}
 	kept := []string{e("s", "a", "1", 0), e("s", "b", "1", 1)}
-	f.post(t, kept[0], kept[1], e("s", "a", "1", 2), kept[0], e("s", "a", "1", 9))
-	wantTexts(t, "same pair, also at another position", f.held(t), kept)
+	f.Post(t, kept[0], kept[1], e("s", "a", "1", 2), kept[0], e("s", "a", "1", 9))
+	fixture.WantTexts(t, "same pair, also at another position", f.Held(t), kept)
 	joined := []string{e("j", "a", "b1", 0), e("j", "ab", "1", 1)}
-	f.post(t, joined...)
-	wantTexts(t, "the key is the pair, not a joined string", texts(f.replay(t, query("from", `[{"session":"j"}]`))), joined)
+	f.Post(t, joined...)
+	fixture.WantTexts(t, "the key is the pair, not a joined string", fixture.Texts(f.Replay(t, query("from", `[{"session":"j"}]`))), joined)
 	other := e("o", "a", "1", 0)
-	f.post(t, other)
-	wantTexts(t, "another session", texts(f.replay(t, query("from", `[{"session":"o"}]`))), []string{other})
+	f.Post(t, other)
+	fixture.WantTexts(t, "another session", fixture.Texts(f.Replay(t, query("from", `[{"session":"o"}]`))), []string{other})
 	// Trim a:1 away: it is forgotten and admitted at a new position.
-	f.post(t, e("s", "c", "2", 3), e("s", "c", "3", 4), e("s", "a", "1", 20))
-	wantTexts(t, "a trimmed pair", texts(f.replay(t, query("from", `[{"session":"s"}]`))),
+	f.Post(t, e("s", "c", "2", 3), e("s", "c", "3", 4), e("s", "a", "1", 20))
+	fixture.WantTexts(t, "a trimmed pair", fixture.Texts(f.Replay(t, query("from", `[{"session":"s"}]`))),
 		[]string{e("s", "c", "2", 3), e("s", "c", "3", 4), e("s", "a", "1", 20)})
 }
 
 // TestR162EqualPositionsKeepArrivalOrder with inserts on both sides.
 func TestR162EqualPositionsKeepArrivalOrder(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	e := func(id string, seq uint64) string { return relaytest.Event{Session: "s", ID: id, Seq: seq}.JSON() }
-	f.post(t, e("a", 5), e("b", 5), e("c", 9), e("d", 5), e("e", 1), e("f", 5))
-	wantTexts(t, "replay", f.held(t), []string{e("e", 1), e("a", 5), e("b", 5), e("d", 5), e("f", 5), e("c", 9)})
-	wantTexts(t, "R165: strictly after", texts(f.replay(t, query("from", `[{"session":"s","seq":5}]`))), []string{e("c", 9)})
+	f.Post(t, e("a", 5), e("b", 5), e("c", 9), e("d", 5), e("e", 1), e("f", 5))
+	fixture.WantTexts(t, "replay", f.Held(t), []string{e("e", 1), e("a", 5), e("b", 5), e("d", 5), e("f", 5), e("c", 9)})
+	fixture.WantTexts(t, "R165: strictly after", fixture.Texts(f.Replay(t, query("from", `[{"session":"s","seq":5}]`))), []string{e("c", 9)})
 }
 
 // TestR164DroppedSessions covers R164, R170 and R171. Also covers W14.
 func TestR164DroppedSessions(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_MAX_SESSIONS": "2"})
-	f.post(t, at{1, 4}.event("a"), at{1, 9}.event("a"), at{1, 7}.event("a"), at{0, 0}.event("b"))
-	f.held(t)                                // reading refreshes nothing
-	f.post(t, at{1, 4}.event("a"))           // a duplicate does
-	f.post(t, at{0, 0}.event("c"))           // drops b
-	f.post(t, relaytest.AgentEvent().JSON()) // is no session
-	f.post(t, at{5, 5}.event("d"))           // drops a, whose highest is 1:9
-	if h := f.health(t); h.Sessions != 2 {
+	f := fixture.Start(t, map[string]string{"AEP_MAX_SESSIONS": "2"})
+	f.Post(t, at{1, 4}.event("a"), at{1, 9}.event("a"), at{1, 7}.event("a"), at{0, 0}.event("b"))
+	f.Held(t)                                // reading refreshes nothing
+	f.Post(t, at{1, 4}.event("a"))           // a duplicate does
+	f.Post(t, at{0, 0}.event("c"))           // drops b
+	f.Post(t, relaytest.AgentEvent().JSON()) // is no session
+	f.Post(t, at{5, 5}.event("d"))           // drops a, whose highest is 1:9
+	if h := f.Health(t); h.Sessions != 2 {
 		t.Errorf("%d sessions held, want 2", h.Sessions)
 	}
 	for _, r := range []row{
@@ -223,17 +224,17 @@ func TestR164DroppedSessions(t *testing.T) {
 	}
 	row{"dropped first", `{"session":"b","seq":0}`, "b:0:0", "", nil}.check(t, f, "b")
 	row{"still held", `{"session":"c"}`, "", "", []at{{0, 0}}}.check(t, f, "c")
-	all := f.held(t)
+	all := f.Held(t)
 	slices.Sort(all)
-	wantTexts(t, "R171: no marker under all", all, []string{at{0, 0}.event("c"), at{5, 5}.event("d")})
+	fixture.WantTexts(t, "R171: no marker under all", all, []string{at{0, 0}.event("c"), at{5, 5}.event("d")})
 
-	f.post(t, at{1, 20}.event("a")) // a new buffer ends the record, and drops c
+	f.Post(t, at{1, 20}.event("a")) // a new buffer ends the record, and drops c
 	row{"R170 record ended", `{"session":"a","epoch":1,"seq":9}`, "a:1:9", "1:20", []at{{1, 20}}}.check(t, f, "a")
 	row{"R170 record ended", `{"session":"a","epoch":1,"seq":19}`, "a:1:19", "", []at{{1, 20}}}.check(t, f, "a")
 
 	// The record holds AEP_MAX_SESSIONS names: a flood of others forgets c.
 	for i := range 4 {
-		f.post(t, at{0, 3}.event(fmt.Sprintf("flood%d", i)))
+		f.Post(t, at{0, 3}.event(fmt.Sprintf("flood%d", i)))
 	}
 	row{"R170 record bound", `{"session":"a","epoch":1,"seq":2}`, "a:1:2", "1:3", nil}.check(t, f, "a")
 	row{"R170 newest record", `{"session":"flood1","seq":2}`, "flood1:0:2", "0:4", nil}.check(t, f, "flood1")
@@ -242,35 +243,35 @@ func TestR164DroppedSessions(t *testing.T) {
 // TestR172From covers R172, R173, W36 and the order of R275 on both bindings.
 func TestR172From(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_MAX_SESSIONS": "7", "AEP_MAX_FROM": "4"})
+	f := fixture.Start(t, map[string]string{"AEP_MAX_SESSIONS": "7", "AEP_MAX_FROM": "4"})
 	for _, s := range []string{"a", "b"} {
-		f.post(t, at{0, 1}.event(s), at{0, 2}.event(s), at{1, 0}.event(s))
+		f.Post(t, at{0, 1}.event(s), at{0, 2}.event(s), at{1, 0}.event(s))
 	}
 	ask := func(from string) []string {
-		got := texts(f.replay(t, query("from", from)))
-		w := f.socket(t, "")
-		w.subscribe(`{"type":"subscribe","id":"q","from":` + from + `}`)
-		wantTexts(t, "both bindings for "+from, w.replayed(len(got)), got)
+		got := fixture.Texts(f.Replay(t, query("from", from)))
+		w := f.Socket(t, "")
+		w.Subscribe(`{"type":"subscribe","id":"q","from":` + from + `}`)
+		fixture.WantTexts(t, "both bindings for "+from, w.Replayed(len(got)), got)
 		_ = w.Close()
 		return got
 	}
 	a, b := []string{at{0, 1}.event("a"), at{0, 2}.event("a"), at{1, 0}.event("a")}, []string{at{0, 2}.event("b"), at{1, 0}.event("b")}
-	wantTexts(t, "R275: request order", ask(`[{"session":"b","seq":1},{"session":"a","seq":0}]`), append(b[:2:2], a...))
-	wantTexts(t, "R172: once, from the lowest", ask(`[{"session":"a","epoch":0,"seq":2},{"session":"b","seq":1},{"session":"a","seq":0},{"session":"a","epoch":1,"seq":0}]`), append(a[:3:3], b...))
-	wantTexts(t, "R172: -1 is lowest", ask(`[{"session":"a","seq":2},{"session":"a"}]`), a)
-	wantTexts(t, "R174: other members ignored", ask(`[{"session":"a","seq":2.0,"epoch":0,"x":null,"id":[]}]`), a[2:])
-	if got := f.held(t); len(got) != 6 {
+	fixture.WantTexts(t, "R275: request order", ask(`[{"session":"b","seq":1},{"session":"a","seq":0}]`), append(b[:2:2], a...))
+	fixture.WantTexts(t, "R172: once, from the lowest", ask(`[{"session":"a","epoch":0,"seq":2},{"session":"b","seq":1},{"session":"a","seq":0},{"session":"a","epoch":1,"seq":0}]`), append(a[:3:3], b...))
+	fixture.WantTexts(t, "R172: -1 is lowest", ask(`[{"session":"a","seq":2},{"session":"a"}]`), a)
+	fixture.WantTexts(t, "R174: other members ignored", ask(`[{"session":"a","seq":2.0,"epoch":0,"x":null,"id":[]}]`), a[2:])
+	if got := f.Held(t); len(got) != 6 {
 		t.Errorf("R171: all is exempt: %d events", len(got))
 	}
 
 	five := `[` + strings.Repeat(`{"session":"a"},`, 4) + `{"session":"a"}]`
-	r := f.get(t, "/stream?"+query("from", five))
+	r := f.Get(t, "/stream?"+query("from", five))
 	if r.Status != 400 || !strings.HasPrefix(string(r.Body), "from too large: ") {
 		t.Errorf("R173: SSE: %d %q", r.Status, r.Body)
 	}
-	w := f.socket(t, "")
-	w.send(`{"type":"subscribe","id":"q","from":` + five + `}`)
-	if e := w.refused("limit-exceeded"); !strings.Contains(e.Detail, "AEP_MAX_FROM") || e.IDString() != "q" {
+	w := f.Socket(t, "")
+	w.Say(`{"type":"subscribe","id":"q","from":` + five + `}`)
+	if e := w.Refused("limit-exceeded"); !strings.Contains(e.Detail, "AEP_MAX_FROM") || e.IDString() != "q" {
 		t.Errorf("R320: %+v", e)
 	}
 }
@@ -278,11 +279,11 @@ func TestR172From(t *testing.T) {
 // TestR10MaxFromFollowsMaxSessions: the default is the effective other limit.
 func TestR10MaxFromFollowsMaxSessions(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_MAX_SESSIONS": "2"})
-	if r := f.get(t, "/stream?live=0&"+query("from", `[{"session":"a"},{"session":"b"}]`)); r.Status != 200 {
+	f := fixture.Start(t, map[string]string{"AEP_MAX_SESSIONS": "2"})
+	if r := f.Get(t, "/stream?live=0&"+query("from", `[{"session":"a"},{"session":"b"}]`)); r.Status != 200 {
 		t.Errorf("two positions: %d", r.Status)
 	}
-	if r := f.get(t, "/stream?live=0&"+query("from", `[{"session":"a"},{"session":"b"},{"session":"c"}]`)); r.Status != 400 {
+	if r := f.Get(t, "/stream?live=0&"+query("from", `[{"session":"a"},{"session":"b"},{"session":"c"}]`)); r.Status != 400 {
 		t.Errorf("three positions: %d, want 400", r.Status)
 	}
 }
@@ -299,23 +300,23 @@ var badFrom = []string{
 // Also covers R270 and W4.
 func TestR174BadFrom(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	f.post(t, relaytest.Event{Session: "s"}.JSON())
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	f.Post(t, relaytest.Event{Session: "s"}.JSON())
+	w := f.Socket(t, "")
 	for _, from := range append(badFrom, `"all"`, `[`, `ALL`, `all `, `x`, `[{"session":"s"}] x`) {
-		r := f.get(t, "/stream?"+query("from", from))
+		r := f.Get(t, "/stream?"+query("from", from))
 		if r.Status != 400 || strings.TrimSpace(string(r.Body)) != "bad from JSON" {
 			t.Errorf("SSE from=%s: %d %q, want 400 bad from JSON", from, r.Status, r.Body)
 		}
 		wantCORS(t, from, r, true)
 	}
 	for i, from := range badFrom {
-		w.send(fmt.Sprintf(`{"type":"subscribe","id":%d,"from":%s}`, i, from))
-		if e := w.refused("invalid-filter"); string(e.ID) != fmt.Sprint(i) || e.Detail == "" {
+		w.Say(fmt.Sprintf(`{"type":"subscribe","id":%d,"from":%s}`, i, from))
+		if e := w.Refused("invalid-filter"); string(e.ID) != fmt.Sprint(i) || e.Detail == "" {
 			t.Errorf("WebSocket from=%s: %+v", from, e)
 		}
 	}
-	if h := f.health(t); h.Subscribers != 0 {
+	if h := f.Health(t); h.Subscribers != 0 {
 		t.Errorf("refused requests left %d subscribers", h.Subscribers)
 	}
 }
@@ -324,14 +325,14 @@ func TestR174BadFrom(t *testing.T) {
 // Also covers W27.
 func TestR175BufferBytes(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER_BYTES": "200000"})
-	f.fill(t, "old", 100, 1000)
-	f.fill(t, "new", 150, 1000)
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER_BYTES": "200000"})
+	f.Fill(t, "old", 100, 1000)
+	f.Fill(t, "new", 150, 1000)
 	from := query("from", `[{"session":"new","seq":0},{"session":"old","seq":0}]`)
 	var bytes int
 	held := map[string]int{}
 	var first, marked string
-	for _, b := range f.replay(t, from) {
+	for _, b := range f.Replay(t, from) {
 		if !b.IsEvent() {
 			marked += strings.TrimPrefix(b.Raw, ": replay-exhausted ") + ";"
 			continue

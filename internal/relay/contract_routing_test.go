@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -12,7 +13,7 @@ import (
 // token, what is not found, and where the CORS header stands.
 func TestR31RouteTable(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
+	f := fixture.StartWithToken(t, nil)
 	const (
 		open   = "without a token"
 		authed = "with the token"
@@ -23,9 +24,9 @@ func TestR31RouteTable(t *testing.T) {
 		cors                      bool
 		contentType               string
 	}{
-		{"R50", open, "GET", "/healthz", 200, false, jsonType},
-		{"R50", open, "GET", "/healthz?x=1", 200, false, jsonType},
-		{"R32 absolute form", open, "GET", "http://x/healthz", 200, false, jsonType},
+		{"R50", open, "GET", "/healthz", 200, false, fixture.JSON},
+		{"R50", open, "GET", "/healthz?x=1", 200, false, fixture.JSON},
+		{"R32 absolute form", open, "GET", "http://x/healthz", 200, false, fixture.JSON},
 		{"R36", open, "OPTIONS", "/stream", 204, true, ""},
 		{"R36", open, "OPTIONS", "/stream?x=1", 204, true, ""},
 		{"R36", open, "OPTIONS", "/connections", 204, true, ""},
@@ -44,9 +45,9 @@ func TestR31RouteTable(t *testing.T) {
 		{"R41", open, "POST", "/events", 401, true, "application/json"},
 		{"R41", open, "GET", "/stream", 401, true, "application/json"},
 		{"R41", open, "GET", "/socket", 401, true, "application/json"},
-		{"R31", authed, "GET", "/connections", 200, true, jsonType},
-		{"R31", authed, "GET", "/events", 200, true, jsonType},
-		{"R31", authed, "GET", "/.well-known/aep", 200, true, jsonType},
+		{"R31", authed, "GET", "/connections", 200, true, fixture.JSON},
+		{"R31", authed, "GET", "/events", 200, true, fixture.JSON},
+		{"R31", authed, "GET", "/.well-known/aep", 200, true, fixture.JSON},
 		{"R31", authed, "GET", "/", 404, true, ""},
 		{"R31", authed, "GET", "/nope", 404, true, ""},
 		{"R31 HEAD", open, "HEAD", "/healthz", 200, false, ""},
@@ -67,9 +68,9 @@ func TestR31RouteTable(t *testing.T) {
 	for _, c := range cases {
 		var headers []string
 		if c.who == authed {
-			headers = f.auth()
+			headers = f.Auth()
 		}
-		r := f.do(t, c.method, f.request(c.method, c.target, headers...))
+		r := f.Do(t, c.method, f.Request(c.method, c.target, headers...))
 		name := c.rule + ": " + c.method + " " + c.target + " " + c.who
 		if r.Status != c.status {
 			t.Errorf("%s: status %d, want %d", name, r.Status, c.status)
@@ -86,7 +87,7 @@ func TestR31RouteTable(t *testing.T) {
 			t.Errorf("R41: %s: WWW-Authenticate %q", name, got)
 		}
 	}
-	if h := f.health(t); h.Subscribers != 0 || h.Connections != 0 {
+	if h := f.Health(t); h.Subscribers != 0 || h.Connections != 0 {
 		t.Errorf("after refused requests: %+v", h)
 	}
 }
@@ -100,9 +101,9 @@ func wantCORS(t *testing.T, name string, r *relaytest.Response, want bool) {
 
 func TestR36Preflight(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
+	f := fixture.StartWithToken(t, nil)
 	for _, path := range []string{"/stream", "/connections", "/events", "/.well-known/aep"} {
-		r := f.do(t, "OPTIONS", f.request("OPTIONS", path, "Origin: https://elsewhere.example",
+		r := f.Do(t, "OPTIONS", f.Request("OPTIONS", path, "Origin: https://elsewhere.example",
 			"Access-Control-Request-Headers: authorization,last-event-id,cache-control,aep-version"))
 		for name, want := range map[string]string{
 			"Access-Control-Allow-Origin":  "*",
@@ -120,13 +121,13 @@ func TestR36Preflight(t *testing.T) {
 // Covers R35.
 func TestCORSOnRefusals(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
-	r := f.do(t, "GET", f.request("GET", "/stream", "Origin: https://elsewhere.example"))
+	f := fixture.StartWithToken(t, nil)
+	r := f.Do(t, "GET", f.Request("GET", "/stream", "Origin: https://elsewhere.example"))
 	if r.Status != 401 {
 		t.Errorf("status %d, want 401", r.Status)
 	}
 	wantCORS(t, "401", r, true)
-	r = f.get(t, "/stream?filter=x", "Origin: https://elsewhere.example")
+	r = f.Get(t, "/stream?filter=x", "Origin: https://elsewhere.example")
 	if r.Status != 400 {
 		t.Errorf("status %d, want 400", r.Status)
 	}
@@ -169,11 +170,11 @@ func TestR40Authentication(t *testing.T) {
 		{"R33 escaped name", "tok", "access%5Ftoken=tok", nil, true},
 		{"R43 token with a space", "a b;c", "", header("Bearer a b;c"), true},
 	}
-	relays := map[string]*fixture{}
+	relays := map[string]*fixture.Relay{}
 	for _, c := range cases {
 		f := relays[c.token]
 		if f == nil {
-			f = startRelay(t, map[string]string{"AEP_TOKEN": c.token})
+			f = fixture.Start(t, map[string]string{"AEP_TOKEN": c.token})
 			relays[c.token] = f
 		}
 		target := "/connections?" + c.query
@@ -181,7 +182,7 @@ func TestR40Authentication(t *testing.T) {
 		if c.pass {
 			want = 200
 		}
-		if r := f.do(t, "GET", f.request("GET", target, c.headers...)); r.Status != want {
+		if r := f.Do(t, "GET", f.Request("GET", target, c.headers...)); r.Status != want {
 			t.Errorf("%s: token %q, query %q, headers %q: status %d, want %d", c.rule, c.token, c.query, c.headers, r.Status, want)
 		}
 	}
@@ -189,7 +190,7 @@ func TestR40Authentication(t *testing.T) {
 
 func TestR40QueryTokenOnEveryRoute(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
+	f := fixture.StartWithToken(t, nil)
 	body := relaytest.Event{Session: "s"}.JSON()
 	cases := []struct {
 		method, target string
@@ -205,7 +206,7 @@ func TestR40QueryTokenOnEveryRoute(t *testing.T) {
 		{"POST", "/events", []string{"AEP-Version: 0.1", "Content-Type: application/json", "Transfer-Encoding: chunked"}, chunks(body), 202},
 	}
 	for _, c := range cases {
-		r := f.do(t, c.method, f.request(c.method, relaytest.WithToken(c.target, testToken), c.headers...)+c.body)
+		r := f.Do(t, c.method, f.Request(c.method, relaytest.WithToken(c.target, fixture.Token), c.headers...)+c.body)
 		if r.Status != c.status {
 			t.Errorf("%s %s: status %d, want %d", c.method, c.target, r.Status, c.status)
 		}
@@ -213,12 +214,12 @@ func TestR40QueryTokenOnEveryRoute(t *testing.T) {
 			t.Errorf("R50: with the query token: %s", r.Body)
 		}
 	}
-	s, err := relaytest.OpenStream(f.addr, relaytest.WithToken("/stream?capture=full", testToken), relaytest.StreamOptions{})
+	s, err := relaytest.OpenStream(f.Addr, relaytest.WithToken("/stream?capture=full", fixture.Token), relaytest.StreamOptions{})
 	if err != nil || s.Response.Status != 200 {
 		t.Fatalf("GET /stream: %v, %+v", err, s)
 	}
 	_ = s.Close()
-	w, err := relaytest.DialWS(f.addr, relaytest.WithToken("/socket", testToken), relaytest.WSOptions{})
+	w, err := relaytest.DialWS(f.Addr, relaytest.WithToken("/socket", fixture.Token), relaytest.WSOptions{})
 	if err != nil {
 		t.Fatalf("GET /socket: %v", err)
 	}
@@ -239,17 +240,17 @@ func chunks(body string) string {
 // TestR44UpgradeElsewhere covers R44 and W30.
 func TestR44UpgradeElsewhere(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	h2c := []string{"Connection: Upgrade, HTTP2-Settings", "Upgrade: h2c", "HTTP2-Settings: AAMAAABkAAQAoAAAAAIAAAAA"}
 	ws := []string{"Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: " + relaytest.WSKey}
 	for _, headers := range [][]string{h2c, ws} {
 		for target, want := range map[string]int{"/healthz": 200, "/events": 200, "/stream?live=0": 200, "/nope": 404} {
-			if r := f.get(t, target, headers...); r.Status != want {
+			if r := f.Get(t, target, headers...); r.Status != want {
 				t.Errorf("GET %s with %q: status %d, want %d", target, headers[1], r.Status, want)
 			}
 		}
 	}
-	if r := f.get(t, "/socket", h2c...); r.Status == 101 || r.Status >= 500 {
+	if r := f.Get(t, "/socket", h2c...); r.Status == 101 || r.Status >= 500 {
 		t.Errorf("GET /socket with an h2c offer: status %d", r.Status)
 	}
 }
@@ -258,14 +259,14 @@ func TestR44UpgradeElsewhere(t *testing.T) {
 // Also covers W32.
 func TestR38WebPageGuards(t *testing.T) {
 	t.Parallel()
-	loopback := startRelay(t, nil)
-	listed := startRelay(t, map[string]string{"AEP_ORIGINS": "https://dash.example,http://other.example:8080"})
-	anyOrigin := startRelay(t, map[string]string{"AEP_ORIGINS": "*"})
-	wide := startRelay(t, map[string]string{"AEP_HOST": "0.0.0.0"})
-	token := startTokenRelay(t, nil)
+	loopback := fixture.Start(t, nil)
+	listed := fixture.Start(t, map[string]string{"AEP_ORIGINS": "https://dash.example,http://other.example:8080"})
+	anyOrigin := fixture.Start(t, map[string]string{"AEP_ORIGINS": "*"})
+	wide := fixture.Start(t, map[string]string{"AEP_HOST": "0.0.0.0"})
+	token := fixture.StartWithToken(t, nil)
 	cases := []struct {
 		name         string
-		f            *fixture
+		f            *fixture.Relay
 		host, origin string
 		pass         bool
 	}{
@@ -298,7 +299,7 @@ func TestR38WebPageGuards(t *testing.T) {
 	}
 	for _, c := range cases {
 		for _, route := range guarded {
-			r := c.f.do(t, route.method, route.request(c.f, c.host, c.origin))
+			r := c.f.Do(t, route.method, route.request(c.f, c.host, c.origin))
 			name := "R38: " + c.name + ": " + route.method + " " + route.target + " Host " + c.host + " Origin " + c.origin
 			if c.pass && r.Status != route.status {
 				t.Errorf("%s: status %d, want %d", name, r.Status, route.status)
@@ -312,7 +313,7 @@ func TestR38WebPageGuards(t *testing.T) {
 			wantCORS(t, name, r, true)
 		}
 	}
-	if got := loopback.held(t); len(got) != 7 {
+	if got := loopback.Held(t); len(got) != 7 {
 		t.Errorf("R38: refused posts: relay holds %d events, want the 7 of the accepted rows", len(got))
 	}
 }
@@ -329,13 +330,13 @@ var guarded = []guardedRoute{
 	{"GET", "/socket", 101},
 }
 
-func (g guardedRoute) request(f *fixture, host, origin string) string {
-	headers := f.auth()
+func (g guardedRoute) request(f *fixture.Relay, host, origin string) string {
+	headers := f.Auth()
 	if origin != "" {
 		headers = append(headers, "Origin: "+origin)
 	}
 	if host == "" {
-		host = f.addr
+		host = f.Addr
 	}
 	body := ""
 	switch g.target {
@@ -343,46 +344,46 @@ func (g guardedRoute) request(f *fixture, host, origin string) string {
 		headers = append(headers, "Upgrade: websocket", "Connection: Upgrade",
 			"Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: "+relaytest.WSKey)
 	case "/events":
-		headers = append(headers, "AEP-Version: 0.1", "Content-Type: "+jsonType, "Transfer-Encoding: chunked")
+		headers = append(headers, "AEP-Version: 0.1", "Content-Type: "+fixture.JSON, "Transfer-Encoding: chunked")
 		body = chunks(relaytest.Event{Session: "s"}.JSON())
 	}
-	return g.method + " " + g.target + " HTTP/1.1\r\nHost: " + host + "\r\n" + lines(headers) + "\r\n" + body
+	return g.method + " " + g.target + " HTTP/1.1\r\nHost: " + host + "\r\n" + fixture.Lines(headers) + "\r\n" + body
 }
 
 func TestR38LeavesTheRestAlone(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	for _, c := range []struct {
 		method, target string
 		status         int
 	}{{"GET", "/healthz", 200}, {"GET", "/events", 200}, {"GET", "/.well-known/aep", 200}, {"OPTIONS", "/stream", 204}, {"GET", "/nope", 404}} {
 		request := c.method + " " + c.target + " HTTP/1.1\r\nHost: evil.example\r\nOrigin: http://evil.example\r\n\r\n"
-		if r := f.do(t, c.method, request); r.Status != c.status {
+		if r := f.Do(t, c.method, request); r.Status != c.status {
 			t.Errorf("%s %s from a foreign page: status %d, want %d", c.method, c.target, r.Status, c.status)
 		}
 	}
-	if r := f.do(t, "GET", "GET /connections HTTP/1.0\r\n\r\n"); r.Status != 200 {
+	if r := f.Do(t, "GET", "GET /connections HTTP/1.0\r\n\r\n"); r.Status != 200 {
 		t.Errorf("HTTP/1.0 without Host: status %d, want 200", r.Status)
 	}
 }
 
 func TestR50Health(t *testing.T) {
 	t.Parallel()
-	token, open := startTokenRelay(t, nil), startRelay(t, nil)
+	token, open := fixture.StartWithToken(t, nil), fixture.Start(t, nil)
 	for _, headers := range [][]string{nil, {"Authorization: Bearer wrong"}} {
-		if r := token.do(t, "GET", token.request("GET", "/healthz", headers...)); string(r.Body) != `{"ok":true}` {
+		if r := token.Do(t, "GET", token.Request("GET", "/healthz", headers...)); string(r.Body) != `{"ok":true}` {
 			t.Errorf("without the token: %s, want {\"ok\":true}", r.Body)
 		}
 	}
-	for _, f := range []*fixture{token, open} {
-		f.post(t, relaytest.Event{Session: "a"}.JSON(), relaytest.Event{Session: "b"}.JSON())
-		f.stream(t, "", relaytest.StreamOptions{})
-		w := f.socket(t, "")
-		w.subscribe(`{"type":"subscribe","id":1}`)
-		w.subscribe(`{"type":"subscribe","id":2}`)
-		silent := f.dial(t, relaytest.WSOptions{})
+	for _, f := range []*fixture.Relay{token, open} {
+		f.Post(t, relaytest.Event{Session: "a"}.JSON(), relaytest.Event{Session: "b"}.JSON())
+		f.Stream(t, "", relaytest.StreamOptions{})
+		w := f.Socket(t, "")
+		w.Subscribe(`{"type":"subscribe","id":1}`)
+		w.Subscribe(`{"type":"subscribe","id":2}`)
+		silent := f.Dial(t, relaytest.WSOptions{})
 		body := map[string]any{}
-		if err := json.Unmarshal(f.get(t, "/healthz").Body, &body); err != nil {
+		if err := json.Unmarshal(f.Get(t, "/healthz").Body, &body); err != nil {
 			t.Fatal(err)
 		}
 		for k, want := range map[string]any{"ok": true, "sessions": 2.0, "subscribers": 3.0, "connections": 2.0} {
@@ -394,29 +395,29 @@ func TestR50Health(t *testing.T) {
 			t.Errorf("members %v, want ok, sessions, subscribers, connections and whole uptime_s", body)
 		}
 		_ = silent.Reset()
-		f.awaitHealth(t, "R334: a connection before hello was reset", func(h health) bool { return h.Connections == 1 })
+		f.AwaitHealth(t, "R334: a connection before hello was reset", func(h fixture.Health) bool { return h.Connections == 1 })
 	}
 }
 
 func TestR52Connections(t *testing.T) {
 	t.Parallel()
-	for _, f := range []*fixture{startTokenRelay(t, nil), startRelay(t, nil)} {
-		f.dial(t, relaytest.WSOptions{}) // before hello: not listed
-		w := f.socket(t, `{"type":"hello","versions":["0.1"],"role":"emitter","identity":{"agent":"a","x":1},`+
+	for _, f := range []*fixture.Relay{fixture.StartWithToken(t, nil), fixture.Start(t, nil)} {
+		f.Dial(t, relaytest.WSOptions{}) // before hello: not listed
+		w := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"emitter","identity":{"agent":"a","x":1},`+
 			`"capabilities":{"control":{"accepts":["control.cancel"]}}}`)
-		w.send(relaytest.Event{Session: "s1"}.JSON())
-		w.subscribe(`{"type":"subscribe","id":"q"}`)
-		f.socket(t, `{"type":"hello","versions":["0.1"]}`)
-		f.stream(t, "", relaytest.StreamOptions{})
+		w.Say(relaytest.Event{Session: "s1"}.JSON())
+		w.Subscribe(`{"type":"subscribe","id":"q"}`)
+		f.Socket(t, `{"type":"hello","versions":["0.1"]}`)
+		f.Stream(t, "", relaytest.StreamOptions{})
 		var body map[string]json.RawMessage
-		if err := json.Unmarshal(f.get(t, "/connections").Body, &body); err != nil {
+		if err := json.Unmarshal(f.Get(t, "/connections").Body, &body); err != nil {
 			t.Fatal(err)
 		}
 		var relayPart map[string]any
 		if err := json.Unmarshal(body["relay"], &relayPart); err != nil {
 			t.Fatal(err)
 		}
-		for k, want := range map[string]any{"sessions": 1.0, "subscribers": 2.0, "connections": 3.0, "control": f.token != ""} {
+		for k, want := range map[string]any{"sessions": 1.0, "subscribers": 2.0, "connections": 3.0, "control": f.Token != ""} {
 			if relayPart[k] != want {
 				t.Errorf("relay.%s is %v, want %v", k, relayPart[k], want)
 			}
@@ -441,15 +442,15 @@ func TestR52Connections(t *testing.T) {
 
 func TestR55Discovery(t *testing.T) {
 	t.Parallel()
-	for _, env := range []map[string]string{nil, {"AEP_TOKEN": testToken, "AEP_BUFFER": "64"}} {
-		f := startRelay(t, env)
+	for _, env := range []map[string]string{nil, {"AEP_TOKEN": fixture.Token, "AEP_BUFFER": "64"}} {
+		f := fixture.Start(t, env)
 		buffer := "10000"
 		if env != nil {
 			buffer = "64"
 		}
-		r := f.get(t, "/events")
-		wantJSON(t, "R55: both routes", string(f.get(t, "/.well-known/aep").Body), string(r.Body))
-		boot := f.boot(t)
+		r := f.Get(t, "/events")
+		wantJSON(t, "R55: both routes", string(f.Get(t, "/.well-known/aep").Body), string(r.Body))
+		boot := bootOf(t, f)
 		if boot == "" {
 			t.Errorf("R55: no boot id in %s", r.Body)
 		}
@@ -458,22 +459,22 @@ func TestR55Discovery(t *testing.T) {
 			`"experimental":{"boot":` + relaytest.Quote(boot) + `}}`
 		wantJSON(t, "R55", string(r.Body), `{"aep":["0.1"],"role":"collector",`+
 			`"endpoints":{"events":"/events","stream":"/stream","socket":"/socket"},"capabilities":`+capabilities+`}`)
-		w := f.dial(t, relaytest.WSOptions{})
-		w.send(helloBoth)
-		wantJSON(t, "R56, R310", w.text(), `{"type":"hello","versions":["0.1"],"role":"both",`+
+		w := f.Dial(t, relaytest.WSOptions{})
+		w.Say(fixture.HelloBoth)
+		wantJSON(t, "R56, R310", w.Text(), `{"type":"hello","versions":["0.1"],"role":"both",`+
 			`"identity":{"agent":"aep-relay"},"capabilities":`+capabilities+`}`)
 	}
 }
 
-// boot is the boot id of the discovery document.
-func (f *fixture) boot(t *testing.T) string {
+// bootOf is the boot id of the discovery document.
+func bootOf(t *testing.T, f *fixture.Relay) string {
 	t.Helper()
 	var doc struct {
 		Capabilities struct {
 			Experimental struct{ Boot string } `json:"experimental"`
 		} `json:"capabilities"`
 	}
-	if err := json.Unmarshal(f.get(t, "/events", f.auth()...).Body, &doc); err != nil {
+	if err := json.Unmarshal(f.Get(t, "/events", f.Auth()...).Body, &doc); err != nil {
 		t.Fatal(err)
 	}
 	return doc.Capabilities.Experimental.Boot
@@ -481,7 +482,7 @@ func (f *fixture) boot(t *testing.T) string {
 
 func TestR55BootDiffersPerStart(t *testing.T) {
 	t.Parallel()
-	if a, b := startRelay(t, nil).boot(t), startRelay(t, nil).boot(t); a == b {
+	if a, b := bootOf(t, fixture.Start(t, nil)), bootOf(t, fixture.Start(t, nil)); a == b {
 		t.Errorf("two relays have the boot id %q", a)
 	}
 }

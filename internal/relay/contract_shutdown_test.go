@@ -13,42 +13,10 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
-
-// stopping starts the shutdown and waits until the relay accepts no more. The
-// channel gives what Shutdown returned.
-func (f *fixture) stopping(t *testing.T) <-chan error {
-	t.Helper()
-	done := make(chan error, 1)
-	go func() { done <- f.shutdown() }()
-	deadline := time.Now().Add(patience)
-	for {
-		c, err := relaytest.Dial(f.addr)
-		if err != nil {
-			return done
-		}
-		_ = c.Close()
-		if time.Now().After(deadline) {
-			t.Fatal("R460: the relay accepts connections during its shutdown")
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-}
-
-// drained wants Shutdown to have succeeded. That all was closed within its 5 s
-// the relay says itself; how long the rest may take is only bounded.
-func drained(t *testing.T, done <-chan error) {
-	t.Helper()
-	select {
-	case err := <-done:
-		if err != nil {
-			t.Errorf("R464: Shutdown: %v", err)
-		}
-	case <-time.After(endPatience):
-		t.Errorf("R464: Shutdown has not ended after %v", endPatience)
-	}
-}
 
 // inFlight is how long the relay waits for requests in flight before it ends
 // streams and takes no more events.
@@ -79,9 +47,9 @@ const lateSpaces = 10_000
 
 // openLate begins a post of an event, which nothing but white space comes of
 // until finish. It ends with the test.
-func (f *fixture) openLate(t *testing.T) *late {
+func openLate(t *testing.T, f *fixture.Relay) *late {
 	t.Helper()
-	l := &late{t: t, c: f.openBody(t, lateSpaces), left: lateSpaces, end: make(chan struct{}), over: make(chan struct{})}
+	l := &late{t: t, c: openBody(t, f, lateSpaces), left: lateSpaces, end: make(chan struct{}), over: make(chan struct{})}
 	t.Cleanup(l.hold)
 	go func() {
 		defer close(l.over)
@@ -137,39 +105,39 @@ func rounds(t *testing.T, test func(*testing.T)) {
 func TestR461Streams(t *testing.T) { rounds(t, endsStreams) }
 
 func endsStreams(t *testing.T) {
-	f := startRelay(t, nil)
-	plain, filtered := f.stream(t, "", relaytest.StreamOptions{}), f.stream(t, query("filter", `{"type":"tool.*"}`), relaytest.StreamOptions{})
-	old := f.stream(t, "", relaytest.StreamOptions{HTTP10: true})
+	f := fixture.Start(t, nil)
+	plain, filtered := f.Stream(t, "", relaytest.StreamOptions{}), f.Stream(t, query("filter", `{"type":"tool.*"}`), relaytest.StreamOptions{})
+	old := f.Stream(t, "", relaytest.StreamOptions{HTTP10: true})
 	e := relaytest.Event{Session: "s"}.JSON()
-	f.post(t, e)
-	done := f.stopping(t)
-	for _, s := range []*stream{plain, old} {
-		if got := s.event().Data; got != e {
+	f.Post(t, e)
+	done := f.Stopping(t)
+	for _, s := range []*fixture.Stream{plain, old} {
+		if got := s.Event().Data; got != e {
 			t.Errorf("queued event: %s", got)
 		}
 	}
-	for _, s := range []*stream{plain, old, filtered} {
-		if b := s.block(); b.Raw != ": shutting-down" {
+	for _, s := range []*fixture.Stream{plain, old, filtered} {
+		if b := s.Block(); b.Raw != ": shutting-down" {
 			t.Errorf("block %q, want : shutting-down", b.Raw)
 		}
-		s.ended()
+		s.Ended()
 	}
-	drained(t, done)
+	fixture.Drained(t, done)
 }
 
 // TestR461UnfinishedReplay: ends as a live stream does.
 func TestR461UnfinishedReplay(t *testing.T) {
 	t.Parallel()
 	// A small send buffer, so that what it holds is read in good time.
-	f := startRelay(t, map[string]string{"SLUICE_SEND_BUFFER": "32768"})
+	f := fixture.Start(t, map[string]string{"SLUICE_SEND_BUFFER": "32768"})
 	const held = 2000 // more than the buffers of both kernels and a window
-	f.fill(t, "s", held, 2000)
-	s := f.stream(t, "live=0&from=all", relaytest.StreamOptions{RecvBytes: 16 << 10})
-	s.event()
-	done := f.stopping(t)
+	f.Fill(t, "s", held, 2000)
+	s := f.Stream(t, "live=0&from=all", relaytest.StreamOptions{RecvBytes: 16 << 10})
+	s.Event()
+	done := f.Stopping(t)
 	events := 1
 	for {
-		b := s.block()
+		b := s.Block()
 		if !b.IsEvent() {
 			if b.Raw != ": shutting-down" {
 				t.Errorf("after %d events: %q, want : shutting-down", events, b.Raw)
@@ -178,11 +146,11 @@ func TestR461UnfinishedReplay(t *testing.T) {
 		}
 		events++
 	}
-	s.ended()
+	s.Ended()
 	if events == held {
 		t.Error("the whole replay came: nothing was unfinished")
 	}
-	drained(t, done)
+	fixture.Drained(t, done)
 }
 
 // TestR462Sockets: what is queued, closing with positions, Close 1001.
@@ -190,19 +158,19 @@ func TestR461UnfinishedReplay(t *testing.T) {
 func TestR462Sockets(t *testing.T) { rounds(t, endsSockets) }
 
 func endsSockets(t *testing.T) {
-	f := startRelay(t, nil)
-	w, idle := f.socket(t, ""), f.socket(t, "")
-	silent := f.dial(t, relaytest.WSOptions{})
-	w.subscribe(`{"type":"subscribe","id":"q"}`)
-	w.subscribe(`{"type":"subscribe","id":2,"filter":{"session":"b"}}`)
-	f.post(t, at{1, 7}.event("a"), at{1, 3}.event("a"), at{0, 9}.event("b"), relaytest.AgentEvent().JSON())
-	done := f.stopping(t)
+	f := fixture.Start(t, nil)
+	w, idle := f.Socket(t, ""), f.Socket(t, "")
+	silent := f.Dial(t, relaytest.WSOptions{})
+	w.Subscribe(`{"type":"subscribe","id":"q"}`)
+	w.Subscribe(`{"type":"subscribe","id":2,"filter":{"session":"b"}}`)
+	f.Post(t, at{1, 7}.event("a"), at{1, 3}.event("a"), at{0, 9}.event("b"), relaytest.AgentEvent().JSON())
+	done := f.Stopping(t)
 	for range 5 {
-		w.text()
+		w.Text()
 	}
-	closing := func(w *socket, delivered ...string) {
+	closing := func(w *fixture.Socket, delivered ...string) {
 		t.Helper()
-		text := w.text()
+		text := w.Text()
 		e, err := relaytest.ParseEnvelope(text)
 		if err != nil || e.Type != "closing" || e.Reason != "shutting-down" || len(e.Closing) != len(delivered) || !strings.Contains(text, `"delivered"`) {
 			t.Errorf("R462: %s, want closing, shutting-down, %q", text, delivered)
@@ -217,14 +185,14 @@ func endsSockets(t *testing.T) {
 				t.Errorf("R430: delivered has %s, want of %q", got, delivered)
 			}
 		}
-		if reason := w.closes(1001); reason != "shutting down" {
+		if reason := w.Closes(1001); reason != "shutting down" {
 			t.Errorf("R462: reason %q", reason)
 		}
 	}
 	closing(w, `"q" a 1:3`, `"q" b 0:9`, `2 b 0:9`)
 	closing(idle)
 	for {
-		m, err := silent.Next(patience)
+		m, err := silent.Next(poll.Patience)
 		if relaytest.IsTimeout(err) {
 			t.Error("a socket before hello stays open")
 		}
@@ -233,23 +201,23 @@ func endsSockets(t *testing.T) {
 			break
 		}
 	}
-	drained(t, done)
+	fixture.Drained(t, done)
 }
 
 // TestW38StubbornPeers: peers that ignore Close, or read nothing, are cut, and
 // the shutdown succeeds (R462).
 func TestW38StubbornPeers(t *testing.T) {
 	// Alone: the relay's own 2 s for each of two steps leave a second of R464's 5.
-	f := startRelay(t, nil)
-	deaf := f.socket(t, "")
-	stalled := f.socketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
-	stalled.subscribe(`{"type":"subscribe","id":"q"}`)
-	f.stream(t, "", relaytest.StreamOptions{RecvBytes: 4 << 10})
-	f.fill(t, "s", 4000, 1000)
-	done := f.stopping(t)
-	drained(t, done)
-	deaf.frame("closing")
-	if m := deaf.next(); m.Code != 1001 {
+	f := fixture.Start(t, nil)
+	deaf := f.Socket(t, "")
+	stalled := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 4 << 10})
+	stalled.Subscribe(`{"type":"subscribe","id":"q"}`)
+	f.Stream(t, "", relaytest.StreamOptions{RecvBytes: 4 << 10})
+	f.Fill(t, "s", 4000, 1000)
+	done := f.Stopping(t)
+	fixture.Drained(t, done)
+	deaf.Frame("closing")
+	if m := deaf.Receive(); m.Code != 1001 {
 		t.Errorf("%+v, want Close 1001", m)
 	}
 }
@@ -258,33 +226,33 @@ func TestW38StubbornPeers(t *testing.T) {
 func TestR463InFlight(t *testing.T) { rounds(t, finishesRequests) }
 
 func finishesRequests(t *testing.T) {
-	f := startRelay(t, nil)
-	idle, busy, fresh := f.raw(t, 0), f.raw(t, 0), f.raw(t, 0)
-	if r := answer(t, idle, "GET", f.request("GET", "/healthz")); r.Status != 200 {
+	f := fixture.Start(t, nil)
+	idle, busy, fresh := dialRaw(t, f, 0), dialRaw(t, f, 0), dialRaw(t, f, 0)
+	if r := answer(t, idle, "GET", f.Request("GET", "/healthz")); r.Status != 200 {
 		t.Fatal(r.Status)
 	}
-	request := f.postRequest(jsonType, relaytest.Event{Session: "s"}.JSON(), "Expect: 100-continue")
+	request := f.PostRequest(fixture.JSON, relaytest.Event{Session: "s"}.JSON(), "Expect: 100-continue")
 	head, body, _ := strings.Cut(request, "\r\n\r\n")
 	if r := answer(t, busy, "POST", head+"\r\n\r\n"); r.Status != 100 { // now it is in flight
 		t.Fatal(r.Status)
 	}
 	// One that is accepted after the stop has 2 s for a request, not none.
-	f.awaitSnapshot(t, "three connections", func(s *admin.Snapshot) bool { return s.Connections == 3 })
+	f.AwaitSnapshot(t, "three connections", func(s *admin.Snapshot) bool { return s.Connections == 3 })
 	begin := time.Now()
-	done := f.stopping(t)
-	if err := idle.AwaitEOF(patience); err != nil {
+	done := f.Stopping(t)
+	if err := idle.AwaitEOF(poll.Patience); err != nil {
 		t.Errorf("idle connection: %v", err)
 	}
-	if err := fresh.AwaitEOF(patience); err != nil {
+	if err := fresh.AwaitEOF(poll.Patience); err != nil {
 		t.Errorf("connection without a request: %v", err)
 	}
 	if r := answer(t, busy, "POST", body); r.Status != 202 && !(r.Status == 503 && tooLate(t, begin)) {
 		t.Errorf("request in flight: %d", r.Status)
 	}
-	if err := busy.AwaitEOF(patience); err != nil {
+	if err := busy.AwaitEOF(poll.Patience); err != nil {
 		t.Errorf("R463: no keep-alive reuse: %v", err)
 	}
-	drained(t, done)
+	fixture.Drained(t, done)
 }
 
 // TestR463BeforeStreams: what a request in flight brings still reaches the
@@ -293,49 +261,49 @@ func finishesRequests(t *testing.T) {
 func TestR463BeforeStreams(t *testing.T) { rounds(t, servesRequestsFirst) }
 
 func servesRequestsFirst(t *testing.T) {
-	f := startRelay(t, nil)
-	s := f.stream(t, "", relaytest.StreamOptions{})
+	f := fixture.Start(t, nil)
+	s := f.Stream(t, "", relaytest.StreamOptions{})
 	event := relaytest.Event{Session: "s"}.JSON()
-	soon, late := f.raw(t, 0), f.openLate(t)
-	head, body, _ := strings.Cut(f.postRequest(jsonType, event, "Expect: 100-continue"), "\r\n\r\n")
+	soon, late := dialRaw(t, f, 0), openLate(t, f)
+	head, body, _ := strings.Cut(f.PostRequest(fixture.JSON, event, "Expect: 100-continue"), "\r\n\r\n")
 	if r := answer(t, soon, "POST", head+"\r\n\r\n"); r.Status != 100 {
 		t.Fatal(r.Status)
 	}
 	begin := time.Now()
-	done := f.stopping(t)
+	done := f.Stopping(t)
 	switch r := answer(t, soon, "POST", body); {
 	case r.Status == 202:
-		if got := s.event().Data; got != event {
+		if got := s.Event().Data; got != event {
 			t.Errorf("the stream has %q", got)
 		}
 	case r.Status != 503 || !tooLate(t, begin):
 		t.Errorf("request in flight: %d", r.Status)
 	}
-	if b := s.block(); b.Raw != ": shutting-down" {
+	if b := s.Block(); b.Raw != ": shutting-down" {
 		t.Errorf("block %q, want : shutting-down", b.Raw)
 	}
-	s.ended()
+	s.Ended()
 	if r := late.finish(); r.Status != 503 || r.Header.Get("Retry-After") == "" {
 		t.Errorf("after the streams have ended: %d, Retry-After %q", r.Status, r.Header.Get("Retry-After"))
 	}
-	drained(t, done)
+	fixture.Drained(t, done)
 }
 
 // TestR463BeforeDrain: the same when peers are told over a window.
 func TestR463BeforeDrain(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"SLUICE_DRAIN": "500ms"})
-	s := f.stream(t, "", relaytest.StreamOptions{})
-	late := f.openLate(t)
-	done := f.stopping(t)
-	if b := s.block(); b.Raw != ": shutting-down" {
+	f := fixture.Start(t, map[string]string{"SLUICE_DRAIN": "500ms"})
+	s := f.Stream(t, "", relaytest.StreamOptions{})
+	late := openLate(t, f)
+	done := f.Stopping(t)
+	if b := s.Block(); b.Raw != ": shutting-down" {
 		t.Errorf("block %q, want : shutting-down", b.Raw)
 	}
-	s.ended()
+	s.Ended()
 	if r := late.finish(); r.Status != 503 {
 		t.Errorf("after the only stream has ended: %d", r.Status)
 	}
-	drained(t, done)
+	fixture.Drained(t, done)
 }
 
 // TestR464Limit: a request that is still coming 5 s after the signal makes the
@@ -345,25 +313,25 @@ func TestR464Limit(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes 5 s")
 	}
-	f := startRelay(t, nil)
-	f.openLate(t) // progress, but no end
+	f := fixture.Start(t, nil)
+	openLate(t, f) // progress, but no end
 	begin := time.Now()
-	err := <-f.stopping(t)
+	err := <-f.Stopping(t)
 	// Where only the end of the loops closed it, it would be 10 s.
 	if took := time.Since(begin); err == nil || took < 4*time.Second || took > 9500*time.Millisecond {
 		t.Errorf("Shutdown with a request that never ends: %v after %v, want an error at 5 s", err, took)
 	}
-	f.stopErr = nil // expected here
+	f.StopErr = nil // expected here
 }
 
 // TestR463SilentBody: a request whose body has stopped coming does not keep the
 // shutdown from its end (W38).
 func TestR463SilentBody(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	c := f.openBody(t, lateSpaces)
-	drained(t, f.stopping(t))
-	if _, err := c.Drain(patience); relaytest.IsTimeout(err) {
+	f := fixture.Start(t, nil)
+	c := openBody(t, f, lateSpaces)
+	fixture.Drained(t, f.Stopping(t))
+	if _, err := c.Drain(poll.Patience); relaytest.IsTimeout(err) {
 		t.Error("the connection stays open")
 	}
 }
@@ -373,11 +341,11 @@ var lateEvent = relaytest.Event{Session: "s"}.JSON()
 
 // openBody begins a request whose body the relay reads: so many spaces and
 // lateEvent.
-func (f *fixture) openBody(t *testing.T, spaces int) *relaytest.Conn {
+func openBody(t *testing.T, f *fixture.Relay, spaces int) *relaytest.Conn {
 	t.Helper()
-	c := f.raw(t, 0)
+	c := dialRaw(t, f, 0)
 	body := strings.Repeat(" ", spaces) + lateEvent
-	request := f.postRequest(jsonType, body, "Expect: 100-continue")
+	request := f.PostRequest(fixture.JSON, body, "Expect: 100-continue")
 	if r := answer(t, c, "POST", strings.TrimSuffix(request, body)); r.Status != 100 {
 		t.Fatal(r.Status)
 	}
@@ -396,15 +364,15 @@ func TestR12Run(t *testing.T) {
 	}{
 		{"loopback", nil, "127.0.0.1", "OFF"},
 		{"R13 default without a token", map[string]string{"AEP_HOST": ""}, "127.0.0.1", "OFF"},
-		{"default with a token", map[string]string{"AEP_HOST": "", "AEP_TOKEN": testToken}, "", "on"},
-		{"loopback with a token", map[string]string{"AEP_TOKEN": testToken}, "127.0.0.1", "on"},
+		{"default with a token", map[string]string{"AEP_HOST": "", "AEP_TOKEN": fixture.Token}, "", "on"},
+		{"loopback with a token", map[string]string{"AEP_TOKEN": fixture.Token}, "127.0.0.1", "on"},
 		{"R13 wide without a token", map[string]string{"AEP_HOST": "0.0.0.0"}, "", "OFF"},
 	} {
 		ctx, cancel := context.WithCancel(context.Background())
 		out, in := io.Pipe()
 		log := &relaytest.LogBuffer{}
 		done := make(chan error, 1)
-		cfg := testConfig(t, c.env)
+		cfg := fixture.Config(t, c.env)
 		go func() {
 			done <- relay.Run(ctx, cfg, slog.New(slog.NewTextHandler(log, nil)), in, relay.Control{})
 			_ = in.Close()
@@ -423,7 +391,7 @@ func TestR12Run(t *testing.T) {
 		if words := strings.NewReplacer(",", " ", "(", " ", ")", " ", ":", " ").Replace(line) + " "; !strings.Contains(strings.ReplaceAll(words, "\n", " "), " "+c.auth+" ") {
 			t.Errorf("%s: %q, want auth %s", c.name, line, c.auth)
 		}
-		if r, err := relaytest.Do("127.0.0.1:"+port, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", patience); err != nil || r.Status != 200 {
+		if r, err := relaytest.Do("127.0.0.1:"+port, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", poll.Patience); err != nil || r.Status != 200 {
 			t.Errorf("%s: the line came before the listener accepts: %+v, %v", c.name, r, err)
 		}
 		cancel()

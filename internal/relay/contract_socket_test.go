@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -15,17 +17,17 @@ import (
 // Also covers R307.
 func TestR306BeforeHello(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	notHello := []string{
 		`null`, `[]`, `5`, `"x"`, `true`, `{}`, `{"type":5}`, `{"type":null}`, `{"type":"subscribe","id":1}`, `{"type":"ping"}`,
 		`{"type":"pong"}`, `{"type":"roster"}`, `{"type":"unknown"}`, `{"type":"HELLO","versions":["0.1"]}`,
 		relaytest.Event{Session: "s"}.JSON(), relaytest.AgentEvent().JSON(), `{"type":"not.valid"}`,
 	}
 	for _, text := range notHello {
-		w := f.dial(t, relaytest.WSOptions{})
-		w.send(text)
-		w.refused("hello-required")
-		if reason := w.closes(1002); reason != "hello required" {
+		w := f.Dial(t, relaytest.WSOptions{})
+		w.Say(text)
+		w.Refused("hello-required")
+		if reason := w.Closes(1002); reason != "hello required" {
 			t.Errorf("%s: reason %q", text, reason)
 		}
 	}
@@ -33,23 +35,23 @@ func TestR306BeforeHello(t *testing.T) {
 		`{"type":"hello"}`, `{"type":"hello","versions":[]}`, `{"type":"hello","versions":["0.2"]}`, `{"type":"hello","versions":"0.1"}`,
 		`{"type":"hello","versions":{"0.1":true}}`, `{"type":"hello","versions":[0.1]}`, `{"type":"hello","versions":null}`, `{"type":"hello","versions":[["0.1"]]}`,
 	} {
-		w := f.dial(t, relaytest.WSOptions{})
-		w.send(hello)
-		if e := w.refused("version-unsupported"); len(e.Versions) != 1 || e.Versions[0] != "0.1" {
+		w := f.Dial(t, relaytest.WSOptions{})
+		w.Say(hello)
+		if e := w.Refused("version-unsupported"); len(e.Versions) != 1 || e.Versions[0] != "0.1" {
 			t.Errorf("%s: versions %q", hello, e.Versions)
 		}
-		if reason := w.closes(1002); reason != "version unsupported" {
+		if reason := w.Closes(1002); reason != "version unsupported" {
 			t.Errorf("%s: reason %q", hello, reason)
 		}
 	}
-	w := f.dial(t, relaytest.WSOptions{})
+	w := f.Dial(t, relaytest.WSOptions{})
 	for _, text := range []string{"", " ", "{", "hello", `{"type":"hello"} x`, `{"type":"hello",}`} {
-		w.send(text)
-		w.refused("bad-json")
+		w.Say(text)
+		w.Refused("bad-json")
 	}
-	w.send(helloBoth) // it stayed open
-	w.frame("hello")
-	if held := f.held(t); len(held) != 0 {
+	w.Say(fixture.HelloBoth) // it stayed open
+	w.Frame("hello")
+	if held := f.Held(t); len(held) != 0 {
 		t.Errorf("events before hello were taken: %q", held)
 	}
 }
@@ -57,40 +59,40 @@ func TestR306BeforeHello(t *testing.T) {
 // TestR306AfterHello is the right column. Also covers R305 and R340.
 func TestR306AfterHello(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
-	w.send(
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
+	w.Say(
 		`null`, `[]`, `5`, `"x"`, `{}`, `{"type":5}`, `{"type":null}`, `{"type":["a.b"]}`, `{"x":1}`,
-		helloBoth, `{"type":"hello","versions":["9"]}`, `{"type":"pong","t":1}`, `{"type":"subscribed","id":1}`, `{"type":"unsubscribed","id":1}`,
+		fixture.HelloBoth, `{"type":"hello","versions":["9"]}`, `{"type":"pong","t":1}`, `{"type":"subscribed","id":1}`, `{"type":"unsubscribed","id":1}`,
 		`{"type":"closing"}`, `{"type":"error","code":"x"}`, `{"type":"replay-exhausted"}`, `{"type":"shed"}`, `{"type":"no-such-frame","x":{}}`, `{"type":""}`,
 	)
-	wantTexts(t, "ignored", w.barrier(), nil)
+	fixture.WantTexts(t, "ignored", w.Barrier(), nil)
 	for _, text := range []string{"", "{", `{"a":1}{"b":2}`, `nul`, `{"type":"ping","t":01}`} {
-		w.send(text)
-		w.refused("bad-json")
+		w.Say(text)
+		w.Refused("bad-json")
 	}
-	w.send(`{"type":"tool.completed"}`)
-	wantInvalidEvent(t, `{"type":"tool.completed"}`, w.text())
-	w.send(`{"type":"tool.completed","id":5}`)
-	wantInvalidEvent(t, `{"type":"tool.completed","id":5}`, w.text())
-	wantTexts(t, "the connection survives", w.barrier(), nil)
+	w.Say(`{"type":"tool.completed"}`)
+	wantInvalidEvent(t, `{"type":"tool.completed"}`, w.Text())
+	w.Say(`{"type":"tool.completed","id":5}`)
+	wantInvalidEvent(t, `{"type":"tool.completed","id":5}`, w.Text())
+	fixture.WantTexts(t, "the connection survives", w.Barrier(), nil)
 }
 
 // TestR306Binary: refused with a frame and a close, before and after hello.
 func TestR306Binary(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	for _, greeted := range []bool{false, true} {
-		w := f.dial(t, relaytest.WSOptions{})
+		w := f.Dial(t, relaytest.WSOptions{})
 		if greeted {
-			w.send(helloBoth)
-			w.frame("hello")
+			w.Say(fixture.HelloBoth)
+			w.Frame("hello")
 		}
-		if err := w.SendFrame(relaytest.Frame{Opcode: relaytest.OpBinary, Payload: []byte(helloBoth)}); err != nil {
+		if err := w.SendFrame(relaytest.Frame{Opcode: relaytest.OpBinary, Payload: []byte(fixture.HelloBoth)}); err != nil {
 			t.Fatal(err)
 		}
-		w.refused("binary-unsupported")
-		w.closes(1003)
+		w.Refused("binary-unsupported")
+		w.Closes(1003)
 	}
 }
 
@@ -100,11 +102,11 @@ func TestR308HelloTimeout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes 10 s")
 	}
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	begin := time.Now()
-	w := f.dial(t, relaytest.WSOptions{})
-	w.refused("hello-required")
-	w.closes(1002)
+	w := f.Dial(t, relaytest.WSOptions{})
+	w.Refused("hello-required")
+	w.Closes(1002)
 	if took := time.Since(begin); took < 8*time.Second || took > 20*time.Second {
 		t.Errorf("cut after %v, want 10 s", took)
 	}
@@ -113,35 +115,35 @@ func TestR308HelloTimeout(t *testing.T) {
 // TestR309Pipelined: everything in one write, answers in order.
 func TestR309Pipelined(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	e := relaytest.Event{Session: "s"}.JSON()
 	var glued []byte
 	for _, text := range []string{
-		helloBoth, `{"type":"subscribe","id":"a"}`, e, `{"type":"roster","id":1}`, `{"type":"unsubscribe","id":"a"}`, e,
+		fixture.HelloBoth, `{"type":"subscribe","id":"a"}`, e, `{"type":"roster","id":1}`, `{"type":"unsubscribe","id":"a"}`, e,
 		`{"type":"subscribe","id":"b","from":"all"}`, `{"type":"ping","t":2}`,
 	} {
 		glued = append(glued, relaytest.Frame{Opcode: relaytest.OpText, Payload: []byte(text)}.Bytes()...)
 	}
-	w := f.dial(t, relaytest.WSOptions{Glued: glued})
-	w.frame("hello")
-	w.frame("subscribed")
-	w.frame("progress.status")
-	if r := w.frame("roster"); len(r.Entries) != 1 {
+	w := f.Dial(t, relaytest.WSOptions{Glued: glued})
+	w.Frame("hello")
+	w.Frame("subscribed")
+	w.Frame("progress.status")
+	if r := w.Frame("roster"); len(r.Entries) != 1 {
 		t.Errorf("R383: roster has %d entries, want the claim made just before", len(r.Entries))
 	}
-	w.frame("unsubscribed")
-	w.frame("subscribed")
-	rest := []string{w.text(), w.text()} // R329: in either order
-	if slices.Sort(rest); rest[0] != e || !isFrame(rest[1], "pong") {
+	w.Frame("unsubscribed")
+	w.Frame("subscribed")
+	rest := []string{w.Text(), w.Text()} // R329: in either order
+	if slices.Sort(rest); rest[0] != e || !fixture.IsFrame(rest[1], "pong") {
 		t.Errorf("after the second subscribed: %q, want one replayed event and a pong", rest)
 	}
-	wantTexts(t, "and no more", w.barrier(), nil)
+	fixture.WantTexts(t, "and no more", w.Barrier(), nil)
 }
 
 // TestR311Hello covers R310 and R311: what a hello may say.
 func TestR311Hello(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	for _, hello := range []string{
 		`{"type":"hello","versions":["0.1"]}`,
 		`{"versions":["9","0.1",7,null],"type":"hello","role":"boss","identity":null,"capabilities":null}`,
@@ -149,38 +151,38 @@ func TestR311Hello(t *testing.T) {
 		`{"type":"hello","versions":["0.1"],"role":"emitter","identity":{},"capabilities":{"control":null,"emits":5,"x":{}}}`,
 		` {"type":"hello","versions":["0.1"],"role":"consumer","capabilities":{"control":7}} `,
 	} {
-		w := f.socket(t, hello)
-		wantTexts(t, hello, w.barrier(), nil)
+		w := f.Socket(t, hello)
+		fixture.WantTexts(t, hello, w.Barrier(), nil)
 	}
 }
 
 // TestR312HelloLimits: what is kept of a hello is bounded. Also covers W35.
 func TestR312HelloLimits(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	hello := func(member string, size int) string {
 		v := `{"accepts":["` + strings.Repeat("x", size-len(`{"accepts":[""]}`)) + `"]}`
 		return `{"type":"hello","versions":["0.1"],"capabilities":{"` + member + `":` + v + `}}`
 	}
 	for _, member := range []string{"control", "emits"} {
-		f.socket(t, hello(member, 4096))
-		w := f.dial(t, relaytest.WSOptions{})
-		w.send(hello(member, 4097))
-		w.refused("limit-exceeded")
-		w.closes(1008)
+		f.Socket(t, hello(member, 4096))
+		w := f.Dial(t, relaytest.WSOptions{})
+		w.Say(hello(member, 4097))
+		w.Refused("limit-exceeded")
+		w.Closes(1008)
 	}
-	f.socket(t, hello("other", 40_000))
+	f.Socket(t, hello("other", 40_000))
 }
 
 // TestR330ClientPing: t comes back as spelled.
 func TestR330ClientPing(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w := f.socket(t, "")
+	f := fixture.Start(t, nil)
+	w := f.Socket(t, "")
 	for _, v := range []string{`1`, `1.0`, `1E3`, `12345678901234567890123`, `"x"`, `"\u0041\n"`, `{"a": [1, 2]}`, `null`, `true`, `-0`, `1e999`} {
-		w.send(`{"type":"ping","t":` + v + `}`)
-		text := w.text()
-		if !isFrame(text, "pong") || !strings.Contains(text, v) {
+		w.Say(`{"type":"ping","t":` + v + `}`)
+		text := w.Text()
+		if !fixture.IsFrame(text, "pong") || !strings.Contains(text, v) {
 			t.Errorf("t %s answered %s", v, text)
 		}
 		var members map[string]json.RawMessage
@@ -188,9 +190,9 @@ func TestR330ClientPing(t *testing.T) {
 			t.Errorf("t %s answered %s", v, text)
 		}
 	}
-	w.send(`{"type":"ping"}`, `{"id":1,"type":"ping","x":2}`)
+	w.Say(`{"type":"ping"}`, `{"id":1,"type":"ping","x":2}`)
 	for range 2 {
-		wantJSON(t, "absent t", w.text(), `{"type":"pong"}`)
+		wantJSON(t, "absent t", w.Text(), `{"type":"pong"}`)
 	}
 }
 
@@ -201,12 +203,12 @@ func TestR330RelayPing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes 25 s")
 	}
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	begin := time.Now()
-	w, s := f.socket(t, ""), f.stream(t, "", relaytest.StreamOptions{})
+	w, s := f.Socket(t, ""), f.Stream(t, "", relaytest.StreamOptions{})
 	var frames, protocol int
 	for frames == 0 || protocol == 0 {
-		m, err := w.Next(patience)
+		m, err := w.Next(poll.Patience)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -227,7 +229,7 @@ func TestR330RelayPing(t *testing.T) {
 	if took := time.Since(begin); took < 20*time.Second || took > 45*time.Second {
 		t.Errorf("pings after %v, want 25 s", took)
 	}
-	b, err := s.Next(patience)
+	b, err := s.Next(poll.Patience)
 	if took := time.Since(begin); err != nil || b.Raw != ": ping" || took > 45*time.Second {
 		t.Errorf("stream: %q, %v after %v; want \": ping\" at 25 s", b.Raw, err, took)
 	}
@@ -237,9 +239,9 @@ func TestR330RelayPing(t *testing.T) {
 // nothing.
 func TestR14Garbage(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	w, s := f.socket(t, ""), f.stream(t, "", relaytest.StreamOptions{})
-	w.subscribe(`{"type":"subscribe","id":"a"}`)
+	f := fixture.Start(t, nil)
+	w, s := f.Socket(t, ""), f.Stream(t, "", relaytest.StreamOptions{})
+	w.Subscribe(`{"type":"subscribe","id":"a"}`)
 	for i := range 200 {
 		var b []byte
 		for k := range 1 + i*7%600 {
@@ -248,15 +250,15 @@ func TestR14Garbage(t *testing.T) {
 		switch i % 4 {
 		case 0:
 		case 1:
-			b = append([]byte("POST /events HTTP/1.1\r\nHost: "+f.addr+"\r\nAEP-Version: 0.1\r\nContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n"), b...)
+			b = append([]byte("POST /events HTTP/1.1\r\nHost: "+f.Addr+"\r\nAEP-Version: 0.1\r\nContent-Type: application/x-ndjson\r\nTransfer-Encoding: chunked\r\n\r\n"), b...)
 		case 2:
-			b = append([]byte(relaytest.HandshakeRequest(f.addr, "/socket", relaytest.WSOptions{})), b...)
+			b = append([]byte(relaytest.HandshakeRequest(f.Addr, "/socket", relaytest.WSOptions{})), b...)
 		default:
 			payload := []byte(fmt.Sprintf(`{"type":%q,"x":%q}`, b[:min(len(b), 20)], b))
-			b = append([]byte(relaytest.HandshakeRequest(f.addr, "/socket", relaytest.WSOptions{})),
+			b = append([]byte(relaytest.HandshakeRequest(f.Addr, "/socket", relaytest.WSOptions{})),
 				relaytest.Frame{Opcode: relaytest.OpText, Payload: payload}.Bytes()...)
 		}
-		c := f.raw(t, 0)
+		c := dialRaw(t, f, 0)
 		_ = c.Send(b)
 		if i%2 == 0 {
 			_ = c.CloseWrite()
@@ -265,11 +267,11 @@ func TestR14Garbage(t *testing.T) {
 		}
 	}
 	e := relaytest.Event{Session: "s"}.JSON()
-	f.post(t, e)
-	if got := s.event().Data; got != e {
+	f.Post(t, e)
+	if got := s.Event().Data; got != e {
 		t.Errorf("stream: %s", got)
 	}
-	if got := w.text(); got != e {
+	if got := w.Text(); got != e {
 		t.Errorf("socket: %s", got)
 	}
 }

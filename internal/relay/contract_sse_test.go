@@ -8,13 +8,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // TestR270RefusalOrder: the first failed check answers, before any output.
 func TestR270RefusalOrder(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_MAX_FROM": "2"})
+	f := fixture.Start(t, map[string]string{"AEP_MAX_FROM": "2"})
 	const three = `[{"session":"a"},{"session":"b"},null]`
 	for _, c := range []struct{ filter, capture, from, body string }{
 		{"{", "x", "{", "bad filter JSON"},
@@ -25,7 +27,7 @@ func TestR270RefusalOrder(t *testing.T) {
 		{"{}", "full", three, "from too large: from has more than 2 positions (AEP_MAX_FROM)"},
 		{"{}", "full", `[{"session":"a"},null]`, "bad from JSON"},
 	} {
-		r := f.get(t, "/stream?"+query("filter", c.filter, "capture", c.capture, "from", c.from))
+		r := f.Get(t, "/stream?"+query("filter", c.filter, "capture", c.capture, "from", c.from))
 		body := strings.TrimSpace(string(r.Body))
 		if r.Status != 400 || body == "" || c.body != "" && body != c.body {
 			t.Errorf("%+v: %d %q", c, r.Status, body)
@@ -44,11 +46,11 @@ func TestR270RefusalOrder(t *testing.T) {
 // block come at once on an idle relay.
 func TestR271Opening(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, nil)
-	boot, retries := f.boot(t), map[int]bool{}
+	f := fixture.StartWithToken(t, nil)
+	boot, retries := bootOf(t, f), map[int]bool{}
 	for i := range 20 {
 		q := []string{"", "live=1", "live=00", "live=true&from=all"}[i%4]
-		s, err := relaytest.OpenStream(f.addr, "/stream?"+q, relaytest.StreamOptions{Token: testToken})
+		s, err := relaytest.OpenStream(f.Addr, "/stream?"+q, relaytest.StreamOptions{Token: fixture.Token})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -60,7 +62,7 @@ func TestR271Opening(t *testing.T) {
 				t.Errorf("%s is %q, want %q", name, got, want)
 			}
 		}
-		b, err := s.Next(patience)
+		b, err := s.Next(poll.Patience)
 		if err != nil || len(b.Comments) != 1 || b.Comments[0] != "open "+boot || len(b.Fields) != 2 {
 			t.Fatalf("first block %q, %v; want \": open %s\" and retry", b.Raw, err, boot)
 		}
@@ -74,7 +76,7 @@ func TestR271Opening(t *testing.T) {
 	if len(retries) < 3 {
 		t.Errorf("retry is drawn per stream, got only %v", retries)
 	}
-	accept := f.do(t, "GET", f.request("GET", "/stream?live=0", append(f.auth(), "Accept: image/png")...))
+	accept := f.Do(t, "GET", f.Request("GET", "/stream?live=0", append(f.Auth(), "Accept: image/png")...))
 	if accept.Status != 200 || len(accept.Chunks) == 0 {
 		t.Errorf("Accept is not examined: %d", accept.Status)
 	}
@@ -83,8 +85,8 @@ func TestR271Opening(t *testing.T) {
 // TestR272Block is the exact text of one event's block.
 func TestR272Block(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	s := f.stream(t, "", relaytest.StreamOptions{})
+	f := fixture.Start(t, nil)
+	s := f.Stream(t, "", relaytest.StreamOptions{})
 	for _, c := range []struct {
 		e  relaytest.Event
 		id string
@@ -99,7 +101,7 @@ func TestR272Block(t *testing.T) {
 		{relaytest.Event{Type: "attention.routed", Session: "s", NoSeq: true}, ""},
 	} {
 		text := c.e.JSON()
-		f.post(t, text)
+		f.Post(t, text)
 		e, err := relaytest.ParseEnvelope(text)
 		if err != nil {
 			t.Fatal(err)
@@ -108,7 +110,7 @@ func TestR272Block(t *testing.T) {
 		if c.id != "" {
 			want += "\nid: " + c.id
 		}
-		if got := s.event().Raw; got != want {
+		if got := s.Event().Raw; got != want {
 			t.Errorf("got  %q\nwant %q", got, want)
 		}
 	}
@@ -121,8 +123,8 @@ func TestR272Block(t *testing.T) {
 // lines of its own.
 func TestR273ForgedLines(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "1"})
-	s := f.stream(t, "", relaytest.StreamOptions{})
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "1"})
+	s := f.Stream(t, "", relaytest.StreamOptions{})
 	for session, escaped := range map[string]string{
 		"a\n\nevent: forged\ndata: {}": "a%0A%0Aevent: forged%0Adata: {}",
 		"a\rb":                         "a%0Db",
@@ -130,15 +132,15 @@ func TestR273ForgedLines(t *testing.T) {
 		"a%b c":                        "a%b c",
 	} {
 		first, second := relaytest.Event{Session: session, Seq: 4}.JSON(), relaytest.Event{Session: session, Seq: 5}.JSON()
-		f.post(t, first, second)
+		f.Post(t, first, second)
 		plain := session == "a%b c"
 		for range 2 {
-			if b := s.event(); b.HasID != plain || b.Event != "progress.status" {
+			if b := s.Event(); b.HasID != plain || b.Event != "progress.status" {
 				t.Errorf("session %q: block %q, want an id: %v", session, b.Raw, plain)
 			}
 		}
-		got := f.replay(t, query("from", `[{"session":`+relaytest.Quote(session)+`,"seq":1}]`))
-		wantTexts(t, fmt.Sprintf("session %q", session), texts(got), []string{": replay-exhausted " + escaped + " 0:5", second})
+		got := f.Replay(t, query("from", `[{"session":`+relaytest.Quote(session)+`,"seq":1}]`))
+		fixture.WantTexts(t, fmt.Sprintf("session %q", session), fixture.Texts(got), []string{": replay-exhausted " + escaped + " 0:5", second})
 	}
 }
 
@@ -146,33 +148,33 @@ func TestR273ForgedLines(t *testing.T) {
 // does not depend on the filter.
 func TestR275Order(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "1"})
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "1"})
 	post := func(session string) string {
 		e := relaytest.Event{Session: session, Seq: 9}.JSON()
-		f.post(t, relaytest.Event{Session: session, Seq: 8}.JSON(), e)
+		f.Post(t, relaytest.Event{Session: session, Seq: 8}.JSON(), e)
 		return e
 	}
 	a, b, c := post("a"), post("b"), post("c")
 	from := `[{"session":"c","seq":8},{"session":"b","seq":0},{"session":"a","seq":0}]`
-	wantTexts(t, "order", texts(f.replay(t, query("from", from))),
+	fixture.WantTexts(t, "order", fixture.Texts(f.Replay(t, query("from", from))),
 		[]string{c, ": replay-exhausted b 0:9", b, ": replay-exhausted a 0:9", a})
-	wantTexts(t, "filter", texts(f.replay(t, query("from", from, "filter", `{"session":"a"}`))),
+	fixture.WantTexts(t, "filter", fixture.Texts(f.Replay(t, query("from", from, "filter", `{"session":"a"}`))),
 		[]string{": replay-exhausted b 0:9", ": replay-exhausted a 0:9", a})
-	s := f.stream(t, query("from", from), relaytest.StreamOptions{})
+	s := f.Stream(t, query("from", from), relaytest.StreamOptions{})
 	live := post("d") // one more of a would evict its event before the replay reads it
-	got := texts(s.until(live))
-	wantTexts(t, "live after replay", got[:min(5, len(got))], []string{c, ": replay-exhausted b 0:9", b, ": replay-exhausted a 0:9", a})
+	got := fixture.Texts(s.Until(live))
+	fixture.WantTexts(t, "live after replay", got[:min(5, len(got))], []string{c, ": replay-exhausted b 0:9", b, ": replay-exhausted a 0:9", a})
 }
 
 // TestR276LastEventID covers R276 to R278, W22.
 func TestR276LastEventID(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	e := func(session string, seq uint64) string {
 		return relaytest.Event{Session: session, Epoch: 3, Seq: seq, ID: fmt.Sprint(session, seq)}.JSON()
 	}
 	for _, session := range []string{"s", "a:b", ":", "sé€😀"} {
-		f.post(t, e(session, 7), e(session, 8))
+		f.Post(t, e(session, 7), e(session, 8))
 	}
 	for _, c := range []struct {
 		name, header, query string
@@ -206,17 +208,17 @@ func TestR276LastEventID(t *testing.T) {
 		{"bad UTF-8", "s\xff:3:7", "", nil},
 		{"64 KiB", strings.Repeat("s", 64<<10) + ":3:7", "", []string{": replay-exhausted " + strings.Repeat("s", 64<<10) + " 3:8"}},
 	} {
-		got := texts(f.replay(t, c.query, "Last-Event-ID: "+c.header))
-		wantTexts(t, c.name+": Last-Event-ID "+c.header[:min(40, len(c.header))], got, c.want)
+		got := fixture.Texts(f.Replay(t, c.query, "Last-Event-ID: "+c.header))
+		fixture.WantTexts(t, c.name+": Last-Event-ID "+c.header[:min(40, len(c.header))], got, c.want)
 	}
-	s := f.stream(t, "", relaytest.StreamOptions{LastEventID: "::3:7"})
+	s := f.Stream(t, "", relaytest.StreamOptions{LastEventID: "::3:7"})
 	for _, want := range []string{e(":", 8), e("sé€😀", 7), e("sé€😀", 8)} {
-		if got := s.event().Data; got != want {
+		if got := s.Event().Data; got != want {
 			t.Errorf("live stream: %s, want %s", got, want)
 		}
 	}
-	f.post(t, e("s", 9))
-	if got := s.event().Data; got != e("s", 9) {
+	f.Post(t, e("s", 9))
+	if got := s.Event().Data; got != e("s", 9) {
 		t.Errorf("live stream: %s", got)
 	}
 }
@@ -224,12 +226,12 @@ func TestR276LastEventID(t *testing.T) {
 // TestR279FilterSession: live=0 replays what the filter names.
 func TestR279FilterSession(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"AEP_BUFFER": "2"})
+	f := fixture.Start(t, map[string]string{"AEP_BUFFER": "2"})
 	e := func(session string, seq uint64) string {
 		return relaytest.Event{Session: session, Seq: seq, ID: fmt.Sprint(session, seq)}.JSON()
 	}
 	for _, s := range []string{"a", "b", "c"} {
-		f.post(t, e(s, 1), e(s, 2), e(s, 3)) // 1 is trimmed
+		f.Post(t, e(s, 1), e(s, 2), e(s, 3)) // 1 is trimmed
 	}
 	for _, c := range []struct {
 		name, filter, from string
@@ -248,11 +250,11 @@ func TestR279FilterSession(t *testing.T) {
 		{"number", `{"session":5}`, "", nil},
 		{"all", `{"session":"a"}`, "all", []string{e("a", 2), e("a", 3)}},
 	} {
-		wantTexts(t, c.name, texts(f.replay(t, query("filter", c.filter, "from", c.from))), c.want)
+		fixture.WantTexts(t, c.name, fixture.Texts(f.Replay(t, query("filter", c.filter, "from", c.from))), c.want)
 	}
-	s := f.stream(t, query("filter", `{"session":"a"}`), relaytest.StreamOptions{})
-	f.post(t, e("a", 4))
-	if got := s.event().Data; got != e("a", 4) {
+	s := f.Stream(t, query("filter", `{"session":"a"}`), relaytest.StreamOptions{})
+	f.Post(t, e("a", 4))
+	if got := s.Event().Data; got != e("a", 4) {
 		t.Errorf("a live stream without from starts empty: %s", got)
 	}
 }
@@ -260,15 +262,15 @@ func TestR279FilterSession(t *testing.T) {
 // TestR280NothingToReplay: the answer is complete all the same.
 func TestR280NothingToReplay(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	for _, q := range []string{"", "from=all", "from=[]", query("from", `[{"session":"s"}]`)} {
-		if got := f.replay(t, q); len(got) != 0 {
-			t.Errorf("%s: %q", q, texts(got))
+		if got := f.Replay(t, q); len(got) != 0 {
+			t.Errorf("%s: %q", q, fixture.Texts(got))
 		}
 	}
-	c := f.raw(t, 0)
+	c := dialRaw(t, f, 0)
 	for range 3 { // the connection serves on
-		if r := answer(t, c, "GET", f.request("GET", "/stream?live=0")); r.Status != 200 || !strings.HasSuffix(string(r.Body), ": replay-complete\n\n") {
+		if r := answer(t, c, "GET", f.Request("GET", "/stream?live=0")); r.Status != 200 || !strings.HasSuffix(string(r.Body), ": replay-complete\n\n") {
 			t.Errorf("%d %q", r.Status, r.Body)
 		}
 	}
@@ -277,24 +279,24 @@ func TestR280NothingToReplay(t *testing.T) {
 // TestR281GaugeFalls: a reader that leaves is forgotten at once.
 func TestR281GaugeFalls(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	leave := []func(*stream) error{
-		func(s *stream) error { return s.Close() },
-		func(s *stream) error { return s.Reset() },
-		func(s *stream) error { return s.CloseWrite() },
+	f := fixture.Start(t, nil)
+	leave := []func(*fixture.Stream) error{
+		func(s *fixture.Stream) error { return s.Close() },
+		func(s *fixture.Stream) error { return s.Reset() },
+		func(s *fixture.Stream) error { return s.CloseWrite() },
 	}
 	for i := range 9 {
-		s := f.stream(t, "", relaytest.StreamOptions{HTTP10: i%2 == 1})
-		if h := f.health(t); h.Subscribers != 1 {
+		s := f.Stream(t, "", relaytest.StreamOptions{HTTP10: i%2 == 1})
+		if h := f.Health(t); h.Subscribers != 1 {
 			t.Errorf("%d subscribers, want 1", h.Subscribers)
 		}
 		if err := leave[i%3](s); err != nil {
 			t.Fatal(err)
 		}
-		f.awaitHealth(t, "R281", func(h health) bool { return h.Subscribers == 0 })
+		f.AwaitHealth(t, "R281", func(h fixture.Health) bool { return h.Subscribers == 0 })
 	}
-	f.replay(t, "")
-	if h := f.health(t); h.Subscribers != 0 {
+	f.Replay(t, "")
+	if h := f.Health(t); h.Subscribers != 0 {
 		t.Errorf("a finished live=0 counts as %d subscribers", h.Subscribers)
 	}
 }
@@ -303,40 +305,40 @@ func TestR281GaugeFalls(t *testing.T) {
 // slow its reader (R282, R423, W12).
 func TestR282CompleteReplay(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
+	f := fixture.Start(t, nil)
 	const events = 9000
 	var batch []string
 	for i := range events {
 		e := relaytest.Padded("s", uint64(i), []string{"info", "debug", "notice"}[i%3], 1000)
 		if batch = append(batch, e.JSON()); len(batch) == 500 {
-			f.post(t, batch...)
+			f.Post(t, batch...)
 			batch = nil
 		}
 	}
 	for _, o := range []relaytest.StreamOptions{{}, {RecvBytes: 8 << 10}} {
 		for _, q := range []string{"live=0&from=all", query("from", `[{"session":"s"}]`)} {
-			s := f.stream(t, q, o)
+			s := f.Stream(t, q, o)
 			for i := range events {
-				e, err := relaytest.ParseEnvelope(s.event().Data)
+				e, err := relaytest.ParseEnvelope(s.Event().Data)
 				if err != nil || e.SeqNumber() != uint64(i) {
 					t.Fatalf("%s: event %d has seq %s, %v", q, i, e.Seq, err)
 				}
 			}
 			if strings.HasPrefix(q, "live=0") {
-				if b := s.block(); b.Raw != ": replay-complete" {
+				if b := s.Block(); b.Raw != ": replay-complete" {
 					t.Errorf("%s: got %q at the end", q, b.Raw)
 				}
-				if _, err := s.Next(patience); !errors.Is(err, io.EOF) {
+				if _, err := s.Next(poll.Patience); !errors.Is(err, io.EOF) {
 					t.Errorf("%s: end is %v", q, err)
 				}
 			}
 			_ = s.Close()
 		}
 	}
-	w := f.socketWith(t, "", relaytest.WSOptions{RecvBytes: 8 << 10})
-	w.subscribe(`{"type":"subscribe","id":"q","from":"all"}`)
+	w := f.SocketWith(t, "", relaytest.WSOptions{RecvBytes: 8 << 10})
+	w.Subscribe(`{"type":"subscribe","id":"q","from":"all"}`)
 	for i := range events {
-		if e := w.frame("progress.status"); e.SeqNumber() != uint64(i) {
+		if e := w.Frame("progress.status"); e.SeqNumber() != uint64(i) {
 			t.Fatalf("WebSocket: event %d has seq %s", i, e.Seq)
 		}
 	}

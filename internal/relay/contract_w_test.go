@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -53,15 +55,15 @@ import (
 // without, and the post is a 202. Also covers R253.
 func TestW5OptionsOfNull(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, nil)
-	low, plain := f.stream(t, "capture=metadata", relaytest.StreamOptions{}), f.stream(t, "", relaytest.StreamOptions{})
+	f := fixture.Start(t, nil)
+	low, plain := f.Stream(t, "capture=metadata", relaytest.StreamOptions{}), f.Stream(t, "", relaytest.StreamOptions{})
 	for i, data := range []string{`{"options":[null]}`, `{"options":null}`, `{"fields":[null,{"choices":[null]}]}`, `{"options":[[]],"fields":{}}`} {
 		e := relaytest.Event{Type: "attention.requested", Session: "s", Seq: uint64(i), Capture: "full", Data: data}.JSON()
-		f.post(t, e)
-		if got := plain.event().Data; got != e {
+		f.Post(t, e)
+		if got := plain.Event().Data; got != e {
 			t.Errorf("got %s, want %s", got, e)
 		}
-		if got := low.event().Data; !strings.Contains(got, `"metadata"`) {
+		if got := low.Event().Data; !strings.Contains(got, `"metadata"`) {
 			t.Errorf("under a ceiling: %s", got)
 		}
 	}
@@ -70,14 +72,14 @@ func TestW5OptionsOfNull(t *testing.T) {
 // TestW20CommandsByPost: refused whole, routed to nobody, shown to nobody.
 func TestW20CommandsByPost(t *testing.T) {
 	t.Parallel()
-	for _, f := range []*fixture{startRelay(t, nil), startTokenRelay(t, nil)} {
-		target := f.target(t, "s", `{}`)
-		target.subscribe(`{"type":"subscribe","id":"q"}`)
+	for _, f := range []*fixture.Relay{fixture.Start(t, nil), fixture.StartWithToken(t, nil)} {
+		target := openTarget(t, f, "s", `{}`)
+		target.Subscribe(`{"type":"subscribe","id":"q"}`)
 		for _, typ := range []string{"control.cancel", "control.pause", "control.resume", "control.attention.respond", "x.acme.control.zap"} {
 			body := relaytest.NDJSON(relaytest.Event{Session: "s", Seq: 9}.JSON(), relaytest.Command(typ, "s").JSON())
 			postCase{name: typ, body: body, status: 403, answer: duplexOnly(1)}.run(t, f)
 		}
-		wantTexts(t, "target and watcher", target.barrier(), nil)
+		fixture.WantTexts(t, "target and watcher", target.Barrier(), nil)
 	}
 }
 
@@ -85,20 +87,20 @@ func TestW20CommandsByPost(t *testing.T) {
 // fixture reads the log when the test ends. Covers W33.
 func TestNoSecretInTheLog(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, map[string]string{"AEP_MAX_BODY": "1000"})
-	q := "access_token=" + testToken
+	f := fixture.StartWithToken(t, map[string]string{"AEP_MAX_BODY": "1000"})
+	q := "access_token=" + fixture.Token
 	for _, request := range []string{
-		f.request("GET", "/healthz?"+q), f.request("GET", "/connections?"+q), f.request("GET", "/nope?"+q), f.request("GET", "/"+testToken),
-		f.request("GET", "/connections?"+q+"x"), f.request("GET", "/stream?live=0&"+q), f.request("GET", "/stream?filter=x&"+q),
-		f.request("GET", "/events?"+q, "Host: "+testToken), f.request("GET", "/events?"+q+" x"), f.request("GET", "/events?"+q, "X Y: "+testToken),
-		f.request("GET", "/events?"+q+strings.Repeat("x", 200_000)), f.request("GET", "/events", "Authorization: Bearer "+testToken+"\x00"),
-		f.request("POST", "/events?"+q, "AEP-Version: "+testToken, "Content-Length: 0"),
-		f.request("POST", "/events?"+q, "AEP-Version: 0.1", "Content-Type: "+testToken, "Content-Length: 0"),
-		f.request("POST", "/events?"+q, "AEP-Version: 0.1", "Content-Type: "+jsonType, fmt.Sprintf("Content-Length: %d", len(testToken))) + testToken,
-		f.request("POST", "/events?"+q, "Transfer-Encoding: "+testToken), "GET /events?" + q + " HTTP/9\r\n\r\n", testToken + " / HTTP/1.1\r\n\r\n",
-		f.request("GET", "/socket?"+q), f.request("GET", "/socket?"+q, "Upgrade: websocket", "Connection: Upgrade", "Sec-WebSocket-Key: "+testToken),
+		f.Request("GET", "/healthz?"+q), f.Request("GET", "/connections?"+q), f.Request("GET", "/nope?"+q), f.Request("GET", "/"+fixture.Token),
+		f.Request("GET", "/connections?"+q+"x"), f.Request("GET", "/stream?live=0&"+q), f.Request("GET", "/stream?filter=x&"+q),
+		f.Request("GET", "/events?"+q, "Host: "+fixture.Token), f.Request("GET", "/events?"+q+" x"), f.Request("GET", "/events?"+q, "X Y: "+fixture.Token),
+		f.Request("GET", "/events?"+q+strings.Repeat("x", 200_000)), f.Request("GET", "/events", "Authorization: Bearer "+fixture.Token+"\x00"),
+		f.Request("POST", "/events?"+q, "AEP-Version: "+fixture.Token, "Content-Length: 0"),
+		f.Request("POST", "/events?"+q, "AEP-Version: 0.1", "Content-Type: "+fixture.Token, "Content-Length: 0"),
+		f.Request("POST", "/events?"+q, "AEP-Version: 0.1", "Content-Type: "+fixture.JSON, fmt.Sprintf("Content-Length: %d", len(fixture.Token))) + fixture.Token,
+		f.Request("POST", "/events?"+q, "Transfer-Encoding: "+fixture.Token), "GET /events?" + q + " HTTP/9\r\n\r\n", fixture.Token + " / HTTP/1.1\r\n\r\n",
+		f.Request("GET", "/socket?"+q), f.Request("GET", "/socket?"+q, "Upgrade: websocket", "Connection: Upgrade", "Sec-WebSocket-Key: "+fixture.Token),
 	} {
-		r, err := relaytest.Do(f.addr, "GET", request, patience)
+		r, err := relaytest.Do(f.Addr, "GET", request, poll.Patience)
 		if err != nil {
 			t.Errorf("%.60q: %v", request, err)
 			continue
@@ -107,15 +109,15 @@ func TestNoSecretInTheLog(t *testing.T) {
 			t.Errorf("R15: %.60q: the answer shows the token: %s%s", request, r.Head, r.Body)
 		}
 	}
-	w, err := relaytest.DialWS(f.addr, "/socket?"+q, relaytest.WSOptions{})
+	w, err := relaytest.DialWS(f.Addr, "/socket?"+q, relaytest.WSOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_ = w.SendText(testToken)
-	_ = w.SendText(`{"type":"` + testToken + `"}`)
-	if m, err := w.Next(patience); err != nil || strings.Contains(string(m.Data), "SECRET123") {
+	_ = w.SendText(fixture.Token)
+	_ = w.SendText(`{"type":"` + fixture.Token + `"}`)
+	if m, err := w.Next(poll.Patience); err != nil || strings.Contains(string(m.Data), "SECRET123") {
 		t.Errorf("bad-json answer %q, %v", m.Data, err)
 	}
-	_, _ = w.Drain(patience)
+	_, _ = w.Drain(poll.Patience)
 	_ = w.Close()
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 
 // unusableDataDirs returns paths at which nothing can be stored.
@@ -35,7 +36,7 @@ func unusableDataDirs(t *testing.T) []string {
 
 func TestUnusableDataDirStopsTheStartIfSet(t *testing.T) {
 	for _, path := range unusableDataDirs(t) {
-		cfg := testConfig(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
+		cfg := fixture.Config(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
 		r, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test")
 		if wrong, ok := errors.AsType[*config.VariableError](err); !ok || wrong.Env != config.EnvData {
 			t.Errorf("%s: %v, want an error of SLUICE_DATA", path, err)
@@ -43,29 +44,29 @@ func TestUnusableDataDirStopsTheStartIfSet(t *testing.T) {
 		if err == nil {
 			_ = errors.Join(r.Start(), r.Shutdown(t.Context()))
 		}
-		startRelay(t, map[string]string{"SLUICE_SURFACES": "aep", "SLUICE_DATA": path}) // stores nothing
+		fixture.Start(t, map[string]string{"SLUICE_SURFACES": "aep", "SLUICE_DATA": path}) // stores nothing
 	}
 }
 
 func TestUnusableDefaultDataDirOnlyWarns(t *testing.T) {
 	for _, path := range unusableDataDirs(t) {
-		cfg := testConfig(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": ""})
+		cfg := fixture.Config(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": ""})
 		cfg.Data = path
-		r := runRelay(t, cfg)
-		if !strings.Contains(r.log.String(), `level=WARN msg="the data directory is not usable`) {
-			t.Errorf("%s: no warning in\n%s", path, r.log.String())
+		r := fixture.Run(t, cfg)
+		if !strings.Contains(r.Log.String(), `level=WARN msg="the data directory is not usable`) {
+			t.Errorf("%s: no warning in\n%s", path, r.Log.String())
 		}
-		if got := r.push(t, "/v1/events"); got == 200 {
+		if got := r.Push(t, "/v1/events"); got == 200 {
 			t.Errorf("%s: a push succeeded", path)
 		}
-		r.awaitProbe(t, "GET", "/readyz", 200, "ready\n")
+		r.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
 	}
 }
 
 func TestDataDirCheckLeavesNothingBehind(t *testing.T) {
 	dir := t.TempDir()
 	for _, path := range []string{dir, filepath.Join(dir, "not", "yet")} {
-		startRelay(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
+		fixture.Start(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
 		if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 			t.Errorf("%s: found %v, %v", path, left, err)
 		}
@@ -75,21 +76,21 @@ func TestDataDirCheckLeavesNothingBehind(t *testing.T) {
 func TestR17UnwritableStoreFailsReadiness(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
-	r := runRelay(t, testConfig(t, map[string]string{"SLUICE_SURFACES": "sync", "SLUICE_DATA": data}))
+	r := fixture.Run(t, fixture.Config(t, map[string]string{"SLUICE_SURFACES": "sync", "SLUICE_DATA": data}))
 	if err := os.WriteFile(data, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := r.push(t, "/v1/events"); got == 200 {
+	if got := r.Push(t, "/v1/events"); got == 200 {
 		t.Fatal("a push succeeded")
 	}
-	r.awaitProbe(t, "GET", "/readyz", 503, "sync: the store cannot be written\n") // without the path
-	home := r.do(t, "GET", r.request("GET", "/", "Accept: text/html"))
-	wantStatusText(t, "home page", home, 200, `class="unready"><strong>The relay is running but not ready: `)
+	r.AwaitProbe(t, "GET", "/readyz", 503, "sync: the store cannot be written\n") // without the path
+	home := r.Do(t, "GET", r.Request("GET", "/", "Accept: text/html"))
+	fixture.WantStatusText(t, "home page", home, 200, `class="unready"><strong>The relay is running but not ready: `)
 	if strings.Contains(string(home.Body), data) {
 		t.Error("the home page shows the data directory")
 	}
 	if err := os.Remove(data); err != nil {
 		t.Fatal(err)
 	}
-	r.awaitProbe(t, "GET", "/readyz", 200, "ready\n")
+	r.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")
 }

@@ -16,45 +16,14 @@ import (
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 const (
 	publishRoute = "/firehose/publish"
 	statusRoute  = "/xrpc/com.atproto.sync.getRepoStatus?did="
-
-	publishSecret = "publish-SECRET123"
-	adminSecret   = "admin-SECRET123"
 )
-
-// sizedIdentity is an #identity with a field as long as it takes to be of size
-// bytes, or as short as it can be; the number in it is not looked at (F52).
-func sizedIdentity(t *testing.T, size int) string {
-	t.Helper()
-	i := firehose.Identity{DID: "did:web:a.example", Time: "2026-01-01T00:00:00Z"}
-	message, err := i.Append(nil, 1<<40)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if size == 0 {
-		return string(message)
-	}
-	// An unknown field behind the others, which is kept: a4 for a3, a key that
-	// sorts last and a text with a head of three bytes.
-	at := bytes.IndexByte(message[1:], 0xa3) + 1
-	message[at] = 0xa4
-	key := "\x66unkown\x79"
-	n := size - len(message) - len(key) - 2
-	return string(message) + key + string([]byte{byte(n >> 8), byte(n)}) + strings.Repeat("x", n)
-}
-
-// bearing is a request with a token and a body.
-func (f *fixture) bearing(method, path, token, body string, headers ...string) string {
-	if token != "" {
-		headers = append(headers, "Authorization: "+token)
-	}
-	return f.request(method, path, append(headers, fmt.Sprintf("Content-Length: %d", len(body)))...) + body
-}
 
 // wantXRPCError compares an answer with an error of XRPC, and F8.
 func wantXRPCError(t *testing.T, what string, r *relaytest.Response, status int, name, server string) {
@@ -71,54 +40,54 @@ func wantXRPCError(t *testing.T, what string, r *relaytest.Response, status int,
 // F52: who may publish what, and that nothing that is refused takes a number.
 func TestFirehosePublish(t *testing.T) {
 	const most = 2000
-	f := startRelay(t, map[string]string{
-		"SLUICE_SURFACES": "firehose", "FIREHOSE_PUBLISH_TOKEN": publishSecret,
+	f := fixture.Start(t, map[string]string{
+		"SLUICE_SURFACES": "firehose", "FIREHOSE_PUBLISH_TOKEN": fixture.PublishSecret,
 		"FIREHOSE_MAX_FRAME_BYTES": fmt.Sprint(most), "FIREHOSE_SEQ_FLOOR": "1",
 	})
-	right, frame := "Bearer "+publishSecret, sizedIdentity(t, 0)
+	right, frame := "Bearer "+fixture.PublishSecret, fixture.SizedIdentity(t, 0)
 	dagCBOR := "Content-Type: application/vnd.ipld.dag-cbor"
 	taken := int64(0)
 	accepted := func(what, request string) {
 		t.Helper()
 		taken++
-		if r := f.do(t, "POST", request); r.Status != 200 || string(r.Body) != fmt.Sprintf(`{"seq":%d}`, taken) {
+		if r := f.Do(t, "POST", request); r.Status != 200 || string(r.Body) != fmt.Sprintf(`{"seq":%d}`, taken) {
 			t.Errorf("%s: %d %q, want number %d", what, r.Status, r.Body, taken)
 		}
 	}
 	refused := func(what string, status int, name, request string) {
 		t.Helper()
-		wantXRPCError(t, "F52: "+what, f.do(t, "POST", request), status, name, "sluice")
+		wantXRPCError(t, "F52: "+what, f.Do(t, "POST", request), status, name, "sluice")
 	}
 	chunked := func(body string) string {
-		return f.request("POST", publishRoute, "Authorization: "+right, "Transfer-Encoding: chunked") +
+		return f.Request("POST", publishRoute, "Authorization: "+right, "Transfer-Encoding: chunked") +
 			fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(body), body)
 	}
-	accepted("F52", f.bearing("POST", publishRoute, right, frame, dagCBOR))
-	accepted("no content type", f.bearing("POST", publishRoute, "bearer  "+publishSecret, frame))
-	accepted("the longest", f.bearing("POST", publishRoute, right, sizedIdentity(t, most), dagCBOR))
+	accepted("F52", f.Bearing("POST", publishRoute, right, frame, dagCBOR))
+	accepted("no content type", f.Bearing("POST", publishRoute, "bearer  "+fixture.PublishSecret, frame))
+	accepted("the longest", f.Bearing("POST", publishRoute, right, fixture.SizedIdentity(t, most), dagCBOR))
 	accepted("chunked", chunked(frame))
 
-	broken := f.bearing("POST", publishRoute, right, "\xff", dagCBOR)
+	broken := f.Bearing("POST", publishRoute, right, "\xff", dagCBOR)
 	refused("no CBOR", 400, "InvalidRequest", broken)
-	if r := f.do(t, "POST", broken); strings.Contains(string(r.Body), "connection") {
+	if r := f.Do(t, "POST", broken); strings.Contains(string(r.Body), "connection") {
 		t.Errorf("F52: a publisher is told what readers of other hosts do: %q", r.Body)
 	}
-	refused("no token", 401, "AuthenticationRequired", f.bearing("POST", publishRoute, "", frame, dagCBOR))
-	refused("another scheme", 401, "AuthenticationRequired", f.bearing("POST", publishRoute, "Basic "+publishSecret, frame))
-	refused("a token that is longer", 401, "AuthenticationRequired", f.bearing("POST", publishRoute, right+"4", frame))
-	refused("a token that is shorter", 401, "AuthenticationRequired", f.bearing("POST", publishRoute, right[:len(right)-1], frame))
-	refused("content type", 400, "InvalidRequest", f.bearing("POST", publishRoute, right, frame, "Content-Type: application/json"))
-	refused("nothing", 400, "InvalidRequest", f.bearing("POST", publishRoute, right, ""))
-	refused("cut short", 400, "InvalidRequest", f.bearing("POST", publishRoute, right, frame[:len(frame)-1]))
-	refused("a byte more", 400, "InvalidRequest", f.bearing("POST", publishRoute, right, frame+"\x00"))
+	refused("no token", 401, "AuthenticationRequired", f.Bearing("POST", publishRoute, "", frame, dagCBOR))
+	refused("another scheme", 401, "AuthenticationRequired", f.Bearing("POST", publishRoute, "Basic "+fixture.PublishSecret, frame))
+	refused("a token that is longer", 401, "AuthenticationRequired", f.Bearing("POST", publishRoute, right+"4", frame))
+	refused("a token that is shorter", 401, "AuthenticationRequired", f.Bearing("POST", publishRoute, right[:len(right)-1], frame))
+	refused("content type", 400, "InvalidRequest", f.Bearing("POST", publishRoute, right, frame, "Content-Type: application/json"))
+	refused("nothing", 400, "InvalidRequest", f.Bearing("POST", publishRoute, right, ""))
+	refused("cut short", 400, "InvalidRequest", f.Bearing("POST", publishRoute, right, frame[:len(frame)-1]))
+	refused("a byte more", 400, "InvalidRequest", f.Bearing("POST", publishRoute, right, frame+"\x00"))
 	info := firehose.Info{Name: firehose.OutdatedCursor}
-	refused("a kind without a number", 400, "InvalidRequest", f.bearing("POST", publishRoute, right, string(info.Append(nil))))
-	refused("too big", 413, "FrameTooBig", f.bearing("POST", publishRoute, right, sizedIdentity(t, most+1)))
-	refused("too big in chunks", 413, "FrameTooBig", chunked(sizedIdentity(t, most+1)))
-	refused("a method", 405, "InvalidRequest", f.bearing("PUT", publishRoute, right, frame))
-	f.awaitSnapshot(t, "budget given back", func(s *admin.Snapshot) bool { return s.HeldBytes == 0 })
-	accepted("after all that", f.bearing("POST", publishRoute, right, frame))
-	f.awaitSnapshot(t, "numbers", func(s *admin.Snapshot) bool { return s.Firehose.Published == taken && s.Firehose.LastSeq == taken })
+	refused("a kind without a number", 400, "InvalidRequest", f.Bearing("POST", publishRoute, right, string(info.Append(nil))))
+	refused("too big", 413, "FrameTooBig", f.Bearing("POST", publishRoute, right, fixture.SizedIdentity(t, most+1)))
+	refused("too big in chunks", 413, "FrameTooBig", chunked(fixture.SizedIdentity(t, most+1)))
+	refused("a method", 405, "InvalidRequest", f.Bearing("PUT", publishRoute, right, frame))
+	f.AwaitSnapshot(t, "budget given back", func(s *admin.Snapshot) bool { return s.HeldBytes == 0 })
+	accepted("after all that", f.Bearing("POST", publishRoute, right, frame))
+	f.AwaitSnapshot(t, "numbers", func(s *admin.Snapshot) bool { return s.Firehose.Published == taken && s.Firehose.LastSeq == taken })
 }
 
 // F70: the routes of upstream mode, their tokens and their faults. F8: the
@@ -127,36 +96,36 @@ func TestFirehoseOperator(t *testing.T) {
 	host := httptest.NewServer(http.NotFoundHandler())
 	defer host.Close()
 	name := host.Listener.Addr().String()
-	f := startRelay(t, map[string]string{
-		"SLUICE_SURFACES": "firehose", "FIREHOSE_UPSTREAMS": "ws://" + name, "FIREHOSE_ADMIN_TOKEN": adminSecret,
-		"FIREHOSE_PUBLISH_TOKEN": publishSecret,
+	f := fixture.Start(t, map[string]string{
+		"SLUICE_SURFACES": "firehose", "FIREHOSE_UPSTREAMS": "ws://" + name, "FIREHOSE_ADMIN_TOKEN": fixture.AdminSecret,
+		"FIREHOSE_PUBLISH_TOKEN": fixture.PublishSecret,
 	})
 	const server = "sluice (atproto-relay)"
-	right := "Bearer " + adminSecret
+	right := "Bearer " + fixture.AdminSecret
 	const hosts, accounts = "/admin/firehose/host", "/admin/firehose/account"
 	post := func(path, token, body string) *relaytest.Response {
 		t.Helper()
-		return f.do(t, "POST", f.bearing("POST", path, token, body))
+		return f.Do(t, "POST", f.Bearing("POST", path, token, body))
 	}
 	status := func(did string) *relaytest.Response {
 		t.Helper()
-		return f.do(t, "GET", f.request("GET", statusRoute+did))
+		return f.Do(t, "GET", f.Request("GET", statusRoute+did))
 	}
 	for path, body := range map[string]string{
 		hosts: `{"hostname":"a.example","action":"ban"}`, accounts: `{"did":"did:web:a.example","action":"takedown"}`,
 	} {
-		for _, token := range []string{"", "Bearer " + publishSecret, right + "4", "Basic " + adminSecret} {
+		for _, token := range []string{"", "Bearer " + fixture.PublishSecret, right + "4", "Basic " + fixture.AdminSecret} {
 			wantXRPCError(t, path, post(path, token, body), 401, "AuthenticationRequired", server)
 		}
-		wantXRPCError(t, path, f.do(t, "GET", f.request("GET", path, "Authorization: "+right)), 405, "InvalidRequest", server)
+		wantXRPCError(t, path, f.Do(t, "GET", f.Request("GET", path, "Authorization: "+right)), 405, "InvalidRequest", server)
 		for _, bad := range []string{"", "{", "[]", "null", "{}", strings.Replace(body, `n"`, `_"`, 1)} {
 			wantXRPCError(t, path+" "+bad, post(path, right, bad), 400, "InvalidRequest", server)
 		}
 		long := `{"x":"` + strings.Repeat("x", 16<<10) + `",` + body[1:]
 		wantXRPCError(t, path+" too long", post(path, right, long), 413, "InvalidRequest", server)
-		chunks := f.request("POST", path, "Authorization: "+right, "Transfer-Encoding: chunked") +
+		chunks := f.Request("POST", path, "Authorization: "+right, "Transfer-Encoding: chunked") +
 			fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(long), long)
-		wantXRPCError(t, path+" too long in chunks", f.do(t, "POST", chunks), 413, "InvalidRequest", server)
+		wantXRPCError(t, path+" too long in chunks", f.Do(t, "POST", chunks), 413, "InvalidRequest", server)
 	}
 	wantXRPCError(t, "unknown", status("did:web:a.example"), 400, "RepoNotFound", server)
 	wantXRPCError(t, "two DIDs", status("did:web:a.example&did=did:web:b.example"), 400, "InvalidRequest", server)
@@ -188,27 +157,27 @@ func TestFirehoseOperator(t *testing.T) {
 // cannot be recorded.
 func TestFirehoseHealth(t *testing.T) {
 	data := t.TempDir()
-	f := &fixture{log: &relaytest.LogBuffer{}} // errors are logged here
-	r, err := relay.New(testConfig(t, map[string]string{
-		"SLUICE_SURFACES": "firehose", "FIREHOSE_PUBLISH_TOKEN": publishSecret, "FIREHOSE_SEQ_RESERVE": "1", "SLUICE_DATA": data,
-	}), slog.New(slog.NewTextHandler(f.log, nil)), "test")
+	f := &fixture.Relay{Log: &relaytest.LogBuffer{}} // errors are logged here
+	r, err := relay.New(fixture.Config(t, map[string]string{
+		"SLUICE_SURFACES": "firehose", "FIREHOSE_PUBLISH_TOKEN": fixture.PublishSecret, "FIREHOSE_SEQ_RESERVE": "1", "SLUICE_DATA": data,
+	}), slog.New(slog.NewTextHandler(f.Log, nil)), "test")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := r.Start(); err != nil {
 		t.Fatal(err)
 	}
-	f.relay, f.addr = r, r.Addr()
-	defer func() { _ = f.shutdown() }() // the state is gone
+	f.Server, f.Addr = r, r.Addr()
+	defer func() { _ = f.Shutdown() }() // the state is gone
 	health := func(status int, body string) {
 		t.Helper()
-		if r := f.do(t, "GET", f.request("GET", "/xrpc/_health")); r.Status != status || string(r.Body) != body {
+		if r := f.Do(t, "GET", f.Request("GET", "/xrpc/_health")); r.Status != status || string(r.Body) != body {
 			t.Errorf("F70: health is %d %q, want %d %q", r.Status, r.Body, status, body)
 		}
 	}
-	publish := f.bearing("POST", publishRoute, "Bearer "+publishSecret, sizedIdentity(t, 0))
+	publish := f.Bearing("POST", publishRoute, "Bearer "+fixture.PublishSecret, fixture.SizedIdentity(t, 0))
 	health(200, `{"status":"ok"}`)
-	if r := f.do(t, "POST", publish); r.Status != 200 {
+	if r := f.Do(t, "POST", publish); r.Status != 200 {
 		t.Fatalf("%d %q", r.Status, r.Body)
 	}
 	health(200, `{"status":"ok"}`)
@@ -217,7 +186,7 @@ func TestFirehoseHealth(t *testing.T) {
 	}
 	health(500, `{"status":"error"}`)
 	for range 2 { // one number may be reserved ahead
-		if r := f.do(t, "POST", publish); r.Status == 503 {
+		if r := f.Do(t, "POST", publish); r.Status == 503 {
 			wantXRPCError(t, "F28", r, 503, "NotListening", "sluice")
 			if r.Header.Get("Retry-After") != "1" {
 				t.Errorf("F52: %q", r.Head)
@@ -230,10 +199,10 @@ func TestFirehoseHealth(t *testing.T) {
 
 // F2, F52: repeated tokens, HEAD, CORS, gzip, proxies and the texts of limits.
 func TestFirehoseHTTPRules(t *testing.T) {
-	f := startRelay(t, firehoseEnv("FIREHOSE_MAX_FRAME_BYTES", "2000", "FIREHOSE_MAX_CONSUMERS", "1"))
+	f := fixture.Start(t, fixture.FirehoseEnv("FIREHOSE_MAX_FRAME_BYTES", "2000", "FIREHOSE_MAX_CONSUMERS", "1"))
 	want := func(status int, part, method, path, body string, headers ...string) *relaytest.Response {
 		t.Helper()
-		r := f.do(t, method, f.bearing(method, path, "", body, headers...))
+		r := f.Do(t, method, f.Bearing(method, path, "", body, headers...))
 		cors := strings.Join(r.Header.Values("Access-Control-Allow-Origin"), ",")
 		if r.Status != status || !strings.Contains(string(r.Body), part) || cors != "*" {
 			t.Errorf("%s %s %q: %d %q, origins %q, want %d with %q", method, path, headers, r.Status, r.Body, cors, status, part)
@@ -243,31 +212,31 @@ func TestFirehoseHTTPRules(t *testing.T) {
 	zipped := func(size int) string {
 		var b bytes.Buffer
 		w := gzip.NewWriter(&b)
-		_, _ = w.Write([]byte(sizedIdentity(t, size))) // a buffer cannot fail
+		_, _ = w.Write([]byte(fixture.SizedIdentity(t, size))) // a buffer cannot fail
 		_ = w.Close()
 		return b.String()
 	}
 	const wrong = "Authorization: Bearer wrong"
 	for _, path := range []string{publishRoute, "/firehose/synced?position=1", "/firehose/reset?position=1", "/firehose/listening"} {
 		want(401, "token", "POST", path, "")
-		want(401, "token", "POST", path, "", publishAuth, wrong)
-		want(401, "token", "POST", path, "", wrong, publishAuth)
+		want(401, "token", "POST", path, "", fixture.PublishAuth, wrong)
+		want(401, "token", "POST", path, "", wrong, fixture.PublishAuth)
 	}
-	want(200, `{"seq":1}`, "POST", publishRoute, zipped(2000), publishAuth, publishAuth, "Content-Encoding: gzip")
-	want(413, "2000 bytes (FIREHOSE_MAX_FRAME_BYTES)", "POST", publishRoute, zipped(2001), publishAuth, "Content-Encoding: gzip")
-	want(415, "zstd", "POST", publishRoute, "x", publishAuth, "Content-Encoding: zstd")
-	want(400, "cut short", "POST", publishRoute, "\xa1", publishAuth)
-	if !strings.Contains(f.log.String(), "firehose frame refused") {
-		t.Errorf("the refusal is not logged: %s", f.log.String())
+	want(200, `{"seq":1}`, "POST", publishRoute, zipped(2000), fixture.PublishAuth, fixture.PublishAuth, "Content-Encoding: gzip")
+	want(413, "2000 bytes (FIREHOSE_MAX_FRAME_BYTES)", "POST", publishRoute, zipped(2001), fixture.PublishAuth, "Content-Encoding: gzip")
+	want(415, "zstd", "POST", publishRoute, "x", fixture.PublishAuth, "Content-Encoding: zstd")
+	want(400, "cut short", "POST", publishRoute, "\xa1", fixture.PublishAuth)
+	if !strings.Contains(f.Log.String(), "firehose frame refused") {
+		t.Errorf("the refusal is not logged: %s", f.Log.String())
 	}
 	want(200, "", "HEAD", "/xrpc/_health", "")
-	want(426, "", "HEAD", streamPath, "")
+	want(426, "", "HEAD", fixture.FirehosePath, "")
 	if r := want(204, "", "OPTIONS", "/xrpc/_health", ""); r.Header.Get("Access-Control-Allow-Headers") == "" {
 		t.Errorf("preflight: %v", r.Header)
 	}
-	if r := want(426, "proxy", "GET", streamPath, "", "Via: 1.1 proxy"); r.Header.Get("Upgrade") != "" {
+	if r := want(426, "proxy", "GET", fixture.FirehosePath, "", "Via: 1.1 proxy"); r.Header.Get("Upgrade") != "" {
 		t.Errorf("426 behind a proxy: %v", r.Header)
 	}
-	f.follow(t, "", relaytest.WSOptions{})
-	want(429, "1 consumers (FIREHOSE_MAX_CONSUMERS)", "GET", streamPath, "", "Upgrade: websocket", "Connection: Upgrade")
+	f.Follow(t, "", relaytest.WSOptions{})
+	want(429, "1 consumers (FIREHOSE_MAX_CONSUMERS)", "GET", fixture.FirehosePath, "", "Upgrade: websocket", "Connection: Upgrade")
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -59,7 +60,7 @@ func (r *modelReader) leave() {
 	}
 }
 
-func (r *modelReader) join(f *fixture, published int) {
+func (r *modelReader) join(f *fixture.Relay, published int) {
 	var names, positions []string
 	for name, seq := range r.next {
 		names = append(names, relaytest.Quote(name))
@@ -69,27 +70,27 @@ func (r *modelReader) join(f *fixture, published int) {
 	r.orderedFrom, r.order = published, -1
 	switch r.kind {
 	case "socket":
-		w := f.socket(r.t, "")
-		w.subscribe(fmt.Sprintf(`{"type":"subscribe","id":"m","filter":%s,"from":%s}`, filter, from))
-		r.conn, r.receive = w, func() delivery { return r.parse(w.text()) }
+		w := f.Socket(r.t, "")
+		w.Subscribe(fmt.Sprintf(`{"type":"subscribe","id":"m","filter":%s,"from":%s}`, filter, from))
+		r.conn, r.receive = w, func() delivery { return r.parse(w.Text()) }
 	case "from":
-		r.follow(f.stream(r.t, query("filter", filter, "from", from), relaytest.StreamOptions{}))
+		r.follow(f.Stream(r.t, query("filter", filter, "from", from), relaytest.StreamOptions{}))
 	case "id":
 		r.orderedFrom, r.mayRepeat = 0, r.last.seq < r.model.earliest(r.last.session)
 		id := fmt.Sprintf("%s:0:%d", r.last.session, r.last.seq)
 		agent := []string{"User-Agent: id"} // or the relay takes it for the "from" reader (R276)
-		r.follow(f.stream(r.t, query("filter", filter), relaytest.StreamOptions{LastEventID: id, Headers: agent}))
+		r.follow(f.Stream(r.t, query("filter", filter), relaytest.StreamOptions{LastEventID: id, Headers: agent}))
 	}
 }
 
-func (r *modelReader) follow(s *stream) {
+func (r *modelReader) follow(s *fixture.Stream) {
 	r.conn, r.receive = s, func() (d delivery) {
-		b := s.block()
+		b := s.Block()
 		if b.IsEvent() {
 			return r.parse(b.Data)
 		}
 		_, err := fmt.Sscanf(b.Raw, ": replay-exhausted %s 0:%d", &d.session, &d.seq)
-		noError(r.t, err)
+		fixture.NoError(r.t, err)
 		return d
 	}
 }
@@ -100,7 +101,7 @@ func (r *modelReader) parse(text string) delivery {
 		Seq      int
 		Earliest *struct{ Seq int }
 	}
-	noError(r.t, json.Unmarshal([]byte(text), &m))
+	fixture.NoError(r.t, json.Unmarshal([]byte(text), &m))
 	if m.Earliest != nil {
 		return delivery{m.Session, m.Earliest.Seq, ""}
 	}
@@ -165,7 +166,7 @@ func checkFanOut(t *testing.T, env map[string]string) {
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 0))
 	env["AEP_BUFFER"] = fmt.Sprint(modelBuffer)
-	nodes, model, published := []*fixture{startRelay(t, env), startRelay(t, env)}, fanOutModel{}, 0
+	nodes, model, published := []*fixture.Relay{fixture.Start(t, env), fixture.Start(t, env)}, fanOutModel{}, 0
 	publish := func(sessions string) {
 		var events []string
 		for name := range strings.SplitSeq(sessions, "") {
@@ -173,7 +174,7 @@ func checkFanOut(t *testing.T, env map[string]string) {
 			events, model[name] = append(events, text), append(model[name], modelEvent{text, published})
 			published++
 		}
-		nodes[rnd.IntN(len(nodes))].post(t, events...)
+		nodes[rnd.IntN(len(nodes))].Post(t, events...)
 	}
 	read := func(r *modelReader, lag int) {
 		if r.conn == nil {
@@ -199,8 +200,8 @@ func checkFanOut(t *testing.T, env map[string]string) {
 					r.leave()
 				}
 			}
-			noError(t, nodes[node].shutdown())
-			nodes[node] = startRelay(t, env)
+			fixture.NoError(t, nodes[node].Shutdown())
+			nodes[node] = fixture.Start(t, env)
 		}
 	}
 	for _, r := range readers {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -17,13 +19,13 @@ func TestR807SocketIsHeldBackWhileTheDatabaseIsLocked(t *testing.T) {
 	t.Parallel()
 	env := historyEnv(t)
 	env["SLUICE_ADMIN"] = "127.0.0.1:0"
-	r := runRelay(t, testConfig(t, env))
-	publisher, consumer := r.socket(t, ""), r.socket(t, "")
-	consumer.subscribe(`{"type":"subscribe","id":"a"}`)
-	db, err := sqldb.Open(sqldb.Source(filepath.Join(env["SLUICE_DATA"], historystore.FileName), patience))
-	noError(t, err)
+	r := fixture.Run(t, fixture.Config(t, env))
+	publisher, consumer := r.Socket(t, ""), r.Socket(t, "")
+	consumer.Subscribe(`{"type":"subscribe","id":"a"}`)
+	db, err := sqldb.Open(sqldb.Source(filepath.Join(env["SLUICE_DATA"], historystore.FileName), poll.Patience))
+	fixture.NoError(t, err)
 	defer db.Close()
-	noError(t, db.Begin())
+	fixture.NoError(t, db.Begin())
 
 	var events []string
 	for seq := range uint64(400) { // 4 MB
@@ -37,16 +39,16 @@ func TestR807SocketIsHeldBackWhileTheDatabaseIsLocked(t *testing.T) {
 		}
 		sent <- errors.Join(err, publisher.SendText(`{"type":"ping"}`))
 	}()
-	r.awaitLog(t, "cannot append to the history")
-	submatch(t, `\nsluice_history_waiting_bytes \d{5,6}\n`, string(r.adminListener(t).get(t, "/metrics").Body)) // under 1 MB
-	wantTexts(t, "delivered before the append", consumer.barrier(), nil)
+	r.AwaitLog(t, "cannot append to the history")
+	fixture.Submatch(t, `\nsluice_history_waiting_bytes \d{5,6}\n`, string(adminListener(t, r).Get(t, "/metrics").Body)) // under 1 MB
+	fixture.WantTexts(t, "delivered before the append", consumer.Barrier(), nil)
 	if m, err := publisher.Next(10 * time.Millisecond); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Fatalf("during the outage the publisher got %q, %v", m.Data, err)
 	}
 
 	db.Rollback()
-	wantTexts(t, "delivered", consumer.replayed(len(events)), events)
-	noError(t, <-sent)
-	publisher.frame("pong")
-	wantTexts(t, "stored", startRelay(t, env).held(t), events)
+	fixture.WantTexts(t, "delivered", consumer.Replayed(len(events)), events)
+	fixture.NoError(t, <-sent)
+	publisher.Frame("pong")
+	fixture.WantTexts(t, "stored", fixture.Start(t, env).Held(t), events)
 }

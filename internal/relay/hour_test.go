@@ -12,15 +12,17 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // awaitRecorded waits until each of wanted is the ID of a series that has left
 // zero, or part of a moment.
-func (f *fixture) awaitRecorded(t *testing.T, wanted ...string) {
+func awaitRecorded(t *testing.T, f *fixture.Relay, wanted ...string) {
 	t.Helper()
-	for end := time.Now().Add(patience); len(wanted) > 0; time.Sleep(20 * time.Millisecond) {
-		h := f.relay.Hour(0)
+	for end := time.Now().Add(poll.Patience); len(wanted) > 0; time.Sleep(20 * time.Millisecond) {
+		h := f.Server.Hour(0)
 		if time.Now().After(end) {
 			t.Fatalf("the hour lacks %q; moments: %v", wanted, h.Moments)
 		}
@@ -33,112 +35,112 @@ func (f *fixture) awaitRecorded(t *testing.T, wanted ...string) {
 
 func TestHourRecordsEverySurface(t *testing.T) {
 	t.Parallel()
-	for surface, use := range map[string]func(*testing.T, *fixture){
-		"aep": func(t *testing.T, f *fixture) {
-			f.stream(t, "", relaytest.StreamOptions{})
-			f.awaitLive(t)
-			f.fill(t, "s", 1, 500)
-			f.awaitRecorded(t, "deliveries.aep", "delay.longest", "memory.window", "commits.history", "commit_time.history")
+	for surface, use := range map[string]func(*testing.T, *fixture.Relay){
+		"aep": func(t *testing.T, f *fixture.Relay) {
+			f.Stream(t, "", relaytest.StreamOptions{})
+			f.AwaitLive(t)
+			f.Fill(t, "s", 1, 500)
+			awaitRecorded(t, f, "deliveries.aep", "delay.longest", "memory.window", "commits.history", "commit_time.history")
 		},
-		"aepws": func(t *testing.T, f *fixture) {
-			sub := f.aepwsSocket(t, "sub")
-			sub.say(`{"type":"subscription.requested","id":"r","payload":{"types":"task.*"}}`)
-			sub.want("subscription.created")
-			f.awaitLive(t)
-			f.aepwsSocket(t, "pub").say(aepwsDomain("p", "e"))
-			f.awaitRecorded(t, "deliveries.aepws", "delay.longest", "memory.aepws", "commits.aepws", "commit_time.aepws")
+		"aepws": func(t *testing.T, f *fixture.Relay) {
+			sub := f.AEPWSSocket(t, "sub")
+			sub.Say(`{"type":"subscription.requested","id":"r","payload":{"types":"task.*"}}`)
+			sub.Want("subscription.created")
+			f.AwaitLive(t)
+			f.AEPWSSocket(t, "pub").Say(fixture.AEPWSDomain("p", "e"))
+			awaitRecorded(t, f, "deliveries.aepws", "delay.longest", "memory.aepws", "commits.aepws", "commit_time.aepws")
 		},
-		"firehose": func(t *testing.T, f *fixture) {
-			f.follow(t, "", relaytest.WSOptions{})
-			f.awaitLive(t)
-			f.publishFrame(t, 1)
-			f.awaitRecorded(t, "deliveries.firehose", "delay.longest", "memory.firehose", "commit_time.firehose")
+		"firehose": func(t *testing.T, f *fixture.Relay) {
+			f.Follow(t, "", relaytest.WSOptions{})
+			f.AwaitLive(t)
+			f.PublishFrame(t, 1)
+			awaitRecorded(t, f, "deliveries.firehose", "delay.longest", "memory.firehose", "commit_time.firehose")
 		},
-		"sync": func(t *testing.T, f *fixture) {
-			if got := f.push(t, "/v1/events"); got != http.StatusOK {
+		"sync": func(t *testing.T, f *fixture.Relay) {
+			if got := f.Push(t, "/v1/events"); got != http.StatusOK {
 				t.Fatalf("push: %d", got)
 			}
-			f.awaitRecorded(t, "commits.sync", "commit_time.sync")
+			awaitRecorded(t, f, "commits.sync", "commit_time.sync")
 		},
 	} {
 		t.Run(surface, func(t *testing.T) {
 			t.Parallel()
-			f := startRelay(t, firehoseEnv("SLUICE_SURFACES", "aep,aepws,sync,firehose", "SLUICE_HISTORY", "8MiB",
+			f := fixture.Start(t, fixture.FirehoseEnv("SLUICE_SURFACES", "aep,aepws,sync,firehose", "SLUICE_HISTORY", "8MiB",
 				"SLUICE_LOOPS", "1", "SLUICE_ADMIN", "127.0.0.1:0"))
 			use(t, f)
-			f.awaitRecorded(t, "events."+surface, "sent.all", "busy.0", "process.resident")
+			awaitRecorded(t, f, "events."+surface, "sent.all", "busy.0", "process.resident")
 		})
 	}
 }
 
 func TestHourNamesWhatHoldsMemory(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
-	f.stream(t, "", relaytest.StreamOptions{RecvBytes: 4096}) // never read
-	f.awaitLive(t)
-	f.fill(t, "quiet", 200, 500)
-	f.fill(t, "loud", 120, 50_000)
-	f.awaitRecorded(t, "memory.buffers", `its busiest session, "loud"`,
+	f := fixture.Start(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
+	f.Stream(t, "", relaytest.StreamOptions{RecvBytes: 4096}) // never read
+	f.AwaitLive(t)
+	f.Fill(t, "quiet", 200, 500)
+	f.Fill(t, "loud", 120, 50_000)
+	awaitRecorded(t, f, "memory.buffers", `its busiest session, "loud"`,
 		"memory.backlog", "lag.aep", "behind.aep", "consumer at 127.0.0.1:")
 }
 
 func TestHourNamesAConsumerWithItsGrant(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0", "SLUICE_SEND_BUFFER": "16384"})
-	ws := f.socket(t, `{"type":"hello","versions":["0.1"],"role":"both","identity":{"agent":"wall\u001b[2J"}}`)
-	ws.subscribe(`{"type":"subscribe","id":"q"}`) // never read again
-	f.awaitLive(t)
+	f := fixture.StartWithToken(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0", "SLUICE_SEND_BUFFER": "16384"})
+	ws := f.Socket(t, `{"type":"hello","versions":["0.1"],"role":"both","identity":{"agent":"wall\u001b[2J"}}`)
+	ws.Subscribe(`{"type":"subscribe","id":"q"}`) // never read again
+	f.AwaitLive(t)
 	backlog := regexp.MustCompile(`unsent=\d{7}`)
-	for n := 0; !backlog.MatchString(f.tableLines(t, "")); n++ {
+	for n := 0; !backlog.MatchString(tableLines(t, f, "")); n++ {
 		if n == 200 {
 			t.Fatal("the consumer has no backlog")
 		}
-		f.fill(t, "s"+strconv.Itoa(n), 5, 50_000)
+		f.Fill(t, "s"+strconv.Itoa(n), 5, 50_000)
 	}
-	f.awaitRecorded(t, `The consumer "wall\x1b[2J" at 127.0.0.1:`, `(grant "(plain)", fleet *)`)
+	awaitRecorded(t, f, `The consumer "wall\x1b[2J" at 127.0.0.1:`, `(grant "(plain)", fleet *)`)
 }
 
 func TestHourBlamesBufferGrowthOnASession(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
+	f := fixture.Start(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
 	for seq := range uint64(100) {
 		unbuffered := relaytest.Padded("", 0, "notice", 60_000)
 		unbuffered.Type, unbuffered.NoSeq = "agent.heartbeat", true
-		f.post(t, relaytest.Padded("a\nb", seq, "notice", 50_000).JSON(), unbuffered.JSON())
+		f.Post(t, relaytest.Padded("a\nb", seq, "notice", 50_000).JSON(), unbuffered.JSON())
 	}
-	f.awaitRecorded(t, `its busiest session, "a\nb", wrote 100%`)
+	awaitRecorded(t, f, `its busiest session, "a\nb", wrote 100%`)
 }
 
 func TestHourBlamesManySmallSessionsOnTheirAgent(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
+	f := fixture.Start(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0"})
 	for i := range 100 {
 		e := relaytest.Padded(strings.Repeat("s", i+1), 0, "notice", 50_000)
 		e.Agent = "crawler"
-		f.post(t, e.JSON())
+		f.Post(t, e.JSON())
 	}
-	f.awaitRecorded(t, `Agent "crawler" of fleet default wrote the most, about 100%`)
+	awaitRecorded(t, f, `Agent "crawler" of fleet default wrote the most, about 100%`)
 }
 
 func TestHourNamesTheSenderOfUnfinishedInput(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0", "SLUICE_LOOPS": "1"})
-	half := f.request("POST", "/events", "AEP-Version: 0.1", "Content-Type: application/json", "Content-Length: 1000000") +
+	f := fixture.Start(t, map[string]string{"SLUICE_ADMIN": "127.0.0.1:0", "SLUICE_LOOPS": "1"})
+	half := f.Request("POST", "/events", "AEP-Version: 0.1", "Content-Type: application/json", "Content-Length: 1000000") +
 		`{"data":"` + strings.Repeat("x", 500_000)
 	for range 40 {
-		conn, err := net.Dial("tcp", f.relay.Addr())
-		noError(t, err)
+		conn, err := net.Dial("tcp", f.Server.Addr())
+		fixture.NoError(t, err)
 		t.Cleanup(func() { _ = conn.Close() })
 		_, err = io.WriteString(conn, half)
-		noError(t, err)
+		fixture.NoError(t, err)
 	}
-	f.awaitRecorded(t, "about 100%, comes from 127.0.0.1 (")
+	awaitRecorded(t, f, "about 100%, comes from 127.0.0.1 (")
 }
 
 func TestHourIsNotSampledWithoutAnAdminListener(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"SLUICE_ADMIN": "off"})
-	if h := f.relay.Hour(0); len(h.Times) > 0 { // Start would take the first sample
+	f := fixture.Start(t, map[string]string{"SLUICE_ADMIN": "off"})
+	if h := f.Server.Hour(0); len(h.Times) > 0 { // Start would take the first sample
 		t.Errorf("%d series are sampled", len(h.Series))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -57,8 +58,8 @@ func TestProfileInForce(t *testing.T) {
 	t.Parallel()
 	f := func(sendBuffer, maxBody int, env map[string]string) {
 		t.Helper()
-		r := startRelay(t, env)
-		s := r.stream(t, "", relaytest.StreamOptions{})
+		r := fixture.Start(t, env)
+		s := r.Stream(t, "", relaytest.StreamOptions{})
 		end := serverEnd(t, s.LocalAddr())
 		got, err := syscall.GetsockoptInt(end, syscall.SOL_SOCKET, syscall.SO_SNDBUF)
 		_ = syscall.Close(end)
@@ -68,7 +69,7 @@ func TestProfileInForce(t *testing.T) {
 		for over, status := range map[int]int{0: 100, 1: 413} {
 			head := fmt.Sprintf("POST /events HTTP/1.1\r\nHost: localhost\r\nAEP-Version: 0.1\r\nContent-Type: application/json\r\n"+
 				"Expect: 100-continue\r\nContent-Length: %d\r\n\r\n", maxBody+over)
-			c, err := net.Dial("tcp", r.addr)
+			c, err := net.Dial("tcp", r.Addr)
 			if err != nil {
 				t.Fatal(err)
 			}

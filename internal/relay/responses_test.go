@@ -7,11 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 
-func (f *fixture) wantResponses(t *testing.T, want map[string]int64) {
+func wantResponses(t *testing.T, f *fixture.Relay, want map[string]int64) {
 	t.Helper()
-	s, err := f.relay.Snapshot(t.Context())
+	s, err := f.Server.Snapshot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,20 +30,20 @@ func (f *fixture) wantResponses(t *testing.T, want map[string]int64) {
 
 func TestResponsesAreCountedByRoute(t *testing.T) {
 	t.Parallel()
-	f := startAllSurfaces(t)
+	f := fixture.StartAllSurfaces(t)
 	for _, path := range []string{"/readyz", "/secret", "/aep", "/health", "/v1/blobs/a", "/v1/blobs/b", "/v1/secret", "/xrpc/_health", "/xrpc/secret"} {
-		f.get(t, path)
+		f.Get(t, path)
 	}
-	bearer := "Authorization: Bearer " + f.token
+	bearer := "Authorization: Bearer " + f.Token
 	for _, request := range []string{
-		f.request("GET", "/stream", bearer),
-		f.request("GET", "/socket", bearer, "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="),
-		f.request("POST", "/events", bearer, "AEP-Version: 0.1", "Content-Type: application/json", "Transfer-Encoding: chunked") + "no chunk\r\n",
+		f.Request("GET", "/stream", bearer),
+		f.Request("GET", "/socket", bearer, "Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ=="),
+		f.Request("POST", "/events", bearer, "AEP-Version: 0.1", "Content-Type: application/json", "Transfer-Encoding: chunked") + "no chunk\r\n",
 		"no request\r\n\r\n",
 	} {
-		exchangeHead(t, f.connect(t), request)
+		exchangeHead(t, f.Connect(t), request)
 	}
-	f.wantResponses(t, map[string]int64{
+	wantResponses(t, f, map[string]int64{
 		"relay /readyz 200": 1, "relay other 404": 1, "relay other 400": 1,
 		"aep /stream 200": 1, "aep /socket 101": 1, "aep /events 400": 1, "aepws /aep 426": 1,
 		"sync /health 200": 1, "sync /v1/blobs/{hash} 400": 2, "sync other 404": 1,
@@ -51,11 +53,11 @@ func TestResponsesAreCountedByRoute(t *testing.T) {
 
 func TestResponsesAtTheAddressCapAreCounted(t *testing.T) {
 	t.Parallel()
-	f := startTokenRelay(t, map[string]string{"SLUICE_MAX_CONNS_PER_IP": "1"})
+	f := fixture.StartWithToken(t, map[string]string{"SLUICE_MAX_CONNS_PER_IP": "1"})
 	for range 2 {
-		exchangeHead(t, f.connect(t), "GET /sessions HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		exchangeHead(t, f.Connect(t), "GET /sessions HTTP/1.1\r\nHost: localhost\r\n\r\n")
 	}
-	f.wantResponses(t, map[string]int64{"aep /sessions 401": 1, "aep /sessions 429": 1})
+	wantResponses(t, f, map[string]int64{"aep /sessions 401": 1, "aep /sessions 429": 1})
 }
 
 // An alert on a reason that is misspelt, or absent until it occurs, stays silent.
@@ -65,7 +67,7 @@ func TestAlertedReasonsExistFromTheStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := startAllSurfaces(t).relay.Snapshot(t.Context())
+	s, err := fixture.StartAllSurfaces(t).Server.Snapshot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

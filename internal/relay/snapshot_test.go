@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -13,12 +14,12 @@ import (
 // buckets that the admin page documents.
 func TestSnapshot(t *testing.T) {
 	t.Parallel()
-	f := startRelay(t, map[string]string{"SLUICE_LOOPS": "2"})
+	f := fixture.Start(t, map[string]string{"SLUICE_LOOPS": "2"})
 	const count = 3
 	for range count {
-		f.stream(t, "", relaytest.StreamOptions{})
+		f.Stream(t, "", relaytest.StreamOptions{})
 	}
-	s, err := f.relay.Snapshot(context.Background())
+	s, err := f.Server.Snapshot(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}
