@@ -133,7 +133,7 @@ race: ## run all tests with the race detector (needs a C compiler)
 
 # The packages whose goroutines share memory, except the slow fault and model tests.
 CONCURRENT := ./engine/... ./internal/adapter/... $(addprefix ./internal/,aep/aepserver aepws/aepwsserver sync/syncserver \
-	firehose/firehoseserver client aep/follow admin auth auth/signed aep/history admin/lasthour lib/limit relay firehose/upstream \
+	firehose/firehoseserver client aep/follow admin auth auth/signed aep/history admin/lasthour lib/limit relay aep/e2e/contract aepws/e2e/contract sync/e2e/contract firehose/e2e/contract firehose/upstream \
 	lib/sqldb aep/history/historystore aep/publish aepws/aepwsclient firehose/firehoseclient)
 
 .PHONY: race-short

@@ -1,0 +1,106 @@
+package contract
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/natstest"
+)
+
+func clusterEnv(nats *natstest.Cluster) map[string]string {
+	return map[string]string{"SLUICE_CLUSTER": nats.URL(), "SLUICE_HISTORY": "8MiB", "SLUICE_ADMIN": "127.0.0.1:0"}
+}
+
+func adminListener(t *testing.T, r *fixture.Running) *fixture.Relay {
+	return &fixture.Relay{Addr: fixture.Submatch(t, `msg="admin listener" addr=(\S+)`, r.Log.String())}
+}
+
+// awaitPage waits until a page contains text.
+func awaitPage(t *testing.T, f *fixture.Relay, path, text string) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
+		if body := string(f.Get(t, path).Body); strings.Contains(body, text) {
+			return
+		} else if time.Now().After(end) {
+			t.Fatalf("%s has no %q:\n%s", path, text, body)
+		}
+	}
+}
+
+// Covers R804.
+func TestClusterNodeRestarts(t *testing.T) { checkRestart(t, clusterEnv(natstest.Start(t, 1))) }
+
+// Covers R801 and R803.
+func TestClusterNodesAgree(t *testing.T) { checkTwoRelays(t, clusterEnv(natstest.Start(t, 1))) }
+
+// Covers R804 and R814.
+func TestClusterNodeIsReadyOnlyWithNATS(t *testing.T) {
+	t.Parallel()
+	nats := natstest.Start(t, 1)
+	server := nats.Servers[0]
+	server.Kill()
+	cfg := fixture.Config(t, clusterEnv(nats))
+
+	stopped := fixture.Launch(t, cfg)
+	stopped.AwaitLog(t, "waiting for NATS")
+	stopped.Terminate()
+	fixture.NoError(t, stopped.Wait())
+
+	inherited, err := net.Listen("tcp", "127.0.0.1:0")
+	fixture.NoError(t, err)
+	early, err := net.Dial("tcp", inherited.Addr().String())
+	fixture.NoError(t, err)
+	defer early.Close()
+	_, err = io.WriteString(early, "GET /.well-known/aep HTTP/1.0\r\n\r\n")
+	fixture.NoError(t, err)
+	cfg.Sockets = []net.Listener{inherited}
+	r := fixture.Launch(t, cfg)
+	r.Addr = inherited.Addr().String()
+	r.AwaitLog(t, "waiting for NATS")
+	admin := adminListener(t, r)
+	awaitPage(t, admin, "/livez", "live")
+	awaitPage(t, admin, "/readyz", "waiting for NATS")
+	awaitPage(t, admin, "/metrics", "sluice_ready 0")
+
+	server.Start()
+	awaitPage(t, admin, "/readyz", "ready\n")
+	if got, err := io.ReadAll(early); !strings.Contains(string(got), bootOf(t, r.Relay)) {
+		t.Errorf("the request that waited got %q, %v, want the log's boot id", got, err)
+	}
+
+	server.Kill()
+	awaitPage(t, r.Relay, "/readyz", "heartbeat")
+	r.AwaitProbe(t, "GET", "/healthz", 200, `{"ok":true`)
+	server.Start()
+	awaitPage(t, r.Relay, "/readyz", "ready\n")
+
+	server.Kill()
+	r.Terminate()
+	fixture.NoError(t, r.Wait())
+}
+
+// Covers R811.
+func TestClusterCredentials(t *testing.T) {
+	env := clusterEnv(natstest.Start(t, 1, `authorization {user: relay, password: "a,@SECRET123"}`))
+	env["SLUICE_CLUSTER_USER"], env["SLUICE_CLUSTER_PASSWORD"] = "relay", "wrong-SECRET123"
+	if got := fmt.Sprint(fixture.Launch(t, fixture.Config(t, env)).Wait()); !strings.Contains(got, "uthorization") || strings.Contains(got, "SECRET") {
+		t.Errorf("with a wrong password: %s", got)
+	}
+	env["SLUICE_CLUSTER_PASSWORD"] = "a,@SECRET123"
+	awaitPage(t, fixture.Start(t, env), "/readyz", "ready\n")
+}
+
+// Covers R816.
+func TestClusterListsANodeUntilItStops(t *testing.T) {
+	env := clusterEnv(natstest.Start(t, 1))
+	admin, other := adminListener(t, fixture.Run(t, fixture.Config(t, env))), fixture.Start(t, env)
+	awaitPage(t, admin, "/metrics", "sluice_cluster_nodes 2")
+	awaitPage(t, admin, "/nodes", "(this node)")
+	fixture.NoError(t, other.Shutdown())
+	awaitPage(t, admin, "/metrics", "sluice_cluster_nodes 1")
+}
