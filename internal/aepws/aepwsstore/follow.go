@@ -26,7 +26,7 @@ func (l *Log) Refresh() error {
 
 // serveRefreshes answers waiting calls of Refresh between two transactions.
 func (w *writer) serveRefreshes() {
-	for range w.maxGroup {
+	for range w.writes.MaxGroup {
 		select {
 		case result := <-w.l.refreshes:
 			result <- w.poll()

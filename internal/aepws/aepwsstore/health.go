@@ -61,10 +61,10 @@ func (w *writer) watch() {
 // probe writes as many bytes as the largest write that failed, and deletes them.
 // A smaller write could succeed on a disk that is still too full for events.
 func (w *writer) probe() error {
-	if err := w.begin(); err != nil { // opens and checks the database
+	if err := w.Begin(); err != nil { // opens and checks the database
 		return err
 	}
-	w.rollback()
+	w.Rollback()
 	return w.db.Turnstile.Pass(func() error {
 		return w.db.Probe(schema, w.failedBytes+probeSlackBytes, w.l.cfg.BusyTimeout)
 	})

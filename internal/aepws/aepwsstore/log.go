@@ -17,7 +17,7 @@ import (
 type Log struct {
 	// Immutable after construction.
 	cfg       Config
-	queue     *queue
+	writes    *sqldb.Writer[request]
 	done      chan struct{}   // closed when the writer has ended
 	refreshes chan chan error // calls of Refresh
 	start     func()          // starts the writer, once
@@ -50,8 +50,8 @@ func New(cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Log{cfg: cfg, queue: sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped), done: make(chan struct{})}
-	l.refreshes = make(chan chan error)
+	l := &Log{cfg: cfg, done: make(chan struct{}), refreshes: make(chan chan error)}
+	l.writes = sqldb.NewWriter(sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped), cfg.GroupCount)
 	l.state.Store(&State{})
 	w := newWriter(l)
 	there, err := exists(cfg.Path)
@@ -92,7 +92,7 @@ func (l *Log) Append(e Event, done func(Result, error)) {
 	err := e.check()
 	if err == nil {
 		r := &appendRequest{event: e, done: done}
-		err = l.queue.Put(r, r.bytes())
+		err = l.writes.Put(r, r.bytes())
 	}
 	if err != nil {
 		l.stats.failure(err)
@@ -106,7 +106,7 @@ func (l *Log) DeadLetter(d DeadLetter, done func(error)) {
 	err := d.check()
 	if err == nil {
 		r := &deadRequest{letter: d, done: done}
-		err = l.queue.Put(r, r.bytes())
+		err = l.writes.Put(r, r.bytes())
 	}
 	if err != nil {
 		l.stats.failure(err)
@@ -132,7 +132,7 @@ func (l *Log) Newest() int64 { return l.state.Load().Newest }
 // but not from a callback.
 func (l *Log) Close() error {
 	l.closing.Do(func() {
-		l.queue.Stop()
+		l.writes.Stop()
 		l.Start() // the writer fails the queued requests
 		<-l.done
 		if d := l.opened.Load(); d != nil {

@@ -52,7 +52,7 @@ func BenchmarkAppend(b *testing.B) {
 func filled(b *testing.B, change func(*Config)) *Log {
 	l := fresh(b, change)
 	group := func(n int) error {
-		return <-script(b, l, func(w *writer) error { w.maxGroup = n; return nil })
+		return <-script(b, l, func(w *writer) error { w.writes.MaxGroup = n; return nil })
 	}
 	wantErr(b, "group", group(DefaultGroupCount), nil)
 	addAll(b, l, many(1<<24, 5000, 600)...)

@@ -194,7 +194,7 @@ func (s *scripted) answer(err error)      { s.done <- err }
 func script(t testing.TB, l *Log, do func(w *writer) error) chan error {
 	t.Helper()
 	s := &scripted{do: do, done: make(chan error, 1)}
-	wantErr(t, "script", l.queue.Put(s, s.bytes()), nil)
+	wantErr(t, "script", l.writes.Put(s, s.bytes()), nil)
 	return s.done
 }
 
@@ -205,7 +205,7 @@ func hold(t testing.TB, l *Log) (release func()) {
 	held, free := make(chan struct{}), make(chan struct{})
 	first := true
 	done := script(t, l, func(w *writer) error {
-		w.leastGroup = time.Hour // how slow the machine is must not count
+		w.writes.MinGroupTime = time.Hour // how slow the machine is must not count
 		if first {
 			first = false
 			close(held)

@@ -20,6 +20,19 @@ const (
 	deleteDead       = "DELETE FROM dead_letters WHERE number = ?"
 )
 
+// request is one unit of work for the writer. It counts against the queue's
+// limits until just before it is answered.
+type request interface {
+	// apply does the work in the open transaction. After a failed transaction it
+	// is called again from the same state. If it returns an error that is not
+	// SQLite's, it has changed nothing.
+	apply(w *writer) error
+	// answer ends the request. It is called once, with no transaction open.
+	answer(err error)
+	// bytes returns the size that counts against the queue's limit.
+	bytes() int64
+}
+
 // appendRequest stores one event unless it is a duplicate (B55, B56).
 type appendRequest struct {
 	event  Event

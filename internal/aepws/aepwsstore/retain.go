@@ -56,13 +56,13 @@ func (w *writer) due() time.Duration {
 
 // slice is one step of retention in a transaction of its own.
 func (w *writer) slice() {
-	err := w.begin()
+	err := w.Begin()
 	if err == nil {
 		if err = w.evict(1<<30, sliceTime); err == nil {
 			err = w.commitInside()
 		}
 		if err != nil {
-			w.rollback()
+			w.Rollback()
 		}
 	}
 	if err != nil {

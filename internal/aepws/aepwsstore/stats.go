@@ -42,21 +42,10 @@ type Stats struct {
 // counts backs Stats. Only the writer changes the fields, except for those on
 // the last line.
 type counts struct {
-	peak sqldb.Peak
-
-	groups, requests, events, eventBytes, duplicates atomic.Uint64
-	evicted, slices, deadLetters, checkpoints        atomic.Uint64
-	maxGroup, commitTime, maxCommit, dead            atomic.Int64
-	busy, failed, conflicts                          atomic.Uint64
-}
-
-func (c *counts) group(requests int, took time.Duration) {
-	c.peak.Observe(took)
-	c.groups.Add(1)
-	c.requests.Add(uint64(requests))
-	c.commitTime.Add(int64(took))
-	c.maxGroup.Store(max(c.maxGroup.Load(), int64(requests)))
-	c.maxCommit.Store(max(c.maxCommit.Load(), int64(took)))
+	events, eventBytes, duplicates atomic.Uint64
+	evicted, slices, deadLetters   atomic.Uint64
+	dead                           atomic.Int64
+	busy, failed, conflicts        atomic.Uint64
 }
 
 // afterCommit counts what a transaction has changed.
@@ -88,19 +77,18 @@ func (c *counts) failure(err error) {
 // Stats is a snapshot of counters and gauges. It costs two stats of files and a
 // short lock.
 func (l *Log) Stats() Stats {
-	c := &l.stats
+	c, w := &l.stats, l.writes.Stats()
 	st := Stats{
 		Opened: l.opened.Load() != nil,
-		Groups: c.groups.Load(), Requests: c.requests.Load(), MaxGroup: int(c.maxGroup.Load()),
-		CommitTime: time.Duration(c.commitTime.Load()), MaxCommit: time.Duration(c.maxCommit.Load()),
+		Groups: w.Groups, Requests: w.Requests, MaxGroup: w.MaxGroup, CommitTime: w.CommitTime, MaxCommit: w.MaxCommit,
 		Events: c.events.Load(), EventBytes: c.eventBytes.Load(),
 		Duplicates: c.duplicates.Load(), Conflicts: c.conflicts.Load(),
 		Evicted: c.evicted.Load(), Slices: c.slices.Load(),
 		DeadLetters: c.deadLetters.Load(), Dead: c.dead.Load(),
-		Checkpoints: c.checkpoints.Load(), Busy: c.busy.Load(), Failed: c.failed.Load(),
+		Checkpoints: w.Checkpoints, Busy: c.busy.Load(), Failed: c.failed.Load(),
 		Log: l.State(),
 	}
-	st.QueueCount, st.QueueBytes = l.queue.Load()
+	st.QueueCount, st.QueueBytes = l.writes.Load()
 	if st.Opened {
 		st.FileBytes, st.WALBytes = sqldb.Size(l.cfg.Path), sqldb.Size(l.cfg.Path+"-wal")
 	}
@@ -108,10 +96,4 @@ func (l *Log) Stats() Stats {
 }
 
 // TakeLoad returns the load and resets its longest commit.
-func (l *Log) TakeLoad() sqldb.Load {
-	_, queued := l.queue.Load()
-	return sqldb.Load{
-		Commits: l.stats.groups.Load(), Events: l.stats.events.Load(), LongestCommit: l.stats.peak.Take(),
-		QueuedBytes: queued, QueueLimit: l.cfg.QueueBytes,
-	}
-}
+func (l *Log) TakeLoad() sqldb.Load { return l.writes.TakeLoad(l.stats.events.Load()) }

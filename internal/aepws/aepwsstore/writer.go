@@ -8,19 +8,16 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// groupBytes limits a commit, along with Config.GroupCount and sqldb.GroupTime,
-// because a failed group is written again.
-const groupBytes = 8 << 20
-
 // readerCount is how many pages can be read at once; further reads wait.
 const readerCount = 4
 
-// writer makes all transactions. Its fields belong to its goroutine.
+// writer is the sqldb.Store that makes all transactions. Its fields belong to
+// the goroutine of run.
 type writer struct {
-	l     *Log
-	queue *queue
-	db    *sqldb.DB // nil until something was stored
-	timer *time.Timer
+	l      *Log
+	writes *sqldb.Writer[request]
+	db     *sqldb.DB // nil until something was stored
+	timer  *time.Timer
 
 	// saved is the committed state; cur includes the open transaction.
 	saved, cur counters
@@ -31,12 +28,8 @@ type writer struct {
 	// The open transaction's new events, and its count of duplicates.
 	fresh      []Stored
 	duplicates uint64
-	group      []outcome
 
-	maxGroup              int // Config.GroupCount
 	maxDead, maxDeadBytes int64
-	lastCommit            time.Duration
-	leastGroup            time.Duration // sqldb.MinGroupTime
 
 	// pollAt is when watch runs next. probeAt is when it next tests a log that
 	// has failed, with a write of failedBytes.
@@ -44,21 +37,13 @@ type writer struct {
 	failedBytes     int64
 	// retryAt is when retention is tried again, after a failure.
 	retryAt time.Time
-	// Estimated pages written since the last checkpoint, and by the open
-	// transaction.
-	walPages, pages int64
-}
-
-// outcome is a request and its result.
-type outcome struct {
-	r   request
-	err error
+	// pages estimates what the open transaction has written.
+	pages int64
 }
 
 func newWriter(l *Log) *writer {
 	return &writer{
-		l: l, queue: l.queue, timer: time.NewTimer(time.Hour),
-		maxGroup: l.cfg.GroupCount, leastGroup: sqldb.MinGroupTime,
+		l: l, writes: l.writes, timer: time.NewTimer(time.Hour),
 		maxDead: MaxDeadLetters, maxDeadBytes: MaxDeadLetterBytes,
 		dataVersion: -1, pollAt: time.Now().Add(l.cfg.PollInterval),
 	}
@@ -93,119 +78,48 @@ func (w *writer) open() error {
 func (w *writer) run() {
 	defer close(w.l.done)
 	defer w.timer.Stop()
-	for {
-		waiting, stopped := w.queue.State()
-		if stopped {
-			w.refuse(w.l.cfg.QueueCount, ErrStopped)
-			return
-		}
-		if sleep := min(w.due(), time.Until(w.pollAt)); waiting == 0 && sleep > 0 {
-			w.timer.Reset(sleep)
-			select {
-			case <-w.queue.Ready():
-			case <-w.timer.C:
-			case result := <-w.l.refreshes:
-				result <- w.poll()
-			}
-			continue
-		}
-		w.serveRefreshes()
-		if waiting > 0 {
-			w.runGroup(waiting)
-		}
+	w.writes.Run(w, w.await, func() {
 		if w.due() == 0 {
 			w.slice()
 		}
 		if !time.Now().Before(w.pollAt) {
 			w.watch()
 		}
-		if w.walPages >= sqldb.CheckpointPages {
-			w.walPages = 0
-			w.l.stats.checkpoints.Add(1)
-			w.db.BoundWAL()
+	})
+}
+
+// await answers calls of Refresh. If the writer is idle, it first sleeps until
+// there is work.
+func (w *writer) await(idle bool) {
+	if sleep := min(w.due(), time.Until(w.pollAt)); idle && sleep > 0 {
+		w.timer.Reset(sleep)
+		select {
+		case <-w.writes.Ready():
+		case <-w.timer.C:
+		case result := <-w.l.refreshes:
+			result <- w.poll()
 		}
 	}
+	w.serveRefreshes()
 }
 
-// refuse fails up to n queued requests with err.
-func (w *writer) refuse(n int, err error) {
-	for range n {
-		r := w.queue.Take()
-		if r == nil {
-			return
-		}
-		w.finish(outcome{r, err})
-	}
+// Apply implements sqldb.Store. Requests have no savepoints, so every error but a
+// conflict spoils the transaction.
+func (w *writer) Apply(r request) sqldb.Outcome {
+	err := r.apply(w)
+	return sqldb.Outcome{Err: err, Spoiled: err != nil && !errors.Is(err, ErrDuplicateID)}
 }
 
-// runGroup runs queued requests, including new arrivals, in one transaction. If
-// that cannot begin, it fails only the requests that were already waiting.
-func (w *writer) runGroup(waiting int) {
-	if err := w.begin(); err != nil {
-		w.refuse(min(waiting, w.maxGroup), err)
-		return
-	}
-	w.group = w.group[:0]
-	began := time.Now()
-	var size int64
-	for len(w.group) < w.maxGroup && size < groupBytes && time.Since(began) < sqldb.GroupTime(w.lastCommit, w.leastGroup) {
-		r := w.queue.Take()
-		if r == nil {
-			break
-		}
-		size += r.bytes()
-		o := outcome{r: r, err: r.apply(w)}
-		w.group = append(w.group, o)
-		if o.err != nil && !errors.Is(o.err, ErrDuplicateID) {
-			w.rollback()
-			w.retryEach()
-			return
-		}
-	}
-	if err := w.commit(len(w.group)); err != nil {
-		w.retryEach()
-		return
-	}
-	w.settle()
+// Answer implements sqldb.Store.
+func (w *writer) Answer(r request, o sqldb.Outcome) {
+	w.l.stats.failure(o.Err)
+	w.noteFailure(o.Err, r.bytes())
+	w.writes.Release(r.bytes())
+	r.answer(o.Err)
 }
 
-// settle answers the group, whose transaction has ended.
-func (w *writer) settle() {
-	for i, o := range w.group {
-		w.group[i] = outcome{}
-		w.finish(o)
-	}
-}
-
-func (w *writer) finish(o outcome) {
-	w.l.stats.failure(o.err)
-	w.noteFailure(o.err, o.r.bytes())
-	w.queue.Release(o.r.bytes())
-	o.r.answer(o.err)
-}
-
-// retryEach retries the requests of a failed group one by one, so that a bad
-// request does not fail the others.
-func (w *writer) retryEach() {
-	for i := range w.group {
-		o := &w.group[i]
-		if o.err = w.begin(); o.err == nil {
-			o.err = w.alone(o.r)
-		}
-		w.finish(*o)
-		*o = outcome{}
-	}
-}
-
-func (w *writer) alone(r request) error {
-	if err := r.apply(w); err != nil {
-		w.rollback()
-		return err
-	}
-	return w.commit(1)
-}
-
-func (w *writer) begin() error {
+// Begin implements sqldb.Store. It creates the database if there is none.
+func (w *writer) Begin() error {
 	if w.db == nil {
 		if err := w.openLate(); err != nil {
 			return err
@@ -218,7 +132,7 @@ func (w *writer) begin() error {
 		return fmt.Errorf("event log: begin: %w", err)
 	}
 	if err := w.catchUp(); err != nil {
-		w.rollback()
+		w.Rollback()
 		return err
 	}
 	w.cur, w.pages, w.fresh, w.duplicates = w.saved, 0, w.fresh[:0], 0
@@ -226,14 +140,11 @@ func (w *writer) begin() error {
 	return nil
 }
 
-// commit applies retention, commits and announces the new events. On error it
-// rolls back.
-func (w *writer) commit(requests int) error {
+// Commit applies retention, commits and announces the new events.
+func (w *writer) Commit() error {
 	if err := w.commitInside(); err != nil {
-		w.rollback()
 		return fmt.Errorf("event log: commit: %w", err)
 	}
-	w.l.stats.group(requests, w.lastCommit)
 	w.afterCommit()
 	return nil
 }
@@ -249,19 +160,13 @@ func (w *writer) commitInside() error {
 			return err
 		}
 	}
-	began := time.Now()
-	if err := w.db.Writer.Exec("COMMIT"); err != nil {
-		return err
-	}
-	w.lastCommit = time.Since(began)
-	return nil
+	return w.writes.Commit(w.db, w.pages)
 }
 
 // afterCommit publishes the result of a commit (AEPWSSTORE-3).
 func (w *writer) afterCommit() {
 	w.l.stats.afterCommit(&w.saved, &w.cur, w.fresh, w.duplicates)
 	w.saved = w.cur
-	w.walPages += w.pages
 	w.l.state.Store(w.saved.state())
 	if len(w.fresh) > 0 {
 		w.clearFailure()
@@ -271,8 +176,8 @@ func (w *writer) afterCommit() {
 	}
 }
 
-// rollback undoes the transaction and its changes in memory.
-func (w *writer) rollback() {
+// Rollback undoes the transaction and its changes in memory.
+func (w *writer) Rollback() {
 	w.db.Writer.Rollback()
 	w.cur = w.saved
 	clear(w.fresh)

@@ -1,12 +1,12 @@
 // Package sqldb is the SQLite layer that the stores share. OpenDB opens a file
 // with one writer and a pool of readers. The package also provides migrations,
-// checks for damaged or removed files, checkpoints, a write probe, a write
-// queue and the errors that callers branch on. No other package imports a SQL
+// checks for damaged or removed files, checkpoints, a write probe, group commit
+// (Writer) and the errors that callers branch on. No other package imports a SQL
 // driver.
 //
 // The only table that it knows is a key-value table, which the store names. It
-// starts no goroutines: the store decides when to write and what a transaction
-// contains.
+// starts no goroutines: a store runs its Writer, and decides what a request
+// writes.
 //
 // Thread rule: a Conn, a Turnstile or the write side of a DB belongs to one
 // goroutine at a time. Any goroutine may read a DB, and use the immutable
@@ -19,4 +19,7 @@
 //   - SQLDB-2: a migration is atomic, and never changes a newer program's
 //     database.
 //   - SQLDB-3: the statement cache is bounded, because queries are constants.
+//   - SQLDB-4: a Writer answers each queued request once and in order, with no
+//     transaction open. It reports success only after the commit, and a bad
+//     request does not fail the others of its group.
 package sqldb

@@ -1,11 +1,8 @@
 package sqldb
 
-import (
-	"sync"
-	"time"
-)
+import "sync"
 
-// Queue holds requests for a writer goroutine. A request counts against the
+// Queue holds requests for a Writer. A request counts against the
 // limits from Put until Release. Any goroutine may use it; taken requests
 // belong to the writer.
 type Queue[R any] struct {
@@ -17,10 +14,15 @@ type Queue[R any] struct {
 
 	// Guarded by mu.
 	mu      sync.Mutex
-	waiting []R
+	waiting []queued[R]
 	count   int
 	size    int64
 	ended   bool
+}
+
+type queued[R any] struct {
+	request R
+	bytes   int64
 }
 
 // NewQueue returns a bounded queue. After Stop, Put returns the error stopped.
@@ -41,7 +43,7 @@ func (q *Queue[R]) Put(r R, bytes int64) error {
 	}
 	q.count++
 	q.size += bytes
-	q.waiting = append(q.waiting, r)
+	q.waiting = append(q.waiting, queued[R]{r, bytes})
 	q.Ring()
 	return nil
 }
@@ -57,18 +59,17 @@ func (q *Queue[R]) Ring() {
 // Ready returns the channel that wakes the writer.
 func (q *Queue[R]) Ready() <-chan struct{} { return q.ready }
 
-// Take returns the oldest request, or the zero R.
-func (q *Queue[R]) Take() R {
+// take returns the oldest request and its size, if there is one.
+func (q *Queue[R]) take() (r R, bytes int64, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var none R
 	if len(q.waiting) == 0 {
-		return none
+		return r, 0, false
 	}
-	r := q.waiting[0]
-	q.waiting[0] = none
+	first := q.waiting[0]
+	q.waiting[0] = queued[R]{}
 	q.waiting = q.waiting[1:]
-	return r
+	return first.request, first.bytes, true
 }
 
 // Release stops counting a request of the given size.
@@ -100,15 +101,4 @@ func (q *Queue[R]) Stop() {
 	q.ended = true
 	q.mu.Unlock()
 	q.Ring()
-}
-
-// MinGroupTime is the usual lower limit of GroupTime.
-const MinGroupTime = time.Millisecond
-
-// GroupTime returns how long a writer may keep adding requests to a transaction:
-// three times its last commit, between least and 10 ms. Answers then wait little
-// longer than the commit that they share. Single events gain the most from group
-// commit; large batches gain nothing.
-func GroupTime(lastCommit, least time.Duration) time.Duration {
-	return max(min(3*lastCommit, 10*time.Millisecond), least)
 }

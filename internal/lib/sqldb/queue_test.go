@@ -15,9 +15,13 @@ func TestQueue(t *testing.T) {
 			t.Errorf("%d bytes: %v, want %v", bytes, err, want)
 		}
 	}
+	take := func() *int {
+		r, _, _ := q.take()
+		return r
+	}
 	put(200, nil) // passes an empty queue
 	put(1, ErrBusy)
-	if q.Take() == nil || q.Take() != nil {
+	if take() == nil || take() != nil {
 		t.Error("what was put is not what is taken")
 	}
 	put(1, ErrBusy) // it counts until its release
@@ -37,7 +41,7 @@ func TestQueue(t *testing.T) {
 	q.Stop()
 	<-q.Ready()
 	put(0, errOver)
-	if waiting, stopped := q.State(); waiting != 3 || !stopped || q.Take() == nil {
+	if waiting, stopped := q.State(); waiting != 3 || !stopped || take() == nil {
 		t.Errorf("%d wait after the stop, stopped %v", waiting, stopped)
 	}
 }

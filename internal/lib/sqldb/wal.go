@@ -8,9 +8,9 @@ import (
 
 // Limits of the write-ahead log (WAL). A page is 4 KiB.
 const (
-	// CheckpointPages is the estimated growth after which a writer goroutine runs
-	// a checkpoint, once it has sent its answers.
-	CheckpointPages = 1000
+	// checkpointPages is the estimated growth after which a Writer runs a
+	// checkpoint, once it has sent its answers.
+	checkpointPages = 1000
 	// AutoCheckpointPages is the length at which SQLite runs one inside a commit.
 	AutoCheckpointPages = 4000
 	// LongWALPages indicates that overlapping reads keep the WAL from restarting.

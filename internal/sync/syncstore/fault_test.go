@@ -43,7 +43,7 @@ func script(t testing.TB, s *Store, do func(w *writer) error) chan error {
 
 func enqueue(t testing.TB, s *Store, r *scripted) chan error {
 	t.Helper()
-	if err := s.queue.Put(r, r.bytes()); err != nil {
+	if err := s.writes.Put(r, r.bytes()); err != nil {
 		t.Fatal(err)
 	}
 	return r.done
@@ -56,12 +56,12 @@ func hold(t testing.TB, s *Store) (release func()) {
 	held, free := make(chan struct{}), make(chan struct{})
 	done := enqueue(t, s, &scripted{
 		do: func(w *writer) error {
-			w.maxGroup, w.leastGroup = 1, time.Hour // how slow the machine is must not count
+			w.writes.MaxGroup, w.writes.MinGroupTime = 1, time.Hour // how slow the machine is must not count
 			close(held)
 			<-free
 			return nil
 		},
-		after: func(w *writer) { w.maxGroup = groupCount },
+		after: func(w *writer) { w.writes.MaxGroup = groupCount },
 		done:  make(chan error, 1),
 	})
 	<-held
@@ -166,7 +166,7 @@ func TestQueueBoundsAndStop(t *testing.T) {
 	closed := make(chan error)
 	go func() { closed <- s.Close() }()
 	<-s.stop
-	for _, stopped := s.queue.State(); !stopped; _, stopped = s.queue.State() {
+	for _, stopped := s.writes.State(); !stopped; _, stopped = s.writes.State() {
 	}
 	release()
 	wantErr(t, "waiting", waiting()[0], ErrStopped)

@@ -3,7 +3,6 @@ package syncstore
 import (
 	"errors"
 	"sync/atomic"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
@@ -11,16 +10,12 @@ import (
 // counts are the sources of Stats. All are atomic; the writer adds, anyone
 // reads.
 type counts struct {
-	peak sqldb.Peak
-
 	pushes, duplicates, events, eventBytes atomic.Uint64
 	blobs, blobBytes                       atomic.Uint64
 	deletedBlobs, deletedBlobBytes         atomic.Uint64
-	groups, requests                       atomic.Uint64
-	maxGroup, commitTime, maxCommit        atomic.Int64
 	busy, full, failed                     atomic.Uint64
 	compactedEvents, compactedBytes        atomic.Uint64
-	slices, checkpoints                    atomic.Uint64
+	slices                                 atomic.Uint64
 	totalBytes, owners, lastSeq            atomic.Int64
 }
 
@@ -41,17 +36,6 @@ func (c *counts) blob(stored bool, bytes int) {
 func (c *counts) compacted(events, bytes int64) {
 	c.compactedEvents.Add(uint64(events))
 	c.compactedBytes.Add(uint64(bytes))
-}
-
-// group counts a commit. Only the writer calls it, so the maxima need no
-// compare-and-swap.
-func (c *counts) group(requests int, took time.Duration) {
-	c.peak.Observe(took)
-	c.groups.Add(1)
-	c.requests.Add(uint64(requests))
-	c.commitTime.Add(int64(took))
-	c.maxGroup.Store(max(c.maxGroup.Load(), int64(requests)))
-	c.maxCommit.Store(max(c.maxCommit.Load(), int64(took)))
 }
 
 // publish makes the committed counters visible to readers.
@@ -78,29 +62,22 @@ func (s *Store) Stats() Stats {
 	if s.db.Load() == nil {
 		return Stats{}
 	}
-	c := &s.stats
+	c, w := &s.stats, s.writes.Stats()
 	st := Stats{
 		Pushes: c.pushes.Load(), Duplicates: c.duplicates.Load(),
 		Events: c.events.Load(), EventBytes: c.eventBytes.Load(),
 		Blobs: c.blobs.Load(), BlobBytes: c.blobBytes.Load(),
 		DeletedBlobs: c.deletedBlobs.Load(), DeletedBlobBytes: c.deletedBlobBytes.Load(),
-		Groups: c.groups.Load(), Requests: c.requests.Load(), MaxGroup: int(c.maxGroup.Load()),
-		CommitTime: time.Duration(c.commitTime.Load()), MaxCommit: time.Duration(c.maxCommit.Load()),
+		Groups: w.Groups, Requests: w.Requests, MaxGroup: w.MaxGroup, CommitTime: w.CommitTime, MaxCommit: w.MaxCommit,
 		Busy: c.busy.Load(), Full: c.full.Load(), Failed: c.failed.Load(),
 		CompactedEvents: c.compactedEvents.Load(), CompactedBytes: c.compactedBytes.Load(),
-		Slices: c.slices.Load(), Checkpoints: c.checkpoints.Load(),
+		Slices: c.slices.Load(), Checkpoints: w.Checkpoints,
 		TotalBytes: c.totalBytes.Load(), Owners: c.owners.Load(), LastSeq: c.lastSeq.Load(),
 	}
-	st.QueueCount, st.QueueBytes = s.queue.Load()
+	st.QueueCount, st.QueueBytes = s.writes.Load()
 	st.WALBytes = sqldb.Size(s.cfg.Path + "-wal")
 	return st
 }
 
 // TakeLoad returns the load and resets its longest commit.
-func (s *Store) TakeLoad() sqldb.Load {
-	_, queued := s.queue.Load()
-	return sqldb.Load{
-		Commits: s.stats.groups.Load(), Events: s.stats.events.Load(), LongestCommit: s.stats.peak.Take(),
-		QueuedBytes: queued, QueueLimit: s.cfg.QueueBytes,
-	}
-}
+func (s *Store) TakeLoad() sqldb.Load { return s.writes.TakeLoad(s.stats.events.Load()) }

@@ -19,7 +19,7 @@ type Store struct {
 	// Immutable after construction.
 	cfg    Config
 	onOpen func()
-	queue  *queue
+	writes *sqldb.Writer[request]
 	stop   chan struct{} // closed by Close
 
 	// Atomic.
@@ -60,7 +60,7 @@ func OpenLazily(cfg Config, onOpen func()) (*Store, error) {
 	}
 	s := &Store{
 		cfg: cfg, onOpen: onOpen, stop: make(chan struct{}),
-		queue: sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped),
+		writes: sqldb.NewWriter(sqldb.NewQueue[request](cfg.QueueCount, cfg.QueueBytes, ErrStopped), cfg.GroupCount),
 	}
 	switch _, err := os.Stat(cfg.Path); {
 	case errors.Is(err, fs.ErrNotExist):
@@ -149,8 +149,7 @@ func (s *Store) prepare(d *sqldb.DB) (w *writer, lastRun time.Time, err error) {
 		return nil, lastRun, err
 	}
 	w = &writer{
-		maxGroup: s.cfg.GroupCount, leastGroup: sqldb.MinGroupTime,
-		s: s, file: d, db: d.Writer, queue: s.queue, started: now,
+		s: s, file: d, db: d.Writer, writes: s.writes, started: now,
 		quotaCompactions: make(map[string]*compactFirst), compactedOwners: make(map[string]struct{}),
 	}
 	if err := w.load(); err != nil {
@@ -211,7 +210,7 @@ func (s *Store) Close() error {
 	}
 	s.closed = true
 	close(s.stop)
-	s.queue.Stop()
+	s.writes.Stop()
 	s.running.Wait()
 	if db := s.db.Load(); db != nil {
 		s.closeErr = db.Close()

@@ -13,7 +13,7 @@ func BenchmarkPush(b *testing.B) {
 		for name, group := range map[string]int{"alone": 1, "grouped": groupCount} {
 			b.Run(fmt.Sprintf("callers=%d/%s", callers, name), func(b *testing.B) {
 				s := open(b, func(c *Config) { c.Synchronous = "FULL" })
-				if err := <-script(b, s, func(w *writer) error { w.maxGroup = group; return nil }); err != nil {
+				if err := <-script(b, s, func(w *writer) error { w.writes.MaxGroup = group; return nil }); err != nil {
 					b.Fatal(err)
 				}
 				var n atomic.Int64

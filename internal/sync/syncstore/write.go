@@ -4,7 +4,7 @@ import "errors"
 
 // submit queues r, or calls refuse if the queue is full or stopped.
 func (s *Store) submit(r request, refuse func(error)) {
-	if err := s.queue.Put(r, r.bytes()); err != nil {
+	if err := s.writes.Put(r, r.bytes()); err != nil {
 		s.stats.failure(err)
 		refuse(err)
 	}

@@ -8,20 +8,35 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
-// Limits of a group (see also sqldb.GroupTime) and of a slice (S38).
+// The default of Config.GroupCount, and the limits of a slice (S38).
 const (
 	groupCount = 256
-	groupBytes = 8 << 20
 	sliceRows  = 2000
 	sliceTime  = 10 * time.Millisecond
 )
 
-// writer owns the write connection. Its fields belong to its goroutine.
+// request is one unit of work for the writer. It counts against the queue's
+// limits until it is answered, which includes all its slices.
+type request interface {
+	// apply does the work, or its next slice, inside the open savepoint. After a
+	// failed transaction it is called again from the same state. more asks for
+	// another slice in a later transaction.
+	apply(w *writer) (more bool, err error)
+	// committed is called after the last apply has been committed.
+	committed(w *writer)
+	// answer ends the request. It is called once, with no transaction open.
+	answer(w *writer, err error)
+	// bytes returns the size that counts against the queue's limit.
+	bytes() int64
+}
+
+// writer is the sqldb.Store that owns the write connection. Its fields belong to
+// the goroutine of run.
 type writer struct {
 	s       *Store
 	file    *sqldb.DB
 	db      *sqldb.Conn // file.Writer
-	queue   *queue
+	writes  *sqldb.Writer[request]
 	started time.Time
 
 	// saved is the committed state; cur includes the open transaction.
@@ -33,11 +48,7 @@ type writer struct {
 	// stamp is the time of the open transaction, in timeLayout (S9).
 	stamp string
 
-	// maxGroup is Config.GroupCount.
-	maxGroup   int
-	lastCommit time.Duration
-	leastGroup time.Duration // sqldb.MinGroupTime
-	group      []outcome
+	// background holds the work that runs in slices, in turns.
 	background []request
 	// compacting is the running compaction (S37), if any. sweepFailed requests a
 	// retry of the closed owners' sweeps.
@@ -47,16 +58,8 @@ type writer struct {
 	// owner; compactedOwners the owners that got no event since such a compaction.
 	quotaCompactions map[string]*compactFirst
 	compactedOwners  map[string]struct{}
-	// Estimated pages written since the last checkpoint, and by the open
-	// transaction.
-	walPages, pages int64
-}
-
-// outcome is a request and its result.
-type outcome struct {
-	r    request
-	more bool
-	err  error
+	// pages estimates what the open transaction has written.
+	pages int64
 }
 
 func (w *writer) now() time.Time { return w.s.cfg.Now() }
@@ -66,19 +69,14 @@ func (w *writer) run() {
 	watch := time.NewTicker(watchInterval)
 	defer watch.Stop()
 	var backup lockYielder
-	for {
-		waiting, stopped := w.queue.State()
-		if stopped {
-			w.refuseAll()
-			return
-		}
-		if waiting == 0 && len(w.background) == 0 {
+	w.writes.Run(w, func(idle bool) {
+		if idle && len(w.background) == 0 {
 			select {
-			case <-w.queue.Ready():
+			case <-w.writes.Ready():
 			case <-watch.C:
 				w.watch()
 			}
-			continue
+			return
 		}
 		select {
 		case <-watch.C:
@@ -86,116 +84,31 @@ func (w *writer) run() {
 			backup.yield(w.db)
 		default:
 		}
-		if waiting > 0 {
-			w.runGroup(waiting)
-		}
-		if len(w.background) > 0 {
-			r := w.background[0]
-			w.background = w.background[1:]
-			w.s.stats.slices.Add(1)
-			w.alone(r)
-		}
-		if w.walPages >= sqldb.CheckpointPages {
-			w.walPages = 0
-			w.s.stats.checkpoints.Add(1)
-			w.file.BoundWAL()
-		}
+	}, w.slice)
+	for len(w.background) > 0 {
+		w.finish(w.nextBackground(), ErrStopped)
 	}
 }
 
-// refuseAll fails all pending requests after the queue has stopped.
-func (w *writer) refuseAll() {
-	for r := w.queue.Take(); r != nil; r = w.queue.Take() {
-		w.finish(r, ErrStopped)
-	}
-	rest := w.background
-	w.background = nil
-	for _, r := range rest {
-		w.finish(r, ErrStopped)
-	}
-	if len(w.background) > 0 { // pushes that waited for a compaction
-		w.refuseAll()
+// slice runs one step of the background work, if there is any.
+func (w *writer) slice() {
+	if len(w.background) > 0 {
+		w.s.stats.slices.Add(1)
+		w.writes.Alone(w.nextBackground())
 	}
 }
 
-// runGroup runs queued requests, including new arrivals, in one transaction.
-//
-// If that cannot begin, it fails only the requests that were already waiting.
-func (w *writer) runGroup(waiting int) {
-	w.group = w.group[:0]
-	if err := w.begin(); err != nil {
-		w.refuseGroup(min(waiting, groupCount), err)
-		return
-	}
-	began := time.Now()
-	var size int64
-	for len(w.group) < w.maxGroup && size < groupBytes && time.Since(began) < sqldb.GroupTime(w.lastCommit, w.leastGroup) {
-		r := w.queue.Take()
-		if r == nil {
-			break
-		}
-		size += r.bytes()
-		o := outcome{r: r}
-		o.more, o.err = w.apply(r)
-		w.group = append(w.group, o)
-		if sqldb.FromSQLite(o.err) {
-			w.rollback()
-			w.retryEach()
-			return
-		}
-	}
-	if err := w.commit(len(w.group)); err != nil {
-		w.rollback()
-		if len(w.group) == 1 {
-			w.group[0].err = err
-			w.settle(w.group[0])
-			return
-		}
-		w.retryEach()
-		return
-	}
-	for i := range w.group {
-		w.settle(w.group[i])
-		w.group[i] = outcome{}
-	}
+func (w *writer) nextBackground() request {
+	r := w.background[0]
+	w.background = w.background[1:]
+	return r
 }
 
-// refuseGroup fails up to count queued requests with err.
-func (w *writer) refuseGroup(count int, err error) {
-	for range count {
-		r := w.queue.Take()
-		if r == nil {
-			return
-		}
-		w.finish(r, err)
-	}
-}
-
-// retryEach retries the requests of a failed group one by one, so that a bad
-// request does not fail the others.
-func (w *writer) retryEach() {
-	for i := range w.group {
-		w.alone(w.group[i].r)
-		w.group[i] = outcome{}
-	}
-}
-
-// alone runs one request, or its next slice, in a transaction of its own.
-func (w *writer) alone(r request) {
-	o := outcome{r: r}
-	if err := w.begin(); err != nil {
-		o.err = err
-		w.settle(o)
-		return
-	}
-	o.more, o.err = w.apply(r)
-	if sqldb.FromSQLite(o.err) {
-		w.rollback()
-	} else if err := w.commit(1); err != nil {
-		w.rollback()
-		o.err = err
-	}
-	w.settle(o)
+// Apply implements sqldb.Store. Only an error of the database spoils the
+// transaction.
+func (w *writer) Apply(r request) sqldb.Outcome {
+	more, err := w.apply(r)
+	return sqldb.Outcome{Err: err, Spoiled: sqldb.FromSQLite(err), More: more}
 }
 
 // apply runs r inside a savepoint (S21); a failure leaves no trace.
@@ -229,14 +142,15 @@ func applyRecovering(r request, w *writer) (more bool, err error) {
 	return r.apply(w)
 }
 
-func (w *writer) begin() error {
+// Begin implements sqldb.Store.
+func (w *writer) Begin() error {
 	if err := w.file.Guard.Check(); err != nil {
 		return err
 	}
 	err := w.file.Turnstile.Pass(w.db.Begin)
 	if err == nil {
 		if err = w.refresh(); err != nil {
-			w.rollback()
+			w.Rollback()
 		}
 	}
 	w.cur, w.pages, w.stamp = w.saved, 0, isoTime(w.now())
@@ -268,8 +182,8 @@ func (w *writer) load() error {
 	return nil
 }
 
-// commit writes the counters and commits.
-func (w *writer) commit(requests int) error {
+// Commit writes the counters and commits.
+func (w *writer) Commit() error {
 	if w.cur.last != w.saved.last {
 		if err := w.saveEpoch(); err != nil {
 			return err
@@ -283,44 +197,40 @@ func (w *writer) commit(requests int) error {
 			return err
 		}
 	}
-	began := time.Now()
-	if err := w.db.Exec("COMMIT"); err != nil {
+	if err := w.writes.Commit(w.file, w.pages); err != nil {
 		return err
 	}
-	w.lastCommit = time.Since(began)
-	w.s.stats.group(requests, w.lastCommit)
 	w.saved = w.cur
 	w.s.stats.publish(w.saved)
-	w.walPages += w.pages
 	return nil
 }
 
-// rollback undoes the transaction and its changes in memory.
-func (w *writer) rollback() {
+// Rollback undoes the transaction and its changes in memory.
+func (w *writer) Rollback() {
 	w.db.Rollback()
 	w.cur = w.saved
 }
 
-// settle answers a request after its transaction, or queues its next slice.
-func (w *writer) settle(o outcome) {
-	if o.err == nil {
-		o.r.committed(w)
+// Answer ends a request after its transaction, or queues its next slice.
+func (w *writer) Answer(r request, o sqldb.Outcome) {
+	if o.Err == nil {
+		r.committed(w)
 	}
-	if o.err == nil && o.more {
-		w.background = append(w.background, o.r)
+	if o.Err == nil && o.More {
+		w.background = append(w.background, r)
 		return
 	}
-	if c, ok := o.r.(compactable); ok && errors.Is(o.err, ErrQuota) && c.mayCompact() && w.compactThen(c.owner(), o.r) {
+	if c, ok := r.(compactable); ok && errors.Is(o.Err, ErrQuota) && c.mayCompact() && w.compactThen(c.owner(), r) {
 		return
 	}
-	w.finish(o.r, o.err)
+	w.finish(r, o.Err)
 }
 
 func (w *writer) finish(r request, err error) {
 	w.s.stats.failure(err)
 	w.suspect = w.suspect || sqldb.FromSQLite(err)
 	if _, internal := r.(internalRequest); !internal {
-		w.queue.Release(r.bytes())
+		w.writes.Release(r.bytes())
 	}
 	r.answer(w, err)
 }
