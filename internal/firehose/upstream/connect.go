@@ -39,14 +39,10 @@ func (h *host) connect(ctx context.Context) (progressed bool, err error) {
 
 	c := newConnection(h, ws)
 	ctx, cancel := context.WithCancel(ctx)
-	pinging := make(chan struct{})
-	go func() {
-		defer close(pinging)
-		c.keepAlive(ctx)
-	}()
+	c.pinging.Go(func() { c.keepAlive(ctx) })
 	defer func() {
 		cancel()
-		<-pinging
+		c.pinging.Wait()
 	}()
 	err = c.readAll(ctx)
 	return c.progressed, err
@@ -112,16 +108,23 @@ func (c *connection) keepAlive(ctx context.Context) {
 
 // pinged reports whether a ping is answered in time. It returns an error if the
 // connection or ctx has ended.
+//
+// An overdue ping is not cancelled: the library closes the connection if a
+// context ends during a write, and the reader would count it as lost. The ping
+// expires later, so at most three are pending.
 func (c *connection) pinged(ctx context.Context) (bool, error) {
-	pingCtx, cancel := context.WithCancel(ctx)
-	defer cancel()
 	answered := make(chan error, 1)
-	go func() { answered <- c.ws.Ping(pingCtx) }()
+	c.pinging.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, 2*c.m.answer)
+		defer cancel()
+		answered <- c.ws.Ping(ctx)
+	})
 	select {
 	case err := <-answered:
-		return err == nil, err
+		if !errors.Is(err, context.DeadlineExceeded) {
+			return err == nil, err
+		}
 	case <-c.m.cfg.After(c.m.answer):
-		cancel()
-		return <-answered == nil, ctx.Err()
 	}
+	return false, ctx.Err()
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"github.com/coder/websocket"
@@ -38,9 +39,10 @@ type connection struct {
 	infoLogged bool // an #info was logged
 
 	// Atomic.
-	busy     atomic.Bool  // the reader is processing a message
-	received atomic.Int64 // messages, and discarded pieces of one
-	silent   atomic.Bool  // closed by keepAlive
+	busy     atomic.Bool    // the reader is processing a message
+	received atomic.Int64   // messages, and discarded pieces of one
+	silent   atomic.Bool    // closed by keepAlive
+	pinging  sync.WaitGroup // keepAlive and its pings
 }
 
 // newConnection accepts a nil ws, for a connection that handles messages but

@@ -237,7 +237,7 @@ type rig struct {
 
 // newRig starts a Manager; its state is written only by tick, or by the end of
 // waits of an hour.
-func newRig(t testing.TB, store *memory, upstreams []string, change func(*Config)) *rig {
+func newRig(t testing.TB, store *memory, upstreams []string, change func(*Config), beforeStart ...func(*Manager)) *rig {
 	t.Helper()
 	r := &rig{
 		t: t, store: store, stream: &stream{},
@@ -253,6 +253,9 @@ func newRig(t testing.TB, store *memory, upstreams []string, change func(*Config
 	m, err := New(cfg)
 	if err == nil {
 		m.answer = answerWait
+		for _, f := range beforeStart {
+			f(m)
+		}
 		err = m.Start()
 	}
 	if err != nil {
