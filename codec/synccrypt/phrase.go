@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/tyler-smith/go-bip39/wordlists"
+	"github.com/blinklabs-io/go-bip39/wordlists"
 )
 
 // Each word encodes 11 bits. A phrase is the entropy followed by one checksum
