@@ -262,6 +262,9 @@ func (m *Member) eventBytes() (n int64) {
 // Live reports whether the member is in a group and owes nothing.
 func (m *Member) Live() bool { return m.state == stateLive && !m.behind() }
 
+// Finite reports whether the member ends with its replay.
+func (m *Member) Finite() bool { return m.finite }
+
 // Subs returns the number of subscriptions.
 func (m *Member) Subs() int {
 	n := 0

@@ -111,6 +111,15 @@ func (p *Peer) Hold() {
 	}
 }
 
+// HeldBytes returns how much input has arrived since Hold and is still to be
+// delivered. WebSocket only.
+func (p *Peer) HeldBytes() int {
+	if s := p.c.socket; s != nil && s.input != nil {
+		return len(s.input.held)
+	}
+	return 0
+}
+
 // Release resumes message delivery after Hold. Do not call it from any
 // connection's OnText or OnBinary: the current message is in a shared buffer. A
 // large backlog is delivered over several turns.

@@ -28,6 +28,9 @@ type Hook struct {
 	mapping func(*call) // nil publishes nothing
 }
 
+// Tools returns the supported tools. Callers must not modify them.
+func Tools() []*Tool { return []*Tool{claudeCode, codex, geminiCLI, qwenCode, vsCode, openCode} }
+
 // Lookup returns the tool with the given name, or nil.
 func Lookup(name string) *Tool {
 	for _, t := range Tools() {

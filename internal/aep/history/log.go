@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 )
 
@@ -15,6 +16,8 @@ var (
 	ErrReplaced = errors.New("the history was restored or recreated")
 	// ErrRejected means that a batch is not stored and that a repeat cannot help.
 	ErrRejected = errors.New("the history cannot store these events")
+	// ErrTooLarge is an ErrRejected for a batch that may fit if it is split.
+	ErrTooLarge = fmt.Errorf("%w at once", ErrRejected)
 )
 
 // Log is a durable sequence of batches. Numbers start at 1 and grow, not

@@ -140,6 +140,10 @@ type Counters struct {
 	LentBytes  int64 // of large answers that slow readers have not taken yet
 }
 
+// LentBytes returns the size of unsent pages and chunks, and its bound. Any
+// goroutine.
+func (s *Surface) LentBytes() (used, limit int64) { return s.lent.UsedBytes(), lentBytes }
+
 // Counters returns the present values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{

@@ -1,4 +1,0 @@
-package fanout
-
-// Finite reports whether the member ends with its replay.
-func (m *Member) Finite() bool { return m.finite }
