@@ -118,15 +118,3 @@ func FormatMillis(ms int64) string {
 	}
 	return two(ms/day, ms%day/hour, "dh")
 }
-
-// formatBytes formats a size for display.
-func formatBytes(n int64) string {
-	if n < 1000 {
-		return strconv.FormatInt(n, 10) + " B"
-	}
-	f, unit := float64(n)/1000, 0
-	for f >= 1000 && unit < len("kMGTPE")-1 {
-		f, unit = f/1000, unit+1
-	}
-	return strconv.FormatFloat(f, 'f', 1, 64) + " " + "kMGTPE"[unit:unit+1] + "B"
-}

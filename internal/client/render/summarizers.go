@@ -1,6 +1,10 @@
 package render
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
 
 // summarizers maps each registered type with a payload to the function that
 // describes it (AEP-0002, section 4; payload schemas of AEP 0.1).
@@ -142,7 +146,7 @@ var summarizers = map[string]func(*summary){
 		s.add(name)
 		s.text("artifact", "mime")
 		if n, ok := s.Data.Integer("artifact", "bytes"); ok && n >= 0 {
-			s.add(formatBytes(n))
+			s.add(units.RoundSize(n))
 		}
 		s.text("artifact", "uri")
 	},

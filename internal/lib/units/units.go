@@ -113,3 +113,16 @@ func FormatSize(n int64) string {
 	}
 	return strconv.FormatInt(n, 10) + suffix
 }
+
+// RoundSize writes n for display, rounded to one decimal of the largest decimal
+// unit: 999 B, 9.1 kB.
+func RoundSize(n int64) string {
+	if n < 1000 {
+		return strconv.FormatInt(n, 10) + " B"
+	}
+	f, unit := float64(n)/1000, 0
+	for f >= 1000 && unit < len("kMGTPE")-1 {
+		f, unit = f/1000, unit+1
+	}
+	return strconv.FormatFloat(f, 'f', 1, 64) + " " + "kMGTPE"[unit:unit+1] + "B"
+}

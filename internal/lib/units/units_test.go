@@ -80,3 +80,11 @@ func FuzzRoundTrip(f *testing.F) {
 		}
 	})
 }
+
+func TestRoundSize(t *testing.T) {
+	for n, want := range map[int64]string{0: "0 B", 999: "999 B", 1000: "1.0 kB", 9123: "9.1 kB", 1 << 30: "1.1 GB", 1<<63 - 1: "9.2 EB"} {
+		if got := RoundSize(n); got != want {
+			t.Errorf("%d bytes: got %s, want %s", n, got, want)
+		}
+	}
+}
