@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/firehose/upstream"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
 )
 
 func TestHostRowOffersWhatApplies(t *testing.T) {

@@ -3,7 +3,7 @@ package firehosestore
 import (
 	"database/sql"
 
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 // F67: another relay's batch undoes neither a takedown nor a newer revision.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 // killPath names the database of the child process of TestKill.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 
 	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/dagcbor"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 

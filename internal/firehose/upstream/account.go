@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 // RepoStatus is the answer to getRepoStatus (F70).

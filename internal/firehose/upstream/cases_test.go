@@ -14,7 +14,7 @@ import (
 	"github.com/coder/websocket"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 

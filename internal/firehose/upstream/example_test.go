@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/firehose/upstream"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
 )
 
 // forgetful is a Store that keeps nothing.

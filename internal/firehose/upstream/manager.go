@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 const stripeCount = 256

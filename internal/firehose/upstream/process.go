@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 // process checks a numbered frame, publishes or drops it, and advances the

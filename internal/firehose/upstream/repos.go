@@ -3,7 +3,7 @@ package upstream
 import (
 	"context"
 
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 // entry is a cached repository. It is in the LRU list only while it is neither

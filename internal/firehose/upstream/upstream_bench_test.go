@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/firehose"
 	ring "github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
-	"github.com/sluice-relay/sluice/internal/firehose/upstream/state"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 // marks is the record of the numbers in memory.
