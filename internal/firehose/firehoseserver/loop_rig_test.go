@@ -18,6 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -65,7 +66,7 @@ func newLoopRig(t testing.TB, cfg rigConfig) *loopRig {
 	}
 	set := cfg.Settings
 	r := &loopRig{t: t, clock: simloop.NewClock(), budget: serve.NewBudget(64 << 20)}
-	r.disk = &disk{t: t, state: State{Reserved: cfg.Reserved}}
+	r.disk = &disk{t: t, state: state.Numbers{Reserved: cfg.Reserved}}
 	numbers, err := OpenNumbers(r.disk, NumbersConfig{Mode: FloorNumber, Floor: 1})
 	if err != nil {
 		t.Fatal(err)

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 var (
@@ -18,7 +20,7 @@ type disk struct {
 	t  testing.TB
 	mu sync.Mutex
 
-	state   State
+	state   state.Numbers
 	writes  int
 	crashAt int  // the write that crashes, from 1; 0 is none
 	lands   bool // whether that write reaches the state
@@ -28,14 +30,14 @@ type disk struct {
 	inside  bool
 }
 
-func (d *disk) Load() (State, error) {
+func (d *disk) Load() (state.Numbers, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.state, d.fail
 }
 
 // write applies a change, or crashes.
-func (d *disk) write(change func(*State)) error {
+func (d *disk) write(change func(*state.Numbers)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.inside {
@@ -59,7 +61,7 @@ func (d *disk) write(change func(*State)) error {
 	return nil
 }
 
-func (d *disk) Reserve(upTo, _ int64) (Reservation, error) {
+func (d *disk) Reserve(upTo, _ int64) (state.Reservation, error) {
 	if d.gate != nil {
 		d.mu.Lock()
 		d.inside = true
@@ -69,7 +71,7 @@ func (d *disk) Reserve(upTo, _ int64) (Reservation, error) {
 		d.inside = false
 		d.mu.Unlock()
 	}
-	return Reservation{UpTo: upTo}, d.write(func(s *State) {
+	return state.Reservation{UpTo: upTo}, d.write(func(s *state.Numbers) {
 		if upTo < s.Reserved {
 			d.t.Errorf("reserved %d after %d", upTo, s.Reserved)
 		}
@@ -80,7 +82,7 @@ func (d *disk) Reserve(upTo, _ int64) (Reservation, error) {
 func (d *disk) Foreign() (int64, error) { return 0, nil }
 
 func (d *disk) StoreClean(last, outdated int64, at time.Time) error {
-	return d.write(func(s *State) { s.Clean, s.Last, s.Outdated, s.At = true, last, outdated, at })
+	return d.write(func(s *state.Numbers) { s.Clean, s.Last, s.Outdated, s.At = true, last, outdated, at })
 }
 
 // setFail makes every call fail with err until it is nil.

@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"sync"
 	"time"
-)
 
-// MaxNumber is the highest sequence number (F15).
-const MaxNumber = 1<<53 - 1
+	"github.com/sluice-relay/sluice/internal/firehose/state"
+)
 
 const (
 	cleanWindow   = 10 * time.Minute // F26, F27
@@ -30,37 +29,18 @@ var (
 	ErrState     = errors.New("firehose: stored numbers are out of range")
 )
 
-// State is the durable state of Numbers. The zero value means that no number
-// was ever issued.
-type State struct {
-	Reserved int64 // highest reserved number
-
-	// The mark of a clean stop, valid if Clean is set: the contract's L and E, and
-	// the time.
-	Clean    bool
-	Last     int64
-	Outdated int64
-	At       time.Time
-}
-
-// Marks stores a State, which other relays may share. Each method is atomic,
+// Marks stores a state.Numbers, which other relays may share. Each method is atomic,
 // and durable once it returns nil. Calls do not overlap.
 type Marks interface {
-	Load() (State, error)
+	Load() (state.Numbers, error)
 	// Foreign returns the highest number that other relays may use, or 0 if they
 	// have reserved none since the last Load, Foreign or Reserve.
 	Foreign() (int64, error)
 	// Reserve erases the clean mark and reserves the numbers through upTo. If
 	// other relays have reserved numbers, it reserves at least count above them.
-	Reserve(upTo, count int64) (Reservation, error)
+	Reserve(upTo, count int64) (state.Reservation, error)
 	// StoreClean stores the clean mark, unless Foreign has something to report.
 	StoreClean(last, outdated int64, at time.Time) error
-}
-
-// Reservation gives its caller the numbers n with Foreign < n <= UpTo.
-type Reservation struct {
-	Foreign int64 // as Marks.Foreign returns it
-	UpTo    int64
 }
 
 // FloorMode is where numbers start (F26).
@@ -76,7 +56,7 @@ const (
 // NumbersConfig configures Numbers. The zero value selects auto mode.
 type NumbersConfig struct {
 	Mode  FloorMode
-	Floor int64            // for FloorNumber, 1 to MaxNumber
+	Floor int64            // for FloorNumber, 1 to state.MaxNumber
 	Block int64            // numbers per reservation; 0 is 65,536 (F25)
 	Now   func() time.Time // nil is time.Now
 }
@@ -120,14 +100,14 @@ func OpenNumbers(marks Marks, cfg NumbersConfig) (*Numbers, error) {
 	if cfg.Block < 1 || cfg.Block > 1<<40 {
 		return nil, fmt.Errorf("firehose: reserve of %d is not in 1 to 2^40", cfg.Block)
 	}
-	if cfg.Mode > FloorNumber || cfg.Mode == FloorNumber && (cfg.Floor < 1 || cfg.Floor > MaxNumber) {
+	if cfg.Mode > FloorNumber || cfg.Mode == FloorNumber && (cfg.Floor < 1 || cfg.Floor > state.MaxNumber) {
 		return nil, fmt.Errorf("firehose: floor %d of mode %d is out of range", cfg.Floor, cfg.Mode)
 	}
 	s, err := marks.Load()
 	if err != nil {
 		return nil, fmt.Errorf("firehose: load numbers: %w", err)
 	}
-	if s.Reserved < 0 || s.Reserved > MaxNumber || s.Clean && (s.Last < 0 || s.Last > MaxNumber) {
+	if s.Reserved < 0 || s.Reserved > state.MaxNumber || s.Clean && (s.Last < 0 || s.Last > state.MaxNumber) {
 		return nil, fmt.Errorf("%w: reserved %d, last %d", ErrState, s.Reserved, s.Last)
 	}
 	n := &Numbers{marks: marks, cfg: cfg, started: cfg.Now(), recorded: s.Reserved}
@@ -137,7 +117,7 @@ func OpenNumbers(marks Marks, cfg NumbersConfig) (*Numbers, error) {
 }
 
 // decide sets the first number of this start (F26, F27).
-func (n *Numbers) decide(s State) {
+func (n *Numbers) decide(s state.Numbers) {
 	taken := s.Reserved
 	if s.Clean {
 		taken = s.Last
@@ -164,7 +144,7 @@ func (n *Numbers) floor() int64 {
 	if n.cfg.Mode == FloorNumber {
 		return n.cfg.Floor
 	}
-	return min(max(n.cfg.Now().UnixMilli(), 0), MaxNumber/floorPerMilli) * floorPerMilli
+	return min(max(n.cfg.Now().UnixMilli(), 0), state.MaxNumber/floorPerMilli) * floorPerMilli
 }
 
 // Start returns L, the highest number that an existing cursor may have missed,
@@ -192,7 +172,7 @@ func (n *Numbers) Use(publish func(seq int64) error) (int64, error) {
 			return 0, ErrStopped
 		}
 		n.raiseFreshLocked()
-		if n.next > MaxNumber {
+		if n.next > state.MaxNumber {
 			return 0, ErrExhausted
 		}
 		if n.next <= n.durable {
@@ -235,12 +215,12 @@ func (n *Numbers) Raise(cursor int64, skip func(last int64)) bool {
 		return false
 	}
 	floor := n.floor()
-	if cursor < n.next || cursor > floor || cursor > MaxNumber-2 {
+	if cursor < n.next || cursor > floor || cursor > state.MaxNumber-2 {
 		return false
 	}
 	n.unraised, n.first = false, false
 	n.next = max(floor, cursor+2) // so that the cursor is below L
-	n.ahead = min(n.next+raiseAhead, MaxNumber)
+	n.ahead = min(n.next+raiseAhead, state.MaxNumber)
 	skip(n.next - 1)
 	n.reserveAheadLocked()
 	return true
@@ -249,7 +229,7 @@ func (n *Numbers) Raise(cursor int64, skip func(last int64)) bool {
 // reserveAheadLocked reserves in the background when half a block is left. It
 // ignores errors: the publisher that needs the number retries.
 func (n *Numbers) reserveAheadLocked() {
-	if n.busy || n.stopped || n.next > MaxNumber || n.durable == MaxNumber ||
+	if n.busy || n.stopped || n.next > state.MaxNumber || n.durable == state.MaxNumber ||
 		n.durable-n.next+1 > n.cfg.Block/2 {
 		return
 	}
@@ -269,7 +249,7 @@ func (n *Numbers) reserveAheadLocked() {
 // reserveLocked erases a clean mark and records the next block as taken. It
 // releases mu meanwhile.
 func (n *Numbers) reserveLocked() error {
-	upTo := min(max(n.next-1, n.durable, n.ahead-n.cfg.Block)+n.cfg.Block, MaxNumber)
+	upTo := min(max(n.next-1, n.durable, n.ahead-n.cfg.Block)+n.cfg.Block, state.MaxNumber)
 	upTo = max(upTo, n.recorded) // after a clean stop it may be higher
 	n.busy = true
 	n.mu.Unlock()
@@ -313,7 +293,7 @@ func (n *Numbers) skipLocked(foreign int64) {
 		return
 	}
 	n.resume, n.first = 0, false
-	n.next = max(n.next, min(foreign+2, MaxNumber+1))
+	n.next = max(n.next, min(foreign+2, state.MaxNumber+1))
 	if n.skipped != nil {
 		n.skipped(n.next - 1)
 	}

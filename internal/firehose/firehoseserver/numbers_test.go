@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 func open(t testing.TB, d *disk, c *clock, mode FloorMode, floor, block int64) *Numbers {
@@ -22,29 +24,29 @@ func take(n *Numbers) (int64, error) { return n.Use(func(int64) error { return n
 func TestFirstNumber(t *testing.T) {
 	c := newClock()
 	floor := c.floor()
-	ago := func(d time.Duration) State {
-		return State{Reserved: 500, Clean: true, Last: 300, Outdated: 200, At: c.now().Add(-d)}
+	ago := func(d time.Duration) state.Numbers {
+		return state.Numbers{Reserved: 500, Clean: true, Last: 300, Outdated: 200, At: c.now().Add(-d)}
 	}
 	for _, tc := range []struct {
 		rule         string
 		mode         FloorMode
 		floor        int64
-		state        State
+		state        state.Numbers
 		want, resume int64
 	}{
-		{"auto, never issued, case 37", FloorAuto, 0, State{}, 1, 0},
-		{"auto, stopped clean without a number", FloorAuto, 0, State{Clean: true, At: c.now()}, 1, 0},
-		{"auto, crash", FloorAuto, 0, State{Reserved: 500}, floor, 0},
-		{"auto, crash above the floor, F25", FloorAuto, 0, State{Reserved: floor + 5}, floor + 6, 0},
+		{"auto, never issued, case 37", FloorAuto, 0, state.Numbers{}, 1, 0},
+		{"auto, stopped clean without a number", FloorAuto, 0, state.Numbers{Clean: true, At: c.now()}, 1, 0},
+		{"auto, crash", FloorAuto, 0, state.Numbers{Reserved: 500}, floor, 0},
+		{"auto, crash above the floor, F25", FloorAuto, 0, state.Numbers{Reserved: floor + 5}, floor + 6, 0},
 		{"auto, clean, case 9", FloorAuto, 0, ago(2 * time.Minute), 301, 300},
 		{"auto, clean an hour ago, case 9", FloorAuto, 0, ago(time.Hour), floor, 0},
 		{"auto, clean just now 10 minutes ago", FloorAuto, 0, ago(10 * time.Minute), floor, 0},
 		{"auto, clean in the future", FloorAuto, 0, ago(-time.Minute), floor, 0},
-		{"clock, never issued", FloorClock, 0, State{}, floor, 0},
+		{"clock, never issued", FloorClock, 0, state.Numbers{}, floor, 0},
 		{"clock, clean, F27", FloorClock, 0, ago(2 * time.Minute), floor, 300},
 		{"clock, restored, case 11", FloorClock, 0, ago(time.Hour), floor, 0},
-		{"number", FloorNumber, 1, State{}, 1, 0},
-		{"number below", FloorNumber, 1, State{Reserved: 500}, 501, 0},
+		{"number", FloorNumber, 1, state.Numbers{}, 1, 0},
+		{"number below", FloorNumber, 1, state.Numbers{Reserved: 500}, 501, 0},
 		{"number above", FloorNumber, 9000, ago(time.Minute), 9000, 300},
 	} {
 		n := open(t, &disk{t: t, state: tc.state}, c, tc.mode, tc.floor, 10)
@@ -58,13 +60,13 @@ func TestFirstNumber(t *testing.T) {
 
 func TestOpenRefuses(t *testing.T) {
 	for _, cfg := range []NumbersConfig{
-		{Mode: 3}, {Mode: FloorNumber}, {Mode: FloorNumber, Floor: MaxNumber + 1}, {Block: -1}, {Block: 1 << 41},
+		{Mode: 3}, {Mode: FloorNumber}, {Mode: FloorNumber, Floor: state.MaxNumber + 1}, {Block: -1}, {Block: 1 << 41},
 	} {
 		if _, err := OpenNumbers(&disk{t: t}, cfg); err == nil {
 			t.Errorf("%+v is taken", cfg)
 		}
 	}
-	for _, s := range []State{{Reserved: -1}, {Reserved: MaxNumber + 1}, {Clean: true, Last: -1}, {Clean: true, Last: MaxNumber + 1}} {
+	for _, s := range []state.Numbers{{Reserved: -1}, {Reserved: state.MaxNumber + 1}, {Clean: true, Last: -1}, {Clean: true, Last: state.MaxNumber + 1}} {
 		if _, err := OpenNumbers(&disk{t: t, state: s}, NumbersConfig{}); !errors.Is(err, ErrState) {
 			t.Errorf("%+v: %v", s, err)
 		}
@@ -103,7 +105,7 @@ func TestFreshRise(t *testing.T) {
 	}
 
 	// A clean restart in between does not keep numbers small for good.
-	n = open(t, &disk{t: t, state: State{Clean: true, Last: 7, At: c.now()}}, c, FloorAuto, 0, 100)
+	n = open(t, &disk{t: t, state: state.Numbers{Clean: true, Last: 7, At: c.now()}}, c, FloorAuto, 0, 100)
 	if seq, err := take(n); seq != 8 || err != nil {
 		t.Fatalf("%d, %v, want 8", seq, err)
 	}
@@ -124,7 +126,7 @@ func TestRaise(t *testing.T) {
 		}
 	}
 	never := func(int64) { t.Error("skipped") }
-	for _, cursor := range []int64{2, 99, 1<<40 - 1, c.floor() + 1, MaxNumber} {
+	for _, cursor := range []int64{2, 99, 1<<40 - 1, c.floor() + 1, state.MaxNumber} {
 		if n.Raise(cursor, never) {
 			t.Errorf("%d raised", cursor)
 		}
@@ -200,7 +202,7 @@ func TestFailingRecord(t *testing.T) {
 	if err := take(); err != nil { // checks that no number was taken
 		t.Fatal(err)
 	}
-	exhausted := open(t, &disk{t: t, state: State{Reserved: MaxNumber - 1}}, c, FloorNumber, 1, 4)
+	exhausted := open(t, &disk{t: t, state: state.Numbers{Reserved: state.MaxNumber - 1}}, c, FloorNumber, 1, 4)
 	if err := func() error { _, err := exhausted.Use(func(int64) error { return nil }); return err }(); err != nil {
 		t.Errorf("the last number: %v", err)
 	}
@@ -295,7 +297,7 @@ func TestCrashes(t *testing.T) {
 func TestIdleRunKeepsCleanMark(t *testing.T) {
 	for _, foreign := range []int64{0, 900} {
 		c := newClock()
-		d := &disk{t: t, state: State{Reserved: 500, Clean: true, Last: 300, At: c.now()}}
+		d := &disk{t: t, state: state.Numbers{Reserved: 500, Clean: true, Last: 300, At: c.now()}}
 		n := open(t, d, c, FloorClock, 0, 10)
 		n.skipLocked(foreign)
 		if err := n.Stop(0, true); err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
 // Settings configures a Surface and a Producer. It has the settings of the
@@ -78,8 +79,8 @@ func ParseFloor(text string) (FloorMode, int64, error) {
 	}
 	u, err := strconv.ParseUint(text, 10, 63) // digits only, without a sign
 	n := int64(u)
-	if err != nil || n < 1 || n > MaxNumber {
-		return 0, 0, fmt.Errorf("%q is not auto, clock or a number from 1 to %d", text, int64(MaxNumber))
+	if err != nil || n < 1 || n > state.MaxNumber {
+		return 0, 0, fmt.Errorf("%q is not auto, clock or a number from 1 to %d", text, int64(state.MaxNumber))
 	}
 	return FloorNumber, n, nil
 }

@@ -6,22 +6,22 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
 // Load implements firehoseserver.Marks. It returns the zero State if nothing is
 // stored, and ErrUnreadable if the rows are invalid.
-func (s *Store) Load() (firehoseserver.State, error) {
+func (s *Store) Load() (state.Numbers, error) {
 	st, err := s.load()
 	if err != nil {
-		return firehoseserver.State{}, err
+		return state.Numbers{}, err
 	}
 	s.known.Store(&st)
 	return st, nil
 }
 
-func (s *Store) load() (st firehoseserver.State, err error) {
+func (s *Store) load() (st state.Numbers, err error) {
 	err = s.read(func(c *sqldb.Conn) error {
 		st, err = readState(c)
 		return err
@@ -54,7 +54,7 @@ func (s *Store) Foreign() (int64, error) {
 // foreign returns the highest number that other relays may use according to st,
 // or 0 if this process knows of all reservations. The numbers between a clean
 // mark and the reserved number are free only while that mark stands.
-func (s *Store) foreign(st firehoseserver.State) int64 {
+func (s *Store) foreign(st state.Numbers) int64 {
 	known := s.known.Load()
 	if st.Reserved > known.Reserved || known.Clean && (!st.Clean || st.Last != known.Last) {
 		return max(st.Reserved, st.Last)
@@ -64,33 +64,33 @@ func (s *Store) foreign(st firehoseserver.State) int64 {
 
 // Reserve implements firehoseserver.Marks (F25, FIREHOSESTORE-2). It fails with
 // ErrInvalid and write errors.
-func (s *Store) Reserve(upTo, count int64) (firehoseserver.Reservation, error) {
-	if min(upTo, count) < 1 || max(upTo, count) > firehoseserver.MaxNumber {
-		return firehoseserver.Reservation{}, fmt.Errorf("%w: reserve %d numbers, up to %d", ErrInvalid, count, upTo)
+func (s *Store) Reserve(upTo, count int64) (state.Reservation, error) {
+	if min(upTo, count) < 1 || max(upTo, count) > state.MaxNumber {
+		return state.Reservation{}, fmt.Errorf("%w: reserve %d numbers, up to %d", ErrInvalid, count, upTo)
 	}
-	var got firehoseserver.Reservation
+	var got state.Reservation
 	err := s.write(func(c *sqldb.Conn) error {
 		st, err := readState(c)
 		if err != nil {
 			return err
 		}
-		got = firehoseserver.Reservation{Foreign: s.foreign(st), UpTo: max(upTo, st.Reserved)}
+		got = state.Reservation{Foreign: s.foreign(st), UpTo: max(upTo, st.Reserved)}
 		switch {
 		case got.Foreign != 0:
 			got.UpTo = max(got.UpTo, got.Foreign+count)
 		case st.Clean: // other relays notice a reservation by a higher number
 			got.UpTo = max(got.UpTo, st.Reserved+1)
 		}
-		got.UpTo = min(got.UpTo, firehoseserver.MaxNumber)
+		got.UpTo = min(got.UpTo, state.MaxNumber)
 		if err := eraseClean(c); err != nil {
 			return err
 		}
 		return schema.SetNumber(c, keyReserved, got.UpTo)
 	})
 	if err != nil {
-		return firehoseserver.Reservation{}, err
+		return state.Reservation{}, err
 	}
-	s.known.Store(&firehoseserver.State{Reserved: got.UpTo})
+	s.known.Store(&state.Numbers{Reserved: got.UpTo})
 	return got, nil
 }
 
@@ -103,7 +103,7 @@ func eraseClean(c *sqldb.Conn) error {
 // or if the mark would hide another relay's reservation. It fails with
 // ErrInvalid or a write error.
 func (s *Store) StoreClean(last, outdated int64, at time.Time) error {
-	if last < 0 || last > firehoseserver.MaxNumber || outdated < 0 || outdated > firehoseserver.MaxNumber {
+	if last < 0 || last > state.MaxNumber || outdated < 0 || outdated > state.MaxNumber {
 		return fmt.Errorf("%w: clean stop at %d, outdated %d", ErrInvalid, last, outdated)
 	}
 	if s.opened.Load() == nil {
@@ -126,7 +126,7 @@ func (s *Store) StoreClean(last, outdated int64, at time.Time) error {
 }
 
 // readState reads all keys in one statement, and so from one snapshot.
-func readState(c *sqldb.Conn) (st firehoseserver.State, err error) {
+func readState(c *sqldb.Conn) (st state.Numbers, err error) {
 	found := make(map[string]int64, 4)
 	err = c.Rows("SELECT key, CAST(value AS TEXT) FROM firehose_meta WHERE key IN (?, ?, ?, ?)",
 		[]any{keyReserved, keyCleanLast, keyCleanOutdated, keyCleanAt}, func(rows *sql.Rows) error {
@@ -136,7 +136,7 @@ func readState(c *sqldb.Conn) (st firehoseserver.State, err error) {
 				return err
 			}
 			n, err := strconv.ParseInt(text.String, 10, 64)
-			if err != nil || key != keyCleanAt && (n < 0 || n > firehoseserver.MaxNumber) {
+			if err != nil || key != keyCleanAt && (n < 0 || n > state.MaxNumber) {
 				return fmt.Errorf("%w: firehose_meta: %s is %q", ErrUnreadable, key, text.String)
 			}
 			found[key] = n
@@ -155,7 +155,7 @@ func readState(c *sqldb.Conn) (st firehoseserver.State, err error) {
 		st.Clean, st.Last, st.Outdated = true, found[keyCleanLast], found[keyCleanOutdated]
 		st.At = time.UnixMilli(found[keyCleanAt])
 	default:
-		return firehoseserver.State{}, fmt.Errorf("%w: firehose_meta: incomplete record of a clean stop", ErrUnreadable)
+		return state.Numbers{}, fmt.Errorf("%w: firehose_meta: incomplete record of a clean stop", ErrUnreadable)
 	}
 	return st, nil
 }

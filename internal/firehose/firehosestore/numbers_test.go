@@ -20,7 +20,7 @@ import (
 type step struct {
 	name string
 	do   func(*Store) error
-	want firehoseserver.State
+	want state.Numbers
 }
 
 func (s *Store) reserveTo(upTo int64) error {
@@ -36,11 +36,11 @@ func storeClean(last, outdated int64) func(*Store) error {
 	return func(s *Store) error { return s.StoreClean(last, outdated, at) }
 }
 
-func clean(reserved, last, outdated int64) firehoseserver.State {
-	return firehoseserver.State{Reserved: reserved, Clean: true, Last: last, Outdated: outdated, At: at}
+func clean(reserved, last, outdated int64) state.Numbers {
+	return state.Numbers{Reserved: reserved, Clean: true, Last: last, Outdated: outdated, At: at}
 }
 
-func unclean(reserved int64) firehoseserver.State { return firehoseserver.State{Reserved: reserved} }
+func unclean(reserved int64) state.Numbers { return state.Numbers{Reserved: reserved} }
 
 // runs are F25's orders of calls over several runs.
 var runs = []step{
@@ -53,11 +53,11 @@ var runs = []step{
 	{"a reservation ends a clean stop", reserve(31), unclean(31)},
 	{"never back", reserve(5), unclean(31)},
 	{"clean stop above what is reserved", storeClean(1<<41, 0), clean(31, 1<<41, 0)},
-	{"last of all", reserve(firehoseserver.MaxNumber), unclean(firehoseserver.MaxNumber)},
-	{"clean stop at the end", storeClean(firehoseserver.MaxNumber, firehoseserver.MaxNumber), clean(firehoseserver.MaxNumber, firehoseserver.MaxNumber, firehoseserver.MaxNumber)},
+	{"last of all", reserve(state.MaxNumber), unclean(state.MaxNumber)},
+	{"clean stop at the end", storeClean(state.MaxNumber, state.MaxNumber), clean(state.MaxNumber, state.MaxNumber, state.MaxNumber)},
 }
 
-func wantState(t testing.TB, what string, s *Store, want firehoseserver.State) {
+func wantState(t testing.TB, what string, s *Store, want state.Numbers) {
 	t.Helper()
 	got, err := s.Load()
 	if err != nil || !got.At.Equal(want.At) {
@@ -74,7 +74,7 @@ func TestMarks(t *testing.T) {
 	dir := t.TempDir()
 	for _, restarts := range []bool{false, true} {
 		s := fresh(t)
-		wantState(t, "fresh", s, firehoseserver.State{})
+		wantState(t, "fresh", s, state.Numbers{})
 		for i, step := range runs {
 			wantErr(t, step.name, step.do(s), nil)
 			wantState(t, step.name, s, step.want)
@@ -122,8 +122,8 @@ func TestMarksCutLog(t *testing.T) {
 	}
 	dir := t.TempDir()
 	const stride = 2311 // no multiple of it is a frame's end, some are near
-	seen, reached := map[firehoseserver.State]bool{}, 0
-	states := []firehoseserver.State{{}} // as seeded
+	seen, reached := map[state.Numbers]bool{}, 0
+	states := []state.Numbers{{}} // as seeded
 	for _, step := range runs {
 		states = append(states, step.want)
 	}
@@ -157,7 +157,7 @@ func TestMarksCutLog(t *testing.T) {
 func TestMarksInvalid(t *testing.T) {
 	s := fresh(t)
 	wantErr(t, "reserve", s.reserveTo(7), nil)
-	for _, n := range []int64{math.MinInt64, -1, 0, firehoseserver.MaxNumber + 1, math.MaxInt64} {
+	for _, n := range []int64{math.MinInt64, -1, 0, state.MaxNumber + 1, math.MaxInt64} {
 		wantErr(t, fmt.Sprint("reserve ", n), s.reserveTo(n), ErrInvalid)
 		if n != 0 {
 			wantErr(t, fmt.Sprint("last ", n), s.StoreClean(n, 0, at), ErrInvalid)
@@ -262,7 +262,7 @@ func TestBusyNumbers(t *testing.T) {
 		})
 		wantErr(t, "locked", err, ErrBusy)
 	}
-	wantState(t, "locked: reads go on", s, firehoseserver.State{})
+	wantState(t, "locked: reads go on", s, state.Numbers{})
 	wantErr(t, "clean", s.StoreClean(1, 0, at), ErrBusy)
 	if _, err := s.SaveHost(host("b.example")); !errors.Is(err, ErrBusy) {
 		t.Errorf("host: %v", err)

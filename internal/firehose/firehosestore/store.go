@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
+	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
@@ -62,9 +62,9 @@ type Store struct {
 
 	// Atomic.
 	opened     atomic.Pointer[sqldb.DB]
-	failed     atomic.Pointer[error]                // why the database could not be made
-	unwritable atomic.Pointer[error]                // what Ready returns
-	known      atomic.Pointer[firehoseserver.State] // the reservations that this process has seen (FIREHOSESTORE-2)
+	failed     atomic.Pointer[error]         // why the database could not be made
+	unwritable atomic.Pointer[error]         // what Ready returns
+	known      atomic.Pointer[state.Numbers] // the reservations that this process has seen (FIREHOSESTORE-2)
 	stats      counts
 
 	// Guarded by mu, which is held during writes, opening and closing.
@@ -73,9 +73,6 @@ type Store struct {
 	closed   bool
 	closeErr error
 }
-
-// Store keeps the numbers (F25).
-var _ firehoseserver.Marks = (*Store)(nil)
 
 // Open opens the database if it exists, and otherwise waits for the first
 // write. Errors: ErrUnreadable, ErrNewerSchema, ErrBusy, and file system
@@ -94,7 +91,7 @@ func Open(cfg Config) (*Store, error) {
 		cfg.OnStore = func() {}
 	}
 	s := &Store{cfg: cfg, run: rand.Int64()}
-	s.known.Store(&firehoseserver.State{})
+	s.known.Store(&state.Numbers{})
 	if err := schema.CheckOrphanWAL(cfg.Path); err != nil {
 		return nil, err
 	}

@@ -19,11 +19,11 @@ import (
 )
 
 // marks is the record of the numbers in memory.
-type marks struct{ state firehoseserver.State }
+type marks struct{ state state.Numbers }
 
-func (m *marks) Load() (firehoseserver.State, error) { return m.state, nil }
-func (m *marks) Reserve(upTo, _ int64) (firehoseserver.Reservation, error) {
-	return firehoseserver.Reservation{UpTo: upTo}, nil
+func (m *marks) Load() (state.Numbers, error) { return m.state, nil }
+func (m *marks) Reserve(upTo, _ int64) (state.Reservation, error) {
+	return state.Reservation{UpTo: upTo}, nil
 }
 func (m *marks) Foreign() (int64, error)                  { return 0, nil }
 func (m *marks) StoreClean(int64, int64, time.Time) error { return nil }
