@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/iotest"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestSealOpen is D10, D12 and D13 for rows of all kinds.
@@ -322,7 +324,7 @@ func TestAllocations(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		if n > c.most && !raceEnabled {
+		if n > c.most && !slow.Race { // under the race detector, a sync.Pool drops items
 			t.Errorf("%s: %v allocations, at most %v", c.name, n, c.most)
 		}
 	}

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // B51: numbers are dense and go on over restarts, also when retention has left
@@ -35,7 +37,7 @@ func TestNumbersOverRestarts(t *testing.T) {
 		}
 		l = reopen(t, l.cfg.Path, clock)
 		if round%2 == 1 {
-			eventually(t, "eviction", func() bool { return l.State() == State{Newest: want, Evicted: want} })
+			poll.Until(t, "eviction", func() bool { return l.State() == State{Newest: want, Evicted: want} })
 		}
 	}
 }
@@ -170,7 +172,7 @@ func TestDuplicates(t *testing.T) {
 func TestDuplicateAfterEviction(t *testing.T) {
 	l := fresh(t, func(c *Config) { c.MaxEvents = 2 })
 	addAll(t, l, ev("a"), ev("b"), ev("c"))
-	eventually(t, "eviction", func() bool { return l.Evicted() == 1 })
+	poll.Until(t, "eviction", func() bool { return l.Evicted() == 1 })
 	if r, err := try(l, ev("b")); err != nil || r != (Result{2, true}) {
 		t.Errorf("kept: %+v, %v", r, err)
 	}
@@ -346,7 +348,7 @@ func TestQueueBoundsAndStop(t *testing.T) {
 	for i, want := range []error{nil, nil, ErrBusy, ErrBusy, ErrBusy} {
 		wantErr(t, fmt.Sprint("append ", i), (<-waiting[i]).err, want)
 	}
-	eventually(t, "queue", func() bool { st := l.Stats(); return st.QueueCount == 0 && st.QueueBytes == 0 })
+	poll.Until(t, "queue", func() bool { st := l.Stats(); return st.QueueCount == 0 && st.QueueBytes == 0 })
 	add(t, l, sized("large", 5000)) // larger than the bound, but alone
 	release = hold(t, l)
 	one := begun(l, ev("5"))
@@ -355,7 +357,7 @@ func TestQueueBoundsAndStop(t *testing.T) {
 	}
 	closed := make(chan error)
 	go func() { closed <- l.Close() }()
-	eventually(t, "stop", func() bool { _, stopped := l.writes.State(); return stopped })
+	poll.Until(t, "stop", func() bool { _, stopped := l.writes.State(); return stopped })
 	release()
 	wantErr(t, "waiting", (<-one).err, ErrStopped)
 	wantErr(t, "close", <-closed, nil)

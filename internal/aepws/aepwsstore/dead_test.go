@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 func dead(id string) DeadLetter {
@@ -90,7 +92,7 @@ func TestDeadLettersBounded(t *testing.T) {
 		{"the newest stays", 100, 1, 10, 1},
 		{"the contract's", MaxDeadLetters, MaxDeadLetterBytes, MaxDeadLetters + 100, MaxDeadLetters},
 	} {
-		if raceEnabled && c.n > 1000 {
+		if slow.Race && c.n > 1000 {
 			continue
 		}
 		l := fresh(t, func(cfg *Config) { cfg.QueueCount = c.n })

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // copyDatabase copies a database with the first bytes of its log, all if cut is
@@ -342,7 +343,7 @@ func TestLockedFromOutside(t *testing.T) {
 		t.Errorf("%d busy", n)
 	}
 	wantErr(t, "unlock", c.Exec("ROLLBACK"), nil)
-	eventually(t, "append once the lock is gone", func() bool {
+	poll.Until(t, "append once the lock is gone", func() bool {
 		_, err = try(l, ev("2"))
 		return !errors.Is(err, ErrBusy)
 	})

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // callbacks records what a log passes on.
@@ -75,7 +77,7 @@ func TestForeignRowsArePolled(t *testing.T) {
 	reopen(t, a.cfg.Path, calls.install, pollOften, patient)
 	for i, id := range []string{"a", "b"} {
 		add(t, a, ev(id))
-		eventually(t, id, func() bool { return len(calls.got()) > i })
+		poll.Until(t, id, func() bool { return len(calls.got()) > i })
 	}
 	calls.want(t, "a:1", "b:2")
 }
@@ -145,7 +147,7 @@ func TestWaitingWriterHoldsTheTurnstile(t *testing.T) {
 	release := sync.OnceFunc(hold(t, a))
 	defer release()
 	waiting := begun(b, ev("b"))
-	eventually(t, "the turnstile is held", held)
+	poll.Until(t, "the turnstile is held", held)
 	release()
 	wantErr(t, "append", (<-waiting).err, nil)
 	if held() {

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // A failure lasts until a write as large as the failed one would succeed, and
@@ -21,12 +23,12 @@ func TestFailureClearsByItself(t *testing.T) {
 	_, err := try(l, sized("large", 256<<10))
 	wantErr(t, "append", err, ErrDiskFull)
 	first := l.failed.Load()
-	eventually(t, "a test write", func() bool { return l.failed.Load() != first })
+	poll.Until(t, "a test write", func() bool { return l.failed.Load() != first })
 	_, err = try(l, ev("first")) // a duplicate writes nothing
 	wantErr(t, "duplicate", err, nil)
 	wantErr(t, "while full", l.Failure(), ErrDiskFull)
 	limitPages("100000")
-	eventually(t, "recovery", func() bool { return l.Failure() == nil })
+	poll.Until(t, "recovery", func() bool { return l.Failure() == nil })
 	wantSeqs(t, "after", l, 1, 1)
 }
 
@@ -41,5 +43,5 @@ func TestUnusableDirectory(t *testing.T) {
 		t.Fatalf("append: %v, failure: %v", err, l.Failure())
 	}
 	wantErr(t, "remove", os.Remove(dir), nil)
-	eventually(t, "recovery", func() bool { return l.Failure() == nil })
+	poll.Until(t, "recovery", func() bool { return l.Failure() == nil })
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // at is where the clock of most tests stands; milliseconds are what is stored.
@@ -50,16 +51,6 @@ func wantErr(t testing.TB, what string, got, want error) {
 	t.Helper()
 	if !errors.Is(got, want) {
 		t.Fatalf("%s: %v, want %v", what, got, want)
-	}
-}
-
-// eventually polls until ok holds.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: not within %v", what, patience)
-		}
 	}
 }
 
@@ -403,7 +394,7 @@ func TestRefusedFiles(t *testing.T) {
 			l := fresh(t, func(c *Config) { c.MaxEvents = 400 })
 			path := l.cfg.Path
 			addAll(t, l, many(0, 500, 300)...)
-			eventually(t, "retention", func() bool { return l.Evicted() == 100 })
+			poll.Until(t, "retention", func() bool { return l.Evicted() == 100 })
 			wantErr(t, "dead letter", bury(l, dead("evt_1")), nil)
 			wantErr(t, "close", l.Close(), nil)
 			c.spoil(t, path)

@@ -8,6 +8,9 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // model is the log, naively.
@@ -84,9 +87,9 @@ func (m *model) page(after int64, maxEvents int, maxBytes int64) (page []Stored,
 // Any sequence of appends in groups, pages, clocks and restarts agrees with the
 // model.
 func TestAgainstModel(t *testing.T) {
-	runs, steps := 12, 150
-	if raceEnabled {
-		runs, steps = 3, 60
+	runs, steps := slow.Size(3, 12), 150
+	if slow.Race {
+		steps = 60
 	}
 	for run := range runs {
 		seed := uint64(time.Now().UnixNano()) + uint64(run)
@@ -135,7 +138,7 @@ func againstModel(t *testing.T, r *rand.Rand, steps int) {
 			m.retain()
 			l = reopen(t, path, change)
 		}
-		eventually(t, "state", func() bool { return l.State() == m.state() || t.Failed() })
+		poll.Until(t, "state", func() bool { return l.State() == m.state() || t.Failed() })
 	}
 	if err := l.Close(); err != nil { // orders the read of told
 		t.Fatal(err)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // B51, B60: what a page holds, by its bounds and its start.
@@ -112,10 +113,7 @@ func TestExpiredIsKept(t *testing.T) {
 // them, have no hole and nothing twice, at the pace of the slowest and of the
 // fastest.
 func TestPagesBesideWriter(t *testing.T) {
-	total := 1000
-	if raceEnabled {
-		total = 300
-	}
+	total := slow.Size(300, 1000)
 	l := fresh(t, func(c *Config) { c.QueueCount = total })
 	ids := make([]string, total+1) // by number
 	var mu sync.Mutex
@@ -175,10 +173,7 @@ func TestPagesBesideWriter(t *testing.T) {
 // B60: a reader that retention overtakes is told, and never skips in silence.
 func TestOvertaken(t *testing.T) {
 	l := fresh(t, func(c *Config) { c.MaxEvents = 20 })
-	rounds := 400
-	if raceEnabled {
-		rounds = 80
-	}
+	rounds := slow.Size(80, 400)
 	addAll(t, l, many(0, 40, 0)...) // so each reader is overtaken once at least
 	var done atomic.Bool
 	var overtaken, read atomic.Int64
@@ -283,7 +278,8 @@ func TestReadsWaitForConnection(t *testing.T) {
 // Pages that are read one after the other leave none, so the writer has to make
 // one.
 func TestWALIsBoundedUnderReads(t *testing.T) {
-	if raceEnabled {
+	slow.Only(t)
+	if slow.Race {
 		t.Skip("too slow with the race detector")
 	}
 	l := fresh(t, func(c *Config) { c.MaxEvents = 1000 })

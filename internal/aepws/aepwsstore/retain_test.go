@@ -6,13 +6,16 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // settled waits until retention has nothing left to do.
 func settled(t testing.TB, l *Log) State {
 	t.Helper()
 	cfg := &l.cfg
-	eventually(t, "retention", func() bool {
+	poll.Until(t, "retention", func() bool {
 		st := l.State()
 		c := counters{events: st.Events, bytes: st.Bytes, oldestAt: cfg.Now().UnixMilli()}
 		return !c.overLimit(cfg, c.oldestAt)
@@ -85,7 +88,7 @@ func TestRetention(t *testing.T) {
 // appends are answered; numbers stay.
 func TestLowerBounds(t *testing.T) {
 	n := 20_000
-	if raceEnabled {
+	if slow.Race {
 		n = 2000
 	}
 	l := fresh(t, func(c *Config) { c.QueueCount = n })
@@ -147,7 +150,7 @@ func TestAgeAlone(t *testing.T) {
 	addAll(t, l, many(0, 100, 0)...)
 	late.Store(int64(time.Hour + time.Millisecond))
 	l.writes.Ring() // the writer sleeps for up to a minute
-	eventually(t, "retention", func() bool { return l.State() == State{Newest: 100, Evicted: 100} })
+	poll.Until(t, "retention", func() bool { return l.State() == State{Newest: 100, Evicted: 100} })
 	if n := add(t, l, ev("next")); n != 101 {
 		t.Errorf("number %d", n)
 	}
@@ -155,7 +158,7 @@ func TestAgeAlone(t *testing.T) {
 	// By its own timer.
 	timed := fresh(t, func(c *Config) { c.Now, c.MaxAge = time.Now, 30*time.Millisecond })
 	add(t, timed, ev("1"))
-	eventually(t, "retention", func() bool { return timed.State() == State{Newest: 1, Evicted: 1} })
+	poll.Until(t, "retention", func() bool { return timed.State() == State{Newest: 1, Evicted: 1} })
 }
 
 // Retention that fails changes nothing, is counted, and is tried again without
@@ -172,13 +175,13 @@ func TestRetentionTriesAgain(t *testing.T) {
 	wantErr(t, "lock", c.Exec("BEGIN IMMEDIATE"), nil)
 	late.Store(int64(2 * time.Hour))
 	l.writes.Ring()
-	eventually(t, "failure", func() bool { return l.Stats().Busy > 0 })
+	poll.Until(t, "failure", func() bool { return l.Stats().Busy > 0 })
 	if st := l.State(); st.Events != 10 || l.Stats().Slices != 0 {
 		t.Errorf("%+v", st)
 	}
 	wantSeqs(t, "locked", l, 1, 10)
 	wantErr(t, "unlock", c.Exec("ROLLBACK"), nil)
-	eventually(t, "retention", func() bool { return l.State() == State{Newest: 10, Evicted: 10} })
+	poll.Until(t, "retention", func() bool { return l.State() == State{Newest: 10, Evicted: 10} })
 	if n := l.Stats().Slices; n != 1 {
 		t.Errorf("%d slices", n)
 	}
@@ -209,7 +212,7 @@ func TestClockJumps(t *testing.T) {
 		offset.Store(int64(s.offset))
 		add(t, l, ev(s.name))
 		want := s.evicted
-		eventually(t, s.name, func() bool { return l.Evicted() >= want })
+		poll.Until(t, s.name, func() bool { return l.Evicted() >= want })
 		if got := l.Evicted(); got != want {
 			t.Errorf("%s: evicted %d, want %d", s.name, got, want)
 		}
@@ -235,10 +238,7 @@ func TestRowsDeletedOutside(t *testing.T) {
 func TestRetentionUnderLoad(t *testing.T) {
 	const maxEvents = 50
 	l := fresh(t, func(c *Config) { c.MaxEvents = maxEvents })
-	rounds := 300
-	if raceEnabled {
-		rounds = 60
-	}
+	rounds := slow.Size(60, 300)
 	var work sync.WaitGroup
 	for g := range 8 {
 		work.Go(func() {

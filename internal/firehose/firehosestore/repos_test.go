@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/dagcbor"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // many makes rows of DIDs that lie all over the key space, from number first.
@@ -222,10 +223,7 @@ func TestConcurrent(t *testing.T) {
 	s := fresh(t)
 	id := saved(t, s, host("a.example"))
 	const writers, rows = 3, 1500
-	rounds := 8
-	if raceEnabled {
-		rounds = 2
-	}
+	rounds := slow.Size(2, 8)
 	stop := make(chan struct{})
 	var readers, work sync.WaitGroup
 	for range 4 {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -206,7 +207,7 @@ func TestFutureCursor(t *testing.T) {
 	if h := r.of(o.name); h.Failures[failFuture] != 1 || r.clock.paused() {
 		t.Errorf("%+v: retried", h)
 	}
-	await(t, "the stored status", func() bool { return store.host(o.name).Status == state.Idle })
+	poll.Until(t, "the stored status", func() bool { return store.host(o.name).Status == state.Idle })
 	if err := r.Host(o.name, "connect"); err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +245,7 @@ func TestRelayUpstream(t *testing.T) {
 	p := o.next()
 	p.dropped("F56")
 	r.until("banned", o.name, func(h HostStats) bool { return h.Status == state.Banned })
-	await(t, "the stored status", func() bool { return store.host(o.name).Status == state.Banned })
+	poll.Until(t, "the stored status", func() bool { return store.host(o.name).Status == state.Banned })
 	r.kill()
 
 	after := store.clone()
@@ -455,9 +456,9 @@ func TestTLS(t *testing.T) {
 		}
 		defer func() { _ = m.Stop(context.Background()) }()
 	}
-	await(t, "a refused certificate", func() bool { return strict.Stats().Hosts[0].Failures[failDial] > 0 })
+	poll.Until(t, "a refused certificate", func() bool { return strict.Stats().Hosts[0].Failures[failDial] > 0 })
 	o.next().send(identity(t, 1, did('a')))
-	await(t, "a frame over TLS", func() bool { return len(published.all()) == 1 })
+	poll.Until(t, "a frame over TLS", func() bool { return len(published.all()) == 1 })
 	if s := strict.Stats(); s.Hosts[0].Connected {
 		t.Errorf("%+v", s)
 	}

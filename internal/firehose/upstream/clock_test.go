@@ -5,6 +5,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // clock is a time that stands until it is moved, with waits that end when the
@@ -62,7 +64,7 @@ func (c *clock) paused() bool {
 // ends it.
 func (c *clock) nextPause(t testing.TB, least, most time.Duration) chan time.Time {
 	t.Helper()
-	await(t, "a pause", c.paused)
+	poll.Until(t, "a pause", c.paused)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.pauses[0]
@@ -90,7 +92,7 @@ func (c *clock) waiting(d time.Duration) int {
 // end waits until there is a wait of d, and ends all of them.
 func (c *clock) end(t testing.TB, d time.Duration) {
 	t.Helper()
-	await(t, fmt.Sprintf("a wait of %v", d), func() bool { return c.waiting(d) > 0 })
+	poll.Until(t, fmt.Sprintf("a wait of %v", d), func() bool { return c.waiting(d) > 0 })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, ch := range c.waits[d] {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/firehose/state"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // F55: pauses double from 1 s to 60 s, and 15 failures without progress end
@@ -277,7 +278,7 @@ func TestOneLifeAfterTheOther(t *testing.T) {
 	r.stream.gate = gate
 	r.stream.mu.Unlock()
 	o.next().send(identity(t, 1, did('a')))
-	await(t, "a publish", func() bool { _, blocked := r.stream.state(); return blocked == 1 })
+	poll.Until(t, "a publish", func() bool { _, blocked := r.stream.state(); return blocked == 1 })
 	h := r.hosts[o.name]
 	first := h.runner
 	for _, action := range []string{"disconnect", "connect", "disconnect", "connect"} {

@@ -31,12 +31,12 @@ func TestWritingTrails(t *testing.T) {
 	r.at(o.name, 1)
 	want("at first", state.NoSeq, "")
 	r.clock.end(t, time.Hour) // the ticker itself
-	await(t, "the first tick", func() bool { return r.clock.waiting(time.Hour) == 1 })
+	poll.Until(t, "the first tick", func() bool { return r.clock.waiting(time.Hour) == 1 })
 	want("noted", state.NoSeq, "")
 	p.send(commit(t, 2, did('a'), 2), commit(t, 3, did('b'), 1))
 	r.at(o.name, 3)
 	r.clock.end(t, time.Hour)
-	await(t, "the second tick", func() bool { return r.clock.waiting(time.Hour) == 1 })
+	poll.Until(t, "the second tick", func() bool { return r.clock.waiting(time.Hour) == 1 })
 	want("written", 1, rev(1))
 	r.tick()
 	want("written", 3, rev(2))
@@ -115,7 +115,7 @@ func TestWriteFails(t *testing.T) {
 	}
 	store.setFail(errDisk)
 	p.send(commit(t, 4, did('c'), 1))
-	await(t, "a try to read the repository", func() bool { return r.Stats().PublishFailures > 0 })
+	poll.Until(t, "a try to read the repository", func() bool { return r.Stats().PublishFailures > 0 })
 	store.setFail(nil)
 	r.clock.end(t, firstRetry)
 	r.at(o.name, 4)
@@ -138,7 +138,7 @@ func TestCacheBounds(t *testing.T) {
 	full := func(seq int64) {
 		t.Helper()
 		r.at(o.name, seq)
-		await(t, "a reader that waits", func() bool {
+		poll.Until(t, "a reader that waits", func() bool {
 			s := r.Stats()
 			return s.NotStored == 4 && s.Waits == seq/4 && s.Hosts[0].Frames == seq+1
 		})
@@ -218,7 +218,7 @@ func TestPublishFails(t *testing.T) {
 	for n := range 8 { // 100 ms doubled, to 5 s
 		r.clock.end(t, min(firstRetry<<n, longestRetry))
 	}
-	await(t, "tries", func() bool { return r.Stats().PublishFailures == 9 })
+	poll.Until(t, "tries", func() bool { return r.Stats().PublishFailures == 9 })
 	if h := r.of(o.name); h.LastSeq != 1 || h.Frames != 2 {
 		t.Errorf("%+v", h)
 	}
@@ -245,7 +245,7 @@ func TestPublishFailsAroundRestore(t *testing.T) {
 	}
 	r.stream.setFail(errDisk)
 	o.next().send(account(t, 2, did('a'), false, "suspended"))
-	await(t, "a try", func() bool { return r.Stats().PublishFailures == 1 })
+	poll.Until(t, "a try", func() bool { return r.Stats().PublishFailures == 1 })
 	if err := r.Restore(did('a')); !errors.Is(err, errDisk) {
 		t.Errorf("restore: %v", err)
 	}
@@ -265,7 +265,7 @@ func TestStopWhilePublishing(t *testing.T) {
 	r.at(o.name, 1)
 	r.stream.setFail(errDisk)
 	p.send(commit(t, 2, did('a'), 2))
-	await(t, "a try", func() bool { return r.Stats().PublishFailures == 1 })
+	poll.Until(t, "a try", func() bool { return r.Stats().PublishFailures == 1 })
 	if err := r.Stop(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -278,7 +278,7 @@ func TestStopWhilePublishing(t *testing.T) {
 	r2.stream.gate = gate
 	p = o.next()
 	p.send(commit(t, 2, did('a'), 2))
-	await(t, "a publish under way", func() bool { _, blocked := r2.stream.state(); return blocked == 1 })
+	poll.Until(t, "a publish under way", func() bool { _, blocked := r2.stream.state(); return blocked == 1 })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := r2.Stop(ctx); !errors.Is(err, context.Canceled) {
@@ -303,14 +303,14 @@ func TestStopWhileWriting(t *testing.T) {
 	store.gate = gate
 	store.mu.Unlock()
 	r.clock.end(t, time.Hour)
-	await(t, "a write", func() bool { store.mu.Lock(); defer store.mu.Unlock(); return store.writing })
+	poll.Until(t, "a write", func() bool { store.mu.Lock(); defer store.mu.Unlock(); return store.writing })
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := r.Stop(ctx); !errors.Is(err, context.Canceled) {
 		t.Errorf("stop: %v", err)
 	}
 	close(gate)
-	await(t, "the write", func() bool { return store.host(o.name).LastSeq == 1 })
+	poll.Until(t, "the write", func() bool { return store.host(o.name).LastSeq == 1 })
 }
 
 // Back-pressure: while publishing blocks, nothing more is read, and the pings
@@ -325,18 +325,18 @@ func TestBackPressure(t *testing.T) {
 	frames, lines := identities(t, 1, 200)
 	p := o.next()
 	p.send(frames...)
-	await(t, "a publish", func() bool { _, blocked := r.stream.state(); return blocked == 1 })
+	poll.Until(t, "a publish", func() bool { _, blocked := r.stream.state(); return blocked == 1 })
 	for range 4 {
 		r.clock.end(t, pingInterval)
 	}
-	await(t, "the fifth interval", func() bool { return r.clock.waiting(pingInterval) == 1 })
+	poll.Until(t, "the fifth interval", func() bool { return r.clock.waiting(pingInterval) == 1 })
 	if h := r.of(o.name); h.Frames != 1 || !h.Connected {
 		t.Errorf("%+v", h)
 	}
 	close(gate)
 	r.want("order", lines...)
 	r.clock.end(t, pingInterval) // now a ping is sent, and answered
-	await(t, "the next interval", func() bool { return r.clock.waiting(pingInterval) >= 1 })
+	poll.Until(t, "the next interval", func() bool { return r.clock.waiting(pingInterval) >= 1 })
 	if h := r.of(o.name); !h.Connected {
 		t.Errorf("%+v", h)
 	}
@@ -415,7 +415,7 @@ func TestAnsweredPing(t *testing.T) {
 	o.next()
 	for range 6 {
 		r.clock.end(t, pingInterval)
-		await(t, "an answer", func() bool { return r.clock.waiting(pingInterval) >= 1 })
+		poll.Until(t, "an answer", func() bool { return r.clock.waiting(pingInterval) >= 1 })
 	}
 	if h := r.of(o.name); !h.Connected {
 		t.Errorf("%+v", h)

@@ -22,6 +22,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // patience is how long a test waits for what must come. It is only used up when
@@ -32,16 +33,6 @@ var errDisk = errors.New("disk is full")
 
 func TestMain(m *testing.M) {
 	os.Exit(relaytest.RunLeakFree(m, "internal/firehose/upstream.(*", "coder/websocket"))
-}
-
-// await polls until done reports true.
-func await(t testing.TB, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within %v", what, patience)
-		}
-	}
 }
 
 // memory is a Store in memory.
@@ -279,7 +270,7 @@ func (r *rig) kill() {
 // want waits until exactly these frames were published.
 func (r *rig) want(rule string, lines ...string) {
 	r.t.Helper()
-	await(r.t, fmt.Sprintf("%s: %d frames", rule, len(lines)), func() bool { return len(r.stream.all()) >= len(lines) })
+	poll.Until(r.t, fmt.Sprintf("%s: %d frames", rule, len(lines)), func() bool { return len(r.stream.all()) >= len(lines) })
 	if got := r.stream.lines(r.t); !slices.Equal(got, lines) {
 		r.t.Errorf("%s: published %q, want %q", rule, got, lines)
 	}
@@ -298,12 +289,8 @@ func (r *rig) of(name string) HostStats {
 // until waits for a state of a host.
 func (r *rig) until(what, name string, done func(HostStats) bool) {
 	r.t.Helper()
-	deadline := time.Now().Add(patience)
-	for !done(r.of(name)) {
-		if time.Now().After(deadline) {
-			r.t.Fatalf("%s: not within %v: %+v", what, patience, r.of(name))
-		}
-		time.Sleep(time.Millisecond)
+	if !poll.Within(patience, func() bool { return done(r.of(name)) }) {
+		r.t.Fatalf("%s: not within %v: %+v", what, patience, r.of(name))
 	}
 }
 
@@ -319,7 +306,7 @@ func (r *rig) pinged() {
 	r.t.Helper()
 	for r.clock.waiting(answerWait) == 0 {
 		r.clock.end(r.t, pingInterval)
-		await(r.t, "a ping, or the next interval", func() bool {
+		poll.Until(r.t, "a ping, or the next interval", func() bool {
 			return r.clock.waiting(answerWait) > 0 || r.clock.waiting(pingInterval) > 0
 		})
 	}

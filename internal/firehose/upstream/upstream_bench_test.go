@@ -16,6 +16,7 @@ import (
 	ring "github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // marks is the record of the numbers in memory.
@@ -126,7 +127,7 @@ func BenchmarkSocket(b *testing.B) {
 		if err := m.Start(); err != nil {
 			b.Fatal(err)
 		}
-		await(b, "all frames", func() bool { return m.Stats().Hosts[0].Published == int64(len(frames)) })
+		poll.Until(b, "all frames", func() bool { return m.Stats().Hosts[0].Published == int64(len(frames)) })
 		if err := errors.Join(m.Stop(context.Background()), p.Stop(nil, nil)); err != nil {
 			b.Fatal(err)
 		}

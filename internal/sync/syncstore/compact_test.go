@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 func compactAllNow(t testing.TB, s *Store) Reclaimed {
@@ -82,7 +84,7 @@ func TestCompactionModel(t *testing.T) {
 	if want := int64(8*each - loose - len(newest)); r.DeletedEvents != want {
 		t.Fatalf("seed %d: deleted %d, want %d", seed, r.DeletedEvents, want)
 	}
-	if n := s.Stats().Slices; n < 3 && !raceEnabled {
+	if n := s.Stats().Slices; n < 3 && !slow.Race {
 		t.Fatalf("%d slices", n)
 	}
 	kept := make(map[string]bool)
@@ -125,7 +127,7 @@ func TestCompactionWhilePushing(t *testing.T) {
 			}
 		}
 	})
-	for i := range scale(100) {
+	for i := range slow.Size(12, 100) {
 		events := make([]Event, 100)
 		for j := range events {
 			events[j] = ev(fmt.Sprintf("%06d", i*100+j), fmt.Sprint("s", j%37))

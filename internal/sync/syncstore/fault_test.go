@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // scripted is a request that runs a test's code on the writer.
@@ -166,8 +167,7 @@ func TestQueueBoundsAndStop(t *testing.T) {
 	closed := make(chan error)
 	go func() { closed <- s.Close() }()
 	<-s.stop
-	for _, stopped := s.writes.State(); !stopped; _, stopped = s.writes.State() {
-	}
+	poll.Until(t, "stop", func() bool { _, stopped := s.writes.State(); return stopped })
 	release()
 	wantErr(t, "waiting", waiting()[0], ErrStopped)
 	wantErr(t, "close", <-closed, nil)

@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // fakeClock is a clock that a test moves. Any goroutine.
@@ -128,7 +130,7 @@ func check(t testing.TB, s *Store) {
 
 // scale makes a test's size fit for the race detector.
 func scale(n int) int {
-	if raceEnabled {
+	if slow.Race {
 		return n / 8
 	}
 	return n

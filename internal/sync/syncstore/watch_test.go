@@ -12,23 +12,15 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
-
-func await(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !cond(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out: %s", what)
-		}
-	}
-}
 
 // S52: a device that waits at one relay learns of a push to another.
 func TestOverlapNotifies(t *testing.T) {
 	var notice atomic.Pointer[Notice]
 	s := open(t, func(c *Config) { c.Notify = func(n Notice) { notice.Store(&n) } })
 	push(t, reopen(t, s.cfg.Path), alice, 2, 0, ev("1", "s"), ev("2", "s"))
-	await(t, "a notice", func() bool { return notice.Load() != nil })
+	poll.Until(t, "a notice", func() bool { return notice.Load() != nil })
 	if got, want := *notice.Load(), (Notice{Owner: alice.Owner, Head: status(t, s, alice).HeadSeq}); got != want {
 		t.Errorf("notice %+v, want %+v", got, want)
 	}
@@ -80,9 +72,9 @@ func TestReady(t *testing.T) {
 		wantErr(t, "spoiling", spoil(), nil)
 		_, err := s.PutBlob(alice, "h", make([]byte, 100_000))
 		wantErr(t, "upload", err, want)
-		await(t, want.Error(), func() bool { return errors.Is(s.Ready(), want) })
+		poll.Until(t, want.Error(), func() bool { return errors.Is(s.Ready(), want) })
 		wantErr(t, "mending", mend(), nil)
-		await(t, "ready again", func() bool { return s.Ready() == nil })
+		poll.Until(t, "ready again", func() bool { return s.Ready() == nil })
 	}
 	pages := func(n int) func() error {
 		return func() error {
@@ -107,7 +99,7 @@ func TestLazyReadyRecovers(t *testing.T) {
 		t.Fatalf("upload: %v, Ready: %v; want errors", err, l.Ready())
 	}
 	wantErr(t, "removing", os.Remove(dir), nil)
-	await(t, "ready again", func() bool { return l.Ready() == nil })
+	poll.Until(t, "ready again", func() bool { return l.Ready() == nil })
 }
 
 // A relay that waits for the write lock holds the turnstile, to write or to
@@ -132,10 +124,10 @@ func TestOverlapTakesTurns(t *testing.T) {
 		defer release()
 		done := make(chan error, 1)
 		go func() { done <- write() }()
-		await(t, name+" holds the turnstile", held)
+		poll.Until(t, name+" holds the turnstile", held)
 		release()
 		wantErr(t, name, <-done, nil)
-		await(t, name+" releases the turnstile", func() bool { return !held() })
+		poll.Until(t, name+" releases the turnstile", func() bool { return !held() })
 	}
 	f("upload", func() error {
 		_, err := b.PutBlob(alice, "h", []byte("x"))

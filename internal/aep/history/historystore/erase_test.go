@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func marker(session string) history.Record {
@@ -23,7 +24,7 @@ func stopUpkeep(l *Log) {
 
 func awaitErasure(t *testing.T, l *Log) {
 	t.Helper()
-	await(t, "the erasure", func() (done bool) {
+	poll.Until(t, "the erasure", func() (done bool) {
 		wantErr(t, l.db.Read(func(c *sqldb.Conn) error { return c.Row("SELECT count(*) = 0 FROM deletions", nil, &done) }), nil)
 		return done
 	})

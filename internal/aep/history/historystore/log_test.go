@@ -18,6 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func testConfig(t *testing.T) Config {
@@ -40,15 +41,6 @@ func open(t *testing.T, cfg Config) *Log {
 	wantErr(t, err, nil)
 	t.Cleanup(func() { wantErr(t, l.Close(), nil) })
 	return l
-}
-
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !done(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("timed out waiting for %s", what)
-		}
-	}
 }
 
 // event has a random text, which packing leaves recognizable.
@@ -184,9 +176,9 @@ func TestOldEventsLeaveAnIdleLog(t *testing.T) {
 	minutes.Store(30)
 	wantErr(t, add(l, young), nil)
 	minutes.Store(61)
-	await(t, "the trim", func() bool { return state(t, l).First == 2 })
+	poll.Until(t, "the trim", func() bool { return state(t, l).First == 2 })
 	minutes.Store(62)
-	await(t, "the bytes to go", func() bool { return onDisk(t, l, old) == 0 })
+	poll.Until(t, "the bytes to go", func() bool { return onDisk(t, l, old) == 0 })
 	wantEvents(t, l, young)
 	wantErr(t, l.Close(), nil)
 	minutes.Store(91)
@@ -224,7 +216,7 @@ func TestFullDiskStoresNothingAndRecovers(t *testing.T) {
 	wantErr(t, l.asWriter(t.Context(), l.checkFile), nil)
 	wantErr(t, l.Failure(), sqldb.ErrDiskFull)
 	script(t, l, "PRAGMA max_page_count = 10000")
-	await(t, "recovery", func() bool { return l.Failure() == nil })
+	poll.Until(t, "recovery", func() bool { return l.Failure() == nil })
 	wantErr(t, add(l, large), nil)
 	wantEvents(t, l, kept, large)
 }
@@ -232,7 +224,7 @@ func TestFullDiskStoresNothingAndRecovers(t *testing.T) {
 func TestRemovedFileRefusesAppends(t *testing.T) {
 	l := open(t, testConfig(t))
 	wantErr(t, os.Remove(l.cfg.Path), nil)
-	await(t, "the failure", func() bool { return l.Failure() != nil })
+	poll.Until(t, "the failure", func() bool { return l.Failure() != nil })
 	wantErr(t, add(l, event("a", 50)), sqldb.ErrTakenAway)
 }
 

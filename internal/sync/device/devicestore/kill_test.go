@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // killPath names the database of the child process of TestKill.
@@ -32,12 +34,9 @@ func TestKill(t *testing.T) {
 		killChild(path)
 		return
 	}
-	rounds := 100
-	switch {
-	case raceEnabled:
+	rounds := slow.Size(10, 100)
+	if slow.Race {
 		rounds = 4
-	case testing.Short():
-		rounds = 10
 	}
 	s := fresh(t)
 	path := s.path

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // trial is a run of random steps on two handles of one file, and on the model.
@@ -29,9 +31,9 @@ const modelSeen, modelDeferred = 25, 12
 func TestModel(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
-	trials, steps := 8, 250
-	if raceEnabled || testing.Short() {
-		trials, steps = 2, 100
+	trials, steps := slow.Size(2, 8), 250
+	if slow.Race {
+		steps = 100
 	}
 	for n := range trials {
 		c := &trial{t: t, r: rand.New(rand.NewPCG(seed, uint64(n))), now: noon, urls: map[int64]string{}}

@@ -1,5 +1,0 @@
-//go:build !race
-
-package synccrypt
-
-const raceEnabled = false

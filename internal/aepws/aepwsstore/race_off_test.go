@@ -1,5 +1,0 @@
-//go:build !race
-
-package aepwsstore
-
-const raceEnabled = false

@@ -1,5 +1,0 @@
-//go:build !race
-
-package firehosestore
-
-const raceEnabled = false

@@ -1,5 +1,0 @@
-//go:build !race
-
-package devicestore
-
-const raceEnabled = false

@@ -1,5 +1,0 @@
-//go:build !race
-
-package syncstore
-
-const raceEnabled = false
