@@ -8,11 +8,13 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func TestDescriptorTableGrowsBeforeConnectionsArrive(t *testing.T) {
 	s := serve(t, Config{}, echo)
-	eventually(t, "a table for all connections", func() bool {
+	poll.Until(t, "a table for all connections", func() bool {
 		status, _ := os.ReadFile("/proc/self/status")
 		_, rest, _ := strings.Cut(string(status), "FDSize:")
 		var size int
@@ -47,7 +49,7 @@ func TestBacklogFollowsTheAcceptQueue(t *testing.T) {
 	for range longBacklog {
 		dialTo(t, ln.Addr())
 	}
-	eventually(t, "a long queue", func() bool { b.measure(); return long.Load() == 1 })
+	poll.Until(t, "a long queue", func() bool { b.measure(); return long.Load() == 1 })
 	nc, err := ln.Accept()
 	if err != nil {
 		t.Fatal(err)

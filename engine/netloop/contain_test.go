@@ -16,6 +16,7 @@ import (
 	gneterrors "github.com/panjf2000/gnet/v2/pkg/errors"
 
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // R14: a panic closes its connection and is counted; the loop and the others
@@ -96,7 +97,7 @@ func TestDrainerPanics(t *testing.T) {
 	c := s.dial(t)
 	d.panics.Store(true)
 	s.Loops()[0].Ring()
-	eventually(t, "panic counted", func() bool { return s.Loops()[0].Panics() > 0 })
+	poll.Until(t, "panic counted", func() bool { return s.Loops()[0].Panics() > 0 })
 	d.panics.Store(false)
 	send(t, c, "x")
 	expect(t, c, "x")
@@ -154,7 +155,7 @@ func TestIdleLoopsLive(t *testing.T) {
 	s := serve(t, Config{Loops: 2}, echo, func(s *Server) {
 		s.checkEvery, s.deadChecks = time.Millisecond, 1000
 	})
-	eventually(t, "1100 turns of each loop", func() bool {
+	poll.Until(t, "1100 turns of each loop", func() bool {
 		for _, l := range s.Loops() {
 			if l.Turns() < 1100 || l.LastTurn().IsZero() {
 				return false

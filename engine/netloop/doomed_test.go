@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // Many connections that fail in one turn are all closed (the list of the
@@ -34,7 +35,7 @@ func TestManyDoomedAtOnce(t *testing.T) {
 		}
 		wantErr(t, "OnClose", recv(t, "OnClose", p.closed), want)
 	}
-	eventually(t, "connections uncounted", func() bool { return s.Conns() == 0 })
+	poll.Until(t, "connections uncounted", func() bool { return s.Conns() == 0 })
 }
 
 // What a later drainer of the same turn dooms is closed without another event.

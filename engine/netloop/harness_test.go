@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // patience bounds every wait of the tests; nothing waits for it when all is
@@ -46,22 +47,6 @@ func child(t *testing.T, name string, args ...string) *exec.Cmd {
 
 var quiet = slog.New(slog.DiscardHandler)
 
-// eventually waits until cond holds. It is for what other parties do (the
-// kernel, the reactor's worker pool) and nobody reports.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	limit := time.After(patience)
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for !cond() {
-		select {
-		case <-tick.C:
-		case <-limit:
-			t.Fatalf("not within %v: %s", patience, what)
-		}
-	}
-}
-
 // recv takes one value from ch.
 func recv[T any](t *testing.T, what string, ch <-chan T) T {
 	t.Helper()
@@ -89,13 +74,13 @@ func checkLeaks(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		eventually(t, "goroutines back to where they were", func() bool {
+		poll.Until(t, "goroutines back to where they were", func() bool {
 			if n := stacks(); len(n) > goroutines {
 				return false
 			}
 			return true
 		})
-		eventually(t, "descriptors back to where they were", func() bool {
+		poll.Until(t, "descriptors back to where they were", func() bool {
 			return openDescriptors() <= fds
 		})
 	})

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // NETLOOP-1: the cap follows from the limit, and nothing else grows with it.
@@ -286,7 +287,7 @@ func TestMoreConnectionsThanDescriptors(t *testing.T) {
 	if s := e.stat(); s.overCap != int64(150-e.conns) || s.acceptErrors != 0 {
 		t.Errorf("counters %+v, want %d over the cap", s, 150-e.conns)
 	}
-	eventually(t, "places given back", func() bool { return e.stat().conns == 0 })
+	poll.Until(t, "places given back", func() bool { return e.stat().conns == 0 })
 	if n := len(e.dialMany(10)); n != 10 {
 		t.Errorf("%d of 10 served afterwards", n)
 	}
@@ -310,13 +311,13 @@ func TestDescriptorsExhausted(t *testing.T) {
 		t.Errorf("established connection: served %v, %v", ok, err)
 	}
 	// The last ones are counted behind their answers.
-	eventually(t, "40 refused for descriptors", func() bool { return e.stat().descriptors >= 40 })
+	poll.Until(t, "40 refused for descriptors", func() bool { return e.stat().descriptors >= 40 })
 	if s := e.stat(); s.descriptors != 40 || s.acceptErrors == 0 || s.acceptErrors > 40 {
 		t.Errorf("counters %+v, want 40 refused for descriptors", s)
 	}
 	e.order("free")
 	// An accept that failed before may still refuse those that wait.
-	eventually(t, "served again", func() bool { return len(e.dialMany(1)) == 1 })
+	poll.Until(t, "served again", func() bool { return len(e.dialMany(1)) == 1 })
 	if n := len(e.dialMany(5)); n != 5 {
 		t.Errorf("%d of 5 served afterwards", n)
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func TestRefusalDependsOnRequest(t *testing.T) {
@@ -51,7 +53,7 @@ func TestRefusalWithoutDescriptors(t *testing.T) {
 	send(t, client, head)
 	p := spare{fd: -1}
 	defer p.empty()
-	eventually(t, "a refusal", func() bool { return p.refuseWaiting(ln, &r) == 1 })
+	poll.Until(t, "a refusal", func() bool { return p.refuseWaiting(ln, &r) == 1 })
 	if got, err := io.ReadAll(client); err != nil || string(got) != "false "+head {
 		t.Errorf("got %q, %v", got, err)
 	}

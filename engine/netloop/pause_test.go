@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func (p *peer) pause(on bool) { p.Transport.(loop.Pauser).PauseReads(on) }
@@ -73,9 +74,9 @@ func TestPausedConnectionCanBeClosedAndStopped(t *testing.T) {
 	s, c, p := pausedPeer(t, new([]byte))
 	onLoop(t, p.l, p.Close)
 	expectEnd(t, c)
-	eventually(t, "closed", func() bool { return s.Conns() == 0 })
+	poll.Until(t, "closed", func() bool { return s.Conns() == 0 })
 	c2 := s.dial(t)
-	eventually(t, "accepted", func() bool { return s.Conns() == 1 })
+	poll.Until(t, "accepted", func() bool { return s.Conns() == 1 })
 	s.stop(t)
 	expectEnd(t, c2)
 }

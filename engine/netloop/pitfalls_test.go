@@ -20,6 +20,8 @@ import (
 	"github.com/panjf2000/gnet/v2"
 	gneterrors "github.com/panjf2000/gnet/v2/pkg/errors"
 	"golang.org/x/sys/unix"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func init() {
@@ -212,7 +214,7 @@ func TestPitfallReusePortSplitsPorts(t *testing.T) {
 			gnet.WithLogger(reactorLog{quiet}))
 	}()
 	e := recv(t, "boot", engines)
-	eventually(t, "two ports for one address", func() bool {
+	poll.Until(t, "two ports for one address", func() bool {
 		return len(listeningPorts(t)) == len(before)+2
 	})
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -282,7 +284,7 @@ func TestPitfallSelfExecuteStarvesReads(t *testing.T) {
 		if at := recv(t, "slices", done); (at < slices) != hop {
 			t.Errorf("hop %v: read after slice %d of %d", hop, at, slices)
 		}
-		eventually(t, "read in the end", seen.Load)
+		poll.Until(t, "read in the end", seen.Load)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func TestConfigErrors(t *testing.T) {
@@ -166,7 +167,7 @@ func TestConnectionCap(t *testing.T) {
 		}
 	}
 	_ = first.Close()
-	eventually(t, "place given back", func() bool { return s.Conns() == 1 })
+	poll.Until(t, "place given back", func() bool { return s.Conns() == 1 })
 	s.dial(t)
 	for range 3 {
 		recv(t, "connection", peers)
@@ -197,7 +198,7 @@ func TestLingerersAreBounded(t *testing.T) {
 	for range n {
 		s.dial(t)
 	}
-	eventually(t, "all refused", func() bool { return s.Refused().Cap == int64(n) })
+	poll.Until(t, "all refused", func() bool { return s.Refused().Cap == int64(n) })
 	if k := len(s.lingers.slots); k > s.Limits().slots {
 		t.Errorf("%d linger, the bound is %d", k, s.Limits().slots)
 	}

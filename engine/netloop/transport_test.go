@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // pattern returns n bytes that tell their position.
@@ -111,7 +113,7 @@ func TestStalledPeerGetsAll(t *testing.T) {
 	})
 	// Once the peer's window is full they stay; before that the kernel may be
 	// ahead of the sender for a moment.
-	eventually(t, "unacknowledged bytes of a peer that reads nothing", func() (some bool) {
+	poll.Until(t, "unacknowledged bytes of a peer that reads nothing", func() (some bool) {
 		onLoop(t, p.l, func() { some = p.UnackedBytes() > 0 })
 		return some
 	})
@@ -120,7 +122,7 @@ func TestStalledPeerGetsAll(t *testing.T) {
 		t.Errorf("stalled transfer differs (%v)", err)
 	}
 	// The last acknowledgement may be on its way.
-	eventually(t, "everything acknowledged", func() (done bool) {
+	poll.Until(t, "everything acknowledged", func() (done bool) {
 		onLoop(t, p.l, func() { done = p.UnackedBytes() == 0 })
 		return done
 	})
@@ -214,7 +216,7 @@ func TestCloseWithUnreadInput(t *testing.T) {
 	send(t, c, "x")
 	fd := recv(t, "first bytes read", began)
 	send(t, c, string(pattern(32<<10)))
-	eventually(t, "input that nobody reads", func() bool {
+	poll.Until(t, "input that nobody reads", func() bool {
 		n, err := unix.IoctlGetInt(fd, unix.SIOCINQ)
 		return err == nil && n > 0
 	})
@@ -319,7 +321,7 @@ func TestWriteErrorIsDeferred(t *testing.T) {
 	fd := p.Transport.(*conn).fd // while the loop is held
 	_ = c.(*net.TCPConn).SetLinger(0)
 	_ = c.Close()
-	eventually(t, "the reset has come", func() bool {
+	poll.Until(t, "the reset has come", func() bool {
 		fds := []unix.PollFd{{Fd: int32(fd)}}
 		n, err := unix.Poll(fds, 0)
 		return err == nil && n == 1 && fds[0].Revents&unix.POLLERR != 0
@@ -346,7 +348,7 @@ func TestMethodsAfterClose(t *testing.T) {
 	onLoop(t, p.l, func() { fd = p.Transport.(*conn).fd })
 	_ = c.Close()
 	recv(t, "OnClose", p.closed)
-	eventually(t, "descriptor closed", func() bool {
+	poll.Until(t, "descriptor closed", func() bool {
 		_, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
 		return err == unix.EBADF
 	})

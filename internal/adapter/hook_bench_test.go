@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // BenchmarkHook measures how long a tool waits for a hook on a new connection.
@@ -27,9 +28,7 @@ func BenchmarkHook(b *testing.B) {
 					_, err := r.Hook(b.Context(), testTool, &unread)
 					b.StopTimer()
 					must(b, err)
-					for r.status().Tools[0].QueuedBytes > 0 {
-						time.Sleep(time.Millisecond)
-					}
+					poll.Until(b, "an empty queue", func() bool { return r.status().Tools[0].QueuedBytes == 0 })
 					b.StartTimer()
 				}
 			})

@@ -9,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
@@ -21,15 +20,15 @@ import (
 // zero, or part of a moment.
 func awaitRecorded(t *testing.T, f *fixture.Relay, wanted ...string) {
 	t.Helper()
-	for end := time.Now().Add(poll.Patience); len(wanted) > 0; time.Sleep(20 * time.Millisecond) {
+	if !poll.Within(poll.Patience, func() bool {
 		h := f.Server.Hour(0)
-		if time.Now().After(end) {
-			t.Fatalf("the hour lacks %q; moments: %v", wanted, h.Moments)
-		}
 		wanted = slices.DeleteFunc(wanted, func(w string) bool {
 			return slices.ContainsFunc(h.Series, func(s adminapi.Series) bool { return s.ID == w && slices.Max(s.Values) > 0 }) ||
 				slices.ContainsFunc(h.Moments, func(m adminapi.Moment) bool { return strings.Contains(m.Text, w) })
 		})
+		return len(wanted) == 0
+	}) {
+		t.Fatalf("the hour lacks %q; moments: %v", wanted, f.Server.Hour(0).Moments)
 	}
 }
 

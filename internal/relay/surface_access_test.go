@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -56,9 +55,8 @@ func TestS54RegistrationTokenIsNotLogged(t *testing.T) {
 	for _, path := range paths {
 		f.PostTo(t, path, fixture.PushBody, "Authorization: Bearer owner")
 	}
-	for deadline := time.Now().Add(poll.Patience); strings.Count(f.Log.String(), "method=POST") < len(paths) && time.Now().Before(deadline); {
-		time.Sleep(time.Millisecond) // a request is logged after its response
-	}
+	// A request is logged after its response.
+	poll.Within(poll.Patience, func() bool { return strings.Count(f.Log.String(), "method=POST") >= len(paths) })
 	if text := f.Log.String(); strings.Contains(text, "hidden") || !strings.Contains(text, "path=/b/register/***/v1/events status=200") {
 		t.Errorf("the log is not masked:\n%s", text)
 	}

@@ -39,15 +39,14 @@ func tableLines(t *testing.T, f *fixture.Relay, fleet string) string {
 func awaitTableRow(t *testing.T, f *fixture.Relay, table, pattern string) string {
 	t.Helper()
 	re := regexp.MustCompile(`(?m)^` + table + ` (\S+) .*` + pattern)
-	for end := time.Now().Add(poll.Patience); ; time.Sleep(5 * time.Millisecond) {
-		lines := tableLines(t, f, "")
-		if m := re.FindStringSubmatch(lines); m != nil {
-			return m[1]
-		}
-		if time.Now().After(end) {
-			t.Fatalf("no row matches %s in:\n%s", re, lines)
-		}
+	var lines string
+	if !poll.Within(poll.Patience, func() bool {
+		lines = tableLines(t, f, "")
+		return re.MatchString(lines)
+	}) {
+		t.Fatalf("no row matches %s in:\n%s", re, lines)
 	}
+	return re.FindStringSubmatch(lines)[1]
 }
 
 // Covers R685.

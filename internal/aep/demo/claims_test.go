@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // An agent that waits for a human publishes nothing, and still gets commands
@@ -38,9 +39,7 @@ func TestIdleAgentClaimsAfterReconnect(t *testing.T) {
 		session = parseEvent(t, string(e.Text)).Session
 		out.queue <- e
 	}
-	for p.counts.accepted.Load() < sent && ctx.Err() == nil {
-		time.Sleep(5 * time.Millisecond) // pacing
-	}
+	poll.Until(t, "accepting the events", func() bool { return p.counts.accepted.Load() >= sent })
 	front.turn(second)
 	relay := newClient(t, second, testToken)
 	order := publish.Order{Type: publish.TypePause, Session: session, Source: "aep://test", Agent: "test", Window: patience}

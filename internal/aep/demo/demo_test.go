@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -173,11 +174,10 @@ func TestPlayedIsWhatTheRelayHolds(t *testing.T) {
 				Relay: newClient(t, addr, c.token), Fleet: fleet.Config{Seed: 9, Agents: 5, Rate: 800},
 				HTTP: c.http, Status: status, Interval: 200 * time.Millisecond, last: patience,
 			})
-			for begin := time.Now(); len(replay(t, addr, c.token)) < 200 || strings.Count(status.String(), "\n") < 5; {
-				if time.Since(begin) > patience {
-					t.Fatalf("it is not played; status:\n%s", status)
-				}
-				time.Sleep(20 * time.Millisecond) // polling
+			if !poll.Within(poll.Patience, func() bool {
+				return len(replay(t, addr, c.token)) >= 200 && strings.Count(status.String(), "\n") >= 5
+			}) {
+				t.Fatalf("it is not played; status:\n%s", status)
 			}
 			stop()
 			if err := wait(); err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -387,11 +388,13 @@ func TestBlankOvertaken(t *testing.T) {
 	relay.HTTP.Transport = &streams{relay.HTTP.Transport.(*http.Transport), sync.OnceFunc(func() { close(looked) })}
 	s.run = startFollow(t, Options{Relay: relay}, s.c)
 	<-looked
-	for deadline := time.Now().Add(patience); s.c.events() == 0; time.Sleep(time.Millisecond) { // pacing
-		if s.post("hello", 0); time.Now().After(deadline) {
-			t.Fatal("no event comes")
+	poll.Until(t, "a first event", func() bool {
+		if s.c.events() > 0 {
+			return true
 		}
-	}
+		s.post("hello", 0)
+		return false
+	})
 	s.post("s", 2)
 	s.c.awaitID(t, "s2")
 	s.apart(func() { s.post("s", 0, 1) })

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -184,26 +185,19 @@ func (w *world) finish(c *collector) {
 	c.await(w.tb, "the last event of each session", func() bool {
 		return !slices.ContainsFunc(ids, func(id string) bool { return c.ids[id] == 0 })
 	})
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) { // pacing
+	poll.Within(patience, func() bool {
 		c.mu.Lock()
+		defer c.mu.Unlock()
 		_, unsaid := w.missing(c)
-		c.mu.Unlock()
-		if len(unsaid) == 0 {
-			return
-		}
-	}
+		return len(unsaid) == 0
+	})
 }
 
 // awaitCuts waits until so many more connections were cut.
 func (w *world) awaitCuts(n int64) {
 	w.tb.Helper()
 	n += w.proxy.cuts.Load()
-	for deadline := time.Now().Add(patience); w.proxy.cuts.Load() < n; {
-		if time.Now().After(deadline) {
-			w.tb.Fatal("no connection is cut any more")
-		}
-		time.Sleep(time.Millisecond) // pacing
-	}
+	poll.Until(w.tb, "more cut connections", func() bool { return w.proxy.cuts.Load() >= n })
 }
 
 // eachWay runs a test over SSE and WebSocket.
@@ -227,15 +221,15 @@ func (w *world) begin(o Options) (*run, *collector) {
 	// Nothing is cut until the first event has come: without All it is not owed.
 	w.proxy.calm.Store(true)
 	r := startFollow(w.tb, o, c)
-	for deadline := time.Now().Add(patience); c.events() == 0; {
-		if time.Now().After(deadline) {
-			w.tb.Fatal("no event comes")
+	poll.Until(w.tb, "a first event", func() bool {
+		if c.events() > 0 {
+			return true
 		}
 		// Until the subscription is there, events pass by.
 		mustPublish(w.tb, w.relay.Addr, relaytest.Event{Session: "hello", Seq: w.seqs["hello"], Severity: "notice"}.JSON())
 		w.seqs["hello"]++
-		time.Sleep(time.Millisecond) // pacing
-	}
+		return false
+	})
 	w.proxy.calm.Store(false)
 	w.proxy.cutAll()
 	return r, c

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -295,11 +295,13 @@ func TestFirstOvertaken(t *testing.T) {
 			o.Relay = at(t, proxy.addr)
 			c := newCollector()
 			r := startFollow(t, o, c)
-			for deadline := time.Now().Add(patience); c.events() == 0; time.Sleep(time.Millisecond) { // pacing
-				if mustPublish(t, relay.Addr, relaytest.Event{Session: "hello"}.JSON()); time.Now().After(deadline) {
-					t.Fatal("no event comes")
+			poll.Until(t, "a first event", func() bool {
+				if c.events() > 0 {
+					return true
 				}
-			}
+				mustPublish(t, relay.Addr, relaytest.Event{Session: "hello"}.JSON())
+				return false
+			})
 			if !o.All { // what began before the reader is not owed
 				proxy.cutAll()
 				c.awaitNotice(t, Connected)

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -339,12 +340,8 @@ func restarts(t *testing.T, n int, socket *Socket) {
 		done <- outcome{stats, err}
 	}()
 	for i := 1; i <= 2; i++ {
-		deadline := time.Now().Add(2 * patience)
-		for c.total() < i*n/3 {
-			if time.Now().After(deadline) {
-				t.Fatalf("only %d of %d events came, notices %q", c.total(), n, l.notices)
-			}
-			time.Sleep(time.Millisecond) // polling
+		if !poll.Within(2*patience, func() bool { return c.total() >= i*n/3 }) {
+			t.Fatalf("only %d of %d events came, notices %q", c.total(), n, l.notices)
 		}
 		if err := p.Stop(); err != nil {
 			t.Fatalf("R464: %v", err)

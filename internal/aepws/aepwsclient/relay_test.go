@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -190,14 +191,15 @@ func TestFollowThroughRestarts(t *testing.T) {
 	c.await(t, "# connected, after e2:3")
 	publishTo(t, url, line(3), PublishOptions{})
 	third := ""
-	for deadline := time.Now().Add(patience); third == "" && time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) { // pacing
+	poll.Within(patience, func() bool {
 		_, rest, _ := strings.Cut(c.lines(), "# connected, after e2:3")
 		for line := range strings.SplitSeq(rest, "\n") {
 			if line != "" && line[0] != '#' {
 				third = line
 			}
 		}
-	}
+		return third != ""
+	})
 	if err := f.end(t); err != nil || f.got.Events != 3 || f.got.Gaps != 0 || f.got.NotRising != 0 {
 		t.Errorf("%v, %+v\n%s", err, f.got, c.lines())
 	}
@@ -245,12 +247,7 @@ func TestFollowOneRelay(t *testing.T) {
 	c.await(t, "2")
 	// The first event may have come again too, before its acknowledgement did.
 	enough := redelivered(t, r) + 3
-	for deadline := time.Now().Add(patience); redelivered(t, r) < enough; time.Sleep(5 * time.Millisecond) { // polling
-		if time.Now().After(deadline) {
-			t.Error("B58: the relay does not send again")
-			break
-		}
-	}
+	poll.Check(t, "B58: the relay sends again", func() bool { return redelivered(t, r) >= enough })
 	close(hold)
 	c.await(t, "# redelivered: f1, attempt 2")
 	if err := f.end(t); err != nil || f.got.Events != 2 || f.got.Redelivered == 0 {

@@ -19,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 const (
@@ -212,16 +213,14 @@ func (r *rig) answered() {
 func (r *rig) arrived(n int) {
 	r.t.Helper()
 	a := &r.surface.loops[0].answers
-	for end := time.Now().Add(patience); ; time.Sleep(time.Millisecond) { // pacing
+	var have int
+	if !poll.Within(patience, func() bool {
 		a.mu.Lock()
-		have := len(a.list)
-		a.mu.Unlock()
-		if have == n {
-			return
-		}
-		if time.Now().After(end) {
-			r.t.Fatalf("not within %v: %d answers of the log, have %d", patience, n, have)
-		}
+		defer a.mu.Unlock()
+		have = len(a.list)
+		return have == n
+	}) {
+		r.t.Fatalf("not within %v: %d answers of the log, have %d", patience, n, have)
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -163,10 +164,10 @@ func (r *liveRig) start(log *slog.Logger) {
 	go func() { served <- server.Serve() }()
 	r.addr = server.Addrs()[0].String()
 	r.t.Cleanup(func() {
-		r.eventually("connections closed", func() bool { return server.Conns() == 0 })
-		r.eventually("budget given back", func() bool { return r.budget.UsedBytes() == 0 })
+		poll.Check(r.t, "connections closed", func() bool { return server.Conns() == 0 })
+		poll.Check(r.t, "budget given back", func() bool { return r.budget.UsedBytes() == 0 })
 		// A connection is counted off before its end is told.
-		r.eventually("no consumer is counted", func() bool { return r.surface.Counters().Consumers == 0 })
+		poll.Check(r.t, "no consumer is counted", func() bool { return r.surface.Counters().Consumers == 0 })
 		for _, l := range server.Loops() {
 			if l.Panics() != 0 {
 				r.t.Errorf("%d panics", l.Panics())
@@ -184,17 +185,6 @@ func (r *liveRig) start(log *slog.Logger) {
 			r.t.Errorf("the log shows a token: %.600s", text)
 		}
 	})
-}
-
-// eventually waits for what comes by itself.
-func (r *liveRig) eventually(what string, cond func() bool) {
-	r.t.Helper()
-	for deadline := time.Now().Add(patience); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.t.Errorf("not within %v: %s", patience, what)
-			return
-		}
-	}
 }
 
 func (r *liveRig) setHealth(err error) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	codec "github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -258,17 +259,17 @@ func TestPublishBounds(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.eventually("all eight are counted", func() bool { return r.budget.UsedBytes() == int64(8*len(body)) })
+	poll.Check(r.t, "all eight are counted", func() bool { return r.budget.UsedBytes() == int64(8*len(body)) })
 	for _, c := range clients {
 		_ = c.Reset() // after a FIN the relay would wait to answer (R732)
 	}
-	r.eventually("their clients are gone", func() bool { return r.server.Conns() == 0 })
+	poll.Check(r.t, "their clients are gone", func() bool { return r.server.Conns() == 0 })
 	r.wantError("the queue is full", r.do("POST", publishPath, publishToken, body), 503, "NotListening")
 	if n := r.budget.UsedBytes(); n != int64(8*len(body)) {
 		t.Errorf("%d bytes are counted for 8 frames of %d", n, len(body))
 	}
 	close(release)
-	r.eventually("the frames were published", func() bool { last, _ := r.ring.Numbers(); return last == 8 })
+	poll.Check(r.t, "the frames were published", func() bool { last, _ := r.ring.Numbers(); return last == 8 })
 }
 
 // F70: _health asks the store.

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/syncwire"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func hashOf(body string) string { return syncwire.HashString(sha256.Sum256([]byte(body))) }
@@ -149,12 +150,12 @@ func TestBlobAborted(t *testing.T) {
 		_ = c.SendString(head("PUT", blobPath(hashOf("xy")), tokenA, "Content-Length: 2") + "x")
 		_ = c.Reset()
 	}
-	r.eventually("gone", func() bool { return r.server.Conns() == 0 })
+	poll.Check(r.t, "gone", func() bool { return r.server.Conns() == 0 })
 	release()
 	r.unknown("aborted")
 	c := r.dial()
 	_ = c.SendString(head("PUT", blobPath(hashOf("xy")), tokenA, "Content-Length: 2") + "x")
 	_ = c.Reset()
-	r.eventually("gone", func() bool { return r.server.Conns() == 0 })
+	poll.Check(r.t, "gone", func() bool { return r.server.Conns() == 0 })
 	r.unknown("aborted")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -184,7 +185,7 @@ func TestPushSpool(t *testing.T) {
 		defer close(done)
 		r.pushed(24, 0, events...)
 	}()
-	r.eventually("spool in use", func() bool { return r.surface.Counters().SpoolBytes > 0 })
+	poll.Check(r.t, "spool in use", func() bool { return r.surface.Counters().SpoolBytes > 0 })
 	release()
 	<-done
 	var got []string
@@ -228,7 +229,7 @@ func TestPushLost(t *testing.T) {
 		_ = c.SendString(head("POST", "/v1/events", tokenA, lengthOf(body)) + body[:n])
 		_ = c.Reset()
 	}
-	r.eventually("all gone", func() bool { return r.server.Conns() == 0 })
+	poll.Check(r.t, "all gone", func() bool { return r.server.Conns() == 0 })
 	r.unknown("lost")
 }
 

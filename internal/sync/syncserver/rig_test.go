@@ -20,6 +20,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -165,12 +166,12 @@ func (r *rig) start(log *slog.Logger) {
 	r.addr = netip.MustParseAddrPort(server.Addrs()[0].String()).String()
 	r.t.Cleanup(func() {
 		r.surface.StopWaiting()
-		r.eventually("connections closed", func() bool { return server.Conns() == 0 })
-		r.eventually("SYNC-1: budget given back", func() bool { return r.budget.UsedBytes() == 0 })
-		r.eventually("SYNC-4: answers given back", func() bool { return r.surface.Counters().LentBytes == 0 })
-		r.eventually("SYNC-1: spool given back", func() bool { return r.surface.Counters().SpoolBytes == 0 })
+		poll.Check(r.t, "connections closed", func() bool { return server.Conns() == 0 })
+		poll.Check(r.t, "SYNC-1: budget given back", func() bool { return r.budget.UsedBytes() == 0 })
+		poll.Check(r.t, "SYNC-4: answers given back", func() bool { return r.surface.Counters().LentBytes == 0 })
+		poll.Check(r.t, "SYNC-1: spool given back", func() bool { return r.surface.Counters().SpoolBytes == 0 })
 		// A connection is counted off before its end is told.
-		r.eventually("no device is counted as waiting", func() bool { return r.surface.Counters().Waiting == 0 })
+		poll.Check(r.t, "no device is counted as waiting", func() bool { return r.surface.Counters().Waiting == 0 })
 		for _, l := range server.Loops() {
 			if l.Panics() != 0 {
 				r.t.Errorf("%d panics", l.Panics())
@@ -193,17 +194,6 @@ func (r *rig) start(log *slog.Logger) {
 			r.t.Errorf("S8: the log tells too much: %.600s", text)
 		}
 	})
-}
-
-// eventually waits for what comes by itself.
-func (r *rig) eventually(what string, cond func() bool) {
-	r.t.Helper()
-	for deadline := time.Now().Add(patience); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			r.t.Errorf("not within %v: %s", patience, what)
-			return
-		}
-	}
 }
 
 const (

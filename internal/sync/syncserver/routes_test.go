@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -140,12 +141,12 @@ func TestLongPages(t *testing.T) {
 		t.Errorf("HTTP/1.0: %d events", len(events))
 	}
 	// What was read is given back a moment after it was taken.
-	r.eventually("nothing is lent", func() bool { return r.surface.Counters().LentBytes == 0 })
+	poll.Check(r.t, "nothing is lent", func() bool { return r.surface.Counters().LentBytes == 0 })
 	// One that never reads holds memory alone (SYNC-4), and pushes go on.
 	slow := r.dial()
 	_ = slow.SendString(strings.Repeat(head("GET", "/v1/events"+query, tokenA), 40)) // more than the kernel takes
 	var lent int64
-	r.eventually("a page is lent", func() bool {
+	poll.Check(r.t, "a page is lent", func() bool {
 		lent = r.surface.Counters().LentBytes
 		return lent > 0
 	})
@@ -187,7 +188,7 @@ func TestSlowReaders(t *testing.T) {
 	for _, c := range slow {
 		_ = c.Reset()
 	}
-	r.eventually("given back", func() bool { return r.surface.Counters().LentBytes == 0 && r.budget.UsedBytes() == 0 })
+	poll.Check(r.t, "given back", func() bool { return r.surface.Counters().LentBytes == 0 && r.budget.UsedBytes() == 0 })
 	if res := r.do("GET", blobPath(hashOf(blob)), tokenA, ""); string(res.Body) != blob || res.Header.Get("Content-Length") != "1048576" {
 		t.Errorf("%d, %d bytes", res.Status, len(res.Body))
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unsafe"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -27,7 +28,7 @@ func (r *rig) waiting(total int64, params string) *relaytest.Conn {
 // wait waits until total devices wait.
 func (r *rig) wait(total int64) {
 	r.t.Helper()
-	r.eventually(fmt.Sprintf("%d wait", total), func() bool { return r.surface.Counters().Waiting == total })
+	poll.Check(r.t, fmt.Sprintf("%d wait", total), func() bool { return r.surface.Counters().Waiting == total })
 }
 
 // TestWait: S52: a page at once, a page as soon as an event exists, or 204.

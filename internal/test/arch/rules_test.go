@@ -35,7 +35,7 @@ var onlyOurs = map[string][]string{
 	"engine/session":          {"engine/stream"},
 	"internal/test/poll":      {},
 	"internal/test/slow":      {},
-	"internal/test/relaytest": {}, // or a fault could hide by being on both sides
+	"internal/test/relaytest": {"internal/test/poll"}, // or a fault could hide by being on both sides
 }
 
 // never lists what a package may not even reach through others of ours.

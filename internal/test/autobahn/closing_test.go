@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/echo"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // TestGroup7Close: a Close is answered with a Close of the same code, after it
@@ -101,7 +102,7 @@ func TestGroup7ServerCloses(t *testing.T) {
 		if err := c.ended(); err != nil {
 			t.Errorf("%d: %v", code, err)
 		}
-		if forget && !eventually(patience, func() bool { return s.Conns() == 0 }) {
+		if forget && !poll.Within(patience, func() bool { return s.Conns() == 0 }) {
 			t.Errorf("%d: the connection is still open", code)
 		}
 		return time.Since(began)
@@ -124,7 +125,7 @@ func TestGroup7ServerCloses(t *testing.T) {
 			t.Errorf("%d: the server took %v to end the connection, want %v", f.code, fastest, dropTime)
 		}
 	}
-	if !eventually(patience, func() bool { return s.Conns() == 0 }) {
+	if !poll.Within(patience, func() bool { return s.Conns() == 0 }) {
 		t.Errorf("%d connections are open whose clients never close", s.Conns())
 	}
 }

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/echo"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // addr is where the server listens that all cases run against.
@@ -36,16 +36,16 @@ func withServer(m *testing.M) int {
 		fmt.Fprintf(os.Stderr, "after all cases: "+format+"\n", args...)
 		code = max(code, 1)
 	}
-	if !eventually(patience, func() bool { return s.Conns() == 0 }) {
+	if !poll.Within(patience, func() bool { return s.Conns() == 0 }) {
 		fault("%d connections are left", s.Conns())
 	}
-	if !eventually(patience, func() bool { return s.HeldBytes() == 0 }) {
+	if !poll.Within(patience, func() bool { return s.HeldBytes() == 0 }) {
 		fault("%d bytes are held", s.HeldBytes())
 	}
 	if err := s.Shutdown(context.Background()); err != nil {
 		fault("shutdown: %v", err)
 	}
-	if !eventually(patience, func() bool { return goroutines() <= before }) {
+	if !poll.Within(patience, func() bool { return goroutines() <= before }) {
 		fault("%d goroutines, %d before", goroutines(), before)
 	}
 	return code
@@ -61,16 +61,6 @@ func goroutines() (n int) {
 		}
 	}
 	return n
-}
-
-// eventually polls until cond holds.
-func eventually(limit time.Duration, cond func() bool) bool {
-	for end := time.Now().Add(limit); !cond(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			return false
-		}
-	}
-	return true
 }
 
 // dialogue is one case: what is sent, one write each, and what is due.

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // awayStatus is what each proxy answers when it cannot connect to the relay.
@@ -46,7 +48,7 @@ func TestRelayAway(t *testing.T) {
 			t.Fatal(err)
 		}
 		first := wantRetry(t, f.front, "/stream")
-		await(t, "another retry time", func() bool { return wantRetry(t, f.front, "/stream?from=all&live=1") != first })
+		poll.Until(t, "another retry time", func() bool { return wantRetry(t, f.front, "/stream?from=all&live=1") != first })
 
 		refused := func(method, target string, headers ...string) {
 			t.Helper()
@@ -122,11 +124,11 @@ func TestHAProxyFollowsReadiness(t *testing.T) {
 	status := func(p *proxy) int { return request(t, p.addr, "GET", "/healthz").Status }
 
 	unready.Store(true)
-	await(t, "HAProxy to stop forwarding", func() bool { return status(shipped) == http.StatusServiceUnavailable })
-	await(t, "HAProxy to use the backup", func() bool { return strings.Contains(backup.logged(t), "is DOWN") })
+	poll.Until(t, "HAProxy to stop forwarding", func() bool { return status(shipped) == http.StatusServiceUnavailable })
+	poll.Until(t, "HAProxy to use the backup", func() bool { return strings.Contains(backup.logged(t), "is DOWN") })
 	if got := status(backup); got != http.StatusOK {
 		t.Errorf("with the backup line: %d", got)
 	}
 	unready.Store(false)
-	await(t, "HAProxy to forward again", func() bool { return status(shipped) == http.StatusOK })
+	poll.Until(t, "HAProxy to forward again", func() bool { return status(shipped) == http.StatusOK })
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -74,7 +75,7 @@ func TestProxySpreadsOnlyAEPOverNodes(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d", path, r.Status, r.Body, want)
 		}
 	}
-	await(t, "a consumer on each node", func() bool {
+	poll.Until(t, "a consumer on each node", func() bool {
 		f.live()
 		return nodes[0].subscribers() > 0 && nodes[1].subscribers() > 0 && nodes[2].subscribers() > 0
 	})
@@ -89,7 +90,7 @@ func TestClusterFromTheDeploymentFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	var r *relaytest.Response
-	await(t, "a ready node", func() bool {
+	poll.Until(t, "a ready node", func() bool {
 		r = request(t, f.front, "DELETE", "/sessions?session=secret", tokenHeader)
 		return r.Status < http.StatusInternalServerError
 	})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -246,7 +247,7 @@ func (p *page) inflater(action, format string) inflater {
 		t.Cleanup(func() { p.send(t, pageCommand{ID: id, Action: "close"}) })
 		return func() string {
 			var r pageReport
-			await(t, "the page's next message", func() (ok bool) { r, ok = p.take(id); return ok })
+			poll.Until(t, "the page's next message", func() (ok bool) { r, ok = p.take(id); return ok })
 			switch r.Kind {
 			case eventType:
 				return r.Data

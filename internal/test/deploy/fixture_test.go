@@ -208,16 +208,6 @@ func (f *fixture) awaitSubscribers(n int64) time.Duration {
 	}
 }
 
-// await polls until done reports true.
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !done(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited %v for %s", patience, what)
-		}
-	}
-}
-
 // request sends a request without a body. Headers are lines without their end.
 func request(t *testing.T, addr, method, target string, headers ...string) *relaytest.Response {
 	t.Helper()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -95,7 +96,7 @@ func (p *page) call(t *testing.T, c pageCommand) (r pageReport) {
 	t.Helper()
 	c.ID = p.newID()
 	p.send(t, c)
-	await(t, "the result of "+c.Action, func() (ok bool) { r, ok = p.take(c.ID); return ok })
+	poll.Until(t, "the result of "+c.Action, func() (ok bool) { r, ok = p.take(c.ID); return ok })
 	return r
 }
 
@@ -128,7 +129,7 @@ func (p *page) listen(t *testing.T, url string) *eventSource {
 // kind. If kind is "retrying", it returns the next report.
 func (s *eventSource) next(kind string) (r pageReport) {
 	s.t.Helper()
-	await(s.t, "EventSource to report "+kind, func() (ok bool) {
+	poll.Until(s.t, "EventSource to report "+kind, func() (ok bool) {
 		r, ok = s.page.take(s.id)
 		return ok && (r.Kind == kind || r.Kind != "retrying")
 	})

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -185,7 +186,7 @@ func TestStoppedReaderIsCut(t *testing.T) {
 		// Up to 48 MiB fill the buffers on the way and stay within the log's window.
 		// Small events follow until the relay counts the reader as stalled.
 		sent, size := uint64(0), 256<<10
-		await(t, "the relay to disconnect the reader", func() bool {
+		poll.Until(t, "the relay to disconnect the reader", func() bool {
 			if sent == 192 {
 				size = 1
 			}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/netloop"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -40,7 +41,7 @@ func start(t *testing.T, limitBytes int64) *Server {
 	}
 	s.Start()
 	t.Cleanup(func() {
-		await(t, "no connection is left", func() bool { return s.Conns() == 0 })
+		poll.Check(t, "no connection is left", func() bool { return s.Conns() == 0 })
 		if err := s.Shutdown(context.Background()); err != nil {
 			t.Errorf("shutdown: %v", err)
 		}
@@ -50,20 +51,9 @@ func start(t *testing.T, limitBytes int64) *Server {
 		if n := s.HeldBytes(); n != 0 {
 			t.Errorf("%d bytes are held", n)
 		}
-		await(t, "goroutines have ended", func() bool { return goroutines() <= before })
+		poll.Check(t, "goroutines have ended", func() bool { return goroutines() <= before })
 	})
 	return s
-}
-
-// await polls until cond holds.
-func await(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(patience); !cond(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Errorf("not within %v: %s", patience, what)
-			return
-		}
-	}
 }
 
 func dial(t *testing.T, s *Server, o relaytest.WSOptions) *relaytest.WS {
@@ -192,7 +182,7 @@ func TestSenderIsHeldBack(t *testing.T) {
 			_ = w.SendText(message(i)) // a failure shows as a missing echo
 		}
 	}()
-	await(t, "input waits", func() bool { return s.HeldBytes() > 0 })
+	poll.Check(t, "input waits", func() bool { return s.HeldBytes() > 0 })
 	if err := other.SendText("still here"); err != nil {
 		t.Fatal(err)
 	}

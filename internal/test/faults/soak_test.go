@@ -220,7 +220,7 @@ func (s *soak) checkFarewell() {
 
 // onBoot tells a view what a new run has forgotten.
 func (s *soak) onBoot(v *faults.View, boot string) error {
-	for deadline := time.Now().Add(patience); ; time.Sleep(time.Millisecond) { // pacing
+	if !poll.Within(patience, func() bool {
 		s.mu.Lock()
 		firsts, known := s.firsts[boot]
 		s.mu.Unlock()
@@ -228,12 +228,12 @@ func (s *soak) onBoot(v *faults.View, boot string) error {
 			for i, session := range s.fleet.sessions {
 				v.Forget(session, firsts[i])
 			}
-			return nil
 		}
-		if time.Now().After(deadline) {
-			return fmt.Errorf("boot id %s is not that of any run", boot)
-		}
+		return known
+	}) {
+		return fmt.Errorf("boot id %s is not that of any run", boot)
 	}
+	return nil
 }
 
 // misuse commits one fault after another.

@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 const programVariable = "SLUICE_NATS_SERVER"
@@ -173,10 +175,8 @@ func (s *Server) get(path string, into any) bool {
 }
 
 func (s *Server) await(what string, done func() bool) {
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			log, _ := os.ReadFile(s.config + ".log") // only for the message
-			s.t.Fatalf("timed out waiting for %s; the log of %s:\n%s", what, s.Name, log)
-		}
+	if !poll.Within(poll.Patience, done) {
+		log, _ := os.ReadFile(s.config + ".log") // only for the message
+		s.t.Fatalf("timed out waiting for %s; the log of %s:\n%s", what, s.Name, log)
 	}
 }

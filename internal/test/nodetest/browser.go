@@ -8,6 +8,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // clientsVariable is set by "make test-clients".
@@ -43,11 +45,13 @@ func OpenPage(t testing.TB, url string) {
 func OpenBrowser(t testing.TB) string {
 	t.Helper()
 	dir := launch(t, "--remote-debugging-port=0", "about:blank")
-	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	var port string
+	if poll.Within(waitTimeout, func() (complete bool) {
 		text, _ := os.ReadFile(filepath.Join(dir, "DevToolsActivePort")) // missing until it listens
-		if port, _, complete := strings.Cut(string(text), "\n"); complete {
-			return "http://127.0.0.1:" + port
-		}
+		port, _, complete = strings.Cut(string(text), "\n")
+		return complete
+	}) {
+		return "http://127.0.0.1:" + port
 	}
 	t.Fatalf("Chromium did not start within %v", waitTimeout)
 	return ""
@@ -80,9 +84,7 @@ func launch(t testing.TB, extra ...string) string {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
 		_ = cmd.Wait() // it was killed
 		// Its children end a moment later and may write until then.
-		for deadline := time.Now().Add(5 * time.Second); os.RemoveAll(dir) != nil && time.Now().Before(deadline); {
-			time.Sleep(20 * time.Millisecond)
-		}
+		poll.Within(5*time.Second, func() bool { return os.RemoveAll(dir) == nil })
 	})
 	return dir
 }

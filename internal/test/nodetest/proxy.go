@@ -8,7 +8,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // headBytes bounds a request's first line.
@@ -202,15 +203,13 @@ func (p *Proxy) Targets() []string {
 // Await waits until the relay has responded on the given number of connections.
 func (p *Proxy) Await(t testing.TB, count int) {
 	t.Helper()
-	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(time.Millisecond) {
+	var answered int
+	if !poll.Within(waitTimeout, func() bool {
 		p.mu.Lock()
-		answered := p.answered
-		p.mu.Unlock()
-		if answered >= count {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%d of %d clients were answered", answered, count)
-		}
+		defer p.mu.Unlock()
+		answered = p.answered
+		return answered >= count
+	}) {
+		t.Fatalf("%d of %d clients were answered", answered, count)
 	}
 }

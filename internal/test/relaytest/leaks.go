@@ -4,9 +4,12 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // leakTimeout is how long goroutines may take to end after the tests.
@@ -29,22 +32,16 @@ func RunLeakFree(m *testing.M, marks ...string) int {
 // leaked returns the stacks of goroutines with a mark, if any are left after
 // timeout.
 func leaked(timeout time.Duration, marks []string) string {
-	deadline := time.Now().Add(timeout)
-	for {
-		var left []string
-		buf := make([]byte, 4<<20)
-		buf = buf[:runtime.Stack(buf, true)]
-		for g := range strings.SplitSeq(string(buf), "\n\n") {
-			for _, mark := range marks {
-				if strings.Contains(g, mark) {
-					left = append(left, g)
-					break
-				}
+	var left []string
+	buf := make([]byte, 4<<20)
+	poll.Within(timeout, func() bool {
+		left = nil
+		for g := range strings.SplitSeq(string(buf[:runtime.Stack(buf, true)]), "\n\n") {
+			if slices.ContainsFunc(marks, func(mark string) bool { return strings.Contains(g, mark) }) {
+				left = append(left, g)
 			}
 		}
-		if len(left) == 0 || time.Now().After(deadline) {
-			return strings.Join(left, "\n\n")
-		}
-		time.Sleep(20 * time.Millisecond) // pacing
-	}
+		return len(left) == 0
+	})
+	return strings.Join(left, "\n\n")
 }

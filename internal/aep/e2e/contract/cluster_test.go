@@ -6,10 +6,10 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func clusterEnv(nats *natstest.Cluster) map[string]string {
@@ -23,12 +23,12 @@ func adminListener(t *testing.T, r *fixture.Running) *fixture.Relay {
 // awaitPage waits until a page contains text.
 func awaitPage(t *testing.T, f *fixture.Relay, path, text string) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		if body := string(f.Get(t, path).Body); strings.Contains(body, text) {
-			return
-		} else if time.Now().After(end) {
-			t.Fatalf("%s has no %q:\n%s", path, text, body)
-		}
+	var body string
+	if !poll.Within(poll.Patience, func() bool {
+		body = string(f.Get(t, path).Body)
+		return strings.Contains(body, text)
+	}) {
+		t.Fatalf("%s has no %q:\n%s", path, text, body)
 	}
 }
 

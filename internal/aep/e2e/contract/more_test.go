@@ -314,12 +314,10 @@ func TestR15AccessLog(t *testing.T) {
 			t.Errorf("%.60q: %v", c.request, err)
 		}
 		// The line is written behind the answer.
-		deadline := time.Now().Add(poll.Patience)
-		for c.line != "" && !strings.Contains(f.Log.String()[seen:], "msg=request "+c.line+" ") {
-			if time.Now().After(deadline) {
-				t.Fatalf("%.60q: logged %q, want %s", c.request, f.Log.String()[seen:], c.line)
-			}
-			time.Sleep(time.Millisecond) // polling
+		if !poll.Within(poll.Patience, func() bool {
+			return c.line == "" || strings.Contains(f.Log.String()[seen:], "msg=request "+c.line+" ")
+		}) {
+			t.Fatalf("%.60q: logged %q, want %s", c.request, f.Log.String()[seen:], c.line)
 		}
 	}
 	if text := f.Log.String(); strings.Contains(text, "?") || strings.Contains(text, "access_token") {

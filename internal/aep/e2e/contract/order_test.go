@@ -119,10 +119,9 @@ type published struct {
 }
 
 // await waits until n events have been handed to the relay.
-func (p *published) await(n int) {
-	for p.count.Load() < int64(n) {
-		time.Sleep(200 * time.Microsecond)
-	}
+func (p *published) await(t *testing.T, n int) {
+	t.Helper()
+	poll.Check(t, "publishing", func() bool { return p.count.Load() >= int64(n) })
 }
 
 // write publishes total events, by HTTP in small batches and by two WebSocket
@@ -241,7 +240,7 @@ func joinRace(t *testing.T, total, consumers int, name func(int) string, query, 
 		at := rand.IntN(total)
 		go func() {
 			defer wg.Done()
-			p.await(at)
+			p.await(t, at)
 			binding := []string{"SSE", "WebSocket"}[c%2]
 			got, err := collect(total, joinOver(t, f, binding, query, frame))
 			if err != nil {

@@ -70,12 +70,8 @@ func (fl *flood) publish(t *testing.T, n, size int) {
 		}
 		fl.f.Post(t, batch...)
 		fl.sent += len(batch)
-		deadline := time.Now().Add(poll.Patience)
-		for fl.received.Load() < int64(fl.sent) {
-			if time.Now().After(deadline) {
-				t.Fatalf("R425: healthy consumer has %d of %d events", fl.received.Load(), fl.sent)
-			}
-			time.Sleep(100 * time.Microsecond)
+		if !poll.Within(poll.Patience, func() bool { return fl.received.Load() >= int64(fl.sent) }) {
+			t.Fatalf("R425: healthy consumer has %d of %d events", fl.received.Load(), fl.sent)
 		}
 	}
 	if failure := fl.failure.Load(); failure != nil {
@@ -333,10 +329,8 @@ func TestR426Memory(t *testing.T) {
 		return int(m.HeapAlloc >> 20)
 	}
 	measure := func(t *testing.T, stalled int) (mebibytes []int) {
-		for deadline := time.Now().Add(time.Minute); heap() > 20; time.Sleep(50 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("R473: heap is %d MiB a minute after the relay was shut down", heap())
-			}
+		if !poll.Within(time.Minute, func() bool { return heap() <= 20 }) {
+			t.Fatalf("R473: heap is %d MiB a minute after the relay was shut down", heap())
 		}
 		f := fixture.Start(t, map[string]string{"AEP_BUFFER": "100"})
 		for range stalled {

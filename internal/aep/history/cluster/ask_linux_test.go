@@ -10,6 +10,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // Covers R816.
@@ -47,7 +48,7 @@ func TestAskAllNodes(t *testing.T) {
 
 	overtaken := b.beat(0)
 	b.Leave()
-	until(t, "b has left", func() bool { return len(a.List()) <= 2 })
+	poll.Until(t, "b has left", func() bool { return len(a.List()) <= 2 })
 	a.heard(overtaken, time.Now())
 	wantListed(t, a, "a starting")
 

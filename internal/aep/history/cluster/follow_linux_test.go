@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // Covers R805, R813, R814.
@@ -45,7 +46,7 @@ func TestTrimIsALossOnlyForAFollowerBehindIt(t *testing.T) {
 	live.expect("one", "head tail", "two")
 
 	trimBelow(last + 1)
-	until(t, "there is a new anchor", func() bool {
+	poll.Until(t, "there is a new anchor", func() bool {
 		m, _ := r.askLeader(t.Context(), last+1)
 		last = max(last, m.number)
 		return m.header.Get(headerKind) == kindAnchor
@@ -131,7 +132,7 @@ func TestNodesAgreeOnANewBootAfterTheStreamIsReplaced(t *testing.T) {
 	copyData(backup, server.Dir)
 	seen := map[string]bool{a.state().Boot: true}
 	restore := func() { copyData(server.Dir, backup) }
-	remove := func() { retry(t, func() error { return a.js.DeleteStream(t.Context(), a.stream) }) }
+	remove := func() { poll.NoError(t, func() error { return a.js.DeleteStream(t.Context(), a.stream) }) }
 	for step, replace := range []func(){restore, restore, remove} {
 		a.add("lost")
 		readers := []*reader{a.follow(0), b.follow(0)}

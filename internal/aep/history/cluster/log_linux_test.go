@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 func TestLogPassesTheSharedSuite(t *testing.T) {
@@ -137,11 +138,11 @@ func TestNodeOutlastsAServerCrash(t *testing.T) {
 	c := natstest.Start(t, 1)
 	r := openRig(t, testConfig(c))
 	live, number := r.follow(0), r.add("~a b ~c")
-	retry(t, r.Ready)
+	poll.NoError(t, r.Ready)
 	c.Servers[0].Kill()
-	until(t, "the node is unready", func() bool { return r.Ready() != nil })
+	poll.Until(t, "the node is unready", func() bool { return r.Ready() != nil })
 	c.Servers[0].Start()
-	retry(t, r.Ready)
+	poll.NoError(t, r.Ready)
 	if again := r.add("~a b ~c"); again != number {
 		t.Errorf("the repeat of batch %d returned %d", number, again)
 	}

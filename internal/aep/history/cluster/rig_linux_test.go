@@ -13,31 +13,8 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
-
-// retry calls try until it succeeds.
-func retry(t *testing.T, try func() error) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
-		err := try()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatal(err)
-		}
-	}
-}
-
-func until(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	retry(t, func() error {
-		if done() {
-			return nil
-		}
-		return errors.New("timed out waiting until " + what)
-	})
-}
 
 func testConfig(c *natstest.Cluster) Config {
 	return Config{URL: c.URL(), MaxBytes: 1 << 20, Heartbeat: 100 * time.Millisecond}
@@ -52,7 +29,7 @@ type rig struct {
 func openRig(t *testing.T, cfg Config) rig {
 	t.Helper()
 	r := rig{t: t}
-	retry(t, func() (err error) {
+	poll.NoError(t, func() (err error) {
 		if r.Log, err = Open(t.Context(), cfg); err != nil && !errors.Is(err, ErrUnavailable) {
 			t.Fatal(err)
 		}
@@ -69,7 +46,7 @@ func (r rig) add(text string) (last uint64) {
 	for word := range strings.FieldsSeq(text) {
 		parts = append(parts, history.Group{Data: []byte(word), Transient: word[0] == '~'})
 	}
-	retry(r.t, func() (err error) {
+	poll.NoError(r.t, func() (err error) {
 		last, err = r.Append(r.t.Context(), text[:min(len(text), 32)], parts)
 		return err
 	})
@@ -78,7 +55,7 @@ func (r rig) add(text string) (last uint64) {
 
 func (r rig) state() (state history.State) {
 	r.t.Helper()
-	retry(r.t, func() (err error) {
+	poll.NoError(r.t, func() (err error) {
 		state, err = r.State(r.t.Context())
 		return err
 	})
@@ -88,7 +65,7 @@ func (r rig) state() (state history.State) {
 // admin changes the stream as an operator does.
 func (r rig) admin(change func(jetstream.Stream) error) {
 	r.t.Helper()
-	retry(r.t, func() error {
+	poll.NoError(r.t, func() error {
 		stream, err := r.js.Stream(r.t.Context(), r.stream)
 		if err != nil {
 			return err
@@ -108,7 +85,7 @@ func (r rig) disableDirectGet() {
 
 func (r rig) awaitExpiry(number uint64) {
 	r.t.Helper()
-	until(r.t, "the message has expired", func() bool {
+	poll.Until(r.t, "the message has expired", func() bool {
 		m, err := r.askLeader(r.t.Context(), number)
 		return err == nil && m.number != number
 	})
@@ -149,7 +126,7 @@ func (r rig) follow(from uint64) *reader {
 // reach waits until Follow has delivered number, or has ended.
 func (r *reader) reach(number uint64) (batches []string, err error) {
 	r.t.Helper()
-	until(r.t, "the follower has caught up or ended", func() bool {
+	poll.Until(r.t, "the follower has caught up or ended", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		batches, err = r.batches, r.err

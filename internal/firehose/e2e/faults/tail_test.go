@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // tail follows the last relay of a chain for the whole test, over its restarts
@@ -176,20 +177,21 @@ func (l *tail) soFar() int {
 func (l *tail) awaitAll(t *testing.T, when string, logs func() string) {
 	t.Helper()
 	due := l.source.length()
-	for deadline := time.Now().Add(2 * patience); ; time.Sleep(2 * time.Millisecond) {
+	var missing string
+	if !poll.Within(2*patience, func() bool {
 		l.mu.Lock()
 		passed, highest, cursor, faults := l.passed, len(l.seen)-1, l.cursor, l.faults
 		l.mu.Unlock()
 		if len(faults) > 0 {
 			t.Fatalf("%s: %v\n%s", when, faults[0], logs())
 		}
-		if passed >= due {
-			return
+		if passed < due {
+			missing = fmt.Sprintf("frame %d of the source is missing (%s), %d are due, the highest that came is %d, with number %d",
+				passed+1, l.source.idAt(passed+1), due, highest, cursor)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("FIREHOSEFAULTS-3: %s: frame %d of the source is missing (%s), %d are due, the highest that came is %d, with number %d\n%s",
-				when, passed+1, l.source.idAt(passed+1), due, highest, cursor, logs())
-		}
+		return passed >= due
+	}) {
+		t.Fatalf("FIREHOSEFAULTS-3: %s: %s\n%s", when, missing, logs())
 	}
 }
 
@@ -199,14 +201,11 @@ func (l *tail) awaitAll(t *testing.T, when string, logs func() string) {
 // be in the middle of what was held for it.
 func (l *tail) awaitLevel(t *testing.T, when string, logs func() string) {
 	t.Helper()
-	for deadline := time.Now().Add(2 * patience); ; {
+	if !poll.Within(2*patience, func() bool {
 		begun := time.Now()
 		l.awaitAll(t, when, logs)
-		if time.Since(begun) < levelTime {
-			return
-		}
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: the chain never catches up with its source\n%s", when, logs())
-		}
+		return time.Since(begun) < levelTime
+	}) {
+		t.Fatalf("%s: the chain never catches up with its source\n%s", when, logs())
 	}
 }

@@ -3,7 +3,6 @@ package contract
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -23,11 +22,8 @@ func TestS8SyncLogsNoQueryOrToken(t *testing.T) {
 	get("ownerId=hidden-owner", right, 404)
 
 	// Each request is logged after its response.
-	for deadline := time.Now().Add(poll.Patience); strings.Count(f.Log.String(), "path=/v1/events") < 4; {
-		if time.Now().After(deadline) {
-			t.Fatalf("not all four requests are logged:\n%s", f.Log.String())
-		}
-		time.Sleep(time.Millisecond) // polling
+	if !poll.Within(poll.Patience, func() bool { return strings.Count(f.Log.String(), "path=/v1/events") >= 4 }) {
+		t.Fatalf("not all four requests are logged:\n%s", f.Log.String())
 	}
 	if text := f.Log.String(); strings.Contains(text, "hidden-") {
 		t.Errorf("a query or token is logged:\n%s", text)
