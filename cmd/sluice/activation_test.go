@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -84,7 +86,7 @@ func TestR18RestartRefusesNoConnection(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			_ = c.SetDeadline(time.Now().Add(patience))
+			_ = c.SetDeadline(time.Now().Add(poll.Patience))
 			fmt.Fprint(c, "GET /healthz HTTP/1.0\r\n\r\n")
 			waiting = append(waiting, c)
 		}
@@ -125,7 +127,7 @@ func TestR18UnusableDescriptorsStopTheStart(t *testing.T) {
 	f := func(name string, file *os.File, env ...string) {
 		t.Helper()
 		cmd := activatedCommand(t, append(env, "AEP_BUFFER=wrong"), file) // it must not get to serve
-		if err := cmd.Run(); cmd.ProcessState.ExitCode() != exitUsage || !strings.Contains(fmt.Sprint(cmd.Stderr), "LISTEN_FDS") {
+		if err := cmd.Run(); cmd.ProcessState.ExitCode() != cmdline.ExitUsage || !strings.Contains(fmt.Sprint(cmd.Stderr), "LISTEN_FDS") {
 			t.Errorf("%s: %v, stderr %s", name, err, cmd.Stderr)
 		}
 	}
@@ -145,6 +147,6 @@ func TestR18UnusableDescriptorsStopTheStart(t *testing.T) {
 func TestR18SocketsOfAnotherProcessAreIgnored(t *testing.T) {
 	o := run(t, []string{fmt.Sprint("LISTEN_PID=", syscall.Getppid()), "LISTEN_FDS=1"}, "serve")
 	if o.served == nil || o.served.ListenAddrs()[0] != "localhost:8787" {
-		t.Errorf("exit %d, stderr %q", o.code, o.stderr)
+		t.Errorf("exit %d, stderr %q", o.Code, o.Stderr)
 	}
 }

@@ -54,13 +54,13 @@ Without a command, the adapter runs in the foreground. It uses the settings that
 
 func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 	if cmd.Args().Present() {
-		return helpOrUnknown(ctx, cmd)
+		return cmdline.HelpOrUnknown(ctx, cmd)
 	}
 	dir, settings, err := a.adapterSettings(cmd)
 	if err != nil {
 		return err
 	}
-	out, detached := a.stderr, cmd.Bool(flagDetached)
+	out, detached := a.Stderr, cmd.Bool(flagDetached)
 	if detached {
 		file, err := adapter.OpenLog(dir)
 		if err != nil {
@@ -69,10 +69,10 @@ func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 		defer func() { _ = file.Close() }()
 		out = file
 	}
-	ctx, stop := a.untilSignal(ctx)
+	ctx, stop := a.UntilSignal(ctx)
 	defer stop()
 	err = adapter.Run(ctx, adapter.Config{
-		Settings: settings, Dir: dir, Getenv: a.variable, Log: slog.New(slog.NewTextHandler(out, nil)), AnyPort: detached,
+		Settings: settings, Dir: dir, Getenv: a.Variable, Log: slog.New(slog.NewTextHandler(out, nil)), AnyPort: detached,
 	})
 	switch {
 	case !errors.Is(err, adapter.ErrRunning):
@@ -87,7 +87,7 @@ func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
 // do not inherit them.
 func adapterFlags() []cli.Flag {
 	defaults := adapter.DefaultSettings()
-	flags := append(relayFlags(),
+	flags := append(cmdline.RelayFlags(),
 		&cli.StringFlag{Name: "listen", Usage: "receive hooks on this loopback `ADDRESS`", DefaultText: defaults.Listen},
 		&cli.StringFlag{Name: "capture", Usage: "capture `LEVEL` of events: none, metadata, redacted or full", DefaultText: defaults.Capture},
 		&cli.StringFlag{Name: "attention-capture", Usage: "capture `LEVEL` of questions and answers", DefaultText: defaults.AttentionCapture},
@@ -109,10 +109,10 @@ func adapterFlags() []cli.Flag {
 
 // adapterDir returns the absolute path of the adapter's state directory.
 func (a *app) adapterDir(cmd *cli.Command) (string, error) {
-	if dir := cmp.Or(cmd.String(flagStateDir), a.variable(envAdapterDir)); dir != "" {
+	if dir := cmp.Or(cmd.String(flagStateDir), a.Variable(envAdapterDir)); dir != "" {
 		return filepath.Abs(dir)
 	}
-	base := a.stateHome()
+	base := a.StateHome()
 	if base == "" {
 		return "", cmdline.UsageError{Err: fmt.Errorf("no home directory: set --%s or %s", flagStateDir, envAdapterDir)}
 	}
@@ -136,16 +136,16 @@ func (a *app) adapterSettings(cmd *cli.Command) (dir string, s adapter.Settings,
 }
 
 func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) error {
-	relay, err := client.New(cmp.Or(cmd.String(flagURL), a.variable(envURL), s.URL), "")
+	relay, err := client.New(cmp.Or(cmd.String(cmdline.FlagURL), a.Variable(cmdline.EnvURL), s.URL), "")
 	if err != nil {
 		return err
 	}
 	if saved, err := client.New(s.URL, ""); err != nil || saved.String() != relay.String() {
 		s.URL, s.Token, s.TokenFile = relay.String(), "", "" // the saved token is another relay's
 	}
-	token, err := a.token(cmd)
+	token, err := a.Token(cmd)
 	if token != "" {
-		if s.Token, s.TokenFile = token, a.tokenFile(cmd); s.TokenFile != "" {
+		if s.Token, s.TokenFile = token, a.TokenFile(cmd); s.TokenFile != "" {
 			s.TokenFile, err = filepath.Abs(s.TokenFile)
 		}
 	}

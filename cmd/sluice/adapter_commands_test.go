@@ -8,34 +8,36 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 func TestAdapterCommandsWithoutARunningAdapter(t *testing.T) {
 	env := []string{envAdapterDir + "=" + t.TempDir()}
 	f := func(args string, code int, stdout, stderr string) {
 		t.Helper()
-		o := run(t, env, strings.Fields("adapter "+args)...)
-		if o.code != code || o.stdout != stdout || !strings.Contains(o.stderr, stderr) {
+		o := sluice.Run(t, nil, env, strings.Fields("adapter "+args)...)
+		if o.Code != code || o.Stdout != stdout || !strings.Contains(o.Stderr, stderr) {
 			t.Errorf("%s: got %+v, want %d, %q, %q", args, o, code, stdout, stderr)
 		}
 	}
-	f("hook other", exitOK, "", "unknown tool")
-	f("hook codex --unknown", exitOK, "", "not defined")
-	f("status --json", exitFailed, `{"running":false}`+"\n", "not running")
-	f("stop", exitOK, "not running\n", "")
-	f("--listen 0.0.0.0:0", exitUsage, "", "not a loopback address")
-	f("--capture all", exitUsage, "", "--capture")
-	f("--question-timeout 1h", exitUsage, "", "(fixed limit)")
+	f("hook other", cmdline.ExitOK, "", "unknown tool")
+	f("hook codex --unknown", cmdline.ExitOK, "", "not defined")
+	f("status --json", cmdline.ExitFailed, `{"running":false}`+"\n", "not running")
+	f("stop", cmdline.ExitOK, "not running\n", "")
+	f("--listen 0.0.0.0:0", cmdline.ExitUsage, "", "not a loopback address")
+	f("--capture all", cmdline.ExitUsage, "", "--capture")
+	f("--question-timeout 1h", cmdline.ExitUsage, "", "(fixed limit)")
 }
 
 func TestAdapterSendsTheSavedTokenOnlyToItsRelay(t *testing.T) {
 	dir, saved := t.TempDir(), adapter.DefaultSettings()
-	saved.URL, saved.Token = "http://saved.invalid", secret
+	saved.URL, saved.Token = "http://saved.invalid", cmdtest.Secret
 	if err := saved.Save(dir); err != nil {
 		t.Fatal(err)
 	}
-	env := map[string]string{envAdapterDir: dir, envURL: "http://other.invalid"}
-	a := app{lookup: func(name string) (string, bool) { return env[name], env[name] != "" }}
+	const other = "http://other.invalid"
+	a := app{Env: cmdtest.Env(envAdapterDir+"="+dir, cmdline.EnvURL+"="+other)}
 	f := func(args, url, token string) {
 		t.Helper()
 		var got adapter.Settings
@@ -48,7 +50,7 @@ func TestAdapterSendsTheSavedTokenOnlyToItsRelay(t *testing.T) {
 			t.Errorf("%s: got %+v, %v", args, got, err)
 		}
 	}
-	f("", env[envURL], "")
-	f("--url saved.invalid/", saved.URL, secret)
-	f("--detached", saved.URL, secret)
+	f("", other, "")
+	f("--url saved.invalid/", saved.URL, cmdtest.Secret)
+	f("--detached", saved.URL, cmdtest.Secret)
 }

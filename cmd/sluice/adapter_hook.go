@@ -16,7 +16,7 @@ func (a *app) adapterHookCommand() *cli.Command {
 	// Tools read a hook's exit code as a decision, so errors are only printed.
 	report := func(err error) error {
 		if err != nil {
-			_, _ = fmt.Fprintln(a.stderr, "sluice adapter hook:", err)
+			_, _ = fmt.Fprintln(a.Stderr, "sluice adapter hook:", err)
 		}
 		return nil
 	}
@@ -55,8 +55,8 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	}
 	reply, err := instance.Hook(ctx, tool, payload)
 	if err == nil && len(reply) > 0 {
-		a.surviveClosedStdout()
-		_, err = a.stdout.Write(reply)
+		a.SurviveClosedStdout()
+		_, err = a.Stdout.Write(reply)
 	}
 	return err
 }

@@ -78,10 +78,10 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(a.stdout, change.Diff())
+	fmt.Fprint(a.Stdout, change.Diff())
 	a.printAdapterSettings(dir, s)
 	if change.Empty() && s == saved {
-		fmt.Fprintf(a.stdout, "The hooks are already installed in %s.\n", target.Path)
+		fmt.Fprintf(a.Stdout, "The hooks are already installed in %s.\n", target.Path)
 		a.printInstallNotes(change, s)
 		return nil
 	}
@@ -93,13 +93,13 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if change.Empty() {
-		fmt.Fprintf(a.stdout, "Saved the settings. The hooks in %s are unchanged.\n", target.Path)
+		fmt.Fprintf(a.Stdout, "Saved the settings. The hooks in %s are unchanged.\n", target.Path)
 		return nil
 	}
 	if err := change.Apply(); err != nil {
 		return fmt.Errorf("saved the adapter's settings, but not the hooks: %w", err)
 	}
-	fmt.Fprintf(a.stdout, "Installed the hooks in %s.\nStart a new %s session to use them.\n", target.Path, target.Tool.Title)
+	fmt.Fprintf(a.Stdout, "Installed the hooks in %s.\nStart a new %s session to use them.\n", target.Path, target.Tool.Title)
 	a.printInstallNotes(change, s)
 	return nil
 }
@@ -118,17 +118,17 @@ func (a *app) runAdapterUninstall(_ context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if change.Empty() {
-		fmt.Fprintf(a.stdout, "No Sluice hooks are installed in %s.\n", target.Path)
+		fmt.Fprintf(a.Stdout, "No Sluice hooks are installed in %s.\n", target.Path)
 		return nil
 	}
-	fmt.Fprint(a.stdout, change.Diff())
+	fmt.Fprint(a.Stdout, change.Diff())
 	if ok, err := a.confirmChange(cmd); !ok {
 		return err
 	}
 	if err := change.Apply(); err != nil {
 		return err
 	}
-	fmt.Fprintf(a.stdout, "Removed the hooks from %s.\n"+
+	fmt.Fprintf(a.Stdout, "Removed the hooks from %s.\n"+
 		"If nothing else uses the adapter, run \"sluice adapter stop\". Its settings and events stay in %s.\n", target.Path, dir)
 	return nil
 }
@@ -142,7 +142,7 @@ func (a *app) installTarget(cmd *cli.Command) (*install.Target, error) {
 	if cmd.NArg() != 1 {
 		return nil, fmt.Errorf("name one tool: %s", strings.Join(install.Tools(), ", "))
 	}
-	return install.Locate(cmd.Args().First(), project, a.variable)
+	return install.Locate(cmd.Args().First(), project, a.Variable)
 }
 
 func planInstall(target *install.Target, dir string, s adapter.Settings) (*install.Change, error) {
@@ -181,7 +181,7 @@ func (a *app) saveAdapterSettings(ctx context.Context, dir string, old, s adapte
 		return err
 	}
 	if wasSaved := old.HookKey == s.HookKey; wasSaved && old.Listen != s.Listen {
-		fmt.Fprintf(a.stdout, "Claude Code hooks in other files still post to %s: install them again.\n", old.Listen)
+		fmt.Fprintf(a.Stdout, "Claude Code hooks in other files still post to %s: install them again.\n", old.Listen)
 	}
 	if err := a.restartAdapter(ctx, dir); err != nil {
 		return fmt.Errorf("saved the adapter's settings, but could not restart it: %w", err)
@@ -194,7 +194,7 @@ func (a *app) printAdapterSettings(dir string, s adapter.Settings) {
 	if s.Token == "" {
 		token = "without a token"
 	}
-	fmt.Fprintf(a.stdout, `
+	fmt.Fprintf(a.Stdout, `
 Adapter settings for all tools, in %s:
   relay              %s, %s
   listen             %s
@@ -209,10 +209,10 @@ Adapter settings for all tools, in %s:
 
 func (a *app) printInstallNotes(change *install.Change, s adapter.Settings) {
 	if s.Token == "" {
-		fmt.Fprintln(a.stdout, "A relay without a token refuses answers. To answer questions, set AEP_TOKEN for the relay and for this command.")
+		fmt.Fprintln(a.Stdout, "A relay without a token refuses answers. To answer questions, set AEP_TOKEN for the relay and for this command.")
 	}
 	for _, note := range change.Notes {
-		fmt.Fprintln(a.stdout, note)
+		fmt.Fprintln(a.Stdout, note)
 	}
 }
 
@@ -220,14 +220,14 @@ func (a *app) printInstallNotes(change *install.Change, s adapter.Settings) {
 func (a *app) confirmChange(cmd *cli.Command) (bool, error) {
 	switch f, isFile := cmd.Root().Reader.(*os.File); {
 	case cmd.Bool("dry-run"):
-		fmt.Fprintln(a.stdout, "Dry run: nothing was changed.")
+		fmt.Fprintln(a.Stdout, "Dry run: nothing was changed.")
 		return false, nil
 	case cmd.Bool("yes"):
 		return true, nil
 	case !isFile || !isatty.IsTerminal(f.Fd()) && !isatty.IsCygwinTerminal(f.Fd()):
 		return false, cmdline.UsageError{Err: errors.New("nothing was changed: standard input is not a terminal, so confirm with --yes")}
 	}
-	fmt.Fprint(a.stderr, "Make this change? [y/N] ")
+	fmt.Fprint(a.Stderr, "Make this change? [y/N] ")
 	lines := bufio.NewScanner(cmd.Root().Reader)
 	lines.Scan()
 	if answer := strings.ToLower(strings.TrimSpace(lines.Text())); answer != "y" && answer != "yes" {

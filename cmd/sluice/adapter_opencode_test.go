@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/manual"
+)
 
 // openCodeSession calls the plugin's hooks as OpenCode does.
 const openCodeSession = `
@@ -22,10 +26,10 @@ for (const label of ["answered", "without sluice"]) {
 
 func TestOpenCodePluginPublishesEventsAndReturnsAnswers(t *testing.T) {
 	s := installTool(t, "codex", "") // the plugin uses the settings that this saves
-	s.save("plugin.mjs", s.read("../../docs/examples/opencode-plugin.mjs"))
-	s.start(example{language: "js", text: openCodeSession})
-	s.runScript(s.openQuestion("rm notes") + "--wait --option deny")
-	s.await("answered: deny\nwithout sluice: ask", s.background...)
-	s.runScript("sluice tail --no-follow")
-	s.await("s1 opencode session.started\ntool.requested ... bash\ntool.completed ... bash", s.last)
+	s.Save("plugin.mjs", manual.Page(t, "examples/opencode-plugin.mjs"))
+	s.Start(manual.Example{Language: "js", Text: openCodeSession})
+	s.RunScript(s.openQuestion("rm notes") + "--wait --option deny")
+	s.Await("answered: deny\nwithout sluice: ask", s.Background...)
+	s.RunScript("sluice tail --no-follow")
+	s.Await("s1 opencode session.started\ntool.requested ... bash\ntool.completed ... bash", s.Last)
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/aep/timeline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 var codexCalls = flag.Int("codex-calls", 8, "tool calls in the simulated Codex session; each starts two processes")
@@ -22,19 +23,19 @@ type spanTotals = map[timeline.Kind]map[timeline.Status]int
 // wantTimeline checks the totals of "sluice timeline", which include gaps and
 // restarts, and that every call and question has a start and belongs to a run.
 func (s *simulatedTool) wantTimeline(want spanTotals) {
-	s.t.Helper()
+	s.T.Helper()
 	var got timeline.Timeline
-	s.decode(s.runScript("sluice timeline s1 --json"), &got)
+	s.decode(s.RunScript("sluice timeline s1 --json"), &got)
 	if !reflect.DeepEqual(got.Totals, want) || got.Repeated != 0 {
-		s.t.Errorf("timeline has %v and %d repeated events, want %v", got.Totals, got.Repeated, want)
+		s.T.Errorf("timeline has %v and %d repeated events, want %v", got.Totals, got.Repeated, want)
 	}
 	for _, top := range got.Children {
 		if top.Kind == timeline.KindTool || top.Kind == timeline.KindAttention {
-			s.t.Errorf("outside the run: %+v", top)
+			s.T.Errorf("outside the run: %+v", top)
 		}
 		for _, n := range top.Children {
 			if n.StartMissing {
-				s.t.Errorf("without a start: %+v", n)
+				s.T.Errorf("without a start: %+v", n)
 			}
 		}
 	}
@@ -51,9 +52,9 @@ func wantPermission(t *testing.T, got render.Payload, behavior, message string) 
 // askPermissions makes two calls. The user allows one and answers the other with text.
 func (s *simulatedTool) askPermissions() {
 	call := s.shellCall("make clean")
-	wantPermission(s.t, s.answered(call, "make clean", "--option allow"), "allow", "")
+	wantPermission(s.T, s.answered(call, "make clean", "--option allow"), "allow", "")
 	s.complete(call, "")
-	wantPermission(s.t, s.answered(s.shellCall("git push"), "git push", "--text 'Use a branch'"), "deny", "Use a branch")
+	wantPermission(s.T, s.answered(s.shellCall("git push"), "git push", "--text 'Use a branch'"), "deny", "Use a branch")
 }
 
 func TestAdapterShowsClaudeCodeSession(t *testing.T) {
@@ -85,7 +86,7 @@ func TestAdapterShowsCodexSession(t *testing.T) {
 	s.askPermissions()
 	s.work(*codexCalls - 3)
 	wantPermission(t, s.answered(s.shellCall("make deploy"), "make deploy", "--option deny"), "deny", "")
-	if out := s.runScript("! sluice control cancel --timeout 1m --session s1 --run turn-1"); !strings.Contains(out, "rejected") {
+	if out := s.RunScript("! sluice control cancel --timeout 1m --session s1 --run turn-1"); !strings.Contains(out, "rejected") {
 		t.Errorf("cancel: %s", out)
 	}
 	s.finish("Done")
@@ -100,14 +101,14 @@ func TestAdapterRefillsKilledRelay(t *testing.T) {
 	decision := s.ask(call)
 	before := s.published("attention.requested")
 	s.work(90)
-	s.stopRelay() // SIGKILL
+	s.StopRelay() // SIGKILL
 	s.work(10)
-	s.serve("sluice serve")
+	s.Serve("sluice serve")
 	respond := s.openQuestion("make clean")
-	if out := s.runScript("! " + respond + "--option yes"); !strings.Contains(out, "does not fit") {
+	if out := s.RunScript("! " + respond + "--option yes"); !strings.Contains(out, "does not fit") {
 		t.Errorf("an option that was not offered: %s", out)
 	}
-	s.runScript(respond + "--option allow")
+	s.RunScript(respond + "--option allow")
 	wantPermission(t, decision(), "allow", "")
 	s.complete(call, "")
 	if after := s.finish("Done"); !strings.HasPrefix(after, before) {
@@ -121,7 +122,7 @@ func TestAdapterContinuesSessionAfterKill(t *testing.T) {
 	s.begin("Fix the tests")
 	s.work(1)
 	s.published("tool.completed")
-	dir := filepath.Join(s.dir, ".local/state/sluice/adapter")
+	dir := filepath.Join(s.Dir, ".local/state/sluice/adapter")
 	running, err := adapter.Find(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -129,11 +130,11 @@ func TestAdapterContinuesSessionAfterKill(t *testing.T) {
 	if err := syscall.Kill(running.PID, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	testrelay.Await(t, "the adapter is gone", func() bool {
+	poll.Until(t, "the adapter is gone", func() bool {
 		_, err := adapter.Find(dir)
 		return errors.Is(err, adapter.ErrNotRunning)
 	})
-	s.serve("sluice serve") // now only the adapter's log has the events
+	s.Serve("sluice serve") // now only the adapter's log has the events
 	s.work(1)
 	s.finish("Done")
 	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 2}, "restart": {"": 1}})
@@ -182,14 +183,14 @@ func TestAdapterPublishesNoSecrets(t *testing.T) {
 func TestAdapterLeavesToolSettingsAsTheyWere(t *testing.T) {
 	const original = "{\r\n\t\"hooks\" : {\"Stop\": [ {\"hooks\":[{\"type\":\"command\",\"command\":\"say \\u00e9\"}]} ]}\r\n}"
 	for name, file := range toolSettingsFiles {
-		r := newExampleRunner(t)
-		r.save(file, original)
-		path := filepath.Join(r.dir, file)
-		before := r.read(path)
-		r.runScript("sluice adapter install --yes --listen 127.0.0.1:8790 " + name)
-		r.await("PermissionRequest", path)
-		r.runScript("sluice adapter uninstall --yes " + name)
-		if after := r.read(path); after != before {
+		r := manual.NewRunner(t)
+		r.Save(file, original)
+		path := filepath.Join(r.Dir, file)
+		before := r.Read(path)
+		r.RunScript("sluice adapter install --yes --listen 127.0.0.1:8790 " + name)
+		r.Await("PermissionRequest", path)
+		r.RunScript("sluice adapter uninstall --yes " + name)
+		if after := r.Read(path); after != before {
 			t.Errorf("%s is %q, want %q", file, after, before)
 		}
 	}

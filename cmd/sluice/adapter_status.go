@@ -36,15 +36,15 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 	switch {
 	case errors.Is(err, adapter.ErrNotRunning):
 		if cmd.Bool("json") {
-			_, _ = fmt.Fprintln(a.stdout, `{"running":false}`)
+			_, _ = fmt.Fprintln(a.Stdout, `{"running":false}`)
 		}
 		return fmt.Errorf("%w; once installed, it starts with a tool's next session and logs to %s", err, filepath.Join(dir, adapter.LogFile))
 	case err != nil:
 		return err
 	case cmd.Bool("json"):
-		return json.NewEncoder(a.stdout).Encode(status)
+		return json.NewEncoder(a.Stdout).Encode(status)
 	}
-	printAdapterStatus(a.stdout, dir, status)
+	printAdapterStatus(a.Stdout, dir, status)
 	return nil
 }
 
@@ -88,9 +88,9 @@ func (a *app) adapterStopCommand() *cli.Command {
 			}
 			switch err = adapter.Stop(ctx, dir); {
 			case err == nil:
-				_, err = fmt.Fprintln(a.stdout, "stopped")
+				_, err = fmt.Fprintln(a.Stdout, "stopped")
 			case errors.Is(err, adapter.ErrNotRunning):
-				_, err = fmt.Fprintln(a.stdout, "not running")
+				_, err = fmt.Fprintln(a.Stdout, "not running")
 			}
 			return err
 		},

@@ -15,7 +15,9 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/manual"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // toolSettingsFiles are where the tools look for hooks, relative to HOME.
@@ -33,7 +35,7 @@ type hookHandler struct {
 // simulatedTool plays session s1 of Claude Code or Codex. All that it knows
 // about the adapter comes from its settings file.
 type simulatedTool struct {
-	*exampleRunner
+	*manual.Runner
 	name     string
 	hookEnv  []string // without the relay's address and token
 	calls    int
@@ -48,25 +50,25 @@ type simulatedTool struct {
 // installTool starts a relay and installs a tool's hooks. The first hook starts
 // the adapter.
 func installTool(t *testing.T, name, flags string) *simulatedTool {
-	s := &simulatedTool{exampleRunner: newExampleRunner(t, "AEP_TOKEN=relay-token"), name: name}
-	s.hookEnv = []string{asProgram + "=1", "HOME=" + s.dir, "GORACE=atexit_sleep_ms=0"}
-	s.serve("sluice serve")
-	s.runScript("sluice adapter install " + name + " --yes --listen 127.0.0.1:8790 " + flags)
+	s := &simulatedTool{Runner: manual.NewRunner(t, "AEP_TOKEN=relay-token"), name: name}
+	s.hookEnv = []string{cmdtest.AsProgram, "HOME=" + s.Dir, "GORACE=atexit_sleep_ms=0"}
+	s.Serve("sluice serve")
+	s.RunScript("sluice adapter install " + name + " --yes --listen 127.0.0.1:8790 " + flags)
 	t.Cleanup(func() {
-		stop := exec.Command(filepath.Join(s.dir, "bin/sluice"), "adapter", "stop")
-		stop.Env = s.env
+		stop := exec.Command(filepath.Join(s.Dir, "bin/sluice"), "adapter", "stop")
+		stop.Env = s.Env
 		if out, err := stop.CombinedOutput(); err != nil {
 			t.Errorf("adapter stop: %v: %s", err, out)
 		}
 	})
-	s.decode(s.read(filepath.Join(s.dir, toolSettingsFiles[name])), &s.settings)
+	s.decode(s.Read(filepath.Join(s.Dir, toolSettingsFiles[name])), &s.settings)
 	return s
 }
 
 func (s *simulatedTool) decode(text string, into any) {
-	s.t.Helper()
+	s.T.Helper()
 	if err := json.Unmarshal([]byte(text), into); err != nil {
-		s.t.Fatalf("%v: %q", err, text)
+		s.T.Fatalf("%v: %q", err, text)
 	}
 }
 
@@ -90,7 +92,7 @@ func (s *simulatedTool) fire(event string, fields ...hookFields) (output string)
 		for _, h := range group.Hooks {
 			out, err := s.invoke(h, payload)
 			if err != nil {
-				s.t.Errorf("%s hook: %v: %s", event, err, out)
+				s.T.Errorf("%s hook: %v: %s", event, err, out)
 			}
 			output += string(out)
 		}
@@ -103,7 +105,7 @@ func (s *simulatedTool) invoke(h hookHandler, payload hookFields) ([]byte, error
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(s.T.Context(), poll.Patience)
 	defer cancel()
 	if h.Type == "http" && s.name == "claude-code" && payload["hook_event_name"] != "SessionStart" {
 		return h.post(ctx, body)
@@ -115,7 +117,7 @@ func (s *simulatedTool) invoke(h hookHandler, payload hookFields) ([]byte, error
 	if h.Args != nil {
 		cmd = exec.CommandContext(ctx, h.Command, h.Args...)
 	}
-	cmd.Env, cmd.Dir, cmd.Stdin, cmd.WaitDelay = s.hookEnv, s.dir, bytes.NewReader(body), patience
+	cmd.Env, cmd.Dir, cmd.Stdin, cmd.WaitDelay = s.hookEnv, s.Dir, bytes.NewReader(body), poll.Patience
 	return cmd.CombinedOutput()
 }
 
@@ -142,9 +144,9 @@ func (h hookHandler) post(ctx context.Context, body []byte) ([]byte, error) {
 
 // notify fires an event whose hooks must not influence the agent.
 func (s *simulatedTool) notify(event string, fields ...hookFields) {
-	s.t.Helper()
-	if out := s.fire(event, fields...); out != "" || s.t.Failed() {
-		s.t.Fatalf("stopping at the %s hook, which printed %q", event, out)
+	s.T.Helper()
+	if out := s.fire(event, fields...); out != "" || s.T.Failed() {
+		s.T.Fatalf("stopping at the %s hook, which printed %q", event, out)
 	}
 }
 
@@ -163,9 +165,9 @@ func (s *simulatedTool) finish(message string) string {
 
 // published returns all events in the relay, once one of them has the given type.
 func (s *simulatedTool) published(eventType string) (lines string) {
-	s.t.Helper()
-	testrelay.Await(s.t, "the relay has "+eventType, func() bool {
-		lines = s.runScript("sluice tail --no-follow --json 2>/dev/null")
+	s.T.Helper()
+	poll.Until(s.T, "the relay has "+eventType, func() bool {
+		lines = s.RunScript("sluice tail --no-follow --json 2>/dev/null")
 		return strings.Contains(lines, `"type":"`+eventType+`"`)
 	})
 	return strings.TrimSpace(lines)
@@ -199,7 +201,7 @@ func (s *simulatedTool) work(n int) {
 func (s *simulatedTool) ask(call hookFields) (decision func() render.Payload) {
 	var out string
 	done := make(chan struct{})
-	s.t.Cleanup(func() { <-done })
+	s.T.Cleanup(func() { <-done })
 	go func() {
 		defer close(done)
 		if out = s.fire("PreToolUse", call); out == "" {
@@ -218,11 +220,11 @@ func (s *simulatedTool) ask(call hookFields) (decision func() render.Payload) {
 // openQuestion waits until "sluice sessions" lists a question with the given
 // text, and returns the command that answers it, without the answer's flags.
 func (s *simulatedTool) openQuestion(text string) string {
-	s.t.Helper()
+	s.T.Helper()
 	listed := regexp.MustCompile(`(?s)\n  \? .*?` + regexp.QuoteMeta(text) + `.*?\n +id=(\S+)`)
 	var match []string
-	testrelay.Await(s.t, "a question about "+text, func() bool {
-		match = listed.FindStringSubmatch(s.runScript("sluice sessions"))
+	poll.Until(s.T, "a question about "+text, func() bool {
+		match = listed.FindStringSubmatch(s.RunScript("sluice sessions"))
 		return match != nil
 	})
 	return "sluice control respond --timeout 1m --session s1 --attention " + match[1] + " "
@@ -231,6 +233,6 @@ func (s *simulatedTool) openQuestion(text string) string {
 // answered makes a call that needs the user, answers it, and returns the decision.
 func (s *simulatedTool) answered(call hookFields, text, flags string) render.Payload {
 	decision := s.ask(call)
-	s.runScript(s.openQuestion(text) + "--wait " + flags)
+	s.RunScript(s.openQuestion(text) + "--wait " + flags)
 	return decision()
 }

@@ -1,17 +1,14 @@
 package main
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsclient"
-	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
-	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 const (
@@ -45,7 +42,7 @@ func (a *app) aepwsCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands:        []*cli.Command{a.aepwsTailCommand(), a.aepwsEmitCommand()},
-		Action:          requireSubcommand("tail or emit"),
+		Action:          cmdline.RequireSubcommand("tail or emit"),
 	}
 }
 
@@ -57,23 +54,18 @@ func (a *app) agentCommand() *cli.Command {
 	return c
 }
 
-// commandName returns a command's full name without the program's.
-func commandName(cmd *cli.Command) string {
-	return strings.TrimPrefix(cmd.FullName(), cmd.Root().Name+" ")
-}
-
 // aepwsFlags returns the flags that select the relay and the aepws session;
 // [app.aepwsPeer] reads them.
 func aepwsFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: flagURL,
-			Usage: "the relay's `URL`: ws, wss, http, https or unix:/path [" + envURL + "]; the default path is " +
+			Name: cmdline.FlagURL,
+			Usage: "the relay's `URL`: ws, wss, http, https or unix:/path [" + cmdline.EnvURL + "]; the default path is " +
 				aepwsclient.DefaultPath,
 			DefaultText: defaultAEPWSURL,
 		},
 		&cli.StringFlag{
-			Name: flagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + envAEPWSToken,
+			Name: cmdline.FlagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + envAEPWSToken,
 			DefaultText: "none",
 		},
 		&cli.StringFlag{Name: flagAEPWSTenant, Usage: "`TENANT` of the session", DefaultText: "none"},
@@ -89,38 +81,23 @@ func aepwsFlags() []cli.Flag {
 func (a *app) aepwsPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
 	p := aepwsclient.Peer{SessionID: cmd.String(flagAEPWSSessionID), Tenant: cmd.String(flagAEPWSTenant)}
 	usage := func(err error) (aepwsclient.Peer, error) { return aepwsclient.Peer{}, cmdline.UsageError{Err: err} }
-	if err := notEmpty(cmd, flagAEPWSTenant, flagAEPWSSessionID, flagAEPWSMode); err != nil {
+	if err := cmdline.NotEmpty(cmd, flagAEPWSTenant, flagAEPWSSessionID, flagAEPWSMode); err != nil {
 		return usage(err)
 	}
 	if p.SessionID != "" && !aepws.ValidSessionID(p.SessionID) {
 		return usage(fmt.Errorf("--%s must be 1 to 128 visible ASCII characters, got %q", flagAEPWSSessionID, p.SessionID))
 	}
-	address := cmd.String(flagURL)
-	if !cmd.IsSet(flagURL) {
-		address = a.variable(envURL)
-	}
-	token, err := a.tokenFrom(cmd, envAEPWSToken, config.EnvToken, config.EnvTokenFile)
+	token, err := a.TokenFrom(cmd, envAEPWSToken, settings.EnvToken, settings.EnvTokenFile)
 	if err == nil {
-		p.Relay, err = aepwsclient.NewRelay(address, token)
+		p.Relay, err = aepwsclient.NewRelay(a.Address(cmd), token)
 	}
 	if err != nil {
 		return usage(err)
 	}
-	if cmd.IsSet(flagTokenFile) || a.variable(envAEPWSToken) == "" {
-		p.Relay = p.Relay.WithTokenFile(a.tokenFile(cmd))
+	if cmd.IsSet(cmdline.FlagTokenFile) || a.Variable(envAEPWSToken) == "" {
+		p.Relay = p.Relay.WithTokenFile(a.TokenFile(cmd))
 	}
 	return p, nil
-}
-
-// notEmpty rejects flags with an empty value, which is most likely an unset
-// shell variable.
-func notEmpty(cmd *cli.Command, names ...string) error {
-	for _, name := range names {
-		if cmd.IsSet(name) && cmd.String(name) == "" {
-			return fmt.Errorf("--%s is empty", name)
-		}
-	}
-	return nil
 }
 
 // aepwsModes are the values of --mode.
@@ -138,12 +115,4 @@ func aepwsMode(cmd *cli.Command) (aepws.Mode, error) {
 		}
 	}
 	return 0, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is not one of %s, %s, %s", flagAEPWSMode, name, aepwsModes[0], aepwsModes[1], aepwsModes[2])}
-}
-
-// withTokenHint prefixes err with what. After a 401 it points to --token-file.
-func withTokenHint(cmd *cli.Command, what string, err error) error {
-	if r, ok := errors.AsType[*client.Refusal](err); ok && r.Status == 401 {
-		return fmt.Errorf("%s: %w; see --%s in %s --help", what, err, flagTokenFile, cmd.FullName())
-	}
-	return fmt.Errorf("%s: %w", what, err)
 }

@@ -18,7 +18,7 @@ const aepwsEmitHelp = `Publishes the events of a file, or of standard input:
    sluice aepws emit events.ndjson
    echo '{"type":"task.progress","payload":{"percent":5}}' | sluice aepws emit -
 
-` + inputHelp + `
+` + cmdline.InputHelp + `
 
 An event must have a type and a payload. Other missing members are filled in: the
 version, an id, the time, the source (--source) and the delivery mode (--mode).
@@ -35,7 +35,7 @@ subscription, event or capabilities are refused without being sent. After a
 temporary error an event is tried up to 10 times, and may arrive out of order. If
 the relay is unreachable or full (503), the command retries forever.
 
-` + emitSignalsHelp + `
+` + cmdline.EmitSignalsHelp + `
 
 The token comes from --token-file, AEPWS_TOKEN, AEP_TOKEN or AEP_TOKEN_FILE, in
 that order.
@@ -71,38 +71,38 @@ func (a *app) runAEPWSEmit(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	if err := notEmpty(cmd, flagAEPWSSource); err != nil {
+	if err := cmdline.NotEmpty(cmd, flagAEPWSSource); err != nil {
 		return cmdline.UsageError{Err: err}
 	}
 	o := aepwsclient.PublishOptions{Peer: peer, Source: cmd.String(flagAEPWSSource)}
 	if o.Mode, err = aepwsMode(cmd); err != nil {
 		return err
 	}
-	in, err := a.openInput(cmd, cmd.Args().First())
+	in, err := a.OpenInput(cmd, cmd.Args().First())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }() // read-only
-	name := in.name
-	ctx, stop, release := catchEmitSignals(ctx)
+	name := in.Name
+	ctx, stop, release := cmdline.CatchEmitSignals(ctx)
 	defer release()
 	o.Stop = stop
-	o.Refused = func(line int64, reason string) { fmt.Fprintf(a.stderr, "%s:%d: %s\n", name, line, reason) }
-	o.Notice = func(n aepwsclient.Notice) { fmt.Fprintf(a.stderr, "%s: %s\n", cmd.FullName(), n) }
+	o.Refused = func(line int64, reason string) { fmt.Fprintf(a.Stderr, "%s:%d: %s\n", name, line, reason) }
+	o.Notice = func(n aepwsclient.Notice) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), n) }
 	begun := time.Now()
 	stats, err := aepwsclient.Publish(ctx, in, o)
 	took := max(time.Since(begun).Seconds(), 1e-3)
-	fmt.Fprintf(a.stderr, "%s: %d events acknowledged, %d sent as best_effort, %d refused, %.2f s, %.0f events/s\n",
+	fmt.Fprintf(a.Stderr, "%s: %d events acknowledged, %d sent as best_effort, %d refused, %.2f s, %.0f events/s\n",
 		cmd.FullName(), stats.Acknowledged, stats.BestEffort, stats.Refused, took, float64(stats.Acknowledged+stats.BestEffort)/took)
 	switch {
 	case errors.Is(err, context.Canceled):
-		return fmt.Errorf("%s %s: interrupted before everything was acknowledged", commandName(cmd), name)
+		return fmt.Errorf("%s %s: interrupted before everything was acknowledged", cmdline.CommandName(cmd), name)
 	case errors.Is(err, aepwsclient.ErrInput):
-		return fmt.Errorf("%s %s: %s", commandName(cmd), name, render.Escape(err.Error()))
+		return fmt.Errorf("%s %s: %s", cmdline.CommandName(cmd), name, render.Escape(err.Error()))
 	case err != nil:
-		return withTokenHint(cmd, commandName(cmd)+" "+name, err)
+		return cmdline.WithTokenHint(cmd, cmdline.CommandName(cmd)+" "+name, err)
 	case stats.Refused > 0:
-		return cli.Exit("", exitRefused)
+		return cli.Exit("", cmdline.ExitRefused)
 	}
 	return nil
 }

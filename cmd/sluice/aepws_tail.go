@@ -108,24 +108,24 @@ func (a *app) aepwsTailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagAEPWSJSON, Usage: "print each event's JSON, one per line"},
 			&cli.Int64Flag{Name: flagAEPWSCount, Usage: "exit after `N` events", DefaultText: "never"},
 		),
-		Action: tailAction(a, a.aepwsTailOptions, a.runAEPWSTail),
+		Action: cmdline.TailAction(a.Env, a.aepwsTailOptions, a.runAEPWSTail),
 	}
 }
 
 // runAEPWSTail follows a subscription until ctx ends or --count is reached.
 func (a *app) runAEPWSTail(ctx context.Context, cmd *cli.Command, o aepwsclient.Options) error {
 	out := a.aepwsSink(cmd)
-	out.explainSilence(o.Peer.Relay, "--cursor start:0", o.Cursor == "" && o.CursorFile == "")
+	out.ExplainSilence(o.Peer.Relay, "--cursor start:0", o.Cursor == "" && o.CursorFile == "")
 	stats, err := aepwsclient.Follow(ctx, o, out)
-	out.endSilence()
+	out.EndSilence()
 	if stats.Malformed+stats.Dropped+stats.Gaps > 0 {
-		fmt.Fprintf(a.stderr, "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
+		fmt.Fprintf(a.Stderr, "%s: incomplete: %d gaps, %d events left out by the relay, %d messages that could not be read\n",
 			cmd.FullName(), stats.Gaps, stats.Dropped, stats.Malformed)
 	}
 	if err == nil || platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile) {
 		return nil
 	}
-	return withTokenHint(cmd, commandName(cmd), err)
+	return cmdline.WithTokenHint(cmd, cmdline.CommandName(cmd), err)
 }
 
 // aepwsTailOptions reads the flags. Any error is a cmdline.UsageError.
@@ -136,7 +136,7 @@ func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 	usage := func(format string, args ...any) (aepwsclient.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf(format, args...)}
 	}
-	if err := notEmpty(cmd, flagAEPWSCursor, flagAEPWSCursorFile); err != nil {
+	if err := cmdline.NotEmpty(cmd, flagAEPWSCursor, flagAEPWSCursorFile); err != nil {
 		return usage("%w", err)
 	}
 	for _, of := range []struct {
@@ -172,13 +172,13 @@ func (a *app) aepwsTailOptions(cmd *cli.Command) (o aepwsclient.Options, err err
 	return o, nil
 }
 
-func (a *app) aepwsSink(cmd *cli.Command) *tailOutput[*aepwsclient.Event, aepwsclient.Notice] {
-	o := newTailOutput[*aepwsclient.Event, aepwsclient.Notice](a, cmd, true)
-	line := func(dst []byte, e *aepwsclient.Event) []byte { return aepwsclient.Line(dst, e, o.look) }
+func (a *app) aepwsSink(cmd *cli.Command) *cmdline.TailOutput[*aepwsclient.Event, aepwsclient.Notice] {
+	o := cmdline.NewTailOutput[*aepwsclient.Event, aepwsclient.Notice](a.Env, cmd, true)
+	line := func(dst []byte, e *aepwsclient.Event) []byte { return aepwsclient.Line(dst, e, o.Look) }
 	if cmd.Bool(flagAEPWSJSON) {
-		line = aepwsJSON(o.onTerminal)
+		line = aepwsJSON(o.OnTerminal)
 	}
-	o.format = func(dst []byte, e *aepwsclient.Event) []byte { return append(line(dst, e), '\n') }
+	o.Format = func(dst []byte, e *aepwsclient.Event) []byte { return append(line(dst, e), '\n') }
 	return o
 }
 
@@ -187,8 +187,8 @@ func (a *app) aepwsSink(cmd *cli.Command) *tailOutput[*aepwsclient.Event, aepwsc
 func aepwsJSON(onTerminal bool) func([]byte, *aepwsclient.Event) []byte {
 	return func(dst []byte, e *aepwsclient.Event) []byte {
 		if !onTerminal {
-			return printJSON(dst, e.Text)
+			return cmdline.AppendJSON(dst, e.Text)
 		}
-		return termsafe.AppendJSON(dst, printJSON(nil, e.Text))
+		return termsafe.AppendJSON(dst, cmdline.AppendJSON(nil, e.Text))
 	}
 }

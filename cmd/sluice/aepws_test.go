@@ -13,22 +13,22 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsclient"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 // agentOf runs a subcommand of aepws under the name "agent".
-func agentOf(t *testing.T, stdin string, env []string, args ...string) outcome {
+func agentOf(t *testing.T, stdin string, env []string, args ...string) cmdtest.Outcome {
 	t.Helper()
-	return runClient(t, strings.NewReader(stdin), env, func(a *app) *cli.Command { return a.agentCommand() }, append([]string{"agent"}, args...)...)
+	return sluice.Run(t, strings.NewReader(stdin), env, append([]string{"agent"}, args...)...)
 }
 
 func TestAEPWSReportsUnderTheNameTyped(t *testing.T) {
 	for _, name := range []string{"aepws", "agent"} {
-		var stderr bytes.Buffer
-		a, missing := helpOnly(), filepath.Join(t.TempDir(), "none")
-		a.stderr = &stderr
-		code := a.main(t.Context(), []string{"sluice", name, "emit", "--url", "unix:" + missing, missing})
-		if code != exitFailed || !strings.Contains(stderr.String(), name+" emit: open ") {
-			t.Errorf("%s: exit %d, stderr %q", name, code, &stderr)
+		missing := filepath.Join(t.TempDir(), "none")
+		o := sluice.Run(t, nil, nil, name, "emit", "--url", "unix:"+missing, missing)
+		if o.Code != cmdline.ExitFailed || !strings.Contains(o.Stderr, name+" emit: open ") {
+			t.Errorf("%s: exit %d, stderr %q", name, o.Code, o.Stderr)
 		}
 	}
 }
@@ -38,8 +38,8 @@ func TestAEPWSUsage(t *testing.T) {
 	f := func(stderr string, env []string, args ...string) {
 		t.Helper()
 		o := agentOf(t, "", env, args...)
-		if o.code != exitUsage || o.stdout != "" || !regexp.MustCompile(stderr).MatchString(o.stderr) {
-			t.Errorf("%q: exit %d, stdout %q, stderr %q, want %s", args, o.code, o.stdout, o.stderr, stderr)
+		if o.Code != cmdline.ExitUsage || o.Stdout != "" || !regexp.MustCompile(stderr).MatchString(o.Stderr) {
+			t.Errorf("%q: exit %d, stdout %q, stderr %q, want %s", args, o.Code, o.Stdout, o.Stderr, stderr)
 		}
 	}
 	f("say which command: tail or emit: see sluice agent --help", nil)
@@ -61,9 +61,9 @@ func TestAEPWSUsage(t *testing.T) {
 	f(`--session-id must be 1 to 128 visible ASCII characters, got "a b"`, nil, "emit", "--session-id", "a b", "-")
 	f("--token-file ", nil, "tail", "--token-file", "")
 	f("token file .*none", nil, "tail", "--token-file", filepath.Join(t.TempDir(), "none"))
-	f("AEPWS_TOKEN: ", []string{"AEPWS_TOKEN=" + secret + "\nx"}, "tail")
+	f("AEPWS_TOKEN: ", []string{"AEPWS_TOKEN=" + cmdtest.Secret + "\nx"}, "tail")
 	f("bad relay URL", nil, "tail", "--url", "ftp://x")
-	f("bad relay URL", []string{"SLUICE_URL=ws://h/?access_token=" + secret}, "emit", "-")
+	f("bad relay URL", []string{"SLUICE_URL=ws://h/?access_token=" + cmdtest.Secret}, "emit", "-")
 }
 
 // B7: what a relay answers before the upgrade, and what to do about it. The
@@ -76,23 +76,23 @@ func TestAEPWSRefused(t *testing.T) {
 		_, _ = w.Write(aepws.AppendRefusal(nil, aepws.Unauthorized, "bad\x1b[2J"))
 	}))
 	defer s.Close()
-	env := []string{"SLUICE_URL=" + s.URL, "AEPWS_TOKEN=" + secret}
+	env := []string{"SLUICE_URL=" + s.URL, "AEPWS_TOKEN=" + cmdtest.Secret}
 	const refused = `: the relay refuses with 401 Unauthorized: unauthorized: bad\x1b[2J: the relay requires a valid token; see --token-file in sluice agent `
 	f := func(want string, args ...string) {
 		t.Helper()
 		o := agentOf(t, `{"type":"a.b","payload":1}`, env, args...)
-		if o.code != exitFailed || o.stdout != "" || !strings.Contains(o.stderr, want) {
-			t.Errorf("%q: exit %d, %q", args, o.code, o.stderr)
+		if o.Code != cmdline.ExitFailed || o.Stdout != "" || !strings.Contains(o.Stderr, want) {
+			t.Errorf("%q: exit %d, %q", args, o.Code, o.Stderr)
 		}
-		if authorization != "Bearer "+secret || path != "/aep" {
+		if authorization != "Bearer "+cmdtest.Secret || path != "/aep" {
 			t.Errorf("%q: asks for %s with %q", args, path, authorization)
 		}
 	}
 	f("agent tail"+refused+"tail --help\n", "tail")
 	f("0 events acknowledged", "emit", "-")
 	f("agent emit stdin"+refused+"emit --help\n", "emit", "-")
-	if o := agentOf(t, "", env, "emit", filepath.Join(t.TempDir(), "none")); o.code != exitFailed || !strings.HasPrefix(o.stderr, "agent emit: open ") {
-		t.Errorf("no file: exit %d, %q", o.code, o.stderr)
+	if o := agentOf(t, "", env, "emit", filepath.Join(t.TempDir(), "none")); o.Code != cmdline.ExitFailed || !strings.HasPrefix(o.Stderr, "sluice: agent emit: open ") {
+		t.Errorf("no file: exit %d, %q", o.Code, o.Stderr)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestAEPWSJSON(t *testing.T) {
 func TestAEPWSTokenFallsBack(t *testing.T) {
 	f := func(env map[string]string, want string) {
 		t.Helper()
-		a := &app{lookup: func(name string) (string, bool) { return env[name], true }}
+		a := &app{Env: &cmdline.Env{Lookup: func(name string) (string, bool) { return env[name], true }}}
 		if p, err := a.aepwsPeer(&cli.Command{}); err != nil || p.Relay.Token != want {
 			t.Errorf("%q: %v, want the token %q", env, err, want)
 		}
@@ -125,5 +125,5 @@ func TestAEPWSTokenFallsBack(t *testing.T) {
 	f(nil, "")
 	f(map[string]string{"AEPWS_TOKEN": " own\n", "AEP_TOKEN": "shared"}, "own")
 	f(map[string]string{"AEP_TOKEN": "shared\r\n"}, "shared")
-	f(map[string]string{"AEP_TOKEN_FILE": writeFile(t, "token", "filed\n")}, "filed")
+	f(map[string]string{"AEP_TOKEN_FILE": cmdtest.File(t, "token", "filed\n")}, "filed")
 }

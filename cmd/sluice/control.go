@@ -88,7 +88,7 @@ func (a *app) controlCommand() *cli.Command {
 				&cli.StringFlag{Name: orderData, Usage: "the whole payload as a `JSON` object, instead of the above"},
 			}),
 		},
-		Action: requireSubcommand("cancel, pause, resume or respond"),
+		Action: cmdline.RequireSubcommand("cancel, pause, resume or respond"),
 	}
 }
 
@@ -96,7 +96,7 @@ func (a *app) controlCommand() *cli.Command {
 func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.Command {
 	flags = append([]cli.Flag{&cli.StringFlag{Name: orderSession, Usage: "the `NAME` of the session"}}, flags...)
 	flags = append(
-		append(flags, relayFlags()...),
+		append(flags, cmdline.RelayFlags()...),
 		&cmdline.DurationFlag{Name: orderTimeout, Usage: "maximum `DURATION` to wait for the acknowledgement", Value: publish.DefaultWindow},
 		&cli.BoolFlag{Name: orderWait, Usage: "also wait for the command to complete", Hidden: hasNoCompletion(typ)},
 		&cmdline.DurationFlag{
@@ -140,7 +140,7 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	if typ == publish.TypeRespond && cmd.String(orderAttention) == "" {
 		return a.offerSessions(ctx, cmd, cmd.String(orderSession), "--"+orderAttention+" is missing")
 	}
-	relay, err := a.relay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
@@ -148,7 +148,7 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	if err != nil {
 		return cmdline.UsageError{Err: fmt.Errorf("%w: see %s --help", err, cmd.FullName())}
 	}
-	o.Notice = func(text string) { fmt.Fprintf(a.stderr, "sluice control: %s\n", text) }
+	o.Notice = func(text string) { fmt.Fprintf(a.Stderr, "sluice control: %s\n", text) }
 	if cmd.Bool(orderJSON) {
 		o.Message = a.printCommand
 	} else {
@@ -175,7 +175,7 @@ func (a *app) printDecision(r publish.Result) {
 	if r.Reason != "" {
 		line += ": " + r.Reason
 	}
-	fmt.Fprintln(a.stdout, line)
+	fmt.Fprintln(a.Stdout, line)
 }
 
 // reportOrder prints the rest of the result and returns the exit code.
@@ -185,7 +185,7 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 			a.printDecision(r)
 		}
 		if r.EndType != "" {
-			fmt.Fprintln(a.stdout, r.EndType)
+			fmt.Fprintln(a.Stdout, r.EndType)
 		}
 	}
 	switch {

@@ -78,7 +78,7 @@ func (a *app) demoCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
-			relayFlags(),
+			cmdline.RelayFlags(),
 			&cli.IntFlag{Name: flagDemoAgents, Usage: "`NUMBER` of agents, 1 to " + strconv.Itoa(fleet.MaxAgents), Value: 6},
 			&cli.FloatFlag{
 				Name: flagDemoRate, Value: 5,
@@ -96,7 +96,7 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 	if err := cmdline.NoArguments(cmd); err != nil {
 		return err
 	}
-	relay, err := a.relay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 	o := demo.Options{
 		Relay:    relay,
 		Fleet:    fleet.Config{Seed: seed, Agents: cmd.Int(flagDemoAgents), Rate: cmd.Float(flagDemoRate)},
-		Duration: duration, HTTP: cmd.Bool(flagDemoHTTP), Status: a.stderr,
+		Duration: duration, HTTP: cmd.Bool(flagDemoHTTP), Status: a.Stderr,
 	}
 	if err := o.Fleet.Validate(); err != nil {
 		return cmdline.UsageError{Err: err}

@@ -71,7 +71,7 @@ func (a *app) deviceCommand() *cli.Command {
 			a.deviceExportCommand(), a.devicePurgeCommand(), a.deviceRekeyCommand(),
 			a.deviceSchemaCommand(), a.deviceRepairClockCommand(),
 		},
-		Action: requireSubcommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, repair-clock, purge or rekey"),
+		Action: cmdline.RequireSubcommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, repair-clock, purge or rekey"),
 	}
 }
 
@@ -134,9 +134,9 @@ func (a *app) deviceSubcommand(name, usage, arguments, description string,
 		Flags:                     append([]cli.Flag{deviceDirFlag()}, flags...),
 		Before:                    inheritFlags(flagDeviceDir),
 		Action: func(ctx context.Context, cmd *cli.Command) error {
-			ctx, stop := a.untilSignal(ctx)
+			ctx, stop := a.UntilSignal(ctx)
 			defer stop()
-			r := &deviceRun{app: a, cmd: cmd, out: &deviceOutput{Writer: a.stdout}}
+			r := &deviceRun{app: a, cmd: cmd, out: &deviceOutput{Writer: a.Stdout}}
 			err := run(r, ctx)
 			switch _, usage := errors.AsType[cmdline.UsageError](err); {
 			case err == nil || usage || err.Error() == "":
@@ -201,7 +201,7 @@ func (r *deviceRun) dir() (string, error) {
 	case r.cmd.IsSet(flagDeviceDir):
 		return "", cmdline.UsageError{Err: fmt.Errorf("--%s is empty", flagDeviceDir)}
 	}
-	if dir = r.variable(envDevice); dir == "" {
+	if dir = r.Variable(envDevice); dir == "" {
 		dir = defaultDevice
 	}
 	return dir, nil
@@ -226,5 +226,5 @@ func (r *deviceRun) say(format string, args ...any) {
 	if r.line != nil {
 		r.line.clear()
 	}
-	fmt.Fprintf(r.stderr, "%s: %s\n", r.cmd.FullName(), render.Escape(fmt.Sprintf(format, args...)))
+	fmt.Fprintf(r.Stderr, "%s: %s\n", r.cmd.FullName(), render.Escape(fmt.Sprintf(format, args...)))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
@@ -72,7 +73,7 @@ func (r *deviceRun) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := notEmpty(r.cmd, flagDeviceMIME); err != nil {
+	if err := cmdline.NotEmpty(r.cmd, flagDeviceMIME); err != nil {
 		return r.usage("%s", err)
 	}
 	input, name := stoppableStdin(ctx, r.cmd), "stdin"
@@ -129,7 +130,7 @@ func (r *deviceRun) printManifest(m *synccrypt.Manifest) error {
 		return err
 	}
 	row[len(row)-1] = ',' // joins the two objects
-	return r.printJSONTo(json.RawMessage(append(row, aliases[1:]...)))
+	return printJSON(r.out, json.RawMessage(append(row, aliases[1:]...)))
 }
 
 // contentType detects a file's type from its name or its first bytes, and
@@ -164,7 +165,7 @@ func (r *deviceRun) fetch(ctx context.Context) error {
 		if file = args[1]; file == "" {
 			return r.usage("the FILE's name is empty")
 		}
-	case terminal(r.stdout) != nil:
+	case cmdline.Terminal(r.Stdout) != nil:
 		return r.usage("standard output is a terminal: name a FILE, or - to write there")
 	}
 	return r.with(func(d *device.Device) error {
@@ -187,7 +188,7 @@ type byteBar struct {
 
 // startBar returns a bar on standard error, which appears with the first progress.
 func (r *deviceRun) startBar(what string) *byteBar {
-	return &byteBar{to: terminal(r.stderr), what: what}
+	return &byteBar{to: cmdline.Terminal(r.Stderr), what: what}
 }
 
 func (b *byteBar) start(size int64) {

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 func TestAttachJSONHasBothSpellings(t *testing.T) {
@@ -29,7 +31,7 @@ func TestAttachJSONHasBothSpellings(t *testing.T) {
 // TestAttachReuse: D55.
 func TestAttachReuse(t *testing.T) {
 	dir := restored(t, "one")
-	first := mustDevice(t, dir, "", "attach", writeFile(t, "a.png", "hello"))
+	first := mustDevice(t, dir, "", "attach", cmdtest.File(t, "a.png", "hello"))
 	f := func(reused bool, content string, args ...string) {
 		t.Helper()
 		if got := mustDevice(t, dir, content, append([]string{"attach"}, args...)...); (got == first) != reused {

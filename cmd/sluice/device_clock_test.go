@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
@@ -43,16 +44,16 @@ func TestDeviceWrongClock(t *testing.T) {
 	_, url := syncRelay(t, t.TempDir())
 	one, two := restored(t, "one", url), restored(t, "two", url)
 	putNextYear(t, one, "unsent", false)
-	wantDevice(t, "restamp", deviceIn(t, one, "", "sync"), exitOK, "restamped 1\n$", "^$")
+	wantDevice(t, "restamp", deviceIn(t, one, "", "sync"), cmdline.ExitOK, "restamped 1\n$", "^$")
 	putNextYear(t, one, "sent", true)
-	wantDevice(t, "author", deviceIn(t, one, "", "sync"), exitOK, "sent 0", "sync: this device has sent .* repair-clock")
-	wantDevice(t, "its status", deviceIn(t, one, "", "status"), exitOK, "(?s)repair-clock.*: clock ahead", "^$")
-	wantDevice(t, "other", deviceIn(t, two, "", "sync"), exitOK, "rows changed 1, for later 1", "^$")
-	wantDevice(t, "its status", deviceIn(t, two, "", "status"), exitOK, "(?s)repair-clock.*: deferred", "^$")
-	wantDevice(t, "repair", deviceIn(t, one, "", "repair-clock"), exitOK, "^$", "rows rewritten: 1;")
+	wantDevice(t, "author", deviceIn(t, one, "", "sync"), cmdline.ExitOK, "sent 0", "sync: this device has sent .* repair-clock")
+	wantDevice(t, "its status", deviceIn(t, one, "", "status"), cmdline.ExitOK, "(?s)repair-clock.*: clock ahead", "^$")
+	wantDevice(t, "other", deviceIn(t, two, "", "sync"), cmdline.ExitOK, "rows changed 1, for later 1", "^$")
+	wantDevice(t, "its status", deviceIn(t, two, "", "status"), cmdline.ExitOK, "(?s)repair-clock.*: deferred", "^$")
+	wantDevice(t, "repair", deviceIn(t, one, "", "repair-clock"), cmdline.ExitOK, "^$", "rows rewritten: 1;")
 	mustDevice(t, two, "", "sync")
 	mustDevice(t, two, "", "get", "notes", "sent")
 	for _, dir := range []string{one, two} {
-		wantDevice(t, "repaired", deviceIn(t, dir, "", "status"), exitOK, ": synced", "^$")
+		wantDevice(t, "repaired", deviceIn(t, dir, "", "status"), cmdline.ExitOK, ": synced", "^$")
 	}
 }

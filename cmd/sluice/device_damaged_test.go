@@ -9,6 +9,8 @@ import (
 	"net/url"
 	"sync/atomic"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 // damagingProxy returns the URL of a proxy that damages the next n pages.
@@ -45,15 +47,15 @@ func TestDeviceDamaged(t *testing.T) {
 	}
 	mustDevice(t, one, "", "put", "notes", "a", `{}`, "--sync")
 	pages.Store(1)
-	f(exitOK, "rows changed 1, refused 1\n$", "^$", "sync")
+	f(cmdline.ExitOK, "rows changed 1, refused 1\n$", "^$", "sync")
 
 	mustDevice(t, one, "", "put", "notes", "b", `{}`, "--sync")
 	pages.Store(100)
-	f(exitFailed, "missing 1", "events are missing: .*sluice device damaged", "sync")
-	f(exitFailed, `(?s)"ok": false.*"missing": 1`, "not in sync", "sync", "--json")
-	f(exitOK, "incomplete, 1 missing", "^$", "status")
-	f(exitOK, `^missing +\d+-.*: bad_tag at http.*retries 2\n$`, "^$", "damaged")
-	f(exitOK, `"reason":"bad_tag".*"accepted":true`, "as lost: 1", "damaged", "--accept", "--json")
-	f(exitOK, "rows changed 0\n$", "^$", "sync")
-	f(exitOK, ": synced", "^$", "status")
+	f(cmdline.ExitFailed, "missing 1", "events are missing: .*sluice device damaged", "sync")
+	f(cmdline.ExitFailed, `(?s)"ok": false.*"missing": 1`, "not in sync", "sync", "--json")
+	f(cmdline.ExitOK, "incomplete, 1 missing", "^$", "status")
+	f(cmdline.ExitOK, `^missing +\d+-.*: bad_tag at http.*retries 2\n$`, "^$", "damaged")
+	f(cmdline.ExitOK, `"reason":"bad_tag".*"accepted":true`, "as lost: 1", "damaged", "--accept", "--json")
+	f(cmdline.ExitOK, "rows changed 0\n$", "^$", "sync")
+	f(cmdline.ExitOK, ": synced", "^$", "status")
 }

@@ -13,12 +13,14 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/manual"
 )
 
 // The example for Node reproduces every vector of docs/sync-format.md. Covers D10.
 func TestSecondImplementationVectors(t *testing.T) {
-	got := runNode(t, "vectors.mjs", "../../docs/sync-format.md")
-	results := regexp.MustCompile(`(?m)^\S+ -> .*$`).FindAllString(manualPage(t, "sync-format.md"), -1)
+	got := runNode(t, "vectors.mjs", manual.Path(t, "sync-format.md"))
+	results := regexp.MustCompile(`(?m)^\S+ -> .*$`).FindAllString(manual.Page(t, "sync-format.md"), -1)
 	if want := strings.Join(results, "\n"); got != want || want == "" {
 		t.Errorf("Node computes:\n%s\nthe page has:\n%s", got, want)
 	}
@@ -42,7 +44,7 @@ func TestSecondImplementationSyncs(t *testing.T) {
 	if got := mustDevice(t, dir, "", "get", "notes", rowID); got != `{"saw":{"text":"ü\n"}}`+"\n" {
 		t.Errorf("the edited row is %q", got)
 	}
-	wantDevice(t, "deleted row", deviceIn(t, dir, "", "get", "notes", "deleted-by-node"), exitFailed, "^$", "")
+	wantDevice(t, "deleted row", deviceIn(t, dir, "", "get", "notes", "deleted-by-node"), cmdline.ExitFailed, "^$", "")
 	slices.Reverse(file)
 	wantAttachment(t, dir, reversed, file)
 }

@@ -219,7 +219,7 @@ func (r *deviceRun) rekey(ctx context.Context) error {
 	if err := r.noSecretArguments(); err != nil {
 		return err
 	}
-	given := r.cmd.IsSet(flagDevicePhraseFile) || r.variable(envDevicePhrase) != ""
+	given := r.cmd.IsSet(flagDevicePhraseFile) || r.Variable(envDevicePhrase) != ""
 	choose := func(context.Context) (string, error) { return r.newSecret() }
 	if given {
 		if r.cmd.IsSet(flagDeviceWords) || r.cmd.Bool(flagDeviceNative) {

@@ -3,6 +3,8 @@ package main
 import (
 	"os"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 func TestD16CopiedDeviceIsReportedOnce(t *testing.T) {
@@ -13,8 +15,8 @@ func TestD16CopiedDeviceIsReportedOnce(t *testing.T) {
 	if err := os.Chmod(credentialPath(dir), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	wantDevice(t, "first", deviceIn(t, dir, "", "status"), exitOK, `^device +one\nid +one--[0-9a-f]{12}\n`, "was copied")
-	wantDevice(t, "second", deviceIn(t, dir, "", "status", "--json"), exitOK, `"device": "one",\s+"installation": "one--`, "^$")
+	wantDevice(t, "first", deviceIn(t, dir, "", "status"), cmdline.ExitOK, `^device +one\nid +one--[0-9a-f]{12}\n`, "was copied")
+	wantDevice(t, "second", deviceIn(t, dir, "", "status", "--json"), cmdline.ExitOK, `"device": "one",\s+"installation": "one--`, "^$")
 }
 
 func TestDeviceLabel(t *testing.T) {
@@ -34,9 +36,9 @@ func TestDeviceIsCreatedWithASchemaVersion(t *testing.T) {
 		dir := t.TempDir()
 		for _, bad := range []string{"", "0", "-1", "2147483648", testPhrase} {
 			o := deviceIn(t, dir, testPhrase, append(command, "--schema-version", bad)...)
-			wantDevice(t, bad, o, exitUsage, "^$", "whole number from 1")
+			wantDevice(t, bad, o, cmdline.ExitUsage, "^$", "whole number from 1")
 		}
 		mustDevice(t, dir, testPhrase, append(command, "--schema-version", "3")...)
-		wantDevice(t, command[0], deviceIn(t, dir, "", "schema"), exitOK, "^3\n$", "^$")
+		wantDevice(t, command[0], deviceIn(t, dir, "", "schema"), cmdline.ExitOK, "^3\n$", "^$")
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 // savedForms returns text as editors and archivers save it.
@@ -30,7 +32,7 @@ func fromPowerShell(text string) string {
 func TestDeviceReadsPhraseInAnySavedForm(t *testing.T) {
 	for _, text := range append(savedForms(t, testPhrase+"\n"), fromPowerShell(testPhrase)) {
 		o := deviceIn(t, t.TempDir(), text, "restore", "--phrase-file", "-")
-		wantDevice(t, text, o, exitOK, "^$", "owner hnswwRUeBkLXbLGKiV27Kw")
+		wantDevice(t, text, o, cmdline.ExitOK, "^$", "owner hnswwRUeBkLXbLGKiV27Kw")
 	}
 }
 
@@ -38,12 +40,12 @@ func TestDeviceReadsRowsInAnySavedForm(t *testing.T) {
 	const line = `{"table":"t","id":"a","row":{}}`
 	dir := restored(t, "laptop")
 	for _, text := range append(savedForms(t, line+"\n"+line+"\n"), "[\n"+line+",\n"+line+"\n]") {
-		wantDevice(t, text, deviceIn(t, dir, text, "put", "--lines", "-"), exitOK, "^$", "rows written: 2")
+		wantDevice(t, text, deviceIn(t, dir, text, "put", "--lines", "-"), cmdline.ExitOK, "^$", "rows written: 2")
 	}
 	for _, text := range savedForms(t, "{\n}\n") {
 		mustDevice(t, dir, text, "put", "t", "b", "-")
 	}
-	wantDevice(t, "UTF-16", deviceIn(t, dir, fromPowerShell(line), "put", "--lines", "-"), exitFailed, "^$", "UTF-16")
+	wantDevice(t, "UTF-16", deviceIn(t, dir, fromPowerShell(line), "put", "--lines", "-"), cmdline.ExitFailed, "^$", "UTF-16")
 }
 
 func TestDeviceDirMayPrecedeTheCommand(t *testing.T) {
@@ -54,21 +56,21 @@ func TestDeviceDirMayPrecedeTheCommand(t *testing.T) {
 		{"relay", "--dir", dir, "list"},
 		{"--dir", other, "status", "--dir", dir},
 	} {
-		wantDevice(t, strings.Join(args, " "), deviceIn(t, other, "", args...), exitOK, "relay.example", "^$")
+		wantDevice(t, strings.Join(args, " "), deviceIn(t, other, "", args...), cmdline.ExitOK, "relay.example", "^$")
 	}
-	wantDevice(t, "empty", deviceIn(t, dir, "", "--dir", "", "status"), exitUsage, "^$", "--dir is empty")
+	wantDevice(t, "empty", deviceIn(t, dir, "", "--dir", "", "status"), cmdline.ExitUsage, "^$", "--dir is empty")
 }
 
 func TestSyncDataMayPrecedeTheCommandOrBeStandardInput(t *testing.T) {
 	data, backup := t.TempDir(), filepath.Join(t.TempDir(), "backup.db")
 	_, url := syncRelay(t, data)
 	mustDevice(t, restored(t, "laptop", url), "", "put", "t", "a", "{}", "--sync")
-	wantDevice(t, "backup", runSync(t, nil, "--data", data, "--json", "backup", backup), exitOK, `^\{`, "^$")
+	wantDevice(t, "backup", runSync(t, nil, "--data", data, "--json", "backup", backup), cmdline.ExitOK, `^\{`, "^$")
 	content, err := os.ReadFile(backup)
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := runClient(t, bytes.NewReader(content), nil, (*app).syncCommand, "sync", "status", "--data", "-")
-	wantDevice(t, "status", o, exitOK, "1 open", "^$")
-	wantDevice(t, "compact", runSync(t, nil, "compact", "--offline", "--data", "-"), exitUsage, "^$", "standard input")
+	o := sluice.Run(t, bytes.NewReader(content), nil, "sync", "status", "--data", "-")
+	wantDevice(t, "status", o, cmdline.ExitOK, "1 open", "^$")
+	wantDevice(t, "compact", runSync(t, nil, "compact", "--offline", "--data", "-"), cmdline.ExitUsage, "^$", "standard input")
 }

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
@@ -39,10 +40,10 @@ type rowJSON struct {
 func (r *deviceRun) rowPrinter(asJSON, change bool) func(devicestore.Row) []byte {
 	var line []byte
 	if !asJSON {
-		look, resized := r.look(true), terminal(r.stdout) != nil
+		look, resized := cmdline.Look(r.Stdout, true), cmdline.Terminal(r.Stdout) != nil
 		return func(row devicestore.Row) []byte {
 			if resized {
-				look = r.look(true) // the terminal may have been resized
+				look = cmdline.Look(r.Stdout, true) // the terminal may have been resized
 			}
 			line = append(rowLine(line[:0], row, look), '\n')
 			return line
@@ -103,7 +104,7 @@ func (r *deviceRun) writeRow(line func(devicestore.Row) []byte, row devicestore.
 
 // visible escapes control characters in JSON if standard output is a terminal.
 func (r *deviceRun) visible(text []byte) []byte {
-	if terminal(r.stdout) == nil {
+	if cmdline.Terminal(r.Stdout) == nil {
 		return text
 	}
 	return termsafe.AppendJSON(nil, text)
@@ -133,10 +134,4 @@ func (v *visibleWriter) Write(p []byte) (int, error) {
 	}
 	v.kept = append([]byte(nil), text[whole:]...)
 	return len(p), nil
-}
-
-// printJSONTo prints one object over several lines, as printJSON does.
-func (r *deviceRun) printJSONTo(v any) error {
-	to := app{stdout: r.out}
-	return to.printJSON(v)
 }

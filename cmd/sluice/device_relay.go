@@ -36,7 +36,7 @@ func (a *app) deviceRelayCommand() *cli.Command {
 			a.deviceSubcommand("remove", "stop syncing with a relay", "URL", deviceRelayHelp, (*deviceRun).relayRemove),
 			a.deviceSubcommand("list", "print the relays, one per line", "", deviceRelayHelp, (*deviceRun).relayList),
 		},
-		Action: requireSubcommand("add, remove or list"),
+		Action: cmdline.RequireSubcommand("add, remove or list"),
 	}
 }
 

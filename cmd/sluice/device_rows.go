@@ -195,7 +195,7 @@ func (r *deviceRun) export(context.Context) error {
 		return err
 	}
 	return r.with(func(d *device.Device) error {
-		if terminal(r.stdout) == nil {
+		if cmdline.Terminal(r.Stdout) == nil {
 			return d.Export(r.out)
 		}
 		return d.Export(&visibleWriter{out: r.out})

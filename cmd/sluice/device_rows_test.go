@@ -11,9 +11,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 // errBrokenPipe is what a write to a pipe without a reader gives.
@@ -48,44 +50,44 @@ func TestDeviceRows(t *testing.T) {
 		t.Helper()
 		wantDevice(t, name, deviceIn(t, dir, stdin, args...), code, stdout, stderr)
 	}
-	f("put", exitOK, "^$", "^$", "", "put", "notes", "b", `{ "z": 1, "a": "<\u0026>" }`)
-	f("put stdin", exitOK, "^$", "^$", "{\"n\":\n18446744073709551615}", "put", "notes", "a", "-")
-	f("put evil", exitOK, "^$", "^$", "", "put", "other", "x\u202ey", `{"t":"\u001b[2J`+"\u202e"+`"}`)
-	f("get", exitOK, `^{"a":"<&>","z":1}\n$`, "^$", "", "get", "notes", "b")
-	f("digits", exitOK, `^{"n":18446744073709551615}\n$`, "^$", "", "get", "notes", "a")
-	f("get json", exitOK, `^{"table":"notes","id":"b","hlc":"\d{13}-[0-9a-f]{4}-one--[0-9a-f]{12}","row":{"a":"<&>","z":1}}\n$`, "^$", "", "get", "notes", "b", "--json")
-	f("list", exitOK, `^\d{4}-\S+Z notes +a +{"n":18446744073709551615}\n\S+ notes +b .*\n\S+ other +x\\u202ey +{"t":"\\u001b\[2J\\u202e"}\n$`, "^$", "", "list")
-	f("list table", exitOK, `^\S+ other .*\n$`, "^$", "", "list", "other")
-	f("list after", exitOK, `^\S+ notes +b .*\n$`, "^$", "", "list", "notes", "--after", "a")
-	f("list limit", exitOK, `^\S+ notes +a .*\n$`, "^$", "", "list", "--limit", "1")
-	f("list none", exitOK, `^$`, "^$", "", "list", "none")
+	f("put", cmdline.ExitOK, "^$", "^$", "", "put", "notes", "b", `{ "z": 1, "a": "<\u0026>" }`)
+	f("put stdin", cmdline.ExitOK, "^$", "^$", "{\"n\":\n18446744073709551615}", "put", "notes", "a", "-")
+	f("put evil", cmdline.ExitOK, "^$", "^$", "", "put", "other", "x\u202ey", `{"t":"\u001b[2J`+"\u202e"+`"}`)
+	f("get", cmdline.ExitOK, `^{"a":"<&>","z":1}\n$`, "^$", "", "get", "notes", "b")
+	f("digits", cmdline.ExitOK, `^{"n":18446744073709551615}\n$`, "^$", "", "get", "notes", "a")
+	f("get json", cmdline.ExitOK, `^{"table":"notes","id":"b","hlc":"\d{13}-[0-9a-f]{4}-one--[0-9a-f]{12}","row":{"a":"<&>","z":1}}\n$`, "^$", "", "get", "notes", "b", "--json")
+	f("list", cmdline.ExitOK, `^\d{4}-\S+Z notes +a +{"n":18446744073709551615}\n\S+ notes +b .*\n\S+ other +x\\u202ey +{"t":"\\u001b\[2J\\u202e"}\n$`, "^$", "", "list")
+	f("list table", cmdline.ExitOK, `^\S+ other .*\n$`, "^$", "", "list", "other")
+	f("list after", cmdline.ExitOK, `^\S+ notes +b .*\n$`, "^$", "", "list", "notes", "--after", "a")
+	f("list limit", cmdline.ExitOK, `^\S+ notes +a .*\n$`, "^$", "", "list", "--limit", "1")
+	f("list none", cmdline.ExitOK, `^$`, "^$", "", "list", "none")
 	if rows := rowsOf(t, mustDevice(t, dir, "", "list", "--json")); len(rows) != 3 || string(rows[0].Row) != `{"n":18446744073709551615}` {
 		t.Errorf("list --json: %+v", rows)
 	}
-	f("no row", exitFailed, "^$", `there is no row "c" in table "notes"`, "", "get", "notes", "c")
-	f("bad row", exitFailed, "^$", "a row must be a JSON object", "", "put", "notes", "c", "[1]")
-	f("bad JSON", exitFailed, "^$", "a row must be a JSON object", "", "put", "notes", "c", `{"a":1`)
-	f("twice", exitFailed, "^$", "a row must be a JSON object", "", "put", "notes", "c", `{"a":1,"a":2}`)
-	f("empty stdin", exitFailed, "^$", "standard input: there is no row in it", " \n", "put", "notes", "c", "-")
-	f("long stdin", exitFailed, "^$", "more than 1048576 bytes", strings.Repeat(" ", maxLineBytes+1), "put", "notes", "c", "-")
-	f("large", exitFailed, "^$", "at most \\d+ bytes", `{"a":"`+strings.Repeat("x", 300_000)+`"}`, "put", "notes", "c", "-")
-	f("bad table", exitFailed, "^$", "table", "", "put", "no tes", "c", "{}")
-	f("bad id", exitFailed, "^$", "id", "", "put", "notes", "a\nb", "{}")
-	f("reserved", exitFailed, "^$", `the table "blob" is for attachments`, "", "put", "blob", "c", "{}")
-	f("delete none", exitFailed, "^$", "", "", "delete", "notes", "a", "c")
-	f("all or none", exitOK, "^{", "^$", "", "get", "notes", "a")
-	f("delete", exitOK, "^$", "^$", "", "delete", "notes", "a", "b")
-	f("deleted", exitFailed, "^$", `row "a" of table "notes" was deleted \d{4}-.*Z by one \(id one--[0-9a-f]{12}\)`, "", "get", "notes", "a")
-	f("list deleted", exitOK, `^\S+ notes +a +deleted\n\S+ notes +b +deleted\n$`, "^$", "", "list", "--deleted")
-	f("list deleted one", exitOK, `^\S+ notes +a +deleted\n$`, "^$", "", "list", "notes", "--deleted", "--limit", "1")
-	f("list deleted table", exitOK, `^$`, "^$", "", "list", "other", "--deleted")
+	f("no row", cmdline.ExitFailed, "^$", `there is no row "c" in table "notes"`, "", "get", "notes", "c")
+	f("bad row", cmdline.ExitFailed, "^$", "a row must be a JSON object", "", "put", "notes", "c", "[1]")
+	f("bad JSON", cmdline.ExitFailed, "^$", "a row must be a JSON object", "", "put", "notes", "c", `{"a":1`)
+	f("twice", cmdline.ExitFailed, "^$", "a row must be a JSON object", "", "put", "notes", "c", `{"a":1,"a":2}`)
+	f("empty stdin", cmdline.ExitFailed, "^$", "standard input: there is no row in it", " \n", "put", "notes", "c", "-")
+	f("long stdin", cmdline.ExitFailed, "^$", "more than 1048576 bytes", strings.Repeat(" ", maxLineBytes+1), "put", "notes", "c", "-")
+	f("large", cmdline.ExitFailed, "^$", "at most \\d+ bytes", `{"a":"`+strings.Repeat("x", 300_000)+`"}`, "put", "notes", "c", "-")
+	f("bad table", cmdline.ExitFailed, "^$", "table", "", "put", "no tes", "c", "{}")
+	f("bad id", cmdline.ExitFailed, "^$", "id", "", "put", "notes", "a\nb", "{}")
+	f("reserved", cmdline.ExitFailed, "^$", `the table "blob" is for attachments`, "", "put", "blob", "c", "{}")
+	f("delete none", cmdline.ExitFailed, "^$", "", "", "delete", "notes", "a", "c")
+	f("all or none", cmdline.ExitOK, "^{", "^$", "", "get", "notes", "a")
+	f("delete", cmdline.ExitOK, "^$", "^$", "", "delete", "notes", "a", "b")
+	f("deleted", cmdline.ExitFailed, "^$", `row "a" of table "notes" was deleted \d{4}-.*Z by one \(id one--[0-9a-f]{12}\)`, "", "get", "notes", "a")
+	f("list deleted", cmdline.ExitOK, `^\S+ notes +a +deleted\n\S+ notes +b +deleted\n$`, "^$", "", "list", "--deleted")
+	f("list deleted one", cmdline.ExitOK, `^\S+ notes +a +deleted\n$`, "^$", "", "list", "notes", "--deleted", "--limit", "1")
+	f("list deleted table", cmdline.ExitOK, `^$`, "^$", "", "list", "other", "--deleted")
 	if rows := rowsOf(t, mustDevice(t, dir, "", "list", "--deleted", "--json")); len(rows) != 2 || !rows[0].Deleted || rows[0].Row != nil {
 		t.Errorf("list --deleted --json: %+v", rows)
 	}
-	f("export", exitOK, `^{"table":"other","id":"x.y","hlc":".*","row":{"t":".*"}}\n$`, "^$", "", "export")
-	f("purge too young", exitOK, "^forgotten rows: 0\n$", "^$", "", "purge")
-	f("purge", exitOK, "^forgotten rows: 2\n$", "^$", "", "purge", "--older-than", "1ns")
-	f("purged", exitOK, "^$", "^$", "", "list", "--deleted")
+	f("export", cmdline.ExitOK, `^{"table":"other","id":"x.y","hlc":".*","row":{"t":".*"}}\n$`, "^$", "", "export")
+	f("purge too young", cmdline.ExitOK, "^forgotten rows: 0\n$", "^$", "", "purge")
+	f("purge", cmdline.ExitOK, "^forgotten rows: 2\n$", "^$", "", "purge", "--older-than", "1ns")
+	f("purged", cmdline.ExitOK, "^$", "^$", "", "list", "--deleted")
 }
 
 // put --lines takes what export and list write, in transactions, and names the
@@ -98,7 +100,7 @@ func TestDeviceLines(t *testing.T) {
 		fmt.Fprintf(&lines, "{\"table\":\"t\",\"id\":\"%06d\",\"row\":{\"n\":%d}}\n\n", i, i)
 	}
 	o := deviceIn(t, dir, lines.String(), "put", "--lines", "-")
-	wantDevice(t, "many", o, exitOK, "^$", fmt.Sprintf("rows written: %d\n$", many))
+	wantDevice(t, "many", o, cmdline.ExitOK, "^$", fmt.Sprintf("rows written: %d\n$", many))
 	exported := mustDevice(t, dir, "", "export")
 	if n := strings.Count(exported, "\n"); n != many {
 		t.Errorf("exported %d", n)
@@ -108,12 +110,12 @@ func TestDeviceLines(t *testing.T) {
 	}
 	other := restored(t, "two")
 	blob := `{"table":"blob","id":"x","row":{}}` + "\n"
-	o = deviceIn(t, other, "", "put", "--lines", writeFile(t, "rows", blob+exported))
-	wantDevice(t, "exported", o, exitOK, "^$", `1 rows of the table blob left out(.*\n)*.*rows written: `+fmt.Sprint(many))
+	o = deviceIn(t, other, "", "put", "--lines", cmdtest.File(t, "rows", blob+exported))
+	wantDevice(t, "exported", o, cmdline.ExitOK, "^$", `1 rows of the table blob left out(.*\n)*.*rows written: `+fmt.Sprint(many))
 	f := func(name, text, stderr string, written int) {
 		t.Helper()
 		dir := restored(t, "x")
-		wantDevice(t, name, deviceIn(t, dir, text, "put", "--lines", "-"), exitFailed, "^$", stderr)
+		wantDevice(t, name, deviceIn(t, dir, text, "put", "--lines", "-"), cmdline.ExitFailed, "^$", stderr)
 		if n := len(rowsOf(t, mustDevice(t, dir, "", "list", "--json"))); n != written {
 			t.Errorf("%s: %d rows, want %d", name, n, written)
 		}
@@ -137,7 +139,7 @@ func TestDeviceLines(t *testing.T) {
 	f("refused delete", good+`{"table":"t","id":"b","row":null}`, "stdin:2: ", 1)
 	f("long", good+`{"table":"t","id":"b","row":{"a":"`+strings.Repeat("x", maxLineBytes)+`"}}`, "stdin:2: the line has more than", 1)
 	f("deletes", good+`{"table":"t","id":"a","row":null}`+"\nx", "stdin:3: ", 0)
-	wantDevice(t, "no file", deviceIn(t, dir, "", "put", "--lines", filepath.Join(dir, "none")), exitFailed, "^$", "no such file or directory\n?$")
+	wantDevice(t, "no file", deviceIn(t, dir, "", "put", "--lines", filepath.Join(dir, "none")), cmdline.ExitFailed, "^$", "no such file or directory\n?$")
 }
 
 // A reader that has seen enough ends a command with 0 and no word.
@@ -146,14 +148,14 @@ func TestDeviceBrokenPipe(t *testing.T) {
 	mustDevice(t, dir, "", "put", "t", "i", "{}")
 	for _, args := range [][]string{{"get", "t", "i"}, {"list"}, {"export"}, {"status"}, {"status", "--json"}, {"purge"}} {
 		var stderr bytes.Buffer
-		a := &app{lookup: func(string) (string, bool) { return "", false }, stdout: deadWriter{errBrokenPipe}, stderr: &stderr}
-		code := a.main(t.Context(), append(append([]string{"sluice", "device"}, args...), "--dir", dir))
-		if code != exitOK || stderr.Len() > 0 {
+		env := &cmdline.Env{Stdout: deadWriter{errBrokenPipe}, Stderr: &stderr}
+		code := sluice.RunIn(t.Context(), env, append(append([]string{"device"}, args...), "--dir", dir)...)
+		if code != cmdline.ExitOK || stderr.Len() > 0 {
 			t.Errorf("%q: exit %d, %q", args, code, stderr.String())
 		}
-		a.stdout = deadWriter{fmt.Errorf("no room")}
-		code = a.main(t.Context(), append(append([]string{"sluice", "device"}, args...), "--dir", dir))
-		if code != exitFailed || !strings.Contains(stderr.String(), "no room") {
+		env.Stdout = deadWriter{fmt.Errorf("no room")}
+		code = sluice.RunIn(t.Context(), env, append(append([]string{"device"}, args...), "--dir", dir)...)
+		if code != cmdline.ExitFailed || !strings.Contains(stderr.String(), "no room") {
 			t.Errorf("%q: full disk: exit %d, %q", args, code, stderr.String())
 		}
 	}

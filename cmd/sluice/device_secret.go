@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"os"
 	"strings"
+	"unicode"
 
 	"github.com/mattn/go-isatty"
 	"github.com/urfave/cli/v3"
 	"golang.org/x/term"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
+	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
@@ -82,7 +84,7 @@ func (r *deviceRun) secret(ctx context.Context) (string, error) {
 	case file != "":
 		return device.ReadCredential(file, stoppableStdin(ctx, r.cmd))
 	}
-	switch text, err := cleanPhrase(r.variable(envDevicePhrase)); {
+	switch text, err := cleanPhrase(r.Variable(envDevicePhrase)); {
 	case err != nil:
 		return "", r.usage("%s: %s", envDevicePhrase, err)
 	case text != "":
@@ -111,12 +113,12 @@ func (r *deviceRun) typed(ctx context.Context, f *os.File) (string, error) {
 		err  error
 	}
 	lines := make(chan line, 1) // buffered, so that an abandoned reader can exit
-	fmt.Fprint(r.stderr, "phrase (not shown): ")
+	fmt.Fprint(r.Stderr, "phrase (not shown): ")
 	go func() {
 		text, err := term.ReadPassword(int(f.Fd()))
 		lines <- line{text, err}
 	}()
-	defer fmt.Fprintln(r.stderr)
+	defer fmt.Fprintln(r.Stderr)
 	select {
 	case l := <-lines:
 		return string(l.text), l.err
@@ -132,4 +134,15 @@ func (r *deviceRun) show(secret, dir string) error {
 		return fmt.Errorf("%w: %w: it is the line in %s", errHidden, err, credentialPath(dir))
 	}
 	return nil
+}
+
+// cleanPhrase is auth.CleanSecret for a recovery phrase, in which tabs and line
+// breaks may separate the words.
+func cleanPhrase(text string) (string, error) {
+	return auth.CleanSecret(strings.Map(func(c rune) rune {
+		if unicode.IsSpace(c) {
+			return ' '
+		}
+		return c
+	}, text))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
@@ -56,9 +57,9 @@ func (r *deviceRun) status(context.Context) error {
 		}
 		s := statusFrom(dir, of)
 		if r.cmd.Bool(flagDeviceJSON) {
-			return r.printJSONTo(s)
+			return printJSON(r.out, s)
 		}
-		_, err = r.out.Write(s.text(r.look(true), time.Now()))
+		_, err = r.out.Write(s.text(cmdline.Look(r.Stdout, true), time.Now()))
 		return err
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 )
@@ -72,7 +73,7 @@ func (r *deviceRun) syncNow(ctx context.Context, d *device.Device) error {
 			r.say("%s", reportText(relay))
 		}
 	case r.cmd.Bool(flagDeviceJSON):
-		printed = r.printJSONTo(reportOf(report))
+		printed = printJSON(r.out, reportOf(report))
 	default:
 		for _, relay := range report.Relays {
 			if _, printed = fmt.Fprintln(r.out, render.Escape(reportText(relay))); printed != nil {
@@ -174,7 +175,7 @@ type syncLine struct {
 // startSyncLine starts the progress line if standard error is a terminal. Until
 // it ends, say clears it before printing.
 func (r *deviceRun) startSyncLine() *syncLine {
-	r.line = &syncLine{to: terminal(r.stderr), look: r.look(true), last: map[string]device.Progress{}}
+	r.line = &syncLine{to: cmdline.Terminal(r.Stderr), look: cmdline.Look(r.Stdout, true), last: map[string]device.Progress{}}
 	return r.line
 }
 

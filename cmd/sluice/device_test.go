@@ -13,7 +13,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/urfave/cli/v3"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 // A phrase of the locked vectors, and a key: nobody's.
@@ -23,18 +24,18 @@ const (
 )
 
 // deviceIn runs a command of device in a directory, without any variable.
-func deviceIn(t *testing.T, dir, stdin string, args ...string) outcome {
+func deviceIn(t *testing.T, dir, stdin string, args ...string) cmdtest.Outcome {
 	t.Helper()
 	return deviceOf(t, stdin, []string{envDevice + "=" + dir}, args...)
 }
 
 // deviceOf runs a command of device. No phrase may come out of it, but from init
 // and rekey.
-func deviceOf(t *testing.T, stdin string, env []string, args ...string) outcome {
+func deviceOf(t *testing.T, stdin string, env []string, args ...string) cmdtest.Outcome {
 	t.Helper()
-	o := runClient(t, strings.NewReader(stdin), env, func(a *app) *cli.Command { return a.deviceCommand() }, append([]string{"device"}, args...)...)
-	if strings.Contains(o.stdout+o.stderr, "sausage") || strings.Contains(o.stdout+o.stderr, testKey[4:]) {
-		t.Errorf("D5: %q shows the secret: %q %q", args, o.stdout, o.stderr)
+	o := sluice.Run(t, strings.NewReader(stdin), env, append([]string{"device"}, args...)...)
+	if strings.Contains(o.Stdout+o.Stderr, "sausage") || strings.Contains(o.Stdout+o.Stderr, testKey[4:]) {
+		t.Errorf("D5: %q shows the secret: %q %q", args, o.Stdout, o.Stderr)
 	}
 	return o
 }
@@ -43,10 +44,10 @@ func deviceOf(t *testing.T, stdin string, env []string, args ...string) outcome 
 func mustDevice(t *testing.T, dir, stdin string, args ...string) string {
 	t.Helper()
 	o := deviceIn(t, dir, stdin, args...)
-	if o.code != exitOK {
-		t.Fatalf("%q: exit %d, %q, %q", args, o.code, o.stdout, o.stderr)
+	if o.Code != cmdline.ExitOK {
+		t.Fatalf("%q: exit %d, %q, %q", args, o.Code, o.Stdout, o.Stderr)
 	}
-	return o.stdout
+	return o.Stdout
 }
 
 // restored makes a device of the test's owner.
@@ -62,18 +63,18 @@ func restored(t *testing.T, name string, relays ...string) (dir string) {
 }
 
 // syncRelay starts a real relay, and returns its URL.
-func syncRelay(t *testing.T, data string, env ...string) (*process, string) {
+func syncRelay(t *testing.T, data string, env ...string) (*cmdtest.Relay, string) {
 	t.Helper()
-	p := startProcess(t, "", append([]string{"SLUICE_SURFACES=sync", "SLUICE_DATA=" + data}, env...)...)
-	return p, "http://" + p.addr
+	p := cmdtest.Serve(t, append([]string{"SLUICE_SURFACES=sync", "SLUICE_DATA=" + data}, env...)...)
+	return p, "http://" + p.Addr
 }
 
 // wantDevice fails the test unless the command left this code and these texts,
 // regular expressions.
-func wantDevice(t *testing.T, name string, o outcome, code int, stdout, stderr string) {
+func wantDevice(t *testing.T, name string, o cmdtest.Outcome, code int, stdout, stderr string) {
 	t.Helper()
-	if o.code != code || !regexp.MustCompile(stdout).MatchString(o.stdout) || !regexp.MustCompile(stderr).MatchString(o.stderr) {
-		t.Errorf("%s: exit %d, want %d\n%q\nwant %s\nstderr %q\nwant %s", name, o.code, code, o.stdout, stdout, o.stderr, stderr)
+	if o.Code != code || !regexp.MustCompile(stdout).MatchString(o.Stdout) || !regexp.MustCompile(stderr).MatchString(o.Stderr) {
+		t.Errorf("%s: exit %d, want %d\n%q\nwant %s\nstderr %q\nwant %s", name, o.Code, code, o.Stdout, stdout, o.Stderr, stderr)
 	}
 }
 
@@ -84,7 +85,7 @@ func TestDeviceUsage(t *testing.T) {
 	f := func(stderr string, args ...string) {
 		t.Helper()
 		o := deviceIn(t, dir, "", args...)
-		wantDevice(t, fmt.Sprint(args), o, exitUsage, "^$", stderr)
+		wantDevice(t, fmt.Sprint(args), o, cmdline.ExitUsage, "^$", stderr)
 	}
 	f("say which command: init, restore, relay, .*: see sluice device --help")
 	f("there is no such command", testPhrase)
@@ -114,7 +115,7 @@ func TestDeviceUsage(t *testing.T) {
 	f("--words must be 12, 15, 18, 21 or 24", "init", "--words", "27")
 	f("--native-key has no words", "init", "--words", "12", "--native-key")
 	f("bad relay URL", "init", "--relay", "ftp://x")
-	f("bad relay URL", "init", "--relay", "http://127.0.0.1:1", "--relay", "http://u:"+secret+"@h/")
+	f("bad relay URL", "init", "--relay", "http://127.0.0.1:1", "--relay", "http://u:"+cmdtest.Secret+"@h/")
 	f("the relay's address is empty", "init", "--relay", "")
 	f("--dir is empty", "init", "--dir", "")
 	f("takes TABLE ID ROW|-", "put", "t", "i")
@@ -146,8 +147,8 @@ func TestDeviceUsage(t *testing.T) {
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("it was made: %v", err)
 	}
-	for _, c := range helpOnly().deviceCommand().Commands {
-		if o := deviceIn(t, dir, "", c.Name, "--help"); o.code != exitOK || !strings.Contains(o.stdout, "sluice device "+c.Name) {
+	for _, c := range sluice(cmdtest.Env()).Command("device").Commands {
+		if o := deviceIn(t, dir, "", c.Name, "--help"); o.Code != cmdline.ExitOK || !strings.Contains(o.Stdout, "sluice device "+c.Name) {
 			t.Errorf("%s --help: %+v", c.Name, o)
 		}
 	}
@@ -176,8 +177,8 @@ func TestDeviceAbsent(t *testing.T) {
 		{"relay", "list"},
 	} {
 		o := deviceIn(t, dir, "", args...)
-		wantDevice(t, fmt.Sprint(args), o, exitFailed, "^$",
-			`^device (relay )?[a-z]+: there is no device in .*none: "sluice device init" creates one.*restore.*--dir or SLUICE_DEVICE`)
+		wantDevice(t, fmt.Sprint(args), o, cmdline.ExitFailed, "^$",
+			`^sluice: device (relay )?[a-z]+: there is no device in .*none: "sluice device init" creates one.*restore.*--dir or SLUICE_DEVICE`)
 	}
 	if _, err := os.Stat(dir); !os.IsNotExist(err) {
 		t.Errorf("it was made: %v", err)
@@ -192,11 +193,11 @@ func TestDevicePart(t *testing.T) {
 	if err := os.Remove(credentialPath(dir)); err != nil {
 		t.Fatal(err)
 	}
-	wantDevice(t, "no credential", deviceIn(t, dir, "", "list"), exitFailed, "^$", "write the owner's phrase to .*credential")
+	wantDevice(t, "no credential", deviceIn(t, dir, "", "list"), cmdline.ExitFailed, "^$", "write the owner's phrase to .*credential")
 	if err := os.WriteFile(credentialPath(dir), []byte(testPhrase+"\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	wantDevice(t, "mode", deviceIn(t, dir, "", "list"), exitFailed, "^$", "other users can read")
+	wantDevice(t, "mode", deviceIn(t, dir, "", "list"), cmdline.ExitFailed, "^$", "other users can read")
 	if err := os.Chmod(credentialPath(dir), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -212,7 +213,7 @@ func TestDevicePart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		wantDevice(t, what, deviceIn(t, dir, "", "list"), exitFailed, "^$", "restore --phrase-file .*credential\" finishes it")
+		wantDevice(t, what, deviceIn(t, dir, "", "list"), cmdline.ExitFailed, "^$", "restore --phrase-file .*credential\" finishes it")
 		mustDevice(t, dir, "", "restore", "--phrase-file", credentialPath(dir))
 		mustDevice(t, dir, "", "list")
 	}
@@ -227,16 +228,16 @@ func TestDeviceInitRestore(t *testing.T) {
 	}{{12, nil}, {24, []string{"--words", "24"}}, {1, []string{"--native-key"}}} {
 		dir := filepath.Join(t.TempDir(), "d")
 		o := deviceIn(t, dir, "", append([]string{"init", "--name", "one"}, of.args...)...)
-		phrase, _ := strings.CutSuffix(o.stdout, "\n")
-		if o.code != exitOK || len(strings.Fields(phrase)) != of.words || strings.Contains(phrase, "\n") {
-			t.Fatalf("%q: exit %d, %q", of.args, o.code, o.stderr)
+		phrase, _ := strings.CutSuffix(o.Stdout, "\n")
+		if o.Code != cmdline.ExitOK || len(strings.Fields(phrase)) != of.words || strings.Contains(phrase, "\n") {
+			t.Fatalf("%q: exit %d, %q", of.args, o.Code, o.Stderr)
 		}
 		for _, want := range []string{"device one of owner ", "no relay yet: ", "the only way to recover", "must not share this owner"} {
-			if !strings.Contains(o.stderr, want) {
-				t.Errorf("%q is not said: %q", want, o.stderr)
+			if !strings.Contains(o.Stderr, want) {
+				t.Errorf("%q is not said: %q", want, o.Stderr)
 			}
 		}
-		if strings.Contains(o.stderr, phrase) {
+		if strings.Contains(o.Stderr, phrase) {
 			t.Error("D5: the phrase is on standard error")
 		}
 		if info, err := os.Stat(credentialPath(dir)); err != nil || info.Mode().Perm() != 0o600 {
@@ -246,9 +247,9 @@ func TestDeviceInitRestore(t *testing.T) {
 			t.Errorf("the credential is not kept: %v", err)
 		}
 		owner := statusOf(t, dir).Owner
-		file := writeFile(t, "phrase", "  "+strings.ToUpper(phrase[:1])+phrase[1:]+"\n")
+		file := cmdtest.File(t, "phrase", "  "+strings.ToUpper(phrase[:1])+phrase[1:]+"\n")
 		if of.words == 1 {
-			file = writeFile(t, "phrase", phrase+"\n")
+			file = cmdtest.File(t, "phrase", phrase+"\n")
 		}
 		for name, from := range map[string]struct {
 			stdin string
@@ -261,8 +262,8 @@ func TestDeviceInitRestore(t *testing.T) {
 		} {
 			dir := filepath.Join(t.TempDir(), "d")
 			o := deviceOf(t, from.stdin, append(from.env, envDevice+"="+dir), append([]string{"restore"}, from.args...)...)
-			wantDevice(t, name, o, exitOK, "^$", "next: ")
-			if strings.Contains(o.stderr, phrase) {
+			wantDevice(t, name, o, cmdline.ExitOK, "^$", "next: ")
+			if strings.Contains(o.Stderr, phrase) {
 				t.Errorf("%s: D5: the phrase is shown", name)
 			}
 			if got := statusOf(t, dir).Owner; got != owner {
@@ -270,9 +271,9 @@ func TestDeviceInitRestore(t *testing.T) {
 			}
 		}
 		o = deviceIn(t, dir, "", "init")
-		wantDevice(t, "in capitals", deviceIn(t, dir, "", "relay", "add", "HTTP://LOCALHOST:80"), exitOK, "^$", "^$")
+		wantDevice(t, "in capitals", deviceIn(t, dir, "", "relay", "add", "HTTP://LOCALHOST:80"), cmdline.ExitOK, "^$", "^$")
 		mustDevice(t, dir, "", "relay", "remove", "http://localhost")
-		wantDevice(t, "again", o, exitFailed, "^$", "there is a device in .* already, and nothing was changed")
+		wantDevice(t, "again", o, cmdline.ExitFailed, "^$", "there is a device in .* already, and nothing was changed")
 	}
 }
 
@@ -282,7 +283,7 @@ func TestDeviceWrongPhrase(t *testing.T) {
 	f := func(name, phrase, stderr string) {
 		t.Helper()
 		dir := filepath.Join(t.TempDir(), "d")
-		wantDevice(t, name, deviceIn(t, dir, phrase, "restore", "--phrase-file", "-"), exitFailed, "^$", stderr)
+		wantDevice(t, name, deviceIn(t, dir, phrase, "restore", "--phrase-file", "-"), cmdline.ExitFailed, "^$", stderr)
 		if _, err := os.Stat(dir); !os.IsNotExist(err) {
 			t.Errorf("%s: it was made: %v", name, err)
 		}
@@ -295,7 +296,7 @@ func TestDeviceWrongPhrase(t *testing.T) {
 	f("key", testKey[:20], "native key")
 	dir := filepath.Join(t.TempDir(), "d")
 	o := deviceIn(t, dir, "", "restore", "--phrase-file", filepath.Join(dir, "none"))
-	wantDevice(t, "no file", o, exitFailed, "^$", "no such file")
+	wantDevice(t, "no file", o, cmdline.ExitFailed, "^$", "no such file")
 }
 
 // deadWriter is a full disk, or a pipe that nobody reads.
@@ -309,9 +310,9 @@ func TestDeviceInitUnprinted(t *testing.T) {
 	for _, cause := range []error{errors.New("no room"), errBrokenPipe} {
 		dir := filepath.Join(t.TempDir(), "d")
 		var stderr bytes.Buffer
-		a := &app{lookup: func(string) (string, bool) { return "", false }, stdout: deadWriter{cause}, stderr: &stderr}
-		code := a.main(t.Context(), []string{"sluice", "device", "init", "--dir", dir})
-		if code != exitFailed || !strings.Contains(stderr.String(), "the phrase could not be printed") ||
+		env := &cmdline.Env{Stdout: deadWriter{cause}, Stderr: &stderr}
+		code := sluice.RunIn(t.Context(), env, "device", "init", "--dir", dir)
+		if code != cmdline.ExitFailed || !strings.Contains(stderr.String(), "the phrase could not be printed") ||
 			!strings.Contains(stderr.String(), credentialPath(dir)) {
 			t.Errorf("exit %d, %q", code, stderr.String())
 		}
@@ -338,15 +339,15 @@ func TestDeviceRefused(t *testing.T) {
 		t.Helper()
 		status, code = answer, word
 		o := deviceIn(t, dir, "", "sync")
-		wantDevice(t, fmt.Sprint(answer), o, exitFailed, `, not finished\n$`, want)
-		if !strings.Contains(o.stderr, "not in sync with 1 of 1 relays") || strings.Contains(o.stdout+o.stderr, "\x1b") {
-			t.Errorf("%d: %q", answer, o.stderr)
+		wantDevice(t, fmt.Sprint(answer), o, cmdline.ExitFailed, `, not finished\n$`, want)
+		if !strings.Contains(o.Stderr, "not in sync with 1 of 1 relays") || strings.Contains(o.Stdout+o.Stderr, "\x1b") {
+			t.Errorf("%d: %q", answer, o.Stderr)
 		}
 		var report struct{ Relays []relayReport }
 		o = deviceIn(t, dir, "", "sync", "--json")
-		if err := json.Unmarshal([]byte(o.stdout), &report); err != nil || len(report.Relays) != 1 ||
+		if err := json.Unmarshal([]byte(o.Stdout), &report); err != nil || len(report.Relays) != 1 ||
 			report.Relays[0].OK || report.Relays[0].Error == "" || report.Relays[0].URL != s.URL {
-			t.Errorf("%d: %v, %s", answer, err, o.stdout)
+			t.Errorf("%d: %v, %s", answer, err, o.Stdout)
 		}
 	}
 	f(401, "unauthorized", "another token")
@@ -366,13 +367,13 @@ func TestDeviceRefused(t *testing.T) {
 // Without a relay sync says so; a plain address off this machine is warned of.
 func TestDeviceRelays(t *testing.T) {
 	dir := restored(t, "one")
-	wantDevice(t, "none", deviceIn(t, dir, "", "sync"), exitFailed, "^$", "relay add")
-	wantDevice(t, "clear", deviceIn(t, dir, "", "relay", "add", "http://relay.example/x/"), exitOK, "^$", "warning: .* not encrypted: .* use https")
-	wantDevice(t, "https", deviceIn(t, dir, "", "relay", "add", "https://relay.example"), exitOK, "^$", "^$")
-	wantDevice(t, "loopback", deviceIn(t, dir, "", "relay", "add", "http://127.0.0.1:1"), exitOK, "^$", "^$")
-	wantDevice(t, "again", deviceIn(t, dir, "", "relay", "add", "http://127.0.0.1:1/"), exitFailed, "^$", "relay list")
-	wantDevice(t, "list", deviceIn(t, dir, "", "relay", "list"), exitOK, "^http://relay.example/x\nhttps://relay.example\nhttp://127.0.0.1:1\n$", "^$")
+	wantDevice(t, "none", deviceIn(t, dir, "", "sync"), cmdline.ExitFailed, "^$", "relay add")
+	wantDevice(t, "clear", deviceIn(t, dir, "", "relay", "add", "http://relay.example/x/"), cmdline.ExitOK, "^$", "warning: .* not encrypted: .* use https")
+	wantDevice(t, "https", deviceIn(t, dir, "", "relay", "add", "https://relay.example"), cmdline.ExitOK, "^$", "^$")
+	wantDevice(t, "loopback", deviceIn(t, dir, "", "relay", "add", "http://127.0.0.1:1"), cmdline.ExitOK, "^$", "^$")
+	wantDevice(t, "again", deviceIn(t, dir, "", "relay", "add", "http://127.0.0.1:1/"), cmdline.ExitFailed, "^$", "relay list")
+	wantDevice(t, "list", deviceIn(t, dir, "", "relay", "list"), cmdline.ExitOK, "^http://relay.example/x\nhttps://relay.example\nhttp://127.0.0.1:1\n$", "^$")
 	mustDevice(t, dir, "", "relay", "remove", "http://relay.example/x")
-	wantDevice(t, "gone", deviceIn(t, dir, "", "relay", "remove", "http://relay.example/x"), exitFailed, "^$", "relay list")
-	wantDevice(t, "list", deviceIn(t, dir, "", "relay", "list"), exitOK, "^https://relay.example\nhttp://127.0.0.1:1\n$", "^$")
+	wantDevice(t, "gone", deviceIn(t, dir, "", "relay", "remove", "http://relay.example/x"), cmdline.ExitFailed, "^$", "relay list")
+	wantDevice(t, "list", deviceIn(t, dir, "", "relay", "list"), cmdline.ExitOK, "^https://relay.example\nhttp://127.0.0.1:1\n$", "^$")
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"flag"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 var update = flag.Bool("update", false, "write docs/cli.md anew")
@@ -28,7 +28,7 @@ const cliIntroduction = "# The command line\n\n<!-- examples: test TestHelpExamp
 // docs/cli.md is generated from the help of every command and subcommand.
 func TestCLIDocument(t *testing.T) {
 	const file = "../../docs/cli.md"
-	root := helpOnly().command()
+	root := sluice(cmdtest.Env())
 	if err := root.Run(t.Context(), []string{"sluice"}); err != nil { // adds the completion command
 		t.Fatal(err)
 	}
@@ -67,10 +67,10 @@ func eachCommand(c *cli.Command, name string, visit func(*cli.Command, string)) 
 func helpOf(t *testing.T, name string) string {
 	t.Helper()
 	o := run(t, nil, append(strings.Fields(name)[1:], "--help")...)
-	if o.code != exitOK {
-		t.Fatalf("%s --help: exit %d", name, o.code)
+	if o.Code != cmdline.ExitOK {
+		t.Fatalf("%s --help: exit %d", name, o.Code)
 	}
-	return o.stdout
+	return o.Stdout
 }
 
 // section returns the help of one command under a heading.
@@ -84,13 +84,9 @@ func section(t *testing.T, name string) string {
 	return b.String() + "```\n"
 }
 
-func helpOnly() *app {
-	return &app{lookup: func(string) (string, bool) { return "", false }, stdout: io.Discard, stderr: io.Discard}
-}
-
 // Each command says what it does, and shows how it is called.
 func TestCommandsExplainThemselves(t *testing.T) {
-	for _, c := range helpOnly().command().Commands {
+	for _, c := range sluice(cmdtest.Env()).Commands {
 		if c.Usage == "" || c.OnUsageError == nil {
 			t.Errorf("%s: usage %q", c.Name, c.Usage)
 		}

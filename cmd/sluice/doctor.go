@@ -83,7 +83,7 @@ func (a *app) doctorCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
-			relayFlags(),
+			cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: flagDoctorQuick, Usage: "skip the heartbeat check, which takes half a minute"},
 			&cli.BoolFlag{Name: flagDoctorPublish, Usage: "publish a test event and measure its latency"},
 			&cli.BoolFlag{Name: flagDoctorHour, Usage: "print the relay's last hour instead of running checks"},
@@ -109,7 +109,7 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 		Relay: relay, Timeout: cmd.Duration(flagDoctorTimeout), Admin: cmd.String(flagDoctorAdmin), AdminGiven: cmd.IsSet(flagDoctorAdmin),
 		Quick: cmd.Bool(flagDoctorQuick), Publish: cmd.Bool(flagDoctorPublish), AEPWSPath: cmd.String(flagDoctorBinding),
 		Waiting: func(interval time.Duration) {
-			fmt.Fprintf(a.stderr, "sluice doctor: waiting about %v for a heartbeat (--quick skips this check)\n", interval)
+			fmt.Fprintf(a.Stderr, "sluice doctor: waiting about %v for a heartbeat (--quick skips this check)\n", interval)
 		},
 	}
 	switch {
@@ -135,9 +135,9 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 	ctx, unwritten := context.WithCancelCause(ctx)
 	defer unwritten(nil)
 	if !asJSON {
-		colored := terminal(a.stdout) != nil && !color.NoColor
+		colored := cmdline.Terminal(a.Stdout) != nil && !color.NoColor
 		o.Each = func(f doctor.Finding) {
-			if _, err := fmt.Fprint(a.stdout, f.Line(colored)); err != nil {
+			if _, err := fmt.Fprint(a.Stdout, f.Line(colored)); err != nil {
 				unwritten(fmt.Errorf("%w: %w", errUnwritten, err))
 			}
 		}
@@ -150,14 +150,14 @@ func (a *app) runDoctor(ctx context.Context, cmd *cli.Command) error {
 		return fmt.Errorf("doctor: interrupted: %w", err)
 	}
 	if asJSON {
-		enc := json.NewEncoder(a.stdout)
+		enc := json.NewEncoder(a.Stdout)
 		enc.SetIndent("", "  ")
 		enc.SetEscapeHTML(false)
 		if err := enc.Encode(report); err != nil {
 			return fmt.Errorf("doctor: %w: %w", errUnwritten, err)
 		}
 	}
-	fmt.Fprintf(a.stderr, "sluice doctor: %s\n", report.Summary())
+	fmt.Fprintf(a.Stderr, "sluice doctor: %s\n", report.Summary())
 	if report.Failures > 0 {
 		return cli.Exit("", exitChecksFailed)
 	}
@@ -171,11 +171,11 @@ func (a *app) doctorRelay(cmd *cli.Command) (*client.Relay, error) {
 	case cmd.Args().Len() > 1:
 		return nil, cmdline.UsageError{Err: fmt.Errorf("%s takes one URL, got also %q", cmd.FullName(), cmd.Args().Get(1))}
 	case address == "":
-		return a.relay(cmd)
-	case cmd.IsSet(flagURL):
-		return nil, cmdline.UsageError{Err: fmt.Errorf("the relay is given twice, by --%s and as an argument", flagURL)}
+		return a.Relay(cmd)
+	case cmd.IsSet(cmdline.FlagURL):
+		return nil, cmdline.UsageError{Err: fmt.Errorf("the relay is given twice, by --%s and as an argument", cmdline.FlagURL)}
 	}
-	token, err := a.token(cmd)
+	token, err := a.Token(cmd)
 	if err != nil {
 		return nil, cmdline.UsageError{Err: err}
 	}

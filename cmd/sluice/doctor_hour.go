@@ -18,7 +18,7 @@ func (a *app) runLastHour(ctx context.Context, o doctor.Options, asJSON bool) er
 	}
 	report, err := doctor.ReadLastHour(ctx, o.Admin, o.Relay.Token, o.Timeout)
 	if report != nil {
-		if err := writeLastHour(a.stdout, report, asJSON); err != nil {
+		if err := writeLastHour(a.Stdout, report, asJSON); err != nil {
 			return fmt.Errorf("doctor: %w: %w", errUnwritten, err)
 		}
 	}

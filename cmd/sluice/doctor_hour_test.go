@@ -6,38 +6,40 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/admin/doctor"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 func TestDoctorLastHour(t *testing.T) {
 	admin := "127.0.0.1:" + testrelay.FixedPort(t)
-	p := startProcess(t, "", "SLUICE_ADMIN="+admin, "SLUICE_DATA="+t.TempDir(), testrelay.Access(t, `grant = [
+	p := cmdtest.Serve(t, "SLUICE_ADMIN="+admin, "SLUICE_DATA="+t.TempDir(), testrelay.Access(t, `grant = [
 		{name = "ops", token = "secret-ops", may = ["operate", "publish"]},
 		{name = "blue", token = "secret-blue", fleet = "blue", may = ["operate"]},
 		{name = "wall", token = "secret-wall", may = ["observe"]},
 	]`))
 	event := strings.NewReader(relaytest.Event{Session: "deploy-7"}.JSON())
-	if o := runClient(t, event, []string{"AEP_TOKEN=secret-ops"}, (*app).emitCommand, "emit", "--url", p.addr); o.code != exitOK {
-		t.Fatal(o.stderr)
+	if o := sluice.Run(t, event, []string{"AEP_TOKEN=secret-ops"}, "emit", "--url", p.Addr); o.Code != cmdline.ExitOK {
+		t.Fatal(o.Stderr)
 	}
 	f := func(token string, code int, want string, args ...string) {
 		t.Helper()
-		o := runClient(t, nil, []string{"AEP_TOKEN=" + token}, (*app).doctorCommand,
-			append([]string{"doctor", "--last-hour", "--timeout", "1m", "--url", p.addr}, args...)...)
-		if text := o.stdout + o.stderr; o.code != code || !strings.Contains(text, want) || strings.Contains(text, "secret-") {
-			t.Errorf("%q %v: exit %d, want %d and %q:\n%s", token, args, o.code, code, want, text)
+		o := sluice.Run(t, nil, []string{"AEP_TOKEN=" + token},
+			append([]string{"doctor", "--last-hour", "--timeout", "1m", "--url", p.Addr}, args...)...)
+		if text := o.Stdout + o.Stderr; o.Code != code || !strings.Contains(text, want) || strings.Contains(text, "secret-") {
+			t.Errorf("%q %v: exit %d, want %d and %q:\n%s", token, args, o.Code, code, want, text)
 		}
 	}
-	f("secret-ops", exitOK, "deploy-7", "--admin", admin)
-	f("secret-ops", exitOK, `"hour":{"started":`, "--admin", admin, "--json")
-	f("secret-blue", exitOK, "Fleet blue only", "--admin", admin)
-	f("secret-wall", exitFailed, "operate", "--admin", admin)
-	f("secret-wrong", exitFailed, "AEP_TOKEN", "--admin", admin)
-	f("", exitFailed, "AEP_TOKEN", "--admin", admin)
-	f("secret-ops", exitFailed, "--admin", "--admin", p.addr)
-	f("secret-ops", exitUsage, "needs the admin listener", "--admin", "off")
-	f("secret-ops", exitUsage, "--publish", "--admin", admin, "--publish")
+	f("secret-ops", cmdline.ExitOK, "deploy-7", "--admin", admin)
+	f("secret-ops", cmdline.ExitOK, `"hour":{"started":`, "--admin", admin, "--json")
+	f("secret-blue", cmdline.ExitOK, "Fleet blue only", "--admin", admin)
+	f("secret-wall", cmdline.ExitFailed, "operate", "--admin", admin)
+	f("secret-wrong", cmdline.ExitFailed, "AEP_TOKEN", "--admin", admin)
+	f("", cmdline.ExitFailed, "AEP_TOKEN", "--admin", admin)
+	f("secret-ops", cmdline.ExitFailed, "--admin", "--admin", p.Addr)
+	f("secret-ops", cmdline.ExitUsage, "needs the admin listener", "--admin", "off")
+	f("secret-ops", cmdline.ExitUsage, "--publish", "--admin", admin, "--publish")
 }
 
 func TestDoctorLastHourDoesNotGuessTheAdminListener(t *testing.T) {

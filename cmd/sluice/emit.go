@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/mattn/go-isatty"
@@ -21,13 +19,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
-
-// exitRefused means that some lines were refused and all others accepted.
-const exitRefused = 3
-
-// flushTimeout is the time allowed, after the first signal, for sending the
-// lines already read.
-const flushTimeout = 5 * time.Second
 
 // Flags of emit.
 const (
@@ -47,7 +38,7 @@ const emitHelp = `Sends AEP events from files, or from standard input, in the or
    sluice emit events.ndjson
    tail -f session.jsonl | sluice emit
 
-` + inputHelp + `
+` + cmdline.InputHelp + `
 
 If the relay is unreachable or busy, emit retries with pauses of up to 10 s,
 forever or until --timeout. Resending is safe: the relay ignores an event whose
@@ -68,13 +59,10 @@ control" is easier.
 
    agent | sluice emit --ws --agent builder --accept control.cancel | agent-control
 
-` + emitSignalsHelp + `
+` + cmdline.EmitSignalsHelp + `
 
 Exit status: 0 all events were accepted, 1 failure, 3 some events were refused and
 all others accepted, 78 usage error.`
-
-const emitSignalsHelp = `The first SIGINT or SIGTERM stops reading and allows 5 s to send what was read. A
-second one exits at once.`
 
 func (a *app) emitCommand() *cli.Command {
 	return &cli.Command{
@@ -85,7 +73,7 @@ func (a *app) emitCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
-			relayFlags(),
+			cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: emitStrict, Usage: "stop at the first refused event"},
 			&cmdline.DurationFlag{
 				Name: emitTimeout, Usage: "give up when the relay has accepted nothing for this `DURATION`", DefaultText: "never",
@@ -122,7 +110,7 @@ type emission struct {
 
 // runEmit sends each input and prints a summary.
 func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
-	relay, err := a.relay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
@@ -130,7 +118,7 @@ func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
 	if e.options, err = a.emitOptions(cmd); err != nil {
 		return err
 	}
-	ctx, stop, release := catchEmitSignals(ctx)
+	ctx, stop, release := cmdline.CatchEmitSignals(ctx)
 	defer release()
 	e.options.Stop, e.options.Warning = stop, e.warning
 	e.options.Refused, e.options.Notice, e.options.Progress = e.refused, e.notice, e.progress
@@ -150,7 +138,7 @@ func (a *app) runEmit(ctx context.Context, cmd *cli.Command) error {
 	case err != nil:
 		return err
 	case e.total.Refused > 0:
-		return cli.Exit("", exitRefused)
+		return cli.Exit("", cmdline.ExitRefused)
 	}
 	return nil
 }
@@ -190,17 +178,17 @@ func (a *app) printCommand(text []byte) {
 		return // the relay routes JSON only
 	}
 	b.WriteByte('\n')
-	_, _ = a.stdout.Write(b.Bytes()) // stdout may be closed
+	_, _ = a.Stdout.Write(b.Bytes()) // stdout may be closed
 }
 
 func (e *emission) send(ctx context.Context, cmd *cli.Command, name string) error {
-	in, err := e.app.openInput(cmd, name)
+	in, err := e.app.OpenInput(cmd, name)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }() // read-only
-	e.name = in.name
-	e.startBar(in.size)
+	e.name = in.Name
+	e.startBar(in.Size)
 	stats, err := publish.Run(ctx, e.relay, in, e.options)
 	e.clearBar()
 	e.bar = nil
@@ -220,7 +208,7 @@ func (e *emission) send(ctx context.Context, cmd *cli.Command, name string) erro
 
 // startBar shows a file's progress on a terminal.
 func (e *emission) startBar(size int64) {
-	f, ok := e.app.stderr.(*os.File)
+	f, ok := e.app.Stderr.(*os.File)
 	if !ok || size <= 0 || !isatty.IsTerminal(f.Fd()) {
 		return
 	}
@@ -246,63 +234,27 @@ func (e *emission) progress(n int64) {
 
 func (e *emission) notice(text string) {
 	e.clearBar()
-	fmt.Fprintf(e.app.stderr, "sluice emit: %s\n", text)
+	fmt.Fprintf(e.app.Stderr, "sluice emit: %s\n", text)
 }
 
 func (e *emission) refused(r publish.Refusal) {
 	e.clearBar()
 	if r.Line == 0 {
-		fmt.Fprintf(e.app.stderr, "%s: %s\n", e.name, r.Reason)
+		fmt.Fprintf(e.app.Stderr, "%s: %s\n", e.name, r.Reason)
 		return
 	}
-	fmt.Fprintf(e.app.stderr, "%s:%d: %s\n", e.name, r.Line, r.Reason)
+	fmt.Fprintf(e.app.Stderr, "%s:%d: %s\n", e.name, r.Line, r.Reason)
 }
 
 func (e *emission) warning(line int64, text string) {
 	e.clearBar()
-	fmt.Fprintf(e.app.stderr, "%s:%d: warning: %s\n", e.name, line, text)
+	fmt.Fprintf(e.app.Stderr, "%s:%d: warning: %s\n", e.name, line, text)
 }
 
 func (e *emission) summary(took time.Duration) {
 	rate := float64(e.total.Events) / math.Max(took.Seconds(), 1e-3)
-	fmt.Fprintf(e.app.stderr, "sluice emit: %d events in, %d refused, %.2f s, %.0f events/s\n",
+	fmt.Fprintf(e.app.Stderr, "sluice emit: %d events in, %d refused, %.2f s, %.0f events/s\n",
 		e.total.Events, e.total.Refused, took.Seconds(), rate)
-}
-
-// catchEmitSignals closes stop on the first SIGINT or SIGTERM, and ends the
-// context on the second one or some time after the first.
-func catchEmitSignals(parent context.Context) (ctx context.Context, stop <-chan struct{}, release func()) {
-	ctx, cancel := context.WithCancel(parent)
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
-	stopped, released, done := make(chan struct{}), make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(done)
-		var late <-chan time.Time
-		for first := true; ; {
-			select {
-			case <-signals:
-				if !first {
-					cancel()
-					return
-				}
-				first = false
-				close(stopped)
-				late = time.After(flushTimeout)
-			case <-late:
-				cancel()
-				return
-			case <-released:
-				return
-			}
-		}
-	}()
-	return ctx, stopped, func() {
-		signal.Stop(signals)
-		close(released)
-		<-done
-		cancel()
-	}
 }
 
 func isClosed(ch <-chan struct{}) bool {

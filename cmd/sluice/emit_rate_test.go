@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 var emitRateFlag = flag.Int("emit.events", 0, "events of TestEmitRate; 0 skips it")
@@ -51,7 +53,7 @@ func TestEmitRate(t *testing.T) {
 		t.Skip("measures for a minute; see -emit.events")
 	}
 	events -= events % rateLines
-	p := startProcess(t, "")
+	p := cmdtest.Serve(t)
 	const rounds = 3
 	var ingest, emit time.Duration
 	for round := range rounds {
@@ -63,7 +65,7 @@ func TestEmitRate(t *testing.T) {
 		head := "POST /events HTTP/1.1\r\nHost: 127.0.0.1\r\nAEP-Version: 0.1\r\n" +
 			"Content-Type: application/x-ndjson\r\nContent-Length: " + strconv.Itoa(size) + "\r\n\r\n"
 		out, err := load.Ingest(context.Background(), load.IngestLoad{
-			Addr: p.addr, Conns: rateConns, Requests: events / rateLines,
+			Addr: p.Addr, Conns: rateConns, Requests: events / rateLines,
 			Body: func(dst []byte, request int) []byte {
 				return append(append(dst, head...), text[request*size:(request+1)*size]...)
 			},
@@ -82,9 +84,9 @@ func TestEmitRate(t *testing.T) {
 			t.Fatal(err)
 		}
 		var stderr bytes.Buffer
-		a := app{lookup: func(string) (string, bool) { return "", false }, stdout: &stderr, stderr: &stderr}
+		a := app{Env: &cmdline.Env{Stdout: &stderr, Stderr: &stderr}}
 		begun := time.Now()
-		if err := a.emitCommand().Run(context.Background(), []string{"emit", "--url", "http://" + p.addr, path}); err != nil {
+		if err := a.emitCommand().Run(context.Background(), []string{"emit", "--url", "http://" + p.Addr, path}); err != nil {
 			t.Fatalf("emit: %v, %s", err, stderr.String())
 		}
 		took := time.Since(begun)

@@ -28,7 +28,7 @@ func (a *app) firehoseCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands:        []*cli.Command{a.firehoseTailCommand(), a.firehosePublishCommand()},
-		Action:          requireSubcommand("tail or publish"),
+		Action:          cmdline.RequireSubcommand("tail or publish"),
 	}
 }
 
@@ -36,8 +36,8 @@ func (a *app) firehoseCommand() *cli.Command {
 // needs none, and the host may be a third party.
 func firehoseURLFlag() cli.Flag {
 	return &cli.StringFlag{
-		Name:        flagURL,
-		Usage:       "the relay's `URL`: ws, wss, http, https or unix:/path [" + envURL + "]",
+		Name:        cmdline.FlagURL,
+		Usage:       "the relay's `URL`: ws, wss, http, https or unix:/path [" + cmdline.EnvURL + "]",
 		DefaultText: client.DefaultURL,
 	}
 }
@@ -45,11 +45,7 @@ func firehoseURLFlag() cli.Flag {
 // firehoseRelay returns the relay that the flag and the environment name. Any
 // error is a cmdline.UsageError.
 func (a *app) firehoseRelay(cmd *cli.Command, token string) (*client.Relay, error) {
-	address := cmd.String(flagURL)
-	if !cmd.IsSet(flagURL) {
-		address = a.variable(envURL)
-	}
-	r, err := client.New(client.HTTPAddress(address), token)
+	r, err := client.New(client.HTTPAddress(a.Address(cmd)), token)
 	if err != nil {
 		return nil, cmdline.UsageError{Err: err}
 	}

@@ -65,7 +65,7 @@ func (a *app) firehosePublishCommand() *cli.Command {
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
 			&cli.StringFlag{
-				Name: flagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + config.EnvPublishToken,
+				Name: cmdline.FlagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + config.EnvPublishToken,
 				DefaultText: "none",
 			},
 			&cli.BoolFlag{Name: flagFirehoseHex, Usage: "read hexadecimal, one frame per line"},
@@ -78,7 +78,7 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	if cmd.Args().Len() != 1 {
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one file, or - for standard input", cmd.FullName())}
 	}
-	token, err := a.tokenFrom(cmd, config.EnvPublishToken)
+	token, err := a.TokenFrom(cmd, config.EnvPublishToken)
 	if err == nil && token == "" {
 		err = fmt.Errorf("%s is not set: give it to the relay and to this command", config.EnvPublishToken)
 	}
@@ -89,17 +89,17 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop, release := catchEmitSignals(ctx)
+	ctx, stop, release := cmdline.CatchEmitSignals(ctx)
 	defer release()
 	frames := func(r io.Reader) firehoseclient.Frames { return newFrameInput(r, cmd.Bool(flagFirehoseHex)) }
-	in, err := a.openInput(cmd, cmd.Args().First())
+	in, err := a.OpenInput(cmd, cmd.Args().First())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }() // read-only
-	name := in.name
-	if in.regular != nil {
-		if ctx, err = checkFrames(ctx, in.regular, frames, stop); err != nil {
+	name := in.Name
+	if in.Regular != nil {
+		if ctx, err = checkFrames(ctx, in.Regular, frames, stop); err != nil {
 			return fmt.Errorf("firehose publish %s: nothing is published: %s", name, render.Escape(err.Error()))
 		}
 	}
@@ -111,13 +111,13 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 			if seq > 0 {
 				line = strconv.FormatInt(seq, 10)
 			}
-			_, err := fmt.Fprintln(a.stdout, line)
+			_, err := fmt.Fprintln(a.Stdout, line)
 			return err
 		},
-		Notice: func(text string) { fmt.Fprintf(a.stderr, "sluice firehose publish: %s\n", text) },
+		Notice: func(text string) { fmt.Fprintf(a.Stderr, "sluice firehose publish: %s\n", text) },
 	})
 	took := max(time.Since(begun).Seconds(), 1e-3)
-	fmt.Fprintf(a.stderr, "sluice firehose publish: %d frames in, %d bytes, %.2f s, %.0f frames/s\n",
+	fmt.Fprintf(a.Stderr, "sluice firehose publish: %d frames in, %d bytes, %.2f s, %.0f frames/s\n",
 		stats.Frames, stats.Bytes, took, float64(stats.Frames)/took)
 	switch {
 	case err == nil:

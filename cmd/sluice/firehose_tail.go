@@ -82,18 +82,18 @@ func (a *app) firehoseTailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagFirehoseRaw, Usage: "write the binary frames unchanged"},
 			&cli.Int64Flag{Name: flagFirehoseCount, Usage: "exit after `N` numbered frames", DefaultText: "never"},
 		},
-		Action: tailAction(a, a.firehoseTailOptions, a.runFirehoseTail),
+		Action: cmdline.TailAction(a.Env, a.firehoseTailOptions, a.runFirehoseTail),
 	}
 }
 
 // runFirehoseTail follows a stream until ctx ends or --count is reached.
 func (a *app) runFirehoseTail(ctx context.Context, cmd *cli.Command, o firehoseclient.Options) error {
 	out := a.frameSink(cmd)
-	out.explainSilence(o.Relay, "--cursor 0", !o.HasCursor && o.CursorFile == "")
+	out.ExplainSilence(o.Relay, "--cursor 0", !o.HasCursor && o.CursorFile == "")
 	stats, err := firehoseclient.Follow(ctx, o, out)
-	out.endSilence()
+	out.EndSilence()
 	if stats.Malformed+stats.NotRising > 0 {
-		fmt.Fprintf(a.stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
+		fmt.Fprintf(a.Stderr, "sluice firehose tail: left out %d messages that could not be read and %d frames whose number did not rise\n",
 			stats.Malformed, stats.NotRising)
 	}
 	if err == nil || platform.BrokenPipe(err) && !errors.Is(err, client.ErrCursorFile) {
@@ -108,7 +108,7 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, err
 	usage := func(format string, args ...any) (firehoseclient.Options, error) {
 		return o, cmdline.UsageError{Err: fmt.Errorf(format, args...)}
 	}
-	if err := notEmpty(cmd, flagFirehoseCursor, flagFirehoseCursorFile); err != nil {
+	if err := cmdline.NotEmpty(cmd, flagFirehoseCursor, flagFirehoseCursorFile); err != nil {
 		return usage("%w", err)
 	}
 	o.CursorFile = cmd.String(flagFirehoseCursorFile)
@@ -134,7 +134,7 @@ func (a *app) firehoseTailOptions(cmd *cli.Command) (firehoseclient.Options, err
 	if cmd.Bool(flagFirehoseJSON) && cmd.Bool(flagFirehoseRaw) {
 		return usage("use either --%s or --%s", flagFirehoseJSON, flagFirehoseRaw)
 	}
-	if cmd.Bool(flagFirehoseRaw) && terminal(a.stdout) != nil {
+	if cmd.Bool(flagFirehoseRaw) && cmdline.Terminal(a.Stdout) != nil {
 		return usage("--%s writes binary data: redirect it to a file or a pipe", flagFirehoseRaw)
 	}
 	if o.Relay, err = a.firehoseRelay(cmd, ""); err != nil {
@@ -149,9 +149,9 @@ type scannedFrame struct {
 	*firehose.Frame
 }
 
-// frameSink adapts tailOutput to [firehoseclient.Sink].
+// frameSink adapts cmdline.TailOutput to [firehoseclient.Sink].
 type frameSink struct {
-	*tailOutput[scannedFrame, firehoseclient.Notice]
+	*cmdline.TailOutput[scannedFrame, firehoseclient.Notice]
 }
 
 // Frame implements [firehoseclient.Sink].
@@ -160,18 +160,18 @@ func (s frameSink) Frame(message []byte, f *firehose.Frame) error {
 }
 
 func (a *app) frameSink(cmd *cli.Command) frameSink {
-	o := newTailOutput[scannedFrame, firehoseclient.Notice](a, cmd, true)
+	o := cmdline.NewTailOutput[scannedFrame, firehoseclient.Notice](a.Env, cmd, true)
 	switch {
 	case cmd.Bool(flagFirehoseRaw):
-		o.format = rawFrame
+		o.Format = rawFrame
 	case cmd.Bool(flagFirehoseJSON):
-		o.format = jsonFrames()
+		o.Format = jsonFrames()
 	default:
-		o.format = func(dst []byte, f scannedFrame) []byte {
+		o.Format = func(dst []byte, f scannedFrame) []byte {
 			if kind := f.Kind(); kind == firehose.KindInfo || kind == firehose.KindError {
 				return dst
 			}
-			return append(firehoseclient.Line(dst, f.Frame, o.look), '\n')
+			return append(firehoseclient.Line(dst, f.Frame, o.Look), '\n')
 		}
 	}
 	return frameSink{o}
@@ -196,7 +196,7 @@ func jsonFrames() func([]byte, scannedFrame) []byte {
 			return dst
 		}
 		dst = append(termsafe.AppendJSON(dst, text), '\n')
-		if cap(text) > keptLineBytes {
+		if cap(text) > cmdline.KeptLineBytes {
 			text = nil
 		}
 		return dst

@@ -14,28 +14,29 @@ import (
 	"testing"
 	"time"
 
-	"github.com/urfave/cli/v3"
-
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 const publishToken = "pub-SECRET123"
 
 // startFirehose starts a relay that serves a firehose whose numbers begin at 1,
 // and returns it with the environment of its clients.
-func startFirehose(t *testing.T) (*process, []string) {
+func startFirehose(t *testing.T) (*cmdtest.Relay, []string) {
 	t.Helper()
-	p := startProcess(t, "", "SLUICE_SURFACES=firehose", "FIREHOSE_PUBLISH_TOKEN="+publishToken, "FIREHOSE_SEQ_FLOOR=1",
+	p := cmdtest.Serve(t, "SLUICE_SURFACES=firehose", "FIREHOSE_PUBLISH_TOKEN="+publishToken, "FIREHOSE_SEQ_FLOOR=1",
 		"SLUICE_DATA="+t.TempDir())
-	return p, []string{"SLUICE_URL=ws://" + p.addr, "FIREHOSE_PUBLISH_TOKEN=" + publishToken}
+	return p, []string{"SLUICE_URL=ws://" + p.Addr, "FIREHOSE_PUBLISH_TOKEN=" + publishToken}
 }
 
 // firehoseOf runs a command of firehose.
-func firehoseOf(t *testing.T, stdin io.Reader, env []string, args ...string) outcome {
+func firehoseOf(t *testing.T, stdin io.Reader, env []string, args ...string) cmdtest.Outcome {
 	t.Helper()
-	o := runClient(t, stdin, env, func(a *app) *cli.Command { return a.firehoseCommand() }, append([]string{"firehose"}, args...)...)
-	if strings.Contains(o.stdout+o.stderr, publishToken) {
-		t.Errorf("token shown: %q %q", o.stdout, o.stderr)
+	o := sluice.Run(t, stdin, env, append([]string{"firehose"}, args...)...)
+	if strings.Contains(o.Stdout+o.Stderr, publishToken) {
+		t.Errorf("token shown: %q %q", o.Stdout, o.Stderr)
 	}
 	return o
 }
@@ -67,85 +68,65 @@ func TestFirehose(t *testing.T) {
 	publish := func(name string, code int, stdout, stderr, stdin string, args ...string) {
 		t.Helper()
 		o := firehoseOf(t, strings.NewReader(stdin), env, append([]string{"publish"}, args...)...)
-		if o.code != code || o.stdout != stdout || !regexp.MustCompile(stderr).MatchString(o.stderr) {
-			t.Errorf("%s: exit %d, stdout %q, stderr %q, want %d, %q, %s", name, o.code, o.stdout, o.stderr, code, stdout, stderr)
+		if o.Code != code || o.Stdout != stdout || !regexp.MustCompile(stderr).MatchString(o.Stderr) {
+			t.Errorf("%s: exit %d, stdout %q, stderr %q, want %d, %q, %s", name, o.Code, o.Stdout, o.Stderr, code, stdout, stderr)
 		}
 	}
 	const rest = `, \d+\.\d\d s, \d+ frames/s\n`
-	publish("a file", exitOK, "1\n2\n", `^sluice firehose publish: 2 frames in, \d+ bytes`+rest+`$`, "", writeFile(t, "two", string(a)+string(b)))
-	publish("hexadecimal", exitOK, "3\n", `^sluice firehose publish: 1 frames in`, hex.EncodeToString(c)+"\n", "--hex", "-")
-	token := writeFile(t, "token", publishToken+"\n")
+	publish("a file", cmdline.ExitOK, "1\n2\n", `^sluice firehose publish: 2 frames in, \d+ bytes`+rest+`$`, "", cmdtest.File(t, "two", string(a)+string(b)))
+	publish("hexadecimal", cmdline.ExitOK, "3\n", `^sluice firehose publish: 1 frames in`, hex.EncodeToString(c)+"\n", "--hex", "-")
+	token := cmdtest.File(t, "token", publishToken+"\n")
 	if err := os.Chmod(token, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	env[1] = "FIREHOSE_PUBLISH_TOKEN="
-	publish("token file", exitOK, "4\n", `1 frames in`, string(a), "--token-file", token, "-")
-	publish("no token", exitUsage, "", `FIREHOSE_PUBLISH_TOKEN is not set`, "", "-")
-	publish("empty token file", exitUsage, "", `--token-file `, "", "--token-file", "", "-")
+	publish("token file", cmdline.ExitOK, "4\n", `1 frames in`, string(a), "--token-file", token, "-")
+	publish("no token", cmdline.ExitUsage, "", `FIREHOSE_PUBLISH_TOKEN is not set`, "", "-")
+	publish("empty token file", cmdline.ExitUsage, "", `--token-file `, "", "--token-file", "", "-")
 	env[1] = "FIREHOSE_PUBLISH_TOKEN=wrong"
-	publish("wrong token", exitFailed, "", `publish stdin: frame 1 at byte 0: the relay refuses with 401 Unauthorized: AuthenticationRequired`, string(a), "-")
+	publish("wrong token", cmdline.ExitFailed, "", `publish stdin: frame 1 at byte 0: the relay refuses with 401 Unauthorized: AuthenticationRequired`, string(a), "-")
 	env[1] = "FIREHOSE_PUBLISH_TOKEN=" + publishToken
-	publish("cut file", exitFailed, "", `^firehose publish .*/cut: nothing is published: frame 2 at byte \d+: the input ends inside a frame\n$`,
-		"", writeFile(t, "cut", string(a)+string(b[:9])))
-	publish("cut stream", exitFailed, "5\n", `1 frames in(.*\n)+firehose publish stdin: frame 2 at byte \d+: the input ends inside`, string(a)+string(b[:9]), "-")
-	publish("refused", exitFailed, "6\n", `publish stdin: frame 2 at byte \d+: the relay refuses with 400 Bad Request: InvalidRequest: `, string(a)+"\xa0\xa0"+string(b), "-")
-	publish("no file", exitFailed, "", `publish: open .*/none: no such file`, "", filepath.Join(t.TempDir(), "none"))
-	publish("nothing named", exitUsage, "", `takes one file`, "")
-	publish("two named", exitUsage, "", `takes one file`, "", "-", "-")
+	publish("cut file", cmdline.ExitFailed, "", `^sluice: firehose publish .*/cut: nothing is published: frame 2 at byte \d+: the input ends inside a frame\n$`,
+		"", cmdtest.File(t, "cut", string(a)+string(b[:9])))
+	publish("cut stream", cmdline.ExitFailed, "5\n", `1 frames in(.*\n)+sluice: firehose publish stdin: frame 2 at byte \d+: the input ends inside`, string(a)+string(b[:9]), "-")
+	publish("refused", cmdline.ExitFailed, "6\n", `publish stdin: frame 2 at byte \d+: the relay refuses with 400 Bad Request: InvalidRequest: `, string(a)+"\xa0\xa0"+string(b), "-")
+	publish("no file", cmdline.ExitFailed, "", `publish: open .*/none: no such file`, "", filepath.Join(t.TempDir(), "none"))
+	publish("nothing named", cmdline.ExitUsage, "", `takes one file`, "")
+	publish("two named", cmdline.ExitUsage, "", `takes one file`, "", "-", "-")
 
 	tail := func(name string, code int, stdout, stderr string, args ...string) {
 		t.Helper()
 		o := firehoseOf(t, nil, env, append([]string{"tail"}, args...)...)
-		if o.code != code || o.stdout != stdout || !regexp.MustCompile(stderr).MatchString(o.stderr) {
-			t.Errorf("%s: exit %d\n%q\nwant %d\n%q\nstderr %q, want %s", name, o.code, o.stdout, code, stdout, o.stderr, stderr)
+		if o.Code != code || o.Stdout != stdout || !regexp.MustCompile(stderr).MatchString(o.Stderr) {
+			t.Errorf("%s: exit %d\n%q\nwant %d\n%q\nstderr %q, want %s", name, o.Code, o.Stdout, code, stdout, o.Stderr, stderr)
 		}
 	}
-	tail("lines", exitOK, "2                2024-07-09T10:00:00Z identity did:web:b.example\n"+
+	tail("lines", cmdline.ExitOK, "2                2024-07-09T10:00:00Z identity did:web:b.example\n"+
 		"3                2024-07-09T10:00:00Z identity did:web:c.example\n", `^$`, "--cursor", "1", "--count", "2")
-	tail("raw", exitOK, numbered(t, "a.example", 1)+numbered(t, "b.example", 2), `^$`, "--cursor", "0", "--count", "2", "--raw")
-	tail("json", exitOK, `{"header":{"t":"#identity","op":1},"body":{"did":"did:web:c.example","seq":3,"time":"2024-07-09T10:00:00Z"}}`+"\n",
+	tail("raw", cmdline.ExitOK, numbered(t, "a.example", 1)+numbered(t, "b.example", 2), `^$`, "--cursor", "0", "--count", "2", "--raw")
+	tail("json", cmdline.ExitOK, `{"header":{"t":"#identity","op":1},"body":{"did":"did:web:c.example","seq":3,"time":"2024-07-09T10:00:00Z"}}`+"\n",
 		`^$`, "--cursor", "2", "--count", "1", "--json")
 	file := filepath.Join(t.TempDir(), "cursor")
 	for _, n := range []string{"2", "3"} {
 		o := firehoseOf(t, nil, env, "tail", "--cursor", "1", "--cursor-file", file, "--count", "1", "--exclude", "commit,sync")
-		if text, err := os.ReadFile(file); err != nil || string(text) != n+"\n" || !strings.HasPrefix(o.stdout, n+" ") {
-			t.Errorf("cursor file: %q, %v, %q", text, err, o.stdout)
+		if text, err := os.ReadFile(file); err != nil || string(text) != n+"\n" || !strings.HasPrefix(o.Stdout, n+" ") {
+			t.Errorf("cursor file: %q, %v, %q", text, err, o.Stdout)
 		}
 	}
-	tail("future", exitFailed, "", `^firehose tail: the relay refuses: FutureCursor: `, "--cursor", "99")
-	tail("elsewhere", exitFailed, "", `404 Not Found: there is no repository stream`, "--url", strings.TrimPrefix(env[0], "SLUICE_URL=")+"/none")
-	tail("usage: cursor", exitUsage, "", `--cursor: cursor is not a decimal number .*"-1"`, "--cursor=-1")
-	tail("usage: empty", exitUsage, "", `--cursor is empty`, "--cursor", "")
-	tail("usage: exclude", exitUsage, "", `"info" is not one of commit, sync, identity, account`, "--exclude", "sync,info")
-	tail("usage: both", exitUsage, "", `--json or --raw`, "--json", "--raw")
-	tail("usage: count", exitUsage, "", `at least 1`, "--count", "0")
-	tail("usage: argument", exitUsage, "", `takes no argument`, "x")
-	tail("usage: address", exitUsage, "", `bad relay URL`, "--url", "ftp://x")
+	tail("future", cmdline.ExitFailed, "", `^sluice: firehose tail: the relay refuses: FutureCursor: `, "--cursor", "99")
+	tail("elsewhere", cmdline.ExitFailed, "", `404 Not Found: there is no repository stream`, "--url", strings.TrimPrefix(env[0], "SLUICE_URL=")+"/none")
+	tail("usage: cursor", cmdline.ExitUsage, "", `--cursor: cursor is not a decimal number .*"-1"`, "--cursor=-1")
+	tail("usage: empty", cmdline.ExitUsage, "", `--cursor is empty`, "--cursor", "")
+	tail("usage: exclude", cmdline.ExitUsage, "", `"info" is not one of commit, sync, identity, account`, "--exclude", "sync,info")
+	tail("usage: both", cmdline.ExitUsage, "", `--json or --raw`, "--json", "--raw")
+	tail("usage: count", cmdline.ExitUsage, "", `at least 1`, "--count", "0")
+	tail("usage: argument", cmdline.ExitUsage, "", `takes no argument`, "x")
+	tail("usage: address", cmdline.ExitUsage, "", `bad relay URL`, "--url", "ftp://x")
 	for _, args := range [][]string{{}, {"nothing"}} {
-		if o := firehoseOf(t, nil, env, args...); o.code != exitUsage || !strings.Contains(o.stderr, "see sluice firehose --help") {
-			t.Errorf("%q: exit %d, %q", args, o.code, o.stderr)
+		if o := firehoseOf(t, nil, env, args...); o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "see sluice firehose --help") {
+			t.Errorf("%q: exit %d, %q", args, o.Code, o.Stderr)
 		}
 	}
-}
-
-// sluiceProcess prepares "sluice" in a process of its own.
-func sluiceProcess(t *testing.T, env []string, args ...string) (*exec.Cmd, *bytes.Buffer) {
-	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(self, args...)
-	cmd.Env = append(append(os.Environ(), asProgram+"=1"), env...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	t.Cleanup(func() {
-		if cmd.Process != nil && cmd.ProcessState == nil {
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait()
-		}
-	})
-	return cmd, &stderr
 }
 
 // tail --raw | publish - carries one relay's frames to another as they come,
@@ -155,8 +136,8 @@ func TestFirehosePipe(t *testing.T) {
 	_, from := startFirehose(t)
 	_, to := startFirehose(t)
 	file := filepath.Join(t.TempDir(), "cursor")
-	tail, tailErr := sluiceProcess(t, from, "firehose", "tail", "--raw", "--cursor", "0", "--cursor-file", file)
-	publish, publishErr := sluiceProcess(t, to, "firehose", "publish", "-")
+	tail, tailErr := cmdtest.Command(t, from, "firehose", "tail", "--raw", "--cursor", "0", "--cursor-file", file)
+	publish, publishErr := cmdtest.Command(t, to, "firehose", "publish", "-")
 	r, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -172,8 +153,8 @@ func TestFirehosePipe(t *testing.T) {
 		}
 	}
 	_, _ = w.Close(), r.Close()
-	if o := firehoseOf(t, bytes.NewReader(bytes.Repeat(identityFrame(t, "a.example"), 50)), from, "publish", "-"); o.code != exitOK {
-		t.Fatal(o.stderr)
+	if o := firehoseOf(t, bytes.NewReader(bytes.Repeat(identityFrame(t, "a.example"), 50)), from, "publish", "-"); o.Code != cmdline.ExitOK {
+		t.Fatal(o.Stderr)
 	}
 	one := make([]byte, 2)
 	if _, err := io.ReadFull(numbers, one); err != nil || string(one) != "1\n" {
@@ -203,7 +184,7 @@ func TestFirehosePipe(t *testing.T) {
 // A reader of the pipe that has seen enough ends tail with 0 and no word.
 func TestFirehoseTailBrokenPipe(t *testing.T) {
 	_, env := startFirehose(t)
-	cmd, stderr := sluiceProcess(t, env, "firehose", "tail", "--json", "--cursor", "0")
+	cmd, stderr := cmdtest.Command(t, env, "firehose", "tail", "--json", "--cursor", "0")
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -213,8 +194,8 @@ func TestFirehoseTailBrokenPipe(t *testing.T) {
 	}
 	post := func() {
 		t.Helper()
-		if o := firehoseOf(t, bytes.NewReader(identityFrame(t, "a.example")), env, "publish", "-"); o.code != exitOK {
-			t.Fatal(o.stderr)
+		if o := firehoseOf(t, bytes.NewReader(identityFrame(t, "a.example")), env, "publish", "-"); o.Code != cmdline.ExitOK {
+			t.Fatal(o.Stderr)
 		}
 	}
 	post()
@@ -239,7 +220,7 @@ func TestFirehosePublishSignal(t *testing.T) {
 	if err := os.WriteFile(file, bytes.Repeat(one, frames), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	cmd, stderr := sluiceProcess(t, env, "firehose", "publish", file)
+	cmd, stderr := cmdtest.Command(t, env, "firehose", "publish", file)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -253,14 +234,14 @@ func TestFirehosePublishSignal(t *testing.T) {
 	if err := cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	deadline := time.AfterFunc(patience, func() { _ = cmd.Process.Kill() })
+	deadline := time.AfterFunc(poll.Patience, func() { _ = cmd.Process.Kill() })
 	defer deadline.Stop()
 	numbers, err := io.ReadAll(out)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_ = cmd.Wait()
-	if cmd.ProcessState.ExitCode() != exitFailed || !strings.Contains(stderr.String(), "interrupted before everything was published") {
+	if cmd.ProcessState.ExitCode() != cmdline.ExitFailed || !strings.Contains(stderr.String(), "interrupted before everything was published") {
 		t.Errorf("%v\n%s", cmd.ProcessState, stderr)
 	}
 	if n := strings.Count(string(numbers), "\n"); n >= frames-1 {

@@ -101,12 +101,12 @@ func (a *app) runForward(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	ctx, stop := a.untilSignal(ctx)
+	ctx, stop := a.UntilSignal(ctx)
 	defer stop()
 	if err = forward.Run(ctx, o); errors.Is(err, follow.ErrOptions) {
 		return cmdline.UsageError{Err: err}
 	} else if err != nil {
-		return withTokenHint(cmd, "forward", err)
+		return cmdline.WithTokenHint(cmd, "forward", err)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ func (a *app) runForward(ctx context.Context, cmd *cli.Command) error {
 func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 	o := forward.Options{
 		RetryFor: cmd.Duration(flagForwardRetryFor), KeepGoing: cmd.Bool(flagForwardKeepGoing),
-		Log: func(line string) { fmt.Fprintf(a.stderr, "%s: %s\n", cmd.FullName(), line) },
+		Log: func(line string) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), line) },
 	}
 	types, err := forwardTypes(cmd)
 	if err != nil {
@@ -133,7 +133,7 @@ func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 		return o, err
 	}
 	if o.Follow.State == "" {
-		dir := a.stateHome()
+		dir := a.StateHome()
 		if dir == "" {
 			return o, fmt.Errorf("no home directory: set --%s", flagTailState)
 		}
@@ -164,10 +164,10 @@ func forwardTypes(cmd *cli.Command) (types []string, err error) {
 
 // webhook returns the destination. Its errors do not quote a misplaced URL.
 func (a *app) webhook(cmd *cli.Command) (*forward.Webhook, error) {
-	if err := notEmpty(cmd, flagForwardTo, flagForwardToFile, flagForwardFormat); err != nil {
+	if err := cmdline.NotEmpty(cmd, flagForwardTo, flagForwardToFile, flagForwardFormat); err != nil {
 		return nil, err
 	}
-	address := cmp.Or(cmd.String(flagForwardTo), a.variable(envWebhookURL))
+	address := cmp.Or(cmd.String(flagForwardTo), a.Variable(envWebhookURL))
 	switch file := cmd.String(flagForwardToFile); {
 	case cmd.Args().Present():
 		return nil, fmt.Errorf("forward takes no argument: pass the webhook with --%s", flagForwardTo)
@@ -184,7 +184,7 @@ func (a *app) webhook(cmd *cli.Command) (*forward.Webhook, error) {
 	case address == "":
 		return nil, fmt.Errorf("no webhook: set %s, --%s or --%s", envWebhookURL, flagForwardToFile, flagForwardTo)
 	}
-	token, err := a.tokenVariable(envWebhookToken)
+	token, err := a.TokenVariable(envWebhookToken)
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 // forwardRig is a webhook and the environment of a forward command that posts to it.
@@ -30,7 +32,7 @@ func newForwardRig(t *testing.T, refusals map[string]int) *forwardRig {
 	r := &forwardRig{t: t, refusals: refusals}
 	server := httptest.NewServer(r)
 	t.Cleanup(server.Close)
-	r.env = []string{"HOME=" + t.TempDir(), "AEP_TOKEN=" + secret, envWebhookURL + "=" + server.URL + "/" + secret}
+	r.env = []string{"HOME=" + t.TempDir(), "AEP_TOKEN=" + cmdtest.Secret, envWebhookURL + "=" + server.URL + "/" + cmdtest.Secret}
 	return r
 }
 
@@ -53,11 +55,11 @@ func (r *forwardRig) all() string {
 }
 
 // catchUp forwards what p holds, and checks all the requests so far.
-func (r *forwardRig) catchUp(p *process, code int, want string, args ...string) {
+func (r *forwardRig) catchUp(p *cmdtest.Relay, code int, want string, args ...string) {
 	r.t.Helper()
-	o := run(r.t, r.env, append([]string{"forward", "--url", p.addr, "--no-follow", "--rate", "1000"}, args...)...)
-	if got := r.all(); o.code != code || got != want || strings.Contains(o.stderr, secret) {
-		r.t.Fatalf("exit %d, received %q, want %d, %q\n%s", o.code, got, code, want, o.stderr)
+	o := sluice.Run(r.t, nil, r.env, append([]string{"forward", "--url", p.Addr, "--no-follow", "--rate", "1000"}, args...)...)
+	if got := r.all(); o.Code != code || got != want || strings.Contains(o.Stderr, cmdtest.Secret) {
+		r.t.Fatalf("exit %d, received %q, want %d, %q\n%s", o.Code, got, code, want, o.Stderr)
 	}
 }
 
@@ -74,60 +76,56 @@ func failedRuns(session string, count uint64, age time.Duration) string {
 }
 
 func TestForwardSkipsHistoryAndResentEvents(t *testing.T) {
-	r, p, state := newForwardRig(t, nil), startProcess(t, ""), "--state="+t.TempDir()+"/state"
-	p.post(t, failedRuns("old", 2, 3*time.Hour))
-	r.catchUp(p, exitOK, "")
-	r.catchUp(p, exitOK, "", state, "--since=2h")
-	p.post(t, failedRuns("a", 1, time.Hour)) // published late, while forward is down
-	r.catchUp(p, exitOK, "a0", state)
+	r, p, state := newForwardRig(t, nil), cmdtest.Serve(t), "--state="+t.TempDir()+"/state"
+	p.Post(t, failedRuns("old", 2, 3*time.Hour))
+	r.catchUp(p, cmdline.ExitOK, "")
+	r.catchUp(p, cmdline.ExitOK, "", state, "--since=2h")
+	p.Post(t, failedRuns("a", 1, time.Hour)) // published late, while forward is down
+	r.catchUp(p, cmdline.ExitOK, "a0", state)
 
-	p = startProcess(t, "")
-	p.post(t, failedRuns("old", 3, 3*time.Hour))
-	p.post(t, failedRuns("a", 2, time.Hour))
-	r.catchUp(p, exitOK, "a0 a1", state)
+	p = cmdtest.Serve(t)
+	p.Post(t, failedRuns("old", 3, 3*time.Hour))
+	p.Post(t, failedRuns("a", 2, time.Hour))
+	r.catchUp(p, cmdline.ExitOK, "a0 a1", state)
 
-	p.post(t, failedRuns("b", 1, time.Hour))
-	r.catchUp(p, exitOK, "a0 a1", state, "--when=failure") // another filter starts anew
-	r.catchUp(p, exitOK, "a0 a1", "--when=question", "--since=all")
+	p.Post(t, failedRuns("b", 1, time.Hour))
+	r.catchUp(p, cmdline.ExitOK, "a0 a1", state, "--when=failure") // another filter starts anew
+	r.catchUp(p, cmdline.ExitOK, "a0 a1", "--when=question", "--since=all")
 	r.env = append(r.env, envWebhookToken+"=own")
-	r.catchUp(p, exitOK, "a0 a1 b0Bearer own", "--session=b", "--since=all")
+	r.catchUp(p, cmdline.ExitOK, "a0 a1 b0Bearer own", "--session=b", "--since=all")
 }
 
 func TestForwardRefusals(t *testing.T) {
-	r, p := newForwardRig(t, map[string]int{"a0": 400, "a1": 404, "a2": 403}), startProcess(t, "")
-	p.post(t, failedRuns("a", 4, 0))
-	r.catchUp(p, exitFailed, "a0 a1", "--since=all")
-	r.catchUp(p, exitFailed, "a0 a1 a1 a2 a3", "--keep-going")
-	r.catchUp(p, exitOK, "a0 a1 a1 a2 a3")
+	r, p := newForwardRig(t, map[string]int{"a0": 400, "a1": 404, "a2": 403}), cmdtest.Serve(t)
+	p.Post(t, failedRuns("a", 4, 0))
+	r.catchUp(p, cmdline.ExitFailed, "a0 a1", "--since=all")
+	r.catchUp(p, cmdline.ExitFailed, "a0 a1 a1 a2 a3", "--keep-going")
+	r.catchUp(p, cmdline.ExitOK, "a0 a1 a1 a2 a3")
 }
 
 func TestForwardResumesAfterSignalDuringOutage(t *testing.T) {
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := startProcess(t, "")
-	p.post(t, failedRuns("a", 3, 0))
+	p := cmdtest.Serve(t)
+	p.Post(t, failedRuns("a", 3, 0))
 	for _, signal := range []os.Signal{os.Kill, os.Interrupt} {
 		r := newForwardRig(t, map[string]int{"a1": 503})
-		cmd := exec.CommandContext(t.Context(), self, "forward", "--url", p.addr, "--since=all", "--rate=1000")
-		cmd.Env = append([]string{asProgram + "=1"}, r.env...)
+		cmd := exec.CommandContext(t.Context(), cmdtest.Binary(t), "forward", "--url", p.Addr, "--since=all", "--rate=1000")
+		cmd.Env = append([]string{cmdtest.AsProgram}, r.env...)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		testrelay.Await(t, "the outage", func() bool { return r.all() == "a0 a1" })
-		r.catchUp(p, exitFailed, "a0 a1") // the state file is locked
+		poll.Until(t, "the outage", func() bool { return r.all() == "a0 a1" })
+		r.catchUp(p, cmdline.ExitFailed, "a0 a1") // the state file is locked
 		_ = cmd.Process.Signal(signal)
 		if err := cmd.Wait(); err != nil && signal != os.Kill {
 			t.Error(err)
 		}
-		r.catchUp(p, exitOK, "a0 a1 a1 a2")
+		r.catchUp(p, cmdline.ExitOK, "a0 a1 a1 a2")
 	}
 }
 
 func TestForwardUsage(t *testing.T) {
 	addr := relaytest.RefusingAddr(t)
-	hook := "http://" + addr + "/" + secret
+	hook := "http://" + addr + "/" + cmdtest.Secret
 	for want, args := range map[string][]string{
 		"no webhook":              nil,
 		"takes no argument":       {hook},
@@ -139,11 +137,11 @@ func TestForwardUsage(t *testing.T) {
 		"nor an age":              {"--to", hook, "--since", "s:0:1"},
 		"nor failure":             {"--when", "never"},
 		"combined with --when":    {"--when", "question", "--filter", "{}"},
-		"no home directory":       {"--to-file", tokenFile(t, hook+"\n")},
+		"no home directory":       {"--to-file", cmdtest.File(t, "token", hook+"\n")},
 	} {
-		o := run(t, nil, append([]string{"forward", "--url", addr}, args...)...)
-		if o.code != exitUsage || !strings.Contains(o.stderr, want) || strings.Contains(o.stderr, secret) {
-			t.Errorf("%q: exit %d, %q, want %q", args, o.code, o.stderr, want)
+		o := sluice.Run(t, nil, nil, append([]string{"forward", "--url", addr}, args...)...)
+		if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, want) || strings.Contains(o.Stderr, cmdtest.Secret) {
+			t.Errorf("%q: exit %d, %q, want %q", args, o.Code, o.Stderr, want)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 func TestTyposGetSuggestions(t *testing.T) {
@@ -34,8 +35,8 @@ func TestTyposGetSuggestions(t *testing.T) {
 		"banana":                 `"banana": see`,
 		"tail --banana":          "-banana: see",
 	} {
-		if o := run(t, nil, strings.Fields(args)...); o.code != exitUsage || !strings.Contains(o.stderr, want) {
-			t.Errorf("%s: exit %d, %q, want %q", args, o.code, o.stderr, want)
+		if o := run(t, nil, strings.Fields(args)...); o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, want) {
+			t.Errorf("%s: exit %d, %q, want %q", args, o.Code, o.Stderr, want)
 		}
 	}
 }
@@ -52,8 +53,8 @@ func TestD5TyposDoNotEchoAPhrase(t *testing.T) {
 		{"device", "--" + testPhrase},
 		{"device", "relay", "--" + testPhrase},
 	} {
-		if o := run(t, nil, args...); strings.Contains(o.stdout+o.stderr, word) {
-			t.Errorf("%q: %s", args, o.stderr)
+		if o := run(t, nil, args...); strings.Contains(o.Stdout+o.Stderr, word) {
+			t.Errorf("%q: %s", args, o.Stderr)
 		}
 	}
 }
@@ -61,8 +62,8 @@ func TestD5TyposDoNotEchoAPhrase(t *testing.T) {
 func TestWaysToAskForHelp(t *testing.T) {
 	want := helpOf(t, "sluice sync backup")
 	for _, args := range []string{"help sync backup", "sync help backup", "sync -h backup", "sync backup x.db --help"} {
-		if o := run(t, nil, strings.Fields(args)...); o.code != exitOK || o.stdout != want {
-			t.Errorf("%s: exit %d\n%s%s", args, o.code, o.stdout, o.stderr)
+		if o := run(t, nil, strings.Fields(args)...); o.Code != cmdline.ExitOK || o.Stdout != want {
+			t.Errorf("%s: exit %d\n%s%s", args, o.Code, o.Stdout, o.Stderr)
 		}
 	}
 }
@@ -77,7 +78,7 @@ var (
 
 // parseOnly parses a command line without running the command.
 func parseOnly(ctx context.Context, args []string) error {
-	root := helpOnly().command()
+	root := sluice(cmdtest.Env())
 	eachCommand(root, "sluice", func(c *cli.Command, _ string) {
 		if len(c.Commands) > 0 && c.Name != "adapter" && c.Name != "sessions" { // other groups only report a missing command
 			return
@@ -94,7 +95,7 @@ func parseOnly(ctx context.Context, args []string) error {
 
 func TestHelpExamplesParse(t *testing.T) {
 	calls := 0
-	eachCommand(helpOnly().command(), "sluice", func(c *cli.Command, name string) {
+	eachCommand(sluice(cmdtest.Env()), "sluice", func(c *cli.Command, name string) {
 		for _, line := range exampleLine.FindAllString(c.Description, -1) {
 			for _, call := range exampleCall.FindAllStringSubmatch(line, -1) {
 				calls++
@@ -110,7 +111,7 @@ func TestHelpExamplesParse(t *testing.T) {
 }
 
 func TestHelpWrapsAllButExamples(t *testing.T) {
-	eachCommand(helpOnly().command(), "sluice", func(c *cli.Command, name string) {
+	eachCommand(sluice(cmdtest.Env()), "sluice", func(c *cli.Command, name string) {
 		help := helpOf(t, name)
 		for _, width := range []int{40, 80} {
 			text := cmdline.WrapHelp(help, width)
@@ -130,7 +131,7 @@ func TestHelpWrapsAllButExamples(t *testing.T) {
 }
 
 func TestTimeAndSizeFlagsAcceptUnits(t *testing.T) {
-	eachCommand(helpOnly().command(), "sluice", func(c *cli.Command, name string) {
+	eachCommand(sluice(cmdtest.Env()), "sluice", func(c *cli.Command, name string) {
 		for _, f := range c.Flags {
 			flag, value := "--"+f.Names()[0], "1GiB"
 			if f.(cli.DocGenerationFlag).TypeName() == "duration" {

@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"unsafe"
+
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 // On a terminal emit says that it waits, and one Ctrl-D ends the input.
@@ -27,11 +29,11 @@ func TestEmitExplainsTypedInput(t *testing.T) {
 		t.Skipf("no pseudo-terminal: %v", err)
 	}
 	defer tty.Close()
-	if _, err := keyboard.WriteString(exampleEvent + "\n\x04"); err != nil {
+	if _, err := keyboard.WriteString(cmdtest.Event + "\n\x04"); err != nil {
 		t.Fatal(err)
 	}
-	o := runClient(t, tty, []string{"SLUICE_URL=http://" + startProcess(t, "").addr}, (*app).emitCommand, "emit")
-	if !strings.HasPrefix(o.stderr, "sluice emit: waiting for typed input; finish with Ctrl-D") || !strings.Contains(o.stderr, "1 events in") {
+	o := sluice.Run(t, tty, []string{"SLUICE_URL=http://" + cmdtest.Serve(t).Addr}, "emit")
+	if !strings.HasPrefix(o.Stderr, "sluice emit: waiting for typed input; finish with Ctrl-D") || !strings.Contains(o.Stderr, "1 events in") {
 		t.Errorf("%+v", o)
 	}
 }

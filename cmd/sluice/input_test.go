@@ -13,6 +13,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -20,21 +22,12 @@ const aepwsSample = `{"type":"task.progress","payload":{"percent":5}}`
 
 // inputRelay starts a relay, and returns its address and a function that runs a
 // command against it with text on standard input.
-func inputRelay(t *testing.T, settings ...string) (string, func(command, text string) outcome) {
+func inputRelay(t *testing.T, settings ...string) (string, func(command, text string) cmdtest.Outcome) {
 	const token = "FIREHOSE_PUBLISH_TOKEN=" + publishToken
-	p := startProcess(t, "", append(settings, "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir(), token)...)
-	return p.addr, func(command, text string) outcome {
+	p := cmdtest.Serve(t, append(settings, "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir(), token)...)
+	return p.Addr, func(command, text string) cmdtest.Outcome {
 		args := append(strings.Fields(command), "-")
-		build := (*app).emitCommand
-		switch args[0] {
-		case "validate":
-			build = (*app).validateCommand
-		case "aepws":
-			build = (*app).aepwsCommand
-		case "firehose":
-			build = (*app).firehoseCommand
-		}
-		return runClient(t, strings.NewReader(text), []string{"SLUICE_URL=http://" + p.addr, token}, build, args...)
+		return sluice.Run(t, strings.NewReader(text), []string{"SLUICE_URL=http://" + p.Addr, token}, args...)
 	}
 }
 
@@ -61,7 +54,7 @@ func TestInputFormsAndAdvice(t *testing.T) {
 	_, run := inputRelay(t)
 	f := func(command, text string, code int, once string) {
 		t.Helper()
-		if o := run(command, text); o.code != code || strings.Count(o.stdout+o.stderr, once) != 1 {
+		if o := run(command, text); o.Code != code || strings.Count(o.Stdout+o.Stderr, once) != 1 {
 			t.Errorf("%s of %q: %+v, want exit %d and %q once", command, text, o, code, once)
 		}
 	}
@@ -70,13 +63,13 @@ func TestInputFormsAndAdvice(t *testing.T) {
 		command, event, two string
 		unreadable          int
 	}{
-		{"emit", event, "2 events in", exitFailed},
-		{"emit --ws", event, "2 events in", exitFailed},
+		{"emit", event, "2 events in", cmdline.ExitFailed},
+		{"emit --ws", event, "2 events in", cmdline.ExitFailed},
 		{"validate", event, "events: 2", exitInvalid},
-		{"aepws emit", aepwsSample, "2 events acknowledged", exitFailed},
+		{"aepws emit", aepwsSample, "2 events acknowledged", cmdline.ExitFailed},
 	} {
 		for _, text := range fileForms(c.event) {
-			code := exitOK
+			code := cmdline.ExitOK
 			if c.command == "validate" {
 				code = exitInvalid // POST /events takes none of these forms
 			}
@@ -84,23 +77,23 @@ func TestInputFormsAndAdvice(t *testing.T) {
 		}
 		f(c.command, "\xff\xfe{\x00\n\x00}\x00\n\x00", c.unreadable, "iconv -f UTF-16")
 		f(c.command, strings.Repeat(c.event+",\n", 5), c.unreadable, "stray comma")
-		f(c.command, c.event+"\n"+c.event+",\n"+c.event, exitRefused, "stray comma")
-		f(c.command, "["+c.event+",{}]", exitRefused, "(array element 2)")
+		f(c.command, c.event+"\n"+c.event+",\n"+c.event, cmdline.ExitRefused, "stray comma")
+		f(c.command, "["+c.event+",{}]", cmdline.ExitRefused, "(array element 2)")
 		f(c.command, string(frame), c.unreadable, `use "sluice firehose publish"`)
-		f(c.command, `{"table":"t","id":"1","row":{}}`, exitRefused, `use "sluice device put --lines"`)
+		f(c.command, `{"table":"t","id":"1","row":{}}`, cmdline.ExitRefused, `use "sluice device put --lines"`)
 	}
 	for _, command := range []string{"emit", "emit --ws", "validate"} {
-		f(command, aepwsSample, exitRefused, `use "sluice aepws emit"`)
-		f(command, `{"aep_version":"0.1","id":"1","type":"a.b"}`, exitRefused, `use "sluice aepws emit"`)
-		f(command, strings.Replace(event, `"seq":3`, `"seq":"3"`, 1), exitRefused, `seq "3" is a string; use an integer`)
-		f(command, strings.Replace(event, `"2026-01-01T10:00:00Z"`, "1767225600", 1), exitRefused, "use RFC 3339")
-		f(command, strings.ReplaceAll(event+"\n"+event, "T10:00:00Z", " 10:00:00"), exitOK, "should be RFC 3339")
+		f(command, aepwsSample, cmdline.ExitRefused, `use "sluice aepws emit"`)
+		f(command, `{"aep_version":"0.1","id":"1","type":"a.b"}`, cmdline.ExitRefused, `use "sluice aepws emit"`)
+		f(command, strings.Replace(event, `"seq":3`, `"seq":"3"`, 1), cmdline.ExitRefused, `seq "3" is a string; use an integer`)
+		f(command, strings.Replace(event, `"2026-01-01T10:00:00Z"`, "1767225600", 1), cmdline.ExitRefused, "use RFC 3339")
+		f(command, strings.ReplaceAll(event+"\n"+event, "T10:00:00Z", " 10:00:00"), cmdline.ExitOK, "should be RFC 3339")
 	}
-	f("aepws emit", event, exitRefused, `use "sluice emit"`)
-	f("firehose publish", event, exitFailed, `use "sluice emit"`)
-	f("firehose publish", hex.EncodeToString(frame), exitFailed, `use "sluice firehose publish --hex"`)
-	f("firehose publish", gzipText(string(frame)), exitOK, "1 frames in")
-	f("firehose publish --hex", "\ufeff"+hex.EncodeToString(frame)+"\r\n", exitOK, "1 frames in")
+	f("aepws emit", event, cmdline.ExitRefused, `use "sluice emit"`)
+	f("firehose publish", event, cmdline.ExitFailed, `use "sluice emit"`)
+	f("firehose publish", hex.EncodeToString(frame), cmdline.ExitFailed, `use "sluice firehose publish --hex"`)
+	f("firehose publish", gzipText(string(frame)), cmdline.ExitOK, "1 frames in")
+	f("firehose publish --hex", "\ufeff"+hex.EncodeToString(frame)+"\r\n", cmdline.ExitOK, "1 frames in")
 }
 
 // validate reports exactly the lines that a relay refuses, among the envelope
@@ -123,7 +116,7 @@ func TestValidateAgreesWithRelay(t *testing.T) {
 		lines = append(lines, "{"+strings.Repeat(" ", size-len(event))+event[1:])
 	}
 	text := strings.Join(lines, "\n")
-	refused, reported := refusedLines(run("emit --batch 1", text).stderr), refusedLines(run("validate --max-bytes 4096", text).stdout)
+	refused, reported := refusedLines(run("emit --batch 1", text).Stderr), refusedLines(run("validate --max-bytes 4096", text).Stdout)
 	if !slices.Equal(refused, reported) || len(refused) < len(lines)/2 {
 		t.Errorf("the relay refuses lines\n%v\nvalidate reports\n%v", refused, reported)
 	}
@@ -138,7 +131,7 @@ func TestValidateAgreesWithRelay(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = res.Body.Close()
-		if report := run("validate", body).stdout; (res.StatusCode == http.StatusAccepted) != (len(refusedLines(report)) == 0) {
+		if report := run("validate", body).Stdout; (res.StatusCode == http.StatusAccepted) != (len(refusedLines(report)) == 0) {
 			t.Errorf("%q: the relay answers %s, validate says %q", body, res.Status, report)
 		}
 	}

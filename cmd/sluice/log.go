@@ -9,11 +9,11 @@ import (
 
 // relayLogger returns the relay's logger and a function to call before the exit.
 func (a *app) relayLogger(cfg config.Config) (log *slog.Logger, flush func()) {
-	direct := newLogger(a.stderr, cfg)
-	if !a.exits {
+	direct := newLogger(a.Stderr, cfg)
+	if !a.Exits {
 		return direct, func() {} // a queued write must not outlive app.main
 	}
-	w := &logWriter{out: a.stderr, onDrop: func(lines int) {
+	w := &logWriter{out: a.Stderr, onDrop: func(lines int) {
 		direct.Warn("log lines were dropped because stderr was not being read", "lines", lines)
 	}}
 	return newLogger(w, cfg), func() { w.flush(logExitWait) }

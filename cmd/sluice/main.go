@@ -13,64 +13,38 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
-// Exit codes.
-const (
-	exitOK     = 0
-	exitFailed = 1  // the relay failed, or did not drain in time (R464)
-	exitUsage  = 78 // bad command line or configuration (R11); EX_CONFIG, because a Go crash exits with 2
-)
-
 func main() {
-	cmdline.ProtectStderr()
-	a := app{
-		lookup: os.LookupEnv,
-		stdout: os.Stdout,
-		stderr: os.Stderr,
-		serve:  runRelay,
-		exits:  true,
-	}
+	a := app{Env: cmdline.ProcessEnv(), serve: runRelay}
 	os.Exit(a.main(context.Background(), os.Args))
 }
 
-// app holds the program's environment, which tests replace. It is immutable.
+// app is the program: its environment and its relay, which tests replace.
 type app struct {
-	lookup         func(string) (string, bool) // os.LookupEnv
-	stdout, stderr io.Writer
+	*cmdline.Env
 	// serve runs the relay until the context ends and everything is drained.
 	serve func(context.Context, config.Config, *slog.Logger, io.Writer, relayControl) error
-	// exits is set if the process exits right after main. Signals then stay
-	// caught, so that a late one cannot change the exit code (R460).
-	exits bool
 }
 
 // main runs the program and returns its exit code.
 func (a *app) main(ctx context.Context, args []string) int {
-	return cmdline.Exit(a.stderr, "sluice", a.command().Run(ctx, args), exitUsage)
+	return a.Run(ctx, a.command(), args)
 }
 
 // command returns the root of the command tree.
 func (a *app) command() *cli.Command {
-	return &cli.Command{
-		Name:    "sluice",
-		Usage:   "relay events from AI agents to their subscribers",
-		Version: describeBuild(version(), commit()),
-		Description: "Start with \"sluice serve\"; \"sluice serve --help\" shows how to publish and\n" +
-			"watch events with curl, and lists every setting.",
-		Writer:                          a.stdout,
-		ErrWriter:                       a.stderr,
-		HideHelpCommand:                 true,
-		EnableShellCompletion:           true,
-		ConfigureShellCompletionCommand: configureCompletion,
-		OnUsageError:                    cmdline.OnUsageError,
-		ExitErrHandler:                  func(context.Context, *cli.Command, error) {}, // main reports
-		Commands: []*cli.Command{
-			a.serveCommand(), a.adapterCommand(), a.tailCommand(), a.forwardCommand(),
-			a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
-			a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
-			a.aepwsCommand(), a.tokenCommand(), a.agentCommand(), a.versionCommand(),
-		},
-		Action: helpOrUnknown,
-	}
+	root := a.Root([]*cli.Command{
+		a.serveCommand(), a.adapterCommand(), a.tailCommand(), a.forwardCommand(),
+		a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
+		a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
+		a.aepwsCommand(), a.tokenCommand(), a.agentCommand(), a.versionCommand(),
+	})
+	root.Usage = "relay events from AI agents to their subscribers"
+	root.Version = describeBuild(version(), commit())
+	root.Description = "Start with \"sluice serve\"; \"sluice serve --help\" shows how to publish and\n" +
+		"watch events with curl, and lists every setting."
+	root.EnableShellCompletion = true
+	root.ConfigureShellCompletionCommand = configureCompletion
+	return root
 }
 
 // configureCompletion lists the library's completion command in the help and

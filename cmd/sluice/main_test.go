@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -14,17 +13,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
-const secret = "tok-SECRET123"
+func TestMain(m *testing.M) { cmdtest.Main(m, main) }
+
+// sluice is the whole program, without a relay.
+var sluice cmdtest.Program = func(env *cmdline.Env) *cli.Command { return (&app{Env: env}).command() }
 
 // outcome is what one run of the program left behind.
 type outcome struct {
-	code           int
-	stdout, stderr string
-	served         *config.Config // what the relay was run with; nil if it was not
+	cmdtest.Outcome
+	served *config.Config // what the relay was run with; nil if it was not
 }
 
 // run runs the program with an environment of NAME=value texts and a
@@ -37,42 +42,17 @@ func run(t *testing.T, env []string, args ...string) outcome {
 // runWith is run with a relay of the test's own.
 func runWith(t *testing.T, serve func(context.Context, *slog.Logger, io.Writer, relay.Control) error, env []string,
 	args ...string,
-) outcome {
+) (o outcome) {
 	t.Helper()
-	var stdout, stderr bytes.Buffer
-	var o outcome
-	a := app{
-		lookup: func(name string) (string, bool) {
-			for _, pair := range env {
-				if n, value, _ := strings.Cut(pair, "="); n == name {
-					return value, true
-				}
-			}
-			return "", false
-		},
-		stdout: &stdout,
-		stderr: &stderr,
-		serve: func(ctx context.Context, cfg config.Config, log *slog.Logger, w io.Writer, ctl relay.Control) error {
-			o.served = &cfg
-			return serve(ctx, log, w, ctl)
-		},
-	}
-	o.code = a.main(t.Context(), append([]string{"sluice"}, args...))
-	o.stdout, o.stderr = stdout.String(), stderr.String()
-	if strings.Contains(o.stdout+o.stderr, secret) {
-		t.Errorf("R15: token shown: %q %q", o.stdout, o.stderr)
-	}
+	a := app{serve: func(ctx context.Context, cfg config.Config, log *slog.Logger, w io.Writer, ctl relay.Control) error {
+		o.served = &cfg
+		return serve(ctx, log, w, ctl)
+	}}
+	o.Outcome = cmdtest.Program(func(env *cmdline.Env) *cli.Command {
+		a.Env = env
+		return a.command()
+	}).Run(t, nil, env, args...)
 	return o
-}
-
-// tokenFile writes a token file.
-func tokenFile(t *testing.T, text string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return path
 }
 
 // Later wins: preset of the profile, then environment, then flag.
@@ -80,8 +60,8 @@ func TestPrecedence(t *testing.T) {
 	f := func(name string, env, args []string, want func(config.Config) bool) {
 		t.Helper()
 		o := run(t, env, append([]string{"serve"}, args...)...)
-		if o.code != exitOK || o.served == nil {
-			t.Errorf("%s: exit %d, stderr %q", name, o.code, o.stderr)
+		if o.Code != cmdline.ExitOK || o.served == nil {
+			t.Errorf("%s: exit %d, stderr %q", name, o.Code, o.Stderr)
 			return
 		}
 		if !want(*o.served) {
@@ -114,14 +94,14 @@ func TestPrecedence(t *testing.T) {
 		})
 	f("max-from follows the flag of sessions", nil, []string{"--max-sessions=3"},
 		func(c config.Config) bool { return c.MaxFrom == 3 })
-	f("token from the environment", []string{"AEP_TOKEN=" + secret}, nil, tokens(secret))
+	f("token from the environment", []string{"AEP_TOKEN=" + cmdtest.Secret}, nil, tokens(cmdtest.Secret))
 	f("token file beside the environment", []string{"AEP_TOKEN=x"},
-		[]string{"--token-file", tokenFile(t, secret+"\n")}, tokens("x", secret))
-	f("token file with CRLF", nil, []string{"--token-file", tokenFile(t, secret+"\r\n")}, tokens(secret))
-	f("token file of several", nil, []string{"--token-file", tokenFile(t, "# two\na\n\n b \n")}, tokens("a", "b"))
-	f("token file of the variable", []string{"AEP_TOKEN_FILE=" + tokenFile(t, secret)}, nil, tokens(secret))
+		[]string{"--token-file", cmdtest.File(t, "token", cmdtest.Secret+"\n")}, tokens("x", cmdtest.Secret))
+	f("token file with CRLF", nil, []string{"--token-file", cmdtest.File(t, "token", cmdtest.Secret+"\r\n")}, tokens(cmdtest.Secret))
+	f("token file of several", nil, []string{"--token-file", cmdtest.File(t, "token", "# two\na\n\n b \n")}, tokens("a", "b"))
+	f("token file of the variable", []string{"AEP_TOKEN_FILE=" + cmdtest.File(t, "token", cmdtest.Secret)}, nil, tokens(cmdtest.Secret))
 	f("token file flag over its variable", []string{"AEP_TOKEN_FILE=/none"},
-		[]string{"--token-file", tokenFile(t, secret)}, tokens(secret))
+		[]string{"--token-file", cmdtest.File(t, "token", cmdtest.Secret)}, tokens(cmdtest.Secret))
 }
 
 // tokens wants these to be the valid tokens.
@@ -136,8 +116,8 @@ func tokens(want ...string) func(config.Config) bool {
 func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 	values := map[string]string{
 		"host": "relay.lan", "origins": "https://dash.example", "log-format": "json", "log-level": "error",
-		"token-file": tokenFile(t, secret), "admin": "127.0.0.1:7", "drain": "7s", "trusted-proxies": "10.0.0.0/8",
-		"access": tokenFile(t, "# no grants"), "access-log": "on", "profile": "edge", "send-buffer": "65537", "compress": "on",
+		"token-file": cmdtest.File(t, "token", cmdtest.Secret), "admin": "127.0.0.1:7", "drain": "7s", "trusted-proxies": "10.0.0.0/8",
+		"access": cmdtest.File(t, "token", "# no grants"), "access-log": "on", "profile": "edge", "send-buffer": "65537", "compress": "on",
 		"surfaces": "sync", "writes-disabled": "1", "sync-base-paths": "/v2,/b", "sqlite-synchronous": "EXTRA",
 		"firehose-max-frame-bytes": "7777", "firehose-upstreams": "a.example,wss://b.example", "firehose-verify": "off",
 		"aepws-path": "/a", "aepws-allow-open": "1", "aepws-max-message-bytes": "7777", "aepws-heartbeat-ms": "7777",
@@ -162,32 +142,32 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 			value = "7"
 		}
 		o := run(t, env[v.Flag], "serve", "--"+v.Flag, value, "--print-config")
-		if o.code != exitOK || !strings.Contains(o.stdout, v.Env+"="+value+"\n") {
-			t.Errorf("--%s %s: exit %d\n%s%s", v.Flag, value, o.code, o.stdout, o.stderr)
+		if o.Code != cmdline.ExitOK || !strings.Contains(o.Stdout, v.Env+"="+value+"\n") {
+			t.Errorf("--%s %s: exit %d\n%s%s", v.Flag, value, o.Code, o.Stdout, o.Stderr)
 		}
 	}
 }
 
 func TestPrintConfig(t *testing.T) {
-	o := run(t, []string{"AEP_TOKEN=" + secret, "AEP_PORT=1"}, "serve", "--print-config", "--loops", "2")
-	if o.code != exitOK || o.stderr != "" || o.served != nil {
-		t.Errorf("exit %d, stderr %q, served %v", o.code, o.stderr, o.served)
+	o := run(t, []string{"AEP_TOKEN=" + cmdtest.Secret, "AEP_PORT=1"}, "serve", "--print-config", "--loops", "2")
+	if o.Code != cmdline.ExitOK || o.Stderr != "" || o.served != nil {
+		t.Errorf("exit %d, stderr %q, served %v", o.Code, o.Stderr, o.served)
 	}
 	for _, line := range []string{"AEP_PORT=1\n", "AEP_TOKEN=(set)\n", "SLUICE_LOOPS=2\n", "AEP_MAX_FROM=500\n"} {
-		if !strings.Contains(o.stdout, line) {
-			t.Errorf("no line %q in\n%s", line, o.stdout)
+		if !strings.Contains(o.Stdout, line) {
+			t.Errorf("no line %q in\n%s", line, o.Stdout)
 		}
 	}
 	o = run(t, []string{"GOGC=off"}, "serve", "--print-config", "--profile", "edge", "--send-buffer", "131072")
 	for _, line := range []string{
 		"SLUICE_PROFILE=edge\n", "AEP_BUFFER_BYTES=134217728\n", "SLUICE_SEND_BUFFER=131072\n", "GOGC=off\n", "GOMEMLIMIT=",
 	} {
-		if o.code != exitOK || !strings.Contains(o.stdout, line) || strings.Contains(o.stdout, "GOMEMLIMIT=off") {
-			t.Errorf("profile: exit %d, %q, no line %q in\n%s", o.code, o.stderr, line, o.stdout)
+		if o.Code != cmdline.ExitOK || !strings.Contains(o.Stdout, line) || strings.Contains(o.Stdout, "GOMEMLIMIT=off") {
+			t.Errorf("profile: exit %d, %q, no line %q in\n%s", o.Code, o.Stderr, line, o.Stdout)
 		}
 	}
-	if o := run(t, nil, "serve", "--print-config"); !strings.Contains(o.stdout, "AEP_TOKEN=(unset)\n") {
-		t.Errorf("got\n%s", o.stdout)
+	if o := run(t, nil, "serve", "--print-config"); !strings.Contains(o.Stdout, "AEP_TOKEN=(unset)\n") {
+		t.Errorf("got\n%s", o.Stdout)
 	}
 }
 
@@ -197,12 +177,12 @@ func TestErrorLines(t *testing.T) {
 	f := func(name, want string, env []string, args ...string) {
 		t.Helper()
 		o := run(t, env, args...)
-		if o.code != exitUsage || o.stdout != "" || o.served != nil {
-			t.Errorf("%s: exit %d, stdout %q, served %v", name, o.code, o.stdout, o.served)
+		if o.Code != cmdline.ExitUsage || o.Stdout != "" || o.served != nil {
+			t.Errorf("%s: exit %d, stdout %q, served %v", name, o.Code, o.Stdout, o.served)
 		}
-		if !strings.HasPrefix(o.stderr, "sluice: ") || strings.Count(o.stderr, "\n") != 1 ||
-			!strings.HasSuffix(o.stderr, "\n") || !strings.Contains(o.stderr, want) {
-			t.Errorf("%s: stderr %q is not one line with %q", name, o.stderr, want)
+		if !strings.HasPrefix(o.Stderr, "sluice: ") || strings.Count(o.Stderr, "\n") != 1 ||
+			!strings.HasSuffix(o.Stderr, "\n") || !strings.Contains(o.Stderr, want) {
+			t.Errorf("%s: stderr %q is not one line with %q", name, o.Stderr, want)
 		}
 	}
 	f("R11 variable", "AEP_BUFFER: ", []string{"AEP_BUFFER=x"}, "serve")
@@ -225,15 +205,15 @@ func TestErrorLines(t *testing.T) {
 	f("unknown command", `"server"`, nil, "server")
 	f("token file not there", "--token-file", nil, "serve", "--token-file", filepath.Join(t.TempDir(), "none"))
 	f("token file of the variable not there", "AEP_TOKEN_FILE: ", []string{"AEP_TOKEN_FILE=/none"}, "serve")
-	f("token file empty", "AEP_TOKEN_FILE (--token-file): ", nil, "serve", "--token-file", tokenFile(t, "\n"))
+	f("token file empty", "AEP_TOKEN_FILE (--token-file): ", nil, "serve", "--token-file", cmdtest.File(t, "token", "\n"))
 	f("token file flag empty", "--token-file", []string{"AEP_TOKEN=x"}, "serve", "--token-file=")
-	f("token file flag empty over its variable", "--token-file", []string{"AEP_TOKEN_FILE=" + tokenFile(t, "x")},
+	f("token file flag empty over its variable", "--token-file", []string{"AEP_TOKEN_FILE=" + cmdtest.File(t, "token", "x")},
 		"serve", "--token-file=")
-	f("token file with a bad line", "line 2", nil, "serve", "--token-file", tokenFile(t, "a\n"+secret+" "+secret))
-	f("token too long", "line 1", nil, "serve", "--token-file", tokenFile(t, strings.Repeat(secret, 9999)))
+	f("token file with a bad line", "line 2", nil, "serve", "--token-file", cmdtest.File(t, "token", "a\n"+cmdtest.Secret+" "+cmdtest.Secret))
+	f("token too long", "line 1", nil, "serve", "--token-file", cmdtest.File(t, "token", strings.Repeat(cmdtest.Secret, 9999)))
 	f("access file flag empty", "--access", nil, "serve", "--access=")
-	f("access file with print-config", "line 2: unknown key", nil, "serve", "--print-config", "--access", tokenFile(t, "\nx = 1"))
-	f("token file with print-config", "AEP_TOKEN_FILE", nil, "serve", "--print-config", "--token-file", tokenFile(t, ""))
+	f("access file with print-config", "line 2: unknown key", nil, "serve", "--print-config", "--access", cmdtest.File(t, "token", "\nx = 1"))
+	f("token file with print-config", "AEP_TOKEN_FILE", nil, "serve", "--print-config", "--token-file", cmdtest.File(t, "token", ""))
 	f("cap without effect", "SLUICE_MAX_CONNS_PER_IP (--max-conns-per-ip): ", []string{"SLUICE_MAX_CONNS=5"},
 		"serve", "--max-conns-per-ip", "6")
 }
@@ -244,8 +224,8 @@ func TestRelayError(t *testing.T) {
 		return errors.New("2 connections were cut")
 	}
 	o := runWith(t, failing, nil, "serve")
-	if o.code != exitFailed || o.stderr != "sluice: 2 connections were cut\n" {
-		t.Errorf("exit %d, stderr %q", o.code, o.stderr)
+	if o.Code != cmdline.ExitFailed || o.Stderr != "sluice: 2 connections were cut\n" {
+		t.Errorf("exit %d, stderr %q", o.Code, o.Stderr)
 	}
 }
 
@@ -258,12 +238,12 @@ func TestOutputs(t *testing.T) {
 		return err
 	}
 	o := runWith(t, speaking, nil, "serve")
-	if o.stdout != "aep-relay listening on 127.0.0.1:8787\n" || !strings.HasSuffix(o.stderr, "msg=hello n=1\n") ||
-		strings.Count(o.stderr, "\n") != 1 {
-		t.Errorf("stdout %q, stderr %q", o.stdout, o.stderr)
+	if o.Stdout != "aep-relay listening on 127.0.0.1:8787\n" || !strings.HasSuffix(o.Stderr, "msg=hello n=1\n") ||
+		strings.Count(o.Stderr, "\n") != 1 {
+		t.Errorf("stdout %q, stderr %q", o.Stdout, o.Stderr)
 	}
 	o = runWith(t, speaking, []string{"SLUICE_LOG_LEVEL=debug"}, "serve", "--log-format", "json")
-	first, second, _ := strings.Cut(o.stderr, "\n")
+	first, second, _ := strings.Cut(o.Stderr, "\n")
 	var line struct {
 		Msg string
 		N   int
@@ -272,7 +252,7 @@ func TestOutputs(t *testing.T) {
 		t.Errorf("not a JSON log: %q: %v", first, err)
 	}
 	if !strings.Contains(second, "hidden") {
-		t.Errorf("no debug line: %q", o.stderr)
+		t.Errorf("no debug line: %q", o.Stderr)
 	}
 }
 
@@ -281,11 +261,11 @@ func TestExposedWarning(t *testing.T) {
 	f := func(want bool, env ...string) {
 		t.Helper()
 		o := run(t, env, "serve")
-		if got := strings.Contains(o.stderr, "level=WARN"); got != want || o.served == nil {
-			t.Errorf("%q: warning %v, want %v; stderr %q", env, got, want, o.stderr)
+		if got := strings.Contains(o.Stderr, "level=WARN"); got != want || o.served == nil {
+			t.Errorf("%q: warning %v, want %v; stderr %q", env, got, want, o.Stderr)
 		}
-		if want && strings.Count(o.stderr, "\n") != 1 {
-			t.Errorf("%q: not one line: %q", env, o.stderr)
+		if want && strings.Count(o.Stderr, "\n") != 1 {
+			t.Errorf("%q: not one line: %q", env, o.Stderr)
 		}
 	}
 	f(false)
@@ -297,7 +277,7 @@ func TestExposedWarning(t *testing.T) {
 	f(true, "AEP_HOST=::")
 	f(true, "AEP_HOST=192.0.2.1")
 	f(false, "AEP_HOST=unix:/run/s")
-	f(false, "AEP_HOST=0.0.0.0", "AEP_TOKEN_FILE="+tokenFile(t, "x"))
+	f(false, "AEP_HOST=0.0.0.0", "AEP_TOKEN_FILE="+cmdtest.File(t, "token", "x"))
 }
 
 // Buffers that fill the memory limit are worth a warning, not more.
@@ -305,9 +285,9 @@ func TestMemoryWarning(t *testing.T) {
 	f := func(want bool, args ...string) {
 		t.Helper()
 		o := run(t, nil, append([]string{"serve"}, args...)...)
-		if got := strings.Count(o.stderr, "level=WARN") == 1 && strings.Contains(o.stderr, "GOMEMLIMIT"); got != want ||
-			o.served == nil || !want && o.stderr != "" {
-			t.Errorf("%q: warning %v, want %v; stderr %q", args, got, want, o.stderr)
+		if got := strings.Count(o.Stderr, "level=WARN") == 1 && strings.Contains(o.Stderr, "GOMEMLIMIT"); got != want ||
+			o.served == nil || !want && o.Stderr != "" {
+			t.Errorf("%q: warning %v, want %v; stderr %q", args, got, want, o.Stderr)
 		}
 	}
 	f(false)
@@ -318,14 +298,14 @@ func TestMemoryWarning(t *testing.T) {
 
 // A token file that others may read is worth a warning, not more.
 func TestTokenFileWarning(t *testing.T) {
-	path := tokenFile(t, secret)
+	path := cmdtest.File(t, "token", cmdtest.Secret)
 	if err := os.Chmod(path, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	o := run(t, []string{"AEP_TOKEN_FILE=" + path}, "serve")
-	if o.code != exitOK || o.served == nil || strings.Count(o.stderr, "level=WARN") != 1 ||
-		!strings.Contains(o.stderr, "0644") {
-		t.Errorf("exit %d, stderr %q", o.code, o.stderr)
+	if o.Code != cmdline.ExitOK || o.served == nil || strings.Count(o.Stderr, "level=WARN") != 1 ||
+		!strings.Contains(o.Stderr, "0644") {
+		t.Errorf("exit %d, stderr %q", o.Code, o.Stderr)
 	}
 }
 
@@ -333,12 +313,12 @@ func TestHelp(t *testing.T) {
 	f := func(want []string, args ...string) {
 		t.Helper()
 		o := run(t, []string{"AEP_PORT=x"}, args...) // help needs no valid environment
-		if o.code != exitOK || o.stderr != "" || o.served != nil {
-			t.Errorf("%q: exit %d, stderr %q", args, o.code, o.stderr)
+		if o.Code != cmdline.ExitOK || o.Stderr != "" || o.served != nil {
+			t.Errorf("%q: exit %d, stderr %q", args, o.Code, o.Stderr)
 		}
 		for _, w := range want {
-			if !strings.Contains(o.stdout, w) {
-				t.Errorf("%q: no %q in\n%s", args, w, o.stdout)
+			if !strings.Contains(o.Stdout, w) {
+				t.Errorf("%q: no %q in\n%s", args, w, o.Stdout)
 			}
 		}
 	}
@@ -356,8 +336,8 @@ func TestHelp(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	for _, arg := range []string{"version", "--version", "-v"} {
-		if o := run(t, nil, arg); o.code != exitOK || o.stdout != "sluice version "+version()+"\n" {
-			t.Errorf("%s: exit %d, %q", arg, o.code, o.stdout)
+		if o := run(t, nil, arg); o.Code != cmdline.ExitOK || o.Stdout != "sluice version "+version()+"\n" {
+			t.Errorf("%s: exit %d, %q", arg, o.Code, o.Stdout)
 		}
 	}
 	if version() == "" {
@@ -371,8 +351,8 @@ func TestSettingFoundWrongAtStart(t *testing.T) {
 	o := runWith(t, func(context.Context, *slog.Logger, io.Writer, relay.Control) error {
 		return fmt.Errorf("relay: %w", &config.VariableError{Env: config.EnvAEPWSToken, Err: config.ErrExposed})
 	}, nil, "serve")
-	if o.code != exitUsage || !strings.Contains(o.stderr, config.EnvAEPWSToken) {
-		t.Errorf("exit %d, %q", o.code, o.stderr)
+	if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, config.EnvAEPWSToken) {
+		t.Errorf("exit %d, %q", o.Code, o.Stderr)
 	}
 }
 
@@ -383,20 +363,20 @@ func TestR11KubernetesServiceLinkIsSkipped(t *testing.T) {
 			env = append(env, service+"_PORT="+link, service+"_SERVICE_HOST=10.96.12.7", service+"_SERVICE_PORT=80")
 		}
 		o := run(t, env, "serve")
-		if o.served == nil || o.served.Port != 8787 || strings.Count(o.stderr, "level=WARN") != 1 ||
-			!strings.Contains(o.stderr, "Kubernetes") || !strings.Contains(o.stderr, "AEP_PORT") {
-			t.Errorf("%s: exit %d, stderr %q", link, o.code, o.stderr)
+		if o.served == nil || o.served.Port != 8787 || strings.Count(o.Stderr, "level=WARN") != 1 ||
+			!strings.Contains(o.Stderr, "Kubernetes") || !strings.Contains(o.Stderr, "AEP_PORT") {
+			t.Errorf("%s: exit %d, stderr %q", link, o.Code, o.Stderr)
 		}
-		if o := run(t, env, "serve", "--port=1"); o.served == nil || o.served.Port != 1 || o.stderr != "" {
-			t.Errorf("%s under a flag: exit %d, stderr %q", link, o.code, o.stderr)
+		if o := run(t, env, "serve", "--port=1"); o.served == nil || o.served.Port != 1 || o.Stderr != "" {
+			t.Errorf("%s under a flag: exit %d, stderr %q", link, o.Code, o.Stderr)
 		}
-		if o := run(t, nil, "serve", "--port", link); o.code != exitUsage {
-			t.Errorf("%s as a flag: exit %d", link, o.code)
+		if o := run(t, nil, "serve", "--port", link); o.Code != cmdline.ExitUsage {
+			t.Errorf("%s as a flag: exit %d", link, o.Code)
 		}
 	}
 	for _, mistake := range []string{"AEP_PORT=tcp://", "AEP_PORT=http://10.0.0.1:80", "AEP_HOST=tcp://10.0.0.1:80"} {
-		if o := run(t, []string{mistake}, "serve"); o.code != exitUsage {
-			t.Errorf("%s: exit %d", mistake, o.code)
+		if o := run(t, []string{mistake}, "serve"); o.Code != cmdline.ExitUsage {
+			t.Errorf("%s: exit %d", mistake, o.Code)
 		}
 	}
 }

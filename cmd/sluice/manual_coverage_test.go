@@ -7,17 +7,19 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/manual"
 )
 
 // Every fenced block of the manual is run, names its test, or says why it cannot
-// run. See [example] for the marks.
+// run. See [manual.Example] for the marks.
 func TestManualCoversEveryExample(t *testing.T) {
 	tests := declaredTests(t)
 	for _, name := range manualPages(t) {
-		page := manualPage(t, name)
-		for _, e := range examplesOf(page) {
+		page := manual.Page(t, name)
+		for _, e := range manual.Examples(page) {
 			if !isCovered(page, e, tests) {
-				t.Errorf("docs/%s:%d: no test covers this block (mode %q, argument %q): see manual_test.go", name, e.line, e.mode, e.argument)
+				t.Errorf("docs/%s:%d: no test covers this block (mode %q, argument %q): see internal/test/manual", name, e.Line, e.Mode, e.Argument)
 			}
 		}
 	}
@@ -27,7 +29,7 @@ func TestManualCoverageRules(t *testing.T) {
 	f := func(pageMode, mode, language string, want bool) {
 		t.Helper()
 		page := "<!-- examples: " + pageMode + " -->\n  <!-- example: " + mode + " -->\n  ```" + language + "\n  x\n  ```\n"
-		if got := isCovered(page, examplesOf(page)[0], map[string]bool{"TestA": true}); got != want {
+		if got := isCovered(page, manual.Examples(page)[0], map[string]bool{"TestA": true}); got != want {
 			t.Errorf("covered = %v:\n%s", got, page)
 		}
 	}
@@ -45,19 +47,19 @@ func TestManualCoverageRules(t *testing.T) {
 	f("test TestGone", "", "text", false)
 }
 
-func isCovered(page string, e example, tests map[string]bool) bool {
+func isCovered(page string, e manual.Example, tests map[string]bool) bool {
 	mark := pageMark.FindStringSubmatch(page)
 	runs := mark != nil && mark[1] == "run"
 	tested := mark != nil && mark[1] == "test" && tests[mark[2]]
-	switch e.mode {
+	switch e.Mode {
 	case "skip":
-		return e.argument != ""
+		return e.Argument != ""
 	case "test":
-		return tests[e.argument]
+		return tests[e.Argument]
 	case "file", "output":
 		return tested || runs
 	case "", "run", "serve", "background":
-		return tested || runs && interpreters[e.language] != nil
+		return tested || runs && manual.Interpreters[e.Language] != nil
 	}
 	return false
 }

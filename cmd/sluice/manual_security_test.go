@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/test/manual"
 	"github.com/sluice-relay/sluice/internal/test/nodetest"
 )
 
@@ -27,47 +28,47 @@ follow({url, types, getToken: async () => ({access_token: "old", expires_in: 360
 func TestManualClientsPageRenewsItsToken(t *testing.T) {
 	nodetest.Chromium(t)
 	r := programRunner(t, "AEP_TOKEN=secret")
-	r.save("access.toml", firstGrant+laterGrants)
-	r.serve("sluice serve --access access.toml")
-	relayLog := r.last
-	r.save("index.html", renewingPage)
-	r.start(exampleUnder(t, "reading.md", "A first page", "sh"))
-	log := r.last
+	r.Save("access.toml", firstGrant+laterGrants)
+	r.Serve("sluice serve --access access.toml")
+	relayLog := r.Last
+	r.Save("index.html", renewingPage)
+	r.Start(manual.ExampleUnder(t, "reading.md", "A first page", "sh"))
+	log := r.Last
 
-	nodetest.OpenPage(t, r.rewrite("http://127.0.0.1:8000/"))
-	r.await("?live,live;\n?failed:...expired", log)
-	r.runScript("python3 adapter.py overlap")
-	r.save("next.toml", laterGrants)
-	r.runScript("mv next.toml access.toml")
-	r.await("token-revoked", relayLog)
-	r.runScript("python3 adapter.py renewed")
-	r.await("?live,live,overlap,renewed;", log)
+	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/"))
+	r.Await("?live,live;\n?failed:...expired", log)
+	r.RunScript("python3 adapter.py overlap")
+	r.Save("next.toml", laterGrants)
+	r.RunScript("mv next.toml access.toml")
+	r.Await("token-revoked", relayLog)
+	r.RunScript("python3 adapter.py renewed")
+	r.Await("?live,live,overlap,renewed;", log)
 }
 
 // A reader whose token ends continues with the one now in its file. A reader
 // without a new token exits with the relay's reason.
 func TestTailRereadsItsTokenFile(t *testing.T) {
 	r := programRunner(t, "AEP_TOKEN=secret")
-	r.save("access.toml", firstGrant+laterGrants)
-	r.serve("sluice serve --access access.toml")
-	r.runScript("echo first >renewed; echo first >stale; python3 adapter.py before")
+	r.Save("access.toml", firstGrant+laterGrants)
+	r.Serve("sluice serve --access access.toml")
+	r.RunScript("echo first >renewed; echo first >stale; python3 adapter.py before")
 	outputs := map[string]string{}
 	for _, flags := range []string{"renewed", "renewed --ws", "stale", "stale --ws"} {
-		outputs[flags] = r.startScript("sluice tail --since all --token-file "+flags+" || echo exited", "before")
+		outputs[flags] = r.StartScript("sluice tail --since all --token-file "+flags+" || echo exited", "before")
 	}
-	r.save("next.toml", laterGrants)
-	r.runScript("curl -fsS http://127.0.0.1:8788/consumers")
-	r.await("sse...default page\nwebsocket...default page", r.last)
-	r.runScript("echo second >renewed; echo old >stale; mv next.toml access.toml")
+	r.Save("next.toml", laterGrants)
+	r.RunScript("curl -fsS http://127.0.0.1:8788/consumers")
+	r.Await("sse...default page\nwebsocket...default page", r.Last)
+	r.RunScript("echo second >renewed; echo old >stale; mv next.toml access.toml")
 	for _, output := range outputs {
-		r.await("token-revoked", output)
+		r.Await("token-revoked", output)
 	}
-	r.runScript("python3 adapter.py afterwards")
+	r.RunScript("python3 adapter.py afterwards")
 	for flags, output := range outputs {
 		if strings.HasPrefix(flags, "renewed") {
-			r.await("afterwards", output)
+			r.Await("afterwards", output)
 		} else {
-			r.await("401...expired\nexited", output)
+			r.Await("401...expired\nexited", output)
 		}
 	}
 }

@@ -11,23 +11,18 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // programCommand prepares a run of the real program with no inherited settings.
 func programCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
-	cmd := exec.CommandContext(ctx, self, args...)
-	cmd.Dir = t.TempDir()
-	cmd.Env = []string{asProgram + "=1", "AEP_PORT=0", "SLUICE_ADMIN=off", "GORACE=atexit_sleep_ms=0", "GOCOVERDIR=" + cmd.Dir}
-	t.Cleanup(func() {
-		cancel()
-		_ = cmd.Wait() // fails if the test has waited already
-	})
+	cmd, _ := cmdtest.Command(t, nil, args...)
+	cmd.Dir, cmd.Stderr = t.TempDir(), nil
+	cmd.Env = []string{cmdtest.AsProgram, "AEP_PORT=0", "SLUICE_ADMIN=off", "GORACE=atexit_sleep_ms=0", "GOCOVERDIR=" + cmd.Dir}
 	return cmd
 }
 
@@ -48,7 +43,7 @@ func brokenPipe(t *testing.T) *os.File {
 
 // getStatus requests a URL over a new connection to addr.
 func getStatus(addr net.Addr, url string) (int, error) {
-	c := http.Client{Timeout: patience, Transport: &http.Transport{
+	c := http.Client{Timeout: poll.Patience, Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, addr.Network(), addr.String())
@@ -64,7 +59,7 @@ func getStatus(addr net.Addr, url string) (int, error) {
 // awaitHealthy waits until a relay answers on a Unix socket.
 func awaitHealthy(t *testing.T, path string) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(poll.Patience); ; time.Sleep(10 * time.Millisecond) {
 		status, err := getStatus(&net.UnixAddr{Net: "unix", Name: path}, "http://localhost/healthz")
 		if status == http.StatusOK {
 			return
@@ -145,10 +140,10 @@ func TestCommandsSurviveClosedStderr(t *testing.T) {
 			t.Errorf("%q: %v, want exit code %d", args, err, want)
 		}
 	}
-	f(exitOK, "emit", "--url", "http://"+startProcess(t, "").addr)
-	f(exitOK, "validate", "-")
-	f(exitFailed, "sync", "status")
-	f(exitUsage, "no-such-command")
+	f(cmdline.ExitOK, "emit", "--url", "http://"+cmdtest.Serve(t).Addr)
+	f(cmdline.ExitOK, "validate", "-")
+	f(cmdline.ExitFailed, "sync", "status")
+	f(cmdline.ExitUsage, "no-such-command")
 }
 
 // As in "sluice tail | head".
@@ -162,8 +157,8 @@ func TestClosedStdoutEndsCommandsQuietly(t *testing.T) {
 			t.Errorf("%q: %v, want %s; stderr %q", args, err, want, &stderr)
 		}
 	}
-	p := startProcess(t, "")
-	p.post(t, exampleEvent+"\n")
-	f("exit status 0", "tail", "--url", "http://"+p.addr, "--since", "all")
+	p := cmdtest.Serve(t)
+	p.Post(t, exampleEvent+"\n")
+	f("exit status 0", "tail", "--url", "http://"+p.Addr, "--since", "all")
 	f("signal: broken pipe", "serve", "--print-config")
 }

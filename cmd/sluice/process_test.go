@@ -1,16 +1,12 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,89 +15,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-// asProgram makes the test binary run the program instead of the tests.
-const asProgram = "SLUICE_TEST_AS_PROGRAM"
-
-func TestMain(m *testing.M) {
-	quietAfter = time.Hour // stderr must not depend on the machine's speed
-	if os.Getenv(asProgram) != "" {
-		main()
-		return
-	}
-	os.Exit(m.Run())
-}
-
-// patience is how long a test waits for what must come. It is only used up when
-// a test fails.
-const patience = time.Minute
-
-// process is a relay in a process of its own.
-type process struct {
-	cmd  *exec.Cmd
-	addr string
-}
-
-// startProcess runs "sluice serve" on a free port under a shell that first runs
-// setup.
-func startProcess(t *testing.T, setup string, env ...string) *process {
+// procStatus returns a number from /proc, in KiB for memory.
+func procStatus(t *testing.T, p *cmdtest.Relay, field string) int {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command("/bin/sh", "-c", setup+` exec "$0" serve`, self)
-	cmd.Env = append(os.Environ(), asProgram+"=1", "AEP_PORT=0", "AEP_HOST=127.0.0.1", "AEP_TOKEN=", "SLUICE_ADMIN=off")
-	cmd.Env = append(cmd.Env, env...)
-	cmd.Stderr = io.Discard
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		t.Fatalf("R12: no line on standard output: %v", err)
-	}
-	addr, ok := strings.CutPrefix(line, "aep-relay listening on ")
-	if !ok {
-		t.Fatalf("R12: first line is %q", line)
-	}
-	addr, _, _ = strings.Cut(addr, ",")
-	return &process{cmd: cmd, addr: addr}
-}
-
-// post publishes a body of NDJSON.
-func (p *process) post(t *testing.T, body string) {
-	t.Helper()
-	req, err := http.NewRequest(http.MethodPost, "http://"+p.addr+"/events", strings.NewReader(body))
-	if err != nil {
-		t.Fatal(err)
-	}
-	req.Header.Set("AEP-Version", "0.1")
-	req.Header.Set("Content-Type", "application/x-ndjson")
-	res, err := http.DefaultClient.Do(req)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	if res.StatusCode != http.StatusAccepted {
-		t.Fatalf("POST /events: %s", res.Status)
-	}
-}
-
-// status returns a number from /proc, in KiB for memory.
-func (p *process) status(t *testing.T, field string) int {
-	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.Cmd.Process.Pid))
 	if err != nil {
 		t.Skipf("no /proc here: %v", err)
 	}
@@ -119,9 +41,9 @@ func (p *process) status(t *testing.T, field string) int {
 }
 
 // cpuTime returns the processor time that the process has used.
-func (p *process) cpuTime(t *testing.T) time.Duration {
+func cpuTime(t *testing.T, p *cmdtest.Relay) time.Duration {
 	t.Helper()
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.cmd.Process.Pid))
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Cmd.Process.Pid))
 	if err != nil {
 		t.Skipf("no /proc here: %v", err)
 	}
@@ -135,25 +57,6 @@ func (p *process) cpuTime(t *testing.T) time.Duration {
 		ticks += n
 	}
 	return time.Duration(ticks) * 10 * time.Millisecond
-}
-
-// exit waits for the end of the process and returns its exit code. A relay that
-// has not ended in order within 5 s says so by that (R464).
-func (p *process) exit(t *testing.T) int {
-	t.Helper()
-	done := make(chan error, 1)
-	go func() { done <- p.cmd.Wait() }()
-	select {
-	case err := <-done:
-		var failed *exec.ExitError
-		if err != nil && !errors.As(err, &failed) {
-			t.Fatal(err)
-		}
-		return p.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
-		t.Fatalf("still running after %v", patience)
-	}
-	return 0
 }
 
 func dialSocket(t *testing.T, addr string, recvBytes int) *relaytest.WS {
@@ -172,7 +75,7 @@ func dialSocket(t *testing.T, addr string, recvBytes int) *relaytest.WS {
 		}
 	}
 	for _, want := range []string{`"hello"`, `"subscribed"`} {
-		m, err := w.Next(patience)
+		m, err := w.Next(poll.Patience)
 		if err != nil || !strings.Contains(string(m.Data), want) {
 			t.Fatalf("got %q, %v, want %s", string(m.Data), err, want)
 		}
@@ -184,20 +87,20 @@ func dialSocket(t *testing.T, addr string, recvBytes int) *relaytest.WS {
 // in an orderly way, with status 0, in under 5 s; further signals change
 // nothing.
 func TestR460ToR464Signal(t *testing.T) {
-	p := startProcess(t, "")
+	p := cmdtest.Serve(t)
 	var streams []*relaytest.Stream
 	var sockets []*relaytest.WS
 	for range 20 {
-		s, err := relaytest.OpenStream(p.addr, "/stream", relaytest.StreamOptions{})
+		s, err := relaytest.OpenStream(p.Addr, "/stream", relaytest.StreamOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
 		streams = append(streams, s)
-		sockets = append(sockets, dialSocket(t, p.addr, 0))
+		sockets = append(sockets, dialSocket(t, p.Addr, 0))
 	}
-	p.post(t, relaytest.Padded("s1", 0, "info", 300).JSON()+"\n")
+	p.Post(t, relaytest.Padded("s1", 0, "info", 300).JSON()+"\n")
 	for range 3 {
-		if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -209,7 +112,7 @@ func TestR460ToR464Signal(t *testing.T) {
 		wg.Go(func() { farewellOfSocket(t, w) })
 	}
 	wg.Wait()
-	if code := p.exit(t); code != 0 {
+	if code := p.Exit(t); code != 0 {
 		t.Errorf("R464: exit code %d, want 0", code)
 	}
 }
@@ -217,7 +120,7 @@ func TestR460ToR464Signal(t *testing.T) {
 func farewellOfStream(t *testing.T, s *relaytest.Stream) {
 	var last relaytest.Block
 	for {
-		b, err := s.Next(patience)
+		b, err := s.Next(poll.Patience)
 		if err == io.EOF {
 			break
 		}
@@ -235,7 +138,7 @@ func farewellOfStream(t *testing.T, s *relaytest.Stream) {
 func farewellOfSocket(t *testing.T, w *relaytest.WS) {
 	var before string
 	for {
-		m, err := w.Next(patience)
+		m, err := w.Next(poll.Patience)
 		if err != nil {
 			t.Errorf("R462: socket ended with %v", err)
 			return
@@ -258,10 +161,10 @@ func farewellOfSocket(t *testing.T, w *relaytest.WS) {
 // TestFewDescriptors: 150 dials to a relay with 64 descriptors neither end it
 // nor make it spin, and it serves again after (R14).
 func TestFewDescriptors(t *testing.T) {
-	p := startProcess(t, "ulimit -n 64;")
+	p := cmdtest.ServeAfter(t, "ulimit -n 64;")
 	var conns []net.Conn
 	for range 150 {
-		c, err := net.DialTimeout("tcp", p.addr, patience)
+		c, err := net.DialTimeout("tcp", p.Addr, poll.Patience)
 		if err != nil {
 			continue // refused at once is fine
 		}
@@ -269,10 +172,10 @@ func TestFewDescriptors(t *testing.T) {
 	}
 	// What it does for those that it took may go on for a while; a relay that
 	// spins never comes to rest.
-	for deadline := time.Now().Add(patience); ; {
-		before := p.cpuTime(t)
+	for deadline := time.Now().Add(poll.Patience); ; {
+		before := cpuTime(t, p)
 		time.Sleep(time.Second) // the span over which processor time is measured
-		used := p.cpuTime(t) - before
+		used := cpuTime(t, p) - before
 		if used <= 300*time.Millisecond {
 			break
 		}
@@ -283,9 +186,9 @@ func TestFewDescriptors(t *testing.T) {
 	for _, c := range conns {
 		_ = c.Close()
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(poll.Patience)
 	for {
-		res, err := relaytest.Do(p.addr, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", patience)
+		res, err := relaytest.Do(p.Addr, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", poll.Patience)
 		if err == nil && res.Status == 200 {
 			break
 		}
@@ -293,10 +196,10 @@ func TestFewDescriptors(t *testing.T) {
 			t.Fatalf("does not serve after the flood: %v %v", res, err)
 		}
 	}
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := p.exit(t); code != 0 {
+	if code := p.Exit(t); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
 }
@@ -309,14 +212,14 @@ const (
 
 // flood publishes 100 MB of notice events of one session, never more than half
 // of what a consumer may owe ahead of the healthy one.
-func flood(t *testing.T, p *process, seen *atomic.Int64) {
+func flood(t *testing.T, p *cmdtest.Relay, seen *atomic.Int64) {
 	t.Helper()
 	var b strings.Builder
 	for seq := range uint64(floodEvents) {
 		b.WriteString(relaytest.Padded("flood", seq, "notice", floodSize).JSON())
 		b.WriteByte('\n')
 		if seq%floodBatch == floodBatch-1 {
-			p.post(t, b.String())
+			p.Post(t, b.String())
 			b.Reset()
 			for int64(seq)-seen.Load() > 1000 && !t.Failed() {
 				time.Sleep(time.Millisecond) // pacing
@@ -345,7 +248,7 @@ func followStream(t *testing.T, w *relaytest.WS, seen *atomic.Int64) {
 // nextEvent returns the next message that is no ping.
 func nextEvent(w *relaytest.WS) (relaytest.Message, error) {
 	for {
-		m, err := w.Next(patience)
+		m, err := w.Next(poll.Patience)
 		if err != nil || m.Opcode != relaytest.OpPing && !strings.HasPrefix(string(m.Data), `{"type":"ping"`) {
 			return m, err
 		}
@@ -354,20 +257,20 @@ func nextEvent(w *relaytest.WS) (relaytest.Message, error) {
 
 // peakOfFlood runs a flood past one healthy consumer, and past slow if that is
 // not nil, and returns the relay's peak memory in KiB.
-func peakOfFlood(t *testing.T, slow func(*process, *relaytest.WS)) int {
+func peakOfFlood(t *testing.T, slow func(*cmdtest.Relay, *relaytest.WS)) int {
 	t.Helper()
-	p := startProcess(t, "", "AEP_BUFFER=100", "GOGC=25")
+	p := cmdtest.Serve(t, "AEP_BUFFER=100", "GOGC=25")
 	var wg sync.WaitGroup
-	healthy := dialSocket(t, p.addr, 0) // first: one socket must mean that the slow one was cut
+	healthy := dialSocket(t, p.Addr, 0) // first: one socket must mean that the slow one was cut
 	if slow != nil {
-		w := dialSocket(t, p.addr, 4<<10)
+		w := dialSocket(t, p.Addr, 4<<10)
 		wg.Go(func() { slow(p, w) })
 	}
 	var seen atomic.Int64
 	wg.Go(func() { followStream(t, healthy, &seen) })
 	flood(t, p, &seen)
 	wg.Wait()
-	return p.status(t, "VmHWM")
+	return procStatus(t, p, "VmHWM")
 }
 
 // TestR422StalledReader: a reader with a receive buffer of 4 KiB that stalls
@@ -379,7 +282,7 @@ func TestR422StalledReader(t *testing.T) {
 		t.Skip("floods two relays with 100 MB each")
 	}
 	without := peakOfFlood(t, nil)
-	with := peakOfFlood(t, func(p *process, slow *relaytest.WS) {
+	with := peakOfFlood(t, func(p *cmdtest.Relay, slow *relaytest.WS) {
 		awaitCut(t, p)
 		readFarewell(t, slow)
 	})
@@ -390,9 +293,9 @@ func TestR422StalledReader(t *testing.T) {
 }
 
 // awaitCut waits until the relay has ended one of two sockets.
-func awaitCut(t *testing.T, p *process) {
-	for deadline := time.Now().Add(4 * patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		res, err := relaytest.Do(p.addr, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", patience)
+func awaitCut(t *testing.T, p *cmdtest.Relay) {
+	for deadline := time.Now().Add(4 * poll.Patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		res, err := relaytest.Do(p.Addr, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", poll.Patience)
 		if err != nil {
 			t.Error(err)
 			return

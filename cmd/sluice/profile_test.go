@@ -11,6 +11,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // adminAddr finds the address of the admin listener in a log.
@@ -45,8 +48,8 @@ func TestProfileOfARunningRelay(t *testing.T) {
 	f := func(percent, limitBytes float64, said string, env ...string) {
 		t.Helper()
 		path := filepath.Join(t.TempDir(), "log")
-		tokens := tokenFile(t, secret)
-		p := startProcess(t, "exec 2>'"+path+"';", append([]string{
+		tokens := cmdtest.File(t, "token", cmdtest.Secret)
+		p := cmdtest.ServeAfter(t, "exec 2>'"+path+"';", append([]string{
 			"SLUICE_ADMIN=127.0.0.1:0", "SLUICE_PROFILE=", "GOGC=", "GOMEMLIMIT=", "AEP_TOKEN_FILE=" + tokens,
 		}, env...)...)
 		log, err := os.ReadFile(path)
@@ -66,7 +69,7 @@ func TestProfileOfARunningRelay(t *testing.T) {
 			}
 		}
 		check("at start")
-		if err := p.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := p.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
 		awaitText(t, path, "msg=reloaded")
@@ -82,7 +85,7 @@ func TestProfileOfARunningRelay(t *testing.T) {
 // awaitText waits until a file holds a text.
 func awaitText(t *testing.T, path, text string) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(poll.Patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
 		if log, err := os.ReadFile(path); err == nil && strings.Contains(string(log), text) {
 			return
 		}

@@ -8,33 +8,34 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/urfave/cli/v3"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 func TestCommandsNameADroppedUpgrade(t *testing.T) {
-	p := startProcess(t, "", "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir())
+	p := cmdtest.Serve(t, "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir())
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
 		Transport: &http.Transport{DisableKeepAlives: true},
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.SetURL(&url.URL{Scheme: "http", Host: p.addr})
+			r.SetURL(&url.URL{Scheme: "http", Host: p.Addr})
 			r.Out.Header.Del("Upgrade")
 			r.Out.Header.Del("Connection")
 		},
 	})
 	defer proxy.Close()
-	f := func(command func(*app) *cli.Command, args ...string) {
+	f := func(args ...string) {
 		t.Helper()
-		o := runOne(t, command, exampleEvent, append(args, "--url", proxy.URL)...)
-		if o.code != exitFailed || !strings.Contains(o.stderr, "does a proxy drop the Upgrade header?") {
-			t.Errorf("%v: exit %d, %s", args, o.code, o.stderr)
+		o := sluice.Run(t, strings.NewReader(exampleEvent), nil, append(args, "--url", proxy.URL)...)
+		if o.Code != cmdline.ExitFailed || !strings.Contains(o.Stderr, "does a proxy drop the Upgrade header?") {
+			t.Errorf("%v: exit %d, %s", args, o.Code, o.Stderr)
 		}
 	}
-	file := write(t, exampleEvent)
-	f((*app).tailCommand, "--ws")
-	f((*app).emitCommand, "--ws", file)
-	f((*app).controlCommand, "pause", "--session", "s")
-	f((*app).demoCommand)
-	f((*app).aepwsCommand, "tail")
-	f((*app).aepwsCommand, "emit", file)
-	f((*app).firehoseCommand, "tail")
+	file := cmdtest.File(t, "events.ndjson", exampleEvent)
+	f("tail", "--ws")
+	f("emit", "--ws", file)
+	f("control", "pause", "--session", "s")
+	f("demo")
+	f("aepws", "tail")
+	f("aepws", "emit", file)
+	f("firehose", "tail")
 }

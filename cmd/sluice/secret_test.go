@@ -8,21 +8,23 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 // paddedSecrets are forms in which shells, editors and secret stores deliver a
 // secret.
-var paddedSecrets = []string{secret + "\n", secret + "\r\n", " \t" + secret + " \n\n", "\uFEFF" + secret + "\r\n"}
+var paddedSecrets = []string{cmdtest.Secret + "\n", cmdtest.Secret + "\r\n", " \t" + cmdtest.Secret + " \n\n", "\uFEFF" + cmdtest.Secret + "\r\n"}
 
 // wantSecretsRefused runs a command with each kind of unusable secret in a
 // variable.
 func wantSecretsRefused(t *testing.T, name string, args ...string) {
 	t.Helper()
-	for _, value := range []string{" ", "\n", "\uFEFF\r\n", secret + "\x1bx", secret + "\x7f"} {
+	for _, value := range []string{" ", "\n", "\uFEFF\r\n", cmdtest.Secret + "\x1bx", cmdtest.Secret + "\x7f"} {
 		o := run(t, []string{name + "=" + value}, args...)
-		if o.code != exitUsage || !strings.Contains(o.stderr, name+": ") || strings.Count(o.stderr, "\n") != 1 {
-			t.Errorf("%q with %s=%q: exit %d, stderr %q", args, name, value, o.code, o.stderr)
+		if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, name+": ") || strings.Count(o.Stderr, "\n") != 1 {
+			t.Errorf("%q with %s=%q: exit %d, stderr %q", args, name, value, o.Code, o.Stderr)
 		}
 	}
 }
@@ -36,21 +38,21 @@ func TestR11RelayReadsSecretsAlike(t *testing.T) {
 		config.EnvFirehoseAdmin: func(c *config.Config) config.Secret { return c.FirehoseAdminToken },
 	} {
 		for _, value := range paddedSecrets {
-			if o := run(t, []string{name + "=" + value}, "serve"); o.served == nil || field(o.served).Reveal() != secret {
-				t.Errorf("%s=%q is not trimmed; stderr %q", name, value, o.stderr)
+			if o := run(t, []string{name + "=" + value}, "serve"); o.served == nil || field(o.served).Reveal() != cmdtest.Secret {
+				t.Errorf("%s=%q is not trimmed; stderr %q", name, value, o.Stderr)
 			}
 		}
 		wantSecretsRefused(t, name, "serve")
-		if o := run(t, []string{name + "=one\ntwo"}, "serve"); o.code != exitUsage {
-			t.Errorf("%s with two lines: exit %d", name, o.code)
+		if o := run(t, []string{name + "=one\ntwo"}, "serve"); o.Code != cmdline.ExitUsage {
+			t.Errorf("%s with two lines: exit %d", name, o.Code)
 		}
 	}
 }
 
 func TestR11TokenFileIsTrimmed(t *testing.T) {
-	for _, text := range append([]string{"\uFEFF# a comment\r\n" + secret}, paddedSecrets...) {
-		got, err := config.Config{TokenFile: tokenFile(t, text)}.Tokens()
-		if err != nil || !slices.Equal(got, []string{secret}) {
+	for _, text := range append([]string{"\uFEFF# a comment\r\n" + cmdtest.Secret}, paddedSecrets...) {
+		got, err := config.Config{TokenFile: cmdtest.File(t, "token", text)}.Tokens()
+		if err != nil || !slices.Equal(got, []string{cmdtest.Secret}) {
 			t.Errorf("%q: tokens %q, %v", text, got, err)
 		}
 	}
@@ -71,8 +73,8 @@ func TestCommandsReadSecretsAlike(t *testing.T) {
 		args = append(args, "--url", srv.URL)
 		for _, value := range paddedSecrets {
 			o := run(t, []string{name + "=" + value}, args...)
-			if len(sent) == 0 || <-sent != "Bearer "+secret {
-				t.Errorf("%q with %s=%q did not send the trimmed token; stderr %q", args, name, value, o.stderr)
+			if len(sent) == 0 || <-sent != "Bearer "+cmdtest.Secret {
+				t.Errorf("%q with %s=%q did not send the trimmed token; stderr %q", args, name, value, o.Stderr)
 			}
 		}
 		wantSecretsRefused(t, name, args...)

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"errors"
-
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -11,8 +9,6 @@ import (
 
 // flagPrintConfig is the only flag of serve without a variable.
 const flagPrintConfig = "print-config"
-
-var errNoTokenFile = errors.New("names no file")
 
 // serveHelp teaches the first minute: publish, watch, resume.
 const serveHelp = `Publish an event, and watch what is published:

@@ -28,7 +28,7 @@ var runRelay = relay.Run
 func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	// Do this first: an early SIGHUP must not end the process.
 	ctx, ctl, release := catchSignals(ctx)
-	if !a.exits {
+	if !a.Exits {
 		defer release()
 	}
 	if err := cmdline.NoArguments(cmd); err != nil {
@@ -39,14 +39,14 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 		return cmdline.UsageError{Err: err}
 	}
 	if cmd.Bool(flagPrintConfig) {
-		_, err := fmt.Fprint(a.stdout, cfg)
+		_, err := fmt.Fprint(a.Stdout, cfg)
 		return err
 	}
-	a.surviveClosedStdout()
+	a.SurviveClosedStdout()
 	log, flush := a.relayLogger(cfg)
 	defer flush()
 	warn(log, cfg)
-	err = a.serve(ctx, cfg, log, a.stdout, ctl)
+	err = a.serve(ctx, cfg, log, a.Stdout, ctl)
 	if wrong, ok := errors.AsType[*config.VariableError](err); ok { // detected only at startup
 		return cmdline.UsageError{Err: wrong}
 	}
@@ -91,10 +91,10 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	// shell variable, and would silently open the relay.
 	for _, env := range []string{config.EnvTokenFile, config.EnvAccess} {
 		if file, set := over[env]; set && file == "" {
-			return config.Config{}, nameFlag(&config.VariableError{Env: env, Err: errNoTokenFile}, flagOf)
+			return config.Config{}, nameFlag(&config.VariableError{Env: env, Err: cmdline.ErrNoFile}, flagOf)
 		}
 	}
-	sockets, err := netloop.InheritedListeners(a.variable)
+	sockets, err := netloop.InheritedListeners(a.Variable)
 	if err != nil {
 		return config.Config{}, err
 	}
@@ -102,7 +102,7 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 		if value, ok := over[name]; ok {
 			return value, true
 		}
-		return a.lookup(name)
+		return a.Lookup(name)
 	}, sockets...)
 	if err == nil {
 		err = cfg.CheckAccess()

@@ -51,7 +51,7 @@ func (a *app) sessionsCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
-			relayFlags(),
+			cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON", Local: true},
 			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit, Local: true},
 		),
@@ -73,14 +73,14 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	case err != nil:
 		return fmt.Errorf("sessions: %w", err)
 	case len(list.Sessions) == 0:
-		fmt.Fprintln(a.stderr, "sluice sessions: the relay holds no sessions; they appear when an agent publishes events")
+		fmt.Fprintln(a.Stderr, "sluice sessions: the relay holds no sessions; they appear when an agent publishes events")
 	case cmd.Bool(flagSessionsJSON):
 		err = a.printSessionsJSON(list)
 	default:
-		_, err = a.stdout.Write(list.AppendTable(nil, a.look(false), time.Now()))
+		_, err = a.Stdout.Write(list.AppendTable(nil, cmdline.Look(a.Stdout, false), time.Now()))
 	}
 	if list.More {
-		fmt.Fprintf(a.stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
+		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
 	}
 	return err
 }
@@ -94,12 +94,12 @@ func (a *app) printSessionsJSON(list sessions.List) error {
 		}
 		out = append(termsafe.AppendJSON(out, text), '\n')
 	}
-	_, err := a.stdout.Write(out)
+	_, err := a.Stdout.Write(out)
 	return err
 }
 
 func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, only string, limit int, timeout time.Duration) (sessions.List, error) {
-	relay, err := a.relay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return sessions.List{}, err
 	}
@@ -118,20 +118,19 @@ func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Co
 func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, problem string) error {
 	switch list, err := a.fetchSessions(ctx, cmd, asking, offeredSessions, offerTimeout); {
 	case err != nil:
-		fmt.Fprintf(a.stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
+		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
 	case asking != "" && len(list.Sessions) == 0:
-		fmt.Fprintf(a.stderr, "%s: the relay holds no session %q: see sluice sessions\n", cmd.FullName(), asking)
+		fmt.Fprintf(a.Stderr, "%s: the relay holds no session %q: see sluice sessions\n", cmd.FullName(), asking)
 	case asking != "" && list.Sessions[0].OpenQuestions == 0:
-		fmt.Fprintf(a.stderr, "%s: session %q has no open questions\n", cmd.FullName(), asking)
+		fmt.Fprintf(a.Stderr, "%s: session %q has no open questions\n", cmd.FullName(), asking)
 	case len(list.Sessions) == 0:
-		fmt.Fprintf(a.stderr, "%s: the relay holds no sessions\n", cmd.FullName())
+		fmt.Fprintf(a.Stderr, "%s: the relay holds no sessions\n", cmd.FullName())
 	default:
-		onStderr := app{lookup: a.lookup, stdout: a.stderr}
-		table := list.AppendTable(nil, onStderr.look(false), time.Now())
+		table := list.AppendTable(nil, cmdline.Look(a.Stderr, false), time.Now())
 		if list.More {
 			table = append(table, "To see the others, run \"sluice sessions\".\n"...)
 		}
-		fmt.Fprintf(a.stderr, "%s\n", table)
+		fmt.Fprintf(a.Stderr, "%s\n", table)
 	}
 	return cmdline.UsageError{Err: fmt.Errorf("%s: see %s --help", problem, cmd.FullName())}
 }

@@ -51,7 +51,7 @@ func (a *app) runSessionsDelete(ctx context.Context, cmd *cli.Command) error {
 	case len(names) == 0 || names[0] == "":
 		return a.offerSessions(ctx, cmd, "", "say which session to delete")
 	}
-	relay, err := a.relay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
@@ -72,15 +72,15 @@ func (a *app) runSessionsDelete(ctx context.Context, cmd *cli.Command) error {
 func (a *app) reportDeletion(name string, d sessions.Deletion) error {
 	fleet := client.Clean(d.Fleet)
 	if len(d.OtherFleets) > 0 {
-		fmt.Fprintf(a.stderr, "sluice sessions delete: a session of this name remains in other fleets (%s); choose one with --fleet\n",
+		fmt.Fprintf(a.Stderr, "sluice sessions delete: a session of this name remains in other fleets (%s); choose one with --fleet\n",
 			client.Clean(strings.Join(d.OtherFleets, ", ")))
 	}
 	switch {
 	case d.Found:
-		_, err := fmt.Fprintf(a.stdout, "Deleted session %q of fleet %s.\n%s\n", name, fleet, d.Erasure())
+		_, err := fmt.Fprintf(a.Stdout, "Deleted session %q of fleet %s.\n%s\n", name, fleet, d.Erasure())
 		return err
 	case d.Durable():
-		fmt.Fprintf(a.stdout, "If the history holds events of session %q, they are deleted.\n%s\n", name, d.Erasure())
+		fmt.Fprintf(a.Stdout, "If the history holds events of session %q, they are deleted.\n%s\n", name, d.Erasure())
 	}
 	return fmt.Errorf("the relay's memory holds no session %q in fleet %s: see sluice sessions", name, fleet)
 }

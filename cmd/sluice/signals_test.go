@@ -14,26 +14,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
-
-// raise sends a signal to this process.
-func raise(t *testing.T, sig syscall.Signal) {
-	t.Helper()
-	if err := syscall.Kill(syscall.Getpid(), sig); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // await waits for a channel.
 func await(ch <-chan struct{}, what string) error {
 	select {
 	case <-ch:
 		return nil
-	case <-time.After(patience):
+	case <-time.After(poll.Patience):
 		return errors.New("not signalled: " + what)
 	}
 }
@@ -57,25 +51,25 @@ func TestSignals(t *testing.T) {
 			if ctx.Err() != nil {
 				return errors.New("ended before the signal")
 			}
-			raise(t, first)
+			cmdtest.Raise(t, first)
 			if err := await(ctx.Done(), "end"); err != nil {
 				return err
 			}
 			if isReady(ctl.Hurry) || isReady(ctl.Reload) {
 				return errors.New("one signal hurries or reloads")
 			}
-			raise(t, syscall.SIGINT)
+			cmdtest.Raise(t, syscall.SIGINT)
 			if err := await(ctl.Hurry, "hurry"); err != nil {
 				return err
 			}
 			for _, again := range []syscall.Signal{syscall.SIGTERM, syscall.SIGINT, first} {
-				raise(t, again)
+				cmdtest.Raise(t, again)
 			}
-			raise(t, syscall.SIGHUP)
+			cmdtest.Raise(t, syscall.SIGHUP)
 			return await(ctl.Reload, "reload while draining")
 		}
-		if o := runWith(t, draining, nil, "serve"); o.code != exitOK {
-			t.Errorf("%v: exit %d, stderr %q", first, o.code, o.stderr)
+		if o := runWith(t, draining, nil, "serve"); o.Code != cmdline.ExitOK {
+			t.Errorf("%v: exit %d, stderr %q", first, o.Code, o.Stderr)
 		}
 	}
 }
@@ -86,16 +80,16 @@ func TestSignals(t *testing.T) {
 func TestReload(t *testing.T) {
 	reloading := func(ctx context.Context, _ *slog.Logger, _ io.Writer, ctl relay.Control) error {
 		for range 3 {
-			raise(t, syscall.SIGHUP)
+			cmdtest.Raise(t, syscall.SIGHUP)
 			if err := await(ctl.Reload, "reload"); err != nil {
 				return err
 			}
 		}
 		for range 1000 {
-			raise(t, syscall.SIGHUP)
+			cmdtest.Raise(t, syscall.SIGHUP)
 		}
 		// A flood of them does not push the end out.
-		raise(t, syscall.SIGTERM)
+		cmdtest.Raise(t, syscall.SIGTERM)
 		if err := await(ctx.Done(), "end after a flood"); err != nil {
 			return err
 		}
@@ -107,8 +101,8 @@ func TestReload(t *testing.T) {
 		}
 		return nil
 	}
-	if o := runWith(t, reloading, nil, "serve"); o.code != exitOK {
-		t.Errorf("exit %d, stderr %q", o.code, o.stderr)
+	if o := runWith(t, reloading, nil, "serve"); o.Code != cmdline.ExitOK {
+		t.Errorf("exit %d, stderr %q", o.Code, o.Stderr)
 	}
 }
 
@@ -116,23 +110,20 @@ func TestReload(t *testing.T) {
 // and is not lost.
 func TestEarlyHangup(t *testing.T) {
 	raised := false
-	a := app{
-		lookup: func(string) (string, bool) { // while the environment is read
-			if !raised {
-				raised = true
-				raise(t, syscall.SIGHUP)
-			}
-			return "", false
-		},
-		stdout: io.Discard,
-		stderr: io.Discard,
+	a := app{Env: cmdtest.Env()}
+	a.Lookup = func(string) (string, bool) { // while the environment is read
+		if !raised {
+			raised = true
+			cmdtest.Raise(t, syscall.SIGHUP)
+		}
+		return "", false
 	}
 	served := false
 	a.serve = withControl(func(ctl relay.Control) error {
 		served = true
 		return await(ctl.Reload, "reload")
 	})
-	if code := a.main(t.Context(), []string{"sluice", "serve"}); code != exitOK || !served || !raised {
+	if code := a.main(t.Context(), []string{"sluice", "serve"}); code != cmdline.ExitOK || !served || !raised {
 		t.Errorf("exit %d, served %v, raised %v", code, served, raised)
 	}
 }
@@ -149,17 +140,17 @@ func TestSignalsAreReleased(t *testing.T) {
 		}
 	}
 	// Package os/signal starts one of its own, once.
-	testrelay.Await(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+2 })
+	poll.Until(t, "the goroutines end", func() bool { return runtime.NumGoroutine() <= before+2 })
 }
 
 // In a process of its own: a token is rotated without a restart. Streams
 // end with their token, others stay, and a file that is wrong changes nothing.
 func TestRotateToken(t *testing.T) {
-	path := tokenFile(t, "old\n")
-	p := startProcess(t, "", "AEP_TOKEN_FILE="+path)
+	path := cmdtest.File(t, "token", "old\n")
+	p := cmdtest.Serve(t, "AEP_TOKEN_FILE="+path)
 	status := func(token string) int {
 		t.Helper()
-		res, err := http.Get("http://" + p.addr + "/connections?access_token=" + token)
+		res, err := http.Get("http://" + p.Addr + "/connections?access_token=" + token)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -171,10 +162,10 @@ func TestRotateToken(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := p.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := p.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
-		deadline := time.Now().Add(patience)
+		deadline := time.Now().Add(poll.Patience)
 		for token, code := range want {
 			for status(token) != code {
 				if time.Now().After(deadline) {
@@ -184,7 +175,7 @@ func TestRotateToken(t *testing.T) {
 			}
 		}
 	}
-	revoked, err := relaytest.OpenStream(p.addr, "/stream?access_token=old", relaytest.StreamOptions{})
+	revoked, err := relaytest.OpenStream(p.Addr, "/stream?access_token=old", relaytest.StreamOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -192,7 +183,7 @@ func TestRotateToken(t *testing.T) {
 		t.Fatal("the token file is not in force from the start")
 	}
 	reload("old\nnew\n", map[string]int{"old": http.StatusOK, "new": http.StatusOK})
-	stream, err := relaytest.OpenStream(p.addr, "/stream?access_token=new", relaytest.StreamOptions{})
+	stream, err := relaytest.OpenStream(p.Addr, "/stream?access_token=new", relaytest.StreamOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -202,7 +193,7 @@ func TestRotateToken(t *testing.T) {
 	}
 	reload("last\nnew\n", map[string]int{"last": http.StatusOK, "old": http.StatusUnauthorized})
 	for {
-		b, err := revoked.Next(patience)
+		b, err := revoked.Next(poll.Patience)
 		if err != nil || strings.Contains(fmt.Sprint(b), "ping") {
 			t.Fatalf("the stream of the revoked token: %v, %v", b, err)
 		}
@@ -212,7 +203,7 @@ func TestRotateToken(t *testing.T) {
 	}
 
 	event := relaytest.Padded("s1", 0, "info", 300).JSON()
-	req, err := http.NewRequest(http.MethodPost, "http://"+p.addr+"/events", strings.NewReader(event))
+	req, err := http.NewRequest(http.MethodPost, "http://"+p.Addr+"/events", strings.NewReader(event))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -228,7 +219,7 @@ func TestRotateToken(t *testing.T) {
 		t.Fatalf("POST /events with the last token: %s", res.Status)
 	}
 	for {
-		b, err := stream.Next(patience)
+		b, err := stream.Next(poll.Patience)
 		if err != nil {
 			t.Fatalf("the stream did not outlive the reloads: %v", err)
 		}
@@ -236,10 +227,10 @@ func TestRotateToken(t *testing.T) {
 			break
 		}
 	}
-	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := p.exit(t); code != 0 {
+	if code := p.Exit(t); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
 }
@@ -248,7 +239,7 @@ func TestRotateToken(t *testing.T) {
 // breath, do not change how the process ends.
 func TestHangupNeverKills(t *testing.T) {
 	for range 5 {
-		p := startProcess(t, "", "AEP_TOKEN_FILE="+tokenFile(t, "x"))
+		p := cmdtest.Serve(t, "AEP_TOKEN_FILE="+cmdtest.File(t, "token", "x"))
 		stop := make(chan struct{})
 		stopped := make(chan struct{})
 		go func() {
@@ -259,12 +250,12 @@ func TestHangupNeverKills(t *testing.T) {
 					return
 				default:
 					// An error is that the process is gone.
-					_ = p.cmd.Process.Signal(syscall.SIGHUP)
-					_ = p.cmd.Process.Signal(syscall.SIGINT)
+					_ = p.Cmd.Process.Signal(syscall.SIGHUP)
+					_ = p.Cmd.Process.Signal(syscall.SIGINT)
 				}
 			}
 		}()
-		code := p.exit(t)
+		code := p.Exit(t)
 		close(stop)
 		<-stopped
 		if code != 0 {

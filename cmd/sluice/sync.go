@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"os/signal"
@@ -18,7 +19,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
@@ -94,7 +95,7 @@ func (a *app) syncCommand() *cli.Command {
 			a.syncCompactCommand(),
 			a.syncBackupCommand(),
 		},
-		Action: requireSubcommand("status, check, compact or backup"),
+		Action: cmdline.RequireSubcommand("status, check, compact or backup"),
 	}
 }
 
@@ -102,8 +103,8 @@ func (a *app) syncCommand() *cli.Command {
 func syncFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{
-			Name: flagSyncData, Usage: "the relay's data `DIR`, a database file, or - for standard input [" + config.EnvData + "]",
-			DefaultText: defaultData(),
+			Name: flagSyncData, Usage: "the relay's data `DIR`, a database file, or - for standard input [" + settings.EnvData + "]",
+			DefaultText: settings.DefaultData,
 		},
 		&cli.BoolFlag{Name: flagSyncJSON, Usage: "print one JSON object"},
 	}
@@ -140,16 +141,6 @@ func (a *app) syncBackupCommand() *cli.Command {
 	return c
 }
 
-// defaultData returns the relay's default data directory.
-func defaultData() string {
-	for _, v := range config.Variables() {
-		if v.Env == config.EnvData {
-			return v.Default
-		}
-	}
-	return "."
-}
-
 // syncPath returns the database that the flag or the variable names.
 func (a *app) syncPath(cmd *cli.Command) (string, error) {
 	dir := cmd.String(flagSyncData)
@@ -158,8 +149,8 @@ func (a *app) syncPath(cmd *cli.Command) (string, error) {
 	case cmd.IsSet(flagSyncData):
 		return "", cmdline.UsageError{Err: fmt.Errorf("--%s is empty", flagSyncData)}
 	default:
-		if dir = a.variable(config.EnvData); dir == "" {
-			dir = defaultData()
+		if dir = a.Variable(settings.EnvData); dir == "" {
+			dir = settings.DefaultData
 		}
 	}
 	path := dir
@@ -183,7 +174,7 @@ func (a *app) openSync(cmd *cli.Command) (*syncstore.Inspector, error) {
 func absentSync(path string, err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("there is no database %s: a relay creates it at the first push; --%s or %s names its directory",
-			path, flagSyncData, config.EnvData)
+			path, flagSyncData, settings.EnvData)
 	}
 	return err
 }
@@ -202,7 +193,7 @@ func (a *app) runSyncCheck(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		err = a.printJSON(struct {
+		err = printJSON(a.Stdout, struct {
 			OK     bool               `json:"ok"`
 			Broken []syncstore.Broken `json:"broken"`
 		}{len(broken) == 0, append([]syncstore.Broken{}, broken...)})
@@ -213,10 +204,10 @@ func (a *app) runSyncCheck(ctx context.Context, cmd *cli.Command) error {
 	case err != nil:
 		return err
 	case len(broken) > 0:
-		fmt.Fprintf(a.stderr, "sluice sync check: broken: %d (%v)\n", len(broken), took)
-		return cli.Exit("", exitFailed)
+		fmt.Fprintf(a.Stderr, "sluice sync check: broken: %d (%v)\n", len(broken), took)
+		return cli.Exit("", cmdline.ExitFailed)
 	default:
-		fmt.Fprintf(a.stderr, "sluice sync check: all is well (%v)\n", took)
+		fmt.Fprintf(a.Stderr, "sluice sync check: all is well (%v)\n", took)
 	}
 	return nil
 }
@@ -232,13 +223,13 @@ func (a *app) printBroken(broken []syncstore.Broken) error {
 			fmt.Fprintf(&b, "%s: and more\n", broken.Name)
 		}
 	}
-	_, err := fmt.Fprint(a.stdout, b.String())
+	_, err := fmt.Fprint(a.Stdout, b.String())
 	return err
 }
 
 // printJSON prints one object over several lines.
-func (a *app) printJSON(v any) error {
-	enc := json.NewEncoder(a.stdout)
+func printJSON(w io.Writer, v any) error {
+	enc := json.NewEncoder(w)
 	enc.SetIndent("", "  ")
 	enc.SetEscapeHTML(false)
 	return enc.Encode(v)
@@ -263,9 +254,9 @@ func (a *app) runSyncBackup(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		return a.printJSON(s)
+		return printJSON(a.Stdout, s)
 	}
-	_, err = fmt.Fprintf(a.stdout, "%s: %s, last seq %d%s\n", render.Escape(file), sizeText(s.FileBytes), s.LastSeq, epochText(s.Epochs))
+	_, err = fmt.Fprintf(a.Stdout, "%s: %s, last seq %d%s\n", render.Escape(file), sizeText(s.FileBytes), s.LastSeq, epochText(s.Epochs))
 	return err
 }
 

@@ -44,7 +44,7 @@ The file does not shrink, but its free space is reused. A backup omits free spac
 func (a *app) syncCompactCommand() *cli.Command {
 	return syncSubcommand("compact", "delete events that newer ones replace", syncCompactHelp, a.runSyncCompact,
 		&cli.StringFlag{
-			Name: flagURL, Usage: "the relay's address: http, https or unix:/path [" + envURL + "]", DefaultText: client.DefaultURL,
+			Name: cmdline.FlagURL, Usage: "the relay's address: http, https or unix:/path [" + cmdline.EnvURL + "]", DefaultText: client.DefaultURL,
 		},
 		&cmdline.DurationFlag{Name: flagSyncTimeout, Usage: "maximum `DURATION` to wait for the relay's answer", Value: 10 * time.Minute},
 		&cli.BoolFlag{Name: flagSyncOffline, Usage: "compact the database of a stopped relay"})
@@ -63,9 +63,9 @@ func (a *app) runSyncCompact(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		return a.printJSON(r)
+		return printJSON(a.Stdout, r)
 	}
-	_, err = fmt.Fprintf(a.stdout, "deleted events: %d, reclaimed: %s\n", r.DeletedEvents, sizeText(r.ReclaimedBytes))
+	_, err = fmt.Fprintf(a.Stdout, "deleted events: %d, reclaimed: %s\n", r.DeletedEvents, sizeText(r.ReclaimedBytes))
 	return err
 }
 
@@ -76,9 +76,9 @@ type reclaimed struct {
 }
 
 func (a *app) compactOffline(ctx context.Context, cmd *cli.Command) (reclaimed, error) {
-	if cmd.IsSet(flagURL) || cmd.IsSet(flagSyncTimeout) {
+	if cmd.IsSet(cmdline.FlagURL) || cmd.IsSet(flagSyncTimeout) {
 		return reclaimed{}, cmdline.UsageError{Err: fmt.Errorf("--%s cannot be combined with --%s or --%s",
-			flagSyncOffline, flagURL, flagSyncTimeout)}
+			flagSyncOffline, cmdline.FlagURL, flagSyncTimeout)}
 	}
 	path, err := a.syncPath(cmd)
 	if err != nil {
@@ -93,7 +93,7 @@ func (a *app) compactOffline(ctx context.Context, cmd *cli.Command) (reclaimed, 
 
 func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed, err error) {
 	timeout := cmd.Duration(flagSyncTimeout)
-	token, err := a.tokenVariable(config.EnvSyncAdmin)
+	token, err := a.TokenVariable(config.EnvSyncAdmin)
 	switch {
 	case err != nil:
 		return r, cmdline.UsageError{Err: err}
@@ -105,11 +105,7 @@ func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed,
 		return r, cmdline.UsageError{Err: fmt.Errorf("%s is not set: give it to the relay and to this command, "+
 			"or stop the relay and use --%s: see %s --help", config.EnvSyncAdmin, flagSyncOffline, cmd.FullName())}
 	}
-	address := cmd.String(flagURL)
-	if !cmd.IsSet(flagURL) {
-		address = a.variable(envURL)
-	}
-	relay, err := client.New(address, token)
+	relay, err := client.New(a.Address(cmd), token)
 	if err != nil {
 		return r, cmdline.UsageError{Err: err}
 	}

@@ -30,9 +30,9 @@ func (a *app) runSyncStatus(_ context.Context, cmd *cli.Command) error {
 		return err
 	}
 	if cmd.Bool(flagSyncJSON) {
-		return a.printJSON(s)
+		return printJSON(a.Stdout, s)
 	}
-	_, err = fmt.Fprint(a.stdout, syncStatusText(s))
+	_, err = fmt.Fprint(a.Stdout, syncStatusText(s))
 	return err
 }
 

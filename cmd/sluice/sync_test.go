@@ -14,28 +14,28 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 // runSync runs "sluice sync" with variables and returns what it leaves.
-func runSync(t *testing.T, env map[string]string, args ...string) outcome {
+func runSync(t *testing.T, env map[string]string, args ...string) cmdtest.Outcome {
 	t.Helper()
-	var stdout, stderr bytes.Buffer
-	a := &app{
-		lookup: func(name string) (string, bool) { v, ok := env[name]; return v, ok },
-		stdout: &stdout, stderr: &stderr,
+	var variables []string
+	for name, value := range env {
+		variables = append(variables, name+"="+value)
 	}
-	code := a.main(t.Context(), append([]string{"sluice", "sync"}, args...))
-	return outcome{code: code, stdout: stdout.String(), stderr: stderr.String()}
+	return sluice.Run(t, nil, variables, append([]string{"sync"}, args...)...)
 }
 
 // wantSync fails the test unless the command left this code and these texts.
-func wantSync(t *testing.T, name string, o outcome, code int, stdout, stderr string) {
+func wantSync(t *testing.T, name string, o cmdtest.Outcome, code int, stdout, stderr string) {
 	t.Helper()
-	if o.code != code || !strings.Contains(o.stdout, stdout) || !strings.Contains(o.stderr, stderr) || strings.Contains(o.stderr, "SECRET") {
-		t.Errorf("%s: exit %d, %q, %q; want %d, %q, %q", name, o.code, o.stdout, o.stderr, code, stdout, stderr)
+	if o.Code != code || !strings.Contains(o.Stdout, stdout) || !strings.Contains(o.Stderr, stderr) || strings.Contains(o.Stderr, "SECRET") {
+		t.Errorf("%s: exit %d, %q, %q; want %d, %q, %q", name, o.Code, o.Stdout, o.Stderr, code, stdout, stderr)
 	}
 }
 
@@ -79,33 +79,33 @@ func TestSyncUsage(t *testing.T) {
 		t.Helper()
 		wantSync(t, name, runSync(t, nil, args...), code, "", stderr)
 	}
-	f("none", exitUsage, "say which command")
-	f("unknown", exitUsage, `unknown command "x"`, "x")
-	f("argument", exitUsage, "takes no argument", "status", "x")
-	f("argument of check", exitUsage, "takes no argument", "check", "x")
-	f("argument of compact", exitUsage, "takes no argument", "compact", "x")
-	f("flag", exitUsage, "--help", "status", "--x")
-	f("empty", exitUsage, "--data is empty", "status", "--data", "")
-	f("owners", exitUsage, "0 to 10000", "status", "--owners", "10001")
-	f("epochs", exitUsage, "0 to 10000", "status", "--epochs", "-1")
-	f("no file", exitUsage, "say which FILE", "backup")
-	f("files", exitUsage, "takes one FILE", "backup", "a", "b")
-	f("stdout", exitUsage, "standard output", "backup", "-")
-	f("no token", exitUsage, "SYNC_ADMIN_TOKEN is not set: give it to the relay and to this command, or stop the relay", "compact")
-	f("offline and url", exitUsage, "cannot be combined", "compact", "--offline", "--url", "http://x")
+	f("none", cmdline.ExitUsage, "say which command")
+	f("unknown", cmdline.ExitUsage, `unknown command "x"`, "x")
+	f("argument", cmdline.ExitUsage, "takes no argument", "status", "x")
+	f("argument of check", cmdline.ExitUsage, "takes no argument", "check", "x")
+	f("argument of compact", cmdline.ExitUsage, "takes no argument", "compact", "x")
+	f("flag", cmdline.ExitUsage, "--help", "status", "--x")
+	f("empty", cmdline.ExitUsage, "--data is empty", "status", "--data", "")
+	f("owners", cmdline.ExitUsage, "0 to 10000", "status", "--owners", "10001")
+	f("epochs", cmdline.ExitUsage, "0 to 10000", "status", "--epochs", "-1")
+	f("no file", cmdline.ExitUsage, "say which FILE", "backup")
+	f("files", cmdline.ExitUsage, "takes one FILE", "backup", "a", "b")
+	f("stdout", cmdline.ExitUsage, "standard output", "backup", "-")
+	f("no token", cmdline.ExitUsage, "SYNC_ADMIN_TOKEN is not set: give it to the relay and to this command, or stop the relay", "compact")
+	f("offline and url", cmdline.ExitUsage, "cannot be combined", "compact", "--offline", "--url", "http://x")
 	for _, command := range [][]string{{"status"}, {"check"}, {"backup", filepath.Join(t.TempDir(), "x")}, {"compact", "--offline"}} {
-		f(command[0], exitFailed, "there is no database "+filepath.Join(absent, relay.SyncFile)+": ", append(command, "--data", absent)...)
+		f(command[0], cmdline.ExitFailed, "there is no database "+filepath.Join(absent, relay.SyncFile)+": ", append(command, "--data", absent)...)
 	}
 	if _, err := os.Stat(absent); !os.IsNotExist(err) {
 		t.Errorf("it was made: %v", err)
 	}
 	token := map[string]string{config.EnvSyncAdmin: "SECRET"}
-	wantSync(t, "data", runSync(t, token, "compact", "--data", "x"), exitUsage, "", "requires --offline")
-	wantSync(t, "timeout", runSync(t, token, "compact", "--timeout", "0"), exitUsage, "", "must be positive")
-	wantSync(t, "url", runSync(t, token, "compact", "--url", "ftp://x"), exitUsage, "", "bad relay URL")
-	wantSync(t, "token", runSync(t, map[string]string{config.EnvSyncAdmin: "SEC RET"}, "compact", "--url", "ftp://x"), exitUsage, "", "visible ASCII")
+	wantSync(t, "data", runSync(t, token, "compact", "--data", "x"), cmdline.ExitUsage, "", "requires --offline")
+	wantSync(t, "timeout", runSync(t, token, "compact", "--timeout", "0"), cmdline.ExitUsage, "", "must be positive")
+	wantSync(t, "url", runSync(t, token, "compact", "--url", "ftp://x"), cmdline.ExitUsage, "", "bad relay URL")
+	wantSync(t, "token", runSync(t, map[string]string{config.EnvSyncAdmin: "SEC RET"}, "compact", "--url", "ftp://x"), cmdline.ExitUsage, "", "visible ASCII")
 	for _, command := range []string{"status", "check", "compact", "backup"} {
-		if o := runSync(t, nil, command, "--help"); o.code != exitOK || !strings.Contains(o.stdout, "--data") {
+		if o := runSync(t, nil, command, "--help"); o.Code != cmdline.ExitOK || !strings.Contains(o.Stdout, "--data") {
 			t.Errorf("%s --help: %+v", command, o)
 		}
 	}
@@ -117,38 +117,38 @@ func TestSyncReads(t *testing.T) {
 	env := map[string]string{config.EnvData: dir}
 	for _, when := range []string{"live", "stopped"} {
 		o := runSync(t, env, "status", "--owners", "5")
-		wantSync(t, when, o, exitOK, "owners     2 open, 0 closed\n", "")
-		wantSync(t, when, o, exitOK, "owner      evil\\x1b[2J\\u202e: 33 bytes: events 3, of streams 1; chunks 0; since ", "")
-		wantSync(t, when, o, exitOK, "last seq   6\n", "")
-		wantSync(t, when, o, exitOK, " 1 to 6, opened ", "")
-		if strings.ContainsAny(o.stdout, "\x1b\u202e") {
-			t.Errorf("%s: %q", when, o.stdout)
+		wantSync(t, when, o, cmdline.ExitOK, "owners     2 open, 0 closed\n", "")
+		wantSync(t, when, o, cmdline.ExitOK, "owner      evil\\x1b[2J\\u202e: 33 bytes: events 3, of streams 1; chunks 0; since ", "")
+		wantSync(t, when, o, cmdline.ExitOK, "last seq   6\n", "")
+		wantSync(t, when, o, cmdline.ExitOK, " 1 to 6, opened ", "")
+		if strings.ContainsAny(o.Stdout, "\x1b\u202e") {
+			t.Errorf("%s: %q", when, o.Stdout)
 		}
 		var got syncstore.Summary
 		o = runSync(t, nil, "status", "--json", "--data", dir)
-		if err := json.Unmarshal([]byte(o.stdout), &got); err != nil || got.Events != 6 || got.StoredBytes != 48 || got.StoreID != s.StoreID() {
-			t.Errorf("%s: %v, %q", when, err, o.stdout)
+		if err := json.Unmarshal([]byte(o.Stdout), &got); err != nil || got.Events != 6 || got.StoredBytes != 48 || got.StoreID != s.StoreID() {
+			t.Errorf("%s: %v, %q", when, err, o.Stdout)
 		}
-		wantSync(t, when, runSync(t, env, "check", "--quick-check"), exitOK, "", "sluice sync check: all is well (")
-		wantSync(t, when, runSync(t, env, "check", "--json"), exitOK, "{\n  \"ok\": true,\n  \"broken\": []\n}\n", "")
+		wantSync(t, when, runSync(t, env, "check", "--quick-check"), cmdline.ExitOK, "", "sluice sync check: all is well (")
+		wantSync(t, when, runSync(t, env, "check", "--json"), cmdline.ExitOK, "{\n  \"ok\": true,\n  \"broken\": []\n}\n", "")
 
 		file := filepath.Join(t.TempDir(), "copy.db")
-		wantSync(t, when, runSync(t, env, "backup", file), exitOK, ", last seq 6, epoch 1 to 6 of ", "")
-		wantSync(t, when, runSync(t, env, "backup", file), exitFailed, "", "file already exists")
-		wantSync(t, when, runSync(t, nil, "check", "--data", file), exitOK, "", "all is well")
+		wantSync(t, when, runSync(t, env, "backup", file), cmdline.ExitOK, ", last seq 6, epoch 1 to 6 of ", "")
+		wantSync(t, when, runSync(t, env, "backup", file), cmdline.ExitFailed, "", "file already exists")
+		wantSync(t, when, runSync(t, nil, "check", "--data", file), cmdline.ExitOK, "", "all is well")
 		o = runSync(t, env, "backup", "--json", file+"2")
-		if err := json.Unmarshal([]byte(o.stdout), &got); err != nil || got.Path != file+"2" || got.FileBytes == 0 || got.LastSeq != 6 {
-			t.Errorf("%s: %v, %q", when, err, o.stdout)
+		if err := json.Unmarshal([]byte(o.Stdout), &got); err != nil || got.Path != file+"2" || got.FileBytes == 0 || got.LastSeq != 6 {
+			t.Errorf("%s: %v, %q", when, err, o.Stdout)
 		}
 		if when == "live" {
-			wantSync(t, when, runSync(t, env, "compact", "--offline"), exitFailed, "", "another process has the database open")
+			wantSync(t, when, runSync(t, env, "compact", "--offline"), cmdline.ExitFailed, "", "another process has the database open")
 		}
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}
-	wantSync(t, "offline", runSync(t, env, "compact", "--offline"), exitOK, "deleted events: 2, reclaimed: 16 bytes\n", "")
-	wantSync(t, "offline", runSync(t, env, "compact", "--offline", "--json"), exitOK, "{\n  \"deletedEvents\": 0,\n  \"reclaimedBytes\": 0\n}\n", "")
+	wantSync(t, "offline", runSync(t, env, "compact", "--offline"), cmdline.ExitOK, "deleted events: 2, reclaimed: 16 bytes\n", "")
+	wantSync(t, "offline", runSync(t, env, "compact", "--offline", "--json"), cmdline.ExitOK, "{\n  \"deletedEvents\": 0,\n  \"reclaimedBytes\": 0\n}\n", "")
 }
 
 // S49: broken invariants are printed and the exit code is 1.
@@ -173,14 +173,14 @@ func TestSyncCheckBroken(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := runSync(t, nil, "check", "--quick-check", "--data", dir)
-	wantSync(t, "text", o, exitFailed, "stored_bytes: alic\\x1b: 15\n", "sluice sync check: broken: ")
-	wantSync(t, "text", o, exitFailed, "stream_count: alic\\x1b: 1\n", "")
+	wantSync(t, "text", o, cmdline.ExitFailed, "stored_bytes: alic\\x1b: 15\n", "sluice sync check: broken: ")
+	wantSync(t, "text", o, cmdline.ExitFailed, "stream_count: alic\\x1b: 1\n", "")
 	o = runSync(t, nil, "check", "--json", "--data", dir)
-	wantSync(t, "JSON", o, exitFailed, "\"ok\": false", "")
+	wantSync(t, "JSON", o, cmdline.ExitFailed, "\"ok\": false", "")
 	if err := os.WriteFile(path, []byte("text"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	wantSync(t, "no database", runSync(t, nil, "check", "--data", dir), exitFailed, "", "not a sync database")
+	wantSync(t, "no database", runSync(t, nil, "check", "--data", dir), cmdline.ExitFailed, "", "not a sync database")
 }
 
 // S47: what the relay answers, and what to do about it.
@@ -203,28 +203,28 @@ func TestSyncCompactAnswers(t *testing.T) {
 		wantSync(t, name, runSync(t, env, append([]string{"compact", "--url", srv.URL + "/below"}, flags...)...), code, stdout, stderr)
 	}
 	const done = `{"deletedEvents":7,"reclaimedBytes":12345}`
-	f("done", 200, done, exitOK, "deleted events: 7, reclaimed: 12.3 kB (12345 bytes)\n", "")
-	f("JSON", 200, done, exitOK, `"reclaimedBytes": 12345`, "", "--json")
-	f("no JSON", 200, "<html>", exitFailed, "", "not from a sync relay")
-	f("token", 401, "", exitFailed, "", "another SYNC_ADMIN_TOKEN")
-	f("route", 404, "", exitFailed, "", "was it started with SYNC_ADMIN_TOKEN")
-	f("busy", 503, `{"error":"busy","message":"try\u001b again"}`, exitFailed, "", `503 Service Unavailable: try\x1b again`)
-	f("slow", 0, "", exitFailed, "", "no answer within 10ms; the relay continues", "--timeout", "10ms")
-	wantSync(t, "nobody", runSync(t, env, "compact", "--url", "unix:"+filepath.Join(t.TempDir(), "none")), exitFailed, "", "is stopped, use --offline")
+	f("done", 200, done, cmdline.ExitOK, "deleted events: 7, reclaimed: 12.3 kB (12345 bytes)\n", "")
+	f("JSON", 200, done, cmdline.ExitOK, `"reclaimedBytes": 12345`, "", "--json")
+	f("no JSON", 200, "<html>", cmdline.ExitFailed, "", "not from a sync relay")
+	f("token", 401, "", cmdline.ExitFailed, "", "another SYNC_ADMIN_TOKEN")
+	f("route", 404, "", cmdline.ExitFailed, "", "was it started with SYNC_ADMIN_TOKEN")
+	f("busy", 503, `{"error":"busy","message":"try\u001b again"}`, cmdline.ExitFailed, "", `503 Service Unavailable: try\x1b again`)
+	f("slow", 0, "", cmdline.ExitFailed, "", "no answer within 10ms; the relay continues", "--timeout", "10ms")
+	wantSync(t, "nobody", runSync(t, env, "compact", "--url", "unix:"+filepath.Join(t.TempDir(), "none")), cmdline.ExitFailed, "", "is stopped, use --offline")
 }
 
 // Case 19, S47: the commands beside a relay's process, and on what it leaves
 // when it is killed.
 func TestSyncBesideProcess(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	p := startProcess(t, "", config.EnvData+"="+dir, config.EnvSyncAdmin+"=SECRET", config.EnvSeqFloor+"=auto")
-	env := map[string]string{config.EnvData: dir, config.EnvSyncAdmin: "SECRET", envURL: "http://" + p.addr}
-	wantSync(t, "before a push", runSync(t, env, "status"), exitFailed, "", "there is no database")
+	p := cmdtest.Serve(t, config.EnvData+"="+dir, config.EnvSyncAdmin+"=SECRET", config.EnvSeqFloor+"=auto")
+	env := map[string]string{config.EnvData: dir, config.EnvSyncAdmin: "SECRET", cmdline.EnvURL: "http://" + p.Addr}
+	wantSync(t, "before a push", runSync(t, env, "status"), cmdline.ExitFailed, "", "there is no database")
 	var events []string
 	for i := range 10 {
 		events = append(events, fmt.Sprintf(`{"version":1,"ownerId":"o","eventId":"%d","deviceId":"d","streamId":"s","createdAt":"c","nonce":"n","ciphertext":"c"}`, i))
 	}
-	req, err := http.NewRequest("POST", "http://"+p.addr+"/v1/events", strings.NewReader(`{"ownerId":"o","events":[`+strings.Join(events, ",")+`]}`))
+	req, err := http.NewRequest("POST", "http://"+p.Addr+"/v1/events", strings.NewReader(`{"ownerId":"o","events":[`+strings.Join(events, ",")+`]}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -238,33 +238,33 @@ func TestSyncBesideProcess(t *testing.T) {
 	}
 	_ = res.Body.Close()
 	copied := filepath.Join(t.TempDir(), "copy.db")
-	wantSync(t, "live", runSync(t, env, "status"), exitOK, "events 10, of streams 1;", "")
-	wantSync(t, "live", runSync(t, env, "check"), exitOK, "", "all is well")
-	wantSync(t, "live", runSync(t, env, "backup", copied), exitOK, "last seq 10, epoch 1 to 10 of ", "")
-	wantSync(t, "live", runSync(t, env, "compact", "--offline"), exitFailed, "", "leave out --offline")
-	wantSync(t, "live", runSync(t, env, "compact"), exitOK, "deleted events: 9, reclaimed: ", "")
-	if err := p.cmd.Process.Signal(syscall.SIGKILL); err != nil {
+	wantSync(t, "live", runSync(t, env, "status"), cmdline.ExitOK, "events 10, of streams 1;", "")
+	wantSync(t, "live", runSync(t, env, "check"), cmdline.ExitOK, "", "all is well")
+	wantSync(t, "live", runSync(t, env, "backup", copied), cmdline.ExitOK, "last seq 10, epoch 1 to 10 of ", "")
+	wantSync(t, "live", runSync(t, env, "compact", "--offline"), cmdline.ExitFailed, "", "leave out --offline")
+	wantSync(t, "live", runSync(t, env, "compact"), cmdline.ExitOK, "deleted events: 9, reclaimed: ", "")
+	if err := p.Cmd.Process.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	_ = p.cmd.Wait()
+	_ = p.Cmd.Wait()
 	if info, err := os.Stat(filepath.Join(dir, relay.SyncFile+"-wal")); err != nil || info.Size() == 0 {
 		t.Fatalf("no log is left: %v", err)
 	}
-	wantSync(t, "killed", runSync(t, env, "status"), exitOK, "events 1, of streams 1;", "")
-	wantSync(t, "killed", runSync(t, env, "check", "--quick-check"), exitOK, "", "all is well")
-	wantSync(t, "killed", runSync(t, env, "compact", "--offline"), exitOK, "deleted events: 0", "")
+	wantSync(t, "killed", runSync(t, env, "status"), cmdline.ExitOK, "events 1, of streams 1;", "")
+	wantSync(t, "killed", runSync(t, env, "check", "--quick-check"), cmdline.ExitOK, "", "all is well")
+	wantSync(t, "killed", runSync(t, env, "compact", "--offline"), cmdline.ExitOK, "deleted events: 0", "")
 
 	// The restore that the help tells of.
 	if err := os.Rename(copied, filepath.Join(dir, relay.SyncFile)); err != nil {
 		t.Fatal(err)
 	}
-	q := startProcess(t, "", config.EnvData+"="+dir)
-	wantSync(t, "restored", runSync(t, env, "status"), exitOK, "events 10, of streams 1;", "")
-	if err := q.cmd.Process.Signal(syscall.SIGTERM); err != nil {
+	q := cmdtest.Serve(t, config.EnvData+"="+dir)
+	wantSync(t, "restored", runSync(t, env, "status"), cmdline.ExitOK, "events 10, of streams 1;", "")
+	if err := q.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
-	if code := q.exit(t); code != exitOK {
+	if code := q.Exit(t); code != cmdline.ExitOK {
 		t.Errorf("exit %d", code)
 	}
-	wantSync(t, "ended", runSync(t, env, "check"), exitOK, "", "all is well")
+	wantSync(t, "ended", runSync(t, env, "check"), cmdline.ExitOK, "", "all is well")
 }

@@ -97,14 +97,14 @@ func (a *app) tailCommand() *cli.Command {
 			&cli.BoolFlag{Name: flagTailJSON, Usage: "print each event's JSON, one per line"},
 			&cli.BoolFlag{Name: flagTailUTC, Usage: "print times in UTC, not in local time"},
 		),
-		Action: tailAction(a, a.tailOptions, a.runTail),
+		Action: cmdline.TailAction(a.Env, a.tailOptions, a.runTail),
 	}
 }
 
 // followFlags returns the flags that choose a relay and select its events.
 func followFlags() []cli.Flag {
 	return append(
-		relayFlags(),
+		cmdline.RelayFlags(),
 		&cli.StringSliceFlag{Name: flagTailSession, Usage: "only this `SESSION`; may be repeated"},
 		&cli.StringSliceFlag{Name: flagTailAgent, Usage: "only this `AGENT`; may be repeated"},
 		&cli.StringSliceFlag{Name: flagTailType, Usage: "only this `TYPE`, or a pattern such as 'tool.*'; may be repeated"},
@@ -120,16 +120,16 @@ func followFlags() []cli.Flag {
 // runTail follows a relay until a signal, or the end of the replay.
 func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) error {
 	out := a.tailSink(cmd)
-	out.explainSilence(o.Relay, "--since all", !o.Once && !cmd.IsSet(flagTailSince) && o.State == "")
+	out.ExplainSilence(o.Relay, "--since all", !o.Once && !cmd.IsSet(flagTailSince) && o.State == "")
 	err := follow.Follow(ctx, o, out)
-	out.endSilence()
+	out.EndSilence()
 	switch {
 	case err == nil, platform.BrokenPipe(err) && !errors.Is(err, follow.ErrGaveUp):
 		return nil
 	case errors.Is(err, follow.ErrOptions):
 		return cmdline.UsageError{Err: fmt.Errorf("tail: %w", err)}
 	}
-	return withTokenHint(cmd, "tail", err)
+	return cmdline.WithTokenHint(cmd, "tail", err)
 }
 
 // followOptions reads the flags that tail and forward share, and adds types to
@@ -140,10 +140,10 @@ func (a *app) followOptions(cmd *cli.Command, types ...string) (follow.Options, 
 		Filter: cmd.String(flagTailFilter), Ceiling: cmd.String(flagTailCapture),
 	}
 	var err error
-	if o.Relay, err = a.relay(cmd); err != nil {
+	if o.Relay, err = a.Relay(cmd); err != nil {
 		return o, err
 	}
-	if err := notEmpty(cmd, flagTailFilter, flagTailState, flagTailCapture, flagTailSeverity); err != nil {
+	if err := cmdline.NotEmpty(cmd, flagTailFilter, flagTailState, flagTailCapture, flagTailSeverity); err != nil {
 		return o, cmdline.UsageError{Err: err}
 	}
 	for _, name := range []string{flagTailSession, flagTailAgent, flagTailType} {
@@ -190,12 +190,12 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	return o, nil
 }
 
-func (a *app) tailSink(cmd *cli.Command) *tailOutput[[]byte, follow.Notice] {
-	o := newTailOutput[[]byte, follow.Notice](a, cmd, cmd.Bool(flagTailUTC))
-	o.format = func(dst, text []byte) []byte { return append(render.Line(dst, text, o.look), '\n') }
+func (a *app) tailSink(cmd *cli.Command) *cmdline.TailOutput[[]byte, follow.Notice] {
+	o := cmdline.NewTailOutput[[]byte, follow.Notice](a.Env, cmd, cmd.Bool(flagTailUTC))
+	o.Format = func(dst, text []byte) []byte { return append(render.Line(dst, text, o.Look), '\n') }
 	if cmd.Bool(flagTailJSON) {
-		o.format = func(dst, text []byte) []byte {
-			return append(bytes.TrimSuffix(printJSON(dst, text), []byte("\n")), '\n')
+		o.Format = func(dst, text []byte) []byte {
+			return append(bytes.TrimSuffix(cmdline.AppendJSON(dst, text), []byte("\n")), '\n')
 		}
 	}
 	return o

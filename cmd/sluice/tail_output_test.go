@@ -11,6 +11,9 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/aep/follow"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // cancelingWriter cancels a context at the first write.
@@ -25,15 +28,15 @@ func (w *cancelingWriter) Write(p []byte) (int, error) {
 }
 
 func TestTailsExplainAQuietRelay(t *testing.T) {
-	p := startProcess(t, "")
-	defer func(d time.Duration) { quietAfter = d }(quietAfter)
-	quietAfter = 0
+	p := cmdtest.Serve(t)
+	defer func(d time.Duration) { cmdline.QuietAfter = d }(cmdline.QuietAfter)
+	cmdline.QuietAfter = 0
 	for command, want := range map[string]string{"tail": "--since all", "aepws tail": "--cursor start:0", "firehose tail": "--cursor 0"} {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 		var stdout strings.Builder
 		stderr := &cancelingWriter{cancel: cancel}
-		code := (&app{stdout: &stdout, stderr: stderr}).main(ctx, strings.Fields("sluice "+command+" --url "+p.addr))
-		if got := stderr.String(); code != exitOK || stdout.Len() > 0 || !strings.Contains(got, "waiting for") || !strings.Contains(got, want) {
+		code := sluice.RunIn(ctx, &cmdline.Env{Stdout: &stdout, Stderr: stderr}, strings.Fields(command+" --url "+p.Addr)...)
+		if got := stderr.String(); code != cmdline.ExitOK || stdout.Len() > 0 || !strings.Contains(got, "waiting for") || !strings.Contains(got, want) {
 			t.Errorf("%s: exit %d, stdout %q, stderr %q", command, code, &stdout, got)
 		}
 	}
@@ -42,11 +45,11 @@ func TestTailsExplainAQuietRelay(t *testing.T) {
 func TestTailThatPrintedExplainsNoSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stderr strings.Builder
-		o := (&app{stdout: io.Discard, stderr: &stderr}).tailSink(&cli.Command{})
+		o := (&app{Env: &cmdline.Env{Stdout: io.Discard, Stderr: &stderr}}).tailSink(&cli.Command{})
 		for _, output := range []func(){func() { _ = o.Event(nil) }, func() { o.Notice(follow.Notice{}) }} {
-			o.explainSilence(follow.Notice{}, "", false)
+			o.ExplainSilence(follow.Notice{}, "", false)
 			output()
-			time.Sleep(2 * quietAfter)
+			time.Sleep(2 * cmdline.QuietAfter)
 		}
 		if strings.Contains(stderr.String(), "waiting") {
 			t.Error(stderr.String())

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -20,9 +22,9 @@ import (
 func TestTailUsage(t *testing.T) {
 	f := func(want string, args ...string) {
 		t.Helper()
-		o := run(t, nil, append([]string{"tail"}, args...)...)
-		if o.code != exitUsage || !strings.Contains(o.stderr, want) || o.stdout != "" {
-			t.Errorf("%q: exit %d, %q, want %q", args, o.code, o.stderr, want)
+		o := sluice.Run(t, nil, nil, append([]string{"tail"}, args...)...)
+		if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, want) || o.Stdout != "" {
+			t.Errorf("%q: exit %d, %q, want %q", args, o.Code, o.Stderr, want)
 		}
 	}
 	f(`takes no argument, got "demo"`, "demo")
@@ -47,67 +49,55 @@ func TestTailUsage(t *testing.T) {
 
 // The relay's address and token come from the flags or the environment.
 func TestRelayFlags(t *testing.T) {
-	p := startProcess(t, "", "AEP_TOKEN="+secret)
-	file := tokenFile(t, "# comment\n"+secret+"\nother\n")
-	wrong := tokenFile(t, "other\n")
-	url := "SLUICE_URL=http://" + p.addr
+	p := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret)
+	file := cmdtest.File(t, "token", "# comment\n"+cmdtest.Secret+"\nother\n")
+	wrong := cmdtest.File(t, "token", "other\n")
+	url := "SLUICE_URL=http://" + p.Addr
 	f := func(name string, want int, env []string, args ...string) {
 		t.Helper()
-		o := run(t, env, append([]string{"tail", "--no-follow"}, args...)...)
-		if o.code != want {
-			t.Errorf("%s: exit %d, %q", name, o.code, o.stderr)
+		o := sluice.Run(t, nil, env, append([]string{"tail", "--no-follow"}, args...)...)
+		if o.Code != want {
+			t.Errorf("%s: exit %d, %q", name, o.Code, o.Stderr)
 		}
-		if want == exitFailed && !strings.Contains(o.stderr, "see --token-file in sluice tail --help") {
-			t.Errorf("%s: no advice: %q", name, o.stderr)
+		if want == cmdline.ExitFailed && !strings.Contains(o.Stderr, "see --token-file in sluice tail --help") {
+			t.Errorf("%s: no advice: %q", name, o.Stderr)
 		}
 	}
-	f("variable", exitOK, []string{url, "AEP_TOKEN=" + secret})
-	f("file", exitOK, []string{url}, "--token-file", file)
-	f("file of the environment", exitOK, []string{url, "AEP_TOKEN_FILE=" + file})
-	f("flag before variable", exitOK, []string{url, "AEP_TOKEN=other"}, "--token-file", file)
-	f("variable before its file", exitOK, []string{url, "AEP_TOKEN=" + secret, "AEP_TOKEN_FILE=" + wrong})
-	f("empty variables", exitFailed, []string{url, "AEP_TOKEN=", "AEP_TOKEN_FILE="})
-	f("no token", exitFailed, []string{url})
-	f("wrong token", exitFailed, []string{url}, "--token-file", wrong)
-	f("flag before variable of the address", exitOK, []string{"SLUICE_URL=http://" + relaytest.RefusingAddr(t), "AEP_TOKEN=" + secret}, "--url", p.addr)
-	f("not a token", exitUsage, []string{url, "AEP_TOKEN=a\nb"})
+	f("variable", cmdline.ExitOK, []string{url, "AEP_TOKEN=" + cmdtest.Secret})
+	f("file", cmdline.ExitOK, []string{url}, "--token-file", file)
+	f("file of the environment", cmdline.ExitOK, []string{url, "AEP_TOKEN_FILE=" + file})
+	f("flag before variable", cmdline.ExitOK, []string{url, "AEP_TOKEN=other"}, "--token-file", file)
+	f("variable before its file", cmdline.ExitOK, []string{url, "AEP_TOKEN=" + cmdtest.Secret, "AEP_TOKEN_FILE=" + wrong})
+	f("empty variables", cmdline.ExitFailed, []string{url, "AEP_TOKEN=", "AEP_TOKEN_FILE="})
+	f("no token", cmdline.ExitFailed, []string{url})
+	f("wrong token", cmdline.ExitFailed, []string{url}, "--token-file", wrong)
+	f("flag before variable of the address", cmdline.ExitOK, []string{"SLUICE_URL=http://" + relaytest.RefusingAddr(t), "AEP_TOKEN=" + cmdtest.Secret}, "--url", p.Addr)
+	f("not a token", cmdline.ExitUsage, []string{url, "AEP_TOKEN=a\nb"})
 }
 
 // tail runs "sluice tail" in a process of its own.
-func tail(t *testing.T, p *process, stdout io.Writer, args ...string) (*exec.Cmd, *bytes.Buffer) {
+func tail(t *testing.T, p *cmdtest.Relay, stdout io.Writer, args ...string) (*exec.Cmd, *bytes.Buffer) {
 	t.Helper()
-	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(self, append([]string{"tail", "--url", p.addr}, args...)...)
-	cmd.Env = append(os.Environ(), asProgram+"=1", "AEP_TOKEN=", "AEP_TOKEN_FILE=")
-	var stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = stdout, &stderr
+	cmd, stderr := cmdtest.Command(t, nil, append([]string{"tail", "--url", p.Addr}, args...)...)
+	cmd.Stdout = stdout
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
-		if cmd.ProcessState == nil {
-			_ = cmd.Process.Kill()
-			_ = cmd.Wait()
-		}
-	})
-	return cmd, &stderr
+	return cmd, stderr
 }
 
 // Events are printed as they are, or readable, and what was printed is not
 // printed again.
 func TestTail(t *testing.T) {
-	p := startProcess(t, "")
+	p := cmdtest.Serve(t)
 	one := relaytest.Event{Session: "a,b", Type: "run.started"}.JSON()
 	two := relaytest.Event{Session: "c", Seq: 4, Severity: "error", Type: "tool.failed", Data: `{"x": "\u001b[31m"}`}.JSON()
-	p.post(t, one+"\n"+two+"\n")
+	p.Post(t, one+"\n"+two+"\n")
 	f := func(want string, args ...string) {
 		t.Helper()
-		o := run(t, nil, append([]string{"tail", "--url", p.addr, "--no-follow"}, args...)...)
-		if o.code != exitOK || o.stdout != want || o.stderr != "" {
-			t.Errorf("%q: exit %d\n%q\nwant\n%q\n%s", args, o.code, o.stdout, want, o.stderr)
+		o := sluice.Run(t, nil, nil, append([]string{"tail", "--url", p.Addr, "--no-follow"}, args...)...)
+		if o.Code != cmdline.ExitOK || o.Stdout != want || o.Stderr != "" {
+			t.Errorf("%q: exit %d\n%q\nwant\n%q\n%s", args, o.Code, o.Stdout, want, o.Stderr)
 		}
 	}
 	f(one+"\n", "--json", "--session", "a,b")
@@ -117,10 +107,10 @@ func TestTail(t *testing.T) {
 	f("", "--json", "--since", "c:0:4")
 	f("", "--json", "--agent", "nobody")
 	f(one+"\n", "--json", "--filter", `{"type":"run.started"}`)
-	o := run(t, nil, "tail", "--url", p.addr, "--no-follow", "--utc")
-	if o.code != exitOK || strings.Count(o.stdout, "\n") != 2 || !strings.Contains(o.stdout, "tool.failed") ||
-		strings.ContainsRune(o.stdout, '\x1b') {
-		t.Errorf("readable: exit %d, %q", o.code, o.stdout)
+	o := sluice.Run(t, nil, nil, "tail", "--url", p.Addr, "--no-follow", "--utc")
+	if o.Code != cmdline.ExitOK || strings.Count(o.Stdout, "\n") != 2 || !strings.Contains(o.Stdout, "tool.failed") ||
+		strings.ContainsRune(o.Stdout, '\x1b') {
+		t.Errorf("readable: exit %d, %q", o.Code, o.Stdout)
 	}
 	state := filepath.Join(t.TempDir(), "state")
 	f(two+"\n", "--json", "--state", state, "--session", "c")
@@ -128,19 +118,19 @@ func TestTail(t *testing.T) {
 	if err := os.WriteFile(state, []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	o = run(t, nil, "tail", "--url", p.addr, "--state", state)
-	if o.code != exitFailed || !strings.Contains(o.stderr, "remove it to start over") {
-		t.Errorf("corrupt state: exit %d, %q", o.code, o.stderr)
+	o = sluice.Run(t, nil, nil, "tail", "--url", p.Addr, "--state", state)
+	if o.Code != cmdline.ExitFailed || !strings.Contains(o.Stderr, "remove it to start over") {
+		t.Errorf("corrupt state: exit %d, %q", o.Code, o.Stderr)
 	}
 }
 
 // SIGINT ends with 0, after the positions were saved.
 func TestTailSignal(t *testing.T) {
 	for _, way := range []string{"--ws=false", "--ws"} {
-		p := startProcess(t, "")
+		p := cmdtest.Serve(t)
 		state := filepath.Join(t.TempDir(), "state")
 		event := relaytest.Event{Session: "s"}.JSON()
-		p.post(t, event)
+		p.Post(t, event)
 		out, w, err := os.Pipe()
 		if err != nil {
 			t.Fatal(err)
@@ -158,18 +148,18 @@ func TestTailSignal(t *testing.T) {
 			t.Errorf("%s: %v, %q", way, err, stderr)
 		}
 		_ = out.Close()
-		o := run(t, nil, "tail", "--url", p.addr, "--no-follow", "--state", state)
-		if o.code != exitOK || o.stdout != "" {
-			t.Errorf("%s: again: exit %d, %q", way, o.code, o.stdout)
+		o := sluice.Run(t, nil, nil, "tail", "--url", p.Addr, "--no-follow", "--state", state)
+		if o.Code != cmdline.ExitOK || o.Stdout != "" {
+			t.Errorf("%s: again: exit %d, %q", way, o.Code, o.Stdout)
 		}
 	}
 }
 
 // A reader of the pipe that has seen enough ends it with 0 and no word.
 func TestTailBrokenPipe(t *testing.T) {
-	p := startProcess(t, "")
+	p := cmdtest.Serve(t)
 	event := relaytest.Event{Session: "s"}.JSON()
-	p.post(t, event)
+	p.Post(t, event)
 	out, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -180,7 +170,7 @@ func TestTailBrokenPipe(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = out.Close()
-	p.post(t, relaytest.Event{Session: "s", Seq: 1}.JSON())
+	p.Post(t, relaytest.Event{Session: "s", Seq: 1}.JSON())
 	if err := cmd.Wait(); err != nil || stderr.Len() > 0 {
 		t.Errorf("%v, %q", err, stderr)
 	}
@@ -189,9 +179,9 @@ func TestTailBrokenPipe(t *testing.T) {
 // A relay that is killed and comes back is told of, one line each.
 func TestTailRestart(t *testing.T) {
 	port := "AEP_PORT=" + testrelay.FixedPort(t)
-	p := startProcess(t, "", port)
+	p := cmdtest.Serve(t, port)
 	first := relaytest.Event{Session: "s"}.JSON()
-	p.post(t, first)
+	p.Post(t, first)
 	out, w, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
@@ -202,12 +192,12 @@ func TestTailRestart(t *testing.T) {
 	if line, err := lines.ReadString('\n'); err != nil || line != first+"\n" {
 		t.Fatalf("%q, %v", line, err)
 	}
-	_ = p.cmd.Process.Kill()
-	_ = p.cmd.Wait()
+	_ = p.Cmd.Process.Kill()
+	_ = p.Cmd.Wait()
 	http.DefaultClient.CloseIdleConnections() // the next relay has the same address
-	next := startProcess(t, "", port)
+	next := cmdtest.Serve(t, port)
 	second := relaytest.Event{Session: "t", Seq: 7}.JSON()
-	next.post(t, second)
+	next.Post(t, second)
 	if line, err := lines.ReadString('\n'); err != nil || line != second+"\n" {
 		t.Fatalf("%q, %v", line, err)
 	}
@@ -228,14 +218,14 @@ func TestTailRestart(t *testing.T) {
 }
 
 func TestTokenFromStandardInput(t *testing.T) {
-	env := []string{"SLUICE_URL=" + startProcess(t, "", "AEP_TOKEN="+secret).addr}
-	for stdin, want := range map[string]int{secret + "\r\n": exitOK, "other": exitFailed, "": exitUsage} {
-		if o := runClient(t, strings.NewReader(stdin), env, (*app).tailCommand, "tail", "--token-file", "-", "--no-follow"); o.code != want {
-			t.Errorf("%q: exit %d, %q", stdin, o.code, o.stderr)
+	env := []string{"SLUICE_URL=" + cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret).Addr}
+	for stdin, want := range map[string]int{cmdtest.Secret + "\r\n": cmdline.ExitOK, "other": cmdline.ExitFailed, "": cmdline.ExitUsage} {
+		if o := sluice.Run(t, strings.NewReader(stdin), env, "tail", "--token-file", "-", "--no-follow"); o.Code != want {
+			t.Errorf("%q: exit %d, %q", stdin, o.Code, o.Stderr)
 		}
 	}
-	o := runClient(t, strings.NewReader(secret), env, (*app).emitCommand, "emit", "--token-file", "-")
-	if o.code != exitUsage || !strings.Contains(o.stderr, "both the token and the events") {
-		t.Errorf("emit: exit %d, %q", o.code, o.stderr)
+	o := sluice.Run(t, strings.NewReader(cmdtest.Secret), env, "emit", "--token-file", "-")
+	if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "both the token and the events") {
+		t.Errorf("emit: exit %d, %q", o.Code, o.Stderr)
 	}
 }

@@ -62,7 +62,7 @@ func (a *app) timelineCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Flags: append(
-			relayFlags(),
+			cmdline.RelayFlags(),
 			&cli.StringFlag{Name: flagTimelineSession, Usage: "the `SESSION` to show, instead of the argument"},
 			&cli.StringFlag{
 				Name: flagTimelineFile, Usage: "read the events from `FILE` instead of the relay; - is standard input",
@@ -86,8 +86,8 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one session: use the argument or --%s", cmd.FullName(), flagTimelineSession)}
 	case cmd.Args().Len() > 1:
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes one session, got %q too", cmd.FullName(), cmd.Args().Get(1))}
-	case cmd.IsSet(flagTimelineFile) && cmd.IsSet(flagURL):
-		return cmdline.UsageError{Err: fmt.Errorf("--%s and --%s cannot be used together", flagTimelineFile, flagURL)}
+	case cmd.IsSet(flagTimelineFile) && cmd.IsSet(cmdline.FlagURL):
+		return cmdline.UsageError{Err: fmt.Errorf("--%s and --%s cannot be used together", flagTimelineFile, cmdline.FlagURL)}
 	}
 	b := timeline.New(session)
 	var err error
@@ -101,19 +101,19 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	}
 	t := b.Timeline()
 	if cmd.Bool(flagTimelineJSON) {
-		out := json.NewEncoder(a.stdout)
+		out := json.NewEncoder(a.Stdout)
 		out.SetEscapeHTML(false)
 		return out.Encode(t)
 	}
-	o := timeline.TextOptions{Options: a.look(cmd.Bool(flagTimelineUTC)), All: cmd.Bool(flagTimelineAll)}
-	_, err = a.stdout.Write(t.AppendText(nil, o))
+	o := timeline.TextOptions{Options: cmdline.Look(a.Stdout, cmd.Bool(flagTimelineUTC)), All: cmd.Bool(flagTimelineAll)}
+	_, err = a.Stdout.Write(t.AppendText(nil, o))
 	return err
 }
 
 // timelineRelay reads the session from the relay. An interrupted replay is
 // shown in part.
 func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.Builder, session string) error {
-	relay, err := a.relay(cmd)
+	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
@@ -121,7 +121,7 @@ func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.B
 	defer stop()
 	switch err = b.Fetch(ctx, relay); {
 	case err != nil && b.Len() > 0 && !errors.Is(err, context.Canceled):
-		fmt.Fprintf(a.stderr, "sluice timeline: the timeline is incomplete: %v\n", err)
+		fmt.Fprintf(a.Stderr, "sluice timeline: the timeline is incomplete: %v\n", err)
 	case err != nil:
 		return fmt.Errorf("timeline: %w", err)
 	case b.Len() == 0:
@@ -132,21 +132,21 @@ func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.B
 
 // timelineFile reads the session from a file.
 func (a *app) timelineFile(cmd *cli.Command, b *timeline.Builder, session string) error {
-	in, err := a.openInput(cmd, cmd.String(flagTimelineFile))
+	in, err := a.OpenInput(cmd, cmd.String(flagTimelineFile))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = in.Close() }() // read-only
 	found, err := b.Read(in)
 	if err != nil {
-		return fmt.Errorf("timeline: %s: %w", in.name, err)
+		return fmt.Errorf("timeline: %s: %w", in.Name, err)
 	}
 	if found.Warning != "" {
-		fmt.Fprintf(a.stderr, "sluice timeline: %s: warning: %s\n", in.name, render.Escape(found.Warning))
+		fmt.Fprintf(a.Stderr, "sluice timeline: %s: warning: %s\n", in.Name, render.Escape(found.Warning))
 	}
 	if found.Bad > 0 {
-		fmt.Fprintf(a.stderr, "sluice timeline: %s: line %d is not an event (%d skipped in total): see sluice validate\n",
-			in.name, found.FirstBad, found.Bad)
+		fmt.Fprintf(a.Stderr, "sluice timeline: %s: line %d is not an event (%d skipped in total): see sluice validate\n",
+			in.Name, found.FirstBad, found.Bad)
 	}
 	if b.Len() > 0 {
 		return nil
@@ -159,7 +159,7 @@ func (a *app) timelineFile(cmd *cli.Command, b *timeline.Builder, session string
 		}
 	}
 	if session == "" {
-		return cmdline.UsageError{Err: fmt.Errorf("say which session of %s to show%s", in.name, others)}
+		return cmdline.UsageError{Err: fmt.Errorf("say which session of %s to show%s", in.Name, others)}
 	}
-	return fmt.Errorf("timeline: %s has no events of session %q%s", in.name, session, others)
+	return fmt.Errorf("timeline: %s has no events of session %q%s", in.Name, session, others)
 }

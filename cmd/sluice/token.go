@@ -59,7 +59,7 @@ func (a *app) tokenCommand() *cli.Command {
 		HideHelpCommand: true,
 		OnUsageError:    cmdline.OnUsageError,
 		Commands:        commands,
-		Action:          requireSubcommand("key, new or show"),
+		Action:          cmdline.RequireSubcommand("key, new or show"),
 	}
 }
 
@@ -94,8 +94,8 @@ func (a *app) runTokenKey(_ context.Context, cmd *cli.Command) error {
 	if err := writeKeyFile(path+".pub", public, 0o644); err != nil {
 		return fmt.Errorf("token key: %w", errors.Join(err, os.Remove(path)))
 	}
-	fmt.Fprintf(a.stderr, "sluice token key: wrote %q (keep it secret) and %q (for the relay)\n", path, path+".pub")
-	_, err = fmt.Fprintf(a.stdout, "\n[[issuer]]\nkeys = %q\n", path+".pub")
+	fmt.Fprintf(a.Stderr, "sluice token key: wrote %q (keep it secret) and %q (for the relay)\n", path, path+".pub")
+	_, err = fmt.Fprintf(a.Stdout, "\n[[issuer]]\nkeys = %q\n", path+".pub")
 	return err
 }
 
@@ -120,7 +120,7 @@ func (a *app) runTokenNew(_ context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return cmdline.UsageError{Err: err}
 	}
-	signer, err := readSigner(cmp.Or(cmd.String("key"), a.variable(envSigningKey)))
+	signer, err := readSigner(cmp.Or(cmd.String("key"), a.Variable(envSigningKey)))
 	if err != nil {
 		return cmdline.UsageError{Err: fmt.Errorf("--key (%s): %w", envSigningKey, err)}
 	}
@@ -128,7 +128,7 @@ func (a *app) runTokenNew(_ context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return fmt.Errorf("token new: %w", err)
 	}
-	_, err = fmt.Fprintln(a.stdout, token)
+	_, err = fmt.Fprintln(a.Stdout, token)
 	return err
 }
 

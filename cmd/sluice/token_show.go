@@ -59,7 +59,7 @@ func (a *app) runTokenShow(_ context.Context, cmd *cli.Command) error {
 		}
 	}
 	if readable {
-		_, writeErr := a.stdout.Write(describeToken(&claims, status, time.Now()))
+		_, writeErr := a.Stdout.Write(describeToken(&claims, status, time.Now()))
 		err = cmp.Or(err, writeErr)
 	}
 	if err != nil {
@@ -74,7 +74,7 @@ func (a *app) tokenArgument(cmd *cli.Command) (string, error) {
 		return "", errors.New("token show takes one token")
 	}
 	if cmd.NArg() == 0 || token == "-" {
-		if f, ok := cmd.Root().Reader.(io.Writer); ok && terminal(f) != nil {
+		if f, ok := cmd.Root().Reader.(io.Writer); ok && cmdline.Terminal(f) != nil {
 			return "", errors.New("token show needs a token, as an argument or on standard input")
 		}
 		text, err := io.ReadAll(io.LimitReader(cmd.Root().Reader, 2*signed.MaxTokenBytes))

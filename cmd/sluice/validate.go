@@ -34,7 +34,7 @@ const validateHelp = `Checks AEP events with the relay's own rules, without send
    sluice validate events.ndjson
    my-adapter | sluice validate -
 
-` + inputHelp + `
+` + cmdline.InputHelp + `
 
 Each problem is printed with its location:
 
@@ -99,7 +99,7 @@ func (a *app) runValidate(_ context.Context, cmd *cli.Command) error {
 	for _, name := range files {
 		if err := v.check(checker, cmd, name); err != nil {
 			v.clear()
-			fmt.Fprintf(a.stderr, "sluice validate: %s\n", render.Escape(err.Error()))
+			fmt.Fprintf(a.Stderr, "sluice validate: %s\n", render.Escape(err.Error()))
 			unread++
 		}
 	}
@@ -112,7 +112,7 @@ func (a *app) runValidate(_ context.Context, cmd *cli.Command) error {
 
 // verdict prints the summary and returns the error that sets the exit status.
 func (v *validation) verdict(n validate.Counts, files, unread int, took time.Duration) error {
-	fmt.Fprintf(v.stderr, "sluice validate: files: %d, events: %d, bad lines: %d, warnings: %d (%v)\n",
+	fmt.Fprintf(v.Stderr, "sluice validate: files: %d, events: %d, bad lines: %d, warnings: %d (%v)\n",
 		files, n.Events, n.Bad, n.Warnings, took.Round(time.Millisecond))
 	switch {
 	case unread > 0:
@@ -125,7 +125,7 @@ func (v *validation) verdict(n validate.Counts, files, unread int, took time.Dur
 
 func (v *validation) check(c *validate.Checker, cmd *cli.Command, name string) error {
 	if name == "-" {
-		return c.Check("stdin", v.announcedStdin(cmd))
+		return c.Check("stdin", v.AnnouncedStdin(cmd))
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -148,17 +148,17 @@ func (v *validation) print(p validate.Problem) {
 	if v.json {
 		text, err := json.Marshal(p)
 		if err == nil {
-			_, err = v.stdout.Write(append(text, '\n'))
+			_, err = v.Stdout.Write(append(text, '\n'))
 		}
 		v.printed = err
 		return
 	}
-	_, v.printed = fmt.Fprintln(v.stdout, render.Escape(p.String()))
+	_, v.printed = fmt.Fprintln(v.Stdout, render.Escape(p.String()))
 }
 
 // startProgress shows a bar on a terminal if the input is large.
 func (v *validation) startProgress(files []string) {
-	f := terminal(v.stderr)
+	f := cmdline.Terminal(v.Stderr)
 	if f == nil {
 		return
 	}

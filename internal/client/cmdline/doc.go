@@ -1,6 +1,13 @@
-// Package cmdline holds what both programs share: usage errors, suggestions for
-// typos, wrapping of help, and turning an error into a line on stderr and an
-// exit code. It also keeps a closed stderr from ending the process.
+// Package cmdline holds what commands share. It imports no surface.
 //
-// Thread rule: any goroutine; [ProtectStderr] runs before others start.
+// Both programs use its usage errors, suggestions for typos and wrapping of help,
+// and [Exit], which turns an error into a line on stderr and an exit code.
+//
+// The commands of sluice also share an [Env]: variables, standard streams and
+// signals, the flags that name a relay and its token, input files, and the output
+// of the tail commands. A surface's command package exports Commands(*Env), and
+// cmd/sluice lists them.
+//
+// Thread rule: any goroutine; [ProtectStderr] runs before others start, and a
+// [TailOutput] belongs to one goroutine.
 package cmdline

@@ -49,7 +49,7 @@ func TestCheckerFindsForbiddenImports(t *testing.T) {
 	f("sonic elsewhere", "internal/relay", "github.com/bytedance/sonic", "is imported only by")
 	f("cbor at home", "codec/dagcbor", "github.com/fxamacker/cbor/v2", "")
 	f("cbor elsewhere", "codec/firehose", "github.com/fxamacker/cbor/v2", "imported only by [codec/dagcbor]")
-	f("cli elsewhere", "internal/relay", "github.com/urfave/cli/v3", "imported only by [cmd/sluice cmd/sluicebench internal/client/cmdline]")
+	f("cli elsewhere", "internal/relay", "github.com/urfave/cli/v3", "imported only by [cmd/sluice cmd/sluicebench internal/client/cmdline")
 	f("driver elsewhere", "internal/relay", "modernc.org/sqlite", "imported only by [internal/lib/sqldb]")
 	f("sql elsewhere", "internal/relay", "database/sql", "imported only by [internal/lib/sqldb")
 	f("sql at home", "internal/sync/syncstore", "database/sql", "")

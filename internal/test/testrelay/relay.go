@@ -21,12 +21,12 @@ const asRelay = "TEST_BINARY_AS_RELAY"
 // Main runs a relay and exits if Spawn started this test binary.
 func Main() {
 	if os.Getenv(asRelay) != "" {
-		os.Exit(serve())
+		os.Exit(Serve())
 	}
 }
 
-// serve serves as the program does, and returns its exit code.
-func serve() int {
+// Serve serves as the program does, and returns its exit code.
+func Serve() int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
 	cfg, err := config.FromEnv(os.LookupEnv)

@@ -1,4 +1,4 @@
-package main
+package cmdline
 
 import (
 	"io"
@@ -13,9 +13,9 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
-// terminal returns the file behind w if it is a terminal that interprets escape
+// Terminal returns the file behind w if it is a terminal that interprets escape
 // sequences, else nil.
-func terminal(w io.Writer) *os.File {
+func Terminal(w io.Writer) *os.File {
 	f, ok := w.(*os.File)
 	if !ok || !isatty.IsTerminal(f.Fd()) || !platform.EnableEscapes(f) {
 		return nil
@@ -23,15 +23,15 @@ func terminal(w io.Writer) *os.File {
 	return f
 }
 
-// look returns the rendering options for standard output. A terminal gets its
+// Look returns the rendering options for output to w. A terminal gets its
 // own width, and colour unless NO_COLOR or TERM disables it. Other output is
 // plain and not truncated.
-func (a *app) look(utc bool) render.Options {
+func Look(w io.Writer, utc bool) render.Options {
 	o := render.Options{Location: time.Local}
 	if utc {
 		o.Location = time.UTC
 	}
-	if f := terminal(a.stdout); f != nil {
+	if f := Terminal(w); f != nil {
 		o.Color = !color.NoColor
 		if width, _, err := term.GetSize(int(f.Fd())); err == nil {
 			o.Width = width

@@ -1,0 +1,80 @@
+package cmdline
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"github.com/urfave/cli/v3"
+)
+
+// Exit codes of sluice. A command's help lists any others.
+const (
+	ExitOK      = 0
+	ExitFailed  = 1  // a command failed, or the relay did not drain in time (R464)
+	ExitRefused = 3  // some events were refused and all others accepted
+	ExitUsage   = 78 // bad command line or configuration (R11); EX_CONFIG, because a Go crash exits with 2
+)
+
+// Env is the environment of sluice's commands, which tests replace. It is
+// immutable.
+type Env struct {
+	Lookup         func(string) (string, bool) // os.LookupEnv; nil for no variables
+	Stdin          io.Reader                   // nil for os.Stdin
+	Stdout, Stderr io.Writer
+	// Exits is set if the process exits right after the command. Signals then stay
+	// caught, so that a late one cannot change the exit code (R460).
+	Exits bool
+}
+
+// ProcessEnv returns the environment of this process. Call it first in main: it
+// calls [ProtectStderr].
+func ProcessEnv() *Env {
+	ProtectStderr()
+	return &Env{Lookup: os.LookupEnv, Stdout: os.Stdout, Stderr: os.Stderr, Exits: true}
+}
+
+// Root returns the command "sluice" with the given subcommands.
+func (e *Env) Root(commands []*cli.Command) *cli.Command {
+	return &cli.Command{
+		Name:            "sluice",
+		Reader:          e.Stdin,
+		Writer:          e.Stdout,
+		ErrWriter:       e.Stderr,
+		HideHelpCommand: true,
+		OnUsageError:    OnUsageError,
+		ExitErrHandler:  func(context.Context, *cli.Command, error) {}, // Run reports
+		Commands:        commands,
+		Action:          HelpOrUnknown,
+	}
+}
+
+// Run runs a command line, reports any error and returns the exit code.
+func (e *Env) Run(ctx context.Context, root *cli.Command, args []string) int {
+	return Exit(e.Stderr, root.Name, root.Run(ctx, args), ExitUsage)
+}
+
+// Variable returns a variable of the environment, "" if it is not set.
+func (e *Env) Variable(name string) string {
+	if e.Lookup == nil {
+		return ""
+	}
+	value, _ := e.Lookup(name)
+	return value
+}
+
+// StateHome returns the directory where the user's programs keep their state,
+// or "" if the environment names none.
+func (e *Env) StateHome() string {
+	switch xdg, home := e.Variable("XDG_STATE_HOME"), e.Variable("HOME"); {
+	case filepath.IsAbs(xdg):
+		return xdg
+	case runtime.GOOS == "windows":
+		return e.Variable("LOCALAPPDATA")
+	case home != "":
+		return filepath.Join(home, ".local", "state")
+	}
+	return ""
+}

@@ -1,0 +1,147 @@
+package cmdline
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+// EnvURL is the variable that names the relay for all commands that speak to
+// one.
+const EnvURL = "SLUICE_URL"
+
+// Flags of all commands that speak to a relay. There is none for the token
+// itself: everyone on the machine sees the arguments of a process.
+const (
+	FlagURL       = "url"
+	FlagTokenFile = "token-file"
+)
+
+// ErrNoFile refuses an empty flag that should name a file.
+var ErrNoFile = errors.New("names no file")
+
+// RelayFlags returns the flags that say which relay a command speaks to;
+// [Env.Relay] reads them.
+func RelayFlags() []cli.Flag {
+	return []cli.Flag{
+		&cli.StringFlag{
+			Name:        FlagURL,
+			Usage:       "the relay's `URL`: http, https or unix:/path [" + EnvURL + "]",
+			DefaultText: client.DefaultURL,
+		},
+		&cli.StringFlag{
+			Name: FlagTokenFile,
+			Usage: "send the first token in `FILE` (- for standard input) instead of " + settings.EnvToken +
+				" [" + settings.EnvTokenFile + "]",
+			DefaultText: "none",
+		},
+	}
+}
+
+// Relay returns the relay that the flags and the environment name. Any error
+// is a UsageError.
+func (e *Env) Relay(cmd *cli.Command) (*client.Relay, error) {
+	token, err := e.Token(cmd)
+	if err != nil {
+		return nil, UsageError{Err: err}
+	}
+	r, err := client.New(e.Address(cmd), token)
+	if err != nil {
+		return nil, UsageError{Err: err}
+	}
+	return r.WithTokenFile(e.TokenFile(cmd)), nil
+}
+
+// Address returns the relay's address from --url, else from [EnvURL], else "".
+func (e *Env) Address(cmd *cli.Command) string {
+	if cmd.IsSet(FlagURL) {
+		return cmd.String(FlagURL)
+	}
+	return e.Variable(EnvURL)
+}
+
+// TokenFile returns the file that [Env.Token] reads, "" if there is none.
+func (e *Env) TokenFile(cmd *cli.Command) string {
+	switch file := cmd.String(FlagTokenFile); {
+	case file == "-":
+		return ""
+	case file != "", e.Variable(settings.EnvToken) != "":
+		return file
+	}
+	return e.Variable(settings.EnvTokenFile)
+}
+
+// Token returns the token for the AEP routes, "" for none.
+func (e *Env) Token(cmd *cli.Command) (string, error) {
+	return e.TokenFrom(cmd, settings.EnvToken, settings.EnvTokenFile)
+}
+
+// TokenFrom returns the token of --token-file, else of the first of the
+// variables that is not empty, else "". An empty flag is an error: it is most
+// likely an unset shell variable.
+func (e *Env) TokenFrom(cmd *cli.Command, variables ...string) (string, error) {
+	if file := cmd.String(FlagTokenFile); file == "-" {
+		return stdinToken(cmd)
+	} else if file != "" {
+		return firstToken(auth.ReadTokenFile(file))
+	}
+	if cmd.IsSet(FlagTokenFile) {
+		return "", fmt.Errorf("--%s %w", FlagTokenFile, ErrNoFile)
+	}
+	for _, name := range variables {
+		switch value := e.Variable(name); {
+		case value == "":
+		case name == settings.EnvTokenFile:
+			return firstToken(auth.ReadTokenFile(value))
+		default:
+			return e.TokenVariable(name)
+		}
+	}
+	return "", nil
+}
+
+// stdinToken reads the token from standard input, unless the command's events
+// come from there.
+func stdinToken(cmd *cli.Command) (string, error) {
+	files := cmd.Args().Slice()
+	publishes := cmd.Name == "emit" || cmd.Name == "publish"
+	if publishes && (len(files) == 0 || slices.Contains(files, "-")) {
+		return "", fmt.Errorf("--%s: standard input cannot hold both the token and the events", FlagTokenFile)
+	}
+	return firstToken(auth.ReadTokens("on standard input", cmd.Root().Reader))
+}
+
+func firstToken(tokens []string, err error) (string, error) {
+	if err != nil {
+		return "", fmt.Errorf("token file %w", err)
+	}
+	return tokens[0], nil
+}
+
+// TokenVariable returns the token in an environment variable, trimmed as the
+// relay trims it, or "" if the variable is unset. The error names the variable.
+func (e *Env) TokenVariable(name string) (string, error) {
+	token, err := auth.CleanSecret(e.Variable(name))
+	if strings.ContainsFunc(token, func(c rune) bool { return c <= ' ' || c > '~' }) {
+		err = auth.ErrTokenText
+	}
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return token, nil
+}
+
+// WithTokenHint prefixes err with what. After a 401 it points to --token-file.
+func WithTokenHint(cmd *cli.Command, what string, err error) error {
+	if r, ok := errors.AsType[*client.Refusal](err); ok && r.Status == 401 {
+		return fmt.Errorf("%s: %w; see --%s in %s --help", what, err, FlagTokenFile, cmd.FullName())
+	}
+	return fmt.Errorf("%s: %w", what, err)
+}
