@@ -323,7 +323,7 @@ $(LITESTREAM_DIR)/litestream:
 
 .PHONY: test-backup
 test-backup: $(LITESTREAM_DIR)/litestream ## run the recipes of docs/sync-backup.md (builds Litestream once)
-	SLUICE_LITESTREAM='$(abspath $(LITESTREAM_DIR))' $(GO) test -count=1 -timeout $(TIMEOUT) -run '^TestBackupWith' ./cmd/sluice
+	SLUICE_LITESTREAM='$(abspath $(LITESTREAM_DIR))' $(GO) test -count=1 -timeout $(TIMEOUT) -run '^TestBackupWith' ./internal/sync/synccmd
 
 # A profile records the program's path, so the relay runs from a neutral directory.
 .PHONY: profile

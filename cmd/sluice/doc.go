@@ -1,7 +1,9 @@
 // Command sluice is the event relay and its client tools.
 //
 //	sluice serve      run the relay
+//	sluice adapter    publish what coding agents do, and answer their questions
 //	sluice tail       print events as they happen
+//	sluice forward    post matching events to a webhook
 //	sluice emit       publish events from files or standard input
 //	sluice control    send a command to the agent of a session
 //	sluice sessions   list the sessions that a relay holds
@@ -13,13 +15,14 @@
 //	sluice firehose   read and publish to a repository event stream
 //	sluice sync       look after the database of the encrypted sync relay
 //	sluice device     keep rows and files in sync, encrypted, over sync relays
+//	sluice token      make and explain signed tokens
 //	sluice version    print the version
 //
-// It owns the command line: the precedence of settings (flag over environment
-// over profile), the token file, the log handler, signals, terminal output and
-// exit codes. Package config interprets the settings and package relay runs the
-// relay. The other commands are implemented in internal/client, internal/aep/demo,
-// internal/sync/device, internal/admin/doctor and internal/sync/syncstore.
+// It owns serve, doctor, token, version and the help. For serve, that means the
+// precedence of settings (flag over environment over profile), the log handler
+// and signals. Package config interprets the settings and package relay runs the
+// relay. The other commands are in packages aepcmd, aepwscmd, synccmd, firehosecmd
+// and adaptercmd, which main.go lists. What they share is in package cmdline.
 //
 // Every setting has a variable and a matching flag. Secrets come only from
 // variables or files, because other users can see a command line. An empty flag

@@ -84,10 +84,10 @@ func TestEmitRate(t *testing.T) {
 			t.Fatal(err)
 		}
 		var stderr bytes.Buffer
-		a := app{Env: &cmdline.Env{Stdout: &stderr, Stderr: &stderr}}
+		env := &cmdline.Env{Stdout: &stderr, Stderr: &stderr}
 		begun := time.Now()
-		if err := a.emitCommand().Run(context.Background(), []string{"emit", "--url", "http://" + p.Addr, path}); err != nil {
-			t.Fatalf("emit: %v, %s", err, stderr.String())
+		if code := sluice.RunIn(t.Context(), env, "emit", "--url", "http://"+p.Addr, path); code != cmdline.ExitOK {
+			t.Fatalf("emit: exit %d, %s", code, stderr.String())
 		}
 		took := time.Since(begun)
 		emit += took

@@ -42,6 +42,7 @@ func TestTyposGetSuggestions(t *testing.T) {
 }
 
 func TestD5TyposDoNotEchoAPhrase(t *testing.T) {
+	const testPhrase = "legal winner thank year wave sausage worth useful legal winner thank yellow"
 	word := strings.Fields(testPhrase)[0]
 	for _, args := range [][]string{
 		{testPhrase},

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -23,7 +24,7 @@ const aepwsSample = `{"type":"task.progress","payload":{"percent":5}}`
 // inputRelay starts a relay, and returns its address and a function that runs a
 // command against it with text on standard input.
 func inputRelay(t *testing.T, settings ...string) (string, func(command, text string) cmdtest.Outcome) {
-	const token = "FIREHOSE_PUBLISH_TOKEN=" + publishToken
+	const token = "FIREHOSE_PUBLISH_TOKEN=pub-SECRET123"
 	p := cmdtest.Serve(t, append(settings, "SLUICE_SURFACES=aep,aepws,firehose", "SLUICE_DATA="+t.TempDir(), token)...)
 	return p.Addr, func(command, text string) cmdtest.Outcome {
 		args := append(strings.Fields(command), "-")
@@ -58,20 +59,24 @@ func TestInputFormsAndAdvice(t *testing.T) {
 			t.Errorf("%s of %q: %+v, want exit %d and %q once", command, text, o, code, once)
 		}
 	}
-	event, frame := relaytest.Event{Session: "s", Seq: 3, Time: "2026-01-01T10:00:00Z"}.JSON(), identityFrame(t, "a.example")
+	event := relaytest.Event{Session: "s", Seq: 3, Time: "2026-01-01T10:00:00Z"}.JSON()
+	frame, err := (&firehose.Identity{DID: "did:web:a.example", Time: "2024-07-09T10:00:00Z"}).Append(nil, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for _, c := range []struct {
 		command, event, two string
 		unreadable          int
 	}{
 		{"emit", event, "2 events in", cmdline.ExitFailed},
 		{"emit --ws", event, "2 events in", cmdline.ExitFailed},
-		{"validate", event, "events: 2", exitInvalid},
+		{"validate", event, "events: 2", cmdline.ExitRefused},
 		{"aepws emit", aepwsSample, "2 events acknowledged", cmdline.ExitFailed},
 	} {
 		for _, text := range fileForms(c.event) {
 			code := cmdline.ExitOK
 			if c.command == "validate" {
-				code = exitInvalid // POST /events takes none of these forms
+				code = cmdline.ExitRefused // POST /events takes none of these forms
 			}
 			f(c.command, text, code, c.two)
 		}

@@ -6,11 +6,17 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/adapter/adaptercmd"
+	"github.com/sluice-relay/sluice/internal/aep/aepcmd"
+	"github.com/sluice-relay/sluice/internal/aepws/aepwscmd"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/firehose/firehosecmd"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/sync/synccmd"
 )
 
 func main() {
@@ -32,12 +38,16 @@ func (a *app) main(ctx context.Context, args []string) int {
 
 // command returns the root of the command tree.
 func (a *app) command() *cli.Command {
-	root := a.Root([]*cli.Command{
-		a.serveCommand(), a.adapterCommand(), a.tailCommand(), a.forwardCommand(),
-		a.emitCommand(), a.controlCommand(), a.sessionsCommand(), a.timelineCommand(),
-		a.validateCommand(), a.demoCommand(), a.doctorCommand(), a.syncCommand(), a.deviceCommand(), a.firehoseCommand(),
-		a.aepwsCommand(), a.tokenCommand(), a.agentCommand(), a.versionCommand(),
-	})
+	root := a.Root(slices.Concat(
+		[]*cli.Command{a.serveCommand()},
+		adaptercmd.Commands(a.Env),
+		aepcmd.Commands(a.Env),
+		[]*cli.Command{a.doctorCommand()},
+		synccmd.Commands(a.Env),
+		firehosecmd.Commands(a.Env),
+		aepwscmd.Commands(a.Env),
+		[]*cli.Command{a.tokenCommand(), a.versionCommand()},
+	))
 	root.Usage = "relay events from AI agents to their subscribers"
 	root.Version = describeBuild(version(), commit())
 	root.Description = "Start with \"sluice serve\"; \"sluice serve --help\" shows how to publish and\n" +

@@ -79,12 +79,12 @@ func TestCommandsReadSecretsAlike(t *testing.T) {
 		}
 		wantSecretsRefused(t, name, args...)
 	}
-	f(config.EnvSyncAdmin, "sync", "compact")
-	f(config.EnvToken, "tail")
-	f(config.EnvAEPWSToken, "agent", "tail")
-	wantSecretsRefused(t, config.EnvPublishToken, "firehose", "publish", "--url", "unix:"+socketPath(t), "-")
+	f("SYNC_ADMIN_TOKEN", "sync", "compact")
+	f("AEP_TOKEN", "tail")
+	f("AEPWS_TOKEN", "agent", "tail")
+	wantSecretsRefused(t, "FIREHOSE_PUBLISH_TOKEN", "firehose", "publish", "--url", "unix:"+socketPath(t), "-")
 }
 
 func TestUnusablePhraseNamesItsVariable(t *testing.T) {
-	wantSecretsRefused(t, envDevicePhrase, "device", "restore", "--dir", filepath.Join(t.TempDir(), "device"))
+	wantSecretsRefused(t, "SLUICE_DEVICE_PHRASE", "device", "restore", "--dir", filepath.Join(t.TempDir(), "device"))
 }

@@ -48,6 +48,9 @@ var never = map[string][]string{
 // protocols are the surfaces' servers; protocolNever is what none of them imports.
 var protocols = expand("internal/{aep/aep,aepws/aepws,sync/sync,firehose/firehose}server")
 
+// commands are the packages with the commands of the surfaces and the adapter.
+var commands = expand("internal/{aep/aep,aepws/aepws,sync/sync,firehose/firehose,adapter/adapter}cmd")
+
 var protocolNever = append([]string{"net", "net/http", "os/exec", gnet, "database/sql"}, sqlDrivers...)
 
 const gnet = "github.com/panjf2000/gnet/v2"
@@ -79,13 +82,13 @@ var homes = func() map[string]home {
 		"github.com/bytedance/sonic":          jsonCodecs,
 		"github.com/oklog/ulid/v2":            {code: []string{"codec/aepws"}},
 		"github.com/fxamacker/cbor/v2":        {code: []string{"codec/dagcbor"}, tests: []string{"codec/firehose"}},
-		"github.com/urfave/cli/v3":            {code: []string{"cmd/sluice", "cmd/sluicebench", "internal/client/cmdline", "internal/test/cmdtest"}},
+		"github.com/urfave/cli/v3":            {code: append([]string{"cmd/sluice", "cmd/sluicebench", "internal/client/cmdline", "internal/test/cmdtest"}, commands...)},
 		"github.com/prometheus/client_golang": {code: []string{"internal/admin"}},
 		"github.com/coder/websocket":          {code: []string{"bench/scenario", "internal/client", "internal/aep/follow", "internal/aep/publish", "internal/aepws/aepwsclient", "internal/firehose/firehoseclient", "internal/aep/demo", "internal/admin/doctor", "internal/firehose/upstream"}, tests: []string{"internal/test/deploy", "internal/aep/e2e/historyfaults"}},
 		"github.com/fatih/color":              {code: []string{"internal/client", "internal/aep/timeline", "internal/aep/sessions", "internal/admin/doctor", "cmd/sluice"}},
-		"github.com/mattn/go-isatty":          {code: []string{"cmd/sluice", "internal/client/cmdline"}},
-		"golang.org/x/term":                   {code: []string{"cmd/sluice", "internal/client/cmdline"}},
-		"github.com/schollz/progressbar/v3":   {code: []string{"cmd/sluice"}},
+		"github.com/mattn/go-isatty":          {code: append([]string{"internal/client/cmdline"}, commands...)},
+		"golang.org/x/term":                   {code: []string{"internal/client/cmdline", "internal/sync/synccmd"}},
+		"github.com/schollz/progressbar/v3":   {code: commands},
 		"github.com/pelletier/go-toml/v2":     {code: []string{"internal/auth"}},
 		"github.com/rivo/uniseg":              {code: []string{"internal/client/render"}},
 		"github.com/tailscale/hujson":         {code: []string{"internal/adapter/install"}},

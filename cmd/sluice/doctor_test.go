@@ -1,0 +1,71 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+)
+
+func TestDoctor(t *testing.T) {
+	p := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret)
+	env := []string{"AEP_TOKEN=" + cmdtest.Secret}
+	f := func(name string, env []string, code int, stdout, stderr string, args ...string) {
+		t.Helper()
+		if !slices.Contains(args, "--timeout") {
+			args = append([]string{"--timeout", "1m"}, args...)
+		}
+		var o cmdtest.Outcome
+		for range 20 { // a busy machine is warned of: it is slow
+			o = sluice.Run(t, nil, env, append([]string{"doctor"}, args...)...)
+			if !strings.Contains(o.Stderr, "nothing failed") {
+				break
+			}
+		}
+		if o.Code != code || !strings.Contains(o.Stdout, stdout) || !strings.Contains(o.Stderr, stderr) {
+			t.Errorf("%s: exit %d, want %d, %q and %q:\n%s%s", name, o.Code, code, stdout, stderr, o.Stdout, o.Stderr)
+		}
+	}
+	nowhere := httptest.NewServer(http.NotFoundHandler())
+	defer nowhere.Close()
+	f("well", env, cmdline.ExitOK, "ok    websocket    upgraded", "all is well", "--quick", "--publish", "--admin", "off", p.Addr)
+	f("from the environment", append(env, "SLUICE_URL=http://"+p.Addr), cmdline.ExitOK, "skip  publish", "all is well", "--quick", "--admin", "off")
+	f("JSON", env, cmdline.ExitOK, `"verdict": "ok"`, "all is well", "--quick", "--json", "--admin", "off", p.Addr)
+	f("no token", nil, exitChecksFailed, "-> set AEP_TOKEN or --token-file", "1 of 22 checks failed", "--quick", "--admin", "off", p.Addr)
+	f("not a relay", env, exitChecksFailed, "check the URL", "1 of 22 checks failed", "--admin", "off", nowhere.URL)
+	f("twice", env, cmdline.ExitUsage, "", "given twice", "--url", "http://x", p.Addr)
+	f("two URLs", env, cmdline.ExitUsage, "", "takes one URL", p.Addr, p.Addr)
+	f("bad URL", env, cmdline.ExitUsage, "", "not http or https", "ftp://x")
+	f("admin off", env, cmdline.ExitOK, "skip  admin        the admin listener was turned off", "", "--quick", "--admin", "off", p.Addr)
+	hangsUp := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
+	defer hangsUp.Close()
+	f("no admin", env, cmdline.ExitOK, "warn  admin        no admin listener at "+hangsUp.URL, "", "--quick", "--admin", hangsUp.Listener.Addr().String(), p.Addr)
+	f("bad admin", env, cmdline.ExitUsage, "", `"foo" is not host:port, a URL or off`, "--quick", "--admin", "foo", p.Addr)
+	f("empty admin", env, cmdline.ExitUsage, "", "bad address of the admin listener", "--quick", "--admin", "", p.Addr)
+	f("bad path", env, cmdline.ExitUsage, "", "must begin with a slash", "--aepws-path", "aep", "--admin", "off", p.Addr)
+	f("timeout", env, cmdline.ExitUsage, "", "--timeout is not between", "--timeout", "1h", p.Addr)
+}
+
+// What cannot be written was not told: that is no success.
+func TestDoctorUnwritten(t *testing.T) {
+	p := cmdtest.Serve(t)
+	for _, format := range [][]string{nil, {"--json"}} {
+		var stderr bytes.Buffer
+		env := &cmdline.Env{Stdout: failingWriter{}, Stderr: &stderr}
+		args := append([]string{"doctor", "--quick", "--admin", "off", p.Addr}, format...)
+		if code := sluice.RunIn(t.Context(), env, args...); code != cmdline.ExitFailed || !strings.Contains(stderr.String(), "no room") {
+			t.Errorf("%v: exit %d\n%s", format, code, &stderr)
+		}
+	}
+}
+
+// failingWriter is a full disk.
+type failingWriter struct{}
+
+func (failingWriter) Write([]byte) (int, error) { return 0, errors.New("no room") }

@@ -1,0 +1,186 @@
+package adaptercmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
+
+const (
+	envAdapterDir = "SLUICE_ADAPTER_DIR"
+
+	flagStateDir = "state-dir"
+	flagDetached = "detached"
+)
+
+func (a *app) adapterCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "adapter",
+		Usage: "publish what Claude Code, Codex and other tools do, and answer their questions",
+		Description: `Receives the hooks of coding agents on loopback and publishes them as events. Install the hooks once; they start the adapter in the background when it is needed:
+
+   AEP_TOKEN=secret sluice adapter install claude-code
+   sluice adapter status
+
+Without a command, the adapter runs in the foreground. It uses the settings that "install" saved; flags and variables override them for this run.`,
+		Flags: append(adapterFlags(),
+			&cli.StringFlag{
+				Name: flagStateDir, Usage: "keep the adapter's settings and events in `DIR` [" + envAdapterDir + "]",
+				DefaultText: "~/.local/state/sluice/adapter",
+			},
+			&cli.BoolFlag{Name: flagDetached, Hidden: true, Local: true},
+		),
+		Action:          a.runAdapter,
+		HideHelpCommand: true,
+		OnUsageError:    cmdline.OnUsageError,
+		Commands: []*cli.Command{
+			a.adapterInstallCommand(), a.adapterUninstallCommand(), a.adapterStatusCommand(), a.adapterStopCommand(), a.adapterHookCommand(),
+		},
+	}
+}
+
+func (a *app) runAdapter(ctx context.Context, cmd *cli.Command) error {
+	if cmd.Args().Present() {
+		return cmdline.HelpOrUnknown(ctx, cmd)
+	}
+	dir, settings, err := a.adapterSettings(cmd)
+	if err != nil {
+		return err
+	}
+	out, detached := a.Stderr, cmd.Bool(flagDetached)
+	if detached {
+		file, err := adapter.OpenLog(dir)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = file.Close() }()
+		out = file
+	}
+	ctx, stop := a.UntilSignal(ctx)
+	defer stop()
+	err = adapter.Run(ctx, adapter.Config{
+		Settings: settings, Dir: dir, Getenv: a.Variable, Log: slog.New(slog.NewTextHandler(out, nil)), AnyPort: detached,
+	})
+	switch {
+	case !errors.Is(err, adapter.ErrRunning):
+		return err
+	case detached:
+		return nil // another hook started one first
+	}
+	return fmt.Errorf(`%w: stop it with "sluice adapter stop"`, err)
+}
+
+// adapterFlags returns the flags that [app.adapterSettings] reads. Subcommands
+// do not inherit them.
+func adapterFlags() []cli.Flag {
+	defaults := adapter.DefaultSettings()
+	flags := append(cmdline.RelayFlags(),
+		&cli.StringFlag{Name: "listen", Usage: "receive hooks on this loopback `ADDRESS`", DefaultText: defaults.Listen},
+		&cli.StringFlag{Name: "capture", Usage: "capture `LEVEL` of events: none, metadata, redacted or full", DefaultText: defaults.Capture},
+		&cli.StringFlag{Name: "attention-capture", Usage: "capture `LEVEL` of questions and answers", DefaultText: defaults.AttentionCapture},
+	)
+	for _, flag := range flags {
+		if text, ok := flag.(*cli.StringFlag); ok {
+			text.Local = true
+		}
+	}
+	return append(flags, &cmdline.DurationFlag{
+		Name: "question-timeout", Value: time.Duration(defaults.QuestionTimeout), Local: true,
+		Usage: "wait this `TIME` for an answer before the tool asks in its own window; 0 never waits",
+	}, &cli.StringSliceFlag{
+		Name: "secret-env", Usage: "also redact the value of the environment variable `NAME`", Local: true,
+	}, &cli.BoolFlag{
+		Name: "keep-pii", Usage: "do not redact email addresses and phone numbers", Local: true,
+	})
+}
+
+// adapterDir returns the absolute path of the adapter's state directory.
+func (a *app) adapterDir(cmd *cli.Command) (string, error) {
+	if dir := cmp.Or(cmd.String(flagStateDir), a.Variable(envAdapterDir)); dir != "" {
+		return filepath.Abs(dir)
+	}
+	base := a.StateHome()
+	if base == "" {
+		return "", cmdline.UsageError{Err: fmt.Errorf("no home directory: set --%s or %s", flagStateDir, envAdapterDir)}
+	}
+	return filepath.Abs(filepath.Join(base, "sluice", "adapter"))
+}
+
+// adapterSettings returns the state directory and its settings, overridden by
+// flags and variables. A detached adapter ignores both: it serves all projects,
+// so the environment of the one that started it must not redirect it.
+func (a *app) adapterSettings(cmd *cli.Command) (dir string, s adapter.Settings, err error) {
+	if dir, err = a.adapterDir(cmd); err != nil {
+		return "", s, err
+	}
+	if s, err = adapter.LoadSettings(dir); err == nil && !cmd.Bool(flagDetached) {
+		err = a.overrideAdapterSettings(cmd, &s)
+	}
+	if err = cmp.Or(err, s.Validate()); err != nil {
+		return "", s, cmdline.UsageError{Err: err}
+	}
+	return dir, s, nil
+}
+
+func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) error {
+	relay, err := client.New(cmp.Or(cmd.String(cmdline.FlagURL), a.Variable(cmdline.EnvURL), s.URL), "")
+	if err != nil {
+		return err
+	}
+	if saved, err := client.New(s.URL, ""); err != nil || saved.String() != relay.String() {
+		s.URL, s.Token, s.TokenFile = relay.String(), "", "" // the saved token is another relay's
+	}
+	token, err := a.Token(cmd)
+	if token != "" {
+		if s.Token, s.TokenFile = token, a.TokenFile(cmd); s.TokenFile != "" {
+			s.TokenFile, err = filepath.Abs(s.TokenFile)
+		}
+	}
+	s.Listen = cmp.Or(cmd.String("listen"), s.Listen)
+	s.Capture = cmp.Or(cmd.String("capture"), s.Capture)
+	s.AttentionCapture = cmp.Or(cmd.String("attention-capture"), s.AttentionCapture)
+	if cmd.IsSet("secret-env") {
+		s.SecretVariables = strings.Join(cmd.StringSlice("secret-env"), ",")
+	}
+	if cmd.IsSet("keep-pii") {
+		s.KeepPII = cmd.Bool("keep-pii")
+	}
+	if cmd.IsSet("question-timeout") {
+		s.QuestionTimeout = adapter.Duration(cmd.Duration("question-timeout"))
+	}
+	return err
+}
+
+// startDetachedAdapter starts this program as the adapter of dir.
+func startDetachedAdapter(ctx context.Context, dir string) (adapter.Instance, error) {
+	program, err := os.Executable()
+	if err != nil {
+		return adapter.Instance{}, err
+	}
+	return adapter.Start(ctx, dir, exec.Command(program, "adapter", "--"+flagDetached, "--"+flagStateDir, dir))
+}
+
+// restartAdapter makes a running adapter use the saved settings.
+func (a *app) restartAdapter(ctx context.Context, dir string) error {
+	err := adapter.Stop(ctx, dir)
+	if errors.Is(err, adapter.ErrNotRunning) {
+		return nil
+	}
+	if err == nil {
+		_, err = startDetachedAdapter(ctx, dir)
+	}
+	return err
+}

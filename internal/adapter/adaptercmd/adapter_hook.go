@@ -1,0 +1,62 @@
+package adaptercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+)
+
+func (a *app) adapterHookCommand() *cli.Command {
+	// Tools read a hook's exit code as a decision, so errors are only printed.
+	report := func(err error) error {
+		if err != nil {
+			_, _ = fmt.Fprintln(a.Stderr, "sluice adapter hook:", err)
+		}
+		return nil
+	}
+	return &cli.Command{
+		Name:      "hook",
+		Usage:     "pass a hook from standard input to the adapter (the tools run this)",
+		ArgsUsage: "TOOL",
+		Description: "Starts the adapter in the background if it is not running. Prints nothing but the answer to a question. " +
+			"Errors go to standard error and the exit code is always 0, so that the tool continues.",
+		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error { return report(err) },
+		Action:       func(ctx context.Context, cmd *cli.Command) error { return report(a.runAdapterHook(ctx, cmd)) },
+	}
+}
+
+func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) {
+	tool := cmd.Args().First()
+	if hooks.Lookup(tool) == nil {
+		return fmt.Errorf("unknown tool %q: see sluice adapter install --help", tool)
+	}
+	payload := io.NopCloser(cmd.Root().Reader)
+	defer func() {
+		if err != nil {
+			_, _ = io.Copy(io.Discard, payload) // or the tool's write would fail
+		}
+	}()
+	dir, err := a.adapterDir(cmd)
+	if err != nil {
+		return err
+	}
+	instance, err := adapter.Find(dir)
+	if errors.Is(err, adapter.ErrNotRunning) {
+		instance, err = startDetachedAdapter(ctx, dir)
+	}
+	if err != nil {
+		return err
+	}
+	reply, err := instance.Hook(ctx, tool, payload)
+	if err == nil && len(reply) > 0 {
+		a.SurviveClosedStdout()
+		_, err = a.Stdout.Write(reply)
+	}
+	return err
+}

@@ -1,0 +1,98 @@
+package adaptercmd
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+)
+
+func (a *app) adapterStatusCommand() *cli.Command {
+	return &cli.Command{
+		Name:         "status",
+		Usage:        "show the adapter's settings, connections and unsent events",
+		Description:  "Exits with 1 if the adapter is not running.",
+		Flags:        []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print one JSON object"}},
+		OnUsageError: cmdline.OnUsageError,
+		Action:       a.runAdapterStatus,
+	}
+}
+
+func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
+	dir, err := a.adapterDir(cmd)
+	if err = cmp.Or(cmdline.NoArguments(cmd), err); err != nil {
+		return err
+	}
+	status, err := adapter.ReadStatus(ctx, dir)
+	switch {
+	case errors.Is(err, adapter.ErrNotRunning):
+		if cmd.Bool("json") {
+			_, _ = fmt.Fprintln(a.Stdout, `{"running":false}`)
+		}
+		return fmt.Errorf("%w; once installed, it starts with a tool's next session and logs to %s", err, filepath.Join(dir, adapter.LogFile))
+	case err != nil:
+		return err
+	case cmd.Bool("json"):
+		return json.NewEncoder(a.Stdout).Encode(status)
+	}
+	printAdapterStatus(a.Stdout, dir, status)
+	return nil
+}
+
+func printAdapterStatus(w io.Writer, dir string, s adapter.Status) {
+	row := func(name, format string, args ...any) {
+		_, _ = fmt.Fprintf(w, "%-12s %s\n", name, termsafe.Replace(fmt.Sprintf(format, args...), '?'))
+	}
+	row("adapter", "running on %s (process %d)", s.Address, s.PID)
+	row("directory", "%s", dir)
+	row("relay", "%s", s.Relay)
+	row("capture", "%s", s.Capture)
+	row("questions", "capture %s, timeout %s", s.AttentionCapture, s.QuestionTimeout)
+	if len(s.Tools) == 0 {
+		row("tools", "no hook received yet")
+	}
+	for _, t := range s.Tools {
+		link := "connected"
+		if !t.Connected {
+			link = "not connected: " + cmp.Or(t.Error, "connecting")
+		}
+		row(t.Name, "%s", link)
+		row("", "sessions: %d open; questions: %d waiting; hooks: %d received, %d ignored", t.Sessions, t.Questions, t.Hooks, t.Ignored)
+		row("", "events: %d sent, %d pending, %d refused, %d dropped", t.Sent, t.Pending, t.Refused, t.Dropped)
+	}
+	for _, warning := range s.Warnings {
+		row("warning", "%s", warning)
+	}
+}
+
+func (a *app) adapterStopCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "stop",
+		Usage: "stop the adapter",
+		Description: "Waiting questions return to their tools, and unsent events are kept. " +
+			"The next command hook starts the adapter again; to prevent that, uninstall the hooks.",
+		OnUsageError: cmdline.OnUsageError,
+		Action: func(ctx context.Context, cmd *cli.Command) error {
+			dir, err := a.adapterDir(cmd)
+			if err = cmp.Or(cmdline.NoArguments(cmd), err); err != nil {
+				return err
+			}
+			switch err = adapter.Stop(ctx, dir); {
+			case err == nil:
+				_, err = fmt.Fprintln(a.Stdout, "stopped")
+			case errors.Is(err, adapter.ErrNotRunning):
+				_, err = fmt.Fprintln(a.Stdout, "not running")
+			}
+			return err
+		},
+	}
+}

@@ -1,0 +1,127 @@
+package aepcmd
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"fmt"
+	"os/signal"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/demo"
+	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
+
+// Flags of demo.
+const (
+	flagDemoAgents   = "agents"
+	flagDemoRate     = "rate"
+	flagDemoDuration = "duration"
+	flagDemoSeed     = "seed"
+	flagDemoHTTP     = "http"
+)
+
+const demoHelp = `Publishes valid events from a fleet of simulated agents. Their sessions have
+runs, steps and tool calls, some slow and some failing. The agents report
+progress, ask questions, delegate to sub-agents, and occasionally fail or
+restart in a new epoch.
+
+Run these in two terminals:
+
+   sluice serve
+   sluice demo
+
+Watch the events in a third:
+
+   sluice tail
+
+Watch only this fleet (demo prints its tag when it starts):
+
+   sluice tail --filter '{"demofleet":"7f3a"}'
+
+If the relay and the fleet have a token, the agents obey commands. Some
+questions then wait for your answer until they expire; the status line shows
+how to answer:
+
+   AEP_TOKEN=secret sluice serve
+   AEP_TOKEN=secret sluice demo
+   AEP_TOKEN=secret sluice control pause --session coder-1.7f3a.1
+
+Run a larger, reproducible fleet for 30 seconds:
+
+   sluice demo --agents 50 --rate 500 --duration 30s --seed 1
+
+The same seed produces the same events and IDs, so the relay and its
+subscribers treat a second run as duplicates.
+
+Each agent uses a WebSocket. With --http the agents use POST and receive no
+commands. If the relay is unreachable, the fleet waits for it. demo stops
+after --duration or on SIGINT or SIGTERM; connected agents end their sessions
+first.
+
+demo reports how many events the relay has accepted, while it runs and on
+exit.
+
+Exit codes: 0 success; 1 the relay refused the fleet or accepted no event; 78
+invalid command line or environment.`
+
+func (a *app) demoCommand() *cli.Command {
+	return &cli.Command{
+		Name:            "demo",
+		Usage:           "publish events from simulated agents",
+		Description:     demoHelp,
+		HideHelpCommand: true,
+		OnUsageError:    cmdline.OnUsageError,
+		Flags: append(
+			cmdline.RelayFlags(),
+			&cli.IntFlag{Name: flagDemoAgents, Usage: "`NUMBER` of agents, 1 to " + strconv.Itoa(fleet.MaxAgents), Value: 6},
+			&cli.FloatFlag{
+				Name: flagDemoRate, Value: 5,
+				Usage: "total `RATE` in events per second, at most " + strconv.Itoa(fleet.MaxRate),
+			},
+			&cmdline.DurationFlag{Name: flagDemoDuration, Usage: "stop after this `DURATION`", DefaultText: "until interrupted"},
+			&cli.Uint64Flag{Name: flagDemoSeed, Usage: "`NUMBER` that seeds the simulation", DefaultText: "random"},
+			&cli.BoolFlag{Name: flagDemoHTTP, Usage: "send by POST instead of WebSockets"},
+		),
+		Action: a.runDemo,
+	}
+}
+
+func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
+	if err := cmdline.NoArguments(cmd); err != nil {
+		return err
+	}
+	relay, err := a.Relay(cmd)
+	if err != nil {
+		return err
+	}
+	seed := cmd.Uint64(flagDemoSeed)
+	if !cmd.IsSet(flagDemoSeed) {
+		var b [8]byte
+		_, _ = rand.Read(b[:]) // it never fails
+		seed = binary.LittleEndian.Uint64(b[:])
+	}
+	duration := cmd.Duration(flagDemoDuration)
+	if cmd.IsSet(flagDemoDuration) && duration < time.Second {
+		return cmdline.UsageError{Err: fmt.Errorf("--%s is less than 1s", flagDemoDuration)}
+	}
+	o := demo.Options{
+		Relay:    relay,
+		Fleet:    fleet.Config{Seed: seed, Agents: cmd.Int(flagDemoAgents), Rate: cmd.Float(flagDemoRate)},
+		Duration: duration, HTTP: cmd.Bool(flagDemoHTTP), Status: a.Stderr,
+	}
+	if err := o.Fleet.Validate(); err != nil {
+		return cmdline.UsageError{Err: err}
+	}
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	if err := demo.Run(ctx, o); err != nil {
+		return fmt.Errorf("demo: %w", err)
+	}
+	return nil
+}

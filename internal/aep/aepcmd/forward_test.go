@@ -1,0 +1,147 @@
+package aepcmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// forwardRig is a webhook and the environment of a forward command that posts to it.
+type forwardRig struct {
+	t   *testing.T
+	env []string
+
+	mu       sync.Mutex
+	refusals map[string]int // status by event ID
+	received []string       // event IDs, each followed by any Authorization header
+}
+
+func newForwardRig(t *testing.T, refusals map[string]int) *forwardRig {
+	r := &forwardRig{t: t, refusals: refusals}
+	server := httptest.NewServer(r)
+	t.Cleanup(server.Close)
+	r.env = []string{"HOME=" + t.TempDir(), "AEP_TOKEN=" + cmdtest.Secret, envWebhookURL + "=" + server.URL + "/" + cmdtest.Secret}
+	return r
+}
+
+// ServeHTTP gives each refusal once.
+func (r *forwardRig) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	var e struct{ ID string }
+	_ = json.NewDecoder(req.Body).Decode(&e)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.received = append(r.received, e.ID+req.Header.Get("Authorization"))
+	w.Header().Set("Retry-After", "600")
+	w.WriteHeader(max(r.refusals[e.ID], http.StatusOK))
+	delete(r.refusals, e.ID)
+}
+
+func (r *forwardRig) all() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return strings.Join(r.received, " ")
+}
+
+// catchUp forwards what p holds, and checks all the requests so far.
+func (r *forwardRig) catchUp(p *cmdtest.Relay, code int, want string, args ...string) {
+	r.t.Helper()
+	o := sluice.Run(r.t, nil, r.env, append([]string{"forward", "--url", p.Addr, "--no-follow", "--rate", "1000"}, args...)...)
+	if got := r.all(); o.Code != code || got != want || strings.Contains(o.Stderr, cmdtest.Secret) {
+		r.t.Fatalf("exit %d, received %q, want %d, %q\n%s", o.Code, got, code, want, o.Stderr)
+	}
+}
+
+// failedRuns returns the run.failed events of a session, with the IDs a0, a1 and
+// so on for session a.
+func failedRuns(session string, count uint64, age time.Duration) string {
+	var lines []string
+	e := relaytest.Event{Type: "run.failed", Session: session, Time: time.Now().Add(-age).UTC().Format(time.RFC3339)}
+	for e.Seq = range count {
+		e.ID = fmt.Sprint(session, e.Seq)
+		lines = append(lines, e.JSON())
+	}
+	return relaytest.NDJSON(lines...)
+}
+
+func TestForwardSkipsHistoryAndResentEvents(t *testing.T) {
+	r, p, state := newForwardRig(t, nil), cmdtest.Serve(t), "--state="+t.TempDir()+"/state"
+	p.Post(t, failedRuns("old", 2, 3*time.Hour))
+	r.catchUp(p, cmdline.ExitOK, "")
+	r.catchUp(p, cmdline.ExitOK, "", state, "--since=2h")
+	p.Post(t, failedRuns("a", 1, time.Hour)) // published late, while forward is down
+	r.catchUp(p, cmdline.ExitOK, "a0", state)
+
+	p = cmdtest.Serve(t)
+	p.Post(t, failedRuns("old", 3, 3*time.Hour))
+	p.Post(t, failedRuns("a", 2, time.Hour))
+	r.catchUp(p, cmdline.ExitOK, "a0 a1", state)
+
+	p.Post(t, failedRuns("b", 1, time.Hour))
+	r.catchUp(p, cmdline.ExitOK, "a0 a1", state, "--when=failure") // another filter starts anew
+	r.catchUp(p, cmdline.ExitOK, "a0 a1", "--when=question", "--since=all")
+	r.env = append(r.env, envWebhookToken+"=own")
+	r.catchUp(p, cmdline.ExitOK, "a0 a1 b0Bearer own", "--session=b", "--since=all")
+}
+
+func TestForwardRefusals(t *testing.T) {
+	r, p := newForwardRig(t, map[string]int{"a0": 400, "a1": 404, "a2": 403}), cmdtest.Serve(t)
+	p.Post(t, failedRuns("a", 4, 0))
+	r.catchUp(p, cmdline.ExitFailed, "a0 a1", "--since=all")
+	r.catchUp(p, cmdline.ExitFailed, "a0 a1 a1 a2 a3", "--keep-going")
+	r.catchUp(p, cmdline.ExitOK, "a0 a1 a1 a2 a3")
+}
+
+func TestForwardResumesAfterSignalDuringOutage(t *testing.T) {
+	p := cmdtest.Serve(t)
+	p.Post(t, failedRuns("a", 3, 0))
+	for _, signal := range []os.Signal{os.Kill, os.Interrupt} {
+		r := newForwardRig(t, map[string]int{"a1": 503})
+		cmd := exec.CommandContext(t.Context(), cmdtest.Binary(t), "forward", "--url", p.Addr, "--since=all", "--rate=1000")
+		cmd.Env = append([]string{cmdtest.AsProgram}, r.env...)
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		poll.Until(t, "the outage", func() bool { return r.all() == "a0 a1" })
+		r.catchUp(p, cmdline.ExitFailed, "a0 a1") // the state file is locked
+		_ = cmd.Process.Signal(signal)
+		if err := cmd.Wait(); err != nil && signal != os.Kill {
+			t.Error(err)
+		}
+		r.catchUp(p, cmdline.ExitOK, "a0 a1 a1 a2")
+	}
+}
+
+func TestForwardUsage(t *testing.T) {
+	addr := relaytest.RefusingAddr(t)
+	hook := "http://" + addr + "/" + cmdtest.Secret
+	for want, args := range map[string][]string{
+		"no webhook":              nil,
+		"takes no argument":       {hook},
+		"not a URL":               {"--to-file", hook},
+		"not a valid http":        {"--to", hook + "%"},
+		"--to cannot be combined": {"--to", hook, "--to-file", "x"},
+		"json, slack, ntfy":       {"--to", hook, "--format", "xml"},
+		"is not a rate":           {"--to", hook, "--rate", "0/s"},
+		"nor an age":              {"--to", hook, "--since", "s:0:1"},
+		"nor failure":             {"--when", "never"},
+		"combined with --when":    {"--when", "question", "--filter", "{}"},
+		"no home directory":       {"--to-file", cmdtest.File(t, "token", hook+"\n")},
+	} {
+		o := sluice.Run(t, nil, nil, append([]string{"forward", "--url", addr}, args...)...)
+		if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, want) || strings.Contains(o.Stderr, cmdtest.Secret) {
+			t.Errorf("%q: exit %d, %q, want %q", args, o.Code, o.Stderr, want)
+		}
+	}
+}

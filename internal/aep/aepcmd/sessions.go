@@ -1,0 +1,136 @@
+package aepcmd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+)
+
+// Flags of sessions.
+const (
+	flagSessionsJSON  = "json"
+	flagSessionsLimit = "limit"
+)
+
+const (
+	// offeredSessions is how many sessions an error about a missing one lists.
+	offeredSessions = 10
+	offerTimeout    = 5 * time.Second
+	sessionsTimeout = time.Minute
+)
+
+const sessionsHelp = `List the sessions that the relay holds, the most recently active first:
+
+   sluice sessions
+   sluice sessions --json --limit 10
+
+AGE is the time since the last event, by that event's own timestamp. Open
+questions appear below their session, with the ID that "sluice control respond"
+needs. STATE is one of:
+
+   waiting  a question is open
+   idle     all runs have ended
+   ended    the session has ended
+   active   none of the above
+
+Exit codes: 0 listed (even if there are no sessions), 1 failed, 78 usage.`
+
+func (a *app) sessionsCommand() *cli.Command {
+	return &cli.Command{
+		Name:            "sessions",
+		Usage:           "list the relay's sessions and their open questions",
+		UsageText:       "sluice sessions [options] [command]",
+		Description:     sessionsHelp,
+		HideHelpCommand: true,
+		OnUsageError:    cmdline.OnUsageError,
+		Flags: append(
+			cmdline.RelayFlags(),
+			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON", Local: true},
+			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit, Local: true},
+		),
+		Action:   a.runSessions,
+		Commands: []*cli.Command{a.sessionsDeleteCommand()},
+	}
+}
+
+func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
+	if arg := cmd.Args().First(); arg != "" {
+		return cmdline.UsageError{Err: fmt.Errorf("%s takes no argument, got %q%s", cmd.FullName(), arg, cmdline.SuggestCommand(cmd, arg))}
+	}
+	limit := cmd.Int(flagSessionsLimit)
+	if limit < 1 || limit > sessions.MaxLimit {
+		return cmdline.UsageError{Err: fmt.Errorf("--%s must be from 1 to %d (fixed limit)", flagSessionsLimit, sessions.MaxLimit)}
+	}
+	list, err := a.fetchSessions(ctx, cmd, "", limit, sessionsTimeout)
+	switch {
+	case err != nil:
+		return fmt.Errorf("sessions: %w", err)
+	case len(list.Sessions) == 0:
+		fmt.Fprintln(a.Stderr, "sluice sessions: the relay holds no sessions; they appear when an agent publishes events")
+	case cmd.Bool(flagSessionsJSON):
+		err = a.printSessionsJSON(list)
+	default:
+		_, err = a.Stdout.Write(list.AppendTable(nil, cmdline.Look(a.Stdout, false), time.Now()))
+	}
+	if list.More {
+		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
+	}
+	return err
+}
+
+func (a *app) printSessionsJSON(list sessions.List) error {
+	var out []byte
+	for _, s := range list.Sessions {
+		text, err := json.Marshal(s)
+		if err != nil {
+			return err
+		}
+		out = append(termsafe.AppendJSON(out, text), '\n')
+	}
+	_, err := a.Stdout.Write(out)
+	return err
+}
+
+func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, only string, limit int, timeout time.Duration) (sessions.List, error) {
+	relay, err := a.Relay(cmd)
+	if err != nil {
+		return sessions.List{}, err
+	}
+	ctx, cancel := withResponseTimeout(ctx, timeout)
+	defer cancel()
+	return sessions.Fetch(ctx, relay, only, limit)
+}
+
+func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
+	return context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v (fixed limit)", timeout))
+}
+
+// offerSessions lists the most recent sessions on standard error and returns
+// the usage error of a command that needs one. If asking names a session, it
+// lists only that one, for its open questions.
+func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, problem string) error {
+	switch list, err := a.fetchSessions(ctx, cmd, asking, offeredSessions, offerTimeout); {
+	case err != nil:
+		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
+	case asking != "" && len(list.Sessions) == 0:
+		fmt.Fprintf(a.Stderr, "%s: the relay holds no session %q: see sluice sessions\n", cmd.FullName(), asking)
+	case asking != "" && list.Sessions[0].OpenQuestions == 0:
+		fmt.Fprintf(a.Stderr, "%s: session %q has no open questions\n", cmd.FullName(), asking)
+	case len(list.Sessions) == 0:
+		fmt.Fprintf(a.Stderr, "%s: the relay holds no sessions\n", cmd.FullName())
+	default:
+		table := list.AppendTable(nil, cmdline.Look(a.Stderr, false), time.Now())
+		if list.More {
+			table = append(table, "To see the others, run \"sluice sessions\".\n"...)
+		}
+		fmt.Fprintf(a.Stderr, "%s\n", table)
+	}
+	return cmdline.UsageError{Err: fmt.Errorf("%s: see %s --help", problem, cmd.FullName())}
+}

@@ -1,0 +1,202 @@
+package aepcmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/follow"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+)
+
+// Flags of tail.
+const (
+	flagTailSession  = "session"
+	flagTailAgent    = "agent"
+	flagTailType     = "type"
+	flagTailSeverity = "severity"
+	flagTailCapture  = "capture"
+	flagTailFilter   = "filter"
+	flagTailSince    = "since"
+	flagTailNoFollow = "no-follow"
+	flagTailState    = "state"
+	flagTailSocket   = "ws"
+	flagTailJSON     = "json"
+	flagTailUTC      = "utc"
+)
+
+const tailHelp = `Prints a relay's events as they arrive, one per line:
+
+   sluice tail
+   sluice tail --url https://relay.example --token-file ~/.sluice-token
+
+Filter by session, severity or type:
+
+   sluice tail --session demo
+   sluice tail --severity warning
+   sluice tail --type 'tool.*' --type run.failed
+
+Start with all buffered events, or after a position in one session:
+
+   sluice tail --since all
+   sluice tail --since demo:0:41
+
+Print the buffered events as JSON, then exit:
+
+   sluice tail --no-follow --json | jq .type
+
+Resume where the previous run stopped:
+
+   sluice tail --state ~/.sluice-tail --json >> events.ndjson
+
+After a disconnect, or when the relay drops events for a slow reader, tail
+fetches the missed events that are still buffered. It removes duplicates by
+the source and id of the last 100,000 events. Gaps and relay restarts are
+reported on standard error. Without --since, tail uses an event's own time,
+give or take a minute, to decide whether it missed that event in a session
+that it has not seen yet.
+
+A repeated flag matches any of its values; an event must match all the flags
+given. Alternatively, pass a JSON filter with --filter. --capture limits the
+level of detail: the relay removes content above that level.
+
+The state file holds a position for each source and session. Use it with one
+relay and one tail at a time. It may start empty and may be a bind-mounted
+file. After a relay restart, tail requests these sessions in full and skips
+the last 4,096 events that it printed. If tail is killed, the next run
+repeats the last second of output.
+
+Exit codes: 0 stopped by a signal or a closed pipe, or --no-follow finished;
+1 refused or failed; 78 invalid command line. An unreachable relay is retried
+indefinitely, or tried five times in a row with --no-follow.`
+
+func (a *app) tailCommand() *cli.Command {
+	return &cli.Command{
+		Name:            "tail",
+		Usage:           "print events as they happen",
+		Description:     tailHelp,
+		HideHelpCommand: true,
+		// A session's name may hold commas.
+		DisableSliceFlagSeparator: true,
+		OnUsageError:              cmdline.OnUsageError,
+		Flags: append(
+			followFlags(),
+			&cli.StringSliceFlag{
+				Name: flagTailSince, Usage: "first replay the events after `POSITION` (SESSION:EPOCH:SEQ), or \"all\"; may be repeated",
+				DefaultText: "live events only",
+			},
+			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "exit after the buffered events (all of them, unless --since is given)"},
+			&cli.StringFlag{Name: flagTailState, Usage: "`FILE` that stores the positions between runs", DefaultText: "none"},
+			&cli.BoolFlag{Name: flagTailSocket, Usage: "use a WebSocket instead of SSE"},
+			&cli.BoolFlag{Name: flagTailJSON, Usage: "print each event's JSON, one per line"},
+			&cli.BoolFlag{Name: flagTailUTC, Usage: "print times in UTC, not in local time"},
+		),
+		Action: cmdline.TailAction(a.Env, a.tailOptions, a.runTail),
+	}
+}
+
+// followFlags returns the flags that choose a relay and select its events.
+func followFlags() []cli.Flag {
+	return append(
+		cmdline.RelayFlags(),
+		&cli.StringSliceFlag{Name: flagTailSession, Usage: "only this `SESSION`; may be repeated"},
+		&cli.StringSliceFlag{Name: flagTailAgent, Usage: "only this `AGENT`; may be repeated"},
+		&cli.StringSliceFlag{Name: flagTailType, Usage: "only this `TYPE`, or a pattern such as 'tool.*'; may be repeated"},
+		&cli.StringFlag{Name: flagTailSeverity, Usage: "minimum severity `LEVEL`: debug, info, notice, warning, error or critical"},
+		&cli.StringFlag{Name: flagTailFilter, Usage: "`JSON` filter to use instead of --session, --agent, --type and --severity"},
+		&cli.StringFlag{
+			Name: flagTailCapture, Usage: "maximum `LEVEL` of detail: none, metadata, redacted or full",
+			DefaultText: "as published",
+		},
+	)
+}
+
+// runTail follows a relay until a signal, or the end of the replay.
+func (a *app) runTail(ctx context.Context, cmd *cli.Command, o follow.Options) error {
+	out := a.tailSink(cmd)
+	out.ExplainSilence(o.Relay, "--since all", !o.Once && !cmd.IsSet(flagTailSince) && o.State == "")
+	err := follow.Follow(ctx, o, out)
+	out.EndSilence()
+	switch {
+	case err == nil, platform.BrokenPipe(err) && !errors.Is(err, follow.ErrGaveUp):
+		return nil
+	case errors.Is(err, follow.ErrOptions):
+		return cmdline.UsageError{Err: fmt.Errorf("tail: %w", err)}
+	}
+	return cmdline.WithTokenHint(cmd, "tail", err)
+}
+
+// followOptions reads the flags that tail and forward share, and adds types to
+// those of --type. Any error is a cmdline.UsageError.
+func (a *app) followOptions(cmd *cli.Command, types ...string) (follow.Options, error) {
+	o := follow.Options{
+		Socket: cmd.Bool(flagTailSocket), Once: cmd.Bool(flagTailNoFollow), State: cmd.String(flagTailState),
+		Filter: cmd.String(flagTailFilter), Ceiling: cmd.String(flagTailCapture),
+	}
+	var err error
+	if o.Relay, err = a.Relay(cmd); err != nil {
+		return o, err
+	}
+	if err := cmdline.NotEmpty(cmd, flagTailFilter, flagTailState, flagTailCapture, flagTailSeverity); err != nil {
+		return o, cmdline.UsageError{Err: err}
+	}
+	for _, name := range []string{flagTailSession, flagTailAgent, flagTailType} {
+		if values := cmd.StringSlice(name); cmd.IsSet(name) && (len(values) == 0 || slices.Contains(values, "")) {
+			return o, cmdline.UsageError{Err: fmt.Errorf("--%s is empty", name)}
+		}
+	}
+	s := follow.Selection{
+		Sessions: cmd.StringSlice(flagTailSession), Agents: cmd.StringSlice(flagTailAgent),
+		Types: slices.Concat(types, cmd.StringSlice(flagTailType)), Severity: cmd.String(flagTailSeverity),
+	}
+	selected, err := s.Filter()
+	if err != nil {
+		return o, cmdline.UsageError{Err: err}
+	}
+	if selected != "" {
+		if o.Filter != "" {
+			return o, cmdline.UsageError{Err: fmt.Errorf("--%s cannot be combined with --%s, --%s, --%s or --%s",
+				flagTailFilter, flagTailSession, flagTailAgent, flagTailType, flagTailSeverity)}
+		}
+		o.Filter = selected
+	}
+	return o, nil
+}
+
+// tailOptions reads the flags. Any error is a cmdline.UsageError.
+func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
+	o, err := a.followOptions(cmd)
+	if err != nil {
+		return o, err
+	}
+	for _, text := range cmd.StringSlice(flagTailSince) {
+		p, all, err := follow.ParseSince(text)
+		if err != nil {
+			return o, cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flagTailSince, err)}
+		}
+		if o.All = o.All || all; !all {
+			o.From = append(o.From, p)
+		}
+	}
+	if o.All && len(o.From) > 0 {
+		return o, cmdline.UsageError{Err: fmt.Errorf("--%s all cannot be combined with another --%s", flagTailSince, flagTailSince)}
+	}
+	return o, nil
+}
+
+func (a *app) tailSink(cmd *cli.Command) *cmdline.TailOutput[[]byte, follow.Notice] {
+	o := cmdline.NewTailOutput[[]byte, follow.Notice](a.Env, cmd, cmd.Bool(flagTailUTC))
+	o.Format = func(dst, text []byte) []byte { return append(render.Line(dst, text, o.Look), '\n') }
+	if cmd.Bool(flagTailJSON) {
+		o.Format = func(dst, text []byte) []byte {
+			return append(bytes.TrimSuffix(cmdline.AppendJSON(dst, text), []byte("\n")), '\n')
+		}
+	}
+	return o
+}

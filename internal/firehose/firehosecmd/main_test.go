@@ -1,0 +1,11 @@
+package firehosecmd
+
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+)
+
+var sluice = cmdtest.With(Commands)
+
+func TestMain(m *testing.M) { cmdtest.Main(m, sluice.Main) }
