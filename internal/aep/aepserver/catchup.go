@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
-	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -20,7 +19,7 @@ const (
 // mayBeAhead reports whether a consumer resumes from an event that this node may
 // not have applied yet. Replaying at once would report a gap that is none (R803).
 func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
-	if s.journal == nil {
+	if !s.store.durable() {
 		return false
 	}
 	unknown := func(at fanout.From) bool {
@@ -29,13 +28,6 @@ func (s *Surface) mayBeAhead(g *auth.Grant, plan fanout.Plan) bool {
 		return at.After.Seq >= 0 && (g.Filter != nil || !slices.ContainsFunc(s.fleetsOf(g), held))
 	}
 	return plan.Resume != nil && unknown(plan.Resume.Last) || slices.ContainsFunc(plan.From, unknown)
-}
-
-// catchUp calls done, on any goroutine, once the history's last event is applied.
-func (s *Surface) catchUp(done func(error)) {
-	if err := s.journal.Barrier(done); err != nil {
-		done(err)
-	}
 }
 
 // parkedStream is a GET /stream that waits for catchUp.
@@ -49,7 +41,7 @@ type parkedStream struct {
 func (s *Surface) parkStream(x *serve.Exchange, grant *auth.Grant, req streamRequest) {
 	p := &parkedStream{s: s, grant: grant, req: req}
 	resume := x.Park(p, s.parkedBodies)
-	s.catchUp(func(err error) {
+	s.store.catchUp(func(err error) {
 		p.err = err
 		resume()
 	})
@@ -76,13 +68,15 @@ func (k *socket) waitsToCatchUp(msg []byte, plan fanout.Plan) bool {
 		k.caughtUp = false
 		return false
 	}
-	k.peer.Postpone(msg)
-	k.s.catchUp(k.w.onLoop(func(err error) {
-		if k.caughtUp = err == nil; k.caughtUp {
-			k.peer.Release()
-		} else {
-			k.w.Loop().Schedule(&loop.Timer{Fire: k.peer.Release}, k.peer.Now().Add(catchUpRetry))
-		}
-	}))
+	k.wait(forCatchUp, msg)
+	k.s.store.catchUp(func(err error) {
+		k.w.onLoop(func() {
+			if k.caughtUp = err == nil; k.caughtUp {
+				k.wake(forCatchUp)
+			} else {
+				k.after(catchUpRetry, func() { k.wake(forCatchUp) })
+			}
+		})
+	})
 	return true
 }

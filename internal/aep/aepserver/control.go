@@ -45,51 +45,40 @@ type claimants struct {
 }
 
 // dispatch is a command on its way through the node that received it: find the
-// claimant, store the audit copy, forward. It is owned by the sender's loop. While
-// it waits, the sender's input is held, which keeps its commands in order.
+// claimant, store the audit copy, forward, log. It is owned by the sender's loop.
+// Once it has to wait for other nodes or the store, the sender's input waits for
+// its outcome, which keeps commands in order.
 type dispatch struct {
 	command
-	k       *socket
-	grant   *auth.Grant
-	ev      *aep.Event
-	client  netip.Addr
-	holding bool
+	k      *socket
+	grant  *auth.Grant
+	ev     *aep.Event
+	client netip.Addr
+	target claimants
+	why    commandRefusal // no target, or one that does not support the command
+	waited bool
 }
 
 // onCommand routes a command to the one connection that claims its session
-// (R390 to R394). msg is the message as received: borrowed.
-func (k *socket) onCommand(ev *aep.Event, msg []byte) {
+// (R390 to R394), unless it is denied. msg is the message as received: borrowed.
+func (k *socket) onCommand(ev *aep.Event, msg []byte, denied denial) {
 	d := &dispatch{k: k, grant: k.grant, ev: ev, client: k.peer.ClientAddr(), command: command{Session: ev.Session(), Type: ev.Type()}}
-	if why := k.admitCommand(ev); why.Code != "" {
-		d.reject(why)
+	if denied.failed != 0 {
+		if denied.failed == checkGrantRate {
+			k.s.overRate.Add(1)
+		}
+		d.reject(commandRefusal{denied.code(), denied.reason})
 		return
 	}
 	d.Frame = text(msg)
 	switch {
 	case k.s.routing.cluster == nil:
-		d.route(k.s.findClaimants(d.grant, d.command))
+		d.audit(k.s.findClaimants(d.grant, d.command))
 	case k.askNodes(d.findInCluster):
-		d.hold()
+		d.wait()
 	default:
 		d.reject(commandRefusal{aep.CodeLimitExceeded, tooManyAsking})
 	}
-}
-
-// admitCommand checks the sender's rights and rate (R646).
-func (k *socket) admitCommand(ev *aep.Event) commandRefusal {
-	switch g := k.grant; {
-	case !k.s.cfg.Auth.Enabled():
-		return commandRefusal{aep.CodeUnauthorized, "a relay without a token routes no commands"}
-	case !g.Can(auth.Control):
-		return commandRefusal{aep.CodeUnauthorized, missingRight(auth.Control)}
-	case g.Filter != nil && !g.Filter.MatchType(ev):
-		return commandRefusal{aep.CodeUnauthorized, "the command's type does not match the token's filter"}
-	}
-	if _, ok := k.grant.AllowEvents(1, k.peer.Now()); !ok {
-		k.s.overRate.Add(1)
-		return commandRefusal{aep.CodeLimitExceeded, k.grant.RateReason()}
-	}
-	return commandRefusal{}
 }
 
 // findClaimants returns the claimants on this node that g may command. Any
@@ -132,7 +121,7 @@ func (d *dispatch) findInCluster() (then func()) {
 		reason := fmt.Sprintf("the command for another node is larger than %d bytes (max_payload of the NATS server)", most)
 		return func() { d.reject(commandRefusal{aep.CodeLimitExceeded, reason}) }
 	}
-	return func() { d.route(found) }
+	return func() { d.audit(found) }
 }
 
 // checkClaimants returns why the claimants of a session give a command no target.
@@ -160,28 +149,21 @@ func (s *Surface) heldElsewhere(g *auth.Grant, claimed, session string) bool {
 	})
 }
 
-// route acts on the claimants that were found. The audit copy (R398) comes first,
-// so that subscribers see a command before its answer. An unsupported command has
-// one too.
-func (d *dispatch) route(found claimants) {
-	k := d.k
+// audit submits the audit copy (R398) of a command that has a target, even one that
+// does not support it. The copy comes first, so that subscribers see a command
+// before its answer.
+func (d *dispatch) audit(found claimants) {
+	s := d.k.s
 	if found.Count > 1 {
 		d.probe(found)
 	}
-	why := k.s.checkClaimants(d.grant, d.Session, found)
-	switch {
-	case why.Code != "" && why.Code != aep.CodeUnsupported:
-		d.reject(why)
-	case k.s.journal != nil:
-		d.hold()
-		k.s.record(k.w, found.Fleet, d.ev, func(err error) { d.onRecorded(found, why, err) })
-	default:
-		d.account(found, why)
-		d.finish(why)
-		k.take(found.socket.fleet, d.ev)
-		if why.Code == "" {
-			d.forward(found.socket)
-		}
+	d.target, d.why = found, s.checkClaimants(d.grant, d.Session, found)
+	if d.why.Code != "" && d.why.Code != aep.CodeUnsupported {
+		d.reject(d.why)
+		return
+	}
+	if s.submitOne(submission{w: d.k.w, fleet: s.storedFleet(found.Fleet), from: d}, d.ev) != finished {
+		d.wait()
 	}
 }
 
@@ -197,47 +179,40 @@ func (d *dispatch) probe(found claimants) {
 	}
 }
 
-// forward sends the command to its target, which may be on another loop (R397).
-func (d *dispatch) forward(target *socket) {
-	if target.w != d.k.w {
-		target.postCommand(d.Frame, func(why commandRefusal) {
-			if why.Code != "" {
-				d.k.w.Loop().Later(func() { d.finish(why) })
-			}
-		})
-	} else if !target.peer.Command(d.Frame) {
-		d.finish(targetGone)
-	}
-}
-
-// onRecorded forwards a command whose audit copy is durable, even if the sender has
-// disconnected meanwhile, but not if its token has ended.
-func (d *dispatch) onRecorded(found claimants, why commandRefusal, err error) {
+// onStored implements submitter. It forwards the command, even if the sender has
+// disconnected meanwhile. After a wait, it checks the sender's token and the claim
+// again (R403).
+func (d *dispatch) onStored(_ *aep.Event, err error) {
 	k := d.k
 	if err != nil {
 		d.reject(commandRefusal{codeUnavailable, "cannot store the command's audit copy: " + err.Error()})
 		return
 	}
-	if err := k.s.cfg.Auth.Ended(d.grant, k.w.Loop().Now()); err != nil {
-		why = commandRefusal{aep.CodeUnauthorized, err.Error()}
+	if d.waited {
+		d.recheck()
 	}
-	done := func(why commandRefusal) {
-		d.account(found, why)
-		d.finish(why)
+	switch target := d.target.socket; {
+	case d.why.Code != "":
+		d.conclude(d.why)
+	case d.target.node != "":
+		if !k.askNodes(d.forwardToNode) {
+			d.conclude(commandRefusal{aep.CodeLimitExceeded, tooManyAsking})
+		}
+	case target.w == k.w:
+		d.conclude(target.sendCommand(d.Frame))
+	default:
+		target.postCommand(d.Frame, func(why commandRefusal) { k.w.onLoop(func() { d.conclude(why) }) })
 	}
-	remote := func() func() {
-		why := d.forwardToNode(found)
-		return func() { done(why) }
-	}
-	switch {
-	case why.Code != "":
-		done(why)
-	case found.node == "":
-		k.s.deliverCommand(d.grant, d.command, found.Fleet, func(why commandRefusal) {
-			k.w.Loop().PostOrLater(func() { done(why) })
-		})
-	case !k.askNodes(remote):
-		done(commandRefusal{aep.CodeLimitExceeded, tooManyAsking})
+}
+
+// recheck refuses a command whose token has ended, or whose target on this node has
+// changed. Another node checks its own claims.
+func (d *dispatch) recheck() {
+	s := d.k.s
+	if err := s.cfg.Auth.Ended(d.grant, d.k.w.Loop().Now()); err != nil {
+		d.why = commandRefusal{aep.CodeUnauthorized, err.Error()}
+	} else if d.why.Code == "" && d.target.node == "" {
+		d.target.socket, d.why = s.confirmClaimant(d.grant, d.command, d.target.Fleet)
 	}
 }
 
@@ -249,20 +224,21 @@ func (d *dispatch) forwardRequest(target claimants) []byte {
 
 // forwardToNode sends the command to the claimant's node. It never retries: only
 // the answer may have been lost. It runs off the loop.
-func (d *dispatch) forwardToNode(target claimants) commandRefusal {
+func (d *dispatch) forwardToNode() (then func()) {
 	var a nodeAnswer
-	data, err := d.k.s.routing.cluster.Ask(target.node, d.forwardRequest(target))
+	data, err := d.k.s.routing.cluster.Ask(d.target.node, d.forwardRequest(d.target))
 	if err == nil {
-		a, err = decodeAnswer(target.node, data)
+		a, err = decodeAnswer(d.target.node, data)
 	}
 	if err != nil {
-		return commandRefusal{codeUnconfirmed, "the command may or may not have reached its target: " + err.Error()}
+		a.Refusal = commandRefusal{codeUnconfirmed, "the command may or may not have reached its target: " + err.Error()}
 	}
-	return a.Refusal
+	return func() { d.conclude(a.Refusal) }
 }
 
-// deliverForwarded is deliverCommand for a command from another node. A node that
-// was suspended or cut off must not deliver what its sender has long given up.
+// deliverForwarded sends a command from another node to its target. A node that
+// was suspended or cut off must not deliver what its sender has long given up. Any
+// goroutine, also for done.
 func (s *Surface) deliverForwarded(g *auth.Grant, c command, target claimants, done func(commandRefusal)) {
 	switch err := s.routing.cluster.Check(); {
 	case err != nil:
@@ -270,43 +246,43 @@ func (s *Surface) deliverForwarded(g *auth.Grant, c command, target claimants, d
 	case time.Since(s.cfg.Started)-target.Uptime > maxForwardDelay:
 		done(commandRefusal{codeUnavailable, fmt.Sprintf("the command took longer than %v to reach its node (fixed limit)", maxForwardDelay)})
 	default:
-		s.deliverCommand(g, c, target.Fleet, done)
-	}
-}
-
-// deliverCommand checks again that the session has one claimant here, in the fleet
-// that has the audit copy, and sends it the command. Any goroutine, also for done.
-func (s *Surface) deliverCommand(g *auth.Grant, c command, fleet string, done func(commandRefusal)) {
-	found := s.findClaimants(g, c)
-	switch why := s.checkClaimants(g, c.Session, found); {
-	case why.Code != "":
-		done(why)
-	case found.Fleet != fleet:
-		done(targetGone)
-	default:
-		found.socket.postCommand(c.Frame, done)
-	}
-}
-
-// postCommand sends k a command. Any goroutine, also for done.
-func (k *socket) postCommand(frame []byte, done func(commandRefusal)) {
-	err := k.w.Loop().Post(func() {
-		if k.peer.Command(frame) {
-			done(commandRefusal{})
+		if k, why := s.confirmClaimant(g, c, target.Fleet); why.Code != "" {
+			done(why)
 		} else {
-			done(targetGone)
+			k.postCommand(c.Frame, done)
 		}
-	})
-	if err != nil {
+	}
+}
+
+// confirmClaimant checks again that the session has one claimant here, in the fleet
+// that has the audit copy. Any goroutine.
+func (s *Surface) confirmClaimant(g *auth.Grant, c command, fleet string) (*socket, commandRefusal) {
+	found := s.findClaimants(g, c)
+	why := s.checkClaimants(g, c.Session, found)
+	if why.Code == "" && found.Fleet != fleet {
+		why = targetGone
+	}
+	return found.socket, why
+}
+
+// sendCommand sends k a command (R397). Only on k's loop.
+func (k *socket) sendCommand(frame []byte) commandRefusal {
+	if !k.peer.Command(frame) {
+		return targetGone
+	}
+	return commandRefusal{}
+}
+
+// postCommand is sendCommand for any goroutine. done may run on any, too.
+func (k *socket) postCommand(frame []byte, done func(commandRefusal)) {
+	if k.w.Loop().Post(func() { done(k.sendCommand(frame)) }) != nil {
 		done(targetGone)
 	}
 }
 
-func (d *dispatch) hold() {
-	if !d.holding {
-		d.holding = true
-		d.k.peer.Hold()
-	}
+func (d *dispatch) wait() {
+	d.waited = true
+	d.k.wait(forAnswer, nil)
 }
 
 // finish reports a refusal to the sender and nobody else (R396), and resumes its
@@ -315,8 +291,8 @@ func (d *dispatch) finish(why commandRefusal) {
 	if why.Code != "" && !d.k.peer.Gone() {
 		d.k.refuse(&aep.ErrorFrame{Code: why.Code, Cause: d.ev.ID(), HasCause: true, Detail: why.Detail})
 	}
-	if d.holding {
-		d.k.peer.Release()
+	if d.waited {
+		d.k.wake(forAnswer)
 	}
 }
 
@@ -330,10 +306,11 @@ func (d *dispatch) reject(why commandRefusal) {
 	d.finish(why)
 }
 
-// account counts and logs a command that has an audit copy.
-func (d *dispatch) account(target claimants, why commandRefusal) {
+// conclude ends a command that has an audit copy.
+func (d *dispatch) conclude(why commandRefusal) {
 	d.grant.Count(auth.Commands, 1)
-	d.log(target.Fleet, why, 0)
+	d.log(d.target.Fleet, why, 0)
+	d.finish(why)
 }
 
 // log writes the command's line of the trail (R652).

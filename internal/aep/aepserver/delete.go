@@ -28,15 +28,8 @@ type deletion struct {
 
 // deleteSession implements DELETE /sessions (R808, R820 to R822). Loop only.
 func (s *Surface) deleteSession(x *serve.Exchange, g *auth.Grant) {
-	switch d := s.parseDeletion(x, g); {
-	case d == nil:
-	case s.journal != nil:
-		s.appendMarker(x, d)
-	default:
-		s.runQuery(x, g, func(*lane) []byte {
-			s.dropSession(d.fleet, d.session)
-			return d.finish(`"history":"none"`)
-		})
+	if d := s.parseDeletion(x, g); d != nil {
+		s.store.deleteSession(x, g, d)
 	}
 }
 
@@ -96,21 +89,28 @@ func (s *Surface) whereHeld(g *auth.Grant, f *fleet, name string) string {
 	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.name, f.buffers.Knows(name), strings.Join(others, ","))
 }
 
-// appendMarker deletes through the history, even a session that memory no longer
-// holds. Every relay drops the session when it reads the marker. Loop only.
-func (s *Surface) appendMarker(x *serve.Exchange, d *deletion) {
+func (m memoryStore) deleteSession(x *serve.Exchange, g *auth.Grant, d *deletion) {
+	m.s.runQuery(x, g, func(*lane) []byte {
+		m.s.dropSession(d.fleet, d.session)
+		return d.finish(`"history":"none"`)
+	})
+}
+
+// deleteSession appends a marker, even for a session that memory no longer holds.
+// Every relay drops the session when it reads the marker.
+func (js journalStore) deleteSession(x *serve.Exchange, _ *auth.Grant, d *deletion) {
 	x.Keep()
-	w := s.worker(x.Worker())
+	w := js.s.worker(x.Worker())
 	answer := func(err error) {
 		if err != nil {
 			d.log.Warn("session deletion not confirmed", "error", err)
 			unavailable(x, err.Error())
 			return
 		}
-		respond(x, 200, queryFields, d.finish(erasure(s.journal.State(), w.Loop().Now())))
+		respond(x, 200, queryFields, d.finish(erasure(js.j.State(), w.Loop().Now())))
 	}
 	marker := []history.Record{{Kind: history.KindDelete, Fleet: d.fleet.name, Session: d.session}}
-	if err := s.journal.Submit(marker, w.onLoop(answer)); err != nil {
+	if err := js.j.Submit(marker, func(err error) { w.onLoop(func() { answer(err) }) }); err != nil {
 		unavailable(x, err.Error())
 	}
 }

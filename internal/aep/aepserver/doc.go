@@ -3,23 +3,43 @@
 // frames) are in codec/aep.
 //
 // Surface holds one relay's state: the engine's log, the sockets that have sent
-// hello, and a fleet's session buffers and claims for each fleet.
-// socket, eventStream and body
+// hello, and each fleet's session buffers and claims. socket, eventStream and body
 // hold the state of one connection or request and are loop only. The claims
 // (sharded by session) and the socket registry are shared between loops under
-// locks. A command for a socket on another loop is posted to that loop.
+// locks.
 //
-// Every admitted event enters through Surface.ingest. Ingest waits for loops
-// that are half a window behind (hasRoom), but never for a consumer (R425).
-// Events that the buffers lose to the session limit or a reused id are counted
-// and logged (retention).
+// # The way in
 //
-// With a history, admitted events first go to the journal (journal.go), whose
-// goroutine ingests all nodes' events in the history's order (sink.go). Answers
-// to publishers wait for that, as do consumers that may be ahead (catchup.go).
+// Every event takes the same four steps, whether it comes in a request (post.go)
+// or on a socket (publish.go):
+//
+//   - scan: it is valid.
+//   - admit (admit.go): the grant allows it, and the rates of its address and grant
+//     do. A request is refused for any of these. On a socket, the grant's rate holds
+//     an event instead (R649).
+//   - submit (submit.go): the store takes it, and tells the submitter when it is
+//     stored. Only then does a 202 or a pong acknowledge it.
+//   - ingest (ingest.go): it enters the log and its session's buffer.
+//
+// There are two stores. memoryStore (memory.go) ingests on the submitter's loop,
+// normally before submit returns. journalStore (journal.go) hands events to the
+// history, whose goroutine ingests all nodes' events in the history's order
+// (sink.go). Consumers that may be ahead of this node wait for that (catchup.go).
+//
+// Ingest waits for loops that are half a window behind, but never for a consumer
+// (R425). Events that the buffers lose to the session limit or a reused id are
+// counted and logged (retention.go).
+//
+// A command is admitted like an event. Then its claimant is found, its audit copy
+// is submitted, and it is forwarded and logged, in that order (control.go).
+//
+// A socket waits in one way, whatever for: wait holds its input for a reason, and
+// wake resumes it (wait.go).
+//
+// # Grants, nodes and queries
 //
 // Every request has a grant. rights.go decides what it may publish, claim,
-// command and list; revoke.go ends and renews it on open connections. A
+// reach and list; revoke.go ends and renews it on open connections. A
 // session's buffer may be read under a claim's lock, never the reverse.
 //
 // In a cluster, claims stay on their node. Commands (control.go) and lists of

@@ -78,8 +78,11 @@ func (s *Surface) fleet(name string) (*fleet, error) {
 }
 
 // storedFleet is fleet without the limit, for events that the history has
-// already accepted.
+// already accepted, and for a fleet that another node has.
 func (s *Surface) storedFleet(name string) *fleet {
+	if f := s.fleets.find(name); f != nil {
+		return f
+	}
 	s.fleets.mu.Lock()
 	defer s.fleets.mu.Unlock()
 	if f := s.fleets.find(name); f != nil {

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
@@ -73,54 +72,6 @@ func (s *Surface) hasRoom() bool {
 // ring wakes the loops that may have a match for the new events. Any goroutine,
 // after ingest.
 func (s *Surface) ring() { s.waker.Ring() }
-
-// batch holds the admitted events of one request. They are ingested in slices
-// that fit a loop's time budget. A started batch is finished even if the
-// publisher disconnects (R71, R79).
-type batch struct {
-	s      *Surface
-	w      *worker
-	fleet  *fleet
-	events []*aep.Event
-	next   int
-	done   func(ok bool)
-}
-
-// start ingests one slice now and the rest later. done is called on the loop
-// after the last event, possibly immediately, or with false after an internal
-// failure.
-func (b *batch) start() {
-	defer func() {
-		if r := recover(); r != nil {
-			b.w.Loop().CountPanic(r)
-			b.done(false)
-		}
-	}()
-	if b.slice() {
-		b.done(true)
-	}
-}
-
-// slice ingests events until the budget is used up or the log has no room, and
-// reports whether all are in.
-func (b *batch) slice() bool {
-	defer b.s.ring()
-	deadline := b.w.Loop().Now().Add(loop.PassBudget)
-	for i := 1; b.next < len(b.events); i++ {
-		if !b.s.ingest(b.fleet, b.events[b.next]) {
-			b.s.whenRoom(b.w, b.start)
-			return false
-		}
-		b.events[b.next] = nil
-		b.next++
-		if i&15 == 0 && b.next < len(b.events) && !b.w.Loop().Now().Before(deadline) {
-			b.w.Loop().Later(b.start)
-			return false
-		}
-	}
-	b.s.ingested.Add(int64(len(b.events)))
-	return true
-}
 
 // roomRetry is how often a loop polls for room in the log.
 const roomRetry = 50 * time.Millisecond

@@ -124,7 +124,7 @@ func TestAnOutageRefusesRequestsAndHoldsSockets(t *testing.T) {
 			time.Sleep(13 * time.Second)
 			post.wantSoon("HTTP/1.1 503", "Retry-After: 1")
 			w.wantSilence()
-			if n := r.surface.journal.Stats().WaitingBytes; n > 3*maxUnstoredBytes/2 {
+			if n := r.surface.store.(journalStore).j.Stats().WaitingBytes; n > 3*maxUnstoredBytes/2 {
 				t.Errorf("one socket has %d bytes in the journal", n)
 			}
 			release()
@@ -202,7 +202,7 @@ func TestConsumersResumeOnAnotherNode(t *testing.T) {
 				node.startStream("blue", "from="+url.QueryEscape(from), ""),
 				node.startStream("blue", "live=0&from="+url.QueryEscape(from), ""),
 				node.startStream("blue", "", "Last-Event-ID: s:0:2\r\n"))
-			wantInOrder(t, node.answerToGet("blue", "/events"), r.surface.journal.State().Boot)
+			wantInOrder(t, node.answerToGet("blue", "/events"), r.surface.store.(journalStore).j.State().Boot)
 		}
 		finite := behind.dial()
 		finite.send("GET /stream?live=0&from=all&access_token=t-red HTTP/1.1\r\nHost: x\r\n\r\n")

@@ -20,7 +20,7 @@ type openingSession struct {
 }
 
 // openSessions notes the sessions that events begin, and returns them for release.
-func (s *Surface) openSessions(f *fleet, events ...*aep.Event) (opened []string) {
+func (s *Surface) openSessions(f *fleet, events []*aep.Event) (opened []string) {
 	if !s.cfg.Auth.Enabled() {
 		return nil
 	}

@@ -2,12 +2,14 @@ package aepserver
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -46,7 +48,7 @@ func (s *Surface) post(x *serve.Exchange, grant *auth.Grant) {
 	if h.Header("Content-Encoding") != nil {
 		declared = -1
 	}
-	x.ReadBody(&body{s: s, w: s.worker(x.Worker()), grant: grant, fleet: f, ndjson: ndjson, declared: declared})
+	x.ReadBody(&body{s: s, x: x, w: s.worker(x.Worker()), grant: grant, fleet: f, ndjson: ndjson, declared: declared})
 }
 
 // mediaType reports whether a Content-Type is one of the two accepted. It
@@ -74,11 +76,12 @@ func (s *Surface) logPost(x *serve.Exchange, grant *auth.Grant, from sender, rea
 	s.logRefusal(grant, from, "http", x.ClientAddr(), x.Now(), reason)
 }
 
-// body admits a request body line by line while it arrives. It keeps verdicts
-// and admitted events; nothing is ingested before the last line has passed all
+// body scans a request body line by line while it arrives. It keeps faults and
+// valid events; nothing is admitted before the last line has passed all
 // checks (R71).
 type body struct {
 	s        *Surface
+	x        *serve.Exchange
 	w        *worker
 	grant    *auth.Grant
 	fleet    *fleet
@@ -104,7 +107,7 @@ type fault struct {
 	detail string
 }
 
-func (f *fault) record(line int, detail string) {
+func (f *fault) note(line int, detail string) {
 	if !f.set {
 		*f = fault{true, line, detail}
 	}
@@ -133,7 +136,7 @@ func (b *body) Data(x *serve.Exchange, p []byte) {
 			}
 			line = b.line
 		}
-		ok := b.admitLine(x, line)
+		ok := b.scanLine(x, line)
 		b.dropLine()
 		if !ok {
 			return
@@ -146,7 +149,7 @@ func (b *body) Data(x *serve.Exchange, p []byte) {
 // is not copied.
 func (b *body) whole(x *serve.Exchange, p []byte) {
 	if b.size == b.declared && len(b.line) == 0 {
-		b.admit(x, p)
+		b.scan(x, p)
 		return
 	}
 	b.keep(x, p)
@@ -157,7 +160,7 @@ func (b *body) keep(x *serve.Exchange, p []byte) bool {
 	if len(p) == 0 {
 		return true
 	}
-	if !b.take(x, int64(len(p))) {
+	if !b.takeBudget(x, int64(len(p))) {
 		return false
 	}
 	if b.line == nil && b.declared > 0 && !b.ndjson {
@@ -169,7 +172,7 @@ func (b *body) keep(x *serve.Exchange, p []byte) bool {
 
 func (b *body) dropLine() {
 	if n := int64(len(b.line)); n > 0 {
-		b.give(n)
+		b.giveBudget(n)
 		b.line = b.line[:0]
 	}
 	if cap(b.line) > 64<<10 {
@@ -177,8 +180,8 @@ func (b *body) dropLine() {
 	}
 }
 
-// take reserves memory or answers 503 (R46).
-func (b *body) take(x *serve.Exchange, n int64) bool {
+// takeBudget reserves memory or answers 503 (R46).
+func (b *body) takeBudget(x *serve.Exchange, n int64) bool {
 	if !x.TakeBudget(n) {
 		b.s.logPost(x, b.grant, b.sender(), b.w.BudgetReason())
 		unavailable(x, b.w.BudgetReason())
@@ -188,37 +191,37 @@ func (b *body) take(x *serve.Exchange, n int64) bool {
 	return true
 }
 
-func (b *body) give(n int64) {
+func (b *body) giveBudget(n int64) {
 	b.w.GiveBudget(n)
 	b.taken -= n
 }
 
-// admitLine checks one line of NDJSON. White space around it is ignored, blank
+// scanLine checks one line of NDJSON. White space around it is ignored, blank
 // lines are skipped (R74).
-func (b *body) admitLine(x *serve.Exchange, line []byte) bool {
+func (b *body) scanLine(x *serve.Exchange, line []byte) bool {
 	line = bytes.Trim(line, " \t\r")
 	if len(line) == 0 {
 		return true
 	}
-	return b.admit(x, line)
+	return b.scan(x, line)
 }
 
-// admit runs checks 5 to 9 on one event. After a failure it runs only the
+// scan runs checks 5 to 9 on one event. After a failure it runs only the
 // checks that take precedence under R70.
-func (b *body) admit(x *serve.Exchange, text []byte) bool {
+func (b *body) scan(x *serve.Exchange, text []byte) bool {
 	line := b.lines
 	b.lines++
 	if b.notJSON.set || b.ndjson && b.lines > b.s.cfg.MaxBatchEvents {
 		if !utf8.Valid(text) {
-			b.notUTF8.record(line, "body is not UTF-8")
+			b.notUTF8.note(line, "body is not UTF-8")
 		}
 		return true
 	}
 	if err := b.w.scanner.Scan(text); err != nil {
 		if !utf8.Valid(text) {
-			b.notUTF8.record(line, "body is not UTF-8")
+			b.notUTF8.note(line, "body is not UTF-8")
 		}
-		b.notJSON.record(line, b.syntaxDetail(text, err))
+		b.notJSON.note(line, b.syntaxDetail(text, err))
 		b.dropEvents(b.sender())
 		return true
 	}
@@ -229,14 +232,14 @@ func (b *body) admit(x *serve.Exchange, text []byte) bool {
 	var refused *aep.EnvelopeError
 	switch {
 	case errors.As(err, &refused):
-		b.notEvent.record(line, refused.Error())
+		b.notEvent.note(line, refused.Error())
 		b.dropEvents(senderOf(&b.w.scanner))
 	case b.command.set:
 	case ev.Class() == aep.ClassCommand:
-		b.command.record(line, "commands must be sent over the WebSocket at /socket")
+		b.command.note(line, "commands must be sent over the WebSocket at /socket")
 		b.dropEvents(senderOf(&b.w.scanner))
 	default:
-		if !b.take(x, int64(ev.SizeBytes())) {
+		if !b.takeBudget(x, int64(ev.SizeBytes())) {
 			return false
 		}
 		b.events = append(b.events, ev)
@@ -254,7 +257,7 @@ func (b *body) syntaxDetail(text []byte, err error) string {
 	return err.Error()
 }
 
-// dropEvents forgets what was admitted: the request will be refused.
+// dropEvents forgets the valid events: the request will be refused.
 func (b *body) dropEvents(from sender) { b.events, b.from = nil, from }
 
 // sender returns the sender of the refused event, or else of the first one.
@@ -265,19 +268,15 @@ func (b *body) sender() sender {
 	return senderOfEvent(b.events[0])
 }
 
-func senderOfEvent(ev *aep.Event) sender {
-	return sender{ev.Source(), ev.Agent(), ev.Session()}.clipped()
-}
-
 // End implements serve.Body.
 func (b *body) End(x *serve.Exchange) {
 	switch {
 	case b.ndjson && len(b.line) > 0:
-		if !b.admitLine(x, b.line) {
+		if !b.scanLine(x, b.line) {
 			return
 		}
 	case !b.ndjson && b.lines == 0:
-		if !b.admit(x, b.line) {
+		if !b.scan(x, b.line) {
 			return
 		}
 	}
@@ -287,11 +286,15 @@ func (b *body) End(x *serve.Exchange) {
 		refuseToken(x, err, true)
 	case b.s.restoring.Load(): // the owners of sessions are not known
 		unavailable(x, restoringReason)
-	case b.verdict(x) || b.outsideGrant(x) || b.overRate(x):
+	case b.verdict(x) || b.denied(x):
 	case b.s.shut.Load():
 		unavailable(x, "shutting down")
+	case len(b.events) == 0:
+		respond(x, 202, nil, nil)
 	default:
-		b.ingest(x)
+		x.Keep()
+		b.grant.Count(auth.Published, len(b.events))
+		b.s.store.submit(submission{w: b.w, fleet: b.fleet, events: b.events, from: b})
 	}
 }
 
@@ -324,35 +327,20 @@ func (b *body) verdict(x *serve.Exchange) (refused bool) {
 	return true
 }
 
-// outsideGrant refuses the request if the grant forbids one of its events. It
-// runs at the end, because a session may get an owner while the body arrives.
-func (b *body) outsideGrant(x *serve.Exchange) bool {
-	for line, ev := range b.events {
-		if reason := b.fleet.publishRefusal(b.grant, ev); reason != "" {
-			b.s.refused.Add(1)
-			b.s.logPost(x, b.grant, senderOfEvent(ev), reason)
-			forbid(x, line, reason)
-			return true
-		}
-	}
-	return false
-}
-
-// overRate refuses a request over the rate limit of its address or grant. The
-// whole batch is charged at once, so it is never partly accepted.
-func (b *body) overRate(x *serve.Exchange) bool {
-	ok, wait := b.s.cfg.Rate.Allow(x.ClientAddr(), len(b.events), x.Now())
-	var reason string
-	if !ok {
-		reason = b.s.cfg.Rate.Reason()
-	} else if wait, ok = b.grant.AllowEvents(len(b.events), x.Now()); !ok {
-		reason = b.grant.RateReason()
-	} else {
+// denied refuses the request unless all its events are admitted. It runs at the
+// end, because a session may get an owner while the body arrives.
+func (b *body) denied(x *serve.Exchange) bool {
+	d := b.s.admit(b.grant, b.fleet, x.ClientAddr(), x.Now(), b.events...)
+	if d.failed == 0 {
 		return false
 	}
-	b.s.overRate.Add(1)
-	b.s.logPost(x, b.grant, b.sender(), reason)
-	respond(x, 429, retryFields(wait), []byte(reason+"\n"))
+	b.s.countDenial(d)
+	b.s.logPost(x, b.grant, senderOfEvent(b.events[d.line]), d.reason)
+	if d.failed == checkRights {
+		forbid(x, d.line, d.reason)
+	} else {
+		respond(x, 429, retryFields(d.retryAfter), []byte(d.reason+"\n"))
+	}
 	return true
 }
 
@@ -364,26 +352,30 @@ func (b *body) jsonLine(f fault) int {
 	return -1
 }
 
-// ingest takes in all events and answers when the last one is in (R78).
-func (b *body) ingest(x *serve.Exchange) {
-	x.Keep()
-	b.grant.Count(auth.Published, len(b.events))
-	if b.s.journal != nil && len(b.events) > 0 {
-		b.store(x)
+// onStored implements submitter: it answers the request (R78, R803, R807).
+func (b *body) onStored(ev *aep.Event, err error) {
+	switch x := b.x; {
+	case err == nil && b.s.shut.Load() && !b.s.store.durable():
+		// Streams may have missed the events, and no later replay has them.
+		unavailable(x, "shutting down")
+	case err == nil:
+		respond(x, 202, nil, nil)
+	case errors.Is(err, errInternal):
+		respond(x, 500, textCORSFields, []byte(err.Error()+"\n"))
+	case x.Alive():
+		b.s.logPost(x, b.grant, senderOfEvent(ev), err.Error())
+		refuseUnstored(x, err)
+	}
+}
+
+// refuseUnstored tells the client whether to repeat its request or to split it (R812).
+func refuseUnstored(x *serve.Exchange, err error) {
+	if !errors.Is(err, history.ErrTooLarge) {
+		unavailable(x, err.Error())
 		return
 	}
-	in := &batch{s: b.s, w: b.w, fleet: b.fleet, events: b.events}
-	in.done = func(ok bool) {
-		switch {
-		case !ok:
-			respond(x, 500, textCORSFields, []byte("internal error\n"))
-		case b.s.shut.Load(): // streams may have missed it; the client will resend
-			unavailable(x, "shutting down")
-		default:
-			respond(x, 202, nil, nil)
-		}
-	}
-	in.start()
+	answer, _ := json.Marshal(map[string]string{"error": "payload-too-large", "detail": err.Error()}) // strings cannot fail
+	respond(x, 413, jsonCORSFields, answer)
 }
 
 // Done implements serve.Body.

@@ -70,14 +70,18 @@ func retryFields(wait time.Duration) []http1.Field {
 // sender is who an event says it is from. The values are unchecked client input.
 type sender struct{ source, agent, session string }
 
-// senderOf returns the sender of the text that sc scanned last. sc may be nil.
+// senderOf returns the sender of the text that sc scanned last.
 func senderOf(sc *aep.Scanner) (from sender) {
-	if sc != nil && sc.IsObject() {
+	if sc.IsObject() {
 		from.source, _ = sc.StringMember("source")
 		from.agent, _ = sc.StringMember("agent")
 		from.session, _ = sc.StringMember("session")
 	}
 	return from.clipped()
+}
+
+func senderOfEvent(ev *aep.Event) sender {
+	return sender{ev.Source(), ev.Agent(), ev.Session()}.clipped()
 }
 
 // clipped shortens the values to what a log line shows.

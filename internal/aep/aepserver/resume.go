@@ -84,7 +84,7 @@ func (r *replayers) covers(who reader, p stream.Pos, now time.Time) bool {
 // another node or before this start.
 func (s *Surface) mayBeResent(f *fleet, r *fanout.Resume, p stream.Pos) bool {
 	_, claimants := f.claims.target(r.Last.Session)
-	claimed := claimants > 0 || s.journal != nil
+	claimed := claimants > 0 || s.store.durable()
 	return claimed && p > 1 && len(r.Sessions) != 1 && r.Last.After.Seq > 1 && p == f.buffers.Began(r.Last.Session)
 }
 

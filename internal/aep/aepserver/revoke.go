@@ -49,7 +49,7 @@ func (k *socket) onRefresh() {
 	raw, _ := k.w.scanner.RawMember("id")
 	idRaw := bytes.Clone(raw)
 	token, _ := k.w.scanner.StringMember("token")
-	k.peer.Hold()
+	k.wait(forAnswer, nil)
 	k.s.cfg.Auth.Verify(k.peer.ClientAddr(), token, func(next *auth.Grant, err error) {
 		k.w.Loop().PostOrLater(func() {
 			if k.peer.Gone() {
@@ -60,7 +60,7 @@ func (k *socket) onRefresh() {
 			} else {
 				k.peer.Reply(text(aep.AppendRefreshed(nil, idRaw, next.Expires)))
 			}
-			k.peer.Release()
+			k.wake(forAnswer)
 		})
 	})
 }

@@ -57,14 +57,14 @@ func (k *socket) onRoster() {
 			if !k.peer.Gone() {
 				k.peer.Reply(frame)
 			}
-			k.peer.Release()
+			k.wake(forAnswer)
 		}
 	})
 	if !asked {
 		k.refuse(&aep.ErrorFrame{Code: aep.CodeLimitExceeded, IDRaw: idRaw, Detail: tooManyAsking})
 		return
 	}
-	k.peer.Hold()
+	k.wait(forAnswer, nil)
 }
 
 // localRoster returns this node's claims that g may see. Any goroutine.

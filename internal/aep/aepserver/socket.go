@@ -12,7 +12,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
-	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -23,8 +22,6 @@ const (
 	// socketDrainTimeout is how long a socket may take to read what is queued when
 	// the relay shuts down (R462).
 	socketDrainTimeout = 2 * time.Second
-	// throttleCheck is how often the backlog of a throttled socket is checked.
-	throttleCheck = 100 * time.Millisecond
 
 	helloLimitBytes = 64 << 10 // R332
 	leastLimitBytes = 1 << 20
@@ -62,11 +59,11 @@ type socket struct {
 	// Owned by the loop.
 	grant         *auth.Grant
 	filterBytes   int32         // of all subscriptions
-	unstoredBytes int32         // of its events in the journal
+	unstoredBytes int32         // of its events that are submitted but not stored
 	subs          *subscription // newest first; usually just one
 	claimed       *claimed      // nil while it has claimed nothing
 	ending        bool
-	awaitsStore   bool // input is held until unstoredBytes is 0
+	waitsFor      waitReason
 	caughtUp      bool // the postponed subscribe frame may proceed
 
 	// Atomic.
@@ -117,11 +114,15 @@ func (k *socket) refuse(f *aep.ErrorFrame) {
 	k.peer.Reply(text(aep.AppendError(nil, f)))
 }
 
-// refuseEvent sends an error frame and logs whose event is dropped. sc is nil
+// refuseEvent sends an error frame and logs whose event is dropped. from is empty
 // if the message was no event.
-func (k *socket) refuseEvent(sc *aep.Scanner, f *aep.ErrorFrame) {
-	k.s.logRefusal(k.grant, senderOf(sc), "websocket", k.peer.ClientAddr(), k.peer.Now(), f.Detail)
+func (k *socket) refuseEvent(from sender, f *aep.ErrorFrame) {
+	k.logRefusal(from, f.Detail)
 	k.refuse(f)
+}
+
+func (k *socket) logRefusal(from sender, reason string) {
+	k.s.logRefusal(k.grant, from, "websocket", k.peer.ClientAddr(), k.peer.Now(), reason)
 }
 
 // LimitSetting names the setting that limits a message, "" for a fixed limit.
@@ -140,7 +141,7 @@ func (k *socket) OnText(msg []byte) {
 	k.heard()
 	sc := &k.w.scanner
 	if err := sc.Scan(msg); err != nil {
-		k.refuseEvent(nil, &aep.ErrorFrame{Code: aep.CodeBadJSON, Detail: err.Error()})
+		k.refuseEvent(sender{}, &aep.ErrorFrame{Code: aep.CodeBadJSON, Detail: err.Error()})
 		return
 	}
 	typ, ok := sc.Type()
@@ -156,7 +157,9 @@ func (k *socket) OnText(msg []byte) {
 		k.onHello(msg)
 	case isEventType(typ):
 		k.onEvent(msg)
-	case !k.waitsForStore(msg):
+	case k.unstoredBytes > 0: // an answer would acknowledge those events (R803)
+		k.wait(forStored, msg)
+	default:
 		k.onFrame(typ, msg)
 	}
 }
@@ -193,7 +196,7 @@ func (k *socket) onHello(msg []byte) {
 	k.peer.Reply(k.helloReply())
 	k.peer.SetTimer(pingInterval)
 	if refused > 0 {
-		k.refuseEvent(nil, &aep.ErrorFrame{
+		k.refuseEvent(sender{}, &aep.ErrorFrame{
 			Code: aep.CodeUnauthorized, Detail: fmt.Sprintf("the token may not claim %d of the sessions listed in hello", refused),
 		})
 	}
@@ -239,100 +242,4 @@ func (k *socket) onFrame(typ, msg []byte) {
 		t, _ := k.w.scanner.RawMember("t")
 		k.peer.Reply(text(aep.AppendPong(nil, t)))
 	}
-}
-
-// onEvent takes an event: commands are routed, the rest is ingested.
-func (k *socket) onEvent(msg []byte) {
-	sc := &k.w.scanner
-	ev, err := sc.Event()
-	if err != nil {
-		f := &aep.ErrorFrame{Code: aep.CodeInvalidEvent, Detail: err.Error()}
-		f.Cause, f.HasCause = sc.StringMember("id") // R340
-		k.s.refused.Add(1)
-		k.refuseEvent(sc, f)
-		return
-	}
-	if k.eventWaits(ev, msg) {
-		return
-	}
-	if ok, _ := k.s.cfg.Rate.Allow(k.peer.ClientAddr(), 1, k.peer.Now()); !ok {
-		k.s.overRate.Add(1)
-		k.refuseEvent(sc, &aep.ErrorFrame{
-			Code: aep.CodeLimitExceeded, Cause: ev.ID(), HasCause: true, Detail: k.s.cfg.Rate.Reason(),
-		})
-		return
-	}
-	if ev.Class() == aep.ClassCommand {
-		k.onCommand(ev, msg)
-		return
-	}
-	k.publish(ev)
-}
-
-// publish ingests or refuses an event that is no command. It returns false if
-// the event, and with it further input, has to wait.
-func (k *socket) publish(ev *aep.Event) (done bool) {
-	if reason := k.fleet.publishRefusal(k.grant, ev); reason != "" {
-		k.s.refused.Add(1)
-		k.s.logRefusal(k.grant, senderOfEvent(ev), "websocket", k.peer.ClientAddr(), k.peer.Now(), reason)
-		k.refuse(&aep.ErrorFrame{Code: aep.CodeUnauthorized, Cause: ev.ID(), HasCause: true, Detail: reason})
-		return true
-	}
-	if wait, ok := k.grant.AllowEvents(1, k.peer.Now()); !ok {
-		k.throttle(ev, wait)
-		return false
-	}
-	k.grant.Count(auth.Published, 1)
-	if ev.Class() == aep.ClassOrdinary {
-		k.claim(ev.Session())
-	}
-	return k.take(k.fleet, ev)
-}
-
-// throttle holds an event and further input until the grant's rate admits the
-// event (R649). Held input uses memory that all fleets share, so where reads
-// cannot pause, a sender more than one largest message ahead is disconnected.
-func (k *socket) throttle(ev *aep.Event, wait time.Duration) {
-	k.peer.Hold()
-	retry := &loop.Timer{Fire: func() {
-		switch {
-		case k.peer.Gone() || k.ending: // no pong has acknowledged ev
-			k.s.overRate.Add(1)
-			k.s.logRefusal(k.grant, senderOfEvent(ev), "websocket", k.peer.ClientAddr(), k.peer.Now(),
-				"the connection ended while events were waiting: "+k.grant.RateReason())
-		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
-			reason := k.grant.RateReason()
-			k.s.overRate.Add(1)
-			k.s.logRefusal(k.grant, senderOfEvent(ev), "websocket", k.peer.ClientAddr(), k.peer.Now(), reason)
-			k.s.cut(k.peer, "websocket", cutOverload)
-			k.closeWith(1013, aep.ReasonBackpressure, serve.CloseTimeout, k.stopDelivery(aep.ReasonBackpressure, reason))
-		case k.publish(ev):
-			k.peer.Release()
-		}
-	}}
-	k.w.Loop().Schedule(retry, k.peer.Now().Add(min(wait, throttleCheck)))
-}
-
-// take ingests one event. If the log or the journal is full, it holds the event
-// and further input until there is room.
-func (k *socket) take(f *fleet, ev *aep.Event) (taken bool) {
-	if k.s.journal != nil && k.store(f, ev) {
-		return true
-	}
-	if k.s.journal == nil && k.s.ingest(f, ev) {
-		k.s.ingested.Add(1)
-		// Ring once per read. Otherwise another loop would start on the first event
-		// and need an extra write for each consumer.
-		k.w.AfterInput(k.w.ring)
-		return true
-	}
-	k.w.AfterInput(k.w.ring)
-	k.peer.Hold()
-	k.s.whenRoom(k.w, func() {
-		// An admitted event is ingested even if its sender has disconnected.
-		if k.take(f, ev) {
-			k.peer.Release()
-		}
-	})
-	return false
 }

@@ -58,7 +58,7 @@ func (s *Surface) stream(x *serve.Exchange, grant *auth.Grant) {
 		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
 		return
 	}
-	if s.journal != nil && !req.live || s.mayBeAhead(grant, req.plan) {
+	if s.store.durable() && !req.live || s.mayBeAhead(grant, req.plan) {
 		s.parkStream(x, grant, req)
 		return
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -47,8 +46,8 @@ type Surface struct {
 	// Immutable after construction.
 	cfg          Config
 	refusalLines *refusalLimits
-	journal      *history.Journal // nil without history
-	progress     chan struct{}    // wakes a sink that waits for the loops
+	store        store
+	progress     chan struct{} // wakes a sink that waits for the loops
 	parkedBodies *serve.Budget
 	workers      []*worker
 	waker        *fanout.Waker
@@ -81,14 +80,16 @@ type Surface struct {
 // worker is what the surface has per loop. Owned by that loop.
 type worker struct {
 	*serve.Worker
-	scanner aep.Scanner
-	hello   parseCache[aep.Hello]
-	filter  parseCache[aep.Filter]
-	ring    func()      // Surface.ring
-	room    []func()    // callbacks waiting for room in the log
-	waits   atomic.Bool // room is not empty; read by other loops
-	retry   loop.Timer  // polls for room
-	results results     // filled by the journal
+	scanner  aep.Scanner
+	hello    parseCache[aep.Hello]
+	filter   parseCache[aep.Filter]
+	ring     func()       // Surface.ring
+	room     []func()     // callbacks waiting for room in the log
+	waits    atomic.Bool  // room is not empty; read by other loops
+	retry    loop.Timer   // polls for room
+	spare    []*aep.Event // empty; see submitOne
+	results  results      // has its own lock
+	flushDue bool         // a flush of the journal is posted
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -114,6 +115,7 @@ func (c *parseCache[T]) get(text []byte, parse func([]byte) (*T, error)) (*T, er
 func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
+	s.store = memoryStore{s}
 	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)

@@ -59,8 +59,12 @@ var mutations = map[string][]mutation{
 		{"fleet of connections", "«!g.Sees(k.fleet.name)»", "false"},
 		{"filter of connections", "«sessions[k] == nil»", "false"},
 	},
-	"internal/aep/aepserver/post.go":   {{"refusal of a POST", "«b.fleet.publishRefusal(b.grant, ev)»", `""`}},
-	"internal/aep/aepserver/socket.go": {{"refusal on a socket", "«k.fleet.publishRefusal(k.grant, ev)»", `""`}},
+	"internal/aep/aepserver/admit.go": {
+		{"right to control", "«!g.Can(auth.Control)»", "false"},
+		{"type of a command", "«!g.Filter.MatchType(ev)»", "false"},
+	},
+	"internal/aep/aepserver/post.go":    {{"refusal of a POST", "«d.failed == 0»", "true"}},
+	"internal/aep/aepserver/publish.go": {{"refusal on a socket", "k.publish(ev, «d»)", "denial{}"}},
 	"internal/aep/aepserver/rights.go": {
 		{"right to observe on a socket", "«k.grant.Can(auth.Observe)»", "true"},
 		{"right to publish", "«!g.Can(auth.Publish)»", "false"},
@@ -78,13 +82,11 @@ var mutations = map[string][]mutation{
 		{"filter of listed claims", "k.visibleTo(«g.Filter»,", "nil"},
 	},
 	"internal/aep/aepserver/control.go": {
-		{"right to control", "«!g.Can(auth.Control)»", "false"},
-		{"type of a command", "«!g.Filter.MatchType(ev)»", "false"},
 		{"fleet of a target", "fleetsOf(«g») {\n\t\tfirst", allFleets},
 		{"filter of a target", "reachableBy(«g.Filter»,", "nil"},
 		{"ambiguous command", "«f.name != claimed»", "false"},
 		{"fleet of an ambiguity", "fleetsOf(«g»), func", allFleets},
-		{"fleet of an audit copy", "k.take(«found.socket.fleet»,", "k.fleet"},
+		{"fleet of an audit copy", "storedFleet(«found.Fleet»)", "d.k.fleet.name"},
 	},
 	"internal/aep/aepserver/roster.go": {{"view of the roster", "eachClaim(«g»,", allFleets}},
 	"internal/aep/aepserver/revoke.go": {

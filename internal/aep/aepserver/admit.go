@@ -1,0 +1,77 @@
+package aepserver
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// check is a step of admission.
+type check uint8
+
+const (
+	checkRights check = iota + 1
+	checkAddressRate
+	checkGrantRate
+)
+
+// denial is why events are not admitted. The zero value admits them.
+type denial struct {
+	failed     check
+	reason     string        // for the client
+	line       int           // index of the event that failed checkRights
+	retryAfter time.Duration // after a check of a rate
+}
+
+// admit decides whether g may send valid events to f now, all or none (R643,
+// R646, R649). It takes them from the allowance of the client's address and of
+// the grant. The caller counts and answers a denial. Any goroutine.
+func (s *Surface) admit(g *auth.Grant, f *fleet, client netip.Addr, now time.Time, events ...*aep.Event) denial {
+	for line, ev := range events {
+		if reason := s.rightsRefusal(g, f, ev); reason != "" {
+			return denial{failed: checkRights, reason: reason, line: line}
+		}
+	}
+	if d := s.chargeAddress(client, len(events), now); d.failed != 0 {
+		return d
+	}
+	if wait, ok := g.AllowEvents(len(events), now); !ok {
+		return denial{failed: checkGrantRate, reason: g.RateReason(), retryAfter: wait}
+	}
+	return denial{}
+}
+
+// rightsRefusal returns why g may not send ev, or "".
+func (s *Surface) rightsRefusal(g *auth.Grant, f *fleet, ev *aep.Event) string {
+	switch {
+	case ev.Class() != aep.ClassCommand:
+		return f.publishRefusal(g, ev)
+	case !s.cfg.Auth.Enabled():
+		return "a relay without a token routes no commands"
+	case !g.Can(auth.Control):
+		return missingRight(auth.Control)
+	case g.Filter != nil && !g.Filter.MatchType(ev):
+		return "the command's type does not match the token's filter"
+	}
+	return ""
+}
+
+// chargeAddress takes n events from an address's allowance. The zero address has
+// no limit.
+func (s *Surface) chargeAddress(client netip.Addr, n int, now time.Time) denial {
+	if ok, wait := s.cfg.Rate.Allow(client, n, now); !ok {
+		return denial{failed: checkAddressRate, reason: s.cfg.Rate.Reason(), retryAfter: wait}
+	}
+	return denial{}
+}
+
+// countDenial counts a request or an event that is dropped.
+func (s *Surface) countDenial(d denial) {
+	if d.failed == checkRights {
+		s.refused.Add(1)
+	} else {
+		s.overRate.Add(1)
+	}
+}

@@ -1,0 +1,72 @@
+package aepserver
+
+import (
+	"errors"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+)
+
+// clockEvents is how many events are ingested between two readings of the clock.
+const clockEvents = 16
+
+var errInternal = errors.New("internal error")
+
+// memoryStore is the store of a relay without a history. It ingests events on
+// their submitter's loop, normally before submit returns.
+type memoryStore struct{ s *Surface }
+
+func (memoryStore) hasRoom(*fleet) bool      { return true } // submit waits for the log
+func (memoryStore) durable() bool            { return false }
+func (memoryStore) catchUp(done func(error)) { done(nil) }
+
+// submit ingests what fits now and the rest later, even if the publisher
+// disconnects meanwhile (R71, R79).
+func (m memoryStore) submit(sub submission) progress {
+	n, full, err := m.ingestSome(sub.w.Loop(), &sub)
+	m.s.ingested.Add(int64(n))
+	if sub.pipelined {
+		// Ring once per read. Otherwise another loop would start on the first event
+		// and need an extra write for each consumer.
+		sub.w.AfterInput(sub.w.ring)
+	} else {
+		m.s.ring()
+	}
+	if err != nil || n == len(sub.events) {
+		sub.from.onStored(sub.events[0], err)
+		return finished
+	}
+	clear(sub.events[:n])
+	rest := sub
+	rest.events = sub.events[n:]
+	if proceed := func() { m.submit(rest) }; full {
+		m.s.whenRoom(sub.w, proceed)
+	} else {
+		sub.w.Loop().Later(proceed)
+	}
+	return blocked
+}
+
+// ingestSome ingests events until the loop's time budget is used up or the log is
+// full, and returns how many are in.
+func (m memoryStore) ingestSome(l *loop.Loop, sub *submission) (n int, full bool, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			l.CountPanic(r)
+			err = errInternal
+		}
+	}()
+	var deadline time.Time
+	if len(sub.events) > clockEvents {
+		deadline = l.Now().Add(loop.PassBudget)
+	}
+	for ; n < len(sub.events); n++ {
+		if n > 0 && n%clockEvents == 0 && !l.Now().Before(deadline) {
+			break
+		}
+		if !m.s.ingest(sub.fleet, sub.events[n]) {
+			return n, true, nil
+		}
+	}
+	return n, false, nil
+}

@@ -1,0 +1,144 @@
+package aepserver
+
+import (
+	"cmp"
+	"errors"
+	"net/netip"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	// maxUnstoredBytes is how far one socket may be ahead of the history: about two
+	// batches, so that it cannot fill the journal's budget alone.
+	maxUnstoredBytes = 256 << 10
+	// throttleCheck is how often the backlog of a throttled socket is checked.
+	throttleCheck = 100 * time.Millisecond
+)
+
+// onEvent handles the event that the worker has just scanned from msg: a command
+// is routed, any other event is published.
+func (k *socket) onEvent(msg []byte) {
+	sc := &k.w.scanner
+	ev, err := sc.Event()
+	if err != nil {
+		f := &aep.ErrorFrame{Code: aep.CodeInvalidEvent, Detail: err.Error()}
+		f.Cause, f.HasCause = sc.StringMember("id") // R340
+		k.s.refused.Add(1)
+		k.refuseEvent(senderOf(sc), f)
+		return
+	}
+	isCommand := ev.Class() == aep.ClassCommand
+	switch {
+	case isCommand && k.unstoredBytes > 0, k.unstoredBytes >= maxUnstoredBytes:
+		k.wait(forStored, msg)
+		return
+	case !isCommand && !k.s.store.hasRoom(k.fleet):
+		k.wait(forRoom, msg)
+		k.whenStoreHasRoom(func() { k.wake(forRoom) })
+		return
+	}
+	client, now := k.peer.ClientAddr(), k.peer.Now()
+	d := k.s.admit(k.grant, k.fleet, client, now, ev)
+	if d.failed == checkRights { // unlike a request, a forbidden message counts against its address
+		d = cmp.Or(k.s.chargeAddress(client, 1, now), d)
+	}
+	if isCommand && d.failed != checkAddressRate {
+		k.onCommand(ev, msg, d)
+	} else {
+		k.publish(ev, d)
+	}
+}
+
+// publish submits, holds or refuses an event, as its admission says.
+func (k *socket) publish(ev *aep.Event, d denial) {
+	switch d.failed {
+	case checkGrantRate:
+		k.throttle(ev, d)
+	case checkRights, checkAddressRate:
+		k.s.countDenial(d)
+		k.refuseEvent(senderOfEvent(ev), &aep.ErrorFrame{Code: d.code(), Cause: ev.ID(), HasCause: true, Detail: d.reason})
+	default:
+		k.grant.Count(auth.Published, 1)
+		if ev.Class() == aep.ClassOrdinary {
+			k.claim(ev.Session())
+		}
+		k.submit(ev)
+	}
+}
+
+// code returns the code of the error frame that reports d.
+func (d denial) code() string {
+	if d.failed == checkRights {
+		return aep.CodeUnauthorized
+	}
+	return aep.CodeLimitExceeded
+}
+
+// throttle holds an event and further input until the grant's rate admits the
+// event (R649). Held input uses memory that all fleets share, so where reads
+// cannot pause, a sender more than one largest message ahead is disconnected.
+func (k *socket) throttle(ev *aep.Event, d denial) {
+	k.wait(forRate, nil)
+	k.after(min(d.retryAfter, throttleCheck), func() {
+		switch {
+		case k.peer.Gone() || k.ending: // no pong has acknowledged ev
+			k.s.countDenial(d)
+			k.logRefusal(senderOfEvent(ev), "the connection ended while events were waiting: "+d.reason)
+		case int64(k.peer.HeldBytes()) > max(k.s.cfg.MaxBodyBytes, leastLimitBytes):
+			k.s.countDenial(d)
+			k.abandon(ev, d.reason)
+		default:
+			again := k.s.admit(k.grant, k.fleet, netip.Addr{}, k.peer.Now(), ev) // its address is charged already
+			if k.publish(ev, again); again.failed != checkGrantRate {
+				k.wake(forRate)
+			}
+		}
+	})
+}
+
+// submit hands an admitted event to the store. Later events do not wait for it,
+// unless they could overtake it.
+func (k *socket) submit(ev *aep.Event) {
+	k.unstoredBytes += unstoredSize(ev)
+	if k.s.submitOne(submission{w: k.w, fleet: k.fleet, from: k, pipelined: true}, ev) == blocked {
+		k.wait(forStored, nil)
+	}
+}
+
+// unstoredSize is what ev adds to socket.unstoredBytes.
+func unstoredSize(ev *aep.Event) int32 { return int32(min(ev.SizeBytes(), maxUnstoredBytes)) }
+
+// onStored implements submitter. After a failure it closes the socket, so that no
+// pong can acknowledge the event.
+func (k *socket) onStored(ev *aep.Event, err error) {
+	k.unstoredBytes -= unstoredSize(ev)
+	switch {
+	case err == nil:
+		if k.unstoredBytes == 0 {
+			k.wake(forStored)
+		}
+	case k.peer.Gone():
+	case errors.Is(err, history.ErrFull): // since onEvent looked
+		k.wait(forRoom, nil)
+		k.whenStoreHasRoom(func() {
+			k.wait(forStored, nil) // onStored ends or replaces this wait
+			k.submit(ev)
+		})
+	case errors.Is(err, errInternal):
+		k.peer.Abort()
+	default:
+		k.abandon(ev, err.Error())
+	}
+}
+
+// abandon logs that ev is dropped and closes the socket with 1013.
+func (k *socket) abandon(ev *aep.Event, reason string) {
+	k.logRefusal(senderOfEvent(ev), reason)
+	k.s.cut(k.peer, "websocket", cutOverload)
+	k.closeWith(1013, aep.ReasonBackpressure, serve.CloseTimeout, k.stopDelivery(aep.ReasonBackpressure, reason))
+}

@@ -1,0 +1,69 @@
+package aepserver
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+)
+
+// waitReason is what a socket's input waits for. A socket handles one message at
+// a time, so it has at most one reason.
+type waitReason uint8
+
+const (
+	notWaiting waitReason = iota
+	forStored             // its earlier events are stored (R803)
+	forRoom               // the store accepts events again (R807)
+	forRate               // its grant's rate admits the current event (R649)
+	forCatchUp            // this node has the event that a subscription resumes from
+	forAnswer             // the current command, roster request or refresh has its outcome
+)
+
+// wait holds the socket's input until wake is called with the same reason. If msg
+// is not nil, it is the current message, borrowed until return, and is handled
+// again then. A later wait replaces the reason.
+func (k *socket) wait(why waitReason, msg []byte) {
+	k.waitsFor = why
+	if msg != nil {
+		k.peer.Postpone(msg)
+	} else {
+		k.peer.Hold()
+	}
+}
+
+// wake resumes the socket's input if it waits for that reason. It must not do so
+// inside any socket's OnText.
+func (k *socket) wake(why waitReason) {
+	if k.waitsFor == why {
+		k.waitsFor = notWaiting
+		k.peer.Release()
+	}
+}
+
+// PostponeAck implements serve.AckHandler (R803): the engine postpones the Ping or
+// Close itself. A socket that is shutting down ignores events, so it must not
+// promise that they are durable.
+func (k *socket) PostponeAck() bool {
+	if k.unstoredBytes > 0 {
+		k.wait(forStored, nil)
+		return true
+	}
+	return k.ending && k.s.store.durable()
+}
+
+// after calls f on the loop after d, even if the socket has closed.
+func (k *socket) after(d time.Duration, f func()) {
+	k.w.Loop().Schedule(&loop.Timer{Fire: f}, k.peer.Now().Add(d))
+}
+
+// whenStoreHasRoom calls f on the loop once the store accepts the fleet's events,
+// or the socket has closed.
+func (k *socket) whenStoreHasRoom(f func()) {
+	k.s.whenRoom(k.w, func() {
+		if k.s.store.hasRoom(k.fleet) || k.peer.Gone() {
+			f()
+		} else {
+			k.whenStoreHasRoom(f)
+		}
+	})
+}
