@@ -59,7 +59,7 @@ func TestDoctorUnwritten(t *testing.T) {
 		var stderr bytes.Buffer
 		env := &cmdline.Env{Stdout: failingWriter{}, Stderr: &stderr}
 		args := append([]string{"doctor", "--quick", "--admin", "off", p.Addr}, format...)
-		if code := sluice.RunIn(t.Context(), env, args...); code != cmdline.ExitFailed || !strings.Contains(stderr.String(), "no room") {
+		if code := sluice.RunIn(cmdtest.Context(t), env, args...); code != cmdline.ExitFailed || !strings.Contains(stderr.String(), "no room") {
 			t.Errorf("%v: exit %d\n%s", format, code, &stderr)
 		}
 	}

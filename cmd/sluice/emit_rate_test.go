@@ -86,7 +86,7 @@ func TestEmitRate(t *testing.T) {
 		var stderr bytes.Buffer
 		env := &cmdline.Env{Stdout: &stderr, Stderr: &stderr}
 		begun := time.Now()
-		if code := sluice.RunIn(t.Context(), env, "emit", "--url", "http://"+p.Addr, path); code != cmdline.ExitOK {
+		if code := sluice.RunIn(cmdtest.Context(t), env, "emit", "--url", "http://"+p.Addr, path); code != cmdline.ExitOK {
 			t.Fatalf("emit: exit %d, %s", code, stderr.String())
 		}
 		took := time.Since(begun)

@@ -1,7 +1,6 @@
 package aepcmd
 
 import (
-	"context"
 	"io"
 	"os"
 	"path/filepath"
@@ -112,7 +111,7 @@ func TestEmitCommands(t *testing.T) {
 	root := sluice(agent)
 	done := make(chan error, 1)
 	go func() {
-		done <- root.Run(context.Background(), []string{
+		done <- root.Run(cmdtest.Context(t), []string{
 			"sluice", "emit", "--url", "http://" + p.Addr, "--ws", "--accept", "control.pause",
 		})
 	}()

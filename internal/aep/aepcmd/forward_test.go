@@ -108,7 +108,7 @@ func TestForwardResumesAfterSignalDuringOutage(t *testing.T) {
 	p.Post(t, failedRuns("a", 3, 0))
 	for _, signal := range []os.Signal{os.Kill, os.Interrupt} {
 		r := newForwardRig(t, map[string]int{"a1": 503})
-		cmd := exec.CommandContext(t.Context(), cmdtest.Binary(t), "forward", "--url", p.Addr, "--since=all", "--rate=1000")
+		cmd := exec.CommandContext(cmdtest.Context(t), cmdtest.Binary(t), "forward", "--url", p.Addr, "--since=all", "--rate=1000")
 		cmd.Env = append([]string{cmdtest.AsProgram}, r.env...)
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // What emit reads and tail prints: lines, JSON, cursors, filters, with the
@@ -75,17 +76,11 @@ func TestAEPWSTailBrokenPipe(t *testing.T) {
 	_ = out.Close()
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
-	for {
+	poll.Until(t, "tail ends", func() bool {
 		emit()
-		select {
-		case err := <-ended:
-			if err != nil || strings.Count(stderr.String(), "\n") > 1 {
-				t.Errorf("%v, %q", err, stderr)
-			}
-			return
-		case <-t.Context().Done():
-			t.Fatal("tail does not end")
-		default:
-		}
+		return len(ended) > 0
+	})
+	if err := <-ended; err != nil || strings.Count(stderr.String(), "\n") > 1 {
+		t.Errorf("%v, %q", err, stderr)
 	}
 }

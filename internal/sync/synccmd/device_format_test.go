@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/manual"
 )
 
@@ -76,7 +77,7 @@ func runNode(t *testing.T, script string, args ...string) string {
 	if err := exec.Command("node", "-e", "fetch").Run(); err != nil {
 		t.Skipf("this test needs Node 20 or later: %v", err)
 	}
-	cmd := exec.CommandContext(t.Context(), "node", append([]string{filepath.Join("testdata", script)}, args...)...)
+	cmd := exec.CommandContext(cmdtest.Context(t), "node", append([]string{filepath.Join("testdata", script)}, args...)...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(wordList(t)), t.Output()
 	out, err := cmd.Output()
 	if err != nil {

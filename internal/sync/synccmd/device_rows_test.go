@@ -149,12 +149,12 @@ func TestDeviceBrokenPipe(t *testing.T) {
 	for _, args := range [][]string{{"get", "t", "i"}, {"list"}, {"export"}, {"status"}, {"status", "--json"}, {"purge"}} {
 		var stderr bytes.Buffer
 		env := &cmdline.Env{Stdout: deadWriter{errBrokenPipe}, Stderr: &stderr}
-		code := sluice.RunIn(t.Context(), env, append(append([]string{"device"}, args...), "--dir", dir)...)
+		code := sluice.RunIn(cmdtest.Context(t), env, append(append([]string{"device"}, args...), "--dir", dir)...)
 		if code != cmdline.ExitOK || stderr.Len() > 0 {
 			t.Errorf("%q: exit %d, %q", args, code, stderr.String())
 		}
 		env.Stdout = deadWriter{fmt.Errorf("no room")}
-		code = sluice.RunIn(t.Context(), env, append(append([]string{"device"}, args...), "--dir", dir)...)
+		code = sluice.RunIn(cmdtest.Context(t), env, append(append([]string{"device"}, args...), "--dir", dir)...)
 		if code != cmdline.ExitFailed || !strings.Contains(stderr.String(), "no room") {
 			t.Errorf("%q: full disk: exit %d, %q", args, code, stderr.String())
 		}

@@ -311,7 +311,7 @@ func TestDeviceInitUnprinted(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "d")
 		var stderr bytes.Buffer
 		env := &cmdline.Env{Stdout: deadWriter{cause}, Stderr: &stderr}
-		code := sluice.RunIn(t.Context(), env, "device", "init", "--dir", dir)
+		code := sluice.RunIn(cmdtest.Context(t), env, "device", "init", "--dir", dir)
 		if code != cmdline.ExitFailed || !strings.Contains(stderr.String(), "the phrase could not be printed") ||
 			!strings.Contains(stderr.String(), credentialPath(dir)) {
 			t.Errorf("exit %d, %q", code, stderr.String())

@@ -54,12 +54,10 @@ func Binary(tb testing.TB) string {
 
 // Command prepares sluice in a process of its own, with variables as NAME=value
 // added to the test's, and returns it with its standard error. The process is
-// killed when the test ends, or after twice poll.Patience.
+// killed when its [Context] ends.
 func Command(tb testing.TB, variables []string, args ...string) (*exec.Cmd, *bytes.Buffer) {
 	tb.Helper()
-	ctx, cancel := context.WithTimeout(tb.Context(), 2*poll.Patience)
-	tb.Cleanup(cancel)
-	cmd := command(ctx, tb, variables, Binary(tb), args...)
+	cmd := command(Context(tb), tb, variables, Binary(tb), args...)
 	stderr := new(bytes.Buffer)
 	cmd.Stderr = stderr
 	return cmd, stderr

@@ -2,6 +2,7 @@ package cmdtest
 
 import (
 	"context"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -12,6 +13,7 @@ import (
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // Secret is a token that no command may print (R15).
@@ -48,7 +50,11 @@ func (p Program) Run(tb testing.TB, stdin io.Reader, variables []string, args ..
 	var stdout, stderr strings.Builder
 	env := Env(variables...)
 	env.Stdin, env.Stdout, env.Stderr = stdin, &stdout, &stderr
-	code := p.RunIn(tb.Context(), env, args...)
+	ctx := Context(tb)
+	code := p.RunIn(ctx, env, args...)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) { // a cancelled tail exits with 0
+		tb.Errorf("%q does not end", args)
+	}
 	o := Outcome{code, stdout.String(), stderr.String()}
 	if strings.Contains(o.Stdout+o.Stderr, Secret) {
 		tb.Errorf("R15: token shown: %q %q", o.Stdout, o.Stderr)
@@ -59,6 +65,15 @@ func (p Program) Run(tb testing.TB, stdin io.Reader, variables []string, args ..
 // RunIn runs a command in env and returns its exit code.
 func (p Program) RunIn(ctx context.Context, env *cmdline.Env, args ...string) int {
 	return env.Run(ctx, p(env), append([]string{"sluice"}, args...))
+}
+
+// Context returns a context for one command. It ends with the test, or after
+// twice poll.Patience. The test's own context cannot bound a wait, because it
+// ends only once the test has returned.
+func Context(tb testing.TB) context.Context {
+	ctx, cancel := context.WithTimeout(tb.Context(), 2*poll.Patience)
+	tb.Cleanup(cancel)
+	return ctx
 }
 
 // Env returns an environment that has only the variables given as NAME=value,
