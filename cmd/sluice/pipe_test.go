@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -10,7 +11,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
@@ -59,15 +59,12 @@ func getStatus(addr net.Addr, url string) (int, error) {
 // awaitHealthy waits until a relay answers on a Unix socket.
 func awaitHealthy(t *testing.T, path string) {
 	t.Helper()
-	for deadline := time.Now().Add(poll.Patience); ; time.Sleep(10 * time.Millisecond) {
-		status, err := getStatus(&net.UnixAddr{Net: "unix", Name: path}, "http://localhost/healthz")
-		if status == http.StatusOK {
-			return
+	poll.NoError(t, func() error {
+		if status, err := getStatus(&net.UnixAddr{Net: "unix", Name: path}, "http://localhost/healthz"); status != http.StatusOK {
+			return fmt.Errorf("GET /healthz: %d, %v", status, err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("GET /healthz: %d, %v", status, err)
-		}
-	}
+		return nil
+	})
 }
 
 // terminate stops a relay and wants exit code 0.

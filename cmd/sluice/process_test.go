@@ -18,6 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // procStatus returns a number from /proc, in KiB for memory.
@@ -172,30 +173,24 @@ func TestFewDescriptors(t *testing.T) {
 	}
 	// What it does for those that it took may go on for a while; a relay that
 	// spins never comes to rest.
-	for deadline := time.Now().Add(poll.Patience); ; {
+	poll.NoError(t, func() error {
 		before := cpuTime(t, p)
 		time.Sleep(time.Second) // the span over which processor time is measured
-		used := cpuTime(t, p) - before
-		if used <= 300*time.Millisecond {
-			break
+		if used := cpuTime(t, p) - before; used > 300*time.Millisecond {
+			return fmt.Errorf("uses %v of processor time in one second while full", used)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("uses %v of processor time in one second while full", used)
-		}
-	}
+		return nil
+	})
 	for _, c := range conns {
 		_ = c.Close()
 	}
-	deadline := time.Now().Add(poll.Patience)
-	for {
+	poll.NoError(t, func() error {
 		res, err := relaytest.Do(p.Addr, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", poll.Patience)
-		if err == nil && res.Status == 200 {
-			break
+		if err != nil || res.Status != 200 {
+			return fmt.Errorf("does not serve after the flood: %v %v", res, err)
 		}
-		if time.Now().After(deadline) {
-			t.Fatalf("does not serve after the flood: %v %v", res, err)
-		}
-	}
+		return nil
+	})
 	if err := p.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		t.Fatal(err)
 	}
@@ -221,9 +216,7 @@ func flood(t *testing.T, p *cmdtest.Relay, seen *atomic.Int64) {
 		if seq%floodBatch == floodBatch-1 {
 			p.Post(t, b.String())
 			b.Reset()
-			for int64(seq)-seen.Load() > 1000 && !t.Failed() {
-				time.Sleep(time.Millisecond) // pacing
-			}
+			poll.Until(t, "the healthy consumer keeps up", func() bool { return int64(seq)-seen.Load() <= 1000 || t.Failed() })
 		}
 	}
 }
@@ -278,9 +271,7 @@ func peakOfFlood(t *testing.T, slow func(*cmdtest.Relay, *relaytest.WS)) int {
 // flood without it, disturbs nobody, and is told its positions when it reads
 // again, up to 5 s after it was cut (R422 to R430).
 func TestR422StalledReader(t *testing.T) {
-	if testing.Short() {
-		t.Skip("floods two relays with 100 MB each")
-	}
+	slow.Only(t) // it floods two relays with 100 MB each
 	without := peakOfFlood(t, nil)
 	with := peakOfFlood(t, func(p *cmdtest.Relay, slow *relaytest.WS) {
 		awaitCut(t, p)
@@ -294,17 +285,17 @@ func TestR422StalledReader(t *testing.T) {
 
 // awaitCut waits until the relay has ended one of two sockets.
 func awaitCut(t *testing.T, p *cmdtest.Relay) {
-	for deadline := time.Now().Add(4 * poll.Patience); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	cut := poll.Within(4*poll.Patience, func() bool {
 		res, err := relaytest.Do(p.Addr, "GET", "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n", poll.Patience)
 		if err != nil {
 			t.Error(err)
-			return
+			return true
 		}
-		if strings.Contains(string(res.Body), `"connections":1`) {
-			return
-		}
+		return strings.Contains(string(res.Body), `"connections":1`)
+	})
+	if !cut {
+		t.Error("R422: the stalled reader was not cut")
 	}
-	t.Error("R422: the stalled reader was not cut")
 }
 
 // readFarewell reads what a cut reader has still to get.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -72,7 +71,10 @@ func TestProfileOfARunningRelay(t *testing.T) {
 		if err := p.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
-		awaitText(t, path, "msg=reloaded")
+		poll.Until(t, "the log shows the reload", func() bool {
+			log, err := os.ReadFile(path)
+			return err == nil && strings.Contains(string(log), "msg=reloaded")
+		})
 		check("after SIGHUP")
 	}
 	const none, gib = 1<<63 - 1, 1 << 30
@@ -80,15 +82,4 @@ func TestProfileOfARunningRelay(t *testing.T) {
 	f(200, 24*gib, `gives="AEP_MAX_SESSIONS AEP_BUFFER_BYTES SLUICE_SEND_BUFFER GOGC GOMEMLIMIT"`, "SLUICE_PROFILE=large-node")
 	f(33, 24*gib, `SLUICE_SEND_BUFFER GOMEMLIMIT"`, "SLUICE_PROFILE=large-node", "GOGC=33")
 	f(200, gib, `SLUICE_SEND_BUFFER GOGC"`, "SLUICE_PROFILE=large-node", "GOMEMLIMIT=1GiB", "AEP_BUFFER_BYTES=7")
-}
-
-// awaitText waits until a file holds a text.
-func awaitText(t *testing.T, path, text string) {
-	t.Helper()
-	for deadline := time.Now().Add(poll.Patience); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		if log, err := os.ReadFile(path); err == nil && strings.Contains(string(log), text) {
-			return
-		}
-	}
-	t.Fatalf("no %q in %s", text, path)
 }

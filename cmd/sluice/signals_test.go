@@ -165,13 +165,9 @@ func TestRotateToken(t *testing.T) {
 		if err := p.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
-		deadline := time.Now().Add(poll.Patience)
 		for token, code := range want {
-			for status(token) != code {
-				if time.Now().After(deadline) {
-					t.Fatalf("%q after a reload of %q: %d, want %d", token, text, status(token), code)
-				}
-				time.Sleep(time.Millisecond) // polling
+			if !poll.Within(poll.Patience, func() bool { return status(token) == code }) {
+				t.Fatalf("%q after a reload of %q: %d, want %d", token, text, status(token), code)
 			}
 		}
 	}

@@ -130,15 +130,13 @@ func TestEmitCommands(t *testing.T) {
 			Type: "control.accepted", Session: "s", Seq: 1, Cause: command.IDString(),
 		}.JSON()+"\n")
 	}()
-	deadline := time.Now().Add(poll.Patience)
-	for {
-		o := sluice.Run(t, nil, env, "control", "pause", "--session", "s")
-		if o.Code == cmdline.ExitOK && o.Stdout == "accepted\n" {
-			break
-		}
-		if !strings.Contains(o.Stderr, "no-route") || time.Now().After(deadline) { // not claimed yet
-			t.Fatalf("exit %d, %q, %q", o.Code, o.Stdout, o.Stderr)
-		}
+	var o cmdtest.Outcome
+	poll.Until(t, "emit claims the session", func() bool {
+		o = sluice.Run(t, nil, env, "control", "pause", "--session", "s")
+		return !strings.Contains(o.Stderr, "no-route")
+	})
+	if o.Code != cmdline.ExitOK || o.Stdout != "accepted\n" {
+		t.Fatalf("exit %d, %q, %q", o.Code, o.Stdout, o.Stderr)
 	}
 	_ = feedIn.Close()
 	if err := <-done; err != nil {

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -179,14 +178,10 @@ func (r *Runner) launch(ctx context.Context, e Example) *exec.Cmd {
 // any text, and spaces match any number of spaces.
 func (r *Runner) Await(want string, files ...string) {
 	wildcards := strings.NewReplacer(`\.\.\.`, ".*", " ", `[ \t]+`)
-	deadline := time.Now().Add(poll.Patience)
 	for line := range strings.Lines(r.Rewrite(want)) {
 		pattern := regexp.MustCompile(wildcards.Replace(regexp.QuoteMeta(strings.Join(strings.Fields(line), " "))))
-		for !pattern.MatchString(r.Read(files...)) {
-			if time.Now().After(deadline) {
-				r.T.Fatalf("the output lacks %q:\n%s", line, r.Read(files...))
-			}
-			time.Sleep(10 * time.Millisecond)
+		if !poll.Within(poll.Patience, func() bool { return pattern.MatchString(r.Read(files...)) }) {
+			r.T.Fatalf("the output lacks %q:\n%s", line, r.Read(files...))
 		}
 	}
 }
