@@ -10,7 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 // AdminCost measures what the operator's page costs a relay with many consumers.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/admin/webui"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 const (

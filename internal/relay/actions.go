@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
 	"github.com/sluice-relay/sluice/internal/firehose/upstream"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/relay"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/stream"
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/admin/lasthour"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 // Hour returns the samples and moments after since, in Unix milliseconds. It

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 func TestHourShowsAStuckLoopAndItsRecovery(t *testing.T) {

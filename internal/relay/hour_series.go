@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/admin/lasthour"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 // plot is a group of series. A series' ID is that of its plot, a dot and a name.

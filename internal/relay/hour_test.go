@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"

@@ -14,9 +14,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 func TestSlowTableIsReadRarelyAndDelaysLittle(t *testing.T) {

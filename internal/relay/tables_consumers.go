@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 const (

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
 	"github.com/sluice-relay/sluice/internal/firehose/upstream"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 // storeTables returns the tables of the stores and the cluster that are in use.

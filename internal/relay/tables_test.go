@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"

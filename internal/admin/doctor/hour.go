@@ -9,8 +9,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 // maxHourBody bounds a response of the operator's API (DOCTOR-2).

@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 const sampleHour = `{"admin":"http://relay:8788","viewer":{"version":"1.0","not_ready":"draining"},"now":4000,

@@ -11,8 +11,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/admin/adminapi"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
 const (
