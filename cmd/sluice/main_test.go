@@ -13,6 +13,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aep"
+	"github.com/sluice-relay/sluice/internal/aepws"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -93,7 +97,7 @@ func TestPrecedence(t *testing.T) {
 			return c.GCPercent == 33 && !c.FromPreset("GOGC") && c.FromPreset("GOMEMLIMIT")
 		})
 	f("max-from follows the flag of sessions", nil, []string{"--max-sessions=3"},
-		func(c config.Config) bool { return c.MaxFrom == 3 })
+		func(c config.Config) bool { return c.Modules[0].(*aep.Module).MaxFrom == 3 })
 	f("token from the environment", []string{"AEP_TOKEN=" + cmdtest.Secret}, nil, tokens(cmdtest.Secret))
 	f("token file beside the environment", []string{"AEP_TOKEN=x"},
 		[]string{"--token-file", cmdtest.File(t, "token", cmdtest.Secret+"\n")}, tokens("x", cmdtest.Secret))
@@ -349,9 +353,9 @@ func TestVersion(t *testing.T) {
 // only when the relay starts.
 func TestSettingFoundWrongAtStart(t *testing.T) {
 	o := runWith(t, func(context.Context, *slog.Logger, io.Writer, relay.Control) error {
-		return fmt.Errorf("relay: %w", &config.VariableError{Env: config.EnvAEPWSToken, Err: config.ErrExposed})
+		return fmt.Errorf("relay: %w", &settings.VariableError{Env: "AEPWS_TOKEN", Err: aepws.ErrExposed})
 	}, nil, "serve")
-	if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, config.EnvAEPWSToken) {
+	if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "AEPWS_TOKEN") {
 		t.Errorf("exit %d, %q", o.Code, o.Stderr)
 	}
 }

@@ -8,6 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aepws"
+	"github.com/sluice-relay/sluice/internal/firehose"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+	"github.com/sluice-relay/sluice/internal/sync"
+
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
@@ -30,12 +35,12 @@ func wantSecretsRefused(t *testing.T, name string, args ...string) {
 }
 
 func TestR11RelayReadsSecretsAlike(t *testing.T) {
-	for name, field := range map[string]func(*config.Config) config.Secret{
-		config.EnvToken:         func(c *config.Config) config.Secret { return c.Token },
-		config.EnvAEPWSToken:    func(c *config.Config) config.Secret { return c.AEPWSToken },
-		config.EnvSyncAdmin:     func(c *config.Config) config.Secret { return c.SyncAdminToken },
-		config.EnvPublishToken:  func(c *config.Config) config.Secret { return c.FirehosePublishToken },
-		config.EnvFirehoseAdmin: func(c *config.Config) config.Secret { return c.FirehoseAdminToken },
+	for name, field := range map[string]func(*config.Config) settings.Secret{
+		settings.EnvToken:        func(c *config.Config) settings.Secret { return c.Token },
+		"AEPWS_TOKEN":            func(c *config.Config) settings.Secret { return c.Modules[1].(*aepws.Module).Token },
+		"SYNC_ADMIN_TOKEN":       func(c *config.Config) settings.Secret { return c.Modules[2].(*sync.Module).AdminToken },
+		"FIREHOSE_PUBLISH_TOKEN": func(c *config.Config) settings.Secret { return c.Modules[3].(*firehose.Module).PublishToken },
+		"FIREHOSE_ADMIN_TOKEN":   func(c *config.Config) settings.Secret { return c.Modules[3].(*firehose.Module).AdminToken },
 	} {
 		for _, value := range paddedSecrets {
 			if o := run(t, []string{name + "=" + value}, "serve"); o.served == nil || field(o.served).Reveal() != cmdtest.Secret {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/engine/netloop"
@@ -47,7 +49,7 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 	defer flush()
 	warn(log, cfg)
 	err = a.serve(ctx, cfg, log, a.Stdout, ctl)
-	if wrong, ok := errors.AsType[*config.VariableError](err); ok { // detected only at startup
+	if wrong, ok := errors.AsType[*settings.VariableError](err); ok { // detected only at startup
 		return cmdline.UsageError{Err: wrong}
 	}
 	return err
@@ -89,9 +91,9 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	}
 	// An empty flag normally clears its variable. Here it is more likely an unset
 	// shell variable, and would silently open the relay.
-	for _, env := range []string{config.EnvTokenFile, config.EnvAccess} {
+	for _, env := range []string{settings.EnvTokenFile, config.EnvAccess} {
 		if file, set := over[env]; set && file == "" {
-			return config.Config{}, nameFlag(&config.VariableError{Env: env, Err: cmdline.ErrNoFile}, flagOf)
+			return config.Config{}, nameFlag(&settings.VariableError{Env: env, Err: cmdline.ErrNoFile}, flagOf)
 		}
 	}
 	sockets, err := netloop.InheritedListeners(a.Variable)
@@ -109,7 +111,7 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	}
 	for _, name := range cfg.ServiceLinks {
 		if flagOf[name] != "" { // Kubernetes sets no flags
-			err = &config.VariableError{Env: name, Err: config.ErrNotNumber}
+			err = &settings.VariableError{Env: name, Err: settings.ErrNotNumber}
 		}
 	}
 	return cfg, nameFlag(err, flagOf)
@@ -118,11 +120,11 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 // nameFlag adds the flag's name to a variable's error if the value came from
 // that flag.
 func nameFlag(err error, flagOf map[string]string) error {
-	wrong, ok := errors.AsType[*config.VariableError](err)
+	wrong, ok := errors.AsType[*settings.VariableError](err)
 	if !ok || flagOf[wrong.Env] == "" {
 		return err
 	}
-	return &config.VariableError{Env: wrong.Env + " (" + flagOf[wrong.Env] + ")", Err: wrong.Err}
+	return &settings.VariableError{Env: wrong.Env + " (" + flagOf[wrong.Env] + ")", Err: wrong.Err}
 }
 
 // catchSignals handles the relay's signals:

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/sync"
+
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/syncload"
@@ -68,7 +70,11 @@ func (a *app) syncRelayCommand() *cli.Command {
 			if err != nil {
 				return cmdline.UsageError{Err: err}
 			}
-			cfg.Sync.GroupCount = cmd.Int(flagGroup)
+			for _, m := range cfg.Modules {
+				if m, ok := m.(*sync.Module); ok {
+					m.Config.GroupCount = cmd.Int(flagGroup)
+				}
+			}
 			// Log at info level: the parent reads the admin address from the log.
 			log := slog.New(slog.NewTextHandler(a.stderr, nil))
 			return relay.Run(ctx, cfg, log, a.stdout, relay.Control{Version: "bench"})

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/report"
 )
 
 // maxActionBytes bounds an action's body, and its outcome in answers and logs.
@@ -19,17 +20,13 @@ const maxActionBytes = 1 << 10
 
 // ActionSource is a Source on which operators can act.
 type ActionSource interface {
-	// Act runs an action of package adminapi and says what it did. The operator of
+	// Actions returns the names of all actions.
+	Actions() []string
+	// Act runs one of them and says what it did. The operator of
 	// one fleet gets here only with adminapi.Disconnect. An error other than a
-	// [RefusedError] means that the relay cannot act right now.
+	// [report.RefusedError] means that the relay cannot act right now.
 	Act(ctx context.Context, who Operator, action, target string) (string, error)
 }
-
-// RefusedError says why an action does not apply to its target or to this relay.
-type RefusedError string
-
-// Error implements error.
-func (e RefusedError) Error() string { return string(e) }
 
 // serveAction runs an action and logs its outcome (R683).
 func (s *Server) serveAction(source ActionSource, action string) operatorHandler {
@@ -51,9 +48,9 @@ func (s *Server) serveAction(source ActionSource, action string) operatorHandler
 		if err != nil {
 			outcome = err.Error()
 		}
-		outcome = clean(outcome, maxActionBytes)
+		outcome = report.Clean(outcome, maxActionBytes)
 		log.Info("operator action", "ok", err == nil, "outcome", outcome)
-		switch _, refused := errors.AsType[RefusedError](err); {
+		switch _, refused := errors.AsType[report.RefusedError](err); {
 		case refused:
 			writeText(w, http.StatusConflict, outcome+"\n")
 		case err != nil:

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/report"
 )
 
 // HourSource is a Source that records the last hour.
@@ -19,13 +21,21 @@ type HourSource interface {
 
 // TableSource is a Source that has tables for the operator's page.
 type TableSource interface {
-	// Tables returns the tables of one fleet, or of the whole relay for "".
-	Tables(ctx context.Context, fleet string) (adminapi.Tables, error)
+	// Tables lists the tables, or says why none can be read now. It does not block.
+	Tables() ([]report.Table, error)
 }
 
-// addAPI adds the routes of package adminapi that the source supports.
+// PageSource is a Source that has plain-text pages of its own.
+type PageSource interface{ Pages() []report.Page }
+
+// addAPI adds the routes of package adminapi and the pages that the source has.
 func (s *Server) addAPI(pages map[string]page) {
 	pages[adminapi.PathViewer] = page{readOnly, "", s.operated(s.serveViewer)}
+	if source, ok := s.cfg.Source.(PageSource); ok {
+		for _, p := range source.Pages() {
+			pages[p.Path] = page{readOnly, p.About, func(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, p.Text()) }}
+		}
+	}
 	if source, ok := s.cfg.Source.(HourSource); ok {
 		pages[adminapi.PathSeries] = page{readOnly, "", s.operated(serveSeries(source))}
 	}
@@ -33,7 +43,7 @@ func (s *Server) addAPI(pages map[string]page) {
 		pages[adminapi.PathTables] = page{readOnly, "", s.operated(s.serveTables(source))}
 	}
 	if source, ok := s.cfg.Source.(ActionSource); ok {
-		for _, name := range []string{adminapi.Disconnect, adminapi.Compact, adminapi.ConnectHost, adminapi.BanHost, adminapi.UnbanHost} {
+		for _, name := range source.Actions() {
 			pages[adminapi.PathActions+name] = page{[]string{http.MethodPost}, "", s.operated(s.serveAction(source, name))}
 		}
 	}
@@ -63,17 +73,18 @@ func serveSeries(source HourSource) operatorHandler {
 
 func (s *Server) serveTables(source TableSource) operatorHandler {
 	return func(w http.ResponseWriter, _ *http.Request, who Operator) {
-		tables, err := s.tables.get(who.Fleet, s.timing.share, func() (adminapi.Tables, error) {
-			// Not the request's context: other viewers wait for the same result.
-			ctx, cancel := context.WithTimeout(s.base, s.timing.snapshot)
-			defer cancel()
-			return source.Tables(ctx, who.Fleet)
-		})
+		list, err := source.Tables()
 		if err != nil {
 			writeUnavailable(w, err)
 			return
 		}
-		writeJSON(w, tables)
+		var tables []adminapi.Table
+		for _, t := range list {
+			if t.PerFleet || who.Fleet == "" {
+				tables = append(tables, s.tables.get(s.base, t, who.Fleet))
+			}
+		}
+		writeJSON(w, adminapi.Tables{Now: time.Now().UnixMilli(), Tables: tables})
 	}
 }
 

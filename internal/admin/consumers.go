@@ -9,9 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
-	"unicode/utf8"
 
-	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+	"github.com/sluice-relay/sluice/internal/surface/report"
 )
 
 const (
@@ -22,8 +21,6 @@ const (
 	maxFilterBytes = 200
 	// maxFilters bounds the filters of one consumer in the JSON form.
 	maxFilters = 16
-	// maxNameBytes bounds a remote address, a kind, a fleet and a grant.
-	maxNameBytes = 100
 
 	textFormat = "format must be text or json.\n"
 )
@@ -107,13 +104,13 @@ func writeConsumersJSON(w http.ResponseWriter, list []Consumer) {
 		c := &list[i]
 		filters := make([]string, min(len(c.Filters), maxFilters))
 		for j := range filters {
-			filters[j] = clean(c.Filters[j], maxFilterBytes)
+			filters[j] = report.Clean(c.Filters[j], maxFilterBytes)
 		}
 		rows[i] = consumerJSON{
-			Remote:         clean(c.Remote, maxNameBytes),
-			Kind:           clean(c.Kind, maxNameBytes),
-			Fleet:          clean(c.Fleet, maxNameBytes),
-			Grant:          clean(c.Grant, maxNameBytes),
+			Remote:         report.Clean(c.Remote, report.NameBytes),
+			Kind:           report.Clean(c.Kind, report.NameBytes),
+			Fleet:          report.Clean(c.Fleet, report.NameBytes),
+			Grant:          report.Clean(c.Grant, report.NameBytes),
 			Filters:        filters,
 			Subscriptions:  len(c.Filters),
 			LagEvents:      c.LagEvents,
@@ -143,10 +140,10 @@ func consumersText(list []Consumer) string {
 	for i := range list {
 		c := &list[i]
 		fmt.Fprintf(tw, "%s\t%s\t%d\t%d\t%d\t%d\t%v\t%v\t%s\t%s\t%s\n",
-			clean(c.Remote, maxNameBytes), clean(c.Kind, maxNameBytes),
+			report.Clean(c.Remote, report.NameBytes), report.Clean(c.Kind, report.NameBytes),
 			c.LagEvents, c.QueuedBytes, c.UnackedBytes, c.Shed,
 			c.Stalled.Round(time.Second/10), c.Age.Round(time.Second/10),
-			clean(cmp.Or(c.Fleet, "-"), maxNameBytes), clean(cmp.Or(c.Grant, "-"), maxNameBytes), filterText(c.Filters))
+			report.Clean(cmp.Or(c.Fleet, "-"), report.NameBytes), report.Clean(cmp.Or(c.Grant, "-"), report.NameBytes), filterText(c.Filters))
 	}
 	_ = tw.Flush() // a Builder does not fail
 	return b.String()
@@ -170,15 +167,5 @@ func filterText(filters []string) string {
 		}
 		b.WriteString(f[:min(len(f), maxFilterBytes+1)])
 	}
-	return clean(b.String(), maxFilterBytes)
-}
-
-// clean makes client text safe for a terminal: it truncates to maxBytes with an
-// ellipsis, and replaces unprintable characters with U+FFFD.
-func clean(text string, maxBytes int) string {
-	const ellipsis = "…"
-	if len(text) > maxBytes {
-		text = termsafe.Truncate(text, maxBytes-len(ellipsis), ellipsis)
-	}
-	return termsafe.Replace(text, utf8.RuneError)
+	return report.Clean(b.String(), maxFilterBytes)
 }

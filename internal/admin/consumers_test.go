@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/internal/surface/report"
 )
 
 func TestConsumersText(t *testing.T) {
@@ -166,8 +168,8 @@ func TestFilterText(t *testing.T) {
 func TestClean(t *testing.T) {
 	f := func(in string, limit int, want string) {
 		t.Helper()
-		if got := clean(in, limit); got != want {
-			t.Errorf("clean(%q, %d) = %q, want %q", in, limit, got, want)
+		if got := report.Clean(in, limit); got != want {
+			t.Errorf("report.Clean(%q, %d) = %q, want %q", in, limit, got, want)
 		}
 	}
 	f("", 10, "")
@@ -188,12 +190,12 @@ func FuzzClean(f *testing.F) {
 	f.Add(strings.Repeat("é", 100), 150)
 	f.Fuzz(func(t *testing.T, in string, limit int) {
 		limit = 3 + (limit&0x7fffffff)%300
-		got := clean(in, limit)
+		got := report.Clean(in, limit)
 		if !utf8.ValidString(got) || strings.ContainsAny(got, "\x00\t\r\n\x1b\x7f") {
-			t.Fatalf("clean(%q) = %q", in, got)
+			t.Fatalf("report.Clean(%q) = %q", in, got)
 		}
 		if len(got) > 3*limit || len(in) <= limit && utf8.RuneCountInString(got) != utf8.RuneCountInString(in) {
-			t.Fatalf("clean(%q, %d) = %q", in, limit, got)
+			t.Fatalf("report.Clean(%q, %d) = %q", in, limit, got)
 		}
 	})
 }

@@ -2,7 +2,8 @@
 // to operators, from a plain net/http server beside the reactor.
 //
 // It owns its listener, connections and page formats. All numbers come from a
-// [Source], the relay, as one [Snapshot] per request. It never touches a loop,
+// [Source], package monitor, as one [Snapshot] per request. It knows no surface
+// by name. It never touches a loop,
 // a log or a member, never serves the relay's own port, and never writes a
 // token, header or query to a page, label or log line (R15).
 //
@@ -13,7 +14,7 @@
 //	/metrics         Prometheus text, names sluice_*, go_* and process_*
 //	/readyz, /livez  200, or 503 with the reason
 //	/consumers       the slowest consumers, as a table or as JSON
-//	/nodes           the live nodes of the cluster
+//	/nodes           the live nodes of the cluster; a page of the aep surface
 //	/debug/pprof/    profiles; without cmdline, since flags may hold secrets
 //
 // Thread rule: [Start], [Server.Addr] and [Server.Close] may be called by any

@@ -15,7 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/serve"
+
 	"github.com/sluice-relay/sluice/internal/auth"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -55,56 +57,15 @@ func blocked(ctx context.Context) (*Snapshot, error) {
 // fullSnapshot has another value in each field, so that a mix-up shows.
 func fullSnapshot() *Snapshot {
 	s := &Snapshot{
-		Deliveries: 101, DeliveredBytes: 102, Writes: 103, ShortWrites: 104, Shed: 105, Gaps: 106, Passes: 107,
-		SentBytes: 901, BufferLimit: 902, WindowBytes: 903, WindowLimit: 904,
-		Commits:        map[string]CommitStats{"sync": {Count: 905, Time: 906 * time.Second}},
-		SavedSentBytes: 701, SavedReceivedBytes: 702,
-		EventsIn: 108, EventsRefused: 109, Requests: 110, Upgrades: 111, BadRequests: 112,
-		Cuts:        map[string]int64{"hard": 1, "stalled": 2},
+		Surfaces:    surfaceMetrics(),
+		WindowBytes: 903, WindowLimit: 904, LogPosition: 116, Connections: 117, HeldBytes: 122, HeldLimit: 123,
 		Disconnects: map[string]int64{"protocol-error": 3, "reset": 0},
 		Grants:      []auth.GrantCounts{{Fleet: "blue", Name: "wall", Counts: [...]int64{31, 32, 33, 34}}},
 		Responses:   map[Response]int64{{"aep", "/events", 401}: 17},
 		Timeouts:    map[string]int64{"head": 4},
-		Refusals:    map[string]int64{"cap": 5, "rate": 6},
-		Sessions:    113, BufferedEvents: 114, BufferedBytes: 115, LogPosition: 116,
-		Connections: 117, Streams: 118, Sockets: 119, Subscriptions: 120, Claims: 121,
-		HeldBytes: 122, HeldLimit: 123,
 		Descriptors: Descriptors{Open: 124, Limit: 125, Reserve: 126, Conns: 127},
 		Unsent:      NewHistogram([]float64{10, 20}),
 		Lag:         NewHistogram([]float64{1}),
-		History: &HistoryStats{
-			history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, StalledFor: 809 * time.Second},
-			history.State{MaxBytes: 810, MaxAge: 811 * time.Second},
-		},
-		Cluster: &ClusterStats{Nodes: []Node{{ID: "a", Self: true}, {ID: "b\x1b"}}, Silence: 812 * time.Second},
-		Sync: &SyncStats{
-			Requests: 301, Pages: 302, Refused: map[string]int64{"busy": 7, "relay_full": 8},
-			Pushes: 303, Duplicates: 304, Events: 305, EventBytes: 306, Blobs: 307, BlobBytes: 308,
-			DeletedBlobs: 351, DeletedBlobBytes: 352,
-			Commits: 309, CommitRequests: 310, CommitTime: 1250 * time.Millisecond, LongestCommit: 750 * time.Millisecond,
-			CompactedEvents: 311, CompactedBytes: 312, Slices: 313, Checkpoints: 314,
-			Waiting: 315, SpoolBytes: 316, LentBytes: 323, QueuedWrites: 317, QueuedBytes: 318, WALBytes: 319,
-			StoredBytes: 320, Owners: 321, LastSeq: 322,
-		},
-		AEPWS: &AEPWSStats{
-			Connected: 501, Refused: map[string]int64{"token": 14}, Records: map[string]int64{"lost": 15, "opened": 16},
-			Published: 502, Acknowledged: 503, Rejected: 504, Discarded: 505, Stalled: 506, Held: 507,
-			Stored: 508, StoredBytes: 509, Duplicates: 510, Conflicts: 511,
-			Commits: 512, CommitRequests: 513, CommitTime: 2250 * time.Millisecond, LongestCommit: 250 * time.Millisecond,
-			Evicted: 514, DeadLetters: 515, Busy: 516, Failed: 517,
-			Connections: 518, Sessions: 519, Pending: 520, BusyBytes: 521, QueuedWrites: 522, QueuedBytes: 523,
-			KeptEvents: 524, KeptBytes: 525, FileBytes: 526, WALBytes: 527, Newest: 528, EvictedSeq: 529,
-			Created: 530, Delivered: 531, Replayed: 532, Redelivered: 533, Dropped: 534, TooSlow: 535, LogFailed: 536,
-			Pages: 537, LettersSkipped: 538, LettersUndelivered: 539, Subscriptions: 540,
-		},
-		Firehose: &FirehoseStats{
-			Connected: 401, TooSlow: 402, Future: 403, Outdated: 404, Stalled: 405, Unanswered: 406, Published: 407,
-			Refused:   map[string]int64{"cursor": 9, "not-listening": 10},
-			Consumers: 408, HeldFrames: 409, HeldBytes: 410, HeldCommits: 411, LastSeq: 412, OutdatedSeq: 413,
-			Frames: 414, Sequenced: 415, Dropped: map[string]int64{"old_rev": 11}, Mismatches: map[string]int64{"since": 12},
-			Failures: map[string]int64{"lost": 13}, PublishFailures: 416, StateWrites: 417, StateFailures: 418,
-			Hosts: []FirehoseHost{{"a.example", true, 419}, {"localhost:2583", false, -1}},
-		},
 		Slowest: []Consumer{
 			{Remote: "192.0.2.1:1000", Kind: "sse", Filters: []string{"type=quick"}, QueuedBytes: 1, Age: time.Minute},
 			{
@@ -128,6 +89,9 @@ func fullSnapshot() *Snapshot {
 		l.DeliverySeconds.Observe(1.25)
 		s.Loops = append(s.Loops, l)
 	}
+	s.Loops[0].Fanout = fanout.Stats{Deliveries: 100, Bytes: 102, Writes: 103, ShortWrite: 104, Shed: 105, Gaps: 106, Passes: 107, SavedBytes: 700}
+	s.Loops[1].Serve = serve.Stats{Requests: 110, Upgrades: 111, Refused: 112, SavedSentBytes: 1, SavedReceivedBytes: 702}
+	s.Loops[1].Fanout.Deliveries, s.Loops[1].SentBytes = 1, 901
 	return s
 }
 

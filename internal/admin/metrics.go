@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface/report"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -14,8 +16,6 @@ import (
 
 // logEvery is the minimum interval between log lines about failed pages.
 const logEvery = time.Minute
-
-var readyDesc = prometheus.NewDesc("sluice_ready", "1 if the relay is ready for traffic, otherwise 0.", nil, nil)
 
 // exporter serves the metrics page and counts its failures.
 type exporter struct {
@@ -49,7 +49,7 @@ func newExporter(s *Server) (*exporter, error) {
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name:        "sluice_build_info",
 		Help:        "Always 1; the labels identify the build.",
-		ConstLabels: prometheus.Labels{"version": clean(s.cfg.Version, maxNameBytes), "goversion": runtime.Version()},
+		ConstLabels: prometheus.Labels{"version": report.Clean(s.cfg.Version, report.NameBytes), "goversion": runtime.Version()},
 	})
 	build.Set(1)
 	for _, c := range []prometheus.Collector{
@@ -83,18 +83,13 @@ func (e *exporter) serve(w http.ResponseWriter, r *http.Request) {
 		writeText(w, http.StatusServiceUnavailable, "no snapshot: "+err.Error()+"\n")
 		return
 	}
-	metrics := addValue(metricsOf(snap), readyDesc, isGauge, e.ready())
-	metrics = addResponses(metrics, e.responses.clone())
+	var own report.Metrics
+	own.Gauge("sluice_ready", "1 if the relay is ready for traffic, otherwise 0.", e.s.cfg.Source.Ready() == nil)
+	addResponses(&own, e.responses.clone())
+	metrics := append(metricsOf(snap), convert(own)...)
 	once := prometheus.NewRegistry()
 	once.MustRegister(metrics) // it describes nothing that could clash
 	promhttp.HandlerFor(prometheus.Gatherers{e.registry, once}, e.scrapes).ServeHTTP(w, r)
-}
-
-func (e *exporter) ready() float64 {
-	if e.s.cfg.Source.Ready() != nil {
-		return 0
-	}
-	return 1
 }
 
 // failed counts a failed page and logs it at most once per logEvery.

@@ -15,6 +15,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface/report"
+
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -59,10 +61,23 @@ func (a *apiRig) Addr() net.Addr { return &net.TCPAddr{IP: a.ip} }
 
 func (a *apiRig) Hour(since int64) adminapi.Hour { return adminapi.Hour{Now: since} }
 
-func (a *apiRig) Tables(_ context.Context, fleet string) (adminapi.Tables, error) {
-	a.loads.Add(1)
-	time.Sleep(a.delay) // simulated time
-	return adminapi.Tables{Tables: []adminapi.Table{{Title: "of [" + fleet + "]"}}}, nil
+func (a *apiRig) Tables() ([]report.Table, error) {
+	fill := func(_ context.Context, t *adminapi.Table, fleet string) error {
+		a.loads.Add(1)
+		time.Sleep(a.delay) // simulated time
+		t.Title = "of [" + fleet + "]"
+		return nil
+	}
+	whole := func(context.Context, *adminapi.Table, string) error { return nil }
+	return []report.Table{{Fill: fill, PerFleet: true}, {Head: adminapi.Table{ID: "whole-relay"}, Fill: whole}}, nil
+}
+
+func (a *apiRig) Actions() []string {
+	return []string{adminapi.Disconnect, "compact", "connect-host", "ban-host", "unban-host"}
+}
+
+func (a *apiRig) Pages() []report.Page {
+	return []report.Page{{Path: "/extra", About: "a surface's page", Text: func() string { return "its text" }}}
 }
 
 func (a *apiRig) Act(_ context.Context, who Operator, action, target string) (string, error) {
@@ -140,11 +155,12 @@ func TestAPINeedsOperateInAHeader(t *testing.T) {
 func TestAPIConfinesAnOperatorToItsFleet(t *testing.T) {
 	a, tenant := newGrantRig(t), bearing("tenant")
 	a.want(getTables, 200, "of []", bearing("ops")...)
-	a.want(getTables, 200, "of [blue]", tenant...)
+	a.want(getTables, 200, `{"id":"whole-relay"`, bearing("ops")...)
+	a.want(getTables, 200, `"of [blue]","columns":null,"rows":null}]}`, tenant...) // and no further table
 	a.want(getViewer, 200, `"grant":"tenant","fleet":"blue"`, tenant...)
 	a.want(postDisconnect, 200, "disconnect 7 in [blue]", tenant...)
 	a.want(getSeries, 403, textOneFleet, tenant...)
-	for _, name := range []string{adminapi.Compact, adminapi.ConnectHost, adminapi.BanHost, adminapi.UnbanHost} {
+	for _, name := range []string{"compact", "connect-host", "ban-host", "unban-host"} {
 		a.want("POST /api/actions/"+name+" {}", 403, textOneFleet, tenant...)
 		if log := a.log.String(); !strings.Contains(log, "action="+name+" grant=tenant") {
 			t.Errorf("the attempt to %s is not in:\n%s", name, log)
@@ -205,7 +221,7 @@ func TestAPIRefusesMalformedRequests(t *testing.T) {
 func TestAPILogsActionsWithTheirGrant(t *testing.T) {
 	a := newGrantRig(t)
 	a.want(postDisconnect, 200, "", bearing("tenant")...)
-	a.actErr = RefusedError("gone")
+	a.actErr = report.RefusedError("gone")
 	a.want(postDisconnect, 409, "gone", bearing("ops")...)
 	a.actErr = errors.New("stopping")
 	a.want(postCompact, 503, "stopping", bearing("ops")...)
@@ -214,6 +230,12 @@ func TestAPILogsActionsWithTheirGrant(t *testing.T) {
 			t.Errorf("want %q and no token in:\n%s", want, log)
 		}
 	}
+}
+
+func TestSourcesPagesAreServedAndListed(t *testing.T) {
+	a := newGrantRig(t)
+	a.want("GET /extra", 200, "its text")
+	a.want("GET /", 200, "a surface's page")
 }
 
 // Covers R684.
@@ -244,7 +266,7 @@ func TestAPIViewersShareTables(t *testing.T) {
 		wantLoads(3)
 		time.Sleep(shareTime * 2 / 3) // only the result from before the action expires
 		wantLoads(3)
-		a.actErr = RefusedError("gone")
+		a.actErr = report.RefusedError("gone")
 		a.want(postDisconnect, 409, "")
 		wantLoads(3)
 	})

@@ -43,7 +43,6 @@ func (s *Server) makePages() map[string]page {
 		"/readyz":    {readOnly, "200 if the relay is ready for traffic, otherwise 503 and the reason", s.readyz},
 		"/livez":     {readOnly, "200 as long as the process answers", s.livez},
 		"/consumers": {readOnly, "the slowest consumers; ?format=json", s.consumers},
-		"/nodes":     {readOnly, "the nodes of the cluster", s.nodes},
 	}
 	for _, path := range webui.Paths() {
 		pages[path] = page{readOnly, "", webui.Serve}

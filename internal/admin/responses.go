@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/prometheus/client_golang/prometheus"
+	"github.com/sluice-relay/sluice/internal/surface/report"
 )
 
 // OtherRoute stands for unknown paths and for requests without a readable head.
@@ -18,15 +18,11 @@ type Response struct {
 	Status         int
 }
 
-var responsesDesc = prometheus.NewDesc("sluice_http_responses_total",
-	"HTTP responses, counted when they start: a stream as 200, a WebSocket as 101.",
-	[]string{"surface", "route", "status"}, nil)
-
-func addResponses(out scrape, counts map[Response]int64) scrape {
+func addResponses(m *report.Metrics, counts map[Response]int64) {
 	for r, n := range counts {
-		out = addValue(out, responsesDesc, isCounter, float64(n), r.Surface, r.Route, strconv.Itoa(r.Status))
+		m.Counter("sluice_http_responses_total", "HTTP responses, counted when they start: a stream as 200, a WebSocket as 101.", n,
+			"surface", r.Surface, "route", r.Route, "status", strconv.Itoa(r.Status))
 	}
-	return out
 }
 
 // responseCounts counts the responses of the admin listener. Any goroutine.

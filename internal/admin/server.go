@@ -31,10 +31,6 @@ const (
 	// work of each.
 	snapshotCount = 4
 
-	// shareTime is how long viewers share one result of TableSource.Tables. It is
-	// below the page's polling interval, so a single viewer always gets a new one.
-	shareTime = 750 * time.Millisecond
-
 	// graceTime is how long Close lets requests finish before it cuts them.
 	graceTime = 500 * time.Millisecond
 
@@ -45,7 +41,7 @@ const (
 // timing has the limits that tests shorten.
 type timing struct {
 	header, read, write, idle time.Duration
-	snapshot, share           time.Duration
+	snapshot                  time.Duration
 }
 
 // defaultTiming: the idle time is above the usual scrape intervals of 15 and
@@ -56,7 +52,6 @@ var defaultTiming = timing{
 	write:    10 * time.Second,
 	idle:     60 * time.Second,
 	snapshot: snapshotTime,
-	share:    shareTime,
 }
 
 // Config configures a Server.
@@ -94,7 +89,7 @@ type Server struct {
 
 	snapshots   chan struct{} // semaphore
 	apiRequests chan struct{} // semaphore
-	tables      sharedTables
+	tables      tableCache
 }
 
 // Start binds the address and serves in the background. It returns nil, nil if

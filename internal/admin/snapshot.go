@@ -1,6 +1,10 @@
 package admin
 
 import (
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/surface/report"
+
 	"context"
 	"time"
 
@@ -23,66 +27,21 @@ type Source interface {
 // Snapshot holds the relay's numbers at one moment. Counters count from the
 // start of the process and never go down; the sums of loops include what
 // closed connections did. The zero value is that of a relay that did nothing.
-//
-// Map keys are reasons: a fixed set of short names made of lower-case letters,
-// digits, "-" and "_". A source includes those with a count of 0, so that rates
-// cover the first occurrence.
 type Snapshot struct {
 	// Loops has one element per loop, with distinct IDs.
 	Loops []LoopStats
 
-	// Counters of delivery.
-	Deliveries         int64 // frames of events handed to a connection
-	DeliveredBytes     int64 // bytes of these
-	SentBytes          int64 // all bytes written to clients, on every surface
-	SavedSentBytes     int64 // by compression
-	SavedReceivedBytes int64 // by compression
-	Writes             int64 // batches written to a socket
-	ShortWrites        int64 // of these, taken only in part by the kernel
-	Shed               int64 // events left out for a slow consumer (R420)
-	Gaps               int64 // gaps reported to consumers (R166, R423)
-	Passes             int64 // passes over new entries of the log
+	// Surfaces has the surfaces' metrics, and the refusals of the listeners.
+	Surfaces report.Metrics
 
-	// Counters of ingest.
-	EventsIn      int64 // events admitted
-	EventsRefused int64 // events refused by validation or authorisation
-
-	// Counters of the HTTP side.
-	Requests    int64 // requests read
-	Upgrades    int64 // of these, upgraded to a WebSocket
-	BadRequests int64 // inputs that were not valid HTTP
 	Responses   map[Response]int64
+	Disconnects map[string]int64 // connections that ended for their input, by reason
+	Timeouts    map[string]int64 // connections that took too long, by reason
 
-	// Counters by reason.
-	Cuts        map[string]int64 // consumers cut off by the relay (R422 to R424)
-	Disconnects map[string]int64 // connections that ended, excluding cuts and timeouts
-	Timeouts    map[string]int64 // connections ended for taking too long
-	// Refusals counts connections and requests refused before they were
-	// served: cap, descriptors, per_address, rate, failed, accept_errors.
-	Refusals map[string]int64
-
-	// Counters of the buffers.
-	SessionsEvicted  int64 // sessions evicted to make room for another
-	SessionsReturned int64 // of these, written again
-	EventsTrimmed    int64 // events dropped from replay for the byte limit
-	IDConflicts      int64 // events that reused an id with other content
-
-	// State of the buffers now, summed over the fleets.
-	SessionLimit   int    // most session buffers at once
-	Sessions       int    // session buffers held
-	BufferedEvents int64  // events in them
-	BufferedBytes  int64  // bytes of these events
-	BufferLimit    int64  // bound of BufferedBytes
-	WindowBytes    int64  // bytes of the live window
-	WindowLimit    int64  // their bound
-	LogPosition    uint64 // position that the next entry of the log gets
-
-	// State of the connections now.
-	Connections   int64 // open client connections
-	Streams       int64 // of these, live SSE streams
-	Sockets       int64 // of these, WebSockets
-	Subscriptions int64 // of streams and sockets together
-	Claims        int64 // sessions claimed by a socket
+	WindowBytes int64  // bytes of the live window
+	WindowLimit int64  // their bound
+	LogPosition uint64 // position that the next entry of the log gets
+	Connections int64  // open client connections
 
 	// HeldBytes is the input held for requests that are not complete or wait
 	// for room, HeldLimit its bound (R46). Both in bytes.
@@ -99,20 +58,6 @@ type Snapshot struct {
 	// Grants has one element per fleet and name. Package auth bounds their number.
 	Grants []auth.GrantCounts
 
-	// Commits has an element for each store in use: sync, aepws, firehose, history.
-	Commits map[string]CommitStats
-
-	// History is nil without a durable log, Cluster outside a cluster.
-	History *HistoryStats
-	Cluster *ClusterStats
-
-	// Sync has the numbers of the sync relay, nil when it is off.
-	Sync *SyncStats
-	// AEPWS has the numbers of the aepws surface, nil when it is off.
-	AEPWS *AEPWSStats
-	// Firehose has the numbers of the atproto firehose, nil when it is off.
-	Firehose *FirehoseStats
-
 	// Slowest lists the consumers with the largest backlogs, in any order. The
 	// source bounds the list; at most 100 are shown.
 	Slowest []Consumer
@@ -127,6 +72,10 @@ type LoopStats struct {
 	Panics   int64         // counter: panics that were contained
 	LastTurn time.Time     // when it turned last; zero for never
 
+	Fanout    fanout.Stats
+	Serve     serve.Stats
+	SentBytes int64 // all bytes written to clients, on every surface
+
 	// PassSeconds has the duration of each fan-out pass since the start.
 	PassSeconds Histogram
 	// DeliverySeconds has the age of each pass's oldest event at its last write.
@@ -135,12 +84,6 @@ type LoopStats struct {
 	Conns   int64 // connections now
 	Members int   // connections with a subscription now
 	Groups  int   // groups of equal listeners now
-}
-
-// CommitStats counts a store's commits and their total duration.
-type CommitStats struct {
-	Count int64
-	Time  time.Duration
 }
 
 // Descriptors counts the process's file descriptors.

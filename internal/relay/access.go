@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/relay/config"
@@ -56,7 +58,7 @@ func newAccessLoader(cfg config.Config, log *slog.Logger) (l *accessLoader, err 
 	}
 	attrs, err := l.readLocked(l.tokens)
 	if err != nil {
-		return nil, &config.VariableError{Env: config.EnvAccess, Err: err}
+		return nil, &settings.VariableError{Env: config.EnvAccess, Err: err}
 	}
 	if l.access != nil {
 		log.Info("access file loaded", attrs...)
@@ -237,14 +239,14 @@ func (r *Relay) endRevoked() { r.post((*serve.Worker).EndRevoked) }
 // watchAccess follows the access file and ends expired connections until the
 // relay stops. The two are separate, so that a hung disk cannot delay expiry.
 func (r *Relay) watchAccess() {
-	defer r.auth.WatchKeys(r.log, r.endRevoked)()
-	go r.every(accessPoll, func() {
+	defer r.host.Auth.WatchKeys(r.log, r.endRevoked)()
+	go r.host.Every(accessPoll, func() {
 		if r.access.poll() {
 			r.endRevoked()
 		}
 	})
-	r.every(expiryPoll, func() {
-		if r.auth.ExpiryDue(time.Now()) {
+	r.host.Every(expiryPoll, func() {
+		if r.host.Auth.ExpiryDue(time.Now()) {
 			r.endRevoked()
 		}
 	})

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/admin/monitor"
+	"github.com/sluice-relay/sluice/internal/surface"
+
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/relay"
@@ -21,7 +24,14 @@ func runOperated(t *testing.T, env map[string]string) (r *fixture.Running, opera
 	t.Helper()
 	env["SLUICE_ADMIN"] = "127.0.0.1:0"
 	r = fixture.Run(t, fixture.Config(t, env))
-	return r, &fixture.Relay{Addr: fixture.Submatch(t, `msg="admin listener" addr=(\S+)`, r.Log.String()), Token: env["AEP_TOKEN"]}
+	operator = operatorOf(t, r)
+	operator.Token = env["AEP_TOKEN"]
+	return r, operator
+}
+
+func operatorOf(t *testing.T, r *fixture.Running) *fixture.Relay {
+	t.Helper()
+	return &fixture.Relay{Addr: fixture.Submatch(t, `msg="admin listener" addr=(\S+)`, r.Log.String())}
 }
 
 func wantAction(t *testing.T, f *fixture.Relay, action, target string, status int, text string) {
@@ -41,29 +51,29 @@ func TestActionsOnHosts(t *testing.T) {
 	t.Cleanup(host.Close)
 	name := host.Listener.Addr().String()
 	r, operator := runOperated(t, fixture.FirehoseEnv("AEP_TOKEN", fixture.Token, "FIREHOSE_UPSTREAMS", "ws://"+name))
-	wantAction(t, operator, adminapi.BanHost, name, 200, "Banned "+name)
-	wantAction(t, operator, adminapi.ConnectHost, name, 409, name+" is banned. Unban it first.")
-	wantAction(t, operator, adminapi.UnbanHost, name, 200, name)
-	wantAction(t, operator, adminapi.ConnectHost, name, 200, "Connecting to "+name)
+	wantAction(t, operator, "ban-host", name, 200, "Banned "+name)
+	wantAction(t, operator, "connect-host", name, 409, name+" is banned. Unban it first.")
+	wantAction(t, operator, "unban-host", name, 200, name)
+	wantAction(t, operator, "connect-host", name, 200, "Connecting to "+name)
 	for _, invalid := range []string{host.URL, "ws://user:SECRET@" + name, "ws://" + name + "/?key=SECRET"} {
-		wantAction(t, operator, adminapi.ConnectHost, invalid, 409, "not a valid host")
+		wantAction(t, operator, "connect-host", invalid, 409, "not a valid host")
 	}
 	if log := r.Log.String(); strings.Contains(log, "SECRET") {
 		t.Errorf("a secret is in:\n%s", log)
 	}
-	wantAction(t, operator, adminapi.Compact, "", 409, "SLUICE_SURFACES")
+	wantAction(t, operator, "compact", "", 409, "SLUICE_SURFACES")
 	r.AwaitLog(t, "action=ban-host grant=(plain)")
 }
 
 // Covers R683.
 func TestActionsCompactUntilShutdown(t *testing.T) {
 	r, operator := runOperated(t, map[string]string{"SLUICE_SURFACES": "sync", "SLUICE_SHUTDOWN_DELAY": "1m"})
-	wantAction(t, operator, adminapi.Compact, "", 200, "sync store")
+	wantAction(t, operator, "compact", "", 200, "sync store")
 	r.AwaitLog(t, "sync store compacted")
-	wantAction(t, operator, adminapi.BanHost, "", 409, "FIREHOSE_UPSTREAMS")
+	wantAction(t, operator, "ban-host", "", 409, "FIREHOSE_UPSTREAMS")
 	r.Terminate()
 	r.AwaitProbe(t, "GET", "/readyz", 503, "draining")
-	wantAction(t, operator, adminapi.Compact, "", 503, "shutting down")
+	wantAction(t, operator, "compact", "", 503, "shutting down")
 	wantAction(t, operator, adminapi.Disconnect, "nobody", 409, "not connected")
 	fixture.Submatch(t, `"not_ready":"draining"`, string(operator.Get(t, adminapi.PathViewer).Body))
 }
@@ -75,7 +85,7 @@ func TestActionsAreLockedByAnySurfacesToken(t *testing.T) {
 			const token = "0123456789abcdef"
 			_, operator := runOperated(t, map[string]string{"SLUICE_SURFACES": "aep,aepws,sync,firehose", name: token})
 			operator.Token = token
-			wantAction(t, operator, adminapi.Compact, "", 403, "AEP_TOKEN")
+			wantAction(t, operator, "compact", "", 403, "AEP_TOKEN")
 		})
 	}
 }
@@ -90,7 +100,7 @@ func TestActionsTakeSignedTokens(t *testing.T) {
 		var err error
 		operator.Token, err = issuer.Signer.Sign(signed.Claims{ID: id, Subject: "ana", Fleet: fleet, May: []string{"operate"}, Expires: time.Now().Add(time.Hour)})
 		fixture.NoError(t, err)
-		wantAction(t, operator, adminapi.Compact, "", status, text)
+		wantAction(t, operator, "compact", "", status, text)
 	}
 	check("new", "default", 409, "surface is off")
 	check("new", "blue", 403, "one fleet")
@@ -100,7 +110,7 @@ func TestActionsTakeSignedTokens(t *testing.T) {
 
 // Covers R683.
 func TestActionsAreRefusedBeforeTheRelayListens(t *testing.T) {
-	_, err := new(relay.Relay).Act(t.Context(), admin.Operator{}, adminapi.Compact, "")
+	_, err := monitor.New(monitor.Config{Host: &surface.Host{}, Relay: new(relay.Relay)}).Act(t.Context(), admin.Operator{}, "compact", "")
 	if err == nil || err.Error() != "the relay is starting" {
 		t.Errorf("got %v", err)
 	}

@@ -6,64 +6,49 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 
-	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
-	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
-// storingSurface is a surface with a database in the data directory.
-type storingSurface struct {
-	name, file string
-	open       func() error
-}
-
-// openStores checks the data directory and opens the surfaces that use it. After
-// an error the caller closes those that were opened.
-func (r *Relay) openStores() error {
-	surfaces := slices.DeleteFunc([]storingSurface{
-		{config.SurfaceSync, SyncFile, func() error { return r.openSync(r.version) }},
-		{config.SurfaceFirehose, FirehoseFile, r.openFirehose},
-		{config.SurfaceAEPWS, AEPWSFile, r.openAEPWS},
-	}, func(s storingSurface) bool { return !r.cfg.Serves(s.name) })
-	if r.cfg.History.Enabled() && !r.cfg.Cluster.Enabled() {
-		// Unlike the surfaces below, a history is never on by default.
-		if err := checkDataDir(r.cfg.Data, []storingSurface{{file: historystore.FileName}}); err != nil && !isFull(err) {
-			return &config.VariableError{Env: config.EnvData, Err: err}
+// checkStores checks the data directory for the surfaces that store by default.
+func (r *Relay) checkStores() error {
+	var files []string
+	for _, m := range r.cfg.Modules {
+		if storer, ok := m.(surface.Storer); ok && r.cfg.Serves(m.Name()) {
+			files = append(files, storer.File())
 		}
 	}
-	if len(surfaces) == 0 {
+	if len(files) == 0 {
 		return nil
 	}
-	switch err := checkDataDir(r.cfg.Data, surfaces); {
+	switch err := checkDataDir(r.cfg.Data, files...); {
 	case err == nil:
 	case isFull(err):
 		// What is stored can still be served, and space may come back.
 		r.log.Warn("the data directory is full", "error", err)
 	case r.cfg.DataSet:
-		return &config.VariableError{Env: config.EnvData, Err: err}
+		return &settings.VariableError{Env: settings.EnvData, Err: err}
 	default:
 		r.noData = true
 		r.log.Warn("the data directory is not usable, so nothing can be stored: "+
 			"set SLUICE_DATA to a writable directory, or SLUICE_SURFACES=aep", "error", err)
 	}
-	for _, s := range surfaces {
-		err := s.open()
-		if err == nil {
-			continue
-		}
-		if !r.noData || r.cfg.Named {
-			return err
-		}
-		r.log.Warn("a surface is not served", "surface", s.name, "error", err)
+	return nil
+}
+
+// checkData implements surface.Host.CheckData.
+func (r *Relay) checkData(file string) error {
+	if err := checkDataDir(r.cfg.Data, file); err != nil && !isFull(err) {
+		return &settings.VariableError{Env: settings.EnvData, Err: err}
 	}
 	return nil
 }
 
-// checkDataDir returns why the surfaces could not write to dir, or nil. It does
+// checkDataDir returns why files could not be written in dir, or nil. It does
 // not create dir: if that is missing, it tries the nearest parent that exists.
-func checkDataDir(dir string, surfaces []storingSurface) error {
+func checkDataDir(dir string, files ...string) error {
 	existing := filepath.Clean(dir)
 	for existing != filepath.Dir(existing) {
 		if _, err := os.Lstat(existing); !errors.Is(err, fs.ErrNotExist) {
@@ -79,9 +64,9 @@ func checkDataDir(dir string, surfaces []storingSurface) error {
 		return notWritable(dir, err)
 	}
 	const readWrite = 0o6 // R_OK|W_OK of access(2)
-	for _, s := range surfaces {
+	for _, file := range files {
 		// Opening and closing a database would release this process's locks on it.
-		path := filepath.Join(dir, s.file)
+		path := filepath.Join(dir, file)
 		if err := syscall.Access(path, readWrite); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return notWritable(path, err)
 		}

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 
@@ -23,7 +25,7 @@ func unusableDataDirs(t *testing.T) []string {
 		os.Symlink(at("missing/volume"), at("dangling")),
 		os.Mkdir(at("read-only"), 0o500),
 		os.Mkdir(at("restored"), 0o700),
-		os.WriteFile(at("restored/"+relay.SyncFile), nil, 0o400),
+		os.WriteFile(at("restored/"+syncstore.FileName), nil, 0o400),
 	); err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +40,7 @@ func TestUnusableDataDirStopsTheStartIfSet(t *testing.T) {
 	for _, path := range unusableDataDirs(t) {
 		cfg := fixture.Config(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
 		r, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test")
-		if wrong, ok := errors.AsType[*config.VariableError](err); !ok || wrong.Env != config.EnvData {
+		if wrong, ok := errors.AsType[*settings.VariableError](err); !ok || wrong.Env != settings.EnvData {
 			t.Errorf("%s: %v, want an error of SLUICE_DATA", path, err)
 		}
 		if err == nil {

@@ -1,9 +1,10 @@
-// Package relay is the composition root: it makes the log, the session buffers,
-// the loops with their fan-out and HTTP side, the job pool, the surfaces and the
-// durable history, starts them, and ends them in order.
+// Package relay is the composition root. It makes the log, the session buffers, the
+// loops and the job pool, opens the surfaces that its configuration lists, routes
+// requests to them, and stops everything in order.
 //
-// It owns nothing but the wiring, the order of starting and stopping, and what
-// concerns all surfaces: readiness and the check of the data directory. It is
-// the only package that knows both the engine and the protocols; its methods may
-// be called by any goroutine.
+// It owns the wiring and what concerns all surfaces: tokens and their reloading,
+// readiness, the home page and the check of the data directory. It knows surfaces
+// only through package surface, and package monitor gathers their numbers.
+//
+// Thread rule: a Relay's methods may be called by any goroutine.
 package relay

@@ -3,12 +3,10 @@ package relay
 import (
 	_ "embed" // for the page
 	"html"
-	"slices"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 //go:embed home.html
@@ -37,41 +35,29 @@ func (r *Relay) serveHome(x *serve.Exchange) {
 	if err := r.Ready(); err != nil {
 		class, status = "unready", "The relay is running but not ready: "+publicReason(err)+"."
 	}
+	var names []string
+	var about string
+	for _, s := range r.surfaces {
+		if names = append(names, s.module.Name()); s.About != "" {
+			about += "<br>" + html.EscapeString(s.About)
+		}
+	}
 	page := strings.NewReplacer(
 		"{class}", class,
 		"{status}", html.EscapeString(status),
-		"{surfaces}", strings.Join(r.servedSurfaces(), ", "),
-		"{history}", r.historyLine(),
+		"{surfaces}", strings.Join(names, ", "),
+		"{about}", about,
 		"{access}", r.dashboardAccess(),
 	).Replace(homePage)
 	x.Respond(&http1.Response{Status: 200, Fields: homeFields, Body: []byte(page), KeepAlive: true})
 }
 
-// servedSurfaces returns the names of the surfaces that are running.
-func (r *Relay) servedSurfaces() []string {
-	off := map[string]bool{
-		config.SurfaceAEPWS: r.aepws == nil, config.SurfaceSync: r.sync == nil, config.SurfaceFirehose: r.firehose == nil,
-	}
-	return slices.DeleteFunc(slices.Clone(r.cfg.Surfaces), func(name string) bool { return off[name] })
-}
-
-// historyLine says, in HTML, whether there is a durable log.
-func (r *Relay) historyLine() string {
-	switch {
-	case r.cfg.Cluster.Enabled():
-		return "<br>This relay is a node of a cluster. Events survive a restart."
-	case r.cfg.History.Enabled():
-		return "<br>Events are stored on disk and survive a restart."
-	}
-	return ""
-}
-
 // dashboardAccess says, in HTML, what a dashboard needs to read from this relay.
 func (r *Relay) dashboardAccess() string {
 	switch {
-	case !r.cfg.Serves(config.SurfaceAEP):
+	case r.routes.rest == nil:
 		return "Both need the <code>aep</code> surface, which is off. To turn it on, add it to <code>SLUICE_SURFACES</code>."
-	case r.auth.Enabled():
+	case r.host.Auth.Enabled():
 		return "Both need this relay's address and its token."
 	}
 	return "Both need only this relay's address, because no token is set."

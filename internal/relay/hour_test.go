@@ -21,14 +21,14 @@ import (
 func awaitRecorded(t *testing.T, f *fixture.Relay, wanted ...string) {
 	t.Helper()
 	if !poll.Within(poll.Patience, func() bool {
-		h := f.Server.Hour(0)
+		h := f.Server.Monitor().Hour(0)
 		wanted = slices.DeleteFunc(wanted, func(w string) bool {
 			return slices.ContainsFunc(h.Series, func(s adminapi.Series) bool { return s.ID == w && slices.Max(s.Values) > 0 }) ||
 				slices.ContainsFunc(h.Moments, func(m adminapi.Moment) bool { return strings.Contains(m.Text, w) })
 		})
 		return len(wanted) == 0
 	}) {
-		t.Fatalf("the hour lacks %q; moments: %v", wanted, f.Server.Hour(0).Moments)
+		t.Fatalf("the hour lacks %q; moments: %v", wanted, f.Server.Monitor().Hour(0).Moments)
 	}
 }
 
@@ -139,7 +139,7 @@ func TestHourNamesTheSenderOfUnfinishedInput(t *testing.T) {
 func TestHourIsNotSampledWithoutAnAdminListener(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"SLUICE_ADMIN": "off"})
-	if h := f.Server.Hour(0); len(h.Times) > 0 { // Start would take the first sample
+	if h := f.Server.Monitor().Hour(0); len(h.Times) > 0 { // Start would take the first sample
 		t.Errorf("%d series are sampled", len(h.Series))
 	}
 }

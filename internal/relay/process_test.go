@@ -31,7 +31,7 @@ func TestR17ProbesOnEverySurface(t *testing.T) {
 func TestR17IdleRelayStaysReady(t *testing.T) {
 	t.Parallel()
 	f := fixture.Start(t, map[string]string{"SLUICE_LOOPS": "2"})
-	if _, err := f.Server.Snapshot(t.Context()); err != nil { // each loop turns once
+	if _, err := f.Server.Monitor().Snapshot(t.Context()); err != nil { // each loop turns once
 		t.Fatal(err)
 	}
 	f.AwaitProbe(t, "GET", "/readyz", 200, "ready\n")

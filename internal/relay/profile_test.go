@@ -85,5 +85,5 @@ func TestProfileInForce(t *testing.T) {
 		_ = s.Close()
 	}
 	f(65_536, 4<<20, map[string]string{config.EnvProfile: "edge"})
-	f(32_768, 8, map[string]string{config.EnvProfile: "edge", config.EnvSendBuffer: "32768", config.EnvMaxBody: "8"})
+	f(32_768, 8, map[string]string{config.EnvProfile: "edge", "SLUICE_SEND_BUFFER": "32768", "AEP_MAX_BODY": "8"})
 }

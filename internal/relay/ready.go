@@ -6,9 +6,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface"
+
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 const (
@@ -20,30 +21,44 @@ const (
 
 var (
 	errDraining = errors.New("draining")
-	errIngest   = errors.New("publishing is paused because an event loop is behind")
+	errStarting = errors.New("starting")
 	errBudget   = errors.New("the memory for request bodies is used up")
 	errLoop     = errors.New("an event loop is not responding")
 )
 
-// Ready implements admin.Source. It never blocks, so loops may call it.
+// Ready returns why the relay should get no traffic, or nil. It never blocks, so
+// loops may call it.
 func (r *Relay) Ready() error {
-	switch behind := r.historyReady(); {
-	case r.draining.Load():
+	if r.draining.Load() {
 		return errDraining
-	case behind != nil:
-		return behind
-	case !r.surface.Ready():
-		return errIngest
+	}
+	var stores storeError
+	for _, s := range r.surfaces {
+		err := s.Ready()
+		if _, ok := errors.AsType[surface.StoreError](err); ok {
+			stores.surfaces, stores.cause = append(stores.surfaces, s.module.Name()), cmp.Or(stores.cause, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	switch {
+	case !r.listening.Load():
+		return errStarting
 	case r.budget.UsedBytes() >= heldBytes:
 		return errBudget
 	}
 	watched := time.Since(r.beating()) > readyTurn // until then a loop may just be idle
-	for _, w := range r.workers {
+	for _, w := range r.host.Workers {
 		if last := w.Loop().LastTurn(); watched && !last.IsZero() && time.Since(last) > readyTurn {
 			return errLoop
 		}
 	}
-	return r.storesReady()
+	// With noData, one anonymous push would otherwise take a relay that is not meant
+	// to store anything out of its load balancer for good.
+	if stores.cause == nil || r.noData {
+		return nil
+	}
+	return &stores
 }
 
 // storeError reports the surfaces whose stores cannot be written.
@@ -58,30 +73,6 @@ func (e *storeError) summary() string {
 }
 
 func (e *storeError) Error() string { return e.summary() + ": " + e.cause.Error() }
-
-// storesReady returns a *storeError if a store cannot be written.
-func (r *Relay) storesReady() error {
-	if r.noData {
-		// Otherwise one anonymous push would take a relay that is not meant to
-		// store anything out of its load balancer for good.
-		return nil
-	}
-	var failed storeError
-	check := func(surface string, err error) {
-		if err != nil {
-			failed.surfaces = append(failed.surfaces, surface)
-			failed.cause = cmp.Or(failed.cause, err)
-		}
-	}
-	check(config.SurfaceAEP, r.historyStoreReady())
-	check(config.SurfaceAEPWS, r.aepwsReady())
-	check(config.SurfaceSync, r.syncReady())
-	check(config.SurfaceFirehose, r.firehoseReady())
-	if failed.cause == nil {
-		return nil
-	}
-	return &failed
-}
 
 // publicReason describes an error of Ready for clients that have no token.
 func publicReason(err error) string {
@@ -108,13 +99,13 @@ func (r *Relay) serveReady(x *serve.Exchange) {
 // startBeat starts the heartbeat. It runs only once somebody watches the relay,
 // because extra turns hide a missed wake-up from tests.
 func (r *Relay) startBeat() time.Time {
-	go r.every(beatInterval, r.beat)
+	go r.host.Every(beatInterval, r.beat)
 	return time.Now()
 }
 
 // beat wakes the loops, so that a stuck one is noticed in time.
 func (r *Relay) beat() {
-	for _, w := range r.workers {
+	for _, w := range r.host.Workers {
 		w.Loop().Ring()
 	}
 }

@@ -45,11 +45,11 @@ func TestR17StuckLoopIsNotReady(t *testing.T) {
 			}
 		}
 	}
-	if _, err := r.Snapshot(t.Context()); err != nil { // the loops run
+	if _, err := r.Monitor().Snapshot(t.Context()); err != nil { // the loops run
 		t.Fatal(err)
 	}
 	stuck, release := context.WithCancel(t.Context())
-	r.workers[0].Loop().Later(func() { <-stuck.Done() })
+	r.host.Workers[0].Loop().Later(func() { <-stuck.Done() })
 	await(errLoop)
 	release()
 	await(nil)

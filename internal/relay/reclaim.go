@@ -6,43 +6,22 @@ import (
 )
 
 const (
-	herdInterval    = time.Second
-	reclaimInterval = 5 * time.Second
-	// reclaimBytes is how much must be dropped before memory is explicitly
-	// returned to the OS. Otherwise a relay that goes idle after disconnecting
-	// many slow consumers keeps 1.2 GB until the periodic collection two minutes
-	// later.
-	reclaimBytes = 64 << 20
-	// Memory is also returned after reclaimConns new connections, once their
+	herdInterval = time.Second
+	// Memory is returned to the OS after reclaimConns new connections, once their
 	// number changes by at most reclaimCalm per interval. Opening leaves about 0.2
 	// KB of garbage in each connection's 1.6 KB.
 	reclaimConns = 1000
 	reclaimCalm  = 50
 )
 
-// reclaim returns memory after mass disconnects and connection bursts, until
-// the relay stops.
+// reclaim returns memory after bursts of connections, until the relay stops.
 func (r *Relay) reclaim() {
-	cuts, herds := time.NewTicker(reclaimInterval), time.NewTicker(herdInterval)
-	defer cuts.Stop()
-	defer herds.Stop()
-	var seen int64
-	var h connBurst
-	for {
-		select {
-		case <-cuts.C:
-			if now := r.surface.DroppedBytes(); now-seen >= reclaimBytes {
-				seen = now
-				debug.FreeOSMemory()
-			}
-		case <-herds.C:
-			if h.settled(r.server.Conns()) {
-				debug.FreeOSMemory()
-			}
-		case <-r.served:
-			return
+	var burst connBurst
+	r.host.Every(herdInterval, func() {
+		if burst.settled(r.server.Conns()) {
+			debug.FreeOSMemory()
 		}
-	}
+	})
 }
 
 // connBurst detects the end of a burst of new connections. The zero value is

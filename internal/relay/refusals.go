@@ -5,16 +5,11 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/serve"
-	"github.com/sluice-relay/sluice/internal/aep/aepserver"
-	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 // setCapRefusals sets what clients are told at the connection caps. cfg is the
 // workers' configuration, which must not change afterwards.
 func (r *Relay) setCapRefusals(cfg *serve.Config) {
-	if r.cfg.Serves(config.SurfaceAEP) {
-		cfg.Busy = aepserver.Busy
-	}
 	cfg.GateLimit = fmt.Sprintf("the limit is %d (SLUICE_MAX_CONNS_PER_IP)", r.cfg.MaxConnsPerIP)
 
 	limits, setting := r.server.Limits(), "SLUICE_MAX_CONNS"
@@ -28,7 +23,7 @@ func (r *Relay) setCapRefusals(cfg *serve.Config) {
 		if atCap {
 			reason = full
 		}
-		r.tables.overCap.Add("connection limit", serve.Example{At: time.Now(), Detail: reason})
+		r.monitor.OverCap.Add("connection limit", serve.Example{At: time.Now(), Detail: reason})
 		return cfg.Unavailable(input, reason)
 	})
 }

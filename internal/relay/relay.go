@@ -2,40 +2,30 @@ package relay
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
-	"runtime/debug"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/sluice-relay/sluice/engine/fanout"
-	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/admin/lasthour"
-	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/admin/monitor"
 	"github.com/sluice-relay/sluice/internal/auth"
-	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/relay/config"
-	"github.com/sluice-relay/sluice/internal/sync/syncserver"
-	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/surface"
 )
 
 const (
-	// windowEntries and windowBytes bound the live window. Half of it is how
+	// windowEntries and surface.WindowBytes bound the live window. Half of it is how
 	// far ingest may run ahead of a loop, the rest is for members that catch
 	// up.
 	windowEntries = 1 << 16
-	windowBytes   = 64 << 20
 
 	// heldBytes bounds bodies and unfinished messages of all connections (R46).
 	heldBytes = 512 << 20
@@ -46,31 +36,18 @@ const (
 	jobWaiting = 4096
 )
 
-// Relay is one running relay: the composition of loops, log, buffers and
-// surfaces. Its methods may be called by any goroutine.
+// Relay is one running relay. Its methods may be called by any goroutine.
 type Relay struct {
 	// Immutable after construction.
-	cfg     config.Config
-	log     *slog.Logger
-	version string
-	server  *netloop.Server
-	workers []*serve.Worker
-	jobs    *loop.Jobs
-	routes  routeSets
-	surface *aepserver.Surface
-	// sync and syncStore are nil when the surface is off.
-	sync      *syncserver.Surface
-	syncStore *syncstore.Store
-	firehose  *firehoseParts // nil when the surface is off
-	aepws     *aepwsParts    // nil when the surface is off
-	auth      *auth.Auth
-	access    *accessLoader
-	events    *stream.Log
-	buffers   *session.Buffers
-	budget    *serve.Budget
-	rate      *limit.Rate
-	gate      serve.Gate
-	started   time.Time
+	cfg      config.Config
+	log      *slog.Logger
+	host     surface.Host
+	server   *netloop.Server
+	access   *accessLoader
+	budget   *serve.Budget
+	surfaces []*opened // those that are served
+	routes   routeTable
+	monitor  *monitor.Monitor
 	// beating starts the heartbeat on its first call, and returns when that was.
 	beating func() time.Time
 	// noData reports that the default data directory was unusable at the start.
@@ -82,11 +59,8 @@ type Relay struct {
 	// Atomic.
 	draining  atomic.Bool
 	listening atomic.Bool
-	history   atomic.Pointer[historyParts] // nil without a log, and until it is open
 
-	hour   lasthour.Recorder
-	tables tableState
-
+	failure   chan error // the first one that a surface reports
 	hurry     chan struct{}
 	hurryOnce sync.Once
 
@@ -98,7 +72,7 @@ type Relay struct {
 	stopErr error
 }
 
-// New creates a relay, reads its history back and binds its addresses, which
+// New creates a relay, restores its surfaces and binds its addresses, which
 // resolves port 0. Call Start to serve. version is the build version.
 func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 	r, err := build(cfg, log, version)
@@ -111,168 +85,102 @@ func New(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
 	return r, nil
 }
 
-// build creates the surfaces, their stores and the loops.
-func build(cfg config.Config, log *slog.Logger, version string) (*Relay, error) {
-	r := &Relay{
-		cfg: cfg, log: log, version: version, served: make(chan struct{}), hurry: make(chan struct{}),
-		events: stream.NewLog(windowEntries, windowBytes),
-		budget: serve.NewBudget(heldBytes), started: time.Now(),
+// build creates the loops and opens the surfaces.
+func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err error) {
+	r = &Relay{
+		cfg: cfg, log: log, budget: serve.NewBudget(heldBytes),
+		served: make(chan struct{}), hurry: make(chan struct{}), failure: make(chan error, 1),
 	}
 	r.beating = sync.OnceValue(r.startBeat)
-	r.buffers = session.New(session.Config{
-		EventsPerSession: cfg.BufferEvents,
-		Sessions:         cfg.MaxSessions,
-		Bytes:            cfg.BufferBytes,
-		Gradual:          true,
-	}, r.events)
-	proxies, err := limit.NewProxies(cfg.TrustedProxies)
-	if err != nil {
-		return nil, err
+	for _, warning := range cfg.Warnings {
+		log.Warn(warning)
 	}
-	r.rate = limit.NewRate(cfg.IngestRate, cfg.IngestBurst, r.started)
-	r.gate = newGate(proxies, limit.NewAddresses(cfg.MaxConnsPerIP))
-
-	guard, err := newGuard(cfg)
-	if err != nil {
+	if err := r.makeHost(version); err != nil {
 		return nil, err
-	}
-	if r.access, err = newAccessLoader(cfg, log); err != nil {
-		return nil, err
-	}
-	r.auth, r.access.note = r.access.auth, r.note
-	r.surface = aepserver.New(aepserver.Config{
-		Auth:           r.auth,
-		Guard:          guard,
-		Log:            log,
-		Events:         r.events,
-		Buffers:        r.buffers,
-		Rate:           r.rate,
-		BufferEvents:   cfg.BufferEvents,
-		MaxBodyBytes:   cfg.MaxBodyBytes,
-		MaxBatchEvents: cfg.MaxBatchEvents,
-		MaxFrom:        cfg.MaxFrom,
-		Boot:           bootID(),
-		Started:        r.started,
-	})
-
-	if err := r.openStores(); err != nil {
-		return nil, errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())
 	}
 	if err := r.makeLoops(); err != nil {
-		return nil, errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())
+		return nil, err
 	}
+	sources, err := r.openSurfaces()
+	if err != nil {
+		return nil, r.abandon(err)
+	}
+	r.makeRoutes()
+	r.monitor = monitor.New(monitor.Config{
+		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: heldBytes,
+		Responses: r.routes.responses, Sources: sources,
+	})
+	r.access.note = r.monitor.Note
 	return r, nil
 }
 
-// listen reads the history back and then binds the addresses (R804). Until then,
+// makeHost prepares what the surfaces share, except the loops.
+func (r *Relay) makeHost(version string) error {
+	c := &r.cfg
+	guard, err := auth.NewGuard(c.Origins, c.AnyOrigin, c.HostCheck())
+	if err != nil {
+		return err
+	}
+	if r.access, err = newAccessLoader(r.cfg, r.log); err != nil {
+		return err
+	}
+	events := stream.NewLog(windowEntries, surface.WindowBytes)
+	r.host = surface.Host{
+		Log: r.log, Version: version, Started: time.Now(),
+		Events:      events,
+		Buffers:     session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
+		BufferBound: r.access.bufferBound,
+		Auth:        r.access.auth, Guard: guard,
+		HasToken: c.HasToken(), HasAccessFile: c.AccessFile != "", Loopback: c.Loopback(), Named: c.Named,
+		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,
+		Stopped: r.served, Fail: r.fail,
+	}
+	return nil
+}
+
+// fail implements surface.Host.Fail.
+func (r *Relay) fail(err error) {
+	select {
+	case r.failure <- err:
+	default:
+	}
+}
+
+// listen restores the surfaces and then binds the addresses (R804). Until then,
 // connections to an inherited socket wait in the kernel. After an error the
 // relay is closed.
 func (r *Relay) listen(ctx context.Context) error {
-	err := r.restore(ctx)
-	if err == nil {
-		err = r.server.Listen()
+	for _, s := range r.surfaces {
+		if s.Restore == nil {
+			continue
+		}
+		if err := s.Restore(ctx); err != nil {
+			return r.abandon(err)
+		}
 	}
-	if err != nil {
-		close(r.served)
-		return errors.Join(err, r.release())
+	if err := r.server.Listen(); err != nil {
+		return r.abandon(err)
 	}
 	r.listening.Store(true)
 	return nil
 }
 
-// makeLoops makes the loops and their workers.
-func (r *Relay) makeLoops() (err error) {
-	addrs := r.cfg.ListenAddrs()
-	if len(r.cfg.Sockets) > 0 {
-		r.log.Info("socket activation: AEP_HOST and AEP_PORT are not used")
-		addrs = nil
-	}
-	r.server, err = netloop.New(netloop.Config{
-		Addrs:           addrs,
-		Listeners:       r.cfg.Sockets,
-		Loops:           r.cfg.Loops,
-		MaxConns:        r.cfg.MaxConns,
-		SendBufferBytes: r.cfg.SendBufferBytes,
-		Log:             r.log,
-	}, loop.SystemClock{}, r.accept)
-	if errors.Is(err, netloop.ErrMaxConns) {
-		return fmt.Errorf("%w: lower %s or raise the limit (ulimit -n)", err, config.EnvMaxConns)
-	}
-	if err != nil {
-		return err
-	}
-	for _, l := range r.server.Loops() {
-		l.OnPanic(r.logPanic)
-	}
-	r.jobs = loop.NewJobs(jobWorkers, jobWaiting)
-	r.makeWorkers()
-	return nil
-}
-
-// newGuard returns the guard of a relay without a token (R38), nil for one that
-// has a token.
-func newGuard(cfg config.Config) (*auth.Guard, error) {
-	if cfg.HasToken() {
-		return nil, nil
-	}
-	return auth.NewGuard(cfg.Origins, cfg.AnyOrigin, cfg.HostCheck())
-}
-
-// bootID returns a random ID for this run, so that consumers can detect that
-// positions were lost (R55).
-func bootID() string {
-	var b [8]byte
-	_, _ = rand.Read(b[:]) // it never fails
-	return hex.EncodeToString(b[:])
-}
-
-func (r *Relay) makeWorkers() {
-	r.makeRoutes()
-	shared := serve.Config{
-		Handler:      r.handler(),
-		Refusals:     r.refusals,
-		Route:        r.route,
-		Budget:       r.budget,
-		Jobs:         r.jobs,
-		Log:          r.log,
-		Gate:         r.gate,
-		IdleTimeout:  r.cfg.IdleTimeout,
-		AccessLog:    r.cfg.AccessLog,
-		LogPath:      r.logPath,
-		DecodeBodies: true,
-		Compress:     r.cfg.Compress,
-	}
-	r.setCapRefusals(&shared)
-	for _, l := range r.server.Loops() {
-		set := fanout.NewSet(l, r.events, r.buffers, fanout.Limits{StallAfter: aepserver.StallAfter})
-		r.workers = append(r.workers, serve.NewWorker(shared, l, set))
-	}
-	r.surface.Attach(r.workers)
-	if r.sync != nil {
-		r.sync.Attach(r.syncStore, r.workers)
-	}
-	if r.firehose != nil {
-		r.firehose.surface.Attach(r.workers)
-	}
-	if r.aepws != nil {
-		r.aepws.surface.Attach(r.workers, r.jobs)
-	}
-}
-
-// logPanic logs a panic that a loop recovered. It omits the input, which may
-// contain a token (R15).
-func (r *Relay) logPanic(loopID int, value any) {
-	r.log.Error("panic contained, its connection is closed", "loop", loopID, "panic", fmt.Sprint(value), "stack", string(debug.Stack()))
-}
-
-func (r *Relay) accept(l *loop.Loop, t loop.Transport) loop.Handler {
-	return r.workers[l.ID].Accept(t)
+// abandon closes a relay that could not start.
+func (r *Relay) abandon(cause error) error {
+	close(r.served)
+	return errors.Join(cause, r.release())
 }
 
 // Start begins serving in the background.
-func (r *Relay) Start() error {
-	err := r.startFirehose() // first: connections may be waiting already
-	r.startSampler()
+func (r *Relay) Start() (err error) {
+	for _, s := range r.surfaces { // first: connections may be waiting already
+		if s.Start != nil {
+			err = errors.Join(err, s.Start())
+		}
+	}
+	if r.cfg.Admin != "" { // only the admin listener reads the hour
+		r.monitor.StartSampling()
+	}
 	go func() {
 		r.serveErr = r.server.Serve()
 		close(r.served)
@@ -284,19 +192,14 @@ func (r *Relay) Start() error {
 	return err
 }
 
-// every calls step once per interval until the relay has stopped.
-func (r *Relay) every(interval time.Duration, step func()) {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			step()
-		case <-r.served:
-			return
-		}
-	}
-}
+// Monitor returns the source of the relay's numbers.
+func (r *Relay) Monitor() *monitor.Monitor { return r.monitor }
+
+// Listening reports whether the relay has bound its addresses.
+func (r *Relay) Listening() bool { return r.listening.Load() }
+
+// Draining reports whether a shutdown has begun.
+func (r *Relay) Draining() bool { return r.draining.Load() }
 
 // Addr returns the first bound address as host:port, :port when every interface
 // is bound, or unix:path.

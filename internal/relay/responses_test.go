@@ -13,7 +13,7 @@ import (
 
 func wantResponses(t *testing.T, f *fixture.Relay, want map[string]int64) {
 	t.Helper()
-	s, err := f.Server.Snapshot(t.Context())
+	s, err := f.Server.Monitor().Snapshot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,18 +67,17 @@ func TestAlertedReasonsExistFromTheStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := fixture.StartAllSurfaces(t).Server.Snapshot(t.Context())
+	s, err := fixture.StartAllSurfaces(t).Server.Monitor().Snapshot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	served := map[string]map[string]int64{"sluice_cuts_total": s.Cuts, "sluice_sync_refused_total": s.Sync.Refused}
 	uses := regexp.MustCompile(`(\w+)\{reason=~?"(.*?)"`).FindAllStringSubmatch(string(rules), -1)
 	if len(uses) == 0 {
 		t.Fatal("no rule selects a reason")
 	}
 	for _, use := range uses {
 		for reason := range strings.SplitSeq(use[2], "|") {
-			if _, ok := served[use[1]][reason]; !ok {
+			if _, ok := s.Metrics().Find(use[1]).Reasons[reason]; !ok {
 				t.Errorf("%s has no reason %s", use[1], reason)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -67,8 +68,7 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		case <-ctx.Done():
 			log.Info("shutting down", "delay", cfg.ShutdownDelay, "drain", cfg.Drain)
 			return r.end(context.WithoutCancel(ctx), ctl)
-		case <-r.historyFailed():
-			cause := fmt.Errorf("follow the history: %w", r.history.Load().journal.Err())
+		case cause := <-r.failure:
 			r.Hurry() // consumers get nothing more here (R810)
 			return errors.Join(cause, r.end(context.WithoutCancel(ctx), ctl))
 		case <-r.Failed():
@@ -80,10 +80,10 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 	}
 }
 
-// open binds the relay's and the admin listener's addresses. With a history, the
-// admin listener comes first, to answer probes during the read-back.
+// open binds the relay's and the admin listener's addresses. If a surface has
+// state to restore, the admin listener comes first, to answer probes meanwhile.
 func (r *Relay) open(ctx context.Context) (retryAdmin <-chan time.Time, err error) {
-	if r.cfg.History.Enabled() {
+	if slices.ContainsFunc(r.surfaces, func(s *opened) bool { return s.Restore != nil }) {
 		return r.startAdmin(true), r.listen(ctx)
 	}
 	if err := r.listen(ctx); err != nil {
@@ -158,8 +158,8 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 		return nil
 	}
 	srv, err := admin.Start(admin.Config{
-		Addr: r.cfg.Admin, Source: r, Log: r.log, Version: r.version,
-		Auth: r.auth, OtherSecrets: r.hasOtherSecrets(),
+		Addr: r.cfg.Admin, Source: r.monitor, Log: r.log, Version: r.host.Version,
+		Auth: r.host.Auth, OtherSecrets: r.cfg.AnyToken,
 	})
 	if err == nil {
 		r.admin = srv
@@ -175,12 +175,4 @@ func (r *Relay) startAdmin(first bool) (retry <-chan time.Time) {
 		}
 	}
 	return time.After(adminRetry)
-}
-
-// hasOtherSecrets reports whether a surface has a token of its own. Such a relay
-// is not meant to be operated by every local user (R681).
-func (r *Relay) hasOtherSecrets() bool {
-	c := &r.cfg
-	return c.AEPWSToken.IsSet() || c.SyncAdminToken.IsSet() || c.SyncRegistrationToken.IsSet() ||
-		c.FirehosePublishToken.IsSet() || c.FirehoseAdminToken.IsSet()
 }

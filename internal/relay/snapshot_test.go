@@ -19,7 +19,7 @@ func TestSnapshot(t *testing.T) {
 	for range count {
 		f.Stream(t, "", relaytest.StreamOptions{})
 	}
-	s, err := f.Server.Snapshot(context.Background())
+	s, err := f.Server.Monitor().Snapshot(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,9 +29,10 @@ func TestSnapshot(t *testing.T) {
 		}
 		return n
 	}
-	if total(s.Unsent) != count || total(s.Lag) != count || len(s.Slowest) != count || s.Streams != count || len(s.Loops) != 2 {
+	streams := int(s.Metrics().Find("sluice_streams").Value)
+	if total(s.Unsent) != count || total(s.Lag) != count || len(s.Slowest) != count || streams != count || len(s.Loops) != 2 {
 		t.Errorf("%d unsent, %d lag, %d told, %d streams, %d loops; want %d consumers on 2 loops",
-			total(s.Unsent), total(s.Lag), len(s.Slowest), s.Streams, len(s.Loops), count)
+			total(s.Unsent), total(s.Lag), len(s.Slowest), streams, len(s.Loops), count)
 	}
 	if !slices.Equal(s.Unsent.Bounds, admin.UnsentBounds) || !slices.Equal(s.Lag.Bounds, admin.LagBounds) {
 		t.Errorf("bounds %v and %v", s.Unsent.Bounds, s.Lag.Bounds)

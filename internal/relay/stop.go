@@ -4,7 +4,11 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/admin/monitor"
+	"github.com/sluice-relay/sluice/internal/surface"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 )
@@ -13,8 +17,8 @@ const (
 	// drainTime is how long connections have to close after the signal and the
 	// drain window (R464).
 	drainTime = 5 * time.Second
-	// dropAhead is how long before that deadline firehose consumers are
-	// disconnected, which is their normal end (F48).
+	// dropAhead is how long before that deadline the surfaces get the phase
+	// Drop.
 	dropAhead = 300 * time.Millisecond
 	// stopTime is how long the loops themselves may take to end after that.
 	stopTime = 5 * time.Second
@@ -54,37 +58,28 @@ func (r *Relay) shutdown(ctx context.Context) error {
 		r.awaitFirstRequests(ctx)
 	}
 	r.post((*serve.Worker).StopServing)
-	if r.sync != nil {
-		r.sync.StopWaiting()
-	}
+	err := r.stopSurfaces(surface.StopWaiting)
 	began := time.Now()
 	r.finishRequests(ctx)
-	r.surface.SealRequests()
+	err = errors.Join(err, r.stopSurfaces(surface.SealRequests))
 	left := drainTime - time.Since(began)
 	r.drain(ctx)
-	if nodes := r.nodes(); nodes != nil {
-		nodes.Leave() // no earlier: agents that were still connected needed their commands (R816)
-	}
-	r.surface.Seal()
-	r.sealAEPWS()
-	r.stopFirehose()
+	err = errors.Join(err, r.stopSurfaces(surface.Seal))
 	r.post((*serve.Worker).Shutdown)
-	if f := r.firehose; f != nil {
-		defer time.AfterFunc(left-dropAhead, f.surface.Drop).Stop()
-	}
+	defer time.AfterFunc(left-dropAhead, func() { _ = r.stopSurfaces(surface.Drop) }).Stop() // nobody waits for it
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
-	return errors.Join(r.server.AwaitDrained(ctx, ErrNotDrained), r.release())
+	return errors.Join(err, r.server.AwaitDrained(ctx, ErrNotDrained), r.release())
 }
 
 // release stops the loops and closes the stores and the admin listener.
 func (r *Relay) release() error {
-	err := r.closeHistory()
+	err := r.stopSurfaces(surface.Flush)
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	err = errors.Join(err, r.server.Stop(ctx))
-	r.jobs.Close()
-	err = errors.Join(err, r.closeSync(), r.closeFirehose(), r.closeAEPWS())
+	r.host.Jobs.Close()
+	err = errors.Join(err, r.stopSurfaces(surface.Close))
 	if r.admin != nil {
 		err = errors.Join(err, r.admin.Close(ctx))
 	}
@@ -120,21 +115,9 @@ func (r *Relay) finishRequests(ctx context.Context) { r.awaitZero(ctx, (*serve.W
 func (r *Relay) awaitZero(ctx context.Context, count func(*serve.Worker) int) {
 	ctx, cancel := context.WithTimeout(ctx, requestTime)
 	defer cancel()
-	left := make(chan int, len(r.workers))
 	for {
-		r.post(func(w *serve.Worker) { left <- count(w) })
-		sum := 0
-		for range r.workers {
-			select {
-			case n := <-left:
-				sum += n
-			case <-ctx.Done():
-				return
-			case <-r.served:
-				return
-			}
-		}
-		if sum == 0 {
+		counts, err := monitor.Gather(ctx, r.monitor.Loops(), count)
+		if err == nil && slices.Max(counts) == 0 {
 			return
 		}
 		select {
@@ -147,7 +130,7 @@ func (r *Relay) awaitZero(ctx context.Context, count func(*serve.Worker) int) {
 
 // post runs f on each worker's loop.
 func (r *Relay) post(f func(*serve.Worker)) {
-	for _, w := range r.workers {
+	for _, w := range r.host.Workers {
 		w.Loop().Later(func() { f(w) }) // blocks if the mailbox is full
 	}
 }
@@ -159,7 +142,7 @@ func (r *Relay) drain(ctx context.Context) {
 		return
 	}
 	end := time.Now().Add(r.cfg.Drain)
-	due := make([]float64, len(r.workers)) // owned by the loops
+	due := make([]float64, len(r.host.Workers)) // owned by the loops
 	tick := time.NewTicker(drainStep)
 	defer tick.Stop()
 	for r.server.Conns() > 0 {

@@ -18,12 +18,19 @@ import (
 // tableLines returns a line for each row: "table key column=value ...".
 func tableLines(t *testing.T, f *fixture.Relay, fleet string) string {
 	t.Helper()
-	all, err := f.Server.Tables(t.Context(), fleet)
+	all, err := f.Server.Monitor().Tables()
 	if err != nil {
 		t.Fatal(err)
 	}
 	var b strings.Builder
-	for _, table := range all.Tables {
+	for _, source := range all {
+		if fleet != "" && !source.PerFleet {
+			continue
+		}
+		table := source.Head
+		if err := source.Fill(t.Context(), &table, fleet); err != nil {
+			t.Fatal(err)
+		}
 		for _, row := range table.Rows {
 			fmt.Fprintf(&b, "%s %s ", table.ID, row.Key)
 			for i, c := range table.Columns {
@@ -57,7 +64,7 @@ func TestOperatorEndsConsumersOfEverySurface(t *testing.T) {
 		t.Helper()
 		id := awaitTableRow(t, f, "consumers", pattern)
 		for i, fleet := range []string{"other", "", ""} {
-			if _, err := f.Server.Act(t.Context(), admin.Operator{Fleet: fleet}, adminapi.Disconnect, id); (err == nil) != (i == 1) {
+			if _, err := f.Server.Monitor().Act(t.Context(), admin.Operator{Fleet: fleet}, adminapi.Disconnect, id); (err == nil) != (i == 1) {
 				t.Fatalf("%s, attempt %d: %v", pattern, i, err)
 			}
 		}

@@ -37,8 +37,8 @@ type handlerFunc func(*serve.Exchange)
 func (f handlerFunc) Serve(x *serve.Exchange) { f(x) }
 
 // serve passes a request to next, at once or after the check. Consumers that
-// need no check are paced instead.
-func (v verifier) serve(x *serve.Exchange, next serve.Handler) {
+// need no check are paced instead: upgrades, and all requests if paced is set.
+func (v verifier) serve(x *serve.Exchange, next serve.Handler, paced bool) {
 	if v.auth.HasIssuers() {
 		header, _ := x.Head.Authorization()
 		query, _ := http1.QueryValue(x.Head.RawQuery, "access_token")
@@ -52,7 +52,7 @@ func (v verifier) serve(x *serve.Exchange, next serve.Handler) {
 			return
 		}
 	}
-	if x.Head.IsWebSocketUpgrade() || string(x.Head.Path) == "/stream" {
+	if paced || x.Head.IsWebSocketUpgrade() {
 		x.Pace(next)
 		return
 	}
@@ -68,15 +68,6 @@ func (v verifier) verifyAll(client netip.Addr, tokens []string, done func()) {
 }
 
 // before returns next with the check in front.
-func (v verifier) before(next serve.Handler) handlerFunc {
-	return func(x *serve.Exchange) { v.serve(x, next) }
+func (v verifier) before(next serve.Handler, paced bool) handlerFunc {
+	return func(x *serve.Exchange) { v.serve(x, next, paced) }
 }
-
-// verifiedOwner is an owner with the check in front.
-type verifiedOwner struct {
-	owner
-	verifier verifier
-}
-
-// Serve implements serve.Handler.
-func (o verifiedOwner) Serve(x *serve.Exchange) { o.verifier.serve(x, o.owner) }

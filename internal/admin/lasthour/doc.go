@@ -5,6 +5,5 @@
 // samples are merged in tens, and each ten keeps its highest value. A series
 // takes 2.6 KB, and all moments together at most 100 KB.
 //
-// Thread rule: any goroutine may use a Recorder, which has one mutex. A Rise
-// belongs to one goroutine.
+// Thread rule: any goroutine may use a Recorder, which has one mutex.
 package lasthour

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface/report"
+
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
@@ -19,12 +21,6 @@ const (
 	// merged ones.
 	slots = liveSlots + mergedSlots
 )
-
-// Point is the value of one series in a sample. Series.Values is not used.
-type Point struct {
-	adminapi.Series
-	Value float64
-}
 
 type track struct {
 	series adminapi.Series
@@ -52,7 +48,7 @@ func (r *Recorder) stampLocked(now time.Time) int64 {
 
 // Add records a sample. Every call must list the same series in the same order;
 // their bounds may change.
-func (r *Recorder) Add(now time.Time, points []Point) {
+func (r *Recorder) Add(now time.Time, points []report.Point) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	live, old := r.samples%liveSlots, mergedSlot(r.samples)

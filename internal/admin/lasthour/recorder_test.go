@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/internal/surface/report"
 )
 
 func second(n int) time.Time { return time.Unix(1_800_000_000+int64(n), 0) }
@@ -19,7 +21,7 @@ func TestPeakStaysForAnHour(t *testing.T) {
 		if n == peakAt {
 			v = 99
 		}
-		r.Add(second(n), []Point{{Value: v}})
+		r.Add(second(n), []report.Point{{Value: v}})
 		h := r.Since(second(n), 0)
 		peaks := len(slices.DeleteFunc(h.Series[0].Values, func(v float64) bool { return v == 1 }))
 		if age := n - peakAt; age >= 0 && age < 3590 && peaks != 1 || age >= 3600 && peaks != 0 {
@@ -36,9 +38,9 @@ func TestPeakStaysForAnHour(t *testing.T) {
 
 func TestCursorSurvivesAClockSetBack(t *testing.T) {
 	var r Recorder
-	r.Add(second(100), []Point{{Value: 1}})
+	r.Add(second(100), []report.Point{{Value: 1}})
 	for i, v := range []float64{0.1, math.NaN(), math.Inf(1)} {
-		r.Add(second(i), []Point{{Value: v}})
+		r.Add(second(i), []report.Point{{Value: v}})
 	}
 	if got := r.Since(second(3), second(100).UnixMilli()).Series[0].Values; !slices.Equal(got, []float64{0.1, 0, 0}) {
 		t.Errorf("got %v", got)
@@ -60,29 +62,5 @@ func TestFloodOfMomentsKeepsOtherKinds(t *testing.T) {
 	}
 	if got := r.Since(second(5000), 0).Moments; len(got) != 0 {
 		t.Errorf("%d moments are older than an hour", len(got))
-	}
-}
-
-func TestRise(t *testing.T) {
-	for name, c := range map[string]struct {
-		value func(n int) int
-		want  []int
-	}{
-		"jump":     {func(n int) int { return min(n/5, 1) * 500 }, []int{5}},
-		"creep":    {func(n int) int { return n }, []int{100}},
-		"sawtooth": {func(n int) int { return n % 2 * 500 }, []int{1, 61}},
-		"plateau":  {func(n int) int { return min(n, 7) * 100 }, []int{1, 2, 4, 8}},
-		"doubling": {func(n int) int { return min(n, 4) * 100 }, []int{1, 2, 4}},
-	} {
-		var r Rise
-		var got []int
-		for n := range 120 {
-			if _, rose := r.Observe(second(n), int64(c.value(n)), 100); rose {
-				got = append(got, n)
-			}
-		}
-		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: reported at %v, want %v", name, got, c.want)
-		}
 	}
 }

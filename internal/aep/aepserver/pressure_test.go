@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/surface"
+
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -40,7 +42,7 @@ func (r *rig) owe(bytes, seq int) int {
 		r.t.Fatalf("an event of %d bytes cannot be made", bytes)
 	}
 	r.post(notice(seq, pad))
-	r.pass(StallAfter + 2*seconds)
+	r.pass(surface.StallAfter + 2*seconds)
 	return seq + 1
 }
 

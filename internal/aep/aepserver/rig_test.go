@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface"
+
 	"github.com/sluice-relay/sluice/codec/wsframe"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -55,7 +57,7 @@ func newRig(t testing.TB, budget int64) *rig {
 		BufferEvents: 1000, MaxBodyBytes: 16 << 20, MaxBatchEvents: 10_000, MaxFrom: 10,
 		Boot: "boot", Started: r.clock.Now(),
 	})
-	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{StallAfter: StallAfter})
+	set := fanout.NewSet(r.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	r.worker = serve.NewWorker(serve.Config{Handler: r.surface, Budget: r.budget, Compress: fanout.CompressOn}, r.loop.Loop, set)
 	r.surface.Attach([]*serve.Worker{r.worker})
 	t.Cleanup(r.finish)

@@ -1,17 +1,16 @@
 package aepserver
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
+	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/surface"
 )
 
 var (
@@ -33,13 +32,47 @@ var (
 	textCORSFields     = []http1.Field{textType, corsField}
 )
 
-// Serve implements serve.Handler: the order of decisions of R30, the route
-// table of R31.
+// route is a row of the route table (R31).
+type route struct {
+	reserves string // see surface.Route
+	paced    bool
+	cors     bool // web pages may read it, so it answers preflights
+	methods  methods
+}
+
+type methods map[string]func(*Surface, *serve.Exchange, *auth.Grant)
+
+// routes is set by init, because its handlers refer to it. It lacks /healthz,
+// which the relay also serves without this surface.
+var routes map[string]route
+
+func init() {
+	routes = map[string]route{
+		"/.well-known/aep": {reserves: "/.well-known", cors: true, methods: methods{"GET": (*Surface).discover}},
+		"/events":          {reserves: "/events", cors: true, methods: methods{"GET": (*Surface).discover, "POST": (*Surface).postEvents}},
+		"/stream":          {reserves: "/stream", paced: true, cors: true, methods: methods{"GET": (*Surface).getStream}},
+		"/socket":          {reserves: "/socket", methods: methods{"GET": (*Surface).requireUpgrade}},
+		"/connections":     {reserves: "/connections", cors: true, methods: methods{"GET": (*Surface).getConnections}},
+		"/sessions":        {cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
+		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
+	}
+}
+
+// Routes returns the surface's rows of the relay's routing table.
+func Routes() []surface.Route {
+	list := []surface.Route{{Path: surface.Rest, Grants: true}}
+	for _, path := range slices.Sorted(maps.Keys(routes)) {
+		list = append(list, surface.Route{Path: path, Reserves: routes[path].reserves, Grants: true, Paced: routes[path].paced})
+	}
+	return list
+}
+
+// Serve implements serve.Handler, with the order of decisions of R30.
 func (s *Surface) Serve(x *serve.Exchange) {
 	h := x.Head
 	method, path := h.RouteMethod(), string(h.Path)
 	grant, err := s.authenticate(x)
-	switch {
+	switch handle := routes[path].methods[method]; {
 	case method == "GET" && path == "/healthz":
 		s.healthz(x, grant)
 	case isPreflight(h):
@@ -56,43 +89,44 @@ func (s *Surface) Serve(x *serve.Exchange) {
 		if s.guarded(x) {
 			s.upgrade(x, grant)
 		}
-	case method == "GET":
-		s.get(x, path, grant)
-	case method == "DELETE" && path == "/sessions":
-		s.deleteSession(x, grant)
-	case method == "POST" && path == "/events":
-		if s.guarded(x) {
-			s.post(x, grant)
-		}
+	case handle != nil:
+		handle(s, x, grant)
 	default:
 		respond(x, 404, corsFields, nil)
 	}
 }
 
-func (s *Surface) get(x *serve.Exchange, path string, grant *auth.Grant) {
-	switch path {
-	case "/events", "/.well-known/aep":
-		s.discover(x, grant)
-	case "/socket":
-		respond(x, 426, upgradeFields, []byte(serve.UpgradeRequired+"\n"))
-	case "/connections":
-		if s.guarded(x) && permitted(x, grant, auth.Observe) {
-			s.connections(x, grant)
-		}
-	case "/sessions":
-		if permitted(x, grant, auth.Observe) {
-			s.sessions(x, grant)
-		}
-	case "/sessions/events":
-		if permitted(x, grant, auth.Observe) {
-			s.lastEvents(x, grant)
-		}
-	case "/stream":
-		if s.guarded(x) && permitted(x, grant, auth.Observe) && !refuseRepeated(x, "filter", "capture") {
-			s.stream(x, grant)
-		}
-	default:
-		respond(x, 404, corsFields, nil)
+func (s *Surface) postEvents(x *serve.Exchange, grant *auth.Grant) {
+	if s.guarded(x) {
+		s.post(x, grant)
+	}
+}
+
+func (s *Surface) getStream(x *serve.Exchange, grant *auth.Grant) {
+	if s.guarded(x) && permitted(x, grant, auth.Observe) && !refuseRepeated(x, "filter", "capture") {
+		s.stream(x, grant)
+	}
+}
+
+func (*Surface) requireUpgrade(x *serve.Exchange, _ *auth.Grant) {
+	respond(x, 426, upgradeFields, []byte(serve.UpgradeRequired+"\n"))
+}
+
+func (s *Surface) getConnections(x *serve.Exchange, grant *auth.Grant) {
+	if s.guarded(x) && permitted(x, grant, auth.Observe) {
+		s.connections(x, grant)
+	}
+}
+
+func (s *Surface) getSessions(x *serve.Exchange, grant *auth.Grant) {
+	if permitted(x, grant, auth.Observe) {
+		s.sessions(x, grant)
+	}
+}
+
+func (s *Surface) getLastEvents(x *serve.Exchange, grant *auth.Grant) {
+	if permitted(x, grant, auth.Observe) {
+		s.lastEvents(x, grant)
 	}
 }
 
@@ -102,11 +136,7 @@ func respond(x *serve.Exchange, status int, fields []http1.Field, body []byte) {
 
 // isPreflight reports whether h is OPTIONS on a route that web pages may read.
 func isPreflight(h *http1.Head) bool {
-	switch string(h.Path) {
-	case "/stream", "/connections", "/sessions", "/sessions/events", "/events", "/.well-known/aep":
-		return string(h.Method) == "OPTIONS"
-	}
-	return false
+	return string(h.Method) == "OPTIONS" && routes[string(h.Path)].cors
 }
 
 // refuseRepeated answers 400 if one of names is repeated in the query, and
@@ -156,117 +186,4 @@ func (s *Surface) bufferEventsOf(g *auth.Grant) int {
 		return f.buffers.Config().EventsPerSession
 	}
 	return cmp.Or(s.cfg.Auth.FleetLimits(g.Fleet).BufferEvents, s.cfg.BufferEvents)
-}
-
-// healthz implements R50. grant is nil without a valid token.
-func (s *Surface) healthz(x *serve.Exchange, grant *auth.Grant) {
-	body := []byte(`{"ok":true`)
-	if grant != nil {
-		if counts, shown := s.CountsFor(grant); shown {
-			body = appendCounts(append(body, ','), counts)
-		}
-	}
-	respond(x, 200, jsonFields, append(body, '}'))
-}
-
-func appendCounts(dst []byte, c Counts) []byte {
-	dst = append(dst, `"sessions":`...)
-	dst = strconv.AppendInt(dst, int64(c.Sessions), 10)
-	dst = append(dst, `,"subscribers":`...)
-	dst = strconv.AppendInt(dst, c.Subscribers, 10)
-	dst = append(dst, `,"connections":`...)
-	dst = strconv.AppendInt(dst, c.Connections, 10)
-	dst = append(dst, `,"uptime_s":`...)
-	return strconv.AppendInt(dst, c.UptimeS, 10)
-}
-
-// connections implements R52. The list may be long, so it is made off the loop.
-func (s *Surface) connections(x *serve.Exchange, grant *auth.Grant) {
-	counts, _ := s.CountsFor(grant)
-	err := x.Go(func() func(*serve.Exchange) {
-		body, err := s.connectionsBody(grant, counts)
-		return func(x *serve.Exchange) {
-			if err != nil {
-				respond(x, 500, textCORSFields, []byte("cannot list connections\n"))
-				return
-			}
-			respond(x, 200, jsonCORSFields, body)
-		}
-	})
-	if err != nil {
-		unavailable(x, x.Worker().JobsReason(err))
-	}
-}
-
-type connectionJSON struct {
-	Role          string          `json:"role"`
-	Identity      json.RawMessage `json:"identity"`
-	Accepts       json.RawMessage `json:"accepts"`
-	Sessions      []string        `json:"sessions"`
-	Subscriptions int64           `json:"subscriptions"`
-	Fleet         string          `json:"fleet,omitempty"`
-}
-
-// visibleSockets returns the sockets and claims that g may see (R648).
-func (s *Surface) visibleSockets(g *auth.Grant) ([]*socket, map[*socket][]string) {
-	list, sessions := s.sockets.greeted(), make(map[*socket][]string)
-	s.eachClaim(g, func(session string, k *socket) bool {
-		sessions[k] = append(sessions[k], session)
-		return true
-	})
-	return slices.DeleteFunc(list, func(k *socket) bool {
-		return !g.Sees(k.fleet.name) || g.Filter != nil && sessions[k] == nil
-	}), sessions
-}
-
-func (s *Surface) connectionsBody(g *auth.Grant, c Counts) ([]byte, error) {
-	list, sessions := s.visibleSockets(g)
-	if g.Filter != nil {
-		c.Connections = int64(len(list))
-	}
-	body := append([]byte(`{"ok":true,"relay":{`), appendCounts(nil, c)...)
-	body = append(body, `,"control":`...)
-	body = strconv.AppendBool(body, s.cfg.Auth.Enabled())
-	body = append(body, `},"connections":[`...)
-	for i, k := range list {
-		if i > 0 {
-			body = append(body, ',')
-		}
-		one, err := encodeConnection(k, sessions[k])
-		if err != nil {
-			return nil, err
-		}
-		body = append(body, one...)
-	}
-	body = append(body, `],"sse_subscribers":`...)
-	body = strconv.AppendInt(body, c.Streams, 10)
-	return append(body, '}'), nil
-}
-
-func encodeConnection(k *socket, sessions []string) ([]byte, error) {
-	h := k.greeting.Load()
-	c := connectionJSON{Role: h.Role, Identity: h.Identity, Sessions: sessions, Subscriptions: int64(k.subscriptions.Load())}
-	if k.fleet.name != auth.DefaultFleet {
-		c.Fleet = k.fleet.name
-	}
-	if sessions == nil {
-		c.Sessions = []string{}
-	}
-	if accepts, ok := acceptsRaw(h); ok {
-		c.Accepts = accepts
-	}
-	return sonicAPI.Marshal(&c)
-}
-
-// acceptsRaw returns the declared `accepts` as it was written.
-func acceptsRaw(h *aep.Hello) (json.RawMessage, bool) {
-	if h.Control == nil {
-		return nil, false
-	}
-	var sc aep.Scanner
-	if sc.Scan(h.Control) != nil {
-		return nil, false
-	}
-	raw, ok := sc.RawMember("accepts")
-	return bytes.Clone(raw), ok
 }

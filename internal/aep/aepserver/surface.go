@@ -17,10 +17,6 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
-// StallAfter is the fanout.Limits.StallAfter that the contract asks for (R420):
-// longer than a collector's pause or a few TCP retransmissions.
-const StallAfter = 5 * time.Second
-
 // Config is what the surface needs to know. All fields are required, except
 // that a nil Guard lets every origin pass.
 type Config struct {

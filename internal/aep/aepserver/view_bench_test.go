@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface"
+
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
@@ -32,7 +34,7 @@ func newAudience(b *testing.B, specs ...auth.GrantSpec) *audience {
 	loadObservers(b, tokens, &auth.Access{}, specs...)
 	buffers := session.New(session.Config{EventsPerSession: 10, Sessions: benchGrants}, events)
 	a.surface = New(Config{Auth: tokens, Log: slog.New(slog.DiscardHandler), Events: events, Buffers: buffers})
-	set := fanout.NewSet(a.loop.Loop, events, buffers, fanout.Limits{StallAfter: StallAfter})
+	set := fanout.NewSet(a.loop.Loop, events, buffers, fanout.Limits{StallAfter: surface.StallAfter})
 	a.worker = serve.NewWorker(serve.Config{Handler: a.surface, Budget: serve.NewBudget(64 << 20)}, a.loop.Loop, set)
 	a.surface.Attach([]*serve.Worker{a.worker})
 	return a

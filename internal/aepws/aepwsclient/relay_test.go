@@ -216,11 +216,11 @@ func TestFollowThroughRestarts(t *testing.T) {
 // redelivered counts what a relay has sent again.
 func redelivered(t *testing.T, r *relay.Relay) int64 {
 	t.Helper()
-	s, err := r.Snapshot(t.Context())
+	s, err := r.Monitor().Snapshot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return s.AEPWS.Redelivered
+	return int64(s.Metrics().Find("sluice_aepws_redelivered_total").Value)
 }
 
 // B58: an event that is acknowledged in time comes once; one whose reader is

@@ -5,13 +5,16 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/surface"
 )
 
 const (
@@ -37,37 +40,74 @@ func (s *Surface) Owns(path []byte) bool {
 	return false
 }
 
-// Serve implements serve.Handler for the paths of Owns.
-func (s *Surface) Serve(x *serve.Exchange) {
-	upstream := s.parts.Upstream != nil
-	switch path := string(x.Head.Path); {
-	case path == subscribePath:
+// Resolve implements surface.Hooks.Resolve. Any goroutine.
+func (s *Surface) Resolve(path []byte) []byte {
+	if s.Owns(path) {
+		return path
+	}
+	return nil
+}
+
+// route serves one path.
+type route struct {
+	reserves string            // see surface.Route
+	exists   func(*Parts) bool // nil if it always does
+	serve    func(*Surface, *serve.Exchange)
+}
+
+var routes = map[string]route{
+	subscribePath: {reserves: "/xrpc", serve: func(s *Surface, x *serve.Exchange) {
 		if s.allow(x, "GET", "HEAD") {
 			s.subscribe(x)
 		}
-	case path == healthPath:
-		if s.allowPublic(x) {
-			s.health(x)
-		}
-	case (path == publishPath || path == syncedPath || path == resetPath || path == listeningPath) && s.parts.PublishToken != "":
-		if s.allow(x, "POST") && s.authorized(x, s.parts.PublishToken) {
-			s.produce(x, path)
-		}
-	case path == statusPath && upstream:
-		if s.allowPublic(x) {
-			s.repoStatus(x)
-		}
-	case path == hostPath && upstream && s.parts.AdminToken != "":
-		if s.allow(x, "POST") && s.authorized(x, s.parts.AdminToken) {
-			s.admin(x, hostAction)
-		}
-	case path == accountPath && upstream && s.parts.AdminToken != "":
-		if s.allow(x, "POST") && s.authorized(x, s.parts.AdminToken) {
-			s.admin(x, accountAction)
-		}
-	default:
-		s.refuse(x, refusedRequest, 404, "NotFound", "no such route")
+	}},
+	healthPath:    {serve: public((*Surface).health)},
+	statusPath:    {exists: func(p *Parts) bool { return p.Upstream != nil }, serve: public((*Surface).repoStatus)},
+	publishPath:   producerRoute,
+	syncedPath:    producerRoute,
+	resetPath:     producerRoute,
+	listeningPath: producerRoute,
+	hostPath:      adminRoute(func(s *Surface, x *serve.Exchange) { s.admin(x, hostAction) }),
+	accountPath:   adminRoute(func(s *Surface, x *serve.Exchange) { s.admin(x, accountAction) }),
+}
+
+var producerRoute = route{"/firehose", func(p *Parts) bool { return p.PublishToken != "" }, func(s *Surface, x *serve.Exchange) {
+	if s.allow(x, "POST") && s.authorized(x, s.parts.PublishToken) {
+		s.produce(x, string(x.Head.Path))
 	}
+}}
+
+func adminRoute(next func(*Surface, *serve.Exchange)) route {
+	return route{"/admin", func(p *Parts) bool { return p.Upstream != nil && p.AdminToken != "" }, func(s *Surface, x *serve.Exchange) {
+		if s.allow(x, "POST") && s.authorized(x, s.parts.AdminToken) {
+			next(s, x)
+		}
+	}}
+}
+
+func public(next func(*Surface, *serve.Exchange)) func(*Surface, *serve.Exchange) {
+	return func(s *Surface, x *serve.Exchange) {
+		if s.allowPublic(x) {
+			next(s, x)
+		}
+	}
+}
+
+// Routes returns the surface's rows of the relay's routing table.
+func Routes() (list []surface.Route) {
+	for _, path := range slices.Sorted(maps.Keys(routes)) {
+		list = append(list, surface.Route{Path: path, Reserves: routes[path].reserves})
+	}
+	return list
+}
+
+// Serve implements serve.Handler for the paths of Owns.
+func (s *Surface) Serve(x *serve.Exchange) {
+	if r, ok := routes[string(x.Head.Path)]; ok && (r.exists == nil || r.exists(&s.parts)) {
+		r.serve(s, x)
+		return
+	}
+	s.refuse(x, refusedRequest, 404, "NotFound", "no such route")
 }
 
 // allow refuses a request whose method is not listed.

@@ -1,9 +1,13 @@
 package config
 
-import "github.com/sluice-relay/sluice/internal/auth"
+import (
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+)
 
 // CheckAccess reads the token file and the access file, if set, and validates
-// them together. The error is a [*VariableError]. Loops must not call it.
+// them together. The error is a [*settings.VariableError]. Loops must not call it.
 func (c Config) CheckAccess() error {
 	tokens, err := c.Tokens()
 	if err != nil || c.AccessFile == "" {
@@ -14,7 +18,7 @@ func (c Config) CheckAccess() error {
 		_, err = auth.New().Load(tokens, access)
 	}
 	if err != nil {
-		return &VariableError{Env: EnvAccess, Err: err}
+		return &settings.VariableError{Env: EnvAccess, Err: err}
 	}
 	return nil
 }

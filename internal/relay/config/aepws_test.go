@@ -2,8 +2,13 @@ package config
 
 import (
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aepws"
+	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 // Bad values of the binding stop the start, and name their variable.
@@ -11,7 +16,7 @@ func TestAEPWSErrors(t *testing.T) {
 	f := func(pairs ...string) {
 		t.Helper()
 		_, err := FromEnv(env(pairs...))
-		var bad *VariableError
+		var bad *settings.VariableError
 		if !errors.As(err, &bad) || !strings.HasPrefix(pairs[0], bad.Env+"=") {
 			t.Errorf("%q: %v", pairs, err)
 		}
@@ -56,12 +61,24 @@ func TestAEPWSPath(t *testing.T) {
 	}
 }
 
+// Released relays accepted these paths.
+func TestOverlapWithAnUnreservedRouteOnlyWarns(t *testing.T) {
+	for _, setting := range []string{"AEPWS_PATH=/sessions", "AEPWS_PATH=/sessions/x", "SYNC_BASE_PATHS=/sessions", "SYNC_BASE_PATHS=/readyz"} {
+		name, _, _ := strings.Cut(setting, "=")
+		if got := mustRead(t, setting).Warnings; len(got) != 1 || !strings.HasPrefix(got[0], name+": ") {
+			t.Errorf("%s: warnings %q", setting, got)
+		}
+	}
+}
+
 // Section 1: with no token the binding stays on loopback, unless that is allowed.
 func TestAEPWSExposed(t *testing.T) {
 	f := func(exposed bool, pairs ...string) {
 		t.Helper()
-		err := mustRead(t, pairs...).CheckAEPWS()
-		if errors.Is(err, ErrExposed) != exposed || err != nil && !strings.HasPrefix(err.Error(), "AEPWS_TOKEN: ") {
+		c := mustRead(t, pairs...)
+		host := &surface.Host{HasToken: c.HasToken(), Loopback: c.Loopback(), Log: slog.New(slog.DiscardHandler)}
+		_, _, err := c.Modules[1].(*aepws.Module).Access(host)
+		if errors.Is(err, aepws.ErrExposed) != exposed || err != nil && !strings.HasPrefix(err.Error(), "AEPWS_TOKEN: ") {
 			t.Errorf("%q: %v", pairs, err)
 		}
 	}

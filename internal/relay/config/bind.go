@@ -1,6 +1,12 @@
 package config
 
 import (
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+
 	"net"
 	"slices"
 	"strconv"
@@ -11,6 +17,50 @@ import (
 
 // unixPrefix begins the value of AEP_HOST that names a Unix socket.
 const unixPrefix = "unix:"
+
+const maxUnixPathBytes = 107 // sun_path less its NUL, unix(7)
+
+// ErrAdmin means that SLUICE_ADMIN is not a valid address.
+var ErrAdmin = errors.New("not host:port or off")
+
+// parseHost reads a bind address: an IP address, a name or a Unix socket.
+func (c *Config) parseHost(s string) (err error) {
+	if path, unix := strings.CutPrefix(s, unixPrefix); unix {
+		why := settings.UnusablePath(path, maxUnixPathBytes)
+		if why == "" && (!strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/")) {
+			why = "a Unix socket needs the absolute path of a file, as in unix:/run/sluice/socket"
+		}
+		if c.Host = s; why != "" {
+			return fmt.Errorf("%s is %w: %s", settings.Quote(s), settings.ErrPath, why)
+		}
+		return nil
+	}
+	if c.Host, err = settings.ParseHost(s); err == nil {
+		return nil
+	}
+	hint := ""
+	if _, err := netip.ParseAddrPort(s); err == nil || strings.Count(s, ":") == 1 {
+		hint = ": the port belongs in " + EnvPort
+	}
+	return fmt.Errorf("%s is %w%s", settings.Quote(s), err, hint)
+}
+
+// parseAdmin reads host:port, or the word off. The host is an IP address, in
+// brackets when it is IPv6, a host name, or empty for every interface.
+func (c *Config) parseAdmin(s string) error {
+	if strings.EqualFold(s, off) {
+		return nil
+	}
+	host, port, err := net.SplitHostPort(s)
+	if err == nil && host != "" {
+		_, err = settings.ParseHost(host)
+	}
+	if err != nil || !settings.ValidPort(port) {
+		return fmt.Errorf("%s is %w", settings.Quote(s), ErrAdmin)
+	}
+	c.Admin = s
+	return nil
+}
 
 // ListenAddrs returns the addresses to bind, as host:port or unix:path (R13).
 // Without a configured host, that is every interface if there is a token, and
@@ -72,7 +122,7 @@ func (c Config) Exposed() bool { return !c.HasToken() && !c.Loopback() }
 func (c Config) HasToken() bool { return c.Token.IsSet() || c.TokenFile != "" || c.AccessFile != "" }
 
 // Tokens returns AEP_TOKEN and the current contents of the token file, if set.
-// The error is a [*VariableError] wrapping an [*auth.TokenFileError]. It reads
+// The error is a [*settings.VariableError] wrapping an [*auth.TokenFileError]. It reads
 // a file, so loops must not call it.
 func (c Config) Tokens() ([]string, error) {
 	var tokens []string
@@ -84,7 +134,7 @@ func (c Config) Tokens() ([]string, error) {
 	}
 	more, err := auth.ReadTokenFile(c.TokenFile)
 	if err != nil {
-		return nil, &VariableError{Env: EnvTokenFile, Err: err}
+		return nil, &settings.VariableError{Env: settings.EnvTokenFile, Err: err}
 	}
 	return append(tokens, more...), nil
 }

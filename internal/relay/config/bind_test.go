@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/netip"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 // boundAt is a listener that only has an address.
@@ -32,8 +34,8 @@ func TestR18InheritedSocketsReplaceHost(t *testing.T) {
 			}
 		}
 	}
-	f(false, true, ErrNoEffect, tcp("127.0.0.1:1"), tcp("[::1]:1"))
-	f(true, false, ErrNoEffect, tcp("127.0.0.1:1"), tcp("192.0.2.1:1"))
+	f(false, true, settings.ErrNoEffect, tcp("127.0.0.1:1"), tcp("[::1]:1"))
+	f(true, false, settings.ErrNoEffect, tcp("127.0.0.1:1"), tcp("192.0.2.1:1"))
 	f(false, false, nil, unix)
 	f(false, true, nil, unix, tcp("127.0.0.1:1"))
 	f(true, false, nil, unix, tcp("[::]:1"))

@@ -1,17 +1,15 @@
 package config
 
 import (
-	"cmp"
 	"log/slog"
-	"math"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
-	"github.com/sluice-relay/sluice/internal/aepws/aepwsserver"
-	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
-	"github.com/sluice-relay/sluice/internal/lib/limit"
-	"github.com/sluice-relay/sluice/internal/sync/syncserver"
+	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 // Config holds every setting of the relay, validated and with defaults
@@ -25,6 +23,8 @@ type Config struct {
 	// ServiceLinks names the variables that were treated as unset because they
 	// hold the address of a Kubernetes Service.
 	ServiceLinks []string
+	// Warnings are about settings that are accepted but probably wrong.
+	Warnings []string
 
 	// Port is the TCP port, 0 to 65535; 0 asks the kernel for one.
 	Port int
@@ -43,8 +43,10 @@ type Config struct {
 	// Token is a shared bearer token and TokenFile the path of a file of
 	// others; all are valid. With neither there is no authentication and
 	// there are no commands; see [Config.HasToken] and [Config.Tokens].
-	Token     Secret
+	Token     settings.Secret
 	TokenFile string
+	// AnyToken reports whether the relay or a surface has a token variable set.
+	AnyToken bool
 	// AccessFile is the path of the file of fleets, grants and issuers.
 	AccessFile string
 
@@ -55,13 +57,6 @@ type Config struct {
 	BufferBytes int64
 	// MaxSessions is the number of session buffers held at once, at least 1.
 	MaxSessions int
-	// MaxBodyBytes is the size of the largest POST /events body, at least 1.
-	MaxBodyBytes int64
-	// MaxBatchEvents is the number of events in one body, at least 1.
-	MaxBatchEvents int
-	// MaxFrom is the number of resume positions in one from array. Unless
-	// set it is MaxSessions (R10).
-	MaxFrom int
 
 	// MaxConns is the number of open connections; 0 means that it is to be
 	// derived from the descriptor limit.
@@ -69,14 +64,12 @@ type Config struct {
 	// MaxConnsPerIP is the number of open connections of one client address;
 	// 0 sets no cap. At most MaxConns, if that is set.
 	MaxConnsPerIP int
-	// IngestRate is the number of events per second that one client address
-	// may publish, IngestBurst what it may publish at once; both are 0 when
-	// there is no limit, both above 0 when there is one.
-	IngestRate, IngestBurst int
 	// TrustedProxies are the peers whose X-Forwarded-For counts, normalised as
 	// by [limit.ParseProxies].
 	TrustedProxies []string
 
+	// Modules has all surfaces with their settings, also those that are off.
+	Modules []surface.Module
 	// Surfaces lists the enabled surfaces; see [Config.Serves]. Named reports
 	// whether SLUICE_SURFACES was set. If so, a surface that cannot be served is a
 	// startup error; otherwise it is skipped.
@@ -86,24 +79,6 @@ type Config struct {
 	// SLUICE_DATA was set; if so, an unusable directory is a startup error.
 	Data    string
 	DataSet bool
-	// History is the durable log of the aep surface. It is in NATS if Cluster is
-	// enabled, otherwise in Data.
-	History History
-	Cluster Cluster
-	// Sync holds the sync settings. Its admin route exists only if SyncAdminToken
-	// is set (S47).
-	Sync                  syncserver.Config
-	SyncAdminToken        Secret
-	SyncRegistrationToken Secret
-
-	// Firehose holds the firehose settings. Its publish and admin routes exist
-	// only if their tokens are set (F52, F70).
-	Firehose                                 firehoseserver.Settings
-	FirehosePublishToken, FirehoseAdminToken Secret
-
-	// AEPWS holds the aepws settings; for the token see [Config.CheckAEPWS].
-	AEPWS      aepwsserver.Settings
-	AEPWSToken Secret
 
 	// Admin is the host:port of the admin listener, "" for none.
 	Admin string
@@ -136,82 +111,83 @@ type Config struct {
 	AccessLog bool
 	// Compress says when events are compressed for consumers.
 	Compress fanout.Compress
-}
 
-const (
-	// maxLoops bounds SLUICE_LOOPS: the reactor numbers its loops in a byte.
-	maxLoops = 255
-	// maxDrain bounds SLUICE_DRAIN and SLUICE_SHUTDOWN_DELAY; supervisors kill the
-	// process much sooner.
-	maxDrain = 10 * time.Minute
-	// defaultIdleTimeout is above the 600 s for which cloud load balancers reuse a
-	// connection. If the relay closed first, a request could cross the close and
-	// fail with 502.
-	defaultIdleTimeout = 620 * time.Second
-	maxIdleTimeout     = 24 * time.Hour
-)
+	variables []settings.Variable // as they were read
+}
 
 // FromEnv reads the configuration through lookup, which works like
 // os.LookupEnv. The profile supplies variables that are unset or empty. sockets
-// are the inherited listeners, if any. The error is a [*VariableError] for the
-// first invalid variable (R11); it is one line and never contains a token.
+// are the inherited listeners, if any. The error is a [*settings.VariableError]
+// for the first invalid variable (R11).
 func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Config, error) {
-	r := reader{lookup: lookup}
-	profile := r.profile(EnvProfile) // first, because it supplies defaults
-	c := Config{
-		Profile:        profile,
-		Port:           r.number(EnvPort, 8787, 0, math.MaxUint16),
-		Host:           r.host(EnvHost),
-		Sockets:        sockets,
-		Token:          NewSecret(r.text(EnvToken)),
-		TokenFile:      r.path(EnvTokenFile),
-		AccessFile:     r.path(EnvAccess),
-		BufferEvents:   r.number(EnvBuffer, 10_000, 0, math.MaxInt),
-		MaxSessions:    r.number(EnvMaxSessions, 500, 1, math.MaxInt),
-		MaxBodyBytes:   r.bytes(EnvMaxBody, 16<<20, 1),
-		MaxBatchEvents: r.number(EnvMaxBatch, 10_000, 1, math.MaxInt),
-		BufferBytes:    r.bytes(EnvBufferBytes, 1<<30, 0),
-		MaxConns:       r.number(EnvMaxConns, 0, 0, math.MaxInt),
-		MaxConnsPerIP:  r.number(EnvConnsPerIP, 0, 0, math.MaxInt),
-		IngestRate:     r.number(EnvIngestRate, 0, 0, limit.MaxRate),
-		TrustedProxies: r.proxies(EnvProxies),
-		Admin:          r.admin(EnvAdmin, "127.0.0.1:8788"),
-		IdleTimeout:    r.duration(EnvIdleTimeout, defaultIdleTimeout, time.Second, maxIdleTimeout),
-		ShutdownDelay:  r.duration(EnvDelay, 0, 0, maxDrain),
-		Drain:          r.duration(EnvDrain, 0, 0, maxDrain),
-		Loops:          r.number(EnvLoops, 0, 0, maxLoops),
-		LogFormat:      r.choice(EnvLogFormat, "text", "json"),
+	return Read(Modules(), lookup, sockets...)
+}
+
+// Read is FromEnv for a relay with the given surfaces.
+func Read(modules []surface.Module, lookup func(string) (string, bool), sockets ...net.Listener) (Config, error) {
+	c, s := Config{Modules: modules, Sockets: sockets}, &settings.Set{Lookup: lookup}
+	loadPreset(s)
+	c.declare(s)
+	for _, m := range modules {
+		s.ListInOrder()
+		m.Declare(s)
 	}
-	c.Surfaces, c.Named = r.surfaces(EnvSurfaces)
-	c.Data = cmp.Or(r.path(EnvData), defaultData)
-	c.DataSet = r.text(EnvData) != ""
-	c.Cluster = r.cluster()
-	c.History = r.history(c.Cluster.Enabled())
-	c.AEPWS, c.AEPWSToken = r.aepws()
-	c.Sync, c.SyncAdminToken, c.SyncRegistrationToken = r.sync(c.AEPWS.Path)
-	c.Firehose, c.FirehosePublishToken, c.FirehoseAdminToken = r.firehose()
-	c.Origins, c.AnyOrigin = r.origins(EnvOrigins)
-	c.MaxFrom = r.number(EnvMaxFrom, c.MaxSessions, 0, math.MaxInt)
-	c.IngestBurst = r.number(EnvIngestBurst, 2*c.IngestRate, 0, limit.MaxBurst)
-	c.LogLevel = logLevels[r.choice(EnvLogLevel, "info", "debug", "warn", "error")]
-	c.AccessLog = r.choice(EnvAccessLog, "off", "on") == "on"
-	c.SendBufferBytes = int(r.size(EnvSendBuffer, 256<<10, minSendBuffer, maxSendBuffer))
-	c.Compress = compressPolicies[r.choice(EnvCompress, "auto", "on", "off")]
-	c.GCPercent = r.gcPercent(EnvGCPercent)
-	c.MemoryLimitBytes = r.memory(EnvMemoryLimit)
-	c.Preset, c.ServiceLinks = r.given, r.links
-	c.checkEffect(&r)
-	if r.err != nil {
-		return Config{}, r.err
+	for _, m := range modules {
+		if checker, ok := m.(surface.Checker); ok {
+			checker.Check(s, c.Serves(m.Name()), c.routesBeside(m))
+		}
 	}
+	c.checkEffect(s)
+	if s.Err != nil {
+		return Config{}, s.Err
+	}
+	c.Preset, c.ServiceLinks, c.Warnings = s.FromPreset, s.ServiceLinks, s.Warnings
+	c.AnyToken, c.variables = s.HasToken(), s.Variables()
 	return c, nil
 }
 
-var logLevels = map[string]slog.Level{
-	"debug": slog.LevelDebug,
-	"info":  slog.LevelInfo,
-	"warn":  slog.LevelWarn,
-	"error": slog.LevelError,
+// OwnRoutes are the routes that the relay has without any surface.
+var OwnRoutes = []surface.Route{{Path: "/"}, {Path: "/healthz", Reserves: "/healthz"}, {Path: "/readyz", Reserves: "/readyz"}}
+
+// routesBeside returns the routes of the relay and of all surfaces but one.
+func (c Config) routesBeside(one surface.Module) []surface.Route {
+	routes := slices.Clone(OwnRoutes)
+	for _, m := range c.Modules {
+		if m != one {
+			routes = append(routes, m.Routes()...)
+		}
+	}
+	return routes
 }
 
-var compressPolicies = map[string]fanout.Compress{"auto": fanout.CompressAuto, "on": fanout.CompressOn, "off": fanout.CompressOff}
+// Serves reports whether a surface is enabled. By default all are.
+func (c Config) Serves(name string) bool { return slices.Contains(c.Surfaces, name) }
+
+// Variables returns all settings with their default values, as they are listed.
+func Variables() []settings.Variable {
+	c, _ := FromEnv(func(string) (string, bool) { return "", false }) // the defaults are valid
+	return c.variables
+}
+
+// String returns one NAME=value line per variable, secrets masked. Apart
+// from those the lines give the same configuration when read back.
+func (c Config) String() string {
+	var b strings.Builder
+	for _, v := range c.variables {
+		b.WriteString(v.Env + "=" + v.Value + "\n")
+	}
+	return b.String()
+}
+
+// GoString returns the same as String, so that %#v shows no token either.
+func (c Config) GoString() string { return c.String() }
+
+// LogValue implements slog.LogValuer: one attribute per variable, secrets
+// masked.
+func (c Config) LogValue() slog.Value {
+	var attrs []slog.Attr
+	for _, v := range c.variables {
+		attrs = append(attrs, slog.String(v.Env, v.Value))
+	}
+	return slog.GroupValue(attrs...)
+}

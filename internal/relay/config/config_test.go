@@ -11,6 +11,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep"
+	"github.com/sluice-relay/sluice/internal/aepws"
+	"github.com/sluice-relay/sluice/internal/firehose"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+	"github.com/sluice-relay/sluice/internal/sync"
+
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsserver"
 	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
@@ -31,51 +37,62 @@ func env(pairs ...string) func(string) (string, bool) {
 	}
 }
 
+// flat is a Config with its modules' settings beside its own.
+type flat struct {
+	Config
+	aep.Module
+	Sync                                     syncserver.Config
+	SyncAdminToken                           settings.Secret
+	Firehose                                 firehoseserver.Settings
+	FirehosePublishToken, FirehoseAdminToken settings.Secret
+	AEPWS                                    aepwsserver.Settings
+	AEPWSToken                               settings.Secret
+}
+
+func flatten(c Config) flat {
+	w, s, f := c.Modules[1].(*aepws.Module), c.Modules[2].(*sync.Module), c.Modules[3].(*firehose.Module)
+	return flat{c, *c.Modules[0].(*aep.Module), s.Config, s.AdminToken, f.Settings, f.PublishToken, f.AdminToken, w.Settings, w.Token}
+}
+
+// values returns f without what is derived from its values.
+func (f flat) values() flat {
+	f.Modules, f.variables, f.AnyToken = nil, nil, false
+	return f
+}
+
 // mustRead reads a configuration that has to be valid.
-func mustRead(t *testing.T, pairs ...string) Config {
+func mustRead(t *testing.T, pairs ...string) flat {
 	t.Helper()
 	c, err := FromEnv(env(pairs...))
 	if err != nil {
 		t.Fatalf("%q: %v", pairs, err)
 	}
-	return c
+	return flatten(c)
 }
 
 // R10: the defaults of the contract.
 func TestDefaults(t *testing.T) {
-	want := Config{
-		Surfaces:       []string{"aep", "aepws", "sync", "firehose"},
-		Data:           "sluice-data",
-		History:        History{MaxAge: defaultHistoryAge, Sync: true},
-		Cluster:        Cluster{Name: "sluice"},
-		Sync:           syncserver.DefaultConfig(),
-		Firehose:       firehoseserver.DefaultSettings(),
-		AEPWS:          aepwsserver.DefaultSettings(),
-		Port:           8787,
-		BufferEvents:   10_000,
-		BufferBytes:    1 << 30,
-		MaxSessions:    500,
-		MaxBodyBytes:   16_777_216,
-		MaxBatchEvents: 10_000,
-		MaxFrom:        500,
-		Admin:          "127.0.0.1:8788",
-		IdleTimeout:    620 * time.Second,
-		LogFormat:      "text",
-		LogLevel:       slog.LevelInfo,
-
-		SendBufferBytes:  262_144,
-		Compress:         fanout.CompressAuto,
-		GCPercent:        100,
-		MemoryLimitBytes: NoMemoryLimit,
+	want := flat{
+		Config: Config{
+			Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Data: "sluice-data",
+			Port: 8787, BufferEvents: 10_000, BufferBytes: 1 << 30, MaxSessions: 500,
+			Admin: "127.0.0.1:8788", IdleTimeout: 620 * time.Second, LogFormat: "text", LogLevel: slog.LevelInfo,
+			SendBufferBytes: 262_144, Compress: fanout.CompressAuto, GCPercent: 100, MemoryLimitBytes: NoMemoryLimit,
+		},
+		Module: aep.Module{
+			MaxBodyBytes: 16_777_216, MaxBatchEvents: 10_000, MaxFrom: 500,
+			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true}, Cluster: aep.Cluster{Name: "sluice"},
+		},
+		Sync: syncserver.DefaultConfig(), Firehose: firehoseserver.DefaultSettings(), AEPWS: aepwsserver.DefaultSettings(),
 	}
-	if got := mustRead(t); !reflect.DeepEqual(got, want) {
+	if got := mustRead(t); !reflect.DeepEqual(got.values(), want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	var empty []string // R11: set but empty is unset
 	for _, v := range Variables() {
 		empty = append(empty, v.Env+"=")
 	}
-	if got := mustRead(t, empty...); !reflect.DeepEqual(got, want) {
+	if got := mustRead(t, empty...); !reflect.DeepEqual(got.values(), want) {
 		t.Errorf("all empty: got %v, want %v", got, want)
 	}
 }
@@ -110,30 +127,35 @@ func TestEveryVariableIsRead(t *testing.T) {
 	if got.AEPWSToken.Reveal() != "w" {
 		t.Error("AEPWS_TOKEN lost")
 	}
-	got.AEPWSToken = Secret{}
+	got.AEPWSToken = settings.Secret{}
 	if got.FirehosePublishToken.Reveal() != "p" || got.FirehoseAdminToken.Reveal() != "a" {
 		t.Error("a token of the firehose is lost")
 	}
-	got.FirehosePublishToken, got.FirehoseAdminToken = Secret{}, Secret{}
+	got.FirehosePublishToken, got.FirehoseAdminToken = settings.Secret{}, settings.Secret{}
 	if got.SyncAdminToken.Reveal() != "adm1n" {
 		t.Error("SYNC_ADMIN_TOKEN lost")
 	}
-	got.SyncAdminToken = Secret{}
+	got.SyncAdminToken = settings.Secret{}
 	if got.Token.Reveal() != "t0p" {
 		t.Error("token lost")
 	}
-	got.Token = Secret{}
-	want := Config{
-		Port: 0, Host: "relay.lan", Origins: []string{"https://dash.example", "http://host:8080"},
-		BufferEvents: 1, MaxSessions: 2, MaxBodyBytes: 3, MaxBatchEvents: 4, MaxFrom: 5, BufferBytes: 6,
-		MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
-		AccessFile:    "/run/access",
-		MaxConnsPerIP: 6, IngestRate: 10, IngestBurst: 11, Drain: 12 * time.Second,
-		TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, Compress: fanout.CompressOn, SendBufferBytes: 16384, GCPercent: 13,
-		MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second, IdleTimeout: 16 * time.Minute,
-		Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
-		History: History{MaxAge: defaultHistoryAge, Sync: true},
-		Cluster: Cluster{Name: "sluice"},
+	got.Token = settings.Secret{}
+	want := flat{
+		Config: Config{
+			Port: 0, Host: "relay.lan", Origins: []string{"https://dash.example", "http://host:8080"},
+			BufferEvents: 1, MaxSessions: 2, BufferBytes: 6,
+			MaxConns: 7, Loops: 8, LogFormat: "json", LogLevel: slog.LevelWarn, TokenFile: "/run/tokens", Admin: "[::1]:9",
+			AccessFile:    "/run/access",
+			MaxConnsPerIP: 6, Drain: 12 * time.Second,
+			TrustedProxies: []string{"10.0.0.0/8", "::1"}, AccessLog: true, Compress: fanout.CompressOn, SendBufferBytes: 16384, GCPercent: 13,
+			MemoryLimitBytes: 14 << 10, Profile: "edge", ShutdownDelay: 15 * time.Second, IdleTimeout: 16 * time.Minute,
+			Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
+		},
+		Module: aep.Module{
+			MaxBodyBytes: 3, MaxBatchEvents: 4, MaxFrom: 5, IngestRate: 10, IngestBurst: 11,
+			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true},
+			Cluster: aep.Cluster{Name: "sluice"},
+		},
 		Sync: syncserver.Config{
 			MaxOwnerBytes: 1, MaxEventsPerPush: 2, MaxEventBytes: 3, MaxBlobBytes: 4, MaxEventsPerPull: 6,
 			DefaultEventsPerPull: 5, MaxPullBytes: 7, MaxStreamsPerCompact: 8, MaxTotalBytes: 9, MaxOwners: 10,
@@ -155,7 +177,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 			StrictTypes: true, ExtraTypes: []string{"a.b", "c.d"}, AcceptFragments: false,
 		},
 	}
-	if !reflect.DeepEqual(got, want) {
+	if !reflect.DeepEqual(got.values(), want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 	if !mustRead(t, "AEP_ORIGINS=*").AnyOrigin {
@@ -192,23 +214,23 @@ func TestNumberErrors(t *testing.T) {
 		most  uint64
 	}{
 		{EnvPort, 0, math.MaxUint16},
-		{EnvBuffer, 0, math.MaxInt64},
-		{EnvMaxSessions, 1, math.MaxInt64},
-		{EnvMaxBody, 1, math.MaxInt64},
-		{EnvMaxBatch, 1, math.MaxInt64},
-		{EnvMaxFrom, 0, math.MaxInt64},
-		{EnvBufferBytes, 0, math.MaxInt64},
+		{"AEP_BUFFER", 0, math.MaxInt64},
+		{"AEP_MAX_SESSIONS", 1, math.MaxInt64},
+		{"AEP_MAX_BODY", 1, math.MaxInt64},
+		{"AEP_MAX_BATCH", 1, math.MaxInt64},
+		{"AEP_MAX_FROM", 0, math.MaxInt64},
+		{"AEP_BUFFER_BYTES", 0, math.MaxInt64},
 		{EnvMaxConns, 0, math.MaxInt64},
-		{EnvLoops, 0, maxLoops},
-		{EnvConnsPerIP, 0, math.MaxInt64},
-		{EnvIngestRate, 0, limit.MaxRate},
-		{EnvSendBuffer, minSendBuffer, maxSendBuffer},
+		{"SLUICE_LOOPS", 0, MaxLoops},
+		{"SLUICE_MAX_CONNS_PER_IP", 0, math.MaxInt64},
+		{"SLUICE_INGEST_RATE", 0, limit.MaxRate},
+		{"SLUICE_SEND_BUFFER", minSendBuffer, maxSendBuffer},
 		{EnvGCPercent, 1, math.MaxInt32},
 	}
 	for _, n := range numbers {
-		malformed := ErrNotNumber
+		malformed := settings.ErrNotNumber
 		if isSize(n.name) {
-			malformed = ErrSize
+			malformed = settings.ErrSize
 		}
 		for _, bad := range []string{
 			"x", " 5", "5 ", "+5", "-1", "-0", "5.0", "5e3", "0x10", "1_000", "1,000", "5\n", "\u0665", "10k", " ",
@@ -216,11 +238,11 @@ func TestNumberErrors(t *testing.T) {
 		} {
 			f(n.name, bad, malformed)
 		}
-		f(n.name, strconv.FormatUint(n.most+1, 10), ErrRange)
-		f(n.name, "9223372036854775808", ErrRange) // 2^63
-		f(n.name, strings.Repeat("9", 400), ErrRange)
+		f(n.name, strconv.FormatUint(n.most+1, 10), settings.ErrRange)
+		f(n.name, "9223372036854775808", settings.ErrRange) // 2^63
+		f(n.name, strings.Repeat("9", 400), settings.ErrRange)
 		if n.least > 0 {
-			f(n.name, strconv.Itoa(n.least-1), ErrRange)
+			f(n.name, strconv.Itoa(n.least-1), settings.ErrRange)
 		}
 		mustRead(t, n.name+"="+strconv.Itoa(n.least))
 		mustRead(t, n.name+"="+strconv.FormatUint(n.most, 10))
@@ -231,7 +253,7 @@ func TestNumberErrors(t *testing.T) {
 // checkError wants one short line that names the variable.
 func checkError(t *testing.T, name, value string, err, want error) {
 	t.Helper()
-	var ve *VariableError
+	var ve *settings.VariableError
 	if !errors.As(err, &ve) || ve.Env != name || !errors.Is(err, want) {
 		t.Errorf("%s=%q: %v, want %v", name, value, err, want)
 		return
@@ -268,7 +290,7 @@ func TestHost(t *testing.T) {
 		strings.Repeat("a", 64), strings.Repeat("a.", 127) + "aa", "[]", "Unix:/run/x",
 	} {
 		_, err := FromEnv(env("AEP_HOST=" + bad))
-		checkError(t, EnvHost, bad, err, ErrHost)
+		checkError(t, "AEP_HOST", bad, err, settings.ErrHost)
 	}
 	_, err := FromEnv(env("AEP_HOST=relay:8787"))
 	if !strings.Contains(err.Error(), EnvPort) {
@@ -282,27 +304,27 @@ func TestOtherErrors(t *testing.T) {
 		_, err := FromEnv(env(name + "=" + value))
 		checkError(t, name, value, err, want)
 	}
-	f(EnvIdleTimeout, "0", ErrRange)
-	f(EnvIdleTimeout, "999ms", ErrRange)
-	f(EnvIdleTimeout, "25h", ErrRange)
-	f(EnvDelay, "11m", ErrRange)
-	f(EnvDelay, "-1s", ErrDuration)
-	f(EnvLogFormat, "xml", ErrChoice)
-	f(EnvLogLevel, "trace", ErrChoice)
-	f(EnvLogLevel, "info+1", ErrChoice)
-	f(EnvAccessLog, "1", ErrChoice)
+	f("SLUICE_IDLE_TIMEOUT", "0", settings.ErrRange)
+	f("SLUICE_IDLE_TIMEOUT", "999ms", settings.ErrRange)
+	f("SLUICE_IDLE_TIMEOUT", "25h", settings.ErrRange)
+	f("SLUICE_SHUTDOWN_DELAY", "11m", settings.ErrRange)
+	f("SLUICE_SHUTDOWN_DELAY", "-1s", settings.ErrDuration)
+	f("SLUICE_LOG_FORMAT", "xml", settings.ErrChoice)
+	f("SLUICE_LOG_LEVEL", "trace", settings.ErrChoice)
+	f("SLUICE_LOG_LEVEL", "info+1", settings.ErrChoice)
+	f("SLUICE_ACCESS_LOG", "1", settings.ErrChoice)
 	f(EnvProxies, "proxy.example", limit.ErrProxyEntry)
 	f(EnvProxies, "10.0.0.1,fe80::1%eth0", limit.ErrProxyZone)
-	f(EnvTokenFile, "/a\nb", ErrPath)
-	f(EnvTokenFile, "/a\x00b", ErrPath)
-	f(EnvTokenFile, "/"+strings.Repeat("a", maxPathBytes), ErrPath)
+	f(settings.EnvTokenFile, "/a\nb", settings.ErrPath)
+	f(settings.EnvTokenFile, "/a\x00b", settings.ErrPath)
+	f(settings.EnvTokenFile, "/"+strings.Repeat("a", settings.MaxPathBytes), settings.ErrPath)
 	_, err := FromEnv(env("AEP_ORIGINS=https://ok.example,dash.example/app"))
 	if err == nil || !strings.HasPrefix(err.Error(), `AEP_ORIGINS: "dash.example/app" `) {
 		t.Errorf("AEP_ORIGINS: %v", err)
 	}
 	// The first variable that is wrong is the one named.
 	_, err = FromEnv(env("AEP_PORT=x", "AEP_BUFFER=x", "AEP_ORIGINS=x"))
-	checkError(t, EnvPort, "x", err, ErrNotNumber)
+	checkError(t, EnvPort, "x", err, settings.ErrNotNumber)
 }
 
 // A Unix socket is named by its absolute path, within what sun_path holds.
@@ -320,7 +342,7 @@ func TestHostUnix(t *testing.T) {
 		"/" + strings.Repeat("a", maxUnixPathBytes), "//host/path/",
 	} {
 		_, err := FromEnv(env("AEP_HOST=unix:" + bad))
-		checkError(t, EnvHost, bad, err, ErrPath)
+		checkError(t, "AEP_HOST", bad, err, settings.ErrPath)
 	}
 }
 
@@ -363,11 +385,11 @@ func TestVariablesMatchValues(t *testing.T) {
 	c := mustRead(t)
 	for _, v := range Variables() {
 		if first := v.Default[0]; first >= '0' && first <= '9' && mustRead(t, v.Env+"="+v.Default).String() != c.String() {
-			t.Errorf("%s: default is said to be %s and is %s", v.Env, v.Default, v.Value(&c))
+			t.Errorf("%s: default is said to be %s and is %s", v.Env, v.Default, v.Value)
 		}
 		flagless := slices.Contains([]string{
-			EnvToken, EnvSyncAdmin, EnvRegistrationToken, EnvPublishToken, EnvFirehoseAdmin, EnvAEPWSToken, EnvGCPercent, EnvMemoryLimit,
-			EnvClusterPassword, EnvClusterToken,
+			settings.EnvToken, "SYNC_ADMIN_TOKEN", "SYNC_REGISTRATION_TOKEN", "FIREHOSE_PUBLISH_TOKEN", "FIREHOSE_ADMIN_TOKEN", "AEPWS_TOKEN", EnvGCPercent, EnvMemoryLimit,
+			"SLUICE_CLUSTER_PASSWORD", "SLUICE_CLUSTER_TOKEN",
 		}, v.Env)
 		if (v.Flag == "") != flagless {
 			t.Errorf("%s: flag %q; secrets and Go's own have none, all others have one", v.Env, v.Flag)

@@ -60,9 +60,8 @@ func TestOperationsPageShowsThePresets(t *testing.T) {
 		for _, row := range rows {
 			settings = append(settings, row[1]+"="+row[2+column])
 		}
-		got := mustRead(t, settings...)
-		got.Profile = preset
-		if got.String() != mustRead(t, EnvProfile+"="+preset).String() {
+		got := strings.Replace(mustRead(t, settings...).String(), EnvProfile+"=", EnvProfile+"="+preset, 1)
+		if got != mustRead(t, EnvProfile+"="+preset).String() {
 			t.Errorf("preset %q differs from the page's %v", preset, settings)
 		}
 	}

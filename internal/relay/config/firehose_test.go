@@ -2,9 +2,12 @@ package config
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 
 	"github.com/sluice-relay/sluice/internal/firehose/firehoseserver"
 )
@@ -26,9 +29,9 @@ func TestFirehoseDefaults(t *testing.T) {
 	}
 }
 
-// dump is a configuration of these settings as text.
+// dump returns the settings as text.
 func dump(s firehoseserver.Settings) string {
-	return Config{Firehose: s}.String()
+	return fmt.Sprintf("%+v", s)
 }
 
 // firehoseSet sets each variable to something else than its default.
@@ -42,7 +45,7 @@ var firehoseSet = []string{
 
 // What String shows of each variable is what was set, and reads as the same.
 func TestFirehoseRoundTrip(t *testing.T) {
-	withToken := func(pairs ...string) Config {
+	withToken := func(pairs ...string) flat {
 		t.Helper()
 		return mustRead(t, append([]string{"FIREHOSE_PUBLISH_TOKEN=secret"}, pairs...)...)
 	}
@@ -121,7 +124,10 @@ func TestFirehoseErrors(t *testing.T) {
 		hosts[i] = "h" + strings.Repeat("x", i%50) + string(rune('a'+i/50)) + ".example.com"
 	}
 	_, err := FromEnv(env("FIREHOSE_UPSTREAMS=" + strings.Join(hosts, ",")))
-	checkError(t, EnvUpstreams, "1,001 hosts", err, errUpstreams)
+	wantVariable(t, "FIREHOSE_UPSTREAMS", "1,001 hosts", err)
+	if !strings.Contains(fmt.Sprint(err), "more than 1000 hosts") {
+		t.Errorf("1,001 hosts: %v", err)
+	}
 	mustRead(t, "FIREHOSE_UPSTREAMS="+strings.Join(hosts[:1000], ","))
 }
 
@@ -140,7 +146,7 @@ func TestFirehoseTokensAreNeverShown(t *testing.T) {
 // wantVariable wants one short line that begins with the variable's name.
 func wantVariable(t *testing.T, name, value string, err error) {
 	t.Helper()
-	wrong, ok := errors.AsType[*VariableError](err)
+	wrong, ok := errors.AsType[*settings.VariableError](err)
 	if !ok || wrong.Env != name {
 		t.Errorf("%s=%.100q: %v", name, value, err)
 		return

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep"
 )
 
 // Covers R806 and R811.
@@ -16,7 +19,7 @@ func TestHistorySettings(t *testing.T) {
 	if want := []string{"nats://a", "tls://b:4222", "tls://[::1]:1"}; !slices.Equal(c.Cluster.Servers, want) {
 		t.Errorf("servers %q, want %q", c.Cluster.Servers, want)
 	}
-	if want := (History{MaxBytes: 1 << 30, MaxAge: defaultHistoryAge, Sync: true}); c.History != want {
+	if want := (aep.History{MaxBytes: 1 << 30, MaxAge: 7 * 24 * time.Hour, Sync: true}); c.History != want {
 		t.Errorf("a cluster's history is %+v, want %+v", c.History, want)
 	}
 	if text := fmt.Sprint(c, c.Cluster); leaks(text, "hidden") {

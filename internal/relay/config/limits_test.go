@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
@@ -20,17 +22,17 @@ func TestSettingWithoutEffect(t *testing.T) {
 	f := func(name, why string, pairs ...string) {
 		t.Helper()
 		_, err := FromEnv(env(pairs...))
-		checkError(t, name, strings.Join(pairs, " "), err, ErrNoEffect)
+		checkError(t, name, strings.Join(pairs, " "), err, settings.ErrNoEffect)
 		if err != nil && !strings.Contains(err.Error(), why) {
 			t.Errorf("%q: no %q in %q", pairs, why, err)
 		}
 	}
-	f(EnvConnsPerIP, "100 connections of SLUICE_MAX_CONNS", "SLUICE_MAX_CONNS=100", "SLUICE_MAX_CONNS_PER_IP=101")
-	f(EnvIngestBurst, EnvIngestRate, "SLUICE_INGEST_BURST=5")
-	f(EnvIngestBurst, EnvIngestRate, "SLUICE_INGEST_BURST=5", "SLUICE_INGEST_RATE=0")
+	f("SLUICE_MAX_CONNS_PER_IP", "100 connections of SLUICE_MAX_CONNS", "SLUICE_MAX_CONNS=100", "SLUICE_MAX_CONNS_PER_IP=101")
+	f("SLUICE_INGEST_BURST", "SLUICE_INGEST_RATE", "SLUICE_INGEST_BURST=5")
+	f("SLUICE_INGEST_BURST", "SLUICE_INGEST_RATE", "SLUICE_INGEST_BURST=5", "SLUICE_INGEST_RATE=0")
 	const unix = "AEP_HOST=unix:/run/s"
-	f(EnvConnsPerIP, "=unix", unix, "SLUICE_MAX_CONNS_PER_IP=5")
-	f(EnvIngestRate, "=unix", unix, "SLUICE_INGEST_RATE=5")
+	f("SLUICE_MAX_CONNS_PER_IP", "=unix", unix, "SLUICE_MAX_CONNS_PER_IP=5")
+	f("SLUICE_INGEST_RATE", "=unix", unix, "SLUICE_INGEST_RATE=5")
 	f(EnvProxies, "add unix to the list", unix, "SLUICE_TRUSTED_PROXIES=10.0.0.0/8")
 	f(EnvProxies, "does not listen on a Unix socket", "SLUICE_TRUSTED_PROXIES=unix")
 	f(EnvProxies, "does not listen on a Unix socket", "AEP_HOST=0.0.0.0", "SLUICE_TRUSTED_PROXIES=127.0.0.1,unix")
@@ -58,11 +60,11 @@ func TestIngestBurst(t *testing.T) {
 	bad := func(value string, want error) {
 		t.Helper()
 		_, err := FromEnv(env("SLUICE_INGEST_RATE=1", "SLUICE_INGEST_BURST="+value))
-		checkError(t, EnvIngestBurst, value, err, want)
+		checkError(t, "SLUICE_INGEST_BURST", value, err, want)
 	}
-	bad("0", ErrRange)
-	bad("-1", ErrNotNumber)
-	bad(fmt.Sprint(limit.MaxBurst+1), ErrRange)
+	bad("0", settings.ErrRange)
+	bad("-1", settings.ErrNotNumber)
+	bad(fmt.Sprint(limit.MaxBurst+1), settings.ErrRange)
 }
 
 func TestDrain(t *testing.T) {
@@ -72,7 +74,7 @@ func TestDrain(t *testing.T) {
 		if c.Drain != want {
 			t.Errorf("%q: %v, want %v", value, c.Drain, want)
 		}
-		if again := mustRead(t, "SLUICE_DRAIN="+valueOf(c, EnvDrain)); again.Drain != want {
+		if again := mustRead(t, "SLUICE_DRAIN="+valueOf(c, "SLUICE_DRAIN")); again.Drain != want {
 			t.Errorf("%q: read back %v", value, again.Drain)
 		}
 	}
@@ -90,17 +92,17 @@ func TestDrain(t *testing.T) {
 	bad := func(value string, want error) {
 		t.Helper()
 		_, err := FromEnv(env("SLUICE_DRAIN=" + value))
-		checkError(t, EnvDrain, value, err, want)
+		checkError(t, "SLUICE_DRAIN", value, err, want)
 	}
 	for _, value := range []string{
 		"x", " 5", "5 ", "+5", "-5", "+5s", "-5s", "-0", "1.5", "1e3s", "0x10", "5 s", "s", "1w",
 	} {
-		bad(value, ErrDuration)
+		bad(value, settings.ErrDuration)
 	}
-	bad("601", ErrRange)
-	bad("10m1ns", ErrRange)
-	bad(strings.Repeat("9", 400), ErrRange)
-	bad(strings.Repeat("9", 400)+"h", ErrDuration) // over what a duration holds
+	bad("601", settings.ErrRange)
+	bad("10m1ns", settings.ErrRange)
+	bad(strings.Repeat("9", 400), settings.ErrRange)
+	bad(strings.Repeat("9", 400)+"h", settings.ErrDuration) // over what a duration holds
 }
 
 func TestAdmin(t *testing.T) {
@@ -124,7 +126,7 @@ func TestAdmin(t *testing.T) {
 		"unix:/run/s", "[127.0.0.1:1", "\x00:1",
 	} {
 		_, err := FromEnv(env("SLUICE_ADMIN=" + bad))
-		checkError(t, EnvAdmin, bad, err, ErrAdmin)
+		checkError(t, "SLUICE_ADMIN", bad, err, ErrAdmin)
 	}
 }
 
@@ -147,7 +149,7 @@ func TestTokens(t *testing.T) {
 			t.Errorf("%s: HasToken %v", name, c.HasToken())
 		}
 		if err != nil {
-			checkError(t, EnvTokenFile, text, err, wantErr)
+			checkError(t, settings.EnvTokenFile, text, err, wantErr)
 			if strings.Contains(err.Error(), secret) {
 				t.Errorf("%s: token shown: %v", name, err)
 			}

@@ -7,15 +7,17 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 // R15: no formatting of a configuration, of a pointer to it, of what it is
 // part of, or of the secret itself shows the token.
 func TestTokenIsNeverShown(t *testing.T) {
 	const token = "tok-SECRET123"
-	c := mustRead(t, "AEP_TOKEN="+token, "SYNC_ADMIN_TOKEN="+token, "AEPWS_TOKEN="+token)
+	c := mustRead(t, "AEP_TOKEN="+token, "SYNC_ADMIN_TOKEN="+token, "AEPWS_TOKEN="+token).Config
 	hidden := struct{ c Config }{c} // unexported: fmt cannot call its methods
-	values := []any{c, &c, c.Token, &c.Token, []Config{c}, struct{ C Config }{c}, hidden, &hidden}
+	values := []any{c, &c, c.Token, &c.Token, c.Modules[1], c.Modules[2], []Config{c}, struct{ C Config }{c}, hidden, &hidden}
 	var shown []string
 	for _, v := range values {
 		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%d", "%x", "%X", "%t", "%p", "%T"} {
@@ -53,10 +55,10 @@ func leaks(text, token string) bool {
 }
 
 func TestSecret(t *testing.T) {
-	if s := NewSecret(""); s.IsSet() || s.Reveal() != "" || s.String() != "(unset)" {
+	if s := settings.NewSecret(""); s.IsSet() || s.Reveal() != "" || s.String() != "(unset)" {
 		t.Errorf("empty secret: %v", s)
 	}
-	if s := NewSecret("x"); !s.IsSet() || s.Reveal() != "x" || s.String() != "(set)" {
+	if s := settings.NewSecret("x"); !s.IsSet() || s.Reveal() != "x" || s.String() != "(set)" {
 		t.Errorf("secret: %v", s)
 	}
 }

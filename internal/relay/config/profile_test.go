@@ -9,13 +9,15 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+
 	"github.com/sluice-relay/sluice/profiles"
 )
 
 // valueOf returns what is printed for a variable.
-func valueOf(c Config, env string) string {
-	i := slices.IndexFunc(Variables(), func(v Variable) bool { return v.Env == env })
-	return Variables()[i].Value(&c)
+func valueOf(c flat, env string) string {
+	i := slices.IndexFunc(c.variables, func(v settings.Variable) bool { return v.Env == env })
+	return c.variables[i].Value
 }
 
 // Later wins: preset, then environment. A preset stands for what is unset, and
@@ -33,16 +35,16 @@ func TestPresetPrecedence(t *testing.T) {
 	f(EnvProfile, "edge", false, edge)
 	f(EnvProfile, "", false, "SLUICE_PROFILE=")
 
-	f(EnvBufferBytes, "1073741824", false)
-	f(EnvBufferBytes, "134217728", true, edge)
-	f(EnvBufferBytes, "134217728", true, edge, "AEP_BUFFER_BYTES=")
-	f(EnvBufferBytes, "5", false, edge, "AEP_BUFFER_BYTES=5")
-	f(EnvBufferBytes, "134217728", false, edge, "AEP_BUFFER_BYTES=134217728") // said by both: the environment said it
-	f(EnvBufferBytes, "8589934592", true, large)
+	f("AEP_BUFFER_BYTES", "1073741824", false)
+	f("AEP_BUFFER_BYTES", "134217728", true, edge)
+	f("AEP_BUFFER_BYTES", "134217728", true, edge, "AEP_BUFFER_BYTES=")
+	f("AEP_BUFFER_BYTES", "5", false, edge, "AEP_BUFFER_BYTES=5")
+	f("AEP_BUFFER_BYTES", "134217728", false, edge, "AEP_BUFFER_BYTES=134217728") // said by both: the environment said it
+	f("AEP_BUFFER_BYTES", "8589934592", true, large)
 
-	f(EnvSendBuffer, "262144", false)
-	f(EnvSendBuffer, "65536", true, edge)
-	f(EnvSendBuffer, "262144", false, edge, "SLUICE_SEND_BUFFER=262144")
+	f("SLUICE_SEND_BUFFER", "262144", false)
+	f("SLUICE_SEND_BUFFER", "65536", true, edge)
+	f("SLUICE_SEND_BUFFER", "262144", false, edge, "SLUICE_SEND_BUFFER=262144")
 
 	f(EnvGCPercent, "100", false)
 	f(EnvGCPercent, "off", false, "GOGC=off")
@@ -54,9 +56,9 @@ func TestPresetPrecedence(t *testing.T) {
 	f(EnvMemoryLimit, "1073741824", false, edge, "GOMEMLIMIT=1GiB")
 
 	// What follows another setting follows that of the preset (R10).
-	f(EnvMaxSessions, "4000", true, large)
-	f(EnvMaxFrom, "4000", false, large)
-	f(EnvMaxFrom, "7", false, large, "AEP_MAX_SESSIONS=7")
+	f("AEP_MAX_SESSIONS", "4000", true, large)
+	f("AEP_MAX_FROM", "4000", false, large)
+	f("AEP_MAX_FROM", "7", false, large, "AEP_MAX_SESSIONS=7")
 	// What a preset does not name keeps its default.
 	f(EnvPort, "8787", false, edge)
 	f(EnvMaxConns, "0", false, edge)
@@ -66,8 +68,8 @@ func TestPresetPrecedence(t *testing.T) {
 // valid configuration, on TCP and on a Unix socket.
 func TestEveryPresetIsValid(t *testing.T) {
 	tuning := map[string]bool{
-		EnvBuffer: true, EnvBufferBytes: true, EnvMaxSessions: true, EnvMaxBody: true, EnvMaxBatch: true,
-		EnvLoops: true, EnvSendBuffer: true, EnvGCPercent: true, EnvMemoryLimit: true,
+		"AEP_BUFFER": true, "AEP_BUFFER_BYTES": true, "AEP_MAX_SESSIONS": true, "AEP_MAX_BODY": true, "AEP_MAX_BATCH": true,
+		"SLUICE_LOOPS": true, "SLUICE_SEND_BUFFER": true, EnvGCPercent: true, EnvMemoryLimit: true,
 	}
 	for _, name := range profiles.Names() {
 		values, err := profiles.Lookup(name)
@@ -92,7 +94,7 @@ func TestEveryPresetIsValid(t *testing.T) {
 			lines := strings.Split(strings.TrimSuffix(c.String(), "\n"), "\n")
 			again := mustRead(t, slices.DeleteFunc(lines, func(line string) bool {
 				name, value, _ := strings.Cut(line, "=")
-				return name == EnvProfile || value == Secret{}.String()
+				return name == EnvProfile || value == settings.Secret{}.String()
 			})...)
 			for _, v := range Variables() {
 				if v.Env != EnvProfile && valueOf(again, v.Env) != valueOf(c, v.Env) {
@@ -132,7 +134,7 @@ func TestCollectorVariables(t *testing.T) {
 	percent("2147483647", math.MaxInt32)
 	for _, bad := range []string{"OFF", "-1", "100%", "on"} {
 		_, err := FromEnv(env("GOGC=" + bad))
-		checkError(t, EnvGCPercent, bad, err, ErrNotNumber)
+		checkError(t, EnvGCPercent, bad, err, settings.ErrNotNumber)
 	}
 
 	memory := func(value string, want int64) {
@@ -155,12 +157,12 @@ func TestCollectorVariables(t *testing.T) {
 		"x": ErrMemory, "-1": ErrMemory, "+1": ErrMemory, "1.5GiB": ErrMemory, "1GB": ErrMemory, "1G": ErrMemory,
 		"1gib": ErrMemory, "1 GiB": ErrMemory, "GiB": ErrMemory, "B": ErrMemory, " 1": ErrMemory, "1KiBB": ErrMemory,
 		"OFF": ErrMemory, "1_0": ErrMemory, strings.Repeat("x", 5000): ErrMemory,
-		"0": ErrRange, "0GiB": ErrRange, "8388608TiB": ErrRange, "9223372036854775808": ErrRange,
-		strings.Repeat("9", 400): ErrRange,
+		"0": settings.ErrRange, "0GiB": settings.ErrRange, "8388608TiB": settings.ErrRange, "9223372036854775808": settings.ErrRange,
+		strings.Repeat("9", 400): settings.ErrRange,
 	} {
 		_, err := FromEnv(env("GOMEMLIMIT=" + value))
 		checkError(t, EnvMemoryLimit, value, err, want)
-		if wrong, ok := errors.AsType[*VariableError](err); ok && wrong.Env != EnvMemoryLimit {
+		if wrong, ok := errors.AsType[*settings.VariableError](err); ok && wrong.Env != EnvMemoryLimit {
 			t.Errorf("%q: named %s", value, wrong.Env)
 		}
 	}

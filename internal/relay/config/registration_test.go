@@ -8,7 +8,7 @@ import (
 
 // Covers S54 and S55.
 func TestS54RegistrationSettings(t *testing.T) {
-	const token = EnvRegistrationToken + "=hidden-0123456789"
+	const token = "SYNC_REGISTRATION_TOKEN=hidden-0123456789"
 	c := mustRead(t, token)
 	if text := fmt.Sprint(c, c.Sync); c.Sync.Registration != "token" || strings.Contains(text, "hidden") {
 		t.Errorf("with only a token: %s", text)
@@ -20,11 +20,11 @@ func TestS54RegistrationSettings(t *testing.T) {
 			t.Errorf("%q: %v, want %q", pairs, err, want)
 		}
 	}
-	f("needs "+EnvRegistrationToken, "SYNC_REGISTRATION=token")
+	f("needs "+"SYNC_REGISTRATION_TOKEN", "SYNC_REGISTRATION=token")
 	f("no effect", "SYNC_REGISTRATION=anyone", token)
-	f("16 to 128", EnvRegistrationToken+"=hidden")
+	f("16 to 128", "SYNC_REGISTRATION_TOKEN=hidden")
 	f("16 to 128", token+"/x")
-	for _, name := range []string{EnvRegistrationRate, EnvPushRate, EnvUploadRate, EnvFrameRate, EnvAEPWSRate} {
+	for _, name := range []string{"SYNC_REGISTRATIONS_PER_HOUR", "SYNC_PUSHES_PER_MINUTE", "SYNC_UPLOADS_PER_MINUTE", "FIREHOSE_FRAMES_PER_SECOND", "AEPWS_EVENTS_PER_SECOND"} {
 		f(name+": has no effect", name+"=1", "AEP_HOST=unix:/run/s")
 	}
 }

@@ -4,19 +4,21 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 func TestSurfaces(t *testing.T) {
 	c := mustRead(t)
-	if !c.Serves(SurfaceAEP) || !c.Serves(SurfaceSync) || c.Named {
+	if !c.Serves("aep") || !c.Serves("sync") || c.Named {
 		t.Errorf("by default all are on and none is named: %v", c.Surfaces)
 	}
-	if c := mustRead(t, "SLUICE_SURFACES=SYNC"); c.Serves(SurfaceAEP) || !c.Serves(SurfaceSync) || !c.Named {
+	if c := mustRead(t, "SLUICE_SURFACES=SYNC"); c.Serves("aep") || !c.Serves("sync") || !c.Named {
 		t.Errorf("only sync was named: %v", c.Surfaces)
 	}
 	for _, bad := range []string{"x", "sync,", ",", "aep sync", "all"} {
 		_, err := FromEnv(env("SLUICE_SURFACES=" + bad))
-		checkError(t, EnvSurfaces, bad, err, ErrChoice)
+		checkError(t, "SLUICE_SURFACES", bad, err, settings.ErrChoice)
 	}
 }
 
@@ -34,7 +36,7 @@ func TestSyncErrors(t *testing.T) {
 	} {
 		_, err := FromEnv(env(bad))
 		name, _, _ := strings.Cut(bad, "=")
-		if wrong, ok := errors.AsType[*VariableError](err); !ok || wrong.Env != name {
+		if wrong, ok := errors.AsType[*settings.VariableError](err); !ok || wrong.Env != name {
 			t.Errorf("%s: %v", bad, err)
 		}
 	}

@@ -18,17 +18,17 @@ func TestEveryTimeAndSizeAcceptsUnits(t *testing.T) {
 		switch {
 		case strings.HasSuffix(v.Env, "_MS"):
 			f(v.Env, "2m", "120000")
-		case v.Env == EnvIdleTimeout, v.Env == EnvDelay, v.Env == EnvDrain:
+		case v.Env == "SLUICE_IDLE_TIMEOUT", v.Env == "SLUICE_SHUTDOWN_DELAY", v.Env == "SLUICE_DRAIN":
 			f(v.Env, "2m", "120")
 		case isSize(v.Env):
 			f(v.Env, "1.5MiB", "1572864")
 		}
 	}
-	f(EnvRetentionAge, "7d", "604800000")
+	f("AEPWS_RETENTION_MS", "7d", "604800000")
 }
 
 func isSize(env string) bool {
-	return strings.HasSuffix(env, "_BYTES") || env == EnvMaxBody || env == EnvSendBuffer
+	return strings.HasSuffix(env, "_BYTES") || env == "AEP_MAX_BODY" || env == "SLUICE_SEND_BUFFER"
 }
 
 func TestUnitErrorsSayWhatIsExpected(t *testing.T) {

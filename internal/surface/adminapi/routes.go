@@ -8,14 +8,9 @@ const (
 	PathActions = "/api/actions/" // followed by an action's name
 )
 
-// Names of the actions.
-const (
-	Disconnect  = "disconnect"   // the target is a consumer's ID from its row
-	Compact     = "compact"      // the sync store; no target
-	ConnectHost = "connect-host" // the target is a firehose host
-	BanHost     = "ban-host"     // the target is a firehose host
-	UnbanHost   = "unban-host"   // the target is a firehose host
-)
+// Disconnect is the one action that the operator of a fleet may take. Its target
+// is a consumer's ID from its row. Surfaces add actions of their own.
+const Disconnect = "disconnect"
 
 // Viewer says who is looking, and at what.
 type Viewer struct {

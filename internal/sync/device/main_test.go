@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
@@ -208,7 +210,7 @@ func (r *site) stop() {
 // files are those of the relay's database.
 func (r *site) files() (names []string) {
 	for _, tail := range []string{"", "-wal", "-shm"} {
-		names = append(names, filepath.Join(r.dir, relay.SyncFile)+tail)
+		names = append(names, filepath.Join(r.dir, syncstore.FileName)+tail)
 	}
 	return names
 }

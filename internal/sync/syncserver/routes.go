@@ -3,16 +3,21 @@ package syncserver
 import (
 	"bytes"
 	"crypto/subtle"
+	"maps"
+	"slices"
 
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/codec/syncwire"
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
 
 // route holds the handlers of one path (S1).
 type route struct {
 	allow string // value of Allow
+	// reserves is surface.Route.Reserves.
+	reserves string
 	// open routes need no token.
 	open bool
 	// serve has a handler for each method, called if the token is well-formed.
@@ -34,14 +39,14 @@ type request struct {
 
 var (
 	routes = map[string]*route{
-		"/v1/events":          {allow: "GET, HEAD, POST, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).pull, "POST": (*Surface).push}},
+		"/v1/events":          {allow: "GET, HEAD, POST, OPTIONS", reserves: "/v1", serve: map[string]func(*Surface, *request){"GET": (*Surface).pull, "POST": (*Surface).push}},
 		"/v1/events/wait":     {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).wait}},
 		"/v1/streams/compact": {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).compactStreams}},
 		"/v1/blobs/delete":    {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).deleteBlobs}},
 		"/v1/owner/close":     {allow: "POST, OPTIONS", serve: map[string]func(*Surface, *request){"POST": (*Surface).closeOwner}},
 		"/v1/status":          {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).status}},
 		"/v1/usage":           {allow: "GET, HEAD, OPTIONS", serve: map[string]func(*Surface, *request){"GET": (*Surface).usage}},
-		"/health":             {allow: "GET, HEAD, OPTIONS", open: true, serve: map[string]func(*Surface, *request){"GET": (*Surface).health}},
+		"/health":             {allow: "GET, HEAD, OPTIONS", reserves: "/health", open: true, serve: map[string]func(*Surface, *request){"GET": (*Surface).health}},
 	}
 	blobRoute = &route{allow: "GET, HEAD, PUT, OPTIONS", serve: map[string]func(*Surface, *request){
 		"GET": (*Surface).getBlob, "PUT": (*Surface).putBlob,
@@ -54,12 +59,30 @@ const (
 	adminPath  = "/v1/admin/compact"
 )
 
+var blobRouteName = []byte(blobPrefix + "{hash}")
+
+// Routes returns the surface's rows of the relay's routing table.
+func Routes() []surface.Route {
+	list := []surface.Route{{Path: string(blobRouteName)}, {Path: adminPath}}
+	for _, path := range slices.Sorted(maps.Keys(routes)) {
+		list = append(list, surface.Route{Path: path, Reserves: routes[path].reserves})
+	}
+	return list
+}
+
+// Resolve implements surface.Hooks.Resolve. It strips the base path, registration
+// token and chunk hash. Any goroutine.
+func (s *Surface) Resolve(path []byte) []byte {
+	rest, _ := s.trimBasePath(path)
+	if bytes.HasPrefix(rest, []byte(blobPrefix)) {
+		return blobRouteName
+	}
+	return rest
+}
+
 // Owns reports whether a raw request path belongs to this surface, even if it
 // has no route (S2). Any goroutine.
-func (s *Surface) Owns(path []byte) bool {
-	rest, _ := s.trimBasePath(path)
-	return rest != nil
-}
+func (s *Surface) Owns(path []byte) bool { return s.Resolve(path) != nil }
 
 // trimBasePath strips the base path and the registration token from path. rest
 // is nil if the path is not this surface's.

@@ -6,7 +6,8 @@
 //   - Import arrows: cmd -> internal -> engine, codec. The allowed arrows,
 //     the packages with narrower rules and the one home of each third-party
 //     library are tables in rules_test.go, with the same content as the
-//     package map of ARCHITECTURE.md. A new arrow is a change to both.
+//     package map of ARCHITECTURE.md. floors_test.go has the order within
+//     internal. A new arrow is a change to the table and to the map.
 //   - Documents: every path that README.md, ARCHITECTURE.md, CHANGELOG.md or
 //     a file under docs names exists.
 //   - Contracts: a test cites every rule of docs/protocols. A page defines a rule

@@ -19,9 +19,10 @@ const module = "github.com/sluice-relay/sluice"
 // pkg is one package of ours. Imports map an import path (without the module
 // prefix if it is ours) to a file that has it.
 type pkg struct {
-	imports     map[string]string // of the package itself
-	testImports map[string]string // of its tests, also of package x_test
-	hasDoc      bool              // doc.go with a package comment
+	imports     map[string]string   // of the package itself
+	testImports map[string]string   // of its tests, also of package x_test
+	importers   map[string][]string // all files of the package itself that have an import
+	hasDoc      bool                // doc.go with a package comment
 }
 
 // graph maps the path of a package of ours, relative to the module ("cmd/x"),
@@ -32,7 +33,7 @@ type graph map[string]*pkg
 func (g graph) at(dir string) *pkg {
 	p := g[dir]
 	if p == nil {
-		p = &pkg{imports: map[string]string{}, testImports: map[string]string{}}
+		p = &pkg{imports: map[string]string{}, testImports: map[string]string{}, importers: map[string][]string{}}
 		g[dir] = p
 	}
 	return p
@@ -142,7 +143,10 @@ func (g graph) addFile(file string, source []byte) error {
 		if err != nil {
 			return err
 		}
-		imports[strings.TrimPrefix(imported, module+"/")] = file
+		imported = strings.TrimPrefix(imported, module+"/")
+		if imports[imported] = file; !strings.HasSuffix(file, "_test.go") {
+			p.importers[imported] = append(p.importers[imported], file)
+		}
 	}
 	return nil
 }

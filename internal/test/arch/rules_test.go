@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -51,7 +50,7 @@ var protocols = expand("internal/{aep/aep,aepws/aepws,sync/sync,firehose/firehos
 // commands are the packages with the commands of the surfaces and the adapter.
 var commands = expand("internal/{aep/aep,aepws/aepws,sync/sync,firehose/firehose,adapter/adapter}cmd")
 
-var protocolNever = append([]string{"net", "net/http", "os/exec", gnet, "database/sql"}, sqlDrivers...)
+var protocolNever = append([]string{"net", "net/http", "os/exec", gnet, "database/sql", "internal/client"}, sqlDrivers...)
 
 const gnet = "github.com/panjf2000/gnet/v2"
 
@@ -115,7 +114,7 @@ func check(g graph) []string {
 		}
 		p := g[name]
 		for _, imported := range slices.Sorted(maps.Keys(p.imports)) {
-			for _, rule := range []func(string, string, bool) string{checkArrow, checkOnly, checkProtocol, checkHome} {
+			for _, rule := range []func(string, string, bool) string{checkArrow, checkOnly, checkProtocol, checkFloors, checkTestOnly, checkHome} {
 				if broken := rule(name, imported, false); broken != "" {
 					report("%s imports %s (%s): %s", name, imported, p.imports[imported], broken)
 				}
@@ -153,7 +152,7 @@ func checkOnly(name, imported string, _ bool) string {
 	return fmt.Sprintf("%s may import the standard library and %v only", name, list)
 }
 
-// checkProtocol keeps the protocols apart, and off the network.
+// checkProtocol keeps the servers off the network.
 func checkProtocol(name, imported string, _ bool) string {
 	if !withinAny(name, protocols) {
 		return ""
@@ -163,15 +162,7 @@ func checkProtocol(name, imported string, _ bool) string {
 			return "a protocol never imports " + banned
 		}
 	}
-	if withinAny(imported, protocols) && protocolOf(imported) != protocolOf(name) {
-		return "protocols never import each other"
-	}
 	return ""
-}
-
-// protocolOf returns the folder of the protocol that a package belongs to.
-func protocolOf(name string) string {
-	return layer(strings.TrimPrefix(name, "internal/"))
 }
 
 // checkHome holds third-party libraries to their homes.

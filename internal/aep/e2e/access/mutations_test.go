@@ -52,10 +52,12 @@ var mutations = map[string][]mutation{
 		{"right to counts", "«!g.Can(auth.Observe)»", "false"},
 	},
 	"internal/aep/aepserver/routes.go": {
-		{"right to connections", "permitted(x, grant, «auth.Observe») {\n\t\t\ts.connections", "grant.May"},
-		{"right to sessions", "permitted(x, grant, «auth.Observe») {\n\t\t\ts.sessions", "grant.May"},
-		{"right to last events", "permitted(x, grant, «auth.Observe») {\n\t\t\ts.lastEvents", "grant.May"},
+		{"right to connections", "permitted(x, grant, «auth.Observe») {\n\t\ts.connections", "grant.May"},
+		{"right to sessions", "permitted(x, grant, «auth.Observe») {\n\t\ts.sessions", "grant.May"},
+		{"right to last events", "permitted(x, grant, «auth.Observe») {\n\t\ts.lastEvents", "grant.May"},
 		{"right to stream", "permitted(x, grant, «auth.Observe») &&", "grant.May"},
+	},
+	"internal/aep/aepserver/connections.go": {
 		{"fleet of connections", "«!g.Sees(k.fleet.name)»", "false"},
 		{"filter of connections", "«sessions[k] == nil»", "false"},
 	},

@@ -30,12 +30,12 @@ func TestCompressSettingDecidesNegotiation(t *testing.T) {
 				return
 			}
 			w.Frame("hello")
-			s, err := f.Server.Snapshot(t.Context())
+			s, err := f.Server.Monitor().Snapshot(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
-			if saved := int64(len(hello) - len(frame.Payload)); s.SavedReceivedBytes != saved {
-				t.Errorf("saved %d bytes, want %d", s.SavedReceivedBytes, saved)
+			if got, saved := s.Metrics().Find("sluice_compression_saved_received_bytes_total").Value, len(hello)-len(frame.Payload); int(got) != saved {
+				t.Errorf("saved %v bytes, want %d", got, saved)
 			}
 		})
 	}

@@ -200,8 +200,8 @@ func TestR420Shedding(t *testing.T) {
 			}
 		}
 		f.AwaitHealth(t, "R420: nothing is shed", func(fixture.Health) bool {
-			s, err := f.Server.Snapshot(t.Context())
-			return err == nil && s.Shed > 0
+			s, err := f.Server.Monitor().Snapshot(t.Context())
+			return err == nil && s.Metrics().Find("sluice_shed_events_total").Value > 0
 		})
 		var lost, high uint64
 		seen := uint64(0)

@@ -12,8 +12,9 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/aepws"
+
 	"github.com/sluice-relay/sluice/internal/relay"
-	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 )
 
@@ -43,9 +44,14 @@ func TestAEPWSRestart(t *testing.T) {
 			t.Errorf("B55: %+v, want %s", e, want)
 		}
 	}
-	s, err := f.Server.Snapshot(context.Background())
-	if err != nil || s.AEPWS == nil || s.AEPWS.Stored != 2 || s.AEPWS.Sessions != 1 || s.AEPWS.Records["opened"] != 1 || s.AEPWS.KeptEvents != 2 {
-		t.Errorf("snapshot %+v, %v", s.AEPWS, err)
+	s, err := f.Server.Monitor().Snapshot(context.Background())
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := s.Metrics()
+	if m.Find("sluice_aepws_events_total").Value != 2 || m.Find("sluice_aepws_sessions").Value != 1 ||
+		m.Find("sluice_aepws_sessions_total").Reasons["opened"] != 1 || m.Find("sluice_aepws_kept_events").Value != 2 {
+		t.Errorf("metrics %+v", m)
 	}
 	if err := f.Shutdown(); err != nil {
 		t.Fatal(err)
@@ -146,7 +152,7 @@ func TestAEPWSExposed(t *testing.T) {
 		t.Error("the log does not say so")
 	}
 	env["SLUICE_SURFACES"] = "aep,aepws"
-	if _, err := relay.New(fixture.Config(t, env), slog.New(slog.DiscardHandler), "test"); !errors.Is(err, config.ErrExposed) {
+	if _, err := relay.New(fixture.Config(t, env), slog.New(slog.DiscardHandler), "test"); !errors.Is(err, aepws.ErrExposed) {
 		t.Errorf("named: %v", err)
 	}
 	for name, value := range map[string]string{"AEPWS_TOKEN": fixture.Token, "AEP_TOKEN": fixture.Token, "AEPWS_ALLOW_OPEN": "1"} {

@@ -87,7 +87,10 @@ func TestFirehosePublish(t *testing.T) {
 	refused("a method", 405, "InvalidRequest", f.Bearing("PUT", publishRoute, right, frame))
 	f.AwaitSnapshot(t, "budget given back", func(s *admin.Snapshot) bool { return s.HeldBytes == 0 })
 	accepted("after all that", f.Bearing("POST", publishRoute, right, frame))
-	f.AwaitSnapshot(t, "numbers", func(s *admin.Snapshot) bool { return s.Firehose.Published == taken && s.Firehose.LastSeq == taken })
+	f.AwaitSnapshot(t, "numbers", func(s *admin.Snapshot) bool {
+		return s.Metrics().Find("sluice_firehose_published_total").Value == float64(taken) &&
+			s.Metrics().Find("sluice_firehose_last_seq").Value == float64(taken)
+	})
 }
 
 // F70: the routes of upstream mode, their tokens and their faults. F8: the
@@ -181,7 +184,7 @@ func TestFirehoseHealth(t *testing.T) {
 		t.Fatalf("%d %q", r.Status, r.Body)
 	}
 	health(200, `{"status":"ok"}`)
-	if err := os.Rename(filepath.Join(data, relay.FirehoseFile), filepath.Join(data, "away")); err != nil {
+	if err := os.Rename(filepath.Join(data, "firehose.db"), filepath.Join(data, "away")); err != nil {
 		t.Fatal(err)
 	}
 	health(500, `{"status":"error"}`)

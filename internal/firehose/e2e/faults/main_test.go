@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -36,7 +35,7 @@ func start(t *testing.T, dir string, settings ...string) *faults.Process {
 }
 
 // database returns the path of the state in a data directory.
-func database(dir string) string { return filepath.Join(dir, relay.FirehoseFile) }
+func database(dir string) string { return filepath.Join(dir, "firehose.db") }
 
 // metric reads a metric.
 func metric(t *testing.T, p *faults.Process, name string) float64 {

@@ -54,7 +54,7 @@ func TestShutdownEndsWaits(t *testing.T) {
 	go func() {
 		status <- f.Do(t, "GET", f.Request("GET", "/v1/events/wait?ownerId=o&after=1&timeout=60000", fixture.OwnerAuth)).Status
 	}()
-	f.AwaitSnapshot(t, "a waiting device", func(s *admin.Snapshot) bool { return s.Sync.Waiting == 1 })
+	f.AwaitSnapshot(t, "a waiting device", func(s *admin.Snapshot) bool { return s.Metrics().Find("sluice_sync_waiting_devices").Value == 1 })
 	if err := f.Shutdown(); err != nil {
 		t.Error(err)
 	}

@@ -13,8 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+
 	"github.com/sluice-relay/sluice/codec/synccrypt"
-	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
@@ -31,7 +32,7 @@ func valid(phrase string) bool {
 
 // database is the relay's, with SQLite's log.
 func (f *front) database() []string {
-	path := filepath.Join(f.dir, relay.SyncFile)
+	path := filepath.Join(f.dir, syncstore.FileName)
 	return []string{path, path + "-wal", path + "-shm"}
 }
 

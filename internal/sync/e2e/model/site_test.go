@@ -127,7 +127,7 @@ func (s *site) restart(more ...string) {
 	s.start(more...)
 }
 
-func (s *site) database() string { return filepath.Join(s.dir, relay.SyncFile) }
+func (s *site) database() string { return filepath.Join(s.dir, syncstore.FileName) }
 
 // wipe deletes the database. The relay is stopped.
 func (s *site) wipe() {

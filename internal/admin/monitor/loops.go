@@ -1,0 +1,78 @@
+package monitor
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/serve"
+)
+
+// Loop answers questions about one event loop. It does so at the end of a turn,
+// so that an answer includes all of that turn's work.
+type Loop struct {
+	worker *serve.Worker // immutable
+	due    []func()      // owned by the loop; bounded by its mailbox
+}
+
+func newLoop(w *serve.Worker) *Loop {
+	l := &Loop{worker: w}
+	w.Loop().AddDrainer(l)
+	return l
+}
+
+// Drain implements loop.Drainer. It must be the loop's last one.
+func (l *Loop) Drain(time.Time) (more bool) {
+	due := l.due
+	l.due = nil
+	for _, answer := range due {
+		answer()
+	}
+	return false
+}
+
+// Ask runs question on a loop, unless ctx has ended by then, and sends its result
+// to answers, which must have room. It fails if the loop's mailbox is full.
+func Ask[T any](ctx context.Context, l *Loop, answers chan<- T, question func(*serve.Worker) T) error {
+	return l.worker.Loop().Post(func() {
+		l.due = append(l.due, func() {
+			if ctx.Err() == nil {
+				answers <- question(l.worker)
+			}
+		})
+	})
+}
+
+// Gather asks all of loops, and returns the answers that arrive before ctx ends.
+// The error says why some are missing.
+func Gather[T any](ctx context.Context, loops []*Loop, question func(*serve.Worker) T) (list []T, err error) {
+	answers, asked := make(chan T, len(loops)), 0
+	for _, l := range loops {
+		if refused := Ask(ctx, l, answers, question); refused != nil {
+			err = refused
+		} else {
+			asked++
+		}
+	}
+	for range asked {
+		select {
+		case answer := <-answers:
+			list = append(list, answer)
+		case <-ctx.Done():
+			return list, ctx.Err()
+		}
+	}
+	return list, err
+}
+
+// loopWait is how long a table or a moment waits for a loop that is stuck.
+const loopWait = time.Second
+
+// gatherLists joins the lists of all loops. missing counts the loops that did not
+// answer within loopWait.
+func gatherLists[T any](ctx context.Context, loops []*Loop, question func(*serve.Worker) []T) (list []T, missing int) {
+	ctx, cancel := context.WithTimeout(ctx, loopWait)
+	defer cancel()
+	parts, _ := Gather(ctx, loops, question) // reported as missing
+	return slices.Concat(parts...), len(loops) - len(parts)
+}

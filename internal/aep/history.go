@@ -1,0 +1,127 @@
+package aep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+)
+
+// flushTime is how long a shutdown waits for events that are not stored yet.
+const flushTime = 2 * time.Second
+
+var errRestoring = errors.New("reading the history back")
+
+// historyParts is the durable log of the aep surface.
+type historyParts struct {
+	journal *history.Journal
+	log     history.Log
+	store   *historystore.Log // the log of a single relay, otherwise nil
+	cluster *cluster.Log      // the log of a cluster, otherwise nil
+}
+
+// restore opens the durable log and reads it back into the buffers (R804).
+func (r *running) restore(ctx context.Context) error {
+	r.host.StoreOpened()
+	h, err := r.openLog(ctx)
+	if err != nil {
+		return err
+	}
+	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log})
+	r.UseJournal(h.journal)
+	r.history.Store(h)
+	began := time.Now()
+	if err := h.journal.Start(ctx, r.Sink()); err != nil {
+		return fmt.Errorf("read the history back: %w", err)
+	}
+	sessions, events, _ := r.Buffered()
+	state := h.journal.State()
+	r.host.Log.Info("history read back", "events", events, "sessions", sessions, "took", time.Since(began).Round(time.Millisecond),
+		"boot", state.Boot, "max_bytes", state.MaxBytes, "max_age", state.MaxAge)
+	r.warnOfSmallBuffers(state.MaxBytes)
+	return nil
+}
+
+func (r *running) openLog(ctx context.Context) (*historyParts, error) {
+	if r.cfg.Cluster.Enabled() {
+		return r.joinCluster(ctx)
+	}
+	c, path := r.cfg.History, filepath.Join(r.host.DataDir, historystore.FileName)
+	store, err := historystore.Open(historystore.Config{Path: path, MaxBytes: c.MaxBytes, MaxAge: c.MaxAge, NoSync: !c.Sync, Logger: r.host.Log})
+	if err != nil {
+		return nil, err
+	}
+	r.host.Log.Info("history opened", "path", path, "sync", c.Sync)
+	return &historyParts{log: store, store: store}, nil
+}
+
+// typicalEventBytes turns a limit in events into an estimate in bytes.
+const typicalEventBytes = 600
+
+// warnOfSmallBuffers warns if the log keeps events that cannot be replayed,
+// because replay is served from memory (R804).
+func (r *running) warnOfSmallBuffers(historyBytes int64) {
+	c := r.host.Buffers.Config()
+	fleets, bytes := r.host.BufferBound()
+	events := float64(fleets) * float64(c.EventsPerSession) * float64(c.Sessions)
+	var raise string
+	switch counters := r.Counters(); {
+	case bytes > 0 && bytes < historyBytes, counters.EventsTrimmed > 0:
+		raise = fmt.Sprintf("AEP_BUFFER_BYTES (%d)", c.Bytes)
+	case counters.SessionsEvicted > 0:
+		raise = fmt.Sprintf("AEP_MAX_SESSIONS (%d)", c.Sessions)
+	case events*typicalEventBytes < float64(historyBytes):
+		raise = fmt.Sprintf("AEP_BUFFER (%d) or AEP_MAX_SESSIONS (%d)", c.EventsPerSession, c.Sessions)
+	default:
+		return
+	}
+	if r.host.HasAccessFile {
+		raise += " or the fleets' limits in the access file"
+	}
+	r.host.Log.Warn("the replay buffers hold less than the history, so its oldest events cannot be replayed: raise "+raise+
+		", or lower SLUICE_HISTORY", "history_bytes", historyBytes)
+}
+
+// historyReady returns why the relay's memory does not follow the log, or nil.
+func (r *running) historyReady() error {
+	switch h := r.history.Load(); {
+	case !r.cfg.History.Enabled():
+		return nil
+	case h == nil && r.cfg.Cluster.Enabled():
+		return errJoining
+	case h == nil, h.journal.Stats().Restoring:
+		return errRestoring
+	case h.cluster != nil:
+		return h.cluster.Ready() // R814
+	}
+	return nil
+}
+
+// closeHistory stores what is waiting and closes the log. The loops must not
+// have stopped, because the journal reports to them.
+func (r *running) closeHistory() error {
+	h := r.history.Load()
+	if h == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), flushTime)
+	defer cancel()
+	if err := h.journal.Close(ctx); err != nil {
+		r.host.Log.Warn("some unacknowledged events may not be in the history", "error", err)
+	}
+	return h.log.Close()
+}
+
+// watch ends the relay if the log cannot be followed any further (R810).
+func (r *running) watch(j *history.Journal) {
+	select {
+	case <-j.Done():
+		r.host.Fail(fmt.Errorf("follow the history: %w", j.Err()))
+	case <-r.host.Stopped:
+	}
+}

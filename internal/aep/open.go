@@ -1,0 +1,135 @@
+package aep
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"runtime/debug"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/surface/report"
+)
+
+const name = "aep"
+
+const (
+	reclaimInterval = 5 * time.Second
+	// reclaimBytes is how much must be dropped before memory is explicitly
+	// returned to the OS. Otherwise a relay that goes idle after disconnecting
+	// many slow consumers keeps 1.2 GB until the periodic collection two minutes
+	// later.
+	reclaimBytes = 64 << 20
+)
+
+var errIngest = errors.New("publishing is paused because an event loop is behind")
+
+// running implements surface.Surface.
+type running struct {
+	// Immutable after construction.
+	*aepserver.Surface
+	cfg  *Module
+	host *surface.Host
+
+	// Atomic.
+	history atomic.Pointer[historyParts] // nil without a log, and until it is open
+
+	// Owned by the sampler.
+	buffersFrom stream.Pos // the log's position before the current rise of the buffers
+}
+
+// Open implements surface.Module.
+func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
+	r := m.attach(h)
+	hooks := surface.Hooks{Start: r.start, Busy: aepserver.Busy}
+	switch {
+	case m.Cluster.Enabled():
+		hooks.Restore, hooks.About = r.restore, "This relay is a node of a cluster. Events survive a restart."
+	case m.History.Enabled():
+		hooks.Restore, hooks.About = r.restore, "Events are stored on disk and survive a restart."
+		if err := h.CheckData(historystore.FileName); err != nil {
+			return nil, hooks, err
+		}
+	}
+	return r, hooks, nil
+}
+
+// Off implements surface.Dormant. Dashboards expect these metrics of every relay.
+func (m *Module) Off(h *surface.Host) report.Source {
+	source := m.attach(h).Report()
+	source.Tables = nil
+	return source
+}
+
+func (m *Module) attach(h *surface.Host) *running {
+	r := &running{cfg: m, host: h, Surface: aepserver.New(aepserver.Config{
+		Auth: h.Auth, Guard: h.Guard, Log: h.Log, Events: h.Events, Buffers: h.Buffers,
+		Rate:           limit.NewRate(m.IngestRate, m.IngestBurst, h.Started),
+		BufferEvents:   h.Buffers.Config().EventsPerSession,
+		MaxBodyBytes:   m.MaxBodyBytes,
+		MaxBatchEvents: m.MaxBatchEvents,
+		MaxFrom:        m.MaxFrom,
+		Boot:           bootID(),
+		Started:        h.Started,
+	})}
+	r.Attach(h.Workers)
+	return r
+}
+
+// bootID returns a random ID for this run, so that consumers can detect that
+// positions were lost (R55).
+func bootID() string {
+	var b [8]byte
+	_, _ = rand.Read(b[:]) // it never fails
+	return hex.EncodeToString(b[:])
+}
+
+// start watches the history, and returns memory after mass disconnects.
+func (r *running) start() error {
+	if h := r.history.Load(); h != nil {
+		go r.watch(h.journal)
+	}
+	var seen int64
+	go r.host.Every(reclaimInterval, func() {
+		if now := r.DroppedBytes(); now-seen >= reclaimBytes {
+			seen = now
+			debug.FreeOSMemory()
+		}
+	})
+	return nil
+}
+
+// Ready implements surface.Surface.
+func (r *running) Ready() error {
+	if err := r.historyReady(); err != nil {
+		return err
+	}
+	if !r.Surface.Ready() {
+		return errIngest
+	}
+	if h := r.history.Load(); h != nil && h.store != nil {
+		return surface.StoreFailure(h.store.Failure())
+	}
+	return nil
+}
+
+// Stop implements surface.Surface.
+func (r *running) Stop(phase surface.Phase) error {
+	switch phase {
+	case surface.SealRequests:
+		r.SealRequests()
+	case surface.Seal:
+		if nodes := r.nodes(); nodes != nil {
+			nodes.Leave() // no earlier: agents that were still connected needed their commands (R816)
+		}
+		r.Seal()
+	case surface.Flush:
+		return r.closeHistory()
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package aep
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/surface/adminapi"
+	"github.com/sluice-relay/sluice/internal/surface/report"
+)
+
+// buffersStep is the least growth of the buffers that is worth a moment.
+const buffersStep = 4 << 20
+
+// Report implements surface.Surface.
+func (r *running) Report() report.Source {
+	source := report.Source{
+		Metrics: r.metrics, Load: load, Sample: r.sample, Refusals: r.Refusals(),
+		Tables: []report.Table{{Head: sessionTable, Fill: r.fillSessions, PerFleet: true}},
+		Pages:  []report.Page{{Path: "/nodes", About: "the nodes of the cluster", Text: r.nodesPage}},
+	}
+	if r.cfg.Cluster.Enabled() {
+		source.Tables = append(source.Tables, report.Table{Head: nodeTable(nil), Fill: func(_ context.Context, t *adminapi.Table, _ string) error {
+			*t = nodeTable(r.nodes().List()) // tables are read only after the join
+			return nil
+		}})
+	}
+	return source
+}
+
+// Usage is what all fleets hold now, and its limits.
+type Usage struct {
+	aepserver.Counts
+	SessionLimit                               int
+	BufferedEvents, BufferedBytes, BufferLimit int64
+}
+
+func (r *running) metrics(m *report.Metrics) {
+	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit()}
+	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
+	Metrics(m, r.Counters(), u)
+	if h := r.history.Load(); h != nil {
+		st := h.journal.Stats()
+		HistoryMetrics(m, st, h.journal.State())
+		m.Commits("history", st.Batches, st.CommitTime)
+	}
+	if nodes := r.nodes(); nodes != nil {
+		ClusterMetrics(m, len(nodes.List()), min(nodes.Silence(), time.Since(r.host.Started)))
+	}
+}
+
+// Metrics adds the surface's own metrics.
+func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
+	m.Refusals(map[string]int64{"rate": c.RateRefused})
+	m.Reasons("sluice_cuts_total", "Consumers that the relay disconnected.", c.Cuts)
+	m.Counter("sluice_ingested_events_total", "Events accepted.", c.EventsIn)
+	m.Counter("sluice_refused_events_total", "Events refused as invalid or unauthorised, or for exceeding AEP_MAX_BATCH. A refused batch counts once.", c.EventsRefused)
+	m.Gauge("sluice_sessions", "Sessions kept for replay in all fleets.", u.Sessions)
+	m.Gauge("sluice_sessions_limit", "Maximum sessions kept for replay: the sum of AEP_MAX_SESSIONS over the fleets in use.", u.SessionLimit)
+	m.Counter("sluice_sessions_evicted_total", "Sessions evicted from replay to make room. This is normal as sessions finish.", c.SessionsEvicted)
+	m.Counter("sluice_sessions_returned_total", "Evicted sessions that were written again. If it grows, raise AEP_MAX_SESSIONS.", c.SessionsReturned)
+	m.Counter("sluice_trimmed_events_total", "Events dropped from replay to stay within AEP_BUFFER_BYTES.", c.EventsTrimmed)
+	m.Counter("sluice_event_id_conflicts_total", "Events that reused an id with other content and are missing from replay.", c.IDConflicts)
+	m.Gauge("sluice_buffered_events", "Events kept for replay in all sessions.", u.BufferedEvents)
+	m.Gauge("sluice_buffered_bytes", "Bytes of the events kept for replay in all fleets. A fleet that reaches AEP_BUFFER_BYTES drops its old events.", u.BufferedBytes)
+	m.Gauge("sluice_buffered_limit_bytes", "Limit of sluice_buffered_bytes, summed over the fleets in use.", u.BufferLimit)
+	m.Gauge("sluice_streams", "Live event streams (SSE).", u.Streams)
+	m.Gauge("sluice_sockets", "Open WebSockets.", u.Connections)
+	m.Gauge("sluice_subscriptions", "Subscriptions of streams and WebSockets.", u.Subscribers)
+	m.Gauge("sluice_claims", "Sessions claimed by a WebSocket.", c.Claims)
+}
+
+// HistoryMetrics adds the metrics of the durable log.
+func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
+	m.Counter("sluice_history_batches_total", "Batches that this relay appended to the history.", st.Batches)
+	m.Counter("sluice_history_records_total", "Events and deletion markers in those batches.", st.Records)
+	m.Counter("sluice_history_append_errors_total", "Failed attempts to append a batch. Expect some during a failover.", st.AppendErrors)
+	m.Counter("sluice_history_timeouts_total", "Requests that waited 12 s for the history and got 503.", st.Timeouts)
+	m.Counter("sluice_history_refused_total", "Appends turned away because the memory for waiting events was used up.", st.Refused)
+	m.Counter("sluice_history_resets_total", "Times that the relay ended its streams and read the history back, because it had missed events or the log was replaced.", st.Resets)
+	m.Counter("sluice_history_damaged_batches_total", "Unreadable batches that were skipped. Their events are lost.", st.Damaged)
+
+	m.Gauge("sluice_history_position", "Number of the last log entry that this relay has applied. Comparable between nodes.", st.Applied)
+	m.Gauge("sluice_history_waiting_bytes", "Bytes of events waiting to be appended.", st.WaitingBytes)
+	m.Gauge("sluice_history_stalled_seconds", "How long the current append has been waiting.", st.StalledFor)
+	m.Gauge("sluice_history_limit_bytes", "Size limit of the history: SLUICE_HISTORY, or in a cluster that of the stream.", state.MaxBytes)
+	m.Gauge("sluice_history_limit_seconds", "Age limit of the history: SLUICE_HISTORY_AGE, or in a cluster that of the stream.", state.MaxAge)
+}
+
+// ClusterMetrics adds this node's view of its cluster.
+func ClusterMetrics(m *report.Metrics, nodes int, silence time.Duration) {
+	m.Gauge("sluice_cluster_nodes", "Nodes that this node sees alive, including itself. The admin listener lists them at /nodes.", nodes)
+	m.Gauge("sluice_cluster_silence_seconds", "Time since this node's heartbeat last came back from NATS. At 6 s it refuses commands, at 12 s it is unready.", silence)
+}
+
+// load ranks laggards by bytes, because those decide who is disconnected.
+func load(w *serve.Worker) report.Load {
+	l, stats := report.LoadOf(w.Laggards()), w.Set().Stats()
+	l.Deliveries, l.Shed, l.Rank = stats.Deliveries, stats.Shed, l.Worst.QueuedBytes
+	return l
+}
+
+func (r *running) sample(s *report.Sampler, loops *report.Load) {
+	counts, counters := r.Counts(), r.Counters()
+	s.Rate(report.PlotEvents, name, name, counters.EventsIn)
+	s.Rate(report.PlotEvents, "refused", "aep refused", counters.EventsRefused)
+	s.Rate(report.PlotDeliveries, name, name, loops.Deliveries)
+	s.Rate(report.PlotDeliveries, "shed", "aep shed", loops.Shed)
+	s.Put(report.PlotConns, name, name, float64(counts.Streams+counts.Connections), 0)
+	s.Lag(name, loops)
+	backlog := loops.Worst.QueuedBytes
+	if _, ok := s.Rose("backlog", backlog, report.BacklogStep); ok {
+		s.Note("backlog", "The consumer %s has the largest backlog, %s (consumers behind: %d).", loops.Worst, report.Mebibytes(backlog), loops.Behind)
+	}
+	for reason, total := range counters.Cuts {
+		s.NoteCuts(name, reason, total)
+	}
+
+	r.sampleBuffers(s)
+	s.Holder(report.PlotMemory, "window", "live window", r.host.Events.HeldBytes(), surface.WindowBytes)
+	s.Put(report.PlotMemory, "backlog", "largest backlog", float64(backlog), r.host.Workers[0].Set().Limits().HardBytes)
+	if h := r.history.Load(); h != nil {
+		stats := h.journal.Stats()
+		s.Store("history", report.StoreLoad{
+			Commits: uint64(stats.Batches), LongestCommit: max(h.journal.TakeLongestCommit(), stats.StalledFor),
+			QueuedBytes: stats.WaitingBytes, QueueLimit: history.DefaultBudgetBytes,
+		})
+	}
+}
+
+// sampleBuffers records the session buffers, and names who made them rise.
+func (r *running) sampleBuffers(s *report.Sampler) {
+	sessions, _, bytes := r.Buffered()
+	s.Put(report.PlotMemory, "buffers", "session buffers", float64(bytes), r.BufferLimit())
+	from, ok := s.Rose("buffers", bytes, buffersStep)
+	if ok {
+		text := report.RiseText("Session buffers", from, bytes)
+		if top := r.TopSource(r.buffersFrom); top.Share > 0 {
+			text += fmt.Sprintf(" Agent %.60q of fleet %s wrote the most, about %.0f%%; its busiest session, %.100q, wrote %.0f%% (sessions held: %d).",
+				top.Agent, top.Fleet, 100*top.Share, top.Session, 100*top.SessionShare, sessions)
+		}
+		s.Note("memory", "%s", text)
+	}
+	if ok || bytes == from {
+		r.buffersFrom = r.host.Events.Next()
+	}
+}
+
+var sessionTable = adminapi.Table{
+	ID: "sessions", Title: "Recent sessions", Note: "Event times are the agents' own.",
+	Columns: []adminapi.Column{
+		{ID: "session", Label: "Session", Unit: adminapi.Text},
+		{ID: "agent", Label: "Agent", Unit: adminapi.Text},
+		{ID: "fleet", Label: "Fleet", Unit: adminapi.Text},
+		{ID: "events", Label: "Events", Unit: adminapi.Count},
+		{ID: "bytes", Label: "Size", Unit: adminapi.Bytes},
+		{ID: "type", Label: "Last event", Unit: adminapi.Text},
+		{ID: "last", Label: "Event time", Unit: adminapi.Time},
+	},
+}
+
+func (r *running) fillSessions(_ context.Context, t *adminapi.Table, fleet string) error {
+	list, total := r.RecentSessions(fleet, report.TopRows)
+	t.Total = total
+	for _, s := range list {
+		t.Rows = append(t.Rows, adminapi.Row{Key: strconv.FormatUint(uint64(s.Created), 10), Cells: []any{
+			report.TextCell(s.Name), report.TextCell(s.Agent), s.Fleet, s.Events, s.Bytes, report.TextCell(s.Type), report.TimeCell(s.Time),
+		}})
+	}
+	return nil
+}

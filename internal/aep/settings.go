@@ -1,0 +1,211 @@
+package aep
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/units"
+	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+const (
+	envIngestRate      = "SLUICE_INGEST_RATE"
+	envIngestBurst     = "SLUICE_INGEST_BURST"
+	envHistory         = "SLUICE_HISTORY"
+	envHistoryAge      = "SLUICE_HISTORY_AGE"
+	envCluster         = "SLUICE_CLUSTER"
+	envClusterName     = "SLUICE_CLUSTER_NAME"
+	envClusterUser     = "SLUICE_CLUSTER_USER"
+	envClusterPassword = "SLUICE_CLUSTER_PASSWORD" // the name of the variable, not a password
+	envClusterToken    = "SLUICE_CLUSTER_TOKEN"    // the name of the variable, not a token
+	envClusterCert     = "SLUICE_CLUSTER_CERT"
+	envClusterKey      = "SLUICE_CLUSTER_KEY"
+)
+
+const (
+	// minHistoryBytes catches a missing unit, or a 1 that was meant as "on".
+	minHistoryBytes     = 1 << 20
+	defaultClusterBytes = 1 << 30
+	defaultHistoryAge   = 7 * 24 * time.Hour
+	// minHistoryAge outlasts a failover, during which a batch must stay in the log.
+	minHistoryAge      = time.Minute
+	defaultClusterName = "sluice"
+	maxReplicas        = 5 // JetStream's limit
+)
+
+// clusterName matches what is valid both in a subject and as a stream's name.
+var clusterName = regexp.MustCompile(`^[\w-]{1,32}$`)
+
+// Module implements surface.Module, and holds the surface's settings (R10).
+type Module struct {
+	MaxBodyBytes   int64 // of a POST /events
+	MaxBatchEvents int   // in one body
+	MaxFrom        int   // resume positions in one from array
+	// IngestRate is the number of events per second that one client address may
+	// publish, IngestBurst what it may publish at once. Both are 0 without a limit.
+	IngestRate, IngestBurst int
+	// History is in NATS if Cluster is enabled, otherwise in the data directory.
+	History History
+	Cluster Cluster
+}
+
+// History holds the settings of the durable log, in SQLite or in a cluster.
+type History struct {
+	MaxBytes int64 // 0 if there is no durable log
+	MaxAge   time.Duration
+	Sync     bool // sync to disk before acknowledging
+}
+
+// Enabled reports whether events go through a durable log.
+func (h History) Enabled() bool { return h.MaxBytes > 0 }
+
+// Cluster holds the settings of the connection to NATS.
+type Cluster struct {
+	Servers  []string // nats:// or tls:// URLs without credentials
+	Name     string
+	Replicas int // 0 means 3 if NATS is clustered, otherwise 1
+
+	User            string
+	Password, Token settings.Secret
+	CredsFile       string
+
+	CAFile, CertFile, KeyFile string
+}
+
+// Enabled reports whether the relay is a node of a cluster.
+func (c Cluster) Enabled() bool { return len(c.Servers) > 0 }
+
+// Name implements surface.Module.
+func (*Module) Name() string { return name }
+
+// Routes implements surface.Module.
+func (*Module) Routes() []surface.Route { return aepserver.Routes() }
+
+// Declare implements surface.Module.
+func (m *Module) Declare(s *settings.Set) {
+	s.ListAfter(settings.EnvMaxSessions)
+	s.Add("AEP_MAX_BODY", "16MiB", settings.Bytes(&m.MaxBodyBytes, 1),
+		"maximum size of a POST /events body")
+	s.Add("AEP_MAX_BATCH", "10000", settings.Int(&m.MaxBatchEvents, 1, math.MaxInt),
+		"maximum events in an NDJSON body")
+	m.MaxFrom, _ = strconv.Atoi(s.Value(settings.EnvMaxSessions)) // always a number
+	s.Optional("AEP_MAX_FROM", "same as AEP_MAX_SESSIONS", settings.Int(&m.MaxFrom, 0, math.MaxInt),
+		"maximum resume positions in one subscription")
+
+	s.ListAfter(settings.EnvConnsPerIP)
+	s.Add(envIngestRate, "0", settings.PerAddress(&m.IngestRate, limit.MaxRate),
+		"maximum events per second per client address; 0 means no limit")
+	m.IngestBurst = 2 * m.IngestRate
+	s.Optional(envIngestBurst, "twice SLUICE_INGEST_RATE", settings.Int(&m.IngestBurst, 0, limit.MaxBurst),
+		"events that a client address may publish in a burst; a larger batch needs the full allowance")
+
+	s.ListAfter(settings.EnvData)
+	h, c := &m.History, &m.Cluster
+	s.Add(envHistory, "0", settings.Bytes(&h.MaxBytes, 0),
+		"size of the event history that survives restarts, such as 1GiB; 0 keeps events in memory only; in a cluster the default is 1GiB")
+	s.Add(envHistoryAge, "168h", settings.Seconds(&h.MaxAge, minHistoryAge, settings.MaxAge),
+		"maximum age of the events in the stored history, at least 1m")
+	s.Add("SLUICE_HISTORY_SYNC", "on", settings.Enum(&h.Sync, "on off", true, false),
+		"sync the history to disk before acknowledging: on or off; with off, a power cut can lose acknowledged events")
+	s.Optional(envCluster, "none", settings.List(&c.Servers, parseServers),
+		"comma-separated NATS servers that hold the history of a cluster: nats://host:4222 or tls://host:4222")
+	s.Add(envClusterName, "sluice", settings.Text(&c.Name),
+		"name of the cluster; relays with the same name share their events")
+	s.Add("SLUICE_CLUSTER_REPLICAS", "0", settings.Int(&c.Replicas, 0, maxReplicas),
+		"copies of a new cluster's history, at most 5; 0 means 3, or 1 on a single NATS server")
+	s.Optional(envClusterUser, "none", settings.Text(&c.User),
+		"user name for NATS")
+	s.Optional(envClusterPassword, "none", settings.Credential(&c.Password),
+		"password of SLUICE_CLUSTER_USER")
+	s.Optional(envClusterToken, "none", settings.Credential(&c.Token),
+		"token for NATS")
+	s.Optional("SLUICE_CLUSTER_CREDS", "none", settings.Path(&c.CredsFile),
+		"NATS credentials file with a user JWT and its seed")
+	s.Optional("SLUICE_CLUSTER_CA", "none", settings.Path(&c.CAFile),
+		"PEM file of the authorities that sign the NATS servers' certificates, instead of the system's")
+	s.Optional(envClusterCert, "none", settings.Path(&c.CertFile),
+		"PEM file of the client certificate for NATS")
+	s.Optional(envClusterKey, "none", settings.Path(&c.KeyFile),
+		"PEM file of the private key of SLUICE_CLUSTER_CERT")
+	c.check(s)
+	switch text := s.Text(envHistory); {
+	case c.Enabled() && text == "":
+		h.MaxBytes = defaultClusterBytes
+	case (c.Enabled() || h.Enabled()) && h.MaxBytes < minHistoryBytes:
+		s.Fail(envHistory, fmt.Errorf("%s is %w: at least %s", settings.Quote(text), settings.ErrRange, units.FormatSize(minHistoryBytes)))
+	}
+}
+
+// Check implements surface.Checker. It refuses settings that have no effect.
+func (m *Module) Check(s *settings.Set, served bool, _ []surface.Route) {
+	const notServed = "it applies to the aep surface, which " + settings.EnvSurfaces + " leaves out"
+	switch {
+	case m.IngestRate > 0 && m.IngestBurst == 0:
+		s.Fail(envIngestBurst, fmt.Errorf("\"0\" is %w: at least 1 with %s", settings.ErrRange, envIngestRate))
+	case m.IngestRate == 0 && m.IngestBurst > 0:
+		s.NoEffect(envIngestBurst, envIngestRate+" sets no limit")
+	case m.Cluster.Enabled() && !served:
+		s.NoEffect(envCluster, notServed)
+	case m.History.Enabled() && !served:
+		s.NoEffect(envHistory, notServed)
+	case !m.History.Enabled() && m.History.MaxAge != defaultHistoryAge:
+		s.NoEffect(envHistoryAge, "neither "+envHistory+" nor "+envCluster+" is set")
+	case !m.Cluster.Enabled() && m.Cluster.Name != defaultClusterName:
+		s.NoEffect(envClusterName, envCluster+" is not set")
+	}
+}
+
+func (c *Cluster) check(s *settings.Set) {
+	switch why := settings.UnusablePath(c.User, settings.MaxPathBytes); {
+	case why != "":
+		s.Fail(envClusterUser, errors.New(why))
+	case !clusterName.MatchString(c.Name):
+		s.Fail(envClusterName, fmt.Errorf("%s is not 1 to 32 letters, digits, hyphens and underscores", settings.Quote(c.Name)))
+	case c.Enabled() && c.Password.IsSet() && c.User == "":
+		s.Fail(envClusterPassword, errors.New("needs "+envClusterUser))
+	case c.CertFile != "" && c.KeyFile == "":
+		s.Fail(envClusterCert, errors.New("needs "+envClusterKey))
+	case c.KeyFile != "" && c.CertFile == "":
+		s.Fail(envClusterKey, errors.New("needs "+envClusterCert))
+	}
+}
+
+// parseServers reads a list of servers. An entry without a scheme has that of
+// the entry before it, so that tls://a,b never reaches b in plain text.
+func parseServers(s string) (servers []string, _ error) {
+	if strings.Contains(s, "@") { // never quoted
+		return nil, fmt.Errorf("must not contain credentials: set %s and %s, or %s", envClusterUser, envClusterPassword, envClusterToken)
+	}
+	scheme := "nats"
+	for entry := range strings.SplitSeq(s, ",") {
+		addr := strings.TrimSpace(entry)
+		if before, after, ok := strings.Cut(addr, "://"); ok {
+			scheme, addr = before, after
+		}
+		if !slices.Contains([]string{"nats", "tls"}, scheme) || !validServer(addr) {
+			return nil, fmt.Errorf("%s is not a NATS server such as nats://host:4222 or tls://host:4222", settings.Quote(entry))
+		}
+		servers = append(servers, scheme+"://"+addr)
+	}
+	return servers, nil
+}
+
+// validServer reports whether addr is a host with an optional port.
+func validServer(addr string) bool {
+	u, err := url.Parse("//" + addr)
+	if err != nil || u.Host != addr {
+		return false
+	}
+	_, err = settings.ParseHost(u.Hostname())
+	return err == nil && (u.Port() == "" || settings.ValidPort(u.Port()))
+}

@@ -1,0 +1,65 @@
+package report
+
+import (
+	"fmt"
+	"net/netip"
+
+	"github.com/sluice-relay/sluice/engine/serve"
+)
+
+// Load is a surface's delivery on one loop, or on all.
+type Load struct {
+	Deliveries, Shed int64 // since the start
+	// Behind counts the consumers that are behind, and LagEvents is their
+	// highest lag.
+	Behind, LagEvents int64
+	Worst             Laggard
+	// Rank decides which loop's Worst is the worst of all.
+	Rank int64
+}
+
+// Laggard is a copy of what identifies a consumer, for use off its loop.
+type Laggard struct {
+	serve.Identity
+	QueuedBytes int64
+	remote      netip.AddrPort
+	client      netip.Addr // differs from remote behind a trusted proxy
+}
+
+// LoadOf describes laggards, ranked by events. Loop only.
+func LoadOf(l serve.Laggards) Load {
+	r := Load{Behind: int64(l.Count), LagEvents: l.Events, Rank: l.Events}
+	if p := l.Worst; p != nil && !p.Gone() {
+		r.Worst = Laggard{remote: p.RemoteAddr(), client: p.ClientAddr(), QueuedBytes: p.QueuedBytes()}
+		if h, ok := p.Member().Owner().(serve.IdentityHandler); ok {
+			r.Worst.Identity = h.Identity()
+		}
+	}
+	return r
+}
+
+// Add merges another loop's load.
+func (l *Load) Add(o *Load) {
+	if o.Rank > l.Rank {
+		l.Worst, l.Rank = o.Worst, o.Rank
+	}
+	l.Deliveries += o.Deliveries
+	l.Shed += o.Shed
+	l.Behind += o.Behind
+	l.LagEvents = max(l.LagEvents, o.LagEvents)
+}
+
+// String describes the consumer for a moment.
+func (l Laggard) String() string {
+	text := "at a Unix socket"
+	if l.client.IsValid() {
+		text = "at " + ClientText(l.client, l.remote)
+	}
+	if l.Name != "" {
+		text = fmt.Sprintf("%.60q %s", l.Name, text)
+	}
+	if l.Grant != "" {
+		text += fmt.Sprintf(" (grant %.60q, fleet %s)", l.Grant, l.Fleet)
+	}
+	return text
+}

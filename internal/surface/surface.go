@@ -1,0 +1,195 @@
+package surface
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/surface/report"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+// Module is a surface that is not running yet. It may also implement [Checker],
+// [Storer], [Dormant] and [PathMasker].
+type Module interface {
+	// Name is the surface's name in SLUICE_SURFACES, metrics and logs.
+	Name() string
+	Declare(*settings.Set)
+	Routes() []Route
+	// Open returns a nil Surface and no error if the relay is to run without it.
+	Open(*Host) (Surface, Hooks, error)
+}
+
+// Checker is a Module whose settings depend on the rest of the relay.
+type Checker interface {
+	// Check runs once all settings are read. served reports whether the surface
+	// is enabled, and others has the routes of the relay and the other surfaces.
+	Check(s *settings.Set, served bool, others []Route)
+}
+
+// Storer is a Module that stores by default. If the default data directory is
+// unusable, the relay runs without such a surface rather than not at all.
+type Storer interface {
+	// File is the name of its database in the data directory.
+	File() string
+}
+
+// Dormant is a Module that has something to report even while it is not served.
+type Dormant interface {
+	Off(*Host) report.Source
+}
+
+// PathMasker is a Module whose clients may send a secret in any path.
+type PathMasker interface {
+	// MaskPath implements serve.Config.LogPath.
+	MaskPath(path string) string
+}
+
+// Route is a row of the relay's routing table.
+type Route struct {
+	// Path is matched exactly, or is a name that Hooks.Resolve returns, or Rest.
+	Path string
+	// Label names the route in metrics, if Path does not.
+	Label string
+	// Reserves is a path that no setting of another surface may overlap. Leave it
+	// empty in a new route: an overlap then gets a warning, and the start succeeds.
+	Reserves string
+	// Grants says that the route takes the relay's tokens. A request with a new
+	// signed token then waits for its check, and WebSocket upgrades are paced.
+	Grants bool
+	// Paced makes all requests of a route with Grants queue during a herd.
+	Paced bool
+}
+
+// Rest is the Path of the one route that gets the requests that nobody claims.
+const Rest = "*"
+
+// Surface is a running surface.
+type Surface interface {
+	serve.Handler
+	// Ready returns why the relay should get no traffic, or nil. It never blocks.
+	// Anyone can read the text, except for the cause of a [StoreError].
+	Ready() error
+	// Report is called once, before the relay serves.
+	Report() report.Source
+	// Stop is called for each phase. A failed start has only Flush and Close.
+	Stop(Phase) error
+}
+
+// StoreError means that a surface's store cannot be written.
+type StoreError struct{ Cause error }
+
+// Error implements error.
+func (e StoreError) Error() string { return e.Cause.Error() }
+
+// StoreFailure wraps an error in a StoreError. It returns nil for nil.
+func StoreFailure(err error) error {
+	if err == nil {
+		return nil
+	}
+	return StoreError{err}
+}
+
+// Phase is a step of a shutdown.
+type Phase int
+
+// The phases, in order.
+const (
+	// StopWaiting: no new requests are served. Answer long polls.
+	StopWaiting Phase = iota
+	// SealRequests: streams are about to end. Acknowledge no more requests.
+	SealRequests
+	// Seal: the drain window is over. Accept no more events.
+	Seal
+	// Drop: the deadline is near. It is skipped if all connections have closed.
+	Drop
+	// Flush: the loops are about to stop. Finish the work that reports to them.
+	Flush
+	// Close: the loops and jobs have stopped. Close the store.
+	Close
+)
+
+// Hooks are what only some surfaces need. Each may be nil.
+type Hooks struct {
+	// Restore loads state before the relay binds its addresses. Meanwhile the admin
+	// listener answers probes.
+	Restore func(context.Context) error
+	// Start runs after that, just before the relay serves.
+	Start func() error
+	// Resolve claims paths that no route matches exactly. It returns the Path of
+	// a route, any other text for a path of the surface that has no route, or nil.
+	Resolve func(path []byte) []byte
+	// Refusals and Busy implement those fields of serve.Config. The first surface
+	// with a result wins.
+	Refusals func(path []byte) serve.Refusal
+	Busy     func(h *http1.Head, reason string) *http1.Response
+	// About is a sentence for the home page.
+	About string
+}
+
+const (
+	// WindowBytes bounds Host.Events.
+	WindowBytes = 64 << 20
+	// StallAfter is the workers' fanout.Limits.StallAfter (R420). It is longer than
+	// a collector's pause or a few TCP retransmissions.
+	StallAfter = 5 * time.Second
+)
+
+// Host is what the relay lends to its surfaces. Immutable.
+type Host struct {
+	Log     *slog.Logger
+	Version string
+	Started time.Time
+	Workers []*serve.Worker // by loop ID
+	Jobs    *loop.Jobs
+
+	// Events and Buffers are what the workers fan out: the live window, and the
+	// default fleet's session buffers.
+	Events  *stream.Log
+	Buffers *session.Buffers
+	// BufferBound returns how many fleets there can be, and how many bytes their
+	// buffers hold together, 0 for no limit.
+	BufferBound func() (fleets int, bytes int64)
+
+	Auth *auth.Auth
+	// Guard checks Host and Origin on the routes that need no token.
+	Guard *auth.Guard
+	// HasToken reports whether the relay has tokens, HasAccessFile whether it has
+	// an access file, and Loopback whether only this machine can reach it.
+	HasToken, HasAccessFile, Loopback bool
+	// Named reports whether SLUICE_SURFACES is set. A surface that cannot be served
+	// is then an error.
+	Named bool
+
+	DataDir string
+	// CheckData returns an error unless a file in DataDir can be written or the
+	// volume is merely full. The relay has done this for a Storer.
+	CheckData func(file string) error
+	// StoreOpened gives the process room for a store's goroutines.
+	StoreOpened func()
+
+	// Stopped is closed when the loops have ended.
+	Stopped <-chan struct{}
+	// Fail shuts the relay down at once, with an error.
+	Fail func(error)
+}
+
+// Every calls step once per interval until the relay has stopped.
+func (h *Host) Every(interval time.Duration, step func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			step()
+		case <-h.Stopped:
+			return
+		}
+	}
+}
