@@ -1,12 +1,12 @@
 package admin
 
 import (
+	"context"
+	"time"
+
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/surface/report"
-
-	"context"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/auth"
 )

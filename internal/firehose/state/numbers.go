@@ -23,4 +23,3 @@ type Reservation struct {
 	Foreign int64 // the highest number that other relays may use, or 0
 	UpTo    int64
 }
-

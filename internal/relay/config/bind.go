@@ -3,14 +3,13 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net/netip"
-
-	"github.com/sluice-relay/sluice/internal/surface/settings"
-
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 
 	"github.com/sluice-relay/sluice/internal/auth"
 )
