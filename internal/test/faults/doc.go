@@ -9,16 +9,19 @@
 // descriptors and goroutines can be counted, and so that it and its clients do
 // not share one limit of descriptors.
 //
-// The driver can be used by other tests:
+// Other tests and the benchmarks can use:
 //
-//   - Process: a relay as a child process, with gauges from /proc and the admin
+//   - Process: a relay as a child process, with numbers from /proc and the admin
 //     listener.
-//   - Seal and Unseal: events that carry their own SHA-256, so that a reader
-//     can detect any change.
+//   - Seal: events that carry their own SHA-256, so that a reader can detect any
+//     change.
+//   - Publisher: posts batches and remembers what was acknowledged.
+//
+// The rest of the driver serves only this package, in driver_*_test.go:
+//
 //   - Consumer: a lean reader of a stream or a socket, for thousands at once.
 //   - View: checks what one consumer receives. It fails at the first event that
 //     is altered, repeated, out of order or silently missing.
-//   - Publisher: posts batches and remembers what was acknowledged.
 //   - Fault: one way of misusing a connection; Faults has them all.
 //
 // It never imports a package of the relay outside its tests, and never imports

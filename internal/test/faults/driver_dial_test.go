@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 const (
@@ -59,9 +57,4 @@ func Dial(addr string, recvBytes int) (*net.TCPConn, error) {
 func reset(nc *net.TCPConn) {
 	_ = nc.SetLinger(0)
 	_ = nc.Close()
-}
-
-// Get asks addr for a path on a connection of its own.
-func Get(addr, path string, timeout time.Duration) (*relaytest.Response, error) {
-	return relaytest.Do(addr, "GET", "GET "+path+" HTTP/1.1\r\nHost: "+addr+"\r\nConnection: close\r\n\r\n", timeout)
 }
