@@ -70,14 +70,6 @@ func (h *Histogram) Min() time.Duration { return time.Duration(h.min) }
 // Max returns the greatest duration, exactly.
 func (h *Histogram) Max() time.Duration { return time.Duration(h.max) }
 
-// Mean returns the arithmetic mean, 0 if there is none. Never report it alone.
-func (h *Histogram) Mean() time.Duration {
-	if h.count == 0 {
-		return 0
-	}
-	return time.Duration(h.sum / h.count)
-}
-
 // Quantile returns the q-quantile, for q in [0, 1], within 0.4 % and at most
 // Max. It returns 0 for an empty histogram.
 func (h *Histogram) Quantile(q float64) time.Duration {
@@ -108,21 +100,3 @@ func (h *Histogram) Merge(other *Histogram) {
 	h.sum += other.sum
 }
 
-// Step is one point of a distribution: Count durations are at most Upper and
-// above the Upper of the step before.
-type Step struct {
-	Upper time.Duration
-	Count int64
-}
-
-// Steps returns the distribution in ascending order, without empty steps. The
-// counts add up to Count.
-func (h *Histogram) Steps() []Step {
-	var steps []Step
-	for b, n := range h.counts {
-		if n > 0 {
-			steps = append(steps, Step{Upper: time.Duration(min(upperOf(b), h.max)), Count: n})
-		}
-	}
-	return steps
-}

@@ -77,3 +77,30 @@ func TestHistogramEnds(t *testing.T) {
 		t.Errorf("min %v, max %v", h.Min(), h.Max())
 	}
 }
+
+// Mean returns the arithmetic mean, 0 if there is none. Never report it alone.
+func (h *Histogram) Mean() time.Duration {
+	if h.count == 0 {
+		return 0
+	}
+	return time.Duration(h.sum / h.count)
+}
+
+// Step is one point of a distribution: Count durations are at most Upper and
+// above the Upper of the step before.
+type Step struct {
+	Upper time.Duration
+	Count int64
+}
+
+// Steps returns the distribution in ascending order, without empty steps. The
+// counts add up to Count.
+func (h *Histogram) Steps() []Step {
+	var steps []Step
+	for b, n := range h.counts {
+		if n > 0 {
+			steps = append(steps, Step{Upper: time.Duration(min(upperOf(b), h.max)), Count: n})
+		}
+	}
+	return steps
+}

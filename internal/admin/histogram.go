@@ -83,12 +83,6 @@ func (h *Histogram) Merge(other Histogram) error {
 	return nil
 }
 
-// Clone returns a copy that shares only the bounds.
-func (h Histogram) Clone() Histogram {
-	h.Counts = slices.Clone(h.Counts)
-	return h
-}
-
 // validate returns ErrBounds if h is malformed.
 func (h Histogram) validate() error {
 	if n := len(h.Counts); n != 0 && n != len(h.Bounds)+1 {

@@ -100,12 +100,4 @@ func (d *directory[C]) close(key sessionKey, conn C) bool {
 	return true
 }
 
-func (d *directory[C]) holder(key sessionKey) (conn C, ok bool) {
-	sh := d.shard(key)
-	sh.mu.Lock()
-	defer sh.mu.Unlock()
-	h, ok := sh.sessions[key]
-	return h.conn, ok
-}
-
 func (d *directory[C]) size() int { return int(d.count.Load()) }

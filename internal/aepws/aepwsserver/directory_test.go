@@ -135,3 +135,11 @@ func (d *directory[C]) countAll() int {
 	}
 	return count
 }
+
+func (d *directory[C]) holder(key sessionKey) (conn C, ok bool) {
+	sh := d.shard(key)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	h, ok := sh.sessions[key]
+	return h.conn, ok
+}

@@ -118,12 +118,6 @@ func (l *Log) DeadLetter(d DeadLetter, done func(error)) {
 // reader may see a commit's events slightly earlier.
 func (l *Log) State() State { return *l.state.Load() }
 
-// Evicted returns State().Evicted (E in B51).
-func (l *Log) Evicted() int64 { return l.state.Load().Evicted }
-
-// Oldest returns State().Oldest (O in B51), which is 0 for an empty log.
-func (l *Log) Oldest() int64 { return l.state.Load().Oldest }
-
 // Newest returns State().Newest (H in B51).
 func (l *Log) Newest() int64 { return l.state.Load().Newest }
 

@@ -12,7 +12,6 @@ import (
 const (
 	columns         = "seq, stored_at, expires_at, mode, digest, tenant, source, event_id, type, text"
 	selectPage      = "SELECT " + columns + " FROM events WHERE seq > ? ORDER BY seq LIMIT ?"
-	selectOne       = "SELECT " + columns + " FROM events WHERE seq = ?"
 	selectEvicted   = "SELECT evicted FROM sums WHERE id = 1"
 	deadHead        = "number, stored_at, tenant, event_id, original_id, original_seq, subscription"
 	deadColumns     = deadHead + ", text"
@@ -73,31 +72,6 @@ func readPage(c *sqldb.Conn, after int64, maxEvents int, maxBytes int64, dst []S
 		err = nil
 	}
 	return got, err
-}
-
-// At returns the event numbered seq, or false if that number is not assigned
-// yet. ErrEvicted means that the id in its cursor cannot be checked (B51). At
-// blocks like Page.
-func (l *Log) At(seq int64) (s Stored, found bool, err error) {
-	d := l.opened.Load()
-	if d == nil {
-		return s, false, nil
-	}
-	err = d.Snapshot(func(c *sqldb.Conn) error {
-		if err := kept(c, seq); err != nil {
-			return err
-		}
-		return c.Rows(selectOne, []any{seq}, func(r *sql.Rows) (err error) {
-			s, err = scan(r)
-			found = true
-			return err
-		})
-	})
-	if err != nil {
-		l.stats.failure(err)
-		return Stored{}, false, fmt.Errorf("event %d: %w", seq, err)
-	}
-	return s, found, nil
 }
 
 // kept returns ErrEvicted if seq has been evicted.

@@ -135,9 +135,6 @@ func (d *Device) Changes(after int64, limit int) ([]devicestore.Row, error) {
 	return d.store.Changes(after, limit)
 }
 
-// LastChange returns the number of the latest change, 0 when there was none.
-func (d *Device) LastChange() (int64, error) { return d.store.LastChange() }
-
 // Export writes every current row as one line of JSON,
 // {"table","id","hlc","row"}, in the order of keys, with bounded memory. Rows
 // that change meanwhile are written as they are when their turn comes. Lines

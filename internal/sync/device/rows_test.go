@@ -184,3 +184,6 @@ func TestPurgeSweeps(t *testing.T) {
 	}
 	wantRow(t, d, "t", "kept", `{}`)
 }
+
+// LastChange returns the number of the latest change, 0 when there was none.
+func (d *Device) LastChange() (int64, error) { return d.store.LastChange() }

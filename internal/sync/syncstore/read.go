@@ -64,15 +64,6 @@ func (s *Store) Authorize(auth Auth) error {
 	})
 }
 
-// AuthorizeClose is Authorize with S43's exception: a closed owner may be closed.
-func (s *Store) AuthorizeClose(auth Auth) error {
-	err := s.Authorize(auth)
-	if errors.Is(err, ErrOwnerClosed) {
-		return nil
-	}
-	return err
-}
-
 // Admit is the early check of a push or upload (S16), which the transaction
 // repeats. It accepts an unknown owner that may register. Errors:
 // ErrUnauthorized, ErrOwnerClosed, ErrOwnerLimit and the Registrar's.

@@ -62,38 +62,23 @@ func (s *Store) Push(p Push) (PushResult, error) {
 	return wait(func(done func(PushResult, error)) { s.PushAsync(p, done) })
 }
 
-// PutBlobAsync is PutBlob with the answer through done; see PushAsync.
+// PutBlobAsync stores a chunk, or reports false if the owner already has it
+// (S45). The caller has verified that hash is its SHA-256. body is borrowed until
+// done is called; see PushAsync.
 func (s *Store) PutBlobAsync(auth Auth, hash string, body []byte, done func(bool, error)) {
 	s.openAndSubmit((*Store).create, &blobRequest{auth: auth, hash: hash, body: body, done: done}, func(err error) { done(false, err) })
 }
 
-// PutBlob stores a chunk, or reports false if the owner already has it (S45).
-// The caller has verified that hash is its SHA-256. body is borrowed until
-// return.
-func (s *Store) PutBlob(auth Auth, hash string, body []byte) (bool, error) {
-	return wait(func(done func(bool, error)) { s.PutBlobAsync(auth, hash, body, done) })
-}
-
-// CompactStreamsAsync is CompactStreams with the answer through done.
+// CompactStreamsAsync deletes all events of the named streams (S40). The ids were
+// checked; the slice is borrowed until the call has begun.
 func (s *Store) CompactStreamsAsync(auth Auth, streams []string, done func(Reclaimed, error)) {
 	s.openAndSubmit((*Store).find, newStreamsRequest(auth, streams, done), func(err error) { done(Reclaimed{}, err) })
 }
 
-// CompactStreams deletes all events of the named streams (S40). The ids were
-// checked; the slice is borrowed until the call has begun.
-func (s *Store) CompactStreams(auth Auth, streams []string) (Reclaimed, error) {
-	return wait(func(done func(Reclaimed, error)) { s.CompactStreamsAsync(auth, streams, done) })
-}
-
-// CloseOwnerAsync is CloseOwner with the answer through done.
+// CloseOwnerAsync closes the owner; its rows are deleted afterwards, in slices. If
+// it was already closed, the counts are zero (S42, S43).
 func (s *Store) CloseOwnerAsync(auth Auth, done func(Closed, error)) {
 	s.openAndSubmit((*Store).find, &closeRequest{auth: auth, done: done}, func(err error) { done(Closed{}, err) })
-}
-
-// CloseOwner closes the owner; its rows are deleted afterwards, in slices. If
-// it was already closed, the counts are zero (S42, S43).
-func (s *Store) CloseOwner(auth Auth) (Closed, error) {
-	return wait(func(done func(Closed, error)) { s.CloseOwnerAsync(auth, done) })
 }
 
 // CompactAllAsync is CompactAll with the answer through done.
