@@ -37,18 +37,8 @@ func (s *Store) Decide(d state.Decision) error {
 
 // Decisions returns the kept decisions with a higher ID, oldest first.
 func (s *Store) Decisions(after int64) ([]state.Decision, error) {
-	var list []state.Decision
-	err := s.read(func(c *sqldb.Conn) error {
-		return c.Rows("SELECT id, relay, hostname, did, status, reset FROM decisions WHERE id > ? ORDER BY id",
-			[]any{after}, func(rows *sql.Rows) error {
-				var d state.Decision
-				err := rows.Scan(&d.ID, &d.Relay, &d.Hostname, &d.DID, &d.Status, &d.Reset)
-				list = append(list, d)
-				return err
-			})
+	const query = "SELECT id, relay, hostname, did, status, reset FROM decisions WHERE id > ? ORDER BY id"
+	return sqldb.List(s.read, query, []any{after}, func(rows *sql.Rows, d *state.Decision) error {
+		return rows.Scan(&d.ID, &d.Relay, &d.Hostname, &d.DID, &d.Status, &d.Reset)
 	})
-	if err != nil {
-		return nil, err
-	}
-	return list, nil
 }

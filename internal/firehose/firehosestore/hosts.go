@@ -37,31 +37,22 @@ func checkHost(h *state.Host) error {
 
 // Hosts returns all hosts in the order of their first save.
 func (s *Store) Hosts() ([]state.Host, error) {
-	var hosts []state.Host
-	err := s.read(func(c *sqldb.Conn) error {
-		return c.Rows(`SELECT id, hostname, no_ssl, status, last_seq, account_limit, account_count,
-			created_at, updated_at FROM hosts ORDER BY id`, nil, func(rows *sql.Rows) error {
-			var h state.Host
-			var created, updated string
-			err := rows.Scan(&h.ID, &h.Hostname, &h.NoSSL, &h.Status, &h.LastSeq,
-				&h.AccountLimit, &h.AccountCount, &created, &updated)
-			if err != nil {
-				return err
-			}
-			if h.CreatedAt, err = time.Parse(timeLayout, created); err == nil {
-				h.UpdatedAt, err = time.Parse(timeLayout, updated)
-			}
-			if err != nil {
-				return fmt.Errorf("firehose store: host %s: %w", h.Hostname, err)
-			}
-			hosts = append(hosts, h)
-			return nil
-		})
+	return sqldb.List(s.read, `SELECT id, hostname, no_ssl, status, last_seq, account_limit, account_count,
+			created_at, updated_at FROM hosts ORDER BY id`, nil, func(rows *sql.Rows, h *state.Host) error {
+		var created, updated string
+		err := rows.Scan(&h.ID, &h.Hostname, &h.NoSSL, &h.Status, &h.LastSeq,
+			&h.AccountLimit, &h.AccountCount, &created, &updated)
+		if err != nil {
+			return err
+		}
+		if h.CreatedAt, err = time.Parse(timeLayout, created); err == nil {
+			h.UpdatedAt, err = time.Parse(timeLayout, updated)
+		}
+		if err != nil {
+			return fmt.Errorf("firehose store: host %s: %w", h.Hostname, err)
+		}
+		return nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return hosts, nil
 }
 
 // SaveHost inserts or replaces the row for h.Hostname and returns its id. An

@@ -83,21 +83,16 @@ type Damaged struct {
 }
 
 // Damaged lists missing and accepted events, oldest first.
-func (s *Store) Damaged() (list []Damaged, err error) {
-	err = s.db.Read(func(c *sqldb.Conn) error {
-		return c.Rows(`SELECT coalesce(r.url, ''), reason, event, min(first_at), tries,
+func (s *Store) Damaged() ([]Damaged, error) {
+	return sqldb.List(s.db.Read, `SELECT coalesce(r.url, ''), reason, event, min(first_at), tries,
 			outcome = 'absent' OR d.generation IS NOT r.generation, accepted
 			FROM damaged d LEFT JOIN relays r ON r.id = d.relay
-			GROUP BY relay, key, accepted ORDER BY 4, event, relay`, nil, func(r *sql.Rows) error {
-			var v Damaged
-			var at int64
-			err := r.Scan(&v.Relay, &v.Reason, &v.Event, &at, &v.Tries, &v.Gone, &v.Accepted)
-			v.FirstAt = fromMillis(at)
-			list = append(list, v)
-			return err
-		})
+			GROUP BY relay, key, accepted ORDER BY 4, event, relay`, nil, func(r *sql.Rows, v *Damaged) error {
+		var at int64
+		err := r.Scan(&v.Relay, &v.Reason, &v.Event, &at, &v.Tries, &v.Gone, &v.Accepted)
+		v.FirstAt = fromMillis(at)
+		return err
 	})
-	return list, err
 }
 
 const countMissing = "SELECT count(DISTINCT key) FROM damaged WHERE accepted = 0"

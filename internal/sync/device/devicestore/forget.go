@@ -101,19 +101,8 @@ func (t *tx) rekey(l *relayState, from string) error {
 }
 
 // texts reads one column of short texts.
-func (s *Store) texts(query string, args ...any) (list []string, err error) {
-	err = s.db.Read(func(c *sqldb.Conn) error {
-		return c.Rows(query, args, func(r *sql.Rows) error {
-			var v string
-			err := r.Scan(&v)
-			list = append(list, v)
-			return err
-		})
-	})
-	if err != nil {
-		return nil, err
-	}
-	return list, nil
+func (s *Store) texts(query string, args ...any) ([]string, error) {
+	return sqldb.List(s.db.Read, query, args, func(r *sql.Rows, v *string) error { return r.Scan(v) })
 }
 
 // OldOwners returns the owners that are to be closed at the relay (D39), at

@@ -107,17 +107,11 @@ func (s *Store) LastGarbage(relay int64) (id int64, err error) {
 
 // Garbage returns up to limit entries of a relay's queue with after < id <= last.
 // They are only candidates: check ChunkUses before deleting them.
-func (s *Store) Garbage(relay, after, last int64, limit int) (list []Garbage, err error) {
-	err = s.db.Read(func(c *sqldb.Conn) error {
-		return c.Rows("SELECT id, hash, blob FROM garbage WHERE relay = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?",
-			[]any{relay, after, last, bounded(limit)}, func(r *sql.Rows) error {
-				var g Garbage
-				err := r.Scan(&g.ID, &g.Hash, &g.Blob)
-				list = append(list, g)
-				return err
-			})
+func (s *Store) Garbage(relay, after, last int64, limit int) ([]Garbage, error) {
+	const query = "SELECT id, hash, blob FROM garbage WHERE relay = ? AND id > ? AND id <= ? ORDER BY id LIMIT ?"
+	return sqldb.List(s.db.Read, query, []any{relay, after, last, bounded(limit)}, func(r *sql.Rows, g *Garbage) error {
+		return r.Scan(&g.ID, &g.Hash, &g.Blob)
 	})
-	return list, err
 }
 
 // Use says what refers to a chunk.

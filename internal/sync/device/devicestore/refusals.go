@@ -57,20 +57,12 @@ func (t *tx) refuse(relay int64, at time.Time, list []Refusal) error {
 }
 
 // Refusals returns all counts, by relay and reason.
-func (s *Store) Refusals() (list []Count, err error) {
-	err = s.db.Read(func(c *sqldb.Conn) error {
-		return c.Rows("SELECT relay, reason, count, last_event, last_at FROM refusals ORDER BY relay, reason", nil,
-			func(r *sql.Rows) error {
-				var v Count
-				var at int64
-				err := r.Scan(&v.Relay, &v.Reason, &v.Count, &v.LastEvent, &at)
-				v.LastAt = fromMillis(at)
-				list = append(list, v)
-				return err
-			})
+func (s *Store) Refusals() ([]Count, error) {
+	const query = "SELECT relay, reason, count, last_event, last_at FROM refusals ORDER BY relay, reason"
+	return sqldb.List(s.db.Read, query, nil, func(r *sql.Rows, v *Count) error {
+		var at int64
+		err := r.Scan(&v.Relay, &v.Reason, &v.Count, &v.LastEvent, &at)
+		v.LastAt = fromMillis(at)
+		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return list, nil
 }

@@ -61,18 +61,11 @@ func scanRelay(r *sql.Rows) (Relay, error) {
 	return v, err
 }
 
-func (s *Store) relays(query string, args ...any) (list []Relay, err error) {
-	err = s.db.Read(func(c *sqldb.Conn) error {
-		return c.Rows(query, args, func(r *sql.Rows) error {
-			v, err := scanRelay(r)
-			list = append(list, v)
-			return err
-		})
+func (s *Store) relays(query string, args ...any) ([]Relay, error) {
+	return sqldb.List(s.db.Read, query, args, func(r *sql.Rows, v *Relay) (err error) {
+		*v, err = scanRelay(r)
+		return err
 	})
-	if err != nil {
-		return nil, err
-	}
-	return list, nil
 }
 
 // Relays returns all relays in the order in which they were added.

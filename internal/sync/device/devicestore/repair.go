@@ -133,17 +133,11 @@ type Scrub struct {
 
 // Scrubs returns up to limit of a relay's scrubs. There are none while the clock
 // needs a repair: other devices would defer the request to refill the streams.
-func (s *Store) Scrubs(relay int64, limit int) (list []Scrub, err error) {
-	err = s.db.Read(func(c *sqldb.Conn) error {
-		const query = "SELECT tbl, id, retraction FROM scrubs WHERE relay = ? AND NOT (SELECT clock_ahead FROM state WHERE one = 1) LIMIT ?"
-		return c.Rows(query, []any{relay, bounded(limit)}, func(r *sql.Rows) error {
-			var k Scrub
-			err := r.Scan(&k.Table, &k.ID, &k.retraction)
-			list = append(list, k)
-			return err
-		})
+func (s *Store) Scrubs(relay int64, limit int) ([]Scrub, error) {
+	const query = "SELECT tbl, id, retraction FROM scrubs WHERE relay = ? AND NOT (SELECT clock_ahead FROM state WHERE one = 1) LIMIT ?"
+	return sqldb.List(s.db.Read, query, []any{relay, bounded(limit)}, func(r *sql.Rows, k *Scrub) error {
+		return r.Scan(&k.Table, &k.ID, &k.retraction)
 	})
-	return list, err
 }
 
 // Scrubbed records that a relay has purged the streams of rows. The purge took

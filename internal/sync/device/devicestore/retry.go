@@ -23,20 +23,15 @@ func (r Retry) args(first ...any) []any {
 }
 
 // Retries returns the retries of a relay and those of no relay, earliest first.
-func (s *Store) Retries(id int64) (list []Retry, err error) {
-	err = s.db.Read(func(c *sqldb.Conn) error {
-		return c.Rows(`SELECT relay, generation, page_after, page_next, page_count, max(tries), min(retry_at)
+func (s *Store) Retries(id int64) ([]Retry, error) {
+	return sqldb.List(s.db.Read, `SELECT relay, generation, page_after, page_next, page_count, max(tries), min(retry_at)
 			FROM damaged WHERE accepted = 0 AND +relay IN (0, ?) GROUP BY 1, 2, 3, 4, 5 ORDER BY 7, min(rowid)`,
-			[]any{id}, func(r *sql.Rows) error {
-				var v Retry
-				var at int64
-				err := r.Scan(&v.Relay, &v.Generation, &v.After, &v.Next, &v.Count, &v.Tries, &at)
-				v.At = fromMillis(at)
-				list = append(list, v)
-				return err
-			})
-	})
-	return list, err
+		[]any{id}, func(r *sql.Rows, v *Retry) error {
+			var at int64
+			err := r.Scan(&v.Relay, &v.Generation, &v.After, &v.Next, &v.Count, &v.Tries, &at)
+			v.At = fromMillis(at)
+			return err
+		})
 }
 
 // BeginRetry stores r's back-off. If r holds withheld events, they are queued
