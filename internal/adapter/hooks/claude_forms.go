@@ -3,10 +3,11 @@ package hooks
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // askUserQuestion publishes all questions of the call as one form. IDs are
@@ -23,7 +24,7 @@ func askUserQuestion(c *call) {
 	for i, q := range questions {
 		fields[i] = questionField(strconv.Itoa(i+1), q)
 	}
-	placeholder := c.mapper.tool.Name + " asks " + plural(len(questions), "question")
+	placeholder := c.mapper.tool.Name + " asks " + units.Count(len(questions), "question")
 	prompt := placeholder
 	if len(questions) == 1 {
 		prompt = questions[0].text("question")
@@ -37,13 +38,6 @@ func askUserQuestion(c *call) {
 		return permissionReply(object{"behavior": "allow", "updatedInput": input})
 	})
 	d.Placeholder = placeholder
-}
-
-func plural(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
 }
 
 func questionField(id string, q payload) field {
@@ -82,7 +76,7 @@ func elicitation(c *call) {
 		})
 	default:
 		d := c.askForm(topic, server, prompt, fields, func(values object) []byte { return elicitationReply("accept", values) })
-		d.Placeholder = c.mapper.tool.Name + " requests input (" + plural(len(fields), "field") + ")"
+		d.Placeholder = c.mapper.tool.Name + " requests input (" + units.Count(len(fields), "field") + ")"
 	}
 }
 

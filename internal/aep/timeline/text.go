@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // TextOptions say how the text of a timeline looks.
@@ -72,7 +73,7 @@ func (w *writer) head(t *Timeline) {
 		f.word(render.Plain, "of "+strings.Join(t.Agents, ", "))
 	})
 	w.line(func(f *flow) {
-		words := []string{plural(t.Events, "event")}
+		words := []string{units.Count(t.Events, "event")}
 		if !t.Start.IsZero() {
 			words = append(words, t.Start.In(w.o.Location).Format(dateTime)+" to "+
 				t.End.In(w.o.Location).Format(dateTime), render.FormatMillis(t.End.Sub(t.Start).Milliseconds()))
@@ -107,17 +108,17 @@ func (w *writer) foot(t *Timeline) {
 		}
 	}
 	if t.Errors > 0 {
-		words = append(words, plural(t.Errors, "error"))
+		words = append(words, units.Count(t.Errors, "error"))
 	}
 	if t.Repeated > 0 {
-		words = append(words, plural(t.Repeated, "repetition")+" passed over")
+		words = append(words, units.Count(t.Repeated, "repetition")+" passed over")
 	}
 	if len(words) > 0 {
 		w.line(func(f *flow) { f.sentence(render.Plain, strings.Join(words, ", ")) })
 	}
 	if t.LeftOut > 0 {
 		text := fmt.Sprintf("%s left out: a timeline keeps the last %d events, within %d MiB (fixed limit)",
-			plural(t.LeftOut, "earlier event"), maxEvents, maxTextBytes>>20)
+			units.Count(t.LeftOut, "earlier event"), maxEvents, maxTextBytes>>20)
 		w.line(func(f *flow) { f.sentence(render.Plain, text) })
 	}
 }
@@ -137,16 +138,9 @@ func total(byStatus map[Status]int, noun string) string {
 	}
 	slices.Sort(parts)
 	if len(parts) == 0 {
-		return plural(count, noun)
+		return units.Count(count, noun)
 	}
-	return fmt.Sprintf("%s (%s)", plural(count, noun), strings.Join(parts, ", "))
-}
-
-func plural(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return strconv.Itoa(n) + " " + noun
+	return fmt.Sprintf("%s (%s)", units.Count(count, noun), strings.Join(parts, ", "))
 }
 
 // nodes writes the nodes of one parent.

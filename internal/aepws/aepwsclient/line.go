@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Minimum column widths.
@@ -85,7 +86,7 @@ func typeStyle(x *aepws.Envelope) render.Style {
 // whole.
 func summary(payload []byte) string {
 	if len(payload) > maxPayload {
-		return counted64(int64(len(payload)), "byte") + " of payload"
+		return units.Count(int64(len(payload)), "byte") + " of payload"
 	}
 	d := json.NewDecoder(bytes.NewReader(payload))
 	d.UseNumber()

@@ -1,11 +1,11 @@
 package aepwsclient
 
 import (
-	"fmt"
 	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Event is one event as the relay delivered it.
@@ -82,15 +82,15 @@ func (n Notice) String() string {
 		}
 		return "connected, " + n.Text
 	case Again:
-		return counted64(n.Count, "line") + " not acknowledged, sent again"
+		return units.Count(n.Count, "line") + " not acknowledged, sent again"
 	case Unsure:
-		return counted64(n.Count, "line") + " of mode best_effort may not have arrived"
+		return units.Count(n.Count, "line") + " of mode best_effort may not have arrived"
 	case Gap:
 		return "events after the cursor are missing: " + n.Text
 	case Replayed:
-		return counted64(n.Count, "event") + " replayed, live from here"
+		return units.Count(n.Count, "event") + " replayed, live from here"
 	case Dropped:
-		return "the relay dropped " + counted64(n.Count, "event") + " because this client reads too slowly"
+		return "the relay dropped " + units.Count(n.Count, "event") + " because this client reads too slowly"
 	case Redelivered:
 		return "redelivered: " + n.Text
 	case NotRising:
@@ -105,13 +105,6 @@ func (n Notice) String() string {
 		return "the cursor cannot be saved: " + n.Text
 	}
 	return "notice " + strconv.Itoa(int(n.Kind))
-}
-
-func counted64(n int64, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // Stats counts what Follow did.

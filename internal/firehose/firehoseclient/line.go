@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // Minimum column widths, which fit 16 digits and a full timestamp.
@@ -58,12 +59,12 @@ func gist(f *firehose.Frame, o render.Options) (fields []render.Field) {
 		if o.Fits(render.Wide) {
 			put(render.Magenta, string(f.Rev))
 		}
-		put(render.Dim, counted(f.OpsCount, "op"))
+		put(render.Dim, units.Count(f.OpsCount, "op"))
 		putOps(put, f)
-		put(render.Dim, counted(len(f.Blocks), "byte"))
+		put(render.Dim, units.Count(len(f.Blocks), "byte"))
 	case firehose.KindSync:
 		put(render.Magenta, string(f.Rev))
-		put(render.Dim, counted(len(f.Blocks), "byte"))
+		put(render.Dim, units.Count(len(f.Blocks), "byte"))
 	case firehose.KindIdentity:
 		put(render.Plain, string(f.Handle))
 	case firehose.KindAccount:
@@ -101,13 +102,6 @@ func putOps(put func(render.Style, string), f *firehose.Frame) {
 		}
 		put(render.Plain, mark+client.Shorten(op.Path, maxPath))
 	}
-}
-
-func counted(n int, what string) string {
-	if n != 1 {
-		what += "s"
-	}
-	return strconv.Itoa(n) + " " + what
 }
 
 func kindStyle(kind firehose.Kind) render.Style {

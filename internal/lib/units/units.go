@@ -126,3 +126,11 @@ func RoundSize(n int64) string {
 	}
 	return strconv.FormatFloat(f, 'f', 1, 64) + " " + "kMGTPE"[unit:unit+1] + "B"
 }
+
+// Count writes n and a noun whose plural ends in s: 1 line, 2 lines.
+func Count[N int | int64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return strconv.FormatInt(int64(n), 10) + " " + noun
+}
