@@ -76,12 +76,10 @@ command line or environment.`
 
 func (a *app) doctorCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "doctor",
-		Usage:           "check a running relay and suggest fixes",
-		ArgsUsage:       "[URL]",
-		Description:     doctorHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "doctor",
+		Usage:       "check a running relay and suggest fixes",
+		ArgsUsage:   "[URL]",
+		Description: doctorHelp,
 		Flags: append(
 			cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: flagDoctorQuick, Usage: "skip the heartbeat check, which takes half a minute"},

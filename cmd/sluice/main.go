@@ -79,9 +79,8 @@ func configureCompletion(c *cli.Command) {
 // versionCommand prints the version, as --version does.
 func (a *app) versionCommand() *cli.Command {
 	return &cli.Command{
-		Name:         "version",
-		Usage:        "print the version",
-		OnUsageError: cmdline.OnUsageError,
+		Name:  "version",
+		Usage: "print the version",
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if err := cmdline.NoArguments(cmd); err != nil {
 				return err

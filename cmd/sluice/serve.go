@@ -3,7 +3,6 @@ package main
 import (
 	"github.com/urfave/cli/v3"
 
-	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
@@ -71,13 +70,11 @@ const exampleEvent = `{"aep":"0.1","id":"demo-0","type":"run.started",` +
 
 func (a *app) serveCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "serve",
-		Usage:           "run the relay",
-		Description:     serveHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Flags:           serveFlags(),
-		Action:          a.runServe,
+		Name:        "serve",
+		Usage:       "run the relay",
+		Description: serveHelp,
+		Flags:       serveFlags(),
+		Action:      a.runServe,
 	}
 }
 

@@ -49,17 +49,12 @@ func (a *app) tokenCommand() *cli.Command {
 		{Name: "new", Usage: "sign a token", Description: tokenNewHelp, Flags: tokenNewFlags(), Action: a.runTokenNew},
 		a.tokenShowCommand(),
 	}
-	for _, c := range commands {
-		c.HideHelpCommand, c.OnUsageError = true, cmdline.OnUsageError
-	}
 	return &cli.Command{
-		Name:            "token",
-		Usage:           "make and explain signed tokens",
-		Description:     signedTokenHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Commands:        commands,
-		Action:          cmdline.RequireSubcommand("key, new or show"),
+		Name:        "token",
+		Usage:       "make and explain signed tokens",
+		Description: signedTokenHelp,
+		Commands:    commands,
+		Action:      cmdline.RequireSubcommand("key, new or show"),
 	}
 }
 

@@ -26,13 +26,7 @@ and the host run in separate processes. The report is written to firehose.md in
 the --out directory.`
 
 func (a *app) firehoseCommand() *cli.Command {
-	return &cli.Command{
-		Name:        "firehose",
-		Usage:       "measure the repository event stream",
-		Description: firehoseHelp,
-		Flags:       []cli.Flag{relayFlag(), outFlag(), envFlag(), quickFlag(), roundsFlag()},
-		Action:      a.sheetAction(a.runFirehose),
-	}
+	return a.suite("firehose", "measure the repository event stream", firehoseHelp, a.runFirehose)
 }
 
 func (a *app) runFirehose(ctx context.Context, cmd *cli.Command, out io.Writer) error {

@@ -36,13 +36,11 @@ func (a *app) main(ctx context.Context, args []string) int {
 // command returns the root of the command tree.
 func (a *app) command() *cli.Command {
 	root := &cli.Command{
-		Name:            "sluicebench",
-		Usage:           "benchmark, profile and conformance-test the relay",
-		Writer:          a.stdout,
-		ErrWriter:       a.stderr,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		ExitErrHandler:  func(context.Context, *cli.Command, error) {}, // main reports
+		Name:           "sluicebench",
+		Usage:          "benchmark, profile and conformance-test the relay",
+		Writer:         a.stdout,
+		ErrWriter:      a.stderr,
+		ExitErrHandler: func(context.Context, *cli.Command, error) {}, // main reports
 		Commands: []*cli.Command{
 			a.runCommand(), a.peersCommand(), a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.echoCommand(),
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
@@ -58,10 +56,7 @@ func (a *app) command() *cli.Command {
 			return cli.ShowRootCommandHelp(cmd)
 		},
 	}
-	for _, c := range root.Commands {
-		c.HideHelpCommand, c.OnUsageError = true, cmdline.OnUsageError
-	}
-	return root
+	return cmdline.Prepare(root)
 }
 
 // interruptible wraps a long-running action that takes no arguments. SIGTERM or

@@ -12,9 +12,24 @@ import (
 	"github.com/sluice-relay/sluice/bench/harness"
 )
 
+// measureFunc runs a suite and writes its report.
+type measureFunc func(context.Context, *cli.Command, io.Writer) error
+
+// suite returns the command of a suite that measures the binary of --relay. Its
+// own flags follow the common ones.
+func (a *app) suite(name, usage, help string, measure measureFunc, own ...cli.Flag) *cli.Command {
+	return &cli.Command{
+		Name:        name,
+		Usage:       usage,
+		Description: help,
+		Flags:       append([]cli.Flag{relayFlag(), outFlag(), envFlag(), quickFlag(), roundsFlag()}, own...),
+		Action:      a.sheetAction(measure),
+	}
+}
+
 // sheetAction returns the action of a suite whose report is one table. What
 // measure writes goes to COMMAND.md in the --out directory and to stdout.
-func (a *app) sheetAction(measure func(context.Context, *cli.Command, io.Writer) error) cli.ActionFunc {
+func (a *app) sheetAction(measure measureFunc) cli.ActionFunc {
 	return interruptible(func(ctx context.Context, cmd *cli.Command) error {
 		var out bytes.Buffer
 		if err := measure(ctx, cmd, &out); err != nil {

@@ -43,9 +43,7 @@ Without a command, the adapter runs in the foreground. It uses the settings that
 			},
 			&cli.BoolFlag{Name: flagDetached, Hidden: true, Local: true},
 		),
-		Action:          a.runAdapter,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Action: a.runAdapter,
 		Commands: []*cli.Command{
 			a.adapterInstallCommand(), a.adapterUninstallCommand(), a.adapterStatusCommand(), a.adapterStopCommand(), a.adapterHookCommand(),
 		},

@@ -32,9 +32,8 @@ Shows the change and asks before making it. It also saves the relay's URL and to
    sluice adapter install codex --project . --dry-run
 
 Claude Code's hooks go into settings.json in ~/.claude or CLAUDE_CONFIG_DIR, or into a project's .claude/settings.local.json. Codex's go into hooks.json in ~/.codex, CODEX_HOME or a project's .codex, and run only after you trust them with /hooks.`,
-		Flags:        append(installFlags(), adapterFlags()...),
-		Action:       a.runAdapterInstall,
-		OnUsageError: cmdline.OnUsageError,
+		Flags:  append(installFlags(), adapterFlags()...),
+		Action: a.runAdapterInstall,
 	}
 }
 
@@ -47,9 +46,8 @@ func (a *app) adapterUninstallCommand() *cli.Command {
 
    sluice adapter uninstall claude-code
    sluice adapter uninstall codex --project .`,
-		Flags:        installFlags(),
-		Action:       a.runAdapterUninstall,
-		OnUsageError: cmdline.OnUsageError,
+		Flags:  installFlags(),
+		Action: a.runAdapterUninstall,
 	}
 }
 

@@ -18,12 +18,11 @@ import (
 
 func (a *app) adapterStatusCommand() *cli.Command {
 	return &cli.Command{
-		Name:         "status",
-		Usage:        "show the adapter's settings, connections and unsent events",
-		Description:  "Exits with 1 if the adapter is not running.",
-		Flags:        []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print one JSON object"}},
-		OnUsageError: cmdline.OnUsageError,
-		Action:       a.runAdapterStatus,
+		Name:        "status",
+		Usage:       "show the adapter's settings, connections and unsent events",
+		Description: "Exits with 1 if the adapter is not running.",
+		Flags:       []cli.Flag{&cli.BoolFlag{Name: "json", Usage: "print one JSON object"}},
+		Action:      a.runAdapterStatus,
 	}
 }
 
@@ -80,7 +79,6 @@ func (a *app) adapterStopCommand() *cli.Command {
 		Usage: "stop the adapter",
 		Description: "Waiting questions return to their tools, and unsent events are kept. " +
 			"The next command hook starts the adapter again; to prevent that, uninstall the hooks.",
-		OnUsageError: cmdline.OnUsageError,
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			dir, err := a.adapterDir(cmd)
 			if err = cmp.Or(cmdline.NoArguments(cmd), err); err != nil {

@@ -67,11 +67,9 @@ acknowledged within --timeout or not completed within --wait-timeout, 78 usage.`
 
 func (a *app) controlCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "control",
-		Usage:           "send a command to the agent of a session",
-		Description:     controlHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "control",
+		Usage:       "send a command to the agent of a session",
+		Description: controlHelp,
 		Commands: []*cli.Command{
 			a.controlSubcommand(publish.TypeCancel, "cancel", "cancel a run or the whole session", []cli.Flag{
 				&cli.StringFlag{Name: orderRun, Usage: "the `ID` of the run to cancel"},
@@ -113,12 +111,10 @@ func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.
 		description = "It takes no --wait: AEP defines no completion event for it."
 	}
 	return &cli.Command{
-		Name:            name,
-		Usage:           usage,
-		Description:     description,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Flags:           flags,
+		Name:        name,
+		Usage:       usage,
+		Description: description,
+		Flags:       flags,
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			return a.runControl(ctx, cmd, typ)
 		},

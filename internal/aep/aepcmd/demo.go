@@ -72,11 +72,9 @@ invalid command line or environment.`
 
 func (a *app) demoCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "demo",
-		Usage:           "publish events from simulated agents",
-		Description:     demoHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "demo",
+		Usage:       "publish events from simulated agents",
+		Description: demoHelp,
 		Flags: append(
 			cmdline.RelayFlags(),
 			&cli.IntFlag{Name: flagDemoAgents, Usage: "`NUMBER` of agents, 1 to " + strconv.Itoa(fleet.MaxAgents), Value: 6},

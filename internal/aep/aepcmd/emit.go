@@ -66,12 +66,10 @@ all others accepted, 78 usage error.`
 
 func (a *app) emitCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "emit",
-		Usage:           "send events from files or standard input",
-		ArgsUsage:       "[FILE...]",
-		Description:     emitHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "emit",
+		Usage:       "send events from files or standard input",
+		ArgsUsage:   "[FILE...]",
+		Description: emitHelp,
 		Flags: append(
 			cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: emitStrict, Usage: "stop at the first refused event"},

@@ -64,9 +64,7 @@ func (a *app) forwardCommand() *cli.Command {
 		Name:                      "forward",
 		Usage:                     "post events to Slack, ntfy or another webhook",
 		Description:               forwardHelp,
-		HideHelpCommand:           true,
 		DisableSliceFlagSeparator: true,
-		OnUsageError:              cmdline.OnUsageError,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: flagForwardTo, Usage: "the webhook's `URL` [" + envWebhookURL + "]"},
 			&cli.StringFlag{Name: flagForwardToFile, Usage: "read the webhook's URL from `FILE`"},

@@ -44,12 +44,10 @@ Exit codes: 0 listed (even if there are no sessions), 1 failed, 78 usage.`
 
 func (a *app) sessionsCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "sessions",
-		Usage:           "list the relay's sessions and their open questions",
-		UsageText:       "sluice sessions [options] [command]",
-		Description:     sessionsHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "sessions",
+		Usage:       "list the relay's sessions and their open questions",
+		UsageText:   "sluice sessions [options] [command]",
+		Description: sessionsHelp,
 		Flags: append(
 			cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON", Local: true},

@@ -26,12 +26,10 @@ Exit codes: 0 deleted; 1 failed, or the session is not in the relay's memory
 
 func (a *app) sessionsDeleteCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "delete",
-		Usage:           "delete a session's events from memory and disk",
-		ArgsUsage:       "SESSION",
-		Description:     sessionsDeleteHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "delete",
+		Usage:       "delete a session's events from memory and disk",
+		ArgsUsage:   "SESSION",
+		Description: sessionsDeleteHelp,
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "session", Usage: "the session's `ID`, instead of the argument", OnlyOnce: true},
 			&cli.StringFlag{Name: "fleet", Usage: "the `NAME` of the session's fleet", DefaultText: "the token's"},

@@ -78,13 +78,11 @@ indefinitely, or tried five times in a row with --no-follow.`
 
 func (a *app) tailCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "tail",
-		Usage:           "print events as they happen",
-		Description:     tailHelp,
-		HideHelpCommand: true,
+		Name:        "tail",
+		Usage:       "print events as they happen",
+		Description: tailHelp,
 		// A session's name may hold commas.
 		DisableSliceFlagSeparator: true,
-		OnUsageError:              cmdline.OnUsageError,
 		Flags: append(
 			followFlags(),
 			&cli.StringSliceFlag{

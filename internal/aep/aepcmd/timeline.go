@@ -55,12 +55,10 @@ Exit codes: 0 shown, 1 session not found or relay unreachable, 78 usage.`
 
 func (a *app) timelineCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "timeline",
-		Usage:           "show one session as a tree of runs, steps and tools",
-		ArgsUsage:       "SESSION",
-		Description:     timelineHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "timeline",
+		Usage:       "show one session as a tree of runs, steps and tools",
+		ArgsUsage:   "SESSION",
+		Description: timelineHelp,
 		Flags: append(
 			cmdline.RelayFlags(),
 			&cli.StringFlag{Name: flagTimelineSession, Usage: "the `SESSION` to show, instead of the argument"},

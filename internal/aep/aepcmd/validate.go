@@ -52,12 +52,10 @@ Exit status: 0 all events are valid, 3 some are not, 1 a file cannot be read,
 
 func (a *app) validateCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "validate",
-		Usage:           "check files of events without sending them",
-		ArgsUsage:       "FILE... (- for standard input)",
-		Description:     validateHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "validate",
+		Usage:       "check files of events without sending them",
+		ArgsUsage:   "FILE... (- for standard input)",
+		Description: validateHelp,
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: flagValidateJSON, Usage: "print one JSON object for each problem"},
 			&cli.BoolFlag{Name: flagValidateNoWarnings, Usage: "report only invalid events"},

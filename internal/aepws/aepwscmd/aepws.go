@@ -36,13 +36,11 @@ is another name for "sluice aepws".`
 
 func (a *app) aepwsCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "aepws",
-		Usage:           "follow and publish agents' events over a WebSocket (aep-0.1)",
-		Description:     aepwsHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Commands:        []*cli.Command{a.aepwsTailCommand(), a.aepwsEmitCommand()},
-		Action:          cmdline.RequireSubcommand("tail or emit"),
+		Name:        "aepws",
+		Usage:       "follow and publish agents' events over a WebSocket (aep-0.1)",
+		Description: aepwsHelp,
+		Commands:    []*cli.Command{a.aepwsTailCommand(), a.aepwsEmitCommand()},
+		Action:      cmdline.RequireSubcommand("tail or emit"),
 	}
 }
 

@@ -45,12 +45,10 @@ Exit status: 0 all events were acknowledged (or sent, for best_effort), 1 failur
 
 func (a *app) aepwsEmitCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "emit",
-		Usage:           "publish events from a file or standard input",
-		ArgsUsage:       "FILE|-",
-		Description:     aepwsEmitHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "emit",
+		Usage:       "publish events from a file or standard input",
+		ArgsUsage:   "FILE|-",
+		Description: aepwsEmitHelp,
 		Flags: append(
 			aepwsFlags(),
 			&cli.StringFlag{Name: flagAEPWSSource, Usage: "`SOURCE` for events without one", Value: aepwsclient.DefaultSource},

@@ -83,13 +83,11 @@ func (a *app) aepwsTailCommand() *cli.Command {
 		return &cli.StringSliceFlag{Name: name, Usage: usage + "; may be repeated"}
 	}
 	return &cli.Command{
-		Name:            "tail",
-		Usage:           "print events as they arrive",
-		Description:     aepwsTailHelp,
-		HideHelpCommand: true,
+		Name:        "tail",
+		Usage:       "print events as they arrive",
+		Description: aepwsTailHelp,
 		// A name may hold commas.
 		DisableSliceFlagSeparator: true,
-		OnUsageError:              cmdline.OnUsageError,
 		Flags: append(
 			aepwsFlags(),
 			values(flagAEPWSType, "only types of this `PATTERN`"),

@@ -38,17 +38,28 @@ func ProcessEnv() *Env {
 
 // Root returns the command "sluice" with the given subcommands.
 func (e *Env) Root(commands []*cli.Command) *cli.Command {
-	return &cli.Command{
-		Name:            "sluice",
-		Reader:          e.Stdin,
-		Writer:          e.Stdout,
-		ErrWriter:       e.Stderr,
-		HideHelpCommand: true,
-		OnUsageError:    OnUsageError,
-		ExitErrHandler:  func(context.Context, *cli.Command, error) {}, // Run reports
-		Commands:        commands,
-		Action:          HelpOrUnknown,
+	return Prepare(&cli.Command{
+		Name:           "sluice",
+		Reader:         e.Stdin,
+		Writer:         e.Stdout,
+		ErrWriter:      e.Stderr,
+		ExitErrHandler: func(context.Context, *cli.Command, error) {}, // Run reports
+		Commands:       commands,
+		Action:         HelpOrUnknown,
+	})
+}
+
+// Prepare hides the library's help command throughout the tree below cmd, and
+// sets [OnUsageError] wherever a command has no handler of its own. It returns cmd.
+func Prepare(cmd *cli.Command) *cli.Command {
+	cmd.HideHelpCommand = true
+	if cmd.OnUsageError == nil {
+		cmd.OnUsageError = OnUsageError
 	}
+	for _, sub := range cmd.Commands {
+		Prepare(sub)
+	}
+	return cmd
 }
 
 // Run runs a command line, reports any error and returns the exit code.

@@ -22,13 +22,11 @@ Copy frames from one relay to another:
 
 func (a *app) firehoseCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "firehose",
-		Usage:           "read and publish to a repository event stream (atproto)",
-		Description:     firehoseHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Commands:        []*cli.Command{a.firehoseTailCommand(), a.firehosePublishCommand()},
-		Action:          cmdline.RequireSubcommand("tail or publish"),
+		Name:        "firehose",
+		Usage:       "read and publish to a repository event stream (atproto)",
+		Description: firehoseHelp,
+		Commands:    []*cli.Command{a.firehoseTailCommand(), a.firehosePublishCommand()},
+		Action:      cmdline.RequireSubcommand("tail or publish"),
 	}
 }
 

@@ -58,12 +58,10 @@ Exit status: 0 everything was published, 1 failure, 78 usage error.`
 
 func (a *app) firehosePublishCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "publish",
-		Usage:           "publish the frames of a file to a relay",
-		ArgsUsage:       "FILE|-",
-		Description:     firehosePublishHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "publish",
+		Usage:       "publish the frames of a file to a relay",
+		ArgsUsage:   "FILE|-",
+		Description: firehosePublishHelp,
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
 			&cli.StringFlag{

@@ -68,11 +68,9 @@ or failed, for example because the cursor is ahead of the stream
 
 func (a *app) firehoseTailCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "tail",
-		Usage:           "print the frames of a stream as they arrive",
-		Description:     firehoseTailHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
+		Name:        "tail",
+		Usage:       "print the frames of a stream as they arrive",
+		Description: firehoseTailHelp,
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
 			&cli.StringFlag{Name: flagFirehoseCursor, Usage: "start after this sequence `NUMBER`; 0 replays all buffered frames", DefaultText: "live events only"},

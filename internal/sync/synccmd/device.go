@@ -57,12 +57,11 @@ Exit codes: 0 done, 1 failed, 78 the command line is wrong.`
 
 func (a *app) deviceCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "device",
-		Usage:           "sync rows and files with end-to-end encryption",
-		Description:     deviceHelp,
-		HideHelpCommand: true,
-		OnUsageError:    deviceUsageError,
-		Flags:           []cli.Flag{deviceDirFlag()},
+		Name:         "device",
+		Usage:        "sync rows and files with end-to-end encryption",
+		Description:  deviceHelp,
+		OnUsageError: deviceUsageError,
+		Flags:        []cli.Flag{deviceDirFlag()},
 		Commands: []*cli.Command{
 			a.deviceInitCommand(), a.deviceRestoreCommand(), a.deviceRelayCommand(),
 			a.devicePutCommand(), a.deviceGetCommand(), a.deviceListCommand(), a.deviceDeleteCommand(),
@@ -123,11 +122,10 @@ func (a *app) deviceSubcommand(name, usage, arguments, description string,
 	run func(*deviceRun, context.Context) error, flags ...cli.Flag,
 ) *cli.Command {
 	return &cli.Command{
-		Name:            name,
-		Usage:           usage,
-		ArgsUsage:       arguments,
-		Description:     description,
-		HideHelpCommand: true,
+		Name:        name,
+		Usage:       usage,
+		ArgsUsage:   arguments,
+		Description: description,
 		// An address or a name may hold commas.
 		DisableSliceFlagSeparator: true,
 		OnUsageError:              deviceUsageError,

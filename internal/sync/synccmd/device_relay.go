@@ -26,11 +26,10 @@ For a relay that is already listed, this only replaces the token.`
 
 func (a *app) deviceRelayCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "relay",
-		Usage:           "add, remove and list the device's relays",
-		Description:     deviceRelayHelp,
-		HideHelpCommand: true,
-		OnUsageError:    deviceUsageError,
+		Name:         "relay",
+		Usage:        "add, remove and list the device's relays",
+		Description:  deviceRelayHelp,
+		OnUsageError: deviceUsageError,
 		Commands: []*cli.Command{
 			a.deviceSubcommand("add", "add a relay", "URL", deviceRelayHelp, (*deviceRun).relayAdd),
 			a.deviceSubcommand("remove", "stop syncing with a relay", "URL", deviceRelayHelp, (*deviceRun).relayRemove),

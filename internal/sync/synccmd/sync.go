@@ -10,7 +10,6 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
@@ -80,12 +80,10 @@ checks the file's structure, which reads the whole file again, including the chu
 
 func (a *app) syncCommand() *cli.Command {
 	return &cli.Command{
-		Name:            "sync",
-		Usage:           "inspect, back up and compact the sync relay's database",
-		Description:     syncHelp,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Flags:           syncFlags(),
+		Name:        "sync",
+		Usage:       "inspect, back up and compact the sync relay's database",
+		Description: syncHelp,
+		Flags:       syncFlags(),
 		Commands: []*cli.Command{
 			syncSubcommand("status", "print owners, bytes, sequence numbers and epochs", "", a.runSyncStatus,
 				&cli.IntFlag{Name: flagSyncOwners, Usage: "list the `N` owners with the most bytes"},
@@ -113,13 +111,11 @@ func syncFlags() []cli.Flag {
 // syncSubcommand builds a subcommand of sync that takes no arguments.
 func syncSubcommand(name, usage, description string, run func(context.Context, *cli.Command) error, flags ...cli.Flag) *cli.Command {
 	return &cli.Command{
-		Name:            name,
-		Usage:           usage,
-		Description:     description,
-		HideHelpCommand: true,
-		OnUsageError:    cmdline.OnUsageError,
-		Flags:           append(syncFlags(), flags...),
-		Before:          inheritFlags(flagSyncData, flagSyncJSON),
+		Name:        name,
+		Usage:       usage,
+		Description: description,
+		Flags:       append(syncFlags(), flags...),
+		Before:      inheritFlags(flagSyncData, flagSyncJSON),
 		Action: func(ctx context.Context, cmd *cli.Command) error {
 			ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 			defer stop()
@@ -271,13 +267,8 @@ func epochText(epochs []syncstore.Epoch) string {
 
 // sizeText formats a size both rounded and exactly.
 func sizeText(n int64) string {
-	text := strconv.FormatInt(n, 10) + " bytes"
-	f, unit := float64(n), -1
-	for f >= 1000 && unit < len("kMGTPE")-1 {
-		f, unit = f/1000, unit+1
+	if n < 1000 {
+		return fmt.Sprintf("%d bytes", n)
 	}
-	if unit < 0 {
-		return text
-	}
-	return fmt.Sprintf("%.1f %cB (%s)", f, "kMGTPE"[unit], text)
+	return fmt.Sprintf("%s (%d bytes)", units.RoundSize(n), n)
 }

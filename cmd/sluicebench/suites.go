@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"io"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/bench/aepwsload"
+	"github.com/sluice-relay/sluice/bench/scenario"
+)
+
+const adminHelp = `Measures the CPU use of a relay with 19,000 consumers: with the admin
+listener off, with nobody watching the operator's page, and with one viewer. The
+report is written to admin.md in the --out directory.`
+
+func (a *app) adminCommand() *cli.Command {
+	return a.suite("admin", "measure the cost of the operator's page", adminHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			o := scenario.Options{Relay: cmd.String(flagRelay), Env: cmd.StringSlice(flagEnv)}
+			return sheetOptions(cmd, scenario.StandardAdminCost, scenario.QuickAdminCost).Run(ctx, o, out, a.stderr)
+		})
+}
+
+const compressHelp = `Delivers the demo fleet's events to groups of 2 to 3,000 consumers of /socket and
+/stream, with each value of SLUICE_COMPRESS. Compares bytes and CPU time per delivery,
+and idle memory. The report is written to compress.md in the --out directory.`
+
+func (a *app) compressCommand() *cli.Command {
+	return a.suite("compress", "measure what compression saves and costs", compressHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			c := sheetOptions(cmd, scenario.StandardCompression, scenario.QuickCompression)
+			if cmd.IsSet("consumers") {
+				c.Groups = []int{cmd.Int("consumers")}
+			}
+			return c.Run(ctx, launcher(cmd), out, a.stderr)
+		},
+		&cli.IntFlag{Name: "consumers", Usage: "measure only a group of `N` consumers, at least 2", HideDefault: true},
+	)
+}
+
+const flagNATS = "nats"
+
+const historyHelp = `Compares ingest with and without SLUICE_HISTORY. With --nats, it also compares a
+cluster node's fan-out with a single relay's. Set TMPDIR to choose the disk. The
+report is written to history.md in the --out directory.`
+
+func (a *app) historyCommand() *cli.Command {
+	return a.suite("history", "measure the cost of history and of a cluster", historyHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			cost := sheetOptions(cmd, scenario.StandardHistoryCost, scenario.QuickHistoryCost)
+			cost.NATS = cmd.String(flagNATS)
+			return cost.Run(ctx, launcher(cmd), out, a.stderr)
+		},
+		&cli.StringFlag{Name: flagNATS, Usage: "`PATH` to nats-server"},
+	)
+}
+
+const loopsHelp = `Compares the CPU time of an event with 2 loops and with many: for consumers that
+each follow their own session, for fan-out to all, and for ingest alone. The
+report is written to loops.md in the --out directory.`
+
+func (a *app) loopsCommand() *cli.Command {
+	return a.suite("loops", "measure how cost grows with the number of loops", loopsHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			o := scenario.Options{Relay: cmd.String(flagRelay), Env: cmd.StringSlice(flagEnv)}
+			return sheetOptions(cmd, scenario.StandardLoopCost, scenario.QuickLoopCost).Run(ctx, o, out, a.stderr)
+		})
+}
+
+const flagPeers = "peers"
+
+const peersHelp = `Sends events to 10,000 WebSocket consumers, paced and then saturating. The targets
+are sluice, bun, centrifugo and nats. "make peers" installs the last three; missing
+ones are skipped. The report is written to peers.md in the --out directory.`
+
+func (a *app) peersCommand() *cli.Command {
+	return a.suite("peers", "compare the relay with Bun, Centrifugo and NATS", peersHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			o := a.options(cmd)
+			o.Peers = cmd.String(flagPeers)
+			return sheetOptions(cmd, scenario.StandardPeerComparison, scenario.QuickPeerComparison).Run(ctx, o, out)
+		},
+		&cli.StringFlag{Name: flagPeers, Value: "bin/peers", Usage: "`DIR` with the peers and their settings"},
+		&cli.StringSliceFlag{Name: flagTargets, Usage: "comma-separated `TARGETS` to measure"},
+	)
+}
+
+const tokensHelp = `Connects 10,000 streams at once, each with its own signed token, and compares the
+live consumers' latency with the same herd using a plain token. The report is
+written to tokens.md in the --out directory.`
+
+func (a *app) tokensCommand() *cli.Command {
+	return a.suite("tokens", "measure a herd with signed tokens", tokensHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			return sheetOptions(cmd, scenario.StandardTokenHerd, scenario.QuickTokenHerd).Run(ctx, launcher(cmd), out, a.stderr)
+		})
+}
+
+const aepwsHelp = `Measures delivery to 1,000 and 10,000 aep-0.1 sessions and compares it with the
+same relay's AEP surface. Also measures acknowledged publishing with and without
+group commit, heartbeats for 10,000 idle sessions, and a replay of 100,000 events
+during live traffic. The relay runs in a separate process. The report is written
+to aepws.md in the --out directory.`
+
+func (a *app) aepwsCommand() *cli.Command {
+	return a.suite("aepws", "measure the aep-0.1 WebSocket binding", aepwsHelp, a.runAEPWS)
+}
+
+func (a *app) runAEPWS(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+	p := aepwsload.Program{Relay: launcher(cmd)}
+	return aepwsload.Run(ctx, p, sheetOptions(cmd, aepwsload.Standard, aepwsload.Quick), out, a.stderr)
+}
+
+func (a *app) aheadCommand() *cli.Command {
+	return &cli.Command{
+		Name:  "ahead",
+		Usage: "publish 256 MiB faster than the disk, half-close, and check every answer",
+		Flags: []cli.Flag{relayFlag(), envFlag()},
+		Action: interruptible(func(ctx context.Context, cmd *cli.Command) error {
+			return aepwsload.Ahead(ctx, aepwsload.Program{Relay: launcher(cmd)}, 1<<19, a.stdout)
+		}),
+	}
+}
