@@ -1,6 +1,7 @@
 package aepwsclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -39,9 +40,7 @@ func NewRelay(address, token string) (*client.Relay, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.Base.Path == "" {
-		r.Base.Path = DefaultPath
-	}
+	r.Base.Path = cmp.Or(r.Base.Path, DefaultPath)
 	return r, nil
 }
 

@@ -113,12 +113,8 @@ type publisher struct {
 // Read, that goroutine lives until the Read returns.
 func Publish(ctx context.Context, r io.Reader, o PublishOptions) (PublishStats, error) {
 	o.Peer = o.withDefaults()
-	if o.Source == "" {
-		o.Source = DefaultSource
-	}
-	if o.ackWait == 0 {
-		o.ackWait = ackTimeout
-	}
+	o.Source = cmp.Or(o.Source, DefaultSource)
+	o.ackWait = cmp.Or(o.ackWait, ackTimeout)
 	reading, cancel := context.WithCancel(ctx)
 	defer cancel()
 	lines := make(chan line)

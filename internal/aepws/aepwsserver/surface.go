@@ -67,9 +67,7 @@ const (
 // New returns a surface. Attach must be called before it serves. The error is
 // that of Settings.Validate.
 func New(cfg Settings, parts Parts) (*Surface, error) {
-	if parts.Name == "" {
-		parts.Name = DefaultName
-	}
+	parts.Name = cmp.Or(parts.Name, DefaultName)
 	types, err := cfg.registry()
 	if err != nil {
 		return nil, err

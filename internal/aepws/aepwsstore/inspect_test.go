@@ -2,9 +2,7 @@ package aepwsstore
 
 import (
 	"database/sql"
-	"errors"
 	"fmt"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )

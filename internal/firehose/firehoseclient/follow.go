@@ -1,6 +1,7 @@
 package firehoseclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -57,15 +58,11 @@ type follower struct {
 // the first two cases, else a *client.Refusal, client.ErrCursorFile or the
 // sink's error. On return the cursor file covers everything flushed.
 func Follow(ctx context.Context, o Options, sink Sink) (Stats, error) {
-	if o.MaxFrameBytes == 0 {
-		o.MaxFrameBytes = firehose.MaxFrameBytes
-	}
+	o.MaxFrameBytes = cmp.Or(o.MaxFrameBytes, firehose.MaxFrameBytes)
 	if o.pause == nil {
 		o.pause = client.Pause
 	}
-	if o.ping == 0 {
-		o.ping = pingEvery
-	}
+	o.ping = cmp.Or(o.ping, pingEvery)
 	f := &follower{o: o, sink: sink, cursor: o.Cursor, hasCursor: o.HasCursor}
 	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	f.scanner.MaxFrameBytes = o.MaxFrameBytes

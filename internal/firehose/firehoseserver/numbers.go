@@ -1,6 +1,7 @@
 package firehoseserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
@@ -91,9 +92,7 @@ type Numbers struct {
 
 // OpenNumbers reads the state and decides the next number. It writes nothing.
 func OpenNumbers(marks Marks, cfg NumbersConfig) (*Numbers, error) {
-	if cfg.Block == 0 {
-		cfg.Block = 65536
-	}
+	cfg.Block = cmp.Or(cfg.Block, 65536)
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}

@@ -1,6 +1,7 @@
 package upstream
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"time"
@@ -83,21 +84,11 @@ type Config struct {
 
 // fill validates the settings and applies defaults.
 func (c *Config) fill() error {
-	if c.Verify == "" {
-		c.Verify = VerifyStructure
-	}
-	if c.Persist == 0 {
-		c.Persist = defaultPersist
-	}
-	if c.MaxFrameBytes == 0 {
-		c.MaxFrameBytes = firehose.MaxFrameBytes
-	}
-	if c.RepoCount == 0 {
-		c.RepoCount = defaultRepoCount
-	}
-	if c.DirtyCount == 0 {
-		c.DirtyCount = min(defaultDirtyCount, c.RepoCount)
-	}
+	c.Verify = cmp.Or(c.Verify, VerifyStructure)
+	c.Persist = cmp.Or(c.Persist, defaultPersist)
+	c.MaxFrameBytes = cmp.Or(c.MaxFrameBytes, firehose.MaxFrameBytes)
+	c.RepoCount = cmp.Or(c.RepoCount, defaultRepoCount)
+	c.DirtyCount = cmp.Or(c.DirtyCount, min(defaultDirtyCount, c.RepoCount))
 	if c.Log == nil {
 		c.Log = slog.New(slog.DiscardHandler)
 	}

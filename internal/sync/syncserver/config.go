@@ -1,6 +1,7 @@
 package syncserver
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -210,15 +211,9 @@ func (c *Config) StoreConfig() syncstore.Config {
 		GroupCount:         c.GroupCount,
 	}
 	// Zero means unlimited in the contract, but the default in the store.
-	if out.TotalBytes == 0 {
-		out.TotalBytes = syncstore.Unlimited
-	}
-	if out.Owners == 0 {
-		out.Owners = syncstore.Unlimited
-	}
-	if out.CompactionInterval == 0 {
-		out.CompactionInterval = -1
-	}
+	out.TotalBytes = cmp.Or(out.TotalBytes, syncstore.Unlimited)
+	out.Owners = cmp.Or(out.Owners, syncstore.Unlimited)
+	out.CompactionInterval = cmp.Or(out.CompactionInterval, -1)
 	switch c.SeqFloor {
 	case "auto":
 	case "", "clock":

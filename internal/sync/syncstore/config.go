@@ -1,6 +1,7 @@
 package syncstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -41,18 +42,12 @@ func (c Config) withDefaults() (Config, error) {
 	if c.OwnerBytes < 0 || c.PullBytes < 0 || c.QueueBytes < 0 || c.QueueCount < 0 || c.Readers < 0 {
 		return c, errors.New("store: a required limit is negative")
 	}
-	if c.QueueCount == 0 {
-		c.QueueCount = DefaultQueueCount
-	}
+	c.QueueCount = cmp.Or(c.QueueCount, DefaultQueueCount)
 	if c.GroupCount <= 0 {
 		c.GroupCount = groupCount
 	}
-	if c.Readers == 0 {
-		c.Readers = 4
-	}
-	if c.CompactionInterval == 0 {
-		c.CompactionInterval = DefaultCompactionInterval
-	}
+	c.Readers = cmp.Or(c.Readers, 4)
+	c.CompactionInterval = cmp.Or(c.CompactionInterval, DefaultCompactionInterval)
 	if c.BusyTimeout <= 0 {
 		c.BusyTimeout = DefaultBusyTimeout
 	}

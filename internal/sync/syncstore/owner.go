@@ -2,7 +2,6 @@ package syncstore
 
 import (
 	"crypto/subtle"
-	"database/sql"
 	"errors"
 )
 
@@ -37,15 +36,7 @@ func (a *account) check(hash string) error {
 // known reads and checks the owner in the writer's transaction. It returns
 // ErrUnknownOwner or an error from check.
 func (w *writer) known(auth Auth) (account, error) {
-	var a account
-	err := w.db.Row(selectOwner, []any{auth.Owner}, a.fields()...)
-	if errors.Is(err, sql.ErrNoRows) {
-		return a, ErrUnknownOwner
-	}
-	if err != nil {
-		return a, err
-	}
-	return a, a.check(auth.Hash)
+	return view{w.db}.account(auth)
 }
 
 // admit is like known, but registers an unknown owner if the owner limit and

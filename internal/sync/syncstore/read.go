@@ -29,7 +29,7 @@ func prepareReads(c *sqldb.Conn) error {
 	return nil
 }
 
-// view is an open read snapshot.
+// view is an open read snapshot, or the writer's transaction.
 type view struct{ *sqldb.Conn }
 
 // snapshot runs read on one snapshot. Without a database it returns

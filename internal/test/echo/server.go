@@ -1,6 +1,7 @@
 package echo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,9 +75,7 @@ type Server struct {
 // New makes a server and binds its address; it serves after Start. It returns
 // ErrLimit, or an error of netloop's.
 func New(cfg Config) (*Server, error) {
-	if cfg.LimitBytes == 0 {
-		cfg.LimitBytes = DefaultLimitBytes
-	}
+	cfg.LimitBytes = cmp.Or(cfg.LimitBytes, DefaultLimitBytes)
 	if cfg.LimitBytes < 0 || cfg.LimitBytes > MaxLimitBytes {
 		return nil, fmt.Errorf("%w: %d", ErrLimit, cfg.LimitBytes)
 	}

@@ -1,6 +1,7 @@
 package relaytest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -39,9 +40,7 @@ type ControlTarget struct {
 // StartControlTarget connects, says hello, claims the session and serves until
 // Close. On return the relay has processed the claim.
 func StartControlTarget(cfg TargetConfig) (*ControlTarget, error) {
-	if cfg.Agent == "" {
-		cfg.Agent = "control-target"
-	}
+	cfg.Agent = cmp.Or(cfg.Agent, "control-target")
 	ws, err := DialWS(cfg.Addr, "/socket", WSOptions{Token: cfg.Token})
 	if err != nil {
 		return nil, err

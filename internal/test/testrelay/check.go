@@ -6,17 +6,10 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
-	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
 // timeout bounds waits that only run out when a test fails.
 const timeout = time.Minute
-
-// Await polls until done returns true. It fails the test after a minute.
-func Await(tb testing.TB, what string, done func() bool) {
-	tb.Helper()
-	poll.Until(tb, what, done)
-}
 
 // CheckLog fails the test if the relay has logged an error.
 func CheckLog(tb testing.TB, p *faults.Process) {
