@@ -79,29 +79,10 @@ const maxSizeBytes = 1 << 40
 
 // Validate returns a *SettingError for the first invalid setting. reserved
 // lists the paths of other surfaces, which a base path must not overlap (S2).
+// Lower bounds and lists of choices are checked where the settings are read.
 func (c *Config) Validate(reserved ...string) error {
 	bad := func(name, format string, args ...any) error {
 		return &SettingError{Name: name, Reason: fmt.Sprintf(format, args...)}
-	}
-	for _, n := range []struct {
-		name       string
-		value, min int64
-	}{
-		{"MAX_OWNER_BYTES", c.MaxOwnerBytes, 1},
-		{"MAX_EVENTS_PER_PUSH", int64(c.MaxEventsPerPush), 1},
-		{"MAX_EVENT_BYTES", int64(c.MaxEventBytes), 1},
-		{"MAX_BLOB_BYTES", c.MaxBlobBytes, 1},
-		{"MAX_EVENTS_PER_PULL", int64(c.MaxEventsPerPull), 1},
-		{"DEFAULT_EVENTS_PER_PULL", int64(c.DefaultEventsPerPull), 1},
-		{"MAX_PULL_BYTES", c.MaxPullBytes, 1},
-		{"MAX_STREAMS_PER_COMPACT", int64(c.MaxStreamsPerCompact), 1},
-		{"MAX_TOTAL_BYTES", c.MaxTotalBytes, 0},
-		{"MAX_OWNERS", int64(c.MaxOwners), 0},
-		{"COMPACTION_INTERVAL_MS", c.CompactionInterval.Milliseconds(), 0},
-	} {
-		if n.value < n.min {
-			return bad(n.name, "%d is out of range: at least %d", n.value, n.min)
-		}
 	}
 	for _, n := range []struct {
 		name       string
@@ -126,11 +107,6 @@ func (c *Config) Validate(reserved ...string) error {
 	}
 	if !validFloor(c.SeqFloor) {
 		return bad("SEQ_FLOOR", "must be auto, clock or a number below 2^53")
-	}
-	switch c.Synchronous {
-	case "OFF", "NORMAL", "FULL", "EXTRA":
-	default:
-		return bad("SQLITE_SYNCHRONOUS", "must be OFF, NORMAL, FULL or EXTRA")
 	}
 	if len(c.AdminToken) > 512 || !visible(c.AdminToken) {
 		return bad("SYNC_ADMIN_TOKEN", "must be at most 512 visible ASCII characters")

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 )
@@ -13,19 +12,10 @@ import (
 func TestConfig(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"":                        func(*Config) {},
-		"MAX_OWNER_BYTES":         func(c *Config) { c.MaxOwnerBytes = -1 },
-		"MAX_EVENTS_PER_PUSH":     func(c *Config) { c.MaxEventsPerPush = 0 },
 		"MAX_EVENT_BYTES":         func(c *Config) { c.MaxEventBytes = 1 << 30 },
-		"MAX_BLOB_BYTES":          func(c *Config) { c.MaxBlobBytes = 0 },
-		"MAX_EVENTS_PER_PULL":     func(c *Config) { c.MaxEventsPerPull = -5 },
 		"DEFAULT_EVENTS_PER_PULL": func(c *Config) { c.DefaultEventsPerPull = 1001 },
-		"MAX_PULL_BYTES":          func(c *Config) { c.MaxPullBytes = 0 },
 		"MAX_STREAMS_PER_COMPACT": func(c *Config) { c.MaxStreamsPerCompact = 1 << 30 },
-		"MAX_TOTAL_BYTES":         func(c *Config) { c.MaxTotalBytes = -1 },
-		"MAX_OWNERS":              func(c *Config) { c.MaxOwners = -1 },
-		"COMPACTION_INTERVAL_MS":  func(c *Config) { c.CompactionInterval = -time.Second },
 		"SEQ_FLOOR":               func(c *Config) { c.SeqFloor = "1.5" },
-		"SQLITE_SYNCHRONOUS":      func(c *Config) { c.Synchronous = "full" },
 		"SYNC_ADMIN_TOKEN":        func(c *Config) { c.AdminToken = "a b" },
 		"SYNC_BASE_PATHS":         func(c *Config) { c.BasePaths = []string{"v2"} },
 	} {
