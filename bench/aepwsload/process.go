@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // Program says how to start the relay.
@@ -57,7 +58,7 @@ func (r *relay) awaitIdle(ctx context.Context) error {
 		return err
 	}
 	for end := time.Now().Add(ioTimeout); time.Now().Before(end); {
-		used, err := harness.CPUDuring(r.PID(), func() error { return harness.Sleep(ctx, idleInterval) })
+		used, err := harness.CPUDuring(r.PID(), func() error { return client.Pause(ctx, idleInterval) })
 		if err != nil || used <= idleCPU {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/test/faults"
 )
 
@@ -64,7 +65,7 @@ func (r *Relay) AwaitMetric(ctx context.Context, name string, want float64) (err
 			return err
 		}
 		// Each scrape allocates in the relay, whose memory is being measured.
-		if err := Sleep(ctx, 50*time.Millisecond); err != nil {
+		if err := client.Pause(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -82,14 +83,4 @@ func CPUDuring(pid int, f func() error) (time.Duration, error) {
 	}
 	after, err := load.CPUTime(pid)
 	return after - before, err
-}
-
-// Sleep waits for d, or returns the context's error if it ends first.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 )
 
@@ -99,7 +100,7 @@ func (c AdminCost) measure(ctx context.Context, o *Options, env []string, views 
 	if err := c.deliver(ctx, &r); err != nil {
 		return nil, err
 	}
-	if err := harness.Sleep(ctx, 3*c.Interval); err != nil { // it returns memory up to 2 s after a herd
+	if err := client.Pause(ctx, 3*c.Interval); err != nil { // it returns memory up to 2 s after a herd
 		return nil, err
 	}
 	for _, view := range views {
@@ -138,7 +139,7 @@ func (c AdminCost) deliver(ctx context.Context, r *runner) error {
 		return fmt.Errorf("%w: %d of %d consumers received their event", ErrFailed, outcome.Deliveries, c.Consumers)
 	}
 	r.events += c.Consumers
-	return harness.Sleep(ctx, c.Interval/2) // for a garbage collection that the events began
+	return client.Pause(ctx, c.Interval/2) // for a garbage collection that the events began
 }
 
 // wait lets one interval pass, in which a viewer polls as the page does.
@@ -152,7 +153,7 @@ func (c AdminCost) wait(ctx context.Context, admin string, view viewing) error {
 			}
 		}
 	}
-	return harness.Sleep(ctx, c.Interval-time.Since(began))
+	return client.Pause(ctx, c.Interval-time.Since(began))
 }
 
 func discardResponse(ctx context.Context, url string) error {

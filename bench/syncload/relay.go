@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/internal/client"
 )
 
 // Program says how to start the child processes, which all run Path.
@@ -33,7 +34,7 @@ func (s *suite) with(group int, f func(*harness.Relay) error) error {
 func settledBytes(ctx context.Context, r *harness.Relay) (int64, error) {
 	var last int64
 	for range 20 {
-		if err := harness.Sleep(ctx, 500*time.Millisecond); err != nil {
+		if err := client.Pause(ctx, 500*time.Millisecond); err != nil {
 			return 0, err
 		}
 		now, err := load.RSSBytes(r.PID())

@@ -77,15 +77,7 @@ func (m *Manager) Connect(hostname string) error {
 // its cursor. An idle or banned host keeps its status. It returns
 // ErrBadHostname, ErrUnknownHost, ErrState or a Store error.
 func (m *Manager) Disconnect(hostname string) error {
-	return m.operate(hostname, false, func(h *host, _ bool) error {
-		m.mu.Lock()
-		active := h.row.Status == state.Active
-		m.mu.Unlock()
-		if !active {
-			return nil
-		}
-		return m.stopWithStatus(h, state.Offline)
-	})
+	return m.takeOffline(hostname, state.Active)
 }
 
 // Ban disconnects a host until Unban, or until it is listed in
@@ -98,11 +90,16 @@ func (m *Manager) Ban(hostname string) error {
 // Unban makes a banned host offline until Connect or the next start. It returns
 // the same errors as Disconnect.
 func (m *Manager) Unban(hostname string) error {
+	return m.takeOffline(hostname, state.Banned)
+}
+
+// takeOffline makes a host offline if its status is from.
+func (m *Manager) takeOffline(hostname, from string) error {
 	return m.operate(hostname, false, func(h *host, _ bool) error {
 		m.mu.Lock()
-		banned := h.row.Status == state.Banned
+		status := h.row.Status
 		m.mu.Unlock()
-		if !banned {
+		if status != from {
 			return nil
 		}
 		return m.stopWithStatus(h, state.Offline)

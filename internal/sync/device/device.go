@@ -106,12 +106,7 @@ func newDevice(dir string, store *devicestore.Store, id *synccrypt.Identity, loa
 
 // closeConnections closes the idle connections to all relays.
 func (d *Device) closeConnections() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	for url, p := range d.peers {
-		p.http.CloseIdleConnections()
-		delete(d.peers, url)
-	}
+	d.forgetPeers(func(string) bool { return false })
 }
 
 // identity returns the database's current owner, which another process may have
