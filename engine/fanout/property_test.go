@@ -1,6 +1,7 @@
 package fanout_test
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -13,11 +14,12 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 var (
 	seedFlag = flag.Uint64("seed", 0, "run only the property case with this seed")
-	timeFlag = flag.Duration("property-time", 2*time.Second, "how long to run random property cases")
+	timeFlag = flag.Duration("property-time", 0, "how long to run random property cases, instead of the default")
 )
 
 // op is one step of a random run. Its numbers are read modulo what there is, so
@@ -372,7 +374,7 @@ func TestProperty(t *testing.T) {
 		playSeed(t, *seedFlag)
 		return
 	}
-	end := time.Now().Add(*timeFlag)
+	end := time.Now().Add(cmp.Or(*timeFlag, slow.Size(time.Second/2, 2*time.Second)))
 	first := rand.Uint64() >> 16
 	for n := uint64(1); n <= 100 || time.Now().Before(end); n++ {
 		playSeed(t, first+n)

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // turner turns a loop on a goroutine of its own.
@@ -82,10 +83,7 @@ func (c *counting) LocalAddr() netip.AddrPort  { return netip.AddrPort{} }
 // cannot be seen from here, because Subscribe rings the loop as well whenever
 // its member can go on; the order is what keeps Reached honest for appenders.
 func TestDoorbellUnderLoad(t *testing.T) {
-	rounds := 40
-	if testing.Short() {
-		rounds = 5
-	}
+	rounds := slow.Size(5, 40)
 	for range rounds {
 		doorbellRound(t)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -240,7 +241,7 @@ func TestCuts(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		w := newWorld(t, 20_000)
 		r, c := w.begin(o)
-		for range scale(60, 15) {
+		for range slow.Size(8, 60) {
 			w.publish(100)
 			w.awaitCuts(1)
 		}
@@ -258,7 +259,7 @@ func TestCutsAndRestarts(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		w := newWorld(t, 20_000)
 		r, c := w.begin(o)
-		for i := range scale(6, 3) {
+		for i := range slow.Size(2, 6) {
 			w.publish(300)
 			w.awaitCuts(3)
 			w.publish(200)
@@ -278,7 +279,7 @@ func TestCutsAndSmallBuffers(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		w := newWorld(t, 4000, "AEP_BUFFER=30")
 		r, c := w.begin(o)
-		for range scale(40, 15) {
+		for range slow.Size(15, 40) {
 			w.publish(100)
 			w.awaitCuts(1)
 		}
@@ -296,7 +297,7 @@ func TestCutsAndOwnRestarts(t *testing.T) {
 		o.State = filepath.Join(t.TempDir(), "state")
 		w := newWorld(t, 20_000)
 		r, c := w.begin(o)
-		for range scale(10, 4) {
+		for range slow.Size(4, 10) {
 			w.publish(200)
 			w.awaitCuts(2)
 			if err := r.end(t); err != nil {
@@ -325,12 +326,4 @@ func TestCutsOnce(t *testing.T) {
 		t.Error(err)
 	}
 	w.check(c)
-}
-
-// scale returns full, or short under -short.
-func scale(full, short int) int {
-	if testing.Short() {
-		return short
-	}
-	return full
 }

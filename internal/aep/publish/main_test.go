@@ -3,7 +3,6 @@ package publish
 import (
 	"fmt"
 	"os"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -101,9 +100,3 @@ func events(session string, from, n int) []string {
 func joined(texts ...string) *strings.Reader {
 	return strings.NewReader(strings.Join(texts, "\n") + "\n")
 }
-
-// raceDetector tells whether the tests, and so the relay, carry it.
-var raceDetector = func() bool {
-	info, ok := debug.ReadBuildInfo()
-	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
-}()

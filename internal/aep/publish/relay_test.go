@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -291,10 +292,7 @@ func (c *collector) total() int {
 func TestRestarts(t *testing.T) {
 	for name, socket := range map[string]*Socket{"post": nil, "socket": {Agent: "tester"}} {
 		t.Run(name, func(t *testing.T) {
-			n := 1_000_000
-			if testing.Short() || raceDetector {
-				n = 60_000
-			}
+			n := slow.Size(60_000, 1_000_000)
 			if socket != nil {
 				n /= 5
 			}

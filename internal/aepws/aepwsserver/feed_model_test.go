@@ -11,6 +11,7 @@ import (
 
 	codec "github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/engine/simloop"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // modelSub is what a test knows of one subscription.
@@ -62,10 +63,7 @@ type feedModel struct {
 // Covers B46, B47, B48, B49, B50, B51, B52, B53, B54, B55, B56, B57, B59, B60 and
 // B61.
 func TestFeedModel(t *testing.T) {
-	rounds := uint64(120)
-	if testing.Short() {
-		rounds = 20
-	}
+	rounds := slow.Size[uint64](20, 120)
 	drops, slow, repeats, replays := 0, 0, 0, 0
 	seeds(rounds, func(seed uint64) {
 		m := newFeedModel(t, seed)

@@ -10,6 +10,7 @@ import (
 	codec "github.com/sluice-relay/sluice/codec/firehose"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // modelFrame is a published frame as the model knows it.
@@ -46,10 +47,7 @@ type model struct {
 // exclude, or tells it what is missing exactly when that is so.
 // Covers F20, F21, F30, F31, F33 and F34.
 func TestDeliveryModel(t *testing.T) {
-	rounds := uint64(150)
-	if testing.Short() {
-		rounds = 20
-	}
+	rounds := slow.Size[uint64](20, 150)
 	slow, informed := int64(0), 0
 	for seed := range rounds {
 		m := newModel(t, seed)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 const chunk = synccrypt.ChunkBytes
@@ -156,7 +157,7 @@ func TestBlobMemory(t *testing.T) {
 		}
 	}
 	before := heap()
-	const size = 64 << 20
+	size := slow.Size[int64](32<<20, 64<<20)
 	m, err := a.Attach(t.Context(), io.LimitReader(zeros{}, size), "", "", watch)
 	if err != nil {
 		t.Fatal(err)

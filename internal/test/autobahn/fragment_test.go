@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestGroup5Legal: fragments are put together, whatever control frames stand
@@ -131,10 +133,7 @@ func TestGroup5Illegal(t *testing.T) {
 // the outcome that the rules of RFC 6455 section 5.4 give it.
 func TestGroup5Orders(t *testing.T) {
 	alphabet := []string{"T", "t", "B", "b", "C", "c", "P"} // capital: final
-	longest := 4
-	if testing.Short() {
-		longest = 3
-	}
+	longest := slow.Size(3, 4)
 	sequences := []string{""}
 	for range longest {
 		var next []string

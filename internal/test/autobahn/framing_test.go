@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestGroup1Framing: messages of each form of the length come back as they are,
@@ -33,7 +35,7 @@ func TestGroup1Framing(t *testing.T) {
 func chops(n int) []int {
 	if n > 1000 {
 		list := []int{0, 2, 13, 997, 1300, 4096, n - 1}
-		if !testing.Short() {
+		if slow.On() {
 			list = append(list, 1)
 		}
 		return list

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/echo"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // limit is the largest message that the server takes.
@@ -14,10 +15,7 @@ const limit = echo.DefaultLimitBytes
 
 // largest is the largest message that is sent.
 func largest() int {
-	if testing.Short() {
-		return 1 << 20
-	}
-	return 16 << 20
+	return slow.Size(1<<20, 16<<20)
 }
 
 // content is a message of size octets that is text for opText and not UTF-8 for
@@ -89,10 +87,7 @@ func roundTrip(t *testing.T, name string, op byte, size, fragment, chop int) {
 // TestGroup9RoundTrips: thousands of messages, one at a time, and the time that
 // one takes.
 func TestGroup9RoundTrips(t *testing.T) {
-	count := 1000
-	if testing.Short() {
-		count = 200
-	}
+	count := slow.Size(200, 1000)
 	for _, op := range []byte{opText, opBinary} {
 		for _, size := range []int{0, 16, 64, 256, 1024, 4096, 16384} {
 			t.Run(fmt.Sprintf("op %d, %d octets", op, size), func(t *testing.T) {
@@ -116,10 +111,7 @@ func TestGroup9RoundTrips(t *testing.T) {
 
 // TestGroup9Flood: 100,000 messages in flight at once come back in order.
 func TestGroup9Flood(t *testing.T) {
-	count := 100_000
-	if testing.Short() {
-		count = 10_000
-	}
+	count := slow.Size(10_000, 100_000)
 	c := dial(t, addr)
 	go func() {
 		var batch []byte

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // This file holds group 6. What is UTF-8 is decided by tables made from the
@@ -244,7 +246,7 @@ func TestGroup6FailFast(t *testing.T) {
 func TestGroup6Seconds(t *testing.T) {
 	edges := []byte{0x00, 0x7f, 0x80, 0x8f, 0x90, 0x9f, 0xa0, 0xbf, 0xc0, 0xc2, 0xe0, 0xf0, 0xff}
 	leads := []byte{0xc2, 0xdf, 0xe0, 0xe1, 0xec, 0xed, 0xee, 0xef, 0xf0, 0xf1, 0xf3, 0xf4}
-	if !testing.Short() {
+	if slow.On() {
 		leads = nil
 		for lead := 0xc2; lead <= 0xf4; lead++ {
 			leads = append(leads, byte(lead))

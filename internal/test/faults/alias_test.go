@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestAliasing: 16 publishers of events of 100 B to 256 KiB which carry their
@@ -12,13 +13,13 @@ import (
 // another's, live, queued, and in replays (CORE-3, R194).
 func TestAliasing(t *testing.T) {
 	t.Parallel()
-	const publishers, consumers, slow = 16, 20, 8
+	const publishers, consumers, laggards = 16, 20, 8
 	p := startRelay(t, "AEP_BUFFER=200", "AEP_BUFFER_BYTES=67108864")
 	seed := seedFlag.Seed(t)
 	f := newFleet(p.Addr, publishers)
 	for i := range uint64(consumers) {
 		c := f.add(p.Addr, i%2 == 0, faults.NewRand(seed, i))
-		if i < slow { // reads an event now and then, until all is published
+		if i < laggards { // reads an event now and then, until all is published
 			c.Sub.RecvBytes = 16 << 10
 			c.Pace = func() time.Duration {
 				if f.final.Load() {
@@ -46,7 +47,7 @@ func TestAliasing(t *testing.T) {
 		time.Sleep(paces[i].Between(0, 60*time.Millisecond)) // pacing
 		return pub.Publish(1 + paces[i].IntN(4))
 	})
-	time.Sleep(scale(8*time.Second, 1500*time.Millisecond)) // the time of the test
+	time.Sleep(slow.Size(1500*time.Millisecond, 8*time.Second)) // the time of the test
 	f.end(t)
 
 	var bytes int64

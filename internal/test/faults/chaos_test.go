@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestChaos: whatever clients do to their own connections, in any mixture, no
@@ -24,8 +25,8 @@ func TestChaos(t *testing.T) {
 	var count [64]atomic.Int64 // of each fault
 	var wg sync.WaitGroup
 	var failed failure
-	end := time.Now().Add(scale(7*time.Second, 2*time.Second))
-	for worker := range uint64(scale(32, 16)) {
+	end := time.Now().Add(slow.Size(2*time.Second, 7*time.Second))
+	for worker := range uint64(slow.Size(16, 32)) {
 		wg.Go(func() {
 			r := faults.NewRand(seed, worker)
 			for time.Now().Before(end) && failed.get() == nil {
@@ -60,7 +61,7 @@ func TestEachFault(t *testing.T) {
 	base := gauges(t, p)
 	for _, f := range faults.Faults {
 		var wg sync.WaitGroup
-		for range scale(10, 4) {
+		for range slow.Size(4, 10) {
 			own := faults.NewRand(r.Uint64(), 0)
 			wg.Go(func() {
 				if err := f.Do(own, p.Addr); err != nil {

@@ -57,7 +57,8 @@ func TestFlood(t *testing.T) {
 		}
 		return "info"
 	}
-	events := uint64(scale(200, 50) * 1_000_000 / floodEvent)
+	full := slow.Size(false, true)
+	events := uint64(slow.Size(50, 200) * 1_000_000 / floodEvent)
 	begin := time.Now()
 	for pub.Acked() < events {
 		if err := pub.Publish(floodBatch); err != nil {
@@ -82,14 +83,14 @@ func TestFlood(t *testing.T) {
 	if peak > floodMemory && !slow.Race {
 		t.Errorf("R426: peak memory %d MiB, want at most %d", peak>>20, floodMemory>>20)
 	}
-	if want := floodStalled/2 + 1; h.Subscribers < want && !testing.Short() && time.Since(begin) < floodTime {
+	if want := floodStalled/2 + 1; h.Subscribers < want && full && time.Since(begin) < floodTime {
 		t.Errorf("R420: %d subscriptions left, want at least %d: those who get only debug and info", h.Subscribers, want)
 	}
 	// A quarter of the flood is 50 MB: more than anyone may owe.
 	poll.Until(t, "R422: those who get warnings are cut", func() bool {
 		h, err := p.Health()
 		must(t, "health", err)
-		return testing.Short() || h.Subscribers <= floodStalled/2+1
+		return !full || h.Subscribers <= floodStalled/2+1
 	})
 	healthy.end(t)
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 const (
@@ -124,7 +125,7 @@ func TestReconnectHerd(t *testing.T) {
 	p := startRelay(t)
 	base := gauges(t, p)
 	untouched := startHealthy(t, p.Addr, "untouched", 6, 100)
-	h := newHerd(p, seedFlag.Seed(t), scale(5000, 500))
+	h := newHerd(p, seedFlag.Seed(t), slow.Size(500, 5000))
 	h.each(64, func(m *herdMember) error { return m.join(p.Addr, false) })
 	h.publish(herdBefore)
 	// Not all have read everything when they are dropped.

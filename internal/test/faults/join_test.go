@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestJoinRace: consumers that leave and come back at any moment, from where
@@ -16,7 +17,7 @@ func TestJoinRace(t *testing.T) {
 	seed := seedFlag.Seed(t)
 	base := gauges(t, p)
 	f := newFleet(p.Addr, 2)
-	for i := range uint64(scale(100, 30)) {
+	for i := range uint64(slow.Size(30, 100)) {
 		c := f.add(p.Addr, i%2 == 0, faults.NewRand(seed, i))
 		c.StayEvents = 300
 		c.Sub.BufferBytes = 4 << 10
@@ -26,7 +27,7 @@ func TestJoinRace(t *testing.T) {
 		<-ticks[i].C
 		return pub.Publish(25)
 	})
-	time.Sleep(scale(4*time.Second, 1500*time.Millisecond)) // the time of the race
+	time.Sleep(slow.Size(1500*time.Millisecond, 4*time.Second)) // the time of the race
 	f.end(t)
 	for _, tick := range ticks {
 		tick.Stop()

@@ -26,7 +26,7 @@ const (
 	silentTenths = 4
 )
 
-// TestLeak: after tens of thousands of connections that came, subscribed and
+// TestLeak: after thousands of connections that came, subscribed and
 // left in every way there is, the relay has the goroutines, descriptors and
 // gauges that it had before, and the memory that it had after the first tenth
 // (R281, R334, R473).
@@ -39,7 +39,7 @@ func TestLeak(t *testing.T) {
 	}
 	base := gauges(t, p)
 	h := startHealthy(t, p.Addr, "healthy", 2, 20) // few: what is kept of them counts too
-	tenth := scale(5000, 500)
+	tenth := slow.Size(500, 5000)
 	var first int64
 	for i := range uint64(10) {
 		begin := time.Now()

@@ -54,14 +54,6 @@ func checkLog(tb testing.TB, p *faults.Process) {
 	}
 }
 
-// scale returns full, or short under -short.
-func scale[T any](full, short T) T {
-	if testing.Short() {
-		return short
-	}
-	return full
-}
-
 // must ends the test on an error of the driver.
 func must(tb testing.TB, what string, err error) {
 	tb.Helper()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 const (
@@ -49,7 +50,7 @@ func startTrickler(tb testing.TB, addr, first, rest string) *trickler {
 	return c
 }
 
-// TestSlowloris: 2,000 heads and 500 bodies that come an octet at a time, and
+// TestSlowloris: up to 2,000 heads and 500 bodies that come an octet at a time, and
 // 500 connections that say nothing, disturb no stream. A head has 10 s from its
 // first octet, not from its last, and a body has to have a rate (R47).
 func TestSlowloris(t *testing.T) {
@@ -58,16 +59,16 @@ func TestSlowloris(t *testing.T) {
 	base := gauges(t, p)
 	h := startHealthy(t, p.Addr, "healthy", 6, 200)
 	var all []*trickler
-	for range scale(2000, 200) {
+	for range slow.Size(200, 2000) {
 		all = append(all, startTrickler(t, p.Addr, "G", "ET /stream HTTP/1.1\r\nHost: localhost\r\nX-Never: "+strings.Repeat("x", 200)))
 	}
 	heads := len(all)
-	for range scale(500, 50) {
+	for range slow.Size(50, 500) {
 		head := string(faults.PostHead(nil, p.Addr, 1<<20))
 		all = append(all, startTrickler(t, p.Addr, head, strings.Repeat(" ", 200)))
 	}
 	bodies := len(all)
-	for range scale(500, 50) {
+	for range slow.Size(50, 500) {
 		all = append(all, startTrickler(t, p.Addr, "", ""))
 	}
 

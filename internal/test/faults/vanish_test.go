@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // vanishEvents is the size of a batch whose publisher vanishes.
@@ -69,7 +70,7 @@ func TestPublisherVanishes(t *testing.T) {
 	h := startHealthy(t, p.Addr, "healthy", 2, 200)
 	watcher := watchVanish(t, p.Addr)
 	kept := map[string]int{}
-	rounds := scale(200, 40)
+	rounds := slow.Size(40, 200)
 	for i := range rounds {
 		session := fmt.Sprintf("v%d", i)
 		request, head := batch(r, p.Addr, session, i%2 == 0)

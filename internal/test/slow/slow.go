@@ -10,8 +10,8 @@ import (
 // variable turns the slow tests on if it is not empty.
 const variable = "SLUICE_SLOW"
 
-// Race reports whether the test binary has the race detector. It slows SQLite
-// down about 50 times, and its own memory makes bounds on memory meaningless.
+// Race reports whether the test binary has the race detector. It slows tests
+// down many times, and its own memory makes bounds on memory meaningless.
 var Race = func() bool {
 	info, ok := debug.ReadBuildInfo()
 	return ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"})

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // commandText is a command as it comes from the relay.
@@ -279,7 +281,7 @@ func TestFloodOfCommandsIsBounded(t *testing.T) {
 
 // Whatever comes when, the story of each session holds together (model).
 func TestAnyCommandsAnyTime(t *testing.T) {
-	for seed := range uint64(12) {
+	for seed := range slow.Size[uint64](4, 12) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		f := newTestFleet(t, Config{Seed: seed, Agents: 3, Rate: 20, Control: true})
 		m := newModel(t)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -46,7 +47,7 @@ var (
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
-		count = testrelay.Scale(8, 2)
+		count = slow.Size(2, 8)
 	}
 	for i := 0; i < count && !t.Failed(); i++ {
 		t.Run(fmt.Sprint(i), func(t *testing.T) { newWorld(t, random, i%2 == 1).run() })

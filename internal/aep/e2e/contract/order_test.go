@@ -12,6 +12,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestR190Redelivery: live delivery is once per ingest, replay once per event.
@@ -307,7 +308,7 @@ func TestR192FirstLiveEvent(t *testing.T) {
 	} {
 		f := fixture.Start(t, nil)
 		w := f.Socket(t, "")
-		for i := range 1000 {
+		for i := range slow.Size(100, 1000) {
 			w.Subscribe(c.frame)
 			s := f.Stream(t, c.query, relaytest.StreamOptions{})
 			e := relaytest.Event{Session: "s", Seq: uint64(i)}.JSON()

@@ -11,6 +11,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // flood publishes notice events of session "s" while one healthy consumer
@@ -319,9 +320,7 @@ func TestR423Overtaken(t *testing.T) {
 // TestR426Memory: stalled readers cost a bounded amount, whatever the flood.
 // It runs alone, since it looks at the heap.
 func TestR426Memory(t *testing.T) {
-	if testing.Short() {
-		t.Skip("publishes 200 MB")
-	}
+	slow.Only(t) // publishes 200 MB
 	heap := func() int {
 		runtime.GC()
 		var m runtime.MemStats

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -66,12 +67,14 @@ func TestExpired(t *testing.T) {
 }
 
 // TestStalled: hard case 38: subscribers that read nothing, or little, while
-// 100,000 events flow. All are acknowledged, the relay's memory stays far below
+// up to 100,000 events flow. All are acknowledged, the relay's memory stays far below
 // what the subscribers are owed together, and another reader gets everything. Those
 // that read little see no unreported gap, and the at_least_once one gets every
 // event in the end.
 func TestStalled(t *testing.T) {
-	const rounds, events, padBytes, stalled = 100, 1000, 200, 20
+	const stalled = 20
+	// At either size, far more is owed than the relay has memory.
+	rounds, events, padBytes := slow.Size(30, 100), slow.Size(100, 1000), slow.Size(4000, 200)
 	p := start(t, t.TempDir(), "SLUICE_SEND_BUFFER=16384", "AEPWS_ACK_TIMEOUT_MS=3600000")
 	small := relaytest.WSOptions{RecvBytes: 4096}
 	subscribe := func(name, mode string) *client {
@@ -83,8 +86,8 @@ func TestStalled(t *testing.T) {
 		subscribe(fmt.Sprint("lossy", i), "best_effort")
 		subscribe(fmt.Sprint("careful", i), "at_least_once")
 	}
-	lossy := &slow{a: subscribe("lossy", "best_effort")}
-	careful := &slow{a: subscribe("careful", "at_least_once")}
+	lossy := &slowReader{a: subscribe("lossy", "best_effort")}
+	careful := &slowReader{a: subscribe("careful", "at_least_once")}
 	reader := mustFollow(t, p.Addr, "reader", filterFrom("", "at_least_once"))
 	pub := join(t, p.Addr, "publisher")
 	last := int64(0)
@@ -97,12 +100,12 @@ func TestStalled(t *testing.T) {
 	}
 	poll.Until(t, "all events", func() bool { return reader.last() == last })
 	reader.stop()
-	wantRun(t, "who reads", reader.end(t), 1, rounds*events)
+	wantRun(t, "who reads", reader.end(t), 1, int64(rounds*events))
 	_, peak, err := p.Memory()
 	if err != nil {
 		t.Fatal(err)
 	}
-	owed := int64(2*stalled) * rounds * events * padBytes
+	owed := int64(2 * stalled * rounds * events * padBytes)
 	t.Logf("at most %d MiB of memory, %d MiB were owed", peak>>20, owed>>20)
 	if peak > 512<<20 || owed < peak+256<<20 {
 		t.Errorf("B60: %d bytes of memory, %d owed", peak, owed)
@@ -116,15 +119,15 @@ func TestStalled(t *testing.T) {
 	testrelay.CheckLog(t, p)
 }
 
-// slow reads a subscription of all types one event at a time.
-type slow struct {
+// slowReader reads a subscription of all types one event at a time.
+type slowReader struct {
 	a            *client
 	n            int64 // the last number
 	got, dropped int64
 }
 
 // take reads and acknowledges one event. None is missing without a word.
-func (s *slow) take(t *testing.T) {
+func (s *slowReader) take(t *testing.T) {
 	t.Helper()
 	e := s.a.must(t)
 	if !e.isDomain() || e.Delivery.Sequence != s.n+e.Delivery.Dropped+1 {

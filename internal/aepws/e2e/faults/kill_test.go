@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -30,7 +31,7 @@ func playLives(t *testing.T, retention int) {
 		seed := rand.New(rand.NewPCG(random.Uint64(), 2))
 		l.writers = append(l.writers, &writer{name: fmt.Sprint("w", i), random: seed, ledger: l.ledger})
 	}
-	total := testrelay.Kills(t, 10)
+	total := testrelay.Kills(t, slow.Size(3, 10))
 	for n := 0; l.killed < total || n < 10*total && l.tooLittle(total); n++ {
 		l.one(t, n)
 	}

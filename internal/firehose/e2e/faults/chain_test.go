@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -134,7 +135,7 @@ func (c *chain) finish(t *testing.T) {
 func TestChain(t *testing.T) {
 	random := seedFlag.Rand(t)
 	c := startChain(t, rand.New(rand.NewPCG(random.Uint64(), 2)), persistTime, true)
-	for total := testrelay.Kills(t, 10); c.a.kills < total; {
+	for total := testrelay.Kills(t, slow.Size(3, 10)); c.a.kills < total; {
 		c.awaitMoment(t, random)
 		c.a.kill(t)
 		c.a.start(t)
@@ -156,7 +157,7 @@ func TestChain(t *testing.T) {
 func TestChainAnyMoment(t *testing.T) {
 	random := seedFlag.Rand(t)
 	c := startChain(t, rand.New(rand.NewPCG(random.Uint64(), 2)), slowPersist, true)
-	for total := testrelay.Kills(t, 5); c.a.kills < total; {
+	for total := testrelay.Kills(t, slow.Size(2, 5)); c.a.kills < total; {
 		life := slowPersist * 2
 		if c.a.kills%4 == 1 {
 			life = slowPersist * 9
@@ -176,7 +177,7 @@ func TestChainAnyMoment(t *testing.T) {
 func TestChainBothKilled(t *testing.T) {
 	random := seedFlag.Rand(t)
 	c := startChain(t, rand.New(rand.NewPCG(random.Uint64(), 2)), persistTime, false)
-	for total := testrelay.Kills(t, 10); c.a.kills+c.b.kills < total || c.b.kills == 0; {
+	for total := testrelay.Kills(t, slow.Size(3, 10)); c.a.kills+c.b.kills < total || c.b.kills == 0; {
 		c.awaitMoment(t, random)
 		victims := [][]*link{{c.a}, {c.b}, {c.a, c.b}, {c.b, c.a}}[random.IntN(4)]
 		var killing sync.WaitGroup

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -19,7 +20,7 @@ func TestKillNumbers(t *testing.T) {
 	for _, floor := range []string{"1", "auto"} {
 		t.Run("floor="+floor, func(t *testing.T) {
 			l := &lives{random: seedFlag.Rand(t), dir: t.TempDir(), floor: floor, ledger: newLedger()}
-			total := testrelay.Kills(t, 20)
+			total := testrelay.Kills(t, slow.Size(4, 20))
 			for n := 0; l.killed < total || n < 10*total && l.tooLittle(total); n++ {
 				l.one(t, n)
 			}

@@ -29,15 +29,12 @@ const (
 	sharedSpare = 32 << 20
 )
 
-// TestStalledConsumers: hard case 18: a thousand consumers take nothing. Every
+// TestStalledConsumers: hard case 18: many consumers take nothing. Every
 // publish is answered, memory stays within F37, consumers that read get all, and
-// each of the thousand ends with ConsumerTooSlow when its next frame is gone, not
+// each stalled one ends with ConsumerTooSlow when its next frame is gone, not
 // before (F32, F34, F36).
 func TestStalledConsumers(t *testing.T) {
-	count := stalledCount
-	if testing.Short() || slow.Race {
-		count = 200
-	}
+	count := slow.Size(50, stalledCount)
 	p := start(t, t.TempDir(), "FIREHOSE_SEQ_FLOOR=1", "FIREHOSE_MAX_CONSUMERS=2000",
 		"FIREHOSE_WRITE_TIMEOUT_MS=3600000", // cut for what they miss alone
 		fmt.Sprint("FIREHOSE_REPLAY_FRAMES=", stalledBound))

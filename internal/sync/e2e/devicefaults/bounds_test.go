@@ -17,7 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestEndlessBody: DEVICEFAULTS-6: answers without an end are left after the
@@ -114,7 +114,7 @@ func TestEndlessCursors(t *testing.T) {
 		p.NextCursor = strconv.FormatInt(1+count.Add(1), 10)
 		return p.send(w)
 	})
-	for range testrelay.Scale(3, 1) {
+	for range slow.Size(1, 3) {
 		b.count()
 		_ = victim.Cycle()
 		if n := b.count(); n > mostRequests {
@@ -174,7 +174,7 @@ func sayHealth(w http.ResponseWriter, r *http.Request, waits bool) bool {
 // each minute; those of the first minute and of pages that never end have their
 // own bound.
 func TestFollowDoesNotSpin(t *testing.T) {
-	minutes := testrelay.Scale(30, 8)
+	minutes := slow.Size(8, 30)
 	empty := `{"events":[],"nextCursor":"1"}`
 	for name, c := range map[string]struct {
 		most   int // requests

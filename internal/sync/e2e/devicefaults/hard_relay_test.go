@@ -19,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -190,7 +191,7 @@ func TestHardCase09OneRelayDown(t *testing.T) {
 // TestHardCase10LargeRestore: D38: a new device of an owner with 100,000 rows:
 // restored in pages with bounded memory, and progress is shown.
 func TestHardCase10LargeRestore(t *testing.T) {
-	rows := testrelay.Scale(100_000, 3_000)
+	rows := slow.Size(3_000, 100_000)
 	p := testrelay.SpawnKilled(t, "SLUICE_SURFACES=sync", "SLUICE_DATA="+t.TempDir())
 	url := "http://" + p.Addr
 	phrase, _ := newOwner(t)

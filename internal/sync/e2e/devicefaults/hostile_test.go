@@ -15,7 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // mostRequests bounds the requests of one Sync with one relay, whatever it
@@ -78,7 +78,7 @@ func TestEachLie(t *testing.T) {
 		"no envelope": "bad_envelope", "swapped bodies": "bad_tag", "another owner's": "other_owner",
 		"a cursor of noise": "bad_cursor", "a huge cursor": "bad_cursor", "no cursor": "bad_cursor",
 	}
-	every := testrelay.Scale(1, 3) // of the lies is told, which ones by the seed
+	every := slow.Size(3, 1) // of the lies is told, which ones by the seed
 	for i, lie := range slices.Concat(pageLies, cursorLies, statusLies, pushLies) {
 		if (uint64(i)+seed)%uint64(every) != 0 {
 			continue
@@ -122,7 +122,7 @@ func TestEachLie(t *testing.T) {
 // anew.
 func TestLiesAtRandom(t *testing.T) {
 	seed := seedFlag.Seed(t)
-	runs := testrelay.Scale(6, 2)
+	runs := slow.Size(1, 6)
 	if seedFlag.Fixed() {
 		runs = 1
 	}
@@ -176,7 +176,7 @@ func TestLiesAtRandom(t *testing.T) {
 // over with, it is applied.
 func TestGivenLater(t *testing.T) {
 	seed := seedFlag.Seed(t)
-	for i := range testrelay.Scale(4, 1) {
+	for i := range slow.Size(1, 4) {
 		b := newBed(t)
 		writer := b.device("writer", device.Options{})
 		b.fill(writer, 80)

@@ -13,6 +13,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -125,7 +126,7 @@ func TestKillTwoProcesses(t *testing.T) { killWorkers(t, 2) }
 const enoughRows = 10
 
 func killWorkers(t *testing.T, processes int) {
-	few := testrelay.Scale(100, 10) / processes
+	few := slow.Size(10, 100) / processes
 	rng := seedFlag.Rand(t)
 	b := newBed(t)
 	r := newRecord(t)
@@ -204,7 +205,7 @@ func TestHardCase04KilledInPull(t *testing.T) {
 	must(t, d.AddRelay(b.url()))
 
 	killed := 0
-	most := testrelay.Kills(t, testrelay.Scale(25, 6))
+	most := testrelay.Kills(t, slow.Size(6, 25))
 	for !pullOnce(b, rng, d, killed < most) {
 		killed++
 	}

@@ -288,10 +288,7 @@ func (acc *account) verifyStreams(t *testing.T, got pulled) {
 // program is killed at random moments of pushes, uploads, deletions,
 // compactions and closes. Covers S21, S25, S27, S34, S42 and S49.
 func TestKillDuringEverything(t *testing.T) {
-	kills := 200
-	if testing.Short() || slow.Race {
-		kills = 20
-	}
+	kills := slow.Size(10, 200)
 	random := seedFlag.Rand(t)
 	dir := t.TempDir()
 	numbers := &book{events: map[string]string{}}

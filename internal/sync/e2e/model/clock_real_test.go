@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 const year = 365 * 24 * time.Hour
@@ -18,12 +18,12 @@ const year = 365 * 24 * time.Hour
 // TestRealModelClocks: SYNCMODEL-7 to SYNCMODEL-10, SYNCMODEL-12 and
 // SYNCMODEL-13 with clocks that are a year off.
 func TestRealModelClocks(t *testing.T) {
-	realModels(t, testrelay.Scale(3, 1), testrelay.Scale(90, 40), realFaults{clocks: true})
+	realModels(t, slow.Size(1, 3), slow.Size(40, 90), realFaults{clocks: true})
 }
 
 // TestRealModelClocksAndDamage has both faults at once.
 func TestRealModelClocksAndDamage(t *testing.T) {
-	realModels(t, testrelay.Scale(2, 1), testrelay.Scale(90, 40), realFaults{clocks: true, damage: true})
+	realModels(t, slow.Size(1, 2), slow.Size(40, 90), realFaults{clocks: true, damage: true})
 }
 
 // realEdit is a write whose stamp a device may change, so its content identifies it.

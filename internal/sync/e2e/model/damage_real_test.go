@@ -14,13 +14,13 @@ import (
 	real "github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // TestRealModelDamage: SYNCMODEL-7 to SYNCMODEL-11 while events are damaged and
 // pages are cut.
 func TestRealModelDamage(t *testing.T) {
-	realModels(t, testrelay.Scale(3, 1), testrelay.Scale(90, 40), realFaults{damage: true})
+	realModels(t, slow.Size(1, 3), slow.Size(40, 90), realFaults{damage: true})
 }
 
 // uplink is one device's way to the relays. It gives them the model's time and

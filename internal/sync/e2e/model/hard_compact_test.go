@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // Hard cases about compaction and closing.
@@ -61,7 +61,7 @@ func TestHardCase24CompactionWhilePushing(t *testing.T) {
 	s := newSite(t, "SEQ_FLOOR=clock")
 	a := s.account("o")
 	const batch, streams = 200, 40
-	pushes := testrelay.Scale(50, 10)
+	pushes := slow.Size(10, 50)
 	done := make(chan struct{})
 	var compacting sync.WaitGroup
 	runs := 0

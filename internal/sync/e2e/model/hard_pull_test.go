@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // Hard cases about pulls, cursors and numbers.
@@ -166,7 +166,7 @@ func TestHardCase18StaleAfterRestore(t *testing.T) {
 }
 
 func TestHardCase19RestartAndKill(t *testing.T) {
-	for _, floor := range testrelay.Scale([]string{"auto", "clock", "0"}, []string{"auto"}) {
+	for _, floor := range slow.Size([]string{"auto"}, []string{"auto", "clock", "0"}) {
 		s := startSite(t, true, "SEQ_FLOOR="+floor)
 		a := s.account("o")
 		cursors := map[string]int{"0": 0} // how many events each has behind it

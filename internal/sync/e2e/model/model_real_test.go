@@ -14,7 +14,7 @@ import (
 	real "github.com/sluice-relay/sluice/internal/sync/device"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 	"github.com/sluice-relay/sluice/internal/sync/e2e/testdevice"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // realFaults selects the faults that a run has besides those of its relays.
@@ -63,10 +63,10 @@ func (r *realRelay) url() string { return "http://" + r.host }
 
 // TestRealModel: SYNCMODEL-7 to SYNCMODEL-10 with relays in this process.
 // Covers D38.
-func TestRealModel(t *testing.T) { realModels(t, testrelay.Scale(6, 2), 90, realFaults{}) }
+func TestRealModel(t *testing.T) { realModels(t, slow.Size(1, 6), 90, realFaults{}) }
 
 // TestRealModelKill is TestRealModel with relays that end by SIGKILL too.
-func TestRealModelKill(t *testing.T) { realModels(t, testrelay.Scale(3, 1), 60, realFaults{own: true}) }
+func TestRealModelKill(t *testing.T) { realModels(t, slow.Size(1, 3), 60, realFaults{own: true}) }
 
 func realModels(t *testing.T, seeds, steps int, faults realFaults) {
 	if *seedsFlag > 0 {

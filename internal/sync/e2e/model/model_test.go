@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/slow"
-	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
 var (
@@ -43,7 +42,7 @@ type copied struct {
 
 // TestModel runs the model with clock floors in this process. Covers S33 and S34.
 func TestModel(t *testing.T) {
-	models(t, testrelay.Scale(8, 3), 90, false, "SEQ_FLOOR=clock")
+	models(t, slow.Size(1, 8), 90, false, "SEQ_FLOOR=clock")
 }
 
 // TestModelAuto is TestModel with the default floor, for stores that were
@@ -52,13 +51,13 @@ func TestModelAuto(t *testing.T) {
 	if slow.Race {
 		t.Skip("10,000 numbers take minutes with the race detector; TestAutoRaised issues them too")
 	}
-	models(t, testrelay.Scale(3, 1), 60, false, "SEQ_FLOOR=auto")
+	models(t, slow.Size(1, 3), 60, false, "SEQ_FLOOR=auto")
 }
 
 // TestModelKill is TestModel with a relay in a process of its own, which is
 // also ended by SIGKILL. Covers S34.
 func TestModelKill(t *testing.T) {
-	models(t, testrelay.Scale(3, 1), 60, true, "SEQ_FLOOR=clock")
+	models(t, slow.Size(1, 3), 60, true, "SEQ_FLOOR=clock")
 }
 
 func models(t *testing.T, seeds, steps int, own bool, floor string) {

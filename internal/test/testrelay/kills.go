@@ -4,8 +4,6 @@ import (
 	"os"
 	"strconv"
 	"testing"
-
-	"github.com/sluice-relay/sluice/internal/test/slow"
 )
 
 // killsVariable sets how often tests kill: see `make kills`.
@@ -23,12 +21,4 @@ func Kills(tb testing.TB, few int) int {
 		tb.Fatalf("%s is %q", killsVariable, text)
 	}
 	return n
-}
-
-// Scale returns full, or less under -short and with the race detector.
-func Scale[T any](full, less T) T {
-	if testing.Short() || slow.Race {
-		return less
-	}
-	return full
 }
