@@ -1,4 +1,4 @@
-# Every target needs Go and make. "make help" says which need more.
+# Every target needs Go and make. "make help-all" says which need more.
 # CI calls these targets and nothing else.
 
 GO       ?= go
@@ -22,12 +22,16 @@ BENCH_OUT ?= bench/out
 
 # All targets, and the tests that build the program, use the same flags so that
 # they share compiled packages. Tests skip vet because "make vet" runs it.
+# Debug information costs a tenth of the compile time, and the linker drops it
+# from tests and from "make sluice".
+NO_DWARF := -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
-export GOFLAGS := -trimpath -buildvcs=false -pgo=off -vet=off $(shell $(GO) env GOFLAGS)
+export GOFLAGS := -trimpath -buildvcs=false -pgo=off -vet=off $(NO_DWARF) $(shell $(GO) env GOFLAGS)
 
 # Only build, install and dist use the profile cmd/sluice/default.pgo, because
 # it recompiles every package. PGO=off leaves it out.
 PGO ?= auto
+build install dist test-install: GOFLAGS := $(filter-out $(NO_DWARF),$(GOFLAGS))
 
 # Outside a git checkout the version is "dev" and the commit is unknown.
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
@@ -36,9 +40,20 @@ STAMP    = -X main.buildVersion=$(VERSION) -X main.buildCommit=$(COMMIT)
 
 .DEFAULT_GOAL := help
 
+DAILY := run demo build install test race check fmt fuzz bench clean help-all
+
+# describe prints the description of each target whose name matches $(1).
+describe = awk -F ':.*\#\# ' '/^($(1)):.*\#\# / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
 .PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-21s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help: ## list the targets for daily use
+	@$(foreach target,$(DAILY),$(call describe,$(target));)
+	@echo
+	@echo "  PKG selects packages: make test PKG=./engine/..."
+
+.PHONY: help-all
+help-all: ## list all targets
+	@$(call describe,[a-z-]+)
 	@echo
 	@echo "  Variables: PKG=$(PKG) FUZZTIME=$(FUZZTIME) BENCH=$(BENCH) BENCHTIME=$(BENCHTIME) COUNT=$(COUNT)"
 
@@ -114,9 +129,27 @@ cross: ## check that sluice compiles and links for macOS, Windows and Linux on A
 rivals: ## build bin/benchrivals, the servers that the suite compares with
 	cd bench/rivals && $(GO) build -o ../../bin/benchrivals .
 
+# except lists the packages that match none of the patterns in $(1). If you set
+# PKG, it lists those packages instead.
+except = $(if $(filter file,$(origin PKG)),$(filter-out $(addprefix ./,$(1)),$(PACKAGES)),$(PKG))
+PACKAGES = $(patsubst github.com/sluice-relay/sluice/%,./%,$(shell $(GO) list -find ./...))
+
+# Every test of these skips outside "make test-clients" or "make test-install".
+NEED_TOOLS := %/e2e/interop internal/test/install
+
+# The benchmark suite is not part of the relay, and is slow to compile.
+BENCH_SUITE := bench/% cmd/sluicebench
+
+# These kill, flood and stall whole relays. They are slow and seldom fail.
+FAULT_SUITES := %faults internal/test/autobahn
+
 .PHONY: test
-test: ## run all tests
-	$(GO) test -timeout $(TIMEOUT) $(PKG)
+test: ## run the tests, except the slow ones
+	@$(GO) test -timeout $(TIMEOUT) $(call except,$(NEED_TOOLS) $(BENCH_SUITE) $(FAULT_SUITES))
+
+.PHONY: test-suites
+test-suites: ## run what "make test" leaves out: the fault, WebSocket and benchmark suites
+	@$(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(BENCH_SUITE) $(FAULT_SUITES)),$(PACKAGES))
 
 # Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
 CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
@@ -127,22 +160,30 @@ test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-serve
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) ./internal/aep/history/cluster
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) -run Cluster $(CLUSTER_TESTS)
 
-.PHONY: race
-race: ## run all tests with the race detector (needs a C compiler)
-	CGO_ENABLED=1 $(GO) test -race -timeout $(TIMEOUT) $(PKG)
+# SQLite's memory is outside Go's heap, where the detector does not look. Leaving
+# its translated C alone makes the stores' tests four times as fast.
+RACE := -race $(foreach p,sqlite/lib libc/...,-gcflags='modernc.org/$(p)=-race=false')
 
-# The packages whose goroutines share memory, except the slow fault and model tests.
-CONCURRENT := ./engine/... ./internal/adapter/... $(addprefix ./internal/,aep/aepserver aepws/aepwsserver sync/syncserver \
-	firehose/firehoseserver client aep/follow admin auth auth/signed aep/history admin/lasthour lib/limit relay aep/e2e/contract aepws/e2e/contract sync/e2e/contract firehose/e2e/contract firehose/upstream \
-	lib/sqldb aep/history/historystore aep/publish aepws/aepwsclient firehose/firehoseclient)
+.PHONY: race
+race: ## run the tests with the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(GO) test $(RACE) -timeout $(TIMEOUT) $(PKG)
+
+# "make race-short" covers every package but these. "make race" covers all.
+NO_RACE := $(NEED_TOOLS) $(BENCH_SUITE)
+# They only compute, on their caller's goroutine.
+NO_RACE += codec/% internal/aep/demo/fleet internal/aep/timeline internal/test/arch
+# It runs a program that is built without the detector.
+NO_RACE += %/e2e/conformance
+# They are slow with the detector, and other packages cover the same goroutines.
+NO_RACE += $(FAULT_SUITES) cmd/sluice internal/sync/e2e/model internal/test/deploy
 
 .PHONY: race-short
-race-short: ## run the concurrent packages' short tests with the race detector
-	CGO_ENABLED=1 $(GO) test -race -short -timeout $(TIMEOUT) $(CONCURRENT)
+race-short: $(NATS) ## run most packages' short tests with the race detector (builds nats-server once)
+	@$(WITH_NATS) CGO_ENABLED=1 $(GO) test $(RACE) -short -timeout $(TIMEOUT) $(call except,$(NO_RACE))
 
 .PHONY: test-slow
 test-slow: ## run what CI has no time for; do this before a release (about an hour)
-	SLUICE_SLOW=1 $(MAKE) test TIMEOUT=20m
+	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x
