@@ -154,7 +154,7 @@ func TestImageHasCertificateAuthorities(t *testing.T) {
 func TestDockerfile(t *testing.T) {
 	t.Parallel()
 	dockerfile := readDeploy(t, "Dockerfile")
-	makefile, gomod := readDeploy(t, "../../../Makefile"), readDeploy(t, "../../../go.mod")
+	makefile, gomod := readDeploy(t, "../../Makefile"), readDeploy(t, "../../go.mod")
 	makefile = strings.ReplaceAll(makefile, " := ", "=")
 	for _, flag := range []string{"CGO_ENABLED=0", "-trimpath", "-buildvcs=false", "-X main.buildVersion=", "-X main.buildCommit=", "./cmd/sluice"} {
 		if !strings.Contains(dockerfile, flag) || !strings.Contains(makefile, flag) {
