@@ -24,7 +24,8 @@
 //   - An id longer than 512 bytes is echoed as null, without a causation_id, to
 //     keep the reply small.
 //   - A lone surrogate escape is read as U+FFFD and forwarded unchanged.
-//   - `expires_at` of a filter may be null; no other known member may.
+//   - `from_cursor` and `expires_at` of a filter may be null; no other known
+//     member may.
 //   - A filter value is at most 512 bytes, the longest identity (B20). An empty
 //     one is legal and matches nothing.
 //   - The id in a cursor must be a valid event id (B20). A 19-digit number that

@@ -22,7 +22,14 @@ type FilterRequest struct {
 	CursorSequence int64
 	Mode           Mode
 	ExpiresAt      time.Time // zero: none (B54)
+	// Ignored names the first 64 extra members, each cut to 64 bytes. Any
+	// further ones are ignored without a check for misspelling.
+	Ignored []string
 }
+
+// maxExtraCount is how many extra members of a request are examined. It bounds
+// the time that comparing names takes from a loop.
+const maxExtraCount = 64
 
 // ReadFilter reads the filter of an admitted subscription.requested for the
 // given tenant (B46, B47, B49, B51, B54). from_cursor, types and delivery_mode
@@ -81,21 +88,44 @@ func (x *filterReader) besidePayload(e *Envelope) *Fault {
 	if e.text == nil { // the envelope was not produced by Scan
 		return nil
 	}
+	if !x.r.HasCursor { // a null in the payload does not hide a cursor beside it
+		x.seen &^= 1 << seenCursor
+	}
 	for m := jsontext.MembersOf(e.text[e.start:]); m.Next(); {
 		name := x.s.unescaped(m.Name())
-		bit, ok := envelopeFilterMembers[string(name)]
-		if !ok || x.seen&(1<<bit) != 0 || m.Value[0] == 'n' {
-			continue
+		var fault *Fault
+		switch bit, ok := envelopeFilterMembers[string(name)]; {
+		case !ok:
+			fault = x.extra(name, m.Value, true)
+		case x.seen&(1<<bit) == 0 && m.Value[0] != 'n':
+			fault = x.member(name, m.Value)
 		}
-		if fault := x.member(name, m.Value); fault != nil {
+		if fault != nil {
 			return fault
 		}
 	}
 	return nil
 }
 
-// member reads one member. An unknown one is refused: ignoring it would deliver
-// other events than the client asked for.
+// extra ignores a member that is not the filter's. It refuses one that looks
+// misspelt, because the client would get other events than it asked for.
+func (x *filterReader) extra(name, raw []byte, inEnvelope bool) *Fault {
+	if raw[0] == 'n' || len(x.r.Ignored) == maxExtraCount {
+		return nil
+	}
+	text := string(name[:min(len(name), maxNameBytes)])
+	folded := fold(text)
+	if inEnvelope && isEnvelopeMember(folded) {
+		return nil
+	}
+	if meant := meantMember(folded); meant != "" {
+		return refuse(fmt.Sprintf("unknown filter member %q (did you mean %q in payload?)", text, meant))
+	}
+	x.r.Ignored = append(x.r.Ignored, text)
+	return nil
+}
+
+// member reads one member of the filter.
 func (x *filterReader) member(name, raw []byte) *Fault {
 	bit := attribute(0)
 	for bit < attrCount && attrNames[bit] != string(name) {
@@ -114,8 +144,7 @@ func (x *filterReader) member(name, raw []byte) *Fault {
 		case "subscription_id": // the relay assigns it (B50)
 			return nil
 		default:
-			return refuse(fmt.Sprintf("unknown filter member %.64q: use types, source, target, topic, session_id, "+
-				"conversation_id, task_id, from_cursor, delivery_mode or expires_at", name))
+			return x.extra(name, raw, false)
 		}
 	}
 	if x.seen&(1<<bit) != 0 {
@@ -184,6 +213,9 @@ func (x *filterReader) value(name string, raw []byte) (string, *Fault) {
 }
 
 func (x *filterReader) cursor(raw []byte) *Fault {
+	if raw[0] == 'n' {
+		return nil
+	}
 	text, _ := x.s.content(raw)
 	id, sequence, err := ParseCursor(text)
 	if err != nil {

@@ -57,13 +57,14 @@ func TestFilterFaults(t *testing.T) {
 	for _, v := range []string{`"x"`, `null`, `1`, `""`} {
 		f("B47", `{"types":"*","delivery_mode":`+v+`}`, "")
 	}
-	for _, v := range []string{`""`, `null`, `42`, `"42"`, `"evt_1:-1"`, `"evt_1:4e2"`, `"evt_1:"`, `":5"`, `"x:12345678901234567890"`} {
+	for _, v := range []string{`""`, `false`, `42`, `"42"`, `"evt_1:-1"`, `"evt_1:4e2"`, `"evt_1:"`, `":5"`, `"x:12345678901234567890"`} {
 		f("case 29", `{"types":"*","from_cursor":`+v+`}`, ReasonCursorMalformed)
 	}
 	for _, v := range []string{`1`, `""`, `"tomorrow"`, `"2026-03-01T12:00:00.123Z"`, `"2020-01-01T00:00:00Z"`} {
 		f("B54", `{"types":"*","expires_at":`+v+`}`, "")
 	}
 	f("B47", `{"types":"*","from_cursor":"a:1","fr\u006fm_cursor":"a:1"}`, "")
+	f("B47", `{"from_cursor":null}`, "")
 	f("B47", `{"types":"*","expires_at":null,"expires_at":null}`, "")
 	f("B47", `{"types":"*","delivery_mode":"replayable","delivery_mode":"replayable"}`, "")
 }
@@ -244,38 +245,90 @@ func TestCandidates(t *testing.T) {
 	}
 }
 
-// B47: a filter member that the relay does not know is refused by name.
-func TestUnknownFilterMember(t *testing.T) {
-	for _, name := range []string{"type", "cursor", "filter", strings.Repeat("é", 5000)} {
-		_, fault := readFilter(t, `{"types":"*","`+name+`":"x"}`, "")
-		if fault == nil || fault.Code != SubscriptionRejected || !strings.Contains(fault.Text, `"`+name[:4]) || len(fault.Text) > 400 {
-			t.Errorf("%.20s: %+v", name, fault)
+// readRequest reads a subscription.requested with the given members.
+func readRequest(t testing.TB, members string) (r FilterRequest, fault *Fault) {
+	t.Helper()
+	s, e := admitted(t, ` {"type":"subscription.requested",`+members+`}`)
+	fault = s.ReadFilter(e, "", testNow, &r)
+	return r, fault
+}
+
+// bothPlaces returns a request with the member inside payload, and one with it
+// beside.
+func bothPlaces(member string) []string {
+	return []string{`"payload":{"source":"s",` + member + `}`, member + `,"payload":{"source":"s"}`}
+}
+
+// B47: an extra member is ignored.
+func TestExtraFilterMember(t *testing.T) {
+	for _, name := range []string{"label", "name", "", "bytes", "tags", "tag_id", "version_id", "resource", "budget", "cursor_color", strings.Repeat("é", 5000)} {
+		for _, members := range bothPlaces(`"` + name + `":{"types":1}`) {
+			if r, fault := readRequest(t, members); fault != nil || r.Filter.Canonical() != filterOf(t, `{"source":"s"}`).Canonical() {
+				t.Errorf("%.80s: %+v", members, fault)
+			}
+		}
+	}
+	var many strings.Builder
+	for i := range 2 * maxExtraCount {
+		many.WriteString(`"` + strconv.Itoa(i) + strings.Repeat("x", 100) + `":1,`)
+	}
+	r, fault := readRequest(t, many.String()+`"types":"*"`)
+	if fault != nil || len(r.Ignored) != maxExtraCount || len(r.Ignored[0]) != maxNameBytes {
+		t.Errorf("%q, %v", r.Ignored, fault)
+	}
+	for _, members := range append(bothPlaces(`"cursor":null`), `"sessionId":"s","types":"*"`) {
+		if _, fault := readRequest(t, members); fault != nil {
+			t.Errorf("%s: %+v", members, fault)
+		}
+	}
+}
+
+// B47: a misspelt member is refused, with the name that was probably meant.
+func TestMisspeltFilterMember(t *testing.T) {
+	for meant, names := range map[string]string{
+		"from_cursor":     "fromCursor from-cursor FROM_CURSOR form_cursor from_curser frm_cusor cursor cursr last_cursor",
+		"types":           "Types tpyes typs event_types eventType filter",
+		"topic":           "topics",
+		"source":          "sources soruce",
+		"task_id":         "task task_ids",
+		"conversation_id": "converstion_ids",
+		"delivery_mode":   "deliveryMode delivery_mod",
+	} {
+		for name := range strings.FieldsSeq(names) {
+			for _, members := range bothPlaces(`"` + name + `":"x"`) {
+				_, fault := readRequest(t, members)
+				if fault == nil || fault.Code != SubscriptionRejected || !strings.Contains(fault.Text, `"`+name+`" (did you mean "`+meant+`"`) {
+					t.Errorf("%s: %+v", members, fault)
+				}
+			}
+		}
+	}
+	for _, name := range []string{"type", "sessionId", "Target", "expiresAt"} {
+		if _, fault := readFilter(t, `{"types":"*","`+name+`":"x"}`, ""); fault == nil {
+			t.Errorf("%s is accepted", name)
 		}
 	}
 }
 
 // B47: from_cursor, types and delivery_mode are also read beside payload.
 func TestFilterMembersBesidePayload(t *testing.T) {
-	read := func(members string) (r FilterRequest, fault *Fault) {
-		s, e := admitted(t, ` {"type":"subscription.requested",`+members+`}`)
-		fault = s.ReadFilter(e, "", testNow, &r)
-		return r, fault
-	}
 	for members, want := range map[string]string{
 		`"from_cursor":"a:1"`:                                 "a:1",
 		`"payload":{"types":"*"},"fr\u006fm_cursor":"a:1"`:    "a:1",
 		`"from_cursor":"a:1","payload":{"from_cursor":"b:2"}`: "b:2",
+		`"payload":{"types":"*","from_cursor":null}`:          "",
+		`"from_cursor":"a:1","payload":{"from_cursor":null}`:  "a:1",
 		`"from_cursor":null,"payload":{"types":"*"}`:          "",
 	} {
-		if r, fault := read(members); fault != nil || r.Cursor != want {
+		if r, fault := readRequest(t, members); fault != nil || r.Cursor != want {
 			t.Errorf("%s: cursor %q, %v", members, r.Cursor, fault)
 		}
 	}
-	if _, fault := read(`"from_cursor":7,"payload":{"types":"*"}`); fault == nil || fault.Reason != ReasonCursorMalformed {
+	if _, fault := readRequest(t, `"from_cursor":7,"payload":{"types":"*"}`); fault == nil || fault.Reason != ReasonCursorMalformed {
 		t.Errorf("malformed: %v", fault)
 	}
 	// source is the envelope's own, so it filters nothing.
-	r, fault := read(`"types":"task.*","delivery_mode":"replayable","source":"agent:me"`)
+	r, fault := readRequest(t, `"types":"task.*","delivery_mode":"replayable","source":"agent:me"`)
 	if fault != nil || r.Mode != Replayable || !r.Filter.Match(&Attributes{Type: "task.a"}) || r.Filter.Match(&Attributes{Type: "a.b"}) {
 		t.Errorf("%+v, %v", r, fault)
 	}

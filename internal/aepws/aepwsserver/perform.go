@@ -136,6 +136,7 @@ func (k *socket) subscribe() {
 		k.sendText(l.author.AppendSubscriptionRejected(l.buf[:0], k.head(), req.Raw, missingRight(auth.Observe)))
 		return
 	}
+	k.logIgnored(req.Ignored)
 	l.feed.subscribe(k, req, k.currentCause())
 }
 

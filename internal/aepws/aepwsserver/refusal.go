@@ -3,6 +3,7 @@ package aepwsserver
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
@@ -71,6 +72,40 @@ func (k *socket) logRefusedSession(reason string) {
 // content (B56).
 func (k *socket) logReusedID(e *aepwsstore.Event) {
 	k.reuseLogged = k.reuseLogged || k.warn("aepws event id reused", "source", e.Source, "id", e.ID)
+}
+
+// loggedNames remembers which names the log has shown. At maxLoggedNames it
+// starts again. Any goroutine.
+type loggedNames struct {
+	mu    sync.Mutex
+	names map[string]bool // guarded by mu
+}
+
+const maxLoggedNames = 256
+
+func (l *loggedNames) has(name string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.names[name]
+}
+
+func (l *loggedNames) add(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.names == nil || len(l.names) == maxLoggedNames {
+		l.names = map[string]bool{}
+	}
+	l.names[name] = true
+}
+
+// logIgnored logs each extra member of a subscription the first time that any
+// client sends it (B47).
+func (k *socket) logIgnored(names []string) {
+	for _, name := range names {
+		if !k.s.ignored.has(name) && k.warn("aepws subscription member ignored", "member", name) {
+			k.s.ignored.add(name)
+		}
+	}
 }
 
 // warn logs a line about the connection, and reports whether the rate limit

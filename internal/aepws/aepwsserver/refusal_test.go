@@ -145,3 +145,25 @@ func TestReusedIDIsLoggedOnce(t *testing.T) {
 		t.Errorf("%d conflicts", n)
 	}
 }
+
+// B47: a subscription with extra members is created, and each name is logged
+// once.
+func TestExtraFilterMemberIsLoggedOnce(t *testing.T) {
+	r := newRig(t, rigConfig{})
+	const request = `{"type":"subscription.requested","source":"me","metadata":1,"note":1,` +
+		`"payload":{"types":"*","label":"x","subscription_id":"mine"}}`
+	r.open("a").tell(request, request)
+	r.open("b").tell(request)
+	if calls := fmt.Sprint(r.calls(0)); strings.Count(calls, "subscribe {") != 3 {
+		t.Errorf("the feed got %s", calls)
+	}
+	r.wantLogged("aepws subscription member ignored", 2)
+	r.wantLogged("member=label", 1)
+	r.wantLogged("member=note", 1)
+	for i := range 2 * maxLoggedNames {
+		r.surface.ignored.add(fmt.Sprint(i))
+	}
+	if n := len(r.surface.ignored.names); n > maxLoggedNames {
+		t.Errorf("%d names are remembered", n)
+	}
+}

@@ -48,7 +48,8 @@ type Surface struct {
 	events   *limit.Quota // published events per address
 
 	holders *directory[*socket]
-	lines   limit.Log // rate limit for logged refusals
+	lines   limit.Log   // rate limit for logged refusals
+	ignored loggedNames // extra members of subscriptions
 
 	// Atomic.
 	sealed  atomic.Bool
