@@ -32,7 +32,7 @@ type Host struct {
 type Repo struct {
 	DID       string
 	HostID    int64 // the host that the account lives on; 0 for none
-	Announced bool  // that host announced it active: commits do not move it
+	Announced bool  // that host announced it active: commits do not move it while it is
 
 	Rev    string // a TID; "" if no commit was seen
 	Commit []byte // CID of the commit; nil if not known

@@ -1,6 +1,12 @@
 package upstream
 
-import "testing"
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
 
 // pair is a relay that follows the old and the new host of one account.
 type pair struct {
@@ -69,7 +75,35 @@ func TestAccountMoves(t *testing.T) {
 		p := newPair(t)
 		p.from(latter, 2, deactivated(1), commit(t, 2, a, 1))
 		p.from(former, 4, commit(t, 3, a, 1), commit(t, 4, a, 2))
-		p.want("F67", "account 1 false deactivated", "commit 3", "commit 4")
+		p.want("F67", "account 1 false deactivated", "account 1 true", "commit 3", "commit 4")
+	})
+	t.Run("the new host is followed late", func(t *testing.T) {
+		p := newPair(t)
+		p.from(former, 3, active(1), commit(t, 2, a, 1), deactivated(3))
+		p.from(latter, 6, commit(t, 4, a, 1), commit(t, 5, a, 2), commit(t, 6, a, 3))
+		p.from(former, 7, account(t, 7, a, false, "deleted"))
+		p.want("F67", "account 1 true", "commit 2", "account 3 false deactivated", "account 1 true", "commit 5", "commit 6")
+		if got, _, err := p.RepoStatus(a); err != nil || !got.Active || p.of(p.origins[latter].name).AccountCount != 1 {
+			t.Errorf("%+v, %v, %+v", got, err, p.Stats().Hosts)
+		}
+	})
+	t.Run("the old host's backlog comes last", func(t *testing.T) {
+		p := newPair(t)
+		p.from(latter, 2, active(1), commit(t, 2, a, 2))
+		p.from(former, 5, active(3), commit(t, 4, a, 1), deactivated(5))
+		p.from(latter, 6, commit(t, 6, a, 3))
+		p.want("F67", "account 1 true", "commit 2", "account 3 true", "account 5 false deactivated", "account 1 true", "commit 6")
+	})
+	t.Run("no commit lifts a takedown", func(t *testing.T) {
+		p := newPair(t)
+		p.from(former, 2, commit(t, 1, a, 1), deactivated(2))
+		if err := p.Takedown(a); err != nil {
+			t.Fatal(err)
+		}
+		p.from(latter, 3, commit(t, 3, a, 2))
+		p.from(former, 4, account(t, 4, did('b'), false, "suspended"))
+		p.from(latter, 5, commit(t, 5, did('b'), 1))
+		p.want("F67", "commit 1", "account 2 false deactivated", "account 1 false takendown", "account 4 false suspended")
 	})
 	t.Run("restore mends a wrong state", func(t *testing.T) {
 		p := newPair(t)
@@ -86,4 +120,34 @@ func TestAccountMoves(t *testing.T) {
 		p.from(former, 4, deactivated(4))
 		p.want("F70", "account 1 true", "account 2 false deactivated", "account 1 true", "commit 3")
 	})
+}
+
+// F67: the log names each account whose commits are dropped as inactive. A busy
+// account does not hide another.
+func TestInactiveAccountsAreLogged(t *testing.T) {
+	o, log := newOrigin(t, nil), &relaytest.LogBuffer{}
+	r := newRig(t, newMemory(t), []string{o.url()}, func(c *Config) { c.Log = slog.New(slog.NewTextHandler(log, nil)) })
+	p, seq := o.next(), int64(0)
+	next := func() int64 { seq++; return seq }
+	silence := func(did string, commits int) {
+		p.send(account(t, next(), did, false, "suspended"))
+		for range commits {
+			p.send(commit(t, next(), did, 1))
+		}
+		r.at(o.name, seq)
+	}
+	want := func(text string, times int) {
+		t.Helper()
+		if strings.Count(log.String(), text) != times {
+			t.Errorf("want %q %d times in the log: %s", text, times, log.String())
+		}
+	}
+	silence(did('a'), 30)
+	silence(did('b'), 1)
+	want("did="+did('a')+" status=suspended", 1)
+	want("did="+did('b')+" status=suspended", 1)
+	for c := range byte(20) {
+		silence(did('c'+c), 1)
+	}
+	want("dropping commits of an inactive account", 10)
 }

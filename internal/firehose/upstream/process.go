@@ -2,11 +2,13 @@ package upstream
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/firehose/state"
 )
 
@@ -68,7 +70,7 @@ func (c *connection) check() (verified firehose.State, err error) {
 
 // tryPublish makes one attempt under the DID's lock: it reads the state,
 // publishes, and records the new state and cursor (UPSTREAM-2). After an error
-// nothing was published or recorded.
+// the frame was not published and nothing was recorded.
 func (c *connection) tryPublish(verified firehose.State) error {
 	m, f := c.m, &c.frame
 	if f.Kind() == firehose.KindIdentity { // F67: always forwarded, and has no state
@@ -89,6 +91,9 @@ func (c *connection) tryPublish(verified firehose.State) error {
 	v := judge(f, verified, repo, c.id)
 	if v.drop != "" {
 		c.h.counts.drop(v.drop)
+		if v.drop == dropInactive {
+			c.logInactive(repo)
+		}
 		m.advance(c.h, f.Seq, nil)
 		return nil
 	}
@@ -102,6 +107,11 @@ func (c *connection) tryPublish(verified firehose.State) error {
 			return nil
 		}
 	}
+	if v.reactivated { // or consumers would discard the commit
+		if err := m.announce(v.repo); err != nil {
+			return err
+		}
+	}
 	if _, err := m.cfg.Publish(f); err != nil {
 		return err
 	}
@@ -113,11 +123,40 @@ func (c *connection) tryPublish(verified firehose.State) error {
 	return nil
 }
 
+// logInactive logs that an account's commits are dropped, once while its state
+// stays cached and unchanged (F67). The caller holds the DID's stripe.
+func (c *connection) logInactive(repo state.Repo) {
+	m := c.m
+	m.mu.Lock()
+	e := m.repos.entries[repo.DID]
+	logged := e != nil && e.dropLogged
+	m.mu.Unlock()
+	if logged {
+		return
+	}
+	unlogged, ok := c.h.inactive.Allow(m.cfg.Now())
+	if !ok {
+		return
+	}
+	m.mu.Lock()
+	if e != nil {
+		e.dropLogged = true
+	}
+	setBy := "operator"
+	if home := m.byID[repo.HostID]; home != nil && repo.Status == "" {
+		setBy = home.name
+	}
+	m.mu.Unlock()
+	m.cfg.Log.Warn("dropping commits of an inactive account", "host", c.h.name, "did", repo.DID,
+		"status", client.Clean(cmp.Or(repo.Status, repo.UpstreamStatus)), "set_by", setBy, "lines_left_out", unlogged)
+}
+
 // verdict is what becomes of a frame, given the state of its repository.
 type verdict struct {
-	drop       string     // why it is dropped; "" if it is published
-	mismatches []string   // harmless disagreements with the stored state (F64)
-	repo       state.Repo // the state once it is published
+	drop        string     // why it is dropped; "" if it is published
+	mismatches  []string   // harmless disagreements with the stored state (F64)
+	repo        state.Repo // the state once it is published
+	reactivated bool       // the frame overrides another host's deactivation (F67)
 }
 
 // judge decides on a #commit, #sync or #account (F64, F67). The repository that
@@ -134,12 +173,12 @@ func judge(f *firehose.Frame, verified firehose.State, repo state.Repo, host int
 		repo.Foreign = string(f.Rev) < repo.Rev
 		return verdict{repo: repo}
 	}
-	// A host that prepares a move creates the account deactivated. If nothing
-	// else is known of it, that must not silence the host that it still lives on.
-	if !hasHome(repo) && repo.HostID != host && repo.UpstreamStatus == firehose.StatusDeactivated {
-		repo.UpstreamStatus = ""
+	// Both hosts of a move report deactivated: the new one before it, the old one
+	// after it. A newer commit from elsewhere shows where the account lives.
+	v := verdict{reactivated: repo.UpstreamStatus == firehose.StatusDeactivated && repo.HostID != host && string(f.Rev) > repo.Rev}
+	if v.reactivated {
+		repo.UpstreamStatus, repo.Announced = "", false
 	}
-	v := verdict{}
 	switch {
 	case repo.Status != "" || repo.UpstreamStatus != "":
 		return verdict{drop: dropInactive}

@@ -12,6 +12,7 @@ type entry struct {
 	repo       state.Repo
 	dirty      bool // changed since the last snapshot
 	pendingAt  int  // index in the pending batch, or -1
+	dropLogged bool // the log has said that its commits are dropped
 	prev, next *entry
 }
 
@@ -68,7 +69,7 @@ func (c *cache) put(repo state.Repo) (before int64) {
 		c.unlink(e)
 	}
 	before = e.repo.HostID
-	e.repo = repo
+	e.repo, e.dropLogged = repo, false
 	if !e.dirty {
 		e.dirty = true
 		c.dirty = append(c.dirty, e)
