@@ -69,6 +69,8 @@ const (
 	actionUnban   = "unban-host"
 )
 
+const banNote = " The ban lasts until you lift it, even across restarts."
+
 var hostTable = adminapi.Table{
 	ID: "hosts", Title: "Firehose hosts", Note: "Failing hosts first, then the busiest.",
 	Columns: []adminapi.Column{
@@ -82,7 +84,7 @@ var hostTable = adminapi.Table{
 	},
 	Actions: []adminapi.Action{
 		{Name: actionConnect, Label: "Connect a host", Confirm: "Follow this host?", Input: "Host name"},
-		{Name: actionBan, Label: "Ban a host", Confirm: "Disconnect and ban this host?", Input: "Host name"},
+		{Name: actionBan, Label: "Ban a host", Confirm: "Disconnect and ban this host?" + banNote, Input: "Host name"},
 	},
 }
 
@@ -103,6 +105,7 @@ func hostRow(h *upstream.HostStats) adminapi.Row {
 		return adminapi.Action{Name: name, Label: label, Confirm: label + " " + h.Hostname + "?", Target: h.Hostname}
 	}
 	status, actions := h.Status, []adminapi.Action{button(actionConnect, "Connect"), button(actionBan, "Ban")}
+	actions[1].Confirm += banNote
 	switch {
 	case h.Status == state.Banned:
 		actions = []adminapi.Action{button(actionUnban, "Unban")}

@@ -73,6 +73,9 @@ func TestHosts(t *testing.T) {
 		}
 	}
 	check(a, b)
+	a.AutoBan = true // F56
+	saved(t, s, a)
+	check(a, b)
 	for _, bad := range []state.Host{
 		{},
 		{Hostname: "c.example", LastSeq: -1},

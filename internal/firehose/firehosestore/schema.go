@@ -71,7 +71,13 @@ func prepare(c *sqldb.Conn) error {
 // announced_by counts only while it equals host_id, which they may change. relay
 // and batch say which run wrote a row, and when (state.Repo.Foreign).
 func extend(c *sqldb.Conn) error {
-	done, err := c.Int("SELECT count(*) FROM sqlite_schema WHERE name = 'decisions'")
+	done, err := c.Int("SELECT count(*) FROM pragma_table_info('hosts') WHERE name = 'auto_ban'")
+	if err == nil && done == 0 {
+		err = c.Script("ALTER TABLE hosts ADD COLUMN auto_ban INTEGER NOT NULL DEFAULT 0;")
+	}
+	if err == nil {
+		done, err = c.Int("SELECT count(*) FROM sqlite_schema WHERE name = 'decisions'")
+	}
 	if err != nil || done != 0 {
 		return err
 	}

@@ -177,6 +177,18 @@ func TestAfterClose(t *testing.T) {
 	}
 }
 
+// F71: a ban in a file without auto_ban counts as the operator's.
+func TestBanFromOlderFile(t *testing.T) {
+	s := fresh(t)
+	saved(t, s, state.Host{Hostname: "a.example", Status: state.Banned, LastSeq: 7})
+	wantErr(t, "drop", s.write(func(c *sqldb.Conn) error { return c.Script("ALTER TABLE hosts DROP COLUMN auto_ban;") }), nil)
+	wantErr(t, "close", s.Close(), nil)
+	got, err := reopen(t, s.cfg.Path, func(*Config) {}).Hosts()
+	if err != nil || len(got) != 1 || got[0].Status != state.Banned || got[0].AutoBan || got[0].LastSeq != 7 {
+		t.Errorf("%+v, %v", got, err)
+	}
+}
+
 // F71: the tables and columns as the contract names them; WAL, and synced.
 func TestTables(t *testing.T) {
 	s := fresh(t)
@@ -185,7 +197,7 @@ func TestTables(t *testing.T) {
 		"firehose_meta": {"key", "value"},
 		"hosts": {
 			"id", "hostname", "no_ssl", "status", "last_seq", "account_limit", "account_count",
-			"created_at", "updated_at",
+			"created_at", "updated_at", "auto_ban",
 		},
 		"repos": {"did", "host_id", "rev", "commit_cid", "data_cid", "status", "upstream_status", "announced_by", "relay", "batch"},
 	} {

@@ -20,6 +20,7 @@ type Host struct {
 	Hostname string // lower case, no scheme, a port only for localhost
 	NoSSL    bool   // ws instead of wss
 	Status   string // one of the constants
+	AutoBan  bool   // Banned for being a relay (F56), not by the operator
 
 	LastSeq      int64 // the host's last processed number (F63), or NoSeq
 	AccountLimit int64 // 0 is none

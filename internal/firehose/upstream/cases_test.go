@@ -258,6 +258,14 @@ func TestRelayUpstream(t *testing.T) {
 	r3 := newRig(t, after.clone(), []string{o.url()}, nil) // listed by the operator
 	o.next().send(identity(t, 1, did('a')))
 	r3.want("F56", "identity 1")
+
+	r4 := newRig(t, after.clone(), nil, nil)
+	if err := r4.Ban(o.name); err != nil {
+		t.Fatal(err)
+	}
+	if h := newRig(t, r4.store.clone(), []string{o.url()}, nil).of(o.name); h.Status != state.Banned {
+		t.Errorf("listed after the operator banned it too: %+v", h)
+	}
 }
 
 // Hard case 38 (F66), and F64: commits that are dropped and counted.

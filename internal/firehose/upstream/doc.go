@@ -15,7 +15,7 @@
 //     the host has restarted its sequence.
 //   - disconnect and unban make a host offline until connect or the next start,
 //     and keep its cursor. A configured host is connected at every start,
-//     whatever its row says.
+//     unless the operator banned it.
 //   - A host that answered FutureCursor keeps its cursor until connect, so that
 //     a restart alone cannot skip frames.
 //   - A refused frame is skipped, whatever is wrong with it. If its number cannot

@@ -117,9 +117,9 @@ func New(cfg Config) (*Manager, error) {
 	return m, nil
 }
 
-// Start loads the hosts and creates rows for new upstreams. It connects the
-// configured hosts and all active or offline ones (F54, F55), and publishing
-// begins. After an error nothing runs, and Start may be called again.
+// Start loads the hosts and creates rows for new upstreams. It connects all
+// active or offline hosts, and the configured ones unless the operator banned
+// them (F54, F55). After an error nothing runs, and Start may be called again.
 func (m *Manager) Start() error {
 	m.admin.Lock()
 	defer m.admin.Unlock()
@@ -175,10 +175,14 @@ func (m *Manager) list(l listedHost) error {
 	if was.ID != 0 && was.Status == state.Active && was.NoSSL == l.noSSL {
 		return nil
 	}
+	if was.Status == state.Banned && !was.AutoBan {
+		m.cfg.Log.Warn("not connecting to a banned upstream: unban it, or remove it from FIREHOSE_UPSTREAMS", "host", l.name)
+		return m.storeHost(h, func(row *state.Host) { row.NoSSL = l.noSSL })
+	}
 	if was.Status == state.Banned || was.Status == state.Idle {
 		m.cfg.Log.Warn("connecting to upstream despite its status, because FIREHOSE_UPSTREAMS lists it", "host", l.name, "status", was.Status)
 	}
-	return m.storeHost(h, func(row *state.Host) { row.Status, row.NoSSL = state.Active, l.noSSL })
+	return m.storeHost(h, func(row *state.Host) { row.Status, row.AutoBan, row.NoSSL = state.Active, false, l.noSSL })
 }
 
 func (m *Manager) addLocked(h *host) {

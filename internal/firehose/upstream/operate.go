@@ -80,9 +80,8 @@ func (m *Manager) Disconnect(hostname string) error {
 	return m.takeOffline(hostname, state.Active)
 }
 
-// Ban disconnects a host until Unban, or until it is listed in
-// Config.Upstreams. An unknown host gets a row. It returns the same errors as
-// Connect.
+// Ban disconnects a host until Unban, even one in Config.Upstreams. An unknown
+// host gets a row. It returns the same errors as Connect.
 func (m *Manager) Ban(hostname string) error {
 	return m.operate(hostname, true, func(h *host, _ bool) error { return m.stopWithStatus(h, state.Banned) })
 }
@@ -138,7 +137,7 @@ func (m *Manager) operate(hostname string, create bool, do func(h *host, noSSL b
 // stopWithStatus stores a disconnected status, then closes the host's
 // connection. An error leaves everything unchanged.
 func (m *Manager) stopWithStatus(h *host, status string) error {
-	if err := m.storeHost(h, func(row *state.Host) { row.Status = status }); err != nil {
+	if err := m.storeHost(h, func(row *state.Host) { row.Status, row.AutoBan = status, false }); err != nil {
 		return err
 	}
 	m.mu.Lock()

@@ -403,3 +403,23 @@ func TestTakedownBesideBatch(t *testing.T) {
 		t.Errorf("%+v", h)
 	}
 }
+
+// F54: an operator's ban outlasts a restart, even if the host is listed.
+func TestBanOutlastsRestart(t *testing.T) {
+	o, store := newOrigin(t, nil), newMemory(t)
+	r := newRig(t, store, []string{o.url()}, nil)
+	o.next()
+	if err := r.Ban(o.name); err != nil {
+		t.Fatal(err)
+	}
+	r = newRig(t, store.clone(), []string{o.url()}, nil)
+	if err := r.Connect(o.name); !errors.Is(err, ErrBanned) || r.store.host(o.name).Status != state.Banned {
+		t.Fatalf("%v, %+v", err, r.of(o.name))
+	}
+	if err := r.Unban(o.name); err != nil {
+		t.Fatal(err)
+	}
+	r = newRig(t, r.store.clone(), []string{o.url()}, nil)
+	o.next().send(identity(t, 1, did('a')))
+	r.want("F70", "identity 1")
+}
