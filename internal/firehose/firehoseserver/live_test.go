@@ -389,3 +389,21 @@ func TestLostStateOverWire(t *testing.T) {
 	w.want("F26", outdated...)
 	r.subscribe(fmt.Sprintf("cursor=%d", clock.floor()+1)).want("F23", futureEnd...)
 }
+
+// F26, hard case 5: L + 1 is a future cursor only until the floor reaches it.
+func TestCursorJustAboveLast(t *testing.T) {
+	r, clock := newLoopRig(t, rigConfig{}), newClock()
+	numbers := open(t, &disk{t: t}, clock, FloorClock, 0, 0)
+	p := NewProducer(Config{Ring: r.ring, Numbers: numbers})
+	r.surface.parts.Producer = p
+	t.Cleanup(func() { _ = p.Stop(nil, nil) })
+	p.phase.Store(uint32(PhaseListening))
+	last, err := take(numbers)
+	if err != nil {
+		t.Fatal(err)
+	}
+	query := fmt.Sprintf("cursor=%d", last+1)
+	r.subscribe(query).want("above the floor", futureEnd...)
+	clock.add(time.Millisecond)
+	r.subscribe(query).want("below the floor", outdated...)
+}
