@@ -78,7 +78,11 @@ func (l *link) push(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		owed, err := l.d.store.Owed(l.relay, s.count+len(s.stuck), int64(r.pushBytes.limit(s.bytes)+s.stuckBytes))
+		skipped, window := len(s.stuck), r.pushLimit(s.bytes)
+		if skipped > 0 {
+			window = s.stuckBytes + maxPushBytes // reach the next event, however large
+		}
+		owed, err := l.d.store.Owed(l.relay, s.count+skipped, int64(window))
 		if err != nil {
 			return local(err)
 		}
@@ -90,6 +94,9 @@ func (l *link) push(ctx context.Context) error {
 		ids, envelopes, err := l.batch(r, owed, &s)
 		if err != nil {
 			return local(err)
+		}
+		if len(ids) == 0 && len(s.stuck) > skipped {
+			continue // other events may follow the skipped one
 		}
 		if len(ids) == 0 {
 			return s.refusal
@@ -129,7 +136,7 @@ func (l *link) batch(r *remote, owed []devicestore.Pending, s *pushing) (ids []s
 				return nil, nil, err
 			}
 		}
-		if size += len(e); len(ids) > 0 && (size > r.pushBytes.limit(s.bytes) || len(ids) == s.count) {
+		if size += len(e); len(ids) > 0 && (size > r.pushLimit(s.bytes) || len(ids) == s.count) {
 			break
 		}
 		ids, envelopes = append(ids, p.ID), append(envelopes, e)

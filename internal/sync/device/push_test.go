@@ -64,7 +64,7 @@ func TestBatchBytes(t *testing.T) {
 	if err := puller.link.push(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if largest > maxPushBytes+1000 || count != 3 {
+	if largest > maxPushBytes+1000 || largest < maxPushBytes*9/10 || count > 6 {
 		t.Errorf("%d batches of up to %d bytes", count, largest)
 	}
 }

@@ -43,6 +43,7 @@ type peer struct {
 	// Atomic.
 	cautious              atomic.Int64 // how many of cautiousRequests are left, if above 0
 	pullEvents, pushBytes batchSize
+	uplink                uplink
 }
 
 // remote is an HTTP client for one relay and one owner. Immutable. Its errors
@@ -216,6 +217,9 @@ func (r *remote) push(ctx context.Context, envelopes [][]byte) error {
 	}
 	return nil
 }
+
+// pushLimit returns the size of the next push, at most n bytes (D42, D43).
+func (p *peer) pushLimit(n int) int { return min(p.pushBytes.limit(n), p.uplink.limit()) }
 
 // sendPush sends the body of a push of count events, and adjusts pushBytes.
 func (r *remote) sendPush(ctx context.Context, body []byte, count int) ([]byte, error) {

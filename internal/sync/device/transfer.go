@@ -99,6 +99,9 @@ func (r *remote) attempt(ctx context.Context, q request) ([]byte, error) {
 	}}
 	began := time.Now()
 	body, err := r.exchange(httptrace.WithClientTrace(ctx, trace), q, cautious)
+	if err == nil {
+		r.uplink.record(len(q.body), time.Since(began))
+	}
 	if err == nil || ctx.Err() != nil || !connected.Load() || answered(err) && !timedOut(err, time.Since(began)) {
 		return body, err
 	}

@@ -19,6 +19,9 @@ import (
 // owedBlobs is how many queued blobs are read at a time.
 const owedBlobs = 500
 
+// chunkGroup is how many chunks are looked up at a relay before they are uploaded.
+const chunkGroup = 64
+
 // pausedPrefix plus a relay's id names the file through which processes share
 // its upload back-off.
 const pausedPrefix = "blobs-paused-"
@@ -106,29 +109,64 @@ func (d *Device) discardIfOutdated(m *synccrypt.Manifest) error {
 	return local(d.store.Discard(m))
 }
 
-// chunks uploads the local chunks that the relay lacks.
+// chunks uploads the local chunks that the relay lacks. It asks for a group of
+// them before it uploads any, so that no HEAD waits behind an upload.
 func (v delivery) chunks(ctx context.Context, m *synccrypt.Manifest) error {
-	d, r, chunks := v.d, v.r, v.d.chunks()
-	return inParallel(ctx, len(m.Chunks), func(ctx context.Context, i int, buf *[]byte) error {
-		chunk := m.Chunks[i]
-		if !chunks.holds(chunk) {
-			return nil // a device that holds it will upload it
-		}
-		there, err := r.headBlob(ctx, chunk.Hash)
-		if err != nil || there {
+	for first := 0; first < len(m.Chunks); first += chunkGroup {
+		wanted, err := v.wanted(ctx, m.Chunks[first:min(first+chunkGroup, len(m.Chunks))])
+		if err != nil {
 			return err
 		}
-		sealed, err := chunks.get(*buf, chunk.Hash)
-		if errors.Is(err, errNoChunk) || errors.Is(err, errChunkDamaged) {
-			d.o.Log.Warn("cannot upload a chunk", "blob", m.BlobID, "index", i, "err", err)
-			return nil
+		for len(wanted) > 0 {
+			// On a slow line, parallel uploads only delay each other (D43).
+			n := len(wanted)
+			if int64(v.r.uplink.limit()) < chunkWorkers*m.ChunkSize {
+				n = 1
+			}
+			err := inParallel(ctx, n, func(ctx context.Context, i int, buf *[]byte) error {
+				return v.put(ctx, m, first+wanted[i], buf)
+			})
+			if err != nil {
+				return err
+			}
+			wanted = wanted[n:]
 		}
-		if err != nil {
-			return local(err)
+	}
+	return nil
+}
+
+// wanted returns the indexes of the chunks that the relay lacks and this device
+// holds. A device that holds the others uploads them.
+func (v delivery) wanted(ctx context.Context, chunks []synccrypt.Chunk) ([]int, error) {
+	var indexes []int
+	skip := make([]bool, len(chunks))
+	err := inParallel(ctx, len(chunks), func(ctx context.Context, i int, _ *[]byte) (err error) {
+		if skip[i] = !v.d.chunks().holds(chunks[i]); !skip[i] {
+			skip[i], err = v.r.headBlob(ctx, chunks[i].Hash)
 		}
-		*buf = sealed[:0]
-		return r.putBlob(ctx, chunk.Hash, sealed)
+		return err
 	})
+	for i := range chunks {
+		if !skip[i] {
+			indexes = append(indexes, i)
+		}
+	}
+	return indexes, err
+}
+
+// put uploads one chunk, unless the local copy is gone or damaged.
+func (v delivery) put(ctx context.Context, m *synccrypt.Manifest, index int, buf *[]byte) error {
+	hash := m.Chunks[index].Hash
+	sealed, err := v.d.chunks().get(*buf, hash)
+	if errors.Is(err, errNoChunk) || errors.Is(err, errChunkDamaged) {
+		v.d.o.Log.Warn("cannot upload a chunk", "blob", m.BlobID, "index", index, "err", err)
+		return nil
+	}
+	if err != nil {
+		return local(err)
+	}
+	*buf = sealed[:0]
+	return v.r.putBlob(ctx, hash, sealed)
 }
 
 // blobLane returns the back-off of a relay's blobs, as pauseBlobs left it.
