@@ -33,29 +33,39 @@ var (
 // names each of its chunks and must fit into one row.
 const MaxBlobBytes = synccrypt.MaxChunks * synccrypt.ChunkBytes
 
-// Attach reads r to its end, stores it as sealed chunks and owes them to every
-// relay (D50, D51). Memory use is bounded. It returns the manifest, whose
-// random BlobID other rows may refer to. An empty mediaType means
-// application/octet-stream. name appears only in progress reports and is not
-// sent. If r has a known size above MaxBlobBytes, Attach returns ErrBlobSize
-// without reading. Any goroutine.
-func (d *Device) Attach(ctx context.Context, r io.Reader, mediaType, name string, progress func(Progress)) (synccrypt.Manifest, error) {
-	return d.attach(ctx, r, mediaType, name, progress, nil)
+// AttachOptions configure Attach.
+type AttachOptions struct {
+	// MediaType defaults to application/octet-stream.
+	MediaType string
+	// Name appears only in progress reports and is not sent.
+	Name string
+	// ChunkBytes is the plaintext size of a chunk, up to synccrypt.ChunkBytes,
+	// which is the default. Smaller chunks lower the largest size of the file.
+	ChunkBytes int64
+	// Reuse returns an existing attachment with the same content if all its chunks
+	// are here or at a relay (D55). It must also have ChunkBytes if that is set,
+	// and MediaType if SameType is.
+	Reuse, SameType bool
+	Progress        func(Progress)
 }
 
-// attach implements Attach. If find is not nil and returns a manifest, that is
-// the result, and nothing new is stored.
-func (d *Device) attach(ctx context.Context, r io.Reader, mediaType, name string, progress func(Progress),
-	find func(*synccrypt.Manifest) (*synccrypt.Manifest, error),
-) (synccrypt.Manifest, error) {
+// Attach reads r to its end, stores it as sealed chunks and owes them to every
+// relay (D50, D51). Memory use is bounded. It returns the manifest, whose
+// random BlobID other rows may refer to. If r has a known size that is too
+// large, Attach returns ErrBlobSize without reading. Any goroutine.
+func (d *Device) Attach(ctx context.Context, r io.Reader, o AttachOptions) (synccrypt.Manifest, error) {
 	none := synccrypt.Manifest{}
-	mediaType, err := checkMime(mediaType)
+	mediaType, err := checkMime(o.MediaType)
 	if err != nil {
 		return none, err
 	}
+	chunkBytes := cmp.Or(o.ChunkBytes, synccrypt.ChunkBytes)
+	if chunkBytes < 1 || chunkBytes > synccrypt.ChunkBytes {
+		return none, fmt.Errorf("%w: a size of %d bytes", synccrypt.ErrChunk, chunkBytes)
+	}
 	size := sizeOf(r)
-	if size > MaxBlobBytes {
-		return none, tooLarge(size)
+	if size > synccrypt.MaxChunks*chunkBytes {
+		return none, tooLarge(size, chunkBytes)
 	}
 	done, err := d.chunks().use() // also blocks a re-key
 	if err != nil {
@@ -68,12 +78,12 @@ func (d *Device) attach(ctx context.Context, r io.Reader, mediaType, name string
 	}
 	m := synccrypt.Manifest{
 		Version: 1, OwnerID: id.OwnerID, BlobID: newBlobID(), MimeType: mediaType,
-		ChunkSize: synccrypt.ChunkBytes, CreatedAt: isoTime(d.o.Now()),
+		ChunkSize: chunkBytes, CreatedAt: isoTime(d.o.Now()),
 	}
-	tell := progressCounter(progress, "attach "+shorten(name), size)
+	tell := progressCounter(o.Progress, "attach "+shorten(o.Name), size)
 	var existing *synccrypt.Manifest
-	if err = d.sealInto(ctx, id, &m, r, tell); err == nil && find != nil {
-		existing, err = find(&m)
+	if err = d.sealInto(ctx, id, &m, r, tell); err == nil && o.Reuse {
+		existing, err = d.findCopy(ctx, &m, o)
 	}
 	if err != nil || existing != nil {
 		d.chunks().drop(m.Chunks) // no other blob shares them
@@ -90,7 +100,7 @@ func (d *Device) attach(ctx context.Context, r io.Reader, mediaType, name string
 // manifest.
 func (d *Device) sealInto(ctx context.Context, id *synccrypt.Identity, m *synccrypt.Manifest, r io.Reader, tell func(int64)) error {
 	whole := sha256.New()
-	plain := make([]byte, synccrypt.ChunkBytes)
+	plain := make([]byte, m.ChunkSize)
 	var sealed []byte
 	for {
 		if err := ctx.Err(); err != nil {
@@ -102,7 +112,7 @@ func (d *Device) sealInto(ctx context.Context, id *synccrypt.Identity, m *synccr
 		}
 		if n > 0 {
 			if len(m.Chunks) == synccrypt.MaxChunks {
-				return tooLarge(-1)
+				return tooLarge(-1, m.ChunkSize)
 			}
 			whole.Write(plain[:n])
 			var sealErr error
@@ -156,12 +166,16 @@ func (d *Device) keepManifest(m *synccrypt.Manifest) error {
 	return nil
 }
 
-func tooLarge(size int64) error {
-	limit := fmt.Sprintf("at most %d bytes (%d MiB)", int64(MaxBlobBytes), MaxBlobBytes>>20)
-	if size < 0 {
-		return fmt.Errorf("%w: %s", ErrBlobSize, limit)
+// tooLarge returns the error for a file of size bytes, negative if unknown.
+func tooLarge(size, chunkBytes int64) error {
+	text := fmt.Sprintf("at most %d bytes (%d MiB)", int64(MaxBlobBytes), MaxBlobBytes>>20)
+	if chunkBytes < synccrypt.ChunkBytes {
+		text = fmt.Sprintf("at most %d bytes without a larger chunk size", synccrypt.MaxChunks*chunkBytes)
 	}
-	return fmt.Errorf("%w: %s, this has %d", ErrBlobSize, limit, size)
+	if size < 0 {
+		return fmt.Errorf("%w: %s", ErrBlobSize, text)
+	}
+	return fmt.Errorf("%w: %s, this has %d", ErrBlobSize, text, size)
 }
 
 // checkMime validates a media type and applies the default.

@@ -22,7 +22,7 @@ func BenchmarkBlob(b *testing.B) {
 		b.SetBytes(size)
 		b.ReportAllocs()
 		for b.Loop() {
-			m, err := d.Attach(b.Context(), bytes.NewReader(data), "", "", nil)
+			m, err := d.Attach(b.Context(), bytes.NewReader(data), AttachOptions{})
 			if err != nil {
 				b.Fatal(err)
 			}

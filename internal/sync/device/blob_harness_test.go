@@ -202,7 +202,7 @@ func bytesOf(seed uint64, size int) []byte {
 
 func attach(t *testing.T, d *Device, data []byte) synccrypt.Manifest {
 	t.Helper()
-	m, err := d.Attach(t.Context(), bytes.NewReader(data), "image/png", "picture", nil)
+	m, err := d.Attach(t.Context(), bytes.NewReader(data), AttachOptions{MediaType: "image/png"})
 	if err != nil {
 		t.Fatal(err)
 	}

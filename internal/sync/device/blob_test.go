@@ -64,7 +64,7 @@ func TestAttachRefuses(t *testing.T) {
 	d := newTestDevice(t, newKey(t), "")
 	f := func(want error, r io.Reader, mediaType string) {
 		t.Helper()
-		_, err := d.Attach(t.Context(), r, mediaType, "x", nil)
+		_, err := d.Attach(t.Context(), r, AttachOptions{MediaType: mediaType})
 		if !errors.Is(err, want) {
 			t.Errorf("%v, want %v", err, want)
 		}
@@ -97,10 +97,10 @@ func TestAttachRefuses(t *testing.T) {
 	f(ErrMime, strings.NewReader("x"), "a/b\x1b[2J")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := d.Attach(ctx, strings.NewReader("x"), "", "", nil); !errors.Is(err, context.Canceled) {
+	if _, err := d.Attach(ctx, strings.NewReader("x"), AttachOptions{}); !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
-	m, err := d.Attach(t.Context(), strings.NewReader("x"), "", "", nil)
+	m, err := d.Attach(t.Context(), strings.NewReader("x"), AttachOptions{})
 	if err != nil || m.MimeType != defaultMime {
 		t.Errorf("%q, %v", m.MimeType, err)
 	}
@@ -158,7 +158,7 @@ func TestBlobMemory(t *testing.T) {
 	}
 	before := heap()
 	size := slow.Size[int64](32<<20, 64<<20)
-	m, err := a.Attach(t.Context(), io.LimitReader(zeros{}, size), "", "", watch)
+	m, err := a.Attach(t.Context(), io.LimitReader(zeros{}, size), AttachOptions{Progress: watch})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -29,6 +29,7 @@
 // file "credential"; directory.settle recovers from a crash in between. Syncs do
 // the rest at each relay: push everything, reseal the blobs, and close the old
 // owner with "credential.old". There is never more than one old owner.
+// CloseOwner and CloseFirst close it earlier, once the device holds its data (D58).
 //
 // Thread rule: any goroutine may use a Device. Sync runs one goroutine per relay,
 // up to eight at once; Follow runs up to four per relay and three more. A large
@@ -61,7 +62,8 @@
 //     cannot be decrypted is removed too.
 //   - DEVICE-11: an old owner is closed at a relay only when the relay has all
 //     rows and all blobs that fit, and no local blob needs the old key. Before a
-//     further re-key it is also closed if the new owner is, or by force.
+//     further re-key it is also closed if the new owner is, or by force. Only the
+//     user can have it closed earlier (D58).
 //
 // Rejected designs:
 //

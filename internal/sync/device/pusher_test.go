@@ -54,7 +54,7 @@ func TestRowsPassChunks(t *testing.T) {
 // has ended does not begin the next one.
 func TestFullRelayIsLeftAlone(t *testing.T) {
 	d, s, c := scripted(t, Options{})
-	if _, err := d.Attach(t.Context(), bytes.NewReader(bytesOf(7, chunk)), "", "", nil); err != nil {
+	if _, err := d.Attach(t.Context(), bytes.NewReader(bytesOf(7, chunk)), AttachOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	s.on("", say(413, `{"error":"quota_exceeded"}`)) // chunks
@@ -95,7 +95,7 @@ func waited(t *testing.T, p *pusher, urgent bool) (time.Duration, error) {
 // that what comes after it, as the end of a re-key, is done.
 func TestLateDeliveryPokes(t *testing.T) {
 	d, s, _ := scripted(t, Options{})
-	if _, err := d.Attach(t.Context(), bytes.NewReader(bytesOf(7, chunk)), "", "", nil); err != nil {
+	if _, err := d.Attach(t.Context(), bytes.NewReader(bytesOf(7, chunk)), AttachOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	release := make(chan struct{})

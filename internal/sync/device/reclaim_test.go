@@ -241,7 +241,7 @@ func TestReuseNeedsChunks(t *testing.T) {
 	s := shareFile(t)
 	f := func(d *Device, reused bool, files int) {
 		t.Helper()
-		m, err := d.AttachOrReuse(t.Context(), bytes.NewReader(s.data), "", "", false, nil)
+		m, err := d.Attach(t.Context(), bytes.NewReader(s.data), AttachOptions{Reuse: true})
 		if err != nil || (m.BlobID == s.m.BlobID) != reused || len(chunkFiles(t, d)) != files {
 			t.Errorf("got %q of %q, files %q, %v", m.BlobID, s.m.BlobID, chunkFiles(t, d), err)
 		}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
 // rekeyRounds bounds the syncs under the new owner. The first sends the rows;
@@ -21,16 +21,16 @@ var (
 	ErrRekeyUnready  = errors.New("the device was not re-keyed, because data could be lost")
 	ErrRekeyPending  = errors.New("the device is re-keyed; the next sync finishes the remaining steps")
 	ErrRekeyUnclosed = errors.New("an earlier re-key is not finished: its old owner is still to be closed")
+
+	errNotSynced = errors.New("finishing it would pull")
 )
 
 // RekeyOptions configure Rekey.
 type RekeyOptions struct {
-	// Force re-keys even if a relay or a blob is unavailable, or an earlier re-key
-	// cannot be finished. Data that only such a relay has is lost, and the old
-	// owner may stay open there.
-	Force bool
-	// Progress is as in SyncOptions.
-	Progress func(Progress)
+	CloseOptions
+	// CloseFirst closes the old owner before anything is sent under the new one
+	// (D58). Until then, this device may have the only copy.
+	CloseFirst bool
 }
 
 // Rekey moves the device to a new owner, or to the one that another device has
@@ -58,48 +58,23 @@ func (d *Device) Rekey(ctx context.Context, credential string, o RekeyOptions) e
 	if err := d.finishEarlier(ctx, o); err != nil {
 		return err
 	}
-	if err := d.fetchAll(ctx, o.Progress); err != nil {
-		if !o.Force || ctx.Err() != nil {
-			return fmt.Errorf("%w: %w", ErrRekeyUnready, err)
-		}
-		d.o.Log.Warn("re-keying although some data could not be downloaded", "err", err)
+	if err := d.prepareClose(ctx, id, o.CloseOptions, o.CloseFirst); err != nil {
+		return fmt.Errorf("%w: %w", ErrRekeyUnready, err)
 	}
 	if err := d.changeOwner(id, next, text); err != nil {
 		return err
 	}
 	d.retryBlobs()
 	d.wrote()
-	if err := d.pushUnderNewOwner(ctx, o.Progress); err != nil {
+	var closeErr error
+	if o.CloseFirst {
+		_, closeErr = d.closeEverywhere(ctx, id, true)
+	}
+	if err := d.pushUnderNewOwner(ctx, o.Progress); err != nil || closeErr != nil && d.directory().has(oldFile) {
+		err = errors.Join(closeErr, err)
 		return fmt.Errorf("%w: %w", ErrRekeyPending, err)
 	}
 	return nil
-}
-
-// fetchAll downloads everything that closing the owner would lose. It skips
-// relays that have already closed it.
-func (d *Device) fetchAll(ctx context.Context, progress func(Progress)) error {
-	report, err := d.Sync(ctx, SyncOptions{Progress: progress})
-	if err != nil && !errors.Is(err, ErrNoRelays) && len(report.Relays) == 0 {
-		return err
-	}
-	var missing []error
-	open := 0
-	for _, r := range report.Relays {
-		if errors.Is(r.Err, ErrOwnerClosed) {
-			continue
-		}
-		open++
-		if r.Err != nil {
-			missing = append(missing, fmt.Errorf("%s: %w", r.Relay, r.Err))
-		}
-	}
-	if err := d.store.AdoptManifests(d.reopen); err != nil {
-		return err
-	}
-	if open > 0 {
-		missing = append(missing, d.fetchMissing(ctx, progress))
-	}
-	return errors.Join(missing...)
 }
 
 // changeOwner switches the credential and the database; settle recovers from a
@@ -173,13 +148,16 @@ func (d *Device) finishAlone(ctx context.Context) error {
 
 // finishEarlier finishes a previous re-key, so that at most one old credential
 // exists. It closes the old owner at relays that have everything (DEVICE-11) or
-// that have closed the current owner too. Other relays need Force.
+// that have closed either owner already. Other relays need Force.
 func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
 	old, _, err := d.directory().read(oldFile)
 	if err != nil || old == nil {
 		return err
 	}
-	missing := d.pushUnderNewOwner(ctx, o.Progress)
+	missing := errNotSynced
+	if !o.NoPull {
+		missing = d.pushUnderNewOwner(ctx, o.Progress)
+	}
 	if missing != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", ErrRekeyUnclosed, missing)
 	}
@@ -195,7 +173,11 @@ func (d *Device) finishEarlier(ctx context.Context, o RekeyOptions) error {
 	}
 	var failed []error
 	for _, relay := range relays {
-		if !relay.Closed && !o.Force {
+		phrases, err := d.store.OldPhrases(relay.ID)
+		if err != nil {
+			return err
+		}
+		if !relay.Closed && !o.Force && phrases.Last == devicestore.PhraseWorks {
 			continue
 		}
 		if err := d.closeOld(ctx, relay.ID, relay.URL, old); err != nil {
@@ -223,12 +205,12 @@ func (d *Device) closeOld(ctx context.Context, relay int64, url string, old *syn
 	}
 	for _, owner := range owners {
 		if owner == old.OwnerID {
-			r, err := d.remote(url, old)
+			state, err := d.closeAt(ctx, url, old)
 			if err != nil {
-				return err
-			}
-			if err := r.closeOwner(ctx); err != nil && !closedAnyway(err) {
 				return fmt.Errorf("closing the old owner: %w", err)
+			}
+			if err := d.store.SetOldPhrase(relay, owner, state); err != nil {
+				return err
 			}
 		} // we have no credential for any other owner
 		if err := d.store.OldClosed(relay, owner); err != nil {
@@ -236,18 +218,6 @@ func (d *Device) closeOld(ctx context.Context, relay int64, url string, old *syn
 		}
 	}
 	return nil
-}
-
-// closedAnyway reports whether a refusal means that there is nothing to close:
-// the owner is unknown, belongs to someone else, or is already closed at a
-// relay that does not follow S43.
-func closedAnyway(err error) bool {
-	for _, status := range []int{http.StatusNotFound, http.StatusUnauthorized, http.StatusGone} {
-		if _, yes := refused(err, status); yes {
-			return true
-		}
-	}
-	return false
 }
 
 // forgetOld removes the old credential once no relay or blob needs it, or if
@@ -279,7 +249,7 @@ func (d *Device) forgetOld(old *synccrypt.Identity, force bool) error {
 			if !force {
 				break
 			}
-			if err := d.store.OldClosed(relay.ID, owner); err != nil {
+			if err := d.store.AbandonOld(relay.ID, owner); err != nil {
 				return err
 			}
 		}

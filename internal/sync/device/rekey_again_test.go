@@ -80,11 +80,11 @@ func TestRekeyPastLostRelay(t *testing.T) {
 		putRow(t, d, "t", "1", `{}`)
 		syncAll(t, d)
 		lost.set(func(http.ResponseWriter, *http.Request) bool { panic(http.ErrAbortHandler) }, nil)
-		if err := d.Rekey(t.Context(), now, RekeyOptions{Force: true}); !errors.Is(err, ErrRekeyPending) {
+		if err := d.Rekey(t.Context(), now, RekeyOptions{CloseOptions: CloseOptions{Force: true}}); !errors.Is(err, ErrRekeyPending) {
 			t.Fatal(err)
 		}
 		if force {
-			if err := d.Rekey(t.Context(), later, RekeyOptions{Force: true}); !errors.Is(err, ErrRekeyPending) {
+			if err := d.Rekey(t.Context(), later, RekeyOptions{CloseOptions: CloseOptions{Force: true}}); !errors.Is(err, ErrRekeyPending) {
 				t.Errorf("forced twice: %v", err)
 			}
 			if _, old, err := d.directory().read(oldFile); err != nil || old != now {

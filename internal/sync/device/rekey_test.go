@@ -221,7 +221,7 @@ func TestRekeyWithOneRelayDown(t *testing.T) {
 	if err := d.Rekey(t.Context(), now, RekeyOptions{}); !errors.Is(err, ErrRekeyUnready) {
 		t.Fatal(err)
 	}
-	err := d.Rekey(t.Context(), now, RekeyOptions{Force: true})
+	err := d.Rekey(t.Context(), now, RekeyOptions{CloseOptions: CloseOptions{Force: true}})
 	if !errors.Is(err, ErrRekeyPending) || !strings.Contains(err.Error(), down.door.URL) {
 		t.Fatalf("forced: %v", err)
 	}

@@ -3,26 +3,17 @@ package device
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
 
-// AttachOrReuse is Attach, but returns an existing attachment with the same
-// content if all its chunks are here or at a relay (D55). With sameType, the
-// media type must match too.
-func (d *Device) AttachOrReuse(ctx context.Context, r io.Reader, mediaType, name string, sameType bool, progress func(Progress)) (synccrypt.Manifest, error) {
-	return d.attach(ctx, r, mediaType, name, progress, func(m *synccrypt.Manifest) (*synccrypt.Manifest, error) {
-		return d.findCopy(ctx, m, sameType)
-	})
-}
-
-// findCopy returns an attachment that can stand in for want, or nil.
-func (d *Device) findCopy(ctx context.Context, want *synccrypt.Manifest, sameType bool) (found *synccrypt.Manifest, err error) {
+// findCopy returns an attachment that can stand in for want, or nil (D55).
+func (d *Device) findCopy(ctx context.Context, want *synccrypt.Manifest, o AttachOptions) (found *synccrypt.Manifest, err error) {
 	err = d.eachManifest(func(_ devicestore.Row, m *synccrypt.Manifest) error {
-		if m.SHA256 != want.SHA256 || m.OwnerID != want.OwnerID || sameType && m.MimeType != want.MimeType {
+		if m.SHA256 != want.SHA256 || m.OwnerID != want.OwnerID ||
+			o.SameType && m.MimeType != want.MimeType || o.ChunkBytes != 0 && m.ChunkSize != o.ChunkBytes {
 			return nil
 		}
 		f, err := d.fetcherOf(m)

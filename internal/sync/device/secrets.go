@@ -60,3 +60,18 @@ func TrimCredential(text string) (string, error) {
 	}
 	return text, nil
 }
+
+// Credential returns the current owner's phrase or key (D6). Any goroutine.
+func (d *Device) Credential() (string, error) {
+	p := d.directory()
+	unlock, err := p.lock()
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	id, text, err := p.read(credentialFile)
+	if err == nil && id == nil {
+		err = fmt.Errorf("%q: %w", p.path(credentialFile), os.ErrNotExist)
+	}
+	return text, err
+}

@@ -39,6 +39,8 @@ type RelayStatus struct {
 	UsedBytes, QuotaBytes int64
 	// Refusals counts rejected responses and events, by reason.
 	Refusals []devicestore.Count
+	// OldPhrases says whether the phrases from before a re-key still work (D57).
+	OldPhrases devicestore.OldPhrases
 }
 
 // Status summarizes a device. It contains no secret.
@@ -102,6 +104,9 @@ func (d *Device) Status() (Status, error) {
 			URL: rel.Name(), State: d.state(rel, &s), Owed: rel.Owed, Unseen: rel.Unseen, Blobs: rel.Blobs,
 			Push: rel.Push, Pull: rel.Pull, BlobPause: d.blobLane(rel.ID), SyncedAt: rel.SyncedAt, Reseeds: rel.Reseeds,
 			UsedBytes: rel.UsedBytes, QuotaBytes: rel.QuotaBytes, Missing: rel.Missing,
+		}
+		if r.OldPhrases, err = d.store.OldPhrases(rel.ID); err != nil {
+			return Status{}, err
 		}
 		for _, c := range refusals {
 			if c.Relay == rel.ID {

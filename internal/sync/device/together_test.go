@@ -56,7 +56,7 @@ func TestFollowBlobs(t *testing.T) {
 	done := make(chan error, 2)
 	go func() { done <- a.Follow(ctx, FollowOptions{}) }()
 	go func() { done <- b.Follow(ctx, FollowOptions{Blobs: true}) }()
-	m, err := a.Attach(t.Context(), strings.NewReader(strings.Repeat("content ", 100_000)), "text/plain", "x.txt", nil)
+	m, err := a.Attach(t.Context(), strings.NewReader(strings.Repeat("content ", 100_000)), AttachOptions{MediaType: "text/plain"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -272,7 +272,7 @@ func TestCloseEndsConnections(t *testing.T) {
 // pause of their own, or with the next write.
 func TestBlobsRefusedRowsPushed(t *testing.T) {
 	d, s, c := scripted(t, Options{})
-	if _, err := d.Attach(t.Context(), strings.NewReader("content"), "text/plain", "x.txt", nil); err != nil {
+	if _, err := d.Attach(t.Context(), strings.NewReader("content"), AttachOptions{MediaType: "text/plain"}); err != nil {
 		t.Fatal(err)
 	}
 	pusher, _ := loner(t, d)

@@ -67,10 +67,10 @@ func (a *app) deviceCommand() *cli.Command {
 			a.devicePutCommand(), a.deviceGetCommand(), a.deviceListCommand(), a.deviceDeleteCommand(),
 			a.deviceAttachCommand(), a.deviceFetchCommand(),
 			a.deviceSyncCommand(), a.deviceWatchCommand(), a.deviceStatusCommand(), a.deviceDamagedCommand(),
-			a.deviceExportCommand(), a.devicePurgeCommand(), a.deviceRekeyCommand(),
+			a.deviceExportCommand(), a.devicePurgeCommand(), a.deviceRekeyCommand(), a.deviceCloseCommand(), a.devicePhraseCommand(),
 			a.deviceSchemaCommand(), a.deviceRepairClockCommand(),
 		},
-		Action: cmdline.RequireSubcommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, repair-clock, purge or rekey"),
+		Action: cmdline.RequireSubcommand("init, restore, relay, put, get, list, delete, attach, fetch, sync, watch, status, damaged, export, schema, repair-clock, purge, rekey, close or phrase"),
 	}
 }
 

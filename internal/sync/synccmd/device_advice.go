@@ -56,7 +56,16 @@ func deviceAdvice(err error) string {
 	if errors.Is(err, device.ErrMissing) {
 		return `every sync tries them again; "sluice device damaged" lists them, and with --accept gives up on them`
 	}
-	if errors.Is(err, device.ErrRekeyUnready) {
+	if errors.Is(err, device.ErrNeverSynced) {
+		return "use a device that has the data, or --" + flagDeviceForce + " to lose the rows that only the relays have"
+	}
+	if errors.Is(err, device.ErrLacksFiles) {
+		return "sync a device that has them and try again, or use --" + flagDeviceForce + " and lose those that no other device has"
+	}
+	if errors.Is(err, device.ErrRekeyUnclosed) {
+		return `"sluice device close" closes it now; --` + flagDeviceForce + " continues even if a relay is unreachable"
+	}
+	if errors.Is(err, device.ErrRekeyUnready) || errors.Is(err, device.ErrCloseUnready) {
 		return "try again when the relay is reachable, or use --" + flagDeviceForce + " and lose any data that only this relay has"
 	}
 	if refusal, ok := errors.AsType[*device.Refusal](err); ok {
@@ -113,7 +122,7 @@ func refusalAdvice(r *device.Refusal) string {
 	case http.StatusForbidden:
 		return "the relay does not accept this owner, or any new ones: ask its operator, or use another relay"
 	case http.StatusGone:
-		return "a re-key on another device closed this owner: run \"sluice device rekey --phrase-file FILE\" with the " +
+		return "a re-key on another device, or \"sluice device close\", closed this owner: run \"sluice device rekey --phrase-file FILE\" with the " +
 			"new phrase, or \"sluice device rekey\" to create a new owner"
 	case http.StatusRequestEntityTooLarge:
 		return "the relay has no room for it: delete files, delete rows and purge, or ask its operator for a higher limit; stored data stays readable"

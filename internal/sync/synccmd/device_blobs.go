@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/sync/device"
 )
 
@@ -26,6 +27,7 @@ const (
 	flagDeviceMIME  = "mime"
 	flagDeviceBlobs = "blobs"
 	flagDeviceReuse = "reuse"
+	flagDeviceChunk = "chunk-size"
 )
 
 // sniffBytes is how much of a file is used to detect its content type.
@@ -44,8 +46,10 @@ here and at the relays. A file has no name; to give it one, store its id in a ro
    blob=$(sluice device attach picture.jpg)
    sluice device put pictures beach '{"blob":"'$blob'"}'
 
-With --reuse, an attachment with the same content (and the same type, if you pass
---mime) is returned instead of a new one. Deleting it deletes it for every row that
+Use a smaller --chunk-size if the network or the relay cannot take 256 KiB at once.
+
+With --reuse, an attachment with the same content (and the same --mime and
+--chunk-size, if you pass them) is returned instead of a new one. Deleting it deletes it for every row that
 holds its id. Add --sync to learn first what other devices attached or deleted.`
 
 const deviceFetchHelp = `Writes an attached file:
@@ -60,6 +64,7 @@ replaced. If standard output is a terminal, pass a FILE, or - to print it anyway
 func (a *app) deviceAttachCommand() *cli.Command {
 	return a.deviceSubcommand("attach", "store a file and print its ID", "FILE|-", deviceAttachHelp, (*deviceRun).attach,
 		&cli.StringFlag{Name: flagDeviceMIME, Usage: "`TYPE` of the content", DefaultText: "by name or content"},
+		&cli.StringFlag{Name: flagDeviceChunk, Usage: "`SIZE` of a chunk, at most 256KiB; a file has up to 2,048", DefaultText: "256KiB"},
 		&cli.BoolFlag{Name: flagDeviceReuse, Usage: "return an existing attachment with the same content, if there is one"},
 		deviceJSONFlag("print the row that describes it"), deviceSyncFlag())
 }
@@ -75,6 +80,10 @@ func (r *deviceRun) attach(ctx context.Context) error {
 	}
 	if err := cmdline.NotEmpty(r.cmd, flagDeviceMIME); err != nil {
 		return r.usage("%s", err)
+	}
+	chunkBytes, err := r.chunkBytes()
+	if err != nil {
+		return err
 	}
 	input, name := stoppableStdin(ctx, r.cmd), "stdin"
 	if args[0] != "-" {
@@ -92,7 +101,7 @@ func (r *deviceRun) attach(ctx context.Context) error {
 		}
 	}
 	return r.with(func(d *device.Device) error {
-		m, err := r.storeFile(ctx, d, input, kind, name)
+		m, err := r.storeFile(ctx, d, input, device.AttachOptions{MediaType: kind, Name: name, ChunkBytes: chunkBytes})
 		if err != nil {
 			return err
 		}
@@ -109,16 +118,26 @@ func (r *deviceRun) attach(ctx context.Context) error {
 }
 
 // storeFile attaches input, or finds it among the attachments with --reuse.
-func (r *deviceRun) storeFile(ctx context.Context, d *device.Device, input io.Reader, kind, name string) (synccrypt.Manifest, error) {
+func (r *deviceRun) storeFile(ctx context.Context, d *device.Device, input io.Reader, o device.AttachOptions) (synccrypt.Manifest, error) {
 	bar := r.startBar("attach")
 	defer bar.end()
-	if !r.cmd.Bool(flagDeviceReuse) {
-		return d.Attach(ctx, input, kind, name, bar.progress)
-	}
-	if r.cmd.Bool(flagDeviceSync) {
+	o.Reuse, o.SameType, o.Progress = r.cmd.Bool(flagDeviceReuse), r.cmd.IsSet(flagDeviceMIME), bar.progress
+	if o.Reuse && r.cmd.Bool(flagDeviceSync) {
 		_, _ = d.Sync(ctx, device.SyncOptions{}) // the sync after attaching reports failures
 	}
-	return d.AttachOrReuse(ctx, input, kind, name, r.cmd.IsSet(flagDeviceMIME), bar.progress)
+	return d.Attach(ctx, input, o)
+}
+
+// chunkBytes returns the value of --chunk-size, or 0 if it is not set.
+func (r *deviceRun) chunkBytes() (int64, error) {
+	if !r.cmd.IsSet(flagDeviceChunk) {
+		return 0, nil
+	}
+	n, err := units.ParseSize(r.cmd.String(flagDeviceChunk))
+	if err != nil || n < 1 || n > synccrypt.ChunkBytes {
+		return 0, r.usage("--%s must be a size from 1 byte to %s, such as 32KiB", flagDeviceChunk, units.FormatSize(synccrypt.ChunkBytes))
+	}
+	return n, nil
 }
 
 // printManifest prints every member twice: as the row spells it (blobId), and

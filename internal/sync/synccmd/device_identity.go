@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"github.com/urfave/cli/v3"
 
@@ -29,7 +30,8 @@ const deviceInitHelp = `Creates an owner and its first device, and prints the re
 
 Only the phrase goes to standard output. Keep it safe: it is the only way to recover
 the data, and anyone who has it can read the data. It is also stored in the
-directory's "credential" file, which only you can read.
+directory's "credential" file, which only you can read, and "sluice device phrase"
+prints it again.
 
 No relay is contacted until you run "sluice device sync".
 
@@ -57,7 +59,16 @@ the phrase has leaked or a device was stolen.
 The command first downloads everything under the old phrase. Without --force, it
 stops if a relay is unreachable. It then encrypts and sends all rows and files under
 the new owner. It closes the old owner at each relay that has all the new data; the
-next sync does that for a relay that is unreachable.
+next sync does that for a relay that is unreachable. This command and "sluice device
+status" say for each relay whether the old phrase still works.
+
+If a device was stolen, shut it out at once, and do not take its changes:
+
+   sluice device rekey --close-first --no-pull > new-phrase.txt
+
+--close-first closes the old owner even at a relay that refuses the new one. It first
+names the files that this device lacks, and stops if there are any, unless you pass
+--force. --no-pull drops all changes that this device has not pulled yet.
 
 Deferred events are carried over. If a lost device dated them in the future, run
 "sluice device repair-clock" afterwards.
@@ -101,8 +112,10 @@ func (a *app) deviceRestoreCommand() *cli.Command {
 
 func (a *app) deviceRekeyCommand() *cli.Command {
 	return a.deviceSubcommand("rekey", "give the owner a new phrase and close the old one", "", deviceRekeyHelp, (*deviceRun).rekey,
-		append(newSecretFlags(), devicePhraseFlag("a new one, which is printed"),
-			&cli.BoolFlag{Name: flagDeviceForce, Usage: "continue even if some data cannot be downloaded first"})...)
+		slices.Concat(newSecretFlags(), []cli.Flag{
+			devicePhraseFlag("a new one, which is printed"),
+			&cli.BoolFlag{Name: flagDeviceCloseFirst, Usage: "close the old owner before sending anything under the new one"},
+		}, closeFlags())...)
 }
 
 // deviceLabel shows an installation id as the device's name, followed by the id
@@ -237,9 +250,9 @@ func (r *deviceRun) rekey(ctx context.Context) error {
 	}
 	return r.with(func(d *device.Device) error {
 		old := d.OwnerID()
-		line := r.startSyncLine()
-		err := d.Rekey(ctx, secret, device.RekeyOptions{Force: r.cmd.Bool(flagDeviceForce), Progress: line.progress})
-		line.end()
+		first := r.cmd.Bool(flagDeviceCloseFirst)
+		err := d.Rekey(ctx, secret, device.RekeyOptions{CloseOptions: r.closeOptions(first || r.cmd.Bool(flagDeviceNoPull)), CloseFirst: first})
+		r.line.end()
 		if d.OwnerID() == old {
 			return err
 		}
@@ -251,6 +264,6 @@ func (r *deviceRun) rekey(ctx context.Context) error {
 			r.say("the line on standard output is now the only way to recover the data: write it down and keep it safe")
 		}
 		r.say("next, on each other device: \"sluice device rekey\" with the same phrase")
-		return err
+		return errors.Join(err, r.sayOldPhrases(d))
 	})
 }

@@ -55,7 +55,7 @@ func (r *deviceRun) relayRemove(context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.with(func(d *device.Device) error { return d.RemoveRelay(args[0]) })
+	return r.with(func(d *device.Device) error { return r.removeRelay(d, args[0]) })
 }
 
 func (r *deviceRun) relayList(context.Context) error {

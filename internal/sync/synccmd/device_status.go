@@ -33,6 +33,8 @@ The state is that of the last sync; no relay is contacted. The states are:
                 repair-clock --help"
    closed       the owner is closed there: see "sluice device rekey --help"
 
+After a re-key, a line under each relay says whether the old phrase still works there.
+
 "Refused" counts events that were not applied because they were damaged, malformed
 or from another owner. "Withheld" events were acknowledged by the relay but never
 returned. Neither blocks other events. The counts include events recovered later.`
@@ -97,6 +99,10 @@ type relayStatus struct {
 	Pull       laneStatus    `json:"pull"`
 	Files      laneStatus    `json:"files"` // set if the relay has no room for files
 	Refused    []refusedText `json:"refused"`
+
+	// Both are left out unless a re-key concerns the relay.
+	OldPhrase          devicestore.PhraseState `json:"oldPhrase,omitempty"`
+	EarlierPhraseWorks bool                    `json:"earlierPhraseWorks,omitempty"`
 }
 
 // laneStatus says why one direction of the sync is paused, and until when.
@@ -125,6 +131,7 @@ func statusFrom(dir string, of device.Status) deviceStatus {
 			URL: r.URL, State: r.State, Owed: r.Owed, Unseen: r.Unseen, Blobs: r.Blobs, SyncedAt: known(r.SyncedAt),
 			Reseeds: r.Reseeds, UsedBytes: r.UsedBytes, QuotaBytes: r.QuotaBytes, Missing: r.Missing,
 			Push: laneFrom(r.Push), Pull: laneFrom(r.Pull), Files: laneFrom(r.BlobPause), Refused: []refusedText{},
+			OldPhrase: r.OldPhrases.Last, EarlierPhraseWorks: r.OldPhrases.Abandoned,
 		}
 		for _, c := range r.Refusals {
 			relay.Refused = append(relay.Refused, refusedText{Reason: c.Reason, Count: c.Count, LastEvent: c.LastEvent, LastAt: known(c.LastAt)})
@@ -177,6 +184,13 @@ func (s deviceStatus) text(look render.Options, now time.Time) []byte {
 	}
 	for _, relay := range s.Relays {
 		line(relay.style(), "relay", "%s: %s", relay.URL, relay.text())
+		for _, text := range relay.oldPhraseTexts() {
+			style := render.Plain
+			if relay.exposed() {
+				style = render.Alarm
+			}
+			line(style, "", "%s", text)
+		}
 		for _, text := range relay.waits(now) {
 			line(render.Yellow, "", "%s", text)
 		}

@@ -172,6 +172,8 @@ func TestDeviceAbsent(t *testing.T) {
 		{"attach", "device_test.go"},
 		{"fetch", "x", "-"},
 		{"rekey"},
+		{"close"},
+		{"phrase"},
 		{"relay", "add", "http://127.0.0.1:1"},
 		{"relay", "remove", "http://127.0.0.1:1"},
 		{"relay", "list"},

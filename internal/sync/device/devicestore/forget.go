@@ -92,6 +92,9 @@ func (t *tx) rekey(l *relayState, from string) error {
 	if err := t.Exec("INSERT OR IGNORE INTO old_owners (relay, owner) VALUES (?, ?)", l.id, from); err != nil {
 		return err
 	}
+	if err := t.retirePhrase(l.id); err != nil {
+		return err
+	}
 	if err := t.Exec(`UPDATE relays SET account = '', closed = 0, used_bytes = 0, quota_bytes = 0, synced_at = 0,
 		push_until = 0, push_reason = '', push_fails = 0, pull_until = 0, pull_reason = '', pull_fails = 0
 		WHERE id = ?`, l.id); err != nil {

@@ -176,7 +176,7 @@ func (s *Store) RemoveRelay(url string) error {
 				return err
 			}
 		}
-		if err := t.orphanDamaged(id); err != nil {
+		if err := errors.Join(t.orphanDamaged(id), t.dropPhrases(id)); err != nil {
 			return err
 		}
 		if err := t.Exec("DELETE FROM relays WHERE id = ?", id); err != nil {

@@ -31,7 +31,7 @@ func noise(n int) []byte {
 // attach has a device attach a blob of three chunks and bring it to the relay.
 func (b *bed) attach(d *testdevice.Device, content []byte) synccrypt.Manifest {
 	b.t.Helper()
-	m, err := d.Attach(b.t.Context(), bytes.NewReader(content), "image/png", "x.png", nil)
+	m, err := d.Attach(b.t.Context(), bytes.NewReader(content), device.AttachOptions{MediaType: "image/png"})
 	must(b.t, err)
 	b.sync(d)
 	return m
