@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/codec/synccrypt"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
@@ -34,7 +35,11 @@ func deviceIn(t *testing.T, dir, stdin string, args ...string) cmdtest.Outcome {
 func deviceOf(t *testing.T, stdin string, env []string, args ...string) cmdtest.Outcome {
 	t.Helper()
 	o := sluice.Run(t, strings.NewReader(stdin), env, append([]string{"device"}, args...)...)
-	if strings.Contains(o.Stdout+o.Stderr, "sausage") || strings.Contains(o.Stdout+o.Stderr, testKey[4:]) {
+	shown := o.Stdout + o.Stderr
+	if _, _, err := synccrypt.ParseCredential(o.Stdout); err == nil {
+		shown = o.Stderr // a new phrase may have the word by chance
+	}
+	if strings.Contains(shown, "sausage") || strings.Contains(o.Stdout, testPhrase) || strings.Contains(o.Stdout+o.Stderr, testKey[4:]) {
 		t.Errorf("D5: %q shows the secret: %q %q", args, o.Stdout, o.Stderr)
 	}
 	return o
