@@ -28,7 +28,10 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 		return s, err
 	}
 	s.waits, l.healthy = err == nil && h.waits(), err == nil && h.OK
-	if err := l.checkClock(h.ServerTime); err != nil {
+	if err := l.checkClock(ctx, h.ServerTime); err != nil {
+		return s, err
+	}
+	if rel, r, err = l.open(); err != nil { // checkClock may have pulled
 		return s, err
 	}
 	a, err := r.status(ctx)

@@ -5,24 +5,28 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
+
+// timePatience is how long the device waits for other relays to tell their time.
+const timePatience = 5 * time.Second
 
 // ErrClockUnconfirmed refuses a repair while it is unclear which clock is right.
 var ErrClockUnconfirmed = errors.New("no relay's clock is within 5 minutes of this machine's; correct the wrong one first")
 
 // checkClock compares the device's clock with the time that the relay reported,
 // and restamps unsent edits from the future (D22).
-func (l *link) checkClock(relayTime time.Time) error {
+func (l *link) checkClock(ctx context.Context, relayTime time.Time) error {
 	if relayTime.IsZero() {
 		return nil
 	}
 	wall := l.d.o.Now()
-	c, err := l.d.store.CheckClock(wall, relayTime)
+	c, err := l.judgeClock(ctx, wall, relayTime)
 	if err != nil {
-		return local(err)
+		return err
 	}
 	l.horizon = c.Horizon
 	l.report.Restamped += int64(c.Restamped)
@@ -39,6 +43,70 @@ func (l *link) checkClock(relayTime time.Time) error {
 	}
 	l.clockWarning = warning
 	return nil
+}
+
+// judgeClock asks the other relays if this one disagrees with the wall clock,
+// and pulls from all before it restamps (D22a).
+func (l *link) judgeClock(ctx context.Context, wall, relayTime time.Time) (devicestore.ClockCheck, error) {
+	began := time.Now()
+	relays, err := l.d.store.Relays()
+	if err != nil {
+		return devicestore.ClockCheck{}, local(err)
+	}
+	others := slices.DeleteFunc(relays, func(rel devicestore.Relay) bool { return rel.ID == l.relay })
+	clocks := devicestore.Clocks{Wall: wall, Relays: []time.Time{relayTime}}
+	if !devicestore.ClocksAgree(wall, relayTime) {
+		clocks.Relays = append(clocks.Relays, l.d.relayTimes(ctx, others)...)
+	}
+	if err := ctx.Err(); err != nil {
+		return devicestore.ClockCheck{}, err
+	}
+	c, err := l.d.store.CheckClock(clocks, false)
+	if err != nil || !c.Unsent {
+		return c, local(err)
+	}
+	if err := l.pullAll(ctx, others); err != nil {
+		return c, err
+	}
+	took := time.Since(began)
+	clocks.Wall = wall.Add(took)
+	for i, at := range clocks.Relays {
+		clocks.Relays[i] = at.Add(took)
+	}
+	c, err = l.d.store.CheckClock(clocks, true)
+	return c, local(err)
+}
+
+// pullAll pulls from this relay and from those others that answer. One that is
+// down must not hold back the edits for good.
+func (l *link) pullAll(ctx context.Context, others []devicestore.Relay) error {
+	if _, err := l.drain(ctx); err != nil {
+		return err
+	}
+	for i, at := range l.d.relayTimes(ctx, others) {
+		if !at.IsZero() {
+			_, _ = l.d.newLink(others[i], l.explicit, nil).drain(ctx) // that relay's own link reports its failures
+		}
+	}
+	return ctx.Err()
+}
+
+// relayTimes asks relays for their time. It is zero for one that does not tell it.
+func (d *Device) relayTimes(ctx context.Context, relays []devicestore.Relay) []time.Time {
+	ctx, cancel := context.WithTimeout(ctx, timePatience)
+	defer cancel()
+	times := make([]time.Time, len(relays))
+	var group sync.WaitGroup
+	for i, rel := range relays {
+		group.Go(func() {
+			if _, r, err := d.newLink(rel, true, nil).open(); err == nil {
+				h, _ := r.health(ctx) // a relay that fails confirms nothing
+				times[i] = h.ServerTime
+			}
+		})
+	}
+	group.Wait()
+	return times
 }
 
 // release clears a batch for a push. If it holds events past the time that the
@@ -68,7 +136,7 @@ func (l *link) askTime(ctx context.Context, r *remote) error {
 	if err != nil && (!answered(err) || refusal != nil && !terminal(refusal.Status)) {
 		return err
 	}
-	return l.checkClock(h.ServerTime)
+	return l.checkClock(ctx, h.ServerTime)
 }
 
 // RepairClock replaces the events that a wrong clock dated in the future, and

@@ -71,6 +71,8 @@
 //     later ones.
 //   - Moving the clock forward to a relay's: one wrong relay would date every
 //     edit in the future.
+//   - Always trusting a relay's clock: one that is behind would move correct
+//     stamps back, and newer edits would lose.
 //   - Deleting all chunks that no local manifest names: another device's chunks
 //     arrive before their manifest.
 package device

@@ -180,6 +180,7 @@ func (d *Device) applyDue() (rows int, err error) {
 	if err != nil {
 		return 0, err
 	}
+	defer d.warnOfLostEdits()
 	return d.store.ApplyDue(d.o.Now(), version, d.reopen)
 }
 

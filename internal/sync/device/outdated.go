@@ -16,3 +16,18 @@ func (d *Device) warnIfOutdated(rows []devicestore.Row) {
 			"table", keys[0].Table, "id", keys[0].ID, "rows", len(keys))
 	}
 }
+
+// warnOfLostEdits names the edits that lost because they were restamped (D22b).
+// After a failed read, the next call names them.
+func (d *Device) warnOfLostEdits() {
+	for {
+		list, err := d.store.TakeLostEdits()
+		if err != nil || len(list) == 0 {
+			return
+		}
+		for _, e := range list {
+			d.o.Log.Warn("an edit was restamped with an earlier time, and another device's edit has replaced it; check the row",
+				"table", e.Table, "id", e.ID, "replacedBy", e.Winner)
+		}
+	}
+}

@@ -3,14 +3,10 @@ package device
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/sync/device/devicestore"
 )
-
-// timePatience is how long PurgeOlder waits for the relays to tell their time.
-const timePatience = 5 * time.Second
 
 // PurgeOlder is Purge for deletes older than age. It counts back from a time
 // that a relay confirms: a clock that is ahead would otherwise purge deletes
@@ -40,18 +36,5 @@ func (d *Device) confirmedTime(ctx context.Context) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	asking, cancel := context.WithTimeout(ctx, timePatience)
-	defer cancel()
-	times := make([]time.Time, len(relays))
-	var group sync.WaitGroup
-	for i, rel := range relays {
-		group.Go(func() {
-			if _, r, err := d.newLink(rel, true, nil).open(); err == nil {
-				h, _ := r.health(asking) // a relay that fails confirms nothing
-				times[i] = h.ServerTime
-			}
-		})
-	}
-	group.Wait()
-	return slices.MaxFunc(append(times, agreed), time.Time.Compare), ctx.Err()
+	return slices.MaxFunc(append(d.relayTimes(ctx, relays), agreed), time.Time.Compare), ctx.Err()
 }

@@ -3,6 +3,7 @@ package devicestore
 import (
 	"database/sql"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -24,6 +25,9 @@ CREATE TABLE scrubs (
 ) WITHOUT ROWID;
 `
 
+// disputeTables is the part of format version 3 for clocks that disagree.
+const disputeTables = "ALTER TABLE state ADD COLUMN clock_disputed INTEGER NOT NULL DEFAULT 0;"
+
 // knownIDs is a subquery of the event ids that the device remembers.
 const knownIDs = "(SELECT hlc FROM rows UNION ALL SELECT hlc FROM seen UNION ALL SELECT hlc FROM outbox)"
 
@@ -33,44 +37,76 @@ func horizon(now time.Time) string { return before(now.Add(MaxAhead).UnixMilli()
 // ClocksAgree reports whether two readings are within MaxAhead of each other.
 func ClocksAgree(a, b time.Time) bool { return a.Sub(b).Abs() <= MaxAhead }
 
+// maxDispute is the greatest difference between the device's time and a relay's
+// at which the device keeps its own. Either may be wrong, and a stamp that is
+// wrongly moved back loses against older edits (D22a).
+const maxDispute = 24 * time.Hour
+
+// Clocks are readings taken at one moment.
+type Clocks struct {
+	Wall   time.Time
+	Relays []time.Time // at least one
+}
+
 // ClockCheck is the result of CheckClock.
 type ClockCheck struct {
-	Horizon   string // event ids below it are not from the future
+	Horizon   string // event ids below it may be pushed
+	Unsent    bool   // unsent edits are from the future, and were not restamped
 	Restamped int    // rows that got a new HLC
 	Ahead     bool   // events from the future have left the device: see RepairClock
 }
 
-// CheckClock compares the device's HLC with the time of a relay, and restamps
-// the edits from the future if none of them has left the device (D22).
-func (s *Store) CheckClock(wall, relay time.Time) (c ClockCheck, err error) {
+// CheckClock compares the device's HLC with the clocks (D22). With restamp, it
+// restamps the edits from the future if none of them has left the device. The
+// caller must have pulled for that: other devices' events are evidence too.
+func (s *Store) CheckClock(clocks Clocks, restamp bool) (c ClockCheck, err error) {
 	err = s.write(func(t *tx) error {
-		now := t.trustedTime(wall, relay)
+		now, confirmed, err := t.trustedTime(clocks)
+		if err != nil {
+			return err
+		}
+		t.clockDisputed = !confirmed && !slices.ContainsFunc(clocks.Relays, clocks.Wall.Before)
 		c.Horizon = horizon(now)
 		c.Ahead = t.sharedHLC > c.Horizon
 		if t.clockAhead = c.Ahead; c.Ahead || t.lastHLC < c.Horizon {
 			return nil
 		}
-		c.Restamped, err = t.restamp(now)
-		return err
+		if c.Unsent = confirmed || t.lastHLC > before(now.Add(maxDispute).UnixMilli()+1); !c.Unsent || !restamp {
+			return nil
+		}
+		c.Unsent = false
+		c.Restamped, err = t.trackRestamped(func() (int, error) { return t.restamp(now) }, "hlc > ?", c.Horizon)
+		return errors.Join(err, t.forgetRestamped(now))
 	})
 	return c, err
 }
 
-// trustedTime chooses between the two clocks. The relay wins a disagreement,
-// unless it claims a time before one on which two clocks have agreed. A relay
-// that is ahead does no harm, because stamps only ever move back.
-func (t *tx) trustedTime(wall, relay time.Time) time.Time {
-	agreed := fromMillis(t.agreedAt)
+// trustedTime chooses between the clocks, and reports whether a relay confirms
+// the wall clock. Relays that are behind win only if they are off by more than
+// maxDispute and nothing contradicts them: neither an earlier agreement, nor an
+// event of another device. A relay that is ahead does no harm, because stamps
+// only ever move back.
+func (t *tx) trustedTime(c Clocks) (now time.Time, confirmed bool, err error) {
+	agreed, latest := fromMillis(t.agreedAt), slices.MaxFunc(c.Relays, time.Time.Compare)
 	switch {
-	case ClocksAgree(wall, relay):
-		if wall.Sub(agreed).Abs() > time.Minute { // saves most syncs a commit
-			t.agreedAt = toMillis(wall)
+	case slices.ContainsFunc(c.Relays, func(at time.Time) bool { return ClocksAgree(c.Wall, at) }):
+		if c.Wall.Sub(agreed).Abs() > time.Minute { // saves most syncs a commit
+			t.agreedAt = toMillis(c.Wall)
 		}
-		return wall
-	case relay.Before(agreed.Add(-MaxAhead)):
-		return time.UnixMilli(max(wall.UnixMilli(), t.agreedAt))
+		return c.Wall, true, nil
+	case latest.Before(agreed.Add(-MaxAhead)):
+		return time.UnixMilli(max(c.Wall.UnixMilli(), t.agreedAt)), false, nil
+	case latest.After(c.Wall):
+		return latest, false, nil
+	case c.Wall.Sub(latest) <= maxDispute:
+		return c.Wall, false, nil
 	}
-	return relay
+	later, err := t.Int("SELECT EXISTS (SELECT 1 FROM seen WHERE hlc > ? AND hlc < ? AND substr(hlc, 20) != ?)",
+		horizon(latest), horizon(c.Wall), t.device)
+	if later > 0 {
+		return c.Wall, false, err
+	}
+	return latest, false, err
 }
 
 // restamp sets the clock back to the last event that is not from the future,

@@ -39,10 +39,12 @@
 //     An acknowledgement is not enough: the relay may be restored from an
 //     earlier backup, which no cursor would reveal.
 //   - DEVICESTORE-6: a row changes only to a strictly greater HLC, regardless
-//     of which relays deliver the events and in what order (D32, D38).
+//     of which relays deliver the events and in what order (D32, D38). The
+//     exceptions are retracted and doubted events (D24, D24a).
 //   - DEVICESTORE-7: seen, deferred, refusals, relays, purges and old owners
 //     are bounded, as is every list that is returned, in count and in bytes.
-//     rows, outbox, owed, scrubs and blobs are as large as what the user wrote.
+//     rows, outbox, owed, scrubs, blobs, restamped and doubted are as large as
+//     what the user wrote.
 //   - DEVICESTORE-8: the counters in state and relays match the tables, and
 //     change in the same transaction.
 //   - DEVICESTORE-9: a cursor never passes a damaged event without an entry in

@@ -172,6 +172,9 @@ func (in *pageTx) take(e *Event) error {
 	if skip, err := in.skipRetracted(e); err != nil || skip {
 		return err
 	}
+	if err := errors.Join(in.noteServed(e), in.doubtEarlier(e)); err != nil {
+		return err
+	}
 	if in.had[e.ID] {
 		in.sum.Seen++
 		return in.noteSkipped(e)
@@ -201,10 +204,11 @@ func (t *tx) apply(e *Event, from int64) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if old.HLC >= e.ID {
-		if r, err := t.retractionOf(old.HLC); r == nil { // any event replaces a retracted one
-			return false, errors.Join(err, t.noteSkipped(e))
-		}
+	if wins, err := t.replaces(e.ID, old.HLC); !wins {
+		return false, errors.Join(err, t.noteSkipped(e))
+	}
+	if err := t.noteLost(old, e.ID); err != nil {
+		return false, err
 	}
 	r := Row{Key: e.Key, HLC: e.ID, Deleted: e.Deleted, Data: e.Data, Schema: max(e.Schema, 1)}
 	if err := t.put(old, &r); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"database/sql"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -26,6 +27,11 @@ func (s *Store) RepairClock(now time.Time, schema int, decode func(plain []byte)
 	}
 	if len(unreadable) > 0 {
 		return 0, fmt.Errorf("event %s: %w", unreadable[0], ErrNewerRow)
+	}
+	// A doubted event must not replace an edit made since the earlier repair.
+	const doubtAgain = "UPDATE doubted SET served = 0 WHERE hlc > ?"
+	if err := s.write(func(t *tx) error { return t.Exec(doubtAgain, horizon(now)) }); err != nil {
+		return 0, err
 	}
 	endOfTime := time.Date(2300, 1, 1, 0, 0, 0, 0, time.UTC) // past every HLC
 	if _, err := s.ApplyDue(endOfTime, schema, decode); err != nil {
@@ -51,6 +57,11 @@ func (t *tx) repairClock(now time.Time) (rows int, err error) {
 		return 0, err
 	}
 	earlier = slices.SortedFunc(slices.Values(earlier), func(a, b retraction) int { return cmp.Compare(a.Since, b.Since) })
+	// Under the earlier retraction, so that the edits since then are sent again.
+	err = t.Exec("INSERT OR IGNORE INTO scrubs SELECT relays.id, tbl, doubted.id, retraction FROM relays, doubted WHERE hlc > ?", horizon(now))
+	if err != nil {
+		return 0, err
+	}
 	for _, r := range slices.Concat(earlier, list) {
 		err := t.Exec("INSERT OR IGNORE INTO scrubs SELECT relays.id, tbl, rows.id, ?3 FROM relays, rows WHERE "+inRange,
 			r.First, r.Last, r.id())
@@ -74,16 +85,23 @@ func (t *tx) repairClock(now time.Time) (rows int, err error) {
 			return 0, err
 		}
 	}
-	return stale + rows, nil
+	if stale > 0 { // their replacements may have been skipped as older
+		err = t.rewind()
+	}
+	return stale + rows, errors.Join(err, t.Exec("DELETE FROM doubted WHERE hlc > ?", horizon(now)))
 }
 
-// backdate rewrites the rows that earlier repairs retracted, but whose
-// replacements have not arrived. They are stamped just before that repair, so
-// that the replacements and all later edits win. list is in the order of Since.
+// backdate rewrites the rows that earlier repairs retracted or put in doubt, but
+// whose replacements have not arrived. They are stamped just before that repair,
+// so that the replacements and all later edits win. list is in the order of Since.
 func (t *tx) backdate(list []retraction, now time.Time) (rows int, err error) {
 	t.lastHLC = "" // the id is new, so no stamp repeats; restamp sets the clock again
 	for _, r := range list {
-		n, err := t.rewriteAll(time.UnixMilli(min(r.Since-1, now.UnixMilli())), inRange, r.First, r.Last)
+		const stale = "(" + inRange + " OR hlc IN (SELECT hlc FROM doubted WHERE retraction = ?3 AND hlc > ?4))"
+		args := []any{r.First, r.Last, r.id(), horizon(now)}
+		n, err := t.trackRestamped(func() (int, error) {
+			return t.rewriteAll(time.UnixMilli(min(r.Since-1, now.UnixMilli())), stale, args...)
+		}, stale, args...)
 		if rows += n; err != nil {
 			return 0, err
 		}
@@ -100,7 +118,8 @@ func (t *tx) draftRetractions(now time.Time) (list []retraction, err error) {
 	if err := t.Row("SELECT ? - count(*) FROM rows WHERE "+isRetraction, []any{room}, &room); err != nil {
 		return nil, err
 	}
-	err = t.Rows("SELECT min(hlc), max(hlc) FROM "+knownIDs+" WHERE hlc > ? GROUP BY substr(hlc, 20)",
+	err = t.Rows("SELECT min(hlc), max(hlc) FROM (SELECT hlc FROM "+knownIDs+" UNION ALL SELECT hlc FROM doubted)"+
+		" WHERE hlc > ? GROUP BY substr(hlc, 20)",
 		[]any{horizon(now)}, func(rows *sql.Rows) error {
 			if len(list) >= room {
 				return fmt.Errorf("%w: table %s may hold %d rows (fixed limit); delete old ones", ErrTooMany, RetractionTable, maxRetractions)
@@ -132,9 +151,10 @@ type Scrub struct {
 }
 
 // Scrubs returns up to limit of a relay's scrubs. There are none while the clock
-// needs a repair: other devices would defer the request to refill the streams.
+// needs a repair or is ahead of all relays: other devices would defer the
+// request to refill the streams.
 func (s *Store) Scrubs(relay int64, limit int) ([]Scrub, error) {
-	const query = "SELECT tbl, id, retraction FROM scrubs WHERE relay = ? AND NOT (SELECT clock_ahead FROM state WHERE one = 1) LIMIT ?"
+	const query = "SELECT tbl, id, retraction FROM scrubs WHERE relay = ? AND NOT (SELECT clock_ahead OR clock_disputed FROM state WHERE one = 1) LIMIT ?"
 	return sqldb.List(s.db.Read, query, []any{relay, bounded(limit)}, func(r *sql.Rows, k *Scrub) error {
 		return r.Scan(&k.Table, &k.ID, &k.retraction)
 	})

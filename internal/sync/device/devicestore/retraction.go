@@ -36,6 +36,13 @@ type retraction struct {
 	change int64 // of its row
 }
 
+// parseRetraction reads a row of RetractionTable, and reports whether it is
+// well formed.
+func parseRetraction(id string, data []byte) (r retraction, ok bool) {
+	ok = json.Unmarshal(data, &r) == nil && r.id() == id && author(r.First) != "" && r.covers(r.First)
+	return r, ok
+}
+
 func (r retraction) id() string { return r.First + "/" + r.Last }
 
 func (r retraction) covers(id string) bool {
@@ -56,8 +63,8 @@ func (t *tx) retractions() ([]retraction, error) {
 	t.retracting = []retraction{}
 	err := t.Rows(rowColumns+"WHERE "+isRetraction+" ORDER BY id LIMIT ?", []any{maxRetractions}, func(rows *sql.Rows) error {
 		row, err := scanRow(rows)
-		r := retraction{change: row.Change}
-		if json.Unmarshal(row.Data, &r) == nil && r.id() == row.ID && author(r.First) != "" && r.covers(r.First) {
+		if r, ok := parseRetraction(row.ID, row.Data); ok {
+			r.change = row.Change
 			t.retracting = append(t.retracting, r)
 		}
 		return err
@@ -107,19 +114,38 @@ func (s *Store) ApplyRetractions() error {
 				err = errors.Join(t.resendPurged(r), t.dropRetracted(r), t.rewindIfApplied(r))
 			}
 		}
+		err = errors.Join(err, t.resendDeferred())
 		for _, r := range list { // after all the resends, which may have owed some
 			err = errors.Join(err, t.dropOwed(inRange, r.First, r.Last))
 		}
 		t.retractionsChange = t.lastChange
-		return err
+		return errors.Join(err, t.rewindIfDoubted())
 	})
 }
 
 // resendPurged owes every relay the rows that a scrub may have purged: those
-// stamped since the repair that were here before the retraction.
+// stamped since the repair, or backdated to just before it, that were here before
+// the retraction. A doubted row stays back, because it would undo the repair.
 func (t *tx) resendPurged(r retraction) error {
-	return t.oweAll(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?",
-		resend, before(r.Since), r.change)
+	return t.oweAll(insertOwedAs+"SELECT ?, hlc, change, hlc NOT IN (SELECT hlc FROM outbox), 0, ? FROM rows WHERE hlc > ? AND change <= ?"+
+		" AND "+notPurged,
+		resend, before(r.Since-1), r.change)
+}
+
+// resendDeferred owes every relay the events from the future, which a scrub may
+// have purged too. Their author doubts them then, and does not send them again.
+func (t *tx) resendDeferred() error {
+	const wanted = " AND kind = 1 AND " + notPurged
+	if len(t.relays) == 0 {
+		return nil
+	}
+	n, err := t.Change(insertCarried + wanted)
+	if err != nil {
+		return err
+	}
+	t.outbox += n
+	t.unsealed += n
+	return t.oweAll(insertOwedAs+"SELECT ?, hlc, 0, 0, 0, ? "+carriable+wanted, resend)
 }
 
 // dropRetracted forgets retracted events. It also drops the author's deferred events
@@ -138,6 +164,11 @@ func (t *tx) rewindIfApplied(r retraction) error {
 	if err != nil || n == 0 {
 		return err
 	}
+	return t.rewind()
+}
+
+// rewind makes the next pulls merge every event of every relay again.
+func (t *tx) rewind() error {
 	for i := range t.relays {
 		t.relays[i].cursor = ""
 	}

@@ -127,7 +127,9 @@ CREATE TABLE old_owners (
 	owner TEXT NOT NULL,
 	PRIMARY KEY (relay, owner)
 ) WITHOUT ROWID;
-`, versionTables + clockTables + carryTables + damagedTables + installTables + garbageTables}}
+`, versionTables + clockTables + carryTables + damagedTables + installTables + garbageTables,
+	disputeTables + restampedTables + doubtedTables,
+}}
 
 // seed creates the tables of a new device, or fails with fs.ErrExist.
 func seed(c *sqldb.Conn, owner, device string) error {

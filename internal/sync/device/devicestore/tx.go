@@ -23,15 +23,16 @@ type state struct {
 	sharedHLC         string // greatest HLC that was absorbed or released; edits above it are unsent
 	agreedAt          int64  // when this clock and a relay's last agreed, in Unix milliseconds
 	clockAhead        bool   // sharedHLC was in the future at the last CheckClock
+	clockDisputed     bool   // the wall clock was ahead of all relays at the last CheckClock
 	retractionsChange int64  // retractions up to this change were applied
 }
 
 func (st *state) load(c *sqldb.Conn) error {
 	err := c.Row(`SELECT owner, device, last_hlc, last_change, live, tombstones, deferred, deferred_bytes,
-		seen, outbox, unsealed, purges, schema, shared_hlc, agreed_at, clock_ahead, retractions_change FROM state`, nil,
+		seen, outbox, unsealed, purges, schema, shared_hlc, agreed_at, clock_ahead, clock_disputed, retractions_change FROM state`, nil,
 		&st.owner, &st.device, &st.lastHLC, &st.lastChange,
 		&st.live, &st.tombstones, &st.deferred, &st.deferredBytes, &st.seen, &st.outbox, &st.unsealed, &st.due,
-		&st.schema, &st.sharedHLC, &st.agreedAt, &st.clockAhead, &st.retractionsChange)
+		&st.schema, &st.sharedHLC, &st.agreedAt, &st.clockAhead, &st.clockDisputed, &st.retractionsChange)
 	if errors.Is(err, sql.ErrNoRows) {
 		return fmt.Errorf("%w: it has no state", ErrUnreadable)
 	}
@@ -41,9 +42,9 @@ func (st *state) load(c *sqldb.Conn) error {
 func (st *state) save(c *sqldb.Conn) error {
 	return c.Exec(`UPDATE state SET owner = ?, last_hlc = ?, last_change = ?, live = ?, tombstones = ?,
 		deferred = ?, deferred_bytes = ?, seen = ?, outbox = ?, unsealed = ?, purges = ?,
-		schema = ?, shared_hlc = ?, agreed_at = ?, clock_ahead = ?, retractions_change = ?`, st.owner, st.lastHLC,
+		schema = ?, shared_hlc = ?, agreed_at = ?, clock_ahead = ?, clock_disputed = ?, retractions_change = ?`, st.owner, st.lastHLC,
 		st.lastChange, st.live, st.tombstones, st.deferred, st.deferredBytes, st.seen, st.outbox, st.unsealed, st.due,
-		st.schema, st.sharedHLC, st.agreedAt, st.clockAhead, st.retractionsChange)
+		st.schema, st.sharedHLC, st.agreedAt, st.clockAhead, st.clockDisputed, st.retractionsChange)
 }
 
 // clock returns the last HLC; no row has a greater one (DEVICESTORE-3).
@@ -90,7 +91,9 @@ type tx struct {
 	relays []relayState
 	known  map[Key]Row // prefetched rows, without data; may be nil
 
-	retracting []retraction // nil until retractions has read them
+	retracting     []retraction // nil until retractions has read them
+	lastDoubted    *string      // the greatest id in the table doubted; nil until read
+	restampedUntil *string      // the greatest original stamp in the table restamped; nil until read
 }
 
 // write runs f in a transaction, which is durable if write returns nil

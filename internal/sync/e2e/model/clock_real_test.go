@@ -21,6 +21,12 @@ func TestRealModelClocks(t *testing.T) {
 	realModels(t, slow.Size(1, 3), slow.Size(40, 90), realFaults{clocks: true})
 }
 
+// TestRealModelClocksWithoutLoss has relays that keep their data, so that no
+// overwritten edit may come back.
+func TestRealModelClocksWithoutLoss(t *testing.T) {
+	realModels(t, slow.Size(1, 3), slow.Size(40, 90), realFaults{clocks: true, durable: true})
+}
+
 // TestRealModelClocksAndDamage has both faults at once.
 func TestRealModelClocksAndDamage(t *testing.T) {
 	realModels(t, slow.Size(1, 2), slow.Size(40, 90), realFaults{clocks: true, damage: true})
@@ -29,9 +35,11 @@ func TestRealModelClocksAndDamage(t *testing.T) {
 // realEdit is a write whose stamp a device may change, so its content identifies it.
 type realEdit struct {
 	devicestore.Row
-	author      string
 	ahead       bool // its stamp was ahead of the true time
 	overwritten bool // a device that showed it wrote the row again
+	author      string
+	shared      bool // it was ahead, and only other devices overwrote it
+	exposed     bool // a relay has lost data since it was written
 }
 
 // is reports whether a row may be this edit. All deletions look alike.
@@ -46,13 +54,28 @@ func (r *realRun) put(d *testdevice.Device, list ...devicestore.Edit) []devicest
 	for _, row := range rows {
 		for _, e := range r.edits[row.Key] {
 			if was := before[row.Key]; e.is(was) && (!e.Deleted || e.HLC == was.HLC) {
-				e.overwritten = e.overwritten || !e.ahead || e.author == d.Name // see the known gaps in doc.go
+				e.shared = e.ahead && e.author != d.Name && (e.shared || !e.overwritten)
+				e.overwritten = true
 			}
 		}
 		r.edits[row.Key] = append(r.edits[row.Key], &realEdit{Row: row, author: d.Name, ahead: r.ahead(row)})
 	}
 	return rows
 }
+
+// lostHistory records that a relay has lost data. The loss may include a repair
+// or an overwriting edit: see the known gaps in doc.go.
+func (r *realRun) lostHistory(relay *realRelay) {
+	relay.losses++
+	for _, edits := range r.edits {
+		for _, e := range edits {
+			e.exposed = true
+		}
+	}
+}
+
+// mayWin reports whether SYNCMODEL-12 lets the edit be its row's last version.
+func (e *realEdit) mayWin() bool { return !e.overwritten || e.shared && e.exposed }
 
 // ahead reports whether a row's stamp is further ahead than devices tolerate.
 func (r *realRun) ahead(row devicestore.Row) bool {
@@ -113,14 +136,15 @@ func (r *realRun) keptEdits() {
 	rows := r.ledger.Winners()
 	for key, edits := range r.edits {
 		row, there := rows[key]
+		wasAhead := slices.ContainsFunc(edits, func(e *realEdit) bool { return e.is(row) && e.ahead && !e.Deleted })
 		switch {
 		case !there:
 			r.t.Errorf("SYNCMODEL-12: %v is lost", key)
 		case r.ahead(row):
 			r.t.Errorf("SYNCMODEL-12: %s is still ahead", testdevice.Text(row))
-		case !slices.ContainsFunc(edits, func(e *realEdit) bool { return e.is(row) && !e.overwritten }):
+		case !slices.ContainsFunc(edits, func(e *realEdit) bool { return e.is(row) && e.mayWin() }):
 			r.t.Errorf("SYNCMODEL-12: %s wins, although it was overwritten", testdevice.Text(row))
-		case slices.ContainsFunc(edits, func(e *realEdit) bool { return !e.ahead && e.HLC > row.HLC }):
+		case slices.ContainsFunc(edits, func(e *realEdit) bool { return !e.ahead && e.HLC > row.HLC && (!wasAhead || !e.exposed) }):
 			r.t.Errorf("SYNCMODEL-12: %s wins over a later edit", testdevice.Text(row))
 		}
 	}

@@ -60,9 +60,10 @@
 //
 // The model tolerates three known gaps in clock repairs:
 //
-//   - One device overwrites another's edit from the future, and the repairing
-//     device does not know the older edit. It is not retracted, so a second
-//     repair can bring it back.
+//   - A relay that is wiped or restored can lose a repair before a device has
+//     learned of it. That device can then bring back an edit from the future,
+//     over one that another device has made since. TestRealModelClocksWithoutLoss
+//     has no such relay, and tolerates none of this.
 //   - An event that other devices purge during a Sync can count as withheld
 //     until the next Sync.
 //   - A damaged event that is retracted can stay missing until it is accepted.

@@ -19,9 +19,10 @@ import (
 
 // realFaults selects the faults that a run has besides those of its relays.
 type realFaults struct {
-	own    bool // relays run in processes of their own, and are killed
-	damage bool // events are damaged on their way to devices
-	clocks bool // clocks are up to a year off, and relays report the true time
+	own     bool // relays run in processes of their own, and are killed
+	damage  bool // events are damaged on their way to devices
+	clocks  bool // clocks are up to a year off, and relays report the true time
+	durable bool // relays are never wiped or restored
 }
 
 // realRun is one run of the model on real devices.
@@ -192,10 +193,10 @@ func (r *realRun) replace(d *testdevice.Device, rng *rand.Rand) {
 	}
 	r.fleet = slices.DeleteFunc(r.fleet, func(other *testdevice.Device) bool { return other == d })
 	r.tell("%s has lost its disk", d.Name)
-	if relay := r.relays[rng.IntN(len(r.relays))]; rng.IntN(2) == 0 {
+	if relay := r.relays[rng.IntN(len(r.relays))]; rng.IntN(2) == 0 && !r.durable {
 		r.down(relay, rng)
 		relay.wipe()
-		relay.losses++
+		r.lostHistory(relay)
 		relay.start()
 		relay.running = true
 		r.tell("%s is wiped", relay.host)
@@ -432,14 +433,15 @@ func (r *realRun) down(relay *realRelay, rng *rand.Rand) {
 func (r *realRun) up(relay *realRelay, rng *rand.Rand) {
 	n := rng.IntN(10)
 	switch {
+	case r.durable:
 	case n < 2, n < 5 && !relay.clock:
 		relay.wipe()
-		relay.losses++
+		r.lostHistory(relay)
 		r.tell("%s is wiped", relay.host)
 	case n < 5 && len(relay.copies) > 0:
 		i := rng.IntN(len(relay.copies))
 		relay.restore(relay.copies[i])
-		relay.losses++
+		r.lostHistory(relay)
 		r.tell("%s is restored from copy %d", relay.host, i)
 	case n < 7:
 		if path, ok := relay.copyAway(); ok {
