@@ -3,6 +3,7 @@ package device
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -13,11 +14,14 @@ import (
 
 // version1 returns a new directory as testdata/version1/README.md describes it,
 // and makes its owner the test's.
-func (in *installations) version1() string {
+func (in *installations) version1() string { return in.released("version1") }
+
+// released is like version1, with the database of a directory in testdata.
+func (in *installations) released(version string) string {
 	in.key = "legal winner thank year wave sausage worth useful legal winner thank yellow"
 	p := directory(in.TempDir())
 	in.ok(os.CopyFS(string(p), os.DirFS("testdata/version1")))
-	dump, err := os.ReadFile(p.path("device.sql"))
+	dump, err := os.ReadFile(filepath.Join("testdata", version, "device.sql"))
 	in.ok(err)
 	c, err := sqldb.Open(sqldb.Source(p.path(databaseFile), patience))
 	in.ok(err)
@@ -26,8 +30,14 @@ func (in *installations) version1() string {
 }
 
 func TestMigrationKeepsEverything(t *testing.T) {
+	for _, version := range []string{"version1", "version2"} {
+		t.Run(version, func(t *testing.T) { migrationKeepsEverything(t, version) })
+	}
+}
+
+func migrationKeepsEverything(t *testing.T, version string) {
 	in := newInstallations(t)
-	d := in.open(in.version1())
+	d := in.open(in.released(version))
 	s, err := d.Status()
 	in.ok(err)
 	if s.Device != "laptop" || s.Rows != 5 || s.Tombstones != 1 || s.Pending != 3 || s.Deferred != 2 ||
