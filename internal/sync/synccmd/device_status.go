@@ -194,7 +194,7 @@ func (s deviceStatus) text(look render.Options, now time.Time) []byte {
 		for _, text := range relay.waits(now) {
 			line(render.Yellow, "", "%s", text)
 		}
-		if relay.QuotaBytes > 0 {
+		if relay.QuotaBytes > 0 && relay.State != device.StateClosed { // closing deletes the data
 			line(render.Plain, "", "used %s of %s there", sizeText(relay.UsedBytes), sizeText(relay.QuotaBytes))
 		}
 		for _, of := range relay.Refused {
@@ -231,7 +231,7 @@ func (r relayStatus) text() string {
 	case device.StateSynced:
 		add("synced %s", timeText(r.SyncedAt))
 	case device.StateClosed:
-		add("closed, the owner has another phrase: \"sluice device rekey\"")
+		add("closed, the phrase no longer works there: \"sluice device rekey\"")
 	default:
 		add("%s", r.State)
 	}

@@ -136,8 +136,8 @@ func TestStatusText(t *testing.T) {
 	f("relay      http://a: backing off\n           sending waits until 2026-01-02T15:04:05Z: 413\n           receiving failed: 500\n"+
 		"           sending files failed: quota\n",
 		relayStatus{State: device.StateBackingOff, Push: laneStatus{&soon, "413"}, Pull: laneStatus{&past, "500"}, Files: laneStatus{nil, "quota"}})
-	f("relay      http://a: closed, the owner has another phrase: \"sluice device rekey\"\n",
-		relayStatus{State: device.StateClosed, Push: laneStatus{&soon, "410"}})
+	f("relay      http://a: closed, the phrase no longer works there: \"sluice device rekey\"\n",
+		relayStatus{State: device.StateClosed, UsedBytes: 5, QuotaBytes: 1500, Push: laneStatus{&soon, "410"}})
 	f("relay      http://a: reseeding, 9 to send\n           used 5 bytes of 1.5 kB (1500 bytes) there\n"+
 		"           refused 3 as bad_tag, last e\\x1b at 2026-01-02T15:04:05Z\n",
 		relayStatus{
