@@ -19,7 +19,7 @@ type relayState struct {
 // lost data (D35). A refusal is not an error, because pushes and pulls get
 // their own answers. A closed owner is an error.
 func (l *link) check(ctx context.Context) (s relayState, err error) {
-	rel, r, err := l.open()
+	_, r, err := l.open()
 	if err != nil {
 		return s, err
 	}
@@ -31,7 +31,8 @@ func (l *link) check(ctx context.Context) (s relayState, err error) {
 	if err := l.checkClock(ctx, h.ServerTime); err != nil {
 		return s, err
 	}
-	if rel, r, err = l.open(); err != nil { // checkClock may have pulled
+	rel, r, err := l.open() // after checkClock, which may pull
+	if err != nil {
 		return s, err
 	}
 	a, err := r.status(ctx)

@@ -13,7 +13,8 @@ const damageAdvice = "restore it from a backup, or move it away with its " +
 // schema keys rows by change number, so that data is written sequentially and
 // found by number; owed refers to rows the same way. owed.seed says whether the
 // event is a current row or in the outbox (DEVICESTORE-4).
-var schema = sqldb.Schema{Meta: "device_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{`
+var schema = sqldb.Schema{Meta: "device_meta", ErrUnreadable: ErrUnreadable, Advice: damageAdvice, Scripts: []string{
+	`
 CREATE TABLE device_meta (key TEXT PRIMARY KEY, value) WITHOUT ROWID;
 CREATE TABLE state (
 	one INTEGER PRIMARY KEY CHECK (one = 1),
