@@ -81,12 +81,12 @@ func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
 			recs = recs[:1]
 		}
 		n, size := c.nextUnit(recs)
-		form := g.subs[recs[0].sub].Form
-		text := recs[0].entry.Frame(form)
+		by, form := g.subs[recs[0].sub].framing(recs[0].trailer)
+		text := recs[0].entry.FrameBy(by, form)
 		if n > 1 {
 			s.text = s.text[:0]
 			for i := range recs[:n] {
-				s.text = append(s.text, recs[i].entry.Frame(g.subs[recs[i].sub].Form)...)
+				s.text = append(s.text, g.subs[recs[i].sub].frame(&recs[i])...)
 			}
 			text = s.text
 		}
@@ -96,7 +96,7 @@ func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
 		case n > 1:
 			s.appendCompressed(b, c, text, recs[:n])
 		default:
-			frame := recs[0].entry.Encoded(form, c.Format, func(frame []byte) []byte {
+			frame := recs[0].entry.EncodedBy(by, form, c.Format, func(frame []byte) []byte {
 				s.stats.Compressed++
 				s.text = c.Encoder.Compress(s.text[:0], frame, []uint32{uint32(len(frame))})
 				return slices.Clone(s.text)
@@ -135,7 +135,7 @@ func (m *Member) encodeOwn(plain *Batch) *Batch {
 		start = end
 	}
 	b.buf = b.bytes
-	b.recs, plain.recs = plain.recs, b.recs
+	b.recs, plain.recs, b.trailers = plain.recs, b.recs, plain.trailers
 	s.recycle(plain)
 	return b
 }

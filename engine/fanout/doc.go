@@ -29,6 +29,9 @@
 // buffers in arrival order. A Plan may replay other buffers than the Set's, and
 // may hide sessions from its reader (Permit).
 //
+// A subscription with a Cursor has an Archive instead of a Plan: its owner supplies
+// all that precedes the log, and again whenever the log overtakes it.
+//
 // An Output is a sequence of whole frames: replies, urgent frames and the last
 // frame go in between frames. Replies keep their own order.
 //

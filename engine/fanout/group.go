@@ -14,6 +14,7 @@ type Group struct {
 	key     string
 	subs    []*Sub  // from the first member; only selector and form matter
 	track   bool    // positions are kept, for closing frames
+	trailer bool    // a subscription has a Cursor with a Trailer
 	coding  *Coding // of all members; nil for none
 	members []*Member
 	holes   int // tombstones in members
@@ -47,7 +48,7 @@ func appendGroupKey(b []byte, m *Member) []byte {
 	b = binary.AppendUvarint(b, uint64(m.out.coding))
 	for _, s := range m.subs {
 		c := s.Selector.Canonical()
-		b = append(b, byte(s.Form), boolByte(s.Track))
+		b = append(b, byte(s.Form), boolByte(s.Track), boolByte(s.Cursor != nil))
 		b = binary.AppendUvarint(b, uint64(len(c)))
 		b = append(b, c...)
 	}
@@ -63,8 +64,9 @@ func boolByte(v bool) byte {
 
 // add appends one matched entry to the pass's batch.
 func (g *Group) add(e *stream.Entry, sub uint16) {
-	size := len(e.Frame(g.subs[sub].Form))
-	r := Record{entry: e, n: g.n, size: uint32(size), sub: sub}
+	r := Record{entry: e, n: g.n, sub: sub}
+	size := len(g.subs[sub].frame(&r))
+	r.size = uint32(size)
 	g.n++
 	if g.subs[sub].Track && e.Sequenced {
 		r.prev = g.last.swap(r.key(), position{e.Sequence, e.Pos()})
@@ -82,7 +84,7 @@ func (g *Group) build() {
 		return
 	}
 	if len(b.recs) == 1 {
-		b.bytes = b.recs[0].entry.Frame(g.subs[b.recs[0].sub].Form)
+		b.bytes = g.subs[b.recs[0].sub].frame(&b.recs[0])
 		return
 	}
 	b.bytes = b.buf[:0]
@@ -94,7 +96,7 @@ func (g *Group) build() {
 func (b *Batch) appendFrames(recs []Record, subs []*Sub) {
 	for i := range recs {
 		r := &recs[i]
-		b.bytes = append(b.bytes, r.entry.Frame(subs[r.sub].Form)...)
+		b.bytes = append(b.bytes, subs[r.sub].frame(r)...)
 		b.ends = append(b.ends, uint32(len(b.bytes)))
 	}
 }
@@ -130,11 +132,12 @@ func (q *runQueue) build(subs []*Sub, c *Coding, maxBytes int) *Batch {
 		case encoded != nil:
 			b.copyUnit(r.encoded, u, encoded)
 		case c.encodes(false):
-			b.appendStored(c, recs[0].entry.Frame(subs[recs[0].sub].Form), 1)
+			b.appendStored(c, subs[recs[0].sub].frame(&recs[0]), 1)
 		default:
 			b.appendFrames(recs, subs)
 		}
 		b.recs = append(b.recs, recs...)
+		b.trailers += int(boolByte(recs[len(recs)-1].trailer))
 		q.pop(len(recs))
 	}
 	return b

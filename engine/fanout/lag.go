@@ -18,7 +18,8 @@ func (m *Member) enqueue(b *Batch) {
 	lim := &m.set.limits
 	m.watch()
 	after := m.QueuedBytes() + int64(m.group.size)
-	sheds := after > lim.SoftBytes && m.stalled()
+	keeps := after > min(lim.SoftBytes, lim.HardBytes) && m.cursorSub() != nil
+	sheds := after > lim.SoftBytes && !keeps && m.stalled()
 	if after <= lim.HardBytes && !sheds && len(m.lag.dropped) == 0 {
 		b.recsHeld = true
 		m.lag.queue.push(b.recs, int64(m.group.size), b.keep())
@@ -27,10 +28,10 @@ func (m *Member) enqueue(b *Batch) {
 	for i := range b.recs {
 		r := &b.recs[i]
 		switch q := m.QueuedBytes(); {
-		case q > lim.HardBytes && lim.StallAfter == 0:
+		case q > lim.HardBytes && lim.StallAfter == 0 && !keeps:
 			m.set.cutUndo(m, CutHard, b.recs[i:])
 			return
-		case q > lim.HardBytes && (i == 0 || r.entry != b.recs[i-1].entry):
+		case q > lim.HardBytes && !r.trailer && (i == 0 || r.entry != b.recs[i-1].entry):
 			m.pace(b.recs[i:]) // a cursor cannot stand between two copies of an entry
 			return
 		case q > lim.SoftBytes && sheds && r.entry.Droppable:

@@ -84,6 +84,8 @@ type Sub struct {
 	Track bool
 	// Data is for the owner's use.
 	Data any
+	// Cursor may be nil.
+	Cursor *Cursor
 
 	from  stream.Pos // live entries are from <= Pos < until
 	until stream.Pos

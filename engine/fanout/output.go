@@ -11,6 +11,8 @@ type Batch struct {
 	buf   []byte   // pooled memory of bytes, kept for the next use
 	recs  []Record // recs[i] describes frame i; nil if the frames are not events
 
+	trailers int // how many of recs are trailers
+
 	units []unit // empty unless bytes are in a Coding
 	saved int    // bytes that compression saved
 	kept  *Batch // see keep

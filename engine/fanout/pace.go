@@ -11,6 +11,7 @@ import (
 // rest are the records of the current pass that it did not queue.
 func (m *Member) pace(rest []Record) {
 	m.cursor = rest[0].entry.Pos()
+	m.notePlace(rest[0].entry, true)
 	m.leaveGroup(rest)
 	m.state, m.paced = stateCatchUp, true
 	m.set.catching[m] = struct{}{}

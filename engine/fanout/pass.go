@@ -77,7 +77,9 @@ func (s *Set) startPass(deadline time.Time) bool {
 	s.stats.Passes++
 	s.pass.to = p
 	for _, g := range s.pass.groups {
-		g.stamp = p
+		if g.stamp = p; g.trailer {
+			s.addTrailer(g)
+		}
 	}
 	return true
 }
@@ -229,7 +231,7 @@ func (s *Set) deliver(g *Group, m *Member, b *Batch) {
 func (s *Set) count(b *Batch) {
 	s.stats.Writes++
 	s.stats.SavedBytes += int64(b.saved)
-	s.stats.Deliveries += int64(len(b.recs))
+	s.stats.Deliveries += int64(len(b.recs) - b.trailers)
 	s.stats.Bytes += int64(len(b.bytes))
 }
 

@@ -10,12 +10,13 @@ import (
 // member that is catching up. All recipients of the frame share it, and it is
 // immutable after matching. The zero value marks a frame that is not an event.
 type Record struct {
-	entry *stream.Entry
-	own   *Sub     // set during catch-up; nil in a group's record
-	n     uint64   // consecutive within a group, to detect equal runs
-	prev  position // the subscription's previous position in this session
-	size  uint32   // bytes of the frame
-	sub   uint16   // index in the group's subscription list
+	entry   *stream.Entry
+	own     *Sub     // set during catch-up; nil in a group's record
+	n       uint64   // consecutive within a group, to detect equal runs
+	prev    position // the subscription's previous position in this session
+	size    uint32   // bytes of the frame
+	sub     uint16   // index in the group's subscription list
+	trailer bool     // see Cursor.Trailer
 }
 
 func (r *Record) key() groupPosKey { return groupPosKey{r.entry.Session, r.sub} }

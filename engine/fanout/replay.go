@@ -11,13 +11,14 @@ import (
 // task is the replay of one subscription: its sessions one after another, a
 // bounded window at a time.
 type task struct {
-	next  *task // of the same member
-	sub   *Sub
-	from  []resume // still to do
-	all   bool
-	shard int            // with all: the next shard to list, counted through all sources
-	names []string       // with all: the remaining sessions of the listed shard
-	merge *session.Merge // replayed after the sessions in from
+	next   *task // of the same member
+	sub    *Sub
+	begins stream.Pos // when the member has been served up to here
+	from   []resume   // still to do
+	all    bool
+	shard  int            // with all: the next shard to list, counted through all sources
+	names  []string       // with all: the remaining sessions of the listed shard
+	merge  *session.Merge // replayed after the sessions in from
 
 	sources []*session.Buffers
 	permit  Permit
@@ -45,7 +46,7 @@ func (m *Member) plan(sub *Sub, p Plan) {
 	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 && p.Resume == nil {
 		return
 	}
-	t := &task{sub: sub, permit: p.Permit}
+	t := &task{sub: sub, begins: sub.from, permit: p.Permit}
 	if p.Sources != nil {
 		t.sources = p.Sources()
 	} else {
@@ -66,12 +67,22 @@ func (m *Member) plan(sub *Sub, p Plan) {
 		}
 	}
 	if t.all || len(t.from) > 0 || t.merge != nil {
-		last := &m.tasks
-		for *last != nil {
-			last = &(*last).next
-		}
-		*last = t
+		m.addTask(t)
 	}
+}
+
+func (m *Member) addTask(t *task) {
+	last := &m.tasks
+	for *last != nil {
+		last = &(*last).next
+	}
+	*last = t
+}
+
+// endTask removes the current task.
+func (m *Member) endTask() {
+	m.tasks = m.tasks.next
+	m.replays = m.replays && m.tasks != nil
 }
 
 // add adds a session if it has entries to replay or may have a gap to report.
@@ -114,11 +125,16 @@ func (m *Member) feedStep() (more bool) {
 		barrier := m.replies.list[0].barrier
 		m.out.sendOrdered(m.popReply())
 		m.removeEnded(max(barrier, m.cursor))
-	case m.tasks != nil && (m.replays || m.tasks.sub.from <= m.cursor):
+	case m.tasks != nil && (m.replays || m.tasks.begins <= m.cursor):
 		m.replays = true
+		if m.tasks.sub.Cursor != nil {
+			return m.archiveStep()
+		}
 		m.replayStep()
 	case m.replies.count() > 0:
 		m.readLog(m.replies.list[0].barrier)
+	case m.finite && m.tasks == nil && m.cursorSub() != nil && m.cursor < m.cursorSub().until:
+		m.readLog(m.cursorSub().until)
 	case m.finite && m.tasks == nil:
 		m.detach(nil)
 		m.owner.Replayed()
@@ -162,24 +178,28 @@ func (m *Member) removeEnded(p stream.Pos) {
 func (m *Member) readLog(limit stream.Pos) {
 	b := m.fill()
 	p := m.cursor
+	var last *stream.Entry
 	for n := 0; p < limit && n < feedEntries && len(b.bytes) < m.windowBytes(); p++ {
 		e, err := m.set.log.At(p)
 		if err != nil && p == m.cursor {
-			m.set.cut(m, CutOverrun)
+			if !m.fallBack() {
+				m.set.cut(m, CutOverrun)
+			}
 			m.filling = nil
 			return
 		}
 		if err != nil {
 			break // send what was read first
 		}
-		n += max(len(m.subs), 1)
+		n, last = n+max(len(m.subs), 1), e
 		for _, s := range m.subs {
-			if s.from <= p && p < s.until && s.Selector.Match(e.Event) && !e.Withdrawn() {
+			if s.owes(e) && !e.Withdrawn() {
 				m.appendEntry(b, e, s, true)
 			}
 		}
 	}
 	m.cursor = p
+	m.notePlace(last, false)
 	m.write(b)
 	m.removeEnded(p)
 }
@@ -187,14 +207,19 @@ func (m *Member) readLog(limit stream.Pos) {
 // appendEntry appends e's frame for s and records the position. Live frames are
 // cached for other members; replayed ones are not.
 func (m *Member) appendEntry(b *Batch, e *stream.Entry, s *Sub, live bool) {
-	before := len(b.bytes)
+	by, form := s.framing(false)
+	var bytes []byte
 	if live {
-		b.bytes = append(b.bytes, e.Frame(s.Form)...)
+		bytes = append(b.bytes, e.FrameBy(by, form)...)
 	} else {
-		b.bytes = e.AppendFrame(b.bytes, s.Form)
+		bytes = e.AppendFrameBy(b.bytes, by, form)
 	}
-	b.ends = append(b.ends, uint32(len(b.bytes)))
-	b.recs = append(b.recs, m.ownRecord(e, s, len(b.bytes)-before))
+	b.appendOwn(bytes, m.ownRecord(e, s, len(bytes)-len(b.bytes)))
+}
+
+// appendOwn takes the batch's bytes with one more frame, which r describes.
+func (b *Batch) appendOwn(bytes []byte, r Record) {
+	b.bytes, b.ends, b.recs = bytes, append(b.ends, uint32(len(bytes))), append(b.recs, r)
 }
 
 // ownRecord returns the record of a frame of size bytes for this member alone,
@@ -209,9 +234,7 @@ func (m *Member) ownRecord(e *stream.Entry, s *Sub, size int) Record {
 
 func (m *Member) appendGap(b *Batch, s *Sub, name string, earliest stream.Sequence) {
 	m.set.stats.Gaps++
-	b.bytes = m.owner.AppendGap(b.bytes, s, name, earliest)
-	b.ends = append(b.ends, uint32(len(b.bytes)))
-	b.recs = append(b.recs, Record{})
+	b.appendOwn(m.owner.AppendGap(b.bytes, s, name, earliest), Record{})
 }
 
 // fill returns an empty batch to read into.
@@ -224,6 +247,7 @@ func (m *Member) fill() *Batch {
 
 // write hands the batch that was filled to the output.
 func (m *Member) write(b *Batch) {
+	b.appendTrailer()
 	b.buf = b.bytes
 	b = m.encodeOwn(b)
 	m.filling = nil
@@ -247,8 +271,7 @@ func (m *Member) replayStep() {
 			continue
 		}
 		if !t.active && !m.nextSession(t) {
-			m.tasks = t.next
-			m.replays = m.replays && t.next != nil
+			m.endTask()
 			break
 		}
 		n += 1 + m.replaySession(t, b)

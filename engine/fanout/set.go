@@ -265,6 +265,7 @@ func (s *Set) join(m *Member) {
 		g = &Group{key: string(s.key), coding: m.coding(), subs: append([]*Sub(nil), m.subs...)}
 		for i, sub := range g.subs {
 			g.track = g.track || sub.Track
+			g.trailer = g.trailer || sub.Cursor != nil && sub.Cursor.Trailer != 0
 			g.indexed = append(g.indexed, s.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
 			s.announce(g.indexed[i], true)
 		}
@@ -275,6 +276,7 @@ func (s *Set) join(m *Member) {
 	}
 	m.group, m.place, m.start = g, int32(len(g.members)), s.edge()
 	m.former = nil
+	m.forgetPlace()
 	g.members = append(g.members, m)
 }
 

@@ -48,6 +48,9 @@ func (s *Set) skimContained(m *Member, deadline time.Time) (done bool) {
 			done = true
 		}
 	}()
+	if m.cursorSub() != nil { // nothing is shed for it
+		return m.skim(deadline)
+	}
 	if m.paced && m.behind() && m.stalled() {
 		return m.queueStalled(deadline)
 	}
@@ -64,10 +67,11 @@ func (m *Member) skim(deadline time.Time) bool {
 			return true // overtaken: its next read cuts it
 		}
 		for _, s := range m.subs {
-			if s.from <= m.cursor && m.cursor < s.until && s.Selector.Match(e.Event) {
+			if s.owes(e) {
 				return true
 			}
 		}
+		m.notePlace(e, false)
 		m.cursor++
 		if n%feedEntries == 0 && !m.set.lp.Now().Before(deadline) {
 			return false

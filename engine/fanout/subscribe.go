@@ -21,7 +21,12 @@ func (m *Member) Subscribe(sub *Sub, plan Plan, ack []byte) {
 	if m.state == stateEnded {
 		return
 	}
-	m.plan(sub, plan)
+	if sub.Cursor != nil {
+		sub.Cursor.since = h
+		m.openArchive(sub, h)
+	} else {
+		m.plan(sub, plan)
+	}
 	if m.finite {
 		sub.until = h
 	}

@@ -70,3 +70,15 @@ func (b *Buffers) ageHistoryLocked() {
 		sh.mu.Unlock()
 	}
 }
+
+// Forgotten returns the latest write of a session that was evicted so long ago
+// that a Merge no longer reports it, or 0. Any goroutine.
+func (b *Buffers) Forgotten() (written stream.Pos) {
+	for i := range b.shards {
+		sh := &b.shards[i]
+		sh.mu.Lock()
+		written = max(written, sh.evicted.forgotten)
+		sh.mu.Unlock()
+	}
+	return written
+}

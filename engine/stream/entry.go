@@ -69,6 +69,15 @@ type Event interface {
 	AppendFrame(dst []byte, f Form, base []byte) []byte
 }
 
+// Framer builds the frames that depend on an entry's position, in place of
+// Event.AppendFrame. Those of a form that is its own base still come from the
+// event. All readers of one form of a log must use equal Framers, because they
+// share the result. Any goroutine.
+type Framer interface {
+	// AppendFrame is like Event.AppendFrame.
+	AppendFrame(dst []byte, e *Entry, f Form, base []byte) []byte
+}
+
 // Entry is one event with a position in a log. It is immutable after
 // construction, except for its position, which the log sets before it
 // publishes the entry, and for its cached frames.
@@ -123,7 +132,10 @@ func (e *Entry) Base() []byte { return e.frame }
 // Frame returns the frame to send to a subscriber that asked for form f:
 // shared, immutable. Each resolved form is built at most once while the entry
 // is live, however many subscribers share it. Any goroutine.
-func (e *Entry) Frame(f Form) []byte {
+func (e *Entry) Frame(f Form) []byte { return e.FrameBy(nil, f) }
+
+// FrameBy is Frame with a Framer, which may be nil.
+func (e *Entry) FrameBy(by Framer, f Form) []byte {
 	form, base := Form(0), Form(0)
 	if f != 0 {
 		form, base = e.Event.Resolve(f)
@@ -133,11 +145,11 @@ func (e *Entry) Frame(f Form) []byte {
 	}
 	d := e.derive()
 	if !d.caches() {
-		return e.AppendFrame(nil, f)
+		return e.AppendFrameBy(nil, by, f)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.frameLocked(e, form, base)
+	return d.frameLocked(e, by, form, base)
 }
 
 // derive returns the entry's derived frames, or retired or withdrawn.
@@ -152,9 +164,14 @@ func (e *Entry) derive() *derived {
 // encode runs once per resolved form and format; it must not call e. Any
 // goroutine.
 func (e *Entry) Encoded(f Form, format uint8, encode func(frame []byte) []byte) []byte {
+	return e.EncodedBy(nil, f, format, encode)
+}
+
+// EncodedBy is Encoded with a Framer, which may be nil.
+func (e *Entry) EncodedBy(by Framer, f Form, format uint8, encode func(frame []byte) []byte) []byte {
 	d := e.derive()
 	if !d.caches() {
-		return encode(e.Frame(f))
+		return encode(e.FrameBy(by, f))
 	}
 	form, base := e.Event.Resolve(f)
 	d.mu.Lock()
@@ -164,12 +181,12 @@ func (e *Entry) Encoded(f Form, format uint8, encode func(frame []byte) []byte) 
 			return c.frame
 		}
 	}
-	frame := encode(d.frameLocked(e, form, base))
+	frame := encode(d.frameLocked(e, by, form, base))
 	d.encoded = append(d.encoded, encoded{form, format, frame})
 	return frame
 }
 
-func (d *derived) frameLocked(e *Entry, form, base Form) []byte {
+func (d *derived) frameLocked(e *Entry, by Framer, form, base Form) []byte {
 	if form == 0 {
 		return e.frame
 	}
@@ -179,9 +196,9 @@ func (d *derived) frameLocked(e *Entry, form, base Form) []byte {
 	var from []byte
 	if base != form {
 		_, under := e.Event.Resolve(base)
-		from = d.frameLocked(e, base, under)
+		from = d.frameLocked(e, nil, base, under)
 	}
-	fr := e.Event.AppendFrame(nil, form, from)
+	fr := e.build(nil, by, form, from)
 	d.frames[form] = fr
 	return fr
 }
@@ -189,7 +206,10 @@ func (d *derived) frameLocked(e *Entry, form, base Form) []byte {
 // AppendFrame appends the frame for a subscriber that asked for form f to dst
 // and keeps nothing: for replay, where an entry is no longer live. Any
 // goroutine.
-func (e *Entry) AppendFrame(dst []byte, f Form) []byte {
+func (e *Entry) AppendFrame(dst []byte, f Form) []byte { return e.AppendFrameBy(dst, nil, f) }
+
+// AppendFrameBy is AppendFrame with a Framer, which may be nil.
+func (e *Entry) AppendFrameBy(dst []byte, by Framer, f Form) []byte {
 	form, base := Form(0), Form(0)
 	if f != 0 {
 		form, base = e.Event.Resolve(f)
@@ -198,7 +218,7 @@ func (e *Entry) AppendFrame(dst []byte, f Form) []byte {
 		return append(dst, e.frame...)
 	}
 	if d := e.derived.Load(); d != nil && d.caches() {
-		return append(dst, e.Frame(f)...)
+		return append(dst, e.FrameBy(by, f)...)
 	}
 	var from []byte
 	switch {
@@ -208,7 +228,15 @@ func (e *Entry) AppendFrame(dst []byte, f Form) []byte {
 	default:
 		from = e.AppendFrame(nil, base)
 	}
-	return e.Event.AppendFrame(dst, form, from)
+	return e.build(dst, by, form, from)
+}
+
+// build appends a resolved form. base is nil if the form is its own base.
+func (e *Entry) build(dst []byte, by Framer, form Form, base []byte) []byte {
+	if by != nil && base != nil {
+		return by.AppendFrame(dst, e, form, base)
+	}
+	return e.Event.AppendFrame(dst, form, base)
 }
 
 // retired marks entries that left the live window: nothing is kept for them.
