@@ -6,7 +6,12 @@
 // and hands every writer's records to a Sink in the log's order. A submission
 // is done when it is both stored and applied.
 //
-// Thread rule: one mutex guards a Journal's queue and its batch in flight.
+// A Cursor names a place in the log. A Reader reads on from one, in jobs that the
+// Journal schedules. The Journal keeps an index in memory for that, which it
+// builds while it reads the log back, so the stored format has none.
 //
-// The contract is docs/protocols/history.md.
+// Thread rule: one mutex guards a Journal's queue and its batch in flight, and
+// another its index.
+//
+// The contracts are docs/protocols/history.md and cursor.md.
 package history

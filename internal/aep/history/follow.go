@@ -60,8 +60,10 @@ func (f *follower) follow() error {
 		if state.First <= 1 {
 			f.next = 1 // the sink expects the whole log, so a trim from now on is ErrLost
 		}
-		f.update(func() { f.state = state })
+		f.update(func() { f.state, f.head = state, state.Start() })
 		f.sinkMu.Lock()
+		f.placed = state.Start()
+		f.index.reset(state)
 		f.sink.Reset(state)
 		f.sinkMu.Unlock()
 		if state.Last == 0 {
@@ -75,9 +77,9 @@ func (f *follower) deliver(number uint64, parts [][]byte) error {
 	f.failingSince = time.Time{}
 	own := f.ownBatch(parts)
 	if own != nil {
-		f.apply(own.records)
+		f.apply(number, parts, own.records)
 	} else if err := f.applyPacked(number, parts); errors.Is(err, ErrDamaged) {
-		f.skip(number)
+		f.skip(number, parts)
 	} else if err != nil {
 		return fmt.Errorf("batch %d: %w", number, err)
 	}
@@ -109,17 +111,22 @@ func (f *follower) applyPacked(number uint64, parts [][]byte) (err error) {
 	if number <= f.restoreTo {
 		f.buf = slices.DeleteFunc(f.buf, func(r Record) bool { return r.Kind == KindTransient })
 	}
-	f.apply(f.buf)
+	f.apply(number, parts, f.buf)
 	clear(f.buf)
 	return nil
 }
 
 // skip reports a batch that the log holds intact but that does not unpack.
 // Stopping instead would keep every node down until retention removes it.
-func (f *follower) skip(number uint64) {
+func (f *follower) skip(number uint64, parts [][]byte) {
 	f.sinkMu.Lock()
-	f.sink.Skipped()
+	f.placed = endOf(f.placed, number, parts)
+	f.index.add(f.placed, nil)
+	f.sink.Skipped(f.placed)
 	f.sinkMu.Unlock()
+	if isLoss(parts) {
+		return
+	}
 	f.update(func() { f.stats.Damaged++ })
 	if n := f.Stats().Damaged; n&(n-1) == 0 { // the 1st, 2nd, 4th, ...
 		f.cfg.Logger.Error("skipped a damaged batch of the history; its events are lost", "number", number, "skipped", n)
@@ -137,7 +144,7 @@ func (f *follower) advance(number uint64, own *batch) {
 		defer f.restored.send()
 	}
 	f.update(func() {
-		f.stats.Applied, f.stats.Restoring = number, !f.live
+		f.stats.Applied, f.stats.Restoring, f.head = number, !f.live, f.placed // only this goroutine changes placed
 		if own != nil {
 			own.seen = true
 		}
@@ -157,10 +164,17 @@ func (f *follower) update(change func()) {
 	}
 }
 
-func (j *Journal) apply(records []Record) {
-	if len(records) > 0 {
-		j.sinkMu.Lock()
-		defer j.sinkMu.Unlock()
-		j.sink.Apply(j.ctx, records)
+// apply places and indexes the records of a batch, and hands them to the sink. A
+// batch of only transient records needs no number and no parts.
+func (j *Journal) apply(number uint64, parts [][]byte, records []Record) {
+	if len(records) == 0 {
+		return
 	}
+	j.sinkMu.Lock()
+	defer j.sinkMu.Unlock()
+	if after := place(records, j.placed, endOf(j.placed, number, parts)); after != j.placed {
+		j.placed = after
+		j.index.add(after, records)
+	}
+	j.sink.Apply(j.ctx, records)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -61,6 +62,10 @@ type Record struct {
 	// Parsed is not stored. The Sink gets it back with this node's own records,
 	// and nil with all others.
 	Parsed any
+	// After is the place that follows the record. The Journal sets it for its Sink
+	// and its Readers, and copies it to Receipt, if that is set in a submission.
+	After   Cursor
+	Receipt *Cursor
 }
 
 // Group is one row or message.
@@ -84,6 +89,23 @@ type header struct {
 // Pack returns the records as one group that belongs to no Journal.
 func Pack(records []Record) Group {
 	return packAll(header{time: time.Now()}, records)
+}
+
+// lossText makes a group invalid: as s2, it starts with a length that overflows.
+const lossText = "\xff\xff\xff\xff\xff restored"
+
+// Loss returns a batch that marks where a restore has removed later batches, and
+// its id. It reads as damaged, also to relays that do not know it, so every
+// reader that passes it is told of a gap.
+func Loss() (id string, parts []Group) {
+	h := header{batchID{writer: rand.Uint64()}, time.Now()}
+	g := packAll(h, nil)
+	g.Data = append(g.Data[:headerBytes], lossText...)
+	return h.id.String(), []Group{g}
+}
+
+func isLoss(parts [][]byte) bool {
+	return len(parts) == 1 && len(parts[0]) > headerBytes && string(parts[0][headerBytes:]) == lossText
 }
 
 func packAll(h header, records []Record) Group {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"hash/maphash"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -33,6 +34,7 @@ type Config struct {
 	Wait        time.Duration // how long Submit and Barrier wait
 	BudgetBytes int64         // memory for the records that wait
 	Retry       time.Duration // pause after an error of the log
+	Readers     int           // how many jobs of Schedule run at once; default 1
 }
 
 // Stats is a snapshot of a Journal's gauges and counters.
@@ -66,9 +68,14 @@ type Journal struct {
 
 	sinkMu sync.Mutex // serializes the calls of sink; taken before mu
 	sink   Sink
+	placed Cursor // guarded by sinkMu: after the last stored record that sink was given
+
+	index index
+	jobs  jobs
 
 	mu       sync.Mutex
 	state    State
+	head     Cursor        // placed, as of stats.Applied
 	longest  time.Duration // see TakeLongestCommit
 	stats    Stats
 	queue    []*waiter
@@ -87,6 +94,7 @@ func New(cfg Config) *Journal {
 	cfg.Wait = cmp.Or(cfg.Wait, DefaultWait)
 	cfg.BudgetBytes = cmp.Or(cfg.BudgetBytes, DefaultBudgetBytes)
 	cfg.Retry = cmp.Or(cfg.Retry, defaultRetry)
+	cfg.Readers = cmp.Or(cfg.Readers, 1)
 	j := &Journal{
 		cfg:          cfg,
 		writer:       rand.Uint64(),
@@ -97,6 +105,7 @@ func New(cfg Config) *Journal {
 		stats:        Stats{Restoring: true},
 		held:         make(map[string]int64),
 	}
+	j.index.seed, j.jobs.queues = maphash.MakeSeed(), map[string][]func(context.Context){}
 	j.ctx, j.stop = context.WithCancelCause(context.Background())
 	return j
 }
@@ -125,6 +134,7 @@ func (j *Journal) run() {
 	var wg sync.WaitGroup
 	wg.Go(j.write)
 	wg.Go(j.passBarriers)
+	wg.Go(j.followTrims)
 	wg.Go((&follower{Journal: j}).run)
 	wg.Wait()
 	j.abandon()
@@ -205,6 +215,9 @@ func (j *Journal) Stats() Stats {
 	}
 	return stats
 }
+
+// IndexBytes estimates the memory of the index.
+func (j *Journal) IndexBytes() int64 { return j.index.bytes() }
 
 // signal wakes one goroutine. Its capacity is 1.
 type signal chan struct{}

@@ -14,7 +14,7 @@ type discard struct{}
 
 func (discard) Reset(history.State)                     {}
 func (discard) Apply(context.Context, []history.Record) {}
-func (discard) Skipped()                                {}
+func (discard) Skipped(history.Cursor)                  {}
 func (discard) Restored()                               {}
 
 // BenchmarkSubmit measures the journal alone, for 100 events of 600 bytes.

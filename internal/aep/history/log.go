@@ -33,9 +33,38 @@ type Log interface {
 	// parts only advances the number, which must reach State's Last even if
 	// that batch is gone. The parts are valid during the call.
 	Follow(ctx context.Context, from uint64, deliver func(number uint64, parts [][]byte) error) error
+	// Read returns the stored batches with from <= Number <= to, whole and in
+	// order: at least one if there is one, and up to about maxBytes of parts. It may
+	// leave out transient groups. With from > to it returns only Slice.First. Any
+	// number of calls may run beside the other methods.
+	Read(ctx context.Context, from, to uint64, maxBytes int) (Slice, error)
 	// State reflects every append that any writer completed before the call.
 	State(ctx context.Context) (State, error)
 	Close() error
+}
+
+// Batch is a stored batch under the number that Follow gives it.
+type Batch struct {
+	Number uint64
+	Parts  [][]byte // the reader's own
+}
+
+func (b Batch) bytes() (n int) {
+	for _, part := range b.Parts {
+		n += len(part)
+	}
+	return n
+}
+
+// Slice is the result of Log.Read.
+type Slice struct {
+	Batches []Batch
+	// Next is where to go on. It is above from, and above the last of Batches.
+	Next uint64
+	// First is the lowest number that a whole batch can still have. If it is above
+	// from, retention may have removed batches from there on, and Batches begins
+	// no earlier than First. If nothing in the slice's range is missing, it may be 0.
+	First uint64
 }
 
 // State describes a Log.
@@ -59,8 +88,8 @@ type Sink interface {
 	// Apply takes records in log order. It may block until ctx ends. It may
 	// keep Record.Parsed and the strings, but must copy Record.Text.
 	Apply(ctx context.Context, records []Record)
-	// Skipped takes the place of Apply for a damaged batch.
-	Skipped()
+	// Skipped takes the place of Apply for a damaged batch, which ends at end.
+	Skipped(end Cursor)
 	// Restored ends a read-back.
 	Restored()
 }

@@ -71,7 +71,7 @@ func (j *Journal) nextBatch(serial uint64) (b *batch) {
 // journal stops.
 func (j *Journal) commit(b *batch, records []Record, parts []Group) error {
 	if len(parts) == 0 {
-		j.apply(records) // all earlier batches are applied, so this keeps the order
+		j.apply(0, nil, records) // all earlier batches are applied, so this keeps the order
 		return nil
 	}
 	j.mu.Lock()

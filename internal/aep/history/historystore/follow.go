@@ -65,3 +65,19 @@ func (l *Log) readFrom(from uint64) (batches []batch, last uint64, err error) {
 	})
 	return batches, last, err
 }
+
+// Read implements history.Log.
+func (l *Log) Read(_ context.Context, from, to uint64, maxBytes int) (s history.Slice, err error) {
+	err = l.read(func(c *sqldb.Conn, t totals) error {
+		s.First, s.Next = t.trimmed+1, max(from, t.trimmed+1)
+		if from <= to && to > t.last {
+			return history.ErrReplaced
+		}
+		batches, err := readRows(c, s.Next, to, sliceBytes, maxBytes)
+		for _, b := range batches {
+			s.Batches, s.Next = append(s.Batches, history.Batch{Number: b.number, Parts: b.parts}), b.number+1
+		}
+		return err
+	})
+	return s, err
+}

@@ -33,6 +33,8 @@ type Config struct {
 	// crash of the process; a power cut may lose the latest ones.
 	NoSync bool
 	Logger *slog.Logger
+	// Readers is how many calls of Read get a connection of their own.
+	Readers int
 
 	PollInterval   time.Duration    // between looks for other relays' rows, default 50 ms
 	UpkeepInterval time.Duration    // between rounds of background work, default 1 s
@@ -90,7 +92,7 @@ func (l *Log) openFile() (err error) {
 	if f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 		_ = f.Close()
 	}
-	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2, ReaderCacheKiB: 256}
+	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256}
 	if l.cfg.NoSync {
 		o.Synchronous = "NORMAL"
 	}

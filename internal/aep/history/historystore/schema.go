@@ -119,12 +119,17 @@ const sliceBytes = 1 << 20
 var errEnough = errors.New("enough rows")
 
 // readSlice reads about sliceBytes of the rows from to last, which must exist.
-func readSlice(c *sqldb.Conn, from, last uint64) (batches []batch, err error) {
+func readSlice(c *sqldb.Conn, from, last uint64) ([]batch, error) {
+	return readRows(c, from, last, sliceBytes, sliceBytes)
+}
+
+// readRows is readSlice with limits on the unpacked and the packed size.
+func readRows(c *sqldb.Conn, from, last uint64, maxBytes, maxPacked int) (batches []batch, err error) {
 	if from > last {
 		return nil, nil
 	}
 	const query = "SELECT number, bytes, parts FROM batches WHERE number >= ? ORDER BY number"
-	total := 0
+	total, packed := 0, 0
 	err = c.Rows(query, []any{from}, func(rows *sql.Rows) error {
 		var number uint64
 		var size int
@@ -140,7 +145,7 @@ func readSlice(c *sqldb.Conn, from, last uint64) (batches []batch, err error) {
 			parts = [][]byte{nil} // not a valid group, so the Journal reports and skips it
 		}
 		batches, total, from = append(batches, batch{number, parts}), total+max(size, len(row)), from+1
-		if total >= sliceBytes || from > last {
+		if packed += len(row); total >= maxBytes || packed >= maxPacked || from > last {
 			return errEnough
 		}
 		return nil

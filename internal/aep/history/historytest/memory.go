@@ -83,6 +83,17 @@ func (m *Memory) Fail(err error, stored bool) {
 // Trim removes all batches, as retention would.
 func (m *Memory) Trim() { m.change(func() { m.trimmed = uint64(len(m.batches)) }) }
 
+// TrimTo removes the batches up to a number.
+func (m *Memory) TrimTo(number uint64) { m.change(func() { m.trimmed = max(m.trimmed, number) }) }
+
+// SetBack removes the batches after a number, as restoring a copy would.
+func (m *Memory) SetBack(number uint64) { m.change(func() { m.batches = m.batches[:number] }) }
+
+// Damage makes a batch unreadable.
+func (m *Memory) Damage(number uint64) {
+	m.change(func() { m.batches[number-1] = []history.Group{{}} })
+}
+
 // Replace starts an empty log with a new boot id.
 func (m *Memory) Replace() {
 	m.change(func() { m.boot, m.batches, m.ids, m.trimmed = rand.Text(), nil, map[string]uint64{}, 0 })
@@ -162,6 +173,21 @@ func (m *Memory) read(ctx context.Context, boot string, number uint64) (parts []
 		return true
 	})
 	return parts, cmp.Or(ended, err)
+}
+
+// Read implements history.Log.
+func (m *Memory) Read(_ context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := history.Slice{First: m.trimmed + 1, Next: max(from, m.trimmed+1)}
+	for bytes := 0; s.Next <= min(to, uint64(len(m.batches))) && bytes < maxBytes; s.Next++ {
+		b := history.Batch{Number: s.Next}
+		for _, part := range m.batches[s.Next-1] {
+			b.Parts, bytes = append(b.Parts, part.Data), bytes+len(part.Data)
+		}
+		s.Batches = append(s.Batches, b)
+	}
+	return s, nil
 }
 
 // State implements history.Log.

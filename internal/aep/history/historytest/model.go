@@ -73,7 +73,7 @@ func (n *node) Reset(history.State) {
 	n.buffers = session.New(session.Config{EventsPerSession: modelBuffer, Sessions: modelSessions}, n.log)
 }
 
-func (n *node) Skipped() {} // checkOrder misses the records
+func (n *node) Skipped(history.Cursor) {} // checkOrder misses the records
 
 func (n *node) Restored() { n.takeLive() }
 

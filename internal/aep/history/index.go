@@ -1,0 +1,228 @@
+package history
+
+import (
+	"cmp"
+	"hash/maphash"
+	"math"
+	"slices"
+	"sort"
+	"sync"
+)
+
+const (
+	// segmentPairs is the size of a segment. The open one is searched linearly.
+	segmentPairs = 1 << 14
+	// A span of the table of times ends after spanBatches or spanBytes, which is
+	// how much a reader may scan to find a time.
+	spanBatches = 1024
+	spanBytes   = 1 << 20
+	// The segments get 1/indexShare of the log's size, but at least minIndexBytes.
+	indexShare    = 40
+	minIndexBytes = 1 << 20
+	// everySession is the hash under which damaged batches are listed.
+	everySession = 0
+)
+
+// index says, in memory, where things are in the log: which batches hold a
+// session, which sessions are deleted, and where a time begins. The follower
+// builds it as it reads. Any goroutine.
+//
+// At its bound it forgets the sessions of the oldest batches, which readers then
+// scan. A deletion is kept until its marker is trimmed, with all that it hides.
+type index struct {
+	seed maphash.Seed // immutable
+
+	mu sync.RWMutex
+	// Guarded by mu.
+	segments []segment // oldest first; all but the last are sorted
+	floor    uint64    // the segments cover the batches from here on
+	maxPairs int
+	spans    []span
+	deleted  map[sessionKey]Cursor // the latest marker of each session
+	first    uint64                // no batch below it is held
+}
+
+// segment lists which sessions the batches from base on hold.
+type segment struct {
+	base  uint64
+	pairs []uint64 // hash of a session's name << 32 | batch - base
+}
+
+// span is a run of batches in the table of times.
+type span struct {
+	first          uint64
+	latest         int64 // the highest time in it; the writers' clocks may disagree
+	batches, bytes int
+}
+
+type sessionKey struct{ fleet, name string }
+
+// reset empties the index for a log in this state.
+func (x *index) reset(state State) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.segments, x.spans, x.deleted = nil, nil, map[sessionKey]Cursor{}
+	x.floor, x.first = state.First, state.First
+	x.maxPairs = int(max(cmp.Or(state.MaxBytes, 1<<30)/indexShare, minIndexBytes) / 8)
+}
+
+// hash ignores the fleet, so that a reader of all fleets needs only one. A
+// collision costs a read.
+func (x *index) hash(session string) uint32 {
+	return max(uint32(maphash.String(x.seed, session)), everySession+1)
+}
+
+// add lists the stored records of the batch that ends at end. A damaged batch
+// has none.
+func (x *index) add(end Cursor, records []Record) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	s := x.openSegmentLocked(end.Batch)
+	start, bytes := len(s.pairs), 0
+	pair := func(hash uint32) { s.pairs = append(s.pairs, uint64(hash)<<32|(end.Batch-s.base)) }
+	if records == nil {
+		pair(everySession)
+	}
+	for i := range records {
+		switch r := &records[i]; r.Kind {
+		case KindDelete:
+			x.deleted[sessionKey{r.Fleet, r.Session}] = r.After
+		case KindEvent:
+			bytes += len(r.Text)
+			pair(x.hash(r.Session))
+		}
+	}
+	slices.Sort(s.pairs[start:])
+	s.pairs = s.pairs[:start+len(slices.Compact(s.pairs[start:]))]
+
+	if n := len(x.spans); n == 0 || x.spans[n-1].batches >= spanBatches || x.spans[n-1].bytes >= spanBytes {
+		x.spans = append(x.spans, span{first: end.Batch})
+	}
+	last := &x.spans[len(x.spans)-1]
+	last.latest, last.batches, last.bytes = max(last.latest, end.Time), last.batches+1, last.bytes+bytes
+}
+
+// openSegmentLocked returns the segment for a new batch.
+func (x *index) openSegmentLocked(batch uint64) *segment {
+	if n := len(x.segments); n > 0 {
+		last := &x.segments[n-1]
+		if len(last.pairs) < segmentPairs && batch-last.base <= math.MaxUint32 {
+			return last
+		}
+		last.pairs = slices.Clone(last.pairs) // frees the spare capacity
+		slices.Sort(last.pairs)
+	}
+	x.segments = append(x.segments, segment{base: batch})
+	for x.pairsLocked() > x.maxPairs-segmentPairs {
+		x.dropSegmentLocked()
+	}
+	return &x.segments[len(x.segments)-1]
+}
+
+func (x *index) pairsLocked() (n int) {
+	for i := range x.segments {
+		n += len(x.segments[i].pairs)
+	}
+	return n
+}
+
+// dropSegmentLocked forgets the oldest of several segments.
+func (x *index) dropSegmentLocked() {
+	x.segments = slices.Delete(x.segments, 0, 1)
+	x.floor = x.segments[0].base
+}
+
+// trim forgets what concerns only the batches below first.
+func (x *index) trim(first uint64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if first <= x.first {
+		return
+	}
+	// Deletions go one round late, because a reader may just have read what they hide.
+	for key, marker := range x.deleted {
+		if marker.Batch < x.first {
+			delete(x.deleted, key)
+		}
+	}
+	x.first = first
+	for len(x.segments) > 1 && x.segments[1].base <= first {
+		x.dropSegmentLocked()
+	}
+	gone := 0
+	for gone+1 < len(x.spans) && x.spans[gone+1].first <= first {
+		gone++
+	}
+	x.spans = slices.Delete(x.spans, 0, gone)
+}
+
+// next returns the first batch from a number on that may hold one of the
+// sessions, or 0 if there is none. Below the floor that is any batch, and known
+// is false.
+func (x *index) next(hashes []uint32, from uint64) (batch uint64, known bool) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	if from < x.floor {
+		return from, false
+	}
+	i := max(sort.Search(len(x.segments), func(i int) bool { return x.segments[i].base > from })-1, 0)
+	for ; i < len(x.segments) && batch == 0; i++ {
+		s := &x.segments[i]
+		if offset := max(from, s.base) - s.base; offset <= math.MaxUint32 {
+			batch = s.next(hashes, offset, i < len(x.segments)-1)
+		}
+	}
+	return batch, true
+}
+
+func (s *segment) next(hashes []uint32, offset uint64, sorted bool) (batch uint64) {
+	if !sorted { // in the order of the batches
+		i := sort.Search(len(s.pairs), func(i int) bool { return s.pairs[i]&math.MaxUint32 >= offset })
+		for _, pair := range s.pairs[i:] {
+			if slices.Contains(hashes, uint32(pair>>32)) {
+				return s.base + pair&math.MaxUint32
+			}
+		}
+		return 0
+	}
+	for _, hash := range hashes {
+		if i, _ := slices.BinarySearch(s.pairs, uint64(hash)<<32|offset); i < len(s.pairs) && uint32(s.pairs[i]>>32) == hash {
+			if found := s.base + s.pairs[i]&math.MaxUint32; batch == 0 || found < batch {
+				batch = found
+			}
+		}
+	}
+	return batch
+}
+
+// seek returns a batch from which to scan for the first one stored at or after
+// a time, or 0 for the oldest. It goes one span further back than it must, so
+// that the scan also meets a damaged batch just before that one.
+func (x *index) seek(millis int64) uint64 {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	i := slices.IndexFunc(x.spans, func(s span) bool { return s.latest >= millis })
+	if i < 0 {
+		i = len(x.spans)
+	}
+	if i <= 1 {
+		return 0
+	}
+	return x.spans[i-1].first
+}
+
+// hides reports whether a later marker has deleted a placed record's session.
+func (x *index) hides(r *Record) bool {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	marker, ok := x.deleted[sessionKey{r.Fleet, r.Session}]
+	return ok && r.After.Before(marker)
+}
+
+// bytes estimates the memory in use.
+func (x *index) bytes() int64 {
+	const spanSize, deletionSize = 32, 160
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return int64(8*x.pairsLocked() + spanSize*len(x.spans) + deletionSize*len(x.deleted))
+}
