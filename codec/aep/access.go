@@ -104,7 +104,7 @@ func AppendRefreshed(dst, idRaw []byte, expires time.Time) []byte {
 func AppendGrantedCapabilities(dst []byte, buffer int, boot string, may []string) []byte {
 	dst = AppendCapabilities(dst, buffer, "")
 	dst = jsontext.AppendQuoted(append(dst[:len(dst)-1], `,"experimental":{"boot":`...), boot)
-	dst = append(dst, `,"may":[`...)
+	dst = append(dst, `,"cursor":true,"may":[`...)
 	for i, right := range may {
 		if i > 0 {
 			dst = append(dst, ',')

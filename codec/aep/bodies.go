@@ -19,7 +19,7 @@ func AppendCapabilities(dst []byte, buffer int, boot string) []byte {
 	}
 	dst = append(dst, `,"experimental":{"boot":`...)
 	dst = jsontext.AppendQuoted(dst, boot)
-	return append(dst, "}}"...)
+	return append(dst, `,"cursor":true}}`...)
 }
 
 // AppendDiscovery appends the discovery document (R55).

@@ -51,6 +51,7 @@ type (
 	}
 	experimentalWire struct {
 		Sessions json.RawMessage `json:"sessions"`
+		Cursor   json.RawMessage `json:"cursor"`
 	}
 	controlWire struct {
 		Accepts json.RawMessage `json:"accepts"`
@@ -60,6 +61,8 @@ type (
 		Filter  json.RawMessage `json:"filter"`
 		From    json.RawMessage `json:"from"`
 		Capture json.RawMessage `json:"capture"`
+		Cursor  json.RawMessage `json:"cursor"`
+		Since   json.RawMessage `json:"since"`
 	}
 )
 
@@ -99,6 +102,9 @@ type Hello struct {
 	// Sessions are the non-empty strings of capabilities.experimental.sessions:
 	// the sessions that the client claims without publishing (R145).
 	Sessions []string
+	// Cursor is capabilities.experimental.cursor: the client wants cursors in its
+	// pongs (R838).
+	Cursor bool
 }
 
 // DecodeHello reads a hello frame, which Scanner.Scan has accepted. Members of
@@ -135,7 +141,10 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	if decodeObject(raw, &capabilities) != nil {
 		return nil // not an object: none are declared
 	}
-	h.Sessions = claimedSessions(capabilities.Experimental)
+	var experimental experimentalWire
+	if decodeObject(capabilities.Experimental, &experimental) == nil {
+		h.Sessions, h.Cursor = claimedSessions(experimental.Sessions), string(experimental.Cursor) == "true"
+	}
 	h.Control = orAbsent(capabilities.Control)
 	h.Emits = orAbsent(capabilities.Emits)
 	if len(h.Control) > maxDeclaredBytes || len(h.Emits) > maxDeclaredBytes {
@@ -161,12 +170,11 @@ func (h *Hello) setCapabilities(raw []byte) error {
 	return nil
 }
 
-func claimedSessions(experimental []byte) (sessions []string) {
-	var wire experimentalWire
-	if decodeObject(experimental, &wire) != nil || kindOf(wire.Sessions) != '[' {
+func claimedSessions(list []byte) (sessions []string) {
+	if kindOf(list) != '[' {
 		return nil
 	}
-	for e := jsontext.ElementsOf(wire.Sessions); e.Next(); {
+	for e := jsontext.ElementsOf(list); e.Next(); {
 		if name := stringOf(e.Value); name != "" {
 			sessions = append(sessions, name)
 		}
@@ -182,6 +190,10 @@ type Subscribe struct {
 	Filter  []byte // for ParseFilter; JSON null is nil (R210)
 	From    []byte // for ParseFrom; JSON null is kept, it is refused (R320)
 	Capture []byte // for ParseCeiling; JSON null is nil (R240)
+
+	// Cursor and Since are decoded, and "" if they are absent or null. A value that
+	// is no string keeps its JSON text (R835).
+	Cursor, Since string
 }
 
 // DecodeSubscribe reads a subscribe frame, which Scanner.Scan has accepted. The
@@ -196,7 +208,16 @@ func DecodeSubscribe(text []byte) (Subscribe, error) {
 		Filter:  orAbsent(wire.Filter),
 		From:    wire.From,
 		Capture: orAbsent(wire.Capture),
+		Cursor:  textOf(wire.Cursor),
+		Since:   textOf(wire.Since),
 	}, nil
+}
+
+func textOf(raw []byte) string {
+	if kindOf(raw) == '"' {
+		return stringOf(raw)
+	}
+	return string(orAbsent(raw))
 }
 
 // decodeObject decodes raw into v if it is an object.

@@ -32,7 +32,7 @@ func (r *running) restore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log})
+	h.journal = history.New(history.Config{Log: h.log, Logger: r.host.Log, Readers: r.readers()})
 	r.UseJournal(h.journal)
 	r.history.Store(h)
 	began := time.Now()
@@ -47,12 +47,15 @@ func (r *running) restore(ctx context.Context) error {
 	return nil
 }
 
+// readers returns how many reads for consumers run at once: on half of the cores.
+func (r *running) readers() int { return max(r.host.Cores/2, 1) }
+
 func (r *running) openLog(ctx context.Context) (*historyParts, error) {
 	if r.cfg.Cluster.Enabled() {
 		return r.joinCluster(ctx)
 	}
 	c, path := r.cfg.History, filepath.Join(r.host.DataDir, historystore.FileName)
-	store, err := historystore.Open(historystore.Config{Path: path, MaxBytes: c.MaxBytes, MaxAge: c.MaxAge, NoSync: !c.Sync, Logger: r.host.Log})
+	store, err := historystore.Open(historystore.Config{Path: path, MaxBytes: c.MaxBytes, MaxAge: c.MaxAge, NoSync: !c.Sync, Readers: r.readers(), Logger: r.host.Log})
 	if err != nil {
 		return nil, err
 	}

@@ -93,6 +93,8 @@ func bootID() string {
 func (r *running) start() error {
 	if h := r.history.Load(); h != nil {
 		go r.watch(h.journal)
+	} else {
+		go r.host.Every(time.Second, r.MarkTime)
 	}
 	var seen int64
 	go r.host.Every(reclaimInterval, func() {

@@ -126,7 +126,7 @@ func (r *Relay) makeHost(version string) error {
 	}
 	events := stream.NewLog(windowEntries, surface.WindowBytes)
 	r.host = surface.Host{
-		Log: r.log, Version: version, Started: time.Now(),
+		Log: r.log, Version: version, Started: time.Now(), Cores: cores,
 		Events:      events,
 		Buffers:     session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
 		BufferBound: r.access.bufferBound,

@@ -148,6 +148,7 @@ type Host struct {
 	Started time.Time
 	Workers []*serve.Worker // by loop ID
 	Jobs    *loop.Jobs
+	Cores   int // that the process may use
 
 	// Events and Buffers are what the workers fan out: the live window, and the
 	// default fleet's session buffers.

@@ -89,6 +89,7 @@ func (k *socket) OnTimer() {
 		now := k.peer.Now()
 		k.peer.Urgent(text(aep.AppendPing(nil, now.UnixMilli())))
 		k.peer.Urgent(wsframe.AppendPing(nil, nil))
+		k.reader().sendPlace()
 		// Wake up in time for the silence timeout.
 		next := min(pingInterval, max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
 		k.peer.SetTimer(next)
@@ -123,6 +124,7 @@ func (k *socket) OnClose() {
 	k.s.sockets.remove(k)
 	k.countSubscriptions(-k.subscriptions.Load())
 	k.releaseClaims()
+	k.reader().close()
 	k.subs = nil
 	k.grant.Disconnect()
 	k.fleet.open.Add(-1)

@@ -13,12 +13,22 @@ import (
 )
 
 // A form combines a capture ceiling and a wire format. Each ceiling resolves to
-// one of three levels, so an event has at most nine frames (R197).
+// one of three levels, so an event has at most nine frames (R197), and seven more
+// for readers with a cursor.
 const (
-	wireSocket  = iota // WebSocket text frame
-	wireChunked        // SSE, one HTTP chunk per message
-	wirePlain          // SSE for HTTP/1.0
+	wireSocket        = iota // WebSocket text frame
+	wireChunked              // SSE, one HTTP chunk per message
+	wirePlain                // SSE for HTTP/1.0
+	wireCursorChunked        // these two are built by cursorFramer
+	wireCursorPlain
 	wires
+)
+
+// The cursor frame that follows an event on a socket is asked for as
+// formWithTrailer. It resolves to formTrailer, the only free slot of an entry.
+const (
+	formWithTrailer = stream.Form(len(ceilings) * wires)
+	formTrailer     = stream.Form(stream.MaxForms - 1)
 )
 
 // The ceiling, or the resolved level, within a form.
@@ -55,6 +65,9 @@ func (l *logged) AppendKeys(dst []uint64) []uint64 { return (*aep.Event)(l).Appe
 
 // Resolve implements stream.Event (R242).
 func (l *logged) Resolve(f stream.Form) (form, base stream.Form) {
+	if f == formWithTrailer {
+		return formTrailer, 0
+	}
 	ev := (*aep.Event)(l)
 	wire, ceiling := f%wires, f/wires
 	level := stream.Form(asReceived)

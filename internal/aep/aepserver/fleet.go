@@ -24,9 +24,10 @@ type fleet struct {
 	lines     retentionLines
 
 	// Atomic. A connection counts in the fleet that its grant publishes to.
-	streams       atomic.Int64 // live SSE streams
-	subscriptions atomic.Int64 // of WebSockets
-	open          atomic.Int64 // WebSockets
+	streams       atomic.Int64  // live SSE streams
+	subscriptions atomic.Int64  // of WebSockets
+	open          atomic.Int64  // WebSockets
+	conflictAt    atomic.Uint64 // a stream.Pos; no later event was left out of the buffers for its id
 }
 
 // fleets is the table of fleets. Lookups take no lock.

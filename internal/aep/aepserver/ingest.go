@@ -7,17 +7,15 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// ingest appends an event of fleet f to the log and, if it is an ordinary event,
+// ingest appends a new entry of fleet f to the log and, if it is an ordinary event,
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
-func (s *Surface) ingest(f *fleet, ev *aep.Event) bool {
-	e := newEntry(ev)
-	f.mark(e)
+func (s *Surface) ingest(f *fleet, e *stream.Entry) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
-	if ev.Class() == aep.ClassOrdinary {
+	if ev := eventOf(e); ev.Class() == aep.ClassOrdinary {
 		s.noteOutcome(f, ev, f.buffers.Insert(e, dedupeKey(ev)))
 	} else {
 		s.cfg.Events.Append(e)

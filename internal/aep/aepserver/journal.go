@@ -34,7 +34,12 @@ func (js journalStore) submit(sub submission) progress {
 	if sub.pipelined {
 		add = js.j.Enqueue
 	}
-	err := add(recordsOf(f.name, sub.events), func(err error) {
+	records, receipt := recordsOf(f.name, sub.events), sub.receipt
+	records[count-1].Receipt = receipt
+	err := add(records, func(err error) {
+		if err == nil && receipt != nil && receipt.Kind == 0 { // the batch was trimmed before it was read
+			*receipt = js.head()
+		}
 		w.onLoop(func() {
 			f.opening.release(opened)
 			if err == nil {

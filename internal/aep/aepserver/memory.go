@@ -64,8 +64,12 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *submission) (n int, full bool
 		if n > 0 && n%clockEvents == 0 && !l.Now().Before(deadline) {
 			break
 		}
-		if !m.s.ingest(sub.fleet, sub.events[n]) {
+		e := sub.fleet.entry(sub.events[n])
+		if !m.s.ingest(sub.fleet, e) {
 			return n, true, nil
+		}
+		if sub.receipt != nil && n == len(sub.events)-1 {
+			*sub.receipt = m.cursorOf(e)
 		}
 	}
 	return n, false, nil

@@ -63,13 +63,17 @@ type Counters struct {
 	SessionsEvicted  int64
 	SessionsReturned int64 // evicted sessions that were written again
 	EventsTrimmed    int64 // events dropped from replay for the byte limit
+	CursorGaps       int64 // notices sent to readers with a cursor
+	PagesRead        int64 // from the history, for them
 	IDConflicts      int64 // events that reused an id with other content
 }
 
 // Counters returns the current values. Any goroutine.
 func (s *Surface) Counters() Counters {
 	c := Counters{
-		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
+		CursorGaps: s.cursorGaps.Load(),
+		PagesRead:  s.pagesRead.Load(),
+		EventsIn:   s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
 		Cuts:            make(map[string]int64, len(cutReasons)),
 		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
 		EventsTrimmed: s.retention.trimmed.Load(), IDConflicts: s.retention.conflicts.Load(),

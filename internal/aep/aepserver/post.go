@@ -98,6 +98,8 @@ type body struct {
 	notEvent fault
 	command  fault
 	from     sender // for the log, once events are dropped
+
+	receipt history.Cursor // set by the store
 }
 
 // fault is the first line that breaks one check.
@@ -294,7 +296,7 @@ func (b *body) End(x *serve.Exchange) {
 	default:
 		x.Keep()
 		b.grant.Count(auth.Published, len(b.events))
-		b.s.store.submit(submission{w: b.w, fleet: b.fleet, events: b.events, from: b})
+		b.s.store.submit(submission{w: b.w, fleet: b.fleet, events: b.events, from: b, receipt: &b.receipt})
 	}
 }
 
@@ -359,7 +361,7 @@ func (b *body) onStored(ev *aep.Event, err error) {
 		// Streams may have missed the events, and no later replay has them.
 		unavailable(x, "shutting down")
 	case err == nil:
-		respond(x, 202, nil, nil)
+		respond(x, 202, []http1.Field{{Name: cursorHeader, Value: b.receipt.String()}}, nil)
 	case errors.Is(err, errInternal):
 		respond(x, 500, textCORSFields, []byte(err.Error()+"\n"))
 	case x.Alive():

@@ -54,6 +54,7 @@ func (s *Surface) noteOutcome(f *fleet, ev *aep.Event, o session.Outcome) {
 	}
 	if o.Conflicts > 0 {
 		r.conflicts.Add(1)
+		f.conflictAt.Store(uint64(s.cfg.Events.Next() - 1))
 	}
 	if o.Conflicts != 1 {
 		return

@@ -35,19 +35,32 @@ func (k *sink) Reset(state history.State) {
 	k.s.restoring.Store(true)
 	for _, w := range k.s.workers {
 		if w.Conns() > 0 {
-			w.endPeers()
+			w.endPeers(false)
 		}
 	}
 	k.s.dropSessions()
 	k.s.setBoot(state.Boot)
+	k.s.window.Store(&window{k.s.cfg.Events.Next(), state.Start()})
 	k.lastLoss = 0
 	if state.First > 1 { // retention has removed batches
-		k.Skipped()
+		k.noteLoss()
 	}
 }
 
-// Skipped implements history.Sink (R817).
-func (k *sink) Skipped() {
+// Skipped implements history.Sink. Readers with a cursor are ended before any later
+// event. When they resume, they meet the damage in the log and get its gap (R832).
+func (k *sink) Skipped(end history.Cursor) {
+	k.noteLoss()
+	k.s.window.Store(&window{k.s.cfg.Events.Next(), end})
+	for _, w := range k.s.workers {
+		if !k.s.restoring.Load() && w.Conns() > 0 {
+			w.endPeers(true)
+		}
+	}
+}
+
+// noteLoss makes replays from the buffers mark the loss (R817).
+func (k *sink) noteLoss() {
 	k.lastLoss = k.s.cfg.Events.Next()
 	for _, f := range k.s.fleets.all() {
 		f.buffers.NoteLoss(k.lastLoss)
@@ -58,16 +71,20 @@ func (k *sink) Skipped() {
 func (k *sink) Restored() { k.s.restoring.Store(false) }
 
 // endPeers ends the surface's streams and sockets on w's loop, and waits for that.
-func (w *worker) endPeers() {
+func (w *worker) endPeers(onlyWithCursor bool) {
 	ended := make(chan struct{})
 	w.Loop().PostOrLater(func() {
 		defer close(ended)
 		w.EachPeer(func(h serve.StreamHandler) {
 			switch h := h.(type) {
 			case *socket:
-				h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, restoringReason))
+				if !onlyWithCursor || h.reader() != nil {
+					h.closeWith(1013, reasonReset, serve.CloseTimeout, h.stopDelivery(reasonReset, restoringReason))
+				}
 			case *eventStream:
-				h.endWith(reasonReset)
+				if !onlyWithCursor || h.reader != nil {
+					h.endWith(reasonReset)
+				}
 			}
 		})
 	})
@@ -91,13 +108,13 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			k.s.dropSession(f, r.Session)
 			continue
 		}
-		ev, err := k.event(r)
+		ev, err := parseRecord(&k.scanner, r)
 		if err != nil {
 			k.logSkipped(r, err)
-			k.Skipped()
+			k.Skipped(r.After)
 			continue
 		}
-		for !k.s.ingest(f, ev) {
+		for e := f.storedEntry(ev, r.After); !k.s.ingest(f, e); {
 			if !k.awaitRoom(ctx) {
 				return
 			}
@@ -105,14 +122,14 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	}
 }
 
-func (k *sink) event(r *history.Record) (*aep.Event, error) {
+func parseRecord(sc *aep.Scanner, r *history.Record) (*aep.Event, error) {
 	if ev, ok := r.Parsed.(*aep.Event); ok {
 		return ev, nil
 	}
-	if err := k.scanner.Scan(r.Text); err != nil {
+	if err := sc.Scan(r.Text); err != nil {
 		return nil, err
 	}
-	return k.scanner.Event()
+	return sc.Event()
 }
 
 func (k *sink) logSkipped(r *history.Record, err error) {

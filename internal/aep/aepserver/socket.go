@@ -240,6 +240,10 @@ func (k *socket) onFrame(typ, msg []byte) {
 			return // a pong would acknowledge the preceding events
 		}
 		t, _ := k.w.scanner.RawMember("t")
-		k.peer.Reply(text(aep.AppendPong(nil, t)))
+		pong := aep.AppendPong(nil, t)
+		if k.greeting.Load().Cursor { // R838
+			pong = append(k.s.store.head().Append(append(pong[:len(pong)-1], `,"cursor":"`...)), `"}`...)
+		}
+		k.peer.Reply(text(pong))
 	}
 }

@@ -1,12 +1,15 @@
 package aepserver
 
 import (
+	"cmp"
 	"errors"
 	"hash/maphash"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/deflate"
@@ -48,7 +51,9 @@ type streamRequest struct {
 	plan      fanout.Plan
 	live      bool
 	notices   bool
-	userAgent uint64 // hash of User-Agent
+	cursor    bool           // it reads from start, and has no plan
+	start     history.Cursor // zero if it is unreadable
+	userAgent uint64         // hash of User-Agent
 }
 
 // stream implements GET /stream: refusals come before any output (R270).
@@ -122,6 +127,14 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 		return req, "bad from JSON"
 	}
 	req.live, req.notices = get("live") != "0", get("notices") == "1"
+	cursor, since, lastID := get("cursor"), get("since"), string(h.Header("Last-Event-ID"))
+	if req.cursor = cursor+since != "" || get("from") == "" && history.ParseCursor(lastID).Kind != 0; req.cursor {
+		if get("from") != "" {
+			return req, "from cannot be combined with cursor or since"
+		}
+		req.start = s.startOf(cmp.Or(lastID, cursor), since, w.Loop().Now())
+		return req, ""
+	}
 	req.userAgent = maphash.Bytes(keySeeds[0], h.Header("User-Agent"))
 	if entries == 0 && !all {
 		// Last-Event-ID applies only in this case (R276 to R278).
@@ -190,6 +203,7 @@ type eventStream struct {
 	peer    *serve.Peer
 	grant   *auth.Grant
 	fleet   *fleet
+	reader  *cursorReader // nil without a cursor
 	live    bool
 	notices bool // open, replay-exhausted and shed also go out as events
 	ending  bool // the timer is now the shutdown deadline
@@ -206,6 +220,30 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if p.Chunked() {
 		wire = wireChunked
 	}
+	opening := sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())
+	if req.cursor {
+		st.subscribeAtCursor(req, wire+wireCursorChunked-wireChunked)
+		if req.start.Kind != 0 { // otherwise the gap's id must come first
+			opening = append(req.start.Append(append(opening[:len(opening)-1], "id: "...)), "\n\n"...)
+		}
+	} else {
+		st.subscribe(req, wire)
+	}
+	return st.appendNotice(st.block(opening), "open", st.s.boot.Load().opened)
+}
+
+func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
+	s := st.s
+	st.reader = s.newReader(st.peer, s.worker(st.peer.Worker()), st.grant, req.filter, req.ceiling, wire, req.start)
+	if !req.live {
+		st.reader.end = s.store.head()
+	}
+	selects, _ := s.confine(st.grant, st.fleet, req.filter, fanout.Plan{})
+	st.peer.Subscribe(&fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire), Cursor: &st.reader.Cursor}, fanout.Plan{}, nil)
+}
+
+func (st *eventStream) subscribe(req streamRequest, wire int) {
+	p := st.peer
 	if r := req.plan.Resume; r != nil {
 		r.Unordered = func(at stream.Pos) bool {
 			resent := slices.ContainsFunc(st.s.fleetsOf(st.grant), func(f *fleet) bool { return st.s.mayBeResent(f, r, at) })
@@ -217,8 +255,6 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.fleet.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}
-	first := st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis()))
-	return st.appendNotice(first, "open", st.s.boot.Load().opened)
 }
 
 // retryMillis draws the wait before a reconnect, so that pages do not return
@@ -263,6 +299,7 @@ func (st *eventStream) WantsShedEarly() bool { return st.notices }
 
 // Replayed implements fanout.Owner: live=0 ends here (R275).
 func (st *eventStream) Replayed() {
+	st.reader.sendPlace()
 	st.peer.Send(st.comment("replay-complete"))
 	st.peer.EndStream()
 }
@@ -294,6 +331,7 @@ func (st *eventStream) OnTimer() {
 		return
 	}
 	st.peer.Urgent(st.comment("ping"))
+	st.reader.sendPlace()
 	st.peer.SetTimer(pingInterval)
 }
 
@@ -316,6 +354,7 @@ func (st *eventStream) OnDrained() {
 
 // OnClose implements serve.StreamHandler (R281).
 func (st *eventStream) OnClose() {
+	st.reader.close()
 	st.grant.Disconnect()
 	if st.live {
 		st.live = false

@@ -3,6 +3,9 @@ package aepserver
 import (
 	"sync"
 
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -22,6 +25,18 @@ type store interface {
 	durable() bool
 	// catchUp calls done, on any goroutine, once all acknowledged events are in memory.
 	catchUp(done func(error))
+
+	// head returns the place after the last stored event. Any goroutine.
+	head() history.Cursor
+	// cursorOf returns the place after an entry of the live log. Any goroutine.
+	cursorOf(*stream.Entry) history.Cursor
+	// locate returns the position from which the live window has all that follows a
+	// place, or 0. Unless the place is checked, it also makes sure that it is valid.
+	locate(at history.Cursor, checked bool) stream.Pos
+	// past returns a reader of what the live window does not have.
+	past(*cursorReader) past
+	// fate calls done, on any goroutine, with what has become of a place.
+	fate(fleet string, at history.Cursor, done func(history.Fate, error))
 }
 
 // submission is the events of one request, one event of a socket, or the audit
@@ -34,6 +49,8 @@ type submission struct {
 	// pipelined marks a socket's event. More may follow in the same read, and none
 	// may time out, because later ones would leave a hole.
 	pipelined bool
+	// receipt, if set, gets the place after the last event before onStored succeeds.
+	receipt *history.Cursor
 }
 
 // submitter is a body, a socket or a dispatch. It is not a function, because a

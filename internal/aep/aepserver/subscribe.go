@@ -56,10 +56,28 @@ func (k *socket) remove(id string) bool {
 		if s := *at; s.ID == id {
 			*at, s.next = s.next, nil // the engine may keep it for a while
 			k.filterBytes -= s.filterBytes
+			s.reader().close()
 			return true
 		}
 	}
 	return false
+}
+
+// reader returns the subscription's reader, or nil if it has no cursor. s may be nil.
+func (s *subscription) reader() *cursorReader {
+	if s == nil || s.Cursor == nil {
+		return nil
+	}
+	return s.Cursor.Archive.(*cursorReader)
+}
+
+// reader returns the socket's one reader with a cursor, or nil.
+func (k *socket) reader() *cursorReader {
+	s := k.subs
+	for s != nil && s.Cursor == nil {
+		s = s.next
+	}
+	return s.reader()
 }
 
 // idRawOf returns the id of a socket's subscription as its peer wrote it, nil if
@@ -101,7 +119,12 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 		return refuse(aep.CodeInvalidFilter, err.Error())
 	}
 	positions, all, _, err := aep.ParseFrom(req.From, k.s.cfg.MaxFrom)
+	withCursor := req.Cursor+req.Since != ""
 	switch {
+	case withCursor && req.From != nil:
+		return refuse(aep.CodeInvalidFilter, "from cannot be combined with cursor or since")
+	case withCursor && k.reader() != old.reader():
+		return refuse(aep.CodeLimitExceeded, "connection has more than 1 subscription with a cursor (fixed limit)")
 	case errors.Is(err, aep.ErrFromTooLarge):
 		return refuse(aep.CodeLimitExceeded, aep.FromTooLargeReason(k.s.cfg.MaxFrom))
 	case err != nil:
@@ -114,7 +137,11 @@ func (k *socket) parseSubscribe(req *aep.Subscribe) (*subscription, fanout.Plan,
 	filter, ceiling = narrow(k.grant, filter, ceiling)
 	selects, plan := k.s.confine(k.grant, k.fleet, filter, planOf(positions, all))
 	sub.Sub = fanout.Sub{
-		ID: ids[:len(id)], Selector: selects, Form: formOf(ceiling, wireSocket), Track: true, Data: sub,
+		ID: ids[:len(id)], Selector: selects, Form: formOf(ceiling, wireSocket), Track: !withCursor, Data: sub,
+	}
+	if withCursor {
+		start := k.s.startOf(req.Cursor, req.Since, k.peer.Now())
+		sub.Cursor = &k.s.newReader(k.peer, k.w, k.grant, filter, ceiling, wireSocket, start).Cursor
 	}
 	return sub, plan, nil
 }

@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/history"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/loop"
@@ -52,19 +54,23 @@ type Surface struct {
 	retention    retention
 	queries      queries
 	routing      routing
+	times        times // without a history
 
 	// Atomic.
-	boot      atomic.Pointer[bootTexts]
-	restoring atomic.Bool  // the history is being read back
-	shut      atomic.Bool  // requests are not acknowledged any more
-	sealed    atomic.Bool  // pings are not answered any more either
-	waiting   atomic.Int64 // loops on which ingest waits for room
-	reserved  atomic.Int64 // bytes of events that are being appended
-	ingested  atomic.Int64
-	refused   atomic.Int64
-	overRate  atomic.Int64
-	cuts      cutCounters
-	dropped   atomic.Int64 // bytes owed to connections that were ended
+	boot       atomic.Pointer[bootTexts]
+	window     atomic.Pointer[window] // with a history
+	restoring  atomic.Bool            // the history is being read back
+	shut       atomic.Bool            // requests are not acknowledged any more
+	sealed     atomic.Bool            // pings are not answered any more either
+	waiting    atomic.Int64           // loops on which ingest waits for room
+	reserved   atomic.Int64           // bytes of events that are being appended
+	ingested   atomic.Int64
+	refused    atomic.Int64
+	overRate   atomic.Int64
+	cuts       cutCounters
+	cursorGaps atomic.Int64
+	pagesRead  atomic.Int64 // from the history, for readers with a cursor
+	dropped    atomic.Int64 // bytes owed to connections that were ended
 
 	// Atomic. How far every loop had read the log when reserve last looked.
 	slowestAt     atomic.Uint64
@@ -122,6 +128,7 @@ func New(cfg Config) *Surface {
 // bootTexts are the boot id and the answers that contain it. Immutable.
 type bootTexts struct {
 	id        string
+	hash      uint32 // see history.Cursor.Log
 	discovery []byte
 	hello     []byte // text frame
 	opened    []byte // data of the notice that opens a stream
@@ -130,6 +137,7 @@ type bootTexts struct {
 func (s *Surface) setBoot(id string) {
 	s.boot.Store(&bootTexts{
 		id:        id,
+		hash:      history.Hash(id),
 		discovery: aep.AppendDiscovery(nil, s.cfg.BufferEvents, id),
 		hello:     text(aep.AppendHelloReply(nil, aep.AppendCapabilities(nil, s.cfg.BufferEvents, id))),
 		opened:    []byte(`{"type":"open","boot":` + strconv.Quote(id) + `}`),

@@ -5,6 +5,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -82,21 +83,43 @@ type fleetEvent struct {
 	key fleetKey
 }
 
-const fleetEventBytes = 16
+// storedEvent is an event of any fleet on a relay with a history.
+type storedEvent struct {
+	fleetEvent
+	after history.Cursor
+}
 
-// mark records the fleet in a new entry.
-func (f *fleet) mark(e *stream.Entry) {
+// The sizes of the two.
+const (
+	fleetEventBytes  = 16
+	storedEventBytes = 48
+)
+
+// entry returns a new entry for an event of the fleet.
+func (f *fleet) entry(ev *aep.Event) *stream.Entry {
+	e := newEntry(ev)
 	if f.key != defaultFleetKey {
-		e.Event = &fleetEvent{e.Event.(*logged), f.key}
+		e.Event = &fleetEvent{(*logged)(ev), f.key}
 		e.SizeBytes += min(fleetEventBytes, 1<<31-1-e.SizeBytes)
 	}
+	return e
+}
+
+// storedEntry is entry for an event with a place in the history.
+func (f *fleet) storedEntry(ev *aep.Event, after history.Cursor) *stream.Entry {
+	e := newEntry(ev)
+	e.Event = &storedEvent{fleetEvent{(*logged)(ev), f.key}, after}
+	e.SizeBytes += min(storedEventBytes, 1<<31-1-e.SizeBytes)
+	return e
 }
 
 // AppendKeys implements stream.Event. Each key appears twice: as it is, for
 // readers of all fleets, and combined with the fleet's key.
 func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 	start := len(dst)
-	dst = e.logged.AppendKeys(dst)
+	if dst = e.logged.AppendKeys(dst); e.key == defaultFleetKey {
+		return dst
+	}
 	for _, key := range dst[start:] {
 		dst = append(dst, key^uint64(e.key))
 	}
@@ -107,6 +130,9 @@ func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 func unwrap(e stream.Event) (*aep.Event, fleetKey) {
 	if l, ok := e.(*logged); ok {
 		return (*aep.Event)(l), defaultFleetKey
+	}
+	if s, ok := e.(*storedEvent); ok {
+		return (*aep.Event)(s.logged), s.key
 	}
 	f := e.(*fleetEvent)
 	return (*aep.Event)(f.logged), f.key

@@ -1,0 +1,151 @@
+package aepserver
+
+import (
+	"context"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
+
+// cursorHeader has a request's cursor in its 202 (R838).
+const cursorHeader = "Sluice-Cursor"
+
+// startOf reads the parameters cursor and since, of which one is not empty
+// (R831). It returns the zero Cursor if the text is unreadable.
+func (s *Surface) startOf(cursor, since string, now time.Time) history.Cursor {
+	switch cursor {
+	case "":
+		if t, ok := parseSince(since, now); ok {
+			return history.Since(t)
+		}
+		return history.Cursor{}
+	case "now":
+		return s.store.head()
+	case "start":
+		return history.Oldest
+	}
+	return history.ParseCursor(cursor)
+}
+
+// parseSince reads an RFC 3339 time, or how long ago with a unit.
+func parseSince(text string, now time.Time) (t time.Time, ok bool) {
+	if ago, err := units.ParseDuration(text, 0); err == nil {
+		return now.Add(-ago), true
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	return t, err == nil
+}
+
+// cursorFramer implements stream.Framer for the forms that carry a cursor.
+type cursorFramer struct{ s *Surface }
+
+// AppendFrame implements stream.Framer.
+func (c cursorFramer) AppendFrame(dst []byte, e *stream.Entry, f stream.Form, base []byte) []byte {
+	at := c.s.store.cursorOf(e)
+	if f == formTrailer {
+		return appendCursor(dst, wireSocket, at)
+	}
+	if !isStored(e) {
+		at = history.Cursor{}
+	}
+	return appendCursorEvent(dst, int(f%wires), socketText(base), at)
+}
+
+// appendCursorEvent appends an event as a reader with a cursor gets it. On a
+// stream it is unnamed, and has no id if at is zero (R834).
+func appendCursorEvent(dst []byte, wire int, text []byte, at history.Cursor) []byte {
+	if wire == wireSocket {
+		return wsframe.AppendText(dst, text)
+	}
+	return appendBlock(dst, wire, "", text, at)
+}
+
+// appendCursor appends a frame that only moves the reader's cursor.
+func appendCursor(dst []byte, wire int, at history.Cursor) []byte {
+	if wire == wireSocket {
+		return wsframe.AppendText(dst, append(at.Append([]byte(`{"type":"cursor","cursor":"`)), `"}`...))
+	}
+	block := append(at.Append([]byte("id: ")), "\n\n"...)
+	if wire == wireCursorChunked {
+		return http1.AppendChunk(dst, block)
+	}
+	return append(dst, block...)
+}
+
+// appendGap appends the notice of R832.
+func appendGap(dst []byte, wire int, why history.Gap, next history.Cursor) []byte {
+	notice := append(next.Append([]byte(`{"type":"gap","reason":"`+why+`","cursor":"`)), `"}`...)
+	if wire == wireSocket {
+		return wsframe.AppendText(dst, notice)
+	}
+	return appendBlock(dst, wire, "gap", notice, next)
+}
+
+func appendBlock(dst []byte, wire int, name string, data []byte, at history.Cursor) []byte {
+	var id []byte
+	if at.Kind != 0 {
+		var buf [64]byte
+		id = at.Append(buf[:0])
+	}
+	if wire != wireCursorChunked {
+		return sse.AppendEvent(dst, name, data, id)
+	}
+	// Build the block behind dst, and then the chunk behind that, to save a buffer.
+	start := len(dst)
+	dst = sse.AppendEvent(dst, name, data, id)
+	end := len(dst)
+	dst = http1.AppendChunk(dst, dst[start:end])
+	return append(dst[:start], dst[end:]...)
+}
+
+// getFate implements GET /cursor (R839).
+func (s *Surface) getFate(x *serve.Exchange, g *auth.Grant) {
+	if !s.guarded(x) || !g.Can(auth.Observe) && !permitted(x, g, auth.Publish) {
+		return
+	}
+	text, _ := http1.QueryValue(x.Head.RawQuery, "cursor")
+	at := history.ParseCursor(text)
+	if at.Kind == 0 || at.Kind == history.AtTime {
+		respond(x, 400, textCORSFields, []byte("the query parameter cursor must be a cursor from a 202, a pong or an event\n"))
+		return
+	}
+	x.Keep()
+	w := s.worker(x.Worker())
+	s.store.fate(g.Fleet, at, func(fate history.Fate, err error) {
+		w.onLoop(func() {
+			if err != nil {
+				retryLater(x, 503, err.Error())
+				return
+			}
+			respond(x, 200, queryFields, []byte(`{"state":"`+fate+`"}`))
+		})
+	})
+}
+
+func (js journalStore) fate(fleet string, at history.Cursor, done func(history.Fate, error)) {
+	js.job(fleet, true, func(ctx context.Context, err error) {
+		var fate history.Fate
+		if err == nil {
+			fate, err = js.j.Fate(ctx, at)
+		}
+		done(fate, err)
+	})
+}
+
+func (m memoryStore) fate(_ string, at history.Cursor, done func(history.Fate, error)) {
+	switch {
+	case !m.knows(at):
+		done(history.Lost, nil)
+	case stream.Pos(at.Batch) < m.s.cfg.Events.Oldest():
+		done(history.Expired, nil)
+	default:
+		done(history.Held, nil)
+	}
+}

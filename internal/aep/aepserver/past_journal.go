@@ -1,0 +1,209 @@
+package aepserver
+
+import (
+	"context"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// maxPageBytes ends a page inside a batch. Most pages end earlier, after a batch,
+// and fit one write. It is what a stalled reader holds at most, plus one event.
+const maxPageBytes = 1 << 20
+
+// window says which part of the history the live window has without a hole: all
+// that follows floor is there from position from on, unless it has been trimmed.
+// Immutable.
+type window struct {
+	from  stream.Pos
+	floor history.Cursor
+}
+
+func (js journalStore) head() history.Cursor { return js.j.Head() }
+
+func (journalStore) cursorOf(e *stream.Entry) history.Cursor { return e.Event.(*storedEvent).after }
+
+// locate searches the live window, whose entries are in the order of their places.
+func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {
+	w, log := js.s.window.Load(), js.s.cfg.Events
+	if at.Kind != history.AtRecord && at.Kind != history.AtStart || at.Before(w.floor) {
+		return 0
+	}
+	checked = checked || at == js.head()
+	lowest, overtaken := max(log.Oldest(), w.from), false
+	// The search visits both neighbours of the place, so it meets the place's batch.
+	i := sort.Search(int(log.Next()-lowest), func(i int) bool {
+		e, err := log.At(lowest + stream.Pos(i))
+		if err != nil {
+			overtaken = true
+			return true
+		}
+		after := js.cursorOf(e)
+		checked = checked || at.Kind == after.Kind && at.Batch == after.Batch && at.Check == after.Check && at.Check != 0
+		return at.Before(after)
+	})
+	if overtaken || !checked || i == 0 && lowest > w.from {
+		return 0
+	}
+	return lowest + stream.Pos(i)
+}
+
+// job runs f, which may read the log, in its fleet's turn. With barrier, it first
+// waits until this node has all that any node has acknowledged. f gets an error
+// instead if it cannot run.
+func (js journalStore) job(fleet string, barrier bool, f func(context.Context, error)) {
+	schedule := func(err error) {
+		if err == nil {
+			err = js.j.Schedule(fleet, func(ctx context.Context) { f(ctx, nil) })
+		}
+		if err != nil {
+			f(nil, err)
+		}
+	}
+	if barrier {
+		js.catchUp(schedule)
+	} else {
+		schedule(nil)
+	}
+}
+
+// journalPast reads the history, a page in each job. It asks for the next page
+// only when the socket has taken the last. Owned by its loop.
+type journalPast struct {
+	js     journalStore
+	reader *history.Reader // owned by the job while there is one
+	page   *logPage        // nil while a job runs
+	retry  loop.Timer
+}
+
+func (js journalStore) past(r *cursorReader) past {
+	p := &journalPast{js: js, reader: js.j.NewReader(r.at, r.filter.Sessions())}
+	p.retry.Fire = func() { p.more(r) }
+	return p
+}
+
+func (p *journalPast) next(r *cursorReader) (step fanout.Step, resting bool) {
+	switch page := p.page; {
+	case page == nil:
+		return fanout.Step{Wait: true}, false
+	case len(page.ends) > 0:
+		step.Frame, page.sent, page.ends = page.bytes[page.sent:page.ends[0]], page.ends[0], page.ends[1:]
+		return step, false
+	default:
+		r.at, r.checked = page.at, true
+		return step, true
+	}
+}
+
+func (p *journalPast) more(r *cursorReader) {
+	p.page = nil
+	page := &logPage{r: r, at: r.at, parses: r.filter.Canonical() != everything || formOf(r.ceiling, wireSocket) != 0}
+	ahead := !r.checked && p.js.head().Before(r.at) // the cursor may come from another node
+	p.js.job(r.grant.Fleet, ahead, func(ctx context.Context, err error) {
+		if r.closed.Load() {
+			return
+		}
+		failed := true // also after a panic
+		defer func() { r.w.onLoop(func() { p.take(r, page, failed) }) }()
+		defer r.w.Loop().Recover()
+		if err == nil {
+			err = page.read(ctx, p.reader)
+		}
+		if failed = err != nil; failed {
+			r.s.logUnread(err)
+		}
+	})
+}
+
+// take continues the reader after a job. What a failed job has read is valid too.
+func (p *journalPast) take(r *cursorReader, page *logPage, failed bool) {
+	switch l := r.w.Loop(); {
+	case r.closed.Load():
+	case failed && len(page.ends) == 0:
+		l.Schedule(&p.retry, l.Now().Add(catchUpRetry))
+	default:
+		p.page = page
+		r.peer.Member().Wake()
+	}
+}
+
+func (s *Surface) logUnread(err error) {
+	if skipped, ok := s.lines.Allow(time.Now()); ok && !s.shut.Load() {
+		s.cfg.Log.Warn("cannot read the history for a consumer; trying again", "error", err, "lines_left_out", skipped)
+	}
+}
+
+// everything is the canonical form of the filter that matches all events.
+const everything = "{}"
+
+// logPage is the frames of one page. It implements history.Visitor.
+type logPage struct {
+	r      *cursorReader
+	parses bool // an event must be parsed for the filter or the ceiling
+
+	scanner aep.Scanner
+	text    []byte // scratch
+
+	bytes []byte
+	ends  []int // of the frames that are not sent yet
+	sent  int
+	at    history.Cursor // after the page
+	told  history.Cursor // the last one that a frame has
+}
+
+// read fills the page, and ends it with its cursor.
+func (p *logPage) read(ctx context.Context, reader *history.Reader) error {
+	p.told = p.at
+	_, err := reader.Read(ctx, p)
+	if p.at = reader.Cursor(); p.at != p.told {
+		p.add(appendCursor(p.bytes, p.r.wire, p.at))
+	}
+	p.r.s.pagesRead.Add(1)
+	return err
+}
+
+func (p *logPage) add(bytes []byte) { p.bytes, p.ends = bytes, append(p.ends, len(bytes)) }
+
+// Event implements history.Visitor.
+func (p *logPage) Event(rec *history.Record) (more bool) {
+	if !p.r.grant.Sees(rec.Fleet) {
+		return true
+	}
+	text := rec.Text
+	if p.parses {
+		if named := p.r.filter.Sessions(); len(named) > 0 && len(named) <= 8 && !slices.Contains(named, rec.Session) {
+			return true // a shortcut
+		}
+		ev, err := parseRecord(&p.scanner, rec)
+		if err != nil {
+			p.Gap(history.Damaged, rec.After)
+			return true
+		}
+		if !p.r.filter.Match(ev) {
+			return true
+		}
+		if to, rewrite := aep.ResultLevel(ev.Capture(), ev.HasData(), p.r.ceiling); rewrite {
+			p.text = ev.AppendDownlevel(p.text[:0], to)
+			text = p.text
+		}
+	}
+	if p.bytes == nil && !p.parses {
+		p.bytes = make([]byte, 0, maxPageBytes/4)
+	}
+	if p.add(appendCursorEvent(p.bytes, p.r.wire, text, rec.After)); p.r.wire != wireSocket {
+		p.told = rec.After
+	}
+	return len(p.bytes) < maxPageBytes
+}
+
+// Gap implements history.Visitor.
+func (p *logPage) Gap(why history.Gap, next history.Cursor) {
+	p.add(p.r.gap(p.bytes, why, next))
+	p.told = next
+}

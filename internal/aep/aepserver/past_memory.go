@@ -1,0 +1,159 @@
+package aepserver
+
+import (
+	"slices"
+	"sort"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// cursorAt returns the place after a position of this run. Its time is the run's
+// start, from which a relay with a history would go on.
+func (m memoryStore) cursorAt(p stream.Pos) history.Cursor {
+	return history.Cursor{Kind: history.InMemory, Batch: uint64(p), Time: m.s.cfg.Started.UnixMilli(), Log: m.s.boot.Load().hash}
+}
+
+func (m memoryStore) head() history.Cursor                    { return m.cursorAt(m.s.cfg.Events.Next() - 1) }
+func (m memoryStore) cursorOf(e *stream.Entry) history.Cursor { return m.cursorAt(e.Pos()) }
+
+// knows reports whether at is a place in this run.
+func (m memoryStore) knows(at history.Cursor) bool {
+	return at == m.cursorAt(stream.Pos(at.Batch)) && stream.Pos(at.Batch) < m.s.cfg.Events.Next()
+}
+
+func (m memoryStore) locate(at history.Cursor, _ bool) stream.Pos {
+	if next := stream.Pos(at.Batch + 1); m.knows(at) && next >= m.s.cfg.Events.Oldest() {
+		return next
+	}
+	return 0
+}
+
+// memoryPast reads the session buffers in the order of arrival (R836). Owned by
+// its loop.
+type memoryPast struct {
+	m      memoryStore
+	frame  []byte         // to send next
+	merge  *session.Merge // nil while it rests
+	before stream.Pos     // where merge ends
+	fleets []*fleet
+	quiet  bool // a gap would be the second in a row, or precede the oldest event
+}
+
+func (m memoryStore) past(*cursorReader) past { return &memoryPast{m: m} }
+
+func (p *memoryPast) more(r *cursorReader) {
+	log := r.s.cfg.Events
+	switch {
+	case r.at.Kind == history.AtTime:
+		p.quiet = r.at == history.Oldest
+		r.at = p.m.cursorAt(r.s.times.at(r.at.Time) - 1)
+		p.frame = appendCursor(nil, r.wire, r.at)
+	case !p.m.knows(r.at):
+		r.at, p.quiet = p.m.cursorAt(r.s.times.at(r.at.Time)-1), true
+		p.frame = r.gap(nil, history.Restored, r.at)
+	default:
+		p.before = log.Next()
+		p.fleets = r.s.fleetsOf(r.grant) // after before, so that no new fleet is missed
+		var sources []*session.Buffers
+		for _, f := range p.fleets {
+			sources = append(sources, f.buffers)
+		}
+		p.merge = session.MergeAll(sources, stream.Pos(r.at.Batch+1), p.before, r.filter.Sessions())
+		p.checkUnlisted(r)
+	}
+	r.checked = true
+}
+
+// checkUnlisted reports the losses that a Merge does not know of.
+func (p *memoryPast) checkUnlisted(r *cursorReader) {
+	if slices.ContainsFunc(p.fleets, func(f *fleet) bool {
+		return max(uint64(f.buffers.Forgotten()), f.conflictAt.Load()) > r.at.Batch
+	}) {
+		p.gap(r)
+	}
+}
+
+func (p *memoryPast) gap(r *cursorReader) {
+	if !p.quiet {
+		p.frame, p.quiet = r.gap(nil, history.Trimmed, r.at), true
+	}
+}
+
+func (p *memoryPast) next(r *cursorReader) (step fanout.Step, resting bool) {
+	if p.frame != nil {
+		step.Frame, p.frame = p.frame, nil
+		return step, false
+	}
+	if p.merge == nil {
+		return step, true
+	}
+	const scansPerEntry = 32
+	found, ok := p.merge.Next()
+	step.Cost = 1 + found.Scanned/scansPerEntry
+	switch {
+	case !ok:
+		p.merge, p.quiet, r.at = nil, false, p.m.cursorAt(p.before-1)
+		p.frame = appendCursor(nil, r.wire, r.at)
+	case found.Gap:
+		// A deleted session is no gap. One that was forgotten meanwhile is.
+		if slices.ContainsFunc(p.fleets, func(f *fleet) bool { return f.buffers.Knows(found.Session) }) {
+			p.gap(r)
+		} else {
+			p.checkUnlisted(r)
+		}
+	case found.Entry != nil:
+		step.Entry, p.quiet, r.at = found.Entry, false, p.m.cursorOf(found.Entry)
+	}
+	return step, false
+}
+
+// maxTimes bounds the table of times: 18 hours in which every second has events.
+const maxTimes = 1 << 16
+
+// times maps times to positions of the live log, to the second. When it is full,
+// its older half becomes coarser. Any goroutine.
+type times struct {
+	mu sync.Mutex
+	// Guarded by mu.
+	marks []timeMark
+	next  stream.Pos // the log's, at the last mark; 0 before it
+}
+
+// timeMark says that the events from first to the next mark were there by a time.
+type timeMark struct {
+	millis int64
+	first  stream.Pos
+}
+
+// MarkTime lets readers without a history find this moment. Call it every second.
+func (s *Surface) MarkTime() {
+	t := &s.times
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	next := s.cfg.Events.Next()
+	if next == max(t.next, 1) {
+		return
+	}
+	if len(t.marks) == maxTimes {
+		for i := range maxTimes / 4 {
+			t.marks[i] = timeMark{t.marks[2*i+1].millis, t.marks[2*i].first}
+		}
+		t.marks = slices.Delete(t.marks, maxTimes/4, maxTimes/2)
+	}
+	t.marks, t.next = append(t.marks, timeMark{time.Now().UnixMilli(), max(t.next, 1)}), next
+}
+
+// at returns a position from which the log has all that was stored since a time.
+func (t *times) at(millis int64) stream.Pos {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if i := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].millis >= millis }); i < len(t.marks) {
+		return t.marks[i].first
+	}
+	return max(t.next, 1)
+}

@@ -1,0 +1,134 @@
+package aepserver
+
+import (
+	"sync/atomic"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// cursorReader is a subscription that reads from a cursor (R830). It implements
+// fanout.Archive: it reads the store's past until its place is in the live window.
+// Owned by its loop.
+type cursorReader struct {
+	// Immutable after construction.
+	fanout.Cursor
+	s       *Surface
+	w       *worker
+	peer    *serve.Peer
+	grant   *auth.Grant // as it was when it subscribed
+	filter  *aep.Filter // narrowed to the grant, as is ceiling
+	ceiling aep.Ceiling
+	wire    int
+	end     history.Cursor // of a finite replay; otherwise zero
+
+	// Owned by the loop.
+	at      history.Cursor // while it reads the past: all up to here is in a step
+	checked bool           // at is known to be a place in this log
+	first   []byte         // a frame to send before all else
+	past    past           // nil unless it reads the past
+
+	// Atomic.
+	closed atomic.Bool // its jobs need not run
+}
+
+// past reads what precedes the live window. It moves its reader's place. Loop only.
+type past interface {
+	// next takes a step. If resting is set instead, the reader's place is final for
+	// now, and the reader may go on in the window.
+	next(*cursorReader) (step fanout.Step, resting bool)
+	// more is called after a rest if the window does not reach back far enough.
+	more(*cursorReader)
+}
+
+// newReader returns a reader for a subscription. from is zero if the client's
+// cursor is unreadable.
+func (s *Surface) newReader(p *serve.Peer, w *worker, g *auth.Grant, filter *aep.Filter, ceiling aep.Ceiling, wire int, from history.Cursor) *cursorReader {
+	r := &cursorReader{s: s, w: w, peer: p, grant: g, filter: filter, ceiling: ceiling, wire: wire, at: from}
+	r.Archive, r.Framer = r, cursorFramer{s}
+	if from.Kind == 0 {
+		r.at = s.store.head()
+		r.first = r.gap(nil, history.Unreadable, r.at)
+	} else if wire == wireSocket {
+		r.first = appendCursor(nil, wire, from)
+	}
+	if wire == wireSocket {
+		r.Trailer = formWithTrailer
+	}
+	return r
+}
+
+// gap appends a gap notice and counts it. Any goroutine.
+func (r *cursorReader) gap(dst []byte, why history.Gap, next history.Cursor) []byte {
+	r.s.cursorGaps.Add(1)
+	return appendGap(dst, r.wire, why, next)
+}
+
+// Next implements fanout.Archive.
+func (r *cursorReader) Next() fanout.Step {
+	if frame := r.first; frame != nil {
+		r.first = nil
+		return fanout.Step{Frame: frame}
+	}
+	if r.past != nil {
+		if step, resting := r.past.next(r); !resting {
+			return step
+		}
+	}
+	if r.checked && r.end.Kind != 0 && r.at.Kind != history.AtTime && !r.at.Before(r.end) {
+		return fanout.Step{Live: r.s.cfg.Events.Next()} // beyond the replay's end
+	}
+	if p := r.s.store.locate(r.at, r.checked); p != 0 {
+		r.past = nil
+		return fanout.Step{Live: p}
+	}
+	if r.past == nil {
+		r.past = r.s.store.past(r)
+	}
+	r.past.more(r)
+	return fanout.Step{}
+}
+
+// Reopen implements fanout.Archive.
+func (r *cursorReader) Reopen(e *stream.Entry, owed bool) {
+	r.checked = true
+	if r.at = r.placeAt(e); owed && (isStored(e) || r.at.Kind == history.InMemory) {
+		r.at = r.at.Back()
+	}
+}
+
+// placeAt returns the place after e, or where the past ended if e is nil.
+func (r *cursorReader) placeAt(e *stream.Entry) history.Cursor {
+	if e == nil {
+		return r.at
+	}
+	return r.s.store.cursorOf(e)
+}
+
+// Keeps implements fanout.Archive.
+func (*cursorReader) Keeps(e *stream.Entry) bool { return isStored(e) }
+
+// isStored reports whether e is not a live-only event (R805).
+func isStored(e *stream.Entry) bool { return eventOf(e).Class() == aep.ClassOrdinary }
+
+// sendPlace tells the peer how far it has been served, so that a narrow filter
+// does not fall behind the log. r may be nil.
+func (r *cursorReader) sendPlace() {
+	if r == nil {
+		return
+	}
+	if e, ok := r.peer.Member().Passed(); ok {
+		r.peer.Send(appendCursor(nil, r.wire, r.placeAt(e)))
+	}
+}
+
+// close cancels the reader's job. r may be nil.
+func (r *cursorReader) close() {
+	if r != nil {
+		r.closed.Store(true)
+	}
+}
