@@ -23,7 +23,7 @@ func surfaceMetrics() (m report.Metrics) {
 	m.Refusals(map[string]int64{"cap": 5})
 	m.Commits("sync", 905, 906*time.Second)
 	aep.Metrics(&m,
-		aepserver.Counters{EventsIn: 108, EventsRefused: 109, RateRefused: 6, Cuts: map[string]int64{"hard": 1, "stalled": 2}, Claims: 121},
+		aepserver.Counters{EventsIn: 108, EventsRefused: 109, RateRefused: 6, Cuts: map[string]int64{"hard": 1, "stalled": 2}, Claims: 121, CursorGaps: 191, PagesRead: 192},
 		aep.Usage{
 			Counts:         aepserver.Counts{Sessions: 113, Streams: 118, Connections: 119, Subscribers: 120},
 			BufferedEvents: 114, BufferedBytes: 115, BufferLimit: 902,
