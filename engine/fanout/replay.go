@@ -46,7 +46,7 @@ func (m *Member) plan(sub *Sub, p Plan) {
 	if !p.All && len(p.From) == 0 && len(p.Extra) == 0 && p.Resume == nil {
 		return
 	}
-	t := &task{sub: sub, begins: sub.from, permit: p.Permit}
+	t := &task{sub: sub, permit: p.Permit}
 	if p.Sources != nil {
 		t.sources = p.Sources()
 	} else {
@@ -67,6 +67,7 @@ func (m *Member) plan(sub *Sub, p Plan) {
 		}
 	}
 	if t.all || len(t.from) > 0 || t.merge != nil {
+		t.begins = sub.from // a resume may have moved it back
 		m.addTask(t)
 	}
 }
