@@ -25,7 +25,8 @@ var (
 type Log interface {
 	// Append stores all parts or none, and returns the number under which
 	// Follow delivers them, or a later one. After an error the outcome is
-	// unknown; repeating the latest id stores nothing twice.
+	// unknown; repeating the latest id stores nothing twice. Transient parts
+	// come first, so that a batch's number outlives them.
 	Append(ctx context.Context, id string, parts []Group) (last uint64, err error)
 	// Follow delivers whole batches in order, this writer's too, starting at
 	// number from, or with the oldest if from is 0. It runs until ctx ends,

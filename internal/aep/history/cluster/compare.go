@@ -2,11 +2,8 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"time"
 
-	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
@@ -79,33 +76,4 @@ func (f *follower) reusedAfter(ctx context.Context, number uint64) (bool, error)
 	}
 	m, err := f.askLeader(ctx, number+1)
 	return m.number < f.next && m.stored.After(f.last.stored), err
-}
-
-// askLeader returns the first message from number on, or the zero message. The
-// client's GetMsg would ask any replica.
-func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, l.subject())
-	reply, err := l.nc.RequestWithContext(ctx, "$JS.API.STREAM.MSG.GET."+l.stream, request)
-	if err != nil {
-		return message{}, err
-	}
-	var answer struct {
-		Error   *jetstream.APIError
-		Message struct {
-			Seq        uint64
-			Time       time.Time
-			Hdrs, Data []byte
-		}
-	}
-	if err := json.Unmarshal(reply.Data, &answer); err != nil {
-		return message{}, err
-	}
-	if answer.Error != nil && answer.Error.ErrorCode != jetstream.JSErrCodeMessageNotFound {
-		return message{}, answer.Error
-	}
-	m := answer.Message
-	header, _ := nats.DecodeHeadersMsg(m.Hdrs) // a message without headers only advances the number
-	return message{mark{m.Seq, m.Time}, header, m.Data}, nil
 }

@@ -3,10 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/nats-io/nats.go"
-	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
@@ -15,9 +13,6 @@ const (
 	// Republished messages beyond these limits are dropped and fetched later.
 	maxLiveMessages = 8192
 	maxLiveBytes    = 32 << 20
-	// Limits of one direct get.
-	maxFetchMessages = 2048
-	maxFetchBytes    = 4 << 20
 )
 
 // follower is the state of one call of Follow.
@@ -117,16 +112,14 @@ func (f *follower) catchUp(ctx context.Context) error {
 // fill accepts the next messages, or passes over the end of the stream if it has
 // expired.
 func (f *follower) fill(ctx context.Context, last uint64) error {
-	messages, err := f.fetch(ctx)
+	messages, err := f.fetch(ctx, f.next, maxFetchMessages, maxFetchBytes)
 	if err != nil {
 		return err
 	}
 	if f.nc.Stats().Reconnects != f.reconnects {
 		return nats.ErrConnectionReconnecting
 	}
-	// A hole is either expired messages or a trim. The age limit can trim even while
-	// a server writes its answer.
-	if n := uint64(len(messages)); f.next > 0 && (n == 0 || messages[n-1].number >= f.next+n) {
+	if f.next > 0 && hasHole(messages, f.next) {
 		now, err := f.compare(ctx)
 		if err != nil {
 			return err
@@ -143,52 +136,6 @@ func (f *follower) fill(ctx context.Context, last uint64) error {
 		f.accept(ctx, m)
 	}
 	return nil
-}
-
-// fetch returns stored messages from f.next on. A replica may be lagging, so
-// only the leader can say that f.next is gone.
-func (f *follower) fetch(ctx context.Context) ([]message, error) {
-	messages := f.askReplica(ctx)
-	if len(messages) > 0 && messages[0].number == f.next {
-		return messages, nil
-	}
-	m, err := f.askLeader(ctx, max(f.next, 1))
-	if err != nil || m.number == 0 {
-		return nil, err
-	}
-	if len(messages) > 0 && messages[0].number <= m.number {
-		return messages, nil
-	}
-	return []message{m}, nil
-}
-
-// askReplica makes a direct get and returns what arrives before any error.
-func (f *follower) askReplica(ctx context.Context) (messages []message) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	inbox, err := f.nc.SubscribeSync(f.nc.NewInbox())
-	if err != nil {
-		return nil
-	}
-	defer inbox.Unsubscribe()
-	request := fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d}`, max(f.next, 1), maxFetchMessages, maxFetchBytes)
-	if f.nc.PublishRequest("$JS.API.DIRECT.GET."+f.stream, inbox.Subject, request) != nil {
-		return nil
-	}
-	for previous := uint64(0); len(messages) < maxFetchMessages; {
-		raw, err := inbox.NextMsgWithContext(ctx)
-		if err != nil {
-			break
-		}
-		// Each message names the one before it, so one that was dropped on the
-		// way does not pass for a hole.
-		m := received(raw)
-		if m.number == 0 || headerNumber(m.header, jetstream.LastSequenceHeader) != previous {
-			break
-		}
-		messages, previous = append(messages, m), m.number
-	}
-	return messages
 }
 
 // accept takes the message that follows the last, apart from expired ones.

@@ -3,6 +3,7 @@ package historytest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,7 @@ func Run(t *testing.T, create func(t *testing.T) (open func() history.Log)) {
 	for name, test := range map[string]func(*suite){
 		"WritersShareOneOrder": (*suite).writersShareOneOrder,
 		"RepeatIsStoredOnce":   (*suite).repeatIsStoredOnce,
+		"ReadAgreesWithFollow": (*suite).readAgreesWithFollow,
 		"ReopenKeepsAll":       (*suite).reopenKeepsAll,
 		"BuffersMatchTheModel": (*suite).buffersMatchTheModel,
 	} {
@@ -143,4 +145,58 @@ func (s *suite) reopenKeepsAll() {
 	if after := s.expect(b, 0, "one", "two"); after.Boot != before.Boot || after.Boot == "" {
 		s.Errorf("boot id %q became %q", before.Boot, after.Boot)
 	}
+}
+
+func (s *suite) readAgreesWithFollow() {
+	a, _ := s.open()
+	b, _ := s.open()
+	texts := []string{"one", "two in parts", "three", "four parts"}
+	for _, text := range texts {
+		s.append(a, "a-"+text[:3], text)
+	}
+	var numbers []uint64
+	enough := errors.New("enough")
+	if err := b.Follow(s.ctx, 0, func(number uint64, parts [][]byte) error {
+		if len(parts) > 0 {
+			numbers = append(numbers, number)
+		}
+		if len(numbers) == len(texts) {
+			return enough
+		}
+		return nil
+	}); !errors.Is(err, enough) {
+		s.Fatal(err)
+	}
+	last := numbers[len(numbers)-1]
+	for from := uint64(1); from <= last; from++ {
+		for to := from - 1; to <= last; to++ {
+			var want []string
+			for i, number := range numbers {
+				if from <= number && number <= to {
+					want = append(want, fmt.Sprint(number, " ", texts[i]))
+				}
+			}
+			for _, maxBytes := range []int{1, 1 << 20} {
+				if got := s.readAll(b, from, to, maxBytes); !slices.Equal(got, want) {
+					s.Fatalf("Read(%d, %d, %d) gave %q, want %q", from, to, maxBytes, got, want)
+				}
+			}
+		}
+	}
+}
+
+// readAll pages through a range of a log that was never trimmed.
+func (s *suite) readAll(log history.Log, from, to uint64, maxBytes int) (batches []string) {
+	for more := true; more; more = from <= to {
+		slice, err := log.Read(s.ctx, from, to, maxBytes)
+		s.must(err)
+		if slice.First > 1 || from <= to && slice.Next <= from || maxBytes == 1 && len(slice.Batches) > 1 {
+			s.Fatalf("Read(%d, %d, %d) gave %d batches, First %d and Next %d", from, to, maxBytes, len(slice.Batches), slice.First, slice.Next)
+		}
+		for _, b := range slice.Batches {
+			batches = append(batches, fmt.Sprint(b.Number, " ", s.words(b.Parts)))
+		}
+		from = max(from, slice.Next)
+	}
+	return batches
 }

@@ -1,0 +1,104 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// Limits of one direct get.
+const (
+	maxFetchMessages = 2048
+	maxFetchBytes    = 4 << 20
+)
+
+// fetch returns up to count stored messages from a number on, or from the oldest
+// if that is 0. A replica may be lagging, so only the leader can say that the
+// first is gone.
+func (l *Log) fetch(ctx context.Context, from uint64, count, maxBytes int) ([]message, error) {
+	messages := l.askReplica(ctx, max(from, 1), count, maxBytes)
+	if len(messages) > 0 && messages[0].number == from {
+		return messages, nil
+	}
+	m, err := l.askLeader(ctx, max(from, 1))
+	if err != nil || m.number == 0 {
+		return nil, err
+	}
+	if len(messages) > 0 && messages[0].number <= m.number {
+		return messages, nil
+	}
+	return []message{m}, nil
+}
+
+// hasHole reports whether a number is missing in what fetch returned. A hole is
+// either expired messages or a trim, and only a later look at the stream tells
+// which: the age limit can trim even while a server writes its answer.
+func hasHole(messages []message, from uint64) bool {
+	n := uint64(len(messages))
+	return n == 0 || messages[n-1].number >= from+n
+}
+
+// askReplica makes a direct get and returns what arrives before any error.
+func (l *Log) askReplica(ctx context.Context, from uint64, count, maxBytes int) (messages []message) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	inbox, err := l.nc.SubscribeSync(l.nc.NewInbox())
+	if err != nil {
+		return nil
+	}
+	defer inbox.Unsubscribe()
+	request := fmt.Appendf(nil, `{"seq":%d,"batch":%d,"max_bytes":%d}`, from, count, maxBytes)
+	if count == 1 { // for a batch, the server would count all later messages
+		request = fmt.Appendf(nil, `{"seq":%d}`, from)
+	}
+	if l.nc.PublishRequest("$JS.API.DIRECT.GET."+l.stream, inbox.Subject, request) != nil {
+		return nil
+	}
+	for previous := uint64(0); len(messages) < count; {
+		raw, err := inbox.NextMsgWithContext(ctx)
+		if err != nil {
+			break
+		}
+		// Each message names the one before it, so one that was dropped on the
+		// way does not pass for a hole.
+		m := received(raw)
+		if m.number == 0 || headerNumber(m.header, jetstream.LastSequenceHeader) != previous {
+			break
+		}
+		messages, previous = append(messages, m), m.number
+	}
+	return messages
+}
+
+// askLeader returns the first message from number on, or the zero message. The
+// client's GetMsg would ask any replica.
+func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, l.subject())
+	reply, err := l.nc.RequestWithContext(ctx, "$JS.API.STREAM.MSG.GET."+l.stream, request)
+	if err != nil {
+		return message{}, err
+	}
+	var answer struct {
+		Error   *jetstream.APIError
+		Message struct {
+			Seq        uint64
+			Time       time.Time
+			Hdrs, Data []byte
+		}
+	}
+	if err := json.Unmarshal(reply.Data, &answer); err != nil {
+		return message{}, err
+	}
+	if answer.Error != nil && answer.Error.ErrorCode != jetstream.JSErrCodeMessageNotFound {
+		return message{}, answer.Error
+	}
+	m := answer.Message
+	header, _ := nats.DecodeHeadersMsg(m.Hdrs) // a message without headers only advances the number
+	return message{mark{m.Seq, m.Time}, header, m.Data}, nil
+}
