@@ -343,10 +343,10 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 # The tests install the clients once, at pinned versions, and say why if they are
 # skipped: that is why -v is there.
 .PHONY: test-clients
-test-clients: ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, proxies)
+test-clients: $(NATS) ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop
-	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice

@@ -14,6 +14,7 @@
 // relay alone and behind both proxies. It runs under "make test-clients" only.
 // So does TestBrowserNodeAndPythonInflate, which reads compressed connections.
 // TestBrowserAdminPage uses the operator's page through Playwright.
+// The TestBrowserCursor tests kill the relays that a page with a cursor reads from.
 //
 // Thread rule: a fixture belongs to its test; tests run in parallel, each with
 // a relay and a proxy of its own.
