@@ -117,6 +117,16 @@ func (m *Module) Declare(s *settings.Set) {
 		"maximum age of the events in the stored history, at least 1m")
 	s.Add("SLUICE_HISTORY_SYNC", "on", settings.Enum(&h.Sync, "on off", true, false),
 		"sync the history to disk before acknowledging: on or off; with off, a power cut can lose acknowledged events")
+	c.declare(s)
+	switch text := s.Text(envHistory); {
+	case c.Enabled() && text == "":
+		h.MaxBytes = defaultClusterBytes
+	case (c.Enabled() || h.Enabled()) && h.MaxBytes < minHistoryBytes:
+		s.Fail(envHistory, fmt.Errorf("%s is %w: at least %s", settings.Quote(text), settings.ErrRange, units.FormatSize(minHistoryBytes)))
+	}
+}
+
+func (c *Cluster) declare(s *settings.Set) {
 	s.Optional(envCluster, "none", settings.List(&c.Servers, parseServers),
 		"comma-separated NATS servers that hold the history of a cluster: nats://host:4222 or tls://host:4222")
 	s.Add(envClusterName, "sluice", settings.Text(&c.Name),
@@ -138,12 +148,6 @@ func (m *Module) Declare(s *settings.Set) {
 	s.Optional(envClusterKey, "none", settings.Path(&c.KeyFile),
 		"PEM file of the private key of SLUICE_CLUSTER_CERT")
 	c.check(s)
-	switch text := s.Text(envHistory); {
-	case c.Enabled() && text == "":
-		h.MaxBytes = defaultClusterBytes
-	case (c.Enabled() || h.Enabled()) && h.MaxBytes < minHistoryBytes:
-		s.Fail(envHistory, fmt.Errorf("%s is %w: at least %s", settings.Quote(text), settings.ErrRange, units.FormatSize(minHistoryBytes)))
-	}
 }
 
 // Check implements surface.Checker. It refuses settings that have no effect.

@@ -50,6 +50,9 @@ type Batch struct {
 	Parts  [][]byte // the reader's own
 }
 
+// IsLoss reports whether b is the marker that Loss returns.
+func (b Batch) IsLoss() bool { return isLoss(b.Parts) }
+
 func (b Batch) bytes() (n int) {
 	for _, part := range b.Parts {
 		n += len(part)

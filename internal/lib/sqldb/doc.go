@@ -1,7 +1,7 @@
 // Package sqldb is the SQLite layer that the stores share. OpenDB opens a file
 // with one writer and a pool of readers. The package also provides migrations,
-// checks for damaged or removed files, checkpoints, a write probe, group commit
-// (Writer) and the errors that callers branch on. No other package imports a SQL
+// checks for damaged or removed files, checkpoints, a write probe, copies, group
+// commit (Writer) and the errors that callers branch on. No other package imports a SQL
 // driver.
 //
 // The only table that it knows is a key-value table, which the store names. It

@@ -17,6 +17,8 @@ var (
 	// ErrTakenAway: the database or its log was removed, replaced or cannot be
 	// reached at its path.
 	ErrTakenAway = errors.New("store: database was removed or replaced")
+	// ErrInUse: another process has the database open.
+	ErrInUse = errors.New("store: another process has the database open")
 	// ErrNewerSchema: the database has tables that this program does not know.
 	ErrNewerSchema = errors.New("store: database was written by a newer version")
 )

@@ -2,9 +2,11 @@ package sqldb
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
@@ -26,6 +28,23 @@ func Exists(path string) (bool, error) {
 		return false, nil
 	}
 	return err == nil && (!info.Mode().IsRegular() || info.Size() > 0), err
+}
+
+// unusedWait is how long Unused waits for other processes to close the
+// database: an operator's query ends soon, a relay does not.
+const unusedWait = time.Second
+
+// Unused returns ErrInUse if another process has the database open. Every
+// connection holds a shared lock for its lifetime.
+func Unused(path string) error {
+	c, err := Open(Source(path, unusedWait, "locking_mode(EXCLUSIVE)"))
+	if err == nil {
+		err = errors.Join(c.Script("BEGIN IMMEDIATE; ROLLBACK"), c.Close())
+	}
+	if errors.Is(err, ErrBusy) {
+		return fmt.Errorf("%w: %s", ErrInUse, path)
+	}
+	return err
 }
 
 // MakeDir creates path and its parents with mode 0700, and syncs the new

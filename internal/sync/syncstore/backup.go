@@ -3,12 +3,7 @@ package syncstore
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 
-	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
 
@@ -23,74 +18,5 @@ func (s *Store) Backup(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(copyTo(context.Background(), db, path, func() error { return nil }), db.Close())
-}
-
-// copyTo writes a temporary copy beside path and moves it there, never
-// overwriting a file. Only the user may read it, because it contains token
-// hashes. The copy is removed if ctx ends or the final verify fails.
-func copyTo(ctx context.Context, db *sqldb.Conn, path string, verify func() error) error {
-	path, err := filepath.Abs(path) // "file:x" is a URI to SQLite
-	if err != nil {
-		return fmt.Errorf("store: backup: %w", err)
-	}
-	if err := absent(path); err != nil {
-		return err
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*.part")
-	if err != nil {
-		return fmt.Errorf("store: backup: %w", err)
-	}
-	part := f.Name()
-	if err = errors.Join(f.Close(), platform.MakePrivate(part)); err == nil {
-		_, err = db.SQL().ExecContext(ctx, "VACUUM INTO ?", part)
-		err = sqldb.Classify(err)
-	}
-	for _, step := range []func() error{
-		func() error { return platform.Sync(part) }, verify,
-		func() error { return place(part, path) },
-		func() error { return platform.Sync(filepath.Dir(path)) },
-	} {
-		if err == nil {
-			err = step()
-		}
-	}
-	if err != nil {
-		return errors.Join(fmt.Errorf("store: backup: %w", err), removeIfThere(part))
-	}
-	return nil
-}
-
-// absent returns an error if path exists.
-func absent(path string) error {
-	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
-		if err == nil {
-			err = fs.ErrExist
-		}
-		return fmt.Errorf("store: backup: %w: %s", err, path)
-	}
-	return nil
-}
-
-// place moves part to path. It uses a hard link, which cannot overwrite a file,
-// and falls back to a rename on file systems without links.
-func place(part, path string) error {
-	err := os.Link(part, path)
-	if err == nil {
-		return platform.Remove(part)
-	}
-	if errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	if err := absent(path); err != nil {
-		return err
-	}
-	return platform.Rename(part, path)
-}
-
-func removeIfThere(path string) error {
-	if err := platform.Remove(path); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
+	return errors.Join(db.CopyTo(context.Background(), path, func() error { return nil }), db.Close())
 }

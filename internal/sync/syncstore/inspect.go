@@ -21,7 +21,7 @@ var (
 	// ErrChanged: a database that seemed unused changed during every read attempt.
 	ErrChanged = errors.New("store: database was written while it was read")
 	// ErrInUse: another process has the database open.
-	ErrInUse = errors.New("store: another process has the database open")
+	ErrInUse = sqldb.ErrInUse
 )
 
 // FileName is the name of the database in a relay's data directory.
@@ -186,7 +186,7 @@ func (i *Inspector) current() error {
 // older schemas, so that a backup can precede a migration.
 func (i *Inspector) Backup(ctx context.Context, path string) (Summary, error) {
 	err := i.retryIfChanged(func() error {
-		err := copyTo(ctx, i.db, path, func() error { return i.verify(nil) })
+		err := i.db.CopyTo(ctx, path, func() error { return i.verify(nil) })
 		if err != nil {
 			err = i.verify(err)
 		}

@@ -252,9 +252,6 @@ func TestBackupFile(t *testing.T) {
 	f("the database itself", s.cfg.Path, t.Context(), fs.ErrExist)
 	f("no directory", filepath.Join(dir, "none", "x"), t.Context(), fs.ErrNotExist)
 	f("interrupted", "new", ended, nil)
-	if err := place(path, path); !errors.Is(err, fs.ErrExist) {
-		t.Errorf("a name taken meanwhile: %v", err)
-	}
 	if _, err := os.Stat(path); err != nil {
 		t.Error(err)
 	}

@@ -5,14 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 )
-
-// probeTimeout is how long CompactOffline waits for other processes to close
-// the database: an operator's query ends soon, a relay does not.
-const probeTimeout = time.Second
 
 // CompactOffline compacts a stopped relay's database (S37). If ctx ends, it
 // stops after the current slice and keeps its progress. Errors: ErrInUse,
@@ -30,8 +25,10 @@ func CompactOffline(ctx context.Context, path string) (Reclaimed, error) {
 	if err := errors.Join(i.current(), i.Close()); err != nil {
 		return Reclaimed{}, err
 	}
-	if err := unused(i.path); err != nil {
+	if err := sqldb.Unused(i.path); errors.Is(err, ErrInUse) {
 		return Reclaimed{}, err
+	} else if err != nil {
+		return Reclaimed{}, fmt.Errorf("store: compacting %s: %w: the file and its directory must be writable", i.path, err)
 	}
 	s, err := Open(Config{Path: i.path, CompactionInterval: -1})
 	if err != nil {
@@ -45,24 +42,4 @@ func CompactOffline(ctx context.Context, path string) (Reclaimed, error) {
 	case <-ctx.Done():
 		return Reclaimed{}, cmp.Or(s.Close(), ctx.Err())
 	}
-}
-
-// unused returns ErrInUse if another process has the database open. Every
-// connection holds a shared lock for its lifetime.
-func unused(path string) error {
-	db, err := sqldb.Open(sqldb.Source(path, probeTimeout, "locking_mode(EXCLUSIVE)"))
-	if err != nil {
-		return fmt.Errorf("store: compacting %s: %w", path, explain(err))
-	}
-	err = db.Script("BEGIN IMMEDIATE")
-	if err == nil {
-		err = db.Script("ROLLBACK")
-	}
-	switch {
-	case errors.Is(err, ErrBusy):
-		err = fmt.Errorf("%w: %s", ErrInUse, path)
-	case err != nil:
-		err = fmt.Errorf("store: compacting %s: %w: the file and its directory must be writable", path, err)
-	}
-	return errors.Join(err, db.Close())
 }

@@ -6,6 +6,8 @@
 // Several relays on one host may share the file: their writers take turns, and
 // their followers poll for the others' rows.
 //
+// File, Backup and Restore work on the file without a relay.
+//
 // The contract is docs/protocols/history.md.
 //
 // Thread rule: any goroutine may call any method. All but Failure block.

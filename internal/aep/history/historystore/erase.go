@@ -151,6 +151,9 @@ func (e *eraser) rewrite(c *sqldb.Conn, t *totals, numbers []uint64) error {
 // of those records' fields. A damaged batch may hold any session, so it becomes
 // one nil part, which still reads as damaged.
 func filter(b batch, drop func(history.Record, place) bool) (parts [][]byte, freed int64, err error) {
+	if (history.Batch{Parts: b.parts}).IsLoss() {
+		return b.parts, 0, nil
+	}
 	at := place{number: b.number}
 	parts = slices.Clone(b.parts)
 	for i, part := range parts {

@@ -67,8 +67,12 @@ func (l *Log) readFrom(from uint64) (batches []batch, last uint64, err error) {
 }
 
 // Read implements history.Log.
-func (l *Log) Read(_ context.Context, from, to uint64, maxBytes int) (s history.Slice, err error) {
-	err = l.read(func(c *sqldb.Conn, t totals) error {
+func (l *Log) Read(_ context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	return sliceOf(l.read, from, to, maxBytes)
+}
+
+func sliceOf(read func(func(*sqldb.Conn, totals) error) error, from, to uint64, maxBytes int) (s history.Slice, err error) {
+	err = read(func(c *sqldb.Conn, t totals) error {
 		s.First, s.Next = t.trimmed+1, max(from, t.trimmed+1)
 		if from <= to && to > t.last {
 			return history.ErrReplaced

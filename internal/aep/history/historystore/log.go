@@ -183,7 +183,7 @@ func (l *Log) writeLocked(f func(*sqldb.Conn, *totals) error) error {
 		err = f(c, &t)
 	}
 	if err == nil {
-		err = c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?", t.trimmed, t.last, t.bytes)
+		err = t.save(c)
 	}
 	if err == nil {
 		err = c.Exec("COMMIT")

@@ -76,6 +76,10 @@ func loadTotals(c *sqldb.Conn) (t totals, err error) {
 	return t, err
 }
 
+func (t totals) save(c *sqldb.Conn) error {
+	return c.Exec("UPDATE totals SET trimmed = ?, last = ?, bytes = ?", t.trimmed, t.last, t.bytes)
+}
+
 // batch is a decoded row.
 type batch struct {
 	number uint64

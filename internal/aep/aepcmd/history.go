@@ -1,0 +1,208 @@
+package aepcmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+	"github.com/sluice-relay/sluice/internal/lib/units"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+const historyHelp = `Work on the stored history itself. These commands need no running relay and no
+token. Run them as the relay's user.`
+
+const historyExportHelp = `Write the stored events to standard output as NDJSON, in the log's order. Deleted
+sessions are left out; an event that was published twice appears twice.
+
+   sluice history export --fleet blue --since 2d > blue.ndjson
+   sluice history export --data /backups/history.db --session job
+
+With SLUICE_CLUSTER and without --data, it reads the stream in NATS, using the
+relay's SLUICE_CLUSTER_* variables. Times are those at which the relay stored the
+events. Places where events may be missing are reported on standard error.
+
+Exit codes: 0 exported; 1 failed, or batches were damaged or trimmed meanwhile (the
+rest is exported); 78 usage.`
+
+const historyBackupHelp = `Write a consistent copy of history.db to FILE, also while a relay is using it.
+
+   sluice history backup /backups/history-2026-11-30.db
+
+An existing file is never overwritten. The copy is named FILE.*.part until it is
+complete and on disk. For a cluster, use "nats stream backup".`
+
+const historyRestoreHelp = `Replace history.db with a copy of the backup FILE. Stop the relay first.
+
+   sluice history restore /backups/history-2026-11-30.db
+
+Events stored since the backup are lost, and sessions deleted since then return.
+The history gets a new boot ID, and consumers that resume are told of the gap.
+For a cluster, use "nats stream restore".`
+
+func (a *app) historyCommand() *cli.Command {
+	return &cli.Command{
+		Name: "history", Usage: "export, back up and restore the stored history", Description: historyHelp,
+		Flags: []cli.Flag{&cli.StringFlag{
+			Name: "data", Usage: "the relay's data directory, or the file itself, as `PATH`", OnlyOnce: true,
+			DefaultText: "$" + settings.EnvData + ", or " + settings.DefaultData,
+		}},
+		Commands: []*cli.Command{
+			{
+				Name: "export", Usage: "write the stored events as NDJSON", Description: historyExportHelp, Action: a.runHistoryExport,
+				DisableSliceFlagSeparator: true,
+				Flags: []cli.Flag{
+					&cli.StringSliceFlag{Name: "fleet", Usage: "only events of the fleet `NAME`; repeatable"},
+					&cli.StringSliceFlag{Name: "session", Usage: "only events of the session `ID`; repeatable"},
+					&cli.StringFlag{Name: "since", Usage: "only events stored at or after `TIME`: RFC 3339, or how long ago, as in 2d", OnlyOnce: true},
+					&cli.StringFlag{Name: "until", Usage: "only events stored before `TIME`", OnlyOnce: true},
+				},
+			},
+			{Name: "backup", Usage: "copy history.db to a file", ArgsUsage: "FILE", Description: historyBackupHelp, Action: a.onBackup(a.backUp)},
+			{Name: "restore", Usage: "replace history.db with a backup", ArgsUsage: "FILE", Description: historyRestoreHelp, Action: a.onBackup(a.restore)},
+		},
+		Action: cmdline.RequireSubcommand("export, backup or restore"),
+	}
+}
+
+// findHistory returns the path of the history's file, or else its cluster.
+func (a *app) findHistory(cmd *cli.Command) (path string, stream cluster.Config, err error) {
+	if err := cmdline.NotEmpty(cmd, "data"); err != nil {
+		return "", stream, cmdline.UsageError{Err: err}
+	}
+	if path = cmd.String("data"); path == "" {
+		stream, err = aep.ClusterConfig(func(name string) (string, bool) { return a.Variable(name), true })
+		if err != nil {
+			return "", stream, cmdline.UsageError{Err: err}
+		} else if stream.URL != "" {
+			return "", stream, nil
+		}
+	}
+	path = cmp.Or(path, a.Variable(settings.EnvData), settings.DefaultData)
+	if info, err := os.Stat(path); err == nil && info.IsDir() || err != nil && filepath.Ext(path) != ".db" {
+		path = filepath.Join(path, historystore.FileName)
+	}
+	return path, stream, nil
+}
+
+// checkHistory explains a missing file.
+func checkHistory(path string) error {
+	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("there is no %s: a relay with SLUICE_HISTORY creates it; --data or %s names its directory", path, settings.EnvData)
+	}
+	return nil
+}
+
+func (a *app) openHistory(ctx context.Context, cmd *cli.Command) (history.Source, error) {
+	path, stream, err := a.findHistory(cmd)
+	if err == nil && path == "" {
+		return cluster.OpenSource(ctx, stream)
+	}
+	if err = cmp.Or(err, checkHistory(path)); err != nil {
+		return nil, err
+	}
+	return historystore.OpenFile(path)
+}
+
+func selectionOf(cmd *cli.Command) (sel history.Selection, err error) {
+	sel.Fleets, sel.Sessions = cmd.StringSlice("fleet"), cmd.StringSlice("session")
+	timeOf := func(flag string) time.Time {
+		text := cmd.String(flag)
+		if ago, err := units.ParseDuration(text, 0); err == nil {
+			return time.Now().Add(-ago)
+		}
+		t, bad := time.Parse(time.RFC3339, text)
+		if bad != nil && cmd.IsSet(flag) {
+			err = cmdline.UsageError{Err: fmt.Errorf("--%s %q is neither a time such as 2026-11-30T08:00:00Z nor an age such as 2d", flag, text)}
+		}
+		return t
+	}
+	if sel.Since, sel.Until = timeOf("since"), timeOf("until"); !sel.Until.IsZero() && !sel.Since.Before(sel.Until) {
+		err = cmdline.UsageError{Err: errors.New("--since must be earlier than --until")}
+	}
+	if slices.Contains(sel.Fleets, "") || slices.Contains(sel.Sessions, "") {
+		err = cmdline.UsageError{Err: errors.New("--fleet or --session is empty")}
+	}
+	return sel, cmp.Or(cmdline.NoArguments(cmd), err)
+}
+
+func (a *app) runHistoryExport(ctx context.Context, cmd *cli.Command) error {
+	sel, err := selectionOf(cmd)
+	if err != nil {
+		return err
+	}
+	log, err := a.openHistory(ctx, cmd)
+	if err != nil {
+		return err
+	}
+	defer log.Close()
+	out := bufio.NewWriterSize(a.Stdout, 64<<10)
+	var incomplete error
+	err = history.Export(ctx, log, sel, func(r *history.Record) error {
+		_, err := out.Write(append(cmdline.AppendJSON(out.AvailableBuffer(), r.Text), '\n'))
+		return err
+	}, func(why history.Gap, batch uint64) {
+		fmt.Fprintf(a.Stderr, "sluice history export: events may be missing at batch %d (%s)\n", batch, why)
+		if why != history.Restored { // which is all that the log has had since
+			incomplete = errors.New("the export is incomplete")
+		}
+	})
+	return cmp.Or(err, out.Flush(), incomplete)
+}
+
+// onBackup returns the action of a command that takes a backup's FILE.
+func (a *app) onBackup(do func(ctx context.Context, path, backup string) error) cli.ActionFunc {
+	return func(ctx context.Context, cmd *cli.Command) error {
+		backup := cmd.Args().First()
+		path, _, err := a.findHistory(cmd)
+		switch {
+		case cmd.Args().Len() != 1 || backup == "" || backup == "-":
+			return cmdline.UsageError{Err: fmt.Errorf("name one FILE: see %s --help", cmd.FullName())}
+		case err != nil:
+			return err
+		case path == "":
+			return cmdline.UsageError{Err: fmt.Errorf(`with SLUICE_CLUSTER the history is in NATS: use "nats stream %s", or name a file with --data`, cmd.Name)}
+		}
+		ctx, stop := a.UntilSignal(ctx) // so that an unfinished copy is removed
+		defer stop()
+		return do(ctx, path, backup)
+	}
+}
+
+func (a *app) backUp(ctx context.Context, path, backup string) error {
+	if err := checkHistory(path); err != nil {
+		return err
+	}
+	if err := historystore.Backup(ctx, path, backup); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(a.Stdout, "Copied %s to %s (%s).\n", client.Clean(path), client.Clean(backup), units.RoundSize(sqldb.Size(backup)))
+	return err
+}
+
+func (a *app) restore(ctx context.Context, path, backup string) error {
+	boot, err := historystore.Restore(ctx, backup, path)
+	if errors.Is(err, sqldb.ErrInUse) {
+		return fmt.Errorf("%s is in use: stop the relay first", path)
+	} else if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(a.Stdout, "Restored %s from %s. Its new boot ID is %s.\n", client.Clean(path), client.Clean(backup), boot)
+	return err
+}

@@ -1,0 +1,53 @@
+package aepcmd
+
+import (
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// Covers R850, R851 and R852.
+func TestHistoryCommands(t *testing.T) {
+	t.Chdir(t.TempDir())
+	env := []string{"SLUICE_DATA=" + t.TempDir(), "SLUICE_HISTORY=1MiB"}
+	f := func(line string, code int, stdout, stderr string) {
+		t.Helper()
+		o := sluice.Run(t, nil, env, strings.Fields("history "+line)...)
+		if o.Code != code || !regexp.MustCompile(stdout).MatchString(o.Stdout) || !regexp.MustCompile(stderr).MatchString(o.Stderr) {
+			t.Errorf("%s: exit %d, stdout %q, stderr %q", line, o.Code, o.Stdout, o.Stderr)
+		}
+	}
+	f("export", cmdline.ExitFailed, "^$", "there is no .*history.db")
+	p := cmdtest.Serve(t, env...)
+	p.Post(t, cmdtest.Event)
+	f("backup copy.db", cmdline.ExitOK, "^Copied", "^$")
+	p.Post(t, relaytest.Event{Session: "a,b"}.JSON())
+
+	demo, other := regexp.QuoteMeta(cmdtest.Event)+`\n`, `\{.*"a,b".*\}\n`
+	f("export --fleet default --since 1h", cmdline.ExitOK, "^"+demo+other+"$", "^$")
+	f("export --session a,b", cmdline.ExitOK, "^"+other+"$", "^$")
+	f("export --data copy.db", cmdline.ExitOK, "^"+demo+"$", "^$")
+	for _, none := range []string{"--fleet blue", "--until 1h", "--since 2200-01-01T00:00:00Z"} {
+		f("export "+none, cmdline.ExitOK, "^$", "^$")
+	}
+	f("export --since yesterday", cmdline.ExitUsage, "^$", "neither a time")
+	f("export --since 1h --until 2h", cmdline.ExitUsage, "^$", "earlier than")
+	f("export --session=", cmdline.ExitUsage, "^$", "session")
+	f("backup", cmdline.ExitUsage, "^$", "name one FILE")
+	f("backup copy.db", cmdline.ExitFailed, "^$", "exists")
+	f("restore copy.db", cmdline.ExitFailed, "^$", "stop the relay first")
+	if err := p.Cmd.Process.Signal(syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	p.Exit(t)
+	f("restore typo.db", cmdline.ExitFailed, "^$", "typo.db")
+	f("restore copy.db", cmdline.ExitOK, "new boot ID", "^$")
+	f("export", cmdline.ExitOK, "^"+demo+"$", `missing at batch 2 \(restored\)`)
+	env = append(env, "SLUICE_CLUSTER=nats://"+p.Addr)
+	f("restore copy.db", cmdline.ExitUsage, "^$", "nats stream restore")
+}

@@ -1,0 +1,98 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// exportBytes is how many packed bytes Export reads at a time.
+const exportBytes = 1 << 20
+
+// Source is the part of a Log that only reads.
+type Source interface {
+	State(ctx context.Context) (State, error)
+	Read(ctx context.Context, from, to uint64, maxBytes int) (Slice, error)
+	Close() error
+}
+
+// Selection says which events Export takes. A zero field selects all.
+type Selection struct {
+	Fleets, Sessions []string
+	Since, Until     time.Time // of storing; Until is excluded
+}
+
+func (s *Selection) hasSession(r *Record) bool {
+	return (len(s.Fleets) == 0 || slices.Contains(s.Fleets, r.Fleet)) && (len(s.Sessions) == 0 || slices.Contains(s.Sessions, r.Session))
+}
+
+func (s *Selection) hasTime(millis int64) bool {
+	return (s.Since.IsZero() || millis >= s.Since.UnixMilli()) && (s.Until.IsZero() || millis < s.Until.UnixMilli())
+}
+
+// Export calls event with the selected events that the log holds now, in its
+// order and without those of deleted sessions (R850). It calls gap with the number
+// of each batch at which events may be missing. The record is borrowed until return.
+func Export(ctx context.Context, log Source, sel Selection, event func(*Record) error, gap func(why Gap, batch uint64)) error {
+	state, err := log.State(ctx)
+	if err != nil {
+		return err
+	}
+	// A marker follows what it hides, so the markers need a pass of their own.
+	deleted := map[sessionKey]Cursor{}
+	err = scan(ctx, log, state, func(Gap, uint64) {}, func(r *Record) error {
+		if r.Kind == KindDelete && sel.hasSession(r) {
+			deleted[sessionKey{r.Fleet, r.Session}] = r.After
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return scan(ctx, log, state, gap, func(r *Record) error {
+		if r.Kind != KindEvent || !sel.hasSession(r) || !sel.hasTime(r.After.Time) || r.After.Before(deleted[sessionKey{r.Fleet, r.Session}]) {
+			return nil
+		}
+		return event(r)
+	})
+}
+
+// scan visits the placed records of a log in this state.
+func scan(ctx context.Context, log Source, state State, gap func(Gap, uint64), visit func(*Record) error) error {
+	var records []Record
+	for next := max(state.First, 1); next <= state.Last && ctx.Err() == nil; {
+		slice, err := log.Read(ctx, next, state.Last, exportBytes)
+		if errors.Is(err, ErrDamaged) { // the batches before the damage are still readable
+			slice, err = log.Read(ctx, next, next, exportBytes)
+		}
+		if errors.Is(err, ErrDamaged) {
+			slice, err = Slice{Batches: []Batch{{next, [][]byte{nil}}}, Next: next + 1}, nil
+		}
+		if err != nil {
+			return err
+		}
+		if slice.First > next {
+			gap(Trimmed, next)
+		}
+		for _, b := range slice.Batches {
+			switch records, err = unpackBatch(records, b.Parts); {
+			case b.IsLoss():
+				gap(Restored, b.Number)
+			case errors.Is(err, ErrDamaged):
+				gap(Damaged, b.Number)
+			case err != nil:
+				return fmt.Errorf("batch %d: %w", b.Number, err)
+			}
+			place(records, Cursor{}, endOf(Cursor{}, b.Number, b.Parts))
+			for i := range records {
+				if err := visit(&records[i]); err != nil {
+					return err
+				}
+			}
+		}
+		next = slice.Next
+	}
+	return ctx.Err()
+}

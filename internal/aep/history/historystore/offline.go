@@ -1,0 +1,189 @@
+package historystore
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
+)
+
+// File reads a log's file, whether or not a relay is using it. It implements
+// history.Source. One goroutine at a time.
+type File struct{ c *sqldb.Conn }
+
+// OpenFile opens an existing log for reading.
+func OpenFile(path string) (*File, error) {
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a file", path)
+	}
+	modes := []string{"ro"}
+	if sqldb.Size(path+"-wal") == 0 {
+		// Only a connection that may write removes the WAL that it creates. In a
+		// read-only directory, none can be created.
+		modes = []string{"rw", "ro&immutable=1"}
+	}
+	var err error
+	for _, mode := range modes {
+		var c *sqldb.Conn
+		if c, err = sqldb.Open(sqldb.Source(path, busyTimeout) + "&mode=" + mode); err == nil {
+			if err = identify(c); err == nil {
+				return &File{c}, nil
+			}
+			_ = c.Close() // nothing was written
+		}
+		if !sqldb.Unreachable(err) {
+			break
+		}
+	}
+	return nil, fmt.Errorf("read %s: %w", path, err)
+}
+
+func identify(c *sqldb.Conn) error {
+	switch version, err := schema.Identify(c); {
+	case err != nil:
+		return err
+	case version == 0:
+		return fmt.Errorf("%w: the file is empty", ErrUnreadable)
+	case version > len(schema.Scripts):
+		return fmt.Errorf("%w: version %d, known %d", sqldb.ErrNewerSchema, version, len(schema.Scripts))
+	}
+	return nil
+}
+
+// State implements history.Source.
+func (f *File) State(context.Context) (s history.State, err error) {
+	err = f.c.Row("SELECT boot, trimmed + 1, last FROM totals", nil, &s.Boot, &s.First, &s.Last)
+	return s, err
+}
+
+// Read implements history.Source. Each call has its own snapshot, so that a slow
+// caller does not make a relay's WAL grow.
+func (f *File) Read(_ context.Context, from, to uint64, maxBytes int) (history.Slice, error) {
+	return sliceOf(f.read, from, to, maxBytes)
+}
+
+func (f *File) read(do func(*sqldb.Conn, totals) error) error {
+	if err := f.c.Exec("BEGIN"); err != nil {
+		return err
+	}
+	defer f.c.Rollback()
+	t, err := loadTotals(f.c)
+	if err != nil {
+		return err
+	}
+	return do(f.c, t)
+}
+
+// Close implements history.Source.
+func (f *File) Close() error { return f.c.Close() }
+
+// Backup writes a consistent copy of the log at path to a new file (R851).
+func Backup(ctx context.Context, path, to string) error {
+	f, err := OpenFile(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.c.CopyTo(ctx, to, func() error { return nil }), f.Close())
+}
+
+// Restore replaces the log at path with a copy of a backup, and returns its new
+// boot id (R852). It returns sqldb.ErrInUse if a process has the log open. After
+// an error, the log is as it was.
+func Restore(ctx context.Context, backup, path string) (boot string, err error) {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		path = real
+	}
+	f, err := OpenFile(backup)
+	if err != nil {
+		return "", err
+	}
+	if err := errors.Join(f.read(checkRows), f.Close()); err != nil {
+		return "", fmt.Errorf("read %s: %w", backup, err)
+	}
+	if err := errors.Join(unused(path), sqldb.MakeDir(filepath.Dir(path))); err != nil {
+		return "", err
+	}
+	boot = rand.Text()
+	part := path + "." + boot + ".part"
+	defer os.Remove(part)
+	for _, step := range []func() error{
+		func() error { return Backup(ctx, backup, part) },
+		func() error { return markRestored(part, boot) },
+		func() error { return unused(path) }, // a relay may have started meanwhile
+		func() error { return replace(part, path) },
+	} {
+		if err := step(); err != nil {
+			return "", err
+		}
+	}
+	return boot, nil
+}
+
+// checkRows refuses a file that would stop a relay.
+func checkRows(c *sqldb.Conn, t totals) error {
+	rows, err := c.Int("SELECT count(*) FROM batches WHERE number > ? AND number <= ?", t.trimmed, t.last)
+	if missing := int64(t.last-t.trimmed) - rows; err == nil && missing != 0 {
+		return fmt.Errorf("%w: it lacks %d of its batches", ErrUnreadable, missing)
+	}
+	return err
+}
+
+// unused accepts a missing or damaged file: those are the reasons for a restore.
+// It refuses what may be another program's, which a wrong path would name.
+func unused(path string) error {
+	if exists, err := sqldb.Exists(path); !exists {
+		return err
+	}
+	if filepath.Base(path) != FileName {
+		f, err := OpenFile(path)
+		if err != nil {
+			return err
+		}
+		_ = f.Close() // nothing was written
+	}
+	if err := sqldb.Unused(path); !sqldb.NotDatabase(err) && !sqldb.Corrupt(err) {
+		return err
+	}
+	return nil
+}
+
+// markRestored gives a file a boot id and appends the marker of a loss.
+func markRestored(path, boot string) error {
+	c, err := sqldb.Open(sqldb.Source(path, busyTimeout, "synchronous(FULL)"))
+	if err != nil {
+		return err
+	}
+	_, err = c.Transaction(func(c *sqldb.Conn) error {
+		t, err := loadTotals(c)
+		if err == nil {
+			unlimited := Log{cfg: Config{Now: time.Now}}
+			err = unlimited.insert(c, &t, rowOf(history.Loss()))
+		}
+		return errors.Join(err, t.save(c), c.Exec("UPDATE totals SET boot = ?", boot))
+	})
+	return errors.Join(err, c.Close())
+}
+
+// replace removes the old file's WAL first, or SQLite would apply it to the new
+// one. It has no commits, unless that file is missing or damaged.
+func replace(part, path string) error {
+	for _, suffix := range []string{"-wal", "-shm"} {
+		if err := platform.Remove(path + suffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	if err := platform.Rename(part, path); err != nil {
+		return err
+	}
+	return platform.Sync(filepath.Dir(path))
+}
