@@ -82,11 +82,11 @@ func (s *Surface) deletionRefusal(h *http1.Head, g *auth.Grant, fleet, session s
 func (s *Surface) whereHeld(g *auth.Grant, f *fleet, name string) string {
 	var others []string
 	for _, other := range s.fleetsOf(g) {
-		if other != f && other.buffers.Knows(name) {
+		if other != f && other.knows(name) {
 			others = append(others, strconv.Quote(other.name))
 		}
 	}
-	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.name, f.buffers.Knows(name), strings.Join(others, ","))
+	return fmt.Sprintf(`"fleet":%q,"found":%t,"other_fleets":[%s]`, f.name, f.knows(name), strings.Join(others, ","))
 }
 
 func (m memoryStore) deleteSession(x *serve.Exchange, g *auth.Grant, d *deletion) {
@@ -132,11 +132,13 @@ func (d *deletion) finish(erasure string) []byte {
 	return fmt.Appendf(nil, "{%s,%s}", d.members, erasure)
 }
 
-// dropSession removes a session from f's buffers and from the live window, the
-// copies of its commands included. It reads the whole window, so call it off the
-// loops.
+// dropSession removes a session from f's buffers and summaries and from the live
+// window, the copies of its commands included. It reads the whole window, so call
+// it off the loops.
 func (s *Surface) dropSession(f *fleet, name string) {
-	s.cfg.Events.Withdraw(f.buffers.Delete(name), func(e *stream.Entry) bool {
+	before := f.buffers.Delete(name)
+	f.summaries.delete(&s.summaryBudget, name)
+	s.cfg.Events.Withdraw(before, func(e *stream.Entry) bool {
 		if e.Session != name {
 			return false
 		}
@@ -149,6 +151,7 @@ func (s *Surface) dropSession(f *fleet, name string) {
 func (s *Surface) dropSessions() {
 	for _, f := range s.fleets.all() {
 		f.buffers.Clear()
+		f.summaries.clear(&s.summaryBudget)
 	}
 	s.cfg.Events.Withdraw(s.cfg.Events.Next(), func(*stream.Entry) bool { return true })
 }

@@ -45,8 +45,9 @@
 // In a cluster, claims stay on their node. Commands (control.go) and lists of
 // claims (roster.go) ask the other nodes, off the loops (cluster.go).
 //
-// The session list and a session's last events are read from the buffers on
-// demand, off the loops (queries).
+// Ingest also keeps a summary of each session, which outlives its buffer
+// (summaries.go). The session list (sessions.go) and a session's events
+// (lastevents.go) are read on demand, off the loops (query.go).
 //
 // The contract is AEP 0.1; rules are cited as R<n>.
 package aepserver

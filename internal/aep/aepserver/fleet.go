@@ -18,6 +18,7 @@ type fleet struct {
 	key     fleetKey
 	buffers *session.Buffers
 
+	summaries summaries
 	claims    claims
 	opening   opening
 	replayers replayers
@@ -55,6 +56,7 @@ func (t *fleets) find(name string) *fleet {
 func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
 	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
 	f.lines.init()
+	f.summaries.byName = map[string]*summary{}
 	list := append(t.all(), f)
 	t.list.Store(&list)
 	t.byName.Store(name, f)

@@ -16,6 +16,7 @@ func (s *Surface) ingest(f *fleet, e *stream.Entry) bool {
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
 	if ev := eventOf(e); ev.Class() == aep.ClassOrdinary {
+		s.summarize(f, e, ev)
 		s.noteOutcome(f, ev, f.buffers.Insert(e, dedupeKey(ev)))
 	} else {
 		s.cfg.Events.Append(e)

@@ -19,13 +19,14 @@ type retention struct {
 
 // retentionLines limits one fleet's warnings, so that they hide no other's.
 type retentionLines struct {
-	evicted, returned, trimmed, conflicts limit.Log
+	evicted, returned, trimmed, conflicts, questions limit.Log
 }
 
 func (r *retentionLines) init() {
 	// Every relay that runs long enough evicts or trims finished sessions.
 	r.evicted = limit.Log{Count: 1, Interval: time.Hour}
 	r.trimmed = limit.Log{Count: 1, Interval: time.Hour}
+	r.questions = limit.Log{Count: 1, Interval: time.Minute}
 	r.returned = limit.Log{Count: 1, Interval: time.Minute}
 }
 

@@ -1,315 +1,239 @@
 package aepserver
 
 import (
-	"bytes"
 	"cmp"
+	"context"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
-	"strings"
-	"sync"
-	"sync/atomic"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-// Limits of GET /sessions and GET /sessions/events (R60).
-const (
-	defaultSessions = 1000
-	defaultLast     = 100
-	maxQueryCount   = 10_000
-	maxQueryBytes   = 8 << 20  // of one response
-	maxUnsentBytes  = 64 << 20 // of the responses of one lane
-	maxQueries      = 256      // running or waiting in one lane
-	entriesPerLock  = 128
-)
-
-var queryFields = []http1.Field{jsonType, corsField, {Name: "Cache-Control", Value: "no-store"}}
-
-// queries is the state of the routes that read the session buffers. Ingest does
-// no work for them. They run one at a time, outside the shared job pool and
-// byte budget, so that dashboards cannot starve publishers or other surfaces.
-type queries struct {
-	lane               // for readers of all fleets
-	lanes   sync.Map   // of the other readers, by *fleet
-	running sync.Mutex // taken after a lane's mu, so that the lanes take turns
-}
-
-// lane holds the queries of one fleet, so that no fleet uses up another's limits.
-type lane struct {
-	pending atomic.Int64
-	unsent  *serve.Budget
-
-	mu sync.Mutex // held while a query runs, never on a loop
-	// Guarded by mu: the summaries of the latest list, and its filter and ceiling.
-	// An Info holds a log position, so it is unique across fleets.
-	summaries map[session.Info]listing
-	view      string
-}
-
 // listing is one session of the list.
 type listing struct {
-	session.Info
-	fleet   *fleet
-	summary []byte     // nil if no event matches
-	latest  stream.Pos // of the matching events
-}
-
-// query holds the parameters that both routes take.
-type query struct {
-	grant   *auth.Grant
-	fleets  []*fleet
-	filter  *aep.Filter
-	ceiling aep.Ceiling
-	count   int
-	remote  remoteClaims // for the session list
-}
-
-// parseQuery reads the fleet, the filter, the ceiling and the named count, and
-// narrows them to the grant. If it returns false, it has refused the request.
-func (s *Surface) parseQuery(x *serve.Exchange, g *auth.Grant, countName string, count int) (q query, ok bool) {
-	if !s.guarded(x) || refuseRepeated(x, "filter", "capture", "session", "fleet") {
-		return q, false
-	}
-	filter, ceiling, refusal := s.worker(x.Worker()).parseView(x.Head)
-	if text, _ := http1.QueryValue(x.Head.RawQuery, countName); text != "" {
-		var err error
-		if count, err = strconv.Atoi(text); err != nil || count < 1 || count > maxQueryCount {
-			refusal = fmt.Sprintf("%s must be a whole number from 1 to %d (fixed limit)", countName, maxQueryCount)
-		}
-	}
-	if refusal != "" {
-		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
-		return q, false
-	}
-	q = query{grant: g, fleets: s.fleetsOf(g), count: count}
-	q.filter, q.ceiling = narrow(g, filter, ceiling)
-	if name, _ := http1.QueryValue(x.Head.RawQuery, "fleet"); name != "" {
-		q.fleets = slices.DeleteFunc(slices.Clone(q.fleets), func(f *fleet) bool { return f.name != name })
-	}
-	return q, true
-}
-
-// sessions implements GET /sessions (R57).
-func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
-	if q, ok := s.parseQuery(x, g, "limit", defaultSessions); ok {
-		prepare := func() { q.remote = s.claimsElsewhere(g) }
-		s.runPreparedQuery(x, g, prepare, func(ln *lane) []byte { return s.sessionsLocked(ln, q) })
-	}
-}
-
-// sessionsLocked builds the list. It reads only the sessions that have changed
-// since the lane's previous list.
-func (s *Surface) sessionsLocked(ln *lane, q query) []byte {
-	known := ln.summaries
-	if view := q.ceiling.String() + " " + q.filter.Canonical(); view != ln.view {
-		known, ln.view = nil, view
-	}
-	ln.summaries = make(map[session.Info]listing, len(known))
-	var entries []*stream.Entry
-	read := func(l listing) listing {
-		if cached, ok := known[l.Info]; ok {
-			l = cached
-		} else {
-			entries = s.held(entries, l.fleet, l.Name, q.filter)
-			l.summary = summarize(entries, q.ceiling)
-			for _, e := range entries {
-				l.latest = max(l.latest, e.Pos())
-			}
-		}
-		ln.summaries[l.Info] = l
-		return l
-	}
-	list := byRecency(q.fleets)
-	if q.grant.Filter != nil { // the order must not reveal hidden events
-		for i, l := range list {
-			list[i] = read(l)
-		}
-		slices.SortFunc(list, func(a, b listing) int { return cmp.Compare(b.latest, a.latest) })
-		known = ln.summaries
-	}
-	p := page{limit: q.count}
-	for _, l := range list {
-		if l = read(l); l.summary != nil && !p.add(l.text(q.remote)) {
-			break
-		}
-	}
-	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.Boot(), p.join(), p.more)
-}
-
-// byRecency returns the fleets' sessions without summaries, the most recently
-// written first.
-func byRecency(fleets []*fleet) (list []listing) {
-	for _, f := range fleets {
-		for _, info := range f.buffers.List() {
-			list = append(list, listing{Info: info, fleet: f})
-		}
-	}
-	slices.SortFunc(list, func(a, b listing) int { return cmp.Compare(b.Written, a.Written) })
-	return list
+	session.Info // Events is 0 unless the listing comes from a buffer
+	fleet        *fleet
+	summary      []byte         // nil if no event matches
+	latest       stream.Pos     // of the matching events
+	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
 }
 
 func (l listing) text(remote remoteClaims) []byte {
 	return fmt.Appendf(nil, `{%s,"connected":%t%s}`, l.summary, l.fleet.connected(l.Name, remote), fleetText(l.fleet))
 }
 
-// fleetText returns the JSON member that names f, or "" for the default fleet.
-func fleetText(f *fleet) string {
-	if f.name == auth.DefaultFleet {
-		return ""
-	}
-	return `,"fleet":` + strconv.Quote(f.name)
-}
-
-// lastEvents implements GET /sessions/events (R59).
-func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
-	q, ok := s.parseQuery(x, g, "last", defaultLast)
+// sessions implements GET /sessions (R57, R842).
+func (s *Surface) sessions(x *serve.Exchange, g *auth.Grant) {
+	q, ok := s.parseQuery(x, g, "limit", defaultSessions)
 	if !ok {
 		return
 	}
-	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
-	if name == "" {
-		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
-		return
+	text, _ := http1.QueryValue(x.Head.RawQuery, "since")
+	switch since, valid := parseSince(text, x.Now()); {
+	case text == "" && q.resume.isFirst():
+		s.runInLane(x, g, func(ln *lane) (body []byte, _ error) {
+			remote := s.claimsFor(ln, g)
+			s.inTurn(ln, func() { body = s.bufferedSessions(s.newLister(ln, q), remote) })
+			return body, nil
+		})
+	case text == "" || !valid:
+		respond(x, 400, textCORSFields, []byte("since must be an RFC 3339 time, or a duration such as 90m or 2d\n"))
+	default:
+		s.runInLane(x, g, func(ln *lane) ([]byte, error) { return s.sessionsSince(ln, q, since.UnixMilli()) })
 	}
-	s.runQuery(x, g, func(*lane) []byte { return s.lastEventsBody(name, q) })
 }
 
-func (s *Surface) lastEventsBody(name string, q query) []byte {
-	entries, origin := s.firstHeld(name, q)
-	at := stream.Sequence{Seq: -1}
-	if len(entries) > 0 {
-		at = entries[len(entries)-1].Sequence
+// claimsFor asks the other nodes. Only the queries of the same lane wait with it.
+func (s *Surface) claimsFor(ln *lane, g *auth.Grant) remoteClaims {
+	ln.mu.Lock()
+	defer ln.mu.Unlock()
+	return s.claimsElsewhere(g)
+}
+
+// lister describes sessions as plain /sessions does. It reads only the buffers that
+// have changed since the lane's previous list. It needs the lane's mu.
+type lister struct {
+	query
+	s           *Surface
+	known, read map[session.Info]listing
+	entries     []*stream.Entry
+}
+
+func (s *Surface) newLister(ln *lane, q query) *lister {
+	r := &lister{query: q, s: s, known: ln.summaries, read: make(map[session.Info]listing, len(ln.summaries))}
+	if view := q.ceiling.String() + " " + q.filter.Canonical(); view != ln.view {
+		r.known, ln.view = nil, view
 	}
-	p := page{limit: q.count}
-	for _, e := range slices.Backward(entries) {
-		if !p.add(textAt(e, q.ceiling)) {
+	ln.summaries = r.read
+	return r
+}
+
+// describe completes a listing. The state and the questions are the summary's if
+// the reader may have it, because the buffer may have lost what decides them (R844).
+func (r *lister) describe(l listing) listing {
+	if cached, ok := r.known[l.Info]; ok {
+		r.read[l.Info] = cached
+		return cached
+	}
+	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.filter)
+	for _, e := range r.entries {
+		if e.Pos() > l.latest {
+			l.latest, l.written = e.Pos(), r.s.store.cursorOf(e)
+		}
+	}
+	switch d, stored := l.fleet.summaries.digest(l.Name, r.filter); {
+	case len(r.entries) > 0:
+		last := r.entries[len(r.entries)-1]
+		if !stored || d.open == 0 && d.events < len(r.entries) {
+			d = digestOf(r.entries)
+		}
+		d.agent, d.events, d.position = listedAgent(eventOf(last)), len(r.entries), last.Sequence
+		l.summary = d.text(eventOf(last), r.ceiling)
+	case d.open > 0:
+		d.events = 0
+		l.summary = d.text(d.questions[len(d.questions)-1], r.ceiling)
+	}
+	if l.Events > 0 {
+		r.read[l.Info] = l
+	}
+	return l
+}
+
+// bufferedSessions lists the sessions that have a buffer or an open question.
+func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
+	var list []listing
+	for _, f := range r.fleets {
+		waiting := map[string]stream.Pos{}
+		f.summaries.each(r.filter, true, func(m *summary) { waiting[m.name] = m.pos })
+		for _, info := range f.buffers.List() {
+			list = append(list, listing{Info: info, fleet: f, latest: waiting[info.Name]})
+			delete(waiting, info.Name)
+		}
+		for name, pos := range waiting {
+			list = append(list, listing{Info: session.Info{Name: name, Written: pos}, fleet: f, latest: pos})
+		}
+	}
+	filtered := r.grant.Filter != nil
+	if filtered { // the order must not reveal hidden events
+		for i, l := range list {
+			list[i] = r.describe(l)
+			list[i].Written = list[i].latest
+		}
+	}
+	slices.SortFunc(list, func(a, b listing) int { return cmp.Compare(b.Written, a.Written) })
+	p := page{limit: r.count}
+	for _, l := range list {
+		if !filtered {
+			l = r.describe(l)
+		}
+		if l.summary != nil && !p.add(l.text(remote)) {
 			break
 		}
 	}
-	slices.Reverse(p.items)
-	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t%s}`,
-		s.Boot(), p.join(), positionText(name, at), p.more, origin)
+	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t}`, s.Boot(), p.join(), p.more)
 }
 
-// firstHeld returns a session's matching entries from the first fleet that has
-// any, and the JSON members that name that fleet and the others (R671).
-func (s *Surface) firstHeld(name string, q query) (entries []*stream.Entry, members string) {
-	var others []string
-	for _, f := range q.fleets {
-		switch held := s.held(nil, f, name, q.filter); {
-		case len(held) == 0:
-		case entries == nil:
-			entries, members = held, fleetText(f)
-		default:
-			others = append(others, strconv.Quote(f.name))
+// sessionsSince lists a page of the sessions that were written since a time.
+func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error) {
+	ln.reading.Lock()
+	defer ln.reading.Unlock()
+	remote, next := s.claimsFor(ln, q.grant), pageToken{cursor: cmp.Or(q.resume.cursor, s.store.head())}
+	var list []listing
+	var members string
+	s.inTurn(ln, func() {
+		r := s.newLister(ln, q)
+		for _, f := range q.fleets {
+			var complete bool
+			if list, complete = r.appendSince(list, f, millis); !complete {
+				members = `,"incomplete":true`
+			}
 		}
-	}
-	if others != nil {
-		members += `,"other_fleets":[` + strings.Join(others, ",") + "]"
-	}
-	return entries, members
-}
-
-// held returns a session's entries that match, in order. It reuses buf.
-func (s *Surface) held(buf []*stream.Entry, f *fleet, name string, filter *aep.Filter) []*stream.Entry {
-	replay, _, _ := f.buffers.Start(name, stream.Sequence{Seq: -1}, s.cfg.Events.Next())
-	entries := buf[:0]
-	for gap, done := false, false; !done; {
-		read := len(entries)
-		if entries, gap, _, done = f.buffers.Next(&replay, entries, entriesPerLock, math.MaxInt); gap {
-			entries = entries[read:] // the earlier ones have been trimmed too
+	})
+	slices.SortFunc(list, func(a, b listing) int { return placeOf(b.written).compare(placeOf(a.written)) })
+	p := page{limit: q.count}
+	step := func(ctx context.Context) (more bool, err error) {
+		if len(list) == 0 {
+			return false, nil
 		}
+		l := list[0]
+		if list = list[1:]; l.summary == nil {
+			l.summary, err = s.storedText(ctx, l, q)
+		}
+		if l.summary != nil && p.add(l.text(remote)) {
+			next.at = placeOf(l.written)
+		}
+		return !p.more, err
 	}
-	return slices.DeleteFunc(entries, func(e *stream.Entry) bool { return !filter.Match(eventOf(e)) })
-}
-
-// page collects the elements of a JSON array, within a count and maxQueryBytes.
-type page struct {
-	limit, size int
-	items       [][]byte
-	more        bool // an element did not fit
-}
-
-// add reports whether item fits. The first one always does.
-func (p *page) add(item []byte) bool {
-	p.size += len(item)
-	if p.more = len(p.items) == p.limit || len(p.items) > 0 && p.size > maxQueryBytes; !p.more {
-		p.items = append(p.items, item)
-	}
-	return !p.more
-}
-
-func (p *page) join() []byte { return bytes.Join(p.items, []byte(",")) }
-
-// laneOf returns the lane for g's queries. The error is a message for the client.
-func (s *Surface) laneOf(g *auth.Grant) (*lane, error) {
-	if g.AllFleets {
-		return &s.queries.lane, nil
-	}
-	f, err := s.fleet(g.Fleet)
-	if err != nil {
+	if js, ok := s.store.(journalStore); !ok {
+		for more := true; more; {
+			more, _ = step(context.Background()) // only a history can fail
+		}
+	} else if err := js.inJobs(q.grant.Fleet, false, step); err != nil {
 		return nil, err
 	}
-	ln, _ := s.queries.lanes.LoadOrStore(f, &lane{unsent: serve.NewBudget(maxUnsentBytes)})
-	return ln.(*lane), nil
+	return fmt.Appendf(nil, `{"boot":%q,"sessions":[%s],"more":%t%s%s}`, s.Boot(), p.join(), p.more, members, next.members(p.more)), nil
 }
 
-// runQuery answers x with the body that build returns. It calls build off the
-// loop, with the lane's mu held. Loop only.
-func (s *Surface) runQuery(x *serve.Exchange, g *auth.Grant, build func(*lane) []byte) {
-	s.runPreparedQuery(x, g, func() {}, build)
-}
-
-// runPreparedQuery is runQuery with a first step that may wait for other nodes.
-// Only the queries of the same lane wait with it.
-func (s *Surface) runPreparedQuery(x *serve.Exchange, g *auth.Grant, prepare func(), build func(*lane) []byte) {
-	ln, err := s.laneOf(g)
-	if err != nil {
-		unavailable(x, err.Error())
-		return
-	}
-	if ln.pending.Add(1) > maxQueries {
-		ln.pending.Add(-1)
-		unavailable(x, fmt.Sprintf("more than %d session queries are waiting (fixed limit)", maxQueries))
-		return
-	}
-	x.Keep()
-	l := x.Loop()
-	go func() {
-		var body []byte
-		defer l.Later(func() { s.answerQuery(x, ln, body) })
-		defer l.Recover()
-		ln.mu.Lock()
-		defer ln.mu.Unlock()
-		prepare()
-		s.queries.running.Lock()
-		defer s.queries.running.Unlock()
-		if !s.shut.Load() {
-			body = build(ln)
+// appendSince appends a fleet's sessions that belong on this page or a later one, and
+// reports whether it has all the summaries since then. Only the listings that come
+// from a buffer are complete.
+func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listing, complete bool) {
+	add := func(l listing) {
+		if r.resume.isFirst() || placeOf(l.written).compare(r.resume.at) < 0 {
+			list = append(list, l)
 		}
-	}()
+	}
+	isRecent := func(l listing) bool { return l.latest >= r.s.times.at(millis) }
+	var firstBatch uint64
+	if js, ok := r.s.store.(journalStore); ok {
+		firstBatch, isRecent = js.j.First(), func(l listing) bool { return l.written.Time >= millis }
+	}
+	unlisted := map[string]session.Info{}
+	for _, info := range f.buffers.List() {
+		unlisted[info.Name] = info
+	}
+	forgottenBatch, forgottenMillis := f.summaries.each(r.filter, false, func(m *summary) {
+		_, buffered := unlisted[m.name]
+		if delete(unlisted, m.name); m.millis >= millis && (m.written.batch >= firstBatch || buffered || m.waits()) {
+			add(listing{Info: session.Info{Name: m.name}, fleet: f, written: history.Cursor{Batch: m.written.batch, Index: m.written.index}})
+		}
+	})
+	for _, info := range unlisted {
+		if l := r.describe(listing{Info: info, fleet: f}); l.summary != nil && isRecent(l) {
+			add(l)
+		}
+	}
+	return list, forgottenBatch < max(firstBatch, 1) || forgottenMillis < millis
 }
 
-// answerQuery sends a query's body, which is nil after a panic or at shutdown.
-// Loop only.
-func (s *Surface) answerQuery(x *serve.Exchange, ln *lane, body []byte) {
-	ln.pending.Add(-1)
-	size := min(int64(len(body)), maxUnsentBytes) // one event may be larger
-	switch {
-	case s.shut.Load():
-		unavailable(x, "shutting down")
-	case body == nil:
-		respond(x, 500, textCORSFields, []byte("cannot read the sessions\n"))
-	case !ln.unsent.Take(size):
-		unavailable(x, fmt.Sprintf("unread responses to session queries exceed %d bytes (fixed limit)", maxUnsentBytes))
-	default:
-		x.Lend(&http1.Response{Status: 200, Fields: queryFields, Body: body, KeepAlive: true}, func() { ln.unsent.Give(size) })
+// storedText describes a session by its summary, or returns nil if that has gone.
+// With a history, call it in a job.
+func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte, err error) {
+	d, ok := l.fleet.summaries.digest(l.Name, q.filter)
+	if !ok {
+		return nil, nil
 	}
+	var last *aep.Event
+	if e := l.fleet.buffers.Entry(l.Name, d.position); e != nil {
+		last = eventOf(e)
+	} else if js, ok := s.store.(journalStore); ok {
+		err = js.j.EventBefore(ctx, history.Cursor{Batch: d.last.batch, Index: d.last.index}, func(r *history.Record) {
+			if r.Fleet == l.fleet.name && r.Session == l.Name { // the log may just have been replaced
+				last, _ = parseRecord(new(aep.Scanner), r) // nil after an error
+			}
+		})
+	}
+	if last != nil && !q.filter.Match(last) { // it may be older than the summary
+		last = nil
+	}
+	if n := len(d.questions); last == nil && n > 0 {
+		last = d.questions[n-1]
+	}
+	return d.text(last, q.ceiling), err
 }

@@ -1,6 +1,7 @@
 package aepserver
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -39,6 +40,7 @@ func (k *sink) Reset(state history.State) {
 		}
 	}
 	k.s.dropSessions()
+	k.s.summaryBudget.historyBytes.Store(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.setBoot(state.Boot)
 	k.s.window.Store(&window{k.s.cfg.Events.Next(), state.Start()})
 	k.lastLoss = 0

@@ -2,137 +2,142 @@ package aepserver
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
 	"slices"
+	"sort"
 	"strings"
+	"unsafe"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// Limits of one session's summary (R60).
+// Limits of one summary. Beyond each, the two earliest ranges become one.
 const (
-	maxListedQuestions  = 10
-	maxListedEventBytes = 16 << 10
-	maxListedAgentBytes = 1024
+	maxSeenRanges = 32
+	maxLateRanges = 8
 )
 
-// activity derives a session's state from its events, taken in order (R58).
-type activity struct {
-	ended     bool
-	idle      bool
-	questions map[string]*stream.Entry // the open ones, by id
-	asked     map[string][]string      // ids of questions, by run
-	runs      map[string]bool          // the open ones
+// summaryOverhead is a summary's share of its map, and the allocator's rounding.
+const summaryOverhead = 80
+
+// summary is what the relay remembers of a session outside the buffers (R843).
+// Guarded by its table's mu.
+type summary struct {
+	name         string
+	older, newer *summary
+
+	activity
+	common aep.Common
+	agent  string // of the last event
+	events int    // distinct positions
+	seen   []seenRange
+	last   place // of the event with the highest position, in a history
+
+	// Of the latest write.
+	written place
+	pos     stream.Pos // in the live log, or a little earlier
+	millis  int64
+
+	extent
 }
 
-func activityOf(entries []*stream.Entry) *activity {
-	a := &activity{questions: map[string]*stream.Entry{}, asked: map[string][]string{}, runs: map[string]bool{}}
-	for _, e := range entries {
-		a.add(e)
+// place is the part of a cursor that orders events.
+type place struct {
+	batch uint64
+	index uint32
+}
+
+func placeOf(c history.Cursor) place { return place{c.Batch, c.Index} }
+
+func (p place) compare(q place) int {
+	return cmp.Or(cmp.Compare(p.batch, q.batch), cmp.Compare(p.index, q.index))
+}
+
+// seenRange is the positions from one to another, both included.
+type seenRange struct{ from, to stream.Sequence }
+
+// extent says where a session's events are in the history.
+type extent struct {
+	first uint64 // the batch in which its summary begins
+	// forgotten is the last batch that may hold events of an earlier summary, or 0.
+	forgotten uint64
+	// late covers the batches with events that did not raise the highest position.
+	late []batchRange
+}
+
+type batchRange struct{ from, to uint64 }
+
+// inOrder reports whether the session's events in a batch are above all earlier ones.
+func (x *extent) inOrder(batch uint64) bool {
+	return !slices.ContainsFunc(x.late, func(r batchRange) bool { return r.from <= batch && batch <= r.to })
+}
+
+// add takes an event that is stored at a place.
+func (m *summary) add(ev *aep.Event, at place) {
+	position := positionOf(ev)
+	if m.events == 0 {
+		m.common = aep.CommonOf(ev)
+	} else {
+		m.common = m.common.With(ev)
 	}
-	return a
-}
-
-func (a *activity) add(e *stream.Entry) {
-	ev := eventOf(e)
-	// A command may be acknowledged after the end.
-	a.ended = a.ended && strings.HasPrefix(ev.Type(), "control.")
-	switch ev.Type() {
-	case "session.ended":
-		*a = *activityOf(nil)
-		a.ended = true
-	case "run.started":
-		a.runs[runOf(ev)], a.idle = true, false
-	case "run.finished", "run.failed", "run.cancelled":
-		a.endRun(runOf(ev))
-	case "attention.requested":
-		a.questions[ev.ID()] = e
-		if run := runOf(ev); run != "" {
-			a.asked[run] = append(a.asked[run], ev.ID())
+	if m.events == 0 || m.highest().Less(position) {
+		if m.last = at; m.agent != ev.Agent() {
+			m.agent = strings.Clone(listedAgent(ev))
 		}
-	case "attention.answered", "attention.resolved", "attention.timeout":
-		id, _ := ev.Subject()
-		delete(a.questions, id)
+	} else {
+		m.noteLate(at.batch)
+	}
+	m.activity.add(ev, m.see(position))
+	m.written = at
+}
+
+func listedAgent(ev *aep.Event) string {
+	return termsafe.Truncate(ev.Agent(), maxListedAgentBytes, "...")
+}
+
+func (m *summary) highest() stream.Sequence { return m.seen[len(m.seen)-1].to }
+
+func (m *summary) noteLate(batch uint64) {
+	if n := len(m.late); n > 0 && m.late[n-1].to == m.written.batch {
+		m.late[n-1].to = batch
+	} else if m.late = append(m.late, batchRange{batch, batch}); n == maxLateRanges {
+		m.late[1].from = m.late[0].from
+		m.late = slices.Delete(m.late, 0, 1)
 	}
 }
 
-func (a *activity) endRun(run string) {
-	for _, id := range a.asked[run] {
-		delete(a.questions, id)
+// see counts a position, and reports whether it had been counted before.
+func (m *summary) see(at stream.Sequence) (seen bool) {
+	i := sort.Search(len(m.seen), func(i int) bool { return !m.seen[i].to.Less(at) })
+	if i < len(m.seen) && !at.Less(m.seen[i].from) {
+		return true
 	}
-	delete(a.asked, run)
-	delete(a.runs, run)
-	a.idle = len(a.runs) == 0
-}
-
-func (a *activity) state() string {
-	switch {
-	case a.ended:
-		return "ended"
-	case len(a.questions) > 0:
-		return "waiting"
-	case a.idle:
-		return "idle"
+	m.events++
+	if i > 0 && m.seen[i-1].to.Next() == at {
+		i--
+		m.seen[i].to = at
+	} else {
+		m.seen = slices.Insert(m.seen, i, seenRange{at, at})
 	}
-	return "active"
-}
-
-// summarize returns the JSON members that describe a session with these entries
-// (R57), or nil if there are none.
-func summarize(entries []*stream.Entry, ceiling aep.Ceiling) []byte {
-	if len(entries) == 0 {
-		return nil
+	if i+1 < len(m.seen) && at.Next() == m.seen[i+1].from {
+		m.joinSeen(i)
+	} else if len(m.seen) > maxSeenRanges {
+		m.joinSeen(0)
 	}
-	a, last := activityOf(entries), entries[len(entries)-1]
-	b := jsontext.AppendQuoted([]byte(`"session":`), last.Session)
-	b = jsontext.AppendQuoted(append(b, `,"agent":`...), termsafe.Truncate(eventOf(last).Agent(), maxListedAgentBytes, "..."))
-	b = fmt.Appendf(b, `,"state":%q,"events":%d,"position":%s,"last_event":%s,"open_questions":%d,"questions":[`,
-		a.state(), len(entries), positionText(last.Session, last.Sequence), listedText(last, ceiling), len(a.questions))
-	open := slices.SortedFunc(maps.Values(a.questions), func(x, y *stream.Entry) int {
-		return cmp.Or(x.Compare(y.Sequence), cmp.Compare(x.Pos(), y.Pos()))
-	})
-	for i, e := range open[max(len(open)-maxListedQuestions, 0):] {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(b, listedText(e, ceiling)...)
-	}
-	return append(b, ']')
+	return false
 }
 
-// listedText returns an event as the list shows it: a large one at a lower
-// capture level, or as null if even its envelope is too large.
-func listedText(e *stream.Entry, ceiling aep.Ceiling) []byte {
-	text := textAt(e, ceiling)
-	if len(text) > maxListedEventBytes {
-		text = textAt(e, aep.CeilingAt(aep.LevelNone))
-	}
-	if len(text) > maxListedEventBytes {
-		return []byte("null")
-	}
-	return text
+// joinSeen joins range i with the next.
+func (m *summary) joinSeen(i int) {
+	m.seen[i].to = m.seen[i+1].to
+	m.seen = slices.Delete(m.seen, i+1, i+2)
 }
 
-// textAt returns the text that a subscriber with this ceiling receives.
-func textAt(e *stream.Entry, ceiling aep.Ceiling) []byte {
-	return socketText(e.Frame(formOf(ceiling, wireSocket)))
-}
+func (m *summary) waits() bool { return len(m.questions()) > 0 }
 
-// positionText returns an entry for the from parameter (R174).
-func positionText(name string, at stream.Sequence) []byte {
-	return fmt.Appendf(jsontext.AppendQuoted([]byte(`{"session":`), name), `,"epoch":%d,"seq":%d}`, at.Epoch, at.Seq)
-}
-
-func eventOf(e *stream.Entry) *aep.Event {
-	ev, _ := unwrap(e.Event)
-	return ev
-}
-
-func runOf(ev *aep.Event) string {
-	run, _ := ev.Lookup("run")
-	return string(run.AppendString(nil))
+func (m *summary) bytes() int64 {
+	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.activity.bytes() +
+		cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))
 }

@@ -42,19 +42,20 @@ type Config struct {
 // read by any goroutine.
 type Surface struct {
 	// Immutable after construction.
-	cfg          Config
-	refusalLines *refusalLimits
-	store        store
-	progress     chan struct{} // wakes a sink that waits for the loops
-	parkedBodies *serve.Budget
-	workers      []*worker
-	waker        *fanout.Waker
-	fleets       fleets
-	sockets      registry
-	retention    retention
-	queries      queries
-	routing      routing
-	times        times // without a history
+	cfg           Config
+	refusalLines  *refusalLimits
+	store         store
+	progress      chan struct{} // wakes a sink that waits for the loops
+	parkedBodies  *serve.Budget
+	workers       []*worker
+	waker         *fanout.Waker
+	fleets        fleets
+	sockets       registry
+	retention     retention
+	queries       queries
+	summaryBudget summaryBudget
+	routing       routing
+	times         times // without a history
 
 	// Atomic.
 	boot       atomic.Pointer[bootTexts]

@@ -1,0 +1,79 @@
+package aep
+
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/internal/strlist"
+)
+
+const (
+	maxCommonBytes = 1024
+	commonHead     = 3 // bytes before an attribute's name
+)
+
+// Common holds the attributes on which some events of one session agree. It
+// leaves out id and session, values over 255 bytes, and what exceeds 1 KiB. It
+// retains no event, and its length is its size in bytes:
+//
+//	attribute = kind:1 nameLength:1 valueLength:1 name value
+type Common string
+
+// CommonOf returns the attributes of one event.
+func CommonOf(e *Event) Common {
+	b := make([]byte, 0, maxCommonBytes)
+	for name, v := range e.Attrs {
+		fits := max(len(name), len(v.text)) <= 255 && len(b)+commonHead+len(name)+len(v.text) <= maxCommonBytes
+		if fits && name != "id" && name != "session" {
+			b = append(append(append(b, byte(v.kind), byte(len(name)), byte(len(v.text))), name...), v.text...)
+		}
+	}
+	return Common(b)
+}
+
+// With returns those of the attributes that e has too, spelled the same. It
+// allocates only if it drops one.
+func (c Common) With(e *Event) Common {
+	for at := 0; at < len(c); {
+		name, v, size := c[at:].first()
+		if own, ok := e.Lookup(name); ok && own == v {
+			at += size
+		} else {
+			c = c[:at] + c[at+size:]
+		}
+	}
+	return c
+}
+
+func (c Common) first() (name string, v Value, size int) {
+	value := commonHead + int(c[1])
+	size = value + int(c[2])
+	return string(c[commonHead:value]), Value{text: string(c[value:size]), kind: Kind(c[0])}, size
+}
+
+// MatchCommon reports whether a session's name and common attributes show that the
+// filter matches all of its events.
+func (f *Filter) MatchCommon(session string, c Common) bool {
+	for i := range f.predicates {
+		if !f.predicates[i].matchCommon(session, c) {
+			return false
+		}
+	}
+	return true
+}
+
+func (p *predicate) matchCommon(session string, c Common) bool {
+	if p.attr == attrSession {
+		return strlist.Contains(p.texts, session)
+	}
+	for len(c) > 0 {
+		switch name, v, size := c.first(); {
+		case name != p.name:
+			c = c[size:]
+		case p.attr == attrSeverity || p.attr == attrCapture:
+			return slices.Contains(p.levelNames(), v.text)
+		default:
+			return p.matchValue(v) || hasPrefix(p.prefixes, v.text)
+		}
+	}
+	return false
+}

@@ -1,0 +1,210 @@
+package aepserver
+
+import (
+	"hash/maphash"
+	"slices"
+	"strings"
+	"unsafe"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// Limits of one session's activity (R845). Beyond each, the earliest one goes.
+const (
+	maxOpenQuestions = 1024
+	maxOpenRuns      = 256
+	maxClosings      = 32
+	// maxQuestionBytes is the size above which a question is kept without its data.
+	maxQuestionBytes = 4 * maxListedEventBytes
+)
+
+// beforeAll is below the position of every event.
+var beforeAll = stream.Sequence{Seq: -1}
+
+// activity derives a session's state from its events (R58). It compares their
+// positions, so they may come in any order and more than once.
+type activity struct {
+	endedAt stream.Sequence // of the last session.ended
+	latest  stream.Sequence // of the last event other than control.*
+	work    *work           // nil unless a run or question follows endedAt
+}
+
+// work holds runs and questions. Each list is in the order of positions.
+type work struct {
+	questions []mark // the open ones
+	runs      []mark // the open ones
+	closings  []mark // the latest answers and ends of runs
+	runEnded  stream.Sequence
+	settled   stream.Sequence // of the last closing that did not fit
+	textBytes int             // of the questions
+}
+
+// mark is an event that opens or closes a run or a question.
+type mark struct {
+	at       stream.Sequence
+	key, run uint64     // hashes of its question or run, and of a question's run
+	event    *aep.Event // of a question, unless even its envelope is too large
+}
+
+func newActivity() activity { return activity{endedAt: beforeAll, latest: beforeAll} }
+
+func positionOf(ev *aep.Event) stream.Sequence {
+	seq, _ := ev.Seq()
+	return stream.Sequence{Epoch: ev.Epoch(), Seq: seq}
+}
+
+func questionKey(id string) uint64 { return maphash.String(keySeeds[0], id) }
+
+// runKey also reports whether ev names a run.
+func runKey(ev *aep.Event) (uint64, bool) {
+	run, ok := ev.Lookup("run")
+	var buf [64]byte
+	return maphash.Bytes(keySeeds[1], run.AppendString(buf[:0])), ok
+}
+
+// add takes an event. seen says that an earlier one had the same position.
+func (a *activity) add(ev *aep.Event, seen bool) {
+	m, typ := mark{at: positionOf(ev)}, ev.Type()
+	// A command may be acknowledged after the end.
+	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") {
+		return
+	}
+	if a.latest.Less(m.at) {
+		a.latest = m.at
+	}
+	switch typ {
+	case "session.ended":
+		a.end(m.at)
+	case "run.started":
+		m.key, _ = runKey(ev)
+		if w := a.begin(); !w.isClosed(m, seen) {
+			w.runs, _ = putMark(w.runs, m, maxOpenRuns)
+		}
+	case "run.finished", "run.failed", "run.cancelled":
+		m.key, _ = runKey(ev)
+		if a.begin().close(m); a.work.runEnded.Less(m.at) {
+			a.work.runEnded = m.at
+		}
+	case "attention.requested":
+		m.key = questionKey(ev.ID())
+		if run, ok := runKey(ev); ok {
+			m.run = run
+		}
+		if w := a.begin(); !w.isClosed(m, seen) {
+			m.event = keptQuestion(ev)
+			w.questions, _ = putMark(w.questions, m, maxOpenQuestions)
+			w.measure()
+		}
+	case "attention.answered", "attention.resolved", "attention.timeout":
+		id, _ := ev.Subject()
+		m.key = questionKey(id)
+		a.begin().close(m)
+	}
+}
+
+func (a *activity) begin() *work {
+	if a.work == nil {
+		a.work = &work{runEnded: beforeAll, settled: beforeAll}
+	}
+	return a.work
+}
+
+func (a *activity) end(at stream.Sequence) {
+	if a.endedAt = at; a.latest == at {
+		a.work = nil
+	} else if a.work != nil {
+		a.work.remove(func(m mark) bool { return !at.Less(m.at) })
+	}
+}
+
+func (c mark) closes(m mark) bool { return (c.key == m.key || c.key == m.run) && !c.at.Less(m.at) }
+
+// isClosed reports whether a run or question was closed before it came. If its
+// closing may be forgotten, a known position shows that it is a resend.
+func (w *work) isClosed(m mark, seen bool) bool {
+	return seen && !w.settled.Less(m.at) || slices.ContainsFunc(w.closings, func(c mark) bool { return c.closes(m) })
+}
+
+func (w *work) close(c mark) {
+	w.remove(c.closes)
+	var dropped stream.Sequence
+	if w.closings, dropped = putMark(w.closings, c, maxClosings); w.settled.Less(dropped) {
+		w.settled = dropped
+	}
+}
+
+func (w *work) remove(closed func(mark) bool) {
+	w.runs, w.questions = slices.DeleteFunc(w.runs, closed), slices.DeleteFunc(w.questions, closed)
+	w.measure()
+}
+
+func (w *work) measure() {
+	w.textBytes = 0
+	for _, q := range w.questions {
+		if q.event != nil {
+			w.textBytes += q.event.SizeBytes()
+		}
+	}
+}
+
+// putMark inserts m. Of two marks with one key, the later stays. If the list is
+// full, it drops the earliest mark and returns its position.
+func putMark(list []mark, m mark, limit int) (_ []mark, dropped stream.Sequence) {
+	if i := slices.IndexFunc(list, func(o mark) bool { return o.key == m.key }); i >= 0 {
+		if !list[i].at.Less(m.at) {
+			return list, beforeAll
+		}
+		list = slices.Delete(list, i, i+1)
+	}
+	i := len(list)
+	for i > 0 && m.at.Less(list[i-1].at) {
+		i--
+	}
+	if list = slices.Insert(list, i, m); len(list) <= limit {
+		return list, beforeAll
+	}
+	dropped = list[0].at
+	return slices.Delete(list, 0, 1), dropped
+}
+
+// keptQuestion returns ev, or as much of a large one as a list could show.
+func keptQuestion(ev *aep.Event) *aep.Event {
+	if len(ev.Text()) <= maxQuestionBytes {
+		return ev
+	}
+	var scanner aep.Scanner
+	if text := ev.AppendDownlevel(nil, aep.LevelNone); len(text) > maxListedEventBytes || scanner.Scan(text) != nil {
+		return nil
+	}
+	ev, _ = scanner.Event() // nil after an error
+	return ev
+}
+
+func (a *activity) questions() []mark {
+	if a.work == nil {
+		return nil
+	}
+	return a.work.questions
+}
+
+func (a *activity) state() string {
+	switch {
+	case a.endedAt != beforeAll && a.endedAt == a.latest:
+		return "ended"
+	case len(a.questions()) > 0:
+		return "waiting"
+	case a.work != nil && len(a.work.runs) == 0 && a.endedAt.Less(a.work.runEnded):
+		return "idle"
+	}
+	return "active"
+}
+
+// bytes returns the memory that a refers to.
+func (a *activity) bytes() int {
+	w := a.work
+	if w == nil {
+		return 0
+	}
+	return int(unsafe.Sizeof(*w)) + w.textBytes + int(unsafe.Sizeof(mark{}))*(cap(w.questions)+cap(w.runs)+cap(w.closings))
+}

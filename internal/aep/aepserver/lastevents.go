@@ -1,0 +1,214 @@
+package aepserver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// lastEvents implements GET /sessions/events (R59, R840).
+func (s *Surface) lastEvents(x *serve.Exchange, g *auth.Grant) {
+	q, ok := s.parseQuery(x, g, "last", defaultLast)
+	if !ok {
+		return
+	}
+	name, _ := http1.QueryValue(x.Head.RawQuery, "session")
+	if name == "" {
+		respond(x, 400, textCORSFields, []byte("the query parameter session is missing; GET /sessions lists the sessions\n"))
+		return
+	}
+	s.runInLane(x, g, func(ln *lane) ([]byte, error) {
+		ln.reading.Lock()
+		defer ln.reading.Unlock()
+		return s.lastEventsBody(ln, name, q)
+	})
+}
+
+// lastEventsBody reads the first fleet that has a matching event, and names the
+// others (R671).
+func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error) {
+	next := pageToken{cursor: cmp.Or(q.resume.cursor, s.store.head())}
+	var found eventPage
+	var members string
+	var others []string
+	for _, f := range q.fleets {
+		if !q.resume.isFirst() && f.name != q.resume.fleet {
+			continue
+		}
+		p := eventPage{query: q, upTo: next.cursor}
+		if len(found.events) > 0 {
+			p.count = 1
+		}
+		switch err := s.collect(ln, &p, f, name); {
+		case err != nil:
+			return nil, err
+		case len(p.events) == 0:
+		case len(found.events) == 0:
+			found, members, next.fleet = p, fleetText(f), f.name
+		default:
+			others = append(others, strconv.Quote(f.name))
+		}
+	}
+	if others != nil {
+		members += `,"other_fleets":[` + strings.Join(others, ",") + "]"
+	}
+	at := beforeAll
+	if n := len(found.events); n > 0 {
+		at, next.below, next.at.batch = found.events[0].Sequence, found.events[n-1].eventKey, found.restBatch
+	}
+	return fmt.Appendf(nil, `{"boot":%q,"events":[%s],"position":%s,"more":%t%s%s}`,
+		s.Boot(), found.join(), positionText(name, at), found.more, members, next.members(found.more)), nil
+}
+
+// collect fills a page from a session's buffer, which may have events that the
+// history has trimmed, and from the history.
+func (s *Surface) collect(ln *lane, p *eventPage, f *fleet, name string) error {
+	head := s.store.head()
+	// After a restore, or a restart without a history, only the positions still count.
+	sameLog := p.upTo.Log == head.Log
+	if !sameLog {
+		p.upTo = head
+	}
+	s.inTurn(ln, func() {
+		for _, e := range slices.Backward(s.held(nil, f, name, p.filter)) {
+			p.add(eventOf(e), s.store.cursorOf(e))
+		}
+	})
+	js, ok := s.store.(journalStore)
+	if !ok || s.shut.Load() {
+		return nil
+	}
+	high := p.upTo.Batch
+	if !p.resume.isFirst() && sameLog {
+		high = p.resume.at.batch
+	}
+	if high > head.Batch { // the previous page came from another node
+		if err := js.inJobs(p.grant.Fleet, true, func(context.Context) (bool, error) { return false, nil }); err != nil {
+			return err
+		}
+		high = min(high, js.head().Batch)
+	}
+	return js.lookUp(p, f, name, high)
+}
+
+// lookUp reads a session's batches from high downwards. It stops once the page is
+// full and reaches down to an event that is above all that was stored before it.
+func (js journalStore) lookUp(p *eventPage, f *fleet, name string, high uint64) error {
+	x, ordered := f.summaries.extentOf(name)
+	low := x.first
+	if x.forgotten >= max(js.j.First(), 1) {
+		low, ordered = 0, ordered && !js.j.Lists(name, x.forgotten)
+	} else if !ordered {
+		return nil
+	}
+	var scanner aep.Scanner
+	var above stream.Sequence // the unread events are below it, unless aboveBatch is 0
+	var aboveBatch uint64
+	visit := func(r *history.Record) {
+		ev, err := parseRecord(&scanner, r)
+		if err != nil || !p.filter.Match(ev) {
+			return
+		}
+		p.add(ev, r.After)
+		if at := positionOf(ev); ordered && x.inOrder(r.After.Batch) && (aboveBatch == 0 || at.Less(above)) {
+			above, aboveBatch = at, r.After.Batch
+		}
+	}
+	lookup := js.j.NewLookup(f.name, name, low, high)
+	return js.inJobs(p.grant.Fleet, false, func(ctx context.Context) (bool, error) {
+		more, err := lookup.Step(ctx, visit)
+		if more && p.more && aboveBatch != 0 && !p.events[len(p.events)-1].Less(above) {
+			more, p.restBatch = false, max(p.restBatch, aboveBatch)
+		}
+		return more, err
+	})
+}
+
+// eventKey orders the events of a session. Events with equal keys are duplicates.
+type eventKey struct {
+	stream.Sequence
+	id uint64 // a hash of source and id that is the same on every node
+}
+
+func keyOf(ev *aep.Event) eventKey {
+	h := fnv.New64a()
+	_, _ = h.Write([]byte(ev.Source() + "\xff" + ev.ID()))
+	return eventKey{positionOf(ev), h.Sum64()}
+}
+
+func (k eventKey) compare(o eventKey) int {
+	return cmp.Or(k.Compare(o.Sequence), cmp.Compare(k.id, o.id))
+}
+
+// eventPage keeps the highest of the events that it is given, in any order, within
+// the query's count and maxQueryBytes.
+type eventPage struct {
+	query
+	upTo history.Cursor // later events are left to the stream
+
+	events []pagedEvent // the highest first
+	size   int
+	// If more is set, rest is the highest event that did not fit, and no batch
+	// above restBatch has any such event.
+	more      bool
+	rest      eventKey
+	restBatch uint64
+}
+
+type pagedEvent struct {
+	eventKey
+	at   place
+	text []byte
+}
+
+// add takes an event that matches the filter. Of duplicates, the first stored stays.
+func (p *eventPage) add(ev *aep.Event, after history.Cursor) {
+	e := pagedEvent{eventKey: keyOf(ev), at: placeOf(after)}
+	if p.upTo.Before(after) || !p.resume.isFirst() && e.compare(p.resume.below) >= 0 {
+		return
+	}
+	if p.more && e.compare(p.rest) <= 0 {
+		p.restBatch = max(p.restBatch, e.at.batch)
+		return
+	}
+	i, duplicate := slices.BinarySearchFunc(p.events, e, func(a, b pagedEvent) int { return b.compare(a.eventKey) })
+	if duplicate && e.at.compare(p.events[i].at) >= 0 {
+		return
+	}
+	e.text = textAt(ev, p.ceiling)
+	if p.size += len(e.text); duplicate {
+		p.size -= len(p.events[i].text)
+		p.events[i] = e
+	} else {
+		p.events = slices.Insert(p.events, i, e)
+	}
+	for n := len(p.events); n > p.count || n > 1 && p.size > maxQueryBytes; n-- {
+		out := p.events[n-1]
+		p.events, p.size = slices.Delete(p.events, n-1, n), p.size-len(out.text)
+		p.more, p.rest, p.restBatch = true, out.eventKey, max(p.restBatch, out.at.batch)
+	}
+}
+
+// join returns the events as the elements of a JSON array, the oldest first.
+func (p *eventPage) join() []byte {
+	slices.SortFunc(p.events, func(a, b pagedEvent) int { return cmp.Or(a.Compare(b.Sequence), a.at.compare(b.at)) })
+	b := make([]byte, 0, p.size+len(p.events))
+	for i, e := range p.events {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = append(b, e.text...)
+	}
+	return b
+}

@@ -1,0 +1,62 @@
+package aepserver
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"strings"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+)
+
+// pageToken says where the next page of a query begins (R841). It grants nothing.
+// As text it is the cursor, a dot, and the other fields in URL-safe base64.
+type pageToken struct {
+	cursor history.Cursor // of the first page
+	// at is the write to the last listed session, or else the highest batch that
+	// holds an event of a later page.
+	at    place
+	below eventKey // the earliest listed event
+	fleet string   // whose events are listed
+}
+
+const pageTokenNumbers = 5
+
+// members returns the JSON members that end a page.
+func (t pageToken) members(more bool) string {
+	text := `,"cursor":"` + t.cursor.String() + `"`
+	if more {
+		text += `,"next":"` + t.String() + `"`
+	}
+	return text
+}
+
+func (t pageToken) String() string {
+	var b []byte
+	for _, n := range [pageTokenNumbers]uint64{t.at.batch, uint64(t.at.index), uint64(t.below.Epoch), uint64(t.below.Seq), t.below.id} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return t.cursor.String() + "." + base64.RawURLEncoding.EncodeToString(append(b, t.fleet...))
+}
+
+// parsePageToken returns the zero token for "".
+func parsePageToken(text string) (t pageToken, ok bool) {
+	head, rest, _ := strings.Cut(text, ".")
+	cursor := history.ParseCursor(head)
+	b, err := base64.RawURLEncoding.DecodeString(rest)
+	if err != nil || cursor.Kind == 0 {
+		return t, text == ""
+	}
+	var n [pageTokenNumbers]uint64
+	for i := range n {
+		var size int
+		if n[i], size = binary.Uvarint(b); size <= 0 {
+			return t, false
+		}
+		b = b[size:]
+	}
+	below := eventKey{stream.Sequence{Epoch: int64(n[2]), Seq: int64(n[3])}, n[4]}
+	return pageToken{cursor, place{n[0], uint32(n[1])}, below, string(b)}, true
+}
+
+func (t pageToken) isFirst() bool { return t.cursor.Kind == 0 }

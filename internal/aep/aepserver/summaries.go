@@ -1,0 +1,220 @@
+package aepserver
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// The summaries get 1/summaryShare of the history's size, but at least
+	// minSummaryBytes. The history's own index gets as much.
+	summaryShare    = 40
+	minSummaryBytes = 8 << 20
+	// minFleetSummaryBytes is the least that a fleet's share can be.
+	minFleetSummaryBytes = 256 << 10
+)
+
+// summaryBudget is the memory of all fleets' summaries. A fleet may use what the
+// others leave, and is sure of an equal share (R845). Any goroutine.
+type summaryBudget struct {
+	historyBytes, used atomic.Int64
+	serial             atomic.Uint32
+}
+
+func (b *summaryBudget) limit() int64 {
+	return max(b.historyBytes.Load()/summaryShare, minSummaryBytes)
+}
+
+func (b *summaryBudget) exceeded() bool { return b.used.Load() > b.limit() }
+
+// SummaryBytes estimates the memory of the sessions' summaries. Any goroutine.
+func (s *Surface) SummaryBytes() int64 { return s.summaryBudget.used.Load() }
+
+// summaries is the table of one fleet's summaries. Any goroutine.
+type summaries struct {
+	mu sync.Mutex // nothing is locked under it
+	// Guarded by mu.
+	byName         map[string]*summary
+	quiet, waiting summaryList // without and with an open question
+	bytes          int64
+	// The latest write to a summary that was dropped for room.
+	forgottenBatch  uint64
+	forgottenMillis int64
+}
+
+// summaryList links summaries in the order of their latest writes.
+type summaryList struct{ oldest, newest *summary }
+
+func (l *summaryList) push(m *summary) {
+	if m.older, m.newer = l.newest, nil; l.newest == nil {
+		l.oldest = m
+	} else {
+		l.newest.newer = m
+	}
+	l.newest = m
+}
+
+func (l *summaryList) remove(m *summary) {
+	if m.older == nil {
+		l.oldest = m.newer
+	} else {
+		m.older.newer = m.newer
+	}
+	if m.newer == nil {
+		l.newest = m.older
+	} else {
+		m.newer.older = m.older
+	}
+}
+
+func (t *summaries) listOf(m *summary) *summaryList {
+	if m.waits() {
+		return &t.waiting
+	}
+	return &t.quiet
+}
+
+// summarize adds a new entry to its session's summary. It precedes the entry's
+// append, so the summaries have all that is before a cursor, and a deletion that
+// removes the entry from its buffer finds it here too.
+func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
+	if !f.summaries.add(&s.summaryBudget, e, ev, s.cfg.Events.Next()) || !s.summaryBudget.exceeded() {
+		return
+	}
+	all := s.fleets.all()
+	share := max(s.summaryBudget.limit()/int64(len(all)), minFleetSummaryBytes)
+	s.shrinkSummaries(f, share)
+	for i := 0; i < len(all) && s.summaryBudget.exceeded(); i++ {
+		s.shrinkSummaries(all[i], share)
+	}
+}
+
+// add reports whether the table has grown.
+func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, next stream.Pos) (grown bool) {
+	at, millis := place{batch: uint64(next)}, int64(0)
+	stored, durable := e.Event.(*storedEvent)
+	if durable {
+		at, millis = placeOf(stored.after), stored.after.Time
+	} else {
+		millis = time.Now().UnixMilli()
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m, before := t.byName[e.Session], int64(0)
+	if m == nil {
+		m = &summary{name: strings.Clone(e.Session), activity: newActivity(), extent: extent{first: at.batch, forgotten: t.forgottenBatch}}
+		m.written.index = budget.serial.Add(1)
+		t.byName[m.name] = m
+	} else {
+		before = m.bytes()
+		t.listOf(m).remove(m)
+	}
+	if !durable {
+		at.index = m.written.index // tells apart the sessions that two loops write at once
+	}
+	m.add(ev, at)
+	m.pos, m.millis = next, max(m.millis, millis)
+	t.listOf(m).push(m)
+	growth := m.bytes() - before
+	if growth != 0 {
+		t.bytes += growth
+		budget.used.Add(growth)
+	}
+	return growth > 0
+}
+
+// shrinkSummaries drops the least recently written summaries of a fleet that is over
+// its share. Those with an open question go last.
+func (s *Surface) shrinkSummaries(f *fleet, share int64) {
+	t, questions := &f.summaries, 0
+	t.mu.Lock()
+	for t.bytes > share && s.summaryBudget.exceeded() {
+		m := cmp.Or(t.quiet.oldest, t.waiting.oldest)
+		questions += len(m.questions())
+		t.forgottenBatch, t.forgottenMillis = max(t.forgottenBatch, m.written.batch), max(t.forgottenMillis, m.millis)
+		t.removeLocked(&s.summaryBudget, m)
+	}
+	t.mu.Unlock()
+	if questions == 0 {
+		return
+	}
+	if _, ok := f.lines.questions.Allow(time.Now()); ok {
+		s.cfg.Log.Warn("open questions fill the memory for summaries, forgetting the oldest; end the sessions that nobody answers",
+			"limit", share, "fleet", f.name)
+	}
+}
+
+func (t *summaries) removeLocked(budget *summaryBudget, m *summary) {
+	t.listOf(m).remove(m)
+	delete(t.byName, m.name)
+	t.bytes -= m.bytes()
+	budget.used.Add(-m.bytes())
+}
+
+func (t *summaries) delete(budget *summaryBudget, name string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.byName[name]; m != nil {
+		t.removeLocked(budget, m)
+	}
+}
+
+func (t *summaries) clear(budget *summaryBudget) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	budget.used.Add(-t.bytes)
+	clear(t.byName)
+	t.quiet, t.waiting, t.bytes, t.forgottenBatch, t.forgottenMillis = summaryList{}, summaryList{}, 0, 0, 0
+}
+
+// extentOf also reports whether the session has a summary.
+func (t *summaries) extentOf(name string) (x extent, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	if m == nil {
+		return extent{forgotten: t.forgottenBatch}, false
+	}
+	return extent{m.first, m.forgotten, slices.Clone(m.late)}, true
+}
+
+// digest returns a session's summary if the filter matches all its events (R846).
+func (t *summaries) digest(name string, filter *aep.Filter) (d digest, ok bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	if m == nil || !filter.MatchCommon(name, m.common) {
+		return d, false
+	}
+	d = digest{session: name, agent: m.agent, events: m.events, position: m.highest(), last: m.last}
+	d.setActivity(&m.activity)
+	return d, true
+}
+
+// each visits, under the lock, the summaries of which the filter matches all events.
+// It returns the batch and the time of the latest write that the table has forgotten.
+func (t *summaries) each(filter *aep.Filter, onlyWaiting bool, visit func(*summary)) (batch uint64, millis int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, m := range []*summary{t.waiting.newest, t.quiet.newest} {
+		for ; m != nil && (m.waits() || !onlyWaiting); m = m.older {
+			if filter.MatchCommon(m.name, m.common) {
+				visit(m)
+			}
+		}
+	}
+	return t.forgottenBatch, t.forgottenMillis
+}
+
+// knows reports whether the fleet has a summary or a buffer of a session.
+func (f *fleet) knows(name string) bool {
+	_, ok := f.summaries.extentOf(name)
+	return ok || f.buffers.Knows(name)
+}
