@@ -24,9 +24,10 @@ const compressionOffers = "\r\nAccept-Encoding: gzip\r\nSec-WebSocket-Extensions
 // compression. Only the witness decompresses: thousands of inflaters would take
 // the machine from the relay. Owned by one goroutine.
 type audience struct {
-	mode  string
-	kind  load.Kind
-	relay *harness.Relay
+	mode   string
+	kind   load.Kind
+	cursor string // that all but the witness subscribe with, "" for none
+	relay  *harness.Relay
 
 	events    *fleet.Fleet
 	publisher net.Conn
@@ -124,7 +125,7 @@ func (a *audience) exchange(c net.Conn, request []byte, want string) error {
 // each new one takes.
 func (a *audience) grow(size int) (float64, error) {
 	var class load.Class
-	sluiceTarget{}.consumer(&class, ask{kind: a.kind, capture: "full"})
+	sluiceTarget{}.consumer(&class, ask{kind: a.kind, capture: "full", cursor: a.cursor})
 	request := bytes.Replace(class.Request, []byte("\r\n"), []byte(compressionOffers), 1)
 	request = bytes.Replace(request, []byte("/stream?"), []byte("/stream?compress=1&"), 1)
 	added := size - 1 - len(a.counters)

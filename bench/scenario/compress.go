@@ -83,7 +83,7 @@ func (c Compression) runKind(ctx context.Context, launch harness.Launcher, kind 
 		}
 		bursts := min(max(c.Writes/size, minBursts), maxBursts)
 		for _, events := range []int{1, burstEvents} {
-			if err := c.compare(sides, bursts, events, sheet, fmt.Sprintf("%s, %d at a time", name, events)); err != nil {
+			if err := compareAudiences(sides, c.Rounds, bursts, events, sheet, fmt.Sprintf("%s, %d at a time", name, events)); err != nil {
 				return err
 			}
 		}
@@ -91,15 +91,15 @@ func (c Compression) runKind(ctx context.Context, launch harness.Launcher, kind 
 	return nil
 }
 
-// compare adds a row for each side. The first side is the baseline.
-func (c Compression) compare(sides []*audience, bursts, events int, sheet *harness.Sheet, name string) error {
+// compareAudiences adds a row for each side. The first side is the baseline.
+func compareAudiences(sides []*audience, rounds, bursts, events int, sheet *harness.Sheet, name string) error {
 	cpu, bytes := make([][]float64, len(sides)), make([]float64, len(sides))
 	for _, a := range sides {
 		if err := a.keepAlive(); err != nil {
 			return err
 		}
 	}
-	for range c.Rounds {
+	for range rounds {
 		// A fixed order gives each relay the same pause. After a longer one, writes
 		// cost up to 1.4 times as much.
 		for i := range sides {
@@ -108,7 +108,7 @@ func (c Compression) compare(sides []*audience, bursts, events int, sheet *harne
 				return fmt.Errorf("%s, %s: %w", name, sides[i].mode, err)
 			}
 			cpu[i] = append(cpu[i], micros)
-			bytes[i] += size / float64(c.Rounds)
+			bytes[i] += size / float64(rounds)
 		}
 	}
 	sheet.Add(name, sides[0].mode, "%.0f B and %.2f us per delivery", bytes[0], harness.Median(cpu[0]))

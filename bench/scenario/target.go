@@ -17,6 +17,7 @@ type ask struct {
 	session string // "" for everything
 	capture string // ceiling, "" for none
 	after   string // SSE only: the event id that was seen last, "" for none
+	cursor  string // the relay only, "" for none
 }
 
 // target describes how to start and talk to a server. Immutable.
@@ -68,6 +69,9 @@ func (sluiceTarget) consumer(c *load.Class, a ask) {
 		if a.capture != "" {
 			q.Set("capture", a.capture)
 		}
+		if a.cursor != "" {
+			q.Set("cursor", a.cursor)
+		}
 		head := fmt.Sprintf("GET /stream?%s HTTP/1.1\r\nHost: 127.0.0.1\r\n", q.Encode())
 		if a.after != "" {
 			head += "Last-Event-ID: " + a.after + "\r\n"
@@ -82,6 +86,9 @@ func (sluiceTarget) consumer(c *load.Class, a ask) {
 	}
 	if a.capture != "" {
 		frame += fmt.Sprintf(`,"capture":%q`, a.capture)
+	}
+	if a.cursor != "" {
+		frame += fmt.Sprintf(`,"cursor":%q`, a.cursor)
 	}
 	c.After = append(message(`{"type":"hello","versions":["0.1"],"role":"consumer"}`), message(frame+"}")...)
 	c.Ready = `"subscribed"`

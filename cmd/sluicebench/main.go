@@ -46,7 +46,7 @@ func (a *app) command() *cli.Command {
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(),
-			a.compressCommand(),
+			a.compressCommand(), a.cursorsCommand(),
 			a.tokensCommand(), a.historyCommand(), a.adminCommand(),
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {

@@ -39,6 +39,17 @@ func (a *app) compressCommand() *cli.Command {
 	)
 }
 
+const cursorsHelp = `Delivers the demo fleet's events to 1,000 consumers of /socket and /stream, with
+and without cursors, and compares the CPU time per delivery. The report is written
+to cursors.md in the --out directory.`
+
+func (a *app) cursorsCommand() *cli.Command {
+	return a.suite("cursors", "measure what cursors add to fan-out", cursorsHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			return sheetOptions(cmd, scenario.StandardCursorCost, scenario.QuickCursorCost).Run(ctx, launcher(cmd), out, a.stderr)
+		})
+}
+
 const flagNATS = "nats"
 
 const historyHelp = `Compares ingest with and without SLUICE_HISTORY. With --nats, it also compares a

@@ -20,7 +20,7 @@ import (
 
 const benchConsumers, benchGrants = 10_000, 100
 
-// audience is a surface with WebSocket consumers on simulated sockets.
+// audience is a surface with consumers on simulated sockets.
 type audience struct {
 	surface *Surface
 	loop    *simloop.Loop
@@ -41,13 +41,20 @@ func newAudience(b *testing.B, specs ...auth.GrantSpec) *audience {
 }
 
 func (a *audience) join(token, filter string) {
+	a.connect(relaytest.HandshakeRequest("x", "/socket?access_token="+token, relaytest.WSOptions{}),
+		clientFrame(relaytest.OpText, helloText),
+		clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","filter":`+filter+`}`))
+}
+
+// connect adds a consumer that sends input.
+func (a *audience) connect(input ...string) {
 	w := &wire{}
 	w.Socket = a.loop.NewSocket(simloop.Unlimited, w)
 	w.Forget = true
 	w.Handler = a.worker.Accept(w.Socket)
-	w.OnData([]byte(relaytest.HandshakeRequest("x", "/socket?access_token="+token, relaytest.WSOptions{})))
-	w.OnData([]byte(clientFrame(relaytest.OpText, helloText)))
-	w.OnData([]byte(clientFrame(relaytest.OpText, `{"type":"subscribe","id":"q","filter":`+filter+`}`)))
+	for _, text := range input {
+		w.OnData([]byte(text))
+	}
 	a.loop.Run(100)
 }
 
