@@ -34,6 +34,12 @@ type Cluster interface {
 	MaxRequestBytes() int
 }
 
+// nodeGone is the error of AskAll if only nodes without a connection are missing.
+type nodeGone interface {
+	error
+	NodeGone()
+}
+
 // routing is the surface's state for requests to other nodes.
 type routing struct {
 	// Immutable after Join; nil outside a cluster.
@@ -156,7 +162,7 @@ func (r *routing) askAll(request *nodeRequest) (answers []nodeAnswer, failed err
 	raw, failed := r.cluster.AskAll(encodeGob(request))
 	for _, node := range slices.Sorted(maps.Keys(raw)) {
 		a, err := decodeAnswer(node, raw[node])
-		if failed = cmp.Or(failed, err); err == nil {
+		if failed = cmp.Or(err, failed); err == nil { // err is never a nodeGone
 			answers = append(answers, a)
 		}
 	}

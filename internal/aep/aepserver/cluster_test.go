@@ -21,6 +21,7 @@ type simNode struct {
 	handle func([]byte, func([]byte))
 
 	cutOff, mute atomic.Bool  // it misses its heartbeats; its answers are lost
+	dead         atomic.Bool  // it is listed, but nothing receives its requests
 	delay        atomic.Int64 // of the requests that it receives
 }
 
@@ -34,7 +35,14 @@ func (n *simNode) Check() error {
 	return nil
 }
 
+type deadNode struct{ error }
+
+func (deadNode) NodeGone() {}
+
 func (n *simNode) Ask(id string, request []byte) ([]byte, error) {
+	if n.all[id].dead.Load() {
+		return nil, deadNode{errors.New("no responders")}
+	}
 	answer := make(chan []byte, 1)
 	time.Sleep(time.Duration(n.all[id].delay.Load()))
 	n.all[id].handle(request, func(data []byte) { answer <- data })
@@ -190,6 +198,23 @@ func TestRefusalsAcrossNodes(t *testing.T) {
 	})
 }
 
+// Covers R867.
+func TestDeadNodeDoesNotRefuseCommandsForOthers(t *testing.T) {
+	withCluster(t, func(c *simCluster) {
+		c.c.dead.Store(true)
+		c.wantAnswer("blue", pauseText, "unavailable", "no responders")
+		for _, n := range []*simNode{c.a, c.b} {
+			agent := c.claimant(n, "blue", "ann", "s")
+			c.send("blue", pauseText).wantFrames("answers")
+			agent.wantFrames("commands", pauseText)
+			agent.Reset()
+		}
+		c.claimant(c.a, "blue", "ann", "s")
+		c.claimant(c.b, "blue", "ann", "s")
+		c.wantAnswer("blue", pauseText, "ambiguous")
+	})
+}
+
 // Covers R392 and R816.
 func TestOldClaimOnAnotherNodeIsProbed(t *testing.T) {
 	withCluster(t, func(c *simCluster) {
@@ -240,6 +265,20 @@ func TestCommandWithHistoryOnOneNode(t *testing.T) {
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
 		reader, agent := r.joinAs("wall", `{"type":"subscribe"}`), r.joinAs("blue", startOf("ann", "s"))
 		reader.wantSoon("session.started")
+		r.joinAs("blue", pauseText)
+		agent.wantSoon(pauseText)
+		wantInOrder(t, reader.answers(), "control.pause")
+	})
+}
+
+// Covers R868.
+func TestCommandPassesEventsThatCannotBeStored(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, log *historytest.Memory) {
+		reader, agent := r.joinAs("wall", `{"type":"subscribe"}`), r.joinAs("blue", startOf("ann", "s"))
+		reader.wantSoon("session.started")
+		defer log.Hold()()
+		r.joinAs("blue", startOf("bob", "stuck"))
+		synctest.Wait()
 		r.joinAs("blue", pauseText)
 		agent.wantSoon(pauseText)
 		wantInOrder(t, reader.answers(), "control.pause")

@@ -2,6 +2,7 @@ package aepserver
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -106,9 +107,6 @@ func (d *dispatch) findInCluster() (then func()) {
 	request := requestFor(opFind, d.grant)
 	request.Command = command{Session: d.Session, Type: d.Type}
 	answers, err := s.routing.askAll(request)
-	if err != nil {
-		return func() { d.reject(commandRefusal{codeUnavailable, err.Error()}) }
-	}
 	found := s.findClaimants(d.grant, d.command)
 	for _, a := range answers {
 		if a.Found.Count > 0 {
@@ -116,6 +114,11 @@ func (d *dispatch) findInCluster() (then func()) {
 			found = a.Found
 			found.node = a.node
 		}
+	}
+	// A node that is gone can deliver nothing, but the claimant may be about to
+	// reconnect from there (R867).
+	if _, gone := errors.AsType[nodeGone](err); err != nil && (!gone || found.Count == 0) {
+		return func() { d.reject(commandRefusal{codeUnavailable, err.Error()}) }
 	}
 	if most := s.routing.cluster.MaxRequestBytes(); found.node != "" && len(d.forwardRequest(found)) > most {
 		reason := fmt.Sprintf("the command for another node is larger than %d bytes (max_payload of the NATS server)", most)

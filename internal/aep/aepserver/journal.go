@@ -33,6 +33,8 @@ func (js journalStore) submit(sub submission) progress {
 	add := js.j.Submit
 	if sub.pipelined {
 		add = js.j.Enqueue
+	} else if _, ok := from.(*dispatch); ok {
+		add = js.j.SubmitAhead // R868
 	}
 	records, receipt := recordsOf(f.name, sub.events), sub.receipt
 	records[count-1].Receipt = receipt

@@ -61,6 +61,24 @@ func (j *Journal) Enqueue(records []Record, done func(error)) error {
 	return j.submit(records, time.Time{}, done)
 }
 
+// SubmitAhead is Submit for transient records that need not follow earlier
+// submissions. If the log would not take them anyway, they do not wait for it,
+// so a full disk does not delay them. The caller bounds the number of calls.
+func (j *Journal) SubmitAhead(records []Record, done func(error)) error {
+	j.mu.Lock()
+	queue := j.state.CarriesTransient || j.stats.Restoring || j.closing
+	j.mu.Unlock()
+	if queue {
+		return j.Submit(records, done)
+	}
+	records = slices.Clone(records)
+	go func() {
+		j.apply(0, nil, records)
+		done(nil)
+	}()
+	return nil
+}
+
 func (j *Journal) submit(records []Record, deadline time.Time, done func(error)) error {
 	w := &waiter{records: slices.Clone(records), deadline: deadline, done: done}
 	for i := range records {

@@ -43,12 +43,21 @@ func (n *Nodes) respond(m *nats.Msg, answer []byte) {
 // MaxRequestBytes returns the size of the largest request.
 func (n *Nodes) MaxRequestBytes() int { return int(n.conn.MaxPayload()) }
 
+// goneError says that a node is not connected to NATS, rather than slow.
+type goneError struct{ error }
+
+func (goneError) NodeGone() {}
+
 // Ask sends a request to one node, once, and waits for the answer. After an error
 // the node may or may not have received it.
 func (n *Nodes) Ask(id string, request []byte) ([]byte, error) {
 	m, err := n.conn.Request(n.subjectOf(id), request, n.answerTimeout)
 	if err != nil {
-		return nil, fmt.Errorf("node %s did not answer: %w", id, err)
+		err = fmt.Errorf("node %s did not answer: %w", id, err)
+		if errors.Is(err, nats.ErrNoResponders) {
+			err = goneError{err}
+		}
+		return nil, err
 	}
 	if reason := m.Header.Get(refusalHeader); reason != "" {
 		return nil, fmt.Errorf("node %s: %s", id, reason)
@@ -64,16 +73,17 @@ func (n *Nodes) Ask(id string, request []byte) ([]byte, error) {
 }
 
 // AskAll asks all other live nodes and returns their answers by ID. With an error
-// the answers are incomplete.
+// the answers are incomplete. The error has the method NodeGone if all nodes that
+// are missing have no responder (R867).
 func (n *Nodes) AskAll(request []byte) (map[string][]byte, error) {
 	if err := n.Check(); err != nil {
 		return nil, err
 	}
 	var (
-		asking  sync.WaitGroup
-		mu      sync.Mutex
-		answers = make(map[string][]byte)
-		failed  error
+		asking       sync.WaitGroup
+		mu           sync.Mutex
+		answers      = make(map[string][]byte)
+		failed, gone error
 	)
 	for _, node := range n.List() {
 		if node.Self {
@@ -83,11 +93,13 @@ func (n *Nodes) AskAll(request []byte) (map[string][]byte, error) {
 			answer, err := n.Ask(node.ID, request)
 			mu.Lock()
 			defer mu.Unlock()
-			if failed = cmp.Or(failed, err); err == nil {
+			if _, ok := errors.AsType[goneError](err); ok {
+				gone = err
+			} else if failed = cmp.Or(failed, err); err == nil {
 				answers[node.ID] = answer
 			}
 		})
 	}
 	asking.Wait()
-	return answers, failed
+	return answers, cmp.Or(failed, gone)
 }

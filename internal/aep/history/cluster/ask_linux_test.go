@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -13,7 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-// Covers R816.
+// Covers R816, R867.
 func TestAskAllNodes(t *testing.T) {
 	conn, err := nats.Connect(natstest.Start(t, 1).URL())
 	if err != nil {
@@ -54,6 +55,17 @@ func TestAskAllNodes(t *testing.T) {
 
 	a.heard(offlineNodes("killed").beat(0), time.Now())
 	wantFailure("node killed did not answer")
+
+	wantGone := func(want bool) {
+		t.Helper()
+		_, err := a.AskAll(nil)
+		if gone := new(interface{ NodeGone() }); errors.As(err, gone) != want {
+			t.Errorf("%v, want only nodes that are gone: %t", err, want)
+		}
+	}
+	wantGone(true)
+	nodes["starting"].Serve(func(_ []byte, reply func([]byte)) { reply(noise) })
+	wantGone(false)
 }
 
 // Covers R816.
