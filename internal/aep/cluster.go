@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/cluster"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -21,7 +22,10 @@ const (
 	joinReminder = 10 * time.Second
 )
 
-var errJoining = errors.New("waiting for NATS (SLUICE_CLUSTER)")
+var (
+	errJoining = errors.New("waiting for NATS (SLUICE_CLUSTER)")
+	errStalled = fmt.Errorf("NATS has not stored this node's events for %v", history.DefaultWait)
+)
 
 // joinCluster opens the cluster's log. It waits for NATS until ctx ends, because
 // after a power cut the machines start in any order.
@@ -53,7 +57,7 @@ func (r *running) joinCluster(ctx context.Context) (*historyParts, error) {
 func (r *running) clusterConfig() cluster.Config {
 	c, h := &r.cfg.Cluster, &r.cfg.History
 	return cluster.Config{
-		URL: strings.Join(c.Servers, ","), Name: c.Name, Replicas: c.Replicas,
+		URL: strings.Join(c.Servers, ","), Name: c.Name, Domain: c.Domain, Replicas: c.Replicas,
 		User: c.User, Password: c.Password.Reveal(), Token: c.Token.Reveal(), CredentialsFile: c.CredsFile,
 		CAFile: c.CAFile, CertFile: c.CertFile, KeyFile: c.KeyFile,
 		MaxBytes: h.MaxBytes, MaxAge: h.MaxAge, Sync: h.Sync,

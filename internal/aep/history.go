@@ -99,6 +99,8 @@ func (r *running) historyReady() error {
 		return errJoining
 	case h == nil, h.journal.Stats().Restoring:
 		return errRestoring
+	case r.cfg.Cluster.Enabled() && h.journal.Stats().StalledFor >= history.DefaultWait:
+		return errStalled // R862; a single relay has no other node to send its clients to
 	case h.cluster != nil:
 		return h.cluster.Ready() // R814
 	}

@@ -25,6 +25,7 @@ const (
 	envHistoryAge      = "SLUICE_HISTORY_AGE"
 	envCluster         = "SLUICE_CLUSTER"
 	envClusterName     = "SLUICE_CLUSTER_NAME"
+	envClusterDomain   = "SLUICE_CLUSTER_DOMAIN"
 	envClusterUser     = "SLUICE_CLUSTER_USER"
 	envClusterPassword = "SLUICE_CLUSTER_PASSWORD" // the name of the variable, not a password
 	envClusterToken    = "SLUICE_CLUSTER_TOKEN"    // the name of the variable, not a token
@@ -45,6 +46,9 @@ const (
 
 // clusterName matches what is valid both in a subject and as a stream's name.
 var clusterName = regexp.MustCompile(`^[\w-]{1,32}$`)
+
+// domainName matches one token of a subject, or nothing.
+var domainName = regexp.MustCompile(`^[^.*>\pZ\pC]{0,255}$`)
 
 // Module implements surface.Module, and holds the surface's settings (R10).
 type Module struct {
@@ -73,7 +77,8 @@ func (h History) Enabled() bool { return h.MaxBytes > 0 }
 type Cluster struct {
 	Servers  []string // nats:// or tls:// URLs without credentials
 	Name     string
-	Replicas int // 0 means 3 if NATS is clustered, otherwise 1
+	Domain   string // of JetStream; empty for that of the connected server
+	Replicas int    // 0 means 3 if NATS is clustered, otherwise 1
 
 	User            string
 	Password, Token settings.Secret
@@ -131,6 +136,8 @@ func (c *Cluster) declare(s *settings.Set) {
 		"comma-separated NATS servers that hold the history of a cluster: nats://host:4222 or tls://host:4222")
 	s.Add(envClusterName, "sluice", settings.Text(&c.Name),
 		"name of the cluster; relays with the same name share their events")
+	s.Optional(envClusterDomain, "that of the NATS server", settings.Text(&c.Domain),
+		"JetStream domain that holds the history; set it on all nodes if they connect to a hub and its leaves")
 	s.Add("SLUICE_CLUSTER_REPLICAS", "0", settings.Int(&c.Replicas, 0, maxReplicas),
 		"copies of a new cluster's history, at most 5; 0 means 3, or 1 on a single NATS server")
 	s.Optional(envClusterUser, "none", settings.Text(&c.User),
@@ -166,6 +173,8 @@ func (m *Module) Check(s *settings.Set, served bool, _ []surface.Route) {
 		s.NoEffect(envHistoryAge, "neither "+envHistory+" nor "+envCluster+" is set")
 	case !m.Cluster.Enabled() && m.Cluster.Name != defaultClusterName:
 		s.NoEffect(envClusterName, envCluster+" is not set")
+	case !m.Cluster.Enabled() && m.Cluster.Domain != "":
+		s.NoEffect(envClusterDomain, envCluster+" is not set")
 	}
 }
 
@@ -175,6 +184,8 @@ func (c *Cluster) check(s *settings.Set) {
 		s.Fail(envClusterUser, errors.New(why))
 	case !clusterName.MatchString(c.Name):
 		s.Fail(envClusterName, fmt.Errorf("%s is not 1 to 32 letters, digits, hyphens and underscores", settings.Quote(c.Name)))
+	case !domainName.MatchString(c.Domain):
+		s.Fail(envClusterDomain, fmt.Errorf("%s is not a JetStream domain: use up to 255 characters, without dots, spaces, * and >", settings.Quote(c.Domain)))
 	case c.Enabled() && c.Password.IsSet() && c.User == "":
 		s.Fail(envClusterPassword, errors.New("needs "+envClusterUser))
 	case c.CertFile != "" && c.KeyFile == "":

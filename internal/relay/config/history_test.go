@@ -39,6 +39,8 @@ func TestInvalidHistorySettings(t *testing.T) {
 		"SLUICE_CLUSTER=http://a":                         "not a NATS server",
 		"SLUICE_CLUSTER=a,":                               "not a NATS server",
 		"SLUICE_CLUSTER=a:99999":                          "not a NATS server",
+		"SLUICE_CLUSTER_DOMAIN=hub":                       "has no effect",
+		"SLUICE_CLUSTER_DOMAIN=a.b":                       "not a JetStream domain",
 		"SLUICE_CLUSTER_NAME=a.b":                         "1 to 32",
 		"SLUICE_CLUSTER=a SLUICE_CLUSTER_PASSWORD=hidden": "needs SLUICE_CLUSTER_USER",
 		"SLUICE_CLUSTER_CERT=c":                           "needs SLUICE_CLUSTER_KEY",

@@ -53,8 +53,8 @@ func Start(t testing.TB, n int, lines ...string) *Cluster {
 	for i := range n {
 		dir := t.TempDir()
 		s := &Server{
-			Name: fmt.Sprint("nats", i), Addr: reserve(t), Dir: filepath.Join(dir, "data"),
-			t: t, monitor: reserve(t), route: reserve(t), config: filepath.Join(dir, "nats.conf"),
+			Name: fmt.Sprint("nats", i), Addr: Reserve(t), Dir: filepath.Join(dir, "data"),
+			t: t, monitor: Reserve(t), route: Reserve(t), config: filepath.Join(dir, "nats.conf"),
 		}
 		c.Servers = append(c.Servers, s)
 		routes = append(routes, `"nats://`+s.route+`"`)
@@ -74,9 +74,9 @@ func Start(t testing.TB, n int, lines ...string) *Cluster {
 	return c
 }
 
-// reserve returns a loopback address that the kernel assigns to nobody else
+// Reserve returns a loopback address that the kernel assigns to nobody else
 // during the test. The socket never listens, so a server can share its port.
-func reserve(t testing.TB) string {
+func Reserve(t testing.TB) string {
 	check := func(err error) {
 		if err != nil {
 			t.Fatalf("reserve a port: %v", err)

@@ -1,15 +1,18 @@
 package contract
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 func clusterEnv(nats *natstest.Cluster) map[string]string {
@@ -103,4 +106,52 @@ func TestClusterListsANodeUntilItStops(t *testing.T) {
 	awaitPage(t, admin, "/nodes", "(this node)")
 	fixture.NoError(t, other.Shutdown())
 	awaitPage(t, admin, "/metrics", "sluice_cluster_nodes 1")
+}
+
+// Covers R860 and R861.
+func TestClusterCursorOnAnotherNodeAndAfterARestore(t *testing.T) {
+	t.Parallel()
+	nats := natstest.Start(t, 1)
+	server, backup := nats.Servers[0], t.TempDir()
+	copyData := func(to, from string) {
+		server.Stop()
+		fixture.NoError(t, errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from))))
+		server.Start()
+	}
+	a, b := fixture.Start(t, clusterEnv(nats)), fixture.Start(t, clusterEnv(nats))
+	cursors := map[string]string{}
+	post := func(r *fixture.Relay, name string) {
+		r.Post(t, relaytest.Event{Session: name, ID: name}.JSON())
+		blocks := r.Replay(t, "cursor=start")
+		cursors[name] = blocks[len(blocks)-1].ID
+	}
+	want := func(r *fixture.Relay, after, want string) {
+		t.Helper()
+		var got []string
+		for _, block := range r.Replay(t, "cursor="+cursors[after]) {
+			if block.IsEvent() {
+				got = append(got, fixture.Submatch(t, `"(?:id|reason)":"(\w+)"`, block.Data))
+			}
+		}
+		fixture.WantTexts(t, "after "+after, got, strings.Fields(want))
+	}
+	post(a, "first")
+	post(b, "kept")
+	want(b, "first", "kept")
+	copyData(backup, server.Dir)
+	post(a, "lost")
+	want(fixture.Start(t, clusterEnv(nats)), "first", "kept lost")
+
+	boot := bootOf(t, a)
+	copyData(server.Dir, backup)
+	for _, r := range []*fixture.Relay{a, b} {
+		poll.Until(t, "the node serves the restored stream", func() bool {
+			page := r.Get(t, "/.well-known/aep")
+			return page.Status == 200 && !strings.Contains(string(page.Body), boot) && r.Get(t, "/readyz").Status == 200
+		})
+	}
+	post(b, "later")
+	want(a, "first", "kept restored later")
+	want(a, "lost", "restored later")
+	want(a, "later", "")
 }

@@ -30,13 +30,16 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 	if err := l.checkSize(parts); err != nil {
 		return 0, err
 	}
+	if err := l.checkAlone(); err != nil {
+		return 0, err
+	}
 	messages, named := l.newBatch(parts)
 	messages[named].Header.Set(jetstream.MsgIDHeader, id)
 	ack, err := l.publish(ctx, messages...)
-	switch code := errorCode(err); {
-	case code == codeAlreadyStored:
+	switch {
+	case errorCode(err) == codeAlreadyStored:
 		ack, err = l.locate(ctx, id)
-	case code == codeMessageTooLong, code == codeBatchTooLong, errors.Is(err, nats.ErrMaxPayload):
+	case refusedForGood(err):
 		return 0, fmt.Errorf("%w: %w", history.ErrRejected, err)
 	}
 	if err != nil {
@@ -51,14 +54,13 @@ func (l *Log) Append(ctx context.Context, id string, parts []history.Group) (uin
 // locate asks for the number of the message that has id. The refusal of a repeated
 // batch has no number, but the answer to a single duplicate does.
 //
-// A stream that lacks id must neither store the probe nor remember its id. An
+// A stream that lacks id must neither store the probe nor remember its id. Its
 // invalid rollup ensures both. An expected sequence would not do, because a single
 // server checks it before the id; nor would an expected id, which a replicated
 // stream checks after it has recorded the new one.
 func (l *Log) locate(ctx context.Context, id string) (jetstream.PubAck, error) {
-	probe := l.newMessage(kindAnchor, nil)
+	probe := newProbe(l.subject())
 	probe.Header.Set(jetstream.MsgIDHeader, id)
-	probe.Header.Set(jetstream.MsgRollup, "invalid")
 	ack, err := l.publish(ctx, probe)
 	if err != nil {
 		return ack, fmt.Errorf("confirm a repeated batch: %w", err)
@@ -95,15 +97,22 @@ func (l *Log) newBatch(parts []history.Group) (messages []*nats.Msg, named int) 
 	if len(messages) == 1 {
 		return messages, 0
 	}
-	attempt := rand.Text() // the server may still hold parts of an earlier one
 	for i, m := range messages {
 		m.Header.Set(headerRest, strconv.Itoa(len(messages)-1-i))
 		m.Header.Set(headerDurable, strconv.Itoa(durable))
+	}
+	return atomically(messages...), named
+}
+
+// atomically marks messages to be stored all or none.
+func atomically(messages ...*nats.Msg) []*nats.Msg {
+	attempt := rand.Text() // the server may still hold parts of an earlier one
+	for i, m := range messages {
 		m.Header.Set("Nats-Batch-Id", attempt)
 		m.Header.Set("Nats-Batch-Sequence", strconv.Itoa(i+1))
 	}
 	messages[len(messages)-1].Header.Set("Nats-Batch-Commit", "1")
-	return messages, named
+	return messages
 }
 
 // publish sends the messages and waits for the acknowledgement of the last.

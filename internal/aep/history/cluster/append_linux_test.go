@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
 )
 
@@ -46,5 +49,43 @@ func TestRepeatedBatchReachesAReplacedStream(t *testing.T) {
 			r.add("a b")
 			r.follow(0).expect("new", "a b")
 		})
+	}
+}
+
+// Covers R862.
+func TestBatchThatIsRefusedForGoodIsRejected(t *testing.T) {
+	t.Parallel()
+	r := openRig(t, testConfig(natstest.Start(t, 1)))
+	r.edit(func(c *jetstream.StreamConfig) { c.AllowAtomicPublish = false })
+	_, err := r.Append(t.Context(), "parts", []history.Group{{Data: []byte("a")}, {Data: []byte("b")}})
+	if !errors.Is(err, history.ErrRejected) {
+		t.Errorf("without allow_atomic, Append returned %v, want ErrRejected", err)
+	}
+	r.add("single")
+	r.edit(func(c *jetstream.StreamConfig) { c.Sealed = true })
+	if _, err := r.Append(t.Context(), "sealed", []history.Group{{Data: []byte("c")}}); !errors.Is(err, history.ErrRejected) {
+		t.Errorf("with a sealed stream, Append returned %v, want ErrRejected", err)
+	}
+}
+
+// oldServer refuses a message id in an atomic batch, as NATS 2.12.0 does.
+type oldServer struct{ jetstream.JetStream }
+
+func (s oldServer) PublishMsg(ctx context.Context, m *nats.Msg, opts ...jetstream.PublishOpt) (*jetstream.PubAck, error) {
+	if m.Header.Get("Nats-Batch-Id") != "" && m.Header.Get(jetstream.MsgIDHeader) != "" {
+		return nil, &jetstream.APIError{Code: 400, ErrorCode: 10177}
+	}
+	return s.JetStream.PublishMsg(ctx, m, opts...)
+}
+
+// Covers R862.
+func TestServerThatRefusesBatchesIsRefused(t *testing.T) {
+	t.Parallel()
+	r := openRig(t, testConfig(natstest.Start(t, 1)))
+	r.stop() // the heartbeat reads r.js
+	r.beating.Wait()
+	r.js = oldServer{r.js}
+	if err := r.join(t.Context()); !strings.Contains(fmt.Sprint(err), "2.12.1") || errors.Is(markUnavailable(err), ErrUnavailable) {
+		t.Errorf("join returned %v, want a refusal that names the version", err)
 	}
 }

@@ -31,12 +31,22 @@ func (f *follower) compare(ctx context.Context) (*jetstream.StreamInfo, error) {
 		}
 	}
 	if now.id == f.identity.id && now.generation <= f.identity.generation {
-		if err := f.raiseGeneration(ctx, info.Config, *f.identity); err != nil {
+		if err := f.markRestore(ctx, info.Config); err != nil {
 			return nil, fmt.Errorf("%w: %w", history.ErrReplaced, err)
 		}
 	}
 	f.fail(history.ErrReplaced)
 	return nil, history.ErrReplaced
+}
+
+// markRestore tells readers that pass this place of a gap (R861), and then gives
+// the stream a new identity. All nodes use one id, so the marker is stored once.
+func (f *follower) markRestore(ctx context.Context, config jetstream.StreamConfig) error {
+	_, marker := history.Loss()
+	if _, err := f.Append(ctx, "restored-"+f.identity.boot(), marker); err != nil {
+		return err
+	}
+	return f.raiseGeneration(ctx, config, *f.identity)
 }
 
 // differs reports whether the stream, which ends at last, has lost or changed a

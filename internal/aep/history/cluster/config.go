@@ -14,6 +14,9 @@ type Config struct {
 	URL string
 	// Name separates clusters of relays that share servers. Default: "sluice".
 	Name string
+	// Domain is the JetStream domain of the stream. Default: that of the server
+	// that this node connects to.
+	Domain string
 	// User and Password, or Token, authenticate this node.
 	User, Password, Token string
 	// CredentialsFile is a NATS .creds file.

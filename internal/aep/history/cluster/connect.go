@@ -47,12 +47,27 @@ func markUnavailable(err error) error {
 
 // Error codes of JetStream.
 const (
-	codeNoPeers        = 10005
-	codeNoLeader       = 10008
-	codeMessageTooLong = 10054
-	codeBatchTooLong   = 10199
-	codeAlreadyStored  = 10201
+	codeNoPeers         = 10005
+	codeNoLeader        = 10008
+	codeMessageTooLong  = 10054
+	codeSealed          = 10109
+	codeNoLifetimes     = 10166
+	codeNoBatches       = 10174
+	codeBatchIncomplete = 10176
+	codeBatchHeader     = 10177 // NATS 2.12.0 allows no message id in a batch
+	codeBatchTooLong    = 10199
+	codeAlreadyStored   = 10201
 )
+
+// refusedForGood reports whether a repeat of the same messages would fail too,
+// until an operator changes the stream or the servers.
+func refusedForGood(err error) bool {
+	switch errorCode(err) {
+	case codeMessageTooLong, codeSealed, codeNoLifetimes, codeNoBatches, codeBatchHeader, codeBatchTooLong:
+		return true
+	}
+	return errors.Is(err, nats.ErrMaxPayload)
+}
 
 func errorCode(err error) jetstream.ErrorCode {
 	if api, ok := errors.AsType[*jetstream.APIError](err); ok && api != nil {

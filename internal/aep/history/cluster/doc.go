@@ -14,8 +14,9 @@
 // passes a follower only when the stream is trimmed or purged.
 //
 // The boot id comes from the stream's metadata: an id chosen at creation, and a
-// generation that the nodes raise when they find the stream restored. A restore
-// while no node runs goes unnoticed.
+// generation that the nodes raise when they find the stream restored. They then
+// store a marker, which readers report as a gap. A restore while no node runs
+// goes unnoticed.
 //
 // A Log does not follow with nats.go's ordered consumer, which hides trimmed,
 // shortened and recreated streams, and was silent for up to 37 s after a

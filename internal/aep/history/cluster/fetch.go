@@ -55,7 +55,7 @@ func (l *Log) askReplica(ctx context.Context, from uint64, count, maxBytes int) 
 	if count == 1 { // for a batch, the server would count all later messages
 		request = fmt.Appendf(nil, `{"seq":%d}`, from)
 	}
-	if l.nc.PublishRequest("$JS.API.DIRECT.GET."+l.stream, inbox.Subject, request) != nil {
+	if l.nc.PublishRequest(l.api("DIRECT.GET"), inbox.Subject, request) != nil {
 		return nil
 	}
 	for previous := uint64(0); len(messages) < count; {
@@ -80,7 +80,7 @@ func (l *Log) askLeader(ctx context.Context, number uint64) (message, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request := fmt.Appendf(nil, `{"seq":%d,"next_by_subj":%q}`, number, l.subject())
-	reply, err := l.nc.RequestWithContext(ctx, "$JS.API.STREAM.MSG.GET."+l.stream, request)
+	reply, err := l.nc.RequestWithContext(ctx, l.api("STREAM.MSG.GET"), request)
 	if err != nil {
 		return message{}, err
 	}

@@ -115,7 +115,7 @@ func TestSlowFollowerFetchesWhatWasDropped(t *testing.T) {
 	slow.expect(want...)
 }
 
-// Covers R815.
+// Covers R815, R861.
 func TestNodesAgreeOnANewBootAfterTheStreamIsReplaced(t *testing.T) {
 	t.Parallel()
 	c := natstest.Start(t, 1)
@@ -137,7 +137,7 @@ func TestNodesAgreeOnANewBootAfterTheStreamIsReplaced(t *testing.T) {
 		a.add("lost")
 		readers := []*reader{a.follow(0), b.follow(0)}
 		for _, r := range readers {
-			r.expect("kept", "lost")
+			r.expect([][]string{{"kept", "lost"}, {"kept", "(loss)", "lost"}}[min(step, 1)]...)
 		}
 		replace()
 		for _, r := range readers {
@@ -149,6 +149,7 @@ func TestNodesAgreeOnANewBootAfterTheStreamIsReplaced(t *testing.T) {
 		}
 		seen[boot] = true
 	}
+	a.follow(0).expect() // no cursor is valid in a new stream, so it needs no marker
 }
 
 // Covers R815.

@@ -37,6 +37,7 @@ type Log struct {
 	// shown is the first identity that State has reported since Follow last
 	// returned. The next Follow holds the stream to it.
 	shown atomic.Pointer[identity]
+	twin  atomic.Pointer[time.Time] // when two streams last stored one heartbeat
 
 	stop    context.CancelFunc
 	beating sync.WaitGroup
@@ -54,7 +55,10 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{cfg: cfg, nc: nc, stream: cfg.Name, prefix: "sluice." + cfg.Name}
-	if err := l.join(ctx); err != nil {
+	if l.js, err = jetstream.NewWithAPIPrefix(nc, l.apiPrefix()); err == nil {
+		err = l.join(ctx)
+	}
+	if err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("open the JetStream stream %q: %w", l.stream, markUnavailable(err))
 	}
@@ -63,8 +67,8 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 	return l, nil
 }
 
-func (l *Log) join(ctx context.Context) (err error) {
-	if l.js, err = jetstream.New(l.nc); err != nil {
+func (l *Log) join(ctx context.Context) error {
+	if err := l.checkPermissions(); err != nil {
 		return err
 	}
 	info, err := l.lookUp(ctx)
@@ -74,7 +78,7 @@ func (l *Log) join(ctx context.Context) (err error) {
 	if err := l.checkFeatures(info.Config); err != nil {
 		return err
 	}
-	if _, err := l.anchor(ctx); err != nil {
+	if err := l.checkBatches(ctx); err != nil {
 		return err
 	}
 	l.warnOfSettings(info.Config)
@@ -89,12 +93,25 @@ func (l *Log) join(ctx context.Context) (err error) {
 func (l *Log) subject() string     { return l.prefix + ".log" }
 func (l *Log) liveSubject() string { return l.prefix + ".live" }
 
+func (l *Log) apiPrefix() string {
+	if l.cfg.Domain == "" {
+		return jetstream.DefaultAPIPrefix
+	}
+	return "$JS." + l.cfg.Domain + ".API."
+}
+
+// api returns the subject of a JetStream request about the stream.
+func (l *Log) api(request string) string { return l.apiPrefix() + request + "." + l.stream }
+
 // Nodes returns the list of live nodes.
 func (l *Log) Nodes() *Nodes { return l.nodes }
 
-// Ready returns an error if this node's heartbeats have stopped coming back. It
-// does not block.
+// Ready returns an error if this node's heartbeats have stopped coming back, or
+// reach two streams. It does not block.
 func (l *Log) Ready() error {
+	if err := l.checkAlone(); err != nil {
+		return err
+	}
 	if limit := unreadyBeats * l.cfg.Heartbeat; l.nodes.Silence() > limit {
 		return fmt.Errorf("this node's heartbeat has not come back from NATS for %v", limit)
 	}
@@ -131,27 +148,6 @@ func (l *Log) Close() error {
 		l.nc.Close()
 	})
 	return nil
-}
-
-func (l *Log) keepBeating(ctx context.Context) {
-	failing := false
-	for pause := l.cfg.Heartbeat; sleep(ctx, pause); {
-		err := l.beat(ctx)
-		switch {
-		case err != nil && !failing && ctx.Err() == nil:
-			l.cfg.Logger.Warn("cannot write the heartbeat to NATS", "error", err)
-		case err == nil && failing:
-			l.cfg.Logger.Info("NATS accepts heartbeats again")
-		}
-		if failing, pause = err != nil, l.cfg.Heartbeat; failing {
-			pause /= 8 // a failover leaves little time before the node is unready
-		}
-	}
-}
-
-func (l *Log) beat(ctx context.Context) error {
-	_, err := l.publish(ctx, l.newMessage(kindHeartbeat, l.nodes.beat(l.reached.Load())))
-	return err
 }
 
 // anchor stores an empty durable message and returns its number.

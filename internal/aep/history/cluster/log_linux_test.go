@@ -117,12 +117,7 @@ func TestAppendRefusesABatchThatTheStreamCannotKeep(t *testing.T) {
 func TestPartsFitTheStreamsMessageSize(t *testing.T) {
 	t.Parallel()
 	r := openRig(t, testConfig(natstest.Start(t, 1)))
-	r.admin(func(s jetstream.Stream) error {
-		config := s.CachedInfo().Config
-		config.MaxMsgSize = 64 << 10
-		_, err := r.js.UpdateStream(t.Context(), config)
-		return err
-	})
+	r.edit(func(c *jetstream.StreamConfig) { c.MaxMsgSize = 64 << 10 })
 	size := r.state().MaxPartBytes
 	if size > 64<<10 {
 		t.Fatalf("a part may have %d bytes, more than the stream accepts", size)

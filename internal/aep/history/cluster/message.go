@@ -34,6 +34,11 @@ func (l *Log) newMessage(kind string, data []byte) *nats.Msg {
 	return m
 }
 
+// newProbe returns an empty message that every stream refuses to store.
+func newProbe(subject string) *nats.Msg {
+	return &nats.Msg{Subject: subject, Header: nats.Header{jetstream.MsgRollup: {"invalid"}}}
+}
+
 // mark identifies a stored message. After a restore, another message may have
 // its number, but not its time.
 type mark struct {

@@ -74,14 +74,17 @@ func (r rig) admin(change func(jetstream.Stream) error) {
 	})
 }
 
-func (r rig) disableDirectGet() {
+func (r rig) edit(change func(*jetstream.StreamConfig)) {
+	r.t.Helper()
 	r.admin(func(s jetstream.Stream) error {
 		config := s.CachedInfo().Config
-		config.AllowDirect = false
+		change(&config)
 		_, err := r.js.UpdateStream(r.t.Context(), config)
 		return err
 	})
 }
+
+func (r rig) disableDirectGet() { r.edit(func(c *jetstream.StreamConfig) { c.AllowDirect = false }) }
 
 func (r rig) awaitExpiry(number uint64) {
 	r.t.Helper()
@@ -111,7 +114,9 @@ func (r rig) follow(from uint64) *reader {
 			if number <= rd.number {
 				r.t.Errorf("number %d after %d", number, rd.number)
 			}
-			if rd.number = number; len(parts) > 0 {
+			if rd.number = number; len(parts) > 0 && bytes.HasSuffix(parts[0], []byte(" restored")) { // history.Loss
+				rd.batches = append(rd.batches, "(loss)")
+			} else if len(parts) > 0 {
 				rd.batches = append(rd.batches, string(bytes.Join(parts, []byte(" "))))
 			}
 			return nil

@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/nats-io/nats.go"
@@ -40,14 +39,12 @@ func (i identity) boot() string {
 
 // lookUp asks the leader for the stream's state. It creates a missing stream.
 func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	stream, err := l.js.Stream(ctx, l.stream)
+	stream, err := l.find(ctx)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		stream, err = l.create(ctx)
 	}
 	if errors.Is(err, nats.ErrNoResponders) {
-		return nil, fmt.Errorf("JetStream is starting or is not enabled (nats-server --jetstream): %w", err)
+		return nil, fmt.Errorf("JetStream is starting or is not enabled (nats-server --jetstream), or SLUICE_CLUSTER_DOMAIN is wrong: %w", err)
 	}
 	if err != nil {
 		return nil, err
@@ -61,7 +58,23 @@ func (l *Log) lookUp(ctx context.Context) (*jetstream.StreamInfo, error) {
 	return info, nil
 }
 
+func (l *Log) find(ctx context.Context) (jetstream.Stream, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return l.js.Stream(ctx, l.stream)
+}
+
+// create makes the stream, unless one in another domain has its subject (R864).
 func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
+	if _, err := l.publish(ctx, newProbe(l.subject())); errorCode(err) != 0 {
+		stream, err := l.find(ctx) // another node may have been faster
+		if errors.Is(err, jetstream.ErrStreamNotFound) {
+			err = errOtherStream
+		}
+		return stream, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
 	stream, err := l.js.CreateStream(ctx, jetstream.StreamConfig{
 		Name:               l.stream,
 		Description:        "History of a Sluice cluster",
@@ -81,7 +94,7 @@ func (l *Log) create(ctx context.Context) (jetstream.Stream, error) {
 		return l.js.Stream(ctx, l.stream)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("create it with %d bytes (SLUICE_HISTORY) and %d replicas (SLUICE_CLUSTER_REPLICAS) on NATS %s (2.12 or later is needed): %w",
+		return nil, fmt.Errorf("create it with %d bytes (SLUICE_HISTORY) and %d replicas (SLUICE_CLUSTER_REPLICAS) on NATS %s (2.12.1 or later is needed): %w",
 			l.cfg.MaxBytes, l.replicas(), l.nc.ConnectedServerVersion(), err)
 	}
 	l.cfg.Logger.Info("created the JetStream stream", "stream", l.stream, "replicas", stream.CachedInfo().Config.Replicas)
@@ -94,44 +107,6 @@ func (l *Log) replicas() int {
 		return cmp.Or(l.cfg.Replicas, 1)
 	}
 	return cmp.Or(l.cfg.Replicas, 3)
-}
-
-// checkFeatures refuses a stream that cannot serve as the log.
-func (l *Log) checkFeatures(have jetstream.StreamConfig) error {
-	for _, feature := range []struct {
-		name    string
-		present bool
-	}{
-		{"the single subject " + l.subject(), slices.Equal(have.Subjects, []string{l.subject()})},
-		{"republish to " + l.liveSubject(), have.RePublish != nil && have.RePublish.Destination == l.liveSubject() && !have.RePublish.HeadersOnly},
-		{"file storage", have.Storage == jetstream.FileStorage},
-		{"limits that discard old messages", have.Retention == jetstream.LimitsPolicy && have.Discard == jetstream.DiscardOld},
-		{"allow_direct", have.AllowDirect},
-		{"allow_atomic (NATS 2.12 or later)", have.AllowAtomicPublish},
-		{"allow_msg_ttl", have.AllowMsgTTL},
-	} {
-		if !feature.present {
-			return fmt.Errorf("it needs %s: edit the stream, or choose another SLUICE_CLUSTER_NAME", feature.name)
-		}
-	}
-	return nil
-}
-
-// warnOfSettings logs the settings that the relay cannot put into effect.
-func (l *Log) warnOfSettings(have jetstream.StreamConfig) {
-	compare := func(setting string, configured, actual any) {
-		if configured != actual {
-			l.cfg.Logger.Warn(`the existing stream keeps its own value; to change it, use "nats stream edit"`,
-				"stream", l.stream, "setting", setting, "configured", configured, "actual", actual)
-		}
-	}
-	compare("SLUICE_HISTORY", l.cfg.MaxBytes, have.MaxBytes)
-	compare("SLUICE_HISTORY_AGE", l.cfg.MaxAge, have.MaxAge)
-	compare("SLUICE_CLUSTER_REPLICAS", l.replicas(), have.Replicas)
-	if l.cfg.Sync { // only NATS's system account may read a server's configuration
-		l.cfg.Logger.Warn(`acknowledged events survive a power cut only if every NATS server has "sync_interval: always", ` +
-			"which the relay can neither set nor check; SLUICE_HISTORY_SYNC=off hides this reminder")
-	}
 }
 
 // raiseGeneration gives a restored stream the identity that follows old. Every

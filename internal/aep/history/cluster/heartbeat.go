@@ -1,0 +1,95 @@
+package cluster
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+)
+
+// errOtherStream is the result of JetStream domains that each hold a stream for
+// the cluster. Each would acknowledge and republish under its own numbers.
+var errOtherStream = errors.New("another JetStream stream takes this cluster's events: " +
+	"give all nodes the same SLUICE_CLUSTER_DOMAIN and keep only that domain's stream, or choose another SLUICE_CLUSTER_NAME")
+
+func (l *Log) keepBeating(ctx context.Context) {
+	failing, answered := false, time.Now()
+	for pause := l.cfg.Heartbeat; sleep(ctx, pause); {
+		err := l.beat(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err != nil && !failing:
+			l.cfg.Logger.Warn("cannot write the heartbeat to NATS", "error", err)
+		case err == nil && failing:
+			l.cfg.Logger.Info("NATS accepts heartbeats again")
+		}
+		if failing, pause = err != nil, l.cfg.Heartbeat; failing {
+			pause /= 8 // a failover leaves little time before the node is unready
+		}
+		// A server that has lost its peers still answers pings (R863).
+		if code := errorCode(err); err == nil || code != 0 && code != codeNoLeader || !l.nc.IsConnected() {
+			answered = time.Now()
+		} else if time.Since(answered) > silentBeats*l.cfg.Heartbeat {
+			l.cfg.Logger.Warn("the stream does not answer through this NATS server; trying the next", "server", l.nc.ConnectedAddr())
+			_ = l.nc.ForceReconnect() // fails only after Close
+			answered = time.Now()
+		}
+	}
+}
+
+// beat stores a heartbeat. It returns at the first answer, and listens for a
+// second in the background.
+func (l *Log) beat(ctx context.Context) error {
+	answers, err := l.nc.SubscribeSync(l.nc.NewInbox())
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	m := l.newMessage(kindHeartbeat, l.nodes.beat(l.reached.Load()))
+	m.Reply = answers.Subject
+	if err = l.nc.PublishMsg(m); err == nil {
+		err = nextAck(ctx, answers)
+	}
+	go func() {
+		defer cancel()
+		defer answers.Unsubscribe()
+		if err == nil && nextAck(ctx, answers) == nil {
+			if l.checkAlone() == nil {
+				l.cfg.Logger.Error("not ready, and storing nothing", "error", errOtherStream)
+			}
+			l.twin.Store(new(time.Now()))
+		}
+	}()
+	return err
+}
+
+func nextAck(ctx context.Context, answers *nats.Subscription) error {
+	m, err := answers.NextMsgWithContext(ctx)
+	if err != nil {
+		return err
+	}
+	var ack struct {
+		Error *jetstream.APIError
+		Seq   uint64
+	}
+	switch err := json.Unmarshal(m.Data, &ack); {
+	case ack.Error != nil:
+		return ack.Error
+	case err != nil, ack.Seq == 0:
+		return fmt.Errorf("%w: %.80q", jetstream.ErrInvalidJSAck, m.Data)
+	}
+	return nil
+}
+
+// checkAlone returns an error while two streams store the heartbeats (R864).
+func (l *Log) checkAlone() error {
+	if seen := l.twin.Load(); seen != nil && time.Since(*seen) < silentBeats*l.cfg.Heartbeat {
+		return errOtherStream
+	}
+	return nil
+}
