@@ -48,8 +48,9 @@ Other users can see a command line, so pass a secret URL with --to-file or
 SLUICE_WEBHOOK_URL. If the webhook needs a bearer token, set
 SLUICE_WEBHOOK_TOKEN. The relay's token is never sent to the webhook.
 
-The first run skips events whose time is before its start. Later runs resume
-from the state file, which records an event once the webhook has accepted it.
+The first run sends what the relay stores from then on, or since --since.
+Later runs resume from the cursor in the state file, which passes an event once
+the webhook has accepted it. Gaps are reported on standard error.
 
 Network errors, 408, 425, 429 and 5xx are retried, as Retry-After asks. A
 redirect, 401, 403, 404, 405, 407 or 410 ends the command, and the next run
@@ -78,7 +79,7 @@ func (a *app) forwardCommand() *cli.Command {
 			},
 		}, followFlags(), []cli.Flag{
 			&cli.StringFlag{
-				Name: flagTailSince, Usage: "on the first run, also send events up to this `AGE`, such as 10m, or \"all\"",
+				Name: flagTailSince, Usage: "on the first run, also send events up to this `AGE`, such as 10m or 2d, since an RFC 3339 time, or \"all\"",
 				DefaultText: "new events only",
 			},
 			&cli.StringFlag{
@@ -87,7 +88,7 @@ func (a *app) forwardCommand() *cli.Command {
 			&cli.StringFlag{Name: flagForwardRate, Value: "1/s", Usage: "maximum `RATE` of requests, such as 5/s, 12/m or 100/h"},
 			&cmdline.DurationFlag{Name: flagForwardRetryFor, Value: 24 * time.Hour, Usage: "set an event aside after retrying for this `TIME`"},
 			&cli.BoolFlag{Name: flagForwardKeepGoing, Usage: "set every refused event aside instead of exiting"},
-			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "exit after the buffered events"},
+			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "exit after the stored events"},
 			&cli.BoolFlag{Name: flagTailSocket, Usage: "read from the relay over a WebSocket instead of SSE"},
 		}),
 		Action: a.runForward,
@@ -207,9 +208,12 @@ func forwardSince(text string) (time.Time, error) {
 	if text == "all" {
 		return time.Unix(0, 0), nil
 	}
+	if t, err := time.Parse(time.RFC3339, text); err == nil {
+		return t, nil
+	}
 	age, err := units.ParseDuration(cmp.Or(text, "0s"), time.Second)
 	if err != nil || age < 0 {
-		return time.Time{}, fmt.Errorf("--%s %q is neither all nor an age such as 10m", flagTailSince, text)
+		return time.Time{}, fmt.Errorf("--%s %q is neither all nor an age such as 10m, nor an RFC 3339 time", flagTailSince, text)
 	}
 	return time.Now().Add(-age).Truncate(time.Second), nil
 }

@@ -84,7 +84,7 @@ func TestForwardSkipsHistoryAndResentEvents(t *testing.T) {
 	r.catchUp(p, cmdline.ExitOK, "a0", state)
 
 	p = cmdtest.Serve(t)
-	p.Post(t, failedRuns("old", 3, 3*time.Hour))
+	p.Post(t, failedRuns("old", 2, 3*time.Hour)) // resent to a new relay
 	p.Post(t, failedRuns("a", 2, time.Hour))
 	r.catchUp(p, cmdline.ExitOK, "a0 a1", state)
 
@@ -93,6 +93,9 @@ func TestForwardSkipsHistoryAndResentEvents(t *testing.T) {
 	r.catchUp(p, cmdline.ExitOK, "a0 a1", "--when=question", "--since=all")
 	r.env = append(r.env, envWebhookToken+"=own")
 	r.catchUp(p, cmdline.ExitOK, "a0 a1 b0Bearer own", "--session=b", "--since=all")
+	r.env = r.env[:len(r.env)-1]
+	p.Post(t, failedRuns("slow", 1, time.Hour)) // R874: from a machine whose clock is behind
+	r.catchUp(p, cmdline.ExitOK, "a0 a1 b0Bearer own slow0", state, "--when=failure")
 }
 
 func TestForwardRefusals(t *testing.T) {

@@ -42,12 +42,15 @@ Filter by session, severity or type:
    sluice tail --severity warning
    sluice tail --type 'tool.*' --type run.failed
 
-Start with all buffered events, or after a position in one session:
+Start with all that the relay holds, at a time, or after a position in one
+session:
 
    sluice tail --since all
+   sluice tail --since 2d
+   sluice tail --since 2026-01-31T09:00:00Z
    sluice tail --since demo:0:41
 
-Print the buffered events as JSON, then exit:
+Print what the relay holds as JSON, then exit:
 
    sluice tail --no-follow --json | jq .type
 
@@ -55,22 +58,22 @@ Resume where the previous run stopped:
 
    sluice tail --state ~/.sluice-tail --json >> events.ndjson
 
-After a disconnect, or when the relay drops events for a slow reader, tail
-fetches the missed events that are still buffered. It removes duplicates by
-the source and id of the last 100,000 events. Gaps and relay restarts are
-reported on standard error. Without --since, tail uses an event's own time,
-give or take a minute, to decide whether it missed that event in a session
-that it has not seen yet.
+After a disconnect, tail resumes from its cursor and gets every event that the
+relay still holds. Gaps are reported on standard error. It removes duplicates
+by the source and id of the last 100,000 events. A time refers to when the
+relay stored an event. A relay without cursors is resumed session by session,
+and tail says when it may have missed one.
 
 A repeated flag matches any of its values; an event must match all the flags
 given. Alternatively, pass a JSON filter with --filter. --capture limits the
 level of detail: the relay removes content above that level.
 
-The state file holds a position for each source and session. Use it with one
-relay and one tail at a time. It may start empty and may be a bind-mounted
-file. After a relay restart, tail requests these sessions in full and skips
-the last 4,096 events that it printed. If tail is killed, the next run
-repeats the last second of output.
+The state file holds the cursor, which then takes the place of --since. Use it
+with one relay and one tail at a time. It may start empty and may be a
+bind-mounted file. If emitters resend, tail skips the last 4,096 events that
+earlier runs printed. If tail is killed, the next run repeats the last second
+of output. A state file of an older release is converted: tail reads the
+relay's log once, and prints all that the file does not mark as seen.
 
 Exit codes: 0 stopped by a signal or a closed pipe, or --no-follow finished;
 1 refused or failed; 78 invalid command line. An unreachable relay is retried
@@ -86,11 +89,11 @@ func (a *app) tailCommand() *cli.Command {
 		Flags: append(
 			followFlags(),
 			&cli.StringSliceFlag{
-				Name: flagTailSince, Usage: "first replay the events after `POSITION` (SESSION:EPOCH:SEQ), or \"all\"; may be repeated",
+				Name: flagTailSince, Usage: "`START` at \"all\", an age such as 2d, an RFC 3339 time, or after SESSION:EPOCH:SEQ, which may be repeated",
 				DefaultText: "live events only",
 			},
-			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "exit after the buffered events (all of them, unless --since is given)"},
-			&cli.StringFlag{Name: flagTailState, Usage: "`FILE` that stores the positions between runs", DefaultText: "none"},
+			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "exit after the stored events (all of them, unless --since is given)"},
+			&cli.StringFlag{Name: flagTailState, Usage: "`FILE` that stores the cursor between runs", DefaultText: "none"},
 			&cli.BoolFlag{Name: flagTailSocket, Usage: "use a WebSocket instead of SSE"},
 			&cli.BoolFlag{Name: flagTailJSON, Usage: "print each event's JSON, one per line"},
 			&cli.BoolFlag{Name: flagTailUTC, Usage: "print times in UTC, not in local time"},
@@ -174,6 +177,12 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 		return o, err
 	}
 	for _, text := range cmd.StringSlice(flagTailSince) {
+		if _, ok := follow.ParseTime(text); ok {
+			if o.Since = text; len(cmd.StringSlice(flagTailSince)) > 1 {
+				return o, cmdline.UsageError{Err: fmt.Errorf("--%s %s cannot be combined with another --%s", flagTailSince, text, flagTailSince)}
+			}
+			break
+		}
 		p, all, err := follow.ParseSince(text)
 		if err != nil {
 			return o, cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flagTailSince, err)}

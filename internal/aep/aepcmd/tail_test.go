@@ -34,6 +34,7 @@ func TestTailUsage(t *testing.T) {
 	}
 	f(`takes no argument, got "demo"`, "demo")
 	f("neither all nor SESSION:EPOCH:SEQ", "--since", "demo")
+	f("--since 2d cannot be combined", "--since", "2d", "--since", "all")
 	f("--since all cannot be combined", "--since", "all", "--since", "demo:0:1")
 	f("severity", "--severity", "loud")
 	f("invalid filter", "--type", "tool*")
@@ -110,6 +111,7 @@ func TestTail(t *testing.T) {
 	f(two+"\n", "--json", "--type", "tool.*", "--type", "error.raised")
 	f(two+"\n", "--json", "--since", "c:0:3")
 	f("", "--json", "--since", "c:0:4")
+	f(two+"\n", "--json", "--since", "2d", "--session", "c")
 	f("", "--json", "--agent", "nobody")
 	f(one+"\n", "--json", "--filter", `{"type":"run.started"}`)
 	o := sluice.Run(t, nil, nil, "tail", "--url", p.Addr, "--no-follow", "--utc")

@@ -1,7 +1,9 @@
 package follow
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"strconv"
 	"strings"
 	"sync"
@@ -13,21 +15,23 @@ import (
 type what uint8
 
 const (
-	isEvent      what = iota + 1
-	isUp              // the relay has accepted the request
-	isOther           // a sign of life
-	isBoot            // text has the boot id
-	isGap             // events of session before at are gone
-	isShed            // n events were left out
-	isClosing         // text has the reason
-	isRetry           // wait n milliseconds before connecting again
-	isIncomplete      // the search for sessions was given up
+	isEvent     what = iota + 1
+	isUp             // the relay has accepted the request
+	isOther          // a sign of life
+	isCursor         // only moves the cursor
+	isCursorGap      // text has the reason
+	isBoot           // text has the boot id
+	isGap            // events of session before at are gone
+	isShed           // n events were left out
+	isClosing        // text has the reason
+	isRetry          // wait n milliseconds before connecting again
 )
 
 // item is an event or a control message from the relay.
 type item struct {
 	what       what
-	start, end int // of an event's text in batch.data
+	start, end int    // of an event's text in batch.data
+	cursor     string // the place after the item, if the relay names it
 	text       string
 	session    string
 	at         point
@@ -36,15 +40,14 @@ type item struct {
 
 // batch holds the items of one read. The receiver owns it.
 type batch struct {
-	req   *request
 	data  []byte
 	items []item
 }
 
-func (b *batch) event(text []byte) {
+func (b *batch) event(text []byte, cursor string) {
 	start := len(b.data)
 	b.data = append(b.data, text...)
-	b.items = append(b.items, item{what: isEvent, start: start, end: len(b.data)})
+	b.items = append(b.items, item{what: isEvent, start: start, end: len(b.data), cursor: cursor})
 }
 
 func (b *batch) add(it item) { b.items = append(b.items, it) }
@@ -55,12 +58,25 @@ func (b *batch) text(it *item) []byte { return b.data[it.start:it.end] }
 func (b *batch) sse(it sse.Item) {
 	switch it.Kind {
 	case sse.KindEvent:
-		b.event(it.Data)
+		var gap frame
+		if string(it.Type) == "gap" && json.Unmarshal(it.Data, &gap) == nil {
+			b.add(item{what: isCursorGap, text: gap.Reason, cursor: gap.Cursor})
+			return
+		}
+		b.event(it.Data, cursorOf(it.ID))
 	case sse.KindRetry:
 		b.add(item{what: isRetry, n: it.RetryMillis})
 	case sse.KindComment:
 		b.add(comment(string(it.Data)))
 	}
+}
+
+// cursorOf returns an SSE id if it is a cursor, and "" if it is a position (R276).
+func cursorOf(id []byte) string {
+	if bytes.IndexByte(id, ':') >= 0 {
+		return ""
+	}
+	return string(id)
 }
 
 // comment parses an SSE comment (R274, R424a). An unknown one counts as a

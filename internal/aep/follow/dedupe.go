@@ -31,7 +31,6 @@ func identify(buf []byte, source, id string) (identity, []byte) {
 type memory struct {
 	limit      int
 	young, old map[identity]struct{}
-	generation int                   // counts how often young became old
 	pinned     map[identity]struct{} // see pin
 
 	recent []identity // a ring once it has grown to maxRecent
@@ -69,7 +68,6 @@ func (m *memory) add(id identity) {
 func (m *memory) put(id identity) {
 	if len(m.young) >= m.limit {
 		m.young, m.old = make(map[identity]struct{}, m.limit), m.young
-		m.generation++
 	}
 	m.young[id] = struct{}{}
 }

@@ -14,34 +14,32 @@ import (
 const maxTries = 5
 
 // follower is one run of Follow. Its goroutine owns all fields; the reading
-// goroutines use only o, which does not change.
+// goroutine uses only o, which does not change.
 type follower struct {
-	o     Options
-	sink  Sink
-	now   func() time.Time
-	hides bool // the filter selects on more than the session
+	o      Options
+	sink   Sink
+	memory *memory
+	link   *client.Reconnector
+	scan   aep.Scanner
+	buf    []byte
 
-	tracks    *tracks
-	memory    *memory
-	link      *client.Reconnector
-	scan      aep.Scanner
-	buf       []byte
-	fromLimit int // positions per request
+	cursor string  // where to resume; "" before the first one
+	start  request // that took the cursor from which Options.From goes on live
 
-	// State with a shorter life. Each value is replaced whole.
-	conn    connection
-	catchUp catchUp
-	outage  outage
+	positions  positions
+	byPosition bool // events were read without a cursor, possibly in another run
+	fromLimit  int  // positions per request
 
-	boot         string    // the relay's last boot ID
-	bootFromFile bool      // boot came from the state file
-	startedEmpty bool      // the relay held nothing when the run began
-	resumed      bool      // there was an earlier connection, possibly in another run
-	heard        time.Time // when the relay last sent anything
+	boot         string  // the relay's last boot ID
+	bootFromFile bool    // boot came from the state file
+	newBoot      *Notice // explains a gap that follows a change of boot
+	restarted    bool    // all that the relay holds is newer than the positions
 
-	notBefore time.Time // Options.NotBefore, or the state file's
+	notBefore time.Time // of Options.NotBefore, Options.Since or the state file
+	dated     bool      // the start was not a cursor, so events' times are compared with notBefore
 	saidOld   time.Time // of the last Old notice
 
+	up, progress  bool // in this attempt the relay accepted a request; something was new
 	unflushed     bool
 	dirty         bool // the state file is out of date
 	saidForgotten bool
@@ -72,15 +70,9 @@ func Follow(ctx context.Context, o Options, sink Sink) error {
 	if err := o.resolve(); err != nil {
 		return err
 	}
-	hides, window := hides(o.Filter), maxAbove
-	if hides {
-		window = maxAboveHidden
-	}
-	memory := newMemory(o.Remember)
-	f := &follower{
-		o: o, sink: markingSink{sink}, now: time.Now, hides: hides,
-		tracks: newTracks(window, memory.put), memory: memory, fromLimit: maxFrom,
-		heard: time.Now(), notBefore: o.NotBefore,
+	f := &follower{o: o, sink: markingSink{sink}, memory: newMemory(o.Remember), fromLimit: maxFrom, notBefore: o.NotBefore}
+	if o.Since != "" {
+		f.notBefore, _ = ParseTime(o.Since)
 	}
 	f.link = client.NewReconnector(o.pause, func(k Kind, reason string) { sink.Notice(Notice{Kind: k, Text: reason}) })
 	if err := f.begin(); err != nil {
@@ -105,8 +97,8 @@ func (f *follower) begin() error {
 		}
 	}
 	for _, p := range f.o.From {
-		if f.tracks.bySession[p.Session] == nil {
-			f.tracks.start(key{p.Session, anySource}, point{p.Epoch, p.Seq}, 0)
+		if f.cursor == "" && f.positions.named(p.Session) == nil {
+			f.positions.advance(key{p.Session, anySource}, point{p.Epoch, p.Seq})
 		}
 	}
 	return f.save() // fail early if the file cannot be written
@@ -128,10 +120,7 @@ func (f *follower) end() error {
 func (f *follower) run(ctx context.Context) error {
 	again := false // the last attempt found a restarted relay
 	for tries := 0; ; {
-		err := f.runConnection(ctx)
-		if f.conn.up && f.outage.lostAt.IsZero() {
-			f.outage.lostAt = f.heard
-		}
+		err := f.attempt(ctx)
 		broken := client.SinkFailed(err)
 		switch {
 		case ctx.Err() != nil && !broken, err == nil:
@@ -145,16 +134,14 @@ func (f *follower) run(ctx context.Context) error {
 			continue // from the beginning
 		}
 		again = false
-		if f.conn.up && !f.o.Once && (f.conn.behind || f.conn.stalled) {
-			if f.refetch(); f.conn.behind && f.conn.progress {
-				continue // at once, before the relay trims its buffers
-			}
+		if errors.Is(err, errShed) && f.progress {
+			continue // at once, before the relay trims its buffers
 		}
-		if tries++; f.conn.progress {
+		if tries++; f.progress {
 			tries = 0
 		}
 		if f.o.Once && tries >= maxTries {
-			if f.conn.up {
+			if f.up {
 				return fmt.Errorf("%w: %w", ErrGaveUp, err)
 			}
 			return gaveUp(err)

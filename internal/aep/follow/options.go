@@ -8,12 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/sse"
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 const (
@@ -23,9 +23,6 @@ const (
 	defaultRemember = 100_000
 	// defaultSilence is three heartbeats (R274, R330).
 	defaultSilence = 75 * time.Second
-	// defaultSearchBytes bounds one search for sessions that began while there
-	// was no connection.
-	defaultSearchBytes = 256 << 20
 )
 
 // ErrOptions marks options that no relay could serve.
@@ -34,27 +31,35 @@ var ErrOptions = errors.New("bad option")
 // Options say what to follow and from where. Immutable while Follow runs.
 type Options struct {
 	Relay *client.Relay
-	// Socket selects WebSocket instead of SSE. Separate replays still use HTTP.
+	// Socket selects WebSocket instead of SSE. Finite replays still use HTTP.
 	Socket bool
 	// Filter is a filter's JSON (section 9), "" for none.
 	Filter string
 	// Ceiling is the capture level not to exceed (section 10), "" for none.
 	Ceiling string
-	// All replays everything that the relay holds before the live events (R171).
+	// All, From, Cursor and Since say where to start, and exclude each other. With
+	// none, only new events are delivered.
+	//
+	// All starts at the oldest event that the relay holds.
 	All bool
-	// From has the positions from which named sessions are wanted. All and From
-	// exclude each other.
+	// From first replays the named sessions from the relay's buffers.
 	From []aep.Position
-	// Once ends at the end of the replay; without From it implies All.
+	// Cursor starts after a cursor of the relay, or at "now" or "start" (R831).
+	Cursor string
+	// Since starts at an RFC 3339 time, or an age such as "2d", by the relay's time
+	// of storing. For a relay without cursors, the events' own times decide.
+	Since string
+	// Once ends at the end of the replay; without a start it implies All.
 	Once bool
-	// State names a file that keeps the positions between runs; "" for none. All
-	// and From apply only to sessions that are not in it.
+	// State names a file that keeps the cursor between runs; "" for none. A cursor
+	// in it takes the place of the start.
 	State string
 	// SaveEach writes State after every event, for a slow sink whose output
 	// should not be repeated.
 	SaveEach bool
-	// NotBefore, if set, skips the events whose own time is earlier. State keeps
-	// the first run's value for as long as Filter stays the same.
+	// NotBefore, if set, limits All to what the relay has stored since then. Older
+	// events in its buffers are skipped even if they are resent. State keeps the
+	// first run's value, and starts anew when Filter changes.
 	NotBefore time.Time
 
 	// Bounds and times; zero stands for the default.
@@ -62,8 +67,6 @@ type Options struct {
 	Remember      int           // events remembered at least; 100,000, not below 64
 	Silence       time.Duration // read timeout; 75 s
 
-	searchBytes int64         // of one search for sessions
-	stall       time.Duration // stallAfter, for tests
 	// pause waits between attempts. Tests override it.
 	pause func(context.Context, time.Duration) error
 }
@@ -76,20 +79,27 @@ func (o *Options) resolve() error {
 	if _, err := aep.ParseCeilingQuery([]byte(o.Ceiling)); err != nil {
 		return fmt.Errorf("%w: capture: %w", ErrOptions, err)
 	}
-	if o.All && len(o.From) > 0 {
-		return fmt.Errorf("%w: cannot replay both everything and from positions", ErrOptions)
+	starts := 0
+	for _, set := range []bool{o.All, len(o.From) > 0, o.Cursor != "", o.Since != ""} {
+		if set {
+			starts++
+		}
+	}
+	if starts > 1 {
+		return fmt.Errorf("%w: everything, positions, a cursor and a time exclude each other", ErrOptions)
+	}
+	if _, ok := ParseTime(o.Since); !ok && o.Since != "" {
+		return fmt.Errorf("%w: %q is neither an RFC 3339 time nor an age such as 2d", ErrOptions, o.Since)
 	}
 	for _, p := range o.From {
 		if p.Session == "" || p.Epoch < 0 || p.Seq < -1 {
 			return fmt.Errorf("%w: position %q:%d:%d", ErrOptions, p.Session, p.Epoch, p.Seq)
 		}
 	}
-	o.All = o.All || o.Once && len(o.From) == 0
+	o.All = o.All || o.Since != "" || o.Cursor == cursorStart || o.Once && len(o.From) == 0
 	o.MaxEventBytes = cmp.Or(o.MaxEventBytes, defaultMaxEventBytes)
-	o.Remember = max(cmp.Or(o.Remember, defaultRemember), maxAbove)
+	o.Remember = max(cmp.Or(o.Remember, defaultRemember), 64)
 	o.Silence = cmp.Or(o.Silence, defaultSilence)
-	o.searchBytes = cmp.Or(o.searchBytes, defaultSearchBytes)
-	o.stall = cmp.Or(o.stall, stallAfter)
 	if o.pause == nil {
 		o.pause = client.Pause
 	}
@@ -129,6 +139,15 @@ func (s Selection) Filter() (string, error) {
 	return string(text), nil
 }
 
+// ParseTime reads a value of Options.Since.
+func ParseTime(text string) (t time.Time, ok bool) {
+	if age, err := units.ParseDuration(text, 0); err == nil {
+		return time.Now().Add(-age), age >= 0
+	}
+	t, err := time.Parse(time.RFC3339, text)
+	return t, err == nil
+}
+
 // ParseSince reads "all" or "SESSION:EPOCH:SEQ", where the session may hold
 // colons (R276).
 func ParseSince(text string) (p aep.Position, all bool, err error) {
@@ -137,7 +156,7 @@ func ParseSince(text string) (p aep.Position, all bool, err error) {
 	}
 	session, epoch, seq, ok := sse.ParseLastEventID([]byte(text))
 	if !ok {
-		return p, false, fmt.Errorf("%w: %s is neither all nor SESSION:EPOCH:SEQ", ErrOptions, strconv.Quote(text))
+		return p, false, fmt.Errorf("%w: %s is neither all nor SESSION:EPOCH:SEQ, an age such as 2d, or an RFC 3339 time", ErrOptions, strconv.Quote(text))
 	}
 	return aep.Position{Session: session, Epoch: epoch, Seq: seq}, false, nil
 }
@@ -151,15 +170,4 @@ func encode(v any) []byte {
 		return nil
 	}
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n"))
-}
-
-// hides reports whether a filter selects on more than the session, so that a
-// skipped seq need not be a gap.
-func hides(filter string) bool {
-	var members map[string]json.RawMessage
-	if json.Unmarshal([]byte(filter), &members) != nil {
-		return strings.TrimSpace(filter) != ""
-	}
-	delete(members, "session")
-	return len(members) > 0
 }

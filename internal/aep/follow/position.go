@@ -2,23 +2,16 @@ package follow
 
 import (
 	"cmp"
+	"maps"
+	"net/url"
 	"slices"
 	"unicode/utf8"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-const (
-	// maxSessions bounds the positions: one for each source and session.
-	maxSessions = 10_000
-	// maxAbove is how many events may lie above a position while an earlier one is
-	// missing. An emitter with several connections reorders events by less than
-	// this.
-	maxAbove = 64
-	// maxAboveHidden replaces maxAbove if the filter hides events. This many are
-	// fetched again and dropped after a reconnect.
-	maxAboveHidden = 16
-)
+// maxSessions bounds the positions: one for each source and session.
+const maxSessions = 10_000
 
 // point is a place in a session (R162). A seq of -1 is before its epoch.
 type point struct{ epoch, seq int64 }
@@ -27,221 +20,149 @@ func (p point) compare(q point) int {
 	return cmp.Or(cmp.Compare(p.epoch, q.epoch), cmp.Compare(p.seq, q.seq))
 }
 
-// follows reports whether p comes directly after q. The start of an epoch is
-// assumed to end the previous one.
-func (p point) follows(q point) bool {
-	return p.epoch == q.epoch && p.seq > 0 && p.seq-1 == q.seq ||
-		p.epoch >= q.epoch && p.seq == 0 && q.compare(p) < 0
-}
-
-// seen is an event above a session's position.
-type seen struct {
-	at point
-	id identity
-}
-
 // key names a session. Emitters that use one name have a session each
 // (AEP-0001, section 5.2), although the relay keeps them in one buffer (R160).
 type key struct{ session, source string }
 
-// anySource is the source of a position that was given by name alone: by
-// Options.From or by a state file without sources. Such a base position stands
-// in for all sources until a search has given each its own.
+// anySource is the source of a position that was given by name alone, by
+// Options.From or by a state file without sources. It stands in for the sources
+// that have none.
 const anySource = ""
 
-// track is one session's position. Every event up to done was seen or is
-// unwanted; above lists the later events seen, in order.
-type track struct {
+// position is the highest point seen of a session.
+type position struct {
 	key
-	done  point
-	above []seen
-
-	planned point  // done when this connection began
+	at      point
 	stamp   uint64 // of the last event; newer is higher
-	born    int    // number of the connection that created it
-	waiting int    // index of the replay that it waits for, or 0
-
-	// asked: the events above done were requested and none has arrived yet.
-	asked bool
-	// read is the last event seen before a relay restart. It is nil once the new
-	// relay has shown where the session begins.
-	read *point
-	// own: the source is known to be behind the base position, which therefore
-	// does not apply to it.
-	own bool
-	// unknown: it was reported that the relay does not know the name.
-	unknown bool
-	holes   []hole // on this connection, at most two, oldest first
+	unknown bool   // it was reported that the relay does not know the name
 }
 
-// tracks are the sessions with a position.
-type tracks struct {
-	bySession  map[string]map[string]*track // and by source
-	count      int
-	window     int // maximum length of track.above
-	stamp      uint64
-	generation int // of the memory
-	// absorbed is called for each event removed from track.above. It must stay
-	// remembered, because the replay that filled the hole will repeat it.
-	absorbed func(identity)
+// positions is what a reader without a cursor resumes from. The zero value is
+// empty.
+type positions struct {
+	of    map[key]*position
+	stamp uint64
 }
 
-func newTracks(window int, absorbed func(identity)) *tracks {
-	return &tracks{bySession: map[string]map[string]*track{}, window: window, absorbed: absorbed}
-}
-
-// get returns a session's track, or nil.
-func (ts *tracks) get(k key) *track { return ts.bySession[k.session][k.source] }
-
-// base returns the base position for a name, or nil.
-func (ts *tracks) base(session string) *track { return ts.bySession[session][anySource] }
-
-// sources returns how many sources are known to use a name.
-func (ts *tracks) sources(session string) int {
-	if ts.base(session) != nil {
-		return len(ts.bySession[session]) - 1
-	}
-	return len(ts.bySession[session])
-}
-
-// lowest returns the track from which a name is resumed, or nil.
-func (ts *tracks) lowest(session string) *track {
-	lowest := ts.base(session)
-	for _, t := range ts.bySession[session] {
-		if t.source != anySource && (lowest == nil || lowest.source == anySource || t.done.compare(lowest.done) < 0) {
-			lowest = t
+// advance records an event, and reports whether that evicted other positions. It
+// ignores a name that is not UTF-8, which no request could carry.
+func (ps *positions) advance(k key, at point) (evicted bool) {
+	p := ps.of[k]
+	if p == nil {
+		if !utf8.ValidString(k.session) {
+			return false
 		}
-	}
-	return lowest
-}
-
-// all iterates over the tracks in any order.
-func (ts *tracks) all(yield func(*track) bool) {
-	for _, sources := range ts.bySession {
-		for _, t := range sources {
-			if !yield(t) {
-				return
+		if ps.of == nil {
+			ps.of = map[key]*position{}
+		}
+		if evicted = len(ps.of) >= maxSessions; evicted {
+			for _, old := range ps.sorted()[maxSessions-maxSessions/16:] {
+				delete(ps.of, old.key)
 			}
 		}
+		p = &position{key: k, at: at}
+		ps.of[k] = p
 	}
+	if ps.stamp++; p.at.compare(at) < 0 {
+		p.at = at
+	}
+	p.stamp, p.unknown = ps.stamp, false
+	return evicted
 }
 
-// start creates a track. It returns nil for a name that is not UTF-8, which no
-// request could carry.
-func (ts *tracks) start(k key, done point, born int) (t *track, forgotten bool) {
-	if !utf8.ValidString(k.session) {
-		return nil, false
-	}
-	if ts.count >= maxSessions {
-		ts.forget()
-		forgotten = true
-	}
-	ts.stamp++
-	t = &track{key: k, done: done, stamp: ts.stamp, born: born}
-	if ts.bySession[k.session] == nil {
-		ts.bySession[k.session] = map[string]*track{}
-	}
-	ts.bySession[k.session][k.source] = t
-	ts.count++
-	return t, forgotten
+// sorted returns the positions, most recently active first.
+func (ps *positions) sorted() []*position {
+	return slices.SortedFunc(maps.Values(ps.of), func(a, b *position) int { return cmp.Compare(b.stamp, a.stamp) })
 }
 
-// remove drops a track. The events above its position may come again.
-func (ts *tracks) remove(t *track) {
-	for _, s := range t.above {
-		ts.absorbed(s.id)
-	}
-	delete(ts.bySession[t.session], t.source)
-	if len(ts.bySession[t.session]) == 0 {
-		delete(ts.bySession, t.session)
-	}
-	ts.count--
-}
-
-// forget evicts the least recently active sixteenth of the tracks.
-func (ts *tracks) forget() {
-	for _, t := range ts.newest()[maxSessions-maxSessions/16:] {
-		ts.remove(t)
-	}
-}
-
-// newest returns the tracks, most recently active first.
-func (ts *tracks) newest() []*track {
-	return slices.SortedFunc(ts.all, func(a, b *track) int { return cmp.Compare(b.stamp, a.stamp) })
-}
-
-// advance records a delivered event.
-func (ts *tracks) advance(t *track, at point, id identity) {
-	ts.stamp++
-	t.stamp = ts.stamp
-	switch {
-	case at.compare(t.done) <= 0:
-		return
-	case len(t.above) == 0 && at.follows(t.done):
-		ts.move(t, at)
-		return
-	}
-	i, _ := slices.BinarySearchFunc(t.above, at, func(s seen, at point) int { return s.at.compare(at) })
-	t.above = slices.Insert(t.above, i, seen{at, id})
-	ts.absorb(t)
-	if len(t.above) > ts.window {
-		ts.move(t, t.above[0].at)
-		ts.absorb(t)
-	}
-}
-
-// move advances a position to an event that was seen.
-func (ts *tracks) move(t *track, to point) {
-	if to != (point{t.done.epoch, t.done.seq + 1}) {
-		ts.noteHole(t, false)
-	}
-	t.done = to
-}
-
-// rewind resets all positions after a relay restart and reports whether there
-// are any. Repeated events are then dropped by identity.
-func (ts *tracks) rewind() bool {
-	for t := range ts.all {
-		last := t.done
-		for _, s := range t.above {
-			ts.absorbed(s.id)
-			last = s.at
+// named returns the positions of a name's sources.
+func (ps *positions) named(session string) (all []*position) {
+	for k, p := range ps.of {
+		if k.session == session {
+			all = append(all, p)
 		}
-		if t.read == nil {
-			t.read = &last
+	}
+	return all
+}
+
+// newest returns where to resume the most recently active names (R165), as many
+// as fit into a request, and whether these are all. A relay resumes by name alone,
+// so the lowest source decides.
+func (ps *positions) newest(maxCount, maxBytes int) (from []aep.Position, whole bool) {
+	var names []string
+	lowest := map[string]*position{}
+	for _, p := range ps.sorted() {
+		if lowest[p.session] == nil {
+			names = append(names, p.session)
 		}
-		t.done, t.above, t.holes = point{0, -1}, nil, nil
-	}
-	return len(ts.bySession) > 0
-}
-
-// skip moves the position past what is gone, to just before earliest.
-func (ts *tracks) skip(t *track, earliest point) {
-	if earliest.seq--; t.done.compare(earliest) < 0 {
-		t.done, t.holes = earliest, nil
-		ts.absorb(t)
-	}
-}
-
-// absorb advances done over the events above it that follow it.
-func (ts *tracks) absorb(t *track) {
-	n := 0
-	for n < len(t.above) && (t.above[n].at.compare(t.done) <= 0 || t.above[n].at.follows(t.done)) {
-		if t.done.compare(t.above[n].at) < 0 {
-			ts.move(t, t.above[n].at)
+		if q := lowest[p.session]; q == nil || p.at.compare(q.at) < 0 {
+			lowest[p.session] = p
 		}
-		ts.absorbed(t.above[n].id)
-		n++
 	}
-	t.above = slices.Delete(t.above, 0, n)
+	for _, name := range names {
+		next := aep.Position{Session: name, Epoch: lowest[name].at.epoch, Seq: lowest[name].at.seq}
+		if maxBytes -= len(url.QueryEscape(string(fromJSON([]aep.Position{next})))); maxBytes < 0 || len(from) == maxCount {
+			return from, false
+		}
+		from = append(from, next)
+	}
+	return from, true
 }
 
-// has reports whether an event above the position is id. t may be nil.
-func (t *track) has(id identity) bool {
-	return t != nil && slices.ContainsFunc(t.above, func(s seen) bool { return s.id == id })
+// void makes a session's position cover nothing.
+func (ps *positions) void(k key) {
+	if ps.advance(k, point{0, -1}); ps.of[k] != nil {
+		ps.of[k].at = point{0, -1}
+	}
 }
 
-// position returns where to resume (R165).
-func (t *track) position() aep.Position {
-	return aep.Position{Session: t.session, Epoch: t.done.epoch, Seq: t.done.seq}
+// rewind moves all positions before their sessions' first events.
+func (ps *positions) rewind() {
+	for _, p := range ps.of {
+		p.at = point{0, -1}
+	}
+}
+
+// coverage says which events of a replay an earlier connection has passed.
+type coverage struct {
+	upTo  map[key]point   // the positions when the replay began
+	names map[string]bool // their sessions
+	// exact has the sessions that the replay has shown. It is true from an event on
+	// that is remembered as delivered. Every later one is then remembered too, or
+	// was missed whatever its seq: it came late, or from another fleet.
+	exact map[key]bool
+}
+
+// cover returns the coverage of a replay that begins now.
+func (f *follower) cover() *coverage {
+	f.memory.pin()
+	c := &coverage{upTo: map[key]point{}, names: map[string]bool{}, exact: map[key]bool{}}
+	for k, p := range f.positions.of {
+		c.upTo[k], c.names[k.session] = p.at, true
+	}
+	return c
+}
+
+// check reports whether e was passed, and whether the replay has skipped from its
+// session's position to e. remembered says that e is known to be delivered.
+func (c *coverage) check(e *event, remembered bool) (passed, skips bool) {
+	upTo, ok := c.upTo[e.key]
+	if !ok {
+		if upTo, ok = c.upTo[key{e.session, anySource}]; !ok {
+			return false, false
+		}
+	}
+	exact, shown := c.exact[e.key]
+	if shown || len(c.exact) < 2*maxSessions {
+		c.exact[e.key] = exact || remembered
+	}
+	skips = !shown && !remembered && upTo.seq >= 0 && e.at.epoch == upTo.epoch && e.at.seq-1 > upTo.seq
+	return !exact && e.at.compare(upTo) <= 0, skips
+}
+
+// forget makes c cover nothing. c may be nil.
+func (c *coverage) forget() {
+	if c != nil {
+		clear(c.upTo)
+	}
 }

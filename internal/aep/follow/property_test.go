@@ -141,20 +141,19 @@ func (w *world) check(c *collector) {
 	if restarts > w.run {
 		w.tb.Errorf("%d restarts told of %d", restarts, w.run)
 	}
-	w.tb.Logf("%d acknowledged, %d told, %d missing, %d of them unsaid; %d cuts, %d restarts of %d told, gaps in %d sessions",
-		len(w.acked), len(c.ids), missing, len(unsaid), w.proxy.cuts.Load(), restarts, w.run, len(gaps))
+	w.tb.Logf("%d acknowledged, %d told, %d missing, %d of them unsaid; %d cuts, %d restarts of %d told, %d gaps",
+		len(w.acked), len(c.ids), missing, len(unsaid), w.proxy.cuts.Load(), restarts, w.run, gaps)
 }
 
-// said returns how often the relay was told to be another, and up to where
-// sessions have gaps. c.mu is held.
-func said(c *collector) (restarts int, gaps map[string]int64) {
-	gaps = map[string]int64{}
+// said returns how often the relay was told to be another, and how many gaps
+// there were. c.mu is held.
+func said(c *collector) (restarts, gaps int) {
 	for _, t := range c.all {
 		switch n := t.notice; n.Kind {
 		case Restarted:
 			restarts++
 		case Gap:
-			gaps[n.Session] = max(gaps[n.Session], n.Seq)
+			gaps++
 		}
 	}
 	return restarts, gaps
@@ -169,16 +168,14 @@ func (w *world) missing(c *collector) (n int, unsaid []published) {
 			continue
 		}
 		n++
-		if (e.run == w.run || restarts == 0) && e.seq >= gaps[e.session] {
+		if (e.run == w.run || restarts == 0) && gaps == 0 {
 			unsaid = append(unsaid, e)
 		}
 	}
 	return n, unsaid
 }
 
-// finish lets everything arrive. The last events may come by the live connection
-// before a replay beside it has brought those of sessions that began during a
-// cut; so long as check would find something missing it may still come.
+// finish lets everything arrive.
 func (w *world) finish(c *collector) {
 	w.tb.Helper()
 	w.proxy.calm.Store(true)
@@ -186,19 +183,16 @@ func (w *world) finish(c *collector) {
 	c.await(w.tb, "the last event of each session", func() bool {
 		return !slices.ContainsFunc(ids, func(id string) bool { return c.ids[id] == 0 })
 	})
-	poll.Within(patience, func() bool {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		_, unsaid := w.missing(c)
-		return len(unsaid) == 0
-	})
 }
 
-// awaitCuts waits until so many more connections were cut.
+// awaitCuts publishes until so many more connections were cut.
 func (w *world) awaitCuts(n int64) {
 	w.tb.Helper()
 	n += w.proxy.cuts.Load()
-	poll.Until(w.tb, "more cut connections", func() bool { return w.proxy.cuts.Load() >= n })
+	poll.Until(w.tb, "more cut connections", func() bool {
+		w.publish(10)
+		return w.proxy.cuts.Load() >= n
+	})
 }
 
 // eachWay runs a test over SSE and WebSocket.

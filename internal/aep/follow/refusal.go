@@ -49,6 +49,9 @@ var (
 	// errTooMany means that a request had more positions than the relay takes
 	// (R173).
 	errTooMany = errors.New("the relay takes fewer positions")
+	// errNoCursor means that discovery and the request reached different relays, as
+	// during an upgrade behind one address.
+	errNoCursor = errors.New("the relay has announced cursors but sends none")
 	// errShed ends a connection in order to fetch what was shed.
 	errShed = errors.New("events were left out")
 	// errRestarted means that the relay does not know the positions asked for.

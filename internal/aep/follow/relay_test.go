@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -134,65 +133,22 @@ func TestStateOfAnotherRelay(t *testing.T) {
 	}
 }
 
-// R166: of what an earlier relay gave, nothing is missing; behind it is a gap.
-func TestRewoundGap(t *testing.T) {
-	f := func(earliest int64, want int) {
-		t.Helper()
-		c := newCollector()
-		f := &follower{sink: c, tracks: newTracks(maxAbove, ignore), memory: newMemory(maxAbove)}
-		f.tracks.start(key{session: "s"}, point{1, 7}, 0)
-		f.tracks.rewind()
-		f.gap(&item{session: "s", at: point{1, earliest}})
-		f.gap(&item{session: "s", at: point{1, earliest + 5}})
-		if got := len(c.lines()); got != want {
-			t.Errorf("earliest %d: %q, want %d", earliest, c.lines(), want)
-		}
-	}
-	f(5, 1)
-	f(8, 1)
-	f(9, 2)
-}
-
 // R173: a relay may take few positions in a request, or none.
 func TestFewPositions(t *testing.T) {
 	for _, limit := range []string{"3", "0"} {
-		for _, socket := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s,ws=%v", limit, socket), func(t *testing.T) {
-				relay := testrelay.SpawnKilled(t, "AEP_MAX_FROM="+limit)
-				o := Options{Relay: at(t, relay.Addr), Socket: socket, State: filepath.Join(t.TempDir(), "state")}
-				const n = 10
-				mustPublish(t, relay.Addr, round(n, 0)...)
-				mustPublish(t, relay.Addr, round(n, 1)...)
-				if got := once(t, o); len(got) != 2*n {
-					t.Fatalf("%d events: %v", len(got), got)
-				}
-				mustPublish(t, relay.Addr, round(n, 2)...)
-				if got := once(t, o); len(got) != n {
-					t.Fatalf("%d events: %v", len(got), got)
-				}
-				mustPublish(t, relay.Addr, round(n, 3)...)
-				c := newCollector()
-				r := startFollow(t, o, c)
-				c.awaitEvents(t, n)
-				mustPublish(t, relay.Addr, round(n, 4)...)
-				c.awaitEvents(t, 2*n)
-				if err := r.end(t); err != nil {
-					t.Error(err)
-				}
-				for _, line := range c.lines() {
-					if !strings.HasSuffix(line, "-3") && !strings.HasSuffix(line, "-4") {
-						t.Errorf("%s", line)
-					}
-				}
-				if n, m := len(c.lines()), len(c.ids); n != m {
-					t.Errorf("%d told, %d events", n, m)
-				}
-			})
+		relay := testrelay.SpawnKilled(t, "AEP_MAX_FROM="+limit)
+		mustPublish(t, relay.Addr, slices.Concat(round(5, 0), round(5, 1))...)
+		for _, o := range []Options{{Once: true}, {}, {Socket: true}} {
+			o.Relay = at(t, relay.Addr)
+			for i := range 4 {
+				o.From = append(o.From, aep.Position{Session: fmt.Sprint("session:", i)})
+			}
+			wantOnly(t, o, "s0-1", "s1-1", "s2-1", "s3-1")
 		}
 	}
 }
 
-// More sessions than fit into one request: all are caught up with.
+// One cursor resumes any number of sessions.
 func TestManySessions(t *testing.T) {
 	for _, socket := range []bool{false, true} {
 		relay := testrelay.SpawnKilled(t, "AEP_MAX_SESSIONS=2000")
@@ -262,7 +218,7 @@ func TestDrain(t *testing.T) {
 // Nothing is allocated but what JSON members cost: the price of an event.
 func BenchmarkTake(b *testing.B) {
 	f := &follower{
-		o: Options{}, sink: discard{}, tracks: newTracks(maxAbove, ignore), memory: newMemory(defaultRemember),
+		o: Options{}, sink: discard{}, memory: newMemory(defaultRemember),
 	}
 	texts := make([][]byte, 1<<16)
 	for i := range texts {
@@ -270,8 +226,9 @@ func BenchmarkTake(b *testing.B) {
 	}
 	b.SetBytes(int64(len(texts[0])))
 	b.ReportAllocs()
+	r := &request{cursor: "c"}
 	for i := 0; b.Loop(); i++ {
-		if err := f.takeLive(texts[i%len(texts)]); err != nil {
+		if err := f.takeEvent(r, texts[i%len(texts)], "c"); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -283,75 +240,6 @@ func (discard) Event([]byte) error { return nil }
 func (discard) Notice(Notice)      {}
 func (discard) Flush() error       { return nil }
 
-// R162, R193: so may the first event of a session. One below it that comes while
-// there is no connection is not missed, and what the relay has dropped
-// meanwhile is told of.
-func TestFirstOvertaken(t *testing.T) {
-	for _, o := range []Options{{}, {All: true}, {All: true, Socket: true}, {All: true, Filter: `{"type":"progress.*"}`}} {
-		for _, trimmed := range []bool{false, true} {
-			relay := testrelay.SpawnKilled(t, "AEP_BUFFER=4")
-			proxy := startCutter(t, relay.Addr, 1, 1)
-			proxy.calm.Store(true)
-			o.Relay = at(t, proxy.addr)
-			c := newCollector()
-			r := startFollow(t, o, c)
-			poll.Until(t, "a first event", func() bool {
-				if c.events() > 0 {
-					return true
-				}
-				mustPublish(t, relay.Addr, relaytest.Event{Session: "hello"}.JSON())
-				return false
-			})
-			if !o.All { // what began before the reader is not owed
-				proxy.cutAll()
-				c.awaitNotice(t, Connected)
-			}
-			// The second can only come live, once the search for sessions is over.
-			for _, probe := range []string{"one", "two"} {
-				mustPublish(t, relay.Addr, relaytest.Event{ID: probe, Session: probe}.JSON())
-				c.awaitID(t, probe)
-			}
-			post := func(seq uint64) {
-				mustPublish(t, relay.Addr, relaytest.Event{ID: fmt.Sprint("s", seq), Session: "s", Seq: seq}.JSON())
-			}
-			post(2)
-			c.awaitID(t, "s2")
-			nowhere := relaytest.RefusingAddr(t)
-			proxy.backend.Store(&nowhere)
-			proxy.cutAll()
-			c.awaitNotice(t, Lost)
-			post(0)
-			post(1)
-			post(3)
-			if trimmed {
-				for seq := range uint64(4) {
-					post(4 + seq)
-				}
-			}
-			proxy.backend.Store(&relay.Addr)
-			if trimmed {
-				c.awaitNotice(t, Gap)
-				c.awaitID(t, "s7")
-			} else {
-				c.awaitID(t, "s3")
-				post(4)
-				c.awaitID(t, "s4")
-			}
-			if err := r.end(t); err != nil {
-				t.Error(err)
-			}
-			for seq := range 5 {
-				if id := fmt.Sprint("s", seq); c.ids[id] != 1 && !trimmed {
-					t.Errorf("%+v: %s came %d times", o, id, c.ids[id])
-				}
-			}
-			if c.ids["s2"] != 1 {
-				t.Errorf("%+v: s2 came %d times", o, c.ids["s2"])
-			}
-		}
-	}
-}
-
 // R162, R193: events may overtake each other. One that comes while there is no
 // connection, below what was seen already, is not missed; and what was seen
 // above it does not come again, however much came in between.
@@ -360,7 +248,7 @@ func TestOvertaken(t *testing.T) {
 		relay := testrelay.SpawnKilled(t)
 		proxy := startCutter(t, relay.Addr, 1, 1)
 		proxy.calm.Store(true)
-		o.Relay, o.All, o.Remember = at(t, proxy.addr), true, maxAbove
+		o.Relay, o.All, o.Remember = at(t, proxy.addr), true, 64
 		post := func(id string, seq uint64) {
 			mustPublish(t, relay.Addr, relaytest.Event{ID: id, Session: "s", Seq: seq}.JSON())
 		}

@@ -20,13 +20,22 @@ const (
 
 // request describes the live subscription or one finite replay.
 type request struct {
-	index int // of a replay, from 1
-	live  bool
-	// all requests everything held (R171); from requests the events after its
-	// positions (R165).
-	all  bool
-	from []aep.Position
+	// Immutable after construction. At most one of the next four is set.
+	cursor, since string         // R831
+	all           bool           // everything in the buffers (R171)
+	from          []aep.Position // what follows these in the buffers (R165)
+
+	live       bool
+	muted      bool // nothing is delivered, and the follower's cursor stays
+	named      bool // only the sessions that covered names are wanted
+	incomplete bool // sessions that from does not name may have events too
+
+	// Owned by the follower.
+	covered *coverage // nil unless it repeats what positions have passed
+	reached string    // the last cursor received
 }
+
+func (r *request) hasCursor() bool { return r.cursor != "" || r.since != "" }
 
 // wire is a position as it is sent.
 type wire struct {
@@ -58,43 +67,14 @@ func (f *follower) query(r *request) url.Values {
 		query.Set("live", "0")
 	}
 	switch {
+	case r.cursor != "":
+		query.Set("cursor", r.cursor)
+	case r.since != "":
+		query.Set("since", r.since)
 	case r.all:
 		query.Set("from", "all")
 	case len(r.from) > 0:
 		query.Set("from", string(fromJSON(r.from)))
 	}
 	return query
-}
-
-func positionsOf(chunk []*track) []aep.Position {
-	from := make([]aep.Position, len(chunk))
-	for i, t := range chunk {
-		from[i] = t.position()
-	}
-	return from
-}
-
-// split cuts sessions into lists that fit into one request each. With socket the
-// first is for a subscribe frame, which has more room. There are none if the
-// relay takes no positions.
-func (f *follower) split(known []*track, socket bool) [][]*track {
-	var chunks [][]*track
-	for len(known) > 0 && f.fromLimit > 0 {
-		room := maxQueryBytes
-		length := func(t *track) int { return len(url.QueryEscape(string(fromJSON([]aep.Position{t.position()})))) }
-		if socket && len(chunks) == 0 {
-			room = maxFrameBytes
-			length = func(t *track) int { return len(fromJSON([]aep.Position{t.position()})) }
-		}
-		n := 0
-		for n < len(known) && n < f.fromLimit {
-			if room -= length(known[n]); room < 0 && n > 0 {
-				break
-			}
-			n++
-		}
-		chunks = append(chunks, known[:n])
-		known = known[n:]
-	}
-	return chunks
 }

@@ -15,7 +15,7 @@ type Sink interface {
 	Event(text []byte) error
 	// Notice receives a status message, in order with the events.
 	Notice(n Notice)
-	// Flush is called when no input is pending, and before positions are saved.
+	// Flush is called when no input is pending, and before the state is saved.
 	Flush() error
 }
 
@@ -32,11 +32,12 @@ const (
 	// Text is set if the old ID came from a state file, which may belong to
 	// another relay.
 	Restarted
-	// Gap: events of Session before the position Epoch, Seq are gone (R166,
-	// R170, R423).
+	// Gap: events may be missing here, for the reason in Text (R832). If Session is
+	// set instead, its events before Epoch, Seq are gone (R166, R170, R423).
 	Gap
 	// Shed: the relay has left out Count events of severity debug or info,
-	// since the reader was too slow (R420, R424a). They are fetched.
+	// since the reader was too slow (R420, R424a). Only a relay without cursors
+	// does that.
 	Shed
 	// Closing: the relay announces the end of the connection. Text has its
 	// reason.
@@ -44,8 +45,8 @@ const (
 	// Forgotten: there are too many sessions, so the least recently active lose
 	// their positions.
 	Forgotten
-	// Incomplete: the relay holds too much to be searched for sessions that
-	// began while there was no connection. Some may be missing.
+	// Incomplete: the relay has no cursors, so sessions that began while there was
+	// no connection may be missing.
 	Incomplete
 	// Malformed: the relay sent something that is not an event.
 	Malformed
@@ -55,9 +56,6 @@ const (
 	// Unknown: the relay does not know Session. If it had events from Epoch, Seq
 	// on, they are gone. It comes once for a position.
 	Unknown
-	// Skipped: while fetching what the relay left out, Count events were taken for
-	// history because of their time. Some may have been among those left out.
-	Skipped
 	// Old: events are skipped because of Options.NotBefore. Text has that time.
 	Old
 )
@@ -69,7 +67,15 @@ type Notice struct {
 	Text       string
 	Session    string // of a Gap or Unknown, as the relay spells it
 	Epoch, Seq int64  // of a Gap or Unknown
-	Count      int64  // of a Shed or Skipped
+	Count      int64  // of a Shed
+}
+
+// gapTexts explains the reasons of R832.
+var gapTexts = map[string]string{
+	"trimmed":    "events may be missing here, because the relay no longer holds them",
+	"damaged":    "events may be missing here, because the relay's history is damaged",
+	"restored":   "events may be missing here, because the relay's history was restored or replaced",
+	"unreadable": "the relay cannot read the cursor: going on with new events",
 }
 
 // String returns the message. Its wording is stable.
@@ -82,13 +88,14 @@ func (n Notice) String() string {
 	case Restarted:
 		return cmp.Or(n.Text, "the relay was restarted") + ": any events not yet received from it are lost"
 	case Gap:
+		if n.Session == "" {
+			return "gap: " + cmp.Or(gapTexts[n.Text], "events may be missing here: "+n.Text)
+		}
 		return fmt.Sprintf("gap in session %s: events before %d:%d are gone", strconv.Quote(n.Session), n.Epoch, n.Seq)
 	case Unknown:
 		return fmt.Sprintf("the relay does not know session %q: any events from %d:%d on are gone", n.Session, n.Epoch, n.Seq)
 	case Shed:
-		return fmt.Sprintf("the relay left out %d events of severity debug or info: reading is too slow; fetching them", n.Count)
-	case Skipped:
-		return fmt.Sprintf("skipped %d older events that may include some of those missed; --since all prints them", n.Count)
+		return fmt.Sprintf("the relay left out %d events of severity debug or info: reading is too slow", n.Count)
 	case Old:
 		return "skipping events whose time is before " + n.Text
 	case Closing:
@@ -97,7 +104,7 @@ func (n Notice) String() string {
 		return fmt.Sprintf("more than %d sessions (fixed limit): forgetting the oldest positions, so events may be repeated or missed"+
 			" after a reconnect", maxSessions)
 	case Incomplete:
-		return "the relay holds too many events to search for new sessions: some that began during the outage may be missing"
+		return "the relay has no cursors: sessions that began or woke up while there was no connection may be missing"
 	case Malformed:
 		return "the relay sent something that is not an event: " + n.Text
 	case Unsaved:

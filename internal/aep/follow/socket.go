@@ -29,11 +29,13 @@ type frame struct {
 	Earliest     wire            `json:"earliest"`
 	Count        int64           `json:"count"`
 	Reason       string          `json:"reason"`
+	Cursor       string          `json:"cursor"`
 	Code         string          `json:"code"`
 	Detail       string          `json:"detail"`
 	Capabilities struct {
 		Experimental struct {
-			Boot string `json:"boot"`
+			Boot   string `json:"boot"`
+			Cursor bool   `json:"cursor"`
 		} `json:"experimental"`
 	} `json:"capabilities"`
 }
@@ -75,6 +77,10 @@ func (f *follower) subscribe(r *request) []byte {
 		b = append(append(b, `,"capture":`...), encode(f.o.Ceiling)...)
 	}
 	switch {
+	case r.cursor != "":
+		b = append(append(b, `,"cursor":`...), encode(r.cursor)...)
+	case r.since != "":
+		b = append(append(b, `,"since":`...), encode(r.since)...)
 	case r.all:
 		b = append(b, `,"from":"all"`...)
 	case len(r.from) > 0:
@@ -110,7 +116,7 @@ func (s *socketReader) next(ctx context.Context) error {
 	if s.scan.Scan(text) != nil {
 		return errTorn
 	}
-	b := &batch{req: s.req}
+	b := &batch{}
 	if typ, _ := s.scan.Type(); !bytes.ContainsRune(typ, '.') {
 		if err := s.frame(ctx, b, text); err != nil {
 			return err
@@ -152,7 +158,14 @@ func (s *socketReader) frame(ctx context.Context, b *batch, text []byte) error {
 	}
 	it := item{what: isOther}
 	switch m.Type {
+	case "cursor":
+		it = item{what: isCursor, cursor: m.Cursor}
+	case "gap":
+		it = item{what: isCursorGap, text: m.Reason, cursor: m.Cursor}
 	case "hello":
+		if s.req.hasCursor() && !m.Capabilities.Experimental.Cursor {
+			return errNoCursor
+		}
 		if boot := m.Capabilities.Experimental.Boot; boot != "" {
 			it = item{what: isBoot, text: boot}
 		}

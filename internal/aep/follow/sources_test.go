@@ -35,7 +35,7 @@ func wantOnly(t *testing.T, o Options, want ...string) {
 	c := newCollector()
 	r := startFollow(t, o, c)
 	if !o.Once {
-		c.awaitEvents(t, len(want))
+		c.await(t, "all lines", func() bool { return len(c.all) >= len(want) })
 		r.stop()
 	}
 	err := r.wait(t)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
@@ -13,7 +14,7 @@ import (
 const stateFormat = 1
 
 // maxStateBytes bounds the state file. It fits maxSessions long names with
-// maxAbove events each.
+// 64 identities each, which older releases write.
 const maxStateBytes = 256 << 20
 
 // ErrState marks a state file that is unusable or cannot be written.
@@ -24,31 +25,33 @@ type state struct {
 	Format int `json:"sluice_tail"`
 	// Boot is the relay's last boot ID, or "" if it sent none.
 	Boot string `json:"boot,omitempty"`
-	// Alive is when the reader was last connected and caught up.
-	Alive    time.Time    `json:"alive"`
-	Sessions []stateTrack `json:"sessions"`
+	// Cursor is where to resume.
+	Cursor string `json:"cursor,omitempty"`
+	// Alive is set, to the time of writing, if events were read without a cursor.
+	// Sessions then has their positions, most recently active first.
+	Alive    time.Time    `json:"alive,omitzero"`
+	Sessions []stateTrack `json:"sessions,omitempty"`
 	// Recent has the newest identities, oldest first.
 	Recent []byte `json:"recent,omitempty"`
 	// NotBefore is Options.NotBefore of the first run with Filter.
 	NotBefore time.Time `json:"not_before,omitzero"`
 	Filter    string    `json:"filter,omitempty"`
+	// Dated says that NotBefore applies to the events' own times, as Alive does.
+	Dated bool `json:"dated,omitempty"`
 }
 
-// stateTrack is a track in the state file.
+// stateTrack is a position in the state file.
 type stateTrack struct {
 	Session string      `json:"session"`
 	Source  string      `json:"source,omitempty"` // absent: anySource
-	Own     bool        `json:"own,omitempty"`
 	Unknown bool        `json:"unknown,omitempty"`
 	Epoch   int64       `json:"epoch"`
 	Seq     int64       `json:"seq"`
-	Above   []stateSeen `json:"above,omitempty"`
+	Above   []stateSeen `json:"above,omitempty"` // later events that were delivered; only read
 }
 
 type stateSeen struct {
-	Epoch int64  `json:"epoch"`
-	Seq   int64  `json:"seq"`
-	ID    []byte `json:"id"`
+	ID []byte `json:"id"`
 }
 
 // readState reads a state file and reports whether there is a state.
@@ -77,7 +80,7 @@ func (s *state) check() error {
 	names := make(map[key]struct{}, len(s.Sessions))
 	for _, t := range s.Sessions {
 		names[key{t.Session, t.Source}] = struct{}{}
-		if t.Session == "" || t.Epoch < 0 || t.Seq < -1 || len(t.Above) > maxAbove {
+		if t.Session == "" || t.Epoch < 0 || t.Seq < -1 {
 			return fmt.Errorf("impossible position %q:%d:%d", t.Session, t.Epoch, t.Seq)
 		}
 		for _, a := range t.Above {
@@ -101,24 +104,27 @@ func (s *state) write(path string) error {
 
 // load restores the follower from a state file.
 func (f *follower) load(s *state) {
-	for i := len(s.Sessions) - 1; i >= 0; i-- { // the file lists the most recently active first
-		st := &s.Sessions[i]
-		t, _ := f.tracks.start(key{st.Session, st.Source}, point{st.Epoch, st.Seq}, 0)
-		if t == nil {
-			continue
+	for _, st := range slices.Backward(s.Sessions) {
+		k := key{st.Session, st.Source}
+		if f.positions.advance(k, point{st.Epoch, st.Seq}); st.Unknown {
+			f.positions.of[k].unknown = true
 		}
-		t.own, t.unknown = st.Own, st.Unknown
 		for _, a := range st.Above {
-			f.tracks.advance(t, point{a.Epoch, a.Seq}, identity(a.ID))
+			f.memory.put(identity(a.ID))
 		}
 	}
 	for ids := s.Recent; len(ids) > 0; ids = ids[identityBytes:] {
 		f.memory.add(identity(ids[:identityBytes]))
 	}
-	if !f.notBefore.IsZero() && !s.NotBefore.IsZero() && s.Filter == f.o.Filter {
+	f.cursor, f.byPosition, f.boot, f.bootFromFile = s.Cursor, !s.Alive.IsZero(), s.Boot, true
+	f.dated = s.Dated || f.byPosition
+	switch {
+	case f.o.NotBefore.IsZero() || s.NotBefore.IsZero():
+	case s.Filter == f.o.Filter:
 		f.notBefore = s.NotBefore
+	default:
+		f.cursor, f.dated = "", f.byPosition
 	}
-	f.boot, f.bootFromFile, f.outage.lostAt, f.resumed = s.Boot, true, s.Alive, true
 }
 
 // save flushes the sink and then writes the state file (FOLLOW-1).
@@ -129,20 +135,15 @@ func (f *follower) save() error {
 	if err := f.flush(); err != nil {
 		return err
 	}
-	s := state{Format: stateFormat, Boot: f.boot, Alive: f.outage.lostAt, Recent: f.memory.appendRecent(nil)}
-	if s.Alive.IsZero() {
-		s.Alive = f.heard
+	s := state{Format: stateFormat, Boot: f.boot, Cursor: f.cursor, Recent: f.memory.appendRecent(nil)}
+	if !f.o.NotBefore.IsZero() {
+		s.NotBefore, s.Filter, s.Dated = f.notBefore, f.o.Filter, f.dated
 	}
-	if !f.notBefore.IsZero() {
-		s.NotBefore, s.Filter = f.notBefore, f.o.Filter
-	}
-	for _, t := range f.tracks.newest() {
-		st := stateTrack{Session: t.session, Source: t.source, Own: t.own, Unknown: t.unknown, Epoch: t.done.epoch, Seq: t.done.seq}
-		for i := range t.above {
-			a := &t.above[i]
-			st.Above = append(st.Above, stateSeen{a.at.epoch, a.at.seq, a.id[:]})
+	if f.byPosition {
+		s.Alive = time.Now()
+		for _, p := range f.positions.sorted() {
+			s.Sessions = append(s.Sessions, stateTrack{Session: p.session, Source: p.source, Unknown: p.unknown, Epoch: p.at.epoch, Seq: p.at.seq})
 		}
-		s.Sessions = append(s.Sessions, st)
 	}
 	err := s.write(f.o.State)
 	f.dirty = f.dirty && err != nil

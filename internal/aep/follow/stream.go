@@ -71,7 +71,7 @@ func (f *follower) stream(ctx context.Context, r *request, emit emitter) error {
 	if kind, _, _ := mime.ParseMediaType(resp.Header.Get("Content-Type")); kind != "text/event-stream" {
 		return &client.Refusal{Status: resp.StatusCode, Text: "the answer is " + client.Clean(kind) + ", not an event stream: is this a relay?"}
 	}
-	up := &batch{req: r}
+	up := &batch{}
 	up.add(item{what: isUp})
 	if err := emit(up); err != nil {
 		return err
@@ -85,26 +85,25 @@ func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter
 	limit := f.o.MaxEventBytes + headSlack
 	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: limit, MaxEventBytes: limit}}
 	buf := make([]byte, readBytes)
-	read := int64(0)
 	for {
 		w.begin()
 		n, err := body.Read(buf)
 		err = w.end(err)
-		b := &batch{req: r, data: make([]byte, 0, n)}
+		b := &batch{data: make([]byte, 0, n)}
 		tooLong := replay.Feed(buf[:n], b.sse)
+		if cursor := cursorOf(replay.Decoder.LastEventID()); cursor != "" {
+			b.add(item{what: isCursor, cursor: cursor}) // a block may have an id alone
+		}
 		if len(b.items) > 0 {
 			if err := emit(b); err != nil {
 				return err
 			}
 		}
-		read += int64(n)
 		switch {
 		case tooLong != nil:
 			return f.tooLong()
 		case !r.live && replay.Complete(err == io.EOF):
 			return nil
-		case !r.live && r.all && f.searchExhausted(read):
-			return errSearch
 		case errors.Is(err, io.EOF):
 			return errEnded
 		case err != nil:
@@ -112,10 +111,3 @@ func (f *follower) readStream(body io.Reader, r *request, w *watch, emit emitter
 		}
 	}
 }
-
-// errSearch ends a replay of everything that has read too much.
-var errSearch = errors.New("too much to search")
-
-// searchExhausted reports whether a search has hit its byte limit. A replay
-// that the user requested has none.
-func (f *follower) searchExhausted(read int64) bool { return !f.o.All && read > f.o.searchBytes }

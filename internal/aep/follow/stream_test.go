@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // Not every relay ends a replay with a comment.
@@ -56,16 +58,10 @@ func TestSendsNoEventSourceHeaders(t *testing.T) {
 
 // R169: a relay reports a session that it does not know at every resume.
 func TestUnknownSessionIsReportedOnce(t *testing.T) {
-	s := startScript(t, nil, func(n int64, b *block, r *http.Request) {
-		if n == 1 {
-			b.event("a", "s", 0)
-		} else if r.URL.Query().Get("from") != "all" {
-			b.say(": replay-exhausted s 0:1")
-		}
-	})
-	o := Options{Relay: at(t, s.addr()), State: filepath.Join(t.TempDir(), "state")}
+	s := startScript(t, nil, func(_ int64, b *block, _ *http.Request) { b.say(": replay-exhausted s 0:1") })
+	o := Options{Relay: at(t, s.addr()), State: filepath.Join(t.TempDir(), "state"), From: []aep.Position{{Session: "s"}}}
 	got := slices.Concat(once(t, o), once(t, o), once(t, o))
-	if want := []string{"a", `# the relay does not know session "s": any events from 0:1 on are gone`}; !slices.Equal(got, want) {
+	if want := []string{`# the relay does not know session "s": any events from 0:1 on are gone`}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

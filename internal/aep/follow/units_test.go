@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -17,80 +16,24 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
-func ignore(identity) {}
-
-// R162, R165: the position is where everything below was seen, within bounds.
-func TestTrack(t *testing.T) {
-	f := func(name string, window int, events string, wantDone string, wantAbove int) {
-		t.Helper()
-		ts := newTracks(window, ignore)
-		var tr *track
-		for i, text := range strings.Fields(events) {
-			var p point
-			if _, err := fmt.Sscanf(text, "%d:%d", &p.epoch, &p.seq); err != nil {
-				t.Fatal(err)
-			}
-			if tr == nil {
-				tr, _ = ts.start(key{session: "s"}, p, 0)
-				continue
-			}
-			ts.advance(tr, p, identity{byte(i)})
-		}
-		if got := fmt.Sprintf("%d:%d", tr.done.epoch, tr.done.seq); got != wantDone || len(tr.above) != wantAbove {
-			t.Errorf("%s: %s: done %s, %d above; want %s, %d", name, events, got, len(tr.above), wantDone, wantAbove)
-		}
-	}
-	f("in order", 4, "0:0 0:1 0:2", "0:2", 0)
-	f("a hole", 4, "0:0 0:2 0:3", "0:0", 2)
-	f("a hole that fills", 4, "0:0 0:2 0:3 0:1", "0:3", 0)
-	f("backwards", 8, "0:0 0:4 0:3 0:2 0:1", "0:4", 0)
-	f("a repeat", 4, "0:0 0:1 0:1 0:0", "0:1", 0)
-	f("a repeat above", 4, "0:0 0:2 0:2", "0:0", 2)
-	f("repeats above that a hole fills", 4, "0:0 0:2 0:2 0:1", "0:2", 0)
-	f("a hole that is given up", 2, "0:0 0:2 0:3 0:5", "0:3", 1)
-	f("a new epoch", 4, "0:7 1:0 1:1", "1:1", 0)
-	f("a new epoch from the middle", 4, "0:7 1:3", "0:7", 1)
-	f("an old epoch's rest", 4, "0:7 1:0 0:8", "1:0", 0)
-	f("epochs that are left out", 4, "0:7 5:0", "5:0", 0)
-	f("from before an epoch", 4, "2:-1 2:0", "2:0", 0)
-	f("the highest numbers", 4, fmt.Sprintf("0:%d 0:%d 0:0", math.MaxInt64-1, math.MaxInt64), fmt.Sprintf("0:%d", math.MaxInt64), 0)
-}
-
-// R166: what is gone need not be waited for.
-func TestTrackSkip(t *testing.T) {
-	ts := newTracks(8, ignore)
-	tr, _ := ts.start(key{session: "s"}, point{0, 1}, 0)
-	ts.advance(tr, point{0, 5}, identity{5})
-	ts.skip(tr, point{0, 5})
-	if tr.done != (point{0, 5}) || len(tr.above) != 0 {
-		t.Errorf("done %v, %d above", tr.done, len(tr.above))
-	}
-	if ts.skip(tr, point{0, 2}); tr.done != (point{0, 5}) {
-		t.Errorf("skipped back to %v", tr.done)
-	}
-	if ts.skip(tr, point{1, 0}); tr.done != (point{1, -1}) {
-		t.Errorf("done %v, want 1:-1", tr.done)
-	}
-}
-
-// The sessions with a position are bounded; the last active stay.
-func TestTracksBounded(t *testing.T) {
-	ts := newTracks(4, ignore)
-	forgotten := 0
+// R173: positions are bounded, and a request takes the newest that fit.
+func TestPositionsBounded(t *testing.T) {
+	var ps positions
+	evictions := 0
 	for i := range maxSessions + 1 {
-		tr, dropped := ts.start(key{session: fmt.Sprint("s", i)}, point{}, 0)
-		if dropped {
-			forgotten++
-		}
-		if first := ts.base("s0"); first != nil && tr != first {
-			ts.advance(first, point{0, int64(i)}, identity{})
+		if ps.advance(key{session: fmt.Sprint(i)}, point{0, 5}) {
+			evictions++
 		}
 	}
-	if forgotten != 1 || len(ts.bySession) > maxSessions || ts.base("s0") == nil || ts.base("s1") != nil {
-		t.Errorf("%d forgotten, %d kept, s0 %v, s1 %v", forgotten, len(ts.bySession), ts.base("s0"), ts.base("s1"))
+	if evictions != 1 || len(ps.of) > maxSessions || ps.named("0") != nil {
+		t.Errorf("%d evictions, %d positions", evictions, len(ps.of))
 	}
-	if tr, _ := ts.start(key{session: "\xff"}, point{}, 0); tr != nil {
-		t.Error("a name that is no UTF-8 has a position")
+	if from, whole := ps.newest(3, maxQueryBytes); whole || len(from) != 3 || from[0].Session != fmt.Sprint(maxSessions) {
+		t.Errorf("%v, %v", from, whole)
+	}
+	from, _ := ps.newest(maxFrom, maxQueryBytes)
+	if n := len(new(follower).query(&request{from: from}).Encode()); n > maxQueryBytes || n < maxQueryBytes/2 {
+		t.Errorf("a query of %d bytes", n)
 	}
 }
 
@@ -190,47 +133,6 @@ func TestSelection(t *testing.T) {
 		`{"agent":["x"],"severity":{"gte":"warning"},"type":["tool.*"]}`, true)
 	f(Selection{Severity: "loud"}, "", false)
 	f(Selection{Types: []string{"*"}}, "", false)
-	for filter, want := range map[string]bool{
-		"": false, `{}`: false, `{"session":"a"}`: false, `{"session":["a"],"type":"b.c"}`: true,
-	} {
-		if hides(filter) != want {
-			t.Errorf("%s hides: %v", filter, !want)
-		}
-	}
-}
-
-// R173, and proxies that take no more than 8 KiB: requests are cut to size, and
-// every session is in one.
-func TestSplit(t *testing.T) {
-	f := func(name string, socket bool, limit, sessions, nameBytes, wantChunks int) {
-		t.Helper()
-		fl := follower{o: Options{Socket: socket}, fromLimit: limit, tracks: newTracks(4, ignore)}
-		for i := range sessions {
-			fl.tracks.start(key{session: fmt.Sprintf("%0*d", nameBytes, i)}, point{0, 5}, 0)
-		}
-		chunks := fl.split(fl.tracks.newest(), socket)
-		total := 0
-		for i, c := range chunks {
-			total += len(c)
-			r := &request{live: i == 0, from: positionsOf(c)}
-			query := fl.query(r)
-			if n := len(query.Encode()); n > maxQueryBytes+200 && len(c) > 1 && !(socket && i == 0) || len(c) > limit {
-				t.Errorf("%s: chunk %d has %d sessions, %d bytes", name, i, len(c), n)
-			}
-			if n := len(fl.subscribe(r)); n > maxFrameBytes+200 {
-				t.Errorf("%s: frame of %d bytes", name, n)
-			}
-		}
-		if total != sessions || len(chunks) != wantChunks {
-			t.Errorf("%s: %d sessions in %d chunks, want %d in %d", name, total, len(chunks), sessions, wantChunks)
-		}
-	}
-	f("few", false, 500, 10, 5, 1)
-	f("by count", false, 3, 10, 5, 4)
-	f("by length", false, 500, 10, 2000, 5)
-	f("longer than a request", false, 500, 2, 8000, 2)
-	f("socket", true, 500, 400, 5, 1)
-	f("socket by count", true, 500, 600, 5, 3)
 }
 
 func TestQuery(t *testing.T) {
@@ -266,7 +168,7 @@ func TestStateRoundTrip(t *testing.T) {
 		Format: stateFormat, Boot: "b", Alive: time.Date(2026, 1, 2, 3, 4, 5, 6, time.UTC),
 		Sessions: []stateTrack{
 			{Session: "<a>\n", Epoch: 1, Seq: -1},
-			{Session: "b", Seq: 5, Above: []stateSeen{{0, 7, make([]byte, identityBytes)}}},
+			{Session: "b", Seq: 5, Above: []stateSeen{{make([]byte, identityBytes)}}},
 		},
 		Recent: make([]byte, 3*identityBytes),
 	}
@@ -321,11 +223,13 @@ func TestStateCorrupt(t *testing.T) {
 
 func TestOptionsRefused(t *testing.T) {
 	for name, o := range map[string]Options{
-		"filter":    {Filter: `{"data":1}`},
-		"no JSON":   {Filter: `{`},
-		"capture":   {Ceiling: "loud"},
-		"all, from": {All: true, From: []aep.Position{{Session: "a"}}},
-		"position":  {From: []aep.Position{{Session: ""}}},
+		"filter":        {Filter: `{"data":1}`},
+		"no JSON":       {Filter: `{`},
+		"capture":       {Ceiling: "loud"},
+		"all, from":     {All: true, From: []aep.Position{{Session: "a"}}},
+		"cursor, since": {Cursor: "now", Since: "2d"},
+		"since":         {Since: "soon"},
+		"position":      {From: []aep.Position{{Session: ""}}},
 	} {
 		o.Relay = at(t, relaytest.RefusingAddr(t))
 		if err := Follow(t.Context(), o, newCollector()); !errors.Is(err, ErrOptions) {
@@ -358,7 +262,7 @@ func FuzzState(f *testing.F) {
 			t.Fatalf("found %v, %v", found, err)
 		}
 		if found {
-			fl := follower{tracks: newTracks(maxAbove, ignore), memory: newMemory(10)}
+			fl := follower{memory: newMemory(10)}
 			fl.load(&s)
 		}
 	})

@@ -2,7 +2,7 @@
 //
 // It is a sink of package follow, which owns the connection to the relay and
 // the state file. The sink blocks until an event is settled, so the relay's
-// buffers are the only queue. format.go builds a message, webhook.go makes one
+// log is the only queue. format.go builds a message, webhook.go makes one
 // attempt, and forward.go paces and repeats the attempts.
 //
 // Thread rule: Run does all its work in the caller's goroutine.

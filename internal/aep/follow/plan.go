@@ -1,0 +1,136 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+// The cursors that a client can name (R831).
+const (
+	cursorNow   = "now"
+	cursorStart = "start"
+)
+
+// attempt makes requests until one fails. It returns nil only with Options.Once,
+// when everything wanted has arrived.
+func (f *follower) attempt(ctx context.Context) error {
+	f.up, f.progress = false, false
+	cursors, err := f.hasCursors(ctx)
+	switch {
+	case err != nil:
+		return err
+	case f.o.Once && len(f.o.From) > 0 && f.cursor == "":
+		return f.replayPositions(ctx) // a cursor would add the other sessions
+	case !cursors:
+		return f.fallBack(ctx)
+	case f.byPosition:
+		err = f.convert(ctx)
+	case f.cursor != "":
+	case len(f.o.From) > 0:
+		err = f.startAtPositions(ctx)
+	case f.o.Since == "" && f.notBefore.Unix() > 0:
+		// Learn what precedes the start, since an emitter may resend it later.
+		err = f.read(ctx, &request{all: true, muted: true})
+	}
+	if err != nil {
+		return err
+	}
+	r := &request{live: !f.o.Once, cursor: cmp.Or(f.cursor, f.o.Cursor)}
+	switch {
+	case r.cursor != "":
+	case f.o.Since != "":
+		r.since = f.o.Since
+	case f.notBefore.Unix() > 0: // as an age, so that the relay's clock may differ
+		r.since = fmt.Sprintf("%ds", max(time.Since(f.notBefore), 0)/time.Second+1)
+	case f.o.All:
+		r.cursor = cursorStart
+	default:
+		r.cursor = cursorNow
+	}
+	return f.read(ctx, r)
+}
+
+// hasCursors reports whether the relay's discovery document announces cursors.
+// Each attempt asks, because the relay may have been replaced.
+func (f *follower) hasCursors(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, f.o.Silence)
+	defer cancel()
+	req, err := f.o.Relay.Request(ctx, http.MethodGet, "/.well-known/aep", nil, nil)
+	if err != nil {
+		return false, fmt.Errorf("%w: %w", ErrOptions, err)
+	}
+	resp, err := f.o.Relay.HTTP.Do(req)
+	if err != nil {
+		return false, client.WithoutURL(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		if err := f.refused(resp, 0); !client.Refused(err) {
+			return false, err
+		}
+		return false, nil // the request for events reports a refusal that matters
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
+	var discovery frame
+	return json.Unmarshal(body, &discovery) == nil && discovery.Capabilities.Experimental.Cursor, client.WithoutURL(err)
+}
+
+// convert replaces the positions with a cursor (R872).
+func (f *follower) convert(ctx context.Context) error {
+	err := f.read(ctx, &request{cursor: cmp.Or(f.cursor, cursorStart), covered: f.cover()})
+	if err == nil {
+		f.positions, f.byPosition, f.dirty = positions{}, false, true
+	}
+	return err
+}
+
+// startAtPositions replays Options.From. It takes its cursor first, so that no
+// event falls between the replay and the live stream.
+func (f *follower) startAtPositions(ctx context.Context) error {
+	if f.start.reached == "" {
+		f.start = request{cursor: cursorNow, muted: true}
+		if err := f.read(ctx, &f.start); err != nil {
+			return err
+		}
+	}
+	err := f.replayPositions(ctx)
+	if err == nil {
+		f.cursor, f.positions, f.byPosition, f.dirty = f.start.reached, positions{}, false, true
+	}
+	return err
+}
+
+// replayPositions reads what the relay's buffers hold after the positions.
+func (f *follower) replayPositions(ctx context.Context) error {
+	r := &request{covered: f.cover(), named: true}
+	var whole bool
+	if r.from, whole = f.positions.newest(f.fromLimit, maxQueryBytes); !whole {
+		r.from, r.all = nil, true
+	}
+	return f.read(ctx, r)
+}
+
+// fallBack follows a relay without cursors (R873).
+func (f *follower) fallBack(ctx context.Context) error {
+	f.dated = true
+	r := &request{live: !f.o.Once, all: f.o.All || f.restarted}
+	if r.all {
+		r.covered = f.cover()
+		return f.read(ctx, r)
+	}
+	room := maxQueryBytes
+	if f.o.Socket {
+		room = maxFrameBytes
+	}
+	var whole bool
+	r.from, whole = f.positions.newest(f.fromLimit, room)
+	r.incomplete = !whole || f.byPosition || f.cursor+f.o.Cursor != "" && f.o.Cursor != cursorNow
+	return f.read(ctx, r)
+}
