@@ -82,10 +82,9 @@ func (r *lister) describe(l listing) listing {
 		return cached
 	}
 	r.entries = r.s.held(r.entries, l.fleet, l.Name, r.filter)
-	for _, e := range r.entries {
-		if e.Pos() > l.latest {
-			l.latest, l.written = e.Pos(), r.s.store.cursorOf(e)
-		}
+	if len(r.entries) > 0 {
+		e := slices.MaxFunc(r.entries, func(a, b *stream.Entry) int { return cmp.Compare(a.Pos(), b.Pos()) })
+		l.latest, l.written = max(l.latest, e.Pos()), r.s.store.cursorOf(e)
 	}
 	switch d, stored := l.fleet.summaries.digest(l.Name, r.filter); {
 	case len(r.entries) > 0:

@@ -86,6 +86,8 @@ func (c *client) next() (string, error) {
 		return c.describe([]byte(b.Data)), nil
 	case b.Retry != "":
 		return "open", nil
+	case len(b.Comments) == 0: // only a cursor
+		return "ping", nil
 	default:
 		return b.Comments[0], nil
 	}

@@ -1,7 +1,6 @@
 package access
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -155,88 +154,6 @@ func (w *world) randomFleets() (string, []*fleet) {
 		return "&fleet=" + f.name, []*fleet{f}
 	}
 	return "", w.fleets
-}
-
-// summaries describes the sessions that g may list, in the order of the list.
-func (w *world) summaries(g *grant, v view, fleets []*fleet) (list []string) {
-	for _, e := range slices.Backward(w.history) {
-		events := g.selected(v, e.fleet.held(e.Session))
-		if len(events) == 0 || !slices.Contains(fleets, e.fleet) {
-			continue
-		}
-		end, recency, state := last(events), e.fleet.sessions[e.Session].written, "active"
-		if g.filtered() {
-			recency = end.serial
-		}
-		questions := map[string]*event{}
-		for _, q := range where(events, func(q *event) bool { return q.Type == "attention.requested" }) {
-			questions[q.ID], state = q, "waiting"
-		}
-		if open := where(events, func(q *event) bool { return questions[q.ID] == q }); e.serial == recency {
-			list = append(list, fmt.Sprintln(e.fleet.name, e.Session, end.Agent, state, len(events), end.Seq,
-				g.shown(v, end)[0], g.shown(v, open...), len(w.claimants(e.fleet, e.Session)) > 0))
-		}
-	}
-	return list
-}
-
-func (w *world) listSessions(g *grant) {
-	var body struct {
-		More     bool
-		Sessions []struct {
-			Fleet, Session, Agent, State string
-			Events                       int
-			Position                     position
-			Last                         message `json:"last_event"`
-			Questions                    []message
-			Connected                    bool
-		}
-	}
-	v, limit := w.randomView(), pick(w, 1, 2, 100)
-	choice, fleets := w.randomFleets()
-	if !w.admitted(g, w.get(g, fmt.Sprint("/sessions", w.query(v), choice, "&limit=", limit), &body)) {
-		return
-	}
-	var got []string
-	for _, s := range body.Sessions {
-		got = append(got, fmt.Sprintln(cmp.Or(s.Fleet, "default"), s.Session, s.Agent, s.State, s.Events, s.Position.Seq,
-			s.Last, s.Questions, s.Connected))
-	}
-	want := w.summaries(g, v, fleets)
-	w.equal("the list", got, want[:min(limit, len(want))])
-	w.equal("more", body.More, len(want) > limit)
-}
-
-func (w *world) lastEvents(g *grant) {
-	var body struct {
-		Events   []message
-		Position position
-		More     bool
-		Fleet    string
-		Others   []string `json:"other_fleets"`
-	}
-	v, name := w.randomView(), pick(w, sessionNames...)
-	choice, fleets := w.randomFleets()
-	if !w.admitted(g, w.get(g, "/sessions/events"+w.query(v)+choice+"&last=2&session="+name, &body)) {
-		return
-	}
-	var want []*event
-	var others []string
-	seq := -1
-	for _, f := range fleets {
-		switch events := g.selected(v, f.held(name)); {
-		case len(events) == 0:
-		case f.name == cmp.Or(body.Fleet, "default"):
-			want, seq = events, int(last(events).Seq)
-		default:
-			others = append(others, f.name)
-		}
-	}
-	if len(want) == 0 && body.Fleet != "" || slices.Contains(others, "default") {
-		w.fail("the events are from fleet %q", body.Fleet)
-	}
-	w.equal("the response", []any{body.Events, body.Position.Seq, body.More, sorted(body.Others)},
-		[]any{g.shown(v, want[max(len(want)-2, 0):]...), seq, len(want) > 2, sorted(others)})
 }
 
 type counts struct{ Sessions, Subscribers, Connections int }

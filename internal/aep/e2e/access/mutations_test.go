@@ -40,11 +40,24 @@ var mutations = map[string][]mutation{
 	"internal/aep/aepserver/fleet.go":     {{"buffers per fleet", "«name == auth.DefaultFleet» &&", "true"}},
 	"internal/aep/aepserver/sse.go":       {{"view of a stream", "narrow(«grant»,", allFleets}},
 	"internal/aep/aepserver/subscribe.go": {{"view of a subscription", "narrow(«k.grant»,", allFleets}},
-	"internal/aep/aepserver/sessions.go": {
+	"internal/aep/aepserver/query.go": {
 		{"fleet of a session query", "s.fleetsOf(«g»)", allFleets},
 		{"view of a session query", "narrow(«g»,", allFleets},
+	},
+	"internal/aep/aepserver/summaries.go": {
+		{"filter of a stored summary", "«!filter.MatchCommon(name, m.common)»", "false"},
+	},
+	"internal/aep/aepserver/digest.go":     {{"ceiling of listed events", "ev.HasData(), «ceiling»)", "aep.NoCeiling"}},
+	"internal/aep/aepserver/lastevents.go": {{"filter of stored events", "«!p.filter.Match(ev)»", "false"}},
+	"internal/aep/history/lookup.go":       {{"fleet of stored events", "«r.Fleet == l.fleet»", "true"}},
+	"internal/aep/aepserver/past_journal.go": {
+		{"fleet of a page", "«!p.r.grant.Sees(rec.Fleet)»", "false"},
+		{"filter of a page", "«!p.r.filter.Match(ev)»", "false"},
+		{"ceiling of a page", "ev.HasData(), «p.r.ceiling»)", "aep.NoCeiling"},
+	},
+	"internal/aep/aepserver/sessions.go": {
 		{"view of cached summaries", "«view != ln.view»", "false"},
-		{"order of the session list", "«q.grant.Filter != nil»", "false"},
+		{"order of the session list", "«r.grant.Filter != nil»", "false"},
 	},
 	"internal/aep/aepserver/surface.go": {
 		{"fleet of counts", "s.fleetsOf(«g»)", allFleets},

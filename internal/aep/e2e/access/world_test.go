@@ -43,7 +43,7 @@ var (
 	everything   = view{filter{}, len(levels) - 1}
 )
 
-// Covers R620, R622, R623, R641, R643, R646, R648, R670, R671.
+// Covers R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846.
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
@@ -65,10 +65,14 @@ type world struct {
 	history []*event // the accepted events
 	serial  int
 	trace   []string
+
+	durable  bool   // the relay has a history
+	cursor   string // from the latest response with one
+	cursorAt int    // the length of history then
 }
 
 func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
-	w := &world{Rand: random, t: t}
+	w := &world{Rand: random, t: t, durable: durable}
 	for _, name := range []string{"default", "blue", "blue.2", "green"}[:2+w.IntN(3)] {
 		w.fleets = append(w.fleets, &fleet{name: name, sessions: map[string]*session{}, nextSeq: map[string]uint64{}})
 	}
@@ -135,7 +139,8 @@ func (w *world) sign(g *grant, key ed25519.PrivateKey) string {
 func (w *world) run() {
 	byGrant := []func(*grant){
 		w.post, w.post, w.post, w.dial, w.dial, w.openStream, w.resumeStream, w.fetchReplay, w.fetchReplay,
-		w.listSessions, w.lastEvents, w.listConnections, w.health, w.publicPages,
+		w.readFromCursor, w.readFromCursor, w.listSessions, w.listSessions, w.lastEvents, w.lastEvents,
+		w.listConnections, w.health, w.publicPages,
 	}
 	bySocket := []func(*client){w.publish, w.publish, w.publish, w.command, w.command, w.subscribe, w.roster, w.refresh}
 	for range stepsPerRelay {

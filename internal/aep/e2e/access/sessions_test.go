@@ -1,0 +1,190 @@
+package access
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// stored returns the events of a session that a history keeps.
+func (w *world) stored(f *fleet, name string) []*event {
+	return where(w.history, func(e *event) bool { return e.fleet == f && e.Session == name && !e.NoSeq })
+}
+
+// agree reports whether all events are selected, and are alike in every attribute
+// that is tested (R846).
+func (g *grant) agree(v view, events []*event) bool {
+	tested := func(e *event) (values []string) {
+		for name, value := range map[string]string{"agent": e.Agent, "source": e.Source, "type": e.Type, "severity": e.Severity} {
+			if g.filter[name] != nil || v.filter[name] != nil {
+				values = append(values, value)
+			}
+		}
+		return sorted(values)
+	}
+	return len(events) > 0 && len(g.selected(v, events)) == len(events) &&
+		!slices.ContainsFunc(events, func(e *event) bool { return !slices.Equal(tested(e), tested(events[0])) })
+}
+
+func openQuestions(events []*event) []*event {
+	byID := map[string]*event{}
+	for _, q := range where(events, func(q *event) bool { return q.Type == "attention.requested" }) {
+		byID[q.ID] = q
+	}
+	return where(events, func(q *event) bool { return byID[q.ID] == q })
+}
+
+// summary describes a session as g's list shows it, and returns the serial that
+// orders it, or 0 if it is not listed (R670, R842, R844).
+func (w *world) summary(g *grant, v view, f *fleet, name string, since bool) (text string, recency int) {
+	held, all := g.selected(v, f.held(name)), w.stored(f, name)
+	whole := g.agree(v, all)
+	counted, open := held, openQuestions(held)
+	if whole {
+		if open = openQuestions(all); since {
+			counted = all
+		}
+	}
+	if len(counted) == 0 && len(open) == 0 {
+		return "", 0
+	}
+	end, state, shown := last(all), "active", message{}.String()
+	if len(counted) > 0 {
+		end = last(counted)
+	}
+	if len(open) > 0 {
+		state, shown = "waiting", g.shown(v, last(open))[0]
+	}
+	if slices.Contains(held, end) || since && w.durable {
+		shown = g.shown(v, end)[0]
+	}
+	if recency = end.serial; !since && (!g.filtered() || whole && len(open) > 0) {
+		recency = last(all).serial
+	}
+	return fmt.Sprintln(f.name, name, end.Agent, state, len(counted), end.Seq, shown, g.shown(v, open...), len(w.claimants(f, name)) > 0), recency
+}
+
+// summaries describes the sessions that g may list, in the order of the list.
+func (w *world) summaries(g *grant, v view, fleets []*fleet, since bool) (list []string) {
+	byRecency := map[int]string{}
+	for _, f := range fleets {
+		for _, name := range sessionNames {
+			text, recency := w.summary(g, v, f, name, since)
+			byRecency[recency] = text
+		}
+	}
+	for _, e := range slices.Backward(w.history) {
+		if text, ok := byRecency[e.serial]; ok {
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+func (w *world) listSessions(g *grant) {
+	v, limit, since := w.randomView(), pick(w, 1, 2, 100), pick(w, "", "&since=1d")
+	choice, fleets := w.randomFleets()
+	target, want := fmt.Sprint("/sessions", w.query(v), choice, since, "&limit=", limit), w.summaries(g, v, fleets, since != "")
+	for page := ""; ; want = want[limit:] {
+		var body struct {
+			More     bool
+			Next     string
+			Sessions []struct {
+				Fleet, Session, Agent, State string
+				Events                       int
+				Position                     position
+				Last                         message `json:"last_event"`
+				Questions                    []message
+				Connected                    bool
+			}
+		}
+		if !w.admitted(g, w.get(g, target+page, &body)) {
+			return
+		}
+		var got []string
+		for _, s := range body.Sessions {
+			got = append(got, fmt.Sprintln(cmp.Or(s.Fleet, "default"), s.Session, s.Agent, s.State, s.Events, s.Position.Seq,
+				s.Last, s.Questions, s.Connected))
+		}
+		w.equal("the list", got, want[:min(limit, len(want))])
+		if w.equal("more", body.More, len(want) > limit); !body.More || since == "" {
+			return
+		}
+		page = "&page=" + body.Next
+	}
+}
+
+type eventsPage struct {
+	Events              []message
+	Position            position
+	More                bool
+	Fleet, Cursor, Next string
+	Others              []string `json:"other_fleets"`
+}
+
+// readable returns the events of a session that g gets from /sessions/events (R840).
+func (w *world) readable(g *grant, v view, f *fleet, name string) []*event {
+	if w.durable {
+		return g.selected(v, w.stored(f, name))
+	}
+	return g.selected(v, f.held(name))
+}
+
+func (w *world) lastEvents(g *grant) {
+	var body eventsPage
+	v, name := w.randomView(), pick(w, sessionNames...)
+	choice, fleets := w.randomFleets()
+	target := "/sessions/events" + w.query(v) + choice + "&last=2&session=" + name
+	if !w.admitted(g, w.get(g, target, &body)) {
+		return
+	}
+	w.cursor, w.cursorAt = body.Cursor, len(w.history)
+	var want []*event
+	var others []string
+	var read *fleet
+	seq := -1
+	for _, f := range fleets {
+		switch events := w.readable(g, v, f, name); {
+		case len(events) == 0:
+		case f.name == cmp.Or(body.Fleet, "default"):
+			want, seq, read = events, int(last(events).Seq), f
+		default:
+			others = append(others, f.name)
+		}
+	}
+	if len(want) == 0 && body.Fleet != "" || slices.Contains(others, "default") {
+		w.fail("the events are from fleet %q", body.Fleet)
+	}
+	w.equal("the response", []any{body.Events, body.Position.Seq, body.More, sorted(body.Others)},
+		[]any{g.shown(v, want[max(len(want)-2, 0):]...), seq, len(want) > 2, sorted(others)})
+	if !body.More {
+		return
+	}
+	// The next page gives any token only what that token may read.
+	var next eventsPage
+	if g = pick(w, g, pick(w, w.grants...)); w.admitted(g, w.get(g, target+"&page="+body.Next, &next)) {
+		rest := where(w.readable(g, v, read, name), func(e *event) bool { return e.Seq < want[len(want)-2].Seq })
+		w.equal("the next page", []any{next.Events, next.More}, []any{g.shown(v, rest[max(len(rest)-2, 0):]...), len(rest) > 2})
+	}
+}
+
+// readFromCursor reads the history from its start, from a time, or from a cursor that
+// any token was given (R830). Without a history it follows from now on.
+func (w *world) readFromCursor(g *grant) {
+	v := w.randomView()
+	if !w.durable || w.oneIn(4) {
+		if c := w.stream(g, w.query(v)+"&cursor=now", ""); c != nil {
+			c.subs[""], w.clients = v, append(w.clients, c)
+		}
+		return
+	}
+	start, events := pick(w, "&cursor=start", "&since=1d"), w.history
+	if w.cursor != "" && w.oneIn(3) {
+		start, events = "&cursor="+w.cursor, events[w.cursorAt:]
+	}
+	if c := w.stream(g, w.query(v)+start+"&live=0", ""); c != nil {
+		defer c.conn.Reset()
+		c.optional = g.shown(v, where(w.history, func(e *event) bool { return e.NoSeq })...)
+		c.expect(append(g.shown(v, where(events, func(e *event) bool { return !e.NoSeq })...), "replay-complete")...)
+	}
+}
