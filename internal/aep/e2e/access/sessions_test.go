@@ -160,11 +160,16 @@ func (w *world) lastEvents(g *grant) {
 	if !body.More {
 		return
 	}
-	// The next page gives any token only what that token may read.
 	var next eventsPage
-	if g = pick(w, g, pick(w, w.grants...)); w.admitted(g, w.get(g, target+"&page="+body.Next, &next)) {
-		rest := where(w.readable(g, v, read, name), func(e *event) bool { return e.Seq < want[len(want)-2].Seq })
-		w.equal("the next page", []any{next.Events, next.More}, []any{g.shown(v, rest[max(len(rest)-2, 0):]...), len(rest) > 2})
+	w.get(g, target+"&page="+body.Next, &next)
+	rest := want[:len(want)-2]
+	w.equal("the next page", []any{next.Events, next.More}, []any{g.shown(v, rest[max(len(rest)-2, 0):]...), len(rest) > 2})
+
+	// It gives any other token only what that token may read.
+	next = eventsPage{}
+	if g = pick(w, w.grants...); w.admitted(g, w.get(g, target+"&page="+body.Next, &next)) {
+		allowed := g.shown(v, w.readable(g, v, read, name)...)
+		w.equal("the forbidden events", where(next.Events, func(m message) bool { return !slices.Contains(allowed, m.String()) }), []message{})
 	}
 }
 
