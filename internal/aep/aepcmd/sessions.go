@@ -8,6 +8,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/aep/follow"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
@@ -17,6 +18,7 @@ import (
 const (
 	flagSessionsJSON  = "json"
 	flagSessionsLimit = "limit"
+	flagSessionsSince = "since"
 )
 
 const (
@@ -26,9 +28,11 @@ const (
 	sessionsTimeout = time.Minute
 )
 
-const sessionsHelp = `List the sessions that the relay holds, the most recently active first:
+const sessionsHelp = `List the relay's recent sessions and those with an open question, the most
+recently active first. --since also lists earlier ones:
 
    sluice sessions
+   sluice sessions --since 2d
    sluice sessions --json --limit 10
 
 AGE is the time since the last event, by that event's own timestamp. Open
@@ -52,6 +56,10 @@ func (a *app) sessionsCommand() *cli.Command {
 			cmdline.RelayFlags(),
 			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON", Local: true},
 			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit, Local: true},
+			&cli.StringFlag{
+				Name: flagSessionsSince, Usage: "list the sessions that were active within this `AGE`, such as 2d, or since an RFC 3339 time",
+				DefaultText: "recent sessions", Local: true,
+			},
 		),
 		Action:   a.runSessions,
 		Commands: []*cli.Command{a.sessionsDeleteCommand()},
@@ -66,16 +74,28 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	if limit < 1 || limit > sessions.MaxLimit {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s must be from 1 to %d (fixed limit)", flagSessionsLimit, sessions.MaxLimit)}
 	}
-	list, err := a.fetchSessions(ctx, cmd, "", limit, sessionsTimeout)
+	since := cmd.String(flagSessionsSince)
+	if _, ok := follow.ParseTime(since); !ok && cmd.IsSet(flagSessionsSince) {
+		return cmdline.UsageError{Err: fmt.Errorf("--%s %q is neither an age such as 2d nor an RFC 3339 time", flagSessionsSince, since)}
+	}
+	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Since: since, Limit: limit}, sessionsTimeout)
 	switch {
 	case err != nil:
 		return fmt.Errorf("sessions: %w", err)
+	case len(list.Sessions) == 0 && list.Cursor != "":
+		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds no sessions that were active since %s\n", since)
 	case len(list.Sessions) == 0:
 		fmt.Fprintln(a.Stderr, "sluice sessions: the relay holds no sessions; they appear when an agent publishes events")
 	case cmd.Bool(flagSessionsJSON):
 		err = a.printSessionsJSON(list)
 	default:
 		_, err = a.Stdout.Write(list.AppendTable(nil, cmdline.Look(a.Stdout, false), time.Now()))
+	}
+	if since != "" && list.Cursor == "" {
+		fmt.Fprintf(a.Stderr, "sluice sessions: the relay ignores --%s and lists its recent sessions; upgrade it\n", flagSessionsSince)
+	}
+	if list.Incomplete {
+		fmt.Fprintf(a.Stderr, "sluice sessions: the relay no longer lists all sessions of that time; try sluice tail --since %s\n", since)
 	}
 	if list.More {
 		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
@@ -96,14 +116,14 @@ func (a *app) printSessionsJSON(list sessions.List) error {
 	return err
 }
 
-func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, only string, limit int, timeout time.Duration) (sessions.List, error) {
+func (a *app) fetchSessions(ctx context.Context, cmd *cli.Command, q sessions.Query, timeout time.Duration) (sessions.List, error) {
 	relay, err := a.Relay(cmd)
 	if err != nil {
 		return sessions.List{}, err
 	}
 	ctx, cancel := withResponseTimeout(ctx, timeout)
 	defer cancel()
-	return sessions.Fetch(ctx, relay, only, limit)
+	return sessions.Fetch(ctx, relay, q)
 }
 
 func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Context, context.CancelFunc) {
@@ -114,7 +134,7 @@ func withResponseTimeout(ctx context.Context, timeout time.Duration) (context.Co
 // the usage error of a command that needs one. If asking names a session, it
 // lists only that one, for its open questions.
 func (a *app) offerSessions(ctx context.Context, cmd *cli.Command, asking, problem string) error {
-	switch list, err := a.fetchSessions(ctx, cmd, asking, offeredSessions, offerTimeout); {
+	switch list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: asking, Limit: offeredSessions}, offerTimeout); {
 	case err != nil:
 		fmt.Fprintf(a.Stderr, "%s: cannot list the sessions: %v\n", cmd.FullName(), err)
 	case asking != "" && len(list.Sessions) == 0:

@@ -1,6 +1,7 @@
 package aepcmd
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -38,6 +39,9 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 	f("control respond --session typo", cmdline.ExitUsage, "^$", `no session "typo": see sluice sessions`)
 	f("timeline --session demo", cmdline.ExitOK, "^session demo", "^$")
 	f("timeline --session demo asks", cmdline.ExitUsage, "^$", "takes one session")
+	f("sessions --since 2d", cmdline.ExitOK, table, "^$")
+	f("sessions --since 2999-01-01T00:00:00+02:00", cmdline.ExitOK, "^$", "no sessions that were active since 2999")
+	f("sessions --since yesterday", cmdline.ExitUsage, "^$", "neither an age")
 	f("sessions --limit 0", cmdline.ExitUsage, "^$", "from 1 to 10000")
 	f("sessions --token-file "+cmdtest.File(t, "token", "wrong"), cmdline.ExitFailed, "^$", "401")
 
@@ -51,9 +55,15 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("/site/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) })
+	mux.HandleFunc("/old/", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte(`{"sessions":[{"session":"a"}]}`)) })
+	mux.HandleFunc("/paged/", func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"sessions":[{"session":"s%s"}],"cursor":"c","next":"%[1]sx","more":true,"incomplete":true}`, r.FormValue("page"))
+	})
 	other := httptest.NewServer(mux)
 	defer other.Close()
 	f("sessions --url "+other.URL, cmdline.ExitFailed, "^$", "has no session list.*older Sluice")
+	f("sessions --since 2d --url "+other.URL+"/old", cmdline.ExitOK, `\na `, "ignores --since")
+	f("sessions --since 2d --limit 3 --url "+other.URL+"/paged", cmdline.ExitOK, `\ns .*\nsx .*\nsxx .*\n$`, "(?s)no longer lists all.*the 3 shown")
 	f("sessions delete a --url "+other.URL, cmdline.ExitFailed, "^$", "cannot delete sessions.*older Sluice")
 	f("sessions --url "+other.URL+"/site delete a", cmdline.ExitFailed, "^$", "did not confirm the deletion")
 	f("timeline --url "+other.URL, cmdline.ExitUsage, "^$", "(?s)has no session list.*which session")

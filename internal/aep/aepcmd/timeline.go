@@ -26,7 +26,8 @@ const (
 	flagTimelineUTC     = "utc"
 )
 
-const timelineHelp = `Show what happened in one session, as far as the relay still holds it:
+const timelineHelp = `Show what happened in one session, as far as the relay's history or memory
+still holds it:
 
    sluice timeline SESSION
    sluice timeline SESSION --url https://relay.example

@@ -25,6 +25,10 @@ const noRoute = `it has no session list (GET /sessions). It may be an older Slui
 type List struct {
 	Sessions []Session `json:"sessions"`
 	More     bool      `json:"more"` // some were left out
+	// These come only with Query.Since, and only from a relay that has cursors.
+	Cursor     string `json:"cursor"`
+	Next       string `json:"next"`
+	Incomplete bool   `json:"incomplete"` // the relay has forgotten some summaries
 }
 
 // Session is one element of the list.
@@ -41,18 +45,40 @@ type Session struct {
 	Connected     bool              `json:"connected"`
 }
 
-// Fetch returns up to limit sessions, or just the one named only if that is set.
-func Fetch(ctx context.Context, r *client.Relay, only string, limit int) (list List, err error) {
-	query := url.Values{"limit": {strconv.Itoa(limit)}}
-	if only != "" {
-		filter, _ := json.Marshal(map[string]string{"session": only}) // strings always marshal
+// Query selects sessions.
+type Query struct {
+	Only  string // a session's name, or "" for all
+	Since string // a time or an age (R842); "" for the sessions in memory
+	Limit int
+}
+
+// Fetch returns up to q.Limit sessions, from as many pages as that takes.
+func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error) {
+	query := url.Values{}
+	if q.Only != "" {
+		filter, _ := json.Marshal(map[string]string{"session": q.Only}) // strings always marshal
 		query.Set("filter", string(filter))
 	}
-	body, err := ask(ctx, r, http.MethodGet, query, noRoute)
-	if err == nil && (json.Unmarshal(body, &list) != nil || list.Sessions == nil) {
-		return List{}, fmt.Errorf("%s did not answer with a session list: is this a Sluice relay?", r)
+	if q.Since != "" {
+		query.Set("since", q.Since)
 	}
-	return list, err
+	for {
+		query.Set("limit", strconv.Itoa(q.Limit-len(list.Sessions)))
+		body, err := ask(ctx, r, http.MethodGet, query, noRoute)
+		if err != nil {
+			return List{}, err
+		}
+		var page List
+		if json.Unmarshal(body, &page) != nil || page.Sessions == nil {
+			return List{}, fmt.Errorf("%s did not answer with a session list: is this a Sluice relay?", r)
+		}
+		last := page.Next == "" || len(page.Sessions) == 0
+		page.Sessions = append(list.Sessions, page.Sessions...)
+		if list = page; last || len(list.Sessions) >= q.Limit {
+			return list, nil
+		}
+		query.Set("page", page.Next)
+	}
 }
 
 // ask returns the body of a successful request to /sessions. missing is the

@@ -23,7 +23,7 @@ import (
 // consumer's speed (R423), so it should never pause.
 const silence = time.Minute
 
-// maxLineBytes bounds an event of a replay: far more than a relay takes by
+// maxLineBytes bounds an event of a replay, and a page: far more than a relay takes by
 // default (AEP_MAX_BODY).
 const maxLineBytes = 256 << 20
 
@@ -37,14 +37,23 @@ var (
 	ErrSilent = errors.New("the relay stopped sending during the replay")
 )
 
-// Fetch adds the session's events from a relay, with a finite GET /stream
-// replay from the earliest event (R165, R168, R279). Events added before an
+// Fetch adds all of the session's events that a relay holds. Events added before an
 // error are kept.
 func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	watch := time.AfterFunc(b.silence, func() { cancel(ErrSilent) })
 	defer watch.Stop()
+	alive := func() { watch.Reset(b.silence) }
+	if paged, err := b.fetchPages(ctx, r, "", alive); paged {
+		return err
+	}
+	return b.replay(ctx, r, alive)
+}
+
+// replay reads from a relay without cursors, with a finite GET /stream from the
+// earliest event (R165, R168, R279).
+func (b *Builder) replay(ctx context.Context, r *client.Relay, alive func()) error {
 	session, err := json.Marshal(b.session)
 	if err != nil {
 		return err
@@ -66,7 +75,7 @@ func (b *Builder) Fetch(ctx context.Context, r *client.Relay) error {
 	if answer.StatusCode != http.StatusOK {
 		return client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
 	}
-	done, err := b.stream(client.StreamBody(answer), func() { watch.Reset(b.silence) })
+	done, err := b.stream(watchedReader{client.StreamBody(answer), alive})
 	switch {
 	case done:
 		return nil
@@ -90,12 +99,11 @@ func requestError(ctx context.Context, err error) error {
 
 // stream adds the events of a stream up to its end, and reports whether the
 // replay is complete.
-func (b *Builder) stream(body io.Reader, alive func()) (done bool, err error) {
+func (b *Builder) stream(body io.Reader) (done bool, err error) {
 	replay := client.Replay{Decoder: sse.Decoder{MaxLineBytes: maxLineBytes, MaxEventBytes: maxLineBytes}}
 	buf := make([]byte, 64<<10)
 	for {
 		n, readErr := body.Read(buf)
-		alive()
 		err := replay.Feed(buf[:n], func(i sse.Item) {
 			switch i.Kind {
 			case sse.KindEvent:

@@ -76,6 +76,10 @@ func TestFetchStreams(t *testing.T) {
 	f := func(name, stream string, wantEvents, wantGaps int, want error) {
 		t.Helper()
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/sessions/events" { // as before cursors
+				_, _ = io.WriteString(w, `{"events":[],"more":false}`)
+				return
+			}
 			if got := r.URL.Query().Get("from"); got != `[{"session":"s \u003c1\u003e"}]` || r.URL.Query().Get("live") != "0" {
 				t.Errorf("%s: query %s", name, r.URL.RawQuery)
 			}
@@ -98,6 +102,38 @@ func TestFetchStreams(t *testing.T) {
 	f("cut", open+one, 1, 0, ErrCut)
 	f("shut down", open+one+": shutting-down\n\n", 1, 0, ErrCut)
 	f("torn", open+one+"data: {\"session\":\"s", 1, 0, ErrCut)
+}
+
+// Covers R841.
+func TestFetchReadsAllPagesOfAllFleets(t *testing.T) {
+	pages := map[string]string{
+		"/":      `"next":"p","other_fleets":["blue"]`,
+		"/p":     `"more":false`,
+		"blue/":  `"next":"q"`,
+		"blue/q": `"more":false`,
+	}
+	seq := 0
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		members, ok := pages[r.FormValue("fleet")+"/"+r.FormValue("page")]
+		if seq++; !ok {
+			http.Error(w, "cannot read the history", http.StatusServiceUnavailable)
+			return
+		}
+		text := strings.Replace(event("progress.status", 0, seq, ""), `"session":"s"`, `"session":"s <1>"`, 1)
+		_, _ = io.WriteString(w, `{"events":[`+text+`],"cursor":"c",`+members+`}`)
+	}))
+	defer server.Close()
+	if b, err := fetch(t, server.URL, ""); err != nil || b.Len() != 4 {
+		t.Errorf("%d events, %v", b.Len(), err)
+	}
+	pages["/p"] = `"next":"p"`
+	if _, err := fetch(t, server.URL, ""); !errors.Is(err, ErrCut) {
+		t.Errorf("a page that repeats: %v", err)
+	}
+	delete(pages, "/p")
+	if b, err := fetch(t, server.URL, ""); b.Len() != 1 || err == nil || !strings.Contains(err.Error(), "cannot read the history") {
+		t.Errorf("%d events, %v", b.Len(), err)
+	}
 }
 
 // A refusal shows what the relay says, escaped; a relay that is not there is

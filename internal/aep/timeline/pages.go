@@ -1,0 +1,96 @@
+package timeline
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+
+	"github.com/sluice-relay/sluice/internal/client"
+)
+
+// pageEvents is the most that a relay puts on a page (R60).
+const pageEvents = "10000"
+
+// page is an answer of GET /sessions/events (R840, R841).
+type page struct {
+	Events       []json.RawMessage
+	Cursor, Next string
+	OtherFleets  []string `json:"other_fleets"`
+}
+
+// fetchPages adds all pages of the session in one fleet or, as a replay does, for
+// "" in every fleet that the token sees. It reports whether the relay has pages.
+func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string, alive func()) (paged bool, err error) {
+	query := url.Values{"session": {b.session}, "last": {pageEvents}}
+	if fleet != "" {
+		query.Set("fleet", fleet)
+	}
+	var others []string
+	for {
+		p, err := fetchPage(ctx, r, query, alive)
+		switch {
+		case err != nil:
+			return true, err
+		case p.Cursor == "" && fleet == "" && !query.Has("page"):
+			return false, nil
+		case p.Cursor == "" || p.Next != "" && (p.Next == query.Get("page") || len(p.Events) == 0):
+			return true, ErrCut
+		}
+		for _, text := range p.Events {
+			b.Add(text)
+		}
+		if fleet == "" && others == nil {
+			others = p.OtherFleets
+		}
+		if query.Set("page", p.Next); p.Next == "" {
+			break
+		}
+	}
+	for _, other := range others {
+		if other != "" && err == nil {
+			_, err = b.fetchPages(ctx, r, other, alive)
+		}
+	}
+	return true, err
+}
+
+// fetchPage returns the zero page if the relay does not serve the route.
+func fetchPage(ctx context.Context, r *client.Relay, query url.Values, alive func()) (p page, err error) {
+	req, err := r.Request(ctx, http.MethodGet, "/sessions/events", query, nil)
+	if err != nil {
+		return p, err
+	}
+	answer, err := r.HTTP.Do(req)
+	if err != nil {
+		return p, requestError(ctx, err)
+	}
+	defer answer.Body.Close()
+	switch {
+	case answer.StatusCode == http.StatusServiceUnavailable: // a replay would show a part as the whole
+		return p, client.AnswerError(answer, client.ReadAnswer(answer), r.AEPAdvice())
+	case answer.StatusCode != http.StatusOK:
+		return p, nil
+	}
+	body, err := io.ReadAll(watchedReader{io.LimitReader(answer.Body, maxLineBytes), alive})
+	if err != nil {
+		return p, fmt.Errorf("reading the relay's response: %w", requestError(ctx, err))
+	}
+	if json.Unmarshal(body, &p) != nil {
+		return page{}, nil
+	}
+	return p, nil
+}
+
+// watchedReader calls alive after each read.
+type watchedReader struct {
+	io.Reader
+	alive func()
+}
+
+func (w watchedReader) Read(p []byte) (int, error) {
+	defer w.alive()
+	return w.Reader.Read(p)
+}
