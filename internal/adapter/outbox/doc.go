@@ -8,12 +8,13 @@
 // line can only be its last, and is ignored.
 //
 // The file state.json records how much of each segment the relay has
-// acknowledged, and under which boot id. It is saved in the background. If it is
-// stale or lost, events are sent twice, and the relay deduplicates them.
+// acknowledged, with the last cursor and boot id. It is saved in the background.
+// If it is stale or lost, events are sent twice, and the relay deduplicates them.
 //
 // Package publish does the sending. Each connection claims the open sessions in
 // its hello and reads the log from the first unacknowledged event. If the relay
-// shows a new boot id, or none, the whole log is sent again.
+// says that the cursor is lost, the whole log is sent again. Without a cursor, a
+// new boot id, or none, has that effect.
 //
 // Thread rule: all methods may be called from any goroutine. The one mutex is
 // never held during network I/O, a sync or Config.OnCommand.

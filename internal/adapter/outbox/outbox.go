@@ -53,6 +53,9 @@ type Outbox struct {
 	unlock  func()
 	workers sync.WaitGroup
 
+	// Owned by send.
+	unanswered int // see maxUnanswered
+
 	// Guarded by mu.
 	mu       sync.Mutex
 	changed  sync.Cond // an append, an acknowledgement, or a change of connection

@@ -23,9 +23,12 @@ const (
 	maxWait   = 3 * time.Second
 	// maxClaimBytes keeps the hello below the relay's limit of 64 KiB.
 	maxClaimBytes = 56 << 10
+	// maxUnanswered is how many connections in a row may fail to learn the cursor's
+	// state. The log is then sent again, which is always safe.
+	maxUnanswered = 3
 )
 
-var errRestarted = errors.New("the relay has restarted")
+var errLost = errors.New("the relay has lost events")
 
 // send reconnects until ctx ends. It also retries after a refusal such as a wrong
 // token, because the relay may be restarted with other settings.
@@ -52,7 +55,8 @@ func (o *Outbox) attempt(ctx context.Context, retry *client.Reconnector) error {
 	_, err := publish.Run(ctx, o.cfg.Relay, r, publish.Options{
 		Socket: &publish.Socket{
 			Agent: o.cfg.Agent, Instance: o.cfg.Instance, Accepts: o.cfg.Accepts,
-			OnCommand: o.cfg.OnCommand, Claims: o.claims, OnBoot: r.start,
+			OnCommand: o.cfg.OnCommand, Claims: o.claims, OnHello: r.start,
+			OnCursor: func(cursor string) { o.update(func() { o.state.Cursor, o.unsaved = cursor, true }) },
 			OnConnect: func() {
 				retry.Connected()
 				o.cfg.Log.Info("connected to the relay")
@@ -116,26 +120,59 @@ type mark struct {
 	end     position
 }
 
-// start decides where reading begins, given the relay's boot id.
-func (r *reader) start(boot string) {
+// start decides where reading begins, given the relay's hello (R875).
+func (r *reader) start(boot string, cursors bool) error {
 	o := r.o
+	lost, err := o.lost(r.ctx, boot, cursors)
+	if err != nil {
+		return err
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if r.started { // package publish has reconnected to find an oversized event
-		if boot != o.state.Boot {
-			r.cancel(errRestarted)
+		if lost && boot+o.state.Boot != "" {
+			return errLost
 		}
-		return
+		return nil
 	}
 	for _, g := range o.segments {
-		if boot == "" || boot != o.state.Boot {
+		if lost {
 			g.acked = position{}
 		}
 		g.read = g.acked
 	}
+	if lost || !cursors {
+		o.state.Cursor = ""
+	}
 	r.started, o.state.Boot, o.unsaved = true, boot, true
 	o.status.Connected, o.status.Error = true, ""
 	o.changed.Broadcast()
+	return nil
+}
+
+// lost reports whether the relay may have lost acknowledged events. The boot id
+// decides if there is no cursor to ask about, or the relay refuses the question.
+func (o *Outbox) lost(ctx context.Context, boot string, cursors bool) (bool, error) {
+	o.mu.Lock()
+	cursor, newBoot := o.state.Cursor, boot == "" || boot != o.state.Boot
+	o.mu.Unlock()
+	if !cursors || cursor == "" {
+		return newBoot, nil
+	}
+	lost, err := publish.Lost(ctx, o.cfg.Relay, cursor)
+	switch {
+	case client.Refused(err):
+		lost = newBoot
+	case err != nil:
+		if o.unanswered++; o.unanswered < maxUnanswered || ctx.Err() != nil {
+			return false, fmt.Errorf("cannot ask whether the relay has the delivered events: %w", err)
+		}
+		lost = true
+	case lost:
+		o.cfg.Log.Info("the relay has lost delivered events; sending the log again")
+	}
+	o.unanswered = 0
+	return lost, nil
 }
 
 // Read blocks until there are events to send or the attempt ends.

@@ -28,10 +28,11 @@ var errDamaged = errors.New("the event log has an incomplete or damaged line")
 
 // state is the content of state.json.
 type state struct {
-	Boot   string          `json:"boot"`   // of the relay that acknowledged
-	Acked  map[int64]int64 `json:"acked"`  // bytes by segment number, as last saved
-	Number int64           `json:"number"` // the highest epoch or segment number used
-	Ended  []uint64        `json:"ended"`  // hashes of session names, oldest first
+	Boot   string          `json:"boot"`             // of the relay that acknowledged
+	Cursor string          `json:"cursor,omitempty"` // at or after all that is acknowledged
+	Acked  map[int64]int64 `json:"acked"`            // bytes by segment number, as last saved
+	Number int64           `json:"number"`           // the highest epoch or segment number used
+	Ended  []uint64        `json:"ended"`            // hashes of session names, oldest first
 }
 
 // nextNumber returns a new epoch or segment number. It follows the clock, so it

@@ -22,7 +22,9 @@
 // therefore acts as a barrier: its pong means that every earlier event was
 // accepted or refused, and the errors before the pong refer to those events.
 // Batches without a pong are resent on the next connection. Under a grant, whose
-// rate limit delays the pong, a batch is sent in parts (grant.go).
+// rate limit delays the pong, a batch is sent in parts (grant.go). A caller that
+// keeps its events can also get each pong's cursor, and ask later whether the
+// relay has lost them (fate.go).
 //
 // Thread rule: Run and Command may be called from any goroutine; the callbacks
 // of one call come one at a time.

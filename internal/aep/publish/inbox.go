@@ -15,6 +15,7 @@ const maxErrors = 2 * socketBatchLines
 // settled is a pong and the error frames that preceded it.
 type settled struct {
 	ping   uint64
+	cursor string // "" if the pong has none
 	errors []*message
 }
 
@@ -62,7 +63,7 @@ func (in *inbox) keep(m *message, err error) {
 		in.errors = append(in.errors, m)
 	case m.Type == "pong":
 		if n, err := strconv.ParseUint(string(m.T), 10, 64); err == nil {
-			in.settled = append(in.settled, settled{ping: n, errors: in.errors})
+			in.settled = append(in.settled, settled{ping: n, cursor: stringOf(m.Cursor), errors: in.errors})
 			in.errors = nil
 		}
 	}

@@ -36,9 +36,13 @@ type Socket struct {
 	OnCommand func(text []byte)
 	// OnConnect, if set, is called after each exchange of hellos.
 	OnConnect func()
-	// OnBoot, if set, gets the relay's boot id, or "" if it has none, before
-	// anything is sent on a connection. A new id means that its buffers are lost.
-	OnBoot func(id string)
+	// OnHello, if set, is called before anything is sent on a connection, and its
+	// error ends that connection. It gets the relay's boot id, or "" if it has none,
+	// and whether the relay has cursors.
+	OnHello func(boot string, cursors bool) error
+	// OnCursor, if set, gets a cursor at or after all that is confirmed so far, before
+	// Options.Settled reports it (R838). See Lost.
+	OnCursor func(cursor string)
 	// Claims, if set, returns the sessions that each hello claims. It replaces
 	// both ways of claiming described at HelloClaims.
 	Claims func() []string
@@ -57,6 +61,7 @@ type message struct {
 	Cause   json.RawMessage `json:"cause"`
 	ID      json.RawMessage `json:"id"`
 	T       json.RawMessage `json:"t"`
+	Cursor  json.RawMessage `json:"cursor"`
 	Session string          `json:"session"`
 	Run     string          `json:"run"`
 	Subject string          `json:"subject"`
@@ -71,8 +76,9 @@ func (m *message) cause() string { return stringOf(m.Cause) }
 
 // extensions are what this relay adds to its hello.
 type extensions struct {
-	Boot string
-	May  []string // the token's rights; nil unless it has a grant
+	Boot   string
+	Cursor bool
+	May    []string // the token's rights; nil unless it has a grant
 }
 
 func (e extensions) lacks(right string) bool { return e.May != nil && !slices.Contains(e.May, right) }

@@ -107,19 +107,26 @@ func (s *stream) connection(ctx context.Context) (done bool, err error) {
 	if agent.Claims != nil {
 		sessions = agent.Claims()
 	}
+	experimental := map[string]any{}
 	if len(sessions) > 0 {
-		h.Capabilities["experimental"] = map[string]any{"sessions": sessions}
+		experimental["sessions"] = sessions
+	}
+	if agent.OnCursor != nil {
+		experimental["cursor"] = true
+	}
+	if len(experimental) > 0 {
+		h.Capabilities["experimental"] = experimental
 	}
 	conn, err := dial(ctx, s.relay, h)
 	if err != nil {
 		return false, err
 	}
-	if err := s.adopt(conn.hello); err != nil {
+	if err = s.adopt(conn.hello); err == nil && agent.OnHello != nil {
+		err = agent.OnHello(conn.hello.Boot, conn.hello.Cursor)
+	}
+	if err != nil {
 		conn.abandon()
 		return false, err
-	}
-	if agent.OnBoot != nil {
-		agent.OnBoot(conn.hello.Boot)
 	}
 	if agent.OnConnect != nil {
 		agent.OnConnect()
@@ -322,6 +329,9 @@ func (s *stream) launch(ctx context.Context, conn *socketConn) error {
 
 // settle completes the flights that a pong confirms.
 func (s *stream) settle(r settled) error {
+	if onCursor := s.o.Socket.OnCursor; onCursor != nil && r.cursor != "" {
+		onCursor(r.cursor)
+	}
 	for len(s.sent) > 0 && s.sent[0].ping <= r.ping {
 		f := s.sent[0]
 		s.sent = s.sent[1:]

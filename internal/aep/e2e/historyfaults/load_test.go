@@ -104,7 +104,7 @@ func (l *load) publish(relay *client.Relay, session int) {
 		},
 	}
 	if session%2 == 1 {
-		o.Socket = &publish.Socket{Agent: "worker", HelloClaims: 1, OnBoot: l.checkBoot}
+		o.Socket = &publish.Socket{Agent: "worker", HelloClaims: 1, OnHello: l.checkBoot}
 	}
 	r, w := io.Pipe()
 	defer r.Close()
@@ -143,8 +143,9 @@ func envelope(typ, session string, id int64) string {
 		typ, session, id, time.Now().UTC().Format(time.RFC3339Nano))
 }
 
-func (l *load) checkBoot(id string) {
+func (l *load) checkBoot(id string, _ bool) error {
 	if before := l.boot.Swap(id); id == "" || before != nil && before != id {
 		l.t.Errorf("the boot ID changed from %v to %q", before, id)
 	}
+	return nil
 }
