@@ -33,7 +33,7 @@ func connect(cfg Config) (*nats.Conn, error) {
 // markUnavailable adds ErrUnavailable to an error that may pass by itself.
 func markUnavailable(err error) error {
 	passes := slices.ContainsFunc([]error{
-		nats.ErrNoServers, nats.ErrNoResponders, nats.ErrTimeout, nats.ErrReconnectBufExceeded,
+		nats.ErrNoServers, nats.ErrNoResponders, nats.ErrTimeout, nats.ErrDisconnected, nats.ErrReconnectBufExceeded,
 		jetstream.ErrNoStreamResponse, jetstream.ErrStreamNotFound, context.DeadlineExceeded, io.EOF,
 	}, func(target error) bool { return errors.Is(err, target) })
 	if op, ok := errors.AsType[*net.OpError](err); ok {

@@ -110,7 +110,7 @@ func TestHubAndLeafShareOneStream(t *testing.T) {
 	link := natstest.Reserve(t)
 	hubs := natstest.Start(t, 1, "jetstream {domain: hub}", fmt.Sprintf("leafnodes {listen: %q}", link))
 	leaf := testConfig(natstest.Start(t, 1, "server_name: edge", "jetstream {domain: edge}",
-		fmt.Sprintf(`leafnodes {reconnect: 1, remotes: [{url: "nats://%s"}]}`, link)))
+		fmt.Sprintf(`leafnodes {reconnect: "1s", remotes: [{url: "nats://%s"}]}`, link)))
 	leaf.Replicas = 1
 	a, named := openRig(t, testConfig(hubs)), leaf
 	a.follow(0)
