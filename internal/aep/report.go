@@ -38,13 +38,18 @@ type Usage struct {
 	aepserver.Counts
 	SessionLimit                               int
 	BufferedEvents, BufferedBytes, BufferLimit int64
+	IndexBytes                                 int64
 }
 
 func (r *running) metrics(m *report.Metrics) {
 	u := Usage{Counts: r.Counts(), SessionLimit: r.SessionLimit(), BufferLimit: r.BufferLimit()}
 	_, u.BufferedEvents, u.BufferedBytes = r.Buffered()
+	h := r.history.Load()
+	if u.IndexBytes = r.SummaryBytes(); h != nil {
+		u.IndexBytes += h.journal.IndexBytes()
+	}
 	Metrics(m, r.Counters(), u)
-	if h := r.history.Load(); h != nil {
+	if h != nil {
 		st := h.journal.Stats()
 		HistoryMetrics(m, st, h.journal.State())
 		m.Commits("history", st.Batches, st.CommitTime)
@@ -71,6 +76,7 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Gauge("sluice_buffered_events", "Events kept for replay in all sessions.", u.BufferedEvents)
 	m.Gauge("sluice_buffered_bytes", "Bytes of the events kept for replay in all fleets. A fleet that reaches AEP_BUFFER_BYTES drops its old events.", u.BufferedBytes)
 	m.Gauge("sluice_buffered_limit_bytes", "Limit of sluice_buffered_bytes, summed over the fleets in use.", u.BufferLimit)
+	m.Gauge("sluice_index_bytes", "Estimated memory of the sessions' summaries and of the history's index.", u.IndexBytes)
 	m.Gauge("sluice_streams", "Live event streams (SSE).", u.Streams)
 	m.Gauge("sluice_sockets", "Open WebSockets.", u.Connections)
 	m.Gauge("sluice_subscriptions", "Subscriptions of streams and WebSockets.", u.Subscribers)

@@ -152,6 +152,19 @@ func TestLastEventsReadOnlyTheirBatches(t *testing.T) {
 	})
 }
 
+// Covers R845.
+func TestSummariesLeaveRoomForTheIndex(t *testing.T) {
+	withPaging(t, func(t *testing.T, r pagingRig) {
+		for seq := range indexSampling {
+			r.store(typed(seq, "progress.status", ""))
+		}
+		budget, index := &r.surface.summaryBudget, r.surface.store.(journalStore).j.IndexBytes()
+		if got, want := budget.limit()+index, budget.historyBytes.Load()/20; index == 0 || got != want {
+			t.Errorf("index and summaries may take %d bytes, want %d", got, want)
+		}
+	})
+}
+
 // Covers R840, R843.
 func TestDeletedSessionsAreNotRead(t *testing.T) {
 	withPaging(t, func(t *testing.T, r pagingRig) {

@@ -17,6 +17,8 @@ const (
 	restoringReason = "the relay is reading its history back"
 	// resetTimeout bounds the wait for a loop that may have stopped.
 	resetTimeout = 5 * time.Second
+	// indexSampling is the number of batches between readings of the index's size.
+	indexSampling = 256
 )
 
 // sink applies the history to the surface's memory (R801). Owned by the journal.
@@ -24,6 +26,7 @@ type sink struct {
 	s        *Surface
 	scanner  aep.Scanner
 	lastLoss stream.Pos // where events of the history were last missing, or 0
+	applied  int        // batches
 }
 
 // Sink returns what the surface's journal applies its records to. Call it after
@@ -99,6 +102,9 @@ func (w *worker) endPeers(onlyWithCursor bool) {
 // Apply implements history.Sink.
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	defer k.s.ring()
+	if k.applied++; k.applied%indexSampling == 0 {
+		k.s.summaryBudget.indexBytes.Store(k.s.store.(journalStore).j.IndexBytes())
+	}
 	var f *fleet
 	for i := range records {
 		r := &records[i]

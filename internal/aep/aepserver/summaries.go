@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	// The summaries get 1/summaryShare of the history's size, but at least
-	// minSummaryBytes. The history's own index gets as much.
-	summaryShare    = 40
+	// The history's index and the summaries together get 1/summaryShare of its size.
+	// For the demo's sessions they take about 1.7 % and 2.9 %.
+	summaryShare    = 20
 	minSummaryBytes = 8 << 20
 	// minFleetSummaryBytes is the least that a fleet's share can be.
 	minFleetSummaryBytes = 256 << 10
@@ -24,12 +24,12 @@ const (
 // summaryBudget is the memory of all fleets' summaries. A fleet may use what the
 // others leave, and is sure of an equal share (R845). Any goroutine.
 type summaryBudget struct {
-	historyBytes, used atomic.Int64
-	serial             atomic.Uint32
+	historyBytes, indexBytes, used atomic.Int64
+	serial                         atomic.Uint32
 }
 
 func (b *summaryBudget) limit() int64 {
-	return max(b.historyBytes.Load()/summaryShare, minSummaryBytes)
+	return max(b.historyBytes.Load()/summaryShare-b.indexBytes.Load(), minSummaryBytes)
 }
 
 func (b *summaryBudget) exceeded() bool { return b.used.Load() > b.limit() }

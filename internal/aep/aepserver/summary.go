@@ -19,8 +19,9 @@ const (
 	maxLateRanges = 8
 )
 
-// summaryOverhead is a summary's share of its map, and the allocator's rounding.
-const summaryOverhead = 80
+// summaryOverhead is a summary's share of its map, and the allocator's rounding, as
+// measured with the demo's sessions.
+const summaryOverhead = 56
 
 // summary is what the relay remembers of a session outside the buffers (R843).
 // Guarded by its table's mu.
