@@ -47,8 +47,9 @@ const (
 // clusterName matches what is valid both in a subject and as a stream's name.
 var clusterName = regexp.MustCompile(`^[\w-]{1,32}$`)
 
-// domainName matches one token of a subject, or nothing.
-var domainName = regexp.MustCompile(`^[^.*>\pZ\pC]{0,255}$`)
+// domainName matches one token of a subject, or nothing. A counted repeat would
+// take 10 MB to compile, in every command.
+var domainName = regexp.MustCompile(`^[^.*>\pZ\pC]*$`)
 
 // Module implements surface.Module, and holds the surface's settings (R10).
 type Module struct {
@@ -184,7 +185,7 @@ func (c *Cluster) check(s *settings.Set) {
 		s.Fail(envClusterUser, errors.New(why))
 	case !clusterName.MatchString(c.Name):
 		s.Fail(envClusterName, fmt.Errorf("%s is not 1 to 32 letters, digits, hyphens and underscores", settings.Quote(c.Name)))
-	case !domainName.MatchString(c.Domain):
+	case len(c.Domain) > 255 || !domainName.MatchString(c.Domain):
 		s.Fail(envClusterDomain, fmt.Errorf("%s is not a JetStream domain: use up to 255 characters, without dots, spaces, * and >", settings.Quote(c.Domain)))
 	case c.Enabled() && c.Password.IsSet() && c.User == "":
 		s.Fail(envClusterPassword, errors.New("needs "+envClusterUser))
