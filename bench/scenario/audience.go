@@ -129,7 +129,7 @@ func (a *audience) grow(size int) (float64, error) {
 	request := bytes.Replace(class.Request, []byte("\r\n"), []byte(compressionOffers), 1)
 	request = bytes.Replace(request, []byte("/stream?"), []byte("/stream?compress=1&"), 1)
 	added := size - 1 - len(a.counters)
-	before, err := a.heap()
+	before, err := heapOf(a.relay)
 	if err != nil {
 		return 0, err
 	}
@@ -143,15 +143,16 @@ func (a *audience) grow(size int) (float64, error) {
 	if _, err := a.deliver(burstEvents); err != nil { // include what the first events allocate
 		return 0, err
 	}
-	after, err := a.heap()
+	after, err := heapOf(a.relay)
 	return (after - before) / float64(added), err
 }
 
-func (a *audience) heap() (float64, error) {
-	if err := errors.Join(a.relay.Collect(), a.relay.Collect()); err != nil { // the second empties the pools
+// heapOf returns the bytes that a relay has in use.
+func heapOf(relay *harness.Relay) (float64, error) {
+	if err := errors.Join(relay.Collect(), relay.Collect()); err != nil { // the second empties the pools
 		return 0, err
 	}
-	return a.relay.Metric("go_memstats_heap_alloc_bytes")
+	return relay.Metric("go_memstats_heap_alloc_bytes")
 }
 
 // keepAlive sends a pong on each WebSocket that does not answer pings.

@@ -11,24 +11,27 @@ import (
 	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // historySize is small, so that the warm-up fills it and every append also trims.
 const historySize = "SLUICE_HISTORY=16MiB"
 
 // HistoryCost compares a relay without a log with one on SQLite, for ingest, and
-// with a node of a cluster, for fan-out.
+// with a node of a cluster, for fan-out. It also measures a full log.
 type HistoryCost struct {
 	Rounds    int
 	Events    int    // in a round of ingest
 	Consumers int    // of the fan-out
 	NATS      string // path of nats-server; "" skips the cluster
+	Log       FullLog
+	OnlyLog   bool // skips ingest and fan-out
 }
 
 // The full measurement, and a smoke test with meaningless figures.
 var (
-	StandardHistoryCost = HistoryCost{Rounds: 7, Events: 40_000, Consumers: 5000}
-	QuickHistoryCost    = HistoryCost{Rounds: 1, Events: 400, Consumers: 10}
+	StandardHistoryCost = HistoryCost{Rounds: 7, Events: 40_000, Consumers: 5000, Log: FullLog{Bytes: 1 << 30, Readers: 100, Window: 5 * time.Second}}
+	QuickHistoryCost    = HistoryCost{Rounds: 1, Events: 400, Consumers: 10, Log: FullLog{Bytes: 1 << 20, Readers: 2, Window: 50 * time.Millisecond}}
 )
 
 // WithRounds returns a copy of h that runs n times.
@@ -40,6 +43,24 @@ func (h HistoryCost) WithRounds(n int) HistoryCost {
 // Run writes a Markdown report to out and logs each row to progress.
 func (h HistoryCost) Run(ctx context.Context, launch harness.Launcher, out, progress io.Writer) error {
 	sheet := &harness.Sheet{Progress: progress}
+	method := fmt.Sprintf("Medians of %d rounds, with their range; all processes share the machine.\n"+
+		"The full log is %s of the demo fleet's events in batches of three, in SQLite and in the page cache.",
+		h.Rounds, units.FormatSize(h.Log.Bytes))
+	if !h.OnlyLog {
+		if err := h.writes(ctx, launch, sheet); err != nil {
+			return err
+		}
+		method += fmt.Sprintf("\nFor ingest and fan-out, two relays take turns on the same events. Ingest has %s.\n"+
+			"Fan-out goes to %d WebSockets of one node with one NATS server, whose CPU time is not counted.", historySize, h.Consumers)
+	}
+	if err := h.fullLog(ctx, launch, sheet); err != nil {
+		return fmt.Errorf("full log: %w", err)
+	}
+	return sheet.WriteReport(out, "Cost of history", method)
+}
+
+// writes adds the rows for ingest and fan-out.
+func (h HistoryCost) writes(ctx context.Context, launch harness.Launcher, sheet *harness.Sheet) error {
 	err := withRelayPair(launch, historySize, func(relays relayPair) error { return h.ingest(ctx, relays, sheet) })
 	if err != nil {
 		return fmt.Errorf("ingest: %w", err)
@@ -49,10 +70,7 @@ func (h HistoryCost) Run(ctx context.Context, launch harness.Launcher, out, prog
 	} else if err := h.cluster(ctx, launch, sheet); err != nil {
 		return fmt.Errorf("fan-out: %w", err)
 	}
-	return sheet.WriteReport(out, "Cost of history", fmt.Sprintf(
-		"Two relays take turns on the same events.\nIngest posts the demo fleet's events, with %s in the temporary directory.\n"+
-			"Fan-out goes to %d WebSockets of one node with one NATS server, whose CPU time is not counted.\n"+
-			"Medians of %d rounds, with their range; all processes share the machine.", historySize, h.Consumers, h.Rounds))
+	return nil
 }
 
 // relayPair is a relay without a log and one with a log, the sides 0 and 1.
@@ -121,8 +139,8 @@ func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harnes
 	}
 	h.Events /= 4 // a request for each takes much longer
 	rates, err := h.alternate(func(side int) (float64, error) {
-		_, wall, err := h.post(ctx, relays[side], sources[side], Load{Lines: 1, Conns: 200})
-		return float64(h.Events) / wall.Seconds(), err
+		_, out, err := h.post(ctx, relays[side], sources[side], Load{Lines: 1, Conns: 200})
+		return float64(h.Events) / out.Wall.Seconds(), err
 	})
 	if err == nil {
 		sheet.Add("single events, publishers: 200", "events per second, with history / without (goal: at least 0.5)",
@@ -132,16 +150,15 @@ func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harnes
 }
 
 // post sends one round of events.
-func (h HistoryCost) post(ctx context.Context, relay *harness.Relay, source *fleet.Fleet, l Load) (cpu, wall time.Duration, err error) {
+func (h HistoryCost) post(ctx context.Context, relay *harness.Relay, source *fleet.Fleet, l Load) (cpu time.Duration, out load.IngestOutcome, err error) {
 	bodies := make([][]byte, h.Events/l.Lines)
 	for i := range len(bodies) * l.Lines {
 		e, ok := source.Next()
 		if !ok {
-			return 0, 0, errors.New("the demo fleet has no more events")
+			return 0, out, errors.New("the demo fleet has no more events")
 		}
 		bodies[i/l.Lines] = append(append(bodies[i/l.Lines], e.Text...), '\n')
 	}
-	var out load.IngestOutcome
 	cpu, err = harness.CPUDuring(relay.PID(), func() (err error) {
 		out, err = load.Ingest(ctx, load.IngestLoad{
 			Addr: relay.Addr, Conns: l.Conns, Requests: len(bodies),
@@ -154,7 +171,7 @@ func (h HistoryCost) post(ctx context.Context, relay *harness.Relay, source *fle
 	if err == nil && out.Failed > 0 {
 		err = fmt.Errorf("%w: %d requests were refused", ErrFailed, out.Failed)
 	}
-	return cpu, out.Wall, err
+	return cpu, out, err
 }
 
 // jetStream is the NATS server that holds a cluster's log.

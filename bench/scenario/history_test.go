@@ -13,7 +13,7 @@ import (
 func wantHistoryFigures(t *testing.T, nats string, want int) {
 	t.Helper()
 	h := QuickHistoryCost
-	h.NATS = nats
+	h.NATS, h.Log.Base = nats, testrelay.Spawn
 	var out strings.Builder
 	err := h.Run(t.Context(), testrelay.Spawn, &out, io.Discard)
 	if got := regexp.MustCompile(`(difference|ratio) -?\d+\.\d+ `).FindAllString(out.String(), -1); err != nil || len(got) != want {
@@ -21,6 +21,8 @@ func wantHistoryFigures(t *testing.T, nats string, want int) {
 	}
 }
 
-func TestHistoryCostReportsIngest(t *testing.T) { wantHistoryFigures(t, "", 3) }
+func TestHistoryCostReportsIngestAndReads(t *testing.T) { wantHistoryFigures(t, "", 9) }
 
-func TestHistoryCostReportsClusterFanOut(t *testing.T) { wantHistoryFigures(t, natstest.Program(t), 5) }
+func TestHistoryCostReportsClusterFanOut(t *testing.T) {
+	wantHistoryFigures(t, natstest.Program(t), 11)
+}

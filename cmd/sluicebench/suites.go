@@ -2,12 +2,16 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/bench/aepwsload"
+	"github.com/sluice-relay/sluice/bench/harness"
 	"github.com/sluice-relay/sluice/bench/scenario"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 const adminHelp = `Measures the CPU use of a relay with 19,000 consumers: with the admin
@@ -53,17 +57,32 @@ func (a *app) cursorsCommand() *cli.Command {
 const flagNATS = "nats"
 
 const historyHelp = `Compares ingest with and without SLUICE_HISTORY. With --nats, it also compares a
-cluster node's fan-out with a single relay's. Set TMPDIR to choose the disk. The
-report is written to history.md in the --out directory.`
+cluster node's fan-out with a single relay's. It then fills a SQLite log and measures
+session lookups, catching up from a cursor, and live latency beside 100 readers. Set
+TMPDIR to choose the disk. The report is written to history.md in the --out directory.`
 
 func (a *app) historyCommand() *cli.Command {
 	return a.suite("history", "measure the cost of history and of a cluster", historyHelp,
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 			cost := sheetOptions(cmd, scenario.StandardHistoryCost, scenario.QuickHistoryCost)
-			cost.NATS = cmd.String(flagNATS)
+			cost.NATS, cost.OnlyLog, cost.Log.Dir = cmd.String(flagNATS), cmd.Bool("only-log"), cmd.String("data")
+			if cmd.IsSet("size") {
+				size, err := units.ParseSize(cmd.String("size"))
+				if err != nil || size < 1<<20 {
+					return cmdline.UsageError{Err: fmt.Errorf("--size must be a size of at least 1MiB, not %q", cmd.String("size"))}
+				}
+				cost.Log.Bytes = size
+			}
+			if path := cmd.String("base"); path != "" {
+				cost.Log.Base = harness.Command(path, []string{"serve"}, cmd.StringSlice(flagEnv)...)
+			}
 			return cost.Run(ctx, launcher(cmd), out, a.stderr)
 		},
 		&cli.StringFlag{Name: flagNATS, Usage: "`PATH` to nats-server"},
+		&cli.StringFlag{Name: "size", Value: "1GiB", Usage: "`SIZE` of the full log"},
+		&cli.StringFlag{Name: "data", Usage: "keep the full log in `DIR`, or use the one that is there"},
+		&cli.StringFlag{Name: "base", Usage: "`PATH` to an earlier sluice, to compare the start on the full log with"},
+		&cli.BoolFlag{Name: "only-log", Usage: "measure only the full log"},
 	)
 }
 
