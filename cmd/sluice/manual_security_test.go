@@ -18,11 +18,11 @@ const (
 // makes the web server log what happens.
 const renewingPage = `<script type="module">
 import { follow } from "./renew.mjs";
-const url = "http://127.0.0.1:8787/stream", types = ["session.ended"], log = [];
+const url = "http://127.0.0.1:8787/stream?filter=" + JSON.stringify({type: "session.ended"}), log = [];
 const report = (text) => log.push(text) && fetch("/?" + log.join() + ";");
 const tokens = [{access_token: "first", expires_in: 0}, {access_token: "second", expires_in: 3600}];
-follow({url, types, getToken: async () => tokens.shift(), onEvent: (e) => report(e.session), onState: report});
-follow({url, types, getToken: async () => ({access_token: "old", expires_in: 3600}), onState: (s) => fetch("/?" + s)});
+follow({url, getToken: async () => tokens.shift(), onEvent: (e) => report(e.session), onState: report});
+follow({url, getToken: async () => ({access_token: "old", expires_in: 3600}), onState: (s) => fetch("/?" + s)});
 </script>`
 
 func TestManualClientsPageRenewsItsToken(t *testing.T) {
@@ -30,19 +30,17 @@ func TestManualClientsPageRenewsItsToken(t *testing.T) {
 	r := programRunner(t, "AEP_TOKEN=secret")
 	r.Save("access.toml", firstGrant+laterGrants)
 	r.Serve("sluice serve --access access.toml")
-	relayLog := r.Last
 	r.Save("index.html", renewingPage)
 	r.Start(manual.ExampleUnder(t, "reading.md", "A first page", "sh"))
 	log := r.Last
 
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/"))
 	r.Await("?live,live;\n?failed:...expired", log)
-	r.RunScript("python3 adapter.py overlap")
+	r.RunScript("python3 adapter.py before")
 	r.Save("next.toml", laterGrants)
 	r.RunScript("mv next.toml access.toml")
-	r.Await("token-revoked", relayLog)
 	r.RunScript("python3 adapter.py renewed")
-	r.Await("?live,live,overlap,renewed;", log)
+	r.Await("?live,live,before,renewed;", log)
 }
 
 // A reader whose token ends continues with the one now in its file. A reader

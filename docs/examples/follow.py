@@ -15,29 +15,35 @@ TOKEN = os.environ.get("AEP_TOKEN")
 HEADERS = {"Authorization": f"Bearer {TOKEN}"} if TOKEN else {}
 
 session = sys.argv[1]
-last = (0, -1)  # epoch and seq; -1 asks for everything held
+cursor = "start"  # everything held; "now" asks for new events only
+seen: dict[tuple[str, str], None] = {}  # an adapter may resend events
+
+
+def receive(block: dict[str, str]) -> None:
+    if block.get("event") == "gap":
+        print("possible gap:", block["data"], file=sys.stderr)
+    elif "data" in block:
+        event = json.loads(block["data"])
+        if (key := (event["source"], event["id"])) not in seen:
+            seen[key] = None
+            print(event.get("seq"), event["type"], flush=True)
+        if len(seen) > 10000:
+            del seen[next(iter(seen))]
+
 
 while True:
-    query = {
-        "filter": json.dumps({"session": session}),
-        "from": json.dumps([{"session": session, "epoch": last[0], "seq": last[1]}]),
-        "notices": "1",
-    }
+    query = {"filter": json.dumps({"session": session}), "cursor": cursor}
     request = Request(f"{RELAY}/stream?{urlencode(query)}", headers=HEADERS)
     try:
         with urlopen(request, timeout=60) as stream:  # the relay pings every 25 s
+            block: dict[str, str] = {}
             for line in stream:
-                if not (line.startswith(b"data: ") and line.endswith(b"\n")):
-                    continue
-                event = json.loads(line[6:])
-                if event["type"] == "shed":
-                    break  # resume to get the dropped events
-                if event["type"] == "replay-exhausted":
-                    print("possible gap before", event["earliest"], file=sys.stderr)
-                position = (event.get("epoch", 0), event.get("seq"))
-                if "seq" in event and position > last:  # skip repeats
-                    print(event["seq"], event["type"], flush=True)
-                    last = position
+                if line == b"\n":  # the block is complete
+                    receive(block)
+                    cursor, block = block.get("id", cursor), {}
+                elif line.endswith(b"\n"):
+                    name, _, value = line[:-1].decode().partition(": ")
+                    block[name] = value
     except HTTPError as error:
         if error.code < 500 and error.code != 429:
             sys.exit(f"refused: {error.code} {error.read().decode()}")

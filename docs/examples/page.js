@@ -1,15 +1,12 @@
 // Shows the events of all sessions, and resumes after a disconnect.
 const relay = "http://127.0.0.1:8787";
-// EventSource needs a listener for each type: onmessage receives nothing.
-const types = [
-	"session.started", "session.ended", "run.started", "run.finished", "run.failed", "run.cancelled",
-	"tool.requested", "tool.completed", "tool.failed", "progress.status", "attention.requested",
-];
-const query = new URLSearchParams({ filter: JSON.stringify({ type: types }) });
+// Starts an hour ago. The notice "open" tells the page its first cursor.
+const query = new URLSearchParams({ since: "1h", notices: "1" });
 if (location.hash) query.set("access_token", decodeURIComponent(location.hash.slice(1)));
 
-/** @type {Map<string, {session: string, epoch: number, seq: number, type: string}>} */
-const events = new Map();
+/** @type {Map<string, string>} */
+const rows = new Map();
+let drawing = 0;
 
 /**
  * @param {string} id
@@ -20,47 +17,32 @@ function show(id, text) {
 	if (element) element.textContent = text; // never innerHTML: events are untrusted
 }
 
-/** @param {string[]} texts Events as JSON. A repeat replaces its first copy. */
-function add(texts) {
-	for (const text of texts) {
-		const event = { epoch: 0, ...JSON.parse(text) };
-		events.set(JSON.stringify([event.source, event.id]), event);
-	}
-	for (const key of [...events.keys()].slice(0, -1000)) events.delete(key);
-	const rows = [...events.values()];
-	rows.sort((a, b) => a.session.localeCompare(b.session) || a.epoch - b.epoch || a.seq - b.seq);
-	show("events", rows.map((e) => `${e.session} ${e.seq} ${e.type}`).join("\n"));
+function draw() {
+	drawing = 0;
+	show("events", [...rows.values()].sort(new Intl.Collator("en", { numeric: true }).compare).join("\n"));
 }
 
-async function loadHistory() {
-	const response = await fetch(`${relay}/stream?${query}&from=all&live=0`);
-	const lines = (await response.text()).split("\n");
-	if (!lines.includes(": replay-complete")) throw new Error("incomplete history");
-	add(lines.filter((line) => line.startsWith("data: ")).map((line) => line.slice(6)));
+/** @param {MessageEvent<string>} message */
+function receive({ data, lastEventId }) {
+	if (lastEventId) query.set("cursor", lastEventId); // for a new EventSource; it wins over since
+	const { type, source, id, session, seq, reason } = JSON.parse(data);
+	if (type === "open") show("state", "live");
+	if (type === "gap") show("gap", `possible gap: ${reason}`);
+	if (seq === undefined) return;
+	rows.set(JSON.stringify([source, id]), `${session} ${seq} ${type}`); // a repeat replaces its first copy
+	if (rows.size > 1000) rows.delete(rows.keys().next().value ?? "");
+	drawing ||= window.setTimeout(draw, 50);
 }
 
 function connect() {
-	const stream = new EventSource(`${relay}/stream?${query}&notices=1`);
-	let boot = "";
-	let timer = 0;
-	const startOver = () => {
-		show("state", "failed, retrying: check the relay's address, the token and the page's origin");
-		stream.close();
-		timer ||= window.setTimeout(connect, 5000);
-	};
-	for (const type of types) stream.addEventListener(type, (e) => add([e.data]));
-	stream.addEventListener("open", (e) => {
-		if (!(e instanceof MessageEvent)) return; // the browser's own open event
-		show("state", "live");
-		const previous = boot;
-		boot = JSON.parse(e.data).boot;
-		if (boot !== previous || !e.lastEventId) loadHistory().catch(startOver);
-	});
-	stream.addEventListener("shed", () => loadHistory().catch(startOver));
-	stream.addEventListener("replay-exhausted", (e) => show("gap", `possible gap: ${e.data}`));
+	const stream = new EventSource(`${relay}/stream?${query}`);
+	stream.onmessage = receive;
+	stream.addEventListener("gap", receive);
+	stream.addEventListener("open", (e) => e instanceof MessageEvent && receive(e)); // not the browser's own
 	stream.onerror = () => {
-		if (stream.readyState === EventSource.CLOSED) startOver();
-		else show("state", "reconnecting"); // the browser resumes with Last-Event-ID
+		if (stream.readyState !== EventSource.CLOSED) return show("state", "reconnecting"); // from its cursor
+		show("state", "failed, retrying: check the relay's address, the token and the page's origin");
+		window.setTimeout(connect, 5000);
 	};
 }
 

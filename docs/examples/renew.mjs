@@ -2,24 +2,21 @@
  * Reads a stream with tokens that expire.
  * @param {object} options
  * @param {string} options.url The relay's /stream, with a filter if you need one.
- * @param {string[]} options.types The event types to receive.
  * @param {() => Promise<{access_token: string, expires_in: number}>} options.getToken
  * @param {(event: object) => void} options.onEvent
  * @param {(state: string) => void} options.onState
  */
-export function follow({ url, types, getToken, onEvent, onState }) {
-	const seen = new Set();
+export function follow({ url, getToken, onEvent, onState }) {
+	let cursor = "now";
 	/** @type {EventSource | undefined} */
-	let newest;
+	let stream;
 	let timer = 0;
 
 	/** @param {MessageEvent} message */
-	function receive(message) {
-		const event = JSON.parse(message.data);
-		const key = JSON.stringify([event.source, event.id]);
-		if (seen.has(key)) return; // the old and the new stream overlap
-		if (seen.add(key).size > 10000) seen.delete(seen.values().next().value);
-		onEvent(event);
+	function receive({ type, data, lastEventId }) {
+		cursor = lastEventId || cursor;
+		if (type === "message") onEvent(JSON.parse(data));
+		else onState(type === "open" ? "live" : "gap");
 	}
 
 	/** @param {number} seconds */
@@ -36,18 +33,24 @@ export function follow({ url, types, getToken, onEvent, onState }) {
 
 	async function open() {
 		const { access_token, expires_in } = await getToken();
+		const renewAt = Date.now() + expires_in * 900;
 		const address = new URL(url);
 		address.searchParams.set("access_token", access_token);
-		const stream = new EventSource(address);
-		newest = stream;
-		for (const type of types) stream.addEventListener(type, receive);
-		stream.onopen = () => onState("live");
+		address.searchParams.set("notices", "1"); // the notice "open" has the first cursor
+		address.searchParams.set("cursor", cursor);
+		stream?.close();
+		stream = new EventSource(address);
+		stream.onmessage = receive;
+		stream.addEventListener("gap", receive);
+		stream.addEventListener("open", (e) => {
+			if (!(e instanceof MessageEvent)) return; // the browser's own open event
+			receive(e);
+			openIn((renewAt - Date.now()) / 1000);
+		});
 		stream.onerror = () => {
-			if (stream !== newest) stream.close(); // replaced, and its token has run out
-			else if (stream.readyState === EventSource.CLOSED) refusal(address).then(retry, retry);
-			else onState("reconnecting"); // the browser resumes with Last-Event-ID
+			if (stream?.readyState === EventSource.CLOSED) refusal(address).then(retry, retry);
+			else onState("reconnecting"); // the browser resumes from its cursor
 		};
-		openIn(expires_in * 0.9);
 	}
 
 	openIn(0);
@@ -59,6 +62,7 @@ export function follow({ url, types, getToken, onEvent, onState }) {
  */
 async function refusal(address) {
 	const response = await fetch(`${address}&live=0`);
+	if (response.ok) await response.body?.cancel();
 	const body = await response.json().catch(() => ({}));
 	return body.detail ?? `status ${response.status}`;
 }
