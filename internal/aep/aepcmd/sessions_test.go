@@ -26,6 +26,7 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 		}
 	}
 	f("sessions", cmdline.ExitOK, "^$", "holds no sessions")
+	f("sessions --since 2026-01-01T00:00:00+02:00", cmdline.ExitOK, "^$", "no sessions that were active since 2026")
 	f("timeline", cmdline.ExitUsage, "^$", "holds no sessions")
 	f("emit", cmdline.ExitOK, "", "")
 	const table = `(?s)^SESSION +AGENT.*\nasks .* waiting +1 .*attention.requested.*\ndemo +demo +active +0 `
@@ -40,7 +41,6 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 	f("timeline --session demo", cmdline.ExitOK, "^session demo", "^$")
 	f("timeline --session demo asks", cmdline.ExitUsage, "^$", "takes one session")
 	f("sessions --since 2d", cmdline.ExitOK, table, "^$")
-	f("sessions --since 2999-01-01T00:00:00+02:00", cmdline.ExitOK, "^$", "no sessions that were active since 2999")
 	f("sessions --since yesterday", cmdline.ExitUsage, "^$", "neither an age")
 	f("sessions --limit 0", cmdline.ExitUsage, "^$", "from 1 to 10000")
 	f("sessions --token-file "+cmdtest.File(t, "token", "wrong"), cmdline.ExitFailed, "^$", "401")

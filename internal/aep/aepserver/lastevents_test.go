@@ -214,6 +214,9 @@ func TestPagesWithoutHistory(t *testing.T) {
 		r.get(target+"&page="+p.Next, want, `"more":false`, p.Cursor)
 		r.get(target+"&page=x", " 400 ", "page must be")
 	}
+	r.surface.MarkTime()
+	r.post(startOf("a", "new"))
+	r.get("/sessions?since=2999-01-01T00:00:00Z&limit=1", `"session":"new"`, `"more":false`)
 	r.get("/sessions?since=yesterday", " 400 ", "since must be")
 }
 

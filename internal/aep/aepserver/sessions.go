@@ -188,10 +188,11 @@ func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listin
 			list = append(list, l)
 		}
 	}
-	isRecent := func(l listing) bool { return l.latest >= r.s.times.at(millis) }
 	var firstBatch uint64
+	firstPos := uint64(r.s.times.at(millis))
+	isRecent := func(batch uint64, _ int64) bool { return batch >= firstPos }
 	if js, ok := r.s.store.(journalStore); ok {
-		firstBatch, isRecent = js.j.First(), func(l listing) bool { return l.written.Time >= millis }
+		firstBatch, isRecent = js.j.First(), func(_ uint64, stored int64) bool { return stored >= millis }
 	}
 	unlisted := map[string]session.Info{}
 	for _, info := range f.buffers.List() {
@@ -199,16 +200,16 @@ func (r *lister) appendSince(list []listing, f *fleet, millis int64) (_ []listin
 	}
 	forgottenBatch, forgottenMillis := f.summaries.each(r.filter, false, func(m *summary) {
 		_, buffered := unlisted[m.name]
-		if delete(unlisted, m.name); m.millis >= millis && (m.written.batch >= firstBatch || buffered || m.waits()) {
+		if delete(unlisted, m.name); isRecent(m.written.batch, m.millis) && (m.written.batch >= firstBatch || buffered || m.waits()) {
 			add(listing{Info: session.Info{Name: m.name}, fleet: f, written: history.Cursor{Batch: m.written.batch, Index: m.written.index}})
 		}
 	})
 	for _, info := range unlisted {
-		if l := r.describe(listing{Info: info, fleet: f}); l.summary != nil && isRecent(l) {
+		if l := r.describe(listing{Info: info, fleet: f}); l.summary != nil && isRecent(l.written.Batch, l.written.Time) {
 			add(l)
 		}
 	}
-	return list, forgottenBatch < max(firstBatch, 1) || forgottenMillis < millis
+	return list, forgottenBatch < max(firstBatch, 1) || !isRecent(forgottenBatch, forgottenMillis)
 }
 
 // storedText describes a session by its summary, or returns nil if that has gone.

@@ -102,8 +102,6 @@ func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, n
 	stored, durable := e.Event.(*storedEvent)
 	if durable {
 		at, millis = placeOf(stored.after), stored.after.Time
-	} else {
-		millis = time.Now().UnixMilli()
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()

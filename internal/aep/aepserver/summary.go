@@ -39,7 +39,7 @@ type summary struct {
 	// Of the latest write.
 	written place
 	pos     stream.Pos // in the live log, or a little earlier
-	millis  int64
+	millis  int64      // 0 without a history, where pos tells the time
 
 	extent
 }
