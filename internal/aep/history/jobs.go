@@ -110,10 +110,10 @@ func (j *Journal) followTrims() {
 		}
 		resets := j.Stats().Resets
 		slice, err := j.cfg.Log.Read(j.ctx, 1, 0, 0) // the next round tries again
-		j.sinkMu.Lock()
-		if stats := j.Stats(); err == nil && stats.Resets == resets && !stats.Restoring {
+		j.mu.Lock()
+		if err == nil && j.stats.Resets == resets && !j.stats.Restoring {
 			j.index.trim(slice.First)
 		}
-		j.sinkMu.Unlock()
+		j.mu.Unlock()
 	}
 }

@@ -1,3 +1,4 @@
 // Package historytest has what tests of the history share: Memory, a log with
-// faults, and Run, the suite that every history.Log must pass.
+// faults; Run, the suite that every history.Log must pass; and Ledger, the model
+// of what a reader with a cursor is owed.
 package historytest

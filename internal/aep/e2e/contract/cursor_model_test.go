@@ -1,0 +1,218 @@
+package contract
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
+	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/slow"
+)
+
+// cursorRun is two nodes on one log, and what they have acknowledged.
+type cursorRun struct {
+	t       *testing.T
+	rnd     *rand.Rand
+	env     map[string]string
+	nodes   [2]*fixture.Relay
+	sent    []relaytest.Event
+	ledger  historytest.Ledger
+	batches []uint64 // of each event in the ledger; 0 for a deletion
+
+	// These depend on the log.
+	trim            func(through uint64)
+	backup, restore func()
+}
+
+// Covers R830 and R832.
+func TestCursorKeepsItsPromiseWithSQLite(t *testing.T) {
+	t.Parallel()
+	r := &cursorRun{t: t, env: historyEnv(t)}
+	path, backup := filepath.Join(r.env["SLUICE_DATA"], historystore.FileName), ""
+	r.trim = func(through uint64) {
+		db, err := sql.Open("sqlite", "file:"+path+"?_pragma=busy_timeout(10000)")
+		fixture.NoError(t, err)
+		_, err = db.Exec(fmt.Sprintf("BEGIN IMMEDIATE; UPDATE totals SET trimmed = max(trimmed, %d); DELETE FROM batches WHERE number <= %[1]d; COMMIT", through))
+		fixture.NoError(t, errors.Join(err, db.Close()))
+	}
+	r.backup = func() {
+		backup = filepath.Join(t.TempDir(), "backup")
+		fixture.NoError(t, historystore.Backup(t.Context(), path, backup))
+	}
+	r.restore = func() {
+		fixture.NoError(t, errors.Join(r.nodes[0].Shutdown(), r.nodes[1].Shutdown()))
+		_, err := historystore.Restore(t.Context(), backup, path)
+		fixture.NoError(t, err)
+		r.nodes = [2]*fixture.Relay{fixture.Start(t, r.env), fixture.Start(t, r.env)}
+	}
+	r.run(slow.Size(3, 60))
+}
+
+// Covers R830, R832, R860 and R861.
+func TestClusterCursorKeepsItsPromise(t *testing.T) {
+	t.Parallel()
+	cluster := natstest.Start(t, 1)
+	server, backup := cluster.Servers[0], t.TempDir()
+	r := &cursorRun{t: t, env: clusterEnv(cluster)}
+	r.trim = func(through uint64) {
+		conn, err := nats.Connect(cluster.URL())
+		fixture.NoError(t, err)
+		defer conn.Close()
+		js, _ := jetstream.New(conn)
+		stream, err := js.Stream(t.Context(), <-js.StreamNames(t.Context()).Name())
+		fixture.NoError(t, err)
+		fixture.NoError(t, stream.Purge(t.Context(), jetstream.WithPurgeSequence(through+1)))
+	}
+	copyData := func(to, from, oldBoot string) {
+		server.Stop()
+		fixture.NoError(t, errors.Join(os.RemoveAll(to), os.CopyFS(to, os.DirFS(from))))
+		server.Start()
+		for _, node := range r.nodes {
+			poll.Until(t, "the node serves the stream", func() bool {
+				page := node.Get(t, "/.well-known/aep")
+				return page.Status == 200 && !strings.Contains(string(page.Body), oldBoot) && node.Get(t, "/readyz").Status == 200
+			})
+		}
+	}
+	r.backup = func() { copyData(backup, server.Dir, "no boot id") }
+	r.restore = func() { copyData(server.Dir, backup, bootOf(t, r.nodes[0])) }
+	r.run(slow.Size(1, 12))
+}
+
+// run publishes, resends, deletes, trims and restarts, with a backup and a restore
+// in each round, while readers resume on either node.
+func (r *cursorRun) run(rounds int) {
+	seed := rand.Uint64()
+	r.t.Logf("seed %d", seed)
+	r.rnd = rand.New(rand.NewPCG(seed, 0))
+	r.nodes = [2]*fixture.Relay{fixture.Start(r.t, r.env), fixture.Start(r.t, r.env)}
+	var readers []*ledgerReader
+	opening := r.nodes[0].Replay(r.t, "cursor=now")
+	for _, session := range []string{"", "", "", "a", "b", "c"} {
+		readers = append(readers, &ledgerReader{historytest.Checker{Ledger: &r.ledger, Session: session}, opening[len(opening)-1].ID})
+	}
+	steps := func() {
+		for range 20 {
+			r.step()
+			reader := readers[r.rnd.IntN(len(readers))]
+			reader.read(r.t, r.node(), 1<<r.rnd.IntN(7))
+		}
+	}
+	for range rounds {
+		steps()
+		r.backup()
+		saved := slices.Clone(r.ledger)
+		steps()
+		r.publish()
+		r.restore()
+		r.ledger.Lose(copy(r.ledger, saved), len(r.ledger), historytest.RestoredAway)
+	}
+	steps()
+	for _, reader := range readers {
+		reader.read(r.t, r.node(), 2*len(r.ledger)+10)
+	}
+}
+
+func (r *cursorRun) node() *fixture.Relay { return r.nodes[r.rnd.IntN(len(r.nodes))] }
+
+func (r *cursorRun) step() {
+	switch step := r.rnd.IntN(20); {
+	case step < 15 || len(r.ledger) == 0:
+		r.publish()
+	case step < 17:
+		session := string("ab"[r.rnd.IntN(2)])
+		node := r.node()
+		if answer := node.Do(r.t, "DELETE", node.Request("DELETE", "/sessions?session="+session)); answer.Status != 200 {
+			r.t.Fatalf("DELETE answered %d %s", answer.Status, answer.Body)
+		}
+		r.ledger.Delete(session)
+		r.ledger, r.batches = append(r.ledger, historytest.Ack{Deleted: true}), append(r.batches, 0)
+	case step < 19:
+		last := len(r.ledger) - 1 - r.rnd.IntN(min(len(r.ledger), 30))
+		if r.ledger[last].Fate != historytest.Held || r.batches[last] == 0 {
+			return
+		}
+		r.publish()
+		for _, node := range r.nodes { // so that no node is overtaken
+			node.Replay(r.t, "cursor=now")
+		}
+		r.trim(r.batches[last])
+		for r.batches[last+1] == r.batches[last] && r.ledger[last+1].Fate == historytest.Held {
+			last++
+		}
+		r.ledger.Lose(0, last+1, historytest.Trimmed)
+	default:
+		i := r.rnd.IntN(len(r.nodes))
+		fixture.NoError(r.t, r.nodes[i].Shutdown())
+		r.nodes[i] = fixture.Start(r.t, r.env)
+	}
+}
+
+// publish posts a batch, in which an event may be an earlier one again.
+func (r *cursorRun) publish() {
+	var events []relaytest.Event
+	var texts []string
+	for range 1 + r.rnd.IntN(3) {
+		e := relaytest.Event{ID: relaytest.NewID(), Session: string("aabc"[r.rnd.IntN(4)]), Seq: uint64(len(r.sent))}
+		if i := r.rnd.IntN(5*len(r.sent) + 1); i < len(r.sent) {
+			e = r.sent[i]
+		}
+		events, texts, r.sent = append(events, e), append(texts, e.JSON()), append(r.sent, e)
+	}
+	answer := r.node().PostBody(r.t, "application/x-ndjson", relaytest.NDJSON(texts...))
+	if answer.Status != 202 {
+		r.t.Fatalf("POST answered %d %s", answer.Status, answer.Body)
+	}
+	cursor := answer.Header.Get("Sluice-Cursor")
+	for _, e := range events {
+		r.ledger = append(r.ledger, historytest.Ack{Session: e.Session, Text: inBatch(cursor, e.JSON())})
+		r.batches = append(r.batches, history.ParseCursor(cursor).Batch)
+	}
+}
+
+// inBatch tells the copies of an event apart.
+func inBatch(cursor, text string) string { return fmt.Sprint(history.ParseCursor(cursor).Check, text) }
+
+// ledgerReader keeps one string between its connections.
+type ledgerReader struct {
+	historytest.Checker
+	cursor string
+}
+
+// read resumes, and drops the connection after some blocks.
+func (r *ledgerReader) read(t *testing.T, node *fixture.Relay, blocks int) {
+	t.Helper()
+	filter := "{}"
+	if r.Session != "" {
+		filter = `{"session":"` + r.Session + `"}`
+	}
+	all := node.Replay(t, query("cursor", "now", "filter", filter), "Last-Event-ID: "+r.cursor)
+	for _, b := range all[:min(blocks, len(all))] {
+		if b.Event == "gap" {
+			fixture.NoError(t, r.Gap())
+		} else if b.IsEvent() {
+			fixture.NoError(t, r.Event(inBatch(b.ID, b.Data)))
+		}
+		if b.HasID {
+			r.cursor = b.ID
+		}
+	}
+	if blocks >= len(all) {
+		fixture.NoError(t, r.End())
+	}
+}
