@@ -61,6 +61,14 @@ class Dashboard {
 		await expect(`${this.fleet}: rows`, () => this.text("events").split("\n"), want);
 	}
 
+	/** @param {string[]} rows All that the fleet's buffers hold, each as "SESSION SEQ". */
+	async holds(...rows) {
+		const response = await this.window.fetch(`http://${relay}/stream?from=all&live=0&access_token=${this.token}`);
+		const events = [...(await response.text()).matchAll(/^data: (.*)$/gm)].map((match) => JSON.parse(match[1]));
+		const held = events.map((e) => `${e.session} ${e.seq} ${e.type}`).sort();
+		await expect(`${this.fleet}: buffers`, () => held, rows.map((row) => `${row} ${this.type}`));
+	}
+
 	/** @param {string[]} rows Each as "SESSION SEQ". */
 	async publish(...rows) {
 		const { send } = await this.connect({ role: "emitter" });
@@ -128,12 +136,10 @@ async function run() {
 	const flood = ["shared 2", "shared 3", "x 0", "y 0", "z 0", "z 1", "z 2"];
 	await Promise.all([blue.load(), green.load()]); // disconnects the agents
 	await green.publish(...flood);
-	await blue.load();
-	await blue.shows("blue 0", "green 1", "shared 0", "shared 1");
+	await blue.holds("blue 0", "green 1", "shared 0", "shared 1");
 	await blue.publish(...flood, "z 3");
-	await Promise.all([blue.load(), green.load()]);
-	await green.shows("x 0", "y 0", "z 1", "z 2");
-	await blue.shows("x 0", "y 0", "z 2", "z 3");
+	await green.holds("x 0", "y 0", "z 1", "z 2");
+	await blue.holds("x 0", "y 0", "z 2", "z 3");
 	return "ok";
 }
 
