@@ -85,6 +85,7 @@ type Buffers struct {
 
 	lastLoss atomic.Uint64 // a stream.Pos; changed under evict
 	lastHole atomic.Uint64 // a stream.Pos; see noteHole
+	rewinds  atomic.Bool   // see ExpectRewinds
 }
 
 // shard holds the sessions whose names hash to it.

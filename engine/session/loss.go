@@ -29,6 +29,20 @@ func (b *Buffers) NoteLoss(at stream.Pos) {
 	}
 }
 
+// ExpectRewinds says that the entries come from a store that may have been set
+// back, so that readers may know entries that the buffers never had. Replays then
+// report a gap if they start at such a position and a skip follows. Any goroutine.
+func (b *Buffers) ExpectRewinds() { b.rewinds.Store(true) }
+
+// skipsAfterUnknown reports whether no entry is held at after, and next does not
+// directly follow it. A new epoch may follow the floor.
+func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
+	for range s.order.equal(after) {
+		return false
+	}
+	return after.Seq >= 0 && after.Next().Less(next) && (after != s.floor || next.Seq > 0)
+}
+
 // LastLoss returns the highest position that was given to NoteLoss or whose entry
 // revealed such a loss, or 0. Any goroutine.
 func (b *Buffers) LastLoss() stream.Pos {

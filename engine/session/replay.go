@@ -60,6 +60,8 @@ func (b *Buffers) Start(session string, after stream.Sequence, before stream.Pos
 		r.next, r.last = pointOf(e), pointOf(s.order.lastOwed(before))
 		if e.Sequence == after.Next() {
 			r.follows = e.Pos()
+		} else if !exhausted && b.rewinds.Load() && s.skipsAfterUnknown(after, e.Sequence) {
+			exhausted, earliest, r.follows = true, e.Sequence, e.Pos() // Next does not report it again
 		}
 	}
 	return r, exhausted, earliest

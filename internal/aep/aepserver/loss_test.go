@@ -95,3 +95,16 @@ func TestResentEventHidesNoGap(t *testing.T) {
 		})
 	})
 }
+
+// Covers R855.
+func TestPositionThatTheLogNeverHeldGetsAMarker(t *testing.T) {
+	withHistory(t, func(_ *testing.T, r *rig, _ *historytest.Memory) {
+		r.postBatch("a0 a1 a6 a7")
+		r.wantResumes(map[string]string{
+			"from a1": "a6 a7",
+			"from a3": "!a6 a6 a7",
+			"from a5": "a6 a7",
+			"from a9": "",
+		})
+	})
+}

@@ -111,6 +111,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 		if f == nil || f.name != r.Fleet {
 			f = k.s.storedFleet(r.Fleet)
 			f.buffers.NoteLoss(k.lastLoss) // the fleet may be newer than the loss
+			f.buffers.ExpectRewinds()      // R855
 		}
 		if r.Kind == history.KindDelete {
 			k.s.dropSession(f, r.Session)

@@ -23,6 +23,7 @@ const (
 
 const (
 	selectRetention = "SELECT seq, bytes, stored_at FROM events ORDER BY seq LIMIT ?"
+	selectDate      = "SELECT stored_at FROM events WHERE seq >= ? ORDER BY seq LIMIT 1"
 	deleteUpTo      = "DELETE FROM events WHERE seq <= ?"
 )
 
@@ -36,6 +37,15 @@ func (c *counters) overLimit(cfg *Config, now int64) bool {
 		return true
 	}
 	return now-c.oldestAt > cfg.MaxAge.Milliseconds()
+}
+
+// redate keeps an oldest event that is dated in the future from holding back the others.
+func (w *writer) redate(c *counters) error {
+	at, err := w.db.Writer.StoredBy(selectDate, c.oldest, c.oldestAt, w.l.cfg.Now())
+	if err == nil {
+		c.oldestAt = at
+	}
+	return err
 }
 
 // due returns the time until retention has work, or 0 if it has some now.
@@ -115,6 +125,9 @@ func (w *writer) evictBatch(rows int) (int, error) {
 		w.cur.events--
 		w.cur.bytes -= e.bytes
 		w.cur.oldest, w.cur.oldestAt = list[gone].seq, list[gone].at // zero after the last
+		if err := w.redate(&w.cur); err != nil {
+			return 0, err
+		}
 	}
 	if gone == n { // ignore the sums: another process may have deleted rows
 		w.cur.events, w.cur.bytes, w.cur.oldest, w.cur.oldestAt = 0, 0, 0, 0

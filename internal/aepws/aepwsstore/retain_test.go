@@ -260,3 +260,16 @@ func TestRetentionUnderLoad(t *testing.T) {
 		t.Errorf("%+v", st)
 	}
 }
+
+// B62: events that a wrong clock has dated in the future age with later ones.
+func TestRetentionPassesEventsFromTheFuture(t *testing.T) {
+	var hours atomic.Int64
+	l := fresh(t, func(c *Config) {
+		c.MaxAge, c.Now = 10*time.Hour, func() time.Time { return at.Add(time.Duration(hours.Load()) * time.Hour) }
+	})
+	for i, hour := range []int64{9000, 9000, 0, 0, 11} {
+		hours.Store(hour)
+		add(t, l, ev(fmt.Sprint(i)))
+	}
+	poll.Until(t, "the old events to go", func() bool { return l.Oldest() == 5 })
+}

@@ -79,6 +79,9 @@ func (w *writer) run() {
 	defer close(w.l.done)
 	defer w.timer.Stop()
 	w.writes.Run(w, w.await, func() {
+		if w.db != nil {
+			_ = w.redate(&w.saved) // the next turn tries again
+		}
 		if w.due() == 0 {
 			w.slice()
 		}
@@ -128,7 +131,7 @@ func (w *writer) Begin() error {
 	if err := w.db.Guard.Check(); err != nil {
 		return err
 	}
-	if err := w.db.Turnstile.Pass(w.db.Writer.Begin); err != nil {
+	if err := w.db.Begin(); err != nil {
 		return fmt.Errorf("event log: begin: %w", err)
 	}
 	if err := w.catchUp(); err != nil {

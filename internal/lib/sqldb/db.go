@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 // Options says how OpenDB opens a file.
@@ -21,6 +23,8 @@ type Options struct {
 	ReaderCacheKiB      int    // default 4096
 	Synchronous         string // SQLite's pragma, default FULL
 	AutoCheckpointPages int    // default AutoCheckpointPages
+
+	FreeBytes func(dir string) (int64, error) // default platform.FreeBytes
 }
 
 // DB is an open SQLite file: one write connection and a pool of read
@@ -38,6 +42,8 @@ type DB struct {
 	Writer    *Conn
 	Turnstile Turnstile
 	pauseAt   int64 // WAL pages at which BoundWAL pauses readers
+	// While the volume is nearly full, roomyPages is the limit to return to.
+	roomyPages, room int64
 
 	reading sync.RWMutex // read-locked during each read
 }
@@ -45,6 +51,10 @@ type DB struct {
 // OpenDB opens or creates a database. prepare must enable the write-ahead log
 // and bring the tables up to date. It may use only Writer and Turnstile.
 func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
+	o.AutoCheckpointPages = cmp.Or(o.AutoCheckpointPages, AutoCheckpointPages)
+	if o.FreeBytes == nil {
+		o.FreeBytes = platform.FreeBytes
+	}
 	if o.MakeDir {
 		if err := MakeDir(filepath.Dir(o.Path)); err != nil {
 			return nil, err
@@ -52,7 +62,7 @@ func OpenDB(o Options, prepare func(*DB) error) (*DB, error) {
 	}
 	w, err := Open(Source(o.Path, o.Busy, "foreign_keys(ON)", "cache_size(-16384)", "temp_store(MEMORY)",
 		"synchronous("+cmp.Or(o.Synchronous, "FULL")+")",
-		fmt.Sprintf("wal_autocheckpoint(%d)", cmp.Or(o.AutoCheckpointPages, AutoCheckpointPages)),
+		fmt.Sprintf("wal_autocheckpoint(%d)", o.AutoCheckpointPages),
 		fmt.Sprintf("journal_size_limit(%d)", WALKeepBytes)))
 	if err != nil {
 		return nil, err
@@ -138,7 +148,13 @@ const ProbeBytes = 256 << 10
 // write lock.
 func (d *DB) Probe(s Schema, bytes int64, busy time.Duration) error {
 	c := d.Writer
-	err := c.setBusyTimeout(busy)
+	var err error
+	if d.roomyPages != 0 { // the limits that Begin has set may be out of date
+		err = d.keepReserve()
+	}
+	if err == nil {
+		err = c.setBusyTimeout(busy)
+	}
 	if err == nil {
 		err = c.Exec("INSERT OR REPLACE INTO "+s.Meta+" (key, value) VALUES ('probe', randomblob(?))", bytes)
 	}

@@ -22,4 +22,6 @@
 //   - SQLDB-4: a Writer answers each queued request once and in order, with no
 //     transaction open. It reports success only after the commit, and a bad
 //     request does not fail the others of its group.
+//   - SQLDB-5: transactions of DB.Begin leave part of the volume to the WAL, so
+//     that a store that has filled its volume can still delete.
 package sqldb

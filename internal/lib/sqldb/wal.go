@@ -43,9 +43,14 @@ func (c *Conn) EnableWAL() error {
 // Checkpoint copies the WAL into the database as far as readers allow, and
 // returns its length in pages. If it fails, the pages stay safely in the WAL.
 func (d *DB) Checkpoint() (pages int64) {
-	var busy, moved int64
-	_ = d.Writer.Row("PRAGMA wal_checkpoint(PASSIVE)", nil, &busy, &pages, &moved)
+	pages, _ = d.checkpoint()
 	return pages
+}
+
+func (d *DB) checkpoint() (pages, moved int64) {
+	var busy int64
+	_ = d.Writer.Row("PRAGMA wal_checkpoint(PASSIVE)", nil, &busy, &pages, &moved)
+	return pages, moved
 }
 
 // CheckpointPaused runs Checkpoint with this process's reads paused. Later

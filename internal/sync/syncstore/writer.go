@@ -147,7 +147,7 @@ func (w *writer) Begin() error {
 	if err := w.file.Guard.Check(); err != nil {
 		return err
 	}
-	err := w.file.Turnstile.Pass(w.db.Begin)
+	err := w.file.Begin()
 	if err == nil {
 		if err = w.refresh(); err != nil {
 			w.Rollback()

@@ -43,7 +43,7 @@ func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (nu
 	row := rowOf(id, groups)
 	err = l.asWriter(ctx, func() error {
 		latest := &appended{superseded: make(chan struct{})}
-		err := l.writeLocked(func(c *sqldb.Conn, t *totals) error {
+		err := l.writeLocked(len(row.parts), func(c *sqldb.Conn, t *totals) error {
 			if id == l.attempt.id {
 				err := c.Row("SELECT number FROM batches WHERE number = ? AND id = ?", []any{l.attempt.number, id}, &number)
 				if !errors.Is(err, sql.ErrNoRows) {
@@ -55,6 +55,9 @@ func (l *Log) Append(ctx context.Context, id string, groups []history.Group) (nu
 			latest.parts, _ = decodeParts(row.parts)
 			return l.insert(c, t, row)
 		})
+		if errors.Is(err, history.ErrRejected) {
+			return err
+		}
 		l.failure.Store(&err)
 		if err != nil {
 			l.probeBytes = int64(len(row.parts))

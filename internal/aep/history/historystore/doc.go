@@ -1,5 +1,5 @@
 // Package historystore is the history.Log of a single node: a SQLite file with
-// one row for each batch, bounded by unpacked size and by age.
+// one row for each batch, bounded by unpacked size, by age and by its volume.
 //
 // Append writes on the caller's goroutine. One background goroutine removes old
 // rows and erases deleted sessions, in short transactions between the appends.

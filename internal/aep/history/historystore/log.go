@@ -36,9 +36,10 @@ type Config struct {
 	// Readers is how many calls of Read get a connection of their own.
 	Readers int
 
-	PollInterval   time.Duration    // between looks for other relays' rows, default 50 ms
-	UpkeepInterval time.Duration    // between rounds of background work, default 1 s
-	Now            func() time.Time // default time.Now
+	PollInterval   time.Duration                   // between looks for other relays' rows, default 50 ms
+	UpkeepInterval time.Duration                   // between rounds of background work, default 1 s
+	Now            func() time.Time                // default time.Now
+	freeBytes      func(dir string) (int64, error) // for tests
 }
 
 // Log implements history.Log.
@@ -60,6 +61,7 @@ type Log struct {
 	attempt    attempt
 	probeBytes int64     // the size of the latest append that failed
 	trimmedAt  time.Time // of the first trim since the WAL was emptied, or zero
+	warnedAt   time.Time // of a full disk
 }
 
 // Open opens or creates the file and its directory.
@@ -92,7 +94,7 @@ func (l *Log) openFile() (err error) {
 	if f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600); err == nil {
 		_ = f.Close()
 	}
-	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256}
+	o := sqldb.Options{Path: path, Busy: busyTimeout, Turnstile: true, ErrClosed: errClosed, Readers: 2 + l.cfg.Readers, ReaderCacheKiB: 256, FreeBytes: l.cfg.freeBytes}
 	if l.cfg.NoSync {
 		o.Synchronous = "NORMAL"
 	}
@@ -170,12 +172,12 @@ func (l *Log) asWriter(ctx context.Context, f func() error) error {
 
 // write runs f in a transaction, and saves its changes to the totals.
 func (l *Log) write(ctx context.Context, f func(*sqldb.Conn, *totals) error) error {
-	return l.asWriter(ctx, func() error { return l.writeLocked(f) })
+	return l.asWriter(ctx, func() error { return l.writeLocked(0, f) })
 }
 
-func (l *Log) writeLocked(f func(*sqldb.Conn, *totals) error) error {
+func (l *Log) transact(f func(*sqldb.Conn, *totals) error) error {
 	c := l.db.Writer
-	if err := l.db.Turnstile.Pass(c.Begin); err != nil {
+	if err := l.db.Begin(); err != nil {
 		return err
 	}
 	t, err := loadTotals(c)

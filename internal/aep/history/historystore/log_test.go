@@ -185,6 +185,27 @@ func TestOldEventsLeaveAnIdleLog(t *testing.T) {
 	wantEvents(t, open(t, cfg))
 }
 
+// Covers R854.
+func TestRowsFromTheFutureAgeWithLaterOnes(t *testing.T) {
+	var hours atomic.Int64
+	cfg := testConfig(t)
+	cfg.MaxAge, cfg.Now = 10*time.Hour, func() time.Time { return time.Unix(3600*hours.Load(), 0) }
+	l, e := open(t, cfg), event("a", 50)
+	stopUpkeep(l)
+	for _, hour := range []int64{9000, 9000, 9000, 100, 100, 9000, 105} {
+		hours.Store(hour)
+		wantErr(t, add(l, e), nil)
+	}
+	// At hour 0 the clock is wrong, and all rows are in the future.
+	for _, step := range [][2]int64{{0, 1}, {110, 1}, {111, 6}, {116, 8}} {
+		hours.Store(step[0])
+		wantErr(t, l.retain(t.Context()), nil)
+		if first := state(t, l).First; first != uint64(step[1]) {
+			t.Errorf("at hour %d the first row is %d, want %d", step[0], first, step[1])
+		}
+	}
+}
+
 // Covers R809.
 func TestOverlappingRelaysSeeOneOrder(t *testing.T) {
 	const each = 100

@@ -43,7 +43,7 @@ func (l *Log) checkFile() error {
 	if sqldb.Size(l.cfg.Path+"-wal") > sqldb.WALKeepBytes {
 		l.db.BoundWAL()
 	}
-	if !l.trimmedAt.IsZero() && l.cfg.Now().Sub(l.trimmedAt) >= walLinger {
+	if !l.trimmedAt.IsZero() && l.cfg.Now().Sub(l.trimmedAt).Abs() >= walLinger {
 		if err := l.db.TruncateWAL(); err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (l *Log) retain(ctx context.Context) error {
 		if err != nil || !due {
 			return err
 		}
-		if err := l.write(ctx, func(c *sqldb.Conn, t *totals) error { return l.trim(c, t, sliceBytes) }); err != nil {
+		if err := l.write(ctx, func(c *sqldb.Conn, t *totals) error { return l.trim(c, t, max(min(sliceBytes, l.db.Room()), 1)) }); err != nil {
 			return err
 		}
 	}
@@ -82,10 +82,15 @@ func (l *Log) tooOld(storedAt int64) bool {
 // afterTrim returns t without the rows that exceed a limit, up to about budget bytes.
 func (l *Log) afterTrim(c *sqldb.Conn, t totals, budget int64) (totals, error) {
 	const minRowBytes = 256 // an erased row is empty, but takes time too
+	const selectDate = "SELECT stored_at FROM batches WHERE number >= ? ORDER BY number LIMIT 1"
 	err := c.Rows("SELECT number, bytes, stored_at FROM batches ORDER BY number", nil, func(rows *sql.Rows) error {
 		var number uint64
 		var size, storedAt int64
 		if err := rows.Scan(&number, &size, &storedAt); err != nil {
+			return err
+		}
+		storedAt, err := c.StoredBy(selectDate, int64(number), storedAt, l.cfg.Now()) // R854
+		if err != nil {
 			return err
 		}
 		if budget <= 0 || !l.tooLarge(t) && !l.tooOld(storedAt) {
@@ -104,8 +109,12 @@ func (l *Log) trim(c *sqldb.Conn, t *totals, budget int64) (err error) {
 	if *t, err = l.afterTrim(c, *t, budget); err != nil {
 		return err
 	}
+	l.noteTrim()
+	return c.Exec("DELETE FROM batches WHERE number <= ?", t.trimmed)
+}
+
+func (l *Log) noteTrim() {
 	if l.trimmedAt.IsZero() {
 		l.trimmedAt = l.cfg.Now()
 	}
-	return c.Exec("DELETE FROM batches WHERE number <= ?", t.trimmed)
 }
