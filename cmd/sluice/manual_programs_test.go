@@ -127,7 +127,7 @@ func TestManualClientsPageResumes(t *testing.T) {
 // firstPageReporter makes the web server log each connection and the number of rows.
 const firstPageReporter = `
 stream.onopen = () => fetch("/?connected");
-stream.addEventListener("run.finished", () => fetch("/?" + events.textContent.trim().split("\n").length + "-rows"));
+stream.addEventListener("message", () => fetch("/?" + events.textContent.trim().split("\n").length + "-rows"));
 </script>`
 
 func TestManualClientsFirstPageResumes(t *testing.T) {
@@ -145,9 +145,9 @@ func TestManualClientsFirstPageResumes(t *testing.T) {
 	nodetest.OpenPage(t, r.Rewrite("http://127.0.0.1:8000/live.html"))
 	r.Await("?connected", log)
 	r.RunScript("python3 adapter.py live")
-	r.Await("?3-rows", log)
+	r.Await("?6-rows", log)
 	proxy.Drop(true)
 	r.RunScript("python3 adapter.py missed")
 	proxy.Release()
-	r.Await("?6-rows", log)
+	r.Await("?12-rows", log)
 }

@@ -100,8 +100,8 @@
 //   - Positions per connection and delivery: 10,000 map writes for one event.
 //   - A cursor per subscription: two subscriptions of a connection would lose
 //     ingest order (R193).
-//   - Continuing an overtaken reader from the session buffers: events without a
-//     sequence are not buffered and would vanish (CORE-7).
+//   - Continuing an overtaken reader without a Cursor from the session buffers:
+//     events without a sequence are not buffered and would vanish (CORE-7).
 //   - A Bloom filter of each loop's keys: keys could not be removed, and the
 //     exact table causes under 1 % of the waiting for locks.
 package fanout

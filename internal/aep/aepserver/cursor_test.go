@@ -1,6 +1,8 @@
 package aepserver
 
 import (
+	"bufio"
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -280,6 +282,31 @@ func TestOvertakenCursorReaderFallsBack(t *testing.T) {
 		for _, c := range readers {
 			c.Room(simloop.Unlimited)
 			c.want("after the stall", strings.Join(want, " ")+" b0")
+		}
+	})
+}
+
+// Covers R830 with R702 and R720.
+func TestCursorReadersShareTheirBytes(t *testing.T) {
+	withEitherStore(t, func(t *testing.T, r *rig) {
+		first := r.store("blue", "a0")
+		var streams []*wire
+		for i := range 6 {
+			w := r.dial()
+			w.send(gzipStreamRequest("access_token=t-blue&cursor=" + []string{"now", "start", first}[i%3]))
+			streams = append(streams, w)
+		}
+		r.settle()
+		before := r.worker.Set().Stats().Compressed
+		event := notice(0, 2000)
+		r.startPost("blue", event)
+		if groups, compressed := r.worker.Set().Groups(), r.worker.Set().Stats().Compressed-before; groups != 1 || compressed != 1 {
+			t.Errorf("%d groups and %d compressions, want one of each", groups, compressed)
+		}
+		r.worker.Shutdown()
+		r.settle()
+		for _, w := range streams {
+			wantInOrder(t, gunzipResponse(t, bufio.NewReader(bytes.NewReader(w.Received()))), "data: "+event+"\nid: "+r.surface.store.head().String())
 		}
 	})
 }

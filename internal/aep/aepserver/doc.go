@@ -36,6 +36,12 @@
 // A socket waits in one way, whatever for: wait holds its input for a reason, and
 // wake resumes it (wait.go).
 //
+// # Cursors
+//
+// A subscription with a cursor (cursor.go) has a cursorReader (reader.go), which reads
+// the store's past until its place is in the live window: the history in jobs
+// (past_journal.go), or the buffers (past_memory.go).
+//
 // # Grants, nodes and queries
 //
 // Every request has a grant. rights.go decides what it may publish, claim,

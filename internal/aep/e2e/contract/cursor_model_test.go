@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -116,11 +115,12 @@ func (r *cursorRun) run(rounds int) {
 	for range rounds {
 		steps()
 		r.backup()
-		saved := slices.Clone(r.ledger)
+		saved := len(r.ledger)
 		steps()
 		r.publish()
 		r.restore()
-		r.ledger.Lose(copy(r.ledger, saved), len(r.ledger), historytest.RestoredAway)
+		// What it brings back stays excused: a reader may have passed it meanwhile.
+		r.ledger.Lose(saved, len(r.ledger), historytest.RestoredAway)
 	}
 	steps()
 	for _, reader := range readers {
