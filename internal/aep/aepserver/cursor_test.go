@@ -286,6 +286,37 @@ func TestOvertakenCursorReaderFallsBack(t *testing.T) {
 	})
 }
 
+// Covers R833.
+func TestStalledReadersShareABoundOnPages(t *testing.T) {
+	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
+		var events []string
+		for seq := range 200 {
+			events = append(events, notice(seq, 8<<10))
+		}
+		r.startPost("blue", events...).wantSoon(" 202 ")
+		const readers = 100
+		for range readers {
+			w := r.dial()
+			w.Room(1000)
+			w.send("GET /stream?access_token=t-blue&cursor=start HTTP/1.0\r\nHost: x\r\n\r\n")
+		}
+		r.settle()
+		if held := r.surface.pageBytes.Load(); held < pagesBytes || held > pagesBytes+2*maxPageBytes+readers*2*minPageBytes {
+			t.Errorf("the pages have %d bytes", held)
+		}
+		late := r.cursorStream("blue", "cursor=start")
+		for range 10 {
+			r.settle()
+		}
+		if got := strings.Count(string(late.Received()), "data: "); got != len(events) {
+			t.Errorf("a reader with small pages got %d events", got)
+		}
+		if r.finish(); r.surface.pageBytes.Load() != 0 {
+			t.Errorf("%d bytes were not given back", r.surface.pageBytes.Load())
+		}
+	})
+}
+
 // Covers R830 with R702 and R720.
 func TestCursorReadersShareTheirBytes(t *testing.T) {
 	withEitherStore(t, func(t *testing.T, r *rig) {

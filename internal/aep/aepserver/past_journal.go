@@ -13,9 +13,14 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 )
 
-// maxPageBytes ends a page inside a batch. Most pages end earlier, after a batch,
-// and fit one write. It is what a stalled reader holds at most, plus one event.
-const maxPageBytes = 1 << 20
+// A page ends inside a batch once it has maxPageBytes. Most pages end earlier, after
+// a batch. A stalled reader keeps its page, so pages get only minPageBytes while
+// all together have more than pagesBytes.
+const (
+	maxPageBytes = 1 << 20
+	minPageBytes = 16 << 10
+	pagesBytes   = 64 << 20
+)
 
 // window says which part of the history the live window has without a hole: all
 // that follows floor is there from position from on, unless it has been trimmed.
@@ -103,6 +108,7 @@ func (p *journalPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 
 func (p *journalPast) more(r *cursorReader) {
 	p.page = nil
+	r.hold(0)
 	page := &logPage{r: r, at: r.at, parses: r.filter.Canonical() != everything || formOf(r.ceiling, wireSocket) != 0}
 	ahead := !r.checked && p.js.head().Before(r.at) // the cursor may come from another node
 	p.js.job(r.grant.Fleet, ahead, func(ctx context.Context, err error) {
@@ -123,12 +129,14 @@ func (p *journalPast) more(r *cursorReader) {
 
 // take continues the reader after a job. What a failed job has read is valid too.
 func (p *journalPast) take(r *cursorReader, page *logPage, failed bool) {
+	r.s.pageBytes.Add(-int64(cap(page.bytes)))
 	switch l := r.w.Loop(); {
 	case r.closed.Load():
 	case failed && len(page.ends) == 0:
 		l.Schedule(&p.retry, l.Now().Add(catchUpRetry))
 	default:
 		p.page = page
+		r.hold(cap(page.bytes))
 		r.peer.Member().Wake()
 	}
 }
@@ -151,6 +159,7 @@ type logPage struct {
 	text    []byte // scratch
 
 	bytes []byte
+	limit int
 	ends  []int // of the frames that are not sent yet
 	sent  int
 	at    history.Cursor // after the page
@@ -159,7 +168,10 @@ type logPage struct {
 
 // read fills the page, and ends it with its cursor.
 func (p *logPage) read(ctx context.Context, reader *history.Reader) error {
-	p.told = p.at
+	if p.told, p.limit = p.at, maxPageBytes; p.r.s.pageBytes.Load() > pagesBytes {
+		p.limit = minPageBytes
+	}
+	defer func() { p.r.s.pageBytes.Add(int64(cap(p.bytes))) }() // until the loop takes it
 	_, err := reader.Read(ctx, p)
 	if p.at = reader.Cursor(); p.at != p.told {
 		p.add(appendCursor(p.bytes, p.r.wire, p.at))
@@ -194,12 +206,12 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 		}
 	}
 	if p.bytes == nil && !p.parses {
-		p.bytes = make([]byte, 0, maxPageBytes/4)
+		p.bytes = make([]byte, 0, p.limit/4)
 	}
 	if p.add(appendCursorEvent(p.bytes, p.r.wire, text, rec.After)); p.r.wire != wireSocket {
 		p.told = rec.After
 	}
-	return len(p.bytes) < maxPageBytes
+	return len(p.bytes) < p.limit
 }
 
 // Gap implements history.Visitor.

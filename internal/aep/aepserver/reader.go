@@ -31,6 +31,7 @@ type cursorReader struct {
 	checked bool           // at is known to be a place in this log
 	first   []byte         // a frame to send before all else
 	past    past           // nil unless it reads the past
+	held    int            // its part of Surface.pageBytes
 
 	// Atomic.
 	closed atomic.Bool // its jobs need not run
@@ -84,6 +85,7 @@ func (r *cursorReader) Next() fanout.Step {
 	}
 	if p := r.s.store.locate(r.at, r.checked); p != 0 {
 		r.past = nil
+		r.hold(0)
 		return fanout.Step{Live: p}
 	}
 	if r.past == nil {
@@ -130,5 +132,12 @@ func (r *cursorReader) sendPlace() {
 func (r *cursorReader) close() {
 	if r != nil {
 		r.closed.Store(true)
+		r.hold(0)
 	}
+}
+
+// hold accounts for the memory of the reader's page.
+func (r *cursorReader) hold(bytes int) {
+	r.s.pageBytes.Add(int64(bytes - r.held))
+	r.held = bytes
 }

@@ -71,6 +71,7 @@ type Surface struct {
 	cuts       cutCounters
 	cursorGaps atomic.Int64
 	pagesRead  atomic.Int64 // from the history, for readers with a cursor
+	pageBytes  atomic.Int64 // the memory of those that are not sent yet
 	dropped    atomic.Int64 // bytes owed to connections that were ended
 
 	// Atomic. How far every loop had read the log when reserve last looked.
