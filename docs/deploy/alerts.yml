@@ -173,6 +173,15 @@ groups:
           summary: "Part of the history is unreadable."
           description: "sluice_history_damaged_batches_total: Unreadable batches that were skipped. Their events are lost."
 
+      - alert: SluiceHistoryDropsEarly
+        expr: 'increase(sluice_history_dropped_early_events_total[10m]) > 0'
+        for: 0m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The history drops events before their age. Raise SLUICE_HISTORY, limit the largest writer, or lower SLUICE_HISTORY_AGE."
+          description: "sluice_history_dropped_early_events_total: About how many events the history dropped for space before SLUICE_HISTORY_AGE. The log names the largest writer."
+
       - alert: SluiceNodeIsolated
         expr: 'sluice_cluster_silence_seconds > 12'
         for: 1m

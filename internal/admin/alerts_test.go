@@ -95,6 +95,7 @@ var alerts = []alert{
 		`sluice_history_stalled_seconds`, "1+0x20", "0+60x20",
 	},
 	rising("HistoryDamaged", critical, "sluice_history_damaged_batches_total", "Part of the history is unreadable."),
+	rising("HistoryDropsEarly", warning, "sluice_history_dropped_early_events_total", "The history drops events before their age. Raise SLUICE_HISTORY, limit the largest writer, or lower SLUICE_HISTORY_AGE."),
 	{
 		"NodeIsolated", critical, "1m", `sluice_cluster_silence_seconds > 12`, "The node has lost contact with NATS.",
 		`sluice_cluster_silence_seconds`, "2+0x20", "0+60x20",

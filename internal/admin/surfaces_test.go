@@ -29,8 +29,8 @@ func surfaceMetrics() (m report.Metrics) {
 			BufferedEvents: 114, BufferedBytes: 115, BufferLimit: 902,
 		})
 	aep.HistoryMetrics(&m,
-		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, StalledFor: 809 * time.Second},
-		history.State{MaxBytes: 810, MaxAge: 811 * time.Second})
+		history.Stats{Applied: 801, WaitingBytes: 802, Batches: 803, Records: 804, AppendErrors: 805, Timeouts: 806, Refused: 807, Resets: 808, Damaged: 813, DroppedEarly: 814, StalledFor: 809 * time.Second},
+		history.State{MaxBytes: 810, MaxAge: 811 * time.Second}, 815)
 	aep.ClusterMetrics(&m, 2, 812*time.Second)
 	sync.Metrics(&m,
 		syncserver.Counters{

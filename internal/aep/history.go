@@ -43,7 +43,7 @@ func (r *running) restore(ctx context.Context) error {
 	state := h.journal.State()
 	r.host.Log.Info("history read back", "events", events, "sessions", sessions, "took", time.Since(began).Round(time.Millisecond),
 		"boot", state.Boot, "max_bytes", state.MaxBytes, "max_age", state.MaxAge)
-	r.warnOfSmallBuffers(state.MaxBytes)
+	r.LogReach()
 	return nil
 }
 
@@ -61,33 +61,6 @@ func (r *running) openLog(ctx context.Context) (*historyParts, error) {
 	}
 	r.host.Log.Info("history opened", "path", path, "sync", c.Sync)
 	return &historyParts{log: store, store: store}, nil
-}
-
-// typicalEventBytes turns a limit in events into an estimate in bytes.
-const typicalEventBytes = 600
-
-// warnOfSmallBuffers warns if the log keeps events that cannot be replayed,
-// because replay is served from memory (R804).
-func (r *running) warnOfSmallBuffers(historyBytes int64) {
-	c := r.host.Buffers.Config()
-	fleets, bytes := r.host.BufferBound()
-	events := float64(fleets) * float64(c.EventsPerSession) * float64(c.Sessions)
-	var raise string
-	switch counters := r.Counters(); {
-	case bytes > 0 && bytes < historyBytes, counters.EventsTrimmed > 0:
-		raise = fmt.Sprintf("AEP_BUFFER_BYTES (%d)", c.Bytes)
-	case counters.SessionsEvicted > 0:
-		raise = fmt.Sprintf("AEP_MAX_SESSIONS (%d)", c.Sessions)
-	case events*typicalEventBytes < float64(historyBytes):
-		raise = fmt.Sprintf("AEP_BUFFER (%d) or AEP_MAX_SESSIONS (%d)", c.EventsPerSession, c.Sessions)
-	default:
-		return
-	}
-	if r.host.HasAccessFile {
-		raise += " or the fleets' limits in the access file"
-	}
-	r.host.Log.Warn("the replay buffers hold less than the history, so its oldest events cannot be replayed: raise "+raise+
-		", or lower SLUICE_HISTORY", "history_bytes", historyBytes)
 }
 
 // historyReady returns why the relay's memory does not follow the log, or nil.

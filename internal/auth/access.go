@@ -32,9 +32,16 @@ type tokenGrant struct {
 
 // FleetLimits bounds one fleet. A zero field stands for the relay's setting.
 type FleetLimits struct {
-	BufferEvents int   // AEP_BUFFER
-	MaxSessions  int   // AEP_MAX_SESSIONS
-	BufferBytes  int64 // see DefaultBufferBytes
+	BufferEvents   int   // AEP_BUFFER
+	MaxSessions    int   // AEP_MAX_SESSIONS
+	BufferBytes    int64 // see DefaultBufferBytes
+	BytesPerSecond int64 // of published events; 0 for no limit
+}
+
+// Buffers returns the limits that a fleet in use keeps until a restart.
+func (l FleetLimits) Buffers() FleetLimits {
+	l.BytesPerSecond = 0
+	return l
 }
 
 // Add gives a token a grant. The error is a [*FieldError].
@@ -83,9 +90,10 @@ func (c *Access) limits(fleet string) FleetLimits {
 		return own
 	}
 	return FleetLimits{
-		BufferEvents: cmp.Or(own.BufferEvents, c.FleetDefaults.BufferEvents),
-		MaxSessions:  cmp.Or(own.MaxSessions, c.FleetDefaults.MaxSessions),
-		BufferBytes:  cmp.Or(own.BufferBytes, c.FleetDefaults.BufferBytes),
+		BufferEvents:   cmp.Or(own.BufferEvents, c.FleetDefaults.BufferEvents),
+		MaxSessions:    cmp.Or(own.MaxSessions, c.FleetDefaults.MaxSessions),
+		BufferBytes:    cmp.Or(own.BufferBytes, c.FleetDefaults.BufferBytes),
+		BytesPerSecond: cmp.Or(own.BytesPerSecond, c.FleetDefaults.BytesPerSecond),
 	}
 }
 

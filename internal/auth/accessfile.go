@@ -98,18 +98,24 @@ func readFleets(t table) map[string]FleetLimits {
 }
 
 func readFleetLimits(t table) FleetLimits {
-	t.only("buffer", "max_sessions", "buffer_bytes")
-	limits := FleetLimits{
-		BufferEvents: t.number("buffer", 1, math.MaxInt32),
-		MaxSessions:  t.number("max_sessions", 1, math.MaxInt32),
+	t.only("buffer", "max_sessions", "buffer_bytes", "bytes_per_second")
+	return FleetLimits{
+		BufferEvents:   t.number("buffer", 1, math.MaxInt32),
+		MaxSessions:    t.number("max_sessions", 1, math.MaxInt32),
+		BufferBytes:    readSize(t, "buffer_bytes"),
+		BytesPerSecond: readSize(t, "bytes_per_second"),
 	}
-	if size := t.values["buffer_bytes"]; size != nil {
-		var err error
-		if limits.BufferBytes, err = units.ParseSize(fmt.Sprint(size)); err != nil || limits.BufferBytes <= 0 {
-			t.fail("buffer_bytes", `must be a size above 0, such as "64MiB"`)
-		}
+}
+
+func readSize(t table, key string) int64 {
+	if t.values[key] == nil {
+		return 0
 	}
-	return limits
+	size, err := units.ParseSize(fmt.Sprint(t.values[key]))
+	if err != nil || size <= 0 {
+		t.fail(key, `must be a size above 0, such as "64MiB"`)
+	}
+	return size
 }
 
 func (c *Access) readGrant(t table) {

@@ -71,9 +71,9 @@ func (c *Access) ChangesBounds(old *Access) bool {
 		maps.Copy(names, c.namedFleets())
 	}
 	for name := range names {
-		if c.limits(name) != old.limits(name) {
+		if c.limits(name).Buffers() != old.limits(name).Buffers() {
 			return true
 		}
 	}
-	return c.FleetDefaults != old.FleetDefaults
+	return c.FleetDefaults.Buffers() != old.FleetDefaults.Buffers()
 }

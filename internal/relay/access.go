@@ -186,17 +186,6 @@ func (l *accessLoader) applyLocked(tokens []string, access *auth.Access) (attrs 
 	return attrs, nil
 }
 
-// bufferBound returns how many fleets there can be, and how many bytes their
-// replay buffers hold together, 0 for no limit.
-func (l *accessLoader) bufferBound() (fleets int, bytes int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.access == nil {
-		return 1, l.cfg.BufferBytes
-	}
-	return l.cfg.BufferBound(l.access)
-}
-
 // namesAttr lists grants, or returns the empty Attr, which is not logged.
 func namesAttr(key string, names []string) slog.Attr {
 	switch more := len(names) - maxLoggedNames; {

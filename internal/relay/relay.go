@@ -127,11 +127,10 @@ func (r *Relay) makeHost(version string) error {
 	events := stream.NewLog(windowEntries, surface.WindowBytes)
 	r.host = surface.Host{
 		Log: r.log, Version: version, Started: time.Now(), Cores: cores,
-		Events:      events,
-		Buffers:     session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
-		BufferBound: r.access.bufferBound,
-		Auth:        r.access.auth, Guard: guard,
-		HasToken: c.HasToken(), HasAccessFile: c.AccessFile != "", Loopback: c.Loopback(), Named: c.Named,
+		Events:  events,
+		Buffers: session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
+		Auth:    r.access.auth, Guard: guard,
+		HasToken: c.HasToken(), Loopback: c.Loopback(), Named: c.Named,
 		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,
 		Stopped: r.served, Fail: r.fail,
 	}

@@ -154,16 +154,13 @@ type Host struct {
 	// default fleet's session buffers.
 	Events  *stream.Log
 	Buffers *session.Buffers
-	// BufferBound returns how many fleets there can be, and how many bytes their
-	// buffers hold together, 0 for no limit.
-	BufferBound func() (fleets int, bytes int64)
 
 	Auth *auth.Auth
 	// Guard checks Host and Origin on the routes that need no token.
 	Guard *auth.Guard
-	// HasToken reports whether the relay has tokens, HasAccessFile whether it has
-	// an access file, and Loopback whether only this machine can reach it.
-	HasToken, HasAccessFile, Loopback bool
+	// HasToken reports whether the relay has tokens, and Loopback whether only
+	// this machine can reach it.
+	HasToken, Loopback bool
 	// Named reports whether SLUICE_SURFACES is set. A surface that cannot be served
 	// is then an error.
 	Named bool

@@ -1,11 +1,13 @@
 package aepserver
 
 import (
+	"fmt"
 	"net/netip"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // check is a step of admission.
@@ -14,7 +16,7 @@ type check uint8
 const (
 	checkRights check = iota + 1
 	checkAddressRate
-	checkGrantRate
+	checkGrantRate // or its fleet's
 )
 
 // denial is why events are not admitted. The zero value admits them.
@@ -27,7 +29,7 @@ type denial struct {
 
 // admit decides whether g may send valid events to f now, all or none (R643,
 // R646, R649). It takes them from the allowance of the client's address and of
-// the grant. The caller counts and answers a denial. Any goroutine.
+// the grant and its fleet. The caller counts and answers a denial. Any goroutine.
 func (s *Surface) admit(g *auth.Grant, f *fleet, client netip.Addr, now time.Time, events ...*aep.Event) denial {
 	for line, ev := range events {
 		if reason := s.rightsRefusal(g, f, ev); reason != "" {
@@ -39,6 +41,30 @@ func (s *Surface) admit(g *auth.Grant, f *fleet, client netip.Addr, now time.Tim
 	}
 	if wait, ok := g.AllowEvents(len(events), now); !ok {
 		return denial{failed: checkGrantRate, reason: g.RateReason(), retryAfter: wait}
+	}
+	return s.chargeFleet(f, events, now)
+}
+
+// chargeFleet takes the bytes that a history would store from the fleet's
+// allowance (R856). Commands stay possible while a fleet floods.
+func (s *Surface) chargeFleet(f *fleet, events []*aep.Event, now time.Time) denial {
+	const burst = 2 * time.Second
+	rate, bytes := s.cfg.Auth.FleetLimits(f.name).BytesPerSecond, 0
+	if rate == 0 {
+		return denial{}
+	}
+	for _, ev := range events {
+		if ev.Class() == aep.ClassOrdinary {
+			bytes += len(ev.Text())
+		}
+	}
+	if bytes == 0 {
+		return denial{}
+	}
+	cost := time.Duration(min(float64(bytes)/float64(rate)*float64(time.Second), 1<<60))
+	if ok, wait := f.written.Allow(struct{}{}, cost, burst, now); !ok {
+		reason := fmt.Sprintf("too many bytes for this fleet: the limit is %s per second (bytes_per_second)", units.FormatSize(rate))
+		return denial{failed: checkGrantRate, reason: reason, retryAfter: wait}
 	}
 	return denial{}
 }

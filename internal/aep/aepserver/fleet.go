@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
 )
 
 // fleet is the state that one fleet shares with no other. It is created on first
@@ -23,6 +24,7 @@ type fleet struct {
 	opening   opening
 	replayers replayers
 	lines     retentionLines
+	written   limit.Buckets[struct{}] // for bytes_per_second
 
 	// Atomic. A connection counts in the fleet that its grant publishes to.
 	streams       atomic.Int64  // live SSE streams
@@ -110,15 +112,18 @@ func (s *Surface) placesTaken(name string) int {
 // buffersFor returns the buffers of a new fleet, with the default bounds except
 // where the access file sets others.
 func (s *Surface) buffersFor(name string) *session.Buffers {
-	limits := s.cfg.Auth.FleetLimits(name)
-	if name == auth.DefaultFleet && limits == (auth.FleetLimits{}) {
+	if name == auth.DefaultFleet && s.cfg.Auth.FleetLimits(name).Buffers() == (auth.FleetLimits{}) {
 		return s.cfg.Buffers
 	}
-	cfg := s.cfg.Buffers.Config()
+	return session.New(s.boundsOf(name), s.cfg.Events)
+}
+
+func (s *Surface) boundsOf(name string) session.Config {
+	limits, cfg := s.cfg.Auth.FleetLimits(name), s.cfg.Buffers.Config()
 	cfg.EventsPerSession = cmp.Or(limits.BufferEvents, cfg.EventsPerSession)
 	cfg.Sessions = cmp.Or(limits.MaxSessions, cfg.Sessions)
 	cfg.Bytes = cmp.Or(limits.BufferBytes, auth.DefaultBufferBytes(name, cfg.Bytes))
-	return session.New(cfg, s.cfg.Events)
+	return cfg
 }
 
 // fleetsOf returns the existing fleets that g sees, oldest first: shared,

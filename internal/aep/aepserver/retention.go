@@ -1,7 +1,12 @@
 package aepserver
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -9,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 // retention counts the ways in which accepted events go missing from
@@ -74,5 +80,27 @@ func (s *Surface) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, 
 			setting = "max_sessions in SLUICE_ACCESS"
 		}
 		s.cfg.Log.Warn(fmt.Sprintf(format, setting), "limit", f.buffers.SessionLimit(), "evicted", evicted, "fleet", f.name)
+	}
+}
+
+// typicalEventBytes is what an event of 600 bytes counts in a buffer.
+const typicalEventBytes = 1000
+
+// LogReach says how much of a history the buffers of the named fleets hold, in one
+// line for those with equal bounds (R858).
+func (s *Surface) LogReach() {
+	var bounds []session.Config
+	fleets := map[session.Config][]string{}
+	for _, name := range slices.Sorted(maps.Keys(s.cfg.Auth.NamedFleets())) {
+		c := s.boundsOf(name)
+		if fleets[c] == nil {
+			bounds = append(bounds, c)
+		}
+		fleets[c] = append(fleets[c], name)
+	}
+	for _, c := range bounds {
+		events := min(float64(c.EventsPerSession)*float64(c.Sessions), float64(cmp.Or(c.Bytes, math.MaxInt64)/typicalEventBytes))
+		s.cfg.Log.Info("from=all replays only the buffers; a cursor or since reads the whole history", "fleets", strings.Join(fleets[c], ","),
+			"about_events", int64(events), "buffer_bytes", units.FormatSize(c.Bytes), "buffer", c.EventsPerSession, "max_sessions", c.Sessions)
 	}
 }

@@ -64,6 +64,7 @@ func (f *follower) follow() error {
 		f.sinkMu.Lock()
 		f.placed = state.Start()
 		f.index.reset(state)
+		f.ledger.reset(state)
 		f.sink.Reset(state)
 		f.sinkMu.Unlock()
 		if state.Last == 0 {
@@ -175,6 +176,7 @@ func (j *Journal) apply(number uint64, parts [][]byte, records []Record) {
 	if after := place(records, j.placed, endOf(j.placed, number, parts)); after != j.placed {
 		j.placed = after
 		j.index.add(after, records)
+		j.ledger.add(after, records)
 	}
 	j.sink.Apply(j.ctx, records)
 }

@@ -111,9 +111,16 @@ func (j *Journal) followTrims() {
 		resets := j.Stats().Resets
 		slice, err := j.cfg.Log.Read(j.ctx, 1, 0, 0) // the next round tries again
 		j.mu.Lock()
+		var early earlyTrim
 		if err == nil && j.stats.Resets == resets && !j.stats.Restoring {
 			j.index.trim(slice.First)
+			early = j.ledger.trim(slice.First)
+			j.stats.DroppedEarly += early.events
 		}
 		j.mu.Unlock()
+		if early.fleet != "" {
+			j.cfg.Logger.Warn("the history drops events before SLUICE_HISTORY_AGE; raise SLUICE_HISTORY, or limit the largest writer with bytes_per_second in SLUICE_ACCESS",
+				"kept_for", early.age.Round(time.Second), "largest_fleet", early.fleet, "its_percent", early.percent)
+		}
 	}
 }

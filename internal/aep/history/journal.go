@@ -48,6 +48,7 @@ type Stats struct {
 	Refused      int64 // calls that returned ErrFull
 	Resets       int64 // read-backs after the first
 	Damaged      int64 // unreadable batches that were skipped
+	DroppedEarly int64 // about how many events the log dropped before their age
 	Restoring    bool
 	CommitTime   time.Duration // total duration of Batches
 	StalledFor   time.Duration // age of the batch in flight
@@ -70,8 +71,9 @@ type Journal struct {
 	sink   Sink
 	placed Cursor // guarded by sinkMu: after the last stored record that sink was given
 
-	index index
-	jobs  jobs
+	index  index
+	ledger ledger
+	jobs   jobs
 
 	mu       sync.Mutex
 	state    State

@@ -22,7 +22,7 @@ func OpenSource(ctx context.Context, cfg Config) (history.Source, error) {
 	l := &Log{cfg: cfg, nc: nc, stream: cfg.Name, prefix: "sluice." + cfg.Name}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if l.js, err = jetstream.New(nc); err == nil {
+	if l.js, err = jetstream.NewWithAPIPrefix(nc, l.apiPrefix()); err == nil {
 		_, err = l.js.Stream(ctx, l.stream)
 	}
 	if err != nil {

@@ -1,0 +1,59 @@
+package aepserver
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+// limitFleets gives the tokens blue and red a fleet each.
+func limitFleets(r *rig, limits map[string]auth.FleetLimits) {
+	access := &auth.Access{Fleets: limits}
+	for _, name := range []string{"blue", "red"} {
+		if err := access.Add("t-"+name, auth.GrantSpec{Name: name, Fleet: name, May: []string{"publish", "observe", "control"}}); err != nil {
+			r.t.Fatal(err)
+		}
+	}
+	loadObservers(r.t, r.surface.cfg.Auth, access)
+}
+
+// Covers R856.
+func TestFleetIsLimitedInBytes(t *testing.T) { synctest.Test(t, testFleetIsLimitedInBytes) }
+
+func testFleetIsLimitedInBytes(t *testing.T) {
+	r := newRightsRig(t)
+	limitFleets(r, map[string]auth.FleetLimits{"blue": {BytesPerSecond: 300}})
+	agent, large := r.joinAs("blue", startOf("ann", "a")), relaytest.Padded("large", 0, "notice", 1500).JSON()
+	post := func(token, want string) {
+		t.Helper()
+		wantInOrder(t, r.startPost(token, large).text(), want)
+	}
+	post("red", " 202 ")
+	post("red", " 202 ")
+	post("blue", " 202 ") // five seconds' worth
+	post("blue", "bytes_per_second")
+	w := r.joinAs("blue", pauseOf("ann", "a"))
+	agent.wantFrames("a command", pauseOf("ann", "a"))
+	w.say(large, `{"type":"ping","t":1}`)
+	w.wantSilence()
+	for range 3 {
+		r.settle()
+	}
+	w.wantFrames("after the wait", `{"type":"pong","t":1}`)
+	limitFleets(r, nil)
+	post("blue", " 202 ")
+}
+
+// Covers R858.
+func TestReachOfFleetsIsLogged(t *testing.T) {
+	r, lines := newRightsRig(t), new(strings.Builder)
+	small := auth.FleetLimits{BufferEvents: 100, MaxSessions: 100, BufferBytes: 1 << 20}
+	limitFleets(r, map[string]auth.FleetLimits{"blue": small, "red": small})
+	r.surface.cfg.Log = slog.New(slog.NewTextHandler(lines, nil))
+	r.surface.LogReach()
+	wantInOrder(t, lines.String(), "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "fleets=default")
+}

@@ -1,0 +1,97 @@
+package history
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+)
+
+// ledgerShare sets the ledger's precision: a run ends after that share of the
+// log's size or age limit. So it holds a few hundred runs.
+const ledgerShare = 256
+
+// ledger records who wrote the log, to notice events that are dropped before
+// their age (R857). Any goroutine.
+type ledger struct {
+	mu sync.Mutex
+	// Guarded by mu.
+	state    State
+	runs     []run // oldest first
+	warnedAt time.Time
+}
+
+// run sums up consecutive batches.
+type run struct {
+	last          uint64
+	began, latest time.Time
+	events, bytes int64
+	fleets        map[string]int64 // bytes
+}
+
+func (l *ledger) reset(state State) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state, l.runs = state, nil
+}
+
+// add counts the events of the batch that ends at end.
+func (l *ledger) add(end Cursor, records []Record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	at, n := time.UnixMilli(end.Time), len(l.runs)
+	if n == 0 || l.runs[n-1].bytes >= cmp.Or(l.state.MaxBytes, 1<<30)/ledgerShare ||
+		l.state.MaxAge > 0 && at.Sub(l.runs[n-1].began) >= l.state.MaxAge/ledgerShare {
+		l.runs = append(l.runs, run{began: at, fleets: map[string]int64{}})
+	}
+	r := &l.runs[len(l.runs)-1]
+	r.last, r.latest = end.Batch, at
+	for i := range records {
+		if e := &records[i]; e.Kind == KindEvent {
+			r.events, r.bytes = r.events+1, r.bytes+int64(len(e.Text))
+			r.fleets[e.Fleet] += int64(len(e.Text))
+		}
+	}
+}
+
+// largestLocked returns the fleet that wrote the most, and its share in percent.
+func (l *ledger) largestLocked() (fleet string, percent int64) {
+	sums, total := map[string]int64{}, int64(0)
+	for i := range l.runs {
+		total += l.runs[i].bytes
+		for name, bytes := range l.runs[i].fleets {
+			if sums[name] += bytes; sums[name] > sums[fleet] {
+				fleet = name
+			}
+		}
+	}
+	return fleet, 100 * sums[fleet] / max(total, 1)
+}
+
+// earlyTrim describes events that were dropped before their age.
+type earlyTrim struct {
+	events int64
+	age    time.Duration // of the youngest
+	// The largest writer is named only if a warning is due.
+	fleet   string
+	percent int64
+}
+
+// trim forgets the batches below first.
+func (l *ledger) trim(first uint64) (early earlyTrim) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	gone := 0
+	for ; gone < len(l.runs) && l.runs[gone].last < first; gone++ {
+		// The margin allows for the clocks of other machines.
+		if age := time.Since(l.runs[gone].latest); age >= 0 && age < l.state.MaxAge-l.state.MaxAge/20 {
+			early.events, early.age = early.events+l.runs[gone].events, age
+		}
+	}
+	if early.events > 0 && time.Since(l.warnedAt) >= time.Hour {
+		l.warnedAt = time.Now()
+		early.fleet, early.percent = l.largestLocked()
+	}
+	l.runs = slices.Delete(l.runs, 0, gone)
+	return early
+}
