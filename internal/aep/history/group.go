@@ -134,6 +134,7 @@ func appendField[T string | []byte](b []byte, field T) []byte {
 }
 
 func (p *packer) finish(h header) Group {
+	//lint:ignore SA1019 s2 is the format that released relays read.
 	p.packed = s2.Encode(p.packed[:cap(p.packed)], p.plain)
 	data := append(make([]byte, 0, headerBytes+len(p.packed)), Version)
 	data = binary.BigEndian.AppendUint64(data, h.id.writer)

@@ -77,7 +77,7 @@ var homes = func() map[string]home {
 		"github.com/gobwas/ws":                {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},
 		"github.com/klauspost/compress":       {code: []string{"codec/deflate", "internal/aep/history", "internal/aep/history/cluster"}},
 		"github.com/gobwas/httphead":          {code: []string{"codec/wsframe"}},
-		"github.com/nats-io/nats.go":          {code: []string{"internal/aep/history/cluster"}},
+		"github.com/nats-io/nats.go":          {code: []string{"internal/aep/history/cluster"}, tests: []string{"internal/aep/e2e/contract"}},
 		"github.com/bytedance/sonic":          jsonCodecs,
 		"github.com/oklog/ulid/v2":            {code: []string{"codec/aepws"}},
 		"github.com/fxamacker/cbor/v2":        {code: []string{"codec/dagcbor"}, tests: []string{"codec/firehose"}},

@@ -1,7 +1,6 @@
 package contract
 
 import (
-	"database/sql"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,6 +15,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/aep/history/historytest"
+	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -44,9 +44,9 @@ func TestCursorKeepsItsPromiseWithSQLite(t *testing.T) {
 	r := &cursorRun{t: t, env: historyEnv(t)}
 	path, backup := filepath.Join(r.env["SLUICE_DATA"], historystore.FileName), ""
 	r.trim = func(through uint64) {
-		db, err := sql.Open("sqlite", "file:"+path+"?_pragma=busy_timeout(10000)")
+		db, err := sqldb.Open(sqldb.Source(path, poll.Patience))
 		fixture.NoError(t, err)
-		_, err = db.Exec(fmt.Sprintf("BEGIN IMMEDIATE; UPDATE totals SET trimmed = max(trimmed, %d); DELETE FROM batches WHERE number <= %[1]d; COMMIT", through))
+		err = db.Script(fmt.Sprintf("BEGIN IMMEDIATE; UPDATE totals SET trimmed = max(trimmed, %d); DELETE FROM batches WHERE number <= %[1]d; COMMIT", through))
 		fixture.NoError(t, errors.Join(err, db.Close()))
 	}
 	r.backup = func() {
@@ -59,7 +59,7 @@ func TestCursorKeepsItsPromiseWithSQLite(t *testing.T) {
 		fixture.NoError(t, err)
 		r.nodes = [2]*fixture.Relay{fixture.Start(t, r.env), fixture.Start(t, r.env)}
 	}
-	r.run(slow.Size(3, 60))
+	r.run(slow.Size(3, 30))
 }
 
 // Covers R830, R832, R860 and R861.

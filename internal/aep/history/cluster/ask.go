@@ -34,6 +34,7 @@ func (n *Nodes) onRequest(m *nats.Msg) {
 
 // respond sends an answer. If that fails, the node that asked reports the silence.
 func (n *Nodes) respond(m *nats.Msg, answer []byte) {
+	//lint:ignore SA1019 s2 is the format that released relays read.
 	if errors.Is(m.Respond(s2.Encode(nil, answer)), nats.ErrMaxPayload) {
 		reason := fmt.Sprintf("the answer is larger than %d bytes (max_payload of the NATS server)", n.MaxRequestBytes())
 		_ = m.RespondMsg(&nats.Msg{Header: nats.Header{refusalHeader: {reason}}})

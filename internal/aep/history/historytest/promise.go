@@ -10,8 +10,8 @@ type Fate int
 
 // The fates of an Ack.
 const (
-	Held Fate = iota
-	Trimmed // or damaged
+	Held    Fate = iota
+	Trimmed      // or damaged
 	RestoredAway
 )
 
