@@ -43,7 +43,7 @@ func (r *running) restore(ctx context.Context) error {
 	state := h.journal.State()
 	r.host.Log.Info("history read back", "events", events, "sessions", sessions, "took", time.Since(began).Round(time.Millisecond),
 		"boot", state.Boot, "max_bytes", state.MaxBytes, "max_age", state.MaxAge)
-	r.LogReach()
+	r.LogReach(state.MaxBytes)
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (r *running) metrics(m *report.Metrics) {
 	Metrics(m, r.Counters(), u)
 	if h != nil {
 		st := h.journal.Stats()
-		HistoryMetrics(m, st, h.journal.State(), h.journal.IndexBytes())
+		HistoryMetrics(m, st, h.journal.State())
 		m.Commits("history", st.Batches, st.CommitTime)
 	}
 	if nodes := r.nodes(); nodes != nil {
@@ -84,7 +84,7 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 }
 
 // HistoryMetrics adds the metrics of the durable log.
-func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State, indexBytes int64) {
+func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State) {
 	m.Counter("sluice_history_batches_total", "Batches that this relay appended to the history.", st.Batches)
 	m.Counter("sluice_history_records_total", "Events and deletion markers in those batches.", st.Records)
 	m.Counter("sluice_history_append_errors_total", "Failed attempts to append a batch. Expect some during a failover.", st.AppendErrors)
@@ -96,7 +96,6 @@ func HistoryMetrics(m *report.Metrics, st history.Stats, state history.State, in
 
 	m.Gauge("sluice_history_position", "Number of the last log entry that this relay has applied. Comparable between nodes.", st.Applied)
 	m.Gauge("sluice_history_waiting_bytes", "Bytes of events waiting to be appended.", st.WaitingBytes)
-	m.Gauge("sluice_history_index_bytes", "Estimated memory of the index that finds sessions and times in the history.", indexBytes)
 	m.Gauge("sluice_history_stalled_seconds", "How long the current append has been waiting.", st.StalledFor)
 	m.Gauge("sluice_history_limit_bytes", "Size limit of the history: SLUICE_HISTORY, or in a cluster that of the stream.", state.MaxBytes)
 	m.Gauge("sluice_history_limit_seconds", "Age limit of the history: SLUICE_HISTORY_AGE, or in a cluster that of the stream.", state.MaxAge)

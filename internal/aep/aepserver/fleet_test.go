@@ -54,6 +54,6 @@ func TestReachOfFleetsIsLogged(t *testing.T) {
 	small := auth.FleetLimits{BufferEvents: 100, MaxSessions: 100, BufferBytes: 1 << 20}
 	limitFleets(r, map[string]auth.FleetLimits{"blue": small, "red": small})
 	r.surface.cfg.Log = slog.New(slog.NewTextHandler(lines, nil))
-	r.surface.LogReach()
-	wantInOrder(t, lines.String(), "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "fleets=default")
+	r.surface.LogReach(2 << 20)
+	wantInOrder(t, lines.String(), "WARN", "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "INFO", "fleets=default")
 }

@@ -87,8 +87,8 @@ func (s *Surface) warnOfSessionLimit(f *fleet, lines *limit.Log, format string, 
 const typicalEventBytes = 1000
 
 // LogReach says how much of a history the buffers of the named fleets hold, in one
-// line for those with equal bounds (R858).
-func (s *Surface) LogReach() {
+// line for those with equal bounds. It warns where that is less (R858).
+func (s *Surface) LogReach(historyBytes int64) {
 	var bounds []session.Config
 	fleets := map[session.Config][]string{}
 	for _, name := range slices.Sorted(maps.Keys(s.cfg.Auth.NamedFleets())) {
@@ -100,7 +100,11 @@ func (s *Surface) LogReach() {
 	}
 	for _, c := range bounds {
 		events := min(float64(c.EventsPerSession)*float64(c.Sessions), float64(cmp.Or(c.Bytes, math.MaxInt64)/typicalEventBytes))
-		s.cfg.Log.Info("from=all replays only the buffers; a cursor or since reads the whole history", "fleets", strings.Join(fleets[c], ","),
+		log := s.cfg.Log.Info
+		if events*typicalEventBytes < float64(historyBytes) {
+			log = s.cfg.Log.Warn
+		}
+		log("from=all replays only the buffers; a cursor or since reads the whole history", "fleets", strings.Join(fleets[c], ","),
 			"about_events", int64(events), "buffer_bytes", units.FormatSize(c.Bytes), "buffer", c.EventsPerSession, "max_sessions", c.Sessions)
 	}
 }
