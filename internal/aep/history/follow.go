@@ -76,6 +76,9 @@ func (f *follower) follow() error {
 
 func (f *follower) deliver(number uint64, parts [][]byte) error {
 	f.failingSince = time.Time{}
+	if f.next == 0 { // retention may have gone on since State
+		f.index.begin(number + 1 - uint64(min(len(parts), 1)))
+	}
 	own := f.ownBatch(parts)
 	if own != nil {
 		f.apply(number, parts, own.records)

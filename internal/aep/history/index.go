@@ -45,6 +45,7 @@ type index struct {
 // segment lists which sessions the batches from base on hold.
 type segment struct {
 	base  uint64
+	last  uint64   // the highest batch in it
 	pairs []uint64 // hash of a session's name << 32 | batch - base
 }
 
@@ -66,6 +67,13 @@ func (x *index) reset(state State) {
 	x.maxPairs = int(max(cmp.Or(state.MaxBytes, 1<<30)/indexShare, minIndexBytes) / 8)
 }
 
+// begin says from which number on the follower has really read the log.
+func (x *index) begin(number uint64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.floor = max(x.floor, number)
+}
+
 // hash ignores the fleet, so that a reader of all fleets needs only one. A
 // collision costs a read.
 func (x *index) hash(session string) uint32 {
@@ -78,6 +86,7 @@ func (x *index) add(end Cursor, records []Record) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	s := x.openSegmentLocked(end.Batch)
+	s.last = end.Batch
 	start, bytes := len(s.pairs), 0
 	pair := func(hash uint32) { s.pairs = append(s.pairs, uint64(hash)<<32|(end.Batch-s.base)) }
 	if records == nil {
@@ -128,8 +137,8 @@ func (x *index) pairsLocked() (n int) {
 
 // dropSegmentLocked forgets the oldest of several segments.
 func (x *index) dropSegmentLocked() {
+	x.floor = x.segments[0].last + 1
 	x.segments = slices.Delete(x.segments, 0, 1)
-	x.floor = x.segments[0].base
 }
 
 // trim forgets what concerns only the batches below first.
@@ -193,6 +202,19 @@ func (s *segment) next(hashes []uint32, offset uint64, sorted bool) (batch uint6
 		}
 	}
 	return batch
+}
+
+// vacant reports whether the numbers from one to before another are known to have
+// held no event.
+func (x *index) vacant(from, to uint64) bool {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	return from >= x.floor && !slices.ContainsFunc(x.segments, func(s segment) bool {
+		return s.last >= from && s.base < to && slices.ContainsFunc(s.pairs, func(pair uint64) bool {
+			batch := s.base + pair&math.MaxUint32
+			return from <= batch && batch < to
+		})
+	})
 }
 
 // seek returns a batch from which to scan for the first one stored at or after

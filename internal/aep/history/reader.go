@@ -138,6 +138,7 @@ func (r *Reader) read(ctx context.Context, v Visitor, applied uint64, maxBytes i
 	slice, err := r.j.read(ctx, from, to, maxBytes)
 	switch {
 	case err != nil || slice.First <= from:
+	case slice.First <= applied+1 && r.j.index.vacant(from, slice.First):
 	case r.at.Kind != AtTime:
 		r.next = slice.First
 		r.gap(v, Trimmed, Cursor{Kind: AtStart, Batch: slice.First - 1, Time: r.at.Time, Log: r.at.Log}.whole())

@@ -76,6 +76,49 @@ func TestReadersUseTheIndex(t *testing.T) {
 	})
 }
 
+// Covers R832: in a cluster, heartbeats lie between the batches as this deletion does.
+func TestTrimOfNoEventIsNoGap(t *testing.T) {
+	simulate(t, func(t *testing.T, log *historytest.Memory) {
+		n := start(t, log)
+		first := n.Head()
+		n.submit("a").is(nil)
+		second := n.Head()
+		n.call(func(done func(error)) error {
+			return n.Submit([]history.Record{{Kind: history.KindDelete, Session: "other"}}, done)
+		}).is(nil)
+		n.submit("b").is(nil)
+		log.TrimTo(2)
+		time.Sleep(time.Minute)
+		if got := n.read(first) + ", " + n.read(second); got != "[trimmed] b, b" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
+// trimmedLog loses a batch after State, before the read-back begins.
+type trimmedLog struct{ *historytest.Memory }
+
+func (l trimmedLog) Follow(ctx context.Context, from uint64, deliver func(uint64, [][]byte) error) error {
+	l.TrimTo(2)
+	return l.Memory.Follow(ctx, from, deliver)
+}
+
+// Covers R832 and R837.
+func TestTrimDuringTheStartIsAGap(t *testing.T) {
+	simulate(t, func(t *testing.T, log *historytest.Memory) {
+		n := start(t, log)
+		n.submit("a").is(nil)
+		at := n.Head()
+		n.submit("b").is(nil)
+		n.submit("c").is(nil)
+		log.TrimTo(1)
+		n = start(t, trimmedLog{log})
+		if got := n.read(at) + ", " + n.read(at, ""); got != "[trimmed] c, [trimmed] c" {
+			t.Errorf("got %q", got)
+		}
+	})
+}
+
 // Covers R833.
 func TestFleetsTakeTurnsToRead(t *testing.T) {
 	simulate(t, func(t *testing.T, log *historytest.Memory) {
