@@ -56,4 +56,10 @@ func TestReachOfFleetsIsLogged(t *testing.T) {
 	r.surface.cfg.Log = slog.New(slog.NewTextHandler(lines, nil))
 	r.surface.LogReach(2 << 20)
 	wantInOrder(t, lines.String(), "WARN", "fleets=blue,red about_events=1048 buffer_bytes=1MiB", "INFO", "fleets=default")
+
+	lines.Reset()
+	r.surface.LogReach(small.BufferBytes)
+	if strings.Contains(lines.String(), "WARN") {
+		t.Errorf("a warning for buffers as large as the history:\n%s", lines)
+	}
 }

@@ -99,9 +99,9 @@ func (s *Surface) LogReach(historyBytes int64) {
 		fleets[c] = append(fleets[c], name)
 	}
 	for _, c := range bounds {
-		events := min(float64(c.EventsPerSession)*float64(c.Sessions), float64(cmp.Or(c.Bytes, math.MaxInt64)/typicalEventBytes))
+		events := min(float64(c.EventsPerSession)*float64(c.Sessions), float64(cmp.Or(c.Bytes, math.MaxInt64))/typicalEventBytes)
 		log := s.cfg.Log.Info
-		if events*typicalEventBytes < float64(historyBytes) {
+		if events < float64(historyBytes)/typicalEventBytes {
 			log = s.cfg.Log.Warn
 		}
 		log("from=all replays only the buffers; a cursor or since reads the whole history", "fleets", strings.Join(fleets[c], ","),
