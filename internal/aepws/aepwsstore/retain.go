@@ -1,6 +1,7 @@
 package aepwsstore
 
 import (
+	"cmp"
 	"database/sql"
 	"time"
 )
@@ -36,14 +37,23 @@ func (c *counters) overLimit(cfg *Config, now int64) bool {
 	case c.events > cfg.MaxEvents, c.bytes > cfg.MaxBytes && c.events > 1:
 		return true
 	}
-	return now-c.oldestAt > cfg.MaxAge.Milliseconds()
+	return now-c.date(now) > cfg.MaxAge.Milliseconds()
+}
+
+// date returns the time from which the oldest event ages. Its own counts again as
+// soon as it is past, because it may have been the clock that was wrong.
+func (c *counters) date(now int64) int64 {
+	if c.oldestAt > now {
+		return cmp.Or(c.laterAt, c.oldestAt)
+	}
+	return c.oldestAt
 }
 
 // redate keeps an oldest event that is dated in the future from holding back the others.
 func (w *writer) redate(c *counters) error {
 	at, err := w.db.Writer.StoredBy(selectDate, c.oldest, c.oldestAt, w.l.cfg.Now())
 	if err == nil {
-		c.oldestAt = at
+		c.laterAt = at
 	}
 	return err
 }
@@ -60,7 +70,7 @@ func (w *writer) due() time.Duration {
 	if w.saved.overLimit(cfg, now) {
 		return 0
 	}
-	left := cfg.MaxAge - time.Duration(now-w.saved.oldestAt)*time.Millisecond
+	left := cfg.MaxAge - time.Duration(now-w.saved.date(now))*time.Millisecond
 	return min(max(left, minSleep), maxSleep)
 }
 

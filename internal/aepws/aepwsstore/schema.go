@@ -64,6 +64,7 @@ type counters struct {
 	// oldest is the lowest number kept and oldestAt its Unix milliseconds; both
 	// are 0 when there is none.
 	oldest, oldestAt int64
+	laterAt          int64 // stands in for an oldestAt in the future; 0 if unknown
 	// The latest dead letter's number, and the count and size of those retained.
 	deadLast, dead, deadBytes int64
 }
