@@ -131,6 +131,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 	}
 	env := map[string][]string{ // what a flag has no effect without
 		"history-age":                {"SLUICE_HISTORY=1GiB"},
+		"cluster-domain":             {"SLUICE_CLUSTER=a.example"},
 		"cluster-name":               {"SLUICE_CLUSTER=a.example"},
 		"cluster-cert":               {"SLUICE_CLUSTER_KEY=k"},
 		"cluster-key":                {"SLUICE_CLUSTER_CERT=c"},

@@ -26,7 +26,10 @@ import (
 )
 
 const historyHelp = `Work on the stored history itself. These commands need no running relay and no
-token. Run them as the relay's user.`
+token. Run them as the relay's user.
+
+   sluice history export --since 2d > events.ndjson
+   sluice history backup /backups/history.db`
 
 const historyExportHelp = `Write the stored events to standard output as NDJSON, in the log's order. Deleted
 sessions are left out; an event that was published twice appears twice.

@@ -147,16 +147,16 @@ func TestR810UpgradeAndRollbackKeepTheDataDirectory(t *testing.T) {
 	}
 }
 
-func TestR804WarnsIfBuffersHoldLess(t *testing.T) {
+func TestR858WarnsIfBuffersHoldLess(t *testing.T) {
 	for setting, want := range map[string]bool{
-		"SLUICE_HISTORY=1GiB": false, "AEP_BUFFER_BYTES=0": false, "AEP_BUFFER_BYTES=1MiB": true, "AEP_BUFFER=0": true, "AEP_MAX_SESSIONS=1": true,
+		"SLUICE_HISTORY=1GiB": false, "AEP_BUFFER_BYTES=0": false, "AEP_BUFFER_BYTES=1MiB": true, "AEP_BUFFER=0": true, "AEP_BUFFER=10": true,
 	} {
 		env := historyEnv(t)
 		name, value, _ := strings.Cut(setting, "=")
 		env[name] = value
-		_, advice, got := strings.Cut(fixture.Start(t, env).Log.String(), "buffers hold less")
-		if got != want || got && !strings.Contains(advice, name+" (") {
-			t.Errorf("%s: warned %v, want %v: %s", setting, got, want, advice)
+		log := fixture.Start(t, env).Log.String()
+		if got := strings.Contains(log, `WARN msg="from=all replays only the buffers`); got != want {
+			t.Errorf("%s: warned %v, want %v: %s", setting, got, want, log)
 		}
 	}
 }
