@@ -129,7 +129,7 @@ func (h HistoryCost) catchUp(ctx context.Context, relay *harness.Relay, sheet *h
 	})
 	if err == nil {
 		sheet.Add("catching up, unfiltered", "events per second, log / buffers (goal: at least 0.25)", "%s", rates.format("%.0f / %.0f, ratio %s", quotient))
-		sheet.Add("catching up, unfiltered", "CPU per event, log / buffers", "%s", micros.format("%.2f / %.2f us, ratio %s", quotient))
+		sheet.Add("catching up, unfiltered", "CPU per event, log / buffers", "%s", micros.warm().format("%.2f / %.2f us, ratio %s", quotient))
 	}
 	return err
 }
@@ -170,7 +170,7 @@ func (h HistoryCost) disturb(ctx context.Context, relay *harness.Relay, sheet *h
 		name := fmt.Sprintf("%d live consumers, %d readers of the log", h.Log.Readers, h.Log.Readers)
 		sheet.Add(name, "live p99, with readers - without (goal: at most 10 ms)", "%s", p99.format("%.1f - %.1f ms, difference %s", difference))
 		sheet.Add(name, fmt.Sprintf("cores in use, with readers - without (goal: at most half of %d)", runtime.NumCPU()),
-			"%s", cores.format("%.2f - %.2f, difference %s", difference))
+			"%s", cores.warm().format("%.2f - %.2f, difference %s", difference))
 	}
 	return err
 }

@@ -99,6 +99,9 @@ func (p pairFigures) format(layout string, compare func(with, without float64) f
 	return fmt.Sprintf(layout, harness.Median(p[1]), harness.Median(p[0]), harness.Spread(rounds))
 }
 
+// warm leaves out the warm-up of figures that were collected beside alternate's.
+func (p pairFigures) warm() pairFigures { return pairFigures{p[0][1:], p[1][1:]} }
+
 func quotient(a, b float64) float64   { return a / b }
 func difference(a, b float64) float64 { return a - b }
 
