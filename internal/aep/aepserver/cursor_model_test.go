@@ -54,6 +54,9 @@ func (c *checkedReader) resume(r *rig) {
 // Covers R830, R833 and R835: readers stall, drop and move between nodes, while
 // the log is trimmed, sessions are deleted and the live window turns over.
 func TestCursorReadersMatchTheLedger(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves many megabytes")
+	}
 	for range slow.Size(3, 100) {
 		seed := rand.Uint64()
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

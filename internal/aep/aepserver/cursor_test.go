@@ -265,6 +265,9 @@ func TestSocketHasOneCursor(t *testing.T) {
 
 // Covers R830 and R833.
 func TestOvertakenCursorReaderFallsBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves many megabytes")
+	}
 	withEitherStore(t, func(t *testing.T, r *rig) {
 		readers := []*cursorClient{r.cursorStream("blue", "cursor=now"), r.cursorSocket("blue", `"cursor":"now"`)}
 		var want []string
@@ -288,6 +291,9 @@ func TestOvertakenCursorReaderFallsBack(t *testing.T) {
 
 // Covers R833.
 func TestStalledReadersShareABoundOnPages(t *testing.T) {
+	if testing.Short() {
+		t.Skip("moves many megabytes")
+	}
 	withHistory(t, func(t *testing.T, r *rig, _ *historytest.Memory) {
 		var events []string
 		for seq := range 200 {
