@@ -31,7 +31,7 @@ func (h HistoryCost) fullLog(ctx context.Context, launch harness.Launcher, sheet
 		if h.Log.Dir, err = os.MkdirTemp("", "sluicebench"); err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, os.RemoveAll(h.Log.Dir)) }()
+		defer func(dir string) { err = errors.Join(err, os.RemoveAll(dir)) }(h.Log.Dir)
 	}
 	h.Log.Dir = filepath.Join(h.Log.Dir, units.FormatSize(h.Log.Bytes))
 	if _, err := os.Stat(h.Log.Dir); errors.Is(err, os.ErrNotExist) {
