@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -21,6 +22,11 @@ const (
 	minPageBytes = 16 << 10
 	pagesBytes   = 64 << 20
 )
+
+// pageBuffer holds a typical page of an unfiltered reader.
+type pageBuffer [256 << 10]byte
+
+var pageBuffers = sync.Pool{New: func() any { return new(pageBuffer) }}
 
 // window says which part of the history the live window has without a hole: all
 // that follows floor is there from position from on, unless it has been trimmed.
@@ -101,7 +107,10 @@ func (p *journalPast) next(r *cursorReader) (step fanout.Step, resting bool) {
 		step.Frame, page.sent, page.ends = page.bytes[page.sent:page.ends[0]], page.ends[0], page.ends[1:]
 		return step, false
 	default:
-		r.at, r.checked = page.at, true
+		if cap(page.bytes) == len(pageBuffer{}) {
+			pageBuffers.Put((*pageBuffer)(page.bytes[:cap(page.bytes)]))
+		}
+		r.at, r.checked, page.bytes = page.at, true, nil
 		return step, true
 	}
 }
@@ -205,8 +214,8 @@ func (p *logPage) Event(rec *history.Record) (more bool) {
 			text = p.text
 		}
 	}
-	if p.bytes == nil && !p.parses {
-		p.bytes = make([]byte, 0, p.limit/4)
+	if p.bytes == nil && !p.parses && p.limit == maxPageBytes {
+		p.bytes = pageBuffers.Get().(*pageBuffer)[:0]
 	}
 	if p.add(appendCursorEvent(p.bytes, p.r.wire, text, rec.After)); p.r.wire != wireSocket {
 		p.told = rec.After

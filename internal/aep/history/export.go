@@ -77,7 +77,7 @@ func scan(ctx context.Context, log Source, state State, gap func(Gap, uint64), v
 			gap(Trimmed, next)
 		}
 		for _, b := range slice.Batches {
-			switch records, err = unpackBatch(records, b.Parts); {
+			switch records, err = unpackBatch(records, nil, b.Parts); {
 			case b.IsLoss():
 				gap(Restored, b.Number)
 			case errors.Is(err, ErrDamaged):

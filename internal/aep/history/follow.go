@@ -109,7 +109,7 @@ func (f *follower) ownBatch(parts [][]byte) *batch {
 }
 
 func (f *follower) applyPacked(number uint64, parts [][]byte) (err error) {
-	if f.buf, err = unpackBatch(f.buf, parts); err != nil {
+	if f.buf, err = unpackBatch(f.buf, nil, parts); err != nil {
 		return err
 	}
 	if number <= f.restoreTo {

@@ -165,16 +165,17 @@ func readHeader(data []byte) (header, error) {
 }
 
 // Unpack returns a group's records. Their texts share one new buffer.
-func Unpack(data []byte) ([]Record, error) { return appendUnpacked(nil, data) }
+func Unpack(data []byte) ([]Record, error) { return appendUnpacked(nil, nil, data) }
 
-func appendUnpacked(records []Record, data []byte) ([]Record, error) {
+// appendUnpacked keeps the texts in room if they fit.
+func appendUnpacked(records []Record, room, data []byte) ([]Record, error) {
 	if _, err := readHeader(data); err != nil {
 		return nil, err
 	}
 	if n, err := s2.DecodedLen(data[headerBytes:]); err != nil || n > maxUnpackedBytes {
 		return nil, ErrDamaged
 	}
-	plain, err := s2.Decode(nil, data[headerBytes:])
+	plain, err := s2.Decode(room, data[headerBytes:])
 	if err != nil {
 		return nil, ErrDamaged
 	}

@@ -69,7 +69,7 @@ func TestPartsFitAndReassemble(t *testing.T) {
 		}
 		// The second case has lost its first transient part.
 		for expired, want := range [][]Record{records, {records[0], records[2]}} {
-			if got, err := unpackBatch(nil, parts[expired:]); err != nil || !reflect.DeepEqual(got, want) {
+			if got, err := unpackBatch(nil, nil, parts[expired:]); err != nil || !reflect.DeepEqual(got, want) {
 				t.Fatalf("size %d, %d expired: got %v, %v\nwant %v", size, expired, got, err, want)
 			}
 		}
@@ -80,7 +80,7 @@ func FuzzUnpack(f *testing.F) {
 	f.Add([]byte("\x00\x00\x03red\x02s1\x02{}\x81\x01\x00\x00\x01a"))
 	f.Fuzz(func(t *testing.T, plain []byte) {
 		h := header{time: time.Unix(1, 0)}
-		records, err := unpackBatch(nil, [][]byte{(&packer{plain: plain}).finish(h).Data})
+		records, err := unpackBatch(nil, nil, [][]byte{(&packer{plain: plain}).finish(h).Data})
 		if err != nil {
 			return
 		}

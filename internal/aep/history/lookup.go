@@ -78,7 +78,7 @@ func (j *Journal) EventBefore(ctx context.Context, at Cursor, visit func(*Record
 
 // eachEvent visits the events of a batch that are not deleted, the last first.
 func (j *Journal) eachEvent(b Batch, visit func(*Record)) error {
-	records, err := unpackBatch(nil, b.Parts)
+	records, err := unpackBatch(nil, nil, b.Parts)
 	if err != nil && !errors.Is(err, ErrDamaged) {
 		return fmt.Errorf("batch %d: %w", b.Number, err)
 	}

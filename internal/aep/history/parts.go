@@ -60,12 +60,13 @@ func (p *packer) packParts(h header, records []Record, transient bool, limit int
 
 // unpackBatch returns a batch's records in the order of their submission. It
 // overwrites buf.
-func unpackBatch(buf []Record, parts [][]byte) (records []Record, err error) {
+func unpackBatch(buf []Record, room []byte, parts [][]byte) (records []Record, err error) {
 	records = buf[:0]
 	for _, part := range parts {
-		if records, err = appendUnpacked(records, part); err != nil {
+		if records, err = appendUnpacked(records, room, part); err != nil {
 			return nil, err
 		}
+		room = nil // the first part has it
 	}
 	if len(parts) > 1 {
 		slices.SortStableFunc(records, func(a, b Record) int { return cmp.Compare(a.position, b.position) })

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 )
 
 const (
@@ -148,6 +149,15 @@ func (r *Reader) read(ctx context.Context, v Visitor, applied uint64, maxBytes i
 	return slice, err
 }
 
+// scratch is room for a small batch. Readers that allocate it keep the collector busy,
+// which delays live delivery.
+type scratch struct {
+	records [32]Record
+	texts   [32 << 10]byte
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
 // visit passes on what is left of a batch, and reports whether the page has room.
 func (r *Reader) visit(b Batch, v Visitor) (more bool, err error) {
 	end := endOf(r.at, b.Number, b.Parts)
@@ -155,7 +165,9 @@ func (r *Reader) visit(b Batch, v Visitor) (more bool, err error) {
 		r.next = b.Number + 1
 		return true, nil
 	}
-	records, err := unpackBatch(nil, b.Parts)
+	scratch := scratches.Get().(*scratch)
+	defer scratches.Put(scratch)
+	records, err := unpackBatch(scratch.records[:], scratch.texts[:], b.Parts)
 	switch {
 	case errors.Is(err, ErrDamaged) && isLoss(b.Parts):
 		r.gap(v, Restored, end)
