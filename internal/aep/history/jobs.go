@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -52,6 +53,7 @@ func (j *Journal) runJobs() {
 		ctx, cancel := context.WithTimeout(j.ctx, j.cfg.Wait)
 		job(ctx)
 		cancel()
+		runtime.Gosched() // or live events wait for the end of a time slice
 	}
 }
 
