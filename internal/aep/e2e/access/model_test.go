@@ -155,6 +155,10 @@ func (w *world) replay(g *grant, v view, name string, after int) (seen []string)
 	case s == nil || !g.filter.names(name) && !slices.ContainsFunc(s.held, g.reads):
 		seen = append(seen, describeGap(name, after+1)) // as for an unknown session
 	case after >= s.floor:
+		i := slices.IndexFunc(s.held, func(e *event) bool { return int(e.Seq) >= after })
+		if w.durable && i >= 0 && int(s.held[i].Seq) > after+1 { // R855
+			seen = append(seen, describeGap(name, int(s.held[i].Seq)))
+		}
 	case s.held == nil:
 		seen = append(seen, describeGap(name, s.floor+1))
 	default:
