@@ -63,13 +63,7 @@ func Export(ctx context.Context, log Source, sel Selection, event func(*Record) 
 func scan(ctx context.Context, log Source, state State, gap func(Gap, uint64), visit func(*Record) error) error {
 	var records []Record
 	for next := max(state.First, 1); next <= state.Last && ctx.Err() == nil; {
-		slice, err := log.Read(ctx, next, state.Last, exportBytes)
-		if errors.Is(err, ErrDamaged) { // the batches before the damage are still readable
-			slice, err = log.Read(ctx, next, next, exportBytes)
-		}
-		if errors.Is(err, ErrDamaged) {
-			slice, err = Slice{Batches: []Batch{{next, [][]byte{nil}}}, Next: next + 1}, nil
-		}
+		slice, err := readPastDamage(ctx, log, next, state.Last, state.First, exportBytes)
 		if err != nil {
 			return err
 		}

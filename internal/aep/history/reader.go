@@ -274,13 +274,18 @@ func (j *Journal) fate(ctx context.Context, c Cursor, log uint32, applied uint64
 	return Lost, nil
 }
 
-// read is Log.Read, but returns what the storage cannot read as a damaged batch.
 func (j *Journal) read(ctx context.Context, from, to uint64, maxBytes int) (Slice, error) {
-	slice, err := j.cfg.Log.Read(ctx, from, to, maxBytes)
+	return readPastDamage(ctx, j.cfg.Log, from, to, j.First(), maxBytes)
+}
+
+// readPastDamage is log.Read, but returns what the storage cannot read as a damaged
+// batch. No batch below first is held.
+func readPastDamage(ctx context.Context, log Source, from, to, first uint64, maxBytes int) (Slice, error) {
+	slice, err := log.Read(ctx, from, to, maxBytes)
 	if errors.Is(err, ErrDamaged) && from < to {
-		from = max(from, j.First())
+		from = max(from, first)
 		to = from
-		slice, err = j.cfg.Log.Read(ctx, from, to, maxBytes)
+		slice, err = log.Read(ctx, from, to, maxBytes)
 	}
 	if errors.Is(err, ErrDamaged) {
 		return Slice{Batches: []Batch{{from, [][]byte{nil}}}, Next: from + 1}, nil
