@@ -27,3 +27,24 @@ type HalfCloseHandler interface {
 	// true, the connection stays open until the handler closes it or it breaks.
 	OnInputEnd() (keepOpen bool)
 }
+
+// Socket is a Transport with every optional part. Handlers find those by type
+// assertion, so a layer such as TLS takes and provides a Socket, and the compiler
+// sees to it that none is lost.
+type Socket interface {
+	Transport
+	Pauser
+	// AcceptIsBehind reports whether many connections wait to be accepted. It also
+	// works after the close.
+	AcceptIsBehind() bool
+}
+
+// SocketFunc is an AcceptFunc for a Socket.
+type SocketFunc func(l *Loop, t Socket) Handler
+
+// LayerHandler is a Handler with every optional part, which a layer must pass on.
+type LayerHandler interface {
+	Handler
+	BurstHandler
+	HalfCloseHandler
+}

@@ -68,14 +68,14 @@ func (s *Server) LoopConns() []int64 {
 func (s *Server) Limits() Limits { return s.limits }
 
 // acceptFrom accepts until ln is closed. It retries other errors with back-off.
-func (s *Server) acceptFrom(ln net.Listener) {
+func (s *Server) acceptFrom(ln net.Listener, d *door) {
 	wait, queue := minBackoff, newBacklog(ln, &s.backlogs)
 	for {
 		nc, err := ln.Accept()
 		if err == nil {
 			wait = minBackoff
 			queue.measure()
-			s.admit(nc)
+			s.admit(nc, d)
 			continue
 		}
 		queue.set(false)
@@ -87,7 +87,7 @@ func (s *Server) acceptFrom(ln net.Listener) {
 			s.log.Warn("accept failed", "error", err, "conns", s.Conns())
 		}
 		if exhausted(err) {
-			s.refused.descriptors.Add(s.spare.refuseWaiting(ln, &s.lingers.refuser))
+			s.refused.descriptors.Add(s.spare.refuseWaiting(ln, d, &s.lingers.refuser))
 		}
 		if !s.pause(wait) {
 			return
@@ -109,19 +109,19 @@ func (s *Server) pause(d time.Duration) bool {
 }
 
 // admit registers nc, or refuses it when the cap is reached (NETLOOP-1).
-func (s *Server) admit(nc net.Conn) {
+func (s *Server) admit(nc net.Conn, d *door) {
 	for {
 		n := s.conns.Load()
 		if n >= int64(s.limits.Conns) {
 			s.refused.overCap.Add(1)
-			s.lingers.refuse(nc)
+			s.lingers.refuse(nc, d)
 			return
 		}
 		if s.conns.CompareAndSwap(n, n+1) {
 			break
 		}
 	}
-	c := &conn{r: s.chooseLoop(), gen: s.gens.Add(1)}
+	c := &conn{r: s.chooseLoop(), gen: s.gens.Add(1), door: d.index}
 	c.remote = takeAddr(nc.RemoteAddr())
 	takeAddr(nc.LocalAddr()) // clears the zone
 	result, err := c.r.el.Enroll(gnet.NewContext(context.Background(), c), nc)

@@ -47,6 +47,9 @@ type Config struct {
 	// those of InheritedListeners. The server owns them once Listen succeeds.
 	Listeners []net.Listener
 
+	// Doors are further listeners, each set with layers of its own.
+	Doors []Door
+
 	// Loops is the number of event loops, 0 for one per usable CPU.
 	Loops int
 
@@ -91,8 +94,6 @@ func (c *Config) ensureDefaults() {
 
 func (c *Config) validate() error {
 	switch {
-	case len(c.Addrs) == 0 && len(c.Listeners) == 0:
-		return fmt.Errorf("%w: no address to listen on", ErrConfig)
 	case c.Loops < 0 || c.Loops > maxLoops:
 		return fmt.Errorf("%w: %d loops, want 0 to %d", ErrConfig, c.Loops, maxLoops)
 	case c.MaxConns < 0:
@@ -103,10 +104,5 @@ func (c *Config) validate() error {
 		return fmt.Errorf("%w: SendBufferBytes %d, want 0 or %d to %d",
 			ErrConfig, c.SendBufferBytes, minSendBuffer, maxSendBuffer)
 	}
-	for _, a := range c.Addrs {
-		if _, err := parseAddr(a); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.validateAddrs()
 }

@@ -16,7 +16,8 @@ type conn struct {
 	// Immutable after construction.
 	r      *reactor // its loop
 	remote netip.AddrPort
-	gen    int32 // distinguishes connections that reuse a descriptor number
+	gen    int32  // distinguishes connections that reuse a descriptor number
+	door   uint16 // its index in Server.doors
 
 	// Owned by the loop; opened is also read by the collector once the
 	// registration is over.
@@ -271,7 +272,7 @@ func (c *conn) reason(why, err error) error {
 
 func (c *conn) callAccept() (ok bool) {
 	defer c.r.loop.Recover()
-	c.h = c.r.srv.accept(c.r.loop, c)
+	c.h = c.r.srv.doors[c.door].accept(c.r.loop, c)
 	return c.h != nil
 }
 

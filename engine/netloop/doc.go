@@ -30,8 +30,12 @@
 // Pausing: gnet cannot pause reads, so connections implement loop.Pauser by
 // leaving its epoll set. If the set is not found at the start, they keep reading.
 //
+// Doors: a listener can have layers, such as TLS, between its sockets and their
+// handlers. A listener without layers pays nothing for them.
+//
 // Refusing: a connection over a cap is refused only after its request head has
-// arrived, because an EventSource retries only after a 200.
+// arrived, because an EventSource retries only after a 200. Behind layers that
+// takes a goroutine; when none is free, the connection is closed unanswered.
 //
 // Half-close: a peer's FIN ends the connection after its input is delivered,
 // unless a loop.HalfCloseHandler keeps it open. The watcher reports when a

@@ -39,7 +39,8 @@ func deriveLimits(limit uint64, open int, cfg *Config) (Limits, error) {
 		// A socket has two descriptors during registration, and a lingering one no
 		// longer counts as a connection. other covers files, databases and lookups.
 		other := min(max(n/8, minOther), maxOther)
-		l.Reserve = open + cfg.Loops*loopDescriptors + 2*len(cfg.Addrs) + ownDescriptors +
+		addrs, _ := cfg.addrs()
+		l.Reserve = open + cfg.Loops*loopDescriptors + 2*len(addrs) + ownDescriptors +
 			2*l.slots + other
 	}
 	l.Conns = n - l.Reserve

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -54,4 +55,13 @@ func isStreamListener(fd int) bool {
 		return err == nil && got == want
 	}
 	return has(syscall.SO_TYPE, syscall.SOCK_STREAM) && has(syscall.SO_ACCEPTCONN, 1)
+}
+
+// InheritedNames returns the FileDescriptorName of each of the count sockets that
+// InheritedListeners returned, "" where it is unknown.
+func InheritedNames(getenv func(string) string, count int) []string {
+	if names := strings.Split(getenv("LISTEN_FDNAMES"), ":"); len(names) == count {
+		return names
+	}
+	return make([]string, count)
 }

@@ -17,6 +17,8 @@ const (
 	// that is served.
 	requestWait  = time.Second
 	requestBytes = 144 << 10
+	// layeredWait is requestWait and the time for a handshake.
+	layeredWait = 2 * requestWait
 	// acceptorWait is how long the accept goroutines may wait for request heads
 	// in each second, in total. They wait when no descriptor is left to park a
 	// connection on; new connections queue in the kernel meanwhile.
@@ -55,6 +57,23 @@ func (r *refuser) answerParked(nc net.Conn) {
 		}
 		sendLast(fd, r.respond(input, true))
 	})
+}
+
+// answerThrough is answerParked for top, which is nc behind layers.
+func (r *refuser) answerThrough(nc, top net.Conn) {
+	_ = nc.SetDeadline(time.Now().Add(layeredWait))
+	if input := readHead(top.Read); len(input) > 0 {
+		response := []byte(refusal)
+		if r.respond != nil {
+			response = r.respond(input, true)
+		}
+		_ = nc.SetDeadline(time.Now().Add(requestWait))
+		_, _ = top.Write(response)
+		if c, ok := top.(interface{ CloseWrite() error }); ok {
+			_ = c.CloseWrite()
+		}
+	}
+	withDescriptor(nc, shutdownWrite)
 }
 
 // answer sends the refusal and a FIN, on an accept goroutine.

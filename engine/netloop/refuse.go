@@ -66,7 +66,11 @@ func newLingerers(slots int) *lingerers {
 
 // refuse answers nc and closes it such that the peer can read the answer. It
 // takes nc over and blocks for acceptorWait at most.
-func (l *lingerers) refuse(nc net.Conn) {
+func (l *lingerers) refuse(nc net.Conn, d *door) {
+	if len(d.Layers) > 0 {
+		l.refuseLayered(nc, d)
+		return
+	}
 	if l.refuser.respond != nil && l.take() {
 		l.linger(nc, l.refuser.answerParked)
 		return
@@ -81,6 +85,16 @@ func (l *lingerers) refuse(nc net.Conn) {
 		return
 	}
 	l.linger(nc, nil)
+}
+
+// refuseLayered is refuse for a door with layers. Those need a goroutine, so
+// without a slot nc is just closed, which clients retry.
+func (l *lingerers) refuseLayered(nc net.Conn, d *door) {
+	if !l.take() {
+		_ = nc.Close()
+		return
+	}
+	l.linger(nc, func(nc net.Conn) { l.refuser.answerThrough(nc, d.wrap(nc)) })
 }
 
 // adopt takes ownership of fd and lets it linger. It does not block.
@@ -198,7 +212,7 @@ func (p *spare) emptyLocked() {
 
 // refuseWaiting accepts and refuses connections that wait in ln and returns how
 // many.
-func (p *spare) refuseWaiting(ln net.Listener, r *refuser) (n int64) {
+func (p *spare) refuseWaiting(ln net.Listener, d *door, r *refuser) (n int64) {
 	sc, ok := ln.(syscall.Conn)
 	if !ok {
 		return 0
@@ -217,7 +231,9 @@ func (p *spare) refuseWaiting(ln net.Listener, r *refuser) (n int64) {
 			if err != nil {
 				return
 			}
-			r.answer(fd, false)
+			if len(d.Layers) == 0 { // a handshake would hold up accepting
+				r.answer(fd, false)
+			}
 			discardInput(fd, scratch, arrivedBytes)
 			closeDescriptor(fd)
 			n++

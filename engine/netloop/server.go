@@ -21,7 +21,7 @@ type Server struct {
 	cfg      Config
 	log      *slog.Logger
 	clock    loop.Clock
-	accept   loop.AcceptFunc
+	doors    []*door
 	limits   Limits
 	reactors []*reactor
 	spare    *spare
@@ -98,12 +98,15 @@ func New(cfg Config, clock loop.Clock, accept loop.AcceptFunc) (*Server, error) 
 		return nil, err
 	}
 	s := &Server{
-		cfg: cfg, log: cfg.Log, clock: clock, accept: accept, limits: limits,
+		cfg: cfg, log: cfg.Log, clock: clock, limits: limits,
 		spare: &spare{fd: -1}, lingers: newLingerers(limits.slots),
 		quit: make(chan struct{}), ended: make(chan struct{}),
 		stopped: make(chan struct{}), dead: make(chan struct{}),
 		checkEvery: livenessEvery, deadChecks: livenessChecks,
 		registering: make(chan registration, limits.slots),
+	}
+	for i, d := range cfg.doors() {
+		s.doors = append(s.doors, newDoor(i, d, accept))
 	}
 	for i := range cfg.Loops {
 		r := &reactor{srv: s, loop: loop.New(i, clock, s.fail), reasons: map[*conn]error{}}
@@ -137,11 +140,10 @@ func (s *Server) Listen() error {
 	default:
 		return ErrAlreadyListening
 	}
-	lns, err := listenAll(s.cfg.Addrs)
+	lns, err := listenDoors(s.doors)
 	if err != nil {
 		return err
 	}
-	lns = append(lns, s.cfg.Listeners...)
 	s.listeners = lns
 	s.phase = listening
 	s.log.Info("listening", "addrs", addrsOf(lns), "loops", len(s.reactors),
@@ -152,7 +154,7 @@ func (s *Server) Listen() error {
 
 // Addrs returns the bound addresses in the order of Config.Addrs, ports
 // resolved; "localhost" gives one or two, the IPv4 one first. Those of
-// Config.Listeners follow. Empty before Listen.
+// Config.Listeners follow, and then those of each door. Empty before Listen.
 func (s *Server) Addrs() []net.Addr {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -223,12 +225,14 @@ func (s *Server) start() error {
 	s.background.Go(func() { presizeDescriptors(s.keepers[0].peer, s.limits.Conns+s.limits.Reserve) })
 	s.background.Go(s.collect)
 	s.background.Go(s.checkLiveness)
-	for _, ln := range s.listeners {
-		s.acceptors.Add(1)
-		s.accepting.Go(func() {
-			defer s.acceptors.Add(-1)
-			s.acceptFrom(ln)
-		})
+	for _, d := range s.doors {
+		for _, ln := range d.bound {
+			s.acceptors.Add(1)
+			s.accepting.Go(func() {
+				defer s.acceptors.Add(-1)
+				s.acceptFrom(ln, d)
+			})
+		}
 	}
 	return nil
 }

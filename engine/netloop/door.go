@@ -1,0 +1,105 @@
+package netloop
+
+import (
+	"fmt"
+	"net"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+)
+
+// Door is a set of listeners whose connections pass through layers of their own,
+// such as TLS. All doors of a server share its loops and its connection cap.
+type Door struct {
+	// Addrs and Listeners are like those of Config.
+	Addrs     []string
+	Listeners []net.Listener
+	// Layers are applied in order, the first one to the socket.
+	Layers []Layer
+}
+
+// Layer is a protocol between a socket and its handler.
+type Layer interface {
+	// Accept returns the handler of t, on t's loop. It passes the transport that
+	// it provides to next.
+	Accept(l *loop.Loop, t loop.Socket, next loop.SocketFunc) loop.Handler
+	// Wrap is the layer as a blocking connection, for refusals, which no loop
+	// serves. It must not block itself. Any goroutine.
+	Wrap(nc net.Conn) net.Conn
+}
+
+// door is a Door of a server. Immutable once the server listens.
+type door struct {
+	Door
+	index  uint16
+	accept loop.SocketFunc
+	bound  []net.Listener
+}
+
+// doors returns the door of Addrs and Listeners, and then those of Doors.
+func (c *Config) doors() []Door {
+	return append([]Door{{Addrs: c.Addrs, Listeners: c.Listeners}}, c.Doors...)
+}
+
+// addrs returns the addresses of all doors, and how many open listeners they have.
+func (c *Config) addrs() (addrs []string, listeners int) {
+	for _, d := range c.doors() {
+		addrs, listeners = append(addrs, d.Addrs...), listeners+len(d.Listeners)
+	}
+	return addrs, listeners
+}
+
+func newDoor(index int, cfg Door, accept loop.AcceptFunc) *door {
+	d := &door{Door: cfg, index: uint16(index), accept: func(l *loop.Loop, t loop.Socket) loop.Handler { return accept(l, t) }}
+	for i := len(d.Layers) - 1; i >= 0; i-- {
+		layer, next := d.Layers[i], d.accept
+		d.accept = func(l *loop.Loop, t loop.Socket) loop.Handler { return layer.Accept(l, t, next) }
+	}
+	return d
+}
+
+// listenDoors opens the addresses of every door or of none, and returns all
+// listeners.
+func listenDoors(doors []*door) ([]net.Listener, error) {
+	var opened, all []net.Listener
+	bound := make([][]net.Listener, len(doors))
+	for i, d := range doors {
+		lns, err := listenAll(d.Addrs)
+		if err != nil {
+			closeListeners(opened)
+			return nil, err
+		}
+		opened, bound[i] = append(opened, lns...), append(lns, d.Listeners...)
+	}
+	for i, d := range doors {
+		d.bound, all = bound[i], append(all, bound[i]...)
+	}
+	return all, nil
+}
+
+// DoorAddrs is like Addrs for Config.Doors[i] alone.
+func (s *Server) DoorAddrs(i int) []net.Addr {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return addrsOf(s.doors[1+i].bound)
+}
+
+// wrap returns nc behind the door's layers.
+func (d *door) wrap(nc net.Conn) net.Conn {
+	for _, layer := range d.Layers {
+		nc = layer.Wrap(nc)
+	}
+	return nc
+}
+
+func (c *Config) validateAddrs() error {
+	addrs, listeners := c.addrs()
+	if len(addrs) == 0 && listeners == 0 {
+		return fmt.Errorf("%w: no address to listen on", ErrConfig)
+	}
+	for _, a := range addrs {
+		if _, err := parseAddr(a); err != nil {
+			return err
+		}
+	}
+	return nil
+}
