@@ -53,7 +53,8 @@ The relay accepts AEP_TOKEN and every token in the token file. Tokens have no fl
 SYNC_ADMIN_TOKEN, SYNC_REGISTRATION_TOKEN, FIREHOSE_PUBLISH_TOKEN,
 FIREHOSE_ADMIN_TOKEN and AEPWS_TOKEN protect the routes of the other surfaces.
 SLUICE_CLUSTER_PASSWORD or SLUICE_CLUSTER_TOKEN authenticates the relay to NATS.
-SIGHUP reads the token file again and disconnects clients whose token is gone.
+The relay reloads the token file when it changes or on SIGHUP, and disconnects
+clients whose token is gone.
 
 The access file (--access) gives tokens a fleet and narrower rights; see
 docs/security.md. The relay reloads it when it changes. To check it first:

@@ -110,6 +110,15 @@ groups:
           summary: "Requests to {{ $labels.route }} ({{ $labels.surface }}) keep getting 401 or 403."
           description: "sluice_http_responses_total: HTTP responses, counted when they start: a stream as 200, a WebSocket as 101."
 
+      - alert: SluiceReloadFailing
+        expr: 'sluice_reload_failing == 1'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay cannot reload its {{ $labels.kind }} and still uses the old file. The log says why."
+          description: "sluice_reload_failing: 1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0."
+
       - alert: SluiceEventsRefused
         expr: 'rate(sluice_refused_events_total[5m]) > 0'
         for: 10m

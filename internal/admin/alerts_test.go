@@ -72,6 +72,10 @@ var alerts = []alert{
 		`sluice_http_responses_total{status="401",surface="aep",route="/events"}`, "0+1x20", "0+12x20",
 	},
 	{
+		"ReloadFailing", warning, "2m", `sluice_reload_failing == 1`, "The relay cannot reload its {{ $labels.kind }} and still uses the old file. The log says why.",
+		`sluice_reload_failing{kind="tokens"}`, "0+0x19 1", "1+0x20",
+	},
+	{
 		"EventsRefused", warning, "10m", `rate(sluice_refused_events_total[5m]) > 0`, "A publisher keeps sending events that are refused. The log names it.",
 		`sluice_refused_events_total`, "0+0x17 9+0x2", "0+1x20",
 	},

@@ -62,7 +62,7 @@ func fullSnapshot() *Snapshot {
 		Disconnects: map[string]int64{"protocol-error": 3, "reset": 0},
 		Grants:      []auth.GrantCounts{{Fleet: "blue", Name: "wall", Counts: [...]int64{31, 32, 33, 34}}},
 		Responses:   map[Response]int64{{"aep", "/events", 401}: 17},
-		Timeouts:    map[string]int64{"head": 4},
+		Timeouts:    map[string]int64{"head": 4}, ReloadFailing: map[string]bool{"tokens": true},
 		Descriptors: Descriptors{Open: 124, Limit: 125, Reserve: 126, Conns: 127},
 		Unsent:      NewHistogram([]float64{10, 20}),
 		Lag:         NewHistogram([]float64{1}),

@@ -44,6 +44,9 @@ func (s *Snapshot) Metrics() report.Metrics {
 	m.Reasons("sluice_disconnects_total", "Connections closed because of their input: held-input or websocket-protocol.", s.Disconnects)
 	m.Reasons("sluice_timeouts_total", "Connections that timed out: head, body, idle or stalled.", s.Timeouts)
 	addResponses(&m, s.Responses)
+	for kind, failing := range s.ReloadFailing {
+		m.Gauge("sluice_reload_failing", "1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0.", failing, "kind", kind)
+	}
 	for _, g := range s.Grants {
 		labels := []string{"fleet", g.Fleet, "grant", g.Name}
 		m.Counter("sluice_grant_published_events_total", "Events accepted from a grant.", g.Counts[auth.Published], labels...)

@@ -58,6 +58,9 @@ type Snapshot struct {
 	// Grants has one element per fleet and name. Package auth bounds their number.
 	Grants []auth.GrantCounts
 
+	// ReloadFailing says for each kind of watched file whether it fails to load.
+	ReloadFailing map[string]bool
+
 	// Slowest lists the consumers with the largest backlogs, in any order. The
 	// source bounds the list; at most 100 are shown.
 	Slowest []Consumer

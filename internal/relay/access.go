@@ -2,25 +2,22 @@ package relay
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/watch"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
 const (
-	// accessPoll is how often the access file is read. Comparing its contents also
-	// detects renames and swapped symbolic links, on any file system.
-	accessPoll = 500 * time.Millisecond
 	// expiryPoll is how late a connection can end after its grant has expired.
 	// All that expire in one interval share one walk over the connections.
 	expiryPoll = time.Second
@@ -28,94 +25,108 @@ const (
 	maxLoggedNames = 20
 )
 
-var errTruncated = errors.New("the access file looks half-written, because its last table has lost its last lines; " +
-	"if that is intended, send SIGHUP")
+var (
+	errTruncated = errors.New("the access file looks half-written, because its last table has lost its last lines; " +
+		"if that is intended, send SIGHUP")
+	errTokensTruncated = errors.New("the token file looks half-written, because its last line has lost its end; " +
+		"if that is intended, send SIGHUP")
+)
 
 // accessLoader keeps an Auth up to date with the token file and the access file.
-// Any goroutine but a loop.
+// They are watched separately, so that a broken one does not keep the other from
+// revoking a token.
 type accessLoader struct {
-	// note records a moment of the last hour. It may be nil; set before use.
-	note func(kind, text string)
-
 	// Immutable after construction.
 	cfg  config.Config
 	log  *slog.Logger
 	auth *auth.Auth
 
-	mu sync.Mutex
-	// Guarded by mu.
-	tokens  []string
-	access  *auth.Access      // nil without an access file
-	text    []byte            // of access
-	polled  [sha256.Size]byte // of the text at the previous poll
-	failure string            // why the current file is not loaded, as last logged
+	// Guarded by the watcher.
+	tokens                []string
+	access                *auth.Access // nil without an access file
+	tokenText, accessText []byte       // of those two
+	// refused is the token file while it shares a token with the access file in
+	// force. It is tried again with the next access file, so that two tokens can
+	// trade places.
+	refused []string
 }
 
-func newAccessLoader(cfg config.Config, log *slog.Logger) (l *accessLoader, err error) {
-	l = &accessLoader{cfg: cfg, log: log, auth: auth.New()}
-	if l.tokens, err = cfg.Tokens(); err != nil {
-		return nil, err
+func newAccessLoader(cfg config.Config, log *slog.Logger, files *watch.Watcher) (*accessLoader, error) {
+	l := &accessLoader{cfg: cfg, log: log, auth: auth.New(cfg.Token.Reveal())}
+	if cfg.Token.IsSet() {
+		l.tokens = []string{cfg.Token.Reveal()}
 	}
-	attrs, err := l.readLocked(l.tokens)
-	if err != nil {
-		return nil, &settings.VariableError{Env: config.EnvAccess, Err: err}
+	if cfg.TokenFile != "" {
+		if err := files.Add(watch.Files{Kind: "tokens", Paths: []string{cfg.TokenFile}, Load: l.loadTokens}); err != nil {
+			return nil, &settings.VariableError{Env: settings.EnvTokenFile, Err: err}
+		}
 	}
-	if l.access != nil {
-		log.Info("access file loaded", attrs...)
+	if cfg.AccessFile != "" {
+		if err := files.Add(watch.Files{Kind: "grants", Paths: []string{cfg.AccessFile}, Load: l.loadAccess}); err != nil {
+			return nil, &settings.VariableError{Env: config.EnvAccess, Err: err}
+		}
 	}
 	return l, nil
 }
 
-// reload reads both files. A broken one does not keep the other from revoking
-// a token.
-func (l *accessLoader) reload() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	tokens, tokensErr := l.cfg.Tokens()
-	if tokensErr != nil {
-		tokens = l.tokens
-	}
-	attrs, err := l.readLocked(tokens)
+// loadTokens implements watch.Files.Load for the token file.
+func (l *accessLoader) loadTokens(texts [][]byte, cause watch.Cause) (attrs []any, err error) {
+	l.refused = nil
+	tokens, err := auth.ReadTokens(l.cfg.TokenFile, bytes.NewReader(texts[0]))
 	if err != nil {
-		var conflict error
-		if attrs, conflict = l.applyLocked(tokens, l.access); conflict != nil {
-			tokensErr, err = conflict, nil // the next poll reports on the access file
-		} else {
-			l.failure = err.Error()
-		}
+		return nil, err
 	}
-	l.report("SIGHUP", attrs, tokensErr, err)
+	if cause == watch.Changed && endsInsideLine(texts[0], l.tokenText) {
+		return nil, errTokensTruncated
+	}
+	if l.cfg.Token.IsSet() {
+		tokens = slices.Insert(tokens, 0, l.cfg.Token.Reveal())
+	}
+	if attrs, err = l.apply(tokens, l.access); err != nil {
+		l.refused = tokens
+		return nil, err
+	}
+	l.tokenText = texts[0]
+	return attrs, nil
 }
 
-// poll loads the access file if it has changed and then stayed the same since
-// the previous poll, and reports whether it did. A broken file is logged once
-// but tried again, since the cause can be a key file that arrives later.
-func (l *accessLoader) poll() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	text, err := auth.ReadAccessText(l.cfg.AccessFile)
-	previous := l.polled
-	l.polled = sha256.Sum256(text)
-	if l.polled != previous || bytes.Equal(text, l.text) && l.failure == "" {
+// endsInsideLine reports whether the last line of text is unterminated, and only
+// the start of a line of previous. The start of a token would pass for a token.
+func endsInsideLine(text, previous []byte) (inside bool) {
+	last := bytes.TrimSpace(text[bytes.LastIndexByte(text, '\n')+1:])
+	if len(last) == 0 {
 		return false
 	}
-	if err == nil && endsInsideTable(text, l.text) {
-		if _, err = auth.ParseAccess(l.cfg.AccessFile, text); err == nil { // prefer an error with a line
-			err = errTruncated
-		}
-	}
-	var attrs []any
-	if err == nil {
-		attrs, err = l.parseLocked(l.tokens, text)
-	}
-	if err != nil {
-		if l.failure == err.Error() {
+	for line := range bytes.Lines(previous) {
+		rest, isPrefix := bytes.CutPrefix(bytes.TrimSpace(line), last)
+		if isPrefix && len(rest) == 0 {
 			return false
 		}
-		l.failure = err.Error()
+		inside = inside || isPrefix
 	}
-	l.report("file changed", attrs, nil, err)
-	return err == nil
+	return inside
+}
+
+// loadAccess implements watch.Files.Load for the access file.
+func (l *accessLoader) loadAccess(texts [][]byte, cause watch.Cause) (attrs []any, err error) {
+	access, err := auth.ParseAccess(l.cfg.AccessFile, texts[0])
+	if err != nil {
+		return nil, err
+	}
+	if cause == watch.Changed && endsInsideTable(texts[0], l.accessText) {
+		return nil, errTruncated
+	}
+	if attrs, err = l.apply(l.tokens, access); err != nil && l.refused != nil {
+		attrs, err = l.apply(l.refused, access)
+	}
+	if err != nil {
+		return nil, err
+	}
+	l.accessText = texts[0]
+	if cause == watch.Start {
+		l.log.Info("access file loaded", attrs...)
+	}
+	return attrs, nil
 }
 
 // endsInsideTable reports whether text is a prefix of whole that ends within a
@@ -134,32 +145,8 @@ func endsInsideTable(text, whole []byte) bool {
 	return false
 }
 
-// readLocked applies tokens and the current access file, if one is configured.
-func (l *accessLoader) readLocked(tokens []string) (attrs []any, err error) {
-	if l.cfg.AccessFile == "" {
-		return l.applyLocked(tokens, nil)
-	}
-	text, err := auth.ReadAccessText(l.cfg.AccessFile)
-	if err != nil {
-		return nil, err
-	}
-	return l.parseLocked(tokens, text)
-}
-
-// parseLocked applies tokens and the text of an access file.
-func (l *accessLoader) parseLocked(tokens []string, text []byte) (attrs []any, err error) {
-	access, err := auth.ParseAccess(l.cfg.AccessFile, text)
-	if err != nil {
-		return nil, err
-	}
-	if attrs, err = l.applyLocked(tokens, access); err == nil {
-		l.text, l.failure = text, ""
-	}
-	return attrs, err
-}
-
-// applyLocked puts tokens and access in force, and describes them for the log.
-func (l *accessLoader) applyLocked(tokens []string, access *auth.Access) (attrs []any, err error) {
+// apply puts tokens and access in force, and describes them for the log.
+func (l *accessLoader) apply(tokens []string, access *auth.Access) (attrs []any, err error) {
 	changes, err := l.auth.Load(tokens, access)
 	if err != nil {
 		return nil, err
@@ -197,43 +184,40 @@ func namesAttr(key string, names []string) slog.Attr {
 	return slog.String(key, strings.Join(names, ","))
 }
 
-// report writes the one log line of a reload.
-func (l *accessLoader) report(cause string, attrs []any, tokensErr, accessErr error) {
-	attrs = append(attrs, "cause", cause)
-	text := "A reload failed; the log says why"
-	failed := append([]any{"error", errors.Join(tokensErr, accessErr)}, attrs...)
-	switch {
-	case tokensErr != nil:
-		l.log.Error("reload failed, keeping the previous tokens", failed...)
-	case accessErr != nil:
-		l.log.Error("reload failed, keeping the previous grants", failed...)
-	default:
-		l.log.Info("reloaded", attrs...)
-		text = "Tokens and grants were reloaded"
+// noteReload records a reload among the moments of the last hour.
+func (r *Relay) noteReload(kind string, cause watch.Cause, err error) {
+	text := "The relay reloaded its " + kind
+	if err != nil {
+		text = "A reload failed; the log says why"
 	}
-	if l.note != nil {
-		l.note("reload", text+" ("+cause+").")
-	}
+	r.monitor.Note("reload", text+" ("+string(cause)+").")
 }
 
 // reload handles SIGHUP.
 func (r *Relay) reload() {
-	r.access.reload()
-	r.endRevoked()
+	if r.files.Reload() {
+		r.endRevoked()
+	} else if !r.files.Watching() {
+		r.log.Info("reloaded", "files", 0, "cause", string(watch.Signal))
+	}
+}
+
+// watchFiles follows the files of secrets until the relay stops.
+func (r *Relay) watchFiles() {
+	r.host.Every(watch.Interval, func() {
+		if r.files.Poll() {
+			r.endRevoked()
+		}
+	})
 }
 
 // endRevoked ends the connections whose grant was revoked or has expired.
 func (r *Relay) endRevoked() { r.post((*serve.Worker).EndRevoked) }
 
-// watchAccess follows the access file and ends expired connections until the
-// relay stops. The two are separate, so that a hung disk cannot delay expiry.
+// watchAccess follows the issuers' keys and ends expired connections until the
+// relay stops. It is separate from watchFiles, so that a hung disk cannot delay expiry.
 func (r *Relay) watchAccess() {
 	defer r.host.Auth.WatchKeys(r.log, r.endRevoked)()
-	go r.host.Every(accessPoll, func() {
-		if r.access.poll() {
-			r.endRevoked()
-		}
-	})
 	r.host.Every(expiryPoll, func() {
 		if r.host.Auth.ExpiryDue(time.Now()) {
 			r.endRevoked()

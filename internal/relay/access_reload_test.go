@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/lib/watch"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
@@ -20,6 +21,7 @@ func grantText(name string) string {
 // behind a link to a directory, as in a Kubernetes volume.
 type loaderRig struct {
 	*accessLoader
+	*watch.Watcher
 	t      *testing.T
 	dir    string
 	logged strings.Builder
@@ -34,7 +36,8 @@ func newLoaderRig(t *testing.T) *loaderRig {
 	r.swap(grantText("a"))
 	r.write(cfg.TokenFile, "secret-p")
 	var err error
-	r.accessLoader, err = newAccessLoader(cfg, slog.New(slog.NewTextHandler(&r.logged, nil)))
+	r.Watcher = &watch.Watcher{Log: slog.New(slog.NewTextHandler(&r.logged, nil))}
+	r.accessLoader, err = newAccessLoader(cfg, r.Log, r.Watcher)
 	r.must(err)
 	r.want("ap", "grants=1")
 	return r
@@ -59,7 +62,7 @@ func (r *loaderRig) swap(text string) {
 func (r *loaderRig) want(valid string, lines ...string) {
 	r.t.Helper()
 	for range 4 {
-		r.poll()
+		r.Poll()
 	}
 	for _, name := range "abpq" {
 		if _, err := r.auth.Authenticate(nil, "secret-"+string(name), time.Now()); (err == nil) != strings.ContainsRune(valid, name) {
@@ -81,7 +84,7 @@ func TestR604AccessFileIsReloadedWhenItChanges(t *testing.T) {
 	r := newLoaderRig(t)
 	path := r.cfg.AccessFile
 	r.write(path, grantText("b"))
-	if r.poll() {
+	if r.Poll() {
 		t.Error("loaded a file that may still be changing")
 	}
 	r.want("bp", "added=b removed=a")
@@ -101,7 +104,7 @@ func TestR604BrokenAccessFileKeepsTheGrants(t *testing.T) {
 	for whole, n := grantText("a"), 0; n < len(whole)-1; n++ {
 		r.write(r.cfg.AccessFile, whole[:n])
 		for range 2 {
-			if r.poll() {
+			if r.Poll() {
 				t.Fatalf("loaded %q", whole[:n])
 			}
 		}
@@ -117,21 +120,56 @@ func TestR604BrokenAccessFileKeepsTheGrants(t *testing.T) {
 	r.swap(grantText("a"))
 	r.want("ap", "msg=reloaded")
 	r.swap(unrestricted)
-	r.reload()
-	r.want("ap", "changed=a")
+	r.Reload()
+	r.want("ap", "changed=a", "kind=tokens")
 }
 
 func TestR604OneBrokenFileDoesNotBlockTheOther(t *testing.T) {
 	r := newLoaderRig(t)
 	r.swap(grantText("b") + "typo = 1")
 	r.write(r.cfg.TokenFile, "secret-q")
-	r.reload()
-	r.want("aq", "line 6")
+	r.Reload()
+	r.want("aq", "line 6", "kind=tokens")
 	r.swap(grantText("b"))
 	r.write(r.cfg.TokenFile, "")
-	r.reload()
-	r.want("bq", "previous tokens")
+	r.Reload()
+	r.want("bq", "previous tokens", "added=b")
 	r.write(r.cfg.TokenFile, "secret-b")
-	r.reload()
-	r.want("bq", "is also in AEP_TOKEN")
+	r.Reload()
+	r.want("bq", "is also in AEP_TOKEN", "kind=grants")
+}
+
+func TestR920TokenFileIsReloadedWhenItChanges(t *testing.T) {
+	r := newLoaderRig(t)
+	f := func(text, valid, line string) {
+		t.Helper()
+		r.write(r.cfg.TokenFile, text)
+		r.want(valid, line)
+		if failing := r.Failing(); failing["tokens"] == strings.HasPrefix(line, "tokens=") || failing["grants"] {
+			t.Errorf("%q: failing %v", text, failing)
+		}
+	}
+	f("secret-p\n# the next one\nsecret-q\n", "apq", "tokens=2")
+	f("", "apq", "contains no token")
+	f("secret-p\n# the ne", "apq", "half-written")
+	f("secret-p\n\x00\x00", "apq", "line 2")
+	f("secret-b\nsecr", "apq", "half-written")
+	f("secret-p\n", "ap", "tokens=1")
+	f("secret-q", "aq", "tokens=1")
+	f("secret-", "aq", "half-written")
+	r.Reload()
+	r.want("a", "kind=tokens", "kind=grants")
+}
+
+func TestR920TokensCanMoveBetweenTheFiles(t *testing.T) {
+	r := newLoaderRig(t)
+	r.swap(grantText("p"))
+	r.write(r.cfg.TokenFile, "secret-a")
+	r.want("ap", "kind=grants", "kind=tokens")
+	r.swap(grantText("b"))
+	r.write(r.cfg.TokenFile, "secret-p")
+	r.want("bp", "added=b", "kind=tokens")
+	if failing := r.Failing(); failing["tokens"] || failing["grants"] {
+		t.Errorf("failing %v", failing)
+	}
 }

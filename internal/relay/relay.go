@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/admin/monitor"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/watch"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/surface"
 )
@@ -43,7 +44,7 @@ type Relay struct {
 	log      *slog.Logger
 	host     surface.Host
 	server   *netloop.Server
-	access   *accessLoader
+	files    *watch.Watcher // of secrets; add to it before Start
 	budget   *serve.Budget
 	surfaces []*opened // those that are served
 	routes   routeTable
@@ -91,6 +92,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 		cfg: cfg, log: log, budget: serve.NewBudget(heldBytes),
 		served: make(chan struct{}), hurry: make(chan struct{}), failure: make(chan error, 1),
 	}
+	r.files = &watch.Watcher{Log: log, Reloaded: r.noteReload}
 	r.beating = sync.OnceValue(r.startBeat)
 	for _, warning := range cfg.Warnings {
 		log.Warn(warning)
@@ -108,9 +110,8 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 	r.makeRoutes()
 	r.monitor = monitor.New(monitor.Config{
 		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: heldBytes,
-		Responses: r.routes.responses, Sources: sources,
+		Responses: r.routes.responses, Sources: sources, Files: r.files,
 	})
-	r.access.note = r.monitor.Note
 	return r, nil
 }
 
@@ -121,7 +122,8 @@ func (r *Relay) makeHost(version string) error {
 	if err != nil {
 		return err
 	}
-	if r.access, err = newAccessLoader(r.cfg, r.log); err != nil {
+	access, err := newAccessLoader(r.cfg, r.log, r.files)
+	if err != nil {
 		return err
 	}
 	events := stream.NewLog(windowEntries, surface.WindowBytes)
@@ -129,7 +131,7 @@ func (r *Relay) makeHost(version string) error {
 		Log: r.log, Version: version, Started: time.Now(), Cores: cores,
 		Events:  events,
 		Buffers: session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
-		Auth:    r.access.auth, Guard: guard,
+		Auth:    access.auth, Guard: guard,
 		HasToken: c.HasToken(), Loopback: c.Loopback(), Named: c.Named,
 		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,
 		Stopped: r.served, Fail: r.fail,
@@ -185,6 +187,9 @@ func (r *Relay) Start() (err error) {
 		close(r.served)
 	}()
 	go r.reclaim()
+	if r.files.Watching() {
+		go r.watchFiles()
+	}
 	if r.cfg.AccessFile != "" {
 		go r.watchAccess()
 	}

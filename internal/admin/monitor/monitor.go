@@ -10,6 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/admin/lasthour"
+	"github.com/sluice-relay/sluice/internal/lib/watch"
 	"github.com/sluice-relay/sluice/internal/surface"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
@@ -43,6 +44,7 @@ type Config struct {
 	InputLimit int64
 	Responses  func() map[admin.Response]int64
 	Sources    []report.Source
+	Files      *watch.Watcher
 }
 
 // Monitor implements the sources of package admin.

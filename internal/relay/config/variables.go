@@ -52,7 +52,7 @@ func (c *Config) declare(s *settings.Set) {
 	s.Optional(settings.EnvToken, "none", settings.Token(&c.Token),
 		"shared bearer token; without a token, the relay needs no authentication and refuses commands")
 	s.Optional(settings.EnvTokenFile, "none", settings.Path(&c.TokenFile),
-		"file of bearer tokens, one per line; reloaded on SIGHUP")
+		"file of bearer tokens, one per line; reloaded when it changes")
 	s.Optional(EnvAccess, "none", settings.Path(&c.AccessFile),
 		"TOML file of fleets, grants and token issuers; reloaded when it changes")
 	s.Add("AEP_BUFFER", "10000", settings.Int(&c.BufferEvents, 0, math.MaxInt),
