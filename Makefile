@@ -28,6 +28,12 @@ NO_DWARF := -gcflags=all=-dwarf=false
 export CGO_ENABLED := 0
 export GOFLAGS := -trimpath -buildvcs=false -pgo=off -vet=off $(NO_DWARF) $(shell $(GO) env GOFLAGS)
 
+# Tests put Unix sockets in temporary directories. On macOS the default one
+# takes half of the 103 bytes that such a path may have.
+ifeq ($(shell uname -s),Darwin)
+export TMPDIR := /private/tmp
+endif
+
 # Only build, install and dist use the profile cmd/sluice/default.pgo, because
 # it recompiles every package. PGO=off leaves it out.
 PGO ?= auto
@@ -115,13 +121,18 @@ test-install: $(NFPM) ## install in every documented way and relay an event (nee
 
 # The programs are discarded, so optimization is off to save time.
 CROSS ?= darwin/arm64 darwin/amd64 windows/amd64 linux/arm64
+UNOPTIMIZED_ALL := -gcflags='all=-N -l -dwarf=false'
+
+# The relay's packages that have files of their own for macOS.
+CROSS_VET := ./cmd/sluice ./engine/netloop ./internal/lib/platform
 
 .PHONY: cross
-cross: ## check that sluice compiles and links for macOS, Windows and Linux on Arm
+cross: ## check that sluice compiles and links for macOS, Windows and Linux on Arm; vet it for macOS
 	@for platform in $(CROSS); do \
 		echo "== $$platform"; \
-		GOOS=$${platform%/*} GOARCH=$${platform#*/} \
-			$(GO) build -gcflags='all=-N -l -dwarf=false' -ldflags=-s -o /dev/null ./cmd/sluice || exit 1; \
+		export GOOS=$${platform%/*} GOARCH=$${platform#*/}; \
+		$(GO) build $(UNOPTIMIZED_ALL) -ldflags=-s -o /dev/null ./cmd/sluice || exit 1; \
+		[ $$GOOS != darwin ] || $(GO) vet $(UNOPTIMIZED_ALL) $(CROSS_VET) || exit 1; \
 	done
 
 # A module of its own, to keep their dependencies out of the relay's go.mod.
@@ -150,6 +161,14 @@ test: ## run the tests, except the slow ones
 .PHONY: test-suites
 test-suites: ## run what "make test" leaves out: the fault, WebSocket and benchmark suites
 	@$(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(BENCH_SUITE) $(FAULT_SUITES)),$(PACKAGES))
+
+# The tag is in GOFLAGS so that it reaches the programs that tests build.
+PORTABLE_TESTS := engine/netloop engine/looptls engine/loopproxy internal/relay %/e2e/contract internal/test/autobahn
+
+.PHONY: test-portable
+test-portable: ## run the contract tests with the socket driver of macOS; vet all tests for macOS
+	GOFLAGS='$(GOFLAGS) -tags=portable' $(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(PORTABLE_TESTS)),$(PACKAGES))
+	@GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMIZED_ALL) $(filter-out $(addprefix ./,$(BENCH_SUITE)),$(PACKAGES))
 
 # Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
 CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
@@ -185,6 +204,7 @@ race-short: $(NATS) ## run most packages' short tests with the race detector (bu
 test-slow: ## run what CI has no time for; do this before a release (about an hour)
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
+	$(MAKE) test-portable
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x
 	$(MAKE) test-mutations

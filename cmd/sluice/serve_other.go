@@ -1,4 +1,4 @@
-//go:build !linux
+//go:build !unix
 
 package main
 
@@ -13,13 +13,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
-var errNeedsLinux = errors.New("the relay needs Linux: run it on a Linux host, in a container or in WSL; all other commands work here")
+var errNeedsUnix = errors.New("the relay needs Linux or macOS: run it in WSL, in a container or on another host; all other commands work here")
 
-// relayControl stands in for relay.Control, whose package builds only on Linux.
+// relayControl stands in for relay.Control, whose package builds only on Unix.
 type relayControl struct{}
 
 func runRelay(context.Context, config.Config, *slog.Logger, io.Writer, relayControl) error {
-	return errNeedsLinux
+	return errNeedsUnix
 }
 
-func (a *app) runServe(context.Context, *cli.Command) error { return errNeedsLinux }
+func (a *app) runServe(context.Context, *cli.Command) error { return errNeedsUnix }

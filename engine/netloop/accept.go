@@ -1,15 +1,11 @@
 package netloop
 
 import (
-	"context"
 	"errors"
 	"net"
 	"net/netip"
-	"runtime"
 	"sync/atomic"
 	"time"
-
-	"github.com/panjf2000/gnet/v2"
 )
 
 // Back-off after an accept that failed: waiting doubles between these.
@@ -17,12 +13,6 @@ const (
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = time.Second
 )
-
-// registration is a connection that is being registered with its event loop.
-type registration struct {
-	conn   *conn
-	result <-chan gnet.RegisteredResult
-}
 
 // refusals are the atomic counters behind Refusals.
 type refusals struct{ overCap, descriptors, failed, acceptErrors atomic.Int64 }
@@ -121,33 +111,11 @@ func (s *Server) admit(nc net.Conn, d *door) {
 			break
 		}
 	}
-	c := &conn{r: s.chooseLoop(), gen: s.gens.Add(1), door: d.index}
-	c.remote = takeAddr(nc.RemoteAddr())
-	takeAddr(nc.LocalAddr()) // clears the zone
-	result, err := c.r.el.Enroll(gnet.NewContext(context.Background(), c), nc)
-	if err != nil {
+	c := &conn{r: s.chooseLoop(), remote: takeAddr(nc.RemoteAddr()), door: d.index}
+	if err := s.register(c, nc); err != nil {
 		_ = nc.Close()
 		s.registerFailed(c, err)
-		return
 	}
-	s.registering <- registration{c, result} // bounds pending registrations
-}
-
-// acceptFirst makes a loop yield its processor in each turn while connections
-// are being registered. Busy loops occupy all processors, so each of the
-// goroutines that a new connection passes through would otherwise wait 10 ms
-// for the runtime to preempt one.
-type acceptFirst struct{ srv *Server }
-
-// Drain implements loop.Drainer.
-func (a acceptFirst) Drain(time.Time) (more bool) {
-	// The runtime resumes a goroutine that yielded after 61 others at the latest,
-	// which is enough for about 15 connections.
-	const yields = 8
-	for i := 0; i < yields && len(a.srv.registering) > 0; i++ {
-		runtime.Gosched()
-	}
-	return false
 }
 
 // chooseLoop picks the loop with the fewest connections and increments its
@@ -172,21 +140,6 @@ func (s *Server) unplace(r *reactor) {
 	s.conns.Add(-1)
 }
 
-// collect waits for the results of registrations. gnet reports success even if
-// the event loop failed to register the socket, so it checks that OnOpen ran.
-func (s *Server) collect() {
-	for e := range s.registering {
-		select {
-		case r := <-e.result:
-			if r.Err != nil || !e.conn.opened {
-				s.registerFailed(e.conn, r.Err)
-			}
-			<-e.result // closed after the accepted descriptor is closed
-		case <-s.dead: // a dead loop never answers
-		}
-	}
-}
-
 func (s *Server) registerFailed(c *conn, err error) {
 	s.unplace(c.r)
 	if exhausted(err) {
@@ -207,14 +160,4 @@ func takeAddr(a net.Addr) netip.AddrPort {
 	ap := t.AddrPort()
 	t.Zone = ""
 	return netip.AddrPortFrom(ap.Addr().Unmap(), ap.Port())
-}
-
-// forgetAddrs frees the 64 bytes of IP addresses that gnet keeps for g. They
-// are needed only during registration.
-func forgetAddrs(g gnet.Conn) {
-	for _, a := range [...]net.Addr{g.RemoteAddr(), g.LocalAddr()} {
-		if t, ok := a.(*net.TCPAddr); ok {
-			t.IP = nil
-		}
-	}
 }

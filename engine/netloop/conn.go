@@ -5,8 +5,6 @@ import (
 	"io"
 	"net/netip"
 
-	"github.com/panjf2000/gnet/v2"
-
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
@@ -16,7 +14,7 @@ type conn struct {
 	// Immutable after construction.
 	r      *reactor // its loop
 	remote netip.AddrPort
-	gen    int32  // distinguishes connections that reuse a descriptor number
+	gen    int32  // gnet only: distinguishes connections that reuse a descriptor number
 	door   uint16 // its index in Server.doors
 
 	// Owned by the loop; opened is also read by the collector once the
@@ -27,11 +25,11 @@ type conn struct {
 	aborted bool // the close sends a RST
 	shut    bool // a FIN was sent
 	armed   bool // WantWritable not yet answered
-	watched bool // in the watcher's set
+	watched bool // gnet only: in the watcher's set
 	input   inputState
 	fd      int
-	g       gnet.Conn
-	h       loop.Handler
+	connDriver
+	h loop.Handler
 }
 
 // inputState says whether a connection is being read.
@@ -39,9 +37,9 @@ type inputState uint8
 
 const (
 	inputOpen   inputState = iota
-	inputPaused            // out of gnet's epoll set
+	inputPaused            // see PauseReads
 	inputBroken            // broke while paused; read to its end without pausing
-	inputEnded             // half-closed by the peer; see detach
+	inputEnded             // half-closed by the peer; see outlivesInput
 )
 
 // Write implements loop.Transport: write(2), never the reactor's buffer.
@@ -52,7 +50,7 @@ func (c *conn) Write(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	n, err := writeSocket(c.fd, p)
+	n, err := c.send(p)
 	c.r.meter.SentBytes += int64(n)
 	if err != nil {
 		c.fail(err)
@@ -67,12 +65,6 @@ func (c *conn) WantWritable() {
 	}
 	c.armed = true
 	c.arm()
-}
-
-func (c *conn) arm() {
-	if err := c.r.srv.watch.arm(c); err != nil {
-		c.fail(err) // it would otherwise stall forever
-	}
 }
 
 // UnackedBytes implements loop.Transport.
@@ -140,42 +132,6 @@ func (c *conn) fail(err error) {
 	c.r.doom(c)
 }
 
-// open is the reactor's OnOpen.
-func (c *conn) open(g gnet.Conn) gnet.Action {
-	c.r.meter.enter()
-	defer c.r.meter.leave()
-	c.g, c.fd, c.opened = g, g.Fd(), true
-	forgetAddrs(g)
-	c.r.current = c
-	if !c.callAccept() {
-		c.Abort()
-	}
-	c.r.current = nil
-	return c.action()
-}
-
-// traffic is the reactor's OnTraffic. Everything that was read is handed on, so
-// that the reactor's inbound buffer stays empty and is never allocated.
-func (c *conn) traffic(g gnet.Conn) gnet.Action {
-	c.r.meter.enter()
-	defer c.r.meter.leave()
-	p, _ := g.Next(-1)
-	if c.doomed {
-		return gnet.Close
-	}
-	if len(p) == 0 {
-		return gnet.None
-	}
-	c.r.current = c
-	if len(p) == readBytes {
-		c.readShare(p)
-	} else if !c.callData(p) {
-		c.Abort()
-	}
-	c.r.current = nil
-	return c.action()
-}
-
 const (
 	// readBytes is the size of one read.
 	readBytes = 16 << 10
@@ -184,6 +140,15 @@ const (
 	shareReads = 4
 	shareTime  = loop.PassBudget / 2
 )
+
+// deliver hands on what one read has returned.
+func (c *conn) deliver(p []byte) {
+	if len(p) == readBytes {
+		c.readShare(p)
+	} else if !c.callData(p) {
+		c.Abort()
+	}
+}
 
 // readShare hands on buf, a full read, and reads more into it while the
 // connection has not used up its share.
@@ -211,14 +176,7 @@ func (c *conn) noteBurst(begins bool) {
 	}
 }
 
-func (c *conn) action() gnet.Action {
-	if c.doomed {
-		return gnet.Close
-	}
-	return gnet.None
-}
-
-// becameWritable passes on an event of the watcher.
+// becameWritable passes on an event that arm asked for.
 func (c *conn) becameWritable() {
 	if c.closed || c.doomed {
 		return
@@ -240,7 +198,7 @@ func (c *conn) end(err error) {
 	defer c.r.meter.leave()
 	c.closed = true
 	s := c.r.srv
-	s.watch.remove(c)
+	c.unwatch()
 	why := c.r.reasons[c]
 	delete(c.r.reasons, c)
 	if err == nil && why == nil {
@@ -248,7 +206,7 @@ func (c *conn) end(err error) {
 	}
 	c.callClose(c.reason(why, err))
 	s.unplace(c.r) // last, so that a lower count implies finished cleanup
-	c.h, c.g = nil, nil
+	c.h = nil
 }
 
 // reason returns the error for OnClose. A close that neither side requested is

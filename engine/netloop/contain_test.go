@@ -1,7 +1,6 @@
 package netloop
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,9 +10,6 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"github.com/panjf2000/gnet/v2"
-	gneterrors "github.com/panjf2000/gnet/v2/pkg/errors"
 
 	"github.com/sluice-relay/sluice/engine/loop"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -119,9 +115,7 @@ func TestDeadLoopIsFatal(t *testing.T) {
 	s := serveRaw(t, Config{Loops: 2}, with(peers, nil))
 	s.dial(t)
 	p := recv(t, "connection", peers)
-	err := p.Transport.(*conn).r.el.Execute(context.Background(), gnet.RunnableFunc(
-		func(context.Context) error { return gneterrors.ErrEngineShutdown }))
-	if err != nil {
+	if err := killLoop(p.Transport.(*conn).r); err != nil {
 		t.Fatal(err)
 	}
 	wantErr(t, "Serve", recv(t, "Serve returns", s.served), ErrLoopDied)

@@ -7,7 +7,13 @@
 // It keeps no output: what the kernel does not take stays
 // with the caller, and the reactor's own outbound buffer is never used.
 //
-// Division of work:
+// Two drivers run the loops, and the build selects one, so a call into a driver
+// is direct: gnet_*.go on Linux, and net_*.go on other Unix systems or with the
+// build tag "portable". Each defines serverDriver, reactorDriver and connDriver
+// and the same methods. They share all other files; sock_*.go has the system
+// calls that differ between kernels.
+//
+// Division of work with gnet:
 //
 //   - Plain net.Listeners and one accept goroutine each. The reactor's own
 //     accept ends the whole engine on EMFILE, cannot stop, turns port 0 into
@@ -23,12 +29,19 @@
 //   - A socket pair in each event loop is its doorbell and nothing more; work
 //     waits in the loop's mailbox and in this package's lists.
 //
+// The net driver accepts in the same way. Its loop is a goroutine that works in
+// rounds: new connections, a share of input for each ready one, a turn, closes.
+// Each connection has a goroutine that waits in the runtime's poller and only
+// tells the loop, and a second one while it waits to write. The loop itself
+// reads and writes, so a connection has no buffer here either.
+//
 // Thread rule: Handler and Transport methods are loop only. Methods of Server
 // may be called by any goroutine. Deferred work on a connection goes through
 // its loop's lists, which hold each connection at most once.
 //
 // Pausing: gnet cannot pause reads, so connections implement loop.Pauser by
 // leaving its epoll set. If the set is not found at the start, they keep reading.
+// The net driver just does not read.
 //
 // Doors: a listener can have layers, such as TLS, between its sockets and their
 // handlers. A listener without layers pays nothing for them.
@@ -38,7 +51,7 @@
 // takes a goroutine; when none is free, the connection is closed unanswered.
 //
 // Half-close: a peer's FIN ends the connection after its input is delivered,
-// unless a loop.HalfCloseHandler keeps it open. The watcher reports when a
+// unless a loop.HalfCloseHandler keeps it open. The driver reports when a
 // paused or half-closed connection breaks.
 //
 // Invariants:

@@ -69,7 +69,7 @@ func checkLeaks(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = ln.Close()
-	goroutines, fds := len(stacks()), openDescriptors()
+	goroutines, fds := len(stacks()), OpenDescriptors()
 	t.Cleanup(func() {
 		if t.Failed() {
 			return
@@ -81,7 +81,7 @@ func checkLeaks(t *testing.T) {
 			return true
 		})
 		poll.Until(t, "descriptors back to where they were", func() bool {
-			return openDescriptors() <= fds
+			return OpenDescriptors() <= fds
 		})
 	})
 }

@@ -23,7 +23,8 @@ const (
 	minOther, maxOther = 8, 256
 
 	// loopDescriptors are what one event loop holds: its epoll set, its
-	// eventfd and both ends of the keeper socket.
+	// eventfd and both ends of the keeper socket. The net driver needs none of
+	// these, but has the same caps.
 	loopDescriptors = 4
 	// ownDescriptors are the watcher's epoll set and eventfd and the spare.
 	ownDescriptors = 3

@@ -88,12 +88,10 @@ func one(ln net.Listener, err error) ([]net.Listener, error) {
 
 // listenTCP opens a plain listener: SO_REUSEADDR, which net sets, and never
 // SO_REUSEPORT, so that a second live copy is refused. Accepted sockets get
-// TCP_NODELAY from net and inherit keep-alive, which saves four system calls
-// each. Multipath TCP is off: its sockets know neither SIOCOUTQ nor all options.
+// TCP_NODELAY from net. Multipath TCP is off: its sockets know neither SIOCOUTQ
+// nor all options.
 func listenTCP(host, port string) (net.Listener, error) {
-	lc := net.ListenConfig{KeepAlive: -1, Control: func(_, _ string, c syscall.RawConn) error {
-		return c.Control(func(fd uintptr) { setKeepAlive(int(fd)) })
-	}}
+	lc := listenConfig()
 	lc.SetMultipathTCP(false)
 	return lc.Listen(context.Background(), "tcp", net.JoinHostPort(host, port))
 }

@@ -50,11 +50,12 @@ func InheritedListeners(getenv func(string) string) ([]net.Listener, error) {
 }
 
 func isStreamListener(fd int) bool {
-	has := func(option, want int) bool {
-		got, err := syscall.GetsockoptInt(fd, syscall.SOL_SOCKET, option)
-		return err == nil && got == want
+	kind, err := syscall.GetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_TYPE)
+	if err != nil || kind != syscall.SOCK_STREAM {
+		return false
 	}
-	return has(syscall.SO_TYPE, syscall.SOCK_STREAM) && has(syscall.SO_ACCEPTCONN, 1)
+	listens, err := syscall.GetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_ACCEPTCONN)
+	return err == nil && listens != 0 || err == syscall.ENOPROTOOPT // macOS does not tell
 }
 
 // InheritedNames returns the FileDescriptorName of each of the count sockets that

@@ -57,14 +57,14 @@ func TestLoopbackSharesPort(t *testing.T) {
 func TestLoopbackTaken(t *testing.T) {
 	six, port := onlyOnSix(t)
 	defer six.Close() //nolint:errcheck
-	open := openDescriptors()
+	open := OpenDescriptors()
 	lns, err := listenAll([]string{fmt.Sprint("localhost:", port)})
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		closeListeners(lns)
 		t.Errorf("port taken on ::1: %v", err)
 	}
 	// Another process may have the port by now, so that it is not asked for.
-	if n := openDescriptors(); n > open {
+	if n := OpenDescriptors(); n > open {
 		t.Errorf("127.0.0.1 was not given back: %d descriptors, then %d", open, n)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/rand"
 	"net"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -30,7 +31,7 @@ func pausedPeer(t *testing.T, got *[]byte) (*running, *net.TCPConn, *peer) {
 func TestPauseHoldsSenderBack(t *testing.T) {
 	var got, sent []byte
 	s, c, p := pausedPeer(t, &got)
-	if s.reactors[0].epoll.Load() == nil {
+	if !s.reactors[0].canPause() {
 		t.Fatal("gnet's epoll set was not found: has the way it registers sockets changed?")
 	}
 	piece := make([]byte, 256<<10)
@@ -81,21 +82,6 @@ func TestPausedConnectionCanBeClosedAndStopped(t *testing.T) {
 	expectEnd(t, c2)
 }
 
-func TestReadingContinuesWithoutEpollSet(t *testing.T) {
-	var got []byte
-	s, c, p := pausedPeer(t, &got)
-	onLoop(t, p.l, func() {
-		p.pause(false)
-		s.reactors[0].epoll.Store(nil)
-		p.pause(true)
-	})
-	send(t, c, "more")
-	_ = c.Close()
-	if err := recv(t, "closed", p.closed); err != nil || string(got) != "more" {
-		t.Errorf("read %q, closed with %v", got, err)
-	}
-}
-
 // lateAnswerer keeps its connection open after a half-close.
 type lateAnswerer struct {
 	*peer
@@ -137,5 +123,23 @@ func TestHalfClosedConnectionWritesUntilItEnds(t *testing.T) {
 			want = ErrStopped
 		}
 		wantErr(t, end, recv(t, end, p.closed), want)
+	}
+}
+
+// A peer that goes away is noticed although nothing is read, also where there are
+// no resets. Covers R731.
+func TestUnixPeerLeavesWhilePaused(t *testing.T) {
+	var got []byte
+	peers := make(chan *peer, 1)
+	s := serve(t, Config{Addrs: []string{"unix:" + filepath.Join(t.TempDir(), "s")}}, with(peers, func(p *peer) {
+		p.pause(true)
+		p.data = func(_ *peer, b []byte) { got = append(got, b...) }
+	}))
+	c := s.dial(t)
+	p := recv(t, "accepted", peers)
+	send(t, c, "last")
+	_ = c.Close()
+	if err := recv(t, "closed", p.closed); err != nil || string(got) != "last" {
+		t.Errorf("read %q, closed with %v", got, err)
 	}
 }

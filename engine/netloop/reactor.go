@@ -1,44 +1,35 @@
 package netloop
 
 import (
-	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/panjf2000/gnet/v2"
-
 	"github.com/sluice-relay/sluice/engine/loop"
 )
 
-// reactor is one event loop of the library with the loop.Loop that runs on it.
+// reactor is one event loop with the loop.Loop that runs on it.
 type reactor struct {
 	// Immutable after construction.
 	srv  *Server
 	loop *loop.Loop
 
-	// Set once, before the loop is woken.
-	el   gnet.EventLoop
-	bell int // the keeper socket's other end; a write schedules a turn
+	reactorDriver
 
 	// Owned by the loop.
 	meter    meter
 	waking   []*conn // taken from writable, being handled
 	wakingAt int
-	doomed   []*conn            // to be closed, each at most once
-	closing  bool               // Run is scheduled
-	current  *conn              // inside its OnOpen or OnTraffic
-	reasons  map[*conn]error    // errors for OnClose; none for an orderly close
-	detached map[*conn]struct{} // half-closed, and unknown to gnet
-	scratch  []byte             // for input that nobody reads
+	doomed   []*conn         // to be closed, each at most once
+	reasons  map[*conn]error // errors for OnClose; none for an orderly close
+	scratch  []byte          // for input that nobody reads
 
 	// Guarded by mu.
 	mu       sync.Mutex
 	writable []*conn // once for each arming: events are one-shot
 
 	// Atomic.
-	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause
-	conns atomic.Int64        // including pending registrations
+	conns atomic.Int64 // including pending registrations
 }
 
 const (
@@ -51,22 +42,7 @@ const (
 	scratchBytes = 16 << 10
 )
 
-// execute is the doorbell of the loop: any goroutine. Before the loops run it
-// does nothing, since starting rings each of them once.
-func (r *reactor) execute() error {
-	s := r.srv
-	s.bell.RLock()
-	defer s.bell.RUnlock()
-	switch {
-	case s.bellShut:
-		return ErrStopped
-	case r.el == nil:
-		return nil
-	}
-	return ringBell(r.bell)
-}
-
-// run runs one turn when the keeper socket is readable. Loop only.
+// run runs one turn after the doorbell has rung. Loop only.
 func (r *reactor) run() {
 	r.meter.enter()
 	defer r.meter.leave()
@@ -99,33 +75,6 @@ func (r *reactor) Drain(deadline time.Time) (more bool) {
 	return false
 }
 
-// closeSoon schedules Run if any connection waits to be closed. That fails only
-// when the loops are ending, which closes the connections anyway.
-func (r *reactor) closeSoon() {
-	if len(r.doomed) > 0 && !r.closing {
-		r.closing = r.el.Execute(context.Background(), r) == nil
-	}
-}
-
-// Run implements gnet.Runnable and closes the marked connections. Tasks run
-// after all events of a poll; closing during a turn, which is one of those
-// events, could leave later events pointing at a closed connection. It always
-// returns nil, because a task's error could stop the reactor. Loop only.
-func (r *reactor) Run(context.Context) error {
-	r.meter.enter()
-	defer r.meter.leave()
-	r.closing = false
-	deadline := r.loop.Now().Add(loop.PassBudget)
-	for n := 1; len(r.doomed) > 0; n++ {
-		r.closeDoomed()
-		if n%drainStride == 0 && len(r.doomed) > 0 && !r.loop.Now().Before(deadline) {
-			r.loop.Ring() // let the sockets run first
-			break
-		}
-	}
-	return nil
-}
-
 // nextWritable passes on one event and reports whether there was one.
 func (r *reactor) nextWritable() bool {
 	if r.wakingAt == len(r.waking) {
@@ -148,13 +97,18 @@ func (r *reactor) nextWritable() bool {
 	return true
 }
 
-// doom puts c on the list of connections to close. Loop only.
-func (r *reactor) doom(c *conn) {
-	if r.current == c {
-		return // the event's return value closes it
+// closeSome closes marked connections for about one PassBudget. Loop only.
+func (r *reactor) closeSome() {
+	r.meter.enter()
+	defer r.meter.leave()
+	deadline := r.loop.Now().Add(loop.PassBudget)
+	for n := 1; len(r.doomed) > 0; n++ {
+		r.closeDoomed()
+		if n%drainStride == 0 && len(r.doomed) > 0 && !r.loop.Now().Before(deadline) {
+			r.loop.Ring() // let the sockets run first
+			break
+		}
 	}
-	r.doomed = append(r.doomed, c)
-	r.closeSoon()
 }
 
 func (r *reactor) closeDoomed() {
@@ -165,12 +119,8 @@ func (r *reactor) closeDoomed() {
 	if last == 0 && cap(r.doomed) > keptList {
 		r.doomed = nil
 	}
-	switch {
-	case c.closed:
-	case c.input == inputEnded:
-		c.closeDetached()
-	default:
-		_ = r.el.Close(c.g) // closes a paused socket too, but reports an error
+	if !c.closed {
+		c.closeNow()
 	}
 }
 

@@ -1,6 +1,7 @@
 package netloop
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -8,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/panjf2000/gnet/v2"
 
 	"github.com/sluice-relay/sluice/engine/loop"
 )
@@ -34,15 +33,7 @@ type Server struct {
 	checkEvery time.Duration
 	deadChecks int
 
-	// Set once by start.
-	client      *gnet.Client
-	watch       *watcher
-	keepers     []*keeper
-	registering chan registration
-
-	// Guarded by bell: held for reading while an event loop is woken (NETLOOP-4).
-	bell     sync.RWMutex
-	bellShut bool
+	serverDriver
 
 	// Guarded by place: the choice of a loop.
 	place sync.Mutex
@@ -58,14 +49,13 @@ type Server struct {
 	endErr  error
 
 	accepting  sync.WaitGroup
-	background sync.WaitGroup // collector and liveness check
+	background sync.WaitGroup // the liveness check and the driver's helpers
 
 	// Atomic.
 	stopping  atomic.Bool
 	conns     atomic.Int64
 	acceptors atomic.Int32 // goroutines in acceptFrom
 	backlogs  atomic.Int32 // listeners with a long accept queue
-	gens      atomic.Int32
 	refused   refusals
 }
 
@@ -93,7 +83,7 @@ func New(cfg Config, clock loop.Clock, accept loop.AcceptFunc) (*Server, error) 
 	if err != nil {
 		return nil, err
 	}
-	limits, err := deriveLimits(limit, openDescriptors(), &cfg)
+	limits, err := deriveLimits(limit, cmp.Or(OpenDescriptors(), guessedDescriptors), &cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +93,6 @@ func New(cfg Config, clock loop.Clock, accept loop.AcceptFunc) (*Server, error) 
 		quit: make(chan struct{}), ended: make(chan struct{}),
 		stopped: make(chan struct{}), dead: make(chan struct{}),
 		checkEvery: livenessEvery, deadChecks: livenessChecks,
-		registering: make(chan registration, limits.slots),
 	}
 	for i, d := range cfg.doors() {
 		s.doors = append(s.doors, newDoor(i, d, accept))
@@ -112,9 +101,9 @@ func New(cfg Config, clock loop.Clock, accept loop.AcceptFunc) (*Server, error) 
 		r := &reactor{srv: s, loop: loop.New(i, clock, s.fail), reasons: map[*conn]error{}}
 		r.loop.Bind(r.execute)
 		r.loop.AddDrainer(r)
-		r.loop.AddDrainer(acceptFirst{s})
 		s.reactors = append(s.reactors, r)
 	}
+	s.initDriver()
 	return s, nil
 }
 
@@ -222,8 +211,6 @@ func (s *Server) start() error {
 	}
 	s.phase = serving
 	s.spare.fill()
-	s.background.Go(func() { presizeDescriptors(s.keepers[0].peer, s.limits.Conns+s.limits.Reserve) })
-	s.background.Go(s.collect)
 	s.background.Go(s.checkLiveness)
 	for _, d := range s.doors {
 		for _, ln := range d.bound {
@@ -232,33 +219,6 @@ func (s *Server) start() error {
 				defer s.acceptors.Add(-1)
 				s.acceptFrom(ln, d)
 			})
-		}
-	}
-	return nil
-}
-
-func (s *Server) startLoops() (err error) {
-	if s.watch, err = newWatcher(s.fail); err != nil {
-		return err
-	}
-	s.client, err = gnet.NewClient(&events{srv: s}, gnet.WithNumEventLoop(s.cfg.Loops),
-		gnet.WithLogger(reactorLog{s.log}), gnet.WithReadBufferCap(readBytes))
-	if err == nil {
-		err = s.client.Start()
-	}
-	if err != nil {
-		s.watch.close()
-		return fmt.Errorf("netloop: starting the event loops: %w", err)
-	}
-	go s.watch.run()
-	if err = s.registerKeepers(); err != nil {
-		s.stopping.Store(true)
-		s.stopLoops()
-		return err
-	}
-	for _, r := range s.reactors { // run work posted before the start
-		if err := r.execute(); err != nil {
-			s.fail(err)
 		}
 	}
 	return nil
@@ -329,7 +289,7 @@ func (s *Server) Stop(ctx context.Context) error {
 func (s *Server) shutdown(served bool) {
 	if served {
 		s.accepting.Wait()
-		close(s.registering) // registrations end while the loops still run
+		s.endRegistrations() // while the loops still run
 		s.background.Wait()
 		s.lingers.stop()
 		s.stopLoops()
@@ -337,17 +297,4 @@ func (s *Server) shutdown(served bool) {
 	}
 	s.end(nil)
 	close(s.stopped)
-}
-
-// stopLoops ends the event loops, which closes their connections, then what
-// the connections used.
-func (s *Server) stopLoops() {
-	s.bell.Lock()
-	s.bellShut = true
-	s.bell.Unlock()
-	_ = s.client.Stop() // fail has already reported a dead loop
-	s.watch.stop()
-	for _, k := range s.keepers {
-		closeDescriptor(k.peer)
-	}
 }

@@ -1,6 +1,7 @@
 package netloop
 
 import (
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -59,3 +60,19 @@ func TestFullReadIsABurst(t *testing.T) {
 		t.Error("the calls are out of order")
 	}
 }
+
+// A loop that always has another turn to run still reads its sockets.
+func TestBusyLoopReads(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	s := serve(t, Config{}, echo, func(s *Server) { s.Loops()[0].AddDrainer(endless{}) })
+	s.Loops()[0].Ring()
+	c := s.dial(t)
+	for range 3 {
+		send(t, c, "x")
+		expect(t, c, "x")
+	}
+}
+
+type endless struct{}
+
+func (endless) Drain(time.Time) (more bool) { return true }

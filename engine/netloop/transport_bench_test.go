@@ -16,15 +16,26 @@ import (
 // and the other end.
 func wiredConn(tb testing.TB, r *reactor) (*conn, int) {
 	tb.Helper()
-	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
+	fds := nonblockingPair(tb)
+	c := &conn{r: r, fd: fds[0], opened: true}
+	wireDriver(tb, c)
+	return c, fds[1]
+}
+
+// nonblockingPair returns a socket pair that is closed at the end of the test.
+func nonblockingPair(tb testing.TB) [2]int {
+	tb.Helper()
+	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM, 0)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	tb.Cleanup(func() {
-		closeDescriptor(fds[0])
-		closeDescriptor(fds[1])
-	})
-	return &conn{r: r, fd: fds[0], opened: true}, fds[1]
+	for _, fd := range fds {
+		tb.Cleanup(func() { closeDescriptor(fd) })
+		if err := unix.SetNonblock(fd, true); err != nil {
+			tb.Fatal(err)
+		}
+	}
+	return fds
 }
 
 func idleReactor(tb testing.TB) *reactor {

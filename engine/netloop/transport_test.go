@@ -107,7 +107,7 @@ func TestStalledPeerGetsAll(t *testing.T) {
 	p := recv(t, "connection", peers)
 	recv(t, "stall", stalled)
 	onLoop(t, p.l, func() {
-		if n := p.Transport.(*conn).g.OutboundBuffered(); n != 0 {
+		if n := driverBuffered(p.Transport.(*conn)); n != 0 {
 			t.Errorf("reactor buffers %d bytes", n)
 		}
 	})
@@ -146,20 +146,6 @@ func TestWantWritableOnce(t *testing.T) {
 	onLoop(t, p.l, func() {})
 	if n := len(calls); n != 0 {
 		t.Errorf("%d calls too many", n)
-	}
-}
-
-func TestWatcherDropsStale(t *testing.T) {
-	w := &watcher{conns: map[int32]*conn{}}
-	c := &conn{gen: 8}
-	w.conns[5] = c
-	for _, tc := range []struct {
-		fd, gen int32
-		want    *conn
-	}{{5, 8, c}, {5, 7, nil}, {6, 8, nil}} {
-		if got := w.find(tc.fd, tc.gen); got != tc.want {
-			t.Errorf("find(%d, %d) = %v", tc.fd, tc.gen, got)
-		}
 	}
 }
 
@@ -217,7 +203,7 @@ func TestCloseWithUnreadInput(t *testing.T) {
 	fd := recv(t, "first bytes read", began)
 	send(t, c, string(pattern(32<<10)))
 	poll.Until(t, "input that nobody reads", func() bool {
-		n, err := unix.IoctlGetInt(fd, unix.SIOCINQ)
+		n, _, err := unix.Recvfrom(fd, make([]byte, 1), unix.MSG_PEEK)
 		return err == nil && n > 0
 	})
 	close(filled)
@@ -321,11 +307,7 @@ func TestWriteErrorIsDeferred(t *testing.T) {
 	fd := p.Transport.(*conn).fd // while the loop is held
 	_ = c.(*net.TCPConn).SetLinger(0)
 	_ = c.Close()
-	poll.Until(t, "the reset has come", func() bool {
-		fds := []unix.PollFd{{Fd: int32(fd)}}
-		n, err := unix.Poll(fds, 0)
-		return err == nil && n == 1 && fds[0].Revents&unix.POLLERR != 0
-	})
+	poll.Until(t, "the reset has come", func() bool { return hungUp(fd) })
 	close(reset)
 	if err := recv(t, "write", failed); !errors.Is(err, syscall.ECONNRESET) && !errors.Is(err, syscall.EPIPE) {
 		t.Errorf("Write to a reset connection: %v", err)
@@ -352,14 +334,9 @@ func TestMethodsAfterClose(t *testing.T) {
 		_, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0)
 		return err == unix.EBADF
 	})
-	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer closeDescriptor(pair[0])
-	defer closeDescriptor(pair[1])
+	pair := nonblockingPair(t)
 	if pair[1] != fd && pair[0] != fd {
-		if err := unix.Dup3(pair[0], fd, unix.O_CLOEXEC); err != nil {
+		if err := unix.Dup2(pair[0], fd); err != nil {
 			t.Fatal(err)
 		}
 		defer closeDescriptor(fd)

@@ -3,9 +3,9 @@ package monitor
 import (
 	"context"
 	"errors"
-	"os"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/surface"
@@ -97,7 +97,7 @@ func (m *Monitor) base() *admin.Snapshot {
 		WindowBytes: m.Events.HeldBytes(), WindowLimit: surface.WindowBytes, LogPosition: uint64(m.Events.Next()),
 		Connections: m.Server.Conns(), HeldBytes: m.Input.UsedBytes(), HeldLimit: m.InputLimit,
 		Descriptors: admin.Descriptors{
-			Open: openDescriptors(), Limit: limits.Descriptors, Reserve: limits.Reserve, Conns: limits.Conns,
+			Open: netloop.OpenDescriptors(), Limit: limits.Descriptors, Reserve: limits.Reserve, Conns: limits.Conns,
 		},
 		Unsent: admin.NewHistogram(admin.UnsentBounds), Lag: admin.NewHistogram(admin.LagBounds),
 	}
@@ -111,20 +111,6 @@ func (m *Monitor) base() *admin.Snapshot {
 		}
 	}
 	return s
-}
-
-// openDescriptors counts the descriptors in use, or returns 0 if it cannot.
-func openDescriptors() int {
-	dir, err := os.Open("/proc/self/fd")
-	if err != nil {
-		return 0
-	}
-	defer dir.Close()
-	names, err := dir.Readdirnames(-1)
-	if err != nil {
-		return 0
-	}
-	return len(names) - 1 // dir itself
 }
 
 func addReport(s *admin.Snapshot, r *loopReport) error {

@@ -2,5 +2,5 @@
 
 package platform
 
-// RunInBackground does nothing here: the relay, which needs it, runs on Linux.
+// RunInBackground does nothing here: only Linux has a nice value for each thread.
 func RunInBackground() {}

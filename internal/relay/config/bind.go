@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 
@@ -17,7 +18,8 @@ import (
 // unixPrefix begins the value of AEP_HOST that names a Unix socket.
 const unixPrefix = "unix:"
 
-const maxUnixPathBytes = 107 // sun_path less its NUL, unix(7)
+// maxUnixPathBytes is sun_path less its NUL: 107 on Linux, 103 on macOS.
+const maxUnixPathBytes = len(syscall.RawSockaddrUnix{}.Path) - 1
 
 // ErrAdmin means that SLUICE_ADMIN is not a valid address.
 var ErrAdmin = errors.New("not host:port or off")

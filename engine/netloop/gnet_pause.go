@@ -1,3 +1,5 @@
+//go:build linux && !portable
+
 package netloop
 
 import (
@@ -14,15 +16,9 @@ import (
 // input: gnet closes a socket that reports only a hang-up, without reading it.
 // TestPauseHoldsSenderBack fails if a gnet upgrade breaks this.
 
-const (
-	// readEvents is what gnet registers, level-triggered. The kernel adds the
-	// last two to every entry.
-	readEvents = unix.EPOLLIN | unix.EPOLLPRI | unix.EPOLLERR | unix.EPOLLHUP
-	// pausedAckMillis is how long a paused peer may leave output or keep-alive
-	// probes unacknowledged. It replaces the protocols' silence timeouts, which
-	// cannot see the peer's input.
-	pausedAckMillis = 90_000
-)
+// readEvents is what gnet registers, level-triggered. The kernel adds the last
+// two to every entry.
+const readEvents = unix.EPOLLIN | unix.EPOLLPRI | unix.EPOLLERR | unix.EPOLLHUP
 
 // enablePausing finds each reactor's epoll set by the keeper socket in it.
 func (s *Server) enablePausing() {
@@ -57,25 +53,14 @@ func epollSets() map[int]int {
 	return sets
 }
 
-// ReadsPaused implements loop.Pauser.
-func (c *conn) ReadsPaused() bool { return c.input == inputPaused || c.input == inputEnded }
+func (r *reactor) canPause() bool { return r.epoll.Load() != nil }
 
-// PauseReads implements loop.Pauser.
-func (c *conn) PauseReads(pause bool) {
-	switch {
-	case c.doomed || c.closed || c.r.epoll.Load() == nil:
-	case pause && c.input == inputOpen:
-		c.setInput(inputPaused, unix.EPOLL_CTL_DEL, pausedAckMillis)
-		c.watchHangUp()
-	case !pause && c.input == inputPaused:
-		c.setInput(inputOpen, unix.EPOLL_CTL_ADD, 0)
+// setReading stops or resumes the reads of c.
+func (c *conn) setReading(on bool) {
+	op := unix.EPOLL_CTL_DEL
+	if on {
+		op = unix.EPOLL_CTL_ADD
 	}
-}
-
-func (c *conn) setInput(state inputState, op, ackMillis int) {
-	c.input = state
-	// This fails for Unix sockets, whose peers cannot vanish silently.
-	_ = unix.SetsockoptInt(c.fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, ackMillis)
 	ev := unix.EpollEvent{Events: readEvents, Fd: int32(c.fd)}
 	if err := unix.EpollCtl(*c.r.epoll.Load(), op, c.fd, &ev); err != nil {
 		c.fail(os.NewSyscallError("epoll_ctl", err))
@@ -87,19 +72,5 @@ func (c *conn) setInput(state inputState, op, ackMillis int) {
 func (c *conn) watchHangUp() {
 	if c.ReadsPaused() && !c.armed && !c.doomed {
 		c.arm()
-	}
-}
-
-// checkHangUp handles an event of the watcher for a connection that is not
-// being read.
-func (c *conn) checkHangUp() {
-	n, _ := unix.Poll([]unix.PollFd{{Fd: int32(c.fd)}}, 0)
-	switch {
-	case n <= 0:
-		c.watchHangUp()
-	case c.input == inputEnded:
-		c.Close()
-	default:
-		c.setInput(inputBroken, unix.EPOLL_CTL_ADD, 0)
 	}
 }

@@ -1,9 +1,6 @@
 package netloop
 
 import (
-	"fmt"
-	"os"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -12,26 +9,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
-func TestDescriptorTableGrowsBeforeConnectionsArrive(t *testing.T) {
-	s := serve(t, Config{}, echo)
-	poll.Until(t, "a table for all connections", func() bool {
-		status, _ := os.ReadFile("/proc/self/status")
-		_, rest, _ := strings.Cut(string(status), "FDSize:")
-		var size int
-		if _, err := fmt.Sscan(rest, &size); err != nil {
-			t.Skipf("cannot read the table's size: %v", err)
-		}
-		return size >= min(s.Limits().Conns, maxPresized)
-	})
-}
-
 func TestConnectionsInheritKeepAliveTimes(t *testing.T) {
 	peers := make(chan *peer, 1)
 	serve(t, Config{}, with(peers, nil)).dial(t)
 	p := recv(t, "connection", peers)
 	onLoop(t, p.l, func() {
 		for _, opt := range []int{unix.TCP_KEEPIDLE, unix.TCP_KEEPINTVL} {
-			if v, err := unix.GetsockoptInt(p.Transport.(*conn).g.Fd(), unix.IPPROTO_TCP, opt); v != 15 {
+			if v, err := unix.GetsockoptInt(p.Transport.(*conn).fd, unix.IPPROTO_TCP, opt); v != 15 {
 				t.Errorf("option %d is %d, %v, want 15", opt, v, err)
 			}
 		}

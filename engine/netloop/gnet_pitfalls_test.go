@@ -1,3 +1,5 @@
+//go:build linux && !portable
+
 package netloop
 
 // What is surprising about the reactor library and this package is built

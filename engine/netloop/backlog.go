@@ -4,8 +4,6 @@ import (
 	"net"
 	"sync/atomic"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // longBacklog is about as many connections as are accepted in a millisecond.
@@ -27,15 +25,12 @@ func newBacklog(ln net.Listener, count *atomic.Int32) *backlog {
 	return b
 }
 
-// measure reads the queue's length, which a listener reports as tcpi_unacked.
+// measure reads the queue's length.
 func (b *backlog) measure() {
 	if b.raw == nil {
 		return
 	}
-	_ = b.raw.Control(func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		b.set(err == nil && info.Unacked >= longBacklog)
-	})
+	_ = b.raw.Control(func(fd uintptr) { b.set(acceptQueue(int(fd)) >= longBacklog) })
 }
 
 func (b *backlog) set(long bool) {

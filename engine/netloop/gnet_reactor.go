@@ -1,0 +1,76 @@
+//go:build linux && !portable
+
+package netloop
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/panjf2000/gnet/v2"
+)
+
+// reactorDriver is gnet's part of a reactor.
+type reactorDriver struct {
+	// Set once, before the loop is woken.
+	el   gnet.EventLoop
+	bell int // the keeper socket's other end; a write schedules a turn
+
+	// Owned by the loop.
+	closing  bool               // Run is scheduled
+	current  *conn              // inside its OnOpen or OnTraffic
+	detached map[*conn]struct{} // half-closed, and unknown to gnet
+
+	// Atomic.
+	epoll atomic.Pointer[int] // gnet's epoll set; nil if reads cannot pause
+}
+
+// execute is the doorbell of the loop: any goroutine. Before the loops run it
+// does nothing, since starting rings each of them once.
+func (r *reactor) execute() error {
+	s := r.srv
+	s.bell.RLock()
+	defer s.bell.RUnlock()
+	switch {
+	case s.bellShut:
+		return ErrStopped
+	case r.el == nil:
+		return nil
+	}
+	return ringBell(r.bell)
+}
+
+// doom puts c on the list of connections to close. Loop only.
+func (r *reactor) doom(c *conn) {
+	if r.current == c {
+		return // the event's return value closes it
+	}
+	r.doomed = append(r.doomed, c)
+	r.closeSoon()
+}
+
+// closeSoon schedules Run if any connection waits to be closed. That fails only
+// when the loops are ending, which closes the connections anyway.
+func (r *reactor) closeSoon() {
+	if len(r.doomed) > 0 && !r.closing {
+		r.closing = r.el.Execute(context.Background(), r) == nil
+	}
+}
+
+// Run implements gnet.Runnable and closes the marked connections. Tasks run
+// after all events of a poll; closing during a turn, which is one of those
+// events, could leave later events pointing at a closed connection. It always
+// returns nil, because a task's error could stop the reactor. Loop only.
+func (r *reactor) Run(context.Context) error {
+	r.closing = false
+	r.closeSome()
+	return nil
+}
+
+// ringBell writes one byte. A full buffer counts as success: the other end is
+// readable.
+func ringBell(fd int) error {
+	_, err := writeSocket(fd, bell[:])
+	return err
+}
+
+var bell = [1]byte{1}

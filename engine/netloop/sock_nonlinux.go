@@ -1,0 +1,31 @@
+//go:build unix && !linux
+
+package netloop
+
+import (
+	"net"
+
+	"golang.org/x/sys/unix"
+)
+
+// writeSocket writes p, which must not be empty. A full buffer returns (0, nil).
+// So does ENOBUFS, with which macOS reports a passing shortage of kernel buffers.
+func writeSocket(fd int, p []byte) (int, error) {
+	for {
+		switch n, err := unix.Write(fd, p); err {
+		case nil:
+			return n, nil
+		case unix.EINTR:
+		case unix.EAGAIN, unix.ENOBUFS:
+			return 0, nil
+		default:
+			return 0, err
+		}
+	}
+}
+
+// listenConfig leaves keep-alive to package net, which sets it for each socket.
+func listenConfig() net.ListenConfig { return net.ListenConfig{} }
+
+// acceptQueue returns 0: the length is unknown, so accepting never counts as behind.
+func acceptQueue(int) int { return 0 }

@@ -1,0 +1,14 @@
+//go:build unix && !linux && !darwin
+
+package netloop
+
+import "time"
+
+// unackedBytes returns 0, which means unknown.
+func unackedBytes(int) int { return 0 }
+
+// setAckTimeout leaves a vanished peer to keep-alive and the system's timeouts.
+func setAckTimeout(int, time.Duration) {}
+
+// usableDescriptors returns how much of a descriptor limit the kernel honors.
+func usableDescriptors(limit uint64) uint64 { return limit }
