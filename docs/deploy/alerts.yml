@@ -110,6 +110,15 @@ groups:
           summary: "Requests to {{ $labels.route }} ({{ $labels.surface }}) keep getting 401 or 403."
           description: "sluice_http_responses_total: HTTP responses, counted when they start: a stream as 200, a WebSocket as 101."
 
+      - alert: SluiceIssuerKeysFailing
+        expr: 'sluice_issuer_keys_failing == 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The relay cannot load the keys of {{ $labels.issuer }}, so it misses new and withdrawn ones. The log says why."
+          description: "sluice_issuer_keys_failing: 1 if the latest attempt to fetch or read an issuer's keys failed, otherwise 0."
+
       - alert: SluiceReloadFailing
         expr: 'sluice_reload_failing == 1'
         for: 2m

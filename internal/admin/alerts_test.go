@@ -72,6 +72,10 @@ var alerts = []alert{
 		`sluice_http_responses_total{status="401",surface="aep",route="/events"}`, "0+1x20", "0+12x20",
 	},
 	{
+		"IssuerKeysFailing", warning, "5m", `sluice_issuer_keys_failing == 1`, "The relay cannot load the keys of {{ $labels.issuer }}, so it misses new and withdrawn ones. The log says why.",
+		`sluice_issuer_keys_failing{issuer="sluice"}`, "0+0x19 1", "1+0x20",
+	},
+	{
 		"ReloadFailing", warning, "2m", `sluice_reload_failing == 1`, "The relay cannot reload its {{ $labels.kind }} and still uses the old file. The log says why.",
 		`sluice_reload_failing{kind="tokens"}`, "0+0x19 1", "1+0x20",
 	},

@@ -19,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -61,6 +62,7 @@ func fullSnapshot() *Snapshot {
 		WindowBytes: 903, WindowLimit: 904, LogPosition: 116, Connections: 117, HeldBytes: 122, HeldLimit: 123,
 		Disconnects: map[string]int64{"protocol-error": 3, "reset": 0},
 		Grants:      []auth.GrantCounts{{Fleet: "blue", Name: "wall", Counts: [...]int64{31, 32, 33, 34}}},
+		Issuers:     []signed.KeyStatus{{Issuer: "https://login.example", Keys: 2, Err: context.DeadlineExceeded}},
 		Responses:   map[Response]int64{{"aep", "/events", 401}: 17},
 		Timeouts:    map[string]int64{"head": 4}, ReloadFailing: map[string]bool{"tokens": true},
 		Descriptors: Descriptors{Open: 124, Limit: 125, Reserve: 126, Conns: 127},

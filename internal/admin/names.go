@@ -47,6 +47,10 @@ func (s *Snapshot) Metrics() report.Metrics {
 	for kind, failing := range s.ReloadFailing {
 		m.Gauge("sluice_reload_failing", "1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0.", failing, "kind", kind)
 	}
+	for _, i := range s.Issuers {
+		m.Gauge("sluice_issuer_keys", "Signing keys of an issuer that the relay can use.", i.Keys, "issuer", i.Issuer)
+		m.Gauge("sluice_issuer_keys_failing", "1 if the latest attempt to fetch or read an issuer's keys failed, otherwise 0.", i.Err != nil, "issuer", i.Issuer)
+	}
 	for _, g := range s.Grants {
 		labels := []string{"fleet", g.Fleet, "grant", g.Name}
 		m.Counter("sluice_grant_published_events_total", "Events accepted from a grant.", g.Counts[auth.Published], labels...)

@@ -9,6 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/surface/report"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
 // Source is the relay as this package sees it. Its methods may be called by
@@ -57,6 +58,8 @@ type Snapshot struct {
 
 	// Grants has one element per fleet and name. Package auth bounds their number.
 	Grants []auth.GrantCounts
+	// Issuers has one element per issuer of the access file.
+	Issuers []signed.KeyStatus
 
 	// ReloadFailing says for each kind of watched file whether it fails to load.
 	ReloadFailing map[string]bool

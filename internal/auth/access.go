@@ -21,7 +21,7 @@ type Access struct {
 
 	grants       []tokenGrant
 	clearTokens  bool     // the file has a token that is not hashed
-	issuerFleets []string // of each issuer; "" for any fleet
+	issuerFleets []string // that issuers can sign for; "" for any fleet
 }
 
 // tokenGrant is a token's digest with its grant, not yet issued.

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math"
 	"path/filepath"
 	"slices"
@@ -178,11 +179,15 @@ func readToken(t table) (d digest) {
 
 // readIssuer adds an issuer, whose key file is relative to dir.
 func (c *Access) readIssuer(t table, dir string) {
-	t.only("keys", "issuer", "audience", "skew", "fleet", "may", "claims", "revoked_ids", "revoked_before")
+	t.only("keys", "issuer", "audience", "skew", "fleet", "may", "subjects", "claims", "scope_prefix", "fleets", "revoked_ids", "revoked_before")
 	spec := signed.IssuerSpec{
 		Keys: t.text("keys"), Issuer: t.text("issuer"), Audience: t.text("audience"), Skew: t.text("skew"),
 		Fleet: t.text("fleet"), May: t.texts("may"), Claims: map[string]string{},
+		Subjects: t.texts("subjects"), ScopePrefix: t.text("scope_prefix"), Fleets: readFleetIDs(t),
 		RevokedIDs: t.texts("revoked_ids"), RevokedBefore: t.time("revoked_before"),
+	}
+	if t.values["subjects"] != nil && spec.Subjects == nil {
+		spec.Subjects = []string{} // NewIssuer refuses it; nil would admit everybody
 	}
 	for ours, theirs := range t.table("claims").values {
 		spec.Claims[ours], _ = theirs.(string) // NewIssuer refuses ""
@@ -196,14 +201,36 @@ func (c *Access) readIssuer(t table, dir string) {
 		t.fail("may", "must list one or more of %s", strings.Join(rightNames, ", "))
 	}
 	issuer, err := signed.NewIssuer(spec, dir)
+	if err == nil {
+		err = issuer.CheckAgainst(c.Issuers)
+	}
 	if err != nil {
 		key, _, _ := strings.Cut(err.Error(), " ") // its errors start with the key
 		t.failAt(strings.TrimSuffix(key, ":"), err)
 		return
 	}
-	if slices.ContainsFunc(c.Issuers, func(other *signed.Issuer) bool { return other.Name() == issuer.Name() }) {
-		t.fail("issuer", "another [[issuer]] has this name; to trust several keys of one issuer, put them in one key file")
-	}
 	c.Issuers = append(c.Issuers, issuer)
-	c.issuerFleets = append(c.issuerFleets, spec.Fleet)
+	if spec.Fleets == nil {
+		c.issuerFleets = append(c.issuerFleets, spec.Fleet)
+	}
+	c.issuerFleets = slices.AppendSeq(c.issuerFleets, maps.Values(spec.Fleets))
+}
+
+// readFleetIDs returns an issuer's table of fleets, or nil if it has none.
+func readFleetIDs(issuer table) map[string]string {
+	t := issuer.table("fleets")
+	if issuer.values["fleets"] == nil {
+		return nil
+	}
+	names := map[string]string{}
+	for _, id := range t.keys() {
+		name, ok := t.values[id].(string)
+		if !ok || id == "" {
+			t.failAt(id, errors.New(`fleets: each entry must be ID = "fleet"; put an ID with dots in quotes`))
+		} else if !fleetName.MatchString(name) {
+			t.failAt(id, fmt.Errorf("fleets: a fleet's name %w", errFleetName))
+		}
+		names[id] = name
+	}
+	return names
 }

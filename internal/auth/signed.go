@@ -92,7 +92,9 @@ func (a *Auth) verifySigned(text string) (*Grant, error) {
 		return nil, err
 	}
 	g, err := SpecOf(&token.Claims).Grant()
-	if err != nil {
+	if errors.Is(err, errFleetName) {
+		return nil, fmt.Errorf("the token's grant is not valid: %w; map other IDs with the issuer's fleets", err)
+	} else if err != nil {
 		return nil, fmt.Errorf("the token's grant is not valid: %w", err)
 	}
 	g.token, g.Expires = token, token.Until
@@ -124,16 +126,18 @@ func (a *Auth) WatchKeys(log *slog.Logger, changed func()) (stop func()) {
 }
 
 func (a *Auth) pollKeys(now time.Time, log *slog.Logger, changed func()) {
-	for name, issuer := range a.issuers() {
-		keys, differs, err := issuer.Poll(now)
-		if !differs {
-			continue
-		}
-		if err != nil {
-			log.Warn("cannot load signing keys; keeping the previous ones", "issuer", name, "keys", keys, "err", err)
+	for _, s := range a.issuers().Poll(now) {
+		if s.Err != nil {
+			log.Warn("cannot load signing keys; keeping the previous ones", "issuer", s.Issuer, "keys", s.Keys, "err", s.Err)
 		} else {
-			log.Info("signing keys loaded", "issuer", name, "keys", keys)
+			log.Info("signing keys loaded", "issuer", s.Issuer, "keys", s.Keys)
+			for _, reason := range s.Skipped {
+				log.Warn("ignoring an unusable signing key", "issuer", s.Issuer, "reason", reason)
+			}
 		}
 		changed()
 	}
 }
+
+// KeyStatus returns the state of each issuer's keys, sorted by name.
+func (a *Auth) KeyStatus() []signed.KeyStatus { return a.issuers().Status() }

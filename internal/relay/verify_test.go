@@ -5,8 +5,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -39,6 +43,41 @@ func TestSignedTokensWorkUntilRevokedOrTheirKeyIsRemoved(t *testing.T) {
 	kept.Ended()
 	wantRefused(two, "signature")
 	f.As("publisher").Post(t, relaytest.Event{Session: "next"}.JSON())
+}
+
+// Covers R909 and R912.
+func TestTroubleWithKeysIsReported(t *testing.T) {
+	t.Parallel()
+	f := fixture.StartIssuer(t, fixture.IssuerTable)
+	await := func(keys int, failing bool) {
+		t.Helper()
+		f.AwaitSnapshot(t, "status of the keys", func(s *admin.Snapshot) bool {
+			return len(s.Issuers) == 1 && s.Issuers[0].Keys == keys && (s.Issuers[0].Err != nil) == failing
+		})
+	}
+	await(1, false)
+	f.Write("key.pub", "damaged")
+	await(1, true)
+	f.Write("key.pub", `{"keys":[{"kty":"RSA","kid":"broken"}]}`)
+	await(0, false)
+	poll.Until(t, "a warning that names the key", func() bool {
+		return strings.Contains(f.Log.String(), `level=WARN msg="ignoring an unusable signing key" issuer=sluice reason="key 1 (kid \"broken\")`)
+	})
+}
+
+// Covers R900 and R903.
+func TestRemovingASubjectEndsItsConnections(t *testing.T) {
+	t.Parallel()
+	const table = fixture.IssuerTable + "fleet = 'blue'\nmay = ['observe']\n"
+	f := fixture.StartIssuer(t, table+"subjects = ['pod:*']\n")
+	token, err := f.Signer.Sign(signed.Claims{Subject: "pod:1", Expires: time.Now().Add(time.Hour)})
+	f.Check(err)
+	pod := &fixture.Relay{Addr: f.Addr, Token: token}
+	stream := pod.Stream(t, "", relaytest.StreamOptions{})
+	f.Write("access.toml", table+"subjects = ['pod:2']\n")
+	stream.Block() // the reason
+	stream.Ended()
+	fixture.WantStatusText(t, "a removed subject", pod.Get(t, "/sessions", pod.Auth()...), 401, "subject")
 }
 
 // Covers R616.

@@ -5,17 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
-// scopePrefix marks the scopes that are rights on a relay.
+// scopePrefix marks the scopes that are rights, unless an issuer has its own.
 const scopePrefix = "sluice:"
 
 // grantClaims are the claims that an issuer may send under another name.
-var grantClaims = []string{"sub", "fleet", "scope", "filter", "capture", "max_connections", "events_per_second"}
+var grantClaims = []string{"aud", "sub", "fleet", "scope", "filter", "capture", "max_connections", "events_per_second"}
 
 // Claims is what a token says. An absent claim has its zero value.
 type Claims struct {
@@ -33,6 +34,12 @@ type Claims struct {
 
 // members is a JSON object. Unlike a struct, it matches names exactly.
 type members map[string]json.RawMessage
+
+// text returns a member that is a string, and otherwise "".
+func (m members) text(name string) (s string) {
+	_ = json.Unmarshal(m[name], &s)
+	return s
+}
 
 // find returns the member with a name or, failing that, at a dotted path. Names
 // such as "https://example.com/fleet" contain dots themselves.
@@ -58,10 +65,10 @@ func (m members) find(name string) (_ json.RawMessage, err error) {
 	return nil, err
 }
 
-// claims reads all claims; names holds those that the issuer renames.
-func (m members) claims(names map[string]string) (c Claims, err error) {
+// claims reads all claims, in the shape that spec describes.
+func (m members) claims(spec *IssuerSpec) (c Claims, err error) {
 	read := func(name string, into any) {
-		if theirs, ok := names[name]; ok {
+		if theirs, ok := spec.Claims[name]; ok {
 			name = theirs
 		}
 		if raw, pathErr := m.find(name); pathErr != nil || raw != nil && decodeClaim(raw, into) != nil {
@@ -69,7 +76,6 @@ func (m members) claims(names map[string]string) (c Claims, err error) {
 		}
 	}
 	var issued, notBefore, expires *jwt.NumericDate
-	var scopes jwt.Audience // a string or an array of strings
 	read("iss", &c.Issuer)
 	read("jti", &c.ID)
 	read("aud", (*jwt.Audience)(&c.Audience))
@@ -77,17 +83,26 @@ func (m members) claims(names map[string]string) (c Claims, err error) {
 	read("nbf", &notBefore)
 	read("exp", &expires)
 	read("sub", &c.Subject)
-	read("fleet", &c.Fleet)
-	read("scope", &scopes)
 	read("filter", (*jsonText)(&c.Filter))
 	read("capture", (*nonEmpty)(&c.Capture))
 	read("max_connections", &c.MaxConnections)
 	read("events_per_second", &c.EventsPerSecond)
 	c.IssuedAt, c.NotBefore, c.Expires = issued.Time(), notBefore.Time(), expires.Time()
-	for scope := range strings.FieldsSeq(strings.Join(scopes, " ")) {
-		if right, ok := strings.CutPrefix(scope, scopePrefix); ok {
+	if spec.Subjects != nil { // R900
+		c.Fleet, c.May = spec.Fleet, slices.Clone(spec.May)
+		return c, err
+	}
+	var ids fleetIDs
+	var all scopes
+	read("fleet", &ids)
+	read("scope", &all)
+	for _, scope := range all {
+		if right, ok := strings.CutPrefix(scope, cmp.Or(spec.ScopePrefix, scopePrefix)); ok {
 			c.May = append(c.May, right)
 		}
+	}
+	if err == nil {
+		c.Fleet, err = ids.fleet(spec.Fleets)
 	}
 	return c, err
 }

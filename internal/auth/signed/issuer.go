@@ -2,11 +2,13 @@ package signed
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 )
 
 // DefaultName is the default issuer and audience.
@@ -19,51 +21,85 @@ const (
 
 // IssuerSpec is an [[issuer]] table of the access file.
 type IssuerSpec struct {
-	Keys          string            `toml:"keys"` // a file or an address
+	Keys          string            `toml:"keys"` // a file or an address; empty for discovery
 	Issuer        string            `toml:"issuer"`
 	Audience      string            `toml:"audience"`
 	Skew          string            `toml:"skew"`
-	Fleet         string            `toml:"fleet"`  // the only fleet; empty for any
-	May           []string          `toml:"may"`    // the most that it grants; nil for all
-	Claims        map[string]string `toml:"claims"` // our claim name to the issuer's
+	Fleet         string            `toml:"fleet"`    // the only fleet; empty for any
+	May           []string          `toml:"may"`      // the most that it grants; nil for all
+	Claims        map[string]string `toml:"claims"`   // our claim name to the issuer's
+	Subjects      []string          `toml:"subjects"` // get May in Fleet; nil to go by the claims
+	Fleets        map[string]string `toml:"fleets"`   // the issuer's fleet ID to our name
+	ScopePrefix   string            `toml:"scope_prefix"`
 	RevokedIDs    []string          `toml:"revoked_ids"`
 	RevokedBefore time.Time         `toml:"revoked_before"`
 }
 
-// Issuer verifies the tokens of one signer. Immutable once in [Issuers], except
-// for its keys.
+// validate checks the keys that shape a grant, before defaults are filled in.
+func (spec *IssuerSpec) validate() error {
+	for name, theirs := range spec.Claims {
+		if !slices.Contains(grantClaims, name) || theirs == "" {
+			return fmt.Errorf("claims: cannot read %q from %q; the claims are %s", name, theirs, strings.Join(grantClaims, ", "))
+		}
+	}
+	switch {
+	case spec.May != nil && len(spec.May) == 0:
+		return errors.New("may is empty: list a right, or remove the issuer")
+	case spec.Claims["aud"] != "" && spec.Audience == "":
+		return errors.New("claims: aud needs an explicit audience, the value that the claim must have")
+	case strings.ContainsFunc(spec.ScopePrefix, unicode.IsSpace):
+		return errors.New("scope_prefix must not contain spaces, which separate scopes")
+	case spec.Fleets != nil && len(spec.Fleets) == 0:
+		return errors.New("fleets is empty: list a fleet ID, or remove the issuer")
+	case spec.Fleets != nil && spec.Fleet != "":
+		return errors.New("fleets cannot be combined with fleet; the table lists all fleets of the issuer")
+	case spec.Subjects == nil:
+		return nil
+	case spec.May == nil || spec.Fleet == "":
+		return errors.New("subjects needs both may and fleet, which say what the subjects get")
+	case spec.Claims["scope"] != "" || spec.Claims["fleet"] != "" || spec.ScopePrefix != "":
+		return errors.New("subjects get may and fleet, so claims.scope, claims.fleet and scope_prefix would have no effect")
+	}
+	return subjects(spec.Subjects).validate()
+}
+
+// policy is a digest of the settings that shape a grant.
+type policy [sha256.Size]byte
+
+// Issuer verifies the tokens of one signer, or of some of its subjects. Immutable
+// once in [Issuers], except for its keys.
 type Issuer struct {
 	spec    IssuerSpec
 	skew    time.Duration
-	policy  string // the settings that shape a grant; a change ends its tokens
+	policy  policy // a change ends its tokens
 	revoked map[string]bool
 	source  *source
 }
 
 // NewIssuer validates spec and reads its key file, which is relative to dir.
-// The caller validates the names of the fleet and the rights.
+// The caller validates the names of the fleets and the rights. The error starts
+// with the key at fault.
 func NewIssuer(spec IssuerSpec, dir string) (*Issuer, error) {
-	spec.Issuer, spec.Audience = cmp.Or(spec.Issuer, DefaultName), cmp.Or(spec.Audience, DefaultName)
-	skew, err := time.ParseDuration(cmp.Or(spec.Skew, defaultSkew.String()))
-	switch {
-	case err != nil || skew < 0 || skew > maxSkew:
-		return nil, fmt.Errorf(`skew must be a time such as "30s", at most %v (fixed limit)`, maxSkew)
-	case spec.Keys == "":
-		return nil, errors.New("keys is missing: give a public key file or a JWKS address")
-	case spec.May != nil && len(spec.May) == 0:
-		return nil, errors.New("may is empty: list a right, or remove the issuer")
+	if err := spec.validate(); err != nil {
+		return nil, err
 	}
-	for name, theirs := range spec.Claims {
-		if !slices.Contains(grantClaims, name) || theirs == "" {
-			return nil, fmt.Errorf("claims: cannot read %q from %q; the claims are %s", name, theirs, strings.Join(grantClaims, ", "))
-		}
+	spec.Issuer, spec.Audience = cmp.Or(spec.Issuer, DefaultName), cmp.Or(spec.Audience, DefaultName)
+	spec.ScopePrefix = cmp.Or(spec.ScopePrefix, scopePrefix)
+	skew, err := time.ParseDuration(cmp.Or(spec.Skew, defaultSkew.String()))
+	if err != nil || skew < 0 || skew > maxSkew {
+		return nil, fmt.Errorf(`skew must be a time such as "30s", at most %v (fixed limit)`, maxSkew)
 	}
 	i := &Issuer{spec: spec, skew: skew, revoked: map[string]bool{}}
-	i.policy = fmt.Sprintf("%q %q %q %q %v", spec.Audience, spec.Fleet, spec.May, spec.Claims, skew)
+	i.policy = sha256.Sum256(fmt.Appendf(nil, "%q %q %q %q %v %q %q %q", spec.Audience, spec.Fleet, spec.May, spec.Claims, skew,
+		slices.Sorted(slices.Values(spec.Subjects)), spec.Fleets, spec.ScopePrefix))
 	for _, id := range spec.RevokedIDs {
 		i.revoked[id] = id != ""
 	}
-	if i.source, err = newSource(spec.Keys, dir); err != nil {
+	if spec.Keys == "" {
+		if i.source, err = newRemoteSource(origin{spec.Issuer, fromDiscovery}); err != nil {
+			return nil, errors.New("keys is missing: give a public key file or a JWKS address, or an https:// issuer for OpenID discovery")
+		}
+	} else if i.source, err = newSource(spec.Keys, dir); err != nil {
 		return nil, fmt.Errorf("keys: %w", err)
 	}
 	return i, nil
@@ -72,29 +108,46 @@ func NewIssuer(spec IssuerSpec, dir string) (*Issuer, error) {
 // Name returns the iss claim of the issuer's tokens.
 func (i *Issuer) Name() string { return i.spec.Issuer }
 
-// Issuers holds the trusted issuers by name. Immutable.
-type Issuers map[string]*Issuer
+// Issuers holds the tables of each trusted issuer, by name. Immutable.
+type Issuers map[string][]*Issuer
 
 // Replace returns the set that follows s. An issuer with an unchanged address
-// keeps its keys, so that a reload during an outage loses none. list must not
-// be in use yet.
+// keeps its keys, so that a reload during an outage loses none. Its tables share
+// the keys that they have in common. list must not be in use yet.
 func (s Issuers) Replace(list []*Issuer) Issuers {
 	next := make(Issuers, len(list))
 	for _, i := range list {
-		if old := s[i.Name()]; old != nil && old != i && old.source.remote && old.source.location == i.source.location {
-			i.source = old.source
+		shared := sourceOf(next[i.Name()], i.source.origin)
+		if shared == nil && i.source.kind != fromFile {
+			shared = sourceOf(s[i.Name()], i.source.origin)
 		}
-		next[i.Name()] = i
+		if shared != nil && shared != i.source {
+			i.source = shared
+		}
+		next[i.Name()] = append(next[i.Name()], i)
 	}
 	return next
+}
+
+func sourceOf(tables []*Issuer, o origin) *source {
+	for _, i := range tables {
+		if i.source.origin == o {
+			return i.source
+		}
+	}
+	return nil
 }
 
 // Ended reports whether a verified token has been revoked, has lost its key or
 // issuer, or was verified under settings that have changed. It ignores expiry.
 func (s Issuers) Ended(t *Token) bool {
-	i := s[t.Issuer]
-	return i == nil || i.policy != t.policy || i.revokes(t) ||
-		!slices.ContainsFunc(i.source.state.Load().keys, func(k key) bool { return k.thumbprint == t.thumbprint })
+	for _, i := range s[t.Issuer] {
+		if i.policy == t.policy { // at most one, because their subjects differ
+			return i.revokes(t) ||
+				!slices.ContainsFunc(i.source.state.Load().keys, func(k key) bool { return k.thumbprint == t.thumbprint })
+		}
+	}
+	return true
 }
 
 func (i *Issuer) revokes(t *Token) bool {

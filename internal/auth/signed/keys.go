@@ -19,6 +19,7 @@ import (
 
 const (
 	maxKeys    = 100
+	maxSkipped = 10 // reasons kept for the log
 	minRSABits = 2048
 )
 
@@ -33,6 +34,12 @@ type key struct {
 	id         string // empty: tried for any key ID
 	algorithm  string // empty: any that fits the key
 	thumbprint string // RFC 7638
+}
+
+// loaded is what a key file or key set holds. Immutable.
+type loaded struct {
+	keys    []key
+	skipped []string // why some signature keys are unusable
 }
 
 func newKey(jwk jose.JSONWebKey) (key, error) {
@@ -59,39 +66,105 @@ func algorithmOf(public crypto.PublicKey) jose.SignatureAlgorithm {
 }
 
 // parseKeys reads a JSON Web Key Set, or PEM public keys and certificates.
-func parseKeys(text []byte) ([]key, error) {
+func parseKeys(text []byte) (l loaded, err error) {
 	text = bytes.TrimPrefix(text, []byte("\ufeff")) // a byte order mark
-	parse := parsePEM
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		parse = parseKeySet
+		l, err = parseKeySet(text)
+	} else {
+		l.keys, err = parsePEM(text)
 	}
-	keys, err := parse(text)
-	if len(keys) > maxKeys {
-		return nil, fmt.Errorf("more than %d keys (fixed limit)", maxKeys)
+	if len(l.keys) > maxKeys {
+		return loaded{}, fmt.Errorf("more than %d keys (fixed limit)", maxKeys)
 	}
-	return keys, err
+	return l, err
 }
 
 // parseKeySet skips keys of other types and uses (RFC 7517 section 5). A set
 // may end up empty: that is how an issuer withdraws its last key.
-func parseKeySet(text []byte) (keys []key, err error) {
+func parseKeySet(text []byte) (l loaded, err error) {
 	var set struct{ Keys []json.RawMessage }
 	if json.Unmarshal(text, &set) != nil || set.Keys == nil {
-		return nil, errors.New(`not a JSON Web Key Set with a "keys" array; for OpenID Connect, use the provider's jwks_uri`)
+		return l, errors.New(`not a JSON Web Key Set with a "keys" array; for OpenID Connect, use the provider's jwks_uri, or leave keys out`)
 	}
-	for _, raw := range set.Keys {
-		var jwk jose.JSONWebKey
-		if jwk.UnmarshalJSON(raw) != nil || jwk.Use != "" && jwk.Use != "sig" {
+	for n, raw := range set.Keys {
+		var m members
+		_ = json.Unmarshal(raw, &m) // anything else has no key type
+		if use := m.text("use"); use != "" && use != "sig" {
 			continue
 		}
-		if _, private := jwk.Key.(crypto.Signer); private {
-			return nil, errPrivateKey
-		}
-		if k, err := newKey(jwk); err == nil {
-			keys = append(keys, k)
+		switch k, err := parseKey(m); {
+		case err == nil:
+			l.keys = append(l.keys, k)
+		case errors.Is(err, errPrivateKey):
+			return loaded{}, err
+		case len(l.skipped) < maxSkipped:
+			l.skipped = append(l.skipped, fmt.Sprintf("key %d (kid %.64q): %.200s", n+1, m.text("kid"), err))
 		}
 	}
-	return keys, nil
+	return l, nil
+}
+
+// keyMembers lists the members that make up each type of key, including those
+// that show a private one.
+var keyMembers = map[string][]string{"RSA": {"n", "e", "d", "p", "q"}, "EC": {"crv", "x", "y", "d"}, "OKP": {"crv", "x", "d"}}
+
+// parseKey gives go-jose only the members that are needed, because it refuses a
+// key for a flaw in any member, such as a certificate (R909).
+func parseKey(m members) (key, error) {
+	names := keyMembers[m.text("kty")]
+	if names == nil {
+		return key{}, errors.New("its type (kty) is not RSA, EC or OKP")
+	}
+	needed := members{}
+	for _, name := range append([]string{"kty", "use", "alg"}, names...) {
+		if value := m[name]; value != nil && string(value) != `""` {
+			needed[name] = value
+		}
+	}
+	text, _ := json.Marshal(needed) // the values are valid JSON
+	var jwk jose.JSONWebKey
+	if err := jwk.UnmarshalJSON(text); err != nil {
+		return key{}, err
+	}
+	if _, private := jwk.Key.(crypto.Signer); private {
+		return key{}, errPrivateKey
+	}
+	jwk.KeyID = m.text("kid")
+	return newKey(jwk)
+}
+
+// ed25519Algorithm is RFC 9864's name for EdDSA on the one curve that the relay
+// supports. go-jose does not know it.
+const ed25519Algorithm = "Ed25519"
+
+func canonicalAlgorithm(name string) string {
+	if name == ed25519Algorithm {
+		return string(jose.EdDSA)
+	}
+	return name
+}
+
+// signed reports whether k made a signature.
+func (k key) signed(jws *jose.JSONWebSignature) bool {
+	algorithm, verifier := jws.Signatures[0].Header.Algorithm, k.public
+	if k.algorithm != "" && canonicalAlgorithm(k.algorithm) != canonicalAlgorithm(algorithm) {
+		return false
+	}
+	if public, ok := k.public.(ed25519.PublicKey); ok && algorithm == ed25519Algorithm {
+		verifier = ed25519Verifier(public)
+	}
+	_, err := jws.Verify(verifier)
+	return err == nil
+}
+
+type ed25519Verifier ed25519.PublicKey
+
+// VerifyPayload implements jose.OpaqueVerifier.
+func (v ed25519Verifier) VerifyPayload(payload, signature []byte, _ jose.SignatureAlgorithm) error {
+	if !ed25519.Verify(ed25519.PublicKey(v), payload, signature) {
+		return errSignature
+	}
+	return nil
 }
 
 // pemBegin matches the start of a block, also of one that pem.Decode silently skips.

@@ -19,18 +19,30 @@ import (
 
 const (
 	refreshInterval = 5 * time.Minute
-	retryInterval   = 10 * time.Second // after a failure, or for an unknown key
+	retryInterval   = 10 * time.Second // after a failure, or for an unknown signature
 	fileInterval    = 2 * time.Second
 	fetchTimeout    = 5 * time.Second
 	maxKeySetBytes  = 1 << 20
 	maxRedirects    = 3
 )
 
-// source is the file or address that an issuer's keys come from.
-type source struct {
-	// Immutable.
+// origin says where keys come from.
+type origin struct {
 	location string
-	remote   bool
+	kind     originKind
+}
+
+type originKind uint8
+
+const (
+	fromFile      originKind = iota
+	fromAddress              // of a key set
+	fromDiscovery            // the location is the issuer's name
+)
+
+// source loads and holds the keys of one origin.
+type source struct {
+	origin // immutable
 
 	state atomic.Pointer[keyState] // never nil
 
@@ -38,33 +50,39 @@ type source struct {
 	// Guarded by mu.
 	began    time.Time     // of the latest fetch
 	fetching chan struct{} // closed when the fetch ends; nil without one
-	reported *keyState     // by Issuer.Poll
+	reported *keyState     // by poll
 }
 
 // keyState is the outcome of the latest fetch. Immutable.
 type keyState struct {
-	keys []key     // of the latest successful one
-	at   time.Time // zero before the first
-	err  error
+	loaded           // by the latest successful one
+	at     time.Time // zero before the first
+	err    error
 }
 
 // newSource reads a file at once, but does not contact an address.
 func newSource(location, dir string) (*source, error) {
-	s := &source{location: location, remote: strings.Contains(location, "://"), reported: &keyState{}}
-	s.state.Store(s.reported)
-	if s.remote {
-		u, err := url.Parse(location)
-		if err != nil {
-			return nil, errors.New("not a valid address")
-		}
-		return s, checkAddress(u)
+	if strings.Contains(location, "://") {
+		return newRemoteSource(origin{location, fromAddress})
 	}
 	if !filepath.IsAbs(location) {
-		s.location = filepath.Join(dir, location)
+		location = filepath.Join(dir, location)
 	}
-	var err error
-	s.reported.keys, err = s.load()
+	s := &source{origin: origin{location, fromFile}}
+	first, err := s.load()
+	s.state.Store(&keyState{loaded: first})
+	s.reported = &keyState{loaded: loaded{keys: first.keys}} // only skipped keys are news
 	return s, err
+}
+
+func newRemoteSource(o origin) (*source, error) {
+	s := &source{origin: o, reported: &keyState{}}
+	s.state.Store(s.reported)
+	u, err := url.Parse(o.location)
+	if err != nil {
+		return nil, errors.New("not a valid address")
+	}
+	return s, checkAddress(u)
 }
 
 func checkAddress(u *url.URL) error {
@@ -91,7 +109,7 @@ func (s *source) refresh(now time.Time, interval time.Duration) <-chan struct{} 
 func (s *source) fetch(now time.Time) {
 	keys, err := s.load()
 	if err != nil {
-		keys = s.state.Load().keys
+		keys = s.state.Load().loaded
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,23 +118,49 @@ func (s *source) fetch(now time.Time) {
 	s.fetching = nil
 }
 
-func (s *source) load() ([]key, error) {
+func (s *source) load() (loaded, error) {
+	text, err := s.read()
+	if err != nil {
+		return loaded{}, err
+	}
+	return parseKeys(text)
+}
+
+func (o origin) read() ([]byte, error) {
+	if o.kind == fromFile {
+		return readFile(o.location)
+	}
 	ctx, cancel := context.WithTimeoutCause(context.Background(), fetchTimeout,
 		fmt.Errorf("no response within %v (fixed limit)", fetchTimeout))
 	defer cancel()
-	r, err := s.open(ctx)
+	if o.kind == fromAddress {
+		return download(ctx, o.location)
+	}
+	address, err := discover(ctx, o.location)
+	if err != nil {
+		return nil, fmt.Errorf("OpenID discovery: %w", err)
+	}
+	return download(ctx, address)
+}
+
+func readFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%q is not a regular file", path)
+	}
+	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
+	return readAndClose(f)
+}
+
+func readAndClose(r io.ReadCloser) ([]byte, error) {
 	defer func() { _ = r.Close() }() // only read from
 	text, err := io.ReadAll(io.LimitReader(r, maxKeySetBytes+1))
-	if err != nil {
-		return nil, err
-	}
 	if len(text) > maxKeySetBytes {
-		return nil, fmt.Errorf("the key set is larger than %d bytes (fixed limit)", maxKeySetBytes)
+		return nil, fmt.Errorf("the document is larger than %d bytes (fixed limit)", maxKeySetBytes)
 	}
-	return parseKeys(text)
+	return text, err
 }
 
 var keyClient = &http.Client{CheckRedirect: func(req *http.Request, via []*http.Request) error {
@@ -129,14 +173,8 @@ var keyClient = &http.Client{CheckRedirect: func(req *http.Request, via []*http.
 	return checkAddress(req.URL)
 }}
 
-func (s *source) open(ctx context.Context) (io.ReadCloser, error) {
-	if !s.remote {
-		if info, err := os.Stat(s.location); err == nil && !info.Mode().IsRegular() {
-			return nil, fmt.Errorf("%q is not a regular file", s.location)
-		}
-		return os.Open(s.location)
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.location, nil)
+func download(ctx context.Context, address string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -149,17 +187,15 @@ func (s *source) open(ctx context.Context) (io.ReadCloser, error) {
 		_ = res.Body.Close()
 		return nil, fmt.Errorf("the server answered with status %d", res.StatusCode)
 	}
-	return res.Body, nil
+	return readAndClose(res.Body)
 }
 
-// Poll starts a fetch of the issuer's keys if one is due. It returns the number
-// of keys and the latest fetch's error, and reports whether the keys or the
-// success of fetching them changed since the previous call.
-func (i *Issuer) Poll(now time.Time) (keys int, changed bool, err error) {
-	s := i.source
-	state := s.state.Load()
+// poll starts a fetch if one is due. It reports whether the keys or the success
+// of fetching them changed since the previous call.
+func (s *source) poll(now time.Time) (state *keyState, changed bool) {
+	state = s.state.Load()
 	switch {
-	case !s.remote:
+	case s.kind == fromFile:
 		s.refresh(now, fileInterval)
 	case state.err != nil:
 		s.refresh(now, retryInterval)
@@ -171,5 +207,5 @@ func (i *Issuer) Poll(now time.Time) (keys int, changed bool, err error) {
 	old := s.reported
 	s.reported = state
 	same := slices.EqualFunc(old.keys, state.keys, func(a, b key) bool { return a.thumbprint == b.thumbprint })
-	return len(state.keys), !same || (old.err == nil) != (state.err == nil), state.err
+	return state, !same || !slices.Equal(old.skipped, state.skipped) || (old.err == nil) != (state.err == nil)
 }

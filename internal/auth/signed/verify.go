@@ -29,10 +29,10 @@ var (
 	errEarly     = errors.New("the token is not valid yet (nbf, iat); check the clocks")
 	errNoFleet   = errors.New("the token names no fleet")
 	errFleet     = errors.New("the token's issuer may not sign for this fleet")
-	errNoRights  = errors.New("the token has no scope that its issuer may grant, such as " + scopePrefix + "observe")
+	errSubject   = errors.New("the token's subject (sub) is not among its issuer's subjects in the access file")
 )
 
-// KeysError means that the token's key is unknown, but the issuer's keys may be
+// KeysError means that no key verifies the token, but the issuer's keys may be
 // out of date. A later attempt can succeed.
 type KeysError struct {
 	// Fetched closes when the fetch in progress ends. It is nil without one.
@@ -45,7 +45,7 @@ type KeysError struct {
 func (*KeysError) Error() string { return "the issuer's current keys are not available" }
 
 var algorithms = []jose.SignatureAlgorithm{
-	jose.EdDSA, jose.ES256, jose.ES384, jose.ES512, jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
+	jose.EdDSA, ed25519Algorithm, jose.ES256, jose.ES384, jose.ES512, jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512,
 }
 
 // Token is a verified token, narrowed to what its issuer may grant. Immutable.
@@ -54,7 +54,7 @@ type Token struct {
 	// Until is Expires plus the issuer's clock skew.
 	Until time.Time
 
-	policy     string // of the issuer
+	policy     policy // of the issuer
 	thumbprint string // of the key
 }
 
@@ -79,7 +79,7 @@ func Inspect(text string) (Claims, error) {
 	if err != nil {
 		return Claims{}, err
 	}
-	return m.claims(nil)
+	return m.claims(&IssuerSpec{})
 }
 
 // Verify checks a token. It does not wait for keys: see [KeysError].
@@ -88,17 +88,24 @@ func (s Issuers) Verify(text string, now time.Time) (*Token, error) {
 	if err != nil {
 		return nil, err
 	}
-	var name string
-	if json.Unmarshal(m["iss"], &name) != nil || s[name] == nil {
+	tables := s[m.text("iss")]
+	if len(tables) == 0 {
 		return nil, errIssuer
 	}
-	i := s[name]
-	t := &Token{policy: i.policy}
-	if t.Claims, err = m.claims(i.spec.Claims); err != nil {
+	sub := m.text("sub") // not claims.sub, which may be a name that users choose
+	n := slices.IndexFunc(tables, func(i *Issuer) bool { return i.spec.Subjects == nil || subjects(i.spec.Subjects).covers(sub) })
+	i := tables[max(n, 0)]
+	claims, claimsErr := m.claims(&i.spec)
+	t := &Token{Claims: claims, policy: i.policy}
+	// The signature comes first, so that a forged token cannot probe for the
+	// subjects and fleets of the access file.
+	switch t.thumbprint, err = i.source.verify(jws, t.IssuedAt, now); {
+	case err != nil:
 		return nil, err
-	}
-	if t.thumbprint, err = i.source.verify(jws, t.IssuedAt, now); err != nil {
-		return nil, err
+	case n < 0:
+		return nil, errSubject
+	case claimsErr != nil:
+		return nil, claimsErr
 	}
 	t.Until = t.Expires.Add(i.skew)
 	t.Fleet = cmp.Or(t.Fleet, i.spec.Fleet)
@@ -119,22 +126,19 @@ func (s *source) verify(jws *jose.JSONWebSignature, issued, now time.Time) (stri
 			continue
 		}
 		known = known || k.id != "" && k.id == header.KeyID
-		if k.algorithm != "" && k.algorithm != header.Algorithm {
-			continue
-		}
-		if _, err := jws.Verify(k.public); err == nil {
+		if k.signed(jws) {
 			return k.thumbprint, nil
 		}
 	}
-	if known || !s.remote {
+	if s.kind == fromFile {
 		return "", errSignature
 	}
-	fetched := s.refresh(now, retryInterval)
-	if s.state.Load() != state { // a fetch ended meanwhile
+	fetched := s.refresh(now, retryInterval) // also for a known ID, whose key may be new (R911)
+	if s.state.Load() != state {             // a fetch ended meanwhile
 		return s.verify(jws, issued, now)
 	}
 	// A token that is newer than the keys may have been signed with a newer key.
-	if fetched != nil || state.err != nil || issued.After(state.at) {
+	if fetched != nil || !known && (state.err != nil || issued.After(state.at)) {
 		return "", &KeysError{fetched, state.err}
 	}
 	return "", errSignature
@@ -157,7 +161,7 @@ func (i *Issuer) check(t *Token, now time.Time) error {
 	case i.spec.Fleet != "" && t.Fleet != i.spec.Fleet:
 		return errFleet
 	case len(t.May) == 0:
-		return errNoRights
+		return fmt.Errorf("the token has no scope that its issuer may grant, such as %sobserve", i.spec.ScopePrefix)
 	}
 	return nil
 }

@@ -53,10 +53,26 @@ func trust(spec IssuerSpec) Issuers { return Issuers{}.Replace([]*Issuer{must(Ne
 // sign returns a valid token with some claims replaced; "-" removes one.
 func sign(k jose.JSONWebKey, changes string) string {
 	claims := map[string]any{"iss": "sluice", "aud": "sluice", "exp": 9000, "iat": 900, "jti": "j", "fleet": "blue", "scope": "openid sluice:observe"}
-	must(0, json.Unmarshal([]byte("{"+changes+"}"), &claims))
+	decoder := json.NewDecoder(strings.NewReader("{" + changes + "}"))
+	decoder.UseNumber()
+	must(0, decoder.Decode(&claims))
 	maps.DeleteFunc(claims, func(_ string, v any) bool { return v == "-" })
 	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.SignatureAlgorithm(k.Algorithm), Key: k}, nil))
 	return must(must(signer.Sign(must(json.Marshal(claims)))).CompactSerialize())
+}
+
+// wantVerdict wants a text in a token's grant, or in the reason for refusing it.
+func wantVerdict(t *testing.T, s Issuers, text, want string) {
+	t.Helper()
+	token, err := s.Verify(text, epoch)
+	got := fmt.Sprint(err)
+	if err == nil {
+		got = fmt.Sprintf("%s %v %s %d", token.Fleet, token.May, token.Filter, token.MaxConnections)
+	}
+	if !strings.Contains(got, want) {
+		_, claims, _ := parse(text)
+		t.Errorf("%.80s: got %q, want %q", claims, got, want)
+	}
 }
 
 // Covers R611, R612 and R614.
@@ -66,14 +82,7 @@ func TestClaims(t *testing.T) {
 	f := func(changes, want string) {
 		t.Helper()
 		spec.Keys = path
-		token, err := trust(spec).Verify(sign(k, changes), epoch)
-		got := fmt.Sprint(err)
-		if err == nil {
-			got = fmt.Sprintf("%s %v %s %d", token.Fleet, token.May, token.Filter, token.MaxConnections)
-		}
-		if !strings.Contains(got, want) {
-			t.Errorf("%.80s: got %q, want %q", changes, got, want)
-		}
+		wantVerdict(t, trust(spec), sign(k, changes), want)
 	}
 	f(`"aud":["x","sluice"],"exp":971,"nbf":1030,"FLEET":"red"`, "blue [observe]")
 	f(`"exp":970`, "expired")
@@ -83,7 +92,7 @@ func TestClaims(t *testing.T) {
 	f(`"aud":"-"`, "audience")
 	f(`"iss":"x"`, "issuer (iss)")
 	f(`"fleet":"-"`, "no fleet")
-	f(`"fleet":["blue","red"]`, "wrong type")
+	f(`"fleet":true`, "wrong type")
 	f(`"scope":"observe"`, "no scope")
 	f(`"filter":{"agent":"a"},"max_connections":2`, `{"agent":"a"} 2`)
 	f(`"filter":"{\"agent\":\"a\"}","max_connections":"2"`, `{"agent":"a"} 2`)
@@ -120,7 +129,7 @@ func TestOnlyTheIssuersKeysVerify(t *testing.T) {
 	ed, r := testKey("a"), must(rsa.GenerateKey(rand.Reader, 2048))
 	keys := []jose.JSONWebKey{ed, {Algorithm: "RS256", Key: r}, {Algorithm: "ES256", Key: must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))}}
 	s := trust(IssuerSpec{Keys: keyFile(t, keySet(keys...))})
-	s["other"] = must(NewIssuer(IssuerSpec{Issuer: "other", Keys: keyFile(t, keySet(testKey("b")))}, ""))
+	s["other"] = trust(IssuerSpec{Issuer: "other", Keys: keyFile(t, keySet(testKey("b")))})["other"]
 	for _, k := range keys {
 		if _, err := s.Verify(sign(k, ""), epoch); err != nil {
 			t.Errorf("%s: %v", k.Algorithm, err)
@@ -166,8 +175,8 @@ func FuzzVerify(f *testing.F) {
 	f.Add(sign(k, `"filter":{}`))
 	f.Add(keySet(k))
 	f.Fuzz(func(t *testing.T, text string) {
-		if keys, _ := parseKeys([]byte(text)); len(keys) > maxKeys {
-			t.Errorf("%d keys", len(keys))
+		if l, _ := parseKeys([]byte(text)); len(l.keys) > maxKeys || len(l.skipped) > maxSkipped {
+			t.Errorf("%d keys, %d skipped", len(l.keys), len(l.skipped))
 		}
 		if token, err := s.Verify(text, epoch); err == nil && (token.Fleet != "blue" || token.Filter != "{}") {
 			t.Errorf("accepted %+v", token)
