@@ -365,7 +365,7 @@ conformance: sluice $(NATS) ## run the public live checker against bin/sluice (n
 .PHONY: test-clients
 test-clients: $(NATS) ## run public clients and a browser against the relay (needs Node, npm, Python, Chromium, proxies)
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/test/nodetest ./internal/firehose/e2e/interop ./internal/aepws/e2e/interop ./internal/auth/e2e/interop
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
