@@ -21,11 +21,12 @@ var arrows = map[string][]string{
 // extraArrows are single arrows that the layers do not allow.
 var extraArrows = map[string][]string{
 	// The HTTP connection machine needs the wire packages of its transport.
-	"engine/serve": {"codec/http1", "codec/wsframe", "codec/sse", "codec/deflate"},
+	"engine/serve":     {"codec/http1", "codec/wsframe", "codec/sse", "codec/deflate"},
+	"engine/loopproxy": {"codec/proxyproto"},
 }
 
 // testTools may be imported by the tests of any package.
-var testTools = []string{"internal/test/poll", "internal/test/slow"}
+var testTools = []string{"internal/test/poll", "internal/test/slow", "internal/test/testcert"}
 
 // onlyOurs narrows what a package may import of ours, and leaves it nothing
 // but the standard library besides.
@@ -34,6 +35,7 @@ var onlyOurs = map[string][]string{
 	"engine/session":          {"engine/stream"},
 	"internal/test/poll":      {},
 	"internal/test/slow":      {},
+	"internal/test/testcert":  {},
 	"internal/test/relaytest": {"internal/test/poll"}, // or a fault could hide by being on both sides
 }
 
