@@ -1,0 +1,203 @@
+package looptls
+
+import (
+	"container/list"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+)
+
+const (
+	// pendingBytes bounds the memory of unfinished handshakes (TLS-3). It is room
+	// for 4,000 that wait for their second flight.
+	pendingBytes = 112 << 20
+	// What a handshake costs before its first step and after it, beside its input.
+	// Both are measured; the second includes the coroutine's stack.
+	idleBytes, startedBytes = 1 << 10, 22 << 10
+
+	// stepsAtOnce is how many steps of a loop are with the pool. The others wait
+	// here, where those that finish a handshake can pass those that begin one.
+	stepsAtOnce = 8
+
+	// peerTimeout is how long a handshake waits for its peer, and crowdedTimeout
+	// replaces it while connections are scarce. Time in the queue does not count:
+	// under overload each handshake would then be dropped just after its costliest
+	// step.
+	peerTimeout    = 10 * time.Second
+	crowdedTimeout = time.Second
+	sweepEvery     = 250 * time.Millisecond
+)
+
+var (
+	errTimeout = errors.New("looptls: the peer did not go on in time")
+	errEvicted = errors.New("looptls: too many unfinished handshakes")
+)
+
+// worker has the buffers that a loop's connections share, and its unfinished
+// handshakes. Owned by the loop.
+type worker struct {
+	*Layer
+	loop *loop.Loop
+
+	pipe          pipe // of the established connections
+	plain, joined []byte
+
+	pending      list.List // of *conn, by handshake.since
+	chargedBytes int
+	sweep        loop.Timer
+
+	first, later []*conn // queued for their first step, and for a later one
+	steps        int     // with the pool or in done
+	done         []*conn
+}
+
+func newWorker(y *Layer, l *loop.Loop) *worker {
+	w := &worker{Layer: y, loop: l}
+	w.sweep.Fire = w.dropOverdue
+	l.AddDrainer(w)
+	return w
+}
+
+// emptyPipe precedes each use of the pipe, so that not even a panic leaves one
+// connection's bytes to the next.
+func (w *worker) emptyPipe() { w.pipe.record, w.pipe.out = nil, w.pipe.out[:0] }
+
+func (w *worker) add(c *conn) {
+	w.open.Add(1)
+	c.hs.place, c.hs.since = w.pending.PushBack(c), w.loop.Now()
+	if !w.sweep.Scheduled() {
+		w.loop.Schedule(&w.sweep, c.hs.since.Add(sweepEvery))
+	}
+	w.charge(c)
+}
+
+// remove is idempotent.
+func (w *worker) remove(c *conn) {
+	if hs := c.hs; hs.place != nil {
+		w.open.Add(-1)
+		w.pending.Remove(hs.place)
+		w.chargedBytes -= hs.charged
+		hs.place, hs.held = nil, nil
+	}
+}
+
+func (w *worker) setState(c *conn, s state) {
+	c.hs.state, c.hs.since = s, w.loop.Now()
+	w.pending.MoveToBack(c.hs.place)
+}
+
+// charge updates what c's handshake costs, and drops the oldest ones until all
+// fit.
+func (w *worker) charge(c *conn) {
+	hs := c.hs
+	if hs.place == nil {
+		return
+	}
+	cost := idleBytes + 2*hs.received // buffers double as they grow
+	if hs.started {
+		cost += startedBytes
+	}
+	w.chargedBytes, hs.charged = w.chargedBytes+cost-hs.charged, cost
+	for w.chargedBytes > w.pendingBytes {
+		w.drop(w.pending.Front().Value.(*conn), &w.evicted, errEvicted)
+	}
+}
+
+func (w *worker) drop(c *conn, result *atomic.Int64, err error) {
+	c.count(result, err)
+	w.remove(c)
+	c.Abort()
+}
+
+// dropOverdue ends the handshakes whose peers have kept them waiting.
+func (w *worker) dropOverdue() {
+	now, timeout := w.loop.Now(), peerTimeout
+	if holds(w.cfg.Crowded) {
+		timeout = crowdedTimeout
+	}
+	for e := w.pending.Front(); e != nil; {
+		c := e.Value.(*conn)
+		if now.Sub(c.hs.since) < timeout {
+			break
+		}
+		if e = e.Next(); c.hs.state == waiting || c.hs.state == refused {
+			w.drop(c, &w.timedOut, errTimeout)
+		}
+	}
+	if w.pending.Len() > 0 {
+		w.loop.Schedule(&w.sweep, now.Add(sweepEvery))
+	}
+}
+
+func (w *worker) enqueue(c *conn) {
+	w.setState(c, queued)
+	if c.hs.started {
+		w.later = append(w.later, c)
+	} else {
+		w.first = append(w.first, c)
+	}
+	w.submit()
+}
+
+// submit hands queued steps to the pool while there is room.
+func (w *worker) submit() {
+	for w.steps < stepsAtOnce && len(w.later)+len(w.first) > 0 {
+		queue := &w.later
+		if len(w.later) == 0 {
+			queue = &w.first
+		}
+		c := (*queue)[0]
+		if (*queue)[0], *queue = nil, (*queue)[1:]; len(*queue) == 0 {
+			*queue = nil
+		}
+		if !c.closing {
+			w.start(c)
+		}
+	}
+}
+
+func (w *worker) start(c *conn) {
+	hs := c.hs
+	hs.started, hs.in, hs.held = true, hs.held, nil
+	w.setState(c, running)
+	err := w.jobs.Submit(w.loop, func() func() {
+		c.step()
+		return func() {
+			w.done = append(w.done, c)
+			w.loop.Ring()
+		}
+	})
+	if err != nil { // the pool is closed
+		c.Abort()
+		return
+	}
+	w.steps++
+	w.charge(c)
+}
+
+// Drain implements loop.Drainer. A finished step continues here and not in its
+// completion: a handler reads the loop's mail inside OnData, while its input is
+// in the buffers that the next connection would overwrite.
+func (w *worker) Drain(time.Time) (more bool) {
+	if len(w.done) == 0 {
+		return false
+	}
+	for i := 0; i < len(w.done); i++ { // it can grow meanwhile, up to stepsAtOnce
+		if c := w.done[i]; !w.continueAfterStep(c) {
+			c.Abort()
+		}
+	}
+	w.steps -= len(w.done)
+	clear(w.done)
+	w.done = w.done[:0]
+	w.submit()
+	return false
+}
+
+func (w *worker) continueAfterStep(c *conn) (ok bool) {
+	defer w.loop.Recover()
+	c.stepped()
+	return true
+}
