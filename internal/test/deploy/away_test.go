@@ -12,7 +12,7 @@ import (
 )
 
 // awayStatus is what each proxy answers when it cannot connect to the relay.
-var awayStatus = map[string]int{"nginx": http.StatusBadGateway, "haproxy": http.StatusServiceUnavailable}
+var awayStatus = map[string]int{"nginx": http.StatusBadGateway, "haproxy": http.StatusServiceUnavailable, "caddy": http.StatusBadGateway}
 
 // The headers that identify EventSource.
 const (

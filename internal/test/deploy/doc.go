@@ -1,7 +1,7 @@
 // Package deploy runs the proxy snippets of docs/deploy between real
 // clients and a relay, replacing only ports and paths.
 //
-// It has tests only. nginx and HAProxy run as child processes, never as
+// It has tests only. The proxies run as child processes, never as
 // services, on loopback ports with a test certificate. A test is skipped if its
 // proxy is not installed. A replacement that matches nothing fails, which keeps
 // snippets and tests in step.
@@ -11,7 +11,7 @@
 // A tunnel lets the TCP-only clients of package relaytest reach a TLS port.
 //
 // TestBrowser controls a page of another origin in headless Chromium, with the
-// relay alone and behind both proxies. It runs under "make test-clients" only.
+// relay alone and behind each proxy. It runs under "make test-clients" only.
 // So does TestBrowserNodeAndPythonInflate, which reads compressed connections.
 // TestBrowserAdminPage uses the operator's page through Playwright.
 // The TestBrowserCursor tests kill the relays that a page with a cursor reads from.

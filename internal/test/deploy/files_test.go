@@ -128,6 +128,7 @@ func TestProxiesOutlastLoadBalancers(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, pattern string }{
 		{"nginx.conf", `(?s)\nserver \{.*\n +keepalive_timeout +(\w+);`},
+		{"Caddyfile", `\n\s+idle (\w+)`},
 		{"haproxy.cfg", `\n +timeout http-keep-alive +(\w+)`},
 		{"haproxy.cfg", `\n +timeout client +(\w+)`},
 	} {

@@ -34,8 +34,9 @@ type proxyKind struct {
 var (
 	nginx   = proxyKind{"nginx", "nginx.conf", []string{"443 ssl http2;", "443 ;"}, configureNginx}
 	haproxy = proxyKind{"haproxy", "haproxy.cfg", []string{"bind :443 ssl ", "bind :443 # ssl "}, configureHAProxy}
+	caddy   = proxyKind{"caddy", "Caddyfile", []string{"\nrelay.example {", "\nhttp:// {"}, configureCaddy}
 
-	proxyKinds = []proxyKind{nginx, haproxy}
+	proxyKinds = []proxyKind{nginx, haproxy, caddy}
 )
 
 // proxy is one running proxy.
@@ -44,6 +45,8 @@ type proxy struct {
 	dir     string
 	addr    string // of its port
 	backend string
+	caFile  string // what its clients trust
+	issues  bool   // it makes its certificate after it has begun to accept
 	output  lockedBuffer
 }
 
@@ -72,6 +75,7 @@ func startProxy(t *testing.T, kind proxyKind, backend string, pairs ...string) *
 	}
 	p := &proxy{kind: kind, dir: t.TempDir(), addr: "127.0.0.1:" + testrelay.FixedPort(t), backend: backend}
 	writeCertificate(t, p.dir)
+	p.caFile = filepath.Join(p.dir, "cert.pem")
 	snippet := exchange(t, readDeploy(t, kind.snippet), pairs...)
 	config, args := kind.configure(t, p, snippet)
 	path := filepath.Join(p.dir, kind.snippet)
@@ -79,6 +83,7 @@ func startProxy(t *testing.T, kind proxyKind, backend string, pairs ...string) *
 		t.Fatal(err)
 	}
 	cmd := exec.Command(binary, append(args, path)...)
+	cmd.Env = []string{"HOME=" + p.dir}
 	cmd.Stdout, cmd.Stderr = &p.output, &p.output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -114,7 +119,9 @@ func (p *proxy) awaitReady(t *testing.T, exited chan error) {
 		c, err := net.Dial("tcp", p.addr)
 		if err == nil {
 			_ = c.Close()
-			return
+			if !p.issues || strings.Contains(p.output.String(), "certificate obtained successfully") && p.shakesHands(t) {
+				return
+			}
 		}
 		select {
 		case err := <-exited:
@@ -158,6 +165,22 @@ func configureHAProxy(t *testing.T, p *proxy, snippet string) (string, []string)
 		"bind :443 ", "bind "+p.addr+" ",
 		"/etc/ssl/sluice/", p.dir+"/",
 		"127.0.0.1:8787", p.backend), []string{"-db", "-f"}
+}
+
+// configureCaddy keeps Caddy on loopback and in its directory, with an authority
+// of its own.
+func configureCaddy(t *testing.T, p *proxy, snippet string) (string, []string) {
+	_, port, _ := net.SplitHostPort(p.addr)
+	site := "\nhttp://:" + port + " {\nbind 127.0.0.1"
+	old := "\nhttp:// {"
+	if p.issues = !strings.Contains(snippet, old); p.issues {
+		old = "\n" + serverName + " {"
+		site = "\n" + serverName + ":" + port + ", https://:" + port + " {\nbind 127.0.0.1\ntls internal" // for any Host
+		p.caFile = filepath.Join(p.dir, ".local/share/caddy/pki/authorities/local/root.crt")
+	}
+	return exchange(t, snippet, old, site,
+		"\n{\n", "\n{\nadmin off\nskip_install_trust\nauto_https disable_redirects\ngrace_period 1ms\n",
+		"127.0.0.1:8787", p.backend), []string{"run", "--config"}
 }
 
 func (p *proxy) accessLog() string { return filepath.Join(p.dir, "access.log") }

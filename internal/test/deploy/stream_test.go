@@ -210,7 +210,7 @@ func TestStoppedReaderIsCut(t *testing.T) {
 	})
 }
 
-// Browsers and net/http speak HTTP/2 to both proxies.
+// Browsers and net/http speak HTTP/2 to every proxy.
 func TestStreamOverHTTP2(t *testing.T) {
 	eachProxy(t, func(t *testing.T, kind proxyKind) {
 		f := start(t, kind)

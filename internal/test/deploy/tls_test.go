@@ -61,13 +61,23 @@ func writeCertificate(t *testing.T, dir string) {
 // clientTLS trusts the proxy's certificate and nothing else.
 func (p *proxy) clientTLS(t *testing.T) *tls.Config {
 	t.Helper()
-	cert, err := os.ReadFile(filepath.Join(p.dir, "cert.pem"))
+	cert, err := os.ReadFile(p.caFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	pool := x509.NewCertPool()
 	pool.AppendCertsFromPEM(cert)
 	return &tls.Config{RootCAs: pool, ServerName: serverName}
+}
+
+// shakesHands reports whether the proxy completes a handshake.
+func (p *proxy) shakesHands(t *testing.T) bool {
+	t.Helper()
+	c, err := tls.Dial("tcp", p.addr, p.clientTLS(t))
+	if err == nil {
+		_ = c.Close()
+	}
+	return err == nil
 }
 
 // tunnel is a plain TCP port whose connections go to the proxy over TLS, from
