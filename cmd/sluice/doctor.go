@@ -177,9 +177,5 @@ func (a *app) doctorRelay(cmd *cli.Command) (*client.Relay, error) {
 	if err != nil {
 		return nil, cmdline.UsageError{Err: err}
 	}
-	relay, err := client.New(address, token)
-	if err != nil {
-		return nil, cmdline.UsageError{Err: err}
-	}
-	return relay, nil
+	return a.RelayAt(cmd, address, token)
 }

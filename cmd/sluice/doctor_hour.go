@@ -16,7 +16,7 @@ func (a *app) runLastHour(ctx context.Context, o doctor.Options, asJSON bool) er
 	if err := checkLastHour(o); err != nil {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s %w", flagDoctorHour, err)}
 	}
-	report, err := doctor.ReadLastHour(ctx, o.Admin, o.Relay.Token, o.Timeout)
+	report, err := doctor.ReadLastHour(ctx, o)
 	if report != nil {
 		if err := writeLastHour(a.Stdout, report, asJSON); err != nil {
 			return fmt.Errorf("doctor: %w: %w", errUnwritten, err)

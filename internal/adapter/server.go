@@ -97,6 +97,11 @@ func newServer(cfg Config, stop context.CancelFunc) (*server, error) {
 	if err != nil {
 		return nil, err
 	}
+	roots, err := client.LoadRoots(cfg.CAFile)
+	if err != nil { // hooks must still be served, and their events kept
+		cfg.Log.Warn("cannot read the saved --ca-file, so only the system's authorities are trusted", "error", err)
+	}
+	relay.Trust(roots)
 	relay = relay.WithTokenFile(cfg.TokenFile)
 	guard, err := auth.NewGuard(nil, false, true)
 	return &server{cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop, workers: map[string]*worker{}}, err

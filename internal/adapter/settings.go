@@ -31,6 +31,8 @@ type Settings struct {
 	Listen string `json:"listen"`          // loopback address and port
 	// TokenFile is where Token came from. Each connection reads it again.
 	TokenFile string `json:"token_file,omitempty"`
+	// CAFile holds certificate authorities to trust besides the system's.
+	CAFile string `json:"ca_file,omitempty"`
 	// HookKey is the bearer token of HTTP hooks. It keeps other local users out,
 	// and permits nothing but posting hooks.
 	HookKey          string   `json:"hook_key"`

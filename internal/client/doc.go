@@ -3,6 +3,7 @@
 //
 //   - Relay says where a relay is and makes requests. Dial opens a WebSocket,
 //     through a forward proxy with CONNECT.
+//   - LoadRoots adds a private certificate authority to the system's.
 //   - AnswerError sorts an unexpected answer into Busy, which is retried, and
 //     Refusal, which is final. Both carry the relay's reason.
 //   - Backoff chooses the wait between attempts. Reconnector also reports

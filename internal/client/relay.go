@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -29,6 +30,8 @@ type Relay struct {
 	// HTTP has no overall timeout, because streams do not end. Other requests use
 	// a context.
 	HTTP *http.Client
+	// Roots are the authorities that HTTP trusts, nil for the system's.
+	Roots *x509.CertPool
 
 	socket    string     // path of a Unix socket, "" for TCP
 	tokenFile *tokenFile // overrides Token, unless nil

@@ -27,12 +27,13 @@ func Join(a, b string) string {
 	return a + b
 }
 
-// WithoutURL strips the URL that package http adds to a transport error.
+// WithoutURL strips the URL that package http adds to a transport error. If the
+// cause is an unknown certificate authority, it adds AuthorityAdvice.
 func WithoutURL(err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
-		return u.Err
+		err = u.Err
 	}
-	return err
+	return withAuthorityAdvice(err)
 }
 
 // MaxReports is how many problems of one kind are reported one by one.

@@ -139,7 +139,15 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 		return err
 	}
 	if saved, err := client.New(s.URL, ""); err != nil || saved.String() != relay.String() {
-		s.URL, s.Token, s.TokenFile = relay.String(), "", "" // the saved token is another relay's
+		s.URL, s.Token, s.TokenFile, s.CAFile = relay.String(), "", "", "" // they were saved for another relay
+	}
+	if _, err := a.Roots(cmd); err != nil {
+		return err
+	}
+	if file := a.CAFile(cmd); file != "" {
+		if s.CAFile, err = filepath.Abs(file); err != nil {
+			return err
+		}
 	}
 	token, err := a.Token(cmd)
 	if token != "" {

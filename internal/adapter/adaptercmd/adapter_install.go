@@ -188,9 +188,12 @@ func (a *app) saveAdapterSettings(ctx context.Context, dir string, old, s adapte
 }
 
 func (a *app) printAdapterSettings(dir string, s adapter.Settings) {
-	token := "with a token"
+	access := "with a token"
 	if s.Token == "" {
-		token = "without a token"
+		access = "without a token"
+	}
+	if s.CAFile != "" {
+		access += ", trusting " + s.CAFile
 	}
 	fmt.Fprintf(a.Stdout, `
 Adapter settings for all tools, in %s:
@@ -202,7 +205,7 @@ Adapter settings for all tools, in %s:
   secret variables   %s
   keep PII           %t
 
-`, dir, s.URL, token, s.Listen, s.Capture, s.AttentionCapture, s.QuestionTimeout, cmp.Or(s.SecretVariables, "none"), s.KeepPII)
+`, dir, s.URL, access, s.Listen, s.Capture, s.AttentionCapture, s.QuestionTimeout, cmp.Or(s.SecretVariables, "none"), s.KeepPII)
 }
 
 func (a *app) printInstallNotes(change *install.Change, s adapter.Settings) {

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
@@ -107,7 +108,8 @@ func (d *doctor) checkTLS(ctx context.Context) finding {
 	a, err := d.askRaw(ctx)
 	if err != nil {
 		d.dead = "there is no TLS connection"
-		return fail("no TLS connection: "+reason(err).Error(), adviceTLS(err))
+		seen := strings.TrimSuffix(reason(err).Error(), "; "+client.AuthorityAdvice)
+		return fail("no TLS connection: "+seen, adviceTLS(err))
 	}
 	state := a.full.TLS
 	if state == nil || len(state.PeerCertificates) == 0 {
@@ -147,7 +149,7 @@ func adviceTLS(err error) string {
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return "renew the certificate; if it is fresh, the clock of this machine is wrong"
 	case errors.As(err, &unknown):
-		return "the certificate authority is not trusted here: serve the whole chain, or name your authority in SSL_CERT_FILE"
+		return "the certificate authority is not trusted here: serve the whole chain, or pass your authority with --ca-file"
 	case errors.As(err, &host):
 		return "the certificate is for another name: use that name, or get a certificate for this one"
 	case errors.As(err, &plain), strings.Contains(err.Error(), "server gave HTTP response"):

@@ -2,6 +2,8 @@ package doctor
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -106,7 +108,7 @@ func judgeMetrics(m map[string]float64) finding {
 func (d *doctor) askAdmin(ctx context.Context, address string) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
 	defer cancel()
-	response, err := getAdmin(ctx, address, "")
+	response, err := getAdmin(ctx, address, "", d.Relay.Roots)
 	if err != nil {
 		return nil, err
 	}
@@ -115,7 +117,7 @@ func (d *doctor) askAdmin(ctx context.Context, address string) (*answer, error) 
 
 // getAdmin sends a GET, with token unless that is empty. It uses no proxy and
 // follows no redirect.
-func getAdmin(ctx context.Context, address, token string) (*http.Response, error) {
+func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, reason(err)
@@ -123,7 +125,7 @@ func getAdmin(ctx context.Context, address, token string) (*http.Response, error
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	response, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots}}).RoundTrip(request)
 	if err != nil {
 		return nil, reason(err)
 	}

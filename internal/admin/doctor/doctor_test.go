@@ -361,7 +361,7 @@ func TestTLS(t *testing.T) {
 		return config
 	}
 	f("good", server.URL, trusting(time.Now()), OK, "certificate valid until")
-	f("unknown authority", server.URL, nil, Fail, "SSL_CERT_FILE")
+	f("unknown authority", server.URL, nil, Fail, "--ca-file")
 	f("expired", server.URL, trusting(time.Now().AddDate(200, 0, 0)), Fail, "renew the certificate")
 	named := trusting(time.Now())
 	named.ServerName = "other.test"

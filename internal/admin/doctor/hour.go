@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -33,13 +34,14 @@ func UsesDefaultAdmin(relay *client.Relay) bool {
 	return relay.String() == client.DefaultURL || relay.String() == "http://localhost:8787"
 }
 
-// ReadLastHour reads from the admin listener at the base URL admin. It sends the
-// token only if the listener asks for one. The timeout applies to each request.
+// ReadLastHour reads from the admin listener at the base URL o.Admin. It sends
+// the token only if the listener asks for one. The timeout applies to each request.
 //
 // If only the tables fail, as they do while a loop is stuck, it returns the rest
 // along with the error.
-func ReadLastHour(ctx context.Context, admin, token string, timeout time.Duration) (*LastHour, error) {
-	api, h := operatorAPI{base: admin, timeout: timeout}, &LastHour{Admin: admin}
+func ReadLastHour(ctx context.Context, o Options) (*LastHour, error) {
+	api, h := operatorAPI{base: o.Admin, timeout: o.Timeout, roots: o.Relay.Roots}, &LastHour{Admin: o.Admin}
+	token := o.Relay.Token
 	err := api.get(ctx, adminapi.PathViewer, &h.Viewer)
 	if errors.Is(err, errUnauthorized) && token != "" {
 		api.token = token
@@ -62,13 +64,14 @@ func ReadLastHour(ctx context.Context, admin, token string, timeout time.Duratio
 type operatorAPI struct {
 	base, token string
 	timeout     time.Duration
+	roots       *x509.CertPool
 }
 
 func (o operatorAPI) get(ctx context.Context, path string, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	address := o.base + path
-	response, err := getAdmin(ctx, address, o.token)
+	response, err := getAdmin(ctx, address, o.token, o.roots)
 	switch {
 	case errors.Is(err, errTimeout):
 		return fmt.Errorf("%s: no answer within %v (--timeout)", address, o.timeout)

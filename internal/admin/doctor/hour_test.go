@@ -94,7 +94,7 @@ func TestLastHourExplainsOtherServersAndKeepsTheToken(t *testing.T) {
 			}
 			handler.ServeHTTP(w, r)
 		}))
-		if _, err := ReadLastHour(t.Context(), server.URL, "secret", time.Minute); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := ReadLastHour(t.Context(), Options{Admin: server.URL, Relay: &client.Relay{Token: "secret"}, Timeout: time.Minute}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 		server.Close()
@@ -109,7 +109,7 @@ func TestLastHourSurvivesMissingTables(t *testing.T) {
 		_, _ = io.WriteString(w, `{"started":5}`)
 	}))
 	defer server.Close()
-	if h, err := ReadLastHour(t.Context(), server.URL, "", time.Minute); err == nil || h == nil || h.Hour.Started != 5 {
+	if h, err := ReadLastHour(t.Context(), Options{Admin: server.URL, Relay: &client.Relay{Token: ""}, Timeout: time.Minute}); err == nil || h == nil || h.Hour.Started != 5 {
 		t.Errorf("got %+v, %v; want the hour and an error", h, err)
 	}
 }

@@ -187,7 +187,11 @@ func (a *app) webhook(cmd *cli.Command) (*forward.Webhook, error) {
 	if err != nil {
 		return nil, err
 	}
-	return forward.NewWebhook(strings.TrimSpace(address), token, cmd.String(flagForwardFormat))
+	roots, err := a.Roots(cmd)
+	if err != nil {
+		return nil, err
+	}
+	return forward.NewWebhook(strings.TrimSpace(address), token, cmd.String(flagForwardFormat), roots)
 }
 
 // forwardInterval returns the time between requests at a rate such as 12/m. A

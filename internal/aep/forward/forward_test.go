@@ -33,7 +33,7 @@ type rig struct {
 func newRig(t *testing.T, handler http.HandlerFunc) *rig {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
-	hook, err := NewWebhook("http://user:password@"+server.Listener.Addr().String()+"/"+secret, "", "")
+	hook, err := NewWebhook("http://user:password@"+server.Listener.Addr().String()+"/"+secret, "", "", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,7 +118,7 @@ func TestFullUndeliveredFileStops(t *testing.T) {
 
 func TestFormatByHost(t *testing.T) {
 	for host, want := range map[string]string{"hooks.slack.com": "slack", "NTFY.sh:443": "ntfy", "ntfy.sh.example": "json"} {
-		if w, err := NewWebhook("https://"+host+"/x", "", ""); err != nil || w.Format != want {
+		if w, err := NewWebhook("https://"+host+"/x", "", "", nil); err != nil || w.Format != want {
 			t.Errorf("%s: %v, %v", host, w, err)
 		}
 	}

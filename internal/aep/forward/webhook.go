@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -30,8 +32,9 @@ type Webhook struct {
 }
 
 // NewWebhook returns the webhook at address. token is its bearer token, "" for
-// none. An empty format is chosen by the host.
-func NewWebhook(address, token, format string) (*Webhook, error) {
+// none. An empty format is chosen by the host. roots are the certificate
+// authorities to trust, nil for the system's.
+func NewWebhook(address, token, format string, roots *x509.CertPool) (*Webhook, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
 		return nil, errors.New("the webhook's URL is not a valid http:// or https:// URL")
@@ -42,6 +45,7 @@ func NewWebhook(address, token, format string) (*Webhook, error) {
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: attemptTimeout, IdleConnTimeout: attemptTimeout,
+		TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true,
 	}
 	return &Webhook{Format: format, url: u, token: token, transport: transport}, nil
 }

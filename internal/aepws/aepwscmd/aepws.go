@@ -66,6 +66,7 @@ func aepwsFlags() []cli.Flag {
 			Name: cmdline.FlagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + envAEPWSToken,
 			DefaultText: "none",
 		},
+		cmdline.CAFileFlag(),
 		&cli.StringFlag{Name: flagAEPWSTenant, Usage: "`TENANT` of the session", DefaultText: "none"},
 		&cli.StringFlag{
 			Name: flagAEPWSSessionID, Usage: "`ID` of the session; a new connection with the same ID takes it over",
@@ -92,6 +93,11 @@ func (a *app) aepwsPeer(cmd *cli.Command) (aepwsclient.Peer, error) {
 	if err != nil {
 		return usage(err)
 	}
+	roots, err := a.Roots(cmd)
+	if err != nil {
+		return usage(err)
+	}
+	p.Relay.Trust(roots)
 	if cmd.IsSet(cmdline.FlagTokenFile) || a.Variable(envAEPWSToken) == "" {
 		p.Relay = p.Relay.WithTokenFile(a.TokenFile(cmd))
 	}

@@ -1,6 +1,8 @@
 package cmdline
 
 import (
+	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,11 +19,15 @@ import (
 // one.
 const EnvURL = "SLUICE_URL"
 
+// EnvCAFile is the variable that names a private certificate authority.
+const EnvCAFile = "SLUICE_CA_FILE"
+
 // Flags of all commands that speak to a relay. There is none for the token
 // itself: everyone on the machine sees the arguments of a process.
 const (
 	FlagURL       = "url"
 	FlagTokenFile = "token-file"
+	FlagCAFile    = "ca-file"
 )
 
 // ErrNoFile refuses an empty flag that should name a file.
@@ -42,7 +48,53 @@ func RelayFlags() []cli.Flag {
 				" [" + settings.EnvTokenFile + "]",
 			DefaultText: "none",
 		},
+		CAFileFlag(),
 	}
+}
+
+// CAFileFlag returns the flag that [Env.Roots] reads. Every command that dials
+// has it.
+func CAFileFlag() cli.Flag {
+	return &cli.StringFlag{
+		Name: FlagCAFile, Usage: "also trust the certificate authorities in the PEM `FILE` [" + EnvCAFile + "]",
+		DefaultText: "only the system's",
+	}
+}
+
+// CAFile returns the file of --ca-file, else of [EnvCAFile], else "".
+func (e *Env) CAFile(cmd *cli.Command) string {
+	return cmp.Or(cmd.String(FlagCAFile), e.Variable(EnvCAFile))
+}
+
+// Roots returns the system's authorities and those of [Env.CAFile], or nil if
+// there is no such file. Any error is a UsageError.
+func (e *Env) Roots(cmd *cli.Command) (*x509.CertPool, error) {
+	source := EnvCAFile
+	if cmd.IsSet(FlagCAFile) {
+		if source = "--" + FlagCAFile; cmd.String(FlagCAFile) == "" {
+			return nil, UsageError{Err: fmt.Errorf("%s %w", source, ErrNoFile)}
+		}
+	}
+	roots, err := client.LoadRoots(e.CAFile(cmd))
+	if err != nil {
+		return nil, UsageError{Err: fmt.Errorf("%s: %w", source, err)}
+	}
+	return roots, nil
+}
+
+// RelayAt returns the relay at an address, with a client that trusts
+// [Env.Roots]. Any error is a UsageError.
+func (e *Env) RelayAt(cmd *cli.Command, address, token string) (*client.Relay, error) {
+	r, err := client.New(address, token)
+	if err != nil {
+		return nil, UsageError{Err: err}
+	}
+	roots, err := e.Roots(cmd)
+	if err != nil {
+		return nil, err
+	}
+	r.Trust(roots)
+	return r, nil
 }
 
 // Relay returns the relay that the flags and the environment name. Any error
@@ -52,9 +104,9 @@ func (e *Env) Relay(cmd *cli.Command) (*client.Relay, error) {
 	if err != nil {
 		return nil, UsageError{Err: err}
 	}
-	r, err := client.New(e.Address(cmd), token)
+	r, err := e.RelayAt(cmd, e.Address(cmd), token)
 	if err != nil {
-		return nil, UsageError{Err: err}
+		return nil, err
 	}
 	return r.WithTokenFile(e.TokenFile(cmd)), nil
 }

@@ -43,9 +43,5 @@ func firehoseURLFlag() cli.Flag {
 // firehoseRelay returns the relay that the flag and the environment name. Any
 // error is a cmdline.UsageError.
 func (a *app) firehoseRelay(cmd *cli.Command, token string) (*client.Relay, error) {
-	r, err := client.New(client.HTTPAddress(a.Address(cmd)), token)
-	if err != nil {
-		return nil, cmdline.UsageError{Err: err}
-	}
-	return r, nil
+	return a.RelayAt(cmd, client.HTTPAddress(a.Address(cmd)), token)
 }

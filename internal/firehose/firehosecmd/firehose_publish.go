@@ -64,6 +64,7 @@ func (a *app) firehosePublishCommand() *cli.Command {
 		Description: firehosePublishHelp,
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
+			cmdline.CAFileFlag(),
 			&cli.StringFlag{
 				Name: cmdline.FlagTokenFile, Usage: "send the first token in `FILE` (- for standard input) instead of " + envPublishToken,
 				DefaultText: "none",

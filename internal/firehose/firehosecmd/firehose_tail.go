@@ -73,6 +73,7 @@ func (a *app) firehoseTailCommand() *cli.Command {
 		Description: firehoseTailHelp,
 		Flags: []cli.Flag{
 			firehoseURLFlag(),
+			cmdline.CAFileFlag(),
 			&cli.StringFlag{Name: flagFirehoseCursor, Usage: "start after this sequence `NUMBER`; 0 replays all buffered frames", DefaultText: "live events only"},
 			&cli.StringFlag{Name: flagFirehoseCursorFile, Usage: "`FILE` that stores the cursor between runs", DefaultText: "none"},
 			&cli.StringSliceFlag{Name: flagFirehoseExclude, Usage: "leave out `KINDS`: commit, sync, identity, account; may be repeated"},

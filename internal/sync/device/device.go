@@ -2,6 +2,7 @@ package device
 
 import (
 	"cmp"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -35,6 +36,8 @@ type Options struct {
 	Log *slog.Logger
 	// SchemaVersion overrides the stored version, unless it is 0.
 	SchemaVersion int
+	// Roots are the certificate authorities to trust; nil selects the system's.
+	Roots *x509.CertPool
 	// Transport makes the requests; nil selects one with timeouts.
 	Transport http.RoundTripper
 	// Pace is the pause between polls and after network errors (default 5 s).

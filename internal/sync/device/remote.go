@@ -65,6 +65,7 @@ func (d *Device) remote(address string, id *synccrypt.Identity) (*remote, error)
 		if err != nil {
 			return nil, err
 		}
+		relay.Trust(d.o.Roots)
 		if t, ok := relay.HTTP.Transport.(*http.Transport); ok {
 			t.ResponseHeaderTimeout = 0 // it would run while an upload is still in the kernel's buffer
 		}

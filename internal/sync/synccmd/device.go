@@ -2,6 +2,7 @@ package synccmd
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -61,7 +62,7 @@ func (a *app) deviceCommand() *cli.Command {
 		Usage:        "sync rows and files with end-to-end encryption",
 		Description:  deviceHelp,
 		OnUsageError: deviceUsageError,
-		Flags:        []cli.Flag{deviceDirFlag()},
+		Flags:        []cli.Flag{deviceDirFlag(), cmdline.CAFileFlag()},
 		Commands: []*cli.Command{
 			a.deviceInitCommand(), a.deviceRestoreCommand(), a.deviceRelayCommand(),
 			a.devicePutCommand(), a.deviceGetCommand(), a.deviceListCommand(), a.deviceDeleteCommand(),
@@ -96,9 +97,10 @@ func inheritFlags(names ...string) cli.BeforeFunc {
 // other goroutines.
 type deviceRun struct {
 	*app
-	cmd  *cli.Command
-	out  *deviceOutput
-	line *syncLine // progress of the current or last sync, or nil
+	cmd   *cli.Command
+	out   *deviceOutput
+	roots *x509.CertPool // authorities of the relays, nil for the system's
+	line  *syncLine      // progress of the current or last sync, or nil
 }
 
 // deviceOutput wraps standard output and records its error, to distinguish its
@@ -129,13 +131,17 @@ func (a *app) deviceSubcommand(name, usage, arguments, description string,
 		// An address or a name may hold commas.
 		DisableSliceFlagSeparator: true,
 		OnUsageError:              deviceUsageError,
-		Flags:                     append([]cli.Flag{deviceDirFlag()}, flags...),
-		Before:                    inheritFlags(flagDeviceDir),
+		Flags:                     append([]cli.Flag{deviceDirFlag(), cmdline.CAFileFlag()}, flags...),
+		Before:                    inheritFlags(flagDeviceDir, cmdline.FlagCAFile),
 		Action: func(ctx context.Context, cmd *cli.Command) error {
+			roots, err := a.Roots(cmd)
+			if err != nil {
+				return err
+			}
 			ctx, stop := a.UntilSignal(ctx)
 			defer stop()
-			r := &deviceRun{app: a, cmd: cmd, out: &deviceOutput{Writer: a.Stdout}}
-			err := run(r, ctx)
+			r := &deviceRun{app: a, cmd: cmd, out: &deviceOutput{Writer: a.Stdout}, roots: roots}
+			err = run(r, ctx)
 			switch _, usage := errors.AsType[cmdline.UsageError](err); {
 			case err == nil || usage || err.Error() == "":
 				return err
@@ -211,7 +217,7 @@ func (r *deviceRun) with(do func(*device.Device) error) error {
 	if err != nil {
 		return err
 	}
-	d, err := device.Open(dir, device.Options{Log: r.deviceLog()})
+	d, err := device.Open(dir, device.Options{Log: r.deviceLog(), Roots: r.roots})
 	if err != nil {
 		return absentDevice(dir, err)
 	}

@@ -48,6 +48,7 @@ func (a *app) syncCompactCommand() *cli.Command {
 		&cli.StringFlag{
 			Name: cmdline.FlagURL, Usage: "the relay's address: http, https or unix:/path [" + cmdline.EnvURL + "]", DefaultText: client.DefaultURL,
 		},
+		cmdline.CAFileFlag(),
 		&cmdline.DurationFlag{Name: flagSyncTimeout, Usage: "maximum `DURATION` to wait for the relay's answer", Value: 10 * time.Minute},
 		&cli.BoolFlag{Name: flagSyncOffline, Usage: "compact the database of a stopped relay"})
 }
@@ -107,9 +108,9 @@ func (a *app) compactOnline(ctx context.Context, cmd *cli.Command) (r reclaimed,
 		return r, cmdline.UsageError{Err: fmt.Errorf("%s is not set: give it to the relay and to this command, "+
 			"or stop the relay and use --%s: see %s --help", envAdminToken, flagSyncOffline, cmd.FullName())}
 	}
-	relay, err := client.New(a.Address(cmd), token)
+	relay, err := a.RelayAt(cmd, a.Address(cmd), token)
 	if err != nil {
-		return r, cmdline.UsageError{Err: err}
+		return r, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v; the relay continues compacting", timeout))
 	defer cancel()
@@ -131,7 +132,7 @@ func askToCompact(ctx context.Context, relay *client.Relay) (r reclaimed, err er
 	}
 	answer, err := relay.HTTP.Do(req)
 	if err != nil {
-		return r, fmt.Errorf("%w: if the relay is stopped, use --%s", err, flagSyncOffline)
+		return r, fmt.Errorf("%s: %w; if the relay is stopped, use --%s", relay, client.WithoutURL(err), flagSyncOffline)
 	}
 	defer answer.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxCompactAnswer))
