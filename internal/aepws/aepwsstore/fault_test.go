@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/lib/sqldb"
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/smalldisk"
 )
 
 // copyDatabase copies a database with the first bytes of its log, all if cut is
@@ -282,15 +283,7 @@ func TestDiskFull(t *testing.T) {
 // A file system that is really full: the database cannot be made, or not grow;
 // what was stored stays, and with room all goes on.
 func TestFullFileSystem(t *testing.T) {
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+strconv.Itoa(1<<20)); err != nil {
-		t.Skipf("a file system cannot be mounted here (%v); TestDiskFull is near it", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
+	dir := smalldisk.Mount(t, 1<<20)
 	ballast := filepath.Join(dir, "ballast")
 	fill := func() {
 		t.Helper()

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/firehose/state"
+	"github.com/sluice-relay/sluice/internal/test/smalldisk"
 )
 
 // killPath names the database of the child process of TestKill.
@@ -117,15 +118,7 @@ func killChild(t *testing.T, path string) {
 // F28 on a file system that is really full: the database cannot be made, or not
 // grow; what was stored stays, and with room all goes on.
 func TestFullFileSystem(t *testing.T) {
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+strconv.Itoa(1<<20)); err != nil {
-		t.Skipf("a file system cannot be mounted here (%v); TestDiskFull is near it", err)
-	}
-	t.Cleanup(func() {
-		if err := syscall.Unmount(dir, 0); err != nil {
-			t.Error(err)
-		}
-	})
+	dir := smalldisk.Mount(t, 1<<20)
 	ballast := filepath.Join(dir, "ballast")
 	fill := func() {
 		t.Helper()

@@ -9,10 +9,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
+
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
 const (
@@ -80,7 +81,8 @@ func (s *supervisor) spawn(ctx context.Context, p process) (*exec.Cmd, error) {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = s.dir, log, log
 	cmd.Env = append([]string{"HOME=" + s.dir, token}, p.env...) // none of the user's settings
 	// Ctrl-C reaches only the supervisor, and no process outlives it.
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = platform.Attached()
+	cmd.SysProcAttr.Setpgid = true
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ import (
 // PageBytes is the size of a SQLite page.
 const PageBytes = 4096
 
-// FillDisk uses up the free space of a SmallDisk. To free the space again,
+// FillDisk uses up the free space of a smalldisk.Mount. To free the space again,
 // remove the returned file.
 func FillDisk(tb testing.TB, dir string) string {
 	tb.Helper()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/smalldisk"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -44,7 +45,7 @@ func untilRefused(t *testing.T, a *client, prefix string, before int64, tries in
 // retryable, subscribers stay and miss nothing, and with room it goes on, after a
 // kill too. Nothing that was acknowledged is lost.
 func TestFullDisk(t *testing.T) {
-	dir := testrelay.SmallDisk(t, 4<<20)
+	dir := smalldisk.Mount(t, 4<<20)
 	p := start(t, dir)
 	pub := join(t, p.Addr, "publisher")
 	live := mustFollow(t, p.Addr, "live", filterFrom("", "at_least_once"))
@@ -84,7 +85,7 @@ func TestFullDisk(t *testing.T) {
 // TestStartOnFullDisk: a relay starts on a disk that is full, or says what is
 // wrong. It refuses what it cannot keep, and gives out what it has.
 func TestStartOnFullDisk(t *testing.T) {
-	dir := testrelay.SmallDisk(t, 4<<20)
+	dir := smalldisk.Mount(t, 4<<20)
 	p := start(t, dir)
 	_, last := join(t, p.Addr, "publisher").mustPublishMany(t, "e", 100, 100)
 	p.Kill()

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/smalldisk"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -44,7 +45,7 @@ func untilRefused(t *testing.T, pub *publisher, book *ledger, tries int) (taken 
 // 503, consumers stay and miss nothing, and with room it goes on, after a kill
 // too. No number comes twice.
 func TestFullDisk(t *testing.T) {
-	dir := testrelay.SmallDisk(t, 2<<20)
+	dir := smalldisk.Mount(t, 2<<20)
 	settings := []string{"FIREHOSE_SEQ_FLOOR=1", "FIREHOSE_SEQ_RESERVE=1"}
 	book := newLedger()
 	p := start(t, dir, settings...)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/smalldisk"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -65,7 +66,7 @@ func (f *filling) same(t *testing.T, when string) {
 // uploads get 503, large ones whose body is spooled too; nothing is half there;
 // reads go on, after a kill too; and with room pushes go on, without a restart.
 func TestFullDisk(t *testing.T) {
-	dir := testrelay.SmallDisk(t, 4<<20)
+	dir := smalldisk.Mount(t, 4<<20)
 	p := start(t, dir)
 	f := &filling{api: newAPI(p.Addr), stored: map[string]string{}}
 	ballast := filepath.Join(dir, "ballast")

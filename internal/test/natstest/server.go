@@ -7,11 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
@@ -76,15 +78,25 @@ func Start(t testing.TB, n int, lines ...string) *Cluster {
 
 // Reserve returns a loopback address that the kernel assigns to nobody else
 // during the test. The socket never listens, so a server can share its port.
+// Only Linux allows that; elsewhere the port is just free for now.
 func Reserve(t testing.TB) string {
 	check := func(err error) {
 		if err != nil {
 			t.Fatalf("reserve a port: %v", err)
 		}
 	}
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	syscall.ForkLock.RLock()
+	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
+	if err == nil {
+		syscall.CloseOnExec(fd)
+	}
+	syscall.ForkLock.RUnlock()
 	check(err)
-	t.Cleanup(func() { check(syscall.Close(fd)) })
+	if release := func() { check(syscall.Close(fd)) }; runtime.GOOS == "linux" {
+		t.Cleanup(release)
+	} else {
+		defer release()
+	}
 	check(syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
 	check(syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
 	addr, err := syscall.Getsockname(fd)
@@ -141,7 +153,7 @@ func (s *Server) leads() bool {
 // Start starts a server that was killed or stopped. It does not wait for it.
 func (s *Server) Start() {
 	cmd := exec.Command(Program(s.t), "-c", s.config, "-js", "-sd", s.Dir, "-l", s.config+".log")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = platform.Attached()
 	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)

@@ -1,4 +1,4 @@
-package testrelay
+package smalldisk
 
 import (
 	"strconv"
@@ -6,13 +6,13 @@ import (
 	"testing"
 )
 
-// SmallDisk mounts a file system of the given size and returns its directory.
+// Mount mounts a file system of the given size and returns its directory.
 // It skips the test if mounting is not permitted.
-func SmallDisk(tb testing.TB, bytes int) string {
+func Mount(tb testing.TB, bytes int) string {
 	tb.Helper()
 	dir := tb.TempDir()
 	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size="+strconv.Itoa(bytes)); err != nil {
-		tb.Skipf("a file system cannot be mounted here (%v); TestFileLimit covers a similar fault", err)
+		tb.Skipf("a file system cannot be mounted here: %v", err)
 	}
 	tb.Cleanup(func() {
 		if err := syscall.Unmount(dir, 0); err != nil {

@@ -2,6 +2,7 @@ package platform
 
 import (
 	"runtime"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
@@ -16,3 +17,7 @@ func RunInBackground() {
 	runtime.LockOSThread()
 	_ = unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), backgroundNice)
 }
+
+// Attached returns the attributes of a child process that is killed when its
+// parent dies.
+func Attached() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
