@@ -125,6 +125,12 @@ func TestInflate(t *testing.T) {
 	f("\x00\x05\x00\xfa\xffHello\x00", 5, "Hello", nil)
 	f(final, 5, "Hello", nil)
 	f(final+"more", 5, "", wsframe.ErrCompressedData)
+	unpadded := final[:len(final)-1]
+	f(unpadded+compressedHello, 10, "HelloHello", nil)
+	f(unpadded+compressedHello, 9, "", wsframe.ErrMessageTooBig)
+	f(unpadded+"\xf2\x00\x11\x00\x00", 10, "HelloHello", nil) // refers to the text before the final block
+	f("\x01\x02\x00\xfd\xffHe\x03\x00"+unpadded+final, 12, "HeHelloHello", nil)
+	f(strings.Repeat(unpadded, 9000)+"\x00", 45000, strings.Repeat("Hello", 9000), nil)
 	f("\x00", 5, "", nil)
 	f("", 5, "", nil)
 	f("\x00\x40\x00\xbf\xffcut short", 99, "", wsframe.ErrCompressedData)
@@ -132,14 +138,32 @@ func TestInflate(t *testing.T) {
 	f(strings.Repeat("\x00"+flushTail, 9000)+compressedHello, 5, "Hello", nil)
 }
 
+// Empty final blocks produce nothing, but each costs a copy of the window. Covers R703.
+func TestFinalBlocksCountAsWork(t *testing.T) {
+	const blocks = 100
+	payload := string(AppendStored(nil, make([]byte, windowBytes))) + strings.Repeat("\x03\x00", blocks) + compressedHello
+	var z Inflater
+	z.Start(wsframe.Message{Op: wsframe.OpBinary, Payload: []byte(payload)}, 1<<20)
+	defer z.Stop()
+	work := 0
+	for !z.Done() {
+		_, out := z.Step()
+		work += out
+	}
+	if msg, err := z.Message(); err != nil || len(msg.Payload) != windowBytes+5 || work < blocks*windowBytes {
+		t.Errorf("%d bytes (%v) for work of %d", len(msg.Payload), err, work)
+	}
+}
+
 func FuzzInflate(f *testing.F) {
+	f.Add("\xf3\x48\xcd\xc9\xc9\x07\x00" + compressedHello)
 	f.Add(compressedHello)
 	f.Fuzz(func(t *testing.T, payload string) {
 		got, err := inflateInSteps(t, new(Inflater), payload, 1<<16)
 		if err != nil {
 			return
 		}
-		if want, err := referenceInflate([]byte(payload + flushTail)); err == nil && got != want {
+		if want, err := referenceInflate([]byte(payload + flushTail)); err == nil && !strings.HasPrefix(got, want) { // it stops at a final block
 			t.Errorf("got %q, want %q", got, want)
 		}
 	})

@@ -15,6 +15,8 @@ import (
 const (
 	// One step reads at most stepInBytes and writes at most a window of 32 KiB.
 	stepInBytes = 4 << 10
+	// windowBytes is how far back a block may refer.
+	windowBytes = 32 << 10
 	// decoderBytes is about the size of a decoder's window, tables and stack.
 	decoderBytes = 64 << 10
 	// messageEnd restores the tail that the sender removed and ends the stream.
@@ -33,6 +35,11 @@ type Inflater struct {
 	out       []byte
 	keptBytes int
 	err       error // io.EOF once the message is complete
+
+	// The decoder stops at a final block, but more may follow (RFC 7692, section
+	// 7.2.1). It is then restarted with a copy of its window.
+	restart     bool
+	copiedBytes int
 
 	// The decoder can read any number of empty blocks without returning, so for a
 	// long message it runs as a coroutine that source suspends.
@@ -67,7 +74,7 @@ func (z *Inflater) Start(msg wsframe.Message, limit int64) {
 	}
 	z.source = source{payload: msg.Payload, end: messageEnd}
 	z.buffered.Reset(&z.source)
-	z.op, z.limit, z.out = msg.Op, limit, z.out[:0]
+	z.op, z.limit, z.out, z.restart, z.copiedBytes = msg.Op, limit, z.out[:0], false, 0
 	z.err = z.decoder.(flate.Resetter).Reset(z.buffered, nil)
 	switch {
 	case len(msg.Payload) == 0:
@@ -78,15 +85,15 @@ func (z *Inflater) Start(msg wsframe.Message, limit int64) {
 }
 
 // Step continues a message that is not Done. It returns the bytes read and
-// written.
+// written, which include the copy of the window after a final block.
 func (z *Inflater) Step() (in, out int) {
-	in, out = len(z.source.payload), len(z.out)
+	in, out = len(z.source.payload), len(z.out)+z.copiedBytes
 	if z.resume != nil {
 		z.resume()
 	} else {
 		z.read()
 	}
-	return in - len(z.source.payload), len(z.out) - out
+	return in - len(z.source.payload), len(z.out) + z.copiedBytes - out
 }
 
 func (z *Inflater) run(suspend func(struct{}) bool) {
@@ -98,12 +105,23 @@ func (z *Inflater) run(suspend func(struct{}) bool) {
 }
 
 func (z *Inflater) read() {
+	if z.restart {
+		window := z.out[max(len(z.out)-windowBytes, 0):]
+		z.restart, z.copiedBytes = false, z.copiedBytes+len(window)
+		z.err = z.decoder.(flate.Resetter).Reset(z.buffered, window)
+		return
+	}
 	if n := len(z.out); n == cap(z.out) { // double it, up to one byte over the limit
 		more := min(int64(max(n, stepInBytes)), z.limit-int64(n)) + 1
 		z.out = append(make([]byte, 0, n+int(more)), z.out...)
 	}
 	n, err := z.decoder.Read(z.out[len(z.out):cap(z.out)])
 	z.out, z.err = z.out[:len(z.out)+n], err
+	// A single byte after a final block is the start of the empty block that ends
+	// every message (section 7.2.3.4).
+	if err == io.EOF && z.buffered.Buffered()+len(z.source.payload)+len(z.source.end)-len(messageEnd) > 1 {
+		z.restart, z.err = true, nil
+	}
 }
 
 // Done reports whether the message is complete or has failed.
@@ -112,12 +130,10 @@ func (z *Inflater) Done() bool { return z.err != nil || int64(len(z.out)) > z.li
 // Message returns the message that is Done, which is valid until Stop, or a
 // *wsframe.Error.
 func (z *Inflater) Message() (wsframe.Message, error) {
-	// One byte may follow the sender's own final block (RFC 7692, section 7.2.3.4).
-	trailing := z.buffered.Buffered() + len(z.source.payload) + len(z.source.end) - len(messageEnd)
 	switch {
 	case int64(len(z.out)) > z.limit:
 		return wsframe.Message{}, wsframe.ErrMessageTooBig
-	case z.err != io.EOF || trailing > 1:
+	case z.err != io.EOF:
 		return wsframe.Message{}, wsframe.ErrCompressedData
 	case z.op == wsframe.OpText && !utf8.Valid(z.out):
 		return wsframe.Message{}, wsframe.ErrTextUTF8
