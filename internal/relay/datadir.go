@@ -28,7 +28,7 @@ func (r *Relay) checkStores() error {
 	case isFull(err):
 		// What is stored can still be served, and space may come back.
 		r.log.Warn("the data directory is full", "error", err)
-	case r.cfg.DataSet:
+	case r.cfg.DataSet && r.cfg.Named:
 		return &settings.VariableError{Env: settings.EnvData, Err: err}
 	default:
 		r.noData = true

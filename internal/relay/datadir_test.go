@@ -36,24 +36,32 @@ func unusableDataDirs(t *testing.T) []string {
 	return paths
 }
 
-func TestUnusableDataDirStopsTheStartIfSet(t *testing.T) {
+// Covers R924.
+func TestUnusableDataDirStopsTheStartIfAStoreIsAskedFor(t *testing.T) {
 	for _, path := range unusableDataDirs(t) {
-		cfg := fixture.Config(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
-		r, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test")
-		if wrong, ok := errors.AsType[*settings.VariableError](err); !ok || wrong.Env != settings.EnvData {
-			t.Errorf("%s: %v, want an error of SLUICE_DATA", path, err)
-		}
-		if err == nil {
-			_ = errors.Join(r.Start(), r.Shutdown(t.Context()))
+		for _, env := range []map[string]string{
+			{"SLUICE_SURFACES": "aep,sync", "SLUICE_DATA": path},
+			{"SLUICE_SURFACES": "", "SLUICE_HISTORY": "64MiB", "SLUICE_DATA": path},
+		} {
+			if env["SLUICE_HISTORY"] != "" && filepath.Base(path) == "restored" {
+				continue // only the file of sync is read-only
+			}
+			r, err := relay.New(fixture.Config(t, env), slog.New(slog.DiscardHandler), "test")
+			if wrong, ok := errors.AsType[*settings.VariableError](err); !ok || wrong.Env != settings.EnvData {
+				t.Errorf("%v: %v, want an error of SLUICE_DATA", env, err)
+			}
+			if err == nil {
+				_ = errors.Join(r.Start(), r.Shutdown(t.Context()))
+			}
 		}
 		fixture.Start(t, map[string]string{"SLUICE_SURFACES": "aep", "SLUICE_DATA": path}) // stores nothing
 	}
 }
 
-func TestUnusableDefaultDataDirOnlyWarns(t *testing.T) {
+// Covers R924.
+func TestUnusableDataDirOtherwiseOnlyWarns(t *testing.T) {
 	for _, path := range unusableDataDirs(t) {
-		cfg := fixture.Config(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": ""})
-		cfg.Data = path
+		cfg := fixture.Config(t, map[string]string{"SLUICE_SURFACES": "", "SLUICE_DATA": path})
 		r := fixture.Run(t, cfg)
 		if !strings.Contains(r.Log.String(), `level=WARN msg="the data directory is not usable`) {
 			t.Errorf("%s: no warning in\n%s", path, r.Log.String())

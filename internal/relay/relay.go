@@ -51,7 +51,7 @@ type Relay struct {
 	monitor  *monitor.Monitor
 	// beating starts the heartbeat on its first call, and returns when that was.
 	beating func() time.Time
-	// noData reports that the default data directory was unusable at the start.
+	// noData reports that the data directory was unusable at the start.
 	noData bool
 
 	// Set by Run, before it shuts down.

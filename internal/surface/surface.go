@@ -33,7 +33,7 @@ type Checker interface {
 	Check(s *settings.Set, served bool, others []Route)
 }
 
-// Storer is a Module that stores by default. If the default data directory is
+// Storer is a Module that stores by default. If the data directory is
 // unusable, the relay runs without such a surface rather than not at all.
 type Storer interface {
 	// File is the name of its database in the data directory.
