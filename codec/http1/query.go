@@ -26,22 +26,37 @@ func QueryValue(rawQuery []byte, name string) (value string, ok bool) {
 	return "", false
 }
 
-// RepeatedQuery returns the first of names that occurs more than once in a query
-// string, or "". Names are decoded as by QueryValue. Empty values count, because
-// an empty first value hides the second. Any goroutine.
+// RepeatedQuery returns the first of names that occurs in a query string with
+// different values, or "". Names and values are decoded as by QueryValue. Empty
+// values count, because an empty first value hides the second. Any goroutine.
 func RepeatedQuery(rawQuery []byte, names ...string) string {
 	for _, name := range names {
+		var first []byte
 		seen := false
 		for pair := range bytes.SplitSeq(rawQuery, []byte("&")) {
-			if rawName, _, _ := bytes.Cut(pair, []byte("=")); formEqual(rawName, name) {
-				if seen {
-					return name
-				}
-				seen = true
+			switch rawName, value, _ := bytes.Cut(pair, []byte("=")); {
+			case !formEqual(rawName, name):
+			case !seen:
+				first, seen = value, true
+			case !sameOctets(first, value):
+				return name
 			}
 		}
 	}
 	return ""
+}
+
+// sameOctets reports whether a and b decode to the same octets.
+func sameOctets(a, b []byte) bool {
+	for len(a) > 0 && len(b) > 0 {
+		x, n := formOctet(a)
+		y, k := formOctet(b)
+		if x != y {
+			return false
+		}
+		a, b = a[n:], b[k:]
+	}
+	return len(a) == len(b)
 }
 
 // formEqual reports whether raw decodes to name.

@@ -15,19 +15,28 @@ func (h *Head) RouteMethod() string {
 }
 
 // Authorization returns the value of the Authorization header, nil if there is
-// none. ok is false if the header is repeated with different values. Such a
-// request must be refused: a proxy may have checked the other value.
+// none. Of several, it returns the one with the scheme Bearer, or else the first:
+// a proxy may add its own, such as Basic. ok is false if those with Bearer differ.
+// Such a request must be refused: a proxy may have checked the other token.
 func (h *Head) Authorization() (value []byte, ok bool) {
 	for name, v := range h.Each {
-		if !equalFold(name, "authorization") {
-			continue
-		}
-		if value != nil && !bytes.Equal(v, value) {
+		switch {
+		case !equalFold(name, "authorization"):
+		case value == nil, IsBearer(v) && !IsBearer(value):
+			value = v[:len(v):len(v)]
+		case IsBearer(v) && !bytes.Equal(v, value):
 			return nil, false
 		}
-		value = v[:len(v):len(v)]
 	}
 	return value, true
+}
+
+// IsBearer reports whether an Authorization value has the scheme Bearer.
+func IsBearer(value []byte) bool {
+	if i := bytes.IndexAny(value, " \t"); i >= 0 {
+		value = value[:i]
+	}
+	return equalFold(value, "bearer")
 }
 
 // Proxied reports whether the request says that it came through a proxy. Any

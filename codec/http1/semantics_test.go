@@ -17,6 +17,7 @@ func TestListsAndAuthorization(t *testing.T) {
 	f("Accept: x/y\r\naccept: , A/B ; q=1", true, true)
 	f("Accept: a/bc", false, true)
 	f("Authorization: a\r\nAUTHORIZATION:  a ", false, true)
-	f("Authorization:\r\nAuthorization: a", false, false)
-	f("Authorization: a\r\nAuthorization: a\r\nAuthorization: A", false, false)
+	f("Authorization: Bearer\r\nAuthorization: Bearer a", false, false)
+	f("Authorization: Bearer a\r\nAuthorization: Bearer a\r\nAuthorization: bearer\tA", false, false)
+	f("Authorization: Basic a\r\nAuthorization: Bearer a\r\nAuthorization: Basic b", false, true)
 }

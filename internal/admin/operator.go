@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -72,7 +73,13 @@ func (s *Server) serveWithGrant(w http.ResponseWriter, r *http.Request, next ope
 // authenticate returns the grant of the token in the Authorization header. It
 // waits for the check of a signed token that the relay has not seen yet.
 func (s *Server) authenticate(r *http.Request) (*auth.Grant, error) {
-	header, now := []byte(r.Header.Get("Authorization")), time.Now()
+	var header []byte
+	for _, value := range r.Header.Values("Authorization") {
+		if !http1.IsBearer(header) { // a proxy may add its own
+			header = []byte(value)
+		}
+	}
+	now := time.Now()
 	unverified := s.cfg.Auth.Unverified(header, "", now)
 	if len(unverified) == 0 {
 		return s.cfg.Auth.Authenticate(header, "", now)

@@ -92,7 +92,10 @@ func (a *apiRig) want(request string, status int, text string, headers ...string
 	r := httptest.NewRequest(parts[0], parts[1], strings.NewReader(parts[2]))
 	r.Header = http.Header{"Content-Type": {"application/json"}, "Host": {"localhost:8788"}}
 	for i := 0; i < len(headers); i += 2 {
-		r.Header.Set(headers[i], headers[i+1])
+		if headers[i] != "Authorization" {
+			r.Header.Del(headers[i])
+		}
+		r.Header.Add(headers[i], headers[i+1])
 	}
 	r.Host = r.Header.Get("Host")
 	w := httptest.NewRecorder()
@@ -140,6 +143,7 @@ func TestAPINeedsOperateInAHeader(t *testing.T) {
 		a.want(request, 403, textFiltered, bearing("filtered")...)
 		a.want(request, 200, "", bearing("ops")...)
 		a.want(request, 200, "", bearing("plain")...)
+		a.want(request, 200, "", bearing("ops", "Authorization", "Basic eDp5")...)
 	}
 	a.want(getTables+"?access_token=ops"+tokenSuffix, 401, "no token")
 	for _, path := range []string{"/", "/metrics", "/readyz", "/livez", "/consumers"} {

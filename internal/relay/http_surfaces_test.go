@@ -86,7 +86,7 @@ func TestGzipOnEveryPostRoute(t *testing.T) {
 func TestRepeatedAuthorization(t *testing.T) {
 	t.Parallel()
 	f := fixture.StartAllSurfaces(t)
-	const wrong = "Authorization: Bearer other"
+	const wrong, basic = "Authorization: Bearer other", "Authorization: Basic eDp5"
 	for _, c := range []struct {
 		target, body string // without a body it is a handshake
 		status       int
@@ -106,6 +106,9 @@ func TestRepeatedAuthorization(t *testing.T) {
 			return handshakeHead(t, f, c.target, headers...)
 		}
 		fixture.WantStatusText(t, c.target+" equal", send(fixture.PublishAuth, fixture.PublishAuth), c.status, "")
+		fixture.WantStatusText(t, c.target+" Basic first", send(basic, fixture.PublishAuth), c.status, "")
+		fixture.WantStatusText(t, c.target+" Basic last", send(fixture.PublishAuth, basic), c.status, "")
+		fixture.WantStatusText(t, c.target+" Basic between", send(fixture.PublishAuth, basic, wrong), 401, "")
 		fixture.WantStatusText(t, c.target+" right first", send(fixture.PublishAuth, wrong), 401, "")
 		fixture.WantStatusText(t, c.target+" wrong first", send(wrong, fixture.PublishAuth), 401, "")
 	}
@@ -126,6 +129,11 @@ func TestRepeatedQueryParameter(t *testing.T) {
 			fixture.WantStatusText(t, path, handshakeHead(t, f, path+"?access_token="+q), 400, "")
 		}
 	}
+	same := "?access_token=" + fixture.Token + "&access_token=" + fixture.Token + "&session_id=s&session_id=%73"
+	for path, status := range map[string]int{"/socket": 101, "/aep": 101, "/connections": 200} {
+		fixture.WantStatusText(t, path, handshakeHead(t, f, path+same), status, "")
+	}
+	fixture.WantStatusText(t, "equal", f.Get(t, "/stream?live=0&filter={}&filter=%7B%7D&capture=&capture", fixture.PublishAuth), 200, "")
 	wantReadable(t, "filter", f.Get(t, "/stream?live=0&filter=&filter=%7B%7D"), 400, "filter")
 	wantReadable(t, "capture", f.Get(t, "/stream?live=0&capture=full&capture=none"), 400, "capture")
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
-var errRepeatedToken = errors.New("the Authorization header or the access_token parameter is repeated")
+var errRepeatedToken = errors.New("the Authorization header or the access_token parameter is repeated with another token")
 
 // authenticate returns the grant of a request's token (R40).
 func (s *Surface) authenticate(x *serve.Exchange) (*auth.Grant, error) {

@@ -140,13 +140,13 @@ func isPreflight(h *http1.Head) bool {
 	return string(h.Method) == "OPTIONS" && routes[string(h.Path)].cors
 }
 
-// refuseRepeated answers 400 if one of names is repeated in the query, and
-// reports whether it did. A proxy that appends such a parameter to restrict a
+// refuseRepeated answers 400 if one of names has different values in the query,
+// and reports whether it did. A proxy that appends such a parameter to restrict a
 // client must not be overruled by the client's own.
 func refuseRepeated(x *serve.Exchange, names ...string) bool {
 	name := http1.RepeatedQuery(x.Head.RawQuery, names...)
 	if name != "" {
-		respond(x, 400, textCORSFields, []byte("the query parameter "+name+" is repeated\n"))
+		respond(x, 400, textCORSFields, []byte("the query parameter "+name+" is repeated with different values\n"))
 	}
 	return name != ""
 }

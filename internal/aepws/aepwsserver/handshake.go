@@ -40,7 +40,7 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	case string(h.Header("Sec-WebSocket-Version")) != versionField.Value:
 		s.refuse(x, refusedRequest, 426, aepws.ProtocolError, "the WebSocket version must be 13", upgradeField, versionField)
 	case repeated != "":
-		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "the query has "+repeated+" more than once")
+		s.refuse(x, refusedRequest, 400, aepws.ProtocolError, "the query has "+repeated+" more than once, with different values")
 	case errors.Is(err, auth.ErrBusy):
 		s.refuse(x, refusedToken, 503, aepws.InternalError, err.Error(), retryField)
 	case err != nil:
