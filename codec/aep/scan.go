@@ -1,6 +1,7 @@
 package aep
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/jsontext"
@@ -65,7 +66,7 @@ func (s *Scanner) Scan(text []byte) error {
 	if i < 0 {
 		s.members, s.object, s.text = s.members[:0], false, nil
 		s.json.Reset(nil, maxDepth, tooDeep)
-		return &SyntaxError{Offset: s.json.Offset, Reason: s.json.Reason}
+		return &SyntaxError{Offset: s.json.Offset, Reason: cmp.Or(jsontext.EncodingFault(text), s.json.Reason)}
 	}
 	return nil
 }

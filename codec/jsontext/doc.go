@@ -6,6 +6,7 @@
 //     results are meaningless, but they terminate and do not panic.
 //   - Quoter writes strings, and AppendUnescaped decodes validated ones.
 //   - NameSet detects duplicate member names.
+//   - EncodingFault recognises UTF-16 and a byte order mark, for error messages.
 //
 // Input is never modified. Scanning and iterating do not allocate.
 //

@@ -102,6 +102,8 @@ func (x *lexer) run(p []byte, i int) (int, mark) {
 			i, m = x.space(p, i)
 		} else if m = x.punctuation(c); m != markFail {
 			i++
+		} else {
+			x.nameEncoding(c)
 		}
 		if m == markFail && x.exceeds(i) {
 			m = markOver // the limit was hit first, however the input was split (SYNCWIRE-4)
@@ -121,6 +123,17 @@ func (x *lexer) run(p []byte, i int) (int, mark) {
 func (x *lexer) fail(reason string) mark {
 	x.reason = reason
 	return markFail
+}
+
+// nameEncoding improves the reason if the unexpected byte c is what a byte order
+// mark or UTF-16 has at the start of a text. No further byte may have arrived.
+func (x *lexer) nameEncoding(c byte) {
+	switch {
+	case x.depth == 0 && c == 0xef:
+		x.reason = jsontext.ByteOrderMarkFault
+	case x.depth == 0 && c >= 0xfe, x.depth <= 1 && c == 0:
+		x.reason = "UTF-16 or binary data instead of UTF-8"
+	}
 }
 
 // capture starts capturing at offset from in the current piece.

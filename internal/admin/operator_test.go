@@ -215,6 +215,7 @@ func TestAPIRefusesMalformedRequests(t *testing.T) {
 	a.want("POST /api/actions/reboot {}", 404, "")
 	a.want(postCompact, 415, "", "Content-Type", "text/plain")
 	a.want(postCompact+"}", 400, "JSON")
+	a.want("POST /api/actions/compact \uFEFF{}", 400, "byte order mark") // R922
 	a.want(postCompact+strings.Repeat("x", maxActionBytes), 413, "1024 bytes (fixed limit)")
 	if n := a.acts.Load(); n != 0 {
 		t.Errorf("%d actions ran", n)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/aep/history"
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -220,7 +221,10 @@ func (b *body) scan(x *serve.Exchange, text []byte) bool {
 		return true
 	}
 	if err := b.w.scanner.Scan(text); err != nil {
-		if !utf8.Valid(text) {
+		// Only the first line shows the encoding. Later ones may happen to be invalid UTF-8.
+		if encoding := jsontext.ForeignEncoding(text); line == 0 && encoding != "" {
+			b.notUTF8.note(line, "body is "+encoding+", not UTF-8")
+		} else if !utf8.Valid(text) {
 			b.notUTF8.note(line, "body is not UTF-8")
 		}
 		b.notJSON.note(line, b.syntaxDetail(text, err))

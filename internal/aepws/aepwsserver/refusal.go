@@ -1,12 +1,14 @@
 package aepwsserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aepws"
+	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
@@ -22,11 +24,11 @@ const (
 func (k *socket) LimitSetting() string { return "AEPWS_MAX_MESSAGE_BYTES" }
 
 // scanFaultText tells a client why its message could not be parsed (B15).
-func scanFaultText(err error) string {
+func scanFaultText(msg []byte, err error) string {
 	if f, ok := errors.AsType[*aepws.MessageFault](err); ok && f.Reason == aepws.TooDeep {
 		return fmt.Sprintf("message is %v: more than %d levels (fixed limit)", err, aepws.MaxDepth)
 	}
-	return "message is not one JSON object: " + err.Error()
+	return "message is not one JSON object: " + cmp.Or(jsontext.EncodingFault(msg), err.Error())
 }
 
 // storeFaultText tells a publisher why its event was not stored. The error's own

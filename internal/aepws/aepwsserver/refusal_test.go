@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aepws"
 	"github.com/sluice-relay/sluice/internal/aepws/aepwsstore"
 )
 
@@ -165,5 +166,13 @@ func TestExtraFilterMemberIsLoggedOnce(t *testing.T) {
 	}
 	if n := len(r.surface.ignored.names); n > maxLoggedNames {
 		t.Errorf("%d names are remembered", n)
+	}
+}
+
+func TestR922MessageNamesItsByteOrderMark(t *testing.T) {
+	msg := []byte("\uFEFF{}")
+	err := new(aepws.Scanner).Scan(msg, new(aepws.Envelope))
+	if got := scanFaultText(msg, err); !strings.Contains(got, "byte order mark") {
+		t.Errorf("got %q", got)
 	}
 }

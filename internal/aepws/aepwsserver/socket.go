@@ -85,7 +85,7 @@ func (k *socket) OnText(msg []byte) {
 	l := k.l
 	defer k.contain()
 	if err := l.scanner.Scan(msg, &l.envelope); err != nil {
-		k.step(&input{kind: inMessageFault, fault: faultNotObject, message: scanFaultText(err)})
+		k.step(&input{kind: inMessageFault, fault: faultNotObject, message: scanFaultText(msg, err)})
 		return
 	}
 	l.inMessage, l.message = true, msg

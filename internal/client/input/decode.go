@@ -6,7 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 const (
@@ -98,19 +99,8 @@ func checkMagic(m string) error {
 	if command, ok := unpackers[m]; ok {
 		return errors.New("the input is compressed, but not with gzip; unpack it first: " + command + " FILE")
 	}
-	var encoding string
-	switch {
-	case m == "\xff\xfe\x00\x00", m == "\x00\x00\xfe\xff":
-		encoding = "UTF-32"
-	case strings.HasPrefix(m, "\xff\xfe"), strings.HasPrefix(m, "\xfe\xff"):
-		encoding = "UTF-16"
-	case strings.Count(m, "\x00") != 2 || len(m) < magicBytes:
-		return nil
-	case m[1] == 0 && m[3] == 0:
-		encoding = "UTF-16LE"
-	case m[0] == 0 && m[2] == 0:
-		encoding = "UTF-16BE"
-	default:
+	encoding := jsontext.ForeignEncoding([]byte(m))
+	if encoding == "" {
 		return nil
 	}
 	return fmt.Errorf("the input is %s; save it as UTF-8, or convert it: iconv -f %[1]s -t UTF-8 FILE", encoding)

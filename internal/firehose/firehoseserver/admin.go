@@ -7,6 +7,7 @@ import (
 	"github.com/bytedance/sonic"
 
 	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/engine/serve"
 )
 
@@ -133,6 +134,10 @@ func (b *command) Data(x *serve.Exchange, p []byte) {
 
 // End implements serve.Body.
 func (b *command) End(x *serve.Exchange) {
+	if fault := jsontext.EncodingFault(b.body); fault != "" {
+		b.s.refuse(x, refusedRequest, 400, "InvalidRequest", "the body is not JSON: "+fault)
+		return
+	}
 	b.s.respondFromJob(x, func() ([]byte, error) { return []byte("{}"), b.act(b.s.parts.Upstream, b.body) })
 }
 

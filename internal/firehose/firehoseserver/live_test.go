@@ -330,6 +330,9 @@ func TestAdmin(t *testing.T) {
 		refused("no token", 401, "AuthenticationRequired", path, "", body)
 		refused("the other token", 401, "AuthenticationRequired", path, publishToken, body)
 		refused("no JSON", 400, "InvalidRequest", path, adminToken, "x")
+		if got := r.do("POST", path, adminToken, "\uFEFF"+body); !strings.Contains(string(got.Body), "byte order mark") { // R922
+			t.Errorf("%s with a byte order mark: %s", path, got.Body)
+		}
 		refused("nothing", 400, "InvalidRequest", path, adminToken, "")
 		refused("no name", 400, "InvalidRequest", path, adminToken, `{"action":"ban"}`)
 		refused("another type", 400, "InvalidRequest", path, adminToken, `{"hostname":1,"did":2}`)

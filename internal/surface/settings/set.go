@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/internal/auth"
 )
 
@@ -154,6 +155,10 @@ func (s *Set) Text(env string) string {
 		secret, err := auth.CleanSecret(text)
 		if err != nil {
 			s.Fail(env, err)
+		}
+		// A shell drops the zero bytes of UTF-16, but not its byte order mark.
+		if name := jsontext.ForeignEncoding([]byte(secret)); name != "" {
+			s.Warn(env + " starts with the byte order mark of " + name + ", which clients do not send; save its source as UTF-8")
 		}
 		return secret
 	case isServiceLink(env, text):
