@@ -9,13 +9,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"math"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/jsontext"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 )
@@ -29,31 +29,13 @@ const (
 // errAccessEmpty keeps a failed write from disconnecting everybody.
 var errAccessEmpty = errors.New("the file is empty; to have no grants, leave a comment in it")
 
-// ReadAccessFile is [ReadAccessText] followed by [ParseAccess].
+// ReadAccessFile reads a file for [ParseAccess].
 func ReadAccessFile(path string) (*Access, error) {
-	text, err := ReadAccessText(path)
+	text, err := readFile(path)
 	if err != nil {
 		return nil, err
 	}
 	return ParseAccess(path, text)
-}
-
-// ReadAccessText returns the bytes of an access file. The error is a
-// [*TokenFileError]. Loops must not call it.
-func ReadAccessText(path string) ([]byte, error) {
-	f, err := openRegular(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }() // only read from
-	text, err := io.ReadAll(io.LimitReader(f, maxTokenFileBytes+1))
-	if len(text) > maxTokenFileBytes {
-		err = ErrTokenFileSize
-	}
-	if err != nil {
-		return nil, &TokenFileError{Path: path, Err: bare(err)}
-	}
-	return text, nil
 }
 
 // ParseAccess parses the text of the access file at path (R601). The error is a
@@ -80,9 +62,17 @@ func ParseAccess(path string, text []byte) (*Access, error) {
 		root.failAt("max_fleets", fmt.Errorf("%d fleets, including %q, are more than %d (max_fleets)", named, DefaultFleet, most))
 	}
 	if root.doc.err != nil {
-		return nil, &TokenFileError{Path: path, Line: root.doc.line, Err: root.doc.err}
+		return nil, &TokenFileError{Path: path, Line: root.doc.line, Err: NameEncoding(suspectText(text, root.doc.line), root.doc.err)}
 	}
 	return c, nil
+}
+
+// suspectText returns a line of text, or all of it if that is not UTF-8 at all.
+func suspectText(text []byte, line int) []byte {
+	if lines := bytes.Split(text, []byte("\n")); jsontext.ForeignEncoding(text) == "" && line >= 1 && line <= len(lines) {
+		return append([]byte(" "), lines[line-1]...) // no byte order mark belongs at its start
+	}
+	return text
 }
 
 func readFleets(t table) map[string]FleetLimits {

@@ -1,9 +1,13 @@
 package auth
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"unicode"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // byteOrderMark is what some editors write at the start of a UTF-8 file.
@@ -24,11 +28,23 @@ func CleanSecret(text string) (string, error) {
 	case secret == "" && text != "":
 		return "", ErrSecretBlank
 	case strings.ContainsFunc(secret, unicode.IsControl):
-		return "", ErrSecretControl
+		return "", NameEncoding([]byte(text), ErrSecretControl)
 	}
 	return secret, nil
 }
 
 func trimSecret(text string) string {
 	return strings.TrimSpace(strings.TrimPrefix(text, byteOrderMark))
+}
+
+// NameEncoding returns err, which is about text. If text is UTF-16 or has a
+// misplaced byte order mark, the error says so first, because editors show neither.
+func NameEncoding(text []byte, err error) error {
+	if name := jsontext.ForeignEncoding(text); name != "" {
+		return fmt.Errorf("the text is %s, so save it as UTF-8: %w", name, err)
+	}
+	if bytes.Contains(bytes.TrimPrefix(text, []byte(byteOrderMark)), []byte(byteOrderMark)) {
+		return fmt.Errorf("%s: %w", jsontext.ByteOrderMarkFault, err)
+	}
+	return err
 }

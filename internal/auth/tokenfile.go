@@ -2,6 +2,8 @@ package auth
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -9,7 +11,9 @@ import (
 	"os"
 	"strconv"
 	"strings"
-	"syscall"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/internal/lib/watch"
 )
 
 // Limits of a token file. A longer token would not fit in a request head. The
@@ -17,13 +21,13 @@ import (
 const (
 	MaxFileTokens     = 1000
 	MaxFileTokenBytes = 4 << 10
-	maxTokenFileBytes = 8 << 20
+	maxTokenFileBytes = watch.MaxBytes
 )
 
 // Causes of a [TokenFileError].
 var (
-	ErrTokenFileKind  = errors.New("not a regular file, so it cannot be reloaded")
-	ErrTokenFileSize  = fmt.Errorf("longer than %d bytes (fixed limit)", maxTokenFileBytes)
+	ErrTokenFileKind  = watch.ErrKind
+	ErrTokenFileSize  = watch.ErrSize
 	ErrTokenFileEmpty = errors.New("contains no token")
 	ErrTokenFileCount = fmt.Errorf("more than %d tokens (fixed limit)", MaxFileTokens)
 	ErrTokenLength    = fmt.Errorf("the token is longer than %d bytes (fixed limit)", MaxFileTokenBytes)
@@ -56,30 +60,20 @@ func (e *TokenFileError) Unwrap() error { return e.Err }
 // a pipe cannot be reread and might never end. The error is a
 // [*TokenFileError]. Loops must not call it.
 func ReadTokenFile(path string) ([]string, error) {
-	f, err := openRegular(path)
+	text, err := readFile(path)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }() // only read from
-	return ReadTokens(path, f)
+	return ReadTokens(path, bytes.NewReader(text))
 }
 
-// openRegular opens a regular file. The error is a [*TokenFileError].
-func openRegular(path string) (*os.File, error) {
-	// Without O_NONBLOCK opening a named pipe would wait for its writer.
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+// readFile reads a regular file. The error is a [*TokenFileError].
+func readFile(path string) ([]byte, error) {
+	text, err := watch.Read(path)
 	if err != nil {
-		return nil, &TokenFileError{Path: path, Err: bare(err)}
+		return nil, &TokenFileError{Path: path, Err: err}
 	}
-	info, err := f.Stat()
-	if err == nil && !info.Mode().IsRegular() {
-		err = ErrTokenFileKind
-	}
-	if err != nil {
-		_ = f.Close() // never used
-		return nil, &TokenFileError{Path: path, Err: bare(err)}
-	}
-	return f, nil
+	return text, nil
 }
 
 // ReadTokens reads the format of [ReadTokenFile] from r. Errors refer to the
@@ -90,6 +84,23 @@ func ReadTokens(name string, r io.Reader) ([]string, error) {
 		return nil, &TokenFileError{Path: name, Line: line, Err: bare(err)}
 	}
 	return tokens, nil
+}
+
+// EndsInsideLine reports whether the last line of text is unterminated, and only
+// the start of a line of previous. The start of a token would pass for a token.
+func EndsInsideLine(text, previous []byte) (inside bool) {
+	last := bytes.TrimSpace(text[bytes.LastIndexByte(text, '\n')+1:])
+	if len(last) == 0 {
+		return false
+	}
+	for line := range bytes.Lines(previous) {
+		rest, isPrefix := bytes.CutPrefix(bytes.TrimSpace(line), last)
+		if isPrefix && len(rest) == 0 {
+			return false
+		}
+		inside = inside || isPrefix
+	}
+	return inside
 }
 
 // TokenFileWarning returns a [*TokenFileError] if other users can read or write
@@ -133,6 +144,7 @@ func bare(err error) error {
 func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 	limited := &io.LimitedReader{R: r, N: maxTokenFileBytes + 1}
 	lines := bufio.NewReader(limited)
+	var first string // only the first line shows the encoding
 	for line = 1; err == nil; line++ {
 		var text string
 		text, err = lines.ReadString('\n')
@@ -142,12 +154,15 @@ func parseTokens(r io.Reader) (tokens []string, line int, err error) {
 		if limited.N == 0 {
 			return nil, 0, ErrTokenFileSize
 		}
+		first = cmp.Or(first, text)
 		token := trimSecret(text)
 		switch wrong := checkToken(token); {
 		case len(token) == 0 || token[0] == '#':
 			continue
+		case wrong != nil && jsontext.ForeignEncoding([]byte(first)) != "":
+			return nil, line, NameEncoding([]byte(first), wrong)
 		case wrong != nil:
-			return nil, line, wrong
+			return nil, line, NameEncoding([]byte(text), wrong)
 		case len(tokens) == MaxFileTokens:
 			return nil, line, ErrTokenFileCount
 		}

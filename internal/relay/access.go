@@ -76,7 +76,7 @@ func (l *accessLoader) loadTokens(texts [][]byte, cause watch.Cause) (attrs []an
 	if err != nil {
 		return nil, err
 	}
-	if cause == watch.Changed && endsInsideLine(texts[0], l.tokenText) {
+	if cause == watch.Changed && auth.EndsInsideLine(texts[0], l.tokenText) {
 		return nil, errTokensTruncated
 	}
 	if l.cfg.Token.IsSet() {
@@ -87,24 +87,8 @@ func (l *accessLoader) loadTokens(texts [][]byte, cause watch.Cause) (attrs []an
 		return nil, err
 	}
 	l.tokenText = texts[0]
+	l.warn(auth.TokenDoubts(l.cfg.TokenFile, texts[0]))
 	return attrs, nil
-}
-
-// endsInsideLine reports whether the last line of text is unterminated, and only
-// the start of a line of previous. The start of a token would pass for a token.
-func endsInsideLine(text, previous []byte) (inside bool) {
-	last := bytes.TrimSpace(text[bytes.LastIndexByte(text, '\n')+1:])
-	if len(last) == 0 {
-		return false
-	}
-	for line := range bytes.Lines(previous) {
-		rest, isPrefix := bytes.CutPrefix(bytes.TrimSpace(line), last)
-		if isPrefix && len(rest) == 0 {
-			return false
-		}
-		inside = inside || isPrefix
-	}
-	return inside
 }
 
 // loadAccess implements watch.Files.Load for the access file.
@@ -123,10 +107,17 @@ func (l *accessLoader) loadAccess(texts [][]byte, cause watch.Cause) (attrs []an
 		return nil, err
 	}
 	l.accessText = texts[0]
+	l.warn(access.Doubts(l.cfg.AccessFile))
 	if cause == watch.Start {
 		l.log.Info("access file loaded", attrs...)
 	}
 	return attrs, nil
+}
+
+func (l *accessLoader) warn(doubts []string) {
+	for _, text := range doubts {
+		l.log.Warn(text)
+	}
 }
 
 // endsInsideTable reports whether text is a prefix of whole that ends within a

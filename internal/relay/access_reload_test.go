@@ -14,7 +14,7 @@ import (
 )
 
 func grantText(name string) string {
-	return "[[grant]]\nname = '" + name + "'\ntoken = 'secret-" + name + "'\nmay = ['observe']\ncapture = 'none'\n"
+	return "[[grant]]\nname = '" + name + "'\ntoken = 'secret-0123456789-" + name + "'\nmay = ['observe']\ncapture = 'none'\n"
 }
 
 // loaderRig is an accessLoader with grant a and plain token p. Its access file is
@@ -34,7 +34,7 @@ func newLoaderRig(t *testing.T) *loaderRig {
 		BufferEvents: 1, BufferBytes: 1 << 30, MemoryLimitBytes: 2 << 30,
 	}
 	r.swap(grantText("a"))
-	r.write(cfg.TokenFile, "secret-p")
+	r.write(cfg.TokenFile, "secret-0123456789-p")
 	var err error
 	r.Watcher = &watch.Watcher{Log: slog.New(slog.NewTextHandler(&r.logged, nil))}
 	r.accessLoader, err = newAccessLoader(cfg, r.Log, r.Watcher)
@@ -65,13 +65,13 @@ func (r *loaderRig) want(valid string, lines ...string) {
 		r.Poll()
 	}
 	for _, name := range "abpq" {
-		if _, err := r.auth.Authenticate(nil, "secret-"+string(name), time.Now()); (err == nil) != strings.ContainsRune(valid, name) {
+		if _, err := r.auth.Authenticate(nil, "secret-0123456789-"+string(name), time.Now()); (err == nil) != strings.ContainsRune(valid, name) {
 			r.t.Errorf("token %c: %v, want only %q valid", name, err, valid)
 		}
 	}
 	log := r.logged.String()
 	r.logged.Reset()
-	ok := strings.Count(log, "\n") == len(lines) && !strings.Contains(log, "secret-")
+	ok := strings.Count(log, "\n") == len(lines) && !strings.Contains(log, "secret-0123456789-")
 	for _, text := range lines {
 		ok = ok && strings.Contains(log, text)
 	}
@@ -96,7 +96,7 @@ func TestR604AccessFileIsReloadedWhenItChanges(t *testing.T) {
 	r.swap(grantText("a"))
 	r.want("ap")
 	r.swap("[fleet.blue]\nbuffer_bytes = '1GiB'\n[fleet.default]\nbuffer = 5")
-	r.want("p", "fill the memory limit", "until a restart")
+	r.want("p", "[fleet.blue] has no effect", "fill the memory limit", "until a restart")
 }
 
 func TestR604BrokenAccessFileKeepsTheGrants(t *testing.T) {
@@ -127,14 +127,14 @@ func TestR604BrokenAccessFileKeepsTheGrants(t *testing.T) {
 func TestR604OneBrokenFileDoesNotBlockTheOther(t *testing.T) {
 	r := newLoaderRig(t)
 	r.swap(grantText("b") + "typo = 1")
-	r.write(r.cfg.TokenFile, "secret-q")
+	r.write(r.cfg.TokenFile, "secret-0123456789-q")
 	r.Reload()
 	r.want("aq", "line 6", "kind=tokens")
 	r.swap(grantText("b"))
 	r.write(r.cfg.TokenFile, "")
 	r.Reload()
 	r.want("bq", "previous tokens", "added=b")
-	r.write(r.cfg.TokenFile, "secret-b")
+	r.write(r.cfg.TokenFile, "secret-0123456789-b")
 	r.Reload()
 	r.want("bq", "is also in AEP_TOKEN", "kind=grants")
 }
@@ -149,14 +149,14 @@ func TestR920TokenFileIsReloadedWhenItChanges(t *testing.T) {
 			t.Errorf("%q: failing %v", text, failing)
 		}
 	}
-	f("secret-p\n# the next one\nsecret-q\n", "apq", "tokens=2")
+	f("secret-0123456789-p\n# the next one\nsecret-0123456789-q\n", "apq", "tokens=2")
 	f("", "apq", "contains no token")
-	f("secret-p\n# the ne", "apq", "half-written")
-	f("secret-p\n\x00\x00", "apq", "line 2")
-	f("secret-b\nsecr", "apq", "half-written")
-	f("secret-p\n", "ap", "tokens=1")
-	f("secret-q", "aq", "tokens=1")
-	f("secret-", "aq", "half-written")
+	f("secret-0123456789-p\n# the ne", "apq", "half-written")
+	f("secret-0123456789-p\n\x00\x00", "apq", "line 2")
+	f("secret-0123456789-b\nsecr", "apq", "half-written")
+	f("secret-0123456789-p\n", "ap", "tokens=1")
+	f("secret-0123456789-q", "aq", "tokens=1")
+	f("secret-0123456789-", "aq", "half-written")
 	r.Reload()
 	r.want("a", "kind=tokens", "kind=grants")
 }
@@ -164,12 +164,18 @@ func TestR920TokenFileIsReloadedWhenItChanges(t *testing.T) {
 func TestR920TokensCanMoveBetweenTheFiles(t *testing.T) {
 	r := newLoaderRig(t)
 	r.swap(grantText("p"))
-	r.write(r.cfg.TokenFile, "secret-a")
+	r.write(r.cfg.TokenFile, "secret-0123456789-a")
 	r.want("ap", "kind=grants", "kind=tokens")
 	r.swap(grantText("b"))
-	r.write(r.cfg.TokenFile, "secret-p")
+	r.write(r.cfg.TokenFile, "secret-0123456789-p")
 	r.want("bp", "added=b", "kind=tokens")
 	if failing := r.Failing(); failing["tokens"] || failing["grants"] {
 		t.Errorf("failing %v", failing)
 	}
+}
+
+func TestR921ReloadWarnsOfALabel(t *testing.T) {
+	r := newLoaderRig(t)
+	r.write(r.cfg.TokenFile, "alice\nsecret-0123456789-q\n")
+	r.want("aq", "line 1 gives all rights", "tokens=2")
 }

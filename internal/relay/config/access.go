@@ -1,6 +1,7 @@
 package config
 
 import (
+	"github.com/sluice-relay/sluice/internal/lib/watch"
 	"github.com/sluice-relay/sluice/internal/surface/settings"
 
 	"github.com/sluice-relay/sluice/internal/auth"
@@ -21,6 +22,18 @@ func (c Config) CheckAccess() error {
 		return &settings.VariableError{Env: EnvAccess, Err: err}
 	}
 	return nil
+}
+
+// AccessDoubts returns the warnings that the relay would log about the token file
+// and the access file, which [Config.CheckAccess] has passed. Loops must not call it.
+func (c Config) AccessDoubts() (doubts []string) {
+	if text, err := watch.Read(c.TokenFile); err == nil {
+		doubts = auth.TokenDoubts(c.TokenFile, text)
+	}
+	if access, err := auth.ReadAccessFile(c.AccessFile); err == nil {
+		doubts = append(doubts, access.Doubts(c.AccessFile)...)
+	}
+	return doubts
 }
 
 // BufferBound returns how many fleets an access file allows for, and how many

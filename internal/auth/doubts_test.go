@@ -1,0 +1,71 @@
+package auth
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func wantDoubts(t *testing.T, text string, doubts []string, want string) {
+	t.Helper()
+	if got := strings.Join(doubts, "\n"); !regexp.MustCompile(`^(?s)` + want + `$`).MatchString(got) {
+		t.Errorf("%q: got %q, want %q", text, got, want)
+	}
+}
+
+func TestR921DoubtfulTokens(t *testing.T) {
+	const good = "0123456789abcdef"
+	f := func(text, want string) {
+		t.Helper()
+		doubts := TokenDoubts("f", []byte(text))
+		wantDoubts(t, text, doubts, want)
+		if got := strings.Join(doubts, ""); strings.Contains(got, "alice") || strings.Contains(got, good) {
+			t.Errorf("%q shows a token", got)
+		}
+	}
+	f("\uFEFF# alice\r\n\n"+good+"\nabc"+good+"=\nabc"+good+"==\n", "")
+	f("# team\nalice\n"+good, ".*line 2 .*shorter than 16.*")
+	f(good+"\nAEP_TOKEN="+good, ".*line 2 .*NAME=value.*")
+	f("SLUICE_RELAY_TOKEN=\n", ".*line 1 .*NAME=value.*")
+	f(strings.Repeat("alice\n", maxDoubts+3), ".*line 10 [^\n]*\n[^\n]*3 more such warnings")
+}
+
+func TestR921UnreachableFleet(t *testing.T) {
+	f := func(text, want string) {
+		t.Helper()
+		access, err := ParseAccess("f", []byte("[fleet.default]\n[fleet.blue]\n"+text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantDoubts(t, text, access.Doubts("f"), want)
+	}
+	const (
+		grant     = "[[grant]]\nname = 'a'\ntoken = 't'\nmay = ['observe']\n"
+		issuer    = "[[issuer]]\nkeys = 'https://keys.invalid/'\nissuer = 'i'\naudience = 'a'\n"
+		unreached = `[^\n]*\[fleet.blue] has no effect[^\n]*`
+	)
+	f(grant+"fleet = 'blu'", unreached)
+	f(grant+"fleet = 'blue'", "")
+	f(issuer+"fleet = 'green'", unreached)
+	f(issuer+"fleet = 'blue'", "")
+	f(issuer, "")
+}
+
+func TestR922SecretsNameTheirEncoding(t *testing.T) {
+	f := func(text, want string) {
+		t.Helper()
+		_, tokensErr := ReadTokenFile(writeFile(t, text))
+		_, accessErr := ReadAccessFile(writeFile(t, text))
+		for _, err := range []error{tokensErr, accessErr} {
+			if err == nil || !strings.Contains(err.Error(), want) {
+				t.Errorf("%q: %v, want %q", text, err, want)
+			}
+		}
+	}
+	f("\xff\xfea\x00\n\x00", "UTF-16")
+	f("#\x00 \x00\n\x00a\x00", "UTF-16LE")
+	f("\n\n a\uFEFFb\n", "line 3: unexpected byte order mark")
+	if _, err := CleanSecret("\xff\xfea\x00"); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		t.Errorf("CleanSecret: %v", err)
+	}
+}
