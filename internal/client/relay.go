@@ -33,8 +33,8 @@ type Relay struct {
 	// Roots are the authorities that HTTP trusts, nil for the system's.
 	Roots *x509.CertPool
 
-	socket    string     // path of a Unix socket, "" for TCP
-	tokenFile *tokenFile // overrides Token, unless nil
+	socket    string      // path of a Unix socket, "" for TCP
+	tokenFile *SecretFile // overrides Token, unless nil
 }
 
 // New returns the relay at an http, https or unix URL (unix:/path). A host
@@ -131,7 +131,7 @@ func (r *Relay) Header() http.Header {
 func (r *Relay) authorize(h http.Header) {
 	token := r.Token
 	if r.tokenFile != nil {
-		token = r.tokenFile.read()
+		token = r.tokenFile.Read()
 	}
 	if token != "" {
 		h.Set("Authorization", "Bearer "+token)

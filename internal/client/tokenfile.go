@@ -1,25 +1,34 @@
 package client
 
 import (
+	"bytes"
 	"sync"
 
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/lib/watch"
 )
 
-// tokenFile is a file whose token may be replaced while a client runs.
-type tokenFile struct {
+// SecretFile is a token file whose first token may be replaced while a client runs.
+type SecretFile struct {
 	path string
 
 	mu   sync.Mutex
 	last string
 }
 
-// read returns the file's first token. While the file is missing or invalid, as
-// it is during a rewrite, it returns the previous one.
-func (f *tokenFile) read() string {
+// NewSecretFile returns the file at path, which has held current.
+func NewSecretFile(path, current string) *SecretFile { return &SecretFile{path: path, last: current} }
+
+// Read returns the file's first token. While the file is missing, invalid or
+// half-written, as it is during a rewrite, it returns the previous one (R920).
+func (f *SecretFile) Read() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if tokens, err := auth.ReadTokenFile(f.path); err == nil {
+	text, err := watch.Read(f.path)
+	if err != nil {
+		return f.last
+	}
+	if tokens, err := auth.ReadTokens(f.path, bytes.NewReader(text)); err == nil && !auth.EndsInsideLine(text, []byte(f.last)) {
 		f.last = tokens[0]
 	}
 	return f.last
@@ -30,7 +39,7 @@ func (f *tokenFile) read() string {
 func (r *Relay) WithTokenFile(path string) *Relay {
 	relay := *r
 	if path != "" {
-		relay.tokenFile = &tokenFile{path: path, last: r.Token}
+		relay.tokenFile = NewSecretFile(path, r.Token)
 	}
 	return &relay
 }

@@ -9,7 +9,7 @@ import (
 func TestTokenFileIsReadForEachRequest(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "token")
 	r := (&Relay{Token: "first"}).WithTokenFile(path)
-	for _, step := range [][2]string{{"", "first"}, {"second\nother\n", "second"}, {"", "second"}, {"a b", "second"}, {"third", "third"}} {
+	for _, step := range [][2]string{{"", "first"}, {"second\nother\n", "second"}, {"", "second"}, {"a b", "second"}, {"seco", "second"}, {"third", "third"}} {
 		if err := os.WriteFile(path, []byte(step[0]), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -191,7 +191,11 @@ func (a *app) webhook(cmd *cli.Command) (*forward.Webhook, error) {
 	if err != nil {
 		return nil, err
 	}
-	return forward.NewWebhook(strings.TrimSpace(address), token, cmd.String(flagForwardFormat), roots)
+	hook, err := forward.NewWebhook(strings.TrimSpace(address), token, cmd.String(flagForwardFormat), roots)
+	if err == nil && cmd.IsSet(flagForwardToFile) {
+		hook = hook.WithFile(cmd.String(flagForwardToFile), address)
+	}
+	return hook, err
 }
 
 // forwardInterval returns the time between requests at a rate such as 12/m. A

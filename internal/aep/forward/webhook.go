@@ -27,6 +27,7 @@ type Webhook struct {
 	Format string // json, slack or ntfy
 
 	url       *url.URL
+	file      *client.SecretFile // of the URL, or nil
 	token     string
 	transport *http.Transport
 }
@@ -48,6 +49,27 @@ func NewWebhook(address, token, format string, roots *x509.CertPool) (*Webhook, 
 		TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true,
 	}
 	return &Webhook{Format: format, url: u, token: token, transport: transport}, nil
+}
+
+// WithFile returns the same webhook, but each attempt reads the URL from a file,
+// which now holds address.
+func (w Webhook) WithFile(path, address string) *Webhook {
+	w.file = client.NewSecretFile(path, address)
+	return &w
+}
+
+// current returns the webhook with the URL that its file holds now. The format,
+// the token and the state file belong to one host, so another needs a restart.
+func (w Webhook) current() (*Webhook, error) {
+	if w.file == nil {
+		return &w, nil
+	}
+	u, err := url.Parse(w.file.Read())
+	if err != nil || u.Scheme != w.url.Scheme || u.Host != w.url.Host {
+		return nil, errors.New("the webhook's file no longer holds a URL of the same host; correct it, or restart")
+	}
+	w.url = u
+	return &w, nil
 }
 
 // outcome classifies an attempt.
@@ -92,6 +114,10 @@ var errorCode = regexp.MustCompile(`^[a-z]{1,20}(_[a-z]{1,20}){1,6}$`)
 
 // post makes one attempt to deliver e, whose JSON is text.
 func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result {
+	w, err := w.current()
+	if err != nil {
+		return result{outcome: temporary, reason: err.Error()}
+	}
 	ctx, cancel := context.WithTimeoutCause(ctx, attemptTimeout, fmt.Errorf("timeout after %v (fixed limit)", attemptTimeout))
 	defer cancel()
 	resp, err := w.roundTrip(ctx, e, text)

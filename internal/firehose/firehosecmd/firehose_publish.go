@@ -90,6 +90,9 @@ func (a *app) runFirehosePublish(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
+	if cmd.IsSet(cmdline.FlagTokenFile) { // AEP_TOKEN_FILE has other tokens
+		relay = relay.WithTokenFile(a.TokenFile(cmd))
+	}
 	ctx, stop, release := cmdline.CatchEmitSignals(ctx)
 	defer release()
 	frames := func(r io.Reader) firehoseclient.Frames { return newFrameInput(r, cmd.Bool(flagFirehoseHex)) }

@@ -2,6 +2,7 @@ package firehosecmd
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"io"
@@ -246,5 +247,22 @@ func TestFirehosePublishSignal(t *testing.T) {
 	}
 	if n := strings.Count(string(numbers), "\n"); n >= frames-1 {
 		t.Errorf("%d numbers: it went on", n)
+	}
+}
+
+// rewriter writes a file when the command first reads its input.
+type rewriter struct{ path, text string }
+
+func (r rewriter) Read([]byte) (int, error) {
+	return 0, cmp.Or(os.WriteFile(r.path, []byte(r.text), 0o600), io.EOF)
+}
+
+// Covers R920.
+func TestFirehosePublishFollowsItsTokenFile(t *testing.T) {
+	_, env := startFirehose(t)
+	file := cmdtest.File(t, "token", "the-previous-token")
+	stdin := io.MultiReader(rewriter{file, publishToken}, bytes.NewReader(identityFrame(t, "a.example")))
+	if o := firehoseOf(t, stdin, env, "publish", "--token-file", file, "-"); o.Code != cmdline.ExitOK {
+		t.Errorf("exit %d: %s", o.Code, o.Stderr)
 	}
 }
