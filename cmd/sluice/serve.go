@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 )
 
@@ -76,6 +77,7 @@ func (a *app) serveCommand() *cli.Command {
 		Description: serveHelp,
 		Flags:       serveFlags(),
 		Action:      a.runServe,
+		Metadata:    map[string]any{cmdline.OwnWarnings: true},
 	}
 }
 

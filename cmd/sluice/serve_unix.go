@@ -43,12 +43,16 @@ func (a *app) runServe(ctx context.Context, cmd *cli.Command) error {
 		return cmdline.UsageError{Err: err}
 	}
 	if cmd.Bool(flagPrintConfig) {
+		cmdline.Warn(cmd, append(cmdline.Warnings(cmd), cfg.AccessDoubts()...)...)
 		_, err := fmt.Fprint(a.Stdout, cfg)
 		return err
 	}
 	a.SurviveClosedStdout()
 	log, flush := a.relayLogger(cfg)
 	defer flush()
+	for _, text := range cmdline.Warnings(cmd) {
+		log.Warn(text)
+	}
 	warn(log, cfg)
 	err = a.serve(ctx, cfg, log, a.Stdout, ctl)
 	if wrong, ok := errors.AsType[*settings.VariableError](err); ok { // detected only at startup

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,7 +48,7 @@ revoked_ids in the access file.`
 func (a *app) tokenCommand() *cli.Command {
 	commands := []*cli.Command{
 		{Name: "key", Usage: "make a signing key", ArgsUsage: "FILE", Description: tokenKeyHelp, Action: a.runTokenKey},
-		{Name: "new", Usage: "sign a token", Description: tokenNewHelp, Flags: tokenNewFlags(), Action: a.runTokenNew},
+		{Name: "new", Usage: "sign a token", Description: tokenNewHelp, Flags: tokenNewFlags(), Before: refuseSecondFleet, Action: a.runTokenNew},
 		a.tokenShowCommand(),
 	}
 	return &cli.Command{
@@ -72,6 +74,14 @@ func tokenNewFlags() []cli.Flag {
 		&cli.StringFlag{Name: "issuer", Usage: "the issuer's `NAME` in the access file", Value: signed.DefaultName},
 		&cli.StringFlag{Name: "audience", Usage: "the audience's `NAME` in the access file", Value: signed.DefaultName},
 	}
+}
+
+// refuseSecondFleet implements R923. Unlike --may, --fleet does not add up.
+func refuseSecondFleet(ctx context.Context, cmd *cli.Command) (context.Context, error) {
+	if slices.Contains(cmdline.Conflicting(cmd), "fleet") {
+		return ctx, cmdline.UsageError{Err: errors.New("--fleet is given more than once, but a token belongs to one fleet; make a token for each")}
+	}
+	return ctx, nil
 }
 
 func (a *app) runTokenKey(_ context.Context, cmd *cli.Command) error {
@@ -135,7 +145,11 @@ func readSigner(path string) (*signed.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return signed.NewSigner(text)
+	signer, err := signed.NewSigner(bytes.TrimPrefix(text, []byte("\uFEFF")))
+	if err != nil {
+		return nil, auth.NameEncoding(text, err)
+	}
+	return signer, nil
 }
 
 // tokenClaims reads the flags and validates them as the relay would.

@@ -1,7 +1,7 @@
 // Package cmdline holds what commands share. It imports no surface.
 //
-// Both programs use its usage errors, suggestions for typos and wrapping of help,
-// and [Exit], which turns an error into a line on stderr and an exit code.
+// Both programs use its usage errors, warnings, suggestions for typos and wrapping
+// of help, and [Exit], which turns an error into a line on stderr and an exit code.
 //
 // The commands of sluice also share an [Env]: variables, standard streams and
 // signals, the flags that name a relay and its token, input files, and the output

@@ -38,7 +38,7 @@ func ProcessEnv() *Env {
 
 // Root returns the command "sluice" with the given subcommands.
 func (e *Env) Root(commands []*cli.Command) *cli.Command {
-	return Prepare(&cli.Command{
+	root := Prepare(&cli.Command{
 		Name:           "sluice",
 		Reader:         e.Stdin,
 		Writer:         e.Stdout,
@@ -47,12 +47,17 @@ func (e *Env) Root(commands []*cli.Command) *cli.Command {
 		Commands:       commands,
 		Action:         HelpOrUnknown,
 	})
+	e.warnOfTokenFiles(root)
+	return root
 }
 
-// Prepare hides the library's help command throughout the tree below cmd, and
-// sets [OnUsageError] wherever a command has no handler of its own. It returns cmd.
+// Prepare hides the library's help command throughout the tree below cmd, sets
+// [OnUsageError] wherever a command has no handler of its own, and makes each
+// command print its [Warnings]. It returns cmd.
 func Prepare(cmd *cli.Command) *cli.Command {
 	cmd.HideHelpCommand = true
+	trackConflicts(cmd)
+	warnFirst(cmd, Warnings)
 	if cmd.OnUsageError == nil {
 		cmd.OnUsageError = OnUsageError
 	}
