@@ -177,7 +177,7 @@ func namesAttr(key string, names []string) slog.Attr {
 
 // noteReload records a reload among the moments of the last hour.
 func (r *Relay) noteReload(kind string, cause watch.Cause, err error) {
-	text := "The relay reloaded its " + kind
+	text := "The relay's " + kind + " file was reloaded"
 	if err != nil {
 		text = "A reload failed; the log says why"
 	}
@@ -190,6 +190,7 @@ func (r *Relay) reload() {
 		r.endRevoked()
 	} else if !r.files.Watching() {
 		r.log.Info("reloaded", "files", 0, "cause", string(watch.Signal))
+		r.monitor.Note("reload", "No file of secrets is set, so nothing was reloaded (SIGHUP).")
 	}
 }
 
