@@ -15,6 +15,8 @@ import (
 	"regexp"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 const (
@@ -67,6 +69,9 @@ func algorithmOf(public crypto.PublicKey) jose.SignatureAlgorithm {
 
 // parseKeys reads a JSON Web Key Set, or PEM public keys and certificates.
 func parseKeys(text []byte) (l loaded, err error) {
+	if name := jsontext.ForeignEncoding(text); name != "" {
+		return l, fmt.Errorf("the text is %s, so save it as UTF-8", name)
+	}
 	text = bytes.TrimPrefix(text, []byte("\ufeff")) // a byte order mark
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
 		l, err = parseKeySet(text)

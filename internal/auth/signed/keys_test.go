@@ -25,6 +25,9 @@ func TestKeyFileLoadsWholeOrNotAtAll(t *testing.T) {
 	f("cut off", one+one[:50], 0)
 	f("indented", one+"  "+one, 0)
 	f("joined without a line break", one+strings.TrimSpace(one)+one, 0)
+	if _, err := parseKeys([]byte("\xff\xfe-\x00-\x00")); err == nil || !strings.Contains(err.Error(), "UTF-16") {
+		t.Errorf("UTF-16: %v", err)
+	}
 }
 
 // Covers R909.
