@@ -3,6 +3,7 @@ package relaytest
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -68,8 +69,18 @@ func (c *Conn) SendString(s string) error { return c.Send([]byte(s)) }
 // LocalAddr is this end's "host:port".
 func (c *Conn) LocalAddr() string { return c.nc.LocalAddr().String() }
 
-// CloseWrite sends FIN and keeps reading possible.
-func (c *Conn) CloseWrite() error { return c.nc.(*net.TCPConn).CloseWrite() }
+// StartTLS makes a handshake. From then on, the connection speaks TLS.
+func (c *Conn) StartTLS(config *tls.Config) (tls.ConnectionState, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), DialTimeout)
+	defer cancel()
+	secure := tls.Client(c.nc, config)
+	c.nc = secure
+	err := secure.HandshakeContext(ctx)
+	return secure.ConnectionState(), err
+}
+
+// CloseWrite sends FIN, or close_notify under TLS, and keeps reading possible.
+func (c *Conn) CloseWrite() error { return c.nc.(interface{ CloseWrite() error }).CloseWrite() }
 
 // Close closes the connection normally.
 func (c *Conn) Close() error { return c.nc.Close() }

@@ -52,6 +52,11 @@ func OpenStream(addr, target string, o StreamOptions) (*Stream, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.OpenStream(addr, target, o)
+}
+
+// OpenStream is like the function, on an open connection. It closes c after an error.
+func (c *Conn) OpenStream(addr, target string, o StreamOptions) (_ *Stream, err error) {
 	if err := c.SendString(o.request(addr, target)); err != nil {
 		_ = c.Close()
 		return nil, err
