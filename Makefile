@@ -163,7 +163,7 @@ test-suites: ## run what "make test" leaves out: the fault, WebSocket and benchm
 	@$(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(BENCH_SUITE) $(FAULT_SUITES)),$(PACKAGES))
 
 # The tag is in GOFLAGS so that it reaches the programs that tests build.
-PORTABLE_TESTS := engine/netloop engine/looptls engine/loopproxy internal/relay %/e2e/contract internal/test/autobahn
+PORTABLE_TESTS := engine/netloop engine/looptls engine/loopproxy internal/relay internal/test/edge %/e2e/contract internal/test/autobahn
 
 .PHONY: test-portable
 test-portable: ## run the contract tests with the socket driver of macOS; vet all tests for macOS
@@ -178,6 +178,17 @@ CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
 test-cluster: $(NATS) ## run the tests that need NATS servers (builds nats-server once)
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) ./internal/aep/history/cluster
 	$(WITH_NATS) $(GO) test -count=1 -timeout $(TIMEOUT) -run Cluster $(CLUSTER_TESTS)
+
+# Pebble, a certificate authority for tests, is built once, outside go.mod.
+PEBBLE_VERSION := v2.10.3
+PEBBLE := $(or $(SLUICE_PEBBLE),bench/out/pebble-$(PEBBLE_VERSION)/pebble)
+
+bench/out/pebble-%/pebble:
+	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s github.com/letsencrypt/pebble/v2/cmd/pebble@$*
+
+.PHONY: test-acme
+test-acme: $(PEBBLE) ## run the tests that need a certificate authority (builds Pebble once)
+	SLUICE_PEBBLE='$(abspath $(PEBBLE))' $(GO) test -count=1 -timeout $(TIMEOUT) -run ACME ./internal/test/edge
 
 # SQLite's memory is outside Go's heap, where the detector does not look. Leaving
 # its translated C alone makes the stores' tests four times as fast.

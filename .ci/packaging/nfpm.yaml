@@ -16,6 +16,7 @@ contents:
   - { src: sluice, dst: /usr/bin/sluice }
   - { src: sluice.service, dst: /usr/lib/systemd/system/sluice.service }
   - { src: docs/deploy/sluice.socket, dst: /usr/lib/systemd/system/sluice.socket }
+  - { src: docs/deploy/sluice-tls.socket, dst: /usr/lib/systemd/system/sluice-tls.socket }
   - { dst: /etc/sluice, type: dir }
   - src: docs/deploy/sluice.env
     dst: /etc/sluice/sluice.env

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testcert"
 )
 
 // heldSocket is a listening socket that the test holds, as systemd does.
@@ -98,6 +100,36 @@ func TestR18RestartRefusesNoConnection(t *testing.T) {
 			_ = c.Close()
 		}
 		terminate(t, cmd)
+	}
+}
+
+func TestR961SocketNamedTLS(t *testing.T) {
+	ca := testcert.NewCA()
+	cert, key := ca.Issue(time.Now().Add(time.Hour), "127.0.0.1").Write(t.TempDir())
+	plain, secure := holdSocket(t, "tcp", "127.0.0.1:0"), holdSocket(t, "tcp", "127.0.0.1:0")
+	client := http.Client{Timeout: poll.Patience, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: ca.Pool()}, DisableKeepAlives: true}}
+	f := func(scheme, wantLog string, env ...string) {
+		t.Helper()
+		cmd := activate(t, append(env, "LISTEN_FDNAMES=sluice.socket:tls"), plain, secure)
+		for _, base := range []string{"http://" + plain.addr.String(), scheme + "://" + secure.addr.String()} {
+			if response, err := client.Get(base + "/healthz"); err != nil || response.Body.Close() != nil || response.StatusCode != http.StatusOK {
+				t.Errorf("%s: %v, %v", base, response, err)
+			}
+		}
+		terminate(t, cmd)
+		if log := fmt.Sprint(cmd.Stderr); !strings.Contains(log, wantLog) {
+			t.Errorf("no %q in\n%s", wantLog, log)
+		}
+	}
+	f("https", "SLUICE_TLS_PORT are not used", "SLUICE_TLS_CERT="+cert, "SLUICE_TLS_KEY="+key)
+	f("http", "is named tls but serves plain HTTP")
+}
+
+func TestR963PrintConfigChecksTheCertificate(t *testing.T) {
+	cert, key := testcert.NewCA().Issue(time.Now().Add(time.Hour), "localhost").Write(t.TempDir())
+	o := run(t, nil, "serve", "--print-config", "--tls-cert", key, "--tls-key", cert)
+	if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "(--tls-cert)") || !strings.Contains(o.Stderr, "switched") {
+		t.Errorf("exit %d, stderr %q", o.Code, o.Stderr)
 	}
 }
 

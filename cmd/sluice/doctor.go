@@ -42,7 +42,8 @@ compresses or disconnects streams and WebSockets.
 
 The checks aep, aepws, sync and firehose report what a client without a token
 reaches at this address; pass the public URL to see what outsiders see. With
-the admin listener, doctor also reports evicted sessions and dropped events.
+the admin listener, doctor also reports evicted sessions, dropped events and the
+expiry of the relay's own certificates.
 
 Check the local relay, or one behind a proxy:
 

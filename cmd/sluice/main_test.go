@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/aep"
 	"github.com/sluice-relay/sluice/internal/aepws"
@@ -23,6 +24,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/testcert"
 )
 
 func TestMain(m *testing.M) { cmdtest.Main(m, main) }
@@ -118,7 +120,11 @@ func tokens(want ...string) func(config.Config) bool {
 
 // Each flag reaches the setting that it mirrors.
 func TestEveryFlagMirrorsItsVariable(t *testing.T) {
+	cert, key := testcert.NewCA().Issue(time.Now().Add(time.Hour), "localhost").Write(t.TempDir())
+	withTLS := []string{"SLUICE_TLS_CERT=" + cert, "SLUICE_TLS_KEY=" + key}
+	withACME := []string{"SLUICE_DOMAIN=a.test", "SLUICE_ACME_DIRECTORY=https://127.0.0.1/dir", "AEP_TOKEN=x"}
 	values := map[string]string{
+		"tls-cert": cert, "tls-key": key, "tls-host": "relay.lan", "domain": "b.test", "acme-directory": "https://127.0.0.1/7", "proxy-protocol": "plain",
 		"host": "relay.lan", "origins": "https://dash.example", "log-format": "json", "log-level": "error",
 		"token-file": cmdtest.File(t, "token", cmdtest.Secret), "admin": "127.0.0.1:7", "drain": "7s", "trusted-proxies": "10.0.0.0/8",
 		"access": cmdtest.File(t, "token", "# no grants"), "access-log": "on", "profile": "edge", "send-buffer": "65537", "compress": "on",
@@ -130,6 +136,8 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"history": "7777777", "history-age": "7m0s", "history-sync": "off", "cluster": "tls://a.example:7", "cluster-replicas": "5",
 	}
 	env := map[string][]string{ // what a flag has no effect without
+		"tls-cert": withTLS[1:], "tls-key": withTLS[:1], "tls-host": withTLS, "tls-port": withTLS, "domain": withACME, "acme-directory": withACME,
+		"proxy-protocol":             {"SLUICE_TRUSTED_PROXIES=::1"},
 		"history-age":                {"SLUICE_HISTORY=1GiB"},
 		"cluster-domain":             {"SLUICE_CLUSTER=a.example"},
 		"cluster-name":               {"SLUICE_CLUSTER=a.example"},

@@ -35,6 +35,14 @@ With a token (commands to agents need one), and bound to every interface:
    AEP_TOKEN=secret sluice serve
    curl -N -H 'Authorization: Bearer secret' http://relay.example:8787/stream
 
+With TLS on port 8443, from files that are reloaded when they change:
+
+   AEP_TOKEN=secret sluice serve --tls-cert fullchain.pem --tls-key key.pem
+
+Instead of files, --domain gets certificates from Let's Encrypt and serves port 443.
+Setting it accepts the authority's terms of service. With TLS, the plain port binds
+loopback by default. See docs/tls.md for details.
+
 Behind a proxy on the same host, bind loopback only:
 
    AEP_TOKEN=secret AEP_HOST=127.0.0.1 sluice serve
@@ -44,7 +52,8 @@ Keep events across restarts, or share them between relays through NATS JetStream
    sluice serve --history 1GiB
    sluice serve --cluster nats://a:4222,b:4222,c:4222
 
-Sockets passed by systemd (socket activation) replace --host and --port.
+Sockets passed by systemd (socket activation) replace --host and --port; those
+named tls replace --tls-host and --tls-port.
 
 Each flag overrides the variable named in brackets, which overrides the profile.
 GOGC and GOMEMLIMIT have no flags. Times and sizes accept units: 10m, 1GiB. A bare

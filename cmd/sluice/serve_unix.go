@@ -69,7 +69,7 @@ func warn(log *slog.Logger, cfg config.Config) {
 	}
 	if cfg.Exposed() {
 		log.Warn("no token is set and the bind address is not loopback: anyone who reaches it may read and publish; "+
-			"set AEP_TOKEN, or bind loopback", "listen", strings.Join(cfg.ListenAddrs(), " "))
+			"set AEP_TOKEN, or bind loopback", "listen", strings.Join(cfg.AllAddrs(), " "))
 	}
 	if cfg.MemoryTight() && cfg.AccessFile == "" { // with fleets, the relay checks at each load
 		log.Warn("the replay buffers and the live window alone would fill the memory limit, and the garbage collector would run "+
@@ -85,7 +85,7 @@ func warn(log *slog.Logger, cfg config.Config) {
 }
 
 // configure reads the configuration; flags override the environment. It also
-// reads the token and access files, so that a bad one prevents startup (R11).
+// reads the files of secrets, so that a bad one prevents startup (R11).
 func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	over := map[string]string{}
 	flagOf := map[string]string{}
@@ -106,6 +106,11 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	if err != nil {
 		return config.Config{}, err
 	}
+	for i, name := range netloop.InheritedNames(a.Variable, len(sockets)) {
+		if name == config.KindTLS {
+			sockets[i] = config.NamedTLS{Listener: sockets[i]}
+		}
+	}
 	cfg, err := config.FromEnv(func(name string) (string, bool) {
 		if value, ok := over[name]; ok {
 			return value, true
@@ -114,6 +119,9 @@ func (a *app) configure(cmd *cli.Command) (config.Config, error) {
 	}, sockets...)
 	if err == nil {
 		err = cfg.CheckAccess()
+	}
+	if err == nil {
+		err = cfg.CheckCertificate()
 	}
 	for _, name := range cfg.ServiceLinks {
 		if flagOf[name] != "" { // Kubernetes sets no flags

@@ -12,6 +12,11 @@
 # "docker kill -s HUP" reloads it. Edit it in place or mount its directory: a
 # container does not see that a mounted file was replaced.
 #
+# For TLS, mount the directory of the certificate, set SLUICE_TLS_CERT and
+# SLUICE_TLS_KEY, and publish port 8443. With SLUICE_DOMAIN, set SLUICE_TLS_PORT=8443,
+# use -p 443:8443 and keep /data in a named volume. Either way, port 8787 then
+# listens on loopback unless you set AEP_HOST.
+#
 # For a reproducible build, pin the builder:
 #   --build-arg BUILDER=golang:1.26.8-bookworm@sha256:...
 
@@ -38,7 +43,7 @@ COPY --from=build --chown=65532:65532 /data /data
 ENV SLUICE_DATA=/data
 VOLUME /data
 USER 65532:65532
-EXPOSE 8787
+EXPOSE 8787 8443
 # A graceful shutdown takes up to 10 s, the default of "docker stop". With
 # SLUICE_SHUTDOWN_DELAY or SLUICE_DRAIN give it more: docker stop -t 75.
 STOPSIGNAL SIGTERM

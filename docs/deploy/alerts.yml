@@ -128,6 +128,42 @@ groups:
           summary: "The relay cannot reload its {{ $labels.kind }} and still uses the old file. The log says why."
           description: "sluice_reload_failing: 1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0."
 
+      - alert: SluiceCertificateExpiring
+        expr: 'sluice_tls_certificate_expiry_timestamp_seconds - time() < clamp_max(sluice_tls_certificate_lifetime_seconds / 4, 14 * 86400)'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate for {{ $labels.name }} is overdue for renewal."
+          description: "sluice_tls_certificate_expiry_timestamp_seconds: Unix time at which the certificate in use expires, or 0 while there is none. sluice_tls_certificate_lifetime_seconds: Whole period of validity of the certificate in use."
+
+      - alert: SluiceCertificateInvalid
+        expr: 'sluice_tls_certificate_expiry_timestamp_seconds < time()'
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The certificate for {{ $labels.name }} is missing or has expired. The log says why."
+          description: "sluice_tls_certificate_expiry_timestamp_seconds: Unix time at which the certificate in use expires, or 0 while there is none."
+
+      - alert: SluiceHandshakesEvicted
+        expr: 'rate(sluice_tls_handshakes_total{result="evicted"}[5m]) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Unfinished TLS handshakes keep filling their limit. Set SLUICE_MAX_CONNS_PER_IP."
+          description: "sluice_tls_handshakes_total: TLS handshakes that ended: completed, failed, timeout, evicted (to make room for others) or plain (the client sent plain HTTP)."
+
+      - alert: SluiceProxyHeadersInvalid
+        expr: 'rate(sluice_proxy_protocol_refusals_total{reason="invalid"}[5m]) > 0'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A trusted proxy keeps connecting without a valid PROXY header."
+          description: "sluice_proxy_protocol_refusals_total: Connections closed by the PROXY protocol: untrusted (not in SLUICE_TRUSTED_PROXIES), invalid (no valid header) or timeout."
+
       - alert: SluiceEventsRefused
         expr: 'rate(sluice_refused_events_total[5m]) > 0'
         for: 10m

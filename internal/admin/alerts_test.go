@@ -19,6 +19,8 @@ type alert struct {
 const (
 	critical = "critical"
 	warning  = "warning"
+
+	certExpiry = "sluice_tls_certificate_expiry_timestamp_seconds"
 )
 
 // rising is an alert on any increase of a counter.
@@ -80,6 +82,22 @@ var alerts = []alert{
 		`sluice_reload_failing{kind="tokens"}`, "0+0x19 1", "1+0x20",
 	},
 	{
+		"CertificateExpiring", warning, "10m", certExpiry + ` - time() < clamp_max(sluice_tls_certificate_lifetime_seconds / 4, 14 * 86400)`,
+		"The certificate for {{ $labels.name }} is overdue for renewal.", certExpiry, "1300000+0x20", "1200000+0x20",
+	},
+	{
+		"CertificateInvalid", critical, "10m", certExpiry + ` < time()`, "The certificate for {{ $labels.name }} is missing or has expired. The log says why.",
+		certExpiry, "0+0x5 7776000+0x14", "0+0x20",
+	},
+	{
+		"HandshakesEvicted", warning, "10m", `rate(sluice_tls_handshakes_total{result="evicted"}[5m]) > 0`, "Unfinished TLS handshakes keep filling their limit. Set SLUICE_MAX_CONNS_PER_IP.",
+		`sluice_tls_handshakes_total{result="evicted"}`, "0+0x17 9+0x2", "0+1x20",
+	},
+	{
+		"ProxyHeadersInvalid", warning, "10m", `rate(sluice_proxy_protocol_refusals_total{reason="invalid"}[5m]) > 0`, "A trusted proxy keeps connecting without a valid PROXY header.",
+		`sluice_proxy_protocol_refusals_total{reason="invalid"}`, "0+0x17 9+0x2", "0+1x20",
+	},
+	{
 		"EventsRefused", warning, "10m", `rate(sluice_refused_events_total[5m]) > 0`, "A publisher keeps sending events that are refused. The log names it.",
 		`sluice_refused_events_total`, "0+0x17 9+0x2", "0+1x20",
 	},
@@ -121,6 +139,7 @@ var alerts = []alert{
 
 // divisors are the other inputs of the alerts' unit tests.
 var divisors = []object{
+	{"series": "sluice_tls_certificate_lifetime_seconds", "values": "7776000+0x20"},
 	{"series": "sluice_connections_limit", "values": "100+0x20"},
 	{"series": "sluice_descriptors_limit", "values": "100+0x20"},
 	{"series": "sluice_held_limit_bytes", "values": "100+0x20"},

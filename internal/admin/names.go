@@ -44,6 +44,7 @@ func (s *Snapshot) Metrics() report.Metrics {
 	m.Reasons("sluice_disconnects_total", "Connections closed because of their input: held-input or websocket-protocol.", s.Disconnects)
 	m.Reasons("sluice_timeouts_total", "Connections that timed out: head, body, idle or stalled.", s.Timeouts)
 	addResponses(&m, s.Responses)
+	s.Doors.addTo(&m)
 	for kind, failing := range s.ReloadFailing {
 		m.Gauge("sluice_reload_failing", "1 while a changed file of secrets cannot be loaded and its previous contents stay in force, otherwise 0.", failing, "kind", kind)
 	}
@@ -70,6 +71,22 @@ func (s *Snapshot) Metrics() report.Metrics {
 		m.Gauge("sluice_loop_groups", "Groups of connections that get the same bytes.", l.Groups, "loop", id)
 	}
 	return m
+}
+
+func (d *Doors) addTo(m *report.Metrics) {
+	for _, c := range d.Certificates {
+		m.Gauge("sluice_tls_certificate_expiry_timestamp_seconds", "Unix time at which the certificate in use expires, or 0 while there is none.", unixSeconds(c.NotAfter), "name", c.Name)
+		m.Gauge("sluice_tls_certificate_lifetime_seconds", "Whole period of validity of the certificate in use.", c.NotAfter.Sub(c.NotBefore), "name", c.Name)
+	}
+	for result, n := range d.Handshakes {
+		m.Counter("sluice_tls_handshakes_total", "TLS handshakes that ended: completed, failed, timeout, evicted (to make room for others) or plain (the client sent plain HTTP).", n, "result", result)
+	}
+	if d.Handshakes != nil {
+		m.Gauge("sluice_tls_handshakes_open", "TLS handshakes in progress.", d.OpenHandshakes)
+	}
+	if d.ProxyRefusals != nil {
+		m.Reasons("sluice_proxy_protocol_refusals_total", "Connections closed by the PROXY protocol: untrusted (not in SLUICE_TRUSTED_PROXIES), invalid (no valid header) or timeout.", d.ProxyRefusals)
+	}
 }
 
 func (s *Snapshot) histograms() (out scrape) {

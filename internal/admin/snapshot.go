@@ -50,6 +50,7 @@ type Snapshot struct {
 	HeldLimit int64
 
 	Descriptors Descriptors
+	Doors       Doors
 
 	// Unsent and Lag have one observation per current consumer: its backlog in
 	// bytes and in events.
@@ -90,6 +91,21 @@ type LoopStats struct {
 	Conns   int64 // connections now
 	Members int   // connections with a subscription now
 	Groups  int   // groups of equal listeners now
+}
+
+// Doors has the numbers of TLS and the PROXY protocol. A map is nil if its
+// protocol is off.
+type Doors struct {
+	Certificates   []Certificate
+	OpenHandshakes int64
+	Handshakes     map[string]int64 // that have ended, by result
+	ProxyRefusals  map[string]int64 // by reason
+}
+
+// Certificate is the one in use for a name. Its times are zero while there is none.
+type Certificate struct {
+	Name                string
+	NotBefore, NotAfter time.Time
 }
 
 // Descriptors counts the process's file descriptors.

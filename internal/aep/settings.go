@@ -23,7 +23,7 @@ const (
 	envIngestBurst     = "SLUICE_INGEST_BURST"
 	envHistory         = "SLUICE_HISTORY"
 	envHistoryAge      = "SLUICE_HISTORY_AGE"
-	envCluster         = "SLUICE_CLUSTER"
+	envCluster         = settings.EnvCluster
 	envClusterName     = "SLUICE_CLUSTER_NAME"
 	envClusterDomain   = "SLUICE_CLUSTER_DOMAIN"
 	envClusterUser     = "SLUICE_CLUSTER_USER"

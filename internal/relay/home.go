@@ -2,7 +2,9 @@ package relay
 
 import (
 	_ "embed" // for the page
+	"fmt"
 	"html"
+	"net"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -40,6 +42,11 @@ func (r *Relay) serveHome(x *serve.Exchange) {
 	for _, s := range r.surfaces {
 		if names = append(names, s.module.Name()); s.About != "" {
 			about += "<br>" + html.EscapeString(s.About)
+		}
+	}
+	if r.doors.tls != nil {
+		if addr, ok := r.server.DoorAddrs(tlsDoor)[0].(*net.TCPAddr); ok {
+			about += fmt.Sprintf("<br>HTTPS is served on port %d.", addr.Port)
 		}
 	}
 	page := strings.NewReplacer(

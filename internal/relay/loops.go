@@ -41,19 +41,21 @@ func (r *Relay) makeLoops() error {
 	if err != nil {
 		return err
 	}
-	addrs := r.cfg.ListenAddrs()
-	if len(r.cfg.Sockets) > 0 {
-		r.log.Info("socket activation: AEP_HOST and AEP_PORT are not used")
-		addrs = nil
+	loops := cmp.Or(r.cfg.Loops, min(cores, config.MaxLoops))
+	doors, err := r.makeDoors(loops, proxies)
+	if err != nil {
+		return err
 	}
 	r.server, err = netloop.New(netloop.Config{
-		Addrs:           addrs,
-		Listeners:       r.cfg.Sockets,
-		Loops:           cmp.Or(r.cfg.Loops, min(cores, config.MaxLoops)),
+		Doors:           doors,
+		Loops:           loops,
 		MaxConns:        r.cfg.MaxConns,
 		SendBufferBytes: r.cfg.SendBufferBytes,
 		Log:             r.log,
 	}, loop.SystemClock{}, r.accept)
+	if err != nil {
+		r.doors.close()
+	}
 	if errors.Is(err, netloop.ErrMaxConns) {
 		return fmt.Errorf("%w: lower %s or raise the limit (ulimit -n)", err, config.EnvMaxConns)
 	}

@@ -45,6 +45,7 @@ type Relay struct {
 	host     surface.Host
 	server   *netloop.Server
 	files    *watch.Watcher // of secrets; add to it before Start
+	doors    doors
 	budget   *serve.Budget
 	surfaces []*opened // those that are served
 	routes   routeTable
@@ -59,6 +60,7 @@ type Relay struct {
 
 	// Atomic.
 	draining  atomic.Bool
+	closing   atomic.Bool // the shutdown delay is over
 	listening atomic.Bool
 
 	failure   chan error // the first one that a surface reports
@@ -110,7 +112,7 @@ func build(cfg config.Config, log *slog.Logger, version string) (r *Relay, err e
 	r.makeRoutes()
 	r.monitor = monitor.New(monitor.Config{
 		Host: &r.host, Relay: r, Server: r.server, Input: r.budget, InputLimit: heldBytes,
-		Responses: r.routes.responses, Sources: sources, Files: r.files,
+		Responses: r.routes.responses, Sources: sources, Files: r.files, Doors: r.doors.stats,
 	})
 	return r, nil
 }
@@ -160,7 +162,7 @@ func (r *Relay) listen(ctx context.Context) error {
 		}
 	}
 	if err := r.server.Listen(); err != nil {
-		return r.abandon(err)
+		return r.abandon(r.explainListen(err))
 	}
 	r.listening.Store(true)
 	return nil
@@ -187,6 +189,9 @@ func (r *Relay) Start() (err error) {
 		close(r.served)
 	}()
 	go r.reclaim()
+	if r.doors.acme != nil {
+		go r.runACME()
+	}
 	if r.files.Watching() {
 		go r.watchFiles()
 	}
@@ -205,12 +210,22 @@ func (r *Relay) Listening() bool { return r.listening.Load() }
 // Draining reports whether a shutdown has begun.
 func (r *Relay) Draining() bool { return r.draining.Load() }
 
-// Addr returns the first bound address as host:port, :port when every interface
-// is bound, or unix:path.
-func (r *Relay) Addr() string {
-	addr, ok := r.server.Addrs()[0].(*net.TCPAddr)
+// Addr returns the plain listener's first address as host:port, :port when every
+// interface is bound, or unix:path.
+func (r *Relay) Addr() string { return addrText(r.server.DoorAddrs(plainDoor)[0]) }
+
+// TLSAddr is like Addr for the TLS listener, or "" if there is none.
+func (r *Relay) TLSAddr() string {
+	if r.doors.tls == nil {
+		return ""
+	}
+	return addrText(r.server.DoorAddrs(tlsDoor)[0])
+}
+
+func addrText(bound net.Addr) string {
+	addr, ok := bound.(*net.TCPAddr)
 	if !ok {
-		return "unix:" + r.server.Addrs()[0].String()
+		return "unix:" + bound.String()
 	}
 	if addr.IP.IsUnspecified() {
 		return ":" + strconv.Itoa(addr.Port)

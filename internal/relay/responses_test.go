@@ -67,7 +67,7 @@ func TestAlertedReasonsExistFromTheStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := fixture.StartAllSurfaces(t).Server.Monitor().Snapshot(t.Context())
+	s, err := fixture.StartAllSurfaces(t, "SLUICE_PROXY_PROTOCOL", "plain", "SLUICE_TRUSTED_PROXIES", "::1").Server.Monitor().Snapshot(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ type Control struct {
 	// Version is the build version, shown by the admin listener and the sync
 	// surface.
 	Version string
-	// Reload signals a SIGHUP, which rereads the token and access files.
+	// Reload signals a SIGHUP, which rereads the files of secrets.
 	// Simultaneous signals are coalesced.
 	Reload <-chan struct{}
 	// Hurry is closed at the second termination signal, to skip the rest of the
@@ -56,7 +56,11 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		state = "on"
 		r.logReachable()
 	}
-	if _, err := fmt.Fprintf(stdout, "aep-relay listening on %s, auth %s\n", r.Addr(), state); err != nil {
+	lines := fmt.Sprintf("aep-relay listening on %s, auth %s\n", r.Addr(), state)
+	if addr := r.TLSAddr(); addr != "" {
+		lines += "aep-relay listening with TLS on " + addr + "\n"
+	}
+	if _, err := io.WriteString(stdout, lines); err != nil {
 		log.Warn("cannot write to standard output", "error", err)
 	}
 	for {
@@ -95,8 +99,28 @@ func (r *Relay) open(ctx context.Context) (retryAdmin <-chan time.Time, err erro
 // logReachable names the bound addresses that are not loopback, because setting a
 // token also changes the default from loopback to all interfaces (R13).
 func (r *Relay) logReachable() {
+	advice := "; behind a proxy on the same host, "
+	if r.doors.tls != nil {
+		advice = "; to allow only TLS, "
+		if public := publicAddrs(r.server.DoorAddrs(tlsDoor)); public != "" {
+			r.log.Info("reachable from other hosts on " + public + " with TLS")
+		}
+	}
+	if len(r.cfg.Sockets) > 0 {
+		advice += "bind 127.0.0.1 in the socket unit"
+	} else if r.doors.tls != nil {
+		advice += "unset AEP_HOST"
+	} else {
+		advice += "set AEP_HOST=127.0.0.1"
+	}
+	if public := publicAddrs(r.server.DoorAddrs(plainDoor)); public != "" {
+		r.log.Info("reachable from other hosts on " + public + " without TLS" + advice)
+	}
+}
+
+func publicAddrs(addrs []net.Addr) string {
 	var public []string
-	for _, addr := range r.server.Addrs() {
+	for _, addr := range addrs {
 		switch tcp, ok := addr.(*net.TCPAddr); {
 		case !ok || tcp.IP.IsLoopback():
 		case tcp.IP.IsUnspecified():
@@ -105,15 +129,7 @@ func (r *Relay) logReachable() {
 			public = append(public, tcp.String())
 		}
 	}
-	if len(public) == 0 {
-		return
-	}
-	advice := "set AEP_HOST=127.0.0.1"
-	if len(r.cfg.Sockets) > 0 {
-		advice = "bind 127.0.0.1 in the socket unit"
-	}
-	r.log.Info("reachable from other hosts on " + strings.Join(public, ", ") +
-		" without TLS; behind a proxy on the same host, " + advice)
+	return strings.Join(public, ", ")
 }
 
 // tuneCollector applies the profile's GOGC and GOMEMLIMIT to the process. The

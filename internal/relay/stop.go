@@ -53,8 +53,9 @@ func (r *Relay) Hurry() { r.hurryOnce.Do(func() { close(r.hurry) }) }
 func (r *Relay) shutdown(ctx context.Context) error {
 	r.draining.Store(true)
 	r.delay(ctx)
+	r.closing.Store(true)
 	r.server.StopAccepting()
-	if len(r.cfg.Sockets) > 0 {
+	if r.cfg.Inherits() {
 		r.awaitFirstRequests(ctx)
 	}
 	r.post((*serve.Worker).StopServing)
@@ -78,6 +79,7 @@ func (r *Relay) release() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
 	err = errors.Join(err, r.server.Stop(ctx))
+	r.doors.close()
 	r.host.Jobs.Close()
 	err = errors.Join(err, r.stopSurfaces(surface.Close))
 	if r.admin != nil {

@@ -16,10 +16,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 )
 
-const (
-	maxAddrs     = 8 // addresses tried per name
-	expiryNotice = 14 * 24 * time.Hour
-)
+const maxAddrs = 8 // addresses tried per name
 
 // checkAddress resolves the relay's name and connects to its addresses.
 func (d *doctor) checkAddress(ctx context.Context) finding {
@@ -103,7 +100,7 @@ func (d *doctor) checkTLS(ctx context.Context) finding {
 			return ok("none, and the relay is on this machine")
 		}
 		return warn("none: token and events cross the network in the clear",
-			"put a proxy with TLS in front (docs/deploy), and give an https URL")
+			"give the relay a certificate (docs/tls.md) or a proxy with TLS (docs/deploy), and use an https URL")
 	}
 	a, err := d.askRaw(ctx)
 	if err != nil {
@@ -116,12 +113,8 @@ func (d *doctor) checkTLS(ctx context.Context) finding {
 		d.dead = "there is no TLS connection"
 		return fail("the answer came without TLS", "give an https URL of a port that speaks TLS")
 	}
-	end := state.PeerCertificates[0].NotAfter
-	seen := fmt.Sprintf("%s, certificate valid until %s", tls.VersionName(state.Version), end.UTC().Format("2006-01-02 15:04 MST"))
-	if left := time.Until(end); left < expiryNotice {
-		return warn(fmt.Sprintf("%s: %.1f days", seen, left.Hours()/24), "renew the certificate now, and check why automatic renewal failed")
-	}
-	return ok("%s", seen)
+	leaf := state.PeerCertificates[0]
+	return judgeExpiry(tls.VersionName(state.Version)+", certificate", leaf.NotAfter, leaf.NotAfter.Sub(leaf.NotBefore))
 }
 
 // askRaw requests /healthz and returns net/http's error unchanged.
@@ -153,7 +146,7 @@ func adviceTLS(err error) string {
 	case errors.As(err, &host):
 		return "the certificate is for another name: use that name, or get a certificate for this one"
 	case errors.As(err, &plain), strings.Contains(err.Error(), "server gave HTTP response"):
-		return "the port does not speak TLS: use http://, or the port of the proxy that does"
+		return "the port does not speak TLS: use http://, or the port that does (SLUICE_TLS_PORT, or a proxy's)"
 	}
-	return "check the TLS configuration of the reverse proxy"
+	return "see the log of the relay or the reverse proxy; with SLUICE_DOMAIN, handshakes fail until there is a certificate"
 }

@@ -132,21 +132,24 @@ func getAdmin(ctx context.Context, address, token string, roots *x509.CertPool) 
 	return response, nil
 }
 
-// readMetrics returns the unlabelled samples and the sum of the panic counters.
+// readMetrics returns the unlabelled samples, those of certificates with their
+// labels, and the sum of the panic counters.
 func readMetrics(text string) map[string]float64 {
 	m := map[string]float64{}
 	for line := range strings.Lines(text) {
-		name, value, found := strings.Cut(strings.TrimSpace(line), " ")
-		if !found || strings.HasPrefix(name, "#") {
+		line = strings.TrimSpace(line)
+		space := strings.LastIndexByte(line, ' ') // a label may contain one too
+		if space < 0 || line[0] == '#' {
 			continue
 		}
-		number, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
+		name, value := line[:space], line[space+1:]
+		number, err := strconv.ParseFloat(value, 64)
 		if err != nil {
 			continue
 		}
 		if strings.HasPrefix(name, "sluice_loop_panics_total{") {
 			m["sluice_loop_panics"] += number
-		} else if !strings.Contains(name, "{") {
+		} else if !strings.Contains(name, "{") || strings.HasPrefix(name, certificateMetrics) {
 			m[name] = number
 		}
 	}

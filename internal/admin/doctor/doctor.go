@@ -163,6 +163,7 @@ func Run(ctx context.Context, o Options) (Report, error) {
 		{"websocket", d.ifAEP(d.checkSocket)},
 		{"publish", d.ifAEP(d.checkPublish)},
 		{"admin", d.checkAdmin},
+		{"certificate", d.checkCertificates},
 		{"history", d.ifAEP(d.checkHistory)},
 		{"evictions", d.ifAEP(d.checkEvictions)},
 		{"events", d.ifAEP(d.checkEvents)},

@@ -45,6 +45,7 @@ type Config struct {
 	Responses  func() map[admin.Response]int64
 	Sources    []report.Source
 	Files      *watch.Watcher
+	Doors      func() admin.Doors
 }
 
 // Monitor implements the sources of package admin.

@@ -92,7 +92,7 @@ func passSeconds(d fanout.Durations) admin.Histogram {
 func (m *Monitor) base() *admin.Snapshot {
 	refused, limits := m.Server.Refused(), m.Server.Limits()
 	s := &admin.Snapshot{
-		Grants: m.Auth.Counts(), Issuers: m.Auth.KeyStatus(), Responses: m.Responses(), ReloadFailing: m.Files.Failing(),
+		Grants: m.Auth.Counts(), Issuers: m.Auth.KeyStatus(), Responses: m.Responses(), ReloadFailing: m.Files.Failing(), Doors: m.Doors(),
 		Timeouts: map[string]int64{}, Disconnects: map[string]int64{},
 		WindowBytes: m.Events.HeldBytes(), WindowLimit: surface.WindowBytes, LogPosition: uint64(m.Events.Next()),
 		Connections: m.Server.Conns(), HeldBytes: m.Input.UsedBytes(), HeldLimit: m.InputLimit,

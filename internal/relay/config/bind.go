@@ -24,26 +24,35 @@ const maxUnixPathBytes = len(syscall.RawSockaddrUnix{}.Path) - 1
 // ErrAdmin means that SLUICE_ADMIN is not a valid address.
 var ErrAdmin = errors.New("not host:port or off")
 
-// parseHost reads a bind address: an IP address, a name or a Unix socket.
-func (c *Config) parseHost(s string) (err error) {
+// bindHost binds an address to listen on: an IP address, a name or a Unix socket.
+// portEnv names the variable of its port.
+func bindHost(p *string, portEnv string) settings.Value {
+	return settings.Value{Format: func() string { return *p }, Parse: func(s string) (err error) {
+		*p, err = parseHost(s, portEnv)
+		return err
+	}}
+}
+
+func parseHost(s, portEnv string) (string, error) {
 	if path, unix := strings.CutPrefix(s, unixPrefix); unix {
 		why := settings.UnusablePath(path, maxUnixPathBytes)
 		if why == "" && (!strings.HasPrefix(path, "/") || strings.HasSuffix(path, "/")) {
 			why = "a Unix socket needs the absolute path of a file, as in unix:/run/sluice/socket"
 		}
-		if c.Host = s; why != "" {
-			return fmt.Errorf("%s is %w: %s", settings.Quote(s), settings.ErrPath, why)
+		if why != "" {
+			return "", fmt.Errorf("%s is %w: %s", settings.Quote(s), settings.ErrPath, why)
 		}
-		return nil
+		return s, nil
 	}
-	if c.Host, err = settings.ParseHost(s); err == nil {
-		return nil
+	host, err := settings.ParseHost(s)
+	if err == nil {
+		return host, nil
 	}
 	hint := ""
 	if _, err := netip.ParseAddrPort(s); err == nil || strings.Count(s, ":") == 1 {
-		hint = ": the port belongs in " + EnvPort
+		hint = ": the port belongs in " + portEnv
 	}
-	return fmt.Errorf("%s is %w%s", settings.Quote(s), err, hint)
+	return "", fmt.Errorf("%s is %w%s", settings.Quote(s), err, hint)
 }
 
 // parseAdmin reads host:port, or the word off. The host is an IP address, in
@@ -63,30 +72,49 @@ func (c *Config) parseAdmin(s string) error {
 	return nil
 }
 
-// ListenAddrs returns the addresses to bind, as host:port or unix:path (R13).
-// Without a configured host, that is every interface if there is a token, and
-// otherwise localhost: IPv4 loopback and, if available, IPv6 loopback on the
-// same port. With inherited sockets it returns their already bound addresses.
+// ListenAddrs returns the plain listener's addresses, as host:port or unix:path
+// (R13). Without a configured host, that is every interface if there is a token
+// and no TLS, and otherwise localhost: IPv4 loopback and, if available, IPv6
+// loopback on the same port. With inherited sockets it returns their already
+// bound addresses.
 func (c Config) ListenAddrs() []string {
-	port := strconv.Itoa(c.Port)
+	return listenAddrs(c.Sockets, c.Host, c.Port, c.HasToken() && !c.TLS.Enabled())
+}
+
+// TLSAddrs is like ListenAddrs for the TLS listener, or nil if there is none (R960).
+func (c Config) TLSAddrs() []string {
+	if !c.TLS.Enabled() {
+		return nil
+	}
+	host := c.TLS.Host
+	if host == "" && !isUnix(c.Host) {
+		host = c.Host
+	}
+	return listenAddrs(c.TLS.Sockets, host, c.TLS.Port, c.HasToken())
+}
+
+// AllAddrs returns the addresses of both listeners.
+func (c Config) AllAddrs() []string { return append(c.ListenAddrs(), c.TLSAddrs()...) }
+
+// Inherits reports whether the service manager has passed any socket.
+func (c Config) Inherits() bool { return len(c.Sockets)+len(c.TLS.Sockets) > 0 }
+
+func listenAddrs(sockets []net.Listener, host string, port int, public bool) []string {
 	switch {
-	case len(c.Sockets) > 0:
-		addrs := make([]string, len(c.Sockets))
-		for i, ln := range c.Sockets {
+	case len(sockets) > 0:
+		addrs := make([]string, len(sockets))
+		for i, ln := range sockets {
 			if addrs[i] = ln.Addr().String(); ln.Addr().Network() == "unix" {
 				addrs[i] = unixPrefix + addrs[i]
 			}
 		}
 		return addrs
-	case isUnix(c.Host):
-		return []string{c.Host}
-	case c.Host != "":
-		return []string{net.JoinHostPort(c.Host, port)}
-	case c.HasToken():
-		return []string{":" + port}
-	default:
-		return []string{net.JoinHostPort("localhost", port)}
+	case isUnix(host):
+		return []string{host}
+	case host == "" && !public:
+		host = "localhost"
 	}
+	return []string{net.JoinHostPort(host, strconv.Itoa(port))}
 }
 
 func isUnix(addr string) bool { return strings.HasPrefix(addr, unixPrefix) }
@@ -94,15 +122,17 @@ func isUnix(addr string) bool { return strings.HasPrefix(addr, unixPrefix) }
 // Unix reports whether the relay listens on Unix sockets only. Their peers have
 // no address.
 func (c Config) Unix() bool {
-	return !slices.ContainsFunc(c.ListenAddrs(), func(addr string) bool { return !isUnix(addr) })
+	return !slices.ContainsFunc(c.AllAddrs(), func(addr string) bool { return !isUnix(addr) })
 }
 
 // Loopback reports whether only this machine reaches the relay (R13, R38): each
 // bind address is a loopback name or address, or a Unix socket, whose file
 // mode says who may connect. A name other than localhost counts as reachable,
 // since it is not resolved here.
-func (c Config) Loopback() bool {
-	return !slices.ContainsFunc(c.ListenAddrs(), func(addr string) bool {
+func (c Config) Loopback() bool { return onlyLocal(c.AllAddrs()) }
+
+func onlyLocal(addrs []string) bool {
+	return !slices.ContainsFunc(addrs, func(addr string) bool {
 		host, _, _ := net.SplitHostPort(addr)
 		return !isUnix(addr) && !auth.Loopback([]byte(host))
 	})

@@ -32,9 +32,10 @@ type Config struct {
 	// a name, or unix: and the absolute path of a Unix socket. Empty when none
 	// was configured; see [Config.ListenAddrs].
 	Host string
-	// Sockets are the listeners inherited from the service manager. If there are
-	// any, they replace Host and Port.
+	// Sockets are the plain listeners inherited from the service manager. If there
+	// are any, they replace Host and Port.
 	Sockets []net.Listener
+	TLS     TLS
 	// Origins are the extra web origins that may use a relay without a
 	// token (R38), normalised as by [auth.ParseOrigins]. AnyOrigin stands
 	// for "*".
@@ -67,6 +68,8 @@ type Config struct {
 	// TrustedProxies are the peers whose X-Forwarded-For counts, normalised as
 	// by [limit.ParseProxies].
 	TrustedProxies []string
+	// ProxyProtocol lists the kinds of listener that require the PROXY protocol.
+	ProxyProtocol []string
 
 	// Modules has all surfaces with their settings, also those that are off.
 	Modules []surface.Module
@@ -117,17 +120,18 @@ type Config struct {
 
 // FromEnv reads the configuration through lookup, which works like
 // os.LookupEnv. The profile supplies variables that are unset or empty. sockets
-// are the inherited listeners, if any. The error is a [*settings.VariableError]
-// for the first invalid variable (R11).
+// are the inherited listeners, if any; see [NamedTLS]. The error is a
+// [*settings.VariableError] for the first invalid variable (R11).
 func FromEnv(lookup func(string) (string, bool), sockets ...net.Listener) (Config, error) {
 	return Read(Modules(), lookup, sockets...)
 }
 
 // Read is FromEnv for a relay with the given surfaces.
 func Read(modules []surface.Module, lookup func(string) (string, bool), sockets ...net.Listener) (Config, error) {
-	c, s := Config{Modules: modules, Sockets: sockets}, &settings.Set{Lookup: lookup}
+	c, s := Config{Modules: modules}, &settings.Set{Lookup: lookup}
 	loadPreset(s)
 	c.declare(s)
+	c.takeSockets(s, sockets)
 	for _, m := range modules {
 		s.ListInOrder()
 		m.Declare(s)
@@ -137,6 +141,8 @@ func Read(modules []surface.Module, lookup func(string) (string, bool), sockets 
 			checker.Check(s, c.Serves(m.Name()), c.routesBeside(m))
 		}
 	}
+	c.checkTLS(s)
+	c.checkProxyProtocol(s)
 	c.checkEffect(s)
 	if s.Err != nil {
 		return Config{}, s.Err

@@ -5,8 +5,8 @@
 // settings. Package settings has the rules for their values, and the preset named
 // by SLUICE_PROFILE (package profiles) supplies what is unset.
 //
-// It never opens a socket or resolves a name. It reads only the token file and
-// the access file, at startup and at each reload. Everything else is fixed at
+// It never opens a socket or resolves a name. It reads the token file, the
+// access file and the certificate only to check them. Everything else is fixed at
 // startup.
 //
 // Rules:
@@ -14,6 +14,8 @@
 //   - Without a token and without AEP_HOST only loopback is bound (R13). A
 //     Unix socket counts as loopback: its file mode says who may connect.
 //   - Inherited sockets replace AEP_HOST and AEP_PORT in all these rules (R18).
+//   - With TLS, the plain listener defaults to loopback, and these rules look at
+//     the addresses of both listeners (R960).
 //
 // Thread rule: a Config is a value without mutable state; every function may be
 // called from any goroutine.

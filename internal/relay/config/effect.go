@@ -18,7 +18,7 @@ func (c Config) checkEffect(s *settings.Set) {
 		s.NoEffect(s.AddressLimit(), "peers on a Unix socket have no address; set "+EnvProxies+"=unix to read it from X-Forwarded-For")
 	case len(c.TrustedProxies) > 0 && c.Unix() && !trustsUnix:
 		s.NoEffect(EnvProxies, "the relay listens only on Unix sockets, so add unix to the list")
-	case trustsUnix && !slices.ContainsFunc(c.ListenAddrs(), isUnix):
+	case trustsUnix && !slices.ContainsFunc(c.AllAddrs(), isUnix):
 		s.NoEffect(EnvProxies, "the list contains unix, but the relay does not listen on a Unix socket")
 	}
 }

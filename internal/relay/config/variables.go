@@ -45,7 +45,7 @@ const (
 func (c *Config) declare(s *settings.Set) {
 	s.Add(EnvPort, "8787", settings.Int(&c.Port, 0, math.MaxUint16),
 		"TCP port; 0 picks a free one")
-	s.Optional("AEP_HOST", "loopback, or all interfaces with a token", settings.Value{Parse: c.parseHost, Format: func() string { return c.Host }},
+	s.Optional("AEP_HOST", "loopback, or all interfaces with a token and no TLS", bindHost(&c.Host, EnvPort),
 		"address or host name to bind, or unix:/path for a Unix socket")
 	s.Optional("AEP_ORIGINS", "none", settings.Value{Parse: c.parseOrigins, Format: c.formatOrigins},
 		"comma-separated web origins allowed when no token is set, or * for all")
@@ -55,6 +55,7 @@ func (c *Config) declare(s *settings.Set) {
 		"file of bearer tokens, one per line; reloaded when it changes")
 	s.Optional(EnvAccess, "none", settings.Path(&c.AccessFile),
 		"TOML file of fleets, grants and token issuers; reloaded when it changes")
+	c.declareTLS(s)
 	s.Add("AEP_BUFFER", "10000", settings.Int(&c.BufferEvents, 0, math.MaxInt),
 		"maximum events kept for replay per session")
 	s.Add(settings.EnvMaxSessions, "500", settings.Int(&c.MaxSessions, 1, math.MaxInt),
@@ -79,7 +80,9 @@ func (c *Config) declare(s *settings.Set) {
 	s.Add(settings.EnvConnsPerIP, "0", settings.PerAddress(&c.MaxConnsPerIP, math.MaxInt),
 		"maximum open connections per client address; 0 means no limit")
 	s.Optional(EnvProxies, "none", settings.List(&c.TrustedProxies, limit.ParseProxies),
-		"comma-separated proxies whose X-Forwarded-For is trusted: addresses, ranges such as 10.0.0.0/8, or unix for peers on a Unix socket")
+		"comma-separated proxies whose X-Forwarded-For or PROXY header is trusted: addresses, ranges such as 10.0.0.0/8, or unix for peers on a Unix socket")
+	s.Add(EnvProxyProtocol, off, c.bindProxyProtocol(),
+		"listeners that require the PROXY protocol and admit only SLUICE_TRUSTED_PROXIES: plain, tls, both with a comma, or off")
 	// The default is above the 600 s for which cloud load balancers reuse a connection.
 	// If the relay closed first, a request could cross the close and fail with 502.
 	s.Add("SLUICE_IDLE_TIMEOUT", "620s", settings.Seconds(&c.IdleTimeout, time.Second, settings.MaxInterval).Printed(c.formatIdleTimeout),

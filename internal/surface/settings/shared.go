@@ -7,6 +7,7 @@ const (
 	EnvMaxSessions = "AEP_MAX_SESSIONS"
 	EnvSurfaces    = "SLUICE_SURFACES"
 	EnvData        = "SLUICE_DATA"
+	EnvCluster     = "SLUICE_CLUSTER"
 	EnvConnsPerIP  = "SLUICE_MAX_CONNS_PER_IP"
 )
 

@@ -98,13 +98,23 @@ func TestUnitVerifies(t *testing.T) {
 	if err := os.WriteFile(path, []byte(unit), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	socket := filepath.Join(filepath.Dir(path), "sluice.socket")
-	if err := os.WriteFile(socket, []byte(readDeploy(t, "sluice.socket")), 0o600); err != nil {
-		t.Fatal(err)
+	args := []string{"verify", "--man=no", path}
+	for _, name := range []string{"sluice.socket", "sluice-tls.socket"} {
+		socket := filepath.Join(filepath.Dir(path), name)
+		if err := os.WriteFile(socket, []byte(readDeploy(t, name)), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		args = append(args, socket)
 	}
-	out, err := exec.Command(binary, "verify", "--man=no", path, socket).CombinedOutput()
+	out, err := exec.Command(binary, args...).CombinedOutput()
 	if err != nil || len(out) != 0 {
 		t.Errorf("systemd-analyze verify: %v\n%s", err, out)
+	}
+}
+
+func TestR961SocketUnitIsNamedTLS(t *testing.T) {
+	if got := settings(readDeploy(t, "sluice-tls.socket"), "FileDescriptorName"); !slices.Equal(got, []string{config.KindTLS}) {
+		t.Errorf("FileDescriptorName: %q", got)
 	}
 }
 

@@ -1,0 +1,149 @@
+package certs
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/url"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/acme"
+	"golang.org/x/crypto/acme/autocert"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	// DefaultDirectory is that of Let's Encrypt.
+	DefaultDirectory = autocert.DefaultACMEDirectory
+	// ChallengeProto is the ALPN name of the authority's handshakes.
+	ChallengeProto = acme.ALPNProto
+
+	// The wait between attempts doubles from firstWait to longestWait. It is at
+	// least refusedWait after a refusal, because authorities limit those.
+	firstWait   = time.Second
+	refusedWait = time.Minute
+	longestWait = 30 * time.Minute
+)
+
+var (
+	errNoCertificate = errors.New("the certificate authority has not issued a certificate yet")
+	errNoChallenge   = errors.New("no ACME challenge is pending for this name")
+	errPublicInTest  = errors.New("a test may use only an ACME directory on loopback")
+)
+
+// ACMEConfig says what to obtain, and from where.
+type ACMEConfig struct {
+	Names     []string       // at least one; ASCII, lower case, without a final dot
+	Directory string         // the authority's URL
+	Roots     *x509.CertPool // that may sign the certificate of that URL; nil for the system's
+	// Dir gets a subdirectory for each authority, so that a certificate from a
+	// staging service is never served in production.
+	Dir string
+	Log *slog.Logger
+}
+
+// ACME holds a certificate for each name. Immutable after construction.
+type ACME struct {
+	cfg     ACMEConfig
+	domains []*domain
+}
+
+// NewACME loads the certificates of an earlier run. It sends no request.
+func NewACME(cfg ACMEConfig) (*ACME, error) {
+	u, err := url.Parse(cfg.Directory)
+	if err != nil {
+		return nil, err
+	}
+	if testing.Testing() && !auth.Loopback([]byte(u.Hostname())) {
+		return nil, errPublicInTest
+	}
+	sum := sha256.Sum256([]byte(cfg.Directory))
+	dir := autocert.DirCache(filepath.Join(cfg.Dir, fmt.Sprintf("%s-%x", u.Hostname(), sum[:4])))
+	a := &ACME{cfg: cfg}
+	for _, name := range cfg.Names {
+		d := &domain{name: name, dir: dir, log: cfg.Log}
+		d.restore()
+		a.domains = append(a.domains, d)
+	}
+	return a, nil
+}
+
+// GetCertificate implements tls.Config.GetCertificate. A client that names no
+// server, or an unknown one, gets the first certificate that there is (R966).
+func (a *ACME) GetCertificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	i := slices.IndexFunc(a.domains, func(d *domain) bool { return strings.EqualFold(d.name, hello.ServerName) })
+	if slices.Equal(hello.SupportedProtos, []string{ChallengeProto}) {
+		if i < 0 {
+			return nil, errNoChallenge
+		}
+		return a.domains[i].challenge(hello)
+	}
+	candidates := a.domains
+	if i >= 0 {
+		candidates = a.domains[i : i+1]
+	}
+	for _, d := range candidates {
+		if cert := d.current.Load(); cert != nil {
+			return cert, nil
+		}
+	}
+	return nil, errNoCertificate
+}
+
+// Held returns the certificate in use for each name.
+func (a *ACME) Held() (held []Held) {
+	for _, d := range a.domains {
+		h := Held{Name: d.name}
+		if cert := d.current.Load(); cert != nil {
+			h.Leaf = cert.Leaf
+		}
+		held = append(held, h)
+	}
+	return held
+}
+
+// Run obtains and renews the certificates until ctx ends (R965). Call it once the
+// listener accepts connections. Names take turns, so that they share one account.
+func (a *ACME) Run(ctx context.Context) {
+	transport := newTransport(a.cfg.Roots)
+	pending := slices.Clone(a.domains)
+	for wait := time.Duration(0); len(pending) > 0; {
+		var failed []*domain
+		var errs []error
+		for _, d := range pending {
+			if err := d.obtain(ctx, a.cfg.Directory, transport); err != nil {
+				failed, errs = append(failed, d), append(errs, err)
+			}
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		pending, wait = failed, nextWait(wait, errors.Join(errs...))
+		for i, d := range failed {
+			a.cfg.Log.Warn("cannot obtain a certificate", "name", d.name, "error", errs[i], "retry_in", wait)
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return
+		}
+	}
+	<-ctx.Done()
+}
+
+func nextWait(previous time.Duration, cause error) time.Duration {
+	least := firstWait
+	if _, refused := errors.AsType[refusal](cause); refused {
+		least = refusedWait
+	}
+	return min(max(2*previous, least), longestWait)
+}

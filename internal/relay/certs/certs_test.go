@@ -1,0 +1,148 @@
+package certs
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/lib/watch"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+	"github.com/sluice-relay/sluice/internal/test/testcert"
+)
+
+var ca = testcert.NewCA()
+
+func issue(days int, name string) testcert.Pair {
+	return ca.Issue(time.Now().AddDate(0, 0, days), name)
+}
+
+func logTo(b *relaytest.LogBuffer) *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
+
+func TestR963BadFilesKeepThePreviousCertificate(t *testing.T) {
+	var log relaytest.LogBuffer
+	dir, w := t.TempDir(), &watch.Watcher{Log: logTo(&log)}
+	cert, key := issue(30, "old.test").Write(dir)
+	files, err := WatchFiles(w, cert, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := func(p testcert.Pair, served, cause string) {
+		t.Helper()
+		before := len(log.String())
+		p.Write(dir)
+		w.Poll()
+		w.Poll()
+		got, _ := files.GetCertificate(nil)
+		if logged := log.String()[before:]; got.Leaf.DNSNames[0] != served || files.Held()[0].Name != served || !strings.Contains(logged, cause) {
+			t.Errorf("serves %v and logs %q, want %s and %q", got.Leaf.DNSNames, logged, served, cause)
+		}
+		if failing := w.Failing()["certificate"]; failing != (served == "old.test") {
+			t.Errorf("%s: failing is %v", cause, failing)
+		}
+	}
+	next := issue(60, "new.test")
+	chain := slices.Concat(next.CertPEM, ca.PEM)
+	f(testcert.Pair{CertPEM: chain, KeyPEM: issue(1, "x").KeyPEM}, "old.test", "does not match")
+	f(testcert.Pair{CertPEM: chain[:len(chain)-100], KeyPEM: next.KeyPEM}, "old.test", "incomplete")
+	f(testcert.Pair{KeyPEM: next.KeyPEM}, "old.test", "certificate input")
+	f(testcert.Pair{CertPEM: chain}, "old.test", "key input")
+	f(issue(-1, "new.test"), "old.test", "expired at")
+	f(testcert.Pair{CertPEM: chain, KeyPEM: next.KeyPEM}, "new.test", "reloaded")
+}
+
+func TestR963ExpiredCertificateStartsWithAWarning(t *testing.T) {
+	var log relaytest.LogBuffer
+	p := issue(-1, "old.test")
+	both, _ := testcert.Pair{CertPEM: slices.Concat(p.KeyPEM, p.CertPEM)}.Write(t.TempDir())
+	if _, err := WatchFiles(&watch.Watcher{Log: logTo(&log)}, both, both); err != nil || !strings.Contains(log.String(), "expired at") {
+		t.Errorf("%v, log %s", err, log.String())
+	}
+}
+
+// NewACME sends no request, so this is safe even if the guard is broken.
+func TestR964TestsCannotUseAPublicAuthority(t *testing.T) {
+	if _, err := NewACME(ACMEConfig{Directory: DefaultDirectory}); !errors.Is(err, errPublicInTest) {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestR965BackoffIsBounded(t *testing.T) {
+	var waits []time.Duration
+	for wait := time.Duration(0); len(waits) < 14; {
+		wait = nextWait(wait, os.ErrDeadlineExceeded)
+		waits = append(waits, wait)
+	}
+	if waits[0] != time.Second || waits[3] != 8*time.Second || waits[13] != 30*time.Minute {
+		t.Errorf("waits: %v", waits)
+	}
+	if got := nextWait(time.Second, errors.Join(os.ErrClosed, refusal("no"))); got != time.Minute {
+		t.Errorf("after a refusal: %v", got)
+	}
+}
+
+func TestFindProblem(t *testing.T) {
+	f := func(status int, body, want string) {
+		t.Helper()
+		if got := fmt.Sprint(findProblem(status, []byte(body))); got != want {
+			t.Errorf("%d %s: got %q, want %q", status, body, got, want)
+		}
+	}
+	f(200, "-----BEGIN CERTIFICATE-----", "<nil>")
+	f(200, `{"challenges":[{"status":"pending"}]}`, "<nil>")
+	f(200, `{"challenges":[{},{"error":{"detail":"no route"}}]}`, "the authority says: no route")
+	f(400, `{"type":"urn:ietf:params:acme:error:badNonce","detail":"stale"}`, "<nil>")
+	f(429, `{"detail":"too many"}`, "the authority says: too many")
+	f(502, "<html>", "the authority answers 502 Bad Gateway")
+}
+
+func newLocalACME(t *testing.T, dir string, log *relaytest.LogBuffer) *ACME {
+	t.Helper()
+	a, err := NewACME(ACMEConfig{Names: []string{"a.test", "b.test"}, Directory: "https://127.0.0.1/dir", Dir: dir, Log: logTo(log)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return a
+}
+
+func stored(p testcert.Pair) []byte { return slices.Concat(p.KeyPEM, p.CertPEM) }
+
+func TestR966R967StoredCertificates(t *testing.T) {
+	var log relaytest.LogBuffer
+	dir := t.TempDir()
+	for _, d := range newLocalACME(t, dir, &log).domains {
+		days := map[string]int{"a.test": -1, "b.test": 30}[d.name]
+		if err := d.Put(t.Context(), d.name, stored(issue(days, d.name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+	a := newLocalACME(t, dir, &log)
+	for name, want := range map[string]error{"a.test": errNoCertificate, "B.TEST": nil, "": nil, "other.test": nil} {
+		cert, err := a.GetCertificate(&tls.ClientHelloInfo{ServerName: name})
+		if !errors.Is(err, want) || err == nil && cert.Leaf.DNSNames[0] != "b.test" {
+			t.Errorf("the server name %q: %v, want %v", name, err, want)
+		}
+	}
+	if held := a.Held(); held[0].Leaf != nil || held[1].Leaf == nil {
+		t.Errorf("held: %v", held)
+	}
+}
+
+func TestR967CertificateIsServedIfItCannotBeStored(t *testing.T) {
+	var log relaytest.LogBuffer
+	notDir := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(notDir, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	a := newLocalACME(t, notDir, &log)
+	err := a.domains[0].Put(t.Context(), "a.test", stored(issue(30, "a.test")))
+	if err != nil || a.Held()[0].Leaf == nil || !strings.Contains(log.String(), "cannot store the certificate") {
+		t.Errorf("%v, log %s", err, log.String())
+	}
+}

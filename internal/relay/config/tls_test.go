@@ -1,0 +1,100 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+const (
+	withFiles  = "SLUICE_TLS_CERT=/c SLUICE_TLS_KEY=/k "
+	withDomain = "AEP_TOKEN=t SLUICE_ACME_DIRECTORY=https://127.0.0.1/dir SLUICE_DOMAIN=relay.test "
+)
+
+func TestR960BindDefaults(t *testing.T) {
+	f := func(pairs, addrs string, exposed bool) {
+		t.Helper()
+		c := mustRead(t, strings.Fields(pairs)...)
+		if got := strings.Join(c.AllAddrs(), " "); got != addrs || c.Exposed() != exposed {
+			t.Errorf("%s: %s, exposed %v; want %s, %v", pairs, got, c.Exposed(), addrs, exposed)
+		}
+		if again := mustRead(t, strings.Split(strings.ReplaceAll(c.String(), "=(unset)", "="), "\n")...); again.String() != c.String() {
+			t.Errorf("%s: the printed settings read back as %v", pairs, again)
+		}
+	}
+	f(withFiles, "localhost:8787 localhost:8443", false)
+	f(withFiles+"AEP_TOKEN=t", "localhost:8787 :8443", false)
+	f(withFiles+"AEP_HOST=192.0.2.1", "192.0.2.1:8787 192.0.2.1:8443", true)
+	f(withFiles+"AEP_HOST=unix:/s AEP_TOKEN=t", "unix:/s :8443", false)
+	f(withFiles+"SLUICE_TLS_HOST=:: SLUICE_TLS_PORT=0", "localhost:8787 [::]:0", true)
+	f(withFiles+"SLUICE_TLS_HOST=192.0.2.1 SLUICE_TLS_PORT=8787", "localhost:8787 192.0.2.1:8787", true)
+	f(withFiles+"SLUICE_TLS_PORT=tcp://10.0.0.1:443", "localhost:8787 localhost:8443", false)
+	f(withDomain, "localhost:8787 :443", false)
+	f(withFiles+"SLUICE_PROXY_PROTOCOL=TLS,plain SLUICE_TRUSTED_PROXIES=::1", "localhost:8787 localhost:8443", false)
+}
+
+func TestR960R964R968Refusals(t *testing.T) {
+	f := func(pairs, name, text string) {
+		t.Helper()
+		_, err := FromEnv(env(strings.Fields(pairs)...))
+		if wrong, ok := errors.AsType[*settings.VariableError](err); !ok || wrong.Env != name || !strings.Contains(err.Error(), text) {
+			t.Errorf("%s: got %v, want %s and %q", pairs, err, name, text)
+		}
+	}
+	f("SLUICE_TLS_CERT=/c", EnvTLSCert, "needs SLUICE_TLS_KEY")
+	f("SLUICE_TLS_KEY=/k", EnvTLSKey, "needs SLUICE_TLS_CERT")
+	f("SLUICE_TLS_PORT=443", EnvTLSPort, "has no effect")
+	f("SLUICE_TLS_HOST=::", EnvTLSHost, "has no effect")
+	f(withFiles+"SLUICE_TLS_PORT=8787", EnvTLSPort, "plain listener")
+	f(withFiles+"SLUICE_TLS_HOST=a:1", EnvTLSHost, "belongs in SLUICE_TLS_PORT")
+
+	f(withDomain+withFiles, EnvDomain, "cannot be combined")
+	f(withDomain+"AEP_TOKEN=", EnvDomain, "needs a token")
+	f(withDomain+"SLUICE_CLUSTER=nats://a", EnvDomain, "cluster")
+	f(withDomain+"SLUICE_DOMAIN=*.relay.test", EnvDomain, "wildcard")
+	for _, name := range []string{"localhost", "192.0.2.1", "[::1]", "https://a.test", "a.test:443", "a.test,", "a_b.test", "a.test..", "ä.test"} {
+		f(withDomain+"SLUICE_DOMAIN="+name, EnvDomain, "not a full host name")
+	}
+	many := "SLUICE_DOMAIN=a.test"
+	for i := range maxDomains {
+		many += fmt.Sprintf(",a%d.test", i)
+	}
+	f(withDomain+many, EnvDomain, "more than 100")
+	f(withDomain+"SLUICE_ACME_DIRECTORY=http://127.0.0.1/dir", EnvDirectory, "https")
+	f(withDomain+"SLUICE_DOMAIN=", EnvDirectory, "has no effect")
+
+	f("SLUICE_PROXY_PROTOCOL=on", EnvProxyProtocol, "plain, tls")
+	f("SLUICE_PROXY_PROTOCOL=plain", EnvProxyProtocol, "needs SLUICE_TRUSTED_PROXIES")
+	f("SLUICE_PROXY_PROTOCOL=tls SLUICE_TRUSTED_PROXIES=::1", EnvProxyProtocol, "has no effect")
+	f(withFiles+"AEP_HOST=unix:/s SLUICE_PROXY_PROTOCOL=tls SLUICE_TRUSTED_PROXIES=unix", EnvProxyProtocol, "localhost:8443")
+}
+
+func TestR964DomainNames(t *testing.T) {
+	c := mustRead(t, append(strings.Fields(withDomain), "SLUICE_DOMAIN=B.test., a.test,b.test", "AEP_HOST=127.0.0.1")...)
+	if got := strings.Join(c.TLS.Domains, " "); got != "b.test a.test" || !strings.Contains(fmt.Sprint(c.Warnings), "cannot reach it") {
+		t.Errorf("names %q, warnings %q", got, c.Warnings)
+	}
+}
+
+func TestR961OnlySocketsNamedTLSCarryIt(t *testing.T) {
+	tcp := func(addr string) net.Listener {
+		return boundAt{addr: net.TCPAddrFromAddrPort(netip.MustParseAddrPort(addr))}
+	}
+	plain, named := tcp("127.0.0.1:1"), NamedTLS{tcp("192.0.2.1:2")}
+	f := func(pairs, want string, warnings int, sockets ...net.Listener) {
+		t.Helper()
+		c, err := FromEnv(env(strings.Fields(pairs)...), sockets...)
+		if got := fmt.Sprint(c.ListenAddrs(), c.TLSAddrs(), c.Exposed()); err != nil || got != want || len(c.Warnings) != warnings {
+			t.Errorf("%s: %s, %v, warnings %q; want %s", pairs, got, err, c.Warnings, want)
+		}
+	}
+	f(withFiles, "[127.0.0.1:1] [192.0.2.1:2] true", 0, named, plain)
+	f(withFiles, "[localhost:8787] [192.0.2.1:2] true", 0, named)
+	f(withFiles, "[127.0.0.1:1] [localhost:8443] false", 0, plain)
+	f("", "[192.0.2.1:2 127.0.0.1:1] [] true", 1, named, plain)
+}

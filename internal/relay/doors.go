@@ -1,0 +1,165 @@
+package relay
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"syscall"
+
+	"github.com/sluice-relay/sluice/engine/loopproxy"
+	"github.com/sluice-relay/sluice/engine/looptls"
+	"github.com/sluice-relay/sluice/engine/netloop"
+	"github.com/sluice-relay/sluice/internal/admin"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/lib/limit"
+	"github.com/sluice-relay/sluice/internal/relay/certs"
+	"github.com/sluice-relay/sluice/internal/relay/config"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
+)
+
+// Indexes of netloop.Config.Doors.
+const (
+	plainDoor = iota
+	tlsDoor
+)
+
+// acmeDir is the part of the data directory that holds certificates and the account.
+const acmeDir = "acme"
+
+// certificates is a certs.Files or a certs.ACME.
+type certificates interface {
+	GetCertificate(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	Held() []certs.Held
+}
+
+// doors is what lies between the listeners and the workers. What is off is nil.
+// Immutable after construction.
+type doors struct {
+	proxy *loopproxy.Layer
+	tls   *looptls.Layer
+	certs certificates
+	acme  *certs.ACME
+}
+
+// makeDoors returns the plain door, and the TLS door if there is a certificate.
+func (r *Relay) makeDoors(loops int, proxies *limit.Proxies) ([]netloop.Door, error) {
+	c, d := &r.cfg, &r.doors
+	if len(c.ProxyProtocol) > 0 {
+		d.proxy = loopproxy.New(loopproxy.Config{Trusts: proxies.Trusts, Log: r.log})
+	}
+	plain := r.door(config.KindPlain, c.ListenAddrs(), c.Sockets, "AEP_HOST and AEP_PORT")
+	if !c.TLS.Enabled() {
+		return []netloop.Door{plain}, nil
+	}
+	if err := r.openCertificates(); err != nil {
+		return nil, err
+	}
+	cfg := looptls.Config{
+		GetCertificate: d.certs.GetCertificate, Loops: loops, Workers: max(1, cores/2),
+		Crowded: r.crowded, Stopping: r.closing.Load, Log: r.log,
+	}
+	if d.acme != nil {
+		cfg.ExtraProtos = []string{certs.ChallengeProto}
+	}
+	raiseMaxProcs()
+	d.tls = looptls.New(cfg)
+	secure := r.door(config.KindTLS, c.TLSAddrs(), c.TLS.Sockets, config.EnvTLSHost+" and "+config.EnvTLSPort)
+	secure.Layers = append(secure.Layers, d.tls)
+	return []netloop.Door{plain, secure}, nil
+}
+
+// door describes one kind of listener. Its sockets replace addrs, which come from
+// the settings named in replaced.
+func (r *Relay) door(kind string, addrs []string, sockets []net.Listener, replaced string) netloop.Door {
+	door := netloop.Door{Addrs: addrs}
+	if len(sockets) > 0 {
+		r.log.Info("socket activation: " + replaced + " are not used")
+		door = netloop.Door{Listeners: sockets}
+	}
+	if r.cfg.Proxied(kind) {
+		r.log.Info("the PROXY protocol is required", "listener", kind)
+		door.Layers = []netloop.Layer{r.doors.proxy}
+	}
+	return door
+}
+
+// openCertificates loads the files, or what ACME has stored.
+func (r *Relay) openCertificates() (err error) {
+	t, d := &r.cfg.TLS, &r.doors
+	if t.CertFile != "" {
+		if d.certs, err = certs.WatchFiles(r.files, t.CertFile, t.KeyFile); err != nil {
+			return &settings.VariableError{Env: config.EnvTLSCert, Err: err}
+		}
+		return nil
+	}
+	// Without a place for them, each start would order certificates, until the
+	// authority's rate limit ends that for days.
+	if err := r.checkData(acmeDir); err != nil {
+		return err
+	}
+	cfg := certs.ACMEConfig{Names: t.Domains, Directory: t.Directory, Dir: filepath.Join(r.cfg.Data, acmeDir), Log: r.log}
+	if cfg.Roots, err = client.LoadRoots(t.CAFile); err != nil {
+		return &settings.VariableError{Env: config.EnvCAFile, Err: err}
+	}
+	if d.acme, err = certs.NewACME(cfg); err != nil {
+		return &settings.VariableError{Env: config.EnvDirectory, Err: err}
+	}
+	d.certs = d.acme
+	r.log.Info("certificates come by ACME, under the authority's terms of service", "directory", t.Directory)
+	return nil
+}
+
+// runACME obtains and renews certificates until the relay has stopped.
+func (r *Relay) runACME() {
+	ctx, cancel := context.WithCancel(context.Background())
+	go r.doors.acme.Run(ctx)
+	<-r.served
+	cancel()
+}
+
+// crowded reports whether the connections are within an eighth of their cap.
+func (r *Relay) crowded() bool {
+	most := int64(r.server.Limits().Conns)
+	return r.server.Conns() >= most-most/8
+}
+
+// explainListen adds advice to the error of a privileged TLS port.
+func (r *Relay) explainListen(err error) error {
+	const firstOpenPort = 1024
+	if t := r.cfg.TLS; errors.Is(err, syscall.EACCES) && t.Enabled() && len(t.Sockets) == 0 && t.Port < firstOpenPort {
+		return fmt.Errorf("%w: port %d needs CAP_NET_BIND_SERVICE or socket activation; or set %s and forward the port", err, t.Port, config.EnvTLSPort)
+	}
+	return err
+}
+
+// stats implements monitor.Config.Doors.
+func (d *doors) stats() (out admin.Doors) {
+	if d.proxy != nil {
+		s := d.proxy.Stats()
+		out.ProxyRefusals = map[string]int64{"untrusted": s.Untrusted, "invalid": s.Invalid, "timeout": s.TimedOut}
+	}
+	if d.tls == nil {
+		return out
+	}
+	s := d.tls.Stats()
+	out.OpenHandshakes = s.Open
+	out.Handshakes = map[string]int64{"completed": s.Completed, "failed": s.Failed, "timeout": s.TimedOut, "evicted": s.Evicted, "plain": s.Plain}
+	for _, held := range d.certs.Held() {
+		c := admin.Certificate{Name: held.Name}
+		if held.Leaf != nil {
+			c.NotBefore, c.NotAfter = held.Leaf.NotBefore, held.Leaf.NotAfter
+		}
+		out.Certificates = append(out.Certificates, c)
+	}
+	return out
+}
+
+// close ends the handshakes' workers, after the loops have stopped.
+func (d *doors) close() {
+	if d.tls != nil {
+		d.tls.Close()
+	}
+}

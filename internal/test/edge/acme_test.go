@@ -1,0 +1,131 @@
+package edge
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/poll"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
+)
+
+const (
+	quarter = 90 * 86400 // seconds
+	expiry  = "sluice_tls_certificate_expiry_timestamp_seconds"
+)
+
+func (r *rig) awaitServedBy(config *tls.Config) (leaf *x509.Certificate) {
+	r.t.Helper()
+	poll.Until(r.t, "a certificate", func() bool { return r.metric(expiry, config.ServerName) > 0 })
+	leaf, err := r.served(config)
+	fixture.NoError(r.t, err)
+	return leaf
+}
+
+func (r *rig) awaitLog(text string) {
+	r.t.Helper()
+	(&fixture.Running{Relay: r.Relay}).AwaitLog(r.t, text)
+}
+
+func TestR965R966R967ACMEObtainsAndReuses(t *testing.T) {
+	t.Parallel()
+	p, data := newPebble(t), t.TempDir()
+	roots := p.start(quarter)
+	r := startWith(t, p.settings("a.sluice.test,B.sluice.test", data))
+	first := r.awaitServedBy(expecting(roots, "a.sluice.test"))
+	second := r.awaitServedBy(expecting(roots, "b.sluice.test"))
+	if r.metric("sluice_tls_handshakes_total", "completed") <= 2 {
+		t.Errorf("the authority has made no handshake:\n%s", p.log.String())
+	}
+	for _, name := range []string{"", "other.sluice.test"} {
+		if leaf, err := r.served(&tls.Config{ServerName: name, InsecureSkipVerify: true}); err != nil || !leaf.Equal(first) {
+			t.Errorf("the server name %q does not get the first certificate: %v", name, err)
+		}
+		if _, err := r.served(&tls.Config{ServerName: name, InsecureSkipVerify: true, NextProtos: []string{"acme-tls/1"}}); err == nil {
+			t.Errorf("the server name %q gets a challenge", name)
+		}
+	}
+	fixture.NoError(t, r.Shutdown())
+	files := 0
+	fixture.NoError(t, filepath.WalkDir(filepath.Join(data, "acme"), func(path string, _ fs.DirEntry, _ error) error {
+		info, err := os.Stat(path)
+		if err == nil && info.Mode().Perm()&0o077 != 0 {
+			t.Errorf("%s has the mode %v", path, info.Mode())
+		}
+		if err == nil && !info.IsDir() {
+			files++
+		}
+		return err
+	}))
+	if files != 3 {
+		t.Errorf("%d files, want the account and two certificates", files)
+	}
+
+	r = startWith(t, p.settings("a.sluice.test,b.sluice.test", data))
+	if leaf, err := r.served(expecting(roots, "b.sluice.test")); err != nil || !leaf.Equal(second) {
+		t.Errorf("the first handshake after a restart does not get the stored certificate: %v", err)
+	}
+	fixture.NoError(t, r.Shutdown())
+	if p.orders() != 2 {
+		t.Errorf("%d orders, want one for each name", p.orders())
+	}
+
+	other := newPebble(t)
+	r = startWith(t, other.settings("a.sluice.test", data))
+	if _, err := r.served(expecting(roots, "a.sluice.test")); err == nil {
+		t.Error("the certificate of another directory URL is served")
+	}
+}
+
+func TestR965ACMEWaitsForTheAuthority(t *testing.T) {
+	t.Parallel()
+	p := newPebble(t)
+	r := startWith(t, p.settings("a.sluice.test", t.TempDir()))
+	r.awaitLog("connection refused")
+	if _, err := r.served(&tls.Config{ServerName: "a.sluice.test", InsecureSkipVerify: true}); err == nil || relaytest.IsTimeout(err) {
+		t.Errorf("a handshake without a certificate: %v", err)
+	}
+	r.AwaitProbe(t, "GET", "/readyz", 200, "ready") // or a balancer would keep the authority out
+	r.awaitServedBy(expecting(p.start(quarter), "a.sluice.test"))
+}
+
+func TestR965ACMESaysWhyValidationFails(t *testing.T) {
+	t.Parallel()
+	p := newPebble(t)
+	p.start(quarter)
+	r := startWith(t, p.settings("a.sluice.test", t.TempDir(), "SLUICE_TLS_PORT=0"))
+	r.awaitLog("retry_in=1m0s")
+	if log := r.Log.String(); !strings.Contains(log, "the authority says") || !strings.Contains(log, ":"+p.relayPort) {
+		t.Errorf("the log does not name the port that the authority tried:\n%s", log)
+	}
+}
+
+func TestR965ACMERenewsWithoutADisconnect(t *testing.T) {
+	t.Parallel()
+	p := newPebble(t)
+	roots := p.start(9)
+	r := startWith(t, p.settings("a.sluice.test", t.TempDir()))
+	poll.Until(t, "a certificate", func() bool { return r.metric(expiry, "") > 0 })
+	// On a busy machine, so short a certificate may expire before it is checked.
+	config := &tls.Config{RootCAs: roots, ServerName: "a.sluice.test", InsecureSkipVerify: true}
+	c := r.dial(link{})
+	state, err := c.StartTLS(config)
+	fixture.NoError(t, err)
+	s, err := c.OpenStream(r.Addr, "/stream", relaytest.StreamOptions{Token: r.Token})
+	fixture.NoError(t, err)
+
+	first := state.PeerCertificates[0].NotAfter
+	poll.Until(t, "a renewal", func() bool { return r.metric(expiry, "") > float64(first.Unix()) })
+	p.stop()
+	r.awaitLog("cannot renew the certificate")
+	if leaf, err := r.served(config); err != nil || !leaf.NotAfter.After(first) {
+		t.Errorf("the renewed certificate is not served: %v", err)
+	}
+	r.Post(t, relaytest.Event{Session: "s"}.JSON())
+	r.wantEvents(s, 0, 1)
+}
