@@ -303,15 +303,22 @@ BUN_VERSION        := 1.5.0
 PEERS ?= bin/peers
 
 .PHONY: peers
-peers: ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
-	mkdir -p '$(PEERS)' && cp bench/rivals/peers/* '$(PEERS)'
+peers: bun ## install NATS, Centrifugo and Bun in bin/peers (Bun needs npm)
 	$(MAKE) '$(NATS)' && cp '$(NATS)' '$(PEERS)/nats-server' || echo 'could not install NATS'
 	GOBIN='$(abspath $(PEERS))' $(GO) install github.com/centrifugal/centrifugo/v6@$(CENTRIFUGO_VERSION) || echo 'could not install Centrifugo'
+
+.PHONY: bun
+bun:
+	mkdir -p '$(PEERS)' && cp bench/rivals/peers/* '$(PEERS)'
 	npm install --prefix '$(PEERS)' --no-save --no-audit --no-fund bun@$(BUN_VERSION) || echo 'could not install Bun'
 
 .PHONY: bench-peers
 bench-peers: build peers ## compare the relay with NATS, Centrifugo and Bun (4 minutes)
 	bin/sluicebench peers --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+
+.PHONY: bench-tls
+bench-tls: build bun ## compare TLS in the relay with nginx in front and with Bun (5 minutes)
+	bin/sluicebench tls --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 
 .PHONY: bench-sync
 bench-sync: build ## measure the encrypted sync relay and its device (7 minutes)
@@ -331,6 +338,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench aepws --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench tls --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 
 .PHONY: test-rivals
 test-rivals: ## vet and test the rivals

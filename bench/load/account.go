@@ -15,7 +15,7 @@ const maxGaps = 1 << 20
 // read reads a consumer's socket once. If data or EOF may remain, it schedules
 // another read, because epoll will not report either again (LOAD-4).
 func (c *Client) read(cn *consumer, key int32, events uint32) {
-	n, e := rawRead(int(cn.fd), c.buf)
+	n, more, e := cn.recv(c.buf, c.sealed)
 	if e == syscall.EAGAIN {
 		return
 	}
@@ -24,7 +24,7 @@ func (c *Client) read(cn *consumer, key int32, events uint32) {
 		return
 	}
 	alive := c.take(cn, key, c.buf[:n], now())
-	if alive && (n == len(c.buf) || events&ended != 0) {
+	if alive && (more || events&ended != 0) {
 		c.again = append(c.again, unix.EpollEvent{Fd: key, Events: events})
 	}
 }
@@ -59,7 +59,7 @@ func (c *Client) take(cn *consumer, key int32, b []byte, at int64) bool {
 		return false
 	}
 	if len(f.replies) > 0 {
-		_, _ = rawWrite(int(cn.fd), f.replies)
+		_, _ = cn.send(f.replies)
 	}
 	return true
 }

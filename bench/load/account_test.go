@@ -17,7 +17,7 @@ func accountant(events int, classes ...Class) (*Client, *run) {
 		c.classes = append(c.classes, class{Class: cl})
 		readers = append(readers, cl.Count)
 		for range cl.Count {
-			c.consumers = append(c.consumers, consumer{fd: -1, class: int32(i)})
+			c.consumers = append(c.consumers, consumer{link: link{fd: -1}, class: int32(i)})
 		}
 	}
 	missing, err := owe(&Load{}, s, c.classes, readers)

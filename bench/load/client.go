@@ -3,6 +3,7 @@
 package load
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -67,6 +68,10 @@ type Class struct {
 type Options struct {
 	Addr string // HOST:PORT of the server, IPv4
 
+	// TLS is used for the consumers and the publisher, unless it is nil. It needs
+	// a ServerName.
+	TLS *tls.Config
+
 	// Timeout bounds Connect and the publisher's handshake; 0 is 30 s.
 	Timeout time.Duration
 
@@ -96,9 +101,9 @@ type class struct {
 	owed  owed
 }
 
-// consumer is one connection. About 110 bytes.
+// consumer is one connection. About 120 bytes.
 type consumer struct {
-	fd     int32
+	link
 	class  int32
 	next   int32 // index in the class's owed list (LOAD-1)
 	state  state
@@ -136,11 +141,13 @@ type Client struct {
 	run       *run // while Run or Herd are in progress
 
 	buf       []byte
+	sealed    []byte // ciphertext of a read
 	found     found
 	events    []unix.EpollEvent
 	again     []unix.EpollEvent // consumers to be read again (LOAD-4)
 	spare     []unix.EpollEvent // reused as the next again
 	firstDial int64             // when Connect or Herd began
+	dialEvery int64             // between the connects of Reconnect, otherwise 0
 	stats     ConnectStats
 	err       error // ends Connect or the run
 }
@@ -168,6 +175,7 @@ func New(o Options) (*Client, error) {
 		addr:    addr,
 		epoll:   epoll,
 		buf:     make([]byte, readBytes),
+		sealed:  make([]byte, readBytes),
 		found:   found{numbers: make([]int64, 0, maxPerRead), replies: make([]byte, 0, maxReplies)},
 		events:  make([]unix.EpollEvent, maxEvents),
 	}, nil
@@ -203,9 +211,18 @@ func (c *Client) reset(cn *consumer) {
 	switch cn.state {
 	case stateNew, stateLost:
 	default:
-		closeReset(int(cn.fd))
+		cn.close()
 		cn.state = stateLost
 	}
+}
+
+// leave ends the TLS handshakes that an error left unfinished (LOAD-6), and
+// undoes lock.
+func (c *Client) leave() {
+	for i := 0; c.greeting > 0 && i < c.dialled; i++ {
+		c.consumers[i].abandon()
+	}
+	unlock()
 }
 
 // lock locks the goroutine to its thread and reduces the timer slack.

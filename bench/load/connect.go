@@ -45,16 +45,42 @@ type hello struct {
 // called.
 func (c *Client) Connect(ctx context.Context, classes []Class) (ConnectStats, error) {
 	lock()
-	defer unlock()
+	defer c.leave()
 	if err := c.admit(classes); err != nil {
 		return ConnectStats{}, err
 	}
-	deadline := now() + int64(c.options.Timeout)
+	return c.connectAll(ctx, 0)
+}
+
+// Reconnect resets each consumer's connection and connects it again, at an even
+// pace over the given time. No events may be owed to the consumers meanwhile.
+// The errors are those of Connect.
+func (c *Client) Reconnect(ctx context.Context, over time.Duration) (ConnectStats, error) {
+	lock()
+	defer c.leave()
+	if err := c.admit(nil); err != nil {
+		return ConnectStats{}, err
+	}
+	c.dialled, c.opened, c.dialEvery = 0, 0, int64(over)/int64(max(len(c.consumers), 1))
+	defer func() { c.dialEvery = 0 }()
+	return c.connectAll(ctx, over)
+}
+
+// connectAll waits until all consumers are subscribed. The timeout begins when
+// the last connect is due.
+func (c *Client) connectAll(ctx context.Context, over time.Duration) (ConnectStats, error) {
+	deadline := now() + int64(over+c.options.Timeout)
 	for c.opened < len(c.consumers) {
 		if err := c.dialMore(); err != nil {
 			return c.stats, err
 		}
-		if err := c.turn(ctx, maxWait); err != nil {
+		wait := maxWait
+		if due := time.Duration(c.nextDial() - now()); due > 0 {
+			wait = min(wait, due)
+		} else if c.mayDial() {
+			wait = 0
+		}
+		if err := c.turn(ctx, wait); err != nil {
 			return c.stats, err
 		}
 		if now() > deadline {
@@ -82,7 +108,7 @@ func (c *Client) admit(classes []Class) error {
 	for _, cl := range classes {
 		c.classes = append(c.classes, class{Class: cl})
 		for range cl.Count {
-			c.consumers = append(c.consumers, consumer{fd: -1, class: int32(len(c.classes) - 1), parser: parser{packed: cl.Packed}})
+			c.consumers = append(c.consumers, consumer{class: int32(len(c.classes) - 1)})
 		}
 	}
 	c.stats = ConnectStats{Latency: new(Histogram)}
@@ -90,21 +116,27 @@ func (c *Client) admit(classes []Class) error {
 	return nil
 }
 
-// dialMore starts connections up to the limit on concurrent dials.
+// mayDial reports whether a consumer is left to connect, within the limit on
+// concurrent dials.
+func (c *Client) mayDial() bool {
+	return c.dialled < len(c.consumers) && (c.options.AllAtOnce || c.greeting < c.options.BatchDial)
+}
+
+// nextDial returns when the next connect is due.
+func (c *Client) nextDial() int64 { return c.firstDial + int64(c.dialled)*c.dialEvery }
+
+// dialMore starts the connections that are due.
 func (c *Client) dialMore() error {
-	limit := c.options.BatchDial
-	if c.options.AllAtOnce {
-		limit = len(c.consumers)
-	}
-	for ; c.dialled < len(c.consumers) && c.greeting < limit; c.dialled++ {
+	for ; c.mayDial() && c.nextDial() <= now(); c.dialled++ {
 		cn := &c.consumers[c.dialled]
 		cl := &c.classes[cn.class]
-		cn.hello = &hello{begun: now()}
+		c.reset(cn)
+		cn.hello, cn.parser = &hello{begun: now()}, parser{packed: cl.Packed}
 		fd, err := dial(c.epoll, &c.addr, c.dialled, cl.RecvBytes, int32(c.dialled))
 		if err != nil {
 			return fmt.Errorf("load: consumer %d (%s): %w", c.dialled, cl.Name, err)
 		}
-		cn.fd, cn.state = int32(fd), stateDialing
+		cn.link, cn.state = newLink(fd, c.options.TLS), stateDialing
 		c.greeting++
 	}
 	return nil
@@ -198,10 +230,10 @@ func (c *Client) fail(err error) {
 func (c *Client) greet(cn *consumer, cl *Class) error {
 	h := cn.hello
 	if cn.state == stateDialing {
-		if err := connected(int(cn.fd)); err != nil {
+		if done, err := cn.establish(c.sealed); !done {
 			return err
 		}
-		if n, e := rawWrite(int(cn.fd), cl.Request); e == syscall.EAGAIN && len(cl.Request) > 0 {
+		if n, e := cn.send(cl.Request); e == syscall.EAGAIN && len(cl.Request) > 0 && cn.tls == nil {
 			return nil // not connected yet
 		} else if e != 0 || n < len(cl.Request) {
 			return fmt.Errorf("%w: the request was sent as far as byte %d of %d: %w", ErrRefused, n, len(cl.Request), e)
@@ -213,7 +245,7 @@ func (c *Client) greet(cn *consumer, cl *Class) error {
 		}
 	}
 	for {
-		n, e := rawRead(int(cn.fd), c.buf)
+		n, _, e := cn.recv(c.buf, c.sealed)
 		switch {
 		case e == syscall.EAGAIN:
 			return nil

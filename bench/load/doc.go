@@ -14,18 +14,22 @@
 // After that, deliveries cost one read(2) per readable socket, about 10 ns per
 // frame and no allocation.
 //
+// With Options.TLS, every connection keeps a tls.Conn, which the same thread
+// drives. A delivery then also costs its decryption.
+//
 // The load is open-loop: latency counts from an event's scheduled time, so a
 // server cannot hide its delay by stalling the publisher.
 //
 // The package also provides Ingest (closed-loop HTTP requests), Prober
-// (sequential requests, each on a new connection) and process gauges (CPUTime,
-// RSSBytes).
+// (sequential requests, each on a new connection), Hang (TLS handshakes that
+// never end) and process gauges (CPUTime, RSSBytes).
 //
-// It never starts a goroutine, except a Prober's; it never decodes JSON; it
-// never talks to anything but Options.Addr, over IPv4.
+// It never starts a goroutine, except a Prober's and a coroutine for each TLS
+// handshake; it never decodes JSON; it never talks to anything but Options.Addr,
+// over IPv4.
 //
-// Thread rule: a Client belongs to one goroutine at a time. Connect, Run and
-// Herd lock it to its thread while they run, and call OnMeasure, Select,
+// Thread rule: a Client belongs to one goroutine at a time. Connect, Reconnect,
+// Run and Herd lock it to its thread while they run, and call OnMeasure, Select,
 // Owners and Encode on it. The parts of an Outcome are the caller's. A
 // Histogram belongs to one goroutine at a time. A Prober's Stop, CPUTime and
 // RSSBytes may be called by any goroutine.
@@ -42,6 +46,8 @@
 //     epoll is edge-triggered.
 //   - LOAD-5: at most maxUnsent bytes and one batch are encoded and not yet
 //     sent.
+//   - LOAD-6: a handshake's coroutine ends within the call that began it. The
+//     runtime aborts if one is resumed after its thread was unlocked.
 //
 // Specifications: RFC 6455 (framing, control frames), RFC 9112 (status line,
 // chunked transfer coding), the HTML standard's server-sent events.

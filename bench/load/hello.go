@@ -26,7 +26,7 @@ func (h *hello) advance(cn *consumer, cl *Class) error {
 			cn.parser.left, cn.parser.stage = identity, atPayload
 		}
 		if len(cl.After) > 0 {
-			if n, e := rawWrite(int(cn.fd), cl.After); n < len(cl.After) {
+			if n, e := cn.send(cl.After); n < len(cl.After) {
 				return fmt.Errorf("%w: byte %d of %d after the response head: %w", ErrRefused, n, len(cl.After), e)
 			}
 		}

@@ -5,7 +5,9 @@ package load
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -81,6 +83,7 @@ type hub struct {
 	ln    net.Listener
 	wg    sync.WaitGroup
 	start sync.Once
+	tls   *tls.Config // of clients; see secure
 
 	mu        sync.Mutex
 	conns     []net.Conn
@@ -256,7 +259,7 @@ func (h *hub) connect(classes ...Class) *Client {
 func (h *hub) client(o Options) *Client {
 	h.t.Helper()
 	h.start.Do(func() { h.wg.Go(h.accept) })
-	o.Addr = h.addr()
+	o.Addr, o.TLS = h.addr(), cmp.Or(o.TLS, h.tls)
 	if o.Timeout == 0 {
 		o.Timeout = testTimeout
 	}

@@ -4,6 +4,7 @@ package load
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"syscall"
 	"time"
@@ -19,6 +20,7 @@ const maxAnswer = 64 << 10
 type IngestLoad struct {
 	Addr            string // HOST:PORT of the server, IPv4
 	Conns, Requests int
+	TLS             *tls.Config // as in Options
 
 	// Body appends a complete request, head and body.
 	Body func(dst []byte, request int) []byte
@@ -46,7 +48,7 @@ type IngestOutcome struct {
 
 // poster is one connection of Ingest.
 type poster struct {
-	fd       int
+	link
 	ready    bool // connected
 	busy     bool // a request is in progress
 	measured bool // the request is past the warm-up
@@ -62,6 +64,7 @@ type ingest struct {
 	epoll     int
 	posters   []poster
 	buf       []byte
+	sealed    []byte // ciphertext of a read
 	connected int
 	next      int // the next request
 	phaseEnd  int
@@ -83,7 +86,7 @@ func Ingest(ctx context.Context, l IngestLoad) (IngestOutcome, error) {
 	}
 	lock()
 	defer unlock()
-	g := &ingest{load: l, buf: make([]byte, maxAnswer), epoll: -1, out: IngestOutcome{Latency: new(Histogram)}}
+	g := &ingest{load: l, buf: make([]byte, maxAnswer), sealed: make([]byte, maxAnswer), epoll: -1, out: IngestOutcome{Latency: new(Histogram)}}
 	defer g.close()
 	if err := g.dial(); err != nil {
 		return g.out, err
@@ -113,7 +116,7 @@ func (g *ingest) dial() error {
 		if err != nil {
 			return fmt.Errorf("load: connection %d: %w", i, err)
 		}
-		g.posters = append(g.posters, poster{fd: fd})
+		g.posters = append(g.posters, poster{link: newLink(fd, g.load.TLS)})
 	}
 	return nil
 }
@@ -121,7 +124,7 @@ func (g *ingest) dial() error {
 // close resets all connections.
 func (g *ingest) close() {
 	for i := range g.posters {
-		closeReset(g.posters[i].fd)
+		g.posters[i].close()
 	}
 	if g.epoll >= 0 {
 		_ = unix.Close(g.epoll)
@@ -180,7 +183,7 @@ func (g *ingest) phase(ctx context.Context, deadline int64) error {
 // act acts on the events of a connection.
 func (g *ingest) act(p *poster) error {
 	if !p.ready {
-		if err := connected(p.fd); err != nil {
+		if done, err := p.establish(g.sealed); !done {
 			return err
 		}
 		p.ready = true
@@ -190,7 +193,7 @@ func (g *ingest) act(p *poster) error {
 		return err
 	}
 	for {
-		n, e := rawRead(p.fd, g.buf)
+		n, _, e := p.recv(g.buf, g.sealed)
 		switch {
 		case e == syscall.EAGAIN:
 			return nil
@@ -225,7 +228,7 @@ func (g *ingest) send(p *poster) error {
 		}
 	}
 	for p.sent < len(p.out) {
-		n, e := rawWrite(p.fd, p.out[p.sent:])
+		n, e := p.send(p.out[p.sent:])
 		if e == syscall.EAGAIN {
 			return nil
 		}

@@ -181,7 +181,7 @@ func TestProber(t *testing.T) {
 		}
 	}
 	s.Start()
-	p := StartProber(s.Listener.Addr().String(), "/healthz", time.Millisecond, testTimeout)
+	p := StartProber(s.Listener.Addr().String(), nil, "/healthz", time.Millisecond, testTimeout)
 	for range 5 {
 		<-probed
 	}
@@ -192,13 +192,13 @@ func TestProber(t *testing.T) {
 	for len(probed) > 0 {
 		<-probed
 	}
-	p = StartProber(s.Listener.Addr().String(), "/healthz", time.Millisecond, testTimeout)
+	p = StartProber(s.Listener.Addr().String(), nil, "/healthz", time.Millisecond, testTimeout)
 	<-probed
 	if out := p.Stop(); out.Failed == 0 || out.Latency.Count() != 0 || !strings.Contains(fmt.Sprint(out.Err), "503") {
 		t.Errorf("%d answers, %d failed, %v", out.Latency.Count(), out.Failed, out.Err)
 	}
 	s.Close()
-	p = StartProber(s.Listener.Addr().String(), "/healthz", time.Hour, testTimeout)
+	p = StartProber(s.Listener.Addr().String(), nil, "/healthz", time.Hour, testTimeout)
 	p.Stop() // may come before the first probe
 }
 

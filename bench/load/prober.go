@@ -4,6 +4,7 @@ package load
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"net"
 	"strings"
@@ -22,6 +23,7 @@ type ProberOutcome struct {
 // latency counts from the scheduled time. The timeout bounds how many overlap.
 type Prober struct {
 	addr, path        string
+	tls               *tls.Config
 	interval, timeout time.Duration
 	stop, done        chan struct{}
 	mu                sync.Mutex
@@ -29,10 +31,10 @@ type Prober struct {
 }
 
 // StartProber begins to GET path from addr (HOST:PORT) every interval, each
-// probe with a timeout. The caller must Stop it.
-func StartProber(addr, path string, interval, timeout time.Duration) *Prober {
+// probe with a timeout. config is as Options.TLS. The caller must Stop it.
+func StartProber(addr string, config *tls.Config, path string, interval, timeout time.Duration) *Prober {
 	p := &Prober{
-		addr: addr, path: path, interval: max(interval, time.Millisecond), timeout: timeout,
+		addr: addr, tls: config, path: path, interval: max(interval, time.Millisecond), timeout: timeout,
 		stop: make(chan struct{}), done: make(chan struct{}),
 		outcome: ProberOutcome{Latency: new(Histogram)},
 	}
@@ -74,14 +76,18 @@ func (p *Prober) record(intended time.Time, err error) {
 }
 
 func (p *Prober) probe() error {
-	nc, err := net.DialTimeout("tcp4", p.addr, p.timeout)
+	tcp, err := net.DialTimeout("tcp4", p.addr, p.timeout)
 	if err != nil {
 		return fmt.Errorf("load: probe: %w", err)
 	}
 	defer func() {
-		_ = nc.(*net.TCPConn).SetLinger(0)
-		_ = nc.Close()
+		_ = tcp.(*net.TCPConn).SetLinger(0)
+		_ = tcp.Close()
 	}()
+	nc := tcp
+	if p.tls != nil {
+		nc = tls.Client(tcp, p.tls)
+	}
 	_ = nc.SetDeadline(time.Now().Add(p.timeout))
 	if _, err := fmt.Fprintf(nc, "GET %s HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", p.path, p.addr); err != nil {
 		return fmt.Errorf("load: probe: %w", err)

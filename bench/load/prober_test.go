@@ -20,7 +20,7 @@ func TestProbesDoNotWaitForEachOther(t *testing.T) {
 		<-second
 	}))
 	defer s.Close()
-	p := StartProber(s.Listener.Addr().String(), "/healthz", 10*time.Millisecond, testTimeout)
+	p := StartProber(s.Listener.Addr().String(), nil, "/healthz", 10*time.Millisecond, testTimeout)
 	<-second
 	if out := p.Stop(); out.Failed != 0 {
 		t.Errorf("%d probes failed: %v", out.Failed, out.Err)

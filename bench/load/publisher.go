@@ -52,7 +52,7 @@ func (c *Client) openPublisher(ctx context.Context, pub Publisher) error {
 	if err != nil {
 		return fmt.Errorf("load: publisher: %w", err)
 	}
-	p.conn = consumer{fd: int32(fd), state: stateDialing, hello: &hello{begun: now()}}
+	p.conn = consumer{link: newLink(fd, c.options.TLS), state: stateDialing, hello: &hello{begun: now()}}
 	c.publisher = p
 	deadline := now() + int64(c.options.Timeout)
 	for p.conn.state != stateOpen {
@@ -71,7 +71,7 @@ func (c *Client) openPublisher(ctx context.Context, pub Publisher) error {
 // closePublisher closes the publisher's connection, if there is one.
 func (c *Client) closePublisher() {
 	if c.publisher != nil {
-		closeReset(int(c.publisher.conn.fd))
+		c.publisher.conn.close()
 		c.publisher = nil
 	}
 }
@@ -99,7 +99,7 @@ func (c *Client) publisherReady(events uint32) {
 		c.publisherGot(h.buf[h.head:])
 	}
 	for c.err == nil {
-		n, e := rawRead(int(p.conn.fd), c.buf)
+		n, _, e := p.conn.recv(c.buf, c.sealed)
 		switch {
 		case e == syscall.EAGAIN:
 			return
@@ -135,7 +135,7 @@ func (c *Client) publisherGot(b []byte) {
 // flush writes what waits, as far as the socket takes it.
 func (p *publisher) flush() error {
 	for p.sent < len(p.out) && !p.blocked {
-		n, e := rawWrite(int(p.conn.fd), p.out[p.sent:])
+		n, e := p.conn.send(p.out[p.sent:])
 		switch {
 		case e == syscall.EAGAIN:
 			p.blocked = true

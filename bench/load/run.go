@@ -65,7 +65,7 @@ func (c *Client) Run(ctx context.Context, l Load) (Outcome, error) {
 // errors are those of Connect and Run.
 func (c *Client) Herd(ctx context.Context, classes []Class, l Load) (ConnectStats, Outcome, error) {
 	lock()
-	defer unlock()
+	defer c.leave()
 	if err := c.admit(classes); err != nil {
 		return ConnectStats{}, Outcome{}, err
 	}

@@ -78,7 +78,7 @@ func (c AdminCost) Run(ctx context.Context, o Options, out, progress io.Writer) 
 // measure starts a relay and returns its CPU use, in percent of a core, for each
 // element of views.
 func (c AdminCost) measure(ctx context.Context, o *Options, env []string, views ...viewing) (percent []float64, err error) {
-	relay, err := start(ctx, o, sluiceTarget{}, env)
+	relay, err := start(ctx, o, sluiceTarget{}, false, env)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,9 @@
 // connections. A round runs it against each target back to back, so that other
 // work on the machine affects all targets alike.
 //
+// With [Scenario.TLS], each server gets a certificate from a new authority, and
+// the client verifies it.
+//
 // What is measured, and how:
 //
 //   - CPU of a server: its process's CPU clock, read by the client right

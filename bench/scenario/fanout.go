@@ -148,11 +148,11 @@ func (m *meter) mark(begin bool) {
 	}
 	m.cpu += m.clock()
 	m.after = m.ask()
-	m.peak, _ = load.RSSBytes(m.s.pid())
+	m.peak, _ = sum(m.s, load.RSSBytes)
 }
 
 func (m *meter) clock() time.Duration {
-	v, err := load.CPUTime(m.s.pid())
+	v, err := sum(m.s, load.CPUTime)
 	m.err = errors.Join(m.err, err)
 	return v
 }

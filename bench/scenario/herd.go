@@ -25,7 +25,7 @@ func (r *runner) herd(ctx context.Context) error {
 		return err
 	}
 	if _, err := load.Ingest(ctx, load.IngestLoad{
-		Addr: r.server.addr, Conns: 1, Requests: 1, Timeout: loadTimeout,
+		Addr: r.server.addr, TLS: r.server.tls, Conns: 1, Requests: 1, Timeout: loadTimeout,
 		Body: func(dst []byte, _ int) []byte { return template.appendRequest(dst, 0, l.Events) },
 	}); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (r *runner) herd(ctx context.Context) error {
 
 	m := r.meter(l)
 	m.asks = false
-	prober := load.StartProber(r.server.addr, "/healthz", probeEvery, connectTimeout)
+	prober := load.StartProber(r.server.addr, r.server.tls, "/healthz", probeEvery, connectTimeout)
 	m.mark(true)
 	began := time.Now()
 	_, out, err := r.client.Herd(ctx, []load.Class{c}, load.Load{Published: l.Events, Timeout: loadTimeout})

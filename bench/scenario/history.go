@@ -183,8 +183,8 @@ type jetStream struct {
 	program, dir string
 }
 
-func (j jetStream) command(_ *Options, port, _ int) (args, env []string) {
-	return []string{j.program, "--jetstream", "--store_dir", j.dir, "--addr", "127.0.0.1", "--port", fmt.Sprint(port)}, nil
+func (j jetStream) command(_ *Options, at site) (args, env []string) {
+	return []string{j.program, "--jetstream", "--store_dir", j.dir, "--addr", "127.0.0.1", "--port", fmt.Sprint(at.port)}, nil
 }
 
 func (h HistoryCost) cluster(ctx context.Context, launch harness.Launcher, sheet *harness.Sheet) (err error) {
@@ -193,7 +193,7 @@ func (h HistoryCost) cluster(ctx context.Context, launch harness.Launcher, sheet
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	server, err := start(ctx, nil, jetStream{program: h.NATS, dir: dir}, nil)
+	server, err := start(ctx, nil, jetStream{program: h.NATS, dir: dir}, false, nil)
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func (r *runner) ingest(ctx context.Context, l Load) error {
 	r.events += l.Warmup + l.Events
 	m := r.meter(l)
 	out, err := load.Ingest(ctx, load.IngestLoad{
-		Addr: r.server.addr, Conns: l.Conns, Requests: (l.Warmup + l.Events) / l.Lines, Warmup: l.Warmup / l.Lines,
+		Addr: r.server.addr, TLS: r.server.tls, Conns: l.Conns, Requests: (l.Warmup + l.Events) / l.Lines, Warmup: l.Warmup / l.Lines,
 		Body: func(dst []byte, request int) []byte {
 			return template.appendRequest(dst, first+request*l.Lines, l.Lines)
 		},

@@ -7,8 +7,6 @@ import (
 	"path"
 	"slices"
 	"time"
-
-	"github.com/sluice-relay/sluice/bench/report"
 )
 
 // Options configures a run. It must not change during the run.
@@ -18,6 +16,8 @@ type Options struct {
 	Relay, Rivals string
 	// Peers is the directory that "make peers" fills.
 	Peers string
+	// NginxConf is the path of docs/deploy/nginx.conf.
+	NginxConf string
 	// Only are patterns (path.Match) of scenario names; none means all.
 	Only []string
 	// Targets are the targets that are measured; none means all.
@@ -95,7 +95,7 @@ func (o *Options) planGroup(steps []step, group []Scenario) []step {
 				case round > 1 && slices.Contains(s.Once, t):
 				case round%2 == 0 && slices.Contains(s.Alternate, t):
 				case len(o.Targets) > 0 && !slices.Contains(o.Targets, t):
-				case o.Rivals == "" && t != report.TargetSluice && peers[t] == nil:
+				case o.Rivals == "" && targetOf(t) == rival(t):
 				default:
 					steps = append(steps, step{s: s, target: t, round: round})
 				}

@@ -12,12 +12,17 @@ import (
 // bench/rivals/peers. They serve only unfiltered WebSocket consumers. Immutable.
 var peers = map[string]target{"bun": bun{}, "nats": nats{}, "centrifugo": centrifugo{}}
 
+// environ returns the variables that the peers' files read.
+func (at site) environ() []string {
+	return []string{fmt.Sprint("BENCH_PORT=", at.port), "BENCH_CERT=" + at.cert, "BENCH_KEY=" + at.key}
+}
+
 // bun speaks the same protocol as the rivals.
 type bun struct{ rival }
 
-func (bun) command(o *Options, port, _ int) (args, env []string) {
+func (bun) command(o *Options, at site) (args, env []string) {
 	return []string{filepath.Join(o.Peers, "node_modules/.bin/bun"), filepath.Join(o.Peers, "bun.js")},
-		[]string{fmt.Sprint("BENCH_PORT=", port), "DO_NOT_TRACK=1"}
+		append(at.environ(), "DO_NOT_TRACK=1")
 }
 
 // nats is core NATS over WebSocket.
@@ -25,9 +30,12 @@ type nats struct{}
 
 const natsConnect = `CONNECT {"verbose":false,"pedantic":false}` + "\r\n"
 
-func (nats) command(o *Options, port, _ int) (args, env []string) {
-	return []string{filepath.Join(o.Peers, "nats-server"), "--config", filepath.Join(o.Peers, "nats.conf")},
-		[]string{fmt.Sprint("BENCH_PORT=", port)}
+func (nats) command(o *Options, at site) (args, env []string) {
+	conf := "nats.conf"
+	if at.cert != "" {
+		conf = "nats-tls.conf"
+	}
+	return []string{filepath.Join(o.Peers, "nats-server"), "--config", filepath.Join(o.Peers, conf)}, at.environ()
 }
 
 func (nats) consumer(c *load.Class, _ ask) {
@@ -49,12 +57,13 @@ type centrifugo struct{}
 
 const centrifugoPath = "/connection/websocket"
 
-func (centrifugo) command(o *Options, port, _ int) (args, env []string) {
+func (centrifugo) command(o *Options, at site) (args, env []string) {
 	return []string{filepath.Join(o.Peers, "centrifugo"), "--config", filepath.Join(o.Peers, "centrifugo.json")},
 		// Centrifugo starts even without its file, so these do not depend on it.
 		[]string{
-			fmt.Sprint("CENTRIFUGO_HTTP_SERVER_PORT=", port), "CENTRIFUGO_HTTP_SERVER_ADDRESS=127.0.0.1",
-			"CENTRIFUGO_USAGE_STATS_DISABLED=true",
+			fmt.Sprint("CENTRIFUGO_HTTP_SERVER_PORT=", at.port), "CENTRIFUGO_HTTP_SERVER_ADDRESS=127.0.0.1",
+			"CENTRIFUGO_USAGE_STATS_DISABLED=true", fmt.Sprint("CENTRIFUGO_HTTP_SERVER_TLS_ENABLED=", at.cert != ""),
+			"CENTRIFUGO_HTTP_SERVER_TLS_CERT_PEM=" + at.cert, "CENTRIFUGO_HTTP_SERVER_TLS_KEY_PEM=" + at.key,
 		}
 }
 

@@ -86,14 +86,15 @@ type runner struct {
 	o    *Options
 	step step
 
-	t       target
-	server  *server
-	client  *load.Client
-	baseRSS int64 // of the server without connections
-	idleRSS int64 // with all connections idle
-	events  int   // published so far
-	ended   bool  // the server was gone before it was stopped
-	results []report.Result
+	t        target
+	server   *server
+	client   *load.Client
+	baseRSS  int64   // of the server without connections
+	idleRSS  int64   // with all connections idle
+	idleHeap float64 // that the connections added, if Scenario.Heap
+	events   int     // published so far
+	ended    bool    // the server was gone before it was stopped
+	results  []report.Result
 }
 
 // run runs all loads of the step.
@@ -101,14 +102,14 @@ func (r *runner) run(ctx context.Context) (err error) {
 	s := &r.step.s
 	r.t = targetOf(r.step.target)
 	env := append(append([]string(nil), r.o.Env...), s.Env...)
-	if r.server, err = start(ctx, r.o, r.t, env); err != nil {
+	if r.server, err = start(ctx, r.o, r.t, s.TLS, env); err != nil {
 		return err
 	}
 	defer func() {
 		r.ended = !r.server.alive()
 		r.server.stop()
 	}()
-	if r.client, err = load.New(load.Options{Addr: r.server.addr, Timeout: connectTimeout, AllAtOnce: s.Herd}); err != nil {
+	if r.client, err = load.New(load.Options{Addr: r.server.addr, TLS: r.server.tls, Timeout: connectTimeout, AllAtOnce: s.Herd}); err != nil {
 		return err
 	}
 	defer r.client.Close()
@@ -154,7 +155,11 @@ func (r *runner) connect(ctx context.Context) (err error) {
 	if s.Consumers == 0 {
 		return nil
 	}
-	if r.baseRSS, err = load.RSSBytes(r.server.pid()); err != nil {
+	baseHeap, err := r.liveHeap()
+	if err != nil {
+		return err
+	}
+	if r.baseRSS, err = sum(r.server, load.RSSBytes); err != nil {
 		return err
 	}
 	if _, err = r.client.Connect(ctx, r.classes()); err != nil {
@@ -165,8 +170,20 @@ func (r *runner) connect(ctx context.Context) (err error) {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	r.idleRSS, err = load.RSSBytes(r.server.pid())
+	if r.idleRSS, err = sum(r.server, load.RSSBytes); err != nil {
+		return err
+	}
+	heap, err := r.liveHeap()
+	r.idleHeap = heap - baseHeap
 	return err
+}
+
+// liveHeap returns 0 unless the scenario asks for it and the target is the relay.
+func (r *runner) liveHeap() (float64, error) {
+	if !r.step.s.Heap || r.step.target != report.TargetSluice {
+		return 0, nil
+	}
+	return r.server.liveHeap()
 }
 
 // result begins the result of one load.
@@ -183,7 +200,16 @@ func (r *runner) result(l Load) report.Result {
 	return res
 }
 
-func (r *runner) idle(l Load) { r.results = append(r.results, r.result(l)) }
+// heapPerConn is the key in Result.Extra for Scenario.Heap.
+const heapPerConn = "heap_bytes_per_conn"
+
+func (r *runner) idle(l Load) {
+	res := r.result(l)
+	if r.idleHeap != 0 {
+		res.Extra = map[string]float64{heapPerConn: r.idleHeap / float64(res.Consumers)}
+	}
+	r.results = append(r.results, res)
+}
 
 // finish returns the results, with a note for each load that produced none.
 func (r *runner) finish(err error) []report.Result {

@@ -17,6 +17,8 @@ type Scenario struct {
 	// are, without the stalled ones.
 	Kind      load.Kind
 	Consumers int
+	// TLS is used for all connections, and the target terminates it.
+	TLS bool
 	// Split says who asks for what.
 	Split Split
 	// Filters is the number of different sessions that are asked for; 0 means
@@ -45,6 +47,9 @@ type Scenario struct {
 	Rounds int
 	// Settle is how long connections idle before memory is read; 0 if not needed.
 	Settle time.Duration
+	// Heap also reads the relay's heap, before and after that. It forces
+	// collections, which make resident memory incomparable with other scenarios'.
+	Heap bool
 	// Quick includes a smaller version in the smoke test.
 	Quick bool
 	// Env is set for the relay, besides what every scenario sets.

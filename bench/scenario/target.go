@@ -22,9 +22,9 @@ type ask struct {
 
 // target describes how to start and talk to a server. Immutable.
 type target interface {
-	// command returns the arguments and further environment of a server that
-	// is to listen on port of 127.0.0.1. admin is a free port beside it.
-	command(o *Options, port, admin int) (args, env []string)
+	// command returns the arguments and further environment of a server, or no
+	// arguments if it lacks the TLS that the site asks for.
+	command(o *Options, at site) (args, env []string)
 	// consumer fills in the class's subscription request.
 	consumer(c *load.Class, a ask)
 	// publisher returns how events are published by WebSocket.
@@ -34,6 +34,9 @@ type target interface {
 func targetOf(name string) target {
 	if name == report.TargetSluice {
 		return sluiceTarget{}
+	}
+	if name == behindNginx {
+		return proxiedTarget{}
 	}
 	if p := peers[name]; p != nil {
 		return p
@@ -49,11 +52,14 @@ func upgrade(path string) []byte { return fmt.Appendf(nil, handshake, path) }
 // sluiceTarget is the relay itself.
 type sluiceTarget struct{}
 
-func (sluiceTarget) command(o *Options, port, admin int) (args, env []string) {
-	return []string{o.Relay, "serve"}, []string{
-		fmt.Sprint("AEP_PORT=", port), "AEP_HOST=127.0.0.1", fmt.Sprint("SLUICE_ADMIN=127.0.0.1:", admin),
-		"AEP_MAX_SESSIONS=20000", "SLUICE_LOG_LEVEL=warn",
+func (sluiceTarget) command(o *Options, at site) (args, env []string) {
+	env = []string{"AEP_HOST=127.0.0.1", fmt.Sprint("SLUICE_ADMIN=127.0.0.1:", at.admin), "AEP_MAX_SESSIONS=20000", "SLUICE_LOG_LEVEL=warn"}
+	if at.cert == "" {
+		env = append(env, fmt.Sprint("AEP_PORT=", at.port))
+	} else {
+		env = append(env, "AEP_PORT=0", fmt.Sprint("SLUICE_TLS_PORT=", at.port), "SLUICE_TLS_CERT="+at.cert, "SLUICE_TLS_KEY="+at.key)
 	}
+	return []string{o.Relay, "serve"}, env
 }
 
 func (sluiceTarget) consumer(c *load.Class, a ask) {
@@ -106,8 +112,11 @@ func (sluiceTarget) publisher(s *template, _ bool) load.Publisher {
 // rival is one server of bench/rivals, by its name.
 type rival string
 
-func (r rival) command(o *Options, port, _ int) (args, env []string) {
-	return []string{o.Rivals, string(r), "-addr", fmt.Sprint("127.0.0.1:", port)}, nil
+func (r rival) command(o *Options, at site) (args, env []string) {
+	if at.cert != "" {
+		return nil, nil
+	}
+	return []string{o.Rivals, string(r), "-addr", fmt.Sprint("127.0.0.1:", at.port)}, nil
 }
 
 func (r rival) consumer(c *load.Class, a ask) {

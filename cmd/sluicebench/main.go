@@ -47,7 +47,7 @@ func (a *app) command() *cli.Command {
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
 			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(),
 			a.compressCommand(), a.cursorsCommand(),
-			a.tokensCommand(), a.historyCommand(), a.adminCommand(),
+			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.adminCommand(),
 		},
 		Action: func(_ context.Context, cmd *cli.Command) error {
 			if name := cmd.Args().First(); name != "" {

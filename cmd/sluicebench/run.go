@@ -32,6 +32,10 @@ const (
 
 	resultsFile  = "results.json"
 	markdownFile = "report.md"
+
+	// One thread reads all sockets, so our own GC pauses would count as server
+	// latency.
+	clientGCPercent = 400
 )
 
 const runHelp = `Runs each scenario against the relay and its rivals, using the same client. Each
@@ -98,9 +102,7 @@ func progress(w io.Writer) func(scenario.Step) {
 }
 
 func (a *app) runSuite(ctx context.Context, cmd *cli.Command) error {
-	// One thread reads all sockets, so our own GC pauses would count as server
-	// latency.
-	debug.SetGCPercent(400)
+	debug.SetGCPercent(clientGCPercent)
 	o := a.options(cmd)
 	o.Quick = cmd.Bool(flagQuick)
 	rep := &report.Report{

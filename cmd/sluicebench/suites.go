@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"runtime/debug"
 
 	"github.com/urfave/cli/v3"
 
@@ -100,6 +101,10 @@ func (a *app) loopsCommand() *cli.Command {
 
 const flagPeers = "peers"
 
+func peersFlag() cli.Flag {
+	return &cli.StringFlag{Name: flagPeers, Value: "bin/peers", Usage: "`DIR` with the peers and their settings"}
+}
+
 const peersHelp = `Sends events to 10,000 WebSocket consumers, paced and then saturating. The targets
 are sluice, bun, centrifugo and nats. "make peers" installs the last three; missing
 ones are skipped. The report is written to peers.md in the --out directory.`
@@ -111,8 +116,26 @@ func (a *app) peersCommand() *cli.Command {
 			o.Peers = cmd.String(flagPeers)
 			return sheetOptions(cmd, scenario.StandardPeerComparison, scenario.QuickPeerComparison).Run(ctx, o, out)
 		},
-		&cli.StringFlag{Name: flagPeers, Value: "bin/peers", Usage: "`DIR` with the peers and their settings"},
+		peersFlag(),
 		&cli.StringSliceFlag{Name: flagTargets, Usage: "comma-separated `TARGETS` to measure"},
+	)
+}
+
+const tlsHelp = `Compares the cost of 2,000 WebSocket consumers on the relay with TLS, without it,
+behind nginx, and on Bun with TLS. "make peers" installs Bun; a missing Bun or nginx
+is skipped. Then measures a new client beside 5,000 hanging handshakes, and latency
+while 10,000 consumers reconnect. The report is written to tls.md in the --out directory.`
+
+func (a *app) tlsCommand() *cli.Command {
+	return a.suite("tls", "measure the cost of TLS", tlsHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			debug.SetGCPercent(clientGCPercent)
+			o := a.options(cmd)
+			o.Peers, o.NginxConf = cmd.String(flagPeers), cmd.String("nginx-conf")
+			return sheetOptions(cmd, scenario.StandardTLSCost, scenario.QuickTLSCost).Run(ctx, o, out, a.stderr)
+		},
+		peersFlag(),
+		&cli.StringFlag{Name: "nginx-conf", Value: "docs/deploy/nginx.conf", Usage: "`PATH` to the relay's configuration for nginx"},
 	)
 }
 

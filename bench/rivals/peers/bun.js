@@ -3,9 +3,12 @@
 
 /** @typedef {import("bun").ServerWebSocket<{consumer: boolean}>} Socket */
 
+const { BENCH_CERT: cert, BENCH_KEY: key } = process.env;
+
 const server = Bun.serve({
   hostname: "127.0.0.1",
   port: Number(process.env.BENCH_PORT),
+  tls: cert && key ? { cert: Bun.file(cert), key: Bun.file(key) } : undefined,
   development: false,
   /** @param {Request} request */
   fetch(request) {

@@ -1,0 +1,38 @@
+package scenario
+
+import (
+	"io"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+func TestTLSCostReportsEveryGoal(t *testing.T) {
+	o := testOptions(t, testrelay.Environ())
+	o.Peers, o.NginxConf = t.TempDir(), "../../docs/deploy/nginx.conf"
+	var out strings.Builder
+	if err := QuickTLSCost.Run(t.Context(), o, &out, io.Discard); err != nil {
+		t.Fatal(err)
+	}
+	nginx := `nginx \(goal: at most 0.4\) \| \d`
+	if _, err := exec.LookPath("nginx"); err != nil {
+		nginx = "nginx is not installed"
+	}
+	for _, row := range []string{
+		nginx, "bun is not installed", `Bun with TLS \(goal: at most 1.3\) \| not measured`, `against \| Sluice without TLS \| \d`,
+		`heap .* \| Sluice with TLS \| [1-9]`, `at most 1000\) \| \d`, `still open at the end \| [1-9]`, `at most 2\) \| \d`,
+	} {
+		if !regexp.MustCompile(row).MatchString(out.String()) {
+			t.Errorf("no %s in\n%s", row, &out)
+		}
+	}
+}
+
+func TestNginxConfNamesWhatItCannotReplace(t *testing.T) {
+	if _, err := nginxConf("server 127.0.0.1:8787; listen 8443;", site{}); err == nil || !strings.Contains(err.Error(), "listen 443") {
+		t.Errorf("got %v", err)
+	}
+}
