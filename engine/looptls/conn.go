@@ -24,9 +24,9 @@ const (
 
 	// A close looks at its unsent ciphertext every closeCheck, and gives up after
 	// closeChecks without progress, or stoppingChecks during a shutdown.
-	closeCheck     = 250 * time.Millisecond
+	closeCheck     = 125 * time.Millisecond
 	closeChecks    = int(30 * time.Second / closeCheck)
-	stoppingChecks = 2
+	stoppingChecks = 5
 )
 
 var (
@@ -199,6 +199,8 @@ func (c *conn) fail(alert []byte) {
 func (c *conn) settle() {
 	switch {
 	case !c.notified:
+	case c.closing && holds(c.w.cfg.Dropping):
+		c.fail(nil)
 	case c.unsent != nil:
 		if c.closer == nil {
 			c.closer = &closer{timer: loop.Timer{Fire: c.checkClose}}
@@ -222,7 +224,10 @@ type closer struct {
 // and aborts if the peer takes nothing. After a CloseWrite alone, the handler
 // decides how long to wait.
 func (c *conn) checkClose() {
-	if c.OnWritable(); c.unsent == nil {
+	if c.OnWritable(); c.unsent != nil {
+		c.settle() // which may drop it
+	}
+	if c.unsent == nil {
 		return
 	}
 	k := c.closer

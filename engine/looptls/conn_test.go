@@ -88,6 +88,24 @@ func TestCloseGivesUpOnAStalledPeer(t *testing.T) {
 	}
 }
 
+// R945, R464: the relay drops its last connections 300 ms before its deadline.
+func TestCloseDoesNotOutlastTheShutdown(t *testing.T) {
+	r := newRig(t)
+	early, _ := r.connect(clientConfig())
+	late, _ := r.connect(clientConfig())
+	early.socket.Stall()
+	late.socket.Stall()
+	_, _ = early.app.t.Write(pattern(5000))
+	_, _ = late.app.t.Write(pattern(5000))
+	early.app.t.Close()
+	r.stopping, r.dropping = true, true
+	late.app.t.Close()
+	r.settle()
+	late.wantState("closed")
+	r.pass(150 * time.Millisecond)
+	early.wantState("closed")
+}
+
 // R946: serve subtracts UnackedBytes from what Write took, to see a peer's
 // progress.
 func TestUnackedBytesArePlaintext(t *testing.T) {

@@ -22,7 +22,7 @@
 //   - TLS-1: a connection holds at most unsentBytes of ciphertext to send and one
 //     incomplete record of input. An idle one holds neither.
 //   - TLS-2: what Write reports as taken is sent before a FIN, unless the peer
-//     stops reading.
+//     stops reading or a shutdown's time is up.
 //   - TLS-3: unfinished handshakes hold at most pendingBytes in total. The one
 //     that has waited longest makes room.
 //   - TLS-4: the handler hears of the end of input once, after its last data.

@@ -35,8 +35,8 @@ type rig struct {
 	loop  *simloop.Loop
 	layer *Layer
 
-	crowded, stopping bool
-	gate              sync.RWMutex // holds the steps that ask for the certificate
+	crowded, stopping, dropping bool
+	gate                        sync.RWMutex // holds the steps that ask for the certificate
 }
 
 func newRig(tb testing.TB) *rig {
@@ -53,6 +53,7 @@ func newRig(tb testing.TB) *rig {
 		},
 		ExtraProtos: []string{"acme-tls/1"}, Loops: 1,
 		Crowded: func() bool { return r.crowded }, Stopping: func() bool { return r.stopping },
+		Dropping: func() bool { return r.dropping },
 	})
 	tb.Cleanup(r.layer.Close)
 	return r

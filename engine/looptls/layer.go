@@ -29,6 +29,9 @@ type Config struct {
 	// Stopping reports whether a shutdown has begun, which shortens the time that a
 	// close waits for its peer. Called on the loops; may be nil.
 	Stopping func() bool
+	// Dropping reports whether the shutdown's time is up. A close then waits for
+	// nothing. Called on the loops; may be nil.
+	Dropping func() bool
 	// Log gets a debug line for each failed handshake; nil discards them.
 	Log *slog.Logger
 }

@@ -59,7 +59,7 @@ func (r *Relay) makeDoors(loops int, proxies *limit.Proxies) ([]netloop.Door, er
 	}
 	cfg := looptls.Config{
 		GetCertificate: d.certs.GetCertificate, Loops: loops, Workers: max(1, cores/2),
-		Crowded: r.crowded, Stopping: r.closing.Load, Log: r.log,
+		Crowded: r.crowded, Stopping: r.closing.Load, Dropping: r.dropping.Load, Log: r.log,
 	}
 	if d.acme != nil {
 		cfg.ExtraProtos = []string{certs.ChallengeProto}

@@ -61,6 +61,7 @@ type Relay struct {
 	// Atomic.
 	draining  atomic.Bool
 	closing   atomic.Bool // the shutdown delay is over
+	dropping  atomic.Bool // the drain time is nearly over
 	listening atomic.Bool
 
 	failure   chan error // the first one that a surface reports

@@ -67,7 +67,10 @@ func (r *Relay) shutdown(ctx context.Context) error {
 	r.drain(ctx)
 	err = errors.Join(err, r.stopSurfaces(surface.Seal))
 	r.post((*serve.Worker).Shutdown)
-	defer time.AfterFunc(left-dropAhead, func() { _ = r.stopSurfaces(surface.Drop) }).Stop() // nobody waits for it
+	defer time.AfterFunc(left-dropAhead, func() {
+		r.dropping.Store(true)
+		_ = r.stopSurfaces(surface.Drop) // nobody waits for it
+	}).Stop()
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	return errors.Join(err, r.server.AwaitDrained(ctx, ErrNotDrained), r.release())
