@@ -10,6 +10,9 @@
 //
 // A tunnel lets the TCP-only clients of package relaytest reach a TLS port.
 //
+// The TestEdge tests and TestBrowserAtTheEdge connect curl, openssl, Python, Node
+// and Chromium to a relay that terminates TLS itself.
+//
 // TestBrowser controls a page of another origin in headless Chromium, with the
 // relay alone and behind each proxy. It runs under "make test-clients" only.
 // So does TestBrowserNodeAndPythonInflate, which reads compressed connections.
