@@ -170,6 +170,15 @@ test-portable: ## run the contract tests with the socket driver of macOS; vet al
 	GOFLAGS='$(GOFLAGS) -tags=portable' $(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(PORTABLE_TESTS)),$(PACKAGES))
 	@GOOS=darwin GOARCH=arm64 $(GO) vet $(UNOPTIMIZED_ALL) $(filter-out $(addprefix ./,$(BENCH_SUITE)),$(PACKAGES))
 
+# The harnesses of these packages obey SLUICE_TEST_TLS; see internal/test/overtls.
+TLS_TESTS := %/e2e/contract %/e2e/faults internal/sync/e2e/model internal/sync/syncserver \
+	internal/firehose/firehoseserver internal/test/autobahn
+
+.PHONY: test-tls
+test-tls: $(NATS) ## run the contract tests, the WebSocket cases and the live checker over TLS (needs Node)
+	$(WITH_NATS) SLUICE_TEST_TLS=1 $(GO) test -timeout $(TIMEOUT) $(filter $(addprefix ./,$(TLS_TESTS)),$(PACKAGES))
+	SLUICE_TEST_TLS=1 $(MAKE) conformance
+
 # Outside internal/aep/history/cluster, a test that needs NATS has "Cluster" in its name.
 CLUSTER_TESTS = $(filter-out ./internal/aep/history/cluster/,$(sort $(dir \
 	$(shell grep -rl --include='*_test.go' '/internal/test/natstest"' ./bench ./cmd ./internal))))
@@ -216,6 +225,7 @@ test-slow: ## run what CI has no time for; do this before a release (about an ho
 	SLUICE_SLOW=1 $(MAKE) test PKG='$(PKG)' TIMEOUT=20m
 	SLUICE_SLOW=1 $(MAKE) race TIMEOUT=20m
 	$(MAKE) test-portable
+	$(MAKE) test-tls
 	$(MAKE) fuzz
 	$(MAKE) microbench BENCHTIME=1x
 	$(MAKE) test-mutations

@@ -17,6 +17,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -145,7 +146,7 @@ func newLiveRig(t testing.TB, change func(*Settings, *Parts)) *liveRig {
 func (r *liveRig) start(log *slog.Logger) {
 	var workers []*serve.Worker
 	accept := func(l *loop.Loop, tr loop.Transport) loop.Handler { return workers[l.ID].Accept(tr) }
-	server, err := netloop.New(netloop.Config{Addrs: []string{"127.0.0.1:0"}, Loops: 2, Log: log}, loop.SystemClock{}, accept)
+	server, err := netloop.New(overtls.Listen(r.t, netloop.Config{Addrs: []string{"127.0.0.1:0"}, Loops: 2, Log: log}), loop.SystemClock{}, accept)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -162,7 +163,7 @@ func (r *liveRig) start(log *slog.Logger) {
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve() }()
-	r.addr = server.Addrs()[0].String()
+	r.addr = overtls.ServerAddr(r.t, server)
 	r.t.Cleanup(func() {
 		poll.Check(r.t, "connections closed", func() bool { return server.Conns() == 0 })
 		poll.Check(r.t, "budget given back", func() bool { return r.budget.UsedBytes() == 0 })

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"net/netip"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -145,7 +145,7 @@ func newLimitedRig(t testing.TB, limit func(*Surface), change ...func(*Config)) 
 func (r *rig) start(log *slog.Logger) {
 	var workers []*serve.Worker
 	accept := func(l *loop.Loop, tr loop.Transport) loop.Handler { return workers[l.ID].Accept(tr) }
-	server, err := netloop.New(netloop.Config{Addrs: []string{"127.0.0.1:0"}, Loops: 2, Log: log}, loop.SystemClock{}, accept)
+	server, err := netloop.New(overtls.Listen(r.t, netloop.Config{Addrs: []string{"127.0.0.1:0"}, Loops: 2, Log: log}), loop.SystemClock{}, accept)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -163,7 +163,7 @@ func (r *rig) start(log *slog.Logger) {
 	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve() }()
-	r.addr = netip.MustParseAddrPort(server.Addrs()[0].String()).String()
+	r.addr = overtls.ServerAddr(r.t, server)
 	r.t.Cleanup(func() {
 		r.surface.StopWaiting()
 		poll.Check(r.t, "connections closed", func() bool { return server.Conns() == 0 })

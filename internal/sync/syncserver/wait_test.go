@@ -190,7 +190,7 @@ func TestWaiterSize(t *testing.T) {
 	var before, after runtime.MemStats
 	conns := make([]net.Conn, devices)
 	for i := range conns {
-		c, err := net.Dial("tcp", r.addr)
+		c, err := relaytest.DialContext(t.Context(), "tcp", r.addr)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,7 @@ package autobahn
 import (
 	"bufio"
 	"crypto/sha1"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/binary"
 	"errors"
@@ -14,6 +15,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 )
 
 const (
@@ -143,6 +146,9 @@ func dial(t testing.TB, addr string) *client {
 	nc, err := net.DialTimeout("tcp", addr, patience)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if overtls.All() {
+		nc = tls.Client(nc, overtls.ClientConfig())
 	}
 	t.Cleanup(func() { _ = nc.Close() })
 	c := &client{nc, bufio.NewReaderSize(nc, 64<<10)}

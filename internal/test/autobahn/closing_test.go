@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluice-relay/sluice/internal/test/echo"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
@@ -82,10 +81,11 @@ func TestGroup7BehindMessage(t *testing.T) {
 // once after a closing handshake, else after it has given the client time to
 // read why.
 func TestGroup7ServerCloses(t *testing.T) {
-	s, err := echo.New(echo.Config{Addr: "127.0.0.1:0"})
+	s, release, err := newServer()
 	if err != nil {
 		t.Fatal(err)
 	}
+	defer release()
 	s.Start()
 	defer func() {
 		if err := s.Shutdown(t.Context()); err != nil {

@@ -10,7 +10,7 @@
 // built from the same parts as the relay. The client shares no code with the
 // server and rejects anything that a server must not send. The cases are our
 // own and go beyond the suite: each is also sent byte by byte, and verdicts are
-// strict.
+// strict. "make test-tls" runs them over TLS.
 //
 //   - AUTOBAHN-1: the server sends exactly the expected frames, in order.
 //   - AUTOBAHN-2: a case that breaks no rule ends with a closing handshake by

@@ -11,7 +11,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/internal/test/echo"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
 
@@ -24,7 +26,7 @@ func TestMain(m *testing.M) { os.Exit(withServer(m)) }
 // them any more.
 func withServer(m *testing.M) int {
 	before := goroutines()
-	s, err := echo.New(echo.Config{Addr: "127.0.0.1:0"})
+	s, release, err := newServer()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -45,10 +47,23 @@ func withServer(m *testing.M) int {
 	if err := s.Shutdown(context.Background()); err != nil {
 		fault("shutdown: %v", err)
 	}
+	release()
 	if !poll.Within(patience, func() bool { return goroutines() <= before }) {
 		fault("%d goroutines, %d before", goroutines(), before)
 	}
 	return code
+}
+
+// newServer returns an echo server, with TLS if the suites run over it. Call
+// release after its shutdown.
+func newServer() (s *echo.Server, release func(), err error) {
+	cfg, release := echo.Config{Addr: "127.0.0.1:0"}, func() {}
+	if overtls.All() {
+		layer := overtls.NewLayer(0)
+		cfg.Layers, release = []netloop.Layer{layer}, layer.Close
+	}
+	s, err = echo.New(cfg)
+	return s, release, err
 }
 
 // goroutines counts those that are not idle workers of the reactor library's

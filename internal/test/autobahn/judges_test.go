@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 )
 
 // envSuite names the command of the public suite, wstest of the Python package
@@ -39,6 +41,9 @@ func TestPublicSuite(t *testing.T) {
 	wstest := os.Getenv(envSuite)
 	if wstest == "" {
 		t.Skipf("%s does not name the suite's command wstest", envSuite)
+	}
+	if overtls.All() {
+		t.Skip("the public suite is not told of the test's authority")
 	}
 	dir := t.TempDir()
 	cases := []string{"1.*", "2.*", "3.*", "4.*", "5.*", "6.*", "7.*", "10.*"}
@@ -96,7 +101,9 @@ func TestNodeClient(t *testing.T) {
 	if err := exec.CommandContext(t.Context(), node, "-e", "require.resolve('ws')").Run(); err != nil {
 		t.Skip("node finds no package ws: npm install ws@8 somewhere and let NODE_PATH name its node_modules")
 	}
-	out, err := exec.CommandContext(t.Context(), node, "testdata/peer.mjs", "ws://"+addr+"/").CombinedOutput()
+	cmd := exec.CommandContext(t.Context(), node, "testdata/peer.mjs", strings.Replace(overtls.URL(t, addr), "http", "ws", 1)+"/")
+	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+overtls.CAFile(t))
+	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil || strings.Count(string(out), "ok ") < 8 {
 		t.Errorf("the client did not pass: %v", err)

@@ -49,6 +49,8 @@ var (
 type Config struct {
 	// Addr is the address to listen on, as netloop.Config.Addrs has it.
 	Addr string
+	// Layers stand between the sockets and the server, as in a netloop.Door.
+	Layers []netloop.Layer
 	// LimitBytes bounds one message, fragments summed; 0 is DefaultLimitBytes.
 	// A longer one is refused with 1009.
 	LimitBytes int64
@@ -88,7 +90,8 @@ func New(cfg Config) (*Server, error) {
 		served: make(chan struct{}),
 	}
 	var err error
-	s.server, err = netloop.New(netloop.Config{Addrs: []string{cfg.Addr}, Log: cfg.Log}, loop.SystemClock{}, s.accept)
+	doors := []netloop.Door{{Addrs: []string{cfg.Addr}, Layers: cfg.Layers}}
+	s.server, err = netloop.New(netloop.Config{Doors: doors, Log: cfg.Log}, loop.SystemClock{}, s.accept)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +135,7 @@ func (s *Server) Start() {
 
 // Addr returns the first bound address as host:port, or as unix:path.
 func (s *Server) Addr() string {
-	addr := s.server.Addrs()[0]
+	addr := s.server.DoorAddrs(0)[0]
 	if _, ok := addr.(*net.TCPAddr); !ok {
 		return "unix:" + addr.String()
 	}

@@ -33,8 +33,9 @@ var ErrExit = errors.New("faults: relay did not exit with 0")
 
 // Process is a relay in its own process. Any goroutine may use it.
 type Process struct {
-	Addr  string // host:port of the relay
-	Admin string // host:port of its admin listener
+	Addr    string // host:port of the relay
+	TLSAddr string // host:port of its TLS listener, if SLUICE_TLS_PORT was given
+	Admin   string // host:port of its admin listener
 
 	cmd    *exec.Cmd
 	exited chan struct{} // closed once the process was waited for
@@ -95,7 +96,11 @@ func Start(name string, args []string, env ...string) (*Process, error) {
 // await reads the addresses.
 func (p *Process) await(out *os.File, admin <-chan string) error {
 	_ = out.SetReadDeadline(time.Now().Add(startTimeout))
-	line, err := bufio.NewReader(out).ReadString('\n')
+	lines := bufio.NewReader(out)
+	line, err := lines.ReadString('\n')
+	if slices.ContainsFunc(p.cmd.Env, func(v string) bool { return strings.HasPrefix(v, "SLUICE_TLS_PORT=") }) {
+		p.TLSAddr = ReadTLSAddr(lines)
+	}
 	go func() { // discard further output so that the relay cannot block
 		_ = out.SetReadDeadline(time.Time{})
 		_, _ = io.Copy(io.Discard, out)
@@ -112,6 +117,14 @@ func (p *Process) await(out *os.File, admin <-chan string) error {
 	case <-time.After(startTimeout):
 		return fmt.Errorf("faults: relay does not name its admin listener")
 	}
+}
+
+// ReadTLSAddr reads the second line of a relay's standard output, and returns the
+// address of the TLS listener, or "" if the line names none.
+func ReadTLSAddr(out *bufio.Reader) string {
+	line, _ := out.ReadString('\n')
+	_, addr, _ := strings.Cut(line, "aep-relay listening with TLS on ")
+	return strings.TrimSpace(addr)
 }
 
 // readLog keeps the lines of the log that matter.

@@ -47,7 +47,7 @@ func DialRecvBuf(addr string, recvBytes int) (*Conn, error) {
 			return errors.Join(err, serr)
 		}
 	}
-	nc, err := d.DialContext(context.Background(), "tcp", addr)
+	nc, err := dialWith(context.Background(), &d, "tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("relaytest: dial %s: %w", addr, err)
 	}
@@ -79,19 +79,14 @@ func (c *Conn) StartTLS(config *tls.Config) (tls.ConnectionState, error) {
 	return secure.ConnectionState(), err
 }
 
-// CloseWrite sends FIN, or close_notify under TLS, and keeps reading possible.
-func (c *Conn) CloseWrite() error { return c.nc.(interface{ CloseWrite() error }).CloseWrite() }
+// CloseWrite sends FIN, after close_notify under TLS, and keeps reading possible.
+func (c *Conn) CloseWrite() error { return CloseWrite(c.nc) }
 
 // Close closes the connection normally.
 func (c *Conn) Close() error { return c.nc.Close() }
 
 // Reset closes the connection with RST.
-func (c *Conn) Reset() error {
-	if err := c.nc.(*net.TCPConn).SetLinger(0); err != nil {
-		return err
-	}
-	return c.nc.Close()
-}
+func (c *Conn) Reset() error { return Reset(c.nc) }
 
 // Buffered is the number of bytes received and not yet parsed.
 func (c *Conn) Buffered() int { return len(c.buf) - c.off }

@@ -1,5 +1,5 @@
 // Package relaytest holds black-box test clients, which reach a relay only over
-// TCP.
+// TCP, with TLS at the addresses given to UseTLS.
 //
 // It owns:
 //

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 )
 
 // MainWithProgram builds cmd/sluice, stores its path in program and runs
@@ -31,12 +32,14 @@ func MainWithProgram(m *testing.M, program *string) int {
 	return m.Run()
 }
 
-// Exec is like faults.Start, but kills the relay when the test ends.
+// Exec is like faults.Start, but kills the relay when the test ends. Under
+// package overtls, Addr is the TLS listener.
 func Exec(tb testing.TB, name string, args []string, settings ...string) *faults.Process {
 	tb.Helper()
-	p, err := faults.Start(name, args, settings...)
+	p, err := faults.Start(name, args, append(overtls.Settings(tb), settings...)...)
 	must(tb, err)
 	tb.Cleanup(p.Kill)
+	p.Addr = overtls.Addr(tb, p.Addr, p.TLSAddr)
 	return p
 }
 

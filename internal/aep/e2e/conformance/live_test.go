@@ -18,7 +18,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/test/faults"
 	"github.com/sluice-relay/sluice/internal/test/natstest"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -67,7 +69,7 @@ func checkAllModes(t *testing.T, start func(t *testing.T, env []string) (addr, t
 			if slices.Contains(args, "--control-session") {
 				startTarget(t, targetAddr)
 			}
-			r, output := check(t, append([]string{"http://" + addr}, args...))
+			r, output := check(t, append([]string{overtls.URL(t, addr)}, args...))
 			t.Logf("%d passed, %d failed, %d skipped", r.Summary.Pass, r.Summary.Fail, r.Summary.Skip)
 			if r.Summary.Pass != pass || r.Summary.Fail != 0 || r.Summary.Skip != skip {
 				t.Errorf("want %d passed, 0 failed, %d skipped\n%s", pass, skip, output)
@@ -105,7 +107,7 @@ func startRelay(t *testing.T, env []string) string {
 	ctx, stop := context.WithCancel(context.Background())
 	var stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, need(t, "SLUICE_BIN"), "serve", "--port", "0", "--host", "127.0.0.1", "--admin", "off")
-	cmd.Env = append([]string{}, env...) // nil would mean that of the test
+	cmd.Env = append(append([]string{}, env...), overtls.Settings(t)...) // nil would mean that of the test
 	cmd.Stderr = &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = time.Minute // its own limits are 5 s each (R464)
@@ -137,6 +139,9 @@ func startRelay(t *testing.T, env []string) string {
 	if _, _, err := net.SplitHostPort(addr); err != nil {
 		t.Fatalf("R12: %q names no address: %v", first, err)
 	}
+	if overtls.On(t) {
+		return overtls.Addr(t, addr, faults.ReadTLSAddr(lines))
+	}
 	return addr
 }
 
@@ -162,7 +167,9 @@ func check(t *testing.T, args []string) (report, string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "report.json")
 	args = append(args, "--json", file)
-	output, runErr := exec.CommandContext(t.Context(), "node", append(nodeArgs(t), args...)...).CombinedOutput()
+	cmd := exec.CommandContext(t.Context(), "node", append(nodeArgs(t), args...)...)
+	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+overtls.CAFile(t))
+	output, runErr := cmd.CombinedOutput()
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatalf("no report: %v, %v\n%s", err, runErr, output)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
@@ -63,7 +64,7 @@ func TestLiveChecker(t *testing.T) {
 					}
 				}()
 			}
-			report, output := runChecker(t, node, script, "http://"+f.Addr, mode.args)
+			report, output := runChecker(t, node, script, overtls.URL(t, f.Addr), mode.args)
 			s := report.Summary
 			if !report.OK || s.Pass != mode.pass || s.Fail != 0 || s.Skip != mode.skip || s.Total != 19 {
 				t.Errorf("%d passed, %d failed, %d skipped; want %d, 0, %d\n%s", s.Pass, s.Fail, s.Skip, mode.pass, mode.skip, output)
@@ -91,6 +92,7 @@ func runChecker(t *testing.T, node, script, url string, args []string) (checkerR
 	defer cancel()
 	path := filepath.Join(t.TempDir(), "report.json")
 	cmd := exec.CommandContext(ctx, node, append([]string{script, url, "--json", path}, args...)...)
+	cmd.Env = append(os.Environ(), "NODE_EXTRA_CA_CERTS="+overtls.CAFile(t))
 	output, err := cmd.CombinedOutput()
 	b, rerr := os.ReadFile(path)
 	if rerr != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -355,6 +356,9 @@ func openBody(t *testing.T, f *fixture.Relay, spaces int) *relaytest.Conn {
 // TestR12Run: the line on stdout, and a regular end (R11, R12).
 // Also covers W29 and W32.
 func TestR12Run(t *testing.T) {
+	if overtls.On(t) {
+		t.Skip("a TLS listener adds a line, and changes the default of the plain one")
+	}
 	t.Parallel()
 	for _, c := range []struct {
 		name string

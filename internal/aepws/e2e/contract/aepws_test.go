@@ -144,7 +144,6 @@ func TestAEPWSReplaced(t *testing.T) {
 func TestAEPWSExposed(t *testing.T) {
 	env := map[string]string{"AEP_HOST": "0.0.0.0", "SLUICE_SURFACES": ""}
 	f := fixture.Start(t, env)
-	f.Addr = "127.0.0.1" + f.Addr // of every interface
 	if r := f.Get(t, "/aep"); r.Status != http.StatusNotFound {
 		t.Errorf("/aep is served: %d", r.Status)
 	}
@@ -161,7 +160,6 @@ func TestAEPWSExposed(t *testing.T) {
 			allowed[k] = v
 		}
 		f := fixture.Start(t, allowed)
-		f.Addr = "127.0.0.1" + f.Addr
 		if r := f.Get(t, "/aep"); r.Status != http.StatusUpgradeRequired {
 			t.Errorf("%s: /aep: %d", name, r.Status)
 		}

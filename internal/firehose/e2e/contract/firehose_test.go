@@ -135,7 +135,7 @@ func TestFirehoseStopWithStalled(t *testing.T) {
 	if err := r.Start(); err != nil {
 		t.Fatal(err)
 	}
-	f := &fixture.Relay{Server: r, Addr: r.Addr(), Log: log}
+	f := &fixture.Relay{Server: r, Addr: fixture.Addr(t, r), Log: log}
 	stuck := f.Follow(t, "", relaytest.WSOptions{RecvBytes: 4096})
 	other := f.Follow(t, "", relaytest.WSOptions{})
 	large := func(seq int64) string {

@@ -170,7 +170,7 @@ func TestFirehoseHealth(t *testing.T) {
 	if err := r.Start(); err != nil {
 		t.Fatal(err)
 	}
-	f.Server, f.Addr = r, r.Addr()
+	f.Server, f.Addr = r, fixture.Addr(t, r)
 	defer func() { _ = f.Shutdown() }() // the state is gone
 	health := func(status int, body string) {
 		t.Helper()

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/codec/firehose"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
@@ -159,7 +160,7 @@ func TestManualsProducerExample(t *testing.T) {
 	p := start(t, dir, countFromOne, "FIREHOSE_WAIT_FOR_PRODUCER=1")
 	cmd := exec.CommandContext(t.Context(), "sh", "-ec", string(script[1]))
 	cmd.Dir = dir
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "RELAY=http://" + p.Addr, "FIREHOSE_PUBLISH_TOKEN=" + publishToken}
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "RELAY=" + overtls.URL(t, p.Addr), "CURL_CA_BUNDLE=" + overtls.CAFile(t), "FIREHOSE_PUBLISH_TOKEN=" + publishToken}
 	got, err := cmd.CombinedOutput()
 	var want []byte
 	for _, comment := range regexp.MustCompile(`(?m)^# (.*\n)`).FindAllSubmatch(script[1], -1) {

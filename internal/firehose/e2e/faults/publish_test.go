@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"sync"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // errLost tells that no answer came: whether the frame was published is open.
@@ -22,7 +24,7 @@ type publisher struct {
 
 func newPublisher(addr string) *publisher {
 	return &publisher{"http://" + addr + "/firehose/publish", &http.Client{
-		Transport: &http.Transport{MaxIdleConnsPerHost: 16, DisableCompression: true}, Timeout: patience,
+		Transport: &http.Transport{DialContext: relaytest.DialContext, MaxIdleConnsPerHost: 16, DisableCompression: true}, Timeout: patience,
 	}}
 }
 

@@ -5,6 +5,13 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
 )
 
 func TestMain(m *testing.M) { os.Exit(fixture.Main(m)) }
+
+// "make test-tls" runs all tests of this package over TLS. This one always does.
+func TestOverTLS(t *testing.T) {
+	overtls.Force(t)
+	TestSyncPaths(t)
+}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -70,7 +71,7 @@ type api struct {
 
 func newAPI(addr string) *api {
 	return &api{"http://" + addr, &http.Client{
-		Transport: &http.Transport{MaxIdleConnsPerHost: 16, DisableCompression: true}, Timeout: patience,
+		Transport: &http.Transport{DialContext: relaytest.DialContext, MaxIdleConnsPerHost: 16, DisableCompression: true}, Timeout: patience,
 	}}
 }
 

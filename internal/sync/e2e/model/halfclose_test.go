@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // Covers R730, R732.
@@ -17,7 +19,7 @@ func TestSpooledPushAndLongPollAreAnsweredAfterHalfClose(t *testing.T) {
 		if _, err := io.WriteString(conn, a.head(method, path, fmt.Sprint("Content-Length: ", len(body)))+body); err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.CloseWrite()
+		_ = relaytest.CloseWrite(conn)
 		if res, err := readAnswer(conn, method); err != nil || res.status != want {
 			t.Fatalf("%s %s: status %d, %v; want %d", method, path, res.status, err, want)
 		}

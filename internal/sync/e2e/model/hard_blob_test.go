@@ -10,21 +10,23 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // Hard cases about blob chunks.
 
 // dial opens a raw connection to the relay.
-func (s *site) dial() *net.TCPConn {
+func (s *site) dial() net.Conn {
 	s.t.Helper()
-	conn, err := net.DialTimeout("tcp", *s.addr.Load(), patience)
+	conn, err := relaytest.DialContext(s.t.Context(), "tcp", *s.addr.Load())
 	if err == nil {
 		err = conn.SetDeadline(time.Now().Add(patience))
 	}
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return conn.(*net.TCPConn)
+	return conn
 }
 
 // head is a request's head without Content-Length.
@@ -139,11 +141,10 @@ func TestHardCase34AbortedUpload(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i == 0 { // a reset, of which the relay may not have heard yet
-			_ = conn.SetLinger(0)
-			_ = conn.Close()
+			_ = relaytest.Reset(conn)
 			continue
 		}
-		_ = conn.CloseWrite()
+		_ = relaytest.CloseWrite(conn)
 		if _, err := io.ReadAll(conn); err != nil { // until the relay has closed it too
 			t.Fatal(err)
 		}

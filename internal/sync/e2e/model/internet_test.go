@@ -6,6 +6,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
+
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // internet is how devices reach sites by the names of their hosts.
@@ -36,6 +38,5 @@ func (n *internet) dial(ctx context.Context, _, addr string) (net.Conn, error) {
 	if to == nil {
 		return nil, errDown
 	}
-	var d net.Dialer
-	return d.DialContext(ctx, "tcp", *to)
+	return relaytest.DialContext(ctx, "tcp", *to)
 }

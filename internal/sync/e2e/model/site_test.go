@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -17,6 +18,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/sync/syncstore"
 	"github.com/sluice-relay/sluice/internal/test/faults"
+	"github.com/sluice-relay/sluice/internal/test/overtls"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -56,8 +59,7 @@ func startSite(t testing.TB, own bool, settings ...string) *site {
 		if addr == nil {
 			return nil, errDown
 		}
-		var d net.Dialer
-		return d.DialContext(ctx, "tcp", *addr)
+		return relaytest.DialContext(ctx, "tcp", *addr)
 	}
 	s.http = &http.Client{
 		Transport: &http.Transport{DialContext: dial, DisableCompression: true},
@@ -79,17 +81,17 @@ func (s *site) start(more ...string) {
 	settings := append([]string{
 		"SLUICE_SURFACES=sync", "SLUICE_DATA=" + s.dir, "SLUICE_LOOPS=2", "SYNC_ADMIN_TOKEN=" + adminToken,
 	}, s.settings...)
-	settings = append(settings, more...)
+	settings = slices.Concat(settings, more, overtls.Settings(s.t))
 	var addr string
 	if s.own {
 		p, err := testrelay.Spawn(settings...)
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		s.process, addr = p, p.Addr
+		s.process, addr = p, overtls.Addr(s.t, p.Addr, p.TLSAddr)
 	} else {
 		s.relay = testrelay.Start(s.t, settings...)
-		addr = s.relay.Addr()
+		addr = overtls.Addr(s.t, s.relay.Addr(), s.relay.TLSAddr())
 	}
 	s.addr.Store(&addr)
 }
