@@ -4,11 +4,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"io/fs"
+	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/relay"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
@@ -128,4 +131,34 @@ func TestR965ACMERenewsWithoutADisconnect(t *testing.T) {
 	}
 	r.Post(t, relaytest.Event{Session: "s"}.JSON())
 	r.wantEvents(s, 0, 1)
+}
+
+// The relay's handshakes share a worker, which an order must never occupy.
+func TestR965SilentAuthorityBlocksNoHandshake(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	fixture.NoError(t, err)
+	defer silent.Close()
+	r := startWith(t, environment("SLUICE_DOMAIN=a.sluice.test", "SLUICE_ACME_DIRECTORY=https://"+silent.Addr().String(),
+		"SLUICE_TLS_PORT=0", "AEP_TOKEN="+fixture.Token))
+	order, err := silent.Accept()
+	fixture.NoError(t, err)
+	defer order.Close()
+	for _, protos := range [][]string{nil, {"acme-tls/1"}} {
+		_, err := r.served(&tls.Config{ServerName: "a.sluice.test", NextProtos: protos})
+		if err == nil || !strings.Contains(err.Error(), "remote error") {
+			t.Errorf("ALPN %q: %v, want an alert", protos, err)
+		}
+	}
+	if log := r.Log.String(); strings.Contains(log, "cannot obtain") {
+		t.Errorf("the handshakes waited for the order to fail:\n%s", log)
+	}
+}
+
+func TestR964DomainNeedsTheDataDirectory(t *testing.T) {
+	file, _ := issue(1).Write(t.TempDir())
+	cfg := fixture.Config(t, environment("SLUICE_DOMAIN=a.sluice.test", "SLUICE_ACME_DIRECTORY=https://"+relaytest.RefusingAddr(t),
+		"SLUICE_TLS_PORT=0", "AEP_TOKEN="+fixture.Token, "SLUICE_DATA="+file))
+	if _, err := relay.New(cfg, slog.New(slog.DiscardHandler), "test"); err == nil || !strings.Contains(err.Error(), "SLUICE_DATA") {
+		t.Errorf("got %v", err)
+	}
 }
