@@ -125,6 +125,19 @@ func TestR961SocketNamedTLS(t *testing.T) {
 	f("http", "is named tls but serves plain HTTP")
 }
 
+func TestReadableTLSKeyGetsAWarning(t *testing.T) {
+	cert, key := testcert.NewCA().Issue(time.Now().Add(time.Hour), "localhost").Write(t.TempDir())
+	for mode, want := range map[os.FileMode]bool{0o640: false, 0o644: true} {
+		if err := os.Chmod(key, mode); err != nil {
+			t.Fatal(err)
+		}
+		o := run(t, nil, "serve", "--tls-cert", cert, "--tls-key", key)
+		if strings.Contains(o.Stderr, "the TLS key is not private") != want {
+			t.Errorf("mode %v: stderr %q", mode, o.Stderr)
+		}
+	}
+}
+
 func TestR963PrintConfigChecksTheCertificate(t *testing.T) {
 	cert, key := testcert.NewCA().Issue(time.Now().Add(time.Hour), "localhost").Write(t.TempDir())
 	o := run(t, nil, "serve", "--print-config", "--tls-cert", key, "--tls-key", cert)

@@ -82,6 +82,9 @@ func warn(log *slog.Logger, cfg config.Config) {
 	if err := auth.TokenFileWarning(cfg.TokenFile); err != nil {
 		log.Warn("the token file is not private", "error", err)
 	}
+	if err := auth.TokenFileWarning(cfg.TLS.KeyFile); err != nil {
+		log.Warn("the TLS key is not private", "error", err)
+	}
 }
 
 // configure reads the configuration; flags override the environment. It also
