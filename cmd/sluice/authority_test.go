@@ -13,18 +13,21 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 // dialling has command lines that reach the server at $URL. $PLAIN is a relay
-// without TLS that holds one event, and $DIR is a directory with a device.
+// without TLS that holds one event, and $DIR has their files.
 var dialling = []string{
 	"adapter --url $URL --listen 127.0.0.1:0",
 	"aepws emit --url $URL $DIR/aepws.json",
@@ -50,12 +53,13 @@ var dialling = []string{
 	"tail --url $URL",
 	"tail --url $URL --ws",
 	"timeline --url $URL s",
+	"token show --access $DIR/access.toml $TOKEN",
 }
 
 // notDialling has the commands that need no certificate authority of this kind.
 var notDialling = []string{
 	"adapter hook", "adapter status", "adapter stop", "adapter uninstall", "history backup", "history export", "history restore",
-	"serve", "sync backup", "sync check", "sync status", "token key", "token new", "token show", "validate", "version",
+	"sync backup", "sync check", "sync status", "token key", "token new", "validate", "version",
 }
 
 func TestEveryCommandThatDialsHasCAFile(t *testing.T) {
@@ -96,6 +100,19 @@ func startPrivateServer(t *testing.T) *privateServer {
 	return s
 }
 
+func issuerAt(url string) string { return "[[issuer]]\nkeys = '" + url + "/keys'\n" }
+
+// signedToken returns a token that needs its issuer's keys to be refused.
+func signedToken(t *testing.T) string {
+	private, _, err := signed.GenerateKey()
+	fixture.NoError(t, err)
+	signer, err := signed.NewSigner(private)
+	fixture.NoError(t, err)
+	token, err := signer.Sign(signed.Claims{Fleet: "blue", May: []string{"observe"}, Expires: time.Now().Add(time.Hour)})
+	fixture.NoError(t, err)
+	return token
+}
+
 // runUntil runs a command until done reports true for its output.
 func runUntil(t *testing.T, variables, args []string, done func(output string) bool) {
 	t.Helper()
@@ -133,7 +150,8 @@ func TestCommandsTrustAPrivateAuthority(t *testing.T) {
 			server, dir := startPrivateServer(t), t.TempDir()
 			for name, text := range map[string]string{
 				"aep.json": cmdtest.Event, "aepws.json": `{"type":"task.progress","payload":{}}`,
-				"frame.txt": "a261746523696e666f626f7001a0\n", // an #info frame
+				"frame.txt":   "a261746523696e666f626f7001a0\n", // an #info frame
+				"access.toml": issuerAt(server.url),
 			} {
 				if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 					t.Fatal(err)
@@ -148,7 +166,7 @@ func TestCommandsTrustAPrivateAuthority(t *testing.T) {
 				}
 				runUntil(t, append(env, device, variable), args, done)
 			}
-			args := strings.Fields(strings.NewReplacer("$URL", server.url, "$PLAIN", "http://"+plain.Addr, "$DIR", dir).Replace(line))
+			args := strings.Fields(strings.NewReplacer("$URL", server.url, "$PLAIN", "http://"+plain.Addr, "$DIR", dir, "$TOKEN", signedToken(t)).Replace(line))
 			withFlag := func(file string) []string { return slices.Concat(args, []string{"--ca-file", file}) }
 
 			missing := filepath.Join(dir, "missing.pem")
@@ -193,5 +211,21 @@ func TestAdapterSavesItsAuthority(t *testing.T) {
 	})
 	if out := install("--url", "https://127.0.0.1:1"); strings.Contains(out, "trusting") {
 		t.Errorf("another relay keeps the file:\n%s", out)
+	}
+}
+
+// R983
+func TestRelayTrustsAPrivateAuthority(t *testing.T) {
+	for name, setting := range map[string]func(url string) string{
+		"issuer":   func(url string) string { return "SLUICE_ACCESS=" + cmdtest.File(t, "access.toml", issuerAt(url)) },
+		"upstream": func(url string) string { return "FIREHOSE_UPSTREAMS=" + strings.Replace(url, "https", "wss", 1) },
+	} {
+		server := startPrivateServer(t)
+		cmdtest.Serve(t, setting(server.url), "SLUICE_CA_FILE="+server.caFile, "SLUICE_DATA="+t.TempDir())
+		poll.Until(t, "a request to the "+name, func() bool { return server.requests.Load() > 0 })
+	}
+	cmd, stderr := cmdtest.Command(t, []string{"SLUICE_CA_FILE=/dev/null"}, "serve", "--port", "0", "--admin", "off", "--data", t.TempDir())
+	if _ = cmd.Run(); cmd.ProcessState.ExitCode() != cmdline.ExitUsage || !strings.Contains(stderr.String(), "no PEM block") {
+		t.Errorf("an empty file: %v, %s", cmd.ProcessState, stderr)
 	}
 }

@@ -32,8 +32,11 @@ func (a *app) tokenShowCommand() *cli.Command {
 		Usage:       "explain a token, and check it against an access file",
 		ArgsUsage:   "[TOKEN]",
 		Description: tokenShowHelp,
-		Flags:       []cli.Flag{&cli.StringFlag{Name: "access", Usage: "verify the token with this access `FILE`", TakesFile: true}},
-		Action:      a.runTokenShow,
+		Flags: []cli.Flag{
+			&cli.StringFlag{Name: "access", Usage: "verify the token with this access `FILE`", TakesFile: true},
+			cmdline.CAFileFlag(),
+		},
+		Action: a.runTokenShow,
 	}
 }
 
@@ -49,6 +52,11 @@ func (a *app) runTokenShow(_ context.Context, cmd *cli.Command) error {
 		if fileErr != nil {
 			return cmdline.UsageError{Err: fmt.Errorf("--access: %w", fileErr)}
 		}
+		roots, fileErr := a.Roots(cmd)
+		if fileErr != nil {
+			return fileErr
+		}
+		access.Trust(roots)
 		var g *auth.Grant
 		if g, err = verifyToken(access, token); err != nil {
 			status = "refused"

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"cmp"
+	"crypto/x509"
 	"fmt"
 	"slices"
 
@@ -112,3 +113,10 @@ func (a *Auth) FleetLimits(fleet string) FleetLimits { return a.access().limits(
 
 // MaxFleets returns how many fleets the relay may hold, including DefaultFleet.
 func (a *Auth) MaxFleets() int { return cmp.Or(a.access().MaxFleets, DefaultMaxFleets) }
+
+// Trust calls Trust of every issuer.
+func (c *Access) Trust(roots *x509.CertPool) {
+	for _, issuer := range c.Issuers {
+		issuer.Trust(roots)
+	}
+}

@@ -2,6 +2,7 @@ package relay
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -37,9 +38,10 @@ var (
 // revoking a token.
 type accessLoader struct {
 	// Immutable after construction.
-	cfg  config.Config
-	log  *slog.Logger
-	auth *auth.Auth
+	cfg   config.Config
+	log   *slog.Logger
+	auth  *auth.Auth
+	roots *x509.CertPool // for fetching issuers' keys
 
 	// Guarded by the watcher.
 	tokens                []string
@@ -51,8 +53,8 @@ type accessLoader struct {
 	refused []string
 }
 
-func newAccessLoader(cfg config.Config, log *slog.Logger, files *watch.Watcher) (*accessLoader, error) {
-	l := &accessLoader{cfg: cfg, log: log, auth: auth.New(cfg.Token.Reveal())}
+func newAccessLoader(cfg config.Config, log *slog.Logger, files *watch.Watcher, roots *x509.CertPool) (*accessLoader, error) {
+	l := &accessLoader{cfg: cfg, log: log, roots: roots, auth: auth.New(cfg.Token.Reveal())}
 	if cfg.Token.IsSet() {
 		l.tokens = []string{cfg.Token.Reveal()}
 	}
@@ -97,6 +99,7 @@ func (l *accessLoader) loadAccess(texts [][]byte, cause watch.Cause) (attrs []an
 	if err != nil {
 		return nil, err
 	}
+	access.Trust(l.roots)
 	if cause == watch.Changed && endsInsideTable(texts[0], l.accessText) {
 		return nil, errTruncated
 	}

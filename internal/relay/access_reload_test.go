@@ -37,7 +37,7 @@ func newLoaderRig(t *testing.T) *loaderRig {
 	r.write(cfg.TokenFile, "secret-0123456789-p")
 	var err error
 	r.Watcher = &watch.Watcher{Log: slog.New(slog.NewTextHandler(&r.logged, nil))}
-	r.accessLoader, err = newAccessLoader(cfg, r.Log, r.Watcher)
+	r.accessLoader, err = newAccessLoader(cfg, r.Log, r.Watcher, nil)
 	r.must(err)
 	r.want("ap", "grants=1")
 	return r

@@ -13,7 +13,6 @@ import (
 	"github.com/sluice-relay/sluice/engine/looptls"
 	"github.com/sluice-relay/sluice/engine/netloop"
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/relay/certs"
 	"github.com/sluice-relay/sluice/internal/relay/config"
@@ -101,9 +100,7 @@ func (r *Relay) openCertificates() (err error) {
 		return err
 	}
 	cfg := certs.ACMEConfig{Names: t.Domains, Directory: t.Directory, Dir: filepath.Join(r.cfg.Data, acmeDir), Log: r.log}
-	if cfg.Roots, err = client.LoadRoots(t.CAFile); err != nil {
-		return &settings.VariableError{Env: config.EnvCAFile, Err: err}
-	}
+	cfg.Roots = r.host.Roots
 	if d.acme, err = certs.NewACME(cfg); err != nil {
 		return &settings.VariableError{Env: config.EnvDirectory, Err: err}
 	}

@@ -17,9 +17,11 @@ import (
 	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/admin/monitor"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/watch"
 	"github.com/sluice-relay/sluice/internal/relay/config"
 	"github.com/sluice-relay/sluice/internal/surface"
+	"github.com/sluice-relay/sluice/internal/surface/settings"
 )
 
 const (
@@ -125,7 +127,11 @@ func (r *Relay) makeHost(version string) error {
 	if err != nil {
 		return err
 	}
-	access, err := newAccessLoader(r.cfg, r.log, r.files)
+	roots, err := client.LoadRoots(c.TLS.CAFile)
+	if err != nil {
+		return &settings.VariableError{Env: config.EnvCAFile, Err: err}
+	}
+	access, err := newAccessLoader(r.cfg, r.log, r.files, roots)
 	if err != nil {
 		return err
 	}
@@ -134,7 +140,7 @@ func (r *Relay) makeHost(version string) error {
 		Log: r.log, Version: version, Started: time.Now(), Cores: cores,
 		Events:  events,
 		Buffers: session.New(session.Config{EventsPerSession: c.BufferEvents, Sessions: c.MaxSessions, Bytes: c.BufferBytes, Gradual: true}, events),
-		Auth:    access.auth, Guard: guard,
+		Auth:    access.auth, Guard: guard, Roots: roots,
 		HasToken: c.HasToken(), Loopback: c.Loopback(), Named: c.Named,
 		DataDir: c.Data, CheckData: r.checkData, StoreOpened: raiseMaxProcs,
 		Stopped: r.served, Fail: r.fail,

@@ -2,6 +2,7 @@ package surface
 
 import (
 	"context"
+	"crypto/x509"
 	"log/slog"
 	"time"
 
@@ -158,6 +159,9 @@ type Host struct {
 	Auth *auth.Auth
 	// Guard checks Host and Origin on the routes that need no token.
 	Guard *auth.Guard
+	// Roots are the certificate authorities for outgoing connections, nil for the
+	// system's.
+	Roots *x509.CertPool
 	// HasToken reports whether the relay has tokens, and Loopback whether only
 	// this machine can reach it.
 	HasToken, Loopback bool

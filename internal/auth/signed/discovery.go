@@ -14,12 +14,12 @@ import (
 const discoveryPath = "/.well-known/openid-configuration"
 
 // discover returns the address of an issuer's key set (R910).
-func discover(ctx context.Context, issuer string) (string, error) {
-	text, err := download(ctx, strings.TrimSuffix(issuer, "/")+discoveryPath)
+func (s *source) discover(ctx context.Context) (string, error) {
+	text, err := s.download(ctx, strings.TrimSuffix(s.location, "/")+discoveryPath)
 	if err != nil {
 		return "", err
 	}
-	return parseDiscovery(text, issuer)
+	return parseDiscovery(text, s.location)
 }
 
 func parseDiscovery(text []byte, issuer string) (string, error) {

@@ -3,6 +3,7 @@ package signed
 import (
 	"cmp"
 	"crypto/sha256"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -104,6 +105,10 @@ func NewIssuer(spec IssuerSpec, dir string) (*Issuer, error) {
 	}
 	return i, nil
 }
+
+// Trust sets the certificate authorities for fetching keys; nil selects the
+// system's. i must not be in use yet.
+func (i *Issuer) Trust(roots *x509.CertPool) { i.source.roots = roots }
 
 // Name returns the iss claim of the issuer's tokens.
 func (i *Issuer) Name() string { return i.spec.Issuer }

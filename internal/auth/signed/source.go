@@ -2,6 +2,8 @@ package signed
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -42,7 +44,9 @@ const (
 
 // source loads and holds the keys of one origin.
 type source struct {
-	origin // immutable
+	// Immutable once in use.
+	origin
+	roots *x509.CertPool // that sign the address's certificate; nil for the system's
 
 	state atomic.Pointer[keyState] // never nil
 
@@ -126,21 +130,21 @@ func (s *source) load() (loaded, error) {
 	return parseKeys(text)
 }
 
-func (o origin) read() ([]byte, error) {
-	if o.kind == fromFile {
-		return readFile(o.location)
+func (s *source) read() ([]byte, error) {
+	if s.kind == fromFile {
+		return readFile(s.location)
 	}
 	ctx, cancel := context.WithTimeoutCause(context.Background(), fetchTimeout,
 		fmt.Errorf("no response within %v (fixed limit)", fetchTimeout))
 	defer cancel()
-	if o.kind == fromAddress {
-		return download(ctx, o.location)
+	if s.kind == fromAddress {
+		return s.download(ctx, s.location)
 	}
-	address, err := discover(ctx, o.location)
+	address, err := s.discover(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("OpenID discovery: %w", err)
 	}
-	return download(ctx, address)
+	return s.download(ctx, address)
 }
 
 func readFile(path string) ([]byte, error) {
@@ -163,7 +167,7 @@ func readAndClose(r io.ReadCloser) ([]byte, error) {
 	return text, err
 }
 
-var keyClient = &http.Client{CheckRedirect: func(req *http.Request, via []*http.Request) error {
+func checkRedirect(req *http.Request, via []*http.Request) error {
 	if len(via) > maxRedirects {
 		return fmt.Errorf("more than %d redirects (fixed limit)", maxRedirects)
 	}
@@ -171,15 +175,20 @@ var keyClient = &http.Client{CheckRedirect: func(req *http.Request, via []*http.
 		return errors.New("redirected to an address without TLS")
 	}
 	return checkAddress(req.URL)
-}}
+}
 
-func download(ctx context.Context, address string) ([]byte, error) {
+func (s *source) download(ctx context.Context, address string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
 	}
-	req.Close = true
-	res, err := keyClient.Do(req)
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: s.roots}, ForceAttemptHTTP2: true, DisableKeepAlives: true,
+	}
+	res, err := (&http.Client{Transport: transport, CheckRedirect: checkRedirect}).Do(req)
+	if _, unknown := errors.AsType[x509.UnknownAuthorityError](err); unknown {
+		return nil, fmt.Errorf("%w; name a private authority with --ca-file or SLUICE_CA_FILE", errors.Unwrap(err))
+	}
 	if err != nil {
 		return nil, errors.Unwrap(err) // without the address, which may hold a secret
 	}

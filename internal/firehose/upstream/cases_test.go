@@ -3,6 +3,7 @@ package upstream
 import (
 	"bytes"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -449,15 +450,16 @@ func TestTakendownTooBig(t *testing.T) {
 func TestTLS(t *testing.T) {
 	o := newOrigin(t, func(o *origin) { o.tls = true })
 	published := &stream{}
-	start := func() *Manager {
-		m, err := New(Config{Upstreams: []string{"wss://" + o.name}, Store: newMemory(t), Publish: published.publish})
+	start := func(roots *x509.CertPool) *Manager {
+		m, err := New(Config{Upstreams: []string{"wss://" + o.name}, Roots: roots, Store: newMemory(t), Publish: published.publish})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return m
 	}
-	strict, trusting := start(), start()
-	trusting.client.Transport = o.server.Client().Transport
+	roots := x509.NewCertPool()
+	roots.AddCert(o.server.Certificate())
+	strict, trusting := start(nil), start(roots)
 	for _, m := range []*Manager{strict, trusting} {
 		if err := m.Start(); err != nil {
 			t.Fatal(err)

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"cmp"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"time"
@@ -67,7 +68,8 @@ type Config struct {
 	// published (F28, F46).
 	Publish func(*firehose.Frame) (seq int64, err error)
 	Store   Store
-	Log     *slog.Logger // nothing is logged if nil
+	Roots   *x509.CertPool // certificate authorities; nil for the system's
+	Log     *slog.Logger   // nothing is logged if nil
 
 	// Grace is how long after the start no cursor is stored, unless the cache
 	// nears its limit (UPSTREAM-4). It lets consumers reconnect before a stored

@@ -2,6 +2,7 @@ package upstream
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"hash/maphash"
@@ -95,6 +96,7 @@ func New(cfg Config) (*Manager, error) {
 			Transport: client.TunnelWebSockets(&http.Transport{
 				Proxy:               http.ProxyFromEnvironment,
 				DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
+				TLSClientConfig:     &tls.Config{RootCAs: cfg.Roots},
 				TLSHandshakeTimeout: dialTimeout,
 				DisableKeepAlives:   true, // a refused upgrade leaves nothing open
 			}),

@@ -44,8 +44,8 @@ const (
 // TLS holds the settings of the TLS listener.
 type TLS struct {
 	// The certificate comes from CertFile and KeyFile, or by ACME from Directory for
-	// Domains, which are in lower case. CAFile has further authorities that may
-	// sign the certificate of Directory.
+	// Domains, which are in lower case. CAFile has further authorities that the
+	// relay trusts when it dials, as to Directory.
 	CertFile, KeyFile string
 	Domains           []string
 	Directory, CAFile string
@@ -80,7 +80,7 @@ func (c *Config) declareTLS(s *settings.Set) {
 	s.Optional(EnvDirectory, "that of Let's Encrypt", settings.Text(&t.Directory).Checked(checkDirectory),
 		"directory URL of the ACME certificate authority")
 	s.Optional(EnvCAFile, "none", settings.Path(&t.CAFile),
-		"PEM file of a private certificate authority to trust for SLUICE_ACME_DIRECTORY")
+		"PEM file of a private certificate authority to trust for issuers' keys, upstream firehoses and SLUICE_ACME_DIRECTORY")
 
 	port := settings.Int(&t.Port, 0, math.MaxUint16).Checked(t.needsCertificate)
 	s.Optional(EnvTLSPort, "with SLUICE_DOMAIN 443, otherwise 8443", port.Printed(t.formatPort),
