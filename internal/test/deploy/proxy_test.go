@@ -179,7 +179,7 @@ func configureCaddy(t *testing.T, p *proxy, snippet string) (string, []string) {
 		p.caFile = filepath.Join(p.dir, ".local/share/caddy/pki/authorities/local/root.crt")
 	}
 	return exchange(t, snippet, old, site,
-		"\n{\n", "\n{\nadmin off\nskip_install_trust\nauto_https disable_redirects\ngrace_period 1ms\n",
+		"\n{\n", "\n{\nadmin off\nskip_install_trust\ndefault_sni "+serverName+"\nauto_https disable_redirects\ngrace_period 1ms\n",
 		"127.0.0.1:8787", p.backend), []string{"run", "--config"}
 }
 

@@ -9,7 +9,7 @@ socket.onopen = () => {
 	socket.send(JSON.stringify({ type: "subscribe", id: "s" }));
 	socket.send(readFileSync(0, "utf8"));
 };
-socket.onmessage = ({ data }) => {
+socket.onmessage = (/** @type {{data: string}} */ { data }) => {
 	if (JSON.parse(data).type !== "progress.status") return;
 	console.log("socket", data);
 	socket.close(1000);
