@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/load"
@@ -97,22 +98,34 @@ type runner struct {
 	results  []report.Result
 }
 
-// run runs all loads of the step.
-func (r *runner) run(ctx context.Context) (err error) {
+// open starts the server and makes a client.
+func (r *runner) open(ctx context.Context) (err error) {
 	s := &r.step.s
 	r.t = targetOf(r.step.target)
-	env := append(append([]string(nil), r.o.Env...), s.Env...)
-	if r.server, err = start(ctx, r.o, r.t, s.TLS, env); err != nil {
+	if r.server, err = start(ctx, r.o, r.t, s.TLS, slices.Concat(r.o.Env, s.Env)); err != nil {
 		return err
 	}
-	defer func() {
-		r.ended = !r.server.alive()
+	r.client, err = load.New(load.Options{Addr: r.server.addr, TLS: r.server.tls, Timeout: connectTimeout, AllAtOnce: s.Herd})
+	if err != nil {
 		r.server.stop()
-	}()
-	if r.client, err = load.New(load.Options{Addr: r.server.addr, TLS: r.server.tls, Timeout: connectTimeout, AllAtOnce: s.Herd}); err != nil {
+	}
+	return err
+}
+
+// close undoes open.
+func (r *runner) close() {
+	r.client.Close()
+	r.ended = !r.server.alive()
+	r.server.stop()
+}
+
+// run runs all loads of the step.
+func (r *runner) run(ctx context.Context) error {
+	s := &r.step.s
+	if err := r.open(ctx); err != nil {
 		return err
 	}
-	defer r.client.Close()
+	defer r.close()
 	if s.Herd {
 		return r.herd(ctx)
 	}

@@ -2,8 +2,10 @@ package scenario
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/sluice-relay/sluice/bench/harness"
@@ -14,8 +16,8 @@ import (
 // handshakes do to other clients.
 type TLSCost struct {
 	Rounds, Consumers int
-	// Length is how long the connections idle, and about how long each load takes.
-	Length time.Duration
+	// Settle is how long connections idle, and handshakes hang.
+	Settle time.Duration
 
 	// Hanging is the number of handshakes that never end.
 	Hanging int
@@ -26,8 +28,8 @@ type TLSCost struct {
 
 // The full measurement, and a smoke test with meaningless figures.
 var (
-	StandardTLSCost = TLSCost{Rounds: 7, Consumers: 2000, Length: time.Second, Hanging: 5000, Others: 10_000, Over: 30 * time.Second}
-	QuickTLSCost    = TLSCost{Rounds: 1, Consumers: 20, Length: 100 * time.Millisecond, Hanging: 30, Others: 30, Over: 300 * time.Millisecond}
+	StandardTLSCost = TLSCost{Rounds: 15, Consumers: 2000, Settle: time.Second, Hanging: 5000, Others: 10_000, Over: 30 * time.Second}
+	QuickTLSCost    = TLSCost{Rounds: 1, Consumers: 20, Settle: 100 * time.Millisecond, Hanging: 30, Others: 30, Over: 300 * time.Millisecond}
 )
 
 // WithRounds returns a copy that runs n rounds.
@@ -36,29 +38,39 @@ func (c TLSCost) WithRounds(n int) TLSCost {
 	return c
 }
 
-// tlsSetup is a target with TLS or without, and the goals for the relay with TLS
-// against it.
-type tlsSetup struct{ title, scenario, target, single, batches string }
+const (
+	tlsIdle, tlsSingle, tlsBatches = "idle", "single", "batches"
 
-// tlsSetups begins with the one that the others are compared with.
-var tlsSetups = []tlsSetup{
-	{"Sluice with TLS", "tls", sluice, "", ""},
-	{"Sluice without TLS", "plain", sluice, "", ""},
-	{"Sluice behind nginx", "tls", behindNginx, " (goal: at most 0.5)", " (goal: at most 0.4)"},
-	{"Bun with TLS", "tls", "bun", " (goal: at most 1.3)", " (goal: at most 1.3)"},
+	// roundsPerStart is how many rounds the same processes serve.
+	roundsPerStart = 5
+)
+
+// tlsSide is a target with TLS or without, and what was measured of it.
+type tlsSide struct {
+	title, target string
+	tls           bool
+	goals         map[string]float64 // for the relay with TLS against it, by load
+
+	results []report.Result
+	missing error
 }
 
 // Run writes a Markdown report to out and logs each step to progress. A missing
 // Bun or nginx gets a note instead of figures.
 func (c TLSCost) Run(ctx context.Context, o Options, out, progress io.Writer) error {
-	results, err := run(ctx, o, []Scenario{c.scenario("plain", sluice), c.scenario("tls", sluice, "bun", behindNginx)})
-	if err != nil {
-		return err
-	}
 	sheet := &harness.Sheet{Progress: progress}
-	if err := addTLSCosts(sheet, results); err != nil {
-		return err
+	sides := []*tlsSide{
+		{title: "Sluice with TLS", target: sluice, tls: true},
+		{title: "Sluice without TLS", target: sluice},
+		{title: "Sluice behind nginx", target: behindNginx, tls: true, goals: map[string]float64{tlsSingle: 0.5, tlsBatches: 0.4}},
+		{title: "Bun with TLS", target: "bun", tls: true, goals: map[string]float64{tlsSingle: 1.3, tlsBatches: 1.3}},
 	}
+	for first := 0; first < c.Rounds; first += roundsPerStart {
+		if err := c.compare(ctx, &o, sides, first, sheet); err != nil {
+			return err
+		}
+	}
+	addTLSCosts(sheet, sides)
 	if err := c.hang(ctx, &o, sheet); err != nil {
 		return fmt.Errorf("hanging handshakes: %w", err)
 	}
@@ -68,68 +80,94 @@ func (c TLSCost) Run(ctx context.Context, o Options, out, progress io.Writer) er
 	return sheet.WriteReport(out, "TLS", fmt.Sprintf(
 		"%d WebSocket consumers, events of %d bytes, TLS 1.3 with a P-256 certificate, no resumption.\n"+
 			"Values are the median and range of %d rounds, or of %d for hanging handshakes and reconnects.\n"+
-			"Ratios are taken within a round. Client and servers share the machine.", c.Consumers, usual, c.Rounds, c.longRounds()))
+			"The servers take turns in each round, and restart every %d. Client and servers share the machine.",
+		c.Consumers, usual, c.Rounds, c.longRounds(), roundsPerStart))
 }
 
-func (c TLSCost) scenario(name string, targets ...string) Scenario {
-	single := Load{Name: name + " warm-up", SizeBytes: usual, Events: 4, Warmup: 1, Window: 1}
-	batches := Load{Name: single.Name, SizeBytes: usual, Events: 2 * burst, Warmup: burst, Window: burst, Batch: burst}
-	loads := []Load{{Name: name + " idle", Kind: Idle}, single, single, batches, batches}
-	loads[2].Name, loads[2].Lasts = name+" single", c.Length
-	loads[4].Name, loads[4].Lasts = name+" batches", c.Length
-	return Scenario{
-		Name: name, Group: "tls", TLS: name == "tls", Targets: targets, Loads: loads,
-		Consumers: c.Consumers, Rounds: c.Rounds, Settle: c.Length / 2, Heap: true,
+// compare starts every setup and lets them take turns for some rounds, beginning
+// with the given one. Short turns keep the machine's drift out of the ratios.
+func (c TLSCost) compare(ctx context.Context, o *Options, sides []*tlsSide, first int, sheet *harness.Sheet) error {
+	runners := map[*tlsSide]*runner{}
+	for _, side := range sides {
+		s := Scenario{TLS: side.tls, Consumers: c.Consumers, Settle: c.Settle, Heap: true}
+		r := &runner{o: o, step: step{s: s, target: side.target}}
+		if err := r.open(ctx); errors.Is(err, ErrUnavailable) && side.target != sluice {
+			side.missing = err
+			continue
+		} else if err != nil {
+			return fmt.Errorf("%s: %w", side.title, err)
+		}
+		defer r.close()
+		if err := r.connect(ctx); err != nil {
+			return fmt.Errorf("%s: %w", side.title, err)
+		}
+		r.idle(Load{Name: tlsIdle})
+		runners[side] = r
 	}
-}
-
-// of returns the setup's results for a load, by round.
-func (s tlsSetup) of(results []report.Result, load string) map[int]*report.Result {
-	rounds := map[int]*report.Result{}
-	for i := range results {
-		if r := &results[i]; r.Target == s.target && r.Scenario == s.scenario+" "+load && !r.Skipped {
-			rounds[r.Round] = r
+	loads := []Load{
+		{Name: tlsSingle, SizeBytes: usual, Warmup: 4, Events: 24, Window: 1},
+		{Name: tlsBatches, SizeBytes: usual, Warmup: 3 * burst, Events: 12 * burst, Window: burst, Batch: burst},
+	}
+	for round := first; round < min(first+roundsPerStart, c.Rounds); round++ {
+		sheet.Logf("round %d of %d", round+1, c.Rounds)
+		for _, l := range loads {
+			for _, side := range sides {
+				if r := runners[side]; r != nil {
+					if err := r.fanOut(ctx, l); err != nil {
+						return fmt.Errorf("%s, %s: %w", side.title, l.Name, err)
+					}
+				}
+			}
 		}
 	}
-	return rounds
+	for side, r := range runners {
+		side.results = append(side.results, r.results...)
+		if slices.ContainsFunc(r.results, func(res report.Result) bool { return res.Wrong() > 0 }) {
+			return fmt.Errorf("%w: %s: wrong deliveries", ErrFailed, side.title)
+		}
+	}
+	return nil
+}
+
+// values returns a figure of each of the side's results for a load, in order.
+func (s *tlsSide) values(load string, figure func(*report.Result) float64) (values []float64) {
+	for i := range s.results {
+		if r := &s.results[i]; r.Scenario == load {
+			values = append(values, figure(r))
+		}
+	}
+	return values
 }
 
 // addTLSCosts adds the rows of CPU time and memory.
-func addTLSCosts(sheet *harness.Sheet, results []report.Result) error {
-	for i := range results {
-		switch r := &results[i]; {
-		case r.Wrong() > 0:
-			return fmt.Errorf("%w: %s, %s: %d wrong deliveries", ErrFailed, r.Target, r.Scenario, r.Wrong())
-		case r.Skipped && r.Scenario == "tls batches": // the last load
-			sheet.Add("left out", r.Target, "round %d: %q", r.Round, r.Note)
+func addTLSCosts(sheet *harness.Sheet, sides []*tlsSide) {
+	add := func(title, load string, sides []*tlsSide, figure func(*report.Result) float64) {
+		for _, s := range sides {
+			sheet.Add(title, s.title, "%s", harness.Spread(s.values(load, figure)))
 		}
 	}
-	add := func(title, load string, setups []tlsSetup, value func(*report.Result) float64) {
-		for _, s := range setups {
-			var values []float64
-			for _, r := range s.of(results, load) {
-				values = append(values, value(r))
+	micros := func(r *report.Result) float64 { return r.CPUPerDelivery() / 1e3 }
+	for _, load := range []string{tlsSingle, tlsBatches} {
+		add(load+", CPU per delivery (us)", load, sides, micros)
+		ours := sides[0].values(load, micros)
+		for _, s := range sides[1:] {
+			ratios, title := s.values(load, micros), s.title
+			for round := range ratios {
+				ratios[round] = ours[round] / ratios[round]
 			}
-			sheet.Add(title, s.title, "%s", harness.Spread(values))
-		}
-	}
-	for _, load := range []string{"single", "batches"} {
-		add(load+", CPU per delivery (us)", load, tlsSetups, func(r *report.Result) float64 { return r.CPUPerDelivery() / 1e3 })
-		ours := tlsSetups[0].of(results, load)
-		for _, s := range tlsSetups[1:] {
-			goal := s.single
-			if load == "batches" {
-				goal = s.batches
+			if goal, ok := s.goals[load]; ok {
+				title += fmt.Sprintf(" (goal: at most %v)", goal)
 			}
-			s.title += goal
-			add(load+", Sluice with TLS against", load, []tlsSetup{s}, func(r *report.Result) float64 {
-				return ours[r.Round].CPUPerDelivery() / r.CPUPerDelivery()
-			})
+			sheet.Add(load+", "+sides[0].title+" against", title, "%s", harness.Spread(ratios))
 		}
 	}
-	relays := tlsSetups[:2]
-	add("single, allocations per delivery", "single", relays, func(r *report.Result) float64 { return *r.AllocsPerDelivery })
-	add("idle consumer, heap (KB; goal: at most 9)", "idle", relays, func(r *report.Result) float64 { return r.Extra[heapPerConn] / 1e3 })
-	add("idle consumer, resident (KB)", "idle", tlsSetups, func(r *report.Result) float64 { return *r.IdleBytesPerConn / 1e3 })
-	return nil
+	relays := sides[:2]
+	add("single, allocations per delivery", tlsSingle, relays, func(r *report.Result) float64 { return *r.AllocsPerDelivery })
+	add("idle consumer, heap (KB; goal: at most 9)", tlsIdle, relays, func(r *report.Result) float64 { return r.Extra[heapPerConn] / 1e3 })
+	add("idle consumer, resident (KB)", tlsIdle, sides, func(r *report.Result) float64 { return *r.IdleBytesPerConn / 1e3 })
+	for _, s := range sides {
+		if s.missing != nil {
+			sheet.Add("left out", s.title, "%q", s.missing)
+		}
+	}
 }

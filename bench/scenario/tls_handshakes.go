@@ -37,7 +37,7 @@ func (c TLSCost) hang(ctx context.Context, o *Options, sheet *harness.Sheet) err
 			return err
 		}
 		defer h.Close()
-		err = errors.Join(err, slowestProbe(relay, &hanging, func() error { return client.Pause(ctx, c.Length) }))
+		err = errors.Join(err, slowestProbe(relay, &hanging, func() error { return client.Pause(ctx, c.Settle) }))
 		open = append(open, float64(h.Open()))
 		return err
 	}
@@ -63,48 +63,80 @@ func slowestProbe(relay *server, millis *[]float64, f func() error) error {
 }
 
 // reconnect compares the live consumers' latency while the others are idle and
-// while they reconnect. The others follow a session without events.
+// while they reconnect. The others follow a session without events. Reconnects at
+// the same rate on a second relay show how much is due to sharing the cores.
 func (c TLSCost) reconnect(ctx context.Context, o *Options, sheet *harness.Sheet) error {
-	relay, err := start(ctx, o, sluiceTarget{}, true, o.Env)
-	if err != nil {
-		return err
+	const shorter = 4 // than the goal's load, for the two that it is compared with
+	var crowds [2]crowd
+	for i, share := range []int{1, shorter} {
+		relay, err := start(ctx, o, sluiceTarget{}, true, o.Env)
+		if err != nil {
+			return err
+		}
+		defer relay.stop()
+		others, err := connectTo(ctx, relay, c.Others/share, "idle")
+		if err != nil {
+			return err
+		}
+		defer others.Close()
+		crowds[i] = crowd{relay: relay, others: others, over: c.Over / time.Duration(share)}
 	}
-	defer relay.stop()
-	others, err := connectTo(ctx, relay, c.Others, "idle")
-	if err != nil {
-		return err
-	}
-	defer others.Close()
-	live, err := connectTo(ctx, relay, c.Consumers, relaySession)
+	same, second := &crowds[0], &crowds[1]
+	live, err := connectTo(ctx, same.relay, c.Consumers, relaySession)
 	if err != nil {
 		return err
 	}
 	defer live.Close()
-	stream := steadyStream{live: live}
-	var quiet, busy, ratios, took []float64
+	stream := &steadyStream{live: live}
+	var quiet []float64
 	for round := range c.longRounds() {
-		calm, err := stream.p99(ctx, c.Over/4)
+		p99, err := stream.p99(ctx, c.Over/shorter)
 		if err != nil {
 			return err
 		}
-		var reconnecting sync.WaitGroup
-		var stats load.ConnectStats
-		var othersErr error
-		reconnecting.Go(func() { stats, othersErr = others.Reconnect(ctx, c.Over) })
-		loaded, err := stream.p99(ctx, c.Over)
-		if reconnecting.Wait(); err != nil || othersErr != nil {
-			return errors.Join(err, othersErr)
+		quiet = append(quiet, p99)
+		for i := range crowds {
+			if err := crowds[i].reconnect(ctx, stream, p99); err != nil {
+				return err
+			}
 		}
-		sheet.Logf("round %d: p99 %.1f ms, and %.1f ms during reconnects", round+1, calm, loaded)
-		quiet, busy, ratios = append(quiet, calm), append(busy, loaded), append(ratios, loaded/calm)
-		took = append(took, stats.Latency.Quantile(0.99).Seconds()*1e3)
+		sheet.Logf("round %d: p99 %.1f ms; during reconnects %.1f ms, on a second relay %.1f ms", round+1, p99, same.p99[round], second.p99[round])
 	}
 	title := fmt.Sprintf("%d events/s; %d others reconnect over %v", steadyRate, c.Others, c.Over)
 	sheet.Add(title, "p99 before (ms)", "%s", harness.Spread(quiet))
-	sheet.Add(title, "p99 meanwhile (ms)", "%s", harness.Spread(busy))
-	sheet.Add(title, "meanwhile / before (goal: at most 2)", "%s", harness.Spread(ratios))
-	sheet.Add(title, "p99 of a reconnect (ms)", "%s", harness.Spread(took))
+	sheet.Add(title, "p99 meanwhile (ms)", "%s", harness.Spread(same.p99))
+	sheet.Add(title, "meanwhile / before (goal: at most 2)", "%s", harness.Spread(same.ratios))
+	title = "others reconnect at that rate to a second relay"
+	sheet.Add(title, "meanwhile / before", "%s", harness.Spread(second.ratios))
+	sheet.Add(title, "its CPU per reconnect (ms)", "%s", harness.Spread(second.cpu))
 	return nil
+}
+
+// crowd is a relay's consumers that reconnect, with figures by round.
+type crowd struct {
+	relay  *server
+	others *load.Client
+	over   time.Duration
+
+	p99, ratios []float64 // of the stream
+	cpu         []float64 // of the relay, in milliseconds per reconnect
+}
+
+// reconnect adds a round. quiet is the stream's p99 without reconnects.
+func (c *crowd) reconnect(ctx context.Context, stream *steadyStream, quiet float64) error {
+	var stats load.ConnectStats
+	var p99 float64
+	cpu, err := harness.CPUDuring(c.relay.pid(), func() (err error) {
+		var reconnecting sync.WaitGroup
+		var othersErr error
+		reconnecting.Go(func() { stats, othersErr = c.others.Reconnect(ctx, c.over) })
+		p99, err = stream.p99(ctx, c.over)
+		reconnecting.Wait()
+		return errors.Join(err, othersErr)
+	})
+	c.p99, c.ratios = append(c.p99, p99), append(c.ratios, p99/quiet)
+	c.cpu = append(c.cpu, cpu.Seconds()*1e3/float64(stats.Consumers))
+	return err
 }
 
 // connectTo returns a client with WebSocket consumers of one session.

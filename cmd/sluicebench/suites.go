@@ -130,8 +130,10 @@ func (a *app) tlsCommand() *cli.Command {
 	return a.suite("tls", "measure the cost of TLS", tlsHelp,
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
 			debug.SetGCPercent(clientGCPercent)
-			o := a.options(cmd)
-			o.Peers, o.NginxConf = cmd.String(flagPeers), cmd.String("nginx-conf")
+			o := scenario.Options{
+				Relay: cmd.String(flagRelay), Env: cmd.StringSlice(flagEnv),
+				Peers: cmd.String(flagPeers), NginxConf: cmd.String("nginx-conf"),
+			}
 			return sheetOptions(cmd, scenario.StandardTLSCost, scenario.QuickTLSCost).Run(ctx, o, out, a.stderr)
 		},
 		peersFlag(),
