@@ -1,15 +1,9 @@
 package deploy
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"encoding/pem"
 	"io"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -17,38 +11,20 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/test/testcert"
 )
 
 // serverName is the name in the snippets and in the certificate.
 const serverName = "relay.example"
 
-// writeCertificate makes a key and a certificate signed by it: cert.pem and
+// writeCertificate makes a key and a chain that ends in its root: cert.pem and
 // key.pem for nginx, both.pem for HAProxy.
 func writeCertificate(t *testing.T, dir string) {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1),
-		Subject:      pkix.Name{CommonName: serverName},
-		DNSNames:     []string{serverName},
-		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore:    time.Now().Add(-time.Hour),
-		NotAfter:     time.Now().Add(24 * time.Hour),
-		IsCA:         true, BasicConstraintsValid: true,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	raw, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	secret := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw})
+	ca := testcert.NewCA()
+	pair := ca.Issue(time.Now().Add(24*time.Hour), serverName, "127.0.0.1")
+	cert, secret := slices.Concat(pair.CertPEM, ca.PEM), pair.KeyPEM
 	for name, b := range map[string][]byte{
 		"cert.pem": cert, "key.pem": secret, "both.pem": slices.Concat(cert, secret),
 	} {

@@ -42,12 +42,17 @@ func (ca *CA) Pool() *x509.CertPool {
 	return pool
 }
 
-// Issue returns a server's certificate for host names and IP addresses. notAfter
-// may be up to a year in the past.
+// Issue returns a server's or client's certificate for host names and IP
+// addresses. notAfter may be up to a year in the past.
 func (ca *CA) Issue(notAfter time.Time, names ...string) Pair {
+	return ca.IssueFor(must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), notAfter, names...)
+}
+
+// IssueFor is Issue with a given key.
+func (ca *CA) IssueFor(key *ecdsa.PrivateKey, notAfter time.Time, names ...string) Pair {
 	cert := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Sluice test server"}, NotAfter: notAfter,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	for _, name := range names {
 		if ip := net.ParseIP(name); ip != nil {
@@ -56,7 +61,6 @@ func (ca *CA) Issue(notAfter time.Time, names ...string) Pair {
 			cert.DNSNames = append(cert.DNSNames, name)
 		}
 	}
-	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	return Pair{encode("CERTIFICATE", ca.sign(cert, key)), encode("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key)))}
 }
 
