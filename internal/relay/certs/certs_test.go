@@ -1,10 +1,16 @@
 package certs
 
 import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/big"
 	"os"
 	"path/filepath"
 	"slices"
@@ -55,6 +61,46 @@ func TestR963BadFilesKeepThePreviousCertificate(t *testing.T) {
 	f(testcert.Pair{CertPEM: chain}, "old.test", "key input")
 	f(issue(-1, "new.test"), "old.test", "expired at")
 	f(testcert.Pair{CertPEM: chain, KeyPEM: next.KeyPEM}, "new.test", "reloaded")
+}
+
+func TestR963FilesAsPeopleSaveThem(t *testing.T) {
+	p := issue(30, "a.test")
+	cert, key := string(p.CertPEM), string(p.KeyPEM)
+	f := func(cert, key, want string) {
+		t.Helper()
+		err := CheckFiles(testcert.Pair{CertPEM: []byte(cert), KeyPEM: []byte(key)}.Write(t.TempDir()))
+		if got := fmt.Sprint(err); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	utf16 := func(s string) string { return "\xff\xfe" + strings.Join(strings.Split(s, ""), "\x00") + "\x00" }
+	f("\uFEFF"+cert+"\uFEFF"+string(ca.PEM), "\uFEFF"+key, "<nil>")
+	f(strings.ReplaceAll(cert, "\n", "\r\n"), strings.ReplaceAll(key, "\n", "\r\n"), "<nil>")
+	f(utf16(cert), key, "the certificate is UTF-16")
+	f(cert, utf16(key), "the key is UTF-16")
+	f(string(p.TLS().Certificate[0]), key, "the certificate is binary")
+	f(cert, "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n", "passphrase")
+	f(cert, "-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\nAAAA\n-----END EC PRIVATE KEY-----\n", "passphrase")
+	f(string(ca.PEM)+cert, key, "must come first")
+	f(key, cert, "switched")
+}
+
+func TestR963KeyThatCannotSignAHandshakeIsRefused(t *testing.T) {
+	for _, key := range []crypto.PublicKey{
+		&ecdsa.PublicKey{Curve: elliptic.P224()},
+		&rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), 511), E: 65537},
+	} {
+		if err := checkKey(key); !errors.Is(err, errWeakKey) {
+			t.Errorf("%T: %v", key, err)
+		}
+	}
+	key, err := ecdsa.GenerateKey(elliptic.P224(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckFiles(ca.IssueFor(key, time.Now().Add(time.Hour), "a.test").Write(t.TempDir())); !errors.Is(err, errWeakKey) {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestR963ExpiredCertificateStartsWithAWarning(t *testing.T) {

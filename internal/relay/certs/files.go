@@ -1,10 +1,8 @@
 package certs
 
 import (
-	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -72,28 +70,6 @@ func (f *Files) load(texts [][]byte, cause watch.Cause) (attrs []any, err error)
 		f.log.Info("certificate loaded", attrs...)
 	}
 	return attrs, nil
-}
-
-var errCutShort = errors.New("a PEM block is damaged or incomplete")
-
-// parsePair is tls.X509KeyPair, which would skip a damaged block and so serve a
-// chain without its intermediates.
-func parsePair(certPEM, keyPEM []byte) (*tls.Certificate, error) {
-	blocks := 0
-	for block, rest := pem.Decode(certPEM); block != nil; block, rest = pem.Decode(rest) {
-		blocks++
-	}
-	if blocks < bytes.Count(certPEM, []byte("-----BEGIN")) {
-		return nil, errCutShort
-	}
-	cert, err := tls.X509KeyPair(certPEM, keyPEM)
-	if err != nil {
-		return nil, err
-	}
-	if cert.Leaf == nil { // with GODEBUG=x509keypairleaf=0
-		cert.Leaf, err = x509.ParseCertificate(cert.Certificate[0])
-	}
-	return &cert, err
 }
 
 func checkDates(leaf *x509.Certificate) error {

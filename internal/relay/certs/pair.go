@@ -1,0 +1,95 @@
+package certs
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
+
+var (
+	errCutShort  = errors.New("a PEM block is damaged or incomplete")
+	errEncrypted = errors.New(`the key has a passphrase: remove it with "openssl pkey -in OLD -out NEW"`)
+	errOrder     = errors.New("the key's own certificate must come first in the chain")
+	errWeakKey   = errors.New("the key is too short for TLS: use ECDSA with P-256, or RSA with 2048 bits")
+)
+
+// parsePair is tls.X509KeyPair with errors that name the cause. That function
+// would also skip a damaged block, and so serve a chain without its
+// intermediates, and accept a key with which every handshake fails.
+func parsePair(certPEM, keyPEM []byte) (*tls.Certificate, error) {
+	certPEM, err := pemText("certificate", certPEM)
+	if err != nil {
+		return nil, err
+	}
+	if keyPEM, err = pemText("key", keyPEM); err != nil {
+		return nil, err
+	}
+	var blocks []*pem.Block
+	for block, rest := pem.Decode(certPEM); block != nil; block, rest = pem.Decode(rest) {
+		blocks = append(blocks, block)
+	}
+	if len(blocks) < bytes.Count(certPEM, pemBegin) {
+		return nil, errCutShort
+	}
+	cert, err := tls.X509KeyPair(certPEM, keyPEM)
+	if err != nil {
+		return nil, explain(err, blocks, keyPEM)
+	}
+	if cert.Leaf == nil { // with GODEBUG=x509keypairleaf=0
+		if cert.Leaf, err = x509.ParseCertificate(cert.Certificate[0]); err != nil {
+			return nil, err
+		}
+	}
+	return &cert, checkKey(cert.Leaf.PublicKey)
+}
+
+var pemBegin = []byte("-----BEGIN")
+
+// pemText returns text without byte order marks, of which a chain that is joined
+// from several files can have several.
+func pemText(what string, text []byte) ([]byte, error) {
+	if name := jsontext.ForeignEncoding(text); name != "" {
+		return nil, fmt.Errorf("the %s is %s: save it as UTF-8", what, name)
+	}
+	const sequence = "\x30" // the first byte of DER
+	if bytes.HasPrefix(text, []byte(sequence)) && !bytes.Contains(text, pemBegin) {
+		return nil, fmt.Errorf("the %s is binary, such as DER or PKCS #12: convert it to PEM", what)
+	}
+	return bytes.ReplaceAll(text, []byte("\uFEFF"), nil), nil
+}
+
+// explain returns the cause of err, an error of tls.X509KeyPair, or else err.
+func explain(err error, chain []*pem.Block, keyPEM []byte) error {
+	if bytes.Contains(keyPEM, []byte("BEGIN ENCRYPTED")) || bytes.Contains(keyPEM, []byte("4,ENCRYPTED")) {
+		return errEncrypted
+	}
+	for _, block := range chain {
+		if _, err := tls.X509KeyPair(pem.EncodeToMemory(block), keyPEM); err == nil {
+			return errOrder
+		}
+	}
+	return err
+}
+
+// checkKey refuses the keys that crypto/tls parses but never signs with.
+func checkKey(public crypto.PublicKey) error {
+	switch key := public.(type) {
+	case *rsa.PublicKey:
+		if key.N.BitLen() < 1024 {
+			return errWeakKey
+		}
+	case *ecdsa.PublicKey:
+		if key.Params().BitSize < 256 {
+			return errWeakKey
+		}
+	}
+	return nil
+}
