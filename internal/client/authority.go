@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
@@ -10,6 +11,8 @@ import (
 	"net/http"
 	"os"
 	"strings"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
 )
 
 // maxCAFileBytes is twenty times the bundle of a Linux distribution.
@@ -41,13 +44,16 @@ func LoadRoots(path string) (*x509.CertPool, error) {
 	if err != nil {
 		roots = x509.NewCertPool() // the system has none
 	}
-	if !roots.AppendCertsFromPEM(text) {
+	if !roots.AppendCertsFromPEM(bytes.ReplaceAll(text, []byte("\uFEFF"), nil)) {
 		return nil, fmt.Errorf("%s %s", path, whyNoCertificate(text))
 	}
 	return roots, nil
 }
 
 func whyNoCertificate(text []byte) string {
+	if name := jsontext.ForeignEncoding(text); name != "" {
+		return "is " + name + ": save it as UTF-8"
+	}
 	block, _ := pem.Decode(text)
 	_, notDER := x509.ParseCertificate(text)
 	switch {

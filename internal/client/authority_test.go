@@ -27,6 +27,7 @@ func TestLoadRoots(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"":                                    "no PEM block",
+		"\xff\xfe-\x00-\x00":                  "UTF-16",
 		string(der):                           "DER format",
 		block("PRIVATE KEY", der):             `"PRIVATE KEY", but no certificate`,
 		block("CERTIFICATE", der[:100]):       "damaged",
@@ -44,5 +45,8 @@ func TestLoadRoots(t *testing.T) {
 	want.AddCert(server.Certificate())
 	if got, err := load("a comment\n" + block("PRIVATE KEY", der) + block("CERTIFICATE", der)); err != nil || !got.Equal(want) {
 		t.Errorf("%v, or not the system's authorities and the file's", err)
+	}
+	if got, err := load("\uFEFF" + block("CERTIFICATE", der)); err != nil || !got.Equal(want) {
+		t.Errorf("with a byte order mark: %v", err)
 	}
 }
