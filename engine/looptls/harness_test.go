@@ -29,6 +29,34 @@ func clientConfig() *tls.Config {
 
 // rig is a layer on a simulated loop. Its clients are real tls.Conns that run the
 // loop while they wait.
+//
+// The traps of TLS on a loop, and what guards against each. Tests marked "edge"
+// are in internal/test/edge.
+//
+//  1. A close overtakes ciphertext: TestCloseWaitsForUnsentCiphertext,
+//     TestCloseGivesUpOnAStalledPeer.
+//  2. crypto/tls keeps a write error: TestShortWritesLoseNothing.
+//  3. Input and its end meet a step: TestRequestAndEndArriveDuringAStep.
+//  4. close_notify precedes the FIN: TestHalfCloseIsHeardOnce.
+//  5. A wrapper hides an optional interface: TestOptionalPartsPassThrough.
+//  6. Answers to key updates pile up: TestAnswersToKeyUpdatesDoNotPileUp.
+//  7. The first records are small: TestFirstWriteHasFullRecords.
+//  8. Tickets have used nonces: does not apply, as no key leaves crypto/tls.
+//     A cloned configuration ends resumption: TestSessionsResume.
+//  9. Hanging handshakes keep others out: TestHangingHandshakesMakeRoom; edge,
+//     TestR969UnfinishedHandshakesCountForTheirAddress.
+//  10. Six streams to a host: a limit of browsers, which docs/tls.md explains.
+//  11. GetCertificate blocks: edge, TestR965SilentAuthorityBlocksNoHandshake.
+//  12. A refusal is unencrypted: edge, TestR960ListenersShareTheConnectionCap.
+//  13. Input buffers never shrink: TestEndlessHandshakeMessageIsRefused,
+//     TestLongHandshakeIsRefused. doc.go says why no budget counts them.
+//  14. Plaintext is compared with ciphertext: TestUnackedBytesArePlaintext;
+//     edge, TestR427R428StalledConsumersAreDisconnected.
+//  15. Surviving a read error is not promised: TestInputSplitAtEveryByte.
+//  16. A key wears out: TestConnectionEndsBeforeItsKeyIsUsedUp.
+//  17. The default suites include CBC: TestVersionsSuitesAndProtocols.
+//  18. An established connection pauses: edge,
+//     TestR730PublisherIsPausedBehindAReplay.
 type rig struct {
 	tb    testing.TB
 	clock *simloop.Clock
