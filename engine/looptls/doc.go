@@ -23,8 +23,9 @@
 //     incomplete record of input. An idle one holds neither.
 //   - TLS-2: what Write reports as taken is sent before a FIN, unless the peer
 //     stops reading or a shutdown's time is up.
-//   - TLS-3: unfinished handshakes hold at most pendingBytes in total. The one
-//     that has waited longest makes room.
+//   - TLS-3: unfinished handshakes hold at most pendingBytes in total. Of those
+//     that wait for their peer or those that wait for a step, whichever are more,
+//     the one that has waited longest makes room.
 //   - TLS-4: the handler hears of the end of input once, after its last data.
 //
 // Rejected designs:

@@ -54,7 +54,7 @@ type handshake struct {
 	received   int           // bytes
 	charged    int           // its part of worker.chargedBytes
 	since      time.Time     // of the last change of state
-	place      *list.Element // in worker.pending; nil once it has left
+	place      *list.Element // in worker.listOf; nil once it has left
 
 	// Owned by the job while the state is running, otherwise by the loop.
 	pipe   pipe

@@ -176,6 +176,38 @@ func TestHangingHandshakesMakeRoom(t *testing.T) {
 	}
 }
 
+// R943: the steps of those that came first must not push it out.
+func TestClientInTheQueueOutlastsHangingHandshakes(t *testing.T) {
+	r, hello := newRig(t), hello(t)
+	r.layer.pendingBytes = 30 * (idleBytes + startedBytes + 2*len(hello))
+	r.gate.Lock()
+	first := hang(r, hello)
+	for range 50 {
+		hang(r, hello)
+	}
+	last := hang(r, hello)
+	r.gate.Unlock()
+	r.settle()
+	last.wantState("open")
+	first.wantState("reset")
+}
+
+// R943, TLS-3
+func TestLongQueueSparesAHandshakeThatHasBegun(t *testing.T) {
+	r, hello := newRig(t), hello(t)
+	r.layer.pendingBytes = 2 * stepsAtOnce * (idleBytes + startedBytes + 2*len(hello))
+	begun := hang(r, hello)
+	r.settle()
+	r.gate.Lock()
+	defer r.gate.Unlock()
+	for range 200 {
+		hang(r, hello)
+	}
+	if begun.wantState("open"); r.layer.Stats().Evicted == 0 {
+		t.Error("the queue has no bound")
+	}
+}
+
 // R943: under overload, the work that is done is not wasted.
 func TestQueueDoesNotTimeOutAndFinishingComesFirst(t *testing.T) {
 	r, hello := newRig(t), hello(t)

@@ -43,7 +43,8 @@ func clientConfig() *tls.Config {
 //  7. The first records are small: TestFirstWriteHasFullRecords.
 //  8. Tickets have used nonces: does not apply, as no key leaves crypto/tls.
 //     A cloned configuration ends resumption: TestSessionsResume.
-//  9. Hanging handshakes keep others out: TestHangingHandshakesMakeRoom; edge,
+//  9. Hanging handshakes keep others out: TestHangingHandshakesMakeRoom,
+//     TestClientInTheQueueOutlastsHangingHandshakes; edge,
 //     TestR969UnfinishedHandshakesCountForTheirAddress.
 //  10. Six streams to a host: a limit of browsers, which docs/tls.md explains.
 //  11. GetCertificate blocks: edge, TestR965SilentAuthorityBlocksNoHandshake.

@@ -44,9 +44,11 @@ type worker struct {
 	pipe          pipe // of the established connections
 	plain, joined []byte
 
-	pending      list.List // of *conn, by handshake.since
-	chargedBytes int
-	sweep        loop.Timer
+	// Unfinished handshakes, as *conn by handshake.since: those that wait for their
+	// peer, and those that wait for a step or its end.
+	onPeer, onPool list.List
+	chargedBytes   int
+	sweep          loop.Timer
 
 	first, later []*conn // queued for their first step, and for a later one
 	steps        int     // with the pool or in done
@@ -66,7 +68,7 @@ func (w *worker) emptyPipe() { w.pipe.record, w.pipe.out = nil, w.pipe.out[:0] }
 
 func (w *worker) add(c *conn) {
 	w.open.Add(1)
-	c.hs.place, c.hs.since = w.pending.PushBack(c), w.loop.Now()
+	c.hs.place, c.hs.since = w.onPeer.PushBack(c), w.loop.Now()
 	if !w.sweep.Scheduled() {
 		w.loop.Schedule(&w.sweep, c.hs.since.Add(sweepEvery))
 	}
@@ -77,19 +79,29 @@ func (w *worker) add(c *conn) {
 func (w *worker) remove(c *conn) {
 	if hs := c.hs; hs.place != nil {
 		w.open.Add(-1)
-		w.pending.Remove(hs.place)
+		w.listOf(hs).Remove(hs.place)
 		w.chargedBytes -= hs.charged
 		hs.place, hs.held = nil, nil
 	}
 }
 
 func (w *worker) setState(c *conn, s state) {
-	c.hs.state, c.hs.since = s, w.loop.Now()
-	w.pending.MoveToBack(c.hs.place)
+	hs := c.hs
+	w.listOf(hs).Remove(hs.place)
+	hs.state, hs.since = s, w.loop.Now()
+	hs.place = w.listOf(hs).PushBack(c)
 }
 
-// charge updates what c's handshake costs, and drops the oldest ones until all
-// fit.
+func (w *worker) listOf(hs *handshake) *list.List {
+	if hs.state == queued || hs.state == running {
+		return &w.onPool
+	}
+	return &w.onPeer
+}
+
+// charge updates what c's handshake costs, and drops the oldest ones of the longer
+// list until all fit. In a single list, hanging handshakes would look newer after
+// their step than the clients queued behind them, and push those out.
 func (w *worker) charge(c *conn) {
 	hs := c.hs
 	if hs.place == nil {
@@ -101,7 +113,11 @@ func (w *worker) charge(c *conn) {
 	}
 	w.chargedBytes, hs.charged = w.chargedBytes+cost-hs.charged, cost
 	for w.chargedBytes > w.pendingBytes {
-		w.drop(w.pending.Front().Value.(*conn), &w.evicted, errEvicted)
+		longer := &w.onPeer
+		if w.onPool.Len() > longer.Len() {
+			longer = &w.onPool
+		}
+		w.drop(longer.Front().Value.(*conn), &w.evicted, errEvicted)
 	}
 }
 
@@ -117,16 +133,14 @@ func (w *worker) dropOverdue() {
 	if holds(w.cfg.Crowded) {
 		timeout = crowdedTimeout
 	}
-	for e := w.pending.Front(); e != nil; {
+	for e := w.onPeer.Front(); e != nil; e = w.onPeer.Front() {
 		c := e.Value.(*conn)
 		if now.Sub(c.hs.since) < timeout {
 			break
 		}
-		if e = e.Next(); c.hs.state == waiting || c.hs.state == refused {
-			w.drop(c, &w.timedOut, errTimeout)
-		}
+		w.drop(c, &w.timedOut, errTimeout)
 	}
-	if w.pending.Len() > 0 {
+	if w.onPeer.Len()+w.onPool.Len() > 0 {
 		w.loop.Schedule(&w.sweep, now.Add(sweepEvery))
 	}
 }
