@@ -181,15 +181,14 @@ func TestClientInTheQueueOutlastsHangingHandshakes(t *testing.T) {
 	r, hello := newRig(t), hello(t)
 	r.layer.pendingBytes = 30 * (idleBytes + startedBytes + 2*len(hello))
 	r.gate.Lock()
-	first := hang(r, hello)
-	for range 50 {
-		hang(r, hello)
+	var peers []*peer
+	for range stepsAtOnce + 45 {
+		peers = append(peers, hang(r, hello))
 	}
-	last := hang(r, hello)
 	r.gate.Unlock()
 	r.settle()
-	last.wantState("open")
-	first.wantState("reset")
+	peers[stepsAtOnce+45/2].wantState("open") // the middle of the queue comes last
+	peers[0].wantState("reset")
 }
 
 // R943, TLS-3
@@ -279,5 +278,21 @@ func TestPanicsEndOneConnection(t *testing.T) {
 	inHandler.wantState("reset")
 	if r.connect(clientConfig()); r.loop.Panics() != 2 {
 		t.Errorf("%d panics were counted", r.loop.Panics())
+	}
+}
+
+// R943
+func TestNewestAndOldestHandshakesTakeTurns(t *testing.T) {
+	r, hello := newRig(t), hello(t)
+	r.gate.Lock()
+	var peers []*peer
+	for range 10 * stepsAtOnce {
+		peers = append(peers, hang(r, hello))
+	}
+	r.gate.Unlock()
+	oldest, newest := peers[stepsAtOnce], peers[len(peers)-1]
+	poll.Until(t, "the first answers", func() bool { r.loop.Turn(0); return oldest.socket.Written > 0 && newest.socket.Written > 0 })
+	if peers[len(peers)/2].socket.Written > 0 {
+		t.Error("the newest or the oldest handshake waited for the others")
 	}
 }

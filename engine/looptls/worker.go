@@ -51,6 +51,7 @@ type worker struct {
 	sweep          loop.Timer
 
 	first, later []*conn // queued for their first step, and for a later one
+	newest       bool    // the last first step was the newest one
 	steps        int     // with the pool or in done
 	done         []*conn
 }
@@ -158,18 +159,30 @@ func (w *worker) enqueue(c *conn) {
 // submit hands queued steps to the pool while there is room.
 func (w *worker) submit() {
 	for w.steps < stepsAtOnce && len(w.later)+len(w.first) > 0 {
-		queue := &w.later
-		if len(w.later) == 0 {
-			queue = &w.first
-		}
-		c := (*queue)[0]
-		if (*queue)[0], *queue = nil, (*queue)[1:]; len(*queue) == 0 {
-			*queue = nil
-		}
-		if !c.closing {
+		if c := w.dequeue(); !c.closing {
 			w.start(c)
 		}
 	}
+}
+
+// dequeue takes first steps from both ends in turn, so that a new client need not
+// wait for a burst before it, and the oldest still get theirs.
+func (w *worker) dequeue() (c *conn) {
+	queue, newest := &w.later, false
+	if len(w.later) == 0 {
+		w.newest = !w.newest
+		queue, newest = &w.first, w.newest
+	}
+	q := *queue
+	if last := len(q) - 1; newest {
+		c, q[last], *queue = q[last], nil, q[:last]
+	} else {
+		c, q[0], *queue = q[0], nil, q[1:]
+	}
+	if len(*queue) == 0 {
+		*queue = nil
+	}
+	return c
 }
 
 func (w *worker) start(c *conn) {
