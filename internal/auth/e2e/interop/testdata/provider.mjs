@@ -6,16 +6,23 @@ import { createServer } from "node:http";
 
 // The package prints advice for production, and for Node 20.
 console.info = console.warn = () => {};
+// @ts-expect-error -- the package ships no types
 const { default: Provider } = await import("oidc-provider");
 
+/** @type {{algorithms: string[], secret: string}} */
 const { algorithms, secret } = JSON.parse(process.argv[2]);
 const server = createServer().listen(0, "127.0.0.1");
 await once(server, "listening");
-const issuer = `http://127.0.0.1:${server.address().port}`;
+const { port } = /** @type {import("node:net").AddressInfo} */ (server.address());
+const issuer = `http://127.0.0.1:${port}`;
 
-const key = (type, options) => generateKeyPairSync(type, options).privateKey.export({ format: "jwk" });
+const pairs = [
+	generateKeyPairSync("rsa", { modulusLength: 2048 }),
+	generateKeyPairSync("ec", { namedCurve: "P-256" }),
+	generateKeyPairSync("ed25519"),
+];
 const provider = new Provider(issuer, {
-	jwks: { keys: [key("rsa", { modulusLength: 2048 }), key("ec", { namedCurve: "P-256" }), key("ed25519")] },
+	jwks: { keys: pairs.map((pair) => pair.privateKey.export({ format: "jwk" })) },
 	clients: algorithms.map((algorithm) => ({
 		client_id: `agent:${algorithm}`,
 		client_secret: secret,
@@ -28,6 +35,7 @@ const provider = new Provider(issuer, {
 		devInteractions: { enabled: false },
 		clientCredentials: { enabled: true },
 		resourceIndicators: {
+			/** @type {(context: unknown, audience: string, client: {clientId: string}) => object} */
 			getResourceServerInfo: (_context, audience, client) => ({
 				audience,
 				scope: "relay/observe relay/publish",
@@ -37,6 +45,6 @@ const provider = new Provider(issuer, {
 		},
 	},
 });
-provider.on("server_error", (_context, error) => console.error(error));
+provider.on("server_error", (/** @type {unknown[]} */ ...details) => console.error(details[1]));
 server.on("request", provider.callback());
 console.log(JSON.stringify({ issuer }));
