@@ -105,8 +105,8 @@ func (c TLSCost) compare(ctx context.Context, o *Options, sides []*tlsSide, firs
 		runners[side] = r
 	}
 	loads := []Load{
-		{Name: tlsSingle, SizeBytes: usual, Warmup: 4, Events: 24, Window: 1},
-		{Name: tlsBatches, SizeBytes: usual, Warmup: 3 * burst, Events: 12 * burst, Window: burst, Batch: burst},
+		{Name: tlsSingle, SizeBytes: usual, Warmup: 3, Events: 16, Window: 1},
+		{Name: tlsBatches, SizeBytes: usual, Warmup: 2 * burst, Events: 8 * burst, Window: burst, Batch: burst},
 	}
 	for round := first; round < min(first+roundsPerStart, c.Rounds); round++ {
 		sheet.Logf("round %d of %d", round+1, c.Rounds)
