@@ -327,7 +327,7 @@ bench-peers: build peers ## compare the relay with NATS, Centrifugo and Bun (4 m
 	bin/sluicebench peers --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 
 .PHONY: bench-tls
-bench-tls: build bun ## compare TLS in the relay with nginx in front and with Bun (5 minutes)
+bench-tls: build bun ## compare TLS in the relay with nginx in front and with Bun (4 minutes)
 	bin/sluicebench tls --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 
 .PHONY: bench-sync

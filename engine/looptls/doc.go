@@ -28,12 +28,18 @@
 //     the one that has waited longest makes room.
 //   - TLS-4: the handler hears of the end of input once, after its last data.
 //
+// This package's own code takes about 1 % of fan-out, and joining records 3 % of
+// a batch. The rest is write(2) and crypto/tls, whose AES-GCM uses only 128-bit
+// instructions and whose state for a connection is out of the cache at each write.
+//
 // Rejected designs:
 //
 //   - A record layer of our own: 5 KB less a connection, no less CPU, and keys
 //     and nonces to get wrong. Session tickets have used sequence numbers before
 //     it takes over, for example.
 //   - Kernel TLS: it needs those keys too, and always a fallback.
+//   - A write(2) for each record, to save the copy that joins them: the same CPU
+//     for single events, and 1.35 times as much for batches of 19 KB.
 //   - Forks of crypto/tls that do not block: Go's fixes do not reach them.
 //   - HTTP/2: flow control, HPACK and floods of resets, to lift a browser's limit
 //     of six streams to a host, which WebSocket does not have.
