@@ -91,6 +91,7 @@ func BenchmarkWrite(b *testing.B) {
 	for _, size := range []int{100, 600, 4096} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			r := idleReactor(b)
+			r.srv.cfg.ensureDefaults()
 			cs, others := make([]*conn, conns), make([]int, conns)
 			for i := range cs {
 				cs[i], others[i] = wiredConn(b, r)
