@@ -49,6 +49,9 @@ func wantOnly(t *testing.T, o Options, want ...string) {
 func wantRun(t *testing.T, o Options, want ...string) {
 	t.Helper()
 	wantOnly(t, o, want...)
+	if o.Socket && !o.Once {
+		return // the run may stop before the cursor that follows its last events
+	}
 	s, _, err := readState(o.State)
 	if s.Recent = nil; err != nil || s.write(o.State) != nil {
 		t.Fatal("cannot rewrite the state: ", err)
