@@ -37,6 +37,8 @@
 //   - A record layer of our own: 5 KB less a connection, no less CPU, and keys
 //     and nonces to get wrong. Session tickets have used sequence numbers before
 //     it takes over, for example.
+//   - Handshakes that take turns by address: within a burst of 5,000, the slowest
+//     new client waited about as long.
 //   - Kernel TLS: it needs those keys too, and always a fallback.
 //   - A write(2) for each record, to save the copy that joins them: the same CPU
 //     for single events, and 1.35 times as much for batches of 19 KB.
