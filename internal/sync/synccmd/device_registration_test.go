@@ -9,14 +9,14 @@ import (
 
 // Covers D56.
 func TestD56DeviceRegistersWithoutShowingToken(t *testing.T) {
-	const token = "hidden-0123456789"
+	const token = "unshown-0123456789" // no word of a recovery phrase, which rekey prints
 	_, url := syncRelay(t, t.TempDir(), "SYNC_REGISTRATION_TOKEN="+token)
 	dir := restored(t, "laptop", url)
 	f := func(command string, code int, stdout, stderr string) {
 		t.Helper()
 		o := deviceIn(t, dir, "", strings.Fields(command)...)
 		wantDevice(t, command, o, code, stdout, stderr)
-		if strings.Contains(o.Stdout+o.Stderr, "hidden") {
+		if strings.Contains(o.Stdout+o.Stderr, "unshown") {
 			t.Errorf("%s shows the token: %q %q", command, o.Stdout, o.Stderr)
 		}
 	}
@@ -24,7 +24,7 @@ func TestD56DeviceRegistersWithoutShowingToken(t *testing.T) {
 	add := "relay add " + url + "/register/"
 	f(`put notes a {"n":1}`, cmdline.ExitOK, "", "")
 	f("sync", cmdline.ExitFailed, "", "needs the registration token.*sluice device relay add")
-	f(add+"hidden-wrong", cmdline.ExitOK, "", "")
+	f(add+"unshown-wrong", cmdline.ExitOK, "", "")
 	f("sync", cmdline.ExitFailed, "", masked+".*is wrong")
 	f("status", cmdline.ExitOK, masked+"(?s).*registration_refused", "")
 	f(add+token, cmdline.ExitOK, "", "")
