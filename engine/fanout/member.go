@@ -82,6 +82,9 @@ type Sub struct {
 	Form     stream.Form
 	// Track includes this subscription in the result of Delivered.
 	Track bool
+	// DelayMillis is how long an entry that is not Urgent may wait, so that it
+	// shares a write with later ones.
+	DelayMillis uint16
 	// Data is for the owner's use.
 	Data any
 	// Cursor may be nil.

@@ -92,6 +92,8 @@ type Entry struct {
 	Sequenced bool
 	// Droppable entries may be shed for a consumer that lags.
 	Droppable bool
+	// Urgent entries never wait for a subscription's delay.
+	Urgent bool
 	// SizeBytes is what the entry retains, text and bookkeeping.
 	SizeBytes int32
 
