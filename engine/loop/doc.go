@@ -28,7 +28,8 @@
 //     than one step of work.
 //   - LOOP-2 (CORE-5): pending work is bounded by MaxMail and by the job pool's
 //     queue. Beyond that Post and Submit fail; completions and Later wait.
-//   - LOOP-3: a timer never fires early, and is late by at most one WheelTick
-//     plus one turn. A due timer that another timer cancels or moves does not
-//     fire.
+//   - LOOP-3: a timer never fires early, and is late by at most one TimerTick
+//     plus one turn; by one WheelTick if it was set more than 10 s ahead. Timers
+//     that are due together fire over as many turns as they need. A due timer
+//     that is cancelled or moved before its turn does not fire.
 package loop

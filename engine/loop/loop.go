@@ -59,13 +59,11 @@ type Loop struct {
 	hop     func(func()) // runs a function on another goroutine
 
 	// Owned by the loop.
-	wheel   Wheel
-	drain   []Drainer
-	mail    []func() // taken from inbox, being run
-	mailAt  int
-	timerAt time.Time
-	timer   Stopper
-	stats   Stats
+	drain  []Drainer
+	mail   []func() // taken from inbox, being run
+	mailAt int
+	alarm  alarm
+	stats  Stats
 
 	// Guarded by mu.
 	mu    sync.Mutex
@@ -78,6 +76,9 @@ type Loop struct {
 	turns    atomic.Int64
 	turnedAt atomic.Int64 // unix nanoseconds of the last turn
 	panics   atomic.Int64
+
+	// Owned by the loop. It is large, so it comes last.
+	wheel Wheel
 }
 
 // States of the doorbell. A turn is scheduled exactly when the state is
@@ -223,13 +224,17 @@ func (l *Loop) Turn() {
 	start := l.clock.Now()
 	deadline := start.Add(PassBudget)
 	more = l.readMail(deadline)
-	l.wheel.Advance(start, l.guard)
+	timersLeft := l.fireTimers(start)
 	for _, d := range l.drain {
 		if l.drainOne(d, deadline) {
 			more = true
 		}
 	}
-	l.armTimer()
+	if timersLeft {
+		more = true
+	} else {
+		l.setAlarm()
+	}
 	l.turns.Add(1)
 	end := l.clock.Now()
 	l.turnedAt.Store(end.UnixNano())
@@ -331,34 +336,3 @@ func (l *Loop) LastTurn() time.Time {
 
 // Turns returns the number of turns. Any goroutine.
 func (l *Loop) Turns() int64 { return l.turns.Load() }
-
-// Schedule sets t to fire at when. Loop only.
-func (l *Loop) Schedule(t *Timer, when time.Time) {
-	l.wheel.Schedule(t, when)
-	if due := l.wheel.Next(); l.timer == nil || due.Before(l.timerAt) {
-		l.armTimer()
-	}
-}
-
-// Cancel stops t. Loop only.
-func (l *Loop) Cancel(t *Timer) { l.wheel.Cancel(t) }
-
-// armTimer makes the clock ring when the wheel next needs to advance.
-func (l *Loop) armTimer() {
-	now := l.clock.Now()
-	if l.timer != nil && !l.timerAt.After(now) {
-		l.timer = nil // it has rung
-	}
-	due := l.wheel.Next()
-	if due.IsZero() {
-		return
-	}
-	if l.timer != nil && !due.Before(l.timerAt) {
-		return // an earlier ring is on its way
-	}
-	if l.timer != nil {
-		l.timer.Stop()
-	}
-	l.timerAt = due
-	l.timer = l.clock.AfterFunc(max(due.Sub(now), 0), l.Ring)
-}

@@ -1,14 +1,26 @@
 package loop
 
 import (
+	"math"
 	"math/bits"
 	"time"
 )
 
 const (
-	wheelSlots = 512
-	// WheelTick is the resolution of timers.
+	// TimerTick is the resolution of timers that are at most 10 s away.
+	TimerTick = 2 * time.Millisecond
+	// WheelTick is the resolution of timers that are further away, counted from
+	// Loop.Began. Heartbeats and idle timeouts therefore wake a loop at most 20
+	// times a second, however many connections it has.
 	WheelTick = 50 * time.Millisecond
+
+	// nearTimer is the longest wait that has the resolution of TimerTick.
+	nearTimer = 10 * time.Second
+	// coarseTicks is WheelTick in ticks of the wheel.
+	coarseTicks = int64(WheelTick / TimerTick)
+	// wheelSlots makes a round 25.6 s. It is a multiple of coarseTicks, so that
+	// timers that wait for several rounds also share their slots.
+	wheelSlots = 512 * coarseTicks
 )
 
 // Timer is one deadline on a loop's wheel. It is embedded in what it belongs
@@ -18,142 +30,132 @@ type Timer struct {
 	// timer again.
 	Fire func()
 
-	when       int64 // tick
-	slot       int32 // index + 1, 0 when not scheduled, slotDue about to fire
+	when       int64 // tick, 0 when not scheduled
 	prev, next *Timer
 }
 
 // Scheduled reports whether the timer is waiting.
-func (t *Timer) Scheduled() bool { return t.slot > 0 }
+func (t *Timer) Scheduled() bool { return t.when != 0 }
 
-// Wheel holds timers in slots of WheelTick. Scheduling and cancelling are
+// Wheel holds timers in slots of TimerTick. Scheduling and cancelling are
 // constant time; a timer further away than one turn of the wheel stays in its
 // slot for more rounds. Timers fire late by at most one tick, never early.
 type Wheel struct {
 	start time.Time
-	at    int64 // tick up to which timers have fired
-	slots [wheelSlots]*Timer
-	used  [wheelSlots / 64]uint64
+	at    int64  // the last tick whose slot was opened
+	next  int64  // no slot is in use after at and before next
+	open  *Timer // what is left of the slot that was opened last
 	count int
-	due   []*Timer // scratch of fireSlot
+	used  [wheelSlots / 64]uint64
+	slots [wheelSlots]*Timer
 }
 
-func (w *Wheel) init(now time.Time) { w.start = now }
+func (w *Wheel) init(now time.Time) { w.start, w.next = now, math.MaxInt64 }
 
 // tick returns the first tick that is not before t.
-func (w *Wheel) tick(t time.Time) int64 {
-	return int64((t.Sub(w.start) + WheelTick - 1) / WheelTick)
-}
+func (w *Wheel) tick(t time.Time) int64 { return int64((max(t.Sub(w.start), 0)-1)/TimerTick) + 1 }
 
 // Schedule sets t to fire at when, or at once if that is past.
-func (w *Wheel) Schedule(t *Timer, when time.Time) {
+func (w *Wheel) Schedule(t *Timer, when time.Time) { w.schedule(t, w.tick(when)) }
+
+func (w *Wheel) schedule(t *Timer, tick int64) {
 	w.Cancel(t)
-	t.when = max(w.tick(when), w.at+1)
-	s := int(t.when % wheelSlots)
-	t.slot = int32(s + 1)
-	t.prev, t.next = nil, w.slots[s]
+	t.when = max(tick, w.at+1)
+	s := t.when % wheelSlots
+	t.next = w.slots[s]
 	if t.next != nil {
 		t.next.prev = t
 	}
 	w.slots[s] = t
 	w.used[s/64] |= 1 << (s % 64)
+	w.next = min(w.next, w.at+1+(t.when-w.at-1)%wheelSlots)
 	w.count++
 }
 
 // Cancel stops t. A timer that is not scheduled is left alone.
 func (w *Wheel) Cancel(t *Timer) {
-	if t.slot <= 0 {
-		t.slot = 0
+	switch s := t.when % wheelSlots; {
+	case t.when == 0:
 		return
-	}
-	s := int(t.slot - 1)
-	if t.prev != nil {
+	case t.prev != nil:
 		t.prev.next = t.next
-	} else {
-		w.slots[s] = t.next
+	case t == w.open:
+		w.open = t.next
+	default:
+		if w.slots[s] = t.next; t.next == nil {
+			w.used[s/64] &^= 1 << (s % 64)
+		}
 	}
 	if t.next != nil {
 		t.next.prev = t.prev
 	}
-	if w.slots[s] == nil {
-		w.used[s/64] &^= 1 << (s % 64)
-	}
-	t.prev, t.next, t.slot = nil, nil, 0
+	t.prev, t.next, t.when = nil, nil, 0
 	w.count--
 }
 
 // Next returns when the next slot in use comes up, the zero time when there is
-// none. A timer that needs more rounds makes this early, never late.
+// none. A timer that was cancelled or needs more rounds makes this early, never
+// late.
 func (w *Wheel) Next() time.Time {
-	if w.count == 0 {
+	switch {
+	case w.count == 0:
 		return time.Time{}
+	case w.open != nil:
+		return w.start.Add(time.Duration(w.at) * TimerTick)
 	}
-	from := int((w.at + 1) % wheelSlots)
-	for i := 0; i <= len(w.used); i++ {
-		word := (from/64 + i) % len(w.used)
-		b := w.used[word]
-		if i == 0 {
-			b &= ^uint64(0) << (from % 64)
-		}
-		if i == len(w.used) {
-			b &= 1<<(from%64) - 1
-		}
-		if b != 0 {
-			s := word*64 + bits.TrailingZeros64(b)
-			ahead := int64((s - from + wheelSlots) % wheelSlots)
-			return w.start.Add(time.Duration(w.at+1+ahead) * WheelTick)
-		}
-	}
-	return time.Time{}
+	return w.start.Add(time.Duration(w.next) * TimerTick)
 }
 
 // Advance fires the timers due at now by passing their functions to run.
 func (w *Wheel) Advance(now time.Time, run func(func())) {
-	to := int64(now.Sub(w.start) / WheelTick)
-	if to-w.at > wheelSlots {
-		// The clock jumped by more than a round: each slot is checked once.
-		w.fireAll(to, run)
-		return
-	}
-	for w.at < to {
-		w.at++
-		if s := int(w.at % wheelSlots); w.slots[s] != nil {
-			w.fireSlot(s, w.at, run)
-		}
+	for w.step(now, run) {
 	}
 }
 
-func (w *Wheel) fireAll(to int64, run func(func())) {
-	w.at = to
-	for s := range w.slots {
-		w.fireSlot(s, to, run)
+// step fires one timer that is due at now, or puts one back that needs more
+// rounds. It reports whether there was one.
+func (w *Wheel) step(now time.Time, run func(func())) bool {
+	if w.open == nil && !w.openSlot(int64(now.Sub(w.start)/TimerTick)) {
+		return false
 	}
+	if t := w.open; t.when > w.at {
+		w.schedule(t, t.when)
+	} else {
+		w.Cancel(t)
+		run(t.Fire)
+	}
+	return true
 }
 
-// slotDue marks a timer that was taken out of its slot and is about to fire.
-const slotDue = -1
+// openSlot moves on to the next slot in use, but not beyond the tick to, and
+// reports whether there was one. Its timers leave the slot together, so that
+// what they schedule waits for a later tick.
+func (w *Wheel) openSlot(to int64) bool {
+	if to-w.at > wheelSlots { // the clock jumped: each slot is opened once
+		w.at = to - wheelSlots
+		w.next = w.findNext()
+	}
+	for w.next <= to {
+		w.at = w.next
+		s := w.at % wheelSlots
+		w.open, w.slots[s] = w.slots[s], nil
+		w.used[s/64] &^= 1 << (s % 64)
+		if w.next = w.findNext(); w.open != nil {
+			return true
+		}
+	}
+	w.at = max(w.at, to)
+	return false
+}
 
-// fireSlot fires the timers of slot s that are due at tick to. Due timers are
-// unlinked first: what they schedule does not fire in the same call, and one
-// that a neighbour cancels or moves does not fire at all.
-func (w *Wheel) fireSlot(s int, to int64, run func(func())) {
-	due := w.due[:0]
-	for t := w.slots[s]; t != nil; {
-		next := t.next
-		if t.when <= to {
-			w.Cancel(t)
-			t.slot = slotDue
-			due = append(due, t)
+// findNext returns the first tick after at whose slot is in use.
+func (w *Wheel) findNext() int64 {
+	for tick := w.at + 1; tick <= w.at+wheelSlots; {
+		s := tick % wheelSlots
+		if b := w.used[s/64] >> (s % 64); b != 0 {
+			return tick + int64(bits.TrailingZeros64(b))
 		}
-		t = next
+		tick += 64 - s%64
 	}
-	w.due = nil // a nested call must not reuse it
-	for i, t := range due {
-		due[i] = nil
-		if t.slot == slotDue {
-			t.slot = 0
-			run(t.Fire)
-		}
-	}
-	w.due = due[:0]
+	return math.MaxInt64
 }

@@ -9,6 +9,8 @@ import (
 
 var wheelStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
+const wheelRound = time.Duration(wheelSlots) * TimerTick
+
 func newWheel() *Wheel {
 	w := &Wheel{}
 	w.init(wheelStart)
@@ -21,10 +23,10 @@ func call(f func()) { f() }
 // tick, however far away it is and however coarsely the wheel is advanced.
 func TestWheelFiresInTime(t *testing.T) {
 	for _, after := range []time.Duration{
-		0, 1, WheelTick - 1, WheelTick, WheelTick + 1, 90 * time.Second,
-		wheelSlots * WheelTick, wheelSlots*WheelTick + 1, 3 * wheelSlots * WheelTick, 24 * time.Hour,
+		0, 1, TimerTick - 1, TimerTick, TimerTick + 1, 90 * time.Second,
+		wheelRound, wheelRound + 1, 3 * wheelRound, 24 * time.Hour,
 	} {
-		for _, step := range []time.Duration{time.Millisecond * 7, WheelTick, 11 * WheelTick, time.Hour} {
+		for _, step := range []time.Duration{time.Millisecond, 7 * time.Millisecond, 11 * WheelTick, time.Hour} {
 			w := newWheel()
 			now := wheelStart
 			fired := time.Time{}
@@ -37,7 +39,7 @@ func TestWheelFiresInTime(t *testing.T) {
 				w.Advance(now, call)
 			}
 			late := fired.Sub(wheelStart) - after
-			if fired.IsZero() || late < 0 || late > WheelTick+step {
+			if fired.IsZero() || late < 0 || late > TimerTick+step {
 				t.Errorf("due after %v, advanced by %v: fired %v late", after, step, late)
 			}
 		}
@@ -49,7 +51,7 @@ func TestWheelFiresInTime(t *testing.T) {
 func TestWheelNeighbours(t *testing.T) {
 	w := newWheel()
 	var fired []string
-	due := wheelStart.Add(WheelTick)
+	due := wheelStart.Add(TimerTick)
 	timers := map[string]*Timer{}
 	for _, name := range []string{"cancels", "cancelled", "moves", "moved", "again", "last"} {
 		timers[name] = &Timer{Fire: func() { fired = append(fired, name) }}
@@ -59,8 +61,8 @@ func TestWheelNeighbours(t *testing.T) {
 		timers[name].Fire = func() { note(); f() }
 	}
 	act("cancels", func() { w.Cancel(timers["cancelled"]) })
-	act("moves", func() { w.Schedule(timers["moved"], due.Add(WheelTick)) })
-	act("again", func() { w.Schedule(timers["again"], due.Add(2*WheelTick)) })
+	act("moves", func() { w.Schedule(timers["moved"], due.Add(TimerTick)) })
+	act("again", func() { w.Schedule(timers["again"], due.Add(2*TimerTick)) })
 	// The last one scheduled fires first.
 	for _, name := range []string{"last", "again", "moved", "moves", "cancelled", "cancels"} {
 		w.Schedule(timers[name], due)
@@ -73,9 +75,9 @@ func TestWheelNeighbours(t *testing.T) {
 			t.Errorf("after %v: fired %v, want %v", after, fired, want)
 		}
 	}
-	f(WheelTick, "cancels", "moves", "again", "last")
-	f(2*WheelTick, "moved")
-	f(3*WheelTick, "again")
+	f(TimerTick, "cancels", "moves", "again", "last")
+	f(2*TimerTick, "moved")
+	f(3*TimerTick, "again")
 	if timers["cancelled"].Scheduled() || timers["last"].Scheduled() {
 		t.Error("a timer that was cancelled or has fired is scheduled")
 	}
@@ -157,7 +159,7 @@ func TestWheelModel(t *testing.T) {
 			for range rng.IntN(5) {
 				change()
 			}
-			if next, first := w.Next(), earliest(timers); !first.IsZero() && next.After(first.Add(WheelTick)) {
+			if next, first := w.Next(), earliest(timers); !first.IsZero() && next.After(first.Add(TimerTick)) {
 				t.Fatalf("seed %d: the wheel comes up at %v, a timer is due at %v", seed, next, first)
 			}
 			step := []time.Duration{time.Millisecond, time.Second, 3 * time.Minute}[rng.IntN(3)]
@@ -166,7 +168,7 @@ func TestWheelModel(t *testing.T) {
 			for i := range timers {
 				// What was scheduled inside Fire for a time that is past waits
 				// for the next tick.
-				if m := &timers[i]; m.waiting != m.Scheduled() || m.waiting && now.Sub(m.due) > WheelTick && m.when <= w.at {
+				if m := &timers[i]; m.waiting != m.Scheduled() || m.waiting && now.Sub(m.due) > TimerTick && m.when <= w.at {
 					t.Fatalf("seed %d: a timer is %v late, waiting %v", seed, now.Sub(m.due), m.waiting)
 				}
 			}
@@ -194,9 +196,9 @@ func TestWheelAllocations(t *testing.T) {
 	}
 	n := testing.AllocsPerRun(100, func() {
 		for i := range timers {
-			w.Schedule(&timers[i], now.Add(time.Duration(i)*WheelTick))
+			w.Schedule(&timers[i], now.Add(time.Duration(i)*TimerTick))
 		}
-		now = now.Add(50 * WheelTick)
+		now = now.Add(50 * TimerTick)
 		w.Advance(now, call)
 		_ = w.Next()
 	})
@@ -211,7 +213,7 @@ func BenchmarkWheelMove(b *testing.B) {
 	timers := make([]Timer, 10_000)
 	i := 0
 	for b.Loop() {
-		w.Schedule(&timers[i%len(timers)], wheelStart.Add(time.Duration(i%3000)*WheelTick))
+		w.Schedule(&timers[i%len(timers)], wheelStart.Add(time.Duration(i%3000)*TimerTick))
 		i++
 	}
 }

@@ -22,8 +22,8 @@ const (
 	dueKinds
 )
 
-// instant counts loop.WheelTick, the timers' resolution, from 1 at the worker's
-// creation. Four bytes last six years.
+// instant counts loop.WheelTick from 1 at the loop's creation, so the deadlines
+// of all connections share their wake-ups. Four bytes last six years.
 type instant uint32
 
 // noInstant is later than all others.

@@ -202,7 +202,7 @@ func NewWorker(cfg Config, l *loop.Loop, set *fanout.Set) *Worker {
 	if cfg.IdleTimeout <= 0 {
 		cfg.IdleTimeout = IdleTimeout
 	}
-	return &Worker{cfg: cfg, loop: l, set: set, began: l.Now(), heads: http1.NewScratch()}
+	return &Worker{cfg: cfg, loop: l, set: set, began: l.Began(), heads: http1.NewScratch()}
 }
 
 // Accept makes the handler of a new connection on the worker's loop: what a

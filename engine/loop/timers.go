@@ -1,0 +1,75 @@
+package loop
+
+import "time"
+
+const (
+	// timerBudget is the part of a turn that timers may use, so that many that
+	// are due at once leave time for the drainers.
+	timerBudget = PassBudget / 2
+	// timerStride is how many timers run between clock checks; one that writes
+	// costs 7 to 9 us.
+	timerStride = 8
+)
+
+// alarm rings a loop when its wheel needs to advance. Owned by the loop.
+type alarm struct {
+	at    time.Time // zero when it is not set
+	timer Stopper   // nil before the first use
+}
+
+// resetter is a Stopper that can be used again, as a time.Timer can.
+type resetter interface{ Reset(d time.Duration) bool }
+
+// Began returns when the loop was made. Timers that are due a multiple of
+// WheelTick later share their wake-ups with all distant timers. Any goroutine.
+func (l *Loop) Began() time.Time { return l.wheel.start }
+
+// Schedule sets t to fire at when (LOOP-3). Loop only.
+func (l *Loop) Schedule(t *Timer, when time.Time) {
+	w := &l.wheel
+	tick := w.tick(when)
+	// The wheel's own time is stale on an idle loop, but it saves most readings of
+	// the clock.
+	if odd := tick % coarseTicks; odd != 0 && tick-w.at > int64(nearTimer/TimerTick) && when.Sub(l.Now()) > nearTimer {
+		tick += coarseTicks - odd
+	}
+	w.schedule(t, tick)
+	if l.alarm.at.IsZero() || w.Next().Before(l.alarm.at) {
+		l.setAlarm()
+	}
+}
+
+// Cancel stops t. Loop only.
+func (l *Loop) Cancel(t *Timer) { l.wheel.Cancel(t) }
+
+// fireTimers fires the timers that are due at the start of a turn, for about
+// timerBudget. It reports whether some may be left.
+func (l *Loop) fireTimers(start time.Time) (more bool) {
+	for n := 1; l.wheel.step(start, l.guard); n++ {
+		if n%timerStride == 0 && l.Now().Sub(start) >= timerBudget {
+			return true
+		}
+	}
+	return false
+}
+
+// setAlarm makes the clock ring when the wheel next needs to advance.
+func (l *Loop) setAlarm() {
+	a, now, due := &l.alarm, l.Now(), l.wheel.Next()
+	if !a.at.After(now) {
+		a.at = time.Time{} // it has rung
+	}
+	if due.IsZero() || !a.at.IsZero() && !due.Before(a.at) {
+		return // no ring is needed, or an earlier one is on its way
+	}
+	a.at = due
+	wait := max(due.Sub(now), 0)
+	if t, ok := a.timer.(resetter); ok {
+		t.Reset(wait)
+		return
+	}
+	if a.timer != nil {
+		a.timer.Stop()
+	}
+	a.timer = l.clock.AfterFunc(wait, l.Ring)
+}
