@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -75,7 +76,7 @@ func (r *runner) fanOut(ctx context.Context, l Load) error {
 		Publisher: r.t.publisher(template, s.Filters > 0),
 		First:     first, Events: l.Warmup + l.Events, Warmup: l.Warmup,
 		Window: l.Window, Batch: l.Batch, Rate: l.Rate,
-		Owners: s.owners(), OnMeasure: m.mark, Timeout: loadTimeout,
+		Owners: s.owners(), OnMeasure: m.mark, Timeout: cmp.Or(l.Timeout, loadTimeout),
 	})
 	m.end()
 	if err != nil {
@@ -199,6 +200,12 @@ func (r *runner) summary(err error) string {
 		switch {
 		case res.Deliveries > 0:
 			text += fmt.Sprintf("%.2f M/s, %.2f us each", res.PerSecond()/1e6, res.CPUPerDelivery()/1e3)
+			if res.Rate > 0 {
+				text += fmt.Sprintf(", p99 %.1f ms", res.Latency.P99.Seconds()*1e3)
+			}
+			if n := res.Extra["deliveries_per_write"]; n > 0 {
+				text += fmt.Sprintf(", %.1f a write", n)
+			}
 			if short := res.Extra["short_writes_percent"]; short >= 1 {
 				text += fmt.Sprintf(", %.0f %% short", short)
 			}

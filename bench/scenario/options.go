@@ -95,7 +95,7 @@ func (o *Options) planGroup(steps []step, group []Scenario) []step {
 				case round > 1 && slices.Contains(s.Once, t):
 				case round%2 == 0 && slices.Contains(s.Alternate, t):
 				case len(o.Targets) > 0 && !slices.Contains(o.Targets, t):
-				case o.Rivals == "" && targetOf(t) == rival(t):
+				case o.Rivals == "" && isRival(t):
 				default:
 					steps = append(steps, step{s: s, target: t, round: round})
 				}

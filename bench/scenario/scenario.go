@@ -84,6 +84,8 @@ type Load struct {
 	// once. Rate schedules events per second.
 	Window, Batch int
 	Rate          float64
+	// Timeout bounds a fan-out; 0 is a minute.
+	Timeout time.Duration
 	// Lines is how many events a request of an ingest load has, Conns the
 	// number of its connections.
 	Lines, Conns int

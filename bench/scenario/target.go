@@ -3,6 +3,8 @@ package scenario
 import (
 	"fmt"
 	"net/url"
+	"slices"
+	"strings"
 
 	"github.com/sluice-relay/sluice/bench/load"
 	"github.com/sluice-relay/sluice/bench/report"
@@ -42,6 +44,11 @@ func targetOf(name string) target {
 		return p
 	}
 	return rival(name)
+}
+
+// isRival reports whether bench/rivals serves the target.
+func isRival(name string) bool {
+	return slices.Contains(joined, name) || strings.HasPrefix(name, floor)
 }
 
 const handshake = "GET %s HTTP/1.1\r\nHost: 127.0.0.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"runtime/debug"
@@ -105,19 +106,35 @@ func peersFlag() cli.Flag {
 	return &cli.StringFlag{Name: flagPeers, Value: "bin/peers", Usage: "`DIR` with the peers and their settings"}
 }
 
-const peersHelp = `Sends events to 10,000 WebSocket consumers, paced and then saturating. The targets
-are sluice, bun, centrifugo and nats. "make peers" installs the last three; missing
-ones are skipped. The report is written to peers.md in the --out directory.`
+const peersHelp = `Sends one stream of events to identical WebSocket consumers. The report is written
+to peers.md in the --out directory.
+
+Loads:   10k-batches, 1k-at-50, 1k-at-1000, 10k-at-100 (consumers at events/s), 10k-idle
+Targets: sluice, sluice-1 (with one loop), bun, centrifugo, nats
+
+"make peers" installs the last three; missing ones are skipped. --base adds the
+targets base and base-1. To compare two builds with Bun:
+
+   sluicebench peers --base old/sluice --targets sluice-1,base-1,bun --only 1k-at-1000`
 
 func (a *app) peersCommand() *cli.Command {
 	return a.suite("peers", "compare the relay with Bun, Centrifugo and NATS", peersHelp,
 		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			debug.SetGCPercent(clientGCPercent)
 			o := a.options(cmd)
 			o.Peers = cmd.String(flagPeers)
-			return sheetOptions(cmd, scenario.StandardPeerComparison, scenario.QuickPeerComparison).Run(ctx, o, out)
+			c := sheetOptions(cmd, scenario.StandardPeerComparison, scenario.QuickPeerComparison)
+			c.Base = cmd.String("base")
+			err := c.Run(ctx, o, out)
+			if errors.Is(err, scenario.ErrNothing) {
+				return cmdline.UsageError{Err: fmt.Errorf("%w: see sluicebench peers --help", err)}
+			}
+			return err
 		},
 		peersFlag(),
 		&cli.StringSliceFlag{Name: flagTargets, Usage: "comma-separated `TARGETS` to measure"},
+		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only loads that match `PATTERN`; may be repeated"},
+		&cli.StringFlag{Name: "base", Usage: "`PATH` to a second sluice binary to measure"},
 	)
 }
 
