@@ -56,7 +56,7 @@ func (s *suite) beats(ctx context.Context) error {
 		s.Logf("%d idle sessions, %s: %.2f %% of a core", b.Sessions, [2]string{"heartbeats", "none"}[i], share[i])
 	}
 	name := fmt.Sprintf("%d idle sessions, %v", b.Sessions, time.Duration(b.Count)*b.Interval)
-	s.Add(name, fmt.Sprintf("a ping, its pong and a `session.heartbeat` every %v: CPU of the relay (goal: 2 %%)", b.Interval), "%.2f %% of a core", share[0])
+	s.Add(name, fmt.Sprintf("a ping, its pong and a `session.heartbeat` every %v: CPU of the relay", b.Interval), "%.2f %% of a core", share[0])
 	s.Add(name, "the same without heartbeats", "%.2f %% of a core", share[1])
 	s.Add(name, "CPU of one ping, its pong and one heartbeat", "%.1f us",
 		(share[0]-share[1])/100*(time.Duration(b.Count)*b.Interval).Seconds()*1e6/float64(beats))

@@ -176,18 +176,18 @@ func (s *suite) reportFan(f Fan, b, n []cost) {
 	}
 	name := fmt.Sprintf("%d sessions, events of %.0f bytes, %d rounds", f.Sessions, harness.Median(of(b, func(c *cost) float64 { return c.bytes })), f.Rounds)
 	for _, m := range []struct {
-		name, goal string
-		value      func(*cost) float64
+		name  string
+		value func(*cost) float64
 	}{
-		{"`types:[\"*\"]`, one event in flight: CPU per delivery", " (goal: 1.15)", func(c *cost) float64 { return c.single }},
-		{fmt.Sprintf("`types:[\"*\"]`, %d in flight: CPU per delivery", burstEvents), " (goal: 1.15)", func(c *cost) float64 { return c.burst }},
-		{fmt.Sprintf("one of %d targets, %d in flight: CPU per delivery", targets, burstEvents), " (goal: 1.15)", func(c *cost) float64 { return c.shared }},
-		{fmt.Sprintf("one target per session, %d in flight: CPU of an event and its one delivery", burstEvents), "", func(c *cost) float64 { return c.own }},
-		{"CPU per event without subscribers, including the commit", "", func(c *cost) float64 { return c.ingest }},
+		{"`types:[\"*\"]`, one event in flight: CPU per delivery", func(c *cost) float64 { return c.single }},
+		{fmt.Sprintf("`types:[\"*\"]`, %d in flight: CPU per delivery", burstEvents), func(c *cost) float64 { return c.burst }},
+		{fmt.Sprintf("one of %d targets, %d in flight: CPU per delivery", targets, burstEvents), func(c *cost) float64 { return c.shared }},
+		{fmt.Sprintf("one target per session, %d in flight: CPU of an event and its one delivery", burstEvents), func(c *cost) float64 { return c.own }},
+		{"CPU per event without subscribers, including the commit", func(c *cost) float64 { return c.ingest }},
 	} {
 		mine, others := of(b, m.value), of(n, m.value)
 		s.Add(name, m.name+", aepws; AEP", "%.3f us; %.3f us", harness.Median(mine), harness.Median(others))
-		s.Add(name, "per-round ratio"+m.goal, "%s", harness.Spread(ratios(mine, others)))
+		s.Add(name, "per-round ratio", "%s", harness.Spread(ratios(mine, others)))
 	}
 }
 

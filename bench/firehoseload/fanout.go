@@ -123,7 +123,7 @@ func (m *figures) take(relay, floor cost) {
 func (s *suite) report(f Fan, m *figures) {
 	name := fmt.Sprintf("%d consumers, #commit of %d bytes, %d rounds", f.Consumers, len(s.sample.frame()), f.Rounds)
 	s.Add(name, "one frame in flight: CPU per delivery, relay; floor", "%.3f us; %.3f us", harness.Median(m.relaySingle), harness.Median(m.floorSingle))
-	s.Add(name, "per-round ratio (goal: 1.10)", "%s", harness.Spread(m.single))
+	s.Add(name, "per-round ratio", "%s", harness.Spread(m.single))
 	s.Add(name, fmt.Sprintf("bursts of %d: CPU per delivery, relay; floor", burstFrames), "%.3f us; %.3f us", harness.Median(m.relayBurst), harness.Median(m.floorBurst))
 	s.Add(name, "writes per burst and consumer, relay; floor", "%.2f; 1", harness.Median(m.writes))
 	s.Add(name, "ratio to a floor with one write per burst", "%s", harness.Spread(m.burst))

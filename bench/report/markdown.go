@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// WriteMarkdown writes the whole report as GitHub Markdown: machine, goals,
+// WriteMarkdown writes the whole report as GitHub Markdown: machine, summary,
 // a table for each group of scenarios, the plots that [WritePlots] makes of
 // the same report (linked as files beside the Markdown), notes and settings.
 // The error is the writer's.
@@ -16,7 +16,7 @@ func WriteMarkdown(w io.Writer, r *Report) error {
 	b := bufio.NewWriter(w)
 	fmt.Fprintf(b, "# Benchmark report\n\n")
 	writeHead(b, r)
-	writeGoals(b, r)
+	writeSummary(b, r)
 	for _, g := range groupsOf(r) {
 		writeGroup(b, r, g)
 	}
@@ -25,16 +25,15 @@ func WriteMarkdown(w io.Writer, r *Report) error {
 	return b.Flush()
 }
 
-// WriteHeadline writes only the goals, as a short table. It returns any write
+// WriteHeadline writes only the summary, without ranges. It returns any write
 // error.
 func WriteHeadline(w io.Writer, r *Report) error {
 	b := bufio.NewWriter(w)
-	t := table{heads: []string{"Scenario", "Measure", "Goal", "Measured", "Verdict"}}
-	for _, v := range Judge(r) {
-		t.add(v.Goal.Name, v.Goal.Measure, v.Goal.Reach, dash(v.Reading.Text), v.Text)
+	if t := summary(r, false); len(t.rows) > 0 {
+		t.write(b)
+		fmt.Fprintln(b)
 	}
-	t.write(b)
-	fmt.Fprintf(b, "\n%s suite, medians; %s.\n", title(inline(r.Suite)), inline(r.Machine.String()))
+	fmt.Fprintf(b, "%s suite, medians; %s.\n", title(inline(r.Suite)), inline(r.Machine.String()))
 	return b.Flush()
 }
 
@@ -52,23 +51,13 @@ func writeHead(w io.Writer, r *Report) {
 		"CPU is the user and system time of the server process.\n\n")
 }
 
-// writeGoals writes each goal with its verdict.
-func writeGoals(w io.Writer, r *Report) {
-	verdicts := Judge(r)
-	var count [3]int
-	t := table{heads: []string{"Scenario", "Measure", "Goal", "Measured", "Verdict"}}
-	for _, v := range verdicts {
-		count[v.Outcome]++
-		verdict := v.Text
-		if v.Outcome == Missed {
-			verdict = "**" + verdict + "**"
-		}
-		t.add(v.Goal.Name, v.Goal.Measure, v.Goal.Reach, dash(v.Reading.Spread), verdict)
+// writeSummary writes the main figures with their ranges.
+func writeSummary(w io.Writer, r *Report) {
+	if t := summary(r, true); len(t.rows) > 0 {
+		fmt.Fprint(w, "## Summary\n\n")
+		t.write(w)
+		fmt.Fprintln(w)
 	}
-	fmt.Fprintf(w, "## Goals\n\n%d of %d reached, %d missed, %d not measured.\n\n",
-		count[Reached], len(verdicts), count[Missed], count[NotMeasured])
-	t.write(w)
-	fmt.Fprintln(w)
 }
 
 // writeGroup writes the table of some scenarios.

@@ -123,13 +123,10 @@ func TestMarkdownOfEmptyReport(t *testing.T) {
 	if err := WriteMarkdown(&b, newReport()); err != nil {
 		t.Fatal(err)
 	}
-	for _, no := range []string{"## Plots", "## Notes", "## Fan-out"} {
+	for _, no := range []string{"## Summary", "## Plots", "## Notes", "## Fan-out"} {
 		if strings.Contains(b.String(), no) {
 			t.Errorf("an empty report has %q", no)
 		}
-	}
-	if want := "0 of 14 reached, 0 missed, 14 not measured"; !strings.Contains(b.String(), want) {
-		t.Errorf("no %q in\n%s", want, b.String())
 	}
 }
 

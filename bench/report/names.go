@@ -7,8 +7,7 @@ import (
 
 // Names of targets.
 const (
-	TargetSluice        = "sluice"         // the relay, writing by write(2)
-	TargetSluiceUring   = "sluice-uring"   // the relay, writing by io_uring
+	TargetSluice        = "sluice"         // the relay
 	TargetFloor         = "floor"          // one write(2) per event
 	TargetFloorCat      = "floorcat"       // the same, queued events in one write
 	TargetFloorUring    = "floor-uring"    // as floor, by io_uring
@@ -22,7 +21,7 @@ const (
 
 // targetOrder is the order of rows, legends and colours. Shared, immutable.
 var targetOrder = []string{
-	TargetSluice, TargetSluiceUring, TargetFloor, TargetFloorCat, TargetFloorUring, TargetFloorCatUring,
+	TargetSluice, TargetFloor, TargetFloorCat, TargetFloorUring, TargetFloorCatUring,
 	TargetGobwas, TargetGWS, TargetCentrifuge, TargetCentrifugeJoined,
 }
 
@@ -133,13 +132,6 @@ var groups = []group{
 		scenarios: []string{IdleWS10k, IdleSSE10k},
 	},
 }
-
-// fanOutScenarios are those in which one event goes to many consumers that
-// keep up. Shared, immutable.
-var fanOutScenarios = slices.Concat(
-	groups[0].scenarios, groups[1].scenarios, groups[2].scenarios, groups[3].scenarios,
-	[]string{Filters100x100, CeilingsMixed},
-)
 
 // Scenarios returns the names of all scenarios in the order of the report.
 func Scenarios() []string {

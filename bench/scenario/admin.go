@@ -67,7 +67,7 @@ func (c AdminCost) Run(ctx context.Context, o Options, out, progress io.Writer) 
 	sheet.Add("admin listener off, readiness check on", measure, "%s", harness.Spread(off))
 	sheet.Add("unwatched", measure, "%s", harness.Spread(unwatched))
 	sheet.Add("watched", measure, "%s", harness.Spread(watched))
-	sheet.Add("watched minus off (goal: under 1)", measure, "%s", harness.Spread(added))
+	sheet.Add("watched minus off", measure, "%s", harness.Spread(added))
 	sheet.Add("the same, if every consumer gets an event before each poll", measure, "%s", harness.Spread(busy))
 	return sheet.WriteReport(out, "Cost of the operator's page", fmt.Sprintf(
 		"%d WebSocket consumers, each of its own session. Delivering their events is not counted.\n"+

@@ -50,7 +50,7 @@ func (h HistoryCost) fullLog(ctx context.Context, launch harness.Launcher, sheet
 		if err != nil {
 			return err
 		}
-		sheet.Add("start", "index and summaries in % of the log's size, by the relay's estimate (goal: at most 5)", "%.2f", 100*index/float64(h.Log.Bytes))
+		sheet.Add("start", "index and summaries in % of the log's size, by the relay's estimate", "%.2f", 100*index/float64(h.Log.Bytes))
 		return errors.Join(lookUpSessions(ctx, r, sheet), h.catchUp(ctx, r, sheet), h.disturb(ctx, r, sheet))
 	})
 }
@@ -108,7 +108,7 @@ func (h HistoryCost) starts(ctx context.Context, launch harness.Launcher, sheet 
 	if err != nil {
 		return fmt.Errorf("start: %w", err)
 	}
-	sheet.Add("start", "CPU until ready, relay / base (goal: at most 1.3)", "%s", seconds.format("%.2f / %.2f s, ratio %s", quotient))
+	sheet.Add("start", "CPU until ready, relay / base", "%s", seconds.format("%.2f / %.2f s, ratio %s", quotient))
 	sheet.Add("start", "whole heap in % of the log's size, relay - base", "%s", heaps.warm().format("%.2f - %.2f, difference %s", difference))
 	return nil
 }

@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -46,7 +45,7 @@ func lookUpSessions(ctx context.Context, relay *harness.Relay, sheet *harness.Sh
 		}
 	}
 	name := fmt.Sprintf("the last 100 events of %d sessions", len(millis))
-	sheet.Add(name, "time (goal: at most 50 ms)", "median %.1f ms, most %.1f ms", harness.Median(millis), slices.Max(millis))
+	sheet.Add(name, "time", "median %.1f ms, most %.1f ms", harness.Median(millis), slices.Max(millis))
 	sheet.Add(name, "read from files", "median %.0f KiB, most %.0f KiB", harness.Median(kib), slices.Max(kib))
 	return nil
 }
@@ -128,7 +127,7 @@ func (h HistoryCost) catchUp(ctx context.Context, relay *harness.Relay, sheet *h
 		return float64(events) / time.Since(start).Seconds(), err
 	})
 	if err == nil {
-		sheet.Add("catching up, unfiltered", "events per second, log / buffers (goal: at least 0.25)", "%s", rates.format("%.0f / %.0f, ratio %s", quotient))
+		sheet.Add("catching up, unfiltered", "events per second, log / buffers", "%s", rates.format("%.0f / %.0f, ratio %s", quotient))
 		sheet.Add("catching up, unfiltered", "CPU per event, log / buffers", "%s", micros.warm().format("%.2f / %.2f us, ratio %s", quotient))
 	}
 	return err
@@ -168,8 +167,8 @@ func (h HistoryCost) disturb(ctx context.Context, relay *harness.Relay, sheet *h
 	})
 	if err == nil {
 		name := fmt.Sprintf("%d live consumers, %d readers of the log", h.Log.Readers, h.Log.Readers)
-		sheet.Add(name, "live p99, with readers - without (goal: at most 10 ms)", "%s", p99.format("%.1f - %.1f ms, difference %s", difference))
-		sheet.Add(name, fmt.Sprintf("cores in use, with readers - without (goal: at most half of %d)", runtime.NumCPU()),
+		sheet.Add(name, "live p99, with readers - without", "%s", p99.format("%.1f - %.1f ms, difference %s", difference))
+		sheet.Add(name, "cores in use, with readers - without",
 			"%s", cores.warm().format("%.2f - %.2f, difference %s", difference))
 	}
 	return err

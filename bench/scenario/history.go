@@ -137,7 +137,7 @@ func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harnes
 		if err != nil {
 			return err
 		}
-		sheet.Add(fmt.Sprint("batches of 100, publishers: ", conns), "CPU per event, with history - without (goal: at most 6 us)",
+		sheet.Add(fmt.Sprint("batches of 100, publishers: ", conns), "CPU per event, with history - without",
 			"%s", micros.format("%.1f - %.1f us, difference %s", difference))
 	}
 	h.Events /= 4 // a request for each takes much longer
@@ -146,7 +146,7 @@ func (h HistoryCost) ingest(ctx context.Context, relays relayPair, sheet *harnes
 		return float64(h.Events) / out.Wall.Seconds(), err
 	})
 	if err == nil {
-		sheet.Add("single events, publishers: 200", "events per second, with history / without (goal: at least 0.5)",
+		sheet.Add("single events, publishers: 200", "events per second, with history / without",
 			"%s", rates.format("%.0f / %.0f, ratio %s", quotient))
 	}
 	return err
@@ -240,7 +240,7 @@ func (h HistoryCost) fanOut(ctx context.Context, relays relayPair, batch int, sh
 		return cpu.Seconds() * 1e6 / float64(out.Deliveries), err
 	})
 	if err == nil {
-		sheet.Add(fmt.Sprintf("fan-out, %d at a time", batch), "CPU per delivery, cluster / alone (goal: at most 1.05)",
+		sheet.Add(fmt.Sprintf("fan-out, %d at a time", batch), "CPU per delivery, cluster / alone",
 			"%s", micros.format("%.2f / %.2f us, ratio %s", quotient))
 	}
 	return err

@@ -29,10 +29,10 @@ func (c LoopCost) Run(ctx context.Context, o Options, out, progress io.Writer) e
 	n := c.Consumers
 	own := Scenario{Consumers: n, Filters: n, Loads: []Load{
 		{SizeBytes: usual, Events: n, Window: burst, Batch: burst}, // creates the sessions
-		{Name: "own session (goal: at most 1.2)", SizeBytes: usual, Events: 2 * n, Window: 1},
+		{Name: "own session", SizeBytes: usual, Events: 2 * n, Window: 1},
 	}}
 	all := Scenario{Consumers: n, Loads: []Load{
-		{Name: "fan-out to all (goal: at most 1.05)", SizeBytes: usual, Events: 20, Warmup: 3, Window: 1},
+		{Name: "fan-out to all", SizeBytes: usual, Events: 20, Warmup: 3, Window: 1},
 	}}
 	var posts Scenario
 	for _, conns := range []int{1, 4, 16} {

@@ -35,14 +35,11 @@ type Scenario struct {
 	Loads   []Load
 	Targets []string
 	// Once lists targets that are measured in the first round only, because
-	// they take long and no goal depends on them.
+	// they take long and the summary does not use them.
 	Once []string
 	// Alternate lists targets that are measured in every second round, the
 	// first one included, because they take long.
 	Alternate []string
-	// Absent maps targets that a goal mentions, but that do not exist, to the
-	// reason.
-	Absent map[string]string
 	// Rounds is how often the scenario is run against each target.
 	Rounds int
 	// Settle is how long connections idle before memory is read; 0 if not needed.

@@ -14,7 +14,7 @@ import (
 )
 
 // Every load is one that the report knows, and every one that the report knows
-// is run: a goal that nobody measures would say nothing for ever.
+// is run: the summary would silently lack one that nobody measures.
 func TestSuiteIsTheReports(t *testing.T) {
 	var run []string
 	for _, s := range Suite() {

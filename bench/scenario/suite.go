@@ -15,9 +15,6 @@ const (
 	large = 16 << 10
 )
 
-// noUring says why no relay writes by io_uring.
-const noUring = "the relay has no io_uring writer: a prototype was 1.2x cheaper per delivery, short of the 1.3x goal (engine/netloop/doc.go)"
-
 // burst is how many events a saturating load publishes at once.
 const burst = 32
 
@@ -65,9 +62,6 @@ func fanOut(kind load.Kind, n, events, bursts, rounds int) []Scenario {
 			SizeBytes: usual, Events: events, Warmup: 3, Window: 1,
 		}},
 	}
-	if kind == load.WebSocket {
-		one.Absent = map[string]string{report.TargetSluiceUring: noUring}
-	}
 	sat := Scenario{
 		Name: name + "-sat", Kind: kind, Consumers: n, Rounds: rounds, Quick: n == 1000,
 		Targets: append([]string{sluice, floorCat, floorCatUring}, joined...), Once: joined,
@@ -83,7 +77,7 @@ func fanOut(kind load.Kind, n, events, bursts, rounds int) []Scenario {
 	case kind == load.SSE:
 		one.Targets, one.Once = one.Targets[:1], nil
 		sat.Targets, sat.Once = sat.Targets[:1], nil
-	case n == 10_000: // goals depend on it
+	case n == 10_000: // the summary uses it
 		one.Rounds, sat.Rounds, sat.Once, sat.Alternate = 7, 7, nil, joined
 	case n == 19_000:
 		one.Targets, one.Once = one.Targets[:3], nil

@@ -49,7 +49,6 @@ const (
 type tlsSide struct {
 	title, target string
 	tls           bool
-	goals         map[string]float64 // for the relay with TLS against it, by load
 
 	results []report.Result
 	missing error
@@ -62,8 +61,8 @@ func (c TLSCost) Run(ctx context.Context, o Options, out, progress io.Writer) er
 	sides := []*tlsSide{
 		{title: "Sluice with TLS", target: sluice, tls: true},
 		{title: "Sluice without TLS", target: sluice},
-		{title: "Sluice behind nginx", target: behindNginx, tls: true, goals: map[string]float64{tlsSingle: 0.5, tlsBatches: 0.4}},
-		{title: "Bun with TLS", target: "bun", tls: true, goals: map[string]float64{tlsSingle: 1.3, tlsBatches: 1.3}},
+		{title: "Sluice behind nginx", target: behindNginx, tls: true},
+		{title: "Bun with TLS", target: "bun", tls: true},
 	}
 	for first := 0; first < c.Rounds; first += roundsPerStart {
 		if err := c.compare(ctx, &o, sides, first, sheet); err != nil {
@@ -151,19 +150,16 @@ func addTLSCosts(sheet *harness.Sheet, sides []*tlsSide) {
 		add(load+", CPU per delivery (us)", load, sides, micros)
 		ours := sides[0].values(load, micros)
 		for _, s := range sides[1:] {
-			ratios, title := s.values(load, micros), s.title
+			ratios := s.values(load, micros)
 			for round := range ratios {
 				ratios[round] = ours[round] / ratios[round]
 			}
-			if goal, ok := s.goals[load]; ok {
-				title += fmt.Sprintf(" (goal: at most %v)", goal)
-			}
-			sheet.Add(load+", "+sides[0].title+" against", title, "%s", harness.Spread(ratios))
+			sheet.Add(load+", "+sides[0].title+" against", s.title, "%s", harness.Spread(ratios))
 		}
 	}
 	relays := sides[:2]
 	add("single, allocations per delivery", tlsSingle, relays, func(r *report.Result) float64 { return *r.AllocsPerDelivery })
-	add("idle consumer, heap (KB; goal: at most 9)", tlsIdle, relays, func(r *report.Result) float64 { return r.Extra[heapPerConn] / 1e3 })
+	add("idle consumer, heap (KB)", tlsIdle, relays, func(r *report.Result) float64 { return r.Extra[heapPerConn] / 1e3 })
 	add("idle consumer, resident (KB)", tlsIdle, sides, func(r *report.Result) float64 { return *r.IdleBytesPerConn / 1e3 })
 	for _, s := range sides {
 		if s.missing != nil {

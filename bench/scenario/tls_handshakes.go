@@ -48,7 +48,7 @@ func (c TLSCost) hang(ctx context.Context, o *Options, sheet *harness.Sheet) err
 	}
 	title := fmt.Sprintf("%d handshakes hang", c.Hanging)
 	sheet.Add(title, "slowest new client while they arrive (ms)", "%s", harness.Spread(arriving))
-	sheet.Add(title, "slowest new client afterwards (ms; goal: at most 1000)", "%s", harness.Spread(hanging))
+	sheet.Add(title, "slowest new client afterwards (ms)", "%s", harness.Spread(hanging))
 	sheet.Add(title, "still open at the end", "%.0f", harness.Median(open))
 	return nil
 }
@@ -66,7 +66,7 @@ func slowestProbe(relay *server, millis *[]float64, f func() error) error {
 // while they reconnect. The others follow a session without events. Reconnects at
 // the same rate on a second relay show how much is due to sharing the cores.
 func (c TLSCost) reconnect(ctx context.Context, o *Options, sheet *harness.Sheet) error {
-	const shorter = 4 // than the goal's load, for the two that it is compared with
+	const shorter = 4 // than the main load, for the two that it is compared with
 	var crowds [2]crowd
 	for i, share := range []int{1, shorter} {
 		relay, err := start(ctx, o, sluiceTarget{}, true, o.Env)
@@ -105,7 +105,7 @@ func (c TLSCost) reconnect(ctx context.Context, o *Options, sheet *harness.Sheet
 	title := fmt.Sprintf("%d events/s; %d others reconnect over %v", steadyRate, c.Others, c.Over)
 	sheet.Add(title, "p99 before (ms)", "%s", harness.Spread(quiet))
 	sheet.Add(title, "p99 meanwhile (ms)", "%s", harness.Spread(same.p99))
-	sheet.Add(title, "meanwhile / before (goal: at most 2)", "%s", harness.Spread(same.ratios))
+	sheet.Add(title, "meanwhile / before", "%s", harness.Spread(same.ratios))
 	title = "others reconnect at that rate to a second relay"
 	sheet.Add(title, "meanwhile / before", "%s", harness.Spread(second.ratios))
 	sheet.Add(title, "its CPU per reconnect (ms)", "%s", harness.Spread(second.cpu))

@@ -10,20 +10,20 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
-func TestTLSCostReportsEveryGoal(t *testing.T) {
+func TestTLSCostReportsEveryFigure(t *testing.T) {
 	o := testOptions(t, testrelay.Environ())
 	o.Peers, o.NginxConf = t.TempDir(), "../../docs/deploy/nginx.conf"
 	var out strings.Builder
 	if err := QuickTLSCost.Run(t.Context(), o, &out, io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	nginx := `nginx \(goal: at most 0.4\) \| \d`
+	nginx := `nginx \| \d`
 	if _, err := exec.LookPath("nginx"); err != nil {
 		nginx = "nginx is not installed"
 	}
 	for _, row := range []string{
-		nginx, "bun is not installed", `Bun with TLS \(goal: at most 1.3\) \| not measured`, `against \| Sluice without TLS \| \d`,
-		`heap .* \| Sluice with TLS \| [1-9]`, `at most 1000\) \| \d`, `still open at the end \| [1-9]`, `at most 2\) \| \d`,
+		nginx, "bun is not installed", `Bun with TLS \| not measured`, `against \| Sluice without TLS \| \d`,
+		`heap .* \| Sluice with TLS \| [1-9]`, `afterwards \(ms\) \| \d`, `still open at the end \| [1-9]`, `meanwhile / before \| \d`,
 	} {
 		if !regexp.MustCompile(row).MatchString(out.String()) {
 			t.Errorf("no %s in\n%s", row, &out)

@@ -86,7 +86,7 @@ func (h TokenHerd) Run(ctx context.Context, launch harness.Launcher, out, progre
 		sheet.Add(side.name, "herd connected after", "%.0f ms", harness.Median(side.connected))
 		sheet.Add(side.name, "relay's CPU time", "%.0f ms", harness.Median(side.cpu))
 	}
-	sheet.Add("signed / plain", "live consumers' p99 (goal: at most 1.5)", "%s", harness.Spread(ratios))
+	sheet.Add("signed / plain", "live consumers' p99", "%s", harness.Spread(ratios))
 	return sheet.WriteReport(out, "A herd with signed tokens", fmt.Sprintf(
 		"%d streams connect at once while %d consumers receive %d events per second for %v.\n"+
 			"Each signed token (Ed25519) is distinct. Medians of %d rounds; client and relay share the machine.",

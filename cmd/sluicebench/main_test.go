@@ -107,12 +107,14 @@ func TestReport(t *testing.T) {
 	r := &report.Report{Format: report.Format, Suite: report.SuiteFull, Results: []report.Result{{
 		Scenario: report.FanoutWS1kOne, Title: "1000 consumers", Target: report.TargetSluice, Round: 1, Consumers: 1000,
 		Events: 10, Deliveries: 10_000, Wall: time.Second, ServerCPU: 50 * time.Millisecond,
+	}, {
+		Scenario: report.FanoutWS1kOne, Target: report.TargetFloor, Round: 1, Deliveries: 10_000, ServerCPU: 25 * time.Millisecond,
 	}}}
 	if err := report.WriteFile(results, r); err != nil {
 		t.Fatal(err)
 	}
 	code, out, errs := run(t, "report", results)
-	if code != exitOK || !strings.Contains(out, "| Scenario |") || !strings.Contains(out, "not measured") {
+	if code != exitOK || !strings.Contains(out, "1k 2.00x") {
 		t.Errorf("exit %d, %q, %q", code, out, errs)
 	}
 	text, err := os.ReadFile(filepath.Join(dir, markdownFile))

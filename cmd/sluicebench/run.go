@@ -40,13 +40,13 @@ const (
 
 const runHelp = `Runs each scenario against the relay and its rivals, using the same client. Each
 server runs in a separate process. Writes results.json, report.md and plots to the
---out directory, and prints the table of goals.
+--out directory, and prints a summary.
 
    sluicebench run --out bench/out
    sluicebench run --only 'fanout-ws-10k-*' --targets sluice,floor --rounds 5
 
 The exit code is 1 if the relay lost, repeated or reordered an event, or if a load
-failed. A missed goal does not count as a failure.`
+failed.`
 
 // errWrong means that the relay delivered incorrectly, not just slowly.
 var errWrong = errors.New("a load failed or the relay delivered events incorrectly: see the report")
@@ -142,7 +142,7 @@ func (a *app) write(dir string, rep *report.Report) error {
 	return a.render(dir, rep)
 }
 
-// render writes the Markdown and plots, and prints the table of goals.
+// render writes the Markdown and plots, and prints a summary.
 func (a *app) render(dir string, rep *report.Report) (err error) {
 	if _, err := report.WritePlots(dir, rep); err != nil {
 		return err
