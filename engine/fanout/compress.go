@@ -40,7 +40,7 @@ func (c Compress) MinMembers() int {
 // pays reports whether to compress for so many recipients. c may be nil.
 func (c *Coding) pays(members int) bool { return c != nil && members >= c.MinMembers }
 
-// chooseCompression decides how the pass encodes g's batch. A group that is too
+// chooseCompression decides how g's batch is encoded. A group that is too
 // small to pay for a batch of its own can share single events with its equals on
 // other loops. Connections are spread evenly, so their number is estimated from
 // g's. One member is left out, because even a unique subscription has one.
@@ -74,7 +74,7 @@ func (c *Coding) nextUnit(recs []Record) (n, size int) {
 // encodeGroup builds the group's batch unit by unit. It returns false when the
 // deadline came first; the next call continues.
 func (s *Set) encodeGroup(g *Group, deadline time.Time) (done bool) {
-	b, c := g.batch, g.coding
+	b, c := g.sealed.batch, g.coding
 	for len(b.ends) < len(b.recs) {
 		recs := b.recs[len(b.ends):]
 		if g.singly {
@@ -188,7 +188,7 @@ func (b *Batch) endUnit(c *Coding, text []byte, n, saved int) {
 	b.saved += u.saved
 }
 
-// keep returns a copy of the pass's units for the queues of lagging members, or
+// keep returns a copy of the batch's units for the queues of lagging members, or
 // nil if the batch is plain. All of them share one copy.
 func (b *Batch) keep() *Batch {
 	if b.kept == nil && len(b.units) > 0 {

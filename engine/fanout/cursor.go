@@ -191,17 +191,15 @@ func (b *Batch) appendTrailer() {
 	}
 }
 
-// addTrailer ends the group's batch likewise.
-func (s *Set) addTrailer(g *Group) {
-	defer s.endOnPanic(g)
-	for i := len(g.batch.recs) - 1; i >= 0; i-- {
-		last := &g.batch.recs[i]
-		if sub := g.subs[last.sub]; sub.Cursor != nil {
-			r := Record{entry: last.entry, n: g.n, sub: last.sub, trailer: true}
+// trailerOf returns the record that ends a batch of the group likewise, if one does.
+// It has the ordinal of the record before it.
+func (g *Group) trailerOf(recs []Record) (r Record, ok bool) {
+	for i := len(recs) - 1; i >= 0 && g.trailer; i-- {
+		if sub := g.subs[recs[i].sub]; sub.Cursor != nil {
+			r = Record{entry: recs[i].entry, n: recs[len(recs)-1].n, sub: recs[i].sub, trailer: true}
 			r.size = uint32(len(sub.frame(&r)))
-			g.n++
-			g.batch.recs, g.batch.trailers, g.size = append(g.batch.recs, r), 1, g.size+int(r.size)
-			return
+			return r, true
 		}
 	}
+	return r, false
 }

@@ -3,10 +3,13 @@
 // connection's one output order. It knows no protocol and no reactor: selectors
 // and frames come through interfaces, sockets are a loop.Transport.
 //
-// A Set is the state of one loop. It reads the log in passes from its cursor:
-// the index finds the groups that an entry touches, each touched group gets one
-// batch, and the same bytes are written to each of its members. A Member is one
-// connection:
+// A Set is the state of one loop. It reads the log from its cursor: the index
+// finds the groups that an entry touches, and each adds a record to its next
+// batch, a pending. A pending is due at once, or after its subscription's delay
+// (delay.go). When its turn comes it is sealed, and the same bytes are written to
+// each member (send.go). Each turn matches first and then writes, urgent batches
+// before routine ones, so a busy loop makes larger batches by itself. A Member is
+// one connection:
 //
 //	Idle -> CatchUp -> Live -> CatchUp -> ... -> Ended
 //
@@ -49,7 +52,7 @@
 // in the replay sees the set active and rings.
 //
 // A Waker rings only the loops that have indexed one of a new entry's keys, or
-// have a selector without keys. It records its findings, so a pass skips other
+// have a selector without keys. It records its findings, so matching skips other
 // entries unread. One lock orders routing and index changes: an entry is either
 // routed with a new group's keys, or read by that group's loop unaided. A loop
 // also wakes when a member parks, and after each eighth of the log's window. So
@@ -61,7 +64,8 @@
 // Set.Reached. If a selector or an event panics, only the members of the
 // affected group are ended.
 //
-// Specification: the relay contract, sections 8, 12.4 (R324 to R329) and 15.
+// Specification: the relay contract, sections 8, 12.4 (R324 to R329) and 15, and
+// the contract of the delay.
 //
 // Invariants:
 //
@@ -70,7 +74,7 @@
 //     a gap, shed events or a cut is reported. A subscription whose replay is
 //     interrupted receives nothing more. A member in CatchUp skips withdrawn
 //     entries without a report.
-//   - FANOUT-2 (CORE-4): a pass checks the clock every LookWrites writes, every
+//   - FANOUT-2 (CORE-4): a set checks the clock every LookWrites writes, every
 //     few hundred selectors and after each compressed unit; a catch-up checks it
 //     after each window.
 //   - FANOUT-3 (CORE-5): a member holds at most HardBytes plus one item and one
@@ -84,20 +88,25 @@
 //   - FANOUT-5: a peer receives a unit from its first frame on, with none skipped
 //     and nothing compressed in between. A unit holds only frames that each of
 //     its recipients may see.
+//   - FANOUT-6: a group has at most one open and one sealed batch. Matching waits
+//     while an open one is full, or one is a quarter of the window behind.
 //
 // Surprises:
 //
 //   - A batch of one frame is the entry's own bytes, so Batch.bytes must not be
 //     reused.
-//   - A member that joins during a pass starts at the pass's end. One that
-//     leaves before its turn stays at the start, and its slot is a tombstone
-//     until the pass ends.
+//   - A member that joins a group, or gets a reply, needs only the later records
+//     of the group's open batch. It gets those in a batch of its own.
+//   - A member that leaves goes back to the first record that it has not got. Its
+//     slot is a tombstone until the sealed batch is written.
 //   - A lagging member is still matched with its group; it has only left the
 //     batch.
 //
 // Rejected designs:
 //
 //   - Positions per connection and delivery: 10,000 map writes for one event.
+//   - Sending a whole group's waiting events for one member's reply: one client
+//     could end the delay of 255 others.
 //   - A cursor per subscription: two subscriptions of a connection would lose
 //     ingest order (R193).
 //   - Continuing an overtaken reader without a Cursor from the session buffers:

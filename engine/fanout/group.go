@@ -9,12 +9,14 @@ import (
 )
 
 // Group is the live members of one loop that have equal subscription lists and
-// codings. One match and one batch serve them all. Owned by the loop.
+// codings, or some hundred of them if they have a delay. One match and one batch
+// serve them all. Owned by the loop.
 type Group struct {
 	key     string
 	subs    []*Sub  // from the first member; only selector and form matter
 	track   bool    // positions are kept, for closing frames
 	trailer bool    // a subscription has a Cursor with a Trailer
+	delays  bool    // a subscription has a delay
 	coding  *Coding // of all members; nil for none
 	members []*Member
 	holes   int // tombstones in members
@@ -24,17 +26,21 @@ type Group struct {
 	n    uint64 // ordinal of the next record
 	last positions[groupPosKey]
 
-	// During a pass.
-	stamp    stream.Pos // the pass's end, when the group is touched by it
-	batch    *Batch
-	size     int
-	done     bool
-	compress bool
-	singly   bool // compress each event on its own, once for all loops
+	prev, next *Group // in the ring of groups with this key
 
-	// recent caches the latest batches built for lagging members.
-	recent   [8]*Batch
-	recentAt int
+	open   *pending // collects matches; nil if there are none
+	sealed *pending // is being written; nil if none is
+	// How the sealed batch is encoded.
+	compress bool
+	singly   bool // each event on its own, once for all loops
+
+	recent *recentBatches // nil unless members lag
+}
+
+// recentBatches caches the latest batches built for a group's lagging members.
+type recentBatches struct {
+	batches [8]*Batch
+	at      int
 }
 
 // groupSub is the subscription g.subs[sub].
@@ -49,6 +55,7 @@ func appendGroupKey(b []byte, m *Member) []byte {
 	for _, s := range m.subs {
 		c := s.Selector.Canonical()
 		b = append(b, byte(s.Form), boolByte(s.Track), boolByte(s.Cursor != nil))
+		b = binary.AppendUvarint(b, uint64(s.DelayMillis))
 		b = binary.AppendUvarint(b, uint64(len(c)))
 		b = append(b, c...)
 	}
@@ -62,23 +69,20 @@ func boolByte(v bool) byte {
 	return 0
 }
 
-// add appends one matched entry to the pass's batch.
-func (g *Group) add(e *stream.Entry, sub uint16) {
+// record returns the record of a match, and counts it in the group's positions.
+func (g *Group) record(e *stream.Entry, sub uint16) Record {
 	r := Record{entry: e, n: g.n, sub: sub}
-	size := len(g.subs[sub].frame(&r))
-	r.size = uint32(size)
+	r.size = uint32(len(g.subs[sub].frame(&r)))
 	g.n++
 	if g.subs[sub].Track && e.Sequenced {
 		r.prev = g.last.swap(r.key(), position{e.Sequence, e.Pos()})
 	}
-	g.batch.recs = append(g.batch.recs, r)
-	g.size += size
+	return r
 }
 
-// build concatenates the frames of the pass into one run of bytes. A batch of
-// one frame is the entry's own bytes. A batch to be encoded starts empty.
-func (g *Group) build() {
-	b := g.batch
+// build concatenates the frames of b into one run of bytes. A batch of one frame
+// is the entry's own bytes. A batch to be encoded starts empty.
+func (g *Group) build(b *Batch) {
 	if g.coding.encodes(g.compress) {
 		b.bytes = b.buf[:0]
 		return
@@ -104,20 +108,23 @@ func (b *Batch) appendFrames(recs []Record, subs []*Sub) {
 // lagBatch is runQueue.build with a cache: lagging members that start at the
 // same record and have skipped none share the batch.
 func (g *Group) lagBatch(q *runQueue, maxBytes int) *Batch {
-	for _, b := range g.recent {
+	if g.recent == nil {
+		g.recent = new(recentBatches)
+	}
+	r := g.recent
+	for _, b := range r.batches {
 		if b != nil && b.recs[0].n == q.first().n && q.holds(b) {
 			q.popRecords(len(b.recs))
 			return b
 		}
 	}
 	b := q.build(g.subs, g.coding, maxBytes)
-	g.recent[g.recentAt] = b
-	g.recentAt = (g.recentAt + 1) % len(g.recent)
+	r.batches[r.at], r.at = b, (r.at+1)%len(r.batches)
 	return b
 }
 
 // build pops records from q into a batch of at most maxBytes, but at least one
-// record or unit. It compresses nothing: it joins the units of the passes, and
+// record or unit. It compresses nothing: it joins the units of the group's batches, and
 // records that have none go uncompressed.
 func (q *runQueue) build(subs []*Sub, c *Coding, maxBytes int) *Batch {
 	b := &Batch{}
@@ -168,10 +175,10 @@ func (q *runQueue) popRecords(n int) {
 	}
 }
 
-// leave removes m. While a pass serves the group, its slot becomes a tombstone.
-func (g *Group) leave(m *Member, inPass bool) {
+// leave removes m. While a batch is being written, its slot becomes a tombstone.
+func (g *Group) leave(m *Member) {
 	m.setLagging(false)
-	if inPass {
+	if g.sealed != nil {
 		g.members[m.place] = nil
 		g.holes++
 	} else {
@@ -184,7 +191,7 @@ func (g *Group) leave(m *Member, inPass bool) {
 	m.group = nil
 }
 
-// compact closes the holes that a pass left.
+// compact removes the tombstones.
 func (g *Group) compact() {
 	if g.holes == 0 {
 		return

@@ -7,7 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// enqueue queues the matches of a pass for a lagging member. The limits apply
+// enqueue queues the records of a batch for a lagging member. The limits apply
 // when QueuedBytes exceeds them before a record is added, so an idle consumer
 // always accepts one item of any size (R420, R422).
 func (m *Member) enqueue(b *Batch) {
@@ -17,12 +17,12 @@ func (m *Member) enqueue(b *Batch) {
 	}
 	lim := &m.set.limits
 	m.watch()
-	after := m.QueuedBytes() + int64(m.group.size)
+	after := m.QueuedBytes() + int64(b.size)
 	keeps := after > min(lim.SoftBytes, lim.HardBytes) && m.cursorSub() != nil
 	sheds := after > lim.SoftBytes && !keeps && m.stalled()
 	if after <= lim.HardBytes && !sheds && len(m.lag.dropped) == 0 {
 		b.recsHeld = true
-		m.lag.queue.push(b.recs, int64(m.group.size), b.keep())
+		m.lag.queue.push(b.recs, int64(b.size), b.keep())
 		return
 	}
 	for i := range b.recs {
@@ -155,14 +155,10 @@ func (m *Member) dropLag() {
 }
 
 func (s *Set) newLag() *lag {
-	n := len(s.lags)
-	if n == 0 {
-		return new(lag)
+	if l := popSpare(&s.lags); l != nil {
+		return l
 	}
-	l := s.lags[n-1]
-	s.lags[n-1] = nil
-	s.lags = s.lags[:n-1]
-	return l
+	return new(lag)
 }
 
 // freeLag recycles an empty, unreferenced queue. The queue of an ended member
@@ -179,7 +175,7 @@ func (s *Set) freeLag(l *lag) {
 // missed the shed events.
 func (m *Member) rebase() {
 	if m.group.track {
-		m.foldPositions(m.unserved())
+		m.foldPositions(nil)
 	}
 	m.start = m.set.servedUpTo(m)
 }
@@ -283,9 +279,12 @@ func (m *Member) ownPrev(r *Record) position {
 	return m.former.before[m.ownKey(r)]
 }
 
-// foldPositions copies the group's positions into the member. undo lists
-// records that the group has counted but the member will not receive.
-func (m *Member) foldPositions(undo []Record) {
+// foldPositions copies the group's positions into the member. It takes back
+// rest, the records of a batch that the member has refused, and those that it has
+// not been offered yet.
+func (m *Member) foldPositions(rest []Record) {
+	sealed, open := m.unserved()
+	undo := slices.Concat(rest, sealed, open)
 	var dropped map[groupPosKey]shedAt
 	if m.lag != nil {
 		dropped, m.lag.dropped = m.lag.dropped, nil

@@ -66,8 +66,8 @@ func (m *Member) unread() int64 {
 // Limits returns the limits in force. Any goroutine.
 func (s *Set) Limits() Limits { return s.limits }
 
-// ObserveDelay records the age of a pass's oldest event at its last write.
-// Protocols that run their own passes call it too. Loop only.
+// ObserveDelay records the age of a pass's oldest event at its last write, less
+// the wait that was planned for it. Protocols that run their own passes call it too. Loop only.
 func (s *Set) ObserveDelay(d time.Duration) {
 	s.delays.observe(d)
 	s.longestDelay = max(s.longestDelay, d)

@@ -147,18 +147,18 @@ const maxEnding = 256
 //  1. Subscribe reads the log's next position, 4, and B enters CatchUp with that
 //     cursor. Events below 4 will come from the session buffers and the others
 //     from the log, so none is missed or repeated.
-//  2. Events 4 and 5 arrive while B's socket is full. A pass writes them to A and
-//     moves the loop's cursor to 6. They are not queued for B.
+//  2. Events 4 and 5 arrive while B's socket is full. The loop moves its cursor
+//     to 6 and writes them to A. They are not queued for B.
 //  3. B's socket drains. B replays 2 and 3 (replayStep) and reads 4 and 5 from
 //     the log (readLog). Its cursor now equals the loop's, so it joins A's group.
-//  4. Events 6 and 7 arrive. A pass builds one batch and writes it to both. B's
+//  4. Events 6 and 7 arrive. The loop builds one batch and writes it to both. B's
 //     socket accepts only 150 bytes, so B lags: its Output keeps a reference to
 //     the batch and the offset 150.
 //  5. Event 8 arrives. B is still matched with its group, but only queues the
 //     Record (enqueue). When the socket drains, Writable sends the last 50 bytes
 //     of 7, and then 8. Had the queue passed HardBytes, B would have returned to
 //     CatchUp (pace) or, if stalled, been cut.
-//  6. Event 9 arrives, and B adds a subscription before the next pass. B leaves
+//  6. Event 9 arrives, and B adds a subscription before it is matched. B leaves
 //     the group with cursor 9; the new subscription starts at 10. B reads 9 for
 //     the old subscription only, sends the acknowledgement, and joins the group
 //     for its new list.
@@ -178,16 +178,17 @@ type Member struct {
 	state   state
 	replays bool       // CatchUp: the first task has begun
 	queued  bool       // CatchUp: in set.ready
-	parked  bool       // in set.waiting
+	parked  bool       // in set.waiting or set.unparked
 	lags    bool       // Live: counted in group.lagging
 	paced   bool       // CatchUp: left its group with a full queue; subs are unchanged
 	watched bool       // in set.watched
 	place   int32      // Live: in group.members
+	answers bool       // Live: a reply or Finish waits for the group's next batch
 	group   *Group     // Live
 	subs    []*Sub     // unchanged while the member is live
-	cursor  stream.Pos // in CatchUp: next position of the log to read
+	cursor  stream.Pos // CatchUp: next position of the log to read; Live: it needs no earlier record
 	since   stream.Pos // when subs last changed; it cannot join a group earlier
-	start   stream.Pos // where it joined its group; it skips earlier passes
+	start   stream.Pos // the group's positions hold for it from here on
 
 	finishAt stream.Pos // 0 until Finish was called
 
@@ -309,24 +310,17 @@ func (m *Member) setLagging(v bool) {
 func (m *Member) proceed() {
 	switch m.state {
 	case stateLive:
-		served := m.set.servedUpTo(m)
-		m.sendReplies(served)
-		switch {
-		case m.finishing() && served >= m.finishAt:
-			m.finished()
-		case m.replies.count() > 0 || m.finishing():
-			m.park()
-		}
+		m.answer()
 	case stateCatchUp:
 		if !m.behind() && !m.queued && !m.parked {
 			m.queued = true
-			m.set.ready = append(m.set.ready, m)
+			m.set.ready.push(m)
 			m.set.lp.Ring()
 		}
 	}
 }
 
-// park waits for the end of the next pass.
+// park waits until the set's cursor moves.
 func (m *Member) park() {
 	if !m.parked {
 		m.parked = true
@@ -410,11 +404,8 @@ func (s *Set) cutUndo(m *Member, c Cut, undo []Record) {
 }
 
 // leaveGroup removes a live member from its group and copies the group's
-// positions. undo lists records of the current pass that it will not receive.
+// positions. undo lists records of a batch that it will not receive.
 func (m *Member) leaveGroup(undo []Record) {
-	if undo == nil {
-		undo = m.unserved()
-	}
 	l := &formerGroup{subs: m.subs}
 	if m.group.track {
 		l.before = m.base
@@ -422,13 +413,4 @@ func (m *Member) leaveGroup(undo []Record) {
 	}
 	m.former = l
 	m.set.leave(m)
-}
-
-// unserved returns the records of the current pass that its group counts and
-// that this member has not got yet.
-func (m *Member) unserved() []Record {
-	if b := m.group.batch; b != nil && (m.set.pass.to == 0 || m.set.servedUpTo(m) < m.set.pass.to) {
-		return b.recs
-	}
-	return nil
 }

@@ -12,6 +12,7 @@ type Batch struct {
 	recs  []Record // recs[i] describes frame i; nil if the frames are not events
 
 	trailers int // how many of recs are trailers
+	size     int // of a group's frames, before encoding
 
 	units []unit // empty unless bytes are in a Coding
 	saved int    // bytes that compression saved

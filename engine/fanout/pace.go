@@ -8,11 +8,11 @@ import (
 
 // pace takes a live member whose queue is full out of its group. Once the queue
 // is sent, it reads the log at its own pace, beginning with the entry of rest[0].
-// rest are the records of the current pass that it did not queue.
+// rest are the records of a batch that it did not queue.
 func (m *Member) pace(rest []Record) {
-	m.cursor = rest[0].entry.Pos()
 	m.notePlace(rest[0].entry, true)
 	m.leaveGroup(rest)
+	m.cursor = rest[0].entry.Pos()
 	m.state, m.paced = stateCatchUp, true
 	m.set.catching[m] = struct{}{}
 	if m.stalled() {
@@ -40,7 +40,7 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 		*a = lookahead{from: m.cursor, to: m.cursor}
 		return true
 	}
-	for n := 0; a.to < s.edge(); a.to++ {
+	for n := 0; a.to < s.cursor; a.to++ {
 		if m.outOfTime(&n, deadline) {
 			return false
 		}
@@ -85,7 +85,7 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 		m.cursor = a.to
 		m.countShed(a.count)
 	}
-	for n := 0; m.cursor < s.edge(); m.cursor++ {
+	for n := 0; m.cursor < s.cursor; m.cursor++ {
 		if m.outOfTime(&n, deadline) {
 			return false
 		}

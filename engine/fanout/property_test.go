@@ -47,6 +47,7 @@ var opKinds = []struct {
 	{22, "turn briefly", func(r *run, o op) { r.loop(o).Turn(1 + o.b%4) }},
 	{5, "turn", func(r *run, o op) { r.loop(o).Turn(0) }},
 	{2, "wait", (*run).wait},
+	{4, "tick", func(r *run, o op) { r.engine.Clock.Advance(time.Duration(o.b%20) * time.Millisecond) }},
 	{1, "stop", (*run).stop},
 	{1, "close", func(r *run, o op) { r.conn(o).Close() }},
 	{1, "reset", func(r *run, o op) { r.conn(o).Socket.Reset() }},
@@ -60,6 +61,9 @@ type shape struct {
 	first   int  // connections at the beginning
 	tagged  bool // several subscriptions a connection, told apart by form
 	fragile bool // selectors that panic, and events that make them
+
+	delays  []int // of subscriptions, in milliseconds
+	urgents int   // one event in so many is urgent
 
 	codings    []fanout.Coding // given to the connections in turn
 	minMembers int
@@ -95,6 +99,9 @@ func newShape(rng *rand.Rand) shape {
 		first:   1 + rng.IntN(10),
 		tagged:  rng.IntN(3) > 0,
 		fragile: rng.IntN(8) == 0,
+
+		delays:  [][]int{{0}, {0}, {30}, {10_000}, {0, 30, 10_000}}[rng.IntN(5)],
+		urgents: pick(4, 40),
 
 		codings:    codingMixes[rng.IntN(len(codingMixes))],
 		minMembers: pick(1, 1, 2),
@@ -151,8 +158,11 @@ func (r *run) finish() error {
 	for _, c := range r.conns {
 		c.Socket.Room(simloop.Unlimited)
 	}
-	if err := r.engine.Settle(100_000); err != nil {
-		return err
+	for _, wait := range []time.Duration{0, 10 * time.Second} {
+		r.engine.Clock.Advance(wait)
+		if err := r.engine.Settle(100_000); err != nil {
+			return err
+		}
 	}
 	if n := r.engine.Panics(); n > 0 && !r.fragile {
 		return fmt.Errorf("%d panics", n)
@@ -203,9 +213,12 @@ func (r *run) append(o op) {
 	ev := &simloop.Event{
 		Session:  fmt.Sprintf("s%d", i),
 		Name:     fmt.Sprintf("n%d", len(r.entries)),
-		Severity: simloop.Severity(o.c % 4),
+		Severity: simloop.Severity(o.c % 3),
 		Bytes:    20 + o.d%150,
 		Attrs:    []string{fmt.Sprintf("k=%d", o.d%3)},
+	}
+	if o.c%r.urgents == 3 {
+		ev.Severity = simloop.Error
 	}
 	switch kind := o.b % 20; {
 	case kind == 0 && len(r.past) > 0:
@@ -247,7 +260,7 @@ func (r *run) subscribe(o op) {
 	if err != nil {
 		panic(err)
 	}
-	sub := &fanout.Sub{ID: "a", Selector: selector, Track: o.c%7 > 0}
+	sub := &fanout.Sub{ID: "a", Selector: selector, Track: o.c%7 > 0, DelayMillis: uint16(r.delays[o.d/5%len(r.delays)])}
 	if r.tagged {
 		slot := o.c % 4
 		generation := 0
@@ -368,7 +381,8 @@ func report(t *testing.T, seed uint64, sh shape, ops []op, err error) {
 // compares what the peers received with a naive model: every selected entry
 // exactly once and in order, replay before live, or a gap, a shed notice, or a
 // cut with the positions that the peer really has (FANOUT-1, FANOUT-4, R192, R193, R329,
-// R420 to R430). Half of the runs use compression. Covers R422, R424a and R712.
+// R420 to R430). Half of the runs use compression, and more use delays.
+// Covers R422, R424a, R712 and R1027.
 func TestProperty(t *testing.T) {
 	if *seedFlag != 0 {
 		playSeed(t, *seedFlag)

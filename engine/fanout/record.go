@@ -21,6 +21,16 @@ type Record struct {
 
 func (r *Record) key() groupPosKey { return groupPosKey{r.entry.Session, r.sub} }
 
+func withdrawn(r Record) bool { return r.entry.Withdrawn() }
+
+// sizeOf returns the bytes of the frames of recs.
+func sizeOf(recs []Record) (n int) {
+	for i := range recs {
+		n += int(recs[i].size)
+	}
+	return n
+}
+
 // position is the last entry of one session that one subscription got.
 type position struct {
 	seq stream.Sequence
@@ -81,7 +91,7 @@ func (p positions[K]) prune() {
 type run struct {
 	recs  []Record
 	bytes int64 // before encoding
-	// encoded, if set, holds the units of the pass whose last records are recs.
+	// encoded, if set, holds the units of the batch whose last records are recs.
 	encoded *Batch
 }
 

@@ -121,7 +121,7 @@ func (m *Member) feed(deadline time.Time) {
 // windows, and a subscription whose end they acknowledge ends immediately.
 func (m *Member) feedStep() (more bool) {
 	m.removeEnded(m.cursor)
-	switch edge := m.set.edge(); {
+	switch edge := m.set.cursor; {
 	case m.replies.count() > 0 && (m.replays || m.replies.list[0].barrier <= m.cursor):
 		barrier := m.replies.list[0].barrier
 		m.out.sendOrdered(m.popReply())

@@ -45,7 +45,7 @@ func (m *Member) await(h stream.Pos, frame []byte) {
 	m.replies.bytes += int64(len(frame))
 }
 
-// maxReplies bounds the replies that wait for a pass, which takes milliseconds.
+// maxReplies bounds the replies that wait for a batch, which takes milliseconds.
 const maxReplies = 1 << 14
 
 // cutIfOverLimit cuts a member that owes more than HardBytes and reports
@@ -83,6 +83,40 @@ func (m *Member) Reply(frame []byte) {
 		m.await(h, frame)
 		m.proceed()
 	}
+}
+
+// answer sends the replies of a live member that may go now, and completes Finish.
+// Events that they must follow do not wait for a delay.
+func (m *Member) answer() {
+	for m.state == stateLive && m.barrier() != never {
+		served := m.set.servedUpTo(m)
+		m.sendReplies(served)
+		switch next := m.barrier(); {
+		case next == never:
+		case m.finishing() && served >= m.finishAt:
+			m.finished()
+		case next > m.set.cursor:
+			m.park()
+			return
+		case m.held():
+			m.sendHeld()
+		default:
+			m.answers = true
+			return
+		}
+	}
+}
+
+// barrier returns the first position that a reply or Finish waits for, or never.
+func (m *Member) barrier() stream.Pos {
+	p := never
+	if m.replies.count() > 0 {
+		p = m.replies.list[0].barrier
+	}
+	if m.finishing() {
+		p = min(p, m.finishAt)
+	}
+	return p
 }
 
 // Urgent sends a frame at the next frame boundary. frame is shared from now on.

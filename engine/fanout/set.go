@@ -14,7 +14,7 @@ import (
 type Limits struct {
 	SoftBytes   int64 // above it, a stalled member's droppable entries are shed (R420)
 	HardBytes   int64 // above it, a member is cut if stalled, else paced (R422)
-	BatchBytes  int   // per group and pass
+	BatchBytes  int   // per batch of a group
 	LagBytes    int   // per batch for lagging members
 	WindowBytes int   // per replay step (R423)
 	// LookWrites is the number of writes between clock checks. A write costs 7 to
@@ -48,8 +48,8 @@ func (l Limits) withDefaults() Limits {
 }
 
 const (
-	// passEntries bounds how many entries one pass looks at.
-	passEntries = 4096
+	// stepEntries bounds how many entries one step of matching looks at.
+	stepEntries = 4096
 	// triesPerCheck is roughly how many selectors run between clock checks: some
 	// tens of microseconds.
 	triesPerCheck = 256
@@ -66,9 +66,8 @@ const (
 // Set is the fan-out state of one loop: its members, groups, index, and its
 // cursor into the log. All methods are loop only unless they say otherwise.
 //
-// A pass delivers the entries [cursor, pass.to) to the matching groups. A
-// member has been served up to cursor before its turn in the pass, and up to
-// pass.to afterwards; see servedUpTo.
+// The entries before the cursor have been matched. A live member has got those
+// that it selects, or its group has a pending with them; see servedUpTo.
 type Set struct {
 	// Immutable after construction.
 	log     *stream.Log
@@ -80,12 +79,22 @@ type Set struct {
 	others  int     // how many other sets share the Waker
 
 	// Owned by the loop.
-	groups  map[string]*Group
-	index   Index[groupSub]
-	cursor  stream.Pos
-	pass    pass
-	ready   []*Member // in CatchUp and able to write
-	waiting []*Member // ahead of the cursor, or with a reply ahead of it
+	groups     map[string]*Group // of equal ones, the first in their ring
+	groupCount int
+	index      Index[groupSub]
+	cursor     stream.Pos
+	step       step
+	pass       pass
+	fullTurns  int // in a row, that ended with batches due
+
+	unsent pendingList                 // all, oldest first
+	young  *pending                    // the first of them that hurryOld has not seen
+	due    [rankUrgent + 1]pendingList // by rank; none is held
+	full   int                         // open ones of BatchBytes
+
+	ready    memberQueue // in CatchUp and able to write
+	waiting  []*Member   // ahead of the cursor, or with a reply ahead of it
+	unparked memberQueue // were waiting when the cursor moved
 
 	routedFrom stream.Pos // routes from here on cover the whole index
 
@@ -97,6 +106,10 @@ type Set struct {
 	watched    map[*Member]progress // members that lag or are paced
 	checks     []*Member            // still to do in this round of checks
 	checkTimer loop.Timer
+
+	pendings   []*pending // free list
+	records    [][]Record // free list
+	recordRoom int        // the capacity of all records
 
 	spare   []*Batch
 	entries []*stream.Entry // scratch of replays
@@ -116,7 +129,7 @@ type Set struct {
 	reached atomic.Uint64 // copy of cursor for other goroutines
 	passed  atomic.Int64  // bytes of the log that are behind the cursor
 
-	// OnProgress, when set, is called after each pass. Set before use.
+	// OnProgress, when set, is called when the cursor has moved. Set before use.
 	OnProgress func()
 }
 
@@ -162,7 +175,7 @@ func (s *Set) Stats() Stats { return s.stats }
 func (s *Set) Members() int { return s.members }
 
 // Groups returns how many groups of live members the set has. Loop only.
-func (s *Set) Groups() int { return len(s.groups) }
+func (s *Set) Groups() int { return s.groupCount }
 
 // activate makes the loop follow the log and returns the position from which a
 // subscription registered now is live. The order matters: an append that is not
@@ -180,7 +193,7 @@ func (s *Set) activate() stream.Pos {
 
 // deactivate stops following the log when the last subscription has gone.
 func (s *Set) deactivate() {
-	if s.members == 0 && s.pass.to == 0 {
+	if s.members == 0 {
 		s.active.Store(false)
 		s.reached.Store(^uint64(0))
 	}
@@ -191,58 +204,41 @@ func (s *Set) setCursor(p stream.Pos) {
 	s.reached.Store(uint64(p))
 }
 
-// Drain implements loop.Drainer. It alternates between passes and members that
-// are catching up, until deadline.
-func (s *Set) Drain(deadline time.Time) (more bool) {
-	for {
-		if !s.runPass(deadline) || !s.feedReady(deadline) || !s.runChecks(deadline) || !s.skim(deadline) {
-			return true
-		}
-		if len(s.ready) == 0 && (!s.active.Load() || s.log.Next() == s.cursor) {
-			return false
-		}
-		if !s.lp.Now().Before(deadline) {
-			return true
-		}
+// unpark lets the members that waited for the cursor go on.
+func (s *Set) unpark() {
+	for _, m := range s.waiting {
+		s.unparked.push(m)
 	}
+	clear(s.waiting)
+	s.waiting = s.waiting[:0]
 }
 
-// unpark resumes the members that waited for the cursor.
-func (s *Set) unpark() {
-	if len(s.waiting) == 0 {
-		return
-	}
-	w := s.waiting
-	s.waiting = nil
-	for _, m := range w {
-		if m.parked {
-			m.parked = false
-			m.proceed()
+// resume continues unparked members. It returns false when the deadline came first.
+func (s *Set) resume(deadline time.Time) bool {
+	for n := 1; s.unparked.len() > 0; n++ {
+		m := s.unparked.pop()
+		m.parked = false
+		m.proceed()
+		if n%s.limits.LookWrites == 0 && s.unparked.len() > 0 && !s.lp.Now().Before(deadline) {
+			return false
 		}
 	}
-	if len(s.waiting) == 0 {
-		clear(w)
-		s.waiting = w[:0]
-	}
+	return true
 }
 
 // feedReady feeds each member that was ready when it was called, once. It
 // returns false when the deadline came first.
 func (s *Set) feedReady(deadline time.Time) bool {
-	n := len(s.ready)
-	for i := range n {
-		m := s.ready[i]
-		s.ready[i] = nil
+	for i := range s.ready.len() {
+		m := s.ready.pop()
 		m.queued = false
 		if m.state == stateCatchUp {
 			s.feedContained(m, deadline)
 		}
 		if i&7 == 7 && !s.lp.Now().Before(deadline) {
-			s.ready = append(s.ready[:0], s.ready[i+1:]...)
 			return false
 		}
 	}
-	s.ready = append(s.ready[:0], s.ready[n:]...)
 	return true
 }
 
@@ -256,55 +252,9 @@ func (s *Set) feedContained(m *Member, deadline time.Time) {
 	m.feed(deadline)
 }
 
-// join adds m, whose cursor must be at s.edge(), to the group of its
-// subscriptions.
-func (s *Set) join(m *Member) {
-	s.key = appendGroupKey(s.key[:0], m)
-	g := s.groups[string(s.key)]
-	if g == nil {
-		g = &Group{key: string(s.key), coding: m.coding(), subs: append([]*Sub(nil), m.subs...)}
-		for i, sub := range g.subs {
-			g.track = g.track || sub.Track
-			g.trailer = g.trailer || sub.Cursor != nil && sub.Cursor.Trailer != 0
-			g.indexed = append(g.indexed, s.index.Add(groupSub{g, uint16(i)}, sub.Selector.Candidates()))
-			s.announce(g.indexed[i], true)
-		}
-		s.groups[g.key] = g
-	}
-	for i, sub := range m.subs { // share equal selectors
-		sub.Selector = g.subs[i].Selector
-	}
-	m.group, m.place, m.start = g, int32(len(g.members)), s.edge()
-	m.former = nil
-	m.forgetPlace()
-	g.members = append(g.members, m)
-}
-
-func (s *Set) leave(m *Member) {
-	g := m.group
-	g.leave(m, s.inPass(g))
-	if g.empty() && !s.inPass(g) {
-		s.dropGroup(g)
-	}
-}
-
-func (s *Set) dropGroup(g *Group) {
-	if s.groups[g.key] != g {
-		return
-	}
-	delete(s.groups, g.key)
-	for _, it := range g.indexed {
-		s.index.Remove(it)
-		s.announce(it, false)
-	}
-}
-
 // newBatch returns an empty pooled batch.
 func (s *Set) newBatch() *Batch {
-	if n := len(s.spare); n > 0 {
-		b := s.spare[n-1]
-		s.spare[n-1] = nil
-		s.spare = s.spare[:n-1]
+	if b := popSpare(&s.spare); b != nil {
 		return b
 	}
 	return &Batch{home: s}
@@ -323,4 +273,24 @@ func (s *Set) recycle(b *Batch) {
 	clear(recs)
 	*b = Batch{buf: b.buf[:0], ends: b.ends[:0], units: b.units[:0], recs: recs[:0], home: s}
 	s.spare = append(s.spare, b)
+}
+
+// memberQueue is a FIFO whose operations take constant time, amortised.
+type memberQueue struct {
+	in, out []*Member
+	at      int // in out
+}
+
+func (q *memberQueue) len() int { return len(q.in) + len(q.out) - q.at }
+
+func (q *memberQueue) push(m *Member) { q.in = append(q.in, m) }
+
+// pop takes the first member of a queue that is not empty.
+func (q *memberQueue) pop() (m *Member) {
+	if q.at == len(q.out) {
+		q.in, q.out, q.at = q.out[:0], q.in, 0
+	}
+	m, q.out[q.at] = q.out[q.at], nil
+	q.at++
+	return m
 }

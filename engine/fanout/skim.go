@@ -60,7 +60,7 @@ func (s *Set) skimContained(m *Member, deadline time.Time) (done bool) {
 // skim moves the cursor to the first entry that is owed, and reports whether it
 // got there before the deadline.
 func (m *Member) skim(deadline time.Time) bool {
-	edge := m.set.edge()
+	edge := m.set.cursor
 	for n := 1; m.cursor < edge; n++ {
 		e, err := m.set.log.At(m.cursor)
 		if err != nil {

@@ -60,8 +60,9 @@ func (m *Member) beginChange(h stream.Pos) {
 	case stateIdle:
 		m.cursor = h
 	case stateLive:
-		m.cursor = m.set.owedFrom(m, h)
+		from := m.set.owedFrom(m, h)
 		m.leaveGroup(nil)
+		m.cursor = from
 	}
 	m.state, m.paced = stateCatchUp, false
 	m.set.catching[m] = struct{}{}

@@ -235,13 +235,6 @@ func (s *Set) skip(p, end stream.Pos) (_ stream.Pos, bytes int64) {
 	return p, bytes
 }
 
-// passOver is skip for the pass that is being started.
-func (s *Set) passOver(p, end stream.Pos) stream.Pos {
-	p, bytes := s.skip(p, end)
-	s.pass.bytes += bytes
-	return p
-}
-
 // owedFrom returns the first position before h that a live member may still be
 // owed, or else h. A sleeping loop's cursor can be far behind that.
 func (s *Set) owedFrom(m *Member, h stream.Pos) stream.Pos {

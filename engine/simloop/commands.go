@@ -2,6 +2,7 @@ package simloop
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,7 @@ var commands = map[string]func(*Driver, *args) error{
 	"reply":       each(sendWord((*Conn).Reply)),
 	"urgent":      each(sendWord((*Conn).Urgent)),
 	"stop":        each(func(c *Conn, _ *args) { c.Member.StopLive() }),
+	"finish":      each(func(c *Conn, _ *args) { c.Member.Finish() }),
 	"close":       each(func(c *Conn, _ *args) { c.Close() }),
 	"reset":       each(func(c *Conn, _ *args) { c.Socket.Reset() }),
 	"room": each(func(c *Conn, a *args) {
@@ -179,7 +181,7 @@ func (d *Driver) subscribe(a *args) error {
 		return err
 	}
 	id, form := a.text("id", "a"), a.value("form", 0)
-	track, ack := !a.flag("notrack"), !a.flag("noack")
+	track, ack, delay := !a.flag("notrack"), !a.flag("noack"), min(a.value("delay", 0), math.MaxUint16)
 	switch {
 	case a.err != nil:
 		return a.err
@@ -190,7 +192,7 @@ func (d *Driver) subscribe(a *args) error {
 		if c.Ended() {
 			continue
 		}
-		sub := &fanout.Sub{ID: id, Selector: selector, Form: stream.Form(form), Track: track}
+		sub := &fanout.Sub{ID: id, Selector: selector, Form: stream.Form(form), Track: track, DelayMillis: uint16(delay)}
 		if ack {
 			c.Subscribe(sub, plan)
 		} else {

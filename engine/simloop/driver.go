@@ -19,7 +19,7 @@ const (
 	settleSteps = 100_000
 	// The driver's own bounds, so that a script of random bytes ends.
 	maxLoops  = 8
-	maxConns  = 256
+	maxConns  = 1024
 	maxCount  = 4096
 	maxNumber = 64 << 20
 	// eventCost is the minimum charge per event against Budget.
@@ -41,7 +41,7 @@ const (
 //	append s1 0:5 [id=x] [key=x] [sev=notice] [size=300] [n=10] [k=v ...]
 //	socket c1 [loop=0] [accept=512|all] [finite]
 //	subscribe c1 id=a [filter=session:s1] [from=s1@0:3,s2@-|all] [extra=s3]
-//	          [form=1] [notrack] [noack]
+//	          [form=1] [delay=MILLISECONDS] [notrack] [noack]
 //	unsubscribe c1 a [noack]
 //	reply c1 text
 //	urgent c1 text
@@ -50,6 +50,7 @@ const (
 //	turn [loop=0] [budget=3] [n=1]  turns that were asked for; see Loop.Turn
 //	drain [c1|loop=0]      until nothing is left to do; c1 takes all meanwhile
 //	stop c1                StopLive
+//	finish c1              Finish
 //	close c1               from this side
 //	reset c1               by the peer
 //	advance 25s

@@ -10,7 +10,7 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// Severity of an event. The two lowest may be shed.
+// Severity of an event. The two lowest may be shed, and the highest is urgent.
 type Severity uint8
 
 // Severities, lowest first.
@@ -49,7 +49,7 @@ func (ev *Event) Entry() *stream.Entry {
 	frame := ev.appendPadded(make([]byte, 0, max(ev.Bytes, 1)), 0)
 	e := stream.NewEntry(ev, frame[:len(frame):len(frame)])
 	e.Session, e.Sequence, e.Sequenced = ev.Session, ev.Seq, true
-	e.Droppable = ev.Severity < Notice
+	e.Droppable, e.Urgent = ev.Severity < Notice, ev.Severity == Error
 	return e
 }
 

@@ -1,0 +1,125 @@
+package fanout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// delayedMembers bounds a group that may wait, so that its writes take about
+	// two turns and equal subscribers get different deadlines.
+	delayedMembers = 256
+	// spreadMembers is the least number of members whose deadlines are spread over
+	// a whole delay. Fewer are written within 10 ms, which is no spike.
+	spreadMembers = 1000
+	// timerSlack is how late a timer may fire.
+	timerSlack = loop.TimerTick + loop.PassBudget
+	// A batch is sent early once the window has moved by 1/earlyShare. Matching
+	// waits for it at 1/blockShare, so a member that leaves its group can still
+	// read from the log what it has not got.
+	earlyShare = 8
+	blockShare = 4
+)
+
+// schedule decides when p is sent, now that it has a record of e for sub.
+func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
+	switch {
+	case p.size >= s.limits.BatchBytes:
+		if !p.full {
+			p.full = true
+			s.full++
+		}
+		s.hurry(p, rankUrgent, e.Pos()) // matching waits for it
+	case e.Urgent:
+		s.hurry(p, rankUrgent, e.Pos())
+	case p.rank != rankHeld:
+	case sub.DelayMillis == 0:
+		s.hurry(p, rankRoutine, e.Pos())
+	case p.delay == 0 || sub.DelayMillis < p.delay:
+		s.hold(p, e.Pos(), sub.DelayMillis)
+	}
+}
+
+// hold sets the timer of p for the entry at pos, unless it fires earlier anyway.
+// Of the groups that one step of matching holds, each waits less than the one
+// before, in proportion to its members. They stay out of step from then on.
+func (s *Set) hold(p *pending, pos stream.Pos, millis uint16) {
+	delay := time.Duration(millis) * time.Millisecond
+	all := max(s.members, spreadMembers)
+	wait := (delay - timerSlack) / time.Duration(all) * time.Duration(max(all-s.step.held, 0))
+	s.step.held += len(p.group.members)
+	due := s.step.began.Add(wait)
+	switch {
+	case wait <= 0:
+		s.hurry(p, rankRoutine, pos)
+	case p.delay == 0 || due.Before(p.due):
+		p.due, p.cause, p.planned = due, pos, wait
+		s.lp.Schedule(&p.timer, due)
+	}
+	p.delay = millis
+}
+
+// hurry raises p because of the entry at cause.
+func (s *Set) hurry(p *pending, to rank, cause stream.Pos) {
+	if p.rank == rankHeld {
+		p.cause, p.planned = cause, 0
+		s.lp.Cancel(&p.timer)
+	}
+	s.raise(p, to)
+}
+
+// raise gives p at least the rank to. A group has one pending in the queues at a
+// time, so an open one raises the sealed one, and is queued when that is sent.
+func (s *Set) raise(p *pending, to rank) {
+	if p.rank >= to {
+		return
+	}
+	if sealed := p.group.sealed; sealed != nil && sealed != p {
+		p.rank = to
+		s.raise(sealed, to)
+		return
+	}
+	s.due[p.rank].remove(p, byTurn)
+	p.rank = to
+	s.due[to].push(p, byTurn)
+}
+
+// older reports whether the window has moved by 1/share since p was opened.
+func (s *Set) older(p *pending, share int) bool {
+	entries, bytes := s.log.Capacity()
+	return int(s.cursor-p.first) >= entries/share || s.passed.Load()-p.firstBytes >= bytes/int64(share)
+}
+
+// hurryOld makes due what the window has moved away from.
+func (s *Set) hurryOld() {
+	for ; s.young != nil && s.older(s.young, earlyShare); s.young = s.young.links[byAge].next {
+		s.hurry(s.young, rankRoutine, s.cursor-1)
+	}
+}
+
+// blocked reports whether matching has to wait for a batch to be sent.
+func (s *Set) blocked() bool {
+	return s.full > 0 || s.unsent.head != nil && s.older(s.unsent.head, blockShare)
+}
+
+// held reports whether all that a live member is owed waits for a timer.
+func (m *Member) held() bool {
+	sealed, _ := m.unserved()
+	return len(sealed) == 0 && m.group.open != nil && m.group.open.rank == rankHeld
+}
+
+// sendHeld sends a member what its group holds back. The others go on waiting.
+func (m *Member) sendHeld() {
+	g := m.group
+	defer m.set.endOnPanic(g)
+	_, open := m.unserved()
+	recs := slices.DeleteFunc(slices.Clone(open), withdrawn)
+	if r, ok := g.trailerOf(recs); ok {
+		recs = append(recs, r)
+	}
+	m.cursor = m.set.cursor
+	m.set.deliverAlone(m, recs)
+}

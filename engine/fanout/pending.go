@@ -1,0 +1,173 @@
+package fanout
+
+import (
+	"sort"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// sparePendings bounds a loop's free list of pendings, about 300 bytes each.
+	sparePendings = 4096
+	// spareRecords bounds the total capacity of its free slices of records.
+	spareRecords = 32 << 10
+)
+
+// rank says when a pending is sent. It only rises.
+type rank uint8
+
+const (
+	rankHeld    rank = iota // when its timer fires
+	rankRoutine             // in its turn
+	rankUrgent              // before the routine ones
+)
+
+// pending is a group's next batch, from its first match to its last write. While
+// it is open it collects records. When its turn comes it is sealed: the records
+// move into a Batch, and later matches open another pending. Owned by the loop.
+type pending struct {
+	group *Group
+	rank  rank
+	full  bool // counted in Set.full
+	links [2]link
+
+	first      stream.Pos // of its first record
+	firstBytes int64      // the log's bytes before that entry
+
+	// It became due when the entry at cause had waited for as long as planned.
+	cause   stream.Pos
+	planned time.Duration
+
+	// While it is open.
+	recs  []Record
+	size  int       // of their frames
+	few   [2]Record // the first memory of recs
+	delay uint16    // the shortest Sub.DelayMillis so far, if it is held
+	due   time.Time // of timer
+	timer loop.Timer
+
+	// Once it is sealed.
+	batch *Batch
+	next  int // the member to serve
+}
+
+// link is a pending's place in one list.
+type link struct{ prev, next *pending }
+
+// The lists that a pending is in, as indexes of its links.
+const (
+	byAge  = 0
+	byTurn = 1
+)
+
+// pendingList is a FIFO from which any element is removed in constant time.
+type pendingList struct {
+	head, tail *pending
+	count      int
+}
+
+func (l *pendingList) push(p *pending, by int) {
+	p.links[by] = link{prev: l.tail}
+	if l.tail != nil {
+		l.tail.links[by].next = p
+	} else {
+		l.head = p
+	}
+	l.tail = p
+	l.count++
+}
+
+// remove does nothing unless p is in a list of that kind, which must be l.
+func (l *pendingList) remove(p *pending, by int) {
+	at := p.links[by]
+	switch {
+	case at.prev != nil:
+		at.prev.links[by].next = at.next
+	case l.head == p:
+		l.head = at.next
+	default:
+		return
+	}
+	if at.next != nil {
+		at.next.links[by].prev = at.prev
+	} else {
+		l.tail = at.prev
+	}
+	p.links[by] = link{}
+	l.count--
+}
+
+// open begins the next batch of g with the entry at first.
+func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *pending {
+	p := popSpare(&s.pendings)
+	if p == nil {
+		p = new(pending)
+		p.timer.Fire = func() { s.raise(p, rankRoutine) }
+	}
+	p.group, p.first, p.firstBytes, p.recs = g, first, firstBytes, p.few[:0]
+	g.open = p
+	if s.unsent.push(p, byAge); s.young == nil {
+		s.young = p
+	}
+	return p
+}
+
+// push appends r to an open pending.
+func (s *Set) push(p *pending, r Record) {
+	if len(p.recs) == len(p.few) {
+		more := popSpare(&s.records)
+		s.recordRoom -= cap(more)
+		p.recs = append(more, p.recs...)
+	}
+	p.recs = append(p.recs, r)
+	p.size += int(r.size)
+}
+
+// closeOpen takes the records of an open pending away, and stops its timer.
+func (s *Set) closeOpen(p *pending) {
+	if len(p.recs) > len(p.few) && s.recordRoom+cap(p.recs) <= spareRecords {
+		clear(p.recs)
+		s.records, s.recordRoom = append(s.records, p.recs[:0]), s.recordRoom+cap(p.recs)
+	}
+	if p.full {
+		s.full--
+	}
+	s.lp.Cancel(&p.timer)
+	p.group.open, p.recs, p.full = nil, nil, false
+}
+
+// retire removes a pending that is no longer open from all lists, and recycles it.
+func (s *Set) retire(p *pending) {
+	if s.young == p {
+		s.young = p.links[byAge].next
+	}
+	s.unsent.remove(p, byAge)
+	s.due[p.rank].remove(p, byTurn)
+	*p = pending{timer: loop.Timer{Fire: p.timer.Fire}}
+	if len(s.pendings) < sparePendings {
+		s.pendings = append(s.pendings, p)
+	}
+}
+
+// popSpare takes the last element of a free list, or returns the zero value.
+func popSpare[T any](list *[]T) (v T) {
+	if last := len(*list) - 1; last >= 0 {
+		v, (*list)[last] = (*list)[last], v
+		*list = (*list)[:last]
+	}
+	return v
+}
+
+// recordsFrom returns the records of a batch whose entries are at p or later. A
+// trailer is the last record, and may belong to any entry before it.
+func recordsFrom(recs []Record, p stream.Pos) []Record {
+	if len(recs) == 0 || recs[0].entry.Pos() >= p {
+		return recs
+	}
+	if last := &recs[len(recs)-1]; last.trailer && last.entry.Pos() < p {
+		recs = recs[:len(recs)-1]
+	}
+	return recs[sort.Search(len(recs), func(i int) bool { return recs[i].entry.Pos() >= p }):]
+}
