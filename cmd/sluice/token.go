@@ -71,6 +71,8 @@ func tokenNewFlags() []cli.Flag {
 		&cmdline.DurationFlag{Name: "for", Usage: "the `TIME` until it expires", Value: time.Hour},
 		&cli.IntFlag{Name: "max-connections", Usage: "allow at most `N` streams and sockets", DefaultText: "no limit"},
 		&cli.FloatFlag{Name: "events-per-second", Usage: "allow publishing `N` events per second", DefaultText: "no limit"},
+		&cli.StringFlag{Name: "delay", Usage: "the `TIME` that routine events may wait, unless a subscriber asks for another", DefaultText: "the relay's"},
+		&cli.StringFlag{Name: "min-delay", Usage: "the shortest `TIME` that a subscriber may ask for", DefaultText: "the relay's"},
 		&cli.StringFlag{Name: "issuer", Usage: "the issuer's `NAME` in the access file", Value: signed.DefaultName},
 		&cli.StringFlag{Name: "audience", Usage: "the audience's `NAME` in the access file", Value: signed.DefaultName},
 	}
@@ -160,9 +162,10 @@ func tokenClaims(cmd *cli.Command, now time.Time) (signed.Claims, error) {
 		Subject: cmd.String("name"), Fleet: cmd.String("fleet"), May: cmd.StringSlice("may"),
 		Filter: cmd.String("filter"), Capture: cmd.String("capture"),
 		MaxConnections: cmd.Int("max-connections"), EventsPerSecond: cmd.Float("events-per-second"),
+		Delay: cmd.String("delay"), MinDelay: cmd.String("min-delay"),
 	}
 	// An unset shell variable must not widen the grant.
-	for _, name := range []string{"fleet", "filter", "capture"} {
+	for _, name := range []string{"fleet", "filter", "capture", "delay", "min-delay"} {
 		if cmd.IsSet(name) && cmd.String(name) == "" {
 			return c, fmt.Errorf("--%s is empty", name)
 		}
@@ -170,7 +173,9 @@ func tokenClaims(cmd *cli.Command, now time.Time) (signed.Claims, error) {
 	if cmd.Duration("for") < time.Second {
 		return c, errors.New("--for must be at least 1s")
 	}
-	_, err := auth.SpecOf(&c).Grant()
+	spec := auth.SpecOf(&c)
+	spec.Delay, spec.MinDelay = c.Delay, c.MinDelay // the relay would shorten or ignore invalid ones
+	_, err := spec.Grant()
 	if field, ok := errors.AsType[*auth.FieldError](err); ok {
 		err = fmt.Errorf("--%s: %w", strings.ReplaceAll(field.Field, "_", "-"), field.Err)
 	}

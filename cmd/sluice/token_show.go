@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -129,6 +130,8 @@ func describeToken(c *signed.Claims, status string, now time.Time) (text []byte)
 	if c.EventsPerSecond != 0 {
 		row("events", fmt.Sprintf("at most %.10g per second", c.EventsPerSecond))
 	}
+	row("delay", claimDelay(c.Delay, auth.SpecOf(c).Delay))
+	row("min delay", claimDelay(c.MinDelay, auth.SpecOf(c).MinDelay))
 	row("issuer", cmp.Or(c.Issuer, "(not set)"))
 	row("audience", cmp.Or(strings.Join(c.Audience, ", "), "(not set)"))
 	row("id", c.ID)
@@ -137,6 +140,14 @@ func describeToken(c *signed.Claims, status string, now time.Time) (text []byte)
 	row("expires", cmp.Or(claimTime(c.Expires, now), "(not set)"))
 	row("status", status)
 	return text
+}
+
+// claimDelay describes a claimed delay, of which the relay uses inForce.
+func claimDelay(claimed, inForce string) string {
+	if _, err := aep.ParseDelay(claimed); claimed != "" && err != nil {
+		return fmt.Sprintf("%s (%s is %v)", cmp.Or(inForce, "ignored"), claimed, err)
+	}
+	return inForce
 }
 
 func claimTime(t, now time.Time) string {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -36,6 +37,12 @@ func TestTokenKeyNewAndShow(t *testing.T) {
 	f("new --filter  --may observe", cmdline.ExitUsage, "--filter is empty")
 	f("new --may observe --for 0s", cmdline.ExitUsage, "at least 1s")
 	f("new --may observe --key "+key+".pub", cmdline.ExitUsage, "not a private key")
+	f("new --may observe --min-delay 1m", cmdline.ExitUsage, "--min-delay: more than 10s")
+	token = f("new --may observe --delay 250ms --min-delay 0.1s", cmdline.ExitOK, `^eyJ`)
+	f("show", cmdline.ExitOK, "delay +250ms\nmin delay +100ms")
+	encode := base64.RawURLEncoding.EncodeToString
+	token = encode([]byte(`{"alg":"EdDSA"}`)) + "." + encode([]byte(`{"delay":{},"min_delay":"1m"}`)) + ".AAAA"
+	f("show", cmdline.ExitOK, `delay +ignored \(\{} is not a duration.*min delay +10s \(1m is more than 10s`) // R1026
 	token = f(`new --name wall --fleet blue --may observe,control --filter {"agent":"a"} --capture metadata --for 12h --max-connections 3`,
 		cmdline.ExitOK, `^eyJ\S+\n$`)
 

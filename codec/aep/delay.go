@@ -1,5 +1,20 @@
 package aep
 
+import (
+	"errors"
+	"strings"
+	"time"
+)
+
+// MaxDelay is the longest that a routine event waits (R1020).
+const MaxDelay = 10 * time.Second
+
+// Errors of ParseDelay.
+var (
+	ErrDelay        = errors.New("not a duration with a unit, such as 250ms")
+	ErrDelayTooLong = errors.New("more than 10s (fixed limit)")
+)
+
 // Urgent reports whether the event never waits for a subscription's delay: a
 // question, a command, its acknowledgement, or an event of severity error or above
 // (R1021).
@@ -9,4 +24,35 @@ func (e *Event) Urgent() bool {
 		return true
 	}
 	return e.class == ClassCommand || e.severity >= SeverityError
+}
+
+// ParseDelay reads a duration with a unit, or 0, and rounds it down to milliseconds
+// (R1020). With ErrDelayTooLong it returns MaxDelay.
+func ParseDelay(text string) (time.Duration, error) {
+	d, err := time.ParseDuration(text)
+	switch {
+	case err != nil || strings.ContainsAny(text, "+-"):
+		return 0, ErrDelay
+	case d > MaxDelay:
+		return MaxDelay, ErrDelayTooLong
+	}
+	return d.Truncate(time.Millisecond), nil
+}
+
+// Delay is what a subscriber is told about its delay (R1023).
+type Delay struct {
+	InForce time.Duration
+	Warning string // why the value asked for was not used; "" if it was
+}
+
+// AppendTo adds the members that are not zero to the JSON object at the end of dst.
+func (d Delay) AppendTo(dst []byte) []byte {
+	dst = dst[:len(dst)-1]
+	if d.InForce > 0 {
+		dst = appendStringMember(dst, "delay", d.InForce.String())
+	}
+	if d.Warning != "" {
+		dst = appendStringMember(dst, "warning", d.Warning)
+	}
+	return append(dst, '}')
 }

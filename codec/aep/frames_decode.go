@@ -57,6 +57,7 @@ type (
 		Accepts json.RawMessage `json:"accepts"`
 	}
 	subscribeWire struct {
+		Delay   json.RawMessage `json:"delay"`
 		ID      json.RawMessage `json:"id"`
 		Filter  json.RawMessage `json:"filter"`
 		From    json.RawMessage `json:"from"`
@@ -191,9 +192,10 @@ type Subscribe struct {
 	From    []byte // for ParseFrom; JSON null is kept, it is refused (R320)
 	Capture []byte // for ParseCeiling; JSON null is nil (R240)
 
-	// Cursor and Since are decoded, and "" if they are absent or null. A value that
-	// is no string keeps its JSON text (R835).
+	// These are decoded, and "" if they are absent or null. A value that is no
+	// string keeps its JSON text (R835).
 	Cursor, Since string
+	Delay         string // for ParseDelay
 }
 
 // DecodeSubscribe reads a subscribe frame, which Scanner.Scan has accepted. The
@@ -210,6 +212,7 @@ func DecodeSubscribe(text []byte) (Subscribe, error) {
 		Capture: orAbsent(wire.Capture),
 		Cursor:  textOf(wire.Cursor),
 		Since:   textOf(wire.Since),
+		Delay:   textOf(wire.Delay),
 	}, nil
 }
 

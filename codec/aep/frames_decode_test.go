@@ -86,8 +86,8 @@ func TestDecodeSubscribe(t *testing.T) {
 		want Subscribe
 	}{
 		{`{"type":"subscribe"}`, Subscribe{}},
-		{`{"id":"1","filter":{"a":1.0},"from":[ {} ],"capture":"full"}`, Subscribe{[]byte(`"1"`), []byte(`{"a":1.0}`), []byte(`[ {} ]`), []byte(`"full"`), "", ""}},
-		{`{"cursor":"n\u006fw","since":12}`, Subscribe{Cursor: "now", Since: "12"}},
+		{`{"id":"1","filter":{"a":1.0},"from":[ {} ],"capture":"full"}`, Subscribe{[]byte(`"1"`), []byte(`{"a":1.0}`), []byte(`[ {} ]`), []byte(`"full"`), "", "", ""}},
+		{`{"cursor":"n\u006fw","since":12,"delay":"1s"}`, Subscribe{Cursor: "now", Since: "12", Delay: "1s"}},
 		{`{"id":null,"filter":null,"from":null,"capture":null}`, Subscribe{IDRaw: []byte(`null`), From: []byte(`null`)}},
 		{`{"ID":1,"Filter":{},"id":1e0}`, Subscribe{IDRaw: []byte(`1e0`)}},
 		{`{"i\u0064":1,"id":{"a":[true]}}`, Subscribe{IDRaw: []byte(`{"a":[true]}`)}},

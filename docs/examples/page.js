@@ -1,7 +1,8 @@
 // Shows the events of all sessions, and resumes after a disconnect.
 const relay = "http://127.0.0.1:8787";
 // Starts an hour ago. The notice "open" tells the page its first cursor.
-const query = new URLSearchParams({ since: "1h", notices: "1" });
+// Routine events may wait for 250 ms; questions and errors never do.
+const query = new URLSearchParams({ since: "1h", notices: "1", delay: "250ms" });
 if (location.hash) query.set("access_token", decodeURIComponent(location.hash.slice(1)));
 
 /** @type {Map<string, string>} */

@@ -18,6 +18,8 @@ type Consumer struct {
 	Stalled      time.Duration // time since its output last made progress, 0 if not stalled
 	// Filters are the canonical texts of its subscriptions' selectors.
 	Filters []string
+	// Delay is the longest delay of its subscriptions.
+	Delay time.Duration
 	// Handler is the peer's handler. Loop only.
 	Handler any
 }
@@ -67,6 +69,7 @@ func (c *Conn) consumer(s fanout.State) Consumer {
 		out.Filters = filters[:min(len(filters), maxFilters)]
 	}
 	c.peer.member.EachSub(func(sub *fanout.Sub) {
+		out.Delay = max(out.Delay, time.Duration(sub.DelayMillis)*time.Millisecond)
 		if len(out.Filters) < maxFilters {
 			out.Filters = append(out.Filters, sub.Selector.Canonical())
 		}

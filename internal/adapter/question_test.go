@@ -37,6 +37,16 @@ func TestQuestionIsAnsweredOnce(t *testing.T) {
 	}
 }
 
+func TestQuestionIsAnsweredUnderAMinimumDelay(t *testing.T) {
+	r := newRig(t).withRelay(testToken, "SLUICE_MIN_DELAY=10s")
+	question, reply := r.start().ask(t.Context())
+	r.send(answer(question, "allow"))
+	r.expect("control.accepted", "")
+	if got := <-reply; !strings.Contains(got, `"allow"`) {
+		t.Errorf("reply %q", got)
+	}
+}
+
 func wantNoDecision(t *testing.T, reply <-chan string) {
 	t.Helper()
 	if got := <-reply; got != "" {

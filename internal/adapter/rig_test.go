@@ -52,8 +52,8 @@ func newRig(tb testing.TB) *rig {
 	return &rig{TB: tb, cfg: Config{Settings: s, Dir: dir, Log: slog.New(slog.DiscardHandler)}}
 }
 
-func (r *rig) withRelay(token string) *rig {
-	relay := testrelay.Start(r, "AEP_TOKEN="+token)
+func (r *rig) withRelay(token string, settings ...string) *rig {
+	relay := testrelay.Start(r, append(settings, "AEP_TOKEN="+token)...)
 	r.stopRelay = func() { testrelay.Stop(r, relay) }
 	r.Cleanup(r.stopRelay)
 	ws, err := relaytest.DialWS(relay.Addr(), "/socket", relaytest.WSOptions{Token: token})

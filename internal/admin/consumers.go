@@ -33,6 +33,7 @@ type consumerJSON struct {
 	Grant          string   `json:"grant,omitempty"`
 	Filters        []string `json:"filters"`
 	Subscriptions  int      `json:"subscriptions"`
+	DelaySeconds   float64  `json:"delay_seconds,omitempty"`
 	LagEvents      int64    `json:"lag_events"`
 	UnsentBytes    int64    `json:"unsent_bytes"`
 	UnackedBytes   int64    `json:"unacked_bytes"`
@@ -113,6 +114,7 @@ func writeConsumersJSON(w http.ResponseWriter, list []Consumer) {
 			Grant:          report.Clean(c.Grant, report.NameBytes),
 			Filters:        filters,
 			Subscriptions:  len(c.Filters),
+			DelaySeconds:   c.Delay.Seconds(),
 			LagEvents:      c.LagEvents,
 			UnsentBytes:    c.QueuedBytes,
 			UnackedBytes:   c.UnackedBytes,
@@ -143,10 +145,19 @@ func consumersText(list []Consumer) string {
 			report.Clean(c.Remote, report.NameBytes), report.Clean(c.Kind, report.NameBytes),
 			c.LagEvents, c.QueuedBytes, c.UnackedBytes, c.Shed,
 			c.Stalled.Round(time.Second/10), c.Age.Round(time.Second/10),
-			report.Clean(cmp.Or(c.Fleet, "-"), report.NameBytes), report.Clean(cmp.Or(c.Grant, "-"), report.NameBytes), filterText(c.Filters))
+			report.Clean(cmp.Or(c.Fleet, "-"), report.NameBytes), report.Clean(cmp.Or(c.Grant, "-"), report.NameBytes),
+			filterText(c.Filters)+DelayText(c.Delay))
 	}
 	_ = tw.Flush() // a Builder does not fail
 	return b.String()
+}
+
+// DelayText returns what follows a consumer's filters in a table: "" without a delay.
+func DelayText(d time.Duration) string {
+	if d == 0 {
+		return ""
+	}
+	return " (delay " + d.String() + ")"
 }
 
 // filterText joins filters for one cell. "*" matches everything.

@@ -126,6 +126,8 @@ type Consumer struct {
 	// Filters are the subscriptions' filters as the client wrote them; "" matches
 	// everything. They never contain a whole query (R15).
 	Filters []string
+	// Delay is the longest delay of its subscriptions.
+	Delay time.Duration
 
 	LagEvents    int64 // events that wait for it in the relay
 	QueuedBytes  int64 // bytes that wait for it in the relay: unsent

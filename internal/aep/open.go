@@ -74,6 +74,8 @@ func (m *Module) attach(h *surface.Host) *running {
 		MaxBodyBytes:   m.MaxBodyBytes,
 		MaxBatchEvents: m.MaxBatchEvents,
 		MaxFrom:        m.MaxFrom,
+		Delay:          m.Delay,
+		MinDelay:       m.MinDelay,
 		Boot:           bootID(),
 		Started:        h.Started,
 	})}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -56,6 +57,9 @@ type Module struct {
 	MaxBodyBytes   int64 // of a POST /events
 	MaxBatchEvents int   // in one body
 	MaxFrom        int   // resume positions in one from array
+	// Delay is how long routine events may wait for a subscriber that does not say,
+	// and MinDelay the least that one gets.
+	Delay, MinDelay time.Duration
 	// IngestRate is the number of events per second that one client address may
 	// publish, IngestBurst what it may publish at once. Both are 0 without a limit.
 	IngestRate, IngestBurst int
@@ -107,6 +111,10 @@ func (m *Module) Declare(s *settings.Set) {
 	m.MaxFrom, _ = strconv.Atoi(s.Value(settings.EnvMaxSessions)) // always a number
 	s.Optional("AEP_MAX_FROM", "same as AEP_MAX_SESSIONS", settings.Int(&m.MaxFrom, 0, math.MaxInt),
 		"maximum resume positions in one subscription")
+	s.Add("SLUICE_DELAY", "0", settings.Seconds(&m.Delay, 0, aep.MaxDelay),
+		"how long routine events may wait for a subscriber that asks for no delay, such as 250ms; at most 10s")
+	s.Add("SLUICE_MIN_DELAY", "0", settings.Seconds(&m.MinDelay, 0, aep.MaxDelay),
+		"minimum delay of routine events for every subscriber; at most 10s")
 
 	s.ListAfter(settings.EnvConnsPerIP)
 	s.Add(envIngestRate, "0", settings.PerAddress(&m.IngestRate, limit.MaxRate),

@@ -110,11 +110,13 @@ func readSize(t table, key string) int64 {
 }
 
 func (c *Access) readGrant(t table) {
-	t.only("name", "token", "token_sha256", "fleet", "may", "filter", "capture", "expires", "max_connections", "events_per_second")
+	t.only("name", "token", "token_sha256", "fleet", "may", "filter", "capture", "expires", "max_connections", "events_per_second",
+		"delay", "min_delay")
 	g, err := GrantSpec{
 		Name: t.text("name"), Fleet: t.text("fleet"), May: t.texts("may"),
 		Filter: readFilter(t), Capture: t.text("capture"), Expires: t.time("expires"),
 		MaxConnections: t.number("max_connections", 0, math.MaxInt32), EventsPerSecond: t.float("events_per_second"),
+		Delay: readDelay(t, "delay"), MinDelay: readDelay(t, "min_delay"),
 	}.Grant()
 	if wrong, ok := errors.AsType[*FieldError](err); ok {
 		t.failAt(wrong.Field, wrong)
@@ -131,6 +133,14 @@ func (c *Access) readGrant(t table) {
 	}
 	c.grants = append(c.grants, tokenGrant{d, g})
 	c.clearTokens = c.clearTokens || t.values["token"] != nil
+}
+
+// readDelay returns a delay as text. It accepts 0 without quotes.
+func readDelay(t table, key string) string {
+	if t.values[key] == int64(0) {
+		return "0"
+	}
+	return value[string](t, key, `a duration in quotes, such as "250ms"`)
 }
 
 // readFilter returns a grant's filter as JSON.

@@ -106,6 +106,7 @@ func TestAccessFileErrorsNameTheLineAndNoSecret(t *testing.T) {
 	for _, line := range []string{
 		"fleet = ''", "fleet = 'As3cret'", "filter = ''", "filter = 's3cret'", "filter = {seq = 1}", "capture = 's3cret'",
 		"expires = 2030-01-01", "expires = 0001-01-01T00:00:00Z", "max_connections = -1", "events_per_second = nan",
+		"delay = '11s'", "delay = 0.5", "min_delay = -1", "min_delay = 'soon'",
 	} {
 		f(wallGrant+line+"\n"+head+"token = 'b'", "line 5: "+strings.Fields(line)[0])
 	}

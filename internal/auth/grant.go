@@ -67,6 +67,11 @@ type Grant struct {
 	Capture   aep.Ceiling
 	Expires   time.Time // zero for never
 
+	// If HasDelay is set, Delay replaces the relay's default for subscriptions.
+	// MinDelay applies besides the relay's minimum (R1022).
+	Delay, MinDelay time.Duration
+	HasDelay        bool
+
 	// Limits, shared by the grants with the same Fleet and Name; 0 for none.
 	MaxConnections  int
 	EventsPerSecond float64
@@ -97,7 +102,8 @@ func (g *Grant) SameView(other *Grant) bool {
 
 func (g *Grant) equal(other *Grant) bool {
 	return g.SameView(other) && g.Name == other.Name && g.May == other.May && g.Expires.Equal(other.Expires) &&
-		g.MaxConnections == other.MaxConnections && g.EventsPerSecond == other.EventsPerSecond
+		g.MaxConnections == other.MaxConnections && g.EventsPerSecond == other.EventsPerSecond &&
+		g.Delay == other.Delay && g.HasDelay == other.HasDelay && g.MinDelay == other.MinDelay
 }
 
 func (g *Grant) expired(now time.Time) bool { return !g.Expires.IsZero() && !now.Before(g.Expires) }
@@ -109,6 +115,7 @@ type GrantSpec struct {
 	May             []string
 	Filter          string // JSON; "" matches every event
 	Capture         string // "" for no ceiling
+	Delay, MinDelay string // for aep.ParseDelay; "" for the relay's
 	Expires         time.Time
 	MaxConnections  int
 	EventsPerSecond float64
@@ -130,7 +137,7 @@ func (e *FieldError) Unwrap() error { return e.Err }
 // and counters work only once an [Auth] has issued it.
 func (s GrantSpec) Grant() (*Grant, error) {
 	g := &Grant{
-		Name: s.Name, Fleet: cmp.Or(s.Fleet, DefaultFleet), Expires: s.Expires,
+		Name: s.Name, Fleet: cmp.Or(s.Fleet, DefaultFleet), Expires: s.Expires, HasDelay: s.Delay != "",
 		MaxConnections: s.MaxConnections, EventsPerSecond: s.EventsPerSecond,
 	}
 	switch rate := s.EventsPerSecond; {
@@ -155,6 +162,12 @@ func (s GrantSpec) Grant() (*Grant, error) {
 	}
 	if g.Capture, err = aep.ParseCeilingQuery([]byte(s.Capture)); err != nil {
 		return nil, &FieldError{"capture", errors.New("must be none, metadata, redacted or full")}
+	}
+	if g.Delay, err = aep.ParseDelay(cmp.Or(s.Delay, "0")); err != nil {
+		return nil, &FieldError{"delay", err}
+	}
+	if g.MinDelay, err = aep.ParseDelay(cmp.Or(s.MinDelay, "0")); err != nil {
+		return nil, &FieldError{"min_delay", err}
 	}
 	return g, nil
 }

@@ -29,6 +29,7 @@ func TestPlainTokenOperatesOnlyByHeader(t *testing.T) {
 func TestLoadRevokesOnlyWhatChanged(t *testing.T) {
 	for _, line := range []string{
 		"fleet = 'b'", "filter.agent = 'a'", "capture = 'none'", "expires = 2999-01-01T00:00:00Z", "max_connections = 1", "events_per_second = 0.5",
+		"delay = 0", "delay = '1s'", "min_delay = '1s'",
 	} {
 		a := New()
 		loadAccess(t, a, wallGrant, "plain")

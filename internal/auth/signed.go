@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/auth/signed"
 )
 
@@ -21,7 +22,18 @@ func SpecOf(c *signed.Claims) GrantSpec {
 	return GrantSpec{
 		Name: cmp.Or(c.Subject, c.ID, "(unnamed)"), Fleet: c.Fleet, May: c.May, Filter: c.Filter, Capture: c.Capture,
 		Expires: c.Expires, MaxConnections: c.MaxConnections, EventsPerSecond: c.EventsPerSecond,
+		Delay: claimedDelay(c.Delay), MinDelay: claimedDelay(c.MinDelay),
 	}
+}
+
+// claimedDelay shortens or drops an invalid delay. A provider may use the claim's
+// name for something else, which must not lock its users out (R1026).
+func claimedDelay(text string) string {
+	d, err := aep.ParseDelay(text)
+	if errors.Is(err, aep.ErrDelay) {
+		return ""
+	}
+	return d.String()
 }
 
 // Claims returns the claims of a signed token's grant, or nil.

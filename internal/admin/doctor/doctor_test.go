@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/test/slow"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
@@ -47,6 +48,18 @@ func TestHealthyRelay(t *testing.T) {
 			want(t, found, "admin", Skip)
 		})
 	}
+}
+
+func TestR1033PublishUnderADelay(t *testing.T) {
+	t.Parallel()
+	found := examine(t, startRelay(t, "SLUICE_DELAY=10s"), "", Options{Publish: true})
+	if want(t, found, "publish", OK); strings.Contains(found["publish"].Line(false), "delay") {
+		t.Errorf("the default applied: %s", found["publish"].Line(false))
+	}
+	least := slow.Size("1s", "10s")
+	found = examine(t, startRelay(t, "SLUICE_MIN_DELAY="+least), "", Options{Publish: true, Timeout: shortTimeout})
+	onlyThese(t, found)
+	want(t, found, "publish", OK, "with a minimum delay of "+least)
 }
 
 // Nothing is published unless it is allowed to be.

@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 const checkCount = 23
 
 // ruleNumber matches a rule of a contract, which means nothing to a user.
-var ruleNumber = regexp.MustCompile(`[ (](R|B|F|S|DR)\d{1,3}\b`)
+var ruleNumber = regexp.MustCompile(`[ (](R|B|F|S|DR)\d{1,4}\b`)
 
 // startRelay runs a relay until the test ends and returns its URL.
 func startRelay(t *testing.T, settings ...string) string {

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // checkPublish sends an event of its own session and waits for it on a stream
@@ -19,7 +21,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	if !d.Publish {
 		return skip("pass --publish to send a test event")
 	}
-	ctx, cancel := context.WithTimeout(ctx, 4*d.Timeout) // for the whole check
+	ctx, cancel := context.WithTimeout(ctx, 4*d.Timeout+aep.MaxDelay) // for the whole check
 	defer cancel()
 	id := strings.ToLower(rand.Text()[:12])
 	session := "sluice-doctor-" + id
@@ -27,7 +29,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 		return d.postEvent(ctx, testEvent(id, session, time.Now()))
 	}
 	filter := `{"session":"` + session + `"}`
-	s, err := d.openStream(ctx, url.Values{"filter": {filter}}, nil)
+	s, err := d.openStream(ctx, url.Values{"filter": {filter}, "delay": {"0"}}, nil)
 	if err != nil {
 		return fail("GET /stream: "+err.Error(), "see the stream check")
 	}
@@ -38,7 +40,7 @@ func (d *doctor) checkPublish(ctx context.Context) finding {
 	w, err := d.openSocket(ctx)
 	if err == nil {
 		defer w.stop()
-		if err = w.send(ctx, `{"type":"subscribe","id":1,"filter":`+filter+`}`); err == nil {
+		if err = w.send(ctx, `{"type":"subscribe","id":1,"delay":"0","filter":`+filter+`}`); err == nil {
 			_, err = w.next(time.Now().Add(d.Timeout), "subscribed")
 		}
 	}
@@ -66,13 +68,20 @@ func (d *doctor) postEvent(ctx context.Context, event []byte) finding {
 	return ok("the event was accepted; its delivery was not checked")
 }
 
-// awaitEvent waits for the event on the stream and the WebSocket.
+// awaitEvent waits for the event on the stream and the WebSocket. A minimum
+// delay, which the stream announces first, does not count against the relay.
 func (d *doctor) awaitEvent(begin time.Time, id string, s *stream, w *socket) finding {
 	deadline := begin.Add(d.Timeout)
-	item, err := s.next(deadline, func(i streamItem) bool { return !i.comment && strings.Contains(i.text, id) })
+	isEvent := func(i streamItem) bool { return !i.comment && strings.Contains(i.text, id) }
+	item, err := s.next(deadline, func(i streamItem) bool { return isEvent(i) || i.delay() > 0 })
+	delay := item.delay()
+	if delay > 0 {
+		deadline = deadline.Add(delay)
+		item, err = s.next(deadline, isEvent)
+	}
 	switch {
 	case errors.Is(err, errTimeout):
-		return fail(fmt.Sprintf("the event was accepted but did not arrive on the stream in %v", d.Timeout), adviceBuffering)
+		return fail(fmt.Sprintf("the event was accepted but did not arrive on the stream in %v", d.Timeout+delay), adviceBuffering)
 	case err != nil:
 		return fail("the event was accepted but did not arrive on the stream: "+err.Error(), adviceBuffering)
 	}
@@ -86,7 +95,10 @@ func (d *doctor) awaitEvent(begin time.Time, id string, s *stream, w *socket) fi
 	}
 	onSocket := f.at.Sub(begin)
 	seen := fmt.Sprintf("on the stream after %v, on the WebSocket after %v", onStream.Round(10*time.Microsecond), onSocket.Round(10*time.Microsecond))
-	if max(onStream, onSocket) > d.slow {
+	if delay > 0 {
+		seen += fmt.Sprintf(", with a minimum delay of %v", delay)
+	}
+	if max(onStream, onSocket) > d.slow+delay {
 		return warn(seen, "the relay is busy, the network is slow, or a proxy holds events back for a while")
 	}
 	return ok("%s", seen)

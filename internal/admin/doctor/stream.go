@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/sse"
 )
 
@@ -35,6 +36,14 @@ type streamItem struct {
 	comment bool
 	text    string
 	at      time.Time
+}
+
+// delay returns the delay that the item announces (R1023), or 0.
+func (i streamItem) delay() (d time.Duration) {
+	if text, ok := strings.CutPrefix(i.text, "delay "); ok && i.comment {
+		d, _ = aep.ParseDelay(text)
+	}
+	return d
 }
 
 // stream is an open GET /stream, read by a goroutine.

@@ -63,7 +63,7 @@ func (m *Monitor) reportLoop(w *serve.Worker) *loopReport {
 // consumerRow describes a consumer for the admin listener. Loop only.
 func consumerRow(c *serve.Consumer) admin.Consumer {
 	row := admin.Consumer{
-		Remote: c.Remote.String(), Kind: "sse", Filters: c.Filters,
+		Remote: c.Remote.String(), Kind: "sse", Filters: c.Filters, Delay: c.Delay,
 		LagEvents: c.LagEvents, QueuedBytes: c.QueuedBytes, UnackedBytes: c.UnackedBytes,
 		Shed: c.ShedEvents, Age: c.Age, Stalled: c.Stalled,
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/admin"
 	"github.com/sluice-relay/sluice/internal/surface/adminapi"
 	"github.com/sluice-relay/sluice/internal/surface/report"
 )
@@ -129,5 +130,5 @@ func listedFilters(c *serve.Listed) string {
 			texts[i] = "all"
 		}
 	}
-	return report.TextCell(strings.Join(texts, " | "))
+	return report.TextCell(strings.Join(texts, " | ")) + admin.DelayText(c.Delay)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/follow"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -25,6 +26,7 @@ const (
 	flagTailFilter   = "filter"
 	flagTailSince    = "since"
 	flagTailNoFollow = "no-follow"
+	flagTailDelay    = "delay"
 	flagTailState    = "state"
 	flagTailSocket   = "ws"
 	flagTailJSON     = "json"
@@ -68,6 +70,9 @@ A repeated flag matches any of its values; an event must match all the flags
 given. Alternatively, pass a JSON filter with --filter. --capture limits the
 level of detail: the relay removes content above that level.
 
+--delay lets the relay send routine events in batches, which costs it less.
+Questions, commands, their acknowledgements and errors never wait.
+
 The state file holds the cursor, which then takes the place of --since. Use it
 with one relay and one tail at a time. It may start empty and may be a
 bind-mounted file. If emitters resend, tail skips the last 4,096 events that
@@ -94,6 +99,10 @@ func (a *app) tailCommand() *cli.Command {
 			},
 			&cli.BoolFlag{Name: flagTailNoFollow, Usage: "exit after the stored events (all of them, unless --since is given)"},
 			&cli.StringFlag{Name: flagTailState, Usage: "`FILE` that stores the cursor between runs", DefaultText: "none"},
+			&cli.StringFlag{
+				Name: flagTailDelay, Usage: "let routine events wait for this `TIME`, such as 250ms; at most 10s",
+				DefaultText: "the relay's",
+			},
 			&cli.BoolFlag{Name: flagTailSocket, Usage: "use a WebSocket instead of SSE"},
 			&cli.BoolFlag{Name: flagTailJSON, Usage: "print each event's JSON, one per line"},
 			&cli.BoolFlag{Name: flagTailUTC, Usage: "print times in UTC, not in local time"},
@@ -175,6 +184,11 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 	o, err := a.followOptions(cmd)
 	if err != nil {
 		return o, err
+	}
+	if o.Delay = cmd.String(flagTailDelay); cmd.IsSet(flagTailDelay) {
+		if _, err := aep.ParseDelay(o.Delay); err != nil {
+			return o, cmdline.UsageError{Err: fmt.Errorf("--%s: %q is %w", flagTailDelay, o.Delay, err)}
+		}
 	}
 	for _, text := range cmd.StringSlice(flagTailSince) {
 		if _, ok := follow.ParseTime(text); ok {

@@ -48,6 +48,8 @@ func TestTailUsage(t *testing.T) {
 	f("--type is empty", "--type=")
 	f("--severity is empty", "--severity", "")
 	f("capture", "--capture", "some")
+	f(`--delay: "1m" is more than 10s`, "--delay", "1m") // R1034
+	f("is not a duration with a unit", "--delay", "250")
 	f("bad relay URL", "--url", "ftp://x")
 	f("names no file", "--token-file", "")
 	f("no such file", "--token-file", "/nonexistent")

@@ -42,6 +42,12 @@
 // the store's past until its place is in the live window: the history in jobs
 // (past_journal.go), or the buffers (past_memory.go).
 //
+// # Delays
+//
+// The engine holds routine events back for a subscription's delay. The surface
+// chooses that delay (delay.go) and marks urgent events (newEntry). Peer.Reply
+// sends what waits first, and Peer.Urgent does not: heartbeats use the latter.
+//
 // # Grants, nodes and queries
 //
 // Every request has a grant. rights.go decides what it may publish, claim,

@@ -48,6 +48,7 @@ type streamRequest struct {
 	filter    *aep.Filter
 	ceiling   aep.Ceiling
 	plan      fanout.Plan
+	delay     aep.Delay // zero unless it is live
 	live      bool
 	notices   bool
 	cursor    bool           // it reads from start, and has no plan
@@ -126,6 +127,9 @@ func (s *Surface) parseStream(w *worker, h *http1.Head, grant *auth.Grant) (req 
 		return req, "bad from JSON"
 	}
 	req.live, req.notices = get("live") != "0", get("notices") == "1"
+	if req.live {
+		req.delay = s.delayOf(grant, get("delay"))
+	}
 	cursor, since, lastID := get("cursor"), get("since"), string(h.Header("Last-Event-ID"))
 	if req.cursor = cursor+since != "" || get("from") == "" && history.ParseCursor(lastID).Kind != 0; req.cursor {
 		if get("from") != "" {
@@ -228,7 +232,12 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	} else {
 		st.subscribe(req, wire)
 	}
-	return st.appendNotice(st.block(opening), "open", st.s.boot.Load().opened)
+	opened := st.s.boot.Load().opened
+	if req.delay != (aep.Delay{}) {
+		st.s.logDelayWarning(p, st.grant, req.delay)
+		opened = req.delay.AppendTo(slices.Clone(opened))
+	}
+	return st.appendDelay(st.appendNotice(st.block(opening), "open", opened), req.delay)
 }
 
 func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
@@ -238,7 +247,8 @@ func (st *eventStream) subscribeAtCursor(req streamRequest, wire int) {
 		st.reader.end = s.store.head()
 	}
 	selects, _ := s.confine(st.grant, st.fleet, req.filter, fanout.Plan{})
-	st.peer.Subscribe(&fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire), Cursor: &st.reader.Cursor}, fanout.Plan{}, nil)
+	sub := &fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay), Cursor: &st.reader.Cursor}
+	st.peer.Subscribe(sub, fanout.Plan{}, nil)
 }
 
 func (st *eventStream) subscribe(req streamRequest, wire int) {
@@ -250,7 +260,7 @@ func (st *eventStream) subscribe(req streamRequest, wire int) {
 		}
 	}
 	selects, plan := st.s.confine(st.grant, st.fleet, req.filter, req.plan)
-	p.Subscribe(&fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire)}, plan, nil)
+	p.Subscribe(&fanout.Sub{Selector: selects, Form: formOf(req.ceiling, wire), DelayMillis: delayMillis(req.delay)}, plan, nil)
 	if req.live && (req.plan.All || len(req.plan.From) > 1) && len(req.filter.Sessions()) != 1 {
 		st.fleet.replayers.add(req.reader(p.ClientAddr()), st.s.cfg.Events.Next())
 	}

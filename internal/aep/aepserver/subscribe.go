@@ -27,7 +27,10 @@ func (k *socket) onSubscribe(msg []byte) {
 	}
 	sub.next, k.subs = k.subs, sub
 	k.filterBytes += sub.filterBytes
-	k.peer.Subscribe(&sub.Sub, plan, text(aep.AppendSubscribed(nil, req.IDRaw)))
+	delay := k.s.delayOf(k.grant, req.Delay)
+	k.s.logDelayWarning(k.peer, k.grant, delay)
+	sub.DelayMillis = delayMillis(delay)
+	k.peer.Subscribe(&sub.Sub, plan, text(delay.AppendTo(aep.AppendSubscribed(nil, req.IDRaw))))
 }
 
 func (w *worker) parseFilter(text []byte) (*aep.Filter, error) {

@@ -33,7 +33,9 @@ type Config struct {
 	MaxBodyBytes   int64 // of one POST /events
 	MaxBatchEvents int
 	MaxFrom        int
-	Boot           string // id of this start (R55), until a history sets its own
+	Delay          time.Duration // of subscriptions that ask for none; at most aep.MaxDelay
+	MinDelay       time.Duration // of all subscriptions; likewise
+	Boot           string        // id of this start (R55), until a history sets its own
 	Started        time.Time
 }
 

@@ -37,6 +37,8 @@ type Options struct {
 	Filter string
 	// Ceiling is the capture level not to exceed (section 10), "" for none.
 	Ceiling string
+	// Delay is how long routine events may wait (R1020), "" for the relay's default.
+	Delay string
 	// All, From, Cursor and Since say where to start, and exclude each other. With
 	// none, only new events are delivered.
 	//

@@ -63,6 +63,9 @@ func (f *follower) query(r *request) url.Values {
 	if f.o.Ceiling != "" {
 		query.Set("capture", f.o.Ceiling)
 	}
+	if f.o.Delay != "" {
+		query.Set("delay", f.o.Delay)
+	}
 	if !r.live {
 		query.Set("live", "0")
 	}

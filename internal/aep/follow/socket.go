@@ -76,6 +76,9 @@ func (f *follower) subscribe(r *request) []byte {
 	if f.o.Ceiling != "" {
 		b = append(append(b, `,"capture":`...), encode(f.o.Ceiling)...)
 	}
+	if f.o.Delay != "" {
+		b = append(append(b, `,"delay":`...), encode(f.o.Delay)...)
+	}
 	switch {
 	case r.cursor != "":
 		b = append(append(b, `,"cursor":`...), encode(r.cursor)...)

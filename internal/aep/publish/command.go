@@ -29,6 +29,9 @@ const (
 	DefaultWindow = 10 * time.Second
 	// resends is how often a command is sent within the window.
 	resends = 4
+	// flushInterval is how often a ping fetches the events that a relay with a
+	// minimum delay holds back. A command's completion is such an event (R1032).
+	flushInterval = 100 * time.Millisecond
 )
 
 // Errors of Command.
@@ -230,6 +233,9 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 		select {
 		case m := <-messages:
 			heard = time.Now()
+			if m.Type == "subscribed" && m.Delay != nil && c.order.Wait > 0 {
+				alarm.Reset(flushInterval)
+			}
 			if done, err := t.handle(ctx, m); done || err != nil {
 				return done, err
 			}
@@ -277,6 +283,7 @@ type subscribeFrame struct {
 	ID     string         `json:"id"`
 	Filter map[string]any `json:"filter"`
 	From   []any          `json:"from,omitempty"`
+	Delay  string         `json:"delay"`
 }
 
 // begin subscribes to events caused by the command, with a full replay.
@@ -313,7 +320,7 @@ func (t *commandConn) awaitEnd(ctx context.Context) error {
 }
 
 func (t *commandConn) subscribe(ctx context.Context, f subscribeFrame) error {
-	f.Type = "subscribe"
+	f.Type, f.Delay = "subscribe", "0"
 	text, err := json.Marshal(f)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrFinal, err)

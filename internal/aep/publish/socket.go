@@ -62,6 +62,7 @@ type message struct {
 	ID      json.RawMessage `json:"id"`
 	T       json.RawMessage `json:"t"`
 	Cursor  json.RawMessage `json:"cursor"`
+	Delay   json.RawMessage `json:"delay"`
 	Session string          `json:"session"`
 	Run     string          `json:"run"`
 	Subject string          `json:"subject"`

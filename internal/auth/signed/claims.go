@@ -16,7 +16,7 @@ import (
 const scopePrefix = "sluice:"
 
 // grantClaims are the claims that an issuer may send under another name.
-var grantClaims = []string{"aud", "sub", "fleet", "scope", "filter", "capture", "max_connections", "events_per_second"}
+var grantClaims = []string{"aud", "sub", "fleet", "scope", "filter", "capture", "max_connections", "events_per_second", "delay", "min_delay"}
 
 // Claims is what a token says. An absent claim has its zero value.
 type Claims struct {
@@ -30,6 +30,7 @@ type Claims struct {
 	Capture         string
 	MaxConnections  int
 	EventsPerSecond float64
+	Delay, MinDelay string // a value that is no string keeps its JSON text
 }
 
 // members is a JSON object. Unlike a struct, it matches names exactly.
@@ -87,6 +88,8 @@ func (m members) claims(spec *IssuerSpec) (c Claims, err error) {
 	read("capture", (*nonEmpty)(&c.Capture))
 	read("max_connections", &c.MaxConnections)
 	read("events_per_second", &c.EventsPerSecond)
+	read("delay", (*anyText)(&c.Delay))
+	read("min_delay", (*anyText)(&c.MinDelay))
 	c.IssuedAt, c.NotBefore, c.Expires = issued.Time(), notBefore.Time(), expires.Time()
 	if spec.Subjects != nil { // R900
 		c.Fleet, c.May = spec.Fleet, slices.Clone(spec.May)
@@ -130,6 +133,17 @@ func (t *jsonText) UnmarshalJSON(raw []byte) error {
 	return nil
 }
 
+// anyText is a string, or the JSON text of another value. It is "" for null.
+type anyText string
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (t *anyText) UnmarshalJSON(raw []byte) error {
+	if json.Unmarshal(raw, (*string)(t)) != nil {
+		*t = anyText(raw)
+	}
+	return nil
+}
+
 // nonEmpty is a string that must not be "" or null: an attribute that is unset at
 // the provider must not lift a restriction.
 type nonEmpty string
@@ -159,5 +173,7 @@ func (c *Claims) encode() ([]byte, error) {
 		Capture         string          `json:"capture,omitempty"`
 		MaxConnections  int             `json:"max_connections,omitempty"`
 		EventsPerSecond float64         `json:"events_per_second,omitempty"`
-	}{registered, c.Fleet, strings.Join(scopes, " "), json.RawMessage(c.Filter), c.Capture, c.MaxConnections, c.EventsPerSecond})
+		Delay           string          `json:"delay,omitempty"`
+		MinDelay        string          `json:"min_delay,omitempty"`
+	}{registered, c.Fleet, strings.Join(scopes, " "), json.RawMessage(c.Filter), c.Capture, c.MaxConnections, c.EventsPerSecond, c.Delay, c.MinDelay})
 }

@@ -307,6 +307,8 @@ func TestOtherErrors(t *testing.T) {
 	f("SLUICE_IDLE_TIMEOUT", "0", settings.ErrRange)
 	f("SLUICE_IDLE_TIMEOUT", "999ms", settings.ErrRange)
 	f("SLUICE_IDLE_TIMEOUT", "25h", settings.ErrRange)
+	f("SLUICE_DELAY", "250", settings.ErrRange) // R1022
+	f("SLUICE_MIN_DELAY", "soon", settings.ErrDuration)
 	f("SLUICE_SHUTDOWN_DELAY", "11m", settings.ErrRange)
 	f("SLUICE_SHUTDOWN_DELAY", "-1s", settings.ErrDuration)
 	f("SLUICE_LOG_FORMAT", "xml", settings.ErrChoice)
