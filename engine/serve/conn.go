@@ -71,9 +71,14 @@ func (c *Conn) link() {
 	}
 	w.first = c
 	w.conns.Add(1)
+	c.addToCensus(1)
 }
 
 func (c *Conn) unlink() {
+	c.w.walks.skip(c)
+	if t := &c.w.telling; t.next == c {
+		t.next = c.next
+	}
 	if c.prev != nil {
 		c.prev.next = c.next
 	} else {
@@ -183,7 +188,7 @@ func (c *Conn) gone() {
 	if c.phase == phaseGone {
 		return
 	}
-	c.phase = phaseGone
+	c.setPhase(phaseGone)
 	c.w.loop.Cancel(&c.timer)
 	c.out.Kill()
 	c.dropHeld()
@@ -193,7 +198,7 @@ func (c *Conn) gone() {
 		c.w.freeExchange(x)
 	}
 	if p := c.peer; p != nil {
-		c.peer = nil
+		c.setPeer(nil)
 		p.closed()
 	}
 	if c.socket != nil {
@@ -210,7 +215,7 @@ func (c *Conn) closeAfterFlush() {
 		return
 	}
 	c.flushCoalesced()
-	c.phase = phaseFlush
+	c.setPhase(phaseFlush)
 	c.dropHeld()
 	if c.socket != nil {
 		c.releaseSocket()
@@ -234,7 +239,7 @@ func (c *Conn) finish() {
 		c.close() // both sides have sent Close
 		return
 	}
-	c.phase = phaseLinger
+	c.setPhase(phaseLinger)
 	c.tr.CloseWrite()
 	if c.socket != nil { // the closing handshake's timeout still applies (R428, R462)
 		c.shortenDeadline(dueClose, shortLinger)
@@ -265,30 +270,4 @@ func (c *Conn) close() {
 	c.flushCoalesced()
 	c.tr.Close()
 	c.gone()
-}
-
-// shutdown implements Worker.Shutdown for one connection.
-func (c *Conn) shutdown() {
-	defer c.contain()
-	c.notified = true
-	switch {
-	case c.peer != nil:
-		c.peer.handler.OnShutdown()
-	case c.socket != nil && c.socket.closing:
-		c.shortenDeadline(dueClose, stoppingClose)
-	case c.phase == phaseLinger:
-		c.shortenDeadline(dueClose, shortLinger)
-	case c.phase != phaseHTTP:
-	case c.x != nil && c.x.responded: // the rest of its body is of no use
-		c.x.keepAlive = false
-		c.x.settle()
-	case c.x != nil && c.inBody():
-		c.x.windowBytes = 0
-		c.setDeadline(dueBody, stoppingHead)
-	case c.x != nil:
-	case c.inHead():
-		c.shortenDeadline(dueHead, stoppingHead)
-	default:
-		c.closeAfterFlush()
-	}
 }

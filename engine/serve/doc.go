@@ -57,6 +57,9 @@
 //     and messages are answered.
 //   - SERVE-11: an ID from Worker.Slowest never names another peer. The tallies
 //     of disconnects and refusals are bounded.
+//   - SERVE-12: a shutdown, a revocation and a Survey visit the connections over
+//     as many turns as they need. None is missed or visited twice because others
+//     open or close meanwhile.
 //
 // Surprises:
 //

@@ -333,7 +333,7 @@ func (x *Exchange) Stream(fields []http1.Field, h StreamHandler, finite bool, be
 	}
 	p := c.newPeer(h, finite)
 	p.chunked, p.keepAlive = chunked, keepAlive
-	c.phase = phaseStream
+	c.setPhase(phaseStream)
 	c.pace()
 	first := begin(p)
 	res := http1.Response{Status: 200, Fields: fields, Stream: true, Chunked: chunked, KeepAlive: keepAlive || !finite, HTTP10: http10}

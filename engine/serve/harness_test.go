@@ -142,10 +142,12 @@ func (r *rig) finish() {
 		r.jobs.Close()
 		r.run()
 	}
+	r.checkCensus()
 	for _, s := range r.socks {
 		s.hangUp()
 	}
 	r.run()
+	r.checkCensus()
 	if n := r.worker.Conns(); n != 0 {
 		r.t.Errorf("%d connections are left", n)
 	}

@@ -105,7 +105,7 @@ func (c *Conn) begin(h *http1.Head) {
 	c.clearDeadline(dueIdle)
 	c.clearDeadline(dueHead)
 	c.clearDeadline(dueClose) // see admit
-	c.requested = true
+	c.mark(&c.requested)
 	x := c.w.exchanges.get()
 	x.conn, x.Head = c, h
 	x.http10 = h.Minor == 0

@@ -27,32 +27,41 @@ type Consumer struct {
 // maxFilters limits the length of Consumer.Filters.
 const maxFilters = 4
 
-// EachConsumer calls observe with each peer's state and returns the top peers
-// by queued bytes. It queries the kernel only for those. Loop only.
+// EachConsumer is SurveyConsumers in one turn, however long that blocks the loop.
 func (w *Worker) EachConsumer(top int, observe func(fanout.State)) []Consumer {
+	return w.SurveyConsumers(top, observe).atOnce()
+}
+
+// SurveyConsumers calls observe with each peer's state and finds the top peers
+// by queued bytes. It queries the kernel only for those. Loop only.
+func (w *Worker) SurveyConsumers(top int, observe func(fanout.State)) Survey[[]Consumer] {
 	type ranked struct {
-		c     *Conn
+		peer  *Peer
 		state fanout.State
 	}
 	var list []ranked
 	bySize := func(a, b ranked) int { return int(min(max(b.state.QueuedBytes-a.state.QueuedBytes, -1), 1)) }
-	for c := w.first; c != nil; c = c.next {
+	visit := func(c *Conn) {
 		if c.peer == nil {
-			continue
+			return
 		}
 		s := c.peer.state()
 		observe(s)
 		if len(list) < top || s.QueuedBytes > list[len(list)-1].state.QueuedBytes {
 			at, _ := slices.BinarySearchFunc(list, ranked{state: s}, bySize)
-			list = slices.Insert(list, at, ranked{c, s})
+			list = slices.Insert(list, at, ranked{c.peer, s})
 			list = list[:min(len(list), top)]
 		}
 	}
-	out := make([]Consumer, 0, len(list))
-	for _, r := range list {
-		out = append(out, r.c.consumer(r.state))
-	}
-	return out
+	return Survey[[]Consumer]{w, visit, func() []Consumer {
+		out := make([]Consumer, 0, len(list))
+		for _, r := range list {
+			if !r.peer.gone {
+				out = append(out, r.peer.c.consumer(r.state))
+			}
+		}
+		return out
+	}}
 }
 
 func (c *Conn) consumer(s fanout.State) Consumer {
@@ -83,9 +92,13 @@ type Upload struct {
 	Bytes  int64      // the most that it holds of the Budget
 }
 
-// Uploads returns the worker's uploads. Loop only.
-func (w *Worker) Uploads() (list []Upload) {
-	for c := w.first; c != nil; c = c.next {
+// Uploads is SurveyUploads in one turn, however long that blocks the loop.
+func (w *Worker) Uploads() (list []Upload) { return w.SurveyUploads().atOnce() }
+
+// SurveyUploads finds the worker's uploads. Loop only.
+func (w *Worker) SurveyUploads() Survey[[]Upload] {
+	var list []Upload
+	visit := func(c *Conn) {
 		var n int64
 		if c.x != nil {
 			n += c.x.reserved
@@ -100,5 +113,5 @@ func (w *Worker) Uploads() (list []Upload) {
 			list = append(list, Upload{c.clientAddr(), n})
 		}
 	}
-	return list
+	return Survey[[]Upload]{w, visit, func() []Upload { return list }}
 }

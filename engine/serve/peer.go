@@ -85,7 +85,7 @@ type Peer struct {
 func (c *Conn) newPeer(h StreamHandler, finite bool) *Peer {
 	p := &Peer{c: c, handler: h}
 	c.w.set.InitMember(&p.member, &c.out, h, finite)
-	c.peer = p
+	c.setPeer(p)
 	return p
 }
 
@@ -246,14 +246,14 @@ func (p *Peer) EndStream() {
 	} else if p.chunked {
 		c.out.Send(lastChunk)
 	}
-	c.peer = nil
+	c.setPeer(nil)
 	p.closed()
 	if !p.keepAlive || c.w.stopping {
 		c.closeAfterFlush()
 		c.afterWrite()
 		return
 	}
-	c.phase = phaseHTTP
+	c.setPhase(phaseHTTP)
 	c.setDeadline(dueIdle, c.w.cfg.IdleTimeout)
 	c.afterWrite()
 }

@@ -9,16 +9,43 @@ type RevocableHandler interface {
 	EndIfRevoked()
 }
 
-// EndRevoked calls EndIfRevoked on each peer's handler that has it. Loop only.
+// revoking is the state of EndRevoked. Owned by the loop.
+type revoking struct {
+	running bool
+	again   bool // it was called during its walk
+}
+
+// EndRevoked calls EndIfRevoked on each peer's handler that has it, over several
+// turns if there are many. Calls during that time share one more walk. Loop only.
 func (w *Worker) EndRevoked() {
-	w.EachPeer(func(h StreamHandler) {
+	if w.revoking.running {
+		w.revoking.again = true
+		return
+	}
+	w.revoking.running = true
+	w.WalkPeers(func(h StreamHandler) {
 		if h, ok := h.(RevocableHandler); ok {
 			h.EndIfRevoked()
+		}
+	}, func() {
+		again := w.revoking.again
+		if w.revoking = (revoking{}); again {
+			w.EndRevoked()
 		}
 	})
 }
 
-// EachPeer calls visit with each peer's handler. visit may end peers. Loop only.
+// WalkPeers calls visit with each peer's handler, over several turns if there are
+// many, and then done. It leaves out connections that open meanwhile. visit may
+// end peers. Loop only.
+func (w *Worker) WalkPeers(visit func(StreamHandler), done func()) {
+	w.walks.start(&walk{next: w.first, done: done, visit: func(c *Conn) bool {
+		c.visitPeer(visit)
+		return true
+	}})
+}
+
+// EachPeer is WalkPeers in one turn, however long that blocks the loop.
 func (w *Worker) EachPeer(visit func(StreamHandler)) {
 	// Ending one peer can end others, so the list is copied first.
 	var conns []*Conn

@@ -165,6 +165,11 @@ type Worker struct {
 	// in one read have one share together.
 	inflateWork int
 
+	walks    walks
+	census   census
+	telling  telling
+	revoking revoking
+
 	listed listings
 	ending *Peer // its end is already in disconnects
 
@@ -202,7 +207,9 @@ func NewWorker(cfg Config, l *loop.Loop, set *fanout.Set) *Worker {
 	if cfg.IdleTimeout <= 0 {
 		cfg.IdleTimeout = IdleTimeout
 	}
-	return &Worker{cfg: cfg, loop: l, set: set, began: l.Began(), heads: http1.NewScratch()}
+	w := &Worker{cfg: cfg, loop: l, set: set, began: l.Began(), heads: http1.NewScratch(), walks: walks{loop: l}}
+	l.AddDrainer(&w.walks)
+	return w
 }
 
 // Accept makes the handler of a new connection on the worker's loop: what a
@@ -264,77 +271,6 @@ func (w *Worker) Set() *fanout.Set { return w.set }
 
 // Stats returns the counters.
 func (w *Worker) Stats() Stats { return w.stats }
-
-// Shutdown is StopServing followed by TellPeers for all peers (R461 to R463).
-func (w *Worker) Shutdown() {
-	w.StopServing()
-	w.TellPeers(int(w.conns.Load()))
-}
-
-// StopServing begins the shutdown. Idle connections close now, and those with a
-// request in flight close after the response. Peers continue until TellPeers.
-func (w *Worker) StopServing() {
-	w.stopping = true
-	for c := w.first; c != nil; {
-		next := c.next
-		if c.peer == nil && !c.notified {
-			c.shutdown()
-		}
-		c = next
-	}
-}
-
-// TellPeers notifies up to count more peers of the shutdown (R461, R462).
-func (w *Worker) TellPeers(count int) {
-	for c := w.first; c != nil && count > 0; {
-		next := c.next
-		if c.peer != nil && !c.notified {
-			count--
-			c.shutdown()
-		}
-		c = next
-	}
-}
-
-// RequestsLeft returns how many connections, other than peers, have a request
-// in flight or may still get one.
-func (w *Worker) RequestsLeft() (left int) {
-	for c := w.first; c != nil; c = c.next {
-		if c.phase == phaseHTTP {
-			left++
-		}
-	}
-	return left
-}
-
-// NewConns returns how many connections have not sent their first request yet.
-func (w *Worker) NewConns() (n int) {
-	for c := w.first; c != nil; c = c.next {
-		if c.phase == phaseHTTP && !c.requested {
-			n++
-		}
-	}
-	return n
-}
-
-// PeersLeft returns how many peers have not been notified of the shutdown.
-func (w *Worker) PeersLeft() (left int) {
-	for c := w.first; c != nil; c = c.next {
-		if c.peer != nil && !c.notified {
-			left++
-		}
-	}
-	return left
-}
-
-// CloseAll resets every connection that is left.
-func (w *Worker) CloseAll() {
-	for c := w.first; c != nil; {
-		next := c.next
-		c.abort()
-		c = next
-	}
-}
 
 // date returns the value of a Date field, made once a second.
 func (w *Worker) date() []byte {

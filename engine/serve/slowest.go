@@ -53,15 +53,21 @@ func CompareBacklog(a, b *Consumer) int {
 		cmp.Compare(b.UnackedBytes, a.UnackedBytes))
 }
 
-// Slowest returns the top consumers by CompareBacklog, of one fleet unless that
-// is "". top and probes are positive.
+// Slowest is SurveySlowest in one turn, however long that blocks the loop.
+func (w *Worker) Slowest(top, probes int, fleet string) []Listed {
+	return w.SurveySlowest(top, probes, fleet).atOnce()
+}
+
+// SurveySlowest finds the top consumers by CompareBacklog, of one fleet unless
+// that is "". top and probes are positive.
 //
 // A backlog that still fits the kernel's buffer takes a system call to find. Each
-// call checks those listed before and about probes others; see probePlan. Loop only.
-func (w *Worker) Slowest(top, probes int, fleet string) []Listed {
+// survey checks those listed before and about probes others; see probePlan. Loop
+// only.
+func (w *Worker) SurveySlowest(top, probes int, fleet string) Survey[[]Listed] {
 	rank, plan := ranking{top: top}, probePlan{limit: probes}
 	// Cache misses dominate this walk. Keep the path of an up-to-date peer short.
-	for c := w.first; c != nil; c = c.next {
+	visit := func(c *Conn) {
 		switch p := c.peer; {
 		case p == nil || !p.inFleet(fleet):
 		case p.behind():
@@ -72,6 +78,12 @@ func (w *Worker) Slowest(top, probes int, fleet string) []Listed {
 			plan.offer(p, c.out.UnconfirmedBytes())
 		}
 	}
+	return Survey[[]Listed]{w, visit, func() []Listed { return w.listSlowest(&rank, &plan, fleet) }}
+}
+
+// listSlowest ends a survey. Peers may have gone since it saw them.
+func (w *Worker) listSlowest(rank *ranking, plan *probePlan, fleet string) []Listed {
+	rank.list = slices.DeleteFunc(rank.list, func(r rankedPeer) bool { return r.peer.gone })
 	for p := range w.listed.inKernel {
 		if p.inFleet(fleet) {
 			delete(w.listed.inKernel, p)
@@ -79,6 +91,9 @@ func (w *Worker) Slowest(top, probes int, fleet string) []Listed {
 		}
 	}
 	for _, next := range plan.trim() {
+		if next.peer.gone {
+			continue
+		}
 		if n := next.peer.probe(); n > 0 {
 			rank.offer(next.peer, n)
 		}

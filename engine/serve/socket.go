@@ -186,7 +186,7 @@ func (p *Peer) CloseSocket(code int, reason string, timeout time.Duration) {
 	c := p.c
 	p.NoteEnd("closed-by-relay")
 	c.socket.closing = true
-	c.peer = nil
+	c.setPeer(nil)
 	p.closed() // replies that waited go out first
 	c.out.Send(wsframe.AppendClose(nil, code, reason))
 	c.setDeadline(dueClose, timeout)
@@ -490,7 +490,7 @@ func (c *Conn) closeAfterFrame(last []byte, code int, reason string) {
 // sends last, unless it is nil, and a Close.
 func (c *Conn) sendClose(code int, reason string, last []byte) {
 	if p := c.peer; p != nil {
-		c.peer = nil
+		c.setPeer(nil)
 		p.closed()
 	}
 	c.socket.closing = true

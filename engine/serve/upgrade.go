@@ -110,7 +110,7 @@ func (x *Exchange) UpgradeWith(h SocketHandler, o UpgradeOptions) *Peer {
 	c.clearDeadline(dueBody)
 	c.tr.StreamBuffers()
 	c.socket = &socket{heardAt: c.w.instantAt(c.w.loop.Now()), whole: o.Whole, mode: mode, deflate: extension != ""}
-	c.phase = phaseSocket
+	c.setPhase(phaseSocket)
 	p := c.newPeer(h, false)
 	p.compressSocket(mode)
 	c.out.SendBorrowed(c.w.buf)

@@ -22,7 +22,9 @@ const (
 
 func (s *sampler) noteInput(bytes int64) {
 	if from, ok := s.Rose("input", bytes, report.HolderStep); ok {
-		uploads, _ := gatherLists(context.Background(), s.m.loops, (*serve.Worker).Uploads)
+		uploads, _ := gatherLists(context.Background(), s.m.loops, func(ctx context.Context, w *serve.Worker, answer func([]serve.Upload)) {
+			w.SurveyUploads().Run(ctx, answer)
+		})
 		s.m.Note("memory", report.RiseText("Unfinished input", from, bytes)+topUploader(uploads))
 	}
 }

@@ -31,13 +31,24 @@ func (l *Loop) Drain(time.Time) (more bool) {
 	return false
 }
 
+// inquiry is a question that may take several turns. It calls answer at most once.
+type inquiry[T any] func(ctx context.Context, w *serve.Worker, answer func(T))
+
+func immediate[T any](question func(*serve.Worker) T) inquiry[T] {
+	return func(_ context.Context, w *serve.Worker, answer func(T)) { answer(question(w)) }
+}
+
 // Ask runs question on a loop, unless ctx has ended by then, and sends its result
 // to answers, which must have room. It fails if the loop's mailbox is full.
 func Ask[T any](ctx context.Context, l *Loop, answers chan<- T, question func(*serve.Worker) T) error {
+	return ask(ctx, l, answers, immediate(question))
+}
+
+func ask[T any](ctx context.Context, l *Loop, answers chan<- T, question inquiry[T]) error {
 	return l.worker.Loop().Post(func() {
 		l.due = append(l.due, func() {
 			if ctx.Err() == nil {
-				answers <- question(l.worker)
+				question(ctx, l.worker, func(answer T) { answers <- answer })
 			}
 		})
 	})
@@ -46,9 +57,13 @@ func Ask[T any](ctx context.Context, l *Loop, answers chan<- T, question func(*s
 // Gather asks all of loops, and returns the answers that arrive before ctx ends.
 // The error says why some are missing.
 func Gather[T any](ctx context.Context, loops []*Loop, question func(*serve.Worker) T) (list []T, err error) {
+	return gather(ctx, loops, immediate(question))
+}
+
+func gather[T any](ctx context.Context, loops []*Loop, question inquiry[T]) (list []T, err error) {
 	answers, asked := make(chan T, len(loops)), 0
 	for _, l := range loops {
-		if refused := Ask(ctx, l, answers, question); refused != nil {
+		if refused := ask(ctx, l, answers, question); refused != nil {
 			err = refused
 		} else {
 			asked++
@@ -70,9 +85,9 @@ const loopWait = time.Second
 
 // gatherLists joins the lists of all loops. missing counts the loops that did not
 // answer within loopWait.
-func gatherLists[T any](ctx context.Context, loops []*Loop, question func(*serve.Worker) []T) (list []T, missing int) {
+func gatherLists[T any](ctx context.Context, loops []*Loop, question inquiry[[]T]) (list []T, missing int) {
 	ctx, cancel := context.WithTimeout(ctx, loopWait)
 	defer cancel()
-	parts, _ := Gather(ctx, loops, question) // reported as missing
+	parts, _ := gather(ctx, loops, question) // reported as missing
 	return slices.Concat(parts...), len(loops) - len(parts)
 }

@@ -26,7 +26,7 @@ func (m *Monitor) Snapshot(ctx context.Context) (*admin.Snapshot, error) {
 	var reports []*loopReport
 	if m.Relay.Listening() { // otherwise the loops are not running yet
 		var err error
-		if reports, err = Gather(ctx, m.loops, m.reportLoop); err != nil {
+		if reports, err = gather(ctx, m.loops, m.reportLoop); err != nil {
 			return nil, err
 		}
 	}
@@ -40,7 +40,7 @@ func (m *Monitor) Snapshot(ctx context.Context) (*admin.Snapshot, error) {
 }
 
 // reportLoop gathers one loop's numbers. Loop only.
-func (m *Monitor) reportLoop(w *serve.Worker) *loopReport {
+func (m *Monitor) reportLoop(ctx context.Context, w *serve.Worker, answer func(*loopReport)) {
 	l, set := w.Loop(), w.Set()
 	stats, usage := l.Stats(), m.Server.Usage(l.ID)
 	r := &loopReport{unsent: admin.NewHistogram(admin.UnsentBounds), lag: admin.NewHistogram(admin.LagBounds)}
@@ -50,14 +50,15 @@ func (m *Monitor) reportLoop(w *serve.Worker) *loopReport {
 		PassSeconds: passSeconds(set.PassDurations()), DeliverySeconds: passSeconds(set.Delays()),
 		Conns: w.Conns(), Members: set.Members(), Groups: set.Groups(),
 	}
-	slowest := w.EachConsumer(maxSlowest, func(s fanout.State) {
+	w.SurveyConsumers(maxSlowest, func(s fanout.State) {
 		r.unsent.Observe(float64(s.QueuedBytes))
 		r.lag.Observe(float64(s.LagEvents))
+	}).Run(ctx, func(slowest []serve.Consumer) {
+		for i := range slowest {
+			r.slowest = append(r.slowest, consumerRow(&slowest[i]))
+		}
+		answer(r)
 	})
-	for i := range slowest {
-		r.slowest = append(r.slowest, consumerRow(&slowest[i]))
-	}
-	return r
 }
 
 // consumerRow describes a consumer for the admin listener. Loop only.

@@ -70,11 +70,14 @@ func (m *Monitor) fillConsumers(ctx context.Context, t *adminapi.Table, fleet st
 // askSlowest returns each loop's slowest consumers, and how many loops did not
 // answer.
 func (m *Monitor) askSlowest(ctx context.Context, fleet string) (list []listedConsumer, missing int) {
-	return gatherLists(ctx, m.loops, func(w *serve.Worker) (part []listedConsumer) {
-		for _, c := range w.Slowest(report.TopRows, kernelProbes/len(m.Workers)+1, fleet) {
-			part = append(part, listedConsumer{&c, w.Loop().ID})
-		}
-		return part
+	return gatherLists(ctx, m.loops, func(ctx context.Context, w *serve.Worker, answer func([]listedConsumer)) {
+		w.SurveySlowest(report.TopRows, kernelProbes/len(m.Workers)+1, fleet).Run(ctx, func(slowest []serve.Listed) {
+			var part []listedConsumer
+			for i := range slowest {
+				part = append(part, listedConsumer{&slowest[i], w.Loop().ID})
+			}
+			answer(part)
+		})
 	})
 }
 

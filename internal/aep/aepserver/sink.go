@@ -79,8 +79,7 @@ func (k *sink) Restored() { k.s.restoring.Store(false) }
 func (w *worker) endPeers(onlyWithCursor bool) {
 	ended := make(chan struct{})
 	w.Loop().PostOrLater(func() {
-		defer close(ended)
-		w.EachPeer(func(h serve.StreamHandler) {
+		w.WalkPeers(func(h serve.StreamHandler) {
 			switch h := h.(type) {
 			case *socket:
 				if !onlyWithCursor || h.reader() != nil {
@@ -91,7 +90,7 @@ func (w *worker) endPeers(onlyWithCursor bool) {
 					h.endWith(reasonReset)
 				}
 			}
-		})
+		}, func() { close(ended) })
 	})
 	select {
 	case <-ended:

@@ -1,0 +1,147 @@
+package serve
+
+// census counts the connections that a shutdown waits for, so that it can ask
+// often without visiting them. Owned by the loop.
+type census struct {
+	requests int // in phaseHTTP
+	fresh    int // of those, the ones before their first request
+	untold   int // peers that were not notified of the shutdown
+}
+
+// addToCensus counts c, or takes it out if n is -1. The two calls enclose
+// each change of what it reads.
+func (c *Conn) addToCensus(n int) {
+	all := &c.w.census
+	if c.phase == phaseHTTP {
+		all.requests += n
+		if !c.requested {
+			all.fresh += n
+		}
+	}
+	if c.peer != nil && !c.notified {
+		all.untold += n
+	}
+}
+
+func (c *Conn) setPhase(p phase) {
+	c.addToCensus(-1)
+	c.phase = p
+	c.addToCensus(1)
+}
+
+func (c *Conn) setPeer(p *Peer) {
+	c.addToCensus(-1)
+	c.peer = p
+	c.addToCensus(1)
+}
+
+// mark sets c.requested or c.notified.
+func (c *Conn) mark(flag *bool) {
+	if !*flag {
+		c.addToCensus(-1)
+		*flag = true
+		c.addToCensus(1)
+	}
+}
+
+// telling is the progress of TellPeers. Owned by the loop.
+type telling struct {
+	walk     // keeps its place between calls
+	owed int // peers still to notify; the walk is in progress while there are any
+}
+
+// Shutdown is StopServing followed by TellPeers for all peers (R461 to R463).
+func (w *Worker) Shutdown() {
+	w.StopServing()
+	w.TellPeers(w.PeersLeft())
+}
+
+// StopServing begins the shutdown. Idle connections close, over several turns if
+// there are many, and those with a request in flight close after the response.
+// Peers continue until TellPeers.
+func (w *Worker) StopServing() {
+	w.stopping = true
+	w.walks.start(&walk{next: w.first, visit: func(c *Conn) bool {
+		if c.peer == nil && !c.notified {
+			c.shutdown()
+		}
+		return true
+	}})
+}
+
+// TellPeers notifies up to count more peers of the shutdown (R461, R462), over
+// several turns if there are many.
+func (w *Worker) TellPeers(count int) {
+	t := &w.telling
+	idle := t.owed == 0
+	if t.owed += max(min(count, w.PeersLeft()), 0); idle {
+		t.visit, t.done = w.tell, w.tellRest
+		w.tellRest()
+	}
+}
+
+func (w *Worker) tell(c *Conn) (more bool) {
+	if c.peer != nil && !c.notified {
+		w.telling.owed--
+		c.shutdown()
+	}
+	return w.telling.owed > 0
+}
+
+// tellRest starts the walk if peers are owed a notice. After the end of the list
+// it begins again, for the peers that have come meanwhile.
+func (w *Worker) tellRest() {
+	t := &w.telling
+	if t.owed = min(t.owed, w.census.untold); t.owed == 0 {
+		return
+	}
+	if t.next == nil {
+		t.next = w.first
+	}
+	w.walks.start(&t.walk)
+}
+
+// RequestsLeft returns how many connections, other than peers, have a request
+// in flight or may still get one.
+func (w *Worker) RequestsLeft() (left int) { return w.census.requests }
+
+// NewConns returns how many connections have not sent their first request yet.
+func (w *Worker) NewConns() (n int) { return w.census.fresh }
+
+// PeersLeft returns how many peers TellPeers has not been asked to notify.
+func (w *Worker) PeersLeft() (left int) { return max(w.census.untold-w.telling.owed, 0) }
+
+// CloseAll resets every connection that is left, in one turn.
+func (w *Worker) CloseAll() {
+	for c := w.first; c != nil; {
+		next := c.next
+		c.abort()
+		c = next
+	}
+}
+
+// shutdown implements Worker.Shutdown for one connection.
+func (c *Conn) shutdown() {
+	defer c.contain()
+	c.mark(&c.notified)
+	switch {
+	case c.peer != nil:
+		c.peer.handler.OnShutdown()
+	case c.socket != nil && c.socket.closing:
+		c.shortenDeadline(dueClose, stoppingClose)
+	case c.phase == phaseLinger:
+		c.shortenDeadline(dueClose, shortLinger)
+	case c.phase != phaseHTTP:
+	case c.x != nil && c.x.responded: // the rest of its body is of no use
+		c.x.keepAlive = false
+		c.x.settle()
+	case c.x != nil && c.inBody():
+		c.x.windowBytes = 0
+		c.setDeadline(dueBody, stoppingHead)
+	case c.x != nil:
+	case c.inHead():
+		c.shortenDeadline(dueHead, stoppingHead)
+	default:
+		c.closeAfterFlush()
+	}
+}
