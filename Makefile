@@ -342,6 +342,10 @@ bench-firehose: build ## measure the repository event stream (5 minutes)
 bench-aepws: build ## measure the aep-0.1 binding (8 minutes)
 	bin/sluicebench aepws --out '$(BENCH_OUT)'
 
+.PHONY: bench-node
+bench-node: build ## simulate a node with up to a million consumers (2 minutes, 4 GB)
+	bin/sluicebench node --out '$(BENCH_OUT)'
+
 .PHONY: bench-quick
 bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(VERSION)'

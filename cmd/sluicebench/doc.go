@@ -9,6 +9,7 @@
 //	sluicebench sync     measure the encrypted sync relay
 //	sluicebench firehose  measure the repository event stream
 //	sluicebench aepws    measure the aep-0.1 WebSocket binding
+//	sluicebench node     measure a large node on simulated sockets
 //	sluicebench tls      measure the cost of TLS
 //	sluicebench echo     serve WebSocket echo through the relay's own code
 //

@@ -45,7 +45,7 @@ func (a *app) command() *cli.Command {
 			a.runCommand(), a.peersCommand(), a.listCommand(), a.reportCommand(), a.compareCommand(), a.profileCommand(), a.echoCommand(),
 			a.syncCommand(), a.syncRelayCommand(), a.syncProbeCommand(),
 			a.firehoseCommand(), a.firehoseFloorCommand(), a.firehoseSourceCommand(),
-			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(),
+			a.aepwsCommand(), a.aheadCommand(), a.loopsCommand(), a.nodeCommand(),
 			a.compressCommand(), a.cursorsCommand(),
 			a.tokensCommand(), a.tlsCommand(), a.historyCommand(), a.adminCommand(),
 		},

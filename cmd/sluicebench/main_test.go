@@ -73,6 +73,8 @@ func TestCommandLine(t *testing.T) {
 	f("firehose-source", exitOK, "listening on 127.0.0.1:", "")
 
 	f("aepws --help", exitOK, "--quick", "")
+	f("node --consumers 7", exitUsage, "", "multiple of 200")
+	f("node --consumers 200 --out "+t.TempDir(), exitFailed, "", "context canceled")
 	f("aepws x", exitUsage, "", "takes no argument")
 	f("aepws --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
 

@@ -11,8 +11,9 @@ import (
 // loop.Clock for one goroutine.
 type Clock struct {
 	now    time.Time
-	look   time.Duration // added by each call of Now
-	timers []*timer      // in the order in which they were set
+	look   time.Duration        // added by each call of Now
+	drift  func() time.Duration // see SetDrift
+	timers []*timer             // in the order in which they were set
 }
 
 // timer is one AfterFunc that has not fired.
@@ -30,6 +31,9 @@ func NewClock() *Clock {
 // Now implements loop.Clock. In a turn with a budget, each call advances the
 // clock.
 func (c *Clock) Now() time.Time {
+	if c.drift != nil {
+		c.now = c.now.Add(c.drift())
+	}
 	t := c.now
 	c.now = c.now.Add(c.look)
 	return t
@@ -54,6 +58,11 @@ func (t *timer) Stop() bool {
 
 // SetLook makes each call of Now advance the clock by d.
 func (c *Clock) SetLook(d time.Duration) { c.look = d }
+
+// SetDrift makes each call of Now first advance the clock by the result of
+// elapsed, so that a benchmark's turns end when their real time is up. Nil stops
+// that.
+func (c *Clock) SetDrift(elapsed func() time.Duration) { c.drift = elapsed }
 
 // Advance moves the clock by d and fires the timers that come due on the way,
 // in order, each at its own time.

@@ -73,7 +73,7 @@ var homes = func() map[string]home {
 	jsonCodecs := home{code: append([]string{"codec/aep", "codec/aepws", "codec/syncwire"}, protocols...)}
 	m := map[string]home{
 		gnet:                                  {code: []string{"engine/netloop"}},
-		"golang.org/x/sys":                    {code: []string{"engine/netloop", "bench/load", "internal/lib/platform"}},
+		"golang.org/x/sys":                    {code: []string{"engine/netloop", "bench/load", "bench/nodeload", "internal/lib/platform"}},
 		"github.com/go-analyze/charts":        {code: []string{"bench/report"}},
 		"github.com/valyala/fasthttp":         {code: []string{"codec/http1"}},
 		"github.com/gobwas/ws":                {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},
