@@ -80,6 +80,10 @@ type Options struct {
 
 	// AllAtOnce starts all connections at once: a herd.
 	AllAtOnce bool
+
+	// Subnet chooses the consumers' addresses on loopback, 127.0.Subnet.10 to 17.
+	// Clients with different subnets do not compete for ports.
+	Subnet byte
 }
 
 const (

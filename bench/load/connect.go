@@ -132,7 +132,7 @@ func (c *Client) dialMore() error {
 		cl := &c.classes[cn.class]
 		c.reset(cn)
 		cn.hello, cn.parser = &hello{begun: now()}, parser{packed: cl.Packed}
-		fd, err := dial(c.epoll, &c.addr, c.dialled, cl.RecvBytes, int32(c.dialled))
+		fd, err := dial(c.epoll, &c.addr, sourceOf(c.options.Subnet, c.dialled), cl.RecvBytes, int32(c.dialled))
 		if err != nil {
 			return fmt.Errorf("load: consumer %d (%s): %w", c.dialled, cl.Name, err)
 		}

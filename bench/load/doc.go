@@ -20,6 +20,10 @@
 // The load is open-loop: latency counts from an event's scheduled time, so a
 // server cannot hide its delay by stalling the publisher.
 //
+// A Crowd is a Client whose connections may each publish. Events of different
+// publishers have no common order, so it checks the order per publisher. Several
+// processes can play one Script, each with its share of the connections.
+//
 // The package also provides Ingest (closed-loop HTTP requests), Prober
 // (sequential requests, each on a new connection), Hang (TLS handshakes that
 // never end) and process gauges (CPUTime, RSSBytes).
@@ -28,8 +32,8 @@
 // handshake; it never decodes JSON; it never talks to anything but Options.Addr,
 // over IPv4.
 //
-// Thread rule: a Client belongs to one goroutine at a time. Connect, Reconnect,
-// Run and Herd lock it to its thread while they run, and call OnMeasure, Select,
+// Thread rule: a Client or Crowd belongs to one goroutine at a time. Connect,
+// Reconnect, Run, Herd and Play lock it to its thread while they run, and call OnMeasure, Select,
 // Owners and Encode on it. The parts of an Outcome are the caller's. A
 // Histogram belongs to one goroutine at a time. A Prober's Stop, CPUTime and
 // RSSBytes may be called by any goroutine.
@@ -45,7 +49,7 @@
 //   - LOAD-4: a socket that was not drained is queued to be read again, because
 //     epoll is edge-triggered.
 //   - LOAD-5: at most maxUnsent bytes and one batch are encoded and not yet
-//     sent.
+//     sent, for each publisher.
 //   - LOAD-6: a handshake's coroutine ends within the call that began it. The
 //     runtime aborts if one is resumed after its thread was unlocked.
 //

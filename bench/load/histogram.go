@@ -3,6 +3,7 @@
 package load
 
 import (
+	"encoding/binary"
 	"math"
 	"math/bits"
 	"time"
@@ -82,6 +83,22 @@ func (h *Histogram) Quantile(q float64) time.Duration {
 		}
 	}
 	return 0
+}
+
+// MarshalBinary encodes h for another process.
+func (h *Histogram) MarshalBinary() ([]byte, error) {
+	return binary.Append(nil, binary.LittleEndian, append(h.counts[:], h.count, h.sum, h.min, h.max))
+}
+
+// UnmarshalBinary decodes what MarshalBinary returned.
+func (h *Histogram) UnmarshalBinary(b []byte) error {
+	words := make([]int64, buckets+4)
+	if _, err := binary.Decode(b, binary.LittleEndian, words); err != nil {
+		return err
+	}
+	rest := words[copy(h.counts[:], words):]
+	h.count, h.sum, h.min, h.max = rest[0], rest[1], rest[2], rest[3]
+	return nil
 }
 
 // Merge adds what other has counted.

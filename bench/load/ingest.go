@@ -112,7 +112,7 @@ func (g *ingest) dial() error {
 		return fmt.Errorf("load: epoll_create1: %w", err)
 	}
 	for i := range g.load.Conns {
-		fd, err := dial(g.epoll, &addr, i, 0, int32(i))
+		fd, err := dial(g.epoll, &addr, sourceOf(0, i), 0, int32(i))
 		if err != nil {
 			return fmt.Errorf("load: connection %d: %w", i, err)
 		}

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// markerText begins the marker; ten digits and a quote end it.
+	// markerText begins the marker; ten digits and a quote or hyphen end it.
 	markerText  = `"id":"bench-`
 	digits      = 10
 	markerBytes = len(markerText) + digits + 1
@@ -25,7 +25,7 @@ var (
 
 // numberAt parses the marker at the start of w, which holds at least
 // markerBytes. isMarker reports whether the prefix matches. The number is
-// noNumber unless ten digits and a quote follow.
+// noNumber unless ten digits and a quote or hyphen follow.
 func numberAt(w []byte) (n int64, isMarker bool) {
 	_ = w[markerBytes-1]
 	if binary.LittleEndian.Uint64(w) != markerHead || binary.LittleEndian.Uint32(w[8:]) != markerRest {
@@ -33,7 +33,7 @@ func numberAt(w []byte) (n int64, isMarker bool) {
 	}
 	high, ok := eightDigits(binary.LittleEndian.Uint64(w[12:]))
 	a, b := w[20]-'0', w[21]-'0'
-	if !ok || a > 9 || b > 9 || w[22] != '"' {
+	if !ok || a > 9 || b > 9 || w[22] != '"' && w[22] != '-' {
 		return noNumber, true
 	}
 	return high*100 + int64(a)*10 + int64(b), true
@@ -129,8 +129,13 @@ func (f *found) markers(text []byte) {
 		if i < 0 || i+markerBytes > len(text) {
 			return
 		}
-		f.message(numberAt(text[i:]))
-		text = text[i+markerBytes:]
+		n, isEvent := numberAt(text[i:])
+		f.message(n, isEvent)
+		skip := markerBytes
+		if f.spacing != nil && n != noNumber {
+			skip = max(skip, f.spacing(n))
+		}
+		text = text[min(i+skip, len(text)):]
 	}
 }
 

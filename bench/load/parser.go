@@ -74,6 +74,10 @@ type found struct {
 	other   int64   // messages other than events
 	corrupt int64   // events with a damaged marker
 	replies []byte  // bytes to be written back: pongs
+
+	// spacing returns the least distance from an event's marker to the next one,
+	// so that packed messages need not be searched in full. May be nil.
+	spacing func(number int64) int
 }
 
 // reset empties f and keeps its memory.

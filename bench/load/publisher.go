@@ -48,7 +48,7 @@ func (c *Client) openPublisher(ctx context.Context, pub Publisher) error {
 		c.closePublisher()
 	}
 	p := &publisher{Publisher: pub, class: Class{Kind: anyKind, Request: pub.Request, After: pub.After, Ready: pub.Ready}}
-	fd, err := dial(c.epoll, &c.addr, 0, 0, publisherKey)
+	fd, err := dial(c.epoll, &c.addr, sourceOf(c.options.Subnet, 0), 0, publisherKey)
 	if err != nil {
 		return fmt.Errorf("load: publisher: %w", err)
 	}

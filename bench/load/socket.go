@@ -78,9 +78,14 @@ func wait(epoll int, events []unix.EpollEvent, d time.Duration) ([]unix.EpollEve
 	return nil, os.NewSyscallError("epoll_wait", e)
 }
 
+// sourceOf returns the loopback address of the i-th connection of a subnet.
+func sourceOf(subnet byte, i int) [4]byte {
+	return [4]byte{127, 0, subnet, byte(firstSource + i%sources)}
+}
+
 // dial begins to connect to addr and watches the socket under a key. source
-// chooses the local address if addr is a loopback one.
-func dial(epoll int, addr *unix.SockaddrInet4, source, recvBytes int, key int32) (int, error) {
+// is the local address if addr is a loopback one.
+func dial(epoll int, addr *unix.SockaddrInet4, source [4]byte, recvBytes int, key int32) (int, error) {
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return -1, os.NewSyscallError("socket", err)
@@ -98,7 +103,7 @@ func dial(epoll int, addr *unix.SockaddrInet4, source, recvBytes int, key int32)
 }
 
 // connect sets a socket up and begins to connect.
-func connect(fd int, addr *unix.SockaddrInet4, source, recvBytes int) error {
+func connect(fd int, addr *unix.SockaddrInet4, source [4]byte, recvBytes int) error {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
 	if recvBytes > 0 {
 		if err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, recvBytes); err != nil {
@@ -111,7 +116,7 @@ func connect(fd int, addr *unix.SockaddrInet4, source, recvBytes int) error {
 		if err := unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1); err != nil {
 			return os.NewSyscallError("setsockopt IP_BIND_ADDRESS_NO_PORT", err)
 		}
-		local := unix.SockaddrInet4{Addr: [4]byte{127, 0, 0, byte(firstSource + source%sources)}}
+		local := unix.SockaddrInet4{Addr: source}
 		if err := unix.Bind(fd, &local); err != nil {
 			return os.NewSyscallError("bind", err)
 		}

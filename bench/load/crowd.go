@@ -1,0 +1,223 @@
+//go:build linux
+
+package load
+
+import (
+	"context"
+	"fmt"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// Member is one WebSocket connection of a Crowd.
+type Member struct {
+	// Request, After, Ready and Packed are as in Class.
+	Request, After []byte
+	Ready          string
+	Packed         bool
+
+	// A consumer is owed the events of the sources [From, To) whose lane has its
+	// bit set in Lanes. Without lanes, what arrives is read and not checked.
+	From, To int32
+	Lanes    uint8
+
+	// Publishes means that the member publishes the events of the source From.
+	Publishes bool
+}
+
+// seat is what a read needs to know of a Member.
+type seat struct {
+	from, count int32 // sources
+	last        int32 // index in Crowd.last of the source from
+	lanes       uint8
+	publishes   bool
+}
+
+// outbox holds what a source's socket has not taken (LOAD-5).
+type outbox struct {
+	key    int32
+	unsent []byte
+}
+
+// Crowd holds publishers and consumers on one epoll. See the package comment for
+// the thread rule.
+type Crowd struct {
+	// Immutable after construction.
+	client *Client
+	seats  []seat
+
+	// Owned by the calling goroutine.
+	outboxes []*outbox // by source; nil if another process has it
+	last     []int32   // per consumer and source: 1 + the last event received
+	shape    shape
+	script   *Script
+	tally    *Tally
+	base     int64   // when the script's first event is due
+	interval float64 // nanoseconds between events
+	next     int     // index of the next event to publish
+}
+
+// NewCrowd connects the members of a crowd that has that many sources in all its
+// processes. The errors are those of New and Connect.
+func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*Crowd, error) {
+	w := &Crowd{outboxes: make([]*outbox, sources), seats: make([]seat, len(members))}
+	classes, slots := make([]Class, len(members)), int32(0)
+	for i, m := range members {
+		if m.From < 0 || int(m.From) >= sources || int(m.To) > sources || m.Lanes != 0 && m.To <= m.From {
+			return nil, fmt.Errorf("%w: member %d has the sources %d to %d of %d", ErrLoad, i, m.From, m.To, sources)
+		}
+		classes[i] = Class{Name: "crowd", Count: 1, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed}
+		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, publishes: m.Publishes}
+		if m.Lanes != 0 {
+			w.seats[i].count = m.To - m.From
+			slots += m.To - m.From
+		}
+		if m.Publishes {
+			w.outboxes[m.From] = &outbox{key: int32(i)}
+		}
+	}
+	c, err := New(o)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.Connect(ctx, classes); err != nil {
+		c.Close()
+		return nil, err
+	}
+	// One turn takes every ready socket, so that its length is the client's lag.
+	c.events = make([]unix.EpollEvent, len(members)+1)
+	c.found.spacing = w.spacing
+	w.client, w.last = c, make([]int32, slots)
+	return w, nil
+}
+
+// Close resets all connections.
+func (w *Crowd) Close() { w.client.Close() }
+
+// ready acts on the events of one socket.
+func (w *Crowd) ready(key int32, events uint32) {
+	c := w.client
+	cn := &c.consumers[key]
+	if cn.state != stateOpen {
+		return
+	}
+	if s := &w.seats[key]; s.publishes {
+		w.flush(w.outboxes[s.from])
+	}
+	if events&(unix.EPOLLIN|ended) == 0 || cn.state != stateOpen {
+		return
+	}
+	n, more, e := cn.recv(c.buf, c.sealed)
+	switch {
+	case e == syscall.EAGAIN:
+	case e != 0 || n == 0:
+		w.lose(cn)
+	default:
+		w.take(cn, key, c.buf[:n])
+		if more || events&ended != 0 { // LOAD-4
+			c.again = append(c.again, unix.EpollEvent{Fd: key, Events: events})
+		}
+	}
+}
+
+// take accounts for the bytes of one read.
+func (w *Crowd) take(cn *consumer, key int32, b []byte) {
+	f, s, t := &w.client.found, &w.seats[key], w.tally
+	f.reset()
+	err := cn.parser.webSocket(b, &w.shape, f)
+	if s.lanes != 0 {
+		t.Reads++
+		t.Bytes += int64(len(b))
+		t.Corrupt += f.corrupt
+		w.deliver(s, f.numbers, now()-w.base)
+	}
+	switch {
+	case err != nil:
+		if err != errClosed {
+			t.Corrupt++
+		}
+		w.lose(cn)
+	case len(f.replies) == 0:
+	case s.publishes:
+		o := w.outboxes[s.from]
+		o.unsent = append(o.unsent, f.replies...)
+		w.flush(o)
+	default:
+		_, _ = cn.send(f.replies)
+	}
+}
+
+// deliver accounts for the events that a consumer got, at a time since the
+// start. Each source's numbers must rise, so a consumer that has as many
+// deliveries as it is owed has each event once and in order.
+func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
+	t, events, first := w.tally, w.script.Events, w.script.First
+	last := w.last[s.last : s.last+s.count]
+	for _, mark := range marks {
+		n := unmark(mark)
+		i := n - first
+		if i < 0 {
+			t.Repeated++
+			continue
+		}
+		if i >= len(events) {
+			t.Foreign++
+			continue
+		}
+		e := events[i]
+		switch k := e.Source - s.from; {
+		case uint32(k) >= uint32(len(last)) || s.lanes>>e.Lane&1 == 0:
+			t.Foreign++
+		case int(last[k]) == n+1:
+			t.Repeated++
+		case int(last[k]) > n:
+			t.Disordered++
+		default:
+			last[k] = int32(n + 1)
+			t.Deliveries++
+			t.Latency[e.Lane].record(at - int64(float64(i)*w.interval))
+		}
+	}
+}
+
+// spacing implements found.spacing.
+func (w *Crowd) spacing(mark int64) int {
+	if i := unmark(mark) - w.script.First; uint(i) < uint(len(w.script.Events)) {
+		return int(w.script.Events[i].MinBytes)
+	}
+	return 0
+}
+
+// publish sends the events that are due and belong to this process. An event
+// for a full outbox is dropped, and so counts as lost.
+func (w *Crowd) publish() {
+	s := w.script
+	for t := float64(now() - w.base); w.next < len(s.Events) && float64(w.next)*w.interval <= t; w.next++ {
+		if o := w.outboxes[s.Events[w.next].Source]; o != nil && len(o.unsent) < maxUnsent {
+			o.unsent = s.Encode(o.unsent, s.First+w.next)
+			w.flush(o)
+		}
+	}
+}
+
+// flush writes what waits, as far as the socket takes it.
+func (w *Crowd) flush(o *outbox) {
+	cn := &w.client.consumers[o.key]
+	for len(o.unsent) > 0 && cn.state == stateOpen {
+		switch n, e := cn.send(o.unsent); e {
+		case 0:
+			o.unsent = o.unsent[:copy(o.unsent, o.unsent[n:])]
+		case syscall.EAGAIN:
+			return
+		default:
+			w.lose(cn)
+		}
+	}
+}
+
+// lose closes a connection that the server has ended.
+func (w *Crowd) lose(cn *consumer) {
+	w.client.reset(cn)
+	w.tally.ConnsLost++
+}

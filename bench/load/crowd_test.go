@@ -1,0 +1,110 @@
+//go:build linux
+
+package load
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+)
+
+// marked returns the frame of an event of a Script.
+func marked(n int) []byte { return event(int(Mark(n))) }
+
+// crowdScript has the events 10 to 13 of source 0, 1, 0 and 2. The third is in lane 1.
+func crowdScript() Script {
+	return Script{
+		First: 10, Events: []Cue{{Source: 0}, {Source: 1}, {Source: 0, Lane: 1}, {Source: 2}}, Rate: 1000, Start: time.Now(),
+		Encode: func(dst []byte, n int) []byte { return encodeEvent(dst, int(Mark(n))) },
+	}
+}
+
+func TestCrowdChecksEachSourcesOrder(t *testing.T) {
+	f := func(name string, lanes uint8, want Tally, numbers ...int) {
+		t.Helper()
+		s := crowdScript()
+		got := Tally{Latency: NewTally().Latency}
+		w := Crowd{script: &s, tally: &got, last: make([]int32, 2)}
+		for _, n := range numbers {
+			w.deliver(&seat{count: 2, lanes: lanes}, []int64{int64(Mark(n))}, 0)
+		}
+		if got.Latency = want.Latency; !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %+v, want %+v", name, got, want)
+		}
+	}
+	f("sources overtake each other", 3, Tally{Deliveries: 3}, 11, 10, 12)
+	f("a source's events change places", 3, Tally{Deliveries: 2, Disordered: 1}, 12, 11, 10)
+	f("twice", 3, Tally{Deliveries: 1, Repeated: 1}, 10, 10)
+	f("of an earlier script", 3, Tally{Repeated: 1}, 9)
+	f("of another source, or never published", 3, Tally{Foreign: 2}, 13, 14)
+	f("of another lane", 2, Tally{Deliveries: 1, Foreign: 1}, 10, 12)
+}
+
+func TestCrowdPlaysAScript(t *testing.T) {
+	for _, dropped := range []int64{0, 1} {
+		h := newHub(t)
+		h.publish = func(mark, _ int, _ []byte) {
+			if n := unmark(int64(mark)); dropped == 0 || n != 11 {
+				h.consumers[0].send(marked(n))
+			}
+		}
+		h.start.Do(func() { h.wg.Go(h.accept) })
+		members := []Member{{Request: upgrade("/ws"), To: 3, Lanes: 3}}
+		for source := range int32(3) {
+			members = append(members, Member{Request: upgrade("/pub"), From: source, Publishes: true})
+		}
+		w, err := NewCrowd(t.Context(), Options{Addr: h.addr()}, 3, members)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.Close()
+		s := crowdScript()
+		s.Start = s.Start.Add(-time.Hour) // late, which latency must include
+		if dropped == 0 {
+			s.Drain = time.Hour + testTimeout
+		}
+		got, err := w.Play(t.Context(), s)
+		if err != nil || got.Owed != 4 || got.Deliveries > 4-dropped {
+			t.Fatalf("%d dropped: %+v, %v", dropped, got, err)
+		}
+		if dropped == 0 && (got.Deliveries != 4 || got.Latency[1].Count() != 1 || got.Latency[0].Min() < time.Minute) {
+			t.Errorf("%+v, least latency %v", got, got.Latency[0].Min())
+		}
+		s.Events[0].Source = 3
+		if _, err := w.Play(t.Context(), s); !errors.Is(err, ErrLoad) {
+			t.Errorf("an unknown source: %v", err)
+		}
+	}
+}
+
+func TestSpacingSkipsNoPackedEvent(t *testing.T) {
+	text := join(payload(7), payload(8), payload(9))
+	text = bytes.Replace(text, []byte(`8"`), []byte(`8-`), 1) // an id may go on
+	for size := 1; size <= len(text); size++ {
+		p, got := parser{packed: true}, found{spacing: func(int64) int { return len(payload(7)) }}
+		for read := range slices.Chunk(frame(finBit|opText, text), size) {
+			if err := p.webSocket(read, &shape{}, &got); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if !slices.Equal(got.numbers, []int64{7, 8, 9}) {
+			t.Fatalf("reads of %d: %v", size, got.numbers)
+		}
+	}
+}
+
+func TestHistogramSurvivesEncoding(t *testing.T) {
+	var h, back Histogram
+	h.Record(time.Millisecond)
+	h.Record(time.Second)
+	b, err := h.MarshalBinary()
+	if err := errors.Join(err, back.UnmarshalBinary(b)); err != nil || back != h {
+		t.Errorf("%v, %d values", err, back.Count())
+	}
+	if back.UnmarshalBinary(b[1:]) == nil {
+		t.Error("a short encoding is accepted")
+	}
+}

@@ -1,0 +1,188 @@
+//go:build linux
+
+package load
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+const (
+	// Lanes is how many kinds of events have their own latency.
+	Lanes = 3
+
+	// turnEvery is the least time between two polls of a Crowd. It sleeps in
+	// between rather than in epoll_wait, where the server would pay for waking it
+	// with every write, as it does not for a remote consumer.
+	turnEvery = time.Millisecond
+)
+
+// Cue is one event of a Script.
+type Cue struct {
+	Source   int32
+	MinBytes uint16 // its text is at least this long
+	Lane     uint8
+}
+
+// Script is what a Crowd plays: events at an even rate. The numbers of a later
+// script must be higher.
+type Script struct {
+	First  int // the number of Events[0]
+	Events []Cue
+	Rate   float64 // events per second
+	Start  time.Time
+
+	// Drain is how long after the last event its deliveries are awaited.
+	Drain time.Duration
+
+	// Encode appends the bytes that publish an event. Its marker holds
+	// Mark(number), at the same offset in every event's text.
+	Encode func(dst []byte, number int) []byte
+}
+
+// Tally is the result of a Script.
+type Tally struct {
+	Owed, Deliveries int64 // the difference is lost, or later than Drain
+	Reads, Bytes     int64 // of consumers
+
+	// Faults, as in Outcome. An event that comes after a later one of its source
+	// is no delivery.
+	Repeated, Disordered, Foreign, Corrupt, ConnsLost int64
+
+	Latency [Lanes]*Histogram // each delivery, from the intended publish
+
+	// Lag has, for each ready socket, the length of the client's turn. It is about
+	// the most that the client adds to a latency.
+	Lag *Histogram
+}
+
+// NewTally returns an empty tally.
+func NewTally() *Tally {
+	t := &Tally{Lag: new(Histogram)}
+	for i := range t.Latency {
+		t.Latency[i] = new(Histogram)
+	}
+	return t
+}
+
+// Merge adds the tally of another process.
+func (t *Tally) Merge(o *Tally) {
+	t.Owed += o.Owed
+	t.Deliveries += o.Deliveries
+	t.Reads += o.Reads
+	t.Bytes += o.Bytes
+	t.Repeated += o.Repeated
+	t.Disordered += o.Disordered
+	t.Foreign += o.Foreign
+	t.Corrupt += o.Corrupt
+	t.ConnsLost += o.ConnsLost
+	t.Lag.Merge(o.Lag)
+	for i, h := range o.Latency {
+		t.Latency[i].Merge(h)
+	}
+}
+
+// Mark returns the digits of an event's marker in a Script. They look random, so
+// that no server gains from rising ids.
+func Mark(number int) uint32 { return uint32(number) * 0x9e3779b1 }
+
+// unmark undoes Mark: the factors are inverses modulo 2^32.
+func unmark(mark int64) int { return int(uint32(mark) * 0x0e8b2f51) }
+
+// Play publishes this process's share of a script, and returns once its consumers
+// have all that they are owed, a connection is lost, or Script.Drain is over. The
+// error is ErrLoad, or that of the context or of epoll.
+func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
+	owed, err := w.owed(&s)
+	if err != nil {
+		return nil, err
+	}
+	lock()
+	defer unlock()
+	t := NewTally()
+	t.Owed = owed
+	w.script, w.tally, w.next = &s, t, 0
+	w.base, w.interval = now()+int64(time.Until(s.Start)), 1e9/s.Rate
+	w.takeHellos()
+	deadline := w.base + int64(float64(len(s.Events))*w.interval) + int64(s.Drain)
+	for w.next < len(s.Events) || t.Deliveries < t.Owed && t.ConnsLost == 0 && now() < deadline {
+		if err := ctx.Err(); err != nil {
+			return nil, fmt.Errorf("load: %w", err)
+		}
+		if err := w.turn(); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// owed checks a script and counts the deliveries to this process.
+func (w *Crowd) owed(s *Script) (owed int64, err error) {
+	if !(s.Rate > 0) || s.First < 0 || s.First+len(s.Events) >= math.MaxInt32 {
+		return 0, fmt.Errorf("%w: %d events from %d at %v a second", ErrLoad, len(s.Events), s.First, s.Rate)
+	}
+	below := make([][Lanes]int64, len(w.outboxes)+1) // events of lower sources
+	for _, e := range s.Events {
+		if uint(e.Source) >= uint(len(w.outboxes)) || e.Lane >= Lanes {
+			return 0, fmt.Errorf("%w: source %d, lane %d", ErrLoad, e.Source, e.Lane)
+		}
+		below[e.Source+1][e.Lane]++
+	}
+	for lane := range Lanes {
+		for i := range w.outboxes {
+			below[i+1][lane] += below[i][lane]
+		}
+		for _, m := range w.seats {
+			if m.lanes>>lane&1 != 0 {
+				owed += below[m.from+m.count][lane] - below[m.from][lane]
+			}
+		}
+	}
+	return owed, nil
+}
+
+// takeHellos parses what followed each handshake, and drains those sockets,
+// because epoll has already reported them (LOAD-4).
+func (w *Crowd) takeHellos() {
+	c := w.client
+	for i := range c.consumers {
+		if cn := &c.consumers[i]; cn.hello != nil {
+			w.take(cn, int32(i), cn.hello.buf[cn.hello.head:])
+			cn.hello = nil
+			c.again = append(c.again, unix.EpollEvent{Fd: int32(i), Events: ended})
+		}
+	}
+}
+
+// turn reads each ready socket once, and publishes in between.
+func (w *Crowd) turn() error {
+	c, began := w.client, now()
+	events, err := wait(c.epoll, c.events, 0)
+	if err != nil {
+		return err
+	}
+	pending := append(c.again, events...)
+	c.again, c.spare = c.spare[:0], pending
+	w.publish()
+	for i, e := range pending {
+		if i%readsPerPace == readsPerPace-1 {
+			w.publish()
+		}
+		w.ready(e.Fd, e.Events)
+	}
+	took := now() - began
+	for range pending {
+		w.tally.Lag.record(took)
+	}
+	if rest := int64(turnEvery) - took; rest > 0 && len(c.again) == 0 {
+		ts := unix.NsecToTimespec(rest)
+		// Unknown to the scheduler, which would wake another thread each time.
+		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(&ts)), 0, 0)
+	}
+	return nil
+}
