@@ -9,8 +9,9 @@ import (
 )
 
 // peers are other projects' servers, configured by the files in
-// bench/rivals/peers. They serve only unfiltered WebSocket consumers. Immutable.
-var peers = map[string]target{"bun": bun{}, "nats": nats{}, "centrifugo": centrifugo{}}
+// bench/rivals/peers. A Scenario gives them only unfiltered WebSocket consumers.
+// Immutable.
+var peers = map[string]target{"bun": bun{script: "bun.js"}, "nats": nats{}, "centrifugo": centrifugo{}}
 
 // environ returns the variables that the peers' files read.
 func (at site) environ() []string {
@@ -18,10 +19,13 @@ func (at site) environ() []string {
 }
 
 // bun speaks the same protocol as the rivals.
-type bun struct{ rival }
+type bun struct {
+	rival
+	script string
+}
 
-func (bun) command(o *Options, at site) (args, env []string) {
-	return []string{filepath.Join(o.Peers, "node_modules/.bin/bun"), filepath.Join(o.Peers, "bun.js")},
+func (b bun) command(o *Options, at site) (args, env []string) {
+	return []string{filepath.Join(o.Peers, "node_modules/.bin/bun"), filepath.Join(o.Peers, b.script)},
 		append(at.environ(), "DO_NOT_TRACK=1")
 }
 

@@ -43,8 +43,8 @@ type site struct {
 type server struct {
 	addr, admin string      // host:port
 	tls         *tls.Config // for its clients, nil without TLS
-	dir         string
-	front       *server // the proxy that listens on addr, if any
+	dir, cert   string      // as in site
+	front       *server     // the proxy that listens on addr, if any
 	cmd         *exec.Cmd
 	log         *tail
 	exited      chan struct{}
@@ -70,6 +70,7 @@ func start(ctx context.Context, o *Options, t target, secure bool, env []string)
 		ca := testcert.NewCA()
 		at.dir, s.tls = s.dir, &tls.Config{RootCAs: ca.Pool(), ServerName: "127.0.0.1"}
 		at.cert, at.key = ca.Issue(time.Now().AddDate(0, 3, 0), "127.0.0.1").Write(s.dir)
+		s.cert = at.cert
 	}
 	args, own := t.command(o, at)
 	if args == nil {

@@ -1,6 +1,7 @@
 // Command sluicebench benchmarks the relay against its rivals, and serves a
 // WebSocket echo for external conformance suites.
 //
+//	sluicebench fleet    measure the relay and its peers under a fleet of agents
 //	sluicebench run      run the benchmark suite
 //	sluicebench list     list its scenarios
 //	sluicebench report   render the report of a run again

@@ -66,6 +66,16 @@ func TestCommandLine(t *testing.T) {
 	f("run --help", exitOK, "--quick", "")
 	f("profile --help", exitOK, "--length", "")
 
+	f("fleet --help", exitOK, "--consumers", "")
+	for args, want := range map[string]string{
+		"--only redis": `no part matches "redis"`, "--consumers 5": "at least 200 consumers", "--rate 0": "a rate must be",
+		"--step 1ms": "a step must", "--clients 999": "clients must be",
+	} {
+		f("fleet --out "+t.TempDir()+" "+args, exitUsage, "", want)
+	}
+	f("fleet --quick --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
+	f("profile --only nothing --relay "+os.Args[0]+" --out "+t.TempDir(), exitUsage, "", "nothing to run")
+
 	f("firehose --help", exitOK, "--quick", "")
 	f("firehose x", exitUsage, "", "takes no argument")
 	f("firehose --relay /nonexistent --out "+t.TempDir(), exitFailed, "", "no such file")
@@ -125,6 +135,14 @@ func TestReport(t *testing.T) {
 	}
 	if code, out, errs := run(t, "compare", results, results); code != exitOK || !strings.Contains(out, report.FanoutWS1kOne) {
 		t.Errorf("exit %d, %q, %q", code, out, errs)
+	}
+}
+
+func TestProfiledPartsOfTheFleet(t *testing.T) {
+	for pattern, want := range map[string]int{"fleet-*": 4, "fleet-*tls": 2, "fleet-delay-plain": 1, "ingest": 0} {
+		if got := fleetParts([]string{pattern}); len(got) != want {
+			t.Errorf("%s: %v, want %d parts", pattern, got, want)
+		}
 	}
 }
 

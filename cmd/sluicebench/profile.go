@@ -7,12 +7,16 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/bench/fleetload"
 	"github.com/sluice-relay/sluice/bench/report"
 	"github.com/sluice-relay/sluice/bench/scenario"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -20,25 +24,26 @@ import (
 
 const flagLength = "length"
 
-const profileHelp = `Runs loads of the suite against the relay and records its CPU, heap, lock and
-wait profiles meanwhile, one file each, as LOAD.cpu.pprof and so on.
+const profileHelp = `Runs loads against the relay and records its CPU, heap, lock and wait profiles
+meanwhile, one file each, as LOAD.cpu.pprof and so on. The default is the fleet:
+fleet-plain, fleet-tls, fleet-delay-plain and fleet-delay-tls. --only also takes
+the scenarios of "sluicebench list".
 
    sluicebench profile --out profiles/out
    sluicebench profile --only fanout-ws-10k-one --length 20s
-   go tool pprof -http=: bin/sluice profiles/out/fanout-ws-1k-one.cpu.pprof`
+   go tool pprof -http=: bin/sluice profiles/out/fleet-delay-tls.cpu.pprof`
 
-// profiled lists the representative scenarios whose profiles are merged for
-// profile-guided optimisation.
-var profiled = []string{"fanout-ws-1k-*", "fanout-sse-1k-one", "filters-10k", "ceilings-mixed", "ingest"}
+// profiledRate keeps two cores busy without a delay, in events per second.
+const profiledRate = 2500
 
 func (a *app) profileCommand() *cli.Command {
 	return &cli.Command{
 		Name:        "profile",
-		Usage:       "record profiles of the relay under the suite's loads",
+		Usage:       "record profiles of the relay under load",
 		Description: profileHelp,
 		Flags: []cli.Flag{
 			relayFlag(),
-			&cli.StringSliceFlag{Name: flagOnly, Value: profiled, Usage: "run only scenarios that match `PATTERN`; may be repeated"},
+			&cli.StringSliceFlag{Name: flagOnly, Value: []string{"fleet-*"}, Usage: "run only loads that match `PATTERN`; may be repeated"},
 			envFlag(),
 			&cli.StringFlag{Name: flagOut, Value: "profiles/out", Usage: "`DIR` for the profiles"},
 			&cmdline.DurationFlag{Name: flagLength, Value: 8 * time.Second, Usage: "`DURATION` of each profile, at least 1s"},
@@ -57,17 +62,37 @@ func (a *app) runProfile(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	r := recorder{dir: dir, length: length}
+	// Run a second longer, so that the relay stays busy for the whole profile.
+	length += time.Second
 	_, err := scenario.Run(ctx, scenario.Options{
 		Relay: cmd.String(flagRelay), Only: cmd.StringSlice(flagOnly), Env: cmd.StringSlice(flagEnv),
 		Targets: []string{report.TargetSluice}, Rounds: 1,
-		Progress: progress(a.stderr), During: r.record,
-		// Run a second longer, so that the relay stays busy for the whole profile.
-		Length: length + time.Second,
+		Progress: progress(a.stderr), During: r.record, Length: length,
 	})
+	if parts := fleetParts(cmd.StringSlice(flagOnly)); len(parts) > 0 && (err == nil || errors.Is(err, scenario.ErrNothing)) {
+		o := fleetload.Standard
+		o.Only, o.Rates, o.Step = parts, []float64{profiledRate}, length
+		o.During = func(part, admin string) { r.record(fleetLoad(part), admin) }
+		_, err = a.playFleet(ctx, cmd, o)
+	}
 	if errors.Is(err, scenario.ErrNothing) {
 		return cmdline.UsageError{Err: fmt.Errorf("%w: run sluicebench list to see the scenarios", err)}
 	}
 	return errors.Join(err, r.err)
+}
+
+// fleetLoad returns the name of the load that profiles a part of the fleet.
+func fleetLoad(part string) string { return "fleet" + strings.TrimPrefix(part, report.TargetSluice) }
+
+// fleetParts returns the parts of the fleet whose loads match a pattern.
+func fleetParts(patterns []string) []string {
+	parts := []string{"sluice-plain", "sluice-tls", "sluice-delay-plain", "sluice-delay-tls"}
+	return slices.DeleteFunc(parts, func(part string) bool {
+		return !slices.ContainsFunc(patterns, func(pattern string) bool {
+			match, _ := path.Match(pattern, fleetLoad(part))
+			return match
+		})
+	})
 }
 
 // recorder fetches profiles while a load runs.

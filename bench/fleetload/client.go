@@ -1,0 +1,124 @@
+package fleetload
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/gob"
+	"errors"
+	"io"
+	"os"
+	"runtime"
+	"runtime/pprof"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/scenario"
+)
+
+// connectTimeout allows for the TLS handshakes of a large node.
+const connectTimeout = 5 * time.Minute
+
+// share tells a client process which connections it holds: every Of-th, from Index.
+type share struct {
+	Server     string
+	Addr, Cert string
+	Shape      Shape
+	Fleets     bool // each team is a fleet with its own token
+	Index, Of  int
+}
+
+// order tells the client processes to play one step.
+type order struct {
+	First, Events int
+	Rate          float64
+	Start         time.Time
+	Drain         time.Duration
+	Profile       string // file for a CPU profile of the first process, "" for none
+}
+
+// Client is a client process. It reads its share from in and connects, and then
+// plays each order until in ends. It answers the share and each order with a tally.
+func Client(ctx context.Context, in io.Reader, out io.Writer) error {
+	orders, answers := gob.NewDecoder(in), gob.NewEncoder(out)
+	var s share
+	if err := orders.Decode(&s); err != nil {
+		return err
+	}
+	e, err := newEvents(s.Shape)
+	if err != nil {
+		return err
+	}
+	crowd, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer crowd.Close()
+	runtime.GC() // now, rather than during a step
+	for tally := load.NewTally(); ; {
+		var o order
+		if err := answers.Encode(tally); err != nil {
+			return err
+		}
+		if err := orders.Decode(&o); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if tally, err = s.play(ctx, crowd, e, o); err != nil {
+			return err
+		}
+	}
+}
+
+func (s share) connect(ctx context.Context) (*load.Crowd, error) {
+	o := load.Options{Addr: s.Addr, Timeout: connectTimeout, Subnet: byte(s.Index)}
+	if s.Cert != "" {
+		cert, err := os.ReadFile(s.Cert)
+		if err != nil {
+			return nil, err
+		}
+		// Handshakes are not measured, so they use the cheapest key exchange.
+		o.TLS = &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", CurvePreferences: []tls.CurveID{tls.X25519}}
+		o.TLS.RootCAs.AppendCertsFromPEM(cert)
+	}
+	var members []load.Member
+	for i := s.Index; i < s.Shape.connections(); i += s.Of {
+		r, token := s.Shape.role(i), ""
+		if s.Fleets {
+			token = tokenOf(name('t', r.team))
+		}
+		m := s.Shape.member(r, s.Fleets)
+		serverNamed(s.Server).dialect.greet(&m, r, token)
+		members = append(members, m)
+	}
+	return load.NewCrowd(ctx, o, s.Shape.Agents, members)
+}
+
+func (s share) play(ctx context.Context, crowd *load.Crowd, e *events, o order) (_ *load.Tally, err error) {
+	script := load.Script{First: o.First, Events: make([]load.Cue, o.Events), Rate: o.Rate, Start: o.Start, Drain: o.Drain}
+	for i := range script.Events {
+		script.Events[i], _, _ = e.draw(o.First + i)
+	}
+	var text, message []byte
+	d := serverNamed(s.Server).dialect
+	script.Encode = func(dst []byte, number int) []byte {
+		cue, pattern, random := e.draw(number)
+		agent := int(cue.Source)
+		text = e.appendText(text[:0], number, agent, pattern, random)
+		message = d.wrap(message[:0], text, role{agent: agent, team: agent / s.Shape.teamSize()}, cue.Lane == laneQuestion)
+		return scenario.AppendMessage(dst, message)
+	}
+	if o.Profile != "" && s.Index == 0 {
+		f, createErr := os.Create(o.Profile)
+		if createErr != nil {
+			return nil, createErr
+		}
+		defer func() { err = errors.Join(err, f.Close()) }()
+		if err := pprof.StartCPUProfile(f); err != nil {
+			return nil, err
+		}
+		defer pprof.StopCPUProfile()
+	}
+	return crowd.Play(ctx, script)
+}

@@ -1,0 +1,24 @@
+// Package fleetload measures the relay and its peers under the load of a fleet:
+// agents in teams that publish single events, each on its own WebSocket, and
+// consumers that follow a session, a team, all questions or everything.
+//
+// For each server and transport, [Run] connects the fleet once and searches for
+// the highest rate at which routine events and questions stay within their
+// limits. It then gives each team its own fleet in the relay, and lets one flood.
+//
+// The connections are spread over client processes, which run [Client]. An
+// event's agent and kind follow from its number, and its intended time from the
+// step's start and rate, so the processes share nothing else.
+//
+// It never starts a server itself (package scenario does) and never touches a
+// consumer's socket (package load does).
+//
+// Thread rule: Run and Client belong to the goroutine that calls them.
+//
+// Invariants:
+//
+//   - FLEETLOAD-1: a step begins only when every delivery of the previous one has
+//     arrived. Otherwise the server and the clients are started again.
+//   - FLEETLOAD-2: a rate counts only if no event was lost, repeated, reordered
+//     within its session, or sent to a consumer that did not ask for it.
+package fleetload

@@ -1,0 +1,135 @@
+package fleetload
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/internal/aep/demo/fleet"
+)
+
+// The kinds of events.
+const (
+	laneRoutine = iota
+	laneQuestion
+	laneError // severity error or above
+)
+
+const (
+	questionEvery = 200
+	errorEvery    = 50
+
+	// sampleEvents is how many of the demo's events serve as patterns.
+	sampleEvents = 2000
+
+	// minHeadBytes is at most the length of what appendText puts before a pattern.
+	minHeadBytes = 120
+)
+
+// events makes a fleet's events from those of the demo. It belongs to one
+// goroutine.
+type events struct {
+	shape    Shape
+	patterns [load.Lanes][][]byte // the members that follow the head, and the brace
+	seq      []int64              // the next of each session
+}
+
+func newEvents(s Shape) (*events, error) {
+	demo, err := fleet.New(fleet.Config{Seed: 1, Agents: 20, Rate: 200, Start: time.Now()})
+	if err != nil {
+		return nil, err
+	}
+	e := &events{shape: s, seq: make([]int64, s.Agents)}
+	for range sampleEvents {
+		event, _ := demo.Next()
+		if bytes.Contains(event.Text, []byte(`"type":"agent.`)) {
+			continue // these belong to no session
+		}
+		pattern, lane, err := patternOf(event.Text)
+		if err != nil {
+			return nil, fmt.Errorf("an event of the demo: %w", err)
+		}
+		e.patterns[lane] = append(e.patterns[lane], pattern)
+	}
+	return e, nil
+}
+
+// patternOf returns an event without the members that say whose it is.
+func patternOf(text []byte) (pattern []byte, lane uint8, err error) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	if _, err := d.Token(); err != nil {
+		return nil, 0, err
+	}
+	for d.More() {
+		var value json.RawMessage
+		name, err := d.Token()
+		if err == nil {
+			err = d.Decode(&value)
+		}
+		if err != nil {
+			return nil, 0, err
+		}
+		switch name {
+		case "aep", "id", "source", "agent", "session", "demofleet", "epoch", "seq":
+			continue
+		}
+		switch v := string(value); {
+		case name == "type" && v == `"attention.requested"`:
+			lane = laneQuestion
+		case name == "severity" && lane == laneRoutine && (v == `"error"` || v == `"critical"`):
+			lane = laneError
+		}
+		pattern = fmt.Appendf(pattern, ",%q:%s", name, value)
+	}
+	return append(pattern, '}'), lane, nil
+}
+
+// draw returns the event with a number: the same in every process.
+func (e *events) draw(number int) (cue load.Cue, pattern []byte, random uint64) {
+	switch {
+	case number%questionEvery == questionEvery/2:
+		cue.Lane = laneQuestion
+	case number%errorEvery == errorEvery/2:
+		cue.Lane = laneError
+	}
+	var r rand.PCG
+	r.Seed(uint64(number), uint64(load.Mark(number)))
+	patterns := e.patterns[cue.Lane]
+	pattern = patterns[r.Uint64()%uint64(len(patterns))]
+	cue.Source, cue.MinBytes = int32(r.Uint64()%uint64(e.shape.Agents)), uint16(minHeadBytes+len(pattern))
+	return cue, pattern, r.Uint64()
+}
+
+// appendText appends an agent's next event. Its id is as long as the demo's.
+func (e *events) appendText(dst []byte, number, agent int, pattern []byte, random uint64) []byte {
+	dst = appendPadded(append(dst, `{"aep":"0.1","id":"bench-`...), uint64(load.Mark(number)), 10)
+	dst = appendPadded(append(dst, '-'), random, 9)
+	dst = appendName(append(dst, `","source":"aep://demo-host/agent/`...), 'a', agent)
+	dst = appendName(append(dst, `","agent":"`...), 'a', agent)
+	dst = appendName(append(dst, `","session":"`...), 's', agent)
+	dst = appendName(append(dst, `","team":"`...), 't', agent/e.shape.teamSize())
+	dst = strconv.AppendInt(append(dst, `","epoch":0,"seq":`...), e.seq[agent], 10)
+	e.seq[agent]++
+	return append(dst, pattern...)
+}
+
+// appendName appends the name of an agent ('a'), a session ('s') or a team ('t').
+func appendName(dst []byte, kind byte, i int) []byte {
+	return appendPadded(append(dst, kind), uint64(i), 7)
+}
+
+func name(kind byte, i int) string { return string(appendName(nil, kind, i)) }
+
+// appendPadded appends the last digits of v, at most ten.
+func appendPadded(dst []byte, v uint64, digits int) []byte {
+	dst = append(dst, "0000000000"[:digits]...)
+	for i := range digits {
+		dst[len(dst)-1-i] += byte(v % 10)
+		v /= 10
+	}
+	return dst
+}

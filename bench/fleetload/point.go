@@ -1,0 +1,98 @@
+package fleetload
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/load"
+)
+
+// A rate is sustained while the p99 of each kind stays under its limit.
+const (
+	routineLimit  = time.Second
+	questionLimit = 100 * time.Millisecond
+)
+
+// Latency is that of deliveries, from the event's intended time.
+type Latency struct {
+	P50  time.Duration `json:"p50_ns"`
+	P99  time.Duration `json:"p99_ns"`
+	P999 time.Duration `json:"p999_ns"`
+	Max  time.Duration `json:"max_ns"`
+}
+
+// Point is the result of one step.
+type Point struct {
+	Rate float64 `json:"events_per_second"`
+
+	Routine   Latency `json:"routine"`
+	Questions Latency `json:"questions"`
+	Errors    Latency `json:"errors"`
+
+	// Cores are CPU seconds per second of publishing.
+	ServerCores    float64       `json:"server_cores"`
+	ClientCores    float64       `json:"client_cores"`
+	ClientLag      time.Duration `json:"client_lag_p99_ns"` // see load.Tally.Lag
+	BytesPerSecond float64       `json:"bytes_per_second"`  // to consumers, without TLS's own
+	MemoryBytes    int64         `json:"memory_bytes"`      // resident, after the step
+
+	Deliveries int64 `json:"deliveries"`
+	Reads      int64 `json:"reads"`
+	Missing    int64 `json:"missing"` // lost, or later than maxDrain
+	Repeated   int64 `json:"repeated"`
+	Disordered int64 `json:"disordered"`
+	Foreign    int64 `json:"foreign"`
+	Corrupt    int64 `json:"corrupt"`
+	ConnsLost  int64 `json:"connections_lost"`
+}
+
+func pointOf(rate float64, length time.Duration, t *load.Tally) Point {
+	latency := func(lane int) Latency {
+		h := t.Latency[lane]
+		return Latency{h.Quantile(0.5), h.Quantile(0.99), h.Quantile(0.999), h.Max()}
+	}
+	return Point{
+		Rate: rate, Routine: latency(laneRoutine), Questions: latency(laneQuestion), Errors: latency(laneError),
+		ClientLag: t.Lag.Quantile(0.99), BytesPerSecond: float64(t.Bytes) / length.Seconds(),
+		Deliveries: t.Deliveries, Reads: t.Reads, Missing: t.Owed - t.Deliveries,
+		Repeated: t.Repeated, Disordered: t.Disordered, Foreign: t.Foreign, Corrupt: t.Corrupt, ConnsLost: t.ConnsLost,
+	}
+}
+
+// wrong counts the faults that no overload excuses.
+func (p Point) wrong() int64 { return p.Repeated + p.Disordered + p.Foreign + p.Corrupt }
+
+// complete reports whether every consumer got what it was owed (FLEETLOAD-2).
+func (p Point) complete() bool { return p.Missing+p.ConnsLost+p.wrong() == 0 }
+
+func (p Point) sustained() bool {
+	return p.complete() && p.Routine.P99 < routineLimit && p.Questions.P99 < questionLimit
+}
+
+// clientBound reports whether a step that failed might have passed without the
+// client's own lag.
+func (p Point) clientBound() bool {
+	return !p.sustained() && (p.Questions.P99-p.ClientLag < questionLimit && p.complete() || p.ClientLag >= questionLimit)
+}
+
+// String returns a line of progress.
+func (p Point) String() string {
+	text := fmt.Sprintf("%6.0f/s: p99 of questions %s, routine %s; cores: server %.2f, client %.2f (lag %s); %.1f events a read",
+		p.Rate, millis(p.Questions.P99), millis(p.Routine.P99), p.ServerCores, p.ClientCores, millis(p.ClientLag),
+		float64(p.Deliveries)/float64(max(1, p.Reads)))
+	if !p.complete() {
+		text += "; " + p.faults()
+	}
+	return text
+}
+
+func (p Point) faults() string {
+	return fmt.Sprintf("%d deliveries missing, %d wrong, %d connections lost", p.Missing, p.wrong(), p.ConnsLost)
+}
+
+func millis(d time.Duration) string {
+	if d < 10*time.Millisecond {
+		return fmt.Sprintf("%.1f ms", d.Seconds()*1e3)
+	}
+	return fmt.Sprintf("%.0f ms", d.Seconds()*1e3)
+}

@@ -1,0 +1,105 @@
+package fleetload
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+// TestMain lets the test binary be the relay and the client processes.
+func TestMain(m *testing.M) {
+	switch {
+	case slices.Contains(os.Args, "serve"):
+		os.Exit(testrelay.Serve())
+	case slices.Contains(os.Args, "client"):
+		if err := Client(context.Background(), os.Stdin, os.Stdout); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+	default:
+		os.Exit(m.Run())
+	}
+}
+
+// TestQuickRun uses two client processes.
+func TestQuickRun(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, o := t.TempDir(), Quick
+	o.Relay, o.Client, o.Peers, o.Progress = self, []string{self, "client"}, dir, io.Discard
+	r, err := Run(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range r.Curves {
+		if !serverNamed(c.Server).isRelay() {
+			if !strings.Contains(c.Note, "is not installed") {
+				t.Errorf("a missing peer: %+v", c)
+			}
+			continue
+		}
+		// An event reaches 3 consumers of its session, 38 of its team and 1 of everything.
+		if p := c.Points[0]; !p.complete() || p.Deliveries < 300*42 || p.Questions.Max == 0 || p.ServerCores == 0 {
+			t.Errorf("%s, TLS %t: %+v", c.Server, c.TLS, p)
+		}
+	}
+	if len(r.Floods) != 3 || !r.Floods[1].Point.complete() || r.Floods[2].Accepted == 0 {
+		t.Errorf("floods: %+v", r.Floods)
+	}
+
+	var page strings.Builder
+	if err := r.WriteMarkdown(&page); err != nil || !strings.Contains(page.String(), "| Sluice, delay=250ms | 1000 |") {
+		t.Errorf("%v:\n%s", err, &page)
+	}
+	if err := r.WriteFiles(dir); err != nil {
+		t.Fatal(err)
+	}
+	var back Results
+	text, _ := os.ReadFile(filepath.Join(dir, FileJSON))
+	if err := json.Unmarshal(text, &back); err != nil || len(back.Curves) != 2*len(servers) {
+		t.Errorf("%v, %d curves", err, len(back.Curves))
+	}
+	var plot struct {
+		Panels []struct {
+			Lines []struct{} `xml:"polyline"`
+		} `xml:"g"`
+	}
+	text, _ = os.ReadFile(filepath.Join(dir, FilePlot))
+	if err := xml.Unmarshal(text, &plot); err != nil || len(plot.Panels) != 4 || len(plot.Panels[3].Lines) != 2 {
+		t.Errorf("%v: %+v", err, plot)
+	}
+}
+
+func TestOnlySelectsParts(t *testing.T) {
+	for only, want := range map[string]string{
+		"sluice":           "sluice-plain sluice-tls",
+		"bun*-tls,flood":   "bun-tls bun-delay-tls flood",
+		"nats-plain,nats":  "nats-plain nats-tls",
+		"sluice-delay-tls": "sluice-delay-tls",
+	} {
+		o := Quick
+		o.Only = strings.Split(only, ",")
+		stages, flood, err := o.plan()
+		var got []string
+		for _, s := range stages {
+			got = append(got, s.label())
+		}
+		if flood {
+			got = append(got, floodLabel)
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s: %v, %v; want %s", only, got, err, want)
+		}
+	}
+}

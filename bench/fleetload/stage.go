@@ -1,0 +1,201 @@
+package fleetload
+
+import (
+	"bytes"
+	"context"
+	"encoding/gob"
+	"errors"
+	"fmt"
+	"math"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/sluice-relay/sluice/bench/load"
+	"github.com/sluice-relay/sluice/bench/scenario"
+)
+
+const (
+	// leadTime lets the clients prepare a step.
+	leadTime = 50 * time.Millisecond
+
+	// maxEvents bounds a step at a given rate: a client keeps 8 bytes for each.
+	maxEvents = 1 << 26
+
+	// maxDrain is how long a server may take to catch up after a step. Starting it
+	// again takes about as long.
+	maxDrain = 4 * time.Second
+)
+
+// stage is a server with the fleet connected to it.
+type stage struct {
+	// Immutable after construction.
+	options *Options
+	server  *server
+	secure  bool
+	access  string // the relay's access file if teams are fleets, else ""
+
+	// Owned by the calling goroutine.
+	process scenario.Server
+	clients []*client // none while closed
+	next    int       // the number of the next event
+}
+
+// client is a process that runs Client.
+type client struct {
+	cmd     *exec.Cmd
+	orders  *gob.Encoder
+	answers *gob.Decoder
+	stderr  bytes.Buffer
+}
+
+// label returns what --only matches.
+func (s *stage) label() string {
+	switch {
+	case s.access != "":
+		return floodLabel
+	case s.secure:
+		return s.server.name + "-tls"
+	}
+	return s.server.name + "-plain"
+}
+
+// open starts the server, connects the fleet and warms both up.
+func (s *stage) open(ctx context.Context) (err error) {
+	o, began := s.options, time.Now()
+	shape, env := shapeOf(o.Consumers), s.server.env
+	if s.server.isRelay() {
+		env = append([]string{fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents), "SLUICE_ACCESS=" + s.access}, o.Env...)
+	}
+	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.server.program, s.secure, env...)
+	if err != nil {
+		return err
+	}
+	for i := range o.Clients {
+		err := s.startClient(ctx, share{
+			Server: s.server.name, Addr: s.process.Addr, Cert: s.process.Cert, Shape: shape, Fleets: s.access != "", Index: i, Of: o.Clients,
+		})
+		if err != nil {
+			return err
+		}
+	}
+	if _, err := s.collect(); err != nil {
+		return err
+	}
+	o.logf("%-18s %d connections in %.1f s", s.label(), shape.connections(), time.Since(began).Seconds())
+	warmUp, err := s.play(ctx, s.server.firstRate/2, min(o.Step, time.Second), false)
+	if err == nil && !warmUp.complete() {
+		err = fmt.Errorf("the warm-up failed: %s", warmUp)
+	}
+	return err
+}
+
+func (s *stage) startClient(ctx context.Context, sh share) error {
+	c := &client{cmd: exec.CommandContext(ctx, s.options.Client[0], s.options.Client[1:]...)}
+	c.cmd.Stderr = &c.stderr
+	in, err := c.cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	out, err := c.cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := c.cmd.Start(); err != nil {
+		return err
+	}
+	c.orders, c.answers = gob.NewEncoder(in), gob.NewDecoder(out)
+	s.clients = append(s.clients, c)
+	return c.orders.Encode(sh)
+}
+
+// collect adds up the next answer of each client.
+func (s *stage) collect() (*load.Tally, error) {
+	sum := load.NewTally()
+	for _, c := range s.clients {
+		var t load.Tally
+		if err := c.answers.Decode(&t); err != nil {
+			c.stop()
+			return nil, fmt.Errorf("a client ended: %w: %s", err, bytes.TrimSpace(c.stderr.Bytes()))
+		}
+		sum.Merge(&t)
+	}
+	return sum, nil
+}
+
+func (c *client) stop() {
+	_ = c.cmd.Process.Kill()
+	_ = c.cmd.Wait()
+}
+
+// close ends the clients and the server. The stage can be opened again.
+func (s *stage) close() {
+	for _, c := range s.clients {
+		c.stop()
+	}
+	if s.process.Stop != nil {
+		s.process.Stop()
+	}
+	s.clients, s.process = nil, scenario.Server{}
+}
+
+// step measures one rate, on a new server if the last step left a backlog
+// (FLEETLOAD-1).
+func (s *stage) step(ctx context.Context, rate float64) (Point, error) {
+	if s.clients == nil {
+		if err := s.open(ctx); err != nil {
+			return Point{}, err
+		}
+	}
+	p, err := s.play(ctx, rate, s.options.Step, true)
+	if err != nil {
+		return p, err
+	}
+	s.options.logf("%-18s %s", s.label(), p)
+	if !p.complete() {
+		s.close()
+	}
+	return p, nil
+}
+
+// play has the clients publish at a rate. The server's CPU time counts until the
+// last delivery.
+func (s *stage) play(ctx context.Context, rate float64, length time.Duration, measured bool) (Point, error) {
+	o := order{First: s.next, Events: int(math.Ceil(rate * length.Seconds())), Rate: rate, Drain: maxDrain}
+	o.Start = time.Now().Add(leadTime + time.Duration(o.Events)*50) // and 50 ns to draw each event
+	s.next += o.Events
+	if dir := s.options.ClientProfiles; dir != "" && measured {
+		o.Profile = filepath.Join(dir, "client-"+s.label()+".pprof")
+	}
+	if during := s.options.During; during != nil && measured && s.server.isRelay() {
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		watcher.Go(func() { during(s.label(), s.process.Admin) })
+	}
+	serverBefore, clientBefore := s.cpu()
+	for _, c := range s.clients {
+		_ = c.orders.Encode(o) // collect reports a client that has ended
+	}
+	t, err := s.collect()
+	if err != nil {
+		return Point{}, errors.Join(ctx.Err(), err)
+	}
+	serverAfter, clientAfter := s.cpu()
+	p := pointOf(rate, length, t)
+	p.ServerCores = max(0, serverAfter-serverBefore).Seconds() / length.Seconds()
+	p.ClientCores = (clientAfter - clientBefore).Seconds() / length.Seconds()
+	p.MemoryBytes, _ = load.RSSBytes(s.process.PID)
+	return p, nil
+}
+
+// cpu returns the CPU time used so far. A server that has crashed counts as 0,
+// and its step fails for the lost connections.
+func (s *stage) cpu() (server, clients time.Duration) {
+	server, _ = load.CPUTime(s.process.PID)
+	for _, c := range s.clients {
+		used, _ := load.CPUTime(c.cmd.Process.Pid)
+		clients += used
+	}
+	return server, clients
+}

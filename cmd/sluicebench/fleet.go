@@ -1,0 +1,113 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/bench/fleetload"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
+
+const (
+	fleetClient = "fleet-client"
+	flagRate    = "rate"
+	flagStep    = "step"
+)
+
+const fleetHelp = `2,000 agents in 20 teams publish single events to 10,000 consumers. For each
+server, plain and with TLS, it finds the highest rate at which the p99 of routine
+events stays under 1 s and that of questions under 100 ms. Then each team becomes a
+fleet, and one floods. Writes fleet.md, fleet.json and fleet.svg to the --out directory.
+
+The servers are sluice, sluice-delay, bun, bun-delay, nats and centrifugo. "make peers"
+installs the peers; missing ones are skipped. A part is a server, plain, tls, flood,
+or SERVER-plain or SERVER-tls.
+
+   sluicebench fleet --only sluice-delay,bun
+   sluicebench fleet --only sluice-delay-tls --rate 4000 --step 8s --profile
+   sluicebench fleet --only sluice-delay-plain --consumers 1000000`
+
+func (a *app) fleetCommand() *cli.Command {
+	var failed error // reported after the figures
+	cmd := a.suite("fleet", "measure the relay and its peers under a fleet of agents", fleetHelp,
+		func(ctx context.Context, cmd *cli.Command, out io.Writer) error {
+			var results *fleetload.Results
+			if results, failed = a.runFleet(ctx, cmd); results == nil {
+				return failed
+			}
+			return errors.Join(results.WriteFiles(cmd.String(flagOut)), results.WriteMarkdown(out))
+		},
+		peersFlag(),
+		&cli.StringSliceFlag{Name: flagOnly, Usage: "run only these comma-separated `PARTS`"},
+		&cli.IntFlag{Name: "consumers", Value: fleetload.StandardConsumers, Usage: "scale the fleet to `N` consumers"},
+		&cli.IntFlag{Name: "clients", Usage: "`N` client processes", DefaultText: "half the cores"},
+		&cli.FloatSliceFlag{Name: flagRate, Usage: "measure these comma-separated `RATES`, in events a second, instead of searching"},
+		&cmdline.DurationFlag{Name: flagStep, Value: fleetload.Standard.Step, Usage: "`DURATION` of each rate"},
+		&cli.BoolFlag{Name: "profile", Usage: "also write profiles of the relay and the client, for each part's last step"},
+	)
+	action := cmd.Action
+	cmd.Action = func(ctx context.Context, cmd *cli.Command) error {
+		if err := action(ctx, cmd); err != nil {
+			return err
+		}
+		return failed
+	}
+	return cmd
+}
+
+func (a *app) runFleet(ctx context.Context, cmd *cli.Command) (*fleetload.Results, error) {
+	o := sheetOptions(cmd, fleetload.Standard, fleetload.Quick)
+	o.Peers, o.Only = cmd.String(flagPeers), cmd.StringSlice(flagOnly)
+	if cmd.IsSet("consumers") {
+		o.Consumers = cmd.Int("consumers")
+	}
+	if cmd.IsSet("clients") {
+		o.Clients = cmd.Int("clients")
+	}
+	if cmd.IsSet(flagRate) {
+		o.Rates = cmd.FloatSlice(flagRate)
+	}
+	if cmd.IsSet(flagStep) {
+		o.Step = cmd.Duration(flagStep)
+	}
+	if cmd.IsSet(flagStep) || o.Consumers > fleetload.StandardConsumers {
+		o.Budget = 0
+	}
+	r := recorder{dir: cmd.String(flagOut), length: max(o.Step, time.Second)}
+	if cmd.Bool("profile") {
+		o.During, o.ClientProfiles = r.record, r.dir
+	}
+	results, err := a.playFleet(ctx, cmd, o)
+	return results, errors.Join(err, r.err)
+}
+
+// playFleet applies --relay, --env and --out, and runs the fleet.
+func (a *app) playFleet(ctx context.Context, cmd *cli.Command, o fleetload.Options) (*fleetload.Results, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	o.Relay, o.Env, o.Client, o.Progress = cmd.String(flagRelay), cmd.StringSlice(flagEnv), []string{self, fleetClient}, a.stderr
+	if err := os.MkdirAll(cmd.String(flagOut), 0o755); err != nil {
+		return nil, err
+	}
+	results, err := fleetload.Run(ctx, o)
+	if errors.Is(err, fleetload.ErrOptions) {
+		return nil, cmdline.UsageError{Err: err}
+	}
+	return results, err
+}
+
+// fleetClientCommand is a client process of the fleet command.
+func (a *app) fleetClientCommand() *cli.Command {
+	return &cli.Command{
+		Name:   fleetClient,
+		Hidden: true,
+		Action: func(ctx context.Context, _ *cli.Command) error { return fleetload.Client(ctx, os.Stdin, a.stdout) },
+	}
+}
