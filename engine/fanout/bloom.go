@@ -15,6 +15,9 @@ type bloom struct {
 const (
 	bloomKeys  = 4  // capacity of one word
 	bloomWords = 16 // minimum size
+	// bloomMaxKeys bounds a rebuild to about a millisecond. A filter of more keys
+	// lets all pass, which costs little: a route has only keys that are indexed.
+	bloomMaxKeys = 1 << 15
 )
 
 // has reports whether k may have been added.
@@ -42,6 +45,10 @@ func (b *bloom) drop() {
 
 // rebuild resets the filter to the n given keys, with room for n more.
 func (b *bloom) rebuild(keys iter.Seq[uint64], n int) {
+	if n > bloomMaxKeys {
+		*b = bloom{bits: []uint64{^uint64(0)}}
+		return
+	}
 	words := bloomWords
 	for words*bloomKeys < 2*n {
 		words *= 2

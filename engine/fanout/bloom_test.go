@@ -61,3 +61,16 @@ func TestBloom(t *testing.T) {
 		}
 	}
 }
+
+// TestBloomOfManyKeys: FANOUT-2. It reads none of them, and hides none. It filters
+// again when they have become fewer.
+func TestBloomOfManyKeys(t *testing.T) {
+	var s bloom
+	s.rebuild(func(func(uint64) bool) { t.Error("it reads the keys") }, bloomMaxKeys+1)
+	if !s.has(rand.Uint64()) {
+		t.Error("it hides a key")
+	}
+	if s.drop(); s.add(1) {
+		t.Error("it asks for no rebuild after a removal")
+	}
+}

@@ -76,7 +76,7 @@
 //     entries without a report.
 //   - FANOUT-2 (CORE-4): a set checks the clock every LookWrites writes, every
 //     few hundred selectors and after each compressed unit; a catch-up checks it
-//     after each window.
+//     after each window. Rounds over the members that are behind copy no list.
 //   - FANOUT-3 (CORE-5): a member holds at most HardBytes plus one item and one
 //     window; SoftBytes of other frames; one cursor per session in a Resume;
 //     2,048 positions, of which it reports 1,024; and 256 ended subscriptions

@@ -34,3 +34,6 @@ func (m *Member) OwnPositions() int { return len(m.base) }
 
 // Spare returns how many batches wait for their next use.
 func (s *Set) Spare() int { return len(s.spare) }
+
+// BacklogSample is how many lagging members Backlog looks at.
+const BacklogSample = backlogSample

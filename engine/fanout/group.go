@@ -191,16 +191,16 @@ func (g *Group) leave(m *Member) {
 	m.group = nil
 }
 
-// compact removes the tombstones.
+// compact fills the tombstones with the last members, and touches no others.
 func (g *Group) compact() {
-	if g.holes == 0 {
-		return
+	for i := 0; g.holes > 0; g.holes-- {
+		last := len(g.members) - 1
+		if m := g.members[last]; m != nil {
+			i += slices.Index(g.members[i:], nil)
+			g.members[i], g.members[last], m.place = m, nil, int32(i)
+		}
+		g.members = g.members[:last]
 	}
-	g.members = slices.DeleteFunc(g.members, func(m *Member) bool { return m == nil })
-	for i, m := range g.members {
-		m.place = int32(i)
-	}
-	g.holes = 0
 }
 
 func (g *Group) empty() bool { return len(g.members) == g.holes }

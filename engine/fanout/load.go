@@ -1,19 +1,31 @@
 package fanout
 
-import "time"
+import (
+	"math"
+	"time"
+)
+
+// backlogSample bounds how many lagging members, and how many in CatchUp, Backlog
+// looks at. Each takes about 0.2 us.
+const backlogSample = 8192
 
 // EachBehind calls f once for each member that lags or catches up, without
 // visiting the others. It finds lagging members only if Limits.StallAfter is set.
 // Loop only.
-func (s *Set) EachBehind(f func(*Member)) {
-	for m := range s.watched {
+func (s *Set) EachBehind(f func(*Member)) { s.eachBehind(math.MaxInt, f) }
+
+// eachBehind is EachBehind for up to limit members of each kind, those that have
+// been behind longest. It returns how many there are in all, which is an estimate
+// beyond the limit.
+func (s *Set) eachBehind(limit int, f func(*Member)) (count int) {
+	seen := s.watched.oldest(limit, func(m *Member) {
 		if m.state == stateLive && m.behind() {
+			count++
 			f(m)
 		}
-	}
-	for m := range s.catching {
-		f(m)
-	}
+	})
+	s.catching.oldest(limit, f)
+	return int(int64(count)*int64(s.watched.len())/int64(max(seen, 1))) + s.catching.len()
 }
 
 // UpToDate reports whether the member neither lags nor catches up. Loop only.
@@ -37,12 +49,12 @@ type Backlog struct {
 	Largest   *Member // the one with the most QueuedBytes; nil if none has any
 }
 
-// Backlog takes constant time for each member that is behind. Loop only.
+// Backlog takes bounded time. When many thousands are behind, it describes those
+// that have been behind longest, and estimates Members. Loop only.
 func (s *Set) Backlog() (b Backlog) {
 	var most int64
-	s.EachBehind(func(m *Member) {
+	b.Members = s.eachBehind(backlogSample, func(m *Member) {
 		queued := m.QueuedBytes()
-		b.Members++
 		b.LagEvents = max(b.LagEvents, int64(m.records())+m.unread())
 		if queued > most {
 			most, b.Largest = queued, m

@@ -32,3 +32,23 @@ func TestBacklogHasOnlyMembersThatAreBehind(t *testing.T) {
 		t.Errorf("after catching up and closing: %+v", got)
 	}
 }
+
+// TestBacklogLooksAtASample: FANOUT-2. It counts a crowd, but describes only those
+// that have been behind longest.
+func TestBacklogLooksAtASample(t *testing.T) {
+	e := simloop.New(simloop.Config{Limits: fanout.Limits{StallAfter: time.Hour}})
+	for range fanout.BacklogSample {
+		e.Connect("early", 0, 50, false).Subscribe(subscription(t, "a", "session:early"), fanout.Plan{})
+	}
+	e.Connect("late", 0, 50, false).Subscribe(subscription(t, "a", "session:late"), fanout.Plan{})
+	settle(t, e)
+	e.Append(event("early", 0))
+	settle(t, e)
+	for seq := range int64(5) {
+		e.Append(event("late", seq))
+	}
+	settle(t, e)
+	if got := e.Sets[0].Backlog(); got.Members != len(e.Conns) || got.LagEvents > 1 {
+		t.Errorf("got %+v of %d members", got, len(e.Conns))
+	}
+}

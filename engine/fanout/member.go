@@ -376,7 +376,7 @@ func (m *Member) detach(undo []Record) {
 		m.leaveGroup(undo)
 	}
 	m.state = stateEnded
-	delete(m.set.catching, m)
+	m.set.catching.remove(m)
 	m.unwatch()
 	// Pending replies are still sent: now, or by upToDate once the queue is empty.
 	if m.records() == 0 {

@@ -14,7 +14,7 @@ func (m *Member) pace(rest []Record) {
 	m.leaveGroup(rest)
 	m.cursor = rest[0].entry.Pos()
 	m.state, m.paced = stateCatchUp, true
-	m.set.catching[m] = struct{}{}
+	m.set.catching.put(m, struct{}{})
 	if m.stalled() {
 		m.set.skims = append(m.set.skims, m)
 	}
@@ -33,8 +33,8 @@ type lookahead struct {
 // it keeps its connection. It returns false when the deadline came first.
 func (m *Member) lookAhead(deadline time.Time) (done bool) {
 	s := m.set
-	p := s.watched[m]
-	defer func() { s.watched[m] = p }()
+	p := s.watched.get(m)
+	defer func() { s.watched.put(m, p) }()
 	a := &p.ahead
 	if a.from != m.cursor {
 		*a = lookahead{from: m.cursor, to: m.cursor}
@@ -81,7 +81,7 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 	if m.lag == nil {
 		m.lag = s.newLag()
 	}
-	if a := s.watched[m].ahead; a.from == m.cursor {
+	if a := s.watched.get(m).ahead; a.from == m.cursor {
 		m.cursor = a.to
 		m.countShed(a.count)
 	}

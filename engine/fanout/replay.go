@@ -145,7 +145,7 @@ func (m *Member) feedStep() (more bool) {
 		return false
 	case len(m.subs) == 0:
 		m.state = stateIdle
-		delete(m.set.catching, m)
+		m.set.catching.remove(m)
 		return false
 	case m.cursor < max(edge, m.since):
 		m.readLog(max(edge, m.since))
@@ -154,7 +154,7 @@ func (m *Member) feedStep() (more bool) {
 		return false
 	default:
 		m.state, m.paced = stateLive, false
-		delete(m.set.catching, m)
+		m.set.catching.remove(m)
 		m.set.join(m)
 		m.proceed()
 		return false

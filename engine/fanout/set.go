@@ -98,13 +98,12 @@ type Set struct {
 
 	routedFrom stream.Pos // routes from here on cover the whole index
 
-	catching     map[*Member]struct{} // members in CatchUp
-	skims        []*Member            // still to do in this round of skimming
+	catching     memberList[struct{}] // members in CatchUp
+	skims        []*Member            // to be skimmed before the rest of the round of catching
 	skimmedAt    stream.Pos
 	skimmedBytes int64
 
-	watched    map[*Member]progress // members that lag or are paced
-	checks     []*Member            // still to do in this round of checks
+	watched    memberList[progress] // members that lag or are paced
 	checkTimer loop.Timer
 
 	pendings   []*pending // free list
@@ -150,9 +149,9 @@ type Stats struct {
 // NewSet returns the fan-out state of lp, which reads log and replays from
 // buffers. It adds itself to the loop's turns.
 func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Limits) *Set {
-	s := &Set{log: log, buffers: buffers, limits: limits.withDefaults(), lp: lp, groups: map[string]*Group{}, catching: map[*Member]struct{}{}}
+	s := &Set{log: log, buffers: buffers, limits: limits.withDefaults(), lp: lp, groups: map[string]*Group{}}
 	s.reached.Store(^uint64(0))
-	s.watched, s.checkTimer.Fire = map[*Member]progress{}, s.planChecks
+	s.checkTimer.Fire = s.planChecks
 	lp.AddDrainer(s)
 	return s
 }
@@ -206,9 +205,10 @@ func (s *Set) setCursor(p stream.Pos) {
 
 // unpark lets the members that waited for the cursor go on.
 func (s *Set) unpark() {
-	for _, m := range s.waiting {
-		s.unparked.push(m)
+	if len(s.unparked.in) == 0 { // without a copy, however many wait
+		s.unparked.in, s.waiting = s.waiting, s.unparked.in
 	}
+	s.unparked.in = append(s.unparked.in, s.waiting...)
 	clear(s.waiting)
 	s.waiting = s.waiting[:0]
 }

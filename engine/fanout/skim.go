@@ -7,26 +7,26 @@ import "time"
 // overtaken.
 const skimShare = 8
 
-// skimPlan begins a round of skimming when the log has moved far enough.
+// skimPlan begins a round of skimming when the log has moved far enough and the
+// last round is over.
 func (s *Set) skimPlan() {
 	entries, bytes := s.log.Capacity()
 	passed := s.passed.Load()
-	if int(s.cursor-s.skimmedAt) < entries/skimShare && passed-s.skimmedBytes < bytes/skimShare {
+	if s.catching.round != nil || int(s.cursor-s.skimmedAt) < entries/skimShare && passed-s.skimmedBytes < bytes/skimShare {
 		return
 	}
 	s.skimmedAt, s.skimmedBytes = s.cursor, passed
-	clear(s.skims)
-	s.skims = s.skims[:0]
-	for m := range s.catching {
-		s.skims = append(s.skims, m)
-	}
+	s.catching.beginRound()
 }
 
 // skim advances blocked members in CatchUp past entries that they do not
 // select, so that unrelated traffic cannot overrun them (R423). It returns
 // false if the deadline came first.
 func (s *Set) skim(deadline time.Time) bool {
-	for len(s.skims) > 0 {
+	for len(s.skims) > 0 || s.catching.round != nil {
+		if len(s.skims) == 0 {
+			s.skims = append(s.skims, s.catching.nextInRound())
+		}
 		last := len(s.skims) - 1
 		if m := s.skims[last]; m.state == stateCatchUp && !s.skimContained(m, deadline) {
 			return false
@@ -34,7 +34,7 @@ func (s *Set) skim(deadline time.Time) bool {
 		s.skims[last] = nil
 		s.skims = s.skims[:last]
 		if !s.lp.Now().Before(deadline) {
-			return len(s.skims) == 0
+			return len(s.skims) == 0 && s.catching.round == nil
 		}
 	}
 	return true

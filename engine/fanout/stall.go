@@ -19,7 +19,7 @@ func (m *Member) stalled() bool {
 	if m.set.limits.StallAfter == 0 {
 		return true
 	}
-	p := m.set.watched[m]
+	p := m.set.watched.get(m)
 	return p.idle >= stallChecks && p.taken == m.out.taken
 }
 
@@ -30,7 +30,7 @@ func (m *Member) watch() {
 		return
 	}
 	m.watched = true
-	s.watched[m] = progress{taken: -1} // the first check may come at once
+	s.watched.put(m, progress{taken: -1}) // the first check may come at once
 	if !s.checkTimer.Scheduled() {
 		s.scheduleChecks()
 	}
@@ -38,7 +38,7 @@ func (m *Member) watch() {
 
 func (m *Member) unwatch() {
 	m.watched = false
-	delete(m.set.watched, m)
+	m.set.watched.remove(m)
 }
 
 func (s *Set) scheduleChecks() {
@@ -47,28 +47,20 @@ func (s *Set) scheduleChecks() {
 
 // planChecks begins a round of checks, unless the last one is still running.
 func (s *Set) planChecks() {
-	if len(s.checks) == 0 {
-		for m := range s.watched {
-			s.checks = append(s.checks, m)
-		}
-	}
-	if len(s.watched) > 0 {
+	s.watched.beginRound()
+	if s.watched.len() > 0 {
 		s.scheduleChecks()
 	}
 }
 
 // runChecks processes the round. It returns false when the deadline came first.
 func (s *Set) runChecks(deadline time.Time) bool {
-	for len(s.checks) > 0 {
-		last := len(s.checks) - 1
-		m := s.checks[last]
-		s.checks[last] = nil
-		s.checks = s.checks[:last]
+	for m := s.watched.nextInRound(); m != nil; m = s.watched.nextInRound() {
 		if m.watched {
 			s.lp.Contain(m.check)
 		}
 		if !s.lp.Now().Before(deadline) {
-			return last == 0
+			return s.watched.round == nil
 		}
 	}
 	return true
@@ -86,11 +78,11 @@ func (m *Member) check() {
 		m.unwatch()
 		return
 	}
-	p := s.watched[m]
+	p := s.watched.get(m)
 	if p.idle++; p.taken != m.out.taken || !m.behind() {
 		p.taken, p.idle = m.out.taken, 0
 	}
-	s.watched[m] = p
+	s.watched.put(m, p)
 	// Skimming applies the limits. Later rounds follow as the log advances.
 	if m.paced && p.idle == stallChecks {
 		s.skims = append(s.skims, m)

@@ -65,7 +65,7 @@ func (m *Member) beginChange(h stream.Pos) {
 		m.cursor = from
 	}
 	m.state, m.paced = stateCatchUp, false
-	m.set.catching[m] = struct{}{}
+	m.set.catching.put(m, struct{}{})
 }
 
 func (m *Member) has(id string) bool {
