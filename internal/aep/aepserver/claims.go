@@ -133,6 +133,10 @@ func (c *claims) eachOf(session string, f func(k *socket) bool) {
 	}
 }
 
+// registryStride is how many sockets a listing visits while it holds the lock that
+// loops need for each hello and close: about 0.1 ms.
+const registryStride = 1024
+
 // registry lists the sockets that finished hello. Any goroutine.
 type registry struct {
 	mu sync.Mutex
@@ -156,27 +160,55 @@ func (r *registry) add(k *socket) {
 func (r *registry) remove(k *socket) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch {
-	case k.prev != nil:
+	if k.prev != nil || r.first == k {
+		r.unlinkLocked(k)
+		r.count--
+	}
+}
+
+func (r *registry) unlinkLocked(k *socket) {
+	if k.prev != nil {
 		k.prev.next = k.next
-	case r.first == k:
+	} else {
 		r.first = k.next
-	default:
-		return
 	}
 	if k.next != nil {
 		k.next.prev = k.prev
 	}
 	k.prev, k.next = nil, nil
-	r.count--
 }
 
+// greeted lists the sockets, the newest first. Those that come or go meanwhile may
+// be missing.
 func (r *registry) greeted() []*socket {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	list := make([]*socket, 0, r.count)
-	for k := r.first; k != nil; k = k.next {
-		list = append(list, k)
+	count := r.count
+	r.mu.Unlock()
+	list, place := make([]*socket, 0, count), &socket{isPlace: true}
+	r.add(place)
+	defer r.remove(place)
+	for more := true; more; {
+		list, more = r.listAfter(place, list)
 	}
 	return list
+}
+
+// listAfter appends up to registryStride sockets that follow place, and moves place
+// behind them. It reports whether others follow.
+func (r *registry) listAfter(place *socket, list []*socket) (_ []*socket, more bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	last := place
+	for n := 0; n < registryStride && last.next != nil; n++ {
+		if last = last.next; !last.isPlace {
+			list = append(list, last)
+		}
+	}
+	if last.next == nil {
+		return list, false
+	}
+	r.unlinkLocked(place)
+	place.prev, place.next = last, last.next
+	place.next.prev, last.next = place, place
+	return list, true
 }

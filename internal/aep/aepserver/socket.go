@@ -65,6 +65,7 @@ type socket struct {
 	ending        bool
 	waitsFor      waitReason
 	caughtUp      bool // the postponed subscribe frame may proceed
+	isPlace       bool // it is no socket, but the place of a listing in the registry
 
 	// Atomic.
 	subscriptions atomic.Int32
