@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/admin"
-	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 	"github.com/sluice-relay/sluice/internal/test/fixture"
 	"github.com/sluice-relay/sluice/internal/test/poll"
@@ -18,21 +17,26 @@ import (
 )
 
 // The completion is a routine event, and the wait for it is shorter than the delay.
+// It is published after the acknowledgement has arrived, which would take it along.
 func TestR1032ControlUnderADelay(t *testing.T) {
-	for _, setting := range []string{"SLUICE_DELAY=10s", "SLUICE_MIN_DELAY=10s"} {
-		p := cmdtest.Serve(t, "AEP_TOKEN="+cmdtest.Secret, setting)
+	for _, setting := range []string{"SLUICE_DELAY", "SLUICE_MIN_DELAY"} {
+		f := fixture.StartWithToken(t, map[string]string{setting: "10s"})
 		target, err := relaytest.StartControlTarget(relaytest.TargetConfig{
-			Addr: p.Addr, Token: cmdtest.Secret, Session: "s", Accepts: []string{"control.cancel", "control.attention.respond"},
+			Addr: f.Addr, Token: f.Token, Session: "s", Accepts: []string{"control.cancel", "control.attention.respond"},
 		})
 		fixture.NoError(t, err)
-		for args, want := range map[string]string{
-			"cancel --run r1 --wait --wait-timeout 3s": "accepted\nrun.cancelled\n",
-			"cancel --run r2 --wait --wait-timeout 3s": "accepted\nrun.cancelled\n",
-			"respond --attention q --option allow":     "accepted\n",
+		for end, args := range map[string]string{
+			"session.ended": "cancel --scope session", "attention.answered": "respond --attention q --option allow",
 		} {
-			o := sluice.Run(t, nil, []string{"AEP_TOKEN=" + cmdtest.Secret}, strings.Fields("control "+args+" --session s --url "+p.Addr)...)
-			if o.Code != cmdline.ExitOK || o.Stdout != want {
-				t.Errorf("%s, %s: exit %d, %q, %q", setting, args, o.Code, o.Stdout, o.Stderr)
+			args = "control " + args + " --session s --wait --wait-timeout 8s --url " + f.Addr
+			cmd, stderr := cmdtest.Command(t, []string{"AEP_TOKEN=" + f.Token}, strings.Fields(args)...)
+			var out relaytest.LogBuffer
+			cmd.Stdout = &out
+			fixture.NoError(t, cmd.Start())
+			poll.Until(t, "the acknowledgement", func() bool { return out.String() == "accepted\n" })
+			f.Post(t, relaytest.Event{Type: end, Session: "s", Seq: 100, Subject: "q"}.JSON())
+			if err := cmd.Wait(); err != nil || out.String() != "accepted\n"+end+"\n" {
+				t.Errorf("%s, %s: %v, %q, %q", setting, args, err, out.String(), stderr)
 			}
 		}
 		fixture.NoError(t, target.Close())
