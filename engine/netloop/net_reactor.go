@@ -9,6 +9,10 @@ import (
 	"sync/atomic"
 )
 
+// roundStride is how many connections of a round are read before a turn that is
+// due: about a millisecond.
+const roundStride = 128
+
 // reactorDriver is the net driver's part of a reactor: a goroutine that works in
 // rounds.
 type reactorDriver struct {
@@ -87,8 +91,10 @@ func (r *reactor) examineReady() {
 		c.queued = false
 	}
 	r.readyMu.Unlock()
-	for _, c := range r.round {
-		c.examine()
+	for i, c := range r.round {
+		if c.examine(); (i+1)%roundStride == 0 && r.rung.Swap(false) {
+			r.run()
+		}
 	}
 	clear(r.round)
 	if r.round = r.round[:0]; cap(r.round) > keptList {
