@@ -6,6 +6,9 @@
 // the highest rate at which routine events and questions stay within their
 // limits. It then gives each team its own fleet in the relay, and lets one flood.
 //
+// [Serial] profiles the relay under the same events and subscriptions, and adds up
+// the steps that only one core can do.
+//
 // The connections are spread over client processes, which run [Client]. An
 // event's agent and kind follow from its number, and its intended time from the
 // step's start and rate, so the processes share nothing else.
