@@ -15,7 +15,9 @@ SLUICE_SOAK ?= 10m
 # How often each test of "make kills" kills.
 SLUICE_KILLS ?= 100
 
-# What the suite runs: "make bench ONLY=fanout-ws-10k-* ROUNDS=5".
+# "make bench CONSUMERS=100000" sizes the fleet. With ONLY, it runs scenarios of
+# "make bench-suite" instead: "make bench ONLY=fanout-ws-10k-* ROUNDS=5".
+CONSUMERS ?=
 ONLY   ?=
 ROUNDS ?= 0
 BENCH_OUT ?= bench/out
@@ -304,9 +306,42 @@ fuzz: ## run each fuzz target for FUZZTIME
 	done
 
 .PHONY: bench
-bench: build rivals ## run the benchmark suite beside its rivals and peers (20 minutes)
+bench: $(if $(ONLY),bench-suite,bench-fleet) ## measure a fleet on the relay, Bun, NATS and Centrifugo (10 minutes)
+
+.PHONY: bench-fleet
+bench-fleet: build peers
+	bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
+
+# These need no flags of their own.
+SMALL_BENCHES := $(addprefix bench-,serial cursors loops compress tokens admin)
+
+# One at a time, since each needs the whole machine. A failure stops no other.
+.PHONY: bench-all
+bench-all: ## run every benchmark (more than an hour)
+	$(MAKE) -j1 -k bench-fleet bench-suite bench-peers bench-tls bench-history bench-node $(SMALL_BENCHES) \
+		bench-grants bench-aepws bench-ahead bench-firehose bench-sync
+
+.PHONY: bench-suite
+bench-suite: build rivals ## measure the AEP scenarios beside floors and rivals (13 minutes)
 	bin/sluicebench run --out '$(BENCH_OUT)' --revision '$(VERSION)' --rounds $(ROUNDS) $(ONLY:%=--only '%')
-	$(if $(ONLY),,$(MAKE) bench-peers)
+
+.PHONY: $(SMALL_BENCHES)
+$(SMALL_BENCHES): bench-%: build
+	bin/sluicebench $* --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+
+bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
+
+.PHONY: bench-history
+bench-history: build $(NATS)
+	bin/sluicebench history --nats '$(NATS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
+
+.PHONY: bench-ahead
+bench-ahead: build
+	bin/sluicebench ahead
+
+.PHONY: bench-grants
+bench-grants:
+	$(MAKE) microbench PKG=./internal/aep/aepserver BENCH=GrantFanout
 
 CENTRIFUGO_VERSION := v6.9.1
 BUN_VERSION        := 1.5.0
@@ -323,7 +358,7 @@ bun:
 	npm install --prefix '$(PEERS)' --no-save --no-audit --no-fund bun@$(BUN_VERSION) || echo 'could not install Bun'
 
 .PHONY: bench-peers
-bench-peers: build peers ## compare the relay with NATS, Centrifugo and Bun (4 minutes)
+bench-peers: build peers ## send one stream through the relay, NATS, Centrifugo and Bun (4 minutes)
 	bin/sluicebench peers --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 
 .PHONY: bench-tls
@@ -349,6 +384,10 @@ bench-node: build ## simulate a node with up to a million consumers (2 minutes, 
 .PHONY: bench-quick
 bench-quick: build rivals ## check that the benchmark suite runs; ignore its figures
 	bin/sluicebench run --quick --out '$(BENCH_OUT)/quick' --revision '$(VERSION)'
+	bin/sluicebench fleet --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
+	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
+	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench aepws --quick --out '$(BENCH_OUT)/quick'
