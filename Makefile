@@ -378,7 +378,7 @@ bench-aepws: build ## measure the aep-0.1 binding (8 minutes)
 	bin/sluicebench aepws --out '$(BENCH_OUT)'
 
 .PHONY: bench-node
-bench-node: build ## simulate a node with up to a million consumers (2 minutes, 4 GB)
+bench-node: build ## simulate a node with up to a million consumers (2 minutes, 3 GB)
 	bin/sluicebench node --out '$(BENCH_OUT)'
 
 .PHONY: bench-quick

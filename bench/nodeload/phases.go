@@ -108,11 +108,16 @@ func (t *trial) connect() error {
 	t.prepare("")
 	collect()
 	ownBytes, ownTime := collect()
-	t.each(t.consumers, func(c *consumer) { c.owe(upgrade) })
+	t.arrive()
 	collect()
 	heapBytes, took := collect()
 	t.result.heapBytes, t.result.collection = heapBytes-ownBytes, max(took-ownTime, 0)
 	return expect("subscriptions", t.subscribed, len(t.consumers))
+}
+
+// arrive connects all consumers. Each takes two events: the upgrade, and the hello.
+func (t *trial) arrive() {
+	t.each(t.consumers, pollEvents/2, func(c *consumer) { c.owe(upgrade) })
 }
 
 // idle derives the collector's share from how soon the garbage doubles the heap.
@@ -175,12 +180,12 @@ func (t *trial) stall() error {
 	}
 	want, err := t.publish(question)
 	t.pass(surface.StallAfter + 2*time.Second)
-	t.each(t.consumers, func(c *consumer) { c.Room(simloop.Unlimited) })
+	t.each(t.consumers, pollEvents*10/4, func(c *consumer) { c.Room(simloop.Unlimited) }) // 40 % are owed something
 	return cmp.Or(err, expect("deliveries", t.events, want))
 }
 
 func (t *trial) drop() error {
-	t.each(t.consumers, func(c *consumer) { c.Reset() })
+	t.each(t.consumers, pollEvents, func(c *consumer) { c.Reset() })
 	return expect("connections", int(t.worker.Conns()), 0)
 }
 
@@ -191,7 +196,7 @@ func (t *trial) resume() error {
 	collect()
 	repeated := min(teams*sessionFollowers, len(t.consumers)*6/10) * int(t.seq-1)
 	want, err := t.publish(question)
-	t.each(t.consumers, func(c *consumer) { c.owe(upgrade) })
+	t.arrive()
 	return cmp.Or(err, expect("subscriptions", t.subscribed, len(t.consumers)), expect("deliveries", t.events, want+repeated))
 }
 

@@ -93,10 +93,10 @@ func (r *reactor) settle() {
 	}
 }
 
-// each causes an event on the socket of each consumer, as fast as the loop polls.
-func (r *reactor) each(consumers []consumer, event func(*consumer)) {
+// each calls event for all consumers, for batch of them before each poll.
+func (r *reactor) each(consumers []consumer, batch int, event func(*consumer)) {
 	for len(consumers) > 0 && r.ctx.Err() == nil {
-		some := consumers[:min(len(consumers), pollEvents/2)]
+		some := consumers[:min(len(consumers), batch)]
 		for i := range some {
 			event(&some[i])
 		}

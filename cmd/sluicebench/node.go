@@ -11,7 +11,7 @@ import (
 
 const nodeHelp = `Runs 10,000, 100,000 and 1,000,000 consumers through one loop of the real engine,
 on simulated sockets. Measures the heap, idle CPU and the longest turn, also during
-a mass reconnect. It needs about 4 GB of memory. The report is written to node.md
+a mass reconnect. It needs about 3 GB of memory. The report is written to node.md
 in the --out directory.`
 
 func (a *app) nodeCommand() *cli.Command {
