@@ -69,10 +69,10 @@ func (p Point) sustained() bool {
 	return p.complete() && p.Routine.P99 < routineLimit && p.Questions.P99 < questionLimit
 }
 
-// clientBound reports whether a step that failed might have passed without the
-// client's own lag.
+// clientBound reports whether a step that failed spent half of a question's time
+// in the client.
 func (p Point) clientBound() bool {
-	return !p.sustained() && (p.Questions.P99-p.ClientLag < questionLimit && p.complete() || p.ClientLag >= questionLimit)
+	return !p.sustained() && p.ClientLag >= questionLimit/2
 }
 
 // String returns a line of progress.

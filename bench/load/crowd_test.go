@@ -81,16 +81,17 @@ func TestCrowdPlaysAScript(t *testing.T) {
 }
 
 func TestSpacingSkipsNoPackedEvent(t *testing.T) {
-	text := join(payload(7), payload(8), payload(9))
+	pad := make([]byte, maxGap)
+	text := join(payload(6), pad, payload(7), pad, []byte("PING"), payload(8), pad, payload(9), pad)
 	text = bytes.Replace(text, []byte(`8"`), []byte(`8-`), 1) // an id may go on
 	for size := 1; size <= len(text); size++ {
-		p, got := parser{packed: true}, found{spacing: func(int64) int { return len(payload(7)) }}
+		p, got := parser{packed: true}, found{spacing: func(int64) int { return len(payload(7)) + len(pad) }}
 		for read := range slices.Chunk(frame(finBit|opText, text), size) {
 			if err := p.webSocket(read, &shape{}, &got); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if !slices.Equal(got.numbers, []int64{7, 8, 9}) {
+		if !slices.Equal(got.numbers, []int64{6, 7, 8, 9}) {
 			t.Fatalf("reads of %d: %v", size, got.numbers)
 		}
 	}

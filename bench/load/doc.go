@@ -15,7 +15,8 @@
 // frame and no allocation.
 //
 // With Options.TLS, every connection keeps a tls.Conn, which the same thread
-// drives. A delivery then also costs its decryption.
+// drives. A delivery then also costs its decryption, which for the usual cipher
+// suite bypasses the tls.Conn and its buffers.
 //
 // The load is open-loop: latency counts from an event's scheduled time, so a
 // server cannot hide its delay by stalling the publisher.
@@ -54,5 +55,6 @@
 //     runtime aborts if one is resumed after its thread was unlocked.
 //
 // Specifications: RFC 6455 (framing, control frames), RFC 9112 (status line,
-// chunked transfer coding), the HTML standard's server-sent events.
+// chunked transfer coding), RFC 8446 (TLS records), the HTML standard's
+// server-sent events.
 package load

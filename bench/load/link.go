@@ -33,6 +33,8 @@ type link struct {
 type session struct {
 	net.Conn // nil; crypto/tls only reads and writes
 	conn     *tls.Conn
+	records  records // reads in place of conn once it has keys
+	resumes  bool    // the client has a session cache
 
 	in     []byte // ciphertext, borrowed during a call
 	out    []byte // ciphertext that the kernel has not taken
@@ -50,6 +52,8 @@ func newLink(fd int, config *tls.Config) link {
 	l := link{fd: int32(fd)}
 	if config != nil {
 		l.tls = new(session)
+		config, l.tls.resumes = config.Clone(), config.ClientSessionCache != nil
+		config.KeyLogWriter = &l.tls.records
 		l.tls.conn = tls.Client(l.tls, config)
 	}
 	return l
@@ -112,6 +116,13 @@ func (l *link) establish(buf []byte) (bool, error) {
 	if e := l.flush(); e != 0 {
 		return false, fmt.Errorf("%w: TLS: %w", ErrRefused, e)
 	}
+	// A server sends tickets with its handshake only to a client that has a cache.
+	// conn may then have buffered them, so it must go on reading.
+	if !s.resumes && len(s.in) == 0 && s.conn.ConnectionState().CipherSuite == tls.TLS_AES_128_GCM_SHA256 {
+		if err := s.records.start(); err != nil {
+			return false, fmt.Errorf("%w: TLS: %w", ErrRefused, err)
+		}
+	}
 	// Session tickets may be left in buf.
 	s.in, s.resume, s.stop = append([]byte(nil), s.in...), nil, nil
 	return true, nil
@@ -148,20 +159,25 @@ func (l *link) recv(buf, scratch []byte) (n int, more bool, e syscall.Errno) {
 		case len(s.in) > 0: // left by the handshake
 			more = true
 		default:
-			room := len(buf) - recordBytes
-			got, e := rawRead(int(l.fd), scratch[:room])
+			room, kept := len(buf)-recordBytes, copy(scratch, s.records.partial)
+			got, e := rawRead(int(l.fd), scratch[kept:kept+room])
 			if e != 0 || got == 0 {
 				return 0, false, e
 			}
-			s.in, more = scratch[:got], got == room
+			s.in, more = scratch[:kept+got], got == room
 		}
 		n = s.open(buf)
 	}
 	return n, more || s.err != nil, 0
 }
 
-// open decrypts s.in into buf. The tls.Conn keeps an incomplete record.
+// open decrypts s.in into buf, and keeps an incomplete record.
 func (s *session) open(buf []byte) (n int) {
+	if s.records.aead != nil {
+		n, s.err = s.records.open(buf, s.in)
+		s.in = nil
+		return n
+	}
 	for n < len(buf) {
 		got, err := s.conn.Read(buf[n:])
 		if n += got; err != nil {

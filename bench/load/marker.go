@@ -13,6 +13,10 @@ const (
 	digits      = 10
 	markerBytes = len(markerText) + digits + 1
 
+	// maxGap bounds found.gap. Where events are spaced, each is longer than this,
+	// so none fits into a gap.
+	maxGap = 128
+
 	// noNumber stands for a marker that is damaged.
 	noNumber = -1
 )
@@ -124,10 +128,16 @@ func (s *scan) feedPacked(m []byte, out *found) {
 
 // markers counts each whole marker in text as an event.
 func (f *found) markers(text []byte) {
-	for {
-		i := bytes.Index(text, marker)
+	for spaced := false; ; {
+		i := f.gap
+		if !spaced || !bytes.HasPrefix(text[min(i, len(text)):], marker) {
+			i = bytes.Index(text, marker)
+		}
 		if i < 0 || i+markerBytes > len(text) {
 			return
+		}
+		if spaced && i <= maxGap {
+			f.gap = i
 		}
 		n, isEvent := numberAt(text[i:])
 		f.message(n, isEvent)
@@ -135,6 +145,7 @@ func (f *found) markers(text []byte) {
 		if f.spacing != nil && n != noNumber {
 			skip = max(skip, f.spacing(n))
 		}
+		spaced = skip > maxGap
 		text = text[min(i+skip, len(text)):]
 	}
 }

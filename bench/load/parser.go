@@ -78,6 +78,7 @@ type found struct {
 	// spacing returns the least distance from an event's marker to the next one,
 	// so that packed messages need not be searched in full. May be nil.
 	spacing func(number int64) int
+	gap     int // by how much the last distance exceeded it: where to look first
 }
 
 // reset empties f and keeps its memory.
