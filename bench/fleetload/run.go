@@ -1,6 +1,7 @@
 package fleetload
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,7 +49,7 @@ type Options struct {
 
 // The full run, and a smoke test with meaningless figures.
 var (
-	Standard = Options{Consumers: StandardConsumers, Rounds: 1, Step: 2500 * time.Millisecond, Budget: 7 * time.Minute}
+	Standard = Options{Consumers: StandardConsumers, Rounds: 1, Step: 2500 * time.Millisecond, Budget: 400 * time.Second}
 	Quick    = Options{Consumers: MinConsumers, Clients: 2, Rounds: 1, Step: 300 * time.Millisecond, Rates: []float64{commonRate}}
 )
 
@@ -112,7 +113,7 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 				o.logf("%-18s %v", s.label(), err)
 			}
 			if err != nil && s.server.isRelay() {
-				failed = errors.Join(failed, fmt.Errorf("%w: %s: %w", ErrRelay, s.label(), err))
+				failed = cmp.Or(failed, fmt.Errorf("%w: %s: %w", ErrRelay, s.label(), err))
 			}
 			r.Curves = append(r.Curves, c)
 		}
@@ -120,7 +121,7 @@ func Run(ctx context.Context, o Options) (*Results, error) {
 			if err := r.flood(ctx, &o); ctx.Err() != nil {
 				return nil, ctx.Err()
 			} else if err != nil {
-				failed = errors.Join(failed, fmt.Errorf("%w: %s: %w", ErrRelay, floodLabel, err))
+				failed = cmp.Or(failed, fmt.Errorf("%w: %s: %w", ErrRelay, floodLabel, err))
 			}
 		}
 	}

@@ -62,12 +62,17 @@ func (c *Curve) nextRate(first float64, hurried bool) float64 {
 	case len(c.Points) == 0:
 		return first
 	case c.Failed == 0 && c.Highest < maxRate:
+		if p, _ := c.at(c.Highest); p.Questions.P99 > questionLimit/4 {
+			return math.Round(math.Sqrt2 * c.Highest) // a collapse would cost a restart
+		}
 		return 2 * c.Highest
 	case c.stumbled():
 		return c.Failed
 	case c.Highest == 0 && c.Failed/2 >= minRate:
 		return math.Round(c.Failed / 2)
 	case hurried || c.Highest == 0 || c.Failed <= c.Highest*precision:
+		return 0
+	case c.Failed < commonRate/2 && c.Failed <= c.Highest*precision*precision: // too few questions for more
 		return 0
 	}
 	return math.Round(math.Sqrt(c.Highest * c.Failed))

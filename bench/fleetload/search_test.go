@@ -20,7 +20,7 @@ func searched(server string, limit float64, hurried bool) *Curve {
 }
 
 func TestSearchFindsTheLimitInFewSteps(t *testing.T) {
-	for _, limit := range []float64{70, 999, 1000, 3100, 9000} {
+	for _, limit := range []float64{700, 999, 1000, 3100, 9000} {
 		if c := searched("", limit, false); c.Highest > limit || c.Highest*precision < limit || len(c.Points) > 9 {
 			t.Errorf("limit %v: %v in %d steps", limit, c.Highest, len(c.Points))
 		}
@@ -33,6 +33,13 @@ func TestSearchFindsTheLimitInFewSteps(t *testing.T) {
 	}
 	if c := searched("", 1e12, false); c.Highest < maxRate || c.Failed != 0 {
 		t.Errorf("a server that sustains everything: %v", c.Highest)
+	}
+}
+
+func TestSearchSlowsDownNearTheLimit(t *testing.T) {
+	var c Curve
+	if c.add(Point{Rate: 1000, Questions: Latency{P99: questionLimit / 2}}); c.nextRate(1000, false) != 1414 {
+		t.Errorf("the next rate is %v", c.nextRate(1000, false))
 	}
 }
 
@@ -63,7 +70,8 @@ func TestReportComparesWithTheBestPeerAsItComes(t *testing.T) {
 		searched("bun", 2000, false), searched("nats", 500, false), searched("bun-delay", 4000, false), searched("sluice-delay", 8000, false),
 	}}
 	own := r.Curves[3]
-	own.Points[len(own.Points)-1].ClientLag = time.Second
+	last := &own.Points[len(own.Points)-1]
+	last.ClientLag, last.ClientCores = time.Second, 1
 	var page strings.Builder
 	if err := r.WriteMarkdown(&page); err != nil {
 		t.Fatal(err)

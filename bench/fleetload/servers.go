@@ -32,8 +32,8 @@ var servers = []server{
 		name: "bun-delay", color: "#2f81f7", title: "Bun, delay in JavaScript", program: "bun-fleet.js", firstRate: commonRate, dialect: bun{packed: true},
 		delayed: true, env: []string{fmt.Sprint("BENCH_DELAY_MS=", delay.Milliseconds())},
 	},
-	{name: "nats", color: "#1a9e77", title: "NATS", program: "nats", firstRate: commonRate / 4, dialect: nats{}},
-	{name: "centrifugo", color: "#a371f7", title: "Centrifugo", program: "centrifugo", firstRate: commonRate / 4, dialect: centrifugo{}},
+	{name: "nats", color: "#1a9e77", title: "NATS", program: "nats", firstRate: commonRate / 8, dialect: nats{}},
+	{name: "centrifugo", color: "#a371f7", title: "Centrifugo", program: "centrifugo", firstRate: commonRate / 8, dialect: centrifugo{}},
 	{name: "sluice", color: "#e5532d", title: "Sluice", program: report.TargetSluice, firstRate: commonRate, dialect: sluice{}},
 	{
 		name: "sluice-delay", color: "#e5532d", title: "Sluice, delay=" + delay.String(), program: report.TargetSluice, firstRate: commonRate,

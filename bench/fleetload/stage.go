@@ -52,13 +52,17 @@ type client struct {
 
 // label returns what --only matches.
 func (s *stage) label() string {
-	switch {
-	case s.access != "":
+	if s.access != "" {
 		return floodLabel
-	case s.secure:
-		return s.server.name + "-tls"
 	}
-	return s.server.name + "-plain"
+	return partName(s.server.name, s.secure)
+}
+
+func partName(server string, secure bool) string {
+	if secure {
+		return server + "-tls"
+	}
+	return server + "-plain"
 }
 
 // open starts the server, connects the fleet and warms both up.
@@ -164,7 +168,8 @@ func (s *stage) step(ctx context.Context, rate float64) (Point, error) {
 func (s *stage) play(ctx context.Context, rate float64, length time.Duration, measured bool) (Point, error) {
 	o := order{First: s.next, Events: int(math.Ceil(rate * length.Seconds())), Rate: rate, Drain: maxDrain}
 	o.Start = time.Now().Add(leadTime + time.Duration(o.Events)*50) // and 50 ns to draw each event
-	s.next += o.Events
+	// Every step has its questions at the same places, so even a slow one has some.
+	s.next += (o.Events + questionEvery - 1) / questionEvery * questionEvery
 	if dir := s.options.ClientProfiles; dir != "" && measured {
 		o.Profile = filepath.Join(dir, "client-"+s.label()+".pprof")
 	}

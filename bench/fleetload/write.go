@@ -101,7 +101,7 @@ func (r *Results) WriteMarkdown(out io.Writer) error {
 	r.writeFloods(&p)
 	for _, c := range r.Curves {
 		if c.Note != "" {
-			p.linef("\nLeft out (%s, TLS %t, round %d): %s", c.Server, c.TLS, c.Round, c.Note)
+			p.linef("\nLeft out of round %d, %s: %s.", c.Round, partName(c.Server, c.TLS), c.Note)
 		}
 	}
 	_, err := p.WriteTo(out)
@@ -139,7 +139,11 @@ func (r *Results) writeRates(p *page, curves []*Curve) {
 		} else if ok && at.complete() {
 			common = fmt.Sprintf("%.2f, too late", at.ServerCores)
 		}
-		p.linef("| %s | %s | %s | %.0f | %s |", serverNamed(c.Server).title, highest, row, c.Failed, common)
+		failed := "not found"
+		if c.Failed > 0 {
+			failed = fmt.Sprintf("%.0f", c.Failed)
+		}
+		p.linef("| %s | %s | %s | %s | %s |", serverNamed(c.Server).title, highest, row, failed, common)
 	}
 	for _, c := range curves {
 		if at, ok := c.at(c.Failed); ok && at.clientBound() {

@@ -17,6 +17,7 @@ const server = Bun.serve({
     }
   },
   websocket: {
+    data: /** @type {Socket["data"]} */ ({}), // only declares the type
     perMessageDeflate: false,
     /** @param {Socket} socket */
     open(socket) {
