@@ -72,7 +72,7 @@ func (p Point) sustained() bool {
 // clientBound reports whether a step that failed spent half of a question's time
 // in a client that was busy, and not only kept waiting by the server's threads.
 func (p Point) clientBound() bool {
-	return !p.sustained() && p.ClientLag >= questionLimit/2 && p.ClientCores >= p.ServerCores/2
+	return !p.sustained() && p.ClientLag >= questionLimit/2 && p.ClientCores >= p.ServerCores/3
 }
 
 // String returns a line of progress.
