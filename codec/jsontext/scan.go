@@ -69,7 +69,9 @@ func (s *Scanner) Object(i int, visit func(Member)) int {
 			return s.unexpected(i, "expected a member name")
 		}
 		m := Member{Name: Span{Start: uint32(i + 1)}}
-		if i, m.Name.Escaped = s.scanString(i); i < 0 {
+		if i = skipWords(b, i+1); i < len(b) && b[i] == '"' {
+			i++
+		} else if i, m.Name.Escaped = s.scanStringFrom(i); i < 0 {
 			return -1
 		}
 		m.Name.End = uint32(i - 1)
@@ -79,10 +81,12 @@ func (s *Scanner) Object(i int, visit func(Member)) int {
 			return -1
 		}
 		m.Value.Start = uint32(i)
-		if i < len(b) && b[i] == '"' {
-			i, m.Value.Escaped = s.scanString(i)
-		} else {
+		if i >= len(b) || b[i] != '"' {
 			i = s.Value(i, 1)
+		} else if i = skipWords(b, i+1); i < len(b) && b[i] == '"' {
+			i++
+		} else {
+			i, m.Value.Escaped = s.scanStringFrom(i)
 		}
 		if i < 0 {
 			return -1

@@ -13,7 +13,6 @@ const (
 	eachHigh  = 0x80 * eachLow
 	eachQuote = '"' * eachLow
 	eachSlash = '\\' * eachLow
-	eachSpace = ' ' * eachLow
 )
 
 // Marks has the high bit set in the lowest byte of w that is a quote or a
@@ -25,24 +24,46 @@ func Marks(w uint64) uint64 {
 
 // Specials is like Marks, but also flags control characters and non-ASCII
 // bytes.
-func Specials(w uint64) uint64 {
-	quote, slash := w^eachQuote, w^eachSlash
-	plain := (quote-eachLow)&^quote | (slash-eachLow)&^slash
-	control := (w - eachSpace) &^ w
-	return (plain | control | w) & eachHigh
+func Specials(w uint64) uint64 { return specials(w) & eachHigh }
+
+// specials is Specials with arbitrary low bits. Flipping bit 1 keeps the control
+// characters below 0x20 and turns the quote into 0x20, so one subtraction finds
+// both. A byte beyond ASCII has its high bit set in at least one difference.
+func specials(w uint64) uint64 {
+	return ((w ^ 2*eachLow) - 0x21*eachLow) | ((w ^ eachSlash) - eachLow)
 }
 
 // PlainEnd returns the offset of the first byte from i on that is not plain
 // string content: see Specials.
 func PlainEnd(p []byte, i int) int {
-	for i+8 <= len(p) {
-		if m := Specials(binary.LittleEndian.Uint64(p[i:])); m != 0 {
+	for {
+		if i = skipWords(p, i); i >= len(p) || p[i] < ' ' || p[i] >= utf8.RuneSelf || p[i] == '"' || p[i] == '\\' {
+			return i
+		}
+		i = skipBlocks(p, i+1)
+	}
+}
+
+// skipWords skips plain string content, but no more than 32 bytes, and it may stop
+// among the last seven of p. It is small enough to be inlined.
+func skipWords(p []byte, i int) int {
+	for last := min(i+24, len(p)-8); i <= last; i += 8 {
+		if m := specials(binary.LittleEndian.Uint64(p[i:i+8])) & eachHigh; m != 0 {
 			return i + bits.TrailingZeros64(m)>>3
 		}
-		i += 8
 	}
-	for i < len(p) && p[i] >= ' ' && p[i] < utf8.RuneSelf && p[i] != '"' && p[i] != '\\' {
-		i++
+	return i
+}
+
+// skipBlocks skips plain string content in whole blocks of 32 bytes.
+func skipBlocks(p []byte, i int) int {
+	for ; i+32 <= len(p); i += 32 {
+		b := (*[32]byte)(p[i : i+32])
+		m := specials(binary.LittleEndian.Uint64(b[:])) | specials(binary.LittleEndian.Uint64(b[8:])) |
+			specials(binary.LittleEndian.Uint64(b[16:])) | specials(binary.LittleEndian.Uint64(b[24:]))
+		if m&eachHigh != 0 {
+			break
+		}
 	}
 	return i
 }

@@ -49,7 +49,7 @@ func TestMasks(t *testing.T) {
 // whatever comes behind.
 func TestPlainEnd(t *testing.T) {
 	for _, stop := range []string{"", `"`, `\\`, "\x1f", "\n", "é", "\x80"} {
-		for size := range 40 {
+		for size := range 140 {
 			text := []byte(strings.Repeat("a~ ", size)[:size] + stop + "tail of more than eight")
 			want := size
 			if stop == "" {
@@ -73,6 +73,25 @@ func TestStringEnd(t *testing.T) {
 		}
 		if got := StringEnd([]byte(`[\"`+text), 3); got != end+3 {
 			t.Errorf("%s behind other text: %d, want %d", text, got, end+3)
+		}
+	}
+}
+
+// TestScannerChecksEveryByteOfALongString puts each kind of special byte at each
+// place of a name, a value and a nested value.
+func TestScannerChecksEveryByteOfALongString(t *testing.T) {
+	const size = 140
+	for special, valid := range map[string]bool{"é": true, `\"`: true, "\x00": false, "\x1f": false, "\xa2": false, "\xdc": false, `\x`: false} {
+		for at := range size {
+			for _, before := range []string{`{"`, `{"a":"`, `{"a":["`} {
+				after := map[string]string{`{"`: `":1}`, `{"a":"`: `"}`, `{"a":["`: `"]}`}[before]
+				text := before + strings.Repeat("x", at) + special + strings.Repeat("x", size-at) + after
+				var s Scanner
+				s.Reset([]byte(text), MaxDepth, "too deep")
+				if end := s.Object(0, func(Member) {}); valid && end != len(text) || !valid && (end >= 0 || s.Offset != len(before)+at) {
+					t.Fatalf("%q: end %d, error %q at %d", text, end, s.Reason, s.Offset)
+				}
+			}
 		}
 	}
 }

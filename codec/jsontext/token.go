@@ -1,25 +1,16 @@
 package jsontext
 
-import (
-	"encoding/binary"
-	"math/bits"
-	"unicode/utf8"
-)
+import "unicode/utf8"
 
 // scanString scans the string whose opening quote is at i. It returns the
 // offset after the closing quote and whether there are escapes inside.
-func (s *Scanner) scanString(i int) (end int, escaped bool) {
+func (s *Scanner) scanString(i int) (end int, escaped bool) { return s.scanStringFrom(i + 1) }
+
+// scanStringFrom is scanString from an offset inside the string, before any escape.
+func (s *Scanner) scanStringFrom(i int) (end int, escaped bool) {
 	b := s.text
-	for i++; ; {
-		for i+8 <= len(b) {
-			m := Specials(binary.LittleEndian.Uint64(b[i:]))
-			if m != 0 {
-				i += bits.TrailingZeros64(m) >> 3
-				break
-			}
-			i += 8
-		}
-		if i >= len(b) {
+	for {
+		if i = skipWords(b, i); i >= len(b) {
 			return s.Fail(i, "unexpected end of text in a string"), false
 		}
 		switch c := b[i]; {
@@ -36,8 +27,8 @@ func (s *Scanner) scanString(i int) (end int, escaped bool) {
 			if i = s.scanRunes(i); i < 0 {
 				return -1, false
 			}
-		default:
-			i++ // among the last seven bytes of the text
+		default: // in a long string, or among the last seven bytes of the text
+			i = skipBlocks(b, i+1)
 		}
 	}
 }
