@@ -8,14 +8,14 @@ import (
 
 const (
 	maxCommonBytes = 1024
-	commonHead     = 3 // bytes before an attribute's name
+	commonHead     = 4 // bytes before an attribute's name
 )
 
 // Common holds the attributes on which some events of one session agree. It
 // leaves out id and session, values over 255 bytes, and what exceeds 1 KiB. It
 // retains no event, and its length is its size in bytes:
 //
-//	attribute = kind:1 nameLength:1 valueLength:1 name value
+//	attribute = kind:1 nameLength:1 valueLength:1 core:1 name value
 type Common string
 
 // CommonOf returns the attributes of one event.
@@ -24,7 +24,7 @@ func CommonOf(e *Event) Common {
 	for name, v := range e.Attrs {
 		fits := max(len(name), len(v.text)) <= 255 && len(b)+commonHead+len(name)+len(v.text) <= maxCommonBytes
 		if fits && name != "id" && name != "session" {
-			b = append(append(append(b, byte(v.kind), byte(len(name)), byte(len(v.text))), name...), v.text...)
+			b = append(append(append(b, byte(v.kind), byte(len(name)), byte(len(v.text)), byte(coreOf(name))), name...), v.text...)
 		}
 	}
 	return Common(b)
@@ -34,11 +34,26 @@ func CommonOf(e *Event) Common {
 // allocates only if it drops one.
 func (c Common) With(e *Event) Common {
 	for at := 0; at < len(c); {
-		name, v, size := c[at:].first()
-		if own, ok := e.Lookup(name); ok && own == v {
-			at += size
+		value := at + commonHead + int(c[at+1])
+		end := value + int(c[at+2])
+		var same bool
+		switch text, attr := string(c[value:end]), core(c[at+3]); {
+		case attr < coreEpoch:
+			same = e.coreString(attr) == text
+		case attr == coreEpoch:
+			same = e.epochValue().text == text
+		case attr == coreSeverity:
+			same = e.severity.String() == text
+		case attr == coreCapture:
+			same = e.capture.String() == text
+		default:
+			own, ok := e.extension(string(c[at+commonHead : value]))
+			same = ok && own == Value{text: text, kind: Kind(c[at])}
+		}
+		if same {
+			at = end
 		} else {
-			c = c[:at] + c[at+size:]
+			c = c[:at] + c[end:]
 		}
 	}
 	return c

@@ -53,10 +53,8 @@ func (s *Scanner) Event() (*Event, error) {
 		s.compact()
 	}
 	s.begin()
-	for i := range s.members {
-		if err := s.admit(&s.members[i]); err != nil {
-			return nil, err
-		}
+	if err := s.admitMembers(); err != nil {
+		return nil, err
 	}
 	if err := s.draft.checkPresence(); err != nil {
 		return nil, err
@@ -106,16 +104,17 @@ func (s *Scanner) build() *Event {
 	return e
 }
 
-// place returns the span in Event.body for the string content text[start:end],
-// decoding it if it has escapes.
-func (s *Scanner) place(start, end uint32, escaped bool) span {
-	d := &s.draft
-	if !escaped {
-		return span{start + d.shift, end - start}
-	}
+// unescape decodes the string content raw into the tail, and returns the result
+// with its span in Event.body.
+func (d *draft) unescape(raw []byte) ([]byte, span) {
 	from := len(d.tail)
-	d.tail = jsontext.AppendUnescaped(d.tail, s.text[start:end])
-	return span{d.event.textEnd + uint32(from), uint32(len(d.tail) - from)}
+	d.tail = jsontext.AppendUnescaped(d.tail, raw)
+	return d.tail[from:], span{d.event.textEnd + uint32(from), uint32(len(d.tail) - from)}
+}
+
+// verbatim returns text[start:end] with its span in Event.body.
+func (s *Scanner) verbatim(start, end uint32) ([]byte, span) {
+	return s.text[start:end], span{start + s.draft.shift, end - start}
 }
 
 // at returns the bytes that span p will have once the body is built.
@@ -124,14 +123,4 @@ func (s *Scanner) at(p span) []byte {
 		return s.draft.tail[p.offset-end:][:p.length]
 	}
 	return s.text[p.offset-s.draft.shift:][:p.length]
-}
-
-// stringValue returns a string member's decoded value and span, or zero values
-// if it is not a string.
-func (s *Scanner) stringValue(m *jsontext.Member) ([]byte, span) {
-	if s.text[m.Value.Start] != '"' {
-		return nil, span{}
-	}
-	p := s.place(m.Value.Start+1, m.Value.End-1, m.Value.Escaped)
-	return s.at(p), p
 }

@@ -32,44 +32,57 @@ func refuse(rule, detail string) *EnvelopeError {
 	return &EnvelopeError{Rule: rule, Detail: detail}
 }
 
-// admit validates one member and adds it to the draft.
-func (s *Scanner) admit(m *jsontext.Member) *EnvelopeError {
-	place := s.place(m.Name.Start, m.Name.End, m.Name.Escaped)
-	name := s.at(place)
-	c := coreOf(viewString(name))
-	if c == coreNone && !validName(name) {
-		return refuse("R111", "member name "+quote(name)+
-			" must be 1 to 20 characters from a-z and 0-9")
+// admitMembers validates the members and adds them to the draft. It makes one
+// call for the usual member, because calls cost more than the checks.
+func (s *Scanner) admitMembers() *EnvelopeError {
+	d := &s.draft
+	for i := range s.members {
+		m := &s.members[i]
+		name, place := s.verbatim(m.Name.Start, m.Name.End)
+		if m.Name.Escaped {
+			name, place = d.unescape(name)
+		}
+		var err *EnvelopeError
+		switch c := coreOf(viewString(name)); {
+		case c == coreNone && !validName(name):
+			err = refuse("R111", "member name "+quote(name)+" must be 1 to 20 characters from a-z and 0-9")
+		case s.text[m.Value.Start] == 'n':
+			err = refuse("R113", "member "+quote(name)+" is null")
+		case c == coreNone:
+			err = s.admitExtension(m, name, place)
+		case d.has(c):
+			err = refuse("R114", "member "+quote(name)+" occurs twice")
+		default:
+			d.seen |= 1 << c
+			err = s.admitCore(m, c)
+		}
+		if err != nil {
+			return err
+		}
 	}
-	if s.text[m.Value.Start] == 'n' {
-		return refuse("R113", "member "+quote(name)+" is null")
-	}
-	if c == coreNone {
-		return s.admitExtension(m, name, place)
-	}
-	if s.draft.seen&(1<<c) != 0 {
-		return refuse("R114", "member "+quote(name)+" occurs twice")
-	}
-	s.draft.seen |= 1 << c
-	return s.admitCore(m, c)
+	return nil
 }
 
 // admitCore checks the value of a core attribute.
 func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
-	e := &s.draft.event
+	var value []byte // empty unless it is a string
+	var p span
+	if s.text[m.Value.Start] == '"' {
+		if value, p = s.verbatim(m.Value.Start+1, m.Value.End-1); m.Value.Escaped {
+			value, p = s.draft.unescape(value)
+		}
+	}
+	e, ok := &s.draft.event, len(value) > 0
+	if c < coreEpoch {
+		e.core[c] = p
+	}
 	switch c {
 	case coreSeq, coreEpoch:
 		return s.admitPosition(m, c)
 	case coreData:
-		e.hasData = true
-		if s.text[m.Value.Start] != '{' {
+		if e.hasData = true; s.text[m.Value.Start] != '{' {
 			return refuse("R110", "data is not an object")
 		}
-		return nil
-	}
-	value, p := s.stringValue(m)
-	ok := len(value) > 0
-	switch c {
 	case coreAEP:
 		if string(value) != "0.1" {
 			return refuse("R101", `aep is not the string "0.1"`)
@@ -81,6 +94,9 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 	case coreID, coreType, coreSource, coreAgent:
 		if !ok {
 			return refuse("R102", coreNames[c]+" is not a non-empty string")
+		}
+		if c == coreType {
+			return s.admitType(value)
 		}
 	case coreSeverity:
 		if e.severity, ok = ParseSeverity(value); !ok {
@@ -98,18 +114,19 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 		if !ok {
 			return refuse("R109", coreNames[c]+" is not a non-empty string")
 		}
+		if c == coreSession && len(value) > maxSessionBytes {
+			return refuse("R109", "session is longer than 1024 bytes (fixed limit)")
+		}
 	}
-	switch {
-	case c == coreType && !validType(value):
-		return refuse("R103", "type "+quote(value)+" is not valid: "+typeHelp)
-	case c == coreType:
-		e.class = ClassOf(viewString(value))
-		e.core[c] = p
-	case c == coreSession && len(value) > maxSessionBytes:
-		return refuse("R109", "session is longer than 1024 bytes (fixed limit)")
-	case c < coreEpoch:
-		e.core[c] = p
+	return nil
+}
+
+// admitType checks a decoded type (R103) and notes its class.
+func (s *Scanner) admitType(typ []byte) *EnvelopeError {
+	if !validType(typ) {
+		return refuse("R103", "type "+quote(typ)+" is not valid: "+typeHelp)
 	}
+	s.draft.event.class = ClassOf(viewString(typ))
 	return nil
 }
 
@@ -149,7 +166,10 @@ func (s *Scanner) admitExtension(m *jsontext.Member, name []byte, place span) *E
 	switch c := s.text[m.Value.Start]; c {
 	case '"':
 		a.kind = KindString
-		_, value = s.stringValue(m)
+		var raw []byte
+		if raw, value = s.verbatim(m.Value.Start+1, m.Value.End-1); m.Value.Escaped {
+			_, value = d.unescape(raw)
+		}
 	case 't', 'f':
 		a.kind = KindBool
 	case '{', '[':
