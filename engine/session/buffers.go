@@ -96,6 +96,7 @@ type shard struct {
 	sessions map[string]*buffer
 	lists    [lists]recency
 	evicted  history
+	warmed   byte // keeps the compiler from dropping the reads of Warm
 
 	_ [64]byte // avoids false sharing between shards
 }

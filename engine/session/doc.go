@@ -37,4 +37,9 @@
 //     a session with more than Config.EventsPerSession entries.
 //   - SESSION-6: a session's recency is the Pos of what was last written to it,
 //     so recency is ingest order, exact across the shards.
+//
+// Rejected designs:
+//
+//   - Reading ahead within each insert, or for the next 16 entries that leave:
+//     neither gains beyond the noise. Warm, which knows a run of new keys, does.
 package session

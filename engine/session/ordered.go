@@ -79,12 +79,24 @@ func (o *ordered) above(p point) place {
 	if last := o.last(); !p.below(last.entry) {
 		return place{c, len(o.chunks[c].live())}
 	}
-	c = sort.Search(c+1, func(i int) bool { return p.below(o.chunks[i].live()[0].entry) })
+	c = searchFromEnd(c+1, func(i int) bool { return p.below(o.chunks[i].live()[0].entry) })
 	if c == 0 {
 		return place{}
 	}
 	live := o.chunks[c-1].live()
-	return place{c - 1, sort.Search(len(live), func(i int) bool { return p.below(live[i].entry) })}
+	return place{c - 1, searchFromEnd(len(live), func(i int) bool { return p.below(live[i].entry) })}
+}
+
+// searchFromEnd is sort.Search for a result that is probably near n. Concurrent
+// requests overtake each other by a few entries, and the older ones are not in the
+// processor's cache.
+func searchFromEnd(n int, f func(int) bool) int {
+	step := 1
+	for ; step <= n && f(n-step); step *= 2 {
+		n -= step
+	}
+	low := max(n-step+1, 0)
+	return low + sort.Search(n-low, func(i int) bool { return f(low + i) })
 }
 
 // find returns the place of the first slot at or above p, and whether that one

@@ -199,3 +199,19 @@ func TestKeySet(t *testing.T) {
 		}
 	}
 }
+
+func TestSearchFromEndFindsEveryIndex(t *testing.T) {
+	for n := range 70 {
+		for want := range n + 1 {
+			got := searchFromEnd(n, func(i int) bool {
+				if i < 0 || i >= n {
+					t.Fatalf("index %d of %d", i, n)
+				}
+				return i >= want
+			})
+			if got != want {
+				t.Fatalf("%d of %d: got %d", want, n, got)
+			}
+		}
+	}
+}

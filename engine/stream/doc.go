@@ -17,4 +17,8 @@
 //   - STREAM-1 (CORE-1): positions are consecutive and never reused within a
 //     run; oldest <= next.
 //   - STREAM-2 (CORE-3): a frame's bytes never change after append.
+//
+// Rejected designs:
+//
+//   - Reading the next entries that leave a Log ahead of time: no measurable gain.
 package stream

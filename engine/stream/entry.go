@@ -82,10 +82,9 @@ type Framer interface {
 // construction, except for its position, which the log sets before it
 // publishes the entry, and for its cached frames.
 type Entry struct {
-	// Immutable after construction.
+	// Immutable after construction. The first 32 bytes never span two cache lines,
+	// and hold all that a session's buffer reads of an entry that has grown cold.
 
-	Event   Event
-	Session string // the protocol's session, "" for none
 	// Sequence orders the entry in its session. It means something only when
 	// Sequenced is set.
 	Sequence
@@ -96,13 +95,17 @@ type Entry struct {
 	Urgent bool
 	// SizeBytes is what the entry retains, text and bookkeeping.
 	SizeBytes int32
-
-	frame []byte // form 0; shared, immutable (STREAM-2)
-	pos   Pos    // set by Log.Append before publication
+	pos       Pos // set by Log.Append before publication
 
 	// Atomic. Nil while nothing is derived, retired after the entry has left
 	// the live window, withdrawn after Log.Withdraw.
 	derived atomic.Pointer[derived]
+
+	// Immutable after construction.
+
+	Event   Event
+	Session string // the protocol's session, "" for none
+	frame   []byte // form 0; shared, immutable (STREAM-2)
 }
 
 // derived holds the forms that were built for an entry while it is live.

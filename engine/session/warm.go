@@ -1,0 +1,68 @@
+package session
+
+import (
+	"math/bits"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+const (
+	// WarmEntries is how many entries Warm looks at.
+	WarmEntries = 64
+	// warmAbove is the size up to which a buffer is not worth the search for its
+	// entries: its key set takes at most 16 KiB.
+	warmAbove = 768
+)
+
+// Warm speeds up the insertion of entries with these keys, which should follow at
+// once. It changes nothing. Any goroutine.
+//
+// An insert into a large buffer misses the processor's cache three times: for its
+// key, for the entry that leaves, and for that entry's key. Warm reads them for a
+// whole session in one loop, so that the processor waits for them together.
+func (b *Buffers) Warm(entries []*stream.Entry, keys []Key) {
+	entries = entries[:min(len(entries), WarmEntries)]
+	var group [WarmEntries]Key
+	for left := uint64(1)<<len(entries) - 1; left != 0; {
+		name, n := entries[bits.TrailingZeros64(left)].Session, 0
+		for rest := left; rest != 0; rest &= rest - 1 {
+			if i := bits.TrailingZeros64(rest); entries[i].Session == name {
+				group[n] = keys[i]
+				n++
+				left &^= 1 << i
+			}
+		}
+		if n == 1 || !b.warmSession(name, group[:n]) {
+			return // the other sessions are probably alike
+		}
+	}
+}
+
+// warmSession reports whether the session is large enough to be warmed.
+func (b *Buffers) warmSession(name string, keys []Key) bool {
+	sh := b.shard(name)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	s := sh.sessions[name]
+	if s == nil || s.keys.count <= warmAbove {
+		return false
+	}
+	var sum byte
+	for _, k := range keys {
+		sum += s.keys.peek(k)
+	}
+	if leaving := s.order.count + len(keys) - b.cfg.EventsPerSession; leaving > 0 {
+		live := s.order.chunks[0].live()
+		for _, sl := range live[:min(leaving+1, len(live))] {
+			sum += s.keys.peek(sl.key) + byte(sl.entry.Seq)
+		}
+	}
+	sh.warmed = sum
+	return true
+}
+
+// peek reads the two cache lines in which a search for k starts. The set is not empty.
+func (s *keySet) peek(k Key) byte {
+	mask := len(s.table) - 1
+	return s.table[home(k)&mask][0] + s.table[(home(k)+4)&mask][0]
+}
