@@ -61,5 +61,12 @@
 // (summaries.go). The session list (sessions.go) and a session's events
 // (lastevents.go) are read on demand, off the loops (query.go).
 //
+// # Rejected designs
+//
+//   - One allocation for an event and its entry: ingest gains 2 % at most, which is
+//     within the noise.
+//   - Huge pages for the heap: ingest gains about 8 %, but Go has no supported way to
+//     ask for them. The kernel's transparent_hugepage setting decides.
+//
 // The contract is AEP 0.1; rules are cited as R<n>.
 package aepserver

@@ -1,6 +1,7 @@
 package aepserver
 
 import (
+	"encoding/binary"
 	"hash/maphash"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -133,22 +134,14 @@ func newEntry(ev *aep.Event) *stream.Entry {
 }
 
 // keySeeds are random, so that clients cannot construct colliding dedupe keys.
-var keySeeds = [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+var keySeeds = [4]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed(), maphash.MakeSeed()}
 
-// dedupeKey hashes the pair (source, id) (R161). The separator is invalid
-// UTF-8, so different pairs never produce the same input.
+// dedupeKey hashes the pair (source, id) (R161). Each part has seeds of its own,
+// so two different pairs have the same key only by chance.
 func dedupeKey(ev *aep.Event) (k session.Key) {
-	for i, seed := range keySeeds {
-		var h maphash.Hash
-		h.SetSeed(seed)
-		_, _ = h.WriteString(ev.Source())
-		_ = h.WriteByte(0xff)
-		_, _ = h.WriteString(ev.ID())
-		sum := h.Sum64()
-		for j := range 8 {
-			k[i*8+j] = byte(sum >> (8 * j))
-		}
-	}
+	source, id := ev.Source(), ev.ID()
+	binary.LittleEndian.PutUint64(k[:8], maphash.String(keySeeds[0], source)^maphash.String(keySeeds[1], id))
+	binary.LittleEndian.PutUint64(k[8:], maphash.String(keySeeds[2], source)^maphash.String(keySeeds[3], id))
 	return k
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
@@ -11,13 +12,18 @@ import (
 // atomically to its session's buffer (R141 to R144). It returns false if the
 // log has no room. The caller must ring afterwards. Any goroutine.
 func (s *Surface) ingest(f *fleet, e *stream.Entry) bool {
+	return s.ingestKeyed(f, e, dedupeKey(eventOf(e)))
+}
+
+// ingestKeyed is ingest for a caller that has the event's dedupeKey.
+func (s *Surface) ingestKeyed(f *fleet, e *stream.Entry, key session.Key) bool {
 	if !s.reserve(int64(e.SizeBytes)) {
 		return false
 	}
 	defer s.reserved.Add(-int64(e.SizeBytes))
 	if ev := eventOf(e); ev.Class() == aep.ClassOrdinary {
 		s.summarize(f, e, ev)
-		s.noteOutcome(f, ev, f.buffers.Insert(e, dedupeKey(ev)))
+		s.noteOutcome(f, ev, f.buffers.Insert(e, key))
 	} else {
 		s.cfg.Events.Append(e)
 	}

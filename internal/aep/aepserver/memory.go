@@ -4,7 +4,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/session"
+	"github.com/sluice-relay/sluice/engine/stream"
 )
 
 // clockEvents is how many events are ingested between two readings of the clock.
@@ -60,12 +63,18 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *submission) (n int, full bool
 	if len(sub.events) > clockEvents {
 		deadline = l.Now().Add(loop.PassBudget)
 	}
+	run := &sub.w.run
+	defer clear(run.entries[:min(len(sub.events), len(run.entries))])
 	for ; n < len(sub.events); n++ {
 		if n > 0 && n%clockEvents == 0 && !l.Now().Before(deadline) {
 			break
 		}
-		e := sub.fleet.entry(sub.events[n])
-		if !m.s.ingest(sub.fleet, e) {
+		at := n % len(run.entries)
+		if at == 0 {
+			run.prepare(sub.fleet, sub.events[n:])
+		}
+		e := run.entries[at]
+		if !m.s.ingestKeyed(sub.fleet, e, run.keys[at]) {
 			return n, true, nil
 		}
 		if sub.receipt != nil && n == len(sub.events)-1 {
@@ -73,4 +82,22 @@ func (m memoryStore) ingestSome(l *loop.Loop, sub *submission) (n int, full bool
 		}
 	}
 	return n, false, nil
+}
+
+// entryRun is a worker's scratch for the events that it ingests next.
+type entryRun struct {
+	entries [session.WarmEntries]*stream.Entry
+	keys    [session.WarmEntries]session.Key
+}
+
+// prepare makes the entries and keys of as many events as fit, and announces them to
+// the buffers.
+func (r *entryRun) prepare(f *fleet, events []*aep.Event) {
+	n := min(len(events), len(r.entries))
+	for i, ev := range events[:n] {
+		r.entries[i], r.keys[i] = f.entry(ev), dedupeKey(ev)
+	}
+	if n > 1 {
+		f.buffers.Warm(r.entries[:n], r.keys[:n])
+	}
 }

@@ -202,7 +202,9 @@ func (b *body) giveBudget(n int64) {
 // scanLine checks one line of NDJSON. White space around it is ignored, blank
 // lines are skipped (R74).
 func (b *body) scanLine(x *serve.Exchange, line []byte) bool {
-	line = bytes.Trim(line, " \t\r")
+	if n := len(line); n > 0 && (line[0] <= ' ' || line[n-1] <= ' ') {
+		line = bytes.Trim(line, " \t\r")
+	}
 	if len(line) == 0 {
 		return true
 	}

@@ -94,6 +94,7 @@ type worker struct {
 	waits    atomic.Bool  // room is not empty; read by other loops
 	retry    loop.Timer   // polls for room
 	spare    []*aep.Event // empty; see submitOne
+	run      entryRun     // empty; see ingestSome
 	results  results      // has its own lock
 	flushDue bool         // a flush of the journal is posted
 }
