@@ -15,15 +15,17 @@ var (
 	ErrDelayTooLong = errors.New("more than 10s (fixed limit)")
 )
 
-// Urgent reports whether the event never waits for a subscription's delay: a
-// question, a command, its acknowledgement, or an event of severity error or above
-// (R1021).
-func (e *Event) Urgent() bool {
+// Urgent reports whether the event never waits for a subscription's delay: it is
+// Awaited, or of severity error or above (R1021).
+func (e *Event) Urgent() bool { return e.severity >= SeverityError || e.Awaited() }
+
+// Awaited reports whether the event is a question, a command or its acknowledgement.
+func (e *Event) Awaited() bool {
 	switch e.Type() {
 	case "attention.requested", "control.accepted", "control.rejected":
 		return true
 	}
-	return e.class == ClassCommand || e.severity >= SeverityError
+	return e.class == ClassCommand
 }
 
 // ParseDelay reads a duration with a unit, or 0, and rounds it down to milliseconds

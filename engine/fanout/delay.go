@@ -32,7 +32,9 @@ func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 			p.full = true
 			s.full++
 		}
-		s.hurry(p, rankUrgent, e.Pos()) // matching waits for it
+		s.hurry(p, rankAwaited, e.Pos())
+	case e.Awaited:
+		s.hurry(p, rankAwaited, e.Pos())
 	case e.Urgent:
 		s.hurry(p, rankUrgent, e.Pos())
 	case p.rank != rankHeld:

@@ -11,16 +11,23 @@ import (
 type pass struct {
 	left   int // batches; 0 between passes
 	writes int
+	eager  bool // it has written to a group without a delay
 	began  time.Time
 	late   time.Duration // the longest delay of an entry, beyond the planned one
 }
 
-// When writes fill turn after turn, work of lower rank goes first in one turn of
-// each cycle, so that nothing starves.
+// When writes fill turn after turn, chores go first in one turn of each cycle, and
+// the oldest batches in another, so that nothing starves.
 const (
-	turnCycle   = 4
-	choresTurn  = 2
-	routineTurn = 3
+	turnCycle  = 4
+	choresTurn = 2
+	oldestTurn = 3
+)
+
+// The passes that earn a rest, and the longest rest.
+const (
+	minRest = 2 * time.Millisecond
+	maxRest = 20 * time.Millisecond
 )
 
 // Drain implements loop.Drainer. It alternates between matching, writing the
@@ -31,11 +38,7 @@ func (s *Set) Drain(deadline time.Time) (more bool) {
 	if turn == choresTurn && !s.runChores(deadline) {
 		return true
 	}
-	first := rankUrgent
-	if turn == routineTurn {
-		first = rankRoutine
-	}
-	for s.serveLive(first, deadline) {
+	for s.serveLive(turn == oldestTurn, deadline) {
 		s.fullTurns = 0
 		if !s.runChores(deadline) {
 			return true
@@ -55,10 +58,10 @@ func (s *Set) hasNews() bool { return s.active.Load() && s.log.Next() != s.curso
 
 // serveLive takes one step of matching and writes what is due. It returns false
 // when the deadline came first.
-func (s *Set) serveLive(first rank, deadline time.Time) bool {
+func (s *Set) serveLive(oldest bool, deadline time.Time) bool {
 	matches := s.hasNews() && !s.blocked()
 	if !matches && (s.pass.left > 0 || s.dueCount() == 0) {
-		return s.sendDue(first, deadline)
+		return s.sendDue(oldest, deadline)
 	}
 	now, until := s.lp.Now(), deadline
 	if s.dueCount() > 0 {
@@ -73,11 +76,23 @@ func (s *Set) serveLive(first rank, deadline time.Time) bool {
 			s.endPass()
 		}
 	}
-	return s.sendDue(first, deadline)
+	return s.sendDue(oldest, deadline)
 }
 
+// endPass records a pass, and rests if the next would follow at once. Busy loops
+// would otherwise fill all cores with writes of few events. Several loops each have
+// shorter passes than a single one would, so a rest as long as the pass costs no
+// latency against that.
+//
+// Tried and dropped: a rest for a single loop saves a third of its CPU, but adds
+// 60 % to its p99.
 func (s *Set) endPass() {
-	s.durations.observe(s.lp.Now().Sub(s.pass.began))
+	now := s.lp.Now()
+	took := now.Sub(s.pass.began)
+	if took >= minRest && s.pass.eager && s.others > 0 && (s.due[rankRoutine].count > 0 || s.hasNews()) {
+		s.lp.Schedule(&s.rest, now.Add(min(took, maxRest)))
+	}
+	s.durations.observe(took)
 	if s.pass.writes > 0 {
 		s.ObserveDelay(s.pass.late)
 	}

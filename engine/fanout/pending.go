@@ -22,6 +22,8 @@ const (
 	rankHeld    rank = iota // when its timer fires
 	rankRoutine             // in its turn
 	rankUrgent              // before the routine ones
+	rankAwaited             // first: a person or an agent waits for it, or matching does
+	ranks
 )
 
 // pending is a group's next batch, from its first match to its last write. While

@@ -219,6 +219,7 @@ func (r *run) append(o op) {
 	}
 	if o.c%r.urgents == 3 {
 		ev.Severity = simloop.Error
+		ev.Attrs = append(ev.Attrs, []string{"awaited=yes", "awaited=no"}[o.d%2])
 	}
 	switch kind := o.b % 20; {
 	case kind == 0 && len(r.past) > 0:

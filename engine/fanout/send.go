@@ -8,14 +8,10 @@ import (
 	"github.com/sluice-relay/sluice/engine/stream"
 )
 
-// sendDue writes the batches that are due, those of rank first before the others.
-// It returns false when the deadline came first.
-func (s *Set) sendDue(first rank, deadline time.Time) bool {
-	for s.dueCount() > 0 {
-		p := s.due[first].head
-		if p == nil {
-			p = s.due[rankRoutine+rankUrgent-first].head
-		}
+// sendDue writes the batches that are due. It returns false when the deadline came
+// first.
+func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
+	for p := s.nextDue(oldest); p != nil; p = s.nextDue(oldest) {
 		if !s.send(p, deadline) {
 			return false
 		}
@@ -24,7 +20,30 @@ func (s *Set) sendDue(first rank, deadline time.Time) bool {
 	return true
 }
 
-func (s *Set) dueCount() int { return s.due[rankRoutine].count + s.due[rankUrgent].count }
+// nextDue returns the first batch of the highest rank, or the oldest among the first
+// of each rank. It returns nil if none is due.
+func (s *Set) nextDue(oldest bool) (next *pending) {
+	for r := rankAwaited; r >= s.lowestDue(); r-- {
+		if p := s.due[r].head; p != nil && (next == nil || oldest && p.first < next.first) {
+			next = p
+		}
+	}
+	return next
+}
+
+func (s *Set) dueCount() (n int) {
+	for r := s.lowestDue(); r < ranks; r++ {
+		n += s.due[r].count
+	}
+	return n
+}
+
+func (s *Set) lowestDue() rank {
+	if s.rest.Scheduled() {
+		return rankUrgent
+	}
+	return rankRoutine
+}
 
 // send writes p to the members from p.next on, and reports whether all were served.
 // A panic ends the group: one broken frame must not stop the loop.
@@ -84,6 +103,7 @@ func (s *Set) seal(p *pending) {
 func (s *Set) finish(p *pending) {
 	g, b := p.group, p.batch
 	s.pass.late = max(s.pass.late, s.log.Age(p.cause)-p.planned)
+	s.pass.eager = s.pass.eager || !g.delays
 	s.retire(p)
 	if b.refs--; b.refs == 0 {
 		s.recycle(b)

@@ -85,12 +85,13 @@ type Set struct {
 	cursor     stream.Pos
 	step       step
 	pass       pass
-	fullTurns  int // in a row, that ended with batches due
+	rest       loop.Timer // while it is set, routine batches wait
+	fullTurns  int        // in a row, that ended with batches due
 
-	unsent pendingList                 // all, oldest first
-	young  *pending                    // the first of them that hurryOld has not seen
-	due    [rankUrgent + 1]pendingList // by rank; none is held
-	full   int                         // open ones of BatchBytes
+	unsent pendingList        // all, oldest first
+	young  *pending           // the first of them that hurryOld has not seen
+	due    [ranks]pendingList // by rank; none is held
+	full   int                // open ones of BatchBytes
 
 	ready    memberQueue // in CatchUp and able to write
 	waiting  []*Member   // ahead of the cursor, or with a reply ahead of it
@@ -151,7 +152,7 @@ type Stats struct {
 func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Limits) *Set {
 	s := &Set{log: log, buffers: buffers, limits: limits.withDefaults(), lp: lp, groups: map[string]*Group{}}
 	s.reached.Store(^uint64(0))
-	s.checkTimer.Fire = s.planChecks
+	s.checkTimer.Fire, s.rest.Fire = s.planChecks, func() {}
 	lp.AddDrainer(s)
 	return s
 }

@@ -57,6 +57,7 @@ const (
 //
 // With n=10 an append makes ten events of rising sequence. An event is named
 // e and its position unless id names it; buffers dedupe on key, or the name.
+// With sev=error it is urgent, and with awaited=yes it is awaited as well.
 //
 // Expectations:
 //

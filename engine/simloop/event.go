@@ -3,6 +3,7 @@ package simloop
 import (
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -50,6 +51,7 @@ func (ev *Event) Entry() *stream.Entry {
 	e := stream.NewEntry(ev, frame[:len(frame):len(frame)])
 	e.Session, e.Sequence, e.Sequenced = ev.Session, ev.Seq, true
 	e.Droppable, e.Urgent = ev.Severity < Notice, ev.Severity == Error
+	e.Awaited = e.Urgent && slices.Contains(ev.Attrs, "awaited=yes")
 	return e
 }
 

@@ -93,6 +93,9 @@ type Entry struct {
 	Droppable bool
 	// Urgent entries never wait for a subscription's delay.
 	Urgent bool
+	// Awaited entries are urgent ones that somebody waits for. A busy loop writes
+	// them before the others.
+	Awaited bool
 	// SizeBytes is what the entry retains, text and bookkeeping.
 	SizeBytes int32
 	pos       Pos // set by Log.Append before publication

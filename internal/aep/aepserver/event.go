@@ -128,7 +128,7 @@ func newEntry(ev *aep.Event) *stream.Entry {
 		e.Sequence, e.Sequenced = stream.Sequence{Epoch: ev.Epoch(), Seq: seq}, true
 	}
 	e.Droppable = ev.Severity() <= aep.SeverityInfo
-	e.Urgent = ev.Urgent()
+	e.Urgent, e.Awaited = ev.Urgent(), ev.Awaited()
 	e.SizeBytes = int32(min(ev.SizeBytes()+entryBytes, 1<<31-1))
 	return e
 }
