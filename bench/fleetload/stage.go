@@ -9,6 +9,7 @@ import (
 	"math"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"sync"
 	"time"
 
@@ -70,7 +71,9 @@ func (s *stage) open(ctx context.Context) (err error) {
 	o, began := s.options, time.Now()
 	shape, env := shapeOf(o.Consumers), s.server.env
 	if s.server.isRelay() {
-		env = append([]string{fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents), "SLUICE_ACCESS=" + s.access}, o.Env...)
+		// A loop on a client's core would starve the client, whose lag counts as the relay's.
+		loops := fmt.Sprint("SLUICE_LOOPS=", max(runtime.NumCPU()-o.Clients, 1))
+		env = append([]string{loops, fmt.Sprint("AEP_MAX_SESSIONS=", 2*shape.Agents), "SLUICE_ACCESS=" + s.access}, o.Env...)
 	}
 	s.process, err = scenario.Launch(ctx, scenario.Options{Relay: o.Relay, Peers: o.Peers}, s.server.program, s.secure, env...)
 	if err != nil {
