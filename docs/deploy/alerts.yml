@@ -63,7 +63,7 @@ groups:
           severity: warning
         annotations:
           summary: "Loop {{ $labels.loop }} takes over 0.5 s on average to deliver events."
-          description: "sluice_loop_delivery_seconds: Time from the ingest of a pass's oldest event to the pass's last write."
+          description: "sluice_loop_delivery_seconds: Time from the ingest of a pass's oldest event to the pass's last write, without the delay that a subscriber asked for."
 
       - alert: SluiceConnectionsNearLimit
         expr: 'sluice_connections / sluice_connections_limit > 0.8'

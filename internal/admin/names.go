@@ -95,7 +95,7 @@ func (s *Snapshot) histograms() (out scrape) {
 	for i := range s.Loops {
 		l, id := &s.Loops[i], strconv.Itoa(s.Loops[i].ID)
 		out = out.addHistogram("sluice_loop_pass_seconds", "Duration of fan-out passes.", &l.PassSeconds, "loop", id)
-		out = out.addHistogram("sluice_loop_delivery_seconds", "Time from the ingest of a pass's oldest event to the pass's last write.", &l.DeliverySeconds, "loop", id)
+		out = out.addHistogram("sluice_loop_delivery_seconds", "Time from the ingest of a pass's oldest event to the pass's last write, without the delay that a subscriber asked for.", &l.DeliverySeconds, "loop", id)
 	}
 	return out
 }
