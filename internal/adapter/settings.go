@@ -42,6 +42,27 @@ type Settings struct {
 	// SecretVariables names environment variables whose values are redacted.
 	SecretVariables string `json:"secret_env,omitempty"` // comma-separated
 	KeepPII         bool   `json:"keep_pii,omitempty"`   // do not redact email addresses and phone numbers
+
+	// Revision is that of the last "install". At 0, every hook waits for
+	// QuestionTimeout, and events name no project or person.
+	Revision int `json:"revision,omitempty"`
+	// QuestionTimeoutGiven is set if the user chose QuestionTimeout. It then also
+	// limits a wait during which the tool shows its own dialog.
+	QuestionTimeoutGiven bool `json:"question_timeout_given,omitempty"`
+	HeadlessWait         bool `json:"headless_wait,omitempty"` // hold the questions of runs without a window
+	AllowSay             bool `json:"allow_say,omitempty"`     // accept instructions from the relay
+}
+
+// Upgraded reports whether "install" has saved the settings at revision 1 or later.
+func (s Settings) Upgraded() bool { return s.Revision > 0 }
+
+// Upgrade brings the settings to the current revision. Revision 0 also saved the
+// default timeout, so only another value counts as the user's choice.
+func (s *Settings) Upgrade() {
+	if !s.Upgraded() {
+		s.Revision = 1
+		s.QuestionTimeoutGiven = s.QuestionTimeoutGiven || s.QuestionTimeout != DefaultSettings().QuestionTimeout
+	}
 }
 
 // DefaultSettings returns the defaults, which have no hook key.

@@ -102,6 +102,10 @@ func adapterFlags() []cli.Flag {
 		Name: "secret-env", Usage: "also redact the value of the environment variable `NAME`", Local: true,
 	}, &cli.BoolFlag{
 		Name: "keep-pii", Usage: "do not redact email addresses and phone numbers", Local: true,
+	}, &cli.BoolFlag{
+		Name: "headless-wait", Usage: "also wait for answers in runs without a window, such as claude -p", Local: true,
+	}, &cli.BoolFlag{
+		Name: "allow-say", Usage: "let \"sluice control say\" send text into sessions", Local: true,
 	})
 }
 
@@ -161,11 +165,13 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 	if cmd.IsSet("secret-env") {
 		s.SecretVariables = strings.Join(cmd.StringSlice("secret-env"), ",")
 	}
-	if cmd.IsSet("keep-pii") {
-		s.KeepPII = cmd.Bool("keep-pii")
+	for flag, value := range map[string]*bool{"keep-pii": &s.KeepPII, "headless-wait": &s.HeadlessWait, "allow-say": &s.AllowSay} {
+		if cmd.IsSet(flag) {
+			*value = cmd.Bool(flag)
+		}
 	}
 	if cmd.IsSet("question-timeout") {
-		s.QuestionTimeout = adapter.Duration(cmd.Duration("question-timeout"))
+		s.QuestionTimeout, s.QuestionTimeoutGiven = adapter.Duration(cmd.Duration("question-timeout")), true
 	}
 	return err
 }

@@ -68,6 +68,7 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
+	s.Upgrade()
 	change, err := planInstall(target, dir, s)
 	if err != nil {
 		return err

@@ -3,6 +3,7 @@ package hooks
 import (
 	"bytes"
 	"slices"
+	"time"
 )
 
 // Tool describes the hooks of one coding tool.
@@ -24,6 +25,18 @@ type Hook struct {
 	Blocks   bool // may wait for an answer, so it needs a long timeout
 	Command  bool // must be a command, even if the tool can post other hooks
 	Optional bool // mapped if it arrives, but not installed
+
+	// MayWait is how long an installation asks the tool to let the hook wait.
+	// Zero means 10 minutes if the hook Blocks, and otherwise no waiting.
+	MayWait time.Duration
+	// StatusMessage is what the tool's window shows while the hook runs.
+	StatusMessage string
+	// Rewakes installs the hook with asyncRewake and its MayWait, if the user
+	// allows instructions. Otherwise it is installed as a hook that does not wait.
+	Rewakes bool
+	// Since is the first version of the tool that is known to have the hook, such
+	// as "2.1.358". It is not installed for an older or unknown version.
+	Since string
 
 	mapping func(*call) // nil publishes nothing
 }
