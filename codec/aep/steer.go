@@ -1,0 +1,46 @@
+package aep
+
+import "strings"
+
+// The command that gives an agent a text to read, and its outcomes. They follow
+// the specification's convention for vendors: the command has data.text, and
+// after control.accepted comes one outcome whose cause is the command's ID.
+const (
+	// TypeInstruct is the command in Sluice's namespace. Sluice's adapter also
+	// obeys [InstructType] of its agent's name.
+	TypeInstruct = "x.sluice" + instructSuffix
+	// TypeInstructionDelivered has data.queued_ms.
+	TypeInstructionDelivered = "x.sluice" + deliveredSuffix
+	// TypeInstructionDropped has data.reason, such as "session-ended".
+	TypeInstructionDropped = "x.sluice" + droppedSuffix
+
+	// MaxInstructionBytes is the longest text that Sluice's adapter accepts.
+	// Claude Code takes 10,000 characters from one hook.
+	MaxInstructionBytes = 8000
+
+	instructSuffix  = ".control.instruct"
+	deliveredSuffix = ".instruction.delivered"
+	droppedSuffix   = ".instruction.dropped"
+)
+
+// Values of data.phase in the progress.status that completes control.pause or
+// control.resume. Its cause is the command's ID, and its subject repeats the
+// phase, so that it survives every capture level. A run.cancelled with that
+// cause completes control.cancel.
+const (
+	PhasePaused  = "paused"
+	PhaseResumed = "resumed"
+)
+
+// InstructType returns a vendor's name for [TypeInstruct]. Any goroutine.
+func InstructType(vendor string) string { return "x." + vendor + instructSuffix }
+
+// InstructOutcomes returns the types that complete a command of any vendor's
+// [InstructType]. For other types, ok is false. Any goroutine.
+func InstructOutcomes(commandType string) (delivered, dropped string, ok bool) {
+	namespace, ok := strings.CutSuffix(commandType, instructSuffix)
+	if !ok || !strings.HasPrefix(namespace, "x.") || strings.Count(namespace, ".") != 1 {
+		return "", "", false
+	}
+	return namespace + deliveredSuffix, namespace + droppedSuffix, true
+}
