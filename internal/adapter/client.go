@@ -2,6 +2,7 @@ package adapter
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
@@ -74,19 +76,28 @@ func Stop(ctx context.Context, dir string) error {
 	return fmt.Errorf("process %d did not stop within %s (fixed limit)", in.PID, stopTimeout)
 }
 
-// Hook streams a hook's payload and returns the reply for the tool, which is empty
-// unless there is a decision.
+// Hook is HookFrom for a hook of unknown origin.
 func (in Instance) Hook(ctx context.Context, tool string, payload io.Reader) ([]byte, error) {
-	return in.request(ctx, http.MethodPost, "/hooks/"+url.PathEscape(tool), payload)
+	return in.HookFrom(ctx, hooks.Origin{}, tool, payload)
+}
+
+// HookFrom streams a hook's payload and returns the reply for the tool, which is
+// empty unless there is a decision.
+func (in Instance) HookFrom(ctx context.Context, origin hooks.Origin, tool string, payload io.Reader) ([]byte, error) {
+	return in.requestFrom(ctx, origin, http.MethodPost, "/hooks/"+url.PathEscape(tool), payload)
 }
 
 func (in Instance) request(ctx context.Context, method, path string, body io.Reader) ([]byte, error) {
+	return in.requestFrom(ctx, hooks.Origin{}, method, path, body)
+}
+
+func (in Instance) requestFrom(ctx context.Context, origin hooks.Origin, method, path string, body io.Reader) ([]byte, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	timer := time.AfterFunc(replyTimeout, func() { cancel(os.ErrDeadlineExceeded) })
 	defer timer.Stop()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{Got1xxResponse: func(int, textproto.MIMEHeader) error {
-		timer.Reset(HookTimeout)
+		timer.Reset(max(origin.MayWait, HookTimeout))
 		return nil
 	}})
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+in.Address+path, body)
@@ -95,6 +106,10 @@ func (in Instance) request(ctx context.Context, method, path string, body io.Rea
 	}
 	req.Header.Set("Authorization", "Bearer "+in.Key)
 	req.Header.Set(headerProgress, "1")
+	if origin != (hooks.Origin{}) {
+		text, _ := json.Marshal(origin) // its members always encode
+		req.Header.Set(headerOrigin, string(text))
+	}
 	resp, err := (&http.Transport{DisableKeepAlives: true, WriteBufferSize: 64 << 10}).RoundTrip(req) // no proxy, no redirects
 	if err != nil {
 		return nil, fmt.Errorf("no reply from the adapter (process %d): %w", in.PID, err)

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net/http"
 	"time"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
 const (
@@ -26,12 +28,12 @@ type hold struct {
 
 // ask submits a hook that may be a question, and returns the reply for the tool.
 // ctx ends when the tool hangs up.
-func (w *worker) ask(ctx context.Context, payload []byte) ([]byte, error) {
+func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) ([]byte, error) {
 	if !w.answerable(ctx) {
-		return nil, w.submit(payload, nil)
+		return nil, w.submit(origin, payload, nil)
 	}
 	h := &hold{reply: make(chan []byte, 1)}
-	if err := w.submit(payload, h); err != nil {
+	if err := w.submit(origin, payload, h); err != nil {
 		return nil, err
 	}
 	// The worker decides a race between an answer and the timeout, so the tool

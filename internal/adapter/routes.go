@@ -17,6 +17,9 @@ import (
 // it; the tools' own HTTP clients might not expect that response.
 const headerProgress = "Sluice-Progress"
 
+// headerOrigin holds a hooks.Origin as JSON. Older adapters ignore it.
+const headerOrigin = "Sluice-Origin"
+
 const maxSpareBytes = 8 << 20
 
 func (s *server) routes() http.Handler {
@@ -64,6 +67,11 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
+	var origin hooks.Origin
+	if text := r.Header.Get(headerOrigin); text != "" && json.Unmarshal([]byte(text), &origin) != nil {
+		refuse(w, http.StatusBadRequest, "the header "+headerOrigin+" is malformed")
+		return
+	}
 	var reply []byte
 	worker, err := s.worker(tool)
 	switch {
@@ -72,9 +80,9 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(headerProgress) != "" {
 			w.WriteHeader(http.StatusProcessing)
 		}
-		reply, err = worker.ask(r.Context(), payload)
+		reply, err = worker.ask(r.Context(), origin, payload)
 	default:
-		err = worker.submit(payload, nil)
+		err = worker.submit(origin, payload, nil)
 	}
 	if err != nil {
 		s.cfg.Log.Warn("hook dropped", "tool", tool.Name, "error", err)

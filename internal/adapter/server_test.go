@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 )
@@ -96,9 +97,9 @@ func TestQueueIsBounded(t *testing.T) {
 	for size, room := range map[int]int{1: maxQueuedJobs, 1 << 20: maxQueuedBytes >> 20} {
 		w, text := &worker{jobs: make(chan func(), maxQueuedJobs)}, make([]byte, size)
 		for range room {
-			must(t, w.submit(text, nil))
+			must(t, w.submit(hooks.Origin{}, text, nil))
 		}
-		if err := w.submit(text, nil); !errors.Is(err, errQueueFull) {
+		if err := w.submit(hooks.Origin{}, text, nil); !errors.Is(err, errQueueFull) {
 			t.Errorf("after %d hooks of %d bytes: %v", room, size, err)
 		}
 	}

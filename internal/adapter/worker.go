@@ -110,12 +110,12 @@ func (w *worker) post(job func()) {
 
 // submit queues a hook without waiting. h is nil unless the caller can wait for
 // an answer. payload is transferred.
-func (w *worker) submit(payload []byte, h *hold) error {
+func (w *worker) submit(origin hooks.Origin, payload []byte, h *hold) error {
 	now, size := time.Now(), int64(cap(payload))
 	w.hookCount.Add(1)
 	if w.queuedBytes.Add(size) <= maxQueuedBytes {
 		select {
-		case w.jobs <- func() { w.mapHook(payload, now, h); w.queuedBytes.Add(-size) }:
+		case w.jobs <- func() { w.mapHook(origin, payload, now, h); w.queuedBytes.Add(-size) }:
 			return nil
 		default:
 		}
@@ -125,12 +125,12 @@ func (w *worker) submit(payload []byte, h *hold) error {
 	return errQueueFull
 }
 
-func (w *worker) mapHook(payload []byte, received time.Time, h *hold) {
+func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time, h *hold) {
 	w.mapper.SetWait(0)
 	if h != nil {
 		w.mapper.SetWait(time.Duration(w.server.cfg.QuestionTimeout))
 	}
-	result, err := w.mapper.Hook(payload, received)
+	result, err := w.mapper.HookFrom(origin, payload, received)
 	if err != nil {
 		w.ignoredCount.Add(1)
 		w.log.Warn("hook ignored", "error", err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
 func (a *app) adapterHookCommand() *cli.Command {
@@ -26,6 +27,9 @@ func (a *app) adapterHookCommand() *cli.Command {
 		ArgsUsage: "TOOL",
 		Description: "Starts the adapter in the background if it is not running. Prints nothing but the answer to a question. " +
 			"Errors go to standard error and the exit code is always 0, so that the tool continues.",
+		Flags: []cli.Flag{&cmdline.DurationFlag{
+			Name: "may-wait", Usage: "the `TIME` after which the tool gives up on this hook; install sets it", HideDefault: true,
+		}},
 		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error { return report(err) },
 		Action:       func(ctx context.Context, cmd *cli.Command) error { return report(a.runAdapterHook(ctx, cmd)) },
 	}
@@ -53,7 +57,8 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	if err != nil {
 		return err
 	}
-	reply, err := instance.Hook(ctx, tool, payload)
+	origin := hooks.Origin{MayWait: cmd.Duration("may-wait"), Headless: tool == "claude-code" && a.Variable("CLAUDE_CODE_ENTRYPOINT") == "sdk-cli"}
+	reply, err := instance.HookFrom(ctx, origin, tool, payload)
 	if err == nil && len(reply) > 0 {
 		a.SurviveClosedStdout()
 		_, err = a.Stdout.Write(reply)

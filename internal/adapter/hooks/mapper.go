@@ -56,10 +56,15 @@ func NewMapper(tool *Tool, options Options) *Mapper {
 // SetWait changes Options.Wait for later questions.
 func (m *Mapper) SetWait(d time.Duration) { m.options.Wait = d }
 
-// Hook maps a hook's JSON payload, which is borrowed until return. Unless the
-// result has a Question, the reply to the hook is empty.
+// Hook is HookFrom for a hook of unknown origin.
 func (m *Mapper) Hook(text []byte, now time.Time) (Result, error) {
-	c := &call{mapper: m, now: now}
+	return m.HookFrom(Origin{}, text, now)
+}
+
+// HookFrom maps a hook's JSON payload, which is borrowed until return. Unless
+// the result has a Question, the reply to the hook is empty.
+func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, error) {
+	c := &call{mapper: m, origin: origin, now: now}
 	if err := json.Unmarshal(text, &c.payload); err != nil || c.payload == nil {
 		return Result{}, errors.New("hook payload is not a JSON object")
 	}
@@ -104,6 +109,7 @@ func (m *Mapper) Restore(snapshot []byte, now time.Time) (Result, error) {
 type call struct {
 	payload
 	mapper    *Mapper
+	origin    Origin
 	hook      string
 	sessionID string // the tool's name for the session
 	session   *session
