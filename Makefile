@@ -147,8 +147,8 @@ rivals: ## build bin/benchrivals, the servers that the suite compares with
 except = $(if $(filter file,$(origin PKG)),$(filter-out $(addprefix ./,$(1)),$(PACKAGES)),$(PKG))
 PACKAGES = $(patsubst github.com/sluice-relay/sluice/%,./%,$(shell $(GO) list -find ./...))
 
-# Every test of these skips outside "make test-clients" or "make test-install".
-NEED_TOOLS := %/e2e/interop internal/test/install
+# Every test of these skips outside "make test-clients", "test-agents" or "test-install".
+NEED_TOOLS := %/e2e/interop %/e2e/agents internal/test/install
 
 # The benchmark suite is not part of the relay, and is slow to compile.
 BENCH_SUITE := bench/% cmd/sluicebench
@@ -442,6 +442,17 @@ test-clients: $(NATS) ## run public clients and a browser against the relay (nee
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
+
+# AGENTS chooses the tools, and RUN the tests. AGENTS_PREFIX names an npm prefix
+# that already has the versions that .ci/agents pins.
+AGENTS ?= claude-code codex gemini-cli qwen-code opencode
+AGENTS_PREFIX ?=
+RUN ?= .
+
+.PHONY: test-agents
+test-agents: sluice ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Node 22 or micromamba)
+	AGENTS='$(AGENTS)' AGENTS_PREFIX='$(AGENTS_PREFIX)' SLUICE_BIN='$(CURDIR)/bin/sluice' \
+		.ci/agents $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/adapter/e2e/agents
 
 # Litestream is built once, outside go.mod. The test uses none of its cloud SDKs,
 # so most packages are compiled without optimization to save time.

@@ -1,0 +1,177 @@
+package scriptmodel
+
+import (
+	"cmp"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// request has the members that the model reads, of all APIs.
+type request struct {
+	Model    string
+	Stream   bool
+	Tools    []tool
+	Messages []message // Messages and Chat Completions
+	Input    []message // Responses
+	Contents []message // Gemini
+}
+
+type tool struct {
+	Name                 string
+	Function             struct{ Name string }
+	FunctionDeclarations []tool
+}
+
+type message struct {
+	Role, Type     string
+	Content, Parts json.RawMessage
+	Tools          []tool // Codex declares the tools of some models in the input
+}
+
+func names(tools []tool) (all []string) {
+	for _, t := range tools {
+		all = append(all, cmp.Or(t.Name, t.Function.Name))
+		all = append(all, names(t.FunctionDeclarations)...)
+	}
+	return all
+}
+
+// text returns the text of a string or a list of blocks.
+func text(content json.RawMessage) string {
+	var plain string
+	if json.Unmarshal(content, &plain) == nil {
+		return plain
+	}
+	var blocks []struct{ Text string }
+	_ = json.Unmarshal(content, &blocks) // other content has no text
+	for _, b := range blocks {
+		plain += b.Text + "\n"
+	}
+	return plain
+}
+
+func readMessages(r request) conversation {
+	c := conversation{tools: names(r.Tools)}
+	for _, m := range r.Messages {
+		if m.Role == "tool" {
+			m.Content = nil
+		}
+		c.add(m.Role == "assistant", text(m.Content))
+	}
+	return c
+}
+
+func writeMessages(r reply) {
+	blocks, stop := []object{{"type": "text", "text": r.Text}}, "end_turn"
+	if len(r.Calls) > 0 {
+		blocks, stop = nil, "tool_use"
+	}
+	for _, c := range r.Calls {
+		blocks = append(blocks, object{"type": "tool_use", "id": r.id("toolu"), "name": c.Name, "input": c.Input})
+	}
+	usage := object{"input_tokens": inputTokens, "output_tokens": outputTokens}
+	whole := object{"type": "message", "id": r.id("msg"), "role": "assistant", "model": r.model, "content": []object{}, "usage": usage}
+	if !r.stream {
+		whole["content"], whole["stop_reason"] = blocks, stop
+		r.json(http.StatusOK, whole)
+		return
+	}
+	r.event("message_start", object{"message": whole})
+	for i, block := range blocks {
+		delta := object{"type": "text_delta", "text": r.Text}
+		if len(r.Calls) > 0 {
+			delta = object{"type": "input_json_delta", "partial_json": encode(block["input"])}
+			block["input"] = object{}
+		} else {
+			block["text"] = ""
+		}
+		r.event("content_block_start", object{"index": i, "content_block": block})
+		r.event("content_block_delta", object{"index": i, "delta": delta})
+		r.event("content_block_stop", object{"index": i})
+	}
+	r.event("message_delta", object{"delta": object{"stop_reason": stop}, "usage": usage})
+	r.event("message_stop", object{})
+}
+
+func readResponses(r request) conversation {
+	c := conversation{tools: names(r.Tools)}
+	for _, m := range r.Input {
+		c.tools = append(c.tools, names(m.Tools)...)
+		c.add(m.Role == "assistant" || strings.HasSuffix(m.Type, "_call"), text(m.Content))
+	}
+	return c
+}
+
+func writeResponses(r reply) {
+	id := r.id("resp")
+	r.event("response.created", object{"response": object{"id": id}})
+	for _, c := range r.Calls {
+		item := object{"call_id": r.id("call"), "name": c.Name}
+		if freeForm, ok := c.Input.(string); ok {
+			item["type"], item["input"] = "custom_tool_call", freeForm
+		} else {
+			item["type"], item["arguments"] = "function_call", encode(c.Input)
+		}
+		if c.Namespace != "" {
+			item["namespace"] = c.Namespace
+		}
+		r.event("response.output_item.done", object{"item": item})
+	}
+	if len(r.Calls) == 0 {
+		content := []object{{"type": "output_text", "text": r.Text}}
+		r.event("response.output_item.done", object{"item": object{"type": "message", "id": r.id("msg"), "role": "assistant", "content": content}})
+	}
+	usage := object{"input_tokens": inputTokens, "output_tokens": outputTokens, "total_tokens": inputTokens + outputTokens}
+	r.event("response.completed", object{"response": object{"id": id, "usage": usage}})
+}
+
+func writeChat(r reply) {
+	said, stop := object{"role": "assistant", "content": r.Text}, "stop"
+	var calls []object
+	for i, c := range r.Calls {
+		calls = append(calls, object{"index": i, "id": r.id("call"), "type": "function", "function": object{"name": c.Name, "arguments": encode(c.Input)}})
+		said["tool_calls"], stop = calls, "tool_calls"
+	}
+	usage := object{"prompt_tokens": inputTokens, "completion_tokens": outputTokens, "total_tokens": inputTokens + outputTokens}
+	whole := object{"id": r.id("chatcmpl"), "model": r.model, "created": 1}
+	if !r.stream {
+		whole["object"], whole["usage"] = "chat.completion", usage
+		whole["choices"] = []object{{"index": 0, "message": said, "finish_reason": stop}}
+		r.json(http.StatusOK, whole)
+		return
+	}
+	whole["object"], whole["choices"] = "chat.completion.chunk", []object{{"index": 0, "delta": said}}
+	r.event("", whole)
+	whole["usage"], whole["choices"] = usage, []object{{"index": 0, "delta": object{}, "finish_reason": stop}}
+	r.event("", whole)
+	io.WriteString(r.w, "data: [DONE]\n\n")
+}
+
+func readGemini(r request) conversation {
+	c := conversation{tools: names(r.Tools)}
+	for _, m := range r.Contents {
+		c.add(m.Role == "model", text(m.Parts))
+	}
+	return c
+}
+
+func writeGemini(r reply) {
+	var parts []object
+	for _, c := range r.Calls {
+		parts = append(parts, object{"functionCall": object{"name": c.Name, "args": c.Input}})
+	}
+	if parts == nil {
+		parts = []object{{"text": r.Text}}
+	}
+	whole := object{
+		"candidates":    []object{{"content": object{"role": "model", "parts": parts}, "finishReason": "STOP"}},
+		"usageMetadata": object{"promptTokenCount": inputTokens, "candidatesTokenCount": outputTokens, "totalTokenCount": inputTokens + outputTokens},
+	}
+	if r.stream {
+		r.event("", whole)
+		return
+	}
+	r.json(http.StatusOK, whole)
+}
