@@ -192,12 +192,14 @@ func (b *Batch) appendTrailer() {
 }
 
 // trailerOf returns the record that ends a batch of the group likewise, if one does.
-// It has the ordinal of the record before it.
+// It takes an ordinal even if only one member gets it, because lagBatch tells records
+// apart by them.
 func (g *Group) trailerOf(recs []Record) (r Record, ok bool) {
 	for i := len(recs) - 1; i >= 0 && g.trailer; i-- {
 		if sub := g.subs[recs[i].sub]; sub.Cursor != nil {
-			r = Record{entry: recs[i].entry, n: recs[len(recs)-1].n, sub: recs[i].sub, trailer: true}
+			r = Record{entry: recs[i].entry, n: g.n, sub: recs[i].sub, trailer: true}
 			r.size = uint32(len(sub.frame(&r)))
+			g.n++
 			return r, true
 		}
 	}

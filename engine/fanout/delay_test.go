@@ -2,8 +2,10 @@ package fanout_test
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/fanout"
 	"github.com/sluice-relay/sluice/engine/simloop"
 	"github.com/sluice-relay/sluice/engine/stream"
 )
@@ -16,7 +18,9 @@ func script(t *testing.T, d *simloop.Driver, text string) {
 }
 
 // R1000, R1031: ingest does not wait for a delay, and the metrics do not count it.
-func TestWaitingIsNotLag(t *testing.T) {
+func TestWaitingIsNotLag(t *testing.T) { synctest.Test(t, waitingIsNotLag) }
+
+func waitingIsNotLag(t *testing.T) {
 	d := simloop.NewDriver()
 	script(t, d, "socket c1\nsubscribe c1 delay=5000\nappend s1 0:1\ndrain\nappend s1 0:2 n=9\ndrain")
 	e := d.Engine()
@@ -28,12 +32,16 @@ func TestWaitingIsNotLag(t *testing.T) {
 		t.Errorf("backlog %+v, state %+v", b, s)
 	}
 	before := set.Stats()
+	time.Sleep(5 * time.Second) // the log has the bubble's clock, not the loop's
 	script(t, d, "advance 5s\ndrain")
 	if after := set.Stats(); after.Writes-before.Writes != 1 || after.Deliveries-before.Deliveries != 9 {
 		t.Errorf("from %+v to %+v, want 9 events in one write", before, after)
 	}
 	if late := set.PassDurations().Sum; late >= time.Second {
 		t.Errorf("passes took %v", late)
+	}
+	if late := set.TakeLongestDelay(); late >= time.Second {
+		t.Errorf("the delivery counts as %v late", late)
 	}
 }
 
@@ -69,4 +77,36 @@ func TestMatchingWaitsForWrites(t *testing.T) {
 		}
 		script(t, d, "drain\nexpect c1..c100 [subscribed a] [s1 0:1]..[s1 0:41]")
 	}
+}
+
+// emptyArchive goes live at the log's first position.
+type emptyArchive struct{}
+
+func (emptyArchive) Next() fanout.Step          { return fanout.Step{Live: 1} }
+func (emptyArchive) Reopen(*stream.Entry, bool) {}
+func (emptyArchive) Keeps(*stream.Entry) bool   { return true }
+
+// R1028, FANOUT-1: lagging members share batches, but the trailer that one of them
+// got for the sake of a reply is not mistaken for an event.
+func TestLaggardsTellATrailerFromItsEvent(t *testing.T) {
+	d := simloop.NewDriver()
+	script(t, d, "limits look=1 lag=1\nsocket c1..c8")
+	for _, c := range d.Engine().Conns {
+		sub := subscription(t, "a", "all")
+		sub.Track, sub.DelayMillis, sub.Cursor = false, 250, &fanout.Cursor{Archive: emptyArchive{}, Trailer: 1}
+		c.Member.Subscribe(sub, fanout.Plan{}, nil)
+	}
+	script(t, d, `drain
+		room c7..c8 none
+		append s1 0:1 sev=error
+		turn budget=3
+		append s1 0:2
+		reply c8 x
+		drain
+		advance 250ms
+		drain
+		drain c7
+		drain c8
+		expect c7 [s1 0:1] [s1 0:1 f1] [s1 0:2] [s1 0:2 f1]
+		expect c8 [s1 0:1] [s1 0:1 f1] [reply x] [s1 0:2] [s1 0:2 f1]`)
 }

@@ -150,8 +150,8 @@ func (q *runQueue) build(subs []*Sub, c *Coding, maxBytes int) *Batch {
 	return b
 }
 
-// holds reports whether q begins with exactly the records of b. Ordinals are
-// consecutive, so it is enough to compare the length and the last ordinal.
+// holds reports whether q begins with exactly the records of b. Ordinals only
+// rise, so if b skips none, it is enough to compare the length and the last one.
 func (q *runQueue) holds(b *Batch) bool {
 	n := len(b.recs)
 	if q.count < n {

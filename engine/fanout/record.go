@@ -12,7 +12,7 @@ import (
 type Record struct {
 	entry   *stream.Entry
 	own     *Sub     // set during catch-up; nil in a group's record
-	n       uint64   // consecutive within a group, to detect equal runs
+	n       uint64   // counts within a group, to detect equal runs
 	prev    position // the subscription's previous position in this session
 	size    uint32   // bytes of the frame
 	sub     uint16   // index in the group's subscription list

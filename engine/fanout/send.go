@@ -90,8 +90,6 @@ func (s *Set) seal(p *pending) {
 	s.closeOpen(p)
 	g.sealed, p.batch = p, b
 	if r, ok := g.trailerOf(b.recs); ok {
-		r.n = g.n
-		g.n++
 		b.recs, b.trailers = append(b.recs, r), 1
 	}
 	b.size = sizeOf(b.recs)
