@@ -70,7 +70,7 @@ func (s *Set) serveLive(oldest bool, deadline time.Time) bool {
 	if matches {
 		s.matchNew(now, until)
 	}
-	if s.pass.left <= 0 || s.dueCount() == 0 {
+	if s.pass.left <= 0 {
 		s.stats.Passes++
 		if s.pass = (pass{left: s.dueCount(), began: now}); s.pass.left == 0 {
 			s.endPass()

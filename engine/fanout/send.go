@@ -17,6 +17,10 @@ func (s *Set) sendDue(oldest bool, deadline time.Time) bool {
 		}
 		s.finish(p)
 	}
+	if s.pass.left > 0 { // the others were dropped with their groups
+		s.pass.left = 0
+		s.endPass()
+	}
 	return true
 }
 
@@ -38,8 +42,9 @@ func (s *Set) dueCount() (n int) {
 	return n
 }
 
+// lowestDue leaves out routine batches during a rest, unless matching waits for them.
 func (s *Set) lowestDue() rank {
-	if s.rest.Scheduled() {
+	if s.rest.Scheduled() && !s.blocked() {
 		return rankUrgent
 	}
 	return rankRoutine

@@ -99,6 +99,15 @@ func TestR1021R1027OnlyUrgentEventsEndTheWait(t *testing.T) {
 	})
 }
 
+func TestR1002QuestionsAndAcknowledgementsRankAboveErrors(t *testing.T) {
+	for typ, want := range map[string]bool{"attention.requested": true, "control.accepted": true, "control.rejected": true, "tool.failed": false} {
+		e := newEntry(parsed(t, relaytest.Event{ID: "e", Type: typ, Severity: "error", Session: "s", Cause: "c"}.JSON()))
+		if !e.Urgent || e.Awaited != want {
+			t.Errorf("%s: urgent %v, awaited %v", typ, e.Urgent, e.Awaited)
+		}
+	}
+}
+
 func TestR1021UrgencyCrossesNodes(t *testing.T) {
 	withCluster(t, func(c *simCluster) {
 		c.claimant(c.b, "blue", "ann", "claimed")

@@ -93,7 +93,7 @@ func (s *Surface) whenRoom(w *worker, f func()) {
 	}
 }
 
-// onProgress is called by a loop that has finished a pass.
+// onProgress is called by a loop whose cursor has moved.
 func (s *Surface) onProgress() {
 	select {
 	case s.progress <- struct{}{}:
