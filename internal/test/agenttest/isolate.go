@@ -46,6 +46,14 @@ func Run(t *testing.T, test func(*World), tools ...Tool) {
 	runIsolated(t)
 }
 
+// RunEach calls Run in a subtest for each tool.
+func RunEach(t *testing.T, test func(*World, Tool), tools ...Tool) {
+	t.Parallel()
+	for _, tool := range tools {
+		t.Run(tool.Name, func(t *testing.T) { Run(t, func(w *World) { test(w, tool) }, tool) })
+	}
+}
+
 // runIsolated runs this test alone in new namespaces, and reports its result.
 func runIsolated(t *testing.T) {
 	t.Helper()

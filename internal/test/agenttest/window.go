@@ -93,8 +93,10 @@ func (win *Window) Screen() string {
 	if err != nil {
 		return ""
 	}
-	return strings.TrimSpace(out)
+	return strings.TrimSpace(trailingSpaces.ReplaceAllString(out, ""))
 }
+
+var trailingSpaces = regexp.MustCompile(`(?m) +$`)
 
 // Shows reports whether the screen matches a regular expression.
 func (win *Window) Shows(pattern string) bool {

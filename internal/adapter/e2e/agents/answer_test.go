@@ -1,6 +1,9 @@
 package agents
 
 import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/agenttest"
@@ -8,19 +11,14 @@ import (
 )
 
 func TestRemoteAnswers(t *testing.T) {
-	for _, tool := range []agenttest.Tool{agenttest.ClaudeCode, agenttest.Codex, agenttest.QwenCode} {
-		t.Run(tool.Name, func(t *testing.T) {
-			agenttest.Run(t, func(w *agenttest.World) {
-				w.Install(tool)
-				win := w.Window(tool, "shop")
-				checkAnswers(w, win)
-			}, tool)
-		})
-	}
+	agenttest.RunEach(t, func(w *agenttest.World, tool agenttest.Tool) {
+		w.Install(tool)
+		checkAnswers(w, w.Window(tool, "shop"))
+	}, agenttest.ClaudeCode, agenttest.Codex, agenttest.QwenCode)
 }
 
 // checkAnswers allows one command and denies two, in a window that has had no prompt.
-func checkAnswers(w *agenttest.World, win *agenttest.Window) agenttest.Session {
+func checkAnswers(w *agenttest.World, win *agenttest.Window) {
 	win.Play(scriptmodel.Ask("touch ~/allowed"), scriptmodel.Ask("touch ~/denied"), scriptmodel.Ask("touch ~/guided"))
 	s := w.NextSession()
 	s.AwaitState("waiting")
@@ -37,5 +35,36 @@ func checkAnswers(w *agenttest.World, win *agenttest.Window) agenttest.Session {
 	if !w.Model.Saw("Use a branch") {
 		w.Error("the model did not get the answer's text")
 	}
-	return s
+}
+
+func TestClaudeCodeForms(t *testing.T) {
+	agenttest.Run(t, func(w *agenttest.World) {
+		server, err := filepath.Abs("testdata/form-server.mjs")
+		if err != nil {
+			w.Fatal(err)
+		}
+		w.Install(agenttest.ClaudeCode)
+		win := w.Window(agenttest.ClaudeCode, "shop", "--allowedTools", "mcp__forms__ship",
+			"--mcp-config", fmt.Sprintf(`{"mcpServers":{"forms":{"command":"node","args":[%q]}}}`, server))
+		ask := scriptmodel.Use("AskUserQuestion", json.RawMessage(`{"questions":[{"question":"Which colour?","header":"Colour",
+			"multiSelect":false,"options":[{"label":"Red","description":"warm"},{"label":"Blue","description":"cold"}]}]}`))
+		prompt := win.Play(ask, ask)
+		s := w.NextSession()
+		awaitModel := func(text string) { w.Await("the model to read "+text, func() bool { return w.Model.Saw(text) }) }
+
+		w.Step("a choice, and text in place of one", func() {
+			s.Answer("--values", `{"1":"2"}`)
+			awaitModel(`=\"Blue`)
+			s.Answer("--values", `{"1":"Mauve"}`)
+			awaitModel(`=\"Mauve`)
+			win.AwaitFinished(prompt)
+		})
+		ship := scriptmodel.Use("mcp__forms__ship", struct{}{})
+		w.Step("an MCP form", func() {
+			prompt := win.Play(ship)
+			s.Answer("--values", `{"region":"north"}`)
+			awaitModel("Shipped to north")
+			win.AwaitFinished(prompt)
+		})
+	}, agenttest.ClaudeCode)
 }
