@@ -2,7 +2,7 @@
 // Copy it to ~/.config/opencode/plugins/sluice.js. `sluice` must be on the PATH.
 import { execFile } from "node:child_process";
 
-const FORWARDED = /^(session\.(created|deleted|idle|compacted|status|error)|permission\.(asked|replied)|todo\.updated|command\.executed)$/;
+const FORWARDED = /^(session\.(created|deleted|idle|compacted|status|error)|permission\.(asked|replied)|question\.(asked|replied|rejected)|todo\.updated|command\.executed)$/;
 const MAX_QUEUED = 256;
 
 let queue = Promise.resolve("");
@@ -42,17 +42,17 @@ function send(payload) {
  * }} Hooks
  */
 
-/** @type {() => Promise<Hooks>} */
-export const Sluice = async () => ({
+/** @type {(context?: {directory?: string}) => Promise<Hooks>} */
+export const Sluice = async ({ directory: cwd } = {}) => ({
   event: async ({ event }) => {
     const isPrompt = event.type === "message.updated" && event.properties.info?.role === "user";
-    if (isPrompt || FORWARDED.test(event.type)) send({ kind: "bus", event });
+    if (isPrompt || FORWARDED.test(event.type)) send({ kind: "bus", cwd, event });
   },
-  "tool.execute.before": async (input, output) => send({ kind: "tool.before", input, output }),
-  "tool.execute.after": async (input, output) => send({ kind: "tool.after", input, output }),
+  "tool.execute.before": async (input, output) => send({ kind: "tool.before", cwd, input, output }),
+  "tool.execute.after": async (input, output) => send({ kind: "tool.after", cwd, input, output }),
   "permission.ask": async (permission, output) => {
     await queue;
-    const reply = await run(JSON.stringify({ kind: "permission.ask", permission }), 600_000);
+    const reply = await run(JSON.stringify({ kind: "permission.ask", cwd, permission }), 600_000);
     if (reply) output.status = JSON.parse(reply).status;
   },
 });

@@ -29,7 +29,7 @@ func (s *server) routes() http.Handler {
 		_ = json.NewEncoder(w).Encode(s.status(r.Context()))
 	}, s.self.Key))
 	mux.Handle("POST /stop", s.admit(func(http.ResponseWriter, *http.Request) { s.stop() }, s.self.Key))
-	return mux
+	return s.refused.watch(mux, s.cfg.Log)
 }
 
 // admit passes on the requests that pass the guard and have one of the keys.
@@ -110,5 +110,5 @@ func (s *server) readPayload(w http.ResponseWriter, r *http.Request) ([]byte, bo
 	} else if err != nil {
 		refuse(w, http.StatusBadRequest, "incomplete hook payload")
 	}
-	return payload.Bytes(), err == nil
+	return bytes.TrimLeft(payload.Bytes(), "\ufeff"), err == nil // PowerShell adds a byte order mark
 }

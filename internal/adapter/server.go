@@ -56,6 +56,8 @@ type server struct {
 	guard    *auth.Guard
 	stop     context.CancelFunc
 
+	refused refusals // has its own lock
+
 	// atomic
 	spare atomic.Pointer[bytes.Buffer] // see recycle
 

@@ -1,6 +1,8 @@
 package adapter
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
@@ -10,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/adapter/outbox"
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/lib/platform"
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -33,8 +36,8 @@ type Settings struct {
 	TokenFile string `json:"token_file,omitempty"`
 	// CAFile holds certificate authorities to trust besides the system's.
 	CAFile string `json:"ca_file,omitempty"`
-	// HookKey is the bearer token of HTTP hooks. It keeps other local users out,
-	// and permits nothing but posting hooks.
+	// HookKey is the bearer token of the HTTP hooks that earlier versions installed.
+	// It keeps other local users out, and permits nothing but posting hooks.
 	HookKey          string   `json:"hook_key"`
 	Capture          string   `json:"capture"`
 	AttentionCapture string   `json:"attention_capture"`
@@ -43,14 +46,20 @@ type Settings struct {
 	SecretVariables string `json:"secret_env,omitempty"` // comma-separated
 	KeepPII         bool   `json:"keep_pii,omitempty"`   // do not redact email addresses and phone numbers
 
-	// Revision is that of the last "install". At 0, every hook waits for
-	// QuestionTimeout, and events name no project or person.
+	// Revision is that of the last "install". At 0, every question waits for
+	// QuestionTimeout.
 	Revision int `json:"revision,omitempty"`
 	// QuestionTimeoutGiven is set if the user chose QuestionTimeout. It then also
 	// limits a wait during which the tool shows its own dialog.
 	QuestionTimeoutGiven bool `json:"question_timeout_given,omitempty"`
 	HeadlessWait         bool `json:"headless_wait,omitempty"` // hold the questions of runs without a window
 	AllowSay             bool `json:"allow_say,omitempty"`     // accept instructions from the relay
+
+	// Person and ProjectNames are what events say about a session's owner. Both
+	// may be NoName, and are empty until "install" has shown them. ProjectNames
+	// lists, with commas, a name for all projects and renamings FOLDER=NAME.
+	Person       string `json:"person,omitempty"`
+	ProjectNames string `json:"project_names,omitempty"`
 }
 
 // Upgraded reports whether "install" has saved the settings at revision 1 or later.
@@ -98,7 +107,19 @@ func (s Settings) Validate() error {
 		return fmt.Errorf("--question-timeout: %s is not between 0 and %s (fixed limit)", s.QuestionTimeout, Duration(maxQuestionTimeout))
 	}
 	_, err := client.New(s.URL, s.Token)
-	return err
+	return cmp.Or(s.validateOwner(), err)
+}
+
+// TokenWarning returns what is wrong with the token's rights, if the relay tells.
+func (s Settings) TokenWarning(ctx context.Context) string {
+	relay, err := client.New(s.URL, s.Token)
+	if err != nil || s.Token == "" {
+		return ""
+	}
+	if roots, err := client.LoadRoots(s.CAFile); err == nil {
+		relay.Trust(roots)
+	}
+	return outbox.TokenWarning(ctx, relay)
 }
 
 // Save writes the settings to a file in dir that only the user can read.
@@ -119,9 +140,6 @@ func saveHookKey(dir, key string) error {
 	s.HookKey = key
 	return s.Save(dir)
 }
-
-// HookURL returns the URL to which a tool posts its hooks.
-func (s Settings) HookURL(tool string) string { return "http://" + s.Listen + "/hooks/" + tool }
 
 // Duration is a time.Duration that is saved as text, such as "90s".
 type Duration time.Duration

@@ -51,7 +51,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	w = &worker{
 		server: s, agent: tool.Name, log: s.cfg.Log.With("tool", tool.Name), snapshot: filepath.Join(s.cfg.Dir, tool.Name+".sessions.json"),
 		jobs: make(chan func(), maxQueuedJobs), done: make(chan struct{}),
-		mapper: hooks.NewMapper(tool, hooks.Options{NewID: outbox.NewID}), held: map[string]*hold{},
+		mapper: hooks.NewMapper(tool, hooks.Options{NewID: outbox.NewID, Owner: s.cfg.Owner}), held: map[string]*hold{},
 	}
 	host, _ := os.Hostname()
 	source := url.URL{Scheme: "aep", Host: cmp.Or(host, "localhost"), Path: "/agent/" + tool.Name}
@@ -172,7 +172,7 @@ func (w *worker) applyAt(result hooks.Result, at time.Time) {
 func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 	event := outbox.Event{
 		ID: d.ID, Type: d.Type, Session: d.Session, Run: d.Run, Cause: d.Cause, Subject: d.Subject,
-		Severity: d.Severity, Capture: w.server.cfg.Capture, Time: at,
+		Severity: d.Severity, Capture: w.server.cfg.Capture, Time: at, Extra: w.server.cfg.attributes(d.Owner),
 	}
 	if strings.HasPrefix(d.Type, "attention.") {
 		event.Capture = w.server.cfg.AttentionCapture

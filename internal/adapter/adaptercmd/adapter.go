@@ -32,7 +32,7 @@ func (a *app) adapterCommand() *cli.Command {
 		Usage: "publish what Claude Code, Codex and other tools do, and answer their questions",
 		Description: `Receives the hooks of coding agents on loopback and publishes them as events. Install the hooks once; they start the adapter in the background when it is needed:
 
-   AEP_TOKEN=secret sluice adapter install claude-code
+   sluice adapter install claude-code --token-file adapter.token
    sluice adapter status
 
 Without a command, the adapter runs in the foreground. It uses the settings that "install" saved; flags and variables override them for this run.`,
@@ -89,6 +89,11 @@ func adapterFlags() []cli.Flag {
 		&cli.StringFlag{Name: "listen", Usage: "receive hooks on this loopback `ADDRESS`", DefaultText: defaults.Listen},
 		&cli.StringFlag{Name: "capture", Usage: "capture `LEVEL` of events: none, metadata, redacted or full", DefaultText: defaults.Capture},
 		&cli.StringFlag{Name: "attention-capture", Usage: "capture `LEVEL` of questions and answers", DefaultText: defaults.AttentionCapture},
+		&cli.StringFlag{
+			Name: "project-name", DefaultText: "auto, the repository's folder",
+			Usage: "the project's `NAME` in events, or none; FOLDER=NAME renames one project, and commas separate several",
+		},
+		&cli.StringFlag{Name: "person", Usage: "the person's `NAME` in events, or none", DefaultText: "auto, the login name"},
 	)
 	for _, flag := range flags {
 		if text, ok := flag.(*cli.StringFlag); ok {
@@ -162,6 +167,14 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 	s.Listen = cmp.Or(cmd.String("listen"), s.Listen)
 	s.Capture = cmp.Or(cmd.String("capture"), s.Capture)
 	s.AttentionCapture = cmp.Or(cmd.String("attention-capture"), s.AttentionCapture)
+	for flag, value := range map[string]*string{"project-name": &s.ProjectNames, "person": &s.Person} {
+		if cmd.IsSet(flag) {
+			*value = cmp.Or(cmd.String(flag), adapter.NoName)
+		}
+	}
+	if s.Person == adapter.AutoName {
+		s.Person = a.loginName()
+	}
 	if cmd.IsSet("secret-env") {
 		s.SecretVariables = strings.Join(cmd.StringSlice("secret-env"), ",")
 	}

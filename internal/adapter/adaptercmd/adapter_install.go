@@ -6,9 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"os/exec"
+	"os/user"
+	"path/filepath"
 	"strings"
 
 	"github.com/mattn/go-isatty"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/adapter/install"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 func (a *app) adapterInstallCommand() *cli.Command {
@@ -26,9 +28,9 @@ func (a *app) adapterInstallCommand() *cli.Command {
 		ArgsUsage: "TOOL",
 		Description: "TOOL is one of " + strings.Join(install.Tools(), ", ") + `.
 
-Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving the program.
+Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program. The token needs only the right "publish".
 
-   AEP_TOKEN=secret sluice adapter install claude-code
+   sluice adapter install claude-code --token-file adapter.token
    sluice adapter install codex --project . --dry-run
 
 Claude Code's hooks go into settings.json in ~/.claude or CLAUDE_CONFIG_DIR, or into a project's .claude/settings.local.json. Codex's go into hooks.json in ~/.codex, CODEX_HOME or a project's .codex, and run only after you trust them with /hooks.`,
@@ -69,7 +71,8 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	s.Upgrade()
-	change, err := planInstall(target, dir, s)
+	s.Person, s.ProjectNames = cmp.Or(s.Person, a.loginName()), cmp.Or(s.ProjectNames, adapter.AutoName)
+	change, err := a.planInstall(ctx, target, dir, s)
 	if err != nil {
 		return err
 	}
@@ -78,7 +81,10 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	fmt.Fprint(a.Stdout, change.Diff())
-	a.printAdapterSettings(dir, s)
+	a.printAdapterSettings(dir, cmd.String("project"), s)
+	if warning := s.TokenWarning(ctx); warning != "" {
+		fmt.Fprintf(a.Stdout, "%s\n\n", warning)
+	}
 	if change.Empty() && s == saved {
 		fmt.Fprintf(a.Stdout, "The hooks are already installed in %s.\n", target.Path)
 		a.printInstallNotes(change, s)
@@ -95,7 +101,7 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 		fmt.Fprintf(a.Stdout, "Saved the settings. The hooks in %s are unchanged.\n", target.Path)
 		return nil
 	}
-	if err := change.Apply(); err != nil {
+	if err := a.applyChange(change); err != nil {
 		return fmt.Errorf("saved the adapter's settings, but not the hooks: %w", err)
 	}
 	fmt.Fprintf(a.Stdout, "Installed the hooks in %s.\nStart a new %s session to use them.\n", target.Path, target.Tool.Title)
@@ -124,7 +130,7 @@ func (a *app) runAdapterUninstall(_ context.Context, cmd *cli.Command) error {
 	if ok, err := a.confirmChange(cmd); !ok {
 		return err
 	}
-	if err := change.Apply(); err != nil {
+	if err := a.applyChange(change); err != nil {
 		return err
 	}
 	fmt.Fprintf(a.Stdout, "Removed the hooks from %s.\n"+
@@ -144,18 +150,38 @@ func (a *app) installTarget(cmd *cli.Command) (*install.Target, error) {
 	return install.Locate(cmd.Args().First(), project, a.Variable)
 }
 
-func planInstall(target *install.Target, dir string, s adapter.Settings) (*install.Change, error) {
-	if address, _ := netip.ParseAddrPort(s.Listen); address.Port() == 0 && target.UsesHTTP() {
-		return nil, cmdline.UsageError{Err: fmt.Errorf("--listen: %s posts its hooks to a URL, so the port cannot be 0", target.Tool.Title)}
-	}
+func (a *app) planInstall(ctx context.Context, target *install.Target, dir string, s adapter.Settings) (*install.Change, error) {
 	program, err := stableExecutable()
 	if err != nil {
 		return nil, err
 	}
 	return target.Install(dir, install.Endpoint{
 		Command: []string{program, "adapter", "hook", target.Tool.Name, "--" + flagStateDir, dir},
-		URL:     s.HookURL(target.Tool.Name), Key: s.HookKey, Wait: adapter.HookTimeout,
+		Wait:    adapter.HookTimeout, AllowSay: s.AllowSay, Version: target.Version(ctx, a.Variable("PATH")),
 	})
+}
+
+// applyChange writes a change, or prints it for a file that cannot be written.
+func (a *app) applyChange(change *install.Change) error {
+	err := change.Apply()
+	if !errors.Is(err, install.ErrReadOnly) {
+		return err
+	}
+	fmt.Fprint(a.Stdout, change.ByHand())
+	for _, note := range change.Notes {
+		fmt.Fprintln(a.Stdout, note)
+	}
+	return fmt.Errorf("%w; make the change above by hand, or make the file writable", err)
+}
+
+// loginName returns the user's login name without a Windows domain, or
+// adapter.NoName if there is none.
+func (a *app) loginName() string {
+	name := cmp.Or(a.Variable("USER"), a.Variable("LOGNAME"), a.Variable("USERNAME"))
+	if current, err := user.Current(); name == "" && err == nil {
+		name = current.Username
+	}
+	return cmp.Or(strings.TrimSpace(termsafe.Printable(name[strings.LastIndex(name, `\`)+1:], adapter.MaxOwnerBytes)), adapter.NoName)
 }
 
 // stableExecutable returns the path of this program. It prefers a link on PATH,
@@ -180,7 +206,10 @@ func (a *app) saveAdapterSettings(ctx context.Context, dir string, old, s adapte
 		return err
 	}
 	if wasSaved := old.HookKey == s.HookKey; wasSaved && old.Listen != s.Listen {
-		fmt.Fprintf(a.Stdout, "Claude Code hooks in other files still post to %s: install them again.\n", old.Listen)
+		fmt.Fprintf(a.Stdout, "HTTP hooks that an earlier version installed still post to %s: install them again.\n", old.Listen)
+	}
+	if old.AllowSay != s.AllowSay {
+		fmt.Fprintln(a.Stdout, "--allow-say also changes Claude Code's hooks. If you have them in another file, install them again.")
 	}
 	if err := a.restartAdapter(ctx, dir); err != nil {
 		return fmt.Errorf("saved the adapter's settings, but could not restart it: %w", err)
@@ -188,7 +217,9 @@ func (a *app) saveAdapterSettings(ctx context.Context, dir string, old, s adapte
 	return nil
 }
 
-func (a *app) printAdapterSettings(dir string, s adapter.Settings) {
+// printAdapterSettings shows the settings, with the project in projectDir or the
+// current directory as an example.
+func (a *app) printAdapterSettings(dir, projectDir string, s adapter.Settings) {
 	access := "with a token"
 	if s.Token == "" {
 		access = "without a token"
@@ -196,6 +227,8 @@ func (a *app) printAdapterSettings(dir string, s adapter.Settings) {
 	if s.CAFile != "" {
 		access += ", trusting " + s.CAFile
 	}
+	projectDir, _ = filepath.Abs(projectDir) // without it, there is no example
+	owner, _ := s.Owner(projectDir)
 	fmt.Fprintf(a.Stdout, `
 Adapter settings for all tools, in %s:
   relay              %s, %s
@@ -203,15 +236,31 @@ Adapter settings for all tools, in %s:
   capture            %s
   attention capture  %s
   question timeout   %s
+  headless wait      %t
+  allow say          %t
   secret variables   %s
   keep PII           %t
+  project name       %s (here: %s)
+  person             %s
 
-`, dir, s.URL, access, s.Listen, s.Capture, s.AttentionCapture, s.QuestionTimeout, cmp.Or(s.SecretVariables, "none"), s.KeepPII)
+`, dir, s.URL, access, s.Listen, s.Capture, s.AttentionCapture, questionTimeout(s), s.HeadlessWait, s.AllowSay,
+		cmp.Or(s.SecretVariables, "none"), s.KeepPII, s.ProjectNames, cmp.Or(owner.Project, "not sent"), cmp.Or(owner.Person, "not sent"))
+	if owner.Project != "" || owner.Person != "" {
+		fmt.Fprint(a.Stdout, "Every event names the project and the person, for all readers. "+
+			"To change or omit them, pass a name or \"none\" to --project-name and --person.\n\n")
+	}
+}
+
+func questionTimeout(s adapter.Settings) string {
+	if s.QuestionTimeoutGiven {
+		return s.QuestionTimeout.String()
+	}
+	return s.QuestionTimeout.String() + ", or 12h while Claude Code shows its own dialog"
 }
 
 func (a *app) printInstallNotes(change *install.Change, s adapter.Settings) {
 	if s.Token == "" {
-		fmt.Fprintln(a.Stdout, "A relay without a token refuses answers. To answer questions, set AEP_TOKEN for the relay and for this command.")
+		fmt.Fprintln(a.Stdout, "A relay without a token refuses answers. To answer questions, give the relay tokens, and pass one that may \"publish\" as --token-file.")
 	}
 	for _, note := range change.Notes {
 		fmt.Fprintln(a.Stdout, note)

@@ -9,12 +9,13 @@ import (
 	"github.com/sluice-relay/sluice/internal/adapter"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/test/cmdtest"
+	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
 
 func TestInstallWritesOnlyWhenConfirmed(t *testing.T) {
 	home := t.TempDir()
 	state := filepath.Join(home, "state")
-	env := []string{"HOME=" + home, "USERPROFILE=" + home, envAdapterDir + "=" + state, "SLUICE_URL=http://relay.invalid", "AEP_TOKEN=" + cmdtest.Secret}
+	env := []string{"HOME=" + home, "USERPROFILE=" + home, envAdapterDir + "=" + state, "SLUICE_URL=" + relaytest.RefusingAddr(t), "AEP_TOKEN=" + cmdtest.Secret}
 	f := func(args string, code int, want string, directories int) {
 		t.Helper()
 		o := sluice.Run(t, nil, env, strings.Fields("adapter "+args)...)
@@ -28,7 +29,7 @@ func TestInstallWritesOnlyWhenConfirmed(t *testing.T) {
 	f("install", cmdline.ExitUsage, "name one tool", 0)
 	f("install claude", cmdline.ExitUsage, "choose one of claude-code, codex", 0)
 	f("install --project codex", cmdline.ExitUsage, `use "--project ."`, 0)
-	f("install claude-code --yes --listen 127.0.0.1:0", cmdline.ExitUsage, "port cannot be 0", 0)
+	f("install codex --yes --project-name a/b=c", cmdline.ExitUsage, "without its path", 0)
 	f("install codex", cmdline.ExitUsage, "confirm with --yes", 0)
 	f("install codex --yes --dry-run", 0, `+  "hooks": {`, 0)
 	f("install codex --yes", 0, "type /hooks", 2)

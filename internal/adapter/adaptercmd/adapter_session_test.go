@@ -58,7 +58,7 @@ func (s *simulatedTool) askPermissions() {
 }
 
 func TestAdapterShowsClaudeCodeSession(t *testing.T) {
-	s := installTool(t, "claude-code", "")
+	s := installTool(t, "claude-code", "").useHTTPHooks()
 	s.begin("Fix the tests")
 	s.work(250)
 	s.askPermissions()
@@ -94,7 +94,7 @@ func TestAdapterShowsCodexSession(t *testing.T) {
 }
 
 func TestAdapterRefillsKilledRelay(t *testing.T) {
-	s := installTool(t, "claude-code", "")
+	s := installTool(t, "claude-code", "").useHTTPHooks()
 	s.begin("Fix the tests")
 	s.work(50)
 	call := s.shellCall("make clean")

@@ -8,12 +8,16 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
+	"github.com/sluice-relay/sluice/internal/adapter/install"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 func (a *app) adapterStatusCommand() *cli.Command {
@@ -32,10 +36,14 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 		return err
 	}
 	status, err := adapter.ReadStatus(ctx, dir)
+	status.Warnings = append(status.Warnings, a.checkHooks(dir)...)
 	switch {
 	case errors.Is(err, adapter.ErrNotRunning):
 		if cmd.Bool("json") {
 			_, _ = fmt.Fprintln(a.Stdout, `{"running":false}`)
+		}
+		for _, warning := range status.Warnings {
+			_, _ = fmt.Fprintln(a.Stderr, "warning:", termsafe.Replace(warning, '?'))
 		}
 		return fmt.Errorf("%w; once installed, it starts with a tool's next session and logs to %s", err, filepath.Join(dir, adapter.LogFile))
 	case err != nil:
@@ -45,6 +53,23 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 	}
 	printAdapterStatus(a.Stdout, dir, status)
 	return nil
+}
+
+// checkHooks warns of the user's and the current project's hooks that cannot reach
+// the adapter in dir, which therefore cannot count them.
+func (a *app) checkHooks(dir string) (warnings []string) {
+	settings, err := adapter.LoadSettings(dir)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for _, tool := range install.Tools() {
+		for _, project := range []string{"", "."} {
+			if target, err := install.Locate(tool, project, a.Variable); err == nil {
+				warnings = append(warnings, target.Check(dir, settings.HookKey))
+			}
+		}
+	}
+	return slices.Compact(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }))
 }
 
 func printAdapterStatus(w io.Writer, dir string, s adapter.Status) {
@@ -67,6 +92,9 @@ func printAdapterStatus(w io.Writer, dir string, s adapter.Status) {
 		row(t.Name, "%s", link)
 		row("", "sessions: %d open; questions: %d waiting; hooks: %d received, %d ignored", t.Sessions, t.Questions, t.Hooks, t.Ignored)
 		row("", "events: %d sent, %d pending, %d refused, %d dropped", t.Sent, t.Pending, t.Refused, t.Dropped)
+	}
+	for _, r := range s.Refused {
+		row("warning", "refused %s of %s, the last at %s: %s", units.Count(int(r.Count), "hook"), r.Tool, r.Last.Local().Format(time.DateTime), r.Reason)
 	}
 	for _, warning := range s.Warnings {
 		row("warning", "%s", warning)

@@ -48,12 +48,13 @@ type simulatedTool struct {
 }
 
 // installTool starts a relay and installs a tool's hooks. The first hook starts
-// the adapter.
+// the adapter, whose token may only publish.
 func installTool(t *testing.T, name, flags string) *simulatedTool {
-	s := &simulatedTool{Runner: manual.NewRunner(t, "AEP_TOKEN=relay-token"), name: name}
+	s := &simulatedTool{Runner: manual.NewRunner(t, "AEP_TOKEN=relay-token", "SLUICE_ACCESS=access.toml", "USER=ada"), name: name}
 	s.hookEnv = []string{cmdtest.AsProgram, "HOME=" + s.Dir, "GORACE=atexit_sleep_ms=0"}
+	s.Save("access.toml", `grant = [{name = "adapter", token = "adapter-token", may = ["publish"]}]`)
 	s.Serve("sluice serve")
-	s.RunScript("sluice adapter install " + name + " --yes --listen 127.0.0.1:8790 " + flags)
+	s.RunScript("AEP_TOKEN=adapter-token sluice adapter install " + name + " --yes --listen 127.0.0.1:8790 " + flags)
 	t.Cleanup(func() {
 		stop := exec.Command(filepath.Join(s.Dir, "bin/sluice"), "adapter", "stop")
 		stop.Env = s.Env

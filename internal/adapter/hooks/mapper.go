@@ -11,6 +11,7 @@ import (
 type Draft struct {
 	ID, Type, Session, Run, Cause, Subject, Severity string
 
+	Owner       Owner
 	Data        map[string]any
 	Fields      any      // for attention.answered, the fields of the form
 	Metadata    []string // members of Data that are structural, but in no schema
@@ -36,6 +37,9 @@ type Result struct {
 type Options struct {
 	// NewID returns a unique ID. It is required.
 	NewID func() string
+	// Owner, if set, returns the owner and the branch of a session that starts in
+	// a directory, which may be "".
+	Owner func(dir string) (owner Owner, branch string)
 	// Wait is how long the caller holds a hook. If it is zero, questions are
 	// published but can be answered only in the tool.
 	Wait time.Duration
@@ -113,6 +117,7 @@ type call struct {
 	hook      string
 	sessionID string // the tool's name for the session
 	session   *session
+	dir       string // where the session works
 	now       time.Time
 	result    Result
 }
@@ -125,7 +130,7 @@ func (c *call) emit(eventType, subject string, data object) *Draft {
 	}
 	c.result.Events = append(c.result.Events, Draft{
 		ID: c.mapper.options.NewID(), Type: eventType, Session: c.session.ID, Run: c.session.Run.ID,
-		Subject: subject, Severity: severities[eventType], Data: prune(data),
+		Subject: subject, Severity: severities[eventType], Data: prune(data), Owner: c.owner(),
 	})
 	return &c.result.Events[len(c.result.Events)-1]
 }

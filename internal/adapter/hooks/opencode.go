@@ -31,6 +31,7 @@ func normalizeOpenCode(p payload) {
 	properties := p.child("event").child("properties")
 	info := properties.child("info")
 	p["hook_event_name"] = p["kind"]
+	p["cwd"] = encode(cmp.Or(p.text("cwd"), info.text("directory")))
 	p["session_id"] = encode(cmp.Or(properties.text("sessionID"), info.text("sessionID"), info.text("id"),
 		p.child("permission").text("sessionID"), p.child("input").text("sessionID"), "unknown"))
 }

@@ -17,6 +17,7 @@ const (
 // session is the state of one session. A Snapshot has its exported fields.
 type session struct {
 	ID        string      `json:"id"`
+	Owner     Owner       `json:"owner,omitzero"`
 	Resumes   int         `json:"resumes,omitzero"`
 	Started   time.Time   `json:"started,omitzero"`
 	Seen      time.Time   `json:"seen"`
@@ -56,7 +57,7 @@ func (c *call) findSession() {
 		sessions[c.sessionID] = &session{ID: c.sessionID}
 	}
 	c.session = sessions[c.sessionID]
-	c.session.Seen = c.now
+	c.session.Seen, c.dir = c.now, c.text("cwd")
 }
 
 func (c *call) forgetOldestSession() {
@@ -85,6 +86,7 @@ func (c *call) startSession(data object) *Draft {
 	data["client"] = object{"name": c.mapper.tool.Name}
 	data["gen_ai.request.model"] = c.name("model")
 	data["cwd"] = c.text("cwd")
+	c.findOwner(data)
 	d := c.emit("session.started", "", data)
 	d.Metadata = []string{"trigger", "permission_mode", "agent_type"}
 	return d

@@ -3,11 +3,14 @@ package install
 import (
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 
 	"github.com/aymanbagabas/go-udiff"
 
@@ -32,6 +35,7 @@ type Change struct {
 	before      file
 	after       string
 	installs    bool
+	byHand      func() string // what to do if the file cannot be written
 	receipt     receipt
 	receiptPath string
 }
@@ -40,7 +44,8 @@ type Change struct {
 func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
 		err := e.install(endpoint)
-		c.installs, c.after, c.Notes = true, e.text, t.notes(e.document, c.before)
+		c.installs, c.after, c.Notes = true, e.text, append(t.versionNotes(endpoint.Version), t.notes(e.document)...)
+		c.byHand = func() string { return t.byHand(endpoint) }
 		return err
 	})
 }
@@ -48,13 +53,22 @@ func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
 // Uninstall plans removing the hooks.
 func (t *Target) Uninstall(stateDir string) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
-		err := e.uninstall()
+		err := e.removeAll(e.entries)
 		c.after = e.text
+		c.byHand = func() string { return `Remove the entries that the diff marks with "-".` + "\n" }
 		if e.source(e.root) == "{}" {
 			c.after = strings.TrimSuffix(c.after, c.receipt.Seed)
 		}
 		return err
 	})
+}
+
+// byHand returns the entries as a settings file of their own. It leaves out the
+// user's settings, which may include secrets.
+func (t *Target) byHand(endpoint Endpoint) string {
+	d, _ := parse("{}\n")
+	_ = editor{d, t, &receipt{Empty: map[string]string{}}}.install(endpoint) // nothing in an empty file conflicts
+	return fmt.Sprintf("Merge this into %s, or into what generates it, in place of any earlier Sluice hooks:\n\n%s\n", t.Path, d.text)
 }
 
 func (t *Target) plan(stateDir string, edit func(*Change, editor) error) (_ *Change, err error) {
@@ -107,22 +121,35 @@ func (c *Change) Diff() string {
 	return strings.Join(lines, "\n")
 }
 
+// ErrReadOnly means that the user must make the change: see [Change.ByHand].
+var ErrReadOnly = errors.New("read-only")
+
+// ByHand says exactly what to write if Apply cannot.
+func (c *Change) ByHand() string { return c.byHand() }
+
 // Apply writes the change, unless the file has changed since it was planned.
 func (c *Change) Apply() error {
 	if c.Empty() {
 		return nil
 	}
-	switch now, err := readFile(c.before.path); {
+	now, err := readFile(c.before.path)
+	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", c.before.path, err)
 	case now.text != c.before.text:
 		return fmt.Errorf("%s was changed by another program; run the command again", now.path)
 	case now.mode&0o200 == 0:
-		return fmt.Errorf("%s is read-only; make it writable, or make the change by hand", now.path)
+		return fmt.Errorf("%s is %w", now.path, ErrReadOnly)
 	case c.installs:
-		return c.applyInstall()
+		err = c.applyInstall()
+	default:
+		err = c.applyUninstall()
 	}
-	return c.applyUninstall()
+	// A file that is mounted on its own cannot be replaced, and is busy.
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EBUSY) {
+		return fmt.Errorf("%s is %w (%w)", now.path, ErrReadOnly, err)
+	}
+	return err
 }
 
 func (c *Change) applyInstall() error {

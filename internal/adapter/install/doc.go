@@ -6,8 +6,9 @@
 //
 // The file is edited as text, so comments, order, indentation and line endings
 // survive. Our entries are recognised by their content: a command that only
-// runs "adapter hook TOOL", or a URL that ends in "?via=sluice". They are
-// appended, and later updated in place, so other hooks keep their positions.
+// runs "adapter hook TOOL", or a URL that ends in "?via=sluice", as earlier
+// versions wrote. They are appended, and later updated in place, so other hooks
+// keep their positions. All new entries are commands, which hold no key.
 //
 // Removing an entry is the inverse of adding it. The file cannot tell whether
 // it, its directory or an empty "hooks" object existed before, so a receipt in

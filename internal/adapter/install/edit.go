@@ -3,7 +3,7 @@ package install
 import (
 	"errors"
 	"fmt"
-	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/tailscale/hujson"
@@ -17,13 +17,14 @@ type editor struct {
 }
 
 // entries returns our handlers, skipping anything of an unknown shape.
-func (e editor) entries() (list []node) {
+func (e editor) entries() []node { return e.entriesOf("") }
+
+// entriesOf returns our handlers of one event, or of all if name is "".
+func (e editor) entriesOf(name string) (list []node) {
 	for _, all := range e.root.members("hooks") {
 		for _, event := range all.children() {
-			for _, n := range handlers(event) {
-				if e.target.owns(n) {
-					list = append(list, n)
-				}
+			if name == "" || name == event.name {
+				list = append(list, slices.DeleteFunc(handlers(event), func(n node) bool { return !e.target.owns(n) })...)
 			}
 		}
 	}
@@ -41,39 +42,52 @@ func handlers(event node) (list []node) {
 	return list
 }
 
-// install adds or updates the handler for each hook that is not optional.
-func (e editor) install(endpoint Endpoint) error {
+// install gives each hook that the tool's version has its handler. An optional hook
+// that the user added changes only if it is an HTTP hook, which holds a key.
+func (e editor) install(endpoint Endpoint) (err error) {
 	for _, hook := range e.target.Tool.Hooks {
-		if hook.Optional {
-			continue
+		h := e.target.handler(hook, endpoint)
+		switch {
+		case hook.Optional:
+			err = e.update(hook.Name, h, func(old handler) bool { return old.Command == "" })
+		case !atLeast(endpoint.Version, hook.Since):
+			err = e.removeAll(func() []node { return e.entriesOf(hook.Name) })
+		default:
+			err = e.set(hook.Name, h)
 		}
-		if err := e.set(hook.Name, e.target.handler(hook, endpoint)); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// set updates our handler of an event, or adds it.
+// set updates our handlers of an event, or adds one.
 func (e editor) set(event string, h handler) error {
 	list, err := e.eventList(event)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	for _, n := range handlers(list) {
-		if !e.target.owns(n) {
-			continue
-		}
-		var old handler
-		if n.decode(&old) == nil && reflect.DeepEqual(old, h) {
-			return nil
-		}
-		return e.replace(n, format(h))
-	}
-	if e.target.flat {
+	case len(e.entriesOf(event)) > 0:
+		return e.update(event, h, func(old handler) bool { return old != h })
+	case e.target.flat:
 		return e.add(list, "", h)
 	}
 	return e.add(list, "", map[string][]handler{"hooks": {h}})
+}
+
+// update replaces our outdated handlers of an event with h.
+func (e editor) update(event string, h handler, outdated func(handler) bool) error {
+	for i := range len(e.entriesOf(event)) {
+		n, old := e.entriesOf(event)[i], handler{} // an edit invalidates nodes
+		if n.decode(&old) == nil && !outdated(old) {
+			continue
+		}
+		if err := e.replace(n, format(h)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // eventList returns the array of an event, creating it if necessary.
@@ -120,9 +134,9 @@ func (e editor) remember(n node) {
 // bare reports whether an object or array holds only white space.
 func bare(source string) bool { return strings.Trim(source[1:len(source)-1], whiteSpace) == "" }
 
-// uninstall removes all our handlers.
-func (e editor) uninstall() error {
-	for list := e.entries(); len(list) > 0; list = e.entries() {
+// removeAll removes the handlers that find returns.
+func (e editor) removeAll(find func() []node) error {
+	for list := find(); len(list) > 0; list = find() {
 		if err := e.prune(list[0]); err != nil {
 			return err
 		}

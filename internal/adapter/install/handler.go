@@ -2,14 +2,17 @@ package install
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/lib/units"
 )
 
 const (
-	// urlMark tells our URLs from those of other programs on loopback.
+	// urlMark tells the HTTP hooks of earlier installations from those of other
+	// programs on loopback.
 	urlMark = "?via=sluice"
 	// hookTimeout bounds what a hung adapter costs. Codex warns about a longer
 	// one for SessionEnd and Interrupt.
@@ -20,39 +23,41 @@ const (
 
 // Endpoint says how a tool reaches the adapter.
 type Endpoint struct {
-	Command []string // the program, "adapter", "hook", the tool and any flags
-	URL     string
-	Key     string        // the bearer token for URL
-	Wait    time.Duration // the timeout of a hook that waits for an answer
+	Command  []string      // the program, "adapter", "hook", the tool and any flags
+	Wait     time.Duration // the timeout of a question, unless its hook has a longer one
+	AllowSay bool          // a hook may wait in the background for instructions
+	Version  string        // the tool's, or "" if it is unknown
 }
 
 // handler is one hook entry in a settings file.
 type handler struct {
-	Type    string            `json:"type"`
-	Command string            `json:"command,omitempty"`
-	Shell   string            `json:"shell,omitempty"`
-	URL     string            `json:"url,omitempty"`
-	Headers map[string]string `json:"headers,omitempty"`
-	Timeout int64             `json:"timeout"`
+	Type          string `json:"type"`
+	Command       string `json:"command"`
+	Shell         string `json:"shell,omitempty"`
+	Timeout       int64  `json:"timeout"`
+	StatusMessage string `json:"statusMessage,omitempty"`
+	AsyncRewake   bool   `json:"asyncRewake,omitempty"`
 }
 
+// handler returns a hook's entry. Its command repeats the timeout, so that the
+// adapter lets go before the tool gives up.
 func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
 	timeout := hookTimeout
-	if hook.Blocks {
+	switch {
+	case hook.MayWait > 0 && (!hook.Rewakes || e.AllowSay):
+		timeout = hook.MayWait
+	case hook.Blocks && !hook.Rewakes:
 		timeout = e.Wait
-	} else if hook.Name == "SessionStart" {
+	case hook.Name == "SessionStart":
 		timeout = startTimeout
 	}
-	h := handler{Timeout: int64(timeout.Seconds())}
+	h := handler{
+		Type: "command", Command: t.commandLine(slices.Concat(e.Command, []string{"--may-wait", units.FormatDuration(timeout)})),
+		Timeout: int64(timeout.Seconds()), StatusMessage: hook.StatusMessage, AsyncRewake: hook.Rewakes && e.AllowSay,
+	}
 	if t.milliseconds {
 		h.Timeout = timeout.Milliseconds()
 	}
-	if t.http && !hook.Command {
-		h.Type, h.URL = "http", e.URL+urlMark
-		h.Headers = map[string]string{"Authorization": "Bearer " + e.Key}
-		return h
-	}
-	h.Type, h.Command = "command", t.commandLine(e.Command)
 	if t.windows && t.namesShell {
 		h.Shell = "powershell"
 	}

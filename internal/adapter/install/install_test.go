@@ -22,8 +22,6 @@ type rig struct {
 func newRig(t *testing.T, tool string) *rig {
 	r := &rig{T: t, project: t.TempDir(), state: t.TempDir(), endpoint: Endpoint{
 		Command: []string{"/opt/Jo's tools/sluice", "adapter", "hook", tool},
-		URL:     "http://127.0.0.1:1/hooks/" + tool,
-		Key:     "k",
 		Wait:    time.Minute,
 	}}
 	var err error
@@ -83,9 +81,9 @@ func (r *rig) roundTrip(text string) {
 	if json.Valid([]byte(text)) && !json.Valid([]byte(r.read())) {
 		r.Errorf("%q became invalid JSON: %s", text, r.read())
 	}
-	r.endpoint.Command[0] += "-moved"
+	r.endpoint.Command[0] = strings.TrimSuffix(r.endpoint.Command[0], "-moved") + "-moved"
 	r.install()
-	if got := r.read(); strings.Count(got, "adapter hook") != 1 || !strings.Contains(got, "-moved") {
+	if got, n := r.read(), strings.Count(r.read(), "adapter hook"); n == 0 || strings.Count(got, "-moved") != n {
 		r.Errorf("%q: the command was not updated: %s", text, got)
 	}
 	r.uninstall()
@@ -117,11 +115,11 @@ func FuzzRoundTrip(f *testing.F) {
 
 func TestEachToolGetsItsFormatAndNothingIsLeft(t *testing.T) {
 	for tool, want := range map[string]string{
-		"claude-code": `"PermissionRequest":[{"hooks":[{"type":"http","url":"http://127.0.0.1:1/hooks/claude-code?via=sluice","headers":{"Authorization":"Bearer k"},"timeout":60}]}]`,
-		"codex":       `"PermissionRequest":[{"hooks":[{"type":"command","command":"sluice adapter hook codex","timeout":60}]}]`,
-		"gemini-cli":  `"AfterTool":[{"hooks":[{"type":"command","command":"sluice adapter hook gemini-cli","timeout":3000}]}]`,
-		"qwen-code":   `"Stop":[{"hooks":[{"type":"command","command":"sluice adapter hook qwen-code","timeout":3000}]}]`,
-		"vscode":      `"Stop":[{"type":"command","command":"sluice adapter hook vscode","timeout":3}]`,
+		"claude-code": `"SessionEnd":[{"hooks":[{"type":"command","command":"sluice adapter hook claude-code --may-wait 3s","timeout":3}]}]`,
+		"codex":       `"SessionStart":[{"hooks":[{"type":"command","command":"sluice adapter hook codex --may-wait 10s","timeout":10}]}]`,
+		"gemini-cli":  `"AfterTool":[{"hooks":[{"type":"command","command":"sluice adapter hook gemini-cli --may-wait 3s","timeout":3000}]}]`,
+		"qwen-code":   `"PermissionRequest":[{"hooks":[{"type":"command","command":"sluice adapter hook qwen-code --may-wait 1m","timeout":60000`,
+		"vscode":      `"Stop":[{"type":"command","command":"sluice adapter hook vscode --may-wait 3s","timeout":3}]`,
 	} {
 		t.Run(tool, func(t *testing.T) {
 			r := newRig(t, tool)
@@ -237,7 +235,7 @@ func TestLinksAndModesSurvive(t *testing.T) {
 
 func TestWarningsAndSafeDiff(t *testing.T) {
 	r := newRig(t, "claude-code")
-	r.write("{\"disableAllHooks\": true /* \x1b[2J */}")
+	r.write("{\"disableAllHooks\": true /* \x1b[2J */, \"a\": \"Bearer k\"}")
 	c := r.install()
 	got := c.Diff() + strings.Join(c.Notes, "\n")
 	for _, want := range []string{"/* ?[2J */", "Bearer (hidden)", "no hook runs", "has comments", "do not commit"} {

@@ -19,25 +19,26 @@ type layout struct {
 	homeVariable      string // replaces the home directory
 	dirVariable       string // replaces the home directory and userDir
 
-	http         bool // can post hooks to a URL
 	flat         bool // lists handlers without matcher groups
 	milliseconds bool // the unit of timeouts, otherwise seconds
 	strict       bool // documents plain JSON only
 	gitBash      bool // runs commands with bash on Windows, not PowerShell
 	namesShell   bool // must be told to use PowerShell
 
+	program  string // tells the version, if a hook depends on it
 	nextStep string
 }
 
 var layouts = map[string]layout{
 	"claude-code": {
 		userDir: ".claude", userFile: "settings.json", dirVariable: "CLAUDE_CONFIG_DIR",
-		projectFile: ".claude/settings.local.json", http: true, strict: true, gitBash: true,
+		projectFile: ".claude/settings.local.json", strict: true, gitBash: true, program: "claude",
 	},
 	"codex": {
 		userDir: ".codex", userFile: "hooks.json", dirVariable: "CODEX_HOME",
 		projectFile: ".codex/hooks.json", strict: true,
-		nextStep: "Codex skips new or changed hooks until you trust them: type /hooks in Codex and trust each one.",
+		nextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
+			"Start Codex, type /hooks and trust each one.",
 	},
 	"gemini-cli": {
 		userDir: ".gemini", userFile: "settings.json", homeVariable: "GEMINI_CLI_HOME",
@@ -96,14 +97,8 @@ func Locate(tool, project string, getenv func(string) string) (*Target, error) {
 	return t, err
 }
 
-// UsesHTTP reports whether the installed hooks name the adapter's address.
-func (t *Target) UsesHTTP() bool { return t.http }
-
 // notes returns what the user needs to know after installing.
-func (t *Target) notes(d *document, f file) (notes []string) {
-	if t.http && !t.windows && f.mode&0o044 != 0 {
-		notes = append(notes, "The file holds the key for posting hooks. On a shared machine, run: "+t.commandLine([]string{"chmod", "600", t.Path}))
-	}
+func (t *Target) notes(d *document) (notes []string) {
 	if t.strict && !d.root.value.IsStandard() {
 		notes = append(notes, "Warning: the file has comments or trailing commas, which "+t.Tool.Title+" may reject.")
 	}

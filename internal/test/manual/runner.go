@@ -64,6 +64,7 @@ type Runner struct {
 func NewRunner(t *testing.T, env ...string) *Runner {
 	r := &Runner{T: t, Dir: t.TempDir(), ports: map[string]string{}, StopRelay: func() {}}
 	r.Save("bin/sluice", programScript)
+	r.Save("bin/claude", "#!/bin/sh\necho 2.1.358\n") // "adapter install" must not run the machine's own
 	r.Env = []string{"TEST_BINARY=" + cmdtest.Binary(t), "HOME=" + r.Dir, "PATH=" + r.Dir + "/bin:" + os.Getenv("PATH")}
 	defaults := []string{
 		"AEP_HOST=127.0.0.1", "AEP_PORT=8787", "SLUICE_ADMIN=127.0.0.1:8788", "SLUICE_URL=http://127.0.0.1:8787",
