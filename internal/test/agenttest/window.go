@@ -30,14 +30,19 @@ const codexReview = "Hooks need review"
 func (w *World) Window(tool Tool, project string, args ...string) *Window {
 	w.Helper()
 	win := w.OpenWindow(tool, project, args...)
-	if tool.Name == Codex.Name && w.Exists(".codex/hooks.json") && w.Read(".codex/hooks.json") != w.trustedHooks {
+	if hooks := w.codexHooks(project); tool.Name == Codex.Name && hooks != "" && hooks != w.trustedHooks {
 		win.AwaitText(codexReview)
 		win.Press("2", "Enter")
 		w.Await("the end of Codex's review", func() bool { return !win.Shows(codexReview) })
-		w.trustedHooks = w.Read(".codex/hooks.json")
+		w.trustedHooks = hooks
 	}
 	win.AwaitText(tool.ready)
 	return win
+}
+
+// codexHooks returns the text of the hook files that Codex reads in a project.
+func (w *World) codexHooks(project string) string {
+	return w.Shell(`cat "${CODEX_HOME:-.codex}/hooks.json" ` + project + `/.codex/hooks.json 2>/dev/null || true`)
 }
 
 // OpenWindow is like Window, but neither waits nor answers anything.

@@ -2,6 +2,7 @@ package agenttest
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http/httptest"
@@ -24,6 +25,9 @@ const (
 	relayAddr = "127.0.0.1:8787"
 )
 
+// StateDir is the adapter's state directory, below the home directory.
+const StateDir = ".local/state/sluice/adapter"
+
 // Projects are the git repositories in the home directory, on the branch main.
 var Projects = []string{"shop", "blog", "wiki"}
 
@@ -43,7 +47,7 @@ type World struct {
 	processes    []*Process
 	sessions     []string // that NextSession has returned
 	awaited      []string // the events that AwaitEvent has returned
-	trustedHooks string   // the hooks.json that Codex trusts
+	trustedHooks string   // the codexHooks that Codex trusts
 }
 
 func newWorld(t *testing.T, root string) *World {
@@ -170,6 +174,14 @@ func (w *World) Install(tool Tool, flags ...string) string {
 	return w.Sluice(append([]string{"adapter", "install", tool.Name, "--yes"}, flags...)...)
 }
 
+// KillAdapter sends SIGKILL to the running adapter.
+func (w *World) KillAdapter() {
+	w.Helper()
+	var running struct{ PID int }
+	w.must(json.Unmarshal([]byte(w.Read(StateDir+"/running.json")), &running))
+	w.kill(running.PID)
+}
+
 // StartRelay starts the relay again after Relay.Kill, with more flags for "sluice serve".
 func (w *World) StartRelay(flags ...string) {
 	w.Helper()
@@ -219,6 +231,6 @@ func (w *World) explainFailure() {
 		out, _ := w.TrySluice(args...)
 		w.Logf("sluice %s:\n%s", args[0], out)
 	}
-	log, _ := os.ReadFile(w.Path(".local/state/sluice/adapter/adapter.log"))
+	log, _ := os.ReadFile(w.Path(StateDir + "/adapter.log"))
 	w.Logf("adapter.log:\n%s", log)
 }

@@ -11,12 +11,12 @@ import (
 
 // installAsReleased writes the files that "install" of the release 54ad843 wrote.
 func installAsReleased(w *agenttest.World, tool agenttest.Tool) {
-	const key, stateDir = "HOOKKEYOFTHERELEASE234567A", ".local/state/sluice/adapter"
-	w.Write(stateDir+"/settings.json", fmt.Sprintf(`{"url": %q, "token": %q, "listen": "127.0.0.1:8790", "hook_key": %q,
+	const key = "HOOKKEYOFTHERELEASE234567A"
+	w.Write(agenttest.StateDir+"/settings.json", fmt.Sprintf(`{"url": %q, "token": %q, "listen": "127.0.0.1:8790", "hook_key": %q,
 		"capture": "metadata", "attention_capture": "redacted", "question_timeout": "1m"}`, agenttest.RelayURL, agenttest.Token, key))
 
 	program := strings.TrimSpace(w.Shell("command -v sluice"))
-	command := fmt.Sprintf(`"type": "command", "command": "%s adapter hook %s --state-dir %s"`, program, tool.Name, w.Path(stateDir))
+	command := fmt.Sprintf(`"type": "command", "command": "%s adapter hook %s --state-dir %s"`, program, tool.Name, w.Path(agenttest.StateDir))
 	names := "SessionEnd UserPromptSubmit Stop PreToolUse PostToolUse PermissionRequest SubagentStart SubagentStop PostCompact "
 	file, handler := ".codex/hooks.json", command
 	if tool.Name == agenttest.ClaudeCode.Name {

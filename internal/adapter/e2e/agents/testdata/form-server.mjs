@@ -1,6 +1,7 @@
 // An MCP server on standard input and output. Its one tool asks the user to fill in a form.
 import { createInterface } from "node:readline";
 
+/** @param {object} message */
 const send = (message) => console.log(JSON.stringify({ jsonrpc: "2.0", ...message }));
 const form = {
   message: "Which region?",
