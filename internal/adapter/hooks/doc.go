@@ -16,6 +16,9 @@
 //
 // # Additions to Annex A
 //
+// A permission's prompt never has the content of a file, and its payload says
+// where the command is in the prompt ([aep.Prompt]).
+//
 // The mapper supplies the start of a session or run that began before the
 // adapter did. A session that resumes after its end continues as ID.2, ID.3 and
 // so on, because AEP allows only one session.ended. What a user types into the

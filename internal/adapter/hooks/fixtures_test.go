@@ -44,6 +44,7 @@ func wantPinned(t *testing.T, d Draft, level string, want []byte) {
 	t.Helper()
 	data := published(d, level)
 	delete(data, "expires_at") // the fixtures have no clock
+	delete(data, "command")    // an addition, which prompt_test.go covers
 	wantJSON(t, data, string(want))
 }
 

@@ -142,7 +142,7 @@ func openCodeMessage(c *call) {
 func openCodeAsked(c *call) {
 	name, patterns := c.name("permission"), member[[]string](c.payload, "patterns")
 	c.ask(&question{topic: "permission " + c.name("id")}, name, object{
-		"kind": "permission", "prompt": "Permission requested: " + name + " — " + strings.Join(patterns, ", "),
+		"kind": "permission", "prompt": promptFor(name, strings.Join(patterns, ", ")),
 	})
 }
 

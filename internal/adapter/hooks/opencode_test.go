@@ -66,6 +66,6 @@ func TestOpenCodePermissions(t *testing.T) {
 		r.expect(r.bus("permission.replied", `"permissionID":"p"`), "")
 	}
 	shown := r.expect(r.bus("permission.asked", `"id":"q","permission":"bash","patterns":["ls"]`), "attention.requested")
-	wantJSON(t, shown.Data, `{"kind":"permission","prompt":"Permission requested: bash — ls","respond_via":["oob"]}`)
+	wantJSON(t, shown.Data, `{"kind":"permission","prompt":"Permission requested: bash — ls","command":{"start":29,"end":31},"respond_via":["oob"]}`)
 	r.expect(r.bus("permission.replied", `"requestID":"q"`), "attention.resolved")
 }

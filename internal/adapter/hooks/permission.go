@@ -54,23 +54,3 @@ func (a answer) permission() (allowed bool, guidance string, err error) {
 	}
 	return option == "allow", text, nil
 }
-
-func (c *call) permissionPrompt() string {
-	prompt, input := "Permission requested: "+c.toolName(), c.child("tool_input")
-	if len(input) == 0 {
-		return prompt
-	}
-	if member[bool](input, "dangerouslyDisableSandbox") {
-		prompt += " outside the sandbox"
-	}
-	target := cmp.Or(input.text("command"), input.text("file_path"), input.text("notebook_path"),
-		input.text("url"), input.text("plan"))
-	// Any argument of an unfamiliar tool may matter to the decision.
-	if target == "" || strings.HasPrefix(c.toolName(), "mcp__") {
-		return prompt + " — " + string(c.payload["tool_input"])
-	}
-	if description := input.text("description"); description != "" {
-		target += " (" + description + ")"
-	}
-	return prompt + " — " + target
-}

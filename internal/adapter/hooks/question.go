@@ -6,6 +6,8 @@ import (
 	"errors"
 	"slices"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 const (
@@ -106,6 +108,9 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 		data["expires_at"] = c.now.Add(wait).UTC().Format(time.RFC3339)
 	} else {
 		data["respond_via"], q.decide = []any{"oob"}, nil
+	}
+	if p, ok := data["prompt"].(aep.Prompt); ok {
+		p.Put(data)
 	}
 	prompt, _ := data["prompt"].(string)
 	data["prompt"] = cmp.Or(prompt, c.mapper.tool.Name+" requests input")

@@ -173,10 +173,3 @@ func TestElicitationAnsweredInTheTool(t *testing.T) {
 	r.expect(r.fire("ElicitationResult", accepted), "")
 	r.expect(r.fire("ElicitationResult", `"mcp_server_name":"web","action":"cancel"`), "attention.resolved")
 }
-
-func TestPromptSaysThatACommandLeavesTheSandbox(t *testing.T) {
-	c := call{payload: payload{"tool_name": encode("Bash"), "tool_input": encode(object{"command": "make", "dangerouslyDisableSandbox": true})}}
-	if got := c.permissionPrompt(); got != "Permission requested: Bash outside the sandbox — make" {
-		t.Error(got)
-	}
-}

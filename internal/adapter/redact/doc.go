@@ -9,6 +9,10 @@
 // The level of each member comes from [aep.FieldLevel]. Long content is
 // truncated at every level, so that a relay accepts the event.
 //
+// A secret is recognized by its name (names.go, assignment.go), by its place in
+// a command line or connection string (programs.go, rules.go), or by its form
+// (forms.go). The search takes time in proportion to the text.
+//
 // Patterns cannot find every secret: an encoded one, or a password in prose,
 // passes unless it is listed in [Options].
 //
@@ -25,4 +29,9 @@
 //   - REDACT-4 Truncation never keeps part of a match.
 //   - REDACT-5 Patterns search a bounded prefix of each member, however large
 //     it is.
+//   - REDACT-6 A command keeps what says where it acts: hosts, paths and other
+//     users' homes.
+//   - REDACT-7 The place of a permission's command is right in the prompt as it
+//     is sent, whatever the description says. A command that is cut, or whose
+//     hidden secret may be more than data to a shell, is marked incomplete.
 package redact

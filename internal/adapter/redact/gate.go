@@ -43,7 +43,7 @@ func (r *Redactor) Data(e Event, level aep.Level) map[string]any {
 		g.addToolContent(out, name)
 	}
 	if e.Type == "attention.requested" && e.Data["kind"] == "permission" && level != aep.LevelMetadata {
-		g.warnOfHiddenText(out)
+		g.permissionPrompt(out)
 	}
 	return out
 }
@@ -53,18 +53,6 @@ type gate struct {
 	Event
 	redactor *Redactor
 	level    aep.Level
-}
-
-// warnOfHiddenText marks a prompt that lost more than the user's home directory.
-// Even a plain word can be a command, as in "TOKEN= reboot". The warning comes
-// first, because clients shorten long prompts.
-func (g *gate) warnOfHiddenText(out map[string]any) {
-	original, _ := g.Data["prompt"].(string)
-	shown, _ := out["prompt"].(string)
-	dir := g.redactor.home
-	if shown != original && (dir == "" || shown != strings.ReplaceAll(original, dir, replacements[home])) {
-		out["prompt"] = "[WARNING: hidden text may run commands] " + shown
-	}
 }
 
 func (g *gate) addToolContent(out map[string]any, name string) {

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // class is what a rule finds. Where matches overlap, the lowest class wins.
@@ -20,75 +21,78 @@ var replacements = [...]string{secret: "[REDACTED:secret]", home: "~", pii: "[RE
 // rule finds one kind of sensitive text.
 type rule struct {
 	class   class
-	hints   []string       // every match contains one of these, ignoring case
-	pattern *regexp.Regexp // group 1 is replaced
+	hints   []string              // every match contains one of these, ignoring case
+	pattern func() *regexp.Regexp // group 1 is replaced
+	accept  func(string) bool     // if set, it must accept group 1
 }
 
 func newRule(c class, hints, pattern string) rule {
-	return rule{c, strings.Fields(hints), regexp.MustCompile(pattern)}
+	return rule{class: c, hints: strings.Fields(hints), pattern: lazy(pattern)}
 }
 
-// mayMatch is a cheap test that spares most texts the regular expression.
-func (r rule) mayMatch(lower string) bool {
-	return slices.ContainsFunc(r.hints, func(hint string) bool { return strings.Contains(lower, hint) })
+func (r rule) only(accept func(string) bool) rule {
+	r.accept = accept
+	return r
+}
+
+// lazy compiles a pattern at its first use, because every hook starts the
+// program and few of those starts redact anything.
+func lazy(pattern string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
+}
+
+// find appends the matches in s. The hints spare most texts the pattern.
+func (r rule) find(found []match, s, lower string) []match {
+	if !slices.ContainsFunc(r.hints, func(hint string) bool { return strings.Contains(lower, hint) }) {
+		return found
+	}
+	for _, m := range r.pattern().FindAllStringSubmatchIndex(s, -1) {
+		if r.accept == nil || r.accept(s[m[2]:m[3]]) {
+			found = append(found, match{m[2], m[3], r.class})
+		}
+	}
+	return found
 }
 
 const (
-	credentialHints = "pass secret key token credential"
-	credentialName  = `(?:pass(?:word|wd|phrase)|secret|(?:api|access|private|secret)[_-]?key|token|credentials?)`
-	// These further names mark a credential only as the key of an object.
-	credentialKeyHints = credentialHints + " authorization cookie"
-	credentialKeyName  = `(?:` + credentialName + `|secrets|passwords|authorization|cookie)`
-
-	assignment = `\s*[=:][=>]*\s*`
-	quoted     = `"(?:[^"\\\n]|\\.)*"|\\"[^"\n]*"|'[^'\n]*'`
-	// credentialValue is a quoted string, which may contain spaces, or a word.
-	credentialValue = `((?:` + quoted + `|\S)\S*)`
+	quoted = `"(?:[^"\\\n]|\\.)*"|\\"[^"\n]*"|'[^'\n]*'`
+	// argument is a quoted string or a plain word.
+	argument = `(` + quoted + `|[^\s"';|&]+)`
 	// wordStart also accepts an escaped line break or tab in embedded JSON.
 	wordStart = `(?:\b|\\[nrt])`
+	// readsSecret is a command that takes a secret from its standard input.
+	readsSecret = `(?:--(?:password-stdin|with-token|with-api-key|passphrase-fd)|sudo +-[a-zA-Z]*S|chpasswd|passwd|kinit|secrets? +(?:set|put|create))\b`
 
 	// closers completes a JWT, URL password or quoted value that continues
 	// past the searched prefix of a text, so that it still matches (REDACT-4).
 	closers = `x.x.x@"'`
 )
 
-var (
-	credentialKey  = newRule(secret, credentialKeyHints, `(?i)(`+credentialKeyName+`)$`)
-	credentialFlag = regexp.MustCompile(`(?i)^--?[\w-]*` + credentialName + `$`)
-)
-
-var secretRules = []rule{
-	newRule(secret, "-----begin", `(?s)(-----BEGIN [A-Z0-9 ]+-----.*?(?:-----END [A-Z0-9 ]+-----|$))`),
-	newRule(secret, "akia asia", `(A[KS]IA[0-9A-Z]{16})`),
+// placeRules find secrets by their place in headers, connection strings,
+// statements and pipelines.
+var placeRules = []rule{
 	// In lower case, "bearer" before a short word is prose.
-	newRule(secret, "bearer", `(Bearer\s+[^\s"']+|(?i:bearer)\s+[\w.~+/=-]{8,})`),
-	newRule(secret, "authorization", `(?i)authorization[\\"']*\s*[=:][\s\\"']*((?:[a-z]+ +)?[^\s"']+)`),
-	newRule(secret, "cookie:", `(?i)cookie: *([^\s=]+=[^\s']*(?: [^\s=]+=[^\s']*)*)`),
-	// The repetition covers nested keys, as in YAML's "secret:\n  token: x".
-	newRule(secret, credentialHints, `(?i)`+credentialName+assignment+`((?:\S*`+credentialName+assignment+`)*`+credentialValue+`)`),
-	newRule(secret, credentialHints, `--(?i)[\w-]*`+credentialName+` +`+credentialValue),
-	// A flag and its value in a list of arguments.
-	newRule(secret, credentialHints, `["']-(?i)[\w-]*`+credentialName+`\\?["']\s*,\s*(`+quoted+`)`),
-	// After a quoted key, the rest of a compact JSON text stays readable.
-	newRule(secret, credentialKeyHints, `(?i)`+credentialKeyName+`[\\"'\]]+`+assignment+`(`+quoted+`|\{[^}]*\}?|\[[^\]]*\]?|\S+)`),
-	newRule(secret, "eyj", `(eyJ[\w-]*(?:\.[\w-]*){2,})`),
-	newRule(secret, "://", `://[^\s/:]*:([^\s/]+)@`),
-	newRule(secret, "curl", `\s(?:-u|--user)[ =]?[^\s:]+:(\S+)`),
-	newRule(secret, "hooks.slack.com", `hooks\.slack\.com/([\w/]+)`),
-	newRule(secret, "ghp_ gho_ ghu_ ghs_ ghr_ github_pat_ glpat- xox aiza",
-		`((?:gh[pousr]_|github_pat_|glpat-|xox[a-z]-|AIza)[\w-]{10,})`),
-	newRule(secret, "sk- k_live_ k_test_ npm_ hf_",
-		wordStart+`((?:sk-|[sr]k_(?:live|test)_)[\w-]{16,}|(?:npm|hf)_[A-Za-z0-9]{30,})`),
-}
+	newRule(secret, "bearer", `(Bearer\s+[^\s"']*[^\s"'\\]|(?i:bearer)\s+[\w.~+/=-]{8,})`).only(isLiteral),
+	newRule(secret, "authorization", `(?i)authorization[\\"']*\s*[=:][\s\\"']*((?:[a-z-]+ +)?[^\s"']*[^\s"'\\])`).only(isLiteral),
+	newRule(secret, "cookie:", `(?i)cookie: *([^\s=]+=(?:"[^\s"]+"|[^\s'"])*(?: [^\s=]+=(?:"[^\s"]+"|[^\s'"])*)*)`),
 
-var homeRule = newRule(home, "/home/ users",
-	`(?:^|[^\w.]|\\[nrt])((?:/home/|/Users/|(?i:[a-z]:[\\/]+users[\\/]+))[\pL\pN_.@-]+)`)
+	newRule(secret, "://", `://[^\s/:"]*:([^\s/"]+)@`).only(isLiteral),
+	// A password with a slash in it, unlike a port with a path after it.
+	newRule(secret, "://", `://[\w.-]+:(\d*[^\s\d/@":$][^\s/@":]*/[^\s@":]*)@`),
+	newRule(secret, "://", `://([\w-]{16,}):?(?:x-oauth-basic)?@`).only(looksRandom),
+	newRule(secret, "@tcp( @unix(", `\w:([^\s:"']+)@(?:tcp|unix)\(`).only(isLiteral),
+	newRule(secret, "jdbc:oracle", `jdbc:oracle:\w+:\w+/([^\s@]+)@`).only(isLiteral),
 
-var piiRules = []rule{
-	newRule(pii, "@", `([\pL\pN_.%+-]+@[\pL\pN.-]+\.\pL{2,})`),
-	// A phone number needs a prefix or the usual grouping, which dates,
-	// versions, IP addresses and timestamps do not have.
-	newRule(pii, "+", `(\+\d(?:[ ().-]{0,2}\d){7,14})`),
-	newRule(pii, "0 1 2 3 4 5 6 7 8 9",
-		`((?:\(\d{2,4}\) ?\d{3,4}[ .-]?\d{4}|\b\d{3}[ .-]\d{3}[ .-]\d{4}|\b0[1-9]\d{1,3}[ /]\d{3,4} ?\d{3,4})\b)`),
+	newRule(secret, "identified", `(?i)\bidentified +(?:with +\w+ +)?by +(?:password +)?`+argument).only(isLiteral),
+	newRule(secret, "password", `(?i)(?:\s|=)password(?: +|\()(\\?'[^'\n]*')`).only(isLiteral),
+	newRule(secret, "password", `\blogin\s+\S+\s+password\s+`+argument).only(isLiteral), // .netrc
+	newRule(secret, "requirepass masterauth", `\b(?:requirepass|masterauth) +`+argument).only(isLiteral),
+	newRule(secret, "</", `(?i)<[\w:-]*(?:password|passphrase|secret|token|api_?key)>([^<]+)</`).only(isLiteral),
+	newRule(secret, "--from-literal", `--from-literal[= ]["']?[\w.-]+=(`+quoted+`|[^\s"']+)`).only(isLiteral),
+	newRule(secret, "_user change_password", `rabbitmqctl +(?:add_user|change_password|authenticate_user) +\S+ +`+argument).only(isLiteral),
+	newRule(secret, "htpasswd", `htpasswd +-[a-zA-Z]*b[a-zA-Z]* +(?:[^\s;|&<>]+ +){1,4}(`+quoted+`|[^\s"';|&<>]+)`).only(isLiteral),
+	newRule(secret, "wpa_passphrase", `wpa_passphrase +(?:`+quoted+`|\S+) +`+argument).only(isLiteral),
+	newRule(secret, "vault login", `vault login +([^\s"';|&=-][^\s"';|&=]*)(?:\s|$)`).only(isLiteral),
+	newRule(secret, "echo printf", `\b(?:echo|printf) +(?:-\w+ +|["']?%s(?:\\n)?["']? +)?`+argument+` *\|(?:[^|;&\n]*? )?`+readsSecret).only(isLiteral),
+	newRule(secret, "<<<", readsSecret+`[^|;&\n<]*<<< *`+argument).only(isLiteral),
 }

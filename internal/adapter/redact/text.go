@@ -2,7 +2,6 @@ package redact
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -27,55 +26,72 @@ type Options struct {
 
 // Redactor applies the redaction rules and capture levels. It is immutable.
 type Redactor struct {
-	rules   []rule
 	secrets []string
-	home    string
+	homes   []string // the user's home directory, plain and as in JSON
+	keepPII bool
 }
+
+// kind says how much of a text its reader needs.
+type kind uint8
+
+const (
+	prose   kind = iota
+	command      // keeps hosts, paths and other users' homes
+)
 
 // New returns a Redactor. It ignores blank secrets.
 func New(o Options) *Redactor {
-	r := &Redactor{rules: append(slices.Clone(secretRules), homeRule)}
-	if dir := strings.ToValidUTF8(strings.TrimRight(o.Home, `/\`), "\uFFFD"); dir != "" {
-		r.home = dir
-		r.rules = append(r.rules, newRule(home, strings.ToLower(dir), `(`+regexp.QuoteMeta(dir)+`)(?:$|[^\w-])`))
-	}
-	if !o.KeepPII {
-		r.rules = append(r.rules, piiRules...)
-	}
+	r := &Redactor{keepPII: o.KeepPII, homes: spellings(strings.ToValidUTF8(strings.TrimRight(o.Home, `/\`), "\uFFFD"))}
 	for _, s := range o.Secrets {
-		if s = strings.TrimSpace(s); s != "" {
-			escaped := encode(s) // prompts may embed a tool's JSON input
-			r.secrets = append(r.secrets, s, string(escaped[1:len(escaped)-1]))
-		}
+		r.secrets = append(r.secrets, spellings(strings.TrimSpace(s))...)
 	}
-	r.secrets = slices.Compact(r.secrets)
 	return r
+}
+
+// spellings returns s, and s as a prompt with a tool's JSON input has it.
+func spellings(s string) []string {
+	if s == "" {
+		return nil
+	}
+	escaped := encode(s)
+	return slices.Compact([]string{s, string(escaped[1 : len(escaped)-1])})
 }
 
 // Text returns s without secrets, home paths and personal data. Whatever
 // follows the first 8 KiB of s is replaced with "[TRUNCATED]".
-func (r *Redactor) Text(s string) string { return r.text(s, maxTextBytes) }
+func (r *Redactor) Text(s string) string { return r.text(s, maxTextBytes, prose) }
 
 // code is Text for a member of level metadata. It ignores configured secrets
 // short enough to occur by chance in a timestamp or a word of the protocol.
 func (r *Redactor) code(s string) string {
 	const minBytes = 13
-	long := slices.DeleteFunc(slices.Clone(r.secrets), func(v string) bool { return len(v) < minBytes })
-	return (&Redactor{rules: r.rules, secrets: long}).Text(s)
+	long := *r
+	long.secrets = slices.DeleteFunc(slices.Clone(r.secrets), func(v string) bool { return len(v) < minBytes })
+	return long.Text(s)
 }
 
-// text redacts the first limit bytes of s.
-func (r *Redactor) text(s string, limit int) string {
-	end := min(max(limit, 0), len(s))
+// text redacts the first limit bytes of s. A nil Redactor only cuts.
+func (r *Redactor) text(s string, limit int, k kind) string {
+	matches, end := r.search(s, limit, k)
+	return replace(s, matches, end)
+}
+
+// search returns where s is cut, and the ordered matches that start before.
+func (r *Redactor) search(s string, limit int, k kind) (matches []match, end int) {
+	end = min(max(limit, 0), len(s))
 	for end > 0 && end < len(s) && !utf8.RuneStart(s[end]) {
 		end--
 	}
+	if r == nil {
+		return nil, end
+	}
+	return slices.DeleteFunc(merge(r.find(s, end, k)), func(m match) bool { return m.start >= end }), end
+}
+
+func replace(s string, matches []match, end int) string {
 	var out strings.Builder
 	done := 0
-	for _, m := range merge(r.find(s, end)) {
-		if m.start >= end {
-			break
-		}
+	for _, m := range matches {
 		out.WriteString(s[done:m.start])
 		out.WriteString(replacements[m.class])
 		done = min(m.end, end)
@@ -94,7 +110,7 @@ type match struct {
 }
 
 // find returns at least the matches in s that start before end.
-func (r *Redactor) find(s string, end int) []match {
+func (r *Redactor) find(s string, end int, k kind) []match {
 	var found []match
 	for _, value := range r.secrets {
 		prefix := s[:min(len(s), end+len(value))]
@@ -111,15 +127,14 @@ func (r *Redactor) find(s string, end int) []match {
 		s = s[:end+lookaheadBytes] + closers
 	}
 	lower := strings.ToLower(s)
-	for _, rule := range r.rules {
-		if !rule.mayMatch(lower) {
-			continue
-		}
-		for _, m := range rule.pattern.FindAllStringSubmatchIndex(s, -1) {
-			found = append(found, match{m[2], m[3], rule.class})
+	for _, rules := range [][]rule{formRules, placeRules} {
+		for _, rule := range rules {
+			found = rule.find(found, s, lower)
 		}
 	}
-	return found
+	found = findArguments(findAssignments(found, s), s)
+	found = findManifestData(findNamedValues(found, s, lower), s, lower)
+	return r.findPersonal(found, s, lower, k)
 }
 
 // merge sorts matches and joins those that overlap.

@@ -14,11 +14,12 @@ func TestTextReplacesSensitiveParts(t *testing.T) {
 		`{\"token\": \"a b\"} sent`:         `{\"token\": §} sent`,
 		`env["API_KEY"] = 'a b'`:            `env["API_KEY"] = §`,
 		`token := "abc"`:                    `token := §`,
-		"secret:\n  db_password: abc\nnext": "secret:\n  §\nnext",
+		"secret:\n  db_password: abc\nnext": "secret:\n  db_password: §\nnext",
 		`AWS_SECRET_ACCESS_KEY=a/b aws`:     `AWS_SECRET_ACCESS_KEY=§ aws`,
 		`token: Bearer abc`:                 `token: §`,
 		`login --password abc -v`:           `login --password § -v`,
 		`psql postgres://me:p@ss@db/x`:      `psql postgres://me:§@db/x`,
+		`amqp://me:a/b@mq`:                  `amqp://me:§@mq`,
 		`curl -u me:abc x`:                  `curl -u me:§ x`,
 		`-H 'Authorization: Basic YTpi' x`:  `-H 'Authorization: §' x`,
 		`-H 'Cookie: a=b; c=d' x`:           `-H 'Cookie: §' x`,
@@ -60,7 +61,7 @@ func TestTruncationKeepsNoPartOfASecret(t *testing.T) {
 		`token="Z Z ` + long + `"`, "db://me:" + long + "@host", "-----BEGIN KEY-----\n" + long,
 	} {
 		for limit := range 30 {
-			got := r.text("é "+s+" and some more words", limit)
+			got := r.text("é "+s+" and some more words", limit, prose)
 			if strings.Contains(got, "Z") || !utf8.ValidString(got) || !strings.HasSuffix(got, truncated) {
 				t.Errorf("%.20q cut at %d: %q", s, limit, got)
 			}
@@ -73,9 +74,11 @@ func FuzzText(f *testing.F) {
 	r := New(Options{Home: "/srv/me", Secrets: []string{"abab"}})
 	f.Fuzz(func(t *testing.T, before, after string, limit int) {
 		in := before + " AKIAZZZZZZZZZZZZZZZZ " + after
-		got := r.text(in, limit)
-		if strings.Count(got, "Z") > strings.Count(before+after, "Z") || utf8.ValidString(in) && !utf8.ValidString(got) {
-			t.Errorf("%q cut at %d: %q", in, limit, got)
+		for _, k := range []kind{prose, command} {
+			got := r.text(in, limit, k)
+			if strings.Count(got, "Z") > strings.Count(before+after, "Z") || utf8.ValidString(in) && !utf8.ValidString(got) {
+				t.Errorf("%q cut at %d: %q", in, limit, got)
+			}
 		}
 	})
 }
@@ -88,6 +91,8 @@ func BenchmarkText(b *testing.B) {
 		"open-quotes": strings.Repeat(`token="a\" token=\' `, 1<<16),
 		"nested-keys": strings.Repeat("token:", 1<<17),
 		"near-misses": strings.Repeat("eyJa@--://a:", 1<<16),
+		"flags":       strings.Repeat(`curl,"-u,"mysql"-p1:2"`, 1<<15),
+		"addresses":   strings.Repeat("a@b.cd,", 1<<16),
 	} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

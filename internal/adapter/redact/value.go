@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"strings"
 )
 
 const (
@@ -72,7 +71,7 @@ func (c *copier) value(v any, depth int) any {
 	}
 	switch v := generic(v).(type) {
 	case string:
-		return c.text(v)
+		return c.text(v, prose)
 	case []any:
 		return c.array(v, depth+1)
 	case map[string]any:
@@ -87,12 +86,12 @@ func (c *copier) value(v any, depth int) any {
 	}
 }
 
-func (c *copier) text(s string) string {
-	r, limit := c.redactor, min(c.left, maxTextBytes)
-	if r == nil {
-		r, limit = &Redactor{}, c.left
+func (c *copier) text(s string, k kind) string {
+	limit := c.left
+	if c.redactor != nil {
+		limit = min(limit, maxTextBytes)
 	}
-	out := r.text(s, limit)
+	out := c.redactor.text(s, limit, k)
 	c.left -= max(len(out), min(len(s), limit))
 	return out
 }
@@ -106,7 +105,7 @@ func (c *copier) array(in []any, depth int) []any {
 		}
 		s, _ := v.(string)
 		out = append(out, c.named(v, afterFlag, depth))
-		afterFlag = len(s) <= maxTextBytes && credentialFlag.MatchString(s)
+		afterFlag = flagSecrecy(s) == always
 	}
 	return out
 }
@@ -118,7 +117,13 @@ func (c *copier) object(in map[string]any, depth int) map[string]any {
 			out[truncated] = true
 			break
 		}
-		out[c.text(key)] = c.named(in[key], isCredential(key), depth)
+		name := c.text(key, prose)
+		if s, isText := in[key].(string); isText && key == "command" {
+			c.left -= valueBytes
+			out[name] = c.text(s, command)
+		} else {
+			out[name] = c.named(in[key], isCredential(key) || isText && secrecyOf(key) == ifRandom && isName(s) && looksRandom(s), depth)
+		}
 	}
 	return out
 }
@@ -130,8 +135,4 @@ func (c *copier) named(v any, credential bool, depth int) any {
 	}
 	c.left -= len(replacements[secret])
 	return replacements[secret]
-}
-
-func isCredential(name string) bool {
-	return credentialKey.mayMatch(strings.ToLower(name)) && credentialKey.pattern.MatchString(name)
 }

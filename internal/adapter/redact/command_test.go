@@ -1,0 +1,181 @@
+package redact
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+const promptStart = "Permission requested: Bash — "
+
+// ask returns the prompt that a reader decodes for a command and a description.
+func ask(command, description string, level aep.Level) aep.Prompt {
+	data := map[string]any{"kind": "permission"}
+	aep.Prompt{Before: promptStart, Command: command, After: description}.Put(data)
+	sent := New(Options{Home: "/home/me"}).Data(Event{Type: "attention.requested", Data: data}, level)
+	return aep.ReadPrompt(generic(json.RawMessage(encode(sent))).(map[string]any))
+}
+
+func lines(text string) []string { return strings.Split(strings.TrimSpace(text), "\n") }
+
+// checkHidden plants a value at each § and wants exactly that value hidden.
+func checkHidden(t *testing.T, value, commands string) {
+	t.Helper()
+	short := strings.NewReplacer(replacements[secret], "§", `"§"`, "§", `'§'`, "§")
+	for _, line := range lines(commands) {
+		line = strings.ReplaceAll(line, "↵", "\n")
+		got := ask(strings.ReplaceAll(line, "§", value), "", aep.LevelRedacted)
+		if short.Replace(short.Replace(got.Command)) != short.Replace(line) || got.Incomplete {
+			t.Errorf("%q is asked as %v", line, got)
+		}
+	}
+}
+
+// weakPassword has nothing but its name or place to be recognized by.
+func weakPassword() string { return strings.Repeat(strings.ToLower(rand.Text()[:1]), 2) + "word" }
+
+func TestSecretsAreFoundByName(t *testing.T) {
+	checkHidden(t, weakPassword(), `
+DB_PASS=§ MYSQL_PWD=§ SECRET_KEY_BASE=§ ENCRYPTION_KEY=§ SENTRY_TOKEN_READ=§ ./run
+PGPASSWORD='§' SSHPASS="§" REDISCLI_AUTH=§ STRIPE_KEY=§ GH_PAT=§ ADMIN_PW=§ PASS=§ DB_PASSWORD2=§ ./run
+export APP_SECRET=§; make
+docker run -e "DB_PASS=§" -e smtpPass=§ app
+java -Dspring.datasource.password=§ -jar app.jar
+curl -H "X-Api-Key: §" -H 'PRIVATE-TOKEN:§' https://example.com
+curl "https://example.com/?access_token=§&page=2"
+run 'Server=db;Uid=sa;Pwd=§;Database=shop' 'AccountName=a;AccountKey=§;Suffix=b'
+tool --db-pass § --client-secret=§ -storepass § --token \↵  § -v
+{"env":{"DB_PASS":"§"},"argv":["--api-key","§","-v"],"next":1}
+[{"name":"DB_PASS","value":"§"},{"name":"MODE","value":"fast"}]
+aws configure set aws_secret_access_key § && npm config set _authToken §
+echo '<password>§</password>'
+$env:DB_PASS = "§"`)
+	checkHidden(t, "a1b2"+rand.Text(), `
+KEY=§ tool --key § --auth=§
+vault write auth/approle/login secret_id=§
+curl https://example.com/v1?key=§`)
+}
+
+func TestSecretsAreFoundByPlace(t *testing.T) {
+	checkHidden(t, weakPassword(), `
+mysql -u root -p§ shop
+/usr/bin/mysqldump -h db \↵ -p'§' shop; mkdir -pv out
+mysql -e "use a; select 1" -p§
+ssh db1 'mariadb -p§'
+{"args":["mysql","-p§","shop"]}
+{"command":"cd a\nmysql -p§","n":1}
+sshpass -p § ssh -p 2222 deploy@db1.example.com
+redis-cli -h cache -a § ping
+mongosh -u admin -p § && docker login -u me -p § && az login -p §
+sqlcmd -U sa -P § && unzip -P § a.zip && 7z x -p§ a.7z
+ldapsearch -w § && ssh-keygen -N '§' && openssl enc -k § -keyout a.pem
+openssl rsa -passin §
+openssl enc -pass §
+curl -u me:§ https://example.com && curl --user "me:§" x && curl -ume:§ x
+smbclient -U me%§ //host/share
+sqlplus scott/§@db1
+htpasswd -bc users ann §
+gh secret set DEPLOY --body §
+kubectl create secret generic db --from-literal=a=§ --from-literal b=§
+echo § | docker login -u me --password-stdin
+echo '§' | sudo -S true
+sudo -S true <<< §
+psql -c "alter user a with password '§'"
+mysql -e "create user a identified by '§'"
+psql postgres://me:§@db1.example.com/shop redis://:§@cache
+run -dsn 'me:§@tcp(db:3306)/shop' jdbc:oracle:thin:scott/§@db
+echo machine example.com login me password § >> .netrc`)
+}
+
+func TestURLsThatAreSecretsKeepTheirHost(t *testing.T) {
+	checkHidden(t, "a1b2"+rand.Text(), `
+curl https://hooks.slack.com/§ https://discord.com/api/webhooks/§ https://hc-ping.com/§
+curl https://acme.webhook.office.com/webhookb2/§ https://chat.example.com/hooks/§
+curl 'https://a.blob.core.windows.net/b?sv=1&sig=§&sp=r' 'https://s3.example.com/a?X-Amz-Signature=§'
+git clone https://§@github.com/acme/shop
+SENTRY_DSN=https://§@o1.ingest.sentry.io/2 ./run`)
+}
+
+// REDACT-6
+func TestCommandKeepsWhatMustBeJudged(t *testing.T) {
+	checkHidden(t, "", `
+ssh deploy@db1.example.com 'sudo reboot'
+ssh -i key -J jump@gw.example.com -p 22 deploy@db1.example.com
+git clone git@github.com:acme/widgets.git ssh://git@example.com/a
+scp a.txt deploy@db1.example.com: && rsync -a . deploy@db1.example.com:/srv
+rm -rf /home/alice /Users/bob /home/me.old /home/mel /backup/home/me C:\Users\zoe
+rm icons/logo@2x.png /var/mail/ann@example.com logs/555-123-4567.txt sk-learn-experiments-old
+systemctl stop getty@tty1.service && npm i left-pad@1.3.0-beta.rc
+kill -9 123 456 7890; find . -size +10000000c
+PWD=/srv/app make MAX_TOKENS=100 SORT_KEY=name TOKEN_URL=https://example.com/t
+SSH_KEY=~/.ssh/id GOOGLE_APPLICATION_CREDENTIALS=/etc/gcp.json TOKEN=$CI_TOKEN ./run --password-file pw.txt
+curl -H "Authorization: Bearer $TOKEN" -u "$USER:$PASSWORD" https://example.com
+mysql -p shop; mkdir -p a; psql --no-password shop; docker run --name mysql -p3306:3306 mysql
+docker run -v /run/secret:/data app; git config credential.helper store
+git checkout 4f9c2b7e1d8a60354f9c2b7e1d8a60354f9c2b7e; grep "password:" config.yml
+aws s3api delete-object --key reports/2026-01-02.csv`)
+}
+
+func TestCommandLosesOwnHomeAndAddressesWithoutAWarning(t *testing.T) {
+	short := strings.NewReplacer(replacements[pii], "¶")
+	for in, want := range map[string]string{
+		"cc -I/home/me/inc /home/me":                      "cc -I~/inc ~",
+		"git config user.email ann@example.com":           "git config user.email ¶",
+		`git commit --author="Ann <ann@example.com>"`:     `git commit --author="Ann <¶>"`,
+		"mail -s hi ann@example.com":                      "mail -s hi ¶",
+		"ssh root@db1.example.com invite ann@example.com": "ssh root@db1.example.com invite ¶@example.com",
+		"./deploy root@db1.example.com":                   "./deploy ¶@db1.example.com",
+		"curl https://example.com/users/ann@example.com":  "curl https://example.com/users/¶@example.com",
+		"sms '+1 (555) 123-4567'":                         "sms '¶'",
+	} {
+		if got := ask(in, "", aep.LevelRedacted); short.Replace(got.Command) != want || got.Before != promptStart || got.Incomplete {
+			t.Errorf("%q is asked as %v, want %q", in, got, want)
+		}
+	}
+}
+
+// REDACT-7
+func TestCommandIsIncompleteIfHiddenTextMayRun(t *testing.T) {
+	for _, command := range []string{
+		"TOKEN=$(touch x) ls", "TOKEN=`reboot` ls", "TOKEN=a;reboot", "TOKEN=a>b ls", "eval TOKEN='a reboot'",
+		"TOKEN= reboot", "A=token: reboot", "TOKEN=Bearer reboot", "echo Bearer\nreboot", "mysql -pa|sh",
+		"echo 'token='; reboot #'", "curl https://a:b@one.example#@two.example", strings.Repeat("é", maxTextBytes),
+	} {
+		if got := ask(command, " (safe)", aep.LevelRedacted); !got.Incomplete || got.Before != incompleteWarning+promptStart || got.After != " (safe)" {
+			t.Errorf("%.40q is asked as %.200v", command, got)
+		}
+	}
+	if got := ask(strings.Repeat("x", maxFullBytes+1), "", aep.LevelFull); !got.Incomplete || !strings.HasSuffix(got.Command, truncated) {
+		t.Error("a cut at level full is not marked")
+	}
+	if got := ask("ls", "", aep.LevelMetadata); got.Command != "" {
+		t.Errorf("a placeholder has the command %q", got.Command)
+	}
+}
+
+func TestDescriptionDoesNotRepeatASecret(t *testing.T) {
+	value := weakPassword()
+	if got := ask("mysql -p"+value, " (log in with "+value+")", aep.LevelRedacted); strings.Contains(got.String(), value) {
+		t.Error(got)
+	}
+}
+
+// REDACT-7
+func FuzzDescriptionCannotChangeTheCommand(f *testing.F) {
+	f.Add("ls /home/me/😀 --token", " (x) — rm")
+	f.Add(`echo "TOKEN="`, `" `+strings.Repeat("long ", maxTextBytes/4))
+	f.Add(`curl -u "a:'" -H 'a@b.cd' {"token":[`, "-----END A-----")
+	f.Fuzz(func(t *testing.T, command, description string) {
+		if command == "" || !utf8.ValidString(command) || !utf8.ValidString(description) {
+			return // a hook's JSON cannot hold it
+		}
+		got, alone := ask(command, description, aep.LevelRedacted), ask(command, "", aep.LevelRedacted)
+		if got.After = ""; got != alone || got.Command == "" || !strings.HasSuffix(got.Before, promptStart) {
+			t.Errorf("%q with %q: %v, alone %v", command, description, got, alone)
+		}
+	})
+}
