@@ -201,6 +201,20 @@ bench/out/pebble-%/pebble:
 test-acme: $(PEBBLE) ## run the tests that need a certificate authority (builds Pebble once)
 	SLUICE_PEBBLE='$(abspath $(PEBBLE))' $(GO) test -count=1 -timeout $(TIMEOUT) -run ACME ./internal/test/edge
 
+# gitleaks, a scanner for secrets, is built once, outside go.mod and without
+# optimization. The test reads its rules from the file beside it.
+GITLEAKS_VERSION := v8.30.1
+GITLEAKS_MODULE := github.com/zricethezav/gitleaks/v8
+GITLEAKS := $(or $(SLUICE_GITLEAKS),bench/out/gitleaks-$(GITLEAKS_VERSION)/gitleaks)
+
+bench/out/gitleaks-%/gitleaks:
+	GOBIN='$(abspath $(@D))' $(GO) install -ldflags=-s -gcflags='github.com/...=-N -l -dwarf=false' $(GITLEAKS_MODULE)@$*
+	cp -f "$$($(GO) env GOMODCACHE)/$(GITLEAKS_MODULE)@$*/config/gitleaks.toml" '$(@D)'
+
+.PHONY: test-secrets
+test-secrets: $(GITLEAKS) ## compare the adapter's redaction with gitleaks (builds it once)
+	SLUICE_GITLEAKS='$(abspath $(GITLEAKS))' $(GO) test -count=1 -timeout $(TIMEOUT) -run Gitleaks ./internal/adapter/redact
+
 # SQLite's memory is outside Go's heap, where the detector does not look. Leaving
 # its translated C alone makes the stores' tests four times as fast.
 RACE := -race $(foreach p,sqlite/lib libc/...,-gcflags='modernc.org/$(p)=-race=false')
