@@ -9,7 +9,7 @@ var codex = &Tool{
 		{Name: "SessionStart", mapping: sessionStarted, Command: true},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
-		{Name: "PreToolUse", mapping: toolRequested},
+		{Name: "PreToolUse", mapping: codexToolRequested},
 		{Name: "PostToolUse", mapping: toolCompleted},
 		{Name: "PermissionRequest", mapping: permissionRequested, Blocks: true},
 		{Name: "SubagentStart", mapping: subagentStarted},

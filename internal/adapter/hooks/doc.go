@@ -23,7 +23,8 @@
 // adapter did. A session that resumes after its end continues as ID.2, ID.3 and
 // so on, because AEP allows only one session.ended. What a user types into the
 // tool's own elicitation dialog is not published. Codex's SessionEnd and
-// Interrupt hooks end the session and cancel the run.
+// Interrupt hooks end the session and cancel the run. A dialog that no hook can
+// answer is a question too, and an OpenCode run fails if an error ends it.
 //
 // # Sources
 //

@@ -1,6 +1,9 @@
 package hooks
 
-import "cmp"
+import (
+	"cmp"
+	"strings"
+)
 
 // geminiCLI is Annex A.3. No hook can answer a permission prompt.
 var geminiCLI = &Tool{
@@ -13,13 +16,56 @@ var geminiCLI = &Tool{
 		{Name: "AfterAgent", mapping: runFinished},
 		{Name: "BeforeTool", mapping: toolRequested},
 		{Name: "AfterTool", mapping: geminiToolEnded},
-		{Name: "PreCompress", mapping: sessionCompacted},
-		{Name: "Notification", mapping: notification},
+		{Name: "PreCompress", mapping: geminiCompress},
+		{Name: "Notification", mapping: geminiNotification},
 		// These carry the whole conversation, AfterModel once per streamed chunk.
 		{Name: "BeforeModel", mapping: geminiModelEvent, Optional: true},
 		{Name: "AfterModel", mapping: geminiModelEvent, Optional: true},
 		{Name: "BeforeToolSelection", mapping: geminiModelEvent, Optional: true},
 	},
+}
+
+// geminiCompress skips the automatic hooks of a run. One fires before every request
+// to the model, before Gemini CLI decides whether to compact.
+func geminiCompress(c *call) {
+	if c.text("trigger") != "auto" || c.session.Run.ID == "" {
+		sessionCompacted(c)
+	}
+}
+
+// geminiNotification adds a question to Annex A's event if a dialog opens. Dialogs
+// come one at a time, and no hook reports the answer.
+func geminiNotification(c *call) {
+	if original := c.payload; c.text("notification_type") == "ToolPermission" {
+		c.progress(func(*question) bool { return false })
+		c.show(geminiDialog)
+		c.setTopic(noticeTopic)
+		c.payload = original
+	}
+	notification(c)
+}
+
+// geminiDialog asks about the call that a dialog describes. Of an edit, it takes
+// only the path.
+func geminiDialog(c *call) {
+	details := c.child("details")
+	name, input := cmp.Or(details.text("type"), details.text("tool_name")), object{}
+	switch name {
+	case "ask_user":
+		c.ensureRun()
+		c.ask(&question{}, name, object{"kind": "input"})
+		return
+	case "exec":
+		name, input["command"] = "run_shell_command", details.text("command")
+	case "edit":
+		input["file_path"] = details.text("filePath")
+	case "mcp":
+		name = "mcp__" + details.text("serverName") + "__" + details.text("toolName")
+	case "info":
+		input["url"] = strings.Join(member[[]string](details, "urls"), " ")
+	}
+	c.payload = payload{"tool_name": encode(name), "tool_input": encode(prune(input))}
+	permissionRequested(c)
 }
 
 func geminiToolEnded(c *call) {

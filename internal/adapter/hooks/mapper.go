@@ -120,6 +120,7 @@ type call struct {
 	dir       string // where the session works
 	now       time.Time
 	result    Result
+	showOnly  bool // see show
 }
 
 // emit adds an event to the current run, after starting the session if needed.

@@ -21,8 +21,8 @@ var openCode = &Tool{
 	normalize: normalizeOpenCode,
 	Hooks: []Hook{
 		{Name: "bus", mapping: openCodeEvent},
-		{Name: "tool.before", mapping: openCodeTool(toolRequested)},
-		{Name: "tool.after", mapping: openCodeTool(toolCompleted)},
+		{Name: "tool.before", mapping: openCodeTool(openCodeToolRequested)},
+		{Name: "tool.after", mapping: openCodeTool(openCodeToolCompleted)},
 		{Name: "permission.ask", mapping: openCodePermission, Blocks: true},
 	},
 }
@@ -52,7 +52,7 @@ func openCodePermission(c *call) {
 	p := c.child("permission")
 	c.payload = payload{"tool_name": p["type"], "tool_input": encode(object{"command": p.text("title")})}
 	c.askPermission([]byte(`{"status":"allow"}`), func(string) []byte { return []byte(`{"status":"deny"}`) })
-	c.session.Questions[len(c.session.Questions)-1].topic = "permission " + p.name("id")
+	c.setTopic("permission " + p.name("id"))
 }
 
 func openCodeEvent(c *call) {
@@ -64,23 +64,33 @@ func openCodeEvent(c *call) {
 	case "session.deleted":
 		sessionEnded(c)
 	case "session.idle":
-		runFinished(c)
+		openCodeIdle(c)
 	case "session.compacted":
 		sessionCompacted(c)
 	case "session.status":
 		status := c.child("status")
+		if status.text("type") != "idle" { // the run has survived any error
+			c.session.failure = nil
+		}
 		c.emit("progress.status", status.name("type"), object{"message": status.text("message")})
 	case "session.error":
 		failure := c.child("error")
 		data := object{"type": failure.name("name"), "message": failure.child("data").text("message")}
 		c.emitOpenCode(data, "type").Severity = "error"
+		c.session.failure = &runFailure{failure.name("name"), failure.child("data").name("message")}
 	case "message.updated":
 		openCodeMessage(c)
 	case "permission.updated": // the permission.ask hook has announced it
 	case "permission.asked":
 		openCodeAsked(c)
 	case "permission.replied":
-		openCodeReplied(c)
+		c.resolveTopic("permission "+cmp.Or(c.name("permissionID"), c.name("requestID")), "answered")
+	case "question.asked":
+		openCodeQuestion(c)
+	case "question.replied":
+		c.resolveTopic("question "+c.name("requestID"), "answered")
+	case "question.rejected":
+		c.resolveTopic("question "+c.name("requestID"), "dismissed")
 	case "todo.updated":
 		openCodeTodos(c)
 	case "file.edited":
@@ -131,6 +141,7 @@ func openCodeMessage(c *call) {
 		data := object{"role": info.name("role"), input: tokens.count("input"), output: tokens.count("output")}
 		c.emitOpenCode(data, "role", input, output).Severity = "debug"
 	case s.Run.ID == "":
+		s.failure = nil
 		runStarted(c)
 	case !slices.Contains(s.Turns, c.turn()): // it steers the open run
 		s.Turns = appendBounded(s.Turns, c.turn(), maxTurns)
@@ -146,13 +157,57 @@ func openCodeAsked(c *call) {
 	})
 }
 
-// openCodeReplied closes a question that the user answered in OpenCode.
-func openCodeReplied(c *call) {
-	topic := "permission " + cmp.Or(c.name("permissionID"), c.name("requestID"))
+// openCodeToolRequested also shows a call of the tool "question", because older
+// copies of the plugin do not send question.asked.
+func openCodeToolRequested(c *call) {
+	toolRequested(c)
+	if c.toolName() == "question" {
+		c.show(askUserQuestion)
+		c.setTopic("call " + c.name("tool_use_id"))
+	}
+}
+
+func openCodeToolCompleted(c *call) {
+	c.resolveTopic("call "+c.name("tool_use_id"), "answered")
+	toolCompleted(c)
+}
+
+// openCodeQuestion shows a question, or gives its ID to the one that its call showed.
+func openCodeQuestion(c *call) {
+	topic, call := "question "+c.name("id"), "call "+c.child("tool").name("callID")
+	if i := slices.IndexFunc(c.session.Questions, func(q *question) bool { return q.topic == call }); i >= 0 {
+		c.session.Questions[i].topic, c.result.Changed = topic, true
+		return
+	}
+	c.payload = payload{"tool_name": encode("question"), "tool_input": encode(object{"questions": c.content("questions")})}
+	c.show(askUserQuestion)
+	c.setTopic(topic)
+}
+
+// resolveTopic closes a question that the user settled in OpenCode.
+func (c *call) resolveTopic(topic, resolution string) {
 	for _, q := range slices.Clone(c.session.Questions) {
 		if q.topic == topic {
-			c.resolve(q, "answered", q.ID, nil)
+			c.resolve(q, resolution, q.ID, nil)
 		}
+	}
+}
+
+// runFailure is an error that may or may not end its run.
+type runFailure struct{ name, message string }
+
+// openCodeIdle ends the run. It has failed if an error was the last thing in it.
+func openCodeIdle(c *call) {
+	failure := c.session.failure
+	c.session.failure = nil
+	switch {
+	case failure == nil:
+		runFinished(c)
+	case failure.name == "MessageAbortedError":
+		c.cancelRun("user")
+	default:
+		reason := snakeCase(strings.Replace(failure.name, "API", "Api", 1))
+		c.endRun("run.failed", object{"reason": errorCode(reason), "error": prune(object{"message": failure.message})})
 	}
 }
 

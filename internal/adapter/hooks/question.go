@@ -98,6 +98,9 @@ func (m *Mapper) findQuestion(id string) (*session, *question) {
 
 // ask publishes a question, and holds the hook if a command can answer it.
 func (c *call) ask(q *question, subject string, data object) *Draft {
+	if c.showOnly {
+		q.decide, data["options"] = nil, nil
+	}
 	c.ensureSession()
 	s := c.session
 	if len(s.Questions) >= maxQuestions {

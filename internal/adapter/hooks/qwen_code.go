@@ -13,7 +13,7 @@ var qwenCode = &Tool{
 		{Name: "PreToolUse", mapping: toolRequested},
 		{Name: "PostToolUse", mapping: toolCompleted},
 		{Name: "PostToolUseFailure", mapping: toolFailed},
-		{Name: "PermissionRequest", mapping: permissionRequested, Blocks: true},
+		{Name: "PermissionRequest", mapping: qwenPermission, Blocks: true},
 		{Name: "Notification", mapping: qwenNotification},
 		{Name: "SubagentStart", mapping: subagentStarted},
 		{Name: "SubagentStop", mapping: subagentStopped},
@@ -29,6 +29,18 @@ var qwenCode = &Tool{
 func qwenPrompt(c *call) {
 	if c.session.Run.ID == "" || c.text("submitted_prompt") != "" {
 		runStarted(c)
+	}
+}
+
+// qwenPermission only shows the dialogs for which Qwen Code ignores a hook's approval.
+func qwenPermission(c *call) {
+	switch c.toolName() {
+	case "ask_user_question":
+		c.show(askUserQuestion)
+	case "exit_plan_mode":
+		c.show(permissionRequested)
+	default:
+		permissionRequested(c)
 	}
 }
 

@@ -27,9 +27,10 @@ type session struct {
 	Turns     []string    `json:"turns,omitempty"` // recent turns, which must not start again
 	Questions []*question `json:"questions,omitempty"`
 
-	calls []openCall
-	todos map[string]bool // the latest task list: whether each task is completed
-	asked bool            // a question was published since the agent last made progress
+	calls   []openCall
+	failure *runFailure     // reported since the agent last worked
+	todos   map[string]bool // the latest task list: whether each task is completed
+	asked   bool            // a question was published since the agent last made progress
 }
 
 type run struct {
