@@ -35,10 +35,16 @@ func TestCodexUserInputWaits(t *testing.T) {
 	agenttest.Run(t, func(w *agenttest.World) {
 		w.Install(agenttest.Codex)
 		win := w.Window(agenttest.Codex, "shop")
+		ask := scriptmodel.Step{Calls: []scriptmodel.Call{{Name: "request_user_input", Namespace: "message_user", Input: whichStore}}}
+		win.AwaitFinished(win.Play(ask, scriptmodel.Shell("ls"))) // refused outside plan mode
+		s := w.NextSession()
+		s.AwaitEvent("attention.resolved")
+		s.AwaitEvent("tool.completed")
+		s.AwaitEvent("run.finished")
 		win.Press("BTab")
 		win.AwaitText("Plan mode")
-		win.Play(scriptmodel.Step{Calls: []scriptmodel.Call{{Name: "request_user_input", Namespace: "message_user", Input: whichStore}}})
-		checkShown(w, win, w.NextSession(), "Which store?", "SQLite")
+		win.Play(ask)
+		checkShown(w, win, s, "Which store?", "SQLite")
 	}, agenttest.Codex)
 }
 
@@ -65,6 +71,14 @@ func TestGeminiCLIDialogsWait(t *testing.T) {
 		checkShown(w, win, s, "touch ~/made", "Allow once")
 		win.Play(scriptmodel.Use("write_file", map[string]string{"file_path": "notes.txt", "content": "PRIVATE"}))
 		checkShown(w, win, s, "notes.txt", "Allow once")
+		win.Play(scriptmodel.Shell("touch ~/refused"))
+		win.AwaitText("Allow once")
+		win.Press("Escape")
+		win.AwaitText("(?i)cancelled")
+		s.AwaitState("waiting") // no hook reports the refusal
+		win.AwaitFinished(win.Play())
+		s.AwaitEvent("run.cancelled")
+		s.AwaitState("idle")
 		for _, e := range s.Events() {
 			if e.Type == "session.compacted" || strings.Contains(e.JSON, "PRIVATE") {
 				w.Errorf("the relay has %s", e.JSON)
