@@ -5,6 +5,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
@@ -66,10 +67,10 @@ func (s Settings) allowed(o hooks.Owner) hooks.Owner {
 func (s Settings) attributes(o hooks.Owner) map[string]any {
 	o, members := s.allowed(o), map[string]any{}
 	if o.Project != "" {
-		members["sluiceproject"] = o.Project
+		members[aep.AttrProject] = o.Project
 	}
 	if o.Person != "" {
-		members["sluiceperson"] = o.Person
+		members[aep.AttrPerson] = o.Person
 	}
 	return members
 }

@@ -27,7 +27,7 @@ var beforeAll = stream.Sequence{Seq: -1}
 type activity struct {
 	endedAt stream.Sequence // of the last session.ended
 	latest  stream.Sequence // of the last event other than control.*
-	work    *work           // nil unless a run or question follows endedAt
+	work    *work           // nil unless a run, question or pause follows endedAt
 }
 
 // work holds runs and questions. Each list is in the order of positions.
@@ -36,6 +36,8 @@ type work struct {
 	runs      []mark // the open ones
 	closings  []mark // the latest answers and ends of runs
 	runEnded  stream.Sequence
+	paused    stream.Sequence // of the last pause
+	unpaused  stream.Sequence // of the last event that ends a pause
 	settled   stream.Sequence // of the last closing that did not fit
 	textBytes int             // of the questions
 }
@@ -83,8 +85,17 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 		}
 	case "run.finished", "run.failed", "run.cancelled":
 		m.key, _ = runKey(ev)
-		if a.begin().close(m); a.work.runEnded.Less(m.at) {
-			a.work.runEnded = m.at
+		a.begin().close(m)
+		raise(&a.work.runEnded, m.at)
+		if typ == "run.cancelled" {
+			raise(&a.work.unpaused, m.at)
+		}
+	case "progress.status":
+		switch phase, _ := ev.Subject(); phase {
+		case aep.PhasePaused:
+			raise(&a.begin().paused, m.at)
+		case aep.PhaseResumed:
+			raise(&a.begin().unpaused, m.at)
 		}
 	case "attention.requested":
 		m.key = questionKey(ev.ID())
@@ -103,9 +114,16 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	}
 }
 
+// raise moves a position forward to at, and never back.
+func raise(position *stream.Sequence, at stream.Sequence) {
+	if position.Less(at) {
+		*position = at
+	}
+}
+
 func (a *activity) begin() *work {
 	if a.work == nil {
-		a.work = &work{runEnded: beforeAll, settled: beforeAll}
+		a.work = &work{runEnded: beforeAll, paused: beforeAll, unpaused: beforeAll, settled: beforeAll}
 	}
 	return a.work
 }

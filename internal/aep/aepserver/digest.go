@@ -2,6 +2,7 @@ package aepserver
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
@@ -22,6 +23,9 @@ type digest struct {
 	position              stream.Sequence
 	last                  place        // of a summary's last event
 	questions             []*aep.Event // the last few; nil for one that is too large
+	openRuns              []uint64     // their keys
+	paused                bool
+	facts
 }
 
 // digestOf folds a session's entries, which are in order and not empty.
@@ -38,6 +42,12 @@ func digestOf(entries []*stream.Entry) digest {
 func (d *digest) setActivity(a *activity) {
 	open := a.questions()
 	d.state, d.open = a.state(), len(open)
+	if w := a.work; w != nil {
+		d.paused = w.unpaused.Less(w.paused) && a.endedAt.Less(w.paused)
+		for _, run := range w.runs {
+			d.openRuns = append(d.openRuns, run.key)
+		}
+	}
 	for _, q := range open[max(len(open)-maxListedQuestions, 0):] {
 		d.questions = append(d.questions, q.event)
 	}
@@ -55,7 +65,14 @@ func (d *digest) text(last *aep.Event, ceiling aep.Ceiling) []byte {
 		}
 		b = append(b, listedText(q, ceiling)...)
 	}
-	return append(b, ']')
+	d.learn(last)
+	for _, q := range slices.Backward(d.questions) {
+		d.learn(q)
+	}
+	if b = d.appendMembers(append(b, ']')); d.paused {
+		b = append(b, `,"paused":true`...)
+	}
+	return b
 }
 
 // listedText returns an event as the list shows it: a large one at a lower

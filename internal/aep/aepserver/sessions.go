@@ -93,6 +93,7 @@ func (r *lister) describe(l listing) listing {
 			d = digestOf(r.entries)
 		}
 		d.agent, d.events, d.position = listedAgent(eventOf(last)), len(r.entries), last.Sequence
+		d.learnFrom(r.entries)
 		l.summary = d.text(eventOf(last), r.ceiling)
 	case d.open > 0:
 		d.events = 0

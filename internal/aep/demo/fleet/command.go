@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 // Accepts are the commands that agents obey, as they declare it in their hello.
@@ -126,14 +128,19 @@ func (a *agent) obey(c *command, s *scope) (reason, detail string, follow []task
 		return a.cancel(c, s)
 	case typePause:
 		a.held = true
-		return "", "", []task{{do: func() []byte { return a.status(s, "paused", 0, "notice") }}}
+		return "", "", []task{{do: func() []byte { return a.steered(s, aep.PhasePaused) }}}
 	default:
 		if !a.held {
 			return "invalid", "the session is not paused", nil
 		}
 		a.held = false
-		return "", "", []task{{do: func() []byte { return a.status(s, "resumed", 0, "notice") }}}
+		return "", "", []task{{do: func() []byte { return a.steered(s, aep.PhaseResumed) }}}
 	}
+}
+
+// steered makes the event that completes a pause or a resume.
+func (a *agent) steered(s *scope, phase string) []byte {
+	return a.emit(s, "progress.status", more{subject: phase, severity: "notice", data: a.text(data("phase", phase), "message", phase)})
 }
 
 func (a *agent) respond(c *command, s *scope) (reason, detail string, follow []task) {

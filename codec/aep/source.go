@@ -1,0 +1,27 @@
+package aep
+
+import (
+	"net/url"
+	"strings"
+)
+
+// Extension attributes that say whose work an event is. They are fixed for a
+// session.
+const (
+	AttrProject = "sluiceproject" // the name of the repository's folder
+	AttrPerson  = "sluiceperson"  // a login name
+)
+
+// SourceHost returns the HOST of a source of the form aep://HOST/..., and "" for
+// any other. Any goroutine.
+func SourceHost(source string) string {
+	rest, ok := strings.CutPrefix(source, "aep://")
+	if !ok {
+		return ""
+	}
+	host, _, _ := strings.Cut(rest, "/")
+	if decoded, err := url.PathUnescape(host); err == nil {
+		return decoded
+	}
+	return host
+}

@@ -1,0 +1,34 @@
+package aepserver
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// Covers R58, R847.
+func TestListedFacts(t *testing.T) {
+	r, seq := newQueryRig(t), 0
+	fleet := r.surface.storedFleet(auth.DefaultFleet)
+	f := func(typ, members, state, facts string) {
+		t.Helper()
+		text := strings.Replace(typed(seq, typ, members), `"x"`, `"aep://laptop/agent/a"`, 1)
+		r.surface.ingest(fleet, fleet.entry(parsed(t, text)))
+		seq++
+		r.get("/sessions", `"state":"`+state+`"`, `],"project":"shop","host":"laptop","person":"ann",`+facts+`"connected"`)
+	}
+	const run, paused = `"run":"r",`, `"paused":true,`
+	f("run.started", `,"run":"r","sluiceproject":"shop","sluiceperson":"ann"`, "active", run)
+	f("attention.requested", `,"run":"r"`, "waiting", run)
+	f("attention.requested", `,"run":"r","cause":"e1","data":{"respond_via":["oob"]}`, "waiting", run)
+	f("attention.timeout", `,"run":"r","subject":"e1","cause":"e1"`, "waiting", run)
+	f("attention.resolved", `,"run":"r","subject":"e2"`, "active", run)
+	f("control.accepted", "", "active", run)
+	f("progress.status", `,"subject":"paused"`, "active", run+paused)
+	f("progress.status", `,"subject":"resumed"`, "active", run)
+	f("progress.status", `,"subject":"paused"`, "active", run+paused)
+	f("run.cancelled", `,"run":"r"`, "idle", "")
+	f("progress.status", `,"subject":"paused"`, "idle", paused)
+	f("session.ended", "", "ended", "")
+}
