@@ -3,7 +3,9 @@ package hooks
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -219,11 +221,18 @@ func runFailed(c *call) {
 		c.ensureRun()
 	}
 	data := object{"reason": errorCode(c.text("error"))}
-	if details := c.text("error_details"); details != "" {
-		data["error"] = object{"message": details}
+	failure := prune(object{"message": c.text("error_details")})
+	if found := apiError.FindStringSubmatch(c.text("last_assistant_message")); found != nil {
+		failure = object{"type": strings.TrimSuffix("api_error_"+found[1], "_"), "message": cmp.Or(c.text("error_details"), found[0])}
+	}
+	if len(failure) > 0 {
+		data["error"] = failure
 	}
 	c.endRun("run.failed", data)
 }
+
+// apiError matches what Claude Code shows when the model's API fails, and its status.
+var apiError = regexp.MustCompile(`^API Error: (\d{3}\b)?.*`)
 
 // errorCode keeps free text out of a member that is published as metadata.
 func errorCode(s string) string {
