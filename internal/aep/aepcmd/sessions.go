@@ -35,11 +35,13 @@ recently active first. --since also lists earlier ones:
    sluice sessions --since 2d
    sluice sessions --json --limit 10
 
+PROJECT, HOST and PERSON appear if the agents send them.
 AGE is the time since the last event, by that event's own timestamp. Open
 questions appear below their session, with the ID that "sluice control respond"
 needs. STATE is one of:
 
    waiting  a question is open
+   paused   the agent is held until "sluice control resume"
    idle     all runs have ended
    ended    the session has ended
    active   none of the above

@@ -38,6 +38,8 @@ const tailHelp = `Prints a relay's events as they arrive, one per line:
    sluice tail
    sluice tail --url https://relay.example --token-file ~/.sluice-token
 
+A question that one line cannot show whole continues on indented lines.
+
 Filter by session, severity or type:
 
    sluice tail --session demo
@@ -213,7 +215,7 @@ func (a *app) tailOptions(cmd *cli.Command) (follow.Options, error) {
 
 func (a *app) tailSink(cmd *cli.Command) *cmdline.TailOutput[[]byte, follow.Notice] {
 	o := cmdline.NewTailOutput[[]byte, follow.Notice](a.Env, cmd, cmd.Bool(flagTailUTC))
-	o.Format = func(dst, text []byte) []byte { return append(render.Line(dst, text, o.Look), '\n') }
+	o.Format = func(dst, text []byte) []byte { return render.Lines(dst, text, o.Look) }
 	if cmd.Bool(flagTailJSON) {
 		o.Format = func(dst, text []byte) []byte {
 			return append(bytes.TrimSuffix(cmdline.AppendJSON(dst, text), []byte("\n")), '\n')

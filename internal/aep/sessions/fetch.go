@@ -10,6 +10,7 @@ import (
 	"strconv"
 
 	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
 // MaxLimit is the largest number of sessions that a relay lists (R60).
@@ -43,13 +44,17 @@ type Session struct {
 	OpenQuestions int               `json:"open_questions"`
 	Questions     []json.RawMessage `json:"questions"`
 	Connected     bool              `json:"connected"`
+	render.Origin
+	Run    string `json:"run,omitempty"` // the open one
+	Paused bool   `json:"paused,omitempty"`
 }
 
 // Query selects sessions.
 type Query struct {
-	Only  string // a session's name, or "" for all
-	Since string // a time or an age (R842); "" for the sessions in memory
-	Limit int
+	Only   string // a session's name, or "" for all
+	Filter string // a filter's JSON, instead of Only
+	Since  string // a time or an age (R842); "" for the sessions in memory
+	Limit  int
 }
 
 // Fetch returns up to q.Limit sessions, from as many pages as that takes.
@@ -58,6 +63,8 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 	if q.Only != "" {
 		filter, _ := json.Marshal(map[string]string{"session": q.Only}) // strings always marshal
 		query.Set("filter", string(filter))
+	} else if q.Filter != "" {
+		query.Set("filter", q.Filter)
 	}
 	if q.Since != "" {
 		query.Set("since", q.Since)
@@ -71,6 +78,9 @@ func Fetch(ctx context.Context, r *client.Relay, q Query) (list List, err error)
 		var page List
 		if json.Unmarshal(body, &page) != nil || page.Sessions == nil {
 			return List{}, fmt.Errorf("%s did not answer with a session list: is this a Sluice relay?", r)
+		}
+		for i := range page.Sessions {
+			page.Sessions[i].complete()
 		}
 		last := page.Next == "" || len(page.Sessions) == 0
 		page.Sessions = append(list.Sessions, page.Sessions...)

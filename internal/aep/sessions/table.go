@@ -15,24 +15,26 @@ const (
 	minEventColumns = 32 // with less room, the last event gets its own line
 )
 
-var stateStyles = map[string]render.Style{"active": render.Green, "waiting": render.Yellow, "ended": render.Dim}
+var stateStyles = map[string]render.Style{"active": render.Green, "waiting": render.Yellow, "paused": render.Cyan, "ended": render.Dim}
 
 // row holds a session's cells, except for the last event.
-type row [5]string
+type row [8]string
 
-var heading = row{"SESSION", "AGENT", "STATE", "QUESTIONS", "AGE"}
+var heading = row{"SESSION", "AGENT", "STATE", "QUESTIONS", "AGE", "PROJECT", "HOST", "PERSON"}
+
+// firstOrigin is the first of the columns that appear only if a session fills them.
+const firstOrigin = 5
 
 // AppendTable appends the list as a table with each session's open questions
-// below it. Session names and question IDs are never cut, because other
-// commands need them. Ages are relative to now. A fleet other than the default
-// follows the agent.
+// below it. Session names and questions are never cut, because other commands
+// need them. Ages are relative to now. A fleet other than the default follows
+// the agent.
 func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 	t := table{dst: dst, o: o}
-	t.measure(heading)
 	rows, gists := make([]row, len(l.Sessions)), make([]string, len(l.Sessions))
 	for i, s := range l.Sessions {
 		last, _ := render.Parse(s.LastEvent)
-		rows[i] = row{s.Name, s.Agent, s.State, strconv.Itoa(s.OpenQuestions), age(last.Time, now)}
+		rows[i] = row{s.Name, s.Agent, s.shownState(), strconv.Itoa(s.OpenQuestions), age(last.Time, now), s.Project, s.Host, s.Person}
 		if s.Fleet != "" {
 			rows[i][1] += " (" + s.Fleet + ")"
 		}
@@ -42,20 +44,30 @@ func (l List) AppendTable(dst []byte, o render.Options, now time.Time) []byte {
 		}
 		t.measure(rows[i])
 	}
-	if t.fits() {
-		t.row(render.Bold, heading, "LAST EVENT")
+	t.layOut()
+	if t.columns > 0 {
+		t.row(render.Bold, heading, "", "LAST EVENT")
 	}
 	for i, s := range l.Sessions {
-		t.row(stateStyles[s.State], rows[i], gists[i])
+		t.row(stateStyles[rows[i][2]], rows[i], s.Phrase(), gists[i])
 		t.questions(s)
 	}
 	return t.dst
 }
 
+// shownState is the state, unless a pause matters more.
+func (s Session) shownState() string {
+	if s.Paused && s.State != "waiting" {
+		return "paused"
+	}
+	return s.State
+}
+
 type table struct {
-	dst    []byte
-	o      render.Options
-	widths [len(heading)]int
+	dst     []byte
+	o       render.Options
+	widths  [len(heading)]int // 0 for a column that is left out
+	columns int               // how many have room in a line
 }
 
 func (t *table) measure(r row) {
@@ -64,69 +76,62 @@ func (t *table) measure(r row) {
 	}
 }
 
-// fits reports whether a line has room for the cells.
-func (t *table) fits() bool {
+// layOut makes room for the heading, and chooses all columns, the first ones or none.
+func (t *table) layOut() {
 	total := 0
-	for _, width := range t.widths {
-		total += width + 2
+	for i, name := range heading {
+		if i < firstOrigin || t.widths[i] > 0 {
+			t.widths[i] = max(t.widths[i], len(name))
+			total += t.widths[i] + 2
+		}
+		if (i+1 == firstOrigin || i+1 == len(heading)) && (t.o.Width == 0 || total <= t.o.Width) {
+			t.columns = i + 1
+		}
 	}
-	return t.o.Width == 0 || total <= t.o.Width
 }
 
-// row writes a session on one, two or three lines, depending on the width.
-func (t *table) row(style render.Style, r row, gist string) {
-	if !t.fits() {
+// row writes a session on one to four lines, depending on the width.
+func (t *table) row(style render.Style, r row, origin, gist string) {
+	var cells string
+	for i, cell := range r[:t.columns] {
+		if cell = cmp.Or(cell, "-"); t.widths[i] > 0 {
+			cells += cell + strings.Repeat(" ", max(t.widths[i]-render.Columns(cell), 0)+2)
+		}
+	}
+	switch {
+	case t.columns == 0:
 		t.line(0, style, r[0])
 		t.line(t.o.Width, render.Plain, "  "+r[2]+"  "+r[4]+"  "+r[1])
-		t.line(t.o.Width, render.Plain, "  "+gist)
-		return
-	}
-	var cells string
-	for i, cell := range r {
-		cells += cell + strings.Repeat(" ", max(t.widths[i]-render.Columns(cell), 0)+2)
-	}
-	if t.o.Width == 0 || render.Columns(cells)+minEventColumns <= t.o.Width {
+	case t.columns == len(r) && (t.o.Width == 0 || render.Columns(cells)+minEventColumns <= t.o.Width):
 		t.line(t.o.Width, style, cells+gist)
 		return
+	default:
+		t.line(0, style, strings.TrimRight(cells, " "))
 	}
-	t.line(0, style, strings.TrimRight(cells, " "))
+	if t.columns < len(r) && origin != "" {
+		t.line(t.o.Width, render.Plain, "  "+origin)
+	}
 	t.line(t.o.Width, render.Plain, "  "+gist)
 }
 
 func (t *table) questions(s Session) {
 	hidden := s.OpenQuestions
 	for _, text := range s.Questions {
-		if q, ok := render.Parse(text); ok {
+		if _, ok := render.Parse(text); ok {
 			hidden--
-			// Never cut: the user may be about to approve this command.
-			t.line(0, render.Plain, "  ? "+strings.TrimSuffix(q.Summary(), " id="+q.ID))
-			for _, field := range q.Data.List("fields") {
-				if object, ok := field.(map[string]any); ok {
-					t.field(object)
-				}
-			}
-			t.line(0, render.Dim, "    id="+q.ID)
 		}
+	}
+	for _, q := range s.Open() {
+		rows, brief := q.Question()
+		if brief {
+			rows = []render.Row{{Text: strings.TrimSuffix(q.Summary(), " id="+q.ID)}}
+		} else if q.Data == nil { // as the relay lists a large question (R60)
+			rows[0].Text = "the list does not have this question's text: see sluice timeline"
+		}
+		t.dst = render.AppendRows(t.dst, t.o, "  ? ", append(rows, render.IDRow(q.ID)))
 	}
 	if hidden > 0 {
 		t.line(t.o.Width, render.Dim, fmt.Sprintf("  ? %d more: see sluice timeline", hidden))
-	}
-}
-
-// field writes a form's field and its choices, with the IDs that an answer needs.
-func (t *table) field(f render.Payload) {
-	traits := f.Text("type")
-	for _, name := range []string{"multi", "required"} {
-		if f.Text(name) == "true" {
-			traits += ", " + name
-		}
-	}
-	t.line(t.o.Width, render.Plain, fmt.Sprintf("    field %s (%s): %s", f.Text("id"), traits, f.Text("label")))
-	for _, choice := range f.List("choices") {
-		if object, ok := choice.(map[string]any); ok {
-			c := render.Payload(object)
-			t.line(t.o.Width, render.Plain, "      "+c.Text("id")+": "+c.Text("label"))
-		}
 	}
 }
 

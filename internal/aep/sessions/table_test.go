@@ -12,13 +12,13 @@ import (
 func TestTableKeepsEssentialsAtAnyWidth(t *testing.T) {
 	const name = "0b6f2a1e-7c1d-4f0e-9a55-3d2c8e41b7aa"
 	list := List{Sessions: []Session{{
-		Name: name, Agent: "a\x1b[2J", State: "waiting", OpenQuestions: 3,
+		Name: name, Agent: "a\x1b[2J", State: "waiting", OpenQuestions: 3, Origin: render.Origin{Project: "shop", Host: "laptop", Person: "ann"},
 		LastEvent: []byte(`{"type":"x.acme.job.note","time":"2026-01-01T00:00:00Z","data":{"k":"gist"}}`),
 		Questions: []json.RawMessage{[]byte(`{"type":"attention.requested","id":"q1","data":{"prompt":"May I?"}}`), []byte("null")},
 	}, {Name: "large", LastEvent: []byte("null")}}}
 	for _, width := range []int{0, 40, 80, 160} {
 		text := string(list.AppendTable(nil, render.Options{Width: width}, time.Date(2026, 1, 1, 0, 5, 0, 0, time.UTC)))
-		for _, want := range []string{name, "waiting", "5m", "x.acme.job.note", "gist", "May I?", "id=q1", "2 more", "large"} {
+		for _, want := range []string{name, "waiting", "5m", "x.acme.job.note", "gist", "May I?", "id=q1", "2 more", "shop", "laptop", "ann", "large"} {
 			if strings.Count(text, want) != 1 {
 				t.Errorf("width %d: want %q once in\n%s", width, want, text)
 			}
@@ -46,7 +46,7 @@ func TestTableNeverCutsAQuestion(t *testing.T) {
 	command := strings.Repeat("ls; ", 2000) + "reboot"
 	question := `{"type":"attention.requested","id":"q","data":{"prompt":"` + command + `"}}`
 	list := List{Sessions: []Session{{OpenQuestions: 1, Questions: []json.RawMessage{[]byte(question)}}}}
-	if text := string(list.AppendTable(nil, render.Options{Width: 80}, time.Now())); !strings.Contains(text, command) {
+	if text := string(list.AppendTable(nil, render.Options{Width: 80}, time.Now())); !strings.Contains(strings.ReplaceAll(text, "\n    >", ""), command) {
 		t.Errorf("the end of the command is hidden:\n%s", text)
 	}
 }

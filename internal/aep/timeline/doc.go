@@ -21,7 +21,7 @@
 //     Gaps are inferred from the events, and marked if the relay announced
 //     them.
 //   - TIMELINE-5: memory is bounded: maxEvents and maxTextBytes for all, maxWordBytes
-//     for each text kept. Beyond that the earliest events are left out and
+//     for each text kept but a question. Beyond that the earliest events are left out and
 //     counted.
 //   - TIMELINE-6: cost is n log n.
 //

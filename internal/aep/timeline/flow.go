@@ -30,6 +30,11 @@ func (f *flow) gist(mark, text string) {
 	}
 }
 
+// hasRoom reports whether a text fits whole on a line of its own.
+func (f *flow) hasRoom(text string) bool {
+	return f.o.Width == 0 || f.indent+1+render.Columns(text) <= f.o.Width
+}
+
 // put writes text, on a new line unless this one has the columns it needs.
 func (f *flow) put(style render.Style, text string, need int) {
 	if text == "" {

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -103,6 +104,9 @@ func TestGoldenOwn(t *testing.T) {
 	golden(t, "interleaved.json", append(tree, '\n'))
 }
 
+// questionRow matches the lines of a question, which exceed a tiny width rather than lose text.
+var questionRow = regexp.MustCompile(`^ *(\? |> |id=|  \S)`)
+
 // A text of any width is escaped: no control character of an event gets out.
 func TestTextIsSafe(t *testing.T) {
 	events, err := os.ReadFile("testdata/sessions.jsonl")
@@ -115,7 +119,7 @@ func TestTextIsSafe(t *testing.T) {
 			t.Errorf("width %d: %q", width, text[i:min(len(text), i+40)])
 		}
 		for line := range strings.Lines(text) {
-			if n := render.Columns(strings.TrimSuffix(line, "\n")); width > 0 && n > width {
+			if n := render.Columns(strings.TrimSuffix(line, "\n")); width > 0 && n > width && !(width <= 20 && questionRow.MatchString(line)) {
 				t.Errorf("width %d: %d columns in %q", width, n, line)
 			}
 		}

@@ -27,6 +27,10 @@ type item struct {
 	key      string // call id of a tool, session of a child, option of an answer
 	duration int64  // milliseconds; -1 if not reported
 	words    string // the rest of the payload
+
+	origin   render.Origin
+	question []render.Row // whole, unlike the other texts
+	brief    bool         // words say as much as question
 }
 
 // newItem extracts an item from an event. It modifies the payload.
@@ -35,7 +39,10 @@ func newItem(e render.Event) item {
 		id: keep(e.ID), source: keep(e.Source), typ: keep(e.Type), agent: keep(e.Agent),
 		run: keep(e.Run), step: keep(e.Step), subject: keep(e.Subject), cause: keep(e.Cause),
 		time: e.Time, severity: e.Severity, epoch: e.Epoch, seq: e.Seq, hasSeq: e.HasSeq,
-		duration: -1,
+		duration: -1, origin: render.Origin{Project: keep(e.Project), Host: keep(e.Host), Person: keep(e.Person)},
+	}
+	if e.Type == render.QuestionType {
+		i.question, i.brief = e.Question()
 	}
 	take := func(member string) {
 		if ms, ok := e.Data.Millis(member); ok {
@@ -78,13 +85,18 @@ func newItem(e render.Event) item {
 		delete(e.Data, "agent_type")
 	}
 	e.ID = ""
-	i.words = keep(e.Summary())
+	summary := e.Summary()
+	i.words, i.brief = keep(summary), i.brief && len(summary) <= maxWordBytes
 	return i
 }
 
 // sizeBytes estimates the item's memory use.
 func (i *item) sizeBytes() int {
-	return 300 + len(i.id) + len(i.source) + len(i.typ) + len(i.agent) + len(i.run) + len(i.step) +
+	size := 400 + len(i.origin.Project) + len(i.origin.Host) + len(i.origin.Person)
+	for _, row := range i.question {
+		size += 96 + 2*len(row.Text) // its node has a copy
+	}
+	return size + len(i.id) + len(i.source) + len(i.typ) + len(i.agent) + len(i.run) + len(i.step) +
 		len(i.subject) + len(i.cause) + len(i.name) + len(i.key) + len(i.words)
 }
 

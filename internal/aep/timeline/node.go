@@ -1,6 +1,10 @@
 package timeline
 
-import "time"
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
 
 // Kind says what a node is.
 type Kind string
@@ -58,7 +62,10 @@ type Node struct {
 	// Detail describes the start or the single event; Outcome describes the end.
 	Detail  string `json:"detail,omitempty"`
 	Outcome string `json:"outcome,omitempty"`
-	Epoch   int64  `json:"epoch"`
+	// Question has the lines of a question of which Detail does not say all. They
+	// are not truncated.
+	Question []string `json:"question,omitempty"`
+	Epoch    int64    `json:"epoch"`
 	// Missing is a gap's size, or 0 if unknown. Announced is set if the relay
 	// reported the gap.
 	Missing   int64   `json:"missing,omitempty"`
@@ -67,13 +74,15 @@ type Node struct {
 
 	begun bool // its start event was seen
 	ended bool
-	call  *Node // the tool call that a question is about
+	rows  []render.Row // of any question
+	call  *Node        // the tool call that a question is about
 }
 
 // Timeline is what happened in one session.
 type Timeline struct {
 	Session string   `json:"session"`
 	Agents  []string `json:"agents"` // in order of appearance
+	render.Origin
 	// Events counts the events shown, Repeated the duplicates, and LeftOut the
 	// early events dropped by the limits.
 	Events   int       `json:"events"`

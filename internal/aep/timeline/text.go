@@ -71,6 +71,7 @@ func (w *writer) head(t *Timeline) {
 		f.sentence(render.Plain, "session")
 		f.word(render.Cyan, t.Session)
 		f.word(render.Plain, "of "+strings.Join(t.Agents, ", "))
+		f.sentence(render.Plain, t.Phrase())
 	})
 	w.line(func(f *flow) {
 		words := []string{units.Count(t.Events, "event")}
@@ -179,6 +180,7 @@ func (w *writer) node(n *Node, depth int) {
 		return
 	}
 	w.day(n)
+	var below []render.Row
 	w.line(func(f *flow) {
 		if n.Start.IsZero() {
 			f.word(render.Dim, "-")
@@ -189,9 +191,14 @@ func (w *writer) node(n *Node, depth int) {
 		if n.Kind == KindEvent {
 			eventLine(f, n)
 		} else {
-			spanLine(f, n)
+			below = spanLine(f, n)
 		}
 	})
+	indent := len(w.clock) + 2*depth + 3
+	if w.o.Width > 0 { // leave the text half of the line
+		indent = max(min(indent, w.o.Width/2-2), 0)
+	}
+	w.dst = render.AppendRows(w.dst, w.o.Options, strings.Repeat(" ", indent)+"? ", below)
 	w.nodes(n.Children, depth+1)
 }
 
@@ -229,8 +236,9 @@ func eventLine(f *flow, n *Node) {
 	f.gist("", n.Detail)
 }
 
-// spanLine writes kind, name, status, duration, outcome and detail.
-func spanLine(f *flow, n *Node) {
+// spanLine writes kind, name, status, duration, outcome and detail. It returns the
+// rows of a question that the line cannot show whole.
+func spanLine(f *flow, n *Node) (below []render.Row) {
 	f.word(render.Plain, string(n.Kind))
 	f.word(render.Bold, n.Name)
 	if words := statusWords(n.Status); words != "" {
@@ -243,10 +251,22 @@ func spanLine(f *flow, n *Node) {
 		f.word(render.Yellow, "(start not seen)")
 	}
 	f.gist("-> ", n.Outcome)
-	f.gist("| ", n.Detail)
-	if n.Kind == KindAttention && n.Status == StatusOpen {
-		f.word(render.Dim, "id="+n.ID) // a response must quote this ID
+	asks := n.Kind == KindAttention && n.Status == StatusOpen // a response must quote its ID
+	if n.rows != nil && (n.Question != nil || !f.hasRoom("| "+n.Detail)) {
+		if asks {
+			return append(slices.Clip(n.rows), render.IDRow(n.ID))
+		}
+		return n.rows
 	}
+	if n.rows != nil {
+		f.word(render.Plain, "| "+n.Detail)
+	} else {
+		f.gist("| ", n.Detail)
+	}
+	if asks {
+		f.word(render.Dim, "id="+n.ID)
+	}
+	return nil
 }
 
 // statusWords returns a status's display text.

@@ -70,6 +70,9 @@ func (w *treeBuilder) header(i *item) {
 	if !slices.Contains(w.t.Agents, i.agent) && len(w.t.Agents) < 100 {
 		w.t.Agents = append(w.t.Agents, i.agent)
 	}
+	if i.hasSeq { // a command has its sender's host
+		w.t.Fill(i.origin)
+	}
 	if i.hasSeq && !i.time.IsZero() { // ignore other senders' clocks
 		if w.t.Start.IsZero() || i.time.Before(w.t.Start) {
 			w.t.Start = i.time
@@ -168,6 +171,11 @@ func (w *treeBuilder) begin(n *Node, i *item) {
 	n.Start, n.Detail, n.Epoch = i.time, i.words, i.epoch
 	if n.Kind == KindAttention || n.Kind == KindCommand {
 		n.ID = i.id
+	}
+	if n.rows = i.question; !i.brief {
+		for _, row := range i.question {
+			n.Question = append(n.Question, row.Mark+row.Text)
+		}
 	}
 	if n.Status == StatusNone {
 		n.Status = StatusOpen

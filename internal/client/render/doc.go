@@ -3,7 +3,8 @@
 //
 // Parse reads an event leniently, Summary describes the payload of each
 // registered type, Fit chooses the fields that a terminal has room for, and Pen
-// writes untrusted text. The package does no I/O and no validation: an invalid
+// writes untrusted text. A question may need several lines: every client shows
+// the rows of Event.Question. The package does no I/O and no validation: an invalid
 // event gets a line too.
 //
 // Events are untrusted (AEP-0001, section 12), so all their text is escaped:
@@ -20,6 +21,9 @@
 //     combining marks are escaped.
 //   - RENDER-4: nothing fails. Missing, mistyped or implausible members are
 //     omitted.
+//   - RENDER-5: the rows of a question have its whole prompt, line by line, with
+//     the command apart from the model's description, and every ID that an
+//     answer may name. AppendRows cuts nothing, and FitRows reports a cut.
 //
 // Thread rule: functions are pure and any goroutine may call them; a Pen
 // belongs to one goroutine.

@@ -20,6 +20,7 @@ type Event struct {
 	Epoch, Seq              int64
 	HasSeq                  bool
 	Data                    Payload
+	Origin
 }
 
 // Parse reads any JSON object as an event and reports false for other text. If
@@ -37,6 +38,7 @@ func Parse(text []byte) (Event, bool) {
 		Session: str("session"), Run: str("run"), Step: str("step"),
 		Subject: str("subject"), Cause: str("cause"),
 		TimeText: str("time"), Severity: aep.SeverityInfo,
+		Origin: Origin{str(aep.AttrProject), aep.SourceHost(str("source")), str(aep.AttrPerson)},
 	}
 	if t, err := time.Parse(time.RFC3339Nano, e.TimeText); err == nil {
 		e.Time = t

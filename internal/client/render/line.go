@@ -1,6 +1,7 @@
 package render
 
 import (
+	"bytes"
 	"strings"
 	"time"
 
@@ -39,6 +40,29 @@ func Line(dst, text []byte, o Options) []byte {
 	if !ok {
 		return Fit(dst, o, nil, Field{Style: Alarm, Text: "not an event:"}, Field{Text: strings.TrimSpace(string(text))})
 	}
+	return e.line(dst, o, e.Summary())
+}
+
+// Lines is Line with a line end, except that a question which one line cannot
+// show whole follows in lines of its own.
+func Lines(dst, text []byte, o Options) []byte {
+	e, ok := Parse(text)
+	switch {
+	case !ok:
+		return append(Line(dst, text, o), '\n')
+	case e.Type != QuestionType:
+		return append(e.line(dst, o, e.Summary()), '\n')
+	}
+	rows, brief := e.Question()
+	if summary := e.Summary(); brief {
+		if line := e.line(dst, o, summary); bytes.Contains(line[len(dst):], []byte(Escape(summary))) {
+			return append(line, '\n')
+		}
+	}
+	return AppendRows(append(e.line(dst, o, e.Phrase()), '\n'), o, "  ? ", append(rows, IDRow(e.ID)))
+}
+
+func (e Event) line(dst []byte, o Options, gist string) []byte {
 	at := Field{Dim, clock(e, o.Location), timeColumns, Medium}
 	if !o.Fits(Wide) {
 		at.Text, _, _ = strings.Cut(at.Text, ".")
@@ -56,7 +80,7 @@ func Line(dst, text []byte, o Options) []byte {
 		{Magenta, dash(e.Agent), agentColumns, Wide},
 		{typeStyle, dash(e.Type), typeColumns, 0},
 		{Dim, slash(e.Run, e.Step), 0, Wide},
-	}, Field{Text: e.Summary()})
+	}, Field{Text: gist})
 }
 
 // clock returns the time of day, or the raw text of an invalid time.

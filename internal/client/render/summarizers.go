@@ -1,6 +1,7 @@
 package render
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/sluice-relay/sluice/internal/lib/units"
@@ -39,7 +40,7 @@ var summarizers = map[string]func(*summary){
 		s.text("summary")
 	},
 	"run.failed": func(s *summary) {
-		s.add(colon(s.Data.Text("reason"), s.Data.Failure()))
+		s.add(cmp.Or(s.Data.RunFailure(), prefixed("reason ", s.Data.Text("reason"))))
 		s.millis("duration_ms")
 	},
 	"run.cancelled": func(s *summary) {
@@ -73,17 +74,7 @@ var summarizers = map[string]func(*summary){
 		s.add(colon(prefixed("by ", s.Data.Text("by")), s.Data.Text("rule")))
 	},
 
-	"attention.requested": func(s *summary) {
-		s.add(colon(s.Data.Text("kind"), s.Data.Text("prompt")))
-		if options := s.Data.Names("options", "id", listed); options != nil {
-			s.add("[" + strings.Join(options, "|") + "]")
-		}
-		if fields := s.Data.Names("fields", "id", listed); fields != nil {
-			s.tag("fields", strings.Join(fields, ","))
-		}
-		s.tag("expires", s.Data.Text("expires_at"))
-		s.tag("id", s.ID) // a response must quote this ID
-	},
+	QuestionType: (*summary).question,
 	"attention.answered": func(s *summary) {
 		s.add(s.Data.Answer())
 		s.tag("by", s.Data.Text("by"))

@@ -78,6 +78,14 @@ func (p Payload) Failure() string {
 	return colon(p.Text("error", "type"), p.Text("error", "message")) + p.Text("error")
 }
 
+// RunFailure says why a run failed, or "" if the agent does not know.
+func (p Payload) RunFailure() string {
+	if reason := p.Text("reason"); reason != "unknown" {
+		return colon(reason, p.Failure())
+	}
+	return p.Failure()
+}
+
 // usage adds input and output tokens and the cost.
 func (s *summary) usage() {
 	in, out := s.Data.Text("gen_ai.usage.input_tokens"), s.Data.Text("gen_ai.usage.output_tokens")

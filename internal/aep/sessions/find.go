@@ -1,0 +1,56 @@
+package sessions
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+// Named returns the sessions that a name may mean: those with exactly this ID, or
+// else those whose ID starts with it or whose project it is. Ended sessions count
+// only if there are no others.
+func (l List) Named(name string) []Session {
+	if exact := l.where(func(s Session) bool { return s.Name == name }); exact != nil {
+		return exact
+	}
+	matches := List{Sessions: l.where(func(s Session) bool { return strings.HasPrefix(s.Name, name) || s.Project == name })}
+	if live := matches.where(func(s Session) bool { return !s.Ended() }); live != nil {
+		return live
+	}
+	return matches.Sessions
+}
+
+func (l List) where(match func(Session) bool) (found []Session) {
+	for _, s := range l.Sessions {
+		if match(s) {
+			found = append(found, s)
+		}
+	}
+	return found
+}
+
+// Ended reports whether the session has ended.
+func (s Session) Ended() bool { return s.State == "ended" }
+
+// Open returns the listed questions, except one that a later one asks again.
+func (s Session) Open() (open []render.Event) {
+	for _, text := range s.Questions {
+		if q, ok := render.Parse(text); ok {
+			open = append(slices.DeleteFunc(open, func(first render.Event) bool { return q.InTerminal() && q.Cause == first.ID }), q)
+		}
+	}
+	return open
+}
+
+// complete takes from the last event what an older relay does not list, and a run
+// whose start the relay has not seen.
+func (s *Session) complete() {
+	last, _ := render.Parse(s.LastEvent)
+	s.Fill(last.Origin)
+	if s.Run == "" && (s.State == "active" || s.State == "waiting") && !slices.Contains(runEnds, last.Type) {
+		s.Run = last.Run
+	}
+}
+
+var runEnds = []string{"run.finished", "run.failed", "run.cancelled"}
