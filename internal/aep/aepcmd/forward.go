@@ -34,8 +34,8 @@ const (
 	envWebhookToken = "SLUICE_WEBHOOK_TOKEN"
 )
 
-const forwardHelp = `Posts a relay's events to Slack, ntfy or your own webhook, at least once.
-By default it tells you when a question waits or a run has failed:
+const forwardHelp = `Posts a relay's events to Slack, Discord, ntfy or your own webhook, at least
+once. By default it tells you when a question waits or a run has failed:
 
    sluice forward --to-file ~/.slack-webhook
 
@@ -55,7 +55,8 @@ the webhook has accepted it. Gaps are reported on standard error.
 Network errors, 408, 425, 429 and 5xx are retried, as Retry-After asks. A
 redirect, 401, 403, 404, 405, 407 or 410 ends the command, and the next run
 retries the event. After any other 4xx, the event is set aside in
-FILE.undelivered, next to the state file.
+FILE.undelivered, next to the state file. A 2xx whose body reports a failure
+is not a delivery.
 
 Exit codes: 0 stopped by a signal, or --no-follow delivered everything;
 1 refused or failed; 78 invalid command line.`
@@ -63,15 +64,15 @@ Exit codes: 0 stopped by a signal, or --no-follow delivered everything;
 func (a *app) forwardCommand() *cli.Command {
 	return &cli.Command{
 		Name:                      "forward",
-		Usage:                     "post events to Slack, ntfy or another webhook",
+		Usage:                     "post events to Slack, Discord, ntfy or another webhook",
 		Description:               forwardHelp,
 		DisableSliceFlagSeparator: true,
 		Flags: slices.Concat([]cli.Flag{
 			&cli.StringFlag{Name: flagForwardTo, Usage: "the webhook's `URL` [" + envWebhookURL + "]"},
 			&cli.StringFlag{Name: flagForwardToFile, Usage: "read the webhook's URL from `FILE`"},
 			&cli.StringFlag{
-				Name: flagForwardFormat, Usage: "message `FORMAT`: json, slack or ntfy",
-				DefaultText: "slack for hooks.slack.com, ntfy for ntfy.sh, otherwise json",
+				Name: flagForwardFormat, Usage: "message `FORMAT`: json, slack, discord or ntfy",
+				DefaultText: "slack for hooks.slack.com, discord for discord.com, ntfy for ntfy.sh, otherwise json",
 			},
 			&cli.StringSliceFlag{
 				Name: flagForwardWhen, Usage: "ready-made filter `NAME`: question or failure; may be repeated",
@@ -122,6 +123,8 @@ func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 	if o.Webhook, err = a.webhook(cmd); err != nil {
 		return o, err
 	}
+	// A program that chose its events gets all that tail would print.
+	o.Repeats = o.Webhook.Format == "json" && slices.ContainsFunc([]string{flagTailType, flagTailSeverity, flagTailFilter}, cmd.IsSet)
 	if o.Interval, err = forwardInterval(cmd.String(flagForwardRate)); err != nil {
 		return o, err
 	}

@@ -2,15 +2,17 @@
 //
 // It is a sink of package follow, which owns the connection to the relay and
 // the state file. The sink blocks until an event is settled, so the relay's
-// log is the only queue. format.go builds a message, webhook.go makes one
-// attempt, and forward.go paces and repeats the attempts.
+// log is the only queue. message.go words a notification and format.go packs it
+// for a service. webhook.go makes one attempt, reply.go reads the answer, and
+// forward.go paces and repeats the attempts.
 //
 // Thread rule: Run does all its work in the caller's goroutine.
 //
 // Invariants:
 //
 //   - FORWARD-1: the state file passes an event only after the webhook accepted
-//     it or the file of undelivered events has it.
+//     it or the file of undelivered events has it. A question that only repeats
+//     an accepted one is skipped.
 //   - FORWARD-2: no error or log line holds the webhook's URL or token.
 //   - FORWARD-3: the webhook shares no client and no header with the relay, and
 //     its redirects are not followed.

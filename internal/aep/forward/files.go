@@ -15,6 +15,7 @@ import (
 // Suffixes of the files beside the state file.
 const (
 	lockSuffix        = ".lock"
+	announcedSuffix   = ".announced"
 	undeliveredSuffix = ".undelivered"
 )
 

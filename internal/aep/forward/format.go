@@ -1,39 +1,43 @@
 package forward
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
+	"net/url"
+	"regexp"
 	"strings"
+	"unicode"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
-	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// The event types of the ready-made filters.
+// Limits of a message below its title.
 const (
-	QuestionType = "attention.requested"
-	FailureType  = "run.failed"
-)
-
-// These keep a message below 4,096 bytes, above which ntfy makes it an
-// attachment.
-const (
-	maxNameBytes    = 120
-	maxSummaryBytes = 2500
+	// Above 4,096 bytes, ntfy makes a message an attachment.
+	maxMessageBytes = 3600
+	// Discord refuses more than 2,000 characters, including the title.
+	maxDiscordBytes = 1650
 )
 
 // format returns the body for an event whose JSON is text, and sets its headers.
 type format func(h http.Header, e *render.Event, text []byte) []byte
 
+const slackHost = "hooks.slack.com"
+
 var (
-	formats     = map[string]format{"json": formatJSON, "slack": formatSlack, "ntfy": formatNtfy}
-	hostFormats = map[string]string{"hooks.slack.com": "slack", "ntfy.sh": "ntfy"}
-	headlines   = map[string]string{QuestionType: "a question waits", FailureType: "a run failed"}
+	formats     = map[string]format{"json": formatJSON, "slack": formatSlack, "discord": formatDiscord, "ntfy": formatNtfy}
+	hostFormats = map[string]string{slackHost: "slack", "discord.com": "discord", "discordapp.com": "discord", "ntfy.sh": "ntfy"}
 )
+
+// formatAt returns the named format as the service at u needs it, or nil.
+func formatAt(name string, u *url.URL) format {
+	if name == "slack" && !strings.EqualFold(u.Hostname(), slackHost) {
+		return formatLikeSlack
+	}
+	return formats[name]
+}
 
 func formatJSON(h http.Header, _ *render.Event, text []byte) []byte {
 	h.Set("Content-Type", "application/json")
@@ -44,16 +48,33 @@ func formatJSON(h http.Header, _ *render.Event, text []byte) []byte {
 var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
 func formatSlack(h http.Header, e *render.Event, _ []byte) []byte {
-	title, message := describe(e)
+	return slackBody(h, withoutMentions(title(e))+"\n"+message(e, maxMessageBytes, withoutMentions))
+}
+
+// formatLikeSlack serves Mattermost and others that take Slack's format, but read
+// the text as Markdown whatever the request says.
+func formatLikeSlack(h http.Header, e *render.Event, _ []byte) []byte {
+	return slackBody(h, markdown(e, maxMessageBytes))
+}
+
+func slackBody(h http.Header, text string) []byte {
 	body, _ := json.Marshal(map[string]any{ // strings and booleans cannot fail
-		"text":   slackEscaper.Replace(title + "\n" + message),
+		"text":   slackEscaper.Replace(text),
 		"mrkdwn": false, "link_names": false, "unfurl_links": false, "unfurl_media": false,
 	})
-	return formatJSON(h, e, body)
+	return formatJSON(h, nil, body)
+}
+
+func formatDiscord(h http.Header, e *render.Event, _ []byte) []byte {
+	const suppressEmbeds = 1 << 2
+	body, _ := json.Marshal(map[string]any{ // strings and numbers cannot fail
+		"content": markdown(e, maxDiscordBytes), "allowed_mentions": map[string]any{"parse": []string{}}, "flags": suppressEmbeds,
+	})
+	return formatJSON(h, nil, body)
 }
 
 func formatNtfy(h http.Header, e *render.Event, _ []byte) []byte {
-	title, message := describe(e)
+	title := title(e)
 	// ntfy decodes RFC 2047, so a title that only looks encoded is encoded too.
 	if strings.Contains(title, "=?") || strings.ContainsFunc(title, func(r rune) bool { return r > '~' }) {
 		title = "=?UTF-8?B?" + base64.StdEncoding.EncodeToString([]byte(title)) + "?="
@@ -63,20 +84,36 @@ func formatNtfy(h http.Header, e *render.Event, _ []byte) []byte {
 	if headlines[e.Type] != "" || e.Severity >= aep.SeverityError {
 		h.Set("X-Priority", "high")
 	}
-	return []byte(message)
+	return []byte(message(e, maxMessageBytes, func(text string) string { return text }))
 }
 
-// describe returns a notification's title and message as plain text.
-func describe(e *render.Event) (title, message string) {
-	kind := oneLine(e.Type, maxNameBytes)
-	message = cmp.Or(oneLine(e.Summary(), maxSummaryBytes), kind)
-	if e.Session != "" {
-		message += "\nsession: " + oneLine(e.Session, maxNameBytes)
-	}
-	message += "\ntime: " + oneLine(e.TimeText, maxNameBytes)
-	return client.Join(oneLine(e.Agent, maxNameBytes), cmp.Or(headlines[e.Type], kind)), message
+// markdown returns a title without markup, and the message as a block of code.
+func markdown(e *render.Event, maxBytes int) string {
+	plain := strings.Map(func(r rune) rune {
+		if r > unicode.MaxASCII || unicode.IsLetter(r) || unicode.IsDigit(r) || strings.ContainsRune(" .,:_-", r) {
+			return r
+		}
+		return '?'
+	}, title(e))
+	return plain + "\n```\n" + message(e, maxBytes, func(text string) string {
+		return withoutMentions(backticks.ReplaceAllStringFunc(text, func(run string) string {
+			return strings.Join(strings.Split(run, ""), zeroWidthSpace)
+		}))
+	}) + "\n```"
 }
 
-func oneLine(text string, maxBytes int) string {
-	return termsafe.Replace(termsafe.Truncate(text, maxBytes, "..."), ' ')
+// zeroWidthSpace breaks up markup and leaves the text looking the same.
+const zeroWidthSpace = "\u200b"
+
+var (
+	// backticks matches what would end a block of code.
+	backticks = regexp.MustCompile("`{3,}")
+	// mention matches an @ that starts a word, and any before a name for everyone.
+	mention = regexp.MustCompile(`(?i)(?:^|[^a-z0-9@])@+|@+(?:channel|everyone|here|all)\b`)
+)
+
+func withoutMentions(text string) string {
+	return mention.ReplaceAllStringFunc(text, func(found string) string {
+		return strings.ReplaceAll(found, "@", "@"+zeroWidthSpace)
+	})
 }

@@ -24,6 +24,8 @@ type Options struct {
 	RetryFor time.Duration
 	// KeepGoing sets an event aside where a refusal would otherwise end Run.
 	KeepGoing bool
+	// Repeats also sends a question that asks an announced one again.
+	Repeats bool
 	// Log receives status lines that are safe for a terminal.
 	Log func(line string)
 }
@@ -40,6 +42,10 @@ func Run(ctx context.Context, o Options) error {
 	o.Log(fmt.Sprintf("forwarding from %s in %s format; state file %s", o.Follow.Relay, o.Webhook.Format, o.Follow.State))
 	o.Follow.All, o.Follow.SaveEach = true, true
 	s := &sender{Options: o, ctx: ctx, now: time.Now, pause: client.Pause}
+	s.announced.path = o.Follow.State + announcedSuffix
+	if err := s.announced.load(); err != nil {
+		o.Log(fmt.Sprintf("a question may be announced twice: %v", err))
+	}
 	switch err := follow.Follow(ctx, o.Follow, s); {
 	case err != nil && !errors.Is(err, ctx.Err()):
 		return err
@@ -58,18 +64,26 @@ type sender struct {
 
 	next       time.Time // earliest start of the next request
 	incomplete bool      // an event was set aside
+	announced  announced
 }
 
-// Event returns nil once the event is delivered or set aside (FORWARD-1).
+// Event returns nil once the event is delivered, set aside or skipped as a repeat (FORWARD-1).
 func (s *sender) Event(text []byte) error {
 	e, _ := render.Parse(text)
 	name := client.Clean(fmt.Sprintf("%s %q", e.Type, e.ID))
+	if !s.Repeats && s.announced.repeats(&e) {
+		s.Log("skipped " + name + ": it repeats a question that was sent")
+		return nil
+	}
 	r, err := s.deliver(&e, bytes.Clone(text)) // a transport may read a body after it has answered
 	switch {
 	case err != nil:
 		return err
 	case r.outcome == accepted:
 		s.Log("sent " + name)
+		if err := s.announced.add(&e); err != nil {
+			s.Log(fmt.Sprintf("after a restart, %s may be announced twice: %v", name, err))
+		}
 		return nil
 	case r.outcome == badWebhook && !s.KeepGoing:
 		return fmt.Errorf("%s: check its URL and token; the next run retries %s, and --keep-going sets it aside", r.reason, name)

@@ -117,7 +117,7 @@ func TestFullUndeliveredFileStops(t *testing.T) {
 }
 
 func TestFormatByHost(t *testing.T) {
-	for host, want := range map[string]string{"hooks.slack.com": "slack", "NTFY.sh:443": "ntfy", "ntfy.sh.example": "json"} {
+	for host, want := range map[string]string{"hooks.slack.com": "slack", "NTFY.sh:443": "ntfy", "discord.com": "discord", "ntfy.sh.example": "json"} {
 		if w, err := NewWebhook("https://"+host+"/x", "", "", nil); err != nil || w.Format != want {
 			t.Errorf("%s: %v, %v", host, w, err)
 		}
@@ -139,9 +139,9 @@ func FuzzTextStaysText(f *testing.F) {
 		if body := formatNtfy(h, e, nil); len(body) >= 4096 || !utf8.Valid(body) {
 			t.Errorf("ntfy body: %q", body)
 		}
-		title, err := new(mime.WordDecoder).DecodeHeader(h.Get("X-Title"))
-		if want, _ := describe(e); err != nil || title != want || strings.ContainsAny(title, "\r\n") {
-			t.Errorf("ntfy title: %q, %v", title, err)
+		decoded, err := new(mime.WordDecoder).DecodeHeader(h.Get("X-Title"))
+		if err != nil || decoded != title(e) || strings.ContainsAny(decoded, "\r\n") {
+			t.Errorf("ntfy title: %q, %v", decoded, err)
 		}
 	})
 }

@@ -7,11 +7,12 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ const attemptTimeout = 30 * time.Second
 
 // Webhook is a destination. It is immutable.
 type Webhook struct {
-	Format string // json, slack or ntfy
+	Format string // json, slack, discord or ntfy
 
 	url       *url.URL
 	file      *client.SecretFile // of the URL, or nil
@@ -42,7 +43,7 @@ func NewWebhook(address, token, format string, roots *x509.CertPool) (*Webhook, 
 	}
 	format = cmp.Or(format, hostFormats[strings.ToLower(u.Hostname())], "json")
 	if formats[format] == nil {
-		return nil, errors.New("the format is not one of json, slack, ntfy")
+		return nil, errors.New("the format is not one of json, slack, ntfy, discord")
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: attemptTimeout, IdleConnTimeout: attemptTimeout,
@@ -108,10 +109,6 @@ type result struct {
 	retryAfter time.Duration
 }
 
-// errorCode matches Slack's error bodies, such as channel_not_found. No other
-// body is shown, because error pages often quote the URL.
-var errorCode = regexp.MustCompile(`^[a-z]{1,20}(_[a-z]{1,20}){1,6}$`)
-
 // post makes one attempt to deliver e, whose JSON is text.
 func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result {
 	w, err := w.current()
@@ -126,15 +123,19 @@ func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result
 	}
 	defer func() { _ = resp.Body.Close() }()
 	reason := fmt.Sprintf("the webhook answers %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
-	if body := bytes.TrimSpace(client.ReadAnswer(resp)); errorCode.Match(body) {
-		reason += " (" + w.conceal(string(body)) + ")"
+	outcome, said := outcomeOf(resp.StatusCode), readReply(w.Format, client.ReadAnswer(resp))
+	if outcome == accepted && said.failed {
+		outcome, reason = said.outcome(), reason+", but does not confirm the delivery"
 	}
-	return result{outcomeOf(resp.StatusCode), reason, client.RetryAfter(resp.Header.Get("Retry-After"), time.Now())}
+	if said.reason != "" && outcome != accepted {
+		reason += " (" + w.conceal(said.reason) + ")"
+	}
+	return result{outcome, reason, client.RetryAfter(resp.Header.Get("Retry-After"), time.Now())}
 }
 
 func (w *Webhook) roundTrip(ctx context.Context, e *render.Event, text []byte) (*http.Response, error) {
 	h := http.Header{"User-Agent": {"sluice"}, "Idempotency-Key": {digest(e.Source, e.ID)}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(formats[w.Format](h, e, text)))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(formatAt(w.Format, w.url)(h, e, text)))
 	if err != nil {
 		return nil, err
 	}
@@ -148,15 +149,29 @@ func (w *Webhook) roundTrip(ctx context.Context, e *render.Event, text []byte) (
 	return w.transport.RoundTrip(req)
 }
 
-// conceal removes the webhook's secrets from text. Some services have theirs in
-// the host name.
+// conceal removes the webhook's secrets from text, which may quote any part of the
+// request, encoded or not. Some services have theirs in the host name.
 func (w *Webhook) conceal(text string) string {
 	const minBytes = 4 // shorter parts would match ordinary words
 	password, _ := w.url.User.Password()
-	secrets := []string{w.url.RequestURI(), w.token, password, w.url.Hostname()}
-	for _, secret := range append(secrets, strings.Split(w.url.Path, "/")...) {
+	host, _, _ := strings.Cut(w.url.Hostname(), ".")
+	secrets := []string{w.url.RequestURI(), w.token, password, w.url.User.Username(), w.url.Hostname()}
+	if user := w.url.User; user != nil {
+		secrets = append(secrets, base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+	}
+	if len(host) > len("discordapp") { // more than the name of a service
+		secrets = append(secrets, host)
+	}
+	for _, part := range []string{w.url.Path, w.url.EscapedPath(), w.url.RawQuery} {
+		secrets = append(secrets, strings.FieldsFunc(part, func(r rune) bool { return strings.ContainsRune("/&=", r) })...)
+	}
+	for _, values := range w.url.Query() {
+		secrets = append(secrets, values...)
+	}
+	slices.SortFunc(secrets, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may contain another
+	for _, secret := range secrets {
 		if len(secret) >= minBytes {
-			text = strings.ReplaceAll(text, secret, "***")
+			text = strings.ReplaceAll(strings.ReplaceAll(text, secret, "***"), url.QueryEscape(secret), "***")
 		}
 	}
 	return client.Clean(text)

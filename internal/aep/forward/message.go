@@ -1,0 +1,79 @@
+package forward
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/render"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+)
+
+// The event types of the ready-made filters.
+const (
+	QuestionType = render.QuestionType
+	FailureType  = "run.failed"
+)
+
+// maxNameBytes bounds a name that only informs, such as an agent's.
+const maxNameBytes = 100
+
+// cutNotice comes first, because a notification shows only a message's start.
+const cutNotice = "CUT: this message is too long; see all of it with sluice timeline\n"
+
+var headlines = map[string]string{QuestionType: "a question waits", FailureType: "a run failed"}
+
+// title returns a notification's title as one line of plain text.
+func title(e *render.Event) string {
+	text := client.Join(shortName(e.Agent), cmp.Or(headlines[e.Type], shortName(e.Type)))
+	if e.Project != "" {
+		text += " in " + shortName(e.Project)
+	}
+	return text
+}
+
+// message returns a notification's lines in at most maxBytes. escape keeps an
+// event's text from becoming markup.
+func message(e *render.Event, maxBytes int, escape func(string) string) string {
+	var rows []render.Row
+	switch e.Type {
+	case QuestionType:
+		rows, _ = e.Question()
+	case FailureType:
+		rows = []render.Row{{Text: failure(e)}}
+	default:
+		rows = []render.Row{{Text: cmp.Or(e.Summary(), e.Type)}}
+	}
+	for _, fact := range [][2]string{
+		{"project", shortName(e.Project)}, {"host", shortName(e.Host)}, {"person", shortName(e.Person)},
+		{"session", e.Session}, {"time", shortName(e.TimeText)},
+	} {
+		if fact[1] != "" {
+			rows = append(rows, render.Needed(render.Plain, fact[0]+": "+fact[1]))
+		}
+	}
+	if e.Type == QuestionType {
+		rows = append(rows, render.IDRow(e.ID))
+	}
+	lines, cut := render.FitRows(rows, maxBytes-len(cutNotice), escape)
+	if cut {
+		return cutNotice + strings.Join(lines, "\n")
+	}
+	return strings.Join(lines, "\n")
+}
+
+// failure says in a sentence which run failed, and why.
+func failure(e *render.Event) string {
+	text := "the run failed"
+	if e.Run != "" {
+		text = "run " + shortName(e.Run) + " failed"
+	}
+	if ms, ok := e.Data.Millis("duration_ms"); ok {
+		text += " after " + render.FormatMillis(ms)
+	}
+	return text + ": " + cmp.Or(e.Data.RunFailure(), "the agent gave no reason; see its window")
+}
+
+func shortName(text string) string {
+	return termsafe.Replace(termsafe.Truncate(text, maxNameBytes, "..."), ' ')
+}

@@ -1,0 +1,125 @@
+package forward
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+func parse(members string) *render.Event {
+	e, _ := render.Parse([]byte(`{"id":"q","agent":"codex","session":"s","source":"aep://laptop/agent/codex",` +
+		`"sluiceproject":"shop","sluiceperson":"ann",` + members + `}`))
+	return &e
+}
+
+func asks(prompt string) *render.Event {
+	quoted, _ := json.Marshal(prompt)
+	return parse(`"type":"attention.requested","data":{"options":[{"id":"allow"}],"prompt":` + string(quoted) + `}`)
+}
+
+// shown returns the text that each service gets.
+func shown(e *render.Event) map[string]string {
+	texts := map[string]string{"ntfy": string(formatNtfy(http.Header{}, e, nil))}
+	for name, f := range map[string]format{
+		"slack": formatAt("slack", &url.URL{Host: slackHost}), "like slack": formatAt("slack", &url.URL{}), "discord": formatDiscord,
+	} {
+		var body struct{ Text, Content string }
+		_ = json.Unmarshal(f(http.Header{}, e, nil), &body)
+		texts[name] = body.Text + body.Content
+	}
+	return texts
+}
+
+func TestMessages(t *testing.T) {
+	f := func(e *render.Event, wants ...string) {
+		t.Helper()
+		for name, text := range shown(e) {
+			for _, want := range append(wants, "project: shop\nhost: laptop\nperson: ann\nsession: s") {
+				if !strings.Contains(strings.ReplaceAll(text, "&gt;", ">"), want) {
+					t.Errorf("%s: no %q in\n%s", name, want, text)
+				}
+			}
+		}
+	}
+	f(asks("ls # look\nrm -rf data"), "ls # look\n> rm -rf data\n[allow]\n", "\nid=q")
+	f(asks(strings.Repeat("ls; ", 2000)), cutNotice+"question: ls; ", "…\n[allow]\n", "\nid=q")
+	f(parse(`"type":"run.failed","run":"r1","data":{"reason":"unknown","duration_ms":303}`), "run r1 failed after 303ms: the agent gave no reason")
+	f(parse(`"type":"run.failed","data":{"reason":"unknown","error":{"type":"api_error_400"}}`), "the run failed: api_error_400\n")
+}
+
+// Covers FORWARD-4.
+func FuzzMarkupStaysText(f *testing.F) {
+	for _, text := range []string{"@channel a@everyone @@here\n@ann", "````\n[a](b)``\n```", strings.Repeat("@\u202e`", 2000)} {
+		f.Add(text)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		e := asks(text)
+		e.Agent, e.Project, e.Person, e.Session = text, text, text, text
+		for name, got := range shown(e) {
+			fenced := name == "discord" || name == "like slack"
+			if fenced && strings.Count(got, "```") != 2 || name == "discord" && len(got) > 2000 {
+				t.Errorf("%s: %d bytes: %q", name, len(got), got)
+			}
+			for _, bare := range []string{"@channel ", "@everyone ", "@here\n", " @ann"} {
+				if name != "ntfy" && strings.Contains(got, bare) {
+					t.Errorf("%s has %q: %q", name, bare, got)
+				}
+			}
+		}
+	})
+}
+
+func TestReplies(t *testing.T) {
+	f := func(format string, status int, body string, want outcome, reason string) {
+		t.Helper()
+		r := newRig(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(status)
+			_, _ = io.WriteString(w, body)
+		})
+		r.Webhook.Format, r.Webhook.url.RawQuery = format, "sig=a%2Fb%2Bcd"
+		if got := r.Webhook.post(t.Context(), asks("?"), []byte("{}")); got.outcome != want || !strings.HasSuffix(got.reason, reason) {
+			t.Errorf("%s, %d %s: %+v", format, status, body, got)
+		}
+	}
+	f("json", 400, `{"message":"Cannot send an empty message","code":50006}`, badEvent, "(Cannot send an empty message; code 50006)")
+	f("ntfy", 429, `{"code":42908,"error":"daily message quota reached"}`, temporary, "(daily message quota reached; code 42908)")
+	f("json", 404, "no /"+secret+" for a/b+cd or a%2Fb%2Bcd\x1b\nmore", badWebhook, `(no /*** for *** or ***\x1b)`)
+	f("json", 502, "<html>"+secret, temporary, "Bad Gateway")
+	f("slack", 200, "Webhook message delivery failed with error: HTTP error 429", temporary, "error 429)")
+	f("slack", 200, "no_text", badEvent, "does not confirm the delivery (no_text)")
+	f("ntfy", 200, "<html>Sign in", badEvent, "does not confirm the delivery")
+	f("json", 200, `{"ok":false,"error":"channel_not_found"}`, badEvent, "(channel_not_found)")
+	for _, body := range []string{"", "ok\n", "1", `{"success":true}`} {
+		f("slack", 200, body, accepted, "200 OK")
+	}
+	for _, body := range []string{"thanks, 0 errors", "<p>thanks", `{"error":null,"message":"error"}`, question} {
+		f("json", 200, body, accepted, "200 OK")
+	}
+}
+
+func FuzzReadReply(f *testing.F) {
+	f.Add([]byte(`{"error":{"message":"a"},"code":1e99,"ok":[]}`))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if readReply("json", body).failed && !readReply("slack", body).failed {
+			t.Errorf("the stricter format accepts %q", body)
+		}
+	})
+}
+
+func TestAnnouncedIsBounded(t *testing.T) {
+	a := announced{path: t.TempDir() + "/announced"}
+	for i := range maxAnnounced {
+		a.digests = append(a.digests, digest("", strconv.Itoa(i)))
+	}
+	again := announced{path: a.path}
+	if err := errors.Join(a.add(asks("?")), again.load()); err != nil || len(again.digests) != maxAnnounced || again.digests[0] != digest("", "1") {
+		t.Errorf("%d questions, %v", len(again.digests), err)
+	}
+}
