@@ -36,6 +36,7 @@ var dialling = []string{
 	"control pause --url $URL --session s",
 	"control respond --url $URL --session s --attention a --option o",
 	"control resume --url $URL --session s",
+	"control say --text hi --url $URL --session s",
 	"demo --url $URL",
 	"device sync",
 	"device watch",

@@ -1,22 +1,20 @@
 package aepcmd
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/url"
-	"os"
 	"os/signal"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
 // Exit codes of control.
@@ -41,6 +39,8 @@ const (
 	orderID          = "id"
 	orderWait        = "wait"
 	orderWaitTimeout = "wait-timeout"
+	orderFilter      = "filter"
+	orderYes         = "yes"
 	orderJSON        = "json"
 )
 
@@ -48,22 +48,35 @@ const controlHelp = `Sends a command to the agent of a session, waits for its ac
 prints the decision: accepted or rejected.
 
    AEP_TOKEN=secret sluice control cancel --session s1 --run r1 --wait
+   AEP_TOKEN=secret sluice control cancel --filter '{"sluiceproject":"shop"}'
+   AEP_TOKEN=secret sluice control say --session shop "Run the tests first."
+   AEP_TOKEN=secret sluice control respond --session shop
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --option allow
    AEP_TOKEN=secret sluice control respond --session s1 --attention ID --values '{"1":"2"}'
 
-Without --session, each command lists the sessions and open questions to choose
-from. Without --attention, respond lists the session's open questions.
+--session takes a session's ID, a prefix of it, or its project. Without it, each
+command lists the sessions and open questions to choose from. Without --run,
+cancel stops the open run. Without --attention, respond shows the one open
+question and asks.
+
+--filter lists the open sessions that have a matching event, asks, sends one
+command to each, and prints each result. '{}' selects them all.
 
 The relay routes commands only if it was started with a token, and only to an
 agent that is connected over a WebSocket. The command is resent until it is
-acknowledged; the agent runs it only once.
+acknowledged; the agent runs it only once. A refusal that passes by itself, as
+after a change of network, is retried within --timeout.
 
 --wait also waits for the event that completes the command, and prints its type.
 For a run, that is the run's end; for --scope session, it is session.ended.
+For say, it tells whether the text was delivered or dropped.
 Pause and resume take no --wait, because AEP defines no completion event for them.
 
 Exit codes: 0 accepted, 1 failed or no agent connected, 3 rejected, 4 not
-acknowledged within --timeout or not completed within --wait-timeout, 78 usage.`
+acknowledged within --timeout or not completed within --wait-timeout, 78 usage.
+A dropped text is 3. With --filter, the code is 1, 4 or 3 if any session has it,
+in that order; a session that is not connected or does not accept the command is
+skipped, and counts as 3.`
 
 func (a *app) controlCommand() *cli.Command {
 	return &cli.Command{
@@ -72,27 +85,34 @@ func (a *app) controlCommand() *cli.Command {
 		Description: controlHelp,
 		Commands: []*cli.Command{
 			a.controlSubcommand(publish.TypeCancel, "cancel", "cancel a run or the whole session", []cli.Flag{
-				&cli.StringFlag{Name: orderRun, Usage: "the `ID` of the run to cancel"},
-				&cli.StringFlag{Name: orderScope, Usage: "`SCOPE` to cancel: run (needs --run) or session", DefaultText: "run"},
+				&cli.StringFlag{Name: orderRun, Usage: "the `ID` of the run to cancel", DefaultText: "the open one"},
+				&cli.StringFlag{Name: orderScope, Usage: "`SCOPE` to cancel: run or session", DefaultText: "run"},
 				&cli.StringFlag{Name: orderReason, Usage: "the reason, as free `TEXT`"},
 			}),
 			a.controlSubcommand(publish.TypePause, "pause", "pause the session", nil),
 			a.controlSubcommand(publish.TypeResume, "resume", "resume a paused session", nil),
+			a.controlSubcommand(publish.TypeSay, "say", "send text into a session", []cli.Flag{
+				&cli.StringFlag{Name: orderText, Usage: "the `TEXT` for the agent, instead of the argument"},
+			}),
 			a.controlSubcommand(publish.TypeRespond, "respond", "answer an attention request", []cli.Flag{
-				&cli.StringFlag{Name: orderAttention, Usage: "the `ID` of the attention.requested event"},
+				&cli.StringFlag{Name: orderAttention, Usage: "the `ID` of the attention.requested event", DefaultText: "the one open question"},
 				&cli.StringFlag{Name: orderOption, Aliases: []string{"decision"}, Usage: "the `ID` of the chosen option"},
 				&cli.StringFlag{Name: orderText, Usage: "the answer, as free `TEXT`"},
 				&cli.StringFlag{Name: orderValues, Usage: "the answer to a form: a `JSON` object of field ids and values"},
 				&cli.StringFlag{Name: orderData, Usage: "the whole payload as a `JSON` object, instead of the above"},
 			}),
 		},
-		Action: cmdline.RequireSubcommand("cancel, pause, resume or respond"),
+		Action: cmdline.RequireSubcommand("cancel, pause, resume, say or respond"),
 	}
 }
 
 // controlSubcommand builds a subcommand of control.
 func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.Command {
-	flags = append([]cli.Flag{&cli.StringFlag{Name: orderSession, Usage: "the `NAME` of the session"}}, flags...)
+	flags = append([]cli.Flag{&cli.StringFlag{Name: orderSession, Usage: "`NAME` of the session: its ID, a prefix of that, or its project"}}, flags...)
+	if typ != publish.TypeRespond {
+		flags = append(flags, &cli.StringFlag{Name: orderFilter, Usage: "send to each open session that has an event matching this `JSON` filter"})
+	}
+	flags = append(flags, &cli.BoolFlag{Name: orderYes, Usage: "do not ask before sending"})
 	flags = append(
 		append(flags, cmdline.RelayFlags()...),
 		&cmdline.DurationFlag{Name: orderTimeout, Usage: "maximum `DURATION` to wait for the acknowledgement", Value: publish.DefaultWindow},
@@ -106,13 +126,18 @@ func (a *app) controlSubcommand(typ, name, usage string, flags []cli.Flag) *cli.
 		&cli.StringFlag{Name: orderAgent, Usage: "`NAME` of the sender in the audit trail", Value: "sluice"},
 		&cli.BoolFlag{Name: orderJSON, Usage: "print each message about the command as received, one line of JSON each"},
 	)
-	var description string
+	var description, argument string
+	if typ == publish.TypeSay {
+		argument = "TEXT"
+		description = "An adapter takes the text only if it was installed with --allow-say."
+	}
 	if hasNoCompletion(typ) {
 		description = "It takes no --wait: AEP defines no completion event for it."
 	}
 	return &cli.Command{
 		Name:        name,
 		Usage:       usage,
+		ArgsUsage:   argument,
 		Description: description,
 		Flags:       flags,
 		Action: func(ctx context.Context, cmd *cli.Command) error {
@@ -127,22 +152,34 @@ func hasNoCompletion(typ string) bool { return typ == publish.TypePause || typ =
 
 // runControl sends a command and reports its outcome.
 func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) error {
-	if err := cmdline.NoArguments(cmd); err != nil {
+	if err := cmdline.NoArguments(cmd); err != nil && typ != publish.TypeSay {
 		return err
 	}
-	if cmd.String(orderSession) == "" {
+	if cmd.String(orderSession) == "" && !cmd.IsSet(orderFilter) {
 		return a.offerSessions(ctx, cmd, "", "--"+orderSession+" is missing")
-	}
-	if typ == publish.TypeRespond && cmd.String(orderAttention) == "" {
-		return a.offerSessions(ctx, cmd, cmd.String(orderSession), "--"+orderAttention+" is missing")
 	}
 	relay, err := a.Relay(cmd)
 	if err != nil {
 		return err
 	}
 	o, err := orderOf(cmd, typ)
+	send := publish.Command
+	switch {
+	case err != nil:
+		return orderUsage(cmd, err)
+	case cmd.IsSet(orderFilter):
+		return a.controlEach(ctx, cmd, relay, o)
+	case cancelsOpenRun(cmd, o):
+		o, err = a.withOpenRun(ctx, cmd, o)
+	case typ == publish.TypeRespond && o.Subject == "":
+		o, err = a.withOpenQuestion(ctx, cmd, o)
+	default:
+		send = func(ctx context.Context, relay *client.Relay, o publish.Order) (publish.Result, error) {
+			return a.sendByName(ctx, cmd, relay, o)
+		}
+	}
 	if err != nil {
-		return cmdline.UsageError{Err: fmt.Errorf("%w: see %s --help", err, cmd.FullName())}
+		return err
 	}
 	o.Notice = func(text string) { fmt.Fprintf(a.Stderr, "sluice control: %s\n", text) }
 	if cmd.Bool(orderJSON) {
@@ -152,7 +189,7 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 	}
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	r, err := publish.Command(ctx, relay, o)
+	r, err := send(ctx, relay, o)
 	switch {
 	case errors.Is(err, context.Canceled):
 		return fmt.Errorf("control: interrupted; to get the result, repeat the command with --%s %s", orderID, r.ID)
@@ -162,6 +199,11 @@ func (a *app) runControl(ctx context.Context, cmd *cli.Command, typ string) erro
 		return fmt.Errorf("control: %w", err)
 	}
 	return a.reportOrder(cmd, o, r)
+}
+
+// orderUsage returns a usage error that points to the command's help.
+func orderUsage(cmd *cli.Command, err error) error {
+	return cmdline.UsageError{Err: fmt.Errorf("%w: see %s --help", err, cmd.FullName())}
 }
 
 // printDecision prints the agent's decision at once, because the wait for
@@ -195,117 +237,14 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 			"to get the result, repeat the command with --%s %s", o.Window, orderID, r.ID), exitUnanswered)
 	case o.Wait > 0 && r.End == nil:
 		return cli.Exit(fmt.Sprintf("control: accepted, but not completed within %v", o.Wait), exitUnanswered)
+	case r.EndType == aep.TypeInstructionDropped:
+		return cli.Exit(client.Join("control: the text was dropped", dropReason(r)), exitRejected)
 	}
 	return nil
 }
 
-// orderOf reads the flags of a command.
-func orderOf(cmd *cli.Command, typ string) (publish.Order, error) {
-	o := publish.Order{
-		Type: typ, Session: cmd.String(orderSession), ID: cmd.String(orderID), Agent: cmd.String(orderAgent),
-		Window: cmd.Duration(orderTimeout),
-	}
-	switch {
-	case o.Agent == "":
-		return o, fmt.Errorf("--%s is empty", orderAgent)
-	case hasNoCompletion(typ) && cmd.Bool(orderWait):
-		return o, fmt.Errorf("%s takes no --%s: AEP defines no completion event for it", typ, orderWait)
-	case o.Window <= 0 || cmd.Duration(orderWaitTimeout) <= 0:
-		return o, fmt.Errorf("--%s and --%s must be greater than 0", orderTimeout, orderWaitTimeout)
-	}
-	o.Source = sourceOf(o.Agent)
-	if cmd.Bool(orderWait) {
-		o.Wait = cmd.Duration(orderWaitTimeout)
-	}
-	switch typ {
-	case publish.TypeCancel:
-		return o, cancelOf(cmd, &o)
-	case publish.TypeRespond:
-		return o, respondOf(cmd, &o)
-	}
-	return o, nil
-}
-
-// sourceOf returns the sender's source. It is stable on one machine, because an
-// agent identifies a command by source and ID.
-func sourceOf(agent string) string {
-	host, err := os.Hostname()
-	if err != nil || host == "" {
-		host = "localhost"
-	}
-	return "aep://" + url.PathEscape(host) + "/agent/" + url.PathEscape(agent)
-}
-
-// cancelOf reads what to cancel. Cancelling a whole session must be explicit.
-func cancelOf(cmd *cli.Command, o *publish.Order) error {
-	scope := cmd.String(orderScope)
-	o.Run = cmd.String(orderRun)
-	switch {
-	case scope == "" && o.Run == "":
-		return fmt.Errorf("say what to cancel: --%s ID, or --%s session", orderRun, orderScope)
-	case scope == "":
-		scope = "run"
-	case scope != "run" && scope != "session":
-		return fmt.Errorf("--%s must be run or session, not %q", orderScope, scope)
-	}
-	if (scope == "run") != (o.Run != "") {
-		return fmt.Errorf("--%s is required with --%s run, and allowed only with that scope", orderRun, orderScope)
-	}
-	data := map[string]string{"scope": scope}
-	if reason := cmd.String(orderReason); reason != "" {
-		data["reason"], o.Capture = reason, "redacted" // the capture level of free text (AEP-0004)
-	}
-	return setData(o, data)
-}
-
-// respondOf reads an answer.
-func respondOf(cmd *cli.Command, o *publish.Order) error {
-	o.Subject = cmd.String(orderAttention)
-	answer := map[string]any{}
-	if option := cmd.String(orderOption); option != "" {
-		answer["option"] = option
-	}
-	if text := cmd.String(orderText); text != "" {
-		answer["text"], o.Capture = text, "redacted"
-	}
-	if values := cmd.String(orderValues); values != "" {
-		raw, err := jsonObject(values)
-		if err != nil {
-			return fmt.Errorf("--%s %w", orderValues, err)
-		}
-		answer["values"], o.Capture = raw, "redacted" // it may hold text
-	}
-	data := cmd.String(orderData)
-	switch {
-	case data != "" && len(answer) > 0:
-		return fmt.Errorf("--%s is the whole payload and cannot be combined with --%s, --%s or --%s",
-			orderData, orderOption, orderText, orderValues)
-	case data != "":
-		raw, err := jsonObject(data)
-		if err != nil {
-			return fmt.Errorf("--%s %w", orderData, err)
-		}
-		o.Data, o.Capture = raw, "redacted"
-		return nil
-	case len(answer) == 0:
-		return fmt.Errorf("say what to answer: --%s, --%s, --%s or --%s", orderOption, orderText, orderValues, orderData)
-	}
-	return setData(o, map[string]any{"answer": answer})
-}
-
-func setData(o *publish.Order, data any) error {
-	raw, err := json.Marshal(data)
-	o.Data = raw
-	return err
-}
-
-var errNoObject = errors.New("is not a JSON object")
-
-// jsonObject returns a JSON object on one line.
-func jsonObject(text string) (json.RawMessage, error) {
-	var b bytes.Buffer
-	if err := json.Compact(&b, []byte(text)); err != nil || !strings.HasPrefix(b.String(), "{") {
-		return nil, errNoObject
-	}
-	return b.Bytes(), nil
+// dropReason returns why an agent dropped a text, safe for a terminal.
+func dropReason(r publish.Result) string {
+	e, _ := render.Parse(r.End)
+	return client.Clean(e.Data.Text("reason"))
 }

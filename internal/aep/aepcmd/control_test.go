@@ -74,7 +74,7 @@ func TestControl(t *testing.T) {
 		f("usage: wait for "+name, cmdline.ExitUsage, "", "control."+name+" takes no --wait: AEP defines no completion event for it", name+" --session s --wait")
 		f(name+" help", cmdline.ExitOK, "(?s).*takes no --wait.*", "^$", name+" --help")
 	}
-	f("usage: no command", cmdline.ExitUsage, "", "say which command: cancel, pause, resume or respond: see sluice control --help", "")
+	f("usage: no command", cmdline.ExitUsage, "", "say which command: cancel, pause, resume, say or respond: see sluice control --help", "")
 	f("usage: what", cmdline.ExitUsage, "", "say what to cancel", "cancel --session s")
 	f("usage: scope", cmdline.ExitUsage, "", "run or session", "cancel --session s --scope all")
 	f("usage: run and session", cmdline.ExitUsage, "", "only with that", "cancel --session s --run r --scope session")

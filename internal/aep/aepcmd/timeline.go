@@ -32,7 +32,8 @@ still holds it:
    sluice timeline SESSION
    sluice timeline SESSION --url https://relay.example
 
-Without SESSION, it lists the sessions to choose from. It can also read a file
+SESSION may also be a prefix of the ID, or the project. Without it, timeline
+lists the sessions to choose from. It can also read a file
 or standard input (JSON lines or a JSON array, optionally gzipped):
 
    sluice timeline SESSION --file events.ndjson
@@ -95,6 +96,14 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	} else {
 		err = a.timelineRelay(ctx, cmd, b, session)
 	}
+	if errors.Is(err, errNoEvents) {
+		if s, findErr := a.findSession(ctx, cmd, session); findErr == nil && s.Name != session {
+			b = timeline.New(s.Name)
+			err = a.timelineRelay(ctx, cmd, b, s.Name)
+		} else if findErr != nil && !errors.Is(findErr, errNoSession) {
+			err = findErr
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -108,6 +117,8 @@ func (a *app) runTimeline(ctx context.Context, cmd *cli.Command) error {
 	_, err = a.Stdout.Write(t.AppendText(nil, o))
 	return err
 }
+
+var errNoEvents = errors.New("no events")
 
 // timelineRelay reads the session from the relay. An interrupted replay is
 // shown in part.
@@ -124,7 +135,7 @@ func (a *app) timelineRelay(ctx context.Context, cmd *cli.Command, b *timeline.B
 	case err != nil:
 		return fmt.Errorf("timeline: %w", err)
 	case b.Len() == 0:
-		return fmt.Errorf("timeline: %s holds no events of session %q: see sluice sessions", relay, session)
+		return fmt.Errorf("timeline: %s holds %w of session %q: see sluice sessions", relay, errNoEvents, session)
 	}
 	return nil
 }

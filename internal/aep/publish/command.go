@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -19,6 +19,7 @@ const (
 	TypePause   = "control.pause"
 	TypeResume  = "control.resume"
 	TypeRespond = "control.attention.respond"
+	TypeSay     = aep.TypeInstruct
 )
 
 const (
@@ -38,6 +39,9 @@ const (
 var (
 	// ErrNoRoute means that no agent, or more than one, claims the session.
 	ErrNoRoute = errors.New("the command has no target")
+	// ErrUnclaimed is the ErrNoRoute of a session that no agent has claimed at any
+	// attempt.
+	ErrUnclaimed = fmt.Errorf("%w", ErrNoRoute)
 	// ErrUnauthorized means that the relay does not route commands.
 	ErrUnauthorized = errors.New("the relay does not accept commands")
 )
@@ -87,6 +91,8 @@ type Order struct {
 	// Wait is how long to wait for an accepted command to complete; 0 does not
 	// wait.
 	Wait time.Duration
+	// Reconnect is how long an agent that is not connected gets to come back.
+	Reconnect time.Duration
 
 	// Message gets the text of each message about the command. Decided gets the
 	// decision once, before the wait for completion. Notice gets sentences about
@@ -128,7 +134,8 @@ func (o *Order) text(now time.Time) ([]byte, error) {
 // its completion. Until it is acknowledged, the same text is resent, also after
 // a reconnect: the relay routes it again (R399), and the agent executes each id
 // once. The subscription includes a replay, so an acknowledgement is not missed
-// during a disconnect.
+// during a disconnect. Refusals that pass by themselves are retried within the
+// window (retry.go).
 //
 // Unanswered, Accepted and Rejected are results, not errors. The errors are
 // ErrNoRoute, ErrUnauthorized, ErrFinal, ErrGaveUp if the command could not be
@@ -154,7 +161,7 @@ func Command(ctx context.Context, relay *client.Relay, o Order) (Result, error) 
 		return Result{}, fmt.Errorf("%w: %w", ErrFinal, err)
 	}
 	c := &command{
-		relay: relay.WithoutRedirects(), order: o, text: text, result: Result{ID: o.ID},
+		relay: relay.WithoutRedirects(), order: o, text: text, result: Result{ID: o.ID}, begun: time.Now(),
 		window: time.NewTimer(o.Window), outage: newOutage(o.Window, o.Notice),
 	}
 	defer c.window.Stop()
@@ -189,6 +196,11 @@ type command struct {
 	window *time.Timer // timeout for the acknowledgement, then for completion
 	ack    *message
 	sent   bool // at least once, over any connection
+
+	begun   time.Time
+	routed  int    // copies that were sent and not refused
+	claimed bool   // a refusal has shown that the session has an agent
+	retried string // code of the last refusal that was retried
 }
 
 // connection continues the command on a new connection. done reports whether
@@ -224,8 +236,8 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 	if err := t.begin(ctx); err != nil {
 		return false, err
 	}
-	again := time.NewTicker(max(c.order.Window/resends, 10*time.Millisecond))
-	defer again.Stop()
+	t.again = time.NewTicker(max(c.order.Window/resends, 10*time.Millisecond))
+	defer t.again.Stop()
 	alarm := time.NewTicker(idlePing)
 	defer alarm.Stop()
 	heard := time.Now()
@@ -241,9 +253,9 @@ func (c *command) connection(ctx context.Context) (done bool, err error) {
 			}
 		case err := <-broken:
 			return false, client.SocketError(err)
-		case <-again.C:
+		case <-t.again.C:
 			if c.ack == nil && t.open {
-				err = conn.write(ctx, c.text)
+				err = t.send(ctx)
 			}
 		case <-alarm.C:
 			if time.Since(heard) > silence {
@@ -273,9 +285,10 @@ const (
 // commandConn is the state of a command on one connection.
 type commandConn struct {
 	*command
-	conn *socketConn
-	open bool // subscribed to the acknowledgement
-	ends bool // subscribed to the completion
+	conn  *socketConn
+	again *time.Ticker // for the next copy
+	open  bool         // subscribed to the acknowledgement
+	ends  bool         // subscribed to the completion
 }
 
 type subscribeFrame struct {
@@ -328,18 +341,26 @@ func (t *commandConn) subscribe(ctx context.Context, f subscribeFrame) error {
 	return t.conn.write(ctx, text)
 }
 
+func (t *commandConn) send(ctx context.Context) error {
+	t.sent = true
+	t.routed++
+	return t.conn.write(ctx, t.text)
+}
+
 // handle processes a message. done reports whether the result is final.
 func (t *commandConn) handle(ctx context.Context, m *message) (done bool, err error) {
 	switch id := stringOf(m.ID); {
 	case m.Type == "subscribed" && id == ackSub:
 		t.open = true
 		if t.ack == nil {
-			t.sent = true
-			return false, t.conn.write(ctx, t.text)
+			return false, t.send(ctx)
 		}
 	case m.Type == "error" && (id == ackSub || id == endSub):
 		return false, fmt.Errorf("%w: the relay says %s", ErrFinal, m.why())
 	case m.Type == "error" && m.cause() == t.order.ID && t.ack == nil:
+		if t.retry(m) {
+			return false, nil
+		}
 		t.order.Message(m.text)
 		return t.refused(m)
 	case m.Session != t.order.Session:
@@ -370,7 +391,10 @@ func (t *commandConn) refused(m *message) (done bool, err error) {
 		// A failover. Reconnect and resend, since another node may be healthy.
 		return false, fmt.Errorf("the relay says %s", m.why())
 	case "no-route":
-		return false, fmt.Errorf("%w (%s): the agent of the session is not connected over a WebSocket", ErrNoRoute, m.why())
+		if err = ErrUnclaimed; t.claimed {
+			err = ErrNoRoute
+		}
+		return false, fmt.Errorf("%w (%s): the agent of the session is not connected over a WebSocket", err, m.why())
 	case "ambiguous":
 		return false, fmt.Errorf("%w (%s): more than one connection or fleet sends events of the session", ErrNoRoute, m.why())
 	}
@@ -402,37 +426,4 @@ func (t *commandConn) acknowledged(ctx context.Context, m *message) (done bool, 
 	t.window.Reset(t.order.Wait)
 	t.outage.timeout = t.order.Wait
 	return false, t.awaitEnd(ctx)
-}
-
-// endTypes returns the event types that can complete the command without naming
-// it as their cause.
-func (o *Order) endTypes() []string {
-	switch {
-	case o.Type == TypeCancel && o.Run != "":
-		return []string{"run.cancelled", "run.finished", "run.failed", "session.ended"}
-	case o.Type == TypeCancel:
-		return []string{"session.ended"}
-	case o.Type == TypeRespond:
-		return []string{"attention.answered", "attention.resolved", "attention.timeout"}
-	}
-	return nil
-}
-
-// isEnd reports whether an event completes the command: it either names the
-// command as its cause, or follows the acknowledgement and has the same target.
-func (o *Order) isEnd(m *message, acknowledged bool) bool {
-	types := o.endTypes()
-	if m.cause() == o.ID {
-		return types == nil && !strings.HasPrefix(m.Type, "control.") || slices.Contains(types, m.Type)
-	}
-	if !acknowledged || !slices.Contains(types, m.Type) {
-		return false
-	}
-	switch {
-	case o.Type == TypeRespond:
-		return m.Subject == o.Subject
-	case m.Type == "session.ended":
-		return true
-	}
-	return m.Run == o.Run
 }

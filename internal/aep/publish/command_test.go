@@ -199,7 +199,11 @@ func TestCommandFails(t *testing.T) {
 		t.Errorf("cancelled: %v", err)
 	}
 	newAgent(t, p)
-	if _, err := Command(t.Context(), relay, order(TypePause)); !errors.Is(err, ErrNoRoute) || !strings.Contains(err.Error(), "more than one") {
+	// The window ends before the relay suspends an agent that ignores its ping.
+	for short.Window, err = time.Second, ErrGaveUp; errors.Is(err, ErrGaveUp) && short.Window < patience; short.Window *= 2 {
+		_, err = Command(t.Context(), relay, short)
+	}
+	if !errors.Is(err, ErrNoRoute) || !strings.Contains(err.Error(), "more than one") {
 		t.Errorf("R392: %v", err)
 	}
 }

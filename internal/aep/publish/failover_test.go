@@ -10,11 +10,13 @@ import (
 	"github.com/coder/websocket"
 )
 
-func TestCommandOutlastsAFailover(t *testing.T) {
-	answers := make(chan string, 3)
-	answers <- `{"type":"error","code":"unavailable","cause":"c","detail":"a node is silent"}`
-	answers <- `{"type":"error","code":"unconfirmed","cause":"c"}`
-	answers <- `{"type":"control.accepted","session":"s","cause":"c"}`
+// answering returns the URL of a relay that answers the copies of the command c with
+// the refusals in turn, and then accepts it.
+func answering(t *testing.T, refusals ...string) string {
+	answers := make(chan string, len(refusals)+1)
+	for _, answer := range append(refusals, `{"type":"control.accepted","session":"s","cause":"c"}`) {
+		answers <- answer
+	}
 	close(answers)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn, err := websocket.Accept(w, r, nil)
@@ -34,10 +36,16 @@ func TestCommandOutlastsAFailover(t *testing.T) {
 			reply = `{"type":"subscribed","id":"ack"}`
 		}
 	}))
-	defer server.Close()
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestCommandOutlastsAFailover(t *testing.T) {
+	address := answering(t, `{"type":"error","code":"unavailable","cause":"c","detail":"a node is silent"}`,
+		`{"type":"error","code":"unconfirmed","cause":"c"}`)
 	var notices string
 	o := Order{Type: TypePause, Session: "s", ID: "c", Window: patience, Notice: func(text string) { notices += text }}
-	res, err := Command(t.Context(), relayAt(t, server.URL, testToken), o)
+	res, err := Command(t.Context(), relayAt(t, address, testToken), o)
 	if err != nil || res.Decision != Accepted || !strings.Contains(notices, "a node is silent") {
 		t.Errorf("%+v, %v, notices %q", res, err, notices)
 	}

@@ -1,0 +1,157 @@
+package aepcmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
+	"github.com/sluice-relay/sluice/internal/lib/units"
+)
+
+// parallelOrders is how many commands are under way at once, each on its own connection.
+const parallelOrders = 8
+
+// orderReport is what became of one session's command.
+type orderReport struct {
+	Session string `json:"session"`
+	ID      string `json:"id,omitempty"` // of the command
+	Result  string `json:"result"`       // accepted, rejected, skipped, no answer or failed
+	Reason  string `json:"reason,omitempty"`
+	End     string `json:"end,omitempty"` // type of the event that --wait got
+
+	code int // of the exit, if this were the only session
+}
+
+// controlEach sends one command to each session that --filter selects. AEP has no
+// broadcast.
+func (a *app) controlEach(ctx context.Context, cmd *cli.Command, relay *client.Relay, o publish.Order) error {
+	if _, err := aep.ParseFilter([]byte(cmd.String(orderFilter))); err != nil {
+		return orderUsage(cmd, fmt.Errorf(`--%s must be a JSON filter such as '{"sluiceproject":"shop"}': %w`, orderFilter, err))
+	}
+	targets, err := a.selectSessions(ctx, cmd)
+	if err != nil {
+		return fmt.Errorf("control: %w", err)
+	}
+	a.showSessions(targets...)
+	switch {
+	case cmd.Bool(orderYes):
+	case !cmdline.CanAsk(cmd):
+		return cmdline.UsageError{Err: fmt.Errorf("nothing was sent: standard input is not a terminal, so confirm with --%s", orderYes)}
+	case !a.Confirm(cmd, fmt.Sprintf("Send %s to %s?", cmd.Name, units.Count(len(targets), "session"))):
+		return errNotSent
+	}
+	ctx, stop := a.UntilSignal(ctx)
+	defer stop()
+	// A slot is free again once the agent has decided, so --wait delays no command.
+	reports, slots := make([]chan orderReport, len(targets)), make(chan struct{}, parallelOrders)
+	for i, s := range targets {
+		reports[i] = make(chan orderReport, 1)
+		slots <- struct{}{}
+		free, order := sync.OnceFunc(func() { <-slots }), addressed(o, s)
+		order.Decided = func(publish.Result) { free() }
+		order.Notice = func(string) {} // the report has the last reason
+		openRun := cancelsOpenRun(cmd, o)
+		go func() {
+			defer free()
+			reports[i] <- sendOne(ctx, relay, order, s, openRun)
+		}()
+	}
+	var codes []int
+	for i, report := range reports {
+		r := <-report
+		a.printReport(cmd, targets[i], r)
+		codes = append(codes, r.code)
+	}
+	for _, code := range []int{cmdline.ExitFailed, exitUnanswered, exitRejected} {
+		if slices.Contains(codes, code) {
+			left := len(slices.DeleteFunc(codes, func(c int) bool { return c == cmdline.ExitOK }))
+			return cli.Exit(fmt.Sprintf("control: %s did not succeed in %d of %s", cmd.Name, left, units.Count(len(targets), "session")), code)
+		}
+	}
+	return nil
+}
+
+// selectSessions returns the sessions that have not ended and have an event that
+// matches --filter. Their states come from a second list, because a filter also
+// hides events from the state (R61).
+func (a *app) selectSessions(ctx context.Context, cmd *cli.Command) ([]sessions.Session, error) {
+	var lists [2]sessions.List
+	for i, filter := range []string{cmd.String(orderFilter), ""} {
+		var err error
+		if lists[i], err = a.fetchSessions(ctx, cmd, sessions.Query{Filter: filter, Limit: sessions.MaxLimit}, sessionsTimeout); err != nil {
+			return nil, err
+		}
+	}
+	if lists[0].More {
+		return nil, fmt.Errorf("--%s selects more sessions than the relay lists; narrow it", orderFilter)
+	}
+	whole := map[[2]string]sessions.Session{}
+	for _, s := range lists[1].Sessions {
+		whole[[2]string{s.Fleet, s.Name}] = s
+	}
+	var targets []sessions.Session
+	for _, s := range lists[0].Sessions {
+		if w, ok := whole[[2]string{s.Fleet, s.Name}]; ok {
+			s = w
+		}
+		if !s.Ended() {
+			targets = append(targets, s)
+		}
+	}
+	if targets == nil {
+		return nil, fmt.Errorf("--%s selects no session that is still open: see sluice sessions", orderFilter)
+	}
+	return targets, nil
+}
+
+// sendOne sends o to a session. With openRun, it names the session's open run.
+func sendOne(ctx context.Context, relay *client.Relay, o publish.Order, s sessions.Session, openRun bool) orderReport {
+	if openRun {
+		if o.Run = s.Run; s.Run == "" {
+			return orderReport{Session: s.Name, Result: "skipped", Reason: "no run is open"}
+		}
+	}
+	if !s.Connected {
+		o.Reconnect = 0 // many such sessions would delay the others
+	}
+	r, err := publish.Command(ctx, relay, o)
+	report := orderReport{Session: s.Name, ID: r.ID, Result: r.Decision.String(), Reason: r.Reason, End: r.EndType}
+	switch {
+	case errors.Is(err, publish.ErrUnclaimed):
+		report.Result, report.Reason, report.code = "skipped", "its agent is not connected", exitRejected
+	case err != nil && r.Decision == publish.Unanswered:
+		report.Result, report.Reason, report.code = "failed", err.Error(), cmdline.ExitFailed
+	case r.Decision == publish.Rejected && strings.HasPrefix(r.Reason, aep.CodeUnsupported):
+		report.Result, report.code = "skipped", exitRejected
+	case r.Decision == publish.Rejected:
+		report.code = exitRejected
+	case r.Decision == publish.Unanswered:
+		report.Reason, report.code = "it may still run; the command's ID is "+r.ID, exitUnanswered
+	case o.Wait > 0 && r.End == nil:
+		report.Reason, report.code = "not completed yet", exitUnanswered
+	case r.EndType == aep.TypeInstructionDropped:
+		report.Reason, report.code = dropReason(r), exitRejected
+	}
+	return report
+}
+
+func (a *app) printReport(cmd *cli.Command, s sessions.Session, r orderReport) {
+	if cmd.Bool(orderJSON) {
+		text, _ := json.Marshal(r) // strings cannot fail
+		fmt.Fprintf(a.Stdout, "%s\n", termsafe.AppendJSON(nil, text))
+		return
+	}
+	fmt.Fprintf(a.Stdout, "%s: %s\n", describeSession(s), client.Join(client.Join(r.Result, r.End), r.Reason))
+}

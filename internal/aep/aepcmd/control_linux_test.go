@@ -1,0 +1,30 @@
+package aepcmd
+
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
+
+func TestControlAsksOnATerminal(t *testing.T) {
+	s := newSteering(t)
+	f := func(typed, line string, code int, stderr string) {
+		t.Helper()
+		s.stdin = terminalWith(t, typed+"\n")
+		s.run("control "+line, code, "", stderr)
+	}
+	s.emit("cd1", "attention.requested", pushQuestion)
+	f("", "respond --session cd1", cmdline.ExitFailed, `(?s)git push.*Your answer \[allow\|deny\]: .*nothing was sent`)
+	f("yes", "respond --session cd1", cmdline.ExitFailed, "not one of the options")
+	f("n", "respond --session cd1 --option allow", cmdline.ExitFailed, "nothing was sent")
+	f("", `pause --filter {"session":"cd1"}`, cmdline.ExitFailed, `Send pause to 1 session\? \[y/N\]`)
+	s.got("cd1", 0, "")
+	f("deny", "respond --session cd1", cmdline.ExitOK, "")
+	s.got("cd1", 1, `{"answer":{"option":"deny"}}`)
+	f("y", "respond --session cd1 --option allow", cmdline.ExitOK, "question e1004")
+	f("y", `pause --filter {"session":"cd1"}`, cmdline.ExitOK, "")
+	s.got("cd1", 3, "control.pause")
+	s.emit("ab1", "attention.requested", `"data":{"kind":"input","prompt":"Which branch?"}`)
+	f("main, please", "respond --session ab1", cmdline.ExitOK, "")
+	s.got("ab1", 1, `{"answer":{"text":"main, please"}}`)
+}

@@ -1,0 +1,140 @@
+package aepcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/publish"
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+// reconnectGrace is how long a listed session that has not ended gets to be claimed.
+const reconnectGrace = 4 * time.Second
+
+var errNotSent = errors.New("control: cancelled; nothing was sent")
+
+// sendByName sends a command whose session may be given by a short name. It first
+// takes the name for an ID: an agent may claim a session that no list shows, and
+// the token may have no right to list.
+func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Relay, o publish.Order) (publish.Result, error) {
+	first, refusal := o, []byte(nil)
+	if o.Message != nil {
+		first.Message = func(text []byte) {
+			if e, _ := render.Parse(text); e.Type == "error" {
+				refusal = text // printed only if it stands
+			} else {
+				o.Message(text)
+			}
+		}
+	}
+	r, err := publish.Command(ctx, relay, first)
+	if errors.Is(err, publish.ErrUnclaimed) {
+		switch s, findErr := a.findSession(ctx, cmd, o.Session); {
+		case errors.Is(findErr, errNoSession), findErr == nil && s.Name == o.Session && s.Ended():
+		case findErr != nil:
+			return r, findErr
+		default:
+			o.ID = r.ID
+			return publish.Command(ctx, relay, addressed(o, s))
+		}
+	}
+	if refusal != nil {
+		o.Message(refusal)
+	}
+	return r, err
+}
+
+// addressed returns o as a command to a listed session.
+func addressed(o publish.Order, s sessions.Session) publish.Order {
+	if o.Session = s.Name; !s.Ended() {
+		o.Reconnect = reconnectGrace
+	}
+	return o
+}
+
+// cancelsOpenRun reports whether a command leaves the choice of the run to the list.
+func cancelsOpenRun(cmd *cli.Command, o publish.Order) bool {
+	return o.Type == publish.TypeCancel && o.Run == "" && cmd.String(orderScope) != "session"
+}
+
+// withOpenRun addresses a cancel to the open run of its session.
+func (a *app) withOpenRun(ctx context.Context, cmd *cli.Command, o publish.Order) (publish.Order, error) {
+	s, err := a.findSession(ctx, cmd, o.Session)
+	if err == nil && s.Run == "" {
+		err = fmt.Errorf("session %q has no open run", s.Name)
+	}
+	if err != nil {
+		return o, orderUsage(cmd, fmt.Errorf("%w; say what to cancel: --%s ID, or --%s session", err, orderRun, orderScope))
+	}
+	o.Run = s.Run
+	return addressed(o, s), nil
+}
+
+// withOpenQuestion shows the one open question of a session, and addresses the answer
+// to it. It asks for the answer, or whether to send the one that the flags give.
+func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.Order) (publish.Order, error) {
+	missing := func(why string) error {
+		return orderUsage(cmd, fmt.Errorf("--%s is missing, and %s", orderAttention, why))
+	}
+	s, err := a.findSession(ctx, cmd, o.Session)
+	switch {
+	case errors.Is(err, errNoSession), err == nil && s.OpenQuestions == 0:
+		return o, a.offerSessions(ctx, cmd, cmp.Or(s.Name, o.Session), "--"+orderAttention+" is missing")
+	case err != nil:
+		return o, err
+	}
+	a.showSessions(s)
+	open := slices.DeleteFunc(s.Open(), render.Event.InTerminal)
+	switch {
+	case len(open) > 1 || s.OpenQuestions > len(s.Questions):
+		return o, missing("several questions are open")
+	case len(open) == 0 && len(s.Open()) > 0:
+		return o, missing("only the agent's window takes an answer now: answer in the terminal")
+	case len(open) == 0 || open[0].Data == nil:
+		return o, missing("the question cannot be shown")
+	}
+	o = addressed(o, s)
+	switch o.Subject = open[0].ID; {
+	case cmd.Bool(orderYes):
+		return o, nil
+	case !cmdline.CanAsk(cmd):
+		return o, missing("standard input is not a terminal to ask on")
+	case o.Data == nil:
+		return o, a.askForAnswer(cmd, open[0], &o)
+	case !a.Confirm(cmd, "Send your answer to question "+render.Escape(o.Subject)+"?"):
+		return o, errNotSent
+	}
+	return o, nil
+}
+
+// askForAnswer lets the user choose an option, or type the text if there are none.
+func (a *app) askForAnswer(cmd *cli.Command, q render.Event, o *publish.Order) error {
+	if len(q.Data.List("fields")) > 0 {
+		return orderUsage(cmd, fmt.Errorf("the question is a form: answer it with --%s", orderValues))
+	}
+	options, prompt := q.Options(), "Your answer"
+	if options != nil {
+		prompt += " [" + render.Escape(strings.Join(options, "|")) + "]"
+	}
+	switch typed := a.Ask(cmd, prompt+":"); {
+	case typed == "":
+		return errNotSent
+	case options == nil:
+		o.Capture = "redacted"
+		return setData(o, map[string]any{"answer": map[string]string{"text": typed}})
+	case !slices.Contains(options, typed):
+		return fmt.Errorf("control: %q is not one of the options; nothing was sent", typed)
+	default:
+		return setData(o, map[string]any{"answer": map[string]string{"option": typed}})
+	}
+}

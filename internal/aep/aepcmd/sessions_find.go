@@ -1,0 +1,58 @@
+package aepcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/sessions"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/client/render"
+)
+
+// sinceEver makes a list include the sessions that have left the relay's buffers.
+const sinceEver = "1970-01-01T00:00:00Z"
+
+// errNoSession marks a name that fits no session, or a list that cannot be had.
+var errNoSession = errors.New("no session")
+
+// findSession returns the one session that a name means: its ID, a prefix of that,
+// or its project. An ambiguous name is a usage error, after the candidates.
+func (a *app) findSession(ctx context.Context, cmd *cli.Command, name string) (s sessions.Session, err error) {
+	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Only: name, Since: sinceEver, Limit: offeredSessions}, offerTimeout)
+	if err == nil && len(list.Sessions) == 0 {
+		list, err = a.fetchSessions(ctx, cmd, sessions.Query{Limit: sessions.MaxLimit}, sessionsTimeout)
+	}
+	if err != nil {
+		return s, fmt.Errorf("%w can be looked up: %w", errNoSession, err)
+	}
+	found := list.Named(name)
+	switch {
+	case len(found) == 0:
+		return s, fmt.Errorf("the relay holds %w %q: see sluice sessions", errNoSession, name)
+	case !slices.ContainsFunc(found, func(s sessions.Session) bool { return s.Name != name }):
+		return found[0], nil // the relay decides between fleets
+	case len(found) > 1:
+		a.showSessions(found[:min(len(found), offeredSessions)]...)
+		return s, cmdline.UsageError{Err: fmt.Errorf("%q is ambiguous: it fits %d sessions; give more of the ID", name, len(found))}
+	case list.More:
+		return s, cmdline.UsageError{Err: fmt.Errorf("the relay holds too many sessions to tell which one %q means: give the whole ID", name)}
+	}
+	fmt.Fprintf(a.Stderr, "%s: %q is session %s\n", cmd.FullName(), name, describeSession(found[0]))
+	return found[0], nil
+}
+
+// showSessions prints a table on standard error.
+func (a *app) showSessions(list ...sessions.Session) {
+	fmt.Fprintf(a.Stderr, "%s\n", sessions.List{Sessions: list}.AppendTable(nil, cmdline.Look(a.Stderr, false), time.Now()))
+}
+
+// describeSession returns a session's ID and origin, safe for a terminal.
+func describeSession(s sessions.Session) string {
+	return render.Escape(strings.TrimSpace(s.Name + " " + s.Phrase()))
+}
