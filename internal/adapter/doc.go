@@ -10,7 +10,8 @@
 // Each tool has one worker goroutine, which owns its mapping state and its open
 // questions. Hooks, commands and timeouts reach it through one bounded queue, so
 // events keep the order of their hooks and every question ends exactly once. A
-// hook that cannot be a question gets its reply before it is parsed.
+// hook that cannot be a question gets its reply before it is parsed, unless a
+// cancel, a pause or an instruction waits for its session.
 //
 // # Other local users
 //

@@ -123,6 +123,7 @@ func (w *worker) command(text []byte) {
 	}
 	now := time.Now()
 	result := w.mapper.Command(text, now)
+	w.noteSteered() // before anybody learns that the command is accepted
 	if len(result.Events) > 0 {
 		verdict := result.Events[0]
 		if detail, ok := verdict.Data["detail"].(string); ok { // not published at level metadata

@@ -76,10 +76,11 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 	worker, err := s.worker(tool)
 	switch {
 	case err != nil:
+	case origin.Rewakes || worker.steering.mayAffect(payload) && tool.Steers(payload):
+		announceWait(w, r)
+		reply, err = worker.steer(r.Context(), origin, payload)
 	case tool.MayAsk(payload):
-		if r.Header.Get(headerProgress) != "" {
-			w.WriteHeader(http.StatusProcessing)
-		}
+		announceWait(w, r)
 		reply, err = worker.ask(r.Context(), origin, payload)
 	default:
 		err = worker.submit(origin, payload, nil)
@@ -90,6 +91,12 @@ func (s *server) serveHook(w http.ResponseWriter, r *http.Request) {
 	} else if len(reply) > 0 {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(reply)
+	}
+}
+
+func announceWait(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get(headerProgress) != "" {
+		w.WriteHeader(http.StatusProcessing)
 	}
 }
 

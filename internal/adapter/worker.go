@@ -37,6 +37,7 @@ type worker struct {
 	snapshot string      // path of the mapper's saved state
 	jobs     chan func() // nil ends run
 	done     chan struct{}
+	steering *steering
 
 	// owned by run
 	mapper *hooks.Mapper
@@ -50,14 +51,14 @@ type worker struct {
 func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	w = &worker{
 		server: s, agent: tool.Name, log: s.cfg.Log.With("tool", tool.Name), snapshot: filepath.Join(s.cfg.Dir, tool.Name+".sessions.json"),
-		jobs: make(chan func(), maxQueuedJobs), done: make(chan struct{}),
-		mapper: hooks.NewMapper(tool, hooks.Options{NewID: outbox.NewID, Owner: s.cfg.Owner}), held: map[string]*hold{},
+		jobs: make(chan func(), maxQueuedJobs), done: make(chan struct{}), steering: newSteering(),
+		mapper: hooks.NewMapper(tool, hooks.Options{NewID: outbox.NewID, AllowSay: s.cfg.AllowSay, Owner: s.cfg.Owner}), held: map[string]*hold{},
 	}
 	host, _ := os.Hostname()
 	source := url.URL{Scheme: "aep", Host: cmp.Or(host, "localhost"), Path: "/agent/" + tool.Name}
 	w.box, err = outbox.Open(outbox.Config{
 		Dir: s.outboxDir(tool), Relay: s.relay, Agent: tool.Name, Source: source.String(), Instance: host,
-		Accepts: tool.Accepts(), OnCommand: w.onCommand, Log: w.log,
+		Accepts: tool.Accepts(s.cfg.AllowSay), OnCommand: w.onCommand, Log: w.log,
 	})
 	if err != nil {
 		return nil, err
@@ -69,6 +70,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 func (w *worker) run() {
 	defer close(w.done)
 	w.restore()
+	w.noteSteered()
 	for job := <-w.jobs; job != nil; job = <-w.jobs {
 		job()
 	}
@@ -93,6 +95,7 @@ func (w *worker) restore() {
 func (w *worker) close() {
 	w.jobs <- nil
 	<-w.done
+	w.steering.close()
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	if err := w.box.Close(ctx); err != nil {
@@ -160,6 +163,7 @@ func (w *worker) applyAt(result hooks.Result, at time.Time) {
 			h.reply <- reply.Body
 		}
 	}
+	w.applySteering(result)
 	w.heldCount.Store(int64(len(w.held)))
 	if result.Changed {
 		if err := client.WriteFile(w.snapshot, w.mapper.Snapshot()); err != nil {

@@ -13,10 +13,15 @@ import (
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
 )
 
+// errWake makes Claude Code start a turn with the hook's standard error.
+var errWake = cli.Exit("", 2)
+
 func (a *app) adapterHookCommand() *cli.Command {
 	// Tools read a hook's exit code as a decision, so errors are only printed.
 	report := func(err error) error {
-		if err != nil {
+		if errors.Is(err, errWake) {
+			return err
+		} else if err != nil {
 			_, _ = fmt.Fprintln(a.Stderr, "sluice adapter hook:", err)
 		}
 		return nil
@@ -25,10 +30,12 @@ func (a *app) adapterHookCommand() *cli.Command {
 		Name:      "hook",
 		Usage:     "pass a hook from standard input to the adapter (the tools run this)",
 		ArgsUsage: "TOOL",
-		Description: "Starts the adapter in the background if it is not running. Prints nothing but the answer to a question. " +
-			"Errors go to standard error and the exit code is always 0, so that the tool continues.",
+		Description: "Starts the adapter in the background if it is not running. Prints nothing but the answer to a question or a command. " +
+			"Errors go to standard error and the exit code is still 0, so that the tool continues.",
 		Flags: []cli.Flag{&cmdline.DurationFlag{
 			Name: "may-wait", Usage: "the `TIME` after which the tool gives up on this hook; install sets it", HideDefault: true,
+		}, &cli.BoolFlag{
+			Name: "rewake", Usage: "wait for a text from \"sluice control say\", print it to standard error and exit with 2; install sets it",
 		}},
 		OnUsageError: func(_ context.Context, _ *cli.Command, err error, _ bool) error { return report(err) },
 		Action:       func(ctx context.Context, cmd *cli.Command) error { return report(a.runAdapterHook(ctx, cmd)) },
@@ -58,7 +65,12 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 		return err
 	}
 	origin := hooks.Origin{MayWait: cmd.Duration("may-wait"), Headless: tool == "claude-code" && a.Variable("CLAUDE_CODE_ENTRYPOINT") == "sdk-cli"}
+	origin.Rewakes = cmd.Bool("rewake")
 	reply, err := instance.HookFrom(ctx, origin, tool, payload)
+	if err == nil && len(reply) > 0 && origin.Rewakes {
+		_, _ = a.Stderr.Write(reply)
+		return errWake
+	}
 	if err == nil && len(reply) > 0 {
 		a.SurviveClosedStdout()
 		_, err = a.Stdout.Write(reply)

@@ -10,6 +10,9 @@ import (
 	"unicode"
 )
 
+// subagentKey starts the key of a subagent's openCall.
+const subagentKey = "subagent "
+
 // openCall is a tool call or subagent that has started and not yet ended.
 type openCall struct {
 	key        string // what its end is recognized by
@@ -110,14 +113,14 @@ func toolDenied(c *call) {
 
 func subagentStarted(c *call) {
 	d := c.emit("delegation.subagent.started", c.subagent(), object{"agent_type": c.name("agent_type")})
-	c.remember("subagent "+c.subagent(), "", d)
+	c.remember(subagentKey+c.subagent(), "", d)
 }
 
 func subagentStopped(c *call) {
 	id := c.subagent()
 	c.dismiss(func(q *question) bool { return id != "" && q.subagent == id })
 	d := c.emit("delegation.subagent.stopped", id, object{"agent_type": c.name("agent_type")})
-	if open, found := c.session.take("subagent " + id); found {
+	if open, found := c.session.take(subagentKey + id); found {
 		c.link(d, open)
 	}
 }

@@ -4,13 +4,15 @@ package hooks
 var claudeCode = &Tool{
 	Name:  "claude-code",
 	Title: "Claude Code",
+	can:   abilities{cancel: true, pause: true, context: []string{promptHook, preToolUse, "PostToolUse", "PostToolUseFailure"}},
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted, Command: true},
 		{Name: "SessionEnd", mapping: sessionEnded},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
+		wakeHook,
 		{Name: "StopFailure", mapping: runFailed},
-		{Name: "PreToolUse", mapping: toolRequested},
+		pausableCall(toolRequested),
 		{Name: "PostToolUse", mapping: toolCompleted},
 		{Name: "PostToolUseFailure", mapping: toolFailed},
 		{Name: "PermissionDenied", mapping: toolDenied},

@@ -5,11 +5,13 @@ var codex = &Tool{
 	Name:    "codex",
 	Title:   "Codex",
 	turnKey: "turn_id",
+	// No hook can stop Codex, and "continue":false even makes it run a denied call.
+	can: abilities{pause: true, queue: true, context: []string{promptHook, preToolUse, "PostToolUse"}},
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted, Command: true},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
-		{Name: "PreToolUse", mapping: codexToolRequested},
+		pausableCall(codexToolRequested),
 		{Name: "PostToolUse", mapping: toolCompleted},
 		{Name: "PermissionRequest", mapping: permissionRequested, Blocks: true},
 		{Name: "SubagentStart", mapping: subagentStarted},

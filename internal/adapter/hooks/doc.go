@@ -13,6 +13,10 @@
 //   - HOOK-2 A question closes exactly once, and before its session ends.
 //   - HOOK-3 Only an answer that names the option "allow" grants a permission.
 //   - HOOK-4 A rejected answer leaves its question open.
+//   - STEER-1 After a cancel, no hook with a ticket lets a call run before the
+//     user's next prompt.
+//   - STEER-2 A held call is denied if its hook must return during the pause.
+//   - STEER-3 An accepted instruction is reported once, as delivered or dropped.
 //
 // # Additions to Annex A
 //

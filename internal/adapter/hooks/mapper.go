@@ -31,12 +31,16 @@ type Result struct {
 	Question string  // if set, hold the hook until a Reply has this ID
 	Replies  []Reply // for hooks that are being held
 	Changed  bool    // whether a saved Snapshot is out of date
+
+	Steering Steering
 }
 
 // Options configures a Mapper.
 type Options struct {
 	// NewID returns a unique ID. It is required.
 	NewID func() string
+	// AllowSay accepts instructions.
+	AllowSay bool
 	// Owner, if set, returns the owner and the branch of a session that starts in
 	// a directory, which may be "".
 	Owner func(dir string) (owner Owner, branch string)
@@ -86,7 +90,7 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 	}
 	if mapping := m.tool.mapping(c.hook); mapping != nil {
 		c.findSession()
-		mapping(c)
+		c.steer(mapping)
 	}
 	return c.result, nil
 }

@@ -14,6 +14,11 @@ type Origin struct {
 	MayWait time.Duration `json:"may_wait,omitzero"`
 	// StatusFile is where Claude Code records whether the session is busy.
 	StatusFile string `json:"status_file,omitempty"`
+	// Rewakes is set for a hook that waits in the background. A reply to it is
+	// plain text, which starts a turn.
+	Rewakes bool `json:"rewakes,omitzero"`
+	// Ticket is set by a caller that waits for a reply in Result.Steering.
+	Ticket string `json:"-"`
 }
 
 // Process identifies a process of this machine.

@@ -48,7 +48,7 @@ func (m *Mapper) Command(text []byte, now time.Time) Result {
 	}
 	c.session = &session{ID: c.text("session"), Started: now}
 	if c.text("type") != respondCommand {
-		c.reject("unsupported", m.tool.Title+" does not support this command; use its own window")
+		c.obey()
 	} else if err := c.respond(); err != nil {
 		c.reject("invalid", err.Error())
 	}
@@ -80,6 +80,7 @@ func (m *Mapper) Dismiss(id string, now time.Time) Result {
 func (m *Mapper) Close(now time.Time) Result {
 	c := &call{mapper: m, now: now}
 	for _, c.session = range m.sessions {
+		c.suspendSteering()
 		c.dismissAll()
 	}
 	return c.result

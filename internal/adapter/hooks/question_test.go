@@ -98,17 +98,6 @@ func TestAnswerMustNameTheQuestionsSession(t *testing.T) {
 	r.expectInvalid(r.fire("PermissionRequest", `"session_id":"other"`).Question, `{"option":"allow"}`)
 }
 
-func TestCancelIsRefused(t *testing.T) {
-	for _, tool := range []*Tool{claudeCode, codex} {
-		r := newRig(t, tool)
-		r.fire("UserPromptSubmit")
-		result := r.check(r.Command([]byte(`{"id":"c","type":"control.cancel","session":"s"}`), r.now))
-		wantJSON(t, r.expect(result, "control.rejected").Data["reason"], `"unsupported"`)
-		wantJSON(t, tool.Accepts(), `["control.attention.respond"]`)
-		r.expect(r.fire("Stop"), "run.finished")
-	}
-}
-
 func TestQuestionsLeftToTheTool(t *testing.T) {
 	f := func(wait time.Duration, hook, members string) {
 		t.Helper()

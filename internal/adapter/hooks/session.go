@@ -28,6 +28,7 @@ type session struct {
 	Run       run         `json:"run,omitzero"`    // zero between runs
 	Turns     []string    `json:"turns,omitempty"` // recent turns, which must not start again
 	Questions []*question `json:"questions,omitempty"`
+	Steering  steering    `json:"steering,omitzero"`
 
 	calls   []openCall
 	failure *runFailure     // reported since the agent last worked
@@ -71,6 +72,7 @@ func (c *call) forgetOldestSession() {
 		}
 	}
 	c.dismissAll()
+	c.endSteering()
 	delete(c.mapper.sessions, oldest)
 }
 
@@ -128,6 +130,7 @@ func sessionEnded(c *call) {
 		return
 	}
 	c.ensureSession()
+	c.endSteering()
 	c.dismissAll()
 	c.cancelRun("shutdown")
 	data := object{"reason": "normal", "duration_ms": c.duration(s.Started)}
@@ -198,6 +201,9 @@ func (c *call) closeRun(eventType string, data object) {
 		data["duration_ms"] = c.duration(s.Run.Started)
 	}
 	c.emit(eventType, "", data).Cause = s.Run.Event
+	if eventType == "run.cancelled" {
+		c.runCancelled(&c.result.Events[len(c.result.Events)-1])
+	}
 	s.Run, c.result.Changed = run{}, true
 }
 

@@ -17,6 +17,8 @@ type Tool struct {
 	turnKey string
 	// normalize, if set, gives a payload the member names of Claude Code.
 	normalize func(payload)
+	// can says how commands steer the tool.
+	can abilities
 }
 
 // Hook is one row of a tool's table.
@@ -31,8 +33,8 @@ type Hook struct {
 	MayWait time.Duration
 	// StatusMessage is what the tool's window shows while the hook runs.
 	StatusMessage string
-	// Rewakes installs the hook with asyncRewake and its MayWait, if the user
-	// allows instructions. Otherwise it is installed as a hook that does not wait.
+	// Rewakes makes the row a further hook of its event, with asyncRewake. It is
+	// installed only if the user allows instructions.
 	Rewakes bool
 	// Since is the first version of the tool that is known to have the hook, such
 	// as "2.1.358". It is not installed for an older or unknown version.
@@ -54,15 +56,12 @@ func Lookup(name string) *Tool {
 	return nil
 }
 
-// Accepts returns the commands that the tool obeys. No tool obeys
-// control.cancel, because a hook cannot interrupt work in progress.
-func (t *Tool) Accepts() []string {
-	for _, h := range t.Hooks {
-		if h.Blocks {
-			return []string{respondCommand}
-		}
+// Accepts returns the commands that the tool obeys.
+func (t *Tool) Accepts(allowSay bool) (types []string) {
+	if slices.ContainsFunc(t.Hooks, func(h Hook) bool { return h.Blocks }) {
+		types = append(types, respondCommand)
 	}
-	return nil
+	return append(types, t.steeringCommands(allowSay)...)
 }
 
 // MayAsk reports, without parsing, whether a hook may have to wait for an

@@ -44,7 +44,7 @@ type Change struct {
 func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
 		err := e.install(endpoint)
-		c.installs, c.after, c.Notes = true, e.text, append(t.versionNotes(endpoint.Version), t.notes(e.document)...)
+		c.installs, c.after, c.Notes = true, e.text, append(t.versionNotes(endpoint), t.notes(e.document)...)
 		c.byHand = func() string { return t.byHand(endpoint) }
 		return err
 	})

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/tailscale/hujson"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 )
 
 // editor adds and removes a target's entries in a document.
@@ -31,6 +33,13 @@ func (e editor) entriesOf(name string) (list []node) {
 	return list
 }
 
+// entriesFor returns our handlers of one row of the tool's table.
+func (e editor) entriesFor(hook hooks.Hook) []node {
+	return slices.DeleteFunc(e.entriesOf(hook.Name), func(n node) bool {
+		return strings.Contains(e.source(n), " "+rewakeFlag) != hook.Rewakes
+	})
+}
+
 // handlers returns an event's elements and those of its matcher groups.
 func handlers(event node) (list []node) {
 	for _, group := range event.children() {
@@ -49,11 +58,11 @@ func (e editor) install(endpoint Endpoint) (err error) {
 		h := e.target.handler(hook, endpoint)
 		switch {
 		case hook.Optional:
-			err = e.update(hook.Name, h, func(old handler) bool { return old.Command == "" })
-		case !atLeast(endpoint.Version, hook.Since):
-			err = e.removeAll(func() []node { return e.entriesOf(hook.Name) })
+			err = e.update(hook, h, func(old handler) bool { return old.Command == "" })
+		case !atLeast(endpoint.Version, hook.Since), hook.Rewakes && !endpoint.AllowSay:
+			err = e.removeAll(func() []node { return e.entriesFor(hook) })
 		default:
-			err = e.set(hook.Name, h)
+			err = e.set(hook, h)
 		}
 		if err != nil {
 			return err
@@ -62,24 +71,24 @@ func (e editor) install(endpoint Endpoint) (err error) {
 	return nil
 }
 
-// set updates our handlers of an event, or adds one.
-func (e editor) set(event string, h handler) error {
-	list, err := e.eventList(event)
+// set updates our handlers of a hook, or adds one.
+func (e editor) set(hook hooks.Hook, h handler) error {
+	list, err := e.eventList(hook.Name)
 	switch {
 	case err != nil:
 		return err
-	case len(e.entriesOf(event)) > 0:
-		return e.update(event, h, func(old handler) bool { return old != h })
+	case len(e.entriesFor(hook)) > 0:
+		return e.update(hook, h, func(old handler) bool { return old != h })
 	case e.target.flat:
 		return e.add(list, "", h)
 	}
 	return e.add(list, "", map[string][]handler{"hooks": {h}})
 }
 
-// update replaces our outdated handlers of an event with h.
-func (e editor) update(event string, h handler, outdated func(handler) bool) error {
-	for i := range len(e.entriesOf(event)) {
-		n, old := e.entriesOf(event)[i], handler{} // an edit invalidates nodes
+// update replaces our outdated handlers of a hook with h.
+func (e editor) update(hook hooks.Hook, h handler, outdated func(handler) bool) error {
+	for i := range len(e.entriesFor(hook)) {
+		n, old := e.entriesFor(hook)[i], handler{} // an edit invalidates nodes
 		if n.decode(&old) == nil && !outdated(old) {
 			continue
 		}

@@ -14,6 +14,8 @@ const (
 	// urlMark tells the HTTP hooks of earlier installations from those of other
 	// programs on loopback.
 	urlMark = "?via=sluice"
+	// rewakeFlag tells a hook that waits in the background from its event's other one.
+	rewakeFlag = "--rewake"
 	// hookTimeout bounds what a hung adapter costs. Codex warns about a longer
 	// one for SessionEnd and Interrupt.
 	hookTimeout = 3 * time.Second
@@ -44,16 +46,19 @@ type handler struct {
 func (t *Target) handler(hook hooks.Hook, e Endpoint) handler {
 	timeout := hookTimeout
 	switch {
-	case hook.MayWait > 0 && (!hook.Rewakes || e.AllowSay):
+	case hook.MayWait > 0:
 		timeout = hook.MayWait
-	case hook.Blocks && !hook.Rewakes:
+	case hook.Blocks:
 		timeout = e.Wait
 	case hook.Name == "SessionStart":
 		timeout = startTimeout
 	}
 	h := handler{
 		Type: "command", Command: t.commandLine(slices.Concat(e.Command, []string{"--may-wait", units.FormatDuration(timeout)})),
-		Timeout: int64(timeout.Seconds()), StatusMessage: hook.StatusMessage, AsyncRewake: hook.Rewakes && e.AllowSay,
+		Timeout: int64(timeout.Seconds()), StatusMessage: hook.StatusMessage, AsyncRewake: hook.Rewakes,
+	}
+	if hook.Rewakes {
+		h.Command += " " + rewakeFlag
 	}
 	if t.milliseconds {
 		h.Timeout = timeout.Milliseconds()

@@ -49,6 +49,7 @@ func TestRowsDecideTheEntries(t *testing.T) {
 	r.endpoint.Command = []string{"s", "adapter", "hook", "claude-code"}
 	r.target.Tool = &hooks.Tool{Name: "claude-code", Hooks: []hooks.Hook{
 		{Name: "Dialog", Blocks: true, MayWait: 12 * time.Hour, StatusMessage: "waiting"},
+		{Name: "Stop"},
 		{Name: "Stop", Rewakes: true, MayWait: time.Hour},
 		{Name: "New", Since: "2.1.358"},
 	}}
@@ -64,7 +65,7 @@ func TestRowsDecideTheEntries(t *testing.T) {
 		}
 	}
 	f("", false, "Dialog", entry("12h", 43200, "waiting", false), "")
-	f("", true, "Stop", entry("1h", 3600, "", true), "")
+	f("", true, "Stop", append(entry("3s", 3, "", false), entry("1h --rewake", 3600, "", true)...), "")
 	f("", false, "Stop", entry("3s", 3, "", false), "")
 	f("", false, "New", nil, `"claude --version" gave no version`)
 	f("2.1.358", false, "New", entry("3s", 3, "", false), "")

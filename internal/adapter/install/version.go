@@ -61,12 +61,16 @@ func versionNumbers(version string) (numbers []int) {
 }
 
 // versionNotes names the hooks that a version does not get.
-func (t *Target) versionNotes(version string) (notes []string) {
+func (t *Target) versionNotes(e Endpoint) (notes []string) {
+	version := e.Version
 	found := "this is " + version
 	if version == "" {
 		found = fmt.Sprintf("%q gave no version", t.program+" --version")
 	}
 	for _, hook := range t.Tool.Hooks {
+		if hook.Rewakes {
+			hook.Name, hook.Optional = "background "+hook.Name, !e.AllowSay
+		}
 		if !hook.Optional && !atLeast(version, hook.Since) {
 			notes = append(notes, fmt.Sprintf("Left out the %s hook: it needs %s %s, and %s. Install again once you have that version.",
 				hook.Name, t.Tool.Title, hook.Since, found))

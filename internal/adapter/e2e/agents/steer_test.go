@@ -1,0 +1,88 @@
+package agents
+
+import (
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/agenttest"
+	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+)
+
+func TestSteering(t *testing.T) {
+	for _, tool := range []agenttest.Tool{agenttest.ClaudeCode, agenttest.Codex} {
+		t.Run(tool.Name, func(t *testing.T) {
+			agenttest.Run(t, func(w *agenttest.World) {
+				w.Install(tool, "--allow-say")
+				win := w.Window(tool, "shop")
+				s := checkPauseAndSay(w, win)
+				if tool.Name == agenttest.ClaudeCode.Name {
+					checkCancel(w, win, s)
+					if p := w.Headless(tool, "blog", w.Model.Script()); p.AwaitExit() != 0 {
+						w.Errorf("the headless run failed: %s", p.Output())
+					}
+				}
+			}, tool)
+		})
+	}
+}
+
+func control(w *agenttest.World, s agenttest.Session, command string, args ...string) {
+	w.Helper()
+	w.Sluice(append([]string{"control", command, "--session", s.ID}, args...)...)
+}
+
+// held returns a step that the model gives only once it is let go.
+func held(step scriptmodel.Step) (_ scriptmodel.Step, letGo func()) {
+	hold := make(chan struct{})
+	step.Hold = hold
+	return step, func() { close(hold) }
+}
+
+func checkPauseAndSay(w *agenttest.World, win *agenttest.Window) agenttest.Session {
+	step, letGo := held(scriptmodel.Shell("ls"))
+	prompt := win.Play(step)
+	s := w.NextSession()
+	control(w, s, "pause")
+	letGo()
+	s.AwaitState("paused")
+	win.AwaitText("session is paused")
+	control(w, s, "say", "Mind the tests")
+	if len(s.Events("tool.completed")) > 0 {
+		w.Error("a call ran during the pause")
+	}
+	control(w, s, "resume")
+	win.AwaitFinished(prompt)
+	s.AwaitEvent("run.finished")
+	if s.AwaitEvent("x.sluice.instruction.delivered").Subject != "context" || !w.Model.Saw("Mind the tests") {
+		w.Error("the working agent did not get the text")
+	}
+
+	prompt = w.Model.Script()
+	control(w, s, "say", prompt)
+	win.AwaitFinished(prompt)
+	s.AwaitEvent("x.sluice.instruction.delivered")
+	s.AwaitEvent("run.finished")
+	return s
+}
+
+func checkCancel(w *agenttest.World, win *agenttest.Window, s agenttest.Session) {
+	step, letGo := held(scriptmodel.Step{Calls: []scriptmodel.Call{{Command: "ls"}, {Command: "ls -a"}}})
+	completed := len(s.Events("tool.completed"))
+	working := win.Play(step)
+	control(w, s, "cancel")
+	letGo()
+	s.AwaitEvent("run.cancelled")
+	win.AwaitText("Cancelled through Sluice")
+
+	asking := win.Play(scriptmodel.Ask("touch ~/cancelled"))
+	s.AwaitQuestion()
+	control(w, s, "cancel")
+	s.AwaitEvent("run.cancelled")
+	s.AwaitState("idle")
+
+	prompt := w.Model.Script()
+	control(w, s, "say", prompt)
+	win.AwaitFinished(prompt)
+	if w.Model.Turns(working) != 1 || w.Model.Turns(asking) != 1 || len(s.Events("tool.completed")) != completed || w.Exists("cancelled") {
+		w.Error("a cancelled run went on")
+	}
+}

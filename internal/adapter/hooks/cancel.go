@@ -1,0 +1,133 @@
+package hooks
+
+import (
+	"slices"
+	"strings"
+)
+
+const cancelNotice = "Cancelled through Sluice."
+
+// The replies that end Claude Code's turn. Without the denial, the call would
+// still run.
+var (
+	stopReply      = encode(object{"continue": false, "stopReason": cancelNotice})
+	stopCallReply  = encode(object{"continue": false, "stopReason": cancelNotice, "hookSpecificOutput": callDenial(cancelNotice)})
+	interruptReply = permissionReply(object{"behavior": "deny", "message": cancelNotice, "interrupt": true})
+)
+
+func callDenial(reason string) object {
+	return object{"hookEventName": preToolUse, "permissionDecision": "deny", "permissionDecisionReason": reason}
+}
+
+// cancel stops the run and all subagents. No hook can end a session, so both
+// scopes of the command do the same.
+func (c *call) cancel() *refusal {
+	s := c.session
+	if run := c.text("run"); run != "" && run != s.Run.ID {
+		return &refusal{"invalid", "the session has no open run with this ID"}
+	}
+	if s.Run.ID == "" && len(s.openSubagents()) == 0 && len(s.Steering.held) == 0 {
+		return &refusal{"refused", "the session is idle, so there is nothing to cancel"}
+	}
+	c.stopSession(c.accept())
+	return nil
+}
+
+// stopSession stops what waits for a reply now, and the rest at its next hook.
+func (c *call) stopSession(command string) {
+	s, st := c.session, &c.session.Steering
+	st.Cancel, st.Stopped, st.Subagents, c.result.Changed = command, true, s.openSubagents(), true
+	c.dropInstructions("cancelled", st.queueing)
+	stopped := c.interruptQuestions()
+	for _, h := range st.held {
+		stopped = append(stopped, h.subagent)
+	}
+	c.releaseHeld(stopCallReply)
+	c.endPause(command)
+	c.endWork(stopped...)
+}
+
+// interruptQuestions refuses the questions whose hooks wait, and returns who
+// stops because of that. After an MCP form, the agent works until its next hook.
+func (c *call) interruptQuestions() (stopped []string) {
+	for _, q := range slices.Clone(c.session.Questions) {
+		switch {
+		case q.decide == nil:
+		case strings.HasPrefix(q.topic, "tool "):
+			c.resolve(q, "dismissed", q.ID, interruptReply)
+			stopped = append(stopped, q.subagent)
+		default:
+			c.resolve(q, "dismissed", q.ID, elicitationReply("cancel", object{}))
+		}
+	}
+	return stopped
+}
+
+// mustStop reports whether the hook belongs to cancelled work and can end it. A
+// reply stops neither the other calls of a model's turn nor the turn that reports
+// a subagent's end, so a cancel lasts until the user's next prompt.
+func (c *call) mustStop() bool {
+	s, st := c.session, &c.session.Steering
+	if !st.Stopped && !slices.Contains(st.Subagents, c.subagent()) {
+		return false
+	}
+	switch c.hook {
+	case "PermissionRequest", "Elicitation":
+		return true
+	case promptHook:
+		if underway := st.Cancel != "" && s.Run.ID != ""; !underway && !strings.HasPrefix(c.text("prompt"), "<task-notification>") {
+			c.allowWork()
+			return false
+		}
+	case preToolUse, "PostToolUse":
+	default: // the tool ignores "continue" after a failed call
+		return false
+	}
+	return c.origin.Ticket != ""
+}
+
+// allowWork ends a cancel, except for subagents that have not heard of it yet.
+func (c *call) allowWork() {
+	st, open := &c.session.Steering, c.session.openSubagents()
+	st.Subagents = slices.DeleteFunc(st.Subagents, func(id string) bool { return !slices.Contains(open, id) })
+	st.Stopped, st.Cancel, c.result.Changed = false, "", true
+}
+
+// stop replies to a hook that mustStop.
+func (c *call) stop() {
+	switch c.hook {
+	case preToolUse:
+		c.replyTo(c.origin.Ticket, stopCallReply)
+	case promptHook, "PostToolUse":
+		c.replyTo(c.origin.Ticket, stopReply)
+	default:
+		if c.result.Question != "" {
+			c.endWork(c.interruptQuestions()...)
+		}
+		return
+	}
+	c.endWork(c.subagent())
+}
+
+// endWork reports the end of subagents, or for "" of the run. No hook does that
+// after a reply that stops them.
+func (c *call) endWork(stopped ...string) {
+	for _, id := range stopped {
+		if open, found := c.session.take(subagentKey + id); found {
+			c.dismiss(func(q *question) bool { return q.subagent == id })
+			c.link(c.emit("delegation.subagent.stopped", id, object{}), open)
+		}
+	}
+	if slices.Contains(stopped, "") {
+		c.cancelRun("control")
+	}
+}
+
+func (s *session) openSubagents() (ids []string) {
+	for _, open := range s.calls {
+		if id, ok := strings.CutPrefix(open.key, subagentKey); ok && id != "" {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
