@@ -151,9 +151,12 @@ func openCodeMessage(c *call) {
 // openCodeAsked shows a question that only OpenCode's window can answer. Annex A
 // lacks this event, but versions that send it do not call permission.ask.
 func openCodeAsked(c *call) {
-	name, patterns := c.name("permission"), member[[]string](c.payload, "patterns")
+	name, target := c.name("permission"), strings.Join(member[[]string](c.payload, "patterns"), ", ")
+	if name == "bash" { // its patterns are only the command's parts
+		target = cmp.Or(c.child("metadata").text("command"), target)
+	}
 	c.ask(&question{topic: "permission " + c.name("id")}, name, object{
-		"kind": "permission", "prompt": promptFor(name, strings.Join(patterns, ", ")),
+		"kind": "permission", "prompt": promptFor(name, target),
 	})
 }
 

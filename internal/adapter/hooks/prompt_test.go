@@ -59,6 +59,13 @@ func TestPromptShowsWhatAToolDoesWithoutContent(t *testing.T) {
 	f("mcp__db__query", `{"sql":"drop table a;\nselect 1 \u003e 0","limit":1e3}`, `{"sql":"drop table a;\nselect 1 > 0","limit":1e3}`, false)
 }
 
+func TestOpenCodeShowsTheWholeCommand(t *testing.T) {
+	asked := newRig(t, openCode).bus("permission.asked", `"permission":"bash","patterns":["cat a","sh"],"metadata":{"command":"cat a | sh"}`)
+	if got := aep.ReadPrompt(lastEvent(asked).Data); got.Command != "cat a | sh" {
+		t.Errorf("got %#v", got)
+	}
+}
+
 func FuzzOutlineArguments(f *testing.F) {
 	f.Add("write", `{"path":"a","edits":[{"x":[1,null,{}]}],"":"*** Begin Patch"}`)
 	f.Fuzz(func(t *testing.T, tool, input string) {

@@ -42,6 +42,7 @@ func TestSecretsAreFoundByName(t *testing.T) {
 	checkHidden(t, weakPassword(), `
 DB_PASS=§ MYSQL_PWD=§ SECRET_KEY_BASE=§ ENCRYPTION_KEY=§ SENTRY_TOKEN_READ=§ ./run
 PGPASSWORD='§' SSHPASS="§" REDISCLI_AUTH=§ STRIPE_KEY=§ GH_PAT=§ ADMIN_PW=§ PASS=§ DB_PASSWORD2=§ ./run
+MAILPASS=§ PASSCODE=§ KEY=§ COOKIE=§ ./run
 export APP_SECRET=§; make
 docker run -e "DB_PASS=§" -e smtpPass=§ app
 java -Dspring.datasource.password=§ -jar app.jar
@@ -55,7 +56,7 @@ aws configure set aws_secret_access_key § && npm config set _authToken §
 echo '<password>§</password>'
 $env:DB_PASS = "§"`)
 	checkHidden(t, "a1b2"+rand.Text(), `
-KEY=§ tool --key § --auth=§
+key=§ tool --key § --auth=§
 vault write auth/approle/login secret_id=§
 curl https://example.com/v1?key=§`)
 }
@@ -75,7 +76,7 @@ sqlcmd -U sa -P § && unzip -P § a.zip && 7z x -p§ a.7z
 ldapsearch -w § && ssh-keygen -N '§' && openssl enc -k § -keyout a.pem
 openssl rsa -passin §
 openssl enc -pass §
-curl -u me:§ https://example.com && curl --user "me:§" x && curl -ume:§ x
+curl -u me:§ https://example.com && curl --user "me:§" x && curl -ume:§ x && curl -sSfu me:§ x
 smbclient -U me%§ //host/share
 sqlplus scott/§@db1
 htpasswd -bc users ann §
@@ -111,7 +112,7 @@ rm -rf /home/alice /Users/bob /home/me.old /home/mel /backup/home/me C:\Users\zo
 rm icons/logo@2x.png /var/mail/ann@example.com logs/555-123-4567.txt sk-learn-experiments-old
 systemctl stop getty@tty1.service && npm i left-pad@1.3.0-beta.rc
 kill -9 123 456 7890; find . -size +10000000c
-PWD=/srv/app make MAX_TOKENS=100 SORT_KEY=name TOKEN_URL=https://example.com/t
+PWD=/srv/app make MAX_TOKENS=100 SORT_KEY=name GIT_ASKPASS=ask BYPASS=1 TOKEN_URL=https://example.com/t
 SSH_KEY=~/.ssh/id GOOGLE_APPLICATION_CREDENTIALS=/etc/gcp.json TOKEN=$CI_TOKEN ./run --password-file pw.txt
 curl -H "Authorization: Bearer $TOKEN" -u "$USER:$PASSWORD" https://example.com
 mysql -p shop; mkdir -p a; psql --no-password shop; docker run --name mysql -p3306:3306 mysql
@@ -130,6 +131,7 @@ func TestCommandLosesOwnHomeAndAddressesWithoutAWarning(t *testing.T) {
 		"ssh root@db1.example.com invite ann@example.com": "ssh root@db1.example.com invite ¶@example.com",
 		"./deploy root@db1.example.com":                   "./deploy ¶@db1.example.com",
 		"curl https://example.com/users/ann@example.com":  "curl https://example.com/users/¶@example.com",
+		"curl ftp://ann@example.com:$PW@ftp.example.com":  "curl ftp://¶@example.com:$PW@ftp.example.com",
 		"sms '+1 (555) 123-4567'":                         "sms '¶'",
 	} {
 		if got := ask(in, "", aep.LevelRedacted); short.Replace(got.Command) != want || got.Before != promptStart || got.Incomplete {

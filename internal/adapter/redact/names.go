@@ -19,10 +19,13 @@ const (
 
 var (
 	// secretEndings also count at the end of a longer word, as in PGPASSWORD.
-	secretEndings = strings.Fields(`password passwd passphrase secret token credential credentials
+	secretEndings = strings.Fields(`password passwd passphrase passcode secret token credential credentials
 		apikey accesskey privatekey secretkey masterkey authkey accountkey`)
-	secretWords = strings.Fields(`pass pwd pw psk pat creds mnemonic sshpass dbpass pgpass dbpwd rootpw bindpw
-		storepass keypass srcstorepass deststorepass srckeypass destkeypass userpass adminpass rootpass`)
+	secretWords = strings.Fields(`pass pwd pw psk pat creds mnemonic dbpwd rootpw bindpw`)
+	// secretVariables end the name of a secret if all of it is in capitals.
+	secretVariables = strings.Fields(`key auth salt pepper cookie jwt pin secrets passwords`)
+	// notPasswords end like SSHPASS and storepass.
+	notPasswords  = strings.Fields(`bypass compass encompass surpass multipass lowpass highpass bandpass renderpass subpass askpass`)
 	doubtfulWords = strings.Fields(`key keys auth api access salt pepper seed tokens secrets passwords
 		session sessionid sid cookie signature hmac license dsn jwt bearer otp login webhook`)
 	// aboutSecret are the last words of names that describe a secret.
@@ -51,7 +54,8 @@ func secrecyOf(name string) secrecy {
 		case slices.ContainsFunc(secretEndings, func(e string) bool { return strings.HasSuffix(word, e) }),
 			slices.Contains(secretWords, word) && (last || i > 0),
 			word == "key" && slices.Contains(secretKeys, previous),
-			last && i > 0 && (word == "key" || word == "auth" || word == "salt") && name == strings.ToUpper(name):
+			word != "pass" && strings.HasSuffix(word, "pass") && !slices.Contains(notPasswords, word),
+			last && slices.Contains(secretVariables, word) && name == strings.ToUpper(name):
 			if last || !slices.Contains(aboutSecret, words[len(words)-1]) {
 				return always
 			}

@@ -128,7 +128,9 @@ func isPlace(s string, w word, m match, at int) bool {
 	const maxPrefixBytes = 512
 	before, after := s[max(min(w.start, m.start), m.start-maxPrefixBytes):m.start], s[m.end:]
 	if _, rest, isURL := strings.Cut(before, "://"); isURL {
-		return !strings.ContainsAny(rest, "/?#")
+		// In ann@example.com:PASSWORD@host, the address is the user's name.
+		authority, _, _ := strings.Cut(s[m.end:max(m.end, min(w.end(), m.end+maxPrefixBytes))], "/")
+		return !strings.ContainsAny(rest, "/?#") && !strings.Contains(authority, "@")
 	}
 	return strings.HasSuffix(before, "/") || strings.HasPrefix(after, "/") || notDomain().MatchString(s[at+1:m.end]) ||
 		len(after) > 1 && after[0] == ':' && !isSpace(after[1])

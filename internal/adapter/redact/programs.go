@@ -31,7 +31,7 @@ var programs = [...]secretFlags{
 	{programs: "nmcli", flags: "password wifi-sec.psk"},
 	{programs: "secret", flags: "-b --body --value"},
 	{programs: "secretsmanager ssm", flags: "--value"},
-	{programs: "curl", flags: "-u -U -su -sSu --user --proxy-user -E --cert", after: ":"},
+	{programs: "curl", flags: "-u -U --user --proxy-user -E --cert", after: ":"},
 	{programs: "curl", flags: "-b --cookie", after: "="},
 	{programs: "curl", flags: "--oauth2-bearer"},
 	{programs: "http https xh etcdctl", flags: "-a --auth --user", after: ":"},
@@ -143,6 +143,9 @@ func (p secretFlags) valueStart(s string, w word) int {
 	if p.flags == "" && !oneOf("-@/")(w.text[0]) {
 		return w.start
 	}
+	if p.programs == "curl" && p.after == ":" && curlUser().MatchString(w.text) {
+		return nextArgument(s, w.end())
+	}
 	for flag := range strings.FieldsSeq(p.flags) {
 		rest, ok := strings.CutPrefix(w.text, flag)
 		i, short := w.start+len(flag), len(flag) == 2 || p.attached
@@ -159,5 +162,8 @@ func (p secretFlags) valueStart(s string, w word) int {
 	return -1
 }
 
-// plainFlag is a long flag with one dash that starts like a short one.
-var plainFlag = lazy(`^-(?:key(?:out|form|file)?|kdf\w*|kfile|port|print|plaintext)$`)
+// curlUser is -u after other short flags.
+var curlUser = lazy(`^-[fsSLkviIg]+u$`)
+
+// plainFlag is a long flag of openssl that starts like -k.
+var plainFlag = lazy(`^-(?:key(?:out|form|file)?|kdf\w*|kfile)$`)
