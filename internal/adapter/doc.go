@@ -13,6 +13,9 @@
 // hook that cannot be a question gets its reply before it is parsed, unless a
 // cancel, a pause or an instruction waits for its session.
 //
+// Four times a second the worker also looks at what no hook reports: Claude
+// Code's status file, the user's [Presence], and whether the tools still run.
+//
 // # Other local users
 //
 // Every request needs a key. The hook key is in the tools' settings and permits

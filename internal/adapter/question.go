@@ -22,8 +22,14 @@ const (
 
 // hold is a hook that waits for an answer.
 type hold struct {
-	reply    chan []byte // receives once; nil leaves the decision to the tool
-	question string      // owned by the worker's run
+	// immutable after construction
+	reply   chan []byte   // receives once; nil leaves the decision to the tool
+	mayWait time.Duration // of the hook's origin
+
+	// owned by the worker's run
+	question string
+	dialog   hooks.Dialog
+	since    time.Time
 }
 
 // ask submits a hook that may be a question, and returns the reply for the tool.
@@ -32,20 +38,23 @@ func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) (
 	if !w.answerable(ctx) {
 		return nil, w.submit(origin, payload, nil)
 	}
-	h := &hold{reply: make(chan []byte, 1)}
+	h := &hold{reply: make(chan []byte, 1), mayWait: origin.MayWait}
 	if err := w.submit(origin, payload, h); err != nil {
 		return nil, err
 	}
 	// The worker decides a race between an answer and the timeout, so the tool
 	// always gets the outcome that was published.
-	expire := func() { w.apply(w.mapper.Timeout(h.question, time.Now())) }
-	timeout, tick := time.After(time.Duration(w.server.cfg.QuestionTimeout)), time.Tick(outageCheck)
+	expire := func() {
+		// A wait of hours must survive a change of network, and it delays nobody.
+		if w.server.cfg.waits(h.mayWait, "")[h.dialog] <= maxQuestionTimeout {
+			w.apply(w.mapper.Timeout(h.question, time.Now()))
+		}
+	}
+	tick := time.Tick(outageCheck)
 	for outage := 0; ; {
 		select {
 		case reply := <-h.reply:
 			return reply, nil
-		case <-timeout:
-			w.post(expire)
 		case <-tick:
 			if outage++; w.box.Status().Connected {
 				outage = 0
@@ -74,7 +83,7 @@ func (w *worker) answerable(ctx context.Context) bool {
 // whyUnanswerable returns the setting that prevents answers, or "".
 func (s *server) whyUnanswerable(ctx context.Context) string {
 	switch {
-	case s.cfg.QuestionTimeout == 0:
+	case s.cfg.QuestionTimeout == 0 && s.presence() != Away:
 		return "--question-timeout is 0"
 	case s.cfg.Token == "":
 		return "the adapter has no token; set AEP_TOKEN for the relay and install again with it"
@@ -121,6 +130,7 @@ func (w *worker) command(text []byte) {
 		}
 		return
 	}
+	w.watchStatus() // the question may just have been answered in the tool
 	now := time.Now()
 	result := w.mapper.Command(text, now)
 	w.noteSteered() // before anybody learns that the command is accepted

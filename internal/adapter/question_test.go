@@ -59,7 +59,7 @@ func TestQuestionTimesOutAndRejectsALateAnswer(t *testing.T) {
 	r.cfg.QuestionTimeout = Duration(time.Millisecond)
 	question, reply := r.start().ask(t.Context())
 	wantNoDecision(t, reply)
-	r.expect("attention.timeout", question)
+	r.expectAskedAgain(question)
 	r.send(answer(question, "allow"))
 	r.expect("control.rejected", "invalid")
 }
@@ -73,18 +73,19 @@ func TestHangingUpDismissesTheQuestion(t *testing.T) {
 }
 
 func TestQuestionReturnsToTheTool(t *testing.T) {
-	for name, end := range map[string]func(*rig){
-		"adapter stops": func(r *rig) { must(r, Stop(r.Context(), r.cfg.Dir)) },
-		"session ends":  func(r *rig) { r.hook("SessionEnd", "") },
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newRig(t).withRelay(testToken).start()
-			_, reply := r.ask(t.Context())
-			end(r)
-			wantNoDecision(t, reply)
-			r.expect("attention.resolved", "dismissed")
-		})
-	}
+	r := newRig(t).withRelay(testToken).start()
+	question, reply := r.ask(t.Context())
+	must(t, Stop(r.Context(), r.cfg.Dir))
+	wantNoDecision(t, reply)
+	r.expectAskedAgain(question)
+}
+
+func TestEndOfTheSessionDismissesTheQuestion(t *testing.T) {
+	r := newRig(t).withRelay(testToken).start()
+	_, reply := r.ask(t.Context())
+	r.hook("SessionEnd", "")
+	wantNoDecision(t, reply)
+	r.expect("attention.resolved", "dismissed")
 }
 
 func TestLongOutageEndsTheWait(t *testing.T) {

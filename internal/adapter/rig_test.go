@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
@@ -38,6 +39,7 @@ type rig struct {
 	testing.TB
 	Instance
 	cfg       Config
+	origin    hooks.Origin // of all hooks
 	stop      func()
 	stopRelay func()
 	operator  *relaytest.WS
@@ -89,7 +91,7 @@ func (r *rig) status() Status {
 // hook posts a hook that must get no decision.
 func (r *rig) hook(name, command string) {
 	r.Helper()
-	if reply, err := r.Hook(r.Context(), testTool, payload(name, command)); err != nil || len(reply) > 0 {
+	if reply, err := r.HookFrom(r.Context(), r.origin, testTool, payload(name, command)); err != nil || len(reply) > 0 {
 		r.Fatalf("%s: reply %q, error %v", name, reply, err)
 	}
 }
@@ -99,7 +101,7 @@ func (r *rig) ask(ctx context.Context) (string, <-chan string) {
 	r.Helper()
 	replies := make(chan string, 1)
 	go func() {
-		reply, err := r.Hook(ctx, testTool, payload("PermissionRequest", "make"))
+		reply, err := r.HookFrom(ctx, r.origin, testTool, payload("PermissionRequest", "make"))
 		if err != nil {
 			reply = []byte(err.Error())
 		}
@@ -108,6 +110,13 @@ func (r *rig) ask(ctx context.Context) (string, <-chan string) {
 	event, err := relaytest.ParseEnvelope(r.expect("attention.requested", `["control"]`))
 	must(r, err)
 	return event.IDString(), replies
+}
+
+// expectAskedAgain expects the events of a hook that lets go before a dialog.
+func (r *rig) expectAskedAgain(question string) {
+	r.Helper()
+	r.expect("attention.requested", `"cause":"`+question)
+	r.expect("attention.timeout", question)
 }
 
 func answer(question, option string) string {

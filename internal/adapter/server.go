@@ -27,10 +27,11 @@ const readTimeout = 10 * time.Second
 
 // Times that tests change.
 var (
-	replyTimeout = 2 * time.Second // for the adapter to reply, or to announce a wait
-	probeTimeout = time.Second     // for finding out whether anyone can answer
-	outageCheck  = time.Second     // between checks of the connection while a question is held
-	drainTimeout = 2 * time.Second // for the last replies, and for the relay's acknowledgements
+	replyTimeout  = 2 * time.Second        // for the adapter to reply, or to announce a wait
+	probeTimeout  = time.Second            // for finding out whether anyone can answer
+	outageCheck   = time.Second            // between checks of the connection while a question is held
+	watchInterval = 250 * time.Millisecond // between looks at what no hook reports
+	drainTimeout  = 2 * time.Second        // for the last replies, and for the relay's acknowledgements
 )
 
 var errStopping = errors.New("the adapter is shutting down")

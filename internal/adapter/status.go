@@ -19,6 +19,7 @@ type Status struct {
 	Capture          string       `json:"capture"`
 	AttentionCapture string       `json:"attention_capture"`
 	QuestionTimeout  Duration     `json:"question_timeout"`
+	Presence         Presence     `json:"presence,omitempty"`
 	Tools            []ToolStatus `json:"tools"`
 	Refused          []Refusal    `json:"refused,omitempty"`
 	Warnings         []string     `json:"warnings,omitempty"`
@@ -52,7 +53,7 @@ func (s *server) status(ctx context.Context) Status {
 	status := Status{
 		Running: true, PID: s.self.PID, Address: s.self.Address, Relay: s.relay.String(),
 		Capture: s.cfg.Capture, AttentionCapture: s.cfg.AttentionCapture, QuestionTimeout: s.cfg.QuestionTimeout,
-		Tools: []ToolStatus{}, Refused: s.refused.all(), Warnings: s.warnings(ctx),
+		Presence: s.presence(), Tools: []ToolStatus{}, Refused: s.refused.all(), Warnings: s.warnings(ctx),
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -40,9 +40,11 @@ type worker struct {
 	steering *steering
 
 	// owned by run
-	mapper *hooks.Mapper
-	held   map[string]*hold // by question; the mapper bounds open questions
-	acks   ackCache
+	mapper     *hooks.Mapper
+	held       map[string]*hold // by question; the mapper bounds open questions
+	acks       ackCache
+	dead       map[hooks.Process]bool // at the last check
+	watchCount int
 
 	// atomic
 	queuedBytes, hookCount, ignoredCount, heldCount atomic.Int64
@@ -71,14 +73,29 @@ func (w *worker) run() {
 	defer close(w.done)
 	w.restore()
 	w.noteSteered()
-	for job := <-w.jobs; job != nil; job = <-w.jobs {
+	for job, tick := w.watch, time.Tick(watchInterval); job != nil; job = w.next(tick) {
 		job()
 	}
 	w.apply(w.mapper.Close(time.Now()))
 }
 
-// restore continues the sessions and runs of the previous process, and dismisses
-// the questions that it left open.
+// next returns the next job. At each tick it queues a watch, behind the hooks
+// that have arrived.
+func (w *worker) next(tick <-chan time.Time) func() {
+	for {
+		select {
+		case job := <-w.jobs:
+			return job
+		case <-tick:
+			select {
+			case w.jobs <- w.watch:
+			default:
+			}
+		}
+	}
+}
+
+// restore continues the sessions, runs and questions of the previous process.
 func (w *worker) restore() {
 	err := client.ReadFile(w.snapshot, maxSnapshotBytes, func(text []byte) error {
 		result, err := w.mapper.Restore(text, time.Now())
@@ -90,7 +107,7 @@ func (w *worker) restore() {
 	}
 }
 
-// close finishes the queued jobs, dismisses all questions and sends the last
+// close finishes the queued jobs, lets go of all hooks and sends the last
 // events.
 func (w *worker) close() {
 	w.jobs <- nil
@@ -129,10 +146,11 @@ func (w *worker) submit(origin hooks.Origin, payload []byte, h *hold) error {
 }
 
 func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time, h *hold) {
-	w.mapper.SetWait(0)
+	var waits hooks.Waits
 	if h != nil {
-		w.mapper.SetWait(time.Duration(w.server.cfg.QuestionTimeout))
+		waits = w.server.cfg.waits(h.mayWait, w.server.presence())
 	}
+	w.mapper.SetWaits(waits)
 	result, err := w.mapper.HookFrom(origin, payload, received)
 	if err != nil {
 		w.ignoredCount.Add(1)
@@ -143,7 +161,7 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 	case result.Question == "":
 		h.reply <- nil
 	default:
-		h.question, w.held[result.Question] = result.Question, h
+		h.question, h.dialog, h.since, w.held[result.Question] = result.Question, result.Dialog, received, h
 	}
 	w.applyAt(result, received)
 	w.server.recycle(payload)
@@ -190,5 +208,8 @@ func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 		event.Data = data
 	}
 	text, _ := w.box.Append(event) // the outbox logs and counts its errors
+	if d.Type == "attention.requested" {
+		w.box.Probe(d.Session)
+	}
 	return text
 }

@@ -45,7 +45,10 @@ Without a command, the adapter runs in the foreground. It uses the settings that
 		),
 		Action: a.runAdapter,
 		Commands: []*cli.Command{
-			a.adapterInstallCommand(), a.adapterUninstallCommand(), a.adapterStatusCommand(), a.adapterStopCommand(), a.adapterHookCommand(),
+			a.adapterInstallCommand(), a.adapterUninstallCommand(), a.adapterStatusCommand(), a.adapterStopCommand(),
+			a.adapterPresenceCommand(adapter.Here, "say that you are at the keyboard: tools ask in their windows at once"),
+			a.adapterPresenceCommand(adapter.Away, "say that you are away: questions wait 9 minutes for a remote answer"),
+			a.adapterHookCommand(),
 		},
 	}
 }

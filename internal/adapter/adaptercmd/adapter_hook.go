@@ -53,6 +53,8 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 			_, _ = io.Copy(io.Discard, payload) // or the tool's write would fail
 		}
 	}()
+	origin := adapter.FindOrigin(tool, a.Variable)
+	origin.MayWait, origin.Rewakes = cmd.Duration("may-wait"), cmd.Bool("rewake")
 	dir, err := a.adapterDir(cmd)
 	if err != nil {
 		return err
@@ -64,8 +66,6 @@ func (a *app) runAdapterHook(ctx context.Context, cmd *cli.Command) (err error) 
 	if err != nil {
 		return err
 	}
-	origin := hooks.Origin{MayWait: cmd.Duration("may-wait"), Headless: tool == "claude-code" && a.Variable("CLAUDE_CODE_ENTRYPOINT") == "sdk-cli"}
-	origin.Rewakes = cmd.Bool("rewake")
 	reply, err := instance.HookFrom(ctx, origin, tool, payload)
 	if err == nil && len(reply) > 0 && origin.Rewakes {
 		_, _ = a.Stderr.Write(reply)

@@ -149,7 +149,7 @@ func TestAdapterReturnsUnansweredQuestionToTool(t *testing.T) {
 	}
 	s.complete(call, "")
 	s.finish("Done")
-	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 1}, "attention": {"timed out": 1}})
+	s.wantTimeline(spanTotals{"run": {"finished": 1}, "tool": {"finished": 1}, "attention": {"timed out": 1, "resolved": 1}})
 }
 
 func TestAdapterPublishesNoSecrets(t *testing.T) {
@@ -164,7 +164,7 @@ func TestAdapterPublishesNoSecrets(t *testing.T) {
 			s.answered(call, "make deploy", "--option allow")
 			s.complete(call, "my output"+secrets)
 			s.notify("PostToolUseFailure", s.shellCall(secrets), hookFields{"error": secrets})
-			s.notify("Notification", hookFields{"notification_type": "idle_prompt", "message": secrets})
+			s.notify("Notification", hookFields{"notification_type": "auth_success", "message": secrets})
 			events := s.finish(secrets)
 			for line := range strings.Lines(events) {
 				if strings.Contains(line, "PLANTED") || strings.Contains(line, "transcript.jsonl") {

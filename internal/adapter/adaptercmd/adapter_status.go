@@ -81,6 +81,9 @@ func printAdapterStatus(w io.Writer, dir string, s adapter.Status) {
 	row("relay", "%s", s.Relay)
 	row("capture", "%s", s.Capture)
 	row("questions", "capture %s, timeout %s", s.AttentionCapture, s.QuestionTimeout)
+	if s.Presence != "" {
+		row(string(s.Presence), "%s", presenceEffects[s.Presence])
+	}
 	if len(s.Tools) == 0 {
 		row("tools", "no hook received yet")
 	}

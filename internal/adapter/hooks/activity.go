@@ -71,6 +71,7 @@ func (c *call) link(d *Draft, open openCall) {
 
 func toolRequested(c *call) {
 	c.ensureRun()
+	c.callStarted()
 	d := c.emitTool("tool.requested", object{"args": c.content("tool_input")})
 	topic := c.toolTopic()
 	c.remember(cmp.Or(c.name("tool_use_id"), topic), topic, d)

@@ -1,5 +1,7 @@
 package hooks
 
+import "time"
+
 // claudeCode is Annex A.1.
 var claudeCode = &Tool{
 	Name:  "claude-code",
@@ -12,12 +14,13 @@ var claudeCode = &Tool{
 		{Name: "Stop", mapping: runFinished},
 		wakeHook,
 		{Name: "StopFailure", mapping: runFailed},
+		{Name: "Interrupt", mapping: claudeInterrupt, Since: "2.1.358"}, // 2.1.240 stops at a warning
 		pausableCall(toolRequested),
 		{Name: "PostToolUse", mapping: toolCompleted},
 		{Name: "PostToolUseFailure", mapping: toolFailed},
 		{Name: "PermissionDenied", mapping: toolDenied},
-		{Name: "PermissionRequest", mapping: claudePermission, Blocks: true},
-		{Name: "Elicitation", mapping: elicitation, Blocks: true},
+		{Name: "PermissionRequest", mapping: claudePermission, Blocks: true, MayWait: DialogWait + time.Minute, StatusMessage: waitMessage},
+		{Name: "Elicitation", mapping: elicitation, Blocks: true, StatusMessage: waitMessage},
 		{Name: "ElicitationResult", mapping: elicitationResult},
 		{Name: "Notification", mapping: claudeNotification},
 		{Name: "SubagentStart", mapping: subagentStarted},
@@ -47,7 +50,20 @@ func vendorHook(name string, metadata []string, content ...string) Hook {
 	return Hook{Name: name, mapping: vendorEvent(metadata, content...), Optional: true}
 }
 
+// claudeInterrupt ends the run after Esc or a dismissed dialog. The tool does
+// not wait for this hook, so the next prompt can overtake it.
+func claudeInterrupt(c *call) {
+	prompt, current := c.name("prompt_id"), c.session.Run.Prompt
+	switch id := c.subagent(); {
+	case id != "":
+		c.dismiss(func(q *question) bool { return q.subagent == id })
+	case prompt == "" || current == "" || prompt == current:
+		c.cancelRun("user")
+	}
+}
+
 func claudePermission(c *call) {
+	c.showsDialog = true
 	switch c.text("tool_name") {
 	case "AskUserQuestion":
 		askUserQuestion(c)
@@ -68,6 +84,9 @@ func claudeNotification(c *call) {
 	case "elicitation_url_dialog":
 		kind = "auth"
 	case "elicitation_dialog", "agent_needs_input":
+	case "idle_prompt": // Esc fires no Stop
+		c.cancelRun("user")
+		fallthrough
 	default:
 		notification(c)
 		return

@@ -13,7 +13,7 @@ var codex = &Tool{
 		{Name: "Stop", mapping: runFinished},
 		pausableCall(codexToolRequested),
 		{Name: "PostToolUse", mapping: toolCompleted},
-		{Name: "PermissionRequest", mapping: permissionRequested, Blocks: true},
+		{Name: "PermissionRequest", mapping: permissionRequested, Blocks: true, StatusMessage: waitMessage},
 		{Name: "SubagentStart", mapping: subagentStarted},
 		{Name: "SubagentStop", mapping: subagentStopped},
 		{Name: "PreCompact", Optional: true},

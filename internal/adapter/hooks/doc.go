@@ -13,6 +13,8 @@
 //   - HOOK-2 A question closes exactly once, and before its session ends.
 //   - HOOK-3 Only an answer that names the option "allow" grants a permission.
 //   - HOOK-4 A rejected answer leaves its question open.
+//   - HOOK-5 A session has an open question for as long as its dialog is open,
+//     also after the hook has returned and after a restart.
 //   - STEER-1 After a cancel, no hook with a ticket lets a call run before the
 //     user's next prompt.
 //   - STEER-2 A held call is denied if its hook must return during the pause.

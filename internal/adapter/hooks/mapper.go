@@ -29,6 +29,7 @@ type Reply struct {
 type Result struct {
 	Events   []Draft // to publish, in this order
 	Question string  // if set, hold the hook until a Reply has this ID
+	Dialog   Dialog  // when the tool shows that question
 	Replies  []Reply // for hooks that are being held
 	Changed  bool    // whether a saved Snapshot is out of date
 
@@ -44,9 +45,8 @@ type Options struct {
 	// Owner, if set, returns the owner and the branch of a session that starts in
 	// a directory, which may be "".
 	Owner func(dir string) (owner Owner, branch string)
-	// Wait is how long the caller holds a hook. If it is zero, questions are
-	// published but can be answered only in the tool.
-	Wait time.Duration
+	// Waits says how long the caller holds the hook of a question.
+	Waits Waits
 }
 
 // Mapper maps the hooks of one tool.
@@ -60,9 +60,6 @@ type Mapper struct {
 func NewMapper(tool *Tool, options Options) *Mapper {
 	return &Mapper{tool: tool, options: options, sessions: map[string]*session{}}
 }
-
-// SetWait changes Options.Wait for later questions.
-func (m *Mapper) SetWait(d time.Duration) { m.options.Wait = d }
 
 // Hook is HookFrom for a hook of unknown origin.
 func (m *Mapper) Hook(text []byte, now time.Time) (Result, error) {
@@ -91,6 +88,8 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 	if mapping := m.tool.mapping(c.hook); mapping != nil {
 		c.findSession()
 		c.steer(mapping)
+		c.settleQuestion()
+		c.recordOrigin()
 	}
 	return c.result, nil
 }
@@ -98,8 +97,8 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 // Snapshot encodes the IDs and times of sessions, runs and questions.
 func (m *Mapper) Snapshot() []byte { return encode(m.sessions) }
 
-// Restore loads a Snapshot into a new Mapper. The result dismisses the
-// questions that were open, because their hooks no longer wait.
+// Restore loads a Snapshot into a new Mapper. The result is that of Close,
+// because the hooks that were held no longer wait.
 func (m *Mapper) Restore(snapshot []byte, now time.Time) (Result, error) {
 	var saved map[string]session
 	if err := json.Unmarshal(snapshot, &saved); err != nil {
@@ -125,6 +124,8 @@ type call struct {
 	now       time.Time
 	result    Result
 	showOnly  bool // see show
+
+	showsDialog bool // the hook's dialog does not wait for the hook
 }
 
 // emit adds an event to the current run, after starting the session if needed.

@@ -69,11 +69,11 @@ func (r *rig) restart() Result {
 	return r.check(result)
 }
 
-func TestRestartKeepsTheRunAndDismissesQuestions(t *testing.T) {
+func TestRestartKeepsTheRunAndItsDialog(t *testing.T) {
 	r := newRig(t, claudeCode)
 	r.fire("PermissionRequest", makeCall)
-	r.expect(r.restart(), "attention.resolved")
-	r.expect(r.fire("Stop"), "run.finished")
+	r.expect(r.restart(), "attention.requested attention.timeout")
+	r.expect(r.fire("Stop"), "attention.resolved run.finished")
 }
 
 func TestAnyOrderOfHooksEndsEverythingOnce(t *testing.T) {

@@ -1,6 +1,9 @@
 package hooks
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Origin is what the hook command knows besides the payload. It is zero for a
 // hook that the tool posts itself.
@@ -9,6 +12,8 @@ type Origin struct {
 	Process Process `json:"process,omitzero"`
 	// Headless is set if the tool has no window, so no dialog can follow.
 	Headless bool `json:"headless,omitzero"`
+	// Embedded is set if another program, such as an editor, shows the dialogs.
+	Embedded bool `json:"embedded,omitzero"`
 	// MayWait is how long the tool lets this hook run. It is zero if the hook's
 	// entry does not say: the limit is then 3 s, or 10 minutes for a question.
 	MayWait time.Duration `json:"may_wait,omitzero"`
@@ -25,4 +30,19 @@ type Origin struct {
 type Process struct {
 	PID   int    `json:"pid"`
 	Start string `json:"start"` // differs between processes that had the same PID
+}
+
+// sessionOrigin returns what is known about the tool's process. A hook that the
+// tool posts itself relies on the session's last command hook.
+func (c *call) sessionOrigin() Origin {
+	origin := c.origin
+	origin.MayWait, origin.Rewakes, origin.Ticket = 0, false, "" // these belong to one hook
+	return cmp.Or(origin, c.session.Origin)
+}
+
+// recordOrigin keeps the origin of an open session.
+func (c *call) recordOrigin() {
+	if s, origin := c.session, c.sessionOrigin(); !s.Started.IsZero() && !s.Ended && s.Origin != origin {
+		s.Origin, c.result.Changed = origin, true
+	}
 }

@@ -19,18 +19,53 @@ const (
 	noticeTopic = "notice"
 )
 
-// question is an open attention.requested. A Snapshot has its exported fields.
+// question is an open attention.requested.
 type question struct {
-	ID    string    `json:"id"`
-	Run   string    `json:"run,omitempty"`
-	Asked time.Time `json:"asked"`
+	ID, Run string
+	Asked   time.Time
 
-	topic    string // matches the hook that shows the question is settled
-	subagent string
-	fields   any
+	topic         string // matches the hook that shows the question is settled
+	subagent      string
+	kind, subject string
+	dialog        Dialog
+	held          bool   // its hook waits
+	again         bool   // it continues a question whose hook has returned
+	seen          bool   // the tool's status has shown a dialog
+	draft         *Draft // while held, for asking again
+	fields        any
 	// decide checks an answer. It returns the answer as applied and the hook's
 	// reply. It is nil if only the tool can take the answer.
 	decide func(answer) (applied object, reply []byte, err error)
+}
+
+// savedQuestion is a question in a Snapshot. Older snapshots have no topic.
+type savedQuestion struct {
+	ID       string    `json:"id"`
+	Run      string    `json:"run,omitempty"`
+	Asked    time.Time `json:"asked"`
+	Topic    string    `json:"topic,omitempty"`
+	Subagent string    `json:"subagent,omitempty"`
+	Kind     string    `json:"kind,omitempty"`
+	Subject  string    `json:"subject,omitempty"`
+	Dialog   Dialog    `json:"dialog,omitzero"`
+	Held     bool      `json:"held,omitzero"`
+	Again    bool      `json:"again,omitzero"`
+}
+
+// MarshalJSON implements json.Marshaler.
+func (q *question) MarshalJSON() ([]byte, error) {
+	return json.Marshal(savedQuestion{q.ID, q.Run, q.Asked, q.topic, q.subagent, q.kind, q.subject, q.dialog, q.held, q.again})
+}
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (q *question) UnmarshalJSON(text []byte) error {
+	var s savedQuestion
+	err := json.Unmarshal(text, &s)
+	*q = question{
+		ID: s.ID, Run: s.Run, Asked: s.Asked, topic: s.Topic, subagent: s.Subagent,
+		kind: s.Kind, subject: s.Subject, dialog: s.Dialog, held: s.Held, again: s.Again,
+	}
+	return err
 }
 
 type answer struct {
@@ -55,13 +90,12 @@ func (m *Mapper) Command(text []byte, now time.Time) Result {
 	return c.result
 }
 
-// Timeout closes a question that nobody answered in time, if it is still open.
+// Timeout lets go of the hook of a question, if it is still held.
 func (m *Mapper) Timeout(id string, now time.Time) Result {
 	s, q := m.findQuestion(id)
 	c := &call{mapper: m, session: s, now: now}
-	if q != nil {
-		c.emitAbout(q, "attention.timeout", q.ID, object{"after_ms": c.since(q.Asked)})
-		c.release(q, nil)
+	if q != nil && q.held {
+		c.letGo(q)
 	}
 	return c.result
 }
@@ -72,29 +106,42 @@ func (m *Mapper) Dismiss(id string, now time.Time) Result {
 	c := &call{mapper: m, session: s, now: now}
 	if q != nil {
 		c.resolve(q, "dismissed", q.ID, nil)
+		s.asked = false // if the dialog is still there, its notification asks again
 	}
 	return c.result
 }
 
-// Close dismisses all questions. Sessions and runs outlive the adapter.
+// Close lets go of all hooks. Sessions, runs and dialogs outlive the adapter.
 func (m *Mapper) Close(now time.Time) Result {
 	c := &call{mapper: m, now: now}
 	for _, c.session = range m.sessions {
 		c.suspendSteering()
-		c.dismissAll()
+		c.dismiss(func(q *question) bool { return q.topic == "" || q.dialog == DialogNever })
+		for _, q := range slices.Clone(c.session.Questions) {
+			if q.held {
+				c.letGo(q)
+			}
+		}
 	}
 	return c.result
 }
 
 func (m *Mapper) findQuestion(id string) (*session, *question) {
 	for _, s := range m.sessions {
-		for _, q := range s.Questions {
-			if q.ID == id {
-				return s, q
-			}
+		if q := s.question(id); q != nil {
+			return s, q
 		}
 	}
 	return nil, nil
+}
+
+func (s *session) question(id string) *question {
+	for _, q := range s.Questions {
+		if q.ID == id {
+			return q
+		}
+	}
+	return nil
 }
 
 // ask publishes a question, and holds the hook if a command can answer it.
@@ -107,7 +154,10 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	if len(s.Questions) >= maxQuestions {
 		c.resolve(s.Questions[0], "dismissed", s.Questions[0].ID, nil)
 	}
-	if wait := c.mapper.options.Wait; wait > 0 && q.decide != nil {
+	q.dialog, q.subject = c.dialog(), subject
+	q.kind, _ = data["kind"].(string)
+	if wait := c.mapper.options.Waits[q.dialog]; wait > 0 && q.decide != nil {
+		q.held = true
 		data["respond_via"] = []any{"control"}
 		data["expires_at"] = c.now.Add(wait).UTC().Format(time.RFC3339)
 	} else {
@@ -126,8 +176,8 @@ func (c *call) ask(q *question, subject string, data object) *Draft {
 	}
 	q.ID, q.Run, q.Asked, q.subagent, q.fields = d.ID, d.Run, c.now, c.subagent(), data["fields"]
 	s.Questions, s.asked, c.result.Changed = append(s.Questions, q), true, true
-	if q.decide != nil {
-		c.result.Question = q.ID
+	if q.held {
+		c.result.Question, c.result.Dialog = q.ID, q.dialog
 	}
 	return d
 }
@@ -140,7 +190,7 @@ func (c *call) reject(reason, detail string) {
 func (c *call) respond() error {
 	s, q := c.mapper.findQuestion(c.text("subject"))
 	if q == nil || s.ID != c.session.ID {
-		return errors.New("the session has no open question with this ID")
+		return errors.New("the session has no open question with this ID; it has timed out or has been answered, perhaps in the tool's window")
 	}
 	if q.decide == nil {
 		return errors.New("this question can be answered only in " + c.mapper.tool.Title)
@@ -190,7 +240,7 @@ func (c *call) emitAbout(q *question, eventType, cause string, data object) *Dra
 func (c *call) release(q *question, reply []byte) {
 	c.session.Questions = slices.DeleteFunc(c.session.Questions, func(open *question) bool { return open == q })
 	c.result.Changed = true
-	if q.decide != nil {
+	if q.held {
 		c.result.Replies = append(c.result.Replies, Reply{Question: q.ID, Body: reply})
 	}
 }

@@ -67,9 +67,9 @@ func TestUnansweredQuestionMakesNoDecision(t *testing.T) {
 		r.expect(r.Timeout(id, r.now), "")
 		r.expectInvalid(id, `{"option":"allow"}`)
 	}
-	f("attention.timeout", func(r *rig, id string) Result { return r.check(r.Timeout(id, r.now)) })
+	f("attention.requested attention.timeout", func(r *rig, id string) Result { return r.check(r.Timeout(id, r.now)) })
 	f("attention.resolved", func(r *rig, id string) Result { return r.check(r.Dismiss(id, r.now)) })
-	f("attention.resolved", func(r *rig, _ string) Result { return r.check(r.Close(r.now)) })
+	f("attention.requested attention.timeout", func(r *rig, _ string) Result { return r.check(r.Close(r.now)) })
 	for hook, types := range map[string]string{
 		"PostToolUse": "tool.completed", "Stop": "run.finished",
 		"UserPromptSubmit": "run.cancelled run.started", "SessionEnd": "run.cancelled session.ended",
@@ -102,7 +102,7 @@ func TestQuestionsLeftToTheTool(t *testing.T) {
 	f := func(wait time.Duration, hook, members string) {
 		t.Helper()
 		r := newRig(t, claudeCode)
-		r.SetWait(wait)
+		r.SetWaits(Waits{wait, wait, wait})
 		result := r.fire(hook, members)
 		wantJSON(t, []any{result.Question, lastEvent(result).Data["respond_via"]}, `["",["oob"]]`)
 		r.expectInvalid(lastEvent(result).ID, `{"option":"allow"}`)

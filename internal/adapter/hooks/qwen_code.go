@@ -1,5 +1,7 @@
 package hooks
 
+import "time"
+
 // qwenCode is Annex A.4.
 var qwenCode = &Tool{
 	Name:  "qwen-code",
@@ -13,7 +15,7 @@ var qwenCode = &Tool{
 		{Name: "PreToolUse", mapping: toolRequested},
 		{Name: "PostToolUse", mapping: toolCompleted},
 		{Name: "PostToolUseFailure", mapping: toolFailed},
-		{Name: "PermissionRequest", mapping: qwenPermission, Blocks: true},
+		{Name: "PermissionRequest", mapping: qwenPermission, Blocks: true, StatusMessage: waitMessage},
 		{Name: "Notification", mapping: qwenNotification},
 		{Name: "SubagentStart", mapping: subagentStarted},
 		{Name: "SubagentStop", mapping: subagentStopped},
@@ -54,6 +56,10 @@ func qwenRunFailed(c *call) {
 
 // qwenNotification skips the prompt that PermissionRequest has announced.
 func qwenNotification(c *call) {
+	// Esc fires no Stop. A queued prompt can overtake the previous run's notification.
+	if c.text("notification_type") == "idle_prompt" && c.now.Sub(c.session.Run.Started) > time.Second {
+		c.cancelRun("user")
+	}
 	if c.text("notification_type") != "permission_prompt" {
 		notification(c)
 	}

@@ -23,7 +23,7 @@ type rig struct {
 func newRig(t *testing.T, tool *Tool) *rig {
 	ids := 0
 	newID := func() string { ids++; return fmt.Sprint("id", ids) }
-	return &rig{NewMapper(tool, Options{NewID: newID, Wait: time.Minute}), t, time.Unix(1e9, 0), map[string]string{}}
+	return &rig{NewMapper(tool, Options{NewID: newID, Waits: Waits{time.Minute, time.Minute, time.Minute}}), t, time.Unix(1e9, 0), map[string]string{}}
 }
 
 // fire sends a hook of the session "s", with more members as JSON text.

@@ -29,16 +29,20 @@ type session struct {
 	Turns     []string    `json:"turns,omitempty"` // recent turns, which must not start again
 	Questions []*question `json:"questions,omitempty"`
 	Steering  steering    `json:"steering,omitzero"`
+	Origin    Origin      `json:"origin,omitzero"` // zero unless the session is open
 
 	calls   []openCall
 	failure *runFailure     // reported since the agent last worked
 	todos   map[string]bool // the latest task list: whether each task is completed
 	asked   bool            // a question was published since the agent last made progress
+
+	hasStatus bool // Origin.StatusFile was usable at the last look
 }
 
 type run struct {
 	ID      string    `json:"id"`
-	Event   string    `json:"event"` // the ID of run.started
+	Event   string    `json:"event"`            // the ID of run.started
+	Prompt  string    `json:"prompt,omitempty"` // Claude Code's prompt_id
 	Started time.Time `json:"started"`
 }
 
@@ -124,7 +128,10 @@ func sessionStarted(c *call) {
 	})
 }
 
-func sessionEnded(c *call) {
+func sessionEnded(c *call) { c.endSession("normal") }
+
+// endSession ends the session and all that is open in it.
+func (c *call) endSession(reason string) {
 	s := c.session
 	if s.Ended {
 		return
@@ -133,11 +140,12 @@ func sessionEnded(c *call) {
 	c.endSteering()
 	c.dismissAll()
 	c.cancelRun("shutdown")
-	data := object{"reason": "normal", "duration_ms": c.duration(s.Started)}
+	data := object{"reason": reason, "duration_ms": c.duration(s.Started)}
 	if s.Runs > 0 {
 		data["runs"] = s.Runs
 	}
 	c.emit("session.ended", "", data)
+	s.Origin = Origin{}
 	s.Ended, s.calls, s.Turns, c.result.Changed = true, nil, nil, true
 }
 
@@ -164,7 +172,7 @@ func (c *call) startRun(data object) {
 		s.Turns = appendBounded(s.Turns, turn, maxTurns)
 	}
 	s.Runs++
-	s.Run = run{ID: cmp.Or(turn, c.mapper.options.NewID()), Started: c.now}
+	s.Run = run{ID: cmp.Or(turn, c.mapper.options.NewID()), Prompt: c.name("prompt_id"), Started: c.now}
 	s.Run.Event = c.emit("run.started", "", data).ID
 	c.result.Changed = true
 }

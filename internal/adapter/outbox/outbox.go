@@ -66,6 +66,7 @@ type Outbox struct {
 	unsaved  bool   // state.json is out of date
 	status   Status // without Sessions and Pending
 	closed   bool
+	reader   *reader // of the latest connection
 }
 
 // Open loads the log and starts sending. It does not wait for the relay. The

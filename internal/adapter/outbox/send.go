@@ -111,6 +111,7 @@ type reader struct {
 	started bool   // the relay's hello has arrived
 	marks   []mark // bounded by the batches that package publish holds
 	settled int64
+	awaited mark // see Probe
 }
 
 // mark says how much of a segment is acknowledged once a line is settled.
@@ -145,7 +146,7 @@ func (r *reader) start(boot string, cursors bool) error {
 		o.state.Cursor = ""
 	}
 	r.started, o.state.Boot, o.unsaved = true, boot, true
-	o.status.Connected, o.status.Error = true, ""
+	o.reader, o.status.Connected, o.status.Error = r, true, ""
 	o.changed.Broadcast()
 	return nil
 }

@@ -1,0 +1,102 @@
+package adapter
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluice-relay/sluice/internal/adapter/hooks"
+	"github.com/sluice-relay/sluice/internal/lib/platform"
+)
+
+// maxAncestors allows for the shells between a tool and its hook.
+const maxAncestors = 3
+
+// FindOrigin describes the process of the tool whose hook runs this program.
+func FindOrigin(tool string, getenv func(string) string) hooks.Origin {
+	if tool == "claude-code" {
+		return claudeOrigin(getenv)
+	}
+	for pid, n := os.Getppid(), 0; n < maxAncestors; n++ {
+		p, err := platform.InspectProcess(pid)
+		if err != nil {
+			break
+		}
+		if args, ok := toolArgs(tool, platform.ProcessArgs(pid)); ok {
+			return hooks.Origin{Process: hooks.Process{PID: pid, Start: p.Start}, Headless: tool == "codex" && codexIsHeadless(args)}
+		}
+		pid = p.Parent
+	}
+	return hooks.Origin{}
+}
+
+func claudeOrigin(getenv func(string) string) (origin hooks.Origin) {
+	entry := cmp.Or(getenv("CLAUDE_CODE_ENTRYPOINT"), "cli")
+	origin.Headless = entry == "sdk-cli"
+	origin.Embedded = entry != "cli" && !origin.Headless
+	pid, err := strconv.Atoi(getenv("CLAUDE_PID"))
+	if err != nil || pid <= 0 {
+		return origin
+	}
+	if p, err := platform.InspectProcess(pid); err == nil {
+		origin.Process = hooks.Process{PID: pid, Start: p.Start}
+	}
+	if home, _ := os.UserHomeDir(); entry == "cli" {
+		dir := cmp.Or(getenv("CLAUDE_CONFIG_DIR"), filepath.Join(cmp.Or(getenv("HOME"), home), ".claude"))
+		origin.StatusFile, _ = filepath.Abs(filepath.Join(dir, "sessions", strconv.Itoa(pid)+".json"))
+	}
+	return origin
+}
+
+// programs tells a tool's own process by the name of its program or script, or
+// by a part of its path. A mere parent will not do: it may be a wrapper that
+// ends with the hook.
+var programs = map[string]struct {
+	name  string
+	paths []string
+}{
+	"codex":      {"codex", []string{"codex-x86_64-", "codex-aarch64-"}},
+	"gemini-cli": {"gemini", []string{"/@google/gemini-cli/"}},
+	"qwen-code":  {"qwen", []string{"/@qwen-code/qwen-code/"}},
+	"opencode":   {"opencode", []string{"/opencode-ai/bin/"}},
+}
+
+// toolArgs returns the tool's arguments if a command line runs the tool, by
+// itself or as an interpreter's script.
+func toolArgs(tool string, line []string) ([]string, bool) {
+	program, known := programs[tool]
+	for i, word := range line {
+		if !known || word == "-c" { // a shell's command follows
+			break
+		}
+		if strings.HasPrefix(word, "-") {
+			continue
+		}
+		word = filepath.ToSlash(word)
+		inPath := func(part string) bool { return strings.Contains(word, part) }
+		if strings.TrimSuffix(filepath.Base(word), ".exe") == program.name || slices.ContainsFunc(program.paths, inPath) {
+			return line[i+1:], true
+		}
+		if i > 0 {
+			break
+		}
+	}
+	return nil, false
+}
+
+// codexValueFlags are the flags before a subcommand that take a separate value.
+var codexValueFlags = strings.Fields(`-a --ask-for-approval -c --config -C --cd -i --image -m --model -p --profile
+	-s --sandbox --add-dir --disable --enable --local-provider`)
+
+// codexIsHeadless reports whether Codex's arguments start a run without a window.
+func codexIsHeadless(args []string) bool {
+	for i, arg := range args {
+		if !strings.HasPrefix(arg, "-") && (i == 0 || !slices.Contains(codexValueFlags, args[i-1])) {
+			return arg == "exec" || arg == "e" || arg == "review"
+		}
+	}
+	return false
+}

@@ -1,0 +1,51 @@
+package platform
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+var bootID = sync.OnceValue(func() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id")
+	return string(bytes.TrimSpace(id))
+})
+
+var processNamespace = sync.OnceValue(func() string {
+	name, _ := os.Readlink("/proc/self/ns/pid")
+	return name
+})
+
+// InspectProcess describes a process. A zombie counts as ErrNoProcess.
+func InspectProcess(pid int) (Process, error) {
+	text, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
+		err = ErrNoProcess
+	}
+	if err != nil {
+		return Process{}, err
+	}
+	// The fields follow the name, which may contain anything: see proc_pid_stat(5).
+	const state, parent, startTime = 0, 1, 19
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
+	if len(fields) <= startTime {
+		return Process{}, fmt.Errorf("the status of process %d is incomplete", pid)
+	}
+	if fields[state] == "Z" || fields[state] == "X" {
+		return Process{}, ErrNoProcess
+	}
+	ppid, err := strconv.Atoi(fields[parent])
+	return Process{Parent: ppid, Start: bootID() + "/" + fields[startTime] + "@" + processNamespace()}, err
+}
+
+// ProcessArgs returns the command line of a process, or nil.
+func ProcessArgs(pid int) []string {
+	text, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/cmdline")
+	return strings.FieldsFunc(string(text), func(r rune) bool { return r == 0 })
+}
