@@ -1,7 +1,6 @@
 package adaptercmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/mattn/go-isatty"
 	"github.com/urfave/cli/v3"
 
 	"github.com/sluice-relay/sluice/internal/adapter"
@@ -269,19 +267,15 @@ func (a *app) printInstallNotes(change *install.Change, s adapter.Settings) {
 
 // confirmChange reports whether to make the change that was shown.
 func (a *app) confirmChange(cmd *cli.Command) (bool, error) {
-	switch f, isFile := cmd.Root().Reader.(*os.File); {
+	switch {
 	case cmd.Bool("dry-run"):
 		fmt.Fprintln(a.Stdout, "Dry run: nothing was changed.")
 		return false, nil
 	case cmd.Bool("yes"):
 		return true, nil
-	case !isFile || !isatty.IsTerminal(f.Fd()) && !isatty.IsCygwinTerminal(f.Fd()):
+	case !cmdline.CanAsk(cmd):
 		return false, cmdline.UsageError{Err: errors.New("nothing was changed: standard input is not a terminal, so confirm with --yes")}
-	}
-	fmt.Fprint(a.Stderr, "Make this change? [y/N] ")
-	lines := bufio.NewScanner(cmd.Root().Reader)
-	lines.Scan()
-	if answer := strings.ToLower(strings.TrimSpace(lines.Text())); answer != "y" && answer != "yes" {
+	case !a.Confirm(cmd, "Make this change?"):
 		return false, errors.New("cancelled; nothing was changed")
 	}
 	return true, nil
