@@ -52,7 +52,7 @@ func (c *call) stopSession(command string) {
 func (c *call) interruptQuestions() (stopped []string) {
 	for _, q := range slices.Clone(c.session.Questions) {
 		switch {
-		case q.decide == nil:
+		case !q.held:
 		case strings.HasPrefix(q.topic, "tool "):
 			c.resolve(q, "dismissed", q.ID, interruptReply)
 			stopped = append(stopped, q.subagent)

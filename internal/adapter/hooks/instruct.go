@@ -106,16 +106,16 @@ func (c *call) deliverToIdle() {
 		c.allowWork()
 		c.replyTo(st.waker, []byte(message))
 		c.reportDelivered(n, "wake")
-	case c.mapper.tool.can.queue && !st.headless:
+	case c.mapper.tool.can.queue && !st.Interrupted && !c.sessionOrigin().Headless:
 		st.queueing = n
 		c.result.Steering.Queue = append(c.result.Steering.Queue, Message{c.sessionID, st.Instructions[0].Command, message})
 	}
 }
 
-// holdWaker keeps a wakeHook in place of the session's last. A headless tool
-// would not exit while it waits.
+// holdWaker keeps a wakeHook in place of the session's last. Outside its own
+// window, the tool may not exit while the hook waits.
 func (c *call) holdWaker() {
-	if c.mapper.options.AllowSay && !c.origin.Headless && !c.session.Ended {
+	if c.mapper.options.AllowSay && !c.origin.Headless && !c.origin.Embedded && !c.session.Ended {
 		c.releaseWaker()
 		c.session.Steering.waker = c.origin.Ticket
 	}

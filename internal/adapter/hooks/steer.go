@@ -39,11 +39,11 @@ type steering struct {
 	Subagents []string `json:"subagents,omitempty"` // cancelled ones, which stay so after that prompt
 
 	Instructions []instruction `json:"instructions,omitempty"` // oldest first
+	Interrupted  bool          `json:"interrupted,omitzero"`   // the last run was, so Codex leaves its queue alone
 
 	held     []heldCall
 	waker    string // the ticket of the hook that can wake the session
 	queueing int    // how many of the first instructions are with the tool's queue command
-	headless bool
 }
 
 // Steering is what steering asks of the caller of a Mapper.
@@ -194,7 +194,6 @@ func (c *call) steer(mapping func(*call)) {
 	if canHold := c.origin.MayWait > 0; canHold != st.CanHold && c.mapper.tool.can.pause {
 		st.CanHold, c.result.Changed = canHold, true
 	}
-	st.headless = c.origin.Headless
 	switch {
 	case stops:
 		c.stop()
@@ -211,6 +210,7 @@ func (c *call) steer(mapping func(*call)) {
 func (c *call) settleSteering() {
 	st := &c.session.Steering
 	if c.session.Run.ID != "" {
+		st.Interrupted = false
 		return
 	}
 	if (st.Cancel != "" || st.Pause != "" && !st.Paused) && len(c.session.openSubagents()) == 0 {
@@ -230,7 +230,7 @@ func (c *call) runCancelled(d *Draft) {
 	if st.Cancel != "" {
 		d.Data["by"] = "control"
 	}
-	d.Cause, st.Cancel = cmp.Or(st.Cancel, d.Cause), ""
+	d.Cause, st.Cancel, st.Interrupted = cmp.Or(st.Cancel, d.Cause), "", true
 	if c.hook == promptHook { // the interrupt is only inferred
 		st.Paused = false
 	} else {

@@ -232,8 +232,11 @@ func TestSayIsBounded(t *testing.T) {
 
 func TestSayWakesClaudeCode(t *testing.T) {
 	r := newSteeredRig(t, claudeCode)
-	if r.awaitFrom(Origin{Ticket: "p", Rewakes: true, Headless: true}, "Stop"); r.Holds("p") {
-		t.Error("a headless run cannot end")
+	for _, origin := range []Origin{{Headless: true}, {Embedded: true}} {
+		origin.Ticket, origin.Rewakes = "p", true
+		if r.awaitFrom(origin, "Stop"); r.Holds("p") {
+			t.Errorf("a run from %+v cannot end", origin)
+		}
 	}
 	r.expect(r.waitToWake("old"), "")
 	r.expectReplies(r.waitToWake("a"), "old", "")
@@ -264,6 +267,15 @@ func TestSayQueuesInCodex(t *testing.T) {
 	r = newSteeredRig(t, codex)
 	r.say("one")
 	wantJSON(t, r.awaitFrom(Origin{Headless: true}, "Stop").Steering.Queue, `null`)
+
+	r = newSteeredRig(t, codex)
+	r.fire("Interrupt")
+	wantJSON(t, r.say("one").Steering.Queue, `null`)
+	r.expect(r.await("t", "UserPromptSubmit"), "run.started "+delivered)
+	r.fire("Stop")
+	if len(r.say("two").Steering.Queue) != 1 {
+		t.Error("an earlier interrupt still holds back the queue")
+	}
 }
 
 func TestSTEER3UndeliveredTextIsReported(t *testing.T) {

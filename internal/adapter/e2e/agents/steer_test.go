@@ -1,6 +1,7 @@
 package agents
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/agenttest"
@@ -43,7 +44,7 @@ func checkPauseAndSay(w *agenttest.World, win *agenttest.Window) agenttest.Sessi
 	s := w.NextSession()
 	control(w, s, "pause")
 	letGo()
-	s.AwaitState("paused")
+	w.Await("the pause", func() bool { return strings.Contains(w.Sluice("sessions"), " paused ") })
 	win.AwaitText("session is paused")
 	control(w, s, "say", "Mind the tests")
 	if len(s.Events("tool.completed")) > 0 {
@@ -56,17 +57,41 @@ func checkPauseAndSay(w *agenttest.World, win *agenttest.Window) agenttest.Sessi
 		w.Error("the working agent did not get the text")
 	}
 
-	prompt = w.Model.Script()
-	control(w, s, "say", prompt)
-	win.AwaitFinished(prompt)
-	s.AwaitEvent("x.sluice.instruction.delivered")
+	step, letGo = held(scriptmodel.Shell("ls -l"))
+	win.Play(step)
+	control(w, s, "pause")
+	letGo()
+	w.Await("a held call", func() bool { return len(s.Events("tool.requested")) == 2 })
+	win.Press("Escape")
+	s.AwaitEvent("run.cancelled")
+
+	// After Esc, Codex takes the text only with the next prompt.
+	control(w, s, "say", "Mind the docs")
+	if s.Summary().Agent == agenttest.ClaudeCode.Name {
+		s.AwaitEvent("run.finished")
+	}
+	step, letGo = held(scriptmodel.Step{Text: "Done"})
+	prompt = win.Play(scriptmodel.Shell("ls -d ."), step)
+	w.Await("the last turn", func() bool { return w.Model.Turns(prompt) == 2 })
+	if len(s.Events("tool.completed")) != 2 || !w.Model.Saw("Mind the docs") {
+		w.Error("after Esc, the held call ran, the next did not, or the text is lost")
+	}
+
+	late, idle := w.Model.Script(), w.Model.Script()
+	control(w, s, "say", late)
+	letGo()
+	win.AwaitFinished(late)
+	s.AwaitEvent("run.finished")
+	s.AwaitEvent("run.finished")
+	control(w, s, "say", "--wait", idle)
+	win.AwaitFinished(idle)
 	s.AwaitEvent("run.finished")
 	return s
 }
 
 func checkCancel(w *agenttest.World, win *agenttest.Window, s agenttest.Session) {
 	step, letGo := held(scriptmodel.Step{Calls: []scriptmodel.Call{{Command: "ls"}, {Command: "ls -a"}}})
-	completed := len(s.Events("tool.completed"))
+	completed := len(s.Events("tool.completed")) // only the subagent's start adds one
 	working := win.Play(step)
 	control(w, s, "cancel")
 	letGo()
@@ -79,10 +104,19 @@ func checkCancel(w *agenttest.World, win *agenttest.Window, s agenttest.Session)
 	s.AwaitEvent("run.cancelled")
 	s.AwaitState("idle")
 
+	step, letGo = held(scriptmodel.Shell("ls"))
+	background := w.Model.Script(step)
+	win.AwaitFinished(win.Play(scriptmodel.Use("Agent", map[string]any{"description": "Helper", "prompt": background, "subagent_type": "general-purpose"})))
+	s.AwaitEvent("run.finished")
+	control(w, s, "cancel", "--scope", "session")
+	letGo()
+	s.AwaitEvent("delegation.subagent.stopped")
+	win.AwaitText("stopped by hook")
+
 	prompt := w.Model.Script()
 	control(w, s, "say", prompt)
 	win.AwaitFinished(prompt)
-	if w.Model.Turns(working) != 1 || w.Model.Turns(asking) != 1 || len(s.Events("tool.completed")) != completed || w.Exists("cancelled") {
+	if w.Model.Turns(background) != 1 || w.Model.Turns(working) != 1 || w.Model.Turns(asking) != 1 || len(s.Events("tool.completed")) != completed+1 || w.Exists("cancelled") {
 		w.Error("a cancelled run went on")
 	}
 }
