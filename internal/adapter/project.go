@@ -11,7 +11,7 @@ import (
 
 const (
 	maxGitFileBytes = 4 << 10
-	maxProjectDepth = 64 // folders between a session's and its repository's
+	maxPathBytes    = 4 << 10 // bounds the search for a repository
 )
 
 // findProject returns the folder name and the branch of the repository that holds
@@ -22,7 +22,7 @@ func findProject(dir, home string) (folder, branch string) {
 		return "home", "" // its name is the login name, which the user may omit
 	}
 	// A repository in the home directory holds settings, not the projects below it.
-	for root, depth := dir, 0; filepath.IsAbs(root) && root != filepath.Clean(home) && depth < maxProjectDepth; depth++ {
+	for root := dir; filepath.IsAbs(root) && len(root) <= maxPathBytes && folderName(root) != "" && root != filepath.Clean(home); root = filepath.Dir(root) {
 		if gitDir := gitDirectory(root); gitDir != "" {
 			branch, _ = strings.CutPrefix(gitFile(gitDir, "HEAD", "ref: "), "refs/heads/")
 			if branch == ".invalid" { // the references are in a reftable
@@ -30,7 +30,6 @@ func findProject(dir, home string) (folder, branch string) {
 			}
 			return cmp.Or(mainFolder(gitDir), folderName(root)), branch
 		}
-		root = filepath.Dir(root)
 	}
 	return folderName(dir), ""
 }

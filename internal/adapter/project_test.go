@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
 func TestFindProject(t *testing.T) {
@@ -70,4 +72,19 @@ func TestSettingsDecideTheAttributes(t *testing.T) {
 			t.Errorf("%q and %q are accepted", s.Person, s.ProjectNames)
 		}
 	}
+}
+
+func FuzzProjectNames(f *testing.F) {
+	f.Add("a=b,none", "/src/a", "gitdir: ..\n")
+	f.Fuzz(func(t *testing.T, names, dir, gitFile string) {
+		s, tree := Settings{ProjectNames: names}, t.TempDir()
+		if s.validateOwner() != nil || os.WriteFile(filepath.Join(tree, ".git"), []byte(gitFile), 0o600) != nil {
+			return
+		}
+		for _, dir := range []string{tree, filepath.Join(tree, filepath.Clean("/"+dir))} {
+			if owner, _ := s.Owner(dir); owner.Project != termsafe.Printable(owner.Project, MaxOwnerBytes) || owner.Project == NoName {
+				t.Errorf("the project is %q", owner.Project)
+			}
+		}
+	})
 }
