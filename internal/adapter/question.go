@@ -86,7 +86,7 @@ func (s *server) whyUnanswerable(ctx context.Context) string {
 	case s.cfg.QuestionTimeout == 0 && s.presence() != Away:
 		return "--question-timeout is 0"
 	case s.cfg.Token == "":
-		return "the adapter has no token; set AEP_TOKEN for the relay and install again with it"
+		return `the adapter has no token; install again with --token-file and a token that may "publish"`
 	case s.relayRefusesCommands(ctx):
 		return "the relay has no token; restart it with AEP_TOKEN"
 	}

@@ -8,7 +8,7 @@ var claudeCode = &Tool{
 	Title: "Claude Code",
 	can:   abilities{cancel: true, pause: true, context: []string{promptHook, preToolUse, "PostToolUse", "PostToolUseFailure"}},
 	Hooks: []Hook{
-		{Name: "SessionStart", mapping: sessionStarted, Command: true},
+		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "SessionEnd", mapping: sessionEnded},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
@@ -31,7 +31,7 @@ var claudeCode = &Tool{
 		{Name: "PreCompact", Optional: true},
 		{Name: "PostCompact", mapping: sessionCompacted},
 
-		{Name: "Setup", mapping: vendorEvent([]string{"trigger"}), Command: true, Optional: true},
+		{Name: "Setup", mapping: vendorEvent([]string{"trigger"}), Optional: true},
 		vendorHook("InstructionsLoaded", []string{"memory_type", "load_reason"}, "file_path"),
 		vendorHook("UserPromptExpansion", []string{"expansion_type", "command_source"}, "command_name", "command_args"),
 		vendorHook("MessageDisplay", []string{"message_id", "index", "final"}, "delta"),

@@ -8,7 +8,7 @@ var codex = &Tool{
 	// No hook can stop Codex, and "continue":false even makes it run a denied call.
 	can: abilities{pause: true, queue: true, context: []string{promptHook, preToolUse, "PostToolUse"}},
 	Hooks: []Hook{
-		{Name: "SessionStart", mapping: sessionStarted, Command: true},
+		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
 		pausableCall(codexToolRequested),

@@ -10,7 +10,7 @@ var geminiCLI = &Tool{
 	Name:  "gemini-cli",
 	Title: "Gemini CLI",
 	Hooks: []Hook{
-		{Name: "SessionStart", mapping: sessionStarted, Command: true},
+		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "SessionEnd", mapping: sessionEnded},
 		{Name: "BeforeAgent", mapping: runStarted},
 		{Name: "AfterAgent", mapping: runFinished},

@@ -7,7 +7,7 @@ var qwenCode = &Tool{
 	Name:  "qwen-code",
 	Title: "Qwen Code",
 	Hooks: []Hook{
-		{Name: "SessionStart", mapping: sessionStarted, Command: true},
+		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "SessionEnd", mapping: sessionEnded},
 		{Name: "UserPromptSubmit", mapping: qwenPrompt},
 		{Name: "Stop", mapping: runFinished},

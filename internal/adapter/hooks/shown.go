@@ -12,18 +12,14 @@ func (c *call) show(mapping func(*call)) {
 // setTopic changes what closes the question that was just asked.
 func (c *call) setTopic(topic string) { c.session.Questions[len(c.session.Questions)-1].topic = topic }
 
-// codexUserInput shows the dialog of request_user_input, which has no hook of its
-// own. No hook reports that Codex refused the call either, as it does outside plan
-// mode, so the agent's next call also closes the question.
-func (c *call) codexUserInput() {
+// codexToolRequested also shows the dialog of request_user_input, which has no hook
+// of its own. No hook reports that Codex refused the call either, as it does outside
+// plan mode, so the agent's next call closes the question too.
+func codexToolRequested(c *call) {
+	toolRequested(c)
 	const name = "request_user_input"
 	c.dismiss(func(q *question) bool { return strings.HasPrefix(q.topic, "tool "+c.subagent()+" "+name+" ") })
 	if c.toolName() == name {
 		c.show(askUserQuestion)
 	}
-}
-
-func codexToolRequested(c *call) {
-	toolRequested(c)
-	c.codexUserInput()
 }

@@ -25,7 +25,6 @@ type Tool struct {
 type Hook struct {
 	Name     string
 	Blocks   bool // may wait for an answer, so it needs a long timeout
-	Command  bool // must be a command, even if the tool can post other hooks
 	Optional bool // mapped if it arrives, but not installed
 
 	// MayWait is how long an installation asks the tool to let the hook wait.

@@ -9,7 +9,7 @@ var vsCode = &Tool{
 	Title:     "VS Code",
 	normalize: normalizeVSCode,
 	Hooks: []Hook{
-		{Name: "SessionStart", mapping: sessionStarted, Command: true},
+		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "UserPromptSubmit", mapping: runStarted},
 		{Name: "Stop", mapping: runFinished},
 		{Name: "PreToolUse", mapping: toolRequested},
