@@ -15,12 +15,14 @@ func TestSteering(t *testing.T) {
 				w.Install(tool, "--allow-say")
 				win := w.Window(tool, "shop")
 				s := checkPauseAndSay(w, win)
+				checkEscapeAndIdle(w, win, s)
 				if tool.Name == agenttest.ClaudeCode.Name {
 					checkCancel(w, win, s)
 					if p := w.Headless(tool, "blog", w.Model.Script()); p.AwaitExit() != 0 {
 						w.Errorf("the headless run failed: %s", p.Output())
 					}
 				}
+				checkAdapterStop(w, win, s)
 			}, tool)
 		})
 	}
@@ -56,8 +58,11 @@ func checkPauseAndSay(w *agenttest.World, win *agenttest.Window) agenttest.Sessi
 	if s.AwaitEvent("x.sluice.instruction.delivered").Subject != "context" || !w.Model.Saw("Mind the tests") {
 		w.Error("the working agent did not get the text")
 	}
+	return s
+}
 
-	step, letGo = held(scriptmodel.Shell("ls -l"))
+func checkEscapeAndIdle(w *agenttest.World, win *agenttest.Window, s agenttest.Session) {
+	step, letGo := held(scriptmodel.Shell("ls -l"))
 	win.Play(step)
 	control(w, s, "pause")
 	letGo()
@@ -71,7 +76,7 @@ func checkPauseAndSay(w *agenttest.World, win *agenttest.Window) agenttest.Sessi
 		s.AwaitEvent("run.finished")
 	}
 	step, letGo = held(scriptmodel.Step{Text: "Done"})
-	prompt = win.Play(scriptmodel.Shell("ls -d ."), step)
+	prompt := win.Play(scriptmodel.Shell("ls -d ."), step)
 	w.Await("the last turn", func() bool { return w.Model.Turns(prompt) == 2 })
 	if len(s.Events("tool.completed")) != 2 || !w.Model.Saw("Mind the docs") {
 		w.Error("after Esc, the held call ran, the next did not, or the text is lost")
@@ -86,7 +91,21 @@ func checkPauseAndSay(w *agenttest.World, win *agenttest.Window) agenttest.Sessi
 	control(w, s, "say", "--wait", idle)
 	win.AwaitFinished(idle)
 	s.AwaitEvent("run.finished")
-	return s
+}
+
+func checkAdapterStop(w *agenttest.World, win *agenttest.Window, s agenttest.Session) {
+	requested := len(s.Events("tool.requested"))
+	step, letGo := held(scriptmodel.Shell("ls -1"))
+	win.Play(step)
+	control(w, s, "pause")
+	letGo()
+	w.Await("a held call", func() bool { return len(s.Events("tool.requested")) > requested })
+	w.Shell("sluice adapter stop")
+	if s.Summary().Agent == agenttest.ClaudeCode.Name {
+		w.Await("the cancel", func() bool { return s.Summary().State == "idle" })
+	} else {
+		w.Await("the denial", func() bool { return w.Model.Saw("paused through Sluice") })
+	}
 }
 
 func checkCancel(w *agenttest.World, win *agenttest.Window, s agenttest.Session) {
