@@ -230,6 +230,8 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 	case r.Decision == publish.Rejected && r.Reason == "invalid" && o.Type == publish.TypeRespond: // no detail
 		return cli.Exit(`control: the question may be closed, or the answer does not fit it; `+
 			`"sluice sessions" lists the open questions with their options and fields`, exitRejected)
+	case r.Decision == publish.Rejected && r.Reason == "refused": // the capture level has removed the detail
+		return cli.Exit("control: the agent did not say why; sluice's adapter writes the reason to adapter.log on the agent's machine", exitRejected)
 	case r.Decision == publish.Rejected:
 		return cli.Exit("", exitRejected)
 	case r.Decision == publish.Unanswered:
