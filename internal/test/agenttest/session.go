@@ -17,6 +17,7 @@ type Event struct {
 // Summary is a line of "sluice sessions --json".
 type Summary struct {
 	Session, Agent, State string
+	Paused                bool
 
 	Questions []Event // the open ones
 	JSON      string  `json:"-"` // the whole line
@@ -41,6 +42,9 @@ func (w *World) Sessions() (sessions []Summary) {
 	for _, line := range w.jsonLines("sessions", "--json") {
 		s := Summary{JSON: line}
 		w.must(json.Unmarshal([]byte(line), &s))
+		if s.Paused && s.State != "waiting" {
+			s.State = "paused" // as in the table
+		}
 		sessions = append(sessions, s)
 	}
 	return sessions
@@ -106,7 +110,7 @@ func (s Session) Summary() Summary {
 	return Summary{}
 }
 
-// AwaitState waits until "sluice sessions" shows active, waiting, idle or ended.
+// AwaitState waits until "sluice sessions" shows active, waiting, paused, idle or ended.
 func (s Session) AwaitState(state string) {
 	s.w.Helper()
 	s.w.Await("the state "+state+" of "+s.ID, func() bool { return s.Summary().State == state })

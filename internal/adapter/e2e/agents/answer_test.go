@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/test/agenttest"
@@ -65,6 +66,22 @@ func TestClaudeCodeForms(t *testing.T) {
 			s.Answer("--values", `{"region":"north"}`)
 			awaitModel("Shipped to north")
 			win.AwaitFinished(prompt)
+		})
+		w.Step("an MCP form in the window", func() {
+			w.Sluice("adapter", "here")
+			prompt := win.Play(ship)
+			win.AwaitText("Accept")
+			s.AwaitState("waiting")
+			win.Type("southwest")
+			win.Press("Enter")
+			awaitModel("Shipped to southwest")
+			win.AwaitFinished(prompt)
+			s.AwaitState("idle")
+			for _, e := range s.Events() {
+				if strings.Contains(e.JSON, "southwest") {
+					w.Errorf("the relay has the typed value: %s", e.JSON)
+				}
+			}
 		})
 	}, agenttest.ClaudeCode)
 }

@@ -47,6 +47,10 @@ func TestReleasedHooksKeepWorking(t *testing.T) {
 			w.Error("the tool reports a failed hook")
 		}
 
+		if out, err := w.TrySluice("control", "pause", "--session", w.Sessions()[0].Session); err == nil || !strings.Contains(out, "adapter.log") {
+			w.Errorf("hooks that may wait only 3 s did not refuse a pause: %s", out)
+		}
+
 		// A headless run still waits for its answer.
 		run := w.Headless(tool, "blog", w.Model.Script(scriptmodel.Ask("touch ~/headless")))
 		s := w.NextSession()
