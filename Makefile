@@ -464,6 +464,7 @@ AGENTS_PREFIX ?=
 RUN ?= .
 
 .PHONY: test-agents
+test-agents: TIMEOUT = 20m
 test-agents: sluice ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Node 22 or micromamba)
 	AGENTS='$(AGENTS)' AGENTS_PREFIX='$(AGENTS_PREFIX)' SLUICE_BIN='$(CURDIR)/bin/sluice' \
 		.ci/agents $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/adapter/e2e/agents

@@ -87,7 +87,7 @@ func runIsolated(t *testing.T) {
 		cmd.Env = append(cmd.Env, name+"="+os.Getenv(name))
 	}
 	out, err := cmd.CombinedOutput()
-	report := strings.TrimSpace(boilerplate.ReplaceAllString(string(out), ""))
+	report := strings.TrimRight(boilerplate.ReplaceAllString(string(out), ""), "\n")
 	switch {
 	case err != nil:
 		t.Fatalf("%v\n%s", err, report)

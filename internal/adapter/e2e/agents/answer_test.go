@@ -48,15 +48,18 @@ func TestClaudeCodeForms(t *testing.T) {
 		win := w.Window(agenttest.ClaudeCode, "shop", "--allowedTools", "mcp__forms__ship",
 			"--mcp-config", fmt.Sprintf(`{"mcpServers":{"forms":{"command":"node","args":[%q]}}}`, server))
 		ask := scriptmodel.Use("AskUserQuestion", json.RawMessage(`{"questions":[{"question":"Which colour?","header":"Colour",
-			"multiSelect":false,"options":[{"label":"Red","description":"warm"},{"label":"Blue","description":"cold"}]}]}`))
+			"multiSelect":false,"options":[{"label":"Red","description":"warm"},{"label":"Blue","description":"cold"}]},
+			{"question":"Which sizes?","header":"Sizes",
+			"multiSelect":true,"options":[{"label":"Tiny","description":"small"},{"label":"Huge","description":"large"}]}]}`))
 		prompt := win.Play(ask, ask)
 		s := w.NextSession()
 		awaitModel := func(text string) { w.Await("the model to read "+text, func() bool { return w.Model.Saw(text) }) }
 
-		w.Step("a choice, and text in place of one", func() {
-			s.Answer("--values", `{"1":"2"}`)
+		w.Step("choices, and text in place of one", func() {
+			s.Answer("--values", `{"1":"2","2":["1","2"]}`)
+			awaitModel("Tiny, Huge")
 			awaitModel(`=\"Blue`)
-			s.Answer("--values", `{"1":"Mauve"}`)
+			s.Answer("--values", `{"1":"Mauve","2":["1"]}`)
 			awaitModel(`=\"Mauve`)
 			win.AwaitFinished(prompt)
 		})

@@ -65,5 +65,11 @@ func TestReleasedHooksKeepWorking(t *testing.T) {
 				w.Fatalf("an old installation names the project or the person: %s", e.JSON)
 			}
 		}
+
+		if tool.Name == agenttest.ClaudeCode.Name { // HTTP hooks do not start the adapter
+			w.Sluice("adapter", "stop")
+			win.AwaitFinished(win.Play())
+			win.AwaitText("hook failed")
+		}
 	}, agenttest.ClaudeCode, agenttest.Codex)
 }

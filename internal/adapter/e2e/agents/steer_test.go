@@ -135,6 +135,7 @@ func checkCancel(w *agenttest.World, win *agenttest.Window, s agenttest.Session)
 	prompt := w.Model.Script()
 	control(w, s, "say", prompt)
 	win.AwaitFinished(prompt)
+	win.AwaitText("Stop hook feedback")
 	if w.Model.Turns(background) != 1 || w.Model.Turns(working) != 1 || w.Model.Turns(asking) != 1 || len(s.Events("tool.completed")) != completed+1 || w.Exists("cancelled") {
 		w.Error("a cancelled run went on")
 	}
