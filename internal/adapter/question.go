@@ -46,7 +46,7 @@ func (w *worker) ask(ctx context.Context, origin hooks.Origin, payload []byte) (
 	// always gets the outcome that was published.
 	expire := func() {
 		// A wait of hours must survive a change of network, and it delays nobody.
-		if w.server.cfg.waits(h.mayWait, "")[h.dialog] <= maxQuestionTimeout {
+		if w.waits(h, "")[h.dialog] <= maxQuestionTimeout {
 			w.apply(w.mapper.Timeout(h.question, time.Now()))
 		}
 	}

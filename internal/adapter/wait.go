@@ -51,6 +51,17 @@ func (s *server) presence() (p Presence) {
 	return p
 }
 
+// waits returns how long to hold a hook of the worker's tool.
+func (w *worker) waits(h *hold, p Presence) hooks.Waits {
+	waits := w.server.cfg.waits(h.mayWait, p)
+	if limit := hooks.Lookup(w.agent).MaxWait; limit > 0 {
+		for i := range waits {
+			waits[i] = min(waits[i], limit)
+		}
+	}
+	return waits
+}
+
 // waits returns how long to hold a question's hook that the tool lets run for
 // mayWait (see hooks.Origin).
 func (s Settings) waits(mayWait time.Duration, p Presence) (w hooks.Waits) {

@@ -37,7 +37,7 @@ func (w *worker) endWaits() {
 	now, presence := time.Now(), w.server.presence()
 	for _, h := range w.held {
 		// The wall clock also counts the time for which the machine sleeps.
-		if now.Round(0).Sub(h.since) >= w.server.cfg.waits(h.mayWait, presence)[h.dialog] {
+		if now.Round(0).Sub(h.since) >= w.waits(h, presence)[h.dialog] {
 			w.apply(w.mapper.Timeout(h.question, now))
 		}
 	}

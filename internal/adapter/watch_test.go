@@ -39,6 +39,30 @@ func TestWaits(t *testing.T) {
 	f(s, HookTimeout, Away, away, away, away)
 }
 
+func TestQwenCodeIsNotHeldBeyondItsOwnLimit(t *testing.T) {
+	w := &worker{agent: "qwen-code", server: &server{cfg: Config{Settings: DefaultSettings()}}}
+	if got := w.waits(&hold{}, Away)[hooks.DialogAfter]; got <= 0 || got >= time.Minute {
+		t.Errorf("the hook waits %v", got)
+	}
+}
+
+func TestLongWaitSurvivesAnOutage(t *testing.T) {
+	shorten(t, &outageCheck)
+	r := newRig(t).withRelay(testToken)
+	r.cfg.Revision, r.origin.MayWait = 1, hooks.DialogWait
+	_, long := r.start().ask(t.Context())
+	r.origin.MayWait = HookTimeout
+	_, short := r.ask(t.Context())
+	must(t, r.operator.Close())
+	r.stopRelay()
+	wantNoDecision(t, short)
+	r.hook("SubagentStart", "")
+	poll.Until(t, "an empty queue", func() bool { return r.status().Tools[0].QueuedBytes == 0 })
+	if r.status().Tools[0].Questions != 1 || len(long) > 0 {
+		t.Errorf("status %+v, want one waiting hook", r.status())
+	}
+}
+
 func TestHereLetsGoAndAwayHolds(t *testing.T) {
 	r := newRig(t).withRelay(testToken)
 	r.cfg.QuestionTimeout, r.origin = 0, hooks.Origin{Embedded: true}

@@ -148,7 +148,7 @@ func (w *worker) submit(origin hooks.Origin, payload []byte, h *hold) error {
 func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time, h *hold) {
 	var waits hooks.Waits
 	if h != nil {
-		waits = w.server.cfg.waits(h.mayWait, w.server.presence())
+		waits = w.waits(h, w.server.presence())
 	}
 	w.mapper.SetWaits(waits)
 	result, err := w.mapper.HookFrom(origin, payload, received)

@@ -6,6 +6,8 @@ import "time"
 var qwenCode = &Tool{
 	Name:  "qwen-code",
 	Title: "Qwen Code",
+	// After 60 s it shows its dialog, and ignores the hook without ending it.
+	MaxWait: 59 * time.Second,
 	Hooks: []Hook{
 		{Name: "SessionStart", mapping: sessionStarted},
 		{Name: "SessionEnd", mapping: sessionEnded},

@@ -11,6 +11,8 @@ type Tool struct {
 	Name  string // the agent in events, such as "claude-code"
 	Title string // the product's name
 	Hooks []Hook
+	// MaxWait, if set, limits the wait of a question whatever its hook's timeout.
+	MaxWait time.Duration
 
 	// turnKey is the payload member that identifies the run. Without one, the
 	// mapper generates run IDs.
