@@ -66,6 +66,7 @@ func TestClaudeCodeForms(t *testing.T) {
 		ship := scriptmodel.Use("mcp__forms__ship", struct{}{})
 		w.Step("an MCP form", func() {
 			prompt := win.Play(ship)
+			win.AwaitText(hereHint)
 			s.Answer("--values", `{"region":"north"}`)
 			awaitModel("Shipped to north")
 			win.AwaitFinished(prompt)
