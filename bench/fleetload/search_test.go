@@ -56,8 +56,14 @@ func TestOnlyTheFirstStumbleIsRepeated(t *testing.T) {
 // FLEETLOAD-2.
 func TestAFaultOrALateKindFailsARate(t *testing.T) {
 	for _, p := range []Point{
-		{Missing: 1}, {Repeated: 1}, {Disordered: 1}, {Foreign: 1}, {Corrupt: 1}, {ConnsLost: 1},
-		{Routine: Latency{P99: routineLimit}}, {Questions: Latency{P99: questionLimit}},
+		{Missing: 1},
+		{Repeated: 1},
+		{Disordered: 1},
+		{Foreign: 1},
+		{Corrupt: 1},
+		{ConnsLost: 1},
+		{Routine: Latency{P99: routineLimit}},
+		{Questions: Latency{P99: questionLimit}},
 	} {
 		if p.sustained() {
 			t.Errorf("sustained: %+v", p)

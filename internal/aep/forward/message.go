@@ -45,8 +45,11 @@ func message(e *render.Event, maxBytes int, escape func(string) string) string {
 		rows = []render.Row{{Text: cmp.Or(e.Summary(), e.Type)}}
 	}
 	for _, fact := range [][2]string{
-		{"project", shortName(e.Project)}, {"host", shortName(e.Host)}, {"person", shortName(e.Person)},
-		{"session", e.Session}, {"time", shortName(e.TimeText)},
+		{"project", shortName(e.Project)},
+		{"host", shortName(e.Host)},
+		{"person", shortName(e.Person)},
+		{"session", e.Session},
+		{"time", shortName(e.TimeText)},
 	} {
 		if fact[1] != "" {
 			rows = append(rows, render.Needed(render.Plain, fact[0]+": "+fact[1]))
