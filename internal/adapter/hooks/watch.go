@@ -13,7 +13,11 @@ const statusLag = 3 * time.Second
 func (m *Mapper) EndKilled(died func(Process) bool, now time.Time) Result {
 	c := &call{mapper: m, now: now}
 	for c.sessionID, c.session = range m.sessions {
-		if s := c.session; s.Origin.Process.PID != 0 && died(s.Origin.Process) {
+		switch s := c.session; {
+		case s.Origin.Process.PID == 0 || !died(s.Origin.Process):
+		case m.tool == openCode && s.Run.ID == "": // it has no hook for its exit
+			c.endSession("normal")
+		default:
 			c.endSession("killed")
 		}
 	}

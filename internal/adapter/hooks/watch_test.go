@@ -98,6 +98,13 @@ func TestDeathOfTheProcessEndsItsSession(t *testing.T) {
 	r.expect(kill(third.Process), "session.ended")
 }
 
+func TestIdleOpenCodeExitsNormally(t *testing.T) {
+	r := newRig(t, openCode)
+	r.sessions["s"], r.units["s"] = &session{ID: "s", Started: r.now, Origin: window}, "open"
+	result := r.check(r.EndKilled(func(Process) bool { return true }, r.now))
+	wantJSON(t, r.expect(result, "session.ended").Data["reason"], `"normal"`)
+}
+
 func FuzzWatchStatus(f *testing.F) {
 	f.Add(`{"sessionId":"s","status":"idle","statusUpdatedAt":1000000000001}`)
 	f.Fuzz(func(t *testing.T, text string) {
