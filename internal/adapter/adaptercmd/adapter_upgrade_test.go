@@ -75,7 +75,7 @@ func TestEarlierInstallationKeepsWorkingAndRefusalsShow(t *testing.T) {
 	if events := s.published("run.started"); strings.Contains(events, "sluicep") {
 		t.Errorf("attributes that install has not shown: %s", events)
 	}
-	if post("other", "claude-code") == nil || post("other", "claude-code") == nil || post("first-key", "other") == nil {
+	if post("other", "claude-code") == nil || post("third", "claude-code") == nil || post("first-key", "other") == nil {
 		t.Error("a wrong key or tool is accepted")
 	}
 	s.wantOutput("sluice adapter status", "refused 2 hooks of claude-code", "wrong hook key", "refused 1 hook of unknown")
