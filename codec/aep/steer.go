@@ -30,6 +30,7 @@ const (
 const (
 	PhasePaused  = "paused"
 	PhaseResumed = "resumed"
+	PhaseStopped = "stopped" // completes a control.cancel that has no run left to end
 )
 
 // InstructType returns a vendor's name for [TypeInstruct]. Any goroutine.

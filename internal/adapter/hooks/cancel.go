@@ -1,6 +1,7 @@
 package hooks
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -20,10 +21,11 @@ func callDenial(reason string) object {
 }
 
 // cancel stops the run and all subagents. No hook can end a session, so both
-// scopes of the command do the same.
+// scopes of the command do the same. Subagents can outlive the latest run, whose
+// ID then stands for them.
 func (c *call) cancel() *refusal {
 	s := c.session
-	if run := c.text("run"); run != "" && run != s.Run.ID {
+	if run := c.text("run"); run != "" && run != cmp.Or(s.Run.ID, s.lastRun) {
 		return &refusal{"invalid", "the session has no open run with this ID"}
 	}
 	if s.Run.ID == "" && len(s.openSubagents()) == 0 && len(s.Steering.held) == 0 {

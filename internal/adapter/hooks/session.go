@@ -32,6 +32,7 @@ type session struct {
 	Origin    Origin      `json:"origin,omitzero"` // zero unless the session is open
 
 	calls   []openCall
+	lastRun string // the ID of the latest run, also after its end
 	failure *runFailure     // reported since the agent last worked
 	todos   map[string]bool // the latest task list: whether each task is completed
 	asked   bool            // a question was published since the agent last made progress
@@ -173,7 +174,7 @@ func (c *call) startRun(data object) {
 	}
 	s.Runs++
 	s.Run = run{ID: cmp.Or(turn, c.mapper.options.NewID()), Prompt: c.name("prompt_id"), Started: c.now}
-	s.Run.Event = c.emit("run.started", "", data).ID
+	s.Run.Event, s.lastRun = c.emit("run.started", "", data).ID, s.Run.ID
 	c.result.Changed = true
 }
 

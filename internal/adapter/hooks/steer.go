@@ -215,7 +215,7 @@ func (c *call) settleSteering() {
 	}
 	if (st.Cancel != "" || st.Pause != "" && !st.Paused) && len(c.session.openSubagents()) == 0 {
 		if st.Cancel != "" { // the agent stopped by itself, or only subagents worked
-			c.emitPhase("stopped", st.Cancel)
+			c.emitPhase(aep.PhaseStopped, st.Cancel)
 			st.Cancel = ""
 		}
 		c.showPause()

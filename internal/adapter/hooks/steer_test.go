@@ -142,6 +142,21 @@ func TestSTEER1CancelStopsBackgroundSubagents(t *testing.T) {
 	r.expectReplies(r.await("c", "PreToolUse", byChild), "c", wantStopCall)
 }
 
+func TestTheLatestRunStandsForBackgroundSubagents(t *testing.T) {
+	r := newRig(t, claudeCode)
+	var runs []string
+	for range 2 {
+		events := r.fire("UserPromptSubmit").Events
+		runs = append(runs, fmt.Sprintf(`"run":%q`, events[len(events)-1].Run))
+		r.fire("Stop")
+	}
+	r.expectRefusal(r.order(cancelCommand, runs[1]), "refused")
+	r.fire("SubagentStart", byChild)
+	r.expectRefusal(r.order(cancelCommand, runs[0]), "invalid")
+	r.expect(r.order(cancelCommand, runs[1]), "control.accepted")
+	r.expectReplies(r.await("a", "PreToolUse", byChild), "a", wantStopCall)
+}
+
 func TestPauseHoldsCallsUntilResume(t *testing.T) {
 	for _, tool := range []*Tool{claudeCode, codex} {
 		r := newSteeredRig(t, tool)

@@ -56,8 +56,8 @@ prints the decision: accepted or rejected.
 
 --session takes a session's ID, a prefix of it, or its project. Without it, each
 command lists the sessions and open questions to choose from. Without --run,
-cancel stops the open run. Without --attention, respond shows the one open
-question and asks.
+cancel stops the open run, or the subagents that have outlived the last one.
+Without --attention, respond shows the one open question and asks.
 
 --filter lists the open sessions that have a matching event, asks, sends one
 command to each, and prints each result. '{}' selects them all.
@@ -230,6 +230,8 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 	case r.Decision == publish.Rejected && r.Reason == "invalid" && o.Type == publish.TypeRespond: // no detail
 		return cli.Exit(`control: the question may be closed, or the answer does not fit it; `+
 			`"sluice sessions" lists the open questions with their options and fields`, exitRejected)
+	case r.Decision == publish.Rejected && r.Reason == "refused" && o.Type == publish.TypeCancel:
+		return cli.Exit(`control: the agent did not say why; the session may be idle: see "sluice sessions"`, exitRejected)
 	case r.Decision == publish.Rejected && r.Reason == "refused": // the capture level has removed the detail
 		return cli.Exit("control: the agent did not say why; sluice's adapter writes the reason to adapter.log on the agent's machine", exitRejected)
 	case r.Decision == publish.Rejected:

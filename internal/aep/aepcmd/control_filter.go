@@ -62,10 +62,9 @@ func (a *app) controlEach(ctx context.Context, cmd *cli.Command, relay *client.R
 		free, order := sync.OnceFunc(func() { <-slots }), addressed(o, s)
 		order.Decided = func(publish.Result) { free() }
 		order.Notice = func(string) {} // the report has the last reason
-		openRun := cancelsOpenRun(cmd, o)
 		go func() {
 			defer free()
-			reports[i] <- sendOne(ctx, relay, order, s, openRun)
+			reports[i] <- a.sendOne(ctx, cmd, relay, order, s)
 		}()
 	}
 	var codes []int
@@ -116,11 +115,15 @@ func (a *app) selectSessions(ctx context.Context, cmd *cli.Command) ([]sessions.
 	return targets, nil
 }
 
-// sendOne sends o to a session. With openRun, it names the session's open run.
-func sendOne(ctx context.Context, relay *client.Relay, o publish.Order, s sessions.Session, openRun bool) orderReport {
-	if openRun {
-		if o.Run = s.Run; s.Run == "" {
-			return orderReport{Session: s.Name, Result: "skipped", Reason: "no run is open"}
+// sendOne sends o to a session.
+func (a *app) sendOne(ctx context.Context, cmd *cli.Command, relay *client.Relay, o publish.Order, s sessions.Session) orderReport {
+	idle := orderReport{Session: s.Name, Result: "skipped", Reason: "no run is open"}
+	if cancelsOpenRun(cmd, o) {
+		var err error
+		if o.Run, err = a.runToCancel(ctx, cmd, s); err != nil {
+			return orderReport{Session: s.Name, Result: "failed", Reason: err.Error(), code: cmdline.ExitFailed}
+		} else if o.Run == "" {
+			return idle
 		}
 	}
 	if !s.Connected {
@@ -133,6 +136,8 @@ func sendOne(ctx context.Context, relay *client.Relay, o publish.Order, s sessio
 		report.Result, report.Reason, report.code = "skipped", "its agent is not connected", exitRejected
 	case err != nil && r.Decision == publish.Unanswered:
 		report.Result, report.Reason, report.code = "failed", err.Error(), cmdline.ExitFailed
+	case r.Decision == publish.Rejected && o.Run != "" && s.Run == "": // no subagent has outlived that run
+		return idle
 	case r.Decision == publish.Rejected && strings.HasPrefix(r.Reason, aep.CodeUnsupported):
 		report.Result, report.code = "skipped", exitRejected
 	case r.Decision == publish.Rejected:

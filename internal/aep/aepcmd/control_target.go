@@ -3,6 +3,7 @@ package aepcmd
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -67,16 +68,38 @@ func cancelsOpenRun(cmd *cli.Command, o publish.Order) bool {
 	return o.Type == publish.TypeCancel && o.Run == "" && cmd.String(orderScope) != "session"
 }
 
-// withOpenRun addresses a cancel to the open run of its session.
+// runToCancel returns the session's open run. Subagents can outlive a run, and no
+// list shows them. So if the session has started any, it returns the latest run,
+// and the agent decides whether something is left to stop. Otherwise it returns "".
+func (a *app) runToCancel(ctx context.Context, cmd *cli.Command, s sessions.Session) (string, error) {
+	if s.Run != "" || !s.Connected || s.Ended() {
+		return s.Run, nil
+	}
+	var last render.Event
+	for _, typ := range []string{"delegation.subagent.started", "run.started"} {
+		filter, _ := json.Marshal(map[string]string{"session": s.Name, "type": typ}) // strings cannot fail
+		list, err := a.fetchSessions(ctx, cmd, sessions.Query{Filter: string(filter), Limit: offeredSessions}, sessionsTimeout)
+		i := slices.IndexFunc(list.Sessions, func(found sessions.Session) bool { return found.Fleet == s.Fleet })
+		if i < 0 {
+			return "", err
+		}
+		last, _ = render.Parse(list.Sessions[i].LastEvent)
+	}
+	return last.Run, nil
+}
+
+// withOpenRun addresses a cancel to the run that runToCancel chooses.
 func (a *app) withOpenRun(ctx context.Context, cmd *cli.Command, o publish.Order) (publish.Order, error) {
 	s, err := a.findSession(ctx, cmd, o.Session)
-	if err == nil && s.Run == "" {
+	if err == nil {
+		o.Run, err = a.runToCancel(ctx, cmd, s)
+	}
+	if err == nil && o.Run == "" {
 		err = fmt.Errorf("session %q has no open run", s.Name)
 	}
 	if err != nil {
 		return o, orderUsage(cmd, fmt.Errorf("%w; say what to cancel: --%s ID, or --%s session", err, orderRun, orderScope))
 	}
-	o.Run = s.Run
 	return addressed(o, s), nil
 }
 

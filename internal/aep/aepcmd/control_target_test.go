@@ -117,6 +117,21 @@ func TestControlByFilter(t *testing.T) {
 	s.run("control resume --session ab1"+shop, cmdline.ExitUsage, "^$", "cannot be combined")
 }
 
+func TestCancelReachesSubagentsThatOutliveTheirRun(t *testing.T) {
+	s := newSteering(t)
+	for _, session := range []string{"ab1", "cd1"} {
+		s.emit(session, "run.finished", `"run":"r-`+session+`"`)
+	}
+	s.emit("cd1", "delegation.subagent.started", `"subject":"child"`)
+	s.run("control cancel --session ab1", cmdline.ExitUsage, "^$", "has no open run")
+	s.run(`control cancel --yes --filter {"session":["ab1","cd1"]}`, cmdline.ExitOK, "^cd1 .*: accepted\nab1 .*: skipped: no run is open\n$", "")
+	s.got("ab1", 0, "")
+	s.got("cd1", 1, `"run":"r-cd1"`)
+	s.emit("cd1", "progress.status", `"cause":"c1","subject":"stopped"`)
+	s.run("control cancel --session cd1 --id c1 --wait --wait-timeout 30s", cmdline.ExitOK, "^accepted\n", "")
+	s.got("cd1", 2, `"run":"r-cd1"`)
+}
+
 func TestControlSay(t *testing.T) {
 	s := newSteering(t)
 	s.run("control say --session ab1 hello", cmdline.ExitOK, "^accepted\n$", "^$")

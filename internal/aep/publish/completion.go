@@ -29,6 +29,9 @@ func (o *Order) isEnd(m *message, acknowledged bool) bool {
 		return m.cause() == o.ID && (m.Type == delivered || m.Type == dropped)
 	}
 	if m.cause() == o.ID {
+		if o.Type == TypeCancel && o.Run != "" && m.Type == "progress.status" {
+			return m.Subject == aep.PhaseStopped
+		}
 		return types == nil && !strings.HasPrefix(m.Type, "control.") || slices.Contains(types, m.Type)
 	}
 	if !acknowledged || !slices.Contains(types, m.Type) {
