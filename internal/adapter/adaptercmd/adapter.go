@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v3"
 
@@ -103,8 +102,8 @@ func adapterFlags() []cli.Flag {
 			text.Local = true
 		}
 	}
-	return append(flags, &cmdline.DurationFlag{
-		Name: "question-timeout", Value: time.Duration(defaults.QuestionTimeout), Local: true,
+	return append(flags, &cli.StringFlag{
+		Name: "question-timeout", DefaultText: adapter.AutoName + ": " + questionTimeout(defaults), Local: true,
 		Usage: "wait this `TIME` for an answer before the tool asks in its own window; 0 never waits",
 	}, &cli.StringSliceFlag{
 		Name: "secret-env", Usage: "also redact the value of the environment variable `NAME`", Local: true,
@@ -187,9 +186,23 @@ func (a *app) overrideAdapterSettings(cmd *cli.Command, s *adapter.Settings) err
 		}
 	}
 	if cmd.IsSet("question-timeout") {
-		s.QuestionTimeout, s.QuestionTimeoutGiven = adapter.Duration(cmd.Duration("question-timeout")), true
+		err = cmp.Or(err, setQuestionTimeout(s, cmd.String("question-timeout")))
 	}
 	return err
+}
+
+// setQuestionTimeout applies a duration, or "auto", which undoes an earlier one.
+func setQuestionTimeout(s *adapter.Settings, text string) error {
+	if text == adapter.AutoName {
+		s.QuestionTimeout, s.QuestionTimeoutGiven = adapter.DefaultSettings().QuestionTimeout, false
+		return nil
+	}
+	d, err := cmdline.ParseDuration(text)
+	if err != nil {
+		return fmt.Errorf("--question-timeout: %q is neither %s nor a duration such as 90s", text, adapter.AutoName)
+	}
+	s.QuestionTimeout, s.QuestionTimeoutGiven = adapter.Duration(d), true
+	return nil
 }
 
 // startDetachedAdapter starts this program as the adapter of dir.

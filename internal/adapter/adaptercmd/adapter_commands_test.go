@@ -28,6 +28,7 @@ func TestAdapterCommandsWithoutARunningAdapter(t *testing.T) {
 	f("--listen 0.0.0.0:0", cmdline.ExitUsage, "", "not a loopback address")
 	f("--capture all", cmdline.ExitUsage, "", "--capture")
 	f("--question-timeout 1h", cmdline.ExitUsage, "", "(fixed limit)")
+	f("--question-timeout soon", cmdline.ExitUsage, "", "neither auto nor a duration")
 }
 
 func TestAdapterSendsTheSavedTokenOnlyToItsRelay(t *testing.T) {

@@ -58,6 +58,8 @@ func TestOnlyAChosenTimeoutCountsAsGiven(t *testing.T) {
 	f("1m", "", false)
 	f("30s", "", true)
 	f("1m", "--question-timeout 1m", true)
+	f("30s", "--question-timeout auto", false)
+	f("1m", "--question-timeout 1m; sluice adapter install codex --yes --question-timeout auto", false)
 }
 
 func TestEarlierInstallationKeepsWorkingAndRefusalsShow(t *testing.T) {

@@ -29,10 +29,16 @@ func (v durationValue) String() string                { return v.ToString(*v.to)
 func (v durationValue) Get() any                      { return *v.to }
 
 func (v durationValue) Set(text string) (err error) {
-	if *v.to, err = time.ParseDuration(text); err != nil {
-		*v.to, err = units.ParseDuration(text, 0)
-	}
+	*v.to, err = ParseDuration(text)
 	return err
+}
+
+// ParseDuration reads a duration as a [DurationFlag] does.
+func ParseDuration(text string) (time.Duration, error) {
+	if d, err := time.ParseDuration(text); err == nil {
+		return d, nil
+	}
+	return units.ParseDuration(text, 0)
 }
 
 // sizeValue implements cli.ValueCreator and cli.Value.
