@@ -18,10 +18,11 @@
 //
 // # Other local users
 //
-// Every request needs a key. The hook key is in the tools' settings and permits
-// only hooks. The instance key is new at each start, stays in the state
-// directory, and also permits status and stop. [Find] trusts the recorded
-// address only while the directory is locked, so the hook command does not talk
-// to a program that took the port of a dead adapter. A tool that posts its hooks
-// itself cannot make that check.
+// Every request needs a key. The hook key permits only hooks, and is in the
+// settings of a tool that posts them itself, as earlier installations made Claude
+// Code do. The instance key is new at each start, stays in the state directory,
+// and also permits status and stop. [Find] trusts the recorded address only
+// while the directory is locked, so the hook command does not talk to a program
+// that took the port of a dead adapter. A tool that posts its hooks itself cannot
+// make that check.
 package adapter

@@ -32,7 +32,7 @@ type session struct {
 	Origin    Origin      `json:"origin,omitzero"` // zero unless the session is open
 
 	calls   []openCall
-	lastRun string // the ID of the latest run, also after its end
+	lastRun string          // the ID of the latest run, also after its end
 	failure *runFailure     // reported since the agent last worked
 	todos   map[string]bool // the latest task list: whether each task is completed
 	asked   bool            // a question was published since the agent last made progress

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/signal"
+	"strings"
 	"syscall"
 	"time"
 
@@ -230,6 +231,8 @@ func (a *app) reportOrder(cmd *cli.Command, o publish.Order, r publish.Result) e
 	case r.Decision == publish.Rejected && r.Reason == "invalid" && o.Type == publish.TypeRespond: // no detail
 		return cli.Exit(`control: the question may be closed, or the answer does not fit it; `+
 			`"sluice sessions" lists the open questions with their options and fields`, exitRejected)
+	case r.Decision == publish.Rejected && strings.HasPrefix(r.Reason, aep.CodeUnsupported) && o.Type == publish.TypeSay:
+		return cli.Exit(`control: Claude Code and Codex take a text only after "sluice adapter install TOOL --allow-say"`, exitRejected)
 	case r.Decision == publish.Rejected && r.Reason == "refused" && o.Type == publish.TypeCancel:
 		return cli.Exit(`control: the agent did not say why; the session may be idle: see "sluice sessions"`, exitRejected)
 	case r.Decision == publish.Rejected && r.Reason == "refused": // the capture level has removed the detail

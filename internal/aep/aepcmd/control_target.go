@@ -131,7 +131,7 @@ func (a *app) withOpenQuestion(ctx context.Context, cmd *cli.Command, o publish.
 	case cmd.Bool(orderYes):
 		return o, nil
 	case !cmdline.CanAsk(cmd):
-		return o, missing("standard input is not a terminal to ask on")
+		return o, missing("standard input is not a terminal to ask on; to answer this question, give the answer and --" + orderYes)
 	case o.Data == nil:
 		return o, a.askForAnswer(cmd, open[0], &o)
 	case !a.Confirm(cmd, "Send your answer to question "+render.Escape(o.Subject)+"?"):

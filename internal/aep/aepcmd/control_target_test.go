@@ -141,6 +141,7 @@ func TestControlSay(t *testing.T) {
 	s.emit("ab1", aep.TypeInstructionDropped, `"cause":"c2","data":{"reason":"session-ended"}`)
 	s.run("control say --session ab1 --text hi --wait --id c1", cmdline.ExitOK, "^accepted\n.*delivered\n$", "^$")
 	s.run("control say --session ab1 --text hi --wait --id c2", exitRejected, "^accepted\n.*dropped\n$", "dropped: session-ended")
+	s.run("control say --session ab2 hello", exitRejected, "^rejected: unsupported", "--allow-say")
 	s.run("control say --session ab1", cmdline.ExitUsage, "^$", "text is missing")
 	s.run("control say --session ab1 two words", cmdline.ExitUsage, "^$", "in quotes")
 	s.run("control say --session ab1 "+strings.Repeat("x", aep.MaxInstructionBytes+1), cmdline.ExitUsage, "^$", "longer than 8000")
