@@ -191,7 +191,7 @@ func (c *call) steer(mapping func(*call)) {
 	if !stops || c.hook != preToolUse && c.hook != promptHook { // those would never take place
 		mapping(c)
 	}
-	if canHold := c.origin.MayWait > 0; canHold != st.CanHold && c.mapper.tool.can.pause {
+	if canHold := c.origin.MayWait > 0; canHold != st.CanHold && c.mapper.tool.can.pause && c.mapper.tool.installs(c.hook) {
 		st.CanHold, c.result.Changed = canHold, true
 	}
 	switch {

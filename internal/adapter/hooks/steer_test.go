@@ -157,6 +157,14 @@ func TestTheLatestRunStandsForBackgroundSubagents(t *testing.T) {
 	r.expectReplies(r.await("a", "PreToolUse", byChild), "a", wantStopCall)
 }
 
+func TestAHookThatTheUserAddedDoesNotPreventAPause(t *testing.T) {
+	for _, hook := range []string{"PostToolBatch", "Unknown"} {
+		r := newSteeredRig(t, claudeCode)
+		r.awaitFrom(Origin{}, hook)
+		r.expect(r.order(pauseCommand), "control.accepted")
+	}
+}
+
 func TestPauseHoldsCallsUntilResume(t *testing.T) {
 	for _, tool := range []*Tool{claudeCode, codex} {
 		r := newSteeredRig(t, tool)

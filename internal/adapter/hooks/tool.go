@@ -73,6 +73,12 @@ func (t *Tool) MayAsk(payload []byte) bool {
 	})
 }
 
+// installs reports whether an installation has the hook. Any other is the user's
+// own, and says nothing about the installed ones.
+func (t *Tool) installs(hook string) bool {
+	return slices.ContainsFunc(t.Hooks, func(h Hook) bool { return h.Name == hook && !h.Optional })
+}
+
 func (t *Tool) mapping(hook string) func(*call) {
 	for _, h := range t.Hooks {
 		if h.Name == hook {
