@@ -19,7 +19,7 @@ func (o *Outbox) Probe(session string) {
 	for _, g := range slices.Backward(o.segments) {
 		if r != nil && g.session.name == session {
 			if r.awaited.segment == nil {
-				go r.probe(r.settled)
+				go r.probe(r.settled, probeTimeout)
 			}
 			r.awaited = mark{segment: g, end: g.end}
 			return
@@ -28,12 +28,12 @@ func (o *Outbox) Probe(session string) {
 }
 
 // probe runs until r.awaited is acknowledged or the attempt ends.
-func (r *reader) probe(settled int64) {
+func (r *reader) probe(settled int64, timeout time.Duration) {
 	for acked, silent := false, false; !acked; {
 		select {
 		case <-r.ctx.Done():
 			return
-		case <-time.After(probeTimeout):
+		case <-time.After(timeout):
 		}
 		r.o.update(func() {
 			silent, settled = r.settled == settled, r.settled
@@ -43,7 +43,7 @@ func (r *reader) probe(settled int64) {
 		})
 		if silent && !acked {
 			r.o.cfg.Relay.HTTP.CloseIdleConnections() // they took the same path
-			r.cancel(fmt.Errorf("no reply from the relay within %s of a question", probeTimeout))
+			r.cancel(fmt.Errorf("no reply from the relay within %s of a question", timeout))
 		}
 	}
 }
