@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -20,13 +19,7 @@ import (
 )
 
 // settleNow is settle with the loop's clock stopped, so that no delay ends.
-func (r *rig) settleNow() {
-	for range 20 {
-		time.Sleep(roomRetry)
-		synctest.Wait()
-		r.run()
-	}
-}
+func (r *rig) settleNow() { r.alternate(r.run) }
 
 // postNow publishes to the fleet blue, and takes none of the loop's time.
 func (r *rig) postNow(events ...string) {

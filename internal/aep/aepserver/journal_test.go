@@ -39,11 +39,14 @@ func newHistoryRig(t *testing.T, cfg history.Config) *rig {
 }
 
 // settle lets the journal and the loop take turns for a simulated second.
-func (r *rig) settle() {
+func (r *rig) settle() { r.alternate(func() { r.pass(roomRetry) }) }
+
+// alternate runs the journal for a second of the bubble's clock, and loop between its steps.
+func (r *rig) alternate(loop func()) {
 	for range 20 {
 		time.Sleep(roomRetry)
 		synctest.Wait()
-		r.pass(roomRetry)
+		loop()
 	}
 }
 
