@@ -8,8 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/aep/history/historystore"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/surface"
@@ -33,8 +35,9 @@ var errIngest = errors.New("publishing is paused because an event loop is behind
 type running struct {
 	// Immutable after construction.
 	*aepserver.Surface
-	cfg  *Module
-	host *surface.Host
+	cfg   *Module
+	host  *surface.Host
+	board *board.Board // nil if it is off
 
 	// Atomic.
 	history atomic.Pointer[historyParts] // nil without a log, and until it is open
@@ -47,6 +50,10 @@ type running struct {
 func (m *Module) Open(h *surface.Host) (surface.Surface, surface.Hooks, error) {
 	r := m.attach(h)
 	hooks := surface.Hooks{Start: r.start, Busy: aepserver.Busy}
+	if m.Board {
+		r.board = board.New()
+		hooks.Home, hooks.Resolve = r.board, r.board.Resolve
+	}
 	switch {
 	case m.Cluster.Enabled():
 		hooks.Restore, hooks.About = r.restore, "This relay is a node of a cluster. Events survive a restart."
@@ -106,6 +113,13 @@ func (r *running) start() error {
 		}
 	})
 	return nil
+}
+
+// Serve implements surface.Surface.
+func (r *running) Serve(x *serve.Exchange) {
+	if r.board == nil || !r.board.ServeAsset(x) {
+		r.Surface.Serve(x)
+	}
 }
 
 // Ready implements surface.Surface.

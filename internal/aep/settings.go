@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/aepserver"
+	"github.com/sluice-relay/sluice/internal/aep/board"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
 	"github.com/sluice-relay/sluice/internal/lib/units"
 	"github.com/sluice-relay/sluice/internal/surface"
@@ -63,6 +64,8 @@ type Module struct {
 	// IngestRate is the number of events per second that one client address may
 	// publish, IngestBurst what it may publish at once. Both are 0 without a limit.
 	IngestRate, IngestBurst int
+	// Board says that browsers get the board at "/".
+	Board bool
 	// History is in NATS if Cluster is enabled, otherwise in the data directory.
 	History History
 	Cluster Cluster
@@ -99,7 +102,9 @@ func (c Cluster) Enabled() bool { return len(c.Servers) > 0 }
 func (*Module) Name() string { return name }
 
 // Routes implements surface.Module.
-func (*Module) Routes() []surface.Route { return aepserver.Routes() }
+func (*Module) Routes() []surface.Route {
+	return append(aepserver.Routes(), surface.Route{Path: board.Route, Grants: true})
+}
 
 // Declare implements surface.Module.
 func (m *Module) Declare(s *settings.Set) {
@@ -115,6 +120,8 @@ func (m *Module) Declare(s *settings.Set) {
 		"how long routine events may wait for a subscriber that asks for no delay, such as 250ms; at most 10s")
 	s.Add("SLUICE_MIN_DELAY", "0", settings.Seconds(&m.MinDelay, 0, aep.MaxDelay),
 		"minimum delay of routine events for every subscriber; at most 10s")
+	s.Add("SLUICE_BOARD", "on", settings.Enum(&m.Board, "on off", true, false),
+		"serve the board to browsers at /: on or off")
 
 	s.ListAfter(settings.EnvConnsPerIP)
 	s.Add(envIngestRate, "0", settings.PerAddress(&m.IngestRate, limit.MaxRate),

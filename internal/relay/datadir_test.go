@@ -94,7 +94,7 @@ func TestR17UnwritableStoreFailsReadiness(t *testing.T) {
 		t.Fatal("a push succeeded")
 	}
 	r.AwaitProbe(t, "GET", "/readyz", 503, "sync: the store cannot be written\n") // without the path
-	home := r.Do(t, "GET", r.Request("GET", "/", "Accept: text/html"))
+	home := r.Do(t, "GET", r.Request("GET", "/about"))
 	fixture.WantStatusText(t, "home page", home, 200, `class="unready"><strong>The relay is running but not ready: `)
 	if strings.Contains(string(home.Body), data) {
 		t.Error("the home page shows the data directory")

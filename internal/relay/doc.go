@@ -3,7 +3,7 @@
 // requests to them, and stops everything in order.
 //
 // It owns the wiring and what concerns all surfaces: listeners, tokens and their
-// reloading, readiness, the home page and the check of the data directory. It knows surfaces
+// reloading, readiness, /about and the check of the data directory. It knows surfaces
 // only through package surface, and package monitor gathers their numbers.
 //
 // Thread rule: a Relay's methods may be called by any goroutine.

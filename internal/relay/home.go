@@ -29,10 +29,10 @@ func wantsHome(h *http1.Head) bool {
 	return isProbe(h, "/") && h.Lists("Accept", "text/html") && !h.Lists("Accept", "image/gif") && !h.IsWebSocketUpgrade()
 }
 
-// serveHome answers with the home page (R62). It needs no token, so the page
+// serveAbout answers with the page about the relay (R62). It needs no token, so it
 // shows only what anyone can learn from /readyz and by trying the routes, and
 // whether events survive a restart.
-func (r *Relay) serveHome(x *serve.Exchange) {
+func (r *Relay) serveAbout(x *serve.Exchange) {
 	class, status := "ready", "The relay is running and ready."
 	if err := r.Ready(); err != nil {
 		class, status = "unready", "The relay is running but not ready: "+publicReason(err)+"."
@@ -54,18 +54,27 @@ func (r *Relay) serveHome(x *serve.Exchange) {
 		"{status}", html.EscapeString(status),
 		"{surfaces}", strings.Join(names, ", "),
 		"{about}", about,
+		"{board}", r.boardLink(),
 		"{access}", r.dashboardAccess(),
 	).Replace(homePage)
 	x.Respond(&http1.Response{Status: 200, Fields: homeFields, Body: []byte(page), KeepAlive: true})
+}
+
+// boardLink says, in HTML, where the board is.
+func (r *Relay) boardLink() string {
+	if r.routes.home == nil {
+		return "The board, which is built in but turned off here."
+	}
+	return `<a href="./">The board</a> shows your agents and lets you answer them. <code>sluice open</code> signs you in.`
 }
 
 // dashboardAccess says, in HTML, what a dashboard needs to read from this relay.
 func (r *Relay) dashboardAccess() string {
 	switch {
 	case r.routes.rest == nil:
-		return "Both need the <code>aep</code> surface, which is off. To turn it on, add it to <code>SLUICE_SURFACES</code>."
+		return "All need the <code>aep</code> surface, which is off. To turn it on, add it to <code>SLUICE_SURFACES</code>."
 	case r.host.Auth.Enabled():
-		return "Both need this relay's address and its token."
+		return "All need this relay's address and its token."
 	}
-	return "Both need only this relay's address, because no token is set."
+	return "All need only this relay's address, because no token is set."
 }

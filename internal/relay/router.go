@@ -37,6 +37,8 @@ type routeTable struct {
 	all       []*route
 	// rest answers what nobody claims. It is nil if no surface has surface.Rest.
 	rest serve.Handler
+	// home is the first surface.Hooks.Home, or nil.
+	home serve.Handler
 }
 
 // makeRoutes fills the table. Where two surfaces have the same path, the later wins.
@@ -61,6 +63,9 @@ func (r *Relay) makeRoutes() {
 			}
 		}
 		maps.Copy(t.exact, routes)
+		if t.home == nil {
+			t.home = s.Home
+		}
 		if s.Resolve != nil {
 			t.resolvers = append(t.resolvers, resolver{s.Resolve, routes, t.add(name, admin.OtherRoute, s.Surface)})
 		}
@@ -107,8 +112,10 @@ func (t *routeTable) responses() map[admin.Response]int64 {
 // serveOwn serves config.OwnRoutes.
 func (r *Relay) serveOwn(x *serve.Exchange) {
 	switch {
-	case wantsHome(x.Head):
-		r.serveHome(x)
+	case wantsHome(x.Head) && r.routes.home != nil:
+		r.routes.home.Serve(x)
+	case wantsHome(x.Head), isProbe(x.Head, "/about"):
+		r.serveAbout(x)
 	case isProbe(x.Head, "/readyz"):
 		r.serveReady(x)
 	default:

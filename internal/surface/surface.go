@@ -130,7 +130,10 @@ type Hooks struct {
 	// with a result wins.
 	Refusals func(path []byte) serve.Refusal
 	Busy     func(h *http1.Head, reason string) *http1.Response
-	// About is a sentence for the home page.
+	// Home answers a browser's GET of "/", in place of the page /about. The first
+	// surface that has one wins.
+	Home serve.Handler
+	// About is a sentence for the page /about.
 	About string
 }
 

@@ -3,23 +3,18 @@ package webui
 import (
 	"embed"
 	"net/http"
-	"path"
 	"strings"
+	"sync"
+
+	"github.com/sluice-relay/sluice/internal/lib/webkit"
 )
 
 //go:embed index.html assets
 var files embed.FS
 
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
+const assetsPrefix = "/assets/"
 
-// contentTypes replaces package mime, whose answers depend on the system.
-var contentTypes = map[string]string{
-	".html": "text/html; charset=utf-8",
-	".css":  "text/css; charset=utf-8",
-	".mjs":  "text/javascript; charset=utf-8",
-	".svg":  "image/svg+xml",
-}
+var page = sync.OnceValue(func() *webkit.Page { return webkit.Load(files) })
 
 // Wanted reports whether a request for "/" asks for HTML, as browsers do.
 func Wanted(r *http.Request) bool {
@@ -27,29 +22,25 @@ func Wanted(r *http.Request) bool {
 }
 
 // Paths returns the URL paths of the files that the page loads.
-func Paths() []string {
-	entries, _ := files.ReadDir("assets") // embedded, so it exists
-	paths := make([]string, len(entries))
-	for i, entry := range entries {
-		paths[i] = "/assets/" + entry.Name()
+func Paths() (paths []string) {
+	for name := range page().Assets {
+		paths = append(paths, assetsPrefix+name)
 	}
 	return paths
 }
 
 // Serve answers a request for "/" or for one of [Paths].
 func Serve(w http.ResponseWriter, r *http.Request) {
-	name := strings.TrimPrefix(r.URL.Path, "/")
-	if name == "" {
-		name = "index.html"
-	}
-	body, err := files.ReadFile(name)
-	if err != nil {
+	f, ok := page().Assets[strings.TrimPrefix(r.URL.Path, assetsPrefix)]
+	if r.URL.Path == "/" {
+		f = page().Index
+	} else if !ok {
 		http.NotFound(w, r)
 		return
 	}
 	h := w.Header()
-	h.Set("Content-Type", contentTypes[path.Ext(name)])
-	h.Set("Content-Security-Policy", policy)
+	h.Set("Content-Type", f.ContentType)
+	h.Set("Content-Security-Policy", webkit.Policy)
 	h.Set("Cross-Origin-Opener-Policy", "same-origin")
-	_, _ = w.Write(body) // fails only if the client is gone
+	_, _ = w.Write(f.Body) // fails only if the client is gone
 }

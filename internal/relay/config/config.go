@@ -153,7 +153,9 @@ func Read(modules []surface.Module, lookup func(string) (string, bool), sockets 
 }
 
 // OwnRoutes are the routes that the relay has without any surface.
-var OwnRoutes = []surface.Route{{Path: "/"}, {Path: "/healthz", Reserves: "/healthz"}, {Path: "/readyz", Reserves: "/readyz"}}
+var OwnRoutes = []surface.Route{
+	{Path: "/"}, {Path: "/about"}, {Path: "/healthz", Reserves: "/healthz"}, {Path: "/readyz", Reserves: "/readyz"},
+}
 
 // routesBeside returns the routes of the relay and of all surfaces but one.
 func (c Config) routesBeside(one surface.Module) []surface.Route {

@@ -48,7 +48,7 @@ func TestR960W39EverySurfaceOnBothListeners(t *testing.T) {
 	r.awaitMetric("sluice_tls_handshakes_total", "completed", 4) // R969
 
 	_, port, _ := net.SplitHostPort(r.tlsAddr)
-	if page := r.Get(t, "/", "Accept: text/html").Body; !strings.Contains(string(page), "HTTPS is served on port "+port) {
+	if page := r.Get(t, "/about").Body; !strings.Contains(string(page), "HTTPS is served on port "+port) {
 		t.Errorf("R62: the home page does not name the port:\n%s", page)
 	}
 }

@@ -215,7 +215,7 @@ var privateWords = regexp.MustCompile(`\b(s\d|g\d+|ann|bob|blue\.2|` + secret + 
 
 // publicPages checks the routes that tell every token the same.
 func (w *world) publicPages(g *grant) {
-	target := pick(w, "/", "/readyz", "/events", "/.well-known/aep")
+	target := pick(w, "/", "/about", "/readyz", "/events", "/.well-known/aep")
 	page := string(w.request(g, "GET", target, "").Body)
 	w.equal(target, page, string(w.request(w.grants[0], "GET", target, "").Body))
 	w.equal("the private word in "+target, privateWords.FindString(page), "")

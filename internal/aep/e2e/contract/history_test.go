@@ -42,7 +42,7 @@ func checkRestart(t *testing.T, env map[string]string) {
 
 	blue, red = start()
 	fixture.Submatch(t, `(?s)msg="history read back" events=2 .*msg=listening`, blue.Log.String())
-	fixture.Submatch(t, "survive a restart", string(blue.Get(t, "/", "Accept: text/html").Body))
+	fixture.Submatch(t, "survive a restart", string(blue.Get(t, "/about").Body))
 	if got := bootOf(t, blue); got != boot || boot == "" {
 		t.Errorf("boot changed from %s to %s", boot, got)
 	}

@@ -1,0 +1,69 @@
+package board_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/aep/board"
+	"github.com/sluice-relay/sluice/internal/test/fixture"
+)
+
+const browser = "Accept: text/html,application/xhtml+xml,*/*;q=0.8"
+
+// Covers R1140 and R1141.
+func TestFilesNeedNoTokenAndAreRevalidated(t *testing.T) {
+	t.Parallel()
+	f := fixture.StartAllSurfaces(t)
+	bodies := map[string][]byte{"/": board.Page().Index.Body}
+	for name, file := range board.Page().Assets {
+		bodies["/board/"+name] = file.Body
+	}
+	paths := map[string]string{} // by validator
+	for path, body := range bodies {
+		r := f.Do(t, "GET", f.Request("GET", path, browser))
+		etag, policy := r.Header.Get("ETag"), r.Header.Get("Content-Security-Policy")
+		if r.Status != 200 || string(r.Body) != string(body) || r.Header.Get("Cache-Control") != "no-cache" {
+			t.Fatalf("%s: %d, %v", path, r.Status, r.Header)
+		}
+		if !strings.Contains(policy, "frame-ancestors 'none'") || strings.Contains(policy, "unsafe") || r.Header.Get("X-Frame-Options") != "DENY" {
+			t.Errorf("%s: %v", path, r.Header)
+		}
+		if paths[etag] != "" {
+			t.Errorf("%s and %s have the validator %q", path, paths[etag], etag)
+		}
+		paths[etag] = path
+		for held, status := range map[string]int{etag: 304, `"old", W/` + etag: 304, `"old"`: 200} {
+			fixture.WantStatusText(t, path+" "+held, f.Do(t, "GET", f.Request("GET", path, browser, "If-None-Match: "+held)), status, "")
+		}
+	}
+}
+
+// Covers R1140.
+func TestOtherRequestsAreAnsweredAsWithoutTheBoard(t *testing.T) {
+	t.Parallel()
+	f := fixture.Start(t, map[string]string{"SLUICE_SURFACES": "aep,sync", "SYNC_BASE_PATHS": "/board", "SLUICE_DATA": t.TempDir()})
+	fixture.WantStatusText(t, "sync below /board", f.Do(t, "GET", f.Request("GET", "/board/health")), 200, "")
+	for _, path := range []string{"/", "/board", "/board/", "/board/none.mjs", "/board/../board/base.css", board.Route} {
+		fixture.WantStatusText(t, path, f.Do(t, "GET", f.Request("GET", path, "Accept: */*")), 404, "")
+	}
+	fixture.WantStatusText(t, "DELETE", f.Do(t, "DELETE", f.Request("DELETE", "/board/base.css")), 404, "")
+}
+
+// Covers R1142.
+func TestSettingTurnsTheBoardOff(t *testing.T) {
+	t.Parallel()
+	f := fixture.Start(t, map[string]string{"SLUICE_BOARD": "off"})
+	fixture.WantStatusText(t, "/", f.Do(t, "GET", f.Request("GET", "/", browser)), 200, "running and ready")
+	fixture.WantStatusText(t, "a file", f.Do(t, "GET", f.Request("GET", "/board/base.css")), 404, "")
+}
+
+// R1140: an absolute URL would miss a proxy's prefix.
+func TestPageLoadsItsFilesByRelativeURLs(t *testing.T) {
+	for _, m := range regexp.MustCompile(`<(?:link|script|img)\b[^>]*\b(?:href|src)="([^"]*)"`).FindAllSubmatch(board.Page().Index.Body, -1) {
+		name, relative := strings.CutPrefix(string(m[1]), "board/")
+		if _, exists := board.Page().Assets[name]; !relative || !exists {
+			t.Errorf("the page loads %s", m[1])
+		}
+	}
+}

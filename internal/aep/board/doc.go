@@ -1,0 +1,13 @@
+// Package board embeds and serves the board: the page on which people see their
+// agents and answer them. Its files hold no data and need no token. The page
+// gets everything from the aep surface's ordinary routes, with the user's token.
+//
+// The page is index.html and assets/. Package webkit adds the styles and modules
+// that it shares with the operator's page, and says how the scripts are written.
+// All URLs in the page are relative, so that it works behind a proxy's prefix.
+//
+// A browser revalidates every file on every load (R1141). File names carry no
+// version, so any fixed lifetime would mix the modules of two releases.
+//
+// Thread rule: a Board is immutable; any loop may call it.
+package board
