@@ -10,14 +10,10 @@ import (
 	"github.com/sluice-relay/sluice/internal/test/testrelay"
 )
 
-var browserDriver = nodetest.Packages{
-	Variable: "SLUICE_CLIENTS", Names: []string{"playwright-core@1.65.1", "ws@8.23.0"}, Before: "2026-11-20",
-}
-
 // Each scenario of testdata/admin.mjs gets its own relay. All of them also fail
 // on a script error, a policy violation or a request to another origin.
 func TestBrowserAdminPage(t *testing.T) {
-	devtools, modules := nodetest.OpenBrowser(t), browserDriver.Modules(t)
+	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
 	foreign := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "<!doctype html><title>Another site</title>")
 	}))

@@ -10,6 +10,7 @@
 //   - Script: a program for Node that uses them, in its own process, and what
 //     it writes as lines of JSON.
 //   - OpenPage: a page in headless Chromium, which reaches loopback only.
+//     OpenBrowser starts one for a script that uses BrowserDriver.
 //   - Proxy: sits between a client and a relay, records requests and cuts
 //     connections, even in mid-frame.
 //
