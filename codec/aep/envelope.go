@@ -2,6 +2,7 @@ package aep
 
 import (
 	"bytes"
+	"math"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -82,6 +83,9 @@ func (s *Scanner) admitCore(m *jsontext.Member, c core) *EnvelopeError {
 	case coreData:
 		if e.hasData = true; s.text[m.Value.Start] != '{' {
 			return refuse("R110", "data is not an object")
+		}
+		if at := m.Value.Start + s.draft.shift; at <= math.MaxUint16 {
+			e.dataAt = uint16(at)
 		}
 	case coreAEP:
 		if string(value) != "0.1" {

@@ -20,7 +20,8 @@ type Event struct {
 
 	textEnd   uint32 // of the text in body
 	sizeBytes uint32
-	head      uint8 // length of the WebSocket header
+	dataAt    uint16 // where the payload begins in body; 0 if that does not fit
+	head      uint8  // length of the WebSocket header
 	severity  Severity
 	capture   Level
 	class     Class

@@ -15,6 +15,7 @@ const (
 	maxOpenQuestions = 1024
 	maxOpenRuns      = 256
 	maxClosings      = 32
+	maxOpenTools     = 16
 	// maxQuestionBytes is the size above which a question is kept without its data.
 	maxQuestionBytes = 4 * maxListedEventBytes
 )
@@ -27,25 +28,28 @@ var beforeAll = stream.Sequence{Seq: -1}
 type activity struct {
 	endedAt stream.Sequence // of the last session.ended
 	latest  stream.Sequence // of the last event other than control.*
-	work    *work           // nil unless a run, question or pause follows endedAt
+	work    *work           // nil unless a run, question, tool call or pause follows endedAt
 }
 
-// work holds runs and questions. Each list is in the order of positions.
+// work holds runs, questions and tool calls. Each list is in the order of positions.
 type work struct {
 	questions []mark // the open ones
 	runs      []mark // the open ones
 	closings  []mark // the latest answers and ends of runs
+	tools     []mark // the calls that have not ended
+	lastRun   uint64 // of the latest event, while several runs are open
 	runEnded  stream.Sequence
 	paused    stream.Sequence // of the last pause
 	unpaused  stream.Sequence // of the last event that ends a pause
 	settled   stream.Sequence // of the last closing that did not fit
-	textBytes int             // of the questions
+	textBytes int             // of the questions and the names
 }
 
-// mark is an event that opens or closes a run or a question.
+// mark is an event that opens or closes a run, a question or a tool call.
 type mark struct {
 	at       stream.Sequence
-	key, run uint64     // hashes of its question or run, and of a question's run
+	key, run uint64     // hashes of its question or run, and of the run that it belongs to
+	name     string     // of an open run or tool
 	event    *aep.Event // of a question, unless even its envelope is too large
 }
 
@@ -68,12 +72,14 @@ func runKey(ev *aep.Event) (uint64, bool) {
 // add takes an event. seen says that an earlier one had the same position.
 func (a *activity) add(ev *aep.Event, seen bool) {
 	m, typ := mark{at: positionOf(ev)}, ev.Type()
-	// A command may be acknowledged after the end.
-	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") {
+	// A command may be acknowledged after the end, and usage reported.
+	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage {
 		return
 	}
-	if a.latest.Less(m.at) {
+	isLatest := a.latest.Less(m.at)
+	if isLatest {
 		a.latest = m.at
+		a.work.noteRun(ev)
 	}
 	switch typ {
 	case "session.ended":
@@ -81,7 +87,21 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	case "run.started":
 		m.key, _ = runKey(ev)
 		if w := a.begin(); !w.isClosed(m, seen) {
-			w.runs, _ = putMark(w.runs, m, maxOpenRuns)
+			if run, _ := ev.Lookup("run"); len(run.AppendString(nil)) <= maxFactBytes { // a part would name no run
+				m.name = keptText(string(run.AppendString(nil)))
+			}
+			if w.runs, _ = putMark(w.runs, m, maxOpenRuns); isLatest {
+				w.lastRun = m.key
+			}
+			w.measure()
+		}
+	case "tool.requested":
+		if isLatest { // the end of a late one may have come already
+			a.begin().startTool(ev, m)
+		}
+	case "tool.completed", "tool.failed", "tool.denied":
+		if !seen {
+			a.work.endTool(ev, m)
 		}
 	case "run.finished", "run.failed", "run.cancelled":
 		m.key, _ = runKey(ev)
@@ -154,11 +174,73 @@ func (w *work) close(c mark) {
 
 func (w *work) remove(closed func(mark) bool) {
 	w.runs, w.questions = slices.DeleteFunc(w.runs, closed), slices.DeleteFunc(w.questions, closed)
+	w.tools = slices.DeleteFunc(w.tools, closed)
 	w.measure()
 }
 
+// noteRun remembers which of several open runs an event belongs to. w may be nil.
+func (w *work) noteRun(ev *aep.Event) {
+	if w == nil || len(w.runs) < 2 {
+		return
+	}
+	if key, _ := runKey(ev); slices.ContainsFunc(w.runs, func(m mark) bool { return m.key == key }) {
+		w.lastRun = key
+	}
+}
+
+// run returns the name of the open run with the latest event, or "".
+func (w *work) run() (name string) {
+	for _, m := range w.runs {
+		if name = m.name; m.key == w.lastRun {
+			break
+		}
+	}
+	return name
+}
+
+// startTool takes the latest event, a tool.requested (R1104).
+func (w *work) startTool(ev *aep.Event, m mark) {
+	if m.name = keptText(toolOf(ev)); m.name == "" {
+		return
+	}
+	if run, ok := runKey(ev); ok {
+		m.run = run
+	}
+	if len(w.tools) == maxOpenTools {
+		w.dropTool(0)
+	}
+	w.tools, w.textBytes = append(w.tools, m), w.textBytes+len(m.name)
+}
+
+// endTool ends the earliest call of an event's tool. A row shows only the name, so
+// call ids make no difference. w may be nil.
+func (w *work) endTool(ev *aep.Event, end mark) {
+	if w == nil || len(w.tools) == 0 {
+		return
+	}
+	name := toolOf(ev)
+	if len(name) > maxFactBytes {
+		name = keptText(name)
+	}
+	if i := slices.IndexFunc(w.tools, func(m mark) bool { return m.name == name && m.at.Less(end.at) }); i >= 0 {
+		w.dropTool(i)
+	}
+}
+
+func (w *work) dropTool(i int) {
+	w.textBytes -= len(w.tools[i].name)
+	w.tools = slices.Delete(w.tools, i, i+1)
+}
+
+func toolOf(ev *aep.Event) string { return ev.DataString("tool", "name") }
+
 func (w *work) measure() {
 	w.textBytes = 0
+	for _, list := range [...][]mark{w.runs, w.tools} {
+		for i := range list {
+			w.textBytes += len(list[i].name)
+		}
+	}
 	for _, q := range w.questions {
 		if q.event != nil {
 			w.textBytes += q.event.SizeBytes()
@@ -206,9 +288,11 @@ func (a *activity) questions() []mark {
 	return a.work.questions
 }
 
+func (a *activity) hasEnded() bool { return a.endedAt != beforeAll && a.endedAt == a.latest }
+
 func (a *activity) state() string {
 	switch {
-	case a.endedAt != beforeAll && a.endedAt == a.latest:
+	case a.hasEnded():
 		return "ended"
 	case len(a.questions()) > 0:
 		return "waiting"
@@ -224,5 +308,5 @@ func (a *activity) bytes() int {
 	if w == nil {
 		return 0
 	}
-	return int(unsafe.Sizeof(*w)) + w.textBytes + int(unsafe.Sizeof(mark{}))*(cap(w.questions)+cap(w.runs)+cap(w.closings))
+	return int(unsafe.Sizeof(*w)) + w.textBytes + int(unsafe.Sizeof(mark{}))*(cap(w.questions)+cap(w.runs)+cap(w.closings)+cap(w.tools))
 }

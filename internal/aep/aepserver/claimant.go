@@ -54,7 +54,7 @@ func (k *socket) claim(session string) {
 	if len(c.sessions) >= maxClaims {
 		last := c.recent.Remove(c.recent.Back()).(string)
 		delete(c.sessions, last)
-		k.fleet.claims.remove(last, k)
+		k.leaveClaim(last)
 	}
 	// The name lies in the event's text; a claim must not keep that alive.
 	name := strings.Clone(session)
@@ -82,6 +82,13 @@ func (k *socket) enterClaim(session string) {
 	if k.fleet.claims.add(session, k) > 1 {
 		k.fleet.probeClaimants(session, k)
 	}
+	k.fleet.summaries.note(session)
+}
+
+// leaveClaim takes a claim out of the shared map.
+func (k *socket) leaveClaim(session string) {
+	k.fleet.claims.remove(session, k)
+	k.fleet.summaries.note(session)
 }
 
 // probeClaimants pings the claimants of a session, except one that is known to
@@ -135,7 +142,7 @@ func (k *socket) heard() {
 
 func (k *socket) withdrawClaims() {
 	for session := range k.claimed.sessions {
-		k.fleet.claims.remove(session, k)
+		k.leaveClaim(session)
 	}
 }
 

@@ -2,7 +2,6 @@ package aepserver
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
@@ -16,63 +15,89 @@ const (
 	maxListedAgentBytes = 1024
 )
 
+// story is what follows from a session's events.
+type story struct {
+	activity
+	facts
+	ledger *ledger // nil until an event reports usage
+}
+
+// add takes an event. seen says that an earlier one had the same position, and
+// latest that all had a lower one.
+func (st *story) add(ev *aep.Event, seen, latest bool) {
+	if st.activity.add(ev, seen); seen {
+		return
+	}
+	st.learn(ev, latest)
+	if st.ledger = st.ledger.count(ev); st.ledger != nil && st.hasEnded() {
+		st.ledger.runs = nil
+	}
+}
+
+func (st *story) bytes() int { return st.activity.bytes() + st.facts.bytes() + st.ledger.bytes() }
+
+func (st *story) content() content {
+	open := st.questions()
+	c := content{state: st.state(), open: len(open), facts: st.facts}
+	for i, q := range open[max(len(open)-maxListedQuestions, 0):] {
+		c.questions[i] = q.event
+	}
+	if w := st.work; w != nil {
+		c.run, c.paused = w.run(), w.unpaused.Less(w.paused) && st.endedAt.Less(w.paused)
+		if n := len(w.tools); n > 0 {
+			c.tool = w.tools[n-1].name
+		}
+	}
+	if st.ledger != nil {
+		c.usage = st.ledger.usage
+	}
+	return c
+}
+
 // digest is what the list shows of a session (R57), from its summary or its buffer.
 type digest struct {
-	session, agent, state string
-	events, open          int
-	position              stream.Sequence
-	last                  place        // of a summary's last event
-	questions             []*aep.Event // the last few; nil for one that is too large
-	openRuns              []uint64     // their keys
-	paused                bool
-	facts
+	session  string
+	events   int
+	position stream.Sequence
+	last     place // of a summary's last event
+	content
 }
 
 // digestOf folds a session's entries, which are in order and not empty.
 func digestOf(entries []*stream.Entry) digest {
-	a, last := newActivity(), entries[len(entries)-1]
-	for _, e := range entries {
-		a.add(eventOf(e), false)
+	st, last := story{activity: newActivity()}, entries[len(entries)-1]
+	source := ""
+	for i, e := range entries {
+		ev := eventOf(e)
+		if i > 0 && e.Sequence == entries[i-1].Sequence {
+			st.activity.add(ev, false)
+			continue
+		}
+		if st.add(ev, false, true); ev.Source() != source {
+			source = ev.Source()
+			st.learnHost(ev, true)
+		}
 	}
-	d := digest{session: last.Session, agent: listedAgent(eventOf(last)), events: len(entries), position: last.Sequence}
-	d.setActivity(&a)
+	d := digest{session: last.Session, events: len(entries), position: last.Sequence, content: st.content()}
+	d.agent = listedAgent(eventOf(last))
 	return d
 }
 
-func (d *digest) setActivity(a *activity) {
-	open := a.questions()
-	d.state, d.open = a.state(), len(open)
-	if w := a.work; w != nil {
-		d.paused = w.unpaused.Less(w.paused) && a.endedAt.Less(w.paused)
-		for _, run := range w.runs {
-			d.openRuns = append(d.openRuns, run.key)
-		}
+// lastQuestion returns nil if none is open, or if it is too large.
+func (d *digest) lastQuestion() *aep.Event {
+	if open := d.listedQuestions(); len(open) > 0 {
+		return open[len(open)-1]
 	}
-	for _, q := range open[max(len(open)-maxListedQuestions, 0):] {
-		d.questions = append(d.questions, q.event)
-	}
+	return nil
 }
 
-// text returns the JSON members that describe the session. last may be nil.
+// text returns the JSON members that follow from the session's events. last may be nil.
 func (d *digest) text(last *aep.Event, ceiling aep.Ceiling) []byte {
 	b := jsontext.AppendQuoted([]byte(`"session":`), d.session)
 	b = jsontext.AppendQuoted(append(b, `,"agent":`...), d.agent)
-	b = fmt.Appendf(b, `,"state":%q,"events":%d,"position":%s,"last_event":%s,"open_questions":%d,"questions":[`,
-		d.state, d.events, positionText(d.session, d.position), listedText(last, ceiling), d.open)
-	for i, q := range d.questions {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = append(b, listedText(q, ceiling)...)
-	}
-	d.learn(last)
-	for _, q := range slices.Backward(d.questions) {
-		d.learn(q)
-	}
-	if b = d.appendMembers(append(b, ']')); d.paused {
-		b = append(b, `,"paused":true`...)
-	}
-	return b
+	b = fmt.Appendf(b, `,"state":%q,"events":%d,"position":%s,"last_event":%s`,
+		d.state, d.events, positionText(d.session, d.position), listedText(last, ceiling))
+	return d.appendDetails(d.appendQuestions(b, ceiling), ceiling)
 }
 
 // listedText returns an event as the list shows it: a large one at a lower

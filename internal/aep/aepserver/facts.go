@@ -1,63 +1,63 @@
 package aepserver
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/aep"
-	"github.com/sluice-relay/sluice/codec/jsontext"
-	"github.com/sluice-relay/sluice/engine/stream"
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
-// factEvents is how many of a session's last events are searched for its facts.
-const factEvents = 64
+// maxFactBytes bounds each text that a summary keeps for its row (R847).
+const maxFactBytes = 1024
 
-// facts say whose session it is and what it works on (R847). They are read from
-// the last events when a list is made, so they cost ingest nothing.
-type facts struct{ project, host, person, run string }
-
-// learnFrom takes the facts from a session's entries, which are in order.
-func (d *digest) learnFrom(entries []*stream.Entry) {
-	for _, e := range slices.Backward(entries[max(len(entries)-factEvents, 0):]) {
-		if d.learn(eventOf(e)); d.project != "" && (d.run != "" || len(d.openRuns) == 0) {
-			return
-		}
-	}
+// facts say whose session it is and what it works on (R847, R1103). They retain no
+// event.
+type facts struct {
+	project, host, person string
+	label, parent         string
+	labelLevel            aep.Level // of the event that had the label
 }
 
-// learn fills in the facts that are still missing. ev may be nil.
-func (d *digest) learn(ev *aep.Event) {
-	if ev == nil {
+// learn takes what an event says. One that is not the session's latest only fills
+// in what is missing.
+func (f *facts) learn(ev *aep.Event, latest bool) {
+	var buf [128]byte
+	if v, ok := ev.Lookup(aep.AttrProject); ok && !v.EqualString(f.project) {
+		setFact(&f.project, string(v.AppendString(buf[:0])), latest)
+	}
+	if v, ok := ev.Lookup(aep.AttrPerson); ok && !v.EqualString(f.person) {
+		setFact(&f.person, string(v.AppendString(buf[:0])), latest)
+	}
+	if ev.Type() != "session.started" {
 		return
 	}
-	d.project, d.person = cmp.Or(d.project, attribute(ev, aep.AttrProject)), cmp.Or(d.person, attribute(ev, aep.AttrPerson))
-	if d.host == "" {
-		d.host = aep.SourceHost(ev.Source())
+	if setFact(&f.label, ev.DataString("label"), latest) {
+		f.labelLevel = ev.Capture()
 	}
-	if d.run == "" && len(d.openRuns) > 0 {
-		if key, ok := runKey(ev); ok && slices.Contains(d.openRuns, key) {
-			d.run = attribute(ev, "run")
-		}
+	if parent := ev.DataString("parent", "session"); len(parent) <= maxFactBytes && parent != ev.Session() {
+		setFact(&f.parent, parent, latest)
 	}
 }
 
-func attribute(ev *aep.Event, name string) string {
-	v, _ := ev.Lookup(name)
-	return string(v.AppendString(nil))
+// learnHost is learn for the host. It need not see a source twice in a row.
+func (f *facts) learnHost(ev *aep.Event, latest bool) {
+	setFact(&f.host, aep.SourceHost(ev.Source()), latest)
 }
 
-// appendMembers appends the facts that are known, each after a comma.
-func (f facts) appendMembers(b []byte) []byte {
-	if len(f.run) > maxListedAgentBytes { // a part of it would name no run
-		f.run = ""
+// setFact reports whether it has taken the text.
+func setFact(fact *string, text string, replace bool) bool {
+	if text == "" || *fact != "" && !replace {
+		return false
 	}
-	for _, m := range [...][2]string{{"project", f.project}, {"host", f.host}, {"person", f.person}, {"run", f.run}} {
-		if m[1] != "" {
-			b = append(append(append(b, `,"`...), m[0]...), `":`...)
-			b = jsontext.AppendQuoted(b, strings.ToValidUTF8(termsafe.Truncate(m[1], maxListedAgentBytes, "..."), "?"))
-		}
-	}
-	return b
+	*fact = keptText(text)
+	return true
+}
+
+// keptText returns a copy of bounded size.
+func keptText(text string) string {
+	return strings.Clone(strings.ToValidUTF8(termsafe.Truncate(text, maxFactBytes, "..."), "?"))
+}
+
+func (f *facts) bytes() int {
+	return len(f.project) + len(f.host) + len(f.person) + len(f.label) + len(f.parent)
 }

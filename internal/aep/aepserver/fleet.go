@@ -38,6 +38,8 @@ type fleets struct {
 	mu     sync.Mutex // held while a fleet is added
 	byName sync.Map
 	list   atomic.Pointer[[]*fleet] // append-only; the default fleet is first
+
+	signals rowSignals
 }
 
 func (t *fleets) all() []*fleet {
@@ -58,7 +60,7 @@ func (t *fleets) find(name string) *fleet {
 func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
 	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
 	f.lines.init()
-	f.summaries.byName = map[string]*summary{}
+	f.summaries.byName, f.summaries.emitters, f.summaries.signals = map[string]*summary{}, map[string]*emitter{}, &t.signals
 	list := append(t.all(), f)
 	t.list.Store(&list)
 	t.byName.Store(name, f)

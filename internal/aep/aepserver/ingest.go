@@ -25,6 +25,9 @@ func (s *Surface) ingestKeyed(f *fleet, e *stream.Entry, key session.Key) bool {
 		s.summarize(f, e, ev)
 		s.noteOutcome(f, ev, f.buffers.Insert(e, key))
 	} else {
+		if ev.Class() == aep.ClassLiveness {
+			f.summaries.hear(ev, s.storedAt(e))
+		}
 		s.cfg.Events.Append(e)
 	}
 	return true

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/engine/fanout"
@@ -118,6 +119,8 @@ const maxTimes = 1 << 16
 // times maps times to positions of the live log, to the second. When it is full,
 // its older half becomes coarser. Any goroutine.
 type times struct {
+	now atomic.Int64 // Unix milliseconds at the last MarkTime, or 0
+
 	mu sync.Mutex
 	// Guarded by mu.
 	marks []timeMark
@@ -133,6 +136,7 @@ type timeMark struct {
 // MarkTime lets readers without a history find this moment. Call it every second.
 func (s *Surface) MarkTime() {
 	t := &s.times
+	t.now.Store(time.Now().UnixMilli())
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	next := s.cfg.Events.Next()

@@ -93,11 +93,10 @@ func (r *lister) describe(l listing) listing {
 			d = digestOf(r.entries)
 		}
 		d.agent, d.events, d.position = listedAgent(eventOf(last)), len(r.entries), last.Sequence
-		d.learnFrom(r.entries)
 		l.summary = d.text(eventOf(last), r.ceiling)
 	case d.open > 0:
 		d.events = 0
-		l.summary = d.text(d.questions[len(d.questions)-1], r.ceiling)
+		l.summary = d.text(d.lastQuestion(), r.ceiling)
 	}
 	if l.Events > 0 {
 		r.read[l.Info] = l
@@ -233,8 +232,5 @@ func (s *Surface) storedText(ctx context.Context, l listing, q query) (_ []byte,
 	if last != nil && !q.filter.Match(last) { // it may be older than the summary
 		last = nil
 	}
-	if n := len(d.questions); last == nil && n > 0 {
-		last = d.questions[n-1]
-	}
-	return d.text(last, q.ceiling), err
+	return d.text(cmp.Or(last, d.lastQuestion()), q.ceiling), err
 }

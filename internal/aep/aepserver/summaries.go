@@ -39,11 +39,15 @@ func (s *Surface) SummaryBytes() int64 { return s.summaryBudget.used.Load() }
 
 // summaries is the table of one fleet's summaries. Any goroutine.
 type summaries struct {
+	signals *rowSignals // immutable
+
 	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
-	byName         map[string]*summary
-	quiet, waiting summaryList // without and with an open question
-	bytes          int64
+	byName                map[string]*summary
+	waiting, ended, quiet summaryList         // by state; quiet has the others
+	emitters              map[string]*emitter // by source
+	changes               changes
+	bytes                 int64
 	// The latest write to a summary that was dropped for room.
 	forgottenBatch  uint64
 	forgottenMillis int64
@@ -75,17 +79,29 @@ func (l *summaryList) remove(m *summary) {
 }
 
 func (t *summaries) listOf(m *summary) *summaryList {
-	if m.waits() {
+	switch {
+	case m.hasEnded():
+		return &t.ended
+	case m.waits():
 		return &t.waiting
 	}
 	return &t.quiet
+}
+
+// oldestLocked returns the least recently written summary, one with an open question
+// only if there is no other.
+func (t *summaries) oldestLocked() *summary {
+	if q, e := t.quiet.oldest, t.ended.oldest; q != nil && e != nil && e.pos < q.pos {
+		return e
+	}
+	return cmp.Or(t.quiet.oldest, t.ended.oldest, t.waiting.oldest)
 }
 
 // summarize adds a new entry to its session's summary. It precedes the entry's
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
 func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
-	if !f.summaries.add(&s.summaryBudget, e, ev, s.cfg.Events.Next()) || !s.summaryBudget.exceeded() {
+	if !f.summaries.add(&s.summaryBudget, e, ev, s.cfg.Events.Next(), s.storedAt(e)) || !s.summaryBudget.exceeded() {
 		return
 	}
 	all := s.fleets.all()
@@ -97,30 +113,35 @@ func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
 }
 
 // add reports whether the table has grown.
-func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, next stream.Pos) (grown bool) {
-	at, millis := place{batch: uint64(next)}, int64(0)
+func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, next stream.Pos, millis int64) (grown bool) {
+	at := place{batch: uint64(next)}
 	stored, durable := e.Event.(*storedEvent)
 	if durable {
-		at, millis = placeOf(stored.after), stored.after.Time
+		at = placeOf(stored.after)
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m, before := t.byName[e.Session], int64(0)
+	m, before, state := t.byName[e.Session], int64(0), ""
 	if m == nil {
-		m = &summary{name: strings.Clone(e.Session), activity: newActivity(), extent: extent{first: at.batch, forgotten: t.forgottenBatch}}
+		m = &summary{name: strings.Clone(e.Session), story: story{activity: newActivity()}, extent: extent{first: at.batch, forgotten: t.forgottenBatch}}
 		m.written.index = budget.serial.Add(1)
 		t.byName[m.name] = m
 	} else {
-		before = m.bytes()
+		before, state = m.bytes(), m.state()
 		t.listOf(m).remove(m)
 	}
 	if !durable {
 		at.index = m.written.index // tells apart the sessions that two loops write at once
 	}
-	m.add(ev, at)
-	m.pos, m.millis = next, max(m.millis, millis)
+	asked := len(m.questions())
+	growth := t.hearSessionLocked(m, ev, m.add(ev, at), millis)
+	m.pos, m.millis, m.hasRow, m.wasHeard = next, max(m.millis, millis), true, true
+	if m.state() != state {
+		m.since = millis
+	}
 	t.listOf(m).push(m)
-	growth := m.bytes() - before
+	t.noteLocked(m, len(m.questions()) != asked)
+	growth += m.bytes() - before
 	if growth != 0 {
 		t.bytes += growth
 		budget.used.Add(growth)
@@ -134,7 +155,7 @@ func (s *Surface) shrinkSummaries(f *fleet, share int64) {
 	t, questions := &f.summaries, 0
 	t.mu.Lock()
 	for t.bytes > share && s.summaryBudget.exceeded() {
-		m := cmp.Or(t.quiet.oldest, t.waiting.oldest)
+		m := t.oldestLocked()
 		questions += len(m.questions())
 		t.forgottenBatch, t.forgottenMillis = max(t.forgottenBatch, m.written.batch), max(t.forgottenMillis, m.millis)
 		t.removeLocked(&s.summaryBudget, m)
@@ -152,8 +173,12 @@ func (s *Surface) shrinkSummaries(f *fleet, share int64) {
 func (t *summaries) removeLocked(budget *summaryBudget, m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
-	t.bytes -= m.bytes()
-	budget.used.Add(-m.bytes())
+	freed := m.bytes() + t.releaseLocked(m.emitter)
+	t.bytes -= freed
+	budget.used.Add(-freed)
+	if m.hasRow {
+		t.noteLocked(m, m.waits())
+	}
 }
 
 func (t *summaries) delete(budget *summaryBudget, name string) {
@@ -169,7 +194,9 @@ func (t *summaries) clear(budget *summaryBudget) {
 	defer t.mu.Unlock()
 	budget.used.Add(-t.bytes)
 	clear(t.byName)
-	t.quiet, t.waiting, t.bytes, t.forgottenBatch, t.forgottenMillis = summaryList{}, summaryList{}, 0, 0, 0
+	clear(t.emitters)
+	t.waiting, t.ended, t.quiet = summaryList{}, summaryList{}, summaryList{}
+	t.bytes, t.forgottenBatch, t.forgottenMillis, t.changes = 0, 0, 0, changes{all: true}
 }
 
 // extentOf also reports whether the session has a summary.
@@ -191,9 +218,7 @@ func (t *summaries) digest(name string, filter *aep.Filter) (d digest, ok bool) 
 	if m == nil || !filter.MatchCommon(name, m.common) {
 		return d, false
 	}
-	d = digest{session: name, agent: m.agent, events: m.events, position: m.highest(), last: m.last}
-	d.setActivity(&m.activity)
-	return d, true
+	return digest{name, m.events, m.highest(), m.last, m.content(0)}, true
 }
 
 // each visits, under the lock, the summaries of which the filter matches all events.
@@ -201,7 +226,7 @@ func (t *summaries) digest(name string, filter *aep.Filter) (d digest, ok bool) 
 func (t *summaries) each(filter *aep.Filter, onlyWaiting bool, visit func(*summary)) (batch uint64, millis int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, m := range []*summary{t.waiting.newest, t.quiet.newest} {
+	for _, m := range []*summary{t.waiting.newest, t.quiet.newest, t.ended.newest} {
 		for ; m != nil && (m.waits() || !onlyWaiting); m = m.older {
 			if filter.MatchCommon(m.name, m.common) {
 				visit(m)

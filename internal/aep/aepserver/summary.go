@@ -29,7 +29,7 @@ type summary struct {
 	name         string
 	older, newer *summary
 
-	activity
+	story
 	common aep.Common
 	agent  string // of the last event
 	events int    // distinct positions
@@ -39,7 +39,12 @@ type summary struct {
 	// Of the latest write.
 	written place
 	pos     stream.Pos // in the live log, or a little earlier
-	millis  int64      // 0 without a history, where pos tells the time
+	millis  int64
+
+	emitter  *emitter
+	since    int64 // when the state last changed, in Unix milliseconds
+	hasRow   bool
+	wasHeard bool // at the last sweep or write
 
 	extent
 }
@@ -75,23 +80,25 @@ func (x *extent) inOrder(batch uint64) bool {
 	return !slices.ContainsFunc(x.late, func(r batchRange) bool { return r.from <= batch && batch <= r.to })
 }
 
-// add takes an event that is stored at a place.
-func (m *summary) add(ev *aep.Event, at place) {
+// add takes an event that is stored at a place, and reports whether its position is
+// the highest.
+func (m *summary) add(ev *aep.Event, at place) (latest bool) {
 	position := positionOf(ev)
 	if m.events == 0 {
 		m.common = aep.CommonOf(ev)
 	} else {
 		m.common = m.common.With(ev)
 	}
-	if m.events == 0 || m.highest().Less(position) {
+	if latest = m.events == 0 || m.highest().Less(position); latest {
 		if m.last = at; m.agent != ev.Agent() {
 			m.agent = strings.Clone(listedAgent(ev))
 		}
 	} else {
 		m.noteLate(at.batch)
 	}
-	m.activity.add(ev, m.see(position))
+	m.story.add(ev, m.see(position), latest)
 	m.written = at
+	return latest
 }
 
 func listedAgent(ev *aep.Event) string {
@@ -139,6 +146,6 @@ func (m *summary) joinSeen(i int) {
 func (m *summary) waits() bool { return len(m.questions()) > 0 }
 
 func (m *summary) bytes() int64 {
-	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.activity.bytes() +
+	return int64(int(unsafe.Sizeof(*m)) + summaryOverhead + len(m.name) + len(m.common) + len(m.agent) + m.story.bytes() +
 		cap(m.seen)*int(unsafe.Sizeof(seenRange{})) + cap(m.late)*int(unsafe.Sizeof(batchRange{})))
 }

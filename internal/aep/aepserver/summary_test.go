@@ -58,7 +58,7 @@ func TestSummariesIgnoreOrderAndResends(t *testing.T) {
 		}
 		arrivals := slices.Concat(events, events[random.IntN(len(events)):])
 		random.Shuffle(len(arrivals), func(i, j int) { arrivals[i], arrivals[j] = arrivals[j], arrivals[i] })
-		m := summary{activity: newActivity()}
+		m := summary{story: story{activity: newActivity()}}
 		for _, ev := range arrivals {
 			m.add(ev, place{})
 		}
@@ -74,7 +74,7 @@ func TestSummariesIgnoreOrderAndResends(t *testing.T) {
 
 // Covers R843, R845.
 func TestOneSummaryIsBounded(t *testing.T) {
-	m := summary{activity: newActivity()}
+	m := summary{story: story{activity: newActivity()}}
 	add := func(seq int, typ, members string) {
 		m.add(parsed(t, typed(seq, typ, members)), place{batch: uint64(seq)})
 	}

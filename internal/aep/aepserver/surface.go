@@ -123,6 +123,7 @@ func New(cfg Config) *Surface {
 	aep.CompileDecoders()
 	s := &Surface{cfg: cfg, refusalLines: newRefusalLimits()}
 	s.store = memoryStore{s}
+	s.fleets.signals.urgent = make(chan struct{}, 1)
 	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)

@@ -1,0 +1,103 @@
+package aep
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/sluice-relay/sluice/codec/jsontext"
+)
+
+// TypeUsage is the type of an event that only reports usage, in the members that
+// run.finished has for it.
+const TypeUsage = "x.sluice.usage.reported"
+
+// Usage is the tokens and the cost that an event reports. No number is negative.
+type Usage struct {
+	InputTokens, OutputTokens int64
+	Cost                      float64
+	Currency                  string // shares the event's bytes
+}
+
+// Usage reads gen_ai.usage.input_tokens, gen_ai.usage.output_tokens and cost from
+// the payload. A member of another type counts as absent, and so does a cost
+// without a total or a currency.
+func (e *Event) Usage() (u Usage) {
+	data := e.fromData()
+	if !bytes.Contains(data, []byte(`_tokens"`)) && !bytes.Contains(data, []byte(`"cost"`)) {
+		return u // much faster than the walk
+	}
+	for m := jsontext.MembersOf(data); m.Next(); {
+		switch string(m.Name()) {
+		case "gen_ai.usage.input_tokens":
+			u.InputTokens = tokenCount(m.Value)
+		case "gen_ai.usage.output_tokens":
+			u.OutputTokens = tokenCount(m.Value)
+		case "cost":
+			u.Cost, u.Currency = 0, viewedString(firstMember(m.Value, "currency"))
+			if total := firstMember(m.Value, "total"); u.Currency != "" && jsontext.IsDigit(kindOf(total)) {
+				if cost, err := strconv.ParseFloat(viewString(total), 64); err == nil {
+					u.Cost = cost
+				}
+			}
+		}
+	}
+	return u
+}
+
+func tokenCount(raw []byte) int64 {
+	number, ok := ParseInteger(raw)
+	if !ok {
+		return 0
+	}
+	if n, ok := number.Int64(); ok {
+		return max(n, 0)
+	}
+	return 0
+}
+
+// DataString returns the string at a path of member names in the payload, or "".
+// Of repeated members it takes the first. It allocates only if the string has
+// escapes.
+func (e *Event) DataString(path ...string) string {
+	raw := e.fromData()
+	for _, name := range path {
+		raw = firstMember(raw, name)
+	}
+	return viewedString(raw)
+}
+
+// fromData returns text that begins with the payload, or nil. More may follow it.
+func (e *Event) fromData() []byte {
+	switch {
+	case !e.hasData:
+		return nil
+	case e.dataAt == 0:
+		return memberOf(e.Text(), "data")
+	}
+	return e.bytes()[e.dataAt:e.textEnd]
+}
+
+// firstMember is memberOf without the walk to the object's end.
+func firstMember(raw []byte, name string) []byte {
+	if kindOf(raw) != '{' {
+		return nil
+	}
+	for m := jsontext.MembersOf(raw); m.Next(); {
+		if rawEqual(m.RawName, name) {
+			return m.Value
+		}
+	}
+	return nil
+}
+
+// viewedString returns a raw value decoded if it is a string, else "". The result may
+// share raw, which must never change.
+func viewedString(raw []byte) string {
+	switch {
+	case kindOf(raw) != '"':
+		return ""
+	case bytes.IndexByte(raw, '\\') >= 0:
+		return decodeString(raw)
+	}
+	return viewString(inner(raw))
+}

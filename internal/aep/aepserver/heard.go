@@ -1,0 +1,93 @@
+package aepserver
+
+import (
+	"strings"
+	"time"
+	"unsafe"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// heardFor is how long an event shows that its source is alive: three of the
+// protocol's usual heartbeats (R1102).
+const heardFor = 90 * time.Second
+
+// emitterOverhead is an emitter's share of its map.
+const emitterOverhead = 48
+
+// emitter is a source of events. It lasts as long as a summary refers to it, which
+// bounds their number. Guarded by its table's mu.
+type emitter struct {
+	source   string
+	millis   int64 // of its latest event
+	sessions int
+}
+
+func (em *emitter) heard(now int64) bool { return now-em.millis < heardFor.Milliseconds() }
+
+func (em *emitter) bytes() int64 {
+	return int64(int(unsafe.Sizeof(*em)) + emitterOverhead + len(em.source))
+}
+
+func sourceOf(ev *aep.Event) string {
+	source := ev.Source()
+	return source[:min(len(source), maxFactBytes)]
+}
+
+// storedAt returns when an entry was stored, in Unix milliseconds. Without a history
+// it may be a second early, because reading the clock would slow ingest.
+func (s *Surface) storedAt(e *stream.Entry) int64 {
+	if stored, ok := e.Event.(*storedEvent); ok && stored.after.Time != 0 {
+		return stored.after.Time
+	}
+	if millis := s.times.now.Load(); millis != 0 {
+		return millis
+	}
+	return time.Now().UnixMilli()
+}
+
+// hear notes an event that belongs to no session, such as a heartbeat.
+func (t *summaries) hear(ev *aep.Event, millis int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.hearLocked(ev, millis)
+}
+
+func (t *summaries) hearLocked(ev *aep.Event, millis int64) {
+	if em := t.emitters[sourceOf(ev)]; em != nil {
+		em.millis = max(em.millis, millis)
+	}
+}
+
+// hearSessionLocked notes an event of m. A session's emitter is that of its latest
+// event. It returns by how many bytes the emitters have grown.
+func (t *summaries) hearSessionLocked(m *summary, ev *aep.Event, latest bool, millis int64) (growth int64) {
+	if source := sourceOf(ev); m.emitter == nil || m.emitter.source != source {
+		if m.learnHost(ev, latest); !latest {
+			t.hearLocked(ev, millis)
+			return 0
+		}
+		growth = -t.releaseLocked(m.emitter)
+		if m.emitter = t.emitters[source]; m.emitter == nil {
+			m.emitter = &emitter{source: strings.Clone(source)}
+			t.emitters[m.emitter.source] = m.emitter
+			growth += m.emitter.bytes()
+		}
+		m.emitter.sessions++
+	}
+	m.emitter.millis = max(m.emitter.millis, millis)
+	return growth
+}
+
+// releaseLocked ends a reference to em, which may be nil, and returns the bytes freed.
+func (t *summaries) releaseLocked(em *emitter) int64 {
+	if em == nil {
+		return 0
+	}
+	if em.sessions--; em.sessions > 0 {
+		return 0
+	}
+	delete(t.emitters, em.source)
+	return em.bytes()
+}

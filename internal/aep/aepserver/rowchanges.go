@@ -1,0 +1,141 @@
+package aepserver
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Which sessions have a row (R1101).
+const (
+	maxRows      = 10_000 // of a fleet's waiting sessions, and again of its other open ones
+	maxEndedRows = 1000
+	silentRowFor = 24 * time.Hour
+	endedRowFor  = time.Hour
+)
+
+// maxChanges bounds one fleet's set of changed sessions.
+const maxChanges = 1 << 15
+
+// rowSignals connect all fleets' summaries with the goroutine that sends rows.
+type rowSignals struct {
+	watched atomic.Bool
+	urgent  chan struct{} // holds one signal: a question has opened or closed
+}
+
+// changes are the sessions of one fleet whose rows may have changed. Guarded by the
+// table's mu.
+type changes struct {
+	routine, urgent map[string]struct{}
+	all             bool // any row may have changed; the sets are incomplete
+}
+
+// noteChanges starts or stops the noting of changed sessions. Start it before
+// reading rows. Any goroutine, one at a time.
+func (s *Surface) noteChanges(on bool) {
+	if s.fleets.signals.watched.Swap(on) == on || on {
+		return
+	}
+	for _, f := range s.fleets.all() {
+		f.summaries.mu.Lock()
+		f.summaries.changes = changes{}
+		f.summaries.mu.Unlock()
+	}
+}
+
+// urgentChanges is signalled when takeChanges has something that must not wait for
+// the tick.
+func (s *Surface) urgentChanges() <-chan struct{} { return s.fleets.signals.urgent }
+
+// takeChanges returns the sessions of f whose rows may have changed, appeared or
+// gone since it last returned them. On a tick it returns all of them, and applies
+// the passing of time; otherwise only those whose questions have changed. If all is
+// true, names is incomplete, and the caller must compare the whole of rowsOf. Off the
+// loops.
+func (s *Surface) takeChanges(f *fleet, tick bool) (names []string, all bool) {
+	t := &f.summaries
+	if tick {
+		t.sweep(time.Now().UnixMilli(), false)
+	}
+	t.mu.Lock()
+	taken := changes{urgent: t.changes.urgent}
+	if t.changes.urgent = nil; tick {
+		taken.routine, taken.all, t.changes = t.changes.routine, t.changes.all, changes{}
+	}
+	t.mu.Unlock()
+	for name := range taken.urgent {
+		delete(taken.routine, name)
+		names = append(names, name)
+	}
+	for name := range taken.routine {
+		names = append(names, name)
+	}
+	return names, taken.all
+}
+
+// note says that a session's row may have changed for a reason other than its events.
+func (t *summaries) note(name string) {
+	if !t.signals.watched.Load() {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m := t.byName[name]; m != nil && m.hasRow {
+		t.noteLocked(m, false)
+	}
+}
+
+func (t *summaries) noteLocked(m *summary, urgent bool) {
+	if !t.signals.watched.Load() {
+		return
+	}
+	set := &t.changes.routine
+	if urgent {
+		set = &t.changes.urgent
+		select {
+		case t.signals.urgent <- struct{}{}:
+		default:
+		}
+	}
+	if *set == nil {
+		*set = map[string]struct{}{}
+	}
+	if len(*set) < maxChanges {
+		(*set)[m.name] = struct{}{}
+	} else {
+		t.changes.all = true
+	}
+}
+
+// sweep notes the rows that time has changed, and takes away those that are too old
+// or too many. If list is set, it returns the names of the others.
+//
+// A write gives a summary a row and puts it at the newest end of its list, so the
+// summaries with a row are the newest of each list.
+func (t *summaries) sweep(now int64, list bool) (names []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, l := range [...]struct {
+		newest *summary
+		room   int
+		after  int64
+	}{
+		{t.waiting.newest, maxRows, 0},
+		{t.quiet.newest, maxRows, now - silentRowFor.Milliseconds()},
+		{t.ended.newest, maxEndedRows, now - endedRowFor.Milliseconds()},
+	} {
+		for m, room := l.newest, l.room; m != nil; m, room = m.older, room-1 {
+			hasRow, heard := room > 0 && m.millis > l.after, m.emitter.heard(now)
+			if !hasRow && !m.hasRow {
+				break
+			}
+			if hasRow != m.hasRow || heard != m.wasHeard {
+				m.hasRow, m.wasHeard = hasRow, heard
+				t.noteLocked(m, false)
+			}
+			if hasRow && list {
+				names = append(names, m.name)
+			}
+		}
+	}
+	return names
+}
