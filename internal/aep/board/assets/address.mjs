@@ -1,0 +1,31 @@
+// The page's addresses. They are in the fragment, which no server sees. An
+// address only chooses what is shown: none sends a command.
+
+/** @import {Place} from "./wire.mjs" */
+
+const parameters = () => new URLSearchParams(location.hash.slice(1));
+
+/** Returns the session that the address names, if any. @returns {(Place & {question?: string}) | undefined} */
+export function addressed() {
+	const p = parameters();
+	const session = p.get("session");
+	const fleet = p.get("fleet") || "default";
+	if (!session) return undefined;
+	return { session, fleet: fleet === "default" ? undefined : fleet, question: p.get("question") || undefined };
+}
+
+/** @param {Place} place @param {string} [question] */
+export function addressOf({ session, fleet }, question) {
+	return `#${new URLSearchParams({ session, ...(question && { question }), ...(fleet && { fleet }) })}`;
+}
+
+/** Removes the token from the address and from the tab's history, and returns it. */
+export function takeToken() {
+	const p = parameters();
+	const token = p.get("token");
+	if (token === null) return "";
+	p.delete("token");
+	const rest = String(p);
+	history.replaceState(null, "", location.pathname + location.search + (rest && `#${rest}`));
+	return token.trim();
+}

@@ -1,0 +1,120 @@
+// Folds a session's events into the entries of its timeline. A tool call, a
+// subagent or a question is one entry, which its later events complete.
+
+import { describeEnding } from "./outcome.mjs";
+import { readPrompt } from "./prompt.mjs";
+import { endingTypes } from "./questions.mjs";
+import { keyOf, record, text } from "./wire.mjs";
+import { capital, joined, span } from "./words.mjs";
+
+/** @import {Ending} from "./questions.mjs" */
+/** @import {AgentEvent} from "./wire.mjs" */
+
+/**
+ * @typedef {object} Entry
+ * @property {AgentEvent} event the first one
+ * @property {"run" | "tool" | "subagent" | "asked" | "note"} kind
+ * @property {string} what
+ * @property {string} detail
+ * @property {string} [how] its state or result
+ * @property {"open" | "good" | "bad"} [tone]
+ * @property {string} [child] a subagent's own session
+ * @property {Ending} [ending]
+ */
+
+const maxDetail = 400;
+// Bookkeeping that tells a reader nothing.
+const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.usage$)/;
+
+/** Returns the start of the first value that is a text. @param {unknown[]} values */
+function excerpt(...values) {
+	const found = values.map(text).find(Boolean) ?? "";
+	return found.slice(0, maxDetail).replace(/\s+/g, " ") + (found.length > maxDetail ? "…" : "");
+}
+
+/** @param {AgentEvent} event */
+function detailOf({ data = {} }) {
+	const error = record(data.error);
+	return excerpt(error.message, data.message, data.summary, data.prompt, data.detail, record(data.task).title, record(data.artifact).name,
+		data.text, data.label, data.reason, data.rule, data.phase, error.type);
+}
+
+/** @param {AgentEvent} event */
+function argumentsOf({ data = {} }) {
+	const args = data.args ?? data.args_redacted;
+	const named = record(args);
+	return excerpt(args, named.command, named.file_path, named.path, named.pattern, named.url, Object.keys(named).length && JSON.stringify(args));
+}
+
+/** @param {AgentEvent} event */
+function took({ data }) {
+	const ms = data?.duration_ms;
+	if (typeof ms !== "number") return "";
+	return ms < 1000 ? `${Math.round(ms)} ms` : span(ms);
+}
+
+/** Returns the entry that an event would start, and the key by which later events find it. @param {AgentEvent} event @returns {[Entry, string]} */
+function entryOf(event) {
+	const { type, run, data = {} } = event;
+	if (type.startsWith("tool.")) {
+		const tool = record(data.tool);
+		const what = text(tool.name) || event.subject || "Tool";
+		return [{ event, kind: "tool", what, detail: argumentsOf(event) }, keyOf("tool", run, text(tool.call_id) || what)];
+	}
+	if (type.startsWith("delegation.subagent.")) {
+		const child = record(data.child);
+		const what = joined("Subagent", text(data.agent_type) || text(child.agent));
+		const key = keyOf("subagent", text(child.session), text(child.run), text(child.agent));
+		return [{ event, kind: "subagent", what, detail: excerpt(data.role), child: text(child.session) }, key];
+	}
+	if (type === "attention.requested") {
+		const { ask, command, incomplete } = readPrompt(event);
+		return [{ event, kind: "asked", what: incomplete ? "Question (incomplete)" : "Question", detail: excerpt(joined(ask, command)), ending: {} }, keyOf("question", event.id)];
+	}
+	const what = capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
+	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);
+	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail: detailOf(event), how: took(event), tone: isBad ? "bad" : undefined }, ""];
+}
+
+/** @param {Entry} entry @param {AgentEvent} end */
+function finish(entry, end) {
+	const word = end.type.slice(end.type.lastIndexOf(".") + 1);
+	const isBad = word === "failed" || word === "denied" || end.data?.status === "error";
+	entry.tone = isBad ? "bad" : "good";
+	entry.how = joined(word === "completed" || word === "stopped" ? text(end.data?.status) || "done" : word, took(end));
+	if (isBad) entry.detail = joined(entry.detail, detailOf(end));
+}
+
+/** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */
+export function fold(events) {
+	/** @type {Entry[]} */
+	const entries = [];
+	/** @type {Map<string, Entry>} */
+	const started = new Map();
+	for (const event of events) {
+		if (skipped.test(event.type)) continue;
+		const asked = endingTypes.includes(event.type) && started.get(keyOf("question", event.subject));
+		if (asked) {
+			asked.ending = { ...asked.ending, [event.type]: event };
+			Object.assign(asked, { how: describeEnding(asked.event, asked.ending), tone: undefined });
+			continue;
+		}
+		const [entry, key] = entryOf(event);
+		const begins = /\.(requested|started)$/.test(event.type);
+		const first = (!begins && started.get(key)) || entry;
+		if (first === entry) entries.push(entry);
+		if (key && begins) started.set(key, Object.assign(entry, { tone: "open", how: entry.kind === "asked" ? "waiting" : "running" }));
+		else if (key) finish(first, event);
+		if (!begins) started.delete(key);
+		if (/^(run\.(finished|failed|cancelled)|session\.ended)$/.test(event.type)) abandon(started, event);
+	}
+	return entries;
+}
+
+/** Ends what the end of a run or session leaves open. Subagents can outlive their run. @param {Map<string, Entry>} started @param {AgentEvent} end */
+function abandon(started, end) {
+	for (const entry of started.values()) {
+		const isOver = end.type === "session.ended" || (entry.event.run === end.run && entry.kind !== "subagent");
+		if (isOver && entry.tone === "open") Object.assign(entry, { tone: undefined, how: "no result" });
+	}
+}

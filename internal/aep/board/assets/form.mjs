@@ -1,0 +1,75 @@
+// Shows the fields of a question (AEP-0006), and reads their values.
+
+import { byIndex, children, find, renderList, setText } from "./dom.mjs";
+import { visible } from "./format.mjs";
+import { readChoices } from "./prompt.mjs";
+import { list, record, text } from "./wire.mjs";
+import { capital } from "./words.mjs";
+
+/** @import {AgentEvent} from "./wire.mjs" */
+/** @typedef {ReturnType<typeof readFields>[number]} Field */
+
+const yesOrNo = [{ id: "true", label: "Yes" }, { id: "false", label: "No" }];
+
+/** @param {AgentEvent} event */
+export function readFields({ data }) {
+	return list(data?.fields).map(record).filter((field) => text(field.id)).map((field, i) => {
+		const [id, type, label] = [text(field.id), text(field.type), text(field.label)];
+		const choices = type === "boolean" ? yesOrNo : type === "select" ? readChoices(field.choices) : [];
+		return {
+			id, type, choices, label: label && label !== String(i + 1) ? label : capital(id),
+			required: field.required === true, multi: type === "select" && field.multi === true,
+			typed: choices.length === 0 || (type === "select" && field.other === true), min: field.min, max: field.max,
+		};
+	});
+}
+
+/** @param {string} selector @param {ParentNode} parent */
+const inputs = (selector, parent) => /** @type {HTMLInputElement[]} */ ([...parent.querySelectorAll(selector)]);
+
+/** @param {HTMLElement} parent @param {Field[]} fields */
+export function showFields(parent, fields) {
+	renderList(parent, "field", fields, byIndex, (element, field, n) => {
+		setText(find("legend", element), field.label);
+		renderList(find(".choices", element), "choice", field.choices, byIndex, (label, choice) => {
+			Object.assign(find("input", label), { type: field.multi ? "checkbox" : "radio", name: `field${n}`, value: choice.id });
+			setText(find("span", label), choice.label);
+		});
+		const [typed] = inputs(".typed", element);
+		typed.hidden = !field.typed;
+		typed.ariaLabel = field.choices.length ? "Other" : visible(field.label);
+		typed.placeholder = field.choices.length ? "Other" : "";
+		if (field.type === "number") Object.assign(typed, { type: "number", step: "any" });
+		if (typeof field.min === "number") typed.min = String(field.min);
+		if (typeof field.max === "number") typed.max = String(field.max);
+		element.oninput = ({ target }) => {
+			for (const input of inputs("input", element)) {
+				input.setCustomValidity("");
+				if (field.multi || input === target) continue;
+				if (input === typed) input.value = ""; // one answer: a choice or a text
+				else input.checked = false;
+			}
+		};
+	});
+}
+
+/** @param {HTMLElement} element @param {Field} field */
+function valueOf(element, field) {
+	const given = [...inputs(":checked", element), ...inputs(".typed", element)].map((input) => input.value).filter((value) => value.trim());
+	if (given.length === 0) return undefined;
+	if (field.multi) return given;
+	if (field.type === "boolean") return given[0] === "true";
+	return field.type === "number" ? Number(given[0]) : given[0];
+}
+
+/** Returns the values by field, or points at a required one that is missing. @param {HTMLElement} parent @param {Field[]} fields */
+export function readValues(parent, fields) {
+	const elements = children(parent);
+	const values = fields.map((field, i) => valueOf(elements[i], field));
+	const missing = fields.findIndex((field, i) => field.required && values[i] === undefined);
+	if (missing < 0) return Object.fromEntries(fields.map((field, i) => [field.id, values[i]]));
+	const [first] = inputs("input", elements[missing]);
+	first.setCustomValidity("This needs an answer.");
+	first.reportValidity();
+	return undefined;
+}

@@ -1,0 +1,77 @@
+// The list of questions: all of them, or those of one session. New ones join
+// at the end, and closed ones stay for a while to show their outcome.
+
+import { showCard } from "./card.mjs";
+import { children, find, renderList, setText } from "./dom.mjs";
+import { outcomeOf } from "./outcome.mjs";
+import { paintNow } from "./paint.mjs";
+import { questions, unlisted } from "./questions.mjs";
+import { rows } from "./rows.mjs";
+import { isHeld, isOnScreen } from "./steady.mjs";
+import { placeKey } from "./wire.mjs";
+import { count, number } from "./words.mjs";
+
+/** @import {Question} from "./questions.mjs" */
+/** @import {Place} from "./wire.mjs" */
+
+const pageSize = 20;
+// How long a closed card stays, in milliseconds.
+const othersStay = 4000;
+const ownStays = 8000;
+const unclearStays = 30_000;
+
+const list = find("#questions");
+let limit = pageSize;
+
+/** @param {Question} question */
+function staysFor(question) {
+	if (!question.attempts.length) return othersStay;
+	return outcomeOf(question)?.tone === "good" ? ownStays : unclearStays;
+}
+
+/** Forgets the closed questions that nobody looks at or aims near. */
+function sweep() {
+	const cards = new Map(children(list).map((card) => [card.dataset.key, card]));
+	for (const question of questions.values()) {
+		if (!question.closedAt) continue;
+		const card = cards.get(question.key);
+		const isWatched = question.attempts.length > 0 || (card && isOnScreen(card));
+		if (isWatched && performance.now() - question.closedAt < staysFor(question)) continue;
+		if (card && isHeld(card)) continue;
+		questions.delete(question.key);
+		if (card?.contains(document.activeElement)) {
+			/** @type {HTMLElement} */ (card.nextElementSibling ?? find("#inbox-title")).focus({ preventScroll: true });
+		}
+	}
+}
+
+/** @param {(Place & {question?: string}) | undefined} only */
+export function showInbox(only) {
+	sweep();
+	const key = only && placeKey(only);
+	const all = [...questions.values()].filter(({ row }) => !key || placeKey(row) === key);
+	const linked = all.find(({ event }) => event.id === only?.question);
+	const shown = (linked ? [linked, ...all.filter((question) => question !== linked)] : all).slice(0, limit);
+	renderList(list, "question", shown, (question) => question.key, (card, question) => {
+		showCard(card, question);
+		card.classList.toggle("linked", question === linked);
+	});
+
+	const sessions = key ? [rows.get(key)] : [...rows.values()];
+	const open = sessions.reduce((sum, row) => sum + (row?.open_questions ?? 0), 0);
+	const behind = open - all.filter(({ closedAt }) => !closedAt).length;
+	setText(find("#inbox-count"), open ? count(open, "open question") : "");
+	find("#inbox-clear").hidden = all.length + open > 0;
+	find("#inbox-more").hidden = all.length <= limit;
+	setText(find("#inbox-more"), `Show more (${number(Math.max(all.length - limit, 0))})`);
+	const hasBacklog = behind > 0 && sessions.some(unlisted);
+	setText(find("#inbox-unlisted"), hasBacklog ? `Not listed: ${count(behind, "earlier question")}. They appear as their sessions’ later ones are answered.` : "");
+	return linked;
+}
+
+find("#inbox-more").onclick = () => {
+	const first = limit;
+	limit += pageSize;
+	paintNow();
+	children(list)[first]?.focus();
+};

@@ -1,0 +1,120 @@
+// The page's one WebSocket. It notices silence, and reconnects with back-off.
+
+import { refusal } from "./api.mjs";
+import { token } from "./token.mjs";
+
+/**
+ * @typedef {object} Listener
+ * @property {() => void} opened
+ * @property {(message: {type: string}) => void} received
+ * @property {(reason: string) => void} lost
+ * @property {(reason: string) => void} refused The link stops until connect is called again.
+ */
+
+// In milliseconds. A dead network closes no socket, so the page asks.
+const pingAfter = 2500;
+const pongWithin = 3500;
+const openWithin = 10_000;
+const firstRetry = 400;
+const longestRetry = 8000;
+
+/** @type {Listener} */
+let listener;
+/** @type {WebSocket | undefined} */
+let socket;
+let watchdog = 0;
+let retry = 0;
+let failures = 0;
+let attempt = 0; // tells an outdated request from the current one
+
+/** Reports whether the message was handed to an open socket. @param {object} message */
+export function send(message) {
+	if (socket?.readyState !== WebSocket.OPEN) return false;
+	socket.send(JSON.stringify(message));
+	return true;
+}
+
+/** Connects with the current token, in place of any earlier connection. @param {Listener} to */
+export async function connect(to) {
+	listener = to;
+	disconnect();
+	if (token || await isAdmitted()) open();
+}
+
+/** Resets the back-off. Only a complete snapshot shows that a connection works. */
+export function succeeded() {
+	failures = 0;
+}
+
+/** Gives up the connection, and tries again later. */
+export function drop(reason = "") {
+	disconnect();
+	listener.lost(reason);
+	const wait = Math.min(firstRetry * 2 ** failures++, longestRetry);
+	retry = window.setTimeout(() => connect(listener), wait * (0.5 + Math.random() / 2));
+}
+
+/** Closes the connection, and stops retrying. */
+export function disconnect() {
+	attempt++;
+	clearTimeout(watchdog);
+	clearTimeout(retry);
+	retry = 0;
+	if (!socket) return;
+	socket.onopen = socket.onmessage = socket.onclose = null;
+	socket.close();
+	socket = undefined;
+}
+
+/** Reports whether to go on: the relay has not refused, and no later attempt has begun. */
+async function isAdmitted() {
+	const mine = attempt;
+	const reason = await refusal();
+	if (mine !== attempt) return false;
+	if (reason === undefined) return true;
+	disconnect();
+	listener.refused(reason);
+	return false;
+}
+
+function open() {
+	const url = new URL("socket", location.href);
+	url.protocol = url.protocol.replace("http", "ws");
+	if (token) url.searchParams.set("access_token", token); // a browser cannot set a header here
+	socket = new WebSocket(url);
+	expectWithin(openWithin);
+	socket.onopen = () => {
+		send({ type: "hello", versions: ["0.1"], role: "consumer", identity: { agent: "board" } });
+		listener.opened();
+	};
+	socket.onmessage = ({ data }) => {
+		clearTimeout(watchdog);
+		watchdog = window.setTimeout(ping, pingAfter);
+		listener.received(JSON.parse(data));
+	};
+	socket.onclose = async () => {
+		disconnect();
+		listener.lost("");
+		if (!token || await isAdmitted()) drop();
+	};
+}
+
+function ping() {
+	if (send({ type: "ping" })) expectWithin(pongWithin);
+}
+
+/** @param {number} time */
+function expectWithin(time) {
+	clearTimeout(watchdog);
+	watchdog = window.setTimeout(drop, time);
+}
+
+// A phone that wakes up or changes its network should not wait for a timer.
+function wake() {
+	if (document.hidden) return;
+	if (retry) void connect(listener);
+	else ping();
+}
+addEventListener("online", wake);
+addEventListener("offline", () => socket && drop());
+document.addEventListener("visibilitychange", wake);

@@ -1,0 +1,96 @@
+// Starts the board, and hands each message from the relay to its module.
+
+import { takeToken } from "./address.mjs";
+import { noteEffect, noteRefusal, resendCommands } from "./commands.mjs";
+import { load, noteEvent, past, subscribe, subscription } from "./history.mjs";
+import { connect, disconnect, drop, send, succeeded } from "./link.mjs";
+import { drawPage, markLost, navigate } from "./page.mjs";
+import { onPaint, paintNow, repaint } from "./paint.mjs";
+import { endingTypes, noteEnding } from "./questions.mjs";
+import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
+import { askForToken, onSignIn, showAccount } from "./signin.mjs";
+import { isWellFormed, setToken, token } from "./token.mjs";
+import { placeKey } from "./wire.mjs";
+
+/** @import {AgentEvent, Refusal, Row, Snapshot} from "./wire.mjs" */
+
+// Rows come in a burst with each tick, and are drawn together.
+const rowDelay = 200;
+const questionDelay = 20;
+
+function opened() {
+	// The same for every viewer, so the relay serves them as one group.
+	send({ type: "subscribe", id: "answers", filter: { type: [...endingTypes, "control.accepted", "control.rejected"] } });
+	send({ type: "watch", id: "rows" });
+	if (past) subscribe();
+	resendCommands();
+}
+
+/** @param {{type: string, id?: string}} message */
+function received(message) {
+	switch (message.type) {
+		case "snapshot":
+			return beginSnapshot(/** @type {Snapshot} */ (message));
+		case "snapshot.end":
+			endSnapshot();
+			succeeded();
+			return repaint();
+		case "row": {
+			const row = /** @type {Row & {type: string}} */ (message);
+			const hasQuestions = row.open_questions || rows.get(placeKey(row))?.open_questions;
+			putRow(row);
+			return repaint(hasQuestions ? questionDelay : rowDelay);
+		}
+		case "row.removed":
+			removeRow(/** @type {Row & {type: string}} */ (message));
+			return repaint(rowDelay);
+		case "subscribed":
+			return message.id === subscription && load();
+		case "shed": // events are missing; a new connection reads them again
+			return drop();
+		case "error":
+			return failed(/** @type {Refusal} */ (message));
+	}
+	if (!message.type.includes(".")) return;
+	for (const note of [noteEffect, noteEnding, noteEvent]) note(/** @type {AgentEvent} */ (message));
+}
+
+/** @param {Refusal} refusal */
+function failed(refusal) {
+	const reason = refusal.detail ?? refusal.code;
+	if (refusal.cause) noteRefusal(refusal);
+	else if (refusal.code === "unauthorized") refused(reason);
+	else drop(`The relay refused to send the sessions: ${reason}.`);
+}
+
+/** @param {string} reason */
+function refused(reason) {
+	disconnect();
+	relay.live = false;
+	askForToken(reason);
+	paintNow();
+}
+
+function start() {
+	// What another token has read must not stay in the page.
+	if (relay.loaded) return location.reload();
+	showAccount();
+	repaint();
+	void connect({ opened, received, lost: markLost, refused });
+}
+
+/** Reports whether the address has brought another token. */
+function adoptToken() {
+	const given = takeToken();
+	if (!isWellFormed(given) || given === token) return false;
+	setToken(given);
+	return true;
+}
+
+onPaint(drawPage);
+onSignIn(start);
+addEventListener("hashchange", () => (adoptToken() ? location.reload() : navigate()));
+setInterval(() => document.hidden || repaint(), 1000); // ages, and closed cards
+adoptToken();
+navigate();
+start();

@@ -1,0 +1,82 @@
+// Says what has become of a question, and of this page's answer to it.
+
+import { readChoices, takesCommand } from "./prompt.mjs";
+import { endingOf } from "./questions.mjs";
+import { relay } from "./rows.mjs";
+import { record, text } from "./wire.mjs";
+
+/** @import {Ending, Question} from "./questions.mjs" */
+/** @import {AgentEvent} from "./wire.mjs" */
+/** @typedef {{tone: "good" | "warn" | "pending" | "plain", text: string}} Outcome */
+
+export const respond = "control.attention.respond";
+
+/** Returns the label of the chosen option, if there is one. @param {AgentEvent} asked @param {AgentEvent | undefined} answer */
+function chosen(asked, answer) {
+	const id = text(record(answer?.data?.answer).option);
+	return readChoices(asked.data?.options).find((option) => option.id === id)?.label ?? id;
+}
+
+/** Describes an ending without regard to this page's answer. It is empty if there is none. @param {AgentEvent} asked @param {Ending} ending */
+export function describeEnding(asked, ending) {
+	const answered = ending["attention.answered"];
+	const resolution = ending["attention.resolved"]?.data?.resolution;
+	if (answered || resolution === "answered") {
+		const [by, option] = [text(answered?.data?.by), chosen(asked, answered)];
+		const where = by === "board" ? " on a board" : by && ` by ${by}`;
+		return `Answered${where}${option && `: ${option}`}`;
+	}
+	if (ending["attention.timeout"]) return "Timed out without an answer";
+	if (resolution === "auto") return "Decided automatically";
+	return ending["attention.resolved"] ? "Dismissed, or settled in the agent’s window" : "";
+}
+
+/** Returns this page's command that the agent took as the answer. @param {Question} question @param {Ending} ending */
+function winner({ attempts }, ending) {
+	const answered = ending["attention.answered"];
+	const named = attempts.find(({ event }) => event.id === answered?.cause || event.id === ending["attention.resolved"]?.cause);
+	if (named || answered?.data?.via === "oob") return named;
+	// Not every agent names the command as the cause.
+	const namesAnother = answered?.cause && answered.cause !== answered.subject;
+	return namesAnother ? undefined : attempts.find(({ state }) => state === "accepted");
+}
+
+/** @param {Question} question @returns {Outcome} */
+function closed(question) {
+	const ending = endingOf(question.event);
+	const resolved = ending["attention.resolved"];
+	const isAnswered = ending["attention.answered"] || resolved?.data?.resolution === "answered";
+	const words = `${describeEnding(question.event, ending) || "No longer open"}.`;
+	const mine = winner(question, ending);
+	const isEffective = resolved && (resolved.data?.resolution ?? "answered") === "answered";
+	if (mine && isEffective) {
+		const option = chosen(question.event, mine.event);
+		return { tone: "good", text: `Your answer has taken effect${option && `: ${option}`}.` };
+	}
+	if (mine && !resolved && !ending["attention.timeout"]) return accepted;
+	if (isAnswered && !mine) return { tone: question.attempts.length ? "warn" : "plain", text: `Somebody else was first. ${words}` };
+	if (!question.attempts.length) return { tone: "plain", text: words };
+	return { tone: "warn", text: resolved || ending["attention.timeout"] ? `Closed before your answer was used. ${words}` : `${words} The agent has not said how it ended.` };
+}
+
+/** @type {Outcome} */
+const accepted = { tone: "pending", text: "Accepted. Waiting for the agent to act…" };
+
+/** Says why this page cannot answer an open question, if so. @param {Question} question */
+function obstacle({ event, row }) {
+	if (!takesCommand(event)) return "Answer in the agent’s terminal.";
+	if (!relay.mayControl) return "Waiting for an answer.";
+	if (!event.data) return "The question cannot be shown here. Answer in the agent’s terminal.";
+	if (!row.connected) return "The agent is not connected, so it cannot take an answer.";
+	return row.commands && !row.commands.includes(respond) ? "This agent takes no answers from here." : "";
+}
+
+/** Returns what a card shows in place of its buttons, if anything. @param {Question} question @returns {Outcome | undefined} */
+export function outcomeOf(question) {
+	if (question.closedAt) return closed(question);
+	const state = question.attempts.at(-1)?.state;
+	if (state === "sending") return { tone: "pending", text: "Sending…" };
+	if (state === "accepted") return accepted;
+	const why = obstacle(question);
+	return why ? { tone: "plain", text: why } : undefined;
+}

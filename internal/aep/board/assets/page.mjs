@@ -1,0 +1,90 @@
+// Chooses what the page shows, and draws all of it.
+
+import { addressed } from "./address.mjs";
+import { find, setText } from "./dom.mjs";
+import { showFleet } from "./fleet.mjs";
+import { clock } from "./format.mjs";
+import { follow, past } from "./history.mjs";
+import { showInbox } from "./inbox.mjs";
+import { paintNow } from "./paint.mjs";
+import { questions, syncQuestions } from "./questions.mjs";
+import { relay, rows } from "./rows.mjs";
+import { fateOf, showSession } from "./session.mjs";
+import { steadily } from "./steady.mjs";
+import { number } from "./words.mjs";
+
+/** @type {Record<string, string[]>} the sections of each view */
+const views = { loading: [], "sign-in": [], empty: ["empty"], fleet: ["inbox", "fleet"], session: ["session", "inbox", "timeline"] };
+const sections = new Set(Object.values(views).flat());
+
+let lostAt = 0;
+let lostBecause = "";
+let fleetScroll = 0;
+
+/** Shows that the connection is lost, until a snapshot is complete. @param {string} reason */
+export function markLost(reason) {
+	lostAt ||= Date.now();
+	lostBecause = reason;
+	relay.live = false;
+	paintNow();
+}
+
+function currentView() {
+	if (!find("#sign-in").hidden) return "sign-in";
+	if (!relay.loaded) return "loading";
+	if (past) return "session";
+	return rows.size + questions.size > 0 ? "fleet" : "empty";
+}
+
+export function drawPage() {
+	syncQuestions();
+	const view = currentView();
+	if (relay.live || view === "sign-in") lostAt = 0;
+	steadily(() => {
+		document.body.dataset.view = view;
+		document.body.classList.toggle("wall", relay.loaded && !relay.mayControl && !relay.open);
+		showStatus(view);
+		for (const id of sections) find(`#${id}`).hidden = !views[view].includes(id);
+		find("#open-relay").hidden = !relay.open || view === "sign-in";
+		find("#empty-token").hidden = relay.open;
+		const place = addressed();
+		if (past && view === "session") showSession(past);
+		const linked = showInbox(place);
+		setText(find("#inbox-gone"), past && place?.question && !linked ? fateOf(past, place.question) : "");
+		if (view === "fleet") showFleet();
+	});
+}
+
+/** @param {string} view */
+function showStatus(view) {
+	const connection = relay.live ? "live" : lostAt ? "lost" : "connecting";
+	const open = [...rows.values()].reduce((sum, row) => sum + (row.open_questions ?? 0), 0);
+	const words = { live: relay.mayControl ? "Live" : "Live · view only", lost: "Disconnected", connecting: "Connecting" };
+	const what = relay.loaded ? `Connection lost at ${clock(lostAt)}. What you see is out of date.` : "The relay cannot be reached.";
+	document.body.dataset.connection = connection;
+	document.title = `${open && relay.live ? `(${open}) ` : ""}${lostAt ? "Disconnected · " : ""}Sluice`;
+	setText(find("#status"), view === "sign-in" ? "" : words[connection]);
+	setText(find("#lost"), lostAt ? `${lostBecause || what} Reconnecting…` : "");
+	setText(find("#to-inbox b"), number(open));
+	setText(find("#to-fleet b"), number(rows.size));
+	find("#to-inbox").classList.toggle("waiting", open > 0);
+}
+
+/** Shows what the address names. The focus goes to a heading, never to an answer. */
+export function navigate() {
+	const place = addressed();
+	if (!past) fleetScroll = scrollY;
+	follow(place);
+	paintNow();
+	scrollTo(0, place ? 0 : fleetScroll);
+	if (relay.loaded) find(place ? "#session-title" : "#inbox-title").focus({ preventScroll: true });
+}
+
+for (const id of ["inbox", "fleet"]) {
+	find(`#to-${id}`).onclick = () => {
+		find(`#${id}`).scrollIntoView();
+		find(`#${id}-title`).focus({ preventScroll: true });
+	};
+}
+for (const element of document.querySelectorAll(".relay-url")) setText(element, new URL(".", location.href).href.replace(/\/$/, ""));
+history.scrollRestoration = "manual";

@@ -1,0 +1,107 @@
+// The questions of the inbox, in the order in which the page first saw them.
+// Rows say whether a question is open. Events say how it ended.
+
+import { sessionEvents } from "./api.mjs";
+import { noteEffect } from "./commands.mjs";
+import { announce, repaint } from "./paint.mjs";
+import { readPrompt } from "./prompt.mjs";
+import { rows } from "./rows.mjs";
+import { keyOf, placeKey, remember } from "./wire.mjs";
+import { count, nameOf } from "./words.mjs";
+
+/** @import {Command} from "./commands.mjs" */
+/** @import {AgentEvent, Row} from "./wire.mjs" */
+
+/**
+ * @typedef {object} Question
+ * @property {string} key
+ * @property {AgentEvent} event
+ * @property {Row} row its session, as last seen
+ * @property {number} closedAt by performance.now(); 0 while it is open
+ * @property {Command[]} attempts this page's latest answers
+ * @property {boolean} [lookedUp] its ending has been requested
+ */
+
+/** @typedef {Partial<Record<string, AgentEvent>>} Ending The events that end a question, by type. */
+
+export const endingTypes = ["attention.answered", "attention.resolved", "attention.timeout"];
+const maxEndings = 2000;
+const maxPromptLength = 65_536;
+const endingWithin = 1500;
+
+/** @type {Map<string, Question>} */
+export const questions = new Map();
+/** @type {Map<string, Ending>} */
+const endings = new Map();
+
+/** @param {AgentEvent} asked @returns {Ending} */
+export const endingOf = (asked) => endings.get(keyOf(asked.session, asked.id)) ?? {};
+
+/** Takes any event, and keeps it if it ends a question. @param {AgentEvent} event */
+export function noteEnding(event) {
+	if (!endingTypes.includes(event.type)) return;
+	const key = keyOf(event.session, event.subject);
+	remember(endings, key, { [event.type]: event, ...endings.get(key) }, maxEndings);
+	repaint();
+}
+
+/** Brings the questions up to date with the rows. */
+export function syncQuestions() {
+	const listed = new Set();
+	/** @type {Question[]} */
+	const fresh = [];
+	for (const row of rows.values()) {
+		for (const event of row.questions ?? []) {
+			if (!event) continue;
+			const key = keyOf(row.fleet, row.session, event.id);
+			if (!questions.has(key) && !listed.has(key)) fresh.push({ key, event, row, closedAt: 0, attempts: [] });
+			listed.add(key);
+		}
+	}
+	for (const question of questions.values()) update(question, listed.has(question.key));
+	fresh.sort((a, b) => Date.parse(a.event.time) - Date.parse(b.event.time) || 0);
+	for (const question of fresh) {
+		questions.set(question.key, question);
+		if (!question.event.data) void fetchText(question);
+	}
+	if (fresh.length > 1) announce(count(fresh.length, "new question"));
+	else if (fresh.length) announce(`New question from ${fresh[0].row.project || nameOf(fresh[0].row)}: ${readPrompt(fresh[0].event).ask.slice(0, 200)}`);
+}
+
+/** Returns how many open questions a row has no room for. @param {Row | undefined} row */
+export const unlisted = (row) => (row?.open_questions ?? 0) - (row?.questions?.filter(Boolean).length ?? 0);
+
+/** @param {Question} question @param {boolean} isListed */
+function update(question, isListed) {
+	const row = rows.get(placeKey(question.row));
+	const ending = endingOf(question.event);
+	const hasEnded = Object.keys(ending).length > 0;
+	question.row = row ?? question.row;
+	if (isListed || (unlisted(row) > 0 && !hasEnded)) question.closedAt = 0;
+	else question.closedAt ||= performance.now();
+	const isOverdue = question.closedAt && performance.now() - question.closedAt > endingWithin;
+	if (isOverdue && question.attempts.length && !ending["attention.resolved"]) void fetchEnding(question);
+}
+
+/** Reads a question that is too large for its row (R60). @param {Question} question */
+async function fetchText(question) {
+	const { events } = await matching(question, { id: question.event.id });
+	const whole = events.find((event) => event.data && JSON.stringify(event.data.prompt ?? "").length <= maxPromptLength);
+	if (whole) question.event = whole;
+	repaint();
+}
+
+/** Reads an ending that was published while the page was disconnected. @param {Question} question */
+async function fetchEnding(question) {
+	if (question.lookedUp) return;
+	question.lookedUp = true;
+	for (const event of (await matching(question, { subject: question.event.id })).events) {
+		noteEffect(event);
+		noteEnding(event);
+	}
+}
+
+/** Finds no events if the request fails. The card then says what it lacks. @param {Question} question @param {object} filter */
+function matching({ row }, filter) {
+	return sessionEvents(row, { filter: JSON.stringify(filter) }).catch(() => ({ events: /** @type {AgentEvent[]} */ ([]) }));
+}

@@ -1,0 +1,48 @@
+// The fleet as the relay last described it. A snapshot takes effect only when
+// it is complete, so the page never shows half a fleet.
+
+import { placeKey } from "./wire.mjs";
+
+/** @import {Place, Row, Snapshot} from "./wire.mjs" */
+
+/** @type {Map<string, Row>} by placeKey */
+export let rows = new Map();
+/** @type {Map<string, Row> | undefined} */
+let arriving;
+let clockOffset = 0;
+
+/** What this page knows of its relay. */
+export const relay = { loaded: false, live: false, open: false, mayControl: false };
+
+/** Returns the relay's time, because a device's clock may be wrong. */
+export const now = () => Date.now() + clockOffset;
+
+/** @param {Snapshot} snapshot */
+export function beginSnapshot(snapshot) {
+	arriving = new Map();
+	clockOffset = Date.parse(snapshot.now) - Date.now() || 0;
+	relay.open = snapshot.open === true;
+	relay.mayControl = snapshot.may?.includes("control") ?? false;
+}
+
+export function endSnapshot() {
+	rows = arriving ?? rows;
+	arriving = undefined;
+	relay.loaded = relay.live = true;
+}
+
+/** @param {Row} row */
+export const putRow = (row) => (arriving ?? rows).set(placeKey(row), row);
+
+/** @param {Place} place */
+export const removeRow = (place) => (arriving ?? rows).delete(placeKey(place));
+
+/** Reports whether another fleet has a session of this name. Events do not name their fleet. @param {Place} place */
+export const hasNamesake = ({ session, fleet }) => [...rows.values()].some((row) => row.session === session && row.fleet !== fleet);
+
+/** Returns the state to show. "silent" keeps a vanished agent from looking busy. @param {Row} row */
+export function stateOf(row) {
+	if (row.state === "ended" || row.state === "waiting") return row.state;
+	if (!row.heard) return "silent";
+	return row.paused ? "paused" : row.state;
+}

@@ -1,0 +1,96 @@
+// One session: its facts, its controls and its timeline.
+
+import { addressOf } from "./address.mjs";
+import { byIndex, find, renderList, setText } from "./dom.mjs";
+import { fold } from "./entries.mjs";
+import { showState } from "./fleet.mjs";
+import { clock, format } from "./format.mjs";
+import { inOrder, load } from "./history.mjs";
+import { rows, stateOf } from "./rows.mjs";
+import { showSteering } from "./steer.mjs";
+import { spending } from "./usage.mjs";
+import { keyOf, placeKey } from "./wire.mjs";
+import { age, nameOf } from "./words.mjs";
+
+/** @import {Entry} from "./entries.mjs" */
+/** @import {History} from "./history.mjs" */
+/** @import {AgentEvent, Place, Row} from "./wire.mjs" */
+
+/** @type {AgentEvent[] | undefined} */
+let drawn;
+/** @type {Entry[]} */
+let entries = [];
+
+/** @param {History} past */
+export function showSession(past) {
+	const row = rows.get(placeKey(past.place));
+	if (drawn !== inOrder(past)) {
+		drawn = inOrder(past);
+		entries = fold(drawn);
+		renderList(find("#entries"), "entry", entries.toReversed(), ({ event }) => keyOf(event.source, event.id), (item, entry) => showEntry(item, entry, past.place));
+	}
+	setText(find("#session-title"), row ? nameOf(row) : past.place.session);
+	showState(find("#session-state"), row ? stateOf(row) : "not listed", row && age(row.since));
+	showFacts(past.place, row);
+	showSteering(row, entries);
+	setText(find("#timeline-note"), noteOf(past));
+
+	const earlier = find("#earlier");
+	const isOffered = past.error !== "" || (past.next !== undefined && !past.full);
+	if (!isOffered && document.activeElement === earlier) find("#timeline-title").focus({ preventScroll: true });
+	earlier.hidden = !isOffered;
+	setText(earlier, past.error ? "Try again" : "Show earlier");
+	earlier.onclick = () => past.loading || load(past.next);
+}
+
+/** Says what became of a question that is not in the inbox. @param {History} past @param {string} id */
+export function fateOf(past, id) {
+	const asked = entries.find(({ kind, event }) => kind === "asked" && event.id === id);
+	if (past.loading && !asked) return "";
+	if (asked?.tone === "open") return "The linked question is further down, on the timeline.";
+	return `The linked question is no longer open.${asked?.how ? ` ${asked.how}.` : ""}`;
+}
+
+/** @param {History} past */
+function noteOf({ error, full, loading, events }) {
+	if (error) return `The events could not be read: ${error}`;
+	if (full) return "For earlier events, run sluice timeline.";
+	if (events.size) return "";
+	return loading ? "Loading…" : "The relay holds no events of this session.";
+}
+
+/** Sets the session that a link leads to, or makes it plain text. @param {HTMLElement} link @param {Place} place @param {string} [session] */
+function linkTo(link, { fleet }, session) {
+	if (session) link.setAttribute("href", addressOf({ session, fleet }));
+	else link.removeAttribute("href");
+}
+
+/** @param {Place} place @param {Row | undefined} row */
+function showFacts(place, row) {
+	const { cost, tokens } = spending(row ? [row] : []);
+	const facts = Object.entries({
+		Project: row?.project, Fleet: place.fleet, Person: row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
+		Cost: cost, Tokens: tokens, Parent: row?.parent, Session: row?.label && row.session,
+		Contact: row && row.state !== "ended" && (row.heard ? !row.connected && "takes no commands" : "not heard from"),
+	}).filter(([, value]) => value);
+	renderList(find("#facts"), "fact", facts, byIndex, (element, [name, value]) => {
+		setText(find("dt", element), name);
+		setText(find("a", element), String(value));
+		linkTo(find("a", element), place, name === "Parent" ? row?.parent : undefined);
+	});
+}
+
+/** @param {HTMLElement} item @param {Entry} entry @param {Place} place */
+function showEntry(item, { event, kind, what, how = "", tone, detail, child }, place) {
+	const time = Date.parse(event.time);
+	item.className = `${kind} ${tone ?? ""}`;
+	if (!item.dataset.dated) {
+		item.dataset.dated = "true";
+		setText(find("time", item), Number.isNaN(time) ? "" : clock(time));
+		find("time", item).title = format(time, "time");
+	}
+	setText(find(".what", item), what);
+	linkTo(find(".what", item), place, child === place.session ? undefined : child);
+	setText(find(".how", item), how);
+	setText(find(".detail", item), detail);
+}

@@ -1,0 +1,74 @@
+// Keeps a moving list from putting another question under a finger. Closed
+// cards stay while the user may be aiming, and a card that has just moved or
+// appeared ignores clicks. A key goes to the focus, which moves with its card.
+
+import { children, find } from "./dom.mjs";
+
+const settleTime = 700; // longer than a person needs to notice a change
+const touchHold = 4000;
+const tolerance = 6; // pixels
+
+const list = find("#questions");
+/** @type {WeakMap<Element, number>} when each card takes clicks again */
+const settledAt = new WeakMap();
+/** @type {{x: number, y: number} | undefined} */
+let mouse;
+let touchedAt = -Infinity;
+let pressedAt = 0;
+
+/** Makes a card ignore clicks for a moment. @param {HTMLElement} card */
+export function unsettle(card) {
+	const until = performance.now() + settleTime;
+	/** @param {string | null} value */
+	const mark = (value) => card.querySelectorAll("button").forEach((button) => (button.ariaDisabled = value));
+	settledAt.set(card, until);
+	mark("true");
+	setTimeout(() => settledAt.get(card) === until && mark(null), settleTime);
+}
+
+/** @param {Element} element */
+export function isOnScreen(element) {
+	const { top, bottom, height } = element.getBoundingClientRect();
+	return height > 0 && bottom > 0 && top < innerHeight;
+}
+
+/** Reports whether removing a card could move something that the user is about to press. @param {Element} card */
+export function isHeld(card) {
+	const { top } = card.getBoundingClientRect();
+	if (top > innerHeight) return false;
+	const all = list.getBoundingClientRect();
+	const isPointedAt = mouse && mouse.x >= all.left && mouse.x <= all.right && mouse.y >= top && mouse.y <= all.bottom;
+	return isPointedAt || performance.now() - touchedAt < touchHold;
+}
+
+/** Runs a redraw, and unsettles the cards whose buttons it has moved on the screen. @param {() => void} draw */
+export function steadily(draw) {
+	/** @param {HTMLElement} card */
+	const place = (card) => find(".foot", card).getBoundingClientRect();
+	const before = new Map(children(list).map((card) => [card, place(card)]));
+	draw();
+	for (const card of children(list)) {
+		const [was, is] = [before.get(card), place(card)];
+		const hasMoved = !was || Math.abs(was.top - is.top) > tolerance || Math.abs(was.left - is.left) > tolerance;
+		if (hasMoved && isOnScreen(card)) unsettle(card);
+	}
+}
+
+/** @param {PointerEvent} event */
+function track(event) {
+	if (event.pointerType === "mouse") mouse = { x: event.clientX, y: event.clientY };
+	else touchedAt = performance.now();
+	if (event.type === "pointerdown") pressedAt = performance.now();
+}
+addEventListener("pointerdown", track);
+addEventListener("pointermove", track);
+addEventListener("touchmove", () => (touchedAt = performance.now()), { passive: true });
+document.documentElement.addEventListener("pointerleave", () => (mouse = undefined));
+
+list.addEventListener("click", (event) => {
+	const card = event.target instanceof Element ? event.target.closest("button")?.closest(".question") : null;
+	const byPointer = event.detail > 0;
+	if (!card || !byPointer || pressedAt >= (settledAt.get(card) ?? 0)) return;
+	event.preventDefault();
+	event.stopPropagation();
+}, { capture: true });

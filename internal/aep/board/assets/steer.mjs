@@ -1,0 +1,86 @@
+// Stop, pause and say, where the agent accepts them and the token may.
+
+import { problemOf, sendCommand } from "./commands.mjs";
+import { find, setText } from "./dom.mjs";
+import { repaint } from "./paint.mjs";
+import { relay } from "./rows.mjs";
+import { placeKey, text } from "./wire.mjs";
+
+/** @import {Command} from "./commands.mjs" */
+/** @import {Entry} from "./entries.mjs" */
+/** @import {Row} from "./wire.mjs" */
+
+const effects = new Map([["control.cancel", "Stopped."], ["control.pause", "Paused."], ["control.resume", "Resumed."]]);
+const message = /** @type {HTMLInputElement} */ (find("#say-text"));
+/** @type {WeakSet<Command>} refused messages that are back in the field */
+const restored = new WeakSet();
+
+let shown = ""; // the session that the controls belong to
+/** @type {Command | undefined} */
+let latest;
+
+/** @param {Command} command */
+function progressOf(command) {
+	const { state, outcome, event } = command;
+	if (outcome?.type.endsWith(".instruction.dropped")) return `The message was dropped: ${text(outcome.data?.reason) || "no reason was given"}.`;
+	if (outcome) return effects.get(event.type) ?? "Delivered.";
+	return problemOf(command) || (state === "sending" ? "Sending…" : "Accepted. Waiting for the agent to act…");
+}
+
+/** @param {string} selector @param {boolean} isShown */
+function offer(selector, isShown) {
+	const element = find(selector);
+	if (!isShown && element.contains(document.activeElement)) find("#session-title").focus({ preventScroll: true });
+	element.hidden = !isShown;
+}
+
+/** @param {Row | undefined} row @param {Entry[]} entries */
+export function showSteering(row, entries) {
+	const key = row ? placeKey(row) : "";
+	if (key !== shown) {
+		[shown, latest, message.value] = [key, undefined, ""];
+		offer("#ending", false);
+	}
+	const accepted = (relay.mayControl && row?.connected && row.state !== "ended" && row.commands) || [];
+	const toggle = row?.paused ? "control.resume" : "control.pause";
+	const say = accepted.find((type) => /^x\.[^.]+\.control\.instruct$/.test(type));
+	offer("#pause", accepted.includes(toggle));
+	offer("#stop", accepted.includes("control.cancel"));
+	offer("#say", say !== undefined);
+	offer("#steer", accepted.includes(toggle) || accepted.includes("control.cancel") || say !== undefined);
+	for (const button of find("#steer").querySelectorAll("button")) button.disabled = !relay.live;
+	setText(find("#pause"), row?.paused ? "Resume" : "Pause");
+	setText(find("#steer-result"), latest ? progressOf(latest) : "");
+	find("#steer-result").classList.toggle("error", problemOf(latest) !== "");
+	if (!row) return;
+
+	/** @param {string} type @param {object} [fields] */
+	const command = (type, fields) => {
+		latest = sendCommand(type, { session: row.session, ...fields });
+		offer("#ending", false);
+	};
+	find("#pause").onclick = () => command(toggle);
+	find("#end").onclick = () => command("control.cancel", { data: { scope: "session" } });
+	find("#stop").onclick = () => {
+		// Naming the run of a subagent that has outlived it stops that subagent.
+		const run = row.run ?? entries.findLast(({ kind, tone }) => kind === "subagent" && tone === "open")?.event.run;
+		if (run) return command("control.cancel", { run, data: { scope: "run" } });
+		offer("#ending", true);
+		find("#end-cancel").focus();
+	};
+	find("#say").onsubmit = (event) => {
+		event.preventDefault();
+		if (say && message.value.trim()) command(say, { capture: "redacted", data: { text: message.value } });
+		message.value = "";
+	};
+	if (latest?.state === "refused" && latest.event.type === say && !restored.has(latest)) {
+		restored.add(latest);
+		message.value ||= text(latest.event.data?.text);
+	}
+}
+
+find("#end-cancel").onclick = () => {
+	find("#stop").focus();
+	offer("#ending", false);
+	repaint();
+};

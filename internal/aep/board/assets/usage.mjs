@@ -1,0 +1,23 @@
+// Adds up tokens and cost as the agents report them. There are no exchange
+// rates, so each currency has its own sum.
+
+import { money, short } from "./words.mjs";
+
+/** @import {Row} from "./wire.mjs" */
+/** @typedef {{tokens: string, cost: string, weight: number}} Spending Weight is for sorting and bars only. */
+
+/** @param {Iterable<Row>} rows @returns {Spending} */
+export function spending(rows) {
+	/** @type {Map<string, number>} */
+	const costs = new Map();
+	let tokens = 0;
+	let weight = 0;
+	for (const { usage } of rows) {
+		const { input_tokens = 0, output_tokens = 0, cost = 0, currency = "" } = usage ?? {};
+		tokens += input_tokens + output_tokens;
+		weight += cost;
+		if (cost > 0) costs.set(currency, (costs.get(currency) ?? 0) + cost);
+	}
+	const cost = [...costs].sort((a, b) => b[1] - a[1]).map(([currency, amount]) => money(amount, currency)).join(" + ");
+	return { tokens: tokens ? short(tokens) : "", cost, weight };
+}

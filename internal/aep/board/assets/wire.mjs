@@ -1,0 +1,72 @@
+// The shapes of what the relay sends. It does not check an event's data, so
+// all of that is read through the guards below.
+
+/**
+ * @typedef {object} AgentEvent
+ * @property {string} id
+ * @property {string} type
+ * @property {string} time
+ * @property {string} source
+ * @property {string} agent
+ * @property {string} [session]
+ * @property {string} [run]
+ * @property {string} [subject]
+ * @property {string} [cause]
+ * @property {string} [severity]
+ * @property {number} [epoch]
+ * @property {number} [seq]
+ * @property {Record<string, unknown>} [data]
+ */
+
+/** @typedef {{session: string, fleet?: string}} Place A session's name is unique only within its fleet. */
+/** @typedef {{input_tokens?: number, output_tokens?: number, cost?: number, currency?: string}} Usage */
+
+/**
+ * @typedef {object} Row
+ * @property {string} session
+ * @property {string} [fleet]
+ * @property {string} agent
+ * @property {string} state
+ * @property {string} since
+ * @property {boolean} heard
+ * @property {boolean} [connected]
+ * @property {boolean} [paused]
+ * @property {string} [project]
+ * @property {string} [label]
+ * @property {string} [host]
+ * @property {string} [person]
+ * @property {string} [run]
+ * @property {string} [tool]
+ * @property {string} [parent]
+ * @property {string[]} [commands]
+ * @property {Usage} [usage]
+ * @property {number} [open_questions]
+ * @property {(AgentEvent | null)[]} [questions]
+ */
+
+/** @typedef {{type: string, now: string, may?: string[], open?: boolean}} Snapshot */
+/** @typedef {{type: string, code: string, id?: string, cause?: string, detail?: string}} Refusal */
+
+/** @param {unknown} value */
+export const text = (value) => (typeof value === "string" ? value : "");
+
+/** @param {unknown} value @returns {unknown[]} */
+export const list = (value) => (Array.isArray(value) ? value : []);
+
+/** @param {unknown} value */
+export const record = (value) => /** @type {Record<string, unknown>} */ (value && typeof value === "object" ? value : {});
+
+/** Joins names into a key for a Map. @param {(string | undefined)[]} names */
+export const keyOf = (...names) => JSON.stringify(names.map((name) => name ?? ""));
+
+/** @param {Place} place */
+export const placeKey = (place) => keyOf(place.fleet, place.session);
+
+/**
+ * Sets an entry, and drops the oldest one beyond the limit.
+ * @template T @param {Map<string, T>} map @param {string} key @param {T} value @param {number} limit
+ */
+export function remember(map, key, value, limit) {
+	map.set(key, value);
+	if (map.size > limit) map.delete(map.keys().next().value ?? "");
+}

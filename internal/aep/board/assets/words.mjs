@@ -1,0 +1,52 @@
+// Turns the board's numbers and names into text.
+
+import { now } from "./rows.mjs";
+
+/** @import {Row} from "./wire.mjs" */
+
+const whole = new Intl.NumberFormat("en");
+const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
+const cents = new Intl.NumberFormat("en", { minimumFractionDigits: 2, maximumFractionDigits: 2 });
+const symbols = new Map([["USD", "$"], ["EUR", "€"], ["GBP", "£"]]);
+
+/** @param {number} n */
+export const number = (n) => whole.format(n);
+
+/** @param {number} n */
+export const short = (n) => compact.format(n);
+
+/** @param {number} n @param {string} noun */
+export const count = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+
+/** @param {string} word */
+export const capital = (word) => word.charAt(0).toUpperCase() + word.slice(1);
+
+/** Joins the parts that are not empty. @param {(string | false | 0 | undefined)[]} parts */
+export const joined = (...parts) => parts.filter(Boolean).join(" · ");
+
+/** @param {number} amount @param {string} currency */
+export function money(amount, currency) {
+	const symbol = symbols.get(currency);
+	const digits = cents.format(Math.max(amount, 0.01));
+	return (amount < 0.005 ? "<" : "") + (symbol ? symbol + digits : `${digits} ${currency}`.trim());
+}
+
+/** Returns a duration in its largest unit. @param {number} milliseconds */
+export function span(milliseconds) {
+	const s = Math.max(Math.floor(milliseconds / 1000), 0);
+	if (s < 60) return `${s} s`;
+	if (s < 3600) return `${Math.floor(s / 60)} min`;
+	return s < 172800 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} d`;
+}
+
+/** Returns the time since a timestamp, or nothing if it is unreadable. @param {string} time */
+export function age(time) {
+	const then = Date.parse(time);
+	return Number.isNaN(then) ? "" : span(now() - then);
+}
+
+/** @param {Row} row */
+export const nameOf = (row) => row.label || row.session;
+
+/** Says who runs a session, and where. @param {Row} row */
+export const ownerOf = (row) => joined(row.person, row.host, row.agent);
