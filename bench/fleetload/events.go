@@ -74,7 +74,7 @@ func patternOf(text []byte) (pattern []byte, lane uint8, err error) {
 			return nil, 0, err
 		}
 		switch name {
-		case "aep", "id", "source", "agent", "session", "demofleet", "epoch", "seq":
+		case "aep", "id", "source", "agent", "session", "demofleet", "sluiceproject", "sluiceperson", "epoch", "seq":
 			continue
 		}
 		switch v := string(value); {

@@ -29,7 +29,8 @@ const (
 const demoHelp = `Publishes valid events from a fleet of simulated agents. Their sessions have
 runs, steps and tool calls, some slow and some failing. The agents report
 progress, ask questions, delegate to sub-agents, and occasionally fail or
-restart in a new epoch.
+restart in a new epoch. Each belongs to a project, a host and a person, and
+reports tokens and cost.
 
 Run these in two terminals:
 
@@ -44,9 +45,9 @@ Watch only this fleet (demo prints its tag when it starts):
 
    sluice tail --filter '{"demofleet":"7f3a"}'
 
-If the relay and the fleet have a token, the agents obey commands. Some
-questions then wait for your answer until they expire; the status line shows
-how to answer:
+If the relay and the fleet have a token, the agents obey commands. A few
+questions at a time then wait three minutes for your answer. Answer them on
+the board, or as the status line shows:
 
    AEP_TOKEN=secret sluice serve
    AEP_TOKEN=secret sluice demo
@@ -79,7 +80,7 @@ func (a *app) demoCommand() *cli.Command {
 			cmdline.RelayFlags(),
 			&cli.IntFlag{Name: flagDemoAgents, Usage: "`NUMBER` of agents, 1 to " + strconv.Itoa(fleet.MaxAgents), Value: 6},
 			&cli.FloatFlag{
-				Name: flagDemoRate, Value: 5,
+				Name: flagDemoRate, DefaultText: "one for every two agents, at least 5",
 				Usage: "total `RATE` in events per second, at most " + strconv.Itoa(fleet.MaxRate),
 			},
 			&cmdline.DurationFlag{Name: flagDemoDuration, Usage: "stop after this `DURATION`", DefaultText: "until interrupted"},
@@ -112,6 +113,9 @@ func (a *app) runDemo(ctx context.Context, cmd *cli.Command) error {
 		Relay:    relay,
 		Fleet:    fleet.Config{Seed: seed, Agents: cmd.Int(flagDemoAgents), Rate: cmd.Float(flagDemoRate)},
 		Duration: duration, HTTP: cmd.Bool(flagDemoHTTP), Status: a.Stderr,
+	}
+	if !cmd.IsSet(flagDemoRate) {
+		o.Fleet.Rate = max(5, float64(o.Fleet.Agents)/2)
 	}
 	if err := o.Fleet.Validate(); err != nil {
 		return cmdline.UsageError{Err: err}

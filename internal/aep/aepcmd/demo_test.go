@@ -27,7 +27,7 @@ func TestDemo(t *testing.T) {
 	const nobody = "the relay accepted no event: cannot reach the relay: connection refused"
 	f("nobody", env, cmdline.ExitFailed, nobody, "--duration", "1s", "--url", "http://"+relaytest.RefusingAddr(t))
 	f("nobody by POST", env, cmdline.ExitFailed, nobody, "--duration", "1s", "--http", "--url", "http://"+relaytest.RefusingAddr(t))
-	f("too many agents", env, cmdline.ExitUsage, "2000 agents, want 1 to 1000", "--agents", "2000")
+	f("too many agents", env, cmdline.ExitUsage, "6000 agents, want 1 to 5000", "--agents", "6000")
 	f("no rate", env, cmdline.ExitUsage, "0 events a second", "--rate", "0")
 	f("too short", env, cmdline.ExitUsage, "--duration is less than 1s", "--duration", "5ms")
 	f("negative seed", env, cmdline.ExitUsage, "see sluice demo --help", "--seed", "-1")

@@ -51,8 +51,11 @@ func (p *player) status(over bool) {
 	}
 	if w := s.Waiting; w != nil {
 		answer := `--values '{"percent":20}'`
-		if w.Option != "" {
+		switch {
+		case w.Option != "":
 			answer = "--option " + w.Option
+		case w.WantsText:
+			answer = "--text TEXT"
 		}
 		fmt.Fprintf(&b, "; answer with: sluice control respond --session %s --attention %s %s", w.Session, w.ID, answer)
 	}

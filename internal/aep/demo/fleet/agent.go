@@ -22,6 +22,8 @@ type agent struct {
 	name    string
 	source  string
 	profile *profile
+	project *project
+	person  string
 	level   level
 
 	rng   *rand.Rand
@@ -53,23 +55,25 @@ type agent struct {
 
 // task is a planned event.
 type task struct {
-	wait     float64 // seconds at scale 1, after the event before
-	question bool    // scripted end of the open question; dropped if a command answers
+	wait     float64       // seconds at scale 1, after the event before
+	at       time.Duration // if not 0, when it is due, whatever the scale
+	question bool          // scripted end of the open question; dropped if a command answers
 	do       func() []byte
 }
 
 // scope is a session and what is open in it.
 type scope struct {
-	name       string
-	open       bool // started and not ended
-	epoch, seq uint64
-	began      time.Duration
-	runs       int
-	run, step  string // open ones, "" if none
-	runBegan   time.Duration
-	runID      string // id of the event that started the run
-	last       string // id of the last event
-	trace      string // trace id of the run
+	name          string
+	open          bool // started and not ended
+	epoch, seq    uint64
+	began         time.Duration
+	runs          int
+	run, step     string // open ones, "" if none
+	runBegan      time.Duration
+	runID         string // id of the event that started the run
+	last          string // id of the last event
+	trace         string // trace id of the run
+	input, output int    // tokens of the run so far
 }
 
 func newAgent(f *Fleet, index int) *agent {
@@ -80,8 +84,15 @@ func newAgent(f *Fleet, index int) *agent {
 		rng:  rand.New(rand.NewPCG(f.cfg.Seed, uint64(index))),
 		acks: map[string][]byte{},
 	}
-	a.source = "aep://demo-host/agent/" + a.name
-	a.level = []level{levelRedacted, levelFull, levelMetadata}[index%3]
+	// Two agents in a row share a project, and a person works on one project.
+	team := index / 2 % min(len(projects), 3+f.cfg.Agents/25)
+	a.project, a.person = &projects[team], people[(team+index/len(projects)%2*len(projects))%len(people)]
+	host := a.person + "-laptop"
+	if p.onServer {
+		host = fmt.Sprint("build-", 1+index/len(profiles)%8)
+	}
+	a.source = "aep://" + host + "/agent/" + a.name
+	a.level = []level{levelRedacted, levelFull, levelRedacted, levelRedacted, levelFull, levelMetadata}[index%6]
 	a.fresh = true
 	a.add(0.3*float64(index%16), func() []byte { return a.presence("online") })
 	a.schedule()
@@ -122,6 +133,8 @@ func (a *agent) schedule() {
 		a.due = a.now
 	case a.held || len(a.plan) == 0:
 		a.due = never
+	case a.plan[0].at != 0:
+		a.due = max(a.now, a.plan[0].at)
 	default:
 		seconds := a.plan[0].wait * a.fleet.scale * (0.6 + 0.8*a.rng.Float64())
 		a.due = a.now + time.Duration(min(seconds, 3600)*float64(time.Second))

@@ -4,14 +4,17 @@ import (
 	"encoding/json"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// Timeouts of questions, in seconds at scale 1. Those left to commands must
-// give a human time to read and answer.
 const (
-	commandWindow = 45
-	otherWindow   = 20
+	// userWindow is how long a question waits for the user, whatever the scale.
+	userWindow = 3 * time.Minute
+	// otherWindow is the timeout of other questions, in seconds at scale 1.
+	otherWindow = 20
 )
 
 // question is an open attention request of an agent.
@@ -20,12 +23,14 @@ type question struct {
 	id        string // of the request
 	at        time.Duration
 	kind      string
-	options   []string // ids of what may be chosen, nil for a form
+	options   []string // ids of what may be chosen, nil for a form or free text
 	allow     string   // the option that lets the agent go on
-	byCommand bool     // only a command can answer it
+	byCommand bool     // it waits for the user
 	answered  bool     // the answer is published; the resolution is still due
 	granted   *bool    // set by the answer
 }
+
+func (q *question) wantsText() bool { return q.kind != "form" && q.options == nil }
 
 type answer struct {
 	Option string                     `json:"option"`
@@ -34,12 +39,16 @@ type answer struct {
 }
 
 // field is an input of a form.
-type field struct{ id, kind, label string }
+type field struct {
+	id, kind, label string
+	choices         [][2]string // of a select: id and label
+}
 
 var form = []field{
-	{"staged", "boolean", "Deploy to staging first?"},
-	{"percent", "number", "What percentage of the hosts?"},
-	{"note", "string", "A note for the log"},
+	{"region", "select", "Which region goes first?", [][2]string{{"eu", "Europe"}, {"us", "North America"}, {"ap", "Asia-Pacific"}}},
+	{"staged", "boolean", "Deploy to staging first?", nil},
+	{"percent", "number", "What percentage of the hosts?", nil},
+	{"note", "string", "A note for the log", nil},
 }
 
 // planPermission calls a guarded tool, mostly after a human was asked.
@@ -50,7 +59,12 @@ func (a *agent) planPermission(s *scope, t tool) {
 	}
 	granted := new(bool)
 	options := [][2]string{{"allow", "Allow"}, {"deny", "Deny"}}
-	a.ask(s, "permission", t.name, "Permission requested: "+t.name+" "+pick(a, t.values), options, granted)
+	i := a.rng.IntN(len(t.values))
+	a.ask(s, "permission", t.name, aep.Prompt{
+		Before: "Permission requested: " + t.name + " — ", Command: t.values[i], After: " (" + t.reasons[i] + ")",
+		Incomplete: strings.HasSuffix(t.values[i], cutMark),
+	}, options, granted)
+	t.values = t.values[i : i+1]
 	a.add(0.3, func() []byte {
 		if !*granted {
 			return a.denied(s, t, "user_setting")
@@ -64,51 +78,52 @@ func (a *agent) planPermission(s *scope, t tool) {
 // planQuestion plans a request other than for permission.
 func (a *agent) planQuestion(s *scope) {
 	if a.chance(0.3) {
-		a.ask(s, "form", "rollout", "How shall I roll this out?", nil, new(bool))
+		a.ask(s, "form", "rollout", aep.Prompt{Before: "How shall I roll this out?"}, nil, new(bool))
 		return
 	}
 	q := pick(a, questions)
-	a.ask(s, q.kind, q.subject, q.prompt, q.options, new(bool))
+	a.ask(s, q.kind, q.subject, aep.Prompt{Before: q.prompt}, q.options, new(bool))
 }
 
 // ask plans a request, and how it ends if no command answers it.
-func (a *agent) ask(s *scope, kind, subject, prompt string, options [][2]string, granted *bool) {
-	byCommand := a.fleet.cfg.Control && a.chance(0.5)
-	window, expires := float64(otherWindow), byCommand || a.chance(0.2)
-	if byCommand {
-		window = commandWindow
-	}
+func (a *agent) ask(s *scope, kind, subject string, prompt aep.Prompt, options [][2]string, granted *bool) {
 	a.add(1, func() []byte {
+		byCommand := a.fleet.cfg.Control
+		// The user gets a few questions that stay, and only ones that say what they want.
+		if byCommand && (a.level < levelRedacted || a.fleet.Stats().Questions >= a.fleet.maxAsking) {
+			*granted = true
+			return a.status(s, "an earlier answer covers this", 50, "info")
+		}
 		q := &question{scope: s, at: a.now, kind: kind, byCommand: byCommand, granted: granted}
 		d := data("kind", kind)
-		if a.level >= levelRedacted {
-			d["prompt"] = prompt
-		} else { // structure only (R249)
-			d["prompt"] = a.name + " requests " + kind + ": " + subject
+		if a.level < levelRedacted { // structure only (R249)
+			prompt = aep.Prompt{Before: a.name + " requests " + kind + ": " + subject}
 		}
+		prompt.Put(d)
 		if kind == "form" {
 			d["fields"] = a.fields()
-		} else {
-			d["options"] = a.options(q, options)
+		} else if options != nil {
+			d["options"] = a.choices(options)
+			q.options = idsOf(options)
+			q.allow = q.options[0]
 		}
-		// The actual wait is random, but the announced timeout is fixed.
-		open := time.Duration(window * a.fleet.scale * float64(time.Second))
+		open := time.Duration(otherWindow * a.fleet.scale * float64(time.Second))
+		if d["respond_via"] = []string{"oob"}; byCommand {
+			open, d["respond_via"] = userWindow, []string{"control", "oob"}
+		}
 		d["expires_at"] = a.fleet.base.Add(a.now + open).UTC().Format(time.RFC3339)
-		d["respond_via"] = []string{"oob"}
-		if a.fleet.cfg.Control {
-			d["respond_via"] = []string{"control", "oob"}
-		}
 		b := a.emit(s, "attention.requested", more{subject: subject, severity: "notice", trace: true, cause: s.runID, data: d})
 		q.id, a.question = s.last, q
-		a.insert(a.ending(q, expires, window)...)
+		a.insert(a.ending(q, a.now+open)...)
 		return b
 	})
 }
 
-// ending returns how a question ends without a command.
-func (a *agent) ending(q *question, expires bool, window float64) []task {
-	if expires {
-		return []task{{wait: window, question: true, do: func() []byte {
+// ending returns how a question ends without a command: it expires, or a colleague
+// answers it. A colleague leaves the user nearly all of the time.
+func (a *agent) ending(q *question, expires time.Duration) []task {
+	if a.chance(0.2) {
+		return []task{{at: expires, question: true, do: func() []byte {
 			a.question = nil
 			return a.emit(q.scope, "attention.timeout", more{
 				subject: q.id, severity: "notice", cause: q.id, data: data("after_ms", a.millis(q.at)),
@@ -119,14 +134,20 @@ func (a *agent) ending(q *question, expires bool, window float64) []task {
 	switch {
 	case q.kind == "form":
 		made.Values = map[string]json.RawMessage{"staged": json.RawMessage("true"), "percent": json.RawMessage("20")}
+	case q.wantsText():
+		made.Text = "Autumn"
 	case a.chance(0.75):
 		made.Option = q.allow
 	default:
 		made.Option = q.options[len(q.options)-1]
 	}
+	var at time.Duration
+	if q.byCommand {
+		at = expires - time.Second
+	}
 	answered := ""
 	return []task{
-		{wait: 3 + 5*a.rng.Float64(), question: true, do: func() []byte {
+		{wait: 3 + 5*a.rng.Float64(), at: at, question: true, do: func() []byte {
 			b := a.answered(q, made, "oob", q.id)
 			answered = q.scope.last
 			return b
@@ -162,7 +183,7 @@ func (a *agent) values(in map[string]json.RawMessage) payload {
 	out := payload{}
 	for _, f := range form {
 		raw, present := in[f.id]
-		if present && f.fits(raw) && (f.kind != "string" || a.level >= levelRedacted) {
+		if present && f.fits(raw) && (f.kind == "boolean" || f.kind == "number" || a.level >= levelRedacted) {
 			out[f.id] = raw
 		}
 	}
@@ -176,13 +197,15 @@ func (f field) fits(raw json.RawMessage) bool {
 		return false
 	}
 	kind := ""
-	switch v.(type) {
+	switch v := v.(type) {
 	case bool:
 		kind = "boolean"
 	case float64:
 		kind = "number"
 	case string:
-		kind = "string"
+		if kind = "string"; slices.Contains(idsOf(f.choices), v) {
+			kind = "select"
+		}
 	}
 	return kind == f.kind
 }
@@ -203,20 +226,25 @@ func (a *agent) drop() []byte {
 	return a.resolve("dismissed", a.question.id)
 }
 
-// options returns what may be chosen; labels say nothing at level metadata
+// choices returns what may be chosen; labels say nothing at level metadata
 // (R250).
-func (a *agent) options(q *question, list [][2]string) []payload {
+func (a *agent) choices(list [][2]string) []payload {
 	var out []payload
 	for i, o := range list {
 		label := o[1]
 		if a.level < levelRedacted {
 			label = strconv.Itoa(i + 1)
 		}
-		q.options = append(q.options, o[0])
 		out = append(out, payload{"id": o[0], "label": label})
 	}
-	q.allow = q.options[0]
 	return out
+}
+
+func idsOf(choices [][2]string) (ids []string) {
+	for _, c := range choices {
+		ids = append(ids, c[0])
+	}
+	return ids
 }
 
 func (a *agent) fields() []payload {
@@ -226,7 +254,14 @@ func (a *agent) fields() []payload {
 		if a.level < levelRedacted {
 			label = strconv.Itoa(i + 1)
 		}
-		out = append(out, payload{"id": f.id, "type": f.kind, "label": label})
+		spec := payload{"id": f.id, "type": f.kind, "label": label}
+		switch f.kind {
+		case "select":
+			spec.with("choices", a.choices(f.choices))
+		case "number":
+			spec.with("min", 1).with("max", 100)
+		}
+		out = append(out, spec)
 	}
 	return out
 }
@@ -243,6 +278,10 @@ func (q *question) check(w *answer) string {
 			if raw, present := w.Values[f.id]; present && !f.fits(raw) {
 				return f.id + " must be a " + f.kind
 			}
+		}
+	case q.wantsText():
+		if w.Text == "" {
+			return "the question needs answer.text"
 		}
 	case !slices.Contains(q.options, w.Option):
 		return "answer.option is not one of the options"

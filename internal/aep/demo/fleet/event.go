@@ -39,6 +39,8 @@ type envelope struct {
 	Severity    string  `json:"severity,omitempty"`
 	Capture     string  `json:"capture"`
 	Fleet       string  `json:"demofleet"` // an extension attribute, for filters
+	Project     string  `json:"sluiceproject"`
+	Person      string  `json:"sluiceperson"`
 	Data        payload `json:"data,omitempty"`
 }
 
@@ -75,7 +77,7 @@ func (a *agent) envelope(typ string, m more) *envelope {
 		Type: typ, Subject: m.subject,
 		Time:   a.fleet.base.Add(a.now).UTC().Format("2006-01-02T15:04:05.000Z07:00"),
 		Source: a.source, Agent: a.name, Cause: m.cause, Severity: m.severity,
-		Capture: a.level.String(), Fleet: a.fleet.tag, Data: m.data,
+		Capture: a.level.String(), Fleet: a.fleet.tag, Project: a.project.name, Person: a.person, Data: m.data,
 	}
 	if m.data == nil {
 		// Nothing is captured; some emitters say so.
@@ -145,17 +147,35 @@ func (a *agent) callID() string {
 	return "c" + strconv.Itoa(a.calls)
 }
 
-// usage adds a model's usage counts.
-func (a *agent) usage(p payload) payload {
-	in, out := 200+a.rng.IntN(9000), 20+a.rng.IntN(2500)
-	p["gen_ai.usage.input_tokens"], p["gen_ai.usage.output_tokens"] = in, out
-	if a.chance(0.5) {
-		prompt, completion := float64(in)*3e-6, float64(out)*15e-6
-		p["cost"] = payload{
-			"currency": "USD", "prompt": round(prompt), "completion": round(completion), "total": round(prompt + completion),
-		}
+// usage adds the tokens of one request to a model, and sometimes their cost.
+func (a *agent) usage(s *scope, p payload) payload {
+	in, out := a.request(s)
+	if p.withTokens(in, out); a.chance(0.5) {
+		p["cost"] = a.cost(in, out)
 	}
 	return p
+}
+
+// runUsage adds the totals of a run, which ends with one more request.
+func (a *agent) runUsage(s *scope, p payload) payload {
+	a.request(s)
+	return p.withTokens(s.input, s.output).with("cost", a.cost(s.input, s.output))
+}
+
+// request adds a request's tokens to the run, and returns them.
+func (a *agent) request(s *scope) (in, out int) {
+	in, out = 200+a.rng.IntN(a.project.contextTokens), 20+a.rng.IntN(2500)
+	s.input, s.output = s.input+in, s.output+out
+	return in, out
+}
+
+func (p payload) withTokens(in, out int) payload {
+	return p.with("gen_ai.usage.input_tokens", in).with("gen_ai.usage.output_tokens", out)
+}
+
+func (a *agent) cost(in, out int) payload {
+	prompt, completion := float64(in)*a.profile.price/1e6, float64(out)*5*a.profile.price/1e6
+	return payload{"currency": "USD", "prompt": round(prompt), "completion": round(completion), "total": round(prompt + completion)}
 }
 
 func round(x float64) float64 { return float64(int64(x*1e6+0.5)) / 1e6 }

@@ -10,7 +10,7 @@ import (
 
 // Bounds of a Config.
 const (
-	MaxAgents = 1000
+	MaxAgents = 5000
 	// MaxRate is what a demonstration needs at most; bench/load is for more.
 	MaxRate = 10_000
 )
@@ -32,8 +32,8 @@ type Config struct {
 	Rate float64
 	// Start is the clock's initial time.
 	Start time.Time
-	// Control means that commands can reach the agents; some questions then wait
-	// for the user until they expire. Otherwise agents announce that answers
+	// Control means that commands can reach the agents; a few questions at a time
+	// then wait for the user. Otherwise agents announce that answers
 	// arrive by other means, and most answers are simulated.
 	Control bool
 }
@@ -65,6 +65,8 @@ type Question struct {
 	Session string
 	ID      string // the id of its attention.requested
 	Option  string // the first of the options that may answer it, "" if none
+	// WantsText is true if it has neither options nor a form.
+	WantsText bool
 }
 
 // Stats counts what a fleet did, and what is open.
@@ -90,6 +92,8 @@ type Fleet struct {
 	agents []*agent
 	queue  agentQueue
 
+	maxAsking int // questions that wait for the user at the same time
+
 	events, commands, restarts int64
 }
 
@@ -98,8 +102,13 @@ func New(cfg Config) (*Fleet, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	f := newFleet(cfg, 1)
-	f = newFleet(cfg, float64(cfg.Agents)/cfg.Rate/f.meanPause())
+	// The agents that wait for the user add nothing to the rate.
+	asking := 0
+	if cfg.Control {
+		asking = min((cfg.Agents+1)/2, 3+cfg.Agents/100)
+	}
+	f := newFleet(cfg, float64(max(cfg.Agents-asking, 1))/cfg.Rate/newFleet(cfg, 1).meanPause())
+	f.maxAsking = asking
 	return f, nil
 }
 
@@ -191,7 +200,7 @@ func (f *Fleet) Stats() Stats {
 		s.Questions++
 		if s.Waiting == nil || q.at < since {
 			since = q.at
-			s.Waiting = &Question{Agent: a.name, Session: q.scope.name, ID: q.id, Option: q.allow}
+			s.Waiting = &Question{Agent: a.name, Session: q.scope.name, ID: q.id, Option: q.allow, WantsText: q.wantsText()}
 		}
 	}
 	return s

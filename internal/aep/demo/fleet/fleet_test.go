@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 func newTestFleet(t testing.TB, cfg Config) *Fleet {
@@ -218,6 +221,52 @@ func TestNames(t *testing.T) {
 	}
 	if got := slices.Sorted(maps.Keys(agents)); !slices.Equal(got, []string{"coder-1", "coder-2", "operator-1", "researcher-1", "researcher-2"}) {
 		t.Errorf("agents %v", got)
+	}
+}
+
+// A person has time for each question, and is asked only a few at once.
+func TestQuestionsWaitForTheUser(t *testing.T) {
+	f := newTestFleet(t, Config{Seed: 1, Agents: 200, Rate: 50, Control: true})
+	asked, most, commands := map[string]time.Duration{}, 0, 0
+	for range 12_000 {
+		ev := next(t, f)
+		if !bytes.Contains(ev.Text, []byte(`"type":"attention.`)) {
+			continue
+		}
+		switch e := parse(t, ev.Text); {
+		case e.Type == "attention.requested":
+			asked[e.Session+e.ID], most = ev.At, max(most, f.Stats().Questions)
+			if aep.ReadPrompt(e.Data).Command != "" {
+				commands++
+			}
+		case ev.At-asked[e.Session+e.Subject] < userWindow-time.Second:
+			t.Fatalf("after %v: %s", ev.At-asked[e.Session+e.Subject], e.text)
+		}
+	}
+	if most != 5 || len(asked) <= most || commands == 0 {
+		t.Errorf("%d questions, at most %d at once, %d with a command", len(asked), most, commands)
+	}
+}
+
+// A run's totals cover what its other events have reported.
+func TestRunsReportTheirTotals(t *testing.T) {
+	f := newTestFleet(t, Config{Seed: 1, Agents: 6, Rate: 5})
+	parts, projects := map[string]float64{}, map[string]bool{}
+	for range 1500 {
+		text := next(t, f).Text
+		e := parse(t, text)
+		tokens, _ := e.Data["gen_ai.usage.input_tokens"].(float64)
+		if e.Type != "run.finished" {
+			parts[e.Session+e.Run] += tokens
+			continue
+		}
+		if tokens <= parts[e.Session+e.Run] || e.Data["cost"] == nil {
+			t.Fatalf("after %v tokens: %s", parts[e.Session+e.Run], text)
+		}
+		projects[string(regexp.MustCompile(`"sluiceproject":"[^"]+","sluiceperson":"[^"]+"`).Find(text))] = true
+	}
+	if len(projects) != 3 {
+		t.Errorf("the owners are %v", projects)
 	}
 }
 

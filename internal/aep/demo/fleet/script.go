@@ -6,17 +6,17 @@ import "fmt"
 func (a *agent) planSession() {
 	s := a.newScope()
 	a.main, a.runsWanted = s, 1+a.rng.IntN(3)
-	a.add(2, func() []byte { return a.startSession(s, "", nil) })
+	a.add(2, func() []byte { return a.startSession(s, pick(a, a.profile.labels), "", nil) })
 }
 
-func (a *agent) startSession(s *scope, cause string, parent payload) []byte {
+func (a *agent) startSession(s *scope, label, cause string, parent payload) []byte {
 	s.open, s.began = true, a.now
 	d := data("client", payload{"name": "sluice-demo", "version": "1"}).with("gen_ai.request.model", a.profile.model)
 	if parent != nil {
 		d.with("parent", parent)
 	}
-	a.text(d, "cwd", "/home/demo/"+a.profile.name)
-	return a.emit(s, "session.started", more{cause: cause, data: a.text(d, "label", a.profile.name+" at work")})
+	a.text(d, "cwd", "/home/"+a.person+"/"+a.project.name)
+	return a.emit(s, "session.started", more{cause: cause, data: a.text(d, "label", label)})
 }
 
 func (a *agent) endSession(s *scope, reason, cause string) []byte {
@@ -70,7 +70,7 @@ func (a *agent) todo(i int) payload {
 func (a *agent) startRun(s *scope, trigger, prompt, cause string) []byte {
 	s.runs++
 	s.run, s.runBegan = fmt.Sprint("r", s.runs), a.now
-	s.trace = a.digest()
+	s.trace, s.input, s.output = a.digest(), 0, 0
 	b := a.emit(s, "run.started", more{cause: cause, trace: true, data: a.text(data("trigger", trigger), "prompt", prompt)})
 	s.runID = s.last
 	return b
@@ -110,7 +110,7 @@ func (a *agent) planSuccess(s *scope) {
 		})
 	}
 	a.add(1, func() []byte {
-		return a.endRun(s, "run.finished", "", s.runID, a.usage(a.text(payload{}, "summary", reply)))
+		return a.endRun(s, "run.finished", "", s.runID, a.runUsage(s, a.text(payload{}, "summary", reply)))
 	})
 	if a.chance(0.25) {
 		rating, label := 1, "thumbs_up"

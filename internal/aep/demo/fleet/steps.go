@@ -91,7 +91,7 @@ func (a *agent) call(s *scope, t tool) []task {
 		d.with("status", "success")
 		a.text(d, "result_redacted", result)
 		a.whole(d, "result", payload{"text": result})
-		m.data = a.usage(d)
+		m.data = a.usage(s, d)
 		return a.emit(s, "tool.completed", m)
 	}})
 }
@@ -153,11 +153,11 @@ func (a *agent) planDelegation(s *scope) {
 		return b
 	})
 	a.add(0.4, func() []byte {
-		return a.startSession(child, cause, payload{"session": s.name, "run": s.run, "agent": a.name})
+		return a.startSession(child, role, cause, payload{"session": s.name, "run": s.run, "agent": a.name})
 	})
 	a.add(0.4, func() []byte { return a.startRun(child, "agent", "look into it", child.last) })
 	a.plan = append(a.plan, a.call(child, a.profile.tools[0])...)
-	a.add(1, func() []byte { return a.endRun(child, "run.finished", "", child.runID, a.usage(payload{})) })
+	a.add(1, func() []byte { return a.endRun(child, "run.finished", "", child.runID, a.runUsage(child, payload{})) })
 	a.add(0.3, func() []byte { return a.endSession(child, "normal", child.last) })
 	a.add(0.3, func() []byte {
 		d := who(data("status", "ok")).with("duration_ms", a.millis(began))

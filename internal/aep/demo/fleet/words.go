@@ -2,13 +2,16 @@ package fleet
 
 // profile is a kind of agent: what it is asked and what it does.
 type profile struct {
-	name    string
-	model   string
-	prompts []string
-	steps   []string
-	tools   []tool
-	says    []string // progress
-	replies []string
+	name     string
+	model    string
+	price    float64  // of a million input tokens; output costs five times as much
+	onServer bool     // runs on a shared host, not on its person's
+	labels   []string // of sessions
+	prompts  []string
+	steps    []string
+	tools    []tool
+	says     []string // progress
+	replies  []string
 }
 
 type tool struct {
@@ -16,8 +19,9 @@ type tool struct {
 	arg     string   // name of its argument
 	values  []string // possible values of the argument
 	results []string
-	guarded bool // a human is asked first, sometimes
-	long    bool // may take long
+	reasons []string // of a guarded tool: the model's description of each value
+	guarded bool     // a human is asked first, sometimes
+	long    bool     // may take long
 	faults  []fault
 }
 
@@ -26,10 +30,39 @@ type fault struct{ kind, message string }
 
 var timedOut = fault{"timeout", "no answer after 30 s"}
 
+// cutMark ends a command that is too long for a prompt.
+const cutMark = " …"
+
+// project is what a team works on.
+type project struct {
+	name          string
+	contextTokens int // the most that a request reads; it makes some projects cost more
+}
+
+var projects = []project{
+	{"shop", 9000},
+	{"billing", 60_000},
+	{"mobile-app", 14_000},
+	{"search", 6000},
+	{"data-pipeline", 24_000},
+	{"docs", 3000},
+	{"infra", 8000},
+	{"support-desk", 5000},
+}
+
+var people = []string{
+	"alice", "bruno", "chen", "dara", "emeka", "farah", "goran", "hana",
+	"ines", "jonas", "kiran", "lena", "mateo", "noor", "olga", "priya",
+}
+
 // profiles are assigned round-robin. None depicts a real product.
 var profiles = []profile{
 	{
-		name: "coder", model: "demo-large",
+		name: "coder", model: "demo-large", price: 3,
+		labels: []string{
+			"Accept CSV files with a BOM (fix/csv-bom)", "Speed up the nightly build (main)",
+			"Rename Client to Session (refactor/session)", "Retry failed uploads (feat/upload-retry)",
+		},
 		prompts: []string{
 			"make the importer accept CSV files with a byte order mark", "why does the nightly build take 40 minutes?",
 			"rename Client to Session everywhere", "add retries to the upload, with a test",
@@ -46,7 +79,13 @@ var profiles = []profile{
 				faults:  []fault{{"test_failure", "TestByteOrderMark: got \"\\ufeffname\", want \"name\""}, timedOut},
 			},
 			{
-				name: "shell", arg: "command", values: []string{"rm -rf build/", "git push origin main", "make release"},
+				name: "shell", arg: "command", values: []string{
+					"rm -rf build/ node_modules/.cache", "git push --force-with-lease origin fix/csv-bom", "npm install csv-parse@5 && npm test",
+					"psql \"$DATABASE_URL\" <<'SQL'\nALTER TABLE orders ADD COLUMN retries int NOT NULL DEFAULT 0;\nUPDATE orders SET" + cutMark,
+				},
+				reasons: []string{
+					"Remove stale build output", "Push the rebased branch", "Add the CSV parser and run the tests", "Add a column for retries",
+				},
 				results: []string{"done", "Everything up-to-date"}, guarded: true,
 				faults: []fault{{"exit_status", "exit status 2: make: *** [release] Error 1"}},
 			},
@@ -55,7 +94,8 @@ var profiles = []profile{
 		replies: []string{"Done: 5 files changed, all tests pass.", "The build spends 31 of 40 minutes in one test."},
 	},
 	{
-		name: "researcher", model: "demo-small",
+		name: "researcher", model: "demo-small", price: 1,
+		labels: []string{"Suppliers' emission data", "Changes to the retention rules", "Battery recycling rates"},
 		prompts: []string{
 			"which of our suppliers publish emission data?", "summarise what changed in the retention rules",
 			"find three sources on battery recycling rates",
@@ -72,7 +112,12 @@ var profiles = []profile{
 				faults: []fault{{"http_error", "503 from example.org"}, timedOut},
 			},
 			{
-				name: "send_mail", arg: "to", values: []string{"supplier@example.com"}, results: []string{"sent"}, guarded: true,
+				name: "shell", arg: "command", values: []string{
+					"mail -s 'Emission data for 2025' supplier@example.com < request.txt",
+					"curl -sS -F file=@report.pdf https://files.example.com/upload",
+				},
+				reasons: []string{"Ask the supplier for its figures", "Share the report with the team"},
+				results: []string{"sent"}, guarded: true,
 				faults: []fault{{"refused", "550 mailbox unavailable"}},
 			},
 		},
@@ -80,7 +125,8 @@ var profiles = []profile{
 		replies: []string{"Three sources, all from this year; the second one is the best.", "Nothing changed but the deadline."},
 	},
 	{
-		name: "operator", model: "demo-large",
+		name: "operator", model: "demo-large", price: 3, onServer: true,
+		labels: []string{"Disk space on db-2", "Certificate rollout", "Slow checkout at 09:00"},
 		prompts: []string{
 			"disk usage on db-2 is at 91 %", "roll the new certificate out", "why was checkout slow at nine?",
 		},
@@ -95,7 +141,11 @@ var profiles = []profile{
 				faults: []fault{timedOut},
 			},
 			{
-				name: "restart_service", arg: "unit", values: []string{"checkout", "cache"}, results: []string{"active (running)"},
+				name: "shell", arg: "command", values: []string{
+					"kubectl -n prod rollout restart deployment/checkout", "sudo find /var/log/postgresql -name '*.gz' -mtime +14 -delete",
+				},
+				reasons: []string{"Restart checkout to load the new certificate", "Delete rotated logs older than two weeks"},
+				results: []string{"done"},
 				guarded: true, faults: []fault{{"unit_failed", "checkout.service: start request repeated too quickly"}},
 			},
 		},
@@ -107,8 +157,9 @@ var profiles = []profile{
 // questions are those that are not about one tool.
 var questions = []struct {
 	kind, subject, prompt string
-	options               [][2]string // id and label
+	options               [][2]string // id and label; none for free text
 }{
 	{"input", "scope", "Which of the two should I begin with?", [][2]string{{"first", "The first"}, {"second", "The second"}}},
+	{"input", "name", "What should the release be called?", nil},
 	{"review", "draft", "The draft is ready. Shall I send it?", [][2]string{{"send", "Send it"}, {"wait", "Wait"}}},
 }
