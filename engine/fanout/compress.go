@@ -122,6 +122,13 @@ func (m *Member) encodeOwn(plain *Batch) *Batch {
 		return plain
 	}
 	b := s.newBatch()
+	s.encode(b, plain, c, compress)
+	s.recycle(plain)
+	return b
+}
+
+// encode fills the empty batch b with the frames of plain, and takes its records.
+func (s *Set) encode(b, plain *Batch, c *Coding, compress bool) {
 	b.bytes = b.buf[:0]
 	for start := uint32(0); len(b.ends) < len(plain.recs); {
 		recs := plain.recs[len(b.ends):]
@@ -136,8 +143,6 @@ func (m *Member) encodeOwn(plain *Batch) *Batch {
 	}
 	b.buf = b.bytes
 	b.recs, plain.recs, b.trailers = plain.recs, b.recs, plain.trailers
-	s.recycle(plain)
-	return b
 }
 
 // windowBytes is the size of one step of catch-up.

@@ -17,6 +17,11 @@ func (m *Member) enqueue(b *Batch) {
 	}
 	lim := &m.set.limits
 	m.watch()
+	if m.mirror >= mirrorFollows {
+		if b = m.queueable(b); len(b.recs) == 0 {
+			return
+		}
+	}
 	after := m.QueuedBytes() + int64(b.size)
 	keeps := after > min(lim.SoftBytes, lim.HardBytes) && m.cursorSub() != nil
 	sheds := after > lim.SoftBytes && !keeps && m.stalled()
@@ -143,6 +148,9 @@ func (m *Member) upToDate() {
 		}
 	}
 	m.dropLag()
+	if m.mirror == mirrorLapsed && m.state == stateLive {
+		m.renewMirror()
+	}
 	m.proceed()
 }
 

@@ -85,6 +85,7 @@ type Sub struct {
 	// DelayMillis is how long an entry that is not Urgent may wait, so that it
 	// shares a write with later ones.
 	DelayMillis uint16
+	mirrors     bool // it belongs to a Mirror
 	// Data is for the owner's use.
 	Data any
 	// Cursor may be nil.
@@ -176,19 +177,20 @@ type Member struct {
 
 	// Owned by the loop.
 	state   state
-	replays bool       // CatchUp: the first task has begun
-	queued  bool       // CatchUp: in set.ready
-	parked  bool       // in set.waiting or set.unparked
-	lags    bool       // Live: counted in group.lagging
-	paced   bool       // CatchUp: left its group with a full queue; subs are unchanged
-	watched bool       // in set.watched
-	place   int32      // Live: in group.members
-	answers bool       // Live: a reply or Finish waits for the group's next batch
-	group   *Group     // Live
-	subs    []*Sub     // unchanged while the member is live
-	cursor  stream.Pos // CatchUp: next position of the log to read; Live: it needs no earlier record
-	since   stream.Pos // when subs last changed; it cannot join a group earlier
-	start   stream.Pos // the group's positions hold for it from here on
+	replays bool        // CatchUp: the first task has begun
+	queued  bool        // in set.ready
+	parked  bool        // in set.waiting or set.unparked
+	lags    bool        // Live: counted in group.lagging
+	paced   bool        // CatchUp: left its group with a full queue; subs are unchanged
+	watched bool        // in set.watched
+	place   int32       // Live: in group.members
+	answers bool        // Live: a reply or Finish waits for the group's next batch
+	mirror  mirrorState // unless mirrorNone, it is in set.mirrors
+	group   *Group      // Live
+	subs    []*Sub      // unchanged while the member is live
+	cursor  stream.Pos  // CatchUp: next position of the log to read; Live: it needs no earlier record
+	since   stream.Pos  // when subs last changed; it cannot join a group earlier
+	start   stream.Pos  // the group's positions hold for it from here on
 
 	finishAt stream.Pos // 0 until Finish was called
 
@@ -308,15 +310,13 @@ func (m *Member) setLagging(v bool) {
 // proceed schedules the member's next step. Call it after any change that may
 // unblock the member.
 func (m *Member) proceed() {
-	switch m.state {
-	case stateLive:
+	if m.state == stateLive {
 		m.answer()
-	case stateCatchUp:
-		if !m.behind() && !m.queued && !m.parked {
-			m.queued = true
-			m.set.ready.push(m)
-			m.set.lp.Ring()
-		}
+	}
+	if !m.queued && (m.state == stateCatchUp && !m.behind() && !m.parked || m.loading()) {
+		m.queued = true
+		m.set.ready.push(m)
+		m.set.lp.Ring()
 	}
 }
 
@@ -378,6 +378,7 @@ func (m *Member) detach(undo []Record) {
 	m.state = stateEnded
 	m.set.catching.remove(m)
 	m.unwatch()
+	m.forgetMirror()
 	// Pending replies are still sent: now, or by upToDate once the queue is empty.
 	if m.records() == 0 {
 		m.sendReplies(never)

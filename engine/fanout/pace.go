@@ -49,7 +49,7 @@ func (m *Member) lookAhead(deadline time.Time) (done bool) {
 			return true
 		}
 		for _, sub := range m.subs {
-			if !sub.Selector.Match(e.Event) {
+			if sub.mirrors || !sub.Selector.Match(e.Event) {
 				continue
 			}
 			if !e.Droppable {
@@ -95,7 +95,7 @@ func (m *Member) queueStalled(deadline time.Time) bool {
 			return true
 		}
 		for i, sub := range m.subs {
-			if sub.Selector.Match(e.Event) && !m.queueEntry(e, i) {
+			if !sub.mirrors && sub.Selector.Match(e.Event) && !m.queueEntry(e, i) {
 				s.cut(m, CutHard)
 				return true
 			}

@@ -152,6 +152,8 @@ func (m *Member) feedStep() (more bool) {
 	case m.cursor > edge:
 		m.park()
 		return false
+	case m.mirror == mirrorLapsed:
+		m.renewMirror()
 	default:
 		m.state, m.paced = stateLive, false
 		m.set.catching.remove(m)
@@ -183,7 +185,9 @@ func (m *Member) readLog(limit stream.Pos) {
 	for n := 0; p < limit && n < feedEntries && len(b.bytes) < m.windowBytes(); p++ {
 		e, err := m.set.log.At(p)
 		if err != nil && p == m.cursor {
-			if !m.fallBack() {
+			if m.mirror >= mirrorFollows {
+				m.renewMirror() // the next step finds out whether events were lost too
+			} else if !m.fallBack() {
 				m.set.cut(m, CutOverrun)
 			}
 			m.filling = nil

@@ -93,7 +93,7 @@ type Set struct {
 	due    [ranks]pendingList // by rank; none is held
 	full   int                // open ones of BatchBytes
 
-	ready    memberQueue // in CatchUp and able to write
+	ready    memberQueue // in CatchUp or loading a snapshot, and able to write
 	waiting  []*Member   // ahead of the cursor, or with a reply ahead of it
 	unparked memberQueue // were waiting when the cursor moved
 
@@ -106,6 +106,9 @@ type Set struct {
 
 	watched    memberList[progress] // members that lag or are paced
 	checkTimer loop.Timer
+
+	mirrors map[*Member]*Mirror
+	pages   pages
 
 	pendings   []*pending // free list
 	records    [][]Record // free list
@@ -152,6 +155,7 @@ type Stats struct {
 func NewSet(lp *loop.Loop, log *stream.Log, buffers *session.Buffers, limits Limits) *Set {
 	s := &Set{log: log, buffers: buffers, limits: limits.withDefaults(), lp: lp, groups: map[string]*Group{}}
 	s.reached.Store(^uint64(0))
+	s.mirrors, s.pages.expiry.Fire = map[*Member]*Mirror{}, s.pages.clear
 	s.checkTimer.Fire, s.rest.Fire = s.planChecks, func() {}
 	lp.AddDrainer(s)
 	return s
@@ -233,7 +237,7 @@ func (s *Set) feedReady(deadline time.Time) bool {
 	for i := range s.ready.len() {
 		m := s.ready.pop()
 		m.queued = false
-		if m.state == stateCatchUp {
+		if m.state == stateCatchUp || m.loading() {
 			s.feedContained(m, deadline)
 		}
 		if i&7 == 7 && !s.lp.Now().Before(deadline) {
@@ -250,7 +254,9 @@ func (s *Set) feedContained(m *Member, deadline time.Time) {
 			s.cut(m, CutPanic)
 		}
 	}()
-	m.feed(deadline)
+	if m.feed(deadline); m.loading() {
+		m.load(deadline)
+	}
 }
 
 // newBatch returns an empty pooled batch.

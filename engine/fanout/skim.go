@@ -48,6 +48,9 @@ func (s *Set) skimContained(m *Member, deadline time.Time) (done bool) {
 			done = true
 		}
 	}()
+	if m.mirror == mirrorFollows && (m.behind() || m.tasks != nil) {
+		m.lapse() // or its entries would hold the cursor back
+	}
 	if m.cursorSub() != nil { // nothing is shed for it
 		return m.skim(deadline)
 	}

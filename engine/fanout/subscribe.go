@@ -70,7 +70,7 @@ func (m *Member) beginChange(h stream.Pos) {
 
 func (m *Member) has(id string) bool {
 	for _, s := range m.subs {
-		if s.ID == id && s.until == never {
+		if s.ID == id && s.until == never && !s.mirrors {
 			return true
 		}
 	}
@@ -83,7 +83,7 @@ func (m *Member) has(id string) bool {
 // saw.
 func (m *Member) drop(id string, h stream.Pos) {
 	for i, s := range m.subs {
-		if s.ID != id || s.until != never {
+		if s.ID != id || s.until != never || s.mirrors {
 			continue
 		}
 		s.until = h

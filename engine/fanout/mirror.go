@@ -1,0 +1,200 @@
+package fanout
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// Mirror is a subscription to a state: a snapshot, and then the entries of the log
+// that change it. A newer snapshot can replace any number of those entries, so
+// they never cost the member an event or its connection (FANOUT-7).
+//
+// The member's other subscriptions stay live while it loads the snapshot. The
+// mirror then reads the log by itself up to its end, and becomes one of them.
+// Its entries are neither Sequenced nor Droppable. Owned by the loop.
+type Mirror struct {
+	Selector    Selector // applies to the snapshot and to the log
+	Form        stream.Form
+	DelayMillis uint16
+
+	Begin    []byte      // the frame before the snapshot; shared
+	Snapshot []*Snapshot // its parts
+	End      []byte      // the frame after it; shared
+	Next     stream.Pos  // the first position that the snapshot does not reflect
+
+	// Lapsed is called if the mirror has ended because the member fell behind, once
+	// the member can take a new snapshot. It must not call the member.
+	Lapsed func()
+
+	sub   Sub
+	at    int   // in Snapshot[0]
+	bytes int64 // of the snapshot so far
+}
+
+type mirrorState uint8
+
+const (
+	mirrorNone    mirrorState = iota
+	mirrorBegins              // Begin waits for earlier replies
+	mirrorLoads               // it sends the snapshot, and reads the log by itself
+	mirrorFollows             // it is in Member.subs
+	mirrorLapsed              // it is still there, but selects nothing
+)
+
+// StartMirror starts mi in place of the member's earlier mirror.
+func (m *Member) StartMirror(mi *Mirror) {
+	if m.state == stateEnded {
+		return
+	}
+	m.StopMirror(nil)
+	mi.sub = Sub{Selector: mi.Selector, Form: mi.Form, DelayMillis: mi.DelayMillis, mirrors: true}
+	m.set.mirrors[m], m.mirror = mi, mirrorBegins
+	m.proceed()
+}
+
+// StopMirror ends the member's mirror, if it has one, and drops what is queued for
+// it. ack, which may be nil, follows its last frame.
+func (m *Member) StopMirror(ack []byte) {
+	follows := m.mirror >= mirrorFollows
+	m.forgetMirror()
+	if m.state == stateEnded || !follows && ack == nil {
+		return
+	}
+	h := m.set.log.Next()
+	m.dropMirrored()
+	m.beginChange(h)
+	m.subs = slices.DeleteFunc(slices.Clone(m.subs), func(s *Sub) bool { return s.mirrors })
+	if len(m.subs) == 0 {
+		m.cursor = h
+	}
+	m.acknowledge(ack, h)
+	m.proceed()
+}
+
+func (m *Member) forgetMirror() {
+	if m.mirror != mirrorNone {
+		delete(m.set.mirrors, m)
+		m.mirror = mirrorNone
+	}
+}
+
+// renewMirror ends the mirror and has its owner start another.
+func (m *Member) renewMirror() {
+	mi := m.set.mirrors[m]
+	m.StopMirror(nil)
+	mi.Lapsed()
+}
+
+// loading reports whether the mirror can send a part of its snapshot now.
+func (m *Member) loading() bool {
+	return (m.mirror == mirrorLoads || m.mirror == mirrorBegins && m.replies.count() == 0) &&
+		!m.behind() && !m.out.dead && !m.finishing()
+}
+
+// load advances the mirror until the socket is full, it follows the log, or the
+// deadline passes.
+func (m *Member) load(deadline time.Time) {
+	for mi := m.set.mirrors[m]; m.loading(); {
+		switch {
+		case m.mirror == mirrorBegins:
+			m.mirror = mirrorLoads
+			m.out.Send(mi.Begin)
+			continue
+		case len(mi.Snapshot) > 0:
+			m.sendPage(mi)
+		case mi.End != nil:
+			m.out.Send(mi.End)
+			mi.Snapshot, mi.End = nil, nil
+		default:
+			m.readChanges(mi)
+		}
+		if !m.set.lp.Now().Before(deadline) {
+			m.proceed()
+			return
+		}
+	}
+}
+
+// readChanges sends a page of what has changed since the snapshot. At the end of
+// the log, the mirror becomes a subscription.
+func (m *Member) readChanges(mi *Mirror) {
+	h, b := m.set.activate(), m.fill()
+	overtaken := false
+	for end := min(h, mi.Next+stepEntries); mi.Next < end && len(b.bytes) < pageBytes; mi.Next++ {
+		e, err := m.set.log.At(mi.Next)
+		if overtaken = err != nil; overtaken {
+			break
+		}
+		if mi.Selector.Match(e.Event) {
+			m.appendEntry(b, e, &mi.sub, true)
+		}
+	}
+	m.write(b)
+	switch {
+	case overtaken:
+		m.renewMirror()
+	case mi.Next == h:
+		m.beginChange(h)
+		mi.sub.from, mi.sub.until = h, never
+		m.subs, m.mirror = append(slices.Clip(m.subs), &mi.sub), mirrorFollows
+		m.proceed()
+	}
+}
+
+// lapse stops the mirror's delivery. The member keeps its group and its list of
+// subscriptions, on which shedding and pacing rely, until it is up to date.
+func (m *Member) lapse() {
+	m.set.mirrors[m].sub.from, m.mirror = never, mirrorLapsed
+	m.dropMirrored()
+}
+
+// queueable returns what a lagging member with a mirror may queue of b. The
+// mirror lapses before any limit would apply to events, or when a snapshot has
+// become shorter than the queue.
+func (m *Member) queueable(b *Batch) *Batch {
+	if m.mirror == mirrorFollows {
+		lim := &m.set.limits
+		room := lim.SoftBytes
+		if !m.stalled() {
+			room = max(room, m.set.mirrors[m].bytes)
+		}
+		if m.QueuedBytes()+int64(b.size) <= min(room, lim.HardBytes) {
+			return b
+		}
+		m.lapse()
+	}
+	if !slices.ContainsFunc(b.recs, m.mirrored) {
+		return b
+	}
+	var recs []Record
+	for _, r := range b.recs {
+		if !m.mirrored(r) {
+			recs = append(recs, r)
+		}
+	}
+	return &Batch{recs: recs, size: sizeOf(recs)}
+}
+
+// mirrored reports whether a record of the member's last group is the mirror's.
+func (m *Member) mirrored(r Record) bool { return m.joined()[r.sub].mirrors }
+
+// dropMirrored removes the mirror's records from the queue.
+func (m *Member) dropMirrored() {
+	if m.records() == 0 {
+		return
+	}
+	var kept []Record
+	m.lag.queue.each(func(r *Record) {
+		if !m.mirrored(*r) {
+			kept = append(kept, *r)
+		}
+	})
+	if len(kept) == m.records() {
+		return
+	}
+	if m.lag.queue.clear(); len(kept) > 0 {
+		m.lag.queue.push(kept, int64(sizeOf(kept)), nil)
+	}
+}
