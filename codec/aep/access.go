@@ -104,12 +104,17 @@ func AppendRefreshed(dst, idRaw []byte, expires time.Time) []byte {
 func AppendGrantedCapabilities(dst []byte, buffer int, boot string, may []string) []byte {
 	dst = AppendCapabilities(dst, buffer, "")
 	dst = jsontext.AppendQuoted(append(dst[:len(dst)-1], `,"experimental":{"boot":`...), boot)
-	dst = append(dst, `,"cursor":true,"may":[`...)
-	for i, right := range may {
+	return append(appendStrings(append(dst, `,"cursor":true,"may":`...), may), "}}"...)
+}
+
+// appendStrings appends a JSON array.
+func appendStrings(dst []byte, list []string) []byte {
+	dst = append(dst, '[')
+	for i, s := range list {
 		if i > 0 {
 			dst = append(dst, ',')
 		}
-		dst = jsontext.AppendQuoted(dst, right)
+		dst = jsontext.AppendQuoted(dst, s)
 	}
-	return append(dst, "]}}"...)
+	return append(dst, ']')
 }

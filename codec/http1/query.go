@@ -26,6 +26,17 @@ func QueryValue(rawQuery []byte, name string) (value string, ok bool) {
 	return "", false
 }
 
+// QueryValues returns all values of a parameter that are not empty, decoded as by
+// QueryValue, or nil if there are none. Any goroutine.
+func QueryValues(rawQuery []byte, name string) (values []string) {
+	for pair := range bytes.SplitSeq(rawQuery, []byte("&")) {
+		if value, ok := QueryValue(pair, name); ok {
+			values = append(values, value)
+		}
+	}
+	return values
+}
+
 // RepeatedQuery returns the first of names that occurs in a query string with
 // different values, or "". Names and values are decoded as by QueryValue. Empty
 // values count, because an empty first value hides the second. Any goroutine.

@@ -122,7 +122,7 @@ func (m *Member) load(deadline time.Time) {
 func (m *Member) readChanges(mi *Mirror) {
 	h, b := m.set.activate(), m.fill()
 	overtaken := false
-	for end := min(h, mi.Next+stepEntries); mi.Next < end && len(b.bytes) < pageBytes; mi.Next++ {
+	for end := min(h, mi.Next+stepEntries); mi.Next < end && len(b.bytes) < m.set.pageBytes(); mi.Next++ {
 		e, err := m.set.log.At(mi.Next)
 		if overtaken = err != nil; overtaken {
 			break

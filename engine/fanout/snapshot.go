@@ -8,9 +8,6 @@ import (
 )
 
 const (
-	// pageBytes ends a page. The member's events wait behind one page at most, and
-	// compressing it takes about half a turn (FANOUT-2).
-	pageBytes = unitBytes
 	// A loop keeps up to keptPageBytes of pages, for up to keptPageTime.
 	keptPageBytes = 16 << 20
 	keptPageTime  = 2 * time.Second
@@ -47,6 +44,10 @@ type pages struct {
 }
 
 func (t *pages) clear() { t.byKey, t.bytes = nil, 0 }
+
+// pageBytes ends a page. A member's events wait behind one page at most, and
+// compressing it takes about half a turn (FANOUT-2).
+func (s *Set) pageBytes() int { return min(s.limits.WindowBytes, unitBytes) }
 
 // sendPage sends the next page of the mirror's snapshot.
 func (m *Member) sendPage(mi *Mirror) {
@@ -93,7 +94,7 @@ func (m *Member) pageOf(mi *Mirror) *page {
 func (p *page) build(s *Set, mi *Mirror, c *Coding) {
 	b, entries := new(Batch), mi.Snapshot[0].Entries
 	end := min(len(entries), mi.at+stepEntries)
-	for p.next = mi.at; p.next < end && len(b.bytes) < pageBytes; p.next++ {
+	for p.next = mi.at; p.next < end && len(b.bytes) < s.pageBytes(); p.next++ {
 		if e := entries[p.next]; mi.Selector.Match(e.Event) {
 			bytes := e.AppendFrame(b.bytes, mi.Form)
 			b.appendOwn(bytes, Record{entry: e, size: uint32(len(bytes) - len(b.bytes))})

@@ -1,6 +1,7 @@
 package simloop
 
 import (
+	"bytes"
 	"fmt"
 	"hash/fnv"
 	"slices"
@@ -150,7 +151,7 @@ func ParseFrames(p []byte) (frames []Frame, rest []byte, err error) {
 		if p[0] != '[' {
 			return frames, p, fmt.Errorf("frame begins with %q", p[0])
 		}
-		end := strings.IndexAny(string(p[1:]), "[]") + 1
+		end := bytes.IndexAny(p[1:], "[]") + 1
 		if end == 0 {
 			return frames, p, nil
 		}

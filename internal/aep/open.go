@@ -82,6 +82,7 @@ func (m *Module) attach(h *surface.Host) *running {
 		MaxBatchEvents: m.MaxBatchEvents,
 		MaxFrom:        m.MaxFrom,
 		Delay:          m.Delay,
+		WatchTick:      m.WatchTick,
 		MinDelay:       m.MinDelay,
 		Boot:           bootID(),
 		Started:        h.Started,

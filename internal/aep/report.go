@@ -80,6 +80,8 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Gauge("sluice_streams", "Live event streams (SSE).", u.Streams)
 	m.Gauge("sluice_sockets", "Open WebSockets.", u.Connections)
 	m.Gauge("sluice_subscriptions", "Subscriptions of streams and WebSockets.", u.Subscribers)
+	m.Gauge("sluice_watchers", "Streams and WebSockets that watch the sessions.", c.Watches)
+	m.Counter("sluice_watch_snapshots_total", "Snapshots begun for watchers: one for each watch, and one each time that a watcher falls behind.", c.Snapshots)
 	m.Gauge("sluice_claims", "Sessions claimed by a WebSocket.", c.Claims)
 }
 

@@ -43,6 +43,8 @@ const (
 	// minHistoryAge outlasts a failover, during which a batch must stay in the log.
 	minHistoryAge      = time.Minute
 	defaultClusterName = "sluice"
+	minWatchTick       = 10 * time.Millisecond
+	maxWatchTick       = time.Minute
 	maxReplicas        = 5 // JetStream's limit
 )
 
@@ -61,6 +63,8 @@ type Module struct {
 	// Delay is how long routine events may wait for a subscriber that does not say,
 	// and MinDelay the least that one gets.
 	Delay, MinDelay time.Duration
+	// WatchTick is the time between two rows of one session.
+	WatchTick time.Duration
 	// IngestRate is the number of events per second that one client address may
 	// publish, IngestBurst what it may publish at once. Both are 0 without a limit.
 	IngestRate, IngestBurst int
@@ -120,6 +124,8 @@ func (m *Module) Declare(s *settings.Set) {
 		"how long routine events may wait for a subscriber that asks for no delay, such as 250ms; at most 10s")
 	s.Add("SLUICE_MIN_DELAY", "0", settings.Seconds(&m.MinDelay, 0, aep.MaxDelay),
 		"minimum delay of routine events for every subscriber; at most 10s")
+	s.Add("SLUICE_WATCH_TICK", aepserver.DefaultWatchTick.String(), settings.Seconds(&m.WatchTick, minWatchTick, maxWatchTick),
+		"how often watchers of sessions get the rows that have changed, from 10ms to 1m; questions never wait")
 	s.Add("SLUICE_BOARD", "on", settings.Enum(&m.Board, "on off", true, false),
 		"serve the board to browsers at /: on or off")
 

@@ -91,7 +91,7 @@ func (k *socket) OnTimer() {
 		k.peer.Urgent(wsframe.AppendPing(nil, nil))
 		k.reader().sendPlace()
 		// Wake up in time for the silence timeout.
-		next := min(pingInterval, max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
+		next := min(k.w.pingInterval(k.peer), max(k.peer.LastHeard().Add(silence).Sub(now), time.Second))
 		k.peer.SetTimer(next)
 	}
 }
@@ -125,6 +125,7 @@ func (k *socket) OnClose() {
 	k.countSubscriptions(-k.subscriptions.Load())
 	k.releaseClaims()
 	k.reader().close()
+	k.w.closeWatcher(k.peer)
 	k.subs = nil
 	k.grant.Disconnect()
 	k.fleet.open.Add(-1)

@@ -154,5 +154,5 @@ var _ fanout.Selector = selector{}
 // (R225).
 func (s selector) Match(e stream.Event) bool {
 	ev, _ := unwrap(e)
-	return s.Filter.Match(ev)
+	return ev != nil && s.Filter.Match(ev)
 }

@@ -29,6 +29,7 @@ type fleet struct {
 	// Atomic. A connection counts in the fleet that its grant publishes to.
 	streams       atomic.Int64  // live SSE streams
 	subscriptions atomic.Int64  // of WebSockets
+	watches       atomic.Int64  // that see only this fleet
 	open          atomic.Int64  // WebSockets
 	conflictAt    atomic.Uint64 // a stream.Pos; no later event was left out of the buffers for its id
 }

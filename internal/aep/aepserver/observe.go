@@ -59,6 +59,8 @@ type Counters struct {
 	RateRefused   int64            // requests and events over an address's rate
 	Cuts          map[string]int64 // has an entry for every reason
 	Claims        int64            // gauge
+	Watches       int64            // gauge
+	Snapshots     int64            // sent to watches
 
 	SessionsEvicted  int64
 	SessionsReturned int64 // evicted sessions that were written again
@@ -72,8 +74,9 @@ type Counters struct {
 func (s *Surface) Counters() Counters {
 	c := Counters{
 		CursorGaps: s.cursorGaps.Load(),
-		PagesRead:  s.pagesRead.Load(),
-		EventsIn:   s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
+		Watches:    s.watches.count.Load(), Snapshots: s.watches.snapshots.Load(),
+		PagesRead: s.pagesRead.Load(),
+		EventsIn:  s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
 		Cuts:            make(map[string]int64, len(cutReasons)),
 		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
 		EventsTrimmed: s.retention.trimmed.Load(), IDConflicts: s.retention.conflicts.Load(),

@@ -38,7 +38,12 @@ type window struct {
 
 func (js journalStore) head() history.Cursor { return js.j.Head() }
 
-func (journalStore) cursorOf(e *stream.Entry) history.Cursor { return e.Event.(*storedEvent).after }
+func (journalStore) cursorOf(e *stream.Entry) history.Cursor {
+	if stored, ok := e.Event.(*storedEvent); ok {
+		return stored.after
+	}
+	return e.Event.(*rowChange).after
+}
 
 // locate searches the live window, whose entries are in the order of their places.
 func (js journalStore) locate(at history.Cursor, checked bool) stream.Pos {

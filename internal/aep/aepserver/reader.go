@@ -108,14 +108,21 @@ func (r *cursorReader) placeAt(e *stream.Entry) history.Cursor {
 	if e == nil {
 		return r.at
 	}
-	return r.s.store.cursorOf(e)
+	at := r.s.store.cursorOf(e)
+	if eventOf(e) == nil && at.Before(r.at) { // a row has the place of an earlier event
+		return r.at
+	}
+	return at
 }
 
 // Keeps implements fanout.Archive.
 func (*cursorReader) Keeps(e *stream.Entry) bool { return isStored(e) }
 
-// isStored reports whether e is not a live-only event (R805).
-func isStored(e *stream.Entry) bool { return eventOf(e).Class() == aep.ClassOrdinary }
+// isStored reports whether e is neither a live-only event (R805) nor a row.
+func isStored(e *stream.Entry) bool {
+	ev := eventOf(e)
+	return ev != nil && ev.Class() == aep.ClassOrdinary
+}
 
 // sendPlace tells the peer how far it has been served, so that a narrow filter
 // does not fall behind the log. r may be nil.

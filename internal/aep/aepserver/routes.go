@@ -120,7 +120,11 @@ func (s *Surface) getConnections(x *serve.Exchange, grant *auth.Grant) {
 }
 
 func (s *Surface) getSessions(x *serve.Exchange, grant *auth.Grant) {
-	if permitted(x, grant, auth.Observe) {
+	switch {
+	case !permitted(x, grant, auth.Observe):
+	case asksToWatch(x.Head):
+		s.watchSessions(x, grant)
+	default:
 		s.sessions(x, grant)
 	}
 }

@@ -3,6 +3,7 @@ package aepserver
 import (
 	"cmp"
 	"context"
+	"sync"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -29,6 +30,13 @@ type sink struct {
 	applied  int        // batches
 }
 
+// applied is the place of the last event that the sink has ingested. Rows in the live
+// window take it, which keeps the window in the order of places.
+type applied struct {
+	mu    sync.Mutex // held while either appends; never taken on a loop
+	place history.Cursor
+}
+
 // Sink returns what the surface's journal applies its records to. Call it after
 // Attach.
 func (s *Surface) Sink() history.Sink { return &sink{s: s} }
@@ -45,7 +53,10 @@ func (k *sink) Reset(state history.State) {
 	k.s.dropSessions()
 	k.s.summaryBudget.historyBytes.Store(cmp.Or(state.MaxBytes, 1<<30))
 	k.s.setBoot(state.Boot)
+	k.s.applied.mu.Lock()
 	k.s.window.Store(&window{k.s.cfg.Events.Next(), state.Start()})
+	k.s.applied.place = state.Start()
+	k.s.applied.mu.Unlock()
 	k.lastLoss = 0
 	if state.First > 1 { // retention has removed batches
 		k.noteLoss()
@@ -101,6 +112,8 @@ func (w *worker) endPeers(onlyWithCursor bool) {
 // Apply implements history.Sink.
 func (k *sink) Apply(ctx context.Context, records []history.Record) {
 	defer k.s.ring()
+	k.s.applied.mu.Lock()
+	defer k.s.applied.mu.Unlock()
 	if k.applied++; k.applied%indexSampling == 0 {
 		k.s.summaryBudget.indexBytes.Store(k.s.store.(journalStore).j.IndexBytes())
 	}
@@ -127,6 +140,7 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 				return
 			}
 		}
+		k.s.applied.place = r.After
 	}
 }
 

@@ -228,6 +228,10 @@ func (k *socket) onFrame(typ, msg []byte) {
 		if k.mayObserve() {
 			k.onSubscribe(msg)
 		}
+	case "watch":
+		if k.mayObserve() {
+			k.onWatch(msg)
+		}
 	case "unsubscribe":
 		k.onUnsubscribe()
 	case "roster":

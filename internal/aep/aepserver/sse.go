@@ -53,6 +53,7 @@ type streamRequest struct {
 	notices   bool
 	cursor    bool           // it reads from start, and has no plan
 	start     history.Cursor // zero if it is unreadable
+	rows      *aep.RowFilter // if set, it watches sessions instead of events
 	userAgent uint64         // hash of User-Agent
 }
 
@@ -223,6 +224,9 @@ func (st *eventStream) begin(p *serve.Peer, req streamRequest) []byte {
 	if p.Chunked() {
 		wire = wireChunked
 	}
+	if req.rows != nil {
+		return st.beginWatch(req, wire)
+	}
 	opening := sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())
 	if req.cursor {
 		st.subscribeAtCursor(req, wire+wireCursorChunked-wireChunked)
@@ -339,6 +343,9 @@ func (st *eventStream) OnTimer() {
 		st.peer.Abort()
 		return
 	}
+	if st.pingWatch() {
+		return
+	}
 	st.peer.Urgent(st.comment("ping"))
 	st.reader.sendPlace()
 	st.peer.SetTimer(pingInterval)
@@ -364,6 +371,7 @@ func (st *eventStream) OnDrained() {
 // OnClose implements serve.StreamHandler (R281).
 func (st *eventStream) OnClose() {
 	st.reader.close()
+	st.s.worker(st.peer.Worker()).closeWatcher(st.peer)
 	st.grant.Disconnect()
 	if st.live {
 		st.live = false

@@ -155,10 +155,12 @@ func (k *socket) onUnsubscribe() {
 	idRaw := append([]byte(nil), raw...)
 	ack := text(aep.AppendUnsubscribed(nil, idRaw))
 	id, err := aep.ParseSubscriptionID(idRaw)
-	if err != nil || !k.remove(id) {
+	switch {
+	case err == nil && k.remove(id):
+		k.endWatch(id, nil) // it may have the same id
+		k.countSubscriptions(-1)
+		k.peer.Unsubscribe(id, ack)
+	case err != nil || !k.endWatch(id, ack):
 		k.peer.Reply(ack)
-		return
 	}
-	k.countSubscriptions(-1)
-	k.peer.Unsubscribe(id, ack)
 }

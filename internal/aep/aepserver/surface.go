@@ -35,6 +35,7 @@ type Config struct {
 	MaxFrom        int
 	Delay          time.Duration // of subscriptions that ask for none; at most aep.MaxDelay
 	MinDelay       time.Duration // of all subscriptions; likewise
+	WatchTick      time.Duration // 0 for DefaultWatchTick
 	Boot           string        // id of this start (R55), until a history sets its own
 	Started        time.Time
 }
@@ -57,6 +58,8 @@ type Surface struct {
 	queries       queries
 	summaryBudget summaryBudget
 	routing       routing
+	watches       watches
+	applied       applied
 	times         times // without a history
 
 	// Atomic.
@@ -96,7 +99,8 @@ type worker struct {
 	spare    []*aep.Event // empty; see submitOne
 	run      entryRun     // empty; see ingestSome
 	results  results      // has its own lock
-	flushDue bool         // a flush of the journal is posted
+	watchers map[*serve.Peer]*watcher
+	flushDue bool // a flush of the journal is posted
 }
 
 // parseCache remembers the last text parsed, so that consecutive clients with the
@@ -127,6 +131,7 @@ func New(cfg Config) *Surface {
 	s.fleets.addLocked(auth.DefaultFleet, s.buffersFor(auth.DefaultFleet))
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
+	s.watches.wake = make(chan struct{}, 1)
 	s.setBoot(cfg.Boot)
 	return s
 }
@@ -172,7 +177,7 @@ func (s *Surface) Attach(workers []*serve.Worker) {
 	var sets []*fanout.Set
 	for _, w := range workers {
 		sets = append(sets, w.Set())
-		own := &worker{Worker: w, ring: s.ring}
+		own := &worker{Worker: w, ring: s.ring, watchers: map[*serve.Peer]*watcher{}}
 		own.retry.Fire = func() { s.resumeWaiting(own) }
 		s.workers[w.Loop().ID] = own
 		w.Set().OnProgress = s.onProgress

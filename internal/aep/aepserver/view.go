@@ -47,7 +47,7 @@ type fleetSelector struct {
 // Match implements fanout.Selector.
 func (s *fleetSelector) Match(e stream.Event) bool {
 	ev, key := unwrap(e)
-	return key == s.key && s.filter.Match(ev)
+	return key == s.key && ev != nil && s.filter.Match(ev)
 }
 
 // Candidates implements fanout.Selector with the keys of fleetEvent.AppendKeys.
@@ -126,7 +126,7 @@ func (e *fleetEvent) AppendKeys(dst []uint64) []uint64 {
 	return append(dst, uint64(e.key))
 }
 
-// unwrap returns an event of the log and its fleet.
+// unwrap returns an event of the log and its fleet, or nil for a rowChange.
 func unwrap(e stream.Event) (*aep.Event, fleetKey) {
 	if l, ok := e.(*logged); ok {
 		return (*aep.Event)(l), defaultFleetKey
@@ -134,6 +134,8 @@ func unwrap(e stream.Event) (*aep.Event, fleetKey) {
 	if s, ok := e.(*storedEvent); ok {
 		return (*aep.Event)(s.logged), s.key
 	}
-	f := e.(*fleetEvent)
-	return (*aep.Event)(f.logged), f.key
+	if f, ok := e.(*fleetEvent); ok {
+		return (*aep.Event)(f.logged), f.key
+	}
+	return nil, defaultFleetKey
 }

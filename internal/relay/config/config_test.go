@@ -80,7 +80,7 @@ func TestDefaults(t *testing.T) {
 			SendBufferBytes: 262_144, Compress: fanout.CompressAuto, GCPercent: 100, MemoryLimitBytes: NoMemoryLimit,
 		},
 		Module: aep.Module{
-			MaxBodyBytes: 16_777_216, Board: true, MaxBatchEvents: 10_000, MaxFrom: 500,
+			MaxBodyBytes: 16_777_216, Board: true, MaxBatchEvents: 10_000, MaxFrom: 500, WatchTick: time.Second,
 			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true}, Cluster: aep.Cluster{Name: "sluice"},
 		},
 		Sync: syncserver.DefaultConfig(), Firehose: firehoseserver.DefaultSettings(), AEPWS: aepwsserver.DefaultSettings(),
@@ -107,7 +107,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 		"SLUICE_MAX_CONNS_PER_IP=6", "SLUICE_INGEST_RATE=10", "SLUICE_INGEST_BURST=11", "SLUICE_DRAIN=12s",
 		"SLUICE_TRUSTED_PROXIES=10.1.2.3/8,::1", "SLUICE_ACCESS_LOG=On", "SLUICE_COMPRESS=on", "SLUICE_SEND_BUFFER=16384", "GOGC=13",
 		"GOMEMLIMIT=14KiB", "SLUICE_PROFILE=edge", "SLUICE_SURFACES= Sync ,aep,AEPWS,sync,Firehose", "SLUICE_DATA=/srv/data",
-		"SLUICE_SHUTDOWN_DELAY=15", "SLUICE_IDLE_TIMEOUT=16m",
+		"SLUICE_SHUTDOWN_DELAY=15", "SLUICE_WATCH_TICK=17ms", "SLUICE_IDLE_TIMEOUT=16m",
 		"MAX_OWNER_BYTES=1", "MAX_EVENTS_PER_PUSH=2", "MAX_EVENT_BYTES=3", "MAX_BLOB_BYTES=4", "MAX_EVENTS_PER_PULL=6",
 		"DEFAULT_EVENTS_PER_PULL=5", "MAX_PULL_BYTES=7", "MAX_STREAMS_PER_COMPACT=8", "MAX_TOTAL_BYTES=9", "MAX_OWNERS=10",
 		"WRITES_DISABLED=1", "COMPACTION_INTERVAL_MS=11", "SYNC_BASE_PATHS=/v2, /b", "SEQ_FLOOR=Clock",
@@ -152,7 +152,7 @@ func TestEveryVariableIsRead(t *testing.T) {
 			Surfaces: []string{"aep", "aepws", "sync", "firehose"}, Named: true, Data: "/srv/data", DataSet: true,
 		},
 		Module: aep.Module{
-			MaxBodyBytes: 3, MaxBatchEvents: 4, MaxFrom: 5, IngestRate: 10, IngestBurst: 11,
+			MaxBodyBytes: 3, MaxBatchEvents: 4, MaxFrom: 5, WatchTick: 17 * time.Millisecond, IngestRate: 10, IngestBurst: 11,
 			History: aep.History{MaxAge: 7 * 24 * time.Hour, Sync: true},
 			Cluster: aep.Cluster{Name: "sluice"},
 		},
@@ -309,6 +309,7 @@ func TestOtherErrors(t *testing.T) {
 	f("SLUICE_IDLE_TIMEOUT", "25h", settings.ErrRange)
 	f("SLUICE_DELAY", "250", settings.ErrRange) // R1022
 	f("SLUICE_MIN_DELAY", "soon", settings.ErrDuration)
+	f("SLUICE_WATCH_TICK", "0", settings.ErrRange)
 	f("SLUICE_SHUTDOWN_DELAY", "11m", settings.ErrRange)
 	f("SLUICE_SHUTDOWN_DELAY", "-1s", settings.ErrDuration)
 	f("SLUICE_LOG_FORMAT", "xml", settings.ErrChoice)

@@ -1,0 +1,128 @@
+package aepserver
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// asksToWatch reports whether a GET /sessions asks for a stream of rows.
+func asksToWatch(h *http1.Head) bool {
+	watch, _ := http1.QueryValue(h.RawQuery, "watch")
+	return watch == "1"
+}
+
+// watchSessions implements GET /sessions?watch=1 (R1120).
+func (s *Surface) watchSessions(x *serve.Exchange, g *auth.Grant) {
+	if !s.guarded(x) || refuseRepeated(x, "filter", "capture") {
+		return
+	}
+	delay, _ := http1.QueryValue(x.Head.RawQuery, "delay")
+	req := streamRequest{live: true, delay: s.delayOf(g, delay), rows: new(aep.RowFilter)}
+	for i, name := range aep.RowAttributes {
+		req.rows.Set(i, http1.QueryValues(x.Head.RawQuery, name))
+	}
+	refusal := stateRefusal(req.rows)
+	if refusal == "" {
+		req.filter, req.ceiling, refusal = s.worker(x.Worker()).parseView(x.Head)
+	}
+	if refusal != "" {
+		respond(x, 400, textCORSFields, []byte(refusal+"\n"))
+		return
+	}
+	s.openStream(x, g, req)
+}
+
+var rowStates = []string{"waiting", "active", "idle", "ended"}
+
+// stateRefusal names a state in f that no session can have, or returns "".
+func stateRefusal(f *aep.RowFilter) string {
+	for _, state := range f[slices.Index(aep.RowAttributes[:], "state")] {
+		if !slices.Contains(rowStates, state) {
+			return fmt.Sprintf("state %.64q is not one of %s", state, strings.Join(rowStates, ", "))
+		}
+	}
+	return ""
+}
+
+// beginWatch is begin for a stream of rows.
+func (st *eventStream) beginWatch(req streamRequest, wire int) []byte {
+	st.s.logDelayWarning(st.peer, st.grant, req.delay)
+	selector := newRowSelector(st.grant, st.fleet, *req.rows, req.filter, req.ceiling)
+	st.s.newWatcher(st.peer, wire, &st.grant).set(watch{selector: selector, delay: req.delay}, nil)
+	return st.appendDelay(st.block(sse.AppendRetryOpen(nil, "open "+st.s.Boot(), retryMillis())), req.delay)
+}
+
+// pingWatch sends a heartbeat that a page can see (R1129), and reports whether the
+// stream is a watch.
+func (st *eventStream) pingWatch() bool {
+	v := st.s.worker(st.peer.Worker()).watchers[st.peer]
+	if v != nil {
+		st.peer.Urgent(appendMessage(nil, v.wire, aep.AppendPing(nil, st.peer.Now().UnixMilli())))
+		st.peer.SetTimer(watchPingInterval)
+	}
+	return v != nil
+}
+
+// onWatch handles a watch frame (R1120). A refused one leaves the earlier watch alone.
+func (k *socket) onWatch(msg []byte) {
+	req, err := aep.DecodeSubscribe(msg) // it has the same members
+	if err != nil {
+		return // unreachable: the message is an object
+	}
+	next, refusal := k.parseWatch(&req)
+	if refusal != nil {
+		refusal.IDRaw = req.IDRaw
+		k.refuse(refusal)
+		return
+	}
+	k.s.logDelayWarning(k.peer, k.grant, next.delay)
+	v := k.w.watchers[k.peer]
+	if v == nil {
+		v = k.s.newWatcher(k.peer, wireSocket, &k.grant)
+	}
+	v.set(next, nil)
+}
+
+func (k *socket) parseWatch(req *aep.Subscribe) (watch, *aep.ErrorFrame) {
+	invalid := func(detail string) (watch, *aep.ErrorFrame) {
+		return watch{}, &aep.ErrorFrame{Code: aep.CodeInvalidFilter, Detail: detail}
+	}
+	id, err := aep.ParseSubscriptionID(req.IDRaw)
+	if err != nil {
+		return invalid(err.Error())
+	}
+	if len(req.Filter) > maxFilterBytes {
+		return watch{}, &aep.ErrorFrame{Code: aep.CodeLimitExceeded, Detail: fmt.Sprintf("filter is larger than %d bytes (fixed limit)", maxFilterBytes)}
+	}
+	filter, err := aep.ParseRowFilter(req.Filter)
+	if err != nil {
+		return invalid(err.Error())
+	}
+	if refusal := stateRefusal(&filter); refusal != "" {
+		return invalid(refusal)
+	}
+	ceiling, err := aep.ParseCeiling(req.Capture)
+	if err != nil {
+		return invalid(err.Error())
+	}
+	selector := newRowSelector(k.grant, k.fleet, filter, new(aep.Filter), ceiling)
+	return watch{selector, k.s.delayOf(k.grant, req.Delay), id, req.IDRaw}, nil
+}
+
+// endWatch ends the socket's watch if it has that id, and reports whether it did.
+// ack may be nil.
+func (k *socket) endWatch(id string, ack []byte) bool {
+	v := k.w.watchers[k.peer]
+	if v == nil || v.selector == nil || v.id != id {
+		return false
+	}
+	v.set(watch{}, ack)
+	return true
+}

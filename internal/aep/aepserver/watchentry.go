@@ -1,0 +1,174 @@
+package aepserver
+
+import (
+	"hash/maphash"
+	"strconv"
+	"unsafe"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/codec/sse"
+	"github.com/sluice-relay/sluice/codec/wsframe"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// rowWires is the number of wire formats of a row. Its form is the index of its
+// ceiling times that, plus the wire.
+const rowWires = wirePlain + 1
+
+// levelSet has a bit for each index of ceilings.
+type levelSet uint8
+
+// rowChange is a change of a row as the engine sees it. It is in the live window but
+// is no event: unwrap returns nil for it. Immutable once appended.
+type rowChange struct {
+	from, to *row // either may be nil
+	// A removal is for those who select from but not to. Otherwise it sends to, unless
+	// the reader has selected from and its text is the same.
+	removal bool
+	same    levelSet
+	// after is the place of the last event before it, if there is a history.
+	after history.Cursor
+}
+
+// entry returns a new entry. frame is for a WebSocket without a ceiling.
+func (c *rowChange) entry(frame []byte, urgent bool) *stream.Entry {
+	e := stream.NewEntry(c, frame)
+	e.Urgent, e.Awaited = urgent, urgent
+	e.SizeBytes += entryBytes + int32(unsafe.Sizeof(*c)+unsafe.Sizeof(row{}))
+	return e
+}
+
+// subject returns the row that a reader must select to get the change.
+func (c *rowChange) subject() *row {
+	if c.removal {
+		return c.from
+	}
+	return c.to
+}
+
+// AppendKeys implements stream.Event. Like those of a fleetEvent, each key appears
+// for readers of the fleet and for readers of all fleets.
+func (c *rowChange) AppendKeys(dst []uint64) []uint64 {
+	r := c.subject()
+	own := rowScope(r.fleet)
+	dst = append(dst, own, rowScope(nil))
+	for i, value := range r.values() {
+		key := rowValueKey(i, value)
+		dst = append(dst, own^key, rowScope(nil)^key)
+	}
+	return dst
+}
+
+// rowScope returns the key of a fleet's rows, or of all if f is nil.
+func rowScope(f *fleet) uint64 {
+	if f == nil {
+		return maphash.String(keySeeds[1], "rows")
+	}
+	return maphash.String(keySeeds[2], f.name)
+}
+
+func rowValueKey(attribute int, value string) uint64 {
+	return maphash.String(keySeeds[3], value) + uint64(attribute)
+}
+
+// Resolve implements stream.Event.
+func (c *rowChange) Resolve(f stream.Form) (form, base stream.Form) {
+	if c.removal {
+		f %= rowWires
+	}
+	return f, f - f%rowWires
+}
+
+// AppendFrame implements stream.Event.
+func (c *rowChange) AppendFrame(dst []byte, f stream.Form, base []byte) []byte {
+	if wire := int(f % rowWires); wire != wireSocket {
+		return appendMessage(dst, wire, socketText(base))
+	}
+	return wsframe.AppendText(dst, c.to.appendFrame(nil, ceilings[f/rowWires]))
+}
+
+// appendMessage appends JSON as a WebSocket frame or as an unnamed SSE message.
+func appendMessage(dst []byte, wire int, json []byte) []byte {
+	switch wire {
+	case wireSocket:
+		return wsframe.AppendText(dst, json)
+	case wireChunked:
+		return http1.AppendChunk(dst, sse.AppendEvent(nil, "", json, nil))
+	}
+	return sse.AppendEvent(dst, "", json, nil)
+}
+
+// removalFrame returns the WebSocket frame of R1124.
+func (k rowKey) removalFrame() []byte {
+	b := jsontext.AppendQuoted([]byte(`{"type":"row.removed","session":`), k.session)
+	return text(append(append(b, fleetText(k.fleet)...), '}'))
+}
+
+func (r *row) values() aep.RowValues {
+	return aep.RowValues{r.state, r.agent, r.project, r.host, r.person}
+}
+
+// rowSelector selects the changes that a watch gets. It implements fanout.Selector.
+// It does not refer to a grant, so equal viewers share groups and snapshots.
+type rowSelector struct {
+	fleet     *fleet      // nil for all
+	events    *aep.Filter // must match all of the session's events (R1125)
+	filter    aep.RowFilter
+	level     int // in ceilings
+	canonical string
+}
+
+// newRowSelector limits a watch to its grant. own is the grant's fleet.
+func newRowSelector(g *auth.Grant, own *fleet, filter aep.RowFilter, events *aep.Filter, ceiling aep.Ceiling) *rowSelector {
+	events, ceiling = narrow(g, events, ceiling)
+	s := &rowSelector{events: events, filter: filter, level: int(formOf(ceiling, wireSocket) / wires)}
+	var name string
+	if !g.AllFleets {
+		s.fleet, name = own, own.name
+	}
+	// No fleet's name has a space, so no selector of events begins like this.
+	s.canonical = "rows " + strconv.Itoa(s.level) + strconv.Quote(name) + filter.Canonical() + events.Canonical()
+	return s
+}
+
+// Match implements fanout.Selector.
+func (s *rowSelector) Match(e stream.Event) bool {
+	switch c, ok := e.(*rowChange); {
+	case !ok:
+		return false
+	case c.removal:
+		return s.selects(c.from) && !s.selects(c.to)
+	default:
+		return s.selects(c.to) && (c.same&(1<<s.level) == 0 || !s.selects(c.from))
+	}
+}
+
+func (s *rowSelector) selects(r *row) bool {
+	return r != nil && (s.fleet == nil || s.fleet == r.fleet) && s.filter.Match(r.values()) && r.within(s.events)
+}
+
+// Candidates implements fanout.Selector.
+func (s *rowSelector) Candidates() (sets [][]uint64) {
+	scope := rowScope(s.fleet)
+	for i := len(s.filter) - 1; i >= 0; i-- { // a state selects least
+		if s.filter[i] == nil {
+			continue
+		}
+		keys := make([]uint64, len(s.filter[i]))
+		for j, value := range s.filter[i] {
+			keys[j] = scope ^ rowValueKey(i, value)
+		}
+		sets = append(sets, keys)
+	}
+	if sets == nil {
+		return [][]uint64{{scope}}
+	}
+	return sets
+}
+
+// Canonical implements fanout.Selector.
+func (s *rowSelector) Canonical() string { return s.canonical }

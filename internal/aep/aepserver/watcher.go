@@ -1,0 +1,127 @@
+package aepserver
+
+import (
+	"strings"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+const (
+	// watchPingInterval lets a page notice a silent connection within 15 s (R1129).
+	watchPingInterval = 14 * time.Second
+	// requestGap is the least time between one connection's snapshots (R1128).
+	requestGap = 250 * time.Millisecond
+	// A routine row waits for up to 1/holdShare of a tick. A tick's rows then share
+	// a write, and the writes to thousands of viewers are spread over that time.
+	holdShare = 10
+)
+
+// watcher is a connection that has asked for rows. It outlasts a socket's watch,
+// because requestGap does. Owned by its loop.
+type watcher struct {
+	// Immutable after construction.
+	s     *Surface
+	w     *worker
+	peer  *serve.Peer
+	wire  int
+	grant **auth.Grant // the connection's, which a refresh replaces
+
+	// Owned by the loop.
+	watch
+	generation int // of watch
+	askedAt    time.Time
+	ask        loop.Timer
+}
+
+// watch is what a watcher has asked for. Its selector is nil if it has ended.
+type watch struct {
+	selector *rowSelector
+	delay    aep.Delay
+	id       string
+	idRaw    []byte
+}
+
+// newWatcher registers a connection until closeWatcher.
+func (s *Surface) newWatcher(p *serve.Peer, wire int, grant **auth.Grant) *watcher {
+	v := &watcher{s: s, w: s.worker(p.Worker()), peer: p, wire: wire, grant: grant}
+	v.ask.Fire = v.request
+	v.w.watchers[p] = v
+	p.SetTimer(watchPingInterval)
+	return v
+}
+
+// closeWatcher ends the watch of a closed connection, if it has one.
+func (w *worker) closeWatcher(p *serve.Peer) {
+	if v := w.watchers[p]; v != nil {
+		v.set(watch{}, nil)
+		delete(w.watchers, p)
+	}
+}
+
+// pingInterval returns the time between a connection's heartbeats.
+func (w *worker) pingInterval(p *serve.Peer) time.Duration {
+	if w.watchers[p] != nil {
+		return watchPingInterval
+	}
+	return pingInterval
+}
+
+// set replaces the watch. ack, which may be nil, follows the last frame of the
+// earlier one.
+func (v *watcher) set(next watch, ack []byte) {
+	if next.selector != nil { // first, so that the fleet stays watched
+		v.s.watches.countWatch(next.selector.fleet, 1)
+	}
+	if v.selector != nil {
+		v.s.watches.countWatch(v.selector.fleet, -1)
+	}
+	v.watch = next
+	v.generation++
+	v.w.Loop().Cancel(&v.ask)
+	if !v.peer.Gone() {
+		v.peer.Member().StopMirror(ack)
+	}
+	if v.selector != nil {
+		v.request()
+	}
+}
+
+// request asks for a snapshot, now or after requestGap.
+func (v *watcher) request() {
+	now := v.peer.Now()
+	if due := v.askedAt.Add(requestGap); now.Before(due) {
+		v.w.Loop().Schedule(&v.ask, due)
+		return
+	}
+	v.askedAt = now
+	v.s.requestSnapshot(snapshotRequest{v, v.generation, v.selector.fleet})
+}
+
+// start sends a snapshot and then the changes from next on, unless the watch has
+// been replaced since it asked.
+func (v *watcher) start(generation int, parts []*fanout.Snapshot, next stream.Pos) {
+	if generation != v.generation {
+		return
+	}
+	may, open := (*v.grant).May, !v.s.cfg.Auth.Enabled()
+	if open {
+		may = auth.Observe
+	}
+	v.s.watches.snapshots.Add(1)
+	v.peer.Member().StartMirror(&fanout.Mirror{
+		Selector:    v.selector,
+		Form:        stream.Form(v.selector.level*rowWires + v.wire),
+		DelayMillis: delayMillis(aep.Delay{InForce: max(v.delay.InForce, v.s.watchTick()/holdShare)}),
+		Begin:       appendMessage(nil, v.wire, aep.AppendSnapshot(nil, v.idRaw, time.Now(), strings.Split(may.String(), ","), open)),
+		Snapshot:    parts,
+		End:         appendMessage(nil, v.wire, []byte(aep.SnapshotEnd)),
+		Next:        next,
+		Lapsed:      v.request,
+	})
+}

@@ -1,0 +1,100 @@
+package aepserver
+
+import (
+	"hash/maphash"
+
+	"github.com/sluice-relay/sluice/engine/fanout"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// rowTable holds one fleet's rows as the live window has them. Owned by the
+// goroutine of watches.
+type rowTable struct {
+	rows     map[string]sentRow
+	snapshot *fanout.Snapshot // nil if rows has changed since
+	text     []byte           // scratch
+}
+
+type sentRow struct {
+	*row
+	entry *stream.Entry         // for snapshots; it is not in the log
+	texts [len(ceilings)]uint64 // hashes of the row's text at each ceiling
+}
+
+// update applies the changes of some sessions, and appends their entries.
+func (t *rowTable) update(list []*stream.Entry, s *Surface, f *fleet, names []string, urgent bool) []*stream.Entry {
+	for _, name := range names {
+		if r, ok := s.rowOf(rowKey{f, name}); ok {
+			list = t.put(list, r, urgent)
+		} else {
+			list = t.remove(list, name, urgent)
+		}
+	}
+	return list
+}
+
+// replace makes rows the whole table, and appends the entries for that.
+func (t *rowTable) replace(list []*stream.Entry, rows []row) []*stream.Entry {
+	kept := make(map[string]bool, len(rows))
+	for _, r := range rows {
+		list, kept[r.session] = t.put(list, r, false), true
+	}
+	for name := range t.rows {
+		if !kept[name] {
+			list = t.remove(list, name, false)
+		}
+	}
+	return list
+}
+
+func (t *rowTable) put(list []*stream.Entry, next row, urgent bool) []*stream.Entry {
+	from := t.rows[next.session]
+	if from.row != nil && *from.row == next {
+		return list
+	}
+	to := sentRow{row: new(next)}
+	change := &rowChange{from: from.row, to: to.row}
+	for level := len(ceilings) - 1; level >= 0; level-- { // asReceived last
+		t.text = to.appendFrame(t.text[:0], ceilings[level])
+		if to.texts[level] = maphash.Bytes(keySeeds[0], t.text); to.texts[level] == from.texts[level] {
+			change.same |= 1 << level
+		}
+	}
+	frame := text(t.text)
+	to.entry = stream.NewEntry(&rowChange{to: to.row}, frame)
+	t.rows[to.session], t.snapshot = to, nil
+	if from.row == nil {
+		return append(list, change.entry(frame, urgent || to.open > 0))
+	}
+	urgent = urgent || from.open != to.open || from.questions != to.questions
+	moved := from.values() != to.values() || from.common != to.common
+	if moved {
+		removal := &rowChange{from: from.row, to: to.row, removal: true}
+		list = append(list, removal.entry(to.removalFrame(), urgent))
+	}
+	if moved || from.texts != to.texts {
+		list = append(list, change.entry(frame, urgent))
+	}
+	return list
+}
+
+func (t *rowTable) remove(list []*stream.Entry, name string, urgent bool) []*stream.Entry {
+	from := t.rows[name].row
+	if from == nil {
+		return list
+	}
+	delete(t.rows, name)
+	t.snapshot = nil
+	return append(list, (&rowChange{from: from, removal: true}).entry(from.removalFrame(), urgent || from.open > 0))
+}
+
+// current returns the table's snapshot, the same one until the table changes.
+func (t *rowTable) current() *fanout.Snapshot {
+	if t.snapshot == nil {
+		t.snapshot = &fanout.Snapshot{Entries: make([]*stream.Entry, 0, len(t.rows))}
+		for _, r := range t.rows {
+			t.snapshot.Entries = append(t.snapshot.Entries, r.entry)
+		}
+	}
+	return t.snapshot
+}
