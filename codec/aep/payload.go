@@ -45,11 +45,11 @@ func (e *Event) Usage() (u Usage) {
 }
 
 func tokenCount(raw []byte) int64 {
-	number, ok := ParseInteger(raw)
-	if !ok {
+	if !isNumber(raw) {
 		return 0
 	}
-	if n, ok := number.Int64(); ok {
+	number, whole := ParseInteger(raw)
+	if n, fits := number.Int64(); whole && fits {
 		return max(n, 0)
 	}
 	return 0

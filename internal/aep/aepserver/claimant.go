@@ -82,13 +82,13 @@ func (k *socket) enterClaim(session string) {
 	if k.fleet.claims.add(session, k) > 1 {
 		k.fleet.probeClaimants(session, k)
 	}
-	k.fleet.summaries.note(session)
+	k.s.noteClaim(k.fleet, session)
 }
 
 // leaveClaim takes a claim out of the shared map.
 func (k *socket) leaveClaim(session string) {
 	k.fleet.claims.remove(session, k)
-	k.fleet.summaries.note(session)
+	k.s.noteClaim(k.fleet, session)
 }
 
 // probeClaimants pings the claimants of a session, except one that is known to

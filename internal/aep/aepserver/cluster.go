@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -46,6 +47,9 @@ type routing struct {
 	cluster Cluster
 	listing chan struct{} // semaphore
 
+	claimLog claimLog
+	mirror   atomic.Pointer[claimMirror] // nil unless somebody watches
+
 	mu sync.Mutex
 	// Guarded by mu.
 	asking      map[*fleet]int
@@ -69,6 +73,7 @@ const (
 	opProbe     = "probe"
 	opRoster    = "roster"
 	opConnected = "connected"
+	opClaims    = "claims"
 )
 
 // nodeRequest and nodeAnswer travel as gob, which keeps names and texts byte for
@@ -85,6 +90,7 @@ type nodeRequest struct {
 	Command command
 	Target  claimants           // opDeliver: the node's answer to opFind
 	Claims  map[string][]string // opProbe: sessions by fleet
+	Known   map[uint64]uint64   // opClaims: Next by Log, of the nodes' last claimNews
 }
 
 type nodeAnswer struct {
@@ -94,6 +100,9 @@ type nodeAnswer struct {
 	Refusal   commandRefusal
 	Roster    roster
 	Connected []claimKey
+	Accepts   []int    // for each of Connected, an index into Commands
+	Commands  []string // as in claim
+	News      claimNews
 }
 
 func requestFor(op string, g *auth.Grant) *nodeRequest {
@@ -150,7 +159,9 @@ func (s *Surface) serveNode(data []byte, reply func([]byte)) {
 	case r.Op == opRoster:
 		a.Roster = s.localRoster(g)
 	case r.Op == opConnected:
-		a.Connected = s.connectedSessions(g)
+		a.listClaims(s.fleetsOf(g), true)
+	case r.Op == opClaims:
+		s.answerClaims(&a, r.Known)
 	default:
 		a.Failure = fmt.Sprintf("unknown operation %q", r.Op)
 	}

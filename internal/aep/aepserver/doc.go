@@ -61,6 +61,10 @@
 // (summaries.go). The session list (sessions.go) and a session's events
 // (lastevents.go) are read on demand, off the loops (query.go).
 //
+// A row (row.go) is a summary with its session's claim. While somebody watches,
+// whatever may change a row notes its session (rowchanges.go), and the node mirrors
+// the other nodes' claims (claimsync.go).
+//
 // # Rejected designs
 //
 //   - One allocation for an event and its entry: ingest gains 2 % at most, which is

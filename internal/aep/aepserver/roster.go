@@ -2,8 +2,6 @@ package aepserver
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/sluice-relay/sluice/codec/aep"
@@ -89,51 +87,4 @@ func (s *Surface) clusterRoster(g *auth.Grant, idRaw []byte) (frame []byte) {
 		list.add(a.Roster.Bytes, a.Roster.Entries...)
 	}
 	return list.frame(idRaw)
-}
-
-// claimKey stands for a fleet's session in few bytes, the same on every node.
-type claimKey uint64
-
-func (f *fleet) claimKey(session string) claimKey {
-	sum := sha256.Sum256([]byte(f.name + "\x00" + session))
-	return claimKey(binary.BigEndian.Uint64(sum[:]))
-}
-
-// connectedSessions returns the buffered sessions of g's fleets that are claimed
-// on this node.
-func (s *Surface) connectedSessions(g *auth.Grant) (keys []claimKey) {
-	for _, f := range s.fleetsOf(g) {
-		for _, info := range f.buffers.List() {
-			if _, count := f.claims.target(info.Name); count > 0 {
-				keys = append(keys, f.claimKey(info.Name))
-			}
-		}
-	}
-	return keys
-}
-
-// remoteClaims is a set of sessions that are claimed on other nodes.
-type remoteClaims map[claimKey]bool
-
-// claimsElsewhere asks the other nodes, if any, for the session list. That list
-// must work during a failure, so a node that does not answer has no claims. It
-// blocks.
-func (s *Surface) claimsElsewhere(g *auth.Grant) remoteClaims {
-	if s.routing.cluster == nil {
-		return nil
-	}
-	answers, _ := s.routing.collect(requestFor(opConnected, g))
-	set := make(remoteClaims)
-	for _, a := range answers {
-		for _, key := range a.Connected {
-			set[key] = true
-		}
-	}
-	return set
-}
-
-// connected reports whether a session is claimed, here or on another node.
-func (f *fleet) connected(session string, elsewhere remoteClaims) bool {
-	_, count := f.claims.target(session)
-	return count > 0 || len(elsewhere) > 0 && elsewhere[f.claimKey(session)]
 }

@@ -25,7 +25,7 @@ type row struct {
 // content is all that a row says about its session.
 type content struct {
 	agent, state string
-	since        int64 // Unix seconds; 0 if unknown
+	since        int64 // Unix seconds
 	heard        bool
 	claim
 	facts
@@ -140,13 +140,9 @@ func (s *Surface) rowsOf(f *fleet) (rows []row) {
 	return rows
 }
 
+// row returns all but the claim.
 func (m *summary) row(f *fleet, now int64) row {
-	return row{rowKey{f, m.name}, m.common, m.content(now)}
-}
-
-// content returns all but the claim.
-func (m *summary) content(now int64) content {
-	c := m.story.content()
-	c.agent, c.since, c.heard = m.agent, m.since/1000, m.emitter.heard(now)
-	return c
+	r := row{rowKey{f, m.name}, m.common, m.content()}
+	r.agent, r.since, r.heard = m.agent, m.since/1000, m.emitter.heard(now)
+	return r
 }

@@ -30,9 +30,12 @@ type changes struct {
 }
 
 // noteChanges starts or stops the noting of changed sessions. Start it before
-// reading rows. Any goroutine, one at a time.
+// reading rows. Off the loops, one goroutine at a time.
 func (s *Surface) noteChanges(on bool) {
-	if s.fleets.signals.watched.Swap(on) == on || on {
+	if s.fleets.signals.watched.Swap(on) == on {
+		return
+	}
+	if s.mirrorClaims(on); on {
 		return
 	}
 	for _, f := range s.fleets.all() {
@@ -82,6 +85,13 @@ func (t *summaries) note(name string) {
 	if m := t.byName[name]; m != nil && m.hasRow {
 		t.noteLocked(m, false)
 	}
+}
+
+// noteAll is note for every session.
+func (t *summaries) noteAll() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changes.all = true
 }
 
 func (t *summaries) noteLocked(m *summary, urgent bool) {

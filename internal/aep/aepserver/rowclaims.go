@@ -1,8 +1,12 @@
 package aepserver
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/jsontext"
+	"github.com/sluice-relay/sluice/internal/auth"
 )
 
 // claim is what a row says about the sockets that claim its session.
@@ -41,5 +45,70 @@ func commandsText(types []string) string {
 	return string(append(b, ']'))
 }
 
-// claimOn describes a session's claimants for its row.
-func (s *Surface) claimOn(key rowKey) claim { return key.fleet.localClaim(key.session) }
+// claimKey stands for a fleet's session in few bytes, the same on every node.
+type claimKey uint64
+
+func claimKeyOf(fleet, session string) claimKey {
+	sum := sha256.Sum256([]byte(fleet + "\x00" + session))
+	return claimKey(binary.BigEndian.Uint64(sum[:]))
+}
+
+// listClaims adds this node's claims in some fleets to an answer, or only those on
+// sessions that a list could show.
+func (a *nodeAnswer) listClaims(fleets []*fleet, onlyKnown bool) {
+	index := map[string]int{}
+	for _, f := range fleets {
+		var names []string
+		f.claims.each(func(session string, _ *socket) bool {
+			names = append(names, session)
+			return true
+		})
+		for _, name := range names {
+			c := f.localClaim(name)
+			if !c.connected || onlyKnown && !f.knows(name) {
+				continue
+			}
+			if _, ok := index[c.commands]; !ok {
+				index[c.commands], a.Commands = len(a.Commands), append(a.Commands, c.commands)
+			}
+			a.Connected, a.Accepts = append(a.Connected, claimKeyOf(f.name, name)), append(a.Accepts, index[c.commands])
+		}
+	}
+}
+
+// remoteClaims has the sessions that are claimed on other nodes, with their commands.
+type remoteClaims map[claimKey]string
+
+func (set remoteClaims) add(a *nodeAnswer) {
+	for i, key := range a.Connected {
+		commands := ""
+		if i < len(a.Accepts) && uint(a.Accepts[i]) < uint(len(a.Commands)) { // an older node sends none
+			commands = a.Commands[a.Accepts[i]]
+		}
+		set[key] = max(set[key], commands)
+	}
+}
+
+// claimsElsewhere asks the other nodes, if any, for the session list. That list
+// must work during a failure, so a node that does not answer has no claims. It
+// blocks.
+func (s *Surface) claimsElsewhere(g *auth.Grant) remoteClaims {
+	if s.routing.cluster == nil {
+		return nil
+	}
+	answers, _ := s.routing.collect(requestFor(opConnected, g))
+	set := make(remoteClaims)
+	for i := range answers {
+		set.add(&answers[i])
+	}
+	return set
+}
+
+// claim describes a session's claimants, here or on another node.
+func (f *fleet) claim(session string, elsewhere remoteClaims) claim {
+	c := f.localClaim(session)
+	if !c.connected && len(elsewhere) > 0 {
+		c.commands, c.connected = elsewhere[claimKeyOf(f.name, session)]
+	}
+	return c
+}

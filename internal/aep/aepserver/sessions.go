@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -24,8 +25,17 @@ type listing struct {
 	written      history.Cursor // the same, as a cursor; its Batch, Index and Time count
 }
 
-func (l listing) text(remote remoteClaims) []byte {
-	return fmt.Appendf(nil, `{%s,"connected":%t%s}`, l.summary, l.fleet.connected(l.Name, remote), fleetText(l.fleet))
+// text adds what changes without an event. A reader who may not have the summary
+// learns only whether the session is claimed (R1109).
+func (l listing) text(filter *aep.Filter, remote remoteClaims) []byte {
+	b := append(append(make([]byte, 0, len(l.summary)+256), '{'), l.summary...)
+	c, stored := l.fleet.summaries.presence(l.Name, filter)
+	c.setClaim(l.fleet.claim(l.Name, remote))
+	b = strconv.AppendBool(append(b, `,"connected":`...), c.connected)
+	if b = append(b, fleetText(l.fleet)...); stored {
+		b = c.appendPresence(b)
+	}
+	return append(b, '}')
 }
 
 // sessions implements GET /sessions (R57, R842).
@@ -89,8 +99,12 @@ func (r *lister) describe(l listing) listing {
 	switch d, stored := l.fleet.summaries.digest(l.Name, r.filter); {
 	case len(r.entries) > 0:
 		last := r.entries[len(r.entries)-1]
-		if !stored || d.open == 0 && d.events < len(r.entries) {
+		if !stored {
 			d = digestOf(r.entries)
+		} else if d.open == 0 && d.events < len(r.entries) {
+			whole := d
+			d = digestOf(r.entries)
+			d.facts, d.usage = whole.facts, whole.usage
 		}
 		d.agent, d.events, d.position = listedAgent(eventOf(last)), len(r.entries), last.Sequence
 		l.summary = d.text(eventOf(last), r.ceiling)
@@ -131,7 +145,7 @@ func (s *Surface) bufferedSessions(r *lister, remote remoteClaims) []byte {
 		if !filtered {
 			l = r.describe(l)
 		}
-		if l.summary != nil && !p.add(l.text(remote)) {
+		if l.summary != nil && !p.add(l.text(r.filter, remote)) {
 			break
 		}
 	}
@@ -164,7 +178,7 @@ func (s *Surface) sessionsSince(ln *lane, q query, millis int64) ([]byte, error)
 		if list = list[1:]; l.summary == nil {
 			l.summary, err = s.storedText(ctx, l, q)
 		}
-		if l.summary != nil && p.add(l.text(remote)) {
+		if l.summary != nil && p.add(l.text(q.filter, remote)) {
 			next.at = placeOf(l.written)
 		}
 		return !p.more, err

@@ -79,9 +79,9 @@ func TestSessionsAreListedByRecency(t *testing.T) {
 	agent.say(question)
 	first := `[{"session":"s","agent":"a","state":"waiting","events":1,"position":{"session":"s","epoch":2,"seq":4},` +
 		`"last_event":` + question + `,"open_questions":1,"questions":[` + question + `],"connected":`
-	r.get("/sessions", first+`true},{"session":"o\"ld"`, `"more":false`)
+	r.get("/sessions", first+`true,"since":"`, `"heard":true},{"session":"o\"ld"`, `"more":false`)
 	agent.Reset()
-	r.get("/sessions?limit=1", first+`false}],"more":true`)
+	r.get("/sessions?limit=1", first+`false,"since":"`, `}],"more":true`)
 }
 
 // Covers R58.

@@ -218,7 +218,21 @@ func (t *summaries) digest(name string, filter *aep.Filter) (d digest, ok bool) 
 	if m == nil || !filter.MatchCommon(name, m.common) {
 		return d, false
 	}
-	return digest{name, m.events, m.highest(), m.last, m.content(0)}, true
+	d = digest{name, m.events, m.highest(), m.last, m.content()}
+	d.agent = m.agent
+	return d, true
+}
+
+// presence returns since and heard, on the same condition as digest.
+func (t *summaries) presence(name string, filter *aep.Filter) (c content, ok bool) {
+	now := time.Now().UnixMilli()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	if m == nil || !filter.MatchCommon(name, m.common) {
+		return c, false
+	}
+	return content{since: m.since / 1000, heard: m.emitter.heard(now)}, true
 }
 
 // each visits, under the lock, the summaries of which the filter matches all events.

@@ -1,0 +1,218 @@
+package aepserver
+
+import (
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Claims are not in the log. A node with watchers asks the others once a tick for
+// what has changed since their last answers (R1108). The node that asks keeps the
+// place, so a lost message only makes the next answer longer.
+const (
+	// claimLogFor is how long after a request a node still logs its changes.
+	claimLogFor = time.Minute
+	// maxLoggedClaims bounds that log. A node that is further behind gets all claims.
+	maxLoggedClaims = 8192
+	// claimsLastFor is how long, beyond a tick, the claims of a silent node count.
+	claimsLastFor = 3 * time.Second
+	// firstClaimsWait is how long the first snapshot waits for the other nodes.
+	firstClaimsWait = 250 * time.Millisecond
+)
+
+// claimNews is a node's answer to opClaims. See nodeAnswer for compatibility.
+type claimNews struct {
+	Log, Next uint64 // which log, never 0, and the place after these changes
+	Full      bool   // the answer lists all claims instead, in Connected
+	Changed   []claimChange
+}
+
+type claimChange struct {
+	Fleet, Session string
+	Connected      bool
+	Commands       string
+}
+
+// claimLog lists the sessions whose claims on this node have changed. Any goroutine.
+type claimLog struct {
+	on atomic.Bool
+
+	mu sync.Mutex // nothing is locked under it
+	// Guarded by mu.
+	id, next uint64
+	changed  []rowKey // the last ones before next
+	askedAt  time.Time
+}
+
+// noteClaim follows each change of a session's claimants. Any goroutine.
+func (s *Surface) noteClaim(f *fleet, session string) {
+	f.summaries.note(session)
+	l := &s.routing.claimLog
+	if !l.on.Load() {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.askedAt) > claimLogFor {
+		l.on.Store(false)
+		l.changed = nil
+		return
+	}
+	if len(l.changed) == maxLoggedClaims {
+		l.changed = slices.Delete(l.changed, 0, maxLoggedClaims/2)
+	}
+	l.changed, l.next = append(l.changed, rowKey{f, session}), l.next+1
+}
+
+// since returns what follows the place that known has for this log.
+func (l *claimLog) since(known map[uint64]uint64) (news claimNews, changed []rowKey) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.askedAt = time.Now(); !l.on.Swap(true) {
+		l.id = rand.Uint64() | 1
+	}
+	news = claimNews{Log: l.id, Next: l.next}
+	place, ok := known[l.id]
+	if news.Full = !ok || l.next-place > uint64(len(l.changed)); news.Full {
+		return news, nil
+	}
+	return news, slices.Clone(l.changed[len(l.changed)-int(l.next-place):])
+}
+
+// answerClaims reads the claims after the log, so a change in between comes again.
+func (s *Surface) answerClaims(a *nodeAnswer, known map[uint64]uint64) {
+	var changed []rowKey
+	if a.News, changed = s.routing.claimLog.since(known); a.News.Full {
+		a.listClaims(s.fleets.all(), false)
+	}
+	told := map[rowKey]bool{}
+	for _, key := range changed {
+		if !told[key] {
+			c := key.fleet.localClaim(key.session)
+			told[key] = true
+			a.News.Changed = append(a.News.Changed, claimChange{key.fleet.name, key.session, c.connected, c.commands})
+		}
+	}
+}
+
+// claimMirror is what the other nodes claim, while somebody watches here.
+type claimMirror struct {
+	stop chan struct{}
+
+	mu sync.RWMutex // nothing is locked under it
+	// Guarded by mu; only the mirror's goroutine writes.
+	nodes map[string]*mirroredNode
+}
+
+type mirroredNode struct {
+	log, next  uint64
+	answeredAt time.Time
+	claims     remoteClaims
+}
+
+// mirrorClaims starts or stops asking the other nodes, if there are any. Starting
+// waits briefly for their first answers. Calls must alternate.
+func (s *Surface) mirrorClaims(on bool) {
+	r := &s.routing
+	switch {
+	case r.cluster == nil:
+	case !on:
+		close(r.mirror.Swap(nil).stop)
+	default:
+		m, asked := &claimMirror{stop: make(chan struct{}), nodes: map[string]*mirroredNode{}}, make(chan struct{})
+		r.mirror.Store(m)
+		go s.runMirror(m, asked)
+		select {
+		case <-asked:
+		case <-time.After(firstClaimsWait):
+		}
+	}
+}
+
+func (s *Surface) runMirror(m *claimMirror, asked chan<- struct{}) {
+	s.askForClaims(m)
+	close(asked)
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for !s.shut.Load() {
+		select {
+		case <-m.stop:
+			return
+		case <-tick.C:
+			s.askForClaims(m)
+		}
+	}
+}
+
+// askForClaims updates the mirror, and notes the rows that this may change. It blocks.
+func (s *Surface) askForClaims(m *claimMirror) {
+	request := &nodeRequest{Op: opClaims, Known: map[uint64]uint64{}}
+	for _, n := range m.nodes {
+		request.Known[n.log] = n.next
+	}
+	answers, _ := s.routing.askAll(request) // the missing ones expire
+	if m.apply(answers, time.Second+claimsLastFor) {
+		for _, f := range s.fleets.all() {
+			f.summaries.noteAll()
+		}
+	}
+	for _, a := range answers {
+		for _, c := range a.News.Changed {
+			if f := s.fleets.find(c.Fleet); f != nil {
+				f.summaries.note(c.Session)
+			}
+		}
+	}
+}
+
+// apply reports whether claims have changed that the answers do not name.
+func (m *claimMirror) apply(answers []nodeAnswer, lifetime time.Duration) (others bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, a := range answers {
+		n := m.nodes[a.node]
+		if a.News.Full {
+			others = others || len(a.Connected) > 0 || n != nil && len(n.claims) > 0
+			n = &mirroredNode{log: a.News.Log, claims: remoteClaims{}}
+			n.claims.add(&a)
+			m.nodes[a.node] = n
+		}
+		if n == nil || n.log != a.News.Log { // the node is starting
+			continue
+		}
+		n.next, n.answeredAt = a.News.Next, time.Now()
+		for _, c := range a.News.Changed {
+			if key := claimKeyOf(c.Fleet, c.Session); c.Connected {
+				n.claims[key] = c.Commands
+			} else {
+				delete(n.claims, key)
+			}
+		}
+	}
+	for id, n := range m.nodes {
+		if time.Since(n.answeredAt) > lifetime {
+			others = others || len(n.claims) > 0
+			delete(m.nodes, id)
+		}
+	}
+	return others
+}
+
+// claimOn describes a session's claimants on all nodes, for its row.
+func (s *Surface) claimOn(key rowKey) claim {
+	c, m := key.fleet.localClaim(key.session), s.routing.mirror.Load()
+	if c.connected || m == nil {
+		return c
+	}
+	remote := claimKeyOf(key.fleet.name, key.session)
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	for _, n := range m.nodes {
+		if commands, ok := n.claims[remote]; ok {
+			c = claim{true, max(c.commands, commands)} // the same in any order
+		}
+	}
+	return c
+}
