@@ -25,6 +25,7 @@ const (
 	flagForwardTo        = "to"
 	flagForwardToFile    = "to-file"
 	flagForwardFormat    = "format"
+	flagForwardBoard     = "board-url"
 	flagForwardWhen      = "when"
 	flagForwardRate      = "rate"
 	flagForwardRetryFor  = "retry-for"
@@ -74,6 +75,7 @@ func (a *app) forwardCommand() *cli.Command {
 				Name: flagForwardFormat, Usage: "message `FORMAT`: json, slack, discord or ntfy",
 				DefaultText: "slack for hooks.slack.com, discord for discord.com, ntfy for ntfy.sh, otherwise json",
 			},
+			&cli.StringFlag{Name: flagForwardBoard, Usage: "link each question to the board at this `URL`, without any credential", DefaultText: "no links"},
 			&cli.StringSliceFlag{
 				Name: flagForwardWhen, Usage: "ready-made filter `NAME`: question or failure; may be repeated",
 				DefaultText: "both, unless --type, --severity or --filter is given",
@@ -122,6 +124,15 @@ func (a *app) forwardOptions(cmd *cli.Command) (forward.Options, error) {
 	}
 	if o.Webhook, err = a.webhook(cmd); err != nil {
 		return o, err
+	}
+	if cmd.IsSet(flagForwardBoard) {
+		board, dropped, err := forward.ParseBoard(cmd.String(flagForwardBoard))
+		if err != nil {
+			return o, fmt.Errorf("--%s %w", flagForwardBoard, err)
+		}
+		if o.Webhook = o.Webhook.WithBoard(board); dropped {
+			o.Log("links have only the host and path of --" + flagForwardBoard + ", because the rest may hold a credential")
+		}
 	}
 	// A program that chose its events gets all that tail would print.
 	o.Repeats = o.Webhook.Format == "json" && slices.ContainsFunc([]string{flagTailType, flagTailSeverity, flagTailFilter}, cmd.IsSet)

@@ -3,6 +3,7 @@ package aepcmd
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -146,5 +147,29 @@ func TestForwardUsage(t *testing.T) {
 		if o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, want) || strings.Contains(o.Stderr, cmdtest.Secret) {
 			t.Errorf("%q: exit %d, %q, want %q", args, o.Code, o.Stderr, want)
 		}
+	}
+}
+
+// Covers R1146.
+func TestForwardLinksQuestionsToTheBoard(t *testing.T) {
+	bodies := make(chan string, 1)
+	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		body, _ := io.ReadAll(req.Body)
+		bodies <- string(body)
+	}))
+	defer hook.Close()
+	p := cmdtest.Serve(t)
+	p.Post(t, relaytest.Event{Type: "attention.requested", Session: "s", ID: "q"}.JSON())
+	f := func(board string) cmdtest.Outcome {
+		return sluice.Run(t, nil, []string{"HOME=" + t.TempDir()}, "forward", "--url", p.Addr, "--to", hook.URL, "--since", "all", "--no-follow", "--board-url", board)
+	}
+	if o := f("relay.example/#token=" + cmdtest.Secret); o.Code != cmdline.ExitUsage || !strings.Contains(o.Stderr, "--board-url is not an http") {
+		t.Errorf("%+v", o)
+	}
+	if o := f("https://relay.example/#token=" + cmdtest.Secret); o.Code != 0 || len(bodies) == 0 || !strings.Contains(o.Stderr, "may hold a credential") {
+		t.Fatalf("%+v", o)
+	}
+	if body := <-bodies; !strings.Contains(body, `"sluiceboard":"https://relay.example/#session=s&question=q"`) {
+		t.Error(body)
 	}
 }

@@ -1,11 +1,13 @@
 package forward
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"net/url"
 	"regexp"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -22,7 +24,8 @@ const (
 )
 
 // format returns the body for an event whose JSON is text, and sets its headers.
-type format func(h http.Header, e *render.Event, text []byte) []byte
+// link is the event's address on the board, or "".
+type format func(h http.Header, e *render.Event, text []byte, link string) []byte
 
 const slackHost = "hooks.slack.com"
 
@@ -39,41 +42,59 @@ func formatAt(name string, u *url.URL) format {
 	return formats[name]
 }
 
-func formatJSON(h http.Header, _ *render.Event, text []byte) []byte {
+func formatJSON(h http.Header, _ *render.Event, text []byte, link string) []byte {
 	h.Set("Content-Type", "application/json")
-	return text
+	var members map[string]json.RawMessage
+	if link == "" || json.Unmarshal(text, &members) != nil {
+		return text
+	}
+	members[linkMember] = json.RawMessage(strconv.Quote(link)) // it is ASCII, and replaces a forged one
+	var body bytes.Buffer
+	encoder := json.NewEncoder(&body)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(members) // they were just decoded
+	return body.Bytes()
+}
+
+// lastLine returns the end of a message that has a link.
+func lastLine(link string) string {
+	if link == "" {
+		return ""
+	}
+	return "\n" + link
 }
 
 // slackEscaper escapes the characters that form Slack's mentions and links.
 var slackEscaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
 
-func formatSlack(h http.Header, e *render.Event, _ []byte) []byte {
-	return slackBody(h, withoutMentions(title(e))+"\n"+message(e, maxMessageBytes, withoutMentions))
+func formatSlack(h http.Header, e *render.Event, _ []byte, link string) []byte {
+	return slackBody(h, slackEscaper.Replace(withoutMentions(title(e))+"\n"+message(e, maxMessageBytes-len(link), withoutMentions)+lastLine(link)))
 }
 
 // formatLikeSlack serves Mattermost and others that take Slack's format, but read
 // the text as Markdown whatever the request says.
-func formatLikeSlack(h http.Header, e *render.Event, _ []byte) []byte {
-	return slackBody(h, markdown(e, maxMessageBytes))
+func formatLikeSlack(h http.Header, e *render.Event, _ []byte, link string) []byte {
+	return slackBody(h, slackEscaper.Replace(markdown(e, maxMessageBytes-len(link)))+lastLine(link))
 }
 
 func slackBody(h http.Header, text string) []byte {
 	body, _ := json.Marshal(map[string]any{ // strings and booleans cannot fail
-		"text":   slackEscaper.Replace(text),
+		"text":   text,
 		"mrkdwn": false, "link_names": false, "unfurl_links": false, "unfurl_media": false,
 	})
-	return formatJSON(h, nil, body)
+	return formatJSON(h, nil, body, "")
 }
 
-func formatDiscord(h http.Header, e *render.Event, _ []byte) []byte {
+func formatDiscord(h http.Header, e *render.Event, _ []byte, link string) []byte {
 	const suppressEmbeds = 1 << 2
 	body, _ := json.Marshal(map[string]any{ // strings and numbers cannot fail
-		"content": markdown(e, maxDiscordBytes), "allowed_mentions": map[string]any{"parse": []string{}}, "flags": suppressEmbeds,
+		"content":          markdown(e, maxDiscordBytes-len(link)) + lastLine(link),
+		"allowed_mentions": map[string]any{"parse": []string{}}, "flags": suppressEmbeds,
 	})
-	return formatJSON(h, nil, body)
+	return formatJSON(h, nil, body, "")
 }
 
-func formatNtfy(h http.Header, e *render.Event, _ []byte) []byte {
+func formatNtfy(h http.Header, e *render.Event, _ []byte, link string) []byte {
 	title := title(e)
 	// ntfy decodes RFC 2047, so a title that only looks encoded is encoded too.
 	if strings.Contains(title, "=?") || strings.ContainsFunc(title, func(r rune) bool { return r > '~' }) {
@@ -84,7 +105,10 @@ func formatNtfy(h http.Header, e *render.Event, _ []byte) []byte {
 	if headlines[e.Type] != "" || e.Severity >= aep.SeverityError {
 		h.Set("X-Priority", "high")
 	}
-	return []byte(message(e, maxMessageBytes, func(text string) string { return text }))
+	if link != "" {
+		h.Set("X-Click", link)
+	}
+	return []byte(message(e, maxMessageBytes-len(link), func(text string) string { return text }) + lastLine(link))
 }
 
 // markdown returns a title without markup, and the message as a block of code.

@@ -131,12 +131,12 @@ func FuzzTextStaysText(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		e := &render.Event{Type: QuestionType, Agent: text, Session: text, TimeText: text, Data: render.Payload{"prompt": text}}
 		var slack map[string]any
-		err := json.Unmarshal(formatSlack(http.Header{}, e, nil), &slack)
+		err := json.Unmarshal(formatSlack(http.Header{}, e, nil, ""), &slack)
 		if shown, _ := slack["text"].(string); err != nil || shown == "" || strings.ContainsAny(shown, "<>") || slack["mrkdwn"] != false {
 			t.Errorf("slack: %v, %v", slack, err)
 		}
 		h := http.Header{}
-		if body := formatNtfy(h, e, nil); len(body) >= 4096 || !utf8.Valid(body) {
+		if body := formatNtfy(h, e, nil, ""); len(body) >= 4096 || !utf8.Valid(body) {
 			t.Errorf("ntfy body: %q", body)
 		}
 		decoded, err := new(mime.WordDecoder).DecodeHeader(h.Get("X-Title"))

@@ -25,13 +25,15 @@ func asks(prompt string) *render.Event {
 }
 
 // shown returns the text that each service gets.
-func shown(e *render.Event) map[string]string {
-	texts := map[string]string{"ntfy": string(formatNtfy(http.Header{}, e, nil))}
+func shown(e *render.Event) map[string]string { return shownWith(e, "") }
+
+func shownWith(e *render.Event, link string) map[string]string {
+	texts := map[string]string{"ntfy": string(formatNtfy(http.Header{}, e, nil, link))}
 	for name, f := range map[string]format{
 		"slack": formatAt("slack", &url.URL{Host: slackHost}), "like slack": formatAt("slack", &url.URL{}), "discord": formatDiscord,
 	} {
 		var body struct{ Text, Content string }
-		_ = json.Unmarshal(f(http.Header{}, e, nil), &body)
+		_ = json.Unmarshal(f(http.Header{}, e, nil, link), &body)
 		texts[name] = body.Text + body.Content
 	}
 	return texts

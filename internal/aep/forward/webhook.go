@@ -30,6 +30,7 @@ type Webhook struct {
 	url       *url.URL
 	file      *client.SecretFile // of the URL, or nil
 	token     string
+	board     Board
 	transport *http.Transport
 }
 
@@ -56,6 +57,12 @@ func NewWebhook(address, token, format string, roots *x509.CertPool) (*Webhook, 
 // which now holds address.
 func (w Webhook) WithFile(path, address string) *Webhook {
 	w.file = client.NewSecretFile(path, address)
+	return &w
+}
+
+// WithBoard returns the same webhook, but a question's message has its address.
+func (w Webhook) WithBoard(b Board) *Webhook {
+	w.board = b
 	return &w
 }
 
@@ -135,7 +142,7 @@ func (w *Webhook) post(ctx context.Context, e *render.Event, text []byte) result
 
 func (w *Webhook) roundTrip(ctx context.Context, e *render.Event, text []byte) (*http.Response, error) {
 	h := http.Header{"User-Agent": {"sluice"}, "Idempotency-Key": {digest(e.Source, e.ID)}}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(formatAt(w.Format, w.url)(h, e, text)))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, w.url.String(), bytes.NewReader(formatAt(w.Format, w.url)(h, e, text, w.board.link(e))))
 	if err != nil {
 		return nil, err
 	}
