@@ -5,6 +5,7 @@ go 1.26.0
 require (
 	github.com/aymanbagabas/go-udiff v0.4.2
 	github.com/blinklabs-io/go-bip39 v0.2.1
+	github.com/boombuler/barcode v1.2.0
 	github.com/bytedance/sonic v1.16.0
 	github.com/coder/websocket v1.8.16
 	github.com/fatih/color v1.19.0

@@ -48,6 +48,7 @@ var dialling = []string{
 	"firehose tail --url $URL",
 	"forward --url $URL --to $PLAIN",
 	"forward --url $PLAIN --to $URL --since all --type run.started",
+	"open --url $URL",
 	"sessions --url $URL",
 	"sessions delete --url $URL s",
 	"sync compact --url $URL",

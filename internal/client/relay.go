@@ -138,6 +138,13 @@ func (r *Relay) authorize(h http.Header) {
 	}
 }
 
+// WithToken returns the same relay with another token. It shares r's connections.
+func (r *Relay) WithToken(token string) *Relay {
+	relay := *r
+	relay.Token, relay.tokenFile = token, nil
+	return &relay
+}
+
 // WithoutRedirects returns the same relay with a client that follows no
 // redirect. It shares r's connections.
 func (r *Relay) WithoutRedirects() *Relay {

@@ -22,6 +22,7 @@ const (
 // immutable.
 type Env struct {
 	Lookup         func(string) (string, bool) // os.LookupEnv; nil for no variables
+	Environ        []string                    // os.Environ, for programs that a command starts
 	Stdin          io.Reader                   // nil for os.Stdin
 	Stdout, Stderr io.Writer
 	// Exits is set if the process exits right after the command. Signals then stay
@@ -33,7 +34,7 @@ type Env struct {
 // calls [ProtectStderr].
 func ProcessEnv() *Env {
 	ProtectStderr()
-	return &Env{Lookup: os.LookupEnv, Stdout: os.Stdout, Stderr: os.Stderr, Exits: true}
+	return &Env{Lookup: os.LookupEnv, Environ: os.Environ(), Stdout: os.Stdout, Stderr: os.Stderr, Exits: true}
 }
 
 // Root returns the command "sluice" with the given subcommands.

@@ -135,6 +135,30 @@ func (e *Env) Token(cmd *cli.Command) (string, error) {
 	return e.TokenFrom(cmd, settings.EnvToken, settings.EnvTokenFile)
 }
 
+// Tokens returns all the tokens of --token-file, else those of both variables.
+func (e *Env) Tokens(cmd *cli.Command) (tokens []string, err error) {
+	var more []string
+	switch file := cmd.String(FlagTokenFile); {
+	case file == "-":
+		more, err = auth.ReadTokens("on standard input", cmd.Root().Reader)
+	case file != "":
+		more, err = auth.ReadTokenFile(file)
+	default:
+		token, refusal := e.TokenFrom(cmd, settings.EnvToken)
+		if refusal != nil {
+			return nil, refusal
+		}
+		tokens = strings.Fields(token)
+		if file := e.Variable(settings.EnvTokenFile); file != "" {
+			more, err = auth.ReadTokenFile(file)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("token file %w", err)
+	}
+	return append(tokens, more...), nil
+}
+
 // TokenFrom returns the token of --token-file, else of the first of the
 // variables that is not empty, else "". An empty flag is an error: it is most
 // likely an unset shell variable.

@@ -79,7 +79,7 @@ func Context(tb testing.TB) context.Context {
 // Env returns an environment that has only the variables given as NAME=value,
 // and discards all output.
 func Env(variables ...string) *cmdline.Env {
-	return &cmdline.Env{Stdout: io.Discard, Stderr: io.Discard, Lookup: func(name string) (string, bool) {
+	return &cmdline.Env{Stdout: io.Discard, Stderr: io.Discard, Environ: variables, Lookup: func(name string) (string, bool) {
 		for _, pair := range variables {
 			if value, ok := strings.CutPrefix(pair, name+"="); ok {
 				return value, true

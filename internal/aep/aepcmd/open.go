@@ -1,0 +1,106 @@
+package aepcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/urfave/cli/v3"
+
+	"github.com/sluice-relay/sluice/internal/aep/signin"
+	"github.com/sluice-relay/sluice/internal/client"
+	"github.com/sluice-relay/sluice/internal/client/cmdline"
+)
+
+const flagOpenQR = "qr"
+
+const openHelp = `Opens the relay's board in your browser, and signs you in:
+
+   sluice open --token-file board.token
+
+Show a code that signs a phone in. Anyone who sees it has your token:
+
+   sluice open --qr --url https://relay.example.com
+
+The token appears in no command line: the browser gets a loopback address that
+works once. BROWSER chooses the browser. If there is none, as over SSH, open
+only prints the board's address, without the token.
+
+Of the tokens in --token-file, or else in AEP_TOKEN and AEP_TOKEN_FILE, open
+prefers one without the operate right, and then one that may answer.
+
+Exit codes: 0 success, or no browser; 1 the relay has no board or refuses the
+token, or the browser failed; 78 invalid command line.`
+
+func (a *app) openCommand() *cli.Command {
+	flags := cmdline.RelayFlags()
+	for _, f := range flags {
+		if f, ok := f.(*cli.StringFlag); ok && f.Name == cmdline.FlagTokenFile {
+			f.Usage = strings.Replace(f.Usage, "send the first token", "choose a token", 1)
+		}
+	}
+	return &cli.Command{
+		Name:        "open",
+		Usage:       "open the board in a browser, or show a code for a phone",
+		Description: openHelp,
+		Flags:       append(flags, &cli.BoolFlag{Name: flagOpenQR, Usage: "show a QR code instead; needs an https address that is not loopback"}),
+		Action:      a.runOpen,
+	}
+}
+
+func (a *app) runOpen(ctx context.Context, cmd *cli.Command) error {
+	if err := cmdline.NoArguments(cmd); err != nil {
+		return err
+	}
+	tokens, err := a.Tokens(cmd)
+	if err != nil {
+		return cmdline.UsageError{Err: err}
+	}
+	relay, err := a.RelayAt(cmd, a.Address(cmd), "")
+	if err != nil {
+		return err
+	}
+	defer relay.HTTP.CloseIdleConnections()
+	show := a.showInBrowser
+	if cmd.Bool(flagOpenQR) {
+		if err := signin.CheckForPhone(relay); err != nil {
+			return cmdline.UsageError{Err: fmt.Errorf("--%s: %w", flagOpenQR, err)}
+		}
+		show = a.showCode
+	}
+	choice, err := signin.Choose(ctx, relay, tokens)
+	if err == nil {
+		fmt.Fprintln(a.Stdout, signin.Address(relay))
+		err = show(ctx, relay, choice.Token)
+	}
+	note := func(text string) { fmt.Fprintf(a.Stderr, "%s: %s\n", cmd.FullName(), text) }
+	switch {
+	case errors.Is(err, signin.ErrNoBrowser):
+		note("no browser found: open the address yourself, and enter your token if the board asks")
+	case err != nil:
+		return cmdline.WithTokenHint(cmd, "open", err)
+	case choice.Operate:
+		note("this token may also operate the relay; a grant with only observe and control is safer in a browser")
+	case choice.Token != "" && !choice.Control:
+		note("this token may only watch; answering needs the control right")
+	}
+	return nil
+}
+
+func (a *app) showInBrowser(ctx context.Context, relay *client.Relay, token string) error {
+	return signin.Browser{Environ: a.Environ}.Open(ctx, signin.Address(relay), token)
+}
+
+func (a *app) showCode(_ context.Context, relay *client.Relay, token string) error {
+	code, err := signin.QR(relay, token, cmdline.Look(a.Stdout, false))
+	if err != nil {
+		return err
+	}
+	if token != "" {
+		code += "Anyone who sees this code has your token. Clear the screen after scanning it.\n"
+	}
+	_, err = io.WriteString(a.Stdout, code)
+	return err
+}
