@@ -70,7 +70,7 @@ run: sluice ## build and run the relay: bin/sluice serve
 	bin/sluice serve
 
 .PHONY: demo
-demo: sluice ## run a relay, simulated agents and a tail until Ctrl-C
+demo: sluice ## run a relay and simulated agents to answer on the board, until Ctrl-C
 	@.ci/demo
 
 # nats-server is built once, outside go.mod. Later versions need a newer Go.

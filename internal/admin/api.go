@@ -28,6 +28,9 @@ type TableSource interface {
 // PageSource is a Source that has plain-text pages of its own.
 type PageSource interface{ Pages() []report.Page }
 
+// BoardSource is a Source that knows the board's address, "" for none.
+type BoardSource interface{ BoardURL() string }
+
 // addAPI adds the routes of package adminapi and the pages that the source has.
 func (s *Server) addAPI(pages map[string]page) {
 	pages[adminapi.PathViewer] = page{readOnly, "", s.operated(s.serveViewer)}
@@ -53,6 +56,9 @@ func (s *Server) serveViewer(w http.ResponseWriter, _ *http.Request, who Operato
 	viewer := adminapi.Viewer{Version: s.cfg.Version, Grant: who.Grant, Fleet: who.Fleet}
 	if err := s.cfg.Source.Ready(); err != nil {
 		viewer.NotReady = err.Error()
+	}
+	if source, ok := s.cfg.Source.(BoardSource); ok {
+		viewer.Board = source.BoardURL()
 	}
 	writeJSON(w, viewer)
 }

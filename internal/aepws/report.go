@@ -94,7 +94,7 @@ func (r *running) sample(s *report.Sampler, loops *report.Load) {
 }
 
 var letterTable = adminapi.Table{
-	ID: "dead-letters", Title: "Dead letters", Note: "The latest events that an aepws subscriber never acknowledged.",
+	ID: "dead-letters", Surface: name, Title: "Dead letters", Note: "The latest events that an aepws subscriber never acknowledged.",
 	Columns: []adminapi.Column{
 		{ID: "stored", Label: "Stored", Unit: adminapi.Time},
 		{ID: "event", Label: "Event", Unit: adminapi.Text},

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"html"
 	"net"
+	"strconv"
 	"strings"
 
 	"github.com/sluice-relay/sluice/codec/http1"
@@ -77,4 +78,28 @@ func (r *Relay) dashboardAccess() string {
 		return "All need this relay's address and its token."
 	}
 	return "All need only this relay's address, because no token is set."
+}
+
+// BoardURL implements monitor.Relay. It returns the address of the page at "/", or
+// "" if there is none or the relay is not on a TCP port. All interfaces are
+// "localhost".
+func (r *Relay) BoardURL() string {
+	if !r.Listening() || r.routes.home == nil {
+		return ""
+	}
+	scheme, door := "http://", plainDoor
+	if _, tcp := r.server.DoorAddrs(plainDoor)[0].(*net.TCPAddr); r.doors.tls != nil && (!tcp || len(r.cfg.TLS.Domains) > 0) {
+		scheme, door = "https://", tlsDoor
+	}
+	addr, ok := r.server.DoorAddrs(door)[0].(*net.TCPAddr)
+	if !ok {
+		return ""
+	}
+	host := addr.IP.String()
+	if door == tlsDoor && len(r.cfg.TLS.Domains) > 0 {
+		host = r.cfg.TLS.Domains[0]
+	} else if addr.IP.IsUnspecified() {
+		host = "localhost"
+	}
+	return scheme + net.JoinHostPort(host, strconv.Itoa(addr.Port)) + "/"
 }

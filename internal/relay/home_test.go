@@ -35,3 +35,15 @@ func TestHomePageIsForBrowsersOnly(t *testing.T) {
 		fixture.WantStatusText(t, "another path", c.f.Do(t, "GET", c.f.Request("GET", "/x", "Accept: text/html")), c.others, "")
 	}
 }
+
+// Covers R1148.
+func TestBoardURL(t *testing.T) {
+	t.Parallel()
+	f := fixture.Start(t, nil)
+	if got := f.BoardURL(); got != "http://"+f.Addr+"/" {
+		t.Errorf("the board of %s is at %q", f.Addr, got)
+	}
+	if got := fixture.Start(t, map[string]string{"SLUICE_BOARD": "off"}).BoardURL(); got != "" {
+		t.Errorf("a board that is off is at %q", got)
+	}
+}

@@ -56,6 +56,9 @@ func Run(ctx context.Context, cfg config.Config, log *slog.Logger, stdout io.Wri
 		state = "on"
 		r.logReachable()
 	}
+	if url := r.BoardURL(); url != "" {
+		log.Info("the board is at " + url)
+	}
 	lines := fmt.Sprintf("aep-relay listening on %s, auth %s\n", r.Addr(), state)
 	if addr := r.TLSAddr(); addr != "" {
 		lines += "aep-relay listening with TLS on " + addr + "\n"

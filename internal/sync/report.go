@@ -82,7 +82,7 @@ func (r *running) sample(s *report.Sampler, _ *report.Load) {
 }
 
 var ownerTable = adminapi.Table{
-	ID: "owners", Title: "Sync owners", Note: "Largest first.",
+	ID: "owners", Surface: name, Title: "Sync owners", Note: "Largest first.",
 	Columns: []adminapi.Column{
 		{ID: "owner", Label: "Owner", Unit: adminapi.Text},
 		{ID: "bytes", Label: "Size", Unit: adminapi.Bytes},

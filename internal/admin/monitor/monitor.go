@@ -20,6 +20,7 @@ import (
 var _ interface {
 	admin.Source
 	admin.ActionSource
+	admin.BoardSource
 	admin.HourSource
 	admin.PageSource
 	admin.TableSource
@@ -33,6 +34,7 @@ type Relay interface {
 	Ready() error
 	Listening() bool
 	Draining() bool
+	BoardURL() string
 }
 
 // Config is what a Monitor watches. Immutable.
@@ -78,6 +80,9 @@ func (m *Monitor) Loops() []*Loop { return m.loops }
 
 // Ready implements admin.Source.
 func (m *Monitor) Ready() error { return m.Relay.Ready() }
+
+// BoardURL implements admin.BoardSource.
+func (m *Monitor) BoardURL() string { return m.Relay.BoardURL() }
 
 // Pages implements admin.PageSource.
 func (m *Monitor) Pages() (pages []report.Page) {

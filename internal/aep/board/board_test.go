@@ -58,6 +58,23 @@ func TestSettingTurnsTheBoardOff(t *testing.T) {
 	fixture.WantStatusText(t, "a file", f.Do(t, "GET", f.Request("GET", "/board/base.css")), 404, "")
 }
 
+// Covers R1147.
+func TestTheBoardsOwnOriginPassesTheGuard(t *testing.T) {
+	t.Parallel()
+	f := func(env map[string]string, origin, host string, status int) {
+		t.Helper()
+		r := fixture.Start(t, env)
+		request := "GET /socket HTTP/1.1\r\n" + fixture.Lines(append(r.Auth(), "Host: "+host, "Origin: "+origin, "Connection: Upgrade",
+			"Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==")) + "\r\n"
+		fixture.WantStatusText(t, origin, r.Do(t, "GET", request), status, "")
+	}
+	f(map[string]string{"AEP_ORIGINS": "https://other.example"}, "http://localhost:8787", "localhost:8787", 101)
+	f(map[string]string{"AEP_ORIGINS": "https://other.example", "AEP_TOKEN": fixture.Token}, "https://relay.example", "127.0.0.1:8787", 101)
+	f(map[string]string{"AEP_ORIGINS": "https://relay.example"}, "https://relay.example:8443", "relay.example:8443", 101)
+	f(map[string]string{"AEP_ORIGINS": "https://relay.example"}, "https://relay.example", "127.0.0.1:8787", 101)
+	f(nil, "https://relay.example", "relay.example", 403)
+}
+
 // R1140: an absolute URL would miss a proxy's prefix.
 func TestPageLoadsItsFilesByRelativeURLs(t *testing.T) {
 	for _, m := range regexp.MustCompile(`<(?:link|script|img)\b[^>]*\b(?:href|src)="([^"]*)"`).FindAllSubmatch(board.Page().Index.Body, -1) {

@@ -22,6 +22,9 @@ type Viewer struct {
 	Fleet string `json:"fleet"`
 	// NotReady is why the relay takes no traffic, "" if it does.
 	NotReady string `json:"not_ready"`
+	// Board is the board's address, if there is one. The host "localhost" stands for
+	// any of the relay's.
+	Board string `json:"board,omitempty"`
 }
 
 // ActionRequest is the body of an action.

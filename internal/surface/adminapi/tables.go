@@ -12,6 +12,8 @@ type Table struct {
 	Title   string   `json:"title"`
 	Columns []Column `json:"columns"`
 	Rows    []Row    `json:"rows"`
+	// Surface lets the page hide the table while it is empty and that surface is unused.
+	Surface string `json:"surface,omitempty"`
 	// Total is the number of rows before the list was cut, 0 if unknown.
 	Total int `json:"total,omitempty"`
 	// Note explains the table, or why it has no rows.

@@ -2,7 +2,7 @@
 // lists may arrive as null.
 
 /**
- * @typedef {{version: string, grant: string, fleet: string, not_ready: string}} Viewer
+ * @typedef {{version: string, grant: string, fleet: string, not_ready: string, board?: string}} Viewer
  * @typedef {{id: string, plot: string, label: string, unit: string, bound?: number, values: number[]}} Series
  * @typedef {{time: number, kind: string, text: string}} Moment
  * @typedef {{started: number, now: number, times: number[], series: Series[], moments: Moment[]}} Hour
@@ -10,7 +10,7 @@
  * @typedef {{id: string, label: string, unit: string}} Column
  * @typedef {{key: string, cells: (string | number)[], actions?: Action[]}} Row
  * @typedef {{id: string, title: string, columns: Column[] | null, rows: Row[] | null,
- *   total?: number, note?: string, actions?: Action[]}} Table
+ *   surface?: string, total?: number, note?: string, actions?: Action[]}} Table
  * @typedef {{now: number, tables: Table[] | null}} Tables
  */
 

@@ -8,6 +8,7 @@ import { showHealth } from "./health.mjs";
 import { emptyHour, merge, newest } from "./hour.mjs";
 import { showTables } from "./tables.mjs";
 import { showTimeline } from "./timeline.mjs";
+import { unusedSurfaces, usedSeries, usedTables } from "./unused.mjs";
 
 /** @import {Hour, Tables, Viewer} from "./api.mjs" */
 
@@ -38,6 +39,16 @@ async function loadHour() {
 	return continues ? merge(hour, update) : merge(emptyHour(), await request("series?since=0"));
 }
 
+/** @param {string} [address] */
+function showBoardLink(address) {
+	const link = /** @type {HTMLAnchorElement} */ (find("#board"));
+	link.hidden = !address;
+	if (!address) return;
+	const url = new URL(address);
+	if (url.hostname === "localhost") url.hostname = location.hostname;
+	link.href = url.href;
+}
+
 async function refresh() {
 	/** @type {Viewer} */
 	const viewer = await request("viewer");
@@ -45,14 +56,17 @@ async function refresh() {
 	setText(find("#about"), about.filter(Boolean).join(" · "));
 	hour = viewer.fleet ? emptyHour() : await loadHour();
 	find("#main").hidden = false;
+	showBoardLink(viewer.board);
+	const unused = unusedSurfaces(hour);
+	const shown = usedSeries(hour, unused);
 	// The plots come first: they still work when a stuck loop makes the tables time out.
 	keepPlace(() => {
-		showHealth(viewer, hour);
-		showTimeline(hour);
+		showHealth(viewer, shown);
+		showTimeline(shown);
 	});
 	/** @type {Tables} */
 	const { now, tables } = await request("tables");
-	keepPlace(() => showTables(tables ?? []));
+	keepPlace(() => showTables(usedTables(tables ?? [], unused)));
 	refreshed = now;
 	if (newest(hour) && hour.now - newest(hour) > staleAfter) setState("stale", `The relay has taken no sample since ${clock(newest(hour))}.`);
 	else setState("live", viewer.not_ready && `Not ready: ${viewer.not_ready}`);

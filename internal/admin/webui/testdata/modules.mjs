@@ -6,6 +6,7 @@ import { format, visible } from "../assets/format.mjs";
 import { healthTiles } from "../assets/health.mjs";
 import { emptyHour, hourLength, merge, sampleAt, usage } from "../assets/hour.mjs";
 import { axisTop, lineOf, peaks } from "../assets/plot.mjs";
+import { unusedSurfaces, usedSeries, usedTables } from "../assets/unused.mjs";
 
 /** Returns an hour whose values equal its times. @param {number[]} times */
 function hourOf(times, ids = ["a"]) {
@@ -62,4 +63,15 @@ test("values have units", () => {
 
 test("control characters are spelled out", () => {
 	assert.equal(visible("é\u202ea\n"), "é\\u202ea\\u000a");
+});
+
+test("a surface is hidden until it is used, and a table until it has rows", () => {
+	const hour = hourOf([0], ["connections.all", "connections.aep", "connections.sync", "events.sync", "queue.sync_more", "commit_time.sync"]);
+	const unused = unusedSurfaces(hour);
+	assert.deepEqual(usedSeries(hour, unused).series.map((s) => s.id), ["connections.all", "connections.aep"]);
+	const empty = { id: "owners", title: "", surface: "sync", columns: null, rows: null };
+	const full = { ...empty, rows: [{ key: "ada", cells: [] }] };
+	assert.deepEqual(usedTables([empty, full], unused), [full]);
+	hour.series[3].values = [1];
+	assert.deepEqual([...unusedSurfaces(hour)], ["aep"]);
 });
