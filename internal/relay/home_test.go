@@ -1,6 +1,7 @@
 package relay_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -39,11 +40,11 @@ func TestHomePageIsForBrowsersOnly(t *testing.T) {
 // Covers R1148.
 func TestBoardURL(t *testing.T) {
 	t.Parallel()
-	f := fixture.Start(t, nil)
-	if got := f.BoardURL(); got != "http://"+f.Addr+"/" {
-		t.Errorf("the board of %s is at %q", f.Addr, got)
+	f := fixture.Run(t, fixture.Config(t, nil))
+	if !regexp.MustCompile(`the board is at http://127\.0\.0\.1:[1-9]\d*/`).MatchString(f.Log.String()) {
+		t.Errorf("the log lacks the board's address:\n%s", f.Log)
 	}
-	if got := fixture.Start(t, map[string]string{"SLUICE_BOARD": "off"}).BoardURL(); got != "" {
+	if got := fixture.Start(t, map[string]string{"SLUICE_BOARD": "off"}).Server.BoardURL(); got != "" {
 		t.Errorf("a board that is off is at %q", got)
 	}
 }
