@@ -132,7 +132,7 @@ func TestEveryFlagMirrorsItsVariable(t *testing.T) {
 		"firehose-max-frame-bytes": "7777", "firehose-upstreams": "a.example,wss://b.example", "firehose-verify": "off",
 		"aepws-path": "/a", "aepws-allow-open": "1", "aepws-max-message-bytes": "7777", "aepws-heartbeat-ms": "7777",
 		"aepws-strict-types": "1", "aepws-extra-types": "a.b,c.d", "aepws-fragments": "refuse",
-		"idle-timeout": "7s", "shutdown-delay": "7s", "delay": "7s", "min-delay": "7s",
+		"idle-timeout": "7s", "shutdown-delay": "7s", "delay": "7s", "min-delay": "7s", "watch-tick": "7s",
 		"firehose-wait-for-producer": "1", "sync-registration": "nobody",
 		"history": "7777777", "history-age": "7m0s", "history-sync": "off", "board": "off", "cluster": "tls://a.example:7", "cluster-replicas": "5",
 	}
