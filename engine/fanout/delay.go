@@ -27,7 +27,7 @@ const (
 // schedule decides when p is sent, now that it has a record of e for sub.
 func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 	switch {
-	case p.size >= s.limits.BatchBytes:
+	case p.size >= s.limits.BatchBytes && (!sub.mirrors || int64(p.size) >= s.mirrorBatchBytes()):
 		if !p.full {
 			p.full = true
 			s.full++
@@ -45,6 +45,18 @@ func (s *Set) schedule(p *pending, e *stream.Entry, sub *Sub) {
 	}
 }
 
+// mirrorBatchBytes is BatchBytes for a mirror, whose entries come in bursts. Full
+// batches would stop the matching of events until the whole burst is written.
+func (s *Set) mirrorBatchBytes() int64 { return s.limits.SoftBytes * 3 / 4 }
+
+// leastRank returns the rank of the group's batch when its timer fires.
+func (g *Group) leastRank() rank {
+	if len(g.subs) == 1 && g.subs[0].mirrors {
+		return rankState
+	}
+	return rankRoutine
+}
+
 // hold sets the timer of p for the entry at pos, unless it fires earlier anyway.
 // Of the groups that one step of matching holds, each waits less than the one
 // before, in proportion to its members. They stay out of step from then on.
@@ -56,7 +68,7 @@ func (s *Set) hold(p *pending, pos stream.Pos, millis uint16) {
 	due := s.step.began.Add(wait)
 	switch {
 	case wait <= 0:
-		s.hurry(p, rankRoutine, pos)
+		s.hurry(p, p.group.leastRank(), pos)
 	case p.delay == 0 || due.Before(p.due):
 		p.due, p.cause, p.planned = due, pos, wait
 		s.lp.Schedule(&p.timer, due)

@@ -35,6 +35,10 @@
 // A subscription with a Cursor has an Archive instead of a Plan: its owner supplies
 // all that precedes the log, and again whenever the log overtakes it.
 //
+// A Mirror follows a state: a snapshot, sent in pages that equal mirrors share, and
+// then the entries that change it. If its member falls behind, it lapses, and starts
+// again from a new snapshot. Its batches are larger, and are written after events.
+//
 // An Output is a sequence of whole frames: replies, urgent frames and the last
 // frame go in between frames. Replies keep their own order.
 //
@@ -90,6 +94,8 @@
 //     its recipients may see.
 //   - FANOUT-6: a group has at most one open and one sealed batch. Matching waits
 //     while an open one is full, or one is a quarter of the window behind.
+//   - FANOUT-7: a mirror's queued entries are dropped before its member is shed,
+//     paced or cut, and those in the log never keep a blocked member from skimming.
 //
 // Surprises:
 //

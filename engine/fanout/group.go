@@ -91,7 +91,7 @@ func (g *Group) build(b *Batch) {
 		b.bytes = g.subs[b.recs[0].sub].frame(&b.recs[0])
 		return
 	}
-	b.bytes = b.buf[:0]
+	b.bytes = slices.Grow(b.buf[:0], b.size)
 	b.appendFrames(b.recs, g.subs)
 	b.buf = b.bytes
 }

@@ -20,6 +20,7 @@ type rank uint8
 
 const (
 	rankHeld    rank = iota // when its timer fires
+	rankState               // when no events are due: its group has only a mirror
 	rankRoutine             // in its turn
 	rankUrgent              // before the routine ones
 	rankAwaited             // first: a person or an agent waits for it, or matching does
@@ -106,7 +107,7 @@ func (s *Set) open(g *Group, first stream.Pos, firstBytes int64) *pending {
 	p := popSpare(&s.pendings)
 	if p == nil {
 		p = new(pending)
-		p.timer.Fire = func() { s.raise(p, rankRoutine) }
+		p.timer.Fire = func() { s.raise(p, p.group.leastRank()) }
 	}
 	p.group, p.first, p.firstBytes, p.recs = g, first, firstBytes, p.few[:0]
 	g.open = p

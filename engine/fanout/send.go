@@ -47,7 +47,7 @@ func (s *Set) lowestDue() rank {
 	if s.rest.Scheduled() && !s.blocked() {
 		return rankUrgent
 	}
-	return rankRoutine
+	return rankState
 }
 
 // send writes p to the members from p.next on, and reports whether all were served.
