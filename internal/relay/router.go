@@ -54,7 +54,7 @@ func (r *Relay) makeRoutes() {
 		for _, declared := range s.module.Routes() {
 			var handler serve.Handler = s.Surface
 			if declared.Grants {
-				handler = v.before(handler, declared.Paced)
+				handler = v.before(handler, declared)
 			}
 			if declared.Path == surface.Rest {
 				t.rest = handler

@@ -7,6 +7,7 @@ import (
 	"github.com/sluice-relay/sluice/codec/http1"
 	"github.com/sluice-relay/sluice/engine/serve"
 	"github.com/sluice-relay/sluice/internal/auth"
+	"github.com/sluice-relay/sluice/internal/surface"
 )
 
 // parkedBodyBytes bounds the bodies that arrive while their tokens are checked.
@@ -68,6 +69,12 @@ func (v verifier) verifyAll(client netip.Addr, tokens []string, done func()) {
 }
 
 // before returns next with the check in front.
-func (v verifier) before(next serve.Handler, paced bool) handlerFunc {
-	return func(x *serve.Exchange) { v.serve(x, next, paced) }
+func (v verifier) before(next serve.Handler, route surface.Route) handlerFunc {
+	return func(x *serve.Exchange) {
+		paced := route.Paced
+		if route.PacedWith != "" {
+			_, paced = http1.QueryValue(x.Head.RawQuery, route.PacedWith)
+		}
+		v.serve(x, next, paced)
+	}
 }

@@ -66,6 +66,8 @@ type Route struct {
 	Grants bool
 	// Paced makes all requests of a route with Grants queue during a herd.
 	Paced bool
+	// PacedWith, if not empty, is a query parameter that does so for one request.
+	PacedWith string
 }
 
 // Rest is the Path of the one route that gets the requests that nobody claims.

@@ -34,10 +34,11 @@ var (
 
 // route is a row of the route table (R31).
 type route struct {
-	reserves string // see surface.Route
-	paced    bool
-	cors     bool // web pages may read it, so it answers preflights
-	methods  methods
+	reserves  string // see surface.Route
+	paced     bool
+	pacedWith string
+	cors      bool // web pages may read it, so it answers preflights
+	methods   methods
 }
 
 type methods map[string]func(*Surface, *serve.Exchange, *auth.Grant)
@@ -54,7 +55,7 @@ func init() {
 		"/socket":          {reserves: "/socket", methods: methods{"GET": (*Surface).requireUpgrade}},
 		"/connections":     {reserves: "/connections", cors: true, methods: methods{"GET": (*Surface).getConnections}},
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getFate}},
-		"/sessions":        {cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
+		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
 	}
 }
@@ -63,7 +64,8 @@ func init() {
 func Routes() []surface.Route {
 	list := []surface.Route{{Path: surface.Rest, Grants: true}}
 	for _, path := range slices.Sorted(maps.Keys(routes)) {
-		list = append(list, surface.Route{Path: path, Reserves: routes[path].reserves, Grants: true, Paced: routes[path].paced})
+		r := routes[path]
+		list = append(list, surface.Route{Path: path, Reserves: r.reserves, Grants: true, Paced: r.paced, PacedWith: r.pacedWith})
 	}
 	return list
 }
