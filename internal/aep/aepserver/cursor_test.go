@@ -22,7 +22,7 @@ type item struct {
 	text                     string
 }
 
-func (it item) isEvent() bool { return strings.Contains(it.Type, ".") }
+func (it item) isEvent() bool { return strings.Contains(it.Type, ".") && it.ID != "" }
 
 // cursorClient reads from a cursor, on an unchunked stream or a WebSocket.
 type cursorClient struct {

@@ -36,7 +36,7 @@ type watches struct {
 	allFleets atomic.Int64 // those that see every fleet; each fleet counts its own
 	snapshots atomic.Int64 // begun so far
 
-	mu sync.Mutex // no other lock is taken under it, except those of summaries
+	mu sync.Mutex // nothing is locked under it
 	// Guarded by mu.
 	running  bool
 	requests []snapshotRequest

@@ -24,6 +24,7 @@ type client struct {
 	owed        []string        // must arrive, in any order
 	optional    []string        // may arrive
 	positions   []string        // of the events received
+	watch       *watch          // nil unless it watches the sessions
 }
 
 func (w *world) newClient(g *grant) *client {
@@ -118,6 +119,9 @@ func (c *client) describe(text []byte) string {
 	var m message
 	c.w.check(json.Unmarshal(text, &m))
 	switch {
+	case strings.HasPrefix(m.Type, "row") || strings.HasPrefix(m.Type, "snapshot"):
+		c.takeRow(text)
+		return "ping"
 	case m.Serial > 0:
 		c.positions = append(c.positions, fmt.Sprint(m.position))
 		return m.String()

@@ -2,7 +2,7 @@
 // aep surface. It has only tests.
 //
 // TestClientsGetExactlyWhatTheirGrantsAllow starts relays with random fleets and
-// grants, and lets random clients join, publish, command and query. The fleets
+// grants, and lets random clients join, publish, command, watch and query. The fleets
 // use the same session names, event ids and positions, and their buffers are
 // small. A model of docs/protocols/access.md, which shares no code with the relay,
 // predicts what each client receives. Anything missing or unexpected fails the

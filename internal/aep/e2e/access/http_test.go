@@ -96,9 +96,13 @@ func (w *world) fromQuery(from any) string {
 
 // stream opens a stream with the token in its URL. It returns nil if g may not.
 func (w *world) stream(g *grant, query, lastID string) *client {
+	return w.openAt(g, "/stream"+query, lastID)
+}
+
+func (w *world) openAt(g *grant, target, lastID string) *client {
 	c := w.newClient(g)
-	w.note("%s: GET /stream%s, Last-Event-ID %q", c.name, query, lastID)
-	stream, err := relaytest.OpenStream(w.relay.Addr(), relaytest.WithToken("/stream"+query, g.token),
+	w.note("%s: GET %s, Last-Event-ID %q", c.name, target, lastID)
+	stream, err := relaytest.OpenStream(w.relay.Addr(), relaytest.WithToken(target, g.token),
 		relaytest.StreamOptions{LastEventID: lastID, HTTP10: w.oneIn(4)})
 	w.check(err)
 	if !w.admitted(g, stream.Response) {
@@ -166,6 +170,8 @@ func (w *world) counts(g *grant) (n counts) {
 	for _, c := range where(w.clients, func(c *client) bool { return g.sees(c.grant.fleet) }) {
 		if n.Subscribers += len(c.subs); c.socket != nil {
 			n.Connections++
+		} else if c.watch != nil {
+			n.Subscribers++
 		}
 	}
 	return n

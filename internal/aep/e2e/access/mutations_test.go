@@ -32,6 +32,20 @@ var mutations = map[string][]mutation{
 		{"fleet of a match", "«key == s.key»", "true"},
 		{"fleet of an event", "«f.key != defaultFleetKey»", "false"},
 	},
+	"internal/aep/aepserver/watchentry.go": {
+		{"view of a watch", "narrow(«g»,", allFleets},
+		{"fleet of a watch", "«!g.AllFleets»", "false"},
+		{"fleet of a group of watches", "«strconv.Quote(name)»", `""`},
+		{"filter of a group of watches", "«events.Canonical()»", `""`},
+		{"filter of a row", "«r.within(s.events)»", "true"},
+		{"reader of a removal", "«s.selects(c.from)» &&", "true"},
+		{"ceiling of a row", "«ceilings[f/rowWires]»", "aep.NoCeiling"},
+	},
+	"internal/aep/aepserver/watchtable.go": {{"row that leaves a grant", "«from.common != to.common»", "false"}},
+	"engine/fanout/snapshot.go": {
+		{"selector of a shared page", "«mi.Selector.Canonical()»", `""`},
+		{"filter of a snapshot", "«mi.Selector.Match(e.Event)»", "true"},
+	},
 	"engine/fanout/scope.go": {
 		{"filter of gaps", "«t.permit == nil» ||", "true"},
 		{"filter of Last-Event-ID", "«!t.permit.Match(e.Event)»", "false"},
@@ -45,7 +59,7 @@ var mutations = map[string][]mutation{
 		{"view of a session query", "narrow(«g»,", allFleets},
 	},
 	"internal/aep/aepserver/summaries.go": {
-		{"filter of a stored summary", "«!filter.MatchCommon(name, m.common)»", "false"},
+		{"filter of a stored summary", "«!filter.MatchCommon(name, m.common)» {\n\t\treturn d,", "false"},
 	},
 	"internal/aep/aepserver/digest.go":     {{"ceiling of listed events", "ev.HasData(), «ceiling»)", "aep.NoCeiling"}},
 	"internal/aep/aepserver/lastevents.go": {{"filter of stored events", "«!p.filter.Match(ev)»", "false"}},

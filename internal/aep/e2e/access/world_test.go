@@ -43,7 +43,7 @@ var (
 	everything   = view{filter{}, len(levels) - 1}
 )
 
-// Covers R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846.
+// Covers R620, R622, R623, R641, R643, R646, R648, R670, R671, R830, R840 to R842, R844, R846, R1122, R1124, R1125.
 func TestClientsGetExactlyWhatTheirGrantsAllow(t *testing.T) {
 	random, count := seeds.Rand(t), *relays
 	if count == 0 {
@@ -93,7 +93,7 @@ func newWorld(t *testing.T, random *rand.Rand, durable bool) *world {
 		historySize = "16MiB"
 	}
 	w.relay = testrelay.Start(t, "AEP_TOKEN="+w.grants[0].token, "SLUICE_ACCESS="+w.issueTokens(), "SLUICE_SURFACES=aep",
-		"SLUICE_HISTORY="+historySize, "SLUICE_HISTORY_SYNC=off", "SLUICE_DATA="+t.TempDir(),
+		"SLUICE_HISTORY="+historySize, "SLUICE_HISTORY_SYNC=off", "SLUICE_WATCH_TICK=10ms", "SLUICE_DATA="+t.TempDir(),
 		fmt.Sprint("AEP_BUFFER=", bufferEvents), fmt.Sprint("AEP_MAX_SESSIONS=", maxSessions), "AEP_MAX_FROM=10", fmt.Sprint("SLUICE_LOOPS=", 1+w.IntN(3)))
 	t.Cleanup(func() {
 		for _, c := range w.clients {
@@ -140,9 +140,9 @@ func (w *world) run() {
 	byGrant := []func(*grant){
 		w.post, w.post, w.post, w.dial, w.dial, w.openStream, w.resumeStream, w.fetchReplay, w.fetchReplay,
 		w.readFromCursor, w.readFromCursor, w.listSessions, w.listSessions, w.lastEvents, w.lastEvents,
-		w.listConnections, w.health, w.publicPages,
+		w.watchStream, w.watchStream, w.listConnections, w.health, w.publicPages,
 	}
-	bySocket := []func(*client){w.publish, w.publish, w.publish, w.command, w.command, w.subscribe, w.roster, w.refresh}
+	bySocket := []func(*client){w.publish, w.publish, w.publish, w.command, w.command, w.subscribe, w.watchSocket, w.roster, w.refresh}
 	for range stepsPerRelay {
 		switch sockets := w.sockets(); {
 		case len(w.clients) > maxClients:
@@ -155,10 +155,16 @@ func (w *world) run() {
 			pick(w, byGrant...)(pick(w, w.grants...))
 		}
 		for _, c := range w.clients {
+			if w.oneIn(100) {
+				c.awaitRows()
+			}
 			if c.collect(); len(c.claims) > 0 {
 				c.sync() // a silent socket would lose its shared claims (R392)
 			}
 		}
+	}
+	for _, c := range w.clients {
+		c.awaitRows()
 	}
 	// A graceful shutdown sends all that is still on its way.
 	stopped := make(chan error, 1)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluice-relay/sluice/internal/test/fixture"
+	"github.com/sluice-relay/sluice/internal/test/natstest"
 	"github.com/sluice-relay/sluice/internal/test/poll"
 	"github.com/sluice-relay/sluice/internal/test/relaytest"
 )
@@ -251,4 +252,21 @@ func TestSocketHasOneWatchBesideItsSubscriptions(t *testing.T) {
 	other.want("row c waiting")
 	f.Post(t, runStarts("events", 1))
 	v.want("run.started events r1")
+}
+
+// Covers R1120.
+func TestWatchWorksOnAnyNode(t *testing.T) {
+	t.Parallel()
+	env := withTick("10ms", clusterEnv(natstest.Start(t, 1)))
+	nodes := []*fixture.Relay{fixture.Start(t, env), fixture.Start(t, env)}
+	viewers := []watcher{watchSocket(nodes[0].Socket(t, ""), ""), watchStream(t, nodes[1], "", relaytest.StreamOptions{})}
+	for _, v := range viewers {
+		v.snapshot()
+	}
+	for i, step := range [][2]string{{runStarts("a", 0), "row a active r0"}, {asks("a", 1), "row a waiting r0"}, {resolves("a", 2), "row a active r0"}} {
+		nodes[i%2].Post(t, step[0])
+		for _, v := range viewers {
+			v.want(step[1])
+		}
+	}
 }
