@@ -65,6 +65,14 @@
 // whatever may change a row notes its session (rowchanges.go), and the node mirrors
 // the other nodes' claims (claimsync.go).
 //
+// # Watches
+//
+// A watch (watch.go, watcher.go) is a fanout.Mirror of the sessions' rows. While there
+// are any, one goroutine (watchtick.go) compares changed sessions with the rows last
+// sent (watchtable.go), and appends the differences to the log (watchentry.go). It
+// alone appends rows, so its tables and the log's next position form a snapshot.
+// Code that reads the log must expect entries without an event: see unwrap.
+//
 // # Rejected designs
 //
 //   - One allocation for an event and its entry: ingest gains 2 % at most, which is
