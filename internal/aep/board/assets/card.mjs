@@ -11,9 +11,9 @@ import { announce, paintNow } from "./paint.mjs";
 import { declines, readChoices, readPrompt } from "./prompt.mjs";
 import { reveal } from "./reveal.mjs";
 import { now, relay } from "./rows.mjs";
-import { unsettle } from "./steady.mjs";
+import { steadily, unsettle } from "./steady.mjs";
 import { text } from "./wire.mjs";
-import { age, joined, nameOf, ownerOf, span } from "./words.mjs";
+import { age, fleetName, joined, nameOf, ownerOf, span } from "./words.mjs";
 
 /** @import {Question} from "./questions.mjs" */
 /** @import {AgentEvent} from "./wire.mjs" */
@@ -35,8 +35,10 @@ export function showCard(card, question) {
 	const title = row.project || nameOf(row);
 	card.ariaLabel = visible(`Question from ${title}`);
 	setText(find("h3 a", card), title);
-	setText(find(".who", card), joined(row.fleet && `fleet ${row.fleet}`, ownerOf(row), row.project && row.label));
-	if (!question.closedAt) setText(find("time", card), joined(age(event.time), expiry(event)));
+	setText(find(".who", card), joined(fleetName(row.fleet), ownerOf(row)));
+	setText(find(".task", card), (row.project && row.label) || "");
+	const waited = age(event.time);
+	if (!question.closedAt) setText(find("time", card), joined(waited && `${waited} ago`, expiry(event)));
 
 	const outcome = outcomeOf(question);
 	const problem = question.closedAt ? "" : problemOf(question.attempts.at(-1));
@@ -46,6 +48,7 @@ export function showCard(card, question) {
 	if ((outcome || !relay.live) && card.contains(document.activeElement) && document.activeElement?.closest("form")) card.focus({ preventScroll: true });
 	if (outcome) card.dataset.step = "outcome";
 	else if (card.dataset.step !== "second") card.dataset.step = "answer";
+	if (card.dataset.step === "answer") card.classList.remove("confirming");
 	card.dataset.tone = outcome?.tone ?? "";
 	card.classList.toggle("closed", question.closedAt > 0);
 	// Only a card that has had buttons keeps their room.
@@ -90,6 +93,9 @@ function build(card, question) {
 		if (values) consent("Send", { values });
 		else if (!reply.hidden && reply.value.trim()) consent("Send", { text: reply.value });
 	};
+	reason.onkeydown = ({ key, isComposing }) => {
+		if (key === "Enter" && !isComposing && reason.value.trim()) submit(question, { option: "deny", text: reason.value.trim() });
+	};
 	// The harmless option comes first, so it is the one that Tab reaches first.
 	const ordered = [...options.filter(declines), ...options.filter((option) => !declines(option))];
 	renderList(find(".options", card), "option", ordered, byIndex, (button, option, i) => {
@@ -104,11 +110,14 @@ function build(card, question) {
 
 /**
  * The second step of an incomplete prompt. Cancel takes the focus and the place
- * of Allow, so that neither a double tap nor a held key confirms.
+ * of the first step's buttons, so that neither a double tap nor a held key confirms.
  * @param {HTMLElement} card @param {string} label @param {() => void} confirmed
  */
 function askAgain(card, label, confirmed) {
-	card.dataset.step = "second";
+	steadily(() => {
+		card.dataset.step = "second";
+		card.classList.add("confirming"); // keeps the step's room for the outcome
+	});
 	unsettle(card);
 	setText(find(".confirm", card), `${label} anyway`);
 	announce(`The command is incomplete. ${label} anyway?`);
@@ -116,6 +125,7 @@ function askAgain(card, label, confirmed) {
 	find(".cancel", card).onclick = () => {
 		card.dataset.step = "answer";
 		unsettle(card);
+		paintNow();
 		card.focus({ preventScroll: true });
 	};
 	find(".cancel", card).focus({ preventScroll: true });

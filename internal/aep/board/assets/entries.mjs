@@ -23,8 +23,9 @@ import { capital, joined, span } from "./words.mjs";
  */
 
 const maxDetail = 400;
+const names = new Map([["message.user.submitted", "Message from the user"], ["message.agent.replied", "Reply"], ["control.rejected", "Command refused"], ["error.raised", "Error"]]);
 // Bookkeeping that tells a reader nothing.
-const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.usage$)/;
+const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.usage\b)/;
 
 /** Returns the start of the first value that is a text. @param {unknown[]} values */
 function excerpt(...values) {
@@ -71,7 +72,7 @@ function entryOf(event) {
 		const { ask, command, incomplete } = readPrompt(event);
 		return [{ event, kind: "asked", what: incomplete ? "Question (incomplete)" : "Question", detail: excerpt(joined(ask, command)), ending: {} }, keyOf("question", event.id)];
 	}
-	const what = capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
+	const what = names.get(type) ?? capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
 	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);
 	return [{ event, kind: /^(run|session)\./.test(type) ? "run" : "note", what, detail: detailOf(event), how: took(event), tone: isBad ? "bad" : undefined }, ""];
 }

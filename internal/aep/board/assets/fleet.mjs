@@ -7,7 +7,7 @@ import { paintNow, repaint } from "./paint.mjs";
 import { rows, stateOf } from "./rows.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
-import { age, capital, count, joined, nameOf, number, ownerOf } from "./words.mjs";
+import { age, capital, count, fleetName, joined, nameOf, number, ownerOf } from "./words.mjs";
 
 /** @import {Spending} from "./usage.mjs" */
 /** @import {Row} from "./wire.mjs" */
@@ -56,7 +56,7 @@ function grouped(all) {
 	}
 	return [...byProject].map(([key, members]) => {
 		const { project = "", fleet } = members[0];
-		return { key, project, title: joined(project || "No project", fleet && `fleet ${fleet}`), rows: members, spent: spending(members) };
+		return { key, project, title: joined(project || "No project", fleetName(fleet)), rows: members, spent: spending(members) };
 	}).sort((a, b) => b.spent.weight - a.spent.weight || compare(a.key, b.key));
 }
 

@@ -23,6 +23,8 @@ let listener;
 /** @type {WebSocket | undefined} */
 let socket;
 let watchdog = 0;
+let heardAt = 0;
+let isExpecting = false; // the watchdog drops the connection unless a message comes
 let retry = 0;
 let failures = 0;
 let attempt = 0; // tells an outdated request from the current one
@@ -88,8 +90,8 @@ function open() {
 		listener.opened();
 	};
 	socket.onmessage = ({ data }) => {
-		clearTimeout(watchdog);
-		watchdog = window.setTimeout(ping, pingAfter);
+		heardAt = performance.now();
+		if (isExpecting) listen(); // a timer for each of a thousand rows would cost more than the rows
 		listener.received(JSON.parse(data));
 	};
 	socket.onclose = async () => {
@@ -99,13 +101,25 @@ function open() {
 	};
 }
 
+/** Pings once the relay has been quiet for pingAfter. */
+function listen() {
+	const left = heardAt + pingAfter - performance.now();
+	clearTimeout(watchdog);
+	isExpecting = false;
+	if (left > 0) watchdog = window.setTimeout(listen, left);
+	else ping();
+}
+
 function ping() {
-	if (send({ type: "ping" })) expectWithin(pongWithin);
+	if (isExpecting) return;
+	send({ type: "ping" });
+	expectWithin(pongWithin);
 }
 
 /** @param {number} time */
 function expectWithin(time) {
 	clearTimeout(watchdog);
+	isExpecting = true;
 	watchdog = window.setTimeout(drop, time);
 }
 
@@ -113,7 +127,7 @@ function expectWithin(time) {
 function wake() {
 	if (document.hidden) return;
 	if (retry) void connect(listener);
-	else ping();
+	else if (socket) ping();
 }
 addEventListener("online", wake);
 addEventListener("offline", () => socket && drop());

@@ -10,7 +10,7 @@ import { endingTypes, noteEnding } from "./questions.mjs";
 import { beginSnapshot, endSnapshot, putRow, relay, removeRow, rows } from "./rows.mjs";
 import { askForToken, onSignIn, showAccount } from "./signin.mjs";
 import { isWellFormed, setToken, token } from "./token.mjs";
-import { placeKey } from "./wire.mjs";
+import { placeKey, record } from "./wire.mjs";
 
 /** @import {AgentEvent, Refusal, Row, Snapshot} from "./wire.mjs" */
 
@@ -29,6 +29,9 @@ function opened() {
 /** @param {{type: string, id?: string}} message */
 function received(message) {
 	switch (message.type) {
+		case "hello": // only a grant has rights here (R642), and a grant has one fleet
+			relay.readsAllFleets = !record(record(record(message).capabilities).experimental).may;
+			return;
 		case "snapshot":
 			return beginSnapshot(/** @type {Snapshot} */ (message));
 		case "snapshot.end":
@@ -37,9 +40,9 @@ function received(message) {
 			return repaint();
 		case "row": {
 			const row = /** @type {Row & {type: string}} */ (message);
-			const hasQuestions = row.open_questions || rows.get(placeKey(row))?.open_questions;
+			const isUrgent = row.open_questions !== rows.get(placeKey(row))?.open_questions;
 			putRow(row);
-			return repaint(hasQuestions ? questionDelay : rowDelay);
+			return repaint(isUrgent ? questionDelay : rowDelay);
 		}
 		case "row.removed":
 			removeRow(/** @type {Row & {type: string}} */ (message));
@@ -59,8 +62,9 @@ function received(message) {
 function failed(refusal) {
 	const reason = refusal.detail ?? refusal.code;
 	if (refusal.cause) noteRefusal(refusal);
-	else if (refusal.code === "unauthorized") refused(reason);
-	else drop(`The relay refused to send the sessions: ${reason}.`);
+	else if (refusal.code !== "unauthorized") drop(`The relay refused to send the sessions: ${reason}.`);
+	else if (refusal.id) refused(reason);
+	// Otherwise the socket is about to close, and the link finds out whether the token is still valid.
 }
 
 /** @param {string} reason */

@@ -43,7 +43,7 @@ function winner({ attempts }, ending) {
 
 /** @param {Question} question @returns {Outcome} */
 function closed(question) {
-	const ending = endingOf(question.event);
+	const ending = endingOf(question);
 	const resolved = ending["attention.resolved"];
 	const isAnswered = ending["attention.answered"] || resolved?.data?.resolution === "answered";
 	const words = `${describeEnding(question.event, ending) || "No longer open"}.`;

@@ -20,6 +20,9 @@ const sections = new Set(Object.values(views).flat());
 let lostAt = 0;
 let lostBecause = "";
 let fleetScroll = 0;
+/** @type {number | undefined} where the next redraw scrolls to */
+let destination;
+let isLinkShown = false;
 
 /** Shows that the connection is lost, until a snapshot is complete. @param {string} reason */
 export function markLost(reason) {
@@ -52,6 +55,10 @@ export function drawPage() {
 		const linked = showInbox(place);
 		setText(find("#inbox-gone"), past && place?.question && !linked ? fateOf(past, place.question) : "");
 		if (view === "fleet") showFleet();
+		if (destination !== undefined) scrollTo(0, destination);
+		if (linked && !isLinkShown) find(".linked").scrollIntoView({ block: "nearest" });
+		destination = undefined;
+		isLinkShown ||= linked !== undefined;
 	});
 }
 
@@ -75,8 +82,9 @@ export function navigate() {
 	const place = addressed();
 	if (!past) fleetScroll = scrollY;
 	follow(place);
+	destination = place ? 0 : fleetScroll;
+	isLinkShown = false;
 	paintNow();
-	scrollTo(0, place ? 0 : fleetScroll);
 	if (relay.loaded) find(place ? "#session-title" : "#inbox-title").focus({ preventScroll: true });
 }
 
@@ -86,5 +94,6 @@ for (const id of ["inbox", "fleet"]) {
 		find(`#${id}-title`).focus({ preventScroll: true });
 	};
 }
-for (const element of document.querySelectorAll(".relay-url")) setText(element, new URL(".", location.href).href.replace(/\/$/, ""));
+const relayURL = new URL(".", location.href).href.replace(/\/$/, "");
+for (const element of document.querySelectorAll(".relay-url")) setText(element, `--url ${relayURL}`);
 history.scrollRestoration = "manual";

@@ -5,7 +5,7 @@ import { sessionEvents } from "./api.mjs";
 import { noteEffect } from "./commands.mjs";
 import { announce, repaint } from "./paint.mjs";
 import { readPrompt } from "./prompt.mjs";
-import { rows } from "./rows.mjs";
+import { hasNamesake, rows } from "./rows.mjs";
 import { keyOf, placeKey, remember } from "./wire.mjs";
 import { count, nameOf } from "./words.mjs";
 
@@ -19,6 +19,7 @@ import { count, nameOf } from "./words.mjs";
  * @property {Row} row its session, as last seen
  * @property {number} closedAt by performance.now(); 0 while it is open
  * @property {Command[]} attempts this page's latest answers
+ * @property {Ending} [ending] what a request has found, if live events could be another fleet's
  * @property {boolean} [lookedUp] its ending has been requested
  */
 
@@ -34,14 +35,14 @@ export const questions = new Map();
 /** @type {Map<string, Ending>} */
 const endings = new Map();
 
-/** @param {AgentEvent} asked @returns {Ending} */
-export const endingOf = (asked) => endings.get(keyOf(asked.session, asked.id)) ?? {};
+/** @param {Question} question @returns {Ending} */
+export const endingOf = ({ ending, event }) => ending ?? endings.get(keyOf(event.session, event.id)) ?? {};
 
 /** Takes any event, and keeps it if it ends a question. @param {AgentEvent} event */
 export function noteEnding(event) {
 	if (!endingTypes.includes(event.type)) return;
 	const key = keyOf(event.session, event.subject);
-	remember(endings, key, { [event.type]: event, ...endings.get(key) }, maxEndings);
+	remember(endings, key, { ...endings.get(key), [event.type]: event }, maxEndings);
 	repaint();
 }
 
@@ -53,7 +54,8 @@ export function syncQuestions() {
 	for (const row of rows.values()) {
 		for (const event of row.questions ?? []) {
 			if (!event) continue;
-			const key = keyOf(row.fleet, row.session, event.id);
+			// With the position, an agent that reuses an ID cannot inherit the card of another text.
+			const key = keyOf(row.fleet, row.session, event.id, event.source, `${event.epoch}:${event.seq}`);
 			if (!questions.has(key) && !listed.has(key)) fresh.push({ key, event, row, closedAt: 0, attempts: [] });
 			listed.add(key);
 		}
@@ -74,13 +76,12 @@ export const unlisted = (row) => (row?.open_questions ?? 0) - (row?.questions?.f
 /** @param {Question} question @param {boolean} isListed */
 function update(question, isListed) {
 	const row = rows.get(placeKey(question.row));
-	const ending = endingOf(question.event);
-	const hasEnded = Object.keys(ending).length > 0;
+	const hasEnded = Object.keys(endingOf(question)).length > 0;
 	question.row = row ?? question.row;
 	if (isListed || (unlisted(row) > 0 && !hasEnded)) question.closedAt = 0;
-	else question.closedAt ||= performance.now();
+	else if (!question.closedAt) Object.assign(question, { closedAt: performance.now(), ending: hasNamesake(question.row) ? {} : undefined });
 	const isOverdue = question.closedAt && performance.now() - question.closedAt > endingWithin;
-	if (isOverdue && question.attempts.length && !ending["attention.resolved"]) void fetchEnding(question);
+	if (isOverdue && (question.attempts.length || question.ending) && !endingOf(question)["attention.resolved"]) void fetchEnding(question);
 }
 
 /** Reads a question that is too large for its row (R60). @param {Question} question */
@@ -91,13 +92,14 @@ async function fetchText(question) {
 	repaint();
 }
 
-/** Reads an ending that was published while the page was disconnected. @param {Question} question */
+/** Reads an ending that the page has missed, or could not tell from another fleet's. @param {Question} question */
 async function fetchEnding(question) {
 	if (question.lookedUp) return;
 	question.lookedUp = true;
 	for (const event of (await matching(question, { subject: question.event.id })).events) {
 		noteEffect(event);
-		noteEnding(event);
+		if (question.ending) question.ending[event.type] = event;
+		else noteEnding(event);
 	}
 }
 

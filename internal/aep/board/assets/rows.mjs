@@ -12,7 +12,7 @@ let arriving;
 let clockOffset = 0;
 
 /** What this page knows of its relay. */
-export const relay = { loaded: false, live: false, open: false, mayControl: false };
+export const relay = { loaded: false, live: false, open: false, mayControl: false, readsAllFleets: false };
 
 /** Returns the relay's time, because a device's clock may be wrong. */
 export const now = () => Date.now() + clockOffset;

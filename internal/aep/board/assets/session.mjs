@@ -6,7 +6,7 @@ import { fold } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { clock, format } from "./format.mjs";
 import { inOrder, load } from "./history.mjs";
-import { rows, stateOf } from "./rows.mjs";
+import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
@@ -15,6 +15,8 @@ import { age, nameOf } from "./words.mjs";
 /** @import {Entry} from "./entries.mjs" */
 /** @import {History} from "./history.mjs" */
 /** @import {AgentEvent, Place, Row} from "./wire.mjs" */
+
+const longFact = 24; // characters that no longer fit two lines of a column
 
 /** @type {AgentEvent[] | undefined} */
 let drawn;
@@ -69,11 +71,12 @@ function linkTo(link, { fleet }, session) {
 function showFacts(place, row) {
 	const { cost, tokens } = spending(row ? [row] : []);
 	const facts = Object.entries({
-		Project: row?.project, Fleet: place.fleet, Person: row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
+		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Person: row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
 		Cost: cost, Tokens: tokens, Parent: row?.parent, Session: row?.label && row.session,
 		Contact: row && row.state !== "ended" && (row.heard ? !row.connected && "takes no commands" : "not heard from"),
 	}).filter(([, value]) => value);
 	renderList(find("#facts"), "fact", facts, byIndex, (element, [name, value]) => {
+		element.classList.toggle("long", String(value).length > longFact);
 		setText(find("dt", element), name);
 		setText(find("a", element), String(value));
 		linkTo(find("a", element), place, name === "Parent" ? row?.parent : undefined);

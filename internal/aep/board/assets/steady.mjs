@@ -6,12 +6,13 @@ import { children, find } from "./dom.mjs";
 
 const settleTime = 700; // longer than a person needs to notice a change
 const touchHold = 4000;
+const mouseHold = 60_000; // a mouse that rests for longer is only parked
 const tolerance = 6; // pixels
 
 const list = find("#questions");
 /** @type {WeakMap<Element, number>} when each card takes clicks again */
 const settledAt = new WeakMap();
-/** @type {{x: number, y: number} | undefined} */
+/** @type {{x: number, y: number, at: number} | undefined} */
 let mouse;
 let touchedAt = -Infinity;
 let pressedAt = 0;
@@ -37,8 +38,15 @@ export function isHeld(card) {
 	const { top } = card.getBoundingClientRect();
 	if (top > innerHeight) return false;
 	const all = list.getBoundingClientRect();
-	const isPointedAt = mouse && mouse.x >= all.left && mouse.x <= all.right && mouse.y >= top && mouse.y <= all.bottom;
-	return isPointedAt || performance.now() - touchedAt < touchHold;
+	if (performance.now() - touchedAt < touchHold) return true;
+	if (!mouse || performance.now() - mouse.at > mouseHold) return false;
+	return mouse.x >= all.left && mouse.x <= all.right && mouse.y >= top && mouse.y <= all.bottom;
+}
+
+/** Returns what must not jump when cards above it go, in a browser that does not see to that itself. */
+function anchorToKeep() {
+	if (scrollY === 0 || CSS.supports("overflow-anchor", "auto") || getComputedStyle(find("#inbox")).position === "sticky") return undefined;
+	return [...children(list), find("#fleet"), find("#timeline")].find(isOnScreen);
 }
 
 /** Runs a redraw, and unsettles the cards whose buttons it has moved on the screen. @param {() => void} draw */
@@ -46,7 +54,10 @@ export function steadily(draw) {
 	/** @param {HTMLElement} card */
 	const place = (card) => find(".foot", card).getBoundingClientRect();
 	const before = new Map(children(list).map((card) => [card, place(card)]));
+	const anchor = anchorToKeep();
+	const top = anchor?.getBoundingClientRect().top ?? 0;
 	draw();
+	if (anchor && isOnScreen(anchor)) scrollBy(0, anchor.getBoundingClientRect().top - top);
 	for (const card of children(list)) {
 		const [was, is] = [before.get(card), place(card)];
 		const hasMoved = !was || Math.abs(was.top - is.top) > tolerance || Math.abs(was.left - is.left) > tolerance;
@@ -56,7 +67,7 @@ export function steadily(draw) {
 
 /** @param {PointerEvent} event */
 function track(event) {
-	if (event.pointerType === "mouse") mouse = { x: event.clientX, y: event.clientY };
+	if (event.pointerType === "mouse") mouse = { x: event.clientX, y: event.clientY, at: performance.now() };
 	else touchedAt = performance.now();
 	if (event.type === "pointerdown") pressedAt = performance.now();
 }

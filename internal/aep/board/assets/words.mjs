@@ -1,6 +1,6 @@
 // Turns the board's numbers and names into text.
 
-import { now } from "./rows.mjs";
+import { now, relay } from "./rows.mjs";
 
 /** @import {Row} from "./wire.mjs" */
 
@@ -47,6 +47,9 @@ export function age(time) {
 
 /** @param {Row} row */
 export const nameOf = (row) => row.label || row.session;
+
+/** Names a fleet only to a token that reads several. @param {string | undefined} fleet */
+export const fleetName = (fleet) => (relay.readsAllFleets && fleet ? `fleet ${fleet}` : "");
 
 /** Says who runs a session, and where. @param {Row} row */
 export const ownerOf = (row) => joined(row.person, row.host, row.agent);
