@@ -1,6 +1,8 @@
 // The page's addresses. They are in the fragment, which no server sees. An
 // address only chooses what is shown: none sends a command.
 
+import { fleetOf } from "./rows.mjs";
+
 /** @import {Place} from "./wire.mjs" */
 
 const parameters = () => new URLSearchParams(location.hash.slice(1));
@@ -9,8 +11,8 @@ const parameters = () => new URLSearchParams(location.hash.slice(1));
 export function addressed() {
 	const p = parameters();
 	const session = p.get("session");
-	const fleet = p.get("fleet") || "default";
 	if (!session) return undefined;
+	const fleet = p.get("fleet") || fleetOf(session);
 	return { session, fleet: fleet === "default" ? undefined : fleet, question: p.get("question") || undefined };
 }
 

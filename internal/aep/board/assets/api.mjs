@@ -40,7 +40,7 @@ export async function refusal() {
  * @returns {Promise<{events: AgentEvent[], next?: string}>}
  */
 export async function sessionEvents({ session, fleet }, query) {
-	const response = await get(`sessions/events?${new URLSearchParams({ session, fleet: fleet ?? "default", ...query })}`);
+	const response = await get(`sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`);
 	if (!response.ok) throw new Error(await reasonOf(response));
 	return response.json();
 }

@@ -38,7 +38,7 @@ export function showCard(card, question) {
 	setText(find(".who", card), joined(fleetName(row.fleet), ownerOf(row)));
 	setText(find(".task", card), (row.project && row.label) || "");
 	const waited = age(event.time);
-	if (!question.closedAt) setText(find("time", card), joined(waited && `${waited} ago`, expiry(event)));
+	setText(find("time", card), question.closedAt ? "Closed" : joined(waited && `${waited} ago`, expiry(event)));
 
 	const outcome = outcomeOf(question);
 	const problem = question.closedAt ? "" : problemOf(question.attempts.at(-1));

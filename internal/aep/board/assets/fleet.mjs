@@ -116,7 +116,7 @@ function showGroup(element, group, share) {
 	element.dataset.project = group.project;
 	setText(find("h3", element), group.title);
 	setText(find(".amount", element), group.spent.cost);
-	setText(find(".counts", element), joined(count(group.rows.length, "session"), waiting && `${number(waiting)} waiting`, active && `${number(active)} active`));
+	setText(find(".counts", element), joined(count(group.rows.length, "session"), waiting ? `${number(waiting)} waiting` : active && `${number(active)} active`));
 	setText(find(".tokens", element), group.spent.tokens && `${group.spent.tokens} tokens`);
 	group.rows.sort((a, b) => rank(a) - rank(b) || compare(a.session, b.session));
 	renderList(find("ul", element), "row", group.rows.slice(0, limit), placeKey, showRow);

@@ -54,7 +54,7 @@ function closed(question) {
 		return { tone: "good", text: `Your answer has taken effect${option && `: ${option}`}.` };
 	}
 	if (mine && !resolved && !ending["attention.timeout"]) return accepted;
-	if (isAnswered && !mine) return { tone: question.attempts.length ? "warn" : "plain", text: `Somebody else was first. ${words}` };
+	if (isAnswered && !mine && relay.mayControl) return { tone: question.attempts.length ? "warn" : "plain", text: `Somebody else was first. ${words}` };
 	if (!question.attempts.length) return { tone: "plain", text: words };
 	return { tone: "warn", text: resolved || ending["attention.timeout"] ? `Closed before your answer was used. ${words}` : `${words} The agent has not said how it ended.` };
 }

@@ -40,6 +40,8 @@ function currentView() {
 }
 
 export function drawPage() {
+	const place = addressed(); // its fleet may depend on the rows
+	follow(place);
 	syncQuestions();
 	const view = currentView();
 	if (relay.live || view === "sign-in") lostAt = 0;
@@ -50,7 +52,6 @@ export function drawPage() {
 		for (const id of sections) find(`#${id}`).hidden = !views[view].includes(id);
 		find("#open-relay").hidden = !relay.open || view === "sign-in";
 		find("#empty-token").hidden = relay.open;
-		const place = addressed();
 		if (past && view === "session") showSession(past);
 		const linked = showInbox(place);
 		setText(find("#inbox-gone"), past && place?.question && !linked ? fateOf(past, place.question) : "");
@@ -81,7 +82,6 @@ function showStatus(view) {
 export function navigate() {
 	const place = addressed();
 	if (!past) fleetScroll = scrollY;
-	follow(place);
 	destination = place ? 0 : fleetScroll;
 	isLinkShown = false;
 	paintNow();

@@ -40,6 +40,11 @@ export const removeRow = (place) => (arriving ?? rows).delete(placeKey(place));
 /** Reports whether another fleet has a session of this name. Events do not name their fleet. @param {Place} place */
 export const hasNamesake = ({ session, fleet }) => [...rows.values()].some((row) => row.session === session && row.fleet !== fleet);
 
+/** Returns the fleet that a bare name means: the default one, or else another that has it. @param {string} session */
+export function fleetOf(session) {
+	return rows.has(placeKey({ session })) ? undefined : [...rows.values()].find((row) => row.session === session)?.fleet;
+}
+
 /** Returns the state to show. "silent" keeps a vanished agent from looking busy. @param {Row} row */
 export function stateOf(row) {
 	if (row.state === "ended" || row.state === "waiting") return row.state;
