@@ -23,8 +23,9 @@ type Usage struct {
 // without a total or a currency.
 func (e *Event) Usage() (u Usage) {
 	data := e.fromData()
-	if !bytes.Contains(data, []byte(`_tokens"`)) && !bytes.Contains(data, []byte(`"cost"`)) {
-		return u // much faster than the walk
+	// Searching is much faster than the walk, unless it looks for a quote first.
+	if !bytes.Contains(data, []byte("_tokens")) && !bytes.Contains(data, []byte("currency")) {
+		return u
 	}
 	for m := jsontext.MembersOf(data); m.Next(); {
 		switch string(m.Name()) {
@@ -47,6 +48,9 @@ func (e *Event) Usage() (u Usage) {
 func tokenCount(raw []byte) int64 {
 	if !isNumber(raw) {
 		return 0
+	}
+	if n, ok := parsePlain(raw); ok {
+		return n
 	}
 	number, whole := ParseInteger(raw)
 	if n, fits := number.Int64(); whole && fits {

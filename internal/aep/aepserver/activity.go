@@ -15,7 +15,6 @@ const (
 	maxOpenQuestions = 1024
 	maxOpenRuns      = 256
 	maxClosings      = 32
-	maxOpenTools     = 16
 	// maxQuestionBytes is the size above which a question is kept without its data.
 	maxQuestionBytes = 4 * maxListedEventBytes
 )
@@ -42,15 +41,15 @@ type work struct {
 	paused    stream.Sequence // of the last pause
 	unpaused  stream.Sequence // of the last event that ends a pause
 	settled   stream.Sequence // of the last closing that did not fit
-	textBytes int             // of the questions and the names
+	textBytes int             // of the marks
 }
 
 // mark is an event that opens or closes a run, a question or a tool call.
 type mark struct {
 	at       stream.Sequence
 	key, run uint64     // hashes of its question or run, and of the run that it belongs to
-	name     string     // of an open run or tool
-	event    *aep.Event // of a question, unless even its envelope is too large
+	name     string     // of an open run, or of a tool without its event
+	event    *aep.Event // of a question or a tool call, unless it is too large
 }
 
 func newActivity() activity { return activity{endedAt: beforeAll, latest: beforeAll} }
@@ -67,6 +66,16 @@ func runKey(ev *aep.Event) (uint64, bool) {
 	run, ok := ev.Lookup("run")
 	var buf [64]byte
 	return maphash.Bytes(keySeeds[1], run.AppendString(buf[:0])), ok
+}
+
+// runName returns a copy, or "" if the name is too long: a part would name no run.
+func runName(ev *aep.Event) string {
+	run, _ := ev.Lookup("run")
+	var buf [64]byte
+	if name := run.AppendString(buf[:0]); len(name) <= maxFactBytes {
+		return strings.ToValidUTF8(string(name), "?")
+	}
+	return ""
 }
 
 // add takes an event. seen says that an earlier one had the same position.
@@ -87,9 +96,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	case "run.started":
 		m.key, _ = runKey(ev)
 		if w := a.begin(); !w.isClosed(m, seen) {
-			if run, _ := ev.Lookup("run"); len(run.AppendString(nil)) <= maxFactBytes { // a part would name no run
-				m.name = keptText(string(run.AppendString(nil)))
-			}
+			m.name = runName(ev)
 			if w.runs, _ = putMark(w.runs, m, maxOpenRuns); isLatest {
 				w.lastRun = m.key
 			}
@@ -198,54 +205,20 @@ func (w *work) run() (name string) {
 	return name
 }
 
-// startTool takes the latest event, a tool.requested (R1104).
-func (w *work) startTool(ev *aep.Event, m mark) {
-	if m.name = keptText(toolOf(ev)); m.name == "" {
-		return
-	}
-	if run, ok := runKey(ev); ok {
-		m.run = run
-	}
-	if len(w.tools) == maxOpenTools {
-		w.dropTool(0)
-	}
-	w.tools, w.textBytes = append(w.tools, m), w.textBytes+len(m.name)
-}
-
-// endTool ends the earliest call of an event's tool. A row shows only the name, so
-// call ids make no difference. w may be nil.
-func (w *work) endTool(ev *aep.Event, end mark) {
-	if w == nil || len(w.tools) == 0 {
-		return
-	}
-	name := toolOf(ev)
-	if len(name) > maxFactBytes {
-		name = keptText(name)
-	}
-	if i := slices.IndexFunc(w.tools, func(m mark) bool { return m.name == name && m.at.Less(end.at) }); i >= 0 {
-		w.dropTool(i)
-	}
-}
-
-func (w *work) dropTool(i int) {
-	w.textBytes -= len(w.tools[i].name)
-	w.tools = slices.Delete(w.tools, i, i+1)
-}
-
-func toolOf(ev *aep.Event) string { return ev.DataString("tool", "name") }
-
 func (w *work) measure() {
 	w.textBytes = 0
-	for _, list := range [...][]mark{w.runs, w.tools} {
+	for _, list := range [...][]mark{w.questions, w.runs, w.tools} {
 		for i := range list {
-			w.textBytes += len(list[i].name)
+			w.textBytes += list[i].textBytes()
 		}
 	}
-	for _, q := range w.questions {
-		if q.event != nil {
-			w.textBytes += q.event.SizeBytes()
-		}
+}
+
+func (m *mark) textBytes() int {
+	if m.event != nil {
+		return m.event.SizeBytes()
 	}
+	return len(m.name)
 }
 
 // putMark inserts m. Of two marks with one key, the later stays. If the list is

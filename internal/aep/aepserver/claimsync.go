@@ -134,7 +134,7 @@ func (s *Surface) mirrorClaims(on bool) {
 func (s *Surface) runMirror(m *claimMirror, asked chan<- struct{}) {
 	s.askForClaims(m)
 	close(asked)
-	tick := time.NewTicker(time.Second)
+	tick := time.NewTicker(s.watchTick())
 	defer tick.Stop()
 	for !s.shut.Load() {
 		select {
@@ -153,7 +153,7 @@ func (s *Surface) askForClaims(m *claimMirror) {
 		request.Known[n.log] = n.next
 	}
 	answers, _ := s.routing.askAll(request) // the missing ones expire
-	if m.apply(answers, time.Second+claimsLastFor) {
+	if m.apply(answers, s.watchTick()+claimsLastFor) {
 		for _, f := range s.fleets.all() {
 			f.summaries.noteAll()
 		}

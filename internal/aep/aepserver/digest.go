@@ -25,12 +25,8 @@ type story struct {
 // add takes an event. seen says that an earlier one had the same position, and
 // latest that all had a lower one.
 func (st *story) add(ev *aep.Event, seen, latest bool) {
-	if st.activity.add(ev, seen); seen {
-		return
-	}
-	st.learn(ev, latest)
-	if st.ledger = st.ledger.count(ev); st.ledger != nil && st.hasEnded() {
-		st.ledger.runs = nil
+	if st.activity.add(ev, seen); !seen {
+		st.learn(ev, latest)
 	}
 }
 
@@ -45,7 +41,7 @@ func (st *story) content() content {
 	if w := st.work; w != nil {
 		c.run, c.paused = w.run(), w.unpaused.Less(w.paused) && st.endedAt.Less(w.paused)
 		if n := len(w.tools); n > 0 {
-			c.tool = w.tools[n-1].name
+			c.tool = w.tools[n-1].tool()
 		}
 	}
 	if st.ledger != nil {
@@ -73,7 +69,8 @@ func digestOf(entries []*stream.Entry) digest {
 			st.activity.add(ev, false)
 			continue
 		}
-		if st.add(ev, false, true); ev.Source() != source {
+		st.add(ev, false, true)
+		if st.count(ev, usageOf(ev)); ev.Source() != source {
 			source = ev.Source()
 			st.learnHost(ev, true)
 		}

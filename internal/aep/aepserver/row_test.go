@@ -145,8 +145,11 @@ func TestRowNamesTheCurrentTool(t *testing.T) {
 	f(toolEvent(5, "tool.requested", "other", "Read"), "Read")
 	f(typed(6, "run.cancelled", `,"run":"other"`), "Task")
 	f(toolEvent(7, "tool.denied", "r", "Task"), "")
+	f(strings.Replace(toolEvent(8, "tool.requested", "r", "Write"), `"tool":`, `"args":"`+strings.Repeat("x", maxKeptCallBytes)+`","tool":`, 1), "Write")
+	f(toolEvent(9, "tool.denied", "r", "Bash"), "Write")
+	f(toolEvent(10, "tool.completed", "r", "Write"), "")
 	for seq := range 2 * maxOpenTools {
-		r.write(toolEvent(8+seq, "tool.requested", "r", "Read"))
+		r.write(toolEvent(11+seq, "tool.requested", "r", "Read"))
 	}
 	if n := len(r.f.summaries.byName["s"].work.tools); n != maxOpenTools {
 		t.Errorf("%d open calls", n)

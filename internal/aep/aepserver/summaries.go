@@ -14,8 +14,8 @@ import (
 
 const (
 	// The history's index and the summaries together get 1/summaryShare of its size.
-	// For the demo's sessions they take about 1.7 % and 2.9 %.
-	summaryShare    = 20
+	// For the demo's sessions they take about 1.7 % and 4.4 %.
+	summaryShare    = 16
 	minSummaryBytes = 8 << 20
 	// minFleetSummaryBytes is the least that a fleet's share can be.
 	minFleetSummaryBytes = 256 << 10
@@ -119,29 +119,34 @@ func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, n
 	if durable {
 		at = placeOf(stored.after)
 	}
+	used := usageOf(ev)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	m, before, state := t.byName[e.Session], int64(0), ""
+	m, state := t.byName[e.Session], ""
 	if m == nil {
 		m = &summary{name: strings.Clone(e.Session), story: story{activity: newActivity()}, extent: extent{first: at.batch, forgotten: t.forgottenBatch}}
 		m.written.index = budget.serial.Add(1)
 		t.byName[m.name] = m
 	} else {
-		before, state = m.bytes(), m.state()
+		state = m.state()
 		t.listOf(m).remove(m)
 	}
 	if !durable {
 		at.index = m.written.index // tells apart the sessions that two loops write at once
 	}
-	asked := len(m.questions())
+	asked, events := len(m.questions()), m.events
 	growth := t.hearSessionLocked(m, ev, m.add(ev, at), millis)
+	if m.events > events {
+		m.count(ev, used)
+	}
 	m.pos, m.millis, m.hasRow, m.wasHeard = next, max(m.millis, millis), true, true
 	if m.state() != state {
 		m.since = millis
 	}
 	t.listOf(m).push(m)
 	t.noteLocked(m, len(m.questions()) != asked)
-	growth += m.bytes() - before
+	size := m.bytes()
+	growth, m.size = growth+size-int64(m.size), int32(size)
 	if growth != 0 {
 		t.bytes += growth
 		budget.used.Add(growth)
@@ -173,7 +178,7 @@ func (s *Surface) shrinkSummaries(f *fleet, share int64) {
 func (t *summaries) removeLocked(budget *summaryBudget, m *summary) {
 	t.listOf(m).remove(m)
 	delete(t.byName, m.name)
-	freed := m.bytes() + t.releaseLocked(m.emitter)
+	freed := int64(m.size) + t.releaseLocked(m.emitter)
 	t.bytes -= freed
 	budget.used.Add(-freed)
 	if m.hasRow {

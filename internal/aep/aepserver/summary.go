@@ -21,7 +21,7 @@ const (
 
 // summaryOverhead is a summary's share of its map, and the allocator's rounding, as
 // measured with the demo's sessions.
-const summaryOverhead = 56
+const summaryOverhead = 80
 
 // summary is what the relay remembers of a session outside the buffers (R843).
 // Guarded by its table's mu.
@@ -44,7 +44,8 @@ type summary struct {
 	emitter  *emitter
 	since    int64 // when the state last changed, in Unix milliseconds
 	hasRow   bool
-	wasHeard bool // at the last sweep or write
+	wasHeard bool  // at the last sweep or write
+	size     int32 // bytes() after the latest write
 
 	extent
 }

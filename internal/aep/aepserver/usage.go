@@ -43,19 +43,26 @@ type runUsage struct {
 	parts, total amounts
 }
 
-// count returns l, or a new ledger, with the usage of an event. It must see each
-// position once.
-func (l *ledger) count(ev *aep.Event) *ledger {
+// usageOf returns what an event adds to its session's usage. It needs no lock.
+func usageOf(ev *aep.Event) aep.Usage {
 	switch ev.Type() {
 	case "run.started", "run.finished", "tool.completed", aep.TypeUsage:
-		if u := ev.Usage(); u != (aep.Usage{}) {
-			if l == nil {
-				l = new(ledger)
-			}
-			l.add(ev, u)
-		}
+		return ev.Usage()
 	}
-	return l
+	return aep.Usage{}
+}
+
+// count follows add, once for each position. u is the event's usageOf.
+func (st *story) count(ev *aep.Event, u aep.Usage) {
+	if u != (aep.Usage{}) {
+		if st.ledger == nil {
+			st.ledger = new(ledger)
+		}
+		st.ledger.add(ev, u)
+	}
+	if st.ledger != nil && st.hasEnded() {
+		st.ledger.runs = nil
+	}
 }
 
 func (l *ledger) add(ev *aep.Event, u aep.Usage) {

@@ -1,0 +1,61 @@
+package aepserver
+
+import (
+	"slices"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+const (
+	maxOpenTools = 16
+	// maxKeptCallBytes is the size up to which an open call keeps its event. Ingest
+	// then need not look for the name, which most calls end without showing.
+	maxKeptCallBytes = 2 << 10
+)
+
+// startTool takes the latest event, a tool.requested (R1104).
+func (w *work) startTool(ev *aep.Event, m mark) {
+	if ev.SizeBytes() <= maxKeptCallBytes {
+		m.event = ev
+	} else {
+		m.name = toolOf(ev)
+	}
+	if run, ok := runKey(ev); ok {
+		m.run = run
+	}
+	if len(w.tools) == maxOpenTools {
+		w.dropTool(0)
+	}
+	w.tools, w.textBytes = append(w.tools, m), w.textBytes+m.textBytes()
+}
+
+// endTool ends the earliest call of an event's tool. A row shows only the name, so
+// call ids make no difference. w may be nil.
+func (w *work) endTool(ev *aep.Event, end mark) {
+	if w == nil || len(w.tools) == 0 || !w.tools[0].at.Less(end.at) {
+		return
+	}
+	if len(w.tools) == 1 && ev.Type() != "tool.denied" { // only a denial may come without a request
+		w.dropTool(0)
+		return
+	}
+	name := toolOf(ev)
+	if i := slices.IndexFunc(w.tools, func(m mark) bool { return m.at.Less(end.at) && m.tool() == name }); i >= 0 {
+		w.dropTool(i)
+	}
+}
+
+func (w *work) dropTool(i int) {
+	w.textBytes -= w.tools[i].textBytes()
+	w.tools = slices.Delete(w.tools, i, i+1)
+}
+
+// tool returns the name of an open call's tool.
+func (m *mark) tool() string {
+	if m.event != nil {
+		return toolOf(m.event)
+	}
+	return m.name
+}
+
+func toolOf(ev *aep.Event) string { return keptText(ev.DataString("tool", "name")) }
