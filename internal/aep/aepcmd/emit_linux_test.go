@@ -14,6 +14,16 @@ import (
 // terminalWith returns a terminal on which a text has been typed.
 func terminalWith(t *testing.T, typed string) *os.File {
 	t.Helper()
+	keyboard, tty := newTerminal(t)
+	if _, err := keyboard.WriteString(typed); err != nil {
+		t.Fatal(err)
+	}
+	return tty
+}
+
+// newTerminal returns the user's and the program's end of a pseudo-terminal.
+func newTerminal(t *testing.T) (keyboard, tty *os.File) {
+	t.Helper()
 	keyboard, err := os.OpenFile("/dev/ptmx", os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
 		t.Skipf("no pseudo-terminal: %v", err)
@@ -25,15 +35,12 @@ func terminalWith(t *testing.T, typed string) *os.File {
 			t.Fatal(errno)
 		}
 	}
-	tty, err := os.OpenFile("/dev/pts/"+strconv.Itoa(int(n)), os.O_RDWR|syscall.O_NOCTTY, 0)
+	tty, err = os.OpenFile("/dev/pts/"+strconv.Itoa(int(n)), os.O_RDWR|syscall.O_NOCTTY, 0)
 	if err != nil {
 		t.Skipf("no pseudo-terminal: %v", err)
 	}
 	t.Cleanup(func() { _ = tty.Close() })
-	if _, err := keyboard.WriteString(typed); err != nil {
-		t.Fatal(err)
-	}
-	return tty
+	return keyboard, tty
 }
 
 // On a terminal emit says that it waits, and one Ctrl-D ends the input.

@@ -4,10 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/follow"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
@@ -19,6 +22,7 @@ const (
 	flagSessionsJSON  = "json"
 	flagSessionsLimit = "limit"
 	flagSessionsSince = "since"
+	flagSessionsWatch = "watch"
 )
 
 const (
@@ -34,6 +38,10 @@ recently active first. --since also lists earlier ones:
    sluice sessions
    sluice sessions --since 2d
    sluice sessions --json --limit 10
+   sluice sessions --state waiting --project shop
+
+A repeated filter matches any of its values; a session must match all the
+filters given.
 
 PROJECT, HOST and PERSON appear if the agents send them.
 AGE is the time since the last event, by that event's own timestamp. Open
@@ -46,7 +54,19 @@ needs. STATE is one of:
    ended    the session has ended
    active   none of the above
 
-Exit codes: 0 listed (even if there are no sessions), 1 failed, 78 usage.`
+--watch keeps the list on the screen, one line a session, until Ctrl-C:
+
+   sluice sessions --watch
+   sluice sessions --watch --person alice
+
+Waiting sessions come first, with the start of their question. FOR is the time
+in the present state. A wider terminal shows more columns. If the connection is
+lost, the first line says so until it is back. Into a pipe or a file, --watch
+prints a line for each session and then for each change. With --json it prints
+the relay's frames: snapshot, row, snapshot.end and row.removed.
+
+Exit codes: 0 listed (even if there are no sessions) or stopped, 1 failed,
+78 usage.`
 
 func (a *app) sessionsCommand() *cli.Command {
 	return &cli.Command{
@@ -54,8 +74,11 @@ func (a *app) sessionsCommand() *cli.Command {
 		Usage:       "list the relay's sessions and their open questions",
 		UsageText:   "sluice sessions [options] [command]",
 		Description: sessionsHelp,
+		// A project's name may hold commas.
+		DisableSliceFlagSeparator: true,
 		Flags: append(
-			cmdline.RelayFlags(),
+			append(cmdline.RelayFlags(), sessionFilterFlags()...),
+			&cli.BoolFlag{Name: flagSessionsWatch, Usage: "keep the list up to date until interrupted", Local: true},
 			&cli.BoolFlag{Name: flagSessionsJSON, Usage: "print each session as one line of JSON", Local: true},
 			&cli.IntFlag{Name: flagSessionsLimit, Usage: "list at most `N` sessions", Value: sessions.MaxLimit, Local: true},
 			&cli.StringFlag{
@@ -72,6 +95,13 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	if arg := cmd.Args().First(); arg != "" {
 		return cmdline.UsageError{Err: fmt.Errorf("%s takes no argument, got %q%s", cmd.FullName(), arg, cmdline.SuggestCommand(cmd, arg))}
 	}
+	filter, err := sessionFilter(cmd)
+	if err != nil {
+		return cmdline.UsageError{Err: err}
+	}
+	if cmd.Bool(flagSessionsWatch) {
+		return a.watchSessions(ctx, cmd, filter)
+	}
 	limit := cmd.Int(flagSessionsLimit)
 	if limit < 1 || limit > sessions.MaxLimit {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s must be from 1 to %d (fixed limit)", flagSessionsLimit, sessions.MaxLimit)}
@@ -80,10 +110,17 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 	if _, ok := follow.ParseTime(since); !ok && cmd.IsSet(flagSessionsSince) {
 		return cmdline.UsageError{Err: fmt.Errorf("--%s %q is neither an age such as 2d nor an RFC 3339 time", flagSessionsSince, since)}
 	}
-	list, err := a.fetchSessions(ctx, cmd, sessions.Query{Since: since, Limit: limit}, sessionsTimeout)
+	query := sessions.Query{Since: since, Limit: limit}
+	if len(filter) > 0 {
+		query.Limit = sessions.MaxLimit // the relay filters only a watch
+	}
+	list, err := a.fetchSessions(ctx, cmd, query, sessionsTimeout)
+	list = list.Select(filter, limit)
 	switch {
 	case err != nil:
 		return fmt.Errorf("sessions: %w", err)
+	case len(list.Sessions) == 0 && len(filter) > 0:
+		fmt.Fprintln(a.Stderr, "sluice sessions: no session matches the filters")
 	case len(list.Sessions) == 0 && list.Cursor != "":
 		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds no sessions that were active since %s\n", since)
 	case len(list.Sessions) == 0:
@@ -103,6 +140,35 @@ func (a *app) runSessions(ctx context.Context, cmd *cli.Command) error {
 		fmt.Fprintf(a.Stderr, "sluice sessions: the relay holds more sessions than the %d shown\n", len(list.Sessions))
 	}
 	return err
+}
+
+func sessionFilterFlags() (flags []cli.Flag) {
+	for _, name := range aep.RowAttributes {
+		usage := "only this `" + strings.ToUpper(name) + "`"
+		if name == "state" {
+			usage += ": " + strings.Join(sessions.States, ", ")
+		}
+		flags = append(flags, &cli.StringSliceFlag{Name: name, Usage: usage + "; may be repeated", Local: true})
+	}
+	return flags
+}
+
+func sessionFilter(cmd *cli.Command) (sessions.Filter, error) {
+	filter := sessions.Filter{}
+	for _, name := range aep.RowAttributes {
+		if !cmd.IsSet(name) {
+			continue
+		}
+		if filter[name] = cmd.StringSlice(name); len(filter[name]) == 0 || slices.Contains(filter[name], "") {
+			return nil, fmt.Errorf("--%s is empty", name)
+		}
+	}
+	for _, state := range filter["state"] {
+		if !slices.Contains(sessions.States, state) {
+			return nil, fmt.Errorf("--state %q is not one of %s", state, strings.Join(sessions.States, ", "))
+		}
+	}
+	return filter, nil
 }
 
 func (a *app) printSessionsJSON(list sessions.List) error {

@@ -42,6 +42,12 @@ func TestSessionsAreListedAndOffered(t *testing.T) {
 	f("timeline --session demo asks", cmdline.ExitUsage, "^$", "takes one session")
 	f("sessions --since 2d", cmdline.ExitOK, table, "^$")
 	f("sessions --since yesterday", cmdline.ExitUsage, "^$", "neither an age")
+	f("sessions --json --state active --state idle --agent demo --limit 1", cmdline.ExitOK, `^\{"session":"demo",.*\n$`, "^$")
+	f("sessions --state waiting --agent demo", cmdline.ExitOK, "^$", "no session matches")
+	f("sessions --state busy", cmdline.ExitUsage, "^$", "not one of waiting, active")
+	f("sessions --watch --host=", cmdline.ExitUsage, "^$", "--host is empty")
+	f("sessions --watch --since 2d", cmdline.ExitUsage, "^$", "cannot be combined with --since")
+	f("sessions --watch --token-file "+cmdtest.File(t, "token", "wrong"), cmdline.ExitFailed, "^$", "401.*see --token-file")
 	f("sessions --limit 0", cmdline.ExitUsage, "^$", "from 1 to 10000")
 	f("sessions --token-file "+cmdtest.File(t, "token", "wrong"), cmdline.ExitFailed, "^$", "401")
 

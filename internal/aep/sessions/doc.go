@@ -1,4 +1,13 @@
-// Package sessions fetches a relay's session list (GET /sessions, R57, R842) and
-// formats it as a table that is safe for a terminal. It also finds sessions by
-// a short name, and deletes them (DELETE /sessions, R820). Any goroutine.
+// Package sessions is the client of a relay's session list.
+//
+//   - [Fetch] gets the list once (GET /sessions, R57, R842). A [List] formats itself
+//     as a table and finds sessions by a short name.
+//   - [Watch] follows the list as a stream of frames, and reconnects. A [View] folds
+//     the frames into rows, and formats them to fill a screen.
+//   - [Delete] deletes a session (DELETE /sessions, R820).
+//
+// All text that it formats is safe for a terminal.
+//
+// Thread rule: a View belongs to one goroutine at a time. Any goroutine may use
+// the rest.
 package sessions

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/sluice-relay/sluice/internal/client"
 	"github.com/sluice-relay/sluice/internal/client/render"
@@ -32,7 +33,8 @@ type List struct {
 	Incomplete bool   `json:"incomplete"` // the relay has forgotten some summaries
 }
 
-// Session is one element of the list.
+// Session is one element of the list, or a row of a watch. A row has no Events,
+// Position or LastEvent.
 type Session struct {
 	Name          string            `json:"session"`
 	Fleet         string            `json:"fleet,omitempty"` // "" for the default fleet
@@ -47,6 +49,23 @@ type Session struct {
 	render.Origin
 	Run    string `json:"run,omitempty"` // the open one
 	Paused bool   `json:"paused,omitempty"`
+
+	// An older relay sends none of these.
+	Since    time.Time `json:"since,omitzero"` // of the state
+	Heard    *bool     `json:"heard,omitempty"`
+	Label    string    `json:"label,omitempty"`
+	Tool     string    `json:"tool,omitempty"`
+	Commands []string  `json:"commands,omitempty"`
+	Parent   string    `json:"parent,omitempty"`
+	Usage    Usage     `json:"usage,omitzero"`
+}
+
+// Usage is what a session's agent has reported.
+type Usage struct {
+	InputTokens  int64   `json:"input_tokens,omitempty"`
+	OutputTokens int64   `json:"output_tokens,omitempty"`
+	Cost         float64 `json:"cost,omitempty"`
+	Currency     string  `json:"currency,omitempty"`
 }
 
 // Query selects sessions.
@@ -104,9 +123,7 @@ func ask(ctx context.Context, r *client.Relay, method string, query url.Values, 
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		advice := r.AEPAdvice()
-		advice[http.StatusNotFound], advice[http.StatusMethodNotAllowed] = missing, missing
-		return nil, client.AnswerError(resp, client.ReadAnswer(resp), advice)
+		return nil, answerError(r, resp, missing)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxListBytes+1))
 	switch {
@@ -116,4 +133,10 @@ func ask(ctx context.Context, r *client.Relay, method string, query url.Values, 
 		return nil, fmt.Errorf("the relay's response is larger than %d bytes (fixed limit)", maxListBytes)
 	}
 	return body, nil
+}
+
+func answerError(r *client.Relay, resp *http.Response, missing string) error {
+	advice := r.AEPAdvice()
+	advice[http.StatusNotFound], advice[http.StatusMethodNotAllowed] = missing, missing
+	return client.AnswerError(resp, client.ReadAnswer(resp), advice)
 }

@@ -23,6 +23,14 @@ func Terminal(w io.Writer) *os.File {
 	return f
 }
 
+// Height returns how many lines the terminal behind w has, 0 if that is unknown.
+func Height(w io.Writer) (lines int) {
+	if f := Terminal(w); f != nil {
+		_, lines, _ = term.GetSize(int(f.Fd()))
+	}
+	return max(lines, 0)
+}
+
 // Look returns the rendering options for output to w. A terminal gets its
 // own width, and colour unless NO_COLOR or TERM disables it. Other output is
 // plain and not truncated.

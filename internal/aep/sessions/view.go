@@ -1,0 +1,103 @@
+package sessions
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// maxRows bounds a View, far above what a relay lists.
+const maxRows = 1 << 20
+
+var errTooManyRows = fmt.Errorf("the relay has sent more than %d sessions (fixed limit): use a filter", maxRows)
+
+type key struct{ fleet, name string }
+
+// View holds the rows of a watch. It shows a snapshot only when that is whole.
+// The zero value is ready to use.
+type View struct {
+	rows     map[key]*Session // nil before the first snapshot
+	arriving map[key]*Session // nil outside a snapshot
+	ahead    time.Duration    // the relay's clock, less ours
+	outage   string
+}
+
+// Change is a row before and after a frame. Nil stands for no row.
+type Change struct{ Old, New *Session }
+
+// Apply folds in a frame that has arrived at a time, and returns the rows that it
+// may have changed, the most urgent first.
+func (v *View) Apply(f Frame, at time.Time) (changes []Change, err error) {
+	rows, k := v.rows, key{f.Fleet, f.Name}
+	if v.arriving != nil {
+		rows = v.arriving
+	}
+	old := rows[k]
+	switch {
+	case f.Type == Snapshot:
+		if v.arriving = map[key]*Session{}; !f.Now.IsZero() {
+			v.ahead = f.Now.Sub(at)
+		}
+	case f.Type == SnapshotEnd && v.arriving != nil:
+		return v.endSnapshot(), nil
+	case f.Type == RowRemoved:
+		delete(rows, k)
+	case f.Type == Row && len(rows) >= maxRows:
+		return nil, errTooManyRows
+	case f.Type == Row && rows != nil:
+		rows[k] = new(f.Session)
+	}
+	if v.arriving != nil || old == rows[k] {
+		return nil, nil
+	}
+	return []Change{{old, rows[k]}}, nil
+}
+
+func (v *View) endSnapshot() (changes []Change) {
+	before := v.rows
+	v.rows, v.arriving, v.outage = v.arriving, nil, ""
+	for _, s := range v.Rows() {
+		k := key{s.Fleet, s.Name}
+		changes = append(changes, Change{before[k], s})
+		delete(before, k)
+	}
+	for _, s := range slices.SortedFunc(maps.Values(before), byUrgency) {
+		changes = append(changes, Change{Old: s})
+	}
+	return changes
+}
+
+// Outage marks the rows as out of date until the next snapshot, and says why.
+func (v *View) Outage(text string) { v.outage, v.arriving = text, nil }
+
+// Rows returns the rows, which are shared and immutable, the most urgent first.
+func (v *View) Rows() []*Session { return slices.SortedFunc(maps.Values(v.rows), byUrgency) }
+
+// byUrgency puts first who has waited longest. Other sessions go by project and
+// name, so that they stay in place.
+func byUrgency(a, b *Session) int {
+	order := cmp.Compare(a.rank(), b.rank())
+	if order == 0 && a.State == "waiting" {
+		order = a.Since.Compare(b.Since)
+	}
+	return cmp.Or(order, cmp.Compare(a.Project, b.Project), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Fleet, b.Fleet))
+}
+
+// shownStates are the results of shownState, the most urgent first.
+var shownStates = []string{"waiting", "paused", "active", "idle", "ended"}
+
+func (s *Session) rank() int {
+	rank := 2 * slices.Index(shownStates, s.shownState())
+	if rank < 0 {
+		rank = 2 * len(shownStates)
+	}
+	if s.silent() {
+		rank++
+	}
+	return rank
+}
+
+// silent reports whether the agent of an open session is no longer heard from.
+func (s *Session) silent() bool { return s.Heard != nil && !*s.Heard && !s.Ended() }
