@@ -327,7 +327,7 @@ bench-fleet: build peers
 	bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
 # These need no flags of their own.
-SMALL_BENCHES := $(addprefix bench-,serial cursors loops compress tokens admin)
+SMALL_BENCHES := $(addprefix bench-,serial board cursors loops compress tokens admin)
 
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
@@ -344,6 +344,7 @@ $(SMALL_BENCHES): bench-%: build
 	bin/sluicebench $* --out '$(BENCH_OUT)' --rounds $(ROUNDS)
 
 bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
+bench-board: ## measure viewers of the session list (2 minutes)
 
 .PHONY: bench-history
 bench-history: build $(NATS)
@@ -402,6 +403,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench peers --quick --peers '$(PEERS)' --out '$(BENCH_OUT)/quick'
 	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench board --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench aepws --quick --out '$(BENCH_OUT)/quick'

@@ -9,6 +9,8 @@
 // [Serial] profiles the relay under the same events and subscriptions, and adds up
 // the steps that only one core can do.
 //
+// [Board] measures viewers of the session list. It runs in one process.
+//
 // The connections are spread over client processes, which run [Client]. An
 // event's agent and kind follow from its number, and its intended time from the
 // step's start and rate, so the processes share nothing else.

@@ -3,9 +3,11 @@
 package load
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -24,6 +26,9 @@ type Member struct {
 
 	// Publishes means that the member publishes the events of the source From.
 	Publishes bool
+
+	// Copy, if not nil, gets all bytes that follow the head of the server's answer.
+	Copy *bytes.Buffer
 }
 
 // seat is what a read needs to know of a Member.
@@ -32,6 +37,7 @@ type seat struct {
 	last        int32 // index in Crowd.last of the source from
 	lanes       uint8
 	publishes   bool
+	copy        *bytes.Buffer
 }
 
 // outbox holds what a source's socket has not taken (LOAD-5).
@@ -68,7 +74,7 @@ func NewCrowd(ctx context.Context, o Options, sources int, members []Member) (*C
 			return nil, fmt.Errorf("%w: member %d has the sources %d to %d of %d", ErrLoad, i, m.From, m.To, sources)
 		}
 		classes[i] = Class{Name: "crowd", Count: 1, Request: m.Request, After: m.After, Ready: m.Ready, Packed: m.Packed}
-		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, publishes: m.Publishes}
+		w.seats[i] = seat{from: m.From, last: slots, lanes: m.Lanes, publishes: m.Publishes, copy: m.Copy}
 		if m.Lanes != 0 {
 			w.seats[i].count = m.To - m.From
 			slots += m.To - m.From
@@ -124,6 +130,9 @@ func (w *Crowd) ready(key int32, events uint32) {
 // take accounts for the bytes of one read.
 func (w *Crowd) take(cn *consumer, key int32, b []byte) {
 	f, s, t := &w.client.found, &w.seats[key], w.tally
+	if s.copy != nil {
+		s.copy.Write(b)
+	}
 	f.reset()
 	err := cn.parser.webSocket(b, &w.shape, f)
 	if s.lanes != 0 {
@@ -176,7 +185,10 @@ func (w *Crowd) deliver(s *seat, marks []int64, at int64) {
 		default:
 			last[k] = int32(n + 1)
 			t.Deliveries++
-			t.Latency[e.Lane].record(at - int64(float64(i)*w.interval))
+			latency := at - int64(float64(i)*w.interval)
+			if t.Latency[e.Lane].record(latency); w.script.Last != nil {
+				w.script.Last[i] = time.Duration(latency)
+			}
 		}
 	}
 }

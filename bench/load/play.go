@@ -39,6 +39,12 @@ type Script struct {
 
 	// Drain is how long after the last event its deliveries are awaited.
 	Drain time.Duration
+	// Linger is how long after the last event the crowd reads in any case.
+	Linger time.Duration
+
+	// Last, if not nil, gets the latency of each event's last delivery. It is as
+	// long as Events.
+	Last []time.Duration
 
 	// Encode appends the bytes that publish an event. Its marker holds
 	// Mark(number), at the same offset in every event's text.
@@ -109,8 +115,8 @@ func (w *Crowd) Play(ctx context.Context, s Script) (*Tally, error) {
 	w.script, w.tally, w.next = &s, t, 0
 	w.base, w.interval = now()+int64(time.Until(s.Start)), 1e9/s.Rate
 	w.takeHellos()
-	deadline := w.base + int64(float64(len(s.Events))*w.interval) + int64(s.Drain)
-	for w.next < len(s.Events) || t.Deliveries < t.Owed && t.ConnsLost == 0 && now() < deadline {
+	end := w.base + int64(float64(len(s.Events))*w.interval)
+	for w.next < len(s.Events) || t.Deliveries < t.Owed && t.ConnsLost == 0 && now() < end+int64(s.Drain) || s.Linger > 0 && now() < end+int64(s.Linger) {
 		if err := ctx.Err(); err != nil {
 			return nil, fmt.Errorf("load: %w", err)
 		}

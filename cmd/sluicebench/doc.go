@@ -3,6 +3,7 @@
 //
 //	sluicebench fleet    measure the relay and its peers under a fleet of agents
 //	sluicebench serial   measure the steps that only one core can do
+//	sluicebench board    measure viewers of the session list
 //	sluicebench run      run the benchmark suite
 //	sluicebench list     list its scenarios
 //	sluicebench report   render the report of a run again
