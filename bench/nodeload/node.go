@@ -76,9 +76,10 @@ func newNode(ctx context.Context) (*node, error) {
 // listening implements monitor.Relay.
 type listening struct{}
 
-func (listening) Ready() error    { return nil }
-func (listening) Listening() bool { return true }
-func (listening) Draining() bool  { return false }
+func (listening) Ready() error     { return nil }
+func (listening) Listening() bool  { return true }
+func (listening) Draining() bool   { return false }
+func (listening) BoardURL() string { return "" }
 
 // Serve implements serve.Handler.
 func (n *node) Serve(x *serve.Exchange) {
