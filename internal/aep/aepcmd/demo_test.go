@@ -20,7 +20,7 @@ func TestDemo(t *testing.T) {
 		}
 	}
 	env := []string{at, "AEP_TOKEN=" + cmdtest.Secret}
-	f("one second", env, cmdline.ExitOK, "0 sessions open\n", "--agents", "4", "--rate", "200", "--seed", "5", "--duration", "1s")
+	f("one second", env, cmdline.ExitOK, ", 0 sessions open", "--agents", "4", "--rate", "200", "--seed", "5", "--duration", "1s")
 	f("by POST", env, cmdline.ExitOK, `{"demofleet":"0005"}`, "--http", "--rate", "200", "--seed", "5", "--duration", "1s")
 	f("no token", []string{at}, cmdline.ExitFailed, "it wants a token: set AEP_TOKEN or --token-file", "--duration", "5s")
 	f("wrong token", []string{at, "AEP_TOKEN=wrong"}, cmdline.ExitFailed, "it wants another token: set", "--duration", "5s")
