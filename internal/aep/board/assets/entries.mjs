@@ -16,6 +16,7 @@ import { capital, joined, span } from "./words.mjs";
  * @property {"run" | "tool" | "subagent" | "asked" | "note"} kind
  * @property {string} what
  * @property {string} detail
+ * @property {string} [command] a command or a tool's arguments, with their own white space
  * @property {string} [how] its state or result
  * @property {"open" | "good" | "bad"} [tone]
  * @property {string} [child] a subagent's own session
@@ -30,13 +31,16 @@ const skipped = /^(run\.step\.|control\.accepted$|x\.sluice\.usage\b)/;
 /** Returns the start of the first value that is a text. @param {unknown[]} values */
 function excerpt(...values) {
 	const found = values.map(text).find(Boolean) ?? "";
-	return found.slice(0, maxDetail).replace(/\s+/g, " ") + (found.length > maxDetail ? "…" : "");
+	return found.length > maxDetail ? `${found.slice(0, maxDetail)}…` : found;
 }
+
+/** Is like excerpt, on one line. @param {unknown[]} values */
+const prose = (...values) => excerpt(...values).replace(/\s+/g, " ");
 
 /** @param {AgentEvent} event */
 function detailOf({ data = {} }) {
 	const error = record(data.error);
-	return excerpt(error.message, data.message, data.summary, data.prompt, data.detail, record(data.task).title, record(data.artifact).name,
+	return prose(error.message, data.message, data.summary, data.prompt, data.detail, record(data.task).title, record(data.artifact).name,
 		data.text, data.label, data.reason, data.rule, data.phase, error.type);
 }
 
@@ -60,17 +64,18 @@ function entryOf(event) {
 	if (type.startsWith("tool.")) {
 		const tool = record(data.tool);
 		const what = text(tool.name) || event.subject || "Tool";
-		return [{ event, kind: "tool", what, detail: argumentsOf(event) }, keyOf("tool", run, text(tool.call_id) || what)];
+		return [{ event, kind: "tool", what, detail: "", command: argumentsOf(event) }, keyOf("tool", run, text(tool.call_id) || what)];
 	}
 	if (type.startsWith("delegation.subagent.")) {
 		const child = record(data.child);
 		const what = joined("Subagent", text(data.agent_type) || text(child.agent));
 		const key = keyOf("subagent", text(child.session), text(child.run), text(child.agent));
-		return [{ event, kind: "subagent", what, detail: excerpt(data.role), child: text(child.session) }, key];
+		return [{ event, kind: "subagent", what, detail: prose(data.role), child: text(child.session) }, key];
 	}
 	if (type === "attention.requested") {
 		const { ask, command, incomplete } = readPrompt(event);
-		return [{ event, kind: "asked", what: incomplete ? "Question (incomplete)" : "Question", detail: excerpt(joined(ask, command)), ending: {} }, keyOf("question", event.id)];
+		const what = incomplete ? "Question (incomplete)" : "Question";
+		return [{ event, kind: "asked", what, detail: prose(ask), command: excerpt(command), ending: {} }, keyOf("question", event.id)];
 	}
 	const what = names.get(type) ?? capital(type.replace(/^x\.[^.]+\.|^progress\./, "").replaceAll(/[._]/g, " "));
 	const isBad = /\.(failed|rejected|dropped)$|^error\./.test(type);
@@ -83,7 +88,7 @@ function finish(entry, end) {
 	const isBad = word === "failed" || word === "denied" || end.data?.status === "error";
 	entry.tone = isBad ? "bad" : "good";
 	entry.how = joined(word === "completed" || word === "stopped" ? text(end.data?.status) || "done" : word, took(end));
-	if (isBad) entry.detail = joined(entry.detail, detailOf(end));
+	if (isBad) entry.detail = detailOf(end) || entry.detail;
 }
 
 /** @param {AgentEvent[]} events oldest first @returns {Entry[]} oldest first */

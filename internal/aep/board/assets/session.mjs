@@ -6,6 +6,7 @@ import { fold } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { clock, format } from "./format.mjs";
 import { inOrder, load } from "./history.mjs";
+import { reveal } from "./reveal.mjs";
 import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
 import { spending } from "./usage.mjs";
@@ -84,11 +85,12 @@ function showFacts(place, row) {
 }
 
 /** @param {HTMLElement} item @param {Entry} entry @param {Place} place */
-function showEntry(item, { event, kind, what, how = "", tone, detail, child }, place) {
+function showEntry(item, { event, kind, what, how = "", tone, detail, command = "", child }, place) {
 	const time = Date.parse(event.time);
 	item.className = `${kind} ${tone ?? ""}`;
-	if (!item.dataset.dated) {
-		item.dataset.dated = "true";
+	if (!item.dataset.built) {
+		item.dataset.built = "true";
+		reveal(find(".command", item), command);
 		setText(find("time", item), Number.isNaN(time) ? "" : clock(time));
 		find("time", item).title = format(time, "time");
 	}
