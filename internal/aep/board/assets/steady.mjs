@@ -15,7 +15,7 @@ const settledAt = new WeakMap();
 /** @type {{x: number, y: number, at: number} | undefined} */
 let mouse;
 let touchedAt = -Infinity;
-let pressedAt = 0;
+let pressedAt = 0; // 0 between presses: a screen reader may click without one
 
 /** Makes a card ignore clicks for a moment. @param {HTMLElement} card */
 export function unsettle(card) {
@@ -73,13 +73,15 @@ function track(event) {
 }
 addEventListener("pointerdown", track);
 addEventListener("pointermove", track);
+for (const end of ["click", "pointercancel"]) addEventListener(end, () => (pressedAt = 0));
 addEventListener("touchmove", () => (touchedAt = performance.now()), { passive: true });
 document.documentElement.addEventListener("pointerleave", () => (mouse = undefined));
 
 list.addEventListener("click", (event) => {
 	const card = event.target instanceof Element ? event.target.closest("button")?.closest(".question") : null;
 	const byPointer = event.detail > 0;
-	if (!card || !byPointer || pressedAt >= (settledAt.get(card) ?? 0)) return;
+	if (!card || !byPointer || (pressedAt || performance.now()) >= (settledAt.get(card) ?? 0)) return;
+	pressedAt = 0;
 	event.preventDefault();
 	event.stopPropagation();
 }, { capture: true });
