@@ -148,7 +148,7 @@ except = $(if $(filter file,$(origin PKG)),$(filter-out $(addprefix ./,$(1)),$(P
 PACKAGES = $(patsubst github.com/sluice-relay/sluice/%,./%,$(shell $(GO) list -find ./...))
 
 # Every test of these skips outside "make test-clients", "test-agents" or "test-install".
-NEED_TOOLS := %/e2e/interop %/e2e/agents internal/test/install
+NEED_TOOLS := %/e2e/interop %/e2e/agents %/e2e/board internal/test/install
 
 # The benchmark suite is not part of the relay, and is slow to compile.
 BENCH_SUITE := bench/% cmd/sluicebench
@@ -457,6 +457,8 @@ test-clients: $(NATS) ## run public clients and a browser against the relay (nee
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/board
+	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 
 # AGENTS chooses the tools, and RUN the tests. AGENTS_PREFIX names an npm prefix
@@ -467,8 +469,8 @@ RUN ?= .
 
 .PHONY: test-agents
 test-agents: TIMEOUT = 20m
-test-agents: sluice ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Node 22 or micromamba)
-	AGENTS='$(AGENTS)' AGENTS_PREFIX='$(AGENTS_PREFIX)' SLUICE_BIN='$(CURDIR)/bin/sluice' \
+test-agents: sluice ## run real coding agents offline against the adapter (needs Linux namespaces, tmux, ip, Chromium, Node 22 or micromamba)
+	AGENTS='$(AGENTS)' AGENTS_PREFIX='$(AGENTS_PREFIX)' SLUICE_BIN='$(CURDIR)/bin/sluice' SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/agents $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '$(value RUN)' ./internal/adapter/e2e/agents
 
 # Litestream is built once, outside go.mod. The test uses none of its cloud SDKs,

@@ -4,6 +4,7 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -82,8 +83,8 @@ func runIsolated(t *testing.T) {
 		args = append(args, "-test.timeout", (time.Until(deadline) * 9 / 10).String())
 	}
 	cmd := exec.Command("unshare", args...)
-	cmd.Env = []string{"PATH=" + systemPath, rootVariable + "=" + root}
-	for _, name := range []string{prefixVariable, toolsVariable, nodeVariable, programVariable, "SLUICE_SLOW"} {
+	cmd.Env = []string{"PATH=" + filepath.Dir(os.Getenv(nodeVariable)) + ":" + systemPath, rootVariable + "=" + root}
+	for _, name := range []string{prefixVariable, toolsVariable, nodeVariable, programVariable, "SLUICE_SLOW", "SLUICE_CLIENTS"} {
 		cmd.Env = append(cmd.Env, name+"="+os.Getenv(name))
 	}
 	out, err := cmd.CombinedOutput()

@@ -1,0 +1,81 @@
+package board
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"github.com/sluice-relay/sluice/internal/test/nodetest"
+	"github.com/sluice-relay/sluice/internal/test/testrelay"
+)
+
+func TestMain(m *testing.M) {
+	testrelay.Main()
+	os.Exit(m.Run())
+}
+
+const grants = `grant = [
+	{name = "blue", token = "secret-blue", fleet = "blue", may = ["observe", "publish", "control"]},
+	{name = "green", token = "secret-green", fleet = "green", may = ["observe", "publish", "control"]},
+	{name = "wall", token = "secret-wall", fleet = "blue", may = ["observe"]},
+]`
+
+// Covers R1140.
+func TestBoard(t *testing.T) {
+	devtools, modules := nodetest.OpenBrowser(t), nodetest.BrowserDriver.Modules(t)
+	files, err := filepath.Glob("testdata/*.mjs")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range files {
+		files[i] = filepath.Base(files[i])
+	}
+	foreign := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "<!doctype html><title>Another site</title>")
+	}))
+	t.Cleanup(foreign.Close)
+
+	// A script tells the test what to do with the relay, a line at a time.
+	run := func(scenario string, settings ...string) {
+		t.Run(scenario, func(t *testing.T) {
+			settings = append(settings, "SLUICE_SURFACES=aep", "SLUICE_DATA="+t.TempDir(), "AEP_PORT="+testrelay.FixedPort(t))
+			relay := testrelay.SpawnKilled(t, settings...)
+			script := nodetest.Run(t, modules, map[string]string{
+				"scenario": scenario, "devtools": devtools, "relay": "http://" + relay.Addr, "foreign": foreign.URL,
+			}, append([]string{"main.mjs"}, files...)...)
+			var line string
+			for script.Next(&line); line != "passed"; script.Next(&line) {
+				switch line {
+				case "busy":
+				case "kill":
+					relay.Kill()
+				case "freeze":
+					if err := syscall.Kill(relay.PID(), syscall.SIGSTOP); err != nil {
+						t.Fatal(err)
+					}
+				case "start":
+					relay = testrelay.SpawnKilled(t, settings...)
+				default:
+					t.Fatal(line)
+				}
+			}
+			testrelay.CheckLog(t, relay)
+		})
+	}
+	access, plain := testrelay.Access(t, grants), "AEP_TOKEN=secret-all"
+	run("answersByKeyboard", access)
+	run("outcomesOfAnswers", access)
+	run("questionsStayUnderTheFinger", access)
+	run("textStaysText", access)
+	run("sessionIsSteered", access)
+	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
+	run("twoHundredAgents", access)
+	run("fleetsAreApart", access, plain)
+	run("signingIn", access)
+	run("relayWithoutToken")
+	run("relayIsKilled", access)
+}

@@ -1,0 +1,92 @@
+// Scenarios for tokens, fleets and other sites.
+import assert from "node:assert/strict";
+import { connect, permission } from "./agent.mjs";
+import { foreign, relay } from "./setup.mjs";
+import { awaitConnection, awaitText, button, card, checkAccessible, newProfile, openBoard, openTab, press, row, type } from "./tab.mjs";
+
+const commandButtons = /^(Allow|Deny|Send|Stop|Pause|Say)/;
+
+// Both fleets use one name for their session.
+export async function fleetsAreApart() {
+	const fleets = await Promise.all(["blue", "green"].map(async (name) => {
+		const page = await openTab("");
+		const frames = [""];
+		page.on("websocket", (socket) => socket.on("framereceived", ({ payload }) => frames.push(String(payload))));
+		await page.getByLabel("Token", { exact: true }).fill(`secret-${name}`);
+		await page.keyboard.press("Enter");
+		await awaitConnection(page, "live");
+		return { name, page, frames, agent: await connect({ token: `secret-${name}` }) };
+	}));
+	const questions = [];
+	for (const { name, agent } of fleets) {
+		const session = agent.start("s1", { sluiceproject: `of-${name}` });
+		session.emit("tool.completed", { tool: { name: `tool-of-${name}` } });
+		questions.push(session.ask(permission(`echo of-${name}`)));
+		await agent.flush();
+	}
+	for (const [i, { name, page, frames }] of fleets.entries()) {
+		await card(page, questions[i]).waitFor();
+		await row(page, "s1").click();
+		await awaitText(page, `tool-of-${name}`);
+		assert.doesNotMatch((await page.content()) + frames.join(), new RegExp(`of-${fleets[1 - i].name}`));
+	}
+
+	// A holder of both sees which is which.
+	const page = await openBoard("token=secret-all");
+	for (const [i, { name }] of fleets.entries()) await awaitText(card(page, questions[i]), new RegExp(`(?<!-)${name}`));
+	await page.evaluate(() => (location.hash = "session=s1&fleet=green"));
+	await awaitText(page, "tool-of-green");
+	assert.equal(await page.getByText("tool-of-blue").filter({ visible: true }).count(), 0);
+}
+
+export async function signingIn() {
+	const question = (await connect()).start("s1").ask(permission("make"));
+	const profile = await newProfile();
+	const page = await openTab("token=secret-blue&session=s1&fleet=blue", profile);
+	await awaitConnection(page, "live");
+	assert.equal(page.url(), `${relay}/#session=s1&fleet=blue`);
+	await page.reload();
+	await card(page, question).waitFor();
+	assert.deepEqual(await profile.storageState(), { cookies: [], origins: [] }, "the token outlives the tab");
+
+	const second = await openTab("", profile);
+	const field = second.getByLabel("Token", { exact: true });
+	await type(field, "secret-wrong");
+	await second.keyboard.press("Enter");
+	await awaitText(second, "refused");
+	await checkAccessible(second);
+	await field.fill("secret-wall");
+	await press(second.getByRole("checkbox"), "Space");
+	await press(button(second, "Sign in"));
+	await awaitConnection(second, "live");
+
+	// The token was kept on request. It may only observe.
+	const wall = await openTab("", profile);
+	await awaitText(card(wall, question), "make");
+	assert.equal(await button(wall, commandButtons).count(), 0);
+	await checkAccessible(wall);
+	await wall.evaluate(() => (location.hash = "session=s1&fleet=blue"));
+	await wall.getByRole("region", { name: "Timeline" }).waitFor();
+	assert.equal(await button(wall, commandButtons).count(), 0);
+	await press(button(wall, "Sign out"));
+	await wall.getByLabel("Token", { exact: true }).waitFor();
+	assert.deepEqual(await profile.storageState(), { cookies: [], origins: [] });
+}
+
+export async function relayWithoutToken() {
+	const page = await openBoard("");
+	for (const hint of ["sluice adapter install", "sluice demo"]) await awaitText(page, hint);
+	await checkAccessible(page);
+	const question = (await connect({ token: "" })).start("s1").ask(permission("make"));
+	await card(page, question).waitFor();
+	await row(page, "s1").waitFor();
+	await awaitText(page, "AEP_TOKEN");
+	assert.equal(await button(page, commandButtons).count(), 0);
+
+	// Another site cannot show even this board, which needs no token.
+	const site = await page.context().newPage();
+	await site.goto(foreign);
+	const refusal = site.waitForEvent("requestfailed");
+	await site.setContent(`<iframe src="${relay}/"></iframe>`);
+	assert.equal((await refusal).failure()?.errorText, "net::ERR_BLOCKED_BY_RESPONSE");
+}

@@ -1,0 +1,22 @@
+// Runs one scenario for board_test.go, and prints "passed" or what went wrong.
+import assert from "node:assert/strict";
+import * as access from "./access.mjs";
+import * as fleet from "./fleet.mjs";
+import * as inbox from "./inbox.mjs";
+import { scenario, tell } from "./setup.mjs";
+import { closeTabs, describeTabs, problems } from "./tab.mjs";
+
+/** @type {Record<string, () => Promise<void>>} */
+const scenarios = { ...access, ...fleet, ...inbox };
+// Each wait has its own limit, so a busy machine may take its time.
+setInterval(tell, 10_000, "busy");
+try {
+	await scenarios[scenario]();
+	assert.deepEqual(problems, []);
+	await closeTabs();
+	tell("passed");
+} catch (error) {
+	const report = [/** @type {Error} */ (error).stack, ...problems, ...(await describeTabs())];
+	await closeTabs();
+	tell(report.join("\n"));
+}

@@ -1,0 +1,19 @@
+// What board_test.go gives to a scenario, and how a scenario waits.
+import assert from "node:assert/strict";
+import { setTimeout } from "node:timers/promises";
+
+/** @type {Record<"scenario" | "devtools" | "relay" | "foreign", string>} */
+export const { scenario, devtools, relay, foreign } = JSON.parse(process.argv[2] ?? "");
+
+/** In milliseconds. It runs out only when a test fails. */
+export const patience = 45_000;
+
+/** @param {string} line for board_test.go */
+export const tell = (line) => console.log(JSON.stringify(line));
+
+/** @param {() => unknown} done */
+export async function until(done) {
+	for (const deadline = Date.now() + patience; !(await done()); await setTimeout(20)) {
+		assert(Date.now() < deadline, `timed out waiting for ${done}`);
+	}
+}
