@@ -75,8 +75,9 @@ func launch(t testing.TB, extra ...string) string {
 		"--headless", "--disable-gpu", "--disable-dev-shm-usage", "--disable-quic", "--no-first-run",
 		"--disable-background-networking", "--disable-component-update", "--disable-sync", "--no-proxy-server",
 		"--host-resolver-rules=MAP *.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
-		// Each window would start a renderer for its toolbar, which nobody sees.
-		"--disable-features=InitialWebUI,WebUIReloadButton,WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI",
+		// Each window would start a spare renderer, and one for its toolbar.
+		"--disable-features=SpareRendererForSitePerProcess,InitialWebUI,WebUIReloadButton," +
+			"WebUIOmniboxPopup,WebUIOmniboxAimPopup,PreloadTopChromeWebUI",
 		"--ignore-certificate-errors", "--user-data-dir=" + dir,
 	}
 	if os.Geteuid() == 0 { // Chromium does not start as root with its sandbox

@@ -120,5 +120,5 @@ export async function relayIsKilled() {
 
 	// A dead network closes no socket.
 	tell("freeze");
-	await awaitConnection(page, "lost");
+	await until(() => page.clock.runFor(1000).then(() => page.locator("body[data-connection=lost]").count()));
 }
