@@ -18,8 +18,8 @@ import (
 type watchFrame struct {
 	Type, ID, Session, Fleet, State, Run string
 	Now                                  time.Time
-	May                                  []string
-	Open                                 bool
+	May, Commands                        []string
+	Open, Connected                      bool
 }
 
 func (m watchFrame) String() string {
@@ -255,7 +255,7 @@ func TestSocketHasOneWatchBesideItsSubscriptions(t *testing.T) {
 }
 
 // Covers R1120.
-func TestWatchWorksOnAnyNode(t *testing.T) {
+func TestClusterWatchWorksOnAnyNode(t *testing.T) {
 	t.Parallel()
 	env := withTick("10ms", clusterEnv(natstest.Start(t, 1)))
 	nodes := []*fixture.Relay{fixture.Start(t, env), fixture.Start(t, env)}
@@ -268,5 +268,39 @@ func TestWatchWorksOnAnyNode(t *testing.T) {
 		for _, v := range viewers {
 			v.want(step[1])
 		}
+	}
+}
+
+// Covers R1105, R1108 and R1109.
+func TestClusterRowShowsAClaimAndAnAnswerOnAnotherNode(t *testing.T) {
+	t.Parallel()
+	const respond = "control.attention.respond"
+	env := withTick("10ms", clusterEnv(natstest.Start(t, 1)))
+	here, there := fixture.StartWithToken(t, env), fixture.StartWithToken(t, env)
+	board := here.Socket(t, "")
+	v := watchSocket(board, "")
+	v.snapshot()
+	await := func(state string, connected bool) watchFrame {
+		for {
+			if m := v.next(); m.State == state && m.Connected == connected {
+				return m
+			}
+		}
+	}
+
+	agent := openTarget(t, there, "a", `{"control":{"accepts":["`+respond+`"]}}`)
+	agent.Say(asks("a", 1))
+	fixture.WantTexts(t, "the row's commands", await("waiting", true).Commands, []string{respond})
+	fixture.WantStatusText(t, "the list", here.Get(t, "/sessions", here.Auth()...), 200, `"commands":["`+respond+`"]`)
+
+	answer := relaytest.Event{Type: respond, Session: "a", NoSeq: true, Subject: "q-a", Cause: "q-a", Data: `{"answer":{"text":"yes"}}`}.JSON()
+	board.Say(answer)
+	fixture.WantTexts(t, "the agent", agent.Replayed(1), []string{answer})
+	agent.Say(resolves("a", 2))
+	await("active", true)
+
+	_ = agent.Close()
+	if m := await("active", false); m.Commands != nil {
+		t.Errorf("without its agent, the row has the commands %q", m.Commands)
 	}
 }
