@@ -1,0 +1,14 @@
+package aep
+
+import "strings"
+
+// ReportedSuffix ends the name of a session that the relay makes of a tool's
+// OpenTelemetry export. The tool's own id precedes it.
+const ReportedSuffix = ".otel"
+
+// OnlyReports reports whether a session comes from OpenTelemetry. Such a
+// session takes no commands, and its seq is a clock, so a skipped seq is no
+// sign of loss (R1240).
+func OnlyReports(session string) bool {
+	return len(session) > len(ReportedSuffix) && strings.HasSuffix(session, ReportedSuffix)
+}
