@@ -159,7 +159,7 @@ func TestSummariesLeaveRoomForTheIndex(t *testing.T) {
 			r.store(typed(seq, "progress.status", ""))
 		}
 		budget, index := &r.surface.summaryBudget, r.surface.store.(journalStore).j.IndexBytes()
-		if got, want := budget.limit()+index, budget.historyBytes.Load()/20; index == 0 || got != want {
+		if got, want := budget.limit()+index, budget.historyBytes.Load()/16; index == 0 || got != want {
 			t.Errorf("index and summaries may take %d bytes, want %d", got, want)
 		}
 	})
