@@ -71,7 +71,11 @@ func writeMessages(r reply) {
 	for _, c := range r.Calls {
 		blocks = append(blocks, object{"type": "tool_use", "id": r.id("toolu"), "name": c.Name, "input": c.Input})
 	}
-	usage := object{"input_tokens": inputTokens, "output_tokens": outputTokens}
+	u := r.spend(true)
+	usage := object{
+		"input_tokens": u.Input - u.CacheRead - u.CacheWrite, "output_tokens": u.Output,
+		"cache_read_input_tokens": u.CacheRead, "cache_creation_input_tokens": u.CacheWrite,
+	}
 	whole := object{"type": "message", "id": r.id("msg"), "role": "assistant", "model": r.model, "content": []object{}, "usage": usage}
 	if !r.stream {
 		whole["content"], whole["stop_reason"] = blocks, stop
@@ -123,7 +127,11 @@ func writeResponses(r reply) {
 		content := []object{{"type": "output_text", "text": r.Text}}
 		r.event("response.output_item.done", object{"item": object{"type": "message", "id": r.id("msg"), "role": "assistant", "content": content}})
 	}
-	usage := object{"input_tokens": inputTokens, "output_tokens": outputTokens, "total_tokens": inputTokens + outputTokens}
+	u := r.spend(false)
+	usage := object{
+		"input_tokens": u.Input, "output_tokens": u.Output, "total_tokens": u.Input + u.Output,
+		"input_tokens_details": object{"cached_tokens": u.CacheRead},
+	}
 	r.event("response.completed", object{"response": object{"id": id, "usage": usage}})
 }
 
@@ -134,7 +142,11 @@ func writeChat(r reply) {
 		calls = append(calls, object{"index": i, "id": r.id("call"), "type": "function", "function": object{"name": c.Name, "arguments": encode(c.Input)}})
 		said["tool_calls"], stop = calls, "tool_calls"
 	}
-	usage := object{"prompt_tokens": inputTokens, "completion_tokens": outputTokens, "total_tokens": inputTokens + outputTokens}
+	u := r.spend(false)
+	usage := object{
+		"prompt_tokens": u.Input, "completion_tokens": u.Output, "total_tokens": u.Input + u.Output,
+		"prompt_tokens_details": object{"cached_tokens": u.CacheRead},
+	}
 	whole := object{"id": r.id("chatcmpl"), "model": r.model, "created": 1}
 	if !r.stream {
 		whole["object"], whole["usage"] = "chat.completion", usage
@@ -165,9 +177,13 @@ func writeGemini(r reply) {
 	if parts == nil {
 		parts = []object{{"text": r.Text}}
 	}
+	u := r.spend(false)
 	whole := object{
-		"candidates":    []object{{"content": object{"role": "model", "parts": parts}, "finishReason": "STOP"}},
-		"usageMetadata": object{"promptTokenCount": inputTokens, "candidatesTokenCount": outputTokens, "totalTokenCount": inputTokens + outputTokens},
+		"candidates": []object{{"content": object{"role": "model", "parts": parts}, "finishReason": "STOP"}},
+		"usageMetadata": object{
+			"promptTokenCount": u.Input, "candidatesTokenCount": u.Output, "totalTokenCount": u.Input + u.Output,
+			"cachedContentTokenCount": u.CacheRead,
+		},
 	}
 	if r.stream {
 		r.event("", whole)

@@ -8,7 +8,8 @@
 // keeps no state for a conversation, and a retried request gets the same step.
 //
 // It records every request, and answers a POST to any other path with 200. That
-// makes it a receiver for webhooks and telemetry too.
+// makes it a receiver for webhooks and telemetry too. Model.Usage is the sum of
+// the tokens that it has reported.
 //
 // Thread rule: any goroutine.
 package scriptmodel

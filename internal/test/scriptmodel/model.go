@@ -18,6 +18,7 @@ type Model struct {
 	mu       sync.Mutex
 	scripts  [][]Step
 	requests []Request
+	usage    Usage
 }
 
 // Request is a POST that the model has received.
@@ -77,11 +78,11 @@ func (m *Model) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return // the agent has gone
 	}
 	seen := Request{Path: r.URL.Path, Header: r.Header, Body: string(body)}
-	out := reply{w: w, ids: &m.ids}
+	out := reply{w: w, ids: &m.ids, spend: m.spend}
 	vendor, known := apiAt(seen.Path)
 	if !known {
 		m.record(seen)
-		out.json(http.StatusOK, object{"input_tokens": inputTokens, "totalTokens": inputTokens}) // for the token counters
+		out.json(http.StatusOK, object{"input_tokens": 1000, "totalTokens": 1000}) // for the token counters
 		return
 	}
 	var in request
@@ -120,14 +121,12 @@ func (m *Model) record(r Request) {
 	m.requests = append(m.requests, r)
 }
 
-// Every turn reports this usage.
-const inputTokens, outputTokens = 1000, 50
-
 // reply is a step on its way to the agent.
 type reply struct {
 	Step
 	w      http.ResponseWriter
 	ids    *atomic.Int64
+	spend  func(writesCache bool) Usage
 	model  string
 	stream bool
 }
