@@ -79,6 +79,8 @@ var homes = func() map[string]home {
 		"github.com/gobwas/ws":                {code: []string{"codec/wsframe"}, tests: []string{"internal", "engine/serve"}},
 		"github.com/klauspost/compress":       {code: []string{"codec/deflate", "internal/aep/history", "internal/aep/history/cluster"}},
 		"github.com/gobwas/httphead":          {code: []string{"codec/wsframe"}},
+		"go.opentelemetry.io/proto/otlp":      {code: []string{"codec/otlp"}, tests: []string{"internal", "bench"}},
+		"google.golang.org/protobuf":          {code: []string{"codec/otlp"}, tests: []string{"internal", "bench"}},
 		"github.com/nats-io/nats.go":          {code: []string{"internal/aep/history/cluster"}, tests: []string{"internal/aep/e2e/contract"}},
 		"github.com/bytedance/sonic":          jsonCodecs,
 		"golang.org/x/crypto/acme":            {code: []string{"internal/relay/certs"}},
