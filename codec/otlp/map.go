@@ -1,7 +1,123 @@
 package otlp
 
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// Fixed limits of one export (R1201).
+const (
+	maxAttributes = 1024    // of a record or resource; SDKs keep 128
+	maxDepth      = 128     // of JSON; an attribute's value is at depth 10
+	maxRecords    = 16384   // of interest; the Collector's batches have 8,192
+	maxSpans      = 1 << 17 // remembered as possible ancestors
+)
+
+var (
+	errAttributes = fmt.Errorf("more than %d attributes (fixed limit)", maxAttributes)
+	errRecords    = fmt.Errorf("the export has more than %d records about agents (fixed limit)", maxRecords)
+	errTime       = errors.New("a time is out of range")
+)
+
 // Map decodes an uncompressed export and maps its records. The error says that
 // the body is not OTLP, and never quotes it. Body is borrowed until return.
 func Map(signal Signal, encoding Encoding, body []byte) (Result, error) {
-	return Result{}, nil
+	if signal == Metrics || len(body) == 0 {
+		return Result{}, nil
+	}
+	m := &mapper{signal: signal}
+	read, format := readProtobuf, "protobuf"
+	if encoding == JSON {
+		read, format = readJSON, "JSON"
+	}
+	if err := read(m, body); err != nil {
+		return Result{}, fmt.Errorf("the body is not OTLP %s in %s: %w", signal, format, err)
+	}
+	m.mapSpans()
+	slices.SortStableFunc(m.Events, func(a, b Event) int {
+		return cmp.Or(a.Time.Compare(b.Time), rank(a.Type)-rank(b.Type))
+	})
+	slices.SortStableFunc(m.Requests, func(a, b Request) int { return a.Time.Compare(b.Time) })
+	return m.Result, nil
+}
+
+// rank orders events of the same time so that a run encloses its work.
+func rank(eventType string) int {
+	switch eventType {
+	case sessionStarted, runStarted:
+		return -1
+	case runFinished, runFailed:
+		return 1
+	}
+	return 0
+}
+
+// mapper collects the result while a decoder hands it records.
+type mapper struct {
+	Result
+	signal Signal
+	origin *origin // of the current records
+	kept   int     // records that count against maxRecords
+
+	spans []*span         // of interest, in the export's order
+	links map[spanID]link // of all spans
+}
+
+// count records the outcome of one record.
+func (m *mapper) count(mapped bool, err error) {
+	switch {
+	case err != nil:
+		if m.Rejected++; m.Rejected == 1 {
+			m.Message = fmt.Sprintf("record %d: %v", m.Mapped+m.Dropped+1, err)
+		}
+	case mapped:
+		m.Mapped++
+	default:
+		m.Dropped++
+	}
+}
+
+// keep makes room for one more record of interest.
+func (m *mapper) keep() error {
+	if m.kept == maxRecords {
+		return errRecords
+	}
+	m.kept++
+	return nil
+}
+
+// add appends an event, with the severity of its type.
+func (m *mapper) add(e Event) {
+	switch e.Type {
+	case toolFailed, runFailed:
+		e.Severity = aep.SeverityError
+	case toolDenied:
+		e.Severity = aep.SeverityWarning
+	default:
+		e.Severity = aep.SeverityInfo
+	}
+	m.Events = append(m.Events, e)
+}
+
+// digest returns 128 bits of a hash of parts, in hexadecimal.
+func digest(parts ...string) string {
+	text := make([]byte, 0, 1024)
+	for _, part := range parts {
+		text = append(binary.AppendUvarint(text, uint64(len(part))), part...)
+	}
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:16])
+}
+
+// timeOf converts nanoseconds since 1970, and reports whether they are in range.
+func timeOf(nanos uint64) (time.Time, bool) {
+	return time.Unix(0, int64(nanos)).UTC(), int64(nanos) >= 0
 }

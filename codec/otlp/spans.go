@@ -1,0 +1,203 @@
+package otlp
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"strings"
+	"time"
+
+	tracepb "go.opentelemetry.io/proto/otlp/trace/v1"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// operation is what a span stands for.
+type operation uint8
+
+const (
+	opAgent operation = iota + 1
+	opTool
+	opModel
+)
+
+// operations maps the values of gen_ai.operation.name (R1204).
+var operations = map[string]operation{
+	"invoke_agent":     opAgent,
+	"execute_tool":     opTool,
+	"chat":             opModel,
+	"text_completion":  opModel,
+	"generate_content": opModel,
+	"embeddings":       opModel,
+}
+
+var (
+	errSpanID   = errors.New("a span needs a trace id of 16 bytes and a span id of 8 bytes")
+	errSpanTime = errors.New("a span needs a start time and an end time")
+)
+
+// span holds the listed attributes of a span of interest until the whole
+// export is read.
+type span struct {
+	id         spanID
+	op         operation
+	origin     *origin
+	agent      string
+	start, end time.Time
+	name       string // of the agent, tool or model
+	callID     string
+	errorType  string // "" if the span did not fail
+	usage      usage
+
+	// Completed by relate.
+	session string
+	run     string
+	counted bool // other spans report its usage
+}
+
+// span notes a span, and reports whether it is of interest.
+func (m *mapper) span(record *tracepb.Span) (bool, error) {
+	a := attributes(record.Attributes)
+	s := span{op: operations[a.text("gen_ai.operation.name")], origin: m.origin, agent: m.origin.service}
+	s.session = a.session("gen_ai.conversation.id", "session.id")
+	if t := cmp.Or(m.origin.tool, toolByPrefix(record.Name)); t != nil {
+		// Its log records report the same calls and requests.
+		if s.op != opAgent {
+			s.op = 0
+		}
+		s.agent, s.counted = t.agent, true
+		s.session = cmp.Or(a.session(t.session), m.origin.session, s.session)
+	} else if s.agent == "" || strings.HasPrefix(s.agent, "unknown_service") {
+		s.agent = "unknown"
+	}
+	if s.op != 0 {
+		if s.usage = usageOf(a); s.op == opModel && !s.usage.reported() {
+			s.op = 0
+		}
+	}
+	id, parent, ok := idsOf(record)
+	switch {
+	case s.op == 0:
+		if ok {
+			m.link(id, link{parent: parent, session: s.session})
+		}
+		return false, nil
+	case !ok:
+		return false, errSpanID
+	case m.links[id].span != nil:
+		return false, nil // a copy
+	}
+	kept := s
+	kept.id = id
+	if err := kept.read(record); err != nil {
+		return false, err
+	}
+	if err := m.keep(); err != nil {
+		return false, err
+	}
+	m.spans = append(m.spans, &kept)
+	m.link(id, link{parent, kept.session, &kept})
+	return true, nil
+}
+
+func usageOf(a attributes) usage {
+	return usage{
+		input:      a.count(keyInput, "gen_ai.usage.prompt_tokens"),
+		output:     a.count(keyOutput, "gen_ai.usage.completion_tokens"),
+		cacheRead:  a.count(keyCacheRead),
+		cacheWrite: a.count(keyCacheWrite),
+		dollars:    a.number("gen_ai.usage.cost", "operation.cost"),
+	}
+}
+
+// read takes the times and the names. A span's own name and the message of its
+// status can hold content, and are not used.
+func (s *span) read(record *tracepb.Span) error {
+	if record.StartTimeUnixNano == 0 || record.EndTimeUnixNano == 0 {
+		return errSpanTime
+	}
+	var ok bool
+	s.start, _ = timeOf(record.StartTimeUnixNano)
+	if s.end, ok = timeOf(max(record.StartTimeUnixNano, record.EndTimeUnixNano)); !ok {
+		return errTime
+	}
+	a, fallback := attributes(record.Attributes), "error"
+	switch s.op {
+	case opAgent:
+		s.name = a.name("gen_ai.agent.name")
+	case opTool:
+		s.name, s.callID = cmp.Or(a.name("gen_ai.tool.name"), "unknown"), a.name("gen_ai.tool.call.id")
+		fallback = "tool_error"
+	case opModel:
+		s.name = a.name(keyModel, "gen_ai.response.model")
+	}
+	code := record.Status.GetCode()
+	if code == tracepb.Status_STATUS_CODE_ERROR || code != tracepb.Status_STATUS_CODE_OK && a.text("error.type") != "" {
+		s.errorType = a.errorType("error.type", fallback)
+	}
+	return nil
+}
+
+// mapSpans turns the spans of interest into events.
+func (m *mapper) mapSpans() {
+	m.relate()
+	for _, s := range m.spans {
+		e := s.origin.event(s.agent, s.session)
+		e.Run, e.Subject = s.run, s.name
+		// The second event of a span has the first as its cause.
+		add := func(eventType string, at time.Time, data []byte) {
+			e.Cause, e.ID = e.ID, digest(eventType, string(s.id.trace[:]), string(s.id.span[:]))
+			e.Type, e.Time, e.Data = eventType, at, data
+			m.add(e)
+		}
+		duration := s.end.Sub(s.start).Round(time.Millisecond).Milliseconds()
+		switch s.op {
+		case opModel:
+			if s.counted {
+				m.Mapped, m.Dropped = m.Mapped-1, m.Dropped+1
+				continue
+			}
+			e.Subject = ""
+			add(aep.TypeUsage, s.end, usageData(s.name, s.usage))
+		case opTool:
+			add(toolRequested, s.start, toolData(s.name, s.callID).end())
+			data := toolData(s.name, s.callID).count("duration_ms", duration)
+			if s.errorType != "" {
+				add(toolFailed, s.end, data.failure(s.errorType).end())
+			} else {
+				add(toolCompleted, s.end, data.end())
+			}
+		case opAgent:
+			add(runStarted, s.start, newObject().end())
+			data := newObject().count("duration_ms", duration)
+			switch {
+			case s.errorType != "":
+				add(runFailed, s.end, data.text("reason", "error").failure(s.errorType).end())
+			case s.counted:
+				add(runFinished, s.end, data.end())
+			default:
+				add(runFinished, s.end, data.totals(s.usage).end())
+			}
+		}
+	}
+}
+
+// spanID names a span.
+type spanID struct {
+	trace [16]byte
+	span  [8]byte
+}
+
+func (id spanID) traceText() string { return hex.EncodeToString(id.trace[:]) }
+
+// idsOf returns the ids of a span and of its parent, which is zero for a root.
+func idsOf(record *tracepb.Span) (id spanID, parent [8]byte, ok bool) {
+	if len(record.TraceId) != len(id.trace) || len(record.SpanId) != len(id.span) {
+		return id, parent, false
+	}
+	id = spanID{[16]byte(record.TraceId), [8]byte(record.SpanId)}
+	if len(record.ParentSpanId) == len(parent) {
+		parent = [8]byte(record.ParentSpanId)
+	}
+	return id, parent, id.trace != [16]byte{} && id.span != [8]byte{}
+}
