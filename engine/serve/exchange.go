@@ -103,6 +103,10 @@ func (x *Exchange) Continue() {
 	}
 }
 
+// RefuseWith overrides Config.Refusals for this request, for a format that depends on
+// its head. Call it before ReadBody.
+func (x *Exchange) RefuseWith(r Refusal) { x.refusal = r }
+
 // BodyRate sets the body's minimum rate, overriding BodyWindowBytes per
 // BodyWindow. Call it inside Handler.Serve.
 func (x *Exchange) BodyRate(window time.Duration, minBytes int64) {

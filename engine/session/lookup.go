@@ -16,6 +16,15 @@ func (b *Buffers) Knows(session string) bool {
 	return evicted || sh.sessions[session] != nil
 }
 
+// Holds reports whether a session holds an entry with this key. Any goroutine.
+func (b *Buffers) Holds(session string, key Key) bool {
+	sh := b.shard(session)
+	sh.mu.Lock()
+	defer sh.mu.Unlock()
+	s := sh.sessions[session]
+	return s != nil && s.keys.has(key)
+}
+
 // Entry returns the held entry at seq, the earliest if there are several, and nil
 // if there is none. Any goroutine.
 func (b *Buffers) Entry(session string, seq stream.Sequence) *stream.Entry {

@@ -138,6 +138,7 @@ func (d *deletion) finish(erasure string) []byte {
 func (s *Surface) dropSession(f *fleet, name string) {
 	before := f.buffers.Delete(name)
 	f.summaries.delete(&s.summaryBudget, name)
+	f.exports.ids.delete(name)
 	s.cfg.Events.Withdraw(before, func(e *stream.Entry) bool {
 		if e.Session != name {
 			return false
@@ -151,6 +152,7 @@ func (s *Surface) dropSession(f *fleet, name string) {
 func (s *Surface) dropSessions() {
 	for _, f := range s.fleets.all() {
 		f.buffers.Clear()
+		f.exports.ids.clear()
 		f.summaries.clear(&s.summaryBudget)
 	}
 	s.cfg.Events.Withdraw(s.cfg.Events.Next(), func(*stream.Entry) bool { return true })

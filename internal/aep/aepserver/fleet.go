@@ -22,6 +22,7 @@ type fleet struct {
 	summaries summaries
 	claims    claims
 	opening   opening
+	exports   fleetExports
 	replayers replayers
 	lines     retentionLines
 	written   limit.Buckets[struct{}] // for bytes_per_second
@@ -61,6 +62,7 @@ func (t *fleets) find(name string) *fleet {
 func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
 	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
 	f.lines.init()
+	f.exports.slots, f.exports.latest = newExportSlots(), map[string]*sessionTurn{}
 	f.summaries.byName, f.summaries.emitters, f.summaries.signals = map[string]*summary{}, map[string]*emitter{}, &t.signals
 	list := append(t.all(), f)
 	t.list.Store(&list)

@@ -23,6 +23,7 @@ func (s *Surface) ingestKeyed(f *fleet, e *stream.Entry, key session.Key) bool {
 	defer s.reserved.Add(-int64(e.SizeBytes))
 	if ev := eventOf(e); ev.Class() == aep.ClassOrdinary {
 		s.summarize(f, e, ev)
+		f.exports.ids.add(e.Session, ev.ID())
 		s.noteOutcome(f, ev, f.buffers.Insert(e, key))
 	} else {
 		if ev.Class() == aep.ClassLiveness {

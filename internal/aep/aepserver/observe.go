@@ -68,6 +68,7 @@ type Counters struct {
 	CursorGaps       int64 // notices sent to readers with a cursor
 	PagesRead        int64 // from the history, for them
 	IDConflicts      int64 // events that reused an id with other content
+	Exported         ExportCounts
 }
 
 // Counters returns the current values. Any goroutine.
@@ -75,8 +76,8 @@ func (s *Surface) Counters() Counters {
 	c := Counters{
 		CursorGaps: s.cursorGaps.Load(),
 		Watches:    s.watches.count.Load(), Snapshots: s.watches.snapshots.Load(),
-		PagesRead: s.pagesRead.Load(),
-		EventsIn:  s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
+		PagesRead: s.pagesRead.Load(), Exported: s.exports.totals(),
+		EventsIn: s.ingested.Load(), EventsRefused: s.refused.Load(), RateRefused: s.overRate.Load(),
 		Cuts:            make(map[string]int64, len(cutReasons)),
 		SessionsEvicted: s.retention.evicted.Load(), SessionsReturned: s.retention.returned.Load(),
 		EventsTrimmed: s.retention.trimmed.Load(), IDConflicts: s.retention.conflicts.Load(),

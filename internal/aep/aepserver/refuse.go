@@ -27,6 +27,9 @@ func Busy(h *http1.Head, reason string) *http1.Response {
 	switch {
 	case isPreflight(h) && h.Header("Access-Control-Request-Method") != nil:
 		return &http1.Response{Status: 204, Fields: preflightFields}
+	case isExport(h):
+		format, _ := exportFormatOf(h)
+		return new(format.refusal(503, reason))
 	case isEventSource(h):
 		body := fmt.Appendf(nil, "retry: %d\n", retryMillis())
 		return &http1.Response{Status: 200, Fields: streamFields10, Body: sse.AppendComment(body, reason)}
@@ -62,9 +65,13 @@ func retryLater(x *serve.Exchange, status int, reason string) {
 func retryFields(wait time.Duration) []http1.Field {
 	return []http1.Field{
 		textType, corsField,
-		{Name: "Retry-After", Value: strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)},
+		retryAfterField(wait),
 		{Name: "Access-Control-Expose-Headers", Value: "Retry-After"},
 	}
+}
+
+func retryAfterField(wait time.Duration) http1.Field {
+	return http1.Field{Name: "Retry-After", Value: strconv.FormatInt(int64((wait+time.Second-1)/time.Second), 10)}
 }
 
 // sender is who an event says it is from. The values are unchecked client input.

@@ -57,6 +57,8 @@ func init() {
 		"/cursor":          {cors: true, methods: methods{"GET": (*Surface).getFate}},
 		"/sessions":        {pacedWith: "watch", cors: true, methods: methods{"GET": (*Surface).getSessions, "DELETE": (*Surface).deleteSession}},
 		"/sessions/events": {cors: true, methods: methods{"GET": (*Surface).getLastEvents}},
+		// serveExport takes all methods, and words its refusals as OTLP does.
+		"/v1/logs": {}, "/v1/traces": {}, "/v1/metrics": {},
 	}
 }
 
@@ -78,6 +80,8 @@ func (s *Surface) Serve(x *serve.Exchange) {
 	switch handle := routes[path].methods[method]; {
 	case method == "GET" && path == "/healthz":
 		s.healthz(x, grant)
+	case isExport(h):
+		s.serveExport(x, grant, err)
 	case isPreflight(h):
 		respond(x, 204, preflightFields, nil)
 	case refuseRepeated(x, "access_token"):

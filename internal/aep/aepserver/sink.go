@@ -135,6 +135,9 @@ func (k *sink) Apply(ctx context.Context, records []history.Record) {
 			k.Skipped(r.After)
 			continue
 		}
+		if f.numberedTwice(ev) {
+			continue
+		}
 		for e := f.storedEntry(ev, r.After); !k.s.ingest(f, e); {
 			if !k.awaitRoom(ctx) {
 				return

@@ -47,7 +47,7 @@ type submission struct {
 	events []*aep.Event // not empty; borrowed until return, but transferred if blocked
 	from   submitter
 	// pipelined marks a socket's event. More may follow in the same read, and none
-	// may time out, because later ones would leave a hole.
+	// may time out, because later ones would leave a hole. An export is one too.
 	pipelined bool
 	// receipt, if set, gets the place after the last event before onStored succeeds.
 	receipt *history.Cursor

@@ -56,6 +56,7 @@ type Surface struct {
 	sockets       registry
 	retention     retention
 	queries       queries
+	exports       exports
 	summaryBudget summaryBudget
 	routing       routing
 	watches       watches
@@ -132,6 +133,7 @@ func New(cfg Config) *Surface {
 	s.queries.unsent = serve.NewBudget(maxUnsentBytes)
 	s.progress, s.parkedBodies = make(chan struct{}, 1), serve.NewBudget(maxParkedBodyBytes)
 	s.watches.wake = make(chan struct{}, 1)
+	s.exports.slots = newExportSlots()
 	s.setBoot(cfg.Boot)
 	return s
 }

@@ -1,0 +1,221 @@
+package aepserver
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/http1"
+	"github.com/sluice-relay/sluice/codec/otlp"
+	"github.com/sluice-relay/sluice/engine/loop"
+	"github.com/sluice-relay/sluice/engine/serve"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// exportPieceBytes is the size of the pieces in which a body is kept, so that no loop
+// copies a large one to grow it.
+const exportPieceBytes = 64 << 10
+
+func isExport(h *http1.Head) bool {
+	_, ok := otlp.SignalOf(string(h.Path))
+	return ok
+}
+
+// exportFormat is the encoding of a request, and so of its response.
+type exportFormat struct{ encoding otlp.Encoding }
+
+// exportFormatOf returns JSON and false for an unknown type, because a person is
+// likely to read that refusal.
+func exportFormatOf(h *http1.Head) (_ exportFormat, ok bool) {
+	encoding, ok := otlp.EncodingOf(string(h.Header("Content-Type")))
+	if !ok {
+		encoding = otlp.JSON
+	}
+	return exportFormat{encoding}, ok
+}
+
+func (f exportFormat) response(status int, body []byte) http1.Response {
+	return http1.Response{Status: status, Fields: []http1.Field{{Name: "Content-Type", Value: f.encoding.ContentType()}}, Body: body}
+}
+
+// refusal implements serve.Refusal (R1222).
+func (f exportFormat) refusal(status int, reason string) http1.Response {
+	if status == 408 { // which exporters do not retry
+		status = 503
+	}
+	return f.refusalFor(&exportRefusal{status: status, reason: reason})
+}
+
+func (f exportFormat) refusalFor(r *exportRefusal) http1.Response {
+	res := f.response(r.status, otlp.AppendStatus(nil, f.encoding, r.status, r.reason))
+	switch r.status {
+	case 401:
+		res.Fields = append(res.Fields, http1.Field{Name: "WWW-Authenticate", Value: "Bearer"})
+	case 405:
+		res.Fields = append(res.Fields, http1.Field{Name: "Allow", Value: "POST"})
+	case 429, 503:
+		res.Fields = append(res.Fields, retryAfterField(max(r.retryAfter, time.Second)))
+	}
+	return res
+}
+
+// exportRefusal is why nothing of an export is stored.
+type exportRefusal struct {
+	status     int
+	reason     string // is logged, so it must not quote the body
+	retryAfter time.Duration
+	from       sender
+}
+
+func unavailableExport(reason string) *exportRefusal {
+	return &exportRefusal{status: 503, reason: reason}
+}
+
+// export is one OTLP request. It implements serve.Body and submitter.
+type export struct {
+	// Immutable after construction.
+	s      *Surface
+	w      *worker
+	format exportFormat
+	signal otlp.Signal
+	client netip.Addr
+	grant  *auth.Grant // nil if the token is refused
+	fleet  *fleet
+
+	// Owned by the loop.
+	x       *serve.Exchange
+	size    int64
+	taken   int64 // of the budget for bodies
+	timeout loop.Timer
+
+	// Owned by the loop, but by prepare while that runs.
+	pieces [][]byte
+	held   int64 // of the budget for exports
+	turn   *sessionTurn
+	counts ExportCounts
+	reason string // why the first record was rejected
+}
+
+// serveExport runs the checks that need only the head. grant and err are the results
+// of authenticate.
+func (s *Surface) serveExport(x *serve.Exchange, grant *auth.Grant, err error) {
+	format, known := exportFormatOf(x.Head)
+	e := &export{s: s, w: s.worker(x.Worker()), x: x, format: format, client: x.ClientAddr()}
+	e.signal, _ = otlp.SignalOf(string(x.Head.Path))
+	if err == nil {
+		e.grant = grant
+	}
+	if r := e.checkHead(x.Head, err, known); r != nil {
+		e.refuse(r)
+		return
+	}
+	x.RefuseWith(format.refusal)
+	x.ReadBody(e)
+}
+
+func (e *export) checkHead(h *http1.Head, authErr error, knownType bool) *exportRefusal {
+	s := e.s
+	switch guardErr := s.checkGuard(h); {
+	case errors.Is(authErr, auth.ErrBusy):
+		return unavailableExport(authErr.Error())
+	case authErr != nil:
+		return &exportRefusal{status: 401, reason: authErr.Error()}
+	case string(h.Method) != "POST":
+		return &exportRefusal{status: 405, reason: "OTLP exports are sent with POST"}
+	case guardErr != nil:
+		return &exportRefusal{status: 403, reason: guardErr.Error()}
+	case !e.grant.Can(auth.Publish):
+		return &exportRefusal{status: 403, reason: missingRight(auth.Publish)}
+	case !knownType:
+		return &exportRefusal{status: 415, reason: "Content-Type must be application/x-protobuf or application/json"}
+	case h.ContentLength > s.maxExportBytes():
+		return s.exportTooLarge()
+	case e.signal == otlp.Metrics:
+		return nil
+	case s.restoring.Load():
+		return unavailableExport(restoringReason)
+	}
+	var err error
+	if e.fleet, err = s.fleet(e.grant.Fleet); err != nil { // no fleet ever leaves, so a retry cannot help
+		return &exportRefusal{status: 403, reason: err.Error()}
+	}
+	return nil
+}
+
+func (s *Surface) maxExportBytes() int64 { return min(s.cfg.MaxBodyBytes, exportBudgetBytes/2) }
+
+func (s *Surface) exportTooLarge() *exportRefusal {
+	limit := "AEP_MAX_BODY"
+	if s.maxExportBytes() < s.cfg.MaxBodyBytes {
+		limit = "fixed limit"
+	}
+	return &exportRefusal{status: 413, reason: fmt.Sprintf("the export is larger than %d bytes (%s); send smaller batches", s.maxExportBytes(), limit)}
+}
+
+// Data implements serve.Body. The bytes are already inflated.
+func (e *export) Data(x *serve.Exchange, p []byte) {
+	switch e.size += int64(len(p)); {
+	case e.size > e.s.maxExportBytes():
+		e.refuse(e.s.exportTooLarge())
+	case e.signal == otlp.Metrics:
+	case !x.TakeBudget(int64(len(p))):
+		e.refuse(unavailableExport(e.w.BudgetReason()))
+	default:
+		e.taken += int64(len(p))
+		if last := len(e.pieces) - 1; last >= 0 && len(e.pieces[last])+len(p) <= exportPieceBytes {
+			e.pieces[last] = append(e.pieces[last], p...)
+		} else {
+			e.pieces = append(e.pieces, slices.Clone(p))
+		}
+	}
+}
+
+// End implements serve.Body. From here on the export is stored even if its client
+// leaves, as a tool does when it exits.
+func (e *export) End(x *serve.Exchange) {
+	switch err := e.s.cfg.Auth.Ended(e.grant, x.Now()); {
+	case err != nil: // while the body arrived
+		e.refuse(&exportRefusal{status: 401, reason: err.Error()})
+	case e.signal == otlp.Metrics:
+		e.accept()
+	case !e.hold(e.size):
+		e.refuse(exportsFull())
+	default:
+		e.Done() // the budget for exports has taken over
+		x.Keep()
+		e.timeout.Fire = e.onTimeout
+		e.w.Loop().Schedule(&e.timeout, x.Now().Add(history.DefaultWait))
+		go e.run()
+	}
+}
+
+// Done implements serve.Body.
+func (e *export) Done() {
+	e.w.GiveBudget(e.taken)
+	e.taken = 0
+}
+
+// onTimeout answers, but leaves the export on its way, so that a retry waits behind it
+// and finds its records (R1226).
+func (e *export) onTimeout() {
+	e.refuse(unavailableExport(fmt.Sprintf("the export was not stored within %s (fixed limit)", history.DefaultWait)))
+}
+
+// accept answers 200, with a partial success if records were rejected.
+func (e *export) accept() {
+	res := e.format.response(200, otlp.AppendResponse(nil, e.signal, e.format.encoding, int(e.counts.Rejected), e.reason))
+	res.KeepAlive = true
+	e.x.Respond(&res)
+}
+
+// refuse logs the refusal, answers and closes.
+func (e *export) refuse(r *exportRefusal) {
+	if e.grant != nil && r.status != 405 {
+		e.s.logRefusal(e.grant, r.from, "otlp", e.client, e.w.Loop().Now(), r.reason)
+	}
+	res := e.format.refusalFor(r)
+	e.x.Respond(&res)
+}

@@ -1,0 +1,154 @@
+package aepserver
+
+import (
+	"fmt"
+	"runtime"
+	"sync"
+
+	"github.com/sluice-relay/sluice/codec/otlp"
+)
+
+const (
+	// exportBudgetBytes bounds the exports that are complete but not yet stored.
+	exportBudgetBytes = 128 << 20
+	// exportBaseBytes is an export's goroutine and state. It bounds their number.
+	exportBaseBytes = 16 << 10
+	// exportEventBytes is an event as the mapper returns it, and as it is submitted.
+	exportEventBytes = 2 << 10
+)
+
+// ExportCounts say what has become of OTLP records (R1231).
+type ExportCounts struct{ Mapped, Dropped, Duplicate, Rejected int64 }
+
+// exports is what all fleets' exports share. Any goroutine.
+type exports struct {
+	// slots has an element for each export that computes. Immutable.
+	slots chan struct{}
+
+	mu sync.Mutex // nothing is locked under it
+	// Guarded by mu.
+	heldBytes int64
+	counts    ExportCounts
+}
+
+// newExportSlots leaves half of the processors to the loops. More than four decoders
+// would only multiply their memory.
+func newExportSlots() chan struct{} {
+	return make(chan struct{}, min(max(runtime.GOMAXPROCS(0)/2, 1), 4))
+}
+
+func (t *exports) count(c ExportCounts) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts.Mapped += c.Mapped
+	t.counts.Dropped += c.Dropped
+	t.counts.Duplicate += c.Duplicate
+	t.counts.Rejected += c.Rejected
+}
+
+func (t *exports) totals() ExportCounts {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.counts
+}
+
+// fleetExports is the state of one fleet's exports. Any goroutine.
+type fleetExports struct {
+	// slots is like exports.slots, and is taken first. So a fleet has few exports in
+	// the shared queue, however many it sends. Immutable.
+	slots chan struct{}
+	ids   reportedIDs
+
+	heldBytes int64 // guarded by exports.mu
+
+	mu     sync.Mutex
+	latest map[string]*sessionTurn // by the tool's id; guarded by mu
+}
+
+// hold reserves n more bytes for the export. It succeeds while the fleet's other exports
+// hold less than is free. So one fleet gets half of the budget, and an export of any
+// size fits some time (R1230).
+func (e *export) hold(n int64) bool {
+	t, own := &e.s.exports, &e.fleet.exports
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if own.heldBytes-e.held >= exportBudgetBytes-(t.heldBytes-e.held) {
+		return false
+	}
+	if e.held == 0 {
+		n += exportBaseBytes
+	}
+	e.held, own.heldBytes, t.heldBytes = e.held+n, own.heldBytes+n, t.heldBytes+n
+	return true
+}
+
+func (e *export) release() {
+	t := &e.s.exports
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e.fleet.exports.heldBytes -= e.held
+	t.heldBytes -= e.held
+	e.held = 0
+}
+
+func exportsFull() *exportRefusal {
+	return unavailableExport(fmt.Sprintf("too many exports are waiting: this fleet has used its share of %d bytes (fixed limit)", exportBudgetBytes))
+}
+
+// compute calls work, which must not wait, when the export has a slot.
+func (e *export) compute(work func()) {
+	own, shared := e.fleet.exports.slots, e.s.exports.slots
+	own <- struct{}{}
+	shared <- struct{}{}
+	defer func() {
+		<-shared
+		<-own
+	}()
+	work()
+}
+
+// sessionTurn is an export's sole right to number the events of its sessions. It lasts
+// until they are stored, so the next export sees their ids and positions.
+type sessionTurn struct {
+	sessions []string
+	ended    chan struct{}
+}
+
+// awaitTurn waits for the earlier exports of the events' sessions. It joins all their
+// queues at once, so no two exports wait for each other.
+func (t *fleetExports) awaitTurn(events []otlp.Event) *sessionTurn {
+	turn := &sessionTurn{ended: make(chan struct{})}
+	var earlier []*sessionTurn
+	t.mu.Lock()
+	for i := range events {
+		name := events[i].Session
+		before := t.latest[name]
+		if before == turn {
+			continue
+		}
+		if before != nil {
+			earlier = append(earlier, before)
+		}
+		t.latest[name], turn.sessions = turn, append(turn.sessions, name)
+	}
+	t.mu.Unlock()
+	for _, before := range earlier {
+		<-before.ended
+	}
+	return turn
+}
+
+// endTurn does nothing with nil.
+func (t *fleetExports) endTurn(turn *sessionTurn) {
+	if turn == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range turn.sessions {
+		if t.latest[name] == turn {
+			delete(t.latest, name)
+		}
+	}
+	close(turn.ended)
+}

@@ -1,0 +1,196 @@
+package aepserver
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/codec/otlp"
+	"github.com/sluice-relay/sluice/engine/stream"
+	"github.com/sluice-relay/sluice/internal/aep/history"
+	"github.com/sluice-relay/sluice/internal/auth"
+)
+
+// run prepares the export's events on a goroutine of its own, and has the loop submit
+// them.
+func (e *export) run() {
+	var events []*aep.Event
+	refusal := &exportRefusal{status: 500, reason: errInternal.Error()} // after a panic
+	defer e.w.onLoop(func() { e.submit(events, refusal) })
+	defer e.w.Loop().Recover()
+	events, refusal = e.prepare()
+}
+
+// prepare returns the events that are new, numbered and admitted. It blocks.
+func (e *export) prepare() (events []*aep.Event, r *exportRefusal) {
+	var mapped []otlp.Event
+	e.compute(func() { mapped, r = e.decode() })
+	if r != nil || len(mapped) == 0 {
+		return nil, r
+	}
+	e.turn = e.fleet.exports.awaitTurn(mapped)
+	caughtUp := make(chan error, 1)
+	e.s.store.catchUp(func(err error) { caughtUp <- err }) // with other nodes' ids and positions
+	if err := <-caughtUp; err != nil {
+		return nil, unavailableExport(err.Error())
+	}
+	if e.s.restoring.Load() {
+		return nil, unavailableExport(restoringReason)
+	}
+	e.compute(func() {
+		if events, r = e.number(mapped); r == nil {
+			r = e.admit(events)
+		}
+	})
+	return events, r
+}
+
+// decode maps the body and drops it.
+func (e *export) decode() ([]otlp.Event, *exportRefusal) {
+	body := bytes.Join(e.pieces, nil)
+	e.pieces = nil
+	result, err := otlp.Map(e.signal, e.format.encoding, body)
+	switch most := e.s.cfg.MaxBatchEvents; {
+	case err != nil:
+		return nil, &exportRefusal{status: 400, reason: err.Error()}
+	case len(result.Events) > most:
+		return nil, &exportRefusal{status: 413, reason: fmt.Sprintf("the export has more than %d events (AEP_MAX_BATCH); send smaller batches", most)}
+	case !e.hold(int64(len(result.Events)) * exportEventBytes):
+		return nil, exportsFull()
+	}
+	e.counts = ExportCounts{Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
+	e.reason = result.Message
+	return result.Events, nil
+}
+
+// number leaves out the events whose ids are held or that the grant does not allow, and
+// gives the others their seq (R1225, R1228). It needs the sessions' turn.
+func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
+	var (
+		scanner   aep.Scanner
+		text      []byte
+		events    []*aep.Event
+		forbidden *exportRefusal
+		now       = e.w.Loop().Now().UnixMicro()
+		highest   = map[string]int64{}
+		seen      = map[uint64]bool{}
+	)
+	for i := range mapped {
+		m := &mapped[i]
+		name := m.Session + aep.ReportedSuffix
+		key := reportedKey(name, m.ID)
+		if seen[key] || e.fleet.holdsReported(name, m.Source, m.ID) {
+			e.counts.Duplicate++
+			continue
+		}
+		if _, ok := highest[name]; !ok {
+			highest[name] = e.fleet.highestSeq(name)
+		}
+		seq := max(now, highest[name]+1)
+		text = m.AppendJSON(text[:0], name, seq)
+		ev, err := parseRecord(&scanner, &history.Record{Text: text})
+		if err != nil {
+			e.reject("a record makes no valid event: " + err.Error())
+		} else if reason := e.s.rightsRefusal(e.grant, e.fleet, ev); reason != "" {
+			e.reject(reason)
+			forbidden = &exportRefusal{status: 403, reason: reason, from: senderOfEvent(ev)}
+		} else {
+			events, seen[key], highest[name] = append(events, ev), true, seq
+		}
+	}
+	if forbidden == nil {
+		return events, nil
+	}
+	if len(events) == 0 && e.counts.Duplicate == 0 {
+		return nil, forbidden
+	}
+	e.s.logRefusal(e.grant, forbidden.from, "otlp", e.client, e.w.Loop().Now(), forbidden.reason)
+	return events, nil
+}
+
+func (e *export) reject(reason string) {
+	e.counts.Rejected++
+	e.reason = cmp.Or(e.reason, reason)
+}
+
+// highestSeq returns the seq of a session's highest position, or 0.
+func (f *fleet) highestSeq(name string) (seq int64) {
+	f.buffers.Contains(name, 1, func(held stream.Event) bool {
+		ev, _ := unwrap(held)
+		seq = positionOf(ev).Seq
+		return true
+	})
+	f.summaries.mu.Lock()
+	defer f.summaries.mu.Unlock()
+	if m := f.summaries.byName[name]; m != nil {
+		seq = max(seq, m.highest().Seq)
+	}
+	return seq
+}
+
+func (e *export) admit(events []*aep.Event) *exportRefusal {
+	d := e.s.admit(e.grant, e.fleet, e.client, e.w.Loop().Now(), events...)
+	if d.failed == 0 {
+		return nil
+	}
+	r := &exportRefusal{status: 403, reason: d.reason, retryAfter: d.retryAfter, from: senderOfEvent(events[d.line])}
+	if d.failed != checkRights {
+		r.status = 429
+		e.s.countDenial(d)
+	}
+	return r
+}
+
+// submit hands the result of prepare to the store. Loop only.
+func (e *export) submit(events []*aep.Event, r *exportRefusal) {
+	switch {
+	case r != nil:
+		e.finish(r)
+	case len(events) == 0:
+		e.finish(nil)
+	case e.s.shut.Load():
+		e.finish(unavailableExport("shutting down"))
+	default:
+		e.counts.Mapped = int64(len(events))
+		e.grant.Count(auth.Published, len(events))
+		// As a socket's events, these do not time out: the turn must last until the
+		// outcome is known.
+		e.s.store.submit(submission{w: e.w, fleet: e.fleet, events: events, from: e, pipelined: true})
+	}
+}
+
+// onStored implements submitter.
+func (e *export) onStored(ev *aep.Event, err error) {
+	switch status := 503; {
+	case err == nil && e.s.shut.Load() && !e.s.store.durable():
+		e.finish(unavailableExport("shutting down")) // streams may have missed the events
+	case err == nil:
+		e.finish(nil)
+	default:
+		if errors.Is(err, history.ErrTooLarge) {
+			status = 413
+		} else if errors.Is(err, errInternal) {
+			status = 500
+		}
+		e.finish(&exportRefusal{status: status, reason: err.Error(), from: senderOfEvent(ev)})
+	}
+}
+
+// finish releases what the export holds, counts it and answers. Loop only.
+func (e *export) finish(r *exportRefusal) {
+	e.w.Loop().Cancel(&e.timeout)
+	e.fleet.exports.endTurn(e.turn)
+	e.release()
+	if r == nil {
+		e.s.exports.count(e.counts)
+		e.accept()
+		return
+	}
+	if r.status != 429 && r.status != 503 { // else the records come again
+		e.s.refused.Add(1)
+		e.s.exports.count(ExportCounts{Rejected: e.counts.Rejected})
+	}
+	e.refuse(r)
+}
