@@ -12,7 +12,7 @@ type buffer struct {
 	name string
 
 	// floor is the lowest position from which the buffer is known to be complete
-	// (R166). It never decreases.
+	// (R166). It never decreases, unless whole is set.
 	floor stream.Sequence
 
 	// written is the log position of the latest entry, which defines recency
@@ -24,6 +24,10 @@ type buffer struct {
 	// this buffer use it.
 	prior    stream.Sequence
 	hasPrior bool
+
+	// sparse is set as Buffers.ExpectSkips says, and whole while such a session is not
+	// known to have lost anything.
+	sparse, whole bool
 
 	// lost is at least the Pos of every entry that the session no longer holds.
 	lost stream.Pos
@@ -72,6 +76,7 @@ func (s *buffer) put(e *stream.Entry, key Key, limit int) bool {
 		s.trimFirst()
 	}
 	s.settleLoss(e)
+	s.extendWhole(e)
 	s.order.insert(slot{e, key})
 	s.bytes += entryBytes(e)
 	return true
@@ -88,7 +93,7 @@ func (s *buffer) trimFirst() {
 
 // raiseFloor records the loss of e.
 func (s *buffer) raiseFloor(e *stream.Entry) {
-	s.lost = max(s.lost, e.Pos())
+	s.lost, s.whole = max(s.lost, e.Pos()), false
 	if s.floor.Less(e.Sequence) {
 		s.floor = e.Sequence
 	}
@@ -120,7 +125,7 @@ func (s *buffer) highest() stream.Sequence {
 // position before. It also returns the position to announce as the earliest
 // (R166, R167).
 func (s *buffer) exhausted(r stream.Sequence, before stream.Pos) (bool, stream.Sequence) {
-	if r.Seq < 0 || !r.Less(s.floor) {
+	if r.Seq < 0 || !r.Less(s.floor) || s.whole && r.Seq == 0 {
 		return false, stream.Sequence{}
 	}
 	_, first := s.order.owed(place{}, before)

@@ -71,9 +71,10 @@ type Buffers struct {
 	evict sync.Mutex
 
 	// Guarded by evict.
-	young    int     // names in the young generation of the history
-	pressure int     // see thrashing
-	returner *buffer // the last session that returned, while it is held
+	young    int                       // names in the young generation of the history
+	pressure int                       // see thrashing
+	returner *buffer                   // the last session that returned, while it is held
+	sparse   func(session string) bool // see ExpectSkips; may be nil
 
 	shards  [Shards]shard
 	dropped record
@@ -198,6 +199,9 @@ func (b *Buffers) putNew(sh *shard, e *stream.Entry, key Key) Outcome {
 	past, returned := sh.evicted.lookup(name)
 	if returned || e.Sequence != (stream.Sequence{}) {
 		s.lost = past.written
+	}
+	if b.sparse != nil && b.sparse(name) {
+		s.makeSparse(past, returned)
 	}
 	full := b.Sessions() >= b.cfg.Sessions
 	if full {

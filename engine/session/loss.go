@@ -40,7 +40,7 @@ func (s *buffer) skipsAfterUnknown(after, next stream.Sequence) bool {
 	for range s.order.equal(after) {
 		return false
 	}
-	return after.Seq >= 0 && after.Next().Less(next) && (after != s.floor || next.Seq > 0)
+	return !s.sparse && after.Seq >= 0 && after.Next().Less(next) && (after != s.floor || next.Seq > 0)
 }
 
 // LastLoss returns the highest position that was given to NoteLoss or whose entry
@@ -73,7 +73,7 @@ type loss struct {
 func (b *Buffers) inheritLoss(s *buffer, e *stream.Entry, past eviction, returned bool) {
 	at := stream.Pos(b.lastLoss.Load())
 	s.loss = loss{since: at, pending: at, upTo: e.Sequence}
-	if returned && past.written < at && past.highest.Next().Less(e.Sequence) {
+	if returned && !s.sparse && past.written < at && past.highest.Next().Less(e.Sequence) {
 		s.lost = e.Pos()
 		b.noteHole(e)
 	}
@@ -93,7 +93,7 @@ func (s *buffer) settleLoss(e *stream.Entry) {
 // holeBefore reports whether the entry at p is held and a loss may have taken its
 // predecessor.
 func (s *buffer) holeBefore(p point) bool {
-	if s.loss.since == 0 || p.pos < s.loss.since || s.loss.upTo.Less(p.Sequence) {
+	if s.loss.since == 0 || s.sparse || p.pos < s.loss.since || s.loss.upTo.Less(p.Sequence) {
 		return false
 	}
 	if _, held := s.order.find(p); !held {
