@@ -1,6 +1,9 @@
 package aep
 
-import "strings"
+import (
+	"strings"
+	"time"
+)
 
 // ReportedSuffix ends the name of a session that the relay makes of a tool's
 // OpenTelemetry export. The tool's own id precedes it.
@@ -11,4 +14,11 @@ const ReportedSuffix = ".otel"
 // sign of loss (R1240).
 func OnlyReports(session string) bool {
 	return len(session) > len(ReportedSuffix) && strings.HasSuffix(session, ReportedSuffix)
+}
+
+// Time returns when the event happened, and reports whether its time is RFC 3339. It
+// reads the text again, because admission does not keep the time.
+func (e *Event) Time() (time.Time, bool) {
+	t, err := time.Parse(time.RFC3339, viewedString(firstMember(e.Text(), "time")))
+	return t, err == nil
 }

@@ -42,6 +42,7 @@ type work struct {
 	unpaused  stream.Sequence // of the last event that ends a pause
 	settled   stream.Sequence // of the last closing that did not fit
 	textBytes int             // of the marks
+	timed     bool            // see occurrenceOf
 }
 
 // mark is an event that opens or closes a run, a question or a tool call.
@@ -80,7 +81,8 @@ func runName(ev *aep.Event) string {
 
 // add takes an event. seen says that an earlier one had the same position.
 func (a *activity) add(ev *aep.Event, seen bool) {
-	m, typ := mark{at: positionOf(ev)}, ev.Type()
+	at, timed := occurrenceOf(ev)
+	m, typ := mark{at: at}, ev.Type()
 	// A command may be acknowledged after the end, and usage reported.
 	if !a.endedAt.Less(m.at) || strings.HasPrefix(typ, "control.") || typ == aep.TypeUsage {
 		return
@@ -113,6 +115,7 @@ func (a *activity) add(ev *aep.Event, seen bool) {
 	case "run.finished", "run.failed", "run.cancelled":
 		m.key, _ = runKey(ev)
 		a.begin().close(m)
+		a.work.timed = timed
 		raise(&a.work.runEnded, m.at)
 		if typ == "run.cancelled" {
 			raise(&a.work.unpaused, m.at)
@@ -269,7 +272,7 @@ func (a *activity) state() string {
 		return "ended"
 	case len(a.questions()) > 0:
 		return "waiting"
-	case a.work != nil && len(a.work.runs) == 0 && a.endedAt.Less(a.work.runEnded):
+	case a.work != nil && len(a.work.runs) == 0 && a.endedAt.Less(a.work.runEnded) && !a.worksOn():
 		return "idle"
 	}
 	return "active"

@@ -65,7 +65,7 @@ func digestOf(entries []*stream.Entry) digest {
 	source := ""
 	for i, e := range entries {
 		ev := eventOf(e)
-		if i > 0 && e.Sequence == entries[i-1].Sequence {
+		if i > 0 && e.Sequence == entries[i-1].Sequence && !aep.OnlyReports(e.Session) {
 			st.activity.add(ev, false)
 			continue
 		}

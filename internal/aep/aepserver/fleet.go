@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/engine/session"
 	"github.com/sluice-relay/sluice/internal/auth"
 	"github.com/sluice-relay/sluice/internal/lib/limit"
@@ -63,6 +64,7 @@ func (t *fleets) addLocked(name string, buffers *session.Buffers) *fleet {
 	f := &fleet{name: name, key: nthFleetKey(len(t.all())), buffers: buffers}
 	f.lines.init()
 	f.exports.slots, f.exports.latest = newExportSlots(), map[string]*sessionTurn{}
+	buffers.ExpectSkips(aep.OnlyReports)
 	f.summaries.byName, f.summaries.emitters, f.summaries.signals = map[string]*summary{}, map[string]*emitter{}, &t.signals
 	list := append(t.all(), f)
 	t.list.Store(&list)

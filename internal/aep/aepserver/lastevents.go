@@ -56,6 +56,9 @@ func (s *Surface) lastEventsBody(ln *lane, name string, q query) ([]byte, error)
 		case len(p.events) == 0:
 		case len(found.events) == 0:
 			found, members, next.fleet = p, fleetText(f), f.name
+			if !p.more && f.summaries.beganBefore(name, q.filter, p.events[len(p.events)-1].Sequence) {
+				members += `,"incomplete":true`
+			}
 		default:
 			others = append(others, strconv.Quote(f.name))
 		}

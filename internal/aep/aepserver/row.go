@@ -142,7 +142,5 @@ func (s *Surface) rowsOf(f *fleet) (rows []row) {
 
 // row returns all but the claim.
 func (m *summary) row(f *fleet, now int64) row {
-	r := row{rowKey{f, m.name}, m.common, m.content()}
-	r.agent, r.since, r.heard = m.agent, m.since/1000, m.emitter.heard(now)
-	return r
+	return row{rowKey{f, m.name}, m.common, m.contentAt(now)}
 }

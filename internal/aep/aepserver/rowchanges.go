@@ -134,7 +134,7 @@ func (t *summaries) sweep(now int64, list bool) (names []string) {
 		{t.ended.newest, maxEndedRows, now - endedRowFor.Milliseconds()},
 	} {
 		for m, room := l.newest, l.room; m != nil; m, room = m.older, room-1 {
-			hasRow, heard := room > 0 && m.millis > l.after, m.emitter.heard(now)
+			hasRow, heard := room > 0 && m.millis > l.after, m.heard(now)
 			if !hasRow && !m.hasRow {
 				break
 			}

@@ -24,7 +24,7 @@ func (f *fleet) localClaim(session string) (c claim) {
 		}
 		return hello == nil
 	})
-	if hello != nil {
+	if hello != nil && !aep.OnlyReports(session) {
 		c.commands = commandsText(hello.Accepts)
 	}
 	return c

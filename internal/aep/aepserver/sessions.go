@@ -96,7 +96,8 @@ func (r *lister) describe(l listing) listing {
 		e := slices.MaxFunc(r.entries, func(a, b *stream.Entry) int { return cmp.Compare(a.Pos(), b.Pos()) })
 		l.latest, l.written = max(l.latest, e.Pos()), r.s.store.cursorOf(e)
 	}
-	switch d, stored := l.fleet.summaries.digest(l.Name, r.filter); {
+	d, stored := l.fleet.summaries.digest(l.Name, r.filter)
+	switch {
 	case len(r.entries) > 0:
 		last := r.entries[len(r.entries)-1]
 		if !stored {
@@ -112,7 +113,7 @@ func (r *lister) describe(l listing) listing {
 		d.events = 0
 		l.summary = d.text(d.lastQuestion(), r.ceiling)
 	}
-	if l.Events > 0 {
+	if mayLapse := d.heard && aep.OnlyReports(l.Name); l.Events > 0 && !mayLapse {
 		r.read[l.Info] = l
 	}
 	return l

@@ -101,7 +101,8 @@ func (t *summaries) oldestLocked() *summary {
 // append, so the summaries have all that is before a cursor, and a deletion that
 // removes the entry from its buffer finds it here too.
 func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
-	if !f.summaries.add(&s.summaryBudget, e, ev, s.cfg.Events.Next(), s.storedAt(e)) || !s.summaryBudget.exceeded() {
+	knownID := aep.OnlyReports(e.Session) && f.holdsReported(e.Session, ev.Source(), ev.ID())
+	if !f.summaries.add(&s.summaryBudget, e, ev, knownID, s.cfg.Events.Next(), s.storedAt(e)) || !s.summaryBudget.exceeded() {
 		return
 	}
 	all := s.fleets.all()
@@ -113,7 +114,7 @@ func (s *Surface) summarize(f *fleet, e *stream.Entry, ev *aep.Event) {
 }
 
 // add reports whether the table has grown.
-func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, next stream.Pos, millis int64) (grown bool) {
+func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, knownID bool, next stream.Pos, millis int64) (grown bool) {
 	at := place{batch: uint64(next)}
 	stored, durable := e.Event.(*storedEvent)
 	if durable {
@@ -128,14 +129,14 @@ func (t *summaries) add(budget *summaryBudget, e *stream.Entry, ev *aep.Event, n
 		m.written.index = budget.serial.Add(1)
 		t.byName[m.name] = m
 	} else {
-		state = m.state()
+		state, m.since = m.stateAt(millis)
 		t.listOf(m).remove(m)
 	}
 	if !durable {
 		at.index = m.written.index // tells apart the sessions that two loops write at once
 	}
 	asked, events := len(m.questions()), m.events
-	growth := t.hearSessionLocked(m, ev, m.add(ev, at), millis)
+	growth := t.hearSessionLocked(m, ev, m.add(ev, at, knownID), millis)
 	if m.events > events {
 		m.count(ev, used)
 	}
@@ -217,14 +218,14 @@ func (t *summaries) extentOf(name string) (x extent, ok bool) {
 
 // digest returns a session's summary if the filter matches all its events (R846).
 func (t *summaries) digest(name string, filter *aep.Filter) (d digest, ok bool) {
+	now := time.Now().UnixMilli()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m := t.byName[name]
 	if m == nil || !filter.MatchCommon(name, m.common) {
 		return d, false
 	}
-	d = digest{name, m.events, m.highest(), m.last, m.content()}
-	d.agent = m.agent
+	d = digest{name, m.events, m.highest(), m.last, m.contentAt(now)}
 	return d, true
 }
 
@@ -237,7 +238,8 @@ func (t *summaries) presence(name string, filter *aep.Filter) (c content, ok boo
 	if m == nil || !filter.MatchCommon(name, m.common) {
 		return c, false
 	}
-	return content{since: m.since / 1000, heard: m.emitter.heard(now)}, true
+	_, since := m.stateAt(now)
+	return content{since: since / 1000, heard: m.heard(now)}, true
 }
 
 // each visits, under the lock, the summaries of which the filter matches all events.

@@ -32,7 +32,7 @@ type summary struct {
 	story
 	common aep.Common
 	agent  string // of the last event
-	events int    // distinct positions
+	events int    // distinct positions, or ids (R1242)
 	seen   []seenRange
 	last   place // of the event with the highest position, in a history
 
@@ -82,8 +82,8 @@ func (x *extent) inOrder(batch uint64) bool {
 }
 
 // add takes an event that is stored at a place, and reports whether its position is
-// the highest.
-func (m *summary) add(ev *aep.Event, at place) (latest bool) {
+// the highest. knownID matters only for a session that only reports.
+func (m *summary) add(ev *aep.Event, at place, knownID bool) (latest bool) {
 	position := positionOf(ev)
 	if m.events == 0 {
 		m.common = aep.CommonOf(ev)
@@ -97,7 +97,11 @@ func (m *summary) add(ev *aep.Event, at place) (latest bool) {
 	} else {
 		m.noteLate(at.batch)
 	}
-	m.story.add(ev, m.see(position), latest)
+	if !aep.OnlyReports(m.name) {
+		m.story.add(ev, m.see(position), latest)
+	} else if !m.seeReport(position, knownID) {
+		m.story.add(ev, false, latest)
+	}
 	m.written = at
 	return latest
 }

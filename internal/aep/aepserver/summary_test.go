@@ -60,7 +60,7 @@ func TestSummariesIgnoreOrderAndResends(t *testing.T) {
 		random.Shuffle(len(arrivals), func(i, j int) { arrivals[i], arrivals[j] = arrivals[j], arrivals[i] })
 		m := summary{story: story{activity: newActivity()}}
 		for _, ev := range arrivals {
-			m.add(ev, place{})
+			m.add(ev, place{}, false)
 		}
 		var open []string
 		for _, q := range m.questions() {
@@ -76,7 +76,7 @@ func TestSummariesIgnoreOrderAndResends(t *testing.T) {
 func TestOneSummaryIsBounded(t *testing.T) {
 	m := summary{story: story{activity: newActivity()}}
 	add := func(seq int, typ, members string) {
-		m.add(parsed(t, typed(seq, typ, members)), place{batch: uint64(seq)})
+		m.add(parsed(t, typed(seq, typ, members)), place{batch: uint64(seq)}, false)
 	}
 	for seq := 0; seq < 800; seq += 4 {
 		add(seq, "attention.requested", "")

@@ -1,0 +1,96 @@
+package aepserver
+
+import (
+	"time"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/engine/stream"
+)
+
+// This file has what sets apart the summary of a session that only reports
+// (aep.OnlyReports).
+
+const (
+	// reportsFor is how long such a session counts as heard from. It has no
+	// heartbeat, and never says that it has ended (R1244).
+	reportsFor = 10 * time.Minute
+	// spanSlack is how far a span may seem to outlast its parent. Some exporters read
+	// the wall clock for each span, to the millisecond.
+	spanSlack = 100 * time.Millisecond
+)
+
+// occurrenceOf orders a session's events for its activity. Spans are numbered when
+// they end, so in a session that only reports the time in microseconds takes the
+// epoch's place (R1243).
+func occurrenceOf(ev *aep.Event) (at stream.Sequence, timed bool) {
+	if at = positionOf(ev); !aep.OnlyReports(ev.Session()) {
+		return at, false
+	}
+	at.Epoch = at.Seq // the relay's clock
+	if t, ok := ev.Time(); ok {
+		at.Epoch = max(t.UnixMicro(), 0)
+	}
+	return at, true
+}
+
+// worksOn reports whether a session that only reports has an event after its last
+// run. That belongs to a run whose span has not come yet. a.work is not nil.
+func (a *activity) worksOn() bool {
+	return a.work.timed && a.latest.Epoch-a.work.runEnded.Epoch > spanSlack.Microseconds()
+}
+
+// seeReport is see for a session that only reports, which has one range. Two nodes may
+// give two records the same position, so known, which goes by id, tells a resend
+// (R1242).
+func (m *summary) seeReport(at stream.Sequence, known bool) (seen bool) {
+	if len(m.seen) == 0 {
+		m.seen, known = []seenRange{{at, at}}, false // its id may have outlasted a summary
+	}
+	if raise(&m.seen[0].to, at); at.Less(m.seen[0].from) {
+		m.seen[0].from = at
+	}
+	if !known {
+		m.events++
+	}
+	return known
+}
+
+// lapsed reports whether a session only reports, and has been silent for too long.
+func (m *summary) lapsed(now int64) bool {
+	return now-m.millis >= reportsFor.Milliseconds() && aep.OnlyReports(m.name)
+}
+
+// heard implements R1102 and R1244.
+func (m *summary) heard(now int64) bool {
+	if aep.OnlyReports(m.name) { // its source may be that of many others
+		return !m.lapsed(now)
+	}
+	return m.emitter.heard(now)
+}
+
+// stateAt returns the state at a time, and since when the session has it.
+func (m *summary) stateAt(now int64) (state string, since int64) {
+	if state = m.state(); state == "active" && m.lapsed(now) {
+		return "idle", m.millis + reportsFor.Milliseconds()
+	}
+	return state, m.since
+}
+
+// contentAt returns all of a row's content but the claim.
+func (m *summary) contentAt(now int64) content {
+	c := m.content()
+	state, since := m.stateAt(now)
+	if c.agent, c.state, c.since, c.heard = m.agent, state, since/1000, m.heard(now); m.lapsed(now) {
+		c.run, c.tool = "", ""
+	}
+	return c
+}
+
+// beganBefore reports whether a session only reports, and has had an event below a
+// position. Its seq cannot show that (R1241). The condition of digest applies.
+func (t *summaries) beganBefore(name string, filter *aep.Filter, at stream.Sequence) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	m := t.byName[name]
+	return m != nil && aep.OnlyReports(name) && filter.MatchCommon(name, m.common) && m.seen[0].from.Less(at)
+}
