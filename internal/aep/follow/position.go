@@ -156,7 +156,7 @@ func (c *coverage) check(e *event, remembered bool) (passed, skips bool) {
 	if shown || len(c.exact) < 2*maxSessions {
 		c.exact[e.key] = exact || remembered
 	}
-	skips = !shown && !remembered && upTo.seq >= 0 && e.at.epoch == upTo.epoch && e.at.seq-1 > upTo.seq
+	skips = !shown && !remembered && upTo.seq >= 0 && e.at.epoch == upTo.epoch && e.at.seq-1 > upTo.seq && !aep.OnlyReports(e.session)
 	return !exact && e.at.compare(upTo) <= 0, skips
 }
 

@@ -267,3 +267,14 @@ func FuzzState(f *testing.F) {
 		}
 	})
 }
+
+// Covers R1241.
+func TestSkipIsNoGapInASessionThatOnlyReports(t *testing.T) {
+	for session, want := range map[string]bool{"s": true, "s.otel": false} {
+		k := key{session, "source"}
+		c := coverage{upTo: map[key]point{k: {0, 100}}, exact: map[key]bool{}}
+		if _, skips := c.check(&event{key: k, at: point{0, 200}}, false); skips != want {
+			t.Errorf("%s: skips is %t", session, skips)
+		}
+	}
+}

@@ -4,19 +4,23 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
 // Named returns the sessions that a name may mean: those with exactly this ID, or
 // else those whose ID starts with it or whose project it is. Ended sessions count
-// only if there are no others.
+// only if there are no others, and then the same holds for those that only report.
 func (l List) Named(name string) []Session {
 	if exact := l.where(func(s Session) bool { return s.Name == name }); exact != nil {
 		return exact
 	}
 	matches := List{Sessions: l.where(func(s Session) bool { return strings.HasPrefix(s.Name, name) || s.Project == name })}
 	if live := matches.where(func(s Session) bool { return !s.Ended() }); live != nil {
-		return live
+		matches.Sessions = live
+	}
+	if steered := matches.where(func(s Session) bool { return !aep.OnlyReports(s.Name) }); steered != nil {
+		return steered
 	}
 	return matches.Sessions
 }

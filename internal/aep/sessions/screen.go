@@ -46,7 +46,7 @@ const (
 // nil until there is a snapshot or an outage to show.
 func (v *View) Screen(o render.Options, height int, now time.Time) (lines []string) {
 	put := func(style render.Style, text string) { lines = append(lines, styled(o, style, text)) }
-	rows := v.Rows()
+	rows := withoutTwins(v.Rows())
 	switch {
 	case v.outage != "" && len(rows) > 0:
 		put(render.Alarm, "OUT OF DATE: "+v.outage)

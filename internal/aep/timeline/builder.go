@@ -4,6 +4,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client/render"
 )
 
@@ -22,11 +23,12 @@ type position struct{ epoch, seq int64 }
 
 // Builder collects the events of one session. One goroutine.
 type Builder struct {
-	session string
-	items   kept
-	seen    map[[2]string]struct{} // source and id
-	gaps    map[position]struct{}
-	bytes   int
+	session    string
+	items      kept
+	seen       map[[2]string]struct{} // source and id
+	gaps       map[position]struct{}
+	bytes      int
+	incomplete bool // the relay says that the earliest events are gone
 
 	repeated, leftOut int
 	maxEvents         int
@@ -85,6 +87,9 @@ func (b *Builder) Len() int { return len(b.items.placed) + len(b.items.floating)
 // Timeline builds the timeline of the events so far. The builder remains
 // usable.
 func (b *Builder) Timeline() *Timeline {
+	if aep.OnlyReports(b.session) {
+		return b.reportedTimeline()
+	}
 	w := newTreeBuilder(b)
 	for _, i := range ordered(b.items) {
 		w.insert(i)

@@ -24,6 +24,8 @@
 //     for each text kept but a question. Beyond that the earliest events are left out and
 //     counted.
 //   - TIMELINE-6: cost is n log n.
+//   - TIMELINE-7: a session that only reports (aep.OnlyReports) is sorted by time, and
+//     has a gap only if the relay has announced one.
 //
 // Thread rule: a Builder belongs to one goroutine; a Timeline is its caller's.
 package timeline

@@ -27,6 +27,7 @@ type item struct {
 	key      string // call id of a tool, session of a child, option of an answer
 	duration int64  // milliseconds; -1 if not reported
 	words    string // the rest of the payload
+	usage    *Usage // or nil
 
 	origin   render.Origin
 	question []render.Row // whole, unlike the other texts
@@ -39,7 +40,7 @@ func newItem(e render.Event) item {
 		id: keep(e.ID), source: keep(e.Source), typ: keep(e.Type), agent: keep(e.Agent),
 		run: keep(e.Run), step: keep(e.Step), subject: keep(e.Subject), cause: keep(e.Cause),
 		time: e.Time, severity: e.Severity, epoch: e.Epoch, seq: e.Seq, hasSeq: e.HasSeq,
-		duration: -1, origin: render.Origin{Project: keep(e.Project), Host: keep(e.Host), Person: keep(e.Person)},
+		duration: -1, usage: usageOf(e), origin: render.Origin{Project: keep(e.Project), Host: keep(e.Host), Person: keep(e.Person)},
 	}
 	if e.Type == render.QuestionType {
 		i.question, i.brief = e.Question()

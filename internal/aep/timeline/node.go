@@ -95,5 +95,6 @@ type Timeline struct {
 	// Totals counts spans, gaps and restarts by kind and status.
 	Totals   map[Kind]map[Status]int `json:"totals"`
 	Errors   int                     `json:"errors,omitempty"` // error.raised
+	Usage    Usage                   `json:"usage,omitzero"`
 	Children []*Node                 `json:"children"`
 }

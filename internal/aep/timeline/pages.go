@@ -18,6 +18,7 @@ const pageEvents = "10000"
 type page struct {
 	Events       []json.RawMessage
 	Cursor, Next string
+	Incomplete   bool     // R1241
 	OtherFleets  []string `json:"other_fleets"`
 }
 
@@ -42,6 +43,7 @@ func (b *Builder) fetchPages(ctx context.Context, r *client.Relay, fleet string,
 		for _, text := range p.Events {
 			b.Add(text)
 		}
+		b.incomplete = b.incomplete || p.Incomplete
 		if fleet == "" && others == nil {
 			others = p.OtherFleets
 		}

@@ -108,6 +108,9 @@ func (w *writer) foot(t *Timeline) {
 			words = append(words, text)
 		}
 	}
+	if t.Usage.Requests > 0 {
+		words = append(words, t.Usage.text())
+	}
 	if t.Errors > 0 {
 		words = append(words, units.Count(t.Errors, "error"))
 	}
@@ -160,7 +163,7 @@ func (w *writer) nodes(nodes []*Node, depth int) {
 		w.node(n, depth)
 		w.line(func(f *flow) {
 			w.indent(f, depth)
-			f.word(render.Dim, fmt.Sprintf("… %d more %s", alike-2, n.Name))
+			f.word(render.Dim, fmt.Sprintf("… %d more %s", alike-2, n.eventName()))
 		})
 		w.node(nodes[at+alike-1], depth)
 		at += alike
@@ -232,8 +235,16 @@ func eventLine(f *flow, n *Node) {
 	if n.Severity == "" {
 		style = render.Plain
 	}
-	f.word(style, n.Name)
+	f.word(style, n.eventName())
 	f.gist("", n.Detail)
+}
+
+// eventName is an event's type, or a shorter word for it.
+func (n *Node) eventName() string {
+	if n.Name == aep.TypeUsage {
+		return "usage"
+	}
+	return n.Name
 }
 
 // spanLine writes kind, name, status, duration, outcome and detail. It returns the

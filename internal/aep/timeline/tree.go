@@ -39,7 +39,7 @@ func newTreeBuilder(b *Builder) *treeBuilder {
 // insert puts one item into the tree.
 func (w *treeBuilder) insert(i *item) {
 	w.header(i)
-	if i.hasSeq {
+	if i.hasSeq && !aep.OnlyReports(w.t.Session) {
 		w.position(i)
 	}
 	switch i.typ {
@@ -84,6 +84,8 @@ func (w *treeBuilder) header(i *item) {
 	switch {
 	case i.typ == "session.ended":
 		w.t.Ended = true
+	case i.usage != nil: // it may follow the end (R58)
+		w.t.Usage.add(i.usage)
 	case i.hasSeq && !strings.HasPrefix(i.typ, "control."): // the answer to a command comes late
 		w.t.Ended = false
 	}

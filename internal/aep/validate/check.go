@@ -167,7 +167,7 @@ func (c *Checker) remember(e *aep.Event, line int64) {
 		return
 	}
 	c.events.put(e.Source(), e.ID(), here)
-	if seq, ok := e.Seq(); ok {
+	if seq, ok := e.Seq(); ok && !aep.OnlyReports(e.Session()) { // several nodes may number it (R1241)
 		c.order(e, seq, here)
 	}
 }

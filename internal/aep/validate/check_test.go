@@ -118,6 +118,7 @@ func TestWarnings(t *testing.T) {
 	f("R162 back", []string{event("x", "1", 0, 5), event("x", "2", 0, 3), event("x", "3", 0, 6)},
 		"2: warning: R162: seq 3 after seq 5 at line 1")
 	f("R162 equal", []string{event("x", "1", 0, 5), event("x", "2", 0, 5)}, "2: warning: R162: seq 5 again, as at line 1")
+	f("R1241", []string{event("x.otel", "1", 0, 5), event("x.otel", "2", 0, 5), event("x.otel", "3", 0, 3)})
 	f("R162 epoch", []string{event("x", "1", 2, 5), event("x", "2", 3, 0), event("x", "3", 2, 6)},
 		"3: warning: R162: epoch 2 after epoch 3 at line 2")
 	f("R160 two sources", []string{event("x", "1", 0, 5), strings.Replace(event("x", "1", 0, 5), `"source":"s"`, `"source":"t"`, 1)})

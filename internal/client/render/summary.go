@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
 )
 
 const (
@@ -28,6 +30,9 @@ func (e Event) Summary() string {
 	s := summary{Event: e}
 	if tell := summarizers[e.Type]; tell != nil {
 		tell(&s)
+	} else if e.Type == aep.TypeUsage {
+		s.text("gen_ai.request.model")
+		s.usage()
 	}
 	if len(s.words) == 0 {
 		s.generic()

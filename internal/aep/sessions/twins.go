@@ -1,0 +1,69 @@
+package sessions
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+)
+
+// withoutTwins leaves out each session that only reports if an adapter publishes the
+// same one. The adapter's latest session gets what the twin has used beyond all of
+// them (R1246). It keeps the order, and changes none of its arguments.
+func withoutTwins(all []*Session) (kept []*Session) {
+	type pair struct {
+		twin, latest *Session
+		part         int   // of latest
+		counted      Usage // by the adapter's sessions
+	}
+	pairs := map[key]*pair{}
+	for _, s := range all {
+		if aep.OnlyReports(s.Name) {
+			pairs[key{s.Fleet, strings.TrimSuffix(s.Name, aep.ReportedSuffix)}] = &pair{twin: s}
+		}
+	}
+	for _, s := range all {
+		p, part := pairs[key{s.Fleet, s.Name}], 1
+		if dot := strings.LastIndexByte(s.Name, '.'); p == nil && dot > 0 { // an ended session goes on as ID.2
+			p = pairs[key{s.Fleet, s.Name[:dot]}]
+			part, _ = strconv.Atoi(s.Name[dot+1:])
+		}
+		if p == nil || part < 1 || aep.OnlyReports(s.Name) {
+			continue
+		}
+		if p.counted = p.counted.plus(s.Usage); part > p.part {
+			p.latest, p.part = s, part
+		}
+	}
+	replaced := map[*Session]*Session{}
+	for _, p := range pairs {
+		if p.latest != nil {
+			both := *p.latest
+			both.Usage = both.Usage.plus(p.twin.Usage.beyond(p.counted))
+			replaced[p.latest], replaced[p.twin] = &both, nil
+		}
+	}
+	for _, s := range all {
+		if other, ok := replaced[s]; !ok {
+			kept = append(kept, s)
+		} else if other != nil {
+			kept = append(kept, other)
+		}
+	}
+	return kept
+}
+
+// plus adds no cost of another currency.
+func (u Usage) plus(v Usage) Usage {
+	u.InputTokens += v.InputTokens
+	u.OutputTokens += v.OutputTokens
+	if u.Currency == "" || u.Currency == v.Currency {
+		u.Cost, u.Currency = u.Cost+v.Cost, v.Currency
+	}
+	return u
+}
+
+// beyond returns by how much each number of u exceeds that of v.
+func (u Usage) beyond(v Usage) Usage {
+	return Usage{max(u.InputTokens-v.InputTokens, 0), max(u.OutputTokens-v.OutputTokens, 0), max(u.Cost-v.Cost, 0), u.Currency}
+}
