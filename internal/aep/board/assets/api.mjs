@@ -37,7 +37,7 @@ export async function refusal() {
 /**
  * Reads a page of a session's events, oldest first (R59, R841).
  * @param {Place} place @param {Record<string, string>} query
- * @returns {Promise<{events: AgentEvent[], next?: string}>}
+ * @returns {Promise<{events: AgentEvent[], next?: string, incomplete?: boolean}>}
  */
 export async function sessionEvents({ session, fleet }, query) {
 	const response = await get(`sessions/events?${new URLSearchParams({ session, ...(fleet && { fleet }), ...query })}`);

@@ -4,7 +4,8 @@
 import { addressOf } from "./address.mjs";
 import { byIndex, children, find, renderList, setText } from "./dom.mjs";
 import { paintNow, repaint } from "./paint.mjs";
-import { rows, stateOf } from "./rows.mjs";
+import { stateOf } from "./rows.mjs";
+import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
 import { keyOf, placeKey } from "./wire.mjs";
 import { age, capital, count, fleetName, joined, nameOf, number, ownerOf } from "./words.mjs";
@@ -64,7 +65,7 @@ function grouped(all) {
 const countIn = (all, state) => all.reduce((n, row) => n + Number(stateOf(row) === state), 0);
 
 export function showFleet() {
-	const all = [...rows.values()];
+	const all = [...listed().values()];
 	const terms = search.value.toLowerCase().split(/\s+/).filter(Boolean);
 	const found = all.filter((row) => (!onlyState || stateOf(row) === onlyState) && terms.every((term) => searchText(row).includes(term)));
 	const projects = grouped(all);

@@ -18,6 +18,7 @@ import { keyOf, placeKey } from "./wire.mjs";
  * @property {boolean} loading
  * @property {boolean} [stale] an event has come during the request
  * @property {boolean} [full] earlier events do not fit
+ * @property {boolean} [incomplete] earlier events are gone (R1241)
  * @property {string} error
  */
 
@@ -55,10 +56,10 @@ export async function load(page) {
 	Object.assign(h, { loading: true, stale: false, error: "" });
 	const before = new Set(h.events.keys());
 	try {
-		const { events, next } = await sessionEvents(h.place, { last: String(pageSize), ...(page && { page }) });
+		const { events, next, incomplete } = await sessionEvents(h.place, { last: String(pageSize), ...(page && { page }) });
 		const joinsUp = events.length > 0 && before.has(eventKey(events[0]));
 		if (!page && !joinsUp && next) for (const key of before) h.events.delete(key); // or a gap would go unnoticed
-		if (page || !joinsUp) Object.assign(h, { next, full: false });
+		if (page || !joinsUp) Object.assign(h, { next, incomplete, full: false });
 		add(h, events);
 	} catch (error) {
 		h.error = error instanceof Error ? error.message : String(error);

@@ -11,6 +11,7 @@ import { questions, syncQuestions } from "./questions.mjs";
 import { relay, rows } from "./rows.mjs";
 import { fateOf, showSession } from "./session.mjs";
 import { steadily } from "./steady.mjs";
+import { listed } from "./twins.mjs";
 import { number } from "./words.mjs";
 
 /** @type {Record<string, string[]>} the sections of each view */
@@ -74,7 +75,7 @@ function showStatus(view) {
 	setText(find("#status"), view === "sign-in" ? "" : words[connection]);
 	setText(find("#lost"), lostAt ? `${lostBecause || what} Reconnecting…` : "");
 	setText(find("#to-inbox b"), number(open));
-	setText(find("#to-fleet b"), number(rows.size));
+	setText(find("#to-fleet b"), number(listed().size));
 	find("#to-inbox").classList.toggle("waiting", open > 0);
 }
 

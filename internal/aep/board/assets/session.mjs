@@ -6,11 +6,13 @@ import { fold } from "./entries.mjs";
 import { showState } from "./fleet.mjs";
 import { clock, format } from "./format.mjs";
 import { inOrder, load } from "./history.mjs";
+import { foldReported } from "./reported.mjs";
 import { reveal } from "./reveal.mjs";
 import { relay, rows, stateOf } from "./rows.mjs";
 import { showSteering } from "./steer.mjs";
+import { listed } from "./twins.mjs";
 import { spending } from "./usage.mjs";
-import { keyOf, placeKey } from "./wire.mjs";
+import { keyOf, onlyReports, placeKey } from "./wire.mjs";
 import { age, nameOf } from "./words.mjs";
 
 /** @import {Entry} from "./entries.mjs" */
@@ -26,10 +28,10 @@ let entries = [];
 
 /** @param {History} past */
 export function showSession(past) {
-	const row = rows.get(placeKey(past.place));
+	const row = listed().get(placeKey(past.place)) ?? rows.get(placeKey(past.place));
 	if (drawn !== inOrder(past)) {
 		drawn = inOrder(past);
-		entries = fold(drawn);
+		entries = onlyReports(past.place.session) ? foldReported(drawn) : fold(drawn);
 		renderList(find("#entries"), "entry", entries.toReversed(), ({ event }) => keyOf(event.source, event.id), (item, entry) => showEntry(item, entry, past.place));
 	}
 	setText(find("#session-title"), row ? nameOf(row) : past.place.session);
@@ -55,10 +57,10 @@ export function fateOf(past, id) {
 }
 
 /** @param {History} past */
-function noteOf({ error, full, loading, events }) {
+function noteOf({ error, full, incomplete, loading, events }) {
 	if (error) return `The events could not be read: ${error}`;
 	if (full) return "For earlier events, run sluice timeline.";
-	if (events.size) return "";
+	if (events.size) return incomplete ? "The relay no longer holds the earlier events." : "";
 	return loading ? "Loading…" : "The relay holds no events of this session.";
 }
 
@@ -73,14 +75,14 @@ function showFacts(place, row) {
 	const { cost, tokens } = spending(row ? [row] : []);
 	const facts = Object.entries({
 		Project: row?.project, Fleet: relay.readsAllFleets && place.fleet, Person: row?.person, Host: row?.host, Agent: row?.agent, Tool: row?.tool,
-		Cost: cost, Tokens: tokens, Parent: row?.parent, Session: row?.label && row.session,
+		Cost: cost, Tokens: tokens, Parent: row?.parent, Session: row?.label && row.session, Telemetry: row?.twin,
 		Contact: row && row.state !== "ended" && (row.heard ? !row.connected && "takes no commands" : "not heard from"),
 	}).filter(([, value]) => value);
 	renderList(find("#facts"), "fact", facts, byIndex, (element, [name, value]) => {
 		element.classList.toggle("long", String(value).length > longFact);
 		setText(find("dt", element), name);
 		setText(find("a", element), String(value));
-		linkTo(find("a", element), place, name === "Parent" ? row?.parent : undefined);
+		linkTo(find("a", element), place, name === "Parent" || name === "Telemetry" ? String(value) : undefined);
 	});
 }
 

@@ -3,10 +3,10 @@
 
 import { money, short } from "./words.mjs";
 
-/** @import {Row} from "./wire.mjs" */
+/** @import {Usage} from "./wire.mjs" */
 /** @typedef {{tokens: string, cost: string, weight: number}} Spending Weight is for sorting and bars only. */
 
-/** @param {Iterable<Row>} rows @returns {Spending} */
+/** @param {Iterable<{usage?: Usage}>} rows @returns {Spending} */
 export function spending(rows) {
 	/** @type {Map<string, number>} */
 	const costs = new Map();

@@ -40,6 +40,7 @@
  * @property {string} [parent]
  * @property {string[]} [commands]
  * @property {Usage} [usage]
+ * @property {string} [twin] set by the page: the same session, as OpenTelemetry reports it
  * @property {number} [open_questions]
  * @property {(AgentEvent | null)[]} [questions]
  */
@@ -55,6 +56,11 @@ export const list = (value) => (Array.isArray(value) ? value : []);
 
 /** @param {unknown} value */
 export const record = (value) => /** @type {Record<string, unknown>} */ (value && typeof value === "object" ? value : {});
+
+export const reportedSuffix = ".otel";
+
+/** Reports whether a session comes from OpenTelemetry (R1240). @param {string} session */
+export const onlyReports = (session) => session.endsWith(reportedSuffix) && session !== reportedSuffix;
 
 /** Joins names into a key for a Map. @param {(string | undefined)[]} names */
 export const keyOf = (...names) => JSON.stringify(names.map((name) => name ?? ""));

@@ -73,6 +73,7 @@ func TestBoard(t *testing.T) {
 	run("textStaysText", access)
 	run("sessionIsSteered", access)
 	run("timelineGoesBack", access, "SLUICE_HISTORY=64MiB", "AEP_BUFFER=20")
+	run("sessionsThatOnlyReport", access)
 	run("twoHundredAgents", access)
 	run("fleetsAreApart", access, plain)
 	run("signingIn", access)

@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import * as access from "./access.mjs";
 import * as fleet from "./fleet.mjs";
 import * as inbox from "./inbox.mjs";
+import * as reported from "./reported.mjs";
 import { scenario, tell } from "./setup.mjs";
 import { closeTabs, describeTabs, problems } from "./tab.mjs";
 
 /** @type {Record<string, () => Promise<void>>} */
-const scenarios = { ...access, ...fleet, ...inbox };
+const scenarios = { ...access, ...fleet, ...inbox, ...reported };
 // Each wait has its own limit, so a busy machine may take its time.
 setInterval(tell, 10_000, "busy");
 try {

@@ -1,0 +1,41 @@
+// A tool can report through an adapter and through OpenTelemetry at once. The
+// page shows its two sessions as one, and counts their usage once (R1246).
+
+import { rows } from "./rows.mjs";
+import { onlyReports, placeKey, reportedSuffix } from "./wire.mjs";
+
+/** @import {Row, Usage} from "./wire.mjs" */
+
+/** Returns a row's twin, and which part of it the row is: an ended session goes on as ID.2. @param {Row} row @returns {[Row | undefined, number]} */
+function twinOf({ session, fleet }) {
+	const find = (/** @type {string} */ id) => rows.get(placeKey({ session: id + reportedSuffix, fleet }));
+	const exact = find(session);
+	const resumed = exact ? null : /^(.+)\.([1-9]\d*)$/.exec(session);
+	return resumed ? [find(resumed[1]), Number(resumed[2])] : [exact, 1];
+}
+
+/** Returns the latest part's usage, with what the twin has used beyond all parts. @param {Row} latest @param {Row[]} parts @param {Row} twin @returns {Usage} */
+function usageOf({ usage: own = {} }, parts, { usage: reported = {} }) {
+	/** @param {"input_tokens" | "output_tokens" | "cost"} name */
+	const sum = (name) => (own[name] ?? 0) + Math.max(parts.reduce((rest, { usage }) => rest - (usage?.[name] ?? 0), reported[name] ?? 0), 0);
+	const currency = own.currency ?? reported.currency;
+	return { input_tokens: sum("input_tokens"), output_tokens: sum("output_tokens"), cost: currency === reported.currency ? sum("cost") : own.cost, currency };
+}
+
+/** Returns the rows to show, by placeKey. @returns {Map<string, Row>} */
+export function listed() {
+	if (![...rows.values()].some((row) => onlyReports(row.session))) return rows;
+	/** @type {Map<Row, {row: Row, part: number}[]>} */
+	const byTwin = new Map();
+	for (const row of rows.values()) {
+		const [twin, part] = twinOf(row);
+		if (twin && !onlyReports(row.session) && !byTwin.get(twin)?.push({ row, part })) byTwin.set(twin, [{ row, part }]);
+	}
+	const shown = new Map(rows);
+	for (const [twin, found] of byTwin) {
+		const parts = found.sort((a, b) => b.part - a.part).map(({ row }) => row);
+		shown.delete(placeKey(twin));
+		shown.set(placeKey(parts[0]), { ...parts[0], usage: usageOf(parts[0], parts, twin), twin: twin.session });
+	}
+	return shown;
+}
