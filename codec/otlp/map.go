@@ -67,8 +67,9 @@ type mapper struct {
 	origin *origin // of the current records
 	kept   int     // records that count against maxRecords
 
-	spans []*span         // of interest, in the export's order
-	links map[spanID]link // of all spans
+	spans    []*span             // of interest, in the export's order
+	links    map[spanID]link     // of all spans
+	sessions map[[16]byte]string // the first that a span of each trace names
 }
 
 // count records the outcome of one record.
@@ -97,9 +98,9 @@ func (m *mapper) keep() error {
 // add appends an event, with the severity of its type.
 func (m *mapper) add(e Event) {
 	switch e.Type {
-	case toolFailed, runFailed:
+	case runFailed:
 		e.Severity = aep.SeverityError
-	case toolDenied:
+	case toolFailed, toolDenied:
 		e.Severity = aep.SeverityWarning
 	default:
 		e.Severity = aep.SeverityInfo

@@ -23,10 +23,13 @@ type link struct {
 
 func (m *mapper) link(id spanID, l link) {
 	if m.links == nil {
-		m.links = map[spanID]link{}
+		m.links, m.sessions = map[spanID]link{}, map[[16]byte]string{}
 	}
 	if l.span != nil || len(m.links) < maxSpans && m.links[id].span == nil {
 		m.links[id] = l
+		if l.session != "" && m.sessions[id.trace] == "" {
+			m.sessions[id.trace] = l.session
+		}
 	}
 }
 
@@ -62,7 +65,7 @@ func (m *mapper) relate() {
 	}
 	for i, s := range m.spans {
 		up, f := ancestries[i], first[s.id.trace]
-		s.session = cmp.Or(s.session, up.session, s.origin.session, s.id.traceText())
+		s.session = cmp.Or(s.session, up.session, m.sessions[s.id.trace], s.origin.session, s.id.traceText())
 		switch {
 		case s.op == opAgent:
 			s.run = runOf(s)
