@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v3"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/aep/publish"
 	"github.com/sluice-relay/sluice/internal/aep/sessions"
 	"github.com/sluice-relay/sluice/internal/client"
@@ -57,7 +58,7 @@ func (a *app) sendByName(ctx context.Context, cmd *cli.Command, relay *client.Re
 
 // addressed returns o as a command to a listed session.
 func addressed(o publish.Order, s sessions.Session) publish.Order {
-	if o.Session = s.Name; !s.Ended() {
+	if o.Session = s.Name; !s.Ended() && !aep.OnlyReports(s.Name) {
 		o.Reconnect = reconnectGrace
 	}
 	return o
