@@ -19,8 +19,16 @@ func (b *Builder) reportedTimeline() *Timeline {
 	slices.SortStableFunc(items, func(a, b *item) int {
 		return cmp.Or(a.time.Compare(b.time), cmp.Compare(nesting[a.typ], nesting[b.typ]))
 	})
+	runs := map[string]bool{}
 	for _, i := range items {
-		w.insert(i)
+		runs[i.run] = runs[i.run] || strings.HasPrefix(i.typ, "run.")
+	}
+	for _, i := range items {
+		shown := *i
+		if !runs[i.run] { // its trace may never have an agent's span
+			shown.run = ""
+		}
+		w.insert(&shown)
 	}
 	inferStarts(w.root)
 	if b.incomplete || len(b.gaps) > 0 {
@@ -37,7 +45,7 @@ var nesting = map[string]int{
 }
 
 // inferStarts completes the spans below a node that have no start event, which is
-// usual: a log record reports only a call's end, and a run's span comes last.
+// usual: a log record reports only a call's end.
 func inferStarts(parent *Node) {
 	for _, n := range parent.Children {
 		inferStarts(n)
@@ -46,8 +54,6 @@ func inferStarts(parent *Node) {
 		}
 		if n.StartMissing = false; n.DurationMillis != nil && !n.End.IsZero() {
 			n.Start = n.End.Add(-time.Duration(*n.DurationMillis) * time.Millisecond)
-		} else if len(n.Children) > 0 && n.Children[0].Start.Before(n.Start) {
-			n.Start = n.Children[0].Start
 		}
 	}
 	slices.SortStableFunc(parent.Children, func(a, b *Node) int { return a.Start.Compare(b.Start) })

@@ -41,9 +41,8 @@ func TestReportedSessionGoesByTime(t *testing.T) {
 10:00:03.000   tool Read finished 1s
 10:00:07.000   usage m tokens=100/7 cost=0.1USD
 10:00:08.000   usage m tokens=100/7 cost=0.1USD
-10:00:09.000 run next still open
-10:00:09.000   tool Grep finished 1s
-2 runs (1 finished, 1 still open), 3 tool calls (3 finished), 3 model requests (tokens=300/21 cost=0.3USD)
+10:00:09.000 tool Grep finished 1s
+1 run (1 finished), 3 tool calls (3 finished), 3 model requests (tokens=300/21 cost=0.3USD)
 `
 	if got := timelineOf(t, []byte(strings.Join(events, "\n")), "s.otel").AppendText(nil, TextOptions{}); string(got) != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
