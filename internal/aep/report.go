@@ -68,9 +68,9 @@ func Metrics(m *report.Metrics, c aepserver.Counters, u Usage) {
 	m.Counter("sluice_ingested_events_total", "Events accepted.", c.EventsIn)
 	m.Counter("sluice_refused_events_total", "Events refused as invalid or unauthorised, or for exceeding AEP_MAX_BATCH. A refused batch counts once.", c.EventsRefused)
 	const records = "OpenTelemetry records "
-	m.Counter("sluice_otlp_mapped_records_total", records+"stored as events, counted in events.", c.Exported.Mapped)
+	m.Counter("sluice_otlp_mapped_records_total", records+"stored as events.", c.Exported.Mapped)
 	m.Counter("sluice_otlp_dropped_records_total", records+"that say nothing about an agent's session. Most spans are.", c.Exported.Dropped)
-	m.Counter("sluice_otlp_duplicate_records_total", records+"left out because an earlier export had them, counted in events.", c.Exported.Duplicate)
+	m.Counter("sluice_otlp_duplicate_records_total", records+"left out because an earlier export had them.", c.Exported.Duplicate)
 	m.Counter("sluice_otlp_rejected_records_total", records+"that are malformed or outside the token's filter.", c.Exported.Rejected)
 	m.Gauge("sluice_sessions", "Sessions kept for replay in all fleets.", u.Sessions)
 	m.Gauge("sluice_sessions_limit", "Maximum sessions kept for replay: the sum of AEP_MAX_SESSIONS over the fleets in use.", u.SessionLimit)

@@ -114,9 +114,9 @@ func (*Module) Routes() []surface.Route {
 func (m *Module) Declare(s *settings.Set) {
 	s.ListAfter(settings.EnvMaxSessions)
 	s.Add("AEP_MAX_BODY", "16MiB", settings.Bytes(&m.MaxBodyBytes, 1),
-		"maximum size of a POST /events body")
+		"maximum size of a POST /events body or an OpenTelemetry export")
 	s.Add("AEP_MAX_BATCH", "10000", settings.Int(&m.MaxBatchEvents, 1, math.MaxInt),
-		"maximum events in an NDJSON body")
+		"maximum events in an NDJSON body, or mapped records in an OpenTelemetry export")
 	m.MaxFrom, _ = strconv.Atoi(s.Value(settings.EnvMaxSessions)) // always a number
 	s.Optional("AEP_MAX_FROM", "same as AEP_MAX_SESSIONS", settings.Int(&m.MaxFrom, 0, math.MaxInt),
 		"maximum resume positions in one subscription")

@@ -36,6 +36,14 @@
 // A socket waits in one way, whatever for: wait holds its input for a reason, and
 // wake resumes it (wait.go).
 //
+// # OpenTelemetry
+//
+// An export (otlp.go) is read on its loop. A goroutine of its own then maps it, drops
+// the records whose ids are held (otlpids.go), and numbers and admits the rest, which
+// the loop submits (otlpstore.go). That goroutine computes only in one of a few slots,
+// and numbers only in its sessions' turn, which lasts until the events are stored
+// (otlpqueue.go).
+//
 // # Cursors
 //
 // A subscription with a cursor (cursor.go) has a cursorReader (reader.go), which reads

@@ -62,8 +62,11 @@ func (f *fleet) holdsReported(session, source, id string) bool {
 }
 
 // numberedTwice reports whether ev is a record that is held under another seq, because
-// two nodes took it at once (R1229).
+// two nodes took it at once (R1229). A repeat with the same seq is any emitter's right.
 func (f *fleet) numberedTwice(ev *aep.Event) bool {
-	return aep.OnlyReports(ev.Session()) && f.holdsReported(ev.Session(), ev.Source(), ev.ID()) &&
-		f.buffers.Entry(ev.Session(), positionOf(ev)) == nil
+	if !aep.OnlyReports(ev.Session()) || !f.holdsReported(ev.Session(), ev.Source(), ev.ID()) {
+		return false
+	}
+	held := f.buffers.Entry(ev.Session(), positionOf(ev))
+	return held == nil || eventOf(held).ID() != ev.ID()
 }

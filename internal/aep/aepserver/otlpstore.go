@@ -55,18 +55,18 @@ func (e *export) decode() ([]otlp.Event, *exportRefusal) {
 	switch most := e.s.cfg.MaxBatchEvents; {
 	case err != nil:
 		return nil, &exportRefusal{status: 400, reason: err.Error()}
-	case len(result.Events) > most:
-		return nil, &exportRefusal{status: 413, reason: fmt.Sprintf("the export has more than %d events (AEP_MAX_BATCH); send smaller batches", most)}
+	case result.Mapped > most:
+		return nil, &exportRefusal{status: 413, reason: fmt.Sprintf("the export has more than %d records about agents (AEP_MAX_BATCH); send smaller batches", most)}
 	case !e.hold(int64(len(result.Events)) * exportEventBytes):
 		return nil, exportsFull()
 	}
-	e.counts = ExportCounts{Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
+	e.counts = ExportCounts{Mapped: int64(result.Mapped), Dropped: int64(result.Dropped), Rejected: int64(result.Rejected)}
 	e.reason = result.Message
 	return result.Events, nil
 }
 
 // number leaves out the events whose ids are held or that the grant does not allow, and
-// gives the others their seq (R1225, R1228). It needs the sessions' turn.
+// gives the others their seq (R1225, R1226). It needs the sessions' turn.
 func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 	var (
 		scanner   aep.Scanner
@@ -75,31 +75,31 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 		forbidden *exportRefusal
 		now       = e.w.Loop().Now().UnixMicro()
 		highest   = map[string]int64{}
-		seen      = map[uint64]bool{}
+		numbered  = map[uint64]bool{}
+		rejected  = map[uint64]bool{} // has all records that are not duplicates
 	)
 	for i := range mapped {
 		m := &mapped[i]
 		name := m.Session + aep.ReportedSuffix
-		key := reportedKey(name, m.ID)
-		if seen[key] || e.fleet.holdsReported(name, m.Source, m.ID) {
-			e.counts.Duplicate++
+		key, record := reportedKey(name, m.ID), reportedKey(name, cmp.Or(m.Cause, m.ID)) // a span's start is the cause of its end
+		if numbered[key] || e.fleet.holdsReported(name, m.Source, m.ID) {
 			continue
 		}
 		if _, ok := highest[name]; !ok {
 			highest[name] = e.fleet.highestSeq(name)
 		}
-		seq := max(now, highest[name]+1)
+		seq, reason := max(now, highest[name]+1), ""
 		text = m.AppendJSON(text[:0], name, seq)
-		ev, err := parseRecord(&scanner, &history.Record{Text: text})
-		if err != nil {
-			e.reject("a record makes no valid event: " + err.Error())
-		} else if reason := e.s.rightsRefusal(e.grant, e.fleet, ev); reason != "" {
-			e.reject(reason)
+		if ev, err := parseRecord(&scanner, &history.Record{Text: text}); err != nil {
+			reason = "a record makes no valid event: " + err.Error()
+		} else if reason = e.s.rightsRefusal(e.grant, e.fleet, ev); reason != "" {
 			forbidden = &exportRefusal{status: 403, reason: reason, from: senderOfEvent(ev)}
 		} else {
-			events, seen[key], highest[name] = append(events, ev), true, seq
+			events, numbered[key], highest[name] = append(events, ev), true, seq
 		}
+		rejected[record], e.reason = rejected[record] || reason != "", cmp.Or(e.reason, reason)
 	}
+	e.counts.recount(rejected)
 	if forbidden == nil {
 		return events, nil
 	}
@@ -110,9 +110,17 @@ func (e *export) number(mapped []otlp.Event) ([]*aep.Event, *exportRefusal) {
 	return events, nil
 }
 
-func (e *export) reject(reason string) {
-	e.counts.Rejected++
-	e.reason = cmp.Or(e.reason, reason)
+// recount divides the mapped records: those with an entry are rejected or stay mapped, and
+// the others are duplicates.
+func (c *ExportCounts) recount(rejected map[uint64]bool) {
+	c.Duplicate, c.Mapped = c.Mapped-int64(len(rejected)), 0
+	for _, is := range rejected {
+		if is {
+			c.Rejected++
+		} else {
+			c.Mapped++
+		}
+	}
 }
 
 // highestSeq returns the seq of a session's highest position, or 0.
@@ -153,7 +161,6 @@ func (e *export) submit(events []*aep.Event, r *exportRefusal) {
 	case e.s.shut.Load():
 		e.finish(unavailableExport("shutting down"))
 	default:
-		e.counts.Mapped = int64(len(events))
 		e.grant.Count(auth.Published, len(events))
 		// As a socket's events, these do not time out: the turn must last until the
 		// outcome is known.
