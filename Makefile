@@ -327,7 +327,7 @@ bench-fleet: build peers
 	bin/sluicebench fleet --peers '$(PEERS)' --out '$(BENCH_OUT)' --rounds $(ROUNDS) $(CONSUMERS:%=--consumers %)
 
 # These need no flags of their own.
-SMALL_BENCHES := $(addprefix bench-,serial board cursors loops compress tokens admin)
+SMALL_BENCHES := $(addprefix bench-,serial board otlp cursors loops compress tokens admin)
 
 # One at a time, since each needs the whole machine. A failure stops no other.
 .PHONY: bench-all
@@ -345,6 +345,7 @@ $(SMALL_BENCHES): bench-%: build
 
 bench-serial: ## measure the CPU of an event in steps that only one core can do (2 minutes)
 bench-board: ## measure viewers of the session list (2 minutes)
+bench-otlp: ## measure the intake of OpenTelemetry (40 seconds)
 
 .PHONY: bench-history
 bench-history: build $(NATS)
@@ -404,6 +405,7 @@ bench-quick: build rivals ## check that the benchmark suite runs; ignore its fig
 	bin/sluicebench node --consumers 200 --out '$(BENCH_OUT)/quick'
 	bin/sluicebench serial --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench board --quick --out '$(BENCH_OUT)/quick'
+	bin/sluicebench otlp --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench sync --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench firehose --quick --out '$(BENCH_OUT)/quick'
 	bin/sluicebench aepws --quick --out '$(BENCH_OUT)/quick'
