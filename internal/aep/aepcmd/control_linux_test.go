@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"github.com/sluice-relay/sluice/internal/client/cmdline"
+	"github.com/sluice-relay/sluice/internal/test/cmdtest"
 )
 
 func TestControlAsksOnATerminal(t *testing.T) {
 	s := newSteering(t)
 	f := func(typed, line string, code int, stderr string) {
 		t.Helper()
-		s.stdin = terminalWith(t, typed+"\n")
+		s.stdin = cmdtest.TerminalWith(t, typed+"\n")
 		s.run("control "+line, code, "", stderr)
 	}
 	s.emit("cd1", "attention.requested", pushQuestion)

@@ -57,7 +57,7 @@ func TestWatchFollowsARelayAcrossARestart(t *testing.T) {
 		t.Cleanup(func() { _ = in.Close() })
 		return startWatch(t, p.Addr, in, out, args...)
 	}
-	display, tty := newTerminal(t)
+	display, tty := cmdtest.Terminal(t)
 	size := [4]uint16{5, 60} // lines and columns
 	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, tty.Fd(), syscall.TIOCSWINSZ, uintptr(unsafe.Pointer(&size))); errno != 0 {
 		t.Fatal(errno)
