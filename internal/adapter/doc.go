@@ -4,6 +4,8 @@
 //
 // A hook passes through package hooks (payload to events), package redact
 // (capture level and secrets) and package outbox (local log and relay socket).
+// A tool's OpenTelemetry export passes through package otlp, and only its usage
+// and its failed requests go on to package hooks.
 //
 // # Concurrency
 //
@@ -24,5 +26,6 @@
 // and also permits status and stop. [Find] trusts the recorded address only
 // while the directory is locked, so the hook command does not talk to a program
 // that took the port of a dead adapter. A tool that posts its hooks itself cannot
-// make that check.
+// make that check, nor can one that exports telemetry. The telemetry key permits
+// only exports.
 package adapter

@@ -15,6 +15,9 @@ import (
 
 const maxReasonBytes = 256
 
+// RefusedExports is the Tool of a Refusal that counts exports of telemetry.
+const RefusedExports = "telemetry"
+
 // Refusal counts the hooks of one tool that got one HTTP status.
 type Refusal struct {
 	Tool   string    `json:"tool"` // "unknown" if the adapter has no such tool
@@ -31,20 +34,25 @@ type refusals struct {
 	list []Refusal
 }
 
-// watch counts the hooks that next refuses, and logs the first of each kind.
+// watch counts the hooks and exports that next refuses, and logs the first of each
+// kind.
 func (f *refusals) watch(next http.Handler, log *slog.Logger) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tool, isHook := strings.CutPrefix(r.URL.Path, "/hooks/")
 		response := &watchedResponse{ResponseWriter: w}
 		next.ServeHTTP(response, r)
-		if !isHook || response.status < http.StatusBadRequest {
+		isExport := strings.HasPrefix(r.URL.Path, "/v1/")
+		if !isHook && !isExport || response.status < http.StatusBadRequest {
 			return
 		}
-		if hooks.Lookup(tool) == nil {
+		what := "hook"
+		if isExport {
+			what, tool = "export", RefusedExports
+		} else if hooks.Lookup(tool) == nil {
 			tool = "unknown"
 		}
 		if f.add(tool, response.status, response.reason) == 1 {
-			log.Warn(`hook refused; "sluice adapter status" counts further ones`, "tool", tool, "reason", response.reason)
+			log.Warn(what+` refused; "sluice adapter status" counts further ones`, "tool", tool, "reason", response.reason)
 		}
 	})
 }

@@ -69,14 +69,19 @@ func (r *rig) withRelay(token string, settings ...string) *rig {
 	return r
 }
 
-// start runs the adapter and opens the session.
-func (r *rig) start() *rig {
+// run runs the adapter.
+func (r *rig) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- Run(ctx, r.cfg) }()
 	r.stop = sync.OnceFunc(func() { cancel(); must(r, <-ended) })
 	r.Cleanup(r.stop)
 	poll.Until(r, "the adapter", func() bool { r.Instance, _ = Find(r.cfg.Dir); return r.PID != 0 })
+}
+
+// start runs the adapter and opens the session.
+func (r *rig) start() *rig {
+	r.run()
 	r.hook("SessionStart", "")
 	poll.Until(r, "the connection", func() bool { return r.operator == nil || r.status().Tools[0].Connected })
 	return r

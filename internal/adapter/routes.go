@@ -25,6 +25,7 @@ const maxSpareBytes = 8 << 20
 func (s *server) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("POST /hooks/{tool}", s.admit(s.serveHook, s.self.Key, s.cfg.HookKey))
+	mux.Handle("POST /v1/{signal}", s.admit(s.serveExport, s.cfg.TelemetryKey()))
 	mux.Handle("GET /status", s.admit(func(w http.ResponseWriter, r *http.Request) {
 		_ = json.NewEncoder(w).Encode(s.status(r.Context()))
 	}, s.self.Key))

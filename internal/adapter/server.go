@@ -56,6 +56,7 @@ type server struct {
 	redactor *redact.Redactor
 	guard    *auth.Guard
 	stop     context.CancelFunc
+	exports  chan struct{} // has an element for each open export
 
 	refused refusals // has its own lock
 
@@ -107,11 +108,14 @@ func newServer(cfg Config, stop context.CancelFunc) (*server, error) {
 	relay.Trust(roots)
 	relay = relay.WithTokenFile(cfg.TokenFile)
 	guard, err := auth.NewGuard(nil, false, true)
-	return &server{cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop, workers: map[string]*worker{}}, err
+	return &server{
+		cfg: cfg, relay: relay, redactor: newRedactor(cfg), guard: guard, stop: stop,
+		exports: make(chan struct{}, maxOpenExports), workers: map[string]*worker{},
+	}, err
 }
 
 func newRedactor(cfg Config) *redact.Redactor {
-	secrets := []string{cfg.Token, cfg.HookKey}
+	secrets := []string{cfg.Token, cfg.HookKey, cfg.TelemetryKey()}
 	for name := range strings.FieldsSeq(strings.ReplaceAll(cfg.SecretVariables, ",", " ")) {
 		value := cfg.Getenv(name)
 		if value == "" {
@@ -136,7 +140,7 @@ func listen(cfg Config) (net.Listener, error) {
 }
 
 func portTaken(address string) string {
-	return "another program had " + address + " when the adapter started, and HTTP hooks go there: install again with another --listen"
+	return "another program had " + address + " when the adapter started, and HTTP hooks and telemetry go there: install again with another --listen"
 }
 
 func (s *server) serve(ctx context.Context, listener net.Listener) error {

@@ -20,6 +20,7 @@ type Status struct {
 	AttentionCapture string       `json:"attention_capture"`
 	QuestionTimeout  Duration     `json:"question_timeout"`
 	Presence         Presence     `json:"presence,omitempty"`
+	TakesExports     bool         `json:"takes_exports"` // false in earlier releases
 	Tools            []ToolStatus `json:"tools"`
 	Refused          []Refusal    `json:"refused,omitempty"`
 	Warnings         []string     `json:"warnings,omitempty"`
@@ -34,6 +35,8 @@ type ToolStatus struct {
 	Questions   int64  `json:"questions"`    // hooks that wait for an answer
 	QueuedBytes int64  `json:"queued_bytes"` // of hooks that are not yet events
 	outbox.Status
+
+	Usage hooks.UsageCounts `json:"usage"`
 }
 
 // ReadStatus returns the status of the adapter in dir, or ErrNotRunning.
@@ -53,7 +56,7 @@ func (s *server) status(ctx context.Context) Status {
 	status := Status{
 		Running: true, PID: s.self.PID, Address: s.self.Address, Relay: s.relay.String(),
 		Capture: s.cfg.Capture, AttentionCapture: s.cfg.AttentionCapture, QuestionTimeout: s.cfg.QuestionTimeout,
-		Presence: s.presence(), Tools: []ToolStatus{}, Refused: s.refused.all(), Warnings: s.warnings(ctx),
+		Presence: s.presence(), TakesExports: true, Tools: []ToolStatus{}, Refused: s.refused.all(), Warnings: s.warnings(ctx),
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -61,7 +64,7 @@ func (s *server) status(ctx context.Context) Status {
 		if w := s.workers[tool.Name]; w != nil {
 			status.Tools = append(status.Tools, ToolStatus{
 				Name: tool.Name, Hooks: w.hookCount.Load(), Ignored: w.ignoredCount.Load(),
-				Questions: w.heldCount.Load(), QueuedBytes: w.queuedBytes.Load(), Status: w.box.Status(),
+				Questions: w.heldCount.Load(), QueuedBytes: w.queuedBytes.Load(), Status: w.box.Status(), Usage: *w.usage.Load(),
 			})
 		}
 	}

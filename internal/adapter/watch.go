@@ -15,6 +15,7 @@ const watchesPerProcessCheck = 4
 func (w *worker) watch() {
 	w.watchStatus()
 	w.endWaits()
+	w.apply(w.mapper.FailStalledRuns(time.Now()))
 	if w.watchCount++; w.watchCount%watchesPerProcessCheck == 0 {
 		w.watchProcesses()
 	}

@@ -48,6 +48,7 @@ type worker struct {
 
 	// atomic
 	queuedBytes, hookCount, ignoredCount, heldCount atomic.Int64
+	usage                                           atomic.Pointer[hooks.UsageCounts] // see noteUsage
 }
 
 func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
@@ -65,6 +66,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 	if err != nil {
 		return nil, err
 	}
+	w.noteUsage()
 	go w.run()
 	return w, nil
 }
@@ -72,6 +74,7 @@ func startWorker(s *server, tool *hooks.Tool) (w *worker, err error) {
 func (w *worker) run() {
 	defer close(w.done)
 	w.restore()
+	w.restoreUsage()
 	w.noteSteered()
 	for job, tick := w.watch, time.Tick(watchInterval); job != nil; job = w.next(tick) {
 		job()
@@ -164,6 +167,7 @@ func (w *worker) mapHook(origin hooks.Origin, payload []byte, received time.Time
 		h.question, h.dialog, h.since, w.held[result.Question] = result.Question, result.Dialog, received, h
 	}
 	w.applyAt(result, received)
+	w.noteUsage()
 	w.server.recycle(payload)
 }
 
@@ -194,7 +198,7 @@ func (w *worker) applyAt(result hooks.Result, at time.Time) {
 func (w *worker) publish(d hooks.Draft, at time.Time) []byte {
 	event := outbox.Event{
 		ID: d.ID, Type: d.Type, Session: d.Session, Run: d.Run, Cause: d.Cause, Subject: d.Subject,
-		Severity: d.Severity, Capture: w.server.cfg.Capture, Time: at, Extra: w.server.cfg.attributes(d.Owner),
+		Severity: d.Severity, Capture: w.server.cfg.Capture, Time: cmp.Or(d.Time, at), Extra: w.server.cfg.attributes(d.Owner),
 	}
 	if strings.HasPrefix(d.Type, "attention.") {
 		event.Capture = w.server.cfg.AttentionCapture

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/urfave/cli/v3"
@@ -28,11 +29,14 @@ func (a *app) adapterInstallCommand() *cli.Command {
 
 Shows the change and asks before making it. It also saves the relay's URL and token and the other settings below, which all tools and projects share. Run it again to change a setting, or after moving or upgrading the program. The token needs only the right "publish".
 
-   sluice adapter install claude-code --token-file adapter.token
+   sluice adapter install claude-code --token-file adapter.token --telemetry
    sluice adapter install codex --project . --dry-run
 
 Claude Code's hooks go into settings.json in ~/.claude or CLAUDE_CONFIG_DIR, or into a project's .claude/settings.local.json. Codex's go into hooks.json in ~/.codex, CODEX_HOME or a project's .codex, and run only after you trust them with /hooks.`,
-		Flags:  append(installFlags(), adapterFlags()...),
+		Flags: slices.Concat(installFlags(), []cli.Flag{&cli.BoolFlag{
+			Name: flagTelemetry, DefaultText: "asks on a terminal, unless --yes",
+			Usage: "show tokens and cost: send Claude Code's or Codex's telemetry to the adapter, unless it goes elsewhere; =false undoes that",
+		}}, adapterFlags()),
 		Action: a.runAdapterInstall,
 	}
 }
@@ -42,7 +46,7 @@ func (a *app) adapterUninstallCommand() *cli.Command {
 		Name:      "uninstall",
 		Usage:     "remove the adapter's hooks from a tool's settings",
 		ArgsUsage: "TOOL",
-		Description: `Shows the change and asks before making it. Only the adapter's own entries are removed. If nothing else has changed the file since "install", it is restored byte for byte.
+		Description: `Shows the change and asks before making it. Only the adapter's own entries are removed, and its telemetry settings with the tool's last hooks. If nothing else has changed the file since "install", it is restored byte for byte.
 
    sluice adapter uninstall claude-code
    sluice adapter uninstall codex --project .`,
@@ -78,15 +82,19 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprint(a.Stdout, change.Diff())
+	telemetry, err := a.planTelemetry(cmd, target, change, dir, s)
+	if err != nil {
+		return err
+	}
+	fmt.Fprint(a.Stdout, change.Diff(), telemetry.diff())
 	a.printAdapterSettings(dir, cmd.String("project"), s)
 	if warning := s.TokenWarning(ctx); warning != "" {
 		fmt.Fprintf(a.Stdout, "%s\n\n", warning)
 	}
-	if change.Empty() && s == saved {
+	if change.Empty() && telemetry.change == nil && s == saved {
 		fmt.Fprintf(a.Stdout, "The hooks are already installed in %s.\n", target.Path)
 		a.printInstallNotes(change, s)
-		return nil
+		return a.finishTelemetry(telemetry, nil)
 	}
 	if ok, err := a.confirmChange(cmd); !ok {
 		return err
@@ -95,6 +103,15 @@ func (a *app) runAdapterInstall(ctx context.Context, cmd *cli.Command) error {
 	if err := a.saveAdapterSettings(ctx, dir, saved, s); err != nil {
 		return err
 	}
+	if telemetry.change != nil {
+		if err := a.replaceOldAdapter(ctx, dir); err != nil {
+			return err
+		}
+	}
+	return a.finishTelemetry(telemetry, a.installHooks(target, change, s))
+}
+
+func (a *app) installHooks(target *install.Target, change *install.Change, s adapter.Settings) error {
 	if change.Empty() {
 		fmt.Fprintf(a.Stdout, "Saved the settings. The hooks in %s are unchanged.\n", target.Path)
 		return nil
@@ -120,13 +137,20 @@ func (a *app) runAdapterUninstall(_ context.Context, cmd *cli.Command) error {
 	if err != nil {
 		return err
 	}
+	telemetry := a.planTelemetryRemoval(target, change, dir)
+	if !change.Empty() || telemetry.change != nil {
+		fmt.Fprint(a.Stdout, change.Diff(), telemetry.diff())
+		if ok, err := a.confirmChange(cmd); !ok {
+			return err
+		}
+	}
+	return a.finishTelemetry(telemetry, a.removeHooks(target, change, dir))
+}
+
+func (a *app) removeHooks(target *install.Target, change *install.Change, dir string) error {
 	if change.Empty() {
 		fmt.Fprintf(a.Stdout, "No Sluice hooks are installed in %s.\n", target.Path)
 		return nil
-	}
-	fmt.Fprint(a.Stdout, change.Diff())
-	if ok, err := a.confirmChange(cmd); !ok {
-		return err
 	}
 	if err := a.applyChange(change); err != nil {
 		return err

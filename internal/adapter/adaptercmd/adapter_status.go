@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"time"
@@ -51,18 +50,21 @@ func (a *app) runAdapterStatus(ctx context.Context, cmd *cli.Command) error {
 	case cmd.Bool("json"):
 		return json.NewEncoder(a.Stdout).Encode(status)
 	}
-	printAdapterStatus(a.Stdout, dir, status)
+	a.printAdapterStatus(dir, status)
 	return nil
 }
 
-// checkHooks warns of the user's and the current project's hooks that cannot reach
-// the adapter in dir, which therefore cannot count them.
+// checkHooks warns of the user's and the current project's hooks, and of telemetry,
+// that cannot reach the adapter in dir, which therefore cannot count them.
 func (a *app) checkHooks(dir string) (warnings []string) {
 	settings, err := adapter.LoadSettings(dir)
 	if err != nil {
 		return []string{err.Error()}
 	}
 	for _, tool := range install.Tools() {
+		if m := a.telemetryOf(tool); m != nil {
+			warnings = append(warnings, m.Check(exportTo(settings)))
+		}
 		for _, project := range []string{"", "."} {
 			if target, err := install.Locate(tool, project, a.Variable); err == nil {
 				warnings = append(warnings, target.Check(dir, settings.HookKey))
@@ -72,9 +74,9 @@ func (a *app) checkHooks(dir string) (warnings []string) {
 	return slices.Compact(slices.DeleteFunc(warnings, func(w string) bool { return w == "" }))
 }
 
-func printAdapterStatus(w io.Writer, dir string, s adapter.Status) {
+func (a *app) printAdapterStatus(dir string, s adapter.Status) {
 	row := func(name, format string, args ...any) {
-		_, _ = fmt.Fprintf(w, "%-12s %s\n", name, termsafe.Replace(fmt.Sprintf(format, args...), '?'))
+		_, _ = fmt.Fprintf(a.Stdout, "%-12s %s\n", name, termsafe.Replace(fmt.Sprintf(format, args...), '?'))
 	}
 	row("adapter", "running on %s (process %d)", s.Address, s.PID)
 	row("directory", "%s", dir)
@@ -95,9 +97,16 @@ func printAdapterStatus(w io.Writer, dir string, s adapter.Status) {
 		row(t.Name, "%s", link)
 		row("", "sessions: %d open; questions: %d waiting; hooks: %d received, %d ignored", t.Sessions, t.Questions, t.Hooks, t.Ignored)
 		row("", "events: %d sent, %d pending, %d refused, %d dropped", t.Sent, t.Pending, t.Refused, t.Dropped)
+		if usage := a.describeUsage(t); usage != "" {
+			row("", "usage: %s", usage)
+		}
 	}
 	for _, r := range s.Refused {
-		row("warning", "refused %s of %s, the last at %s: %s", units.Count(int(r.Count), "hook"), r.Tool, r.Last.Local().Format(time.DateTime), r.Reason)
+		what := "hook"
+		if r.Tool == adapter.RefusedExports {
+			what = "export"
+		}
+		row("warning", "refused %s of %s, the last at %s: %s", units.Count(int(r.Count), what), r.Tool, r.Last.Local().Format(time.DateTime), r.Reason)
 	}
 	for _, warning := range s.Warnings {
 		row("warning", "%s", warning)

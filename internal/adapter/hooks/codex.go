@@ -5,6 +5,8 @@ var codex = &Tool{
 	Name:    "codex",
 	Title:   "Codex",
 	turnKey: "turn_id",
+
+	subagentThreads: true,
 	// No hook can stop Codex, and "continue":false even makes it run a denied call.
 	can: abilities{pause: true, queue: true, context: []string{promptHook, preToolUse, "PostToolUse"}},
 	Hooks: []Hook{

@@ -15,6 +15,8 @@
 //   - HOOK-4 A rejected answer leaves its question open.
 //   - HOOK-5 A session has an open question for as long as its dialog is open,
 //     also after the hook has returned and after a restart.
+//   - HOOK-6 Telemetry starts no session or run. A request's usage is added once,
+//     among the latest maxSeenUsage.
 //   - STEER-1 After a cancel, no hook with a ticket lets a call run before the
 //     user's next prompt.
 //   - STEER-2 A held call is denied if its hook must return during the pause.
@@ -30,7 +32,8 @@
 // so on, because AEP allows only one session.ended. What a user types into the
 // tool's own elicitation dialog is not published. Codex's SessionEnd and
 // Interrupt hooks end the session and cancel the run. A dialog that no hook can
-// answer is a question too, and an OpenCode run fails if an error ends it.
+// answer is a question too, and an OpenCode run fails if an error ends it. The
+// tool's telemetry adds usage, and fails a Codex run whose last request failed.
 //
 // # Sources
 //

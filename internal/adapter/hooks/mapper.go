@@ -11,6 +11,7 @@ import (
 type Draft struct {
 	ID, Type, Session, Run, Cause, Subject, Severity string
 
+	Time        time.Time // zero unless it is earlier than the call
 	Owner       Owner
 	Data        map[string]any
 	Fields      any      // for attention.answered, the fields of the form
@@ -54,6 +55,7 @@ type Mapper struct {
 	tool     *Tool
 	options  Options
 	sessions map[string]*session // by the tool's session ID
+	meter    meter
 }
 
 // NewMapper returns a Mapper that knows no sessions.
@@ -90,6 +92,10 @@ func (m *Mapper) HookFrom(origin Origin, text []byte, now time.Time) (Result, er
 		c.steer(mapping)
 		c.settleQuestion()
 		c.recordOrigin()
+		c.settleUsage()
+		if c.subagent() == "" {
+			c.session.noteWork(now)
+		}
 	}
 	return c.result, nil
 }

@@ -29,13 +29,19 @@ type session struct {
 	Turns     []string    `json:"turns,omitempty"` // recent turns, which must not start again
 	Questions []*question `json:"questions,omitempty"`
 	Steering  steering    `json:"steering,omitzero"`
-	Origin    Origin      `json:"origin,omitzero"` // zero unless the session is open
+	Origin    Origin      `json:"origin,omitzero"`   // zero unless the session is open
+	Threads   []string    `json:"threads,omitempty"` // subagents, by the IDs that telemetry gives them
 
 	calls   []openCall
 	lastRun string          // the ID of the latest run, also after its end
 	failure *runFailure     // reported since the agent last worked
 	todos   map[string]bool // the latest task list: whether each task is completed
 	asked   bool            // a question was published since the agent last made progress
+
+	pastRuns []run          // the latest that have ended
+	worked   time.Time      // when a hook or a request last showed the main agent at work
+	failed   *failedRequest // nil unless the open run has done nothing since
+	givenUp  []string       // the latest runs that FailStalledRuns has ended
 
 	hasStatus bool // Origin.StatusFile was usable at the last look
 }
@@ -87,7 +93,7 @@ func (c *call) startSession(data object) *Draft {
 	s := c.session
 	if s.Ended {
 		data["parent"] = object{"session": s.ID}
-		*s = session{ID: fmt.Sprintf("%s.%d", c.sessionID, s.Resumes+2), Resumes: s.Resumes + 1, Seen: c.now}
+		*s = session{ID: fmt.Sprintf("%s.%d", c.sessionID, s.Resumes+2), Resumes: s.Resumes + 1, Seen: c.now, Threads: s.Threads}
 	}
 	if s.Started.IsZero() {
 		s.Started = c.now
@@ -118,7 +124,7 @@ func sessionStarted(c *call) {
 	if !c.session.Started.IsZero() && !c.session.Ended {
 		if source == "resume" { // the tool exited without a hook
 			c.dismissAll()
-			c.cancelRun("shutdown")
+			c.abandonRun("shutdown")
 			c.emit("progress.status", "", object{"phase": "resumed"})
 		}
 		return
@@ -140,7 +146,7 @@ func (c *call) endSession(reason string) {
 	c.ensureSession()
 	c.endSteering()
 	c.dismissAll()
-	c.cancelRun("shutdown")
+	c.abandonRun("shutdown")
 	data := object{"reason": reason, "duration_ms": c.duration(s.Started)}
 	if s.Runs > 0 {
 		data["runs"] = s.Runs
@@ -154,8 +160,15 @@ func sessionCompacted(c *call) {
 	c.emit("session.compacted", "", object{"trigger": c.name("trigger")})
 }
 
-// turn returns the tool's own ID for the run, if it has one.
-func (c *call) turn() string { return c.name(c.mapper.tool.turnKey) }
+// turn returns the tool's own ID for the run, if it has one. A turn that goes on
+// after it was taken for failed continues as a new run (HOOK-1).
+func (c *call) turn() string {
+	turn := c.name(c.mapper.tool.turnKey)
+	for slices.Contains(c.session.givenUp, turn) {
+		turn += ".2"
+	}
+	return turn
+}
 
 // subagent returns the ID of the subagent that fired the hook, if any.
 func (c *call) subagent() string { return c.name("agent_id") }
@@ -168,7 +181,7 @@ func (c *call) startRun(data object) {
 	if c.subagent() != "" || slices.Contains(s.Turns, turn) {
 		return
 	}
-	c.cancelRun("user")
+	c.abandonRun("user")
 	if turn != "" {
 		s.Turns = appendBounded(s.Turns, turn, maxTurns)
 	}
@@ -206,14 +219,15 @@ func (c *call) closeRun(eventType string, data object) {
 	if s.Run.ID == "" {
 		return
 	}
-	if eventType != "run.cancelled" { // the time of an interrupt is often unknown
+	if eventType != "run.cancelled" && data["duration_ms"] == nil { // the time of an interrupt is often unknown
 		data["duration_ms"] = c.duration(s.Run.Started)
 	}
 	c.emit(eventType, "", data).Cause = s.Run.Event
 	if eventType == "run.cancelled" {
 		c.runCancelled(&c.result.Events[len(c.result.Events)-1])
 	}
-	s.Run, c.result.Changed = run{}, true
+	s.pastRuns = appendBounded(s.pastRuns, s.Run, maxTurns)
+	s.Run, s.failed, c.result.Changed = run{}, nil, true
 }
 
 func runStarted(c *call) { c.startRun(object{"trigger": "user", "prompt": c.text("prompt")}) }

@@ -19,6 +19,8 @@ type Tool struct {
 	turnKey string
 	// normalize, if set, gives a payload the member names of Claude Code.
 	normalize func(payload)
+	// subagentThreads is set if telemetry names a subagent in place of its session.
+	subagentThreads bool
 	// can says how commands steer the tool.
 	can abilities
 }

@@ -19,6 +19,8 @@ import (
 	"github.com/sluice-relay/sluice/internal/lib/termsafe"
 )
 
+const receiptDir = "installed"
+
 // receipt records what uninstalling cannot tell from the settings file.
 type receipt struct {
 	// Created counts the missing path elements: 1 for the file alone, 2 with its
@@ -26,6 +28,9 @@ type receipt struct {
 	Created int               `json:"created"`
 	Seed    string            `json:"seed"`  // appended to a file without a value
 	Empty   map[string]string `json:"empty"` // the text of empty containers, by path
+
+	Path string   `json:"path,omitempty"` // of the file; earlier versions left it out
+	Kept []string `json:"kept,omitempty"` // telemetry variables that the user had set
 }
 
 // Change is a planned edit of a settings file.
@@ -34,7 +39,7 @@ type Change struct {
 
 	before      file
 	after       string
-	installs    bool
+	installs    bool          // the file has entries of ours afterwards
 	byHand      func() string // what to do if the file cannot be written
 	receipt     receipt
 	receiptPath string
@@ -44,7 +49,7 @@ type Change struct {
 func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
 		err := e.install(endpoint)
-		c.installs, c.after, c.Notes = true, e.text, append(t.versionNotes(endpoint), t.notes(e.document)...)
+		c.after, c.Notes = e.text, append(t.versionNotes(endpoint), t.notes(e.document)...)
 		c.byHand = func() string { return t.byHand(endpoint) }
 		return err
 	})
@@ -54,11 +59,7 @@ func (t *Target) Install(stateDir string, endpoint Endpoint) (*Change, error) {
 func (t *Target) Uninstall(stateDir string) (*Change, error) {
 	return t.plan(stateDir, func(c *Change, e editor) error {
 		err := e.removeAll(e.entries)
-		c.after = e.text
-		c.byHand = func() string { return `Remove the entries that the diff marks with "-".` + "\n" }
-		if e.source(e.root) == "{}" {
-			c.after = strings.TrimSuffix(c.after, c.receipt.Seed)
-		}
+		c.after, c.byHand = e.unseeded(), removeByHand
 		return err
 	})
 }
@@ -71,30 +72,54 @@ func (t *Target) byHand(endpoint Endpoint) string {
 	return fmt.Sprintf("Merge this into %s, or into what generates it, in place of any earlier Sluice hooks:\n\n%s\n", t.Path, d.text)
 }
 
-func (t *Target) plan(stateDir string, edit func(*Change, editor) error) (_ *Change, err error) {
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("%s: %w; nothing was changed", t.Path, err)
-		}
-	}()
+func removeByHand() string { return `Remove the entries that the diff marks with "-".` + "\n" }
+
+func (t *Target) plan(stateDir string, edit func(*Change, editor) error) (*Change, error) {
 	f, err := readFile(t.Path)
 	if err != nil {
-		return nil, err
+		return nil, unchanged(t.Path, err)
 	}
 	d, seed, err := parseSettings(f.text)
 	if err != nil {
-		return nil, err
+		return nil, unchanged(t.Path, err)
 	}
+	c := t.newChange(stateDir, f)
+	if seed != "" {
+		c.receipt.Seed = seed
+	}
+	if err := edit(c, editor{d, t, &c.receipt}); err != nil {
+		return nil, unchanged(t.Path, err)
+	}
+	c.installs = t.hasEntries(c.after)
+	return c, nil
+}
+
+func unchanged(path string, err error) error {
+	return fmt.Errorf("%s: %w; nothing was changed", path, err)
+}
+
+// newChange returns an empty change of one of the tool's files.
+func (t *Target) newChange(stateDir string, f file) *Change {
 	c := &Change{
-		before:      f,
-		receipt:     receipt{Created: f.missing, Seed: seed, Empty: map[string]string{}},
-		receiptPath: filepath.Join(stateDir, "installed", fmt.Sprintf("%s-%.8x.json", t.Tool.Name, sha256.Sum256([]byte(f.path)))),
+		before: f, after: f.text,
+		receipt:     receipt{Created: f.missing, Empty: map[string]string{}},
+		receiptPath: filepath.Join(stateDir, receiptDir, fmt.Sprintf("%s-%.8x.json", t.Tool.Name, sha256.Sum256([]byte(f.path)))),
 	}
-	e := editor{d, t, &c.receipt}
-	if len(e.entries()) > 0 { // otherwise any receipt is stale
+	if t.hasEntries(f.text) { // otherwise any receipt is stale
 		c.loadReceipt()
 	}
-	return c, edit(c, e)
+	c.receipt.Path = f.path
+	return c
+}
+
+// hasEntries reports whether a file has our hooks or our telemetry settings.
+func (t *Target) hasEntries(text string) bool {
+	return t.hasHooks(text) || t.exporter != nil && t.exporter.installed(text)
+}
+
+func (t *Target) hasHooks(text string) bool {
+	d, _, err := parseSettings(text)
+	return err == nil && len(editor{document: d, target: t}.entries()) > 0
 }
 
 // loadReceipt ignores a lost or damaged receipt, which costs only formatting.
@@ -113,7 +138,7 @@ func (c *Change) Empty() bool { return c.after == c.before.text }
 func (c *Change) Diff() string {
 	diff := udiff.Unified(c.before.path, c.before.path, c.before.text, c.after)
 	diff = strings.NewReplacer("\r\n", "\n", "\t", "    ", byteOrderMark, "").Replace(diff)
-	diff = regexp.MustCompile(`"Bearer [^"\n]+"`).ReplaceAllString(diff, `"Bearer (hidden)"`)
+	diff = regexp.MustCompile(`(["=])Bearer [^"\n]+"`).ReplaceAllString(diff, `${1}Bearer (hidden)"`)
 	lines := strings.Split(diff, "\n")
 	for i, line := range lines {
 		lines[i] = termsafe.Replace(line, '?')

@@ -10,6 +10,10 @@
 // versions wrote. They are appended, and later updated in place, so other hooks
 // keep their positions. All new entries are commands, which hold no key.
 //
+// [Telemetry] points a tool's OpenTelemetry log records at the adapter, unless the
+// user or an administrator has configured them. Its URL also ends in "?via=sluice".
+// These settings hold a key that permits only exports.
+//
 // Removing an entry is the inverse of adding it. The file cannot tell whether
 // it, its directory or an empty "hooks" object existed before, so a receipt in
 // the adapter's state directory records that. The receipt holds no settings,

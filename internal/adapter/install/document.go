@@ -18,6 +18,8 @@ const (
 	maxBrackets   = 100_000 // bounds the parser's recursion
 )
 
+var errTooManyBrackets = fmt.Errorf("the file has more than %d arrays and objects (fixed limit)", maxBrackets)
+
 // document is JSON text, perhaps with comments. An edit splices the text and
 // parses it again, which invalidates all nodes.
 type document struct {
@@ -30,7 +32,7 @@ func parse(text string) (*document, error) {
 		return nil, errors.New("the file is UTF-16 or binary; save it as UTF-8")
 	}
 	if strings.Count(text, "[")+strings.Count(text, "{") > maxBrackets {
-		return nil, fmt.Errorf("the file has more than %d arrays and objects (fixed limit)", maxBrackets)
+		return nil, errTooManyBrackets
 	}
 	// The parser accepts neither a byte order mark nor a comment that ends
 	// without a newline. Offsets must stay the same.

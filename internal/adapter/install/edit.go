@@ -172,6 +172,14 @@ func (e editor) prune(n node) error {
 	return e.prune(parent)
 }
 
+// unseeded returns the text without an empty object that parseSettings added.
+func (e editor) unseeded() string {
+	if e.source(e.root) == "{}" {
+		return strings.TrimSuffix(e.text, e.receipt.Seed)
+	}
+	return e.text
+}
+
 // parseSettings parses a settings file. If it has no value yet, an empty object
 // is appended and returned as the seed.
 func parseSettings(text string) (d *document, seed string, err error) {

@@ -27,16 +27,17 @@ type layout struct {
 
 	program  string // tells the version, if a hook depends on it
 	nextStep string
+	exporter *exporter // nil if the telemetry cannot be pointed at the adapter
 }
 
 var layouts = map[string]layout{
 	"claude-code": {
 		userDir: ".claude", userFile: "settings.json", dirVariable: "CLAUDE_CONFIG_DIR",
-		projectFile: ".claude/settings.local.json", strict: true, gitBash: true, program: "claude",
+		projectFile: ".claude/settings.local.json", strict: true, gitBash: true, program: "claude", exporter: claudeExporter,
 	},
 	"codex": {
 		userDir: ".codex", userFile: "hooks.json", dirVariable: "CODEX_HOME",
-		projectFile: ".codex/hooks.json", strict: true,
+		projectFile: ".codex/hooks.json", strict: true, exporter: codexExporter,
 		nextStep: "Codex distrusts a hook after any change, and \"codex exec\" then skips it without a message. " +
 			"Start Codex, type /hooks and trust each one.",
 	},

@@ -97,9 +97,9 @@ func Open(cfg Config) (*Outbox, error) {
 // Append stamps an event, writes it to the log and returns its text. It counts
 // and logs an event that it cannot keep.
 //
-// The type session.ended closes the session, and any later event reopens it. AEP
-// allows one end per session (AEP-0002, section 2), so a resumed session closes
-// without a second event, and the text is nil.
+// The type session.ended closes the session, and any later event but usage reopens
+// it. AEP allows one end per session (AEP-0002, section 2), so a resumed session
+// closes without a second event, and the text is nil.
 func (o *Outbox) Append(e Event) ([]byte, error) {
 	text, err := o.encode(e)
 	o.mu.Lock()
@@ -109,7 +109,7 @@ func (o *Outbox) Append(e Event) ([]byte, error) {
 		return nil, err
 	}
 	s, ends := o.sessionLocked(e.Session), e.Type == sessionEnded
-	s.open = !ends && e.Session != ""
+	s.open = o.state.opens(e)
 	if ends && o.state.hasEnded(e.Session) {
 		o.unsaved = true
 		return nil, nil

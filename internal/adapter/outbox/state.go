@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluice-relay/sluice/codec/aep"
 	"github.com/sluice-relay/sluice/internal/client"
 )
 
@@ -44,6 +45,12 @@ func (s *state) nextNumber() int64 {
 }
 
 func (s *state) hasEnded(session string) bool { return slices.Contains(s.Ended, hash(session)) }
+
+// opens reports whether an event shows that its session is open. Usage may follow
+// the end.
+func (s *state) opens(e Event) bool {
+	return e.Session != "" && e.Type != sessionEnded && (e.Type != aep.TypeUsage || !s.hasEnded(e.Session))
+}
 
 func (s *state) addEnded(session string) {
 	if !s.hasEnded(session) {
@@ -142,7 +149,7 @@ func (o *Outbox) loadSegmentLocked(number int64, written time.Time) error {
 		return nil
 	}
 	s := o.sessionLocked(last.Session)
-	s.written, s.open = written, last.Type != sessionEnded && s.name != ""
+	s.written, s.open = written, o.state.opens(last)
 	if last.Type == sessionEnded {
 		o.state.addEnded(s.name)
 	}

@@ -93,7 +93,7 @@ var homes = func() map[string]home {
 		"github.com/mattn/go-isatty":          {code: append([]string{"internal/client/cmdline"}, commands...)},
 		"golang.org/x/term":                   {code: []string{"internal/client/cmdline", "internal/sync/synccmd"}},
 		"github.com/schollz/progressbar/v3":   {code: commands},
-		"github.com/pelletier/go-toml/v2":     {code: []string{"internal/auth"}},
+		"github.com/pelletier/go-toml/v2":     {code: []string{"internal/auth", "internal/adapter/install"}},
 		"github.com/boombuler/barcode":        {code: []string{"internal/aep/signin"}},
 		"github.com/rivo/uniseg":              {code: []string{"internal/client/render"}},
 		"github.com/tailscale/hujson":         {code: []string{"internal/adapter/install"}},

@@ -1,0 +1,104 @@
+package agents
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/sluice-relay/sluice/codec/aep"
+	"github.com/sluice-relay/sluice/internal/test/agenttest"
+	"github.com/sluice-relay/sluice/internal/test/scriptmodel"
+)
+
+type rowUsage struct {
+	Input  int `json:"input_tokens"`
+	Output int `json:"output_tokens"`
+	Cost   float64
+}
+
+// usageGap returns the tokens that the model has reported and the session lacks,
+// with the session's cost.
+func usageGap(w *agenttest.World, s agenttest.Session) rowUsage {
+	var row struct{ Usage rowUsage }
+	if err := json.Unmarshal([]byte(s.Summary().JSON), &row); err != nil {
+		w.Fatal(err)
+	}
+	model := w.Model.Usage()
+	return rowUsage{model.Input - row.Usage.Input, model.Output - row.Usage.Output, row.Usage.Cost}
+}
+
+// awaitUsageGap waits until the only session lacks just these tokens.
+func awaitUsageGap(w *agenttest.World, s agenttest.Session, input, output int) {
+	w.Helper()
+	w.Await("the model's totals", func() bool { gap := usageGap(w, s); return gap.Input == input && gap.Output == output })
+	if n := len(w.Sessions()); n != 1 {
+		w.Errorf("%d sessions", n)
+	}
+}
+
+// runWithoutAdapter runs a tool whose hooks are off, so that its exports are
+// refused. It returns the model's usage so far.
+func runWithoutAdapter(w *agenttest.World, tool agenttest.Tool, flags ...string) scriptmodel.Usage {
+	w.Helper()
+	run := w.Headless(tool, "shop", append(flags, w.Model.Script())...)
+	if code := run.AwaitExit(); code != 0 || regexp.MustCompile(`(?i)otel|export|8790`).MatchString(run.Output()) || len(w.Sessions()) > 0 {
+		w.Errorf("exit code %d, %d sessions: %s", code, len(w.Sessions()), run.Output())
+	}
+	return w.Model.Usage()
+}
+
+func TestAdapterAddsUsageOfClaudeCode(t *testing.T) {
+	agenttest.Run(t, func(w *agenttest.World) {
+		w.Install(agenttest.ClaudeCode, "--telemetry", "--project", w.Path("shop"))
+		before := runWithoutAdapter(w, agenttest.ClaudeCode, `--settings={"disableAllHooks":true}`)
+		subagent := scriptmodel.Use("Agent", map[string]any{"description": "Look", "subagent_type": "general-purpose", "prompt": w.Model.Script()})
+		w.Headless(agenttest.ClaudeCode, "shop", w.Model.Script(subagent)).AwaitExit()
+		s := w.NextSession()
+		s.AwaitEvent("delegation.subagent.stopped")
+		awaitUsageGap(w, s, before.Input, before.Output)
+		if cost := usageGap(w, s).Cost; cost <= 0 {
+			w.Errorf("the cost is %v", cost)
+		}
+		s.AwaitState("ended")
+	}, agenttest.ClaudeCode)
+}
+
+func TestAdapterAddsUsageAndFailureOfCodex(t *testing.T) {
+	agenttest.Run(t, func(w *agenttest.World) {
+		original := w.Read(".codex/config.toml")
+		w.Install(agenttest.Codex, "--telemetry")
+		runWithoutAdapter(w, agenttest.Codex) // the hooks are not trusted yet
+		win := w.Window(agenttest.Codex, "shop")
+		win.Play()
+		s := w.NextSession()
+		s.AwaitEvent("run.finished")
+		w.Await("the first request, and that for a title, which names no session", func() bool {
+			return strings.Contains(w.Shell("sluice adapter status"), "1 request added, 1 without a session") && len(s.Events(aep.TypeUsage)) == 1
+		})
+		before := usageGap(w, s)
+
+		spawn := scriptmodel.Call{Namespace: "multi_agent_v1", Name: "spawn_agent", Input: map[string]any{"message": w.Model.Script()}}
+		var retried atomic.Bool
+		win.AwaitFinished(win.Play(scriptmodel.Step{From: func(string) scriptmodel.Step {
+			if retried.Swap(true) {
+				return scriptmodel.Step{Calls: []scriptmodel.Call{spawn}}
+			}
+			return scriptmodel.Step{Status: http.StatusInternalServerError}
+		}}))
+		s.AwaitEvent("delegation.subagent.stopped")
+		s.AwaitEvent("run.finished")
+		win.Play(scriptmodel.Fail())
+		if e := s.AwaitEvent("run.failed"); !strings.Contains(e.JSON, "api_error_400") || len(s.Events("run.failed", "run.cancelled")) != 1 {
+			w.Errorf("the first failure is %s", e.JSON)
+		}
+		awaitUsageGap(w, s, before.Input, before.Output)
+
+		w.Shell("sluice adapter uninstall codex --yes") // Codex has since written to the file
+		if text := w.Read(".codex/config.toml"); strings.Contains(text, "otel") || !strings.Contains(text, strings.TrimSpace(original[strings.Index(original, "[model_"):])) {
+			w.Errorf("uninstall leaves %s", text)
+		}
+	}, agenttest.Codex)
+}

@@ -1,0 +1,101 @@
+package hooks
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// Request is the outcome of one attempt to reach a model, by the tool's telemetry.
+// Codex has no hook for a turn that fails, and no record says that an attempt was
+// its last. So a run fails when nothing follows a failed attempt.
+type Request struct {
+	Session string // the tool's ID
+	Time    time.Time
+	Failed  bool
+	Status  int // of HTTP, or 0
+}
+
+// retryWait returns how long after a failed attempt the next may still be reported.
+// Codex exports every second. It does not repeat a bad request, and by default
+// repeats others within 4 s. An attempt that gets no response takes longest.
+func retryWait(status int) time.Duration {
+	switch status {
+	case http.StatusBadRequest:
+		return 3 * time.Second
+	case 0:
+		return 90 * time.Second
+	}
+	return 30 * time.Second
+}
+
+// failedRequest is the last attempt of an open run.
+type failedRequest struct {
+	Request
+	received time.Time
+}
+
+// NoteRequests records attempts, oldest first. A subagent's are ignored, because
+// its failure leaves the run going.
+func (m *Mapper) NoteRequests(list []Request, now time.Time) {
+	for _, r := range list {
+		s := m.sessions[r.Session]
+		if s == nil || s.Run.ID == "" || r.Time.Before(s.worked) {
+			continue
+		}
+		if s.noteWork(r.Time); r.Failed {
+			s.failed = &failedRequest{r, now}
+		}
+	}
+}
+
+// noteWork records that the main agent was still at work at t.
+func (s *session) noteWork(t time.Time) {
+	s.worked, s.failed = t.Truncate(time.Millisecond), nil // as precise as a record
+}
+
+// FailStalledRuns fails the runs whose last attempt failed and was not repeated.
+func (m *Mapper) FailStalledRuns(now time.Time) Result {
+	c := &call{mapper: m, now: now}
+	for c.sessionID, c.session = range m.sessions {
+		if s := c.session; s.failed != nil && now.Sub(s.failed.received) >= retryWait(s.failed.Status) {
+			s.givenUp = appendBounded(s.givenUp, s.Run.ID, maxTurns)
+			c.abandonRun("")
+			c.settleSteering()
+		}
+	}
+	return c.result
+}
+
+// abandonRun ends a run whose end no hook has reported. It has failed if its last
+// attempt did, and is otherwise cancelled.
+func (c *call) abandonRun(by string) {
+	failed := c.session.failed
+	if failed == nil {
+		c.cancelRun(by)
+		return
+	}
+	kind := "api_error"
+	if failed.Status != 0 {
+		kind = fmt.Sprint("api_error_", failed.Status)
+	}
+	c.closeRun("run.failed", object{
+		"reason": failureReason(failed.Status), "error": object{"type": kind},
+		"duration_ms": max(1, failed.Time.Sub(c.session.Run.Started).Milliseconds()),
+	})
+}
+
+// failureReason uses the words of Claude Code's StopFailure.
+func failureReason(status int) string {
+	switch {
+	case status == http.StatusUnauthorized, status == http.StatusForbidden:
+		return "authentication_failed"
+	case status == http.StatusTooManyRequests:
+		return "rate_limit"
+	case status >= http.StatusInternalServerError:
+		return "server_error"
+	case status >= http.StatusBadRequest:
+		return "invalid_request"
+	}
+	return "unknown"
+}
