@@ -459,7 +459,7 @@ test-clients: $(NATS) ## run public clients and a browser against the relay (nee
 	$(WITH_NATS) SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -parallel 6 -run '^TestBrowser' ./internal/test/deploy
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
-		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/board
+		$(GO) test -count=1 -v -timeout $(TIMEOUT) ./internal/aep/e2e/board ./internal/aep/e2e/otel
 	SLUICE_CLIENTS='$(CURDIR)/bench/out/clients' \
 		.ci/python $(GO) test -count=1 -v -timeout $(TIMEOUT) -run '^TestManualClients' ./cmd/sluice
 
