@@ -68,7 +68,7 @@ func (a *app) planTelemetry(cmd *cli.Command, target *install.Target, hooks *ins
 			return telemetryPlan{}, nil
 		}
 	}
-	done := fmt.Sprintf("Pointed the telemetry in %s at the adapter. It applies from %s's next start.", m.Path, title)
+	done := fmt.Sprintf("Pointed the telemetry in %s at the adapter. To apply that, %s.", m.Path, m.Restart())
 	if cmd.IsSet("project") {
 		done += "\n" + title + " ignores telemetry settings in a project. The adapter drops the usage of sessions that have no hooks."
 	}
@@ -160,7 +160,7 @@ func (a *app) describeUsage(t adapter.ToolStatus) string {
 	case installed && why != "":
 		return "none received yet; " + why
 	case installed:
-		return "none received yet"
+		return "none received yet; if that lasts, " + m.Restart()
 	case why != "":
 		return "not set up: " + why
 	}

@@ -14,7 +14,7 @@ func TestInstallOffersTelemetryOnATerminal(t *testing.T) {
 		env := []string{"HOME=" + t.TempDir(), "SLUICE_URL=" + relaytest.RefusingAddr(t), variable + "=http://collector.example"}
 		o := sluice.Run(t, cmdtest.TerminalWith(t, typed), env, strings.Fields("adapter install codex "+flags)...)
 		if !strings.Contains(o.Stdout, "Installed the hooks") ||
-			strings.Contains(o.Stderr, "To show tokens") != asks || strings.Contains(o.Stdout, "Pointed the telemetry") != adds {
+			strings.Contains(o.Stderr, "To show tokens") != asks || strings.Contains(o.Stdout, "daemon stop") != adds {
 			t.Errorf("%q with %q: %+v", typed, flags, o)
 		}
 	}

@@ -29,6 +29,7 @@ type exporter struct {
 	project   []string          // settings of a project that some versions obey
 	managed   []string          // patterns of an administrator's settings, in systemDir
 	systemDir map[string]string // by operating system, with "" for all others
+	restart   string            // how to make the tool read the settings
 	variables []string          // that redirect or widen the export
 
 	// installed reports whether the telemetry goes to an adapter.
@@ -73,6 +74,9 @@ func (t *Target) LocateTelemetry(getenv func(string) string) (*Telemetry, error)
 	}
 	return m, nil
 }
+
+// Restart says what the user must do before a change takes effect.
+func (m *Telemetry) Restart() string { return m.user.exporter.restart }
 
 // Installed reports whether the telemetry goes to an adapter.
 func (m *Telemetry) Installed() bool {

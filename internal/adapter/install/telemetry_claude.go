@@ -27,6 +27,7 @@ var claudeExporter = &exporter{
 	managed:   []string{"managed-settings.json", "managed-settings.d/*.json"},
 	systemDir: map[string]string{"": "/etc/claude-code", "darwin": "/Library/Application Support/ClaudeCode", "windows": `C:\Program Files\ClaudeCode`},
 	variables: claudeVariables,
+	restart:   "start Claude Code again",
 	installed: claudeInstalled, conflict: claudeConflict, add: claudeAdd, remove: claudeRemove,
 }
 
