@@ -51,7 +51,7 @@ func (m *mapper) log(record *logspb.LogRecord) (bool, error) {
 		return false, errMissing(cmp.Or(t.session, "session.id"))
 	}
 	var err error
-	if e.ID, e.Time, err = m.identify(record, e.Type, session); err != nil {
+	if e.ID, e.Time, err = m.identify(record, e.Type, session, string(e.Data)); err != nil {
 		return false, err
 	}
 	// Codex approves a call again to repeat it outside its sandbox, but reports
@@ -122,16 +122,19 @@ func (m *mapper) request(record *logspb.LogRecord, t *tool, r *rule, session str
 	if status := attributes(record.Attributes).count(keyStatus); status >= 100 && status < 600 {
 		q.Status = int(status)
 	}
-	if q.ID, q.Time, err = m.identify(record, r.becomes, session); err == nil {
+	if q.ID, q.Time, err = m.identify(record, r.becomes, session, strconv.Itoa(q.Status)); err == nil {
 		m.Requests = append(m.Requests, q)
 	}
 	return err
 }
 
+// serialKeys are attributes without content that tell records apart.
+var serialKeys = [...]string{"event.timestamp", "event.sequence", "request_id", "prompt_id", "duration_ms"}
+
 // identify counts a record against the limit, and returns its id (R1206) and
-// its time. All attributes go into the id, because two calls in one
-// millisecond may differ only in those that are not copied.
-func (m *mapper) identify(record *logspb.LogRecord, becomes, session string) (string, time.Time, error) {
+// its time. copied is what its event shows. No content goes into the id, because
+// a reader could confirm a guess by hashing it.
+func (m *mapper) identify(record *logspb.LogRecord, becomes, session, copied string) (string, time.Time, error) {
 	at, ok := logTime(record)
 	if !ok {
 		return "", at, errTime
@@ -139,15 +142,35 @@ func (m *mapper) identify(record *logspb.LogRecord, becomes, session string) (st
 	if err := m.keep(); err != nil {
 		return "", at, err
 	}
-	parts := append(make([]string, 0, 64), becomes, session,
+	parts := append(make([]string, 0, 16), becomes, session, copied,
 		strconv.FormatUint(record.TimeUnixNano, 10), strconv.FormatUint(record.ObservedTimeUnixNano, 10))
-	slices.SortStableFunc(record.Attributes, func(a, b *commonpb.KeyValue) int { return strings.Compare(a.Key, b.Key) })
-	for _, kv := range record.Attributes {
+	for _, key := range serialKeys {
+		parts = append(parts, attributes(record.Attributes).text(key))
+	}
+	return m.tellApart(digest(parts...), record.Attributes), at, nil
+}
+
+// tellApart numbers the export's records that share an id and differ in other
+// attributes, as two calls in one millisecond may. A copy gets its original's id.
+func (m *mapper) tellApart(id string, a attributes) string {
+	slices.SortStableFunc(a, func(a, b *commonpb.KeyValue) int { return strings.Compare(a.Key, b.Key) })
+	parts := append(make([]string, 0, 64), id)
+	for _, kv := range a {
 		if text := textOf(kv.Value); text != "" {
 			parts = append(parts, kv.Key, text)
 		}
 	}
-	return digest(parts...), at, nil
+	if m.ids == nil {
+		m.ids, m.alike = map[string]string{}, map[string]int{}
+	}
+	whole := digest(parts...)
+	if m.ids[whole] == "" {
+		m.ids[whole] = id
+		if m.alike[id]++; m.alike[id] > 1 {
+			m.ids[whole] = digest(id, strconv.Itoa(m.alike[id]))
+		}
+	}
+	return m.ids[whole]
 }
 
 // logTime returns when a record happened, or the present if it does not say.

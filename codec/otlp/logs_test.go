@@ -193,3 +193,20 @@ func TestR1213Requests(t *testing.T) {
 		t.Errorf("got %q of %+v", got, r)
 	}
 }
+
+func TestR1206IDsConfirmNoGuess(t *testing.T) {
+	call := func(members kv) *logspb.LogRecord {
+		members["tool_name"] = "t"
+		return logRecord("codex.tool_result", members)
+	}
+	id := func(e Event) string { return e.ID }
+	ls := kv{"arguments": "ls", "output": "a", "user.email": "a@b.example"}
+	want := mapBoth(t, logs(nil, call(ls))).Events[0].ID
+	wantEvents(t, mapBoth(t, logs(nil, call(kv{"arguments": "pwd"}))), id, want)
+	wantEvents(t, mapBoth(t, logs(nil, call(ls), call(ls))), id, want, want)
+	for _, key := range []string{"event.timestamp", "event.sequence", "request_id", "prompt_id", "duration_ms", "call_id"} {
+		if mapBoth(t, logs(nil, call(kv{key: "1"}))).Events[0].ID == want {
+			t.Errorf("%s does not tell records apart", key)
+		}
+	}
+}

@@ -67,6 +67,9 @@ type mapper struct {
 	origin *origin // of the current records
 	kept   int     // records that count against maxRecords
 
+	ids   map[string]string // of log records, by a hash of all attributes that stays here
+	alike map[string]int    // how many different log records would have each id
+
 	spans    []*span             // of interest, in the export's order
 	links    map[spanID]link     // of all spans
 	sessions map[[16]byte]string // the first that a span of each trace names
