@@ -155,3 +155,30 @@ func TestClusterCursorOnAnotherNodeAndAfterARestore(t *testing.T) {
 	want(a, "lost", "restored later")
 	want(a, "later", "")
 }
+
+// Covers R1228.
+func TestClusterCountsARetriedExportOnce(t *testing.T) {
+	t.Parallel()
+	env := clusterEnv(natstest.Start(t, 1))
+	export := func(f *fixture.Relay, id int) {
+		body := relaytest.Traces(relaytest.ChatSpan("s", id))
+		head := f.Request("POST", "/v1/traces", "Content-Type: "+fixture.JSON, fmt.Sprint("Content-Length: ", len(body)))
+		fixture.WantStatusText(t, "an export", f.Do(t, "POST", head+body), 200, "")
+	}
+	const exports = 10
+	nodes := []*fixture.Relay{fixture.Start(t, env), fixture.Start(t, env)}
+	for id := 1; id <= exports; id++ {
+		export(nodes[id%2], id)
+		export(nodes[1-id%2], id)
+	}
+	late := fixture.Start(t, env)
+	export(late, 1)
+	for _, f := range append(nodes, late) {
+		if held := f.Held(t); len(held) != exports {
+			t.Errorf("a node holds %d events, want %d", len(held), exports)
+		}
+		if page := string(f.Get(t, "/sessions/events?session=s.otel").Body); strings.Count(page, "x.sluice.usage.reported") != exports {
+			t.Errorf("the history does not have %d events:\n%s", exports, page)
+		}
+	}
+}
