@@ -15,6 +15,9 @@ import (
 // RowAttributes are the members of a row that a RowFilter tests.
 var RowAttributes = [...]string{"state", "agent", "project", "host", "person"}
 
+// RowStates are the values of a row's state, the most urgent first. A pause is not one.
+var RowStates = []string{"waiting", "active", "idle", "ended"}
+
 // RowValues are a row's values of RowAttributes.
 type RowValues [len(RowAttributes)]string
 

@@ -146,7 +146,7 @@ func sessionFilterFlags() (flags []cli.Flag) {
 	for _, name := range aep.RowAttributes {
 		usage := "only this `" + strings.ToUpper(name) + "`"
 		if name == "state" {
-			usage += ": " + strings.Join(sessions.States, ", ")
+			usage += ": " + strings.Join(aep.RowStates, ", ")
 		}
 		flags = append(flags, &cli.StringSliceFlag{Name: name, Usage: usage + "; may be repeated", Local: true})
 	}
@@ -164,8 +164,8 @@ func sessionFilter(cmd *cli.Command) (sessions.Filter, error) {
 		}
 	}
 	for _, state := range filter["state"] {
-		if !slices.Contains(sessions.States, state) {
-			return nil, fmt.Errorf("--state %q is not one of %s", state, strings.Join(sessions.States, ", "))
+		if !slices.Contains(aep.RowStates, state) {
+			return nil, fmt.Errorf("--state %q is not one of %s", state, strings.Join(aep.RowStates, ", "))
 		}
 	}
 	return filter, nil

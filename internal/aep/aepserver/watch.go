@@ -39,13 +39,11 @@ func (s *Surface) watchSessions(x *serve.Exchange, g *auth.Grant) {
 	s.openStream(x, g, req)
 }
 
-var rowStates = []string{"waiting", "active", "idle", "ended"}
-
 // stateRefusal names a state in f that no session can have, or returns "".
 func stateRefusal(f *aep.RowFilter) string {
 	for _, state := range f[slices.Index(aep.RowAttributes[:], "state")] {
-		if !slices.Contains(rowStates, state) {
-			return fmt.Sprintf("state %.64q is not one of %s", state, strings.Join(rowStates, ", "))
+		if !slices.Contains(aep.RowStates, state) {
+			return fmt.Sprintf("state %.64q is not one of %s", state, strings.Join(aep.RowStates, ", "))
 		}
 	}
 	return ""

@@ -6,9 +6,6 @@ import (
 	"github.com/sluice-relay/sluice/codec/aep"
 )
 
-// States are a session's states, the most urgent first. A pause is not one.
-var States = []string{"waiting", "active", "idle", "ended"}
-
 // Filter holds the accepted values of some of aep.RowAttributes.
 type Filter map[string][]string
 
