@@ -155,3 +155,12 @@ func TestTypeAndGistStayVisible(t *testing.T) {
 		}
 	}
 }
+
+func TestCostHasNoRoundingNoise(t *testing.T) {
+	for total, want := range map[string]string{"0.0048595999999999995": "0.0048596", "0.30000000000000004": "0.3", "1.50": "1.50"} {
+		e, _ := Parse([]byte(`{"type":"run.finished","data":{"cost":{"total":` + total + `,"currency":"USD"}}}`))
+		if got := e.Summary(); got != "cost="+want+"USD" {
+			t.Errorf("%s: got %q, want %s", total, got, want)
+		}
+	}
+}

@@ -97,7 +97,16 @@ func (s *summary) usage() {
 	if in+out != "" {
 		s.tag("tokens", dash(in)+"/"+dash(out))
 	}
-	s.tag("cost", s.Data.Text("cost", "total")+s.Data.Text("cost", "currency"))
+	s.tag("cost", rounded(s.Data.Text("cost", "total"))+s.Data.Text("cost", "currency"))
+}
+
+// rounded cuts the noise that adding floats leaves in a number.
+func rounded(number string) string {
+	const digits = 12
+	if n, err := strconv.ParseFloat(number, 64); err == nil && len(number) > digits {
+		return strconv.FormatFloat(n, 'g', digits, 64)
+	}
+	return number
 }
 
 func dash(s string) string {
